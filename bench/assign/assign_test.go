@@ -10,8 +10,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/meshnode/meshnode/bench/crew"
 	"github.com/meshnode/meshnode/protocol"
 )
+
+func TestMain(m *testing.M) {
+	crew.Serve(processConfig())
+	m.Run()
+}
 
 // TestSmoke runs every case, small.
 func TestSmoke(t *testing.T) {

@@ -21,9 +21,10 @@ type experiment struct {
 
 // shape is what a mesh looks like. Meshes of one shape are one mesh.
 type shape struct {
-	nodes   int
-	large   int  // of them, with largeSlots slots; the others have one
-	stutter bool // the last node stands still most of the time
+	nodes     int
+	large     int  // of them, with largeSlots slots; the others have one
+	stutter   bool // the last node stands still most of the time
+	processes bool // each node is one, and its tasks sleep
 }
 
 // batch is one job: the lengths of its tasks, and the length of an input line,
@@ -42,7 +43,7 @@ type target struct {
 	messages float64 // of all nodes, per task
 }
 
-// The cases of WORKLOADS and what they may cost.
+// The cases and what they may cost.
 const (
 	evenTasks   = 400
 	evenLength  = 50 * time.Millisecond
@@ -55,6 +56,7 @@ const (
 	tinyTasks   = 10_000
 	tinyLine    = 104 // bytes: 10,000 of them are just under 1 MiB, which is one block
 	messageMost = 4
+	fewMessages = 0.1
 	lineBytes   = 32
 	meshNodes   = 8
 	fewNodes    = 3
@@ -69,7 +71,7 @@ const (
 )
 
 func experiments() []experiment {
-	mesh := shape{nodes: meshNodes}
+	mesh, few := shape{nodes: meshNodes}, shape{nodes: fewNodes, processes: true}
 	all := []experiment{
 		{"even", fmt.Sprintf("%d tasks of %s", evenTasks, evenLength), mesh,
 			[]batch{{name: "even", lengths: even(evenTasks, evenLength), line: lineBytes}}, target{ratio: evenRatio}},
@@ -77,10 +79,10 @@ func experiments() []experiment {
 			[]batch{{name: "skew", lengths: skewed(skewTasks), line: lineBytes}}, target{ratio: skewRatio}},
 		{"tiny", fmt.Sprintf("%d tasks that do nothing, of one input of just under 1 MiB", tinyTasks), mesh,
 			[]batch{{name: "tiny", lengths: even(tinyTasks, 0), line: tinyLine}}, target{messages: messageMost}},
-		{"few", fmt.Sprintf("the same %d tasks on %d nodes", tinyTasks, fewNodes), shape{nodes: fewNodes},
-			[]batch{{name: "few", lengths: even(tinyTasks, 0), line: tinyLine}}, target{messages: messageMost}},
-		{"many", fmt.Sprintf("ten times as many of them on %d nodes", fewNodes), shape{nodes: fewNodes},
-			[]batch{{name: "many", lengths: even(10*tinyTasks, 0), line: tinyLine}}, target{messages: messageMost}},
+		{"few", fmt.Sprintf("the same %d tasks on %d processes", tinyTasks, fewNodes), few,
+			[]batch{{name: "few", lengths: even(tinyTasks, 0), line: tinyLine}}, target{messages: fewMessages}},
+		{"many", fmt.Sprintf("ten times as many of them on %d processes", fewNodes), few,
+			[]batch{{name: "many", lengths: even(10*tinyTasks, 0), line: tinyLine}}, target{messages: fewMessages}},
 		{"stutter", fmt.Sprintf("%d tasks of %s on %d nodes, of which one stands still for %s in every %s", evenTasks, evenLength, stallNodes, stallFor, stallEvery),
 			shape{nodes: stallNodes, stutter: true}, []batch{{name: "stutter", lengths: even(evenTasks, evenLength), line: lineBytes}}, target{}},
 	}

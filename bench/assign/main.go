@@ -1,5 +1,5 @@
 // Command assign measures how well tasks find workers: it runs jobs of tasks of
-// known length on a mesh inside this process, and compares the makespan with the
+// known length on a mesh on this machine, and compares the makespan with the
 // shortest that there can be.
 //
 // Enter it with: go run ./bench/assign --help
@@ -18,6 +18,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meshnode/meshnode/bench/crew"
 	"github.com/meshnode/meshnode/bench/harness"
 	"github.com/meshnode/meshnode/node"
 )
@@ -37,9 +38,10 @@ type options struct {
 	list    []experiment
 }
 
-const usage = `assign runs jobs on a mesh inside this process, submitted at one of its nodes, and
+const usage = `assign runs jobs on a mesh on this machine, submitted at one of its nodes, and
 shows how far their makespan is from the shortest that there can be. Tasks sleep,
-so that more nodes than cores can be measured; every result is checked.
+so that more nodes than cores can be measured; every result is checked. The nodes
+are inside this process, unless a case speaks of processes.
 
 Usage:
   go run ./bench/assign [flags]
@@ -79,6 +81,7 @@ func main() {
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(garbage)
 	}
+	crew.Serve(processConfig())
 	harness.Main(program.Run)
 }
 
@@ -97,7 +100,7 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	f.DurationVar(&o.limit, "limit", 5*time.Minute, "how long one trial may take")
 	f.BoolVar(&o.json, "json", false, "print every trial as JSON")
 	f.BoolVar(&o.check, "check", false, "end with status 1 if a figure misses its target")
-	f.StringVar(&o.profile, "cpuprofile", "", "write what took the processor's time to this `file`, for go tool pprof")
+	f.StringVar(&o.profile, "cpuprofile", "", "write what took the processor's time in this process to this `file`, for go tool pprof")
 	var cases strings.Builder
 	for _, e := range experiments() {
 		fmt.Fprintf(&cases, "  %-18s  %s%s\n", e.name, e.what, e.target)

@@ -31,7 +31,7 @@ func measure(ctx context.Context, o options, stderr io.Writer) (results []result
 	if o.spin {
 		pass = spin
 	}
-	meshes := map[shape]*mesh{}
+	meshes := map[shape]mesh{}
 	defer func() {
 		for _, m := range meshes {
 			err = errors.Join(err, m.close())
@@ -60,7 +60,7 @@ func measure(ctx context.Context, o options, stderr io.Writer) (results []result
 }
 
 // one runs one trial within the limit.
-func one(ctx context.Context, o options, m *mesh, e experiment, dir string, run int) (result, error) {
+func one(ctx context.Context, o options, m mesh, e experiment, dir string, run int) (result, error) {
 	var jobs []job
 	for _, b := range e.jobs {
 		j, err := newJob(dir, b, run)

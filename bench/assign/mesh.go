@@ -15,8 +15,15 @@ import (
 // meetWithin bounds how long a mesh may take to know its last member.
 const meetWithin = time.Minute
 
-// mesh is a testnet, and the nodes that are not like its own.
-type mesh struct {
+// mesh is where trials run.
+type mesh interface {
+	submitter() *node.Node
+	used(ctx context.Context) (use, error)
+	close() error
+}
+
+// inProcess is a testnet, and the nodes that are not like its own.
+type inProcess struct {
 	net    *testnet.Net
 	extras []*extra
 	dir    string // of the extra nodes
@@ -29,8 +36,11 @@ type extra struct {
 }
 
 // startMesh starts a mesh of a shape. The caller closes it.
-func startMesh(ctx context.Context, s shape, pass spend) (*mesh, error) {
-	m := &mesh{}
+func startMesh(ctx context.Context, s shape, pass spend) (mesh, error) {
+	if s.processes {
+		return startProcesses(ctx, s.nodes)
+	}
+	m := &inProcess{}
 	nodes := s.nodes - s.large
 	if s.stutter {
 		nodes--
@@ -58,7 +68,7 @@ func startMesh(ctx context.Context, s shape, pass spend) (*mesh, error) {
 }
 
 // add lets one more node join.
-func (m *mesh) add(ctx context.Context, cfg node.Config, pass spend) error {
+func (m *inProcess) add(ctx context.Context, cfg node.Config, pass spend) error {
 	token, err := m.net.Node(0).Invite(node.InviteOptions{})
 	if err != nil {
 		return fmt.Errorf("inviting node %s: %w", cfg.Name, err)
@@ -76,7 +86,7 @@ func (m *mesh) add(ctx context.Context, cfg node.Config, pass spend) error {
 }
 
 // meet waits until every node knows all others.
-func (m *mesh) meet(ctx context.Context) error {
+func (m *inProcess) meet(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, meetWithin)
 	defer cancel()
 	for m.strangers() {
@@ -90,7 +100,7 @@ func (m *mesh) meet(ctx context.Context) error {
 }
 
 // strangers reports whether some node does not know all others yet.
-func (m *mesh) strangers() bool {
+func (m *inProcess) strangers() bool {
 	all := m.nodes()
 	for _, n := range all {
 		if n.Status().Peers < len(all)-1 {
@@ -100,7 +110,7 @@ func (m *mesh) strangers() bool {
 	return false
 }
 
-func (m *mesh) nodes() []*node.Node {
+func (m *inProcess) nodes() []*node.Node {
 	var list []*node.Node
 	for i := range m.net.Len() {
 		list = append(list, m.net.Node(i))
@@ -111,7 +121,17 @@ func (m *mesh) nodes() []*node.Node {
 	return list
 }
 
-func (m *mesh) close() error {
+func (m *inProcess) submitter() *node.Node { return m.net.Node(0) }
+
+func (m *inProcess) used(context.Context) (use, error) {
+	var all []node.Status
+	for _, n := range m.nodes() {
+		all = append(all, n.Status())
+	}
+	return useOf(all, processorTime().Seconds()), nil
+}
+
+func (m *inProcess) close() error {
 	var errs []error
 	for _, e := range m.extras {
 		e.node.Kill()

@@ -1,16 +1,21 @@
 package main
 
-// Messages are counted by the nodes themselves: what each sent, by kind.
+import "github.com/meshnode/meshnode/node"
 
-// sent is what all nodes of a mesh have sent since they started.
-func sent(m *mesh) map[string]int64 {
-	all := map[string]int64{}
-	for _, n := range m.nodes() {
-		for kind, count := range n.Status().Sent {
-			all[kind] += count
+// use is what all nodes of a mesh have used since they started.
+type use struct {
+	sent      map[string]int64 // messages by kind, as the nodes count them
+	processor float64          // seconds
+}
+
+func useOf(nodes []node.Status, processor float64) use {
+	u := use{map[string]int64{}, processor}
+	for _, n := range nodes {
+		for kind, count := range n.Sent {
+			u.sent[kind] += count
 		}
 	}
-	return all
+	return u
 }
 
 // since is how much more there is now than before.

@@ -45,7 +45,7 @@ func (t target) String() string {
 	case t.ratio > 0:
 		return fmt.Sprintf(" (target: ratio %.2f)", t.ratio)
 	case t.messages > 0:
-		return fmt.Sprintf(" (target: %.0f messages a task)", t.messages)
+		return fmt.Sprintf(" (target: %g messages a task)", t.messages)
 	}
 	return ""
 }
@@ -67,8 +67,8 @@ func columns() []column {
 		{"fewest", "%.0f", func(r result) float64 { return float64(r.Fewest) }},
 		{"most", "%.0f", func(r result) float64 { return float64(r.Most) }},
 		{"extra", "%.0f", func(r result) float64 { return float64(r.Extra) }},
-		{"messages", "%.2f", result.perTask},
-		{"cpu", "%.2f", func(r result) float64 { return 1000 * r.CPU / float64(r.Tasks) }},
+		{"messages", "%.3f", result.perTask},
+		{"cpu", "%.3f", func(r result) float64 { return 1000 * r.CPU / float64(r.Tasks) }},
 	}
 }
 

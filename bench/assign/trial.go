@@ -28,7 +28,7 @@ type result struct {
 	Extra    int              `json:"extra"`    // runs beyond one a task
 	Fewest   int              `json:"fewest"`   // tasks that a node ran
 	Most     int              `json:"most"`     // the same
-	CPU      float64          `json:"cpu"`      // of the whole process, also of tasks that spin
+	CPU      float64          `json:"cpu"`      // of all nodes, also of tasks that spin
 	Messages map[string]int64 `json:"messages"` // that all nodes sent, by kind
 }
 
@@ -40,9 +40,13 @@ func (r result) ratio() float64 {
 }
 
 // runTrial runs the jobs of an experiment and checks their results.
-func runTrial(ctx context.Context, m *mesh, e experiment, jobs []job, run int) result {
+func runTrial(ctx context.Context, m mesh, e experiment, jobs []job, run int) result {
 	res := result{Case: e.name, Run: run, Tasks: e.tasks(), Bound: e.bound().Seconds(), Turns: make([]float64, len(jobs))}
-	before, cpu := sent(m), processorTime()
+	before, err := m.used(ctx)
+	if err != nil {
+		res.Problem = err.Error()
+		return res
+	}
 	began := time.Now()
 	var wg sync.WaitGroup
 	errs := make([]error, len(jobs))
@@ -50,11 +54,11 @@ func runTrial(ctx context.Context, m *mesh, e experiment, jobs []job, run int) r
 	ids := make([]protocol.CID, len(jobs))
 	for i, j := range jobs {
 		submitted := time.Now()
-		if ids[i], errs[i] = m.net.Node(0).Submit(ctx, j.spec, nil); errs[i] != nil {
+		if ids[i], errs[i] = m.submitter().Submit(ctx, j.spec, nil); errs[i] != nil {
 			break
 		}
 		wg.Go(func() {
-			ends[i], errs[i] = m.net.Node(0).Wait(ctx, ids[i], nil)
+			ends[i], errs[i] = m.submitter().Wait(ctx, ids[i], nil)
 			if errs[i] == nil && ends[i].Finished != nil {
 				res.Turns[i] = ends[i].Finished.Sub(submitted).Seconds()
 			}
@@ -63,11 +67,10 @@ func runTrial(ctx context.Context, m *mesh, e experiment, jobs []job, run int) r
 	res.Submit = time.Since(began).Seconds()
 	wg.Wait()
 	res.Waited = time.Since(began).Seconds()
-	res.CPU = (processorTime() - cpu).Seconds()
-	err := errors.Join(errs...)
-	if err == nil {
-		res.take(began, ends, len(m.nodes()))
-		res.Messages = since(before, sent(m))
+	after, err := m.used(ctx)
+	if err = errors.Join(append(errs, err)...); err == nil {
+		res.take(began, ends, e.mesh.nodes)
+		res.CPU, res.Messages = after.processor-before.processor, since(before.sent, after.sent)
 		err = check(ctx, m, jobs, ids, ends)
 	}
 	if err != nil {
@@ -100,13 +103,13 @@ func (r *result) take(began time.Time, ends []node.JobStatus, nodes int) {
 }
 
 // check compares each result with what a sequential run gives.
-func check(ctx context.Context, m *mesh, jobs []job, ids []protocol.CID, ends []node.JobStatus) error {
+func check(ctx context.Context, m mesh, jobs []job, ids []protocol.CID, ends []node.JobStatus) error {
 	for i, j := range jobs {
 		if ends[i].State != protocol.StateFinal {
 			return fmt.Errorf("job %s ended %s: %s", j.spec.Name, ends[i].State, ends[i].Error)
 		}
 		var got bytes.Buffer
-		if _, err := m.net.Node(1).Result(ctx, ids[i], &got); err != nil {
+		if _, err := m.submitter().Result(ctx, ids[i], &got); err != nil {
 			return fmt.Errorf("collecting the result of job %s: %w", j.spec.Name, err)
 		}
 		if !bytes.Equal(got.Bytes(), j.want) {

@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/meshnode/meshnode/bench/figures"
 	"github.com/meshnode/meshnode/node"
 )
 
@@ -74,6 +75,28 @@ func (c *Crew) End() error {
 	}
 	c.stop()
 	return <-c.ran
+}
+
+// Statuses are the accounts that all nodes give of themselves.
+func (c *Crew) Statuses(ctx context.Context) ([]node.Status, error) {
+	all := []node.Status{c.Node.Status()}
+	for _, p := range c.others {
+		st, err := p.status(ctx)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, st)
+	}
+	return all, nil
+}
+
+// OthersProcessor is how many seconds of a processor the other processes have used.
+func (c *Crew) OthersProcessor() float64 {
+	sum := 0.0
+	for _, p := range c.others {
+		sum += figures.ProcessorOf(p.cmd.Process.Pid)
+	}
+	return sum
 }
 
 // KillOne kills one of the others, in turn, and returns it.

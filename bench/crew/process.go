@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"syscall"
 
+	"github.com/meshnode/meshnode/internal/local"
 	"github.com/meshnode/meshnode/node"
 )
 
@@ -46,6 +47,15 @@ func (p *Process) launch(token string) error {
 	return p.cmd.Start()
 }
 
+func (p *Process) status(ctx context.Context) (node.Status, error) {
+	client, err := local.Dial(p.home)
+	if err != nil {
+		return node.Status{}, err
+	}
+	defer client.Close()
+	return client.Status(ctx)
+}
+
 func (p *Process) kill() {
 	if p.cmd.Process != nil {
 		_ = p.cmd.Process.Kill()
@@ -75,7 +85,13 @@ func serve(base node.Config, home, token, slots string) error {
 	if err != nil {
 		return err
 	}
+	server, err := local.New(n, n.KV(), n.Tree(), home, nil) // listens before any other node sees this one
+	if err != nil {
+		return err
+	}
+	defer server.Close()
 	ctx, cancel := context.WithCancel(context.Background())
+	go func() { _ = server.Run(ctx) }() // whoever asks it finds out
 	go func() {
 		_, _ = io.Copy(io.Discard, os.Stdin)
 		cancel()

@@ -80,8 +80,9 @@ Columns:
 
 With --rivals the same is done by clusters of Dask and of Spark (standalone) with as
 many processes of one core as the mesh has slots, from files to a file, in turns
-too, on the input of whole; they stay between trials. Their ratio is that of whole to their time. Spark
-leaves source out, since it knows text in UTF-8 only, and both leave skew out, since
+too, on the input of whole; they stay between trials. GNU parallel counts zipf with the
+mesh's two programs. Their ratios are those of whole, stored and held to their time. Spark
+leaves source out, since it knows text in UTF-8 only, and all leave skew out, since
 they promise no order among equal keys.
 
 With --kill one process, not the one that was asked, is killed when 40 % of the
@@ -110,7 +111,7 @@ func parse(args []string, stderr io.Writer) (*options, error) {
 	f.Int64Var(&o.words, "words", 256<<20, "bytes of words to count")
 	f.StringVar(&o.memory, "memory", "512M", "what GNU sort may hold (-S)")
 	f.BoolVar(&o.kill, "kill", false, "kill a process in every trial")
-	f.StringVar(&o.rivals, "rivals", "", "what else to compare with: dask, spark")
+	f.StringVar(&o.rivals, "rivals", "", "what else to compare with: dask, spark, parallel")
 	f.StringVar(&o.python, "python", "python3", "interpreter that has bench/flow/rivals/requirements.txt installed")
 	f.IntVar(&o.copies, "copies", 0, "copies of inputs and results, 0 for the default of 3")
 	f.BoolVar(&o.held, "held", false, "measure on inputs that the mesh holds only: leave out whole")
@@ -133,7 +134,7 @@ func parse(args []string, stderr io.Writer) (*options, error) {
 	}
 	for _, name := range o.against {
 		if !slices.Contains(rivalNames, name) {
-			return nil, fmt.Errorf("there is no rival %q; there are %s", name, strings.Join(rivalNames, " and "))
+			return nil, fmt.Errorf("there is no rival %q; there are %s", name, strings.Join(rivalNames, ", "))
 		}
 	}
 	for _, name := range strings.Split(o.cases, ",") {

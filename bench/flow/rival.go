@@ -26,7 +26,7 @@ type rival struct {
 }
 
 // rivalNames are those that there are scripts for.
-var rivalNames = []string{"dask", "spark"}
+var rivalNames = []string{"dask", "spark", "parallel"}
 
 // startRivals starts those that were asked for and do this workload. end ends
 // them; it is to be called also after an error.

@@ -36,7 +36,9 @@ type result struct {
 	PeakResident int64     `json:"peak_resident"`     // of the process that had most, in bytes
 
 	Rivals      map[string][]float64 `json:"rivals,omitempty"`
-	RivalRatios map[string][]float64 `json:"rival_ratios,omitempty"`
+	RivalRatios map[string][]float64 `json:"rival_ratios,omitempty"` // of whole
+	RivalStored map[string][]float64 `json:"rival_stored_ratios,omitempty"`
+	RivalHeld   map[string][]float64 `json:"rival_held_ratios,omitempty"`
 }
 
 // measure runs all cases.
@@ -81,7 +83,7 @@ func runCase(ctx context.Context, o *options, w *workload, dir string, stderr io
 		return nil, err
 	}
 	t := &trial{o: o, fleet: f, dir: dir}
-	r := &result{Case: w.name, Rivals: map[string][]float64{}, RivalRatios: map[string][]float64{}}
+	r := &result{Case: w.name, Rivals: map[string][]float64{}, RivalRatios: map[string][]float64{}, RivalStored: map[string][]float64{}, RivalHeld: map[string][]float64{}}
 	var rivals []*rival
 	end := func() {}
 	defer func() { end() }()
@@ -126,18 +128,21 @@ func runCase(ctx context.Context, o *options, w *workload, dir string, stderr io
 			if counts {
 				r.Rivals[rival.name] = append(r.Rivals[rival.name], took)
 				r.RivalRatios[rival.name] = append(r.RivalRatios[rival.name], whole/took)
+				r.RivalStored[rival.name] = append(r.RivalStored[rival.name], stored/took)
+				r.RivalHeld[rival.name] = append(r.RivalHeld[rival.name], held/took)
 			}
 		}
 	}
 	for _, m := range f.Members {
-		r.PeakResident = max(r.PeakResident, peakOf(m.Pid()))
+		r.PeakResident = max(r.PeakResident, figures.PeakOf(m.Pid()))
 	}
 	for _, list := range [][]float64{r.Whole, r.Stored, r.ByHand, r.Ratio, r.StoredRatio, r.Held, r.HeldRatio, r.Processor, r.HandUsed} {
 		slices.Sort(list)
 	}
 	for _, rival := range rivals {
-		slices.Sort(r.Rivals[rival.name])
-		slices.Sort(r.RivalRatios[rival.name])
+		for _, by := range []map[string][]float64{r.Rivals, r.RivalRatios, r.RivalStored, r.RivalHeld} {
+			slices.Sort(by[rival.name])
+		}
 	}
 	return r, nil
 }
@@ -275,7 +280,7 @@ func (t *trial) job(ctx context.Context, inputs []string) (float64, error) {
 func (t *trial) processor() float64 {
 	sum := 0.0
 	for _, m := range t.fleet.Members {
-		sum += processorOf(m.Pid())
+		sum += figures.ProcessorOf(m.Pid())
 	}
 	return sum
 }
@@ -309,7 +314,8 @@ func show(w io.Writer, o *options, results []*result) error {
 			figures.Spread(r.Ratio, "%.2f"), figures.Spread(r.StoredRatio, "%.2f"), figures.Spread(r.HeldRatio, "%.2f"),
 			figures.Spread(r.Processor, "%.2f"), figures.Spread(r.HandUsed, "%.2f"), r.PeakResident>>20)
 		for _, name := range slices.Sorted(maps.Keys(r.Rivals)) {
-			_, more := fmt.Fprintf(w, "        %s %s s  ratio %s\n", name, figures.Spread(r.Rivals[name], "%.2f"), figures.Spread(r.RivalRatios[name], "%.2f"))
+			_, more := fmt.Fprintf(w, "        %s %s s  ratio %s  stored %s  held %s\n", name, figures.Spread(r.Rivals[name], "%.2f"),
+				figures.Spread(r.RivalRatios[name], "%.2f"), figures.Spread(r.RivalStored[name], "%.2f"), figures.Spread(r.RivalHeld[name], "%.2f"))
 			err = errors.Join(err, more)
 		}
 		if err != nil {

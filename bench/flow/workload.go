@@ -42,7 +42,7 @@ var workloads = []workload{
 	{"zipf", rivalNames, func(ctx context.Context, o *options, dir string, turn int) (*work, error) {
 		return words(ctx, o, dir, turn, zipf)
 	}},
-	{"sort", rivalNames, func(_ context.Context, o *options, dir string, turn int) (*work, error) {
+	{"sort", []string{"dask", "spark"}, func(_ context.Context, o *options, dir string, turn int) (*work, error) {
 		return records(o, dir, turn, false)
 	}},
 	{"skew", nil, func(_ context.Context, o *options, dir string, turn int) (*work, error) {

@@ -1,4 +1,4 @@
-package main
+package figures
 
 import (
 	"fmt"
@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// peakOf is the most memory that a process ever had, in bytes, as proc(5) says;
+// PeakOf is the most memory that a process ever had, in bytes, as proc(5) says;
 // 0 where that is not known.
-func peakOf(pid int) int64 {
+func PeakOf(pid int) int64 {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {
 		return 0
@@ -21,9 +21,9 @@ func peakOf(pid int) int64 {
 	return kib << 10
 }
 
-// processorOf is how many seconds of a processor a process has used, as proc(5) says;
+// ProcessorOf is how many seconds of a processor a process has used, as proc(5) says;
 // 0 where that is not known.
-func processorOf(pid int) float64 {
+func ProcessorOf(pid int) float64 {
 	const ticks = 100 // a second, on every Linux that Go runs on
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
