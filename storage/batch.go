@@ -1,8 +1,10 @@
 package storage
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -55,7 +57,7 @@ type Block struct {
 // PutBlocks is Put for many blocks, of which the small ones are kept at once: that costs
 // little more than one of them. When it fails some may be here.
 func (s *Store) PutBlocks(ctx context.Context, blocks []Block) error {
-	var small []Block
+	small := make([]Block, 0, len(blocks))
 	for _, b := range blocks {
 		if len(b.Data) > smallBlock {
 			if err := s.Put(ctx, b.CID, b.Data); err != nil {
@@ -96,28 +98,30 @@ func (s *Store) writeSmall(blocks []Block) (again []Block, err error) {
 	defer s.lockFor(blocks)()
 	batch := s.meta.NewBatch()
 	defer batch.Close() // there is nothing left to say
-	count, bytes, seen := int64(0), int64(0), make(map[protocol.CID]bool, len(blocks))
-	for _, b := range blocks {
-		if seen[b.CID] {
-			continue
-		}
-		seen[b.CID] = true
-		size, err := s.smallSize(b.CID)
+	slices.SortFunc(blocks, func(a, b Block) int { return cmp.Compare(a.CID, b.CID) })
+	blocks = slices.CompactFunc(blocks, func(a, b Block) bool { return a.CID == b.CID })
+	sizes, err := s.smallSizes(blocks)
+	if err != nil {
+		return nil, err
+	}
+	added, bytes := make([]Block, 0, len(blocks)), int64(0)
+	for i, b := range blocks {
 		switch {
-		case err == nil && size < 0:
-			count, bytes = count+1, bytes+int64(len(b.Data))
+		case sizes[i] < 0:
+			added, bytes = append(added, b), bytes+int64(len(b.Data))
 			err = batch.Set(smallKey(b.CID), b.Data, nil)
-		case err == nil && size != len(b.Data):
+		case sizes[i] != len(b.Data):
 			again = append(again, b) // it was cut off by a loss of power
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
-	if count > 0 {
-		if err := s.commitSmall(batch, count, bytes); err != nil {
+	if len(added) > 0 {
+		if err := s.commitSmall(batch, int64(len(added)), bytes); err != nil {
 			return nil, err
 		}
+		s.fresh.put(added)
 	}
 	for _, b := range blocks {
 		if _, busy := s.usage.note(b.CID); busy != nil {

@@ -152,6 +152,9 @@ func pbVarint(value []byte) uint64 {
 
 // castCID reads a binary CID that the mesh can store.
 func castCID(b []byte) (protocol.CID, error) {
+	if c := protocol.CID(b); c.Check() == nil {
+		return c, nil
+	}
 	c, err := cid.Cast(b)
 	if err != nil {
 		return "", malformed("a link: %v", err)

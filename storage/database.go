@@ -17,10 +17,13 @@ import (
 // and an idle node has a budget of 60 MiB for everything.
 const (
 	memTableBytes = 4 << 20 // it grows to that while much is written
-	cacheBytes    = 4 << 20
-	testCache     = 32 << 20 // of all stores of a test mesh together
-	filterBits    = 10       // a key: one lookup in a hundred of what is not there reads the disk
-	openTables    = 32
+	// Pebble counts its tables in memory against its cache: two as a rule, three while one
+	// is written out. With no room beside them, each lookup reads and unpacks a filter and
+	// two indexes. A cache takes only what has been read.
+	cacheBytes = 3*memTableBytes + 12<<20
+	testCache  = 128 << 20 // of all stores of a test mesh together
+	filterBits = 10        // a key: one lookup in a hundred of what is not there reads the disk
+	openTables = 32
 )
 
 // sharedCache is that of the stores of a test mesh, of which few are busy at a time.

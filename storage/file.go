@@ -73,7 +73,11 @@ func NewFile(ctx context.Context, g Getter, root protocol.CID) (*File, error) {
 	if !n.isFile() {
 		return nil, fmt.Errorf("%s is a symbolic link, which cannot be read here", root)
 	}
-	return &File{ctx: ctx, get: g, root: span{node: n, name: root}, until: n.size}, nil
+	return fileOf(ctx, g, span{node: n, name: root}), nil
+}
+
+func fileOf(ctx context.Context, g Getter, root span) *File {
+	return &File{ctx: ctx, get: g, root: root, until: root.node.size}
 }
 
 // Size is the number of bytes of the file.

@@ -68,9 +68,12 @@ func TestNewStoreIsDoubted(t *testing.T) {
 	ok(t, err)
 	ok(t, os.Chtimes(filepath.Join(c, syncedFile), synced.ModTime(), synced.ModTime()))
 	ok(t, os.WriteFile(blockFile(t, c, young), make([]byte, 10_000), 0o600))
-	whole, err := open(t, c).Complete(t.Context(), young)
+	cut := open(t, c)
+	whole, err := cut.Complete(t.Context(), young)
 	ok(t, err)
 	equal(t, "complete without its bytes", whole, false)
+	equal(t, "doubted when it was made", s.Doubted(), false)
+	equal(t, "doubted after the cut", cut.Doubted(), true)
 }
 
 // TestLayoutWithoutBytes has a loss of power after the first start.

@@ -43,6 +43,7 @@ func (s *Store) Scrub(ctx context.Context, o ScrubOptions, report func(damaged p
 	}
 	defer release()
 	s.recent.clear() // it is the disk that counts
+	s.fresh.clear()
 	r := scrubbing{store: s, report: report, progress: o.Progress, pace: newPace(o.BytesPerSecond)}
 	err = s.smallNames(ctx, func(c protocol.CID) error { return r.check(ctx, c) })
 	if err == nil {

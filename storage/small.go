@@ -31,18 +31,25 @@ func (s *Store) size(ctx context.Context, c protocol.CID) (int, error) {
 	return s.data.GetSize(ctx, blockKey(c))
 }
 
-// smallSize is the size of a small block, which lies in the database alone, or -1 if it is
-// not here.
-func (s *Store) smallSize(c protocol.CID) (int, error) {
-	data, done, err := s.meta.Get(smallKey(c))
-	if errors.Is(err, pebble.ErrNotFound) {
-		return -1, nil
-	}
+// smallSizes are the sizes of small blocks, which lie in the database alone, or -1 of those
+// that are not here. Sorted by name, the blocks cost one pass through its tables.
+func (s *Store) smallSizes(blocks []Block) ([]int, error) {
+	// Most are new, so the filters of the largest tables pay too, which Get leaves unread.
+	it, err := s.meta.NewIter(&pebble.IterOptions{UseL6Filters: true})
 	if err != nil {
-		return 0, fmt.Errorf("looking for block %s: %w", c, err)
+		return nil, fmt.Errorf("looking for blocks: %w", err)
 	}
-	defer done.Close() // it was only looked at
-	return len(data), nil
+	defer it.Close() // its errors are asked for below
+	sizes := make([]int, len(blocks))
+	for i, b := range blocks {
+		if sizes[i] = -1; it.SeekPrefixGE(smallKey(b.CID)) { // the prefix is the whole key
+			sizes[i] = len(it.Value())
+		}
+		if err := it.Error(); err != nil {
+			return nil, fmt.Errorf("looking for block %s: %w", b.CID, err)
+		}
+	}
+	return sizes, nil
 }
 
 // load is a block's bytes as they lie on the disk. It fails with ErrNotFound.
@@ -61,6 +68,9 @@ func (s *Store) load(ctx context.Context, c protocol.CID) ([]byte, error) {
 }
 
 func (s *Store) small(c protocol.CID) ([]byte, error) {
+	if data, known := s.fresh.get(c); known {
+		return data, nil
+	}
 	data, err := s.read(smallKey(c))
 	if errors.Is(err, ErrNotFound) {
 		return nil, datastore.ErrNotFound
@@ -76,6 +86,7 @@ func (s *Store) save(ctx context.Context, c protocol.CID, data []byte) error {
 }
 
 func (s *Store) erase(ctx context.Context, c protocol.CID) error {
+	s.fresh.clear()
 	_, err := s.small(c)
 	if err == nil {
 		err = s.meta.Delete(smallKey(c), pebble.Sync)

@@ -3,6 +3,7 @@ package storage
 import (
 	"context"
 	"fmt"
+	"io"
 	"strings"
 
 	lru "github.com/hashicorp/golang-lru/v2"
@@ -15,6 +16,7 @@ import (
 const (
 	keepTables = 8
 	keepPages  = 256
+	keepRoots  = 8
 )
 
 // Splits finds splits and remembers the tables and pages that it has read: of a job with
@@ -23,13 +25,30 @@ const (
 type Splits struct {
 	tables *lru.Cache[protocol.CID, *protocol.SplitTable]
 	pages  *lru.Cache[protocol.CID, *protocol.SplitPage]
+	roots  *lru.Cache[protocol.CID, span] // of the files that splits lie in
 }
 
 // NewSplits returns a Splits that has read nothing yet.
 func NewSplits() *Splits {
 	tables, _ := lru.New[protocol.CID, *protocol.SplitTable](keepTables) // fails below a size of one only
 	pages, _ := lru.New[protocol.CID, *protocol.SplitPage](keepPages)
-	return &Splits{tables, pages}
+	roots, _ := lru.New[protocol.CID, span](keepRoots)
+	return &Splits{tables, pages, roots}
+}
+
+// Open is Split.Open that decodes the root of a file, which may have a thousand links, once
+// for all of its splits.
+func (s *Splits) Open(ctx context.Context, g Getter, split Split) io.ReadCloser {
+	return split.reader(func(c protocol.CID) (*File, error) {
+		if root, known := s.roots.Get(c); known {
+			return fileOf(ctx, g, root), nil
+		}
+		f, err := NewFile(ctx, g, c)
+		if err == nil && len(f.root.node.links) > 0 {
+			s.roots.Add(c, f.root)
+		}
+		return f, err
+	})
 }
 
 // remembered is a document that was read before, or is read by g.

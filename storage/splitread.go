@@ -19,15 +19,18 @@ import (
 // leave in it. Only the blocks that are needed are read, with ctx; close it
 // when it is not read to its end.
 func (s Split) Open(ctx context.Context, g Getter) io.ReadCloser {
-	return &splitReader{ctx: ctx, get: g, todo: s.Ranges, record: s.Record, text: s.Text}
+	return s.reader(func(c protocol.CID) (*File, error) { return NewFile(ctx, g, c) })
+}
+
+func (s Split) reader(openFile func(protocol.CID) (*File, error)) *splitReader {
+	return &splitReader{openFile: openFile, todo: s.Ranges, record: s.Record, text: s.Text}
 }
 
 type splitReader struct {
-	ctx    context.Context // io.Reader has no room for one; see File
-	get    Getter
-	todo   []protocol.Range
-	record int64
-	text   bool
+	openFile func(protocol.CID) (*File, error)
+	todo     []protocol.Range
+	record   int64
+	text     bool
 
 	stream io.Reader // of a range that is not lines of a plain file; nil otherwise
 	unpack io.Closer // behind stream, if it was compressed
@@ -75,7 +78,7 @@ func (s *splitReader) open() error {
 	if r.Length == 0 {
 		return nil
 	}
-	f, err := NewFile(s.ctx, s.get, r.File)
+	f, err := s.openFile(r.File)
 	if err != nil {
 		return err
 	}

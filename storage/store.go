@@ -60,6 +60,7 @@ type Store struct {
 	counted       atomic.Bool // blocks and bytes are what is on the disk
 	named         atomic.Bool // what is to be kept is: see Named
 	recent        recent
+	fresh         fresh
 	proven        *proven
 
 	writing [stripes]sync.Mutex // of blocks, by the last byte of their CID
@@ -136,6 +137,8 @@ func (s *Store) open(volatile bool) error {
 			return err
 		}
 	}
+	_, err = os.Stat(filepath.Join(s.dir, metaDir))
+	isNew := errors.Is(err, os.ErrNotExist)
 	if s.data, err = openBlocks(filepath.Join(s.dir, "blocks")); err != nil {
 		return err
 	}
@@ -154,6 +157,9 @@ func (s *Store) open(volatile bool) error {
 	}
 	if err := s.loadCounts(); err != nil {
 		return err
+	}
+	if isNew && s.blocks.Load() == 0 { // it has never been closed, and has lost nothing
+		s.doubted = false
 	}
 	s.flush.touch() // what was here may not be on the disk itself
 	return nil

@@ -49,7 +49,7 @@ func unpack(r io.Reader, how protocol.Pack) (io.ReadCloser, error) {
 const (
 	unpackBuffer = 64 << 10
 	// lineBuffer is the least that a reader of lines reads at once.
-	lineBuffer = 4 << 10
+	lineBuffer = 256
 	// maxWindow bounds what unpacking may hold, whatever the file says.
 	maxWindow = 128 << 20
 )

@@ -50,8 +50,7 @@ type Invocation struct {
 	Index, Tasks int         // which task of its stage this is, and of how many
 	Streams      []io.Reader // what it reads, where it takes arguments: one for each stage, if side by side
 
-	t   *running
-	env []string
+	t *running
 }
 
 // Beside opens all results of the i-th of the stages that lie beside.
@@ -81,10 +80,10 @@ func Of(ctx context.Context) *Invocation {
 // was given ctx; "" when there is none.
 func Getenv(ctx context.Context, name string) string {
 	v := Of(ctx)
-	if v == nil {
+	if v == nil || v.t == nil {
 		return ""
 	}
-	for _, e := range slices.Backward(v.env) { // the last one counts, as for a command
+	for _, e := range slices.Backward(v.t.env()) { // the last one counts, as for a command
 		if key, value, _ := strings.Cut(e, "="); key == name {
 			return value
 		}

@@ -17,7 +17,7 @@ import (
 // leastBuffer those of a task that reads little.
 const (
 	programBuffer = 64 << 10
-	leastBuffer   = 1 << 10
+	leastBuffer   = 256
 )
 
 // inputBuffer is how much a program's input is buffered: no more than a split has, since
@@ -95,7 +95,7 @@ func (t *running) start(ctx context.Context, p *protocol.Program, from reads, st
 		if !ok {
 			return nil, &guest.Error{Kind: protocol.FailLoad, Text: fmt.Sprintf("the function %q is not registered on this node", p.Func)}
 		}
-		ctx = withInvocation(ctx, &Invocation{Args: p.Args, Index: t.w.Task.Index, Tasks: t.stage.Tasks, Streams: streams, t: t, env: t.env()})
+		ctx = withInvocation(ctx, &Invocation{Args: p.Args, Index: t.w.Task.Index, Tasks: t.stage.Tasks, Streams: streams, t: t})
 		return runFunc(ctx, &t.r.strays, p.Func, f, t.w.Manifest.Limits, t.listener(), streams[0], out)
 	case protocol.Builtin:
 		return runFunc(ctx, &t.r.strays, p.Func, t.operation(p, from, streams), t.w.Manifest.Limits, t.listener(), streams[0], out)

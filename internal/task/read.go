@@ -66,7 +66,7 @@ func (t *running) openSplit(ctx context.Context, in *intake) error {
 	}
 	in.from.Ranges = split.Ranges
 	t.split = split
-	r := split.Open(ctx, t.get)
+	r := t.r.splits.Open(ctx, t.get, split)
 	in.closers = append(in.closers, r)
 	in.streams = []io.Reader{inputReader{r: r, failure: func(err error) error { return t.get.failure(root, err) }}}
 	return nil

@@ -2,14 +2,11 @@ package task
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"errors"
 	"io"
-	"os"
 	"sync"
 
-	"github.com/meshnode/meshnode/internal/shuffle"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -114,47 +111,4 @@ func (t *running) group(ctx context.Context, from reads, steps []protocol.Progra
 		}
 	}
 	return errors.Join(errs...)
-}
-
-// overflow keeps what is written, in memory while it fits, else in scratch.
-type overflow struct {
-	dir    string
-	memory int64
-
-	held []byte
-	file *os.File
-}
-
-func (o *overflow) Write(p []byte) (int, error) {
-	if o.file == nil && int64(len(o.held)+len(p)) <= o.memory {
-		o.held = append(o.held, p...)
-		return len(p), nil
-	}
-	if o.file == nil {
-		f, err := shuffle.Scratch(o.dir)
-		if err != nil {
-			return 0, err
-		}
-		o.file = f
-		if _, err := f.Write(o.held); err != nil {
-			return 0, err
-		}
-		o.held = nil
-	}
-	return o.file.Write(p)
-}
-
-// reader reads all that was written.
-func (o *overflow) reader() (io.Reader, error) {
-	if o.file == nil {
-		return bytes.NewReader(o.held), nil
-	}
-	_, err := o.file.Seek(0, io.SeekStart)
-	return o.file, err
-}
-
-func (o *overflow) close() {
-	if o.file != nil {
-		_ = o.file.Close() // it has no name: nothing can stay
-	}
 }

@@ -1,0 +1,29 @@
+package task
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"testing/iotest"
+)
+
+func TestOverflowGivesWhatItTook(t *testing.T) {
+	for _, size := range []int{0, 1, programBuffer - 1, programBuffer, programBuffer + 1, 2 * programBuffer, 2*programBuffer + 1} {
+		data := make([]byte, size)
+		_, _ = rand.NewChaCha8([32]byte{}).Read(data)
+		o := &overflow{dir: t.TempDir(), memory: 2 * programBuffer}
+		for part := range slices.Chunk(data, 50_000) {
+			if _, err := o.Write(part); err != nil {
+				t.Fatal(err)
+			}
+		}
+		r, err := o.reader()
+		if err == nil {
+			err = iotest.TestReader(iotest.HalfReader(r), data)
+		}
+		if spilled := o.file != nil; err != nil || spilled != (size > 2*programBuffer) {
+			t.Errorf("%d bytes, spilled %v: %.200v", size, spilled, err)
+		}
+		o.close()
+	}
+}
