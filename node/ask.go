@@ -2,10 +2,12 @@ package node
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/meshnode/meshnode/internal/wire"
 	"github.com/meshnode/meshnode/protocol"
@@ -38,20 +40,44 @@ func (n *Node) askBlocks(job protocol.CID, vouchers map[protocol.CID]protocol.Si
 		return wire.ReplyOf(answer), err
 	}
 	return func(ctx context.Context, a scheduler.Ask) (scheduler.Reply, error) {
-		ask, all := hold, scheduler.Reply{}
 		if a.Question == scheduler.AskHeld {
-			ask = held
+			return askInParts(ctx, a, heldAtOnce, held)
 		}
-		for roots, blocks := range inCalls(a.Roots, a.Blocks) {
-			r, err := ask(ctx, a, roots, blocks)
-			if err != nil {
-				return r, err
-			}
-			all.Draining, all.Full = all.Draining || r.Draining, all.Full || r.Full
-			all.Boot, all.Held = r.Boot, append(all.Held, r.Held...)
-		}
-		return all, nil
+		return askInParts(ctx, a, 1, hold)
 	}
+}
+
+// heldAtOnce is how many parts of one question what a node holds are under way together: one
+// after another, the results of a large job would take hundreds of round trips.
+const heldAtOnce = 8
+
+// askInParts puts a question in as many calls as it needs, and joins their answers.
+func askInParts(ctx context.Context, a scheduler.Ask, atOnce int, ask func(ctx context.Context, a scheduler.Ask, roots, blocks []protocol.CID) (scheduler.Reply, error)) (scheduler.Reply, error) {
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(atOnce)
+	var replies []*scheduler.Reply
+	for roots, blocks := range inCalls(a.Roots, a.Blocks) {
+		r := new(scheduler.Reply)
+		replies = append(replies, r)
+		group.Go(func() (err error) {
+			if err = ctx.Err(); err == nil {
+				*r, err = ask(ctx, a, roots, blocks)
+			}
+			return err
+		})
+	}
+	err := group.Wait()
+	all := scheduler.Reply{Boot: replies[0].Boot}
+	for _, r := range replies {
+		all.Draining, all.Full, all.Held = all.Draining || r.Draining, all.Full || r.Full, append(all.Held, r.Held...)
+		if err == nil && r.Boot != all.Boot {
+			err = errors.New("it was started anew while it answered")
+		}
+	}
+	if err != nil {
+		all.Held = nil
+	}
+	return all, err
 }
 
 // unixOf is how a time travels of which only the second counts; 0 for the zero time.

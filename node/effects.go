@@ -19,12 +19,16 @@ func (l *loop) perform(now time.Time, effects []scheduler.Effect) {
 		case scheduler.Send:
 			l.send(e.To, e.Message)
 		case scheduler.Start:
-			l.begin(e)
+			l.begin(now, e)
 		case scheduler.Fetch:
 			l.fetch(e)
 		case scheduler.Stop:
-			if cancel := l.running[e.Job][e.Task]; cancel != nil {
-				cancel()
+			if t := l.running[jobTask{e.Job, e.Task}]; t != nil {
+				t.cancel()
+			}
+		case scheduler.Recall:
+			if t := l.running[jobTask{e.Job, e.Task}]; t != nil {
+				l.collect(now, t.span)
 			}
 		case scheduler.Granted:
 			if granted := l.granted[e.Slot]; granted != nil {
@@ -67,31 +71,6 @@ func (l *loop) gaveBack(e scheduler.GaveBack) {
 	}
 }
 
-// begin runs a task.
-func (l *loop) begin(e scheduler.Start) {
-	j := l.jobs[e.Job]
-	if j == nil {
-		return
-	}
-	if scheduler.LifeOf(j.plan.Manifest, l.n.absolute()) != scheduler.Running {
-		now := time.Now()
-		l.halt(now, e.Job)
-		l.endedRun(now, e.Job, e.Task, 0)
-		l.worker.Told(e.Job, e.Task)
-		return
-	}
-	ctx, cancel := context.WithCancel(l.n.ctx)
-	if l.running[e.Job] == nil {
-		l.running[e.Job] = map[protocol.Key]context.CancelFunc{}
-	}
-	l.running[e.Job][e.Task] = cancel
-	m := j.plan.Manifest
-	l.n.crew.run(l.n.ctx, func() {
-		defer cancel()
-		l.n.work(ctx, e, m)
-	})
-}
-
 // fetch brings what tasks that wait here read, unless enough is being fetched: each will
 // bring what it lacks.
 func (l *loop) fetch(e scheduler.Fetch) {
@@ -118,18 +97,6 @@ const (
 	maxFetching = 8
 	fetchWait   = time.Minute
 )
-
-// endedRun notes that a task's run is over: its slot is free. It reports
-// whether nothing is left to run here.
-func (l *loop) endedRun(now time.Time, id protocol.CID, k protocol.Key, took time.Duration) (last bool) {
-	delete(l.running[id], k)
-	if len(l.running[id]) == 0 {
-		delete(l.running, id)
-	}
-	l.perform(now, l.worker.Ended(now, id, k, took))
-	running, _ := l.worker.Load()
-	return running == 0
-}
 
 // state signs a fact of this node's and spreads it.
 func (l *loop) state(now time.Time, f protocol.Fact) {
@@ -249,7 +216,7 @@ func (l *loop) add(now time.Time, j *job, o opened) {
 		j.keep(l.n, append(receiptsOnDisk(j.plan.Job, receipts), facts...))
 	}
 	if stopped && !j.ended {
-		l.stop(j)
+		l.stop(now, j)
 	}
 	l.perform(now, events)
 	if !j.ended && j.plan.Ended() != nil {
@@ -275,8 +242,8 @@ func (l *loop) end(now time.Time, j *job) {
 }
 
 // stop acts on a job's being stopped: nothing that waits here begins any more.
-func (l *loop) stop(j *job) {
-	l.worker.Unqueue(j.plan.Job)
+func (l *loop) stop(now time.Time, j *job) {
+	l.perform(now, l.worker.Unqueue(j.plan.Job))
 	l.spread(j, protocol.Stopped)
 }
 

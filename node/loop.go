@@ -45,7 +45,7 @@ type loop struct {
 	courier   *scheduler.Courier
 	clock     *scheduler.Clock
 	jobs      map[protocol.CID]*job
-	running   map[protocol.CID]map[protocol.Key]context.CancelFunc
+	running   map[jobTask]*started
 	nodes     []scheduler.Node            // of this region, with its guests
 	abroad    map[string][]scheduler.Node // of other regions whose jobs have work here
 	guests    guests
@@ -80,7 +80,7 @@ func newLoop(n *Node) *loop {
 	return &loop{
 		n: n, events: make(chan func(time.Time), maxEvents), done: make(chan struct{}),
 		worker: scheduler.NewWorker(n.cfg.Slots, n.cfg.Memory, randomSource()), courier: scheduler.NewCourier(rand.Uint64() >> 1), clock: scheduler.NewClock(),
-		jobs: map[protocol.CID]*job{}, running: map[protocol.CID]map[protocol.Key]context.CancelFunc{},
+		jobs: map[protocol.CID]*job{}, running: map[jobTask]*started{},
 		guests: guests{by: map[peer.ID]*borrowed{}}, granted: map[uint64]chan struct{}{},
 	}
 }
@@ -316,9 +316,7 @@ func (l *loop) room() bool {
 
 // stopAll ends what runs here.
 func (l *loop) stopAll() {
-	for _, tasks := range l.running {
-		for _, cancel := range tasks {
-			cancel()
-		}
+	for _, t := range l.running {
+		t.cancel()
 	}
 }

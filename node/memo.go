@@ -12,7 +12,6 @@ import (
 	"github.com/meshnode/meshnode/internal/task"
 	"github.com/meshnode/meshnode/internal/wire"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/scheduler"
 )
 
 // What a task of a job with Policy.Memo gave is remembered in the region under all that
@@ -38,11 +37,11 @@ type given struct {
 
 // recipeOf is where the result of a task is remembered, nil where it is not: tasks of other
 // regions' jobs are computed.
-func (n *Node) recipeOf(ctx context.Context, e scheduler.Start, m *protocol.Manifest) *protocol.EntryName {
-	if !m.Policy.Memo || !n.isOwn(m.Region) {
+func (n *Node) recipeOf(ctx context.Context, w task.Work) *protocol.EntryName {
+	if !w.Manifest.Policy.Memo || !n.isOwn(w.Manifest.Region) {
 		return nil
 	}
-	recipe, known := n.runner.Recipe(ctx, task.Work{Job: e.Job, Manifest: m, Task: e.Task, Inputs: e.Inputs})
+	recipe, known := n.runner.Recipe(ctx, w)
 	if !known {
 		return nil
 	}

@@ -16,7 +16,6 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/pnet"
-	"golang.org/x/sync/semaphore"
 
 	"github.com/meshnode/meshnode/internal/entries"
 	"github.com/meshnode/meshnode/internal/exchange"
@@ -45,8 +44,6 @@ type Node struct {
 	runner    *task.Runner
 	wire      *wire.Wire
 	loop      *loop
-	crew      *crew
-	slots     *semaphore.Weighted // of tasks that run
 	answering *answering
 	pipes     pipes
 	voices    voices
@@ -67,7 +64,7 @@ type Node struct {
 	// clockOffset is how far ahead of this node's clock the time is that it goes
 	// by for what is absolute, in nanoseconds; the loop sets it.
 	clockOffset atomic.Int64
-	finished    chan ended    // runs on their way to the stewards
+	finished    chan []ended  // runs on their way to the stewards
 	holding     chan struct{} // a place for each fetch done for others
 	fetching    chan struct{} // and for each done for what waits here
 
@@ -92,7 +89,7 @@ type Node struct {
 // storeFolder is where a node's store is, in its directory.
 const storeFolder = "store"
 
-// maxFinished bounds the runs that wait for their receipts to be signed.
+// maxFinished bounds the spans that wait for their receipts to be signed.
 const maxFinished = 256
 
 // New opens a node's directory and prepares the node; nothing is sent before
@@ -123,7 +120,7 @@ func New(cfg Config) (*Node, error) {
 	}
 	n := &Node{
 		cfg: cfg, swarmKey: swarmKey, boot: rand.Uint64() | 1, log: cfg.Logger, store: store,
-		finished: make(chan ended, maxFinished), holding: make(chan struct{}, maxHolds), fetching: make(chan struct{}, maxFetching),
+		finished: make(chan []ended, maxFinished), holding: make(chan struct{}, maxHolds), fetching: make(chan struct{}, maxFetching),
 		leave: make(chan struct{}), ended: make(chan struct{}), resumed: make(chan struct{}),
 		short: newShortage(), later: newLater(), pressed: make(chan struct{}, 1),
 	}
@@ -173,7 +170,7 @@ func (n *Node) build() error {
 		Host: m.Host(), Logger: n.log, Receive: n.receive, About: n.about, Allow: m.IsMember, Refused: n.refused.Add,
 		Alive: m.Alive, Changed: m.Changed, While: m.While, Trip: m.RoundTrip, SentTo: n.exchange.SentTo,
 	})
-	n.loop, n.crew, n.slots = newLoop(n), newCrew(&n.wg), semaphore.NewWeighted(int64(n.cfg.Slots))
+	n.loop = newLoop(n)
 	n.answering = newAnswering(n)
 	n.entries = entries.New(entries.Config{
 		ID: n.id, Boot: n.boot, Mesh: m, Wire: n.wire, Store: n.store.Entries(), Logger: n.log,

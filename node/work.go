@@ -24,77 +24,57 @@ type ended struct {
 	manifest *protocol.Manifest // of its job
 	last     bool               // nothing runs here any more, for which its receipt could wait
 
+	// With either of these, the receipt names the run and no result.
+	calledOff bool
+	failure   *protocol.Failure
+
 	recipe  *protocol.EntryName // under which it is to be remembered; nil for nowhere
 	holders []peer.ID           // of a result that was reused and is not here
 }
 
-// work runs one task to its end and hands over what came of it.
-func (n *Node) work(ctx context.Context, e scheduler.Start, m *protocol.Manifest) {
-	defer n.store.Guard(inputsOf(e))()
-	began, recipe := time.Now(), n.recipeOf(ctx, e, m)
-	if recipe != nil {
-		if old, ok := n.recall(ctx, *recipe); ok && ctx.Err() == nil {
-			n.gave(ctx, e, ended{manifest: m, holders: old.holders}, old.Output, old.log, time.Since(began))
-			return
+// work runs one task to its end, unless it was called off.
+func (n *Node) work(ctx context.Context, w task.Work) ended {
+	inputs := make([]protocol.CID, len(w.Inputs))
+	for i, in := range w.Inputs {
+		inputs[i] = in.CID
+	}
+	e := ended{manifest: w.Manifest, receipt: protocol.Receipt{Job: w.Job, Task: w.Task, Inputs: protocol.InputsDigest(w.Task.Index, inputs), Worker: n.id}}
+	if ctx.Err() != nil {
+		return e
+	}
+	defer n.store.Guard(inputs)()
+	began := time.Now()
+	if e.recipe = n.recipeOf(ctx, w); e.recipe != nil {
+		if old, ok := n.recall(ctx, *e.recipe); ok {
+			e.recipe, e.holders, e.receipt.Took = nil, old.holders, time.Since(began)
+			e.gave(old.Output, old.log)
+			return e
 		}
+		began = time.Now()
 	}
-	slots := int64(min(max(1, scheduler.NeedsOf(m, e.Task.Stage).Cores), n.cfg.Slots))
-	if n.slots.Acquire(ctx, slots) != nil { // short tasks are started ahead of their turn
-		slots = 0
-	}
-	began = time.Now()
-	voice := n.voices.begin(e.Job, e.Task)
-	out, err := n.runner.Run(ctx, task.Work{Job: e.Job, Manifest: m, Task: e.Task, Inputs: e.Inputs, Voice: voice})
-	n.slots.Release(slots)
-	if ctx.Err() != nil {
-		n.voices.end(voice, nil) // it was called off, and has not failed
-	} else {
-		n.voices.end(voice, err)
-	}
+	voice := n.voices.begin(w.Job, w.Task)
+	w.Voice = voice
+	out, err := n.runner.Run(ctx, w)
 	if err == nil && n.faults.Lies {
-		out, err = n.falsify(e.Task, out)
+		out, err = n.falsify(w.Task, out)
 	}
-	took := time.Since(began)
-	if err == nil && ctx.Err() == nil {
-		n.gave(ctx, e, ended{manifest: m, recipe: recipe}, out, n.keepLog(out.Log), took)
-		return
+	e.receipt.Took = time.Since(began)
+	switch {
+	case ctx.Err() != nil:
+		err = nil // it was called off, and has not failed
+	case err != nil:
+		e.failure = n.failure(&e.receipt, err)
+	default:
+		e.gave(out, n.keepLog(out.Log))
 	}
-	n.loop.do(n.ctx, func(now time.Time) { n.loop.endedRun(now, e.Job, e.Task, took) })
-	if ctx.Err() != nil {
-		n.loop.post(n.ctx, func(time.Time) { n.loop.worker.Told(e.Job, e.Task) })
-		return
-	}
-	n.failed(e.Job, e.Task, inputsDigest(e), err)
+	n.voices.end(voice, err)
+	return e
 }
 
-// gave hands over what a task gave.
-func (n *Node) gave(ctx context.Context, e scheduler.Start, of ended, out task.Output, log protocol.CID, took time.Duration) {
-	n.loop.do(n.ctx, func(now time.Time) { of.last = n.loop.endedRun(now, e.Job, e.Task, took) })
-	if ctx.Err() != nil { // it was called off
-		n.loop.post(n.ctx, func(time.Time) { n.loop.worker.Told(e.Job, e.Task) })
-		return
-	}
-	of.receipt = protocol.Receipt{
-		Job: e.Job, Task: e.Task, Inputs: inputsDigest(e), Result: out.Result, Size: out.Size,
-		Log: log, Worker: n.id, Took: took, Block: out.Block, Counters: out.Counters,
-	}
-	select {
-	case n.finished <- of:
-	case <-n.ctx.Done():
-	}
-}
-
-// inputsDigest is the digest of what the task has read.
-func inputsDigest(e scheduler.Start) protocol.Digest {
-	return protocol.InputsDigest(e.Task.Index, inputsOf(e))
-}
-
-func inputsOf(e scheduler.Start) []protocol.CID {
-	cids := make([]protocol.CID, len(e.Inputs))
-	for i, in := range e.Inputs {
-		cids[i] = in.CID
-	}
-	return cids
+// gave notes what the task gave.
+func (e *ended) gave(out task.Output, log protocol.CID) {
+	r := &e.receipt
+	r.Result, r.Size, r.Block, r.Counters, r.Log = out.Result, out.Size, out.Block, out.Counters, log
 }
 
 // keepLog stores a task's log as a file and returns its CID; the zero CID for
@@ -111,24 +91,20 @@ func (n *Node) keepLog(log []byte) protocol.CID {
 	return c
 }
 
-// failed states that a run failed.
-func (n *Node) failed(job protocol.CID, k protocol.Key, inputs protocol.Digest, err error) {
+// failure describes the run that would have given r.
+func (n *Node) failure(r *protocol.Receipt, err error) *protocol.Failure {
 	var f *task.Failed
 	if !errors.As(err, &f) {
 		f = &task.Failed{Kind: protocol.FailHost, Text: err.Error()}
 	}
 	run := &protocol.Failure{
-		Task: k, Inputs: inputs, Kind: f.Kind, Code: f.Code, Lost: f.Lost,
+		Task: r.Task, Inputs: r.Inputs, Kind: f.Kind, Code: f.Code, Lost: f.Lost,
 		Text: protocol.Cut(f.Text, protocol.MaxText/2), Tail: tail(f.Log), Log: n.keepLog(f.Log),
 	}
 	if run.Kind == protocol.FailHost && errors.Is(err, storage.ErrFull) {
 		run.Code = protocol.NoRoom
 	}
-	n.log.Info("task failed", "job", job, "task", k, "kind", f.Kind, "error", f.Text)
-	n.loop.post(n.ctx, func(now time.Time) {
-		n.loop.state(now, protocol.Fact{Job: job, Kind: protocol.FailedRun, At: now, Run: run})
-		n.loop.worker.Told(job, k)
-	})
+	return run
 }
 
 // tailLines is how many lines of a failed task's log people are shown.
@@ -151,28 +127,25 @@ func tail(log []byte) []byte {
 // deliver signs receipts in batches, has large results copied to where they
 // belong, and gives the receipts to the loop for the stewards.
 func (n *Node) deliver() {
+	var batch []ended
+	var flush <-chan time.Time // when the first of them has waited enough
 	for {
-		var batch []ended
+		all := true
 		select {
-		case e := <-n.finished:
-			batch = append(batch, e)
+		case more := <-n.finished:
+			batch, all = append(batch, more...), more[len(more)-1].last
+		case <-flush:
 		case <-n.ctx.Done():
 			return
 		}
-		flush := time.NewTimer(protocol.DoneFlush)
-	collect:
-		for len(batch) < protocol.MaxReceiptBatch && !batch[len(batch)-1].last {
-			select {
-			case e := <-n.finished:
-				batch = append(batch, e)
-			case <-flush.C:
-				break collect
-			case <-n.ctx.Done():
-				return
-			}
+		for len(batch) >= protocol.MaxReceiptBatch || all && len(batch) > 0 {
+			size := min(len(batch), protocol.MaxReceiptBatch)
+			n.deliverBatch(batch[:size])
+			batch, flush = slices.Delete(batch, 0, size), nil
 		}
-		flush.Stop()
-		n.deliverBatch(batch)
+		if len(batch) > 0 && flush == nil {
+			flush = time.After(protocol.DoneFlush)
+		}
 	}
 }
 
@@ -185,7 +158,8 @@ func (n *Node) deliverBatch(batch []ended) {
 	}
 	if err := n.store.PutBlocks(n.ctx, small); err != nil {
 		for _, e := range batch {
-			n.failed(e.receipt.Job, e.receipt.Task, e.receipt.Inputs, fmt.Errorf("storing the output: %w", err))
+			run := n.failure(&e.receipt, fmt.Errorf("storing the output: %w", err))
+			n.loop.post(n.ctx, func(now time.Time) { n.loop.failed(now, e.receipt.Job, run) })
 		}
 		return
 	}

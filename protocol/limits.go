@@ -172,7 +172,9 @@ const (
 // do not speak.
 const (
 	// JobProtocol carries the one-way messages of messages.go.
-	JobProtocol = "/meshnode/job/2"
+	JobProtocol = "/meshnode/job/3"
+	// JobProtocol2 carries the same without spans, to and from nodes that know no other.
+	JobProtocol2 = "/meshnode/job/2"
 	// CallProtocol carries calls.
 	CallProtocol = "/meshnode/call/1"
 	// BlockProtocol moves blocks.

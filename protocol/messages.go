@@ -76,6 +76,7 @@ type Award struct {
 	Turn        Turn      `cbor:"4,keyasint"`
 	// Common is what each of the tasks reads that names no inputs of its own.
 	Common []Input `cbor:"5,keyasint,omitempty"`
+	Folded
 }
 
 // Awarded is one task with everything it needs to begin.
@@ -109,6 +110,7 @@ type Claim struct {
 	Job     CID   `cbor:"1,keyasint"`
 	Tasks   []Key `cbor:"2,keyasint"`
 	Running int   `cbor:"3,keyasint"` // how many of Tasks, from the first, run now
+	Folded
 }
 
 // Done brings receipts and failed runs to a steward. Its receiver answers with
@@ -158,6 +160,7 @@ type Loot struct {
 	Turn   Turn      `cbor:"4,keyasint"`
 	Last   bool      `cbor:"5,keyasint"`
 	Common []Input   `cbor:"6,keyasint,omitempty"` // as that of an Award
+	Folded
 }
 
 // Stolen tells a steward that its sender now holds tasks that From held.
@@ -165,12 +168,14 @@ type Stolen struct {
 	Job   CID     `cbor:"1,keyasint"`
 	From  peer.ID `cbor:"2,keyasint,omitempty"`
 	Tasks []Key   `cbor:"3,keyasint"`
+	Folded
 }
 
 // Release tells a worker that tasks which it holds are done elsewhere.
 type Release struct {
 	Job   CID   `cbor:"1,keyasint"`
 	Tasks []Key `cbor:"2,keyasint"`
+	Folded
 }
 
 // Return tells a steward that its sender gives back tasks which it holds, since
@@ -178,6 +183,7 @@ type Release struct {
 type Return struct {
 	Job   CID   `cbor:"1,keyasint"`
 	Tasks []Key `cbor:"2,keyasint"`
+	Folded
 }
 
 // Message is any of the messages above.
@@ -212,7 +218,10 @@ func MessageName(kind byte) string {
 }
 
 // EncodeMessage returns m behind one byte that says what it is.
-func EncodeMessage(m Message) []byte { return append([]byte{m.kind()}, Encode(m)...) }
+func EncodeMessage(m Message) []byte { return EncodeUnfolded(fold(m)) }
+
+// EncodeUnfolded is EncodeMessage for JobProtocol2, which names tasks one by one.
+func EncodeUnfolded(m Message) []byte { return append([]byte{m.kind()}, Encode(m)...) }
 
 // DecodeMessage reverses EncodeMessage and checks the message's bounds. It
 // does not check signatures: what is signed has a type of its own.
@@ -232,7 +241,7 @@ func DecodeMessage(b []byte) (Message, error) {
 	if err := decodeMessage(b[1:], m); err != nil {
 		return nil, err
 	}
-	if !m.bounded() {
+	if unfold(m) != nil || !m.bounded() {
 		return nil, fmt.Errorf("decoding a %T: %w", m, ErrBounds)
 	}
 	return m, nil

@@ -1,8 +1,5 @@
 package protocol
 
-// Span is a run of tasks of one stage.
-type Span struct{ Stage, From, Count int }
-
 // Arity is how many results, next to each other in the list that a stage reads,
 // one of its tasks reads; 0 where each reads of all of them, or side by side.
 func (s *Stage) Arity() int {
@@ -28,18 +25,18 @@ func Reads(stages []Stage, k Key) (list, beside []Span) {
 		tasks := stages[from].Tasks
 		switch {
 		case s.Kind == ZipStage:
-			list = append(list, Span{from, k.Index, 1})
+			list = append(list, Span{Stage: from, From: k.Index, Count: 1})
 		case n == 0:
-			list = append(list, Span{from, 0, tasks})
+			list = append(list, Span{Stage: from, Count: tasks})
 		default:
 			if begin, end := max(first, offset), min(first+n, offset+tasks); begin < end {
-				list = append(list, Span{from, begin - offset, end - begin})
+				list = append(list, Span{Stage: from, From: begin - offset, Count: end - begin})
 			}
 		}
 		offset += tasks
 	}
 	for _, from := range s.Beside {
-		beside = append(beside, Span{from, 0, stages[from].Tasks})
+		beside = append(beside, Span{Stage: from, Count: stages[from].Tasks})
 	}
 	return list, beside
 }

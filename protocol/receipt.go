@@ -95,13 +95,16 @@ func AddCounter(list []Counter, c Counter) ([]Counter, bool) {
 }
 
 // InputsDigest is the digest of what a task reads: the CIDs in their order and
-// the task's index, since tasks of one stage may share their inputs.
+// the task's index, since tasks of one stage may share their inputs. It is that of the
+// CBOR array [index, inputs], of which only the index is encoded anew for each task of a
+// stage that reads splits: every steward does this for every receipt.
 func InputsDigest(index int, inputs []CID) Digest {
-	return sha256.Sum256(Encode(struct {
-		_      struct{} `cbor:",toarray"`
-		Index  int
-		Inputs []CID
-	}{Index: index, Inputs: inputs}))
+	if len(inputs) != 1 || !inputs[0].Defined() {
+		return sha256.Sum256(Encode([]any{index, inputs}))
+	}
+	b := append(make([]byte, 0, sha256.BlockSize), arrayHead+2)
+	b = append(append(b, Encode(index)...), arrayHead+1)
+	return sha256.Sum256(append(append(b, cborLink...), inputs[0]...))
 }
 
 // SignedReceipt is a receipt with what proves it. Those that were signed together share

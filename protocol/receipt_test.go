@@ -1,6 +1,7 @@
 package protocol
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"reflect"
@@ -147,6 +148,22 @@ func TestReceiptsOutOfBoundsAreRefused(t *testing.T) {
 		change(&receipts[0])
 		if _, err := signReceipts(t, receipts, key)[0].Open(); !errors.Is(err, ErrReceipt) {
 			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+// TestInputsDigestIsAsEver holds it to what stored receipts were signed with.
+func TestInputsDigestIsAsEver(t *testing.T) {
+	for _, index := range []int{0, 23, 24, 256, MaxTasks - 1} {
+		for _, inputs := range [][]CID{nil, {}, {""}, {link("a")}, {link("a"), link("b")}} {
+			want := sha256.Sum256(Encode(struct {
+				_      struct{} `cbor:",toarray"`
+				Index  int
+				Inputs []CID
+			}{Index: index, Inputs: inputs}))
+			if InputsDigest(index, inputs) != want {
+				t.Errorf("task %d of %v has another digest", index, inputs)
+			}
 		}
 	}
 }

@@ -20,21 +20,27 @@ const whyGivenBack = "it gave them back: its disk is full, or it is being stoppe
 // until it is told.
 func (w *Worker) Drain(running bool) []Effect {
 	w.draining = true
-	clear(w.reserved)
-	back := returns{}
-	for i := range w.queue {
-		back.add(w.queue[i].job, w.queue[i].task)
-	}
-	w.queue, w.lifeline = nil, nil
+	back := w.emptyQueue()
 	var out []Effect
-	for i := range w.running {
-		if x := &w.running[i]; running && !x.given {
+	w.eachStarted(func(x *work) {
+		if running && !x.given {
 			x.given = true
 			back.add(x.job, x.task)
 			out = append(out, Stop{Job: x.job, Task: x.task})
 		}
-	}
+	})
 	return append(out, back.effects()...)
+}
+
+// emptyQueue gives up all that waits here, and all that was bid for.
+func (w *Worker) emptyQueue() *returns {
+	clear(w.reserved)
+	back := &returns{}
+	for i := range w.queue {
+		back.add(w.queue[i].job, w.queue[i].task)
+	}
+	w.queue, w.lifeline = nil, nil
+	return back
 }
 
 // Undrain has the worker take work again.
@@ -83,7 +89,7 @@ func (r *returns) effects() []Effect {
 // never began them says nothing against it.
 func (s *Steward) Returned(now time.Time, from peer.ID, m *protocol.Return) []Effect {
 	before := s.dropped[from]
-	out := s.free(now, func(k protocol.Key, c claim) bool { return c.by == from && slices.Contains(m.Tasks, k) }, whyGivenBack)
+	out := s.free(now, from, func(k protocol.Key, _ claim) bool { return slices.Contains(m.Tasks, k) }, whyGivenBack)
 	if s.dropped[from] = before; before == 0 {
 		delete(s.dropped, from)
 	}

@@ -102,15 +102,15 @@ func TestReturnedTasksAreOfferedAgain(t *testing.T) {
 			s.Bid(now, who, bid)
 		}
 	}
-	if len(s.claims) != 2 {
-		t.Fatalf("%d tasks are claimed, want 2", len(s.claims))
+	if len(s.claims.of) != 2 {
+		t.Fatalf("%d tasks are claimed, want 2", len(s.claims.of))
 	}
-	back := &protocol.Return{Job: s.plan.Job, Tasks: sortedKeys(s.claims)}
-	if s.Returned(now, "c", back); len(s.claims) != 2 {
+	back := &protocol.Return{Job: s.plan.Job, Tasks: sortedKeys(s.claims.of)}
+	if s.Returned(now, "c", back); len(s.claims.of) != 2 {
 		t.Fatal("another one has given them back")
 	}
-	if s.Returned(now, "b", back); len(s.claims) != 0 || s.dropped["b"] != 0 {
-		t.Errorf("%d claims are left, and %d held against the node", len(s.claims), s.dropped["b"])
+	if s.Returned(now, "b", back); len(s.claims.of) != 0 || s.dropped["b"] != 0 {
+		t.Errorf("%d claims are left, and %d held against the node", len(s.claims.of), s.dropped["b"])
 	}
 }
 

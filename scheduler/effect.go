@@ -20,6 +20,8 @@ type Start struct {
 	Job    protocol.CID
 	Task   protocol.Key
 	Inputs []protocol.Input
+	// Then run behind it, one after another, and their ends are reported in that order.
+	Then []protocol.Awarded
 }
 
 // Fetch asks for what tasks that wait here read to be brought here, while others run.

@@ -58,17 +58,6 @@ func (g *graph) dependents(k protocol.Key) []protocol.Span {
 // stage that it reads.
 func (g *graph) whole(s protocol.Span) bool { return s.Count == g.stages[s.Stage].Tasks }
 
-// keys are the tasks of spans, in order.
-func keys(spans []protocol.Span) []protocol.Key {
-	var out []protocol.Key
-	for _, s := range spans {
-		for i := range s.Count {
-			out = append(out, protocol.Key{Stage: s.Stage, Index: s.From + i})
-		}
-	}
-	return out
-}
-
 func size(spans []protocol.Span) int {
 	n := 0
 	for _, s := range spans {

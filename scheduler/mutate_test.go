@@ -26,9 +26,10 @@ const (
 	forgetBegun   mutation = "a worker forgets which tasks began that must not begin again"
 	leaveWithAll  mutation = "who leaves takes its results along"
 	hideFull      mutation = "who has no room does not say so, and copies are waited for (R17)"
+	neverRecall   mutation = "a span that overruns is not recalled (R10)"
 )
 
-var mutations = []mutation{countTwice, arrivalOrder, claimsAreKept, claimsForever, finalAtOnce, noDigests, ignoreLoss, neverResend, leaveWithAll, hideFull}
+var mutations = []mutation{countTwice, arrivalOrder, claimsAreKept, claimsForever, finalAtOnce, noDigests, ignoreLoss, neverResend, leaveWithAll, hideFull, neverRecall}
 
 // mutateAdd spoils the plan after a receipt was added; before is the result
 // that counted until then.
@@ -63,9 +64,9 @@ func (n *simNode) mutateTick() {
 			st.once.chosen[k] = protocol.Chosen{ID: x.ID, Boot: x.Boot, Slots: 1}
 		}
 	case claimsForever:
-		for k, c := range n.steward.claims {
+		for k, c := range n.steward.claims.of {
 			c.until = n.now().Add(time.Hour)
-			n.steward.claims[k] = c
+			n.steward.claims.set(k, c)
 		}
 	}
 }
@@ -77,7 +78,7 @@ func (n *simNode) mutateSend(m protocol.Message) bool {
 }
 
 // shownBy are seeds that show mutations which few do: they are tried first.
-var shownBy = map[mutation]uint64{arrivalOrder: 51, leaveWithAll: 80, hideFull: 54, oneLook: 245, onItsWord: 68}
+var shownBy = map[mutation]uint64{arrivalOrder: 81, leaveWithAll: 169, hideFull: 55, neverRecall: 27, oneLook: 262, onItsWord: 68}
 
 // seedsFor are the seeds by which a mutation is looked for.
 func seedsFor(m mutation, most uint64) iter.Seq[uint64] {

@@ -15,7 +15,7 @@ import (
 // ready or, if it is one that runs too slowly, to be run beside another node.
 type offer struct {
 	beside peer.ID
-	keys   []protocol.Key
+	keys   []protocol.Key // sorted
 	asked  []peer.ID
 	bids   map[peer.ID]*protocol.Bid
 	closes time.Time
@@ -106,11 +106,11 @@ func (s *Steward) batch(keys []protocol.Key, ask []Node) int {
 }
 
 func (s *Steward) taken(k protocol.Key) bool {
-	if _, held := s.claims[k]; held {
+	if _, held := s.claims.of[k]; held {
 		return true
 	}
 	for _, o := range s.offers {
-		if slices.Contains(o.keys, k) {
+		if _, found := slices.BinarySearchFunc(o.keys, k, protocol.Key.Compare); found {
 			return true
 		}
 	}
@@ -241,56 +241,63 @@ func (s *Steward) dropOffers() []Effect {
 	return out
 }
 
-// award deals an offer's tasks out to its bidders, one after another to the
-// best; what nobody takes is ready again.
+// award deals an offer's tasks out to its bidders. How many each gets is decided one
+// task after another, for the best; then each gets its own as one span, since neighbours
+// read the same blocks. What nobody takes is ready again.
 func (s *Steward) award(now time.Time, id uint64) []Effect {
 	o := s.offers[id]
 	delete(s.offers, id)
 	s.begun = now
-	hands := s.hands(o)
-	estimate := s.expected(o.keys[0])
-	var common []protocol.Input
-	if s.plan.Manifest.Stages[o.keys[0].Stage].IsSource() { // all of them read the same table of splits
-		common = s.inputs(o.keys[0])
-	}
-	for _, k := range o.keys {
-		if !s.wants(k, o.beside) {
-			continue // who ran it all along has been heard of meanwhile
-		}
+	hands, estimate := s.hands(o), s.expected(o.keys[0])
+	// Who ran one all along may have been heard of meanwhile.
+	keys := slices.DeleteFunc(slices.Clone(o.keys), func(k protocol.Key) bool { return !s.wants(k, o.beside) })
+	var order []*hand // in which they were first chosen
+	for range keys {
 		h := s.choose(hands, estimate)
 		if h == nil {
 			break
 		}
-		h.room--
-		t := protocol.Awarded{Task: k}
-		if common == nil {
-			t.Inputs = s.inputs(k)
+		if len(h.ends) == 0 {
+			order = append(order, h)
 		}
-		h.tasks = append(h.tasks, t)
-		c := claim{by: h.who, until: now.Add(protocol.ClaimTTL), awarded: now, predicted: h.start + estimate}
-		h.start += estimate
-		if o.beside == "" {
-			s.claims[k] = c
-		} else {
-			s.second[k] = c
-		}
+		h.room, h.start = h.room-1, h.start+estimate
+		h.ends = append(h.ends, h.start)
+	}
+	spans := map[*hand][]protocol.Key{}
+	for _, h := range order {
+		spans[h], keys = keys[:len(h.ends)], keys[len(h.ends):]
 	}
 	var out []Effect
 	for _, h := range hands {
-		if len(h.tasks) > 0 {
-			s.story.note(now, protocol.Event{Kind: protocol.EventAwarded, Tasks: awardedKeys(h.tasks), Peer: h.who})
-		}
-		out = append(out, Send{To: h.who, Message: &protocol.Award{Job: s.plan.Job, Reservation: id, Tasks: h.tasks, Turn: s.turn(o.keys[0].Stage), Common: common}})
+		a := s.give(now, o, h, spans[h])
+		a.Reservation = id
+		out = append(out, Send{To: h.who, Message: a})
 	}
 	return out
 }
 
-func awardedKeys(tasks []protocol.Awarded) []protocol.Key {
-	keys := make([]protocol.Key, len(tasks))
-	for i, t := range tasks {
-		keys[i] = t.Task
+// give notes that a bidder holds tasks of an offer, and returns the award that tells it so.
+func (s *Steward) give(now time.Time, o *offer, h *hand, keys []protocol.Key) *protocol.Award {
+	stage, claims := o.keys[0].Stage, s.claims
+	if o.beside != "" {
+		claims = s.second
 	}
-	return keys
+	a := &protocol.Award{Job: s.plan.Job, Turn: s.turn(stage)}
+	if len(keys) == 0 {
+		return a
+	}
+	if s.plan.Manifest.Stages[stage].IsSource() { // all of them read the same table of splits
+		a.Common = s.inputs(keys[0])
+	}
+	a.Tasks = make([]protocol.Awarded, len(keys))
+	for i, k := range keys {
+		if a.Tasks[i].Task = k; a.Common == nil {
+			a.Tasks[i].Inputs = s.inputs(k)
+		}
+		claims.set(k, claim{by: h.who, until: now.Add(protocol.ClaimTTL), awarded: now, predicted: h.ends[i]})
+	}
+	s.story.note(now, protocol.Event{Kind: protocol.EventAwarded, Tasks: keys, Peer: h.who})
+	return a
 }
 
 // wants reports whether task k is still to be given away: to somebody, or
@@ -300,11 +307,11 @@ func (s *Steward) wants(k protocol.Key, beside peer.ID) bool {
 	if !s.plan.needed(k) || !s.plan.ready(k) {
 		return false
 	}
-	c, held := s.claims[k]
+	c, held := s.claims.of[k]
 	if beside == "" {
 		return !held
 	}
-	_, twice := s.second[k]
+	_, twice := s.second.of[k]
 	return held && c.by == beside && !twice
 }
 

@@ -22,7 +22,7 @@ func TestTookOfAgesHarmsNobody(t *testing.T) {
 		receive(s, now, protocol.Key{Index: i}, "a", math.MaxInt64)
 	}
 	s.dropOffers()
-	clear(s.claims)
+	s.claims = newClaims()
 	clear(s.resting)
 	offers := 0
 	for _, e := range s.Tick(now.Add(time.Second)) {
@@ -87,7 +87,7 @@ func TestContestedInputsAreNotAwarded(t *testing.T) {
 	say(s.plan, protocol.Key{}, "a", "one")
 	say(s.plan, protocol.Key{Index: 1}, "a", "two")
 	s.dropOffers()
-	clear(s.claims)
+	s.claims = newClaims()
 	clear(s.resting)
 	next := protocol.Key{Stage: 1}
 	s.Tick(now.Add(time.Second))

@@ -79,7 +79,7 @@ func TestRestartFreesClaims(t *testing.T) {
 		}
 	}
 	s.SetNodes(now.Add(time.Second), again)
-	if _, held := s.claims[protocol.Key{}]; held {
+	if _, held := s.claims.of[protocol.Key{}]; held {
 		t.Error("the claim of an earlier life stands")
 	}
 }
@@ -90,7 +90,7 @@ func TestNodeThatBeginsNothingRests(t *testing.T) {
 	s, now := aloneSteward(3, simManifest(1, 0, false))
 	s.Begin(now)
 	for range droppedOften {
-		s.claims[protocol.Key{}] = claim{by: "a", awarded: now, until: now.Add(protocol.ClaimTTL)}
+		s.claims.set(protocol.Key{}, claim{by: "a", awarded: now, until: now.Add(protocol.ClaimTTL)})
 		now = now.Add(2 * awardGrace)
 		s.Pinged(now, "a", 1, nil, 0)
 	}

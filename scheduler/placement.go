@@ -290,22 +290,28 @@ func (p *Placement) open() bool {
 func (p *Placement) said(n *place, i int) bool   { return n.seen == p.round && n.holds[i] }
 func (p *Placement) surely(n *place, i int) bool { return n.sure != nil && n.sure[i] }
 
-// count counts the nodes that hold root i.
-func (p *Placement) count(i int, holds func(*place, int) bool) int {
-	c := 0
+// count counts, for each root, the nodes that hold it.
+func (p *Placement) count(holds func(*place, int) bool) []int {
+	counts := make([]int, len(p.roots))
 	for _, id := range p.order {
-		if n := p.nodes[id]; n.counts && !n.gone && holds(n, i) {
-			c++
+		n := p.nodes[id]
+		if !n.counts || n.gone {
+			continue
+		}
+		for i := range counts {
+			if holds(n, i) {
+				counts[i]++
+			}
 		}
 	}
-	return c
+	return counts
 }
 
 // least is the number of copies of the root that has fewest.
 func (p *Placement) least(holds func(*place, int) bool) int {
 	least := len(p.order)
-	for i := range p.roots {
-		least = min(least, p.count(i, holds))
+	for _, copies := range p.count(holds) {
+		least = min(least, copies)
 	}
 	return least
 }
@@ -313,10 +319,8 @@ func (p *Placement) least(holds func(*place, int) bool) int {
 // copy asks nodes, in rendezvous order, to hold what lacks copies. One that was
 // asked before and is silent is not counted on.
 func (p *Placement) copy(now time.Time) []Effect {
-	coming := make([]int, len(p.roots)) // copies there are and that are on their way
-	for i := range p.roots {
-		coming[i] = p.count(i, func(n *place, i int) bool { return p.said(n, i) || n.copying[i] && n.until.After(now) })
-	}
+	// The copies that there are, and those on their way.
+	coming := p.count(func(n *place, i int) bool { return p.said(n, i) || n.copying[i] && n.until.After(now) })
 	var out []Effect
 	copies := p.Copies()
 	for _, id := range p.order {
@@ -472,8 +476,9 @@ func (p *Placement) Result() Placed {
 			out.All = append(out.All, id)
 		}
 	}
+	sure := p.count(p.surely)
 	for i, c := range p.roots {
-		if p.count(i, p.surely) < out.Want {
+		if sure[i] < out.Want {
 			out.Lacks, out.Short = cmp.Or(out.Lacks, c), append(out.Short, c)
 		}
 		if p.round > 0 && !slices.ContainsFunc(p.order, func(id peer.ID) bool { n := p.nodes[id]; return n.seen > 0 && n.holds[i] }) {

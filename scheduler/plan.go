@@ -136,7 +136,9 @@ func (p *Plan) counted(k protocol.Key) (result protocol.CID, size int64) {
 }
 
 // dependencies are the tasks that task k reads, in order.
-func (p *Plan) dependencies(k protocol.Key) []protocol.Key { return keys(p.graph.dependencies(k)) }
+func (p *Plan) dependencies(k protocol.Key) []protocol.Key {
+	return protocol.KeysOf(p.graph.dependencies(k))
+}
 
 // InputsDigest is the digest of what task k reads; it is not known before the
 // tasks that it depends on are done.

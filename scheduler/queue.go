@@ -95,6 +95,8 @@ type work struct {
 	started    time.Time // when it began to run
 	until      time.Time // while it is still claimed, of one that was handed on
 	given      bool      // back, while it was running: it is claimed no more
+	dropped    bool      // nobody wants it any more: if it is recalled, it is forgotten
+	then       []work    // run behind it in its slot
 }
 
 func (x *work) is(job protocol.CID, k protocol.Key) bool { return x.job == job && x.task == k }
@@ -104,6 +106,9 @@ func (x *work) cores(slots int) int { return min(max(1, x.turn.Cores), slots) }
 
 // insert keeps a queue sorted by due time, then by arrival.
 func insert(queue []work, x work) []work {
+	if len(queue) == 0 || queue[len(queue)-1].due <= x.due {
+		return append(queue, x)
+	}
 	at, _ := slices.BinarySearchFunc(queue, x, func(a, b work) int {
 		return cmp.Or(cmp.Compare(a.due, b.due), -1) // behind its equals
 	})

@@ -29,7 +29,9 @@ func newBench() *bench {
 func (b *bench) note(effects []Effect) {
 	for _, e := range effects {
 		if s, ok := e.(Start); ok {
-			b.ran = append(b.ran, string(s.Job))
+			for range 1 + len(s.Then) {
+				b.ran = append(b.ran, string(s.Job))
+			}
 		}
 	}
 }

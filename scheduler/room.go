@@ -18,13 +18,7 @@ func (w *Worker) SetRoom(why string) []Effect {
 	if !became {
 		return nil
 	}
-	clear(w.reserved)
-	back := returns{}
-	for i := range w.queue {
-		back.add(w.queue[i].job, w.queue[i].task)
-	}
-	w.queue, w.lifeline = nil, nil
-	return back.effects()
+	return w.emptyQueue().effects()
 }
 
 // takes reports whether tasks may come here.

@@ -35,6 +35,7 @@ type scenario struct {
 	loseThefts               float64
 	away                     time.Duration // for which nobody can read the job's inputs
 	stuck                    int           // tasks that never end where they begin first
+	overruns                 float64       // the share of runs that take far longer than their like
 	whole                    bool          // the job is submitted, kept and forgotten: see life
 	blind                    bool          // views show nodes that hang as alive
 	careful                  bool          // nodes only leave in order: no result may be lost
@@ -121,6 +122,7 @@ var classes = []struct {
 		c.size, c.keepDisks, c.faults = max(c.size, 5), true, []func(*sim){drains, crashes}
 	}},
 	{"full disks", func(c *scenario, rng *rand.Rand) { c.size, c.faults = 2+rng.IntN(5), []func(*sim){fillDisks} }},
+	{"short tasks", shortTasks},
 	{"everything", func(c *scenario, rng *rand.Rand) {
 		// A partition or a hang keeps others from repairing what a lost disk held.
 		c.joiners, c.hostFailures, c.keepDisks = rng.IntN(4), 0.01, true

@@ -152,10 +152,10 @@ func TestGraph(t *testing.T) {
 		for s, stage := range m.Stages {
 			for i := range stage.Tasks {
 				k := protocol.Key{Stage: s, Index: i}
-				for _, dep := range keys(g.dependencies(k)) {
+				for _, dep := range protocol.KeysOf(g.dependencies(k)) {
 					forth[edge{dep, k}] = 1
 				}
-				for _, reader := range keys(g.dependents(k)) {
+				for _, reader := range protocol.KeysOf(g.dependents(k)) {
 					back[edge{k, reader}] = 1
 				}
 			}

@@ -38,6 +38,7 @@ type simNode struct {
 	settling bool
 	checking map[protocol.Key]bool
 	running  map[protocol.Key]bool // false once it was told to stop
+	spans    map[protocol.Key]*simSpan
 }
 
 // simHas is what every node has, and simNeeds what every task needs.
@@ -96,7 +97,7 @@ func (n *simNode) boot() {
 	n.plan, n.steward, n.ended, n.settling = nil, nil, false, false
 	n.worker, n.courier = NewWorker(2, 1<<40, rand.New(rand.NewPCG(n.s.seed, uint64(n.index)+100*n.starts+50))), NewCourier(1000*n.starts)
 	n.checking, n.running = map[protocol.Key]bool{}, map[protocol.Key]bool{}
-	n.clock = NewClock()
+	n.clock, n.spans = NewClock(), map[protocol.Key]*simSpan{}
 	n.look()
 	if len(n.disk.receipts)+len(n.disk.facts) > 0 {
 		n.know()
@@ -196,7 +197,7 @@ func (n *simNode) add(receipts []protocol.SignedReceipt, facts []protocol.Signed
 		if n.plan.AddFact(f, open) {
 			n.disk.fact(f)
 			if open.Kind == protocol.Stopped && !n.ended {
-				n.worker.Unqueue(n.s.job)
+				n.perform(n.worker.Unqueue(n.s.job))
 				n.spread(protocol.Stopped)
 			}
 			if open.Run == nil {

@@ -200,7 +200,7 @@ func (s *sim) describe() string {
 		}
 		st := n.steward
 		text += fmt.Sprintf("\n  %x done=%d/%d committed=%v ended=%v acting=%v claims=%d offers=%d waiting=%q", n.id[2:], n.plan.Done(), s.m.Tasks(), n.plan.Ledger.Fact(protocol.Committed) != nil, n.plan.Ended() != nil,
-			st.Acting(), len(st.claims), len(st.offers), st.Waiting())
+			st.Acting(), len(st.claims.of), len(st.offers), st.Waiting())
 	})
 	return text
 }
@@ -232,7 +232,7 @@ func readsOf(m *protocol.Manifest, k protocol.Key, result func(protocol.Key) pro
 	if s := &m.Stages[k.Stage]; s.IsSource() {
 		out = append(out, s.Splits)
 	}
-	for _, dep := range keys(graphOf(m).dependencies(k)) {
+	for _, dep := range protocol.KeysOf(graphOf(m).dependencies(k)) {
 		out = append(out, result(dep))
 	}
 	return out

@@ -56,6 +56,10 @@ func (n *simNode) perform(effects []Effect) {
 			n.begin(e)
 		case Stop:
 			n.running[e.Task] = false
+		case Recall:
+			if span := n.spans[e.Task]; span != nil && n.s.mutation != neverRecall {
+				n.collect(span)
+			}
 		case Stole:
 			n.s.seen.thefts++
 			for _, id := range n.steward.Stewards() {
@@ -95,9 +99,8 @@ func (n *simNode) perform(effects []Effect) {
 	}
 }
 
-// begin runs a task: it ends with a receipt, fails as the scenario says, or
-// cannot read an input that nobody within reach holds.
-func (n *simNode) begin(e Start) {
+// run begins a task, and says how long it will take.
+func (n *simNode) run(e Start) time.Duration {
 	s := n.s
 	s.seen.started(n, e.Task)
 	n.lifeBegins()
@@ -107,24 +110,27 @@ func (n *simNode) begin(e Start) {
 		s.stuck--
 		took = 24 * time.Hour // unless somebody else does it, and this node is told
 	}
-	n.later(took, func() {
-		goesOn := n.running[e.Task]
-		delete(n.running, e.Task)
-		delete(s.seen.unheard, run{e.Task, n.id})
-		n.perform(n.worker.Ended(n.now(), s.job, e.Task, took))
-		if !goesOn {
-			n.worker.Told(s.job, e.Task)
-			return
-		}
-		if f := n.failure(e); f != nil {
-			f.Task, f.Inputs, f.Text = e.Task, inputsOf(e), string(f.Kind)
-			s.seen.failed(n, e.Task, f)
-			n.state(protocol.Fact{Kind: protocol.FailedRun, Run: f})
-			n.worker.Told(s.job, e.Task)
-			return
-		}
-		n.finish(e, took)
-	})
+	if s.overruns > 0 && s.rng.Float64() < s.overruns {
+		took = s.upTo(time.Second)
+	}
+	return took
+}
+
+// conclude ends a run with a receipt. Or it fails as the scenario says, or cannot read an
+// input that nobody within reach holds.
+func (n *simNode) conclude(e Start, took time.Duration, goesOn bool) {
+	if !goesOn {
+		n.worker.Told(e.Job, e.Task)
+		return
+	}
+	if f := n.failure(e); f != nil {
+		f.Task, f.Inputs, f.Text = e.Task, inputsOf(e), string(f.Kind)
+		n.s.seen.failed(n, e.Task, f)
+		n.state(protocol.Fact{Kind: protocol.FailedRun, Run: f})
+		n.worker.Told(e.Job, e.Task)
+		return
+	}
+	n.finish(e, took)
 }
 
 func inputsOf(e Start) protocol.Digest {

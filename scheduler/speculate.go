@@ -46,7 +46,7 @@ func (s *Steward) speculate(now time.Time) []Effect {
 		if len(s.offers) >= maxOffers || len(s.throttle(now, []protocol.Key{k})) == 0 {
 			break
 		}
-		c := s.claims[k]
+		c := s.claims.of[k]
 		ask := s.candidates(now, k, slices.DeleteFunc(s.capable(k.Stage), func(n Node) bool { return n.ID == c.by || slices.Contains(c.from, n.ID) }))
 		if len(ask) == 0 {
 			continue
@@ -63,12 +63,12 @@ func (s *Steward) speculate(now time.Time) []Effect {
 // giveUpOn stops waiting for the first of two nodes that both run a task for far
 // too long: both may be stuck, and a third is to be asked.
 func (s *Steward) giveUpOn(now time.Time) {
-	for _, k := range sortedKeys(s.second) {
-		c := s.second[k]
+	for _, k := range sortedKeys(s.second.of) {
+		c := s.second.of[k]
 		if c.running && now.Sub(c.began) >= 2*s.tooLong(k.Stage, true) {
-			c.from = append(first(maxHolders, s.claims[k].from), s.claims[k].by)
-			s.claims[k] = c
-			delete(s.second, k)
+			c.from = append(first(maxHolders, s.claims.of[k].from), s.claims.of[k].by)
+			s.claims.set(k, c)
+			s.second.drop(k)
 		}
 	}
 }
@@ -77,17 +77,17 @@ func (s *Steward) giveUpOn(now time.Time) {
 // slowest first, as many as the budget allows.
 func (s *Steward) stragglers(now time.Time) []protocol.Key {
 	left, twice := map[int]int{}, map[int]int{}
-	for k := range s.claims {
+	for k := range s.claims.of {
 		left[k.Stage]++
 	}
-	for k := range s.second {
+	for k := range s.second.of {
 		twice[k.Stage]++
 	}
 	idle := s.idleSlot()
 	var out []protocol.Key
-	for _, k := range sortedKeys(s.claims) {
-		c := s.claims[k]
-		_, second := s.second[k]
+	for _, k := range sortedKeys(s.claims.of) {
+		c := s.claims.of[k]
+		_, second := s.second.of[k]
 		if !c.running || second || isOnce(s.plan.Manifest, k.Stage) || s.plan.isDone(k) || !s.plan.ready(k) {
 			continue
 		}
@@ -96,7 +96,7 @@ func (s *Steward) stragglers(now time.Time) []protocol.Key {
 			out = append(out, k)
 		}
 	}
-	slices.SortStableFunc(out, func(a, b protocol.Key) int { return s.claims[a].began.Compare(s.claims[b].began) })
+	slices.SortStableFunc(out, func(a, b protocol.Key) int { return s.claims.of[a].began.Compare(s.claims.of[b].began) })
 	return slices.DeleteFunc(out, func(k protocol.Key) bool {
 		budget := max(1, int(speculateShare*float64(s.plan.Manifest.Stages[k.Stage].Tasks)))
 		if left[k.Stage] < fewLeft && idle {
@@ -134,7 +134,7 @@ func (s *Steward) idleSlot() bool {
 // run it.
 func (s *Steward) release(now time.Time, r *protocol.Receipt) []Effect {
 	var out []Effect
-	for _, c := range []claim{s.claims[r.Task], s.second[r.Task]} {
+	for _, c := range []claim{s.claims.of[r.Task], s.second.of[r.Task]} {
 		if !s.acting || c.by == "" || c.by == r.Worker || !s.plan.isDone(r.Task) {
 			continue
 		}

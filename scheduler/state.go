@@ -63,7 +63,7 @@ func (s *Steward) State(now time.Time) protocol.JobState {
 // held counts the claimed tasks that are not done: those that run, and those that wait on
 // a node.
 func (s *Steward) held() (running, queued int) {
-	for k, c := range s.claims {
+	for k, c := range s.claims.of {
 		switch {
 		case s.plan.isDone(k):
 		case c.running:

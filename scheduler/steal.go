@@ -60,8 +60,8 @@ func (w *Worker) idle() bool {
 	return len(w.queue) == 0 && cores < w.slots && w.held() == 0
 }
 
-// Tick begins what had to wait for results to be copied, and steals when this
-// node is idle: nodes are the live ones with their hinted load, has is what this
+// Tick begins what had to wait for results to be copied, recalls spans that overrun, and
+// steals when this node is idle: nodes are the live ones with their hinted load, has is what this
 // one can run.
 func (w *Worker) Tick(now time.Time, self peer.ID, nodes []Node, has protocol.Needs) []Effect {
 	w.expire(now)
@@ -69,7 +69,7 @@ func (w *Worker) Tick(now time.Time, self peer.ID, nodes []Node, has protocol.Ne
 	if t.open && !now.Before(t.until) {
 		w.failed(now)
 	}
-	out := w.fill(now)
+	out := append(w.fill(now), w.recall(func(x *work) bool { return now.Sub(x.started) >= spanPatience })...)
 	if !w.takes() {
 		return out
 	}
@@ -195,6 +195,7 @@ func (w *Worker) hand(now time.Time, thief peer.ID, number uint64, slots int, ha
 	}
 	var out []Effect
 	for i, of := range kinds {
+		slices.Reverse(loot[of].Tasks) // into the order of the queue
 		loot[of].Last = i == len(kinds)-1
 		out = append(out, Send{To: thief, Message: loot[of]})
 	}

@@ -139,15 +139,15 @@ func TestStewardFollowsTheft(t *testing.T) {
 	s.Pinged(now, "victim", 1, []protocol.Key{k}, 0)
 	s.Stolen(now, "thief", &protocol.Stolen{From: "victim", Tasks: []protocol.Key{k, {Stage: 60}}})
 	s.Pinged(now, "victim", 1, []protocol.Key{k}, 0)
-	if c := s.claims[k]; c.by != "thief" || len(s.second) > 0 {
+	if c := s.claims.of[k]; c.by != "thief" || len(s.second.of) > 0 {
 		t.Fatalf("claimed by %q, and beside it %v", c.by, s.second)
 	}
 	s.Stolen(now, "liar", &protocol.Stolen{From: "somebody", Tasks: []protocol.Key{k}})
-	if c := s.claims[k]; c.by != "thief" {
+	if c := s.claims.of[k]; c.by != "thief" {
 		t.Fatalf("claimed by %q, who did not have it from who did", c.by)
 	}
 	s.Pinged(now.Add(awardGrace+1), "thief", 1, nil, 0)
-	if _, held := s.claims[k]; held {
+	if _, held := s.claims.of[k]; held {
 		t.Fatal("a thief that dropped its loot keeps the claim")
 	}
 }
@@ -183,13 +183,13 @@ func TestSlowTaskRunsTwice(t *testing.T) {
 			s.Bid(now, who, &protocol.Bid{Job: s.plan.Job, Reservation: id, Tasks: 1, Start: map[peer.ID]time.Duration{second: 0}[who]})
 		}
 	}
-	if s.second[slow].by == "" || s.claims[slow].by != slower {
+	if s.second.of[slow].by == "" || s.claims.of[slow].by != slower {
 		t.Fatalf("claims %+v and %+v", s.claims, s.second)
 	}
 	if len(s.stragglers(now)) > 0 {
 		t.Fatal("a third run is due")
 	}
-	release := sent[*protocol.Release](t, receive(s, now, slow, s.second[slow].by, 100*time.Millisecond))
+	release := sent[*protocol.Release](t, receive(s, now, slow, s.second.of[slow].by, 100*time.Millisecond))
 	if release.Tasks[0] != slow {
 		t.Fatalf("released %v", release.Tasks)
 	}

@@ -52,7 +52,7 @@ type Steward struct {
 
 	acting   bool
 	since    time.Time // when acting began, plus the wait
-	claims   map[protocol.Key]claim
+	claims   *claims
 	offers   map[uint64]*offer
 	resting  map[peer.ID]time.Time // not asked before
 	refused  map[peer.ID]string    // why, by those that did so when last asked
@@ -67,10 +67,10 @@ type Steward struct {
 
 	back       map[protocol.Key]heldBack // tasks that could not read an input
 	failedAt   map[protocol.Key]time.Time
-	fewSince   time.Time              // since when fewer nodes live than the job was committed to
-	dropped    map[peer.ID]int        // claims that a node lost before it began them, in a row
-	second     map[protocol.Key]claim // of tasks that run on two nodes, the later one
-	speculated time.Time              // when stragglers were last looked for
+	fewSince   time.Time       // since when fewer nodes live than the job was committed to
+	dropped    map[peer.ID]int // claims that a node lost before it began them, in a row
+	second     *claims         // of tasks that run on two nodes, the later one
+	speculated time.Time       // when stragglers were last looked for
 	story      story
 	lacking    time.Time // since when ready tasks have found no room
 
@@ -80,25 +80,14 @@ type Steward struct {
 	idle  time.Time // since when nothing of a stopped job is claimed
 }
 
-type claim struct {
-	by        peer.ID
-	boot      uint64    // with which it was heard to hold it; 0 before that
-	from      []peer.ID // whose it was before it was stolen, or given up there
-	until     time.Time
-	awarded   time.Time
-	predicted time.Duration // from the award to the end
-	running   bool
-	began     time.Time // when it was first heard to run
-}
-
 // NewSteward returns the steward of a plan's job on node self.
 func NewSteward(plan *Plan, self peer.ID, rng *rand.Rand) *Steward {
 	return &Steward{
 		plan: plan, self: self, rng: rng, once: newOnces(),
 		heard: map[peer.ID]time.Time{}, boots: map[peer.ID]uint64{},
-		claims: map[protocol.Key]claim{}, offers: map[uint64]*offer{},
+		claims: newClaims(), offers: map[uint64]*offer{},
 		resting: map[peer.ID]time.Time{}, refused: map[peer.ID]string{}, checked: map[protocol.Key]int{},
-		took: make([]durations, len(plan.Manifest.Stages)), pace: pace{}, second: map[protocol.Key]claim{}, back: map[protocol.Key]heldBack{}, failedAt: map[protocol.Key]time.Time{}, dropped: map[peer.ID]int{},
+		took: make([]durations, len(plan.Manifest.Stages)), pace: pace{}, second: newClaims(), back: map[protocol.Key]heldBack{}, failedAt: map[protocol.Key]time.Time{}, dropped: map[peer.ID]int{},
 	}
 }
 
@@ -145,8 +134,8 @@ func (s *Steward) SetNodes(now time.Time, nodes []Node) []Effect {
 	}
 	s.countNodes(now)
 	return append(
-		s.free(now, func(_ protocol.Key, c claim) bool { return !alive[c.by] }, "its node is gone"),
-		s.free(now, func(_ protocol.Key, c claim) bool {
+		s.free(now, anybody, func(_ protocol.Key, c claim) bool { return !alive[c.by] }, "its node is gone"),
+		s.free(now, anybody, func(_ protocol.Key, c claim) bool {
 			boot, anew := started[c.by]
 			return anew && c.boot != boot && now.Sub(c.awarded) > awardGrace/2
 		}, "its node was started anew")...)
@@ -156,9 +145,9 @@ func (s *Steward) SetNodes(now time.Time, nodes []Node) []Effect {
 // it ended, and forget it.
 func (s *Steward) Involved() []peer.ID {
 	out := slices.Sorted(maps.Keys(s.plan.Ledger.workers()))
-	for _, claims := range []map[protocol.Key]claim{s.claims, s.second} {
-		for _, k := range sortedKeys(claims) {
-			if by := claims[k].by; !slices.Contains(out, by) {
+	for _, claims := range []*claims{s.claims, s.second} {
+		for _, k := range sortedKeys(claims.of) {
+			if by := claims.of[k].by; !slices.Contains(out, by) {
 				out = append(out, by)
 			}
 		}
@@ -192,8 +181,8 @@ func (s *Steward) Pinged(now time.Time, from peer.ID, boot uint64, held []protoc
 		holds[k] = true
 		s.claimedBy(now, from, boot, k, i < running)
 	}
-	return s.free(now, func(k protocol.Key, c claim) bool {
-		return c.by == from && !holds[k] && (restarted || now.Sub(c.awarded) > awardGrace)
+	return s.free(now, from, func(k protocol.Key, c claim) bool {
+		return !holds[k] && (restarted || now.Sub(c.awarded) > awardGrace)
 	}, "its node no longer holds it")
 }
 
@@ -201,16 +190,16 @@ func (s *Steward) Pinged(now time.Time, from peer.ID, boot uint64, held []protoc
 // when another is, beside it.
 func (s *Steward) claimedBy(now time.Time, from peer.ID, boot uint64, k protocol.Key, running bool) {
 	claims := s.claims
-	if c, known := s.claims[k]; known && c.by != from && c.until.After(now) {
+	if c, known := s.claims.of[k]; known && c.by != from && c.until.After(now) {
 		if slices.Contains(c.from, from) {
 			return // it was stolen, and its victim claims it for a moment more; or it is stuck there
 		}
 		claims = s.second
-		if c, known := s.second[k]; known && c.by != from && c.until.After(now) {
+		if c, known := s.second.of[k]; known && c.by != from && c.until.After(now) {
 			return // a third
 		}
 	}
-	c := claims[k]
+	c := claims.of[k]
 	if c.by != from {
 		c = claim{by: from}
 	}
@@ -222,9 +211,9 @@ func (s *Steward) claimedBy(now time.Time, from peer.ID, boot uint64, k protocol
 		c.running, c.began = true, now
 		s.noteStart(now, k, from)
 	}
-	claims[k] = c
-	if s.second[k].by == s.claims[k].by {
-		delete(s.second, k)
+	claims.set(k, c)
+	if s.second.of[k].by == s.claims.of[k].by {
+		s.second.drop(k)
 	}
 }
 
@@ -234,11 +223,11 @@ func (s *Steward) Stolen(now time.Time, by peer.ID, m *protocol.Stolen) {
 		if !s.plan.tasks.names(k) || s.plan.isDone(k) {
 			continue
 		}
-		if c, held := s.claims[k]; held && c.by != m.From {
+		if c, held := s.claims.of[k]; held && c.by != m.From {
 			continue
 		}
-		from := append(first(maxHolders, s.claims[k].from), m.From)
-		s.claims[k] = claim{by: by, from: from, until: now.Add(protocol.ClaimTTL), awarded: now}
+		from := append(first(maxHolders, s.claims.of[k].from), m.From)
+		s.claims.set(k, claim{by: by, from: from, until: now.Add(protocol.ClaimTTL), awarded: now})
 		s.story.note(now, protocol.Event{Kind: protocol.EventStolen, Tasks: []protocol.Key{k}, Peer: by, Peers: []peer.ID{m.From}})
 	}
 }
@@ -246,12 +235,12 @@ func (s *Steward) Stolen(now time.Time, by peer.ID, m *protocol.Stolen) {
 // Received notes a receipt that has just entered the ledger: its task's claim
 // is served, its worker has room, and who else runs the task may stop.
 func (s *Steward) Received(now time.Time, r *protocol.Receipt) []Effect {
-	for _, claims := range []map[protocol.Key]claim{s.claims, s.second} {
-		if c, held := claims[r.Task]; held && c.by == r.Worker {
+	for _, claims := range []*claims{s.claims, s.second} {
+		if c, held := claims.of[r.Task]; held && c.by == r.Worker {
 			if !c.awarded.IsZero() {
 				s.pace.note(r.Worker, c.predicted, now.Sub(c.awarded))
 			}
-			delete(claims, r.Task)
+			claims.drop(r.Task)
 		}
 	}
 	s.story.note(now, protocol.Event{Kind: protocol.EventDone, Tasks: []protocol.Key{r.Task}, Peer: r.Worker, Took: r.Took})
@@ -269,9 +258,9 @@ func (s *Steward) FailedRun(now time.Time, by peer.ID, run *protocol.Failure) {
 		s.holdBack(now, run)
 	}
 	s.story.note(now, protocol.Event{Kind: protocol.EventFailed, Tasks: []protocol.Key{run.Task}, Peer: by, Text: protocol.Cut(run.Text, protocol.MaxName)})
-	for _, claims := range []map[protocol.Key]claim{s.claims, s.second} {
-		if claims[run.Task].by == by {
-			delete(claims, run.Task)
+	for _, claims := range []*claims{s.claims, s.second} {
+		if claims.of[run.Task].by == by {
+			claims.drop(run.Task)
 		}
 	}
 	s.promote()
@@ -302,7 +291,7 @@ func (s *Steward) Tick(now time.Time) []Effect {
 	case s.plan.Ledger.Fact(protocol.Stopped) != nil:
 		return append(out, s.windDown(now)...)
 	}
-	out = append(out, s.free(now, func(_ protocol.Key, c claim) bool { return !c.until.After(now) }, "its node fell silent")...)
+	out = append(out, s.expire(now)...)
 	out = append(out, s.lookInto()...)
 	out = append(out, s.closeOffers(now)...)
 	out = append(out, s.offerReady(now)...)

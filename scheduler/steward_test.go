@@ -77,8 +77,8 @@ func TestOfferBidAward(t *testing.T) {
 	for _, n := range awards(out) {
 		total += n
 	}
-	if total != 2 || len(s.claims) != 2 {
-		t.Fatalf("%d tasks awarded, %d claimed, want 2", total, len(s.claims))
+	if total != 2 || len(s.claims.of) != 2 {
+		t.Fatalf("%d tasks awarded, %d claimed, want 2", total, len(s.claims.of))
 	}
 }
 
@@ -102,7 +102,7 @@ func TestRestartedWorkerLosesItsClaims(t *testing.T) {
 	s.Begin(now)
 	s.Pinged(now, "a", 1, []protocol.Key{{}}, 1)
 	s.Pinged(now, "a", 2, nil, 0)
-	if len(s.claims) != 0 {
+	if len(s.claims.of) != 0 {
 		t.Fatal("a node that has forgotten everything kept its claim")
 	}
 }

@@ -28,7 +28,7 @@ type story struct{ events []protocol.Event }
 func (s *story) note(now time.Time, e protocol.Event) {
 	e.At = now
 	recent := s.events[max(0, len(s.events)-storyRecent):]
-	if e.Kind == protocol.EventSteward || e.Kind == protocol.EventStarted { // when is what is asked for
+	if e.Kind == protocol.EventSteward || e.Kind == protocol.EventStarted || e.Kind == protocol.EventDone { // when is what is asked for
 		recent = nil
 	}
 	for i := range recent {
@@ -100,13 +100,13 @@ func (s *Steward) taskNow(now time.Time, k protocol.Key) protocol.Now {
 	if end := s.plan.Ended(); end != nil && !s.plan.isDone(k) {
 		return protocol.Now{State: string(end.Kind), Text: "the job has ended: " + end.Text}
 	}
-	c, claimed := s.claims[k]
+	c, claimed := s.claims.of[k]
 	switch {
 	case s.plan.isDone(k) && !s.plan.at(k).lost:
 		return protocol.Now{State: "done", Text: fmt.Sprintf("by %s", strings.Join(texts(s.plan.Holders(k, nil)), ", "))}
 	case claimed && c.running:
 		text := fmt.Sprintf("on %s for %s", c.by, now.Sub(c.began).Round(time.Millisecond))
-		if second, twice := s.second[k]; twice {
+		if second, twice := s.second.of[k]; twice {
 			text += fmt.Sprintf(", and on %s beside it", second.by)
 		}
 		return protocol.Now{State: "running", Text: text}

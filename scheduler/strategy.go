@@ -101,11 +101,10 @@ func (s *Steward) sortByLoad(nodes []Node, claimed map[peer.ID]int) {
 // claimed counts what each node is known to hold of the job.
 func (s *Steward) claimed() map[peer.ID]int {
 	out := map[peer.ID]int{}
-	for _, c := range s.claims {
-		out[c.by]++
-	}
-	for _, c := range s.second {
-		out[c.by]++
+	for _, claims := range []*claims{s.claims, s.second} {
+		for id, tasks := range claims.by {
+			out[id] += len(tasks)
+		}
 	}
 	return out
 }
@@ -168,8 +167,8 @@ type hand struct {
 	bid   *protocol.Bid
 	start time.Duration // until the next task it is given would begin
 	room  int
-	score float64 // least first
-	tasks []protocol.Awarded
+	score float64         // least first
+	ends  []time.Duration // of each task that it is given, from the award
 }
 
 // missingRate is how many bytes of missing input a nanosecond brings, for the
@@ -235,7 +234,7 @@ func (s *Steward) choose(hands []*hand, estimate time.Duration) *hand {
 		case protocol.AtRandom:
 			score = s.rng.Float64()
 		case protocol.ByResource:
-			score = -float64(h.bid.Free.Cores-len(h.tasks)) - float64(h.bid.Free.Memory)/(1<<50)
+			score = -float64(h.bid.Free.Cores-len(h.ends)) - float64(h.bid.Free.Memory)/(1<<50)
 		default:
 			finish := float64(h.start+estimate) * s.pace.of(h.who)
 			score = h.score + finish*(1+0.15*s.rng.Float64())

@@ -162,7 +162,7 @@ func TestNowSaysWhatKeepsATask(t *testing.T) {
 	receive(s, now, k, "a", time.Second)
 	expect(k, "done", "by ")
 	s.plan.Manifest.Stages[0].Steps[0].Kind = protocol.Exec
-	s.claims, s.offers = map[protocol.Key]claim{}, map[uint64]*offer{}
+	s.claims, s.offers = newClaims(), map[uint64]*offer{}
 	expect(protocol.Key{Index: 1}, "ready", "does not allow exec")
 }
 
@@ -181,7 +181,7 @@ func TestIdleNodesEachGetOne(t *testing.T) {
 		}
 		s.offers[1] = o
 		s.award(now, 1)
-		if a, b := s.claims[o.keys[0]].by, s.claims[o.keys[1]].by; a == b || a == "" || b == "" {
+		if a, b := s.claims.of[o.keys[0]].by, s.claims.of[o.keys[1]].by; a == b || a == "" || b == "" {
 			t.Fatalf("they went to %q and %q", a, b)
 		}
 	}

@@ -39,12 +39,12 @@ func (s *Steward) busy() int {
 			n++
 		}
 	}
-	for k := range s.claims {
+	for k := range s.claims.of {
 		if !s.plan.isDone(k) {
 			program(k)
 		}
 	}
-	for k := range s.second {
+	for k := range s.second.of {
 		program(k)
 	}
 	for _, o := range s.offers {
@@ -60,7 +60,7 @@ func (s *Steward) busy() int {
 func (s *Steward) windDown(now time.Time) []Effect {
 	s.waiting = "it was stopped: what runs goes on to its end, and nothing more begins"
 	out := s.dropOffers()
-	out = append(out, s.free(now, func(_ protocol.Key, c claim) bool { return !c.until.After(now) }, "its node fell silent")...)
+	out = append(out, s.expire(now)...)
 	if running, queued := s.held(); running+queued > 0 || s.idle.IsZero() {
 		s.idle = now
 	}
@@ -75,17 +75,7 @@ func (s *Steward) windDown(now time.Time) []Effect {
 }
 
 // Unqueue forgets a job's tasks that wait here: nothing more of it is to begin.
-func (w *Worker) Unqueue(job protocol.CID) {
-	w.queue = deleteJob(w.queue, job)
-	w.handed = deleteJob(w.handed, job)
-}
-
-func deleteJob(list []work, job protocol.CID) []work {
-	kept := list[:0]
-	for _, x := range list {
-		if x.job != job {
-			kept = append(kept, x)
-		}
-	}
-	return kept
+func (w *Worker) Unqueue(job protocol.CID) []Effect {
+	w.Drop(job) // but what runs is not stopped
+	return w.recall(func(x *work) bool { return x.job == job })
 }

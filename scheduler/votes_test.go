@@ -36,7 +36,7 @@ func TestMajorityDecides(t *testing.T) {
 	if r, _ := s.plan.Result(k); r != "" || !s.plan.contested[k] {
 		t.Fatal("one of two results counts")
 	}
-	s.offers, s.claims = map[uint64]*offer{}, map[protocol.Key]claim{}
+	s.offers, s.claims = map[uint64]*offer{}, newClaims()
 	s.Tick(now.Add(time.Second))
 	asked := 0
 	for _, o := range s.offers {

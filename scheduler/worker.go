@@ -29,10 +29,6 @@ const (
 	longTask = 500 * time.Millisecond
 	// maxAhead bounds the tasks that a worker takes ahead for each slot.
 	maxAhead = protocol.MaxOfferBatch
-	// shortTask is up to which length tasks are started while others have all slots, and
-	// shortAhead how many for each slot: the next one then begins without a question.
-	shortTask  = 2 * time.Millisecond
-	shortAhead = 8
 	// maxReservations bounds the bids that are open at once.
 	maxReservations = 1024
 	// maxQueue bounds the tasks that wait here.
@@ -131,8 +127,9 @@ func (w *Worker) ahead(now time.Time, t *protocol.Turn) (cores int, start time.D
 	var busy float64 // many months would overflow a duration
 	for i := range w.running {
 		x := &w.running[i]
-		cores += x.cores(w.slots)
-		busy += float64(max(0, cmp.Or(x.turn.Estimate, mean)-now.Sub(x.started))) * float64(x.cores(w.slots))
+		tasks := 1 + len(x.then)
+		cores += tasks * x.cores(w.slots)
+		busy += float64(max(0, time.Duration(tasks)*cmp.Or(x.turn.Estimate, mean)-now.Sub(x.started))) * float64(x.cores(w.slots))
 	}
 	for i := range w.queue {
 		if x := &w.queue[i]; x.due <= due {
@@ -197,7 +194,8 @@ func (w *Worker) Awarded(now time.Time, from peer.ID, a *protocol.Award, needs f
 }
 
 func (w *Worker) take(now time.Time, job protocol.CID, tasks []protocol.Awarded, common []protocol.Input, turn protocol.Turn, needs func(protocol.Key) protocol.Needs) []Effect {
-	here, fresh := w.tasksOf(job), map[protocol.Key]bool{}
+	here, fresh := w.tasksOf(job), make(map[protocol.Key]bool, len(tasks))
+	w.queue = slices.Grow(w.queue, min(len(tasks), maxQueue))
 	for _, t := range tasks {
 		if here[t.Task] || len(w.queue) >= maxQueue || w.begun[job][t.Task] {
 			continue
@@ -225,12 +223,16 @@ func (w *Worker) take(now time.Time, job protocol.CID, tasks []protocol.Awarded,
 
 // tasksOf are the tasks of a job that wait, run, or have run and are not told yet.
 func (w *Worker) tasksOf(job protocol.CID) map[protocol.Key]bool {
-	out := map[protocol.Key]bool{}
-	for _, list := range [][]work{w.queue, w.running, w.ending} {
+	out := make(map[protocol.Key]bool, len(w.queue)+len(w.ending))
+	note := func(x *work) {
+		if x.job == job {
+			out[x.task] = true
+		}
+	}
+	w.eachStarted(note)
+	for _, list := range [][]work{w.queue, w.ending} {
 		for i := range list {
-			if list[i].job == job {
-				out[list[i].task] = true
-			}
+			note(&list[i])
 		}
 	}
 	return out
@@ -245,7 +247,7 @@ func (w *Worker) fill(now time.Time) []Effect {
 	for len(w.queue) > 0 && len(w.ending) < maxEnding {
 		next := w.queue[0]
 		c, m := next.cores(w.slots), next.turn.Memory
-		if cores+c > w.slots && !w.overlaps(&next) || memory+m > w.memory && len(w.running) > 0 {
+		if cores+c > w.slots || memory+m > w.memory && len(w.running) > 0 {
 			break
 		}
 		w.queue = w.queue[1:]
@@ -254,38 +256,31 @@ func (w *Worker) fill(now time.Time) []Effect {
 		}
 		cores, memory = cores+c, memory+m
 		w.line.serve(next.begin)
-		next.started = now
+		next.started, next.then = now, w.spanBehind(&next)
 		w.running = append(w.running, next)
 		w.calls.owed = false
-		out = append(out, Start{Job: next.job, Task: next.task, Inputs: next.inputs})
+		out = append(out, next.start())
 	}
 	return append(out, w.grant(now)...)
 }
 
-// overlaps reports whether a task may be started though all slots are taken: it is short, and
-// so are those that have them. Whoever runs it waits for a slot.
-func (w *Worker) overlaps(x *work) bool {
-	short := func(x *work) bool { return x.turn.Estimate > 0 && x.turn.Estimate <= shortTask && x.turn.Cores <= 1 }
-	if !short(x) || len(w.running) >= w.slots*(1+shortAhead) || len(w.calls.waiting)+len(w.calls.held) > 0 {
-		return false
-	}
-	for i := range w.running {
-		if !short(&w.running[i]) {
-			return false
-		}
-	}
-	return true
-}
-
 // Ended notes that a task that was started has ended, after so long. Its slot
-// is free, but it is claimed until Told, so that nobody runs it again while its
-// result is being copied.
+// goes to the next one, but it is claimed until Told, so that nobody runs it again
+// while its result is being copied.
 func (w *Worker) Ended(now time.Time, job protocol.CID, k protocol.Key, took time.Duration) []Effect {
+	w.took.add(took)
 	if at := slices.IndexFunc(w.running, func(x work) bool { return x.is(job, k) }); at >= 0 {
-		w.ending = append(w.ending, w.running[at])
+		x := &w.running[at]
+		w.ending = append(w.ending, work{job: job, task: k, given: x.given})
+		if len(x.then) > 0 {
+			next := x.then[0]
+			next.started, next.then = x.started, x.then[1:]
+			w.line.serve(next.begin)
+			*x = next
+			return nil
+		}
 		w.running = slices.Delete(w.running, at, at+1)
 	}
-	w.took.add(took)
 	if len(w.queue) == 0 && len(w.running) == 0 {
 		w.line.rest()
 	}
@@ -316,18 +311,21 @@ func (w *Worker) drop(match func(work) bool) []Effect {
 	w.queue = slices.DeleteFunc(w.queue, match)
 	w.handed = slices.DeleteFunc(w.handed, match)
 	var out []Effect
-	for _, x := range w.running {
-		if match(x) {
+	w.eachStarted(func(x *work) {
+		if match(*x) {
+			x.dropped = true
 			out = append(out, Stop{Job: x.job, Task: x.task})
 		}
-	}
+	})
 	return out
 }
 
 // Load is how many tasks run and wait here.
 func (w *Worker) Load() (running, queued int) {
-	running = min(len(w.running), w.slots)
-	return running, len(w.running) - running + len(w.queue)
+	for i := range w.running {
+		queued += len(w.running[i].then)
+	}
+	return len(w.running), queued + len(w.queue)
 }
 
 // Claims are the tasks held here, by job: those that run first. What was handed
@@ -350,9 +348,10 @@ func (w *Worker) Claims(now time.Time) []protocol.Claim {
 			c.Running += running
 		}
 	}
-	slots := min(len(w.running), w.slots) // those behind them wait for a slot
-	note(w.running[:slots], 1)
-	note(w.running[slots:], 0)
+	note(w.running, 1)
+	for i := range w.running {
+		note(w.running[i].then, 0)
+	}
 	note(w.ending, 0)
 	note(w.queue, 0)
 	note(w.handed, 0)

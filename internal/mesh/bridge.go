@@ -386,7 +386,7 @@ func (b *bridge) trim() {
 func busy(c network.Conn) bool {
 	return slices.ContainsFunc(c.GetStreams(), func(s network.Stream) bool {
 		switch s.Protocol() {
-		case protocol.JobProtocol, protocol.CallProtocol, protocol.BlockProtocol:
+		case protocol.JobProtocol, protocol.JobProtocol2, protocol.CallProtocol, protocol.BlockProtocol:
 			return true
 		}
 		return false

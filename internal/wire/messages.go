@@ -60,7 +60,7 @@ func (w *Wire) deliver(to peer.ID, box chan []byte) {
 // stream opens a stream and writes to it until it breaks or idles. What was
 // queued for a peer that cannot be reached is dropped.
 func (w *Wire) stream(to peer.ID, box chan []byte) {
-	s, err := w.Open(w.ctx, to, protocol.JobProtocol)
+	s, err := w.Open(w.ctx, to, protocol.JobProtocol, protocol.JobProtocol2)
 	if err != nil {
 		for range len(box) {
 			<-box
@@ -74,6 +74,9 @@ func (w *Wire) stream(to peer.ID, box chan []byte) {
 	for {
 		select {
 		case frame := <-box:
+			if s.Protocol() == protocol.JobProtocol2 {
+				frame = unfolded(frame)
+			}
 			_ = s.SetWriteDeadline(time.Now().Add(writeWait))
 			if protocol.WriteFrame(out, frame) != nil || len(box) == 0 && out.Flush() != nil {
 				return
@@ -87,6 +90,15 @@ func (w *Wire) stream(to peer.ID, box chan []byte) {
 			return
 		}
 	}
+}
+
+// unfolded is a message as a node reads it that knows no spans.
+func unfolded(frame []byte) []byte {
+	m, err := protocol.DecodeMessage(frame)
+	if err != nil {
+		return frame // no node takes it, in either form
+	}
+	return protocol.EncodeUnfolded(m)
 }
 
 // admit counts an inbound stream, unless the peer has too many.

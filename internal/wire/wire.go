@@ -110,7 +110,7 @@ type Wire struct {
 // New makes a Wire. It takes nothing from peers before Start.
 func New(cfg Config) *Wire {
 	w := &Wire{cfg: cfg.withDefaults(), calls: make(chan struct{}, maxCalls), handlers: map[int]answerer{}, outboxes: map[peer.ID]chan []byte{}, inbound: map[peer.ID]int{}}
-	w.streams = map[libp2p.ID]network.StreamHandler{protocol.CallProtocol: w.serveCall, protocol.JobProtocol: w.serveMessages}
+	w.streams = map[libp2p.ID]network.StreamHandler{protocol.CallProtocol: w.serveCall, protocol.JobProtocol: w.serveMessages, protocol.JobProtocol2: w.serveMessages}
 	w.ctx, w.cancel = context.WithCancel(context.Background())
 	return w
 }
@@ -153,11 +153,11 @@ func (w *Wire) Sent() map[string]int64 { return w.sent.All() }
 // Received is how many came from peers and could be read, by kind.
 func (w *Wire) Received() map[string]int64 { return w.received.All() }
 
-// Open opens a stream of another protocol to a node.
-func (w *Wire) Open(ctx context.Context, to peer.ID, id libp2p.ID) (network.Stream, error) {
+// Open opens a stream of another protocol to a node: of the first that it speaks.
+func (w *Wire) Open(ctx context.Context, to peer.ID, ids ...libp2p.ID) (network.Stream, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialWait)
 	defer cancel()
-	return w.cfg.Host.NewStream(ctx, to, id)
+	return w.cfg.Host.NewStream(ctx, to, ids...)
 }
 
 // allows reports whether a peer is heard, and tells of one that is not.

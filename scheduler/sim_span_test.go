@@ -1,0 +1,94 @@
+package scheduler
+
+import (
+	"math/rand/v2"
+	"time"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// simSpan is tasks that run in one slot. As in a node, the worker hears of their ends only
+// when the last has ended, or when it recalls them.
+type simSpan struct {
+	todo []Start // the first runs
+	done []simEnd
+}
+
+type simEnd struct {
+	Start
+	took time.Duration
+}
+
+// shortTasks is a job of many tasks that run in spans, of which a few overrun.
+func shortTasks(c *scenario, rng *rand.Rand) {
+	c.m, c.size = simManifest(200+rng.IntN(400), 0, false), 3+rng.IntN(3)
+	c.taskTime, c.inline, c.overruns = time.Millisecond, true, 0.005
+	if f := []func(*sim){nil, crashes, hangs, drains, stop, partition}[rng.IntN(6)]; f != nil {
+		c.faults = append(c.faults, f)
+	}
+}
+
+func (n *simNode) begin(e Start) {
+	span := &simSpan{todo: []Start{e}}
+	for _, t := range e.Then {
+		span.todo = append(span.todo, Start{Job: e.Job, Task: t.Task, Inputs: t.Inputs})
+	}
+	for _, t := range span.todo {
+		if n.spans[t.Task] != nil {
+			n.s.seen.object("node %s starts task %s, which it has started already", n.id, t.Task)
+		}
+		n.spans[t.Task] = span
+	}
+	n.runNext(span)
+}
+
+// heldUpAtMost is how long a task may hold up the others of its span (R10).
+const heldUpAtMost = 200 * time.Millisecond
+
+// runNext runs the first task that is left of a span, unless it was told to stop.
+func (n *simNode) runNext(span *simSpan) {
+	e, took := span.todo[0], time.Duration(0)
+	if _, stopped := n.running[e.Task]; !stopped {
+		took = n.run(e)
+	}
+	if began := n.s.now; took > heldUpAtMost && len(span.done)+len(span.todo) > 1 {
+		n.later(heldUpAtMost, func() {
+			if others := len(span.done) + len(span.todo) - 1; others > 0 && !n.ended && !n.hangs.After(began) {
+				n.s.seen.object("R10: on node %s, task %s holds up %d others", n.id, e.Task, others)
+			}
+		})
+	}
+	n.later(took, func() {
+		if span.done, span.todo = append(span.done, simEnd{e, took}), span.todo[1:]; len(span.todo) > 0 {
+			n.runNext(span)
+		} else {
+			n.collect(span)
+		}
+	})
+}
+
+// collect reports what has ended of a span, and takes back what has not begun.
+func (n *simNode) collect(span *simSpan) {
+	done, todo := span.done, span.todo
+	span.done, span.todo = nil, first(1, todo)
+	goesOn := map[protocol.Key]bool{}
+	letGo := func(k protocol.Key) {
+		goesOn[k] = n.running[k]
+		delete(n.running, k)
+		delete(n.spans, k)
+		delete(n.s.seen.unheard, run{k, n.id})
+	}
+	for _, e := range done {
+		letGo(e.Task)
+		n.perform(n.worker.Ended(n.now(), e.Job, e.Task, e.took))
+	}
+	if len(todo) > 1 {
+		for _, e := range todo[1:] {
+			letGo(e.Task)
+		}
+		n.perform(n.worker.Recalled(n.now(), n.s.job, todo[0].Task))
+	}
+	for _, e := range done {
+		n.conclude(e.Start, e.took, goesOn[e.Task])
+	}
+}
