@@ -42,6 +42,9 @@ func sumCounters(runs []protocol.TaskRun) []Counter {
 			continue
 		}
 		for _, c := range r.Counters {
+			if c == protocol.BytesRead(c.N) {
+				continue // no program counted it
+			}
 			k := name{c.Group, c.Name}
 			if _, known := sums[k]; known || len(sums) < maxCounters {
 				sums[k] += c.N

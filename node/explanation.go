@@ -49,6 +49,9 @@ type WorkerShare struct {
 	Runs   int           `json:"runs"` // that gave a result
 	Failed int           `json:"failed"`
 	Took   time.Duration `json:"took_ns"` // of all of them together
+	// Read is how many bytes those that gave a result have read, of inputs and of other stages.
+	// Only jobs that shuffle count them.
+	Read int64 `json:"read_bytes"`
 }
 
 // RunShare is one run of a task.

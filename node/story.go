@@ -177,6 +177,8 @@ func shares(m *protocol.Manifest, runs []protocol.TaskRun) ([]StageShare, []Work
 		w.Peer, w.Took, s.Runs, s.Took = r.Worker, w.Took+r.Took, s.Runs+1, s.Took+r.Took
 		if protocol.IsReused(r.Counters) {
 			s.Reused++
+		} else {
+			w.Read += protocol.CountedRead(r.Counters)
 		}
 		if r.Failed != "" {
 			s.Failed, w.Failed = s.Failed+1, w.Failed+1

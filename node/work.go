@@ -75,6 +75,10 @@ func (n *Node) work(ctx context.Context, w task.Work) ended {
 func (e *ended) gave(out task.Output, log protocol.CID) {
 	r := &e.receipt
 	r.Result, r.Size, r.Block, r.Counters, r.Log = out.Result, out.Size, out.Block, out.Counters, log
+	// In other jobs it says little, and would make the receipts of tiny tasks a third longer.
+	if out.Read > 0 && slices.ContainsFunc(e.manifest.Stages, func(s protocol.Stage) bool { return s.Partitions > 0 }) {
+		r.Counters, _ = protocol.AddCounter(r.Counters, protocol.BytesRead(out.Read))
+	}
 }
 
 // keepLog stores a task's log as a file and returns its CID; the zero CID for

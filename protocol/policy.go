@@ -108,6 +108,17 @@ func CountedFailed(counters []Counter) int {
 	return 0
 }
 
+// BytesRead is the counter of what a task has read.
+func BytesRead(n int64) Counter { return Counter{Group: "meshnode", Name: "bytes read", N: n} }
+
+// CountedRead is how many of them a run has counted.
+func CountedRead(counters []Counter) int64 {
+	if at := slices.IndexFunc(counters, func(c Counter) bool { return c == BytesRead(c.N) }); at >= 0 {
+		return counters[at].N
+	}
+	return 0
+}
+
 // WithDefaults returns the policy with its defaults spelt out.
 func (p Policy) WithDefaults() Policy {
 	if p.Strategy == "" {

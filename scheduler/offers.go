@@ -98,7 +98,7 @@ func (s *Steward) batch(keys []protocol.Key, ask []Node) int {
 	n := max(1, min(len(keys), room, ceilDiv(len(keys)*len(ask), len(s.nodes))))
 	inputs := 0
 	for i, k := range keys[:n] {
-		if inputs += 1 + size(s.plan.graph.dependencies(k)); inputs > protocol.MaxInputs && i > 0 {
+		if inputs += 1 + size(s.plan.graph.Dependencies(k)); inputs > protocol.MaxInputs && i > 0 {
 			return i
 		}
 	}

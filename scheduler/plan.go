@@ -19,7 +19,7 @@ type Plan struct {
 	Manifest *protocol.Manifest
 	Ledger   *Ledger
 
-	graph *graph
+	graph *protocol.Graph
 	tasks table[task]
 	done  []int   // tasks whose results are known, by stage
 	low   [][]int // by stage and page: every task of the page below is done and at hand
@@ -40,7 +40,7 @@ type task struct {
 func NewPlan(job protocol.CID, m *protocol.Manifest) *Plan {
 	tasks := tasksOf(m)
 	p := &Plan{
-		Job: job, Manifest: m, Ledger: newLedger(job, tasks), graph: graphOf(m), tasks: newTable[task](tasks), done: make([]int, len(tasks)), low: make([][]int, len(tasks)),
+		Job: job, Manifest: m, Ledger: newLedger(job, tasks), graph: protocol.GraphOf(m), tasks: newTable[task](tasks), done: make([]int, len(tasks)), low: make([][]int, len(tasks)),
 		disputed: map[protocol.Key]bool{}, contested: map[protocol.Key]bool{}, distrusted: map[peer.ID]bool{},
 	}
 	for s := range p.low {
@@ -105,7 +105,7 @@ func (p *Plan) derive(k protocol.Key) {
 	}
 	t.result, t.size = result, size
 	whole = whole || p.done[k.Stage] == stage
-	for _, readers := range p.graph.dependents(k) {
+	for _, readers := range p.graph.Dependents(k) {
 		if readers.Count > 1 && !whole {
 			continue // all of them read the whole stage, which was not and is not done
 		}
@@ -137,7 +137,7 @@ func (p *Plan) counted(k protocol.Key) (result protocol.CID, size int64) {
 
 // dependencies are the tasks that task k reads, in order.
 func (p *Plan) dependencies(k protocol.Key) []protocol.Key {
-	return protocol.KeysOf(p.graph.dependencies(k))
+	return protocol.KeysOf(p.graph.Dependencies(k))
 }
 
 // InputsDigest is the digest of what task k reads; it is not known before the
@@ -147,7 +147,7 @@ func (p *Plan) InputsDigest(k protocol.Key) (protocol.Digest, bool) {
 	if stage := &p.Manifest.Stages[k.Stage]; stage.IsSource() {
 		inputs = append(inputs, stage.Splits)
 	}
-	for _, deps := range p.graph.dependencies(k) {
+	for _, deps := range p.graph.Dependencies(k) {
 		for i := range deps.Count {
 			t := p.tasks.get(protocol.Key{Stage: deps.Stage, Index: deps.From + i})
 			if t.result == "" {

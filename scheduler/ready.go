@@ -33,7 +33,7 @@ func (p *Plan) neededBeyond(k protocol.Key, seen map[protocol.Key]bool) bool {
 		return true
 	}
 	seen[k] = true
-	for _, readers := range p.graph.dependents(k) {
+	for _, readers := range p.graph.Dependents(k) {
 		for i := range readers.Count {
 			if p.neededBeyond(protocol.Key{Stage: readers.Stage, Index: readers.From + i}, seen) {
 				return true
@@ -54,8 +54,8 @@ func (p *Plan) idle() bool {
 
 // ready reports whether all that task k reads is done and at hand.
 func (p *Plan) ready(k protocol.Key) bool {
-	for _, deps := range p.graph.dependencies(k) {
-		if p.graph.whole(deps) && p.done[deps.Stage] < deps.Count {
+	for _, deps := range p.graph.Dependencies(k) {
+		if deps.Count == p.Manifest.Stages[deps.Stage].Tasks && p.done[deps.Stage] < deps.Count {
 			return false // cheaper than to look at each
 		}
 		for i := range deps.Count {

@@ -146,16 +146,16 @@ func (g *grower) reduce(from []int) {
 func TestGraph(t *testing.T) {
 	for seed := range uint64(300) {
 		m := simGraph(rand.New(rand.NewPCG(seed, 11)))
-		g := graphOf(m)
+		g := protocol.GraphOf(m)
 		type edge struct{ from, to protocol.Key }
 		forth, back := map[edge]int{}, map[edge]int{}
 		for s, stage := range m.Stages {
 			for i := range stage.Tasks {
 				k := protocol.Key{Stage: s, Index: i}
-				for _, dep := range protocol.KeysOf(g.dependencies(k)) {
+				for _, dep := range protocol.KeysOf(g.Dependencies(k)) {
 					forth[edge{dep, k}] = 1
 				}
-				for _, reader := range protocol.KeysOf(g.dependents(k)) {
+				for _, reader := range protocol.KeysOf(g.Dependents(k)) {
 					back[edge{k, reader}] = 1
 				}
 			}

@@ -232,7 +232,7 @@ func readsOf(m *protocol.Manifest, k protocol.Key, result func(protocol.Key) pro
 	if s := &m.Stages[k.Stage]; s.IsSource() {
 		out = append(out, s.Splits)
 	}
-	for _, dep := range protocol.KeysOf(graphOf(m).dependencies(k)) {
+	for _, dep := range protocol.KeysOf(protocol.GraphOf(m).Dependencies(k)) {
 		out = append(out, result(dep))
 	}
 	return out

@@ -44,8 +44,16 @@ func (t *teller) job() {
 	}
 	if len(t.e.Workers) > 0 {
 		rows := [][]string{{"WORKER", "RESULTS", "FAILED", "TIME"}}
+		read := slices.ContainsFunc(t.e.Workers, func(w node.WorkerShare) bool { return w.Read > 0 })
+		if read {
+			rows[0] = append(rows[0], "READ")
+		}
 		for _, w := range t.e.Workers {
-			rows = append(rows, []string{t.names.of(w.Peer), strconv.Itoa(w.Runs), strconv.Itoa(w.Failed), formatDuration(w.Took)})
+			row := []string{t.names.of(w.Peer), strconv.Itoa(w.Runs), strconv.Itoa(w.Failed), formatDuration(w.Took)}
+			if read {
+				row = append(row, formatBytes(w.Read))
+			}
+			rows = append(rows, row)
 		}
 		t.gap()
 		t.table(rows)

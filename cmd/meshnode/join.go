@@ -14,6 +14,7 @@ import (
 	"github.com/meshnode/meshnode/internal/flow"
 	"github.com/meshnode/meshnode/internal/local"
 	"github.com/meshnode/meshnode/internal/ops"
+	"github.com/meshnode/meshnode/internal/shuffle"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -31,6 +32,7 @@ type joinOptions struct {
 	form       string
 	empty      string
 	partitions int
+	broadcast  bool
 }
 
 func newJoin(a *app) *cobra.Command {
@@ -44,6 +46,11 @@ the files sorted by that field, with ties in the order of the file: the files th
 need no order. A row is the field, then the others of the first file's line, then those of
 the second's, or what --form says, which is -o of join(1): -o is for the result here. There is
 no -i and no --header.
+
+With --broadcast the smaller file goes to every task, and the other one is neither sorted nor
+moved, which is much faster. The rows are the same, in the order of that other file; with -a
+or -v, of the file that they name. What goes to every task must fit into 64 MiB, or half of
+--memory, where a line takes 128 bytes beside its own: some 300,000 short lines.
 
 The result goes to standard output or --out, progress to standard error. Ctrl-C leaves the
 job running; collect it later with: meshnode job result JOB
@@ -84,6 +91,7 @@ func (o *joinOptions) addFlags(cmd *cobra.Command) {
 	f.StringVarP(&o.empty, "empty", "e", "", "what stands for an empty field, and for one that is missing of --form")
 	f.StringVarP(&o.out.path, "out", "o", "", "file for the result, here or in the shared tree (mesh:/PATH), or with --partitions a new folder of part-00000, ...")
 	f.IntVar(&o.partitions, "partitions", 0, "parts that are joined by a task each (by the size of the input)")
+	f.BoolVar(&o.broadcast, "broadcast", false, "send the smaller file to every task, and keep the order of the other")
 	o.limitFlags(cmd)
 	o.policy.flags(cmd)
 	for _, name := range []string{"mode", "env"} { // they are for programs
@@ -115,6 +123,10 @@ func (o *joinOptions) parse(cmd *cobra.Command) error {
 		return misuse(cmd, fmt.Errorf("-t is one byte, not %q; in a shell, a TAB is $'\\t'", o.separator))
 	case slices.ContainsFunc(slices.Concat(o.unpaired, o.only), func(n int) bool { return n != 1 && n != 2 }):
 		return misuse(cmd, errors.New("-a and -v take 1 or 2, the file whose lines without a partner are wanted"))
+	case o.broadcast && o.how() == "outer":
+		return misuse(cmd, errors.New("--broadcast finds the lines without a partner of one file only: leave it out to have those of both"))
+	case o.broadcast && changed("partitions"):
+		return misuse(cmd, errors.New("--broadcast makes no partitions: leave out one of the two"))
 	case strings.Contains(o.empty, "\n"):
 		return misuse(cmd, errors.New("-e takes a text without a newline, which would end the row"))
 	case rowForm.MatchString(o.out.path):
@@ -182,6 +194,12 @@ func (o *joinOptions) plan(ctx context.Context, c *local.Client, note io.Writer)
 		all += bytes
 		j.Sides[i] = flow.Side{Inputs: []string{in}, Bytes: bytes, Field: []int{o.first, o.second}[i]}
 	}
+	if o.spec.Name == "" {
+		o.spec.Name = "join"
+	}
+	if o.broadcast {
+		return o.planBroadcast(j, note)
+	}
 	if j.Partitions == 0 {
 		peers, _, err := c.AllPeers(ctx)
 		if err != nil {
@@ -190,9 +208,18 @@ func (o *joinOptions) plan(ctx context.Context, c *local.Client, note io.Writer)
 		j.Partitions = flow.Partitions(all, node.Slots(peers))
 		fmt.Fprintf(note, "joining %s in %s\n", formatBytes(all), count(j.Partitions, "part"))
 	}
-	if o.spec.Name == "" {
-		o.spec.Name = "join"
-	}
 	o.spec.Stages = flow.JoinLines(j)
+	return nil
+}
+
+// planBroadcast makes the stages of a join that sends one file to every task.
+func (o *joinOptions) planBroadcast(j flow.Joining, note io.Writer) error {
+	file, bytes := j.Table()+1, j.Sides[j.Table()].Bytes
+	if bytes > shuffle.DefaultMemory {
+		return hinted(fmt.Errorf("--broadcast would send file %d to every task: it has %s, and a task holds %s at most", file, formatBytes(bytes), formatBytes(shuffle.DefaultMemory)),
+			"leave --broadcast out")
+	}
+	fmt.Fprintf(note, "joining with file %d, of %s, sent to every task\n", file, formatBytes(bytes))
+	o.spec.Stages = flow.BroadcastLines(j)
 	return nil
 }

@@ -48,7 +48,7 @@ paths; files whose names end in .gz or .zst are unpacked. - means standard input
 does no name at all.
 
 A sample of the input says how it is divided into parts of like size, which are sorted
-by as many tasks: one part for each 64 MiB, at least one for each slot of the mesh when
+by as many tasks: one part for each 40 MiB, at least one for each slot of the mesh when
 each has 8 MiB or more to do, at most 512; --partitions says otherwise. With
 --partitions, --out is a new folder of part-00000, ...: one after another they are the
 sorted whole. What a task cannot hold within half of --memory it writes to the disk of its

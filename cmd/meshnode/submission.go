@@ -28,8 +28,9 @@ type submission struct {
 	out                        output
 	detach, json               bool
 
-	sent func()       // called once the mesh has all that was submitted; may be nil
-	job  protocol.CID // once it is submitted
+	readers bool         // what each node has read is told at the end
+	sent    func()       // called once the mesh has all that was submitted; may be nil
+	job     protocol.CID // once it is submitted
 }
 
 // limitFlags are the flags that bound a job's tasks.
@@ -125,7 +126,7 @@ func (o *submission) runOver(cmd *cobra.Command, a *app, inputs *[]string, plan 
 	if err != nil {
 		return err
 	}
-	o.sent = remove
+	o.sent, o.readers = remove, true
 	defer remove()
 	if err := plan(cmd.Context(), c, os.Stderr); err != nil {
 		return err
@@ -167,6 +168,9 @@ func (o *submission) run(ctx context.Context, a *app, c *local.Client, stdout io
 	}
 	if err == nil {
 		err = skippedTasks(ctx, c, st)
+	}
+	if err == nil && o.readers {
+		tellReaders(ctx, c, job, stderr)
 	}
 	err = o.advise(nameInput(ctx, err, o.spec.AllInputs()), st)
 	as := ""

@@ -39,13 +39,17 @@ const (
 	mostKeys = 16 << 20
 )
 
+// unpaired reports whether lines of a side that have no partner give rows.
+func (j *Joining) unpaired(side int) bool {
+	return j.How == "outer" || j.How == []string{"left", "right"}[side]
+}
+
 // filter says which lines of a side may have a partner, if it pays to ask and those without
 // one are not wanted: a Bloom filter of the other side's keys, which is small, goes to
 // everybody who reads this side, and what has no partner is neither moved nor sorted.
 func (j *Joining) filter(side int) []node.StageSpec {
 	this, other := j.Sides[side], j.Sides[1-side]
-	wanted := j.How == "outer" || j.How == []string{"left", "right"}[side]
-	if wanted || this.Bytes < worthFilter || other.Bytes > this.Bytes/filterShare {
+	if j.unpaired(side) || this.Bytes < worthFilter || other.Bytes > this.Bytes/filterShare {
 		return nil
 	}
 	keys := node.StageSpec{Inputs: other.Inputs, Split: splitFor(other.Bytes), Steps: []node.ProgramSpec{Op("joinkeys", joinkeys{other.Field, j.Separator})}}
@@ -86,6 +90,31 @@ func JoinLines(j Joining) []node.StageSpec {
 		deals[i].Beside, deals[i].By = append(deals[i].Beside[:last:last], divide.Name), protocol.ByRange
 	}
 	return slices.Concat(filters, samples, []node.StageSpec{divide}, deals, []node.StageSpec{last})
+}
+
+// Table is the side that BroadcastLines sends to all tasks: the smaller one, unless its lines
+// without a partner are wanted, which no task alone could tell.
+func (j *Joining) Table() int {
+	if j.unpaired(1) || !j.unpaired(0) && j.Sides[0].Bytes < j.Sides[1].Bytes {
+		return 0
+	}
+	return 1
+}
+
+// BroadcastLines makes stages that give the rows of JoinLines, of any join but an outer one,
+// and move one side only: each task holds all of Table, and rows are in the order of the other.
+func BroadcastLines(j Joining) []node.StageSpec {
+	keyed := func(name string, s Side) node.StageSpec {
+		return node.StageSpec{Name: name, Inputs: s.Inputs, Steps: []node.ProgramSpec{Op("joinkeys", joinkeys{s.Field, j.Separator})}}
+	}
+	small := j.Table()
+	table, last := keyed(j.Name+"-table", j.Sides[small]), keyed(j.Name, j.Sides[1-small])
+	table.Pairs, last.Beside = true, []string{table.Name}
+	last.Steps = append(last.Steps, Op("joinlookup", map[string]any{
+		"beside": small + 1, "unpaired": j.unpaired(1 - small), "only": j.Only, "empty": j.Empty, "form": j.Form,
+		"fields": []int{j.Sides[0].Field, j.Sides[1].Field}, "separator": j.Separator,
+	}))
+	return []node.StageSpec{table, last}
 }
 
 // The arguments of operations, see package ops.

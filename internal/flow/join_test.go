@@ -96,6 +96,13 @@ func TestAsGNUJoin(t *testing.T) {
 			if got != want {
 				t.Fatalf("join %q gave %d bytes, want %d:\n%.400q\n%.400q", strings.Join(options, " "), len(got), len(want), got, want)
 			}
+			if j.How == "outer" {
+				return
+			}
+			got, err = run(ctx, net.Node(0), flow.BroadcastLines(j))
+			if err != nil || !slices.Equal(slices.Sorted(strings.Lines(got)), slices.Sorted(strings.Lines(want))) {
+				t.Fatalf("join %q by broadcast gave other rows, %v:\n%.400q\n%.400q", strings.Join(options, " "), err, got, want)
+			}
 		})
 	})
 }

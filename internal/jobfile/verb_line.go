@@ -131,7 +131,7 @@ func (v *csvs) lay(c *compiler, p *pipe, _ string) error {
 var (
 	readPairs  = []string{"values", "sketch-merge", "sketch-estimate"}
 	givePairs  = []string{"keys", "fixed", "pick", "sketch", "sketch-merge", "splitters"}
-	readBeside = []string{"lookup", "number", "sketch-filter"}
+	readBeside = []string{"joinlookup", "lookup", "number", "sketch-filter"}
 )
 
 // readOp reads an operation by its name: the name alone, or a mapping of it to its

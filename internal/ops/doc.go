@@ -71,6 +71,9 @@
 //
 //   - lookup {how, absent}: lines joined with Beside, which is held in memory and
 //     needs no order. how is inner (the default) or left.
+//   - joinlookup {beside, unpaired}: the same for what joinkeys gives, into rows as join
+//     writes them. beside is which of the two files Beside is, 1 or 2; with unpaired, lines
+//     of the other that have no partner give rows too.
 //
 // Of other formats, where a value that is not UTF-8 is an error, or with lossy is
 // written with U+FFFD:

@@ -2,6 +2,7 @@ package ops
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"iter"
@@ -77,7 +78,9 @@ type entry struct {
 // new.
 const entryCost = 128
 
-// read takes all lines, as long as they fit into memory.
+var errTableFull = errors.New("sort both sides and use join")
+
+// read takes all lines, as long as they fit into memory. It fails with errTableFull.
 func (t *table) read(s *source, memory int64) error {
 	held := int64(0)
 	for r, err := range s.all() {
@@ -85,7 +88,7 @@ func (t *table) read(s *source, memory int64) error {
 			return err
 		}
 		if held += int64(len(r.Key)+len(r.Value)) + entryCost; held > memory {
-			return fmt.Errorf("what stands beside takes more than the %d bytes of memory, read up to line %d: sort both sides and use join", memory, s.n)
+			return fmt.Errorf("what stands beside takes more than the %d bytes of memory, read up to line %d: %w", memory, s.n, errTableFull)
 		}
 		t.add(r)
 	}

@@ -52,6 +52,7 @@ var operations = map[string]func() step{
 	"joinkeys":        func() step { return new(joinkeys) },
 	"json":            func() step { return new(jsonLines) },
 	"keys":            func() step { return new(keys) },
+	"joinlookup":      func() step { return new(joinlookup) },
 	"lookup":          func() step { return new(lookup) },
 	"number":          func() step { return new(number) },
 	"pick":            func() step { return new(pick) },

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/meshnode/meshnode/internal/guest"
@@ -70,6 +71,7 @@ type Output struct {
 	Block []byte
 	Log   []byte // of its programs, in order
 	Took  time.Duration
+	Read  int64 // bytes of its split, or of the results or partitions that it reads, as they are stored
 	// Counters are what its programs counted, sorted.
 	Counters []protocol.Counter
 }
@@ -126,7 +128,7 @@ func (r *Runner) Run(ctx context.Context, w Work) (Output, error) {
 	}
 	out, err := t.runAndWait(ctx)
 	if err == nil {
-		out.Block = t.put.block(out.Result)
+		out.Block, out.Read = t.put.block(out.Result), t.read()
 		out.Log, out.Took, out.Counters = t.log.Bytes(), time.Since(begin), t.counters.all()
 		return out, nil
 	}
@@ -182,6 +184,7 @@ type running struct {
 	counters counters
 	tabs     tabs
 	split    storage.Split // that is read; empty for what reads none
+	spooled  int64         // bytes of partitions that were fetched
 	skipped  bool          // its program failed, and the task gives nothing
 
 	spans  []protocol.Span    // of whom it reads results
@@ -250,6 +253,21 @@ func (t *running) dealInputs() error {
 	}
 	t.spans, t.list, t.beside = list, deal(list), deal(beside)
 	return nil
+}
+
+// read is how many bytes the task has read. What joins results reads none of them.
+func (t *running) read() int64 {
+	n, whole := t.spooled, t.beside
+	if t.stage.Kind == protocol.MapStage || t.stage.Kind == protocol.ZipStage {
+		whole = slices.Concat(t.list, t.beside)
+	}
+	for _, r := range t.split.Ranges {
+		n += r.Length
+	}
+	for _, in := range slices.Concat(whole...) {
+		n += in.Size
+	}
+	return n
 }
 
 // sortMemory is how many bytes the task may hold to sort and merge.

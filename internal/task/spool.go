@@ -91,8 +91,8 @@ func (t *running) spool(ctx context.Context, pieces []piece) (*spool, error) {
 			return nil, fmt.Errorf("%d inputs are too large to merge: more than %d bytes", len(pieces), int64(maxSpool))
 		}
 	}
-	if size := s.at[len(pieces)]; size <= t.sortMemory() {
-		s.data = memory(make([]byte, size))
+	if t.spooled = s.at[len(pieces)]; t.spooled <= t.sortMemory() {
+		s.data = memory(make([]byte, t.spooled))
 	} else {
 		f, err := shuffle.Scratch(t.r.scratch)
 		if err != nil {
