@@ -253,7 +253,7 @@ func (s *Steward) award(now time.Time, id uint64) []Effect {
 	keys := slices.DeleteFunc(slices.Clone(o.keys), func(k protocol.Key) bool { return !s.wants(k, o.beside) })
 	var order []*hand // in which they were first chosen
 	for range keys {
-		h := s.choose(hands, estimate)
+		h := s.choose(hands, estimate, s.took[o.keys[0].Stage].n == 0)
 		if h == nil {
 			break
 		}

@@ -221,12 +221,15 @@ func (s *Steward) hands(o *offer) []*hand {
 }
 
 // choose picks who is given the next task, by the job's strategy; nil when
-// nobody has room.
-func (s *Steward) choose(hands []*hand, estimate time.Duration) *hand {
+// nobody has room. While the estimate is a guess, free slots come first by load: a stage
+// with one task for each slot takes twice as long if any node is given two.
+func (s *Steward) choose(hands []*hand, estimate time.Duration, guess bool) *hand {
+	free := func(h *hand) bool { return h.room > 0 && h.bid.Start == 0 && h.bid.Free.Cores > len(h.ends) }
+	freeOnly := guess && s.plan.Manifest.Policy.WithDefaults().Strategy == protocol.ByLoad && slices.ContainsFunc(hands, free)
 	var best *hand
 	var least float64
 	for _, h := range hands {
-		if h.room == 0 {
+		if h.room == 0 || freeOnly && !free(h) {
 			continue
 		}
 		var score float64

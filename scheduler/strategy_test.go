@@ -167,17 +167,18 @@ func TestNowSaysWhatKeepsATask(t *testing.T) {
 }
 
 // TestIdleNodesEachGetOne deals two tasks of a stage of which nothing has ended to
-// two idle nodes, of which one holds all that they read.
+// two idle nodes, of which one holds all that they read, and the other was late before.
 func TestIdleNodesEachGetOne(t *testing.T) {
 	m := simManifest(2, 0, false)
 	m.Bytes = 2 << 20
 	for range 20 { // chance has a say
 		s, now := aloneSteward(2, m)
 		s.SetSources([]peer.ID{s.nodes[0].ID})
+		s.pace[s.nodes[1].ID] = paceBound
 		o := &offer{keys: []protocol.Key{{Index: 0}, {Index: 1}}, bids: map[peer.ID]*protocol.Bid{}}
 		for i := range s.nodes {
 			o.asked = append(o.asked, s.nodes[i].ID)
-			o.bids[s.nodes[i].ID] = &protocol.Bid{Tasks: 2}
+			o.bids[s.nodes[i].ID] = &protocol.Bid{Tasks: 2, Free: protocol.Needs{Cores: 1}}
 		}
 		s.offers[1] = o
 		s.award(now, 1)

@@ -1,5 +1,5 @@
-// Package figures sums up what the trials of a benchmark measured. Its
-// functions keep nothing and may be called from any goroutine.
+// Package figures sums up what the trials of a benchmark measured, and asks what processes
+// have used. Its functions keep nothing and may be called from any goroutine.
 package figures
 
 import "fmt"
