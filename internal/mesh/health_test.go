@@ -141,6 +141,22 @@ func TestHealthTellsWhoWasTurnedAway(t *testing.T) {
 	}
 }
 
+// TestRefusedTokenIsForgotten has a node come with a token that is spent, and then with a new one.
+func TestRefusedTokenIsForgotten(t *testing.T) {
+	t.Parallel()
+	a := start(t, testConfig(t.TempDir()))
+	spent := joining(t, a)
+	b := start(t, spent)
+	awaitAlive(t, 2, a, b)
+	spent.Dir = t.TempDir()
+	if err := <-launch(t, spent).err; !errors.Is(err, ErrSpent) {
+		t.Fatalf("the second of a token: %v", err)
+	}
+	fresh := joining(t, a)
+	fresh.Dir = spent.Dir
+	awaitAlive(t, 3, a, b, start(t, fresh))
+}
+
 func TestLook(t *testing.T) {
 	t.Parallel()
 	empty := filepath.Join(t.TempDir(), "none")

@@ -149,7 +149,7 @@ func (h home) port() (string, error) {
 }
 
 // loadRoster adds the members of the last start to r, and who was removed.
-func (h home) loadRoster(r *roster, now time.Time) error {
+func (h home) loadRoster(r *roster, now time.Time, except ...peer.ID) error {
 	if err := h.loadRemovals(r, now); err != nil {
 		return err
 	}
@@ -157,7 +157,7 @@ func (h home) loadRoster(r *roster, now time.Time) error {
 	if b == nil || err != nil {
 		return err
 	}
-	if _, err := r.merge(b, now); err != nil {
+	if _, err := r.merge(b, now, except...); err != nil {
 		return h.unusable(rosterFile, err, "its %d bytes are no list of members", len(b))
 	}
 	return nil

@@ -123,7 +123,9 @@ func (m *Mesh) remember(now time.Time) error {
 	if _, err := m.roster.admit(m.id.id, m.id.chain.Encode(), now); err != nil {
 		return fmt.Errorf("checking this node's own certificate: %w", err)
 	}
-	if err := m.dir.loadRoster(m.roster, now); err != nil {
+	// What this node has noted of itself may rest on a token that was refused. It would take
+	// that token for its own, and turn away the member who did use it.
+	if err := m.dir.loadRoster(m.roster, now, m.id.id); err != nil {
 		return err
 	}
 	var err error

@@ -179,8 +179,8 @@ func (r *roster) of(ids []peer.ID) []rosterEntry {
 }
 
 // merge adds what another member or an earlier start knew and returns the
-// peers that were new. What does not hold is left out.
-func (r *roster) merge(b []byte, now time.Time) ([]peer.ID, error) {
+// peers that were new. What does not hold is left out, and so are the peers named.
+func (r *roster) merge(b []byte, now time.Time, except ...peer.ID) ([]peer.ID, error) {
 	var entries []rosterEntry
 	if err := protocol.Decode(b, &entries); err != nil {
 		return nil, fmt.Errorf("reading members: %w", err)
@@ -190,6 +190,9 @@ func (r *roster) merge(b []byte, now time.Time) ([]peer.ID, error) {
 	}
 	var added []peer.ID
 	for _, e := range entries {
+		if slices.Contains(except, e.Peer) {
+			continue
+		}
 		if ok, err := r.admit(e.Peer, e.Chain, now); err == nil && ok {
 			added = append(added, e.Peer)
 		}
