@@ -137,7 +137,7 @@ func (n *Node) vouched(id peer.ID, role string) error { return vouchedAs(id, rol
 func vouchedAs(id peer.ID, role string, rolesOf func(peer.ID) []string) error {
 	roles := rolesOf(id)
 	if len(roles) == 0 || role != "" && !slices.Contains(roles, role) {
-		return fmt.Errorf("%w: signed by %s, which is not known to be a member that may", protocol.ErrReceipt, id)
+		return fmt.Errorf("%w: signed by %s, which is not known to be a member with the right to sign it", protocol.ErrReceipt, id)
 	}
 	return nil
 }

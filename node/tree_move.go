@@ -44,7 +44,8 @@ func (t *Tree) CopyNew(ctx context.Context, from, to string, move bool) error {
 // Rename moves a file, link or folder with all that is in it as Copy copies it. Each
 // name is at its new place before it is gone from the old one: who looks meanwhile
 // may see both, and never neither. What is written under the old name meanwhile moves, too. Of
-// two who move one thing to different places one fails, and has made nothing.
+// two who move one file to different places one fails, and has made nothing; two who move one
+// folder share its files between their targets.
 func (t *Tree) Rename(ctx context.Context, from, to string) error {
 	return t.copyTo(ctx, from, to, false, true)
 }

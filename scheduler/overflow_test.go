@@ -73,7 +73,7 @@ func TestMissingBytesBeyondReckoning(t *testing.T) {
 	o := &offer{keys: []protocol.Key{{}}, asked: []peer.ID{"a", "b"}, bids: map[peer.ID]*protocol.Bid{
 		"a": {Tasks: 1, Missing: math.MaxInt64}, "b": {Tasks: 1, Missing: 1},
 	}}
-	if h := s.choose(s.hands(o), time.Second); h.who != "b" {
+	if h := s.choose(s.hands(o), time.Second, false); h.who != "b" {
 		t.Errorf("the task goes to %s", h.who)
 	}
 }

@@ -71,7 +71,7 @@ func TestStrategiesChooseWhoIsGivenTheTask(t *testing.T) {
 			o.asked = append(o.asked, s.nodes[i].ID)
 			o.bids[s.nodes[i].ID] = b
 		}
-		if got := s.choose(s.hands(o), time.Second); got.who != s.nodes[want].ID {
+		if got := s.choose(s.hands(o), time.Second, false); got.who != s.nodes[want].ID {
 			t.Errorf("%s chose %+v", strategy, got.bid)
 		}
 	}
@@ -89,7 +89,7 @@ func TestChanceSpreads(t *testing.T) {
 			o.asked = append(o.asked, n.ID)
 			o.bids[n.ID] = &protocol.Bid{Tasks: 1, Start: time.Duration(i) * time.Hour}
 		}
-		got[s.choose(s.hands(o), time.Second).who]++
+		got[s.choose(s.hands(o), time.Second, false).who]++
 	}
 	for id, n := range got {
 		if n < 850 || n > 1150 {
@@ -108,7 +108,7 @@ func TestSlowNodesAreBelievedLess(t *testing.T) {
 		s.pace.note(b, time.Second, time.Second)
 	}
 	o := &offer{keys: []protocol.Key{{}}, asked: []peer.ID{a, b}, bids: map[peer.ID]*protocol.Bid{a: {Tasks: 1}, b: {Tasks: 1, Start: time.Second}}}
-	if got := s.choose(s.hands(o), time.Second); got.who != b {
+	if got := s.choose(s.hands(o), time.Second, false); got.who != b {
 		t.Error("who promises to begin at once, and never does, was believed")
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/ops"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -20,6 +21,9 @@ func (o *submission) advise(err error, st node.JobStatus) error {
 	var given *hintedError
 	if st.State != protocol.StateFailed || !errors.As(err, &given) {
 		return err
+	}
+	if strings.Contains(st.Error, ops.ErrUnknown.Error()) {
+		return hinted(err, "that node runs an earlier release: update meshnode there and start it again; meshnode peer ls --json has the version of each")
 	}
 	if text := commandAdvice(o.spec, st.Error); text != "" {
 		return hinted(err, text+"; "+given.hint)

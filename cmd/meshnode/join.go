@@ -45,12 +45,12 @@ those of join(1), and the result is, byte for byte, what GNU join with LC_ALL=C 
 the files sorted by that field, with ties in the order of the file: the files themselves
 need no order. A row is the field, then the others of the first file's line, then those of
 the second's, or what --form says, which is -o of join(1): -o is for the result here. There is
-no -i and no --header.
+no -i, no --header and no form auto.
 
-With --broadcast the smaller file goes to every task, and the other one is neither sorted nor
-moved, which is much faster. The rows are the same, in the order of that other file; with -a
-or -v, of the file that they name. What goes to every task must fit into 64 MiB, or half of
---memory, where a line takes 128 bytes beside its own: some 300,000 short lines.
+With --broadcast one file goes to every task, and the other is neither sorted nor moved. The
+rows are the same, in the order of that other file. The one that goes is the smaller; with -a
+or -v, which may then name one file only, it is the one that they do not name. It must fit into
+64 MiB, or half of --memory, where a line takes 128 bytes beside its own: some 300,000 short lines.
 
 The result goes to standard output or --out, progress to standard error. Ctrl-C leaves the
 job running; collect it later with: meshnode job result JOB
@@ -89,7 +89,7 @@ func (o *joinOptions) addFlags(cmd *cobra.Command) {
 	f.IntSliceVarP(&o.only, "only", "v", nil, "print only the lines of this file, 1 or 2, that have no partner; may be repeated")
 	f.StringVar(&o.form, "form", "", "fields of a row, like 0,1.2,2.3: 0 is the one that is joined by, 1.2 the second of the first file (all)")
 	f.StringVarP(&o.empty, "empty", "e", "", "what stands for an empty field, and for one that is missing of --form")
-	f.StringVarP(&o.out.path, "out", "o", "", "file for the result, here or in the shared tree (mesh:/PATH), or with --partitions a new folder of part-00000, ...")
+	f.StringVarP(&o.out.path, "out", "o", "", "file for the result, here or in the shared tree (mesh:/PATH); with --partitions, or where it ends in /, a new folder of part-00000, ...")
 	f.IntVar(&o.partitions, "partitions", 0, "parts that are joined by a task each (by the size of the input)")
 	f.BoolVar(&o.broadcast, "broadcast", false, "send the smaller file to every task, and keep the order of the other")
 	o.limitFlags(cmd)
@@ -142,6 +142,7 @@ func (o *joinOptions) parse(cmd *cobra.Command) error {
 	if err := o.checkPartitions(cmd, o.partitions); err != nil {
 		return misuse(cmd, err)
 	}
+	o.out.folderBySlash()
 	if err := o.fill(cmd); err != nil {
 		return misuse(cmd, err)
 	}

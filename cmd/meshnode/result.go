@@ -26,6 +26,13 @@ type output struct {
 	files   string // new folder for files that commands of each gave back; "" for nowhere
 }
 
+// folderBySlash takes a path that ends in / for a new folder of parts.
+func (o *output) folderBySlash() {
+	if path, slash := strings.CutSuffix(o.path, "/"); slash && path != "" {
+		o.path, o.parts = path, true
+	}
+}
+
 // check holds, before a job costs anything, that its result will find room.
 func (o output) check() error {
 	if o.files != "" {
@@ -44,7 +51,7 @@ func (o output) check() error {
 	}
 	info, err := os.Stat(o.path)
 	if err == nil && info.IsDir() {
-		return hinted(fmt.Errorf("%s is a folder", o.path), "name a file that is not there yet; a folder of parts is made by run --partitions, or by job result --parts")
+		return hinted(fmt.Errorf("%s is a folder", o.path), "name a file that is not there yet; a folder of parts is made by --out NEW/, or by job result --parts")
 	}
 	return folderMustExist(o.path)
 }
@@ -69,7 +76,7 @@ func (o output) checkTree(ctx context.Context, c *local.Client) error {
 	case o.parts:
 		return hinted(fmt.Errorf("%s is there already", o.path), "name a new folder; nothing was overwritten")
 	case info.Kind == node.KindFolder:
-		return hinted(fmt.Errorf("%s is a folder", o.path), "name a file in it; a folder of parts is made by run --partitions, or by job result --parts")
+		return hinted(fmt.Errorf("%s is a folder", o.path), "name a file in it; a folder of parts is made by --out NEW/, or by job result --parts")
 	default:
 		return nil
 	}

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -144,9 +143,7 @@ func (o *runOptions) describe(cmd *cobra.Command, args []string) error {
 	default:
 		err = o.parse(cmd)
 	}
-	if path, slash := strings.CutSuffix(o.out.path, "/"); slash && path != "" {
-		o.out = output{path: path, parts: true}
-	}
+	o.out.folderBySlash()
 	return err
 }
 

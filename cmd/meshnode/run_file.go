@@ -19,7 +19,7 @@ const fileHelp = `A job file describes any graph of stages in YAML: what each re
 other stages, and what it does: map, filter, reduce, group, join, distinct, sort, top,
 count, sum, and more. Paths in it count from its own folder. All verbs and their options
 stand in docs/jobfile.md. Flags count more than what the file says: --in replaces its in:,
---file and --env add to what it has.`
+--file and --env add to what it has, and --partitions is for stages that name no number.`
 
 // oneJobFile takes one argument, or none, besides inputs that follow --in.
 func oneJobFile(cmd *cobra.Command, args []string) error {

@@ -119,7 +119,7 @@ func (o *sortOptions) addFlags(cmd *cobra.Command) {
 	for _, s := range sortFlags {
 		o.flags[s.letter[0]] = f.BoolP(s.name, s.letter, false, s.text)
 	}
-	f.StringVarP(&o.out.path, "out", "o", "", "file for the result, here or in the shared tree (mesh:/PATH), or with --partitions a new folder of part-00000, ...")
+	f.StringVarP(&o.out.path, "out", "o", "", "file for the result, here or in the shared tree (mesh:/PATH); with --partitions, or where it ends in /, a new folder of part-00000, ...")
 	f.IntVar(&o.partitions, "partitions", 0, "parts that are sorted by a task each (by the size of the input)")
 	f.Var(&o.record, "record-size", "sort binary records of so many bytes, by --key OFFSET:LENGTH")
 	f.Bool("help", false, "help for sort") // the short one is an option of sort(1)
@@ -172,6 +172,7 @@ func (o *sortOptions) parse(cmd *cobra.Command) error {
 	if err := o.checkPartitions(cmd, o.partitions); err != nil {
 		return err
 	}
+	o.out.folderBySlash()
 	if err := o.fill(cmd); err != nil {
 		return err
 	}

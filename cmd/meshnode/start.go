@@ -257,7 +257,7 @@ func runStart(ctx context.Context, a *app, o *startOptions, out io.Writer) error
 		return err
 	}
 	defer gate.Close()
-	n, err := node.New(o.config)
+	n, err := openNode(o.config)
 	if err != nil {
 		return startHint(a, o, err)
 	}
@@ -363,4 +363,18 @@ func serve(ctx context.Context, n *node.Node, o *startOptions, gate *gatewayPort
 	}
 	cancel()
 	return errors.Join(err, <-served, <-ran, server.Close())
+}
+
+// dyingFor is how long a node that was killed may still hold its folder: the system frees
+// its memory first.
+const dyingFor = 2 * time.Second
+
+// openNode is node.New that waits for such a one.
+func openNode(cfg node.Config) (*node.Node, error) {
+	for began := time.Now(); ; time.Sleep(dyingFor / 40) {
+		n, err := node.New(cfg)
+		if !errors.Is(err, node.ErrInUse) || time.Since(began) >= dyingFor {
+			return n, err
+		}
+	}
 }

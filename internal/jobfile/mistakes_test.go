@@ -19,6 +19,8 @@ func TestMistakes(t *testing.T) {
 		{"# nothing\n", `1:1: the file is empty`},
 		{"stages: [\n", `1:1: this is no YAML: `},
 		{"stages:\n\t- name: x\n", `2:2: this is no YAML: found character that cannot start any token; YAML is indented with blanks, not with tabs`},
+		{"stages:\n  - name: a\n    in: x\n  - name: b\n    from: a\n   count: {}\n  - name: c\n", `6:4: this is no YAML: did not find expected '-'`},
+		{"stages:\n  - name: a\n    in: x\n\tcount: {}\n  - name: c\n", `4:2: this is no YAML: `},
 		{"name: a: b\n", `1:1: this is no YAML: mapping values are not allowed in this context`},
 		{"a: \xff\n", `1:4: this is not UTF-8`},
 		{"- a\n", `1:1: a job is a mapping of name, in, stages, `},

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"sort"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -100,7 +101,7 @@ func syntax(text []byte, err error) (line, column int, why string) {
 		}
 	}
 	lines := strings.Split(string(text), "\n")
-	line = min(max(1, line), len(lines))
+	line = brokenLine(lines, min(max(1, line), len(lines)), err)
 	is := lines[line-1]
 	column = 1 + utf8.RuneCountInString(is[:len(is)-len(strings.TrimLeft(is, " \t"))])
 	why = "this is no YAML: " + why
@@ -108,6 +109,19 @@ func syntax(text []byte, err error) (line, column int, why string) {
 		why += "; YAML is indented with blanks, not with tabs"
 	}
 	return line, column, why
+}
+
+// brokenLine is the first line, from the one that the parser names, with which the text fails
+// as the whole does. The parser names where the list or map begins that it was reading.
+func brokenLine(lines []string, named int, whole error) int {
+	return named + sort.Search(len(lines)-named, func(more int) bool {
+		d := yaml.NewDecoder(strings.NewReader(strings.Join(lines[:named+more], "\n") + "\n"))
+		var err error
+		for err == nil { // it ends with io.EOF at the latest
+			err = d.Decode(new(yaml.Node))
+		}
+		return err.Error() == whole.Error()
+	})
 }
 
 // invalidAt is where text stops to be UTF-8.
