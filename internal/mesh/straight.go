@@ -86,7 +86,7 @@ func (s *straight) dial(ctx context.Context, to peer.AddrInfo) {
 	}
 	err := s.host.Connect(ctx, to)
 	s.log.Debug("dialed a member that is connected through a relay", "peer", to.ID, "err", err)
-	if err == nil || s.punch == nil || s.host.ID() > to.ID { // one of the two asks the other
+	if err == nil || s.punch == nil || !s.wasDialedBy(to.ID) {
 		return
 	}
 	punched := make(chan error, 1)
@@ -96,4 +96,10 @@ func (s *straight) dial(ctx context.Context, to peer.AddrInfo) {
 		s.log.Debug("punched a hole to a member that is connected through a relay", "peer", to.ID, "err", err)
 	case <-stopped:
 	}
+}
+
+// wasDialedBy reports whether this node may ask p to punch a hole: in DCUtR that is up to the
+// side that accepted the relayed connection, and libp2p refuses the other.
+func (s *straight) wasDialedBy(p peer.ID) bool {
+	return slices.ContainsFunc(s.host.Network().ConnsToPeer(p), func(c network.Conn) bool { return c.Stat().Direction == network.DirInbound })
 }
