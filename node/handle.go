@@ -227,6 +227,9 @@ func (l *loop) handle(now time.Time, from peer.ID, m protocol.Message) {
 }
 
 func (l *loop) offered(now time.Time, from peer.ID, o *protocol.Offer, missing int64, full string) {
+	if j := l.jobs[o.Job]; j != nil && j.ended { // its steward has slept, and would run the rest again
+		l.send(from, &protocol.Done{Job: o.Job, Facts: j.plan.Ledger.Stated(j.plan.Ended().Kind)})
+	}
 	self := scheduler.Node{Has: l.n.has()}
 	l.perform(now, l.worker.Offered(now, from, o, missing, cmp.Or(self.Can(o.Needs), full)))
 }

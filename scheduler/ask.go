@@ -24,6 +24,17 @@ const (
 	deafAfter = 2 * time.Second
 )
 
+// signTrips is how many round trips a first sign of life may take: a stream is opened for it,
+// and a packet may be lost.
+const signTrips = 3
+
+// PresumedSign is when a node that is asked now, and is so far away, counts as having given
+// a sign of life: one that lasts until a real one is due, and no longer. On a busy machine
+// near nodes seem far, too, and one of them may hang.
+func PresumedSign(now time.Time, trip time.Duration) time.Time {
+	return now.Add(min(0, hedgeAfter+signTrips*trip-signEvery))
+}
+
 // Question is what a node is asked.
 type Question string
 

@@ -383,7 +383,9 @@ func (p *Placement) Alive(now time.Time, id peer.ID) {
 	if n == nil {
 		return
 	}
-	n.heard = now
+	if now.After(n.heard) { // a presumed sign lies in the past
+		n.heard = now
+	}
 	if len(n.copying) > 0 {
 		n.until = now.Add(signEvery)
 	}
@@ -440,8 +442,12 @@ func (p *Placement) copied(n *place, r Reply) {
 		n.boot, n.holds = r.Boot, make([]bool, len(p.roots))
 	}
 	copied := slices.Concat(r.Ask.Roots, r.Ask.Blocks)
+	made := make(map[protocol.CID]bool, len(copied)) // a result may have a hundred thousand parts
 	for _, c := range copied {
-		n.holds[slices.Index(p.roots, c)] = true
+		made[c] = true
+	}
+	for i, c := range p.roots {
+		n.holds[i] = n.holds[i] || made[c]
 	}
 	p.made = append(p.made, Made{To: r.Ask.To, Roots: copied})
 	n.seen = p.round

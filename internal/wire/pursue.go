@@ -104,6 +104,12 @@ func (w *Wire) put(ctx context.Context, m Machine, a scheduler.Ask, put Asking, 
 	defer end()
 	if patient, is := m.(Patient); is {
 		wg.Go(func() {
+			if trip := w.cfg.Trip(a.To); trip > firstSign {
+				post(func(now time.Time) []scheduler.Effect {
+					patient.Alive(scheduler.PresumedSign(now, trip), a.To)
+					return nil
+				})
+			}
 			w.signs(signs, a.To, func() {
 				post(func(now time.Time) []scheduler.Effect { patient.Alive(now, a.To); return nil })
 			})
@@ -123,11 +129,8 @@ func (w *Wire) put(ctx context.Context, m Machine, a scheduler.Ask, put Asking, 
 
 // signs asks a node, until ctx ends, a question that costs nothing. This node
 // lives, whatever its own calls say of it. So does one that takes blocks from here, behind
-// which the question would have to wait, and one whose answer is not due yet.
+// which the question would have to wait.
 func (w *Wire) signs(ctx context.Context, to peer.ID, alive func()) {
-	if w.cfg.Trip(to) > firstSign {
-		alive()
-	}
 	wait := time.NewTimer(firstSign)
 	defer wait.Stop()
 	for looked := time.Now(); ; {
