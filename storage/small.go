@@ -16,10 +16,6 @@ import (
 // times the cost.
 const smallBlock = protocol.MaxInline
 
-// smallDocument is the same for documents: a job of small tasks has a page of splits for each
-// 64 of them, of some 6 KiB. Earlier releases gave these files, where they are still found.
-const smallDocument = 16 << 10
-
 func smallKey(c protocol.CID) []byte { return spaceKey(smallSpace, string(c)) }
 
 // size is a block's size, wherever it lies; datastore.ErrNotFound of one that is
@@ -83,7 +79,7 @@ func (s *Store) small(c protocol.CID) ([]byte, error) {
 }
 
 func (s *Store) save(ctx context.Context, c protocol.CID, data []byte) error {
-	if len(data) <= smallBlock || len(data) <= smallDocument && c.Codec() == protocol.CodecDagCBOR {
+	if len(data) <= smallBlock {
 		return s.meta.Set(smallKey(c), data, pebble.Sync)
 	}
 	return s.data.Put(ctx, blockKey(c), data)
