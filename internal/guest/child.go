@@ -42,6 +42,7 @@ type child struct {
 	cmd    *exec.Cmd
 	in     *os.File // the child's input: our end
 	out    *os.File
+	hatch  hatch
 	stderr *headTail // of the process itself; read it only after done
 	dirs   *folders
 	done   chan struct{} // closed once the process is reaped
@@ -110,22 +111,28 @@ func startChild(cfg Config, s *starter, dirs *folders) (*child, error) {
 		closeAll([]*os.File{theirIn, in})
 		return nil, err
 	}
+	hatch, theirHatch, err := newHatch()
+	if err != nil {
+		closeAll([]*os.File{theirIn, in, out, theirOut})
+		return nil, err
+	}
 	growPipe(in)
 	growPipe(out)
-	c := &child{conn: newConn(out, in), in: in, out: out, dirs: dirs,
+	c := &child{conn: newConn(out, in), in: in, out: out, hatch: hatch, dirs: dirs,
 		stderr: newHeadTail(16 << 10), done: make(chan struct{})}
 	c.cmd = exec.Command(exe)
 	c.cmd.Args = []string{name, "guest-process"} // what ps shows
 	c.cmd.Env = childEnv(dirs.cache, cfg.Interpret)
 	c.cmd.Stderr = c.stderr
-	c.cmd.ExtraFiles = []*os.File{theirIn, theirOut}
+	c.cmd.ExtraFiles = []*os.File{theirIn, theirOut, theirHatch}
 	c.cmd.WaitDelay = endGrace
 	c.cmd.SysProcAttr = ownGroup()
 	err = s.start(c.cmd)
 	// Not later: the end of a pipe shows only when nobody else can write to it.
-	closeAll([]*os.File{theirIn, theirOut})
+	closeAll(c.cmd.ExtraFiles)
 	if err != nil {
 		closeAll([]*os.File{in, out})
+		hatch.Close()
 		return nil, err
 	}
 	go func() {
@@ -201,6 +208,7 @@ func (c *child) end() {
 	case <-late.C:
 	}
 	c.out.Close()
+	c.hatch.Close()
 }
 
 // holds reports whether the child has module compiled.

@@ -74,13 +74,13 @@ func (s *server) runExec(t *childTask) taskResult {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	c, err := s.startCommand(t, shell{
-		text: t.spec.Command, dir: t.spec.Folder, env: commandEnv(t.spec), input: s.copyInput, linger: t.spec.Linger,
+		text: t.spec.Command, dir: t.spec.Folder, env: commandEnv(t.spec), input: (*command).holdInput, linger: t.spec.Linger,
 		out: func(b []byte) error { return s.send(frameOutput, b) }, err: func(b []byte) error { return s.send(frameLog, b) },
 	})
 	if err != nil {
 		return failed(protocol.FailHost, "starting sh: %v", err)
 	}
-	if s.send(frameStarted, nil) != nil {
+	if s.hatch.give(c.in) != nil || s.send(frameStarted, nil) != nil {
 		s.leave()
 	}
 	state, clean, err := s.finish(c)
@@ -281,27 +281,13 @@ func meaning(code int) string {
 	return ""
 }
 
-// copyInput passes the input on until the command wants no more of it.
-func (s *server) copyInput(c *command) {
+// holdInput keeps open the standard input that the parent fills, until the parent says that
+// this was all. So a command does not take the parent's death for the end of its input.
+func (c *command) holdInput() {
 	defer c.in.Close()
-	for {
-		var frame []byte
-		var ok bool
-		select {
-		case frame, ok = <-c.t.input:
-		case <-c.done:
-			return
-		}
-		if !ok {
-			return
-		}
-		if _, err := c.in.Write(frame); err != nil {
-			return // it closed its standard input: not an error
-		}
-		s.recycle(frame)
-		if s.send(frameCredit, nil) != nil {
-			s.leave()
-		}
+	select {
+	case <-c.t.input:
+	case <-c.done:
 	}
 }
 

@@ -19,7 +19,8 @@ import (
 //	child:  hello with helloVersion, once; for each task: started, output and log, a credit for
 //	        each input consumed, and as the last one result
 //
-// The next task follows the inputEnd of the one before.
+// The next task follows the inputEnd of the one before. A single command gets no input
+// frames: before started, the child puts its standard input through the [hatch].
 type frameType byte
 
 const (
@@ -38,7 +39,7 @@ const (
 const (
 	// helloVersion is the content of hello: Config.Executable may be a binary
 	// of another version.
-	helloVersion = "guest 4"
+	helloVersion = "guest 5"
 	headerSize   = 5
 	// chunkSize bounds the content of input, output and log frames: large
 	// enough that the cost of a frame does not show, small enough that a task

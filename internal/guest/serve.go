@@ -26,6 +26,7 @@ func ServeIfChild() {
 // parent, one runs tasks, one after another.
 type server struct {
 	*conn
+	hatch hatch
 	cache string
 	tasks chan *childTask
 	free  chan []byte // input buffers to use again
@@ -51,11 +52,12 @@ func serve(cache string) int {
 	adoptOrphans()
 	keepFilesToOurselves()
 	in, out := childPipe(3), childPipe(4)
-	if in == nil || out == nil {
+	hatch, err := openHatch(5)
+	if in == nil || out == nil || err != nil {
 		fmt.Fprintf(os.Stderr, "%s is set, but no pool started this process: unset it\n", childVar)
 		return 1
 	}
-	s := &server{conn: newConn(in, out), cache: cache,
+	s := &server{conn: newConn(in, out), hatch: hatch, cache: cache,
 		tasks: make(chan *childTask, 1), free: make(chan []byte, window+1)}
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP)

@@ -2,8 +2,6 @@ package guest
 
 import (
 	"context"
-	"errors"
-	"io"
 	"path/filepath"
 	"sync"
 	"time"
@@ -148,53 +146,6 @@ func (t *task) watch(ctx context.Context) {
 		case <-t.done:
 			return
 		}
-	}
-}
-
-// feed sends the input, as far as the program asks for it, and its end. It
-// reports whether the child saw the end.
-func (t *task) feed() bool {
-	select {
-	case <-t.started:
-	case <-t.done:
-		return t.child.send(frameInputEnd, nil) == nil
-	}
-	if t.run.In != nil {
-		t.copyInput(make([]byte, chunkSize))
-	}
-	return t.child.send(frameInputEnd, nil) == nil
-}
-
-func (t *task) copyInput(buf []byte) {
-	for {
-		select {
-		case <-t.credits:
-		case <-t.done:
-			return
-		case <-t.stopped:
-			return
-		}
-		n, err := t.run.In.Read(buf)
-		if n > 0 && t.child.send(frameInput, buf[:n]) != nil {
-			return // the listener learns why
-		}
-		if n == 0 && err == nil {
-			t.credit()
-		}
-		if err != nil {
-			if !errors.Is(err, io.EOF) {
-				t.stop(err)
-			}
-			return
-		}
-	}
-}
-
-// credit allows one more input frame.
-func (t *task) credit() {
-	select {
-	case t.credits <- struct{}{}:
-	default: // more than it can have; the window holds
 	}
 }
 

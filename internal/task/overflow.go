@@ -73,17 +73,39 @@ func (b *paged) write(p []byte) {
 	}
 }
 
+// next is what has not been read of the first page.
+func (b *paged) next() []byte {
+	rest := b.pages[0][b.read%len(page{}):]
+	return rest[:min(len(rest), b.written-b.read)]
+}
+
+// pass counts n bytes of next as read.
+func (b *paged) pass(n int) {
+	if b.read += n; n > 0 && (b.read%len(page{}) == 0 || b.read == b.written) {
+		pages.Put(b.pages[0])
+		b.pages[0], b.pages = nil, b.pages[1:]
+	}
+}
+
 func (b *paged) Read(p []byte) (n int, err error) {
 	if b.read == b.written {
 		return 0, io.EOF
 	}
-	for p = p[:min(len(p), b.written-b.read)]; n < len(p); {
-		copied := copy(p[n:], b.pages[0][b.read%len(page{}):])
-		n, b.read = n+copied, b.read+copied
-		if b.read%len(page{}) == 0 || b.read == b.written {
-			pages.Put(b.pages[0])
-			b.pages[0], b.pages = nil, b.pages[1:]
-		}
+	for n < len(p) && b.read < b.written {
+		copied := copy(p[n:], b.next())
+		b.pass(copied)
+		n += copied
 	}
 	return n, nil
+}
+
+// WriteTo implements io.WriterTo, which saves a copy.
+func (b *paged) WriteTo(w io.Writer) (written int64, err error) {
+	for err == nil && b.read < b.written {
+		var n int
+		n, err = w.Write(b.next())
+		b.pass(n)
+		written += int64(n)
+	}
+	return written, err
 }
