@@ -106,6 +106,9 @@ func (m *Merger) next() ([]byte, error) {
 	if len(m.sources) == 0 {
 		return nil, io.EOF
 	}
+	if len(m.sources) == 1 {
+		return m.sources[0].next()
+	}
 	if !m.started {
 		m.started = true
 		if err := m.start(); err != nil {
@@ -157,10 +160,8 @@ func (m *Merger) load(i int) (entry, error) {
 		return e, err
 	}
 	h.data = data
-	if len(m.sources) > 1 { // else there is nothing to compare with
-		h.key, h.order = m.f.Rank(data)
-		e.look(h.key, len(h.order) > 0)
-	}
+	h.key, h.order = m.f.Rank(data)
+	e.look(h.key, len(h.order) > 0)
 	return e, nil
 }
 

@@ -89,8 +89,8 @@ func compareEntries(a, b entry) int {
 }
 
 // radixCutoff is the length from which distributing entries by a byte pays;
-// shorter lists are sorted by comparison.
-const radixCutoff = 128
+// shorter lists are sorted by insertion.
+const radixCutoff = 64
 
 // sortEntries sorts entries that agree in all digits before digit. It is the
 // in-place radix sort known as American flag sort (McIlroy, Bostic, McIlroy
@@ -107,12 +107,24 @@ func sortEntries(list []entry, digit int) {
 		distribute(list, digit, &ends)
 		begin := 0
 		for _, end := range ends {
-			sortEntries(list[begin:end], digit+1)
+			if end-begin > 1 {
+				sortEntries(list[begin:end], digit+1)
+			}
 			begin = end
 		}
 		return
 	}
-	slices.SortFunc(list, compareEntries)
+	for i := 1; i < len(list); i++ {
+		e, at := list[i], i
+		for ; at > 0 && e.before(list[at-1]); at-- {
+			list[at] = list[at-1]
+		}
+		list[at] = e
+	}
+}
+
+func (e entry) before(other entry) bool {
+	return e.prefix < other.prefix || e.prefix == other.prefix && e.at < other.at
 }
 
 // digit is byte i of e, the highest one first.
@@ -167,7 +179,9 @@ type text struct {
 // sort orders the entries of one partition, which look at t: a radix sort of
 // their prefixes, and of further prefixes where these do not tell them apart.
 func (s *Sorter) sort(list []entry, t text) {
-	sortEntries(list, 0)
+	if !slices.IsSortedFunc(list, compareEntries) { // as what most combiners print is
+		sortEntries(list, 0)
+	}
 	for i := 1; i < len(list); i++ {
 		if list[i].prefix != list[i-1].prefix {
 			continue
