@@ -161,6 +161,24 @@ func TestInputIsNotReadAhead(t *testing.T) {
 	}
 }
 
+// TestEachCommandGetsItsOwnInput holds that no pipe stays in the hatch, however early a
+// command ends, and that standard input is a pipe that can be opened again.
+func TestEachCommandGetsItsOwnInput(t *testing.T) {
+	p := newTestPool(t, Config{Size: 1})
+	for _, command := range []string{"true", "exec <&-", "head -c 1", "exit 3"} {
+		for _, in := range []io.Reader{nil, &endless{}} {
+			_, err := p.Run(t.Context(), Run{Program: Program{Kind: protocol.Exec, Command: command}, In: in})
+			if (err != nil) != (command == "exit 3") {
+				t.Errorf("%s: %v", command, err)
+			}
+			want := strings.Repeat(command, pipeSize)
+			if r := runShell(t, p, "test -p /dev/stdin && cat /dev/stdin", want); r.err != nil || r.out != want {
+				t.Fatalf("after %s: %d of %d bytes, %v", command, len(r.out), len(want), r.err)
+			}
+		}
+	}
+}
+
 func TestCancelKillsCommand(t *testing.T) {
 	p := newTestPool(t, Config{Size: 1})
 	ctx, cancel := context.WithCancel(t.Context())

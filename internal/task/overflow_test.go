@@ -1,6 +1,8 @@
 package task
 
 import (
+	"bytes"
+	"io"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -25,5 +27,21 @@ func TestOverflowGivesWhatItTook(t *testing.T) {
 			t.Errorf("%d bytes, spilled %v: %.200v", size, spilled, err)
 		}
 		o.close()
+	}
+}
+
+func TestPagesAreWrittenOnFromWhereReadingEnded(t *testing.T) {
+	data := make([]byte, 2*programBuffer+7)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(data)
+	for _, read := range []int64{0, 1, programBuffer, int64(len(data))} {
+		var held paged
+		var got bytes.Buffer
+		held.write(data)
+		if _, err := io.CopyN(&got, &held, read); err != nil {
+			t.Fatal(err)
+		}
+		if n, err := held.WriteTo(&got); err != nil || read+n != int64(len(data)) || !bytes.Equal(got.Bytes(), data) {
+			t.Errorf("after %d bytes: %d more, %v", read, n, err)
+		}
 	}
 }
