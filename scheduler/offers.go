@@ -134,7 +134,7 @@ func (s *Steward) open(now time.Time, keys []protocol.Key, ask []Node, beside pe
 	stage := keys[0].Stage
 	message := protocol.Offer{
 		Job: s.plan.Job, Reservation: id, Tasks: len(keys),
-		Needs: NeedsOf(s.plan.Manifest, stage), Estimate: min(s.took[stage].mean(), protocol.MaxEstimate), Turn: s.turn(stage),
+		Needs: NeedsOf(s.plan.Manifest, stage), Estimate: min(s.roomUnit(stage), protocol.MaxEstimate), Turn: s.turn(stage),
 	}
 	if trip = awaited(trip); trip > 0 {
 		message.Wait = bidTTL + trip

@@ -175,7 +175,7 @@ func (s *Steward) Pinged(now time.Time, from peer.ID, boot uint64, held []protoc
 	s.boots[from] = boot
 	holds := make(map[protocol.Key]bool, len(held))
 	for i, k := range held {
-		if !s.plan.tasks.names(k) {
+		if !s.plan.tasks.names(k) || s.served(k, from) {
 			continue
 		}
 		holds[k] = true
@@ -184,6 +184,12 @@ func (s *Steward) Pinged(now time.Time, from peer.ID, boot uint64, held []protoc
 	return s.free(now, from, func(k protocol.Key, c claim) bool {
 		return !holds[k] && (restarted || now.Sub(c.awarded) > awardGrace)
 	}, "its node no longer holds it")
+}
+
+// served reports whether a node has given what is wanted of task k. It claims the task until
+// all stewards have acknowledged that, and has room for others meanwhile.
+func (s *Steward) served(k protocol.Key, by peer.ID) bool {
+	return s.plan.isDone(k) && !s.plan.tasks.get(k).lost && s.plan.voted(k, by)
 }
 
 // claimedBy notes that a node holds task k: as the one that is waited for or,

@@ -3,6 +3,7 @@ package scheduler
 import (
 	"crypto/rand"
 	mathrand "math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -317,5 +318,53 @@ func TestAwardLeavesOutWhatIsDone(t *testing.T) {
 	s.Pinged(now, "z", 1, []protocol.Key{{Index: 1}}, 1)
 	if got := awards(s.Bid(now, s.self, &protocol.Bid{Job: o.Job, Reservation: o.Reservation, Tasks: 3})); got[s.self] != 1 {
 		t.Fatalf("%d tasks awarded, want 1: one is done, one is claimed", got[s.self])
+	}
+}
+
+// gave has a steward take the result of a task that took a moment.
+func gave(s *Steward, now time.Time, by peer.ID, k protocol.Key) {
+	digest, _ := s.plan.InputsDigest(k)
+	r := &protocol.Receipt{Job: s.plan.Job, Task: k, Inputs: digest, Result: protocol.NewCID(protocol.CodecRaw, []byte(k.String())), Worker: by, Took: shortTask / 10}
+	s.plan.AddReceipt(protocol.SignedReceipt{Body: protocol.Encode(r)}, r)
+	s.Received(now, r)
+}
+
+// offeredStages are the stages that a steward asks about when it begins.
+func offeredStages(s *Steward, now time.Time) (stages []int) {
+	s.Begin(now)
+	for _, o := range s.offers {
+		stages = append(stages, o.keys[0].Stage)
+	}
+	return stages
+}
+
+// TestServedClaimsTakeNoRoom holds that a node is given more while it still claims what it
+// has done, and that it is waited for when it makes a lost result again.
+func TestServedClaimsTakeNoRoom(t *testing.T) {
+	s, now := aloneSteward(1, simManifest(3, 1, false))
+	done := []protocol.Key{{Index: 0}, {Index: 1}, {Index: 2}}
+	for _, k := range done {
+		gave(s, now, s.self, k)
+	}
+	s.Pinged(now, s.self, 1, done, 0)
+	if got := offeredStages(s, now); !slices.Equal(got, []int{1}) {
+		t.Fatalf("stages %v are offered, not the next one", got)
+	}
+	s.plan.Lose(done[0])
+	if s.Pinged(now, s.self, 1, done[:1], 1); !s.taken(done[0]) {
+		t.Fatal("the claim on a lost result does not count")
+	}
+}
+
+// TestJoiningEmptiesNoQueue holds that what joins results of short tasks is offered to a node
+// at which some of them wait.
+func TestJoiningEmptiesNoQueue(t *testing.T) {
+	s, now := aloneSteward(1, simManifest(3000, 0, false))
+	for i := range 2000 {
+		gave(s, now, s.self, protocol.Key{Index: i})
+	}
+	s.Pinged(now, s.self, 1, []protocol.Key{{Index: 2000}, {Index: 2001}, {Index: 2002}}, 1)
+	if got := offeredStages(s, now); !slices.Equal(got, []int{1}) {
+		t.Fatalf("stages %v are offered, not the one that joins", got)
 	}
 }

@@ -127,7 +127,7 @@ func (s *Steward) asked() map[peer.ID]bool {
 // steward knows, or 0 while it has enough waiting: it is asked again when half
 // of that has been served, so that few messages bring many tasks.
 func (s *Steward) room(n *Node, stage int, held map[peer.ID]int) int {
-	estimate := s.took[stage].mean()
+	estimate := s.roomUnit(stage)
 	slots, cores := max(1, n.Slots), max(1, NeedsOf(s.plan.Manifest, stage).Cores)
 	most := max(1, capacity(slots, estimate, awaited(n.Trip))/cores)
 	room := most - held[n.ID]
@@ -135,6 +135,18 @@ func (s *Steward) room(n *Node, stage int, held map[peer.ID]int) int {
 		return 0
 	}
 	return max(0, room)
+}
+
+// roomUnit is the length of a task by which a node's room for a stage is counted. What joins
+// the results of short tasks gets in line with them: by its own length it would find room only
+// in a queue that has run dry, and nothing is offered before it.
+func (s *Steward) roomUnit(stage int) time.Duration {
+	if data := DataStage(s.plan.Manifest); stage > data {
+		if short := s.took[data].mean(); 0 < short && short <= shortTask {
+			return short
+		}
+	}
+	return s.took[stage].mean()
 }
 
 // maxNearInputs bounds the inputs of a task that are looked at for who is near.
