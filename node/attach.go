@@ -20,11 +20,11 @@ import (
 )
 
 // Waiting looks at a job often at first, then the less often the longer it has
-// run, so that the wait adds little to it.
+// run. That it is final is told at once: see rest.
 const (
 	watchFirst = 20 * time.Millisecond
 	watchEvery = 500 * time.Millisecond
-	watchShare = 50 // of the time passed
+	watchShare = 10 // of the time passed
 	// blindFor is how long a job that was seen may be unknown to all that
 	// answer before the wait ends.
 	blindFor = 15 * time.Second

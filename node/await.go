@@ -22,7 +22,7 @@ const (
 // rest returns after a while, or with true when a steward says that the job is final.
 func (n *Node) rest(ctx context.Context, job protocol.CID, stewards []peer.ID, pause time.Duration) (protocol.JobState, bool) {
 	over := time.After(pause)
-	if len(stewards) > 0 && stewards[0] != n.id {
+	if len(stewards) > 0 {
 		pause = min(max(pause, awaitTrips*n.mesh.RoundTrip(stewards[0])), mostAwait)
 		a, err := wire.Ask(ctx, n.wire, stewards[0], protocol.StatusCall, &protocol.JobRef{Job: job, Patience: pause}, pause+lateAnswer)
 		if err == nil && a.Status != nil && a.Status.Job == job && a.Status.State == protocol.StateFinal {
