@@ -20,6 +20,7 @@ import (
 
 // options are what the flags say.
 type options struct {
+	combine bool
 	cases   string
 	nodes   int
 	slots   int
@@ -115,6 +116,7 @@ func parse(args []string, stderr io.Writer) (*options, error) {
 	f.StringVar(&o.python, "python", "python3", "interpreter that has bench/flow/rivals/requirements.txt installed")
 	f.IntVar(&o.copies, "copies", 0, "copies of inputs and results, 0 for the default of 3")
 	f.BoolVar(&o.held, "held", false, "measure on inputs that the mesh holds only: leave out whole")
+	f.BoolVar(&o.combine, "combine", true, "have each task of a word count add up with the reducer; GNU parallel does without")
 	f.StringVar(&o.bin, "bin", "", "meshnode program; built from this tree")
 	f.StringVar(&o.dir, "dir", "", "for inputs and nodes; a temporary folder")
 	f.StringVar(&o.level, "log-level", "warn", "of the nodes' logs")
@@ -125,9 +127,6 @@ func parse(args []string, stderr io.Writer) (*options, error) {
 	}
 	if o.nodes < 1 || o.repeats < 1 || o.records < 1 || o.words < 1 || o.kill && o.nodes < 3 {
 		return nil, errors.New("--nodes, --repeats, --records and --words are at least 1, and --nodes 3 with --kill")
-	}
-	if o.rivals != "" && o.held {
-		return nil, errors.New("rivals read files, as whole does: leave out --held or --rivals")
 	}
 	if o.rivals != "" {
 		o.against = strings.Split(o.rivals, ",")

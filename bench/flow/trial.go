@@ -74,8 +74,8 @@ func measure(ctx context.Context, o *options, stderr io.Writer) (results []*resu
 }
 
 // runCase measures one case: in each trial the mesh works between two works by
-// hand, once on an input that it holds and once on one that it has not seen, and
-// then so do rivals.
+// hand, once on an input that it holds and once on one that it has not seen. Rivals
+// work just before each job, since a machine's speed changes within a minute.
 func runCase(ctx context.Context, o *options, w *workload, dir string, stderr io.Writer) (*result, error) {
 	f, err := fleet.Start(ctx, fleet.Config{Nodes: o.nodes, Slots: o.slots, Bin: o.bin, Dir: filepath.Join(dir, "mesh"), Level: o.level})
 	defer f.End()
@@ -84,9 +84,18 @@ func runCase(ctx context.Context, o *options, w *workload, dir string, stderr io
 	}
 	t := &trial{o: o, fleet: f, dir: dir}
 	r := &result{Case: w.name, Rivals: map[string][]float64{}, RivalRatios: map[string][]float64{}, RivalStored: map[string][]float64{}, RivalHeld: map[string][]float64{}}
-	var rivals []*rival
-	end := func() {}
-	defer func() { end() }()
+	if len(o.against) > 0 {
+		input, err := w.input(ctx, o, dir, 0) // each turn's lies in the same place
+		if err != nil {
+			return nil, err
+		}
+		var end func()
+		t.rivals, end, err = startRivals(ctx, o, w, input, dir)
+		defer end()
+		if err != nil {
+			return nil, err
+		}
+	}
 	for i := range o.warmup + o.repeats {
 		// What a mesh has seen or made before it need not be sent, nor write: so
 		// every job has an input of its own.
@@ -102,13 +111,16 @@ func runCase(ctx context.Context, o *options, w *workload, dir string, stderr io
 			r.Held, r.HeldRatio = append(r.Held, held), append(r.HeldRatio, held/storedByHand)
 			r.ByHand, r.Processor, r.HandUsed = append(r.ByHand, storedByHand), append(r.Processor, used), append(r.HandUsed, handUsed)
 		}
+		for name, took := range t.rivalTook {
+			fmt.Fprintf(stderr, "%s %d: %.2f s by %s\n", w.name, i+1, took, name)
+			if counts {
+				r.Rivals[name] = append(r.Rivals[name], took)
+				r.RivalStored[name] = append(r.RivalStored[name], stored/took)
+				r.RivalHeld[name] = append(r.RivalHeld[name], held/took)
+			}
+		}
 		if o.held {
 			continue
-		}
-		if i == 0 {
-			if rivals, end, err = startRivals(ctx, o, w, t.work, dir); err != nil {
-				return nil, err
-			}
 		}
 		whole, byHand, err := t.between(ctx, w, 2*i+1, t.whole)
 		if err != nil {
@@ -118,18 +130,8 @@ func runCase(ctx context.Context, o *options, w *workload, dir string, stderr io
 		if counts {
 			r.Whole, r.Ratio = append(r.Whole, whole), append(r.Ratio, whole/byHand)
 			r.ByHand = append(r.ByHand, byHand)
-		}
-		for _, rival := range rivals {
-			took, err := rival.work(t.want)
-			if err != nil {
-				return nil, err
-			}
-			fmt.Fprintf(stderr, "%s %d: %.2f s by %s\n", w.name, i+1, took, rival.name)
-			if counts {
-				r.Rivals[rival.name] = append(r.Rivals[rival.name], took)
-				r.RivalRatios[rival.name] = append(r.RivalRatios[rival.name], whole/took)
-				r.RivalStored[rival.name] = append(r.RivalStored[rival.name], stored/took)
-				r.RivalHeld[rival.name] = append(r.RivalHeld[rival.name], held/took)
+			for name, took := range t.rivalTook {
+				r.RivalRatios[name] = append(r.RivalRatios[name], whole/took)
 			}
 		}
 	}
@@ -139,7 +141,7 @@ func runCase(ctx context.Context, o *options, w *workload, dir string, stderr io
 	for _, list := range [][]float64{r.Whole, r.Stored, r.ByHand, r.Ratio, r.StoredRatio, r.Held, r.HeldRatio, r.Processor, r.HandUsed} {
 		slices.Sort(list)
 	}
-	for _, rival := range rivals {
+	for _, rival := range t.rivals {
 		for _, by := range []map[string][]float64{r.Rivals, r.RivalRatios, r.RivalStored, r.RivalHeld} {
 			slices.Sort(by[rival.name])
 		}
@@ -155,6 +157,9 @@ type trial struct {
 	dir   string
 	want  []byte // the hash of the result, once it is known
 	turn  int
+
+	rivals    []*rival
+	rivalTook map[string]float64 // before the last job
 
 	// Of the last job, from its commit until its result was known.
 	ran  float64 // how long that took
@@ -222,6 +227,14 @@ func (t *trial) stored(ctx context.Context) (float64, error) {
 
 // job submits a job to the first node and writes its result to a file.
 func (t *trial) job(ctx context.Context, inputs []string) (float64, error) {
+	t.rivalTook = map[string]float64{}
+	for _, rival := range t.rivals {
+		took, err := rival.work(t.want)
+		if err != nil {
+			return 0, err
+		}
+		t.rivalTook[rival.name] = took
+	}
 	c := t.fleet.Members[0].Client
 	syscall.Sync() // what was written before is not this trial's
 	began := time.Now()

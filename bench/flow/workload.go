@@ -68,6 +68,10 @@ func words(ctx context.Context, o *options, dir string, turn int, make func(*opt
 		return node.ProgramSpec{Kind: protocol.Exec, Command: "./" + name}
 	}
 	reduce := command("reduce")
+	combine := &reduce
+	if !o.combine {
+		combine = nil
+	}
 	half := func(i int) string {
 		// The files in the order of their paths, cut where half of the bytes are.
 		return fmt.Sprintf(`(xargs -0 cat <%[1]s/half%[2]d | %[1]s/map | %[3]s | %[1]s/reduce >%[1]s/part%[2]d)`, dir, i, byWord)
@@ -79,7 +83,7 @@ func words(ctx context.Context, o *options, dir string, turn int, make func(*opt
 		inputs: []string{in}, bytes: n,
 		spec: func(inputs []string) node.JobSpec {
 			return node.JobSpec{
-				Name: "words", Map: command("map"), Combine: &reduce, Reduce: &reduce, Inputs: inputs, Mode: protocol.Strict,
+				Name: "words", Map: command("map"), Combine: combine, Reduce: &reduce, Inputs: inputs, Mode: protocol.Strict,
 				Files: []string{filepath.Join(dir, "map"), filepath.Join(dir, "reduce")}, Copies: o.copies,
 			}
 		},
