@@ -41,7 +41,7 @@ func Reads(stages []Stage, k Key) (list, beside []Span) {
 	return list, beside
 }
 
-// Graph says which tasks of a job read which. It and Reads are all that knows a job's shape.
+// Graph says which tasks of a job read which.
 type Graph struct {
 	stages  []Stage
 	readers [][]reader // by stage: who reads it

@@ -99,22 +99,20 @@ func FailedCommands(n int) Counter {
 }
 
 // CountedFailed is how many of them a run has counted.
-func CountedFailed(counters []Counter) int {
-	for _, c := range counters {
-		if c == FailedCommands(int(c.N)) {
-			return int(c.N)
-		}
-	}
-	return 0
-}
+func CountedFailed(counters []Counter) int { return int(counted(counters, FailedCommands(0))) }
 
 // BytesRead is the counter of what a task has read.
 func BytesRead(n int64) Counter { return Counter{Group: "meshnode", Name: "bytes read", N: n} }
 
 // CountedRead is how many of them a run has counted.
-func CountedRead(counters []Counter) int64 {
-	if at := slices.IndexFunc(counters, func(c Counter) bool { return c == BytesRead(c.N) }); at >= 0 {
-		return counters[at].N
+func CountedRead(counters []Counter) int64 { return counted(counters, BytesRead(0)) }
+
+// counted is the value of the counter with the group and name of like, or 0.
+func counted(counters []Counter, like Counter) int64 {
+	for _, c := range counters {
+		if c.Group == like.Group && c.Name == like.Name {
+			return c.N
+		}
 	}
 	return 0
 }

@@ -368,3 +368,19 @@ func TestJoiningEmptiesNoQueue(t *testing.T) {
 		t.Fatalf("stages %v are offered, not the one that joins", got)
 	}
 }
+
+// TestResultOfOtherInputsDoesNotCount holds rule R9 for a neighbour in a span, and for another
+// table of splits.
+func TestResultOfOtherInputsDoesNotCount(t *testing.T) {
+	s, now := aloneSteward(1, simManifest(2, 0, false))
+	k, other := protocol.Key{}, protocol.NewCID(protocol.CodecRaw, []byte("other"))
+	for _, digest := range []protocol.Digest{protocol.InputsDigest(1, []protocol.CID{simSplits}), protocol.InputsDigest(0, []protocol.CID{other})} {
+		r := &protocol.Receipt{Job: s.plan.Job, Task: k, Inputs: digest, Result: other, Worker: "z"}
+		if s.plan.AddReceipt(protocol.SignedReceipt{Body: protocol.Encode(r)}, r); s.plan.isDone(k) {
+			t.Fatal("a result of other inputs counts")
+		}
+	}
+	if gave(s, now, s.self, k); !s.plan.isDone(k) {
+		t.Fatal("the result of the right inputs does not count")
+	}
+}
