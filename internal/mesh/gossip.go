@@ -51,6 +51,7 @@ type gossip struct {
 	log    *slog.Logger
 	judge  *judge
 	wake   chan struct{}
+	name   string // of the topic
 	topic  *pubsub.Topic
 	host   host.Host
 	ended  context.Context // gossipsub's life
@@ -79,8 +80,8 @@ func loadTopic(mesh peer.ID, parts ...string) string {
 
 // start starts gossipsub among the members of a region, which ends with ctx.
 func (g *gossip) start(ctx context.Context, h host.Host, mesh peer.ID, region string, near func(peer.ID) bool) error {
-	g.host, g.ended = h, ctx
 	name := loadTopic(mesh, region)
+	g.host, g.ended, g.name = h, ctx, name
 	ps, err := pubsub.NewGossipSub(ctx, guarded{Host: h, gossip: g}, g.options(name, near)...)
 	if err != nil {
 		return fmt.Errorf("starting gossip: %w", err)
@@ -172,10 +173,15 @@ func (g *gossip) run(ctx context.Context) {
 	var seq uint64
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+	regain := time.NewTicker(regainEvery)
+	defer regain.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
+		case <-regain.C:
+			g.regain()
+			continue
 		case <-g.wake:
 		case <-timer.C:
 		}

@@ -37,6 +37,7 @@ func (g *gossip) inspect(from peer.ID, rpc *pubsub.RPC) error {
 		g.charge(from, "more frames than a node can have to pass on")
 		return fmt.Errorf("%s sends too many frames", from)
 	}
+	g.resubscribe(rpc)
 	return nil
 }
 

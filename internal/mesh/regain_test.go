@@ -1,0 +1,49 @@
+package mesh
+
+import (
+	"strings"
+	"testing"
+
+	pubsub "github.com/libp2p/go-libp2p-pubsub"
+	"github.com/libp2p/go-libp2p/core/network"
+)
+
+// TestLoadIsHeardAfterStreamsBroke resets a node's stream, once and until gossipsub has given
+// its peer up, while the two stay connected.
+func TestLoadIsHeardAfterStreamsBroke(t *testing.T) {
+	t.Parallel()
+	for name, times := range map[string]int{"once": 1, "often": pubsub.MaxBackoffAttempts + 1} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			all := gossipers(t, 2)
+			teller, hearer := all[0], all[1]
+			broken := map[string]bool{}
+			for range times {
+				await(t, "a stream to break", func() bool { return breakStream(hearer, broken) })
+			}
+			round := 0
+			await(t, "the load", func() bool {
+				round++
+				for _, g := range all {
+					g.announce(Load{Queued: round})
+				}
+				hearer.view.mu.Lock()
+				defer hearer.view.mu.Unlock()
+				return hearer.view.known[teller.self].hears.load.Queued > 1
+			})
+		})
+	}
+}
+
+// breakStream resets a stream on which g hears gossip, if there is one that is not broken.
+func breakStream(g *gossip, broken map[string]bool) bool {
+	for _, c := range g.host.Network().Conns() {
+		for _, s := range c.GetStreams() {
+			if !broken[s.ID()] && s.Stat().Direction == network.DirInbound && strings.HasPrefix(string(s.Protocol()), gossipsubPrefix) {
+				broken[s.ID()] = true
+				return s.Reset() == nil
+			}
+		}
+	}
+	return false
+}
