@@ -63,8 +63,25 @@ func (t *teller) job() {
 		t.say("%s of tasks that had a result already, or had had one: of what was lost with a node, or was slow", count(n, "run"))
 	}
 	t.reused()
+	t.forgotten()
 	t.refusals()
 	t.troubles()
+}
+
+// forgotten says so if stewards remember only a part of the job: what follows are no totals then.
+func (t *teller) forgotten() {
+	done := map[string]bool{}
+	for _, e := range t.e.Events {
+		if e.Kind == protocol.EventDone {
+			for _, k := range e.Tasks {
+				done[k] = true
+			}
+		}
+	}
+	if 0 < len(done) && len(done) < t.e.Job.Done {
+		t.gap()
+		t.say("offers, thefts and losses are remembered only for the time of the last %s", count(len(done), "task"))
+	}
 }
 
 // reused says how much an earlier job had computed, and what ran all the same.

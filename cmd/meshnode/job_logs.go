@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -68,6 +69,9 @@ func printLogs(ctx context.Context, c *local.Client, job protocol.CID, p logPrin
 		return p.print(e)
 	})
 	if err == nil && printed == 0 && p.task != "" {
+		if _, err := c.Explain(ctx, job, p.task); errors.Is(err, node.ErrUnknownTask) {
+			return err
+		}
 		return fmt.Errorf("no run of the task %s has ended", p.task)
 	}
 	if err == nil && printed == 0 {

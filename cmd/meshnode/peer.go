@@ -35,13 +35,15 @@ func newPeerList(a *app) *cobra.Command {
 told as this node sees them, those of other regions as one of their members does.
 
 STATE is alive, suspect, dead, left (it said so), or away: not up for more than ten
-minutes, or since before this node started; of those the last 64 are listed. One is
-suspect for its connection, when that closed and cannot be renewed from here, or for its
-probes, when it did not answer some member's; it may yet. One that is drained takes no
-work and no copies. LOAD, like 3+5/4, is its running and queued tasks over its slots, as it
-last said, LATENCY how long it takes to answer this node, and STORES what it keeps.
-REGION is shown when there are several, and LABELS, when there are any, are what jobs
-may demand of their nodes.
+minutes, or since before this node started. Of those the last 64 are listed that this
+node has ever seen; meshnode member ls has all.
+
+One is suspect for its connection, when that closed and cannot be renewed from here, or
+for its probes, when it did not answer some member's; it may yet. One that is drained
+takes no work and no copies. LOAD, like 3+5/4, is its running and queued tasks over its
+slots, as it last said, LATENCY how long it takes to answer this node, and STORES what
+it keeps. REGION is shown when there are several, and LABELS, when there are any, are
+what jobs may demand of their nodes.
 
 --wide adds what jobs may ask for besides, and where the member can be reached.`,
 		Example: "meshnode peer ls\nmeshnode peer ls --wide\nmeshnode peer ls --json | jq -r '.[] | select(.state == \"alive\") | .name'",
@@ -120,7 +122,7 @@ func peerColumns(labelled, wide bool) []peerColumn {
 	if wide {
 		columns = append(columns,
 			peerColumn{"RUNS", said(programs)},
-			peerColumn{"FREE MEMORY", said(func(p node.Peer) string { return formatBytes(p.FreeMemory) + " of " + formatBytes(p.Memory) })},
+			peerColumn{"FREE MEMORY", said(freeMemory)},
 			peerColumn{"FREE DISK", said(freeDisk)},
 			peerColumn{"ADDRESS", address})
 	}
@@ -157,9 +159,18 @@ func said(cell func(node.Peer) string) func(node.Peer) string {
 	}
 }
 
-// freeDisk is "-" until the member has first told how loaded it is.
+// untold reports whether the member has yet to tell how loaded it is.
+func untold(p node.Peer) bool { return p.FreeDisk == 0 && p.FreeMemory == 0 }
+
+func freeMemory(p node.Peer) string {
+	if untold(p) {
+		return "-"
+	}
+	return formatBytes(p.FreeMemory) + " of " + formatBytes(p.Memory)
+}
+
 func freeDisk(p node.Peer) string {
-	if p.FreeDisk == 0 && p.FreeMemory == 0 {
+	if untold(p) {
 		return "-"
 	}
 	return formatBytes(p.FreeDisk)

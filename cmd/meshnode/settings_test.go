@@ -74,9 +74,10 @@ func TestSettingsThatAreWrong(t *testing.T) {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		out, err := exec.Command(m.bin, "--dir", m.dir, "start").CombinedOutput()
-		if mentions(t, string(out), want, "hint: mend that line"); err == nil {
-			t.Errorf("it starts with:\n%s", text)
+		start := exec.Command(m.bin, "--dir", m.dir, "start")
+		out, err := start.CombinedOutput()
+		if mentions(t, string(out), want, "hint: mend that line"); start.ProcessState.ExitCode() != 2 {
+			t.Errorf("it ends with %v of:\n%s", err, text)
 		}
 		out, _ = exec.Command(m.bin, "--dir", m.dir, "status").CombinedOutput()
 		mentions(t, string(out), "no node is running")

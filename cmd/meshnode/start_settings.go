@@ -61,7 +61,8 @@ func (o *startOptions) readSettings(a *app, cmd *cobra.Command) error {
 		err = o.apply(cmd)
 	}
 	if wrong := new(nodefile.Error); errors.As(err, &wrong) {
-		return hinted(err, "mend that line, or remove it to have the default; what can stand there says: meshnode start --help")
+		// As misuse, after which a service is not started again and again.
+		return hinted(misuse(cmd, err), "mend that line, or remove it to have the default; what can stand there says: meshnode start --help")
 	}
 	return err
 }

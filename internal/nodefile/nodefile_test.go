@@ -18,6 +18,7 @@ func TestMistakesAreTold(t *testing.T) {
 		"slots: {of: 2}":              "f:1:8: slots takes a value or a list",
 		"slots: 1\nname: b\nslots: 2": "f:3:1: slots stands here twice",
 		"- a":                         "f:1:1: it should hold lines like",
+		"\tname: a":                   "f:1: this is no YAML: a line must not",
 		"name: [a":                    "f:1: this is no YAML: ",
 		"label: [" + strings.Repeat("a, ", maxValues+1) + "]": "f:1:8: label has 257 values",
 	} {

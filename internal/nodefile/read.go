@@ -8,6 +8,7 @@
 package nodefile
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -86,6 +87,9 @@ func parse(path string, text []byte, known []string) (*File, error) {
 	f := &File{Path: path, text: text}
 	var doc yaml.Node
 	if err := yaml.Unmarshal(text, &doc); err != nil {
+		if bytes.HasPrefix(text, []byte("\t")) { // the parser does not name the first line
+			return nil, &Error{Path: path, Line: 1, Text: "this is no YAML: a line must not begin with a tab"}
+		}
 		return nil, malformed(path, err)
 	}
 	if len(doc.Content) == 0 || isNull(doc.Content[0]) {
