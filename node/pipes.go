@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"fmt"
 	"io"
-	"net"
 	"strings"
 	"sync"
 	"time"
@@ -114,7 +113,7 @@ func (n *Node) JoinPipe(ctx context.Context, name string) (io.ReadWriteCloser, e
 		return nil, fmt.Errorf("joining a pipe: %w", err)
 	}
 	if id == n.id {
-		near, far := net.Pipe()
+		near, far := localPipe()
 		if !n.pipes.join(token, far) {
 			return nil, fmt.Errorf("%w: nobody waits at this end of the pipe", ErrNotFound)
 		}

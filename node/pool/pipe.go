@@ -134,8 +134,7 @@ func (p *Pipe[T]) listen(in *bufio.Reader, closed <-chan struct{}) error {
 		}
 		select {
 		case p.values <- body:
-		case <-closed:
-			return ErrClosed
+		case <-closed: // read on, or two ends that close at once would wait for each other
 		}
 	}
 }
@@ -182,8 +181,8 @@ func (p *Pipe[T]) Recv(ctx context.Context) (value T, err error) {
 	return value, err
 }
 
-// Close ends the pipe: the other end is told, and receives what was sent. It may be called
-// twice.
+// Close ends the pipe: the other end is told, and receives what was sent. It waits while the
+// other end leaves more than about 256 KiB unread. It may be called twice.
 func (p *Pipe[T]) Close() {
 	p.close()
 	<-p.finished
