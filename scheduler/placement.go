@@ -169,7 +169,7 @@ func (p *Placement) Tick(now time.Time) []Effect {
 		p.ended, p.why = true, ""
 		return nil
 	}
-	if p.least(p.said) >= copies && (p.round == 1 || !p.awaits(now)) {
+	if p.least(p.current) >= copies && (p.round == 1 || !p.awaits(now)) {
 		return p.ask(now)
 	}
 	if p.awaits(now) {
@@ -244,7 +244,7 @@ func (p *Placement) dropDeaf(now time.Time) {
 // hold something.
 func (p *Placement) ask(now time.Time) []Effect {
 	if p.round == maxPlacementRounds {
-		p.ended = true
+		p.ended, p.why = true, cmp.Or(p.why, "nodes do not say twice in a row that they hold it")
 		return nil
 	}
 	p.round++
@@ -289,6 +289,10 @@ func (p *Placement) open() bool {
 // surely whether it had said so before, in the same life.
 func (p *Placement) said(n *place, i int) bool   { return n.seen == p.round && n.holds[i] }
 func (p *Placement) surely(n *place, i int) bool { return n.sure != nil && n.sure[i] }
+
+// current is said of a node that owes no answer. If late answers began a new round, those that
+// are under way would be late in turn, and slow nodes never verified.
+func (p *Placement) current(n *place, i int) bool { return n.open == 0 && p.said(n, i) }
 
 // count counts, for each root, the nodes that hold it.
 func (p *Placement) count(holds func(*place, int) bool) []int {
