@@ -117,7 +117,11 @@ func TestFailures(t *testing.T) {
 					t.Errorf("the error %q does not say %q", st.Error, want)
 				}
 			}
-			if _, err := net.Node(2).Result(ctx, job, &bytes.Buffer{}); !errors.Is(err, node.ErrJobFailed) {
+			eventually(t, "another node hears of the end", func() bool {
+				_, err = net.Node(2).Result(ctx, job, &bytes.Buffer{})
+				return !errors.Is(err, node.ErrNotFinished)
+			})
+			if !errors.Is(err, node.ErrJobFailed) {
 				t.Errorf("its result is %v, want ErrJobFailed", err)
 			}
 		})

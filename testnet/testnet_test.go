@@ -33,7 +33,11 @@ func TestMain(m *testing.M) {
 // when the test fails.
 func start(t *testing.T, cfg testnet.Config) (*testnet.Net, context.Context) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
+	limit := 2 * time.Minute
+	if raceDetector { // which makes nodes up to ten times as slow
+		limit *= 5
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	var log bytes.Buffer
 	handler := slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelInfo})
 	cfg.Logger = func(i int) *slog.Logger { return slog.New(handler).With("node", i) }
