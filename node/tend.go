@@ -80,7 +80,9 @@ func (n *Node) tend() {
 		case now := <-timer.C:
 			again := false
 			if now.Before(full) {
-				again = t.rescue(n.ctx)
+				if again = t.rescue(n.ctx); again { // of a pin that came here after the last look, too
+					full = earlier(full, now.Add(n.cfg.patience(repairGrace)))
+				}
 				rest = max(countSoon, countShare*time.Since(now))
 			} else {
 				var after time.Duration
