@@ -87,9 +87,13 @@ func TestFullDisks(t *testing.T) {
 	if out := b.must("status"); !strings.Contains(out, "disk is full") {
 		t.Errorf("on a full disk, status says\n%s", out)
 	}
-	if _, errout, status := b.run("add", file); status != 1 || !strings.Contains(errout, "disk is full") || !strings.Contains(errout, "hint: or give the command on a node with room: a (") {
-		t.Errorf("on a full disk, add ends with %d: %s", status, errout)
-	}
+	eventually(t, "the hint names the node with room", func() bool { // once its load report has come
+		_, errout, status := b.run("add", file)
+		if status != 1 || !strings.Contains(errout, "disk is full") {
+			t.Fatalf("on a full disk, add ends with %d: %s", status, errout)
+		}
+		return strings.Contains(errout, "hint: or give the command on a node with room: a (")
+	})
 	if out := b.must("fs", "ls", "-l", "/"); strings.Count(out, "1 of 3") != 5 {
 		t.Errorf("another node lists\n%s", out)
 	}
