@@ -106,6 +106,23 @@ func copies(t *testing.T, net *testnet.Net, size int) {
 	t.Logf("added after %s", time.Since(began))
 }
 
+// TestWayGetsLonger holds that connections which were made on a LAN carry files at the speed
+// of the line when the machines have come to be far apart. The clock is simulated.
+func TestWayGetsLonger(t *testing.T) {
+	const nodes, trip = 3, 200 * time.Millisecond
+	simulate(t, testnet.Config{Nodes: nodes, Brisk: true}, func(t *testing.T, net *testnet.Net) {
+		for i := range nodes {
+			net.SlowLink(i, (i+1)%nodes, testnet.Link{Latency: trip / 2, Bandwidth: 50 << 20})
+		}
+		time.Sleep(15 * time.Second)
+		began := time.Now()
+		copies(t, net, 24<<20)
+		if trips := time.Since(began) / trip; trips > 50 {
+			t.Errorf("copying 24 MiB took %d round trips", trips)
+		}
+	})
+}
+
 // spread holds that all nodes take part in a job of equal tasks.
 func spread(t *testing.T, net *testnet.Net, tasks int) {
 	t.Helper()

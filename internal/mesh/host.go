@@ -14,7 +14,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	rcmgr "github.com/libp2p/go-libp2p/p2p/host/resource-manager"
-	"github.com/libp2p/go-libp2p/p2p/muxer/yamux"
 	"github.com/libp2p/go-libp2p/p2p/net/connmgr"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
@@ -36,9 +35,6 @@ const (
 	// calls and block transfers.
 	maxStreams     = 16 << 10
 	maxPeerStreams = 1 << 10
-	// roundTripEvery is how often a connection measures its round trip. An idle
-	// node wakes up for it as often as it has connections, and for its peers'.
-	roundTripEvery = 10 * time.Minute
 	// maxPeerConns leaves room for simultaneous dials, and for reconnecting
 	// while the old connection has not yet been found dead.
 	maxPeerConns = 8
@@ -57,14 +53,6 @@ const (
 	addrConnBurst = 2 * protocol.MaxRegionMembers
 )
 
-// muxer is libp2p's, but measures the time of a round trip, by which it sizes its
-// windows, at the start and every roundTripEvery.
-func muxer() *yamux.Transport {
-	t := *yamux.DefaultTransport
-	t.MeasureRTTInterval = roundTripEvery
-	return &t
-}
-
 // newHost makes a host that does not listen yet: TCP and TLS with admission,
 // and nothing of libp2p's own that looks for relays, gateways or public
 // addresses. extra are addresses beside those of the interfaces.
@@ -81,8 +69,8 @@ func newHost(cfg Config, id *identity, t *traffic, g *gate, extra func() []ma.Mu
 		return nil, errors.Join(fmt.Errorf("making the host: %w", err), resources.Close())
 	}
 	h, err := tcphost.New(tcphost.Config{
-		Key: id.key, Resources: resources, Conns: conns, Transport: carrier(cfg), Security: newAdmission(g), Muxer: muxer(),
-		Gater: noDials{g}, Relay: cfg.relayOn(), UserAgent: "meshnode/" + cfg.Version,
+		Key: id.key, Resources: resources, Conns: conns, Transport: carrier(cfg), Security: newAdmission(g),
+		Muxer: &muxer{calm: cfg.Calm > 0}, Gater: noDials{g}, Relay: cfg.relayOn(), UserAgent: "meshnode/" + cfg.Version,
 		Addrs: func(own []ma.Multiaddr) []ma.Multiaddr { return append(slices.Clip(own), extra()...) },
 		Swarm: []swarm.Option{
 			swarm.WithMetrics(t), swarm.WithDialTimeout(dialTimeout), swarm.WithDialTimeoutLocal(dialTimeout),
