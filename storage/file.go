@@ -11,11 +11,6 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// readAhead is how many leaves a sequential reader fetches while its caller
-// works on the one before: enough to hide a round trip, little enough for many
-// readers in one process.
-const readAhead = 2
-
 // maxFileDepth bounds the levels of a file: eight times what the largest file
 // needs at our width.
 const maxFileDepth = 64
@@ -32,9 +27,10 @@ type File struct {
 	// until is where reading ahead ends.
 	until int64
 
-	offset int64        // of the next Read
-	seq    *leaf        // the leaf that Read stands in
-	ahead  []*fetchLeaf // begun, in the order of the file
+	offset int64       // of the next Read
+	seq    *leaf       // the leaf that Read stands in
+	ahead  []*fetchRun // begun, in the order of the file
+	far    bool        // the last of them came from far away
 
 	mu   sync.Mutex // guards what follows
 	path []span     // nodes above the leaf last found, root first
@@ -195,7 +191,7 @@ func (f *File) next() (*leaf, error) {
 		return f.seq, f.ctx.Err()
 	}
 	sequential := f.seq != nil && f.offset == f.seq.start+int64(len(f.seq.data))
-	l, err := f.fetched()
+	l, err := f.takeAhead()
 	if err != nil {
 		return nil, err
 	}
@@ -206,7 +202,7 @@ func (f *File) next() (*leaf, error) {
 	}
 	f.seq = l
 	if sequential {
-		f.begin(l.start + int64(len(l.data)))
+		f.fetchAhead(l.start + int64(len(l.data)))
 	}
 	return l, nil
 }
@@ -270,65 +266,4 @@ func (f *File) fetch(c protocol.CID, size int64) (*fsNode, error) {
 		return nil, malformed("%s has %d bytes, not the %d that its file needs", c, n.size, size)
 	}
 	return n, nil
-}
-
-// fetchLeaf is a piece that is being fetched.
-type fetchLeaf struct {
-	start int64
-	name  protocol.CID
-	done  chan struct{} // closed when node and err are set
-	node  *fsNode
-	err   error
-}
-
-// begin fetches the pieces from offset on, up to readAhead of them. Only
-// siblings under the node at hand are fetched ahead; going on to the next node
-// costs one wait in nodeWidth leaves.
-func (f *File) begin(offset int64) {
-	path := f.pathTo(offset)
-	here := path[len(path)-1]
-	for len(f.ahead) < readAhead {
-		if n := len(f.ahead); n > 0 {
-			last := f.ahead[n-1]
-			if last.start >= here.end() {
-				return
-			}
-			i, start := here.child(last.start)
-			offset = start + here.node.sizes[i]
-		}
-		if offset >= min(here.end(), f.until) || offset < here.start+int64(len(here.node.data)) {
-			return
-		}
-		i, start := here.child(offset)
-		job := &fetchLeaf{start: start, name: here.node.links[i].cid, done: make(chan struct{})}
-		f.ahead = append(f.ahead, job)
-		go func() {
-			defer close(job.done)
-			job.node, job.err = f.fetch(job.name, here.node.sizes[i])
-		}()
-	}
-}
-
-// fetched returns the leaf at the offset if it was fetched ahead, waiting for
-// it if need be. What was fetched for another offset is dropped.
-func (f *File) fetched() (*leaf, error) {
-	if len(f.ahead) == 0 || f.ahead[0].start != f.offset {
-		f.ahead = nil
-		return nil, nil
-	}
-	job := f.ahead[0]
-	f.ahead = f.ahead[1:]
-	select {
-	case <-job.done:
-	case <-f.ctx.Done():
-		return nil, f.ctx.Err()
-	}
-	if job.err != nil {
-		return nil, job.err
-	}
-	if len(job.node.links) > 0 { // a node over leaves; find goes down through it
-		f.ahead = nil
-		return nil, nil
-	}
-	return &leaf{data: job.node.data, start: job.start, name: job.name}, nil
 }
