@@ -41,6 +41,16 @@ func (t *trial) probe(ctx context.Context, nodes []*fleet.Member) {
 	t.accepted <- all
 }
 
+// awaitProbe notes what came of the new work, if any was submitted.
+func (t *trial) awaitProbe() error {
+	if t.accepted == nil {
+		return nil
+	}
+	p := <-t.accepted
+	t.res.Accepted = p.took
+	return p.err
+}
+
 func (t *trial) newWork(ctx context.Context, m *fleet.Member) (float64, error) {
 	w, err := newWorkload(t.dir, fmt.Sprintf("probe%d", m.Index), 1, time.Millisecond, 0)
 	if err != nil {

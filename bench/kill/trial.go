@@ -34,8 +34,8 @@ type trial struct {
 	relieved []int     // who was under the fault when it was ended
 	began    time.Time // of the job
 	progress progress
-	asked    error // what came of the last question for the status
-	accepted chan probed
+	asked    error       // what came of the last question for the status
+	accepted chan probed // nil until new work is submitted
 	res      result
 }
 
@@ -47,7 +47,7 @@ type progress struct {
 
 // runTrial runs one case on a mesh of its own.
 func runTrial(ctx context.Context, o options, s scenario, dir string, run int) result {
-	t := &trial{options: o, scenario: s, accepted: make(chan probed, 1)}
+	t := &trial{options: o, scenario: s}
 	t.res = result{Case: s.name, Run: run, Next: never, Noticed: never, Accepted: never}
 	if s.early > 0 {
 		t.at = s.early
@@ -103,7 +103,7 @@ func (t *trial) run(ctx context.Context, dir string) error {
 	}
 	if err := t.watch(ctx); err != nil {
 		t.res.Outcome = t.outcome()
-		return errors.Join(err, t.testify())
+		return errors.Join(err, t.awaitProbe(), t.testify())
 	}
 	err = t.settle(ctx, dir)
 	t.res.Outcome = t.outcome()
@@ -236,6 +236,7 @@ func (t *trial) first(ctx context.Context, st node.JobStatus) error {
 		t.res.Noticed = 0
 	}
 	// Those that a later blow will hit are left out: their clients end with them.
+	t.accepted = make(chan probed, 1)
 	go t.probe(ctx, slices.DeleteFunc(t.mesh.spared(), func(m *fleet.Member) bool { return slices.Contains(slices.Concat(t.blows...), m.Index) }))
 	return nil
 }
@@ -320,12 +321,7 @@ func (t *trial) settle(ctx context.Context, dir string) error {
 			return errors.Join(fmt.Errorf("the result of %d bytes is wrong, it is kept in %s", got.Len(), kept), os.WriteFile(kept, got.Bytes(), 0o600))
 		}
 	}
-	var err error
-	if !t.struck.IsZero() {
-		p := <-t.accepted
-		t.res.Accepted, err = p.took, p.err
-	}
-	return errors.Join(err, t.comeBack(ctx), t.testify())
+	return errors.Join(t.awaitProbe(), t.comeBack(ctx), t.testify())
 }
 
 // outcome says in a word how the trial ended. A job that is lost has said so
