@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	lru "github.com/hashicorp/golang-lru/v2"
@@ -19,13 +20,17 @@ const (
 	keepRoots  = 8
 )
 
+// pagesTogether is how many pages of a table are worth fetching at once.
+const pagesTogether = 16
+
 // Splits finds splits and remembers the tables and pages that it has read: of a job with
 // many tasks a node runs many, and to decode the table for each takes longer than a small
 // task.
 type Splits struct {
 	tables *lru.Cache[protocol.CID, *protocol.SplitTable]
 	pages  *lru.Cache[protocol.CID, *protocol.SplitPage]
-	roots  *lru.Cache[protocol.CID, span] // of the files that splits lie in
+	roots  *lru.Cache[protocol.CID, span]     // of the files that splits lie in
+	named  *lru.Cache[protocol.CID, struct{}] // the first pages of what PagesAround has returned
 }
 
 // NewSplits returns a Splits that has read nothing yet.
@@ -33,7 +38,8 @@ func NewSplits() *Splits {
 	tables, _ := lru.New[protocol.CID, *protocol.SplitTable](keepTables) // fails below a size of one only
 	pages, _ := lru.New[protocol.CID, *protocol.SplitPage](keepPages)
 	roots, _ := lru.New[protocol.CID, span](keepRoots)
-	return &Splits{tables, pages, roots}
+	named, _ := lru.New[protocol.CID, struct{}](keepPages)
+	return &Splits{tables, pages, roots, named}
 }
 
 // Open is Split.Open that decodes the root of a file, which may have a thousand links, once
@@ -62,6 +68,20 @@ func remembered[T any](ctx context.Context, known *lru.Cache[protocol.CID, *T], 
 	}
 	known.Add(c, doc)
 	return doc, nil
+}
+
+// PagesAround names the page of a split and its neighbours, unless it has done so lately:
+// who reads one of them will soon want the others. What is wrong with a table, Find says.
+func (s *Splits) PagesAround(ctx context.Context, g Getter, table protocol.CID, index int) []protocol.CID {
+	t, err := remembered(ctx, s.tables, g, table)
+	first := index / protocol.SplitsPerPage / pagesTogether * pagesTogether
+	if err != nil || first < 0 || first >= len(t.Pages) {
+		return nil
+	}
+	if named, _ := s.named.ContainsOrAdd(t.Pages[first], struct{}{}); named {
+		return nil
+	}
+	return slices.Clone(t.Pages[first:min(first+pagesTogether, len(t.Pages))])
 }
 
 // FindSplit returns one split of a table.

@@ -141,8 +141,8 @@ func (r *Runner) Run(ctx context.Context, w Work) (Output, error) {
 	return Output{}, &failed
 }
 
-// Prefetch brings what tasks of a job will read first: the small files of their splits, or
-// the first blocks of results. What it cannot bring, Run will say.
+// Prefetch brings what tasks of a job will read first: their splits and the small files of
+// these, or the first blocks of results. What it cannot bring, Run will say.
 func (r *Runner) Prefetch(ctx context.Context, m *protocol.Manifest, tasks []protocol.Awarded) {
 	var blocks []protocol.CID
 	var from []protocol.Input
@@ -154,7 +154,11 @@ func (r *Runner) Prefetch(ctx context.Context, m *protocol.Manifest, tasks []pro
 	}
 	for _, t := range tasks {
 		if stage := &m.Stages[t.Task.Stage]; stage.IsSource() {
-			split, err := r.splits.Find(ctx, r.cfg.Inputs.Getter(t.Inputs), stage.Splits, t.Task.Index)
+			get := r.cfg.Inputs.Getter(t.Inputs)
+			if pages := r.splits.PagesAround(ctx, get, stage.Splits, t.Task.Index); len(pages) > 1 {
+				r.cfg.Inputs.Prefetch(ctx, pages, t.Inputs)
+			}
+			split, err := r.splits.Find(ctx, get, stage.Splits, t.Task.Index)
 			if err != nil {
 				return
 			}
