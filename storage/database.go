@@ -24,6 +24,10 @@ const (
 	testCache  = 128 << 20 // of all stores of a test mesh together
 	filterBits = 10        // a key: one lookup in a hundred of what is not there reads the disk
 	openTables = 32
+	// Keys are hashes, so each table that is written out overlaps all beneath it, and a merge
+	// rewrites those. Pebble merges at half of mergeDepth layers of such tables; at its own
+	// two, the merges of a large job slow the next one down by a third.
+	mergeDepth = 10
 )
 
 // sharedCache is that of the stores of a test mesh, of which few are busy at a time.
@@ -43,6 +47,8 @@ func (s *Store) openMeta(dir string, volatile bool) (*pebble.DB, *lazyFS, error)
 		Cache:                       cache,
 		MemTableSize:                memTableBytes,
 		MemTableStopWritesThreshold: 4,
+		L0CompactionThreshold:       mergeDepth,
+		L0StopWritesThreshold:       3 * mergeDepth,
 		MaxOpenFiles:                openTables,
 		CompactionConcurrencyRange:  func() (int, int) { return 1, 1 },
 		DisableTableStats:           true, // a background job that only tunes compactions
