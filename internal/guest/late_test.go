@@ -12,6 +12,16 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
+// TestInputThatIsReadLate holds that what a command started gets all of the input, also if
+// it begins to read when the shell has ended.
+func TestInputThatIsReadLate(t *testing.T) {
+	p, in := newTestPool(t, Config{Size: 1}), strings.Repeat("line\n", pipeSize)
+	r := runWith(t, p, Run{Program: Program{Kind: protocol.Exec, Command: "exec 3<&0; (sleep 0.2; cat <&3) &", Linger: time.Minute}}, in)
+	if wantKind(t, r, ""); r.out != in {
+		t.Errorf("it read %d of %d bytes", len(r.out), len(in))
+	}
+}
+
 // TestOutputThatComesLate holds that what a command started may print after it, and
 // that what never ends is a failure and not a result that lacks something.
 func TestOutputThatComesLate(t *testing.T) {
