@@ -95,7 +95,7 @@ func (n *Node) vouchersOnDisk(ctx context.Context, job protocol.CID) map[protoco
 			out[r.Result] = *signed
 		}
 	})
-	if err != nil {
+	if err != nil && ctx.Err() == nil {
 		n.log.Warn("receipts not read", "job", job, "error", err)
 	}
 	return out

@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -85,10 +86,14 @@ func warnOfCopies(made, wanted int, stderr io.Writer) {
 // exactly requires n arguments and says what they are.
 func exactly(n int, what string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
-		if len(args) != n {
-			return fmt.Errorf("%s takes %s, not %s", cmd.CommandPath(), what, count(len(args), "argument"))
+		if len(args) == n {
+			return nil
 		}
-		return nil
+		err := fmt.Errorf("%s takes %s, not %s", cmd.CommandPath(), what, count(len(args), "argument"))
+		if len(args) > n && (slices.Contains(args, "true") || slices.Contains(args, "false")) {
+			return fmt.Errorf("%w: a switch stands alone, or has its value after =, like --json=false", err)
+		}
+		return err
 	}
 }
 

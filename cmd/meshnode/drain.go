@@ -196,6 +196,9 @@ func drainText(st node.DrainStatus) string {
 	case node.DrainLedger:
 		return fmt.Sprintf("telling others what is known of jobs, %s to be acknowledged", count(st.Unheard, "message"))
 	case node.DrainData:
+		if st.Roots == 0 {
+			return "looking for what other nodes have to hold"
+		}
 		text := fmt.Sprintf("%d of %s", st.Held, things(st.Roots))
 		if st.Bytes > 0 { // where their sizes are known
 			text += fmt.Sprintf(", %s of %s,", formatBytes(st.Moved), formatBytes(st.Bytes))

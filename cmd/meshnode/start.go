@@ -242,6 +242,9 @@ func runStart(ctx context.Context, a *app, o *startOptions, out io.Writer) error
 		// Garbage is no reason to take more. The program itself is beside that.
 		debug.SetMemoryLimit(max(o.config.Memory/5*4, leastMemory))
 	}
+	if o.memory > 0 && o.memory < 1<<20 {
+		fmt.Fprintf(os.Stderr, "meshnode: task-memory is %s, too little for most tasks: a size takes a unit, like 8GiB\n", count(int(o.memory), "byte"))
+	}
 	o.config.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.Level(o.logLevel)}))
 	named := o.config.Name != ""
 	if !named {
