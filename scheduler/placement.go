@@ -18,6 +18,9 @@ const (
 	maxPlacementRounds = 8
 	// maxSourcesNamed bounds the sources that one request to hold names.
 	maxSourcesNamed = protocol.MaxCopies
+	// briefly is how long nodes have to say what they hold after one has been waited for in
+	// vain with a copy that was sent along: another such copy costs less than another wait.
+	briefly = 50 * time.Millisecond
 )
 
 // Placement has DAGs, and blocks alone, held by enough live nodes, and verifies it:
@@ -40,6 +43,7 @@ type Placement struct {
 	from      peer.ID // who has all roots and sends them along with the question to hold them
 	opening   bool    // that question was put, before any other
 	some      bool    // not all nodes were asked what they hold
+	waited    bool    // for one of those that were sent a copy, in vain
 
 	made    []Made
 	round   int
@@ -214,6 +218,7 @@ func (p *Placement) sent(now time.Time, copies int) []Effect {
 	}
 	for _, id := range p.order {
 		if n := p.nodes[id]; n.refused || len(n.copying) > 0 && !n.until.After(now) {
+			p.waited = !n.refused
 			return p.askAll(now)
 		}
 	}
@@ -266,8 +271,12 @@ func (p *Placement) ask(now time.Time) []Effect {
 
 // awaits reports whether an answer to a question may come any moment.
 func (p *Placement) awaits(now time.Time) bool {
+	patience := hedgeAfter
+	if p.waited && p.round == 1 {
+		patience = briefly
+	}
 	for _, id := range p.order {
-		if n := p.nodes[id]; n.open > 0 && now.Sub(n.asked) < hedgeAfter {
+		if n := p.nodes[id]; n.open > 0 && now.Sub(n.asked) < patience {
 			return true
 		}
 	}

@@ -130,6 +130,29 @@ func TestPlacementHedges(t *testing.T) {
 	}
 }
 
+// TestWhatIsSentAlongWaitsOnce has nodes hang, of which one is among the first to be sent a
+// copy: they cost one wait together, and the copies go to the next in the order.
+func TestWhatIsSentAlongWaitsOnce(t *testing.T) {
+	ids := Rank("key", peers(8))
+	holds := map[peer.ID]bool{}
+	p := NewPlacement("key", []protocol.CID{someRoot}, 3, ids, ids)
+	p.SendFrom(ids[0])
+	took := play(p, func(a Ask, _ time.Time) (Reply, time.Duration) {
+		rank := slices.Index(ids, a.To)
+		if rank == 1 || rank == 3 {
+			return Reply{}, 0
+		}
+		holds[a.To] = holds[a.To] || a.Question == AskHold
+		return reply(a, 1, holds[a.To]), time.Duration(10-rank) * time.Millisecond
+	})
+	if r := p.Result(); !r.Enough() || !slices.Equal(r.All, []peer.ID{ids[0], ids[2], ids[4]}) {
+		t.Errorf("placed %+v", r)
+	}
+	if took > hedgeAfter*3/2 {
+		t.Errorf("it took %s", took)
+	}
+}
+
 // TestPlacementSmallMesh has one of two nodes deaf: the other goes on alone,
 // when the failure detector would have spoken.
 func TestPlacementSmallMesh(t *testing.T) {
