@@ -424,7 +424,7 @@ func (n *Node) learn(ctx context.Context, id protocol.CID, doc []byte) error {
 	if err := n.bounded(id, m); err != nil {
 		return err
 	}
-	kept := n.keptLedger(ctx, id)
+	kept := n.keptLedger(id)
 	err = fmt.Errorf("learning job %s: %w", id, context.Canceled)
 	n.loop.do(ctx, func(now time.Time) {
 		l := n.loop

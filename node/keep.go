@@ -130,7 +130,7 @@ func (n *Node) keep(parts ...storage.Pair) (kept bool) {
 
 // keptLedger reads what the disk has of a job's ledger. What does not check is
 // left out: it cannot have come from here.
-func (n *Node) keptLedger(ctx context.Context, job protocol.CID) opened {
+func (n *Node) keptLedger(job protocol.CID) opened {
 	var d protocol.Done
 	d.Job = job
 	_ = n.store.ListMeta(ledgerPrefix+job.String()+"/", func(key string, value []byte) error {
@@ -150,7 +150,8 @@ func (n *Node) keptLedger(ctx context.Context, job protocol.CID) opened {
 		o = n.checkEach(&d)
 	}
 	o.onDisk = true
-	if err := n.keepResults(ctx, o); err != nil {
+	// Also if who asked about the job has given up: the ledger may be taken all the same.
+	if err := n.keepResults(n.ctx, o); err != nil && n.ctx.Err() == nil {
 		n.log.Error("results on disk not kept as blocks", "job", job, "error", err)
 	}
 	return o

@@ -127,7 +127,7 @@ func TestSubmitPastDeafNodes(t *testing.T) {
 func TestExpiredJobIsForgotten(t *testing.T) {
 	n := meshOf(t, 1)[0]
 	job := finish(t, n)
-	old := n.keptLedger(t.Context(), job)
+	old := n.keptLedger(job)
 	if len(old.receipts) == 0 || len(old.facts) == 0 {
 		t.Fatalf("kept %d receipts and %d facts", len(old.receipts), len(old.facts))
 	}

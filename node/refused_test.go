@@ -250,7 +250,7 @@ func TestDamagedLedgerKeepsTheRest(t *testing.T) {
 	n.keep(receiptsOnDisk(job, []openReceipt{{bent, nil}})...)
 	n.keep(storage.Pair{Key: ledgerKey(job, "fact", []byte("noise")), Value: []byte("noise")})
 	n.keep(factOnDisk(job, protocol.Signed{Body: []byte("no fact")}))
-	o := n.keptLedger(t.Context(), job)
+	o := n.keptLedger(job)
 	if len(o.receipts) != 1 || !bytes.Equal(o.receipts[0].signed.Body, good.Body) {
 		t.Errorf("%d receipts are left", len(o.receipts))
 	}
@@ -284,7 +284,7 @@ func TestReceiptsOfOneReportComeApart(t *testing.T) {
 		n.keep(receiptsOnDisk(job, list)...)
 	}
 	got := map[int]bool{}
-	for _, r := range n.keptLedger(t.Context(), job).receipts {
+	for _, r := range n.keptLedger(job).receipts {
 		got[r.open.Task.Index] = true
 	}
 	if !maps.Equal(got, want) {
