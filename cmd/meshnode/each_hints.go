@@ -64,7 +64,7 @@ func (p *eachPlan) missingFile(x *outcome) string {
 			if x.end.Exit == exitNoCommand && word == name && !strings.Contains(name, "/") {
 				call = ", and call it ./" + name
 			}
-			return fmt.Sprintf("%s is a file of this machine, and commands find only what travels with them: add --basefile %s%s", name, shellWord(name), call)
+			return fmt.Sprintf("%s is a file of this machine, and commands find only what travels with them: before the command, add --basefile %s%s", name, shellWord(name), call)
 		case x.end.Exit == exitNoCommand && word == name && !strings.Contains(name, "/"):
 			return fmt.Sprintf("%s lies in the command's folder, where no shell looks for commands: write ./%s", name, name)
 		case x.end.Exit == exitNotExecutable:

@@ -42,6 +42,9 @@ all that are named; meshnode fs cat prints parts of them, too.`,
 			if errors.Is(err, node.ErrInput) && strings.Contains(err.Error(), "is a folder") {
 				return hinted(fmt.Errorf("%s is a folder, and cat prints files", id), "copy it out of the mesh with: "+a.self()+" get "+id.String()+" -o PATH")
 			}
+			if err != nil && strings.Contains(err.Error(), "neither a file nor a folder") {
+				return hinted(err, "if it is a job, its result is printed by: "+a.self()+" job result "+id.String())
+			}
 			return err
 		},
 	}
@@ -57,7 +60,8 @@ func newGet(a *app) *cobra.Command {
 writes it, as its own user.
 
 A path that begins with / is one of the shared tree, which is copied as meshnode fs get
-does it: to LOCAL, into it if it is a folder, or into the folder that you are in.`,
+does it: to LOCAL, into it if it is a folder, or into the folder that you are in. --force
+and --json are for such paths alone.`,
 		Example: "meshnode get bafybei... -o copy\nmeshnode get /data/logs",
 		Args:    cidOr(tree.Args),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -71,6 +71,9 @@ func jobFacts(st node.JobStatus, known names) [][]string {
 		{"started", formatTime(st.Started)}, {"finished", formatTime(st.Finished)},
 		{"result", orDash(st.Root.String())},
 	}
+	if st.Commands && st.Root.Defined() {
+		rows = append(rows, []string{"output", "the result holds reports of commands: meshnode job result prints what they printed"})
+	}
 	rows = append(rows, policyFacts(st, known)...)
 	if st.Waiting != "" {
 		rows = append(rows, []string{"waiting", known.in(st.Waiting)})
@@ -115,7 +118,9 @@ func policyFacts(st node.JobStatus, known names) [][]string {
 	if st.CommandsFailed > 0 {
 		rows = append(rows, []string{"commands", count(st.CommandsFailed, "command") + " failed: meshnode job logs says how"})
 	}
-	if st.Ambiguous {
+	if st.Ambiguous && st.Commands { // their results say how long they took, so no two are equal
+		rows = append(rows, []string{"repeated", "a command ran more than once; the output of one run counts"})
+	} else if st.Ambiguous {
 		rows = append(rows, []string{"ambiguous", "a task gave different results in different runs; the lowest one counts"})
 	}
 	for _, id := range st.Distrusted {
