@@ -342,7 +342,11 @@ func (s *Steward) inputs(k protocol.Key) []protocol.Input {
 // whyNobody says in plain words why no live node can run a stage.
 func (s *Steward) whyNobody(stage int) string {
 	needs := NeedsOf(s.plan.Manifest, stage)
-	return fmt.Sprintf("no live node can run stage %q: %s", s.plan.Manifest.Stages[stage].Name, Reasons(s.nodes, func(n *Node) string {
+	missed := ""
+	if at := slices.IndexFunc(s.gone, func(n Node) bool { return n.Can(needs) == "" && !s.plan.distrusted[n.ID] }); at >= 0 {
+		missed = fmt.Sprintf("node %s could, and is gone (the job goes on when it is back); ", s.gone[at].ID)
+	}
+	return fmt.Sprintf("no live node can run stage %q: %s%s", s.plan.Manifest.Stages[stage].Name, missed, Reasons(s.nodes, func(n *Node) string {
 		if s.plan.distrusted[n.ID] && n.Can(needs) == "" {
 			return "others do not agree with results that it gave"
 		}

@@ -61,16 +61,21 @@ func (s *Steward) State(now time.Time) protocol.JobState {
 }
 
 // held counts the claimed tasks that are not done: those that run, and those that wait on
-// a node.
+// a node. Short tasks begin and end between two pings, so a node is taken to run as many as
+// it did at the last one.
 func (s *Steward) held() (running, queued int) {
-	for k, c := range s.claims.of {
-		switch {
-		case s.plan.isDone(k):
-		case c.running:
-			running++
-		default:
-			queued++
+	for id, keys := range s.claims.by {
+		open, begun := 0, 0
+		for k := range keys {
+			if s.plan.isDone(k) {
+				continue
+			}
+			if open++; s.claims.of[k].running {
+				begun++
+			}
 		}
+		begun = max(begun, min(open, s.runs[id]))
+		running, queued = running+begun, queued+open-begun
 	}
 	return running, queued
 }

@@ -33,6 +33,8 @@ const (
 	settleEvery = 2 * time.Second
 	// maxOffers bounds the offers that one steward has open for one job.
 	maxOffers = 16
+	// maxGone bounds the nodes that are remembered as those which a job may wait for.
+	maxGone = 16
 )
 
 // Steward offers a job's tasks and awards them to bidders, while this node is the first
@@ -44,11 +46,13 @@ type Steward struct {
 	rng  *rand.Rand
 
 	nodes    []Node    // live, sorted by ID
-	members  []peer.ID // those among them that may be stewards
+	gone     []Node    // the last of those that lived, as they were, the latest first
+	members  []peer.ID // live ones that may be stewards
 	stewards []peer.ID
 	ranked   time.Time // since when stewards is what it is
 	heard    map[peer.ID]time.Time
 	boots    map[peer.ID]uint64
+	runs     map[peer.ID]int // how many tasks ran there at its last ping
 
 	acting   bool
 	since    time.Time // when acting began, plus the wait
@@ -84,7 +88,7 @@ type Steward struct {
 func NewSteward(plan *Plan, self peer.ID, rng *rand.Rand) *Steward {
 	return &Steward{
 		plan: plan, self: self, rng: rng, once: newOnces(),
-		heard: map[peer.ID]time.Time{}, boots: map[peer.ID]uint64{},
+		heard: map[peer.ID]time.Time{}, boots: map[peer.ID]uint64{}, runs: map[peer.ID]int{},
 		claims: newClaims(), offers: map[uint64]*offer{},
 		resting: map[peer.ID]time.Time{}, refused: map[peer.ID]string{}, checked: map[protocol.Key]int{},
 		took: make([]durations, len(plan.Manifest.Stages)), pace: pace{}, second: newClaims(), back: map[protocol.Key]heldBack{}, failedAt: map[protocol.Key]time.Time{}, dropped: map[peer.ID]int{},
@@ -123,6 +127,7 @@ func (s *Steward) SetNodes(now time.Time, nodes []Node) []Effect {
 			ids = append(ids, n.ID)
 		}
 	}
+	s.gone = slices.Clone(first(maxGone, slices.DeleteFunc(slices.Concat(known, s.gone), func(n Node) bool { return alive[n.ID] })))
 	if !slices.Equal(ids, s.members) { // ranking hashes all of them, and this is said every second
 		s.members = ids
 		if ranks := Stewards(s.plan.Job, s.plan.Manifest.Copies, ids); !slices.Equal(ranks, s.stewards) {
@@ -172,7 +177,7 @@ func (s *Steward) Fellow(now time.Time, from peer.ID) { s.heard[from] = now }
 // moment for the award to arrive; at once when the node has forgotten it all.
 func (s *Steward) Pinged(now time.Time, from peer.ID, boot uint64, held []protocol.Key, running int) []Effect {
 	restarted := s.boots[from] != 0 && s.boots[from] != boot
-	s.boots[from] = boot
+	s.boots[from], s.runs[from] = boot, running
 	holds := make(map[protocol.Key]bool, len(held))
 	for i, k := range held {
 		if !s.plan.tasks.names(k) || s.served(k, from) {

@@ -1,0 +1,39 @@
+package scheduler
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+func TestTasksRunBetweenPings(t *testing.T) {
+	s, now := aloneSteward(3, simManifest(4, 0, false))
+	keys := []protocol.Key{{Index: 0}, {Index: 1}, {Index: 2}}
+	s.Pinged(now, "a", 1, keys, 1)
+	for i, want := range [][2]int{{1, 1}, {1, 0}, {0, 0}} {
+		gave(s, now, "a", keys[i])
+		if st := s.State(now); st.Running != want[0] || st.Queued != want[1] {
+			t.Errorf("after %d results %d run and %d wait, not %v", i+1, st.Running, st.Queued, want)
+		}
+	}
+}
+
+func TestJobNamesTheNodeThatItWaitsFor(t *testing.T) {
+	s, now := aloneSteward(3, simManifest(1, 0, false))
+	nodes := slices.Clone(s.nodes)
+	nodes[0].Has.Kinds, nodes[1].Has.Kinds = nil, nil
+	missed := "node " + nodes[2].ID.String() + " could"
+	for range 2 {
+		s.SetNodes(now, nodes[:2])
+		if why := s.whyNobody(0); !strings.Contains(why, missed) {
+			t.Errorf("while it is gone: %s", why)
+		}
+	}
+	nodes[2].Has.Kinds = nil
+	s.SetNodes(now, nodes)
+	if why := s.whyNobody(0); strings.Contains(why, missed) {
+		t.Errorf("when it is back, and cannot any more: %s", why)
+	}
+}
