@@ -85,11 +85,19 @@ func peers(h mesh.Health, now time.Time) []Finding {
 // summary is the one line on all members.
 func (m muster) summary(h mesh.Health) Finding {
 	gone := len(m.lost) + len(m.refuse) + m.unseen
+	unseen := "not seen since this node started"
+	if m.alive > 0 && m.unseen <= maxNamed { // else each has a line, or they are too many
+		var names []string
+		for _, c := range m.waiting {
+			names = append(names, who(c.Name, c.ID))
+		}
+		unseen += ": " + strings.Join(names, ", ")
+	}
 	var parts []string
 	for _, p := range []struct {
 		n    int
 		what string
-	}{{m.left, "left"}, {m.unseen, "not seen since this node started"}, {len(m.lost), "suspected or dead"}} {
+	}{{m.left, "left"}, {m.unseen, unseen}, {len(m.lost), "suspected or dead"}} {
 		if p.n > 0 {
 			parts = append(parts, fmt.Sprintf("; %d %s", p.n, p.what))
 		}

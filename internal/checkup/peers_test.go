@@ -99,7 +99,7 @@ func TestPeers(t *testing.T) {
 		"came back":        {contacts: []mesh.Contact{back}, worst: OK, level: OK, text: "1 other member alive"},
 		"left":             {contacts: []mesh.Contact{alive("a"), left}, worst: OK, level: OK, text: "; 1 left"},
 		"all left":         {contacts: []mesh.Contact{left}, worst: Warn, level: Warn, text: "1 other member left"},
-		"not seen, in two": {contacts: []mesh.Contact{alive("a"), unseen}, worst: OK, level: OK, text: "1 not seen since"},
+		"not seen, in two": {contacts: []mesh.Contact{alive("a"), unseen}, worst: OK, level: OK, text: "1 not seen since this node started: " + who(unseen.Name, unseen.ID)},
 		"not seen, alone":  {contacts: []mesh.Contact{unseen, dead("d", nil)}, worst: Bad, level: Warn, text: "has not been seen since this node started: nothing listens", second: "none of the 2"},
 	} {
 		got := peers(mesh.Health{Contacts: c.contacts, Newcomer: c.newcomer}, noon)
