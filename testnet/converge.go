@@ -3,7 +3,10 @@ package testnet
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
+
+	"github.com/meshnode/meshnode/node"
 )
 
 // exactRegions is up to how many regions every node hears of each by one of its
@@ -59,6 +62,23 @@ func (t *Net) unsettled() string {
 		}
 		if known < len(live)-1 {
 			return fmt.Sprintf("node %d has heard of %d of %d other regions", i, known, len(live)-1)
+		}
+	}
+	return t.mistaken(alive)
+}
+
+// mistaken says which of the nodes takes one of its region for alive that does not run, or
+// "": its count is right all the same if it has yet to meet another one.
+func (t *Net) mistaken(alive []int) string {
+	for _, i := range alive {
+		for _, p := range t.Node(i).Peers() {
+			other := t.Index(p.ID)
+			if p.State != node.Alive || other == Nobody || t.Region(other) != t.Region(i) {
+				continue
+			}
+			if !slices.Contains(alive, other) || t.Node(other).ID() != p.ID {
+				return fmt.Sprintf("node %d takes node %d for alive as it was before it ended", i, other)
+			}
 		}
 	}
 	return ""
