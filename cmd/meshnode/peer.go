@@ -62,8 +62,8 @@ what jobs may demand of their nodes.
 			if err := printTable(cmd.OutOrStdout(), peerRows(peers, wide)); err != nil {
 				return err
 			}
-			if deserted(peers) {
-				fmt.Fprintln(cmd.ErrOrStderr(), "hint: no other member is up, or they have moved; where one runs, "+
+			if who := missed(peers); who != "" {
+				fmt.Fprintln(cmd.ErrOrStderr(), "hint: "+who+", or they have moved; where one runs, "+
 					"take an address from what meshnode status prints there, and name it here with: "+a.self()+" peer add ADDRESS")
 			}
 			return nil
@@ -74,9 +74,16 @@ what jobs may demand of their nodes.
 	return cmd
 }
 
-// deserted reports whether there are other members, and none of them is up.
-func deserted(peers []node.Peer) bool {
-	return len(peers) > 1 && !slices.ContainsFunc(peers, func(p node.Peer) bool { return !p.Self && !gone(p) })
+// missed says which members may have to be brought together with this node by hand, or "".
+// While others are up, one that has only just died is no reason to think so.
+func missed(peers []node.Peer) string {
+	switch {
+	case len(peers) > 1 && !slices.ContainsFunc(peers, func(p node.Peer) bool { return !p.Self && !gone(p) }):
+		return "no other member is up"
+	case slices.ContainsFunc(peers, func(p node.Peer) bool { return p.State == node.Away }):
+		return "members that are away are switched off"
+	}
+	return ""
 }
 
 // gone reports whether a member is not up.
