@@ -116,6 +116,11 @@ type contact struct {
 	greeting bool
 	failed   bool
 	failing  time.Time // since when no try has got through; zero when the last did
+
+	// yielding is since when the other side has its head start, and connected whether it was
+	// then. News of it do not begin that anew: they may come too often for it ever to end.
+	yielding  time.Time
+	connected bool
 }
 
 // lost asks for a redial of p at once: its connection closed.
@@ -208,7 +213,10 @@ func (k *keeper) plan(now time.Time) (due []peer.ID, next time.Time) {
 			k.contacts[p] = c
 		}
 		if c.next.IsZero() {
-			c.next = now.Add(k.headStart(p, connected, c.known))
+			if c.yielding.IsZero() || c.connected != connected {
+				c.yielding, c.connected = now, connected
+			}
+			c.next = c.yielding.Add(k.headStart(p, connected, c.known))
 		}
 		switch {
 		case c.busy:
@@ -252,7 +260,7 @@ func (k *keeper) end(c *contact, now time.Time) {
 		k.greeting--
 		k.greet = now.Add(max(k.rest, min(mostRest, greetRest*now.Sub(c.began))))
 	}
-	c.busy, c.greeting, c.known = false, false, true
+	c.busy, c.greeting, c.known, c.yielding = false, false, true, time.Time{}
 }
 
 // forget drops contacts that nobody knows any more.

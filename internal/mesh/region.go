@@ -68,6 +68,7 @@ type directory struct {
 	mu    sync.Mutex
 	of    map[peer.ID]string // as each said when it was admitted, or others of its region
 	areas map[string]*area
+	moved map[peer.ID]bool // into this region, as others have said since
 }
 
 // area is another region.
@@ -79,7 +80,7 @@ type area struct {
 
 // newDirectory begins with who was in which region at the last start.
 func newDirectory(own string, known map[peer.ID]string) *directory {
-	d := &directory{own: own, of: map[peer.ID]string{}, areas: map[string]*area{}}
+	d := &directory{own: own, of: map[peer.ID]string{}, areas: map[string]*area{}, moved: map[peer.ID]bool{}}
 	for _, p := range slices.Sorted(maps.Keys(known)) {
 		d.met(p, known[p])
 	}
@@ -90,6 +91,7 @@ func newDirectory(own string, known map[peer.ID]string) *directory {
 func (d *directory) place(p peer.ID, region string) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	delete(d.moved, p)
 	old, known := d.of[p]
 	if !known && len(d.of) >= maxRoster {
 		return false
@@ -100,6 +102,23 @@ func (d *directory) place(p peer.ID, region string) bool {
 	}
 	d.area(region)
 	return old != region
+}
+
+// doubt notes that others take p for a member of this region. Only p can settle that.
+func (d *directory) doubt(p peer.ID) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if len(d.moved) >= protocol.MaxRegionMembers {
+		clear(d.moved) // what holds is said again
+	}
+	d.moved[p] = true
+}
+
+// doubted reports whether p may have moved into this region.
+func (d *directory) doubted(p peer.ID) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.moved[p]
 }
 
 // met notes that a connection to p stands, which is in a region: the best way

@@ -28,8 +28,12 @@ func (m *Mesh) connectRegions() {
 func (m *Mesh) near(p peer.ID) bool { return m.roster.isMember(p) && !m.places.foreign(p) }
 
 // elsewhere reports whether p is in another region, or said to be: contacts of
-// others are no neighbours to be dialed.
+// others are no neighbours to be dialed. One that may have moved here is dialed, and its
+// greeting tells.
 func (m *Mesh) elsewhere(p peer.ID) bool {
+	if m.places.doubted(p) && !m.Connected(p) {
+		return false
+	}
 	r := m.places.regionOf(p)
 	if r == "" {
 		r = m.book.region(p)
@@ -206,6 +210,9 @@ func (m *Mesh) hinted(c contactAt) {
 	}
 	if len(m.book.peers()) > maxBook/2 && !m.roster.isMember(c.Peer) {
 		return // strangers must not push members out of the book
+	}
+	if m.elsewhere(c.Peer) && !m.Connected(c.Peer) {
+		m.places.doubt(c.Peer)
 	}
 	m.book.hint(c.Peer, addrs, time.Now())
 	m.keeper.meet(c.Peer)

@@ -1,0 +1,48 @@
+package mesh
+
+import (
+	"testing"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	ma "github.com/multiformats/go-multiaddr"
+)
+
+// TestHeadStartEnds: a node that is told of a member again and again dials it all the same.
+func TestHeadStartEnds(t *testing.T) {
+	t.Parallel()
+	m := grow(t, 1)[0]
+	k := &keeper{
+		self: "z", net: m.host.Network(), view: m.view, book: newBook("z", nil), settled: true,
+		foreign: func(p peer.ID) bool { return p != "a" }, contacts: map[peer.ID]*contact{},
+	}
+	began := time.Now()
+	k.book.hint("a", []ma.Multiaddr{ma.StringCast("/ip4/127.0.0.1/tcp/1")}, began)
+	for after := time.Duration(0); after <= greetWait; after += greetWait / 4 {
+		k.meet("a")
+		if due, _ := k.plan(began.Add(after)); (len(due) == 1) != (after == greetWait) {
+			t.Errorf("after %s, %d are dialed", after, len(due))
+		}
+	}
+}
+
+// TestTwoThatMoveMeet: each remembers the other in the region that both have left, and has
+// no reason to dial it there.
+func TestTwoThatMoveMeet(t *testing.T) {
+	t.Parallel()
+	home := grow(t, 1)[0]
+	var moved []*running
+	for range 2 { // one at a time, so that they do not meet
+		r := growIn(t, home, "attic", 1)[0]
+		if err := r.Close(); err != nil {
+			t.Fatal(err)
+		}
+		moved = append(moved, r)
+	}
+	var back []*running
+	for i, r := range moved {
+		other := moved[1-i].ID()
+		back = append(back, launch(t, testConfig(r.cfg.Dir), func(m *Mesh) { m.places.place(other, home.Region()) }))
+	}
+	awaitAlive(t, 2, back...)
+}
