@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/meshnode/meshnode/internal/needs"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/testnet"
@@ -18,7 +19,17 @@ import (
 // TestQueuedTasksTakeLittle has many tasks wait at three nodes. It runs alone, since it
 // measures the memory of the process.
 func TestQueuedTasksTakeLittle(t *testing.T) {
-	const jobs, tasks, nodes, most = 8, 5_000, 3, 100 // bytes a task and node
+	t.Run("40,000", func(t *testing.T) { queued(t, 5_000) })
+	t.Run("a million", func(t *testing.T) {
+		needs.Time(t, "a million tasks are cut and stored")
+		queued(t, 125_000)
+	})
+}
+
+// queued submits eight jobs of so many tasks to one node.
+func queued(t *testing.T, tasks int) {
+	t.Helper()
+	const jobs, nodes, most = 8, 3, 100 // bytes a task and node
 	wait := func(ctx context.Context, _ io.Reader, _, _ io.Writer) error {
 		<-ctx.Done()
 		return ctx.Err()
@@ -47,7 +58,7 @@ func TestQueuedTasksTakeLittle(t *testing.T) {
 	for _, j := range list {
 		total += j.Total
 	}
-	each := float64(inUse()-before) / nodes / jobs / tasks
+	each := float64(inUse()-before) / nodes / jobs / float64(tasks)
 	t.Logf("%d tasks wait, and take %.1f bytes each at each of %d nodes", total, each, nodes)
 	if len(list) != jobs || total < jobs*tasks || each > most {
 		t.Errorf("%d jobs of %d tasks, %.1f bytes a task: want %d of %d, and at most %d", len(list), total, each, jobs, jobs*tasks, most)
