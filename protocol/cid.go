@@ -122,7 +122,7 @@ func (c CID) Defined() bool { return c != "" }
 
 // Codec is the multicodec of the block that c names; 0 for the zero CID.
 func (c CID) Codec() uint64 {
-	if c == "" {
+	if len(c) < 2 {
 		return 0
 	}
 	return uint64(c[1]) // see cidPrefix
@@ -133,7 +133,7 @@ func (c CID) Verify(data []byte) bool { return c != "" && NewCID(c.naming(), dat
 
 // naming is the codec by which NewCID gives such names.
 func (c CID) naming() uint64 {
-	if c[2] == multihash.BLAKE3 {
+	if len(c) > 2 && c[2] == multihash.BLAKE3 {
 		return RawBlake3
 	}
 	return c.Codec()

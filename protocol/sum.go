@@ -124,4 +124,4 @@ func joinSums(chunks []byte) Digest {
 }
 
 // digest is the hash in a CID.
-func (c CID) digest() string { return string(c[len(c)-sha256.Size:]) }
+func (c CID) digest() string { return string(c[max(0, len(c)-sha256.Size):]) }

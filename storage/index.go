@@ -14,7 +14,7 @@ type digest [16]byte
 
 func digestOf(c protocol.CID) (d digest) {
 	if c.Defined() {
-		copy(d[:], c[len(c)-len(d):])
+		copy(d[:], c[max(0, len(c)-len(d)):]) // a Go program can make a CID of any string
 		d[0] ^= byte(c.Codec())
 	}
 	return d
