@@ -115,21 +115,32 @@ func TestRouterForwardsPort(t *testing.T) {
 	})
 }
 
-// workAcross runs a job from a, holds that c did tasks of it, and reads its
-// result there.
+// workAcross runs jobs from a until c has done tasks of one: others may end a job this
+// short before c has bid.
 func workAcross(t *testing.T, m *machine, a, c *process) {
 	t.Helper()
-	corpus := filepath.Join(m.dir, "corpus")
+	split := 64 << 10
+	eventually(t, "the other node does tasks", func() bool {
+		split++ // for a job that is new
+		return countAcross(t, m, a, c, split) > 0
+	})
+}
+
+// countAcross runs a job from a, reads its result at c, and returns how many tasks c did.
+func countAcross(t *testing.T, m *machine, a, c *process, split int) int {
+	t.Helper()
+	corpus := filepath.Join(m.dir, "corpus"+strconv.Itoa(split))
 	want := countNatively(t, writeCorpus(t, corpus, corpusSeed, 1<<20))
 	job := strings.TrimSpace(a.must("run", "--map", mapModule, "--reduce", reduceModule, "--combine", reduceModule,
-		"--split", strconv.Itoa(64<<10), "--in", corpus, "--name", "words", "--detach"))
+		"--split", strconv.Itoa(split), "--in", corpus, "--name", "words", "--detach"))
 	a.must("job", "wait", job)
 	var s jobStatus
 	a.json(&s, "job", "status", job)
-	if s.State != "final" || s.Workers[c.id()] == 0 {
-		t.Errorf("the job is %s, and the other node did %d of its %d tasks: %v", s.State, s.Workers[c.id()], s.Total, s.Workers)
+	if s.State != "final" {
+		t.Errorf("the job is %s", s.State)
 	}
 	if got := c.must("job", "result", job); got != want {
 		t.Errorf("the result, read at the other node, differs from a sequential count: %s", firstDifference(got, want))
 	}
+	return s.Workers[c.id()]
 }
