@@ -56,7 +56,7 @@ const (
 // newHost makes a host that does not listen yet: TCP and TLS with admission,
 // and nothing of libp2p's own that looks for relays, gateways or public
 // addresses. extra are addresses beside those of the interfaces.
-func newHost(cfg Config, id *identity, t *traffic, g *gate, extra func() []ma.Multiaddr) (host.Host, error) {
+func newHost(cfg Config, id *identity, t *traffic, g *gate, spare *spares, extra func() []ma.Multiaddr) (host.Host, error) {
 	resources, err := newResources(cfg.RegionLimit)
 	if err != nil {
 		return nil, fmt.Errorf("making the host: %w", err)
@@ -69,7 +69,7 @@ func newHost(cfg Config, id *identity, t *traffic, g *gate, extra func() []ma.Mu
 		return nil, errors.Join(fmt.Errorf("making the host: %w", err), resources.Close())
 	}
 	h, err := tcphost.New(tcphost.Config{
-		Key: id.key, Resources: resources, Conns: conns, Transport: carrier(cfg), Security: newAdmission(g),
+		Key: id.key, Resources: resources, Conns: conns, Transport: carrier(cfg, spare), Security: newAdmission(g),
 		Muxer: &muxer{calm: cfg.Calm > 0}, Gater: noDials{g}, Relay: cfg.relayOn(), UserAgent: "meshnode/" + cfg.Version,
 		Addrs: func(own []ma.Multiaddr) []ma.Multiaddr { return append(slices.Clip(own), extra()...) },
 		Swarm: []swarm.Option{
@@ -99,12 +99,12 @@ func (noDials) InterceptSecured(network.Direction, peer.ID, network.ConnMultiadd
 }
 
 // carrier is TCP, or what a testnet puts in its place.
-func carrier(cfg Config) tcphost.Transport {
+func carrier(cfg Config, spare *spares) tcphost.Transport {
 	switch {
 	case cfg.Transport != nil:
 		return tcphost.Transport(cfg.Transport)
 	case cfg.natOn():
-		return newOwnPort(&ports{})
+		return newOwnPort(&ports{spares: spare})
 	}
 	return tcphost.TCP(tcp.WithConnectionTimeout(connectTimeout))
 }

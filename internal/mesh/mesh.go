@@ -36,6 +36,7 @@ type Mesh struct {
 	gate    *gate
 	host    host.Host
 	traffic *traffic
+	spares  spares
 	nat     atomic.Pointer[nat]     // nil before Run, and when every listen address is loopback
 	records atomic.Pointer[records] // nil before Run
 
@@ -100,7 +101,7 @@ func New(cfg Config) (*Mesh, error) {
 		id: id.id, self: hello{Mesh: id.mesh, Chain: id.chain.Encode(), Region: id.region, Speaks: speaks}, admit: m.admit, older: m.older, refused: m.noteStray, removed: m.hearRemovals, out: m.isOut,
 		connected: m.connectedBy,
 	}
-	m.host, err = newHost(cfg, id, m.traffic, m.gate, m.extraAddrs)
+	m.host, err = newHost(cfg, id, m.traffic, m.gate, &m.spares, m.extraAddrs)
 	if err != nil {
 		return nil, err
 	}

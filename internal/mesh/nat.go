@@ -115,7 +115,7 @@ func newNAT(m *Mesh) (*nat, error) {
 	n.ways = newStraight(m.host, m.view, m.log)
 	if m.cfg.natOn() && m.cfg.relayOn() {
 		var err error
-		if n.punch, err = newPuncher(m.host, n); err != nil {
+		if n.punch, err = newPuncher(m.host, n, &m.spares); err != nil {
 			n.close()
 			return nil, err
 		}

@@ -155,7 +155,7 @@ func openHost(t *testing.T, id *identity) host.Host {
 		self: hello{Mesh: id.mesh, Chain: id.chain.Encode(), Region: protocol.DefaultRegion, Speaks: speaks}, admit: func(peer.ID, *hello) error { return nil },
 		connected: func(peer.ID, bool) bool { return false }, refused: func(peer.ID, error) {},
 	}
-	h, err := newHost(outsideConfig(testConfig(t.TempDir())).withDefaults(), id, &traffic{}, anybody, func() []ma.Multiaddr { return nil })
+	h, err := newHost(outsideConfig(testConfig(t.TempDir())).withDefaults(), id, &traffic{}, anybody, &spares{}, func() []ma.Multiaddr { return nil })
 	if err != nil {
 		t.Fatal(err)
 	}

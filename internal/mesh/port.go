@@ -81,6 +81,8 @@ func (l resetting) Accept() (net.Conn, error) {
 
 // ports are the listening ones; it dials.
 type ports struct {
+	spares *spares
+
 	mu     sync.Mutex
 	listen []*net.TCPAddr
 }
@@ -107,7 +109,7 @@ func (p *ports) DialContext(ctx context.Context, family, addr string) (net.Conn,
 // freshPort marks dials that have to come from a port that no NAT knows yet.
 type freshPort struct{}
 
-// source is where to dial from: the listening port when a hole is punched, and
+// source is where to dial from: the listening port, or a spare one, when a hole is punched, and
 // from behind a NAT to the public network. Not otherwise: two who dial each
 // other at once, each from the port that the other dials, would end up with one
 // connection of which both believe that they opened it.
@@ -119,7 +121,8 @@ func (p *ports) source(ctx context.Context, family, addr string) *net.TCPAddr {
 	if err != nil || to.IP.IsLoopback() {
 		return nil
 	}
-	if punching, _, _ := network.GetSimultaneousConnect(ctx); !punching && (!isPublic(to.IP) || onPublicNetwork()) {
+	punching, _, _ := network.GetSimultaneousConnect(ctx)
+	if !punching && (!isPublic(to.IP) || onPublicNetwork()) {
 		return nil
 	}
 	p.mu.Lock()
@@ -129,6 +132,9 @@ func (p *ports) source(ctx context.Context, family, addr string) *net.TCPAddr {
 	})
 	if i < 0 {
 		return nil
+	}
+	if port := p.spares.portFor(unmapped(to)); punching && port != 0 {
+		return &net.TCPAddr{IP: p.listen[i].IP, Port: port}
 	}
 	return p.listen[i]
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/peerstore"
 	"github.com/libp2p/go-libp2p/p2p/protocol/holepunch"
 	"github.com/libp2p/go-libp2p/p2p/protocol/identify"
 	ma "github.com/multiformats/go-multiaddr"
@@ -14,13 +15,13 @@ import (
 // newPuncher starts hole punching: when a member connects through a relay, both
 // dial each other at one moment at their outer addresses (DCUtR). A NAT that
 // lets one of them out then lets the other in.
-func newPuncher(h host.Host, n *nat) (*holepunch.Service, error) {
+func newPuncher(h host.Host, n *nat, spare *spares) (*holepunch.Service, error) {
 	type identifying interface{ IDService() identify.IDService }
 	i, ok := h.(identifying)
 	if !ok {
 		return nil, fmt.Errorf("starting hole punching: the host has no identify service")
 	}
-	s, err := holepunch.NewService(h, i.IDService(), n.outerAddrs, holepunch.WithAddrFilter(punchable{}))
+	s, err := holepunch.NewService(h, i.IDService(), n.outerAddrs, holepunch.WithAddrFilter(punchable{spare, h.Peerstore()}))
 	if err != nil {
 		return nil, fmt.Errorf("starting hole punching: %w", err)
 	}
@@ -34,12 +35,20 @@ func (n *nat) outerAddrs() []ma.Multiaddr {
 	return slices.Clone(n.external)
 }
 
-// punchable bounds what the other side wants dialed.
-type punchable struct{}
+// punchable adds spare ports, and bounds what the other side wants dialed. Both sides of a
+// try call FilterLocal first.
+type punchable struct {
+	spares *spares
+	known  peerstore.AddrBook
+}
 
-func (punchable) FilterLocal(_ peer.ID, addrs []ma.Multiaddr) []ma.Multiaddr { return addrs }
+func (f punchable) FilterLocal(p peer.ID, addrs []ma.Multiaddr) []ma.Multiaddr {
+	return f.spares.offer(p, addrs)
+}
 
-func (punchable) FilterRemote(_ peer.ID, addrs []ma.Multiaddr) []ma.Multiaddr {
+func (f punchable) FilterRemote(p peer.ID, addrs []ma.Multiaddr) []ma.Multiaddr {
 	addrs = slices.DeleteFunc(slices.Clone(addrs), func(a ma.Multiaddr) bool { return !plainTCP(a) })
-	return addrs[:min(len(addrs), maxAddrs)]
+	addrs = addrs[:min(len(addrs), maxAddrs)]
+	f.known.SetAddrs(p, f.spares.accept(p, addrs), 0) // only a few addresses are dialed at once
+	return addrs
 }

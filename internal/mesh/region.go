@@ -104,7 +104,7 @@ func (d *directory) place(p peer.ID, region string) bool {
 	return old != region
 }
 
-// doubt notes that others take p for a member of this region. Only p can settle that.
+// doubt notes that others take p for a member of this region. The next place of p settles that.
 func (d *directory) doubt(p peer.ID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
