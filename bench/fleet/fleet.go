@@ -115,14 +115,15 @@ func Start(ctx context.Context, cfg Config) (*Fleet, error) {
 // Add starts one more node, which inviter lets in, and does not wait for it: see
 // Member.Connect. Without an inviter it founds a mesh.
 func (f *Fleet) Add(ctx context.Context, inviter *Member) (*Member, error) {
-	i, token := len(f.Members), ""
+	i, token, depth := len(f.Members), "", 0
 	if inviter != nil {
+		depth = inviter.Depth + 1
 		var err error
 		if token, err = inviter.Client.Invite(ctx, node.InviteOptions{}); err != nil {
 			return nil, fmt.Errorf("inviting node %d: %w", i, err)
 		}
 	}
-	m := &Member{Index: i, Home: filepath.Join(f.cfg.Dir, fmt.Sprintf("n%d", i))}
+	m := &Member{Index: i, Depth: depth, Home: filepath.Join(f.cfg.Dir, fmt.Sprintf("n%d", i))}
 	if err := f.Launch(m, token); err != nil {
 		return nil, err
 	}

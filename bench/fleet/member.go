@@ -18,6 +18,7 @@ import (
 // Member is one node's process.
 type Member struct {
 	Index  int
+	Depth  int           // how many invitations away from the founder
 	Home   string        // its folder; its log is that and .log
 	ID     peer.ID       // once it has answered
 	Client *local.Client // the same; nil after Disconnect

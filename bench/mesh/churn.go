@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -78,6 +79,12 @@ func (c *crew) anyone() *fleet.Member {
 	return list[rand.IntN(len(list))].Member
 }
 
+// inviter picks one that lives and is nearest to the founder: a chain of invitations has a
+// limit, which anyone's would reach.
+func (c *crew) inviter() *fleet.Member {
+	return slices.MinFunc(c.living(), func(a, b hand) int { return a.Depth - b.Depth }).Member
+}
+
 // kill ends one that lives, and notes it first: nobody may take its silence for
 // a fault of somebody else.
 func (c *crew) kill(m *fleet.Member, now time.Time) {
@@ -133,7 +140,7 @@ func (t *trial) turnOver(ctx context.Context, c *crew) (changes int, err error) 
 	for end := time.Now().Add(t.churn); time.Now().Before(end); changes++ {
 		next := time.Now().Add(t.every)
 		c.kill(c.anyone(), time.Now())
-		m, err := t.fleet.Add(ctx, c.anyone())
+		m, err := t.fleet.Add(ctx, c.inviter())
 		if err != nil {
 			return changes, err
 		}
