@@ -57,9 +57,11 @@ const acquaintWait = doorWait / 2
 
 // getAcquainted asks live members what they have, as askAbilities does, and
 // waits for the answers: a small job that is submitted right after a start would
-// be over before.
-func (n *Node) getAcquainted(ctx context.Context) {
-	n.findHolders(ctx, []protocol.CID{wire.EmptyBlock}, unasked(n.liveNodes()), acquaintWait)
+// be over before. It leaves out those known to be silent, and returns who else was.
+func (n *Node) getAcquainted(ctx context.Context, silent ...peer.ID) []peer.ID {
+	ask := slices.DeleteFunc(unasked(n.liveNodes()), func(id peer.ID) bool { return slices.Contains(silent, id) })
+	n.findHolders(ctx, []protocol.CID{wire.EmptyBlock}, ask, acquaintWait)
+	return slices.DeleteFunc(unasked(n.liveNodes()), func(id peer.ID) bool { return !slices.Contains(ask, id) })
 }
 
 // liveNodes are the live members of this node's region as stewards see them.

@@ -38,6 +38,8 @@ func (n *Node) commit(ctx context.Context, doc []byte) (int, error) {
 	if err := n.keepManifest(ctx, doc); err != nil {
 		return 0, err
 	}
+	silent := n.passedOver(id)
+	silent = append(silent, n.getAcquainted(ctx, silent...)...)
 	if err := n.runnable(ctx, m); err != nil {
 		return 0, err
 	}
@@ -49,6 +51,7 @@ func (n *Node) commit(ctx context.Context, doc []byte) (int, error) {
 		sent = protocol.Sent{{CID: id, Data: doc}}
 	}
 	c := begin(id, m.Closure(), m.Copies, n.id, n.mesh.Alive(), n.storingIn(""))
+	c.Doubt(silent)
 	fact := &commitFact{n: n, job: id}
 	if err := n.wire.Pursue(ctx, c, n.askCommit(id, doc, sent, small, m.KeepUntil, fact)); err != nil {
 		return 0, err
@@ -61,6 +64,13 @@ func (n *Node) commit(ctx context.Context, doc []byte) (int, error) {
 	}
 	n.log.Info("job committed", "job", id, "submitter", m.Submitter, "copies", c.Copies())
 	return c.Copies(), nil
+}
+
+// passedOver are the nodes that rank before this one as stewards of a job. Who submits it
+// here has asked them in vain.
+func (n *Node) passedOver(job protocol.CID) []peer.ID {
+	ranks := scheduler.Rank(string(job), n.storingIn(""))
+	return ranks[:max(0, slices.Index(ranks, n.id))]
 }
 
 // commitFact is the fact that a job is committed, signed when it is known with
@@ -135,7 +145,6 @@ func (n *Node) begins(ctx context.Context, id protocol.CID, c *scheduler.Commit,
 
 // runnable checks that some live node can run each stage.
 func (n *Node) runnable(ctx context.Context, m *protocol.Manifest) error {
-	n.getAcquainted(ctx)
 	deadline := time.Now().Add(capableWait)
 	for {
 		n.askAbilities(n.liveNodes())

@@ -86,6 +86,7 @@ func (n *Node) Plan(ctx context.Context, spec JobSpec, progress Progress) (Plan,
 		return Plan{}, err
 	}
 	p.Stages = c.planned(m.Stages, p.Inputs)
+	n.getAcquainted(ctx)
 	switch err := n.runnable(ctx, m); {
 	case errors.Is(err, ErrNoCapableNode):
 		p.Unable = strings.TrimPrefix(err.Error(), ErrNoCapableNode.Error()+": ")

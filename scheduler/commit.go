@@ -49,6 +49,9 @@ func NewSmallCommit(job protocol.CID, roots []protocol.CID, want int, self peer.
 	return c
 }
 
+// Doubt names nodes that were waited for in vain just now: see Placement.Doubt.
+func (c *Commit) Doubt(ids []peer.ID) { c.place.Doubt(ids) }
+
 // SetNodes tells that the view has changed.
 func (c *Commit) SetNodes(now time.Time, alive []peer.ID) []Effect {
 	if c.hedge != nil {

@@ -56,6 +56,7 @@ type Placement struct {
 type place struct {
 	counts  bool // keeps blocks for others
 	gone    bool // cannot be asked, or is deaf
+	doubted bool // was waited for in vain before the placement began, and has not answered since
 	refused bool // did not hold what it was asked to
 	full    bool // and has said that it has no room
 	boot    uint64
@@ -99,6 +100,16 @@ func NewGathering(key string, roots []protocol.CID, want int, alive, keepers []p
 // SendFrom has the placement begin with copies, before it asks who holds what: node from
 // has all roots, and they are so small that it sends them along with the question.
 func (p *Placement) SendFrom(from peer.ID) { p.from = from }
+
+// Doubt names nodes that were waited for in vain just now. They are asked like others, and
+// count when they answer, but are not waited for again while there are others.
+func (p *Placement) Doubt(ids []peer.ID) {
+	for _, id := range ids {
+		if n := p.nodes[id]; n != nil {
+			n.doubted = true
+		}
+	}
+}
 
 // SetNodes tells that the view has changed: nodes that no longer live do not
 // count. New ones are of the next placement.
@@ -196,8 +207,11 @@ func (p *Placement) send(now time.Time, copies int) []Effect {
 	var out []Effect
 	for _, id := range p.order {
 		n := p.nodes[id]
-		if !n.counts || n.gone || len(out) == copies {
+		if !n.counts || n.gone || copies == 0 {
 			continue
+		}
+		if !n.doubted {
+			copies--
 		}
 		n.copying, n.until = map[int]bool{}, now.Add(hedgeAfter)
 		for i := range p.roots {
@@ -276,7 +290,7 @@ func (p *Placement) awaits(now time.Time) bool {
 		patience = briefly
 	}
 	for _, id := range p.order {
-		if n := p.nodes[id]; n.open > 0 && now.Sub(n.asked) < patience {
+		if n := p.nodes[id]; n.open > 0 && !n.doubted && now.Sub(n.asked) < patience {
 			return true
 		}
 	}
@@ -286,7 +300,7 @@ func (p *Placement) awaits(now time.Time) bool {
 // silent reports whether a node owes an answer, or is gone.
 func (p *Placement) silent(now time.Time, id peer.ID) bool {
 	n := p.nodes[id]
-	return n.gone || n.open > 0 && now.Sub(n.asked) >= hedgeAfter || len(n.copying) > 0 && !n.until.After(now)
+	return n.gone || n.doubted || n.open > 0 && now.Sub(n.asked) >= hedgeAfter || len(n.copying) > 0 && !n.until.After(now)
 }
 
 // open reports whether anything is still to be answered.
@@ -410,6 +424,7 @@ func (p *Placement) Answered(now time.Time, r Reply) []Effect {
 	if n == nil || p.ended {
 		return nil
 	}
+	n.doubted = false
 	switch {
 	case r.Gone != "":
 		p.drop(r.Ask.To, r.Gone)

@@ -153,6 +153,45 @@ func TestWhatIsSentAlongWaitsOnce(t *testing.T) {
 	}
 }
 
+// TestWhoWasSilentIsNotWaitedForAgain: the first steward hangs, and the submitter has waited
+// for it before it turned to the second.
+func TestWhoWasSilentIsNotWaitedForAgain(t *testing.T) {
+	job := protocol.NewCID(protocol.CodecDagCBOR, []byte("job"))
+	ids := Rank(string(job), peers(6))
+	for name, begin := range map[string]func(protocol.CID, []protocol.CID, int, peer.ID, []peer.ID, []peer.ID) *Commit{"small": NewSmallCommit, "large": NewCommit} {
+		c := begin(job, []protocol.CID{someRoot}, 3, ids[1], ids, ids)
+		c.Doubt(ids[:1])
+		holds := map[peer.ID]bool{ids[1]: true}
+		took := play(c, func(a Ask, _ time.Time) (Reply, time.Duration) {
+			if a.To == ids[0] {
+				return Reply{}, 0
+			}
+			holds[a.To] = holds[a.To] || a.Question == AskHold
+			return Reply{Ask: a, Boot: 1, Held: slices.Repeat([]bool{holds[a.To]}, len(a.Roots))}, time.Millisecond
+		})
+		if c.Failed() != "" || c.Copies() != 3 || took >= briefly {
+			t.Errorf("%s: %d copies after %s; %s", name, c.Copies(), took, c.Failed())
+		}
+	}
+}
+
+// TestDoubtCostsNoCopy: where there is nobody else, who was silent is waited for (rule R17).
+func TestDoubtCostsNoCopy(t *testing.T) {
+	ids := peers(3)
+	p := NewPlacement("key", []protocol.CID{someRoot}, 3, ids, ids)
+	p.SendFrom(ids[1])
+	p.Doubt(ids[:1])
+	play(p, func(a Ask, _ time.Time) (Reply, time.Duration) {
+		if a.To == ids[0] {
+			return reply(a, 1, true), 2 * hedgeAfter
+		}
+		return reply(a, 1, true), time.Millisecond
+	})
+	if r := p.Result(); r.Copies != 3 {
+		t.Errorf("placed %+v", r)
+	}
+}
+
 // TestPlacementSmallMesh has one of two nodes deaf: the other goes on alone,
 // when the failure detector would have spoken.
 func TestPlacementSmallMesh(t *testing.T) {

@@ -131,6 +131,8 @@ func (n *simNode) carrySubmit(x *simNode, a Ask, answer func(Reply)) {
 		}
 	}
 	c := begin(s.job, s.life.closure, s.m.Copies, x.id, x.view, x.view)
+	ranks := Rank(string(s.job), x.view)
+	c.Doubt(ranks[:max(0, slices.Index(ranks, x.id))])
 	s.life.commitBegins(x)
 	round, verified := 0, s.now // when the first was asked in the last round
 	var fact protocol.Signed
