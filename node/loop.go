@@ -53,6 +53,7 @@ type loop struct {
 	acks      acks
 	replies   replies
 	inbox     []protocol.Message // this node's messages to itself
+	stepped   time.Time          // by the wall clock, when it last did anything
 	pinged    time.Time
 	pingFrom  int                      // the job, in the order of their IDs, with which the next round of pings begins
 	refreshed time.Time                // when nodes was last brought up to date
@@ -125,7 +126,7 @@ func (l *loop) run(ctx context.Context) {
 			l.stopAll()
 			return
 		case f := <-l.events:
-			f(time.Now())
+			f(l.now())
 			l.drain(time.Now())
 			if rests && l.busy() { // what it has begun may have to go on sooner
 				timer.Reset(tickEvery)
@@ -135,11 +136,11 @@ func (l *loop) run(ctx context.Context) {
 		case <-changed:
 			changed = l.n.mesh.Changed()
 			if l.refreshed = (time.Time{}); len(l.openIDs()) > 0 {
-				l.refresh(time.Now())
+				l.refresh(l.now())
 			}
 		case <-timer.C:
 		}
-		next := l.tick(time.Now())
+		next := l.tick(l.now())
 		timer.Reset(next)
 		rests = next > tickEvery
 	}

@@ -109,7 +109,7 @@ func (l *loop) pingJobs(out pings, ids []protocol.CID) {
 // pingFellows reports whether all of them could be told.
 func (l *loop) pingFellows(out pings, j *job) bool {
 	all, fellows := true, j.steward.Stewards()
-	if !slices.Contains(fellows, l.n.id) {
+	if !slices.Contains(fellows, l.n.id) || j.steward.Waking(time.Now()) {
 		return true
 	}
 	for _, f := range fellows {

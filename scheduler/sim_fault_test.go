@@ -290,6 +290,11 @@ func hangs(s *sim) {
 		s.after(d, func() {
 			s.note("hang", n.id)
 			n.hangs = s.now.Add(lasts)
+			n.later(0, func() { // when it goes on
+				if n.steward != nil && lasts >= 5*time.Second {
+					n.perform(n.steward.Woke(n.now()))
+				}
+			})
 		})
 	}
 }

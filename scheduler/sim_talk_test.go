@@ -26,7 +26,7 @@ func (n *simNode) ping() {
 			to(id).Claims = []protocol.Claim{c}
 		}
 	}
-	if !n.ended && within(n.steward.Stewards(), n.id) {
+	if !n.ended && within(n.steward.Stewards(), n.id) && !n.steward.Waking(n.now()) {
 		for _, id := range n.steward.Stewards() {
 			to(id).Jobs = []protocol.CID{n.s.job}
 		}

@@ -50,6 +50,7 @@ type Steward struct {
 	members  []peer.ID // live ones that may be stewards
 	stewards []peer.ID
 	ranked   time.Time // since when stewards is what it is
+	awake    time.Time // before then this node is none of them: see Woke
 	heard    map[peer.ID]time.Time
 	boots    map[peer.ID]uint64
 	runs     map[peer.ID]int // how many tasks ran there at its last ping
@@ -313,7 +314,7 @@ func (s *Steward) Tick(now time.Time) []Effect {
 // before it has been silent for the rank wait.
 func (s *Steward) takeTurn(now time.Time) []Effect {
 	me := slices.Index(s.stewards, s.self)
-	turn := me >= 0
+	turn := me >= 0 && !s.Waking(now)
 	for _, before := range first(max(me, 0), s.stewards) {
 		last := s.heard[before]
 		if last.Before(s.ranked) {
@@ -324,11 +325,10 @@ func (s *Steward) takeTurn(now time.Time) []Effect {
 	if turn == s.acting {
 		return nil
 	}
-	s.acting = turn
 	if !turn {
-		s.story.note(now, protocol.Event{Kind: protocol.EventSteward, Peer: s.self, Text: "stands back: a steward of higher rank is heard"})
-		return append(s.dropOffers(), Noted{Job: s.plan.Job, What: "stewardship given up", Peer: s.self})
+		return s.standBack(now, "a steward of higher rank is heard")
 	}
+	s.acting = true
 	s.story.note(now, protocol.Event{Kind: protocol.EventSteward, Peer: s.self, Text: "offers the tasks from now on"})
 	s.since = now.Add(takeoverWait)
 	out := []Effect{Noted{Job: s.plan.Job, What: "stewardship taken up", Peer: s.self}}
@@ -338,6 +338,13 @@ func (s *Steward) takeTurn(now time.Time) []Effect {
 		}
 	}
 	return out
+}
+
+// standBack ends this node's turn.
+func (s *Steward) standBack(now time.Time, why string) []Effect {
+	s.acting = false
+	s.story.note(now, protocol.Event{Kind: protocol.EventSteward, Peer: s.self, Text: "stands back: " + why})
+	return append(s.dropOffers(), Noted{Job: s.plan.Job, What: "stewardship given up", Peer: s.self})
 }
 
 // Begin lets a steward offer without the wait of a takeover: the job was
