@@ -89,3 +89,12 @@ func untilSignal() (context.Context, func()) {
 	}()
 	return ctx, func() { close(done); cancel(nil) }
 }
+
+// untilHangup returns a context that also ends when the terminal is gone, unless the
+// process was told to outlive it, as by nohup(1).
+func untilHangup(ctx context.Context) (context.Context, func()) {
+	if signal.Ignored(syscall.SIGHUP) {
+		return ctx, func() {}
+	}
+	return signal.NotifyContext(ctx, syscall.SIGHUP)
+}

@@ -7,8 +7,6 @@ import (
 	"io"
 	"log/slog"
 	"os"
-	"os/signal"
-	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -40,7 +38,7 @@ func (a *app) withFiles(ctx context.Context, o *filesOptions, serve func(context
 		return err
 	}
 	defer c.Close()
-	ctx, end := signal.NotifyContext(ctx, syscall.SIGHUP)
+	ctx, end := untilHangup(ctx)
 	defer end()
 	return serveFiles(ctx, c, o, serve)
 }

@@ -1,7 +1,10 @@
 package main_test
 
 import (
+	"os"
+	"os/signal"
 	"runtime"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -70,6 +73,29 @@ func TestNodeWakesUp(t *testing.T) {
 		t.Fatal(err)
 	}
 	within(t, backWithin, 3, a, b, c)
+}
+
+// TestClosedTerminalIsAFarewell: a node hands over as on Ctrl-C, and is not taken for dead.
+func TestClosedTerminalIsAFarewell(t *testing.T) {
+	if signal.Ignored(syscall.SIGHUP) { // as under nohup: what is started here would inherit that
+		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
+	}
+	m := newMachine(t)
+	a := m.start("a")
+	b := m.start("b", "--join", a.invite())
+	m.meets(a, b)
+	if err := b.cmd.Process.Signal(syscall.SIGHUP); err != nil {
+		t.Fatal(err)
+	}
+	select {
+	case <-b.exited:
+	case <-time.After(patience):
+		t.Fatal("it does not end")
+	}
+	if !b.cmd.ProcessState.Success() {
+		t.Errorf("it ends with %s", b.cmd.ProcessState)
+	}
+	eventually(t, "the other has heard it leave", func() bool { return strings.Contains(a.must("peer", "ls"), "left") })
 }
 
 // TestCableIsPulled: two halves that gave each other up come together as soon

@@ -48,7 +48,8 @@ func newStart(a *app) *cobra.Command {
 others get the tasks that it has, and for up to --stop-timeout copy what none of them
 holds. It says what went to whom, and names what is left only here: that is back when
 the node is started again. To have all moved off however long it takes, use meshnode
-drain. A second Ctrl-C ends the process at once.
+drain. A second Ctrl-C ends the process at once. A node whose terminal is closed leaves
+in the same way, unless it was started with nohup.
 
 The first start founds a private mesh, or joins the one that --join names; later
 ones go back to it. Nobody gets in without a token (meshnode invite). A node that
@@ -226,6 +227,8 @@ func (o *startOptions) checkListen(cmd *cobra.Command) error {
 
 // runStart runs a node until a signal, which is no failure.
 func runStart(ctx context.Context, a *app, o *startOptions, out io.Writer) error {
+	ctx, end := untilHangup(ctx)
+	defer end()
 	dir, err := a.home()
 	if err != nil {
 		return err
