@@ -13,7 +13,7 @@ import (
 const DrainRefusal = "it is being drained"
 
 // whyGivenBack is why tasks left a node that returned them.
-const whyGivenBack = "it gave them back: its disk is full, or it is being stopped or drained"
+const whyGivenBack = "it gave them back: it is being stopped or drained, or its disk is full"
 
 // Drain has the worker take no more work, and give back what waits here; with
 // running, what runs here too, which is stopped. What has run stays claimed

@@ -343,7 +343,11 @@ func (s *Steward) inputs(k protocol.Key) []protocol.Input {
 func (s *Steward) whyNobody(stage int) string {
 	needs := NeedsOf(s.plan.Manifest, stage)
 	missed := ""
-	if at := slices.IndexFunc(s.gone, func(n Node) bool { return n.Can(needs) == "" && !s.plan.distrusted[n.ID] }); at >= 0 {
+	could := func(n Node) bool {
+		n.Draining = false // as one is before it leaves in order
+		return n.Can(needs) == "" && !s.plan.distrusted[n.ID]
+	}
+	if at := slices.IndexFunc(s.gone, could); at >= 0 {
 		missed = fmt.Sprintf("node %s could, and is gone (the job goes on when it is back); ", s.gone[at].ID)
 	}
 	return fmt.Sprintf("no live node can run stage %q: %s%s", s.plan.Manifest.Stages[stage].Name, missed, Reasons(s.nodes, func(n *Node) string {

@@ -25,13 +25,16 @@ func TestJobNamesTheNodeThatItWaitsFor(t *testing.T) {
 	nodes := slices.Clone(s.nodes)
 	nodes[0].Has.Kinds, nodes[1].Has.Kinds = nil, nil
 	missed := "node " + nodes[2].ID.String() + " could"
-	for range 2 {
+	for _, inOrder := range []bool{false, true} {
+		nodes[2].Draining = inOrder
+		s.SetNodes(now, nodes)
 		s.SetNodes(now, nodes[:2])
+		s.SetNodes(now, nodes[:2]) // as is said every second
 		if why := s.whyNobody(0); !strings.Contains(why, missed) {
-			t.Errorf("while it is gone: %s", why)
+			t.Errorf("while it is gone (in order: %t): %s", inOrder, why)
 		}
 	}
-	nodes[2].Has.Kinds = nil
+	nodes[2].Has.Kinds, nodes[2].Draining = nil, false
 	s.SetNodes(now, nodes)
 	if why := s.whyNobody(0); strings.Contains(why, missed) {
 		t.Errorf("when it is back, and cannot any more: %s", why)
