@@ -78,7 +78,7 @@ func isLost(err error) bool {
 // job, and give its result as the flags say. More, which may be empty, is what else can
 // be done.
 func orphaned(err error, job protocol.CID, flags, more string) error {
-	hint := fmt.Sprintf("the job goes on without this node; on any other one of the mesh: meshnode job wait %s; meshnode job result %s%s", job, job, flags)
+	hint := fmt.Sprintf("the job goes on without this node (if that was the only one, when it runs again); on any other one of the mesh: meshnode job wait %s; meshnode job result %s%s", job, job, flags)
 	if more != "" {
 		hint += "\n" + more
 	}

@@ -106,7 +106,7 @@ func startHint(a *app, o *startOptions, err error) error {
 		hint := "ask another member that may invite for a new token (meshnode invite), and start again with --join TOKEN"
 		return &statusError{hinted(err, hint), statusRemoved}
 	case errors.Is(err, node.ErrInUse) && o.config.AllowExec:
-		return hinted(err, "to let that node run native commands, end it (Ctrl-C where it runs, or SIGTERM) and start it again with --allow-exec; or start a second node with another --dir")
+		return hinted(err, "if that node refuses native commands, end it (Ctrl-C where it runs, or SIGTERM) and start it again with --allow-exec; or start a second node with another --dir")
 	case errors.Is(err, node.ErrInUse) && o.config.Join != "":
 		return hinted(err, "to have that node join, end it (Ctrl-C where it runs, or SIGTERM) and repeat this command; or join with a second node, with another --dir")
 	case errors.Is(err, node.ErrInUse):

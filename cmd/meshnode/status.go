@@ -77,7 +77,7 @@ func statusRows(st node.Status) [][]string {
 	if len(st.Refused) > 0 {
 		rows = append(rows, []string{"refused", refusals(st.Refused)})
 	}
-	if st.Health > 0 {
+	if st.Health > 0 && st.Twin == nil { // its answers go to the twin
 		rows = append(rows, []string{"health", fmt.Sprintf("%d of 7: this node is late with its answers to others, or hears theirs late; is the machine too busy?", st.Health)})
 	}
 	if st.ClockOffset != 0 {

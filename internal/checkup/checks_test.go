@@ -78,8 +78,9 @@ func TestCertificate(t *testing.T) {
 func TestIdentities(t *testing.T) {
 	twin := mesh.Twin{Name: "copy", Addrs: []string{"/ip4/10.0.0.7/tcp/4001/p2p/x"}}
 	check(t, map[string]expect{
-		"own":      {identities(mesh.Health{Twin: &twin}), Bad, `identity, "copy" at /ip4/10.0.0.7/tcp/4001`, "in a new folder"},
-		"a member": {identities(mesh.Health{Twins: map[peer.ID][]mesh.Twin{"a": {twin, {Name: "b"}}}}), Warn, `and "b"`, "in a new folder"},
+		"own":       {identities(mesh.Health{Twin: &twin}), Bad, `identity, "copy" at /ip4/10.0.0.7/tcp/4001`, "in a new folder"},
+		"its peers": {peers(mesh.Health{Twin: &twin, Contacts: []mesh.Contact{dead("b", nil)}}, noon), Warn, "go to the other node", "end the copy"},
+		"a member":  {identities(mesh.Health{Twins: map[peer.ID][]mesh.Twin{"a": {twin, {Name: "b"}}}}), Warn, `and "b"`, "in a new folder"},
 	})
 	if got := identities(mesh.Health{}); got != nil {
 		t.Errorf("%s", list(got))

@@ -57,6 +57,9 @@ func sortOut(h mesh.Health) (m muster) {
 // peers tells who can be reached, and of each who cannot, why.
 func peers(h mesh.Health, now time.Time) []Finding {
 	m := sortOut(h)
+	if h.Twin != nil && len(m.lost) > 0 {
+		return []Finding{trouble("peers", Warn, "members seem to be gone, perhaps only since their answers go to the other node with this identity", "end the copy first, then look again")}
+	}
 	out := []Finding{m.summary(h)}
 	each := func(all []mesh.Contact, level Level, what func(mesh.Contact) string) {
 		for i, c := range all {
@@ -158,10 +161,10 @@ func admission(h mesh.Health, now time.Time) (out []Finding) {
 const lateScore = 3
 
 // timing tells whether the failure detector finds this node itself too slow.
-// With members lost, and with none, its points say more of them than of this node.
+// With members lost, with none, and beside a twin, its points say more of them than of this node.
 func timing(h mesh.Health) []Finding {
 	score, m := h.Score, sortOut(h)
-	if score < lateScore || m.alive == 0 || len(m.lost) > 0 {
+	if score < lateScore || m.alive == 0 || len(m.lost) > 0 || h.Twin != nil {
 		return nil
 	}
 	return []Finding{trouble("timing", Warn, fmt.Sprintf("this node answers and asks too late: the failure detector gives it %d of 7 points for that", score),

@@ -18,7 +18,7 @@ const moveCopy = "on the machine to which the folder was copied, end the node, a
 // of other members'.
 func identities(h mesh.Health) (out []Finding) {
 	if h.Twin != nil {
-		out = append(out, trouble("identity", Bad, "another node runs with this node's identity, "+place(*h.Twin)+": members take the two for one, and each gets tasks and data that are meant for the other", moveCopy))
+		out = append(out, trouble("identity", Bad, "another node runs with this node's identity, "+place(*h.Twin)+", or did until a few seconds ago: members take the two for one, and each gets tasks and data that are meant for the other", moveCopy))
 	}
 	for _, p := range slices.SortedFunc(maps.Keys(h.Twins), func(a, b peer.ID) int { return slices.Compare([]byte(a), []byte(b)) }) {
 		twins := h.Twins[p]

@@ -35,7 +35,7 @@ func Why(f *mesh.DialFailure) (text, hint string) {
 		return "nobody knows its address", "is it running? It tells its address to the first member that it finds (meshnode start, with --join TOKEN if it knows none)"
 	}
 	text, _, _ = strings.Cut(f.Err.Error(), "\n")
-	return text, ""
+	return text, "compare the address with what meshnode status prints there"
 }
 
 // portOf is the port of an address, or a word for it.
