@@ -92,9 +92,15 @@ func (s *Steward) there(c protocol.Chosen) bool {
 }
 
 // closed reports whether task k, which begins at most once, is not to be offered
-// any more: a run of it failed, it is said to be lost, or its result is.
+// any more: a run of it failed, it is said to be lost, its result is, or that is outdated.
 func (p *Plan) closed(k protocol.Key) bool {
-	return isOnce(p.Manifest, k.Stage) && (len(p.Ledger.Failures(k)) > 0 || p.tasks.get(k).lost)
+	return isOnce(p.Manifest, k.Stage) && (len(p.Ledger.Failures(k)) > 0 || p.tasks.get(k).lost || p.outdated(k))
+}
+
+// outdated reports whether task k has run, but on other inputs than count: a merge before
+// it may run twice, and its combiner give something else then.
+func (p *Plan) outdated(k protocol.Key) bool {
+	return p.tasks.get(k).result == "" && len(p.Ledger.tasks.get(k).receipts) > 0 && p.ready(k)
 }
 
 // forOne narrows ready tasks of a stage, and the nodes that can run them, to the
@@ -166,6 +172,9 @@ func (s *Steward) idleOnce() bool {
 func (s *Steward) whyClosed(k protocol.Key) string {
 	if failures := s.plan.Ledger.Failures(k); len(failures) > 0 {
 		return fmt.Sprintf("task %s: %.500s", k, failures[0].Run.Text)
+	}
+	if s.plan.outdated(k) {
+		return fmt.Sprintf("task %s: what it read was computed twice and differs, and it must not run again", k)
 	}
 	return fmt.Sprintf("task %s: its result was lost, and it must not run again", k)
 }

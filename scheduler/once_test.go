@@ -51,6 +51,16 @@ func TestSimulationOnce(t *testing.T) {
 	t.Logf("%d final, %d with something lost", finals.Load(), lost.Load())
 }
 
+// TestOnceEndsInRareCases: in the first, a task has read a result that no longer counts; in
+// the second, the job has ended for all but its present steward.
+func TestOnceEndsInRareCases(t *testing.T) {
+	for _, seed := range []uint64{5243, 5741} {
+		if err := attempt(onceScenario(seed)); err != nil {
+			t.Errorf("seed %d: %v", seed, err)
+		}
+	}
+}
+
 // TestOnceCheckerSees breaks the rules that one node alone may begin a task, and
 // that it remembers: the checker must object.
 func TestOnceCheckerSees(t *testing.T) {

@@ -60,6 +60,9 @@ func (n *simNode) deliver(from peer.ID, m protocol.Message) {
 	}
 	switch m := m.(type) {
 	case *protocol.Offer:
+		if n.ended && n.plan != nil && from != n.id {
+			s.send(n, from, &protocol.Done{Job: s.job, Facts: n.plan.Ledger.Stated(n.plan.Ended().Kind)})
+		}
 		n.perform(n.worker.Offered(now, from, m, 0, n.whyFull()))
 		s.seen.reserved(n)
 		return
