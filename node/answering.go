@@ -14,15 +14,15 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/calls"
-	"github.com/meshnode/meshnode/internal/guest"
-	"github.com/meshnode/meshnode/internal/task"
-	"github.com/meshnode/meshnode/internal/wire"
+	"github.com/meshnode/meshnode/internal/exec/guest"
+	"github.com/meshnode/meshnode/internal/exec/task"
+	"github.com/meshnode/meshnode/internal/job/calls"
+	"github.com/meshnode/meshnode/internal/net/wire"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 )
 
-// answering is this node's part in answering calls: internal/calls does it, in slots of
+// answering is this node's part in answering calls: internal/job/calls does it, in slots of
 // the scheduler's worker. It implements calls.Host.
 type answering struct {
 	n      *Node

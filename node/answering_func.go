@@ -5,7 +5,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/meshnode/meshnode/internal/calls"
+	"github.com/meshnode/meshnode/internal/job/calls"
 )
 
 // funcProgram is a function of this program that answers calls. It implements

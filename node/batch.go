@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"runtime/debug"
 
-	"github.com/meshnode/meshnode/internal/calls"
+	"github.com/meshnode/meshnode/internal/job/calls"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/wire"
+	"github.com/meshnode/meshnode/internal/net/wire"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"

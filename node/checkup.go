@@ -10,10 +10,10 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 
-	"github.com/meshnode/meshnode/internal/checkup"
-	"github.com/meshnode/meshnode/internal/guest"
-	"github.com/meshnode/meshnode/internal/machine"
-	"github.com/meshnode/meshnode/internal/mesh"
+	"github.com/meshnode/meshnode/internal/doctor/checkup"
+	"github.com/meshnode/meshnode/internal/doctor/machine"
+	"github.com/meshnode/meshnode/internal/exec/guest"
+	"github.com/meshnode/meshnode/internal/net/mesh"
 	"github.com/meshnode/meshnode/protocol"
 )
 

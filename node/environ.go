@@ -3,7 +3,7 @@ package node
 import (
 	"context"
 
-	"github.com/meshnode/meshnode/internal/task"
+	"github.com/meshnode/meshnode/internal/exec/task"
 )
 
 // Getenv is the value of an environment variable of the task whose Func was

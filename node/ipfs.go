@@ -8,7 +8,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/ipfs"
+	"github.com/meshnode/meshnode/internal/data/ipfs"
 	"github.com/meshnode/meshnode/protocol"
 )
 

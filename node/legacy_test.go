@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/needs"
+	"github.com/meshnode/meshnode/internal/testkit/needs"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/calls"
+	"github.com/meshnode/meshnode/internal/job/calls"
 )
 
 // maxLine bounds one value of a typed function, encoded.

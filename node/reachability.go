@@ -3,7 +3,7 @@ package node
 import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/mesh"
+	"github.com/meshnode/meshnode/internal/net/mesh"
 )
 
 // Reachability is whether other members can dial a node, and what it does about

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/needs"
+	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 
 // TestWebService has a web service map items with its node while clients go away and single

@@ -10,8 +10,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/checkup"
-	"github.com/meshnode/meshnode/internal/wire"
+	"github.com/meshnode/meshnode/internal/doctor/checkup"
+	"github.com/meshnode/meshnode/internal/net/wire"
 	"github.com/meshnode/meshnode/protocol"
 )
 

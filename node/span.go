@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/task"
+	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 )

@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/meshnode/meshnode/internal/ops"
+	"github.com/meshnode/meshnode/internal/exec/ops"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/guest"
-	"github.com/meshnode/meshnode/internal/wire"
+	"github.com/meshnode/meshnode/internal/exec/guest"
+	"github.com/meshnode/meshnode/internal/net/wire"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"

@@ -5,7 +5,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/mesh"
+	"github.com/meshnode/meshnode/internal/net/mesh"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -144,7 +144,7 @@ type ProgramSpec struct {
 	Path    string               `json:"path,omitempty"`    // of a .wasm or .go file
 	Command string               `json:"command,omitempty"` // exec
 	// Errands says that an exec program reads errands, each a command with what
-	// that gets (see internal/errand), and gives their reports. Command is what
+	// that gets (see internal/exec/errand), and gives their reports. Command is what
 	// people know them by.
 	Errands bool   `json:"errands,omitempty"`
 	Func    string `json:"func,omitempty"` // func; of op, the operation's name

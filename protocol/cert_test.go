@@ -14,7 +14,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"pgregory.net/rapid"
 
-	_ "github.com/meshnode/meshnode/internal/needs/needstest"
+	_ "github.com/meshnode/meshnode/internal/testkit/needs/needstest"
 )
 
 type party struct {

@@ -4,7 +4,7 @@ import "fmt"
 
 // What a node says to another one that is to answer calls, work that somebody waits for:
 // on a stream of PoolProtocol for each program that answers them, in frames (see
-// internal/calls). Nothing of it is signed, or kept: if the caller dies, nobody wants the
+// internal/job/calls). Nothing of it is signed, or kept: if the caller dies, nobody wants the
 // answers.
 
 // MaxCall bounds what one call, or its reply, carries.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/simnet"
+	"github.com/meshnode/meshnode/internal/net/simnet"
 	"github.com/meshnode/meshnode/node"
 )
 

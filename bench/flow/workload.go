@@ -15,7 +15,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/flow"
+	"github.com/meshnode/meshnode/internal/frontend/flow"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )

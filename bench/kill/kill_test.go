@@ -10,7 +10,7 @@ import (
 
 	"github.com/meshnode/meshnode/bench/figures"
 	"github.com/meshnode/meshnode/bench/fleet"
-	"github.com/meshnode/meshnode/internal/needs"
+	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 
 // TestSmoke runs small trials with real processes, and cuts a link where that

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/bench/squares"
-	"github.com/meshnode/meshnode/internal/flow"
+	"github.com/meshnode/meshnode/internal/frontend/flow"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )

@@ -25,7 +25,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/meshnode/meshnode/internal/exchange"
+	"github.com/meshnode/meshnode/internal/data/exchange"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/ops"
+	"github.com/meshnode/meshnode/internal/exec/ops"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )

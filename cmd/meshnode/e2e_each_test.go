@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/needs"
+	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 
 // TestEach runs commands with each on real processes: from a node that allows

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/meshnode/meshnode/internal/parallel"
+	"github.com/meshnode/meshnode/internal/frontend/parallel"
 )
 
 // eachOptions are the flags of each.

@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/errand"
-	"github.com/meshnode/meshnode/internal/parallel"
+	"github.com/meshnode/meshnode/internal/exec/errand"
+	"github.com/meshnode/meshnode/internal/frontend/parallel"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/storage"
 )

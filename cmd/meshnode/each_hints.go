@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/errand"
-	"github.com/meshnode/meshnode/internal/parallel"
+	"github.com/meshnode/meshnode/internal/exec/errand"
+	"github.com/meshnode/meshnode/internal/frontend/parallel"
 	"github.com/meshnode/meshnode/storage"
 )
 

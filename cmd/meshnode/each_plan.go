@@ -13,8 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/meshnode/meshnode/internal/errand"
-	"github.com/meshnode/meshnode/internal/parallel"
+	"github.com/meshnode/meshnode/internal/exec/errand"
+	"github.com/meshnode/meshnode/internal/frontend/parallel"
 )
 
 // eachPlan is what a command line of each asks for, read and checked.

@@ -11,8 +11,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/errand"
-	"github.com/meshnode/meshnode/internal/parallel"
+	"github.com/meshnode/meshnode/internal/exec/errand"
+	"github.com/meshnode/meshnode/internal/frontend/parallel"
 )
 
 // item is an argument that names a file or folder, which travels with its command.

@@ -11,10 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/meshnode/meshnode/internal/flow"
-	"github.com/meshnode/meshnode/internal/local"
-	"github.com/meshnode/meshnode/internal/ops"
-	"github.com/meshnode/meshnode/internal/shuffle"
+	"github.com/meshnode/meshnode/internal/exec/ops"
+	"github.com/meshnode/meshnode/internal/exec/shuffle"
+	"github.com/meshnode/meshnode/internal/frontend/flow"
+	"github.com/meshnode/meshnode/internal/server/local"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )

@@ -23,7 +23,7 @@ import (
 	"charm.land/fang/v2"
 	"github.com/spf13/cobra"
 
-	"github.com/meshnode/meshnode/internal/guest"
+	"github.com/meshnode/meshnode/internal/exec/guest"
 )
 
 func main() {

@@ -3,8 +3,8 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/meshnode/meshnode/internal/local"
-	"github.com/meshnode/meshnode/internal/metrics"
+	"github.com/meshnode/meshnode/internal/server/local"
+	"github.com/meshnode/meshnode/internal/server/metrics"
 )
 
 func newMetrics(a *app) *cobra.Command {

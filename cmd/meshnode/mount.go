@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/meshnode/meshnode/internal/local"
-	"github.com/meshnode/meshnode/internal/mount"
-	"github.com/meshnode/meshnode/internal/treefs"
+	"github.com/meshnode/meshnode/internal/server/local"
+	"github.com/meshnode/meshnode/internal/server/mount"
+	"github.com/meshnode/meshnode/internal/server/treefs"
 	"github.com/meshnode/meshnode/node"
 )
 

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/meshnode/meshnode/internal/mount"
-	"github.com/meshnode/meshnode/internal/treefs"
-	"github.com/meshnode/meshnode/internal/treefs/treefstest"
+	"github.com/meshnode/meshnode/internal/server/mount"
+	"github.com/meshnode/meshnode/internal/server/treefs"
+	"github.com/meshnode/meshnode/internal/server/treefs/treefstest"
 )
 
 // ready runs a command over a tree in memory until use, which gets its first line, returns.

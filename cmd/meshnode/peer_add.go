@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/meshnode/meshnode/internal/local"
+	"github.com/meshnode/meshnode/internal/server/local"
 )
 
 func newPeerAdd(a *app) *cobra.Command {

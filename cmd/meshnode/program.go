@@ -7,7 +7,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/jobfile"
+	"github.com/meshnode/meshnode/internal/frontend/jobfile"
 	"github.com/meshnode/meshnode/node"
 )
 

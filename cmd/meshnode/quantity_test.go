@@ -6,8 +6,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	_ "github.com/meshnode/meshnode/internal/needs/needstest"
 	"github.com/meshnode/meshnode/internal/quantity"
+	_ "github.com/meshnode/meshnode/internal/testkit/needs/needstest"
 )
 
 func TestByteSizeReadsWhatItPrints(t *testing.T) {

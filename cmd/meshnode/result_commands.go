@@ -9,8 +9,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/meshnode/meshnode/internal/errand"
-	"github.com/meshnode/meshnode/internal/local"
+	"github.com/meshnode/meshnode/internal/exec/errand"
+	"github.com/meshnode/meshnode/internal/server/local"
 	"github.com/meshnode/meshnode/node"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/meshnode/meshnode/internal/errand"
+	"github.com/meshnode/meshnode/internal/exec/errand"
 )
 
 // TestFolderIsGivenBack holds that a folder arrives with what is in it.

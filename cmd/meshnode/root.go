@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/meshnode/meshnode/internal/local"
+	"github.com/meshnode/meshnode/internal/server/local"
 )
 
 // app is what all commands share: the global flags.

@@ -15,9 +15,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/meshnode/meshnode/internal/flow"
-	"github.com/meshnode/meshnode/internal/local"
-	"github.com/meshnode/meshnode/internal/sortkey"
+	"github.com/meshnode/meshnode/internal/exec/sortkey"
+	"github.com/meshnode/meshnode/internal/frontend/flow"
+	"github.com/meshnode/meshnode/internal/server/local"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )

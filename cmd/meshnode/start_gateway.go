@@ -10,9 +10,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/meshnode/meshnode/internal/gateway"
-	"github.com/meshnode/meshnode/internal/local"
-	"github.com/meshnode/meshnode/internal/metrics"
+	"github.com/meshnode/meshnode/internal/server/gateway"
+	"github.com/meshnode/meshnode/internal/server/local"
+	"github.com/meshnode/meshnode/internal/server/metrics"
 	"github.com/meshnode/meshnode/node"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/meshnode/meshnode/internal/nodefile"
+	"github.com/meshnode/meshnode/internal/cli/nodefile"
 )
 
 // settingsFile keeps flags of start, in the node's folder.

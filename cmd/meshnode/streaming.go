@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/meshnode/meshnode/internal/local"
-	"github.com/meshnode/meshnode/internal/streaming"
+	"github.com/meshnode/meshnode/internal/frontend/streaming"
+	"github.com/meshnode/meshnode/internal/server/local"
 	"github.com/meshnode/meshnode/node"
 )
 

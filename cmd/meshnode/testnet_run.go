@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/local"
+	"github.com/meshnode/meshnode/internal/server/local"
 	"github.com/meshnode/meshnode/testnet"
 )
 

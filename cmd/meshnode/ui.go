@@ -14,9 +14,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/meshnode/meshnode/internal/local"
-	"github.com/meshnode/meshnode/internal/loopback"
-	"github.com/meshnode/meshnode/internal/page"
+	"github.com/meshnode/meshnode/internal/server/local"
+	"github.com/meshnode/meshnode/internal/server/loopback"
+	"github.com/meshnode/meshnode/internal/server/page"
 	"github.com/meshnode/meshnode/node"
 )
 

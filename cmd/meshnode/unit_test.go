@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/meshnode/meshnode/internal/needs"
+	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 
 // TestServiceUnit holds that systemd takes the unit that the README shows.

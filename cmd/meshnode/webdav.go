@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/meshnode/meshnode/internal/treefs"
-	"github.com/meshnode/meshnode/internal/webdav"
+	"github.com/meshnode/meshnode/internal/server/treefs"
+	"github.com/meshnode/meshnode/internal/server/webdav"
 )
 
 // webdavAddress is where WebDAV is served unless told otherwise.

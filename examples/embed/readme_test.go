@@ -8,7 +8,7 @@ import (
 	"github.com/meshnode/meshnode/testnet"
 )
 
-// What README.md shows in passing is here to be compiled; internal/rules compares them.
+// What README.md shows in passing is here to be compiled; internal/testkit/rules compares them.
 
 func ofYourProgram(ctx context.Context, n *node.Node, words []string) ([]string, error) {
 	results, err := node.Map[string, string](ctx, n, "shout", words) // a function of your Go program

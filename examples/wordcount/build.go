@@ -14,7 +14,7 @@ import (
 	"os"
 	"os/exec"
 
-	"github.com/meshnode/meshnode/internal/guest"
+	"github.com/meshnode/meshnode/internal/exec/guest"
 )
 
 func main() {

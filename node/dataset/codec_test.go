@@ -13,7 +13,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	_ "github.com/meshnode/meshnode/internal/needs/needstest"
+	_ "github.com/meshnode/meshnode/internal/testkit/needs/needstest"
 )
 
 type named string

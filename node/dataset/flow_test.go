@@ -12,7 +12,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/meshnode/meshnode/internal/record"
+	"github.com/meshnode/meshnode/internal/exec/record"
 )
 
 // TestText cuts any text into any splits: the lines are those of the text.

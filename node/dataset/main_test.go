@@ -10,9 +10,9 @@ import (
 	"go.uber.org/goleak"
 	"pgregory.net/rapid"
 
-	"github.com/meshnode/meshnode/internal/flow/flowtest"
-	"github.com/meshnode/meshnode/internal/record"
-	"github.com/meshnode/meshnode/internal/task"
+	"github.com/meshnode/meshnode/internal/exec/record"
+	"github.com/meshnode/meshnode/internal/exec/task"
+	"github.com/meshnode/meshnode/internal/frontend/flow/flowtest"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -1,7 +1,7 @@
 package dataset
 
 import (
-	"github.com/meshnode/meshnode/internal/record"
+	"github.com/meshnode/meshnode/internal/exec/record"
 )
 
 // Pair is an element with a key, by which others can be found.

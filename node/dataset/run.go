@@ -9,8 +9,8 @@ import (
 	"os"
 	"runtime/debug"
 
-	"github.com/meshnode/meshnode/internal/guest"
-	"github.com/meshnode/meshnode/internal/record"
+	"github.com/meshnode/meshnode/internal/exec/guest"
+	"github.com/meshnode/meshnode/internal/exec/record"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )

@@ -3,7 +3,7 @@ package dataset
 import (
 	"errors"
 
-	"github.com/meshnode/meshnode/internal/ops"
+	"github.com/meshnode/meshnode/internal/exec/ops"
 )
 
 // sketch is a summary of many elements, as it travels.

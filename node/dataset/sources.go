@@ -7,7 +7,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/record"
+	"github.com/meshnode/meshnode/internal/exec/record"
 	"github.com/meshnode/meshnode/protocol"
 )
 

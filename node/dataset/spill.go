@@ -5,7 +5,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/meshnode/meshnode/internal/record"
+	"github.com/meshnode/meshnode/internal/exec/record"
 )
 
 // spillBytes is how many bytes of the values of one key are held in memory; the

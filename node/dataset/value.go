@@ -6,7 +6,7 @@ import (
 	"io"
 	"iter"
 
-	"github.com/meshnode/meshnode/internal/record"
+	"github.com/meshnode/meshnode/internal/exec/record"
 )
 
 // Value is one value that is computed before what reads it, and that functions of

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/calls"
+	"github.com/meshnode/meshnode/internal/job/calls"
 	"github.com/meshnode/meshnode/node"
 )
 

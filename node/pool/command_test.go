@@ -18,8 +18,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/calls"
-	"github.com/meshnode/meshnode/internal/local"
+	"github.com/meshnode/meshnode/internal/job/calls"
+	"github.com/meshnode/meshnode/internal/server/local"
 	"github.com/meshnode/meshnode/testnet"
 )
 

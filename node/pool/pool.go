@@ -7,7 +7,7 @@ import (
 	"iter"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/calls"
+	"github.com/meshnode/meshnode/internal/job/calls"
 	"github.com/meshnode/meshnode/node"
 )
 

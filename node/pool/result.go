@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"github.com/meshnode/meshnode/internal/calls"
+	"github.com/meshnode/meshnode/internal/job/calls"
 )
 
 // Result is a value that may yet come.

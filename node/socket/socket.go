@@ -17,7 +17,7 @@ import (
 	"fmt"
 	"log/slog"
 
-	"github.com/meshnode/meshnode/internal/local"
+	"github.com/meshnode/meshnode/internal/server/local"
 	"github.com/meshnode/meshnode/node"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/local"
+	"github.com/meshnode/meshnode/internal/server/local"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/node/socket"
 )

@@ -1,0 +1,169 @@
+package checkup
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/internal/doctor/machine"
+	"github.com/meshnode/meshnode/internal/exec/guest"
+	"github.com/meshnode/meshnode/internal/net/mesh"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// expect is what a check has to find.
+type expect struct {
+	got        []Finding
+	level      Level
+	text, hint string
+}
+
+func check(t *testing.T, cases map[string]expect) {
+	t.Helper()
+	for name, c := range cases {
+		t.Run(name, func(t *testing.T) {
+			worst(t, c.got, c.level)
+			wants(t, c.got, c.level, c.text, c.hint)
+		})
+	}
+}
+
+func TestClock(t *testing.T) {
+	at := func(seconds ...float64) []Finding {
+		var all []time.Duration
+		for _, s := range seconds {
+			all = append(all, time.Duration(s*float64(time.Second)))
+		}
+		return clock(noon, all)
+	}
+	check(t, map[string]expect{
+		"nobody":     {at(), OK, "no member answers", ""},
+		"good":       {at(-1, 0, 1), OK, "within 10ms of 3 members", ""},
+		"one liar":   {at(0, 0, 1e6), OK, "within 10ms of 2 members; the time of 1 other is another one", ""},
+		"below":      {at(4.9, 4.9, 4.9), OK, "within 4.9s", ""},
+		"behind":     {at(5, 6, 7), Warn, "6s behind that of most", "timedatectl"},
+		"ahead":      {at(-29, -29, -29), Warn, "29s ahead of", "timedatectl"},
+		"far behind": {at(30, 30, 30), Bad, "30s behind", "set this machine's clock"},
+		"of two":     {at(90), Bad, "one of the two is wrong", "see which"},
+		"split":      {at(0, 100), OK, "within", ""},
+	})
+}
+
+func TestCertificate(t *testing.T) {
+	all := protocol.AllRoles()
+	check(t, map[string]expect{
+		"good":         {certificate(noon.Add(endsSoon), all, noon), OK, "good until 2026-01-16, for all roles", ""},
+		"ends soon":    {certificate(noon.Add(endsSoon-time.Second), all, noon), Warn, "ends in 13 days", "meshnode invite"},
+		"ends today":   {certificate(noon.Add(90*time.Minute), all, noon), Warn, "ends in 90 minutes", "new --dir"},
+		"ended":        {certificate(noon, nil, noon), Bad, "ended on 2026-01-02", "new --dir"},
+		"lacks a role": {certificate(noon.Add(2*endsSoon), []string{protocol.RoleStore, protocol.RoleWork}, noon), OK, "may not submit jobs, nor invite others", ""},
+	})
+	soon := mesh.Health{Until: noon.Add(24 * time.Hour), Roles: all, Contacts: []mesh.Contact{{ID: "a", Until: noon.Add(24 * time.Hour)}}}
+	check(t, map[string]expect{"everybody's": {own(soon, noon), Warn, "no member is known whose certificate ends later", "found a new mesh"}})
+	soon.Contacts[0].Until = noon.Add(48 * time.Hour)
+	check(t, map[string]expect{"not everybody's": {own(soon, noon), Warn, "ends in 24 hours, on 2026-01-03", "ask a member that may invite, and whose own"}})
+	expired := alive("old")
+	expired.Expired = true
+	check(t, map[string]expect{"a member's": {members(mesh.Health{Contacts: []mesh.Contact{expired, alive("a")}}), Warn, "1 other member the certificate has ended: old", "meshnode invite"}})
+	if got := members(mesh.Health{Contacts: []mesh.Contact{alive("a")}}); got != nil {
+		t.Errorf("%s", list(got))
+	}
+}
+
+func TestIdentities(t *testing.T) {
+	twin := mesh.Twin{Name: "copy", Addrs: []string{"/ip4/10.0.0.7/tcp/4001/p2p/x"}}
+	check(t, map[string]expect{
+		"own":       {identities(mesh.Health{Twin: &twin}), Bad, `identity, "copy" at /ip4/10.0.0.7/tcp/4001`, "in a new folder"},
+		"its peers": {peers(mesh.Health{Twin: &twin, Contacts: []mesh.Contact{dead("b", nil)}}, noon), Warn, "go to the other node", "end the copy"},
+		"a member":  {identities(mesh.Health{Twins: map[peer.ID][]mesh.Twin{"a": {twin, {Name: "b"}}}}), Warn, `and "b"`, "in a new folder"},
+	})
+	if got := identities(mesh.Health{}); got != nil {
+		t.Errorf("%s", list(got))
+	}
+}
+
+func TestVersions(t *testing.T) {
+	other, foreign, gone := alive("b"), alive("c"), dead("d", nil)
+	other.Version, foreign.Version, foreign.Foreign, gone.Version = "v2", "v9", true, "v3"
+	of := func(all ...mesh.Contact) []Finding { return versions(mesh.Health{Contacts: all}, "v1") }
+	check(t, map[string]expect{
+		"same":    {of(alive("a"), gone), OK, "v1; no live member", ""},
+		"another": {of(alive("a"), other), Warn, "b (", "install the same"},
+		"foreign": {of(other, foreign), Bad, "c (", "all machines"},
+	})
+}
+
+func TestDiskAndFiles(t *testing.T) {
+	roomy := machine.Disk{Free: 50 << 30, Total: 100 << 30}
+	check(t, map[string]expect{
+		"good":      {disk(Store{Dir: "d", Disk: roomy, Blocks: 3, Bytes: 1 << 30}), OK, "50.0 GiB of 100.0 GiB free; the store holds 1.0 GiB in 3 blocks, 1.0 % of the disk", ""},
+		"low":       {disk(Store{Dir: "d", Disk: machine.Disk{Free: lowRoom - 1, Total: 1 << 40}}), Warn, "of 1.0 TiB free in d", "free some space"},
+		"full":      {disk(Store{Dir: "d", Disk: roomy, Full: errors.New("the disk is full")}), Bad, "the disk is full", "free some space"},
+		"no space":  {disk(Store{Dir: "d", Disk: roomy, Err: &os.PathError{Op: "write", Path: "d/x", Err: syscall.ENOSPC}}), Bad, "the disk is full", "free some space"},
+		"read-only": {disk(Store{Dir: "d", Disk: roomy, Err: errors.New("read-only file system")}), Bad, "read-only", "make d writable"},
+		"unknown":   {disk(Store{Dir: "d"}), OK, "d can be written", ""},
+		"files":     {files(Store{Files: 1024, Need: 896}), OK, "up to 1024", ""},
+		"few files": {files(Store{Files: 256, Need: 896}), Warn, "256 files and connections open, and may need 896", "ulimit -n 896"},
+	})
+	if got := files(Store{Need: 896}); got != nil {
+		t.Errorf("%s", list(got))
+	}
+}
+
+func TestPower(t *testing.T) {
+	check(t, map[string]expect{
+		"slots":          {slots(Power{Slots: 4, Cores: 4}), OK, "4 slots on 4 cores", ""},
+		"too many":       {slots(Power{Slots: 5, Cores: 4}), Warn, "5 slots on 4 cores", "--slots 4"},
+		"a quota":        {slots(Power{Slots: 4, Cores: 4, Group: machine.Group{Cores: 1.5}}), Warn, "the 1.5 cores", "--slots 1"},
+		"a quota's rest": {slots(Power{Slots: 2, Cores: 4, Group: machine.Group{Cores: 1.5}}), OK, "2 slots", ""},
+		"a tiny quota":   {slots(Power{Slots: 2, Cores: 4, Group: machine.Group{Cores: 0.2}}), Warn, "0.2 cores", "--slots 1"},
+		"memory":         {memory(Power{Promised: 1 << 30, Memory: 1 << 30}), OK, "promised 1.0 GiB; the machine has 1.0 GiB", ""},
+		"too much":       {memory(Power{Promised: 2 << 30, Memory: 1 << 30}), Warn, "the machine has 1.0 GiB", "--task-memory 1024MiB"},
+		"a group's":      {memory(Power{Promised: 1 << 30, Memory: 1 << 30, Group: machine.Group{Memory: 1 << 29}}), Warn, "its control group grants 512.0 MiB", "--task-memory 512MiB"},
+		"unknown memory": {memory(Power{Promised: 1 << 30}), OK, "does not say", ""},
+	})
+}
+
+func TestSandbox(t *testing.T) {
+	layers := []machine.Layer{{Name: "user namespaces", Works: true}, {Name: "mount namespaces", Works: true}, {Name: "Landlock", Works: true, Text: "version 7"}, {Name: "seccomp", Text: "forbidden"}}
+	held := guest.Guards{Nice: 10, DieWithNode: true}
+	check(t, map[string]expect{
+		"wasm":      {sandbox(false, held, layers), OK, "(nice 10); it ends with the node", ""},
+		"layers":    {sandbox(false, held, layers), OK, "here work namespaces (user, mount), Landlock (version 7); not seccomp (forbidden)", ""},
+		"exec":      {sandbox(true, held, layers), Warn, "all rights of the user", "--allow-exec"},
+		"elsewhere": {sandbox(false, guest.Guards{Nice: 10}, nil), OK, "outlives a node that is killed", ""},
+		"no layer":  {sandbox(false, held, nil), OK, "here work none", ""},
+	})
+}
+
+func TestWork(t *testing.T) {
+	var many []Waiting
+	for i := range maxWaiting + 3 {
+		many = append(many, Waiting{Job: protocol.NewCID(protocol.CodecRaw, fmt.Append(nil, i)), Name: "words", Why: "no live node has the label gpu"})
+	}
+	check(t, map[string]expect{
+		"none waits":  {jobs(nil), OK, "none", ""},
+		"one waits":   {jobs(many[:1]), Warn, "waits: no live node has the label gpu", "with: meshnode job explain " + many[0].Job.String()},
+		"many wait":   {jobs(many), Warn, "and 3 jobs more", "job ls"},
+		"a flood":     {refused(map[string]int64{"malformed": 60, "bad_signature": 40}), Warn, "100 messages and calls of members were refused since this node started: 60 malformed, 40 bad signature", "log"},
+		"worst first": {refused(map[string]int64{"malformed": 1, "bad_signature": 400}), Warn, "400 bad signature, 1 malformed", ""},
+	})
+	me, a := peer.ID("me"), alive("a")
+	f := Facts{Self: me, Mesh: mesh.Health{Contacts: []mesh.Contact{a}}, Waiting: []Waiting{{Why: "node " + me.String() + ": too small; node " + a.ID.String() + ": it lacks x"}}}
+	if got := f.named()[0].Why; got != "this node: too small; node "+who("a", a.ID)+": it lacks x" {
+		t.Error(got)
+	}
+	for _, few := range []map[string]int64{nil, {"malformed": manyRefused - 1}, {"unknown_job": 1e6, "malformed": 3}} {
+		if got := refused(few); got != nil {
+			t.Errorf("%v: %s", few, list(got))
+		}
+	}
+	if got := jobs(many); len(got) != maxWaiting+1 {
+		t.Errorf("%d lines", len(got))
+	}
+}

@@ -1,0 +1,217 @@
+package checkup
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/internal/net/mesh"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+var noon = time.Date(2026, 1, 2, 12, 0, 0, 0, time.UTC)
+
+// wants holds that among the findings there is one of that level with the text,
+// and the hint, in it.
+func wants(t *testing.T, got []Finding, level Level, text, hint string) {
+	t.Helper()
+	for _, f := range got {
+		if f.Level == level && strings.Contains(f.Text, text) && strings.Contains(f.Hint, hint) {
+			return
+		}
+	}
+	t.Errorf("nothing is %s with %q and %q in\n%s", level, text, hint, list(got))
+}
+
+// worst holds that nothing is worse than the level, and something is that bad.
+func worst(t *testing.T, got []Finding, level Level) {
+	t.Helper()
+	rank := map[Level]int{OK: 0, Warn: 1, Bad: 2}
+	high := OK
+	for _, f := range got {
+		if rank[f.Level] > rank[high] {
+			high = f.Level
+		}
+		if f.Check == "" || f.Text == "" || f.Level == OK && f.Hint != "" {
+			t.Errorf("malformed: %+v", f)
+		}
+	}
+	if high != level {
+		t.Errorf("the worst is %s, not %s, of\n%s", high, level, list(got))
+	}
+}
+
+func list(all []Finding) string {
+	var b strings.Builder
+	for _, f := range all {
+		fmt.Fprintf(&b, "%s %s: %s -> %s\n", f.Level, f.Check, f.Text, f.Hint)
+	}
+	return b.String()
+}
+
+func failed(cause mesh.Cause, addr string, err error) *mesh.DialFailure {
+	return &mesh.DialFailure{Cause: cause, Addr: addr, At: noon, Err: err}
+}
+
+func alive(name string) mesh.Contact {
+	return mesh.Contact{ID: peer.ID(name), Name: name, State: mesh.StateAlive, Since: noon.Add(-time.Hour), Connected: true, Version: "v1"}
+}
+
+func dead(name string, f *mesh.DialFailure) mesh.Contact {
+	return mesh.Contact{ID: peer.ID(name), Name: name, State: mesh.StateDead, Since: noon.Add(-3 * time.Minute), Failure: f}
+}
+
+func TestPeers(t *testing.T) {
+	refusal := failed(mesh.CauseRefused, "10.0.0.1:5", syscall.ECONNREFUSED)
+	silent := failed(mesh.CauseSilent, "10.0.0.1:5", nil)
+	suspect := dead("s", silent)
+	suspect.State = mesh.StateSuspect
+	apart := alive("far")
+	apart.Connected, apart.Failure = false, silent
+	oneWay := alive("behind")
+	oneWay.Failure = silent
+	back := alive("back") // it was dead, and dialed this node when it came back
+	back.Failure, back.Since = refusal, noon.Add(time.Second)
+	left := dead("l", refusal)
+	left.State = mesh.StateLeft
+	unseen := mesh.Contact{ID: "unseen", Failure: refusal}
+	for name, c := range map[string]struct {
+		contacts          []mesh.Contact
+		newcomer          bool
+		worst             Level
+		level             Level
+		text, hint        string
+		forbidden, second string
+	}{
+		"all well":         {contacts: []mesh.Contact{alive("a"), alive("b")}, worst: OK, level: OK, text: "2 other members alive and reached"},
+		"nobody":           {worst: Warn, level: Warn, text: "alone in its mesh", hint: "with: meshnode invite"},
+		"newcomer":         {contacts: []mesh.Contact{unseen}, newcomer: true, worst: Bad, level: Bad, text: "let this node in yet", second: "nothing listens at 10.0.0.1:5"},
+		"the only one":     {contacts: []mesh.Contact{dead("kitchen", refusal)}, worst: Bad, level: Warn, text: "kitchen (" + peer.ID("kitchen").String()[2:] + ") is dead, since 3 minutes: nothing listens at 10.0.0.1:5", hint: "(meshnode start)", second: "the one other member cannot"},
+		"some dead":        {contacts: []mesh.Contact{alive("a"), dead("d", silent)}, worst: Warn, level: Warn, text: "10.0.0.1:5 does not answer", hint: "tcp port 5"},
+		"suspect":          {contacts: []mesh.Contact{alive("a"), suspect}, worst: Warn, level: Warn, text: "is suspect"},
+		"apart":            {contacts: []mesh.Contact{alive("a"), apart}, worst: Warn, level: Warn, text: "alive to others, and cannot be reached from here"},
+		"one way":          {contacts: []mesh.Contact{oneWay}, worst: Warn, level: Warn, text: "reaches this node, and cannot be reached"},
+		"came back":        {contacts: []mesh.Contact{back}, worst: OK, level: OK, text: "1 other member alive"},
+		"left":             {contacts: []mesh.Contact{alive("a"), left}, worst: OK, level: OK, text: "; 1 left"},
+		"all left":         {contacts: []mesh.Contact{left}, worst: Warn, level: Warn, text: "1 other member left"},
+		"not seen, in two": {contacts: []mesh.Contact{alive("a"), unseen}, worst: OK, level: OK, text: "1 not seen since this node started: " + who(unseen.Name, unseen.ID)},
+		"not seen, alone":  {contacts: []mesh.Contact{unseen, dead("d", nil)}, worst: Bad, level: Warn, text: "has not been seen since this node started: nothing listens", second: "none of the 2"},
+	} {
+		got := peers(mesh.Health{Contacts: c.contacts, Newcomer: c.newcomer}, noon)
+		t.Run(name, func(t *testing.T) {
+			worst(t, got, c.worst)
+			wants(t, got, c.level, c.text, c.hint)
+			if !strings.Contains(list(got), c.second) {
+				t.Errorf("nothing of %q in\n%s", c.second, list(got))
+			}
+		})
+	}
+}
+
+func TestManyDeadAreNotListed(t *testing.T) {
+	var all []mesh.Contact
+	for i := range 3 * maxNamed {
+		all = append(all, dead(fmt.Sprint(i), nil))
+	}
+	got := peers(mesh.Health{Contacts: all}, noon)
+	if len(got) != 1+maxNamed+1 {
+		t.Errorf("%d lines", len(got))
+	}
+	wants(t, got, Warn, fmt.Sprintf("and %d more", 2*maxNamed), "peer ls")
+}
+
+func TestWhy(t *testing.T) {
+	away := func(reason error) *mesh.DialFailure {
+		return failed(mesh.CauseTurnedAway, "", fmt.Errorf("dial: %w", &mesh.RefusedError{By: "x", Reason: reason, Text: "in its words"}))
+	}
+	for name, c := range map[string]struct {
+		f          *mesh.DialFailure
+		text, hint string
+	}{
+		"none":           {nil, "no dial has failed yet", "meshnode doctor"},
+		"refused":        {failed(mesh.CauseRefused, "h:1", nil), "nothing listens at h:1", "meshnode start"},
+		"silent":         {failed(mesh.CauseSilent, "h:1", nil), "h:1 does not answer", "firewall"},
+		"no route":       {failed(mesh.CauseNoRoute, "h:1", nil), "no route to h:1", "network"},
+		"other node":     {failed(mesh.CauseOtherNode, "h:1", nil), "another node answers at h:1", "new one"},
+		"stranger":       {failed(mesh.CauseStranger, "h:1", nil), "no meshnode answers at h:1", "--listen"},
+		"no address":     {failed(mesh.CauseNoAddress, "", nil), "nobody knows its address", "--join"},
+		"other":          {failed(mesh.CauseOther, "", errors.New("odd\nand more")), "odd", ""},
+		"spent":          {away(mesh.ErrSpent), "refuses this node: in its words", "a token admits one node"},
+		"full":           {away(mesh.ErrFull), "in its words", "second mesh"},
+		"older":          {away(mesh.ErrOlder), "earlier release", "update meshnode there"},
+		"expired":        {away(protocol.ErrExpired), "in its words", "clocks"},
+		"other mesh":     {away(protocol.ErrWrongMesh), "in its words", "--dir"},
+		"stranger to it": {away(protocol.ErrNotMember), "in its words", "does not accept"},
+	} {
+		text, hint := Why(c.f)
+		if !strings.Contains(text, c.text) || !strings.Contains(hint, c.hint) || strings.Contains(text, "\n") {
+			t.Errorf("%s: %q -> %q", name, text, hint)
+		}
+	}
+	got := peers(mesh.Health{Contacts: []mesh.Contact{{ID: "x", Name: "x", State: mesh.StateDead, Failure: away(mesh.ErrSpent)}}}, noon)
+	wants(t, got, Bad, "cannot be joined: it refuses this node", "new token")
+	old := failed(mesh.CauseRefused, "h:1", nil)
+	old.At = noon.Add(-time.Hour)
+	got = peers(mesh.Health{Contacts: []mesh.Contact{{ID: "x", Name: "x", State: mesh.StateDead, Since: noon.Add(-time.Minute), Failure: old}}}, noon)
+	wants(t, got, Warn, "no dial has failed yet", "it may hang")
+}
+
+func TestPort(t *testing.T) {
+	apart := alive("far")
+	apart.Connected, apart.Failure = false, failed(mesh.CauseSilent, "10.0.0.1:5", nil)
+	any := []string{"0.0.0.0:4001"}
+	for name, c := range map[string]struct {
+		h          mesh.Health
+		reach      Reach
+		level      Level
+		text, hint string
+	}{
+		"lost":          {mesh.Health{Wanted: []string{"x", "y"}, Listen: any}, ReachUnknown, Bad, "listens on 1 of 2 addresses", "--listen"},
+		"none":          {mesh.Health{Wanted: []string{"x"}}, ReachUnknown, Bad, "0 of 1 addresses: none", "--listen"},
+		"loopback":      {mesh.Health{Listen: []string{"127.0.0.1:4001", "[::1]:4001"}}, ReachUnknown, Warn, "this machine only", "/ip4/0.0.0.0/tcp/4001"},
+		"reached":       {mesh.Health{Listen: any, Accepted: 3}, ReachUnknown, OK, "3 connections came in", ""},
+		"joined others": {mesh.Health{Listen: any, Contacts: []mesh.Contact{alive("a")}}, ReachUnknown, OK, "whether a firewall blocks", ""},
+		"blocked":       {mesh.Health{Listen: any, Contacts: []mesh.Contact{alive("a"), apart}}, ReachUnknown, Warn, "a firewall may block its port", "tcp port 4001"},
+		"alone":         {mesh.Health{Listen: any}, ReachUnknown, OK, "listens on 0.0.0.0:4001", ""},
+		"public":        {mesh.Health{Listen: any}, ReachPublic, OK, "others can reach it", ""},
+		"private":       {mesh.Health{Listen: any, Accepted: 1}, ReachPrivate, Warn, "others cannot open", "forward"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			got := port(c.h, c.reach)
+			worst(t, got, c.level)
+			wants(t, got, c.level, c.text, c.hint)
+		})
+	}
+}
+
+func TestAdmissionAndTiming(t *testing.T) {
+	h := mesh.Health{Strays: []mesh.Stray{
+		{ID: "old", At: noon.Add(-2 * strayFor), Err: mesh.ErrSpent},
+		{ID: "new", At: noon.Add(-5 * time.Minute), Err: mesh.ErrSpent},
+	}}
+	got := admission(h, noon)
+	if len(got) != 1 {
+		t.Errorf("%s", list(got))
+	}
+	wants(t, got, Warn, "5 minutes ago", "meshnode invite")
+
+	well, ill := alive("a"), dead("d", nil)
+	for name, c := range map[string]struct {
+		h    mesh.Health
+		want int
+	}{
+		"in time":         {mesh.Health{Score: lateScore - 1, Contacts: []mesh.Contact{well}}, 0},
+		"late":            {mesh.Health{Score: lateScore, Contacts: []mesh.Contact{well}}, 1},
+		"another is dead": {mesh.Health{Score: 7, Contacts: []mesh.Contact{well, ill}}, 0},
+		"alone":           {mesh.Health{Score: 7}, 0},
+	} {
+		if got := timing(c.h); len(got) != c.want {
+			t.Errorf("%s: %s", name, list(got))
+		}
+	}
+}

@@ -1,0 +1,101 @@
+package ops
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/meshnode/meshnode/internal/exec/record"
+	"github.com/meshnode/meshnode/internal/exec/shuffle"
+)
+
+// held keeps values in the order in which they came: the first in memory, and what
+// exceeds the budget in a scratch file. It must be closed.
+type held struct {
+	dir    string
+	budget int64
+
+	memory  []byte   // values, framed as pairs
+	file    *os.File // the values behind them; nil until one was needed
+	to      *bufio.Writer
+	size    int64 // of the file
+	frame   []byte
+	spilled int64 // bytes ever written to it
+}
+
+// reset forgets the values.
+func (h *held) reset() {
+	h.memory, h.size = h.memory[:0], 0
+	if h.file != nil {
+		h.to.Reset(io.NewOffsetWriter(h.file, 0))
+	}
+}
+
+// add keeps a copy of value.
+func (h *held) add(value []byte) error {
+	h.frame = record.Pairs.Append(h.frame[:0], record.Record{Value: value})
+	if h.size == 0 && int64(len(h.memory)+len(h.frame)) <= h.budget {
+		h.memory = append(h.memory, h.frame...)
+		return nil
+	}
+	if h.file == nil {
+		file, err := shuffle.Scratch(h.folder())
+		if err != nil {
+			return err
+		}
+		h.file, h.to = file, bufio.NewWriterSize(io.NewOffsetWriter(file, 0), pieceSize)
+	}
+	n, err := h.to.Write(h.frame)
+	h.size += int64(n)
+	h.spilled += int64(n)
+	if err != nil {
+		return fmt.Errorf("writing to scratch: %w", err)
+	}
+	return nil
+}
+
+func (h *held) folder() string {
+	if h.dir == "" {
+		return os.TempDir()
+	}
+	return h.dir
+}
+
+// each calls do with every value, which is valid until it returns.
+func (h *held) each(do func(value []byte) error) error {
+	for rest := h.memory; len(rest) > 0; {
+		r, n, err := record.Pairs.Cut(rest, true)
+		if err != nil {
+			return err
+		}
+		if err := do(r.Value); err != nil {
+			return err
+		}
+		rest = rest[n:]
+	}
+	if h.size == 0 {
+		return nil
+	}
+	if err := h.to.Flush(); err != nil {
+		return fmt.Errorf("writing to scratch: %w", err)
+	}
+	in := newSource("scratch", format(record.Pairs), io.NewSectionReader(h.file, 0, h.size))
+	for r, err := range in.all() {
+		if err == nil {
+			err = do(r.Value)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// close gives back the file.
+func (h *held) close() error {
+	if h.file == nil {
+		return nil
+	}
+	return h.file.Close()
+}

@@ -1,0 +1,249 @@
+package ops
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/meshnode/meshnode/internal/exec/record"
+)
+
+type join struct {
+	How    string `json:"how"`
+	Absent string `json:"absent"`
+	Rows   bool   `json:"rows"` // of joinkeys, to be written as join(1) does
+	rowForm
+}
+
+// What how may be.
+const (
+	inner = "inner"
+	left  = "left"
+	right = "right"
+	outer = "outer"
+)
+
+func (j *join) check() error {
+	switch j.How {
+	case "":
+		j.How = inner
+	case inner, left, right, outer:
+	default:
+		return fmt.Errorf("how is %q: it is inner, left, right or outer", j.How)
+	}
+	if err := j.rowForm.check(); err != nil {
+		return err
+	}
+	return checkAbsent(j.Absent)
+}
+
+func checkAbsent(text string) error {
+	if strings.Contains(text, "\n") {
+		return errors.New("absent has a newline, which would end the line")
+	}
+	return nil
+}
+
+func (j *join) run(t Task, out, log io.Writer) error {
+	switch n := len(t.Streams); {
+	case n < 2:
+		return fmt.Errorf("it reads two streams or more side by side, and the stage has %d", n)
+	case n > 2 && (j.How != inner || j.Rows):
+		return fmt.Errorf("%s joins two streams, and the stage has %d side by side: only inner joins more", j.How, n)
+	}
+	m := &joining{join: j, out: record.NewWriter(record.Lines, out), rows: bufio.NewWriterSize(out, pieceSize)}
+	from := record.Lines
+	if j.Rows {
+		from = record.Pairs
+	}
+	for i, r := range t.Streams {
+		m.sides = append(m.sides, &side{source: newSource(fmt.Sprintf("stream %d", i+1), format(from), r)})
+		m.groups = append(m.groups, &held{dir: t.Dir, budget: t.Memory / 2 / int64(len(t.Streams)-1)})
+	}
+	err := m.run()
+	for _, g := range m.groups {
+		if g.spilled > 0 && err == nil {
+			_, err = fmt.Fprintf(log, "%d bytes of keys with more records than memory holds were written to scratch\n", g.spilled)
+		}
+		err = errors.Join(err, g.close())
+	}
+	return err
+}
+
+// joining is one run of join.
+type joining struct {
+	*join
+	sides  []*side
+	groups []*held // of every side but the first: its records with the key
+	key    []byte  // which is joined
+	row    []byte
+	form   row // in place of row, where it has a form of its own
+	out    *record.Writer
+	rows   *bufio.Writer // in place of out, where the form is that of join(1)
+}
+
+// side is one stream and its next record.
+type side struct {
+	*source
+	keys runs
+	now  record.Record
+	done bool
+}
+
+// advance takes the next record.
+func (s *side) advance() error {
+	r, err := s.next()
+	if err == io.EOF {
+		s.done = true
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	s.now = r
+	if _, err := s.keys.next(r.Key); err != nil {
+		return s.fail(err)
+	}
+	return nil
+}
+
+// has reports whether the next record has the key.
+func (s *side) has(key []byte) bool { return !s.done && bytes.Equal(s.now.Key, key) }
+
+// each calls do with the values of the records that have the key, and moves on
+// behind them.
+func (s *side) each(key []byte, do func(value []byte) error) error {
+	for s.has(key) {
+		if err := do(s.now.Value); err != nil {
+			return s.fail(err)
+		}
+		if err := s.advance(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (m *joining) run() error {
+	for _, s := range m.sides {
+		if err := s.advance(); err != nil {
+			return err
+		}
+	}
+	for m.least() {
+		if err := m.group(); err != nil {
+			return err
+		}
+	}
+	return errors.Join(m.out.Flush(), m.rows.Flush())
+}
+
+// least finds the least key, and reports whether there may be rows of it or of
+// another.
+func (m *joining) least() bool {
+	var least []byte
+	any := false
+	for _, s := range m.sides {
+		switch {
+		case s.done && m.How == inner:
+			return false // no key is in all of them any more
+		case s.done:
+		case !any || bytes.Compare(s.now.Key, least) < 0:
+			any, least = true, s.now.Key
+		}
+	}
+	m.key = append(m.key[:0], least...)
+	return any
+}
+
+// group writes the rows of the key.
+func (m *joining) group() error {
+	all := true
+	for _, s := range m.sides {
+		all = all && s.has(m.key)
+	}
+	if !all {
+		return m.unmatched()
+	}
+	if m.Only {
+		for _, s := range m.sides {
+			if err := s.each(m.key, func([]byte) error { return nil }); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	m.form.there = [2]bool{true, true}
+	for i, s := range m.sides[1:] {
+		m.groups[i+1].reset()
+		if err := s.each(m.key, m.groups[i+1].add); err != nil {
+			return err
+		}
+	}
+	return m.sides[0].each(m.key, func(value []byte) error {
+		m.row, m.form.values[0] = append(m.row[:0], value...), value
+		return m.combine(1)
+	})
+}
+
+// combine writes the rows that begin with what stands in row, of the groups from i
+// on.
+func (m *joining) combine(i int) error {
+	if i == len(m.groups) {
+		return m.write()
+	}
+	n := len(m.row)
+	return m.groups[i].each(func(value []byte) error {
+		m.form.values[min(i, 1)] = value
+		m.row = append(append(m.row[:n], m.between()...), value...)
+		return m.combine(i + 1)
+	})
+}
+
+// between is what stands between two values.
+func (m *joining) between() string {
+	if m.Rows {
+		return "" // it is in the values
+	}
+	return "\t"
+}
+
+// write writes the key and the row.
+func (m *joining) write() error {
+	if m.Rows && !m.plain() {
+		m.form.key = m.key
+		return m.rowForm.write(m.rows, &m.form)
+	}
+	if m.Rows {
+		_, err1 := m.rows.Write(m.key)
+		_, err2 := m.rows.Write(m.row)
+		return errors.Join(err1, err2, m.rows.WriteByte('\n'))
+	}
+	return m.out.Write(record.Record{Key: m.key, Value: m.row})
+}
+
+// unmatched writes the rows of a key that not all sides have.
+func (m *joining) unmatched() error {
+	for i, s := range m.sides {
+		wanted := m.How == outer || m.How == left && i == 0 || m.How == right && i == 1
+		err := s.each(m.key, func(value []byte) error {
+			if !wanted {
+				return nil
+			}
+			m.form.there, m.form.values[min(i, 1)] = [2]bool{i == 0, i == 1}, value
+			if i == 0 {
+				m.row = append(append(append(m.row[:0], value...), m.between()...), m.Absent...)
+			} else {
+				m.row = append(append(append(m.row[:0], m.Absent...), m.between()...), value...)
+			}
+			return m.write()
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

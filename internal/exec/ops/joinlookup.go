@@ -1,0 +1,69 @@
+package ops
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/meshnode/meshnode/internal/exec/record"
+)
+
+// joinlookup is lookup for what joinkeys gives, and writes rows as join does of that.
+type joinlookup struct {
+	Beside   int  `json:"beside"`   // which of the two files lies beside, 1 or 2
+	Unpaired bool `json:"unpaired"` // lines of the other one that have no partner give rows too
+	rowForm
+}
+
+func (j *joinlookup) check() error {
+	if j.Beside != 1 && j.Beside != 2 {
+		return fmt.Errorf("beside is %d: it is 1 or 2", j.Beside)
+	}
+	return j.rowForm.check()
+}
+
+func (j *joinlookup) run(t Task, out, _ io.Writer) error {
+	partners := table{last: map[string]int{}}
+	err := t.readBeside(format(record.Pairs), func(s *source) error { return partners.read(s, t.Memory) })
+	if errors.Is(err, errTableFull) {
+		return fmt.Errorf("file %d does not fit into the %d MiB in which a task holds it: join without --broadcast", j.Beside, t.Memory>>20)
+	}
+	if err != nil {
+		return err
+	}
+	in, err := t.source(format(record.Pairs))
+	if err != nil {
+		return err
+	}
+	w := bufio.NewWriterSize(out, pieceSize)
+	for line, err := range in.all() {
+		if err == nil {
+			err = j.rows(w, line, &partners)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return w.Flush()
+}
+
+// rows writes those of one line.
+func (j *joinlookup) rows(w *bufio.Writer, line record.Record, partners *table) error {
+	own, other := 2-j.Beside, j.Beside-1
+	r := row{key: line.Key}
+	r.values[own], r.there[own] = line.Value, true
+	for value := range partners.of(line.Key) {
+		if j.Only {
+			return nil
+		}
+		r.values[other], r.there[other] = value, true
+		if err := j.write(w, &r); err != nil {
+			return err
+		}
+	}
+	if j.Unpaired && !r.there[other] {
+		return j.write(w, &r)
+	}
+	return nil
+}

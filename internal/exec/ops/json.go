@@ -1,0 +1,129 @@
+package ops
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/meshnode/meshnode/internal/exec/record"
+)
+
+type jsonLines struct {
+	Fields []string `json:"fields"`
+	Absent string   `json:"absent"`
+	Escape bool     `json:"escape"`
+}
+
+func (j *jsonLines) check() error {
+	if len(j.Fields) == 0 {
+		return errors.New("fields is empty: name the fields that are wanted, the key first")
+	}
+	if strings.ContainsAny(j.Absent, "\t\n") {
+		return errors.New("absent has a TAB or newline, which would end the field")
+	}
+	return nil
+}
+
+func (j *jsonLines) run(t Task, out, _ io.Writer) error {
+	in, err := t.source(format(record.Lines))
+	if err != nil {
+		return err
+	}
+	var line, row []byte
+	w := record.NewWriter(record.Lines, out)
+	for r, err := range in.all() {
+		if err != nil {
+			return err
+		}
+		line = joinLine(line[:0], r)
+		if len(bytes.TrimSpace(line)) == 0 {
+			continue
+		}
+		if row, err = j.row(row[:0], line); err == nil {
+			err = w.Write(record.Line(row))
+		}
+		if err != nil {
+			return fmt.Errorf("line %d: %w", in.n, err)
+		}
+	}
+	return w.Flush()
+}
+
+// row appends the fields of the object that line is.
+func (j *jsonLines) row(dst, line []byte) ([]byte, error) {
+	object, err := objectOf(line)
+	if err != nil {
+		return dst, err
+	}
+	for i, name := range j.Fields {
+		if i > 0 {
+			dst = append(dst, '\t')
+		}
+		value, err := find(object, name)
+		if err != nil {
+			return dst, err
+		}
+		if dst, err = j.append(dst, value); err != nil {
+			return dst, fmt.Errorf("the field %q: %w", name, err)
+		}
+	}
+	return dst, nil
+}
+
+func objectOf(text []byte) (map[string]json.RawMessage, error) {
+	var object map[string]json.RawMessage
+	err := json.Unmarshal(text, &object)
+	if err == nil && object == nil {
+		err = errors.New("it is null")
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%.60q is no JSON object: %w", text, err)
+	}
+	return object, nil
+}
+
+// find is the value of a field, or of one within objects; nil where there is none.
+func find(object map[string]json.RawMessage, name string) (json.RawMessage, error) {
+	if value, ok := object[name]; ok {
+		return value, nil
+	}
+	for i, c := range name {
+		if c != '.' {
+			continue
+		}
+		if value, ok := object[name[:i]]; ok && bytes.HasPrefix(value, []byte("{")) {
+			within, err := objectOf(value)
+			if err != nil {
+				return nil, err
+			}
+			if value, err := find(within, name[i+1:]); value != nil || err != nil {
+				return value, err
+			}
+		}
+	}
+	return nil, nil
+}
+
+// append appends the text of a value.
+func (j *jsonLines) append(dst []byte, value json.RawMessage) ([]byte, error) {
+	switch {
+	case value == nil || string(value) == "null":
+		return append(dst, j.Absent...), nil
+	case value[0] == '"':
+		var text string
+		if err := json.Unmarshal(value, &text); err != nil {
+			return dst, err
+		}
+		return appendField(dst, []byte(text), j.Escape)
+	case value[0] != '{' && value[0] != '[': // a number, true or false
+		return append(dst, value...), nil
+	}
+	var b bytes.Buffer
+	if err := json.Compact(&b, value); err != nil {
+		return dst, err
+	}
+	return appendField(dst, b.Bytes(), j.Escape)
+}

@@ -1,0 +1,164 @@
+package ops
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/meshnode/meshnode/internal/exec/record"
+	"github.com/meshnode/meshnode/internal/exec/sortkey"
+)
+
+type keys struct {
+	Options   []string `json:"options"`
+	Partition int      `json:"partition"`
+	Bare      bool     `json:"bare"`
+
+	sort *sortkey.Keys
+}
+
+func (k *keys) check() (err error) {
+	if k.sort, err = sortkey.Parse(k.Options); err != nil {
+		return err
+	}
+	if k.Partition < 0 || k.Partition > k.sort.Len() {
+		return fmt.Errorf("partition is %d: of the keys of sort, so many make the partition, from 1 to %d, or 0 for all with the last resort", k.Partition, k.sort.Len())
+	}
+	return nil
+}
+
+func (k *keys) run(t Task, out, _ io.Writer) error {
+	in, err := t.source(format(record.Lines))
+	if err != nil {
+		return err
+	}
+	w := record.NewWriter(record.Pairs, out)
+	var r record.Record
+	var line, value []byte
+	for l, err := range in.all() {
+		if err != nil {
+			return err
+		}
+		line = joinLine(line[:0], l)
+		if k.Partition > 0 {
+			r.Key, r.Order = k.sort.Split(k.Partition, r.Key[:0], r.Order[:0], line)
+		} else {
+			r.Key = k.sort.Append(r.Key[:0], line)
+		}
+		r.Value = line
+		if k.Bare {
+			value = bareValue(value[:0], line, k.sort.EndsInLine())
+			r.Value = value
+		}
+		if err := w.Write(r); err != nil {
+			return in.fail(err)
+		}
+	}
+	return w.Flush()
+}
+
+// bareValue is the value of a record whose key, or order, may end in the line: one
+// more than its length, or 0 and the line.
+func bareValue(dst, line []byte, ends bool) []byte {
+	if ends {
+		return binary.AppendUvarint(dst, uint64(len(line))+1)
+	}
+	return append(append(dst, 0), line...)
+}
+
+// bareLine is the line of a record with such a value.
+func bareLine(r record.Record) ([]byte, error) {
+	n, size := binary.Uvarint(r.Value)
+	key := r.Key
+	if len(r.Order) > 0 {
+		key = r.Order
+	}
+	switch {
+	case size > 0 && n == 0:
+		return r.Value[size:], nil
+	case size <= 0 || n-1 > uint64(len(key)) || size != len(r.Value):
+		return nil, errors.New("this is no record of the operation keys with bare")
+	}
+	return key[len(key)-int(n-1):], nil // bounded by the key
+}
+
+type values struct {
+	Raw  bool `json:"raw"`
+	Bare bool `json:"bare"`
+}
+
+func (*values) check() error { return nil }
+
+func (v *values) run(t Task, out, _ io.Writer) error {
+	in, err := t.source(format(record.Pairs))
+	if err != nil {
+		return err
+	}
+	var buf []byte
+	for r, err := range in.all() {
+		if err != nil {
+			return err
+		}
+		value := r.Value
+		if v.Bare {
+			if value, err = bareLine(r); err != nil {
+				return in.fail(err)
+			}
+		}
+		buf = append(buf, value...)
+		if !v.Raw {
+			if bytes.IndexByte(value, '\n') >= 0 {
+				return in.fail(fmt.Errorf("the value %.40q has a newline, and is no line: write it raw", value))
+			}
+			buf = append(buf, '\n')
+		}
+		if len(buf) >= pieceSize {
+			if _, err := out.Write(buf); err != nil {
+				return err
+			}
+			buf = buf[:0]
+		}
+	}
+	_, err = out.Write(buf)
+	return err
+}
+
+// pieceSize is how much is gathered before it is written.
+const pieceSize = 64 << 10
+
+type fixed struct {
+	Size   int `json:"size"`
+	Offset int `json:"offset"`
+	Length int `json:"length"`
+}
+
+func (f *fixed) check() error { return sortkey.Fixed(*f).Check() }
+
+func (f *fixed) run(t Task, out, _ io.Writer) error {
+	r, err := t.only()
+	if err != nil {
+		return err
+	}
+	w := record.NewWriter(record.Pairs, out)
+	in := bufio.NewReaderSize(r, max(f.Size, pieceSize))
+	for n := int64(1); ; n++ {
+		one, err := in.Peek(f.Size)
+		switch {
+		case err == nil:
+			err = w.Write(record.Record{Key: sortkey.Fixed(*f).Key(one), Value: one})
+		case err == io.EOF && len(one) == 0: // a reader's own end is never wrapped
+			return w.Flush()
+		case err == io.EOF:
+			err = fmt.Errorf("it is cut to %d bytes: all records are of %d", len(one), f.Size)
+		}
+		if err == nil {
+			_, err = in.Discard(f.Size)
+		}
+		if err != nil {
+			return fmt.Errorf("record %d: %w", n, err)
+		}
+	}
+}

@@ -1,0 +1,187 @@
+package ops
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+
+	"github.com/meshnode/meshnode/internal/exec/record"
+)
+
+type cat struct{}
+
+func (*cat) check() error { return nil }
+
+func (*cat) run(t Task, out, _ io.Writer) error {
+	for _, r := range t.Streams {
+		// Neither side may shortcut: each piece looks at the context.
+		if _, err := io.CopyBuffer(struct{ io.Writer }{out}, struct{ io.Reader }{r}, make([]byte, 256<<10)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+type head struct {
+	N      int64  `json:"n"`
+	Format format `json:"format"`
+}
+
+func (h *head) check() error {
+	if h.N < 1 {
+		return fmt.Errorf("n is %d: say how many records, 1 or more", h.N)
+	}
+	return nil
+}
+
+func (h *head) run(t Task, out, _ io.Writer) error {
+	return filter(t, h.Format, out, func(n int64, _ record.Record) (keep, more bool, err error) { return true, n < h.N, nil })
+}
+
+// filter writes the records that keep says, the first of which is number 1, as
+// long as there are more.
+func filter(t Task, f format, out io.Writer, keep func(n int64, r record.Record) (keep, more bool, err error)) error {
+	in, err := t.source(f)
+	if err != nil {
+		return err
+	}
+	w := record.NewWriter(record.Format(f), out)
+	for r, err := range in.all() {
+		if err != nil {
+			return err
+		}
+		ok, more, err := keep(in.n, r)
+		if ok && err == nil {
+			err = w.Write(r)
+		}
+		if err != nil {
+			return in.fail(err)
+		}
+		if !more {
+			break
+		}
+	}
+	return w.Flush()
+}
+
+type count struct {
+	Format format `json:"format"`
+}
+
+func (*count) check() error { return nil }
+
+func (c *count) run(t Task, out, _ io.Writer) error {
+	in, err := t.source(c.Format)
+	if err != nil {
+		return err
+	}
+	for _, err := range in.all() {
+		if err != nil {
+			return err
+		}
+	}
+	_, err = fmt.Fprintln(out, in.n)
+	return err
+}
+
+type distinct struct {
+	Format format `json:"format"`
+}
+
+func (*distinct) check() error { return nil }
+
+func (d *distinct) run(t Task, out, _ io.Writer) error {
+	var keys runs
+	return filter(t, d.Format, out, func(_ int64, r record.Record) (bool, bool, error) {
+		begins, err := keys.next(r.Key)
+		return begins, true, err
+	})
+}
+
+type sample struct {
+	Fraction *float64 `json:"fraction"`
+	Seed     uint64   `json:"seed"`
+	Format   format   `json:"format"`
+}
+
+func (s *sample) check() error {
+	if s.Fraction == nil || *s.Fraction < 0 || *s.Fraction > 1 {
+		return errors.New("fraction is the part of the records that is wanted, from 0 to 1")
+	}
+	return nil
+}
+
+func (s *sample) run(t Task, out, _ io.Writer) error {
+	dice := t.dice("sample", s.Seed)
+	const bits = 53 // that a float64 has
+	limit := uint64(*s.Fraction * (1 << bits))
+	return filter(t, s.Format, out, func(n int64, _ record.Record) (bool, bool, error) {
+		return dice.roll(n)>>(64-bits) < limit, true, nil
+	})
+}
+
+type number struct {
+	From int64 `json:"from"`
+}
+
+func (*number) check() error { return nil }
+
+func (z *number) run(t Task, out, _ io.Writer) error {
+	var before, own int64
+	if err := t.readBeside(format(record.Lines), func(s *source) (err error) {
+		before, own, err = counts(s, t)
+		return err
+	}); err != nil {
+		return err
+	}
+	in, err := t.source(format(record.Lines))
+	if err != nil {
+		return err
+	}
+	w := record.NewWriter(record.Lines, out)
+	var line, index []byte
+	for r, err := range in.all() {
+		if err != nil {
+			return err
+		}
+		line = joinLine(line[:0], r)
+		index = strconv.AppendInt(index[:0], z.From+before+in.n-1, 10)
+		if err := w.Write(record.Record{Key: index, Value: line}); err != nil {
+			return in.fail(err)
+		}
+	}
+	if in.n != own {
+		return fmt.Errorf("this task has %d records, and what stands beside counted %d: count the same input", in.n, own)
+	}
+	return w.Flush()
+}
+
+// joinLine appends the line of r, without its newline, to dst.
+func joinLine(dst []byte, r record.Record) []byte {
+	dst = record.Lines.Append(dst, r)
+	return dst[:len(dst)-1]
+}
+
+// counts adds up the counts of the tasks before this, and says its own.
+func counts(s *source, t Task) (before, own int64, err error) {
+	for r, err := range s.all() {
+		if err != nil {
+			return 0, 0, err
+		}
+		n, err := strconv.ParseInt(string(r.Key), 10, 64)
+		if err != nil || n < 0 || r.Value != nil {
+			return 0, 0, s.fail(fmt.Errorf("%.40q is no count of records: it is what the operation count gives", joinLine(nil, r)))
+		}
+		switch i := s.n - 1; {
+		case i < int64(t.Index):
+			before += n
+		case i == int64(t.Index):
+			own = n
+		}
+	}
+	if s.n != int64(t.Tasks) {
+		return 0, 0, fmt.Errorf("what stands beside has the counts of %d tasks, and this stage has %d", s.n, t.Tasks)
+	}
+	return before, own, nil
+}

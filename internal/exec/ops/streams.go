@@ -1,0 +1,106 @@
+package ops
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"iter"
+
+	"github.com/meshnode/meshnode/internal/exec/record"
+)
+
+// untilReader fails once ended does.
+type untilReader struct {
+	ended func() error
+	r     io.Reader
+}
+
+func (u untilReader) Read(p []byte) (int, error) {
+	if err := u.ended(); err != nil {
+		return 0, err
+	}
+	return u.r.Read(p)
+}
+
+// untilWriter fails once ended does.
+type untilWriter struct {
+	ended func() error
+	w     io.Writer
+}
+
+func (u untilWriter) Write(p []byte) (int, error) {
+	if err := u.ended(); err != nil {
+		return 0, err
+	}
+	return u.w.Write(p)
+}
+
+// source reads the records of a stream and counts them.
+type source struct {
+	name string // of the stream where there are several, else empty
+	in   *record.Reader
+	n    int64 // records read
+}
+
+func newSource(name string, f format, r io.Reader) *source {
+	return &source{name: name, in: record.NewReader(record.Format(f), r)}
+}
+
+// next returns the next record, valid until the next call, or io.EOF.
+func (s *source) next() (record.Record, error) {
+	r, err := s.in.Next()
+	if err == io.EOF { // a reader's own end is never wrapped
+		return r, err
+	}
+	s.n++
+	if err != nil {
+		return r, s.fail(err)
+	}
+	return r, nil
+}
+
+// all yields the records that are left, each valid until the next, and at last
+// the error if there is one.
+func (s *source) all() iter.Seq2[record.Record, error] {
+	return func(yield func(record.Record, error) bool) {
+		for {
+			r, err := s.next()
+			if err == io.EOF || !yield(r, err) || err != nil {
+				return
+			}
+		}
+	}
+}
+
+// fail says of err at which record it was.
+func (s *source) fail(err error) error {
+	if s.name == "" {
+		return fmt.Errorf("record %d: %w", s.n, err)
+	}
+	return fmt.Errorf("%s, record %d: %w", s.name, s.n, err)
+}
+
+// runs tells where the key of sorted records changes.
+type runs struct {
+	key    []byte
+	within bool
+}
+
+// same reports whether key is that of the run.
+func (r *runs) same(key []byte) bool { return bytes.Equal(r.key, key) }
+
+// next reports whether key is another than before. It fails where the keys do
+// not ascend.
+func (r *runs) next(key []byte) (begins bool, err error) {
+	if r.within {
+		switch c := bytes.Compare(r.key, key); {
+		case c == 0:
+			return false, nil
+		case c > 0:
+			return false, fmt.Errorf("the key %.40q behind %.40q: the input must be sorted by key", key, r.key)
+		}
+	}
+	r.within = true
+	r.key = append(r.key[:0], key...)
+	return true, nil
+}

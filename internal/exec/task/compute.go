@@ -1,0 +1,175 @@
+package task
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"io"
+	"iter"
+
+	"github.com/meshnode/meshnode/internal/exec/record"
+	"github.com/meshnode/meshnode/internal/exec/shuffle"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage"
+)
+
+// compute runs what the task reads through its steps, and stores what comes
+// out: as a file, or sorted and partitioned.
+func (t *running) compute(ctx context.Context) (Output, error) {
+	in, err := t.open(ctx)
+	if err != nil {
+		return Output{}, err
+	}
+	defer in.close()
+	if t.stage.Partitions == 0 {
+		return t.store(ctx, in)
+	}
+	deal, err := t.partitioner(ctx)
+	if err != nil {
+		return Output{}, err
+	}
+	cfg := t.shuffleConfig()
+	cfg.Partition = deal
+	sorter := shuffle.NewSorter(t.r.scratch, cfg)
+	defer sorter.Close() // its scratch has no name: nothing can stay
+	if err := t.steps(ctx, in, sorter); err != nil {
+		return Output{}, err
+	}
+	return t.shuffle(ctx, in.from, sorter.Partitions())
+}
+
+// shuffleConfig is how the stage's records are framed and sorted.
+func (t *running) shuffleConfig() shuffle.Config {
+	return shuffle.Config{
+		Format: formatOf(t.stage), Partitions: t.stage.Partitions, Unsorted: t.stage.By == protocol.ByTurns, Memory: t.sortMemory(),
+	}
+}
+
+func formatOf(s *protocol.Stage) record.Format {
+	if s.Pairs {
+		return record.Pairs
+	}
+	return record.Lines
+}
+
+// store stores what the steps print as a file.
+func (t *running) store(ctx context.Context, in *intake) (Output, error) {
+	up := t.newUpload(ctx)
+	defer up.abort()
+	to := &lastLine{w: up}
+	if err := t.steps(ctx, in, to); err != nil {
+		return Output{}, err
+	}
+	if t.isFollowed() {
+		if err := to.end(); err != nil {
+			return Output{}, err
+		}
+	}
+	root, size, err := up.result()
+	return Output{Result: root, Size: size}, err
+}
+
+// shuffle stores the sorted records of each partition, through the combiner if
+// there is one, as one file and the document that says where each begins.
+func (t *running) shuffle(ctx context.Context, from reads, parts iter.Seq2[int, io.Reader]) (Output, error) {
+	file := storage.NewPartitions(ctx, t.put, t.w.Manifest.Sums())
+	defer file.Close()
+	pack := newPacker(t.stage.Packed)
+	for p, records := range parts {
+		if err := ctx.Err(); err != nil {
+			return Output{}, err
+		}
+		raw := &counter{w: pack.begin(stored{file})}
+		from.Partition = p
+		err := t.partition(ctx, from, records, raw)
+		if err := errors.Join(err, pack.end(raw.n > 0)); err != nil {
+			return Output{}, err
+		}
+		file.End()
+	}
+	doc, err := file.Finish()
+	if err != nil {
+		return Output{}, storing(err)
+	}
+	result, _, err := storage.PutDoc(ctx, t.put, doc)
+	return Output{Result: result, Size: doc.Size()}, err
+}
+
+// partition writes the sorted records of one partition, which from names, to w.
+func (t *running) partition(ctx context.Context, from reads, records io.Reader, w io.Writer) error {
+	if t.stage.Combine == nil {
+		_, err := io.CopyBuffer(w, records, make([]byte, programBuffer))
+		return err
+	}
+	const role = "the combiner"
+	buffered := bufio.NewWriterSize(w, programBuffer)
+	check, err := shuffle.NewChecker(buffered, t.shuffleConfig(), from.Partition)
+	if err != nil {
+		return failedIn(role, err)
+	}
+	// It may print its keys in any order, as awk's for (k in sums) does.
+	cfg := t.shuffleConfig()
+	cfg.Partitions = 1
+	sorter := shuffle.NewSorter(t.r.scratch, cfg)
+	defer sorter.Close() // its scratch has no name: nothing can stay
+	if err := t.program(ctx, role, t.stage.Combine, from, []io.Reader{records}, sorter); err != nil {
+		return err
+	}
+	for _, sorted := range sorter.Partitions() {
+		if _, err = io.CopyBuffer(check, sorted, make([]byte, programBuffer)); err == nil {
+			err = errors.Join(check.Close(), buffered.Flush())
+		}
+	}
+	if err != nil {
+		return failedIn(role, err)
+	}
+	return nil
+}
+
+// merge merges the shuffle files of its inputs, partition by partition.
+func (t *running) merge(ctx context.Context) (Output, error) {
+	list := t.list[0]
+	docs, err := t.documents(ctx, list)
+	if err != nil {
+		return Output{}, err
+	}
+	pieces := make([]piece, 0, len(docs)*t.stage.Partitions)
+	for p := range t.stage.Partitions {
+		for i, doc := range docs {
+			pieces = append(pieces, pieceOf(list[i], doc, p))
+		}
+	}
+	s, err := t.spool(ctx, pieces)
+	if err != nil {
+		return Output{}, err
+	}
+	defer s.Close() // it has no name: nothing can stay
+	from := reads{Inputs: cidsOf(t.list)}
+	return t.shuffle(ctx, from, func(yield func(int, io.Reader) bool) {
+		n := len(docs)
+		for p := range t.stage.Partitions {
+			m, err := t.merger(s.readers(p*n, (p+1)*n))
+			if err != nil {
+				yield(p, failing{err})
+				return
+			}
+			more := yield(p, m)
+			_ = m.Close() // its scratch has no name: nothing can stay
+			if !more {
+				return
+			}
+		}
+	})
+}
+
+// counter counts what passes.
+type counter struct {
+	w io.Writer
+	n int64
+}
+
+func (c *counter) Write(p []byte) (int, error) {
+	n, err := c.w.Write(p)
+	c.n += int64(n)
+	return n, err
+}

@@ -1,0 +1,252 @@
+package task
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/meshnode/meshnode/internal/exec/guest"
+	_ "github.com/meshnode/meshnode/internal/testkit/needs/needstest"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+func op(name, args string) *protocol.Program {
+	return &protocol.Program{Kind: protocol.Builtin, Func: name, Args: []byte(args)}
+}
+
+// flow makes a job of stages that read each other as they say, over files that
+// the stages without From read.
+func (b *blocks) flow(t fataler, files []string, size int64, stages ...protocol.Stage) *protocol.Manifest {
+	t.Helper()
+	m := b.job(t, files, size, protocol.Stage{Kind: protocol.MapStage})
+	table, tasks := m.Stages[0].Splits, m.Stages[0].Tasks
+	for i := range stages {
+		s := &stages[i]
+		list := 0
+		for _, from := range s.From {
+			list += stages[from].Tasks
+		}
+		switch {
+		case len(s.From) == 0:
+			s.Kind, s.Splits, s.Tasks = protocol.MapStage, table, tasks
+		case s.Kind == protocol.ReduceStage:
+			s.Tasks = stages[s.From[0]].Partitions
+		case s.Kind == protocol.ZipStage:
+			s.Tasks = stages[s.From[0]].Tasks
+		case s.Kind == protocol.ConcatStage:
+			s.Tasks = 1
+		default:
+			s.Kind, s.Width = protocol.MapStage, max(1, s.Width)
+			s.Tasks = (list + s.Width - 1) / s.Width
+		}
+	}
+	last := len(stages) - 1
+	m.Stages = append(stages, protocol.Stage{Kind: protocol.ConcatStage, From: []int{last}, Tasks: 1})
+	return m
+}
+
+// TestTotalSort samples, splits and sorts lines: whatever the sizes, packed or
+// not, it is what sorting all at once gives, ties in the order of the input.
+func TestTotalSort(t *testing.T) {
+	dir := t.TempDir()
+	rapid.Check(t, func(t *rapid.T) {
+		line := rapid.StringMatching(`[ab]{0,2}\x00?\xff?[0-9]{0,3}`)
+		lines := rapid.SliceOfN(line, 0, 200).Draw(t, "lines")
+		if rapid.IntRange(0, 3).Draw(t, "heavy") == 0 {
+			lines = append(lines, slices.Repeat([]string{"b heavy"}, 300)...)
+		}
+		parts := rapid.IntRange(1, 6).Draw(t, "partitions")
+		by := rapid.SampledFrom([]protocol.Partitioner{protocol.ByRange, protocol.BySpread}).Draw(t, "by")
+		packed := rapid.Bool().Draw(t, "packed")
+		b := newBlocks()
+		r := NewRunner(Config{Store: b, Inputs: b, Dir: dir, SortMemory: rapid.Int64Range(1, 1<<22).Draw(t, "memory")})
+		keys := op("keys", `{"options": ["-s", "-k1.1,1.2"]}`)
+		m := b.flow(t, []string{strings.Join(lines, "\n")}, rapid.Int64Range(5, 500).Draw(t, "split"),
+			protocol.Stage{Pairs: true, Steps: steps(keys, op("pick", `{"max": 10, "format": "pairs"}`))},
+			protocol.Stage{Pairs: true, From: []int{0}, Width: protocol.MaxInputs, Steps: steps(op("splitters", fmt.Sprintf(`{"partitions": %d, "format": "pairs"}`, parts)))},
+			protocol.Stage{Pairs: true, Packed: packed, Beside: []int{1}, Partitions: parts, By: by, Steps: steps(keys)},
+			protocol.Stage{Kind: protocol.ReduceStage, From: []int{2}, Steps: steps(op("values", `{}`))})
+		got := b.read(t, runAll(t, r, m).Result)
+		if n := len(lines); n > 0 && lines[n-1] == "" { // without a newline it is no line
+			lines = lines[:n-1]
+		}
+		slices.SortStableFunc(lines, func(a, b string) int { return strings.Compare(a[:min(2, len(a))], b[:min(2, len(b))]) })
+		want := strings.Join(lines, "\n")
+		if len(lines) > 0 {
+			want += "\n"
+		}
+		if got != want {
+			t.Fatalf("got %q\nwant %q", got, want)
+		}
+	})
+}
+
+// TestSideBySide joins two shuffles, zips two stages, and reads one beside.
+func TestSideBySide(t *testing.T) {
+	b := newBlocks()
+	dir := t.TempDir()
+	both := func(ctx context.Context, in io.Reader, out, log io.Writer) error {
+		v := Of(ctx)
+		for i, s := range v.Streams {
+			text, err := io.ReadAll(s)
+			if err != nil {
+				return err
+			}
+			fmt.Fprintf(out, "%s %d of %d, stream %d: %q\n", v.Args, v.Index, v.Tasks, i, text)
+		}
+		beside, err := v.Beside(ctx, 0)
+		if err != nil {
+			return err
+		}
+		defer beside.Close()
+		text, err := io.ReadAll(beside)
+		fmt.Fprintf(out, "beside: %q\n", text)
+		if _, err := v.Beside(ctx, 1); err == nil {
+			return fmt.Errorf("a second stage beside")
+		}
+		return err
+	}
+	r := NewRunner(Config{Store: b, Inputs: b, Dir: dir, Funcs: map[string]Func{"both": both}})
+	m := b.flow(t, []string{"b\t1\na\t2\n", "a\t3\nc\t4"}, 8,
+		protocol.Stage{},
+		protocol.Stage{Kind: protocol.ZipStage, From: []int{0, 0}, Beside: []int{0}, Steps: steps(&protocol.Program{Kind: protocol.Func, Func: "both", Args: []byte("zip")})})
+	want := `zip 0 of 2, stream 0: "b\t1\na\t2\n"
+zip 0 of 2, stream 1: "b\t1\na\t2\n"
+beside: "b\t1\na\t2\na\t3\nc\t4\n"
+zip 1 of 2, stream 0: "a\t3\nc\t4\n"
+zip 1 of 2, stream 1: "a\t3\nc\t4\n"
+beside: "b\t1\na\t2\na\t3\nc\t4\n"
+`
+	if got := b.read(t, runAll(t, r, m).Result); got != want {
+		t.Errorf("got %s", got)
+	}
+	m = b.flow(t, []string{"b\t1\na\t2\n", "a\t3\nc\t4"}, 8,
+		protocol.Stage{Partitions: 2},
+		protocol.Stage{Partitions: 2},
+		protocol.Stage{Kind: protocol.ReduceStage, From: []int{0, 1}, Steps: steps(op("join", `{}`))})
+	joined := strings.Split(strings.TrimSpace(b.read(t, runAll(t, r, m).Result)), "\n")
+	slices.Sort(joined)
+	if got := strings.Join(joined, " "); got != "a\t2\t2 a\t2\t3 a\t3\t2 a\t3\t3 b\t1\t1 c\t4\t4" {
+		t.Errorf("joined to %q", got)
+	}
+	noScratch(t, dir)
+}
+
+// TestStepsRunOneBehindAnother: a step that stops reading does not end those
+// before it, one that fails ends all, and a guest waits for a guest before it.
+func TestStepsRunOneBehindAnother(t *testing.T) {
+	b := newBlocks()
+	dir := t.TempDir()
+	var wrote int
+	funcs := map[string]Func{
+		"many": func(_ context.Context, in io.Reader, out, _ io.Writer) error {
+			for i := range 100_000 {
+				if _, err := fmt.Fprintln(out, i); err != nil {
+					return err
+				}
+				wrote = i
+			}
+			return nil
+		},
+		"first": func(_ context.Context, in io.Reader, out, _ io.Writer) error {
+			line, err := bufio.NewReader(in).ReadString('\n')
+			fmt.Fprint(out, line)
+			return err
+		},
+		"fails": func(context.Context, io.Reader, io.Writer, io.Writer) error { return fmt.Errorf("no luck") },
+	}
+	guests := &turnGuests{}
+	r := NewRunner(Config{Store: b, Inputs: b, Dir: dir, Funcs: funcs, Guests: guests})
+	run := func(programs ...*protocol.Program) (string, error) {
+		m := b.flow(t, []string{"x\n"}, 10, protocol.Stage{Steps: steps(programs...)})
+		out, err := r.Run(t.Context(), Work{Manifest: m})
+		if err != nil {
+			return "", err
+		}
+		keep(t, r, out)
+		return b.read(t, out.Result), nil
+	}
+	if got, err := run(funcProgram("many"), op("cat", "{}"), funcProgram("first"), op("count", "{}")); got != "1\n" || err != nil || wrote != 99_999 {
+		t.Errorf("the first of many: %q, %v, after %d", got, err, wrote)
+	}
+	for _, order := range [][]*protocol.Program{
+		{funcProgram("fails"), op("cat", "{}"), op("count", "{}")},
+		{funcProgram("many"), funcProgram("fails"), op("cat", "{}")},
+		{funcProgram("many"), op("cat", "{}"), funcProgram("fails")},
+	} {
+		if _, err := run(order...); err == nil || !strings.Contains(err.Error(), "no luck") {
+			t.Errorf("steps of which one fails: %v", err)
+		}
+	}
+	guest := &protocol.Program{Kind: protocol.Exec, Command: "any"}
+	if got, err := run(guest, op("cat", "{}"), guest, guest); got != "x...\n" || err != nil || guests.most != 1 {
+		t.Errorf("three guests: %q, %v, %d at once", got, err, guests.most)
+	}
+	noScratch(t, dir)
+}
+
+// turnGuests adds a point to each line, and counts how many of it run at once.
+type turnGuests struct{ running, most int }
+
+func (g *turnGuests) Run(_ context.Context, r guest.Run) (guest.Report, error) {
+	g.running++
+	g.most = max(g.most, g.running)
+	defer func() { g.running-- }()
+	text, err := io.ReadAll(r.In)
+	if err == nil {
+		_, err = io.WriteString(r.Out, strings.ReplaceAll(string(text), "\n", ".\n"))
+	}
+	return guest.Report{}, err
+}
+
+// TestBesideIsAFile: a command finds what lies beside under the stage's name.
+func TestBesideIsAFile(t *testing.T) {
+	b := newBlocks()
+	seen := ""
+	r := NewRunner(Config{Store: b, Inputs: b, Dir: t.TempDir(), Guests: guestFunc(func(r guest.Run) error {
+		f := r.Program.Files[0]
+		text, err := os.ReadFile(f.Path)
+		seen = f.Name + ": " + string(text)
+		return err
+	})})
+	m := b.flow(t, []string{"a\nb\nc\n"}, 2, protocol.Stage{Name: "table"},
+		protocol.Stage{Beside: []int{0}, Steps: steps(&protocol.Program{Kind: protocol.Exec, Command: "any"})})
+	runAll(t, r, m)
+	if seen != "table: a\nb\nc\n" {
+		t.Errorf("saw %q", seen)
+	}
+}
+
+type guestFunc func(guest.Run) error
+
+func (f guestFunc) Run(_ context.Context, r guest.Run) (guest.Report, error) {
+	return guest.Report{}, f(r)
+}
+
+// TestCounters: lines of the known form count, also when they come in pieces.
+func TestCounters(t *testing.T) {
+	b := newBlocks()
+	text := "reporter:counter:words,long,2\nhello\nreporter:counter:words,long,3\r\nreporter:counter:a,b,-1\nreporter:counter:a,b,x\nreporter:counter:a,b\n"
+	counts := func(_ context.Context, _ io.Reader, _, log io.Writer) error {
+		for i := range text {
+			_, _ = io.WriteString(log, text[i:i+1])
+		}
+		return nil
+	}
+	r := NewRunner(Config{Store: b, Inputs: b, Dir: t.TempDir(), Funcs: map[string]Func{"counts": counts}})
+	out, err := r.Run(t.Context(), Work{Manifest: b.flow(t, []string{"x\n"}, 10, protocol.Stage{Steps: steps(funcProgram("counts"))})})
+	if err != nil || string(out.Log) != text {
+		t.Fatalf("log %q, %v", out.Log, err)
+	}
+	want := []protocol.Counter{{Group: "a", Name: "b", N: -1}, {Group: "words", Name: "long", N: 5}}
+	if !slices.Equal(out.Counters, want) {
+		t.Errorf("counted %v", out.Counters)
+	}
+}

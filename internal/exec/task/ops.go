@@ -1,0 +1,41 @@
+package task
+
+import (
+	"context"
+	"io"
+
+	"github.com/meshnode/meshnode/internal/exec/ops"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// operation is a built-in operation as a function.
+func (t *running) operation(p *protocol.Program, from reads, streams []io.Reader) Func {
+	return func(ctx context.Context, _ io.Reader, out, log io.Writer) error {
+		task := ops.Task{
+			Index: t.w.Task.Index, Tasks: t.stage.Tasks, Seed: seed(p, from),
+			Streams: streams, Memory: t.sortMemory(), Dir: t.r.scratch,
+		}
+		for i := range t.besideSteps() {
+			task.Beside = append(task.Beside, func() (io.ReadCloser, error) { return t.besideReader(ctx, i) })
+		}
+		return ops.Run(ctx, p.Func, p.Args, task, out, log)
+	}
+}
+
+// besideSteps is how many of the stages that lie beside are for the steps: what splits
+// the result by range reads the last.
+func (t *running) besideSteps() int {
+	if t.stage.By == protocol.ByRange || t.stage.By == protocol.BySpread {
+		return len(t.beside) - 1
+	}
+	return len(t.beside)
+}
+
+// readSplitters reads the splitters of partitions.
+func readSplitters(r io.Reader, partitions int) ([][]byte, error) {
+	splitters, err := ops.ReadSplitters(r)
+	if err == nil && len(splitters) >= partitions {
+		return nil, errSplitters
+	}
+	return splitters, err
+}

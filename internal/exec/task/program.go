@@ -1,0 +1,184 @@
+package task
+
+import (
+	"bufio"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/meshnode/meshnode/internal/exec/guest"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// programBuffer collects small reads and writes between programs and the rest, and
+// leastBuffer those of a task that reads little.
+const (
+	programBuffer = 64 << 10
+	leastBuffer   = 256
+)
+
+// inputBuffer is how much a program's input is buffered: no more than a split has, since
+// thousands of small tasks would else spend their time on clearing memory.
+func (t *running) inputBuffer() int {
+	size := int64(0)
+	for _, r := range t.split.Ranges {
+		size += r.Length
+	}
+	if size == 0 {
+		return programBuffer
+	}
+	return int(min(max(size, leastBuffer), programBuffer))
+}
+
+// errNoGuests is for a node that was configured without a pool.
+var errNoGuests = errors.New("this node runs neither wasm modules nor commands")
+
+// reads says what a run of a program reads. Runs of one program that read the
+// same get the same seed, in any job.
+type reads struct {
+	_         struct{} `cbor:",toarray"`
+	Ranges    []protocol.Range
+	Inputs    []protocol.CID
+	Partition int
+}
+
+func seed(p *protocol.Program, from reads) [32]byte {
+	return sha256.Sum256(append(protocol.Encode(p), protocol.Encode(from)...))
+}
+
+// program runs p over what it reads; one that reads a single stream is not run
+// where that is empty. Role says which of the task's programs it is, "" for its
+// main one.
+func (t *running) program(ctx context.Context, role string, p *protocol.Program, from reads, streams []io.Reader, out io.Writer) error {
+	sink := &faultWriter{w: out}
+	sources := make([]*faultReader, len(streams))
+	streams = slices.Clone(streams)
+	for i, r := range streams {
+		sources[i] = &faultReader{r: r}
+		streams[i] = sources[i]
+	}
+	if !takesStreams(p) {
+		sources = []*faultReader{{r: io.MultiReader(streams...)}}
+		buffered := bufio.NewReaderSize(sources[0], t.inputBuffer())
+		if _, err := buffered.Peek(1); err != nil {
+			if errors.Is(err, io.EOF) && sources[0].err == nil {
+				return nil
+			}
+			return failedIn(role, err)
+		}
+		streams = []io.Reader{t.keyed(p, buffered)}
+	}
+	log, err := t.start(ctx, p, from, streams, sink)
+	_, _ = t.log.Write(log) // it never fails
+	for _, source := range sources {
+		if source.err != nil {
+			return failedIn(role, source.err) // whatever the program made of a cut input
+		}
+	}
+	switch {
+	case sink.err != nil:
+		return failedIn(role, sink.err)
+	case err != nil:
+		return failedIn(role, err)
+	}
+	return nil
+}
+
+// start runs p by its kind and returns its log.
+func (t *running) start(ctx context.Context, p *protocol.Program, from reads, streams []io.Reader, out io.Writer) ([]byte, error) {
+	switch p.Kind {
+	case protocol.Func:
+		f, ok := t.r.cfg.Funcs[p.Func]
+		if !ok {
+			return nil, &guest.Error{Kind: protocol.FailLoad, Text: fmt.Sprintf("the function %q is not registered on this node", p.Func)}
+		}
+		ctx = withInvocation(ctx, &Invocation{Args: p.Args, Index: t.w.Task.Index, Tasks: t.stage.Tasks, Streams: streams, t: t})
+		return runFunc(ctx, &t.r.strays, p.Func, f, t.w.Manifest.Limits, t.listener(), streams[0], out)
+	case protocol.Builtin:
+		return runFunc(ctx, &t.r.strays, p.Func, t.operation(p, from, streams), t.w.Manifest.Limits, t.listener(), streams[0], out)
+	}
+	if t.r.cfg.Guests == nil {
+		return nil, errNoGuests
+	}
+	program, release, err := t.prepare(ctx, p)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	env, in, done, err := t.localized(p, t.env(), streams[0])
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	if p.Kind == protocol.Exec && t.w.Manifest.Streaming() {
+		asStreaming(&program)
+		env = WithHome(env)
+	}
+	report, err := t.r.cfg.Guests.Run(ctx, guest.Run{
+		Program: program,
+		Limits:  t.w.Manifest.Limits,
+		Seed:    seed(p, from),
+		Env:     env,
+		In:      in,
+		Out:     out,
+		Err:     t.listener(),
+	})
+	if report.FailedCommands > 0 {
+		t.counters.note(protocol.FailedCommands(report.FailedCommands))
+	}
+	return report.Log, err
+}
+
+// listener is told of what one of the task's programs writes to standard error, as it comes.
+func (t *running) listener() io.Writer {
+	if t.w.Voice == nil {
+		return t.counters.listen()
+	}
+	return io.MultiWriter(t.counters.listen(), t.w.Voice)
+}
+
+// prepare brings the program's module and files to this disk, where they stay
+// until release is called.
+func (t *running) prepare(ctx context.Context, p *protocol.Program) (guest.Program, func(), error) {
+	out := guest.Program{Kind: p.Kind, Command: p.Command, Errands: p.Errands}
+	var releases []func()
+	release := func() {
+		for _, r := range releases {
+			r()
+		}
+	}
+	fetch := func(c *cache, name protocol.CID) (string, error) {
+		path, done, err := c.fetch(ctx, t.get, name)
+		if err == nil {
+			releases = append(releases, done)
+		}
+		return path, err
+	}
+	var err error
+	if p.Kind == protocol.Wasm {
+		if out.Module, err = fetch(t.r.modules, p.Module); err != nil {
+			release()
+			return out, nil, err
+		}
+	}
+	for i := range t.beside {
+		path, done, err := t.besidePath(ctx, i)
+		if err != nil {
+			release()
+			return out, nil, err
+		}
+		releases = append(releases, done)
+		out.Files = append(out.Files, guest.File{Name: t.w.Manifest.Stages[t.stage.Beside[i]].Name, Path: path})
+	}
+	files, done, err := t.r.lay(ctx, t.get, p.Files)
+	if err != nil {
+		release()
+		return out, nil, err
+	}
+	releases = append(releases, done)
+	out.Files = append(out.Files, files...)
+	return out, release, nil
+}

@@ -1,0 +1,250 @@
+package task
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/meshnode/meshnode/internal/exec/shuffle"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage"
+)
+
+// intake is what the first step of a task reads.
+type intake struct {
+	streams []io.Reader // one, or one for each stage that is read side by side
+	from    reads
+	closers []io.Closer
+}
+
+func (in *intake) close() {
+	for _, c := range in.closers {
+		_ = c.Close() // what was read is read, and scratch has no name
+	}
+}
+
+// open opens what the task reads: a split, results one after another or side by
+// side, or one partition of all of them, merged.
+func (t *running) open(ctx context.Context) (*intake, error) {
+	in := &intake{}
+	var err error
+	switch {
+	case t.stage.IsSource():
+		err = t.openSplit(ctx, in)
+	case t.stage.Kind == protocol.ReduceStage:
+		err = t.openPartition(ctx, in)
+	default:
+		in.from.Inputs = cidsOf(t.list)
+		for i, list := range t.list {
+			in.streams = append(in.streams, t.files(ctx, t.spans[i].Stage, list))
+		}
+		if t.stage.Kind == protocol.MapStage {
+			in.streams = []io.Reader{io.MultiReader(in.streams...)}
+		}
+	}
+	in.from.Inputs = append(in.from.Inputs, cidsOf(t.beside)...)
+	if err != nil {
+		in.close()
+		return nil, err
+	}
+	return in, nil
+}
+
+func (t *running) openSplit(ctx context.Context, in *intake) error {
+	table := t.stage.Splits
+	split, err := t.r.splits.Find(ctx, t.get, table, t.w.Task.Index)
+	if err != nil {
+		return t.get.failure(table, err)
+	}
+	if files := smallFiles(split.Ranges); len(files) > 1 { // one by one they would cost a round trip each
+		t.r.cfg.Inputs.Prefetch(ctx, files, t.w.Inputs)
+	}
+	root := table // to name where a malformed file has no name of its own
+	if len(split.Ranges) > 0 {
+		root = split.Ranges[0].File
+	}
+	in.from.Ranges = split.Ranges
+	t.split = split
+	r := t.r.splits.Open(ctx, t.get, split)
+	in.closers = append(in.closers, r)
+	in.streams = []io.Reader{inputReader{r: r, failure: func(err error) error { return t.get.failure(root, err) }}}
+	return nil
+}
+
+// smallFiles are the files of a split that are one block each: to ask for
+// them one by one would cost a round trip each.
+func smallFiles(ranges []protocol.Range) []protocol.CID {
+	var out []protocol.CID
+	for _, r := range ranges {
+		if r.File.Codec() == protocol.CodecRaw {
+			out = append(out, r.File)
+		}
+	}
+	return out
+}
+
+// openPartition merges one partition of all shuffle files of the list, or, for a
+// step that reads several streams, of each stage's by themselves.
+func (t *running) openPartition(ctx context.Context, in *intake) error {
+	p := t.w.Task.Index
+	in.from.Inputs, in.from.Partition = cidsOf(t.list), p
+	var pieces []piece
+	var ends []int // of each stage's pieces
+	for _, list := range t.list {
+		docs, err := t.documents(ctx, list)
+		if err != nil {
+			return err
+		}
+		for i, doc := range docs {
+			pieces = append(pieces, pieceOf(list[i], doc, p))
+		}
+		ends = append(ends, len(pieces))
+	}
+	if len(t.stage.Steps) == 0 || !takesStreams(&t.stage.Steps[0]) {
+		ends = []int{len(pieces)}
+	}
+	s, err := t.spool(ctx, pieces)
+	if err != nil {
+		return err
+	}
+	in.closers = append(in.closers, s)
+	begin := 0
+	for _, end := range ends {
+		m, err := t.merger(s.readers(begin, end))
+		if err != nil {
+			return err
+		}
+		in.closers, in.streams = append(in.closers, m), append(in.streams, m)
+		begin = end
+	}
+	return nil
+}
+
+// merger merges sorted partitions of the stages that are read.
+func (t *running) merger(sources []io.Reader) (io.ReadCloser, error) {
+	from := &t.w.Manifest.Stages[t.stage.From[0]]
+	if from.By == protocol.ByTurns {
+		return io.NopCloser(shuffle.Concat(formatOf(from), sources)), nil
+	}
+	return shuffle.NewMerger(t.r.scratch, formatOf(from), sources)
+}
+
+// files reads results of a stage one after another, each opened when its turn
+// comes.
+func (t *running) files(ctx context.Context, stage int, list []protocol.Input) io.Reader {
+	t.r.cfg.Inputs.Prefetch(ctx, cidsOf([][]protocol.Input{list}), list)
+	return &fileReader{ctx: ctx, t: t, todo: list, lines: !t.w.Manifest.Stages[stage].Pairs}
+}
+
+// fileReader reads results one after another. Where they are lines, one that does
+// not end in a newline gets it, so that two records never run together.
+type fileReader struct {
+	ctx   context.Context // io.Reader has no room for one
+	t     *running
+	todo  []protocol.Input
+	lines bool
+
+	file *storage.File
+	last byte
+}
+
+func (f *fileReader) Read(p []byte) (int, error) {
+	for len(p) > 0 {
+		if f.file == nil {
+			if len(f.todo) == 0 {
+				return 0, io.EOF
+			}
+			file, err := storage.NewFile(f.ctx, f.t.get, f.todo[0].CID)
+			if err != nil {
+				return 0, f.failure(err)
+			}
+			file.ReadAheadUntil(file.Size())
+			f.file, f.last = file, '\n'
+		}
+		n, err := f.file.Read(p)
+		switch {
+		case n > 0:
+			f.last = p[n-1]
+			return n, nil
+		case err != nil && err != io.EOF: // readers end with io.EOF itself
+			return 0, f.failure(err)
+		case err == io.EOF:
+			f.file, f.todo = nil, f.todo[1:]
+			if f.lines && f.last != '\n' {
+				p[0] = '\n'
+				return 1, nil
+			}
+		}
+	}
+	return 0, nil
+}
+
+func (f *fileReader) failure(err error) error { return f.t.get.failure(f.todo[0].CID, err) }
+
+// besideReader reads what lies beside: all results of one stage.
+func (t *running) besideReader(ctx context.Context, i int) (io.ReadCloser, error) {
+	if i < 0 || i >= len(t.beside) {
+		return nil, fmt.Errorf("there are %d stages beside this one, and number %d was asked for", len(t.beside), i)
+	}
+	return io.NopCloser(t.files(ctx, t.stage.Beside[i], t.beside[i])), nil
+}
+
+// besidePath lays all results of a stage beside into one file on this disk, which
+// stays there until release is called.
+func (t *running) besidePath(ctx context.Context, i int) (path string, release func(), err error) {
+	root, err := t.joined(ctx, t.beside[i])
+	if err != nil {
+		return "", nil, err
+	}
+	return t.r.files.fetch(ctx, t.get, root)
+}
+
+// joined is one file of several.
+func (t *running) joined(ctx context.Context, list []protocol.Input) (protocol.CID, error) {
+	parts, err := t.parts(ctx, list)
+	if err != nil {
+		return "", err
+	}
+	root, _, err := storage.Concat(ctx, t.put, parts)
+	if err != nil {
+		return "", fmt.Errorf("joining %d files: %w", len(parts), err)
+	}
+	return root, nil
+}
+
+// partitioner deals what the task gives among its partitions.
+func (t *running) partitioner(ctx context.Context) (shuffle.Partitioner, error) {
+	switch t.stage.By {
+	case protocol.ByHash:
+		return shuffle.Hash{}, nil
+	case protocol.ByTurns:
+		return shuffle.Deal{Task: t.w.Task.Index}, nil
+	}
+	r, err := t.besideReader(ctx, len(t.beside)-1)
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	splitters, err := readSplitters(r, t.stage.Partitions)
+	if err != nil {
+		return nil, err
+	}
+	if t.stage.By == protocol.BySpread {
+		return shuffle.NewSpread(splitters, t.w.Task.Index, t.stage.Tasks)
+	}
+	return shuffle.NewRange(splitters)
+}
+
+// errSplitters is for splitters that are none: a fault of the job's own stages.
+var errSplitters = errors.New("what lies beside are not splitters of the partitions")
+
+func cidsOf(lists [][]protocol.Input) []protocol.CID {
+	var out []protocol.CID
+	for _, list := range lists {
+		for _, in := range list {
+			out = append(out, in.CID)
+		}
+	}
+	return out
+}

@@ -1,0 +1,31 @@
+package flow
+
+import (
+	"github.com/meshnode/meshnode/internal/exec/sortkey"
+	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// Top is the first n lines in the order of options of sort(1): each task gives its
+// own first, and a tree merges them. It fails as sortkey.Parse does.
+func Top(name string, source node.StageSpec, options []string, n int64) ([]node.StageSpec, error) {
+	order, err := sortkey.Parse(options)
+	if err != nil {
+		return nil, err
+	}
+	deal := dealt(source, name, 1, Op("keys", lineKeys{Options: options, Bare: true}))
+	deal.Pairs, deal.Combine = true, op("head", head{N: n, Format: pairs})
+	steps := []node.ProgramSpec{Op("head", head{N: n, Format: pairs}), Op("values", values{Bare: true})}
+	if order.Unique() { // the first n records may all be one
+		deal.Combine = op("distinct", framed{pairs})
+		steps = append([]node.ProgramSpec{Op("distinct", framed{pairs})}, steps...)
+	}
+	return []node.StageSpec{deal, gathered(name, []node.StageSpec{deal}, steps...)}, nil
+}
+
+// Head is the first n lines in the order in which they stand.
+func Head(name string, source node.StageSpec, n int64) []node.StageSpec {
+	deal := dealt(source, name, 1, Op("head", head{N: n}))
+	deal.By = protocol.ByTurns
+	return []node.StageSpec{deal, gathered(name, []node.StageSpec{deal}, Op("head", head{N: n}))}
+}

@@ -1,0 +1,50 @@
+package flow_test
+
+import (
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/meshnode/meshnode/internal/exec/sortkey"
+	"github.com/meshnode/meshnode/internal/frontend/flow"
+	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/testnet"
+)
+
+// TestSortTellsWhatNodesRead holds that each record is counted where it is dealt out, and
+// where it is merged, and that this is no counter of a program's.
+func TestSortTellsWhatNodesRead(t *testing.T) {
+	const size = 100 * 20_000
+	data, path := make([]byte, size), filepath.Join(t.TempDir(), "records")
+	_, _ = rand.NewChaCha8([32]byte{}).Read(data)
+	if err := os.WriteFile(path, data, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	stages, err := flow.SortFixed(flow.Sorting{Name: "sort", Source: node.StageSpec{Inputs: []string{path}}, Partitions: 1}, sortkey.Fixed{Size: 100, Length: 10})
+	if err != nil {
+		t.Fatal(err)
+	}
+	testnet.Simulate(t, testnet.Config{Nodes: 3}, func(t *testing.T, net *testnet.Net) {
+		ctx, n := t.Context(), net.Node(0)
+		job, err := n.Submit(ctx, node.JobSpec{Stages: stages, Split: size / 8}, nil)
+		if err == nil {
+			_, err = n.Wait(ctx, job, nil)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		e, err := net.Node(1).Explain(ctx, job, nil)
+		read := int64(0)
+		for _, w := range e.Workers {
+			read += w.Read
+		}
+		const framed = size * 115 / 100 // with its key and their lengths before it
+		if err != nil || read < 2*size || read > size+framed {
+			t.Errorf("%d bytes are read to sort %d: %+v, %v", read, size, e.Workers, err)
+		}
+		if counters, err := n.Counters(ctx, job); err != nil || len(counters) > 0 {
+			t.Errorf("counters %v, %v", counters, err)
+		}
+	})
+}

@@ -1,0 +1,160 @@
+package jobfile
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/meshnode/meshnode/internal/exec/sortkey"
+	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// form is what records look like.
+type form int
+
+const (
+	lines form = iota
+	pairs      // length-prefixed, as package record has them
+	fixed      // binary, all of one size
+	whole      // files
+)
+
+// formatNames are those of in:.
+var formatNames = []string{"lines", "whole", "csv", "jsonl", "fixed"}
+
+// input is what a stage reads from outside of the job.
+type input struct {
+	node *yaml.Node
+	// instead says that the paths are those of Options.
+	instead bool
+	paths   []string
+	form    form
+	record  int64  // bytes of each, where form is fixed
+	steps   []step // that make lines of it
+	split   int64
+	sample  int64
+	bytes   int64 // of it all, as far as known
+}
+
+// input reads what in: names, or the paths that stand in its place. It is nil
+// where there is neither.
+func (r *reader) input(n *yaml.Node, instead []string) *input {
+	if n == nil && len(instead) == 0 {
+		return nil
+	}
+	in := &input{node: n}
+	paths := func(n *yaml.Node) {
+		if len(instead) == 0 { // else they need not be here
+			r.paths(in, n)
+		}
+	}
+	switch {
+	case n == nil:
+		in.node = &yaml.Node{Line: 1, Column: 1}
+	case follow(n).Kind == yaml.MappingNode:
+		seen := r.mapping(n, "in", []field{
+			{"paths", paths},
+			{"format", func(n *yaml.Node) { r.format(in, n) }},
+			{"split", func(n *yaml.Node) { in.split = r.size(n, "split") }},
+			{"sample", func(n *yaml.Node) { in.sample = r.size(n, "sample") }},
+		}, inAdvice)
+		if seen["paths"] == nil {
+			r.fail(n, "in lacks paths: files, folders, patterns or CIDs to read")
+		}
+	default:
+		paths(n)
+	}
+	if len(instead) > 0 {
+		in.paths, in.bytes, in.instead = instead, 0, true
+		for _, path := range instead {
+			r.weigh(in, path)
+		}
+	}
+	if in.form == whole && in.split == 0 {
+		in.split = 1 // one file a task: programs see where it begins and ends
+	}
+	return in
+}
+
+func inAdvice(name string) string {
+	if slices.Contains(formatNames, name) {
+		return "say format: " + name
+	}
+	return ""
+}
+
+// paths reads paths, patterns and CIDs, and paths of the shared tree, which the node knows.
+func (r *reader) paths(in *input, n *yaml.Node) {
+	for _, i := range r.list(n, "in") {
+		if strings.HasPrefix(i.text, node.TreePrefix) {
+			in.paths = append(in.paths, i.text)
+			continue
+		}
+		if _, err := protocol.ParseCID(i.text); err == nil {
+			if _, err := r.disk.Size(r.path(i.text)); err != nil {
+				in.paths = append(in.paths, i.text)
+				continue
+			}
+		}
+		for _, path := range r.expand(i, "in") {
+			in.paths = append(in.paths, path)
+			r.weigh(in, path)
+		}
+	}
+	if len(in.paths) > protocol.MaxInputs {
+		r.fail(n, "in names %d paths, at most %d: name their folder, which means every file under it", len(in.paths), protocol.MaxInputs)
+	}
+}
+
+func (r *reader) weigh(in *input, path string) {
+	if size, err := r.disk.Size(path); err == nil {
+		in.bytes += size
+	}
+}
+
+// format reads how inputs are framed: a word, or a mapping of one to its options.
+func (r *reader) format(in *input, n *yaml.Node) {
+	v := follow(n)
+	if v.Kind != yaml.MappingNode {
+		text, ok := r.text(n, "format")
+		if ok {
+			name, size, _ := strings.Cut(text, " ")
+			r.formatOf(in, n, name, &yaml.Node{Kind: yaml.ScalarNode, Value: size, Line: n.Line, Column: n.Column}, size != "")
+		}
+		return
+	}
+	if len(v.Content) != 2 {
+		r.fail(n, "format is one of %s, with its options or without", strings.Join(formatNames, ", "))
+		return
+	}
+	r.formatOf(in, v.Content[0], follow(v.Content[0]).Value, v.Content[1], true)
+}
+
+func (r *reader) formatOf(in *input, at *yaml.Node, name string, options *yaml.Node, given bool) {
+	switch name {
+	case "csv":
+		in.steps = []step{r.step(at, "csv", options)}
+	case "jsonl":
+		if given { // else its lines stay as they are
+			in.steps = []step{r.step(at, "json", options)}
+		}
+	case "fixed":
+		if !given {
+			r.fail(at, "format: fixed lacks the bytes of a record, as in: format: fixed 100")
+			return
+		}
+		in.form, in.record = fixed, r.number(options, "the size of a record", 1, sortkey.MaxSize)
+	case "lines", "whole":
+		if given && !isNull(options) && options.Value != "" {
+			r.fail(options, "format: %s has no options", name)
+		}
+		if name == "whole" {
+			in.form = whole
+		}
+	default:
+		r.fail(at, "format is one of %s, not %.60s: %s", strings.Join(formatNames, ", "), strconv.Quote(name), suggest(name, formatNames))
+	}
+}

@@ -1,0 +1,202 @@
+package jobfile
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/meshnode/meshnode/internal/exec/ops"
+	"github.com/meshnode/meshnode/internal/frontend/flow"
+	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// operations is a built-in operation over what the stage reads.
+type operations struct {
+	op     node.ProgramSpec
+	in     form
+	out    form
+	beside bool // it reads the one stage that lies beside
+}
+
+func (v *operations) takes() []form { return []form{v.in} }
+
+func (v *operations) lay(c *compiler, p *pipe, _ string) error {
+	if v.beside {
+		if len(c.of.beside) != 1 {
+			return fmt.Errorf("it reads the whole of one other stage: name that in beside: of the stage %s", c.of.name)
+		}
+		if len(p.spec.Beside) > 0 {
+			c.cut(p)
+		}
+		p.spec.Beside, p.alone = []string{c.of.beside[0].text}, true
+	}
+	p.form = v.out
+	return c.operation(p, v.op)
+}
+
+// checkOp holds that an operation takes its arguments.
+func (r *reader) checkOp(n *yaml.Node, op node.ProgramSpec) {
+	if err := ops.Check(op.Func, []byte(op.Args)); err != nil {
+		r.fail(n, "%s", strings.TrimPrefix(err.Error(), "the arguments of the operation "))
+	}
+}
+
+func readSample(r *reader, n *yaml.Node, name string) verb {
+	var args struct {
+		Fraction float64 `json:"fraction"`
+		Seed     int64   `json:"seed"`
+	}
+	seen := r.verbFields(n, name,
+		func(n *yaml.Node) { args.Fraction = r.fraction(n, "fraction") },
+		func(n *yaml.Node) { args.Seed = r.number(n, "seed", 0, 1<<62) })
+	r.needs(n, seen, name, "fraction", "sample: 0.01")
+	return &operations{op: flow.Op("sample", args)}
+}
+
+func readJSON(r *reader, n *yaml.Node, name string) verb {
+	var args struct {
+		Fields []string `json:"fields"`
+		Absent string   `json:"absent"`
+		Escape bool     `json:"escape"`
+	}
+	seen := r.verbFields(n, name,
+		func(n *yaml.Node) { args.Fields = texts(r.list(n, "fields")) },
+		func(n *yaml.Node) { args.Absent, _ = r.text(n, "absent") },
+		func(n *yaml.Node) { args.Escape = r.flag(n, "escape") })
+	v := &operations{op: flow.Op("json", args)}
+	if r.needs(n, seen, name, "fields", "json: [user.id, time]") && len(args.Fields) > 0 {
+		r.checkOp(n, v.op)
+	}
+	return v
+}
+
+// csvs makes lines of rows.
+type csvs struct {
+	args csvArgs
+	// first says that the names of the columns are the first row of the inputs,
+	// which most tasks do not see.
+	first bool
+}
+
+type csvArgs struct {
+	Header  any      `json:"header,omitempty"`
+	Columns []string `json:"columns,omitempty"`
+	Comma   string   `json:"comma,omitempty"`
+	To      string   `json:"to"`
+	Escape  bool     `json:"escape,omitempty"`
+	Lossy   bool     `json:"lossy,omitempty"`
+}
+
+func readCSV(r *reader, n *yaml.Node, name string) verb {
+	v := &csvs{args: csvArgs{To: "tsv"}}
+	r.verbFields(n, name,
+		func(n *yaml.Node) {
+			if follow(n).Kind == yaml.SequenceNode {
+				v.args.Header = texts(r.list(n, "header"))
+			} else if v.first = r.flag(n, "header"); v.first {
+				v.args.Header = true
+			}
+		},
+		func(n *yaml.Node) { v.args.Columns = texts(r.list(n, "columns")) },
+		func(n *yaml.Node) { v.args.Comma, _ = r.text(n, "comma") },
+		func(n *yaml.Node) { v.args.To = choose(r, n, "to", "tsv", "json") },
+		func(n *yaml.Node) { v.args.Escape = r.flag(n, "escape") },
+		func(n *yaml.Node) { v.args.Lossy = r.flag(n, "lossy") })
+	if v.args.To != "" {
+		r.checkOp(n, flow.Op("csv", v.args))
+	}
+	return v
+}
+
+func (*csvs) takes() []form { return []form{lines} }
+
+func (v *csvs) lay(c *compiler, p *pipe, _ string) error {
+	if v.first {
+		if s := &p.spec; len(s.Steps) > 0 || s.Kind == protocol.ReduceStage || len(s.Beside) > 0 {
+			c.cut(p)
+		}
+		header := flow.Header(c.label("header"), p.spec)
+		c.emit(header)
+		p.spec.Beside = []string{header.Name}
+	}
+	return c.operation(p, flow.Op("csv", v.args))
+}
+
+// Forms of what operations read and give where it is not lines, nor what their
+// argument format says.
+var (
+	readPairs  = []string{"values", "sketch-merge", "sketch-estimate"}
+	givePairs  = []string{"keys", "fixed", "pick", "sketch", "sketch-merge", "splitters"}
+	readBeside = []string{"joinlookup", "lookup", "number", "sketch-filter"}
+)
+
+// readOp reads an operation by its name: the name alone, or a mapping of it to its
+// arguments.
+func readOp(r *reader, n *yaml.Node, _ string) verb {
+	name, args := follow(n), (*yaml.Node)(nil)
+	if name.Kind == yaml.MappingNode && len(name.Content) == 2 {
+		name, args = follow(name.Content[0]), name.Content[1]
+	}
+	if name.Kind != yaml.ScalarNode || isNull(name) {
+		r.fail(n, "op is the name of an operation, or a mapping of one to its arguments, as in op: {head: {n: 10}}, not %s", describe(n))
+		return nothing{}
+	}
+	if !slices.Contains(ops.Names(), name.Value) {
+		r.fail(n, "op: there is no operation %.60q: %s", name.Value, suggest(name.Value, ops.Names()))
+		return nothing{}
+	}
+	if name.Value == "join" {
+		r.fail(n, "op: join: %v", errStreams)
+		return nothing{}
+	}
+	given, err := arguments(args)
+	if err != nil {
+		r.fail(args, "op: the arguments of %s: %v", name.Value, err)
+		return nothing{}
+	}
+	v := &operations{op: flow.Op(name.Value, given), beside: slices.Contains(readBeside, name.Value)}
+	r.checkOp(n, v.op)
+	v.in, v.out = forms(name.Value, given)
+	return v
+}
+
+// forms are what an operation reads and gives.
+func forms(name string, args map[string]any) (in, out form) {
+	if args["format"] == "pairs" {
+		in, out = pairs, pairs
+	}
+	switch {
+	case name == "count":
+		out = lines
+	case name == "fixed":
+		in = fixed
+	case slices.Contains(readPairs, name):
+		in, out = pairs, lines
+	}
+	if slices.Contains(givePairs, name) {
+		out = pairs
+	}
+	return in, out
+}
+
+// arguments are those of an operation as JSON has them.
+func arguments(n *yaml.Node) (map[string]any, error) {
+	args := map[string]any{}
+	if n == nil || isNull(n) {
+		return args, nil
+	}
+	if follow(n).Kind != yaml.MappingNode {
+		return nil, fmt.Errorf("they are a mapping, not %s", describe(n))
+	}
+	if err := n.Decode(&args); err != nil {
+		return nil, fmt.Errorf("%s", strings.ReplaceAll(strings.TrimPrefix(err.Error(), "yaml: "), "\n", " "))
+	}
+	if _, err := json.Marshal(args); err != nil {
+		return nil, fmt.Errorf("JSON cannot hold them: %w", err)
+	}
+	return args, nil
+}

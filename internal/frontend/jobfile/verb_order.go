@@ -1,0 +1,232 @@
+package jobfile
+
+import (
+	"errors"
+	"math"
+	"slices"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/meshnode/meshnode/internal/exec/sortkey"
+	"github.com/meshnode/meshnode/internal/frontend/flow"
+)
+
+// sorts is a total sort of lines by options of sort(1), or of binary records by
+// bytes of them.
+type sorts struct {
+	by             []string
+	partitions     int
+	memory         int64
+	offset, length int64 // of the key of binary records
+}
+
+func readSort(r *reader, n *yaml.Node, name string) verb {
+	v := &sorts{partitions: r.parts, memory: r.memory}
+	separator := ""
+	seen := r.verbFields(n, name,
+		func(n *yaml.Node) { v.by = r.order(n, "by") },
+		func(n *yaml.Node) { separator = r.separator(n) },
+		func(n *yaml.Node) { v.partitions = r.partitions(n) },
+		func(n *yaml.Node) { v.offset = r.number(n, "offset", 0, sortkey.MaxSize) },
+		func(n *yaml.Node) { v.length = r.number(n, "length", 1, sortkey.MaxSize) })
+	if separator != "" {
+		v.by = slices.Concat(separatedBy(separator), v.by)
+		r.sortable(seen["separator"], v.by)
+	}
+	switch {
+	case seen["offset"] != nil && seen["length"] == nil:
+		r.fail(seen["offset"], "offset is where the key of a binary record begins, and lacks its length")
+	case seen["length"] != nil && (seen["by"] != nil || separator != ""):
+		r.fail(seen["length"], "length is of the key of binary records, and by: is of lines: leave one of the two out")
+	}
+	return v
+}
+
+func (v *sorts) takes() []form {
+	if v.length > 0 {
+		return []form{fixed}
+	}
+	return []form{lines}
+}
+
+func (v *sorts) twice() bool { return v.partitions > 1 }
+
+func (v *sorts) lay(c *compiler, p *pipe, name string) error {
+	s := flow.Sorting{Name: name, Source: p.spec, Partitions: v.partitions, Bytes: p.bytes, Memory: v.memory}
+	if v.length > 0 {
+		stages, err := flow.SortFixed(s, sortkey.Fixed{Size: int(p.record), Offset: int(v.offset), Length: int(v.length)})
+		if err == nil {
+			c.take(p, stages, fixed)
+		}
+		return err
+	}
+	stages, err := flow.SortLines(s, v.by)
+	if err == nil {
+		c.take(p, stages, lines)
+	}
+	return err
+}
+
+// tops is the first lines in an order.
+type tops struct {
+	onLines
+	n  int64
+	by []string
+}
+
+func readTop(r *reader, n *yaml.Node, name string) verb {
+	v := &tops{}
+	separator := ""
+	seen := r.verbFields(n, name,
+		func(n *yaml.Node) { v.n = r.positive(n, "n") },
+		func(n *yaml.Node) { v.by = r.order(n, "by") },
+		func(n *yaml.Node) { separator = r.separator(n) })
+	if r.needs(n, seen, name, "n", "top: {n: 10, by: \"-k2,2nr\"}") {
+		r.needs(n, seen, name, "by", "top: {n: 10, by: \"-k2,2nr\"}, since sort(1) may put the least first")
+	}
+	v.by = slices.Concat(separatedBy(separator), v.by)
+	r.sortable(seen["separator"], v.by)
+	return v
+}
+
+func (v *tops) lay(c *compiler, p *pipe, name string) error {
+	stages, err := flow.Top(name, p.spec, v.by, v.n)
+	if err == nil {
+		c.take(p, stages, lines)
+	}
+	return err
+}
+
+// heads is the first lines as they stand.
+type heads struct {
+	onLines
+	n int64
+}
+
+func readHead(r *reader, n *yaml.Node, name string) verb {
+	v := &heads{}
+	seen := r.verbFields(n, name, func(n *yaml.Node) { v.n = r.positive(n, "n") })
+	r.needs(n, seen, name, "n", "head: 10")
+	return v
+}
+
+func (v *heads) lay(c *compiler, p *pipe, name string) error {
+	c.take(p, flow.Head(name, p.spec, v.n), lines)
+	return nil
+}
+
+// counts says how many lines there are, totals adds lines of one number, sums
+// those of a key.
+type (
+	counts struct{ onLines }
+	totals struct{ onLines }
+	sums   struct {
+		onLines
+		partitions int
+	}
+)
+
+func readCount(r *reader, n *yaml.Node, name string) verb {
+	r.verbFields(n, name, nil)
+	return counts{}
+}
+
+func (counts) lay(c *compiler, p *pipe, name string) error {
+	c.take(p, flow.Count(name, p.spec), lines)
+	return nil
+}
+
+func readTotal(r *reader, n *yaml.Node, name string) verb {
+	r.verbFields(n, name, nil)
+	return totals{}
+}
+
+func (totals) lay(c *compiler, p *pipe, name string) error {
+	c.take(p, flow.Total(name, p.spec), lines)
+	return nil
+}
+
+func readSum(r *reader, n *yaml.Node, name string) verb {
+	v := &sums{partitions: r.parts}
+	r.verbFields(n, name, nil, func(n *yaml.Node) { v.partitions = r.partitions(n) })
+	return v
+}
+
+func (v *sums) lay(c *compiler, p *pipe, name string) error {
+	c.take(p, flow.Sum(name, p.spec, v.partitions), lines)
+	return nil
+}
+
+// indexes numbers lines.
+type indexes struct{ first int64 }
+
+func readIndex(r *reader, n *yaml.Node, name string) verb {
+	v := &indexes{}
+	r.verbFields(n, name, func(n *yaml.Node) { v.first = r.number(n, "first", math.MinInt64/2, math.MaxInt64/2) })
+	return v
+}
+
+func (*indexes) takes() []form { return []form{lines} }
+func (*indexes) twice() bool   { return true }
+
+func (v *indexes) lay(c *compiler, p *pipe, name string) error {
+	if len(p.spec.Steps) > 0 { // programs may not give the same twice
+		c.cut(p)
+	}
+	c.take(p, flow.Number(name, p.spec, v.first), lines)
+	return nil
+}
+
+// sketches says about keys in little memory.
+type sketches struct {
+	onLines
+	args     sketchArgs
+	keys     []string
+	estimate bool
+}
+
+type sketchArgs struct {
+	Kind      string  `json:"kind"`
+	Precision int64   `json:"precision,omitempty"`
+	Capacity  int64   `json:"capacity,omitempty"`
+	Rate      float64 `json:"rate,omitempty"`
+	Width     int64   `json:"width,omitempty"`
+	Depth     int64   `json:"depth,omitempty"`
+}
+
+func readSketch(r *reader, n *yaml.Node, name string) verb {
+	v := &sketches{estimate: true}
+	number := func(to *int64, what string) func(*yaml.Node) {
+		return func(n *yaml.Node) { *to = r.positive(n, what) }
+	}
+	seen := r.verbFields(n, name,
+		func(n *yaml.Node) { v.args.Kind = choose(r, n, "kind", "hll", "bloom", "countmin") },
+		number(&v.args.Precision, "precision"), number(&v.args.Capacity, "capacity"),
+		func(n *yaml.Node) { v.args.Rate = r.fraction(n, "rate") },
+		number(&v.args.Width, "width"), number(&v.args.Depth, "depth"),
+		func(n *yaml.Node) { v.keys = texts(r.list(n, "keys")) },
+		func(n *yaml.Node) { v.estimate = r.flag(n, "estimate") })
+	if !r.needs(n, seen, name, "kind", "sketch: {kind: hll, precision: 14}") {
+		return v
+	}
+	switch {
+	case v.args.Kind == "countmin" && v.estimate && v.keys == nil:
+		r.fail(n, "sketch: countmin says how often keys occur: name them in keys:, or say estimate: false")
+	case seen["keys"] != nil && (v.args.Kind == "hll" || !v.estimate):
+		r.fail(seen["keys"], "keys are asked for of an estimated bloom or countmin, and this is none")
+	}
+	r.checkOp(n, flow.Op("sketch", v.args))
+	return v
+}
+
+func (v *sketches) lay(c *compiler, p *pipe, name string) error {
+	gives := lines
+	if !v.estimate {
+		gives = pairs
+	}
+	c.take(p, flow.Sketch(name, p.spec, v.args, v.estimate, v.keys), gives)
+	return nil
+}
+
+// errStreams is for operations that read stages side by side.
+var errStreams = errors.New("it reads streams side by side, which join: gives it: say that")

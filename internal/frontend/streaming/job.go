@@ -1,0 +1,166 @@
+package streaming
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/meshnode/meshnode/internal/frontend/flow"
+	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// Job describes the job, whose files it finds. Files with names of their own are
+// laid out in the folder dir, which must stay until the job is submitted.
+func (r *Request) Job(dir string) (node.JobSpec, error) {
+	spec := node.JobSpec{
+		Name: r.conf.name, Timeout: r.conf.timeout, Memory: r.conf.memory, Split: r.conf.split,
+	}
+	if spec.Name == "" {
+		commands := slices.DeleteFunc([]string{r.mapper, r.reducer}, func(c string) bool { return c == "" })
+		spec.Name = protocol.Cut("streaming "+strings.Join(commands, " | "), protocol.MaxName)
+	}
+	inputs, err := r.expand()
+	if err != nil {
+		return spec, err
+	}
+	if spec.Env, err = r.environment(); err != nil {
+		return spec, err
+	}
+	if spec.Files, err = r.lay(dir); err != nil {
+		return spec, err
+	}
+	read := node.StageSpec{Name: "map", Kind: protocol.MapStage, Inputs: inputs, Apart: true, Text: true}
+	if read.Steps, err = r.steps(r.mapper, phaseMap); err != nil {
+		return spec, err
+	}
+	if r.conf.reduces == 0 || r.reducer == "NONE" {
+		spec.Stages = []node.StageSpec{read}
+		return spec, nil
+	}
+	reduce := node.StageSpec{Name: "reduce", Kind: protocol.ReduceStage, From: []string{read.Name}}
+	if reduce.Steps, err = r.steps(r.reducer, phaseReduce); err != nil {
+		return spec, err
+	}
+	read.Partitions = r.conf.reduces
+	if r.conf.byFields() {
+		r.byFields(&read, &reduce)
+	} else if err := r.combine(&read); err != nil {
+		return spec, err
+	}
+	spec.Stages = []node.StageSpec{read, reduce}
+	return spec, nil
+}
+
+// Notes are what the user should know of what was asked for, once Job was called.
+func (r *Request) Notes() []string { return r.notes }
+
+// byFields reports whether lines are not just sorted and dealt out by what
+// stands before their first TAB.
+func (c *conf) byFields() bool {
+	other := func(separator string) bool { return separator != "" && separator != "\t" }
+	return c.mapKeyFields > 1 || other(c.mapSeparator) || other(c.reduceSeparator) || c.fieldComparator || c.partitionOptions != ""
+}
+
+// byFields has the operation hadoop deal lines out and sort them.
+func (r *Request) byFields(read, reduce *node.StageSpec) {
+	c := &r.conf
+	args := struct {
+		Separator  string `json:"separator"`
+		Fields     int    `json:"fields"`
+		Between    string `json:"between"`
+		Within     string `json:"within"`
+		Partition  string `json:"partition"`
+		Sort       string `json:"sort"`
+		Partitions int    `json:"partitions"`
+	}{c.mapSeparator, c.mapKeyFields, c.reduceSeparator, c.keySeparator, c.partitionOptions, c.comparatorOptions, c.reduces}
+	read.Pairs = true
+	read.Steps = append(read.Steps, flow.Op("hadoop", args))
+	reduce.Steps = slices.Insert(reduce.Steps, 0, flow.Op("values", struct{}{}))
+	if r.combiner != "" {
+		r.note("the combiner is left out: keys are dealt out or sorted by fields")
+	}
+}
+
+// combine adds the combiner.
+func (r *Request) combine(read *node.StageSpec) error {
+	switch {
+	case r.reducer == "aggregate" && (r.combiner == "" || r.combiner == "aggregate"):
+		sum := flow.Op("sum", struct{}{})
+		read.Combine = &sum
+	case r.combiner != "":
+		steps, err := r.steps(r.combiner, phaseCombine)
+		if err != nil {
+			return err
+		}
+		if len(steps) > 0 {
+			read.Combine = &steps[0]
+		}
+	}
+	return nil
+}
+
+// onlyLongs takes away what the aggregate package begins keys with.
+const onlyLongs = `awk '!sub(/^LongValueSum:/, "") { print "of the aggregate package only LongValueSum:KEY<TAB>NUMBER is known, not: " $0 > "/dev/stderr"; exit 3 } { print }'`
+
+// steps are what a command or class stands for.
+func (r *Request) steps(command, phase string) ([]node.ProgramSpec, error) {
+	name := simpleName(command)
+	switch {
+	case command == "", name == "IdentityMapper" && phase == phaseMap, name == "IdentityReducer" && phase != phaseMap:
+		return nil, nil
+	case command == "aggregate" && phase == phaseReduce:
+		return []node.ProgramSpec{flow.Op("sum", struct{}{}), {Kind: protocol.Exec, Command: onlyLongs}}, nil
+	case strings.HasPrefix(command, "org.apache.") || command == "aggregate":
+		return nil, fmt.Errorf("the %s %s: programs are commands here, and of Java classes only IdentityMapper and IdentityReducer are known, and aggregate as the reducer", phase, command)
+	}
+	text, err := r.shell(command, phase)
+	return []node.ProgramSpec{{Kind: protocol.Exec, Command: text}}, err
+}
+
+// environment is all that Hadoop tells programs of the job.
+func (r *Request) environment() ([]string, error) {
+	env := map[string]string{"mapreduce_job_reduces": strconv.Itoa(r.conf.reduces), "mapred_reduce_tasks": strconv.Itoa(r.conf.reduces)}
+	if r.conf.name != "" {
+		env["mapreduce_job_name"], env["mapred_job_name"] = r.conf.name, r.conf.name
+	}
+	for name, value := range r.conf.set {
+		env[variable(name)] = value
+	}
+	for _, e := range r.env {
+		name, value, _ := strings.Cut(e, "=")
+		env[name] = value
+	}
+	var out []string
+	for _, name := range slices.Sorted(maps.Keys(env)) {
+		if strings.HasPrefix(name, "MESHNODE_") {
+			return nil, fmt.Errorf("names of variables that begin with MESHNODE_, like %s, belong to the mesh", name)
+		}
+		out = append(out, name+"="+env[name])
+	}
+	return out, nil
+}
+
+// lay is where the files that are shipped lie under their names.
+func (r *Request) lay(dir string) ([]string, error) {
+	var out []string
+	for _, f := range r.files {
+		path, err := filepath.Abs(f.path)
+		if err != nil {
+			return nil, err
+		}
+		if filepath.Base(path) != f.name {
+			link := filepath.Join(dir, f.name)
+			if err := os.Symlink(path, link); err != nil {
+				return nil, err
+			}
+			path = link
+		}
+		out = append(out, path)
+	}
+	return out, nil
+}

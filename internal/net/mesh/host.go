@@ -1,0 +1,210 @@
+package mesh
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/control"
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	rcmgr "github.com/libp2p/go-libp2p/p2p/host/resource-manager"
+	"github.com/libp2p/go-libp2p/p2p/net/connmgr"
+	"github.com/libp2p/go-libp2p/p2p/net/swarm"
+	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
+	"github.com/libp2p/go-libp2p/x/rate"
+	ma "github.com/multiformats/go-multiaddr"
+
+	"github.com/meshnode/meshnode/internal/net/tcphost"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+const (
+	// connectTimeout bounds waiting for a TCP answer: on a LAN it takes
+	// milliseconds, across the world half a second. dialTimeout bounds the
+	// handshakes too: on an overloaded machine they take seconds, and a
+	// handshake that is given up half-way only adds to the load.
+	connectTimeout = 5 * time.Second
+	dialTimeout    = 15 * time.Second
+	// Streams: a peer has a handful open for the mesh itself, and the node's
+	// calls and block transfers.
+	maxStreams     = 16 << 10
+	maxPeerStreams = 1 << 10
+	// maxPeerConns leaves room for simultaneous dials, and for reconnecting
+	// while the old connection has not yet been found dead.
+	maxPeerConns = 8
+	// maxHandshakes bounds connections that are not yet admitted.
+	maxHandshakes = 128
+	// The muxer reserves streamWindow for each stream, and ends the whole connection
+	// when it cannot. So the bounds on memory allow for it with as many streams as the
+	// bounds on those, which refuse one stream only. Windows may grow into half of it.
+	// What is reserved is in use only where somebody sends and nobody reads.
+	streamWindow  = 256 << 10
+	maxMemory     = 2 * maxStreams * streamWindow
+	maxPeerMemory = 2 * maxPeerStreams * streamWindow
+	// Many members may share one address: a NAT, or one machine. New
+	// connections of one address are limited to these, loopback excepted.
+	addrConnRate  = 50
+	addrConnBurst = 2 * protocol.MaxRegionMembers
+)
+
+// newHost makes a host that does not listen yet: TCP and TLS with admission,
+// and nothing of libp2p's own that looks for relays, gateways or public
+// addresses. extra are addresses beside those of the interfaces.
+func newHost(cfg Config, id *identity, t *traffic, g *gate, spare *spares, extra func() []ma.Multiaddr) (host.Host, error) {
+	resources, err := newResources(cfg.RegionLimit)
+	if err != nil {
+		return nil, fmt.Errorf("making the host: %w", err)
+	}
+	if cfg.counting != nil {
+		resources = cfg.counting(resources)
+	}
+	conns, err := connmgr.NewConnManager(cfg.RegionLimit+spareConns, cfg.RegionLimit+2*spareConns, connmgr.WithGracePeriod(time.Minute))
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("making the host: %w", err), resources.Close())
+	}
+	h, err := tcphost.New(tcphost.Config{
+		Key: id.key, Resources: resources, Conns: conns, Transport: carrier(cfg, spare), Security: newAdmission(g),
+		Muxer: &muxer{calm: cfg.Calm > 0}, Gater: noDials{g}, Relay: cfg.relayOn(), UserAgent: "meshnode/" + cfg.Version,
+		Addrs: func(own []ma.Multiaddr) []ma.Multiaddr { return append(slices.Clip(own), extra()...) },
+		Swarm: []swarm.Option{
+			swarm.WithMetrics(t), swarm.WithDialTimeout(dialTimeout), swarm.WithDialTimeoutLocal(dialTimeout),
+			// After many dials over IPv6 in vain libp2p lets each hundredth pass only. A member
+			// that was off for a while would be met again after minutes; the keeper's waits
+			// are enough.
+			swarm.WithIPv6BlackHoleSuccessCounter(nil), swarm.WithUDPBlackHoleSuccessCounter(nil),
+		},
+	})
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("making the host: %w", err), conns.Close(), resources.Close())
+	}
+	return h, nil
+}
+
+// noDials has nobody dialed who is out, whatever part of the node, or of libp2p, wants to.
+// Who dials this node is judged by its admission.
+type noDials struct{ gate *gate }
+
+func (d noDials) InterceptPeerDial(p peer.ID) bool                              { return d.gate.out == nil || !d.gate.out(p) }
+func (noDials) InterceptAddrDial(peer.ID, ma.Multiaddr) bool                    { return true }
+func (noDials) InterceptAccept(network.ConnMultiaddrs) bool                     { return true }
+func (noDials) InterceptUpgraded(network.Conn) (bool, control.DisconnectReason) { return true, 0 }
+func (noDials) InterceptSecured(network.Direction, peer.ID, network.ConnMultiaddrs) bool {
+	return true
+}
+
+// carrier is TCP, or what a testnet puts in its place.
+func carrier(cfg Config, spare *spares) tcphost.Transport {
+	switch {
+	case cfg.Transport != nil:
+		return tcphost.Transport(cfg.Transport)
+	case cfg.natOn():
+		return newOwnPort(&ports{spares: spare})
+	}
+	return tcphost.TCP(tcp.WithConnectionTimeout(connectTimeout))
+}
+
+// newResources limits what connections may cost. libp2p's own limits per
+// address (8 connections, one new one in 5 s) would refuse most members behind
+// one NAT.
+func newResources(region int) (network.ResourceManager, error) {
+	conns := rcmgr.LimitVal(region + 4*spareConns)
+	limits := rcmgr.PartialLimitConfig{
+		System: rcmgr.ResourceLimits{
+			Conns: 2 * conns, ConnsInbound: 2 * conns, ConnsOutbound: 2 * conns, FD: 2 * conns,
+			Streams: maxStreams, StreamsInbound: maxStreams, StreamsOutbound: maxStreams, Memory: maxMemory,
+		},
+		Transient: rcmgr.ResourceLimits{
+			Conns: maxHandshakes, ConnsInbound: maxHandshakes, ConnsOutbound: maxHandshakes, FD: maxHandshakes,
+			Streams: maxPeerStreams, StreamsInbound: maxPeerStreams, StreamsOutbound: maxPeerStreams,
+		},
+		PeerDefault: rcmgr.ResourceLimits{
+			Conns: maxPeerConns, ConnsInbound: maxPeerConns, ConnsOutbound: maxPeerConns, FD: maxPeerConns,
+			Streams: maxPeerStreams, StreamsInbound: maxPeerStreams, StreamsOutbound: maxPeerStreams, Memory: maxPeerMemory,
+		},
+	}
+	perAddress := func(prefix int) []rcmgr.ConnLimitPerSubnet {
+		return []rcmgr.ConnLimitPerSubnet{{PrefixLength: prefix, ConnCount: int(conns)}}
+	}
+	rates := &rate.Limiter{
+		NetworkPrefixLimits: loopbackRates(),
+		SubnetRateLimiter: rate.SubnetLimiter{
+			IPv4SubnetLimits: []rate.SubnetLimit{{PrefixLength: 32, Limit: rate.Limit{RPS: addrConnRate, Burst: addrConnBurst}}},
+			IPv6SubnetLimits: []rate.SubnetLimit{{PrefixLength: 56, Limit: rate.Limit{RPS: addrConnRate, Burst: addrConnBurst}}},
+			GracePeriod:      time.Minute,
+		},
+	}
+	return rcmgr.NewResourceManager(rcmgr.NewFixedLimiter(limits.Build(rcmgr.InfiniteLimits)),
+		rcmgr.WithLimitPerSubnet(perAddress(32), perAddress(56)),
+		rcmgr.WithConnRateLimiters(rates),
+		rcmgr.WithMetricsDisabled())
+}
+
+// loopbackRates exempts this machine: a process may hold a whole mesh.
+func loopbackRates() []rate.PrefixLimit {
+	var out []rate.PrefixLimit
+	for _, l := range slices.Concat(rcmgr.DefaultNetworkPrefixLimitV4, rcmgr.DefaultNetworkPrefixLimitV6) {
+		if l.ConnCount == math.MaxInt {
+			out = append(out, rate.PrefixLimit{Prefix: l.Network})
+		}
+	}
+	return out
+}
+
+// listen opens the listeners. A port that was left to choice is that of the
+// last start where possible, so that those who knew the node find it again.
+func listen(h host.Host, cfg Config, dir home) error {
+	for _, text := range cfg.Listen {
+		addr, err := parseListen(text)
+		if err != nil {
+			return err
+		}
+		if port, _ := addr.ValueForProtocol(ma.P_TCP); port == "0" && len(cfg.Listen) == 1 {
+			if last := lastPort(dir, addr); last != nil && h.Network().Listen(last) == nil {
+				continue
+			}
+		}
+		if err := h.Network().Listen(addr); err != nil {
+			return listenError(text, err)
+		}
+	}
+	if err := savePort(h, dir); err != nil { // it would only be found again sooner
+		cfg.Logger.Warn("the node's port was not saved; its next start takes another one", "err", err)
+	}
+	return nil
+}
+
+func listenError(text string, err error) error {
+	// The swarm joins errors as text, so errors.Is finds nothing in them.
+	if errors.Is(err, syscall.EADDRINUSE) || strings.Contains(err.Error(), syscall.EADDRINUSE.Error()) {
+		return fmt.Errorf("listening on %s: address already in use: another program, or another meshnode, has this port; choose another with --listen, or let the system choose with /tcp/0", text)
+	}
+	return fmt.Errorf("listening on %s: %w; choose another address with --listen", text, err)
+}
+
+// lastPort is addr with the port of the last start, or nil.
+func lastPort(dir home, addr ma.Multiaddr) ma.Multiaddr {
+	port, err := dir.port()
+	if port == "" || err != nil { // another one will do, and New has said so
+		return nil
+	}
+	last, err := ma.NewMultiaddr("/tcp/" + port)
+	if err != nil {
+		return nil
+	}
+	return addr.Decapsulate(ma.StringCast("/tcp/0")).Encapsulate(last)
+}
+
+func savePort(h host.Host, dir home) error {
+	for _, addr := range h.Network().ListenAddresses() {
+		if port, err := addr.ValueForProtocol(ma.P_TCP); err == nil {
+			return dir.write(portFile, []byte(port+"\n"), true)
+		}
+	}
+	return nil
+}

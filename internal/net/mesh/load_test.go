@@ -1,0 +1,189 @@
+package mesh
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	"pgregory.net/rapid"
+
+	_ "github.com/meshnode/meshnode/internal/testkit/needs/needstest"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// TestLoadStaysInBudget holds that what a member says never exceeds its share,
+// whatever changes and however long its reports are.
+func TestLoadStaysInBudget(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		n, slots := rapid.IntRange(1, 256).Draw(t, "members"), rapid.IntRange(1, 64).Draw(t, "slots")
+		now := time.Unix(1_000_000, 0)
+		began, sent, largest := now, 0, 0
+		var p pace
+		for range 300 {
+			now = now.Add(time.Duration(rapid.IntRange(1, 2000).Draw(t, "ms")) * time.Millisecond)
+			size := rapid.IntRange(20, maxReport).Draw(t, "bytes")
+			l := Load{Running: rapid.IntRange(0, 200).Draw(t, "running")}
+			before := p.last
+			if ok, _ := p.due(l, n, size, slots, rapid.Bool().Draw(t, "news"), now); ok {
+				if !before.IsZero() && now.Sub(before) < loadSoon {
+					t.Fatalf("two reports within %v", now.Sub(before))
+				}
+				p.sent(l, n, size, "", rapid.Bool().Draw(t, "whole"), 0.5, now)
+				sent, largest = sent+size+loadOverhead, max(largest, size+loadOverhead)
+			}
+		}
+		// The bucket is full once, at the beginning.
+		full := max(float64(largest), share(n)*loadSpan.Seconds())
+		if allowed := full + share(n)*now.Sub(began).Seconds(); float64(sent) > allowed+1 {
+			t.Fatalf("one of %d members said %d bytes in %v: %.0f are its share", n, sent, now.Sub(began), allowed)
+		}
+	})
+}
+
+// TestPaceWakesInTime holds that a report goes out when pace said it would.
+func TestPaceWakesInTime(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		n, size := rapid.IntRange(1, 256).Draw(t, "members"), rapid.IntRange(20, maxReport).Draw(t, "bytes")
+		now := time.Unix(1_000_000, 0)
+		var p pace
+		for i := range 20 {
+			l := Load{Running: i * rapid.IntRange(0, 3).Draw(t, "running")}
+			ok, at := p.due(l, n, size, 2, false, now)
+			if !ok {
+				if at.Sub(now) > goodFor(n, size)/2+2*time.Second {
+					t.Fatalf("the next report is due in %v, and this one is good for %v", at.Sub(now), goodFor(n, size))
+				}
+				now = at
+				if ok, at = p.due(l, n, size, 2, false, now); !ok {
+					t.Fatalf("due at %v, and then again only in %v", now, at.Sub(now))
+				}
+			}
+			p.sent(l, n, size, "", false, rapid.Float64Range(0, 1).Draw(t, "jitter"), now)
+		}
+	})
+}
+
+func TestAbilityIsSaidWhenSomebodyMayLackIt(t *testing.T) {
+	var p pace
+	now := time.Unix(1_000_000, 0)
+	say := func(id string, n int) (whole, news bool) {
+		whole, news = p.tells(id, 100, n)
+		p.due(Load{}, n, 60, 2, news, now)
+		now = now.Add(overlayWait)
+		p.sent(Load{}, n, 60, id, whole, 0, now)
+		return whole, news
+	}
+	steps := []struct {
+		id          string
+		n           int
+		whole, news bool
+	}{
+		{"a", 2, true, true}, {"a", 2, false, false}, {"a", 3, true, true}, {"a", 2, false, false}, {"a", 3, true, true},
+		{"b", 3, true, true}, {"b", 3, false, false}, {"b", 3, false, false}, {"b", 3, false, false}, {"b", 3, false, false}, {"b", 3, false, false},
+		{"b", 3, false, false}, {"b", 3, false, false}, {"b", 3, true, false},
+	}
+	for i, s := range steps {
+		if whole, news := say(s.id, s.n); whole != s.whole || news != s.news {
+			t.Errorf("step %d: whole %v, news %v", i, whole, news)
+		}
+	}
+}
+
+func TestLongAbilityIsCut(t *testing.T) {
+	l := Load{Has: protocol.Needs{Cores: 2, Kinds: []protocol.ProgramKind{protocol.Func}}}
+	if a := abilityOf(l); a.Partial || !sameNeeds(a.Has, l.Has) {
+		t.Errorf("a short ability became %+v", a)
+	}
+	for i := range 2 * protocol.MaxFuncs {
+		l.Has.Funcs = append(l.Has.Funcs, fmt.Sprintf("f%d", i))
+	}
+	if a := abilityOf(l); !a.Partial || len(a.Has.Funcs) != protocol.MaxFuncs {
+		t.Errorf("%d functions were said, partial %v", len(a.Has.Funcs), a.Partial)
+	}
+	for i := range protocol.MaxLabels {
+		l.Has.Labels = append(l.Has.Labels, fmt.Sprint(i)+strings.Repeat("x", protocol.MaxName-2))
+	}
+	a := abilityOf(l)
+	b := report{Boot: 1 << 63, Seq: 1 << 62, For: 600, Load: l}.encode(a, true)
+	if _, err := decodeReport(b); err != nil || !a.Partial || len(b) > maxReport {
+		t.Errorf("%d bytes, partial %v, %v", len(b), a.Partial, err)
+	}
+	if len(l.Has.Labels) != protocol.MaxLabels {
+		t.Error("what was announced has changed")
+	}
+}
+
+func TestReportsOutOfBounds(t *testing.T) {
+	good := report{Boot: 1, Seq: 1, For: 10, Load: Load{Running: 1}}
+	a := abilityOf(Load{Has: protocol.Needs{Cores: 1}})
+	if _, err := decodeReport(good.encode(a, true)); err != nil {
+		t.Fatal(err)
+	}
+	for name, spoil := range map[string]func(*report){
+		"no number":          func(r *report) { r.Seq = 0 },
+		"for ever":           func(r *report) { r.For = 1 << 30 },
+		"negative":           func(r *report) { r.Load.Queued = -1 },
+		"more than there is": func(r *report) { r.Load.Bytes = 1 << 62 },
+	} {
+		r := good
+		spoil(&r)
+		if _, err := decodeReport(r.encode(a, true)); err == nil {
+			t.Errorf("%s: taken", name)
+		}
+	}
+	other := good
+	other.AbilityID, other.Ability = a.id(), &ability{Has: protocol.Needs{Cores: 7}}
+	if _, err := decodeReport(protocol.Encode(other)); err == nil {
+		t.Error("an ability that is not the one named was taken")
+	}
+}
+
+func TestViewTakesReportsInOrder(t *testing.T) {
+	now := time.Unix(1_000_000, 0)
+	_, self := newKey(t)
+	_, p := newKey(t)
+	v := newView(self, func(peer.ID) bool { return true })
+	said := func(boot, seq uint64, cores int, whole bool) bool {
+		a := abilityOf(Load{Has: protocol.Needs{Cores: cores}})
+		r, err := decodeReport(report{Boot: boot, Seq: seq, For: 10, Load: Load{Running: int(seq)}}.encode(a, whole))
+		if err != nil {
+			t.Fatal(err)
+		}
+		fresh, _ := v.report(p, r, now)
+		return fresh
+	}
+	has := func() (running, cores int) {
+		l := v.known[p].hears.load
+		return l.Running, l.Has.Cores
+	}
+	if said(7, 1, 2, true) {
+		t.Error("a report of one never seen was taken")
+	}
+	v.becomeUp(p, meta{Boot: 7}, now)
+	for i, s := range []struct {
+		boot, seq uint64
+		cores     int
+		whole     bool
+		fresh     bool
+		running   int
+		shows     int
+	}{
+		{7, 5, 2, true, true, 5, 2}, {7, 6, 2, false, true, 6, 2}, {7, 4, 9, true, false, 6, 2}, {6, 9, 9, true, false, 6, 2},
+		{7, 7, 3, false, true, 7, 0}, {7, 8, 3, true, true, 8, 3},
+	} {
+		fresh := said(s.boot, s.seq, s.cores, s.whole)
+		if running, cores := has(); fresh != s.fresh || running != s.running || cores != s.shows {
+			t.Errorf("report %d: fresh %v, %d running, %d cores", i, fresh, running, cores)
+		}
+	}
+	v.review(now.Add(11 * time.Second))
+	if running, cores := has(); running != 0 || cores != 0 {
+		t.Error("an expired report still counts")
+	}
+	v.becomeUp(p, meta{Boot: 8}, now)
+	if !said(8, 1, 1, true) {
+		t.Error("a restarted member's first report was refused")
+	}
+}
