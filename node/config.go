@@ -24,8 +24,6 @@ var (
 	ErrUnknownJob = errors.New("unknown job")
 	// ErrUnknownTask: the job has no such task.
 	ErrUnknownTask = errors.New("unknown task")
-	// ErrNotFound: no live member holds a block that is needed.
-	ErrNotFound = errors.New("not found on any live node")
 	// ErrNotFinished: the job has no result yet.
 	ErrNotFinished = errors.New("the job has no result yet")
 	// ErrJobFailed: the job ended without a result.
@@ -49,8 +47,6 @@ var (
 	ErrNotAdmin = protocol.ErrNotAdmin
 	// ErrRemoved: the node, or who let it in, was removed from the mesh.
 	ErrRemoved = protocol.ErrRemoved
-	// ErrInput: what the caller named cannot be used.
-	ErrInput = errors.New("bad input")
 )
 
 // FileError is a file of a node's directory that cannot be used: which, why, and

@@ -12,21 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/scheduler"
 )
-
-// ErrNoKey: nothing is under the key.
-var ErrNoKey = errors.New("no such key")
-
-// ErrChanged: what is there is not what was expected.
-var ErrChanged = errors.New("the value is another one")
-
-// ErrMaybe: it is not known whether something was written: too few of the nodes that
-// keep it have confirmed it.
-var ErrMaybe = scheduler.ErrNotSure
-
-// ErrUnreachable: too few of the nodes that keep something can be reached.
-var ErrUnreachable = scheduler.ErrNotReached
 
 // Value is what is under a key.
 type Value struct {

@@ -47,9 +47,6 @@ type pinValue struct {
 	Until  int64  `cbor:"3,keyasint,omitempty"` // Unix time; earlier releases keep it until a later one removes the entry
 }
 
-// ErrNotPinned: nobody has pinned the DAG.
-var ErrNotPinned = errors.New("not pinned")
-
 const (
 	// pinTogether bounds the pins that are written at once.
 	pinTogether = 16

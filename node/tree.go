@@ -14,47 +14,9 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/libp2p/go-libp2p/core/peer"
-
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
-
-// Errors of the shared tree, beside fs.ErrNotExist and fs.ErrExist. Each names its path.
-var (
-	ErrNotFolder = errors.New("not a folder")
-	ErrIsFolder  = errors.New("a folder")
-	ErrNotEmpty  = errors.New("the folder is not empty")
-)
-
-// FileKind says what is under a path.
-type FileKind string
-
-const (
-	KindFile   FileKind = "file"
-	KindFolder FileKind = "folder"
-	KindLink   FileKind = "link" // symbolic, and not followed
-)
-
-// FileInfo is what is under a path of the shared tree.
-type FileInfo struct {
-	Path    string       `json:"path"`
-	Kind    FileKind     `json:"kind"`
-	CID     protocol.CID `json:"cid,omitempty"` // of a file
-	Size    int64        `json:"size"`          // of a file, in bytes
-	Mode    uint32       `json:"mode"`          // permission bits; nobody checks them
-	ModTime time.Time    `json:"mod_time"`
-	Target  string       `json:"target,omitempty"` // of a link
-	Copies  int          `json:"copies,omitempty"` // of a file, that are asked for
-	By      peer.ID      `json:"by,omitempty"`     // who wrote it last
-	// Holders are the live nodes that have all of a file, and CopiesWanted how many of those
-	// that live are to; only Tree.FindCopies looks for them.
-	Holders      []peer.ID `json:"holders,omitzero"`
-	CopiesWanted int       `json:"copies_wanted,omitempty"`
-	// New says of what is to be written that it takes the place of no other file: if one is
-	// there by then, it fails with fs.ErrExist.
-	New bool `json:"new,omitempty"`
-}
 
 // treeValue is what an entry says of a path.
 type treeValue struct {
@@ -136,7 +98,7 @@ func infoOf(e *protocol.Entry) (*FileInfo, error) {
 	return &FileInfo{Path: e.Key, Kind: v.Kind, CID: v.Root, Size: v.Size, Mode: v.Mode & uint32(fs.ModePerm), ModTime: v.ModTime, Target: v.Target, Copies: v.Copies, By: e.Stamp.By}, nil
 }
 
-func (i *FileInfo) value() []byte {
+func valueFor(i *FileInfo) []byte {
 	return protocol.Encode(treeValue{Kind: i.Kind, Root: i.CID, Size: i.Size, Mode: i.Mode & uint32(fs.ModePerm), ModTime: i.ModTime, Target: i.Target, Copies: i.Copies})
 }
 
@@ -250,7 +212,7 @@ func (t *Tree) setOnly(ctx context.Context, info *FileInfo, may func(is *FileInf
 			return nil, err
 		}
 		was = is
-		return &protocol.Entry{Value: info.value()}, nil
+		return &protocol.Entry{Value: valueFor(info)}, nil
 	})
 	return was, err
 }
@@ -379,7 +341,7 @@ func (t *Tree) SetAttributes(ctx context.Context, name string, mode *fs.FileMode
 		if modTime != nil {
 			is.ModTime = *modTime
 		}
-		return &protocol.Entry{Value: is.value()}, nil
+		return &protocol.Entry{Value: valueFor(is)}, nil
 	})
 	return wrapPath("set", clean, err)
 }
@@ -452,7 +414,7 @@ const (
 )
 
 // same reports whether two names say the same, wherever they are.
-func (i *FileInfo) same(o *FileInfo) bool {
+func same(i, o *FileInfo) bool {
 	return i.Kind == o.Kind && i.CID == o.CID && i.Target == o.Target && i.Mode == o.Mode && i.ModTime.Equal(o.ModTime)
 }
 
@@ -468,7 +430,7 @@ func (t *Tree) forget(ctx context.Context, clean string, only *FileInfo) error {
 			if err == nil && is == nil {
 				return nil, fs.ErrNotExist
 			}
-			if only != nil && (is == nil || !is.same(only)) {
+			if only != nil && (is == nil || !same(is, only)) {
 				return nil, errChanged
 			}
 			was = is

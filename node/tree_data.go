@@ -112,29 +112,8 @@ func (t *Tree) write(ctx context.Context, info FileInfo, r io.Reader, name func(
 	return name(info)
 }
 
-// PutOptions say how files are put into the tree.
-type PutOptions struct {
-	Copies int  `json:"copies,omitempty"` // of each file; 0 is the default
-	Force  bool `json:"force,omitempty"`  // replace files that are there
-	// KeepLink keeps what is put as a symbolic link if it is one, like those inside a folder.
-	KeepLink bool `json:"keep_link,omitempty"`
-}
-
-// Transferred is what came of moving files into the tree or out of it.
-type Transferred struct {
-	Files   int   `json:"files"`
-	Folders int   `json:"folders"`
-	Links   int   `json:"links"`
-	Bytes   int64 `json:"bytes"`
-	Skipped int   `json:"skipped"` // files that were there already, with the same content
-	// Copies is how many nodes hold all of the file that fewest hold, of those that were
-	// put, and CopiesWanted how many were to: fewer do while others have no room.
-	Copies       int `json:"copies,omitempty"`
-	CopiesWanted int `json:"copies_wanted,omitempty"`
-}
-
 // counted notes with how many copies some more files are held.
-func (d *Transferred) counted(held, wanted int) {
+func counted(d *Transferred, held, wanted int) {
 	if d.CopiesWanted == 0 || held-wanted < d.Copies-d.CopiesWanted {
 		d.Copies, d.CopiesWanted = held, wanted
 	}
@@ -304,7 +283,7 @@ func (p *putting) batch(ctx context.Context, files []foundFile, clean string) er
 	if err != nil {
 		return err
 	}
-	p.done.counted(held, min(infos[0].Copies, len(p.t.n.storingIn(""))))
+	counted(&p.done, held, min(infos[0].Copies, len(p.t.n.storingIn(""))))
 	if err := p.t.nameAll(ctx, infos); err != nil {
 		return err
 	}

@@ -8,11 +8,6 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// TreePrefix begins the name of an input that is a path of the shared tree: a file, a
-// folder, which means every file under it, or a pattern of path.Match for some (see
-// GlobTree).
-const TreePrefix = "mesh:"
-
 // expand replaces what inputs name in the shared tree by the files that are there now,
 // each as TreePrefix and its path, in the order of the paths. It fails with ErrInput where
 // a name means no file.

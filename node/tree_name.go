@@ -135,6 +135,9 @@ func (t *Tree) nameIn(ctx context.Context, info *FileInfo, parentOf func(context
 		switch taken = false; {
 		case is != nil && is.Kind == KindFolder:
 			return ErrIsFolder
+		case info.Base != nil && info.Base.Strict && (is == nil) == info.Base.CID.Defined(), info.Base != nil && is != nil && is.CID != info.Base.CID:
+			taken = is == nil || is.CID != info.CID
+			return ErrChanged
 		case info.New && is != nil && is.CID != info.CID: // the same may be what this call has written
 			taken = true
 			return fs.ErrExist

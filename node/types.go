@@ -245,10 +245,6 @@ type LogEntry struct {
 	CommandsFailed int `json:"commands_failed"`
 }
 
-// Progress reports bytes done of total while files are added or fetched; total
-// is 0 while it is unknown.
-type Progress func(done, total int64)
-
 // InviteOptions narrow an invitation. The zero value means the defaults.
 type InviteOptions struct {
 	// Roles of the joiner: submit, work, store, admin. All of them.

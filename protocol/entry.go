@@ -43,10 +43,12 @@ const (
 	SpaceFiles  Space = "fs" // paths of the shared tree
 	SpacePins   Space = "pin"
 	SpaceMemo   Space = "memo" // what tasks gave, by what determines it: see Memo
+	// SpaceLocks holds the file locks of mounts. Its entries are short-lived leases.
+	SpaceLocks Space = "lock"
 )
 
 // Spaces lists all of them.
-func Spaces() []Space { return []Space{SpaceValues, SpaceFiles, SpacePins, SpaceMemo} }
+func Spaces() []Space { return []Space{SpaceValues, SpaceFiles, SpacePins, SpaceMemo, SpaceLocks} }
 
 func (s Space) known() bool { return slices.Contains(Spaces(), s) }
 

@@ -12,11 +12,12 @@ var mayImport = map[string][]string{
 	"protocol":  {},
 	"scheduler": {"protocol"},
 	"storage":   {"protocol"},
-	"internal":  {"protocol", "scheduler", "storage", "node"},
-	"node":      {"protocol", "scheduler", "storage", "internal"},
-	"testnet":   {"protocol", "scheduler", "storage", "internal", "node"},
-	"cmd":       {"protocol", "scheduler", "storage", "internal", "node", "testnet", "examples"},
-	"bench":     {"protocol", "scheduler", "storage", "internal", "node", "testnet", "examples"},
+	"api":       {"protocol", "scheduler", "storage"},
+	"internal":  {"protocol", "scheduler", "storage", "api", "node"},
+	"node":      {"protocol", "scheduler", "storage", "api", "internal"},
+	"testnet":   {"protocol", "scheduler", "storage", "api", "internal", "node"},
+	"cmd":       {"protocol", "scheduler", "storage", "api", "internal", "node", "testnet", "examples"},
+	"bench":     {"protocol", "scheduler", "storage", "api", "internal", "node", "testnet", "examples"},
 	// Examples are what a stranger could write.
 	"examples": {"protocol", "node"},
 }

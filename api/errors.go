@@ -1,0 +1,39 @@
+package api
+
+import (
+	"errors"
+
+	"github.com/meshnode/meshnode/scheduler"
+)
+
+// Errors of any operation.
+var (
+	// ErrInput reports an invalid argument.
+	ErrInput = errors.New("bad input")
+	// ErrNotFound reports that no live node has the requested content.
+	ErrNotFound = errors.New("not found on any live node")
+)
+
+// Errors of operations on files, keys and pins.
+var (
+	// ErrUnreachable reports that too few replicas responded to answer correctly. Nothing was
+	// written.
+	ErrUnreachable = scheduler.ErrNotReached
+	// ErrMaybe reports that too few replicas acknowledged a write. The write may or may not take
+	// effect.
+	ErrMaybe = scheduler.ErrNotSure
+	// ErrChanged reports that a conditional write found a different value than it expected.
+	ErrChanged = errors.New("the value has changed")
+	// ErrNoKey reports that a key does not exist.
+	ErrNoKey = errors.New("no such key")
+	// ErrNotPinned reports that content has no pin.
+	ErrNotPinned = errors.New("not pinned")
+)
+
+// Errors of the shared tree, in addition to fs.ErrNotExist and fs.ErrExist. They are returned
+// inside a *fs.PathError.
+var (
+	ErrNotFolder = errors.New("not a folder")
+	ErrIsFolder  = errors.New("a folder")
+	ErrNotEmpty  = errors.New("the folder is not empty")
+)

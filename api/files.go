@@ -1,0 +1,87 @@
+package api
+
+import (
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// TreePrefix marks a job input as a path in the shared tree. The path may name a file, a folder
+// (every file below it) or a path.Match pattern.
+const TreePrefix = "mesh:"
+
+// FileKind is the type of an entry in the shared tree.
+type FileKind string
+
+// The kinds of entries in the shared tree.
+const (
+	KindFile   FileKind = "file"
+	KindFolder FileKind = "folder"
+	KindLink   FileKind = "link" // a symbolic link, which is stored but not followed
+)
+
+// FileInfo describes a file, folder or symbolic link in the shared tree.
+type FileInfo struct {
+	Path    string       `json:"path"`
+	Kind    FileKind     `json:"kind"`
+	CID     protocol.CID `json:"cid,omitempty"` // content of a file
+	Size    int64        `json:"size"`          // length of a file in bytes
+	Mode    uint32       `json:"mode"`          // permission bits; stored but not enforced
+	ModTime time.Time    `json:"mod_time"`
+	Target  string       `json:"target,omitempty"` // target of a symbolic link
+	Copies  int          `json:"copies,omitempty"` // requested number of copies of a file
+	By      peer.ID      `json:"by,omitempty"`     // node that wrote this version
+
+	// Holders lists the live nodes that have the whole file, and CopiesWanted is how many of the
+	// live nodes should have it. Only Tree.FindCopies sets them.
+	Holders      []peer.ID `json:"holders,omitzero"`
+	CopiesWanted int       `json:"copies_wanted,omitempty"`
+
+	// New makes a write fail with fs.ErrExist if the path holds a different file.
+	New bool `json:"new,omitempty"`
+	// Base is the version that the content being written was derived from. If it is nil, the
+	// write replaces the current file, whatever its content.
+	Base *Base `json:"base,omitempty"`
+}
+
+// Base identifies the version of a file that an edit began from.
+//
+// If the file has different content when the edit is saved, both versions are kept: the saved one
+// takes the path, and the other becomes a conflict file next to it. If the file was removed in the
+// meantime, the save creates it again.
+type Base struct {
+	// CID is the content that the edit began from. The zero value means that the file did not
+	// exist.
+	CID protocol.CID `json:"cid,omitempty"`
+	// Strict makes the write conditional. Unless the path still holds exactly that content, or
+	// still does not exist, the write fails with ErrChanged and changes nothing. Of several
+	// concurrent strict writes with the same base on connected nodes, at most one succeeds.
+	Strict bool `json:"strict,omitempty"`
+}
+
+// PutOptions configures Tree.Put.
+type PutOptions struct {
+	Copies int  `json:"copies,omitempty"` // copies of each file; 0 means the default
+	Force  bool `json:"force,omitempty"`  // replace existing files and merge folders
+	// KeepLink stores the source itself as a symbolic link if it is one. Links inside a folder are
+	// always stored as links.
+	KeepLink bool `json:"keep_link,omitempty"`
+}
+
+// Transferred summarizes a transfer into or out of the shared tree.
+type Transferred struct {
+	Files   int   `json:"files"`
+	Folders int   `json:"folders"`
+	Links   int   `json:"links"`
+	Bytes   int64 `json:"bytes"`
+	Skipped int   `json:"skipped"` // files that already existed with the same content
+	// Copies is the number of nodes that hold the least replicated of the stored files, and
+	// CopiesWanted is the number that should. Copies is lower while nodes are out of space.
+	Copies       int `json:"copies,omitempty"`
+	CopiesWanted int `json:"copies_wanted,omitempty"`
+}
+
+// Progress reports the bytes transferred so far. Total is 0 while it is unknown.
+type Progress func(done, total int64)

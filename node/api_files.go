@@ -1,0 +1,58 @@
+package node
+
+import "github.com/meshnode/meshnode/api"
+
+// Types of the shared tree. Package api documents their fields.
+type (
+	// FileKind is the type of an entry in the shared tree.
+	FileKind = api.FileKind
+	// FileInfo describes a file, folder or symbolic link in the shared tree.
+	FileInfo = api.FileInfo
+	// Base identifies the version of a file that an edit began from.
+	Base = api.Base
+	// PutOptions configures Tree.Put.
+	PutOptions = api.PutOptions
+	// Transferred summarizes a transfer into or out of the shared tree.
+	Transferred = api.Transferred
+	// Progress reports the bytes transferred so far. Total is 0 while it is unknown.
+	Progress = api.Progress
+)
+
+// The kinds of entries in the shared tree.
+const (
+	KindFile   = api.KindFile
+	KindFolder = api.KindFolder
+	KindLink   = api.KindLink // a symbolic link, which is stored but not followed
+)
+
+// TreePrefix marks a job input as a path in the shared tree. The path may name a file, a folder
+// (every file below it) or a pattern; see GlobTree.
+const TreePrefix = api.TreePrefix
+
+// Errors of operations on content, files, keys and pins.
+var (
+	// ErrInput reports an invalid argument.
+	ErrInput = api.ErrInput
+	// ErrNotFound reports that no live node has the requested content.
+	ErrNotFound = api.ErrNotFound
+	// ErrUnreachable reports that too few replicas responded to answer correctly. Nothing was
+	// written.
+	ErrUnreachable = api.ErrUnreachable
+	// ErrMaybe reports that too few replicas acknowledged a write. The write may or may not take
+	// effect.
+	ErrMaybe = api.ErrMaybe
+	// ErrChanged reports that a conditional write found a different value than it expected.
+	ErrChanged = api.ErrChanged
+	// ErrNoKey reports that a key does not exist.
+	ErrNoKey = api.ErrNoKey
+	// ErrNotPinned reports that content has no pin.
+	ErrNotPinned = api.ErrNotPinned
+)
+
+// Errors of the shared tree, in addition to fs.ErrNotExist and fs.ErrExist. They are returned
+// inside a *fs.PathError.
+var (
+	ErrNotFolder = api.ErrNotFolder
+	ErrIsFolder  = api.ErrIsFolder
+	ErrNotEmpty  = api.ErrNotEmpty
+)
