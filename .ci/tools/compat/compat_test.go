@@ -1,0 +1,142 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+const spec = `
+type Spec struct {
+	Name  string "json:\"name\""
+	Steps []Step "json:\"steps\""
+}
+type Step struct{ Count int }
+func (s *Spec) Check(Step) error { return nil }
+`
+
+// released is a small module with one of everything that compat checks.
+var released = map[string]string{
+	"go.mod": "module example.com/m\n\ngo 1.26\n",
+	"node/node.go": `package node
+import "example.com/m/internal/pool"
+type Config struct{ Guests *pool.Pool }
+` + spec,
+	"internal/pool/pool.go": "package pool\ntype Pool struct{ Size int }\n",
+	"internal/server/server.go": `package server
+type kind struct { code string; sentinel error; status int }
+var errGone error
+var kinds = []kind{{"gone", errGone, 404}}
+type size struct{ Bytes int "json:\"bytes\"" }
+func handle(string, func()) {}
+func reply(any) {}
+func serve() { reply(size{}) }
+func routes() { handle("GET /v1/size", serve) }
+`,
+	"cmd/meshnode/main.go": `package main
+type command struct { Use string; Run func() }
+func printJSON(any) {}
+func newDF() command { return command{Use: "df PATH", Run: func() { printJSON(struct{ Free int }{}) }} }
+func newRoot() []command { return []command{{Use: "meshnode"}, newDF()} }
+func main() {}
+`,
+}
+
+// moved is the same module after its types have moved to other packages.
+var moved = map[string]string{
+	"go.mod": released["go.mod"],
+	"node/node.go": `package node
+import ("example.com/m/api"; "example.com/m/internal/exec/pool")
+type Config struct{ Guests *pool.Pool }
+type Spec = api.Spec
+type Step = api.Step
+`,
+	"api/api.go":                 "package api\n" + spec,
+	"internal/exec/pool/pool.go": released["internal/pool/pool.go"],
+	"internal/server/server.go":  released["internal/server/server.go"],
+	"cmd/meshnode/main.go":       released["cmd/meshnode/main.go"],
+}
+
+// loadFiles loads a module made of the given files, after replacing from with to in all of them.
+func loadFiles(t *testing.T, files map[string]string, from, to string) *module {
+	t.Helper()
+	dir := t.TempDir()
+	for name, text := range files {
+		name = filepath.Join(dir, name)
+		must(t, os.MkdirAll(filepath.Dir(name), 0o700))
+		must(t, os.WriteFile(name, []byte(strings.ReplaceAll(text, from, to)), 0o600))
+	}
+	m, err := load(dir)
+	must(t, err)
+	return m
+}
+
+func newBaseline(t *testing.T, accepted string) string {
+	t.Helper()
+	dir := t.TempDir()
+	must(t, record(loadFiles(t, released, "", ""), dir))
+	must(t, os.WriteFile(filepath.Join(dir, acceptedFile), []byte(accepted), 0o600))
+	return dir
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestChanges(t *testing.T) {
+	baseline := newBaseline(t, "")
+	for _, tc := range []struct{ name, from, to, want string }{
+		{"types moved", "", "", ""},
+		{"field added", "Count int", "Count, Limit int", ""},
+		{"private type renamed", "size{}", "struct{ size }{}", ""},
+		{"moved field removed", "Count int", "", "Step.Count: removed"},
+		{"moved field retyped", "Count int", "Count int64", "Step.Count: changed from int to int64"},
+		{"moved type not comparable", "Count int", "Count int; more []int", "Step: old is comparable, new is not"},
+		{"moved method removed", "Check(", "check(", "(*Spec).Check: removed"},
+		{"moved method retyped", "Check(Step)", "Check(*Step)", "(*Spec).Check: changed"},
+		{"alias replaced by a copy", "Step = api.Step", "Step api.Step", "Step: split into"},
+		{"internal field removed", "Size int", "", "Pool.Size: removed"},
+		{"JSON field renamed", `\"name\"`, `\"title\"`, "type node.Spec $.name string"},
+		{"JSON field made optional", `\"name\"`, `\"name,omitempty\"`, "type node.Spec $.name string"},
+		{"reply field retyped", "Bytes int", "Bytes string", "route GET /v1/size output $.bytes integer"},
+		{"printed field renamed", "Free int", "Left int", "command meshnode df output $.Free integer"},
+		{"route changed", "GET /v1", "POST /v1", "route GET /v1/size: removed"},
+		{"error status changed", "404", "410", "error gone 404 errGone"},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			err := check(loadFiles(t, moved, tc.from, tc.to), baseline)
+			if tc.want == "" {
+				must(t, err)
+			} else if err == nil || !strings.Contains(err.Error(), tc.want) {
+				t.Errorf("got %v, want a finding with %q", err, tc.want)
+			}
+		})
+	}
+}
+
+func TestAccepted(t *testing.T) {
+	baseline := newBaseline(t, "# A reason.\nerror gone 404 errGone: removed or changed\n")
+	must(t, check(loadFiles(t, moved, "404", "410"), baseline))
+	if check(loadFiles(t, moved, "", ""), baseline) == nil {
+		t.Error("a stale entry passed")
+	}
+}
+
+func TestIncompleteBaseline(t *testing.T) {
+	m := loadFiles(t, released, "", "")
+	for _, name := range []string{goFile, httpFile, jsonFile} {
+		baseline := newBaseline(t, "")
+		must(t, os.Truncate(filepath.Join(baseline, name), 0))
+		if check(m, baseline) == nil {
+			t.Errorf("the check passed with an empty %s", name)
+		}
+		must(t, os.Remove(filepath.Join(baseline, name)))
+		if check(m, baseline) == nil {
+			t.Errorf("the check passed without %s", name)
+		}
+	}
+}

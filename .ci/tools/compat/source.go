@@ -1,0 +1,100 @@
+package main
+
+import (
+	"go/ast"
+	"go/constant"
+	"go/types"
+
+	"golang.org/x/tools/go/packages"
+)
+
+// code is a piece of syntax with its type information.
+type code struct {
+	node ast.Node
+	info *types.Info
+}
+
+// declarations indexes the functions, named closures and package-level variables of some packages.
+type declarations map[types.Object]code
+
+func index(pkgs []*packages.Package) declarations {
+	all := declarations{}
+	for _, p := range pkgs {
+		for _, file := range p.Syntax {
+			for n := range ast.Preorder(file) {
+				switch n := n.(type) {
+				case *ast.FuncDecl:
+					all[p.TypesInfo.Defs[n.Name]] = code{n, p.TypesInfo}
+				case *ast.ValueSpec:
+					for _, name := range n.Names {
+						if v, ok := p.TypesInfo.Defs[name].(*types.Var); ok && v.Parent() == p.Types.Scope() {
+							all[v] = code{n, p.TypesInfo}
+						}
+					}
+				case *ast.AssignStmt:
+					name, _ := n.Lhs[0].(*ast.Ident)
+					if closure, ok := n.Rhs[0].(*ast.FuncLit); ok && p.TypesInfo.Defs[name] != nil {
+						all[p.TypesInfo.Defs[name]] = code{closure, p.TypesInfo}
+					}
+				}
+			}
+		}
+	}
+	return all
+}
+
+// reach calls visit for start and for the declarations that it refers to, directly or not. It does
+// not follow the references of code for which visit returns false.
+func (d declarations) reach(start code, visit func(code) bool) {
+	seen := map[ast.Node]bool{start.node: true}
+	for queue := []code{start}; len(queue) > 0; queue = queue[1:] {
+		c := queue[0]
+		if !visit(c) {
+			continue
+		}
+		for n := range ast.Preorder(c.node) {
+			if id, ok := n.(*ast.Ident); ok {
+				if next, ok := d[origin(c.info.Uses[id])]; ok && !seen[next.node] {
+					seen[next.node] = true
+					queue = append(queue, next)
+				}
+			}
+		}
+	}
+}
+
+func origin(obj types.Object) types.Object {
+	if f, ok := obj.(*types.Func); ok {
+		return f.Origin()
+	}
+	return obj
+}
+
+// text returns the value of a constant string expression, or "".
+func (c code) text(e ast.Expr) string {
+	if v := c.info.Types[e].Value; v != nil && v.Kind() == constant.String {
+		return constant.StringVal(v)
+	}
+	return ""
+}
+
+// fields returns the elements of a struct literal by field name, or nil if n is anything else.
+func (c code) fields(n ast.Node) map[string]ast.Expr {
+	lit, ok := n.(*ast.CompositeLit)
+	if !ok {
+		return nil
+	}
+	s, ok := c.info.TypeOf(lit).Underlying().(*types.Struct)
+	if !ok {
+		return nil
+	}
+	out := map[string]ast.Expr{}
+	for i, e := range lit.Elts {
+		if kv, ok := e.(*ast.KeyValueExpr); ok {
+			out[kv.Key.(*ast.Ident).Name] = kv.Value
+		} else {
+			out[s.Field(i).Name()] = e
+		}
+	}
+	return out
+}
