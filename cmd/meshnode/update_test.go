@@ -12,14 +12,17 @@ import (
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 
-// format1 is the last commit whose nodes wrote stores of format 1.
-const format1 = "d07fb39"
+// The releases from which a mesh can be updated.
+const (
+	format1 = "d07fb39" // the last commit that wrote stores of format 1
+	release = "c9c2f13"
+)
 
-// earlierBinary builds the program of an earlier commit from this repository's history,
-// unless MESHNODE_OLD names one.
+// earlierBinary builds the program of an earlier commit from this repository's history, unless
+// MESHNODE_OLD_<commit> names a binary.
 func earlierBinary(t *testing.T, commit string) string {
 	t.Helper()
-	if bin := os.Getenv("MESHNODE_OLD"); bin != "" {
+	if bin := os.Getenv("MESHNODE_OLD_" + commit); bin != "" {
 		return bin
 	}
 	needs.Tools(t, "git", "tar")
@@ -70,11 +73,17 @@ func (p *process) states() (all []string) {
 	return all
 }
 
-// TestMeshIsUpdated updates the nodes of a mesh one after another, while a job runs. Until
-// the last one is, there are two halves, each of which works; then it is one mesh again, has
-// all files, and ends the job.
+// TestMeshIsUpdated updates the nodes of a mesh one at a time, starting from each release.
 func TestMeshIsUpdated(t *testing.T) {
-	needs.Time(t, "it builds an earlier release")
+	needs.Time(t, "it builds earlier releases")
+	t.Parallel()
+	t.Run(format1, updateDuringJob)
+	t.Run(release, updateDuringWrites)
+}
+
+// updateDuringJob updates a mesh while a job runs. Until the last node is updated, the mesh runs as
+// two working halves. Afterward it is one mesh again, has all files, and finishes the job.
+func updateDuringJob(t *testing.T) {
 	m := newMachine(t)
 	today := m.bin
 	m.bin = earlierBinary(t, format1)

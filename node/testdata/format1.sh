@@ -6,7 +6,7 @@
 #
 #     bash node/testdata/format1.sh
 #
-# MESHNODE_OLD names a binary of that commit, if there is one already.
+# MESHNODE_OLD_d07fb39 names a binary of that commit, if there is one already.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 work=$(mktemp -d)
@@ -17,7 +17,7 @@ clean() {
 }
 trap clean EXIT
 
-old=${MESHNODE_OLD:-}
+old=${MESHNODE_OLD_d07fb39:-}
 if [ -z "$old" ]; then
 	old=$work/meshnode
 	mkdir "$work/source"
