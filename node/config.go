@@ -20,18 +20,6 @@ import (
 
 // Errors that callers may want to tell apart.
 var (
-	// ErrUnknownJob: no live member that could be asked knows the job.
-	ErrUnknownJob = errors.New("unknown job")
-	// ErrUnknownTask: the job has no such task.
-	ErrUnknownTask = errors.New("unknown task")
-	// ErrNotFinished: the job has no result yet.
-	ErrNotFinished = errors.New("the job has no result yet")
-	// ErrJobFailed: the job ended without a result.
-	ErrJobFailed = errors.New("the job ended without a result")
-	// ErrEnded: the job has ended, so nothing of it can be changed.
-	ErrEnded = errors.New("the job has ended already")
-	// ErrNoCapableNode: no live node can run a program of the job.
-	ErrNoCapableNode = errors.New("no live node can run this program")
 	// ErrDiskFull: this node's disk, or its quota there, takes nothing more.
 	ErrDiskFull = storage.ErrFull
 	// ErrInUse: another process uses the node's directory.

@@ -22,20 +22,6 @@ const (
 	hearWait = 2 * time.Second
 )
 
-// LogPart is a part of the log of one run of a task, as it is written.
-type LogPart struct {
-	Task   string  `json:"task"` // stage/index
-	Stage  string  `json:"stage"`
-	Worker peer.ID `json:"worker"`
-	// Text is whole lines of standard error, unless the run has ended or a line is long.
-	Text  string `json:"text"`
-	Ended bool   `json:"ended"` // nothing more comes from this run
-	// Took and Failed are those of a run that has ended: how long it took, and why it
-	// failed, if it did.
-	Took   time.Duration `json:"took_ns"`
-	Failed string        `json:"failed"`
-}
-
 // FollowLogs calls each with what the tasks of a job write to standard error, as they
 // write it, after what those have written that have ended before; it returns when the
 // job has ended and all is told. Runs that write nothing are told only if they fail. Of

@@ -95,12 +95,6 @@ func Slots(peers []Peer) int {
 	return sum
 }
 
-// Live reports whether the member may be given work: it is alive, or others
-// doubt it and this node has nothing against it.
-func (p Peer) Live() bool {
-	return p.State == Alive || p.State == Suspect && p.Doubt == mesh.DoubtProbes
-}
-
 // peerOf is a member as this node's user sees it.
 func (n *Node) peerOf(m mesh.Member) Peer {
 	has, _ := n.hasOf(m)

@@ -9,9 +9,9 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// check refuses what can be refused before anything is stored or sent; the
-// rest is checked with the manifest.
-func (s JobSpec) check() error {
+// checkSpec rejects the errors that can be found before anything is stored or sent. The rest is
+// checked with the manifest.
+func checkSpec(s *JobSpec) error {
 	if s.Mode != "" && s.Mode != protocol.Strict && s.Mode != protocol.Provenance {
 		return fmt.Errorf("%w: the mode %q is neither %s nor %s", ErrInput, s.Mode, protocol.Strict, protocol.Provenance)
 	}
@@ -39,8 +39,8 @@ func (s JobSpec) check() error {
 // protocolEnv begins the names of what the mesh itself tells a task.
 const protocolEnv = "MESHNODE_"
 
-// mode is what the specification says, or what follows from its programs.
-func (s JobSpec) mode(stages []protocol.Stage) protocol.Mode {
+// modeOf returns the mode that the spec sets, or else the mode that its programs imply.
+func modeOf(s *JobSpec, stages []protocol.Stage) protocol.Mode {
 	if s.Mode != "" {
 		return s.Mode
 	}

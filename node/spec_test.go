@@ -29,7 +29,7 @@ func TestSpecsAreChecked(t *testing.T) {
 		{"a label that is none", JobSpec{Require: protocol.Require{Labels: []string{"a b"}}}, `"a b" is no label`},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			err := c.spec.check()
+			err := checkSpec(&c.spec)
 			if c.want == "" && err != nil || c.want != "" && (!errors.Is(err, ErrInput) || !strings.Contains(err.Error(), c.want)) {
 				t.Errorf("got %v, want %q in it", err, c.want)
 			}
@@ -68,7 +68,7 @@ func TestLifeIsBounded(t *testing.T) {
 		{math.MaxInt64, math.MaxInt64, false},
 	} {
 		spec := JobSpec{Expire: c.expire, Keep: c.keep}
-		if err := spec.check(); (err == nil) != c.ok || err != nil && !errors.Is(err, ErrInput) {
+		if err := checkSpec(&spec); (err == nil) != c.ok || err != nil && !errors.Is(err, ErrInput) {
 			t.Errorf("%v and %v: %v", c.expire, c.keep, err)
 		}
 		m := n.describe(spec, scheduler.Stages(scheduler.Chain{Table: wire.EmptyBlock, Splits: 1, Map: protocol.Program{Kind: protocol.Func, Func: "f"}}))

@@ -105,10 +105,10 @@ func (n *Node) handOver(ctx context.Context, id protocol.CID, q *protocol.Submit
 
 // manifest captures what a job spec names and describes the job.
 func (n *Node) manifest(ctx context.Context, hold *storage.Hold, spec JobSpec, progress Progress) (*protocol.Manifest, *capture, error) {
-	if err := spec.check(); err != nil {
+	if err := checkSpec(&spec); err != nil {
 		return nil, nil, err
 	}
-	stages, err := spec.stages()
+	stages, err := stagesOf(&spec)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -169,7 +169,7 @@ func (n *Node) describe(spec JobSpec, stages []protocol.Stage) *protocol.Manifes
 	until := now.Add(positive(spec.Expire, protocol.RunFor))
 	m := &protocol.Manifest{
 		Version: manifestVersion(), Nonce: make([]byte, 16), Name: spec.Name,
-		Stages: stages, Copies: spec.Copies, Mode: spec.mode(stages),
+		Stages: stages, Copies: spec.Copies, Mode: modeOf(&spec, stages),
 		Limits: protocol.Limits{
 			Memory: positive(spec.Memory, max(defaultMemory, spec.Require.Memory)), Log: positive(spec.LogLimit, defaultLog),
 			Output: positive(spec.Output, defaultOutput), Timeout: positive(spec.Timeout, defaultTimeout),

@@ -1,0 +1,21 @@
+package api
+
+import (
+	"time"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// Added is the result of adding a file or folder.
+type Added struct {
+	CID    protocol.CID `json:"cid"`
+	Bytes  int64        `json:"bytes"`
+	Files  int          `json:"files"`
+	Copies int          `json:"copies"` // nodes that hold every block
+	// CopiesWanted is the target number of copies. Copies is lower while nodes are out of space.
+	CopiesWanted int `json:"copies_wanted"`
+	// LinksLeft counts the symbolic links that were skipped because they point outside the folder.
+	LinksLeft int `json:"links_left,omitempty"`
+	// Until is when the content is released automatically, if it was added for a limited time.
+	Until time.Time `json:"until,omitzero"`
+}

@@ -1,0 +1,85 @@
+package api
+
+import (
+	"encoding/json"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+)
+
+// LogEntry is the log of one run of a task.
+type LogEntry struct {
+	Task   string        `json:"task"` // stage/index
+	Stage  string        `json:"stage"`
+	Worker peer.ID       `json:"worker"`
+	Took   time.Duration `json:"took_ns"`
+	Failed string        `json:"failed"` // why the run failed, if it did
+	Log    string        `json:"log"`    // standard error, or its tail if the run failed
+	// CommandsFailed counts the run's failed commands in a job of "meshnode each". Log has the
+	// details.
+	CommandsFailed int `json:"commands_failed"`
+}
+
+// LogPart is a chunk of the live log of one run of a task.
+type LogPart struct {
+	Task   string  `json:"task"` // stage/index
+	Stage  string  `json:"stage"`
+	Worker peer.ID `json:"worker"`
+	// Text holds complete lines of standard error, unless the run has ended or a line is long.
+	Text  string `json:"text"`
+	Ended bool   `json:"ended"` // this is the run's last part
+	// Took and Failed are set once the run has ended. They hold its duration and, if it failed,
+	// the reason.
+	Took   time.Duration `json:"took_ns"`
+	Failed string        `json:"failed"`
+}
+
+type plainPart LogPart
+
+type jsonPart struct {
+	plainPart
+	Worker *peer.ID `json:"worker,omitempty"`
+}
+
+// MarshalJSON encodes p with its worker as a string, and omits an empty worker.
+func (p LogPart) MarshalJSON() ([]byte, error) {
+	return json.Marshal(jsonPart{plainPart(p), optionalID(p.Worker)})
+}
+
+// UnmarshalJSON reverses MarshalJSON.
+func (p *LogPart) UnmarshalJSON(b []byte) error {
+	var in jsonPart
+	if err := json.Unmarshal(b, &in); err != nil {
+		return err
+	}
+	*p = LogPart(in.plainPart)
+	if in.Worker != nil {
+		p.Worker = *in.Worker
+	}
+	return nil
+}
+
+type plainEntry LogEntry
+
+type jsonEntry struct {
+	plainEntry
+	Worker *peer.ID `json:"worker,omitempty"`
+}
+
+// MarshalJSON encodes e with its worker as a string, and omits an empty worker.
+func (e LogEntry) MarshalJSON() ([]byte, error) {
+	return json.Marshal(jsonEntry{plainEntry(e), optionalID(e.Worker)})
+}
+
+// UnmarshalJSON reverses MarshalJSON.
+func (e *LogEntry) UnmarshalJSON(b []byte) error {
+	var in jsonEntry
+	if err := json.Unmarshal(b, &in); err != nil {
+		return err
+	}
+	*e = LogEntry(in.plainEntry)
+	if in.Worker != nil {
+		e.Worker = *in.Worker
+	}
+	return nil
+}

@@ -1,0 +1,92 @@
+package api
+
+import (
+	"time"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// JobSpec describes a job to submit. Set either Stages or, for a map-reduce job, Map, Reduce,
+// Combine, Inputs and Partitions. The zero value of an optional field selects the default.
+type JobSpec struct {
+	Name    string       `json:"name,omitempty"`
+	Stages  []StageSpec  `json:"stages,omitempty"` // the last stage produces the result
+	Map     ProgramSpec  `json:"map,omitzero"`
+	Reduce  *ProgramSpec `json:"reduce,omitempty"`
+	Combine *ProgramSpec `json:"combine,omitempty"`
+	// Inputs lists paths on this node or CIDs. A folder stands for every file below it, in byte
+	// order of their paths.
+	Inputs []string `json:"inputs,omitempty"`
+	// Files lists paths on this node that are placed in each task's working directory.
+	Files []string `json:"files,omitempty"`
+	// AsTheyAre turns off the decompression of files whose names end in .gz, .zst or .bz2.
+	AsTheyAre bool `json:"as_they_are,omitempty"`
+	// Whole makes Map read each file unmodified, in a task of its own. By default Map reads text;
+	// see StageSpec.Text.
+	Whole bool `json:"whole,omitempty"`
+	// CSV has the same meaning as StageSpec.CSV.
+	CSV bool `json:"csv,omitempty"`
+	// Partitions is the number of reduce partitions. The default is 1.
+	Partitions int `json:"partitions,omitempty"`
+	// Split is the size of a split in bytes. The default depends on the inputs and the mesh.
+	Split int64 `json:"split,omitempty"`
+	// Timeout limits the run time of one task. The default is 1 hour.
+	Timeout time.Duration `json:"timeout,omitempty"`
+	// Memory is the memory of one task in bytes. The default is 1 GiB, or the amount in Require if
+	// that is larger.
+	Memory int64 `json:"memory,omitempty"`
+	// LogLimit is the number of bytes kept of one task's log. The default is 1 MiB.
+	LogLimit int64 `json:"log_limit,omitempty"`
+	// Output limits the output of one task, in bytes. The default is 4 GiB.
+	Output int64 `json:"output,omitempty"`
+	// Copies is the replication factor. The default is 3.
+	Copies int `json:"copies,omitempty"`
+	// Mode determines what it means when one task produces two different results. Wasm programs
+	// are strict by default, because they are deterministic. For other programs, only the
+	// submitter knows whether they are.
+	Mode   protocol.Mode   `json:"mode,omitempty"`
+	Policy protocol.Policy `json:"policy,omitzero"`
+	// Require restricts the nodes that may run the job's programs.
+	Require protocol.Require `json:"require,omitzero"`
+	// Env lists environment variables for the job's programs, as NAME=VALUE. Names that begin with
+	// MESHNODE_ are reserved for the variables that the mesh sets.
+	Env []string `json:"env,omitempty"`
+	// Expire limits the run time of the job. The default is 24 hours.
+	Expire time.Duration `json:"expire,omitempty"`
+	// Keep is how long the result is retained after that. The default is 7 days.
+	Keep time.Duration `json:"keep,omitempty"`
+}
+
+// Programs returns pointers to all programs of the job.
+func (s *JobSpec) Programs() []*ProgramSpec {
+	var out []*ProgramSpec
+	add := func(p *ProgramSpec) {
+		if p != nil && (p.Kind != "" || p.Path != "") {
+			out = append(out, p)
+		}
+	}
+	add(&s.Map)
+	add(s.Combine)
+	add(s.Reduce)
+	for i := range s.Stages {
+		for j := range s.Stages[i].Steps {
+			add(&s.Stages[i].Steps[j])
+		}
+		add(s.Stages[i].Combine)
+	}
+	return out
+}
+
+// AllInputs returns pointers to all nonempty input lists of the job.
+func (s *JobSpec) AllInputs() []*[]string {
+	var out []*[]string
+	if len(s.Inputs) > 0 {
+		out = append(out, &s.Inputs)
+	}
+	for i := range s.Stages {
+		if len(s.Stages[i].Inputs) > 0 {
+			out = append(out, &s.Stages[i].Inputs)
+		}
+	}
+	return out
+}

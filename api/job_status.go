@@ -1,0 +1,118 @@
+package api
+
+import (
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// JobStatus reports the progress of a job.
+type JobStatus struct {
+	Job        protocol.CID    `json:"job"`
+	Name       string          `json:"name"`
+	State      protocol.State  `json:"state"`
+	Total      int             `json:"total"` // tasks in all stages
+	Done       int             `json:"done"`
+	Running    int             `json:"running"`
+	Queued     int             `json:"queued"`
+	Executions int             `json:"executions"` // task runs, including repeated ones
+	Root       protocol.CID    `json:"root"`
+	Stewards   []peer.ID       `json:"stewards"` // the job's coordinators, in rank order
+	Workers    map[peer.ID]int `json:"workers"`  // tasks completed by each worker
+	Started    *time.Time      `json:"started"`  // nil until it is known
+	Finished   *time.Time      `json:"finished"`
+	Error      string          `json:"error"`
+
+	Submitter  peer.ID `json:"submitter"`
+	Copies     int     `json:"copies"` // replication factor in effect
+	InputBytes int64   `json:"input_bytes"`
+	BytesDone  int64   `json:"bytes_done"` // estimate of the input bytes processed
+	Parts      int     `json:"parts"`      // number of files that Root concatenates
+	Waiting    string  `json:"waiting"`    // why no task is running, if none is
+
+	Policy     protocol.Policy `json:"policy"`     // with defaults filled in
+	RunUntil   *time.Time      `json:"run_until"`  // the job's deadline; nil until it is known
+	Region     string          `json:"region"`     // region whose members coordinate the job
+	Shards     int             `json:"shards"`     // groups of tasks coordinated together; always 1
+	Ambiguous  bool            `json:"ambiguous"`  // a task had different results; the lowest root wins
+	Distrusted []peer.ID       `json:"distrusted"` // outvoted workers, whose results this job ignores
+
+	// CopiesWanted is the replication factor that the submitter requested, or 0 until it is known.
+	CopiesWanted int           `json:"copies_wanted"`
+	Mode         protocol.Mode `json:"mode"`
+	// Require restricts the nodes that may run the job's programs. It is empty in job listings.
+	Require protocol.Require `json:"require"`
+	// Commands reports that the tasks run commands of "meshnode each". Each command produces a
+	// report with its output, its exit status and its files.
+	Commands bool `json:"commands"`
+	// CommandsFailed counts the commands that have failed so far. A failed command does not fail
+	// its task.
+	CommandsFailed int `json:"commands_failed"`
+}
+
+// Peer IDs need custom JSON encoding for two reasons. An empty ID can be encoded but not decoded.
+// And encoding/json writes string map keys verbatim, which for a peer ID is binary.
+
+type plainStatus JobStatus
+
+type jsonStatus struct {
+	plainStatus
+	Workers   map[string]int `json:"workers"`
+	Submitter *peer.ID       `json:"submitter,omitempty"`
+}
+
+// MarshalJSON encodes s with its peer IDs as strings.
+func (s JobStatus) MarshalJSON() ([]byte, error) {
+	out := jsonStatus{plainStatus(s), make(map[string]int, len(s.Workers)), optionalID(s.Submitter)}
+	if out.Stewards == nil {
+		out.Stewards = []peer.ID{}
+	}
+	if out.Distrusted == nil {
+		out.Distrusted = []peer.ID{}
+	}
+	for id, tasks := range s.Workers {
+		out.Workers[id.String()] = tasks
+	}
+	return json.Marshal(out)
+}
+
+// UnmarshalJSON reverses MarshalJSON.
+func (s *JobStatus) UnmarshalJSON(b []byte) error {
+	var in jsonStatus
+	if err := json.Unmarshal(b, &in); err != nil {
+		return err
+	}
+	*s = JobStatus(in.plainStatus)
+	if in.Submitter != nil {
+		s.Submitter = *in.Submitter
+	}
+	if len(s.Stewards) == 0 {
+		s.Stewards = nil
+	}
+	if len(s.Distrusted) == 0 {
+		s.Distrusted = nil
+	}
+	if len(in.Workers) > 0 {
+		s.Workers = make(map[peer.ID]int, len(in.Workers))
+	}
+	for text, tasks := range in.Workers {
+		id, err := peer.Decode(text)
+		if err != nil {
+			return fmt.Errorf("decoding a job's workers: %w", err)
+		}
+		s.Workers[id] = tasks
+	}
+	return nil
+}
+
+// optionalID returns nil for the empty ID, so that JSON omits it.
+func optionalID(id peer.ID) *peer.ID {
+	if id == "" {
+		return nil
+	}
+	return &id
+}

@@ -1,0 +1,87 @@
+package api
+
+import (
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// PeerState is the state of a member as one node sees it.
+type PeerState string
+
+// The states of a member.
+const (
+	Alive   PeerState = "alive"
+	Suspect PeerState = "suspect" // see Peer.Doubt
+	Dead    PeerState = "dead"
+	Left    PeerState = "left" // announced its departure
+	Away    PeerState = "away" // offline since before this node started, or for some time
+	// Older members run an earlier release that cannot work with this one. They form their own
+	// half of the mesh until they are updated.
+	Older PeerState = "older"
+)
+
+// doubtProbes is the Doubt of a member that missed a probe.
+const doubtProbes = "probes"
+
+// Peer is a member of the mesh as this node sees it.
+type Peer struct {
+	ID      peer.ID   `json:"id"`
+	Name    string    `json:"name"`
+	State   PeerState `json:"state"`
+	Self    bool      `json:"self"`
+	Addrs   []string  `json:"addrs"` // each ends in /p2p/ID
+	Slots   int       `json:"slots"`
+	Load    float64   `json:"load"` // running and queued tasks, divided by slots
+	Version string    `json:"version"`
+	Labels  []string  `json:"labels"` // labels that jobs may require, as far as this node knows them
+
+	// Doubt explains why the member is suspect. "connection" means that this node cannot reach it
+	// and assigns it no work. "probes" means that it has not answered some member's failure
+	// detector, but still may.
+	Doubt string `json:"doubt"`
+
+	// Running and the load figures after it are the values that the member last reported.
+	Running int `json:"running"` // tasks
+	Queued  int `json:"queued"`
+	// Memory is the number of bytes that tasks may reserve, and FreeMemory is the unreserved part.
+	Memory     int64                  `json:"memory"`
+	FreeMemory int64                  `json:"free_memory"`
+	FreeDisk   int64                  `json:"free_disk"`
+	Blocks     int64                  `json:"blocks"` // number of stored blocks
+	Bytes      int64                  `json:"bytes"`  // size of the stored blocks
+	Kinds      []protocol.ProgramKind `json:"kinds"`  // kinds of programs that the member runs
+	Funcs      []string               `json:"funcs"`
+	Latency    float64                `json:"latency"` // smoothed round trip in seconds; 0 if unknown
+	Region     string                 `json:"region"`
+	Boot       uint64                 `json:"-"` // distinguishes this start of the member from others
+	// Draining reports that the member accepts no more work and no more copies.
+	Draining bool `json:"draining"`
+	// LastSeen is the time of the last contact. It is nil for members of other regions.
+	LastSeen *time.Time `json:"last_seen"`
+	Conns    int        `json:"conns"`  // open connections to the member
+	Since    time.Time  `json:"since"`  // when State last changed
+	Turned   time.Time  `json:"turned"` // when the member last became, or stopped being, alive
+	// Suspected counts how often this node began to suspect the member, and Died how often the
+	// failure detector declared it dead. Both last as long as this node remembers the member.
+	Suspected int `json:"suspected"`
+	Died      int `json:"died"`
+}
+
+// Live reports whether the member may be given work: it is alive, or it is suspected only because
+// of missed probes while this node can still reach it.
+func (p Peer) Live() bool {
+	return p.State == Alive || p.State == Suspect && p.Doubt == doubtProbes
+}
+
+// InviteOptions restricts an invitation. The zero value selects the defaults.
+type InviteOptions struct {
+	// Roles lists the roles of the joining node: submit, work, store or admin. The default is all.
+	Roles []string `json:"roles,omitempty"`
+	// For is how long the token is valid. The default is 24 hours.
+	For time.Duration `json:"for,omitempty"`
+	// Nodes is the number of nodes that the token admits. The default is 1.
+	Nodes int `json:"nodes,omitempty"`
+}

@@ -1,0 +1,37 @@
+package api
+
+import (
+	"encoding/base64"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// ProgramSpec describes a program as the user specifies it.
+type ProgramSpec struct {
+	Kind    protocol.ProgramKind `json:"kind"`
+	Path    string               `json:"path,omitempty"`    // a .wasm or .go file
+	Command string               `json:"command,omitempty"` // the command of an exec program
+	// Errands makes an exec program read a sequence of commands, each with its input, and write a
+	// report for each (see internal/exec/errand). Command is then the name shown to users.
+	Errands bool `json:"errands,omitempty"`
+	// Func names the function of a func program, or the operation of an op program.
+	Func string `json:"func,omitempty"`
+	// Args is passed to a func or op program. For an op program it is a JSON object.
+	Args Args `json:"args,omitempty"`
+}
+
+// Args holds the bytes that are passed to a program. It is a string so that a ProgramSpec is
+// comparable and can be a map key. JSON encodes it in base64.
+type Args string
+
+// MarshalText implements encoding.TextMarshaler.
+func (a Args) MarshalText() ([]byte, error) {
+	return base64.StdEncoding.AppendEncode(nil, []byte(a)), nil
+}
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (a *Args) UnmarshalText(text []byte) error {
+	data, err := base64.StdEncoding.AppendDecode(nil, text)
+	*a = Args(data)
+	return err
+}
