@@ -12,20 +12,20 @@ import (
 )
 
 // TestRemovedNodeEndsForGood holds that a node which is removed from its mesh ends, then
-// and at its next start, with a status after which the unit of the README does not start
+// and at its next start, with a status after which the unit of the manual does not start
 // it again.
 func TestRemovedNodeEndsForGood(t *testing.T) {
 	m := newMachine(t)
 	a := m.start("a")
 	b := m.start("b", "--join", a.invite())
 	m.meets(a, b)
-	readme, err := os.ReadFile(filepath.Join("..", "..", "README.md"))
+	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "network.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	line := regexp.MustCompile(`(?m)^RestartPreventExitStatus=(.*)$`).FindSubmatch(readme)
+	line := regexp.MustCompile(`(?m)^RestartPreventExitStatus=(.*)$`).FindSubmatch(page)
 	if line == nil {
-		t.Fatal("the README's unit starts a node again whatever it ended with")
+		t.Fatal("the manual's unit starts a node again whatever it ended with")
 	}
 	final := strings.Fields(string(line[1]))
 	ends := func(p *process) {
@@ -36,7 +36,7 @@ func TestRemovedNodeEndsForGood(t *testing.T) {
 			t.Fatal("the removed node does not end")
 		}
 		if status := p.cmd.ProcessState.ExitCode(); status != 3 || !slices.Contains(final, strconv.Itoa(status)) {
-			t.Errorf("the removed node ends with %s; the README's unit starts it again unless with %s", p.cmd.ProcessState, final)
+			t.Errorf("the removed node ends with %s; the manual's unit starts it again unless with %s", p.cmd.ProcessState, final)
 		}
 	}
 	a.must("member", "remove", b.id())

@@ -10,17 +10,17 @@ import (
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 
-// TestServiceUnit holds that systemd takes the unit that the README shows.
+// TestServiceUnit holds that systemd takes the unit that the manual shows.
 func TestServiceUnit(t *testing.T) {
 	needs.Tools(t, "systemd-analyze")
-	readme, err := os.ReadFile(filepath.Join("..", "..", "README.md"))
+	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "network.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, unit, found := strings.Cut(string(readme), "```ini\n")
+	_, unit, found := strings.Cut(string(page), "```ini\n")
 	unit, _, ended := strings.Cut(unit, "```\n")
 	if !found || !ended {
-		t.Fatal("the README shows no unit")
+		t.Fatal("the manual shows no unit")
 	}
 	self, err := os.Executable() // it looks whether the program is there
 	if err != nil {
