@@ -26,7 +26,7 @@ import (
 // its standard input and writes the replies to its standard output, or a function.
 type CallSpec struct {
 	// Command, for sh -c, is started where there are calls, and stays until the session
-	// ends. See docs/pool.md for how it reads and writes.
+	// ends. See docs/reference/pool.md for how it reads and writes.
 	Command string            `json:"command"`
 	Files   map[string]string `json:"files"` // that are laid in its folder: paths on this machine, by name there
 	Func    string            `json:"func"`  // of Config.Funcs

@@ -19,7 +19,7 @@ func TestRemovedNodeEndsForGood(t *testing.T) {
 	a := m.start("a")
 	b := m.start("b", "--join", a.invite())
 	m.meets(a, b)
-	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "network.md"))
+	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "manual", "operating.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

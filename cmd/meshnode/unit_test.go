@@ -13,7 +13,7 @@ import (
 // TestServiceUnit holds that systemd takes the unit that the manual shows.
 func TestServiceUnit(t *testing.T) {
 	needs.Tools(t, "systemd-analyze")
-	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "network.md"))
+	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "manual", "operating.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

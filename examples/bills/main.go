@@ -34,8 +34,8 @@ func bill(ctx context.Context, order int) (string, error) {
 
 func run(ctx context.Context, folder, token string) error {
 	n, err := node.Start(ctx, node.Config{
-		Dir: folder, Join: token, // without a token it founds a mesh
-		Funcs: map[string]node.Func{"bill@1": node.MapFunc(bill)}, // @1: see below
+		Dir: folder, Join: token, // an empty token creates a new mesh
+		Funcs: map[string]node.Func{"bill@1": node.MapFunc(bill)}, // @1 is the function's version
 	})
 	if err != nil {
 		return err
@@ -44,11 +44,11 @@ func run(ctx context.Context, folder, token string) error {
 	if token == "" {
 		token, err = n.Invite(node.InviteOptions{Nodes: 2})
 		fmt.Println("in two other terminals: go run ./examples/bills FOLDER", token)
-		<-ctx.Done() // it works for the others until Ctrl-C
+		<-ctx.Done() // serve the other nodes until Ctrl-C
 		return err
 	}
 	bills, err := node.MapWith[int, string](ctx, n, "bill@1", []int{11, 12, 13, 14}, node.MapOptions{Limit: time.Minute, Partial: true})
-	var failed node.ItemErrors // each with its item, the node, and the log there
+	var failed node.ItemErrors // each has the item's index, the node and its log
 	if err != nil && !errors.As(err, &failed) {
 		return err
 	}

@@ -1,5 +1,5 @@
 // Package jobfile reads job files: YAML that describes a job by its stages, for
-// meshnode run. What such a file may say is written down in docs/jobfile.md.
+// meshnode run. What such a file may say is written down in docs/reference/jobfile.md.
 //
 // Enter it through [Parse], which makes a node.JobSpec of a file's text, or says
 // everything that is wrong with it, each with its place (see [Mistakes]). Nothing

@@ -31,7 +31,7 @@ var fenced = regexp.MustCompile("(?s)```yaml\n(.*?)```")
 // TestDocument holds that every example of the document is a job, and that it
 // names every verb and option.
 func TestDocument(t *testing.T) {
-	name := filepath.Join("..", "..", "..", "docs", "jobfile.md")
+	name := filepath.Join("..", "..", "..", "docs", "reference", "jobfile.md")
 	text, err := os.ReadFile(name)
 	if err != nil {
 		t.Fatal(err)

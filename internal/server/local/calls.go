@@ -21,7 +21,7 @@ type Caller interface {
 	Calls(ctx context.Context, spec node.CallSpec, to node.CallListener) (*node.CallSession, error)
 }
 
-// callsUpgrade is what a client asks for that speaks in frames: see docs/pool.md.
+// callsUpgrade is what a client asks for that speaks in frames: see docs/reference/pool.md.
 const callsUpgrade = "meshnode-calls/1"
 
 // What a client says, and what it is told.

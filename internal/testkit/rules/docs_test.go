@@ -82,9 +82,9 @@ func exists(t *testing.T, name string) bool {
 
 var goBlock = regexp.MustCompile("(?s)```go\n(.*?)```")
 
-// TestReadmeCompiles holds that the Go code of the README is that of some file here, which
-// is compiled with the tests: line by line, but for white space.
-func TestReadmeCompiles(t *testing.T) {
+// TestDocsCompile checks that each Go block of the README, the manual and the reference
+// appears in a file that is compiled with the tests. It ignores differences in white space.
+func TestDocsCompile(t *testing.T) {
 	plain := func(text string) string {
 		lines := strings.Split(strings.TrimSpace(text), "\n")
 		for i, line := range lines {
@@ -96,14 +96,20 @@ func TestReadmeCompiles(t *testing.T) {
 	for _, s := range sources(t) {
 		all = append(all, plain(s.text))
 	}
-	blocks := goBlock.FindAllStringSubmatch(read(t, "README.md")+read(t, "docs/embed.md"), -1)
-	if len(blocks) < 2 {
-		t.Errorf("the README has %d pieces of Go", len(blocks))
-	}
-	for _, block := range blocks {
-		if !slices.ContainsFunc(all, func(text string) bool { return strings.Contains(text, plain(block[1])) }) {
-			t.Errorf("no file has this code of the README:\n%s", block[1])
+	found := 0
+	for _, name := range files(t, ".md") {
+		if dir := path.Dir(name); name != "README.md" && dir != "docs/manual" && dir != "docs/reference" {
+			continue
 		}
+		for _, block := range goBlock.FindAllStringSubmatch(read(t, name), -1) {
+			found++
+			if !slices.ContainsFunc(all, func(text string) bool { return strings.Contains(text, plain(block[1])) }) {
+				t.Errorf("%s: no Go file contains this block; add it to examples/embed/manual_test.go:\n%s", name, block[1])
+			}
+		}
+	}
+	if found < 3 {
+		t.Errorf("found only %d Go blocks", found)
 	}
 }
 
