@@ -1,0 +1,276 @@
+package main_test
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	cli "github.com/meshnode/meshnode/cmd/meshnode"
+	"github.com/meshnode/meshnode/internal/testkit/needs"
+)
+
+// docPython names the environment variable that selects the interpreter for Python blocks.
+// The default is python3.
+const docPython = "MESHNODE_TEST_PYTHON"
+
+// defaultDir is the node directory, relative to HOME, of commands without --dir.
+const defaultDir = ".meshnode"
+
+var (
+	repoRoot    = filepath.Join("..", "..")
+	fencedBlock = regexp.MustCompile("(?ms)^```.*?^```")
+	shellBlock  = regexp.MustCompile("(?ms)^```sh\n(.*?)^```")
+	codeSpan    = regexp.MustCompile("`([^`]+)`")
+	inviteToken = regexp.MustCompile(`(?m)^mesh1[\w-]+$`)
+)
+
+// docPages returns the README and the pages in the given directories of docs, by path.
+func docPages(t *testing.T, dirs ...string) map[string]string {
+	t.Helper()
+	names := []string{filepath.Join(repoRoot, "README.md")}
+	for _, dir := range dirs {
+		found, err := filepath.Glob(filepath.Join(repoRoot, "docs", dir, "*.md"))
+		if err != nil || len(found) == 0 {
+			t.Fatalf("no pages in docs/%s: %v", dir, err)
+		}
+		names = append(names, found...)
+	}
+	pages := map[string]string{}
+	for _, name := range names {
+		text, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		pages[strings.TrimPrefix(filepath.ToSlash(name), "../../")] = string(text)
+	}
+	return pages
+}
+
+// TestDocCommands checks every meshnode command in the user documentation against the CLI,
+// including those in skipped blocks and in inline code.
+func TestDocCommands(t *testing.T) {
+	for name, page := range docPages(t, "manual", "reference") {
+		var commands [][]string
+		for _, m := range shellBlock.FindAllStringSubmatch(page, -1) {
+			commands = append(commands, meshnodeCommands(m[1])...)
+		}
+		for _, m := range codeSpan.FindAllStringSubmatch(fencedBlock.ReplaceAllString(page, ""), -1) {
+			commands = append(commands, meshnodeCommands(strings.ReplaceAll(m[1], "\n", " "))...)
+		}
+		for _, args := range commands {
+			if len(args) > 0 && args[0] == "COMMAND" {
+				continue // a placeholder for any command
+			}
+			if err := cli.CheckCommandLine(args); err != nil {
+				t.Errorf("%s: meshnode %s: %v", name, strings.Join(args, " "), err)
+			}
+		}
+	}
+}
+
+// TestDocExamples runs the code blocks of the README and the manual against real nodes on
+// loopback. The blocks of a page run in order and share a working directory. A page gets a mesh
+// of three nodes unless its first runnable block starts a node. See docBlock for the markup.
+func TestDocExamples(t *testing.T) {
+	for name, page := range docPages(t, "manual") {
+		blocks, err := parseDocBlocks(page)
+		if err != nil {
+			t.Errorf("%s: %v", name, err)
+			continue
+		}
+		for _, b := range blocks {
+			if b.skip != "" {
+				t.Logf("%s:%d is not run: %s", name, b.line, b.skip)
+			}
+		}
+		first := slices.IndexFunc(blocks, docBlock.runs)
+		if first < 0 {
+			continue
+		}
+		t.Run(strings.TrimSuffix(filepath.Base(name), ".md"), func(t *testing.T) {
+			s := newDocSession(t)
+			if !startsNode(blocks[first]) {
+				s.start(defaultDir, "--name", "one", "--allow-exec")
+				s.start("two", "--allow-exec", "--join", s.nodes[defaultDir].invite())
+				s.start("three", "--allow-exec", "--join", s.nodes[defaultDir].invite())
+			}
+			for _, b := range blocks {
+				switch {
+				case b.file != "":
+					s.write(t, b.file, b.text)
+				case !b.runs():
+				case startsNode(b):
+					s.startFromBlock(b)
+				case !t.Run(fmt.Sprint("line", b.line), func(t *testing.T) { s.run(t, b) }):
+					t.Fatalf("%s:%d failed; later blocks may depend on it", name, b.line)
+				}
+			}
+		})
+	}
+}
+
+// docSession is the environment in which the blocks of one page run. The home directory holds
+// one directory per node.
+type docSession struct {
+	*machine
+	work  string
+	env   []string
+	nodes map[string]*process // by directory
+	token string              // the last token that a block printed, which replaces TOKEN
+}
+
+func newDocSession(t *testing.T) *docSession {
+	s := &docSession{machine: newMachine(t), work: t.TempDir(), nodes: map[string]*process{}}
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, dir := range []string{"docs", "examples"} {
+		check(os.CopyFS(filepath.Join(s.work, dir), os.DirFS(filepath.Join(repoRoot, dir))))
+	}
+	copyFile(t, filepath.Join(repoRoot, "LICENSE"), filepath.Join(s.work, "LICENSE"))
+	bin, err := filepath.Abs(s.bin)
+	check(err)
+	python, err := filepath.Abs(filepath.Join(repoRoot, "python"))
+	check(err)
+	cache, err := os.UserCacheDir() // keeps Go's build cache when HOME changes
+	check(err)
+	path := t.TempDir()
+	check(os.Symlink(bin, filepath.Join(path, "meshnode")))
+	s.env = append(os.Environ(), "HOME="+s.dir, "MESHNODE_DIR=", "XDG_CACHE_HOME="+cache,
+		"PATH="+path+string(os.PathListSeparator)+os.Getenv("PATH"),
+		"PYTHONPATH="+python, "PYTHONDONTWRITEBYTECODE=1")
+	return s
+}
+
+func startsNode(b docBlock) bool {
+	return b.lang == "sh" && slices.ContainsFunc(meshnodeCommands(b.text), func(args []string) bool {
+		if len(args) > 2 && args[0] == "--dir" {
+			args = args[2:]
+		}
+		return len(args) > 0 && (args[0] == "start" || args[0] == "testnet")
+	})
+}
+
+// startFromBlock runs a "meshnode start" block in the background. The node's directory is the one
+// that --dir names. Without --dir, node "one" uses ~/.meshnode, and any other --name gets its own
+// directory, as if it ran on a separate machine.
+func (s *docSession) startFromBlock(b docBlock) {
+	t := s.t
+	rest, ok := strings.CutPrefix(strings.ReplaceAll(b.text, "\\\n", " "), "meshnode ")
+	if !ok || strings.Count(rest, "\n") != 1 || b.output != "" {
+		t.Fatalf("line %d: meshnode start must be alone in its block, with no output shown", b.line)
+	}
+	expanded := s.exec(t, "sh", "-ec", `printf '%s\n' `+strings.ReplaceAll(rest, "TOKEN", s.token))
+	args := strings.Split(strings.TrimSuffix(expanded, "\n"), "\n")
+	dir := defaultDir
+	if args[0] == "--dir" {
+		dir, args = filepath.Base(args[1]), args[2:]
+	} else if at := slices.Index(args, "--name"); at >= 0 && args[at+1] != "one" {
+		dir = args[at+1]
+	}
+	if args[0] != "start" {
+		t.Fatalf("line %d: meshnode %s cannot run in this test; mark the block", b.line, args[0])
+	}
+	for i, arg := range args {
+		loopback := arg == "--listen" && strings.HasPrefix(args[i+1], "/ip4/127.0.0.1/")
+		for _, flag := range []string{"--listen", "--announce", "--bootstrap", "--mdns", "--ipfs-listen"} {
+			if strings.HasPrefix(arg, flag) && !loopback {
+				t.Fatalf("line %d: %s could leave loopback; mark the block", b.line, arg)
+			}
+		}
+	}
+	s.start(dir, args[1:]...)
+}
+
+// start starts or restarts the node in ~/dir on loopback, and waits until all running nodes see
+// each other.
+func (s *docSession) start(dir string, args ...string) {
+	if p := s.nodes[dir]; p != nil {
+		p.interrupt()
+	}
+	s.nodes[dir] = s.machine.start(dir, args...)
+	maps.DeleteFunc(s.nodes, func(_ string, p *process) bool {
+		select {
+		case <-p.exited: // a block drained or removed it
+			return true
+		default:
+			return false
+		}
+	})
+	s.meets(slices.Collect(maps.Values(s.nodes))...)
+}
+
+// run runs a shell or Python block and compares its standard output with what the page shows.
+func (s *docSession) run(t *testing.T, b docBlock) {
+	if b.needs != "" {
+		needs.Tools(t, b.needs)
+	}
+	var got string
+	if b.lang == "python" {
+		python := pythonFor(t, b.text)
+		s.write(t, "example.py", b.text)
+		got = s.exec(t, python, "example.py")
+	} else {
+		needs.Tools(t, "bash")
+		got = s.exec(t, "bash", "-euo", "pipefail", "-c", b.text)
+	}
+	if token := inviteToken.FindString(got); token != "" {
+		s.token = token
+	}
+	if b.output != "" && !matchesOutput(b.output, got) {
+		t.Errorf("the block\n%s\nprinted\n%s\nbut the page shows\n%s", b.text, got, b.output)
+	}
+}
+
+// pythonFor returns an interpreter that has the packages which a Python block needs.
+func pythonFor(t *testing.T, code string) string {
+	python := os.Getenv(docPython)
+	if python == "" {
+		python = "python3"
+	}
+	probe := "import cloudpickle; assert int(cloudpickle.__version__.split('.')[0]) >= 3"
+	if strings.Contains(code, "joblib") {
+		probe += "; import joblib"
+	}
+	if err := exec.Command(python, "-c", probe).Run(); err != nil {
+		needs.NotRun(t, "set %s to a Python with the packages of python/tests/requirements.txt (%s: %v)", docPython, python, err)
+	}
+	return python
+}
+
+func (s *docSession) write(t *testing.T, name, text string) {
+	t.Helper()
+	if err := os.WriteFile(filepath.Join(s.work, name), []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// exec runs a program that must succeed, and returns its standard output.
+func (s *docSession) exec(t *testing.T, program string, args ...string) string {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), longest)
+	defer cancel()
+	var stdout, stderr bytes.Buffer
+	cmd := exec.CommandContext(ctx, program, args...)
+	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = s.work, s.env, &stdout, &stderr
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // so that a timeout also kills its children
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	cmd.WaitDelay = 5 * time.Second
+	if err := cmd.Run(); err != nil {
+		t.Fatalf("%s\nfailed: %v\n%s%s", args[len(args)-1], err, &stdout, &stderr)
+	}
+	return stdout.String()
+}
