@@ -85,3 +85,19 @@ type Transferred struct {
 
 // Progress reports the bytes transferred so far. Total is 0 while it is unknown.
 type Progress func(done, total int64)
+
+// TreeCheck is the result of checking the shared tree.
+type TreeCheck struct {
+	// Names is the number of files, folders and links that were checked.
+	Names int `json:"names"`
+	// Folders lists the removed folders that were restored because they contain live entries.
+	Folders []string `json:"restored_folders"`
+	// Recovered lists the conflict files that were created for content that had lost its name.
+	Recovered []string `json:"recovered"`
+	// Repinned lists the files whose content was no longer protected from garbage collection.
+	Repinned []string `json:"repinned"`
+	// Missing lists the files whose content no live node has.
+	Missing []FileInfo `json:"missing"`
+	// Error says why the check stopped early. It is empty if the check is complete.
+	Error string `json:"error,omitempty"`
+}

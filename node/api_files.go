@@ -14,6 +14,8 @@ type (
 	PutOptions = api.PutOptions
 	// Transferred summarizes a transfer into or out of the shared tree.
 	Transferred = api.Transferred
+	// TreeCheck is the result of checking the shared tree.
+	TreeCheck = api.TreeCheck
 	// Progress reports the bytes transferred so far. Total is 0 while it is unknown.
 	Progress = api.Progress
 )

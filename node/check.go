@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/data/pins"
 	"github.com/meshnode/meshnode/internal/net/wire"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -24,6 +25,8 @@ type Checked struct {
 	Rebuilt string `json:"rebuilt,omitempty"`
 	// Stopped says that the node does not run, so that nothing could be fetched from others.
 	Stopped bool `json:"stopped,omitempty"`
+	// Tree is the result of checking the shared tree. It is nil if the node is not running.
+	Tree *TreeCheck `json:"tree,omitempty"`
 }
 
 // Lack is a file or folder, or something that a job read or gave, of which blocks are missing.
@@ -40,8 +43,9 @@ const (
 	tellEvery = 100 * time.Millisecond
 )
 
-// Check reads every block of this node, as Scrub does, and then has it fetch what lacks of
-// all that it keeps. Progress, which may be nil, is told the bytes that were read.
+// Check verifies every block on this node, as Scrub does, and fetches the missing blocks of everything
+// that the node keeps. It then checks and repairs the shared tree; see TreeCheck. Progress, which may
+// be nil, receives the bytes read.
 func (n *Node) Check(ctx context.Context, rate int64, progress Progress) (Checked, error) {
 	out := Checked{Mended: []Lack{}, Lost: []Lack{}}
 	_, total := n.store.Stats()
@@ -60,7 +64,15 @@ func (n *Node) Check(ctx context.Context, rate int64, progress Progress) (Checke
 	if err == nil {
 		err = n.mend(ctx, append(lacks, absent...), &out)
 	}
-	return out, err
+	if err != nil {
+		return out, err
+	}
+	tree, err := n.files.Check(ctx)
+	if err != nil {
+		tree.Error = err.Error()
+	}
+	out.Tree = &tree
+	return out, ctx.Err()
 }
 
 // seldom tells a progress, now and then, how much of a total is done.
@@ -160,17 +172,17 @@ func (n *Node) lacks(ctx context.Context) ([]Lack, error) {
 // absent are the pinned things of which nothing is here, though this node is to have them, and
 // of which there are too few copies.
 func (n *Node) absent(ctx context.Context) ([]Lack, error) {
-	_, pins, err := lackingPins(ctx, n.store, n.absolute())
+	_, pinned, err := lackingPins(ctx, n.store, n.absolute())
 	if err != nil {
 		return nil, err
 	}
 	members := n.storingIn("")
-	pins = slices.DeleteFunc(pins, func(p Pin) bool {
-		keepers := scheduler.Keepers(pinName(p.CID, "").Bucket(), members)
+	pinned = slices.DeleteFunc(pinned, func(p pins.Pin) bool {
+		keepers := scheduler.Keepers(pins.Bucket(p.CID), members)
 		return !slices.Contains(keepers[:min(p.Copies, len(keepers))], n.id)
 	})
 	var out []Lack
-	for some := range slices.Chunk(pins, maxHoldRoots) {
+	for some := range slices.Chunk(pinned, maxHoldRoots) {
 		roots := make([]protocol.CID, len(some))
 		for i, p := range some {
 			roots[i] = p.CID
@@ -187,16 +199,16 @@ func (n *Node) absent(ctx context.Context) ([]Lack, error) {
 
 // lackingPins looks through what is pinned, as far as a store knows of it: what is not whole
 // there, and that of which not even the root is there.
-func lackingPins(ctx context.Context, store *storage.Store, now time.Time) (torn []Lack, absent []Pin, err error) {
+func lackingPins(ctx context.Context, store *storage.Store, now time.Time) (torn []Lack, absent []pins.Pin, err error) {
 	seen := map[protocol.CID]bool{}
-	var pins []Pin
-	err = standingPins(ctx, store, now, func(p Pin) {
+	var pinned []pins.Pin
+	err = pins.Each(ctx, store.Entries(), now, func(p pins.Pin) {
 		if !seen[p.CID] {
 			seen[p.CID] = true
-			pins = append(pins, p)
+			pinned = append(pinned, p)
 		}
 	})
-	for _, p := range pins {
+	for _, p := range pinned {
 		if err != nil {
 			break
 		}
@@ -216,7 +228,7 @@ func lackingPins(ctx context.Context, store *storage.Store, now time.Time) (torn
 	return torn, absent, err
 }
 
-func pinnedFor(p Pin) string {
+func pinnedFor(p pins.Pin) string {
 	if p.Path != "" {
 		return p.Path
 	}

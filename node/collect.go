@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/data/pins"
 	"github.com/meshnode/meshnode/internal/net/mesh"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -71,20 +72,12 @@ func (n *Node) pinned(e *protocol.Entry) {
 	}
 }
 
-// unpinned ends the lease of a DAG with the last of its pins that is kept here: its space
-// shall come back soon.
+// unpinned ends the lease that was waiting for a pin, so that the space is freed soon. Any other pin
+// of the same content keeps it without the lease.
 func (n *Node) unpinned(e *protocol.Entry) {
 	text, _, _ := strings.Cut(e.Key, "/")
-	pinned := false
-	err := n.store.Entries().List(protocol.SpacePins, text+"/", "", func(_ protocol.Signed, other *protocol.Entry) (bool, error) {
-		pinned = pinned || !other.Deleted
-		return !pinned, nil
-	})
-	if err == nil && !pinned {
-		err = n.store.Unlease(forPin + text)
-	}
-	if err != nil {
-		n.log.Warn("the lease of what is not pinned any more is not ended", "cid", text, "error", err)
+	if err := n.store.Unlease(forPin + text); err != nil {
+		n.log.Warn("failed to end the lease of unpinned content", "cid", text, "error", err)
 	}
 }
 
@@ -153,13 +146,18 @@ func (n *Node) collectNow(o CollectOptions) {
 	}
 }
 
-// kept is what pins and jobs make this node keep.
+// kept returns what pins, names and jobs require this node to keep.
 func (n *Node) kept(ctx context.Context) (storage.Kept, error) {
 	var kept storage.Kept
-	err := standingPins(ctx, n.store, n.absolute(), func(p Pin) { kept.Roots = append(kept.Roots, p.CID) })
+	err := pins.Each(ctx, n.store.Entries(), n.absolute(), func(p pins.Pin) { kept.Roots = append(kept.Roots, p.CID) })
 	if err != nil {
 		return kept, err
 	}
+	named, err := n.files.Retained(ctx)
+	if err != nil {
+		return kept, err
+	}
+	kept.Roots = append(kept.Roots, named...)
 	for _, id := range n.jobsToKeep(ctx) {
 		if err := n.keptOf(ctx, id, &kept); err != nil {
 			return kept, err

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/data/exchange"
+	"github.com/meshnode/meshnode/internal/data/pins"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -57,7 +58,7 @@ func (n *Node) keepDAG(ctx context.Context, root protocol.CID, until time.Time) 
 	if copies, err = n.placeKept(ctx, []protocol.CID{root}, protocol.DefaultCopies); err != nil {
 		return 0, Pin{}, fmt.Errorf("copying %s to other nodes: %w", root, err)
 	}
-	if pin, err = n.pin(ctx, Pin{CID: root, Copies: protocol.DefaultCopies, Until: until}); err != nil {
+	if pin, err = n.pin(ctx, pins.Pin{CID: root, Copies: protocol.DefaultCopies, Until: until}); err != nil {
 		return 0, Pin{}, err
 	}
 	n.offsite(root)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/data/pins"
 	"github.com/meshnode/meshnode/internal/net/wire"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -204,7 +205,7 @@ func (n *Node) worth(ctx context.Context, s *sorter) storage.Roots {
 		}
 	}
 	seen := map[protocol.CID]bool{}
-	err := standingPins(ctx, n.store, n.absolute(), func(p Pin) {
+	err := pins.Each(ctx, n.store.Entries(), n.absolute(), func(p pins.Pin) {
 		if s.shares[p.CID].copies == 0 && !seen[p.CID] {
 			seen[p.CID] = true
 			add(p.CID, false)

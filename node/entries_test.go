@@ -102,26 +102,3 @@ func TestAcceptNeedsAPromise(t *testing.T) {
 		t.Errorf("after a later promise: %+v", told)
 	}
 }
-
-func TestConflictPaths(t *testing.T) {
-	id := startNode(t).ID()
-	end := id.String()[len(id.String())-8:]
-	at := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC).UnixMicro()
-	for name, want := range map[string]string{
-		"/a/b.txt":    "/a/b.conflict-20260102T030405-" + end + ".txt",
-		"/a/.profile": "/a/.profile.conflict-20260102T030405-" + end,
-		"/x":          "/x.conflict-20260102T030405-" + end,
-	} {
-		if got := conflictPath(name, protocol.Stamp{At: at, By: id}); got != want {
-			t.Errorf("%s goes to %s, want %s", name, got, want)
-		}
-	}
-	long := "/"
-	for len(long) < 256 {
-		long += "ä"
-	}
-	got := conflictPath(long+".gz", protocol.Stamp{At: at, By: id})
-	if clean, err := cleanPath(got); err != nil || clean != got {
-		t.Errorf("a long name goes to %q, %v", got, err)
-	}
-}

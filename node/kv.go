@@ -42,8 +42,12 @@ type Value struct {
 // if it was a CompareAndSwap that succeeded. So CompareAndSwap is no lock across a partition.
 // All copies agree within ten seconds.
 //
-// Errors: ErrUnreachable when too few of the nodes that keep a key answer (nothing was
-// written), ErrMaybe when too few have confirmed a write (it may be seen, or not).
+// A key is reported as absent, and a listing succeeds, only on the word of a node that has a complete,
+// though possibly stale, copy of the keys in question. In a region of up to 16 live storing nodes,
+// each has one.
+//
+// Any method may fail with ErrUnreachable, in which case nothing was written. Methods that write may
+// fail with ErrMaybe, in which case the write may or may not take effect.
 type KV struct{ n *Node }
 
 // KV is the key-value store.
@@ -60,7 +64,7 @@ func (n *Node) mayWrite(space protocol.Space) error {
 func valueName(key string) (protocol.EntryName, error) {
 	switch {
 	case key == "":
-		return protocol.EntryName{}, fmt.Errorf("%w: the empty key is none", ErrInput)
+		return protocol.EntryName{}, fmt.Errorf("%w: the key must not be empty", ErrInput)
 	case len(key) > protocol.MaxEntryKey:
 		return protocol.EntryName{}, fmt.Errorf("%w: a key of %d bytes, at most %d", ErrInput, len(key), protocol.MaxEntryKey)
 	}
@@ -97,9 +101,7 @@ func (kv *KV) Get(ctx context.Context, key string) (Value, error) {
 // Put puts a value under a key, whatever was there. It fails with ErrInput,
 // ErrUnreachable and ErrMaybe.
 func (kv *KV) Put(ctx context.Context, key string, value []byte) (Value, error) {
-	return kv.change(ctx, "putting", key, value, func(*protocol.Entry) (*protocol.Entry, error) {
-		return &protocol.Entry{Value: value}, nil
-	})
+	return kv.change(ctx, "putting", key, value, nil)
 }
 
 // Delete removes what is under a key; nothing there is no error. It fails as Put does.
@@ -137,6 +139,7 @@ func (kv *KV) CompareAndSwap(ctx context.Context, key string, old, value []byte)
 	return v, err
 }
 
+// change writes a key. A nil function stores value regardless of the current one.
 func (kv *KV) change(ctx context.Context, doing, key string, value []byte, change func(*protocol.Entry) (*protocol.Entry, error)) (Value, error) {
 	name, err := valueName(key)
 	if err == nil {
@@ -145,7 +148,12 @@ func (kv *KV) change(ctx context.Context, doing, key string, value []byte, chang
 	if err != nil {
 		return Value{}, err
 	}
-	e, err := kv.n.entries.Change(ctx, name, change)
+	var e *protocol.Entry
+	if change == nil {
+		e, err = kv.n.entries.Put(ctx, name, value)
+	} else {
+		e, err = kv.n.entries.Change(ctx, name, change)
+	}
 	if err != nil {
 		return Value{}, fmt.Errorf("%s %q: %w", doing, key, err)
 	}

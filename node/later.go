@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/data/pins"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -27,7 +28,7 @@ type later struct {
 
 // uncopied is a file that waits for its copies.
 type uncopied struct {
-	paths   map[string]bool // of the tree, whose content it is
+	pins    map[string]bool // keys of the pins that need the copies
 	copies  int
 	size    int64
 	release func() // of the guard that keeps it here
@@ -39,40 +40,40 @@ func newLater() later {
 }
 
 // add has copies made of a file's content. Release lets go what keeps it here.
-func (l *later) add(info FileInfo, release func()) {
+func (l *later) add(pin pins.Pin, size int64, release func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if is := l.waiting[info.CID]; is != nil {
-		is.copies = max(is.copies, info.Copies)
-		is.paths[info.Path] = true
+	if is := l.waiting[pin.CID]; is != nil {
+		is.copies = max(is.copies, pin.Copies)
+		is.pins[pin.Name().Key] = true
 		release()
 	} else {
-		l.waiting[info.CID] = &uncopied{map[string]bool{info.Path: true}, info.Copies, info.Size, release, make(chan struct{})}
+		l.waiting[pin.CID] = &uncopied{map[string]bool{pin.Name().Key: true}, pin.Copies, size, release, make(chan struct{})}
 	}
 	note(l.more)
 }
 
-// pinned notes that content is that of one more path.
-func (l *later) pinned(c protocol.CID, path string) {
+// pinned notes another pin of content that may be waiting for copies.
+func (l *later) pinned(pin pins.Pin) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if is := l.waiting[c]; is != nil {
-		is.paths[path] = true
+	if is := l.waiting[pin.CID]; is != nil {
+		is.pins[pin.Name().Key] = true
 	}
 }
 
-// unpinned notes that it is not that of a path any more: with the last one nobody wants copies.
-func (l *later) unpinned(c protocol.CID, path string) {
+// unpinned notes the removal of a pin. Content that loses its last pin needs no copies.
+func (l *later) unpinned(pin pins.Pin) {
 	l.mu.Lock()
-	is := l.waiting[c]
+	is := l.waiting[pin.CID]
 	unwanted := false
 	if is != nil {
-		delete(is.paths, path)
-		unwanted = len(is.paths) == 0
+		delete(is.pins, pin.Name().Key)
+		unwanted = len(is.pins) == 0
 	}
 	l.mu.Unlock()
 	if unwanted {
-		l.end(c)
+		l.end(pin.CID)
 	}
 }
 
@@ -165,10 +166,9 @@ func (n *Node) copyNow(roots []protocol.CID, copies int) error {
 	return err
 }
 
-// Copied returns once there are copies of a file that WriteHere wrote on this node, as many
-// as it is to have and others have room for; of any other at once.
-func (t *Tree) Copied(ctx context.Context, root protocol.CID) error {
-	l := &t.n.later
+// awaitCopies implements Tree.Copied.
+func (n *Node) awaitCopies(ctx context.Context, root protocol.CID) error {
+	l := &n.later
 	l.mu.Lock()
 	is := l.waiting[root]
 	l.mu.Unlock()
@@ -178,8 +178,8 @@ func (t *Tree) Copied(ctx context.Context, root protocol.CID) error {
 	select {
 	case <-is.copied:
 		return nil
-	case <-t.n.ctx.Done():
-		return t.n.over()
+	case <-n.ctx.Done():
+		return n.over()
 	case <-ctx.Done():
 		return ctx.Err()
 	}

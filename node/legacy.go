@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/data/pins"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -98,7 +99,7 @@ func (n *Node) madeHere(ctx context.Context, made map[protocol.CID]bool) map[pro
 // go elsewhere. It ends with the first that cannot be pinned.
 func (n *Node) adopt(ctx context.Context) error {
 	return n.eachLeft(func(c protocol.CID, name string) error {
-		is, err := n.entries.Read(ctx, pinName(c, ""))
+		is, err := n.entries.Read(ctx, pins.Pin{CID: c}.Name())
 		if err == nil && is == nil && strings.HasPrefix(name, leftPrefix) {
 			_, err = n.Pin(ctx, c, 0)
 		}

@@ -20,6 +20,7 @@ import (
 	"github.com/meshnode/meshnode/internal/data/entries"
 	"github.com/meshnode/meshnode/internal/data/exchange"
 	"github.com/meshnode/meshnode/internal/data/ipfs"
+	"github.com/meshnode/meshnode/internal/data/meshfs"
 	"github.com/meshnode/meshnode/internal/exec/guest"
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/net/mesh"
@@ -38,6 +39,7 @@ type Node struct {
 
 	store     *storage.Store
 	entries   *entries.Entries
+	files     *meshfs.Tree
 	mesh      *mesh.Mesh
 	exchange  *exchange.Exchange
 	guests    *guest.Pool
@@ -172,11 +174,9 @@ func (n *Node) build() error {
 	})
 	n.loop = newLoop(n)
 	n.answering = newAnswering(n)
-	n.entries = entries.New(entries.Config{
-		ID: n.id, Boot: n.boot, Mesh: m, Wire: n.wire, Store: n.store.Entries(), Logger: n.log,
-		Keepers: func() []peer.ID { return n.storingIn("") }, Clock: n.absolute, Over: n.over, MayWrite: n.mayWrite,
-		Refused: n.refused.Add, Lost: n.conflict, Pinned: n.pinned,
-	})
+	if err := (treeServices{n}).build(); err != nil {
+		return errors.Join(err, m.Close())
+	}
 	n.handle(n.wire)
 	n.entries.Handle(n.wire)
 	n.answering.handle(n.wire)
@@ -222,6 +222,7 @@ func (n *Node) Run(ctx context.Context) error {
 	n.wg.Go(n.resume)
 	n.wg.Go(n.sweep)
 	n.wg.Go(func() { n.entries.Run(n.ctx) })
+	n.wg.Go(treeServices{n}.run)
 	n.wg.Go(n.collects)
 	n.wg.Go(n.tend)
 	n.wg.Go(n.copiesLater)

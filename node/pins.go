@@ -1,29 +1,21 @@
 package node
 
 import (
-	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/base32"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/data/pins"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
-	"github.com/meshnode/meshnode/storage"
 )
-
-// A DAG is kept as long as something holds on to it: a pin of a user, or a path of
-// the shared tree. Each of these is an entry of its own whose key begins with the CID,
-// so all that is said of one CID lies with the nodes that keep it: they keep the DAG too.
 
 // Pin is a reason to keep a DAG.
 type Pin struct {
@@ -40,68 +32,11 @@ type Pin struct {
 	Made bool `json:"made,omitempty"`
 }
 
-// pinValue is what an entry says of a pin.
-type pinValue struct {
-	Path   string `cbor:"1,keyasint,omitempty"`
-	Copies int    `cbor:"2,keyasint"`
-	Until  int64  `cbor:"3,keyasint,omitempty"` // Unix time; earlier releases keep it until a later one removes the entry
-}
+// pinTogether bounds the placements that run at once.
+const pinTogether = 16
 
-const (
-	// pinTogether bounds the pins that are written at once.
-	pinTogether = 16
-	// byHand is the end of the key of a pin by hand.
-	byHand = "/pin"
-)
-
-func pinName(root protocol.CID, path string) protocol.EntryName {
-	end := byHand
-	if path != "" {
-		sum := sha256.Sum256([]byte(path))
-		end = "/fs-" + strings.ToLower(base32.HexEncoding.WithPadding(base32.NoPadding).EncodeToString(sum[:16]))
-	}
-	return protocol.EntryName{Space: protocol.SpacePins, Key: root.String() + end}
-}
-
-func pinOf(e *protocol.Entry) (Pin, error) {
-	text, _, _ := strings.Cut(e.Key, "/")
-	root, err := protocol.ParseCID(text)
-	if err != nil {
-		return Pin{}, err
-	}
-	var v pinValue
-	if err := protocol.Decode(e.Value, &v); err != nil {
-		return Pin{}, err
-	}
-	if v.Copies < 1 || v.Copies > protocol.MaxCopies || pinName(root, v.Path) != e.EntryName {
-		return Pin{}, errors.New("a malformed pin")
-	}
-	p := Pin{CID: root, Path: v.Path, Copies: v.Copies, By: e.Stamp.By, At: time.UnixMicro(e.Stamp.At)}
-	if v.Until != 0 {
-		p.Until = time.Unix(v.Until, 0)
-	}
-	return p, nil
-}
-
-// over reports whether the time of a pin has ended.
-func (p Pin) over(now time.Time) bool { return !p.Until.IsZero() && !now.Before(p.Until) }
-
-// standingPins calls do for each pin that a store knows of and that keeps something.
-func standingPins(ctx context.Context, store *storage.Store, now time.Time, do func(Pin)) error {
-	return store.Entries().List(protocol.SpacePins, "", "", func(_ protocol.Signed, e *protocol.Entry) (bool, error) {
-		if p, err := pinOf(e); err == nil && !e.Deleted && !p.over(now) {
-			do(p)
-		}
-		return true, ctx.Err()
-	})
-}
-
-// copiesAsked is how many copies somebody wants, who says 0 for the default.
-func copiesAsked(copies int) (int, error) {
-	if copies < 0 || copies > protocol.MaxCopies {
-		return 0, fmt.Errorf("%w: %d copies, from 1 to %d can be asked for", ErrInput, copies, protocol.MaxCopies)
-	}
-	return cmp.Or(copies, protocol.DefaultCopies), nil
+func publicPin(p pins.Pin) Pin {
+	return Pin{CID: p.CID, Path: p.Path, Copies: p.Copies, By: p.By, At: p.At, Until: p.Until}
 }
 
 // Pin keeps the DAG under a root, which some node must have, with that many copies, 0
@@ -120,14 +55,14 @@ func (n *Node) PinFor(ctx context.Context, root protocol.CID, copies int, keep t
 	if err != nil {
 		return Pin{}, err
 	}
-	copies, err = copiesAsked(copies)
+	copies, err = pins.Copies(copies)
 	if err != nil {
 		return Pin{}, err
 	}
 	if _, err := n.placeKept(ctx, []protocol.CID{root}, copies); err != nil {
 		return Pin{}, err
 	}
-	return n.pin(ctx, Pin{CID: root, Copies: copies, Until: until})
+	return n.pin(ctx, pins.Pin{CID: root, Copies: copies, Until: until})
 }
 
 // keptUntil is the end of a time to keep something for, zero for none.
@@ -141,26 +76,24 @@ func (n *Node) keptUntil(keep time.Duration) (time.Time, error) {
 	return n.absolute().Add(keep).Truncate(time.Second).Add(time.Second), nil
 }
 
-// pin says that there is a pin, which does not end earlier than the one that is there.
-func (n *Node) pin(ctx context.Context, p Pin) (Pin, error) {
-	e, err := n.entries.Change(ctx, pinName(p.CID, p.Path), func(is *protocol.Entry) (*protocol.Entry, error) {
-		until := p.Until
-		if is != nil && !is.Deleted {
-			if old, err := pinOf(is); err == nil {
-				until = laterEnd(old.Until, until)
-			}
+// pin writes a user's pin. It never expires earlier than the pin that it replaces.
+func (n *Node) pin(ctx context.Context, p pins.Pin) (Pin, error) {
+	e, err := n.entries.Change(ctx, p.Name(), func(current *protocol.Entry) (*protocol.Entry, error) {
+		next := p
+		if old, ok := pins.Decode(current); ok {
+			next.Until = laterEnd(old.Until, p.Until)
 		}
-		value := pinValue{Path: p.Path, Copies: p.Copies}
-		if !until.IsZero() {
-			value.Until = until.Unix()
-		}
-		return &protocol.Entry{Value: protocol.Encode(value)}, nil
+		return &protocol.Entry{Value: next.Encode()}, nil
 	})
 	if err != nil {
 		return Pin{}, fmt.Errorf("pinning %s: %w", p.CID, err)
 	}
-	n.later.pinned(p.CID, p.Path)
-	return pinOf(e)
+	n.later.pinned(p)
+	stored, ok := pins.Decode(e)
+	if !ok { // another node removed the pin right after this one wrote it
+		stored = p
+	}
+	return publicPin(stored), nil
 }
 
 // laterEnd is the later of two ends of pins, of which the zero time is none.
@@ -179,7 +112,7 @@ func (n *Node) endPins(ctx context.Context) error {
 	var ended []protocol.EntryName
 	now := n.absolute()
 	err := n.store.Entries().List(protocol.SpacePins, "", "", func(_ protocol.Signed, e *protocol.Entry) (bool, error) {
-		if p, err := pinOf(e); err == nil && !e.Deleted && p.over(now) {
+		if p, ok := pins.Decode(e); ok && p.Expired(now) {
 			ended = append(ended, e.EntryName)
 		}
 		return true, ctx.Err()
@@ -189,7 +122,7 @@ func (n *Node) endPins(ctx context.Context) error {
 			if is == nil || is.Deleted {
 				return nil, ErrNotPinned
 			}
-			if p, err := pinOf(is); err == nil && !p.over(now) { // it was pinned again
+			if p, ok := pins.Decode(is); ok && !p.Expired(now) { // it was pinned again
 				return nil, ErrNotPinned
 			}
 			return &protocol.Entry{Deleted: true}, nil
@@ -212,25 +145,21 @@ func (n *Node) Unpin(ctx context.Context, root protocol.CID) error {
 		return err
 	}
 	// What an earlier release has left here may lie elsewhere too: the entry tells others.
-	if err := n.removePin(ctx, root, "", len(left) > 0); err != nil {
+	if err := n.removePin(ctx, pins.Pin{CID: root}, len(left) > 0); err != nil {
 		return err
 	}
 	return n.endLeft(root)
 }
 
-func (n *Node) unpin(ctx context.Context, root protocol.CID, path string) error {
-	return n.removePin(ctx, root, path, false)
-}
-
-// removePin says that there is no pin; with anyhow also if there was none.
-func (n *Node) removePin(ctx context.Context, root protocol.CID, path string, anyhow bool) error {
-	_, err := n.entries.Change(ctx, pinName(root, path), func(is *protocol.Entry) (*protocol.Entry, error) {
-		if !anyhow && (is == nil || is.Deleted) {
-			return nil, fmt.Errorf("%w: %s", ErrNotPinned, root)
+// removePin deletes a pin. With always, it writes a tombstone even if no pin is visible.
+func (n *Node) removePin(ctx context.Context, p pins.Pin, always bool) error {
+	_, err := n.entries.Change(ctx, p.Name(), func(current *protocol.Entry) (*protocol.Entry, error) {
+		if !always && (current == nil || current.Deleted) {
+			return nil, fmt.Errorf("%w: %s", ErrNotPinned, p.CID)
 		}
 		return &protocol.Entry{Deleted: true}, nil
 	})
-	n.later.unpinned(root, path)
+	n.later.unpinned(p)
 	return err
 }
 
@@ -251,10 +180,10 @@ func (n *Node) Pins(ctx context.Context, root protocol.CID) ([]Pin, error) {
 	var out []Pin
 	now := n.absolute()
 	for _, key := range slices.Sorted(maps.Keys(all)) {
-		if e := all[key]; !e.Deleted {
-			if p, err := pinOf(e); err == nil && !p.over(now) {
-				out = append(out, p)
-			}
+		p, ok := pins.Decode(all[key])
+		repeated := len(out) > 0 && out[len(out)-1].CID == p.CID && out[len(out)-1].Path == p.Path // by another version
+		if ok && !p.Expired(now) && !repeated {
+			out = append(out, publicPin(p))
 		}
 	}
 	return n.withLeft(out, root)
@@ -266,7 +195,7 @@ func (n *Node) placeKept(ctx context.Context, roots []protocol.CID, copies int) 
 	all := n.storingIn("")
 	together := map[string][]protocol.CID{} // those that the same nodes are to hold
 	for _, c := range roots {
-		keepers := scheduler.Keepers(pinName(c, "").Bucket(), all)
+		keepers := scheduler.Keepers(pins.Bucket(c), all)
 		keepers = slices.Sorted(slices.Values(keepers[:min(copies, len(keepers))]))
 		key := fmt.Sprint(keepers)
 		together[key] = append(together[key], c)
@@ -276,7 +205,7 @@ func (n *Node) placeKept(ctx context.Context, roots []protocol.CID, copies int) 
 	group.SetLimit(pinTogether)
 	for _, roots := range together {
 		group.Go(func() error {
-			least, err := n.placeAt(ctx, pinName(roots[0], "").Bucket(), roots, copies)
+			least, err := n.placeAt(ctx, pins.Bucket(roots[0]), roots, copies)
 			held <- least
 			return err
 		})

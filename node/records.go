@@ -10,6 +10,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/data/pins"
 	"github.com/meshnode/meshnode/internal/net/wire"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -64,7 +65,7 @@ func (n *Node) heldHere(ctx context.Context) []protocol.CID {
 			out = append(out, c)
 		}
 	}
-	err := standingPins(ctx, n.store, n.absolute(), func(p Pin) { hold(p.CID, n.store.Complete) })
+	err := pins.Each(ctx, n.store.Entries(), n.absolute(), func(p pins.Pin) { hold(p.CID, n.store.Complete) })
 	if err != nil && ctx.Err() == nil {
 		n.log.Warn("pins not read", "error", err)
 	}

@@ -2,16 +2,12 @@ package node
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"io/fs"
-	"path"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/data/pins"
 	"github.com/meshnode/meshnode/internal/net/mesh"
 	"github.com/meshnode/meshnode/internal/net/wire"
 	"github.com/meshnode/meshnode/protocol"
@@ -37,11 +33,6 @@ const (
 	tendRoom = time.Minute
 	// tendAgain is when it tries again what did not work.
 	tendAgain = 10 * time.Second
-	// settleWait is how long after it was written what is said of a pin is taken for
-	// what is meant: a path is named after its content is pinned.
-	settleWait = 10 * time.Minute
-	// checkPathsEvery is how often it looks whether paths say what their pins do.
-	checkPathsEvery = time.Hour
 )
 
 // tending is what the node that looks after pins knows. Only its goroutine uses it.
@@ -49,7 +40,6 @@ type tending struct {
 	n       *Node
 	holders map[protocol.CID][]peer.ID // of those it looks after, when it last looked
 	looked  bool                       // it has, since it started
-	checked time.Time                  // when paths were last compared with pins
 }
 
 // tend has what is pinned held by enough nodes, until this node ends.
@@ -59,7 +49,7 @@ func (n *Node) tend() {
 	case <-n.ctx.Done():
 		return
 	}
-	t := &tending{n: n, holders: map[protocol.CID][]peer.ID{}, checked: time.Now()}
+	t := &tending{n: n, holders: map[protocol.CID][]peer.ID{}}
 	timer := time.NewTimer(n.cfg.patience(tendFirst))
 	defer timer.Stop()
 	full := time.Now().Add(n.cfg.patience(tendFirst))
@@ -104,14 +94,13 @@ func earlier(a, b time.Time) time.Time {
 	return b
 }
 
-// mine are the pins of the buckets that this node looks after, by bucket, and the paths
-// that they are for.
-func (t *tending) mine(ctx context.Context) (byBucket map[int]map[protocol.CID]int, pins []Pin) {
+// mine returns, by bucket, the pinned roots that this node coordinates and their wanted copies.
+func (t *tending) mine(ctx context.Context) (byBucket map[int]map[protocol.CID]int) {
 	members := t.n.storingIn("")
 	first := map[int]bool{}
 	byBucket = map[int]map[protocol.CID]int{}
-	err := standingPins(ctx, t.n.store, t.n.absolute(), func(p Pin) {
-		bucket := pinName(p.CID, p.Path).Bucket()
+	err := pins.Each(ctx, t.n.store.Entries(), t.n.absolute(), func(p pins.Pin) {
+		bucket := pins.Bucket(p.CID)
 		if _, known := first[bucket]; !known {
 			ranked := scheduler.Keepers(bucket, members)
 			first[bucket] = len(ranked) > 0 && ranked[0] == t.n.id
@@ -121,19 +110,18 @@ func (t *tending) mine(ctx context.Context) (byBucket map[int]map[protocol.CID]i
 				byBucket[bucket] = map[protocol.CID]int{}
 			}
 			byBucket[bucket][p.CID] = max(byBucket[bucket][p.CID], p.Copies)
-			pins = append(pins, p)
 		}
 	})
 	if err != nil {
 		t.n.log.Warn("pins not read", "error", err)
 	}
-	return byBucket, pins
+	return byBucket
 }
 
 // look has all that this node looks after held by enough, and returns after what time to do
 // so again, and whether copies lack that there could be.
 func (t *tending) look(ctx context.Context) (again time.Duration, lacks bool) {
-	byBucket, pins := t.mine(ctx)
+	byBucket := t.mine(ctx)
 	away, again := t.n.justGone()
 	holders := map[protocol.CID][]peer.ID{}
 	for bucket, roots := range byBucket {
@@ -159,12 +147,7 @@ func (t *tending) look(ctx context.Context) (again time.Duration, lacks bool) {
 		}
 	}
 	t.holders, t.looked = holders, true
-	lacks = t.reckon(ctx, byBucket)
-	if time.Since(t.checked) > checkPathsEvery {
-		t.checked = time.Now()
-		t.checkPaths(ctx, pins)
-	}
-	return again, lacks
+	return again, t.reckon(ctx, byBucket)
 }
 
 // justGone counts the members that keep copies and have gone a short while ago: each may have one
@@ -185,7 +168,7 @@ func (n *Node) justGone() (count int, next time.Duration) {
 // returns whether copies lack that there could be.
 func (t *tending) rescue(ctx context.Context) (lacks bool) {
 	alive := t.n.mesh.Alive()
-	byBucket, _ := t.mine(ctx)
+	byBucket := t.mine(ctx)
 	for bucket, roots := range byBucket {
 		byCopies := map[int][]protocol.CID{}
 		for c, copies := range roots {
@@ -204,115 +187,4 @@ func (t *tending) rescue(ctx context.Context) (lacks bool) {
 		}
 	}
 	return t.reckon(ctx, byBucket)
-}
-
-// checkPaths unpins content of paths that say otherwise by now: of a node that died
-// between two writes.
-func (t *tending) checkPaths(ctx context.Context, pins []Pin) {
-	before := t.n.absolute().Add(-settleWait)
-	for _, p := range pins {
-		if p.Path == "" || p.At.After(before) {
-			continue
-		}
-		is, err := t.n.Tree().stat(ctx, p.Path)
-		if err != nil || is != nil && is.CID == p.CID {
-			continue
-		}
-		if err := t.n.unpin(ctx, p.CID, p.Path); err != nil && !errors.Is(err, ErrNotPinned) {
-			t.n.log.Info("content of a path not let go", "path", p.Path, "cid", p.CID, "error", err)
-		}
-	}
-}
-
-// conflictWait is how long a name has to stand until what lost against it is kept beside
-// it: who writes it may be about to write it again.
-const conflictWait = 20 * time.Second
-
-// conflictTries is how often that is tried, while too few of those who keep names answer.
-const conflictTries = 30
-
-// conflict is told that of two entries which were written without knowing of each other,
-// one counts. If what loses is a file of the tree with other content, it is kept beside
-// the one that counts; each of the nodes that keep the name sees to it.
-func (n *Node) conflict(loser *protocol.Entry) {
-	if loser.Space != protocol.SpaceFiles || loser.Deleted {
-		return
-	}
-	lost, err := infoOf(loser)
-	if err != nil || lost == nil || lost.Kind != KindFile {
-		return
-	}
-	n.wg.Go(func() {
-		for range conflictTries {
-			select {
-			case <-time.After(n.cfg.patience(conflictWait)):
-			case <-n.ctx.Done():
-				return
-			}
-			if err = n.keepLoser(n.ctx, loser, lost); err == nil {
-				return
-			}
-		}
-		n.log.Warn("the loser of a conflict is not kept", "path", lost.Path, "cid", lost.CID, "error", err)
-	})
-}
-
-func (n *Node) keepLoser(ctx context.Context, loser *protocol.Entry, lost *FileInfo) error {
-	e, err := n.entries.Read(ctx, treeName(lost.Path))
-	if err != nil {
-		return err
-	}
-	is, err := infoOf(e)
-	if err != nil {
-		return err
-	}
-	if last, _ := e.LastOf(loser.Stamp.By, loser.Stamp); is != nil && is.CID == lost.CID || last.Compare(loser.Stamp) >= 0 {
-		return nil // it was written again, with or without knowing of the other
-	}
-	if is != nil && is.Kind == KindFile { // another side may have let it go
-		if _, err := n.pin(ctx, Pin{CID: is.CID, Path: is.Path, Copies: is.Copies}); err != nil {
-			return err
-		}
-	}
-	beside := *lost
-	beside.Path = conflictPath(lost.Path, loser.Stamp)
-	if there, err := n.Tree().stat(ctx, beside.Path); err != nil || there != nil {
-		return err
-	}
-	n.log.Info("a file that lost a conflict is kept beside the other", "path", beside.Path)
-	if _, err := n.pin(ctx, Pin{CID: beside.CID, Path: beside.Path, Copies: beside.Copies}); err != nil {
-		return err
-	}
-	_, err = n.Tree().set(ctx, &beside, func(there *FileInfo) error {
-		if there != nil {
-			return fs.ErrExist
-		}
-		return nil
-	})
-	if errors.Is(err, fs.ErrExist) {
-		err = nil
-	}
-	return err
-}
-
-// conflictPath is where a file goes that lost: "a.txt" becomes
-// "a.conflict-20260102T030405-7kPZ3jQ2.txt", by the time when it was written and the end
-// of its writer's ID.
-func conflictPath(name string, s protocol.Stamp) string {
-	dir, base := path.Split(name)
-	ext := path.Ext(base)
-	if ext == base { // .profile
-		ext = ""
-	}
-	id := s.By.String()
-	mark := fmt.Sprintf(".conflict-%s-%s", time.UnixMicro(s.At).UTC().Format("20060102T150405"), id[max(0, len(id)-8):])
-	stem := strings.TrimSuffix(base, ext)
-	for len(stem)+len(mark)+len(ext) > maxPathName || len(dir)+len(stem)+len(mark)+len(ext) > protocol.MaxEntryKey {
-		cut := []rune(stem)
-		if len(cut) == 0 {
-			return path.Join(dir, mark[1:])
-		}
-		stem = string(cut[:len(cut)-1])
-	}
-	return dir + stem + mark + ext
 }

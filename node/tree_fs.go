@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -75,7 +74,7 @@ func (f *TreeFS) Open(name string) (fs.File, error) {
 		return &openFolder{fsys: f, name: name, info: info}, nil
 	}
 	ctx, cancel := context.WithCancel(f.ctx)
-	file, err := f.tree.open(ctx, info.is)
+	file, err := f.tree.n.files.Open(ctx, info.is)
 	if err != nil {
 		cancel()
 		return nil, fsError("open", name, err)
@@ -234,15 +233,9 @@ func (d *openFolder) ReadDir(count int) ([]fs.DirEntry, error) {
 // up ends ctx before, and nothing has changed. One of the two must be done. It
 // fails with ErrIsFolder and fs.ErrNotExist. Write takes a mode, a time and copies too.
 func (t *Tree) Create(ctx context.Context, name string) (io.WriteCloser, error) {
-	clean, err := cleanPath(name)
+	clean, err := t.n.files.CheckCreate(ctx, name)
 	if err != nil {
 		return nil, err
-	}
-	if err := t.parentOf(ctx, clean); err != nil {
-		return nil, err
-	}
-	if is, err := t.stat(ctx, clean); err != nil || is != nil && is.Kind == KindFolder {
-		return nil, pathError("create", clean, cmp.Or(err, ErrIsFolder))
 	}
 	r, w := io.Pipe()
 	c := &creating{PipeWriter: w, done: make(chan struct{})}

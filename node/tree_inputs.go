@@ -2,15 +2,15 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// expand replaces what inputs name in the shared tree by the files that are there now,
-// each as TreePrefix and its path, in the order of the paths. It fails with ErrInput where
-// a name means no file.
+// expand replaces the inputs that name paths in the shared tree with the files that they select now,
+// sorted by path, each with TreePrefix. It fails with ErrInput if an input selects no file.
 func (t *Tree) expand(ctx context.Context, inputs []string) (names []string, files map[string]protocol.CID, err error) {
 	files = map[string]protocol.CID{}
 	for _, in := range inputs {
@@ -20,11 +20,13 @@ func (t *Tree) expand(ctx context.Context, inputs []string) (names []string, fil
 			continue
 		}
 		found, _, err := GlobTree(ctx, t, name)
-		if err != nil {
+		switch {
+		case errors.Is(err, ErrUnreachable):
+			return nil, nil, fmt.Errorf("the input %s: %w", in, err)
+		case err != nil:
 			return nil, nil, fmt.Errorf("%w: the input %s: %w", ErrInput, in, err)
-		}
-		if len(found) == 0 {
-			return nil, nil, fmt.Errorf("%w: the input %s means no file of the shared tree", ErrInput, in)
+		case len(found) == 0:
+			return nil, nil, fmt.Errorf("%w: the input %s matches no file in the shared tree", ErrInput, in)
 		}
 		for _, info := range found {
 			names = append(names, TreePrefix+info.Path)

@@ -6,16 +6,22 @@ import (
 	"path"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
+	"github.com/meshnode/meshnode/internal/data/meshfs/namespace"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
+
+// parallelParts bounds the parts of a result that are named at once.
+const parallelParts = 64
 
 // NameResult puts the result of a job under a path: a file, which takes the place of one
 // that is there, or with parts a new folder of part-00000, part-00001, ... No bytes move
 // but to nodes that are to hold them now. It fails as Result does, and with
 // fs.ErrNotExist, ErrIsFolder and, of a folder that is there, fs.ErrExist.
 func (t *Tree) NameResult(ctx context.Context, job protocol.CID, name string, parts bool) (provisional bool, err error) {
-	clean, err := cleanPath(name)
+	clean, err := namespace.Clean(name)
 	if err != nil {
 		return false, err
 	}
@@ -41,10 +47,14 @@ func (t *Tree) NameResult(ctx context.Context, job protocol.CID, name string, pa
 	if err := t.Mkdir(ctx, clean, 0o755, false); err != nil {
 		return false, err
 	}
-	err = eachOf(ctx, indexes(len(all)), func(ctx context.Context, i int) error {
-		return t.Link(ctx, resultFile(path.Join(clean, fmt.Sprintf("part-%05d", i)), all[i].CID, all[i].Size))
-	})
-	if err != nil { // what is there of it would pass for all
+	group, linking := errgroup.WithContext(ctx)
+	group.SetLimit(parallelParts)
+	for i, part := range all {
+		group.Go(func() error {
+			return t.Link(linking, resultFile(path.Join(clean, fmt.Sprintf("part-%05d", i)), part.CID, part.Size))
+		})
+	}
+	if err = group.Wait(); err != nil { // some parts must not pass for the whole result
 		_ = t.Remove(context.WithoutCancel(ctx), clean, true)
 	}
 	return provisional, err

@@ -52,6 +52,10 @@ func Spaces() []Space { return []Space{SpaceValues, SpaceFiles, SpacePins, Space
 
 func (s Space) known() bool { return slices.Contains(Spaces(), s) }
 
+// IsNamespace reports whether s holds names that users create and list: files and keys. A node
+// reports such a name as absent only if it has a complete copy of the name's bucket.
+func (s Space) IsNamespace() bool { return s == SpaceFiles || s == SpaceValues }
+
 // Writer is the role that a member needs to write there.
 func (s Space) Writer() string {
 	if s == SpaceMemo {
@@ -106,8 +110,8 @@ func (s Stamp) Compare(o Stamp) int { return cmp.Or(cmp.Compare(s.At, o.At), cmp
 // IsZero reports whether s is of nothing.
 func (s Stamp) IsZero() bool { return s == Stamp{} }
 
-// Entry is what a member put under a name. Of two entries of one name the one with
-// the higher stamp counts, whoever learns of them in whatever order.
+// Entry is a value that a member wrote under a name. Of two entries of one name, the one with the
+// higher stamp wins, except that paths of the shared tree also keep concurrent writes; see Records.
 type Entry struct {
 	EntryName `cbor:"1,keyasint"`
 	Value     []byte `cbor:"2,keyasint,omitempty"`
@@ -116,7 +120,27 @@ type Entry struct {
 	// Saw says of each writer up to which stamp its writer had seen what was under
 	// the name. What it had not seen, and replaces, was written at the same time.
 	Saw []Stamp `cbor:"5,keyasint,omitempty"`
+
+	// The remaining fields are set only in SpaceFiles.
+
+	// File replaces Value, which store formats 2 and 3 used. FileState reads both forms.
+	File *FileState `cbor:"6,keyasint,omitempty"`
+	// Epoch identifies the set of keepers that the writer asked.
+	Epoch uint64 `cbor:"7,keyasint,omitempty"`
+	// Tentative reports that the entry adds only its own write to what a quorum of those keepers
+	// already had, so it may be discarded if it loses its round; see LostTo.
+	Tentative bool `cbor:"8,keyasint,omitempty"`
 }
+
+// UnmarshalCBOR implements cbor.Unmarshaler. An entry is encoded as an array, an option that it
+// inherits from EntryName; in store formats 2 and 3 the array has only the first five fields.
+func (e *Entry) UnmarshalCBOR(b []byte) error {
+	type plain Entry
+	return DecodeGrown(b, 5, 8, (*plain)(e))
+}
+
+// maxEntryBody bounds an encoded entry.
+const maxEntryBody = MaxEntryValue + MaxEntryKey + MaxSaw*256
 
 // After makes e a successor of what its writer has seen, nil for nothing.
 func (e *Entry) After(seen *Entry) {
@@ -146,16 +170,20 @@ func SignEntry(e *Entry, key crypto.PrivKey) (Signed, error) {
 	if err := e.check(); err != nil {
 		return Signed{}, err
 	}
-	return sign(domainEntry, Encode(e), key)
+	body := Encode(e)
+	if len(body) > maxEntryBody {
+		return Signed{}, fmt.Errorf("%w: %w: %d bytes", ErrEntry, ErrTooLarge, len(body))
+	}
+	return sign(domainEntry, body, key)
 }
 
 // ReadEntry decodes an entry whose signature was checked before.
 func ReadEntry(s Signed) (*Entry, error) {
 	var e Entry
-	if len(s.Body) > MaxEntryValue+MaxEntryKey+MaxSaw*256 {
+	if len(s.Body) > maxEntryBody {
 		return nil, fmt.Errorf("%w: %d bytes", ErrEntry, len(s.Body))
 	}
-	if err := Decode(s.Body, &e); err != nil {
+	if err := e.UnmarshalCBOR(s.Body); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrEntry, err)
 	}
 	return &e, e.check()
@@ -203,6 +231,8 @@ func (e *Entry) check() error {
 		return fmt.Errorf("%w: a value of %d bytes, at most %d", ErrEntry, len(e.Value), MaxEntryValue)
 	case e.Deleted && len(e.Value) > 0, e.Stamp.By == "", e.Stamp.At <= 0, len(e.Saw) > MaxSaw, slices.ContainsFunc(e.Saw, func(s Stamp) bool { return s.By == "" || s.At > e.Stamp.At }):
 		return fmt.Errorf("%w: malformed", ErrEntry)
+	case e.File != nil && (e.Space != SpaceFiles || len(e.Value) > 0 || e.Deleted != (len(e.File.Versions) == 0) || !e.File.wellFormed()):
+		return fmt.Errorf("%w: malformed file state", ErrEntry)
 	}
 	return nil
 }

@@ -88,14 +88,25 @@ func (l List) Bounded() bool {
 		(!l.InFolder || l.Space == SpaceFiles && strings.HasSuffix(l.Prefix, "/"))
 }
 
-// Compare says what the asker has of buckets, and asks which of them differ.
+// Compare sends the caller's bucket checksums and asks which buckets differ.
 type Compare struct {
 	Sums []BucketSum `cbor:"1,keyasint"`
+	// Namespace selects the spaces for which IsNamespace is true, instead of the others.
+	Namespace bool `cbor:"2,keyasint,omitempty"`
+	// Complete lists the buckets of Sums of which the caller has a complete copy. Where the
+	// checksums match, the receiver's copy is complete too.
+	Complete []int `cbor:"3,keyasint,omitempty"`
+	// Delivered lists complete buckets whose entries the caller has all sent to the receiver.
+	Delivered []int `cbor:"4,keyasint,omitempty"`
+	// Horizon is a time, in microseconds, before which every storing member has seen every
+	// tombstone of the namespace.
+	Horizon int64 `cbor:"5,keyasint,omitempty"`
 }
 
 // Bounded implements Question.
 func (c Compare) Bounded() bool {
-	return len(c.Sums) <= EntryBuckets && !slices.ContainsFunc(c.Sums, func(s BucketSum) bool { return !bucketBounded(s.Bucket) })
+	return len(c.Sums) <= EntryBuckets && !slices.ContainsFunc(c.Sums, func(s BucketSum) bool { return !bucketBounded(s.Bucket) }) &&
+		bucketsBounded(c.Complete) && bucketsBounded(c.Delivered)
 }
 
 // BucketSum is a sum over all entries of a bucket.
@@ -110,6 +121,8 @@ type BucketSum struct {
 type Versions struct {
 	Bucket int       `cbor:"1,keyasint"`
 	After  EntryName `cbor:"2,keyasint"`
+	// Namespace selects the spaces for which IsNamespace is true, instead of the others.
+	Namespace bool `cbor:"3,keyasint,omitempty"`
 }
 
 // Bounded implements Question.
@@ -117,7 +130,8 @@ func (v Versions) Bounded() bool {
 	return bucketBounded(v.Bucket) && (v.After == EntryName{} || v.After.bounded())
 }
 
-// Version is an entry without what is in it. Sum is of the signed bytes.
+// Version summarizes the records of a name: the stamp of the head, and the XOR of the SHA-256
+// digests of their bodies.
 type Version struct {
 	_     struct{} `cbor:",toarray"`
 	Name  EntryName
@@ -182,14 +196,23 @@ type Told struct {
 	Versions []Version `cbor:"6,keyasint,omitempty"` // Versions
 	Mark     uint64    `cbor:"7,keyasint,omitempty"` // Watch
 	Gap      bool      `cbor:"8,keyasint,omitempty"` // Watch: what has changed before is not known; ask for a list
+	// Incomplete lists the requested buckets of which the receiver has no complete copy: Look,
+	// Promise, List, Compare.
+	Incomplete []int `cbor:"9,keyasint,omitempty"`
+	// Deferred reports that a write in progress kept the receiver from storing some entry: Keep.
+	Deferred bool `cbor:"10,keyasint,omitempty"`
 }
 
 func (s Stamp) bounded() bool { return s.By != "" && s.At > 0 }
 
 func bucketBounded(b int) bool { return b >= 0 && b < EntryBuckets }
 
+func bucketsBounded(buckets []int) bool {
+	return len(buckets) <= EntryBuckets && !slices.ContainsFunc(buckets, func(b int) bool { return !bucketBounded(b) })
+}
+
 func (t *Told) bounded() bool {
-	return len(t.Entries) <= MaxEntries && len(t.Buckets) <= EntryBuckets && !slices.ContainsFunc(t.Buckets, func(b int) bool { return !bucketBounded(b) }) &&
+	return len(t.Entries) <= MaxEntries && bucketsBounded(t.Buckets) && bucketsBounded(t.Incomplete) &&
 		len(t.Versions) <= MaxVersions && !slices.ContainsFunc(t.Versions, func(v Version) bool { return !v.Name.bounded() || !v.Stamp.bounded() }) &&
 		(t.Promised == nil || t.Promised.bounded())
 }

@@ -14,12 +14,13 @@ import (
 
 // Errors of an access.
 var (
-	// ErrNotReached: too few of the nodes that keep an entry answered. Nothing was
-	// written.
-	ErrNotReached = errors.New("too few of the nodes that keep it can be reached")
-	// ErrNotSure: too few of them answered when it was written: it may have been, and
-	// may yet be seen.
-	ErrNotSure = errors.New("too few of the nodes that keep it have confirmed it: it may or may not have been written")
+	// ErrNotReached reports that too few replicas of an entry responded. Nothing was written.
+	ErrNotReached = errors.New("unavailable")
+	// ErrNotSure reports that too few replicas acknowledged a write. It may still take effect.
+	ErrNotSure = errors.New("too few replicas confirmed the write, so it may or may not take effect")
+	// ErrIncomplete reports that no replica has the entry, and that none has a complete copy of its
+	// bucket, so the entry may exist elsewhere. It wraps ErrNotReached.
+	ErrIncomplete = fmt.Errorf("%w: no reachable node has a complete index", ErrNotReached)
 )
 
 // What an entry's keepers are asked.
@@ -55,6 +56,10 @@ type Access struct {
 	ranked  []peer.ID // who may keep it, first those that do
 	keepers []peer.ID // the first of them
 
+	needEvidence  bool             // see RequireEvidence
+	local         protocol.Records // see Include
+	localComplete bool
+
 	began   time.Time
 	phase   Question
 	round   int       // counts what is asked: answers to an earlier question are late
@@ -82,9 +87,11 @@ type Access struct {
 
 // entryReply is what one keeper has said.
 type entryReply struct {
-	entry   *protocol.Entry
-	young   bool
-	refused bool
+	records  protocol.Records
+	boot     uint64
+	young    bool
+	complete bool // the keeper has a complete copy of the bucket
+	refused  bool
 }
 
 // NewAccess returns an access by node self to an entry of which copies are kept by the
@@ -92,6 +99,25 @@ type entryReply struct {
 // signs what is written, clock is the time that it is stamped with.
 func NewAccess(name protocol.EntryName, copies int, self peer.ID, ranked []peer.ID, change Change, sign func(*protocol.Entry) (protocol.Signed, error), clock func() time.Time, rnd *rand.Rand) *Access {
 	return &Access{name: name, self: self, copies: copies, ranked: slices.Clone(ranked), change: change, sign: sign, clock: clock, rnd: rnd}
+}
+
+// RequireEvidence makes the access fail with ErrIncomplete, instead of treating the name as absent,
+// unless a complete replica vouches for that. Call it before the first Tick.
+func (a *Access) RequireEvidence() { a.needEvidence = true }
+
+// Include adds the caller's own replica, which does not count toward a quorum. A node that wrote
+// while it was offline then reads its writes before they have reached the keepers. Call it before
+// the first Tick.
+func (a *Access) Include(records protocol.Records, complete bool) {
+	a.local, a.localComplete = records, complete
+	if len(records) > 0 {
+		a.saw(records[0].Entry.Stamp)
+	}
+}
+
+// Written returns the record that a finished access stored on the keepers, if it stored one.
+func (a *Access) Written() (protocol.Record, bool) {
+	return protocol.Record{Signed: a.signed, Entry: a.entry}, a.result != nil && a.result == a.entry
 }
 
 // Ended reports whether the access has come to its end.
@@ -136,7 +162,7 @@ func (a *Access) giveUp() {
 	if len(a.mine) > 0 {
 		err = ErrNotSure
 	}
-	a.end(nil, fmt.Errorf("%w: %d of %d answered", err, len(a.replies), len(a.keepers)))
+	a.end(nil, fmt.Errorf("%w: %d of %d replicas responded", err, len(a.replies), len(a.keepers)))
 }
 
 // Free is what the keepers are to be told once the access has ended: who came to write
@@ -213,11 +239,16 @@ func (a *Access) Answered(now time.Time, r Reply) []Effect {
 		}
 		return a.step(now) // silent for all that is known
 	}
-	is := entryReply{young: r.Told.Young, refused: a.phase != AskLook && (r.Told.Promised == nil || *r.Told.Promised != a.ballot)}
+	is := entryReply{
+		boot: r.Boot, young: r.Told.Young, complete: len(r.Told.Incomplete) == 0,
+		refused: a.phase != AskLook && (r.Told.Promised == nil || *r.Told.Promised != a.ballot),
+	}
 	for _, signed := range r.Told.Entries {
 		if e, err := protocol.ReadEntry(signed); err == nil && e.EntryName == a.name {
-			is.entry = e
+			is.records = is.records.Merge(protocol.Record{Signed: signed, Entry: e})
 			a.saw(e.Stamp)
+			// An earlier write of this node in the same microsecond has used the ballot.
+			is.refused = is.refused || a.phase == AskPromise && e.Stamp == a.ballot
 		}
 	}
 	if r.Told.Promised != nil {
@@ -265,23 +296,6 @@ func (a *Access) hopeless() bool {
 	return refused > 0 && len(a.keepers)-refused-young < a.most()
 }
 
-// newest is the entry that counts of those that were told, and how many have it.
-func (a *Access) newest() (newest *protocol.Entry, count int) {
-	for _, r := range a.replies {
-		if !r.refused && r.entry != nil && (newest == nil || newest.Stamp.Compare(r.entry.Stamp) < 0) {
-			newest = r.entry
-		}
-	}
-	for _, r := range a.replies {
-		switch {
-		case r.refused:
-		case newest == nil, r.entry != nil && r.entry.Stamp == newest.Stamp:
-			count++
-		}
-	}
-	return newest, count
-}
-
 // step goes on, if what was answered is enough.
 func (a *Access) step(now time.Time) []Effect {
 	if !a.resume.IsZero() {
@@ -294,18 +308,18 @@ func (a *Access) step(now time.Time) []Effect {
 	enough, count := a.answered()
 	switch a.phase {
 	case AskLook:
-		if !enough {
+		if !enough || a.lacksEvidence() {
 			return nil
 		}
 		newest, have := a.newest()
 		switch late := now.Sub(a.asked) >= hedgeAfter; {
 		case have >= a.most():
-			a.end(newest, nil)
+			a.end(newest.Entry(), nil)
 		case late || count == len(a.keepers):
 			a.again(now) // which writes it: what one has seen, all shall see
 		}
 	case AskPromise:
-		if enough {
+		if enough && !a.lacksEvidence() {
 			return a.decide(now)
 		}
 	case AskAccept:
@@ -317,7 +331,8 @@ func (a *Access) step(now time.Time) []Effect {
 // decide makes what shall be written, now that nobody else can write between what was
 // seen and this.
 func (a *Access) decide(now time.Time) []Effect {
-	current, have := a.newest()
+	records, have := a.newest()
+	current := records.Entry()
 	next, keeps := current, true // what there was
 	wrote, known := a.isMine(current)
 	a.stop = nil
@@ -337,8 +352,16 @@ func (a *Access) decide(now time.Time) []Effect {
 		a.end(current, a.stop)
 		return nil
 	}
-	a.entry = &protocol.Entry{EntryName: a.name, Value: next.Value, Deleted: next.Deleted, Stamp: a.ballot}
+	a.entry = &protocol.Entry{EntryName: a.name, Value: next.Value, Deleted: next.Deleted, File: next.File, Stamp: a.ballot}
 	a.entry.After(current)
+	if a.name.Space == protocol.SpaceFiles {
+		if keeps {
+			state := current.FileState() // read repair keeps the dots
+			a.entry.Value, a.entry.File, a.entry.Deleted = nil, &state, len(state.Versions) == 0
+		}
+		a.entry.Epoch = a.epoch()
+		a.entry.Tentative = len(records) == 0 || len(records) == 1 && (have >= a.most() || records[0].Entry.LostTo(a.entry))
+	}
 	signed, err := a.sign(a.entry)
 	if err != nil {
 		a.end(nil, err)

@@ -24,7 +24,8 @@ const (
 // that has started again counts for nothing until those before it have given up
 // (PromiseFor).
 type Promises struct {
-	by map[protocol.EntryName]promised
+	by      map[protocol.EntryName]promised
+	expired time.Time // when Expire last ran
 }
 
 // promised is what was promised of one name, the highest ballot last, which is the one that
@@ -56,6 +57,9 @@ func (p *Promises) Promise(now time.Time, name protocol.EntryName, ballot, curre
 	}
 	if held.Compare(ballot) >= 0 {
 		return held
+	}
+	if now.Sub(p.expired) > promiseFor {
+		p.Expire(now)
 	}
 	is, known := p.by[name]
 	if !known && len(p.by) >= maxPromises && !p.prune(now) {
@@ -100,6 +104,14 @@ func (p *Promises) Held(now time.Time, name protocol.EntryName) protocol.Stamp {
 func (p *Promises) Takes(now time.Time, name protocol.EntryName, stamp protocol.Stamp, accept bool) bool {
 	c := p.Held(now, name).Compare(stamp)
 	return c == 0 || c < 0 && !accept
+}
+
+// Expire forgets the promises that have run out, to free their memory.
+func (p *Promises) Expire(now time.Time) {
+	p.expired = now
+	if p.prune(now) && len(p.by) == 0 {
+		p.by = map[protocol.EntryName]promised{} // a map does not shrink
+	}
 }
 
 func (p *Promises) prune(now time.Time) (freed bool) {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -13,47 +12,76 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// Entries are what a store keeps of the mutable things of a mesh: of each name the
-// entry that counts, deletions too. To merge the same entries in whatever
-// order leaves the same.
+// Entries is a store's replica of the mutable state of a mesh. For each name it keeps the records
+// that protocol.Records.Merge retains, including tombstones.
 //
-// Concurrency: all methods may be called from any goroutine.
+// All methods are safe for concurrent use.
 type Entries struct {
 	store   *Store
 	buckets [protocol.EntryBuckets]bucket
 }
 
-// bucket is what is known of a bucket without reading it.
+// bucket summarizes the entries of a bucket, so that replicas can compare it without reading it.
 type bucket struct {
-	mu    sync.Mutex
-	sum   protocol.Digest // of all its entries, whatever their order
+	mu               sync.Mutex
+	namespace, other checksum // see protocol.Space.IsNamespace
+}
+
+// checksum is an order-independent summary of a set of names and their records.
+type checksum struct {
+	sum   protocol.Digest
 	count int
 }
 
-// Merged is what came of an entry that was merged.
+func (b *bucket) part(namespace bool) *checksum {
+	if namespace {
+		return &b.namespace
+	}
+	return &b.other
+}
+
+// toggle adds a name to the checksum if delta is 1, and removes it if delta is -1.
+func (c *checksum) toggle(d protocol.Digest, delta int) {
+	c.sum = xor(c.sum, d)
+	c.count += delta
+}
+
+func xor(a, b protocol.Digest) protocol.Digest {
+	for i := range a {
+		a[i] ^= b[i]
+	}
+	return a
+}
+
+// VersionOf summarizes the records of a name, which must not be empty.
+func VersionOf(records protocol.Records) protocol.Version {
+	v := protocol.Version{Name: records[0].Entry.EntryName, Stamp: records[0].Entry.Stamp}
+	for _, r := range records {
+		v.Sum = xor(v.Sum, sha256.Sum256(r.Signed.Body))
+	}
+	return v
+}
+
+// Merged is the outcome of merging an entry.
 type Merged struct {
-	// Taken says that it is kept now, and was not before.
+	// Taken reports that the entry is now stored and was not before.
 	Taken bool
-	// Other is what was there before, or what is there instead; nil for nothing.
+	// Other is the value of the name before the merge, or nil. OtherSigned is its head record.
 	Other       *protocol.Entry
 	OtherSigned protocol.Signed
 }
 
-// openEntries reads once what there is of them.
+// openEntries computes the bucket checksums.
 func (s *Store) openEntries() (*Entries, error) {
 	e := &Entries{store: s}
 	return e, e.eachVersion([]byte{bucketSpace}, nil, func(v protocol.Version) (bool, error) {
-		b := &e.buckets[v.Name.Bucket()]
-		b.add(v.Sum)
-		b.count++
+		e.checksumOf(v.Name).toggle(v.Sum, 1)
 		return true, nil
 	})
 }
 
-func (b *bucket) add(d protocol.Digest) {
-	for i := range b.sum {
-		b.sum[i] ^= d[i]
-	}
+func (e *Entries) checksumOf(name protocol.EntryName) *checksum {
+	return e.buckets[name.Bucket()].part(name.Space.IsNamespace())
 }
 
 func entryKey(n protocol.EntryName) []byte {
@@ -68,15 +96,14 @@ func bucketPrefix(bucket int, space protocol.Space) []byte {
 	return append([]byte{bucketSpace, byte(bucket)}, string(space)+"\x00"...)
 }
 
-// Merging is an entry that is to be kept: as it is signed, and opened.
+// Merging is an entry to store, in its signed and its decoded form.
 type Merging struct {
 	Signed protocol.Signed
 	Entry  *protocol.Entry
 }
 
-// Merge keeps an entry, which is the signed one opened, unless what is here counts
-// more: once it has returned, the death of the process cannot lose it. It fails with
-// ErrFull.
+// Merge stores an entry unless the stored records make it obsolete. Once Merge has returned, a
+// crash of the process cannot lose the entry. It fails with ErrFull.
 func (e *Entries) Merge(signed protocol.Signed, entry *protocol.Entry) (Merged, error) {
 	out, err := e.MergeAll([]Merging{{signed, entry}})
 	if err != nil {
@@ -85,8 +112,8 @@ func (e *Entries) Merge(signed protocol.Signed, entry *protocol.Entry) (Merged, 
 	return out[0], nil
 }
 
-// MergeAll is Merge of entries whose names are all different, with one write to the disk. When
-// it fails none is kept.
+// MergeAll merges entries with distinct names in one atomic write. A record that a new head
+// displaces without including it is retained in that same write.
 func (e *Entries) MergeAll(all []Merging) ([]Merged, error) {
 	release, err := e.store.use()
 	if err != nil {
@@ -95,61 +122,62 @@ func (e *Entries) MergeAll(all []Merging) ([]Merged, error) {
 	defer release()
 	defer e.lockFor(all)()
 	out := make([]Merged, len(all))
+	before, after := make([]protocol.Records, len(all)), make([]protocol.Version, len(all))
 	batch := e.store.meta.NewBatch()
 	defer batch.Close()
 	for i, m := range all {
-		old, is, err := e.get(m.Entry.EntryName)
-		if err != nil && !errors.Is(err, ErrNotFound) {
+		if before[i], err = e.records(m.Entry.EntryName); err != nil {
 			return nil, err
 		}
-		if err == nil {
-			out[i].Other, out[i].OtherSigned = is, old
+		if len(before[i]) > 0 {
+			out[i].Other, out[i].OtherSigned = before[i].Entry(), before[i][0].Signed
 		}
-		if err == nil && !m.Entry.Replaces(m.Signed.Body, is, old.Body) {
+		records := before[i].Merge(protocol.Record(m))
+		if records.Equal(before[i]) {
 			continue
 		}
-		if err := putEntry(batch, m); err != nil {
+		if len(records) > protocol.MaxRecords {
+			return nil, fmt.Errorf("storing %q: more than %d concurrent records", m.Entry.Key, protocol.MaxRecords)
+		}
+		out[i].Taken, after[i] = true, VersionOf(records)
+		name := m.Entry.EntryName
+		if err := errors.Join(batch.Set(entryKey(name), encodeRecords(records), nil), batch.Set(bucketKey(name), protocol.Encode(after[i]), nil)); err != nil {
 			return nil, err
 		}
-		out[i].Taken = true
 	}
 	if batch.Empty() {
 		return out, nil
 	}
 	if err := e.commit(batch); err != nil {
-		return nil, fmt.Errorf("keeping %q: %w", all[0].Entry.Key, err)
+		return nil, fmt.Errorf("storing %q: %w", all[0].Entry.Key, err)
 	}
 	for i, m := range all {
 		if !out[i].Taken {
 			continue
 		}
-		b := &e.buckets[m.Entry.Bucket()]
-		if out[i].Other != nil {
-			b.add(sha256.Sum256(out[i].OtherSigned.Body))
-			b.count--
+		sum := e.checksumOf(m.Entry.EntryName)
+		if len(before[i]) > 0 {
+			sum.toggle(VersionOf(before[i]).Sum, -1)
 		}
-		b.add(sha256.Sum256(m.Signed.Body))
-		b.count++
+		sum.toggle(after[i].Sum, 1)
 	}
 	return out, nil
 }
 
-// lockFor locks the buckets of entries, in their order: so no two wait for each other.
+// lockFor locks the buckets of the entries, in ascending order to avoid deadlock.
 func (e *Entries) lockFor(all []Merging) (unlock func()) {
-	var locked []*bucket
-	for _, i := range BucketsOf(all) {
-		b := &e.buckets[i]
-		b.mu.Lock()
-		locked = append(locked, b)
+	buckets := BucketsOf(all)
+	for _, i := range buckets {
+		e.buckets[i].mu.Lock()
 	}
 	return func() {
-		for _, b := range locked {
-			b.mu.Unlock()
+		for _, i := range buckets {
+			e.buckets[i].mu.Unlock()
 		}
 	}
 }
 
-// BucketsOf are the buckets of entries, each once, in their order.
+// BucketsOf returns the distinct buckets of the entries in ascending order.
 func BucketsOf(all []Merging) []int {
 	buckets := make([]int, len(all))
 	for i, m := range all {
@@ -157,12 +185,6 @@ func BucketsOf(all []Merging) []int {
 	}
 	slices.Sort(buckets)
 	return slices.Compact(buckets)
-}
-
-func putEntry(batch *pebble.Batch, m Merging) error {
-	name := m.Entry.EntryName
-	version := protocol.Version{Name: name, Stamp: m.Entry.Stamp, Sum: sha256.Sum256(m.Signed.Body)}
-	return errors.Join(batch.Set(entryKey(name), protocol.Encode(m.Signed), nil), batch.Set(bucketKey(name), protocol.Encode(version), nil))
 }
 
 func (e *Entries) commit(batch *pebble.Batch) error {
@@ -176,35 +198,7 @@ func (e *Entries) commit(batch *pebble.Batch) error {
 	return nil
 }
 
-// Get returns what is kept under a name. It fails with ErrNotFound.
-func (e *Entries) Get(name protocol.EntryName) (protocol.Signed, *protocol.Entry, error) {
-	release, err := e.store.use()
-	if err != nil {
-		return protocol.Signed{}, nil, err
-	}
-	defer release()
-	return e.get(name)
-}
-
-func (e *Entries) get(name protocol.EntryName) (protocol.Signed, *protocol.Entry, error) {
-	data, err := e.store.read(entryKey(name))
-	if err != nil {
-		return protocol.Signed{}, nil, err
-	}
-	return decodeEntry(data)
-}
-
-func decodeEntry(data []byte) (protocol.Signed, *protocol.Entry, error) {
-	var signed protocol.Signed
-	if err := protocol.Decode(data, &signed); err != nil {
-		return protocol.Signed{}, nil, fmt.Errorf("reading an entry: %w", err)
-	}
-	entry, err := protocol.ReadEntry(signed)
-	return signed, entry, err
-}
-
-// Drop removes an entry if it is still the one that a version says: somebody else
-// keeps it now, or nobody needs to know any more that there is nothing.
+// Drop removes a name if its records still match v.
 func (e *Entries) Drop(v protocol.Version) error {
 	release, err := e.store.use()
 	if err != nil {
@@ -214,11 +208,8 @@ func (e *Entries) Drop(v protocol.Version) error {
 	b := &e.buckets[v.Name.Bucket()]
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	signed, _, err := e.get(v.Name)
-	switch sum := sha256.Sum256(signed.Body); {
-	case errors.Is(err, ErrNotFound), err == nil && sum != v.Sum:
-		return nil
-	case err != nil:
+	records, err := e.records(v.Name)
+	if err != nil || len(records) == 0 || VersionOf(records).Sum != v.Sum {
 		return err
 	}
 	batch := e.store.meta.NewBatch()
@@ -230,116 +221,54 @@ func (e *Entries) Drop(v protocol.Version) error {
 	if err != nil {
 		return fmt.Errorf("dropping %q: %w", v.Name.Key, full(err))
 	}
-	b.add(v.Sum)
-	b.count--
+	e.checksumOf(v.Name).toggle(v.Sum, -1)
 	e.store.flush.touch()
 	return nil
 }
 
-// Sum tells what a bucket holds from anything else, and how many entries those are.
+// Sum returns the checksum of a bucket and the number of names in it.
 func (e *Entries) Sum(bucket int) (protocol.Digest, int) {
 	b := &e.buckets[bucket]
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.sum, b.count
+	return xor(b.namespace.sum, b.other.sum), b.namespace.count + b.other.count
 }
 
-// Versions calls fn with all entries of a bucket, in the order of their names, behind
-// one of them, until fn returns false.
-func (e *Entries) Versions(bucket int, behind protocol.EntryName, fn func(protocol.Version) (bool, error)) error {
+// PartSum is like Sum, restricted to the spaces whose IsNamespace equals namespace.
+func (e *Entries) PartSum(bucket int, namespace bool) (protocol.Digest, int) {
+	b := &e.buckets[bucket]
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	part := b.part(namespace)
+	return part.sum, part.count
+}
+
+// coverageKey holds the replication layer's record of which buckets are complete here.
+const coverageKey = "coverage"
+
+// Coverage returns the value last passed to SetCoverage. It fails with ErrNotFound if there is
+// none, as in a store of format 3. Rebuild makes it empty, because entries may have been lost.
+func (e *Entries) Coverage() ([]byte, error) {
+	release, err := e.store.use()
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	return e.store.getInternal(coverageKey)
+}
+
+// SetCoverage stores a record of which buckets are complete. It shares a log with the entries, so
+// after a crash it never claims entries that were lost.
+func (e *Entries) SetCoverage(value []byte) error {
 	release, err := e.store.use()
 	if err != nil {
 		return err
 	}
 	defer release()
-	prefix := []byte{bucketSpace, byte(bucket)}
-	from := prefix
-	if behind.Key != "" {
-		from = append(bucketPrefix(bucket, behind.Space), behind.Key+"\x00"...)
-	}
-	return e.eachVersion(prefix, from, fn)
-}
-
-func (e *Entries) eachVersion(prefix, from []byte, fn func(protocol.Version) (bool, error)) error {
-	return e.store.scan(prefix, from, func(_, value []byte) (bool, error) {
-		var v protocol.Version
-		if err := protocol.Decode(value, &v); err != nil {
-			return false, fmt.Errorf("reading an entry: %w", err)
-		}
-		return fn(v)
-	})
-}
-
-// List calls fn with the entries of a space whose keys begin with prefix, in their
-// order, behind one of them, until fn returns false.
-func (e *Entries) List(space protocol.Space, prefix, behind string, fn func(protocol.Signed, *protocol.Entry) (bool, error)) error {
-	release, err := e.store.use()
-	if err != nil {
+	batch := e.store.meta.NewBatch()
+	defer batch.Close()
+	if err := batch.Set(spaceKey(internalSpace, coverageKey), value, nil); err != nil {
 		return err
 	}
-	defer release()
-	lower := entryKey(protocol.EntryName{Space: space, Key: prefix})
-	return e.store.scan(lower, behindKey(lower, entryKey(protocol.EntryName{Space: space, Key: behind})), func(_, value []byte) (bool, error) {
-		signed, entry, err := decodeEntry(value)
-		if err != nil {
-			return false, err
-		}
-		return fn(signed, entry)
-	})
-}
-
-// ListFolder is List of the paths in one folder, which ends in "/", and not of those
-// in the folders in it: they lie in one bucket.
-func (e *Entries) ListFolder(folder, behind string, fn func(protocol.Signed, *protocol.Entry) (bool, error)) error {
-	release, err := e.store.use()
-	if err != nil {
-		return err
-	}
-	defer release()
-	lower := bucketKey(protocol.EntryName{Space: protocol.SpaceFiles, Key: folder})
-	from := behindKey(lower, append(bucketPrefix(int(lower[1]), protocol.SpaceFiles), behind...))
-	return e.eachVersion(lower, from, func(v protocol.Version) (bool, error) {
-		if strings.Contains(v.Name.Key[len(folder):], "/") {
-			return true, nil // of another folder, that is in the bucket too
-		}
-		signed, entry, err := e.get(v.Name)
-		if errors.Is(err, ErrNotFound) {
-			return true, nil // dropped meanwhile
-		}
-		if err != nil {
-			return false, err
-		}
-		return fn(signed, entry)
-	})
-}
-
-// behindKey is the first key of a listing that goes on behind one.
-func behindKey(lower, behind []byte) []byte {
-	if string(behind) < string(lower) {
-		return lower
-	}
-	return append(behind, 0)
-}
-
-// scan calls fn with what lies under keys that begin with prefix, from one of them
-// on, until it returns false. Key and value are good until it returns.
-func (s *Store) scan(prefix, from []byte, fn func(key, value []byte) (bool, error)) error {
-	if from == nil {
-		from = prefix
-	}
-	it, err := s.meta.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: after(prefix)})
-	if err != nil {
-		return fmt.Errorf("listing entries: %w", err)
-	}
-	defer it.Close()
-	for ok := it.First(); ok; ok = it.Next() {
-		value, err := it.ValueAndErr()
-		if err != nil {
-			return fmt.Errorf("listing entries: %w", err)
-		}
-		if more, err := fn(it.Key(), value); err != nil || !more {
-			return err
-		}
-	}
-	return it.Error()
+	return e.commit(batch)
 }

@@ -16,11 +16,12 @@ import (
 // Format 1 had no leases and no pins: nothing was ever collected, so nothing says what
 // is to be kept. In format 2 somebody has named all that was there before, and the key
 // format says so. In format 3 the receipts of a report are written together, which earlier
-// releases do not read. Everything else is read as it was written.
+// releases do not read. In format 4 a path has a version vector and may have several records, which
+// earlier releases would drop. Everything else is read as it was written.
 
 const (
 	formatKey = "format"
-	format    = 3
+	format    = 4
 	// witnessKey is where releases of format 1 have the counts of a store that was closed
 	// in order. They remove them when they open it, or write their own. As long as what
 	// stands there is what the format was written with, none was here since: what one

@@ -104,6 +104,7 @@ func salvage(dir, old, fresh string) (err error) {
 	return errors.Join(
 		db.DeleteRange([]byte{ageSpace}, []byte{ageSpace + 1}, pebble.Sync),
 		db.DeleteRange([]byte{completeSpace}, []byte{completeSpace + 1}, pebble.Sync),
+		db.Set(spaceKey(internalSpace, coverageKey), nil, pebble.Sync),
 		db.Delete(spaceKey(internalSpace, countsKey), pebble.Sync))
 }
 

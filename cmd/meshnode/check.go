@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -19,17 +20,17 @@ func newCheck(a *app) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "check",
-		Short: "Look through all that this node holds, and mend it from the others",
-		Long: `Read every block of this node and hold it against its name, then look through all that
-the node keeps for blocks that are missing. What is damaged or missing is fetched from
-other nodes. It says what was not whole, what is now, and what no live node has the rest of.
+		Short: "Verify this node's data and the shared tree, and repair them",
+		Long: `Verify every block on this node, and fetch damaged or missing ones from other nodes.
 
-It works on a running node, and on the folder of one that does not run, as after a bad
-disk or a loss of power: there it removes what is damaged, and the node fetches that when
-it starts. A database that the node cannot start with is put aside, and made anew of all
-that can be read of it.
+On a running node, also check the shared tree: restore removed folders that still contain
+files, protect files from garbage collection again, bring back edits that an earlier release
+dropped as conflict files, and list the files whose content no live node has.
 
-The exit status is 1 if something is not whole at the end.`,
+On the directory of a stopped node, remove damaged blocks, which the node fetches when it
+starts, and rebuild a database that does not open.
+
+The exit status is 1 if something is still damaged or missing, or could not be checked.`,
 		Example: "meshnode check\nmeshnode --dir /mnt/old/.meshnode check --json",
 		Args:    exactly(0, "no arguments"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -102,8 +103,44 @@ func printChecked(w io.Writer, done node.Checked) error {
 	if len(done.Mended)+len(done.Lost)+len(done.Damaged) == 0 && done.Rebuilt == "" {
 		text += "all that is kept here is whole\n"
 	}
+	if done.Tree != nil {
+		text += describeTreeCheck(*done.Tree)
+	}
 	_, err := io.WriteString(w, text)
 	return err
+}
+
+func describeTreeCheck(tree node.TreeCheck) string {
+	var b strings.Builder
+	list := func(label string, paths []string) {
+		for _, path := range paths {
+			fmt.Fprintf(&b, "%s: %s\n", label, printable(path))
+		}
+	}
+	list("restored a folder that still has files", tree.Folders)
+	list("recovered a lost edit", tree.Recovered)
+	list("protected from garbage collection again", tree.Repinned)
+	for _, info := range tree.Missing {
+		fmt.Fprintf(&b, "no live node has the content: %s (%s)\n", printable(info.Path), info.CID)
+	}
+	if b.Len() == 0 && tree.Error == "" {
+		fmt.Fprintf(&b, "checked %s in the shared tree: no problems\n", count(tree.Names, "name"))
+	}
+	return b.String()
+}
+
+// treeProblem returns an error if the check of the tree left a problem or did not finish.
+func (a *app) treeProblem(tree *node.TreeCheck) error {
+	switch {
+	case tree == nil:
+		return nil
+	case tree.Error != "":
+		return hinted(errors.New("the check of the shared tree did not finish: "+tree.Error), "start the offline nodes (see: "+a.self()+" peer ls) and check again, on a node with the submit role")
+	case len(tree.Missing) > 0:
+		return hinted(fmt.Errorf("no live node has the content of %s", count(len(tree.Missing), "file")),
+			"start the offline nodes (see: "+a.self()+" peer ls) and check again; or store a file again with: "+a.self()+" put --force FILE PATH; or remove it")
+	}
+	return nil
 }
 
 // unmended says how to go on where something is not whole.
@@ -111,7 +148,7 @@ func (a *app) unmended(done node.Checked) error {
 	lost := len(done.Damaged) - len(done.Repaired)
 	switch {
 	case len(done.Lost)+lost == 0:
-		return nil
+		return a.treeProblem(done.Tree)
 	case done.Stopped:
 		return hinted(errors.New("something is damaged or missing here"), "start the node: it fetches what is missing from others that have it; then see what is left with: "+a.self()+" check")
 	case len(done.Lost) == 0:

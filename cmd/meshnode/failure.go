@@ -180,8 +180,12 @@ func hintFor(a *app, err error) string {
 		return foreignAdvice
 	case errors.Is(err, node.ErrNotPublished):
 		return "see what is with: meshnode ipfs ls"
+	case errors.Is(err, node.ErrUnreachable):
+		return "start or reconnect the offline nodes (see: " + a.self() + " peer ls); if one is lost permanently, remove it with: " + a.self() + " member remove NAME"
+	case errors.Is(err, node.ErrMaybe):
+		return "look at the current value before you repeat the command; to find the nodes that are slow or offline, run: " + a.self() + " peer ls"
 	case errors.Is(err, node.ErrNotFound):
-		return "the nodes that hold it may be down, or what they hold was damaged; see: " + a.self() + " peer ls"
+		return "the nodes that hold it may be offline, or their copies may be damaged; see: " + a.self() + " peer ls"
 	case errors.Is(err, syscall.ENOSPC):
 		return "free some space and try again; the mesh still has what it had"
 	case errors.Is(err, node.ErrJobFailed):

@@ -21,18 +21,14 @@ func newFS(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "fs",
 		Short: "Use the files that all nodes share",
-		Long: `Use the files that all nodes share: one tree of names, such as /data/logs/a.log, that
-every node of the region sees and changes. Each file is held by three nodes (put
---copies), and stays until it is removed.
+		Long: `Work with the shared tree: the folders and files, such as /data/logs/a.log, that every
+node of the region sees. Each file is stored on three nodes (see put --copies) until it is
+removed. Jobs read it as mesh:/PATH, and meshnode mount makes it a local folder.
 
-Of two writes of one name the later one counts. If neither writer could know of the
-other, as on two sides of a partition, the file that loses is kept beside the other one,
-as NAME.conflict-TIME-WRITER. A folder is moved and copied name by name, and not in one
-step. Jobs read the tree as mesh:/PATH. To use it as a folder of this machine:
-meshnode mount.
+A node can keep working while it is offline. If two nodes change the same file, both
+versions are kept: see meshnode fs conflicts.
 
-PATH may be a pattern with * or ? (and [...] beside them) of what is there already; quote it,
-else your shell takes it for one of this machine's files.`,
+PATH may be a pattern with *, ? and [...]. Quote it so that your shell does not expand it.`,
 		Example: `meshnode fs mkdir -p /data/logs
 meshnode fs put *.log /data/logs/
 meshnode fs ls -l /data/logs
@@ -41,7 +37,7 @@ meshnode fs get /data/logs copy`,
 	}
 	cmd.AddCommand(
 		newFSPut(a), newFSGet(a), asItIs(newFSCat(a)), newFSList(a), newFSTree(a), newFSStat(a), newFSFind(a), newFSUsage(a),
-		newFSMkdir(a), newFSMove(a), newFSCopy(a), newFSRemove(a), newFSLink(a), newFSFree(a),
+		newFSMkdir(a), newFSMove(a), newFSCopy(a), newFSRemove(a), newFSLink(a), newFSFree(a), newFSConflicts(a),
 	)
 	group(cmd)
 	return cmd
@@ -109,7 +105,10 @@ func into(cmd *cobra.Command, t *local.Tree, dst, base string) (string, error) {
 func severalInto(cmd *cobra.Command, t *local.Tree, args []string, do func(src, dst string) error) error {
 	sources, dst := args[:len(args)-1], args[len(args)-1]
 	if len(sources) > 1 && !strings.HasSuffix(dst, "/") {
-		if info, err := t.Stat(cmd.Context(), dst); err != nil || info.Kind != node.KindFolder {
+		switch info, err := t.Stat(cmd.Context(), dst); {
+		case err != nil && !errors.Is(err, fs.ErrNotExist):
+			return err
+		case info.Kind != node.KindFolder:
 			return hinted(fmt.Errorf("%s is not a folder, and several things are to go there", dst), "make it first: meshnode fs mkdir -p "+shellWord(dst))
 		}
 	}

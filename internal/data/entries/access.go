@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -17,13 +15,37 @@ import (
 	"github.com/meshnode/meshnode/scheduler"
 )
 
-// Read returns the entry that counts under a name, nil for nothing.
+const (
+	// retryFor is how long an operation is retried while too few replicas respond. A dead node is
+	// replaced within that time, and a busy one catches up.
+	retryFor = 10 * time.Second
+	// retryOfflineFor is the same while no replica is complete and some members are offline, when
+	// waiting is unlikely to help.
+	retryOfflineFor = 3 * time.Second
+	retryEvery      = 200 * time.Millisecond
+	// maxNamed bounds the offline nodes that an error names.
+	maxNamed = 8
+)
+
+// Read returns the value of a name, or nil if it was never written. It fails with
+// scheduler.ErrNotReached.
 func (e *Entries) Read(ctx context.Context, name protocol.EntryName) (*protocol.Entry, error) {
-	return e.access(ctx, name, nil)
+	return e.access(ctx, name, nil, name.Space.IsNamespace())
 }
 
-// Change makes of what is under a name, nil for nothing, what it shall be.
+// Change atomically replaces the value of a name with the result of change, which may be called
+// more than once. It fails with the error of change, scheduler.ErrNotReached or
+// scheduler.ErrNotSure.
 func (e *Entries) Change(ctx context.Context, name protocol.EntryName, change scheduler.Change) (*protocol.Entry, error) {
+	return e.write(ctx, name, change, name.Space.IsNamespace())
+}
+
+// Put writes a value regardless of the current one, so it needs no complete replica.
+func (e *Entries) Put(ctx context.Context, name protocol.EntryName, value []byte) (*protocol.Entry, error) {
+	return e.write(ctx, name, func(*protocol.Entry) (*protocol.Entry, error) { return &protocol.Entry{Value: value}, nil }, false)
+}
+
+func (e *Entries) write(ctx context.Context, name protocol.EntryName, change scheduler.Change, evidence bool) (*protocol.Entry, error) {
 	if err := e.cfg.MayWrite(name.Space); err != nil {
 		return nil, err
 	}
@@ -32,54 +54,97 @@ func (e *Entries) Change(ctx context.Context, name protocol.EntryName, change sc
 		return nil, err
 	}
 	defer release()
-	return e.access(ctx, name, change)
+	return e.access(ctx, name, change, evidence)
 }
 
-// access reads or changes an entry. Where too few nodes answer nothing has been changed, and
-// it is tried again for a while.
-func (e *Entries) access(ctx context.Context, name protocol.EntryName, change scheduler.Change) (*protocol.Entry, error) {
+func (e *Entries) access(ctx context.Context, name protocol.EntryName, change scheduler.Change, evidence bool) (entry *protocol.Entry, err error) {
 	select {
 	case e.asking.accesses <- struct{}{}:
 		defer func() { <-e.asking.accesses }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
+	err = e.retry(ctx, func() (err error) {
+		entry, err = e.accessOnce(ctx, name, change, evidence)
+		return err
+	})
+	return entry, err
+}
+
+// retry repeats an operation for a while if it fails with scheduler.ErrNotReached, which means that
+// it had no effect.
+func (e *Entries) retry(ctx context.Context, try func() error) error {
 	for began := time.Now(); ; {
 		if err := e.cfg.Over(); err != nil {
-			return nil, err
+			return err
 		}
-		entry, err := e.accessOnce(ctx, name, change)
-		if !errors.Is(err, scheduler.ErrNotReached) || time.Since(began) > reachFor {
-			return entry, err
+		err := try()
+		if !errors.Is(err, scheduler.ErrNotReached) {
+			return err
 		}
-		select {
-		case <-time.After(reachAgain):
-		case <-ctx.Done():
-			return nil, ctx.Err()
+		offline := e.Offline()
+		if waited := time.Since(began); waited > retryFor || waited > retryOfflineFor && len(offline) > 0 && errors.Is(err, scheduler.ErrIncomplete) {
+			return e.nameOffline(err, offline)
+		}
+		if err := sleep(ctx, retryEvery); err != nil {
+			return err
 		}
 	}
 }
 
-func (e *Entries) accessOnce(ctx context.Context, name protocol.EntryName, change scheduler.Change) (*protocol.Entry, error) {
-	sign := func(entry *protocol.Entry) (protocol.Signed, error) {
-		signed, err := protocol.SignEntry(entry, e.cfg.Mesh.Key())
-		if err == nil {
-			e.proven.note(signed)
-		}
-		return signed, err
+// nameOffline adds to err the nodes that could supply the answer.
+func (e *Entries) nameOffline(err error, offline []peer.ID) error {
+	if len(offline) == 0 {
+		return err
 	}
-	ranked := scheduler.Keepers(name.Bucket(), e.cfg.Keepers())
-	a := scheduler.NewAccess(name, entryCopies, e.cfg.ID, ranked, change, sign, e.cfg.Clock, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
+	var names []string
+	for _, id := range offline[:min(len(offline), maxNamed)] {
+		names = append(names, e.cfg.Region.NameOf(id))
+	}
+	if more := len(offline) - len(names); more > 0 {
+		names = append(names, fmt.Sprintf("and %d more", more))
+	}
+	return fmt.Errorf("%w (offline: %s)", err, strings.Join(names, ", "))
+}
+
+func (e *Entries) accessOnce(ctx context.Context, name protocol.EntryName, change scheduler.Change, evidence bool) (*protocol.Entry, error) {
+	bucket := name.Bucket()
+	ranked := scheduler.Keepers(bucket, e.cfg.Keepers())
+	a := scheduler.NewAccess(name, entryCopies, e.cfg.ID, ranked, change, e.sign, e.cfg.Clock, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
+	if evidence {
+		a.RequireEvidence()
+	}
+	// Including a record that the keepers lack makes a read repair them, which needs the right to
+	// write. A sole keeper's reply is the local copy anyway.
+	if name.Space.IsNamespace() && len(ranked) > 1 && e.cfg.MayWrite(name.Space) == nil {
+		complete := e.coverage.has(bucket)
+		local, err := e.store.Records(name)
+		if err != nil {
+			return nil, err
+		}
+		a.Include(local, complete && e.coverage.has(bucket))
+	}
 	if err := e.cfg.Wire.Pursue(ctx, a, e.ask); err != nil {
 		return nil, err
 	}
 	for _, free := range a.Free() {
 		wire.Tell(e.cfg.Wire, free.To, protocol.PromiseCall, &protocol.Promise{Name: free.Name, Ballot: free.Ballot, Over: true})
 	}
+	if record, wrote := a.Written(); wrote {
+		e.forward(record, ranked)
+	}
 	return a.Result()
 }
 
-// askAlone puts a question of an access to a node by itself.
+func (e *Entries) sign(entry *protocol.Entry) (protocol.Signed, error) {
+	signed, err := protocol.SignEntry(entry, e.cfg.Mesh.Key())
+	if err == nil {
+		e.proven.note(signed)
+	}
+	return signed, err
+}
+
+// askAlone sends one request of an access in an RPC of its own.
 func (e *Entries) askAlone(ctx context.Context, a scheduler.Ask) (scheduler.Reply, error) {
 	select {
 	case e.asking.alone <- struct{}{}:
@@ -99,7 +164,7 @@ func (e *Entries) askAlone(ctx context.Context, a scheduler.Ask) (scheduler.Repl
 		answer, err = askEntries(ctx, e, a.To, protocol.KeepCall, q, wire.CallWait)
 	}
 	if err == nil && a.Question == scheduler.AskCopy && (answer.Told.Promised == nil || *answer.Told.Promised != a.Ballot) {
-		err = wire.RemoteError("it has promised otherwise")
+		err = wire.RemoteError("the node has promised a higher ballot")
 	}
 	r := wire.ReplyOf(answer)
 	if answer != nil {
@@ -108,157 +173,8 @@ func (e *Entries) askAlone(ctx context.Context, a scheduler.Ask) (scheduler.Repl
 	return r, err
 }
 
-// askEntries calls a node about entries, and checks those that it tells.
-func askEntries[Q protocol.Question](ctx context.Context, e *Entries, to peer.ID, c protocol.Call[Q, protocol.EntryAnswer], q *Q, wait time.Duration) (*protocol.EntryAnswer, error) {
-	answer, err := wire.Ask(ctx, e.cfg.Wire, to, c, q, wait)
-	if err != nil {
-		return answer, err // which may say why
-	}
-	if err := e.checkTold(ctx, to, answer.Told); err != nil {
-		return nil, err
-	}
-	return answer, nil
-}
-
-// checkTold checks what a node tells of entries.
-func (e *Entries) checkTold(ctx context.Context, by peer.ID, told *protocol.Told) error {
-	if told == nil {
-		return errors.New("an answer without what was asked for")
-	}
-	if by == e.cfg.ID {
-		return nil
-	}
-	_, err := e.open(ctx, by, told.Entries)
-	if err != nil {
-		e.cfg.Refused(wire.CauseOf(err))
-	}
-	return err
-}
-
-// listing is what several nodes have of the entries under a prefix.
-type listing struct {
-	mu       sync.Mutex
-	entries  map[string]*protocol.Entry // that count, deletions too
-	answered map[peer.ID][]int          // who, and of which buckets it may lack some
-}
-
-// gather asks nodes for the entries under a prefix.
-func (e *Entries) gather(ctx context.Context, q protocol.List, ask []peer.ID) *listing {
-	l := &listing{entries: map[string]*protocol.Entry{}, answered: map[peer.ID][]int{}}
-	var wg sync.WaitGroup
-	for _, id := range ask {
-		wg.Go(func() {
-			for q := q; ; {
-				answer, err := askEntries(ctx, e, id, protocol.ListCall, &q, wire.CallWait)
-				if err != nil {
-					return
-				}
-				last := l.add(q, answer.Told.Entries)
-				if !answer.Told.More || last <= q.After {
-					l.mu.Lock()
-					l.answered[id] = answer.Told.Buckets
-					l.mu.Unlock()
-					return
-				}
-				q.After = last
-			}
-		})
-	}
-	wg.Wait()
-	return l
-}
-
-// add notes entries and returns the last of their keys.
-func (l *listing) add(q protocol.List, signed []protocol.Signed) (last string) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, s := range signed {
-		entry, err := protocol.ReadEntry(s)
-		if err != nil || entry.Space != q.Space || !strings.HasPrefix(entry.Key, q.Prefix) {
-			continue
-		}
-		last = max(last, entry.Key)
-		if is := l.entries[entry.Key]; is == nil || is.Stamp.Compare(entry.Stamp) < 0 {
-			l.entries[entry.Key] = entry
-		}
-	}
-	return last
-}
-
-// keepersOf are the members that keep a bucket's entries.
+// keepersOf returns the keepers of a bucket among members.
 func keepersOf(bucket int, members []peer.ID) []peer.ID {
 	ranked := scheduler.Keepers(bucket, members)
 	return ranked[:min(entryCopies, len(ranked))]
-}
-
-// has reports whether most of those who keep a bucket have answered, or all, where some
-// of them may lack entries.
-func (l *listing) has(bucket int, members []peer.ID) bool {
-	keepers := keepersOf(bucket, members)
-	all, old := 0, 0
-	for _, id := range keepers {
-		young, answered := l.answered[id]
-		if answered {
-			all++
-			if !slices.Contains(young, bucket) {
-				old++
-			}
-		}
-	}
-	return len(keepers) > 0 && (all == len(keepers) || old > len(keepers)/2)
-}
-
-// What too few answer is asked for again: who has just died is missed soon, and somebody
-// else keeps what it kept; who is busy answers later.
-const (
-	reachFor   = 10 * time.Second
-	reachAgain = 200 * time.Millisecond
-)
-
-// listed asks for a list until enough have answered, or time is up.
-func (e *Entries) listed(ctx context.Context, q protocol.List, ask func(members []peer.ID) []peer.ID, enough func(l *listing, members []peer.ID) bool) (map[string]*protocol.Entry, error) {
-	for began := time.Now(); ; {
-		if err := e.cfg.Over(); err != nil {
-			return nil, err
-		}
-		members := e.cfg.Keepers()
-		asked := ask(members)
-		l := e.gather(ctx, q, asked)
-		switch {
-		case ctx.Err() != nil:
-			return nil, ctx.Err()
-		case enough(l, members):
-			return l.entries, nil
-		case time.Since(began) > reachFor:
-			return nil, fmt.Errorf("%w: %d of %d nodes did not answer", scheduler.ErrNotReached, len(asked)-len(l.answered), len(asked))
-		}
-		select {
-		case <-time.After(reachAgain):
-		case <-ctx.Done():
-		}
-	}
-}
-
-// List returns the entries of a space whose keys begin with a prefix, by key,
-// deletions too. Each is what was there at some moment of the call. It fails with
-// scheduler.ErrNotReached.
-func (e *Entries) List(ctx context.Context, space protocol.Space, prefix string) (map[string]*protocol.Entry, error) {
-	all := func(members []peer.ID) []peer.ID { return members }
-	return e.listed(ctx, protocol.List{Space: space, Prefix: prefix}, all, func(l *listing, members []peer.ID) bool {
-		for bucket := range protocol.EntryBuckets {
-			if !l.has(bucket, members) {
-				return false
-			}
-		}
-		return true
-	})
-}
-
-// Folder returns the entries of the paths in a folder, which ends in "/", by path. It
-// fails with scheduler.ErrNotReached.
-func (e *Entries) Folder(ctx context.Context, path string) (map[string]*protocol.Entry, error) {
-	bucket := protocol.EntryName{Space: protocol.SpaceFiles, Key: path}.Bucket()
-	keepers := func(members []peer.ID) []peer.ID { return keepersOf(bucket, members) }
-	q := protocol.List{Space: protocol.SpaceFiles, Prefix: path, InFolder: true}
-	return e.listed(ctx, q, keepers, func(l *listing, members []peer.ID) bool { return l.has(bucket, members) })
 }

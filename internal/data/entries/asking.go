@@ -31,8 +31,7 @@ const (
 	// severalWait is how long an answer to several questions may take, whose signatures a slow
 	// or busy node checks for seconds. Who cannot wait has asked others by then.
 	severalWait = 5 * wire.CallWait
-	// apartFor is for how long a node is asked one by one that did not understand several: it
-	// may be of an earlier release.
+	// apartFor is how long requests go one by one to a node that refused a batch.
 	apartFor = time.Minute
 )
 

@@ -28,16 +28,15 @@ func TestSeveralAtOnce(t *testing.T) {
 	}{{"of this release", (*Entries).Handle, 0}, {"of an earlier one", older, 4}} {
 		t.Run(c.name, func(t *testing.T) {
 			var keeper peer.ID
-			lost := func(e *protocol.Entry) { t.Errorf("%s is lost", e.Key) }
-			here, a := keeping(t, &keeper, lost)
-			there, b := keepingAs(t, &keeper, lost, c.handle)
+			here, a := keeping(t, &keeper)
+			there, b := keepingAs(t, &keeper, c.handle)
 			keeper = b.ID()
 			if err := a.Connect(t.Context(), peer.AddrInfo{ID: b.ID(), Addrs: b.Addrs()}); err != nil {
 				t.Fatal(err)
 			}
 			const names = 150
 			name := func(i int) protocol.EntryName {
-				return protocol.EntryName{Space: protocol.SpaceFiles, Key: fmt.Sprintf("/%d/%d", i%7, i)}
+				return protocol.EntryName{Space: protocol.SpaceValues, Key: fmt.Sprintf("/%d/%d", i%7, i)}
 			}
 			text := func(i int) string { return strings.Repeat(fmt.Sprint(i, " "), 1+i%2*9000) } // half of them are long
 			refused := errors.New("not this one")

@@ -10,7 +10,7 @@ import (
 )
 
 func TestOneAccessToANameAtATime(t *testing.T) {
-	var l named
+	var l nameLocks
 	name := protocol.EntryName{Space: protocol.SpaceValues, Key: "k"}
 	release, err := l.hold(t.Context(), name)
 	if err != nil {

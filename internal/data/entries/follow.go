@@ -15,6 +15,9 @@ import (
 
 // Follow calls each with the entries under a prefix, then with those that change.
 func (e *Entries) Follow(ctx context.Context, space protocol.Space, prefix string, each func(*protocol.Entry) error) error {
+	if _, err := e.List(ctx, space, prefix); err != nil { // the first entries must not be a partial view
+		return err
+	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	f := &follower{e: e, space: space, prefix: prefix, seen: map[string]protocol.Stamp{}, each: each, fail: cancel}
@@ -90,7 +93,7 @@ func (f *follower) follow(ctx context.Context, id peer.ID) {
 
 func (l *listing) sorted() []*protocol.Entry {
 	var out []*protocol.Entry
-	for _, e := range l.entries {
+	for _, e := range l.entries() {
 		out = append(out, e)
 	}
 	slices.SortFunc(out, func(a, b *protocol.Entry) int { return strings.Compare(a.Key, b.Key) })

@@ -7,13 +7,12 @@ import (
 	"github.com/meshnode/meshnode/storage"
 )
 
-// mergeAll keeps entries that were checked, unless something forbids it, and reports of each
-// whether it, or what replaces it, is kept now. With accept they are ones whose ballots must
-// have been promised.
+// mergeAll stores verified entries, and reports for each whether it, or a record that supersedes
+// it, is now stored. With accept, an entry is stored only if its ballot was promised.
 func (e *Entries) mergeAll(all []storage.Merging, accept bool) (kept []bool, err error) {
 	for len(all) > 0 {
-		n := different(all)
-		some, err := e.mergeDifferent(all[:n], accept)
+		n := distinctPrefix(all)
+		some, err := e.mergeDistinct(all[:n], accept)
 		if err != nil {
 			return nil, err
 		}
@@ -22,8 +21,8 @@ func (e *Entries) mergeAll(all []storage.Merging, accept bool) (kept []bool, err
 	return kept, nil
 }
 
-// different is how many entries there are before a name comes again.
-func different(all []storage.Merging) int {
+// distinctPrefix returns the number of entries before the first repeated name.
+func distinctPrefix(all []storage.Merging) int {
 	seen := make(map[protocol.EntryName]bool, len(all))
 	for i, m := range all {
 		if seen[m.Entry.EntryName] {
@@ -34,16 +33,15 @@ func different(all []storage.Merging) int {
 	return len(all)
 }
 
-// mergeDifferent is mergeAll of entries whose names are all different.
-func (e *Entries) mergeDifferent(all []storage.Merging, accept bool) ([]bool, error) {
+func (e *Entries) mergeDistinct(all []storage.Merging, accept bool) ([]bool, error) {
 	kept := make([]bool, len(all))
 	var taken []storage.Merging
 	unlock := e.lockFor(all)
 	for i, m := range all {
-		// Who has not forgotten yet what is long past brings it back.
-		past := e.isPast(m.Entry)
-		kept[i] = past || e.buckets[m.Entry.Bucket()].promises.Takes(time.Now(), m.Entry.EntryName, m.Entry.Stamp, accept)
-		if kept[i] && !past {
+		if kept[i] = e.expired(m.Entry) && e.head(m.Entry.EntryName).IsZero(); kept[i] {
+			continue // a replica that has not dropped it yet must not bring it back
+		}
+		if kept[i] = e.admits(m.Entry, accept); kept[i] {
 			taken = append(taken, m)
 		}
 	}
@@ -53,13 +51,32 @@ func (e *Entries) mergeDifferent(all []storage.Merging, accept bool) ([]bool, er
 		return nil, err
 	}
 	for i, m := range taken {
-		e.tell(m.Entry, merged[i])
+		if merged[i].Taken {
+			e.changes.add(m.Entry.EntryName)
+			e.cfg.Stored(merged[i].Other, m.Entry)
+		}
 	}
 	return kept, nil
 }
 
-// lockFor locks this node's part in keeping the buckets of entries, in their order: so no two
-// wait for each other.
+// admits reports whether this node's promises allow storing an entry. Promises protect only the
+// head, so a concurrent record from another partition gets in even while the name is busy. The
+// caller holds the bucket's lock.
+func (e *Entries) admits(entry *protocol.Entry, accept bool) bool {
+	return e.buckets[entry.Bucket()].promises.Takes(time.Now(), entry.EntryName, entry.Stamp, accept) ||
+		!accept && entry.Stamp.Compare(e.head(entry.EntryName)) <= 0
+}
+
+// head returns the highest stamp stored under a name, or the zero stamp.
+func (e *Entries) head(name protocol.EntryName) protocol.Stamp {
+	_, entry, err := e.store.Get(name)
+	if err != nil {
+		return protocol.Stamp{}
+	}
+	return entry.Stamp
+}
+
+// lockFor locks the buckets of the entries, in ascending order to avoid deadlock.
 func (e *Entries) lockFor(all []storage.Merging) (unlock func()) {
 	buckets := storage.BucketsOf(all)
 	for _, i := range buckets {
@@ -69,22 +86,5 @@ func (e *Entries) lockFor(all []storage.Merging) (unlock func()) {
 		for _, i := range buckets {
 			e.buckets[i].mu.Unlock()
 		}
-	}
-}
-
-// tell tells those who want to know what came of an entry.
-func (e *Entries) tell(entry *protocol.Entry, m storage.Merged) {
-	if m.Taken {
-		e.changes.add(entry.EntryName)
-		if entry.Space == protocol.SpacePins {
-			e.cfg.Pinned(entry)
-		}
-	}
-	switch {
-	case m.Other == nil:
-	case m.Taken && !entry.Knows(m.Other.Stamp):
-		e.cfg.Lost(m.Other)
-	case !m.Taken && !m.Other.Knows(entry.Stamp):
-		e.cfg.Lost(entry)
 	}
 }

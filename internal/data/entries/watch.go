@@ -2,6 +2,7 @@ package entries
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"sync"
 	"time"
@@ -19,6 +20,8 @@ const (
 	// maxWatches bounds those that wait at once: each is a call that is open.
 	maxWatches = 64
 )
+
+var errTooManyWatches = errors.New("too many watches are open on this node")
 
 // changes are the names under which something changed here lately, numbered.
 type changes struct {

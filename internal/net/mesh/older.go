@@ -15,9 +15,11 @@ import (
 // later releases are two halves of it, each of which goes on, as after a partition, and
 // whoever is updated changes over. But both sides say who has to be updated.
 
-// speaks counts changes after which nodes cannot look after a job together with earlier
-// ones: 1, all of a job's tasks have the same stewards.
-const speaks = 1
+// speaks counts the protocol changes after which nodes cannot work with earlier ones:
+//
+//  1. All tasks of a job have the same stewards.
+//  2. Paths carry version vectors, which earlier nodes would strip when they repair an entry.
+const speaks = 2
 
 // ErrOlder is returned by the admission between an earlier release and this one.
 var ErrOlder = errors.New("earlier and later releases of meshnode do not mix: update the earlier one")

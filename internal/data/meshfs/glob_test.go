@@ -1,4 +1,4 @@
-package node
+package meshfs
 
 import (
 	"errors"
@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestGlobTree(t *testing.T) {
+func TestGlob(t *testing.T) {
 	for _, c := range []struct {
 		pattern, want string
 		links         int
@@ -22,7 +22,7 @@ func TestGlobTree(t *testing.T) {
 		{"/a/none*", "", 0},
 		{"/o*", "", 1},
 	} {
-		files, links, err := GlobTree(t.Context(), someNames(), c.pattern)
+		files, links, err := Glob(t.Context(), someNames(), c.pattern)
 		var got []string
 		for _, f := range files {
 			got = append(got, f.Path)
@@ -31,12 +31,12 @@ func TestGlobTree(t *testing.T) {
 			t.Errorf("%s means %q with %d links, %v; want %q with %d", c.pattern, got, links, err, c.want, c.links)
 		}
 	}
-	if _, _, err := GlobTree(t.Context(), someNames(), "/a/none"); !errors.Is(err, fs.ErrNotExist) {
+	if _, _, err := Glob(t.Context(), someNames(), "/a/none"); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("of a name that is not there: %v", err)
 	}
 }
 
-func TestMatchTree(t *testing.T) {
+func TestMatch(t *testing.T) {
 	for pattern, want := range map[string]string{
 		"/a/x":      "/a/x",
 		"/a/*":      "/a/b /a/to-x /a/x /a/y.log",
@@ -45,24 +45,24 @@ func TestMatchTree(t *testing.T) {
 		"/a/*/none": "",
 		"/a/none*":  "",
 	} {
-		got, err := MatchTree(t.Context(), someNames(), pattern)
+		got, err := Match(t.Context(), someNames(), pattern)
 		if err != nil || strings.Join(got, " ") != want {
 			t.Errorf("%s means %q, %v; want %q", pattern, got, err, want)
 		}
 	}
 	names := someNames()
 	names["/a/[x]"], names["/a/[z]"] = "", ""
-	if got, err := MatchTree(t.Context(), names, "/a/[x]"); err != nil || strings.Join(got, " ") != "/a/[x]" {
+	if got, err := Match(t.Context(), names, "/a/[x]"); err != nil || strings.Join(got, " ") != "/a/[x]" {
 		t.Errorf("the name of a file means %q, %v", got, err)
 	}
-	if got, _, err := GlobTree(t.Context(), names, "/a/[x]"); err != nil || len(got) != 1 || got[0].Path != "/a/[x]" {
+	if got, _, err := Glob(t.Context(), names, "/a/[x]"); err != nil || len(got) != 1 || got[0].Path != "/a/[x]" {
 		t.Errorf("as an input the name of a file means %v, %v", got, err)
 	}
 	names["/b1/"], names["/b1/x"], names["/b[1]/"], names["/b[1]/y"] = "", "", "", ""
-	if got, err := MatchTree(t.Context(), names, "/b[1]/*"); err != nil || strings.Join(got, " ") != "/b[1]/y" {
+	if got, err := Match(t.Context(), names, "/b[1]/*"); err != nil || strings.Join(got, " ") != "/b[1]/y" {
 		t.Errorf("in a folder with brackets in its name all files are %v, %v", got, err)
 	}
-	if _, err := MatchTree(t.Context(), names, "/none/*"); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := Match(t.Context(), names, "/none/*"); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("of a folder that is not there: %v", err)
 	}
 }

@@ -1,4 +1,4 @@
-package node
+package meshfs
 
 import (
 	"context"
@@ -8,29 +8,31 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/meshnode/meshnode/api"
 )
 
 // treeOfNames is a tree of names: those that end in / are folders, and those of a value are
 // links.
 type treeOfNames map[string]string
 
-func (t treeOfNames) Stat(_ context.Context, name string) (FileInfo, error) {
+func (t treeOfNames) Stat(_ context.Context, name string) (api.FileInfo, error) {
 	name = path.Clean(name)
 	if _, folder := t[strings.TrimSuffix(name, "/")+"/"]; folder || name == "/" {
-		return FileInfo{Path: name, Kind: KindFolder}, nil
+		return api.FileInfo{Path: name, Kind: api.KindFolder}, nil
 	}
 	target, found := t[name]
 	switch {
 	case !found:
-		return FileInfo{}, pathError("stat", name, fs.ErrNotExist)
+		return api.FileInfo{}, pathError("stat", name, fs.ErrNotExist)
 	case target != "":
-		return FileInfo{Path: name, Kind: KindLink, Target: target}, nil
+		return api.FileInfo{Path: name, Kind: api.KindLink, Target: target}, nil
 	}
-	return FileInfo{Path: name, Kind: KindFile}, nil
+	return api.FileInfo{Path: name, Kind: api.KindFile}, nil
 }
 
-func (t treeOfNames) List(ctx context.Context, folder string) ([]FileInfo, error) {
-	var out []FileInfo
+func (t treeOfNames) List(ctx context.Context, folder string) ([]api.FileInfo, error) {
+	var out []api.FileInfo
 	for name := range t {
 		if name = strings.TrimSuffix(name, "/"); name != "" && path.Dir(name) == path.Clean(folder) {
 			info, err := t.Stat(ctx, name)
@@ -40,7 +42,7 @@ func (t treeOfNames) List(ctx context.Context, folder string) ([]FileInfo, error
 			out = append(out, info)
 		}
 	}
-	slices.SortFunc(out, func(a, b FileInfo) int { return strings.Compare(a.Path, b.Path) })
+	slices.SortFunc(out, func(a, b api.FileInfo) int { return strings.Compare(a.Path, b.Path) })
 	return out, nil
 }
 
@@ -51,18 +53,18 @@ func someNames() treeOfNames {
 	}
 }
 
-func TestResolveTree(t *testing.T) {
+func TestResolve(t *testing.T) {
 	for name, want := range map[string]string{
 		"/a/x": "/a/x", "/a/to-x": "/a/x", "/a/b/up": "/a/x", "/link": "/a/b", "/twice": "/a/b", "/link/z.log": "/a/b/z.log", "/twice/up": "/a/x", "/": "/",
 	} {
-		if info, err := ResolveTree(t.Context(), someNames(), name); err != nil || info.Path != want {
+		if info, err := Resolve(t.Context(), someNames(), name); err != nil || info.Path != want {
 			t.Errorf("%s leads to %q, %v; want %s", name, info.Path, err, want)
 		}
 	}
 	for name, want := range map[string]error{
-		"/out": ErrInput, "/above": ErrInput, "/round": ErrInput, "/gone": fs.ErrNotExist, "/a/none": fs.ErrNotExist, "/link/none": fs.ErrNotExist, "/a/x/none": fs.ErrNotExist,
+		"/out": api.ErrInput, "/above": api.ErrInput, "/round": api.ErrInput, "/gone": fs.ErrNotExist, "/a/none": fs.ErrNotExist, "/link/none": fs.ErrNotExist, "/a/x/none": fs.ErrNotExist,
 	} {
-		if info, err := ResolveTree(t.Context(), someNames(), name); !errors.Is(err, want) {
+		if info, err := Resolve(t.Context(), someNames(), name); !errors.Is(err, want) {
 			t.Errorf("%s leads to %q, %v; want %v", name, info.Path, err, want)
 		}
 	}

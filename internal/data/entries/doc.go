@@ -1,0 +1,18 @@
+// Package entries replicates the mutable state of a region: keys, paths of the shared tree, pins,
+// memos and locks. Each name is a signed entry in one of 256 buckets.
+//
+// The three live storing nodes that rank first for a bucket are its keepers. Reads and writes run
+// CASPaxos among them (access.go), so a name is linearizable while nodes agree on who is alive. Each
+// side of a partition has its own keepers, and anti-entropy merges the sides afterwards (rounds.go,
+// sync.go).
+//
+// Files and keys, together the namespace, get two more guarantees:
+//
+//   - A name is reported as absent, and a listing succeeds, only on the word of a replica whose copy
+//     of the bucket is complete (coverage.go). The answer may be stale.
+//   - While at most [SmallRegion] storing nodes are alive, each of them holds the whole namespace
+//     (forward.go), so a node that goes offline still sees every name.
+//
+// Create the service with [New], register its RPCs with [Entries.Handle], and call [Entries.Run]
+// once. All methods are safe for concurrent use.
+package entries

@@ -1,0 +1,55 @@
+package entries
+
+import (
+	"time"
+
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage"
+)
+
+const (
+	// backupAge is how long a tombstone of the namespace is kept at least, even if every member has
+	// seen it. A node restored from an older backup may bring deleted names back.
+	backupAge = 90 * 24 * time.Hour
+	// forgetAfter is how long memos, locks and the tombstones of pins are kept. A pin that returns
+	// after that only costs space.
+	forgetAfter = 30 * 24 * time.Hour
+	// expireEvery is how often expired entries are dropped.
+	expireEvery = time.Hour
+)
+
+// latestHorizon returns the furthest that the horizon may advance now.
+func (e *Entries) latestHorizon() int64 { return e.cfg.Clock().Add(-backupAge).UnixMicro() }
+
+// expired reports whether an entry may be dropped.
+func (e *Entries) expired(entry *protocol.Entry) bool {
+	if entry.Space.IsNamespace() {
+		return entry.Deleted && entry.Stamp.At < e.coverage.horizon()
+	}
+	return (entry.Deleted || entry.Space != protocol.SpacePins) && entry.Stamp.At < e.cfg.Clock().Add(-forgetAfter).UnixMicro()
+}
+
+// expirePromises frees the promises of buckets that are no longer written.
+func (e *Entries) expirePromises() {
+	for i := range e.buckets {
+		k := &e.buckets[i]
+		k.mu.Lock()
+		k.promises.Expire(time.Now())
+		k.mu.Unlock()
+	}
+}
+
+// dropExpired drops the expired entries.
+func (e *Entries) dropExpired() {
+	for _, space := range protocol.Spaces() {
+		err := e.store.Scan(protocol.List{Space: space}, func(records protocol.Records) (bool, error) {
+			if !e.expired(records.Entry()) {
+				return true, nil
+			}
+			return true, e.store.Drop(storage.VersionOf(records))
+		})
+		if err != nil {
+			e.cfg.Logger.Warn("failed to drop expired entries", "space", space, "error", err)
+		}
+	}
+}

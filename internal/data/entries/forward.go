@@ -1,0 +1,128 @@
+package entries
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/internal/net/wire"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage"
+)
+
+// In a small region, the writer of a name forwards it to the storing nodes that are not its keepers.
+// Forwarding is best effort and no write waits for it; anti-entropy repairs what it misses.
+
+const (
+	// forwardDelay is how long writes are collected into a batch.
+	forwardDelay = 50 * time.Millisecond
+	// maxOutbox bounds the pages that wait for one node.
+	maxOutbox = 8
+)
+
+// outbox holds the records that are waiting to be forwarded.
+type outbox struct {
+	mu    sync.Mutex
+	pages map[peer.ID][]*page
+	ready chan struct{}
+}
+
+func newOutbox() outbox { return outbox{ready: make(chan struct{}, 1)} }
+
+// add queues a record and reports whether there was room.
+func (o *outbox) add(to peer.ID, r protocol.Record) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.pages == nil {
+		o.pages = map[peer.ID][]*page{}
+	}
+	pages, records := o.pages[to], protocol.Records{r}
+	if len(pages) == 0 || !pages[len(pages)-1].add(records) {
+		if len(pages) == maxOutbox {
+			return false
+		}
+		next := &page{}
+		next.add(records)
+		o.pages[to] = append(pages, next)
+	}
+	signal(o.ready)
+	return true
+}
+
+func (o *outbox) take() map[peer.ID][]*page {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	pages := o.pages
+	o.pages = nil
+	return pages
+}
+
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// forward distributes a record that the first of ranked have accepted. It stores the record here at
+// once, so that this node still sees its own write if it goes offline the next moment.
+func (e *Entries) forward(r protocol.Record, ranked []peer.ID) {
+	if !r.Entry.Space.IsNamespace() || len(ranked) > SmallRegion {
+		return
+	}
+	keepers := ranked[:min(entryCopies, len(ranked))]
+	ok := true
+	if !slices.Contains(keepers, e.cfg.ID) && e.stores(e.cfg.ID) {
+		_, err := e.mergeAll([]storage.Merging{storage.Merging(r)}, false)
+		ok = err == nil
+	}
+	for _, id := range ranked[len(keepers):] {
+		if id != e.cfg.ID {
+			ok = e.outbox.add(id, r) && ok
+		}
+	}
+	if !ok {
+		e.rounds.wake()
+	}
+}
+
+func (e *Entries) runOutbox(ctx context.Context) {
+	for {
+		select {
+		case <-e.outbox.ready:
+		case <-ctx.Done():
+			return
+		}
+		if sleep(ctx, forwardDelay) != nil {
+			return
+		}
+		var wg sync.WaitGroup
+		for to, pages := range e.outbox.take() {
+			wg.Go(func() {
+				for _, p := range pages {
+					if e.send(ctx, to, p) != nil {
+						e.rounds.wake()
+						return
+					}
+				}
+			})
+		}
+		wg.Wait()
+	}
+}
+
+// send asks a node to store a page of records.
+func (e *Entries) send(ctx context.Context, to peer.ID, p *page) error {
+	answer, err := askEntries(ctx, e, to, protocol.KeepCall, &protocol.Keep{Entries: p.entries}, pageWait)
+	if err == nil && answer.Told.Deferred {
+		return errDeferred
+	}
+	return err
+}
+
+// pageWait bounds an RPC that carries a page of entries, whose signatures a busy node may need
+// seconds to verify.
+const pageWait = 5 * wire.CallWait

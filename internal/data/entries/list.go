@@ -1,0 +1,180 @@
+package entries
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/meshnode/meshnode/internal/net/wire"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
+)
+
+// listing merges what several nodes have of the entries under a prefix.
+type listing struct {
+	mu       sync.Mutex
+	records  map[string]protocol.Records // by key, including tombstones
+	answered map[peer.ID]listed
+}
+
+// listed says in which buckets a node's part of a listing may lack entries.
+type listed struct{ young, incomplete []int }
+
+// gather asks nodes for the entries that q selects.
+func (e *Entries) gather(ctx context.Context, q protocol.List, ask []peer.ID) *listing {
+	l := &listing{records: map[string]protocol.Records{}, answered: map[peer.ID]listed{}}
+	var wg sync.WaitGroup
+	for _, id := range ask {
+		wg.Go(func() {
+			var gaps listed
+			for q := q; ; {
+				answer, err := askEntries(ctx, e, id, protocol.ListCall, &q, wire.CallWait)
+				if err != nil {
+					return
+				}
+				gaps = listed{union(gaps.young, answer.Told.Buckets), union(gaps.incomplete, answer.Told.Incomplete)}
+				last := l.add(q, answer.Told.Entries)
+				if !answer.Told.More || last <= q.After {
+					break
+				}
+				q.After = last
+			}
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			l.answered[id] = gaps
+		})
+	}
+	wg.Wait()
+	return l
+}
+
+func union(a, b []int) []int { return slices.Compact(slices.Sorted(slices.Values(append(a, b...)))) }
+
+// add merges a page into the listing and returns its last key.
+func (l *listing) add(q protocol.List, signed []protocol.Signed) (last string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, s := range signed {
+		entry, err := protocol.ReadEntry(s)
+		if err != nil || entry.Space != q.Space || !strings.HasPrefix(entry.Key, q.Prefix) {
+			continue
+		}
+		last = max(last, entry.Key)
+		l.records[entry.Key] = l.records[entry.Key].Merge(protocol.Record{Signed: s, Entry: entry})
+	}
+	return last
+}
+
+func (l *listing) entries() map[string]*protocol.Entry {
+	out := make(map[string]*protocol.Entry, len(l.records))
+	for key, records := range l.records {
+		out[key] = records.Entry()
+	}
+	return out
+}
+
+// covers returns an error unless a quorum of the shard's keepers has answered, and some node that
+// answered has a complete copy.
+func (l *listing) covers(s shard, members []peer.ID) error {
+	keepers := keepersOf(s.bucket, members)
+	all, old := 0, 0
+	for _, id := range keepers {
+		if gaps, answered := l.answered[id]; answered {
+			all++
+			if !slices.Contains(gaps.young, s.bucket) {
+				old++
+			}
+		}
+	}
+	if len(keepers) == 0 || all < len(keepers) && old <= len(keepers)/2 {
+		return fmt.Errorf("%w: %d of %d replicas responded", scheduler.ErrNotReached, all, len(keepers))
+	}
+	for _, gaps := range l.answered {
+		if !slices.Contains(gaps.incomplete, s.bucket) {
+			return nil
+		}
+	}
+	return scheduler.ErrIncomplete
+}
+
+// listAll runs a listing on the nodes that replicas picks from the live members, and on this node.
+func (e *Entries) listAll(ctx context.Context, q protocol.List, replicas func(members []peer.ID) []peer.ID) (all map[string]*protocol.Entry, err error) {
+	err = e.retry(ctx, func() error {
+		members := e.cfg.Keepers()
+		ask := slices.Clone(replicas(members))
+		if e.stores(e.cfg.ID) && !slices.Contains(ask, e.cfg.ID) {
+			ask = append(ask, e.cfg.ID)
+		}
+		l := e.gather(ctx, q, ask)
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		for _, s := range shardsOf(q) {
+			if err := l.covers(s, members); err != nil {
+				return err
+			}
+		}
+		all = l.entries()
+		return nil
+	})
+	return all, err
+}
+
+// List returns the entries of a space whose keys begin with prefix, including tombstones, by key.
+// Each is the value of its name at some moment during the call. It fails with
+// scheduler.ErrNotReached.
+func (e *Entries) List(ctx context.Context, space protocol.Space, prefix string) (map[string]*protocol.Entry, error) {
+	return e.listAll(ctx, protocol.List{Space: space, Prefix: prefix}, func(members []peer.ID) []peer.ID { return members })
+}
+
+// Folder is like List for the paths directly inside a folder, which must end in "/".
+func (e *Entries) Folder(ctx context.Context, path string) (map[string]*protocol.Entry, error) {
+	q := protocol.List{Space: protocol.SpaceFiles, Prefix: path, InFolder: true}
+	return e.listAll(ctx, q, func(members []peer.ID) []peer.ID { return keepersOf(shardsOf(q)[0].bucket, members) })
+}
+
+// HoldsNamespace reports whether this node has a complete copy of the whole namespace.
+func (e *Entries) HoldsNamespace() bool { return e.coverage.hasAll() }
+
+// Survey returns the value of a name merged from every live node that may hold it, not only from a
+// quorum of its keepers. It sees writes that a rejoining node has not yet passed on, so repairs use
+// it to confirm what they are about to do. It fails with scheduler.ErrNotReached unless all respond.
+func (e *Entries) Survey(ctx context.Context, name protocol.EntryName) (*protocol.Entry, error) {
+	nodes := scheduler.Keepers(name.Bucket(), e.cfg.Keepers())
+	if len(nodes) > SmallRegion {
+		nodes = nodes[:formerRanks]
+	}
+	var mu sync.Mutex
+	var records protocol.Records
+	complete := false
+	group, ctx := errgroup.WithContext(ctx)
+	for _, id := range nodes {
+		group.Go(func() error {
+			r, err := e.ask(ctx, scheduler.Ask{To: id, Question: scheduler.AskLook, Name: name})
+			if err != nil {
+				return fmt.Errorf("%w: %w", scheduler.ErrNotReached, err)
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			complete = complete || len(r.Told.Incomplete) == 0
+			for _, signed := range r.Told.Entries {
+				if entry, err := protocol.ReadEntry(signed); err == nil && entry.EntryName == name {
+					records = records.Merge(protocol.Record{Signed: signed, Entry: entry})
+				}
+			}
+			return nil
+		})
+	}
+	if err := group.Wait(); err != nil {
+		return nil, err
+	}
+	if len(records) == 0 && !complete {
+		return nil, scheduler.ErrIncomplete
+	}
+	return records.Entry(), nil
+}

@@ -1,0 +1,320 @@
+package entries
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
+)
+
+const (
+	// roundEvery is the interval between rounds of anti-entropy while nothing changes.
+	roundEvery = time.Minute
+	// roundRetry is the delay before a round that left work undone is repeated.
+	roundRetry = 2 * time.Second
+	// roundDelay lets further changes accumulate before a round begins.
+	roundDelay = 100 * time.Millisecond
+	// handOverAfter is how long a node retains a shard that others hold now. A holder that is away
+	// only briefly then causes no copying.
+	handOverAfter = 30 * time.Second
+	// roundPeers bounds the peers that are synchronized at once.
+	roundPeers = 8
+)
+
+// rounds is the state of anti-entropy. Apart from the channels, only runRounds uses it.
+type rounds struct {
+	soon      chan struct{}
+	requested chan chan bool // asks for a round now; the reply says whether nothing is left to send
+	ranking   *scheduler.Keeping
+	leaving   map[shard]time.Time              // shards that others hold now, and since when
+	confirmed [protocol.EntryBuckets][]peer.ID // see shardState
+	expiredAt time.Time                        // when expired entries were last dropped
+}
+
+func newRounds() rounds {
+	return rounds{soon: make(chan struct{}, 1), requested: make(chan chan bool), ranking: scheduler.NewKeeping(), leaving: map[shard]time.Time{}}
+}
+
+func (r *rounds) wake() { signal(r.soon) }
+
+func (e *Entries) runRounds(ctx context.Context) {
+	timer := time.NewTimer(roundEvery)
+	defer timer.Stop()
+	changed := e.cfg.Mesh.Changed()
+	backoff := roundRetry
+	e.rounds.wake()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-changed:
+			changed = e.cfg.Mesh.Changed()
+			e.unsettle()
+			backoff = roundRetry
+			switch small := len(e.cfg.Keepers()) <= SmallRegion; {
+			case e.Count() > 0:
+				e.rounds.wake()
+			case !small: // a large mesh may still be forming, and there is nothing to lose
+				timer.Reset(roundRetry)
+			case e.coverage.hasAll():
+				e.rounds.wake()
+			default: // this node has just joined, and its inviter may leave at any moment
+				timer.Reset(e.round(ctx))
+			}
+			continue
+		case done := <-e.rounds.requested:
+			next := e.round(ctx)
+			timer.Reset(next)
+			done <- next > roundRetry
+			continue
+		case <-e.rounds.soon:
+		case <-timer.C:
+		}
+		if sleep(ctx, roundDelay) != nil {
+			return
+		}
+		next := e.round(ctx)
+		if next == roundRetry { // a peer that keeps failing, say with a full disk, must not keep this node busy
+			next, backoff = backoff, min(backoff+roundRetry, roundEvery)
+		} else {
+			backoff = roundRetry
+		}
+		timer.Reset(next)
+	}
+}
+
+// HandAll returns once other nodes have every entry that is stored here. A node calls it before it
+// leaves.
+func (e *Entries) HandAll(ctx context.Context) error {
+	for {
+		done := make(chan bool, 1)
+		select {
+		case e.rounds.requested <- done:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		select {
+		case all := <-done:
+			if all {
+				return nil
+			}
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		if err := sleep(ctx, roundDelay); err != nil {
+			return err
+		}
+	}
+}
+
+func (e *Entries) membership() membership {
+	m := membership{self: e.cfg.ID, live: e.cfg.Keepers()}
+	m.storing, m.known = e.cfg.Region.Storing()
+	alive := e.cfg.Region.Alive()
+	m.online = slices.DeleteFunc(slices.Clone(m.storing), func(id peer.ID) bool { return !slices.Contains(alive, id) })
+	return m
+}
+
+// unsettle notes the shards for which this node is no longer a keeper, because it misses their
+// latest writes from now on.
+func (e *Entries) unsettle() {
+	settled := false
+	for i := range e.buckets {
+		settled = settled || e.buckets[i].namespace.settled.Load() || e.buckets[i].other.settled.Load()
+	}
+	if !settled {
+		return
+	}
+	for bucket, keepers := range e.rounds.ranking.Of(e.cfg.Keepers(), entryCopies) {
+		if !slices.Contains(keepers, e.cfg.ID) {
+			e.buckets[bucket].namespace.settled.Store(false)
+			e.buckets[bucket].other.settled.Store(false)
+		}
+	}
+}
+
+// outcome is what a round learned about one shard.
+type outcome struct {
+	*task
+	keeper   bool
+	had      []protocol.Version // of a shard that is handed over: its names when the round began
+	failed   bool
+	differed bool
+	sources  []peer.ID // peers with a complete copy that were synchronized successfully
+}
+
+// round synchronizes every shard with its other holders, and returns the delay until the next round.
+func (e *Entries) round(ctx context.Context) time.Duration {
+	changed, m := e.cfg.Mesh.Changed(), e.membership()
+	horizon := e.latestHorizon()
+	expire := time.Since(e.rounds.expiredAt) > expireEvery && e.Count() > 0
+	shards := e.planRound(m, expire)
+	e.syncAll(ctx, shards)
+	stable := true
+	select {
+	case <-changed: // the holders may be others by now
+		stable = false
+	default:
+	}
+	next := e.conclude(m, shards, stable)
+	e.expirePromises()
+	if expire {
+		// If all members have identical copies, each has seen every tombstone.
+		if m.small() && m.isEveryone(m.live) && !slices.ContainsFunc(shards, func(o *outcome) bool { return o.namespace && (o.failed || o.differed) }) {
+			e.warn(e.coverage.advance(horizon))
+		}
+		e.rounds.expiredAt = time.Now()
+		e.dropExpired()
+	}
+	return next
+}
+
+// planRound returns the work of a round. With everything, it also compares empty namespace shards.
+func (e *Entries) planRound(m membership, everything bool) (shards []*outcome) {
+	for bucket, ranked := range e.rounds.ranking.Of(m.live, formerRanks) {
+		for _, s := range []shard{{bucket, true}, {bucket, false}} {
+			_, count := e.store.PartSum(bucket, s.namespace)
+			f := e.freshness(s)
+			t := m.plan(s, ranked, shardState{
+				empty:    count == 0 && !(everything && s.namespace && m.small()),
+				complete: s.namespace && e.coverage.has(bucket),
+				settled:  f.settled.Load(), wanted: f.wanted.Load(), confirmed: e.rounds.confirmed[bucket],
+			})
+			if t == nil {
+				delete(e.rounds.leaving, s)
+				continue
+			}
+			o := &outcome{task: t, keeper: slices.Contains(ranked[:min(entryCopies, len(ranked))], m.self)}
+			if !t.holder && !t.retain {
+				o.failed = e.eachVersion(s, protocol.EntryName{}, func(v protocol.Version) bool {
+					o.had = append(o.had, v)
+					return true
+				}) != nil
+			}
+			shards = append(shards, o)
+		}
+	}
+	return shards
+}
+
+// syncAll synchronizes the shards with their peers and records the outcomes.
+func (e *Entries) syncAll(ctx context.Context, shards []*outcome) {
+	type target struct {
+		id        peer.ID
+		namespace bool
+	}
+	byPeer := map[target][]*outcome{}
+	for _, o := range shards {
+		for _, id := range o.peers {
+			byPeer[target{id, o.namespace}] = append(byPeer[target{id, o.namespace}], o)
+		}
+	}
+	var mu sync.Mutex
+	var group errgroup.Group
+	group.SetLimit(roundPeers)
+	for to, some := range byPeer {
+		group.Go(func() error {
+			ctx, tasks := ctx, make([]*task, len(some))
+			for i, o := range some {
+				tasks[i] = o.task
+			}
+			if !slices.ContainsFunc(tasks, func(t *task) bool { return !t.idle }) {
+				ctx = network.WithNoDial(ctx, "an empty shard is not worth a relayed connection")
+			}
+			results := e.syncPeer(ctx, to.id, tasks)
+			mu.Lock()
+			defer mu.Unlock()
+			for i, x := range results {
+				o := some[i]
+				o.failed, o.differed = o.failed || x.err != nil, o.differed || x.differed
+				if x.err == nil && x.complete {
+					o.sources = append(o.sources, to.id)
+				}
+				if x.err != nil && x.differed {
+					e.cfg.Logger.Debug("failed to synchronize a bucket", "bucket", o.bucket, "peer", to.id, "error", x.err)
+				}
+			}
+			return nil
+		})
+	}
+	_ = group.Wait() // the goroutines return no error
+}
+
+// conclude applies the outcomes of a round and returns the delay until the next one. Stable
+// reports that the membership did not change during the round.
+func (e *Entries) conclude(m membership, shards []*outcome, stable bool) time.Duration {
+	next := roundEvery
+	var completed []int
+	for _, o := range shards {
+		if o.namespace {
+			confirmed := slices.DeleteFunc(e.rounds.confirmed[o.bucket], func(id peer.ID) bool {
+				return !slices.Contains(m.live, id) || slices.Contains(o.peers, id)
+			})
+			e.rounds.confirmed[o.bucket] = append(confirmed, o.sources...)
+		}
+		if o.namespace && o.holder && (len(o.sources) > 0 || !o.failed && m.isEveryone(o.peers)) {
+			completed = append(completed, o.bucket)
+		}
+		switch f := e.freshness(o.shard); {
+		case o.failed || !stable || o.namespace && !m.known:
+			next = min(next, roundRetry)
+		case o.holder:
+			if o.keeper && !o.idle {
+				f.settled.Store(true)
+				f.wanted.Store(false)
+			}
+			delete(e.rounds.leaving, o.shard)
+		case len(o.peers) == 0:
+			if !o.idle {
+				next = min(next, roundRetry)
+			}
+		case !o.retain:
+			next = min(next, e.handOver(o))
+		}
+	}
+	e.warn(e.coverage.set(completed, true))
+	return next
+}
+
+// handOver drops a shard some time after its holders have received it.
+func (e *Entries) handOver(o *outcome) time.Duration {
+	since, waiting := e.rounds.leaving[o.shard]
+	if !waiting {
+		e.rounds.leaving[o.shard] = time.Now()
+		return handOverAfter
+	}
+	if left := handOverAfter - time.Since(since); left > 0 {
+		return max(left, roundRetry+roundDelay)
+	}
+	var err error
+	if o.namespace {
+		err = e.coverage.set([]int{o.bucket}, false)
+		e.rounds.confirmed[o.bucket] = nil
+	}
+	for _, v := range o.had {
+		if err != nil {
+			break
+		}
+		if _, entry, missing := e.store.Get(v.Name); missing == nil && !entry.Deleted {
+			e.cfg.HandedOver(entry)
+		}
+		err = e.store.Drop(v)
+	}
+	e.warn(err)
+	delete(e.rounds.leaving, o.shard)
+	return roundEvery
+}
+
+func (e *Entries) warn(err error) {
+	if err != nil && !errors.Is(err, context.Canceled) {
+		e.cfg.Logger.Warn("failed to update the local replica of entries", "error", err)
+	}
+}

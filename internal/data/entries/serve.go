@@ -1,0 +1,255 @@
+package entries
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/internal/net/wire"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// Handle registers the RPCs of this package.
+func (e *Entries) Handle(w *wire.Wire) {
+	wire.Handle(w, protocol.LookCall, telling(e.look))
+	wire.Handle(w, protocol.PromiseCall, telling(e.promise))
+	wire.Handle(w, protocol.KeepCall, telling(e.keep))
+	wire.Handle(w, protocol.ListCall, telling(e.list))
+	wire.Handle(w, protocol.CompareCall, telling(e.compare))
+	wire.Handle(w, protocol.VersionsCall, telling(e.versions))
+	wire.Handle(w, protocol.WatchCall, telling(e.watch))
+	wire.Handle(w, protocol.SeveralCall, e.several)
+}
+
+// telling adapts a handler to the answer type that the RPCs share.
+func telling[Q protocol.Question](f func(context.Context, peer.ID, *Q) (*protocol.Told, error)) func(context.Context, peer.ID, *Q) (*protocol.EntryAnswer, error) {
+	return func(ctx context.Context, from peer.ID, q *Q) (*protocol.EntryAnswer, error) {
+		told, err := f(ctx, from, q)
+		return &protocol.EntryAnswer{Told: told}, err
+	}
+}
+
+// page collects records up to the size of one message.
+type page struct {
+	entries []protocol.Signed
+	bytes   int
+}
+
+// add appends all records of a name, or none if they do not fit.
+func (p *page) add(records protocol.Records) bool {
+	bytes := p.bytes
+	for _, r := range records {
+		bytes += len(r.Signed.Body)
+	}
+	if len(p.entries) > 0 && (bytes > entryPage || len(p.entries)+len(records) > protocol.MaxEntries) {
+		return false
+	}
+	for _, r := range records {
+		p.entries = append(p.entries, r.Signed)
+	}
+	p.bytes = bytes
+	return true
+}
+
+// reportCoverage runs read and lists in told the shards that were not complete throughout. It checks
+// twice because a bucket is marked after its entries arrive and unmarked before they are dropped.
+func (e *Entries) reportCoverage(told *protocol.Told, shards []shard, read func() error) error {
+	note := func() {
+		for _, s := range shards {
+			if e.incomplete(s) && !slices.Contains(told.Incomplete, s.bucket) {
+				told.Incomplete = append(told.Incomplete, s.bucket)
+			}
+		}
+	}
+	note()
+	defer note()
+	return read()
+}
+
+// look returns the records of as many of the names as fit in a page.
+func (e *Entries) look(_ context.Context, _ peer.ID, l *protocol.Look) (*protocol.Told, error) {
+	told, shards := &protocol.Told{}, make([]shard, len(l.Names))
+	for i, name := range l.Names {
+		shards[i] = shardOf(name)
+		told.Young = e.young(shards[i]) || told.Young
+	}
+	var p page
+	err := e.reportCoverage(told, shards, func() error {
+		for _, name := range l.Names {
+			records, err := e.store.Records(name)
+			if err != nil {
+				return err
+			}
+			if told.More = !p.add(records); told.More {
+				break
+			}
+		}
+		return nil
+	})
+	told.Entries = p.entries
+	return told, err
+}
+
+// promise serves the first phase of Paxos, or releases a promise.
+func (e *Entries) promise(_ context.Context, from peer.ID, p *protocol.Promise) (*protocol.Told, error) {
+	if p.Ballot.By != from {
+		return nil, errors.New("the ballot belongs to another node")
+	}
+	if err := e.inTime(p.Ballot); err != nil {
+		return nil, err
+	}
+	s := shardOf(p.Name)
+	k := &e.buckets[s.bucket]
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if p.Over {
+		k.promises.Free(p.Name, p.Ballot)
+		return &protocol.Told{}, nil
+	}
+	told := &protocol.Told{Young: e.young(s)}
+	var current protocol.Stamp
+	err := e.reportCoverage(told, []shard{s}, func() error {
+		records, err := e.store.Records(p.Name)
+		if len(records) > 0 {
+			var all page
+			all.add(records)
+			current, told.Entries = records[0].Entry.Stamp, all.entries
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	held := k.promises.Promise(time.Now(), p.Name, p.Ballot, current)
+	if held.IsZero() {
+		return nil, errors.New("too many entries are being written at once")
+	}
+	told.Promised = &held
+	return told, nil
+}
+
+func (e *Entries) mayKeep() error {
+	if !e.stores(e.cfg.ID) {
+		return errors.New("this node does not have the store role")
+	}
+	return nil
+}
+
+// keep serves the second phase of Paxos, or stores entries that another replica has.
+func (e *Entries) keep(ctx context.Context, from peer.ID, k *protocol.Keep) (*protocol.Told, error) {
+	if err := e.mayKeep(); err != nil {
+		return nil, err
+	}
+	opened, err := e.open(ctx, from, k.Entries)
+	if err != nil {
+		return nil, err
+	}
+	kept, err := e.mergeAll(opened, k.Accept)
+	if err != nil {
+		return nil, err
+	}
+	if len(opened) == 1 { // an access may be waiting for this answer
+		return e.keptAs(opened[0].Entry, kept[0]), nil
+	}
+	return &protocol.Told{Deferred: slices.Contains(kept, false)}, nil
+}
+
+// keptAs tells the writer of an entry that it was stored, or which promise prevented that.
+func (e *Entries) keptAs(entry *protocol.Entry, kept bool) *protocol.Told {
+	s := shardOf(entry.EntryName)
+	told, held := &protocol.Told{Young: e.young(s), Deferred: !kept}, entry.Stamp
+	if !kept {
+		k := &e.buckets[s.bucket]
+		k.mu.Lock()
+		held = k.promises.Held(time.Now(), entry.EntryName)
+		k.mu.Unlock()
+	}
+	if !held.IsZero() {
+		told.Promised = &held
+	}
+	return told
+}
+
+// shardsOf returns the shards that a listing reads.
+func shardsOf(q protocol.List) []shard {
+	if q.InFolder {
+		return []shard{shardOf(protocol.EntryName{Space: q.Space, Key: q.Prefix})}
+	}
+	shards := make([]shard, protocol.EntryBuckets)
+	for bucket := range shards {
+		shards[bucket] = shard{bucket, q.Space.IsNamespace()}
+	}
+	return shards
+}
+
+// list returns one page of a listing.
+func (e *Entries) list(_ context.Context, _ peer.ID, q *protocol.List) (*protocol.Told, error) {
+	told, shards := &protocol.Told{}, shardsOf(*q)
+	for _, s := range shards {
+		if e.young(s) {
+			told.Buckets = append(told.Buckets, s.bucket)
+		}
+	}
+	var p page
+	err := e.reportCoverage(told, shards, func() error {
+		return e.store.Scan(*q, func(records protocol.Records) (bool, error) {
+			told.More = !p.add(records)
+			return !told.More, nil
+		})
+	})
+	told.Entries = p.entries
+	return told, err
+}
+
+// compare reports which shards differ from a peer's, and records those that the peer has made
+// complete here.
+func (e *Entries) compare(_ context.Context, from peer.ID, c *protocol.Compare) (*protocol.Told, error) {
+	told, completed := &protocol.Told{}, slices.Clone(c.Delivered)
+	before := e.coverage.state.Load()
+	for _, s := range c.Sums {
+		if sum, _ := e.store.PartSum(s.Bucket, c.Namespace); sum != s.Sum {
+			told.Buckets = append(told.Buckets, s.Bucket)
+		} else if slices.Contains(c.Complete, s.Bucket) {
+			completed = append(completed, s.Bucket)
+		}
+	}
+	if !c.Namespace {
+		return told, nil
+	}
+	if e.stores(from) && e.stores(e.cfg.ID) {
+		if err := errors.Join(e.coverage.set(completed, true), e.coverage.advance(min(c.Horizon, e.latestHorizon()))); err != nil {
+			return nil, err
+		}
+	} else {
+		completed = nil
+	}
+	for _, s := range c.Sums {
+		if !before.Complete[s.Bucket] && !slices.Contains(completed, s.Bucket) {
+			told.Incomplete = append(told.Incomplete, s.Bucket)
+		}
+	}
+	return told, nil
+}
+
+// versions returns one page of the versions in a shard.
+func (e *Entries) versions(_ context.Context, _ peer.ID, q *protocol.Versions) (*protocol.Told, error) {
+	told, s := &protocol.Told{}, shard{q.Bucket, q.Namespace}
+	return told, e.reportCoverage(told, []shard{s}, func() error {
+		return e.eachVersion(s, q.After, func(v protocol.Version) bool {
+			if told.More = len(told.Versions) == protocol.MaxVersions; !told.More {
+				told.Versions = append(told.Versions, v)
+			}
+			return !told.More
+		})
+	})
+}
+
+// eachVersion calls fn for each local name of a shard after the given one, until fn returns false.
+func (e *Entries) eachVersion(s shard, after protocol.EntryName, fn func(protocol.Version) bool) error {
+	return e.store.Versions(s.bucket, after, func(v protocol.Version) (bool, error) {
+		return v.Name.Space.IsNamespace() != s.namespace || fn(v), nil
+	})
+}

@@ -1,0 +1,88 @@
+package entries
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/internal/net/wire"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage"
+)
+
+// askEntries calls a node and verifies the entries in its answer.
+func askEntries[Q protocol.Question](ctx context.Context, e *Entries, to peer.ID, c protocol.Call[Q, protocol.EntryAnswer], q *Q, wait time.Duration) (*protocol.EntryAnswer, error) {
+	answer, err := wire.Ask(ctx, e.cfg.Wire, to, c, q, wait)
+	if err != nil {
+		return answer, err // the answer may give the reason
+	}
+	if err := e.checkTold(ctx, to, answer.Told); err != nil {
+		return nil, err
+	}
+	return answer, nil
+}
+
+// checkTold verifies the entries in an answer.
+func (e *Entries) checkTold(ctx context.Context, by peer.ID, told *protocol.Told) error {
+	if told == nil {
+		return errors.New("the answer is empty")
+	}
+	if by == e.cfg.ID {
+		return nil
+	}
+	_, err := e.open(ctx, by, told.Entries)
+	if err != nil {
+		e.cfg.Refused(wire.CauseOf(err))
+	}
+	return err
+}
+
+// open verifies and decodes entries from a peer. It asks that peer for any certificate it lacks,
+// because the peer has verified the same entries.
+func (e *Entries) open(ctx context.Context, from peer.ID, signed []protocol.Signed) ([]storage.Merging, error) {
+	var out []storage.Merging
+	var unknown []peer.ID
+	for _, s := range signed {
+		entry, err := e.proven.open(s)
+		if err != nil {
+			return nil, wire.Because(wire.RefusedSignature, err)
+		}
+		if err := e.inTime(entry.Stamp); err != nil {
+			return nil, err
+		}
+		if by := entry.Stamp.By; !e.authorized(entry) && !slices.Contains(unknown, by) {
+			unknown = append(unknown, by)
+		}
+		out = append(out, storage.Merging{Signed: s, Entry: entry})
+	}
+	if len(unknown) == 0 {
+		return out, nil
+	}
+	if from != e.cfg.ID {
+		if err := e.cfg.Mesh.Vouch(ctx, from, unknown); err != nil {
+			return nil, err
+		}
+	}
+	for _, m := range out {
+		if !e.authorized(m.Entry) {
+			return nil, wire.Because(wire.RefusedSigner, fmt.Errorf("the entry was written by %s, which is not a known member with the role %s", m.Entry.Stamp.By, m.Entry.Space.Writer()))
+		}
+	}
+	return out, nil
+}
+
+// authorized reports whether the writer of an entry had the required role when it wrote.
+func (e *Entries) authorized(entry *protocol.Entry) bool {
+	return slices.Contains(e.cfg.Mesh.RolesAt(entry.Stamp.By, time.UnixMicro(entry.Stamp.At)), entry.Space.Writer())
+}
+
+func (e *Entries) inTime(s protocol.Stamp) error {
+	if at := time.UnixMicro(s.At); at.After(e.cfg.Clock().Add(maxEntryAhead)) {
+		return wire.Because(wire.RefusedBounds, fmt.Errorf("the entry is stamped in the future (%s): check the clock of the node that wrote it", at.Format(time.RFC3339)))
+	}
+	return nil
+}

@@ -1,0 +1,171 @@
+package meshfs
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"maps"
+	"path"
+	"slices"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/data/meshfs/namespace"
+	"github.com/meshnode/meshnode/internal/data/pins"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// Check examines the whole tree. It restores the folders of orphans and the pins of files, gives a
+// name to edits that an earlier release dropped, and lists the files whose content no live node has.
+// If it fails, the report covers what it did until then.
+func (t *Tree) Check(ctx context.Context) (api.TreeCheck, error) {
+	report := api.TreeCheck{Folders: []string{}, Recovered: []string{}, Repinned: []string{}, Missing: []api.FileInfo{}}
+	scan, err := t.scanAll(ctx)
+	if err != nil {
+		return report, err
+	}
+	for _, step := range []func(context.Context, scanFunc, *api.TreeCheck) error{t.checkContent, t.checkFolders, t.checkPins, t.recoverEdits} {
+		if err := step(ctx, scan, &report); err != nil {
+			return report, err
+		}
+	}
+	return report, nil
+}
+
+// scanAll returns a scanFunc for every path in the tree.
+func (t *Tree) scanAll(ctx context.Context) (scanFunc, error) {
+	if t.cfg.Region.HoldsNamespace() {
+		return t.scanLocal, nil
+	}
+	all, err := t.cfg.Region.List(ctx, protocol.SpaceFiles, "")
+	return func(_ context.Context, fn func(string, protocol.FileState) error) error {
+		for _, key := range slices.Sorted(maps.Keys(all)) {
+			if clean, err := namespace.Clean(key); err != nil || clean != key || all[key].Deleted {
+				continue
+			}
+			if err := fn(key, all[key].FileState()); err != nil {
+				return err
+			}
+		}
+		return nil
+	}, err
+}
+
+func (t *Tree) checkContent(ctx context.Context, scan scanFunc, report *api.TreeCheck) error {
+	var batch, suspect []api.FileInfo
+	flush := func() error {
+		missing, err := t.withoutHolder(ctx, batch)
+		batch, suspect = nil, append(suspect, missing...)
+		return err
+	}
+	err := scan(ctx, func(key string, s protocol.FileState) error {
+		current, entries := namespace.View(key, s)
+		if current != nil {
+			entries = append(entries, *current)
+		}
+		for _, e := range entries {
+			report.Names++
+			batch = append(batch, e.Info)
+		}
+		if len(batch) < batchSize {
+			return nil
+		}
+		return flush()
+	})
+	if err = errors.Join(err, flush()); err != nil {
+		return err
+	}
+	// Ask again: a busy holder may have been late, and a file may have been replaced since the scan.
+	if suspect, err = t.withoutHolder(ctx, suspect); err != nil {
+		return err
+	}
+	for _, info := range suspect {
+		e, err := t.lookup(ctx, info.Path)
+		if err = ignore(err, fs.ErrNotExist); err != nil {
+			return err
+		}
+		if e.Info.CID == info.CID {
+			report.Missing = append(report.Missing, info)
+		}
+	}
+	return nil
+}
+
+func (t *Tree) checkFolders(ctx context.Context, scan scanFunc, report *api.TreeCheck) error {
+	folders, err := parentsOf(ctx, scan)
+	if err != nil {
+		return err
+	}
+	restored, _, err := t.repairFolders(ctx, folders)
+	report.Folders = append(report.Folders, restored...)
+	return err
+}
+
+func (t *Tree) checkPins(ctx context.Context, scan scanFunc, report *api.TreeCheck) error {
+	restored, err := t.restorePins(ctx, scan)
+	report.Repinned = append(report.Repinned, restored...)
+	return err
+}
+
+// recoverEdits looks for pins from store formats 2 and 3 that no name needs. Those releases dropped
+// an edit that was concurrent with the removal of its folder, and left only its pin.
+func (t *Tree) recoverEdits(ctx context.Context, _ scanFunc, report *api.TreeCheck) error {
+	stored, err := t.cfg.Region.List(ctx, protocol.SpacePins, "")
+	if err != nil {
+		return err
+	}
+	for _, key := range slices.Sorted(maps.Keys(stored)) {
+		pin, ok := pins.Decode(stored[key])
+		if clean, err := namespace.Clean(pin.Path); !ok || pin.ID != 0 || err != nil || clean != pin.Path {
+			continue
+		}
+		stale, err := t.unneeded(ctx, pin)
+		if err != nil {
+			return err
+		}
+		if !stale {
+			continue
+		}
+		name, err := t.recoverEdit(ctx, pin)
+		if err = ignore(err, api.ErrNotFound); err != nil {
+			return pathError("recover", pin.Path, err)
+		}
+		if name != "" {
+			report.Recovered = append(report.Recovered, name)
+		}
+	}
+	return nil
+}
+
+// recoverEdit names the content of a pin as a conflict file, unless a version of the same file
+// already shows it, and then removes the pin. It returns the new name, if any.
+func (t *Tree) recoverEdit(ctx context.Context, pin pins.Pin) (name string, err error) {
+	original, isConflict := namespace.ConflictOf(pin.Path)
+	if name = pin.Path; !isConflict {
+		original, name = pin.Path, namespace.ConflictPath(pin.Path, pin.At, pin.By)
+	}
+	siblings, err := t.children(ctx, path.Dir(name))
+	if err != nil {
+		return "", err
+	}
+	if slices.ContainsFunc(siblings, func(e namespace.Entry) bool {
+		of, _ := namespace.ConflictOf(e.Info.Path)
+		return e.Info.CID == pin.CID && (e.Info.Path == original || of == original)
+	}) {
+		return "", t.cfg.Replicas.Unpin(ctx, pin)
+	}
+	probe, cancel := context.WithCancel(ctx)
+	defer cancel()
+	f, err := t.cfg.Content.Open(probe, pin.CID)
+	if err != nil {
+		return "", err
+	}
+	if _, err := t.revive(ctx, path.Dir(name)); err != nil {
+		return "", err
+	}
+	// With an empty base, a file that already has this name is kept too.
+	info := api.FileInfo{Path: name, CID: pin.CID, Size: f.Size(), Mode: 0o644, ModTime: pin.At, Copies: pin.Copies, Base: &api.Base{}}
+	if err := t.Link(ctx, info); err != nil {
+		return "", err
+	}
+	return name, t.cfg.Replicas.Unpin(ctx, pin)
+}

@@ -1,0 +1,214 @@
+package meshfs
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"io/fs"
+	"slices"
+	"time"
+	"unicode/utf8"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/data/meshfs/namespace"
+	"github.com/meshnode/meshnode/internal/data/pins"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage"
+)
+
+// Open opens the content that info describes.
+func (t *Tree) Open(ctx context.Context, info api.FileInfo) (*storage.File, error) {
+	switch info.Kind {
+	case api.KindFolder:
+		return nil, api.ErrIsFolder
+	case api.KindLink:
+		return nil, fmt.Errorf("%w: it is a symbolic link to %s, which is not followed", api.ErrInput, info.Target)
+	}
+	if err := info.CID.Check(); err != nil {
+		return nil, fmt.Errorf("%w: %w", api.ErrInput, err)
+	}
+	return t.cfg.Content.Open(ctx, info.CID)
+}
+
+// Read writes a range of the content that info describes to w. The range is cut off at the end of
+// the file; a negative length means the rest of it.
+func (t *Tree) Read(ctx context.Context, info api.FileInfo, offset, length int64, w io.Writer) error {
+	f, err := t.Open(ctx, info)
+	if err != nil {
+		return pathError("read", info.Path, err)
+	}
+	if offset < 0 {
+		return fmt.Errorf("%w: the offset must not be negative", api.ErrInput)
+	}
+	if offset >= f.Size() {
+		return nil
+	}
+	if length < 0 || length > f.Size()-offset {
+		length = f.Size() - offset
+	}
+	if _, err := f.Seek(offset, io.SeekStart); err != nil {
+		return err
+	}
+	f.ReadAheadUntil(offset + length)
+	_, err = io.CopyN(w, f, length)
+	return pathError("read", info.Path, t.cfg.Content.Explain(info.CID, err))
+}
+
+// fileInfo validates and completes the description of a file that is about to be written.
+func fileInfo(info api.FileInfo) (api.FileInfo, error) {
+	clean, err := namespace.Clean(info.Path)
+	if err != nil {
+		return info, err
+	}
+	info.Path, info.Kind, info.Target = clean, api.KindFile, ""
+	if info.Copies, err = pins.Copies(info.Copies); err != nil {
+		return info, err
+	}
+	return info, checkTime(info.ModTime)
+}
+
+// Link gives a name to content that some live node has.
+func (t *Tree) Link(ctx context.Context, info api.FileInfo) error {
+	info, err := fileInfo(info)
+	if err != nil {
+		return err
+	}
+	if !info.CID.Defined() || info.Size < 0 {
+		return fmt.Errorf("%w: a file must have a CID and a size", api.ErrInput)
+	}
+	probe, cancel := context.WithCancel(ctx)
+	_, err = t.Open(probe, info) // a name for the CID of a folder could not be read
+	cancel()
+	if err != nil {
+		return pathError("write", info.Path, err)
+	}
+	s, err := t.link(ctx, info)
+	if err == nil {
+		t.spillConflicts(ctx, s.conflicts)
+	}
+	return err
+}
+
+// Write stores the data from r as a file, and returns the version that it wrote. With wait, it
+// returns once the content is replicated; otherwise that happens in the background.
+func (t *Tree) Write(ctx context.Context, info api.FileInfo, r io.Reader, wait bool) (api.FileInfo, error) {
+	info, err := fileInfo(info)
+	if err != nil {
+		return info, err
+	}
+	if wait { // fail before reading what may be a long upload
+		if err := t.checkParent(ctx, info.Path); err != nil {
+			return info, err
+		}
+	}
+	hold := t.cfg.Store.Hold()
+	defer hold.Release()
+	if info.CID, info.Size, err = storage.Write(ctx, hold, r); err != nil {
+		return info, pathError("write", info.Path, err)
+	}
+	defer t.cfg.Store.Guard([]protocol.CID{info.CID})()
+	if info.ModTime.IsZero() {
+		info.ModTime = time.Now()
+	}
+	var s *save
+	if wait {
+		s, err = t.link(ctx, info)
+	} else {
+		s, err = t.linkLocal(ctx, info)
+	}
+	if err != nil {
+		return info, err
+	}
+	t.spillConflicts(ctx, s.conflicts)
+	return s.entry.Info, nil
+}
+
+// linkLocal writes the name of content that only this node has so far.
+func (t *Tree) linkLocal(ctx context.Context, info api.FileInfo) (*save, error) {
+	s := newSave(info)
+	if err := t.cfg.Replicas.PlaceLater(s.pin(), info.Size); err != nil {
+		return nil, pathError("write", info.Path, err)
+	}
+	return s, t.saveAll(ctx, []*save{s}, nil)
+}
+
+// CheckCreate fails if a file could not be written at a path now. It returns the clean path.
+func (t *Tree) CheckCreate(ctx context.Context, name string) (string, error) {
+	clean, err := namespace.Clean(name)
+	if err != nil {
+		return "", err
+	}
+	if err := t.checkParent(ctx, clean); err != nil {
+		return "", err
+	}
+	e, err := t.lookup(ctx, clean)
+	if e.Info.Kind == api.KindFolder {
+		err = api.ErrIsFolder
+	}
+	return clean, pathError("create", clean, ignore(err, fs.ErrNotExist))
+}
+
+// Symlink creates a symbolic link.
+func (t *Tree) Symlink(ctx context.Context, target, name string) error {
+	info, err := linkInfo(target, name)
+	if err != nil {
+		return err
+	}
+	return t.create(ctx, info, nil)
+}
+
+func linkInfo(target, name string) (api.FileInfo, error) {
+	clean, err := namespace.Clean(name)
+	if err == nil && (target == "" || len(target) > namespace.MaxTarget || !utf8.ValidString(target)) {
+		err = fmt.Errorf("%w: the target of a link must be 1 to %d bytes of UTF-8", api.ErrInput, namespace.MaxTarget)
+	}
+	return api.FileInfo{Path: clean, Kind: api.KindLink, Mode: 0o777, ModTime: time.Now(), Target: target}, err
+}
+
+// FindCopies sets Holders and CopiesWanted of the files in all.
+func (t *Tree) FindCopies(ctx context.Context, all []api.FileInfo) error {
+	roots := rootsOf(all)
+	if len(roots) == 0 {
+		return nil
+	}
+	keepers, found := len(t.cfg.Replicas.Keepers()), t.cfg.Replicas.Holders(ctx, roots, nil)
+	for i := range all {
+		if all[i].Kind == api.KindFile {
+			all[i].Holders = append([]peer.ID{}, found[all[i].CID]...) // empty, not nil, if there are none
+			all[i].CopiesWanted = min(all[i].Copies, keepers)
+		}
+	}
+	return ctx.Err()
+}
+
+// rootsOf returns the distinct content of the files in all.
+func rootsOf(all []api.FileInfo) []protocol.CID {
+	var roots []protocol.CID
+	for _, info := range all {
+		if info.Kind == api.KindFile {
+			roots = append(roots, info.CID)
+		}
+	}
+	slices.Sort(roots)
+	return slices.Compact(roots)
+}
+
+// withoutHolder returns the files in all whose content no live node has.
+func (t *Tree) withoutHolder(ctx context.Context, all []api.FileInfo) ([]api.FileInfo, error) {
+	var missing []api.FileInfo
+	for some := range slices.Chunk(all, batchSize) {
+		roots := rootsOf(some)
+		if len(roots) == 0 {
+			continue
+		}
+		found := t.cfg.Replicas.Holders(ctx, roots, nil)
+		for _, info := range some {
+			if info.Kind == api.KindFile && len(found[info.CID]) == 0 {
+				missing = append(missing, info)
+			}
+		}
+	}
+	return missing, ctx.Err()
+}

@@ -1,0 +1,111 @@
+package meshfs
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+const (
+	// repairDelay lets the entries of one merge arrive before folders are checked.
+	repairDelay = time.Second
+	// repairRetry is the delay after a repair has failed.
+	repairRetry = 5 * time.Second
+	// sweepEvery is how often all local entries are checked for orphans. In a large region, the
+	// keepers of an orphan do not see the removal of its folder.
+	sweepEvery = 10 * time.Minute
+	// sweepAfterChange is the delay from a change of membership to a sweep.
+	sweepAfterChange = 5 * time.Second
+	// sweepShare limits sweeps to one part in so many of the time.
+	sweepShare = 20
+	// Pins are compared with names soon after the start, and then at long intervals.
+	repinFirst = time.Minute
+	repinEvery = time.Hour
+)
+
+// Run repairs orphans and pins in the background until ctx is canceled. Call it once the node has
+// joined its mesh.
+func (t *Tree) Run(ctx context.Context) {
+	sweep, repin := time.NewTimer(repairDelay), time.NewTimer(repinFirst)
+	defer sweep.Stop()
+	defer repin.Stop()
+	var rested time.Time // no sweep begins before this
+	sweepSoon := func() { sweep.Reset(max(sweepAfterChange, time.Until(rested))) }
+	changed := t.cfg.Changed()
+	for ctx.Err() == nil {
+		select {
+		case <-ctx.Done():
+		case <-changed:
+			changed = t.cfg.Changed()
+			sweepSoon()
+		case <-t.suspects.added:
+			pause(ctx, repairDelay)
+			folders, overflow := t.suspects.take()
+			if overflow {
+				sweepSoon()
+			}
+			t.repair(ctx, folders)
+		case <-sweep.C:
+			began := time.Now()
+			folders, err := parentsOf(ctx, t.scanLocal)
+			t.logFailure(ctx, "failed to look for orphans", err)
+			rested = time.Now().Add(sweepShare * time.Since(began))
+			t.repair(ctx, folders)
+			sweep.Reset(sweepEvery)
+		case <-repin.C:
+			t.logFailure(ctx, "failed to compare pins with names", t.reconcilePins(ctx))
+			repin.Reset(repinEvery)
+		}
+	}
+}
+
+// repair restores the folders that have orphans, and queues those again that it could not check.
+func (t *Tree) repair(ctx context.Context, folders map[string]bool) {
+	if t.cfg.MayWrite() != nil {
+		return
+	}
+	_, failed, err := t.repairFolders(ctx, folders)
+	if err == nil {
+		return
+	}
+	t.cfg.Logger.Debug("failed to check folders for orphans", "error", err)
+	pause(ctx, repairRetry)
+	for _, folder := range failed {
+		t.suspects.add(folder)
+	}
+}
+
+// reconcilePins restores and releases the pins that this node is responsible for.
+func (t *Tree) reconcilePins(ctx context.Context) error {
+	if t.cfg.MayWrite() != nil {
+		return nil
+	}
+	owned := t.owned()
+	restored, err := t.restorePins(ctx, func(ctx context.Context, fn func(string, protocol.FileState) error) error {
+		return t.scanLocal(ctx, func(key string, s protocol.FileState) error {
+			if !owned(entryName(key).Bucket()) {
+				return nil
+			}
+			return fn(key, s)
+		})
+	})
+	if len(restored) > 0 {
+		t.cfg.Logger.Info("restored the pins of files", "files", len(restored), "first", restored[0])
+	}
+	return errors.Join(err, t.releasePins(ctx))
+}
+
+func (t *Tree) logFailure(ctx context.Context, message string, err error) {
+	if err != nil && ctx.Err() == nil {
+		t.cfg.Logger.Info(message, "error", err)
+	}
+}
+
+func pause(ctx context.Context, d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+}

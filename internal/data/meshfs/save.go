@@ -1,0 +1,216 @@
+package meshfs
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"maps"
+	"math/rand/v2"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/data/meshfs/namespace"
+	"github.com/meshnode/meshnode/internal/data/pins"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+const (
+	// finishWithin is how long a canceled operation may continue, to complete or undo what it began.
+	finishWithin = 3 * time.Second
+	// maxConflicts is the number of conflict files that the state of one path holds. Older ones are
+	// moved to entries of their own, under the same names, to keep the state small.
+	maxConflicts = 12
+)
+
+// save is one name being written.
+type save struct {
+	namespace.Write
+
+	done      bool
+	entry     namespace.Entry   // what was written
+	replaced  bool              // the path existed before
+	conflicts []namespace.Entry // of the path, after the write
+	listed    bool              // the write changed the names in its folder
+}
+
+func newSave(info api.FileInfo) *save {
+	s := &save{Write: namespace.Write{Info: info}}
+	if info.Kind == api.KindFile {
+		s.Pin = rand.Uint64() | 1
+	}
+	return s
+}
+
+func (s *save) pin() pins.Pin {
+	return pins.Pin{CID: s.Info.CID, Path: s.Info.Path, ID: s.Pin, Copies: s.Info.Copies}
+}
+
+// saveAll writes names whose content has been placed. When one fails, no further one is started,
+// and those that were written stay.
+//
+// It checks each folder before and after the writes. An operation that removes a folder lists it once
+// more afterwards, so one of the two sees the other, and no name is left without a folder. Created
+// reports the folders that the calling operation made itself, whose time needs no update; it may be
+// nil.
+func (t *Tree) saveAll(ctx context.Context, saves []*save, created func(folder string) bool) error {
+	byFolder := map[string][]*save{}
+	for _, s := range saves {
+		if s.Info.Path == "/" {
+			return pathError("write", "/", fs.ErrExist)
+		}
+		byFolder[path.Dir(s.Info.Path)] = append(byFolder[path.Dir(s.Info.Path)], s)
+	}
+	folders := slices.Sorted(maps.Keys(byFolder))
+	if err := forEach(ctx, folders, func(ctx context.Context, folder string) error {
+		return pathError("open", folder, t.checkFolder(ctx, folder))
+	}); err != nil {
+		return err
+	}
+	finishing, cancel := withGrace(ctx)
+	defer cancel()
+	failed := forEach(ctx, saves, func(ctx context.Context, s *save) error {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		return pathError("write", s.Info.Path, t.saveOne(finishing, s))
+	})
+	return cmp.Or(failed, forEach(finishing, folders, func(_ context.Context, folder string) error {
+		return t.confirmFolder(finishing, folder, byFolder[folder], created != nil && created(folder))
+	}))
+}
+
+// withGrace returns a context that is canceled finishWithin after ctx is.
+func withGrace(ctx context.Context) (context.Context, context.CancelFunc) {
+	out, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	stop := context.AfterFunc(ctx, func() { time.AfterFunc(finishWithin, cancel) })
+	return out, func() { stop(); cancel() }
+}
+
+// saveOne pins the content of a name, then writes the name.
+func (t *Tree) saveOne(ctx context.Context, s *save) (err error) {
+	key, isFile := s.Info.Path, s.Info.Kind == api.KindFile
+	if s.Shown, err = t.conflictAt(ctx, key); err != nil {
+		return err
+	}
+	if isFile {
+		if err := t.cfg.Replicas.Pin(ctx, s.pin()); err != nil {
+			return err
+		}
+	}
+	attempted := false
+	err = t.update(ctx, key, func(state protocol.FileState, a namespace.Author) (protocol.FileState, error) {
+		next, err := s.Apply(state, a)
+		if err != nil && isFile && needs(state, s.pin()) {
+			err = api.ErrMaybe // an earlier attempt took effect next to another write
+		}
+		if err != nil {
+			return state, err
+		}
+		attempted = true
+		before, conflicts := namespace.View(key, state)
+		current, after := namespace.View(key, next)
+		s.entry, s.conflicts, s.replaced = *current, after, before != nil || s.Shown != nil
+		s.listed = !s.replaced || len(after) != len(conflicts)
+		return next, nil
+	})
+	if err != nil {
+		if isFile && !attempted { // otherwise the name may still appear, and need its content
+			t.unpin(ctx, s.pin())
+		}
+		return err
+	}
+	s.done = true
+	if s.Shown != nil && s.BeganFrom(s.Shown) {
+		return ignore(t.forget(ctx, *s.Shown, false), fs.ErrNotExist)
+	}
+	return nil
+}
+
+// confirmFolder checks that a folder still exists after names were written into it, and updates its
+// time. If it was removed in the meantime, the new names are withdrawn and their writes fail. A
+// write that replaced a file cannot be withdrawn, so it brings the folder back.
+func (t *Tree) confirmFolder(ctx context.Context, folder string, saves []*save, created bool) error {
+	check := t.checkFolder
+	if !created && slices.ContainsFunc(saves, func(s *save) bool { return s.done && s.listed }) {
+		check = t.touch
+	}
+	gone := check(ctx, folder)
+	if !notAFolder(gone) {
+		return nil // if the check itself failed, the names are written and repairs cover the rest
+	}
+	var failed error
+	for _, s := range saves {
+		if s.done && !s.replaced {
+			s.done, failed = false, pathError("open", folder, gone)
+			if err := ignore(t.forget(ctx, s.entry, false), fs.ErrNotExist, api.ErrChanged); err != nil {
+				return pathError("write", s.Info.Path, err)
+			}
+		}
+	}
+	if slices.ContainsFunc(saves, func(s *save) bool { return s.done }) {
+		_, err := t.adoptOrphans(ctx, folder)
+		failed = cmp.Or(failed, err)
+	}
+	return failed
+}
+
+// spillConflicts moves the oldest conflict files of a path to entries of their own. If that fails,
+// they stay where they are, and the next save tries again.
+func (t *Tree) spillConflicts(ctx context.Context, conflicts []namespace.Entry) {
+	for _, e := range conflicts[:max(0, len(conflicts)-maxConflicts)] {
+		info := e.Info
+		info.New = true
+		if _, err := t.link(ctx, info); err != nil {
+			t.cfg.Logger.Debug("failed to move a conflict file to its own entry", "path", info.Path, "error", err)
+			return
+		}
+	}
+}
+
+// link places the content of a file, if it is one, and writes its name.
+func (t *Tree) link(ctx context.Context, info api.FileInfo) (*save, error) {
+	if info.Kind == api.KindFile {
+		info.Copies = cmp.Or(info.Copies, protocol.DefaultCopies)
+		if _, err := t.cfg.Replicas.Place(ctx, []protocol.CID{info.CID}, info.Copies); err != nil {
+			return nil, pathError("write", info.Path, err)
+		}
+	}
+	s := newSave(info)
+	return s, t.saveAll(ctx, []*save{s}, nil)
+}
+
+// create writes a folder or a link at a path that must not exist.
+func (t *Tree) create(ctx context.Context, info api.FileInfo, created func(string) bool) error {
+	s := newSave(info)
+	s.Exclusive = true
+	return t.saveAll(ctx, []*save{s}, created)
+}
+
+// Mkdir creates a folder. With parents, it also creates the missing folders above it, and an
+// existing folder is not an error.
+func (t *Tree) Mkdir(ctx context.Context, name string, mode fs.FileMode, parents bool) error {
+	clean, err := namespace.Clean(name)
+	if err != nil {
+		return err
+	}
+	if parents {
+		if err := t.checkFolder(ctx, clean); !errors.Is(err, fs.ErrNotExist) {
+			return pathError("mkdir", clean, err)
+		}
+		if err := t.Mkdir(ctx, path.Dir(clean), mode, true); err != nil {
+			return err
+		}
+	}
+	err = t.create(ctx, folderInfo(clean, mode), nil)
+	if parents && errors.Is(err, fs.ErrExist) {
+		err = t.checkFolder(ctx, clean)
+	}
+	return pathError("mkdir", clean, err)
+}
+
+func folderInfo(clean string, mode fs.FileMode) api.FileInfo {
+	return api.FileInfo{Path: clean, Kind: api.KindFolder, Mode: uint32(mode.Perm()), ModTime: time.Now()}
+}

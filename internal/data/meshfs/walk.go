@@ -1,0 +1,96 @@
+package meshfs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"strings"
+
+	"github.com/meshnode/meshnode/api"
+)
+
+// maxHops bounds the symbolic links followed to reach one file, as in Linux.
+const maxHops = 40
+
+// Lister describes paths, as a Tree does.
+type Lister interface {
+	Stat(ctx context.Context, name string) (api.FileInfo, error)
+	List(ctx context.Context, name string) ([]api.FileInfo, error)
+}
+
+// Walk calls fn for a path and everything below it: folders before their contents, in name order.
+func Walk(ctx context.Context, t Lister, name string, fn func(api.FileInfo) error) error {
+	info, err := t.Stat(ctx, name)
+	if err != nil {
+		return err
+	}
+	return walkFrom(ctx, t, info, fn)
+}
+
+func walkFrom(ctx context.Context, t Lister, info api.FileInfo, fn func(api.FileInfo) error) error {
+	if err := fn(info); err != nil || info.Kind != api.KindFolder {
+		return err
+	}
+	children, err := t.List(ctx, info.Path)
+	if err != nil {
+		return ignore(err, fs.ErrNotExist) // it was removed during the walk
+	}
+	for _, child := range children {
+		if err := walkFrom(ctx, t, child, fn); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Resolve is like Stat, but follows symbolic links that stay inside the tree. It fails with
+// api.ErrInput for a link that leaves the tree or loops.
+func Resolve(ctx context.Context, t Lister, name string) (api.FileInfo, error) {
+	at := name
+	for range maxHops {
+		info, err := t.Stat(ctx, at)
+		if err == nil && info.Kind != api.KindLink {
+			return info, nil
+		}
+		rest := ""
+		if errors.Is(err, fs.ErrNotExist) {
+			if info, rest, err = nearestAncestor(ctx, t, at); err == nil && info.Kind != api.KindLink {
+				err = pathError("stat", name, fs.ErrNotExist)
+			}
+		}
+		if err != nil {
+			return api.FileInfo{}, err
+		}
+		to, inside := linkTarget(info)
+		if !inside {
+			return api.FileInfo{}, fmt.Errorf("%w: %s is a symbolic link to %s, which is not in the tree", api.ErrInput, info.Path, info.Target)
+		}
+		at = path.Join(to, rest)
+	}
+	return api.FileInfo{}, fmt.Errorf("%w: %s: more than %d symbolic links in a row", api.ErrInput, name, maxHops)
+}
+
+// nearestAncestor returns the longest prefix of a path that exists, and the rest of the path.
+func nearestAncestor(ctx context.Context, t Lister, name string) (info api.FileInfo, rest string, err error) {
+	for above := path.Dir(path.Clean(name)); above != "/" && above != "."; above = path.Dir(above) {
+		if info, err := t.Stat(ctx, above); !errors.Is(err, fs.ErrNotExist) {
+			return info, strings.TrimPrefix(path.Clean(name), above), err
+		}
+	}
+	return api.FileInfo{}, "", nil
+}
+
+// linkTarget returns the path that a link points to, and whether it is inside the tree. An absolute
+// target refers to the machine that created the link.
+func linkTarget(link api.FileInfo) (to string, inside bool) {
+	to = path.Dir(link.Path)
+	for part := range strings.SplitSeq(link.Target, "/") {
+		if part == ".." && to == "/" {
+			return "", false
+		}
+		to = path.Join(to, part)
+	}
+	return to, !path.IsAbs(link.Target)
+}

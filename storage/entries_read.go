@@ -1,0 +1,189 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// A name with one record is stored as that signed record, a CBOR map. A name with several is stored
+// as a CBOR array of them, which format 4 introduced.
+func encodeRecords(records protocol.Records) []byte {
+	if len(records) == 1 {
+		return protocol.Encode(records[0].Signed)
+	}
+	all := make([]protocol.Signed, len(records))
+	for i, r := range records {
+		all[i] = r.Signed
+	}
+	return protocol.Encode(all)
+}
+
+func decodeRecords(data []byte) (protocol.Records, error) {
+	all := make([]protocol.Signed, 1)
+	var into any = &all[0]
+	if len(data) > 0 && data[0]>>5 == cborArray {
+		into = &all
+	}
+	if err := protocol.Decode(data, into); err != nil {
+		return nil, fmt.Errorf("reading an entry: %w", err)
+	}
+	if len(all) == 0 {
+		return nil, errors.New("reading an entry: no records")
+	}
+	records := make(protocol.Records, len(all))
+	for i, signed := range all {
+		entry, err := protocol.ReadEntry(signed)
+		if err != nil {
+			return nil, err
+		}
+		records[i] = protocol.Record{Signed: signed, Entry: entry}
+	}
+	return records, nil
+}
+
+// Get returns the head record of a name and the name's value. It fails with ErrNotFound.
+func (e *Entries) Get(name protocol.EntryName) (protocol.Signed, *protocol.Entry, error) {
+	records, err := e.Records(name)
+	if err == nil && len(records) == 0 {
+		err = fmt.Errorf("%q: %w", name.Key, ErrNotFound)
+	}
+	if err != nil {
+		return protocol.Signed{}, nil, err
+	}
+	return records[0].Signed, records.Entry(), nil
+}
+
+// Records returns the records of a name, or nil if there are none.
+func (e *Entries) Records(name protocol.EntryName) (protocol.Records, error) {
+	release, err := e.store.use()
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	return e.records(name)
+}
+
+func (e *Entries) records(name protocol.EntryName) (protocol.Records, error) {
+	data, err := e.store.read(entryKey(name))
+	if errors.Is(err, ErrNotFound) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return decodeRecords(data)
+}
+
+// Versions calls fn for each name in a bucket that sorts after behind, in order, until fn returns
+// false.
+func (e *Entries) Versions(bucket int, behind protocol.EntryName, fn func(protocol.Version) (bool, error)) error {
+	release, err := e.store.use()
+	if err != nil {
+		return err
+	}
+	defer release()
+	prefix := []byte{bucketSpace, byte(bucket)}
+	from := prefix
+	if behind.Key != "" {
+		from = append(bucketPrefix(bucket, behind.Space), behind.Key+"\x00"...)
+	}
+	return e.eachVersion(prefix, from, fn)
+}
+
+func (e *Entries) eachVersion(prefix, from []byte, fn func(protocol.Version) (bool, error)) error {
+	return e.store.scan(prefix, from, func(_, value []byte) (bool, error) {
+		var v protocol.Version
+		if err := protocol.Decode(value, &v); err != nil {
+			return false, fmt.Errorf("reading an entry: %w", err)
+		}
+		return fn(v)
+	})
+}
+
+// List calls fn with the head record and the value of each name in a space whose key begins with
+// prefix and sorts after behind, in order, until fn returns false.
+func (e *Entries) List(space protocol.Space, prefix, behind string, fn func(protocol.Signed, *protocol.Entry) (bool, error)) error {
+	return e.Scan(protocol.List{Space: space, Prefix: prefix, After: behind}, heads(fn))
+}
+
+// ListFolder is like List for the paths directly inside a folder, which must end in "/".
+func (e *Entries) ListFolder(folder, behind string, fn func(protocol.Signed, *protocol.Entry) (bool, error)) error {
+	return e.Scan(protocol.List{Space: protocol.SpaceFiles, Prefix: folder, After: behind, InFolder: true}, heads(fn))
+}
+
+func heads(fn func(protocol.Signed, *protocol.Entry) (bool, error)) func(protocol.Records) (bool, error) {
+	return func(records protocol.Records) (bool, error) { return fn(records[0].Signed, records.Entry()) }
+}
+
+// Scan calls fn with the records of each name that q selects, in order, until fn returns false.
+func (e *Entries) Scan(q protocol.List, fn func(protocol.Records) (bool, error)) error {
+	release, err := e.store.use()
+	if err != nil {
+		return err
+	}
+	defer release()
+	if q.InFolder {
+		return e.scanFolder(q.Prefix, q.After, fn)
+	}
+	lower := entryKey(protocol.EntryName{Space: q.Space, Key: q.Prefix})
+	from := keyAfter(lower, entryKey(protocol.EntryName{Space: q.Space, Key: q.After}))
+	return e.store.scan(lower, from, func(_, value []byte) (bool, error) {
+		records, err := decodeRecords(value)
+		if err != nil {
+			return false, err
+		}
+		return fn(records)
+	})
+}
+
+// scanFolder uses the bucket index, because the names in a folder share a bucket.
+func (e *Entries) scanFolder(folder, after string, fn func(protocol.Records) (bool, error)) error {
+	lower := bucketKey(protocol.EntryName{Space: protocol.SpaceFiles, Key: folder})
+	from := keyAfter(lower, append(bucketPrefix(int(lower[1]), protocol.SpaceFiles), after...))
+	return e.eachVersion(lower, from, func(v protocol.Version) (bool, error) {
+		if base := v.Name.Key[len(folder):]; base == "" || strings.Contains(base, "/") {
+			return true, nil // the root itself, or a name in a subfolder that shares the bucket
+		}
+		records, err := e.records(v.Name)
+		if err != nil || len(records) == 0 { // it was dropped during the scan
+			return err == nil, err
+		}
+		return fn(records)
+	})
+}
+
+// keyAfter returns the first key of a scan that resumes after last.
+func keyAfter(lower, last []byte) []byte {
+	if string(last) < string(lower) {
+		return lower
+	}
+	return append(last, 0)
+}
+
+// scan calls fn for each key that begins with prefix, starting at from, until fn returns false.
+// The key and the value are valid only during the call.
+func (s *Store) scan(prefix, from []byte, fn func(key, value []byte) (bool, error)) error {
+	if from == nil {
+		from = prefix
+	}
+	it, err := s.meta.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: after(prefix)})
+	if err != nil {
+		return fmt.Errorf("listing entries: %w", err)
+	}
+	defer it.Close()
+	for ok := it.First(); ok; ok = it.Next() {
+		value, err := it.ValueAndErr()
+		if err != nil {
+			return fmt.Errorf("listing entries: %w", err)
+		}
+		if more, err := fn(it.Key(), value); err != nil || !more {
+			return err
+		}
+	}
+	return it.Error()
+}
