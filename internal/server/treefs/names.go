@@ -105,15 +105,26 @@ func (t *FS) Symlink(ctx context.Context, target, name string) error {
 	return t.tree.Symlink(ctx, target, full)
 }
 
-// Put makes a file of all that r gives, and replaces one that is there: until it has
-// returned, that one is there. It fails with node.ErrIsFolder and fs.ErrNotExist.
-func (t *FS) Put(ctx context.Context, name string, mode fs.FileMode, r io.Reader) (node.FileInfo, error) {
+// Put atomically creates or replaces a file with the content of r. If base is not nil, it is the
+// version that the content was derived from. Put fails with node.ErrIsFolder, fs.ErrNotExist and,
+// for a strict base, node.ErrChanged.
+func (t *FS) Put(ctx context.Context, name string, mode fs.FileMode, base *node.Base, r io.Reader) (node.FileInfo, error) {
 	full, err := t.changing(name)
 	if err != nil {
 		return node.FileInfo{}, err
 	}
 	defer t.known.forget(full)
-	return t.tree.Write(ctx, node.FileInfo{Path: full, Kind: node.KindFile, Mode: uint32(mode.Perm())}, r)
+	return t.tree.Write(ctx, node.FileInfo{Path: full, Kind: node.KindFile, Mode: uint32(mode.Perm()), Base: base}, r)
+}
+
+// Refresh is like Stat, but bypasses the attribute cache.
+func (t *FS) Refresh(ctx context.Context, name string) (node.FileInfo, error) {
+	full, err := t.full(name)
+	if err != nil {
+		return node.FileInfo{}, err
+	}
+	t.known.forget(full)
+	return t.stat(ctx, full)
 }
 
 // SetAttributes changes permission bits and time; nil leaves one as it is. It fails with

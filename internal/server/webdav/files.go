@@ -78,7 +78,7 @@ func (f files) mayPut(ctx context.Context, name string) error {
 }
 
 func (f files) OpenFile(ctx context.Context, name string, flags int, mode os.FileMode) (webdav.File, error) {
-	if flags&(os.O_WRONLY|os.O_RDWR) == 0 {
+	if flags&os.O_TRUNC == 0 { // PROPPATCH opens with O_RDWR, but does not upload
 		r, err := f.open(ctx, name)
 		return r, note(ctx, err)
 	}
@@ -186,7 +186,7 @@ type upload struct {
 func (u *upload) ReadFrom(r io.Reader) (int64, error) {
 	u.done = true
 	var err error
-	u.info, err = u.tree.Put(u.ctx, u.name, u.mode, r)
+	u.info, err = u.tree.Put(u.ctx, u.name, u.mode, callOf(u.ctx).base, r)
 	return u.info.Size, note(u.ctx, err)
 }
 

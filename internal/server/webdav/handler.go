@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"path"
 	"strings"
@@ -53,8 +56,10 @@ type handler struct {
 
 // call is one request.
 type call struct {
-	replaces bool  // a file takes the place of another
-	err      error // the last of the tree
+	replaces bool       // a file takes the place of another
+	err      error      // the last of the tree
+	failure  error      // the first error of the tree other than a missing file
+	base     *node.Base // makes an upload conditional
 }
 
 type callKey struct{}
@@ -75,6 +80,9 @@ func note(ctx context.Context, err error) error {
 	callOf(ctx).err = err
 	if errors.Is(err, fs.ErrNotExist) {
 		return fs.ErrNotExist
+	}
+	if c := callOf(ctx); c.failure == nil && err != io.EOF {
+		c.failure = err
 	}
 	return err
 }
@@ -104,7 +112,25 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	r = r.WithContext(context.WithValue(r.Context(), callKey{}, c))
+	if r.Method == "PROPFIND" {
+		h.propfind(w, r, c)
+		return
+	}
 	h.dav.ServeHTTP(&answer{ResponseWriter: w, call: c, get: r.Method == "GET"}, r)
+}
+
+// propfind buffers the response, because the library sends 207 before it lists the folder and
+// skips what it cannot list.
+func (h *handler) propfind(w http.ResponseWriter, r *http.Request, c *call) {
+	buffer := httptest.NewRecorder()
+	h.dav.ServeHTTP(buffer, r)
+	if c.failure != nil {
+		http.Error(w, c.failure.Error(), statusOf(c.failure, http.StatusServiceUnavailable))
+		return
+	}
+	maps.Copy(w.Header(), buffer.Header())
+	w.WriteHeader(buffer.Code)
+	_, _ = buffer.Body.WriteTo(w) // fails only if the client has gone
 }
 
 // refuses says why a request is not for the library, which trusts its clients.
@@ -129,6 +155,16 @@ func (h *handler) refuses(w http.ResponseWriter, r *http.Request, c *call) (stat
 	case "PUT":
 		if r.Header.Get("Content-Range") != "" {
 			return http.StatusNotImplemented, "a part of a file cannot be put, only all of it"
+		}
+		info, err := h.tree.Refresh(r.Context(), r.URL.Path)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return statusOf(err, http.StatusServiceUnavailable), err.Error()
+		}
+		if !preconditionsHold(r.Header, info) {
+			return http.StatusPreconditionFailed, "the precondition does not hold"
+		}
+		if hasPreconditions(r.Header) {
+			c.base = &node.Base{CID: info.CID, Strict: true}
 		}
 	case "LOCK":
 		r.Body = http.MaxBytesReader(w, r.Body, maxDocument)
@@ -224,6 +260,8 @@ func statusOf(err error, status int) int {
 		return http.StatusInsufficientStorage
 	case errors.Is(err, node.ErrUnreachable), errors.Is(err, node.ErrMaybe), errors.Is(err, context.DeadlineExceeded):
 		return http.StatusServiceUnavailable
+	case errors.Is(err, node.ErrChanged):
+		return http.StatusPreconditionFailed
 	case errors.Is(err, fs.ErrPermission):
 		return http.StatusForbidden
 	case errors.Is(err, node.ErrInput):

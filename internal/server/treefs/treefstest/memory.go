@@ -28,6 +28,7 @@ type Memory struct {
 	reads    int
 	writes   int
 	fail     error
+	failStat func(op, name string) error
 }
 
 // New makes a tree with nothing in it.
@@ -38,6 +39,9 @@ func New() *Memory {
 func (m *Memory) Stat(_ context.Context, name string) (node.FileInfo, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if err := m.lookupError("stat", name); err != nil {
+		return node.FileInfo{}, err
+	}
 	info, ok := m.names[name]
 	if !ok {
 		return info, &fs.PathError{Op: "stat", Path: name, Err: fs.ErrNotExist}
@@ -58,6 +62,9 @@ func (m *Memory) folder(name string) error {
 func (m *Memory) List(_ context.Context, name string) ([]node.FileInfo, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if err := m.lookupError("list", name); err != nil {
+		return nil, err
+	}
 	if err := m.folder(name); err != nil {
 		return nil, err
 	}
@@ -188,8 +195,63 @@ func (m *Memory) Write(_ context.Context, info node.FileInfo, r io.Reader) (node
 		return info, node.ErrIsFolder
 	}
 	info.CID, info.Size, info.Kind = protocol.NewCID(protocol.CodecRaw, content), int64(len(content)), node.KindFile
+	if err := m.checkBase(info); err != nil {
+		return info, err
+	}
+	if info.ModTime.IsZero() {
+		info.ModTime = time.Now()
+	}
+	info.Base = nil
 	m.names[info.Path], m.contents[info.CID] = info, content
 	return info, nil
+}
+
+// checkBase applies info.Base before a write: it fails a conditional write, or moves the version
+// that the writer has not seen to a conflict file.
+func (m *Memory) checkBase(info node.FileInfo) error {
+	current, exists := m.names[info.Path]
+	switch {
+	case info.Base == nil, current.CID == info.Base.CID && exists == info.Base.CID.Defined():
+	case info.Base.Strict:
+		return &fs.PathError{Op: "write", Path: info.Path, Err: node.ErrChanged}
+	case exists && current.CID != info.CID:
+		ext := path.Ext(info.Path)
+		current.Path = fmt.Sprintf("%s.conflict-%d%s", strings.TrimSuffix(info.Path, ext), m.writes, ext)
+		m.names[current.Path] = current
+	}
+	return nil
+}
+
+// Conflicts returns the contents of all conflict files, sorted.
+func (m *Memory) Conflicts() []string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	var out []string
+	for name, info := range m.names {
+		if strings.Contains(name, ".conflict-") {
+			out = append(out, string(m.contents[info.CID]))
+		}
+	}
+	slices.Sort(out)
+	return out
+}
+
+// FailLookups makes Stat and List return the error that fail returns for the operation ("stat" or
+// "list") and the path. A nil function restores normal behavior.
+func (m *Memory) FailLookups(fail func(op, name string) error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.failStat = fail
+}
+
+func (m *Memory) lookupError(op, name string) error {
+	if m.failStat == nil {
+		return nil
+	}
+	if err := m.failStat(op, name); err != nil {
+		return &fs.PathError{Op: op, Path: name, Err: err}
+	}
+	return nil
 }
 
 func (m *Memory) WriteHere(ctx context.Context, info node.FileInfo, r io.Reader) (node.FileInfo, error) {
