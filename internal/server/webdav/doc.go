@@ -1,17 +1,18 @@
-// Package webdav serves the shared tree of a mesh as WebDAV (RFC 4918, class 2), to
-// programs of this machine: the file managers of macOS, Windows and GNOME connect to it,
-// rclone and curl talk to it.
+// Package webdav serves the shared tree as WebDAV (RFC 4918, class 2) to programs on this machine:
+// the file managers of macOS, Windows and GNOME, office programs, rclone and curl.
 //
-// Enter it through [Listen] and [Serve], or [New] for the handler alone. There are no
-// passwords, so it is served on loopback addresses only, and neither to pages of websites nor
-// under their names; but whoever is logged in on this machine reaches it.
+// Use [Listen] and [Serve], or [New] for the handler alone. There is no authentication, so the
+// server listens on loopback only and refuses cross-origin requests. Every local user can reach it.
 //
-// A file that is put is in the tree when its answer is sent, and replaces what was there at
-// once: who reads meanwhile sees what was there. One that breaks off changes nothing.
+// An upload replaces a file atomically, and an interrupted upload changes nothing. A failure to
+// reach the tree is reported as 503, never as a missing file or an empty folder.
 //
-// WebDAV has no symbolic links: those of the tree are not shown, and nothing is put in the
-// place of one. A folder that is moved or removed takes its links along; one that is copied
-// leaves them.
+// WebDAV has no symbolic links, so the server hides them and refuses to replace them. Moving or
+// removing a folder includes its links; copying a folder does not.
 //
-// The handler may be called from any goroutine.
+// The package implements the methods itself because golang.org/x/net/webdav sends 207 before it
+// lists a folder, ignores entity tags, has no shared locks, and rejects a MOVE unless the client
+// has locked both ends or neither.
+//
+// The handler is safe for concurrent use.
 package webdav

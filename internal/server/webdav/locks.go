@@ -1,81 +1,145 @@
 package webdav
 
 import (
+	"encoding/xml"
 	"errors"
 	"fmt"
 	"net/http"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
-	"golang.org/x/net/webdav"
+	"github.com/meshnode/meshnode/node"
 )
 
-const (
-	// maxLocks bounds the locks that are held at once.
-	maxLocks = 4096
-	// maxLock is how long a lock holds, unless it is refreshed: one whose owner is gone
-	// must not hold for good.
-	maxLock = time.Hour
-)
+// maxLockTimeout is the longest time that a lock lasts without a refresh, so that the lock of a
+// crashed client expires.
+const maxLockTimeout = time.Hour
 
-var errManyLocks = errors.New("there are too many locks; wait until some end")
-
-// locks is the library's table of locks, in memory and bounded. They hold among those who
-// use this server, not in the mesh.
-type locks struct {
-	webdav.LockSystem
-	mu   sync.Mutex
-	ends map[string]time.Time // by token
+// lockBody is the body of a LOCK request. An empty body refreshes a lock.
+type lockBody struct {
+	XMLName   xml.Name  `xml:"DAV: lockinfo"`
+	Exclusive *struct{} `xml:"lockscope>exclusive"`
+	Shared    *struct{} `xml:"lockscope>shared"`
+	Write     *struct{} `xml:"locktype>write"`
+	Owner     struct {
+		Href string `xml:"href"`
+		Text string `xml:",chardata"`
+	} `xml:"owner"`
 }
 
-func newLocks() *locks {
-	return &locks{LockSystem: webdav.NewMemLS(), ends: map[string]time.Time{}}
+func (b lockBody) owner() string {
+	if b.Owner.Href != "" {
+		return dav("href", escape(b.Owner.Href))
+	}
+	return escape(b.Owner.Text)
 }
 
-func (l *locks) Create(now time.Time, details webdav.LockDetails) (string, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if len(l.ends) >= maxLocks {
-		for token, end := range l.ends {
-			if now.After(end) {
-				delete(l.ends, token)
-			}
+func (h *handler) lock(w http.ResponseWriter, r *request) error {
+	var body lockBody
+	switch present, err := readXML(r, &body); {
+	case err != nil:
+		return err
+	case !present:
+		return h.refreshLock(w, r)
+	case body.Write == nil || (body.Exclusive == nil) == (body.Shared == nil):
+		return refuse(http.StatusBadRequest, "lockinfo must ask for an exclusive or a shared write lock")
+	case r.info.Kind == node.KindLink:
+		return errLink
+	}
+	deep, err := infiniteDepth(r.Header)
+	if err != nil {
+		return err
+	}
+	l, err := h.locks.create(davLock{
+		root: r.name, deep: deep, shared: body.Shared != nil, owner: body.owner(),
+		timeout: lockTimeout(r.Header), base: r.info.CID,
+	})
+	if err != nil {
+		return err
+	}
+	status := http.StatusOK
+	if !exists(r.info) {
+		if status, err = h.createLocked(r, l.token); err != nil {
+			h.locks.release(r.name, l.token)
+			return err
 		}
 	}
-	if len(l.ends) >= maxLocks {
-		return "", errManyLocks
-	}
-	token, err := l.LockSystem.Create(now, details)
-	if err == nil {
-		l.ends[token] = now.Add(maxLock)
-	}
-	return token, err
+	w.Header().Set("Lock-Token", "<"+l.token+">")
+	return writeXML(w, status, "prop", dav("lockdiscovery", activeLocks(l)))
 }
 
-func (l *locks) Refresh(now time.Time, token string, d time.Duration) (webdav.LockDetails, error) {
-	details, err := l.LockSystem.Refresh(now, token, d)
-	if err == nil {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		l.ends[token] = now.Add(maxLock)
+// createLocked creates the empty file that a lock on a missing resource reserves. The write is
+// conditional, so that it cannot empty a file that another node has just created.
+func (h *handler) createLocked(r *request, token string) (status int, err error) {
+	if err := h.locks.mayWrite(r.name, false, append(r.tokens, token)); err != nil {
+		return 0, err
 	}
-	return details, err
+	status = http.StatusCreated
+	info, err := h.tree.Put(r.Context(), r.name, fileMode, &node.Base{Strict: true}, strings.NewReader(""))
+	if errors.Is(err, node.ErrChanged) {
+		status = http.StatusOK
+		info, err = h.find(r.Context(), r.name)
+	}
+	if err != nil {
+		return 0, creating(err)
+	}
+	h.locks.setBase(r.name, info.CID)
+	return status, nil
 }
 
-func (l *locks) Unlock(now time.Time, token string) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	delete(l.ends, token)
-	return l.LockSystem.Unlock(now, token)
+func (h *handler) refreshLock(w http.ResponseWriter, r *request) error {
+	if len(r.tokens) == 0 {
+		return refuse(http.StatusBadRequest, "a LOCK without a body must name a lock in the If header")
+	}
+	l, err := h.locks.refresh(r.name, r.tokens, lockTimeout(r.Header))
+	if err != nil {
+		return err
+	}
+	return writeXML(w, http.StatusOK, "prop", dav("lockdiscovery", activeLocks(l)))
 }
 
-// boundLock has a request ask for a lock that ends.
-func boundLock(r *http.Request) {
-	text, _, _ := strings.Cut(r.Header.Get("Timeout"), ",")
-	seconds, err := strconv.ParseUint(strings.TrimPrefix(strings.TrimSpace(text), "Second-"), 10, 32)
-	if err != nil || time.Duration(seconds)*time.Second > maxLock {
-		r.Header.Set("Timeout", fmt.Sprintf("Second-%d", int(maxLock.Seconds())))
+func (h *handler) unlock(w http.ResponseWriter, r *request) error {
+	token := strings.Trim(r.Header.Get("Lock-Token"), "<> ")
+	if token == "" {
+		return refuse(http.StatusBadRequest, "UNLOCK needs a Lock-Token header")
 	}
+	if !h.locks.release(r.name, token) {
+		return refuse(http.StatusConflict, "the resource has no lock with this token")
+	}
+	return writeStatus(w, http.StatusNoContent)
+}
+
+// lockTimeout returns the first timeout that the client asks for, up to maxLockTimeout.
+func lockTimeout(header http.Header) time.Duration {
+	first, _, _ := strings.Cut(header.Get("Timeout"), ",")
+	seconds, err := strconv.ParseUint(strings.TrimPrefix(strings.TrimSpace(first), "Second-"), 10, 32)
+	if err != nil {
+		return maxLockTimeout
+	}
+	return min(time.Duration(seconds)*time.Second, maxLockTimeout)
+}
+
+// lockKind formats the scope and type of a lock.
+func lockKind(shared bool) string {
+	scope := "<D:exclusive/>"
+	if shared {
+		scope = "<D:shared/>"
+	}
+	return dav("lockscope", scope) + dav("locktype", "<D:write/>")
+}
+
+// activeLocks formats the value of the lockdiscovery property.
+func activeLocks(locks ...davLock) string {
+	var out strings.Builder
+	for _, l := range locks {
+		depth := "0"
+		if l.deep {
+			depth = "infinity"
+		}
+		out.WriteString(dav("activelock", lockKind(l.shared), dav("depth", depth), dav("owner", l.owner),
+			dav("timeout", fmt.Sprintf("Second-%.0f", time.Until(l.expires).Abs().Seconds())),
+			dav("locktoken", dav("href", l.token)), dav("lockroot", href(l.root, false))))
+	}
+	return out.String()
 }

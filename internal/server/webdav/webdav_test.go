@@ -99,7 +99,7 @@ func TestMethods(t *testing.T) {
 		{"MOVE", "/d/x.txt", "", []string{"Destination", at + "//d/./x.txt"}, 403, "in each other"},
 		{"MOVE", "/e/x.txt", "", []string{"Destination", at + "/y"}, 204, ""},
 		{"MOVE", "/d", "", []string{"Destination", at + "/moved"}, 201, ""},
-		{"MOVE", "/none", "", []string{"Destination", at + "/z"}, 403, ""},
+		{"MOVE", "/none", "", []string{"Destination", at + "/y"}, 404, ""},
 		{"GET", "/moved/x.txt", "", nil, 200, "0123456789"},
 		{"GET", "/y", "", nil, 200, "0123456789"},
 		{"DELETE", "/moved", "", nil, 204, ""},

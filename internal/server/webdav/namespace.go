@@ -1,0 +1,191 @@
+package webdav
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"net/http"
+	"net/url"
+	"os"
+	"path"
+
+	"github.com/meshnode/meshnode/node"
+)
+
+func (h *handler) mkcol(w http.ResponseWriter, r *request) error {
+	if r.ContentLength > 0 {
+		return refuse(http.StatusUnsupportedMediaType, "MKCOL must not have a body")
+	}
+	if err := h.locks.mayWrite(r.name, exists(r.info), r.tokens); err != nil {
+		return err
+	}
+	if err := h.tree.Mkdir(r.Context(), r.name, folderMode); err != nil {
+		return creating(err)
+	}
+	return writeStatus(w, http.StatusCreated)
+}
+
+func (h *handler) delete(w http.ResponseWriter, r *request) error {
+	if !visible(r.info) {
+		return errNotFound
+	}
+	if err := h.locks.mayRemove(r.name, r.tokens); err != nil {
+		return err
+	}
+	if err := h.tree.Remove(r.Context(), r.name, true); err != nil {
+		return err
+	}
+	h.locks.removed(r.name)
+	return writeStatus(w, http.StatusNoContent)
+}
+
+// target is the destination of a COPY or MOVE.
+type target struct {
+	name      string
+	exists    bool
+	overwrite bool
+}
+
+// destination returns the clean path in the Destination header.
+func destination(r *http.Request) (string, error) {
+	to, err := url.Parse(r.Header.Get("Destination"))
+	switch {
+	case err != nil || to.Path == "":
+		return "", refuse(http.StatusBadRequest, "the Destination header must be a URL")
+	case to.Host != "" && to.Host != r.Host:
+		return "", refuse(http.StatusBadGateway, "the destination is on another server")
+	}
+	return path.Join("/", to.Path), nil
+}
+
+// prepareTarget validates the destination of a COPY or MOVE and removes what is in the way. It
+// leaves a file that another file replaces, so that the replacement is atomic.
+func (h *handler) prepareTarget(r *request) (target, error) {
+	name, err := destination(r.Request)
+	switch {
+	case err != nil:
+		return target{}, err
+	case within(r.name, name) || within(name, r.name):
+		return target{}, refuse(http.StatusForbidden, "source and destination are in each other")
+	case !visible(r.info):
+		return target{}, errNotFound
+	}
+	old, err := h.find(r.Context(), name)
+	to := target{name: name, exists: exists(old), overwrite: r.Header.Get("Overwrite") != "F"}
+	switch {
+	case err != nil:
+		return to, err
+	case old.Kind == node.KindLink:
+		return to, errLink
+	case to.exists && !to.overwrite:
+		return to, errPrecondition
+	case !to.exists, old.Kind == node.KindFile && r.info.Kind == node.KindFile:
+		return to, h.locks.mayWrite(name, to.exists, r.tokens)
+	}
+	if err := h.locks.mayRemove(name, r.tokens); err != nil {
+		return to, err
+	}
+	if err := h.tree.Remove(r.Context(), name, true); err != nil {
+		return to, err
+	}
+	h.locks.removed(name)
+	return to, nil
+}
+
+// finishTransfer reports the outcome of a COPY or MOVE.
+func (h *handler) finishTransfer(w http.ResponseWriter, r *request, to target, err error) error {
+	switch {
+	case errors.Is(err, fs.ErrExist) && !to.overwrite:
+		return errPrecondition
+	case err != nil:
+		return creating(err)
+	}
+	h.locks.setBase(to.name, r.info.CID)
+	if to.exists {
+		return writeStatus(w, http.StatusNoContent)
+	}
+	return writeStatus(w, http.StatusCreated)
+}
+
+// move drops the locks of the source and keeps those of the destination (RFC 4918, section 7.6).
+func (h *handler) move(w http.ResponseWriter, r *request) error {
+	if depth := r.Header.Get("Depth"); depth != "" && depth != "infinity" {
+		return refuse(http.StatusBadRequest, "the depth of a MOVE must be infinity")
+	}
+	if err := h.locks.mayRemove(r.name, r.tokens); err != nil {
+		return err
+	}
+	to, err := h.prepareTarget(r)
+	if err != nil {
+		return err
+	}
+	if err = h.tree.Rename(r.Context(), r.name, to.name, to.overwrite); err == nil {
+		h.locks.removed(r.name)
+	}
+	return h.finishTransfer(w, r, to, err)
+}
+
+func (h *handler) copy(w http.ResponseWriter, r *request) error {
+	recursive, err := infiniteDepth(r.Header)
+	if err != nil {
+		return err
+	}
+	to, err := h.prepareTarget(r)
+	if err != nil {
+		return err
+	}
+	if r.info.Kind == node.KindFolder {
+		err = h.copyFolder(r.Context(), r.name, to.name, fs.FileMode(r.info.Mode), recursive)
+	} else {
+		err = h.copyFile(r.Context(), r.name, to.name, to.overwrite)
+	}
+	return h.finishTransfer(w, r, to, err)
+}
+
+// infiniteDepth parses the Depth header of a COPY or LOCK, where it defaults to infinity.
+func infiniteDepth(header http.Header) (bool, error) {
+	switch header.Get("Depth") {
+	case "", "infinity":
+		return true, nil
+	case "0":
+		return false, nil
+	}
+	return false, refuse(http.StatusBadRequest, "the depth must be 0 or infinity")
+}
+
+func (h *handler) copyFile(ctx context.Context, from, to string, overwrite bool) error {
+	file, err := h.tree.Open(ctx, from, os.O_RDONLY, 0)
+	if err != nil {
+		return err
+	}
+	defer file.Close(ctx)
+	var base *node.Base
+	if !overwrite {
+		base = &node.Base{Strict: true}
+	}
+	_, err = h.tree.Put(ctx, to, fs.FileMode(file.Stat().Mode), base, contentOf(ctx, file))
+	return err
+}
+
+func (h *handler) copyFolder(ctx context.Context, from, to string, mode fs.FileMode, recursive bool) error {
+	if err := h.tree.Mkdir(ctx, to, mode); err != nil || !recursive {
+		return err
+	}
+	children, err := h.tree.List(ctx, from)
+	if err != nil {
+		return err
+	}
+	for _, child := range children {
+		name := path.Base(child.Path)
+		switch child.Kind {
+		case node.KindFolder:
+			err = h.copyFolder(ctx, path.Join(from, name), path.Join(to, name), fs.FileMode(child.Mode), true)
+		case node.KindFile:
+			err = h.copyFile(ctx, path.Join(from, name), path.Join(to, name), true)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

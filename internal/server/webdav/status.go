@@ -1,0 +1,90 @@
+package webdav
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"syscall"
+
+	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/storage"
+)
+
+// refusal is an error that carries its HTTP status.
+type refusal struct {
+	status int
+	text   string
+}
+
+func (r *refusal) Error() string { return r.text }
+
+func refuse(status int, format string, args ...any) error {
+	return &refusal{status, fmt.Sprintf(format, args...)}
+}
+
+var (
+	errNotFound     = refuse(http.StatusNotFound, "no such file or folder")
+	errNoParent     = refuse(http.StatusConflict, "the parent folder does not exist")
+	errPrecondition = refuse(http.StatusPreconditionFailed, "the precondition does not hold")
+	errLocked       = refuse(http.StatusLocked, "the resource is locked")
+	errLink         = refuse(http.StatusForbidden, "the path is a symbolic link, which WebDAV cannot show or replace")
+)
+
+// statuses maps errors of the tree to HTTP statuses. The first match counts.
+var statuses = []struct {
+	err    error
+	status int
+}{
+	{storage.ErrFull, http.StatusInsufficientStorage},
+	{syscall.ENOSPC, http.StatusInsufficientStorage},
+	{node.ErrUnreachable, http.StatusServiceUnavailable},
+	{node.ErrChanged, http.StatusPreconditionFailed},
+	{fs.ErrNotExist, http.StatusNotFound},
+	{fs.ErrExist, http.StatusMethodNotAllowed},
+	{node.ErrIsFolder, http.StatusMethodNotAllowed},
+	{node.ErrNotFolder, http.StatusConflict},
+	{node.ErrNotEmpty, http.StatusConflict},
+	{fs.ErrPermission, http.StatusForbidden},
+	{node.ErrInput, http.StatusBadRequest},
+}
+
+// statusOf returns the HTTP status for an error. An unknown error is a 503, so that a client
+// retries instead of concluding that a file is gone.
+func statusOf(err error) int {
+	if r, ok := errors.AsType[*refusal](err); ok {
+		return r.status
+	}
+	for _, s := range statuses {
+		if errors.Is(err, s.err) {
+			return s.status
+		}
+	}
+	return http.StatusServiceUnavailable
+}
+
+func writeError(w http.ResponseWriter, err error) {
+	status := statusOf(err)
+	if status == http.StatusServiceUnavailable {
+		w.Header().Set("Retry-After", "1")
+	}
+	http.Error(w, err.Error(), status)
+}
+
+// writeStatus sends a successful response that has no content of its own.
+func writeStatus(w http.ResponseWriter, status int) error {
+	w.WriteHeader(status)
+	if status != http.StatusNoContent {
+		_, _ = io.WriteString(w, http.StatusText(status)) // fails only if the client has gone
+	}
+	return nil
+}
+
+// creating adapts the error of an operation that creates a resource: a missing path is the parent.
+func creating(err error) error {
+	if errors.Is(err, fs.ErrNotExist) && !errors.Is(err, node.ErrUnreachable) {
+		return errNoParent
+	}
+	return err
+}
