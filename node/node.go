@@ -20,6 +20,7 @@ import (
 	"github.com/meshnode/meshnode/internal/data/entries"
 	"github.com/meshnode/meshnode/internal/data/exchange"
 	"github.com/meshnode/meshnode/internal/data/ipfs"
+	"github.com/meshnode/meshnode/internal/data/lease"
 	"github.com/meshnode/meshnode/internal/exec/guest"
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/net/mesh"
@@ -45,6 +46,7 @@ type Node struct {
 	wire      *wire.Wire
 	loop      *loop
 	answering *answering
+	leases    *lease.Service
 	pipes     pipes
 	voices    voices
 	drain     draining
@@ -181,6 +183,7 @@ func (n *Node) build() error {
 	n.entries.Handle(n.wire)
 	n.answering.handle(n.wire)
 	n.pipes.handle(n, n.wire)
+	n.leases = newLeases(n)
 	return nil
 }
 

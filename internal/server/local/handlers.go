@@ -57,6 +57,7 @@ func (s *Server) routes() http.Handler {
 	s.routeUpkeep(mux)
 	s.valueRoutes(mux)
 	s.treeRoutes(mux)
+	s.leaseRoutes(mux)
 	s.pinRoutes(mux)
 	s.ipfsRoutes(mux)
 	return mux

@@ -49,7 +49,7 @@ func (h *handler) get(w http.ResponseWriter, r *request) error {
 
 // fileReader binds an open file to the context of a request.
 type fileReader struct {
-	ctx  context.Context
+	ctx  context.Context // io.ReaderAt has no parameter for it
 	file *treefs.Handle
 }
 

@@ -1,0 +1,152 @@
+package lease
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+func TestLockRules(t *testing.T) {
+	type step struct {
+		after  time.Duration
+		holder string
+		op     LockOp
+		want   bool
+	}
+	for name, steps := range map[string][]step{
+		"one holder at a time": {
+			{0, "a", Acquire, true}, {0, "a", Acquire, true}, {0, "b", Acquire, false}, {0, "b", Test, false},
+			{0, "b", Release, true}, {0, "b", Acquire, false}, {0, "a", Release, true}, {0, "b", Test, true},
+			{0, "b", Acquire, true},
+		},
+		"a renewal extends the lock": {
+			{0, "a", Acquire, true}, {LockTTL - time.Second, "a", Renew, true}, {LockTTL - time.Second, "b", Acquire, false},
+		},
+		"an expired lock is lost once it is taken": {
+			{0, "a", Acquire, true}, {LockTTL, "b", Acquire, true}, {0, "a", Renew, false},
+			{0, "b", Release, true}, {0, "a", Renew, false},
+		},
+		"an expired lock that nobody took can be renewed": {
+			{0, "a", Acquire, true}, {time.Hour, "a", Renew, true}, {0, "b", Acquire, false},
+		},
+		"the first waiter is next": {
+			{0, "a", Acquire, true}, {0, "b", Queue, false}, {0, "c", Queue, false}, {0, "a", Renew, true},
+			{0, "a", Release, true}, {0, "a", Queue, false}, {0, "c", Queue, false}, {0, "b", Queue, true},
+		},
+		"a waiter that died loses its place": {
+			{0, "a", Acquire, true}, {0, "b", Queue, false}, {0, "a", Release, true}, {queueTTL, "a", Acquire, true},
+		},
+		"a waiter can withdraw": {
+			{0, "a", Acquire, true}, {0, "b", Queue, false}, {0, "b", Release, true}, {0, "a", Release, true},
+			{0, "c", Acquire, true},
+		},
+	} {
+		state, now := lockState{}, time.Unix(1e9, 0)
+		for i, s := range steps {
+			now = now.Add(s.after)
+			var got bool
+			state, got = state.apply(LockRequest{Op: s.op, Holder: s.holder}, now)
+			if got != s.want {
+				t.Errorf("%s: step %d, %+v: got %v", name, i, s, got)
+			}
+		}
+	}
+}
+
+func TestInvalidRequests(t *testing.T) {
+	long := strings.Repeat("x", 2000)
+	for _, q := range []LockRequest{{"steal", "/x", "a"}, {Acquire, "", "a"}, {Acquire, long, "a"}, {Acquire, "/x", ""}, {Acquire, "/x", long}} {
+		if _, err := new(Locks).Lock(t.Context(), q); !errors.Is(err, api.ErrInput) {
+			t.Errorf("%.40v: %v", q, err)
+		}
+	}
+	for _, q := range []Retention{{}, {Holder: long}, {Holder: "a", Roots: []protocol.CID{""}}} {
+		if err := new(Retainer).Retain(t.Context(), q); !errors.Is(err, api.ErrInput) {
+			t.Errorf("%.40v: %v", q.Holder, err)
+		}
+	}
+}
+
+// fakeStore records which roots are protected.
+type fakeStore struct {
+	mu     sync.Mutex
+	guards map[*[]protocol.CID]bool
+	leases map[string][]protocol.CID
+	full   bool
+}
+
+func (s *fakeStore) Guard(roots []protocol.CID) func() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.guards[&roots] = true
+	return func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(s.guards, &roots)
+	}
+}
+
+func (s *fakeStore) Lease(name string, roots, _ []protocol.CID, _ time.Time) error {
+	if s.full {
+		return errors.New("the disk is full")
+	}
+	s.leases[name] = roots
+	return nil
+}
+
+func (s *fakeStore) Unlease(name string) error { delete(s.leases, name); return nil }
+
+func (s *fakeStore) Complete(context.Context, protocol.CID) (bool, error) { return true, nil }
+
+func (s *fakeStore) protected() []protocol.CID {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	all := slices.Concat(slices.Collect(maps.Values(s.leases))...)
+	for roots := range s.guards {
+		all = append(all, *roots...)
+	}
+	slices.Sort(all)
+	return all
+}
+
+func TestRetention(t *testing.T) {
+	type cids = []protocol.CID
+	for _, full := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			store := &fakeStore{guards: map[*cids]bool{}, leases: map[string]cids{}, full: full}
+			r := &retained{store: store, holders: map[string]*additions{}}
+			for i, step := range []struct {
+				q    Retention
+				want cids
+			}{
+				{Retention{Epoch: 0, Roots: cids{"a"}}, cids{"a"}},
+				{Retention{Epoch: 0, Roots: cids{"b"}}, cids{"a", "b"}},
+				{Retention{Epoch: 1, Roots: cids{"c"}}, cids{"a", "b", "c"}}, // overtakes the next one
+				{Retention{Epoch: 1, Roots: cids{"b"}, Full: true}, cids{"b", "c"}},
+				{Retention{Epoch: 2, Full: true}, nil},
+				{Retention{Epoch: 2, Roots: cids{"d"}}, cids{"d"}},
+			} {
+				if _, err := r.answer(t.Context(), "peer", &step.q); err != nil {
+					t.Fatal(err)
+				}
+				if got := store.protected(); !slices.Equal(got, step.want) {
+					t.Errorf("full disk %v, step %d: protected %#v, want %#v", full, i, got, step.want)
+				}
+			}
+			time.Sleep(RetentionTTL)
+			synctest.Wait()
+			if got := store.protected(); len(got) > 0 || len(r.holders) > 0 {
+				t.Errorf("%#v is still protected after its holder died", got)
+			}
+		})
+	}
+}

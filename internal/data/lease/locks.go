@@ -1,0 +1,148 @@
+package lease
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
+)
+
+const (
+	// LockTTL is how long a lock lasts without a renewal. It outlasts the time that a region
+	// needs to replace a failed replica, during which renewals may fail.
+	LockTTL = 20 * time.Second
+	// queueTTL is how long a waiter stays next in line after it stops polling.
+	queueTTL = time.Second
+)
+
+// LockOp is an operation on a lock.
+type LockOp string
+
+// The operations on a lock, and what a true result means for each.
+const (
+	Acquire LockOp = "acquire" // the caller holds the lock
+	Queue   LockOp = "queue"   // like Acquire, but a refused caller is next if nobody else is
+	Renew   LockOp = "renew"   // the caller still holds the lock, and nobody else has held it
+	Release LockOp = "release" // always true; also withdraws the caller from the queue
+	Test    LockOp = "test"    // no other holder has the lock
+)
+
+// LockRequest asks for an operation on the lock of a path. All operations are idempotent.
+type LockRequest struct {
+	Op     LockOp `json:"op"`
+	Path   string `json:"path"`
+	Holder string `json:"holder"` // a unique name that the caller chooses
+}
+
+func (q LockRequest) validate() error {
+	switch {
+	case q.Op != Acquire && q.Op != Queue && q.Op != Renew && q.Op != Release && q.Op != Test:
+		return fmt.Errorf("%w: unknown lock operation %.20q", api.ErrInput, q.Op)
+	case q.Path == "" || len(q.Path) > protocol.MaxEntryKey:
+		return fmt.Errorf("%w: the path must have 1 to %d bytes", api.ErrInput, protocol.MaxEntryKey)
+	case q.Holder == "" || len(q.Holder) > maxHolder:
+		return fmt.Errorf("%w: the holder must have 1 to %d bytes", api.ErrInput, maxHolder)
+	}
+	return nil
+}
+
+// lockState is the stored state of a lock. Times are Unix milliseconds.
+type lockState struct {
+	Holder  string `cbor:"1,keyasint,omitempty"`
+	Expires int64  `cbor:"2,keyasint,omitempty"`
+	// Next is the only caller that may take the lock until NextExpires. Without it, a holder that
+	// locks in a loop would starve the waiters, which poll.
+	Next        string `cbor:"3,keyasint,omitempty"`
+	NextExpires int64  `cbor:"4,keyasint,omitempty"`
+}
+
+// apply returns the state after a request, and the request's result.
+func (s lockState) apply(q LockRequest, now time.Time) (lockState, bool) {
+	mine := s.Holder == q.Holder
+	taken := !mine && now.UnixMilli() < s.Expires
+	reserved := s.Next != q.Holder && now.UnixMilli() < s.NextExpires
+	switch {
+	case q.Op == Test:
+		return s, !taken
+	case q.Op == Release:
+		if mine {
+			s.Holder, s.Expires = "", 0
+		}
+		if !reserved {
+			s.Next, s.NextExpires = "", 0
+		}
+		return s, true
+	case mine, q.Op != Renew && !taken && !reserved:
+		s.Holder, s.Expires = q.Holder, now.Add(LockTTL).UnixMilli()
+		if !reserved {
+			s.Next, s.NextExpires = "", 0
+		}
+		return s, true
+	case q.Op == Queue && !reserved && s.NextExpires < now.Add(queueTTL/2).UnixMilli():
+		s.Next, s.NextExpires = q.Holder, now.Add(queueTTL).UnixMilli()
+	}
+	return s, false
+}
+
+// stateOf decodes an entry. A malformed entry counts as a free lock, so that it gets replaced.
+func stateOf(e *protocol.Entry) lockState {
+	var s lockState
+	if e == nil || e.Deleted || protocol.Decode(e.Value, &s) != nil {
+		return lockState{}
+	}
+	return s
+}
+
+// Registers is a set of linearizable registers.
+type Registers interface {
+	Read(ctx context.Context, name protocol.EntryName) (*protocol.Entry, error)
+	Change(ctx context.Context, name protocol.EntryName, change scheduler.Change) (*protocol.Entry, error)
+}
+
+// Locks grants exclusive leases on paths.
+type Locks struct {
+	Registers Registers
+	Now       func() time.Time // the clock that the region agrees on
+}
+
+// errUnchanged aborts a change that would write the same state again.
+var errUnchanged = errors.New("the lock is unchanged")
+
+// Lock performs one operation without waiting for the lock, and returns its result; see LockOp. It
+// fails with api.ErrInput, api.ErrUnreachable and api.ErrMaybe.
+func (l *Locks) Lock(ctx context.Context, q LockRequest) (ok bool, err error) {
+	if err := q.validate(); err != nil {
+		return false, err
+	}
+	name := protocol.EntryName{Space: protocol.SpaceLocks, Key: q.Path}
+	if q.Op != Renew && q.Op != Release {
+		// Read first, so that polling waiters do not compete with the holder's writes.
+		e, err := l.Registers.Read(ctx, name)
+		if err != nil {
+			return false, fmt.Errorf("reading the lock of %s: %w", q.Path, err)
+		}
+		state := stateOf(e)
+		if next, ok := state.apply(q, l.Now()); next == state {
+			return ok, nil
+		}
+	}
+	_, err = l.Registers.Change(ctx, name, func(e *protocol.Entry) (*protocol.Entry, error) {
+		state := stateOf(e)
+		var next lockState
+		switch next, ok = state.apply(q, l.Now()); next {
+		case state:
+			return nil, errUnchanged
+		case lockState{}:
+			return &protocol.Entry{Deleted: true}, nil
+		}
+		return &protocol.Entry{Value: protocol.Encode(next)}, nil
+	})
+	if err != nil && !errors.Is(err, errUnchanged) {
+		return false, fmt.Errorf("changing the lock of %s: %w", q.Path, err)
+	}
+	return ok, nil
+}

@@ -1,0 +1,101 @@
+package lease
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/net/wire"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// RetentionTTL is how long content is retained without a renewal.
+const RetentionTTL = 5 * time.Minute
+
+// Retention names content that a holder is reading.
+//
+// A holder adds a root when it opens a file. It renews its lease, and drops the roots of closed
+// files, by sending its full set with a higher epoch. A full set replaces only the additions of
+// earlier epochs, so it cannot undo an addition that overtook it.
+type Retention struct {
+	Holder string         `json:"holder" cbor:"1,keyasint"` // a unique name that the caller chooses
+	Epoch  uint64         `json:"epoch" cbor:"2,keyasint,omitempty"`
+	Roots  []protocol.CID `json:"roots" cbor:"3,keyasint,omitempty"`
+	Full   bool           `json:"full,omitempty" cbor:"4,keyasint,omitempty"` // Roots is the full set
+}
+
+// Bounded implements protocol.Question.
+func (r Retention) Bounded() bool {
+	return r.Holder != "" && len(r.Holder) <= maxHolder && len(r.Roots) <= protocol.MaxRoots &&
+		!slices.Contains(r.Roots, "")
+}
+
+type retainAnswer struct {
+	protocol.Answerer
+	Stored bool `cbor:"2,keyasint,omitempty"` // the node stores all of the added content
+}
+
+func (retainAnswer) Bounded() bool { return true }
+
+var retainCall = protocol.Call[Retention, retainAnswer]{Number: 40, Name: "retain"}
+
+// RetainerConfig connects a Retainer to its node.
+type RetainerConfig struct {
+	ID      peer.ID
+	Wire    *wire.Wire
+	Members func() []peer.ID // the live nodes of the region, including this one
+	Store   Store
+}
+
+// Retainer keeps the content of open files from being collected anywhere in the region.
+type Retainer struct{ cfg RetainerConfig }
+
+// NewRetainer returns a Retainer and registers its RPC. The wire must not have been started.
+func NewRetainer(cfg RetainerConfig) *Retainer {
+	held := &retained{store: cfg.Store, holders: map[string]*additions{}}
+	wire.Handle(cfg.Wire, retainCall, held.answer)
+	return &Retainer{cfg}
+}
+
+// Retain applies a Retention. An addition returns as soon as one node that stores the content has
+// confirmed it, and fails with api.ErrNotFound if none does. A full set goes to every live node; a
+// node that misses it gets the next one. Retain also fails with api.ErrInput.
+func (r *Retainer) Retain(ctx context.Context, q Retention) error {
+	if !q.Bounded() {
+		return fmt.Errorf("%w: a retention needs a holder of 1 to %d bytes and at most %d CIDs", api.ErrInput, maxHolder, protocol.MaxRoots)
+	}
+	members := r.cfg.Members()
+	if q.Full {
+		r.send(ctx, members, &q)
+		return ctx.Err()
+	}
+	others := slices.DeleteFunc(slices.Clone(members), func(id peer.ID) bool { return id == r.cfg.ID })
+	if r.send(ctx, []peer.ID{r.cfg.ID}, &q) || r.send(ctx, others, &q) {
+		return nil
+	}
+	return fmt.Errorf("retaining content: %w", api.ErrNotFound)
+}
+
+// send calls nodes in parallel until one reports that it stores the added content.
+func (r *Retainer) send(ctx context.Context, to []peer.ID, q *Retention) bool {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var stored atomic.Bool
+	var wg sync.WaitGroup
+	for _, id := range to {
+		wg.Go(func() {
+			if a, err := wire.Ask(ctx, r.cfg.Wire, id, retainCall, q, wire.CallWait); err == nil && a.Stored {
+				stored.Store(true)
+				cancel()
+			}
+		})
+	}
+	wg.Wait()
+	return stored.Load()
+}
