@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"path"
 	"sync"
 	"time"
 
@@ -11,73 +12,75 @@ import (
 )
 
 const (
-	// Remember is how long what is under a name is taken for what was last seen there:
-	// one command asks for the same name several times.
+	// Remember is how long attributes are cached. One command often asks for them several times.
 	Remember = time.Second
-	// maxKnown bounds the names that are remembered.
+	// maxKnown limits the cached paths.
 	maxKnown = 1 << 14
 )
 
-// attributes remembers what is under names, and under which there is nothing. The zero
-// value is ready.
+// attributes caches the attributes of paths that exist. The zero value is ready to use.
 type attributes struct {
 	mu    sync.Mutex
 	names map[string]known
-	// changes counts what was changed here. What was asked of a name before it was
-	// changed is not remembered: changed says when that was, and floor when any was
-	// that it does not tell of.
+	// changes counts local changes. An answer is not cached if its path changed after the request
+	// began: changed has the count at each path's last change, and floor covers all other paths.
 	changes, floor uint64
 	changed        map[string]uint64
 }
 
 type known struct {
 	info  node.FileInfo
-	there bool
 	until time.Time
 }
 
-// stat is what a tree has under a path. It fails with fs.ErrNotExist.
+// stat returns the attributes of a path from the cache or the tree.
 func (a *attributes) stat(ctx context.Context, tree Names, full string) (node.FileInfo, error) {
 	a.mu.Lock()
-	k, ok := a.names[full]
-	before := a.changes
+	k := a.names[full]
 	a.mu.Unlock()
-	if !ok || time.Now().After(k.until) {
-		info, err := tree.Stat(ctx, full)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return info, err
-		}
-		k = known{info: info, there: err == nil}
-		a.learn(before, full, k)
+	if time.Now().Before(k.until) {
+		return k.info, nil
 	}
-	if !k.there {
-		return node.FileInfo{}, &fs.PathError{Op: "stat", Path: full, Err: fs.ErrNotExist}
-	}
-	return k.info, nil
+	return a.fetch(ctx, tree, full)
 }
 
-// now is to be asked before the tree is, and passed to learn.
+// fetch returns the attributes of a path from the tree, and updates the cache.
+func (a *attributes) fetch(ctx context.Context, tree Names, full string) (node.FileInfo, error) {
+	asked := a.now()
+	info, err := tree.Stat(ctx, full)
+	switch {
+	case err == nil:
+		a.learn(asked, info)
+		return info, nil
+	case errors.Is(err, fs.ErrNotExist):
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		delete(a.names, full)
+	}
+	return node.FileInfo{}, err
+}
+
+// now returns a token to take before a request to the tree, for learn and still.
 func (a *attributes) now() uint64 {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.changes
 }
 
-// learn remembers what the tree said of a path.
-func (a *attributes) learn(asked uint64, full string, k known) {
+// learn caches an answer of the tree.
+func (a *attributes) learn(asked uint64, info node.FileInfo) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if !a.holds(asked, full) {
+	if !a.holds(asked, info.Path) {
 		return
 	}
 	if len(a.names) >= maxKnown || a.names == nil {
 		a.names = map[string]known{}
 	}
-	k.until = time.Now().Add(Remember)
-	a.names[full] = k
+	a.names[info.Path] = known{info, time.Now().Add(Remember)}
 }
 
-// still reports whether a name was not changed here since now was asked.
+// still reports whether a path has had no local change since the token was taken.
 func (a *attributes) still(asked uint64, full string) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -88,7 +91,8 @@ func (a *attributes) holds(asked uint64, full string) bool {
 	return a.floor <= asked && a.changed[full] <= asked
 }
 
-// forget is told of a change here: of one name, or of many with "".
+// forget records a local change to a path, which may also have changed its folder's time. The
+// empty string stands for all paths.
 func (a *attributes) forget(full string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -99,6 +103,8 @@ func (a *attributes) forget(full string) {
 	if full == "" || a.changed == nil || len(a.changed) >= maxKnown {
 		a.changed, a.floor = map[string]uint64{}, a.changes
 	}
-	a.changed[full] = a.changes
-	delete(a.names, full)
+	for _, name := range []string{full, path.Dir(full)} {
+		a.changed[name] = a.changes
+		delete(a.names, name)
+	}
 }

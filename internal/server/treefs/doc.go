@@ -1,15 +1,19 @@
-// Package treefs makes files that can be opened out of the shared tree of a mesh, where
-// the content of a file is never changed, only replaced: it is what a mounted file system
-// and a file server have in common.
+// Package treefs provides open files on top of the shared tree, in which content is immutable and a
+// file can only be replaced. The mount and the WebDAV server are built on it. Use [New].
 //
-// Enter it through [New], which returns an [FS]. A file that is open for reading has its
-// content fetched in blocks, a little ahead of who reads it. One that is written is a spool,
-// a temporary file of this machine, which all who have it open here share: they see what the
-// others write at once. It is put into the tree by [Handle.Flush] and [Handle.Close], not by
-// each write, so others see it then.
+// An open file is a snapshot. [FS.Open] looks up the current version (close-to-open consistency),
+// and a lease keeps its content from being collected. Reads fetch blocks, with read-ahead. The first
+// write copies the content to a spool file on the local disk. Handles that opened the same version
+// share it, and see each other's writes at once. [Handle.Flush] and [Handle.Close] save the spool
+// and name the version that it began from, so the tree keeps a concurrent edit as a conflict file.
 //
-// What is under a name is remembered for [Remember]; what was changed here is known at once.
+// [Handle.Lock] takes advisory locks. They exclude each other locally as POSIX specifies. While a
+// path has any lock, the FS holds the path's lease, which excludes every other FS. Taking a lock
+// moves the handle to the current version, and releasing it saves the file.
 //
-// Concurrency: all methods may be called from any goroutine. Close ends what was begun to
-// read ahead, and waits for it.
+// [FS.Stat] may return attributes that are up to [Remember] old, but never caches that a path is
+// missing. Local changes are visible at once.
+//
+// All methods are safe for concurrent use. Mutexes are taken in this order: pathLocks.turn,
+// Handle.mu, file.saving, file.content, FS.mu, file.mu.
 package treefs

@@ -5,40 +5,43 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/protocol"
 )
 
-// file is a file that somebody has open here. All who do share it.
+// file is one version of a file, together with the local changes to it. All handles that opened
+// that version share it. Changes by other nodes never affect its content.
 type file struct {
 	t      *FS
+	at     *openPath
 	number uint64
 
-	// Guarded by t.mu.
-	path    string // in the tree
-	refs    int    // handles
-	writers int    // of which can write
+	opened protocol.CID // the content that must be retained; zero for an empty file
+	retain sync.Once
 
-	// saving is held by who puts the file into the tree, moves or removes it: the longest
-	// of what is done to one, and taken before content.
+	// Guarded by t.mu.
+	refs    int // handles
+	writers int // handles that can write
+
+	// saving is held while the file is saved, moved or removed.
 	saving sync.Mutex
 	// content guards the bytes of the spool.
 	content sync.RWMutex
 
-	mu    sync.Mutex // of all below, and never held for long
-	info  node.FileInfo
-	spool *os.File // nil while the content is that of the tree
-	named bool     // it is in the tree, as it is now or was
-	gone  bool     // removed, or replaced by another: nobody wants it saved
-	// written counts changes of the content, saved is what it was when it was put
-	// into the tree.
+	mu sync.Mutex // guards the fields below, and is never held for long
+	// info.CID is the version that the next save is based on, or zero for a new file.
+	info     node.FileInfo
+	spool    *os.File // nil until the first write
+	gone     bool     // removed, replaced or abandoned: it must not be saved
+	lockLost bool     // its changes were made under a lock that was lost: saves fail
+	// written counts the changes to the content, and saved is its value at the last save.
 	written, saved uint64
 }
 
-// now is the file's state.
+// now returns the file's state.
 func (f *file) now() (info node.FileInfo, spool *os.File) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -57,11 +60,15 @@ func (f *file) readAt(ctx context.Context, p []byte, off int64) (int, error) {
 }
 
 func (f *file) writeAt(ctx context.Context, p []byte, off int64) (int, error) {
+	f.content.Lock()
+	defer f.content.Unlock()
+	if off == AtEnd {
+		info, _ := f.now()
+		off = info.Size
+	}
 	if off < 0 || off > maxSize-int64(len(p)) {
 		return 0, fmt.Errorf("writing a file: %w: %d bytes at most", ErrTooLarge, int64(maxSize))
 	}
-	f.content.Lock()
-	defer f.content.Unlock()
 	spool, err := f.spooled(ctx, maxSize)
 	if err != nil {
 		return 0, err
@@ -88,7 +95,7 @@ func (f *file) truncate(ctx context.Context, size int64) error {
 	return nil
 }
 
-// changed notes that the content was.
+// changed records a change to the content.
 func (f *file) changed(size func(was int64) int64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -97,8 +104,8 @@ func (f *file) changed(size func(was int64) int64) {
 	f.written++
 }
 
-// spooled returns the spool, with what is in the tree of the file, up to a size. content
-// is held.
+// spooled returns the spool. The first call fills it with up to size bytes of the file's content.
+// The caller holds f.content.
 func (f *file) spooled(ctx context.Context, size int64) (*os.File, error) {
 	info, spool := f.now()
 	if spool != nil {
@@ -106,9 +113,9 @@ func (f *file) spooled(ctx context.Context, size int64) (*os.File, error) {
 	}
 	spool, err := os.CreateTemp(f.t.spool, "file-")
 	if err != nil {
-		return nil, fmt.Errorf("making room for what is written: %w", err)
+		return nil, fmt.Errorf("creating a spool file: %w", err)
 	}
-	_ = os.Remove(spool.Name()) // it goes with this process; where it must be closed first, with its folder
+	_ = os.Remove(spool.Name()) // if this fails, it is removed with its folder
 	size = min(size, info.Size)
 	if size > 0 {
 		err = f.t.tree.Read(ctx, info, 0, size, io.NewOffsetWriter(spool, 0))
@@ -117,7 +124,7 @@ func (f *file) spooled(ctx context.Context, size int64) (*os.File, error) {
 		}
 	}
 	if err != nil {
-		_ = spool.Close() // nobody has it
+		_ = spool.Close() // nothing else refers to it
 		return nil, err
 	}
 	f.mu.Lock()
@@ -126,113 +133,33 @@ func (f *file) spooled(ctx context.Context, size int64) (*os.File, error) {
 	return spool, nil
 }
 
-// save puts what was written into the tree, if that was not done yet.
-func (f *file) save(ctx context.Context) error {
-	f.saving.Lock()
-	defer f.saving.Unlock()
-	return f.saveHeld(ctx)
-}
-
-// copied waits until there are copies of what was put into the tree.
-func (f *file) copied(ctx context.Context) error {
-	info, _ := f.now()
-	if !info.CID.Defined() {
-		return nil
-	}
-	return f.t.tree.Copied(ctx, info.CID)
-}
-
-// saveHeld is save for who holds saving.
-func (f *file) saveHeld(ctx context.Context) error {
-	f.content.RLock()
-	defer f.content.RUnlock()
-	f.mu.Lock()
-	info, spool, written := f.info, f.spool, f.written
-	clean := f.gone || written == f.saved
-	f.mu.Unlock()
-	if clean {
-		return nil
-	}
-	f.t.mu.Lock()
-	info.Path = f.path
-	f.t.mu.Unlock()
-	var content io.Reader = strings.NewReader("")
-	if spool != nil {
-		content = io.NewSectionReader(spool, 0, info.Size)
-	}
-	is, err := f.t.tree.WriteHere(ctx, info, content)
-	f.t.known.forget(info.Path)
-	if err != nil {
-		return err
-	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.named, f.saved = true, written
-	f.info.CID, f.info.Copies, f.info.By = is.CID, is.Copies, is.By
-	return nil
-}
-
-// settle lets the spool go when all of it is in the tree, and nobody writes any more.
-func (f *file) settle() {
-	f.content.Lock()
-	defer f.content.Unlock()
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.spool != nil && f.written == f.saved && !f.gone {
-		_ = f.spool.Close() // what it held is in the tree
-		f.spool = nil
-	}
-}
-
-// drop lets go what the file has of this machine.
+// drop frees the spool.
 func (f *file) drop() {
 	f.content.Lock()
 	defer f.content.Unlock()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.spool != nil {
-		_ = f.spool.Close()
+		_ = f.spool.Close() // its content is saved or abandoned
 		f.spool = nil
 	}
 }
 
-// unsaved reports whether something was written that the tree does not have.
-func (f *file) unsaved() bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return !f.gone && f.written != f.saved
-}
-
-// isNew reports whether the tree has not been told of the file at all.
-func (f *file) isNew() bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return !f.gone && !f.named
-}
-
-// pending reports whether the file says something that the tree does not: what it says
-// then.
+// pending returns the file's attributes, and whether it has changes that the tree lacks.
 func (f *file) pending() (node.FileInfo, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.info, !f.gone && (f.spool != nil || f.written != f.saved)
+	return f.info, !f.gone && f.written != f.saved
 }
 
-// abandon says that nobody wants the file saved: its path is another's from now on, or
-// nobody's.
-func (f *file) abandon() {
-	f.t.mu.Lock()
-	defer f.t.mu.Unlock()
-	f.abandonHeld()
+// unsaved reports whether the file has changes that the tree lacks.
+func (f *file) unsaved() bool {
+	_, unsaved := f.pending()
+	return unsaved
 }
 
-// abandonHeld is abandon for who holds t.mu.
-func (f *file) abandonHeld() {
-	if f.t.files[f.path] == f {
-		delete(f.t.files, f.path)
-	}
-	f.t.known.forget(f.path)
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.gone = true
+// isNew reports whether the file has never been saved.
+func (f *file) isNew() bool {
+	info, unsaved := f.pending()
+	return unsaved && !info.CID.Defined()
 }

@@ -1,7 +1,6 @@
 package treefs
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,36 +9,41 @@ import (
 	"log/slog"
 	"os"
 	"path"
-	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/data/lease"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// Bounds.
 const (
 	// MaxName is the longest name in a path, in bytes.
 	MaxName = 255
-	// maxOpen bounds the files that are open at once, each with a file of this machine
-	// if it is written.
+	// maxOpen limits the files that are open at once. Each may have a spool file.
 	maxOpen = 4096
-	// maxSize bounds a file that is written: beyond it an offset is a mistake, and all
-	// that lies before it would have to be read.
+	// maxSize limits the size of a written file. A larger offset is a mistake, and saving the
+	// file would have to read everything before it.
 	maxSize = 1 << 42
+	// leaseTimeout limits one call to the lease service.
+	leaseTimeout = 15 * time.Second
+	// closeTimeout limits how long Close tries to return leases, which expire anyway.
+	closeTimeout = 3 * time.Second
 )
 
-// Errors beside those of the tree, all of which are passed on.
+// Errors in addition to those of the tree, which are passed on.
 var (
 	ErrReadOnly = errors.New("it is open for reading only")
 	ErrTooLong  = fmt.Errorf("%w: a name of more than %d bytes, or a path of more than %d", node.ErrInput, MaxName, protocol.MaxEntryKey)
 	ErrTooLarge = errors.New("the file would be too large")
-	ErrTooMany  = fmt.Errorf("%d files are open, and no more can be at once: close some", maxOpen)
+	ErrTooMany  = fmt.Errorf("the limit of %d open files is reached", maxOpen)
+	ErrLocked   = errors.New("the file is locked")
+	ErrNoLock   = errors.New("the lock could not be taken")
+	ErrLockLost = errors.New("the file's lock expired and another mount took it; unsaved changes are discarded")
 )
 
-// Names are the names of a tree.
+// Names is the namespace of a tree.
 type Names interface {
 	Stat(ctx context.Context, path string) (node.FileInfo, error)
 	List(ctx context.Context, path string) ([]node.FileInfo, error)
@@ -48,92 +52,137 @@ type Names interface {
 	SetAttributes(ctx context.Context, path string, mode *fs.FileMode, modTime *time.Time) error
 	Remove(ctx context.Context, path string, all bool) error
 	Rename(ctx context.Context, from, to string) error
+	CopyNew(ctx context.Context, from, to string, move bool) error
 }
 
-// Contents are the contents of the files of a tree.
+// Contents reads and writes the files of a tree.
 type Contents interface {
 	Read(ctx context.Context, info node.FileInfo, offset, length int64, w io.Writer) error
 	Write(ctx context.Context, info node.FileInfo, r io.Reader) (node.FileInfo, error)
-	// WriteHere is Write that does not wait for copies on other machines, and Copied does.
+	// WriteHere is like Write, but does not wait for copies on other nodes. Copied waits for them.
 	WriteHere(ctx context.Context, info node.FileInfo, r io.Reader) (node.FileInfo, error)
 	Copied(ctx context.Context, root protocol.CID) error
 }
 
-// Tree is what an FS works on; *node.Tree is one.
+// Tree is what an FS works on. *node.Tree implements it.
 type Tree interface {
 	Names
 	Contents
 }
 
-// Options of an FS. The zero value of a field means its default.
+// Leases locks paths and retains content for an FS. *lease.Service implements it.
+type Leases interface {
+	Lock(ctx context.Context, q lease.LockRequest) (ok bool, err error)
+	Retain(ctx context.Context, q lease.Retention) error
+}
+
+// noLeases grants every lock and retains nothing.
+type noLeases struct{}
+
+func (noLeases) Lock(context.Context, lease.LockRequest) (bool, error) { return true, nil }
+func (noLeases) Retain(context.Context, lease.Retention) error         { return nil }
+
+// Options configures an FS. The zero value of a field selects its default.
 type Options struct {
-	Root     string // the folder of the tree that is "/" here; "/"
+	Root     string // folder of the tree that appears as "/"; default "/"
 	ReadOnly bool
-	Spool    string // the folder for what is being written; one of the system's, which Close removes
+	Spool    string // folder for spool files; default a temporary one, which Close removes
+	Leases   Leases // without it, locks are local to the FS and content is not retained
 	Log      *slog.Logger
 }
 
-// FS is a file system over a tree. Its paths are absolute, as those of the tree.
+// FS is a file system over a tree. Its paths are absolute.
 type FS struct {
-	tree     Tree
-	root     string
-	readOnly bool
-	spool    string
-	ours     bool // the spool folder is ours to remove
-	log      *slog.Logger
-	known    attributes
-	blocks   *blocks
+	tree      Tree
+	leases    Leases
+	root      string
+	readOnly  bool
+	spool     string
+	ownsSpool bool
+	log       *slog.Logger
+	known     attributes
+	blocks    *blocks
+	retainer  *retainer
 
-	mu    sync.Mutex // of all below, and of the fields of files that say so
-	files map[string]*file
-	last  uint64 // file number
+	life     context.Context // ends with Close; lease operations outlive the request that began them
+	end      context.CancelFunc
+	renewals sync.WaitGroup
+
+	mu        sync.Mutex // guards the fields below, and those of openPath and file that say so
+	open      map[string]*openPath
+	openFiles int
+	last      uint64 // number of the newest file
 }
 
-// New makes a file system. Whoever calls it calls Close.
+// New returns a file system. The caller must call Close.
 func New(tree Tree, o Options) (*FS, error) {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
-	t := &FS{tree: tree, root: path.Join("/", o.Root), readOnly: o.ReadOnly, spool: o.Spool, log: o.Log, files: map[string]*file{}}
+	if o.Leases == nil {
+		o.Leases = noLeases{}
+	}
+	t := &FS{
+		tree: tree, leases: o.Leases, root: path.Join("/", o.Root), readOnly: o.ReadOnly, spool: o.Spool, log: o.Log,
+		open: map[string]*openPath{},
+	}
 	if t.spool == "" {
 		dir, err := os.MkdirTemp("", "meshnode-spool-")
 		if err != nil {
-			return nil, fmt.Errorf("making a folder for files that are being written: %w", err)
+			return nil, fmt.Errorf("creating a folder for files that are being written: %w", err)
 		}
-		t.spool, t.ours = dir, true
+		t.spool, t.ownsSpool = dir, true
 	}
-	t.blocks = newBlocks(tree)
+	t.life, t.end = context.WithCancel(context.Background())
+	t.blocks, t.retainer = newBlocks(tree), newRetainer(t)
 	return t, nil
 }
 
-// Spool is the folder for what is being written: its disk bounds a file.
+// Spool returns the folder of the spool files. Its free space limits the size of a written file.
 func (t *FS) Spool() string { return t.spool }
 
-// ReadOnly says that nothing can be changed.
+// ReadOnly reports whether the file system refuses changes.
 func (t *FS) ReadOnly() bool { return t.readOnly }
 
-// Save puts all files that were written and not closed into the tree.
+// Save saves every open file that has unsaved changes.
 func (t *FS) Save(ctx context.Context) error {
 	var errs []error
-	for _, f := range t.opened(t.root) {
+	for _, f := range t.filesBelow(t.root) {
 		errs = append(errs, f.save(ctx))
 	}
 	return errors.Join(errs...)
 }
 
-// Close ends all; what was not saved before is lost.
+// Close returns all leases and stops all background work. Unsaved changes are lost.
 func (t *FS) Close() error {
+	t.mu.Lock()
+	t.end() // under t.mu, so that no renewal starts afterwards
+	t.mu.Unlock()
+	t.renewals.Wait()
 	t.blocks.close()
-	for _, f := range t.opened(t.root) {
+	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
+	defer cancel()
+	for _, f := range t.filesBelow(t.root) {
 		f.drop()
+		f.at.lease.release(ctx)
 	}
-	if !t.ours {
+	t.retainer.close(ctx)
+	if !t.ownsSpool {
 		return nil
 	}
 	return os.RemoveAll(t.spool)
 }
 
-// full is the path in the tree of one of ours.
+// renewInBackground runs a renewal loop that Close waits for, unless the FS is closed.
+func (t *FS) renewInBackground(loop func()) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.life.Err() == nil {
+		t.renewals.Go(loop)
+	}
+}
+
+// full returns the path in the tree for a path of this file system.
 func (t *FS) full(name string) (string, error) {
 	clean := path.Join(t.root, path.Join("/", name))
 	if len(clean) > protocol.MaxEntryKey || len(path.Base(clean)) > MaxName {
@@ -142,7 +191,7 @@ func (t *FS) full(name string) (string, error) {
 	return clean, nil
 }
 
-// changing is the path in the tree of one of ours that is to be changed.
+// changing is like full, for a path that is about to be modified.
 func (t *FS) changing(name string) (string, error) {
 	if t.readOnly {
 		return "", &fs.PathError{Op: "change", Path: name, Err: ErrReadOnly}
@@ -150,31 +199,15 @@ func (t *FS) changing(name string) (string, error) {
 	return t.full(name)
 }
 
-// opened are the files that are open at a path of the tree and below it, in an order
-// that is the same for all: of their numbers.
-func (t *FS) opened(at string) []*file {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	var out []*file
-	for name, f := range t.files {
-		if within(at, name) {
-			out = append(out, f)
-		}
-	}
-	slices.SortFunc(out, byNumber)
-	return out
-}
-
-func byNumber(a, b *file) int { return cmp.Compare(a.number, b.number) }
-
-// within reports whether a path is another or below it.
+// within reports whether name is the path at, or is below it.
 func within(at, name string) bool {
 	return name == at || at == "/" || strings.HasPrefix(name, at+"/")
 }
 
-// at is the file that is open at a path of the tree, nil if none is.
-func (t *FS) at(full string) *file {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.files[full]
+func pathError(op, name string, err error) error {
+	var named *fs.PathError
+	if err == nil || errors.As(err, &named) {
+		return err
+	}
+	return &fs.PathError{Op: op, Path: name, Err: err}
 }

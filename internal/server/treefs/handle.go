@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"path"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -13,244 +12,174 @@ import (
 	"github.com/meshnode/meshnode/node"
 )
 
-// Handle is an open file. Whoever opens it closes it.
+// Handle is an open file. The caller must close it.
 type Handle struct {
-	f     *file
+	t     *FS
+	at    *openPath
 	write bool
-	block atomic.Int64 // that was read last
+	block atomic.Int64 // index of the block that was read last
 
-	mu       sync.Mutex
+	mu       sync.RWMutex // held for reading during an operation on f
+	f        *file        // changes when a lock moves the handle to a newer version
 	released bool
 }
 
-// Open opens a file. The flags are those of package os: what is to be done (O_RDONLY,
-// O_WRONLY, O_RDWR), O_CREATE, O_EXCL and O_TRUNC. A file that is made
-// is in the tree when it is closed or flushed. It fails with fs.ErrNotExist, fs.ErrExist,
-// node.ErrIsFolder, node.ErrInput for a symbolic link, ErrReadOnly and ErrTooMany.
-func (t *FS) Open(ctx context.Context, name string, flags int, mode fs.FileMode) (*Handle, error) {
-	write := flags&(os.O_WRONLY|os.O_RDWR) != 0
-	resolve := t.full
-	if write {
-		resolve = t.changing
-	}
-	full, err := resolve(name)
-	if err != nil {
-		return nil, err
-	}
-	var f *file
-	var there bool
-	for f == nil {
-		if f, there, err = t.tryOpen(ctx, full, flags, mode); err != nil {
-			return nil, pathError("open", name, err)
-		}
-	}
-	h := &Handle{f: f, write: write}
-	if there && write && flags&os.O_TRUNC != 0 {
-		if err := h.Truncate(ctx, 0); err != nil {
-			h.release(true)
-			return nil, err
-		}
-	}
-	return h, nil
+func (h *Handle) file() *file {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	return h.f
 }
 
-// tryOpen finds what is under a path and opens it, unless that was changed meanwhile: then
-// it returns nil.
-func (t *FS) tryOpen(ctx context.Context, full string, flags int, mode fs.FileMode) (f *file, there bool, err error) {
-	write := flags&(os.O_WRONLY|os.O_RDWR) != 0
-	asked := t.known.now()
-	info, err := t.stat(ctx, full)
-	there = err == nil
-	switch {
-	case there:
-		err = openable(info, flags)
-	case errors.Is(err, fs.ErrNotExist) && write && flags&os.O_CREATE != 0:
-		info = node.FileInfo{Path: full, Kind: node.KindFile, Mode: uint32(mode.Perm()), ModTime: time.Now()}
-		err = t.mustBeFolder(ctx, path.Dir(full))
-	}
-	if err != nil {
-		return nil, there, err
-	}
-	f, err = t.acquire(asked, info, there, write)
-	return f, there, err
+// Stat returns the attributes of the open version, including local changes.
+func (h *Handle) Stat() node.FileInfo {
+	info, _ := h.file().now()
+	return info
 }
 
-func openable(info node.FileInfo, flags int) error {
-	switch {
-	case flags&os.O_CREATE != 0 && flags&os.O_EXCL != 0:
-		return fs.ErrExist
-	case info.Kind == node.KindFolder:
-		return node.ErrIsFolder
-	case info.Kind != node.KindFile:
-		return node.ErrInput
+// Current reports whether the handle's version was still the newest at the last lookup of its path.
+func (h *Handle) Current() bool { return h.file().isCurrent() }
+
+// SameVersion reports whether two handles share their content.
+func (h *Handle) SameVersion(other *Handle) bool { return h.file() == other.file() }
+
+// Dup returns another handle to the same version, with the access mode of flags. It fails with
+// ErrReadOnly and fs.ErrClosed.
+func (h *Handle) Dup(flags int) (*Handle, error) {
+	write := writable(flags)
+	if write && h.t.readOnly {
+		return nil, ErrReadOnly
 	}
-	return nil
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	if h.released {
+		return nil, fs.ErrClosed
+	}
+	h.t.mu.Lock()
+	defer h.t.mu.Unlock()
+	h.f.addRef(write)
+	return &Handle{t: h.t, at: h.at, f: h.f, write: write}, nil
 }
 
-// acquire counts one more who has a file open, of which something was asked; it returns
-// nil if that was changed since.
-func (t *FS) acquire(asked uint64, info node.FileInfo, there, write bool) (*file, error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if !t.known.still(asked, info.Path) {
-		return nil, nil
-	}
-	f := t.files[info.Path]
-	switch {
-	case f != nil && there:
-		f.refresh(info)
-	case f == nil && len(t.files) >= maxOpen:
-		return nil, ErrTooMany
-	case f == nil:
-		t.last++
-		f = &file{t: t, number: t.last, path: info.Path, info: info, named: there}
-		if !there {
-			f.written = 1
-		}
-		t.files[info.Path] = f
-	}
-	f.refs++
-	if write {
-		f.writers++
-	}
-	return f, nil
-}
-
-// refresh takes over what others have put into the tree since the file was opened first,
-// unless it is written here.
-func (f *file) refresh(info node.FileInfo) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.spool == nil && f.written == f.saved {
-		f.info = info
-	}
-}
-
-// Truncate makes a file shorter, or longer with zeros. If nobody has it open for writing,
-// it is put into the tree at once; else with what they write. It fails as Open does.
-func (t *FS) Truncate(ctx context.Context, name string, size int64) error {
-	h, err := t.Open(ctx, name, os.O_WRONLY, 0)
-	if err != nil {
-		return err
-	}
-	if err := h.Truncate(ctx, size); err != nil {
-		h.release(true)
-		return err
-	}
-	t.mu.Lock()
-	alone := h.f.writers == 1
-	t.mu.Unlock()
-	if !alone && h.release(false) {
+// Follow moves the handle to the version of another open handle for the same path. It is for
+// callers that present several handles through one cache.
+func (h *Handle) Follow(ctx context.Context, leader *Handle) error {
+	if h.at != leader.at || h.SameVersion(leader) {
 		return nil
 	}
-	return h.Close(ctx)
+	flags := os.O_RDONLY
+	if h.write {
+		flags = os.O_RDWR
+	}
+	dup, err := leader.Dup(flags)
+	if err != nil {
+		return err
+	}
+	return h.moveTo(ctx, dup.f)
 }
 
-// Stat is what is known of the file.
-func (h *Handle) Stat() node.FileInfo {
-	info, _ := h.f.now()
-	return info
+// moveTo switches the handle to another file, and takes over the caller's reference to it.
+func (h *Handle) moveTo(ctx context.Context, f *file) error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	var err error
+	if !h.released && h.f != f {
+		if err = ignoreLockLost(h.f.save(ctx)); err == nil {
+			h.f, f = f, h.f
+		}
+	}
+	h.t.release(f, h.write, true)
+	return err
+}
+
+// ignoreLockLost lets a new lock start over from the tree's version. The unlock that ended the lost
+// lock has reported the error.
+func ignoreLockLost(err error) error {
+	if errors.Is(err, ErrLockLost) {
+		return nil
+	}
+	return err
 }
 
 // ReadAt reads content, as io.ReaderAt does.
 func (h *Handle) ReadAt(ctx context.Context, p []byte, off int64) (int, error) {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
 	index := off / blockSize
 	last := h.block.Swap(index)
 	if info, spool := h.f.now(); spool == nil && off > 0 && (index == last || index == last+1) {
-		h.f.t.blocks.fetchAhead(info, index)
+		h.t.blocks.fetchAhead(info, index)
 	}
 	return h.f.readAt(ctx, p, off)
 }
 
-// WriteAt writes content; what is beyond the end before it becomes zeros.
+// AtEnd is the offset that makes WriteAt append atomically.
+const AtEnd = -1
+
+// WriteAt writes content at an offset, or AtEnd. A gap before the offset is filled with zeros.
 func (h *Handle) WriteAt(ctx context.Context, p []byte, off int64) (int, error) {
 	if !h.write {
 		return 0, ErrReadOnly
 	}
+	h.mu.RLock()
+	defer h.mu.RUnlock()
 	return h.f.writeAt(ctx, p, off)
 }
 
-// Truncate makes the file shorter, or longer with zeros.
+// Truncate shortens the file, or extends it with zeros.
 func (h *Handle) Truncate(ctx context.Context, size int64) error {
 	if !h.write {
 		return ErrReadOnly
 	}
+	h.mu.RLock()
+	defer h.mu.RUnlock()
 	return h.f.truncate(ctx, size)
 }
 
-// Flush puts what was written into the tree: others see it once it has returned, and it is
-// on the disk of this machine's node. Copies are made afterwards.
+// SetAttributes is like FS.SetAttributes, and works after the file was renamed or removed.
+func (h *Handle) SetAttributes(ctx context.Context, mode *fs.FileMode, modTime *time.Time) error {
+	if h.t.readOnly {
+		return ErrReadOnly
+	}
+	return h.file().setAttributes(ctx, mode, modTime)
+}
+
+// Flush saves the file if the handle is writable. Afterwards the content is on the local node's
+// disk and other nodes see it. Copies are made later.
 func (h *Handle) Flush(ctx context.Context) error {
 	if !h.write {
 		return nil
 	}
-	return h.f.save(ctx)
+	return h.file().save(ctx)
 }
 
-// Sync puts into the tree what anybody here has written to the file, and returns once there
-// are copies, as the tree keeps files. A handle for reading will do: sync(1) has no other.
+// Sync saves the file and waits for its copies. A read-only handle suffices, because sync(1) opens
+// files that way.
 func (h *Handle) Sync(ctx context.Context) error {
-	if err := h.f.save(ctx); err != nil {
+	f := h.file()
+	if err := f.save(ctx); err != nil {
 		return err
 	}
-	return h.f.copied(ctx)
+	return f.copied(ctx)
 }
 
-// Close is Flush, after which the handle must not be used. What could not be put
-// into the tree when the last who could write has closed the file is lost.
+// Close flushes the handle and releases the locks that were taken through it. Changes that cannot
+// be saved when the last writable handle closes are lost.
 func (h *Handle) Close(ctx context.Context) error {
+	unlocked := h.unlock(func(held heldLock) bool { return held.handle == h }, 0, WholeFile)
 	for {
 		err := h.Flush(ctx)
 		if h.release(err != nil) {
-			return err
+			return errors.Join(err, unlocked)
 		}
 	}
 }
 
-// release lets go of the file. It may be called again. It does nothing and returns false
-// when that would lose what was written since the file was saved, unless that is given up.
-func (h *Handle) release(giveUp bool) bool {
+// release drops the handle's reference, as FS.release does. It may be called twice.
+func (h *Handle) release(discard bool) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if !h.released {
-		h.released = h.f.t.release(h.f, h.write, giveUp)
+		h.released = h.t.release(h.f, h.write, discard)
 	}
 	return h.released
-}
-
-func (t *FS) release(f *file, write, giveUp bool) bool {
-	t.mu.Lock()
-	last := write && f.writers == 1 && f.unsaved()
-	if last && !giveUp {
-		t.mu.Unlock()
-		return false
-	}
-	if last { // whoever closes it is told why
-		t.log.Warn("what was written to a file is lost", "path", f.path)
-		f.abandonHeld()
-	}
-	f.refs--
-	if write {
-		f.writers--
-	}
-	unused, unwritten := f.refs == 0, f.writers == 0
-	if unused && t.files[f.path] == f {
-		delete(t.files, f.path)
-	}
-	t.mu.Unlock()
-	switch {
-	case unused:
-		f.drop()
-	case unwritten:
-		f.settle()
-	}
-	return true
-}
-
-func pathError(op, name string, err error) error {
-	var named *fs.PathError
-	if err == nil || errors.As(err, &named) {
-		return err
-	}
-	return &fs.PathError{Op: op, Path: name, Err: err}
 }

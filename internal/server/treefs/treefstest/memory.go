@@ -4,6 +4,7 @@ package treefstest
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -159,6 +160,17 @@ func (m *Memory) Rename(_ context.Context, from, to string) error {
 		m.names[info.Path] = info
 	}
 	return nil
+}
+
+// CopyNew supports only moves.
+func (m *Memory) CopyNew(ctx context.Context, from, to string, move bool) error {
+	if !move {
+		return errors.ErrUnsupported
+	}
+	if _, err := m.Stat(ctx, to); err == nil {
+		return fs.ErrExist
+	}
+	return m.Rename(ctx, from, to)
 }
 
 func (m *Memory) Read(_ context.Context, info node.FileInfo, offset, length int64, w io.Writer) error {

@@ -1,0 +1,152 @@
+package treefs
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"path"
+
+	"github.com/meshnode/meshnode/node"
+)
+
+// holdFiles keeps open files from being saved, moved or removed until undo is called.
+func holdFiles(files []*file) (undo func()) {
+	for _, f := range files {
+		f.saving.Lock()
+	}
+	return func() {
+		for _, f := range files {
+			f.saving.Unlock()
+		}
+	}
+}
+
+// forgetEntry drops the cached attributes of an entry, including those of a folder's members.
+func (t *FS) forgetEntry(full string, kind node.FileKind) {
+	if kind == node.KindFolder {
+		full = ""
+	}
+	t.known.forget(full)
+}
+
+// Remove removes a file, link or empty folder, and if all is set also a folder's contents. Open
+// files stay usable. It fails with fs.ErrNotExist and node.ErrNotEmpty.
+func (t *FS) Remove(ctx context.Context, name string, all bool) error {
+	full, err := t.changing(name)
+	if err != nil {
+		return err
+	}
+	info, err := t.stat(ctx, full)
+	if err != nil {
+		return err
+	}
+	detached, err := t.remove(ctx, full, info.Kind, all)
+	t.relocateLeases(detached)
+	return pathError("remove", name, err)
+}
+
+func (t *FS) remove(ctx context.Context, full string, kind node.FileKind, all bool) ([]*openPath, error) {
+	open := t.filesBelow(full)
+	defer holdFiles(open)()
+	inTree := true
+	for _, f := range open {
+		switch {
+		case !f.isNew():
+		case kind != node.KindFolder:
+			inTree = false
+		case !all:
+			return nil, node.ErrNotEmpty
+		}
+	}
+	defer t.forgetEntry(full, kind)
+	if inTree {
+		if err := t.tree.Remove(ctx, full, all); err != nil {
+			return nil, err
+		}
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.detachBelow(full), nil
+}
+
+// Rename moves a file, link or folder. If replace is set, it replaces a file or link, or an empty
+// folder with a folder. It fails with fs.ErrNotExist, fs.ErrExist, node.ErrIsFolder,
+// node.ErrNotFolder and node.ErrNotEmpty.
+func (t *FS) Rename(ctx context.Context, from, to string, replace bool) error {
+	src, err := t.changing(from)
+	if err != nil {
+		return err
+	}
+	dst, err := t.changing(to)
+	if err != nil {
+		return err
+	}
+	info, err := t.stat(ctx, src)
+	if err != nil {
+		return err
+	}
+	old, err := t.refresh(ctx, dst)
+	exists := err == nil
+	switch {
+	case exists && !replace:
+		return pathError("rename", to, fs.ErrExist)
+	case src == dst:
+		return nil
+	case within(src, dst):
+		return pathError("rename", to, node.ErrInput)
+	case exists:
+		err = replaceable(info, old)
+	case errors.Is(err, fs.ErrNotExist):
+		err = t.mustBeFolder(ctx, path.Dir(dst))
+	}
+	if err != nil {
+		return pathError("rename", to, err)
+	}
+	if exists && old.Kind == node.KindFolder {
+		if err := t.Remove(ctx, to, false); err != nil {
+			return err
+		}
+	}
+	affected, err := t.move(ctx, src, dst, info.Kind, replace)
+	t.relocateLeases(affected)
+	return err
+}
+
+// replaceable fails unless info may take the place of old.
+func replaceable(info, old node.FileInfo) error {
+	switch folder := info.Kind == node.KindFolder; {
+	case folder && old.Kind != node.KindFolder:
+		return node.ErrNotFolder
+	case !folder && old.Kind == node.KindFolder:
+		return node.ErrIsFolder
+	}
+	return nil
+}
+
+// move renames an entry in the tree and the open files below it. It returns the open paths that
+// were replaced, followed by those that moved.
+func (t *FS) move(ctx context.Context, src, dst string, kind node.FileKind, replace bool) (affected []*openPath, err error) {
+	open := t.filesBelow(src, dst)
+	defer holdFiles(open)()
+	for _, f := range open { // the tree can move only what it has
+		if info, _ := f.now(); within(src, info.Path) && f.isCurrent() {
+			if err := f.saveHeld(ctx); err != nil {
+				return nil, err
+			}
+		}
+	}
+	if replace {
+		err = t.tree.Rename(ctx, src, dst)
+	} else {
+		err = t.tree.CopyNew(ctx, src, dst, true)
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.forgetEntry(src, kind)
+	t.forgetEntry(dst, kind)
+	if err != nil {
+		return nil, err
+	}
+	replaced := t.detachBelow(dst)
+	return append(replaced, t.moveBelow(src, dst)...), nil
+}
