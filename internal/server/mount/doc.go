@@ -1,13 +1,15 @@
-// Package mount shows the shared tree of a mesh as a folder of this machine, through the
-// FUSE of Linux: any program reads and writes its files.
+// Package mount presents the shared tree as a folder on this machine, through Linux FUSE.
 //
-// Enter it through [Run], which mounts and serves until its context ends or somebody
-// unmounts the folder. It is to have a process of its own: when that ends, however it ends, the
-// kernel lets go whoever waits for a file, so neither a node nor its users can be held up
-// by it for good.
+// [Run] mounts the tree and serves it until its context ends or the folder is unmounted. It should
+// have a process of its own: when that process exits for any reason, the kernel fails the pending
+// requests, so the mount cannot block a node or its users forever.
 //
-// What is there: files, folders, symbolic links, modes and times of modification. Files
-// belong to the user who mounts, and to nobody else: chown is accepted and changes nothing, so
-// that cp -a and rsync -a are quiet. Hard links, extended attributes and devices are
-// refused.
+// Package treefs defines consistency and locking. This package keeps the kernel's caches in step
+// with it. The kernel has one size and one page cache per inode, so all handles of an inode show
+// the same version. When a newer version is opened while an older one is still open, the newer one
+// gets a new kernel inode with the same inode number.
+//
+// The mount supports files, folders, symbolic links, permission bits and modification times. Files
+// belong to the mounting user. chown succeeds and does nothing, so that cp -a and rsync -a work.
+// Hard links, extended attributes and special files are refused.
 package mount

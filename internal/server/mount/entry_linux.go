@@ -2,13 +2,11 @@ package mount
 
 import (
 	"context"
+	iofs "io/fs"
 	"path"
+	"sync"
 	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
-
-	iofs "io/fs"
 
 	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
@@ -18,22 +16,29 @@ import (
 )
 
 const (
-	// answerWithin bounds a request, but for those that put a file into the tree: who
-	// waits for the kernel can be killed only when it has an answer.
+	// answerWithin limits every request except those that save a file or wait for a lock. A
+	// process that waits for an answer cannot be killed.
 	answerWithin = 2 * time.Minute
-	// grace is how much longer an interrupted request may take: programs in Go interrupt
-	// their own system calls all the time, and do not mean it.
+	// grace is how long an interrupted request may continue. The Go runtime interrupts system
+	// calls routinely, without meaning to cancel them.
 	grace = time.Second
 )
 
-// entry is a file, folder or link that the kernel knows. What it is called is asked of
-// go-fuse each time, which moves it when it is renamed.
+// entry is a kernel inode: a file, folder or link. go-fuse tracks its name across renames.
 type entry struct {
 	fs.Inode
 	m *mounted
+
+	mu      sync.Mutex
+	handles []*handle // all show the same version
+	size    int64     // last size that the kernel was told
+	// superseded holds the children that were replaced by a newer version while they were open.
+	// Later versions keep their inode number, which programs compare to detect a replaced file.
+	superseded map[string]*entry
+	forget     func() // removes this entry from its parent's superseded; may be nil
 }
 
-// request is the context of one request.
+// request returns the context for one request.
 func (m *mounted) request(kernel context.Context) (context.Context, func()) {
 	ctx, cancel := context.WithTimeout(m.life, answerWithin)
 	stop := context.AfterFunc(kernel, func() {
@@ -43,11 +48,20 @@ func (m *mounted) request(kernel context.Context) (context.Context, func()) {
 	return ctx, func() { stop(); cancel() }
 }
 
-func (e *entry) path() string { return "/" + e.Path(nil) }
+// path returns the path of the entry, or of a name in it. It fails with errStale if the entry or
+// one of its parents was removed or superseded.
+func (e *entry) path(name string) (string, error) {
+	for at := e.EmbeddedInode(); !at.IsRoot(); {
+		var own string
+		if own, at = at.Parent(); at == nil {
+			return "", errStale
+		}
+		name = path.Join(own, name)
+	}
+	return "/" + name, nil
+}
 
-func (e *entry) child(name string) string { return path.Join(e.path(), name) }
-
-// typeOf is the type of what is under a name, as a mode has it.
+// typeOf returns the file type bits of a mode.
 func typeOf(kind node.FileKind) uint32 {
 	switch kind {
 	case node.KindFolder:
@@ -58,9 +72,16 @@ func typeOf(kind node.FileKind) uint32 {
 	return syscall.S_IFREG
 }
 
-// fill says what is under a name.
-func (m *mounted) fill(out *fuse.Attr, info node.FileInfo) {
+// fill reports the entry's attributes to the kernel. While the entry is open, those of the open
+// version take precedence over info, because the kernel limits reads to the size that it was told.
+func (e *entry) fill(out *fuse.Attr, info node.FileInfo) {
 	const blockSize, sector = 4096, 512
+	e.mu.Lock()
+	if len(e.handles) > 0 {
+		info = e.handles[0].Stat()
+	}
+	e.size = info.Size
+	e.mu.Unlock()
 	out.Mode = typeOf(info.Kind) | info.Mode&0o777
 	out.Size = uint64(info.Size)
 	out.Nlink = 1
@@ -70,155 +91,194 @@ func (m *mounted) fill(out *fuse.Attr, info node.FileInfo) {
 	out.Blocks, out.Blksize = (out.Size+sector-1)/sector, blockSize
 	at := info.ModTime
 	if at.IsZero() {
-		at = m.since // the topmost folder
+		at = e.m.since // the root folder may have no time
 	}
 	out.SetTimes(&at, &at, &at)
-	out.Uid, out.Gid = m.uid, m.gid
+	out.Uid, out.Gid = e.m.uid, e.m.gid
 }
 
-// inode is what go-fuse knows of a name: the one it knew, with its number, or a new one.
-func (e *entry) inode(ctx context.Context, name string, info node.FileInfo, out *fuse.EntryOut) *fs.Inode {
-	e.m.fill(&out.Attr, info)
-	kind := typeOf(info.Kind)
-	if is := e.GetChild(name); is != nil && is.StableAttr().Mode&syscall.S_IFMT == kind {
-		return is
+// anyHandle returns one of the entry's open handles, or nil.
+func (e *entry) anyHandle() *handle {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if len(e.handles) == 0 {
+		return nil
 	}
-	return e.NewInode(ctx, &entry{m: e.m}, fs.StableAttr{Mode: kind})
+	return e.handles[0]
 }
 
+// Lookup bypasses the cache, because the kernel has its own, and asks precisely when it needs a
+// current answer: for O_EXCL, for a missing name and after ESTALE.
 func (e *entry) Lookup(kernel context.Context, name string, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
+	child, errno := e.lookup(kernel, name, e.m.files.Refresh, out)
+	if errno != fs.OK {
+		e.m.retries.take(kernel) // the retry of an open ends here
+	}
+	return child, errno
+}
+
+type statFunc func(ctx context.Context, name string) (node.FileInfo, error)
+
+func (e *entry) lookup(kernel context.Context, name string, stat statFunc, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
 	ctx, done := e.m.request(kernel)
 	defer done()
-	info, err := e.m.files.Stat(ctx, e.child(name))
+	at, err := e.path(name)
 	if err != nil {
 		return nil, e.m.errno(err)
 	}
-	return e.inode(kernel, name, info, out), fs.OK
+	info, err := stat(ctx, at)
+	if err != nil {
+		return nil, e.m.errno(err)
+	}
+	child := e.childFor(kernel, name, typeOf(info.Kind))
+	child.fill(&out.Attr, info)
+	return child.EmbeddedInode(), fs.OK
 }
 
-func (e *entry) Getattr(kernel context.Context, f fs.FileHandle, out *fuse.AttrOut) syscall.Errno {
-	if h, ok := f.(*handle); ok {
-		e.m.fill(&out.Attr, h.Stat())
-		return fs.OK
+// childFor returns the entry for the current version of a name. That is the known one, unless it
+// has another type or is open at an outdated version.
+func (e *entry) childFor(ctx context.Context, name string, kind uint32) *entry {
+	if known := e.GetChild(name); known != nil && known.Mode() == kind {
+		child := known.Operations().(*entry)
+		if h := child.anyHandle(); h == nil || h.Current() {
+			return child
+		}
+		e.supersede(name, child)
+		return e.newChild(ctx, kind, known.StableAttr().Ino)
 	}
+	// The kernel may have forgotten the successor of an entry that is still open.
+	e.mu.Lock()
+	old := e.superseded[name]
+	e.mu.Unlock()
+	if old != nil && old.Mode() == kind {
+		return e.newChild(ctx, kind, old.StableAttr().Ino)
+	}
+	return e.newChild(ctx, kind, 0)
+}
+
+// newChild returns a new entry. If number is zero, go-fuse chooses the inode number.
+func (e *entry) newChild(ctx context.Context, kind uint32, number uint64) *entry {
+	child, id := &entry{m: e.m}, fs.StableAttr{Mode: kind, Ino: number}
+	if number != 0 {
+		id.Gen = e.m.generations.Add(1)
+	}
+	e.NewInode(ctx, child, id)
+	return child
+}
+
+// supersede remembers a child for as long as it is open.
+func (e *entry) supersede(name string, child *entry) {
+	child.mu.Lock()
+	defer child.mu.Unlock()
+	if len(child.handles) == 0 {
+		return
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.superseded == nil {
+		e.superseded = map[string]*entry{}
+	}
+	e.superseded[name] = child
+	child.forget = func() {
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		if e.superseded[name] == child {
+			delete(e.superseded, name)
+		}
+	}
+}
+
+// unname records that a name no longer refers to the file that it did.
+func (e *entry) unname(name string) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	delete(e.superseded, name)
+}
+
+// stat returns the entry's attributes, which may be cached.
+func (e *entry) stat(ctx context.Context) (node.FileInfo, error) {
+	if h := e.anyHandle(); h != nil {
+		return h.Stat(), nil
+	}
+	at, err := e.path("")
+	if err != nil {
+		return node.FileInfo{}, err
+	}
+	info, err := e.m.files.Stat(ctx, at)
+	if err == nil && typeOf(info.Kind) != e.Mode() {
+		err = errStale
+	}
+	return info, staleIfMissing(err)
+}
+
+func (e *entry) Getattr(kernel context.Context, _ fs.FileHandle, out *fuse.AttrOut) syscall.Errno {
 	ctx, done := e.m.request(kernel)
 	defer done()
-	info, err := e.m.files.Stat(ctx, e.path())
-	if err != nil {
-		return e.m.errno(err)
+	info, err := e.stat(ctx)
+	if err == nil {
+		e.fill(&out.Attr, info)
 	}
-	e.m.fill(&out.Attr, info)
-	return fs.OK
+	return e.m.errno(err)
 }
 
-// Setattr leaves the owner as it is.
+// Setattr ignores the owner and the access time.
 func (e *entry) Setattr(kernel context.Context, f fs.FileHandle, in *fuse.SetAttrIn, out *fuse.AttrOut) syscall.Errno {
 	ctx, done := e.m.request(kernel)
 	defer done()
-	h, _ := f.(*handle)
 	if size, ok := in.GetSize(); ok {
-		if err := e.truncate(ctx, h, int64(size)); err != nil {
+		if err := e.truncate(ctx, f, int64(size)); err != nil {
 			return e.m.errno(err)
 		}
 	}
 	var mode *iofs.FileMode
 	if bits, ok := in.GetMode(); ok {
-		m := iofs.FileMode(bits & 0o777)
-		mode = &m
+		mode = new(iofs.FileMode(bits & 0o777))
 	}
 	var modTime *time.Time
 	if at, ok := in.GetMTime(); ok {
 		modTime = &at
 	}
 	if mode != nil || modTime != nil {
-		var err error
-		if h != nil {
-			err = h.SetAttributes(ctx, mode, modTime)
-		} else {
-			err = e.m.files.SetAttributes(ctx, e.path(), mode, modTime)
-		}
-		if err != nil {
+		if err := e.setAttributes(ctx, mode, modTime); err != nil {
 			return e.m.errno(err)
 		}
 	}
 	return e.Getattr(kernel, f, out)
 }
 
-// truncate is for who has the file open, and for who has not.
-func (e *entry) truncate(ctx context.Context, h *handle, size int64) error {
-	if h != nil {
+// setAttributes prefers an open handle, which works after the entry has lost its name. The kernel
+// does not pass the handle of fchmod and futimens.
+func (e *entry) setAttributes(ctx context.Context, mode *iofs.FileMode, modTime *time.Time) error {
+	if h := e.anyHandle(); h != nil {
+		return h.SetAttributes(ctx, mode, modTime)
+	}
+	at, err := e.path("")
+	if err != nil {
+		return err
+	}
+	return e.m.files.SetAttributes(ctx, at, mode, modTime)
+}
+
+func (e *entry) truncate(ctx context.Context, f fs.FileHandle, size int64) error {
+	if h, ok := f.(*handle); ok {
 		return h.Truncate(ctx, size)
 	}
-	return e.m.files.Truncate(ctx, e.path(), size)
-}
-
-func (e *entry) Readdir(kernel context.Context) (fs.DirStream, syscall.Errno) {
-	ctx, done := e.m.request(kernel)
-	defer done()
-	all, err := e.m.files.List(ctx, e.path())
+	at, err := e.path("")
 	if err != nil {
-		return nil, e.m.errno(err)
+		return err
 	}
-	list := make([]fuse.DirEntry, len(all))
-	for i, info := range all {
-		list[i] = fuse.DirEntry{Name: path.Base(info.Path), Mode: typeOf(info.Kind)}
-		if is := e.GetChild(list[i].Name); is != nil {
-			list[i].Ino = is.StableAttr().Ino
-		}
-	}
-	return fs.NewListDirStream(list), fs.OK
-}
-
-// Fsync is that of files, and of folders: their names are in the tree as soon as they are made.
-func (e *entry) Fsync(_ context.Context, f fs.FileHandle, _ uint32) syscall.Errno {
-	if h, ok := f.(*handle); ok {
-		return e.m.errno(h.Sync(e.m.life))
-	}
-	return fs.OK
-}
-
-func (e *entry) Mkdir(kernel context.Context, name string, mode uint32, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
-	ctx, done := e.m.request(kernel)
-	defer done()
-	at := e.child(name)
-	if err := e.m.files.Mkdir(ctx, at, iofs.FileMode(mode&0o777)); err != nil {
-		return nil, e.m.errno(err)
-	}
-	info := node.FileInfo{Path: at, Kind: node.KindFolder, Mode: mode, ModTime: time.Now()}
-	return e.inode(kernel, name, info, out), fs.OK
-}
-
-func (e *entry) Symlink(kernel context.Context, target, name string, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
-	ctx, done := e.m.request(kernel)
-	defer done()
-	at := e.child(name)
-	if err := e.m.files.Symlink(ctx, target, at); err != nil {
-		return nil, e.m.errno(err)
-	}
-	info := node.FileInfo{Path: at, Kind: node.KindLink, Mode: 0o777, Target: target, ModTime: time.Now()}
-	return e.inode(kernel, name, info, out), fs.OK
+	return e.m.files.Truncate(ctx, at, size)
 }
 
 func (e *entry) Readlink(kernel context.Context) ([]byte, syscall.Errno) {
 	ctx, done := e.m.request(kernel)
 	defer done()
-	info, err := e.m.files.Stat(ctx, e.path())
-	switch {
-	case err != nil:
-		return nil, e.m.errno(err)
-	case info.Kind != node.KindLink:
-		return nil, syscall.EINVAL
-	}
-	return []byte(info.Target), fs.OK
+	info, err := e.stat(ctx)
+	return []byte(info.Target), e.m.errno(err)
 }
 
-// Link refuses hard links: a name is a file here.
-func (e *entry) Link(context.Context, fs.InodeEmbedder, string, *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
-	return nil, syscall.EPERM
-}
-
-// Extended attributes: the kernel does not ask again after this answer, and says ENOTSUP.
-// (Those that are read are refused by an option of the mount.)
+// Setxattr and Removexattr return ENOSYS, after which the kernel stops asking and reports ENOTSUP.
+// A mount option does the same for reading attributes.
 
 func (e *entry) Setxattr(context.Context, string, []byte, uint32) syscall.Errno {
 	return syscall.ENOSYS
@@ -226,34 +286,7 @@ func (e *entry) Setxattr(context.Context, string, []byte, uint32) syscall.Errno 
 
 func (e *entry) Removexattr(context.Context, string) syscall.Errno { return syscall.ENOSYS }
 
-func (e *entry) Unlink(kernel context.Context, name string) syscall.Errno {
-	return e.remove(kernel, name)
-}
-
-func (e *entry) Rmdir(kernel context.Context, name string) syscall.Errno {
-	return e.remove(kernel, name)
-}
-
-// remove is for both: the kernel knows which is which.
-func (e *entry) remove(kernel context.Context, name string) syscall.Errno {
-	ctx, done := e.m.request(kernel)
-	defer done()
-	return e.m.errno(e.m.files.Remove(ctx, e.child(name), false))
-}
-
-// Rename moves what has a name. A folder with much in it takes long, so that no time is
-// set for it.
-func (e *entry) Rename(_ context.Context, name string, to fs.InodeEmbedder, newName string, flags uint32) syscall.Errno {
-	parent, ok := to.(*entry)
-	if !ok || flags&^unix.RENAME_NOREPLACE != 0 {
-		return syscall.EINVAL
-	}
-	replace := flags&unix.RENAME_NOREPLACE == 0
-	return e.m.errno(e.m.files.Rename(e.m.life, e.child(name), parent.child(newName), replace))
-}
-
-// Statfs tells of the disk on which a file is kept while it is written: that of the mesh
-// has no size that one node knows.
+// Statfs describes the disk of the spool files, because no node knows the capacity of the mesh.
 func (e *entry) Statfs(_ context.Context, out *fuse.StatfsOut) syscall.Errno {
 	var st syscall.Statfs_t
 	if err := syscall.Statfs(e.m.files.Spool(), &st); err != nil {
@@ -263,3 +296,23 @@ func (e *entry) Statfs(_ context.Context, out *fuse.StatfsOut) syscall.Errno {
 	out.NameLen = treefs.MaxName
 	return fs.OK
 }
+
+// go-fuse discovers these methods by type assertion, so a wrong signature would go unnoticed.
+var _ interface {
+	fs.NodeLookuper
+	fs.NodeGetattrer
+	fs.NodeSetattrer
+	fs.NodeOpendirHandler
+	fs.NodeMkdirer
+	fs.NodeSymlinker
+	fs.NodeReadlinker
+	fs.NodeLinker
+	fs.NodeUnlinker
+	fs.NodeRmdirer
+	fs.NodeRenamer
+	fs.NodeStatfser
+	fs.NodeSetxattrer
+	fs.NodeRemovexattrer
+	fs.NodeOpener
+	fs.NodeCreater
+} = (*entry)(nil)

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -52,7 +53,7 @@ func Run(ctx context.Context, c Config) error {
 	life, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
 	m := &mounted{files: c.Files, life: life, log: c.Log, uid: uint32(os.Geteuid()), gid: uint32(os.Getegid()), since: time.Now()}
-	server, err := fs.Mount(dir, &entry{m: m}, m.options())
+	server, err := m.serve(dir)
 	if err != nil {
 		detach(dir, c.Log) // nothing, or what answers nobody
 		return fmt.Errorf("mounting on %s: %w", dir, err)
@@ -73,6 +74,17 @@ func Run(ctx context.Context, c Config) error {
 	return saved
 }
 
+// serve mounts the tree and starts answering the kernel's requests.
+func (m *mounted) serve(dir string) (*fuse.Server, error) {
+	o := m.options()
+	server, err := fuse.NewServer(rawFS{fs.NewNodeFS(&entry{m: m}, o)}, dir, &o.MountOptions)
+	if err != nil {
+		return nil, err
+	}
+	go server.Serve()
+	return server, server.WaitMount()
+}
+
 // mounted is one mount.
 type mounted struct {
 	files    *treefs.FS
@@ -80,6 +92,9 @@ type mounted struct {
 	log      *slog.Logger
 	uid, gid uint32
 	since    time.Time
+
+	generations atomic.Uint64 // tells apart the kernel inodes that share an inode number
+	retries     retries
 }
 
 func (m *mounted) options() *fs.Options {
@@ -94,6 +109,7 @@ func (m *mounted) options() *fs.Options {
 			MaxWrite:      maxTransfer,
 			MaxBackground: maxBackground,
 			DisableXAttrs: true,
+			EnableLocks:   true,
 			DirectMount:   os.Geteuid() == 0,
 			Logger:        log.New(logWriter{m.log}, "", 0),
 		},
