@@ -48,6 +48,7 @@ func serveFiles(ctx context.Context, c *local.Client, o *filesOptions, serve fun
 	if err := mustBeFolderOf(ctx, tree, o.files.Root); err != nil {
 		return err
 	}
+	o.files.Leases = c.Leases()
 	files, err := treefs.New(tree, o.files)
 	if err != nil {
 		return err
@@ -68,18 +69,16 @@ func newMount(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "mount DIR",
 		Short: "Show the shared tree as a folder of this machine",
-		Long: `Show the shared tree of the mesh as DIR, an empty folder, until Ctrl-C or until it is
-unmounted (umount DIR). Any program reads and writes files there, as on a disk.
+		Long: `Show the shared tree as DIR, an empty folder, until Ctrl-C or umount DIR.
 
-A file is written to this machine first, and put into the tree when it is closed: then
-others see it, and closing fails if it could not be put there. Programs that use this folder see
-it at once. What others change is seen here after a second or two. Copies on other machines
-follow within seconds: meshnode status says what lacks them, and fsync (sync FILE) waits for them.
+An open file is a snapshot. Other machines see a write after close, fsync or unlock, and
+fsync also waits for the copies. Concurrent saves keep both versions, one as NAME.conflict-*.
+While nodes are connected, O_EXCL, flock and fcntl locks hold across mounts. One mount at a
+time can lock a file, even for reading, and a mount that dies loses its locks after 20 s.
 
-Files belong to whoever mounts, and to nobody else: chown changes nothing. There are no
-hard links and no extended attributes. To move a folder moves each file in it.
-
-This needs Linux; an ordinary user needs fusermount3. Elsewhere, see: meshnode webdav`,
+Not supported: hard links, special files, extended attributes, fallocate, setuid, setgid and
+sticky bits, and paths over 1024 bytes. chown has no effect. Moving a folder is not atomic.
+This needs Linux, and fusermount3 unless you are root. Elsewhere, use: meshnode webdav`,
 		Example: `mkdir mesh && meshnode mount mesh
 meshnode mount /mnt/results --path /jobs/results --read-only`,
 		Args: exactly(1, "one folder"),

@@ -24,13 +24,15 @@ func newWebDAV(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "webdav",
 		Short: "Serve the shared tree to programs of this machine, as WebDAV",
-		Long: `Serve the shared tree of the mesh as WebDAV until Ctrl-C: the file managers of macOS,
-Windows and GNOME connect to it, and so do rclone and curl.
+		Long: `Serve the shared tree as WebDAV until Ctrl-C, for the file managers of macOS, Windows and
+GNOME, office programs, rclone and curl.
 
-There are no passwords. It is served on a loopback address only, but every user and every
-process of this machine can read and change the tree there; with --read-only, read it.
+There are no passwords. The server listens on loopback only, but every user of this machine
+can read the tree through it, and change it unless --read-only is set.
 
-Symbolic links of the tree are not shown: WebDAV has none.`,
+Locks bind only the clients of this server, not other servers or mounts; If-Match holds across
+connected nodes. Symbolic links are hidden, custom properties and partial uploads are refused,
+and moving a folder is not atomic. While the tree is unreachable, requests fail with 503.`,
 		Example: `meshnode webdav
 # then, in Finder: Go, Connect to Server, http://127.0.0.1:8081
 # in GNOME Files: Other Locations, dav://127.0.0.1:8081
