@@ -29,9 +29,10 @@ type entry struct {
 	fs.Inode
 	m *mounted
 
-	mu      sync.Mutex
-	handles []*handle // all show the same version
-	size    int64     // last size that the kernel was told
+	mu       sync.Mutex
+	handles  []*handle // all show the same version
+	lookedUp string    // path of the last lookup that returned this entry
+	size     int64     // last size that the kernel was told
 	// superseded holds the children that were replaced by a newer version while they were open.
 	// Later versions keep their inode number, which programs compare to detect a replaced file.
 	superseded map[string]*entry
@@ -59,6 +60,18 @@ func (e *entry) path(name string) (string, error) {
 		name = path.Join(own, name)
 	}
 	return "/" + name, nil
+}
+
+// lastPath is like path, but falls back on the path at which the kernel found the entry. A rename
+// can replace the entry between a lookup and the request that follows it.
+func (e *entry) lastPath() (string, error) {
+	at, err := e.path("")
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if err != nil && e.lookedUp != "" {
+		return e.lookedUp, nil
+	}
+	return at, err
 }
 
 // typeOf returns the file type bits of a mode.
@@ -132,6 +145,9 @@ func (e *entry) lookup(kernel context.Context, name string, stat statFunc, out *
 	}
 	child := e.childFor(kernel, name, typeOf(info.Kind))
 	child.fill(&out.Attr, info)
+	child.mu.Lock()
+	defer child.mu.Unlock()
+	child.lookedUp = at
 	return child.EmbeddedInode(), fs.OK
 }
 
@@ -200,7 +216,7 @@ func (e *entry) stat(ctx context.Context) (node.FileInfo, error) {
 	if h := e.anyHandle(); h != nil {
 		return h.Stat(), nil
 	}
-	at, err := e.path("")
+	at, err := e.lastPath()
 	if err != nil {
 		return node.FileInfo{}, err
 	}

@@ -18,16 +18,13 @@ import (
 	"github.com/meshnode/meshnode/node"
 )
 
-// openFlags are the flags that treefs implements. The kernel handles the others.
-const openFlags = os.O_RDONLY | os.O_WRONLY | os.O_RDWR | os.O_TRUNC
-
 // Open opens the current version of the file. If this inode cannot show that version, Open returns
-// ESTALE, and the kernel looks the path up again and retries once.
+// ESTALE, and the kernel looks the path up again and retries once. O_TRUNC arrives as a Setattr.
 func (e *entry) Open(kernel context.Context, flags uint32) (fs.FileHandle, uint32, syscall.Errno) {
 	ctx, done := e.m.request(kernel)
 	defer done()
 	retry := e.m.retries.take(kernel)
-	h, err := e.open(ctx, int(flags)&openFlags, retry)
+	h, err := e.open(ctx, int(flags)&syscall.O_ACCMODE, retry)
 	switch {
 	case errors.Is(err, errStale) && retry:
 		return nil, 0, syscall.ENOENT
@@ -45,6 +42,9 @@ func (e *entry) Open(kernel context.Context, flags uint32) (fs.FileHandle, uint3
 func (e *entry) open(ctx context.Context, flags int, retry bool) (*handle, error) {
 	var current *treefs.Handle
 	at, err := e.path("")
+	if retry {
+		at, err = e.lastPath()
+	}
 	if err == nil {
 		current, err = e.m.files.Open(ctx, at, flags, 0)
 	}
@@ -97,7 +97,7 @@ func (e *entry) detach(h *handle) {
 func (e *entry) Create(kernel context.Context, name string, flags, mode uint32, out *fuse.EntryOut) (*fs.Inode, fs.FileHandle, uint32, syscall.Errno) {
 	e.m.retries.take(kernel)
 	// Creating needs write access even if the caller only wants to read.
-	how := int(flags)&(openFlags|os.O_EXCL)&^os.O_WRONLY | os.O_RDWR | os.O_CREATE
+	how := int(flags)&(os.O_TRUNC|os.O_EXCL) | os.O_RDWR | os.O_CREATE
 	h := &handle{}
 	errno := e.change(kernel, name, func(ctx context.Context, at string) (err error) {
 		h.Handle, err = e.m.files.Open(ctx, at, how, iofs.FileMode(mode&0o777))

@@ -321,6 +321,36 @@ func TestAlternatingSaves(t *testing.T) {
 	wg.Wait()
 }
 
+// TestAtomicReplace checks that readers on both mounts always find one whole version of a file
+// that is replaced by renames.
+func TestAtomicReplace(t *testing.T) {
+	tree := treefstest.New()
+	dirs := []string{mounted(t, tree, treefs.Options{}), mounted(t, tree, treefs.Options{})}
+	version := func(b byte) []byte { return bytes.Repeat([]byte{b}, 1000+100*int(b)) }
+	replace := func(b byte) error {
+		temporary := filepath.Join(dirs[0], "tmp")
+		return errors.Join(os.WriteFile(temporary, version(b), 0o644), syscall.Rename(temporary, filepath.Join(dirs[0], "f")))
+	}
+	must(t, replace(0))
+	var done atomic.Bool
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	defer done.Store(true)
+	for _, dir := range slices.Repeat(dirs, 2) {
+		wg.Go(func() {
+			for !done.Load() {
+				if got, err := os.ReadFile(filepath.Join(dir, "f")); err != nil || len(got) == 0 || !bytes.Equal(got, version(got[0])) {
+					t.Errorf("read %d bytes that no version had, %v", len(got), err)
+					return
+				}
+			}
+		})
+	}
+	for i := range 500 {
+		must(t, replace(byte(i)))
+	}
+}
+
 func TestOutageIsAnIOError(t *testing.T) {
 	tree := treefstest.New()
 	dir := mounted(t, tree, treefs.Options{})
