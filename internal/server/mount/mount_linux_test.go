@@ -189,6 +189,8 @@ func errnos(t *testing.T, dir string) {
 		"long name":        {os.Mkdir(at(strings.Repeat("n", 256)), 0o755), syscall.ENAMETOOLONG},
 		"not UTF-8":        {os.Mkdir(at("\xff"), 0o755), syscall.EINVAL},
 		"hard link":        {os.Link(at("file"), at("other")), syscall.EPERM},
+		"FIFO":             {unix.Mkfifo(at("fifo"), 0o644), syscall.ENOTSUP},
+		"fallocate":        {unix.Fallocate(int(openFile(t, at("file"), os.O_RDWR).Fd()), 0, 0, 10), syscall.ENOTSUP},
 		"xattr":            {unix.Setxattr(at("file"), "user.x", nil, 0), syscall.ENOTSUP},
 		"no replacing":     {unix.Renameat2(unix.AT_FDCWD, at("file"), unix.AT_FDCWD, at("folder"), unix.RENAME_NOREPLACE), syscall.EEXIST},
 		"exchange":         {unix.Renameat2(unix.AT_FDCWD, at("file"), unix.AT_FDCWD, at("folder"), unix.RENAME_EXCHANGE), syscall.EINVAL},
