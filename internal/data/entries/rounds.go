@@ -272,7 +272,7 @@ func (e *Entries) conclude(m membership, shards []*outcome, stable bool) time.Du
 				f.wanted.Store(false)
 			}
 			delete(e.rounds.leaving, o.shard)
-		case len(o.peers) == 0:
+		case len(m.live) == 0:
 			if !o.idle {
 				next = min(next, roundRetry)
 			}

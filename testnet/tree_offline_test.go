@@ -1,0 +1,325 @@
+package testnet_test
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/testnet"
+)
+
+// offline is a simulated mesh for scenarios in which nodes work without each other.
+type offline struct {
+	*treeModel
+}
+
+func runOffline(t *testing.T, nodes int, scenario func(m offline)) {
+	t.Parallel()
+	cfg := testnet.Config{Nodes: nodes, Dir: t.TempDir(), Funcs: map[string]node.Func{"copy": copyFunc}}
+	simulate(t, cfg, func(t *testing.T, net *testnet.Net) {
+		m := offline{&treeModel{t: t, net: net, dir: cfg.Dir, nodes: make([]modelNode, nodes)}}
+		m.settle(m.all())
+		scenario(m)
+	})
+}
+
+func (m offline) tree(i int) *node.Tree { return m.net.Node(i).Tree() }
+
+func (m offline) put(i int, name, text string) {
+	m.t.Helper()
+	m.must(m.tree(i).Mkdir(m.t.Context(), filepath.Dir(name), 0o755, true))
+	_, err := m.tree(i).Write(m.t.Context(), node.FileInfo{Path: name}, strings.NewReader(text))
+	m.must(err)
+}
+
+// expect checks the files that every running node shows, each as "path=text", after it has collected
+// its garbage. A conflict file is shown as "original~=text".
+func (m offline) expect(want ...string) {
+	m.t.Helper()
+	for _, i := range m.net.Alive() {
+		m.collect(i)
+	}
+	for _, i := range m.net.Alive() {
+		var got []string
+		view, _ := m.list(i)
+		for _, info := range view.files {
+			var text strings.Builder
+			m.must(m.tree(i).Read(m.t.Context(), info, 0, -1, &text))
+			if original, ok := node.ConflictOf(info.Path); ok {
+				info.Path = original + "~"
+			}
+			got = append(got, info.Path+"="+text.String())
+		}
+		if slices.Sort(got); !slices.Equal(got, slices.Sorted(slices.Values(want))) {
+			m.failf("node %d shows %q, want %q", i, got, want)
+		}
+	}
+}
+
+// TestLoneNodeSeesEverything cuts one node of five off right after another has written.
+func TestLoneNodeSeesEverything(t *testing.T) {
+	runOffline(t, 5, func(m offline) {
+		t, ctx, laptop := m.t, m.t.Context(), m.net.Node(4)
+		var want []string
+		for i := range 20 {
+			m.put(0, fmt.Sprintf("/data/%02d/f", i), "x")
+			m.put(0, fmt.Sprintf("/junk/%02d/f", i), "x")
+			want = append(want, fmt.Sprintf("/moved/%02d/f=x", i))
+			_, err := m.net.Node(0).KV().Put(ctx, fmt.Sprint("k", i), []byte("v"))
+			m.must(err)
+		}
+		m.put(4, "/mine", "x") // the laptop has this content
+		time.Sleep(time.Second)
+		m.split([]int{0, 1, 2, 3}, []int{4})
+
+		if keys, err := laptop.KV().List(ctx, ""); err != nil || len(keys) != 20 {
+			t.Errorf("it lists %d keys, %v", len(keys), err)
+		}
+		if files, _, err := node.GlobTree(ctx, m.tree(4), "/data"); err != nil || len(files) != 20 {
+			t.Errorf("a job would read %d files, %v", len(files), err)
+		}
+		for i := range 20 {
+			info := node.FileInfo{Path: fmt.Sprintf("/data/%02d/f", i), New: true}
+			if _, err := m.tree(4).Write(ctx, info, strings.NewReader("other")); !errors.Is(err, fs.ErrExist) {
+				t.Errorf("creating the existing %s: %v", info.Path, err)
+			}
+		}
+		m.must(errors.Join(m.tree(4).Rename(ctx, "/data", "/moved"), m.tree(4).Remove(ctx, "/junk", true)))
+		m.net.Heal()
+		m.settle(m.all())
+		m.expect(append(want, "/mine=x")...)
+		if pins, err := m.net.Node(0).Pins(ctx, ""); err != nil || len(pins) != 21 {
+			t.Errorf("%d pins for 21 files, %v", len(pins), err)
+		}
+	})
+}
+
+// TestContentOutOfReach checks that a lone node names the files that it cannot read, and does not
+// begin a move that it cannot finish.
+func TestContentOutOfReach(t *testing.T) {
+	runOffline(t, 2, func(m offline) {
+		t, ctx := m.t, m.t.Context()
+		m.put(0, "/d/near", "near")
+		for i := 0; ; i++ { // until the only copy is on the other node
+			info, err := m.tree(0).Write(ctx, node.FileInfo{Path: "/d/far", Copies: 1}, strings.NewReader(fmt.Sprint(i)))
+			m.must(err)
+			if !slices.Contains(m.net.Node(0).Holders(ctx, info.CID), m.net.Node(1).ID()) || i == 100 {
+				break
+			}
+		}
+		m.runOnly([]int{1})
+		local := filepath.Join(t.TempDir(), "d")
+		if done, err := m.tree(1).Get(ctx, "/d", local, false, nil); !errors.Is(err, node.ErrNotFound) || !strings.Contains(err.Error(), "/d/far") || done.Files != 1 {
+			t.Errorf("Get returned %+v, %v", done, err)
+		}
+		if err := m.tree(1).Rename(ctx, "/d", "/e"); !errors.Is(err, node.ErrNotFound) {
+			t.Errorf("Rename returned %v", err)
+		}
+		if got := paths(t, ctx, m.tree(1), "/"); got != "/ /d /d/far /d/near" {
+			t.Errorf("the tree is %s", got)
+		}
+	})
+}
+
+// TestPartialViewIsAnError cuts one node off from a region that is too large for it to hold all names.
+func TestPartialViewIsAnError(t *testing.T) {
+	const nodes = 18
+	runOffline(t, nodes, func(m offline) {
+		t, ctx := m.t, m.t.Context()
+		var want []string
+		for i := range 12 {
+			m.put(0, fmt.Sprintf("/d%d/f", i), "x")
+			want = append(want, fmt.Sprintf("/d%d/f=x", i))
+		}
+		time.Sleep(time.Minute) // nodes drop the buckets that they held while the region was small
+		m.split(m.others(0), []int{0})
+		var wg sync.WaitGroup
+		errs := make([]error, len(want)+2)
+		for i := range want {
+			wg.Go(func() { _, errs[i] = m.tree(0).Stat(ctx, fmt.Sprintf("/d%d/f", i)) })
+		}
+		wg.Go(func() { _, errs[len(want)] = m.net.Node(0).KV().List(ctx, "") })
+		wg.Go(func() {
+			_, errs[len(want)+1] = m.net.Node(0).Submit(ctx, node.JobSpec{Map: function("copy"), Inputs: []string{"mesh:/"}}, nil)
+		})
+		wg.Wait()
+		for i, err := range errs {
+			if refused := errors.Is(err, node.ErrUnreachable) && strings.Contains(err.Error(), "node-"); !refused && (err != nil || i >= len(want)) {
+				t.Errorf("operation %d returned %v, want the answer or the names of offline nodes", i, err)
+			}
+		}
+		m.net.Heal()
+		m.settle(m.all())
+		m.expect(want...)
+	})
+}
+
+// TestEditsSurviveTheirFolder edits inside folders that the other node renames, removes or replaces.
+func TestEditsSurviveTheirFolder(t *testing.T) {
+	runOffline(t, 2, func(m offline) {
+		ctx := m.t.Context()
+		for _, name := range []string{"/draft/plan", "/gone/sub/old", "/kind/old"} {
+			m.put(0, name, "old")
+		}
+		m.runOnly([]int{0})
+		m.put(0, "/draft/new", "new")
+		m.put(0, "/draft/plan", "edited")
+		m.put(0, "/gone/sub/new", "deep")
+		m.put(0, "/kind/new", "inside")
+		m.runOnly([]int{1})
+		m.must(errors.Join(m.tree(1).Rename(ctx, "/draft", "/final"), m.tree(1).Remove(ctx, "/gone", true), m.tree(1).Remove(ctx, "/kind", true)))
+		m.put(1, "/kind", "a file now")
+		m.runOnly(m.all())
+		m.expect("/draft/new=new", "/draft/plan=edited", "/final/plan=old", "/gone/sub/new=deep", "/kind/new=inside", "/kind~=a file now")
+	})
+}
+
+// TestConflictSurvivesARestart stops the node with the losing version right after it has rejoined.
+func TestConflictSurvivesARestart(t *testing.T) {
+	runOffline(t, 2, func(m offline) {
+		m.put(0, "/notes", "old")
+		m.runOnly([]int{0})
+		m.put(0, "/notes", "laptop")
+		m.runOnly([]int{1})
+		m.put(1, "/notes", "desk")
+		m.must(m.net.Restart(m.t.Context(), 0, testnet.KeepDisk))
+		time.Sleep(3 * time.Second)
+		m.net.Kill(0)
+		m.runOnly(m.all())
+		m.expect("/notes=desk", "/notes~=laptop")
+
+		view, _ := m.list(0)
+		m.must(m.tree(0).Rename(m.t.Context(), view.files[1].Path, "/notes"))
+		m.expect("/notes=laptop")
+	})
+}
+
+func TestRestoredNodeErasesNothing(t *testing.T) {
+	runOffline(t, 2, func(m offline) {
+		home, backup := filepath.Join(m.dir, "node-00"), m.t.TempDir()
+		m.put(0, "/notes", "first")
+		m.put(0, "/deleted", "deleted")
+		m.runOnly(nil)
+		m.must(os.CopyFS(backup, os.DirFS(home)))
+		m.runOnly(m.all())
+		m.put(0, "/notes", "second")
+		m.must(m.tree(0).Remove(m.t.Context(), "/deleted", false))
+		m.runOnly(nil)
+		m.must(errors.Join(os.RemoveAll(home), os.CopyFS(home, os.DirFS(backup))))
+		m.runOnly([]int{0})
+		m.put(0, "/notes", "after the restore")
+		m.runOnly(m.all())
+		m.expect("/notes=after the restore", "/notes~=second")
+	})
+}
+
+// TestFileIsGoneOrWhole removes files on one node, while the other later changes the attributes of
+// one and saves the other again with the same content.
+func TestFileIsGoneOrWhole(t *testing.T) {
+	runOffline(t, 2, func(m offline) {
+		ctx, mode := m.t.Context(), fs.FileMode(0o600)
+		m.put(0, "/chmod", "one")
+		m.put(0, "/saved", "two")
+		m.runOnly([]int{1})
+		m.put(1, "/saved", "two")
+		m.runOnly([]int{0})
+		m.must(errors.Join(m.tree(0).Remove(ctx, "/chmod", false), m.tree(0).Remove(ctx, "/saved", false)))
+		m.expect()
+		m.runOnly([]int{1})
+		m.must(m.tree(1).SetAttributes(ctx, "/chmod", &mode, nil))
+		m.runOnly(m.all())
+		m.expect("/saved=two")
+	})
+}
+
+// TestContendedSaves has connected nodes write the same names at once. Plain overwrites must leave no
+// conflict file, exactly one conditional create must win, and stale saves must all be kept.
+func TestContendedSaves(t *testing.T) {
+	runOffline(t, 5, func(m offline) {
+		t, ctx := m.t, m.t.Context()
+		for i := range m.nodes { // uneven links make rounds of Paxos overlap in many ways
+			for j := range i {
+				m.net.SlowLink(i, j, testnet.Link{Latency: time.Duration(1+(3*i+7*j)%9) * time.Millisecond, Jitter: 4 * time.Millisecond})
+			}
+		}
+		const rounds = 6
+		var mu sync.Mutex
+		want := map[string]string{"/plain": "/plain=last"}
+		var wg sync.WaitGroup
+		for i := range m.nodes {
+			wg.Go(func() {
+				for round := range rounds {
+					text, once := fmt.Sprint(i, ".", round), fmt.Sprint("/once", round)
+					write := func(name string, base *node.Base) error {
+						_, err := m.tree(i).WriteHere(ctx, node.FileInfo{Path: name, Base: base}, strings.NewReader(text))
+						return err
+					}
+					won := write(once, &node.Base{Strict: true})
+					if err := errors.Join(write("/plain", nil), write("/stale", &node.Base{})); err != nil || won != nil && !errors.Is(won, node.ErrChanged) {
+						t.Errorf("node %d: %v, %v", i, won, err)
+					}
+					mu.Lock()
+					if want[text] = "/stale~=" + text; won == nil {
+						want[once+text] = once + "=" + text
+					}
+					mu.Unlock()
+				}
+			})
+		}
+		wg.Wait()
+		m.put(0, "/plain", "last")
+		_, err := m.tree(0).Write(ctx, node.FileInfo{Path: "/stale", Base: &node.Base{}}, strings.NewReader("last"))
+		m.must(err)
+		m.settle(m.all())
+		if got := len(want) - 1 - rounds*len(m.nodes); got != rounds {
+			t.Errorf("%d conditional creates of %d names succeeded", got, rounds)
+		}
+		m.expect(append(slices.Collect(maps.Values(want)), "/stale=last")...)
+	})
+}
+
+func TestFolderTimes(t *testing.T) {
+	runOffline(t, 2, func(m offline) {
+		t, ctx := m.t, m.t.Context()
+		timeOf := func(name string) time.Time {
+			info, err := m.tree(1).Stat(ctx, name)
+			m.must(err)
+			return info.ModTime
+		}
+		m.put(0, "/d/sub/f", "x")
+		for _, c := range []struct {
+			what, folder string
+			change       func() error
+		}{
+			{"creating", "/d", func() error { return m.tree(0).Symlink(ctx, "x", "/d/l") }},
+			{"moving out", "/d", func() error { return m.tree(0).Rename(ctx, "/d/l", "/l") }},
+			{"removing", "/", func() error { return m.tree(0).Remove(ctx, "/l", false) }},
+		} {
+			before := timeOf(c.folder)
+			time.Sleep(time.Second)
+			if m.must(c.change()); !timeOf(c.folder).After(before) {
+				t.Errorf("%s a name left the time of %s at %v", c.what, c.folder, before)
+			}
+		}
+		exact := time.Date(2020, 6, 1, 1, 2, 3, 123456789, time.UTC)
+		names := []string{"", "/sub", "/sub/f"}
+		for _, name := range names {
+			m.must(m.tree(0).SetAttributes(ctx, "/d"+name, nil, &exact))
+		}
+		m.must(m.tree(0).Rename(ctx, "/d", "/e"))
+		for _, name := range names {
+			if got := timeOf("/e" + name); !got.Equal(exact) {
+				t.Errorf("after a move, /e%s has the time %v, want %v", name, got, exact)
+			}
+		}
+	})
+}
