@@ -76,6 +76,9 @@ type Policy struct {
 	// programs whose output depends on nothing else (see Strict). They are not told which
 	// job and task they run for. ReusedTasks counts what was reused.
 	Memo bool `cbor:"memo,omitempty" json:"memo,omitempty"`
+	// Speculate allows backup runs of slow shell commands ("meshnode each"), which have none by
+	// default. Other programs may always have backup runs, unless Once is set.
+	Speculate bool `cbor:"speculate,omitempty" json:"speculate,omitempty"`
 }
 
 // ReusedTasks is the counter of tasks that gave what an earlier job had computed.

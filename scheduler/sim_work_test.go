@@ -106,7 +106,9 @@ func (n *simNode) run(e Start) time.Duration {
 	n.lifeBegins()
 	n.running[e.Task] = true
 	took := time.Duration(float64(s.upTo(s.taskTime)+time.Millisecond) * n.speed)
-	if s.stuck > 0 && s.rng.IntN(4) == 0 {
+	// A backup run needs a finished task to compare with, so a program's first task always ends.
+	rescuable := e.Task.Index > 0 || s.m.Stages[e.Task.Stage].Kind == protocol.ConcatStage
+	if s.stuck > 0 && s.rng.IntN(4) == 0 && rescuable {
 		s.stuck--
 		took = 24 * time.Hour // unless somebody else does it, and this node is told
 	}

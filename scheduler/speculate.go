@@ -12,26 +12,26 @@ import (
 )
 
 const (
-	// speculateEvery is how often a steward looks for stragglers.
+	// speculateEvery is how often a coordinator looks for stragglers.
 	speculateEvery = 250 * time.Millisecond
-	// speculateShare is the share of a stage's tasks that may run twice at
-	// once because they are slow; one at least.
+	// speculateShare is the share of a stage's tasks that may have a backup run at one time.
+	// One backup run is always allowed.
 	speculateShare = 0.05
-	// fewLeft is how many tasks of a stage are its end, at which idle slots run
-	// again whatever is not short.
+	// fewLeft is the number of remaining tasks below which a stage is in its tail, where idle
+	// slots back up any task that is slower than most.
 	fewLeft = 10
-	// enoughSamples is how many tasks of a stage must be done before their
-	// durations say what is slow.
+	// enoughSamples is the number of finished tasks needed to detect a straggler before the tail.
 	enoughSamples = 20
-	// patience is for how long a task at the end of a stage runs alone, at
-	// least, and unknownPatience where no task of the stage is done yet.
-	patience        = time.Second
-	unknownPatience = 10 * time.Second
+	// minSoloTime is the minimum time that a task in the tail runs without a backup.
+	minSoloTime = time.Second
+	// concatStall is the time after which a concat task counts as stalled. Such a task only links
+	// results, so its duration does not depend on the user's program or data.
+	concatStall = 10 * time.Second
 )
 
-// speculate offers tasks that run for too long to a second node, once nothing
-// of the stage is left to offer (Dean and Ghemawat's backup tasks, 2004): the
-// node may be slow, or stuck and still alive.
+// speculate offers stragglers to a second node once no other task is left to offer (the backup
+// tasks of Dean and Ghemawat, 2004). It covers workers that are slow but still send heartbeats. A
+// worker that stops sending them loses its claims instead; see expire.
 func (s *Steward) speculate(now time.Time) []Effect {
 	if now.Sub(s.speculated) < speculateEvery || len(s.offers) > 0 {
 		return nil
@@ -60,12 +60,12 @@ func (s *Steward) speculate(now time.Time) []Effect {
 	return out
 }
 
-// giveUpOn stops waiting for the first of two nodes that both run a task for far
-// too long: both may be stuck, and a third is to be asked.
+// giveUpOn abandons a task's first run when its backup is also far too slow. Both may be stuck, and
+// this makes room for another backup.
 func (s *Steward) giveUpOn(now time.Time) {
 	for _, k := range sortedKeys(s.second.of) {
 		c := s.second.of[k]
-		if c.running && now.Sub(c.began) >= 2*s.tooLong(k.Stage, true) {
+		if limit, known := s.tooLong(k.Stage, true); known && c.running && now.Sub(c.began) >= 2*limit {
 			c.from = append(first(maxHolders, s.claims.of[k].from), s.claims.of[k].by)
 			s.claims.set(k, c)
 			s.second.drop(k)
@@ -73,8 +73,7 @@ func (s *Steward) giveUpOn(now time.Time) {
 	}
 }
 
-// stragglers are the running tasks that are too slow and run only once,
-// slowest first, as many as the budget allows.
+// stragglers returns the slow tasks that have no backup run yet, slowest first, up to the budget.
 func (s *Steward) stragglers(now time.Time) []protocol.Key {
 	left, twice := map[int]int{}, map[int]int{}
 	for k := range s.claims.of {
@@ -88,11 +87,11 @@ func (s *Steward) stragglers(now time.Time) []protocol.Key {
 	for _, k := range sortedKeys(s.claims.of) {
 		c := s.claims.of[k]
 		_, second := s.second.of[k]
-		if !c.running || second || isOnce(s.plan.Manifest, k.Stage) || s.plan.isDone(k) || !s.plan.ready(k) {
+		if !c.running || second || !allowsBackups(s.plan.Manifest, k.Stage) || s.plan.isDone(k) || !s.plan.ready(k) {
 			continue
 		}
 		end := left[k.Stage] < fewLeft && idle
-		if now.Sub(c.began) >= s.tooLong(k.Stage, end) {
+		if limit, known := s.tooLong(k.Stage, end); known && now.Sub(c.began) >= limit {
 			out = append(out, k)
 		}
 	}
@@ -107,20 +106,28 @@ func (s *Steward) stragglers(now time.Time) []protocol.Key {
 	})
 }
 
-// tooLong is from when on a task of a stage is slow; end says that few are
-// left and there are nodes with nothing to do.
-func (s *Steward) tooLong(stage int, end bool) time.Duration {
+// allowsBackups reports whether a stage's tasks may have backup runs. Shell commands often have
+// side effects and differ widely in duration, so their job must opt in.
+func allowsBackups(m *protocol.Manifest, stage int) bool {
+	commands := slices.ContainsFunc(m.Stages[stage].Steps, func(p protocol.Program) bool { return p.Errands })
+	return !isOnce(m, stage) && (!commands || m.Policy.Speculate)
+}
+
+// tooLong returns the run time after which a task of the stage is a straggler. The argument tail
+// means that few tasks are left and a slot is idle. If no task has finished to compare with,
+// known is false and no task is a straggler.
+func (s *Steward) tooLong(stage int, tail bool) (limit time.Duration, known bool) {
 	took := &s.took[stage]
 	slow := max(2*took.quantile(0.95), 3*took.quantile(0.5))
 	switch {
-	case end && took.n == 0:
-		return unknownPatience
-	case end:
-		return max(patience, min(slow, 3*took.quantile(0.5)/2))
+	case took.n == 0:
+		return concatStall, tail && s.plan.Manifest.Stages[stage].Kind == protocol.ConcatStage
+	case tail:
+		return max(minSoloTime, min(slow, 3*took.quantile(0.5)/2)), true
 	case took.n < enoughSamples:
-		return protocol.MaxEstimate
+		return protocol.MaxEstimate, true
 	}
-	return slow
+	return slow, true
 }
 
 // idleSlot reports whether some node has a slot free, by what is known here and

@@ -40,7 +40,7 @@ type eachOptions struct {
 	require                        requirement
 	priority                       int
 	expire                         period
-	once, detach                   bool
+	once, speculate, detach        bool
 	records                        bool // -N was given
 }
 
@@ -142,6 +142,7 @@ func (o *eachOptions) flags(cmd *cobra.Command) {
 	f.Var(&o.timeout, "timeout", "a command that runs longer is ended, and has failed: seconds, or like 90s, 5m")
 	f.Var(&o.delay, "delay", "wait at least so long between two beginnings: seconds, or like 200ms")
 	f.BoolVar(&o.once, "once", false, "begin each command at most once, also when nodes are lost")
+	f.BoolVar(&o.speculate, "speculate", false, "start a backup run of a command that is much slower than the others")
 	f.BoolVar(&o.transfer, "transfer", false, "bring all arguments, which are files or folders, to where the command runs; =false brings none (files are brought)")
 	f.StringArrayVar(&o.transferFiles, "transferfile", nil, "file to bring to where the command runs, like {1}; may be repeated")
 	f.StringArrayVar(&o.returns, "return", nil, "file that the command makes and that is brought back, like {.}.out; may be repeated")
@@ -244,6 +245,8 @@ func (o *eachOptions) check(f *pflag.FlagSet) error {
 		return hinted(errors.New("--detach waits for no output that --results could take"), "collect it, a file for each command, with: meshnode job result JOB --parts --out DIR")
 	case o.detach && (o.progress || o.eta || o.bar):
 		return hinted(errors.New("--detach returns before there is progress to show"), "see it with: meshnode job wait JOB")
+	case o.once && o.speculate:
+		return errors.New("--once and --speculate cannot be combined: a backup run starts a command again")
 	case o.once && o.retries > 1:
 		return errors.New("--once and --retries contradict each other: what began must not begin again")
 	case o.workdir != "" && !strings.HasPrefix(o.workdir, "/"):

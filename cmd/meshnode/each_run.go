@@ -296,7 +296,7 @@ func (r *eachRun) submit(ctx context.Context, jobs []*eachJob) (protocol.CID, er
 		}},
 		Files: r.files, Env: r.plan.env, Memory: int64(o.memory), Output: math.MaxInt64,
 		Timeout: run, Expire: time.Duration(o.expire), Require: protocol.Require(o.require),
-		Policy: protocol.Policy{Priority: o.priority, AtOnce: r.plan.atOnce, Delay: time.Duration(o.delay), Once: o.once},
+		Policy: protocol.Policy{Priority: o.priority, AtOnce: r.plan.atOnce, Delay: time.Duration(o.delay), Once: o.once, Speculate: o.speculate},
 	}
 	if o.priority != 0 {
 		spec.Policy.Queue = protocol.ByPriority
