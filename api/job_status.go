@@ -49,6 +49,9 @@ type JobStatus struct {
 	// Commands reports that the tasks run commands of "meshnode each". Each command produces a
 	// report with its output, its exit status and its files.
 	Commands bool `json:"commands"`
+	// CommandsDone counts the commands that have ended, including failed ones. Parts is the number
+	// of commands; Total also counts the tasks that concatenate their reports.
+	CommandsDone int `json:"commands_done"`
 	// CommandsFailed counts the commands that have failed so far. A failed command does not fail
 	// its task.
 	CommandsFailed int `json:"commands_failed"`

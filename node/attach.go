@@ -82,6 +82,10 @@ func jobStatus(s protocol.JobState) JobStatus {
 		Submitter: s.Submitter, Copies: s.Copies, InputBytes: s.Bytes, BytesDone: s.BytesDone, Parts: s.Parts, Waiting: s.Waiting,
 		Policy: s.Policy.WithDefaults(), Shards: 1, Ambiguous: s.Ambiguous, Distrusted: s.Distrusted,
 		CopiesWanted: s.Wanted, Mode: s.Mode, Require: s.Require, Region: s.Region, Commands: s.Errands, CommandsFailed: s.Unwell,
+		CommandsDone: s.CommandsDone,
+	}
+	if s.Errands && s.CommandsDone == 0 { // coordinators of earlier releases do not report it
+		out.CommandsDone = min(s.Done, s.Parts)
 	}
 	if !s.Started.IsZero() {
 		out.Started = &s.Started

@@ -41,6 +41,8 @@ type StageShare struct {
 	Failed int                `json:"failed"`  // of these runs
 	Took   time.Duration      `json:"took_ns"` // of all of these runs together
 	Reused int                `json:"reused"`  // of these runs, that gave what an earlier job had computed
+	// CommandsFailed counts failed commands of "meshnode each". Their runs do not count as failed.
+	CommandsFailed int `json:"commands_failed,omitempty"`
 }
 
 // WorkerShare is what one node did for a job.
@@ -52,6 +54,8 @@ type WorkerShare struct {
 	// Read is how many bytes those that gave a result have read, of inputs and of other stages.
 	// Only jobs that shuffle count them.
 	Read int64 `json:"read_bytes"`
+	// CommandsFailed counts failed commands of "meshnode each". Their runs do not count as failed.
+	CommandsFailed int `json:"commands_failed,omitempty"`
 }
 
 // RunShare is one run of a task.
@@ -60,6 +64,8 @@ type RunShare struct {
 	Took   time.Duration `json:"took_ns"`
 	Failed string        `json:"failed"` // why, if it did
 	Reused bool          `json:"reused"` // nothing ran: it gave what an earlier job had computed
+	// CommandsFailed counts the run's failed commands in a job of "meshnode each".
+	CommandsFailed int `json:"commands_failed,omitempty"`
 }
 
 // StoryEvent is something that a steward remembers. Which fields say something
@@ -75,6 +81,8 @@ type StoryEvent struct {
 	Text  string             `json:"text,omitempty"`
 	Times int                `json:"times,omitempty"` // how often it happened, when more than once
 	By    peer.ID            `json:"told_by,omitempty"`
+	// CommandsFailed counts the failed commands of a task that is done.
+	CommandsFailed int `json:"commands_failed,omitempty"`
 }
 
 // NowState is what keeps a task, or a job, at the moment.

@@ -72,7 +72,7 @@ func isPeerID(id peer.ID) bool {
 }
 
 func storyEvent(by peer.ID, e protocol.Event) StoryEvent {
-	out := StoryEvent{At: e.At.UTC(), Kind: e.Kind, Peer: e.Peer, Peers: e.Peers, Took: e.Took, Room: e.Room, Text: e.Text, Times: e.Times, By: by}
+	out := StoryEvent{At: e.At.UTC(), Kind: e.Kind, Peer: e.Peer, Peers: e.Peers, Took: e.Took, Room: e.Room, Text: e.Text, Times: e.Times, By: by, CommandsFailed: e.CommandsFailed}
 	for _, k := range e.Tasks {
 		out.Tasks = append(out.Tasks, k.String())
 	}
@@ -184,6 +184,10 @@ func shares(m *protocol.Manifest, runs []protocol.TaskRun) ([]StageShare, []Work
 			s.Failed, w.Failed = s.Failed+1, w.Failed+1
 		} else {
 			w.Runs++
+			if r.Counts {
+				failed := protocol.CountedFailed(r.Counters)
+				s.CommandsFailed, w.CommandsFailed = s.CommandsFailed+failed, w.CommandsFailed+failed
+			}
 			if !done[r.Task] {
 				done[r.Task], s.Done = true, s.Done+1
 			}
@@ -205,7 +209,7 @@ func runsOf(task protocol.Key, runs []protocol.TaskRun) []RunShare {
 	out := []RunShare{}
 	for _, r := range runs {
 		if r.Task == task && isPeerID(r.Worker) {
-			out = append(out, RunShare{Peer: r.Worker, Took: r.Took, Failed: r.Failed, Reused: protocol.IsReused(r.Counters)})
+			out = append(out, RunShare{Peer: r.Worker, Took: r.Took, Failed: r.Failed, Reused: protocol.IsReused(r.Counters), CommandsFailed: protocol.CountedFailed(r.Counters)})
 		}
 	}
 	return out

@@ -8,7 +8,7 @@ import (
 
 func (s *JobState) bounded() bool {
 	return s.State.known() && len(s.Name) <= MaxName && len(s.Error) <= MaxText && len(s.Waiting) <= MaxText && s.Policy.check() == nil &&
-		noneNegative(s.Total, s.Done, s.Running, s.Queued, s.Executions, s.Parts) && s.Bytes >= 0 && s.BytesDone >= 0 &&
+		noneNegative(s.Total, s.Done, s.Running, s.Queued, s.Executions, s.Parts, s.CommandsDone) && s.Bytes >= 0 && s.BytesDone >= 0 &&
 		timeBounded(s.Started) && timeBounded(s.Finished) && timeBounded(s.RunUntil) &&
 		s.Copies >= 0 && s.Copies <= MaxCopies && s.Wanted >= 0 && s.Wanted <= MaxCopies && len(s.Mode) <= MaxName && s.Require.check() == nil &&
 		len(s.Region) <= MaxRegion && len(s.Stewards) <= MaxSources && allNamed(s.Stewards) && len(s.Distrusted) <= MaxSources && allNamed(s.Distrusted) && countsBounded(s.Workers)
@@ -27,7 +27,7 @@ func (r *TaskRun) bounded() bool {
 
 func (e *Event) bounded() bool {
 	return len(e.Kind) <= MaxName && timeBounded(e.At) && keysBounded(e.Tasks) && len(e.Peers) <= MaxSources && allNamed(e.Peers) && e.Took >= 0 &&
-		noneNegative(e.Room, e.Times) && len(e.Text) <= MaxText
+		noneNegative(e.Room, e.Times, e.CommandsFailed) && len(e.Text) <= MaxText
 }
 
 func noneNegative(counts ...int) bool { return slices.Min(counts) >= 0 }

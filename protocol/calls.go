@@ -298,6 +298,8 @@ type Event struct {
 	Room  int           `cbor:"7,keyasint,omitempty"`
 	Text  string        `cbor:"8,keyasint,omitempty"`
 	Times int           `cbor:"9,keyasint,omitempty"` // how often in a row, when more than once
+	// CommandsFailed counts the failed shell commands of a task that is done.
+	CommandsFailed int `cbor:"10,keyasint,omitempty"`
 }
 
 // Now is what keeps a task, or a job, at the moment.
@@ -398,6 +400,8 @@ type JobState struct {
 	Region     string          `cbor:"29,keyasint"`           // whose members look after it
 	Errands    bool            `cbor:"30,keyasint,omitempty"` // its result are reports (see internal/exec/errand)
 	Unwell     int             `cbor:"31,keyasint,omitempty"` // commands that failed, of such a job
+	// CommandsDone counts the commands of such a job that have ended, including failed ones.
+	CommandsDone int `cbor:"32,keyasint,omitempty"`
 }
 
 // TaskRun is one run of a task, for its log.

@@ -17,6 +17,9 @@ func (p *Plan) State() protocol.JobState {
 	}
 	data := &p.Manifest.Stages[DataStage(p.Manifest)]
 	st.Parts, st.Errands = data.Tasks, len(data.Steps) > 0 && data.Steps[len(data.Steps)-1].Errands
+	if st.Errands {
+		st.CommandsDone = p.done[DataStage(p.Manifest)]
+	}
 	st.Policy, st.RunUntil = p.Manifest.Policy.WithDefaults(), p.Manifest.RunUntil
 	st.Ambiguous, st.Distrusted = p.ambiguous, p.Distrusted()
 	st.Workers, st.Executions, st.Unwell = p.Ledger.workers(), p.Ledger.executions(), p.Ledger.unwell

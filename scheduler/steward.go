@@ -255,7 +255,7 @@ func (s *Steward) Received(now time.Time, r *protocol.Receipt) []Effect {
 			claims.drop(r.Task)
 		}
 	}
-	s.story.note(now, protocol.Event{Kind: protocol.EventDone, Tasks: []protocol.Key{r.Task}, Peer: r.Worker, Took: r.Took})
+	s.story.note(now, protocol.Event{Kind: protocol.EventDone, Tasks: []protocol.Key{r.Task}, Peer: r.Worker, Took: r.Took, CommandsFailed: protocol.CountedFailed(r.Counters)})
 	s.took[r.Task.Stage].add(r.Took)
 	delete(s.resting, r.Worker)
 	delete(s.dropped, r.Worker)

@@ -93,6 +93,9 @@ func (s *Steward) Now(now time.Time, task *protocol.Key) protocol.Now {
 	case st.Waiting != "":
 		return protocol.Now{State: "waiting", Text: st.Waiting}
 	}
+	if st.Errands {
+		return protocol.Now{State: string(st.State), Text: fmt.Sprintf("%d of %d commands done, %d running, %d queued", st.CommandsDone, st.Parts, st.Running, st.Queued)}
+	}
 	return protocol.Now{State: string(st.State), Text: fmt.Sprintf("%d of %d tasks done, %d run and %d wait on nodes", st.Done, st.Total, st.Running, st.Queued)}
 }
 

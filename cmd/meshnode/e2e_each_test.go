@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -142,7 +143,22 @@ func eachIsCollected(t *testing.T, a, b *process) {
 		t.Fatalf("status %d: %s", status, errout)
 	}
 	job = strings.TrimSpace(job)
-	b.must("job", "wait", job)
+	if !strings.Contains(errout, "expires in 24h") {
+		t.Errorf("--detach does not mention the expiry: %q", errout)
+	}
+	if _, errout, status := b.run("job", "wait", job); status != 1 || !strings.Contains(errout, "1 of 3 commands failed") {
+		t.Errorf("job wait: status %d: %s", status, errout)
+	}
+	for _, c := range []struct{ args, want string }{
+		{"ls --limit 1", `final \(1 command failed\) +3/3 `},
+		{"status " + job, `(?s)state +final \(1 command failed\).*3 of 3 done, 1 failed`},
+		{"explain " + job, `(?s)\(1 command failed\): 3 of 3 commands done.*0 each +3 +3 +3 +1\n`},
+		{"explain " + job + " each/1", `Now: done .*the command failed on `},
+	} {
+		if out := b.must(strings.Fields("job " + c.args)...); !regexp.MustCompile(c.want).MatchString(out) {
+			t.Errorf("job %s does not match %q:\n%s", c.args, c.want, out)
+		}
+	}
 	out, errout, status := b.run("job", "result", job)
 	if out != "0\tout 0\n3\tout 3\n0\tout 0\n" || status != 1 || !strings.Contains(errout, "1 of 3 commands failed; the first: 2 (exit status 3)") {
 		t.Errorf("collected: status %d, %q and %q", status, out, errout)

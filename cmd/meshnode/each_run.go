@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -67,6 +68,9 @@ func (r *eachRun) detach(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	expiry := time.Now().Add(r.plan.o.lifetime())
+	fmt.Fprintf(r.errout, "meshnode: note: the job expires in %s, at %s, unless it has finished; --expire sets this limit\n",
+		r.plan.o.lifetime(), formatTime(&expiry))
 	_, err = fmt.Fprintln(r.out, job)
 	return err
 }
@@ -264,6 +268,11 @@ func (r *eachRun) cancel(ctx context.Context, job protocol.CID) error {
 	return nil
 }
 
+// lifetime returns the time after which an unfinished job fails.
+func (o *eachOptions) lifetime() time.Duration {
+	return cmp.Or(time.Duration(o.expire), protocol.RunFor)
+}
+
 // maxTitle bounds what people see of a command.
 const maxTitle = 200
 
@@ -284,10 +293,6 @@ func (r *eachRun) submit(ctx context.Context, jobs []*eachJob) (protocol.CID, er
 	for i, j := range jobs {
 		pieces[i] = r.baggage.pieces[j]
 	}
-	run := time.Duration(o.expire)
-	if run == 0 {
-		run = protocol.RunFor
-	}
 	spec := node.JobSpec{
 		Name: protocol.Cut(name, protocol.MaxName),
 		Stages: []node.StageSpec{{
@@ -295,7 +300,7 @@ func (r *eachRun) submit(ctx context.Context, jobs []*eachJob) (protocol.CID, er
 			Steps: []node.ProgramSpec{{Kind: protocol.Exec, Command: text, Errands: true}},
 		}},
 		Files: r.files, Env: r.plan.env, Memory: int64(o.memory), Output: math.MaxInt64,
-		Timeout: run, Expire: time.Duration(o.expire), Require: protocol.Require(o.require),
+		Timeout: o.lifetime(), Expire: time.Duration(o.expire), Require: protocol.Require(o.require),
 		Policy: protocol.Policy{Priority: o.priority, AtOnce: r.plan.atOnce, Delay: time.Duration(o.delay), Once: o.once, Speculate: o.speculate},
 	}
 	if o.priority != 0 {

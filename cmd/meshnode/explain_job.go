@@ -26,14 +26,18 @@ func (t *teller) job() {
 	for _, s := range t.e.Stages {
 		reused += s.Reused
 	}
-	t.say("job %s is %s: %d of %d tasks done, %s", t.title(), j.State, j.Done, j.Total, count(j.Executions-reused, "run"))
+	if j.Commands {
+		t.say("job %s is %s: %d of %d commands done", t.title(), jobState(j), j.CommandsDone, j.Parts)
+	} else {
+		t.say("job %s is %s: %d of %d tasks done, %s", t.title(), j.State, j.Done, j.Total, count(j.Executions-reused, "run"))
+	}
 	if len(t.e.Stages) > 0 {
 		rows := [][]string{{"STAGE", "TASKS", "DONE", "RUNS", "FAILED"}}
 		if j.Policy.Memo {
 			rows[0] = append(rows[0], "REUSED")
 		}
 		for _, s := range t.e.Stages {
-			row := []string{fmt.Sprintf("%d %s", s.Stage, s.Name), strconv.Itoa(s.Tasks), strconv.Itoa(s.Done), strconv.Itoa(s.Runs - s.Reused), strconv.Itoa(s.Failed)}
+			row := []string{fmt.Sprintf("%d %s", s.Stage, s.Name), strconv.Itoa(s.Tasks), strconv.Itoa(s.Done), strconv.Itoa(s.Runs - s.Reused), strconv.Itoa(s.Failed + s.CommandsFailed)}
 			if j.Policy.Memo {
 				row = append(row, strconv.Itoa(s.Reused))
 			}
@@ -49,7 +53,7 @@ func (t *teller) job() {
 			rows[0] = append(rows[0], "READ")
 		}
 		for _, w := range t.e.Workers {
-			row := []string{t.names.of(w.Peer), strconv.Itoa(w.Runs), strconv.Itoa(w.Failed), formatDuration(w.Took)}
+			row := []string{t.names.of(w.Peer), strconv.Itoa(w.Runs), strconv.Itoa(w.Failed + w.CommandsFailed), formatDuration(w.Took)}
 			if read {
 				row = append(row, formatBytes(w.Read))
 			}
@@ -200,7 +204,8 @@ func (t *teller) troubles() {
 	for _, kind := range troublesByWeight() {
 		tasks := map[string]bool{}
 		for _, e := range events {
-			if e.Kind != kind.kind {
+			failedCommand := kind.kind == protocol.EventFailed && e.CommandsFailed > 0
+			if e.Kind != kind.kind && !failedCommand {
 				continue
 			}
 			for _, k := range e.Tasks {

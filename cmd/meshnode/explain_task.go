@@ -17,7 +17,7 @@ func (t *teller) task() {
 			name += " (" + s.Name + ")"
 		}
 	}
-	t.say("task %s of job %s, which is %s", name, t.title(), t.e.Job.State)
+	t.say("task %s of job %s, which is %s", name, t.title(), jobState(t.e.Job))
 	if len(t.e.Events) == 0 {
 		t.say("no steward remembers anything of it")
 	} else {
@@ -109,6 +109,9 @@ func (t *teller) deed(e node.StoryEvent) string {
 	case protocol.EventReleased:
 		return who + " was told that it is done elsewhere"
 	case protocol.EventDone:
+		if e.CommandsFailed > 0 {
+			return "the command failed on " + who + " after " + formatDuration(e.Took)
+		}
 		return "done by " + who + " in " + formatDuration(e.Took)
 	case protocol.EventFailed:
 		return "failed on " + who + because(why)
@@ -155,6 +158,10 @@ func (t *teller) ledger() {
 		}
 		if r.Failed != "" {
 			t.say("the ledger also has a run that failed on %s: %s", t.names.of(r.Peer), r.Failed)
+			continue
+		}
+		if r.CommandsFailed > 0 {
+			t.say("the ledger also has a run whose command failed on %s", t.names.of(r.Peer))
 			continue
 		}
 		t.say("the ledger also has a run by %s, in %s", t.names.of(r.Peer), formatDuration(r.Took))

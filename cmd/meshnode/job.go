@@ -80,13 +80,16 @@ func newJobWait(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "wait JOB",
 		Short: "Wait until a job has ended",
-		Long: `Wait until a job has ended. The exit status is 1 when the job failed or was
-cancelled. Ctrl-C ends the waiting, not the job.`,
+		Long: `Wait until a job has ended. The exit status is 1 if the job failed or was cancelled,
+or if a command of meshnode each failed. Ctrl-C stops waiting and leaves the job running.`,
 		Example: "meshnode job wait JOB\nmeshnode job wait JOB && meshnode job result JOB",
 		Args:    exactly(1, "one job"),
 	}
 	cmd.RunE = withJob(a, func(ctx context.Context, c *local.Client, job protocol.CID) error {
 		st, err := waitFor(ctx, c, job, os.Stderr)
+		if err == nil {
+			err = commandsError(st)
+		}
 		var signal *interruption
 		if errors.As(err, &signal) {
 			return hinted(err, "the job goes on; wait again with: "+a.self()+" job wait "+job.String())

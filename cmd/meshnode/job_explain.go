@@ -132,6 +132,14 @@ func (t *teller) now() {
 	case text != "":
 		state += ": " + text
 	}
+	if n := t.e.Job.CommandsFailed; n > 0 && t.e.Task == "" {
+		state += "; " + count(n, "command") + " failed"
+	}
+	for _, r := range t.e.Runs {
+		if r.CommandsFailed > 0 {
+			state += "; the command failed on " + t.names.of(r.Peer)
+		}
+	}
 	if len(t.e.Silent) > 0 {
 		t.gap()
 		t.say("no answer from: %s, so their part of the story is missing", t.all(t.e.Silent))

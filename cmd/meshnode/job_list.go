@@ -64,7 +64,7 @@ func jobRows(jobs []node.JobStatus) [][]string {
 	rows := [][]string{{"JOB", "NAME", "STATE", "TASKS", "STARTED"}}
 	for _, st := range jobs {
 		rows = append(rows, []string{
-			st.Job.String(), orDash(st.Name), string(st.State), fmt.Sprintf("%d/%d", st.Done, st.Total), formatTime(st.Started),
+			st.Job.String(), orDash(st.Name), jobState(st), jobFraction(st), formatTime(st.Started),
 		})
 	}
 	return rows

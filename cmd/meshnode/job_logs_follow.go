@@ -44,7 +44,7 @@ func followLogs(ctx context.Context, c *local.Client, job protocol.CID, p logPri
 		return hinted(err, "the job goes on; end it with: meshnode job cancel "+job.String())
 	}
 	if err == nil {
-		fmt.Fprintf(p.note, "the job has ended: %s\n", st.State)
+		fmt.Fprintf(p.note, "the job has ended: %s\n", jobState(st))
 	}
 	return err
 }

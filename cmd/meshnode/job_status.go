@@ -63,8 +63,12 @@ func printStatus(cmd *cobra.Command, st node.JobStatus, known names) error {
 
 func jobFacts(st node.JobStatus, known names) [][]string {
 	tasks := fmt.Sprintf("%d of %d done, %d running, %d queued; %s", st.Done, st.Total, st.Running, st.Queued, count(st.Executions, "run"))
+	done, total, unit := jobProgress(st)
+	if st.Commands {
+		tasks = fmt.Sprintf("%d of %d done, %d failed, %d running, %d queued", done, total, st.CommandsFailed, st.Running, st.Queued)
+	}
 	rows := [][]string{
-		{"job", st.Job.String()}, {"name", orDash(st.Name)}, {"state", string(st.State)}, {"tasks", tasks},
+		{"job", st.Job.String()}, {"name", orDash(st.Name)}, {"state", jobState(st)}, {unit + "s", tasks},
 		{"input", formatBytes(st.InputBytes) + ", " + formatBytes(st.BytesDone) + " done"},
 		{"copies", copiesText(st)},
 		{"submitter", known.of(st.Submitter)},
@@ -116,7 +120,7 @@ func policyFacts(st node.JobStatus, known names) [][]string {
 		rows = append(rows, []string{"runs until", formatTime(st.RunUntil)})
 	}
 	if st.CommandsFailed > 0 {
-		rows = append(rows, []string{"commands", count(st.CommandsFailed, "command") + " failed: meshnode job logs says how"})
+		rows = append(rows, []string{"failures", "see: meshnode job logs " + st.Job.String()})
 	}
 	if st.Ambiguous && st.Commands { // their results say how long they took, so no two are equal
 		rows = append(rows, []string{"repeated", "a command ran more than once; the output of one run counts"})

@@ -72,7 +72,11 @@ func (m *meter) eta(total int) time.Duration {
 
 // jobText is one line on how far a job is.
 func jobText(st node.JobStatus, rate float64, eta time.Duration) string {
-	parts := []string{fmt.Sprintf("%d/%d tasks", st.Done, st.Total)}
+	done, total, unit := jobProgress(st)
+	parts := []string{fmt.Sprintf("%d/%d %ss", done, total, unit)}
+	if st.CommandsFailed > 0 {
+		parts = append(parts, fmt.Sprintf("%d failed", st.CommandsFailed))
+	}
 	if st.State == protocol.StatePending || st.State == protocol.StateRunning {
 		parts = append(parts, fmt.Sprintf("%d running", st.Running), fmt.Sprintf("%d queued", st.Queued))
 	} else {
@@ -108,7 +112,8 @@ func doneText(st node.JobStatus, took time.Duration) string {
 	if st.Started != nil && st.Finished != nil {
 		took = st.Finished.Sub(*st.Started)
 	}
-	text := fmt.Sprintf("%s on %s in %s", count(st.Done, "task"), count(len(st.Workers), "node"), formatDuration(took))
+	done, _, unit := jobProgress(st)
+	text := fmt.Sprintf("%s on %s in %s", count(done, unit), count(len(st.Workers), "node"), formatDuration(took))
 	if again := st.Executions - st.Done; again > 0 {
 		text += fmt.Sprintf(", %d run again", again)
 	}

@@ -198,7 +198,7 @@ func (m *topModel) tables(height int) []string {
 			since = end.Sub(*j.Started).Round(time.Second).String()
 		}
 		id := j.Job.String()
-		jobRows = append(jobRows, []string{"..." + id[max(0, len(id)-8):], orDash(j.Name), string(j.State), fmt.Sprintf("%d/%d", j.Done, j.Total), share(j.Done, j.Total), fmt.Sprint(j.Running), fmt.Sprint(len(j.Workers)), since})
+		jobRows = append(jobRows, []string{"..." + id[max(0, len(id)-8):], orDash(j.Name), jobState(j), jobFraction(j), share(j.Done, j.Total), fmt.Sprint(j.Running), fmt.Sprint(len(j.Workers)), since})
 	}
 	room := len(nodeRows) + len(jobRows)
 	if height >= 0 {

@@ -34,6 +34,8 @@ type Run struct {
 	From int64   `json:"from"`
 	To   int64   `json:"to,omitempty"` // 0 while it runs
 	How  string  `json:"how"`
+	// CommandsFailed counts the failed commands of a run that is done.
+	CommandsFailed int `json:"commands_failed,omitempty"`
 }
 
 // runs are those of one job, gathered from what its stewards tell each time: they forget
@@ -113,7 +115,7 @@ func (r *runs) event(under map[place]int64, v node.StoryEvent, task string) {
 		r.last[task] = max(r.last[task], at)
 		if key := (doneRun{task, v.Peer, v.Took}); !r.done[key] {
 			r.done[key] = true
-			r.add(Run{Task: task, Node: v.Peer, From: at - v.Took.Milliseconds(), To: at, How: howDone})
+			r.add(Run{Task: task, Node: v.Peer, From: at - v.Took.Milliseconds(), To: at, How: howDone, CommandsFailed: v.CommandsFailed})
 		}
 	case protocol.EventFailed:
 		r.breaks(under, who, at, howFailed)

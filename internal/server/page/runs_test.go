@@ -141,3 +141,14 @@ func TestLeftFollowsTheNodes(t *testing.T) {
 	}
 	equal(t, "left", left(e, r, began.Add(100*time.Second)), "about 4 min")
 }
+
+func TestRunWithFailedCommand(t *testing.T) {
+	r := newRuns()
+	r.hear(node.Explanation{Events: []node.StoryEvent{
+		{At: time.Unix(2, 0), Kind: protocol.EventDone, Tasks: []string{"0/0"}, Peer: "a"},
+		{At: time.Unix(3, 0), Kind: protocol.EventDone, Tasks: []string{"0/1"}, Peer: "a", CommandsFailed: 1},
+	}})
+	if got, _ := r.since(0); len(got) != 2 || got[0].CommandsFailed != 0 || got[1].CommandsFailed != 1 {
+		t.Errorf("runs = %+v, want only the second to have a failed command", got)
+	}
+}

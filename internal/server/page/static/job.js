@@ -96,7 +96,7 @@ function workers(v, names) {
     h('div', { class: 'scroll' }, h('table', null,
       h('thead', null, h('tr', null, ['node', 'tasks', 'failed', 'busy for'].map((t) => h('th', { scope: 'col' }, t)))),
       h('tbody', null, v.workers.map((w) => h('tr', { key: w.peer },
-        h('th', { scope: 'row' }, name(names.short(w.peer), w.peer)), h('td', null, number(w.runs)), h('td', null, w.failed ? number(w.failed) : ''),
+        h('th', { scope: 'row' }, name(names.short(w.peer), w.peer)), h('td', null, number(w.runs)), h('td', null, w.failed || w.commands_failed ? number(w.failed + (w.commands_failed || 0)) : ''),
         h('td', null, h('div', { class: 'share' }, h('i', { style: { width: percent(w.took_ns, most) + '%' } }), h('span', null, nanos(w.took_ns))))))))));
 }
 
@@ -116,7 +116,7 @@ function slowest(runs, now, names, act) {
       h('thead', null, h('tr', null, ['task', 'node', 'time', 'end'].map((t) => h('th', { scope: 'col' }, t)))),
       h('tbody', null, top.map((r) => h('tr', { key: r.task + r.node + r.from },
         h('th', { scope: 'row' }, h('button', { class: 'link', onclick: () => act.story(r.task), title: 'what happened to it' }, r.task)),
-        h('td', null, name(names.short(r.node), r.node)), h('td', null, span(long(r))), h('td', null, r.how === 'done' ? '' : r.how)))))));
+        h('td', null, name(names.short(r.node), r.node)), h('td', null, span(long(r))), h('td', null, r.commands_failed ? 'failed' : r.how === 'done' ? '' : r.how)))))));
 }
 
 function facts(v, names) {

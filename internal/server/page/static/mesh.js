@@ -174,5 +174,5 @@ export function progress(j) {
     h('div', { class: 'bar ' + j.state, role: 'progressbar', 'aria-label': 'tasks done', 'aria-valuemin': '0', 'aria-valuemax': String(j.total), 'aria-valuenow': String(j.done) },
       h('i', { class: 'done', style: { width: percent(j.done, j.total) + '%' } }),
       h('i', { class: 'running', style: { width: percent(j.running, j.total) + '%' } })),
-    h('span', null, number(j.done) + ' of ' + number(j.total)));
+    h('span', null, j.commands ? number(j.commands_done) + ' of ' + number(j.parts) : number(j.done) + ' of ' + number(j.total)));
 }

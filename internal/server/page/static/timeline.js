@@ -285,7 +285,7 @@ export class Timeline {
     const palette = this.palette;
     const high = Math.max(3, this.lane - 1);
     const color = palette['s' + (parseInt(run.task, 10) % 6)];
-    const lost = run.how === 'lost' || run.how === 'failed';
+    const lost = run.how === 'lost' || run.how === 'failed' || run.commands_failed > 0;
     g.fillStyle = lost ? palette.bad : color;
     g.globalAlpha = { done: 1, failed: 1, running: 0.5, lost: 0.35, spare: 0.3 }[run.how];
     g.fillRect(x, y, wide, high);
@@ -315,7 +315,7 @@ export class Timeline {
       const took = span((run.to || this.now) - run.from);
       const how = { done: 'took ' + took, running: 'runs for ' + took, failed: 'failed after ' + took, lost: 'was lost after ' + took, spare: 'was not needed any more after ' + took };
       const stage = this.stages[parseInt(run.task, 10)];
-      this.tip.textContent = `${run.task}${stage ? ' (' + inText(stage.name) + ')' : ''} ${how[run.how]} on ${this.names.short(run.node)}`;
+      this.tip.textContent = `${run.task}${stage ? ' (' + inText(stage.name) + ')' : ''} ${how[run.commands_failed ? 'failed' : run.how]} on ${this.names.short(run.node)}`;
       const r = this.rows.find((r) => r.id === run.node);
       const x = Math.max(this.left, Math.min(this.x(run.drawn), this.width - 200));
       this.tip.style.setProperty('left', Math.max(0, x) + 'px');
