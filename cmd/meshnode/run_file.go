@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -60,7 +61,7 @@ func (o *runOptions) fromFile(cmd *cobra.Command, name string) error {
 	if err := mustBeFile(name); err != nil {
 		return err
 	}
-	text, err := os.ReadFile(name)
+	text, err := readJobFile(name)
 	if err != nil {
 		return err
 	}
@@ -74,6 +75,16 @@ func (o *runOptions) fromFile(cmd *cobra.Command, name string) error {
 	}
 	o.spec = override(spec, o.spec)
 	return nil
+}
+
+// readJobFile reads just enough of a file for the parser to reject it if it is too large.
+func readJobFile(name string) ([]byte, error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return io.ReadAll(io.LimitReader(f, jobfile.MaxFile+1))
 }
 
 const fileHint = "what a job file may say stands in docs/jobfile.md; see also: meshnode run --help"

@@ -14,8 +14,8 @@ import (
 	"github.com/meshnode/meshnode/node"
 )
 
-// maxFile bounds a job file: it describes a job, and holds no data.
-const maxFile = 1 << 20
+// MaxFile bounds the size of a job file, which describes a job and holds no data.
+const MaxFile = 1 << 20
 
 // Options are what of a job does not stand in its file. The zero value of a field
 // means its default.
@@ -61,8 +61,8 @@ func (r *reader) document(text []byte) *yaml.Node {
 		return nil
 	}
 	switch {
-	case len(text) > maxFile:
-		return at(1, 1, "the file has %d bytes, at most %d: it describes a job, and its data are named in it", len(text), maxFile)
+	case len(text) > MaxFile:
+		return at(1, 1, "the file is larger than %d bytes: a job file names its data and does not contain it", MaxFile)
 	case !utf8.Valid(text):
 		line, column := invalidAt(text)
 		return at(line, column, "this is not UTF-8")
