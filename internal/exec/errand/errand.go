@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -29,29 +30,35 @@ const (
 // ErrErrand is returned for bytes that are no errand, or no report.
 var ErrErrand = errors.New("malformed errand")
 
-// Errand is a command on its way to a worker. The contents of its files follow
-// it, in order, then its standard input.
+// Errand is a command on its way to a worker. The contents of its files follow it in order, and
+// then its standard input.
 type Errand struct {
-	Command string        `cbor:"1,keyasint"`
-	Seq     int           `cbor:"2,keyasint"`           // its number among those of its run, from 1
-	Dir     string        `cbor:"3,keyasint,omitempty"` // on the worker, where it runs; a folder of its own
+	Command string `cbor:"1,keyasint"`
+	Seq     int    `cbor:"2,keyasint"` // its number in the run, from 1
+	// Dir is the working directory; the default is the task's directory. An absolute Dir must exist
+	// on the worker. A relative one is created inside the task's directory, which leaves room for
+	// paths that start with "..". Workers of earlier releases report it as missing.
+	Dir     string        `cbor:"3,keyasint,omitempty"`
 	Files   []File        `cbor:"4,keyasint,omitempty"`
-	Returns []string      `cbor:"5,keyasint,omitempty"`  // files that it makes and that are wanted
+	Returns []string      `cbor:"5,keyasint,omitempty"`  // files to send back, named like Files
 	Input   int64         `cbor:"6,keyasint,omitempty"`  // bytes of standard input
-	Timeout time.Duration `cbor:"7,keyasint,omitempty"`  // 0 is none
-	Limit   int64         `cbor:"8,keyasint,omitempty"`  // of bytes that it prints; 0 is none
-	Wide    bool          `cbor:"9,keyasint,omitempty"`  // only while it travels: see widened
-	Shell   string        `cbor:"10,keyasint,omitempty"` // that reads the command; sh
-	Tag     []byte        `cbor:"11,keyasint,omitempty"` // stands with a tab before each line that it prints; none
+	Timeout time.Duration `cbor:"7,keyasint,omitempty"`  // 0 means no limit
+	Limit   int64         `cbor:"8,keyasint,omitempty"`  // bytes of output; 0 means no limit
+	Wide    bool          `cbor:"9,keyasint,omitempty"`  // set only on the wire; see widened
+	Shell   string        `cbor:"10,keyasint,omitempty"` // default sh
+	Tag     []byte        `cbor:"11,keyasint,omitempty"` // prefix of each output line, before a tab
+	// Shared holds the attributes of files whose content is sent once, with the job's program.
+	Shared []File `cbor:"12,keyasint,omitempty"`
 }
 
-// File is a file that an errand brings, or that it made.
+// File is a file that is sent with a command or returned by it.
 type File struct {
-	Name   string `cbor:"1,keyasint"` // from its folder, with slashes
+	Name   string `cbor:"1,keyasint"` // slash-separated, relative to the task's directory
 	Size   int64  `cbor:"2,keyasint"`
-	Exec   bool   `cbor:"3,keyasint,omitempty"` // has the executable bit
-	Folder bool   `cbor:"4,keyasint,omitempty"` // it is a folder, and what is in it is named by itself
-	Wide   bool   `cbor:"5,keyasint,omitempty"` // only while it travels: see widened
+	Exec   bool   `cbor:"3,keyasint,omitempty"` // has an executable bit
+	Folder bool   `cbor:"4,keyasint,omitempty"` // a directory; its entries are listed separately
+	Wide   bool   `cbor:"5,keyasint,omitempty"` // set only on the wire; see widened
+	Attrs  *Attrs `cbor:"6,keyasint,omitempty"` // nil from earlier releases
 }
 
 // Append appends an errand's head to b.
@@ -88,15 +95,17 @@ func (e *Errand) Check() error {
 		return fmt.Errorf("a command of %d bytes, at most %d", len(e.Command), MaxCommand)
 	case strings.ContainsRune(e.Command, 0):
 		return errors.New("a command with a NUL byte, which no shell can take")
-	case len(e.Files) > MaxFiles || len(e.Returns) > MaxFiles:
+	case len(e.Files) > MaxFiles || len(e.Returns) > MaxFiles || len(e.Shared) > MaxFiles:
 		return fmt.Errorf("%d files to bring and %d to take back, at most %d", len(e.Files), len(e.Returns), MaxFiles)
 	case strings.ContainsAny(e.Shell, "/\x00 ") || len(e.Shell) > protocol.MaxName:
 		return fmt.Errorf("a shell named %q", e.Shell)
+	case e.Nested() && !Inside(e.Dir):
+		return fmt.Errorf("the working directory %q is outside the task's directory", e.Dir)
 	case e.Input < 0 || e.Timeout < 0 || e.Limit < 0:
 		return errors.New("a length below zero")
 	}
 	total := e.Input
-	for _, f := range e.Files {
+	for _, f := range slices.Concat(e.Files, e.Shared) {
 		if !Inside(f.Name) || f.Size < 0 || f.Size > math.MaxInt64-total || f.Folder && f.Size > 0 {
 			return fmt.Errorf("a file named %q of %d bytes", f.Name, f.Size)
 		}
@@ -109,6 +118,9 @@ func (e *Errand) Check() error {
 	}
 	return nil
 }
+
+// Nested reports whether the command runs in a subdirectory of the task's directory.
+func (e *Errand) Nested() bool { return e.Dir != "" && !strings.HasPrefix(e.Dir, "/") }
 
 // Inside reports whether a name, written with slashes, stays in the folder that
 // it is taken from.
@@ -124,13 +136,17 @@ func Inside(name string) bool {
 	return true
 }
 
-// Identity names what an errand is to do by content: two errands share it only
-// if they run the same command on the same files and input. Contents are the
-// SHA-256 of its files, in order, and input that of its standard input; context is
-// whatever else it depends on. Its number, its limits and its tag are not part of it.
+// Identity returns a digest that two errands share only if they run the same command on the same
+// files and input. The argument contents holds the SHA-256 of each file, input that of standard
+// input, and context anything else that the command depends on. The errand's number, limits and
+// tag, and the files' attributes, are not part of it.
 func Identity(e *Errand, contents [][32]byte, input [32]byte, context string) string {
 	own := *e
 	own.Seq, own.Timeout, own.Limit, own.Tag = 0, 0, 0, nil
+	own.Files, own.Shared = slices.Clone(e.Files), nil
+	for i := range own.Files {
+		own.Files[i].Attrs = nil
+	}
 	h := sha256.New()
 	h.Write([]byte("meshnode errand 1\n"))
 	h.Write(Append(nil, &own))

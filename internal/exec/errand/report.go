@@ -22,9 +22,11 @@ type Ending struct {
 	Started time.Time     `cbor:"5,keyasint"`
 	Took    time.Duration `cbor:"6,keyasint"`
 	Missing []string      `cbor:"7,keyasint,omitempty"` // files that were wanted back and are not there
-	// Left are files that the command made and nobody asked back, the first few: they
-	// are gone with its folder.
-	Left []string `cbor:"9,keyasint,omitempty"`
+	// Left lists the first few files that the command created or changed and that were not
+	// returned. Removed lists the first few input files that it removed or renamed. These effects
+	// are lost with the task's directory.
+	Left    []string `cbor:"9,keyasint,omitempty"`
+	Removed []string `cbor:"10,keyasint,omitempty"`
 	// Command is what ran, or its beginning: for people who read the report without
 	// the errand. An earlier release leaves it out.
 	Command string `cbor:"8,keyasint,omitempty"`
@@ -57,6 +59,21 @@ func (e *Ending) Text() string {
 		return "it did not make " + strings.Join(e.Missing, ", ")
 	}
 	return "exit status " + strconv.Itoa(e.Exit)
+}
+
+// LostEffects describes the changes that stayed on the worker, or returns "" if there were none.
+func (e *Ending) LostEffects() string {
+	var effects []string
+	if len(e.Left) > 0 {
+		effects = append(effects, "created or changed "+strings.Join(e.Left, ", "))
+	}
+	if len(e.Removed) > 0 {
+		effects = append(effects, "removed "+strings.Join(e.Removed, ", "))
+	}
+	if len(effects) == 0 {
+		return ""
+	}
+	return strings.Join(effects, " and ") + " only on the worker"
 }
 
 // A report is a sequence of parts: a byte that says what it is, its length in

@@ -26,7 +26,7 @@ func narrow(s string) string {
 
 // widened is the errand as it travels.
 func (e *Errand) widened() *Errand {
-	plain := utf8.ValidString(e.Command)
+	plain := utf8.ValidString(e.Command) && (!e.Nested() || utf8.ValidString(e.Dir))
 	for _, f := range e.Files {
 		plain = plain && utf8.ValidString(f.Name)
 	}
@@ -54,6 +54,9 @@ func (e *Errand) narrowed() *Errand {
 func (e *Errand) renamed(as func(string) string) *Errand {
 	out := *e
 	out.Command, out.Files, out.Returns = as(e.Command), nil, nil
+	if e.Nested() {
+		out.Dir = as(e.Dir)
+	}
 	for _, f := range e.Files {
 		f.Name = as(f.Name)
 		out.Files = append(out.Files, f)

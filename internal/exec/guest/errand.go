@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"runtime"
 	"strconv"
 	"sync"
@@ -92,30 +93,28 @@ func (s *server) runErrands(t *childTask) taskResult {
 	}
 }
 
-// runErrand runs one errand, whose content stands in in, to the end of its
-// report. What fails is this machine's fault: a command that fails is a report.
+// runErrand runs one command, whose files and input it reads from in, and writes its report. The
+// result is a failure only if this machine is at fault; a failed command is part of the report.
 func (s *server) runErrand(t *childTask, e *errand.Errand, in *bufio.Reader, w *errand.ReportWriter) taskResult {
 	if err := s.enter(t.spec.Folder); err != nil {
 		return failed(protocol.FailHost, "making the task's folder: %v", err)
 	}
 	defer s.exit()
-	for _, f := range t.spec.Files {
-		if err := lay(f, t.spec.Folder); err != nil {
-			return failed(protocol.FailHost, "laying the file %s in the task's folder: %v", f.Name, err)
-		}
+	root := t.spec.Folder
+	inputs, err := placeFiles(e, t.spec.Files, root, in)
+	if err != nil {
+		return failed(protocol.FailHost, "copying files into the task's directory: %v", err)
 	}
-	for _, f := range e.Files {
-		if err := unpack(f, t.spec.Folder, in); err != nil {
-			return failed(protocol.FailHost, "laying the file %s in the task's folder: %v", f.Name, err)
-		}
+	dir := workDir(e, root)
+	var before *snapshot // nil in a directory of the node, where effects last
+	if filepath.IsAbs(e.Dir) {
+		root = dir
+	} else {
+		before = takeSnapshot(root, dir, inputs)
 	}
 	end := errand.Ending{Seq: e.Seq, Started: time.Now(), Command: errand.Shown(e.Command)}
 	log := &transcript{write: func(b []byte) error { return s.send(frameLog, b) }, command: e.Command}
 	var r taskResult
-	dir := t.spec.Folder
-	if e.Dir != "" {
-		dir = e.Dir
-	}
 	if why := cannotRun(e, dir); why != "" {
 		end.Exit, end.Why = 1, why
 		_, err := io.CopyN(io.Discard, in, e.Input)
@@ -126,11 +125,11 @@ func (s *server) runErrand(t *childTask, e *errand.Errand, in *bufio.Reader, w *
 	if r.Kind != "" {
 		return r
 	}
-	if err := takeBack(e, dir, w, &end); err != nil {
+	if err := takeBack(e, root, w, &end); err != nil {
 		return failed(protocol.FailHost, "reading what the command made: %v", err)
 	}
-	if e.Dir == "" && len(e.Returns) == 0 {
-		end.Left = leftBehind(t.spec.Folder, end.Started, e.Files, t.spec.Files)
+	if before != nil {
+		before.noteEffects(e.Returns, &end)
 	}
 	if end.Failed() {
 		r.Unwell = 1

@@ -2,17 +2,64 @@ package guest
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
-	"time"
 
 	"github.com/meshnode/meshnode/internal/exec/errand"
 )
 
-// unpack writes a file or folder that came with an errand, and the folders it lies in.
+// placeFiles fills the task's directory root with the program's files and the errand's files, whose
+// contents it reads from in. It returns the paths of all of them.
+func placeFiles(e *errand.Errand, shared []File, root string, in io.Reader) ([]string, error) {
+	dir := root
+	if e.Nested() {
+		dir = workDir(e, root)
+		if err := os.MkdirAll(dir, 0o700); err != nil {
+			return nil, err
+		}
+	}
+	var paths []string
+	for _, f := range shared {
+		if err := lay(f, dir); err != nil {
+			return nil, fmt.Errorf("%s: %w", f.Name, err)
+		}
+		paths = append(paths, filepath.Join(dir, f.Name))
+	}
+	for _, f := range e.Files {
+		if err := unpack(f, root, in); err != nil {
+			return nil, fmt.Errorf("%s: %w", f.Name, err)
+		}
+		paths = append(paths, filepath.Join(root, filepath.FromSlash(f.Name)))
+	}
+	// Attributes come last, and children before parents: creating a file changes its directory's
+	// time, and a directory's mode can forbid access to its entries.
+	for _, f := range e.Shared {
+		if err := f.Attrs.Apply(filepath.Join(dir, filepath.FromSlash(f.Name))); err != nil {
+			return nil, err
+		}
+	}
+	for _, f := range slices.Backward(e.Files) {
+		if err := f.Attrs.Apply(filepath.Join(root, filepath.FromSlash(f.Name))); err != nil {
+			return nil, err
+		}
+	}
+	return paths, nil
+}
+
+// workDir returns the command's working directory.
+func workDir(e *errand.Errand, root string) string {
+	if filepath.IsAbs(e.Dir) {
+		return e.Dir
+	}
+	return filepath.Join(root, filepath.FromSlash(e.Dir))
+}
+
+// unpack writes one of an errand's files or directories, and creates its parents.
 func unpack(f errand.File, folder string, content io.Reader) error {
 	path := filepath.Join(folder, filepath.FromSlash(f.Name))
 	if f.Folder {
@@ -33,15 +80,17 @@ func unpack(f errand.File, folder string, content io.Reader) error {
 	return errors.Join(err, to.Close())
 }
 
-// takeBack reports the files and folders that are wanted back, and those that are
-// missing.
+// maxMissing bounds the missing files that a report names, so that its ending fits into one part.
+const maxMissing = 16
+
+// takeBack adds the requested files below dir to the report, and notes those that are missing.
 func takeBack(e *errand.Errand, dir string, w *errand.ReportWriter, end *errand.Ending) error {
 	for _, name := range e.Returns {
 		found, err := report(name, filepath.Join(dir, filepath.FromSlash(name)), w)
 		if err != nil {
 			return err
 		}
-		if !found {
+		if !found && len(end.Missing) < maxMissing {
 			end.Missing = append(end.Missing, strings.ToValidUTF8(name, "?"))
 		}
 	}
@@ -84,48 +133,5 @@ func reportFile(name, path string, info fs.FileInfo, w *errand.ReportWriter) (fo
 		return false, nil
 	}
 	defer from.Close()
-	return true, w.File(errand.File{Name: name, Size: info.Size(), Exec: info.Mode()&0o111 != 0}, from)
-}
-
-const (
-	// maxLeft bounds the files that are named of those that a command leaves behind,
-	// and maxSearched those that are looked at.
-	maxLeft     = 3
-	maxSearched = 1000
-)
-
-// leftBehind are files that a command made or changed in its folder, the first few: it
-// is removed, and whoever thought that they would stay shall hear of it. What
-// interpreters and editors leave is not what anybody wanted.
-func leftBehind(folder string, began time.Time, brought []errand.File, laid []File) []string {
-	known := map[string]bool{}
-	for _, f := range brought {
-		known[f.Name] = true
-	}
-	for _, f := range laid {
-		known[f.Name] = true
-	}
-	var left []string
-	searched := 0
-	_ = filepath.WalkDir(folder, func(path string, d fs.DirEntry, err error) error {
-		if searched++; searched > maxSearched || len(left) == maxLeft {
-			return fs.SkipAll
-		}
-		if err != nil || path == folder {
-			return nil
-		}
-		if d.IsDir() && (strings.HasPrefix(d.Name(), ".") || d.Name() == "__pycache__") {
-			return fs.SkipDir
-		}
-		info, err := d.Info()
-		if err != nil || !info.Mode().IsRegular() || info.Size() == 0 || strings.HasPrefix(d.Name(), ".") {
-			return nil
-		}
-		name := filepath.ToSlash(strings.TrimPrefix(path, folder+string(filepath.Separator)))
-		if !known[name] || info.ModTime().After(began) {
-			left = append(left, strings.ToValidUTF8(name, "?"))
-		}
-		return nil
-	})
-	return left
+	return true, w.File(errand.Describe(name, info), from)
 }
