@@ -31,6 +31,8 @@ func TestEach(t *testing.T) {
 
 	eachWorks(t, a)
 	eachTravels(t, a)
+	eachKeepsFiles(t, a)
+	eachTakesCommonOptions(t, a)
 	eachThumbnails(t, a)
 	eachResumes(t, a)
 	eachHalts(t, a)
@@ -84,7 +86,7 @@ func eachWorks(t *testing.T, a *process) {
 		{args: "sh tool {}|:::|a", status: 1, say: "add --basefile tool"},
 		{args: "ls {}|:::|d", status: 1, say: "--transfer brings folders too"},
 		{args: "ls {}|:::|pipe", status: 1, say: "pipe is a named pipe of this machine"},
-		{args: "--basefile|pipe|cat pipe {}|:::|a", status: 255, say: "pipe is a named pipe, and only files travel"},
+		{args: "--basefile|pipe|cat pipe {}|:::|a", status: 255, say: "is a named pipe, and only files and directories can be sent"},
 		{args: "-P1|-k|echo|:::|a|b", out: "a\nb\n"},
 		{args: "--trc|{.}.up|tr a-z A-Z < {} > {.}.up|:::|d/x y.txt"},
 		{args: "--timeout|0.5|sleep 60; echo {}|:::|a", status: 1, say: "longer than its time limit of 500ms"},

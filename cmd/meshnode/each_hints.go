@@ -3,12 +3,13 @@ package main
 import (
 	"fmt"
 	"os"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/exec/errand"
-	"github.com/meshnode/meshnode/internal/frontend/parallel"
+	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
 	"github.com/meshnode/meshnode/storage"
 )
 
@@ -33,7 +34,7 @@ var notOfSh = regexp.MustCompile(`(?m)^(sh|/bin/sh): .*(\[\[: not found|Syntax e
 // missingFile says how to bring a file of this machine along that a command complains of
 // and that its folder lacks; "" when that is not what it complains of.
 func (p *eachPlan) missingFile(x *outcome) string {
-	if p.o.shellName() == "" && notOfSh.MatchString(x.complaint) {
+	if p.shell == "" && notOfSh.MatchString(x.complaint) {
 		return "commands are read by sh, which knows less than bash: add --shell bash"
 	}
 	for _, arg := range x.job.Args {
@@ -41,19 +42,19 @@ func (p *eachPlan) missingFile(x *outcome) string {
 			return printable(arg) + " is a text here; commands get files of the shared tree by way of a mount: meshnode mount ~/mesh, and then ::: ~/mesh/" + shellWord(inTree)
 		}
 		info, err := os.Stat(arg)
-		if p.travels == noneTravel || err != nil || info.Mode().IsRegular() || !complainsOf(x.complaint, strings.TrimRight(arg, "/")) {
+		if p.rules.Args == bundle.SendNone || err != nil || info.Mode().IsRegular() || !complainsOf(x.complaint, strings.TrimRight(arg, "/")) {
 			continue
 		}
 		if !info.IsDir() {
 			return fmt.Sprintf("%s is %s of this machine, and of arguments only files travel: to give what it holds to commands, use --pipe", printable(arg), storage.KindOf(info.Mode()))
 		}
-		if p.travels == filesTravel {
+		if p.rules.Args == bundle.SendFiles {
 			return printable(arg) + " is a folder of this machine, and of arguments only files travel by themselves: --transfer brings folders too"
 		}
 	}
 	lies := func(name string) bool {
 		return slices.ContainsFunc(p.o.basics, func(b string) bool { return strings.TrimPrefix(b, "./") == name }) ||
-			slices.ContainsFunc(x.job.errand.Files, func(f errand.File) bool { return f.Name == name })
+			slices.ContainsFunc(x.job.errand.Files, func(f errand.File) bool { return f.Name == path.Join(x.job.errand.Dir, name) })
 	}
 	for _, word := range notInWord.Split(x.job.errand.Command, -1) {
 		name := strings.TrimPrefix(word, "./")
@@ -72,27 +73,4 @@ func (p *eachPlan) missingFile(x *outcome) string {
 		}
 	}
 	return ""
-}
-
-// leftNote says that files are gone that a command made and nobody asked back.
-func leftNote(x *outcome) string {
-	return fmt.Sprintf("what commands make in their folder is gone with it, as %s of command %d; to bring such files back: --return %s",
-		printable(x.end.Left[0]), x.job.Seq, shellWord(asTemplate(x.job, x.end.Left[0])))
-}
-
-// asTemplate is the name of a file as --return would have it for all commands.
-func asTemplate(j *eachJob, name string) string {
-	for _, it := range j.items {
-		for _, text := range []string{"{}", "{.}", "{/}", "{/.}"} {
-			t, err := parallel.Parse(text, "{}")
-			if err != nil {
-				continue
-			}
-			part := t.Render(&parallel.Job{Args: []string{it.text}}, false)
-			if rest, is := strings.CutPrefix(name, part); is && part != "" && (rest == "" || strings.ContainsAny(rest[:1], "._-/")) {
-				return text + rest
-			}
-		}
-	}
-	return name
 }

@@ -1,286 +1,212 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"path"
-	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/meshnode/meshnode/internal/exec/errand"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
+	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
 )
 
-// eachPlan is what a command line of each asks for, read and checked.
+const (
+	// defaultOutputLimit is the default limit on one command's output.
+	defaultOutputLimit = 4 << 30
+	// maxFileArgs bounds the arguments that -X and -m give to a command that sends or returns
+	// files. It leaves room below errand.MaxFiles for directories and base files.
+	maxFileArgs = 1000
+)
+
+// eachPlan is a parsed and checked command line of each.
 type eachPlan struct {
-	o        *eachOptions
-	command  *parallel.Command
-	text     string // of the command, for people
-	sources  []parallel.Source
-	cut      parallel.Cut
-	tag      *parallel.Template // nil for none
-	results  *parallel.Template // nil for none
-	travels  travels
-	dir      string               // that we are in
-	transfer []*parallel.Template // other files
-	returns  []*parallel.Template
-	halt     parallel.Halt
-	atOnce   int // 0 for as many as there are slots
-	env      []string
-	stdin    io.Reader
+	o           *eachOptions
+	words       []string // of the command
+	input       parallel.Input
+	blocks      parallel.Blocks
+	halt        parallel.Halt
+	concurrency parallel.Concurrency
+	stdin       io.Reader
+	stderr      io.Writer
+
+	// The remaining fields can depend on the input.
+	names   []string // of the columns
+	command *parallel.Command
+	tag     *parallel.Template // nil for none
+	results *parallel.Template // nil for none
+	rules   bundle.Rules
+	shell   string // "" for sh
+	env     []string
 }
 
 // eachJob is one command of a plan.
 type eachJob struct {
 	parallel.Job
-	errand   errand.Errand
-	items    []*item           // arguments that travel
-	back     map[string]string // where a file goes that comes back, by its name there: if that is another
-	tag      string
-	identity string
-	tries    int
+	errand errand.Errand
+	layout *bundle.Layout
+	packed *bundle.Packed
+	tag    string
+	tries  int
 }
 
-// plan reads the command line; what it refuses is misuse.
+// plan checks the command line without reading any input.
 func (o *eachOptions) plan(cmd *cobra.Command, args []string) (*eachPlan, error) {
-	if err := o.check(cmd.Flags()); err != nil {
+	o.pipe = o.pipe || o.pipePart
+	if err := cmp.Or(o.checkInput(), o.checkRun()); err != nil {
 		return nil, err
 	}
 	words, sources, err := parallel.ParseSources(args)
 	if err != nil {
 		return nil, err
 	}
-	p := &eachPlan{o: o, text: strings.Join(words, " "), sources: o.withFiles(sources), stdin: cmd.InOrStdin()}
-	if p.command, err = parallel.ParseCommand(words, o.shape()); err != nil {
+	p := &eachPlan{o: o, words: words, stdin: cmd.InOrStdin(), stderr: cmd.ErrOrStderr()}
+	if p.input, err = o.input(sources); err != nil {
 		return nil, err
 	}
-	if err := p.readSources(words); err != nil {
-		return nil, err
+	if o.pipe && len(words) == 0 {
+		return nil, errors.New("--pipe needs a command that reads the blocks")
 	}
-	p.travels = o.travelling(cmd.Flags().Changed("transfer"), len(words) == 0)
-	if p.dir, err = os.Getwd(); err != nil {
-		return nil, err
-	}
-	if err := p.readTemplates(); err != nil {
+	if p.blocks, err = o.blocks(); err != nil {
 		return nil, err
 	}
 	if p.halt, err = parallel.ParseHalt(o.halt); err != nil {
 		return nil, err
 	}
-	if p.atOnce, err = parseJobs(o.jobs); err != nil {
+	if p.concurrency, err = parallel.ParseConcurrency(o.jobs); err != nil {
 		return nil, err
 	}
-	p.env, err = environment(o.env, os.LookupEnv)
-	return p, err
+	if p.shell, p.env, err = o.environ(words); err != nil {
+		return nil, err
+	}
+	return p, p.parseTemplates()
 }
 
-// withFiles puts the sources of -a before those behind the command; standard
-// input is the source where there is no other.
-func (o *eachOptions) withFiles(sources []parallel.Source) []parallel.Source {
-	var all []parallel.Source
-	for _, name := range o.files {
-		all = append(all, parallel.Source{File: name})
-	}
-	if all = append(all, sources...); len(all) == 0 {
-		all = append(all, parallel.Source{File: "-"})
-	}
-	return all
-}
-
-func (p *eachPlan) readSources(words []string) error {
-	stdins := 0
-	for _, s := range p.sources {
-		if s.File == "-" {
-			stdins++
-		}
-	}
-	switch {
-	case stdins > 1:
-		return errors.New("standard input is named as an input source more than once, and can be read once")
-	case p.o.pipe && len(words) == 0:
-		return errors.New("--pipe needs a command that reads the blocks")
-	case p.o.pipe && (len(p.sources) != 1 || p.sources[0].File == ""):
-		return errors.New("with --pipe the input is standard input or one file, -a FILE")
-	}
+// parseTemplates parses the command and the options that contain replacement strings. It runs
+// again once the column names are known.
+func (p *eachPlan) parseTemplates() error {
+	o, syntax := p.o, p.o.syntax(p.names)
 	var err error
-	if p.cut.End, err = p.o.delimiterOf(); err != nil {
+	if p.command, err = parallel.ParseCommand(p.words, syntax); err != nil {
 		return err
 	}
-	p.cut.SkipEmpty = p.o.noEmpty
-	if p.o.colsep != "" {
-		if p.cut.Columns, err = regexp.Compile(p.o.colsep); err != nil {
-			return fmt.Errorf("--colsep takes a regular expression, as in Go (RE2): %w", err)
+	if o.tag {
+		p.tag = parallel.AllArgs()
+	} else if o.tagString != "" {
+		if p.tag, err = parallel.ParseTag(o.tagString, syntax); err != nil {
+			return fmt.Errorf("--tagstring: %w", err)
 		}
-	}
-	return nil
-}
-
-// readTemplates reads the options that have replacement strings.
-func (p *eachPlan) readTemplates() error {
-	o := p.o
-	parse := func(flag, text string, to *[]*parallel.Template) error {
-		t, err := parallel.Parse(text, o.replace)
-		if err != nil {
-			return fmt.Errorf("%s: %w", flag, err)
-		}
-		*to = append(*to, t)
-		return nil
-	}
-	var tag, results []*parallel.Template
-	var errs []error
-	if o.tag || o.tagString != "" {
-		text := o.tagString
-		if o.tag {
-			text = o.replace
-		}
-		errs = append(errs, parse("--tagstring", text, &tag))
 	}
 	if o.results != "" {
-		errs = append(errs, parse("--results", o.results, &results))
-	}
-	for _, text := range o.transferFiles {
-		errs = append(errs, parse("--transferfile", text, &p.transfer))
-	}
-	for _, text := range slices.Concat(o.returns, o.trc) {
-		errs = append(errs, parse("--return", text, &p.returns))
-	}
-	for _, err := range errs {
-		if err != nil {
-			return err
+		if p.results, err = parallel.ParseResults(o.results, syntax); err != nil {
+			return fmt.Errorf("--results: %w", err)
 		}
 	}
-	if len(tag) > 0 {
-		p.tag = tag[0]
+	p.rules = bundle.Rules{Args: p.sendMode(), Base: o.basics}
+	if p.rules.Transfer, err = parsePatterns("--transferfile", o.transferFiles, syntax); err != nil {
+		return err
 	}
-	if len(results) > 0 {
-		p.results = results[0]
+	if p.rules.Returns, err = parsePatterns("--return", slices.Concat(o.returns, o.trc), syntax); err != nil {
+		return err
 	}
-	if o.pipe && (o.transfer || len(o.trc) > 0) {
-		return errors.New("--transfer brings the argument, and with --pipe there is none; name files with --transferfile or --basefile")
-	}
-	return nil
+	p.rules.Dir, err = os.Getwd()
+	return err
 }
 
-// parseJobs reads what -j takes.
-func parseJobs(text string) (int, error) {
-	var n int
-	if slices.Contains([]string{"", "0", "+0", "100%"}, text) { // the last two are GNU parallel's words for all cores
-		return 0, nil
-	}
-	if _, err := fmt.Sscanf(text+"$", "%d$", &n); err != nil || n < 1 || n > maxJobs {
-		return 0, hinted(fmt.Errorf("-j takes a number of commands from 1 to %d, that run at once in the whole mesh, or 0 for as many as there are slots; not %q", maxJobs, text), "how many run on one node says its own command line: meshnode start --slots")
-	}
-	return n, nil
-}
-
-const maxJobs = 1 << 20
-
-// records reads the input sources and combines them.
-func (p *eachPlan) records() ([]parallel.Record, error) {
-	open := func(name string) (io.ReadCloser, error) {
-		if name == "-" {
-			return io.NopCloser(p.stdin), nil
-		}
-		return os.Open(name)
-	}
-	all := make([][]parallel.Record, len(p.sources))
-	for i := range p.sources {
+func parsePatterns(flag string, texts []string, syntax parallel.Syntax) ([]bundle.Pattern, error) {
+	patterns := make([]bundle.Pattern, len(texts))
+	for i, text := range texts {
 		var err error
-		if all[i], err = p.sources[i].Records(p.cut, open); err != nil {
-			return nil, err
+		if patterns[i], err = bundle.ParsePattern(text, syntax); err != nil {
+			return nil, fmt.Errorf("%s: %w", flag, err)
 		}
 	}
-	return parallel.Combine(p.sources, all, p.o.link)
+	return patterns, nil
 }
 
-// perJob is how many records one command gets.
-func (p *eachPlan) perJob() int {
-	if p.o.maxArgs > 1 {
-		return p.o.maxArgs
+// sendMode returns which arguments are sent as files. By default none are when the arguments are
+// the commands, or when the commands run in a directory of the node.
+func (p *eachPlan) sendMode() bundle.Mode {
+	switch o := p.o; {
+	case o.transfer || len(o.trc) > 0:
+		return bundle.SendAll
+	case o.given("transfer") || len(p.words) == 0 || o.workdir != "":
+		return bundle.SendNone
 	}
-	return p.o.maxReplace
+	return bundle.SendFiles
 }
 
-// jobs are all commands of a plan that have arguments.
-func (p *eachPlan) jobs() ([]*eachJob, error) {
-	records, err := p.records()
+func (p *eachPlan) warn(text string) { fmt.Fprintln(p.stderr, "meshnode: warning: "+text) }
+
+// readArgs reads the input sources and assigns their records to jobs. With -X and -m, it divides
+// them among width commands.
+func (p *eachPlan) readArgs(width int) ([]parallel.Job, error) {
+	table, err := p.input.Read(p.open)
 	if err != nil {
 		return nil, err
 	}
-	list := parallel.Jobs(records, p.perJob())
-	if len(list) > maxJobs {
-		return nil, fmt.Errorf("the input sources make %d commands, at most %d; feed them in parts", len(list), maxJobs)
+	for _, n := range table.Padded {
+		p.warn(fmt.Sprintf("input source %d is empty, so the commands get an empty argument from it", n))
 	}
-	out := make([]*eachJob, len(list))
-	for i := range list {
-		if out[i], err = p.job(list[i]); err != nil {
+	p.names = table.Names
+	if err := p.parseTemplates(); err != nil {
+		return nil, err
+	}
+	if p.command.ArgsAreCode() {
+		if p.shell, p.env, err = p.o.environ(slices.Concat(p.words, slices.Concat(table.Records...))); err != nil {
 			return nil, err
 		}
 	}
-	return out, nil
+	batch := parallel.Batch{Size: p.o.perJob()}
+	if p.o.fills() {
+		batch.Fits = p.fits(table.Records)
+	}
+	if p.o.multi || p.o.contextMulti {
+		batch.Slots = width
+	}
+	return batch.Jobs(table.Records)
+}
+
+// fits returns a function that reports whether a job is within the limits of one command.
+func (p *eachPlan) fits(records []parallel.Record) func(*parallel.Job) bool {
+	sent := func(arg string) bool {
+		sends, _ := p.rules.Sends(arg) // Layout reports the error
+		return sends
+	}
+	hasFiles := len(p.rules.Transfer)+len(p.rules.Returns) > 0 ||
+		slices.ContainsFunc(records, func(r parallel.Record) bool { return slices.ContainsFunc(r, sent) })
+	return func(j *parallel.Job) bool {
+		text, _ := p.command.Render(j) // job reports the error
+		return len(text) <= errand.MaxCommand && len(j.Args) <= errand.MaxCommand && (!hasFiles || len(j.Args) <= maxFileArgs)
+	}
 }
 
 // job renders a command.
 func (p *eachPlan) job(j parallel.Job) (*eachJob, error) {
-	out := &eachJob{Job: j}
-	there := parallel.Job{Seq: j.Seq, Args: slices.Clone(j.Args)} // as the command sees it
-	for i, arg := range j.Args {
-		it, err := p.item(arg)
-		if err != nil {
-			return nil, err
-		}
-		if it != nil {
-			out.items, there.Args[i] = append(out.items, it), it.text
-		}
+	layout, err := p.rules.Layout(j)
+	if err != nil {
+		return nil, err
 	}
-	out.errand = errand.Errand{Command: p.command.Render(&there), Seq: j.Seq, Dir: p.o.workdir, Timeout: time.Duration(p.o.timeout), Limit: p.o.limit(), Shell: p.o.shellName()}
+	text, err := p.command.Render(&layout.Job)
+	if err != nil {
+		return nil, err
+	}
+	if len(text) > errand.MaxCommand {
+		return nil, fmt.Errorf("command %d has %d bytes, and the limit is %d; pass the data with --pipe or in a file", j.Seq, len(text), errand.MaxCommand)
+	}
+	out := &eachJob{Job: j, layout: layout, errand: errand.Errand{
+		Command: text, Seq: j.Seq, Dir: p.o.workdir, Shell: p.shell,
+		Timeout: time.Duration(p.o.timeout), Limit: cmp.Or(int64(p.o.output), defaultOutputLimit),
+	}}
 	if p.tag != nil {
-		if out.tag = p.tag.Render(&j, false); p.o.detach { // whoever collects the output does not know it
+		if out.tag = p.tag.Render(&j); p.o.detach { // job result does not know the tag
 			out.errand.Tag = []byte(out.tag)
 		}
 	}
-	for _, t := range p.returns {
-		name, to, err := returned(t, &j, &there)
-		if err != nil {
-			return nil, err
-		}
-		if !slices.Contains(out.errand.Returns, name) {
-			out.errand.Returns = append(out.errand.Returns, name)
-		}
-		if to != name {
-			if out.back == nil {
-				out.back = map[string]string{}
-			}
-			out.back[name] = to
-		}
-	}
-	if len(out.errand.Command) > errand.MaxCommand || strings.ContainsRune(out.errand.Command, 0) {
-		return nil, fmt.Errorf("command %d has %d bytes, at most %d and no NUL among them fit into what a process gets; with --pipe, or in a file, there is room for more", j.Seq, len(out.errand.Command), errand.MaxCommand)
-	}
 	return out, nil
-}
-
-// shellName is the shell that reads the commands, "" for sh: by name, since it may lie
-// elsewhere on other machines.
-func (o *eachOptions) shellName() string {
-	if name := path.Base(o.shell); o.shell != "" && name != "sh" {
-		return name
-	}
-	return ""
-}
-
-// defaultLimit is how much one command may print unless said otherwise.
-const defaultLimit = 4 << 30
-
-func (o *eachOptions) limit() int64 {
-	if o.output > 0 {
-		return int64(o.output)
-	}
-	return defaultLimit
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
+	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
 	"github.com/meshnode/meshnode/internal/server/local"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
@@ -25,37 +26,55 @@ const eachStage = "each"
 // cancelWait bounds the cancelling of a job when the run ends early.
 const cancelWait = 10 * time.Second
 
-// run does what a command line of each asks for.
+// run executes a command line of each.
 func (o *eachOptions) run(cmd *cobra.Command, a *app, args []string) error {
+	ctx := cmd.Context()
 	p, err := o.plan(cmd, args)
 	if err != nil {
 		return misuse(cmd, err)
 	}
+	width, err := p.width(ctx, a)
+	if err != nil {
+		return err
+	}
 	if o.dryRun {
-		return p.show(cmd.OutOrStdout())
+		return p.dryRun(ctx, width, cmd.OutOrStdout())
 	}
 	c, err := a.dial()
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	b, err := newBaggage()
+	spool, err := os.CreateTemp("", "meshnode-each-")
 	if err != nil {
 		return err
 	}
-	defer b.remove()
-	r := &eachRun{plan: p, client: c, baggage: b, out: cmd.OutOrStdout(), errout: os.Stderr}
-	if err := r.prepare(); err != nil {
+	defer os.Remove(spool.Name())
+	defer spool.Close()
+	ready, err := p.prepare(ctx, width, spool)
+	if err != nil {
+		return err
+	}
+	r := &eachRun{plan: p, client: c, bundle: ready.bundle, spool: spool.Name(), out: cmd.OutOrStdout(), errout: os.Stderr}
+	if p.concurrency != (parallel.Concurrency{}) {
+		r.atOnce = min(width, protocol.MaxTasks)
+	}
+	if err := r.openLog(); err != nil {
 		return err
 	}
 	defer r.close()
+	r.todo = p.pending(ready.jobs, r.log)
+	r.tally.Total = len(r.todo)
 	if o.detach {
-		return r.detach(cmd.Context())
+		return r.detach(ctx)
 	}
-	return r.all(cmd.Context())
+	if o.lineBuffer || o.ungroup {
+		fmt.Fprintln(r.errout, "meshnode: note: -u and --line-buffer have no effect; a command's output appears when it ends")
+	}
+	return r.all(ctx)
 }
 
-// detach hands the commands over, and names their job.
+// detach submits the commands and prints their job's ID.
 func (r *eachRun) detach(ctx context.Context) error {
 	switch most := r.plan.most(); {
 	case len(r.todo) == 0:
@@ -75,91 +94,38 @@ func (r *eachRun) detach(ctx context.Context) error {
 	return err
 }
 
-// show prints the commands.
-func (p *eachPlan) show(w io.Writer) error {
-	if p.o.pipe {
-		_, err := fmt.Fprintln(w, p.command.Render(&parallel.Job{Seq: 1}))
-		return err
-	}
-	jobs, err := p.jobs()
-	if err != nil {
-		return err
-	}
-	for _, j := range jobs {
-		text := j.errand.Command
-		if p.tag != nil {
-			text = j.tag + "\t" + text
-		}
-		if _, err := fmt.Fprintln(w, text); err != nil {
-			return err
-		}
-	}
-	p.sumItems(os.Stderr, jobs)
-	return nil
-}
-
-// eachRun is a run of a plan's commands.
+// eachRun is one run of a plan's commands.
 type eachRun struct {
-	plan    *eachPlan
-	client  *local.Client
-	baggage *baggage
-	out     io.Writer
-	errout  *os.File
+	plan   *eachPlan
+	client *local.Client
+	bundle *bundle.Bundle
+	spool  string // the file that bundle writes
+	atOnce int    // 0 for one command per slot
+	out    io.Writer
+	errout *os.File
 
-	files  []string // that travel with the program
 	todo   []*eachJob
-	again  []*eachJob // failed, and are to be tried again
+	again  []*eachJob // failed commands that will be retried
 	log    *parallel.Log
 	names  names
 	tally  parallel.Tally
 	order  order
 	show   *display
-	failed *failedCommand // the first of them by number, whichever ended first
-	left   *outcome       // a command that made files which are gone
+	failed *failedCommand // the failed command with the lowest number
+	lost   lostEffects
 	halted bool
-	atHalt parallel.Tally // what had ended when --halt said so; more may have since
+	atHalt parallel.Tally // the tally when the --halt condition was met
 }
 
-// prepare reads all input and finds out what is to run.
-func (r *eachRun) prepare() error {
-	p := r.plan
-	var err error
-	if r.files, err = r.baggage.settle(p); err != nil {
-		return err
+func (r *eachRun) openLog() (err error) {
+	switch o := r.plan.o; o.joblog {
+	case "":
+	case "-":
+		r.log, err = parallel.StreamLog(r.out)
+	default:
+		r.log, err = parallel.OpenLog(o.joblog, o.resumes())
 	}
-	var jobs []*eachJob
-	if p.o.pipe {
-		jobs, err = p.blocks(r.baggage)
-	} else {
-		jobs, err = p.jobs()
-		p.sumItems(r.errout, jobs)
-		for i := 0; err == nil && i < len(jobs); i++ {
-			err = r.baggage.pack(p, jobs[i], nil)
-		}
-	}
-	if err != nil {
-		return err
-	}
-	r.tally.Total, r.todo = len(jobs), jobs
-	if p.o.joblog == "" {
-		return nil
-	}
-	resume := p.o.resume || p.o.resumeFailed
-	if r.log, err = parallel.OpenLog(p.o.joblog, resume); err != nil || !resume {
-		return err
-	}
-	identities := make([]string, len(jobs))
-	for i, j := range jobs {
-		identities[i] = j.identity
-	}
-	r.todo = nil
-	for i, done := range r.log.Done(identities, p.o.resumeFailed, p.o.once) {
-		if !done {
-			r.todo = append(r.todo, jobs[i])
-		}
-	}
-	r.tally.Total = len(r.todo)
-	return nil
+	return err
 }
 
 func (r *eachRun) close() {
@@ -252,7 +218,7 @@ func (r *eachRun) orphaned(err error, job protocol.CID) error {
 		more = append(more, count(left, "command")+" that were to run after these were not handed over")
 	}
 	flags := ""
-	if len(r.plan.returns) > 0 {
+	if len(r.plan.rules.Returns) > 0 {
 		flags = " --files DIR"
 	}
 	return orphaned(fmt.Errorf("%d of %d commands had ended: %w", r.tally.Failed+r.tally.Succeeded, r.tally.Total, err), job, flags, strings.Join(more, "; "))
@@ -277,10 +243,17 @@ func (o *eachOptions) lifetime() time.Duration {
 const maxTitle = 200
 
 func (r *eachRun) submit(ctx context.Context, jobs []*eachJob) (protocol.CID, error) {
-	if err := r.baggage.seal(jobs); err != nil {
+	pieces := make([][]node.Piece, len(jobs))
+	for i, j := range jobs {
+		if err := r.bundle.Seal(&j.errand, j.packed); err != nil {
+			return "", err
+		}
+		pieces[i] = j.packed.Pieces
+	}
+	if err := r.bundle.Flush(); err != nil {
 		return "", err
 	}
-	o, text := r.plan.o, r.plan.text
+	o, text := r.plan.o, strings.Join(r.plan.words, " ")
 	if text == "" {
 		text = "commands"
 	}
@@ -289,19 +262,15 @@ func (r *eachRun) submit(ctx context.Context, jobs []*eachJob) (protocol.CID, er
 	if name == "" {
 		name = "each " + text
 	}
-	pieces := make([][]node.Piece, len(jobs))
-	for i, j := range jobs {
-		pieces[i] = r.baggage.pieces[j]
-	}
 	spec := node.JobSpec{
 		Name: protocol.Cut(name, protocol.MaxName),
 		Stages: []node.StageSpec{{
-			Name: eachStage, Inputs: []string{r.baggage.f.Name()}, Pieces: pieces,
+			Name: eachStage, Inputs: []string{r.spool}, Pieces: pieces,
 			Steps: []node.ProgramSpec{{Kind: protocol.Exec, Command: text, Errands: true}},
 		}},
-		Files: r.files, Env: r.plan.env, Memory: int64(o.memory), Output: math.MaxInt64,
+		Files: r.bundle.ProgramFiles(), Env: r.plan.env, Memory: int64(o.memory), Output: math.MaxInt64,
 		Timeout: o.lifetime(), Expire: time.Duration(o.expire), Require: protocol.Require(o.require),
-		Policy: protocol.Policy{Priority: o.priority, AtOnce: r.plan.atOnce, Delay: time.Duration(o.delay), Once: o.once, Speculate: o.speculate},
+		Policy: protocol.Policy{Priority: o.priority, AtOnce: r.atOnce, Delay: time.Duration(o.delay), Once: o.once, Speculate: o.speculate},
 	}
 	if o.priority != 0 {
 		spec.Policy.Queue = protocol.ByPriority
@@ -329,9 +298,7 @@ func (r *eachRun) status() error {
 			fmt.Fprintln(r.errout, "hint: "+hint)
 		}
 	}
-	if r.left != nil {
-		fmt.Fprintln(r.errout, "meshnode: note: "+leftNote(r.left))
-	}
+	r.lost.print(r.errout)
 	if status == 0 {
 		return nil
 	}

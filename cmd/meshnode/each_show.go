@@ -111,14 +111,12 @@ func (r *eachRun) ended(ctx context.Context, job protocol.CID, j *eachJob, d nod
 	if failed {
 		x.complaint = string(complaint.text)
 	}
-	if r.left == nil && len(x.end.Left) > 0 {
-		r.left = x
-	}
 	if failed && j.tries < r.plan.o.retries {
 		r.again = append(r.again, j)
 		r.drawProgress()
 		return nil
 	}
+	r.lost.add(x.end, j.layout.Args)
 	if failed {
 		r.tally.Failed++
 		r.tally.LastFailed = status
@@ -171,10 +169,10 @@ func (r *eachRun) report(ctx context.Context, d node.TaskDone, to errand.Sink) (
 	return end, err
 }
 
-// finish shows what a command printed, writes what it gave back, and then logs
-// it: if this process ends in between, it is shown again rather than never.
+// finish prints a command's output and writes its returned files. It logs the command last, so that
+// a crash in between repeats the output on --resume instead of losing it.
 func (r *eachRun) finish(ctx context.Context, x *outcome) error {
-	to := errand.Sink{Stdout: r.out, Stderr: r.errout, File: x.takeBack}
+	to := errand.Sink{Stdout: r.out, Stderr: r.errout, File: x.job.packed.Receive}
 	closeFiles := func() error { return nil }
 	if r.plan.results != nil {
 		files, err := r.resultFiles(x.job)
@@ -184,11 +182,17 @@ func (r *eachRun) finish(ctx context.Context, x *outcome) error {
 		to.Stdout, to.Stderr = files[0], files[1]
 		closeFiles = func() error { return errors.Join(files[0].Close(), files[1].Close()) }
 	}
-	if r.plan.tag != nil && r.plan.results == nil {
-		to.Stdout, to.Stderr = &parallel.Tagged{W: to.Stdout, Tag: x.job.tag}, &parallel.Tagged{W: to.Stderr, Tag: x.job.tag}
+	if r.plan.results == nil {
+		to.Stdout, to.Stderr = r.plan.tagged(to.Stdout, x.job), r.plan.tagged(to.Stderr, x.job)
 	}
 	var err error
-	if !x.unknown() {
+	if r.plan.o.verbose {
+		fmt.Fprintln(r.errout, x.job.errand.Command)
+	}
+	if r.plan.o.showCommand {
+		_, err = fmt.Fprintln(r.plan.tagged(r.out, x.job), x.job.errand.Command)
+	}
+	if err == nil && !x.unknown() {
 		_, err = r.report(ctx, x.done, to)
 	}
 	if err := errors.Join(err, closeFiles()); err != nil {
@@ -212,8 +216,8 @@ func (r *eachRun) finish(ctx context.Context, x *outcome) error {
 func (r *eachRun) entry(x *outcome) *parallel.Entry {
 	e := &parallel.Entry{
 		Seq: x.job.Seq, Host: r.host(x), Started: x.end.Started, Took: x.end.Took,
-		Send: r.baggage.sizes[x.job], Receive: x.done.Size, Exit: x.end.Exit, Signal: x.end.Signal,
-		Command: x.job.errand.Command, Identity: x.job.identity,
+		Send: x.job.packed.Size(), Receive: x.done.Size, Exit: x.end.Exit, Signal: x.end.Signal,
+		Command: x.job.errand.Command, Identity: x.job.packed.Identity,
 	}
 	if _, failed := x.failed(); failed && e.Exit == 0 && e.Signal == 0 {
 		e.Exit = 1
@@ -236,7 +240,7 @@ func (r *eachRun) host(x *outcome) string {
 // resultFiles opens where a command's output goes.
 func (r *eachRun) resultFiles(j *eachJob) ([2]*os.File, error) {
 	var files [2]*os.File
-	stdout, stderr, seq := parallel.ResultFiles(r.plan.results, &j.Job)
+	stdout, stderr, seq := parallel.ResultFiles(r.plan.results, &j.Job, r.plan.names)
 	if err := os.MkdirAll(filepath.Dir(stdout), 0o777); err != nil {
 		return files, err
 	}

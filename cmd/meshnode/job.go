@@ -133,6 +133,9 @@ meshnode job result JOB --files thumbnails`,
 		if out.parts && out.path == "" {
 			return misuse(cmd, errors.New("--parts makes a folder: name it with --out"))
 		}
+		if out.force && out.files == "" {
+			return misuse(cmd, errors.New("--force applies only to --files"))
+		}
 		if err := out.check(); err != nil {
 			return err
 		}
@@ -141,7 +144,8 @@ meshnode job result JOB --files thumbnails`,
 	cmd.Flags().StringVarP(&out.path, "out", "o", "", "file for the result, here or in the shared tree (mesh:/PATH), or with --parts a new folder")
 	cmd.Flags().BoolVar(&out.parts, "parts", false, "a folder of part-00000, part-00001, ... one for each partition")
 	cmd.Flags().BoolVar(&out.partial, "partial", false, "of a job that failed or was cancelled, give what there is")
-	cmd.Flags().StringVar(&out.files, "files", "", "new folder for the files that commands gave back (each --return)")
+	cmd.Flags().StringVar(&out.files, "files", "", "directory for the files that commands returned (each --return)")
+	cmd.Flags().BoolVar(&out.force, "force", false, "with --files: replace existing files")
 	return cmd
 }
 

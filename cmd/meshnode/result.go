@@ -23,7 +23,8 @@ type output struct {
 	path    string // "" is standard output
 	parts   bool   // a folder of part-00000, ...
 	partial bool   // also what there is of a job that ended without a result
-	files   string // new folder for files that commands of each gave back; "" for nowhere
+	files   string // directory for the files that commands of each returned; "" discards them
+	force   bool   // those files replace existing ones
 }
 
 // folderBySlash takes a path that ends in / for a new folder of parts.
@@ -35,10 +36,8 @@ func (o *output) folderBySlash() {
 
 // check holds, before a job costs anything, that its result will find room.
 func (o output) check() error {
-	if o.files != "" {
-		if err := mustBeNew(o.files); err != nil {
-			return err
-		}
+	if info, err := os.Stat(o.files); err == nil && !info.IsDir() {
+		return fmt.Errorf("--files takes a directory, and %s is a file", o.files)
 	}
 	if _, inTree := o.inTree(); inTree {
 		return nil // checkTree looks there

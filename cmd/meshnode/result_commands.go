@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 
 	"github.com/meshnode/meshnode/internal/exec/errand"
+	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
 	"github.com/meshnode/meshnode/internal/server/local"
 	"github.com/meshnode/meshnode/node"
 )
@@ -20,6 +21,10 @@ type commandsRead struct {
 	open  func(index int) (io.Writer, error) // where the output of a command goes
 	files string                             // folder for what they gave back; "" for nowhere
 
+	force bool // replace existing files
+
+	written             map[string]bool // files that earlier commands returned
+	lost                lostEffects
 	total, failed, left int // commands; of these; files that went nowhere
 	first               *errand.Ending
 }
@@ -28,11 +33,11 @@ type commandsRead struct {
 // them has failed.
 func (o output) collectCommands(ctx context.Context, c *local.Client, st node.JobStatus, stdout, stderr io.Writer) error {
 	if o.files != "" {
-		if err := os.Mkdir(o.files, 0o777); err != nil {
+		if err := os.MkdirAll(o.files, 0o777); err != nil {
 			return err
 		}
 	}
-	r := &commandsRead{files: o.files}
+	r := &commandsRead{files: o.files, force: o.force}
 	var err error
 	if o.parts {
 		err = makeFolder(o.path, func(dir string) error {
@@ -111,6 +116,7 @@ func (r *commandsRead) stream(write func(io.Writer) error, index int) error {
 			return fmt.Errorf("reading what came of command %d: %w", index+1, err)
 		}
 		r.total++
+		r.lost.add(end, nil)
 		if end.Failed() {
 			if r.failed++; r.first == nil {
 				r.first = end
@@ -119,21 +125,31 @@ func (r *commandsRead) stream(write func(io.Writer) error, index int) error {
 	}
 }
 
-// take opens where a file goes that a command gave back.
+// take opens the destination of a returned file. The worker chose its name, so it replaces an
+// existing file only with --force.
 func (r *commandsRead) take(f errand.File) (io.WriteCloser, error) {
-	if r.files != "" {
-		return arrive(f, filepath.Join(r.files, filepath.FromSlash(f.Name)))
+	if r.files == "" {
+		if !f.Folder {
+			r.left++
+		}
+		return nil, nil
 	}
-	if !f.Folder {
-		r.left++
+	to := filepath.Join(r.files, filepath.FromSlash(f.Name))
+	if _, err := os.Lstat(to); err == nil && !f.Folder && !r.force && !r.written[to] {
+		return nil, hinted(fmt.Errorf("%s exists already", printable(to)), "add --force to replace existing files, or name another directory")
 	}
-	return nil, nil
+	if r.written == nil {
+		r.written = map[string]bool{}
+	}
+	r.written[to] = true
+	return bundle.Receive(f, to)
 }
 
 // sum says what the output alone does not.
 func (r *commandsRead) sum(st node.JobStatus, stderr io.Writer) error {
+	r.lost.print(stderr)
 	if r.left > 0 {
-		fmt.Fprintf(stderr, "meshnode: note: the commands gave %s back; --files DIR puts them into a new folder\n", count(r.left, "file"))
+		fmt.Fprintf(stderr, "meshnode: note: the commands gave %s back; --files DIR saves them\n", count(r.left, "file"))
 	}
 	if missing := st.Parts - r.total; missing > 0 {
 		fmt.Fprintf(stderr, "meshnode: warning: the job %s, and %d of its %s gave nothing\n", endedText(st), missing, count(st.Parts, "command"))

@@ -5,66 +5,97 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 )
 
-// MaxBlock bounds a block: it is held in memory.
-const MaxBlock = 1 << 30
+const (
+	// MaxBlock bounds a block, which is held in memory.
+	MaxBlock = 1 << 30
+	// MaxRecord bounds a record, unless the block size is larger. It stops input that lacks the
+	// record separator long before MaxBlock.
+	MaxRecord = 128 << 20
+)
 
-// Blocks says how standard input is cut into blocks.
+// Blocks describes how a stream is cut into blocks.
 type Blocks struct {
-	Size    int    // bytes of a block, about: it ends with the last record that fits
-	Records int    // of a block, instead of its size
-	Start   string // with which a record begins
-	End     string // with which a record ends
+	Size    int    // approximate size of a block, which ends with the last record that fits
+	Records int    // records in a block; overrides Size
+	Start   string // begins a record
+	End     string // ends a record
+	Group   int    // keep this many consecutive records together (-L)
+	Extend  bool   // end a block with the first record that passes Size instead (--pipepart)
+	Header  int    // leading lines of the stream that are repeated before every block
 }
 
-// Cutter cuts a stream into blocks at the bounds of records. A record that is
-// longer than a block makes a longer one.
+// Cutter cuts a stream into blocks at record boundaries. A record that is longer than the block
+// size makes a longer block.
 type Cutter struct {
-	how  Blocks
-	r    io.Reader
-	buf  []byte
-	done bool
+	how    Blocks
+	r      io.Reader
+	buf    []byte
+	header []byte
+	done   bool
 }
 
-// NewCutter returns a cutter of r.
+// NewCutter returns a cutter that reads r.
 func NewCutter(r io.Reader, how Blocks) *Cutter { return &Cutter{how: how, r: r} }
 
-// Next returns the next block, which is good until the one after it, or io.EOF.
+// Next returns the next block, which is valid until the following call, or io.EOF.
 func (c *Cutter) Next() ([]byte, error) {
-	searched := 0 // no bound lies before
+	if c.how.Header > 0 {
+		how := c.how
+		c.how = Blocks{Records: how.Header, End: "\n"}
+		header, err := c.cut()
+		if err != nil {
+			return nil, err
+		}
+		c.how, c.header = how, bytes.Clone(header)
+		c.how.Header = 0
+	}
+	block, err := c.cut()
+	if err != nil || c.header == nil {
+		return block, err
+	}
+	return slices.Concat(c.header, block), nil
+}
+
+func (c *Cutter) cut() ([]byte, error) {
+	searched := 0 // there is no boundary before this offset
 	for {
-		if at, found := c.bound(searched); found {
+		at, found := c.bound(searched)
+		if !found && c.done {
+			if len(c.buf) == 0 {
+				return nil, io.EOF
+			}
+			at, found = len(c.buf), true
+		}
+		if found {
 			block := c.buf[:at]
 			c.buf = c.buf[at:]
 			return block, nil
 		}
-		if c.done {
-			if len(c.buf) == 0 {
-				return nil, io.EOF
-			}
-			block := c.buf
-			c.buf = nil
-			return block, nil
-		}
-		if c.how.Records == 0 {
-			searched = max(0, len(c.buf)-len(c.how.End)-len(c.how.Start))
-		}
+		searched = max(0, len(c.buf)-len(c.how.End)-len(c.how.Start))
 		if err := c.fill(); err != nil {
 			return nil, err
 		}
 	}
 }
 
-// fill reads on: up to the size of a block, then in steps that grow with it.
+// fill reads up to the block size, and after that in growing steps.
 func (c *Cutter) fill() error {
 	want := max(c.how.Size, len(c.buf)+len(c.buf)/2, len(c.buf)+64<<10)
 	if len(c.buf) < c.how.Size {
 		want = c.how.Size
 	}
-	if want > MaxBlock {
-		return fmt.Errorf("a record has more than %d bytes; name what ends one with --recend", MaxBlock)
+	record := len(c.buf) - max(0, bytes.LastIndex(c.buf, []byte(c.how.End+c.how.Start)))
+	limit := max(MaxRecord, c.how.Size)
+	switch {
+	case record > limit:
+		return fmt.Errorf("a record is longer than %d MiB; set its terminator with --recend, or raise --block", limit>>20)
+	case len(c.buf) >= MaxBlock:
+		return fmt.Errorf("a block is larger than %d MiB; use fewer records in a block", MaxBlock>>20)
 	}
+	want = min(want, MaxBlock, len(c.buf)+limit-record+64<<10)
 	grown := make([]byte, want)
 	n := copy(grown, c.buf)
 	more, err := io.ReadFull(c.r, grown[n:])
@@ -78,21 +109,27 @@ func (c *Cutter) fill() error {
 	return nil
 }
 
-// bound is where the block that begins the buffer ends, as far as that is known.
+// bound returns the end of the first block, if the buffer holds enough to tell.
 func (c *Cutter) bound(searched int) (int, bool) {
 	if c.how.Records > 0 {
-		return c.nth()
+		return c.skip(0, c.how.Records*max(1, c.how.Group))
 	}
 	mark := []byte(c.how.End + c.how.Start)
 	if len(c.buf) < c.how.Size || len(mark) == 0 {
 		return c.how.Size, len(mark) == 0 && len(c.buf) >= c.how.Size
 	}
-	// The last one that fits, or else the first one at all.
+	if c.how.Group > 1 {
+		return c.lastGroup()
+	}
+	// Prefer the last boundary that fits, and otherwise take the first one after it.
 	head := c.buf[:min(len(c.buf), c.how.Size+len(c.how.Start))]
-	if at := bytes.LastIndex(head, mark); at >= 0 && at+len(c.how.End) > 0 {
+	if at := bytes.LastIndex(head, mark); !c.how.Extend && at >= 0 && at+len(c.how.End) > 0 {
 		return at + len(c.how.End), true
 	}
 	from := max(1, searched)
+	if c.how.Extend {
+		from = max(from, c.how.Size)
+	}
 	if from >= len(c.buf) {
 		return 0, false
 	}
@@ -102,17 +139,30 @@ func (c *Cutter) bound(searched int) (int, bool) {
 	return 0, false
 }
 
-// nth is the end of the last of so many records.
-func (c *Cutter) nth() (int, bool) {
+// lastGroup returns the end of the last group of records that fits into a block, or of the first
+// group if none fits.
+func (c *Cutter) lastGroup() (int, bool) {
+	at, found := c.skip(0, c.how.Group)
+	for found {
+		next, more := c.skip(at, c.how.Group)
+		if !more || next > c.how.Size {
+			break
+		}
+		at = next
+	}
+	return at, found
+}
+
+// skip returns the offset that is n records after at.
+func (c *Cutter) skip(at, n int) (int, bool) {
 	mark := []byte(c.how.End + c.how.Start)
 	if len(mark) == 0 {
 		return 0, false
 	}
-	at := 0
-	for range c.how.Records {
+	for range n {
 		from := at
 		if len(c.how.End) == 0 {
-			from++ // behind where this record begins
+			from++ // skip the start of this record
 		}
 		if from > len(c.buf) {
 			return 0, false

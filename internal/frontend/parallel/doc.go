@@ -1,11 +1,10 @@
-// Package parallel speaks the language of GNU parallel: input sources and how they
-// are combined, replacement strings and their quoting, blocks of standard input,
-// job logs, and when to halt. It runs nothing.
+// Package parallel implements the command language of GNU parallel: input sources, replacement
+// strings, blocks of standard input, job logs and halt conditions. It runs nothing.
 //
-// Enter it through [ParseSources] and [Combine] for what there is to do,
-// [Parse] for the command, [Cutter] for standard input in blocks, [OpenLog] for
-// the log, and [ParseHalt]. What it does differently from GNU parallel, its
-// comments say where it does it.
+// [Input.Read] reads the arguments, [Batch.Jobs] assigns them to jobs, and [ParseCommand] builds
+// each job's command line. The result is the command that GNU parallel builds, or an error that
+// names the unsupported feature. [Cutter] splits a stream into blocks, and [OpenLog] opens a job
+// log. Package bundle packs the files that the commands need.
 //
-// Nothing in it is safe for use by several goroutines at once.
+// The types in this package are not safe for concurrent use.
 package parallel

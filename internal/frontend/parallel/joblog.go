@@ -43,70 +43,106 @@ func (e *Entry) line() string {
 		strings.ReplaceAll(e.Command, "\n", "\x00"), identityMark+e.Identity)
 }
 
-// Log is a job log that is written to.
+// Log is a job log that is open for writing.
 type Log struct {
-	f    *os.File
-	past map[string]map[int]Entry // of earlier runs, by identity and number
+	w    io.Writer
+	f    *os.File                 // nil if the log is not a file
+	past map[string]map[int]Entry // entries of earlier runs, by identity and number
 }
 
-// OpenLog opens a log: anew, or to go on where earlier runs ended. It fails for a
-// log to go on with that does not say what its commands were by content: one of
-// another program, perhaps.
-func OpenLog(path string, resume bool) (*Log, error) {
-	flags := os.O_CREATE | os.O_RDWR | os.O_TRUNC
-	if resume {
+// OpenLog opens the log that --joblog names. A leading + appends to the file, and so does resume,
+// which also loads its entries. A log without identities, such as one that GNU parallel wrote,
+// cannot be resumed.
+func OpenLog(name string, resume bool) (*Log, error) {
+	path, appending := strings.CutPrefix(name, "+")
+	flags := os.O_CREATE | os.O_WRONLY | os.O_TRUNC
+	if resume || appending {
 		flags = os.O_CREATE | os.O_RDWR | os.O_APPEND
 	}
 	f, err := os.OpenFile(path, flags, 0o666)
 	if err != nil {
 		return nil, err
 	}
-	l := &Log{f: f, past: map[string]map[int]Entry{}}
-	empty, err := l.read()
-	if err == nil && empty {
-		_, err = io.WriteString(f, heading+"\n")
-	}
-	if err != nil {
+	l := &Log{w: f, f: f}
+	if err := l.prepare(resume); err != nil {
 		return nil, errors.Join(fmt.Errorf("the job log %s: %w", path, err), f.Close())
 	}
 	return l, nil
 }
 
-func (l *Log) read() (empty bool, err error) {
-	in := bufio.NewReader(l.f)
-	for n := 1; ; n++ {
-		text, err := in.ReadString('\n')
-		if errors.Is(err, io.EOF) {
-			if text != "" { // cut off while it was written: its command runs again
-				return false, l.mend(int64(len(text)))
-			}
-			return n == 1, nil
-		}
+// prepare loads the entries of a log that is resumed, and writes the heading of an empty one.
+func (l *Log) prepare(resume bool) error {
+	if resume {
+		complete, err := l.read(l.f)
 		if err != nil {
-			return false, err
+			return err
 		}
-		text = strings.TrimSuffix(text, "\n")
+		// A last line without a newline was cut off. Its command runs again.
+		if err := l.f.Truncate(complete); err != nil {
+			return err
+		}
+	}
+	info, err := l.f.Stat()
+	if err == nil && info.Size() == 0 {
+		_, err = io.WriteString(l.w, heading+"\n")
+	}
+	return err
+}
+
+// StreamLog returns a log that writes to w (--joblog -).
+func StreamLog(w io.Writer) (*Log, error) {
+	_, err := io.WriteString(w, heading+"\n")
+	return &Log{w: w}, err
+}
+
+// ReadLog loads a log for a dry run, without creating or changing it. Writes are discarded.
+func ReadLog(name string) (*Log, error) {
+	l := &Log{w: io.Discard}
+	f, err := os.Open(strings.TrimPrefix(name, "+"))
+	if errors.Is(err, os.ErrNotExist) {
+		return l, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	if _, err := l.read(f); err != nil {
+		return nil, fmt.Errorf("the job log %s: %w", f.Name(), err)
+	}
+	return l, nil
+}
+
+// maxLogLine bounds a line of a log, which holds one command and a few short columns.
+const maxLogLine = 2 * MaxValue
+
+// read loads the entries in r and returns the length of its complete lines.
+func (l *Log) read(r io.Reader) (complete int64, err error) {
+	l.past = map[string]map[int]Entry{}
+	in := bufio.NewReaderSize(r, maxLogLine)
+	for n := 1; ; n++ {
+		line, err := in.ReadSlice('\n')
+		switch {
+		case errors.Is(err, io.EOF):
+			return complete, nil
+		case errors.Is(err, bufio.ErrBufferFull):
+			return 0, fmt.Errorf("line %d is too long for a job log", n)
+		case err != nil:
+			return 0, err
+		}
+		complete += int64(len(line))
+		text := string(line[:len(line)-1])
 		if strings.HasPrefix(text, "Seq\t") {
 			continue
 		}
 		e, err := parseEntry(text)
 		if err != nil {
-			return false, fmt.Errorf("line %d %w", n, err)
+			return 0, fmt.Errorf("line %d %w", n, err)
 		}
 		if l.past[e.Identity] == nil {
 			l.past[e.Identity] = map[int]Entry{}
 		}
 		l.past[e.Identity][e.Seq] = e
 	}
-}
-
-// mend takes a last line of so many bytes that was cut off out of the log.
-func (l *Log) mend(length int64) error {
-	end, err := l.f.Seek(0, io.SeekEnd)
-	if err != nil {
-		return err
-	}
-	return l.f.Truncate(end - length)
 }
 
 func parseEntry(text string) (Entry, error) {
@@ -130,15 +166,25 @@ func parseEntry(text string) (Entry, error) {
 
 // Write adds an entry.
 func (l *Log) Write(e *Entry) error {
-	_, err := io.WriteString(l.f, e.line())
+	_, err := io.WriteString(l.w, e.line())
 	return err
 }
 
-// Sync waits until the disk has what was written.
-func (l *Log) Sync() error { return l.f.Sync() }
+// Sync flushes the log to disk.
+func (l *Log) Sync() error {
+	if l.f == nil {
+		return nil
+	}
+	return l.f.Sync()
+}
 
 // Close closes the log.
-func (l *Log) Close() error { return l.f.Close() }
+func (l *Log) Close() error {
+	if l.f == nil {
+		return nil
+	}
+	return l.f.Close()
+}
 
 // Done finds the jobs that earlier runs have done: those of one identity as often
 // as the log has commands of it. Of a job that ran more than once, the last run

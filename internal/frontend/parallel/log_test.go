@@ -203,11 +203,11 @@ func TestResultFiles(t *testing.T) {
 		{"r2/{1}x/", []string{"0"}, "r2/0x/stdout"},
 		{"r2/{1}y", []string{"0"}, "r2/0y"},
 	} {
-		dir, err := Parse(c.dir, "{}")
+		dir, err := Parse(c.dir, Syntax{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, _, _ := ResultFiles(dir, &Job{Seq: 7, Args: c.args}); got != c.want {
+		if got, _, _ := ResultFiles(dir, &Job{Seq: 7, Args: c.args}, nil); got != c.want {
 			t.Errorf("%s of %q: %s, want %s", c.dir, c.args, got, c.want)
 		}
 	}

@@ -4,8 +4,11 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
+	"fmt"
 	"io"
+	"path"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -34,26 +37,48 @@ func (t *Tagged) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// ResultFiles are where the results of a job go: below dir, in a folder named
-// after its arguments, 1/FIRST/2/SECOND, or after its number where it has none. Where
-// dir has replacement strings, it is that folder if it ends in a slash, else the
-// file of standard output, beside which the others lie.
-func ResultFiles(dir *Template, j *Job) (stdout, stderr, seq string) {
-	name := dir.Render(j, false)
+// ParseResults parses the value of --results.
+func ParseResults(text string, syntax Syntax) (*Template, error) {
+	if text == "-" || slices.Contains([]string{".csv", ".tsv", ".json"}, strings.ToLower(path.Ext(text))) {
+		return nil, fmt.Errorf("%s asks for a table of results, which is not supported; name a directory, and use --joblog for a table of exit statuses", text)
+	}
+	return Parse(text, syntax)
+}
+
+// ResultFiles returns the paths of a job's results. They are in a directory below dir that is named
+// after the job's arguments (1/FIRST/2/SECOND, or with column names in sorted order), or after its
+// number if it has none. If dir has replacement strings, it is that directory when it ends in a
+// slash, and otherwise the file for standard output.
+func ResultFiles(dir *Template, j *Job, names []string) (stdout, stderr, seq string) {
+	name := dir.Render(j)
 	switch {
 	case !dir.Uses():
-		parts := []string{name}
-		for i, arg := range j.Args {
-			parts = append(parts, strconv.Itoa(i+1), fileName(arg))
-		}
-		if len(j.Args) == 0 {
-			parts = append(parts, strconv.Itoa(j.Seq))
-		}
-		name = filepath.Join(parts...)
+		name = filepath.Join(name, resultDir(j, names))
 	case !strings.HasSuffix(name, "/"):
 		return name, name + ".err", name + ".seq"
 	}
 	return filepath.Join(name, "stdout"), filepath.Join(name, "stderr"), filepath.Join(name, "seq")
+}
+
+func resultDir(j *Job, names []string) string {
+	if len(j.Args) == 0 {
+		return strconv.Itoa(j.Seq)
+	}
+	pairs := make([][2]string, len(j.Args))
+	for i, arg := range j.Args {
+		pairs[i] = [2]string{strconv.Itoa(i + 1), arg}
+		if i < len(names) {
+			pairs[i][0] = names[i]
+		}
+	}
+	if len(names) > 0 {
+		slices.SortStableFunc(pairs, func(a, b [2]string) int { return strings.Compare(a[0], b[0]) })
+	}
+	var parts []string
+	for _, p := range pairs {
+		parts = append(parts, fileName(p[0]), fileName(p[1]))
+	}
+	return filepath.Join(parts...)
 }
 
 // maxFileName is what file systems take.

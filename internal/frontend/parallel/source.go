@@ -1,11 +1,11 @@
 package parallel
 
 import (
-	"bufio"
+	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 )
 
@@ -51,108 +51,129 @@ func ParseSources(line []string) (command []string, sources []Source, err error)
 	return command, sources, nil
 }
 
-// Cut says how what is read of a source becomes records.
-type Cut struct {
-	End       byte           // of a record; a newline
-	Columns   *regexp.Regexp // between the columns of a record, if it has some
-	SkipEmpty bool           // records
+// Input describes the input sources of a run.
+type Input struct {
+	Sources []Source
+	Format  Format
+	Link    bool // pair all sources, repeating the shorter ones (--link)
+	Header  bool // the first record of each source names its columns
+	Limit   int  // maximum number of combined records; default MaxRecords
 }
 
-// Record is what one source gives to one command: its columns, or its value.
-type Record []string
+// Table is the combined content of the input sources.
+type Table struct {
+	Names   []string // column names, with Input.Header
+	Records []Record
+	Padded  []int // numbers of the empty sources that contribute an empty value, from 1
+}
 
-// Records reads the records of a source; open opens files, and "-".
-func (s *Source) Records(how Cut, open func(string) (io.ReadCloser, error)) ([]Record, error) {
-	if s.File == "" {
-		records := []Record{}
-		for _, v := range s.Values {
-			records = how.append(records, v)
+// Read reads and combines the sources. It calls open for each file, and for "-".
+func (in Input) Read(open func(string) (io.ReadCloser, error)) (*Table, error) {
+	in.Limit = cmp.Or(in.Limit, MaxRecords)
+	t := &Table{}
+	all := make([][]Record, len(in.Sources))
+	for i, s := range in.Sources {
+		r, err := s.open(in.Format.End, open)
+		if err != nil {
+			return nil, err
 		}
-		return records, nil
+		all[i], err = in.readSource(i, r, t)
+		if err = errors.Join(err, r.Close()); err != nil {
+			return nil, fmt.Errorf("reading the input source %s: %w", cmp.Or(s.File, ":::"), err)
+		}
+		if len(all[i]) == 0 {
+			all[i], t.Padded = []Record{{""}}, append(t.Padded, i+1)
+		}
 	}
-	f, err := open(s.File)
-	if err != nil {
-		return nil, err
+	var err error
+	switch {
+	case len(t.Padded) == len(all):
+		t.Padded = nil
+	case in.Link && len(t.Padded) > 0:
+		err = fmt.Errorf("--link cannot pair input source %d with the others, because it is empty", t.Padded[0])
+	case in.Link:
+		t.Records = cycle(all)
+	default:
+		t.Records, err = in.product(all)
 	}
-	defer f.Close()
-	records, err := how.read(f)
-	if err != nil {
-		return nil, fmt.Errorf("reading the input source %s: %w", s.File, err)
-	}
-	return records, nil
+	return t, err
 }
 
-func (c Cut) append(records []Record, value string) []Record {
-	if value == "" && c.SkipEmpty {
-		return records
+// open returns the source's content. Values from the command line are read like a file, so a
+// value that contains the terminator yields several records.
+func (s Source) open(end byte, open func(string) (io.ReadCloser, error)) (io.ReadCloser, error) {
+	if s.File != "" {
+		return open(s.File)
 	}
-	if c.Columns == nil {
-		return append(records, Record{value})
+	var text bytes.Buffer
+	for _, v := range s.Values {
+		text.WriteString(v)
+		text.WriteByte(end)
 	}
-	return append(records, c.Columns.Split(value, -1))
+	return io.NopCloser(&text), nil
 }
 
-// MaxValue bounds one value: a command with it has to fit into an argument.
-const MaxValue = 128 << 10
-
-func (c Cut) read(r io.Reader) ([]Record, error) {
-	in := bufio.NewReader(r)
-	records := []Record{}
-	for {
-		value, err := in.ReadString(c.End)
+// readSource reads source i and adds its column names to t.
+func (in Input) readSource(i int, r io.Reader, t *Table) ([]Record, error) {
+	s := newScanner(r, in.Format)
+	if in.Header {
+		text, err := s.line()
 		if err != nil && !errors.Is(err, io.EOF) {
 			return nil, err
 		}
-		ended := err != nil
-		if ended && value == "" {
-			return records, nil
+		names, err := in.Format.split(text)
+		if err != nil {
+			return nil, err
 		}
-		if !ended {
-			value = value[:len(value)-1]
-		}
-		if len(value) > MaxValue {
-			return nil, fmt.Errorf("record %d has %d bytes, at most %d fit into a command; with --pipe records go to standard input", len(records)+1, len(value), MaxValue)
-		}
-		if records = c.append(records, value); ended || len(records) > MaxRecords {
-			return records, nil
-		}
+		t.Names = append(t.Names, names...)
 	}
+	l, err := s.all(in.Limit + 1)
+	if err != nil {
+		return nil, err
+	}
+	// A paired source may be longer than the limit, because the shortest source ends the pairing.
+	paired := !in.Link && (in.Sources[i].Linked || i+1 < len(in.Sources) && in.Sources[i+1].Linked)
+	if l.n > in.Limit && !paired {
+		return nil, in.tooMany()
+	}
+	return in.Format.records(l)
 }
 
-// MaxRecords bounds the records of one run.
-const MaxRecords = 1 << 24
+func (in Input) tooMany() error {
+	return fmt.Errorf("the input has more than %d arguments or combinations; feed it in parts", in.Limit)
+}
 
-var errTooMany = fmt.Errorf("the input sources make more than %d combinations; feed them in parts", MaxRecords)
-
-// Combine makes one record of each combination of the sources' records: all of
-// them, the last source varying first, or linked sources side by side. Linked
-// sources end with the shortest of them; with linkAll all sources are linked, and
-// the shorter ones begin again.
-func Combine(sources []Source, records [][]Record, linkAll bool) ([]Record, error) {
-	if linkAll {
-		return wrapped(records)
+// product returns every combination of the sources' records, with the last source varying
+// fastest. Linked sources are paired first, up to the end of the shortest.
+func (in Input) product(records [][]Record) ([]Record, error) {
+	var groups [][]Record
+	for i, s := range in.Sources {
+		if s.Linked {
+			groups[len(groups)-1] = pair(groups[len(groups)-1], records[i])
+		} else {
+			groups = append(groups, records[i])
+		}
 	}
-	all := []Record{{}}
-	for i := 0; i < len(sources); {
-		group := records[i]
-		for i++; i < len(sources) && sources[i].Linked; i++ {
-			group = zipped(group, records[i])
+	total := int64(1)
+	for _, g := range groups {
+		if total *= int64(len(g)); total > int64(in.Limit) {
+			return nil, in.tooMany()
 		}
-		if len(all)*len(group) > MaxRecords {
-			return nil, errTooMany
-		}
-		product := make([]Record, 0, len(all)*len(group))
+	}
+	all := groups[0]
+	for _, g := range groups[1:] {
+		next := make([]Record, 0, len(all)*len(g))
 		for _, a := range all {
-			for _, b := range group {
-				product = append(product, slices.Concat(a, b))
+			for _, b := range g {
+				next = append(next, slices.Concat(a, b))
 			}
 		}
-		all = product
+		all = next
 	}
 	return all, nil
 }
 
-func zipped(a, b []Record) []Record {
+func pair(a, b []Record) []Record {
 	out := make([]Record, min(len(a), len(b)))
 	for i := range out {
 		out[i] = slices.Concat(a[i], b[i])
@@ -160,38 +181,17 @@ func zipped(a, b []Record) []Record {
 	return out
 }
 
-func wrapped(records [][]Record) ([]Record, error) {
+// cycle pairs all sources up to the end of the longest, repeating the shorter ones.
+func cycle(records [][]Record) []Record {
 	longest := 0
 	for _, r := range records {
-		if len(r) == 0 {
-			return nil, nil
-		}
 		longest = max(longest, len(r))
-	}
-	if longest > MaxRecords {
-		return nil, errTooMany
 	}
 	out := make([]Record, longest)
 	for i := range out {
 		for _, r := range records {
 			out[i] = append(out[i], r[i%len(r)]...)
 		}
-	}
-	return out, nil
-}
-
-// Jobs deals records out to jobs: at most so many to each. With none at all, each
-// job takes a record and gets nothing of it.
-func Jobs(records []Record, each int) []Job {
-	var out []Job
-	if each == 0 {
-		for i := range records {
-			out = append(out, Job{Seq: i + 1})
-		}
-		return out
-	}
-	for group := range slices.Chunk(records, each) {
-		out = append(out, Job{Seq: len(out) + 1, Args: slices.Concat(group...)})
 	}
 	return out
 }

@@ -18,7 +18,7 @@ import (
 
 // lines are the jobs that a command line makes, as GNU parallel prints them with
 // echo.
-func lines(t *testing.T, cut Cut, link bool, each int, line ...string) []string {
+func lines(t *testing.T, cut Format, link bool, each int, line ...string) []string {
 	t.Helper()
 	command, sources, err := ParseSources(line)
 	if err != nil {
@@ -27,32 +27,28 @@ func lines(t *testing.T, cut Cut, link bool, each int, line ...string) []string 
 	if len(command) != 1 {
 		t.Fatalf("%q: the command is %q", line, command)
 	}
-	var all [][]Record
-	for _, s := range sources {
-		records, err := s.Records(cut, func(name string) (io.ReadCloser, error) {
-			return io.NopCloser(strings.NewReader(map[string]string{"f": "1\n2\n\n3", "g": "x\ty\nz\tw\n", "-": "in\n", "0": "x y\x00z\n\x00q"}[name])), nil
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		all = append(all, records)
+	table, err := Input{Sources: sources, Format: cut, Link: link}.Read(func(name string) (io.ReadCloser, error) {
+		return io.NopCloser(strings.NewReader(map[string]string{"f": "1\n2\n\n3", "g": "x\ty\nz\tw\n", "-": "in\n", "0": "x y\x00z\n\x00q"}[name])), nil
+	})
+	if err != nil {
+		t.Fatal(err)
 	}
-	records, err := Combine(sources, all, link)
+	jobs, err := Batch{Size: each}.Jobs(table.Records)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var out []string
-	for _, j := range Jobs(records, each) {
+	for _, j := range jobs {
 		out = append(out, strings.Join(j.Args, ","))
 	}
 	return out
 }
 
 func TestSources(t *testing.T) {
-	newline := Cut{End: '\n'}
+	newline := Format{End: '\n'}
 	for _, c := range []struct {
 		line string
-		cut  Cut
+		cut  Format
 		link bool
 		each int
 		want string
@@ -63,13 +59,13 @@ func TestSources(t *testing.T) {
 		{line: "c ::: a b c :::+ 1 2", want: "a,1 b,2"},
 		{line: "c ::: a b c ::: 1 2", link: true, want: "a,1 b,2 c,1"},
 		{line: "c :::: f", want: "1 2  3"},
-		{line: "c :::: f", cut: Cut{End: '\n', SkipEmpty: true}, want: "1 2 3"},
+		{line: "c :::: f", cut: Format{End: '\n', SkipBlank: true}, want: "1 2 3"},
 		{line: "c :::: f - ::: z", want: "1,in,z 2,in,z ,in,z 3,in,z"},
 		{line: "c ::: a b ::::+ f", want: "a,1 b,2"},
-		{line: "c :::: g ::: q", cut: Cut{End: '\n', Columns: regexp.MustCompile(`\t`)}, want: "x,y,q z,w,q"},
+		{line: "c :::: g ::: q", cut: Format{End: '\n', Columns: regexp.MustCompile(`\t`)}, want: "x,y,q z,w,q"},
 		{line: "c ::: a b c", each: 2, want: "a,b c"},
 		{line: "c ::: a b c ::: x y", each: 2, want: "a,x,a,y b,x,b,y c,x,c,y"},
-		{line: "c ::: a :::", want: ""},
+		{line: "c ::: a :::", want: "a,"},
 	} {
 		if c.cut.End == 0 {
 			c.cut = newline
@@ -78,7 +74,7 @@ func TestSources(t *testing.T) {
 			t.Errorf("%s: %q, want %q", c.line, got, c.want)
 		}
 	}
-	if got := lines(t, Cut{}, false, 1, "c", "::::", "0"); !reflect.DeepEqual(got, []string{"x y", "z\n", "q"}) {
+	if got := lines(t, Format{}, false, 1, "c", "::::", "0"); !reflect.DeepEqual(got, []string{"x y", "z\n", "q"}) {
 		t.Errorf("ended by NUL: %q", got)
 	}
 	if got := lines(t, newline, false, 0, "c", ":::", "a", "b"); !reflect.DeepEqual(got, []string{"", ""}) {
@@ -121,6 +117,10 @@ func TestCutter(t *testing.T) {
 		{">a\nx\n>b\n>c\ny\n", Blocks{Size: 6, Start: ">"}, []string{">a\nx\n", ">b\n", ">c\ny\n"}},
 		{">a\nx\n>b\n>c\ny\n", Blocks{Records: 2, Start: ">"}, []string{">a\nx\n>b\n", ">c\ny\n"}},
 		{"a>\n>b\n>c\n", Blocks{Size: 5, Start: ">", End: "\n"}, []string{"a>\n", ">b\n", ">c\n"}},
+		{ten, Blocks{Size: 7, End: "\n", Group: 2}, []string{"1\n2\n", "3\n4\n", "5\n6\n", "7\n8\n", "9\n10\n"}},
+		{ten, Blocks{Records: 2, End: "\n", Group: 3}, []string{"1\n2\n3\n4\n5\n6\n", "7\n8\n9\n10\n"}},
+		{ten, Blocks{Size: 7, End: "\n", Extend: true}, []string{"1\n2\n3\n4\n", "5\n6\n7\n8\n", "9\n10\n"}},
+		{"h\n1\n2\n3\n", Blocks{Records: 2, End: "\n", Header: 1}, []string{"h\n1\n2\n", "h\n3\n"}},
 		{"abcdef", Blocks{Size: 4}, []string{"abcd", "ef"}},
 		{"\n\n\n", Blocks{Size: 1, End: "\n"}, []string{"\n", "\n", "\n"}},
 	} {

@@ -1,242 +1,276 @@
 package parallel
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"path"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 )
 
-// Job is one command that is to run.
+// Job is one command to run.
 type Job struct {
-	Seq  int      // from 1
-	Args []string // of all its records and input sources, in order
+	Seq  int      // counted from 1
+	Args []string // the values of all its records, in order
+	// Withheld counts the values that the job consumed without getting them (-N0).
+	Withheld int
 }
 
-// Template is a text with replacement strings.
+// Syntax describes how commands and other templates are interpreted.
+type Syntax struct {
+	Whole  string   // the replacement string for all arguments; default {}
+	Names  []string // column names that may replace column numbers (--header)
+	Quoted bool     // each word reaches the command unchanged (-q)
+	Pipe   bool     // the command reads a block and gets no arguments
+	// Context repeats the word around a replacement string for each argument (-N, -L, -X), so that
+	// x{}y becomes "xay xby" instead of "xa by".
+	Context bool
+}
+
+// Template is a string with replacement strings.
 type Template struct {
-	parts []part
-	uses  bool // it has a replacement string
+	words   [][]part // split at spaces, and before tabs
+	context bool
 }
 
-// part is literal text, or a replacement string.
+// part is a literal string or a replacement string.
 type part struct {
-	text  string
-	kind  kind
-	arg   int                 // which argument; 0 for all
-	shape func(string) string // what of it
+	kind   kind
+	text   string              // of a literal
+	index  int                 // of a positional argument: from 1, or from -1 at the end
+	modify func(string) string // selects part of an argument
 }
 
 type kind int
 
 const (
 	literal kind = iota
-	argument
-	number
+	allArgs
+	oneArg
+	sequence
 )
 
-// shapes are what a replacement string can take of an argument.
-var shapes = map[string]func(string) string{
-	"":   func(s string) string { return s },
-	".":  withoutExtension,
-	"/":  base,
-	"//": folder,
-	"/.": func(s string) string { return withoutExtension(base(s)) },
-}
+// noArg stands in for the argument of a job that has none (-N0). It renders as nothing. No real
+// argument can equal it, because arguments must not contain NUL.
+const noArg = "\x00"
 
-func withoutExtension(s string) string {
-	if dot := strings.LastIndexByte(s, '.'); dot > strings.LastIndexByte(s, '/') && dot < len(s)-1 {
-		return s[:dot]
+var (
+	replacement = regexp.MustCompile(`^\{(?:(-?[0-9]+)\s*)?(\.|//|/\.|/|#|%)?\}`)
+	perlCode    = regexp.MustCompile(`(?s)\{(-?[0-9]+\s*)?=.*?=\}`)
+)
+
+// Parse parses a string with replacement strings.
+func Parse(text string, syntax Syntax) (*Template, error) {
+	if err := refusePerl(text); err != nil {
+		return nil, err
 	}
-	return s
-}
-
-func base(s string) string { return s[strings.LastIndexByte(s, '/')+1:] }
-
-func folder(s string) string {
-	for len(s) > 1 && strings.HasSuffix(s, "/") {
-		s = s[:len(s)-1]
+	text, err := numberColumns(text, syntax.Names)
+	if err != nil {
+		return nil, err
 	}
-	return path.Dir(s)
-}
-
-var replacement = regexp.MustCompile(`\{(-?[0-9]+)?(\.|//|/\.|/)?\}|\{#\}|\{%\}|\{=.*?=\}`)
-
-// Parse reads a text with replacement strings. Whole is what stands for all
-// arguments: {} unless said otherwise.
-func Parse(text, whole string) (*Template, error) {
-	t := &Template{}
+	t := &Template{words: [][]part{nil}, context: syntax.Context}
+	whole := cmp.Or(syntax.Whole, "{}")
 	for text != "" {
-		at, length, p, err := next(text, whole)
+		p, n, err := parseReplacement(text, whole)
 		if err != nil {
 			return nil, err
 		}
-		if at < 0 {
-			t.parts = append(t.parts, part{text: text})
-			break
+		if n == 0 {
+			p, n = part{text: text[:1]}, 1
 		}
-		if at > 0 {
-			t.parts = append(t.parts, part{text: text[:at]})
-		}
-		t.parts, t.uses = append(t.parts, p), true
-		text = text[at+length:]
+		t.add(p)
+		text = text[n:]
 	}
 	return t, nil
 }
 
-// next finds the first replacement string of a text.
-func next(text, whole string) (at, length int, p part, err error) {
-	at = -1
-	for from := 0; from < len(text); {
-		m := replacement.FindStringSubmatchIndex(text[from:])
-		if m == nil {
-			break
-		}
-		found := text[from+m[0] : from+m[1]]
-		if found == "{}" && whole != "{}" { // it has another name
-			from += m[1]
-			continue
-		}
-		at, length = from+m[0], len(found)
-		p, err = meaning(found)
-		break
-	}
-	if own := strings.Index(text, whole); whole != "{}" && whole != "" && own >= 0 && (at < 0 || own < at) {
-		return own, len(whole), part{kind: argument, shape: shapes[""]}, nil
-	}
-	return at, length, p, err
-}
-
-// meaning is what a replacement string stands for.
-func meaning(found string) (part, error) {
-	switch {
-	case found == "{#}":
-		return part{kind: number}, nil
-	case found == "{%}":
-		return part{}, errors.New("{%} is the number of a job slot, and a mesh has none: a command runs on whichever node is free; {#} is the number of the command")
-	case strings.HasPrefix(found, "{="):
-		return part{}, fmt.Errorf("%s is a Perl expression, and there is no Perl here; compute it in the command, as in: x={}; echo \"${x%%.*}\"", found)
-	}
-	m := replacement.FindStringSubmatch(found)
-	p := part{kind: argument, shape: shapes[m[2]]}
-	if m[1] != "" {
-		var err error
-		if p.arg, err = strconv.Atoi(m[1]); err != nil || p.arg == 0 {
-			return part{}, fmt.Errorf("%s names no argument: they are counted from 1, or from -1 at their end", found)
-		}
-	}
-	return p, nil
-}
-
-// Uses reports whether the text has any replacement string.
-func (t *Template) Uses() bool { return t.uses }
-
-// Then returns the text with more behind it.
-func (t *Template) Then(more *Template) *Template {
-	return &Template{parts: append(t.parts[:len(t.parts):len(t.parts)], more.parts...), uses: t.uses || more.uses}
-}
-
-// Render puts a job's arguments in the place of the replacement strings, quoted
-// for a shell or as they are. Several arguments stand with a blank between them;
-// one that the job does not have is nothing.
-func (t *Template) Render(j *Job, quoted bool) string {
-	var out strings.Builder
-	quote := func(s string) string { return s }
-	if quoted {
-		quote = Quote
-	}
-	for _, p := range t.parts {
-		switch p.kind {
-		case literal:
-			out.WriteString(p.text)
-		case number:
-			out.WriteString(strconv.Itoa(j.Seq))
-		case argument:
-			for i, arg := range p.of(j.Args) {
-				if i > 0 {
-					out.WriteByte(' ')
-				}
-				out.WriteString(quote(p.shape(arg)))
-			}
-		}
-	}
-	return out.String()
-}
-
-// of are the arguments that a replacement string stands for.
-func (p part) of(args []string) []string {
-	switch at := p.arg; {
-	case at == 0:
-		return args
-	case at > 0 && at <= len(args):
-		return args[at-1 : at]
-	case at < 0 && -at <= len(args):
-		return args[len(args)+at : len(args)+at+1]
+func refusePerl(text string) error {
+	if found := perlCode.FindString(text); found != "" {
+		return fmt.Errorf("%s is a Perl expression, which is not supported; compute the value in the command, as in: x={}; echo \"${x%%%%.*}\"", found)
 	}
 	return nil
 }
 
-// Command is a command line that is rendered for each job.
-type Command struct {
-	words []*Template // to be quoted each; nil for text
-	text  *Template
-	bare  bool // the arguments are the commands
+// add appends a part, merging adjacent literals. A space or a tab starts a new word.
+func (t *Template) add(p part) {
+	word := &t.words[len(t.words)-1]
+	switch last := len(*word) - 1; {
+	case p.text == " ":
+		t.words = append(t.words, nil)
+	case p.text == "\t":
+		t.words = append(t.words, []part{p})
+	case p.kind == literal && last >= 0 && (*word)[last].kind == literal:
+		(*word)[last].text += p.text
+	default:
+		*word = append(*word, p)
+	}
 }
 
-// Shape says how a command line is read.
-type Shape struct {
-	Whole  string // stands for all arguments; {}
-	Quoted bool   // each word reaches the command as it is: -q
-	Pipe   bool   // the command reads blocks, and gets no arguments
+// parseReplacement parses the replacement string at the start of text and returns its length,
+// which is 0 if there is none.
+func parseReplacement(text, whole string) (part, int, error) {
+	if strings.HasPrefix(text, whole) {
+		return part{kind: allArgs, modify: modifiers[""]}, len(whole), nil
+	}
+	if text[0] != '{' {
+		return part{}, 0, nil
+	}
+	if found, number := customPositional(text, whole); found != "" {
+		return positional(found, number, "")
+	}
+	m := replacement.FindStringSubmatch(text)
+	if m == nil {
+		return part{}, 0, nil
+	}
+	switch found, number, suffix := m[0], m[1], m[2]; {
+	case suffix == "" && whole != "{}": // -I renames both {} and {1}
+		return part{}, 0, nil
+	case suffix == "%":
+		return part{}, 0, errors.New("{%} is the number of a job slot, and a mesh has none: a command runs on whichever node is free; {#} is the number of the command")
+	case suffix == "#" && number != "":
+		return part{}, 0, fmt.Errorf("%s is not supported; {#} is the number of the command", found)
+	case suffix == "#":
+		return part{kind: sequence}, len(found), nil
+	case number == "":
+		return part{kind: allArgs, modify: modifiers[suffix]}, len(found), nil
+	default:
+		return positional(found, number, suffix)
+	}
 }
 
-// ParseCommand reads the words of a command line. Without any, the arguments are
-// the commands. Where it has no replacement string, the arguments go to its end.
-func ParseCommand(words []string, how Shape) (*Command, error) {
-	if how.Whole == "" {
-		how.Whole = "{}"
+var leadingNumber = regexp.MustCompile(`^\{(-?[0-9]+)\s*`)
+
+// customPositional matches the positional form of a -I string that starts with a brace: with
+// -I {x}, the first argument is {1x}.
+func customPositional(text, whole string) (found, number string) {
+	rest, braced := strings.CutPrefix(whole, "{")
+	if m := leadingNumber.FindStringSubmatch(text); braced && rest != "" && m != nil && strings.HasPrefix(text[len(m[0]):], rest) {
+		return m[0] + rest, m[1]
 	}
-	all, err := Parse(how.Whole, how.Whole)
-	if err != nil {
-		return nil, err
-	}
-	if len(words) == 0 {
-		return &Command{text: all, bare: true}, nil
-	}
-	if !how.Quoted {
-		text, err := Parse(strings.Join(words, " "), how.Whole)
-		if err != nil {
-			return nil, err
-		}
-		if !text.Uses() && !how.Pipe {
-			text = text.Then(&Template{parts: []part{{text: " "}}}).Then(all)
-		}
-		return &Command{text: text}, nil
-	}
-	c, uses := &Command{}, false
-	for _, w := range words {
-		t, err := Parse(w, how.Whole)
-		if err != nil {
-			return nil, err
-		}
-		c.words, uses = append(c.words, t), uses || t.Uses()
-	}
-	if !uses && !how.Pipe {
-		c.text = all
-	}
-	return c, nil
+	return "", ""
 }
 
-// Render is the command line of a job, for a shell.
-func (c *Command) Render(j *Job) string {
-	var out []string
-	for _, w := range c.words {
-		out = append(out, Quote(w.Render(j, false)))
+func positional(found, number, suffix string) (part, int, error) {
+	index, err := strconv.Atoi(number)
+	if err != nil || index == 0 {
+		return part{}, 0, fmt.Errorf("%s names no argument: they are counted from 1, or from -1 at their end", found)
 	}
-	if c.text != nil {
-		out = append(out, c.text.Render(j, !c.bare))
+	return part{kind: oneArg, index: index, modify: modifiers[suffix]}, len(found), nil
+}
+
+// Uses reports whether the template has any replacement string.
+func (t *Template) Uses() bool {
+	return slices.ContainsFunc(t.words, func(w []part) bool {
+		return slices.ContainsFunc(w, func(p part) bool { return p.kind != literal })
+	})
+}
+
+func hasAllArgs(word []part) bool {
+	return slices.ContainsFunc(word, func(p part) bool { return p.kind == allArgs })
+}
+
+// Render replaces the replacement strings with the job's arguments, without quoting.
+func (t *Template) Render(j *Job) string { return join(t.expand(j, j.Args, verbatim)) }
+
+// Paths renders a template that names files. A replacement string for all arguments yields one
+// path for each argument.
+func (t *Template) Paths(j *Job) []string {
+	if len(j.Args) < 2 || !slices.ContainsFunc(t.words, hasAllArgs) {
+		return []string{t.Render(j)}
 	}
-	return strings.Join(out, " ")
+	paths := make([]string, len(j.Args))
+	for i := range j.Args {
+		paths[i] = join(t.expand(j, j.Args[i:i+1], verbatim))
+	}
+	return paths
+}
+
+func verbatim(s string) string { return s }
+
+func join(fields []string) string { return strings.ReplaceAll(strings.Join(fields, " "), noArg, "") }
+
+// expand renders the template as fields, with all as the value of {}. A new field starts between
+// two arguments, but not at a literal space.
+func (t *Template) expand(j *Job, all []string, quote func(string) string) []string {
+	e := expansion{job: *j, quote: quote}
+	if len(j.Args) == 0 {
+		all = slices.Repeat([]string{noArg}, max(1, j.Withheld))
+		e.job.Args = all
+	}
+	for i, word := range t.words {
+		if i > 0 && (len(word) == 0 || !strings.HasPrefix(word[0].text, "\t")) {
+			e.field.WriteByte(' ')
+		}
+		if !t.context || !hasAllArgs(word) {
+			e.word(word, all)
+			continue
+		}
+		for k := range all {
+			if k > 0 {
+				e.endField()
+			}
+			e.word(word, all[k:k+1])
+		}
+	}
+	e.endField()
+	return e.fields
+}
+
+// expansion collects the fields of a rendered template.
+type expansion struct {
+	job    Job
+	quote  func(string) string
+	fields []string
+	field  strings.Builder
+}
+
+func (e *expansion) endField() {
+	e.fields = append(e.fields, e.field.String())
+	e.field.Reset()
+}
+
+func (e *expansion) word(word []part, all []string) {
+	for _, p := range word {
+		switch p.kind {
+		case literal:
+			e.field.WriteString(p.text)
+		case sequence:
+			e.field.WriteString(strconv.Itoa(e.job.Seq))
+		case oneArg:
+			if arg, ok := argAt(e.job.Args, p.index); ok {
+				e.value(p.modify(arg))
+			}
+		case allArgs:
+			for i, arg := range all {
+				if i > 0 {
+					e.endField()
+				}
+				e.value(p.modify(arg))
+			}
+		}
+	}
+}
+
+func (e *expansion) value(s string) {
+	if s != noArg {
+		s = e.quote(s)
+	}
+	e.field.WriteString(s)
+}
+
+// argAt returns a positional argument. As in GNU parallel, a negative index that passes the first
+// argument wraps around once.
+func argAt(args []string, index int) (string, bool) {
+	i := index - 1
+	if index < 0 {
+		if i = index + len(args); i < 0 {
+			i += len(args)
+		}
+	}
+	if i < 0 || i >= len(args) {
+		return "", false
+	}
+	return args[i], true
 }

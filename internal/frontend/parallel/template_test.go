@@ -16,7 +16,7 @@ func TestCommands(t *testing.T) {
 	paths := []string{"a/b.c.d", "/x.y", "/abs", "sub.d/file", "dir/", "a.", ".hid", "a/.hid", "q r/s t.u"}
 	for _, c := range []struct {
 		words []string
-		how   Shape
+		how   Syntax
 		each  int
 		args  []string
 		want  []string
@@ -26,20 +26,20 @@ func TestCommands(t *testing.T) {
 				`echo "'"`, `echo "'"''"'"`, "echo 'é'", "echo _-.+/az09", "echo '!'", "echo '\n'"}},
 		{words: []string{"echo", "{.}", "{/}", "{//}", "{/.}"}, args: paths, want: []string{
 			"echo a/b.c b.c.d a b.c", "echo /x x.y / x", "echo /abs abs / abs", "echo sub.d/file file sub.d file", "echo dir/ '' . ''",
-			"echo a. a. . a.", "echo '' .hid . ''", "echo a/ .hid a ''", "echo 'q r/s t' 's t.u' 'q r' 's t'"}},
+			"echo a a. . a", "echo '' .hid . ''", "echo a/ .hid a ''", "echo 'q r/s t' 's t.u' 'q r' 's t'"}},
 		{words: []string{"echo", "pre-{}-post"}, each: 2, args: []string{"a", "b", "c"}, want: []string{"echo pre-a b-post", "echo pre-c-post"}},
 		{words: []string{"echo", "{1}+{2}", "{}"}, each: 2, args: []string{"a", "b", "c"}, want: []string{"echo a+b a b", "echo c+ c"}},
 		{words: []string{"echo", "{2}{3}", "{1}"}, each: 3, args: []string{"a", "b", "c", "d"}, want: []string{"echo bc a", "echo  d"}},
-		{words: []string{"echo", "{-1}", "{-3}", "{1/.}"}, each: 2, args: []string{"x/a.b", "c"}, want: []string{"echo c  a"}},
+		{words: []string{"echo", "{-1}", "{-3}", "{1/.}"}, each: 2, args: []string{"x/a.b", "c"}, want: []string{"echo c c a"}},
 		{words: []string{"echo", "hi", "{#}"}, each: 0, args: []string{"a", "b"}, want: []string{"echo hi 1", "echo hi 2"}},
 		{words: []string{"echo", "{#}", "lit-{3}"}, args: []string{"a", "b"}, want: []string{"echo 1 lit-", "echo 2 lit-"}},
 		{args: []string{"echo a | wc", "ls {}"}, want: []string{"echo a | wc", "ls {}"}},
-		{words: []string{"echo", "a b", "$x {}"}, how: Shape{Quoted: true}, args: []string{"c d"}, want: []string{"echo 'a b' '$x c d'"}},
-		{words: []string{"echo", "a b"}, how: Shape{Quoted: true}, args: []string{"c d"}, want: []string{"echo 'a b' 'c d'"}},
-		{words: []string{"echo", ",,", "{}", "{.}"}, how: Shape{Whole: ",,"}, args: []string{"a.b"}, want: []string{"echo a.b {} a"}},
+		{words: []string{"echo", "a b", "$x {}"}, how: Syntax{Quoted: true}, args: []string{"c d"}, want: []string{"echo 'a b' '$x c d'"}},
+		{words: []string{"echo", "a b"}, how: Syntax{Quoted: true}, args: []string{"c d"}, want: []string{"echo 'a b' 'c d'"}},
+		{words: []string{"echo", ",,", "{}", "{.}"}, how: Syntax{Whole: ",,"}, args: []string{"a.b"}, want: []string{"echo a.b {} a"}},
 		{words: []string{"echo", `"{}"`, "'{}'"}, args: []string{"a b"}, want: []string{`echo "'a b'" ''a b''`}},
 		{words: []string{"echo", "{}x", "{..}"}, args: []string{"a{}b"}, want: []string{"echo 'a{}b'x {..}"}},
-		{words: []string{"wc", "-l"}, how: Shape{Pipe: true}, args: []string{""}, want: []string{"wc -l"}},
+		{words: []string{"wc", "-l"}, how: Syntax{Pipe: true}, args: []string{""}, want: []string{"wc -l"}},
 	} {
 		command, err := ParseCommand(c.words, c.how)
 		if err != nil {
@@ -54,8 +54,12 @@ func TestCommands(t *testing.T) {
 		for _, a := range c.args {
 			records = append(records, Record{a})
 		}
-		for i, j := range Jobs(records, each) {
-			if got := command.Render(&j); i >= len(c.want) || got != c.want[i] {
+		jobs, err := Batch{Size: each}.Jobs(records)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i, j := range jobs {
+			if got, err := command.Render(&j); err != nil || i >= len(c.want) || got != c.want[i] {
 				t.Errorf("%q of %q: job %d is %q, want %q", c.words, c.args, j.Seq, got, c.want)
 			}
 		}
@@ -66,7 +70,7 @@ func TestBadCommands(t *testing.T) {
 	for text, says := range map[string]string{
 		"echo {%}": "slot", "echo {= s/a/b/ =}": "Perl", "echo {0}": "counted from 1",
 	} {
-		if _, err := ParseCommand([]string{text}, Shape{}); err == nil || !strings.Contains(err.Error(), says) {
+		if _, err := ParseCommand([]string{text}, Syntax{}); err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("%s: %v, want a word of %q", text, err, says)
 		}
 	}
@@ -82,7 +86,7 @@ func TestQuoting(t *testing.T) {
 	})
 	rapid.Check(t, func(r *rapid.T) {
 		args := rapid.SliceOfN(argument, 1, 40).Draw(r, "args")
-		for _, how := range []Shape{{}, {Quoted: true}} {
+		for _, how := range []Syntax{{}, {Quoted: true}} {
 			command, err := ParseCommand([]string{"printf", "%s\\0"}, how)
 			if !how.Quoted {
 				command, err = ParseCommand([]string{`printf '%s\0' {}`}, how)
@@ -90,7 +94,11 @@ func TestQuoting(t *testing.T) {
 			if err != nil {
 				r.Fatal(err)
 			}
-			out, err := exec.Command("sh", "-c", command.Render(&Job{Seq: 1, Args: args})).Output()
+			text, err := command.Render(&Job{Seq: 1, Args: args})
+			if err != nil {
+				r.Fatal(err)
+			}
+			out, err := exec.Command("sh", "-c", text).Output()
 			if err != nil {
 				r.Fatalf("%q: %v", args, err)
 			}
@@ -107,8 +115,9 @@ func FuzzParse(f *testing.F) {
 	}
 	f.Add("a,b", ",")
 	f.Fuzz(func(t *testing.T, text, whole string) {
-		if c, err := ParseCommand([]string{text}, Shape{Whole: whole}); err == nil {
-			c.Render(&Job{Seq: 1, Args: []string{"x/y.z", ""}})
+		if c, err := ParseCommand([]string{text}, Syntax{Whole: whole}); err == nil {
+			_, _ = c.Render(&Job{Seq: 1, Args: []string{"x/y.z", ""}}) // it must not panic
+			c.Warnings(true)
 		}
 	})
 }

@@ -1,0 +1,71 @@
+package main_test
+
+import (
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+// eachKeepsFiles checks that a command sees files as the user named them, and that the user learns
+// of changes that do not come back.
+func eachKeepsFiles(t *testing.T, a *process) {
+	top := t.TempDir()
+	dir, old := filepath.Join(top, "project"), time.Unix(1577966400, 0)
+	for _, name := range []string{"project/f", "project/tool", "project/in/g", "project/lib/h", "project/out/keep", "data/x"} {
+		path := filepath.Join(top, name)
+		write(t, path, name+"\n")
+		if err := errors.Join(os.Chmod(path, 0o640), os.Chtimes(path, old, old)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, c := range []struct{ args, out, say string }{
+		{args: "--basefile|tool|stat -c '%a %Y' {} tool|:::|f", out: "640 1577966400\n640 1577966400\n"},
+		{args: "-k|--basefile|tool|echo {}; cat {} tool|:::|../data/x|in/./g|out/../f",
+			out: "../data/x\ndata/x\nproject/tool\nin/./g\nproject/in/g\nproject/tool\nout/../f\nproject/f\nproject/tool\n"},
+		{args: "--basefile|lib|cat lib/h; : {}|:::|1", out: "project/lib/h\n"},
+		{args: "-j1|-X|--return|out/{/}|cp -p {} out|:::|in/g|../data/x"},
+		{args: "--return|{}.copy|cp {} {}.copy|:::|../data/x"},
+		{args: "rm|:::|f", say: "command 1 removed f only on the worker"},
+		{args: "chmod 600|:::|f", say: "command 1 created or changed f only on the worker"},
+		{args: "--return|{}.a|touch {}.a {}.b|:::|f", say: "add --return '{}.b'"},
+	} {
+		out, errout, status := a.work(dir, "", strings.Split(c.args, "|")...)
+		if status != 0 || out != c.out || !strings.Contains(errout, c.say) || c.say == "" && errout != "" {
+			t.Errorf("each %s: status %d, printed %q and %q; want %q and %q", c.args, status, out, errout, c.out, c.say)
+		}
+	}
+	for _, name := range []string{"project/out/g", "project/out/x"} {
+		if info, err := os.Stat(filepath.Join(top, name)); err != nil || !info.ModTime().Equal(old) || info.Mode()&0o007 != 0 {
+			t.Errorf("%s came back as %v, %v", name, info, err)
+		}
+	}
+	if got, err := os.ReadFile(filepath.Join(top, "data/x.copy")); err != nil || string(got) != "data/x\n" {
+		t.Errorf("data/x.copy holds %q, %v", got, err)
+	}
+}
+
+// eachTakesCommonOptions runs options of GNU parallel that need a mesh.
+func eachTakesCommonOptions(t *testing.T, a *process) {
+	cmd := exec.CommandContext(t.Context(), a.bin, "--dir", a.home, "each", "--env", "ONE,TWO", "greet", ":::", "you")
+	cmd.Env = append(os.Environ(), "ONE=hel", "TWO=lo", `BASH_FUNC_greet%%=() { echo "$(salute) $1"; }`, `BASH_FUNC_salute%%=() { echo "$ONE$TWO"; }`)
+	if out, err := cmd.CombinedOutput(); err != nil || string(out) != "hello you\n" {
+		t.Errorf("exported functions: %q, %v", out, err)
+	}
+	dir := t.TempDir()
+	write(t, filepath.Join(dir, "table"), "h\n1\n2\n3\n")
+	for _, c := range []struct{ args, out, say string }{
+		{args: "-k|-j|1%|-X|echo|:::|a|b|c", out: "a b c\n"},
+		{args: "-k|-m|echo|:::|a|b", out: "a\nb\n"},
+		{args: "-k|--pipepart|-a|table|--header|:|--block|3|cat", out: "h\n1\n2\nh\n3\n"},
+		{args: "-v|--verbose|--lb|echo|:::|a", out: "echo a\na\n", say: "when it ends\necho a\n"},
+	} {
+		out, errout, status := a.work(dir, "", strings.Split(c.args, "|")...)
+		if status != 0 || out != c.out || !strings.Contains(errout, c.say) {
+			t.Errorf("each %s: status %d, printed %q and %q; want %q and %q", c.args, status, out, errout, c.out, c.say)
+		}
+	}
+}

@@ -1,0 +1,105 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/meshnode/meshnode/internal/frontend/parallel"
+)
+
+// defaultBlock is the default size of a block of --pipe.
+const defaultBlock = 1 << 20
+
+var unescape = strings.NewReplacer(`\\`, `\`, `\n`, "\n", `\r`, "\r", `\t`, "\t", `\0`, "\x00").Replace
+
+// input describes the input sources: those of -a, then those after the command, and standard input
+// if there are no others.
+func (o *eachOptions) input(after []parallel.Source) (parallel.Input, error) {
+	in := parallel.Input{Link: o.link, Header: o.header != "", Limit: parallel.Batch{Size: o.perJob()}.Limit()}
+	for _, name := range o.files {
+		in.Sources = append(in.Sources, parallel.Source{File: name})
+	}
+	if in.Sources = append(in.Sources, after...); len(in.Sources) == 0 && !o.pipePart {
+		in.Sources = []parallel.Source{{File: "-"}}
+	}
+	stdins := 0
+	for _, s := range in.Sources {
+		if s.File == "-" {
+			stdins++
+		}
+	}
+	oneFile := len(in.Sources) == 1 && in.Sources[0].File != ""
+	switch {
+	case stdins > 1:
+		return in, errors.New("standard input is named as an input source more than once, and can be read once")
+	case o.pipePart && !oneFile:
+		return in, errors.New("--pipepart needs exactly one file: name it with -a FILE")
+	case o.pipe && !oneFile:
+		return in, errors.New("with --pipe the input is standard input or one file, -a FILE")
+	}
+	var err error
+	in.Format, err = o.format()
+	return in, err
+}
+
+// format describes how a source is divided into records and columns.
+func (o *eachOptions) format() (parallel.Format, error) {
+	f := parallel.Format{End: '\n', SkipBlank: o.noEmpty, Continue: o.given("max-lines"), Trim: o.trim}
+	switch end := unescape(o.delimiter); {
+	case o.null:
+		f.End = 0
+	case len(end) == 1:
+		f.End = end[0]
+	case o.given("delimiter"):
+		return f, fmt.Errorf(`-d takes one character, or \n, \r, \t or \0, not %q`, o.delimiter)
+	}
+	var err error
+	switch {
+	case o.colsep != "":
+		f.Trim = cmp.Or(o.trim, "lr")
+		if f.Columns, err = regexp.Compile(o.colsep); err != nil {
+			return f, fmt.Errorf("--colsep takes a regular expression in Go (RE2) syntax: %w", err)
+		}
+	case o.header != "":
+		f.Columns = regexp.MustCompile("\t")
+	}
+	return f, nil
+}
+
+// blocks describes how --pipe cuts its input.
+func (o *eachOptions) blocks() (parallel.Blocks, error) {
+	b := parallel.Blocks{
+		Size: cmp.Or(int(o.block), defaultBlock), Start: unescape(o.recStart), End: unescape(o.recEnd),
+		Group: o.maxLines, Extend: o.pipePart,
+	}
+	if o.recStart != "" && !o.given("recend") {
+		b.End = ""
+	}
+	if o.given("max-replace-args") {
+		b.Records = o.maxReplace
+	}
+	if b.Start+b.End == "" && (b.Records > 0 || b.Group > 1) {
+		return b, errors.New("-N and -L count records, so --recend and --recstart must not both be empty")
+	}
+	var err error
+	if o.header == ":" {
+		b.Header = 1
+	} else if b.Header, err = strconv.Atoi(cmp.Or(o.header, "0")); err != nil || b.Header < 0 {
+		return b, fmt.Errorf("with --pipe, --header takes a number of lines, or : for one; not %q", o.header)
+	}
+	return b, nil
+}
+
+// open opens an input source.
+func (p *eachPlan) open(name string) (io.ReadCloser, error) {
+	if name == "-" {
+		return io.NopCloser(p.stdin), nil
+	}
+	return os.Open(name)
+}

@@ -1,0 +1,250 @@
+package bundle
+
+import (
+	"bufio"
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/exec/errand"
+	"github.com/meshnode/meshnode/storage"
+)
+
+// maxPieces bounds the ranges of the bundle that hold one command's files. A task reads at most
+// 256 ranges, including its head and its standard input.
+const maxPieces = 250
+
+// Bundle writes the input that all commands of a run share: each command's description, its
+// standard input, and one copy of each file.
+type Bundle struct {
+	w       *bufio.Writer
+	size    int64
+	stored  map[string]content // by local path
+	dir     string
+	base    []Path
+	shared  []errand.File // base files that are sent with the program instead
+	context string        // what all commands depend on, for their identities
+	skipped map[string]bool
+	warn    func(string)
+}
+
+// content is the stored content of a file.
+type content struct {
+	piece api.Piece
+	sum   [32]byte
+}
+
+// Packed is a command whose files are in a bundle.
+type Packed struct {
+	Identity string      // see errand.Identity
+	Pieces   []api.Piece // the ranges that its task reads; Seal sets the first
+	returns  map[string]string
+}
+
+// Size returns the number of bytes that the command's task reads.
+func (p *Packed) Size() int64 {
+	var n int64
+	for _, piece := range p.Pieces {
+		n += piece[1]
+	}
+	return n
+}
+
+// New returns a bundle that writes to w. The argument env is the commands' environment. The bundle
+// calls warn for each entry of a directory that it cannot send.
+func New(w io.Writer, r *Rules, env []string, warn func(string)) (*Bundle, error) {
+	b := &Bundle{w: bufio.NewWriterSize(w, 1<<20), stored: map[string]content{}, dir: r.Dir, skipped: map[string]bool{}, warn: warn}
+	if dir, err := filepath.EvalSymlinks(r.Dir); err == nil { // ".." follows the physical path
+		b.dir = dir
+	}
+	var sums []string
+	for _, local := range r.Base {
+		sum, err := b.addBase(local)
+		if err != nil {
+			return nil, fmt.Errorf("--basefile: %w", err)
+		}
+		if sum != "" {
+			sums = append(sums, sum)
+		}
+	}
+	slices.Sort(sums)
+	b.context = strings.Join(slices.Concat(sums, slices.Sorted(slices.Values(env))), "\x00")
+	return b, nil
+}
+
+// addBase adds a file that every command gets. A regular file in the caller's directory is sent
+// with the program, which reaches each node only once; addBase then returns its name and digest.
+func (b *Bundle) addBase(local string) (string, error) {
+	remote, err := remotePath(local, true)
+	if err != nil {
+		return "", err
+	}
+	info, err := os.Stat(local)
+	if err != nil {
+		return "", err
+	}
+	if !info.Mode().IsRegular() || strings.Contains(local, "/") || !utf8.ValidString(local) {
+		b.base = append(b.base, Path{local, remote})
+		return "", nil
+	}
+	_, sum, err := copyFile(io.Discard, local)
+	b.shared = append(b.shared, errand.Describe(local, info))
+	return fmt.Sprintf("%q %x", local, sum), err
+}
+
+// ProgramFiles returns the files that the caller must send with the job's program.
+func (b *Bundle) ProgramFiles() []string {
+	var names []string
+	for _, f := range b.shared {
+		names = append(names, f.Name)
+	}
+	return names
+}
+
+func copyFile(w io.Writer, local string) (n int64, sum [32]byte, err error) {
+	f, err := os.Open(local)
+	if err != nil {
+		return 0, sum, err
+	}
+	defer f.Close()
+	h := sha256.New()
+	if n, err = io.Copy(io.MultiWriter(w, h), f); err != nil {
+		return 0, sum, fmt.Errorf("copying %q: %w", local, err)
+	}
+	return n, [32]byte(h.Sum(nil)), nil
+}
+
+func (b *Bundle) write(p []byte) (api.Piece, error) {
+	piece := api.Piece{b.size, int64(len(p))}
+	_, err := b.w.Write(p)
+	b.size += int64(len(p))
+	return piece, err
+}
+
+// Pack stores a command's files and standard input, and describes them in e.
+func (b *Bundle) Pack(e *errand.Errand, l *Layout, stdin []byte) (*Packed, error) {
+	list, err := b.list(e, l)
+	if err != nil {
+		return nil, err
+	}
+	pieces, sums, err := b.store(e, list)
+	if err == nil && len(pieces) > maxPieces {
+		// Earlier commands stored these files in scattered places. A second copy is contiguous.
+		for _, f := range list.entries {
+			delete(b.stored, f.local)
+		}
+		pieces, sums, err = b.store(e, list)
+	}
+	if err != nil {
+		return nil, err
+	}
+	p := &Packed{Pieces: append([]api.Piece{{}}, pieces...)}
+	if err := p.addReturns(e, l, list); err != nil {
+		return nil, err
+	}
+	e.Input, e.Shared = int64(len(stdin)), b.shared
+	p.Identity = errand.Identity(e, sums, sha256.Sum256(stdin), b.context)
+	// These come after the identity, because the first run may create them on the caller's machine.
+	e.Files = append(e.Files, outputDirs(e, l, list)...)
+	if len(stdin) > 0 {
+		piece, err := b.write(stdin)
+		if err != nil {
+			return nil, err
+		}
+		p.Pieces = append(p.Pieces, piece)
+	}
+	return p, e.Check()
+}
+
+// list returns the files that a command gets from the bundle, and sets its working directory.
+func (b *Bundle) list(e *errand.Errand, l *Layout) (*listing, error) {
+	inputs := slices.Concat(b.base, l.Args, l.Extra)
+	list := &listing{dir: workDir(b.dir, slices.Concat(inputs, l.Returns)), entries: map[string]entry{}, skipped: b.skip}
+	if list.dir != "" {
+		if e.Dir != "" {
+			return nil, fmt.Errorf("with --workdir, the files of --return must be below %s", e.Dir)
+		}
+		e.Dir = list.dir
+	}
+	// The shared files take part so that a clash with one of them is detected.
+	for _, name := range b.ProgramFiles() {
+		inputs = append(inputs, Path{name, name})
+	}
+	for _, p := range inputs {
+		if err := list.add(p); err != nil {
+			return nil, err
+		}
+	}
+	for _, f := range b.shared {
+		delete(list.entries, list.name(f.Name))
+	}
+	for _, p := range l.Returns {
+		list.addDetours(p.Remote)
+	}
+	return list, nil
+}
+
+func (b *Bundle) skip(local string, mode fs.FileMode) {
+	if !b.skipped[local] {
+		b.skipped[local] = true
+		b.warn(fmt.Sprintf("%q is %s and is not sent", local, storage.KindOf(mode)))
+	}
+}
+
+// store writes the listed files that the bundle does not hold yet, and sets e.Files.
+func (b *Bundle) store(e *errand.Errand, list *listing) (pieces []api.Piece, sums [][32]byte, err error) {
+	e.Files = nil
+	for _, name := range list.names() {
+		entry := list.entries[name]
+		f, c := errand.File{Name: name, Folder: true}, content{}
+		if entry.info != nil {
+			f = errand.Describe(name, entry.info)
+		}
+		if !f.Folder {
+			if c, err = b.content(entry.local); err != nil {
+				return nil, nil, err
+			}
+		}
+		f.Size = c.piece[1]
+		e.Files, sums = append(e.Files, f), append(sums, c.sum)
+		switch last := len(pieces) - 1; {
+		case f.Size == 0:
+		case last >= 0 && pieces[last][0]+pieces[last][1] == c.piece[0]:
+			pieces[last][1] += f.Size
+		default:
+			pieces = append(pieces, c.piece)
+		}
+	}
+	return pieces, sums, nil
+}
+
+func (b *Bundle) content(local string) (content, error) {
+	c, known := b.stored[local]
+	if known {
+		return c, nil
+	}
+	n, sum, err := copyFile(b.w, local)
+	if err != nil {
+		return c, err
+	}
+	c = content{api.Piece{b.size, n}, sum}
+	b.stored[local], b.size = c, b.size+n
+	return c, nil
+}
+
+// Seal stores the description of a packed command that is about to be submitted.
+func (b *Bundle) Seal(e *errand.Errand, p *Packed) error {
+	var err error
+	p.Pieces[0], err = b.write(errand.Append(nil, e))
+	return err
+}
+
+// Flush writes any buffered data.
+func (b *Bundle) Flush() error { return b.w.Flush() }

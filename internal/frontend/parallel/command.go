@@ -1,0 +1,116 @@
+package parallel
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Command is a command line that is rendered for each job.
+type Command struct {
+	words  []*Template
+	syntax Syntax
+	naming naming
+}
+
+// naming describes how a replacement string takes part in the command's name, its first word.
+type naming int
+
+const (
+	fixedName naming = iota // no replacement string: echo {}
+	argIsName               // the arguments are shell code and are not quoted: {} --version
+	argInName               // a replacement string follows a prefix: ./{}
+)
+
+// ParseCommand parses the words of a command. If there are none, the arguments are the commands.
+// If they have no replacement string, the arguments are appended.
+func ParseCommand(words []string, syntax Syntax) (*Command, error) {
+	if err := refusePerl(strings.Join(words, " ")); err != nil {
+		return nil, err
+	}
+	c := &Command{syntax: syntax}
+	for _, w := range words {
+		t, err := Parse(w, syntax)
+		if err != nil {
+			return nil, err
+		}
+		c.words = append(c.words, t)
+	}
+	if len(words) == 0 || !syntax.Pipe && !slices.ContainsFunc(c.words, (*Template).Uses) {
+		c.words = append(c.words, AllArgs())
+	}
+	c.naming = namingOf(c.words[0].words[0])
+	return c, nil
+}
+
+// AllArgs returns the template {}.
+func AllArgs() *Template {
+	return &Template{words: [][]part{{{kind: allArgs, modify: verbatim}}}}
+}
+
+func namingOf(first []part) naming {
+	switch {
+	case len(first) > 0 && first[0].kind != literal:
+		return argIsName
+	case len(first) > 1 && !strings.ContainsAny(first[0].text, "\t\n="):
+		return argInName
+	}
+	return fixedName
+}
+
+// Render returns the job's command line for a shell. It returns an error where GNU parallel would
+// build a command that the user cannot have meant.
+func (c *Command) Render(j *Job) (string, error) {
+	if c.syntax.Pipe && !c.syntax.Context {
+		j = &Job{Seq: j.Seq, Args: []string{""}}
+	}
+	if len(j.Args) > 1 && c.repeatsBreak() {
+		return "", errors.New("-N, -L and -X repeat the word around " + cmp.Or(c.syntax.Whole, "{}") + ", and only a space ends that word; put a space between it and the tab or newline")
+	}
+	if c.syntax.Quoted {
+		return c.quoteFields(j), nil
+	}
+	if c.naming == argIsName {
+		return c.text(j, verbatim), nil
+	}
+	text := c.text(j, Quote)
+	if c.naming == argInName && text != c.text(j, verbatim) {
+		return "", fmt.Errorf("command %d has a replacement string in its first word, where GNU parallel would run an argument as shell code; use -q, or start the command with \"env \": %q", j.Seq, text)
+	}
+	return text, nil
+}
+
+// repeatsBreak reports whether context replacement would repeat a tab or a newline.
+func (c *Command) repeatsBreak() bool {
+	hasBreak := func(p part) bool { return strings.ContainsAny(p.text, "\t\n") }
+	return c.syntax.Context && slices.ContainsFunc(c.words, func(t *Template) bool {
+		return slices.ContainsFunc(t.words, func(w []part) bool { return hasAllArgs(w) && slices.ContainsFunc(w, hasBreak) })
+	})
+}
+
+// text renders the command with its arguments quoted by quote.
+func (c *Command) text(j *Job, quote func(string) string) string {
+	var fields []string
+	for _, w := range c.words {
+		fields = append(fields, w.expand(j, j.Args, quote)...)
+	}
+	return join(fields)
+}
+
+// quoteFields renders the command with every field quoted as a whole.
+func (c *Command) quoteFields(j *Job) string {
+	var fields []string
+	for _, w := range c.words {
+		for _, field := range w.expand(j, j.Args, verbatim) {
+			if field != noArg {
+				fields = append(fields, Quote(strings.ReplaceAll(field, noArg, "")))
+			}
+		}
+	}
+	return strings.Join(fields, " ")
+}
+
+// ArgsAreCode reports whether the shell runs the arguments themselves.
+func (c *Command) ArgsAreCode() bool { return c.naming == argIsName }

@@ -1,0 +1,128 @@
+package parallel
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// bashOnly lists bash syntax that a POSIX sh accepts with a different meaning, so that a command
+// can go wrong and still exit with status 0.
+var bashOnly = []struct {
+	name    string
+	pattern *regexp.Regexp
+}{
+	{"&>", regexp.MustCompile(`&>`)},
+	{"[[", regexp.MustCompile(`(^|[\s;&|(!])\[\[\s`)},
+	{"((", regexp.MustCompile(`(^|[\s;&|!])\(\(`)},
+	{"$'...'", regexp.MustCompile(`\$'`)},
+	{"brace expansion", regexp.MustCompile(`(^|[^$])\{([^\s{}]*,[^\s{}]*|\w+\.\.\w+)\}`)},
+}
+
+// Warnings returns likely mistakes in the command. The argument plainSh means that sh runs it.
+func (c *Command) Warnings(plainSh bool) []string {
+	if c.syntax.Quoted {
+		return nil
+	}
+	const marker = "\x01"
+	code, quoted := separateQuoted(c.masked(marker))
+	var warnings []string
+	if strings.Contains(quoted, marker) {
+		warnings = append(warnings, fmt.Sprintf("a replacement string such as %s is inside quotes, where an argument can run as shell code; remove the quotes, because arguments are quoted automatically", cmp.Or(c.syntax.Whole, "{}")))
+	}
+	for _, b := range bashOnly {
+		if plainSh && b.pattern.MatchString(code) {
+			warnings = append(warnings, "commands run under sh, where "+b.name+" does not mean what it does in bash; add --shell bash")
+		}
+	}
+	return warnings
+}
+
+// masked returns the command with marker in place of every argument.
+func (c *Command) masked(marker string) string {
+	var words []string
+	for _, t := range c.words {
+		for _, word := range t.words {
+			text := ""
+			for _, p := range word {
+				if text += p.text; p.kind == allArgs || p.kind == oneArg {
+					text += marker
+				}
+			}
+			words = append(words, text)
+		}
+	}
+	return strings.Join(words, " ")
+}
+
+// separateQuoted divides shell code into the text outside quotes, which keeps the opening quote
+// marks, and the text inside them. A command substitution starts outside quotes again.
+func separateQuoted(text string) (code, quoted string) {
+	var outside, inside []byte
+	open := []byte{0} // stack of the characters that close the enclosing constructs
+	for i := 0; i < len(text); i++ {
+		c, closer := text[i], open[len(open)-1]
+		inQuotes := closer == '\'' || closer == '"'
+		switch {
+		case c == closer && len(open) > 1:
+			open = open[:len(open)-1]
+			if inQuotes {
+				continue
+			}
+		case closer == '\'':
+		case c == '\\':
+			i++
+			continue
+		case c == '(' && (!inQuotes || text[i-1] == '$'):
+			open = append(open, ')')
+		case c == '`', !inQuotes && (c == '\'' || c == '"'):
+			open = append(open, c)
+		}
+		if inQuotes {
+			inside = append(inside, c)
+		} else {
+			outside = append(outside, c)
+		}
+	}
+	return string(outside), string(inside)
+}
+
+var (
+	exportedFunction = regexp.MustCompile(`(?s)^BASH_FUNC_([^=]+)%%=(\(\) \{.*)$`)
+	shellName        = regexp.MustCompile(`[\w:.+@/-]+`)
+)
+
+// Functions holds the bodies of exported bash functions by name.
+type Functions map[string]string
+
+// ExportedFunctions returns the bash functions in an environment.
+func ExportedFunctions(environ []string) Functions {
+	functions := Functions{}
+	for _, entry := range environ {
+		if m := exportedFunction.FindStringSubmatch(entry); m != nil {
+			functions[m[1]] = m[2]
+		}
+	}
+	return functions
+}
+
+// Environ returns the environment entries that define the functions mentioned in code, and the
+// functions that those mention in turn.
+func (f Functions) Environ(code ...string) []string {
+	used := map[string]bool{}
+	for queue := slices.Clone(code); len(f) > 0 && len(queue) > 0; queue = queue[1:] {
+		for _, name := range shellName.FindAllString(queue[0], -1) {
+			if body, ok := f[name]; ok && !used[name] {
+				used[name], queue = true, append(queue, body)
+			}
+		}
+	}
+	var env []string
+	for _, name := range slices.Sorted(maps.Keys(used)) {
+		env = append(env, "BASH_FUNC_"+name+"%%="+f[name])
+	}
+	return env
+}
