@@ -1,0 +1,71 @@
+package meshfs
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/meshnode/meshnode/api"
+)
+
+// treeOfNames is a tree of names: those that end in / are folders, and those of a value are
+// links.
+type treeOfNames map[string]string
+
+func (t treeOfNames) Stat(_ context.Context, name string) (api.FileInfo, error) {
+	name = path.Clean(name)
+	if _, folder := t[strings.TrimSuffix(name, "/")+"/"]; folder || name == "/" {
+		return api.FileInfo{Path: name, Kind: api.KindFolder}, nil
+	}
+	target, found := t[name]
+	switch {
+	case !found:
+		return api.FileInfo{}, pathError("stat", name, fs.ErrNotExist)
+	case target != "":
+		return api.FileInfo{Path: name, Kind: api.KindLink, Target: target}, nil
+	}
+	return api.FileInfo{Path: name, Kind: api.KindFile}, nil
+}
+
+func (t treeOfNames) List(ctx context.Context, folder string) ([]api.FileInfo, error) {
+	var out []api.FileInfo
+	for name := range t {
+		if name = strings.TrimSuffix(name, "/"); name != "" && path.Dir(name) == path.Clean(folder) {
+			info, err := t.Stat(ctx, name)
+			if err != nil {
+				return nil, err
+			}
+			out = append(out, info)
+		}
+	}
+	slices.SortFunc(out, func(a, b api.FileInfo) int { return strings.Compare(a.Path, b.Path) })
+	return out, nil
+}
+
+func someNames() treeOfNames {
+	return treeOfNames{
+		"/a/": "", "/a/x": "", "/a/y.log": "", "/a/to-x": "x", "/a/b/": "", "/a/b/z.log": "", "/a/b/up": "../x",
+		"/link": "a/b", "/twice": "link", "/out": "/etc/passwd", "/above": "../x", "/round": "round2", "/round2": "round", "/gone": "nothing",
+	}
+}
+
+func TestResolve(t *testing.T) {
+	for name, want := range map[string]string{
+		"/a/x": "/a/x", "/a/to-x": "/a/x", "/a/b/up": "/a/x", "/link": "/a/b", "/twice": "/a/b", "/link/z.log": "/a/b/z.log", "/twice/up": "/a/x", "/": "/",
+	} {
+		if info, err := Resolve(t.Context(), someNames(), name); err != nil || info.Path != want {
+			t.Errorf("%s leads to %q, %v; want %s", name, info.Path, err, want)
+		}
+	}
+	for name, want := range map[string]error{
+		"/out": api.ErrInput, "/above": api.ErrInput, "/round": api.ErrInput, "/gone": fs.ErrNotExist, "/a/none": fs.ErrNotExist, "/link/none": fs.ErrNotExist, "/a/x/none": fs.ErrNotExist,
+	} {
+		if info, err := Resolve(t.Context(), someNames(), name); !errors.Is(err, want) {
+			t.Errorf("%s leads to %q, %v; want %v", name, info.Path, err, want)
+		}
+	}
+}
