@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -30,6 +31,8 @@ func TestEach(t *testing.T) {
 
 	eachWorks(t, a)
 	eachTravels(t, a)
+	eachKeepsFiles(t, a)
+	eachTakesCommonOptions(t, a)
 	eachThumbnails(t, a)
 	eachResumes(t, a)
 	eachHalts(t, a)
@@ -83,7 +86,7 @@ func eachWorks(t *testing.T, a *process) {
 		{args: "sh tool {}|:::|a", status: 1, say: "add --basefile tool"},
 		{args: "ls {}|:::|d", status: 1, say: "--transfer brings folders too"},
 		{args: "ls {}|:::|pipe", status: 1, say: "pipe is a named pipe of this machine"},
-		{args: "--basefile|pipe|cat pipe {}|:::|a", status: 255, say: "pipe is a named pipe, and only files travel"},
+		{args: "--basefile|pipe|cat pipe {}|:::|a", status: 255, say: "is a named pipe, and only files and directories can be sent"},
 		{args: "-P1|-k|echo|:::|a|b", out: "a\nb\n"},
 		{args: "--trc|{.}.up|tr a-z A-Z < {} > {.}.up|:::|d/x y.txt"},
 		{args: "--timeout|0.5|sleep 60; echo {}|:::|a", status: 1, say: "longer than its time limit of 500ms"},
@@ -142,7 +145,22 @@ func eachIsCollected(t *testing.T, a, b *process) {
 		t.Fatalf("status %d: %s", status, errout)
 	}
 	job = strings.TrimSpace(job)
-	b.must("job", "wait", job)
+	if !strings.Contains(errout, "expires in 24h") {
+		t.Errorf("--detach does not mention the expiry: %q", errout)
+	}
+	if _, errout, status := b.run("job", "wait", job); status != 1 || !strings.Contains(errout, "1 of 3 commands failed") {
+		t.Errorf("job wait: status %d: %s", status, errout)
+	}
+	for _, c := range []struct{ args, want string }{
+		{"ls --limit 1", `final \(1 command failed\) +3/3 `},
+		{"status " + job, `(?s)state +final \(1 command failed\).*3 of 3 done, 1 failed`},
+		{"explain " + job, `(?s)\(1 command failed\): 3 of 3 commands done.*0 each +3 +3 +3 +1\n`},
+		{"explain " + job + " each/1", `Now: done .*the command failed on `},
+	} {
+		if out := b.must(strings.Fields("job " + c.args)...); !regexp.MustCompile(c.want).MatchString(out) {
+			t.Errorf("job %s does not match %q:\n%s", c.args, c.want, out)
+		}
+	}
 	out, errout, status := b.run("job", "result", job)
 	if out != "0\tout 0\n3\tout 3\n0\tout 0\n" || status != 1 || !strings.Contains(errout, "1 of 3 commands failed; the first: 2 (exit status 3)") {
 		t.Errorf("collected: status %d, %q and %q", status, out, errout)
