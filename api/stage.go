@@ -37,6 +37,17 @@ type StageSpec struct {
 	// marks, converts UTF-16 to UTF-8, and drops the CR before a newline. A file that is clearly
 	// not text is read unmodified, by a task of its own.
 	Text bool `json:"text,omitempty"`
+	// TextOnly fails the job if an input is clearly not text. It has no effect without Text.
+	TextOnly bool `json:"text_only,omitempty"`
+	// ZeroTerminated declares that input lines end with a NUL byte instead of a newline. It turns
+	// Text off.
+	ZeroTerminated bool `json:"zero_terminated,omitempty"`
+	// SkipHidden leaves out the files and folders inside an input folder whose names begin with a
+	// dot or an underscore, as Hadoop does.
+	SkipHidden bool `json:"skip_hidden,omitempty"`
+	// PortableSplits makes the default split size depend only on the size of the inputs, so that
+	// every mesh divides them at the same offsets.
+	PortableSplits bool `json:"portable_splits,omitempty"`
 	// CSV declares that a quoted newline in text does not end a row, so no row is split. It is
 	// implied for files of up to 256 MiB whose names end in .csv or .tsv.
 	CSV bool `json:"csv,omitempty"`

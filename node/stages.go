@@ -157,7 +157,7 @@ func programKey(spec *ProgramSpec) string {
 	return fmt.Sprintf("%s\n%s\n%s\n%v\n%s\n%x", spec.Kind, spec.Path, spec.Command, spec.Errands, spec.Func, spec.Args)
 }
 
-// split stores a stage's inputs and cuts them.
+// split stores a stage's inputs and divides them into splits.
 func (c *capture) split(ctx context.Context, s *StageSpec) (table, error) {
 	if s.Tasks > 0 {
 		cid, err := storage.EmptySplits(ctx, c.n.store, s.Tasks)
@@ -169,14 +169,14 @@ func (c *capture) split(ctx context.Context, s *StageSpec) (table, error) {
 	if len(s.Pieces) > 0 {
 		return c.pieces(ctx, s)
 	}
-	inputs, err := c.expand(ctx, s.Inputs)
+	inputs, err := c.inputsOf(ctx, s)
 	if err != nil {
 		return table{}, err
 	}
 	if len(inputs) > protocol.MaxInputs {
 		return table{}, fmt.Errorf("%w: stage %q has %d inputs, at most %d", ErrInput, s.Name, len(inputs), protocol.MaxInputs)
 	}
-	cut := storage.Cut{Size: positive(s.Split, max(0, c.spec.Split)), Slots: c.slots, Record: s.Record, Sample: s.Sample, Packed: s.AsTheyAre, Apart: s.Apart, Text: s.Text, Quoted: s.CSV, Steady: c.spec.Policy.Memo}
+	cut := c.cutOf(s)
 	key := fmt.Sprintf("%q %v", inputs, cut)
 	if t, done := c.tables[key]; done {
 		return t, nil

@@ -62,6 +62,10 @@ type SplitTable struct {
 	// Text has lines be read as people, Windows and spreadsheets save them, and
 	// files that are no text as they are.
 	Text bool `cbor:"text,omitempty"`
+	// TextOnly makes reading a binary file an error. It requires Text.
+	TextOnly bool `cbor:"text_only,omitempty"`
+	// ZeroTerminated means that lines end with a NUL byte instead of a newline.
+	ZeroTerminated bool `cbor:"zero,omitempty"`
 }
 
 // WholeFiles is SplitTable.Record where files are not cut.
@@ -73,6 +77,9 @@ type SplitPage struct {
 	// Names are those of the files that the splits lie in, if each lies in one
 	// and programs are told which.
 	Names []string `cbor:"names,omitempty"`
+	// Files maps the index of each text split that spans several files to the file names of its
+	// ranges. The names are only for messages and may be shortened.
+	Files map[int][]string `cbor:"files,omitempty"`
 }
 
 // SplitsPerPage is how many splits one page holds, unless they hold so many

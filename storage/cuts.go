@@ -47,6 +47,9 @@ func judge(ctx context.Context, g Getter, files []inputFile, cut Cut, size int64
 			head := make([]byte, min(sniffed, f.Length))
 			n, err := file.ReadAt(head, 0)
 			f.form, f.mark = formOf(head[:n])
+			if err == nil && cut.TextOnly && f.form == binaryData {
+				return binaryError(describePath(f.path, f.File))
+			}
 			return err
 		})
 	}
@@ -60,7 +63,7 @@ func (pl *planner) pieces(ctx context.Context, f inputFile) error {
 	if err != nil {
 		return err
 	}
-	rows := rowFinder{file: file, at: int64(f.mark), before: '\n'}
+	rows := newRowFinder(file, f.mark)
 	dealt := int64(0) // up to where ranges have ended where a row does
 	for at := int64(0); at < f.Length && !pl.full; {
 		r := f.Range
@@ -94,46 +97,9 @@ func (pl *planner) pieces(ctx context.Context, f inputFile) error {
 
 // nextLine is where the first line begins at or behind offset, or the end of the file.
 func nextLine(f *File, offset int64) (int64, error) {
-	found, err := skipRecord(f, offset-1, f.Size()-1)
+	found, err := skipRecord(f, offset-1, f.Size()-1, '\n')
 	if !found {
 		return f.Size(), err
 	}
 	return f.offset, nil
 }
-
-// rowFinder finds the rows of a CSV file (https://www.rfc-editor.org/rfc/rfc4180).
-type rowFinder struct {
-	file   *File
-	at     int64
-	before byte // the byte before it
-	quoted bool // whether it lies within quotes
-}
-
-// next is where the first row begins at or behind offset, or the end of the file. It
-// reports false when a quote is never closed: then quotes do not mean here what they
-// mean in CSV.
-func (r *rowFinder) next(offset int64) (int64, bool, error) {
-	size := r.file.Size()
-	for r.at < size {
-		r.file.offset = r.at
-		l, err := r.file.next()
-		if err != nil {
-			return size, true, err
-		}
-		for _, c := range l.data[r.at-l.start:] {
-			ends := c == '\n' && !r.quoted
-			if c == '"' {
-				r.quoted = !r.quoted && opensQuotes(r.before)
-			}
-			r.before = c
-			if r.at++; ends && r.at >= offset {
-				return r.at, true, nil
-			}
-		}
-	}
-	return size, !r.quoted, nil
-}
-
-// opensQuotes reports whether a quote behind c begins a quoted field, or goes on with
-// one, and is not just a letter.
-func opensQuotes(c byte) bool { return strings.IndexByte("\n,;\t|\"", c) >= 0 }

@@ -10,16 +10,18 @@ import (
 	"golang.org/x/text/encoding/unicode/utf32"
 )
 
-// newTextReader gives the lines of a whole file, whose bytes r has, as plain text has
-// them: in UTF-8 without a byte-order mark, ended by a newline each, the last one
-// too. What is no text it gives as it is.
-func newTextReader(r io.Reader) (io.Reader, error) {
+// newTextReader returns the content of a whole file as UTF-8 without a byte-order mark, with a
+// newline after every line. It returns binary data unchanged, or ErrBinary if textOnly is set.
+func newTextReader(r io.Reader, textOnly bool) (io.Reader, error) {
 	buffered := bufio.NewReaderSize(r, sniffed)
 	head, err := buffered.Peek(sniffed)
 	if err != nil && err != io.EOF { // Peek returns what Read did
 		return nil, err
 	}
 	form, mark := formOf(head)
+	if form == binaryData && textOnly {
+		return nil, ErrBinary
+	}
 	if form == binaryData {
 		return buffered, nil
 	}

@@ -62,6 +62,13 @@ type Cut struct {
 	// protocol.SplitTable), and files that are packed or no text lie in splits of
 	// their own, uncut. A split that lies in one file has its name.
 	Text bool
+	// TextOnly makes a binary file an error that wraps ErrBinary, either when the inputs are cut
+	// or when the file is read. It has no effect without Text.
+	TextOnly bool
+	// ZeroTerminated means that lines end with a NUL byte instead of a newline. It turns Text off.
+	ZeroTerminated bool
+	// SkipHidden leaves out the files of a folder whose paths satisfy IsHidden.
+	SkipHidden bool
 	// Quoted says of text that a newline within quotes ends no line, as in CSV. Of
 	// files named .csv or .tsv, up to a size, that is assumed.
 	Quoted bool
@@ -93,11 +100,12 @@ func CutInputs(ctx context.Context, g Getter, p Putter, inputs []Source, cut Cut
 	if err != nil {
 		return "", t, err
 	}
-	cut.Text = cut.Text && cut.Record == 0
+	cut.Text = cut.Text && cut.Record == 0 && !cut.ZeroTerminated
 	if cut.Steady && cut.Size == 0 {
 		cut.Size = oneSplit
 	}
-	pl := planner{get: g, put: p, size: cut.Size, record: cut.Record, apart: cut.Apart || cut.Steady, even: cut.even, text: cut.Text, table: protocol.SplitTable{Record: cut.Record, Text: cut.Text}}
+	pl := planner{get: g, put: p, size: cut.Size, record: cut.Record, apart: cut.Apart || cut.Steady, even: cut.even, text: cut.Text}
+	pl.table = protocol.SplitTable{Record: cut.Record, Text: cut.Text, TextOnly: cut.Text && cut.TextOnly, ZeroTerminated: cut.ZeroTerminated}
 	if pl.size == 0 {
 		pl.size = splitSize(total, cut.Slots)
 	}
@@ -142,6 +150,8 @@ func listFiles(ctx context.Context, g Getter, inputs []Source, cut Cut) (files [
 	for _, input := range inputs {
 		err := Files(ctx, g, input.Root, func(path string, file protocol.CID, length int64) error {
 			switch {
+			case cut.SkipHidden && IsHidden(path):
+				return nil
 			case path == "" && cut.Steady:
 				path = filepath.Base(input.Name)
 			case path == "":
@@ -259,9 +269,10 @@ type planner struct {
 	apart  bool
 	even   bool
 	text   bool
-	name   string // of the file that the split lies in, "" for several
-	file   string // that is being cut
-	full   bool   // there are too many; only bytes are counted from here on
+	name   string   // of the file that the split lies in, "" for several
+	file   string   // that is being cut
+	names  []string // of the file of each range of split
+	full   bool     // there are too many; only bytes are counted from here on
 }
 
 // begin has what follows lie in a file of that name.
@@ -271,11 +282,16 @@ func (pl *planner) begin(ctx context.Context, name string) error {
 			return err
 		}
 	}
-	if name = strings.ToValidUTF8(name, "\ufffd"); len(name) > protocol.MaxFileName {
-		name = "" // it could not be opened by it either
-	}
-	pl.file = name
+	pl.file = storedName(name)
 	return nil
+}
+
+// storedName returns a file name as a split table holds it, or "" if the name is too long.
+func storedName(name string) string {
+	if name = strings.ToValidUTF8(name, "\ufffd"); len(name) > protocol.MaxFileName {
+		return ""
+	}
+	return name
 }
 
 // files cuts all files.
@@ -301,7 +317,7 @@ func (pl *planner) cut(ctx context.Context, f inputFile) error {
 		return pl.alone(ctx, f.Range)
 	case whole:
 		size = max(size, f.Length)
-	case !pl.even && f.Length > size && pl.record == 0 && (f.quoted || size < exactBelow):
+	case !pl.even && f.Length > size && pl.record == 0 && !pl.table.ZeroTerminated && (f.quoted || size < exactBelow):
 		return pl.pieces(ctx, f)
 	}
 	if int64(pl.table.Count)+f.Length/size > protocol.MaxTasks {
@@ -332,6 +348,17 @@ func (pl *planner) sample(ctx context.Context, files []inputFile, total, bytes i
 	next, at := int64(0), int64(0) // where the next piece begins, and the file
 	for _, f := range files {
 		whole := f.packed() || pl.record == protocol.WholeFiles || !f.form.inPieces()
+		var rows *rowFinder
+		if pl.table.TextOnly && next < at+f.Length { // the reader may parse rows, and report errors
+			pl.file = storedName(f.path)
+			if f.quoted && !whole {
+				file, err := NewFile(ctx, pl.get, f.File)
+				if err != nil {
+					return err
+				}
+				rows = newRowFinder(file, f.mark)
+			}
+		}
 		for ; next < at+f.Length && !pl.full; next += stride {
 			r := f.Range
 			if !whole {
@@ -340,6 +367,12 @@ func (pl *planner) sample(ctx context.Context, files []inputFile, total, bytes i
 					r.Offset -= r.Offset % pl.record
 				}
 				r.Length = min(piece, f.Length-r.Offset)
+			}
+			if rows != nil {
+				var err error
+				if r, err = rows.align(r); err != nil {
+					return err
+				}
 			}
 			pl.table.Bytes += r.Length
 			if err := pl.add(ctx, r); err != nil {
@@ -368,7 +401,7 @@ func (pl *planner) add(ctx context.Context, r protocol.Range) error {
 	} else if pl.name != pl.file {
 		pl.name = ""
 	}
-	pl.split = append(pl.split, r)
+	pl.split, pl.names = append(pl.split, r), append(pl.names, pl.file)
 	pl.bytes += r.Length
 	return nil
 }
@@ -396,7 +429,13 @@ func (pl *planner) closeSplit(ctx context.Context) error {
 	if pl.apart || pl.text {
 		pl.page.Names = append(pl.page.Names, pl.name)
 	}
-	pl.split, pl.bytes = nil, 0
+	if pl.text && pl.name == "" && len(pl.names) > 1 {
+		if pl.page.Files == nil {
+			pl.page.Files = map[int][]string{}
+		}
+		pl.page.Files[len(pl.page.Splits)-1] = shortNames(pl.names)
+	}
+	pl.split, pl.names, pl.bytes = nil, nil, 0
 	if len(pl.page.Splits) < protocol.SplitsPerPage {
 		return nil
 	}
@@ -439,4 +478,11 @@ type Split struct {
 	Record int64
 	Text   bool
 	Name   string // of the file that it lies in, if it was cut Apart or as Text
+
+	// The following fields are omitted when empty, so that they do not change the memoization
+	// keys of splits that do not use them.
+
+	Files          []string `cbor:",omitempty"` // see FileName
+	TextOnly       bool     `cbor:",omitempty"`
+	ZeroTerminated bool     `cbor:",omitempty"`
 }

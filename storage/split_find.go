@@ -110,7 +110,7 @@ func (s *Splits) Find(ctx context.Context, g Getter, table protocol.CID, index i
 				return Split{}, fmt.Errorf("reading split %d: %w", index, malformed("a range of bytes %d+%d of %d", r.Offset, r.Length, r.Size))
 			}
 		}
-		out := Split{Ranges: ranges, Record: t.Record, Text: t.Text}
+		out := Split{Ranges: ranges, Record: t.Record, Text: t.Text, Files: splits.Files[at], TextOnly: t.TextOnly, ZeroTerminated: t.ZeroTerminated}
 		if at < len(splits.Names) && len(splits.Names[at]) <= protocol.MaxFileName && !strings.Contains(splits.Names[at], "\x00") {
 			out.Name = splits.Names[at]
 		}

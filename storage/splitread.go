@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 
@@ -23,7 +24,11 @@ func (s Split) Open(ctx context.Context, g Getter) io.ReadCloser {
 }
 
 func (s Split) reader(openFile func(protocol.CID) (*File, error)) *splitReader {
-	return &splitReader{openFile: openFile, todo: s.Ranges, record: s.Record, text: s.Text}
+	r := &splitReader{openFile: openFile, split: s, todo: s.Ranges, record: s.Record, text: s.Text, eol: '\n'}
+	if s.ZeroTerminated {
+		r.eol = 0
+	}
+	return r
 }
 
 type splitReader struct {
@@ -31,6 +36,8 @@ type splitReader struct {
 	todo     []protocol.Range
 	record   int64
 	text     bool
+	split    Split
+	eol      byte // the line terminator
 
 	stream io.Reader // of a range that is not lines of a plain file; nil otherwise
 	unpack io.Closer // behind stream, if it was compressed
@@ -99,18 +106,18 @@ func (s *splitReader) open() error {
 // openLines begins a range of lines of a plain file, at the first that begins in it.
 func (s *splitReader) openLines(f *File, r protocol.Range) error {
 	if r.Offset > 0 {
-		found, err := skipRecord(f, r.Offset-1, s.end-1)
+		found, err := skipRecord(f, r.Offset-1, s.end-1, s.eol)
 		if err != nil || !found {
 			return err
 		}
 	}
-	s.file, s.last = f, '\n'
+	s.file, s.last = f, s.eol
 	return nil
 }
 
-// skipRecord moves f behind the first newline in [from, end). It reports
-// whether there is one: if not, no record begins in the range.
-func skipRecord(f *File, from, end int64) (bool, error) {
+// skipRecord moves f past the first terminator eol in [from, end), and reports whether there is
+// one. If there is none, no record begins in the range.
+func skipRecord(f *File, from, end int64, eol byte) (bool, error) {
 	f.offset = from
 	for f.offset < end {
 		l, err := f.next()
@@ -119,7 +126,7 @@ func skipRecord(f *File, from, end int64) (bool, error) {
 		}
 		b := l.data[f.offset-l.start:]
 		b = b[:min(int64(len(b)), end-f.offset)]
-		if i := bytes.IndexByte(b, '\n'); i >= 0 {
+		if i := bytes.IndexByte(b, eol); i >= 0 {
 			f.offset += int64(i) + 1
 			return true, nil
 		}
@@ -134,10 +141,10 @@ func (s *splitReader) read(p []byte) (int, error) {
 	l, err := f.next()
 	if err == io.EOF {
 		s.file = nil
-		if s.last == '\n' {
+		if s.last == s.eol {
 			return 0, nil
 		}
-		p[0] = '\n'
+		p[0] = s.eol
 		return 1, nil
 	}
 	if err != nil {
@@ -146,7 +153,7 @@ func (s *splitReader) read(p []byte) (int, error) {
 	n := copy(p, l.data[f.offset-l.start:])
 	// The first newline at or behind the last byte of the range ends it.
 	if from := max(0, s.end-1-f.offset); from < int64(n) {
-		if i := bytes.IndexByte(p[from:n], '\n'); i >= 0 {
+		if i := bytes.IndexByte(p[from:n], s.eol); i >= 0 {
 			n = int(from) + i + 1
 			s.file = nil
 		}
@@ -162,11 +169,14 @@ func (s *splitReader) openText(f *File, r protocol.Range) error {
 	if r.Length == r.Size {
 		err := s.openStream(f, r)
 		if err == nil {
-			s.stream, err = newTextReader(s.stream)
+			s.stream, err = newTextReader(s.stream, s.split.TextOnly)
+		}
+		if errors.Is(err, ErrBinary) {
+			return binaryError(s.split.FileName(len(s.split.Ranges) - len(s.todo) - 1))
 		}
 		return err
 	}
-	lines := &splitReader{end: s.end}
+	lines := &splitReader{end: s.end, eol: s.eol}
 	if err := lines.openLines(f, r); err != nil {
 		return err
 	}
@@ -190,7 +200,7 @@ func (s *splitReader) openStream(f *File, r protocol.Range) error {
 	if _, err := f.Seek(r.Offset, io.SeekStart); err != nil {
 		return err
 	}
-	s.last = '\n'
+	s.last = s.eol
 	s.stream = io.LimitReader(f, r.Length)
 	if r.Pack == protocol.Plain {
 		return nil
@@ -220,8 +230,8 @@ func (s *splitReader) readStream(p []byte) (int, error) {
 		return 0, err
 	}
 	s.endStream()
-	if s.record == 0 && !s.text && s.last != '\n' {
-		p[0] = '\n'
+	if s.record == 0 && !s.text && s.last != s.eol {
+		p[0] = s.eol
 		return 1, nil
 	}
 	return 0, nil

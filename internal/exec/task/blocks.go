@@ -60,7 +60,7 @@ func (t *tracker) failure(root protocol.CID, err error) error {
 	if t.lost.Defined() {
 		return lost(t.lost, err)
 	}
-	if errors.Is(err, storage.ErrPacked) {
+	if errors.Is(err, storage.ErrPacked) || errors.Is(err, storage.ErrBinary) {
 		return &Failed{Kind: protocol.FailRecord, Text: err.Error(), cause: err}
 	}
 	return lost(root, err)

@@ -257,7 +257,7 @@ func (b *blocks) split(job node.JobSpec, s *node.StageSpec, made *protocol.Stage
 		}
 		sources = append(sources, storage.Source{Root: root, Name: name})
 	}
-	cut := storage.Cut{Size: 1 << 20, Record: s.Record, Sample: s.Sample, Text: s.Text}
+	cut := storage.Cut{Size: 1 << 20, Record: s.Record, Sample: s.Sample, Text: s.Text, TextOnly: s.TextOnly, Quoted: s.CSV, ZeroTerminated: s.ZeroTerminated}
 	for _, size := range []int64{job.Split, s.Split} {
 		if size > 0 {
 			cut.Size = size
