@@ -1,19 +1,21 @@
 package ops
 
 import (
-	"bufio"
-	"encoding/csv"
+	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"slices"
-	"strconv"
 	"unicode/utf8"
 
-	"github.com/meshnode/meshnode/internal/exec/record"
+	"github.com/meshnode/meshnode/internal/exec/csvfile"
 )
 
+// MaxSkip bounds the lines that the csv operation skips at the start of a file.
+const MaxSkip = 10_000
+
+// csvRows converts CSV to tab-separated lines or JSON objects.
 type csvRows struct {
 	Header  header   `json:"header"`
 	Columns []string `json:"columns"`
@@ -21,9 +23,12 @@ type csvRows struct {
 	To      string   `json:"to"`
 	Escape  bool     `json:"escape"`
 	Lossy   bool     `json:"lossy"`
+	Skip    int64    `json:"skip"`
+	Trim    bool     `json:"trim"`
+	Ragged  bool     `json:"ragged"`
 }
 
-// header says how columns are named: by the first row, by names, or by number.
+// header specifies the column names: the first row, a list, or neither, which means numbers.
 type header struct {
 	first bool
 	names []string
@@ -35,281 +40,172 @@ func (h *header) UnmarshalJSON(text []byte) error {
 		return nil
 	}
 	if err := json.Unmarshal(text, &h.names); err != nil || len(h.names) == 0 {
-		return errors.New("header is true, false, or a list of the columns' names")
+		return errors.New("header must be true, false, or a list of column names")
 	}
 	return nil
 }
 
 func (c *csvRows) check() error {
-	switch c.To {
-	case "":
+	if c.To == "" {
 		c.To = "json"
-	case "json", "tsv":
-	default:
-		return fmt.Errorf("to is %q: it is json or tsv", c.To)
-	}
-	if c.Comma == "" {
-		c.Comma = ","
 	}
 	comma, size := utf8.DecodeRuneInString(c.Comma)
-	if size != len(c.Comma) || comma == utf8.RuneError || comma == '"' || comma == '\r' || comma == '\n' {
-		return fmt.Errorf("comma is %q: it is one character, and no quote or newline", c.Comma)
+	switch {
+	case c.To != "json" && c.To != "tsv":
+		return fmt.Errorf("to is %q: it must be json or tsv", c.To)
+	case c.Comma != "" && (size != len(c.Comma) || comma == utf8.RuneError || comma == '"' || comma == '\r' || comma == '\n'):
+		return fmt.Errorf("comma is %q: it must be one character other than a quote or newline", c.Comma)
+	case c.Escape && c.To == "json":
+		return errors.New("escape applies only to tsv output")
+	case c.Lossy && c.To == "tsv":
+		return errors.New("lossy applies only to json output")
+	case c.Skip < 0 || c.Skip > MaxSkip:
+		return fmt.Errorf("skip is %d: it must be from 0 to %d", c.Skip, MaxSkip)
+	case c.Header.names == nil:
+		return nil
 	}
-	if c.Escape && c.To == "json" {
-		return errors.New("escape is of tsv: JSON escapes what it must")
-	}
-	if c.Lossy && c.To == "tsv" {
-		return errors.New("lossy is of json: a field of tsv has any bytes")
-	}
-	if c.Header.names != nil {
-		_, err := c.choose(c.Header.names)
+	if err := csvfile.Unique(c.Header.names); err != nil {
 		return err
+	}
+	_, err := csvfile.Select(c.Header.names, c.Columns)
+	return err
+}
+
+func (c *csvRows) format() csvfile.Format {
+	f := csvfile.Format{Comma: c.Comma, Skip: c.Skip, Trim: c.Trim, Header: c.Header.first, Names: c.Header.names}
+	if c.Header.first {
+		f.Names = c.Columns
+	}
+	return f
+}
+
+func (c *csvRows) run(t Task, out, _ io.Writer) error {
+	w := &csvWriter{csvRows: c, out: out, names: c.Columns}
+	if w.names == nil {
+		w.names = c.Header.names
+	}
+	var err error
+	if t.Files == nil {
+		err = c.readStream(t, w)
+	} else {
+		err = c.readFiles(t, w)
+	}
+	if err != nil {
+		return err
+	}
+	return w.flush()
+}
+
+// readFiles converts input files, each according to its own separator and header.
+func (c *csvRows) readFiles(t Task, w *csvWriter) error {
+	for _, f := range t.Files {
+		layout, err := c.format().Detect(f.head)
+		if err != nil {
+			return f.name(err)
+		}
+		if c.Header.first && w.names == nil && layout.First != nil {
+			// Without a list of columns, the first file of the stage determines their order.
+			first, err := c.firstHeader(t, layout)
+			if err != nil {
+				return err
+			}
+			w.names = first.First
+		}
+		if err := w.begin(layout); err != nil {
+			return f.name(err)
+		}
+		skip := layout.Skip
+		if f.Offset > 2*layout.Size+int64(len(byteOrderMark)) { // even if every line ended in CRLF
+			skip = 0
+		} else if before, err := f.linesBefore(); err == nil {
+			skip -= before
+		} else {
+			return err
+		}
+		r := f.Open()
+		if err := errors.Join(f.locate(w.copy(r, layout, skip)), r.Close()); err != nil {
+			return err
+		}
 	}
 	return nil
 }
 
-// choose is which fields of a row are wanted, in order, where the columns have
-// these names.
-func (c *csvRows) choose(names []string) ([]int, error) {
-	at := map[string]int{}
-	for i, name := range names {
-		if _, twice := at[name]; twice {
-			return nil, fmt.Errorf("two columns have the name %q", name)
-		}
-		at[name] = i
-	}
-	var chosen []int
-	for _, name := range c.Columns {
-		i, ok := at[name]
-		if !ok {
-			return nil, fmt.Errorf("there is no column %q among %.200q", name, names)
-		}
-		chosen = append(chosen, i)
-	}
-	if c.Columns == nil {
-		for i := range names {
-			chosen = append(chosen, i)
-		}
-	}
-	return chosen, nil
-}
-
-func (c *csvRows) run(t Task, out, log io.Writer) error {
+// readStream converts the output of another stage or step, which is treated as a single file.
+func (c *csvRows) readStream(t Task, w *csvWriter) error {
 	r, err := t.only()
 	if err != nil {
 		return err
 	}
-	names, err := c.names(t)
-	if err != nil {
-		return err
+	format := c.format()
+	if t.Tasks > 1 && c.Skip > 0 {
+		return errors.New("skip requires input files: use in: with format: csv")
 	}
-	rows := c.reader(r)
-	w := &csvWriter{csvRows: c, out: out}
-	if names != nil {
-		if err := w.begin(names); err != nil {
-			return err
-		}
+	if !c.Header.first { // tasks could detect different separators in their parts of the stream
+		format.Comma = cmp.Or(c.Comma, ",")
 	}
-	skipped := 0
-	for {
-		row, err := rows.next()
-		if err == io.EOF { // csv never wraps it
-			break
+	stream := &rewindable{r: r}
+	layout := csvfile.Layout{Comma: format.Comma, Trim: c.Trim, Skip: c.Skip}
+	if c.Header.first {
+		if len(t.Beside) == 0 {
+			layout, err = format.Detect(stream.head)
 		}
-		switch {
-		case err != nil:
-			return err
-		case c.Header.first && names == nil:
-			names = slices.Clone(row)
-			err = w.begin(names)
-			skipped++
-		case names != nil && slices.Equal(row, names):
-			skipped++
-		default:
-			err = w.row(row)
+		if err == nil {
+			layout, err = c.firstHeader(t, layout)
 		}
 		if err != nil {
-			line, _ := rows.FieldPos(0)
-			return fmt.Errorf("line %d: %w", line, err)
+			return err
+		}
+		if w.names == nil {
+			w.names = layout.First
 		}
 	}
-	if _, err := out.Write(w.buf); err != nil {
+	if err := w.begin(layout); err != nil {
 		return err
 	}
-	if skipped > 0 {
-		_, err = fmt.Fprintf(log, "skipped %d rows that are the header\n", skipped)
+	if t.Index > 0 {
+		layout.Skip = 0
 	}
-	return err
+	return w.copy(io.MultiReader(&stream.seen, r), layout, layout.Skip)
 }
 
-// names are those of the columns, as far as they are known before the first row.
-func (c *csvRows) names(t Task) ([]string, error) {
-	if !c.Header.first {
-		return c.Header.names, nil
-	}
+// firstHeader returns the layout of the start of the whole stage's input. A stage with one task
+// can use its own; other stages need the first lines as side data.
+func (c *csvRows) firstHeader(t Task, own csvfile.Layout) (csvfile.Layout, error) {
 	if len(t.Beside) == 0 {
 		if t.Tasks > 1 {
-			return nil, errors.New("header is true, and only one of the stage's tasks has the first row: give the list of names, or the first row as what stands beside")
+			return own, errors.New("header is true, but only one task of the stage reads the first row: give a list of names, or the first row as side data")
 		}
-		return nil, nil
+		return own, nil
 	}
 	r, err := t.Beside[0]()
 	if err != nil {
-		return nil, fmt.Errorf("opening what stands beside: %w", err)
+		return own, fmt.Errorf("opening the header: %w", err)
 	}
-	names, err := c.reader(r).next()
-	if err == io.EOF {
-		err = errors.New("it is empty, and should begin with the row of names")
+	first, err := c.format().Detect((&rewindable{r: r}).head)
+	if err == nil && first.First == nil {
+		err = errors.New("it is empty and has no header: remove it, or list the wanted columns in columns")
 	}
 	if err = errors.Join(err, r.Close()); err != nil {
-		return nil, fmt.Errorf("what stands beside: %w", err)
+		return own, fmt.Errorf("the first input: %w", err)
 	}
-	return slices.Clone(names), nil
+	return first, nil
 }
 
-// reader reads rows. A byte order mark before the first is no part of it.
-func (c *csvRows) reader(r io.Reader) *rowReader {
-	bound := &rowBound{r: r}
-	from := bufio.NewReaderSize(bound, pieceSize)
-	rows := csv.NewReader(from)
-	rows.Comma, _ = utf8.DecodeRuneInString(c.Comma)
-	rows.FieldsPerRecord = -1 // csvWriter says it with the names
-	rows.ReuseRecord = true
-	return &rowReader{Reader: rows, from: from, bound: bound}
+// head returns the first n bytes of the file, or all of a shorter file.
+func (f File) head(n int64) ([]byte, error) {
+	r := f.Head(2*n + int64(len(byteOrderMark))) // dropping the CR of each CRLF can halve the size
+	data, err := io.ReadAll(io.LimitReader(r, n))
+	return data, errors.Join(err, r.Close())
 }
 
-const byteOrderMark = "\ufeff"
-
-type rowReader struct {
-	*csv.Reader
-	from  *bufio.Reader
-	bound *rowBound
-	begun bool
+// rewindable keeps the start of a stream so that it can be read again.
+type rewindable struct {
+	r    io.Reader
+	seen bytes.Buffer
 }
 
-func (r *rowReader) next() ([]string, error) {
-	if !r.begun {
-		r.begun = true
-		begin, err := r.from.Peek(len(byteOrderMark))
-		if err == nil && string(begin) == byteOrderMark {
-			_, err = r.from.Discard(len(byteOrderMark))
-		}
-		if err != nil && err != io.EOF {
-			return nil, err
-		}
-	}
-	r.bound.n = 0
-	return r.Read()
-}
-
-// rowBound bounds what is read for one row: a quote that is never closed would
-// take all that follows into memory.
-type rowBound struct {
-	r io.Reader
-	n int
-}
-
-func (b *rowBound) Read(p []byte) (int, error) {
-	if b.n > record.Max {
-		return 0, fmt.Errorf("a row is longer than %d MiB: is a quote never closed, or closed in another split?", record.Max>>20)
-	}
-	n, err := b.r.Read(p)
-	b.n += n
-	return n, err
-}
-
-// csvWriter writes rows as objects or lines of fields.
-type csvWriter struct {
-	*csvRows
-	out     io.Writer
-	columns int      // how many a row has, or 0 where it may have any number
-	chosen  []int    // of them
-	quoted  [][]byte // their names in JSON
-	buf     []byte
-}
-
-// begin takes the names of the columns.
-func (w *csvWriter) begin(names []string) (err error) {
-	w.columns = len(names)
-	if w.chosen, err = w.choose(names); err != nil {
-		return err
-	}
-	w.quoted = nil
-	if w.To != "json" {
-		return nil
-	}
-	for _, i := range w.chosen {
-		name, err := appendJSON(nil, []byte(names[i]), w.Lossy)
-		if err != nil {
-			return err
-		}
-		w.quoted = append(w.quoted, append(name, ':'))
-	}
-	return nil
-}
-
-func (w *csvWriter) row(row []string) error {
-	if w.columns != len(row) {
-		if w.Header.first || w.Header.names != nil {
-			return fmt.Errorf("the row has %d fields, and the header %d", len(row), w.columns)
-		}
-		if err := w.begin(numbers(len(row))); err != nil {
-			return err
-		}
-	}
-	from := len(w.buf)
-	var err error
-	if w.To == "json" {
-		err = w.object(row)
-	} else {
-		err = w.fields(row)
-	}
-	w.buf = append(w.buf, '\n')
-	switch {
-	case err != nil:
-		return err
-	case len(w.buf)-from > record.Max:
-		return record.ErrTooLong
-	case len(w.buf) < pieceSize:
-		return nil
-	}
-	_, err = w.out.Write(w.buf)
-	w.buf = w.buf[:0]
-	return err
-}
-
-// numbers name columns that have no names.
-func numbers(n int) []string {
-	names := make([]string, n)
-	for i := range names {
-		names[i] = strconv.Itoa(i + 1)
-	}
-	return names
-}
-
-func (w *csvWriter) object(row []string) (err error) {
-	w.buf = append(w.buf, '{')
-	for n, i := range w.chosen {
-		if n > 0 {
-			w.buf = append(w.buf, ',')
-		}
-		w.buf = append(w.buf, w.quoted[n]...)
-		if w.buf, err = appendJSON(w.buf, []byte(row[i]), w.Lossy); err != nil {
-			return fmt.Errorf("field %d: %w", i+1, err)
-		}
-	}
-	w.buf = append(w.buf, '}')
-	return nil
-}
-
-func (w *csvWriter) fields(row []string) (err error) {
-	for n, i := range w.chosen {
-		if n > 0 {
-			w.buf = append(w.buf, '\t')
-		}
-		if w.buf, err = appendField(w.buf, []byte(row[i]), w.Escape); err != nil {
-			return fmt.Errorf("field %d: %w", i+1, err)
-		}
-	}
-	return nil
+// head returns the first n bytes of the stream, or all of a shorter stream.
+func (s *rewindable) head(n int64) ([]byte, error) {
+	_, err := s.seen.ReadFrom(io.LimitReader(s.r, n-int64(s.seen.Len())))
+	return s.seen.Bytes(), err
 }

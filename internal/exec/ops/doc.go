@@ -55,9 +55,9 @@
 // Of sorted records:
 //
 //   - distinct {format}: the first record of each key.
-//   - sum {}: lines of a key and a decimal number to one line for each key. The
-//     sum is exact while all are integers, of any size. Others are added as float64
-//     in the order they come, and then the integers.
+//   - sum {}: converts lines of a key and a decimal number to one line per key. Sums are exact.
+//   - total {}: adds up lines that each hold one number, in any order. It writes nothing for
+//     empty input.
 //   - group {separator, lossy}: lines to one line for each key: a JSON array of
 //     its values, or the values with the separator between.
 //   - join {how, absent, rows}: the lines of several streams with equal keys: the key
@@ -78,13 +78,12 @@
 // Of other formats, where a value that is not UTF-8 is an error, or with lossy is
 // written with U+FFFD:
 //
-//   - csv {header, columns, comma, to, escape, lossy}: rows of CSV, to JSON objects
-//     (to: "json", the default), or to "tsv". header is the list of the columns'
-//     names; a row that equals it is skipped, in whatever split it stands. Or it is
-//     true: the names are the first row of Beside, or, in a stage of one task, of
-//     the input. Without a header the columns are named 1, 2, 3. columns chooses and
-//     orders them. comma is the separator, one character. A quoted newline is read
-//     where the whole row is in one split, and a split may not begin within one.
+//   - csv {header, columns, comma, to, escape, lossy, skip, trim, ragged}: converts CSV rows to
+//     JSON objects (to: "json", the default) or to "tsv". The job file reference describes the
+//     arguments. As the first step of a stage that reads inputs, it parses each file by its own
+//     header and separator. With header: true, a stage of several tasks needs the first lines of
+//     its input in Beside, unless it reads files and columns is given. A split must not begin
+//     inside a quoted field.
 //   - json {fields, absent, escape}: lines of JSON objects to lines of fields with
 //     TABs between, the key first. A name with points leads into objects unless a
 //     field has all of it as its name. What is missing or null is the text absent;

@@ -38,10 +38,11 @@ func TestCSV(t *testing.T) {
 					row[i] = field.Draw(t, "field")
 					object[name] = row[i]
 				}
-				_ = w.Write(row)
-				if len(row) == 1 && row[0] == "" {
+				if strings.Join(row, "") == "" { // without quotes, it would be a blank row
 					w.Flush()
-					b.WriteString(`""` + "\n") // which csv.Writer leaves empty, and an empty line is no row
+					b.WriteString(`""` + strings.Repeat(string(comma), len(row)-1) + "\n")
+				} else {
+					_ = w.Write(row)
 				}
 				want = append(want, object)
 			}
@@ -87,8 +88,8 @@ func TestCSVForms(t *testing.T) {
 		{args: `{"header": true}`, in: rows, tasks: 2, fails: "list of names"},
 		{args: `{"header": true}`, in: "", beside: "\n", fails: "empty"},
 		{args: `{"header": true}`, in: "", want: ""},
-		{args: `{"header": ["id", "name"]}`, in: "1\n", fails: "line 1: the row has 1 fields, and the header 2"},
-		{args: `{}`, in: "a\nb\"c\n", fails: "line 2"},
+		{args: `{"header": ["id", "name"]}`, in: "1\n", fails: "line 1: the row has 1 fields and the header has 2"},
+		{args: `{}`, in: "a\nb\"c\n", want: `{"1":"a"}` + "\n" + `{"1":"b\"c"}` + "\n"},
 		{args: `{}`, in: "a\n\"never closed\n", fails: "line"},
 		{args: `{}`, in: "a\n\xff\n", fails: "line 2: field 1: \"\\xff\" is not UTF-8"},
 		{args: `{"lossy": true}`, in: "\xff\n", want: `{"1":"` + "\ufffd\"}\n"},
@@ -144,8 +145,8 @@ func TestJSON(t *testing.T) {
 	for _, c := range []struct{ args, in, want, fails string }{
 		{args: `{"fields": ["a"]}`, in: "{\"a\": 1}\n{\"a\" 1}\n", fails: "line 2"},
 		{args: `{"fields": ["a"]}`, in: "\n[1]\n", fails: "line 2"},
-		{args: `{"fields": ["a"]}`, in: "null\n", fails: "no JSON object"},
-		{args: `{"fields": ["a"]}`, in: "{} {}\n", fails: "no JSON object"},
+		{args: `{"fields": ["a"]}`, in: "null\n", fails: "not a JSON object"},
+		{args: `{"fields": ["a"]}`, in: "{} {}\n", fails: "not a JSON object"},
 		{args: `{"fields": ["a"]}`, in: "{\"a\": \"x\\ty\"}\n", fails: "line 1: the field \"a\""},
 		{args: `{"fields": ["a"], "escape": true}`, in: `{"a": "x\ty\nz\r\\"}`, want: `x\ty\nz\r\\` + "\n"},
 		{args: `{"fields": ["a.b", "a"]}`, in: `{"a.b": 1e5, "a": {"b" : 2}}`, want: "1e5\t{\"b\":2}\n"},

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/meshnode/meshnode/internal/exec/record"
 )
@@ -15,6 +16,8 @@ type jsonLines struct {
 	Fields []string `json:"fields"`
 	Absent string   `json:"absent"`
 	Escape bool     `json:"escape"`
+
+	found []bool // whether any record had each of Fields
 }
 
 func (j *jsonLines) check() error {
@@ -27,29 +30,26 @@ func (j *jsonLines) check() error {
 	return nil
 }
 
-func (j *jsonLines) run(t Task, out, _ io.Writer) error {
-	in, err := t.source(format(record.Lines))
+func (j *jsonLines) run(t Task, out, log io.Writer) error {
+	w := record.NewWriter(record.Lines, out)
+	j.found = make([]bool, len(j.Fields))
+	var row []byte
+	records := int64(0)
+	err := t.eachLine(func(line []byte) (err error) {
+		line = bytes.TrimPrefix(line, []byte(byteOrderMark)) // concatenated files can have several
+		if len(bytes.TrimSpace(line)) == 0 {
+			return nil
+		}
+		records++
+		if row, err = j.row(row[:0], line); err != nil {
+			return err
+		}
+		return w.Write(record.Line(row))
+	})
 	if err != nil {
 		return err
 	}
-	var line, row []byte
-	w := record.NewWriter(record.Lines, out)
-	for r, err := range in.all() {
-		if err != nil {
-			return err
-		}
-		line = joinLine(line[:0], r)
-		if len(bytes.TrimSpace(line)) == 0 {
-			continue
-		}
-		if row, err = j.row(row[:0], line); err == nil {
-			err = w.Write(record.Line(row))
-		}
-		if err != nil {
-			return fmt.Errorf("line %d: %w", in.n, err)
-		}
-	}
-	return w.Flush()
+	return errors.Join(w.Flush(), j.reportMissing(log, records))
 }
 
 // row appends the fields of the object that line is.
@@ -66,6 +66,7 @@ func (j *jsonLines) row(dst, line []byte) ([]byte, error) {
 		if err != nil {
 			return dst, err
 		}
+		j.found[i] = j.found[i] || value != nil
 		if dst, err = j.append(dst, value); err != nil {
 			return dst, fmt.Errorf("the field %q: %w", name, err)
 		}
@@ -80,7 +81,7 @@ func objectOf(text []byte) (map[string]json.RawMessage, error) {
 		err = errors.New("it is null")
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%.60q is no JSON object: %w", text, err)
+		return nil, fmt.Errorf("%.60q is not a JSON object (%w): each line must hold one object; jq -c converts indented JSON, and jq -c '.[]' an array", text, err)
 	}
 	return object, nil
 }
@@ -113,6 +114,9 @@ func (j *jsonLines) append(dst []byte, value json.RawMessage) ([]byte, error) {
 	case value == nil || string(value) == "null":
 		return append(dst, j.Absent...), nil
 	case value[0] == '"':
+		if !utf8.Valid(value) {
+			return dst, fmt.Errorf("%.40q is not valid UTF-8: convert the file with iconv", value)
+		}
 		var text string
 		if err := json.Unmarshal(value, &text); err != nil {
 			return dst, err

@@ -20,11 +20,18 @@ import (
 // node may have it.
 var ErrUnknown = errors.New("unknown operation")
 
+// Revision is part of the memoization key of every task that runs an operation. Raise it whenever
+// an operation produces a different result from the same input and arguments.
+const Revision = 1
+
 // Task says which task an operation runs in, and what it reads.
 type Task struct {
 	Index, Tasks int         // which task of its stage this is, and of how many
 	Seed         [32]byte    // equal for equal input: for what is random
 	Streams      []io.Reader // one for each stage that it reads, where it reads several side by side; else one
+	// Files holds the content of Streams file by file if the operation reads input files directly,
+	// and is nil otherwise. An operation reads either Files or Streams.
+	Files []File
 	// Beside are whole results of other stages, to be opened when wanted. An
 	// operation closes what it opens.
 	Beside []func() (io.ReadCloser, error)
@@ -63,6 +70,7 @@ var operations = map[string]func() step{
 	"sketch-merge":    func() step { return new(sketchMerge) },
 	"splitters":       func() step { return new(splitters) },
 	"sum":             func() step { return new(sum) },
+	"total":           func() step { return new(grandTotal) },
 	"values":          func() step { return new(values) },
 }
 

@@ -158,7 +158,7 @@ var (
 		"joinlookup": {args: `{"beside": 2}`, in: pairs, beside: pairs},
 		"pick":       {args: `{"max": 10}`, in: line}, "sample": {args: `{"fraction": 0.5}`, in: line}, "sketch": {args: `{"kind": "hll"}`, in: line},
 		"sketch-estimate": {in: exampleSketch}, "sketch-filter": {in: line, beside: exampleSketch}, "sketch-merge": {in: exampleSketch},
-		"splitters": {args: `{"partitions": 3}`, in: line}, "sum": {in: line}, "values": {in: pairs},
+		"splitters": {args: `{"partitions": 3}`, in: line}, "sum": {in: line}, "total": {in: "1\n"}, "values": {in: pairs},
 	}
 	// exampleSketch is a small Bloom filter that has the key 1.
 	exampleSketch = func() string {

@@ -57,10 +57,12 @@ func TestSumOfIntegers(t *testing.T) {
 	})
 }
 
-func TestSumOfFloats(t *testing.T) {
+func TestSumOfFractions(t *testing.T) {
 	for _, c := range []struct{ values, want string }{
-		{"1.5 1.5", "3"}, {"0.1 0.2", "0.30000000000000004"}, {"1e3 1", "1001"}, {"1e21 1", "1e+21"}, {".5 5. -1", "4.5"}, {"9007199254740993 0.0", "9007199254740992"},
-		{"1E2 +1", "101"}, {"-0.0", "0"}, {"1000000.5 0.5", "1000001"}, {"0.0000001 0", "1e-07"},
+		{"1.5 1.5", "3"}, {"0.1 0.2", "0.3"}, {"1e3 1", "1001"}, {"1e21 1", "1000000000000000000001"}, {".5 5. -1", "4.5"}, {"9007199254740993 0.0", "9007199254740993"},
+		{"1E2 +1", "101"}, {"-0.0", "0"}, {"1000000.5 0.5", "1000001"}, {"0.0000001 0", "0.0000001"},
+		{"-0.05 0.01", "-0.04"}, {"10.50 9.50", "20"}, {"0.1 -0.10", "0"}, {"1e-999 2", "2"}, {"1.5e-3 0.1234567890123456789012", "0.1249567890123456789012"},
+		{strings.Repeat("9.99999999999999999 ", 10) + "0", "99.9999999999999999"},
 	} {
 		if got := run(t, "sum", nil, task("k\t"+strings.ReplaceAll(c.values, " ", "\nk\t")+"\n")); got != "k\t"+c.want+"\n" {
 			t.Errorf("%s: %q, want %q", c.values, got, c.want)
@@ -70,9 +72,6 @@ func TestSumOfFloats(t *testing.T) {
 		if out, err := try("sum", nil, task("a\t1\nb"+bad+"\n")); err == nil || !strings.Contains(err.Error(), "record 2") {
 			t.Errorf("%.20q: %q, %v", bad, out, err)
 		}
-	}
-	if _, err := try("sum", nil, task("k\t1e308\nk\t1e308\n")); err == nil || !strings.Contains(err.Error(), `the key "k"`) {
-		t.Errorf("%v", err)
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 func appendJSON(dst, text []byte, lossy bool) ([]byte, error) {
 	if !utf8.Valid(text) {
 		if !lossy {
-			return dst, fmt.Errorf("%.40q is not UTF-8, and no JSON string can hold it: lossy would replace what is wrong", text)
+			return dst, fmt.Errorf("%.40q is not UTF-8, which JSON requires: convert the file with iconv, or set lossy: true to replace such bytes", text)
 		}
 		text = []byte(string([]rune(string(text)))) // one for each byte that is wrong
 	}
@@ -41,7 +41,7 @@ func appendJSON(dst, text []byte, lossy bool) ([]byte, error) {
 func appendField(dst, text []byte, escape bool) ([]byte, error) {
 	if !escape {
 		if bytes.ContainsAny(text, "\t\n") {
-			return dst, fmt.Errorf("the field %.40q has a TAB or newline, which would end it: escape would write it as \\t or \\n", text)
+			return dst, fmt.Errorf("the field %.40q has a TAB or newline: set escape: true to write it as \\t or \\n", text)
 		}
 		return append(dst, text...), nil
 	}

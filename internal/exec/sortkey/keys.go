@@ -69,6 +69,9 @@ type order struct {
 // 1 where global options make a key of the whole line.
 func (k *Keys) Len() int { return len(k.fields) }
 
+// Separator returns the field separator of -t, and whether that option was given.
+func (k *Keys) Separator() (byte, bool) { return byte(k.separator), k.separator != blanks }
+
 // Unique reports whether -u was given: of lines with equal keys sort prints the
 // first.
 func (k *Keys) Unique() bool { return k.unique }

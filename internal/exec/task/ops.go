@@ -8,12 +8,12 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// operation is a built-in operation as a function.
-func (t *running) operation(p *protocol.Program, from reads, streams []io.Reader) Func {
+// operation returns a built-in operation as a function.
+func (t *running) operation(p *protocol.Program, from reads, streams []io.Reader, files *inputFiles) Func {
 	return func(ctx context.Context, _ io.Reader, out, log io.Writer) error {
 		task := ops.Task{
 			Index: t.w.Task.Index, Tasks: t.stage.Tasks, Seed: seed(p, from),
-			Streams: streams, Memory: t.sortMemory(), Dir: t.r.scratch,
+			Streams: streams, Files: files.list(ctx, p), Memory: t.sortMemory(), Dir: t.r.scratch,
 		}
 		for i := range t.besideSteps() {
 			task.Beside = append(task.Beside, func() (io.ReadCloser, error) { return t.besideReader(ctx, i) })

@@ -98,7 +98,12 @@ func (t *running) start(ctx context.Context, p *protocol.Program, from reads, st
 		ctx = withInvocation(ctx, &Invocation{Args: p.Args, Index: t.w.Task.Index, Tasks: t.stage.Tasks, Streams: streams, t: t})
 		return runFunc(ctx, &t.r.strays, p.Func, f, t.w.Manifest.Limits, t.listener(), streams[0], out)
 	case protocol.Builtin:
-		return runFunc(ctx, &t.r.strays, p.Func, t.operation(p, from, streams), t.w.Manifest.Limits, t.listener(), streams[0], out)
+		files := &inputFiles{t: t}
+		log, err := runFunc(ctx, &t.r.strays, p.Func, t.operation(p, from, streams, files), t.w.Manifest.Limits, t.listener(), streams[0], out)
+		if fault := files.fault.Load(); fault != nil && ctx.Err() == nil && exitedWithError(err) {
+			err = *fault
+		}
+		return log, err
 	}
 	if t.r.cfg.Guests == nil {
 		return nil, errNoGuests

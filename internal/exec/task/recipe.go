@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"slices"
 
+	"github.com/meshnode/meshnode/internal/exec/ops"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -64,7 +65,16 @@ func (r *Runner) Recipe(ctx context.Context, w Work) (protocol.Digest, bool) {
 			return protocol.Digest{}, false
 		}
 	}
-	return sha256.Sum256(protocol.Encode(out)), true
+	return sha256.Sum256(append(protocol.Encode(out), t.opsRevision()...)), true
+}
+
+// opsRevision returns a suffix for the recipe of a task that runs built-in operations, so that a
+// correction to them invalidates their memoized results and no others.
+func (t *running) opsRevision() []byte {
+	if slices.ContainsFunc(t.stage.Programs(), func(p *protocol.Program) bool { return p.Kind == protocol.Builtin }) {
+		return protocol.Encode(ops.Revision)
+	}
+	return nil
 }
 
 func (t *running) source(stage int, name string, results int) source {

@@ -69,3 +69,20 @@ func TestRecipe(t *testing.T) {
 		seen[other] = name
 	}
 }
+
+// TestOpsRevision checks that only tasks with built-in operations depend on their revision.
+func TestOpsRevision(t *testing.T) {
+	command, sum := &protocol.Program{Kind: protocol.Exec, Command: "x"}, &protocol.Program{Kind: protocol.Builtin, Func: "sum"}
+	for _, c := range []struct {
+		stage protocol.Stage
+		want  bool
+	}{
+		{protocol.Stage{Steps: steps(command)}, false},
+		{protocol.Stage{Steps: steps(command, sum)}, true},
+		{protocol.Stage{Steps: steps(command), Combine: sum}, true},
+	} {
+		if got := len((&running{stage: &c.stage}).opsRevision()) > 0; got != c.want {
+			t.Errorf("%+v depends on the revision: %v, want %v", c.stage, got, c.want)
+		}
+	}
+}

@@ -54,16 +54,6 @@ type (
 		N      int64  `json:"n"`
 		Format string `json:"format,omitempty"`
 	}
-	csv struct {
-		Header  []string `json:"header,omitempty"`
-		Columns []string `json:"columns,omitempty"`
-		Comma   string   `json:"comma,omitempty"`
-		To      string   `json:"to"`
-	}
-	fields struct {
-		Fields []string `json:"fields"`
-		Absent string   `json:"absent"`
-	}
 	join struct {
 		How    string `json:"how"`
 		Absent string `json:"absent"`

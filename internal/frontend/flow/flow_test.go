@@ -429,7 +429,7 @@ func TestNames(t *testing.T) {
 		{flow.Number("n", source("x"), 0), "[n-counts n]"},
 		{flow.Join("j", []node.StageSpec{named, source("y")}, "", "", 1), "[lines j-side2 j]"},
 		{top, "[t-split t]"},
-		{[]node.StageSpec{flow.Header("h", source("x"))}, "[h]"},
+		{[]node.StageSpec{flow.Header("h", source("x"), 0)}, "[h]"},
 	} {
 		if got := fmt.Sprint(names(test.stages)); got != test.want {
 			t.Errorf("the stages are %s, not %s", got, test.want)

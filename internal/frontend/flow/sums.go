@@ -11,16 +11,11 @@ func Count(name string, source node.StageSpec) []node.StageSpec {
 	return Total(name, read(source, name, "-count", Op("count", none{})))
 }
 
-// Total adds up lines of one number each, to one line.
+// Total adds up lines that each hold one number, and writes the sum as one line.
 func Total(name string, source node.StageSpec) []node.StageSpec {
-	// The operation sum adds what has a key: JSON gives each the same one, in the
-	// place of a field that is missing, and the end takes it away.
-	adds := dealt(source, name, 1,
-		Op("csv", csv{Header: []string{"number"}, To: "json"}),
-		Op("json", fields{Fields: []string{"key", "number"}, Absent: "total"}))
-	adds.Combine = op("sum", none{})
-	return []node.StageSpec{adds, gathered(name, []node.StageSpec{adds},
-		Op("sum", none{}), Op("csv", csv{Comma: "\t", Columns: []string{"2"}, To: "tsv"}))}
+	adds := dealt(source, name, 1, Op("total", none{}))
+	adds.Combine = op("total", none{})
+	return []node.StageSpec{adds, gathered(name, []node.StageSpec{adds}, Op("total", none{}))}
 }
 
 // Sum adds up lines of a key, a TAB and a number, to one line for each key.
@@ -57,16 +52,15 @@ func Number(name string, source node.StageSpec, first int64) []node.StageSpec {
 	return []node.StageSpec{counts, last}
 }
 
-// headerLines is how many lines may make the first row of CSV, where its names
-// have newlines in them.
-const headerLines = 32
+// headerLines is how many lines of CSV are searched for the header, after the skipped ones. Blank
+// rows may precede the header, and its names may contain newlines.
+const headerLines = 256
 
-// Header gives the first lines of CSV, from where the operation csv takes the
-// names of the columns when the stage lies beside it. Of inputs it reads one
-// piece.
-func Header(name string, source node.StageSpec) node.StageSpec {
+// Header returns a stage that holds the first lines of CSV input. The csv operation reads the
+// column names from it as side data. Skip is the number of lines that precede the header.
+func Header(name string, source node.StageSpec, skip int64) node.StageSpec {
 	first := node.StageSpec{Name: name, Inputs: source.Inputs, From: source.From, Kind: source.Kind, Text: source.Text}
-	first.Steps = []node.ProgramSpec{Op("head", head{N: headerLines})}
+	first.Steps = []node.ProgramSpec{Op("head", head{N: skip + headerLines})}
 	if len(first.Inputs) > 0 {
 		first.Sample, first.Split = 1, minSample
 	} else {

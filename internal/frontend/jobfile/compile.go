@@ -31,6 +31,8 @@ type pipe struct {
 	// alone says that a step counts on being the only one that reads what lies
 	// beside.
 	alone bool
+	// tabs reports that a built-in verb wrote the lines, with tabs between their fields.
+	tabs bool
 }
 
 // compile lays out what stages say.
@@ -57,6 +59,7 @@ func (r *reader) compile(decls []*decl) []node.StageSpec {
 			r.fail(decls[0].node, "the stage %s has %d steps, at most %d: divide it", c.out[i].Name, n, protocol.MaxSteps)
 		}
 	}
+	c.settleInputs()
 	return c.out
 }
 
@@ -128,6 +131,7 @@ func (c *compiler) follow(d *decl, p *pipe, steps []step, wides int) {
 			c.r.fail(s.node, "%s: %v", s.name, err)
 			return
 		}
+		p.tabs = writesTabs(s, p.tabs)
 		if is {
 			p.by, p.alone, p.bytes = s.name, false, 0
 		}
@@ -163,7 +167,10 @@ func (p *pipe) describe() string {
 func (c *compiler) open(d *decl) pipe {
 	if d.in != nil {
 		return pipe{
-			spec: node.StageSpec{Inputs: d.in.paths, Split: d.in.split, Sample: d.in.sample, Record: recordOf(d.in), Text: d.in.form == lines},
+			spec: node.StageSpec{
+				Inputs: d.in.paths, Split: d.in.split, Sample: d.in.sample, Record: recordOf(d.in),
+				Text: d.in.form == lines, TextOnly: d.in.form == lines && !d.in.anyBytes,
+			},
 			form: d.in.form, record: d.in.record, bytes: d.in.bytes,
 		}
 	}
@@ -172,7 +179,7 @@ func (c *compiler) open(d *decl) pipe {
 			return p
 		}
 	}
-	p := pipe{spec: node.StageSpec{From: texts(d.from)}}
+	p := pipe{spec: node.StageSpec{From: texts(d.from)}, tabs: true}
 	for i, ref := range d.from {
 		one := c.made[ref.text]
 		switch {
@@ -181,7 +188,7 @@ func (c *compiler) open(d *decl) pipe {
 		case i > 0 && one.form != p.form:
 			c.r.fail(ref.node, "the stage %s gives other records than %s: %s", ref.text, d.from[0].text, one.describe())
 		}
-		p.form = one.form
+		p.form, p.tabs = one.form, p.tabs && one.tabs
 	}
 	if p.form == fixed || p.form == whole {
 		p.form = lines // it was said what is wrong
@@ -235,7 +242,7 @@ func (c *compiler) cut(p *pipe) {
 	}
 	p.spec.Pairs = p.form == pairs
 	c.emit(p.spec)
-	*p = pipe{spec: node.StageSpec{From: []string{p.spec.Name}}, form: p.form, record: p.record}
+	*p = pipe{spec: node.StageSpec{From: []string{p.spec.Name}}, form: p.form, record: p.record, tabs: p.tabs}
 }
 
 // label is a name for a stage that the one of the file is made of.

@@ -37,6 +37,8 @@ type input struct {
 	split   int64
 	sample  int64
 	bytes   int64 // of it all, as far as known
+	// anyBytes is set by an explicit format: lines, which allows binary files.
+	anyBytes bool
 }
 
 // input reads what in: names, or the paths that stand in its place. It is nil
@@ -151,6 +153,7 @@ func (r *reader) formatOf(in *input, at *yaml.Node, name string, options *yaml.N
 		if given && !isNull(options) && options.Value != "" {
 			r.fail(options, "format: %s has no options", name)
 		}
+		in.anyBytes = true
 		if name == "whole" {
 			in.form = whole
 		}

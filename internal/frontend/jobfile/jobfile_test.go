@@ -153,7 +153,7 @@ func TestLayout(t *testing.T) {
 		{`[{name: d, in: a.txt, steps: [distinct, {map: m.go}, distinct]}]`,
 			`d-distinct-split<a.txt:keys>1^distinct d-distinct<d-distinct-split:distinct:values:m.go:keys>1^distinct d<d-distinct:distinct:values`},
 		{`[{name: t, in: a.txt, top: {n: 3, by: -n}}]`, `t-split<a.txt:keys>1^head t<t-split:head:values`},
-		{`[{name: c, in: a.txt, steps: [{map: m.go}, count]}]`, `c-map<a.txt:m.go:count:csv:json>1^sum c<c-map:sum:csv`},
+		{`[{name: c, in: a.txt, steps: [{map: m.go}, count]}]`, `c-map<a.txt:m.go:count:total>1^total c<c-map:total`},
 		{`[{name: c, in: a.txt, sum: {partitions: 2}}]`, `c-split<a.txt>2^sum c<c-split:sum`},
 		{`[{name: i, in: a.txt, index: 1}]`, `i-counts<a.txt:count i<a.txt+i-counts:number`},
 		{`[{name: i, in: a.txt, steps: [{map: m.go}, index]}]`, `i-map<a.txt:m.go i-counts<i-map:count i<i-map+i-counts:number`},

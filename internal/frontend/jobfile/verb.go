@@ -59,7 +59,7 @@ var verbOptions = map[string][]string{
 	"sum":         {"", "partitions"},
 	"total":       {""},
 	"index":       {"first"},
-	"csv":         {"header", "columns", "comma", "to", "escape", "lossy"},
+	"csv":         {"header", "columns", "comma", "to", "escape", "lossy", "skip", "trim", "ragged", "multiline"},
 	"json":        {"fields", "absent", "escape"},
 	"sketch":      {"kind", "precision", "capacity", "rate", "width", "depth", "keys", "estimate"},
 	"op":          {""},

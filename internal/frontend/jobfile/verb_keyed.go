@@ -102,7 +102,9 @@ func separatedBy(separator string) []string {
 }
 
 func (v *reduces) lay(c *compiler, p *pipe, name string) error {
-	stages := flow.Reduce(name, p.spec, v.Reducing)
+	reducing := v.Reducing
+	reducing.Options = p.sortOptions(v.Options)
+	stages := flow.Reduce(name, p.spec, reducing)
 	last := &stages[len(stages)-1]
 	for _, b := range c.of.beside {
 		last.Beside = append(last.Beside, b.text)
@@ -220,13 +222,13 @@ func (c *compiler) joined(d *decl, v *joins) {
 	for _, s := range stages[:len(stages)-1] {
 		c.emit(s)
 	}
-	p.spec, p.by = stages[len(stages)-1], "join"
+	p.spec, p.by, p.tabs = stages[len(stages)-1], "join", true
 	c.finish(d, &p, d.steps[1:])
 }
 
 // broadcast joins by a table that each task holds.
 func (c *compiler) broadcast(d *decl, v *joins) {
-	p := pipe{spec: node.StageSpec{From: []string{d.from[0].text}}, by: "join", alone: true}
+	p := pipe{spec: node.StageSpec{From: []string{d.from[0].text}}, by: "join", alone: true, tabs: true}
 	p.spec = flow.Lookup("", p.spec, d.from[1].text, v.how, v.absent)[0]
 	c.finish(d, &p, d.steps[1:])
 }
@@ -255,7 +257,7 @@ func readDistinct(r *reader, n *yaml.Node, name string) verb {
 }
 
 func (v *distincts) lay(c *compiler, p *pipe, name string) error {
-	c.take(p, flow.Distinct(name, p.spec, v.by, v.partitions), lines)
+	c.take(p, flow.Distinct(name, p.spec, p.sortOptions(v.by), v.partitions), lines)
 	return nil
 }
 

@@ -11,7 +11,6 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/ops"
 	"github.com/meshnode/meshnode/internal/frontend/flow"
 	"github.com/meshnode/meshnode/node"
-	"github.com/meshnode/meshnode/protocol"
 )
 
 // operations is a built-in operation over what the stage reads.
@@ -72,58 +71,6 @@ func readJSON(r *reader, n *yaml.Node, name string) verb {
 		r.checkOp(n, v.op)
 	}
 	return v
-}
-
-// csvs makes lines of rows.
-type csvs struct {
-	args csvArgs
-	// first says that the names of the columns are the first row of the inputs,
-	// which most tasks do not see.
-	first bool
-}
-
-type csvArgs struct {
-	Header  any      `json:"header,omitempty"`
-	Columns []string `json:"columns,omitempty"`
-	Comma   string   `json:"comma,omitempty"`
-	To      string   `json:"to"`
-	Escape  bool     `json:"escape,omitempty"`
-	Lossy   bool     `json:"lossy,omitempty"`
-}
-
-func readCSV(r *reader, n *yaml.Node, name string) verb {
-	v := &csvs{args: csvArgs{To: "tsv"}}
-	r.verbFields(n, name,
-		func(n *yaml.Node) {
-			if follow(n).Kind == yaml.SequenceNode {
-				v.args.Header = texts(r.list(n, "header"))
-			} else if v.first = r.flag(n, "header"); v.first {
-				v.args.Header = true
-			}
-		},
-		func(n *yaml.Node) { v.args.Columns = texts(r.list(n, "columns")) },
-		func(n *yaml.Node) { v.args.Comma, _ = r.text(n, "comma") },
-		func(n *yaml.Node) { v.args.To = choose(r, n, "to", "tsv", "json") },
-		func(n *yaml.Node) { v.args.Escape = r.flag(n, "escape") },
-		func(n *yaml.Node) { v.args.Lossy = r.flag(n, "lossy") })
-	if v.args.To != "" {
-		r.checkOp(n, flow.Op("csv", v.args))
-	}
-	return v
-}
-
-func (*csvs) takes() []form { return []form{lines} }
-
-func (v *csvs) lay(c *compiler, p *pipe, _ string) error {
-	if v.first {
-		if s := &p.spec; len(s.Steps) > 0 || s.Kind == protocol.ReduceStage || len(s.Beside) > 0 {
-			c.cut(p)
-		}
-		header := flow.Header(c.label("header"), p.spec)
-		c.emit(header)
-		p.spec.Beside = []string{header.Name}
-	}
-	return c.operation(p, flow.Op("csv", v.args))
 }
 
 // Forms of what operations read and give where it is not lines, nor what their

@@ -60,7 +60,7 @@ func (v *sorts) lay(c *compiler, p *pipe, name string) error {
 		}
 		return err
 	}
-	stages, err := flow.SortLines(s, v.by)
+	stages, err := flow.SortLines(s, p.sortOptions(v.by))
 	if err == nil {
 		c.take(p, stages, lines)
 	}
@@ -90,7 +90,7 @@ func readTop(r *reader, n *yaml.Node, name string) verb {
 }
 
 func (v *tops) lay(c *compiler, p *pipe, name string) error {
-	stages, err := flow.Top(name, p.spec, v.by, v.n)
+	stages, err := flow.Top(name, p.spec, p.sortOptions(v.by), v.n)
 	if err == nil {
 		c.take(p, stages, lines)
 	}

@@ -1,0 +1,131 @@
+package csvfile
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// ErrNoColumn is wrapped by the error of Select for a name that the header lacks.
+var ErrNoColumn = errors.New("there is no column")
+
+// fold returns a column name without case and surrounding blanks.
+func fold(name string) string { return strings.ToLower(strings.TrimSpace(name)) }
+
+// Select returns the index in header of each wanted name. An exact match takes precedence over one
+// that ignores case and surrounding blanks. A name that matches several columns is an error,
+// unless wanted equals header.
+func Select(header, wanted []string) ([]int, error) {
+	chosen := make([]int, len(wanted))
+	if slices.Equal(header, wanted) {
+		for i := range chosen {
+			chosen[i] = i
+		}
+		return chosen, nil
+	}
+	exact, folded := map[string][]int{}, map[string][]int{}
+	for i, name := range header {
+		exact[name], folded[fold(name)] = append(exact[name], i), append(folded[fold(name)], i)
+	}
+	owner := map[int]string{}
+	for i, name := range wanted {
+		matches := exact[name]
+		if matches == nil {
+			matches = folded[fold(name)]
+		}
+		if len(matches) == 0 {
+			return nil, fmt.Errorf("%w %q among %.200q", ErrNoColumn, name, header)
+		}
+		if len(matches) > 1 {
+			return nil, fmt.Errorf("columns %d and %d both match the name %q: rename one, or select columns by number without header", matches[0]+1, matches[1]+1, name)
+		}
+		if other, taken := owner[matches[0]]; taken && other != name {
+			return nil, fmt.Errorf("column %d matches both %q and %q: add the missing column", matches[0]+1, other, name)
+		}
+		chosen[i], owner[matches[0]] = matches[0], name
+	}
+	return chosen, nil
+}
+
+// SameNames reports whether two headers name the same columns, in any order.
+func SameNames(a, b []string) bool {
+	_, err := Select(a, b)
+	return err == nil && Named(a) == Named(b)
+}
+
+// Named returns the number of names that are not blank.
+func Named(names []string) int {
+	n := 0
+	for _, name := range names {
+		if strings.TrimSpace(name) != "" {
+			n++
+		}
+	}
+	return n
+}
+
+// Unique returns an error if a name occurs twice.
+func Unique(names []string) error {
+	seen := make(map[string]bool, len(names))
+	for _, name := range names {
+		if seen[name] {
+			return fmt.Errorf("two columns have the name %q", name)
+		}
+		seen[name] = true
+	}
+	return nil
+}
+
+// Header recognizes header rows among data rows. They occur when CSV files are concatenated.
+type Header struct {
+	names  []string
+	folded []string // sorted
+	size   int      // of all names, without surrounding blanks
+}
+
+// NewHeader returns the Header of a file whose columns have the given names.
+func NewHeader(names []string) *Header {
+	h := &Header{names: names, folded: foldAll(names)}
+	for _, name := range names {
+		h.size += len(trimBlanks([]byte(name)))
+	}
+	return h
+}
+
+func foldAll(names []string) []string {
+	out := make([]string, len(names))
+	for i, name := range names {
+		out[i] = fold(name)
+	}
+	slices.Sort(out)
+	return out
+}
+
+// Repeats reports whether row is the header itself. It returns an error for a row that has the
+// header's names in a different order, because the rows after it would be misread.
+func (h *Header) Repeats(row [][]byte) (bool, error) {
+	if len(row) != len(h.names) {
+		return false, nil
+	}
+	size := 0
+	for _, field := range row {
+		size += len(trimBlanks(field))
+	}
+	if size != h.size || !slices.ContainsFunc(h.names, func(name string) bool {
+		return strings.EqualFold(strings.TrimSpace(name), string(trimBlanks(row[0])))
+	}) {
+		return false, nil
+	}
+	names := toStrings(row)
+	switch {
+	case slices.Equal(names, h.names):
+		return true, nil
+	case len(names) == 1 || !slices.Equal(foldAll(names), h.folded):
+		return false, nil
+	case slices.EqualFunc(names, h.names, func(a, b string) bool { return fold(a) == fold(b) }):
+		return true, nil
+	}
+	return false, fmt.Errorf("the row %.200q looks like a second header with the columns in another order: "+
+		"pass the original files to in: with format: csv instead of concatenating them", names)
+}

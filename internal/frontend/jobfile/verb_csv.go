@@ -1,0 +1,142 @@
+package jobfile
+
+import (
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/meshnode/meshnode/internal/exec/ops"
+	"github.com/meshnode/meshnode/internal/frontend/flow"
+	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// csvs converts CSV rows to lines.
+type csvs struct {
+	args csvArgs
+	// first reports that the first row of each file holds the column names.
+	first bool
+	// multiline reports that quoted fields may contain line breaks.
+	multiline bool
+}
+
+type csvArgs struct {
+	Header  any      `json:"header,omitempty"`
+	Columns []string `json:"columns,omitempty"`
+	Comma   string   `json:"comma,omitempty"`
+	To      string   `json:"to"`
+	Escape  bool     `json:"escape,omitempty"`
+	Lossy   bool     `json:"lossy,omitempty"`
+	Skip    int64    `json:"skip,omitempty"`
+	Trim    bool     `json:"trim,omitempty"`
+	Ragged  bool     `json:"ragged,omitempty"`
+}
+
+func readCSV(r *reader, n *yaml.Node, name string) verb {
+	v := &csvs{args: csvArgs{To: "tsv"}}
+	r.verbFields(n, name,
+		func(n *yaml.Node) {
+			if follow(n).Kind == yaml.SequenceNode {
+				v.args.Header = texts(r.list(n, "header"))
+			} else if v.first = r.flag(n, "header"); v.first {
+				v.args.Header = true
+			}
+		},
+		func(n *yaml.Node) { v.args.Columns = texts(r.list(n, "columns")) },
+		func(n *yaml.Node) { v.args.Comma, _ = r.text(n, "comma") },
+		func(n *yaml.Node) { v.args.To = choose(r, n, "to", "tsv", "json") },
+		func(n *yaml.Node) { v.args.Escape = r.flag(n, "escape") },
+		func(n *yaml.Node) { v.args.Lossy = r.flag(n, "lossy") },
+		func(n *yaml.Node) { v.args.Skip = r.number(n, "skip", 0, ops.MaxSkip) },
+		func(n *yaml.Node) { v.args.Trim = r.flag(n, "trim") },
+		func(n *yaml.Node) { v.args.Ragged = r.flag(n, "ragged") },
+		func(n *yaml.Node) { v.multiline = r.flag(n, "multiline") })
+	if v.args.To != "" {
+		r.checkOp(n, flow.Op("csv", v.args))
+	}
+	return v
+}
+
+func (*csvs) takes() []form { return []form{lines} }
+
+func (v *csvs) lay(c *compiler, p *pipe, _ string) error {
+	c.readFilesDirectly(p)
+	s := &p.spec
+	direct := len(s.Inputs) > 0 && len(s.Steps) == 0
+	if direct {
+		// To cut between rows, the submitter reads each file. That is cheap only for local files.
+		s.CSV = v.multiline || !slices.ContainsFunc(s.Inputs, isRemote)
+	}
+	// Each task finds the header of its own files. It needs the first header of the whole input
+	// only to order the output columns, or if it does not read files.
+	if v.first && (!direct || v.args.Columns == nil) {
+		if len(s.Steps) > 0 || s.Kind == protocol.ReduceStage || len(s.Beside) > 0 {
+			c.cut(p)
+		}
+		header := flow.Header(c.label("header"), p.spec, v.args.Skip)
+		c.emit(header)
+		p.spec.Beside = []string{header.Name}
+	}
+	return c.operation(p, flow.Op("csv", v.args))
+}
+
+// isRemote reports whether an input is stored in the mesh.
+func isRemote(input string) bool {
+	_, err := protocol.ParseCID(input)
+	return err == nil || strings.HasPrefix(input, node.TreePrefix)
+}
+
+// readFilesDirectly makes p read input files in place of stages that only pass those files on.
+// The output of a stage has no file boundaries, so it cannot be parsed file by file.
+func (c *compiler) readFilesDirectly(p *pipe) {
+	s := &p.spec
+	if len(s.From) == 0 || len(s.Steps) > 0 || s.Kind == protocol.ReduceStage || s.Width != 0 {
+		return
+	}
+	files, ok := c.passedFiles(s.From)
+	if !ok || len(files.Inputs) > protocol.MaxInputs {
+		return
+	}
+	c.release(s.From)
+	files.Name = s.Name
+	p.spec = files
+}
+
+// passedFiles returns one stage that reads the same files as the named stages, if those stages do
+// nothing else.
+func (c *compiler) passedFiles(names []string) (all node.StageSpec, ok bool) {
+	for i, name := range names {
+		one := c.made[name].spec
+		if one.Name == "" || len(one.Steps) > 0 || one.Kind == protocol.ReduceStage || one.Width != 0 {
+			return all, false
+		}
+		if len(one.From) > 0 {
+			if one, ok = c.passedFiles(one.From); !ok {
+				return all, false
+			}
+		}
+		if !one.Text || one.Sample > 0 && len(names) > 1 {
+			return all, false
+		}
+		if i == 0 {
+			all = one
+		} else {
+			all.Inputs, all.TextOnly = slices.Concat(all.Inputs, one.Inputs), all.TextOnly && one.TextOnly
+		}
+		if len(all.Inputs) > protocol.MaxInputs {
+			return all, false
+		}
+	}
+	return all, true
+}
+
+// release removes one reader from each named stage, and drops the stages that have none left.
+func (c *compiler) release(names []string) {
+	for _, name := range names {
+		if c.readers[name]--; c.readers[name] == 0 {
+			c.out = slices.DeleteFunc(c.out, func(s node.StageSpec) bool { return s.Name == name })
+			c.release(c.made[name].spec.From)
+		}
+	}
+}
