@@ -15,11 +15,10 @@ import (
 )
 
 // fileHelp explains job files.
-const fileHelp = `A job file describes any graph of stages in YAML: what each reads, from files or from
-other stages, and what it does: map, filter, reduce, group, join, distinct, sort, top,
-count, sum, and more. Paths in it count from its own folder. All verbs and their options
-stand in docs/jobfile.md. Flags count more than what the file says: --in replaces its in:,
---file and --env add to what it has, and --partitions is for stages that name no number.`
+const fileHelp = `A job file describes a graph of stages in YAML. Each stage reads files or other stages and
+applies a verb, such as map, reduce, join, sort or sum. Paths are relative to the job file.
+docs/reference/jobfile.md lists all verbs and options. Flags override the file: --in replaces
+its in:, --file and --env add to its lists, and --partitions applies to stages that set none.`
 
 // oneJobFile takes one argument, or none, besides inputs that follow --in.
 func oneJobFile(cmd *cobra.Command, args []string) error {
@@ -76,7 +75,7 @@ func (o *runOptions) fromFile(cmd *cobra.Command, name string) error {
 	return nil
 }
 
-const fileHint = "what a job file may say stands in docs/jobfile.md; see also: meshnode run --help"
+const fileHint = "docs/reference/jobfile.md lists the fields and verbs of a job file; see also: meshnode run --help"
 
 // override is a file's job with what was given by flags in its place.
 func override(job, flags node.JobSpec) node.JobSpec {

@@ -169,6 +169,9 @@ func (o *submission) run(ctx context.Context, a *app, c *local.Client, stdout io
 	if err == nil {
 		err = skippedTasks(ctx, c, st)
 	}
+	if err == nil {
+		warnOfInput(ctx, c, job, &o.spec, stderr)
+	}
 	if err == nil && o.readers {
 		tellReaders(ctx, c, job, stderr)
 	}
