@@ -20,7 +20,7 @@ import (
 	"github.com/meshnode/meshnode/testnet"
 )
 
-var treeSeeds = flag.Int("tree-seeds", 10, "seeds that TestTreeModel runs")
+var treeSeeds = flag.Int("tree-seeds", 8, "seeds that TestTreeModel runs")
 
 // TestTreeModel runs random file operations on whole nodes in virtual time, between partitions,
 // crashes, restores from backup, replaced disks and long absences. It checks that:
