@@ -44,7 +44,10 @@ func withPool(ctx context.Context, n *node.Node) ([]int, error) {
 
 func withTree(ctx context.Context, n *node.Node) ([]string, io.WriteCloser, error) {
 	logs, err := fs.Glob(n.Tree().FS(ctx), "data/logs/*.log") // open files can Seek and ReadAt
-	w, err := n.Tree().Create(ctx, "/data/report")            // in the tree once w.Close returns nil
+	if err != nil {
+		return nil, nil, err
+	}
+	w, err := n.Tree().Create(ctx, "/data/report") // in the tree once w.Close returns nil
 	return logs, w, err
 }
 
