@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -75,7 +76,10 @@ func failuresAreTold(a *answers, in string) {
 	}
 	job := strings.Fields(errout[strings.Index(errout, "meshnode: job "):])[2]
 	out, errout, status := a.run("job", "result", "--partial", job)
-	if status != 0 || !strings.HasPrefix(out, "line 0\n") || strings.Contains(out, "bad") || !strings.Contains(errout, "of the 5 tasks gave") {
+	// Which tasks finish before the failure depends on timing, but their output is in order.
+	finished := regexp.MustCompile(`^(line 0\n)?(line 1\n)?(line 2\n)?(line 4\n)?$`)
+	counted := fmt.Sprintf("%d of the 5 tasks gave", strings.Count(out, "\n"))
+	if status != 0 || out == "" || !finished.MatchString(out) || !strings.Contains(errout, counted) {
 		a.t.Errorf("what the others gave: status %d, %q and %q", status, out, errout)
 	}
 	out, errout, status = a.run(append([]string{"run", "--keep-going"}, many...)...)
