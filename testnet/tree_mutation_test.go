@@ -15,8 +15,8 @@ import (
 var treeMutations = []struct{ rule, file, old, new string }{
 	{"absence needs evidence", "internal/data/entries/entries.go",
 		"if !s.namespace || e.coverage.has(s.bucket) {", "if true {"},
-	{"a small region holds all names", "internal/data/entries/entries.go",
-		"SmallRegion = 16", "SmallRegion = 0"},
+	{"a small region holds all names", "internal/data/entries/plan.go",
+		"return len(m.live) <= SmallRegion", "return false"},
 	{"a tombstone outlasts an absence", "internal/data/entries/expiry.go",
 		"entry.Stamp.At < e.coverage.horizon()", "entry.Stamp.At < e.cfg.Clock().Add(-forgetAfter).UnixMicro()"},
 	{"concurrent versions are stored", "protocol/records.go",
