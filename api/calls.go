@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // CallSpec describes the workers of a call session. A worker is either a command, which reads calls
@@ -27,6 +29,8 @@ type CallSpec struct {
 	// Inside is the value of MESHNODE_INSIDE if the caller is itself a worker on this node. Its slot
 	// is then available to others while it waits for replies.
 	Inside string `json:"inside"`
+	// Reserve is what each worker needs from its node. The default is one slot.
+	Reserve protocol.Require `json:"reserve,omitzero"`
 }
 
 // MapOptions configures a map. The zero value selects the defaults.

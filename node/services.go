@@ -103,11 +103,10 @@ func (n *Node) openServices() (err error) {
 	if err := n.openNetwork(); err != nil {
 		return errors.Join(err, n.store.Close())
 	}
-	if err := cmp.Or(n.forgetAbandonedMesh(), n.openData()); err != nil {
-		return errors.Join(err, n.mesh.Close(), n.store.Close())
-	}
-	if err := n.openJobs(); err != nil {
-		return errors.Join(err, n.mesh.Close(), n.store.Close())
+	for _, open := range []func() error{n.forgetAbandonedMesh, n.openData, n.openJobs} {
+		if err := open(); err != nil {
+			return errors.Join(err, n.mesh.Close(), n.store.Close())
+		}
 	}
 	return nil
 }

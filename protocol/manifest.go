@@ -10,7 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// ManifestVersion is the latest manifest version. Jobs of all earlier versions still run:
+// ManifestVersion is the version of an ordinary manifest. Jobs of all earlier versions still run:
 //
 //   - In version 1, stages form a chain.
 //   - Version 2 lets them form any graph.
@@ -21,6 +21,11 @@ const ManifestVersion = 5
 // ManifestSHA is the same as ManifestVersion except that it uses only SHA-256. It suits submitters
 // with SHA instructions, and earlier releases can read it.
 const ManifestSHA = 4
+
+// ManifestExtended is ManifestVersion with fields that a node must not ignore, such as a GPU
+// requirement. SignManifest selects it when one of them is set, so that earlier releases refuse the
+// job instead of running it without them.
+const ManifestExtended = 6
 
 // ErrManifest is returned for a manifest that is malformed, unsigned or exceeds a limit.
 var ErrManifest = errors.New("bad manifest")
@@ -101,8 +106,11 @@ func SignManifest(m Manifest, key crypto.PrivKey) ([]byte, error) {
 		return nil, fmt.Errorf("signing a manifest: %w", err)
 	}
 	m.Submitter = id
-	if m.Version != ManifestVersion && m.Version != ManifestSHA {
-		return nil, fmt.Errorf("%w: version %d can no longer be written", ErrManifest, m.Version)
+	if m.Version < ManifestSHA || m.Version > ManifestExtended {
+		return nil, fmt.Errorf("%w: version %d cannot be written", ErrManifest, m.Version)
+	}
+	if m.extended() {
+		m.Version = ManifestExtended
 	}
 	signed, err := sign(domainManifest, Encode(m), key)
 	if err != nil {
@@ -116,6 +124,13 @@ func SignManifest(m Manifest, key crypto.PrivKey) ([]byte, error) {
 		return nil, fmt.Errorf("%w: %d bytes, at most %d", ErrManifest, len(doc), MaxManifest)
 	}
 	return doc, nil
+}
+
+// extended reports whether m sets a field that requires ManifestExtended.
+func (m *Manifest) extended() bool {
+	return slices.Contains([]bool{
+		m.Require.extended(),
+	}, true)
 }
 
 // JobID returns the ID of the job that the signed manifest doc describes.
@@ -158,10 +173,10 @@ func readManifest(body []byte) (Manifest, error) {
 	switch head.Version {
 	case 1:
 		m, err = readV1(body)
-	case 2, 3, ManifestSHA, ManifestVersion:
+	case 2, 3, ManifestSHA, ManifestVersion, ManifestExtended:
 		err = Decode(body, &m)
 	default:
-		err = fmt.Errorf("version %d, this node knows 1 to %d: update it", head.Version, ManifestVersion)
+		err = fmt.Errorf("version %d, this node knows 1 to %d: update it", head.Version, ManifestExtended)
 	}
 	m.Submitter = head.Submitter
 	return m, err

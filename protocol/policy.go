@@ -154,20 +154,6 @@ func (p Policy) check() error {
 	return nil
 }
 
-// Require lists what each program task needs from its node. The zero value requires only one slot.
-type Require struct {
-	Cores  int      `cbor:"cores,omitempty" json:"cores,omitempty"`   // slots per task
-	Memory int64    `cbor:"memory,omitempty" json:"memory,omitempty"` // bytes reserved per task
-	Labels []string `cbor:"labels,omitempty" json:"labels,omitempty"` // node labels: NAME or NAME=VALUE
-}
-
-func (r Require) check() error {
-	if r.Cores < 0 || r.Cores > MaxCores || r.Memory < 0 || !labelsBounded(r.Labels) {
-		return fmt.Errorf("a requirement out of bounds")
-	}
-	return nil
-}
-
 // checkEnv validates the form and size of environment variables.
 func checkEnv(env []string) error {
 	size := 0

@@ -1,0 +1,49 @@
+package protocol
+
+import (
+	"errors"
+	"slices"
+)
+
+// WholeGPU is the value of Require.MilliGPUs for one device.
+const WholeGPU = 1000
+
+// Require lists what each program task or pool worker needs from its node. The zero value requires
+// only one slot.
+type Require struct {
+	Cores  int      `cbor:"cores,omitempty" json:"cores,omitempty"`   // slots per task
+	Memory int64    `cbor:"memory,omitempty" json:"memory,omitempty"` // bytes reserved per task
+	Labels []string `cbor:"labels,omitempty" json:"labels,omitempty"` // node labels: NAME or NAME=VALUE
+	// MilliGPUs is either a multiple of WholeGPU, or a fraction of one device.
+	MilliGPUs int `cbor:"milli_gpus,omitempty" json:"milli_gpus,omitempty"`
+	// GPUMemory is the number of bytes that the task needs on each of its devices.
+	GPUMemory int64 `cbor:"gpu_memory,omitempty" json:"gpu_memory,omitempty"`
+	// Resources lists amounts of resources that the node's owner has declared, such as licenses.
+	Resources []Amount `cbor:"resources,omitempty" json:"resources,omitempty"`
+	// Nodes lists the names or IDs of the nodes that may run the task. Empty means any node.
+	Nodes []string `cbor:"nodes,omitempty" json:"nodes,omitempty"`
+}
+
+// Amount is a number of units of a named resource.
+type Amount struct {
+	Name string `cbor:"1,keyasint" json:"name"`
+	N    int    `cbor:"2,keyasint" json:"n"`
+}
+
+// extended reports whether r sets a field that requires ManifestExtended.
+func (r Require) extended() bool {
+	return r.MilliGPUs != 0 || r.GPUMemory != 0 || len(r.Resources) > 0 || len(r.Nodes) > 0
+}
+
+func (r Require) check() error {
+	invalid := func(a Amount) bool { return a.Name == "" || len(a.Name) > MaxName || a.N < 1 }
+	switch {
+	case r.Cores < 0 || r.Cores > MaxCores || r.Memory < 0 || !labelsBounded(r.Labels):
+		return errors.New("a requirement out of bounds")
+	case r.MilliGPUs < 0 || r.MilliGPUs > WholeGPU && r.MilliGPUs%WholeGPU != 0 || r.GPUMemory < 0:
+		return errors.New("a GPU requirement must be a number of whole devices, or a fraction of one")
+	case len(r.Resources) > MaxLabels || slices.ContainsFunc(r.Resources, invalid) || !labelsBounded(r.Nodes):
+		return errors.New("a list of required resources or nodes is out of bounds")
+	}
+	return nil
+}
