@@ -18,6 +18,11 @@ type CallSpec struct {
 	// Files maps names in the command's folder to the paths of local files to copy there.
 	Files map[string]string `json:"files"`
 	Func  string            `json:"func"` // the name of a registered function
+	// Name identifies the session to users, as a script's name does. The default is Func or Command.
+	Name string `json:"name,omitempty"`
+	// Commands makes the worker run the shell commands that its calls carry instead of Command. It
+	// requires Process. Its calls are an internal format of "meshnode each".
+	Commands bool `json:"commands,omitempty"`
 	// Workers limits the number of workers. The default is one for each slot.
 	Workers int `json:"workers"`
 	// Once retries a call only after the worker that had it is known to have exited.

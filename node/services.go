@@ -23,6 +23,7 @@ import (
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/task"
+	"github.com/meshnode/meshnode/internal/job/activity"
 	"github.com/meshnode/meshnode/internal/job/callhost"
 	"github.com/meshnode/meshnode/internal/job/client"
 	"github.com/meshnode/meshnode/internal/job/engine"
@@ -88,6 +89,7 @@ type services struct {
 	submit   *submit.Service
 	calls    *callhost.Host
 	maps     *mapfunc.Mesh
+	activity *activity.Service
 }
 
 // openServices creates the services and connects them. It starts none.
@@ -258,6 +260,7 @@ func (n *Node) openJobs() (err error) {
 		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Importer: n.content, Runner: n.runner, NewSlot: n.engine.NewSlot,
 		Group: n.group, Logger: log, Dir: c.Dir, WorkDir: c.path(workersFolder),
 	})
+	n.activity = activity.New(n.cluster, n.calls.Pools)
 	n.maps = &mapfunc.Mesh{
 		Resolve: n.cluster.ResolveFunc, Open: n.calls.Open, Submit: n.submit.Submit, Jobs: n.jobs,
 		Group: n.group, Scratch: c.path(scratchFolder), Logger: log,

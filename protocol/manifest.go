@@ -129,6 +129,7 @@ func SignManifest(m Manifest, key crypto.PrivKey) ([]byte, error) {
 // extended reports whether m sets a field that requires ManifestExtended.
 func (m *Manifest) extended() bool {
 	return slices.Contains([]bool{
+		m.Policy.JobSlots,
 		m.Require.extended(),
 	}, true)
 }

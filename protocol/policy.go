@@ -62,6 +62,9 @@ type Policy struct {
 	// exceeded briefly while two coordinators are active.
 	AtOnce int           `cbor:"at_once,omitempty" json:"at_once,omitempty"`
 	Delay  time.Duration `cbor:"delay,omitempty" json:"delay_ns,omitempty"`
+	// JobSlots declares that the job's shell commands contain the number of their job slot. No two
+	// such commands on a node have the same number at once, and none has a number above AtOnce.
+	JobSlots bool `cbor:"job_slots,omitempty" json:"job_slots,omitempty"`
 	// Once declares that the job's programs have side effects. Each task that runs a program starts
 	// at most once, on the node of Manifest.Chosen that is assigned to it. If that node is lost, so
 	// is the task.

@@ -16,7 +16,7 @@ const eachHelp = `Run a command for each argument, on all nodes.
 The options follow GNU parallel. Arguments come after :::, from files after ::::, or from
 standard input. They replace these strings, or else are appended to the command:
   {} argument   {.} without extension   {/} file name   {//} directory
-  {/.} file name without extension   {#} command number   {1} {2} by position
+  {/.} file name without extension   {#} command number   {%} job slot   {1} {2} by position
 
 Commands run in temporary directories on nodes with --allow-exec. This is NOT a sandbox.
 File arguments are copied there, and only --return files come back. Output is never live,
@@ -35,6 +35,8 @@ meshnode each -k 'wc -w {}' ::: *.txt
 meshnode each --basefile thumb --return {.}.small.png './thumb {} {.}.small.png' ::: photos/*.png
 # Run every combination, and prefix the output with the arguments.
 meshnode each --tag 'expr {1} \* {2}' ::: 1 2 3 ::: 4 5
+# Run one command on every node, with the output tagged by node.
+meshnode each --nonall uptime
 # Split one large input into blocks.
 zcat log.gz | meshnode each --pipe --block 10M 'grep -c error' | awk '{n+=$1} END {print n}'
 # Continue an earlier run, and retry its failures.

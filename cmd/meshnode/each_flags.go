@@ -41,7 +41,14 @@ func (o *eachFlags) flags(cmd *cobra.Command) {
 	o.inputFlags(f)
 	o.outputFlags(f)
 	o.fileFlags(f)
+	o.nodeFlags(f)
 	o.runFlags(f)
+}
+
+func (o *eachFlags) nodeFlags(f *pflag.FlagSet) {
+	f.StringArrayVar(&o.On, "on", nil, "use only the node with this name or ID, and tag the output by node; may be repeated")
+	f.BoolVar(&o.OnAll, "onall", false, "run every command on every node, at once even if the node is busy; -j counts nodes")
+	f.BoolVar(&o.NonAll, "nonall", false, "like --onall, for one command without arguments")
 }
 
 func (o *eachFlags) inputFlags(f *pflag.FlagSet) {
@@ -70,7 +77,7 @@ func (o *eachFlags) inputFlags(f *pflag.FlagSet) {
 
 func (o *eachFlags) outputFlags(f *pflag.FlagSet) {
 	f.BoolVarP(&o.KeepOrder, "keep-order", "k", false, "print the output in the order of the arguments")
-	f.BoolVar(&o.Tag, "tag", false, "prefix each output line with the arguments and a tab")
+	f.BoolVar(&o.Tag, "tag", false, "prefix each output line with the arguments and a tab; =false also drops the tag of the node")
 	f.StringVar(&o.TagString, "tagstring", "", "prefix each output line with this string, which may contain replacement strings, and a tab")
 	f.BoolVar(&o.Group, "group", true, "print a command's output in one piece when it ends (always on)")
 	f.BoolVar(&o.LineBuffer, "line-buffer", false, "accepted, but output is not live: it appears when a command ends")

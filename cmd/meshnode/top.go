@@ -14,8 +14,8 @@ func newTop(a *app) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "top",
-		Short: "Monitor nodes and jobs in the terminal",
-		Long: `Monitor nodes and jobs in the terminal.
+		Short: "Monitor jobs, pools and nodes in the terminal",
+		Long: `Monitor jobs, pools and nodes in the terminal.
 
 Keys: s changes the sort column, r reverses the order, / filters, a shows ended jobs, the
 arrow keys scroll, and q quits. If the output is not a terminal, top prints one snapshot.`,

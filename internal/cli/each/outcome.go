@@ -42,6 +42,14 @@ type outcome struct {
 // may or may not have run.
 func (o *outcome) unknown() bool { return o.done.Failed != "" }
 
+// command returns the command as it ran, with the number of its job slot if that is known.
+func (o *outcome) command() string {
+	if o.end.Slot == 0 {
+		return o.job.Shell.Command
+	}
+	return o.job.Shell.WithSlot(o.end.Slot).Command
+}
+
 // failed returns the command's exit status and whether it counts as failed.
 func (o *outcome) failed() (status int, failed bool) {
 	switch e := o.end; {
@@ -155,6 +163,9 @@ func (r *runner) checkHalt(ctx context.Context, job protocol.CID) error {
 	if r.plan.Halt.When == parallel.Now {
 		return errHalted
 	}
+	if !job.Defined() { // the commands of --onall belong to no job
+		return nil
+	}
 	if err := r.client.Stop(ctx, job); err != nil && !errors.Is(err, node.ErrEnded) {
 		return fmt.Errorf("halting: %w", err)
 	}
@@ -167,7 +178,7 @@ func (r *runner) report(ctx context.Context, d node.TaskDone, to shellcmd.Sink) 
 		return shellcmd.ReadReport(bufio.NewReader(bytes.NewReader(d.Content)), to)
 	}
 	in, out := io.Pipe()
-	go func() { _ = out.CloseWithError(r.client.Cat(ctx, d.Result, out)) }() // always returns nil
+	go func() { _ = out.CloseWithError(r.fetch(ctx, d, out)) }() // always returns nil
 	defer in.Close()
 	end, err := shellcmd.ReadReport(bufio.NewReaderSize(in, 64<<10), to)
 	if err == nil {
@@ -179,8 +190,8 @@ func (r *runner) report(ctx context.Context, d node.TaskDone, to shellcmd.Sink) 
 // finish prints a command's output and writes its returned files. It logs the command last, so that
 // a crash in between repeats the output on --resume instead of losing it.
 func (r *runner) finish(ctx context.Context, x *outcome) error {
-	to := shellcmd.Sink{Stdout: r.out, Stderr: r.errout, File: x.job.Packed.Receive}
-	closeFiles := func() error { return nil }
+	stdout, stderr, closeFiles := r.outputs(x)
+	to := shellcmd.Sink{Stdout: stdout, Stderr: stderr, File: x.job.Packed.Receive}
 	if r.plan.Results != nil {
 		files, err := r.resultFiles(x.job)
 		if err != nil {
@@ -189,15 +200,12 @@ func (r *runner) finish(ctx context.Context, x *outcome) error {
 		to.Stdout, to.Stderr = files[0], files[1]
 		closeFiles = func() error { return errors.Join(files[0].Close(), files[1].Close()) }
 	}
-	if r.plan.Results == nil {
-		to.Stdout, to.Stderr = r.plan.Tagged(to.Stdout, x.job), r.plan.Tagged(to.Stderr, x.job)
-	}
 	var err error
 	if r.plan.Options.Verbose {
-		fmt.Fprintln(r.errout, x.job.Shell.Command)
+		fmt.Fprintln(r.errout, x.command())
 	}
 	if r.plan.Options.ShowCommand {
-		_, err = fmt.Fprintln(r.plan.Tagged(r.out, x.job), x.job.Shell.Command)
+		_, err = fmt.Fprintln(stdout, x.command())
 	}
 	if err == nil && !x.unknown() {
 		_, err = r.report(ctx, x.done, to)
@@ -224,7 +232,7 @@ func (r *runner) entry(x *outcome) *parallel.Entry {
 	e := &parallel.Entry{
 		Seq: x.job.Seq, Host: r.host(x), Started: x.end.Started, Took: x.end.Duration,
 		Send: x.job.Packed.Size(), Receive: x.done.Size, Exit: x.end.Exit, Signal: x.end.Signal,
-		Command: x.job.Shell.Command, Identity: x.job.Packed.Identity,
+		Command: x.command(), Identity: x.job.Packed.Identity,
 	}
 	if _, failed := x.failed(); failed && e.Exit == 0 && e.Signal == 0 {
 		e.Exit = 1
@@ -282,7 +290,7 @@ type failedCommand struct {
 }
 
 func (f *failedCommand) text(t parallel.Tally, halted bool) string {
-	text := strings.ReplaceAll(render.Printable(f.x.job.Shell.Command), "\n", " ")
+	text := strings.ReplaceAll(render.Printable(f.x.command()), "\n", " ")
 	if len(text) > submit.MaxTitle {
 		text = protocol.Cut(text, submit.MaxTitle) + "..."
 	}

@@ -45,6 +45,10 @@ const cancelTimeout = 10 * time.Second
 func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.Writer) error {
 	o := p.Options
 	p.OnLayout = func(jobs []*plan.Job) { noteTransfers(stderr, p, jobs) }
+	selected, err := selectNodes(ctx, home, p, stderr)
+	if err != nil {
+		return err
+	}
 	width, err := concurrency(ctx, home, p)
 	if err != nil {
 		return err
@@ -68,6 +72,7 @@ func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.
 		return err
 	}
 	r := &runner{plan: p, client: c, bundle: ready.Bundle, spool: spool.Name(), out: stdout, errout: os.Stderr}
+	r.fetch = func(ctx context.Context, d node.TaskDone, w io.Writer) error { return c.Cat(ctx, d.Result, w) }
 	if p.Concurrency != (parallel.Concurrency{}) {
 		r.atOnce = min(width, protocol.MaxTasks)
 	}
@@ -82,6 +87,12 @@ func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.
 	}
 	if o.LineBuffer || o.Ungroup {
 		fmt.Fprintln(r.errout, "meshnode: note: -u and --line-buffer have no effect; a command's output appears when it ends")
+	}
+	switch {
+	case o.OnEveryNode():
+		return r.onEveryNode(ctx, selected, ready.Jobs)
+	case selected != nil:
+		return r.onSelected(ctx, selected)
 	}
 	return r.all(ctx)
 }
@@ -115,6 +126,7 @@ type runner struct {
 	atOnce int    // 0 for one command per slot
 	out    io.Writer
 	errout *os.File
+	fetch  func(context.Context, node.TaskDone, io.Writer) error // writes a command's report
 
 	todo   []*plan.Job
 	retry  []*plan.Job // failed commands that will be retried
@@ -283,6 +295,7 @@ func (r *runner) submit(ctx context.Context, jobs []*plan.Job) (protocol.CID, er
 		Timeout: o.Lifetime(), Expire: o.Expire, Require: o.Require,
 		Policy: protocol.Policy{Priority: o.Priority, AtOnce: r.atOnce, Delay: o.Delay, Once: o.Once, Speculate: o.Speculate},
 	}
+	spec.Policy.JobSlots = r.plan.UsesSlot()
 	if o.Priority != 0 {
 		spec.Policy.Queue = protocol.ByPriority
 	}
@@ -321,6 +334,9 @@ func (r *runner) status() error {
 // concurrency returns the number of commands that run at once, or 0 if that is one per slot and nothing
 // depends on the number. It asks the node only if the number depends on the mesh.
 func concurrency(ctx context.Context, home config.Home, p *plan.Plan) (int, error) {
+	if p.Options.OnEveryNode() {
+		return 1, nil // each node runs one command at a time
+	}
 	if n := p.Concurrency.Fixed(); n > 0 {
 		return n, nil
 	}
@@ -338,6 +354,9 @@ func concurrency(ctx context.Context, home config.Home, p *plan.Plan) (int, erro
 	peers, _, err := c.AllPeers(ctx)
 	slots := 0
 	for _, peer := range peers {
+		if len(p.Options.On) > 0 && !p.Options.DryRun && !slices.Contains(p.Options.Require.Nodes, peer.ID.String()) {
+			continue
+		}
 		lacks := func(label string) bool { return !slices.Contains(peer.Labels, label) }
 		if peer.State == node.Alive && slices.Contains(peer.Kinds, protocol.Exec) && !slices.ContainsFunc(p.Options.Require.Labels, lacks) {
 			slots += peer.Slots / max(1, p.Options.Require.Cores)

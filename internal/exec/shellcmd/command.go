@@ -35,6 +35,10 @@ var ErrMalformed = errors.New("malformed command or report")
 type Command struct {
 	Command string `cbor:"1,keyasint"`
 	Seq     int    `cbor:"2,keyasint"` // its number in the run, from 1
+	// SlotAt holds the offsets in Command of the marks that the worker replaces; see SlotMark.
+	SlotAt []int `cbor:"30,keyasint,omitempty"`
+	// Label names the command to users by its arguments. It is abbreviated, and valid UTF-8.
+	Label string `cbor:"31,keyasint,omitempty"`
 	// Dir is the working directory; the default is the task's directory. An absolute Dir must exist
 	// on the worker. A relative one is created inside the task's directory, which leaves room for
 	// paths that start with "..". Workers of earlier releases report it as missing.
@@ -115,7 +119,7 @@ func (e *Command) Check() error {
 			return fmt.Errorf("invalid name %q for a returned file", name)
 		}
 	}
-	return nil
+	return e.checkSlots()
 }
 
 // Nested reports whether the command runs in a subdirectory of the task's directory.
@@ -136,11 +140,12 @@ func Inside(name string) bool {
 
 // Identity returns a digest that two commands share only if they run the same text on the same
 // files and input. The argument contents holds the SHA-256 of each file, input that of standard
-// input, and context anything else that the command depends on. The sequence number, limits and
-// tag, and the files' attributes, are not part of it.
+// input, and context anything else that the command depends on. The sequence number, limits, tag
+// and label, and the files' attributes, are not part of it.
 func Identity(e *Command, contents [][32]byte, input [32]byte, context string) string {
 	own := *e
 	own.Seq, own.Timeout, own.Limit, own.Tag = 0, 0, 0, nil
+	own.Label = ""
 	own.Files, own.Shared = slices.Clone(e.Files), nil
 	for i := range own.Files {
 		own.Files[i].Attrs = nil

@@ -21,7 +21,8 @@ type Outcome struct {
 	Reason   string        `cbor:"4,keyasint,omitempty"` // why the node stopped the command or could not run it
 	Started  time.Time     `cbor:"5,keyasint"`
 	Duration time.Duration `cbor:"6,keyasint"`
-	Missing  []string      `cbor:"7,keyasint,omitempty"` // files to return that did not exist
+	Missing  []string      `cbor:"7,keyasint,omitempty"`  // files to return that did not exist
+	Slot     int           `cbor:"30,keyasint,omitempty"` // the number of its job slot
 	// Left lists the first few files that the command created or changed and that were not
 	// returned. Removed lists the first few input files that it removed or renamed. These effects
 	// are lost with the task's directory.

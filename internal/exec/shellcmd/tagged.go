@@ -28,3 +28,12 @@ func (t *Tagged) Write(b []byte) (int, error) {
 	}
 	return len(b), nil
 }
+
+// EndLine writes a newline if the last line lacks one, so that the next tag starts a line.
+func (t *Tagged) EndLine() error {
+	if !t.midLine {
+		return nil
+	}
+	_, err := t.Write([]byte{'\n'})
+	return err
+}

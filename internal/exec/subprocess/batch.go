@@ -16,6 +16,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/exec/jobslot"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -98,7 +99,8 @@ func (s *server) runBatchCommand(t *childTask, e *shellcmd.Command, in *bufio.Re
 		return failed(protocol.FailHost, "creating the task's directory: %v", err)
 	}
 	defer s.removeTaskDir()
-	root := t.spec.Folder
+	root, slot := t.spec.Folder, jobslot.Number(t.spec.Env)
+	e = e.WithSlot(slot)
 	inputs, err := placeFiles(e, t.spec.Files, root, in)
 	if err != nil {
 		return failed(protocol.FailHost, "copying files into the task's directory: %v", err)
@@ -110,7 +112,7 @@ func (s *server) runBatchCommand(t *childTask, e *shellcmd.Command, in *bufio.Re
 	} else {
 		before = takeSnapshot(root, dir, inputs)
 	}
-	end := shellcmd.Outcome{Seq: e.Seq, Started: time.Now(), Command: shellcmd.Abbreviate(e.Command)}
+	end := shellcmd.Outcome{Seq: e.Seq, Slot: slot, Started: time.Now(), Command: shellcmd.Abbreviate(e.Command)}
 	log := &transcript{write: func(b []byte) error { return s.send(frameLog, b) }, command: e.Command}
 	var r taskResult
 	if why := cannotRun(e, dir); why != "" {

@@ -117,6 +117,11 @@ func (t *running) start(ctx context.Context, p *protocol.Program, from seedInput
 		return nil, err
 	}
 	defer done()
+	env, freeSlot, err := t.withJobSlot(ctx, p, env)
+	if err != nil {
+		return nil, err
+	}
+	defer freeSlot()
 	if p.Kind == protocol.Exec && t.w.Manifest.Streaming() {
 		asStreaming(&program)
 		env = WithHome(env)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/exec/jobslot"
 	"github.com/meshnode/meshnode/internal/exec/shuffle"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/protocol"
@@ -83,6 +84,7 @@ type Runner struct {
 	files     *cache
 	splits    *storage.Splits
 	abandoned abandonedFuncs
+	jobSlots  jobslot.Table
 }
 
 // AbandonedFuncs returns the names of abandoned functions: those that ignored their context and are still

@@ -31,13 +31,13 @@ func ParseCommand(words []string, syntax Syntax) (*Command, error) {
 	}
 	c := &Command{syntax: syntax}
 	for _, w := range words {
-		t, err := Parse(w, syntax)
+		t, err := parse(w, syntax)
 		if err != nil {
 			return nil, err
 		}
 		c.words = append(c.words, t)
 	}
-	if len(words) == 0 || !syntax.Pipe && !slices.ContainsFunc(c.words, (*Template).Uses) {
+	if len(words) == 0 || !syntax.Pipe && !syntax.NoArgs && !slices.ContainsFunc(c.words, (*Template).Uses) {
 		c.words = append(c.words, AllArgs())
 	}
 	c.naming = namingOf(c.words[0].words[0])
@@ -63,7 +63,7 @@ func namingOf(first []part) naming {
 // build a command that the user cannot have meant.
 func (c *Command) Render(j *Job) (string, error) {
 	if c.syntax.Pipe && !c.syntax.Context {
-		j = &Job{Seq: j.Seq, Args: []string{""}}
+		j = &Job{Seq: j.Seq, Slot: j.Slot, Args: []string{""}}
 	}
 	if len(j.Args) > 1 && c.repeatsBreak() {
 		return "", errors.New("-N, -L and -X repeat the word around " + cmp.Or(c.syntax.Whole, "{}") + ", and only a space ends that word; put a space between it and the tab or newline")

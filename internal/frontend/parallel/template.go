@@ -2,7 +2,6 @@ package parallel
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -16,6 +15,7 @@ type Job struct {
 	Args []string // the values of all its records, in order
 	// Withheld counts the values that the job consumed without getting them (-N0).
 	Withheld int
+	Slot     int // the value of {%}
 }
 
 // Syntax describes how commands and other templates are interpreted.
@@ -24,6 +24,7 @@ type Syntax struct {
 	Names  []string // column names that may replace column numbers (--header)
 	Quoted bool     // each word reaches the command unchanged (-q)
 	Pipe   bool     // the command reads a block and gets no arguments
+	NoArgs bool     // the command gets no arguments (--nonall)
 	// Context repeats the word around a replacement string for each argument (-N, -L, -X), so that
 	// x{}y becomes "xay xby" instead of "xa by".
 	Context bool
@@ -50,6 +51,7 @@ const (
 	allArgs
 	oneArg
 	sequence
+	slot
 )
 
 // noArg is the placeholder argument of a job without one (-N0). It renders as nothing. No real
@@ -61,8 +63,8 @@ var (
 	perlCode    = regexp.MustCompile(`(?s)\{(-?[0-9]+\s*)?=.*?=\}`)
 )
 
-// Parse parses a string with replacement strings.
-func Parse(text string, syntax Syntax) (*Template, error) {
+// parse parses a string with any replacement strings.
+func parse(text string, syntax Syntax) (*Template, error) {
 	if err := refusePerl(text); err != nil {
 		return nil, err
 	}
@@ -127,8 +129,10 @@ func parseReplacement(text, whole string) (part, int, error) {
 	switch found, number, suffix := m[0], m[1], m[2]; {
 	case suffix == "" && whole != "{}": // -I renames both {} and {1}
 		return part{}, 0, nil
+	case suffix == "%" && number != "":
+		return part{}, 0, fmt.Errorf("%s is not supported; {%%} is the number of the job slot", found)
 	case suffix == "%":
-		return part{}, 0, errors.New("{%} is the number of a job slot, and a mesh has none: a command runs on whichever node is free; {#} is the number of the command")
+		return part{kind: slot}, len(found), nil
 	case suffix == "#" && number != "":
 		return part{}, 0, fmt.Errorf("%s is not supported; {#} is the number of the command", found)
 	case suffix == "#":
@@ -161,11 +165,7 @@ func positional(found, number, suffix string) (part, int, error) {
 }
 
 // Uses reports whether the template has any replacement string.
-func (t *Template) Uses() bool {
-	return slices.ContainsFunc(t.words, func(w []part) bool {
-		return slices.ContainsFunc(w, func(p part) bool { return p.kind != literal })
-	})
-}
+func (t *Template) Uses() bool { return t.has(allArgs, oneArg, sequence, slot) }
 
 func hasAllArgs(word []part) bool {
 	return slices.ContainsFunc(word, func(p part) bool { return p.kind == allArgs })
@@ -238,6 +238,8 @@ func (e *expansion) word(word []part, all []string) {
 			e.field.WriteString(p.text)
 		case sequence:
 			e.field.WriteString(strconv.Itoa(e.job.Seq))
+		case slot:
+			e.field.WriteString(strconv.Itoa(e.job.Slot))
 		case oneArg:
 			if arg, ok := argAt(e.job.Args, p.index); ok {
 				e.value(p.modify(arg))

@@ -68,7 +68,7 @@ func TestCommands(t *testing.T) {
 
 func TestBadCommands(t *testing.T) {
 	for text, says := range map[string]string{
-		"echo {%}": "slot", "echo {= s/a/b/ =}": "Perl", "echo {0}": "counted from 1",
+		"echo {1%}": "slot", "echo {= s/a/b/ =}": "Perl", "echo {0}": "counted from 1",
 	} {
 		if _, err := ParseCommand([]string{text}, Syntax{}); err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("%s: %v, want a word of %q", text, err, says)

@@ -22,6 +22,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/job/calls"
+	"github.com/meshnode/meshnode/internal/job/direct"
 	"github.com/meshnode/meshnode/internal/job/engine"
 	"github.com/meshnode/meshnode/internal/job/submit"
 	"github.com/meshnode/meshnode/internal/lifetime"
@@ -59,6 +60,7 @@ type Host struct {
 	// children is separate from the pool that runs tasks, because workers stay for a whole session.
 	children  *subprocess.Pool
 	processes atomic.Int64 // see Processes
+	pools     poolList
 
 	mu      sync.Mutex
 	streams int
@@ -156,6 +158,12 @@ func (h *Host) Start(ctx context.Context, from peer.ID, e *protocol.Engage, gran
 	files, release, err := h.cfg.Runner.Files(ctx, h.cfg.Replicas.Getter(from), e.Program.Files)
 	if err != nil {
 		return nil, fmt.Errorf("fetching the program's files: %w", err)
+	}
+	if e.Program.Errands {
+		return direct.NewWorker(ctx, direct.Config{
+			Runner: h.children, JobSlots: h.cfg.Runner.JobSlots(), Files: files, Release: release,
+			Env: []string{"MESHNODE_NODE=" + c.Name()}, Memory: c.Capabilities().Memory, Observer: to,
+		}), nil
 	}
 	defer release() // each command gets its own copies
 	return calls.StartCommand(ctx, h.children, subprocess.Run{

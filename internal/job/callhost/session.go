@@ -34,6 +34,8 @@ func (h *Host) Open(ctx context.Context, spec api.CallSpec, to calls.Listener) (
 		return nil, fmt.Errorf("opening a session of calls: %w", err)
 	case (spec.Command == "") == (spec.Func == "") || to == nil:
 		return nil, fmt.Errorf("%w: a session needs a listener, and either a command or a function", api.ErrInput)
+	case spec.Commands && !spec.Process:
+		return nil, fmt.Errorf("%w: a session of commands must be a process", api.ErrInput)
 	case spec.Workers < 0:
 		return nil, fmt.Errorf("%w: the number of workers must not be negative", api.ErrInput)
 	case spec.Here:
@@ -47,6 +49,7 @@ func (h *Host) Open(ctx context.Context, spec api.CallSpec, to calls.Listener) (
 	}
 	if !h.spawn(func() {
 		defer hold.Release()
+		defer h.listPool(s, spec)()
 		if !lifetime.Await(h.cfg.Group.Context(), s.Ended()) {
 			s.Close()
 		}
@@ -97,7 +100,7 @@ func (h *Host) program(ctx context.Context, hold *storage.Hold, spec api.CallSpe
 		name, err := h.cfg.Cluster.ResolveFunc(spec.Func)
 		return &protocol.Program{Kind: protocol.Func, Func: name}, err
 	}
-	program := &protocol.Program{Kind: protocol.Exec, Command: spec.Command}
+	program := &protocol.Program{Kind: protocol.Exec, Command: spec.Command, Errands: spec.Commands}
 	for _, name := range slices.Sorted(maps.Keys(spec.Files)) {
 		f, err := submit.StoreFile(ctx, h.cfg.Importer, hold, name, spec.Files[name])
 		if err != nil {

@@ -134,7 +134,7 @@ func whyEnded(ctx context.Context, report subprocess.Report, err error) error {
 func (c *command) Call(call []byte) ([]byte, error) {
 	c.inCall.Store(true)
 	select {
-	case c.input <- appendFrame(nil, kindCall, call):
+	case c.input <- AppendFrame(nil, kindCall, call):
 	case <-c.ended:
 		return nil, c.err
 	}
@@ -182,7 +182,7 @@ func (c *command) pump() {
 		c.mu.Unlock()
 		for _, m := range all {
 			select {
-			case c.input <- appendFrame(nil, kindMessage, m):
+			case c.input <- AppendFrame(nil, kindMessage, m):
 			case <-c.ended:
 				return
 			}

@@ -163,12 +163,13 @@ func (o *Outbox) add(k Kind, parts [][]byte) error {
 	if o.err != nil {
 		return o.err
 	}
-	o.buf = appendFrame(o.buf, k, parts...)
+	o.buf = AppendFrame(o.buf, k, parts...)
 	o.change.Broadcast()
 	return nil
 }
 
-func appendFrame(dst []byte, k Kind, parts ...[]byte) []byte {
+// AppendFrame appends a frame whose payload is the concatenation of parts.
+func AppendFrame(dst []byte, k Kind, parts ...[]byte) []byte {
 	n := 1
 	for _, p := range parts {
 		n += len(p)

@@ -13,7 +13,7 @@ import (
 
 func TestFrames(t *testing.T) {
 	large := bytes.Repeat([]byte("0123456789"), 500_000)
-	b := appendFrame(appendFrame(appendFrame(nil, 'a'), 'b', []byte("x"), []byte("yz")), 'c', large)
+	b := AppendFrame(AppendFrame(AppendFrame(nil, 'a'), 'b', []byte("x"), []byte("yz")), 'c', large)
 	in := bufio.NewReader(bytes.NewReader(b))
 	for _, want := range []struct {
 		kind Kind
@@ -47,10 +47,10 @@ func TestExitMessage(t *testing.T) {
 // FuzzServe checks that no input from a caller crashes a node.
 func FuzzServe(f *testing.F) {
 	engage := protocol.Encode(protocol.Engage{Session: 1, Program: protocol.Program{Kind: protocol.Exec, Command: "x"}})
-	f.Add(appendFrame(appendFrame(nil, kindEngage, engage), kindCall, []byte("x")))
-	f.Add(appendFrame(appendFrame(nil, kindEngage, engage), kindRecall))
-	f.Add(appendFrame(appendFrame(nil, kindEngage, engage), kindReturnAck))
-	f.Add(appendFrame(nil, kindEngage, []byte("\xa1\x01")))
+	f.Add(AppendFrame(AppendFrame(nil, kindEngage, engage), kindCall, []byte("x")))
+	f.Add(AppendFrame(AppendFrame(nil, kindEngage, engage), kindRecall))
+	f.Add(AppendFrame(AppendFrame(nil, kindEngage, engage), kindReturnAck))
+	f.Add(AppendFrame(nil, kindEngage, []byte("\xa1\x01")))
 	f.Fuzz(func(t *testing.T, said []byte) {
 		m := newMesh(1, echo)
 		_ = Serve(t.Context(), duplex{bytes.NewReader(said), io.Discard}, "caller", m.hosts[0])

@@ -95,6 +95,8 @@ type Session struct {
 	mu           sync.Mutex // guards all below
 	change       *sync.Cond // signaled when the queue shrinks or the session ends
 	calls        map[uint64]*call
+	removed      int64 // calls that are no longer pending
+	counts       callerCounts
 	queue        callQueue
 	workers      []*worker
 	lastWorkerID uint64 // number of workers ever started
@@ -231,6 +233,7 @@ func (s *Session) Message(program uint64, body []byte) {
 // remove removes a call from the pending set. The caller must hold mu.
 func (s *Session) remove(c *call) {
 	delete(s.calls, c.id)
+	s.removed++
 	if len(s.calls) > 0 || s.over {
 		return
 	}

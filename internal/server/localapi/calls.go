@@ -31,6 +31,7 @@ const (
 	frameCall    calls.Kind = 'C' // call ID and payload
 	frameForget  calls.Kind = 'X' // call ID
 	frameEnd     calls.Kind = 'E'
+	frameCounts  calls.Kind = 'P' // countsFrame
 	frameMessage calls.Kind = 'M' // program ID and a message to or from it
 	frameWorkers calls.Kind = 'W' // workersFrame
 	frameLeft    calls.Kind = 'G' // program ID and a lossFrame
@@ -44,6 +45,12 @@ type (
 	workersFrame struct {
 		Workers int      `json:"workers"`
 		Nodes   []string `json:"nodes"`
+		// Progress tells the client that it may send frameCounts, which earlier releases refuse.
+		Progress bool `json:"progress"`
+	}
+	countsFrame struct {
+		Done  int64 `json:"done"`
+		Total int64 `json:"total"`
 	}
 	lossFrame struct {
 		Node    string `json:"node"`
@@ -170,6 +177,12 @@ func (c *callClient) listen(session *node.CallSession, in *bufio.Reader) error {
 			session.Forget(id)
 		case frameMessage:
 			session.Message(id, body[idSize:])
+		case frameCounts:
+			var counts countsFrame
+			if err := json.Unmarshal(body, &counts); err != nil {
+				return fmt.Errorf("%w: decoding the progress frame: %w", node.ErrInput, err)
+			}
+			session.SetProgress(counts.Done, counts.Total)
 		case frameEnd:
 			session.Finish()
 		default:
@@ -214,6 +227,6 @@ func (c *callClient) Logged(name string, text []byte) {
 
 // Staffed implements node.CallListener.
 func (c *callClient) Staffed(workers int, nodes []string) {
-	c.sendJSON(frameWorkers, nil, workersFrame{workers, nodes})
+	c.sendJSON(frameWorkers, nil, workersFrame{workers, nodes, true})
 	c.once.Do(func() { close(c.staffed) })
 }

@@ -55,6 +55,7 @@ func (s *Server) routes() http.Handler {
 	mux.HandleFunc("POST /v1/jobs/{cid}/stop", withCID(s.stopJob))
 	mux.HandleFunc("POST /v1/calls", s.callSession)
 	s.maintenanceRoutes(mux)
+	s.monitorRoutes(mux)
 	s.valueRoutes(mux)
 	s.treeRoutes(mux)
 	s.leaseRoutes(mux)

@@ -132,6 +132,7 @@ type Node interface {
 	Blocks
 	Jobs
 	Explainer
+	Monitor
 	Drainer
 	Maintainer
 	Pinner

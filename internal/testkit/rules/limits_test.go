@@ -51,6 +51,7 @@ var limitConstants = map[string]string{
 	"Commands in one `each` job":                                 "protocol.MaxTasks protocol.MaxOnce",
 	"Commands in one run of `each`":                              "parallel.MaxJobs",
 	"Arguments in one run of `each`":                             "parallel.MaxRecords",
+	"Nodes that run commands of `each --onall` at once":          "each.maxNodesAtOnce",
 	"One argument of `each`":                                     "parallel.MaxValue",
 	"One command line of `each`":                                 "shellcmd.MaxCommand",
 	"One input source of `each`":                                 "parallel.MaxSource",
@@ -86,6 +87,8 @@ var limitConstants = map[string]string{
 	"Entries shown in a gateway folder listing": "gateway.maxListed",
 	"Entries shown in a folder on the web page": "webui.maxFiles",
 	"Jobs listed on the web page":               "webui.maxJobs",
+	"Pools listed for each node":                "activity.maxPools",
+	"Failed commands listed for each job":       "api.MaxCommandFailures",
 }
 
 var (

@@ -23,6 +23,8 @@ type Options struct {
 	MaxArgs, MaxReplace, MaxLines     int
 	Multi, ContextMulti, Xargs        bool
 	Quote                             bool
+	On                                []string
+	OnAll, NonAll                     bool
 	Pipe, PipePart                    bool
 	Block                             int64
 	RecStart, RecEnd                  string
@@ -49,6 +51,8 @@ type Options struct {
 	Once, Speculate, Detach           bool
 
 	Given func(flag string) bool // reports whether the user set a flag
+
+	noArgs bool // there is one command, without arguments
 }
 
 // fills reports whether commands take as many arguments as fit.
@@ -132,7 +136,7 @@ func (o *Options) perJob() int {
 // syntax returns the rules for replacement strings. The argument names holds the column names.
 func (o *Options) syntax(names []string) parallel.Syntax {
 	return parallel.Syntax{
-		Whole: o.Replace, Names: names, Quoted: o.Quote, Pipe: o.Pipe,
+		Whole: o.Replace, Names: names, Quoted: o.Quote, Pipe: o.Pipe, NoArgs: o.noArgs,
 		Context: o.ContextMulti || o.Given("max-replace-args") || o.Given("max-lines"),
 	}
 }

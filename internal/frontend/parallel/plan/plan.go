@@ -13,6 +13,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
@@ -73,6 +74,9 @@ func New(o *Options, args []string, stdin io.Reader, warn func(string)) (*Plan, 
 	if err != nil {
 		return nil, err
 	}
+	if err := o.resolveNodeFlags(words, sources, stdin); err != nil {
+		return nil, err
+	}
 	p := &Plan{Options: o, Words: words, stdin: stdin, warn: warn}
 	if p.input, err = o.inputSources(sources); err != nil {
 		return nil, err
@@ -103,7 +107,7 @@ func (p *Plan) parseTemplates() error {
 	if p.command, err = parallel.ParseCommand(p.Words, syntax); err != nil {
 		return err
 	}
-	if o.Tag {
+	if o.Tag && !o.OnEveryNode() { // as in GNU parallel, the node is then the only tag
 		p.tag = parallel.AllArgs()
 	} else if o.TagString != "" {
 		if p.tag, err = parallel.ParseTag(o.TagString, syntax); err != nil {
@@ -152,12 +156,18 @@ func (p *Plan) sendMode() bundle.Mode {
 // readArgs reads the input sources and assigns their records to jobs. With -X and -m, it divides
 // them among width commands.
 func (p *Plan) readArgs(width int) ([]parallel.Job, error) {
+	if p.Options.noArgs {
+		return []parallel.Job{{Seq: 1}}, nil
+	}
 	table, err := p.input.Read(p.open)
 	if err != nil {
 		return nil, err
 	}
 	for _, n := range table.Padded {
 		p.warn(fmt.Sprintf("input source %d is empty, so the commands get an empty argument from it", n))
+	}
+	if o := p.Options; len(table.Records) == 0 && (o.OnAll || len(o.On) > 0) {
+		p.warn("there are no arguments, so nothing runs; --nonall runs a command without arguments")
 	}
 	p.Names = table.Names
 	if err := p.parseTemplates(); err != nil {
@@ -187,7 +197,7 @@ func (p *Plan) fits(records []parallel.Record) func(*parallel.Job) bool {
 	hasFiles := len(p.Rules.Transfer)+len(p.Rules.Returns) > 0 ||
 		slices.ContainsFunc(records, func(r parallel.Record) bool { return slices.ContainsFunc(r, sent) })
 	return func(j *parallel.Job) bool {
-		text, _ := p.command.Render(j) // job reports the error
+		text, _, _ := p.command.RenderMarked(j) // job reports the error
 		return len(text) <= shellcmd.MaxCommand && len(j.Args) <= shellcmd.MaxCommand && (!hasFiles || len(j.Args) <= maxFileArgs)
 	}
 }
@@ -198,7 +208,7 @@ func (p *Plan) job(j parallel.Job) (*Job, error) {
 	if err != nil {
 		return nil, err
 	}
-	text, err := p.command.Render(&layout.Job)
+	text, slotAt, err := p.command.RenderMarked(&layout.Job)
 	if err != nil {
 		return nil, err
 	}
@@ -206,6 +216,7 @@ func (p *Plan) job(j parallel.Job) (*Job, error) {
 		return nil, fmt.Errorf("command %d has %d bytes, and the limit is %d; pass the data with --pipe or in a file", j.Seq, len(text), shellcmd.MaxCommand)
 	}
 	out := &Job{Job: j, Layout: layout, Shell: shellcmd.Command{
+		SlotAt: slotAt, Label: shellcmd.Abbreviate(strings.Join(j.Args, " ")),
 		Command: text, Seq: j.Seq, Dir: p.Options.Workdir, Shell: p.Shell,
 		Timeout: p.Options.Timeout, Limit: cmp.Or(p.Options.Output, defaultOutputLimit),
 	}}

@@ -1,0 +1,52 @@
+package api
+
+import (
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+)
+
+// Activity is what the live members of a region are doing besides jobs. It omits the members that
+// did not respond in time.
+type Activity struct {
+	Pools []Pool  `json:"pools"` // newest first
+	Usage []Usage `json:"usage"`
+}
+
+// Pool is an open call session, such as that of a Python pool.
+type Pool struct {
+	ID      string    `json:"id"`
+	Name    string    `json:"name"` // see CallSpec.Name
+	Node    peer.ID   `json:"node"` // the caller's node
+	Started time.Time `json:"started"`
+	Workers int       `json:"workers"`
+	Done    int64     `json:"done"` // calls that were answered or given up
+	Pending int64     `json:"pending"`
+	// Total is the sum of Done and Pending if the caller has told how many calls it holds back, and
+	// otherwise 0.
+	Total int64 `json:"total"`
+}
+
+// Usage is the measured load of a member's machine, which includes other programs.
+type Usage struct {
+	Node peer.ID `json:"node"`
+	CPUs int     `json:"cpus"` // logical processors
+	// CPU is the fraction of their time that the processors were busy in the last moments.
+	CPU        float64 `json:"cpu"`
+	Memory     int64   `json:"memory"` // bytes
+	MemoryUsed int64   `json:"memory_used"`
+}
+
+// MaxCommandFailures is the number of a job's failed commands that a node describes. Each costs a
+// few fetches.
+const MaxCommandFailures = 20
+
+// CommandFailure describes a failed command of "meshnode each" or "meshnode submit".
+type CommandFailure struct {
+	Task    string  `json:"task"` // STAGE/INDEX
+	Worker  peer.ID `json:"worker"`
+	Args    string  `json:"args"`    // the command's arguments, abbreviated; empty if it has none
+	Command string  `json:"command"` // abbreviated; empty if the job's input is no longer stored
+	Reason  string  `json:"reason"`  // such as "exit status 3"; empty if the log is lost
+	Stderr  string  `json:"stderr"`  // the last line of its standard error, abbreviated
+}

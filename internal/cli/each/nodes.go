@@ -1,0 +1,223 @@
+package each
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/config"
+	"github.com/meshnode/meshnode/internal/cli/render"
+	"github.com/meshnode/meshnode/internal/frontend/parallel/plan"
+	"github.com/meshnode/meshnode/internal/lifetime"
+	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+const (
+	// maxListedNodes bounds the names in the hint for an unknown node.
+	maxListedNodes = 30
+	// nodePoll is how often a job of --on checks that its nodes can still run it.
+	nodePoll = time.Second
+	// nodeGrace is how long such a job waits when none can, which is enough for a node to restart.
+	nodeGrace = 10 * time.Second
+)
+
+// selection holds the nodes that --on, --onall or --nonall select.
+type selection struct {
+	nodes  []node.Peer // by name
+	region string      // of the local node
+	silent []string    // regions whose members are unknown
+}
+
+// selectNodes returns the nodes of a run, or nil if the commands may run anywhere. For a job, it
+// sets the plan's requirement, and fails if none of the nodes can run commands.
+func selectNodes(ctx context.Context, home config.Home, p *plan.Plan, stderr io.Writer) (*selection, error) {
+	o := p.Options
+	if o.DryRun || len(o.On) == 0 && !o.OnEveryNode() {
+		return nil, nil
+	}
+	c, err := home.Dial()
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	peers, silent, err := c.AllPeers(ctx)
+	if err != nil {
+		return nil, err
+	}
+	names := slices.Concat(o.On, o.Require.Nodes)
+	s, err := newSelection(peers, names, o.Require.Labels)
+	if err != nil {
+		return nil, err
+	}
+	if len(names) == 0 {
+		s.silent = silent
+	}
+	if o.OnEveryNode() {
+		return s, nil
+	}
+	problems := s.problems(s.nodes)
+	if len(problems) == len(s.nodes) {
+		return nil, clierr.WithHint(errors.New("no selected node can run commands: "+strings.Join(problems, "; ")), "see the nodes with: meshnode peer ls")
+	}
+	for _, text := range problems {
+		fmt.Fprintf(stderr, "meshnode: warning: %s; the other nodes get its commands\n", text)
+	}
+	o.Require.Nodes = nil
+	for _, n := range s.nodes {
+		o.Require.Nodes = append(o.Require.Nodes, n.ID.String())
+	}
+	return s, nil
+}
+
+// newSelection selects the peers with the given names, or all if there are none, that have the
+// labels. A peer whose labels are unknown stays selected, so that its absence is reported.
+func newSelection(peers []node.Peer, names, labels []string) (*selection, error) {
+	s := &selection{}
+	if self := slices.IndexFunc(peers, func(p node.Peer) bool { return p.Self }); self >= 0 {
+		s.region = peers[self].Region
+	}
+	if len(names) == 0 {
+		s.nodes = slices.Clone(peers)
+	}
+	for _, name := range names {
+		found, err := findNodes(peers, name)
+		if err != nil {
+			return nil, err
+		}
+		s.nodes = append(s.nodes, found...)
+	}
+	s.nodes = slices.DeleteFunc(s.nodes, func(p node.Peer) bool {
+		return len(p.Kinds) > 0 && slices.ContainsFunc(labels, func(label string) bool { return !slices.Contains(p.Labels, label) })
+	})
+	if len(s.nodes) == 0 {
+		return nil, clierr.WithHint(fmt.Errorf("no selected node has the labels %q", labels), "see the nodes with: meshnode peer ls")
+	}
+	slices.SortFunc(s.nodes, func(a, b node.Peer) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
+	s.nodes = slices.CompactFunc(s.nodes, func(a, b node.Peer) bool { return a.ID == b.ID })
+	return s, nil
+}
+
+// findNodes returns the peers that one value of --on names: by name, by full or short ID, or as a
+// list with commas. A live node hides offline ones of the same name, which it has replaced.
+func findNodes(peers []node.Peer, name string) ([]node.Peer, error) {
+	found := slices.DeleteFunc(slices.Clone(peers), func(p node.Peer) bool {
+		return name == "" || name != p.Name && name != p.ID.String() && name != render.ShortID(p.ID)
+	})
+	if slices.ContainsFunc(found, node.Peer.Live) {
+		found = slices.DeleteFunc(found, render.Offline)
+	}
+	if len(found) > 0 {
+		return found, nil
+	}
+	first, rest, isList := strings.Cut(name, ",")
+	if !isList {
+		return nil, clierr.WithHint(fmt.Errorf("no node is named %q", name), "the nodes are: "+listNames(peers))
+	}
+	head, err := findNodes(peers, first)
+	if err != nil {
+		return nil, err
+	}
+	tail, err := findNodes(peers, rest)
+	return append(head, tail...), err
+}
+
+func listNames(peers []node.Peer) string {
+	var names []string
+	for _, p := range peers {
+		names = append(names, nodeName(p))
+	}
+	slices.Sort(names)
+	if names = slices.Compact(names); len(names) > maxListedNodes {
+		names = append(names[:maxListedNodes], fmt.Sprintf("and %d more", len(names)-maxListedNodes))
+	}
+	return strings.Join(names, ", ")
+}
+
+func nodeName(p node.Peer) string { return render.Printable(cmp.Or(p.Name, render.ShortID(p.ID))) }
+
+// problem returns why a node cannot run commands, as a predicate of its name, or "" if it may. A
+// node that has not reported its capabilities yet gets the benefit of the doubt.
+func (s *selection) problem(p node.Peer) string {
+	switch {
+	case p.State == node.Older:
+		return "runs an earlier release; update it"
+	case render.Offline(p):
+		return "is offline"
+	case p.Region != s.region:
+		return "is in the region " + render.Printable(p.Region) + "; run the command on a node there"
+	case !p.Live():
+		return "is unreachable"
+	case len(p.Kinds) > 0 && !slices.Contains(p.Kinds, protocol.Exec):
+		return "does not allow commands; start it with --allow-exec"
+	case p.Draining:
+		return "is paused or drained"
+	}
+	return ""
+}
+
+// problems describes those of the nodes that cannot run commands.
+func (s *selection) problems(nodes []node.Peer) []string {
+	var out []string
+	for _, p := range nodes {
+		if why := s.problem(p); why != "" {
+			out = append(out, nodeName(p)+" "+why)
+		}
+	}
+	return out
+}
+
+// onSelected runs the commands as jobs on the selected nodes. A job would wait for those nodes until
+// it expires, so the run fails once none of them has been able to run commands for nodeGrace.
+func (r *runner) onSelected(ctx context.Context, s *selection) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	watched := make(chan struct{})
+	go func() {
+		defer close(watched)
+		cancel(r.watchNodes(ctx, s))
+	}()
+	err := r.all(ctx)
+	cancel(nil)
+	<-watched
+	return err
+}
+
+// watchNodes warns of each selected node that is lost, and returns an error when all are.
+func (r *runner) watchNodes(ctx context.Context, s *selection) error {
+	known := s.problems(s.nodes)
+	for usable := time.Now(); lifetime.Sleep(ctx, nodePoll); {
+		peers, err := r.client.Peers(ctx)
+		if err != nil {
+			continue // the run notices that its own node is gone
+		}
+		nodes := slices.Clone(s.nodes)
+		for i, old := range nodes {
+			if at := slices.IndexFunc(peers, func(p node.Peer) bool { return p.ID == old.ID }); at >= 0 {
+				nodes[i] = peers[at]
+				nodes[i].Draining = nodes[i].Draining && nodes[i].Running == 0 // it may finish its commands
+			} else if old.Region == s.region {
+				nodes[i].State = node.Away
+			}
+		}
+		problems := s.problems(nodes)
+		for _, text := range problems {
+			if !slices.Contains(known, text) {
+				known = append(known, text)
+				fmt.Fprintln(r.errout, "meshnode: warning: "+text)
+			}
+		}
+		if len(problems) < len(nodes) {
+			usable = time.Now()
+		} else if time.Since(usable) > nodeGrace {
+			return clierr.WithHint(errors.New("the remaining commands cannot run: "+strings.Join(problems, "; ")),
+				"with --joblog FILE, --resume runs only the unfinished commands")
+		}
+	}
+	return nil
+}

@@ -1,0 +1,39 @@
+package task
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/meshnode/meshnode/internal/exec/jobslot"
+	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// JobSlots returns the numbers of the commands that run on this node.
+func (r *Runner) JobSlots() *jobslot.Table { return &r.jobSlots }
+
+// withJobSlot adds the number of a job slot to the environment of a program that runs shell
+// commands. The number stays in use until release is called.
+//
+// Only a job that uses {%} competes with other jobs for its numbers, and may have to wait for one.
+func (t *running) withJobSlot(ctx context.Context, p *protocol.Program, env []string) (_ []string, release func(), err error) {
+	if !p.Errands {
+		return env, func() {}, nil
+	}
+	request := jobslot.Request{Group: t.w.Job.String()}
+	if policy := t.w.Manifest.Policy; policy.JobSlots {
+		request = jobslot.Request{Max: policy.AtOnce, Waiting: func() {
+			fmt.Fprintf(t.stderrWriter(), "meshnode: waiting for a job slot: other commands on this node use {%%} up to %d\n", policy.AtOnce)
+		}}
+	}
+	entry, release, err := t.r.jobSlots.Take(ctx, request)
+	return append(slices.Clip(env), entry), release, err
+}
+
+// CommandBatch returns the program that runs shell commands outside a job as a task would run them.
+func CommandBatch(label string, files []subprocess.File) subprocess.Program {
+	p := subprocess.Program{Kind: protocol.Exec, Command: label, Errands: true, Files: files}
+	asStreaming(&p)
+	return p
+}

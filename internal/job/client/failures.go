@@ -1,0 +1,74 @@
+package client
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage"
+)
+
+// Failures describes the first failed commands of a job, in task order.
+func (c *Client) Failures(ctx context.Context, job protocol.CID) ([]api.CommandFailure, error) {
+	s, err := c.State(ctx, job)
+	if err != nil {
+		return nil, err
+	}
+	m, err := c.manifest(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	runs := slices.DeleteFunc(c.Runs(ctx, s), func(r protocol.TaskRun) bool {
+		return !r.Counts || protocol.CountedFailed(r.Counters) == 0 || r.Task.Stage >= len(m.Stages)
+	})
+	out, splits := []api.CommandFailure{}, storage.NewSplits()
+	for _, r := range runs[:min(len(runs), api.MaxCommandFailures)] {
+		f := api.CommandFailure{Task: r.Task.String(), Worker: r.Worker}
+		full := ""
+		if cmd, err := c.commandOf(ctx, splits, m, r); err == nil { // otherwise the task's name must do
+			full, f.Args, f.Command = cmd.Command, shellcmd.Abbreviate(cmd.Label), shellcmd.Abbreviate(cmd.Command)
+		}
+		f.Reason, f.Stderr = failureIn(c.Log(ctx, r), full)
+		out = append(out, f)
+	}
+	if err := ctx.Err(); err != nil {
+		return nil, fmt.Errorf("describing failed commands: %w", err)
+	}
+	return out, nil
+}
+
+// commandOf reads the command of a run from the job's input.
+func (c *Client) commandOf(ctx context.Context, splits *storage.Splits, m *protocol.Manifest, r protocol.TaskRun) (*shellcmd.Command, error) {
+	get := c.replicas.Getter(r.Worker)
+	split, err := splits.Find(ctx, get, m.Stages[r.Task.Stage].Splits, r.Task.Index)
+	if err != nil {
+		return nil, err
+	}
+	split.Ranges = split.Ranges[:min(1, len(split.Ranges))] // the others hold files and input
+	in := splits.Open(ctx, get, split)
+	defer in.Close()
+	return shellcmd.Read(bufio.NewReader(in))
+}
+
+// failureIn returns how a command failed and the last line of its standard error. The log of a
+// failed command is "$ COMMAND", its standard error, and the reason in parentheses.
+func failureIn(log, command string) (reason, stderr string) {
+	lines := strings.Split(strings.TrimRight(log, "\n"), "\n")
+	last := len(lines) - 1
+	if last == 0 || !strings.HasPrefix(lines[last], "(") || !strings.HasSuffix(lines[last], ")") {
+		return "", ""
+	}
+	reason = shellcmd.Abbreviate(lines[last][1 : len(lines[last])-1])
+	first := min(last, 1+strings.Count(strings.TrimRight(command, "\n"), "\n"))
+	for _, line := range slices.Backward(lines[first:last]) {
+		if line = strings.TrimSpace(line); line != "" {
+			return reason, shellcmd.Abbreviate(line)
+		}
+	}
+	return reason, ""
+}
