@@ -14,6 +14,7 @@ MAX_CALL = 64 << 20
 
 # Frame types; see docs/reference/pool.md.
 OPEN, CALL, END, MESSAGE = b"O", b"C", b"E", b"M"
+PROGRESS = b"P"
 STARTED = b"H"  # a worker's first frame
 WORKERS, REPLY, GIVEN_UP, LOG, FAILED, GONE = b"W", b"R", b"D", b"L", b"Z", b"G"
 

@@ -19,6 +19,7 @@ from typing import Any, Callable
 from . import project_files, unpickling
 from .package_source import check_env
 from .program import Program, Settings
+from .progress import Counts, counts, expect
 from .worker_group import WorkerGroup
 
 _stdlib: Any = multiprocessing.pool  # untyped, for access to its private names
@@ -33,6 +34,12 @@ class _Results(dict[int, Any]):
         super().__init__()
         self.empty = threading.Condition()
         self._setting = threading.RLock()
+        self._done = 0
+
+    def counts(self) -> Counts:
+        """Returns the number of tasks that are done, and of all tasks."""
+        with self._setting:
+            return counts(self._done, self)
 
     def set(self, job: int, index: int, ok: bool, value: Any) -> None:
         """Delivers the outcome of one task."""
@@ -43,6 +50,7 @@ class _Results(dict[int, Any]):
             if not ok and isinstance(value, StopIteration) and isinstance(result, _stdlib.IMapIterator):
                 cause, value = value, RuntimeError("the function raised StopIteration")
                 value.__cause__ = cause  # raised as it is, it would end the caller's loop without an error
+            self._done += 1
             result._set(index, (ok, value))
 
     def fail(self, job: int, index: int, error: BaseException) -> None:
@@ -103,6 +111,7 @@ class Pool(multiprocessing.pool.Pool):
             target=_feed, args=(self._taskqueue, self._group, self._cache), name="meshnode-pool", daemon=True
         )
         self._feeder.start()
+        self._group.report_progress(self._cache.counts)
         self._terminate: Any = multiprocessing.util.Finalize(
             self, _end, args=(self._taskqueue, self._group), exitpriority=15
         )
@@ -134,6 +143,10 @@ class Pool(multiprocessing.pool.Pool):
         self._pool = range(self._group.size)
         begin = _stdlib.Pool._map_async
         return begin(self, func, iterable, mapper, chunksize, _guarded(callback), _guarded(error_callback))
+
+    def _guarded_task_generation(self, job: int, func: Callable[..., Any], iterable: Iterable[Any]) -> Any:
+        expect(self._cache.get(job), iterable)
+        return _stdlib.Pool._guarded_task_generation(self, job, func, iterable)
 
     @property
     def _processes(self) -> int:

@@ -20,6 +20,7 @@ from .connection import WARN_SECONDS, Connection, format_error
 from .errors import ClosedError, MeshError, WorkerDiedError
 from .link import Link, WorkQueue
 from .output import report, show
+from .progress import program_name
 
 # Limits on the unanswered calls, all of which the node keeps in memory.
 MAX_CALLS = 64
@@ -74,6 +75,7 @@ class Session:
         self._last_log = ""
         self._end_expected = options.process  # whether the node is expected to close the session
         self.workers = 0
+        self._takes_progress = False  # a node of an earlier release would end the session
         self.ended = threading.Event()
         self._opened = threading.Event()  # set by the first WORKERS frame or an error
         self._reader = threading.Thread(target=self._read, name="meshnode-session", daemon=True)
@@ -86,7 +88,8 @@ class Session:
         self._work_queue = WorkQueue()
         inside = os.environ.get("MESHNODE_INSIDE", "")  # a worker lends its slot while it waits for others
         # A node that refuses may have closed the connection already, but its reason is still readable.
-        self._try_send(frames.OPEN, json.dumps({**options._asdict(), "once": True, "inside": inside}).encode())
+        spec = {**options._asdict(), "name": program_name(), "once": True, "inside": inside}
+        self._try_send(frames.OPEN, json.dumps(spec).encode())
         self._reader.start()
         threading.Thread(target=self._watch, name="meshnode-watch", daemon=True).start()
         try:
@@ -116,6 +119,11 @@ class Session:
     def exclusive(self) -> AbstractContextManager[Any]:
         """Returns a context manager in which no other thread sends, so no new worker is welcomed."""
         return self._sending
+
+    def send_progress(self, done: int, total: int) -> None:
+        """Tells the node how many of the pool's tasks are done, for display."""
+        if self._takes_progress:
+            self._try_send(frames.PROGRESS, json.dumps({"done": done, "total": total}).encode())
 
     def finish(self) -> None:
         """Tells the node that no more calls follow. The session ends once all are answered."""
@@ -208,7 +216,8 @@ class Session:
             number = frames.NUMBER.unpack_from(body)[0]
             self._link(number).received(body[frames.NUMBER.size :])
         elif kind == frames.WORKERS:
-            self.workers = json.loads(body)["workers"]
+            staff = json.loads(body)
+            self.workers, self._takes_progress = staff["workers"], staff.get("progress", False)
             self._opened.set()
         elif kind == frames.LOG:
             text = json.loads(body)["text"]

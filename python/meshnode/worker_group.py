@@ -6,6 +6,7 @@ import threading
 import traceback
 from typing import Any, Callable
 
+from . import progress
 from .definitions import Packed
 from .errors import ClosedError, MeshError
 from .output import report
@@ -49,6 +50,10 @@ class WorkerGroup:
         if session.workers < self._processes and not self._warned:
             self._check_barriers(packed, session.workers)
         self.program.call(session, packed, done)
+
+    def report_progress(self, current: Callable[[], progress.Counts]) -> None:
+        """Keeps the node informed of the pool's counts until the workers have stopped."""
+        progress.report(current, self._anywhere.send_progress, self._anywhere.ended)
 
     def finish(self) -> None:
         """Stops the workers once they have run their initializers and all tasks."""

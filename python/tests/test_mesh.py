@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import collections
+import json
 import os
 import signal
 import subprocess
@@ -88,6 +89,21 @@ class TestMesh(unittest.TestCase):
             while len(nodes) < 3 and time.monotonic() < end:
                 nodes.update(pool.map(here, range(30), chunksize=1))
         self.assertEqual(set(nodes), {"a", "b", "c"})
+
+    def test_top_shows_progress(self) -> None:
+        """The node has received only some of these calls, and its own count includes warm-up calls."""
+
+        def shown() -> list[tuple[str, int, int]]:
+            pools = json.loads(self.command("top", "--json"))["pools"]
+            return [(pool["name"], pool["done"], pool["total"]) for pool in pools]
+
+        with Pool(1) as pool:
+            pool.map(here, range(5), chunksize=1)
+            pool.map_async(time.sleep, [LIMIT] * 300, chunksize=2)
+            pool.imap(time.sleep, [LIMIT] * 45)
+            self.wait(lambda: any(counts[1:] == (5, 200) for counts in shown()))
+            self.assertIn(shown()[0][0], {"unittest", "test_mesh.py"})
+        self.wait(lambda: not shown())
 
     def test_killed_worker(self) -> None:
         with Pool() as pool:

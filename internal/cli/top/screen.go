@@ -24,7 +24,8 @@ type model struct {
 	late       bool  // the current refresh has taken longer than responseTimeout
 
 	width, height int
-	order         int // index into sortOrders
+	color         bool // failures are red
+	order         int  // index into sortOrders
 	reverse       bool
 	filter        string
 	typing        bool // the user is editing the filter
@@ -141,7 +142,7 @@ func (m *model) pressed(key string) tea.Cmd {
 	case "home":
 		m.skip = 0
 	}
-	m.skip = max(0, min(m.skip, len(m.jobs())-1))
+	m.skip = max(0, min(m.skip, len(m.pools())+len(m.jobs())-1))
 	return nil
 }
 
@@ -170,11 +171,10 @@ func (m *model) View() tea.View {
 	return v
 }
 
-// tables renders the totals, nodes and jobs in at most height lines, or without a limit if height
+// tables renders the totals, jobs and nodes in at most height lines, or without a limit if height
 // is -1.
 func (m *model) tables(height int) []string {
 	s := m.shown
-	nodes, jobs := m.nodes(), m.jobs()
 	var slots, running, queued, up int
 	for _, p := range s.Nodes {
 		if !render.Offline(p) && p.State != node.Older {
@@ -183,37 +183,17 @@ func (m *model) tables(height int) []string {
 	}
 	lines := []string{fit(fmt.Sprintf("%s up, %d of %s busy, %d queued; this node receives %s/s and sends %s/s",
 		render.Count(up, "node"), running, render.Count(slots, "slot"), queued, quantity.FormatBytes(int64(s.ReceivedRate)), quantity.FormatBytes(int64(s.SentRate))), m.width), ""}
-	nodeRows := [][]string{{"NODE", "STATE", "BUSY", "QUEUED", "", "FREE DISK", "LATENCY"}}
-	for _, p := range nodes {
-		nodeRows = append(nodeRows, []string{
-			render.PeerName(p), render.PeerState(p), render.IfOnline(func(p node.Peer) string { return fmt.Sprintf("%d/%d", p.Running, p.Slots) })(p), render.IfOnline(func(p node.Peer) string { return fmt.Sprint(p.Queued) })(p),
-			bar(p.Running, p.Slots), render.IfOnline(render.FreeDisk)(p), render.IfOnline(render.Latency)(p),
-		})
-	}
-	jobRows := [][]string{{"JOB", "NAME", "STATE", "TASKS", "", "RUNNING", "WORKERS", "SINCE"}}
-	for _, j := range jobs[min(m.skip, len(jobs)):] {
-		since := "-"
-		if j.Started != nil {
-			end := s.At
-			if j.Finished != nil {
-				end = *j.Finished
-			}
-			since = end.Sub(*j.Started).Round(time.Second).String()
-		}
-		id := j.Job.String()
-		jobRows = append(jobRows, []string{"..." + id[max(0, len(id)-8):], render.OrDash(j.Name), render.JobState(j), render.JobFraction(j), bar(j.Done, j.Total), fmt.Sprint(j.Running), fmt.Sprint(len(j.Workers)), since})
+	jobRows, nodeRows := m.jobRows(), m.nodeRows()
+	if len(jobRows) == 1 {
+		jobRows = []row{cells("no running jobs; press a to show ended jobs")}
 	}
 	room := len(nodeRows) + len(jobRows)
 	if height >= 0 {
 		room = height - len(lines) - 1
 	}
 	forNodes := min(len(nodeRows), max(room/2, room-len(jobRows)))
-	lines = append(lines, columns(nodeRows, forNodes, m.width)...)
-	lines = append(lines, "")
-	if len(jobs) == 0 {
-		return append(lines, "no running jobs; press a to show ended jobs")
-	}
-	return append(lines, columns(jobRows, room-forNodes, m.width)...)
+	lines = append(lines, m.columns(jobRows, room-forNodes)...)
+	return append(append(lines, ""), m.columns(nodeRows, forNodes)...)
 }
 
 // nodes returns the nodes that match the filter, sorted.
@@ -246,11 +226,18 @@ func (m *model) jobs() []node.JobStatus {
 	}
 	var out []node.JobStatus
 	for _, j := range m.shown.Jobs {
-		if (m.ended || !j.State.Ended()) && m.matches(j.Job.String(), j.Name, string(j.State)) {
+		if (m.ended || current(j, m.shown.At)) && m.matches(j.Job.String(), j.Name, string(j.State)) {
 			out = append(out, j)
 		}
 	}
 	return out
+}
+
+func (m *model) pools() []node.Pool {
+	if m.shown == nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(m.shown.Pools), func(p node.Pool) bool { return !m.matches("pool", p.Name) })
 }
 
 func (m *model) matches(texts ...string) bool {
@@ -268,7 +255,7 @@ func bar(part, whole int) string {
 }
 
 // columns aligns rows and returns at most most lines. If rows are cut, the last line counts them.
-func columns(rows [][]string, most, width int) []string {
+func (m *model) columns(rows []row, most int) []string {
 	if most <= 0 {
 		return nil
 	}
@@ -278,22 +265,28 @@ func columns(rows [][]string, most, width int) []string {
 		rows = rows[:most-1]
 	}
 	var widths []int
-	for _, row := range rows {
-		for i, cell := range row {
-			row[i] = render.Printable(cell)
+	for _, r := range rows {
+		for i, cell := range r.cells {
+			r.cells[i] = render.Printable(cell)
 			if i == len(widths) {
 				widths = append(widths, 0)
 			}
-			widths[i] = max(widths[i], ansi.StringWidth(row[i]))
+			if len(r.cells) > 1 {
+				widths[i] = max(widths[i], ansi.StringWidth(r.cells[i]))
+			}
 		}
 	}
 	var out []string
-	for _, row := range rows {
+	for _, r := range rows {
 		var b strings.Builder
-		for i, cell := range row {
-			b.WriteString(cell + strings.Repeat(" ", widths[i]-ansi.StringWidth(cell)+2))
+		for i, cell := range r.cells {
+			b.WriteString(cell + strings.Repeat(" ", max(0, widths[i]-ansi.StringWidth(cell)+2)))
 		}
-		out = append(out, fit(strings.TrimRight(b.String(), " "), width))
+		line := fit(strings.TrimRight(b.String(), " "), m.width)
+		if r.failed && m.color {
+			line = ansi.Style{}.ForegroundColor(ansi.Red).Styled(line)
+		}
+		out = append(out, line)
 	}
 	if left > 0 {
 		out = append(out, fmt.Sprintf("and %d more", left))

@@ -1,4 +1,4 @@
-// Package top shows a mesh's nodes and jobs, as an interactive screen ([Run]) or as one snapshot
+// Package top shows a mesh's jobs, pools and nodes, as an interactive screen ([Run]) or as one snapshot
 // ([Measure] and [Print]).
 //
 // Run takes over the terminal, so only one call may be active at a time.
@@ -28,7 +28,7 @@ const (
 
 // Run shows the interactive screen until the user quits or ctx is done.
 func Run(ctx context.Context, c *localapi.Client) error {
-	m := &model{fetch: func(before *Snapshot) (*Snapshot, error) { return takeSnapshot(ctx, c, before) }}
+	m := &model{color: true, fetch: func(before *Snapshot) (*Snapshot, error) { return takeSnapshot(ctx, c, before) }}
 	_, err := tea.NewProgram(m, tea.WithContext(ctx), tea.WithoutSignalHandler()).Run()
 	if errors.Is(err, tea.ErrProgramKilled) && ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -62,6 +62,9 @@ type Snapshot struct {
 	At    time.Time        `json:"at"`
 	Nodes []node.Peer      `json:"nodes"`
 	Jobs  []node.JobStatus `json:"jobs"` // newest first
+	node.Activity
+	// Failures holds the first failed commands of the newest jobs that have any, by job.
+	Failures map[string][]node.CommandFailure `json:"failures"`
 	// This node's total traffic, and its rates since the previous snapshot.
 	Received     int64   `json:"received_bytes"`
 	Sent         int64   `json:"sent_bytes"`
@@ -79,7 +82,9 @@ func takeSnapshot(ctx context.Context, c *localapi.Client, before *Snapshot) (*S
 	for _, t := range st.Traffic {
 		s.Received, s.Sent = s.Received+t.ReceivedBytes, s.Sent+t.SentBytes
 	}
+	var failures map[string][]node.CommandFailure
 	if before != nil {
+		failures = before.Failures
 		passed := s.At.Sub(before.At).Seconds()
 		s.ReceivedRate, s.SentRate = float64(counterDelta(before.Received, s.Received))/passed, float64(counterDelta(before.Sent, s.Sent))/passed
 	}
@@ -88,7 +93,12 @@ func takeSnapshot(ctx context.Context, c *localapi.Client, before *Snapshot) (*S
 		return nil, err
 	}
 	jobs, err := c.Jobs(ctx)
+	if err != nil {
+		return nil, err
+	}
 	s.Nodes, s.Jobs = render.PeersForJSON(peers), render.NonNil(jobs)
+	s.Failures = fetchFailures(ctx, c.Failures, jobs, failures)
+	s.Activity, err = c.Activity(ctx)
 	return s, err
 }
 

@@ -52,6 +52,9 @@ type meshView struct {
 	Silent   string            `json:"silent"`   // why the node is not responding, or ""
 	Able     bool              `json:"able"`     // the page is not read-only
 	At       int64             `json:"at"`
+
+	node.Activity
+	Failures map[string][]node.CommandFailure `json:"failures"` // by job
 }
 
 func (s *server) mesh(w http.ResponseWriter, r *http.Request) {
@@ -74,6 +77,7 @@ func (s *server) mesh(w http.ResponseWriter, r *http.Request) {
 		}
 		v.Findings, _, _ = s.checkup.latest(ctx, s.querier) // null means unknown
 		v.Jobs, _, _ = s.jobs.latest(ctx, s.querier)
+		s.addActivity(ctx, &v)
 	}
 	s.addRunningJobs(ctx, &v)
 	if v.More = len(v.Jobs) - maxJobs; v.More > 0 {
@@ -119,7 +123,9 @@ func (s *server) job(w http.ResponseWriter, r *http.Request) {
 	a, known, err := rec.latest(r.Context(), s.querier)
 	switch {
 	case known:
-		writeJSON(w, rec.view(a, since))
+		v := rec.view(a, since)
+		v.Failures = rec.failedCommands(r.Context(), s.querier, v.Job.CommandsFailed)
+		writeJSON(w, v)
 	case err != nil:
 		writeNodeError(w, err)
 	default:

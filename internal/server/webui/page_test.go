@@ -86,7 +86,7 @@ func (a *fakeNode) Jobs(ctx context.Context) ([]node.JobStatus, error) {
 			return nil, ctx.Err()
 		}
 	}
-	return []node.JobStatus{{Job: job, Name: hostile[1], State: protocol.StateRunning, Total: 4, Done: 1, Submitter: a.self}}, nil
+	return []node.JobStatus{{Job: job, Name: hostile[1], State: protocol.StateRunning, Total: 4, Done: 1, CommandsFailed: 1, Submitter: a.self}}, nil
 }
 
 func (a *fakeNode) Explain(_ context.Context, id protocol.CID, task string) (node.Explanation, error) {
@@ -96,7 +96,7 @@ func (a *fakeNode) Explain(_ context.Context, id protocol.CID, task string) (nod
 	began := time.Now().Add(-time.Minute)
 	return node.Explanation{
 		Task:   task,
-		Job:    node.JobStatus{Job: job, Name: hostile[1], State: protocol.StateRunning, Total: 4, Done: 1, Started: &began, Submitter: a.self, Stewards: []peer.ID{a.self}},
+		Job:    node.JobStatus{Job: job, Name: hostile[1], State: protocol.StateRunning, Total: 4, Done: 1, CommandsFailed: 1, Started: &began, Submitter: a.self, Stewards: []peer.ID{a.self}},
 		Stages: []node.StageShare{{Name: hostile[0], Tasks: 4, Done: 1, Runs: 1, Took: time.Second}},
 		Events: []node.StoryEvent{{At: began, Kind: protocol.EventFailed, Tasks: []string{"0/1"}, Peer: a.self, Text: hostile[0]}},
 		Runs:   []node.RunShare{}, Workers: []node.WorkerShare{},

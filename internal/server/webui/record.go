@@ -28,6 +28,8 @@ type record struct {
 	job  protocol.CID
 	used time.Time // guarded by records.mu
 
+	failures cached[[]node.CommandFailure]
+
 	mu   sync.Mutex // guards runs; not held while querying the node
 	runs *runs
 }
@@ -63,6 +65,9 @@ func (s *records) of(job protocol.CID) *record {
 		}
 		r = &record{job: job, runs: newRuns()}
 		r.cached = cached[jobSnapshot]{interval: explainInterval, expensive: true, query: func(ctx context.Context) (jobSnapshot, error) { return r.explain(ctx, s.node) }}
+		r.failures = cached[[]node.CommandFailure]{interval: failuresInterval, expensive: true, query: func(ctx context.Context) ([]node.CommandFailure, error) {
+			return monitorOf(s.node).Failures(ctx, job)
+		}}
 		s.all[job] = r
 	}
 	r.used = time.Now()
@@ -89,6 +94,8 @@ type jobView struct {
 	Left    string             `json:"left"`   // estimated time remaining, or ""
 	Notes   []node.StoryEvent  `json:"notes"`  // problem events, latest first
 	Silent  int                `json:"silent"` // number of coordinators that did not respond
+
+	Failures []node.CommandFailure `json:"failures"` // the first failed commands
 
 	Ended   []Run `json:"ended"` // finished runs that the browser has not seen
 	Heard   int   `json:"heard"` // total finished runs; the next value of "since"

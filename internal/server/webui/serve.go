@@ -64,20 +64,22 @@ type server struct {
 	records *records
 	ending  <-chan struct{} // closed at shutdown, to end streaming responses
 
-	status  cached[node.Status]
-	peers   cached[[]node.Peer]
-	checkup cached[[]node.Finding]
-	jobs    cached[[]node.JobStatus]
+	status   cached[node.Status]
+	peers    cached[[]node.Peer]
+	checkup  cached[[]node.Finding]
+	jobs     cached[[]node.JobStatus]
+	activity cached[node.Activity]
 }
 
 func newServer(n Node, pass *Pass) *server {
 	return &server{
 		node: n, pass: pass, querier: newQuerier(),
-		records: &records{node: n, all: map[protocol.CID]*record{}},
-		status:  cached[node.Status]{interval: membersInterval, query: n.Status},
-		peers:   cached[[]node.Peer]{interval: membersInterval, query: n.Peers},
-		checkup: cached[[]node.Finding]{interval: checkupInterval, expensive: true, query: n.Checkup},
-		jobs:    cached[[]node.JobStatus]{interval: jobsInterval, expensive: true, query: n.Jobs},
+		records:  &records{node: n, all: map[protocol.CID]*record{}},
+		status:   cached[node.Status]{interval: membersInterval, query: n.Status},
+		peers:    cached[[]node.Peer]{interval: membersInterval, query: n.Peers},
+		checkup:  cached[[]node.Finding]{interval: checkupInterval, expensive: true, query: n.Checkup},
+		jobs:     cached[[]node.JobStatus]{interval: jobsInterval, expensive: true, query: n.Jobs},
+		activity: cached[node.Activity]{interval: activityInterval, query: monitorOf(n).Activity},
 	}
 }
 

@@ -1,11 +1,15 @@
 // The first view: what is wrong, the nodes, the jobs.
 
 import { h, name } from './dom.js';
+import { failureRow } from './failures.js';
+import { meters } from './meters.js';
 import { picture } from './picture.js';
+import { poolRow } from './pools.js';
 import { bytes, clock, count, inOrder, number, percent, shortID, span } from './format.js';
 
 const maxSlots = 24; // drawn one by one; of more, a bar tells
 const jobsAtOnce = 25; // that are listed, until somebody wants more
+const jobsAtFirst = 5; // unless more are unfinished, so that the nodes stay in sight
 
 const up = (p) => p.state === 'alive' || (p.state === 'suspect' && p.doubt === 'probes');
 
@@ -16,14 +20,14 @@ export function meshView(mesh, names, speed, speeds, run, act) {
   const away = peers.length - shown.length;
   return [
     h('h1', { key: 'title', class: 'unseen' }, 'Overview'),
+    h('section', { key: 'jobs', 'aria-labelledby': 'jobs' }, h('h2', { id: 'jobs' }, 'Jobs'), jobs(mesh, run, act, names), mesh.able && form(run, act)),
     troubles(mesh, names),
-    numbers(shown, speed, speeds),
     h('section', { 'aria-labelledby': 'nodes' },
       h('h2', { id: 'nodes' }, 'Nodes'),
+      numbers(shown, speed, speeds),
+      h('ul', { class: 'nodes' }, shown.slice().sort(byName).map((p) => nodeCard(p, mesh.at, act, mesh.usage))),
       picture(shown.slice().sort(byName), mesh.moves, names),
-      h('ul', { class: 'nodes' }, shown.slice().sort(byName).map((p) => nodeCard(p, mesh.at, act))),
       away > 0 && h('p', { class: 'quiet' }, count(away, 'node is', 'nodes are') + ' offline')),
-    h('section', { 'aria-labelledby': 'jobs' }, h('h2', { id: 'jobs' }, 'Jobs'), mesh.able && form(run, act), jobs(mesh, run, act)),
   ];
 }
 
@@ -72,22 +76,25 @@ function curve(speeds) {
     h('span', { class: 'unseen' }, ` peak of ${rate(most)} in the last five minutes`)];
 }
 
-function nodeCard(p, now, act) {
+function nodeCard(p, now, act, usage) {
   const alive = up(p);
   const since = p.since && !p.since.startsWith('0001') ? Math.max(0, now - Date.parse(p.since)) : null;
   let state = p.self ? 'this node' : '';
+  if (p.sandbox && alive) state = p.self ? 'this node, sandbox' : 'sandbox';
+  if (p.paused && alive) state = 'paused';
   if (p.draining && alive) state = 'draining';
   if (p.state === 'suspect') state = p.doubt === 'connection' ? 'connection lost' : 'slow to respond';
   if (p.state === 'dead') state = 'dead';
   if (p.state === 'older') state = 'older release: update it';
   if (state && since >= 1000 && !alive) state += ', for ' + span(since - (since % 1000));
   const load = p.running + ' of ' + count(p.slots, 'slot') + ' busy' + (p.queued ? ', ' + p.queued + ' queued' : '');
-  return h('li', { key: p.id, class: 'node ' + (alive ? (p.running ? 'busy' : 'idle') : 'gone') },
+  return h('li', { key: p.id, class: 'node ' + (alive ? (p.paused ? 'paused' : p.running ? 'busy' : 'idle') : 'gone') },
     h('div', { class: 'who' }, h('button', { class: 'link', title: 'Show details', onclick: () => act.node(p) }, name(p.name || shortID(p.id))), state && h('span', { class: 'state' }, state)),
     alive && slots(p),
     h('div', { class: 'facts' },
       alive ? h('span', null, load) : h('span', null, 'its tasks were reassigned'),
-      alive && h('span', null, bytes(p.bytes), p.latency > 0 && ' · ' + span(p.latency * 1000) + ' latency')));
+      alive && h('span', null, bytes(p.bytes), p.latency > 0 && ' · ' + span(p.latency * 1000) + ' latency')),
+    alive && meters(p, usage));
 }
 
 // nodeView tells all that is known of a node.
@@ -117,16 +124,19 @@ function slots(p) {
   return h('div', { class: 'slots', 'aria-hidden': 'true' }, cells);
 }
 
-function jobs(mesh, run, act) {
-  const shown = run.jobs || jobsAtOnce;
+function jobs(mesh, run, act, names) {
   if (!mesh.jobs) return h('p', { class: 'quiet' }, 'Loading jobs…');
-  if (!mesh.jobs.length) {
+  const pools = mesh.pools || [];
+  const unfinished = mesh.jobs.filter((j) => !ended(j));
+  const shown = run.jobs || Math.min(jobsAtOnce, Math.max(jobsAtFirst, unfinished.length));
+  const rows = unfinished.concat(mesh.jobs.filter(ended)).slice(0, shown).map((j) => [jobRow(j, mesh), failureRow(j, mesh.failures?.[j.job], names)]);
+  if (!mesh.jobs.length && !pools.length) {
     return h('p', { class: 'quiet' }, 'No jobs yet. Try ', h('code', null, "meshnode each 'echo {}' ::: a b c"));
   }
   return [
     h('div', { class: 'scroll' }, h('table', { class: 'jobs' },
       h('thead', null, h('tr', null, ['job', 'state', 'tasks done', 'time', 'remaining', 'started'].map((t) => h('th', { scope: 'col' }, t)))),
-      h('tbody', null, mesh.jobs.slice(0, shown).map((j) => jobRow(j, mesh))))),
+      h('tbody', null, pools.map((p) => poolRow(p, mesh.at, names)), rows))),
     mesh.jobs.length > shown && h('p', null, h('button', { onclick: () => act.more(shown + jobsAtOnce) }, 'Show more')),
     mesh.more > 0 && mesh.jobs.length <= shown && h('p', { class: 'quiet' }, count(mesh.more, 'older job') + ': ', h('code', null, 'meshnode job ls')),
   ];

@@ -1,0 +1,49 @@
+package top
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+func TestPoolsFailuresAndUsage(t *testing.T) {
+	now := time.Now()
+	recently, longAgo := now.Add(-time.Minute), now.Add(-2*failureShown)
+	job := func(name string, finished *time.Time) node.JobStatus {
+		return node.JobStatus{Job: protocol.NewCID(protocol.CodecRaw, []byte(name)), Name: name, State: protocol.StateFinal, CommandsFailed: 1, Finished: finished}
+	}
+	s := &Snapshot{
+		At: now, Jobs: []node.JobStatus{job("recent", &recently), job("old", &longAgo)},
+		Nodes: []node.Peer{{ID: "1", Name: "box", State: node.Alive}},
+		Activity: node.Activity{
+			Pools: []node.Pool{{Name: "train.py", Node: "1", Started: recently, Workers: 2, Done: 30, Pending: 70, Total: 100}},
+			Usage: []node.Usage{{Node: "1", CPU: 0.42, Memory: 8 << 30, MemoryUsed: 2 << 30}},
+		},
+	}
+	asked := 0
+	ask := func(context.Context, protocol.CID) ([]node.CommandFailure, error) {
+		asked++
+		return []node.CommandFailure{{Worker: "1", Args: "a\x1b[2J.png", Reason: "exit status 3", Stderr: "oops"}}, nil
+	}
+	s.Failures = fetchFailures(t.Context(), ask, s.Jobs, fetchFailures(t.Context(), ask, s.Jobs, nil))
+	if asked != len(s.Jobs) {
+		t.Errorf("%d queries about %d jobs", asked, len(s.Jobs))
+	}
+	const failure = `  failed: a\u001b[2J.png (exit status 3 on box): oops`
+	text := strings.Join((&model{shown: s, width: plainWidth, color: true}).tables(-1), "\n")
+	rest := text
+	for _, want := range []string{"train.py from box", "running (70 pending)", "30/100", "###.......", "recent", "\x1b[31m" + failure, "NODE", "42%", "2.0 GiB/8.0 GiB"} {
+		var found bool
+		if _, rest, found = strings.Cut(rest, want); !found {
+			t.Fatalf("%q is missing or out of order in\n%s", want, text)
+		}
+	}
+	var plain strings.Builder
+	if err := Print(&plain, s); err != nil || strings.Contains(plain.String(), "\x1b") || strings.Contains(plain.String(), "old") {
+		t.Errorf("got %v and\n%s", err, &plain)
+	}
+}

@@ -1,0 +1,83 @@
+package webui
+
+import (
+	"context"
+	"time"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// Monitor is a Node that also reports pools, the load of machines and failed commands.
+type Monitor interface {
+	Activity(ctx context.Context) (node.Activity, error)
+	Failures(ctx context.Context, job protocol.CID) ([]node.CommandFailure, error)
+}
+
+const (
+	// activityInterval is the minimum interval between two queries to all members.
+	activityInterval = 2 * time.Second
+	// failuresInterval is the minimum interval between two queries for a job's failed commands.
+	failuresInterval = 2 * time.Second
+	// maxFailedJobs limits the jobs whose failed commands the overview lists.
+	maxFailedJobs = 3
+)
+
+// noMonitor stands in for a Node that is not a Monitor.
+type noMonitor struct{}
+
+func (noMonitor) Activity(context.Context) (node.Activity, error) { return node.Activity{}, nil }
+
+func (noMonitor) Failures(context.Context, protocol.CID) ([]node.CommandFailure, error) {
+	return nil, nil
+}
+
+func monitorOf(n Node) Monitor {
+	if m, ok := n.(Monitor); ok {
+		return m
+	}
+	return noMonitor{}
+}
+
+// addActivity adds pools, the load of machines and the newest failed commands to v.
+func (s *server) addActivity(ctx context.Context, v *meshView) {
+	v.Activity = s.activity.recent(ctx, s.querier)
+	v.Failures = map[string][]node.CommandFailure{}
+	for _, j := range v.Jobs {
+		if j.CommandsFailed > 0 && len(v.Failures) < maxFailedJobs {
+			v.Failures[j.Job.String()] = s.records.of(j.Job).failedCommands(ctx, s.querier, j.CommandsFailed)
+		}
+	}
+}
+
+// failedCommands describes the first of a job's count failed commands. It queries the node only
+// while some are missing.
+func (r *record) failedCommands(ctx context.Context, a *querier, count int) []node.CommandFailure {
+	if known := r.failures.peek(); len(known) >= min(count, api.MaxCommandFailures) {
+		return known
+	}
+	return r.failures.recent(ctx, a)
+}
+
+// peek returns the value without refreshing it.
+func (w *cached[T]) peek() T {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.value
+}
+
+// recent is like latest, but waits only for the first query, so that a member that hangs does not
+// slow down the page.
+func (w *cached[T]) recent(ctx context.Context, a *querier) T {
+	w.mu.Lock()
+	first := w.began.IsZero()
+	w.mu.Unlock()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if !first {
+		cancel()
+	}
+	value, _, _ := w.latest(ctx, a) // after an error, the previous value stays
+	return value
+}

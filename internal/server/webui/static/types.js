@@ -1,0 +1,65 @@
+// @ts-check
+// The shapes of the server's responses, as far as the type-checked scripts use them. This module
+// has no code, and the page never loads it.
+
+/**
+ * @typedef {object} Pool An open call session; see api.Pool.
+ * @property {string} id
+ * @property {string} name
+ * @property {string} node
+ * @property {string} started
+ * @property {number} workers
+ * @property {number} done
+ * @property {number} pending
+ * @property {number} total 0 if it is unknown
+ */
+
+/**
+ * @typedef {object} Usage The measured load of a machine; see api.Usage.
+ * @property {string} node
+ * @property {number} cpus
+ * @property {number} cpu from 0 to 1
+ * @property {number} memory
+ * @property {number} memory_used
+ */
+
+/**
+ * @typedef {object} Failure A failed command; see api.CommandFailure.
+ * @property {string} task
+ * @property {string} worker
+ * @property {string} args
+ * @property {string} command
+ * @property {string} reason
+ * @property {string} stderr
+ */
+
+/**
+ * @typedef {object} GPU A device and the part of it that tasks have reserved; see api.GPU.
+ * @property {string} id
+ * @property {string} name
+ * @property {number} memory
+ * @property {number} milli_used
+ * @property {number} memory_used
+ */
+
+/**
+ * @typedef {object} Peer A member of the mesh; see api.Peer.
+ * @property {string} id
+ * @property {GPU[] | null} [gpus]
+ * @property {{name: string, total: number, used: number}[] | null} [resources]
+ */
+
+/**
+ * @typedef {object} Job The status of a job; see api.JobStatus.
+ * @property {string} job
+ * @property {number} commands_failed
+ */
+
+/**
+ * @typedef {object} Names Looks up the names of nodes.
+ * @property {(id: string) => string} short
+ */
+
+/** @typedef {ReturnType<typeof import('./dom.js').h>} Described An element that render creates. */
+
+export {};
