@@ -8,6 +8,17 @@ import (
 // WholeGPU is the value of Require.MilliGPUs for one device.
 const WholeGPU = 1000
 
+// Limits of what a node offers and a task requires.
+const (
+	// MaxGPUs limits the devices of a node.
+	MaxGPUs = 64
+	// MaxResources limits the named resources of a node or a task, and MaxResourceName their names.
+	MaxResources    = 16
+	MaxResourceName = 64
+	// MaxAmount limits the units of a named resource, so that sums of them cannot overflow.
+	MaxAmount = 1_000_000_000
+)
+
 // Require lists what each program task or pool worker needs from its node. The zero value requires
 // only one slot.
 type Require struct {

@@ -22,7 +22,7 @@ type policyOptions struct {
 	strict   bool // the former spelling of --mode strict
 	priority int
 	retries  int
-	require  flagvalue.Requirement
+	require  protocol.Require
 	env      []string
 	expire   flagvalue.Duration
 	keep     flagvalue.Duration
@@ -38,7 +38,7 @@ func (o *policyOptions) flags(cmd *cobra.Command) {
 	f.Var(&o.strategy, "strategy", "how to choose a node for a task: "+o.strategy.Words()+" (default load)")
 	f.Var(&o.queue, "policy", "queue order on a node: "+o.queue.Words()+" (default fcfs)")
 	f.IntVar(&o.priority, "priority", 0, fmt.Sprintf("priority from %d to %d; implies --policy priority (default 0)", -protocol.MaxPriority, protocol.MaxPriority))
-	f.Var(&o.require, "require", "what a task needs from its node: cpu=N,mem=SIZE,label=NAME[=VALUE]; may be repeated")
+	resourceFlags(f, &o.require)
 	f.Var(&o.mode, "mode", "if two runs of a task disagree: strict (take a majority vote) or provenance (take the lowest CID)")
 	f.StringArrayVar(&o.env, "env", nil, "pass NAME=VALUE, or the local variable NAME, to the programs; every member can read it; may be repeated")
 	f.Var(&o.expire, "expire", "fail the job if it is unfinished after this time, such as 90m or 2d (default 24h)")
@@ -76,7 +76,7 @@ func (o *policyOptions) fill(cmd *cobra.Command, spec *node.JobSpec) error {
 		return err
 	}
 	spec.Policy = protocol.Policy{Strategy: o.strategy.Value, Queue: o.queue.Value, Priority: o.priority, Retries: o.retries, KeepGoing: o.keepGoing, Memo: o.memo}
-	spec.Require, spec.Mode, spec.Env = protocol.Require(o.require), o.mode.Value, env
+	spec.Require, spec.Mode, spec.Env = o.require, o.mode.Value, env
 	spec.Expire, spec.Keep = time.Duration(o.expire), time.Duration(o.keep)
 	return nil
 }

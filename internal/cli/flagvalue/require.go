@@ -3,6 +3,7 @@ package flagvalue
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -11,11 +12,11 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// Requirement is the value of --require: cpu=N,mem=SIZE,label=NAME[=VALUE], in any order. The flag
-// may be repeated.
+// Requirement is the value of --require: a list of KEY=VALUE, in any order. The flag may be
+// repeated.
 type Requirement protocol.Require
 
-const requirementSyntax = "must be a comma-separated list of cpu=N, mem=SIZE and label=NAME[=VALUE]"
+const requirementSyntax = "must be a comma-separated list of cpu=N, mem=SIZE, gpu=N, gpu-mem=SIZE, resource=NAME=N, node=NAME and label=NAME[=VALUE]"
 
 func (r *Requirement) Set(text string) error {
 	for _, part := range strings.Split(text, ",") {
@@ -47,6 +48,34 @@ func (r *Requirement) add(key, value string) error {
 			return errors.New("mem is given twice")
 		}
 		r.Memory = n
+	case "gpu":
+		n, err := quantity.GPUs(value)
+		if err != nil {
+			return fmt.Errorf("gpu %w", err)
+		}
+		if r.MilliGPUs != 0 {
+			return errors.New("gpu is given twice")
+		}
+		r.MilliGPUs = n
+	case "gpu-mem":
+		n, err := quantity.Bytes(value)
+		if err != nil {
+			return fmt.Errorf("gpu-mem: %w", err)
+		}
+		if r.GPUMemory != 0 {
+			return errors.New("gpu-mem is given twice")
+		}
+		r.GPUMemory = n
+	case "resource":
+		return (*Amounts)(&r.Resources).Set(value)
+	case "node":
+		if value == "" || len(value) > protocol.MaxName {
+			return fmt.Errorf("node must be the name or ID of a node, not %.80q", value)
+		}
+		if len(r.Nodes) == protocol.MaxLabels {
+			return fmt.Errorf("more than %d nodes", protocol.MaxLabels)
+		}
+		r.Nodes = append(r.Nodes, value)
 	case "label":
 		if err := node.CheckLabel(value); err != nil {
 			return err
@@ -71,8 +100,51 @@ func (r *Requirement) String() string {
 	if r.Memory > 0 {
 		parts = append(parts, "mem="+quantity.ExactBytes(r.Memory))
 	}
+	if r.MilliGPUs > 0 {
+		parts = append(parts, "gpu="+quantity.FormatGPUs(r.MilliGPUs))
+	}
+	if r.GPUMemory > 0 {
+		parts = append(parts, "gpu-mem="+quantity.ExactBytes(r.GPUMemory))
+	}
+	for _, a := range r.Resources {
+		parts = append(parts, fmt.Sprintf("resource=%s=%d", a.Name, a.N))
+	}
+	for _, n := range r.Nodes {
+		parts = append(parts, "node="+n)
+	}
 	for _, l := range r.Labels {
 		parts = append(parts, "label="+l)
 	}
 	return strings.Join(parts, ",")
 }
+
+// RequirementPart is a flag that sets one key of a Requirement, as --gpus sets gpu.
+type RequirementPart struct {
+	Of   *Requirement
+	Key  string
+	Kind string // names the value in help texts
+}
+
+func (p RequirementPart) Set(text string) error { return p.Of.add(p.Key, text) }
+func (p RequirementPart) Type() string          { return p.Kind }
+func (p RequirementPart) String() string        { return "" }
+
+// Amounts is the value of --resource NAME=N. The flag may be repeated.
+type Amounts []protocol.Amount
+
+func (a *Amounts) Set(text string) error {
+	amount, err := quantity.Amount(text)
+	switch {
+	case err != nil:
+		return err
+	case slices.ContainsFunc(*a, func(x protocol.Amount) bool { return x.Name == amount.Name }):
+		return fmt.Errorf("the resource %s is given twice", amount.Name)
+	case len(*a) == protocol.MaxResources:
+		return fmt.Errorf("more than %d resources", protocol.MaxResources)
+	}
+	*a = append(*a, amount)
+	return nil
+}
+
+func (a *Amounts) Type() string   { return "name=n" }
+func (a *Amounts) String() string { return "" }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // Override returns job with the fields that are set in flags replaced.
@@ -28,6 +29,12 @@ func Override(job, flags node.JobSpec) node.JobSpec {
 	}
 	overrideField(&job.Require.Cores, flags.Require.Cores)
 	overrideField(&job.Require.Memory, flags.Require.Memory)
+	overrideField(&job.Require.MilliGPUs, flags.Require.MilliGPUs)
+	overrideField(&job.Require.GPUMemory, flags.Require.GPUMemory)
+	job.Require.Resources = addNamed(job.Require.Resources, flags.Require.Resources, func(a protocol.Amount) string { return a.Name })
+	if len(flags.Require.Nodes) > 0 {
+		job.Require.Nodes = flags.Require.Nodes
+	}
 	for _, l := range flags.Require.Labels {
 		if !slices.Contains(job.Require.Labels, l) {
 			job.Require.Labels = append(job.Require.Labels, l)
@@ -47,9 +54,9 @@ func overrideField[T comparable](to *T, given T) {
 }
 
 // addNamed appends more to list, replacing items with the same name.
-func addNamed(list, more []string, name func(string) string) []string {
+func addNamed[T any](list, more []T, name func(T) string) []T {
 	for _, m := range more {
-		list = slices.DeleteFunc(list, func(l string) bool { return name(l) == name(m) })
+		list = slices.DeleteFunc(list, func(l T) bool { return name(l) == name(m) })
 	}
 	return append(list, more...)
 }

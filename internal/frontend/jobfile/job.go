@@ -182,6 +182,10 @@ func (r *reader) require(n *yaml.Node) (q protocol.Require) {
 	r.mapping(n, "require", []field{
 		{"cpu", func(n *yaml.Node) { q.Cores = int(r.number(n, "cpu", 1, protocol.MaxCores)) }},
 		{"memory", func(n *yaml.Node) { q.Memory = r.size(n, "memory") }},
+		{"gpu", func(n *yaml.Node) { q.MilliGPUs = r.gpus(n) }},
+		{"gpu_memory", func(n *yaml.Node) { q.GPUMemory = r.size(n, "gpu_memory") }},
+		{"resources", func(n *yaml.Node) { q.Resources = r.resources(n) }},
+		{"nodes", func(n *yaml.Node) { q.Nodes = r.nodes(n) }},
 		{"labels", func(n *yaml.Node) {
 			for _, i := range r.list(n, "labels") {
 				if err := node.CheckLabel(i.text); err != nil {
