@@ -35,8 +35,8 @@ type JobSpec struct {
 	// IdleTimeout fails a task whose command or wasm module goes this long without reading input
 	// or writing to standard output or standard error. The default is no limit.
 	IdleTimeout time.Duration `json:"idle_timeout,omitempty"`
-	// Memory is the memory of one task in bytes. The default is 1 GiB, or the amount in Require if
-	// that is larger.
+	// Memory limits the memory of one task, in bytes. By default, a task may use what its node has,
+	// and is retried with a larger reservation if the node runs out.
 	Memory int64 `json:"memory,omitempty"`
 	// LogLimit is the number of bytes kept of one task's log. The default is 1 MiB.
 	LogLimit int64 `json:"log_limit,omitempty"`

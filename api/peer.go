@@ -37,6 +37,12 @@ type Peer struct {
 	Load    float64   `json:"load"` // running and queued tasks, divided by slots
 	Version string    `json:"version"`
 	Labels  []string  `json:"labels"` // labels that jobs may require, as far as this node knows them
+	// Platform lists the automatic labels, os=NAME and arch=NAME, which jobs may require too.
+	Platform []string `json:"platform"`
+	// GPUs and Resources are what the member offers to tasks. For a member that is offline, they are
+	// what it last reported.
+	GPUs      []GPU      `json:"gpus"`
+	Resources []Resource `json:"resources"`
 
 	// Doubt explains why the member is suspect. "connection" means that this node cannot reach it
 	// and assigns it no work. "probes" means that it has not answered some member's failure
@@ -68,6 +74,25 @@ type Peer struct {
 	// failure detector declared it dead. Both last as long as this node remembers the member.
 	Suspected int `json:"suspected"`
 	Died      int `json:"died"`
+}
+
+// GPU is a member's device, and the part of it that tasks and pool workers have reserved.
+type GPU struct {
+	ID         string `json:"id"` // as in CUDA_VISIBLE_DEVICES
+	Name       string `json:"name"`
+	Memory     int64  `json:"memory"`      // bytes; 0 if unknown
+	MilliUsed  int    `json:"milli_used"`  // thousandths of the device
+	MemoryUsed int64  `json:"memory_used"` // bytes
+}
+
+// Busy reports whether any part of the device is reserved.
+func (g GPU) Busy() bool { return g.MilliUsed > 0 || g.MemoryUsed > 0 }
+
+// Resource is a member's named resource, such as a license.
+type Resource struct {
+	Name  string `json:"name"`
+	Total int    `json:"total"`
+	Used  int    `json:"used"`
 }
 
 // Live reports whether the member may be given work: it is alive, or it is suspected only because

@@ -36,11 +36,15 @@ type Config struct {
 	NoRelay   bool     // neither relay for other members nor use them as relays
 
 	Slots     int             // tasks that run at once; the default is the number of cores
-	Memory    int64           // bytes that tasks may reserve and sort in; the default is 1 GiB per slot
+	Memory    int64           // bytes for all tasks and pool workers together; the default is 1 GiB per slot
 	Labels    []string        // NAME or NAME=VALUE, which jobs may require
 	AllowExec bool            // run native commands for the members of the mesh
 	Funcs     map[string]Func // the Go functions that jobs and maps may call, by name
 	Quota     int64           // the maximum bytes of blocks; 0 allows the whole disk
+
+	GPUs      []protocol.GPU    // the devices that tasks may reserve; they are not detected automatically
+	Resources []protocol.Amount // named resources that tasks may reserve, such as licenses
+	TaskDisk  int64             // the maximum bytes in a command's directory; 0 allows half of the free space
 
 	Gateway  string // the address of this process's HTTP gateway, if any, as Status reports it
 	SwarmKey string // a file with the key of a private IPFS network for a second host to join
@@ -107,7 +111,7 @@ func (c Config) validate() error {
 			return err
 		}
 	}
-	return nil
+	return c.validateResources()
 }
 
 func (c Config) path(name string) string { return filepath.Join(c.Dir, name) }
@@ -123,7 +127,9 @@ func (c Config) funcIDs() map[string]string {
 
 // capabilities returns what the node offers to tasks.
 func (c Config) capabilities() protocol.Needs {
-	has := protocol.Needs{Kinds: []protocol.ProgramKind{protocol.Wasm}, Cores: c.Slots, Memory: c.Memory, Labels: c.Labels}
+	has := protocol.Needs{Kinds: []protocol.ProgramKind{protocol.Wasm}, Cores: c.Slots, Memory: c.Memory}
+	has.Labels = cluster.WithPlatform(c.Labels, runtime.GOOS, runtime.GOARCH)
+	has.Name, has.GPUs, has.Resources = c.Name, c.GPUs, c.Resources
 	has.Funcs = slices.AppendSeq([]string{}, maps.Values(c.funcIDs()))
 	slices.Sort(has.Funcs)
 	if c.AllowExec {

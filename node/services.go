@@ -159,6 +159,7 @@ func (n *Node) openNetwork() (err error) {
 		Membership: m, Wire: n.wire, Clock: &n.clock, Refused: &n.refused, Group: n.group, Logger: c.Logger,
 		Name: c.Name, Capabilities: c.capabilities(), Funcs: c.funcIDs(),
 	})
+	n.cluster.LoadKnown(c.path(meshFolder))
 	n.pipes = pipes.New(n.cluster, n.group)
 	return nil
 }
@@ -223,6 +224,7 @@ func (n *Node) openJobs() (err error) {
 	n.runner = task.NewRunner(task.Config{
 		Store: n.store, Guests: n.children, Funcs: funcs, Dir: c.path(tasksFolder),
 		Inputs: engine.Inputs{Replicas: n.replicas, Logger: log}, SortMemory: c.sortMemory(),
+		Memory: subprocess.NewBudget(c.Memory), Disk: c.TaskDisk,
 	})
 
 	// Repair reads the state of jobs, and the engine tells repair when that changes.
@@ -275,6 +277,11 @@ func (n *Node) startServices() error {
 	n.group.Run(func(ctx context.Context) {
 		if lifetime.Await(ctx, n.Ready()) {
 			n.files.Run(ctx)
+		}
+	})
+	n.group.Run(func(ctx context.Context) {
+		if lifetime.Await(ctx, n.Ready()) {
+			n.cluster.RememberKnown(ctx, n.cfg.path(meshFolder))
 		}
 	})
 	n.group.Run(func(ctx context.Context) { n.cluster.WatchBuilds(ctx, n.cfg.scale(buildGrace)) })

@@ -13,7 +13,7 @@ import (
 var ErrBounds = errors.New("out of bounds")
 
 func (m *Offer) bounded() bool {
-	return m.Job.Defined() && m.Tasks > 0 && m.Tasks <= MaxOfferBatch && m.Estimate >= 0 && m.Estimate <= MaxEstimate && m.Wait >= 0 &&
+	return m.Job.Defined() && m.Tasks > 0 && m.Tasks <= MaxOfferBatch && m.Estimate >= 0 && m.Estimate <= MaxEstimate && m.Wait >= 0 && m.Stage >= 0 && m.Stage < MaxStages &&
 		len(m.Inputs) <= MaxOfferInputs && allSized(m.Inputs) && m.Needs.bounded() && m.Turn.bounded()
 }
 
@@ -31,7 +31,8 @@ func (n Needs) bounded() bool {
 			return false
 		}
 	}
-	return len(n.Funcs) <= MaxFuncs && len(n.Kinds) <= MaxFuncs && n.Cores >= 0 && n.Cores <= MaxCores && n.Memory >= 0 && labelsBounded(n.Labels)
+	return len(n.Funcs) <= MaxFuncs && len(n.Kinds) <= MaxFuncs && n.Cores >= 0 && n.Cores <= MaxCores && n.Memory >= 0 && labelsBounded(n.Labels) &&
+		amountsBounded(n.Resources) && milliGPUsBounded(n.MilliGPUs) && n.GPUMemory >= 0 && labelsBounded(n.Nodes) && len(n.Name) <= MaxName && gpusBounded(n.GPUs)
 }
 
 func labelsBounded(labels []string) bool {

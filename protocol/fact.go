@@ -76,6 +76,9 @@ type Failure struct {
 	Tail   []byte   `cbor:"6,keyasint"` // the tail of the task's log
 	Log    CID      `cbor:"7,keyasint"`
 	Lost   CID      `cbor:"8,keyasint"` // the missing input, for FailInput
+	// Memory, for FailHost, means that the run ended for lack of memory, and is the number of bytes
+	// that the next one should reserve.
+	Memory int64 `cbor:"9,keyasint,omitempty"`
 }
 
 // Fact is a statement about a whole job or about a failed run of one of its tasks. Like receipts,
@@ -138,7 +141,7 @@ func (f *Fact) check() error {
 	if !f.Job.Defined() || len(f.Text) > MaxText || f.Copies < 0 || f.Copies > MaxCopies || !timeBounded(f.At) || (f.Kind == FailedRun) != (f.Run != nil) || (f.Kind == Final) != f.Root.Defined() {
 		return fmt.Errorf("%w: a malformed %q", ErrReceipt, f.Kind)
 	}
-	if f.Run != nil && (len(f.Run.Tail) > MaxTail || len(f.Run.Text) > MaxText || !f.Run.Kind.known() || !f.Run.Task.valid()) {
+	if f.Run != nil && (len(f.Run.Tail) > MaxTail || len(f.Run.Text) > MaxText || !f.Run.Kind.known() || !f.Run.Task.valid() || f.Run.Memory < 0) {
 		return fmt.Errorf("%w: a malformed failure", ErrReceipt)
 	}
 	return nil

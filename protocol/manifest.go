@@ -81,6 +81,9 @@ type Limits struct {
 	Timeout time.Duration `cbor:"timeout"` // of one program's run
 	// Idle limits the time that a command or wasm module may go without I/O. 0 means no limit.
 	Idle time.Duration `cbor:"idle,omitempty"`
+	// Elastic means that the user did not choose Memory. A command may then use what its node has,
+	// and a wasm module that exceeds Memory is retried with more.
+	Elastic bool `cbor:"elastic,omitempty"`
 }
 
 // Signed is a document and its author's signature over exactly these bytes.

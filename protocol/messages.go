@@ -23,7 +23,8 @@ type Offer struct {
 	Turn        Turn          `cbor:"7,keyasint"`
 	// Wait is how long after the bid an award may arrive, if that is longer than between nearby
 	// nodes.
-	Wait time.Duration `cbor:"8,keyasint,omitempty"`
+	Wait  time.Duration `cbor:"8,keyasint,omitempty"`
+	Stage int           `cbor:"9,keyasint,omitempty"` // of the tasks
 }
 
 // Turn holds the fields that determine a task's position in a node's queue.
@@ -45,11 +46,22 @@ type Sized struct {
 
 // Needs describes the capabilities that a task requires or that a node has.
 type Needs struct {
-	Kinds  []ProgramKind `cbor:"1,keyasint"`
-	Funcs  []string      `cbor:"2,keyasint"`
-	Cores  int           `cbor:"3,keyasint,omitempty"`
-	Memory int64         `cbor:"4,keyasint,omitempty"` // bytes
-	Labels []string      `cbor:"5,keyasint,omitempty"` // NAME or NAME=VALUE
+	Kinds     []ProgramKind `cbor:"1,keyasint"`
+	Funcs     []string      `cbor:"2,keyasint"`
+	Cores     int           `cbor:"3,keyasint,omitempty"`
+	Memory    int64         `cbor:"4,keyasint,omitempty"` // bytes
+	Labels    []string      `cbor:"5,keyasint,omitempty"` // NAME or NAME=VALUE
+	Resources []Amount      `cbor:"6,keyasint,omitempty"`
+
+	// These are set only for a task; see Require.
+	MilliGPUs int      `cbor:"7,keyasint,omitempty"`
+	GPUMemory int64    `cbor:"8,keyasint,omitempty"`
+	Nodes     []string `cbor:"9,keyasint,omitempty"`
+
+	// These are set only for a node.
+	Name string `cbor:"10,keyasint,omitempty"`
+	GPUs []GPU  `cbor:"11,keyasint,omitempty"`
+
 	// Pinned means that only the node that holds the task may run it, and only once. It is not
 	// sent, because the receiver of a task has its manifest.
 	Pinned bool `cbor:"-"`
@@ -65,6 +77,9 @@ type Bid struct {
 	Missing     int64         `cbor:"5,keyasint"` // bytes of the listed inputs that the bidder lacks
 	Refusal     string        `cbor:"6,keyasint"` // why it accepts none
 	Free        Needs         `cbor:"7,keyasint"` // currently unused cores and memory
+	// Wake means that this is not a bid. The sender was full at the offer with this Reservation and
+	// now has room. The coordinator replies with a new offer, or with an empty award.
+	Wake bool `cbor:"8,keyasint,omitempty"`
 }
 
 // Award assigns tasks to a bidder. An award without tasks releases the reservation.

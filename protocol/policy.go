@@ -78,6 +78,9 @@ type Policy struct {
 	// Speculate allows backup runs of slow shell commands ("meshnode each"), which have none by
 	// default. Other programs may always have backup runs, unless Once is set.
 	Speculate bool `cbor:"speculate,omitempty" json:"speculate,omitempty"`
+	// WaitForNode accepts the job even if the only known nodes that can run it are offline or
+	// paused. The job then waits for one of them. It has no effect together with Once.
+	WaitForNode bool `cbor:"wait_for_node,omitempty" json:"wait_for_node,omitempty"`
 }
 
 // ReusedTasks returns the counter of a task that reused an earlier job's result.

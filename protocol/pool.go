@@ -1,6 +1,9 @@
 package protocol
 
-import "fmt"
+import (
+	"cmp"
+	"fmt"
+)
 
 // This file defines the messages with which a node asks another to serve pool calls, for which a
 // caller is waiting. Each serving program has its own stream of PoolProtocol (see
@@ -17,6 +20,10 @@ type Engage struct {
 	Program Program `cbor:"2,keyasint"` // a command, with its files, or a function
 	// Now starts the program even if no slot is free.
 	Now bool `cbor:"3,keyasint,omitempty"`
+	// Reserve is what the program holds until it exits.
+	Reserve Require `cbor:"11,keyasint,omitempty"`
+	// Memory raises Reserve.Memory as far as the node allows; see Disengaged.Memory.
+	Memory int64 `cbor:"12,keyasint,omitempty"`
 }
 
 // DecodeEngage decodes and validates an Engage from a peer.
@@ -28,7 +35,7 @@ func DecodeEngage(b []byte) (*Engage, error) {
 	if e.Program.Kind != Exec && e.Program.Kind != Func {
 		return nil, fmt.Errorf("%w: calls are answered by commands and functions, not by programs of kind %q", ErrBounds, e.Program.Kind)
 	}
-	if err := e.Program.check(); err != nil {
+	if err := cmp.Or(e.Program.check(), e.Reserve.check()); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrBounds, err)
 	}
 	return &e, nil
@@ -44,6 +51,10 @@ type Disengaged struct {
 	// Refused means that the node will not run the program, so retrying is pointless.
 	Refused bool `cbor:"3,keyasint,omitempty"`
 	Status  int  `cbor:"4,keyasint,omitempty"` // the exit status, or the negated number of the fatal signal
+	// Preempted means that the node ended the program to free its resources. Its calls are not at
+	// fault. If Memory is set, the caller's next programs should reserve that many bytes.
+	Preempted bool  `cbor:"11,keyasint,omitempty"`
+	Memory    int64 `cbor:"12,keyasint,omitempty"`
 }
 
 // DecodeDisengaged decodes and validates a Disengaged from a peer.

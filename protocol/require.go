@@ -1,9 +1,6 @@
 package protocol
 
-import (
-	"errors"
-	"slices"
-)
+import "errors"
 
 // WholeGPU is the value of Require.MilliGPUs for one device.
 const WholeGPU = 1000
@@ -27,7 +24,8 @@ type Require struct {
 	Labels []string `cbor:"labels,omitempty" json:"labels,omitempty"` // node labels: NAME or NAME=VALUE
 	// MilliGPUs is either a multiple of WholeGPU, or a fraction of one device.
 	MilliGPUs int `cbor:"milli_gpus,omitempty" json:"milli_gpus,omitempty"`
-	// GPUMemory is the number of bytes that the task needs on each of its devices.
+	// GPUMemory is the number of bytes that the task needs on each of its devices. Without MilliGPUs,
+	// tasks share one device for as long as its memory suffices.
 	GPUMemory int64 `cbor:"gpu_memory,omitempty" json:"gpu_memory,omitempty"`
 	// Resources lists amounts of resources that the node's owner has declared, such as licenses.
 	Resources []Amount `cbor:"resources,omitempty" json:"resources,omitempty"`
@@ -46,14 +44,21 @@ func (r Require) extended() bool {
 	return r.MilliGPUs != 0 || r.GPUMemory != 0 || len(r.Resources) > 0 || len(r.Nodes) > 0
 }
 
+// Needs returns what a node must offer to meet r.
+func (r Require) Needs() Needs {
+	return Needs{Cores: r.Cores, Memory: r.Memory, Labels: r.Labels, MilliGPUs: r.MilliGPUs, GPUMemory: r.GPUMemory, Resources: r.Resources, Nodes: r.Nodes}
+}
+
+// Check returns an error if r is malformed or exceeds a limit.
+func (r Require) Check() error { return r.check() }
+
 func (r Require) check() error {
-	invalid := func(a Amount) bool { return a.Name == "" || len(a.Name) > MaxName || a.N < 1 }
 	switch {
 	case r.Cores < 0 || r.Cores > MaxCores || r.Memory < 0 || !labelsBounded(r.Labels):
 		return errors.New("a requirement out of bounds")
-	case r.MilliGPUs < 0 || r.MilliGPUs > WholeGPU && r.MilliGPUs%WholeGPU != 0 || r.GPUMemory < 0:
+	case !milliGPUsBounded(r.MilliGPUs) || r.GPUMemory < 0:
 		return errors.New("a GPU requirement must be a number of whole devices, or a fraction of one")
-	case len(r.Resources) > MaxLabels || slices.ContainsFunc(r.Resources, invalid) || !labelsBounded(r.Nodes):
+	case !amountsBounded(r.Resources) || !labelsBounded(r.Nodes):
 		return errors.New("a list of required resources or nodes is out of bounds")
 	}
 	return nil

@@ -90,8 +90,9 @@ func (h Held) Bounded() bool {
 // HeldAnswer is the response to Held.
 type HeldAnswer struct {
 	Answerer
-	Held []bool `cbor:"2,keyasint,omitempty"` // one for each root, then one for each block
-	Can  *Needs `cbor:"9,keyasint,omitempty"` // the responder's capabilities
+	Held  []bool `cbor:"2,keyasint,omitempty"`  // one for each root, then one for each block
+	Can   *Needs `cbor:"9,keyasint,omitempty"`  // the responder's capabilities
+	InUse *Usage `cbor:"37,keyasint,omitempty"` // the reserved part of Can
 	// Short summarizes the under-replicated content that the responder is responsible for. It is
 	// nil if everything is replicated.
 	Short *Short `cbor:"19,keyasint,omitempty"`
@@ -99,7 +100,7 @@ type HeldAnswer struct {
 
 // Bounded implements Answer.
 func (a HeldAnswer) Bounded() bool {
-	return len(a.Held) <= MaxRoots && (a.Can == nil || a.Can.bounded()) &&
+	return len(a.Held) <= MaxRoots && (a.Can == nil || a.Can.bounded()) && (a.InUse == nil || a.InUse.bounded()) &&
 		(a.Short == nil || noneNegative(a.Short.Roots, a.Short.Copies, a.Short.Results))
 }
 

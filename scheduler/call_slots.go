@@ -32,6 +32,8 @@ type callSlot struct {
 	by    Caller
 	since time.Time // when the slot was granted
 	lent  bool
+	cores int
+	fixed bool // it was taken with TakeSlot, and is never yielded
 }
 
 // Caller identifies the client of a call handler: one session of a peer.
@@ -51,7 +53,7 @@ func (w *Worker) AskSlot(now time.Time, id uint64, by Caller) ([]Effect, bool) {
 	if len(w.calls.waiting)+len(w.calls.held) >= maxCallSlots {
 		return nil, false
 	}
-	w.calls.waiting = append(w.calls.waiting, callSlot{id: id, by: by})
+	w.calls.waiting = append(w.calls.waiting, callSlot{id: id, by: by, cores: w.slotSize(id)})
 	return w.fill(now), true
 }
 
@@ -61,7 +63,7 @@ func (w *Worker) TakeSlot(now time.Time, id uint64, by Caller) ([]Effect, bool) 
 	if len(w.calls.waiting)+len(w.calls.held) >= maxCallSlots {
 		return nil, false
 	}
-	w.calls.held = append(w.calls.held, callSlot{id: id, by: by, since: now})
+	w.calls.held = append(w.calls.held, callSlot{id: id, by: by, since: now, cores: w.slotSize(id), fixed: true})
 	return []Effect{Granted{id}}, true
 }
 
@@ -112,10 +114,26 @@ func (w *Worker) CallSlots() int {
 	n := 0
 	for _, s := range w.calls.held {
 		if !s.lent {
-			n++
+			n += s.cores
 		}
 	}
 	return n
+}
+
+// processSlots returns the part of CallSlots that is never yielded.
+func (w *Worker) processSlots() int {
+	n := 0
+	for _, s := range w.calls.held {
+		if s.fixed && !s.lent {
+			n += s.cores
+		}
+	}
+	return n
+}
+
+// wideCallWaits reports whether free slots are being collected for a handler that needs several.
+func (w *Worker) wideCallWaits() bool {
+	return !w.calls.owed && slices.ContainsFunc(w.calls.waiting, func(s callSlot) bool { return s.cores > 1 })
 }
 
 // grant gives free slots to waiting handlers. Each goes to the caller with the fewest slots, and
@@ -126,7 +144,7 @@ func (w *Worker) grant(now time.Time) []Effect {
 	if len(w.queue) == 0 {
 		c.owed = false
 	}
-	cores, _ := w.used()
+	cores := w.usedSlots()
 	for len(c.waiting) > 0 && cores < w.slots && !c.owed {
 		has := map[Caller]int{}
 		for _, s := range c.held {
@@ -139,11 +157,14 @@ func (w *Worker) grant(now time.Time) []Effect {
 			}
 		}
 		s := c.waiting[next]
+		if cores+s.cores > w.slots {
+			break
+		}
 		c.waiting = slices.Delete(c.waiting, next, next+1)
 		s.since = now
 		c.held = append(c.held, s)
 		out = append(out, Granted{s.id})
-		cores++
+		cores += s.cores
 	}
 	return out
 }

@@ -13,7 +13,7 @@ import (
 const DrainRefusal = "it is being drained"
 
 // whyGivenBack is the reason recorded for tasks that a worker returned.
-const whyGivenBack = "the node returned them: it is being stopped or drained, or its disk is full"
+const whyGivenBack = "the node returned them: it is being stopped or drained, or its disk is full, or other work took the resources that they need"
 
 // Drain makes the worker refuse new tasks and return its queued ones. If running is true, it also
 // stops and returns the running tasks. Finished tasks stay claimed until they are reported to Told.
@@ -34,6 +34,7 @@ func (w *Worker) Drain(running bool) []Effect {
 // emptyQueue gives up all queued tasks and reservations.
 func (w *Worker) emptyQueue() *returns {
 	clear(w.reserved)
+	w.dropTickets(func(*ticket) bool { return true })
 	back := &returns{}
 	for i := range w.queue {
 		back.add(w.queue[i].job, w.queue[i].task)

@@ -22,6 +22,9 @@ type Start struct {
 	Inputs []protocol.Input
 	// Then lists tasks to run afterward, one at a time. Their ends are reported in that order.
 	Then []protocol.Awarded
+	// GPUs and Memory are reserved for the tasks until the end of the last one is reported.
+	GPUs   []protocol.GPU
+	Memory int64
 }
 
 // Fetch prefetches the inputs of queued tasks while other tasks run.

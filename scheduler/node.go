@@ -23,6 +23,9 @@ type Node struct {
 	// Draining means that the node is about to leave, or is paused. It gets no tasks or copies and
 	// coordinates no jobs.
 	Draining bool
+	// Offline means that the node is absent, and Has is what it last reported. A coordinator uses
+	// it only to explain why a job waits.
+	Offline bool
 	// Guest means that the node is in another region than the job. It runs the job's programs, but
 	// tasks that only combine results stay in the job's region.
 	Guest bool
@@ -62,7 +65,7 @@ func (n *Node) Can(needs protocol.Needs) string {
 	case needs.Memory > n.Has.Memory:
 		return fmt.Sprintf("it gives tasks %d MiB of memory, the task needs %d MiB", n.Has.Memory>>20, needs.Memory>>20)
 	}
-	return ""
+	return n.lacks(&needs)
 }
 
 // NeedsOf returns what a node needs to run the tasks of a stage. The job's requirements apply only
@@ -71,7 +74,7 @@ func NeedsOf(m *protocol.Manifest, stage int) protocol.Needs {
 	var n protocol.Needs
 	s := &m.Stages[stage]
 	if len(s.Steps) > 0 {
-		n.Cores, n.Memory, n.Labels = m.Require.Cores, m.Require.Memory, m.Require.Labels
+		n = m.Require.Needs()
 		n.Pinned = m.Policy.Once
 	}
 	for _, p := range s.Programs() {

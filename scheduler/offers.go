@@ -132,8 +132,8 @@ func (s *Steward) open(now time.Time, keys []protocol.Key, ask []Node, backupFor
 	s.offers[id] = o
 	stage := keys[0].Stage
 	message := protocol.Offer{
-		Job: s.plan.Job, Reservation: id, Tasks: len(keys),
-		Needs: NeedsOf(s.plan.Manifest, stage), Estimate: min(s.roomUnit(stage), protocol.MaxEstimate), Turn: s.turn(stage),
+		Job: s.plan.Job, Reservation: id, Tasks: len(keys), Stage: stage,
+		Needs: NeedsOf(s.plan.Manifest, stage), Estimate: min(s.roomUnit(stage), protocol.MaxEstimate), Turn: turnFor(s, keys[0]),
 	}
 	if trip = significantTrip(trip); trip > 0 {
 		message.Wait = bidTTL + trip
@@ -172,6 +172,9 @@ func longestTrip(nodes []Node) time.Duration {
 
 // Bid handles a reply to an offer. After the last reply, it awards the tasks.
 func (s *Steward) Bid(now time.Time, from peer.ID, b *protocol.Bid) []Effect {
+	if b.Wake {
+		return wakeUp(s, now, from, b)
+	}
 	o := s.offers[b.Reservation]
 	if o == nil || !slices.Contains(o.asked, from) {
 		if b.Tasks > 0 { // the offer has closed, so release the bidder's reservation
@@ -280,7 +283,7 @@ func (s *Steward) assign(now time.Time, o *offer, h *bidder, keys []protocol.Key
 	if o.backupFor != "" {
 		claims = s.backups
 	}
-	a := &protocol.Award{Job: s.plan.Job, Turn: s.turn(stage)}
+	a := &protocol.Award{Job: s.plan.Job, Turn: turnFor(s, o.keys[0])}
 	if len(keys) == 0 {
 		return a
 	}
@@ -313,9 +316,12 @@ func (s *Steward) wants(k protocol.Key, backupFor peer.ID) bool {
 	return held && c.by == backupFor && !twice
 }
 
-// turn returns the queueing parameters for the tasks of a stage.
-func (s *Steward) turn(stage int) protocol.Turn {
-	return TurnOf(s.plan.Manifest, stage, s.took[stage].mean())
+// turnFor returns the queueing parameters for an offer that begins with task k. A task that has failed
+// has an offer of its own.
+func turnFor(s *Steward, k protocol.Key) protocol.Turn {
+	t := TurnOf(s.plan.Manifest, k.Stage, s.took[k.Stage].mean())
+	t.Memory = max(t.Memory, s.plan.retryMemory(k))
+	return t
 }
 
 // TurnOf returns the parameters that determine the position of a stage's tasks in a worker's queue.
@@ -342,10 +348,11 @@ func (s *Steward) whyNoNode(stage int) string {
 	needs := NeedsOf(s.plan.Manifest, stage)
 	missed := ""
 	could := func(n Node) bool {
-		n.Draining = false // a node drains before an orderly stop
-		return n.Can(needs) == "" && !s.plan.distrusted[n.ID]
+		return n.CanLater(needs) && !s.plan.distrusted[n.ID]
 	}
-	if at := slices.IndexFunc(s.gone, could); at >= 0 {
+	if at := slices.IndexFunc(s.nodes, could); at >= 0 {
+		missed = fmt.Sprintf("node %s could run it but accepts no work now (the job continues when it does); ", s.nodes[at].ID)
+	} else if at := slices.IndexFunc(s.gone, could); at >= 0 {
 		missed = fmt.Sprintf("node %s could run it but is offline (the job continues when it returns); ", s.gone[at].ID)
 	}
 	return fmt.Sprintf("no live node can run stage %q: %s%s", s.plan.Manifest.Stages[stage].Name, missed, Reasons(s.nodes, func(n *Node) string {

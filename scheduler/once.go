@@ -194,4 +194,7 @@ func (w *Worker) beginOnce(job protocol.CID, k protocol.Key) bool {
 }
 
 // Forget drops the record of started tasks for a job that has expired and can send no more.
-func (w *Worker) Forget(job protocol.CID) { delete(w.begun, job) }
+func (w *Worker) Forget(job protocol.CID) {
+	delete(w.begun, job)
+	w.forgetPeaks(job)
+}

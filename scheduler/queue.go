@@ -8,6 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/alloc"
 )
 
 const (
@@ -90,6 +91,7 @@ type workItem struct {
 	commonInputs bool // all tasks of its stage have the same inputs
 	turn         protocol.Turn
 	needs        protocol.Needs
+	grant        alloc.Grant // what it holds while it runs
 	begin, due   time.Duration
 	started      time.Time  // when it began to run
 	until        time.Time  // for a stolen task, how long this node still claims it

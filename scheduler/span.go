@@ -38,7 +38,7 @@ func (w *Worker) spanBehind(x *workItem) []workItem {
 	}
 	most := min(protocol.MaxReceiptBatch-1, int(spanTime/length), len(w.queue)/w.slots)
 	n := 0
-	for n < most && w.queue[n].job == x.job && w.queue[n].task.Stage == x.task.Stage {
+	for n < most && w.queue[n].job == x.job && w.queue[n].task.Stage == x.task.Stage && w.queue[n].turn.Memory <= x.turn.Memory {
 		n++
 	}
 	span := w.queue[:n:n]
@@ -47,8 +47,8 @@ func (w *Worker) spanBehind(x *workItem) []workItem {
 }
 
 // start returns the effect that runs x and the rest of its span.
-func (x *workItem) start() Start {
-	e := Start{Job: x.job, Task: x.task, Inputs: x.inputs, Then: slices.Grow([]protocol.Awarded(nil), len(x.then))}
+func (x *workItem) start(gpus []protocol.GPU) Start {
+	e := Start{Job: x.job, Task: x.task, Inputs: x.inputs, GPUs: gpus, Memory: x.grant.Memory, Then: slices.Grow([]protocol.Awarded(nil), len(x.then))}
 	for i := range x.then {
 		e.Then = append(e.Then, protocol.Awarded{Task: x.then[i].task, Inputs: x.then[i].inputs})
 	}

@@ -27,16 +27,16 @@ func (s *Steward) Lacks(now time.Time) (protocol.Needs, int) {
 		s.unplacedSince = now
 	}
 	stage := keys[0].Stage
-	slots := 0
+	needs, slots := NeedsOf(s.plan.Manifest, stage), 0
 	for _, n := range s.capable(stage) {
-		slots += n.Slots
+		slots += n.Fits(needs, protocol.Usage{})
 	}
 	mean := s.took[stage].mean()
 	soon := slots > 0 && mean > 0 && mean*time.Duration(len(keys))/time.Duration(slots) < spillAfter
 	if soon || now.Sub(s.unplacedSince) < spillAfter {
 		return protocol.Needs{}, 0
 	}
-	return NeedsOf(s.plan.Manifest, stage), len(keys)
+	return needs, len(keys)
 }
 
 // unplaced returns ready tasks of one stage that are neither claimed nor offered. It leaves out

@@ -53,10 +53,12 @@ type lifeline struct {
 	until  time.Time
 }
 
-// idle reports whether the queue is empty and a slot is free.
+// idle reports whether the queue is empty and a slot is free that no ticket has set aside.
 func (w *Worker) idle() bool {
-	cores, _ := w.used()
-	return len(w.queue) == 0 && cores < w.slots && w.reservedSlots() == 0
+	if len(w.queue) > 0 || w.usedSlots() >= w.slots || w.reservedSlots() > 0 {
+		return false
+	}
+	return len(w.waitlist) == 0 || !w.slotsHeld()
 }
 
 // Tick starts tasks that were held back while results were being copied, recalls overrunning spans,
@@ -79,9 +81,8 @@ func (w *Worker) Tick(now time.Time, self peer.ID, nodes []Node, has protocol.Ne
 	if victim == nil {
 		return out
 	}
-	cores, _ := w.used()
 	*t = stealState{number: w.rng.Uint64(), victim: victim.ID, until: now.Add(stealWait + min(victim.Trip, maxTrip)), open: true, failures: t.failures, lifelines: t.lifelines}
-	m := &protocol.Steal{Number: t.number, Slots: w.slots - cores, Has: has, Lifeline: t.failures >= lifelineAfter}
+	m := &protocol.Steal{Number: t.number, Slots: w.slots - w.usedSlots(), Has: has, Lifeline: t.failures >= lifelineAfter}
 	if m.Lifeline {
 		w.addLifeline(now, t.number)
 	}
@@ -155,10 +156,10 @@ func (w *Worker) feedLifelines(now time.Time) []Effect {
 // giveHalf removes the later half of the tasks that the thief can run from the queue, and sends
 // them. It returns nil if no task fits.
 func (w *Worker) giveHalf(now time.Time, thief peer.ID, number uint64, slots int, has protocol.Needs) []Effect {
-	node := Node{Has: has}
+	node := Node{ID: thief, Has: has}
 	var fit []int // indexes into the queue
 	for i := range w.queue {
-		if x := &w.queue[i]; !x.needs.Pinned && node.Can(x.needs) == "" {
+		if x := &w.queue[i]; !x.needs.Pinned && node.Can(x.needs) == "" && x.turn.Memory <= has.Memory {
 			fit = append(fit, i)
 		}
 	}
@@ -167,8 +168,9 @@ func (w *Worker) giveHalf(now time.Time, thief peer.ID, number uint64, slots int
 	}
 	fit = fit[len(fit)/2:]
 	type kind struct { // the tasks of one stage share their queueing parameters
-		job   protocol.CID
-		stage int
+		job    protocol.CID
+		stage  int
+		memory int64 // a retried task reserves more
 	}
 	batches := map[kind]*protocol.Loot{}
 	var kinds []kind
@@ -178,7 +180,7 @@ func (w *Worker) giveHalf(now time.Time, thief peer.ID, number uint64, slots int
 		if inputs += len(x.inputs); inputs > protocol.MaxInputs {
 			break
 		}
-		of := kind{x.job, x.task.Stage}
+		of := kind{x.job, x.task.Stage, x.turn.Memory}
 		if batches[of] == nil {
 			batches[of] = &protocol.Loot{Number: number, Job: x.job, Turn: x.turn}
 			kinds = append(kinds, of)

@@ -108,11 +108,12 @@ func (s *Steward) Acting() bool { return s.acting }
 // Waiting returns the reason that no task of the job can run, or "".
 func (s *Steward) Waiting() string { return s.waiting }
 
-// SetNodes sets the live nodes. Nodes that are gone or have restarted lose their claims.
+// SetNodes sets the live nodes, and any known ones that are offline. Nodes that are gone or have
+// restarted lose their claims.
 func (s *Steward) SetNodes(now time.Time, nodes []Node) []Effect {
 	known := s.nodes
 	started := map[peer.ID]uint64{} // the new boot IDs of restarted nodes
-	s.nodes = slices.Clone(nodes)
+	s.nodes = slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return n.Offline })
 	slices.SortFunc(s.nodes, func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
 	var ids []peer.ID
 	joined, alive := false, make(map[peer.ID]bool, len(s.nodes))
@@ -127,7 +128,7 @@ func (s *Steward) SetNodes(now time.Time, nodes []Node) []Effect {
 			ids = append(ids, n.ID)
 		}
 	}
-	s.gone = slices.Clone(first(maxGone, slices.DeleteFunc(slices.Concat(known, s.gone), func(n Node) bool { return alive[n.ID] })))
+	s.gone = departed(alive, nodes, known, s.gone)
 	if !slices.Equal(ids, s.members) { // ranking hashes every member, and SetNodes is called every second
 		s.members = ids
 		if ranks := Stewards(s.plan.Job, s.plan.Manifest.Copies, ids); !slices.Equal(ranks, s.stewards) {
@@ -144,6 +145,19 @@ func (s *Steward) SetNodes(now time.Time, nodes []Node) []Effect {
 			boot, anew := started[c.by]
 			return anew && c.boot != boot && now.Sub(c.awarded) > awardGrace/2
 		}, "its node restarted")...)
+}
+
+// departed returns up to maxGone distinct nodes from the lists that are not alive.
+func departed(alive map[peer.ID]bool, lists ...[]Node) []Node {
+	var out []Node
+	for _, list := range lists {
+		for _, n := range list {
+			if !alive[n.ID] && len(out) < maxGone && !slices.ContainsFunc(out, func(o Node) bool { return o.ID == n.ID }) {
+				out = append(out, n)
+			}
+		}
+	}
+	return out
 }
 
 // Involved returns the nodes that hold or have finished tasks of the job. They must be told how it
@@ -388,7 +402,14 @@ func (s *Steward) verdict(k protocol.Key) string {
 	seen := map[string]map[peer.ID]bool{}
 	runs, hosts, last := 0, map[peer.ID]bool{}, (*protocol.Fact)(nil)
 	broken := map[peer.ID]bool{} // the hosts that failed although they had free space
+	outOfMemory := 0
 	for _, f := range failures {
+		if f.Run.Memory > 0 { // the next run reserves more
+			if outOfMemory++; outOfMemory > maxMemoryRetries {
+				return s.plan.failureMessage(k, f)
+			}
+			continue
+		}
 		if !f.Run.Kind.Deterministic() {
 			if f.Run.Kind == protocol.FailHost {
 				runs, hosts[f.By], last = runs+1, true, f

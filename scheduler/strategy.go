@@ -17,8 +17,11 @@ import (
 func (s *Steward) candidates(now time.Time, k protocol.Key, capable []Node) []Node {
 	failed := map[peer.ID]bool{}
 	for _, f := range s.plan.Ledger.Failures(k) {
-		failed[f.By] = true
+		if f.Run.Memory == 0 { // otherwise the same node will do, with a larger reservation
+			failed[f.By] = true
+		}
 	}
+	capable = withMemory(capable, s.plan.retryMemory(k))
 	contested := s.plan.contested[k]
 	held, asked := s.claimed(), s.asked()
 	open := slices.DeleteFunc(slices.Clone(capable), func(n Node) bool {

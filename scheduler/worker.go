@@ -9,6 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/alloc"
 )
 
 // Timeouts and limits of a worker.
@@ -43,6 +44,10 @@ const (
 type Worker struct {
 	slots    int
 	memory   int64 // the bytes that tasks may reserve
+	pool     *alloc.Pool
+	peaks    map[jobStage]int64 // the memory that tasks reserve because of earlier ones; see Measured
+	waitlist []*ticket          // by due time
+	leases   map[uint64]*lease
 	rng      *rand.Rand
 	reserved map[reservation]room
 	order    fairQueue
@@ -68,13 +73,23 @@ type reservation struct {
 
 type room struct {
 	submitter peer.ID
-	cores     int
+	cores     int // of all its tasks
+	tasks     int
+	each      alloc.Request
 	until     time.Time
 }
 
 // NewWorker returns a Worker with the given number of slots and bytes of memory for tasks.
 func NewWorker(slots int, memory int64, rng *rand.Rand) *Worker {
-	return &Worker{slots: slots, memory: memory, rng: rng, reserved: map[reservation]room{}, order: newFairQueue(slots), begun: map[protocol.CID]map[protocol.Key]bool{}}
+	return NewWorkerWith(protocol.Needs{Cores: slots, Memory: memory}, rng)
+}
+
+// NewWorkerWith returns a Worker for a node with the given slots, memory, GPUs and named resources.
+func NewWorkerWith(has protocol.Needs, rng *rand.Rand) *Worker {
+	return &Worker{
+		slots: has.Cores, memory: has.Memory, pool: alloc.New(has), peaks: map[jobStage]int64{}, leases: map[uint64]*lease{},
+		rng: rng, reserved: map[reservation]room{}, order: newFairQueue(has.Cores), begun: map[protocol.CID]map[protocol.Key]bool{},
+	}
 }
 
 // Offered replies to an offer with a bid. The argument missing is the number of input bytes that
@@ -88,15 +103,17 @@ func (w *Worker) Offered(now time.Time, from peer.ID, o *protocol.Offer, missing
 		refusal = DrainRefusal
 	}
 	bid := &protocol.Bid{Job: o.Job, Reservation: o.Reservation, Missing: missing, Refusal: refusal, Free: w.Free()}
+	d := w.demandOf(jobStage{o.Job, o.Stage}, &o.Needs, &o.Turn)
 	if refusal == "" && len(w.reserved) < maxReservations {
-		cores := min(max(1, o.Turn.Cores), w.slots)
 		ahead, start := w.ahead(now, &o.Turn)
-		room := max(capacity(w.slots, o.Estimate, max(0, o.Wait-bidTTL))-ahead, w.fairShare(&o.Turn, cores))
-		bid.Tasks = max(0, min(room/cores, o.Tasks))
-		bid.Start = start
+		room := max(capacity(w.slots, o.Estimate, max(0, o.Wait-bidTTL))-ahead, w.fairShare(&o.Turn, d.cores))
+		tasks, waits := w.admit(now, from, o, d, max(0, min(room/d.cores, o.Tasks)))
+		if bid.Tasks, bid.Start = tasks, start; waits {
+			bid.Start = max(start, fullWait) // the coordinator need not ask sooner, because it will be woken
+		}
 	}
 	if bid.Tasks > 0 {
-		w.reserved[reservation{from, o.Reservation}] = room{o.Turn.Submitter, bid.Tasks * max(1, o.Turn.Cores), now.Add(max(bidTTL, min(o.Wait, bidTTL+maxTrip)))}
+		w.reserved[reservation{from, o.Reservation}] = room{o.Turn.Submitter, bid.Tasks * d.cores, bid.Tasks, d.Request, now.Add(max(bidTTL, min(o.Wait, bidTTL+maxTrip)))}
 	}
 	return []Effect{Send{To: from, Message: bid}}
 }
@@ -146,16 +163,15 @@ func (w *Worker) ahead(now time.Time, t *protocol.Turn) (cores int, start time.D
 
 // Free returns the slots and memory that running tasks and calls do not use.
 func (w *Worker) Free() protocol.Needs {
-	cores, memory := w.used()
-	return protocol.Needs{Cores: max(0, w.slots-cores), Memory: max(0, w.memory-memory)}
+	return protocol.Needs{Cores: max(0, w.slots-w.usedSlots()), Memory: w.pool.FreeMemory()}
 }
 
-func (w *Worker) used() (cores int, memory int64) {
+func (w *Worker) usedSlots() int {
+	cores := w.CallSlots()
 	for i := range w.running {
 		cores += w.running[i].cores(w.slots)
-		memory += w.running[i].turn.Memory
 	}
-	return cores + w.CallSlots(), memory
+	return cores
 }
 
 // reservedSlots returns the slots that open bids reserve.
@@ -173,6 +189,7 @@ func (w *Worker) expire(now time.Time) {
 			delete(w.reserved, id)
 		}
 	}
+	w.dropTickets(func(t *ticket) bool { return !t.until.After(now) })
 	w.stolen = slices.DeleteFunc(w.stolen, func(x workItem) bool { return !x.until.After(now) })
 	w.lifeline = slices.DeleteFunc(w.lifeline, func(l lifeline) bool { return !l.until.After(now) })
 }
@@ -181,6 +198,7 @@ func (w *Worker) expire(now time.Time) {
 // would only delay them. The function needs returns a task's requirements, which a thief must meet.
 func (w *Worker) Awarded(now time.Time, from peer.ID, a *protocol.Award, needs func(protocol.Key) protocol.Needs) []Effect {
 	delete(w.reserved, reservation{from, a.Reservation})
+	w.dropTickets(func(t *ticket) bool { return t.coordinator == from && t.offer == a.Reservation })
 	if !w.accepts() {
 		return w.returned(a.Job, a.Tasks)
 	}
@@ -232,29 +250,40 @@ func (w *Worker) tasksOf(job protocol.CID) map[protocol.Key]bool {
 	return out
 }
 
-// fill starts tasks from the head of the queue while they fit. A task that does not fit blocks
-// the tasks after it. Otherwise a task that needs many slots would starve.
+// fill starts tasks from the head of the queue while they fit. A task that lacks slots or memory
+// blocks the tasks after it, or it would starve. A task whose GPU or named resource is taken, as
+// after a late award or a steal, goes back to its coordinator.
 func (w *Worker) fill(now time.Time) []Effect {
 	out := w.grant(now)
-	cores, memory := w.used()
+	cores := w.usedSlots()
+	var back returns
 	for len(w.queue) > 0 && len(w.ending) < maxEnding {
 		next := w.queue[0]
-		c, m := next.cores(w.slots), next.turn.Memory
-		if cores+c > w.slots || memory+m > w.memory && len(w.running) > 0 {
+		d := w.demandOfTask(&next)
+		grant, free := w.pool.Find(d.Request)
+		if !free && d.Exclusive() {
+			w.queue = w.queue[1:]
+			back.add(next.job, next.task)
+			continue
+		}
+		if !free || cores+d.cores > w.slots || w.wideCallWaits() {
 			break
 		}
 		w.queue = w.queue[1:]
 		if next.needs.Pinned && !w.beginOnce(next.job, next.task) {
 			continue
 		}
-		cores, memory = cores+c, memory+m
+		cores, next.grant = cores+d.cores, grant
+		w.pool.Claim(grant)
 		w.order.serve(next.begin)
 		next.started, next.then = now, w.spanBehind(&next)
 		w.running = append(w.running, next)
 		w.calls.owed = false
-		out = append(out, next.start())
+		out = append(out, next.start(w.pool.Devices(grant)))
 	}
-	return append(out, w.grant(now)...)
+	out = append(out, w.grant(now)...)
+	out = append(out, back.effects()...)
+	return append(out, w.serveWaitlist(now)...)
 }
 
 // Ended records the end of a started task and its run time. The slot goes to the next task. The
@@ -266,11 +295,12 @@ func (w *Worker) Ended(now time.Time, job protocol.CID, k protocol.Key, took tim
 		w.ending = append(w.ending, workItem{job: job, task: k, returned: x.returned})
 		if len(x.then) > 0 {
 			next := x.then[0]
-			next.started, next.then = x.started, x.then[1:]
+			next.started, next.then, next.grant = x.started, x.then[1:], x.grant
 			w.order.serve(next.begin)
 			*x = next
 			return nil
 		}
+		w.pool.Release(x.grant)
 		w.running = slices.Delete(w.running, at, at+1)
 	}
 	if len(w.queue) == 0 && len(w.running) == 0 {
@@ -290,6 +320,8 @@ func (w *Worker) Told(job protocol.CID, tasks ...protocol.Key) {
 
 // Drop removes the queued tasks of an ended job and stops its running ones.
 func (w *Worker) Drop(job protocol.CID) []Effect {
+	w.dropTickets(func(t *ticket) bool { return t.of.job == job })
+	w.forgetPeaks(job)
 	return w.drop(func(x workItem) bool { return x.job == job })
 }
 

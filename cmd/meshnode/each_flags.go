@@ -111,7 +111,7 @@ func (o *eachFlags) runFlags(f *pflag.FlagSet) {
 	f.StringArrayVar(&o.Env, "env", nil, "pass NAME=VALUE, or the variables or exported bash functions NAME,NAME; may be repeated")
 	f.StringVar(&o.Shell, "shell", os.Getenv("PARALLEL_SHELL"), "shell that runs the commands, such as bash (default: $PARALLEL_SHELL, or sh)")
 	resourceFlags(f, &o.Require)
-	f.Var((*flagvalue.Size)(&o.Memory), "memory", "memory limit of one command (default: 1GiB, or --require mem= if that is more)")
+	f.Var((*flagvalue.Size)(&o.Memory), "memory", "memory limit of one command (default: what its node has)")
 	f.Var((*flagvalue.Size)(&o.Output), "output-limit", "output limit of one command (default 4GiB)")
 	f.IntVar(&o.Priority, "priority", 0, "priority of the commands, from -100 to 100")
 	f.Var((*flagvalue.Duration)(&o.Expire), "expire", "fail the job if it is unfinished after this time, such as 90m or 2d (default 24h)")

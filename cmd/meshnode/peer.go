@@ -97,6 +97,7 @@ func peerColumns(labelled, wide bool) []peerColumn {
 			peerColumn{"RUNS", render.IfOnline(programs)},
 			peerColumn{"FREE MEMORY", render.IfOnline(freeMemory)},
 			peerColumn{"FREE DISK", render.IfOnline(render.FreeDisk)},
+			peerColumn{"PLATFORM", func(p node.Peer) string { return render.OrDash(strings.Join(p.Platform, ",")) }},
 			peerColumn{"ADDRESS", address})
 	}
 	if labelled {
@@ -108,6 +109,9 @@ func peerColumns(labelled, wide bool) []peerColumn {
 func peerRows(peers []node.Peer, wide bool) [][]string {
 	labelled := slices.ContainsFunc(peers, func(p node.Peer) bool { return len(p.Labels) > 0 })
 	columns := peerColumns(labelled, wide)
+	if slices.ContainsFunc(peers, func(p node.Peer) bool { return len(p.GPUs)+len(p.Resources) > 0 }) {
+		columns = slices.Insert(columns, 4, peerColumn{"RESOURCES", resourceUse})
+	}
 	if slices.ContainsFunc(peers, func(p node.Peer) bool { return p.Region != peers[0].Region }) {
 		columns = slices.Insert(columns, 2, peerColumn{"REGION", func(p node.Peer) string { return render.OrDash(p.Region) }})
 	}
@@ -148,4 +152,22 @@ func address(p node.Peer) string {
 		return "-"
 	}
 	return p.Addrs[0]
+}
+
+// resourceUse shows how much of a member's GPUs and named resources is reserved, as in gpu=1/2.
+func resourceUse(p node.Peer) string {
+	var parts []string
+	if len(p.GPUs) > 0 {
+		busy := 0
+		for _, g := range p.GPUs {
+			if g.Busy() {
+				busy++
+			}
+		}
+		parts = append(parts, fmt.Sprintf("gpu=%d/%d", busy, len(p.GPUs)))
+	}
+	for _, r := range p.Resources {
+		parts = append(parts, fmt.Sprintf("%s=%d/%d", render.Printable(r.Name), r.Used, r.Total))
+	}
+	return render.OrDash(strings.Join(parts, ","))
 }

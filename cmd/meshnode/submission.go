@@ -28,7 +28,7 @@ func (o *submission) limitFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.Var(&o.split, "split", "maximum input of one map task, such as 64MiB (default: 8MiB to 32MiB, by input size and slots)")
 	f.Var((*flagvalue.Duration)(&o.Spec.Timeout), "timeout", "time limit of one task (default 1h)")
-	f.Var(&o.memory, "memory", "memory limit of one task (default: 1GiB, or --require mem= if that is more)")
+	f.Var(&o.memory, "memory", "memory limit of one task (default: what its node has)")
 	f.Var(&o.log, "log-limit", "log size kept for one task (default 1MiB)")
 	f.Var(&o.output, "output-limit", "output limit of one task (default 4GiB)")
 	f.IntVar(&o.Spec.Copies, "copies", 0, "number of nodes that store the job and its result (default 3)")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/job/calls"
 	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // Options configure a Pool. The zero value of a field selects its default.
@@ -26,6 +27,9 @@ type Options struct {
 	// Once retries an item only if its node is lost. By default, a very slow item also starts on a
 	// second node.
 	Once bool
+	// Reserve, if not nil, is what each worker needs from its node. The function finds its GPUs with
+	// node.Getenv(ctx, "CUDA_VISIBLE_DEVICES").
+	Reserve *protocol.Require
 }
 
 // ErrLost is returned for an item if every node that ran it was lost.
@@ -49,7 +53,11 @@ func New[In, Out any](n *node.Node, name string, o Options) (*Pool[In, Out], err
 		return nil, fmt.Errorf("%w: a pool needs a node, a function name and options that are not negative", node.ErrInput)
 	}
 	c := &client{waits: map[uint64]func(answer){}, ready: make(chan struct{})}
-	session, err := n.Calls(context.Background(), node.CallSpec{Func: name, Workers: o.Workers, Once: o.Once}, c)
+	spec := node.CallSpec{Func: name, Workers: o.Workers, Once: o.Once}
+	if o.Reserve != nil {
+		spec.Reserve = *o.Reserve
+	}
+	session, err := n.Calls(context.Background(), spec, c)
 	if err != nil {
 		return nil, fmt.Errorf("creating a pool for %q: %w", name, err)
 	}

@@ -33,6 +33,9 @@ func NoCapableNode(text string) string {
 		{"the label", "a label must match in full, as given to meshnode start --label (label=zone does not match zone=attic); list the labels with: meshnode peer ls"},
 		{"slots", "ask for less with --require cpu=, or start a node with more --slots"},
 		{"of memory", "ask for less with --require mem=, or start a node with more --task-memory"},
+		{"GPU", "ask for less with --gpus or --gpu-memory; list the GPUs with: meshnode peer ls"},
+		{"the resource", "ask for less with --resource, or start a node with --resource NAME=N"},
+		{"the required nodes", "a node is named by its name or its full ID; list them with: meshnode peer ls"},
 		{"the role work", "invite a node with the work role: meshnode invite --roles work,store"},
 	} {
 		if strings.Contains(text, h[0]) {

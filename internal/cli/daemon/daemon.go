@@ -21,6 +21,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/doctor/checkup"
 	"github.com/meshnode/meshnode/internal/doctor/machine"
+	"github.com/meshnode/meshnode/internal/exec/gpu"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
@@ -58,6 +59,9 @@ func Run(ctx context.Context, home config.Home, o *Options, out io.Writer) error
 		fmt.Fprintf(os.Stderr, "meshnode: task-memory is %s, which is too little for most tasks; add a unit, as in 8GiB\n", render.Count(int(o.Memory), "byte"))
 	}
 	o.Config.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: o.LogLevel}))
+	if o.Config.GPUs, err = gpu.Detect(ctx, os.LookupEnv); err != nil {
+		o.Config.Logger.Warn("this node offers no GPUs", "error", err)
+	}
 	named := o.Config.Name != ""
 	if !named {
 		o.Config.Name = savedName(dir, o.Config.Logger)

@@ -13,7 +13,6 @@ import (
 	"math"
 	"os"
 	"os/signal"
-	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -338,10 +337,7 @@ func concurrency(ctx context.Context, home config.Home, p *plan.Plan) (int, erro
 	peers, _, err := c.AllPeers(ctx)
 	slots := 0
 	for _, peer := range peers {
-		lacks := func(label string) bool { return !slices.Contains(peer.Labels, label) }
-		if peer.State == node.Alive && slices.Contains(peer.Kinds, protocol.Exec) && !slices.ContainsFunc(p.Options.Require.Labels, lacks) {
-			slots += peer.Slots / max(1, p.Options.Require.Cores)
-		}
+		slots += commandsAtOnce(peer, p.Options.Require)
 	}
 	return p.Concurrency.Of(slots), err
 }

@@ -106,8 +106,8 @@ func (r *Requirement) String() string {
 	if r.GPUMemory > 0 {
 		parts = append(parts, "gpu-mem="+quantity.ExactBytes(r.GPUMemory))
 	}
-	for _, a := range r.Resources {
-		parts = append(parts, fmt.Sprintf("resource=%s=%d", a.Name, a.N))
+	for _, a := range (*Amounts)(&r.Resources).GetSlice() {
+		parts = append(parts, "resource="+a)
 	}
 	for _, n := range r.Nodes {
 		parts = append(parts, "node="+n)
@@ -147,4 +147,25 @@ func (a *Amounts) Set(text string) error {
 }
 
 func (a *Amounts) Type() string   { return "name=n" }
-func (a *Amounts) String() string { return "" }
+func (a *Amounts) String() string { return strings.Join(a.GetSlice(), ",") }
+
+// Append, Replace and GetSlice implement pflag.SliceValue, which lets config.yaml hold a list.
+func (a *Amounts) Append(text string) error { return a.Set(text) }
+
+func (a *Amounts) Replace(texts []string) error {
+	*a = nil
+	for _, text := range texts {
+		if err := a.Set(text); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (a *Amounts) GetSlice() []string {
+	var texts []string
+	for _, amount := range *a {
+		texts = append(texts, fmt.Sprintf("%s=%d", amount.Name, amount.N))
+	}
+	return texts
+}

@@ -19,7 +19,7 @@ func PeersForJSON(peers []node.Peer) []node.Peer {
 	all := make([]node.Peer, 0, len(peers))
 	for _, p := range peers {
 		p.Addrs, p.Labels, p.Funcs = NonNil(p.Addrs), NonNil(p.Labels), NonNil(p.Funcs)
-		p.Kinds = NonNil(p.Kinds)
+		p.Kinds, p.Platform, p.GPUs, p.Resources = NonNil(p.Kinds), NonNil(p.Platform), NonNil(p.GPUs), NonNil(p.Resources)
 		all = append(all, p)
 	}
 	return all

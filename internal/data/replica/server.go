@@ -51,7 +51,7 @@ func NewServer(service *Service, ledgers Ledgers, shortage func() *protocol.Shor
 	rpc.Handle(w, protocol.HeldCall, func(ctx context.Context, _ peer.ID, q *protocol.Held) (*protocol.HeldAnswer, error) {
 		has := service.cluster.Capabilities()
 		held, err := s.held(ctx, q)
-		return &protocol.HeldAnswer{Answerer: service.Room(), Held: held, Can: &has, Short: shortage()}, err
+		return &protocol.HeldAnswer{Answerer: service.Room(), Held: held, Can: &has, InUse: service.cluster.Usage(), Short: shortage()}, err
 	})
 	rpc.Handle(w, protocol.FindCall, s.find)
 	rpc.Handle(w, inventoryCall, s.inventory)

@@ -84,6 +84,7 @@ func (s *server) runBatch(t *childTask) taskResult {
 		}
 		r := s.runBatchCommand(t, e, in, w)
 		all.Peak, all.Retire, all.FailedCommands = max(all.Peak, r.Peak), all.Retire || r.Retire, all.FailedCommands+r.FailedCommands
+		all.OverMemory = all.OverMemory || r.OverMemory
 		if r.Kind != "" {
 			r.Peak, r.Retire = all.Peak, all.Retire
 			return r
@@ -200,6 +201,8 @@ func (s *server) runShell(t *childTask, e *shellcmd.Command, dir string, in io.R
 		end.Exit, end.Signal, end.Reason = -1, int(syscall.SIGTERM), fmt.Sprintf("it ran longer than its time limit of %v", e.Timeout)
 	case c.overMemory.Load():
 		end.Exit, end.Signal, end.Reason = -1, int(syscall.SIGKILL), c.tooLarge()
+	case c.overDisk != "":
+		end.Exit, end.Signal, end.Reason = -1, int(syscall.SIGKILL), c.overDisk
 	case c.overOutput.Load():
 		end.Exit, end.Signal, end.Reason = -1, int(syscall.SIGKILL), "it printed more than its limit of "+formatBytes(e.Limit)
 	case status.Signaled():
@@ -207,5 +210,5 @@ func (s *server) runShell(t *childTask, e *shellcmd.Command, dir string, in io.R
 	default:
 		end.Exit = status.ExitStatus()
 	}
-	return taskResult{Peak: c.peak.Load(), Retire: !clean}
+	return taskResult{Peak: c.peak.Load(), Retire: !clean, OverMemory: c.overMemory.Load()}
 }

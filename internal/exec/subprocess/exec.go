@@ -55,6 +55,7 @@ type command struct {
 	timedOut   atomic.Bool // it exceeded its timeout
 	stalled    atomic.Bool // one of its processes stayed stopped for too long
 	overOutput atomic.Bool // it exceeded its output limit
+	overDisk   string      // why its directory was too large, or ""; valid after finish
 	outputHeld bool        // a descendant still held its output after linger; valid after finish
 }
 
@@ -244,6 +245,8 @@ func (c *command) result(state *os.ProcessState, err error) taskResult {
 	}
 	status, _ := state.Sys().(syscall.WaitStatus)
 	switch {
+	case c.overDisk != "":
+		return failed(protocol.FailOutput, "%s", c.overDisk)
 	case c.stalled.Load():
 		r := failed(protocol.FailTrap, "the command was killed because one of its processes was stopped by a signal for %v", c.t.spec.Stopped)
 		r.Signal = int(syscall.SIGKILL)
@@ -264,7 +267,7 @@ func (c *command) result(state *os.ProcessState, err error) taskResult {
 }
 
 func (c *command) tooLarge() string {
-	return "the command's processes need more memory than its limit of " + formatBytes(c.t.spec.Memory)
+	return "the command's processes need more memory than its limit of " + formatBytes(c.t.spec.Memory) + c.t.spec.MemoryHint
 }
 
 // explainStatus explains the shell's special exit statuses.
@@ -313,6 +316,7 @@ func (c *command) watch() {
 		defer limit.Stop()
 		late = limit.C
 	}
+	overDisk := watchDisk(c.t.spec.Folder, c.t.spec.Disk, c.over)
 	var still time.Duration // counted in samples, because this process may have been stopped too
 	for {
 		select {
@@ -323,6 +327,9 @@ func (c *command) watch() {
 			return
 		case <-c.full:
 			c.overOutput.Store(true)
+			killAll(c.cmd.Process.Pid)
+			return
+		case c.overDisk = <-overDisk:
 			killAll(c.cmd.Process.Pid)
 			return
 		case <-late:

@@ -209,8 +209,9 @@ type process struct {
 // descendants returns the descendants of this process. If the kernel lists each thread's children,
 // it reads only those instead of every process on the machine. These lists can be incomplete while
 // processes exit.
-func descendants() []process {
-	self := os.Getpid()
+func descendants() []process { return descendantsOf(os.Getpid()) }
+
+func descendantsOf(self int) []process {
 	if !listsChildren() {
 		return scanDescendants(self)
 	}

@@ -55,6 +55,10 @@ type Run struct {
 	In      io.Reader // standard input; nil is empty
 	Out     io.Writer // standard output; nil discards
 	Err     io.Writer // if set, receives all of standard error as it is written
+	// GPUs lists the IDs of the devices that are reserved for a command. Env selects them.
+	GPUs  []string
+	Share Share // the run's claim on the node's memory
+	Disk  int64 // limits the bytes in a command's directory; 0 means half of the free space
 	// Ended, if set, is called when the program has exited. Run then waits for any Read of In that
 	// is in progress, so Ended must unblock a Read that depends on the program.
 	Ended func()
@@ -78,6 +82,8 @@ type Error struct {
 	// Signal is the signal that killed a command, if Kind is FailTrap.
 	Signal int
 	Text   string // a one-line message
+	// Memory, if Kind is FailHost, asks for another run that reserves this many bytes.
+	Memory int64
 }
 
 func (e *Error) Error() string { return e.Text }

@@ -49,6 +49,7 @@ type childTask struct {
 
 func serve(cache string) int {
 	lowerPriority()
+	preferOOMKill()
 	adoptOrphans()
 	closeOnExecAll()
 	in, out := childPipe(3), childPipe(4)

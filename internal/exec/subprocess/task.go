@@ -19,6 +19,7 @@ type task struct {
 	child   *child
 	closing <-chan struct{}
 	folder  string // a command's directory
+	memory  memoryPlan
 
 	started chan struct{} // closed when the program starts
 	done    chan struct{} // closed when the child has sent its last frame
@@ -38,7 +39,7 @@ type task struct {
 }
 
 func newTask(c *child, r Run, closing <-chan struct{}) *task {
-	t := &task{run: r, child: c, closing: closing, log: newHeadTail(r.Limits.Log),
+	t := &task{run: r, child: c, memory: planMemory(&r), closing: closing, log: newHeadTail(r.Limits.Log),
 		started: make(chan struct{}), done: make(chan struct{}), stopped: make(chan struct{}),
 		credits: make(chan struct{}, window)}
 	for range window {
@@ -86,7 +87,7 @@ func (t *task) execute(ctx context.Context) (Report, error) {
 func (t *task) spec() (taskSpec, error) {
 	p := t.run.Program
 	spec := taskSpec{Kind: p.Kind, Module: p.Module, Command: p.Command, Errands: p.Errands, Folder: t.folder, Linger: p.Linger, InPath: p.InPath, Stopped: p.Stopped,
-		Memory: t.run.Limits.Memory, Seed: t.run.Seed, Env: t.run.Env, Slots: t.run.Slots}
+		Memory: t.memory.limit, MemoryHint: t.memory.hint, Disk: t.run.Disk, Seed: t.run.Seed, Env: t.run.Env, Slots: t.run.Slots}
 	// The child currently has the same working directory, but nothing guarantees that.
 	var err error
 	if spec.Module != "" {
@@ -127,6 +128,7 @@ func (t *task) watch(ctx context.Context) {
 	defer timer.Stop()
 	late := failure(protocol.FailHost, "the program did not start within %v: loading it took too long on this machine", loadTimeout)
 	begun := t.started
+	var evicted <-chan *Error
 	for {
 		select {
 		case <-begun:
@@ -134,6 +136,12 @@ func (t *task) watch(ctx context.Context) {
 			late = failure(protocol.FailTime, "the program ran longer than its time limit of %v", limit)
 			timer.Reset(limit)
 			begun = nil
+			var leave func()
+			evicted, leave = t.joinBudget()
+			defer leave()
+		case err := <-evicted:
+			t.stop(err)
+			return
 		case <-timer.C:
 			t.stop(late)
 			return
@@ -239,6 +247,10 @@ func (t *task) err() error {
 	case t.result == nil:
 		t.lost = t.begun.IsZero()
 		return failure(protocol.FailHost, "the subprocess exited while running the program (%s)", t.child.exitDescription())
+	case t.result.Kind == protocol.FailMemory:
+		return t.memory.explain(&t.run, &Error{Kind: t.result.Kind, Text: t.result.Text})
+	case t.result.Kind == "" && t.result.OverMemory:
+		return t.memory.explain(&t.run, nil)
 	case t.result.Kind != "":
 		return &Error{Kind: t.result.Kind, Code: t.result.Code, Signal: t.result.Signal, Text: t.result.Text}
 	}

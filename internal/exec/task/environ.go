@@ -77,11 +77,11 @@ func Of(ctx context.Context) *Invocation {
 // Getenv returns an environment variable of the task whose function received ctx. It returns "" if
 // the variable is not set.
 func Getenv(ctx context.Context, name string) string {
-	v := Of(ctx)
-	if v == nil || v.t == nil {
-		return ""
+	env := gpuEnv(ctx)
+	if v := Of(ctx); v != nil && v.t != nil {
+		env = append(v.t.env(), env...)
 	}
-	for _, e := range slices.Backward(v.t.env()) { // the last value wins, as it does for a command
+	for _, e := range slices.Backward(env) { // the last value wins, as it does for a command
 		if key, value, _ := strings.Cut(e, "="); key == name {
 			return value
 		}

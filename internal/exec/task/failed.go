@@ -19,6 +19,8 @@ type Failed struct {
 	Text string       // a one-line message that names the task
 	Log  []byte       // the programs' log up to the failure
 	Lost protocol.CID // the unreadable input, if Kind is FailInput
+	// Memory, if Kind is FailHost, asks for another run that reserves this many bytes.
+	Memory int64
 
 	cause error
 }
@@ -45,7 +47,7 @@ func failedIn(role string, err error) *Failed {
 	case errors.As(err, &failed):
 		return failed // it already says what failed
 	case errors.As(err, &ran):
-		failed = &Failed{Kind: ran.Kind, Code: ran.Code, Text: ran.Text, cause: err}
+		failed = &Failed{Kind: ran.Kind, Code: ran.Code, Text: ran.Text, Memory: ran.Memory, cause: err}
 	case errors.Is(err, record.ErrTooLong), errors.Is(err, record.ErrMalformed):
 		failed = &Failed{Kind: protocol.FailRecord, Text: "its output has an invalid record: " + err.Error(), cause: err}
 	case errors.Is(err, shuffle.ErrOrder), errors.Is(err, shuffle.ErrPartition):

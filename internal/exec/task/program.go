@@ -121,7 +121,7 @@ func (t *running) start(ctx context.Context, p *protocol.Program, from seedInput
 		asStreaming(&program)
 		env = WithHome(env)
 	}
-	report, err := runWatched(ctx, t.r.cfg.Guests.Run, subprocess.Run{
+	report, err := runWatched(ctx, t.r.cfg.Guests.Run, t.r.Confine(subprocess.Run{
 		Program: program,
 		Limits:  t.w.Manifest.Limits,
 		Seed:    seed(p, from),
@@ -130,7 +130,8 @@ func (t *running) start(ctx context.Context, p *protocol.Program, from seedInput
 		In:      in,
 		Out:     out,
 		Err:     t.stderrWriter(),
-	})
+	}, t.w.Grant))
+	t.peak.Store(max(t.peak.Load(), report.PeakMemory))
 	if report.FailedCommands > 0 {
 		t.counters.addCounter(protocol.FailedCommands(report.FailedCommands))
 	}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/meshnode/meshnode/internal/exec/shuffle"
@@ -24,6 +25,10 @@ type Config struct {
 	// SortMemory is how many bytes a task may sort or merge before it spills to disk. Zero means
 	// shuffle.DefaultMemory.
 	SortMemory int64
+	// Memory, if not nil, limits the total memory of the node's subprocesses.
+	Memory *subprocess.Budget
+	// Disk limits the bytes in a command's directory. Zero means half of the free space.
+	Disk int64
 }
 
 // Inputs fetches the data that tasks read. It must be safe for concurrent use.
@@ -55,6 +60,7 @@ type Work struct {
 	Manifest *protocol.Manifest // must already be validated
 	Task     protocol.Key
 	Inputs   []protocol.Input // the results that the task reads, in task order
+	Grant    Grant
 	// LiveLog, if not nil, receives the programs' standard error as it is written. Its Write method
 	// must not fail.
 	LiveLog io.Writer
@@ -67,10 +73,11 @@ type Output struct {
 	// Block is the content of Result if that is a single block of at most protocol.MaxInline bytes
 	// without links, and nil otherwise. The block may not be in the store yet, so that the caller
 	// can store the results of many small tasks in one batch.
-	Block []byte
-	Log   []byte // the programs' logs, in order
-	Took  time.Duration
-	Read  int64 // stored size of the split, results or partitions that the task read
+	Block      []byte
+	Log        []byte // the programs' logs, in order
+	Took       time.Duration
+	Read       int64 // stored size of the split, results or partitions that the task read
+	PeakMemory int64 // the most that one of its subprocesses used, in bytes
 	// Counters holds the programs' counters, sorted.
 	Counters []protocol.Counter
 }
@@ -124,9 +131,9 @@ func (r *Runner) Run(ctx context.Context, w Work) (Output, error) {
 		put:   &inlinePutter{Putter: r.cfg.Store},
 		log:   newLogBuffer(w.Manifest.Limits.Log),
 	}
-	out, err := t.runAndWait(ctx)
+	out, err := t.runAndWait(WithGPUs(ctx, w.Grant.GPUs))
 	if err == nil {
-		out.Block, out.Read = t.put.block(out.Result), t.bytesRead()
+		out.Block, out.Read, out.PeakMemory = t.put.block(out.Result), t.bytesRead(), t.peak.Load()
 		out.Log, out.Took, out.Counters = t.log.Bytes(), time.Since(begin), t.counters.all()
 		return out, nil
 	}
@@ -183,6 +190,7 @@ type running struct {
 	put   *inlinePutter
 	log   *logBuffer
 
+	peak     atomic.Int64 // see Output.PeakMemory
 	counters counters
 	tabs     tabs
 	split    storage.Split // empty unless the task reads a split

@@ -135,33 +135,56 @@ func (h *Host) Slot(c scheduler.Caller, immediate bool) calls.Slot {
 	return h.cfg.NewSlot(c, immediate)
 }
 
+// Lease implements calls.Host.
+func (h *Host) Lease(from peer.ID, e *protocol.Engage, slot calls.Slot) (calls.Lease, error) {
+	if !calls.NeedsLease(e.Reserve) && e.Memory <= 0 {
+		return nil, nil
+	}
+	if err := h.admit(from, e); err != nil {
+		return nil, err
+	}
+	needs := e.Reserve.Needs()
+	needs.Memory = max(needs.Memory, e.Memory)
+	return slot.(*engine.Slot).NewLease(needs), nil
+}
+
+// admit returns a *calls.RefusedError if this node will not run a worker for a peer.
+func (h *Host) admit(from peer.ID, e *protocol.Engage) error {
+	c := h.cfg.Cluster
+	self := scheduler.Node{ID: c.ID(), Has: c.Capabilities(), Draining: c.Leaving(), NoWork: !c.HasRole(c.ID(), protocol.RoleWork)}
+	if why := self.Can(needsOf(&e.Program, e.Reserve)); why != "" {
+		return &calls.RefusedError{Text: why}
+	}
+	if !c.HasRole(from, protocol.RoleSubmit) {
+		return &calls.RefusedError{Text: "the caller's membership lacks the role submit"}
+	}
+	return nil
+}
+
 // Start implements calls.Host.
 func (h *Host) Start(ctx context.Context, from peer.ID, e *protocol.Engage, granted calls.Slot, to calls.Observer) (calls.Program, error) {
 	c := h.cfg.Cluster
-	self := scheduler.Node{Has: c.Capabilities(), Draining: c.Leaving(), NoWork: !c.HasRole(c.ID(), protocol.RoleWork)}
-	if why := self.Can(needsOf(&e.Program, nil)); why != "" {
-		return nil, &calls.RefusedError{Text: why}
-	}
-	if !c.HasRole(from, protocol.RoleSubmit) {
-		return nil, &calls.RefusedError{Text: "the caller's membership lacks the role submit"}
+	if err := h.admit(from, e); err != nil {
+		return nil, err
 	}
 	slot := granted.(*engine.Slot)
+	grant := slot.Grant()
 	h.register(ctx, slot)
 	if e.Now {
 		h.countProcess(ctx)
 	}
 	if e.Program.Kind == protocol.Func {
-		return &funcWorker{runner: h.cfg.Runner, node: c.ID(), ctx: calls.WithLender(ctx, slot.Lend), name: e.Program.Func, to: to}, nil
+		return &funcWorker{runner: h.cfg.Runner, node: c.ID(), ctx: calls.WithLender(task.WithGPUs(ctx, grant.GPUs), slot.Lend), name: e.Program.Func, to: to}, nil
 	}
 	files, release, err := h.cfg.Runner.Files(ctx, h.cfg.Replicas.Getter(from), e.Program.Files)
 	if err != nil {
 		return nil, fmt.Errorf("fetching the program's files: %w", err)
 	}
 	defer release() // each command gets its own copies
-	return calls.StartCommand(ctx, h.children, subprocess.Run{
+	return calls.StartCommand(ctx, h.children, h.cfg.Runner.Confine(subprocess.Run{
 		Program: subprocess.Program{Kind: protocol.Exec, Command: e.Program.Command, Files: files},
-		Limits:  protocol.Limits{Memory: c.Capabilities().Memory}, Env: h.environment(slot),
-	}, to)
+		Limits:  protocol.Limits{Memory: c.Capabilities().Memory, Elastic: true}, Env: h.environment(slot), Slots: e.Reserve.Cores,
+	}, grant), to)
 }
 
 // register lets a worker's own sessions find its slot, until ctx is canceled.
@@ -185,8 +208,9 @@ func (h *Host) environment(slot *engine.Slot) []string {
 }
 
 // needsOf returns what a node must offer to run a worker.
-func needsOf(p *protocol.Program, labels []string) protocol.Needs {
-	needs := protocol.Needs{Kinds: []protocol.ProgramKind{p.Kind}, Labels: labels}
+func needsOf(p *protocol.Program, reserve protocol.Require) protocol.Needs {
+	needs := reserve.Needs()
+	needs.Kinds = []protocol.ProgramKind{p.Kind}
 	if p.Kind == protocol.Func {
 		needs.Funcs = []string{p.Func}
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/internal/net/mesh"
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
 )
 
@@ -38,6 +39,9 @@ func (h *Host) Open(ctx context.Context, spec api.CallSpec, to calls.Listener) (
 		return nil, fmt.Errorf("%w: the number of workers must not be negative", api.ErrInput)
 	case spec.Here:
 		spec.Node = h.cfg.Cluster.ID().String()
+	}
+	if err := submit.CheckRequire(spec.Reserve); err != nil {
+		return nil, err
 	}
 	hold := h.cfg.Store.Hold() // keeps the files while other nodes may fetch them
 	s, err := h.open(ctx, hold, spec, to)
@@ -67,9 +71,13 @@ func (h *Host) open(ctx context.Context, hold *storage.Hold, spec api.CallSpec, 
 	if err != nil {
 		return nil, err
 	}
-	m := &sessionMesh{host: h, cluster: h.cfg.Cluster, only: spec.Node, needs: needsOf(program, spec.Require), inside: inside, process: spec.Process}
+	m := &sessionMesh{host: h, cluster: h.cfg.Cluster, only: spec.Node, needs: needsOf(program, spec.Reserve), leases: calls.NeedsLease(spec.Reserve), inside: inside, process: spec.Process}
+	m.needs.Labels = slices.Concat(m.needs.Labels, spec.Require)
 	h.cfg.Cluster.Discover(ctx)
-	s, err := calls.Open(ctx, calls.Options{Program: *program, Workers: spec.Workers, Now: spec.Process, Once: spec.Once, Logger: h.cfg.Logger}, m, to)
+	if m.leases {
+		h.cfg.Cluster.RefreshUsage(ctx)
+	}
+	s, err := calls.Open(ctx, calls.Options{Program: *program, Reserve: spec.Reserve, Workers: spec.Workers, Now: spec.Process, Once: spec.Once, Logger: h.cfg.Logger}, m, to)
 	if errors.Is(err, calls.ErrNoNodes) {
 		err = h.cfg.Cluster.ExplainBuilds(fmt.Errorf("%w: %w", api.ErrNoCapableNode, err), m.needs.Funcs)
 	}
@@ -128,6 +136,7 @@ type sessionMesh struct {
 	cluster *cluster.Cluster
 	only    string // the name or ID of the only node to use, or ""
 	needs   protocol.Needs
+	leases  bool         // a worker needs more than one slot
 	inside  *engine.Slot // the caller's own slot, or nil
 	process bool         // the session's worker is a process
 }
@@ -136,7 +145,11 @@ type sessionMesh struct {
 func (m *sessionMesh) Places() ([]calls.Node, error) {
 	alive, members := m.cluster.Alive(), m.cluster.Members()
 	slices.SortFunc(members, func(a, b mesh.Member) int { return strings.Compare(a.Name, b.Name) })
+	if m.leases {
+		m.cluster.RefreshUsageLater()
+	}
 	var out []calls.Node
+	var nodes []scheduler.Node
 	why := errors.New("no such node is alive")
 	for _, member := range members {
 		if !slices.Contains(alive, member.ID) || m.only != "" && m.only != member.Name && m.only != member.ID.String() {
@@ -144,6 +157,11 @@ func (m *sessionMesh) Places() ([]calls.Node, error) {
 		}
 		n := m.cluster.Node(member)
 		place := calls.Node{ID: member.ID, Name: member.Name, Slots: n.Slots, Load: max(n.Load, m.host.engage(member.ID, 0))}
+		if nodes = append(nodes, n); m.leases {
+			place.Slots = n.Fits(m.needs, protocol.Usage{})
+			free := min(n.Fits(m.needs, m.cluster.UsageOf(member)), (n.Slots-place.Load)/max(1, m.needs.Cores))
+			place.Load = place.Slots - free
+		}
 		switch cannot := n.Can(m.needs); {
 		case cannot != "":
 			why = fmt.Errorf("%s: %s", member.Name, cannot)
@@ -155,10 +173,13 @@ func (m *sessionMesh) Places() ([]calls.Node, error) {
 			out = append(out, place)
 		}
 	}
-	if len(out) == 0 {
-		return nil, why
+	if len(out) > 0 {
+		return out, nil
 	}
-	return out, nil
+	if largest := scheduler.LargestOffer(nodes, m.needs); largest != "" {
+		return nil, fmt.Errorf("%w; %s", why, largest)
+	}
+	return nil, why
 }
 
 // acceptsCalls reports false only if a member is known not to support the protocol.

@@ -120,6 +120,8 @@ func whyEnded(ctx context.Context, report subprocess.Report, err error) error {
 		end.Text, end.Status = errUnread.Error(), -int(syscall.SIGKILL)
 	case ctx.Err() != nil:
 		return ctx.Err()
+	case errors.As(err, &failed) && failed.Memory > 0:
+		end.Text, end.Status, end.Preempted, end.Memory = err.Error(), -int(syscall.SIGKILL), true, failed.Memory
 	case errors.As(err, &failed) && failed.Kind == protocol.FailExit:
 		end.Text, end.Status = err.Error(), failed.Code
 	case errors.As(err, &failed) && failed.Signal > 0:

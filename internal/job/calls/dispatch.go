@@ -100,7 +100,7 @@ func (s *Session) startWorkers(want int) {
 			return
 		}
 		s.lastWorkerID++
-		w := &worker{id: s.lastWorkerID, place: *place, out: NewOutbox()}
+		w := &worker{id: s.lastWorkerID, place: *place, created: time.Now(), out: NewOutbox()}
 		s.workers = append(s.workers, w)
 		s.wg.Go(func() { s.runWorker(w) })
 	}
@@ -155,6 +155,7 @@ func (s *Session) pickNode() *Node {
 // rebalance moves calls that would be answered sooner elsewhere. It runs periodically.
 func (s *Session) rebalance(now time.Time) {
 	s.dispatch()
+	s.relocate(now)
 	// Calls must not stay queued behind a slow call, even if no other worker is idle yet: the
 	// session starts workers only for calls in its own queue, and the slow call may be waiting for
 	// one of them, as at a barrier.

@@ -295,3 +295,5 @@ func after(most time.Duration) func(*fakeProgram, string) (string, error) {
 		return call + "!", nil
 	}
 }
+
+func (h *fakeHost) Lease(peer.ID, *protocol.Engage, Slot) (Lease, error) { return nil, nil }

@@ -32,6 +32,9 @@ const (
 type Host interface {
 	// Slot returns a slot that has not been acquired yet.
 	Slot(c scheduler.Caller, now bool) Slot
+	// Lease returns the lease, not yet acquired, of a worker in slot s. It returns nil if the worker
+	// needs only the slot.
+	Lease(from peer.ID, e *protocol.Engage, s Slot) (Lease, error)
 	// Start starts a worker in slot s for a peer, and returns once it accepts calls. The worker is
 	// stopped when ctx ends.
 	Start(ctx context.Context, from peer.ID, e *protocol.Engage, s Slot, to Observer) (Program, error)
@@ -75,6 +78,10 @@ type EndedError struct {
 	Text   string
 	Log    []byte // at most protocol.MaxTail
 	Status int    // the exit status, or the negated signal number
+	// Preempted means that the node needed the worker's resources. If Memory is set, the next
+	// workers should reserve that many bytes.
+	Preempted bool
+	Memory    int64
 }
 
 func (e *EndedError) Error() string { return e.Text }
@@ -132,6 +139,7 @@ func exitMessage(err error) protocol.Disengaged {
 	d.Refused = errors.As(err, &refused)
 	if errors.As(err, &ended) {
 		d.Log, d.Status = ended.Log[max(0, len(ended.Log)-protocol.MaxTail):], ended.Status
+		d.Preempted, d.Memory = ended.Preempted, ended.Memory
 	}
 	return d
 }
@@ -232,8 +240,18 @@ func (p *workerServer) next() ([]byte, bool) {
 // worker's exit, or the error of ctx.
 func (p *workerServer) work(ctx context.Context, from peer.ID, e *protocol.Engage, h Host) error {
 	slot := h.Slot(scheduler.Caller{Peer: from, Session: e.Session}, e.Now)
+	lease, err := h.Lease(from, e, slot)
+	if err != nil {
+		return err
+	}
+	if lease != nil {
+		defer lease.Give() // after the program's processes are gone
+		if _, err := p.acquire(ctx, lease.Ask); err != nil {
+			return err
+		}
+	}
 	defer slot.Give()
-	if _, err := p.acquireSlot(ctx, slot); err != nil {
+	if _, err := p.acquire(ctx, slot.Ask); err != nil {
 		return err
 	}
 	program, err := h.Start(ctx, from, e, slot, p)
@@ -252,12 +270,18 @@ func (p *workerServer) work(ctx context.Context, from peer.ID, e *protocol.Engag
 			} else if !more {
 				break
 			}
+			if lease != nil && lease.Wanted(false) {
+				return errLeaseWanted
+			}
 		}
 		slot.Give()
-		if !p.await(ctx, program, nil) {
-			return exitReason(ctx, program)
+		if lease != nil && lease.Wanted(false) {
+			return errLeaseWanted
 		}
-		if waited, err = p.acquireSlot(ctx, slot); err != nil {
+		if err := p.awaitCall(ctx, program, lease); err != nil {
+			return err
+		}
+		if waited, err = p.acquire(ctx, slot.Ask); err != nil {
 			return err
 		}
 	}
@@ -321,10 +345,10 @@ func (p *workerServer) hasCalls() bool {
 	return len(p.queue) > 0
 }
 
-// acquireSlot waits for a slot. If none is free, it returns the queued calls so that another node can
-// run them.
-func (p *workerServer) acquireSlot(ctx context.Context, slot Slot) (waited bool, err error) {
-	granted, err := slot.Ask()
+// acquire waits for a slot or a lease. If it is not free, acquire returns the queued calls so that
+// another node can run them.
+func (p *workerServer) acquire(ctx context.Context, ask func() (<-chan struct{}, error)) (waited bool, err error) {
+	granted, err := ask()
 	if err != nil {
 		return false, err
 	}

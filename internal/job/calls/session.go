@@ -23,7 +23,7 @@ const maxQueuedBytes = 256 << 20
 type Node struct {
 	ID    peer.ID
 	Name  string
-	Slots int
+	Slots int // the session's workers that it can run at once
 	Load  int // running and queued tasks, as last reported
 }
 
@@ -44,8 +44,9 @@ type Mesh interface {
 // Options configure a session.
 type Options struct {
 	Program protocol.Program
-	Workers int  // maximum number of workers; 0 means one per slot
-	Now     bool // start workers even if no slot is free
+	Reserve protocol.Require // what each worker holds until it exits
+	Workers int              // maximum number of workers; 0 means one per slot
+	Now     bool             // start workers even if no slot is free
 	// Once disables speculative execution, so that a call is retried only after its worker has
 	// exited.
 	Once   bool
@@ -98,6 +99,7 @@ type Session struct {
 	queue        callQueue
 	workers      []*worker
 	lastWorkerID uint64 // number of workers ever started
+	memory       int64  // bytes that new workers reserve, because a node ran out of memory
 	places       []Node
 	failed       map[peer.ID]*nodeFailures
 	noNodesSince time.Time // since when no node has been available

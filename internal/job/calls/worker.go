@@ -8,15 +8,17 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 // worker is the session's state for one worker. It is guarded by Session.mu.
 type worker struct {
-	id    uint64
-	place Node
-	out   *Outbox
-	stop  context.CancelFunc // closes its stream
+	id      uint64
+	place   Node
+	created time.Time
+	out     *Outbox
+	stop    context.CancelFunc // closes its stream
 
 	ready       bool // accepts calls
 	started     bool // has been ready at least once
@@ -51,13 +53,14 @@ func (s *Session) runWorker(w *worker) {
 	defer stop()
 	s.mu.Lock()
 	w.stop = stop
+	engage := protocol.Engage{Session: s.id, Program: s.o.Program, Now: s.o.Now, Reserve: s.o.Reserve, Memory: s.memory}
 	s.mu.Unlock()
 	stream, err := s.mesh.Dial(ctx, w.place.ID)
 	if err != nil {
 		s.workerExited(w, err)
 		return
 	}
-	w.out.Post(kindEngage, protocol.Encode(protocol.Engage{Session: s.id, Program: s.o.Program, Now: s.o.Now}))
+	w.out.Post(kindEngage, protocol.Encode(engage))
 	written := make(chan struct{})
 	go func() {
 		defer close(written)
@@ -88,7 +91,9 @@ func (s *Session) readFrames(w *worker, in *bufio.Reader) error {
 		switch kind {
 		case kindReady:
 			s.mu.Lock()
-			w.ready, w.started, w.paused = true, true, false
+			if w.started || !w.retired { // otherwise it is being relocated
+				w.ready, w.started, w.paused = true, true, false
+			}
 			s.dispatch()
 			s.mu.Unlock()
 		case kindReply:
@@ -107,7 +112,7 @@ func (s *Session) readFrames(w *worker, in *bufio.Reader) error {
 			if d.Refused {
 				return &RefusedError{d.Text}
 			}
-			return &EndedError{d.Text, d.Log, d.Status}
+			return &EndedError{Text: d.Text, Log: d.Log, Status: d.Status, Preempted: d.Preempted, Memory: d.Memory}
 		default:
 			err = errFrame
 		}
@@ -166,6 +171,9 @@ func (s *Session) returned(w *worker, body []byte) error {
 	w.out.Post(kindReturnAck)
 	w.recalling, w.paused = false, b.paused
 	w.ready = !b.paused
+	if b.paused && !w.started {
+		lifetime.Signal(s.wake) // it may have to be relocated
+	}
 	w.sent = b.begun
 	rest := w.assigned[len(w.assigned)-int(n):]
 	w.assigned = w.assigned[:len(w.assigned)-int(n)]
@@ -187,6 +195,10 @@ func (s *Session) workerExited(w *worker, why error) {
 		crashed = ended.Status != 0 || w.replies == 0 // a clean exit after replies is a planned restart
 	}
 	s.mu.Lock()
+	if ended != nil && ended.Preempted {
+		// A worker is preempted for memory only if the next one can reserve more, so this ends.
+		crashed, w.retired, s.memory = false, true, max(s.memory, ended.Memory)
+	}
 	tell := w.started && !s.over
 	s.mu.Unlock()
 	if tell {
@@ -296,7 +308,7 @@ func (s *Session) watch(changed <-chan struct{}, why error) {
 	defer tick.Stop()
 	for began := time.Now(); ; {
 		s.mu.Lock()
-		idle := len(s.calls) == 0 && (!s.o.Now || len(s.workers) > 0)
+		idle := len(s.calls) == 0 && (!s.o.Now || len(s.workers) > 0 && !s.workers[0].paused)
 		s.mu.Unlock()
 		var due <-chan time.Time
 		if !idle {

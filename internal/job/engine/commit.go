@@ -46,8 +46,10 @@ func (e *Engine) commit(ctx context.Context, doc []byte) (copies int, err error)
 	ranked := scheduler.Rank(string(id), e.Cluster.Storing())
 	silent := slices.Clone(ranked[:max(0, slices.Index(ranked, e.id))])
 	silent = append(silent, e.Cluster.Discover(ctx, silent...)...)
-	if err := e.Runnable(ctx, m); err != nil {
-		return 0, err
+	if !m.Policy.WaitForNode { // otherwise the submitter has checked, and may know other absent nodes
+		if err := e.Runnable(ctx, m); err != nil {
+			return 0, err
+		}
 	}
 
 	c := &commit{deps: e.deps, job: id, doc: doc, until: m.KeepUntil}
@@ -171,14 +173,18 @@ func errNotWritten(what string, job protocol.CID) error {
 }
 
 // Runnable fails with api.ErrNoCapableNode unless a live node, in any region, can run each stage.
+// If the job waits for nodes, one that is known but absent or paused suffices.
 func (e *Engine) Runnable(ctx context.Context, m *protocol.Manifest) error {
 	for deadline := time.Now().Add(capableWait); ; {
 		nodes := e.Cluster.Nodes()
 		e.Cluster.DiscoverLater(nodes)
+		if m.Policy.WaitForNode {
+			nodes = append(nodes, e.Cluster.Absent()...)
+		}
 		var blocked []int
 		for stage := range m.Stages {
 			needs := scheduler.NeedsOf(m, stage)
-			if !slices.ContainsFunc(nodes, func(n scheduler.Node) bool { return n.Can(needs) == "" }) {
+			if !slices.ContainsFunc(nodes, func(n scheduler.Node) bool { return n.Can(needs) == "" || m.Policy.WaitForNode && n.CanLater(needs) }) {
 				blocked = append(blocked, stage)
 			}
 		}
@@ -200,6 +206,9 @@ func (e *Engine) runnableRemotely(ctx context.Context, m *protocol.Manifest, loc
 		needs := scheduler.NeedsOf(m, stage)
 		if len(m.Stages[stage].Steps) == 0 || len(e.requestLoans(ctx, protocol.Lend{Needs: needs, Slots: 1})) == 0 {
 			why := scheduler.Reasons(local, func(n *scheduler.Node) string { return n.Can(needs) })
+			if largest := scheduler.LargestOffer(local, needs); largest != "" {
+				why += "; " + largest
+			}
 			return fmt.Errorf("%w: stage %q: %s", api.ErrNoCapableNode, m.Stages[stage].Name, why)
 		}
 	}

@@ -51,6 +51,8 @@ type outcome struct {
 	canceled bool
 	failure  *protocol.Failure
 
+	peak int64 // the memory that the run used, or needed
+
 	memoKey *protocol.EntryName // under which to memoize the result, or nil
 	holders []peer.ID           // of a reused result that is not on this node
 }
@@ -105,7 +107,9 @@ func (x *executor) run(ctx context.Context, w task.Work) outcome {
 		err = nil // a canceled run has not failed
 	case err != nil:
 		o.failure = x.failure(&o.receipt, err)
+		o.peak = o.failure.Memory
 	default:
+		o.peak = out.PeakMemory
 		o.setResult(out, x.storeLog(out.Log))
 	}
 	x.logs.End(live, err)
@@ -142,7 +146,7 @@ func (x *executor) failure(r *protocol.Receipt, err error) *protocol.Failure {
 		f = &task.Failed{Kind: protocol.FailHost, Text: err.Error()}
 	}
 	run := &protocol.Failure{
-		Task: r.Task, Inputs: r.Inputs, Kind: f.Kind, Code: f.Code, Lost: f.Lost,
+		Task: r.Task, Inputs: r.Inputs, Kind: f.Kind, Code: f.Code, Lost: f.Lost, Memory: f.Memory,
 		Text: protocol.Cut(f.Text, protocol.MaxText/2), Tail: tail(f.Log), Log: x.storeLog(f.Log),
 	}
 	if run.Kind == protocol.FailHost && errors.Is(err, storage.ErrFull) {

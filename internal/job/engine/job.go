@@ -135,10 +135,13 @@ func (l *loop) loadJob(now time.Time, id protocol.CID, m *protocol.Manifest, sto
 
 // candidates returns the nodes that may coordinate and run a job.
 func (l *loop) candidates(j *job) []scheduler.Node {
-	if l.Cluster.IsLocal(j.home) {
-		return l.nodes
+	switch {
+	case !l.Cluster.IsLocal(j.home):
+		return l.remote[j.home]
+	case j.plan.Manifest.Policy.WaitForNode:
+		return slices.Concat(l.nodes, l.absent)
 	}
-	return l.remote[j.home]
+	return l.nodes
 }
 
 // reassign updates a job's view of the nodes, and announces the job if its coordinators change.

@@ -133,7 +133,8 @@ func (d *deps) requestLoans(ctx context.Context, q protocol.Lend) []protocol.Len
 			continue
 		}
 		for _, w := range a.Lent {
-			if d.Cluster.RegionOf(w.Peer) == r.Name {
+			lent := scheduler.Node{ID: w.Peer, Has: w.Has} // an earlier release ignores some needs
+			if d.Cluster.RegionOf(w.Peer) == r.Name && lent.Can(q.Needs) == "" {
 				d.Cluster.SetCapabilities(w.Peer, w.Boot, w.Has)
 				q.Slots -= max(1, w.Slots-w.Load)
 				out = append(out, w)

@@ -53,6 +53,7 @@ type loop struct {
 	granted map[uint64]chan struct{} // by the call slots that are waiting
 
 	nodes   []scheduler.Node            // of this region, and borrowed workers
+	absent  []scheduler.Node            // members of this region that are offline
 	remote  map[string][]scheduler.Node // of other regions whose jobs have tasks here
 	loans   loans
 	acks    ackQueue
@@ -67,10 +68,9 @@ type loop struct {
 }
 
 func newLoop(d *deps) *loop {
-	has := d.Cluster.Capabilities()
 	l := &loop{
 		deps: d, events: make(chan func(time.Time), maxEvents), done: make(chan struct{}),
-		worker:  scheduler.NewWorker(has.Cores, has.Memory, newRand()),
+		worker:  scheduler.NewWorkerWith(d.Cluster.Capabilities(), newRand()),
 		courier: scheduler.NewCourier(rand.Uint64() >> 1), clock: scheduler.NewClock(),
 		jobs: map[protocol.CID]*job{}, open: map[protocol.CID]*job{},
 		running: map[jobTask]*startedTask{}, granted: map[uint64]chan struct{}{},
@@ -196,7 +196,9 @@ func (l *loop) now() time.Time {
 }
 
 // busy reports whether a timeout may expire soon.
-func (l *loop) busy() bool { return len(l.open) > 0 || len(l.acks.owed) > 0 || l.courier.Waiting() > 0 }
+func (l *loop) busy() bool {
+	return len(l.open) > 0 || len(l.acks.owed) > 0 || l.courier.Waiting() > 0 || l.worker.Waiting()
+}
 
 // tick does everything that is due.
 func (l *loop) tick(now time.Time) {
@@ -215,7 +217,7 @@ func (l *loop) tick(now time.Time) {
 		}
 	}
 	l.locateInputs(now, unlocated)
-	if active {
+	if active || l.worker.Waiting() {
 		l.perform(now, l.worker.Tick(now, l.id, l.nodes, l.Cluster.Capabilities()))
 	}
 	l.resend(now)
@@ -293,6 +295,7 @@ func (l *loop) locateInputs(now time.Time, jobs []*job) {
 func (l *loop) refresh(now time.Time) {
 	l.refreshed = now
 	l.nodes = append(l.Cluster.Nodes(), l.loans.current(now)...)
+	l.absent = l.Cluster.Absent()
 	l.refreshRemote()
 	if len(l.open) > 0 {
 		l.Cluster.DiscoverLater(l.nodes)
@@ -337,6 +340,7 @@ func (l *loop) announceLoad() {
 	bounded := func(n int64) int64 { return min(max(0, n), protocol.MaxBytes) } // peers reject other values
 	running, queued := l.load()
 	blocks, size := l.Store.Stats()
+	l.Cluster.SetUsage(l.worker.Usage())
 	l.Cluster.Announce(mesh.Load{
 		Running: running, Queued: queued, Has: l.Cluster.Capabilities(),
 		FreeMemory: bounded(l.worker.Free().Memory), FreeDisk: bounded(l.Store.FreeDisk()),

@@ -83,7 +83,9 @@ func (l *loop) handle(now time.Time, from peer.ID, m protocol.Message) {
 	case *protocol.Offer:
 		l.onOffer(now, from, m, 0, l.diskFull())
 	case *protocol.Bid:
-		if j := l.jobs[m.Job]; j == nil {
+		if m.Wake && l.open[m.Job] == nil { // return the worker's ticket
+			l.send(from, &protocol.Award{Job: m.Job, Reservation: m.Reservation})
+		} else if j := l.jobs[m.Job]; j == nil {
 			l.Cluster.Refuse(api.RefusedJob)
 		} else if !j.ended {
 			l.perform(now, j.steward.Bid(now, from, m))
@@ -124,13 +126,14 @@ func (l *loop) onOffer(now time.Time, from peer.ID, o *protocol.Offer, missing i
 	if j := l.jobs[o.Job]; j != nil && j.ended { // the sender was suspended, and would run the rest again
 		l.send(from, &protocol.Done{Job: o.Job, Facts: j.plan.Ledger.Stated(j.plan.Ended().Kind)})
 	}
-	self := scheduler.Node{Has: l.Cluster.Capabilities()}
+	self := scheduler.Node{ID: l.id, Has: l.Cluster.Capabilities()}
 	l.perform(now, l.worker.Offered(now, from, o, missing, cmp.Or(self.Can(o.Needs), full)))
 }
 
 // acceptTasks sanitizes the tasks that a peer gives to this node, and reports whether the worker
 // may take them. It drops tasks that the job does not have or that only another node may run. Of
-// the peer's turn it keeps only the estimate; the rest comes from the manifest.
+// the peer's turn it keeps only the estimate and a larger memory reservation; the rest comes from the
+// manifest.
 func (l *loop) acceptTasks(id protocol.CID, tasks *[]protocol.Awarded, turn *protocol.Turn) (needs func(protocol.Key) protocol.Needs, ok bool) {
 	j := l.open[id]
 	if len(*tasks) > 0 && (j == nil || j.plan.Ledger.Fact(protocol.Stopped) != nil) {
@@ -139,9 +142,10 @@ func (l *loop) acceptTasks(id protocol.CID, tasks *[]protocol.Awarded, turn *pro
 	*tasks = slices.DeleteFunc(*tasks, func(t protocol.Awarded) bool {
 		return !verifier{l.deps}.hasTask(j.plan.Manifest, t.Task) || !scheduler.MayBegin(id, j.plan.Manifest, t.Task, l.id, l.Cluster.Boot())
 	})
-	estimate := turn.Estimate
+	estimate, memory := turn.Estimate, turn.Memory
 	if *turn = (protocol.Turn{}); len(*tasks) > 0 {
 		*turn = scheduler.TurnOf(j.plan.Manifest, (*tasks)[0].Task.Stage, estimate)
+		turn.Memory = max(turn.Memory, memory)
 	}
 	return func(k protocol.Key) protocol.Needs { return scheduler.NeedsOf(j.plan.Manifest, k.Stage) }, true
 }

@@ -74,10 +74,10 @@ func (l *loop) startSpan(now time.Time, e scheduler.Start) {
 		s.todo[i] = startedTask{t, s, ctx, cancel}
 		l.running[jobTask{e.Job, t.Task}] = &s.todo[i]
 	}
-	first := &s.todo[0]
+	first, grant := &s.todo[0], l.grantOf(j, e)
 	l.background(func(context.Context) func(time.Time) {
 		for t := first; t != nil; {
-			t = s.advance(l.executor.run(t.ctx, task.Work{Job: s.job, Manifest: s.manifest, Task: t.Task, Inputs: t.Inputs}))
+			t = s.advance(l.executor.run(t.ctx, task.Work{Job: s.job, Manifest: s.manifest, Task: t.Task, Inputs: t.Inputs, Grant: grant}))
 		}
 		return func(now time.Time) { l.collectSpan(now, s) }
 	})
@@ -95,7 +95,9 @@ func (l *loop) collectSpan(now time.Time, s *span) {
 	done, todo := s.cut()
 	for i := range done {
 		o := &done[i]
-		o.canceled = forget(o.receipt.Task)
+		if o.canceled = forget(o.receipt.Task); o.peak > 0 && !o.canceled {
+			l.worker.Measured(s.job, o.receipt.Task, o.peak)
+		}
 		l.perform(now, l.worker.Ended(now, s.job, o.receipt.Task, o.receipt.Took))
 	}
 	if len(todo) > 1 {

@@ -57,10 +57,18 @@ func checkSpec(s *api.JobSpec) error {
 			return fmt.Errorf("%w: the variable %s belongs to the mesh; choose a name that does not begin with %s", api.ErrInput, name, reservedEnv)
 		}
 	}
-	for _, l := range s.Require.Labels {
+	return CheckRequire(s.Require)
+}
+
+// CheckRequire fails with api.ErrInput if a requirement is malformed or exceeds a limit.
+func CheckRequire(r protocol.Require) error {
+	for _, l := range r.Labels {
 		if err := CheckLabel(l); err != nil {
 			return err
 		}
+	}
+	if err := r.Check(); err != nil {
+		return fmt.Errorf("%w: %w", api.ErrInput, err)
 	}
 	return nil
 }
@@ -121,6 +129,7 @@ func newManifest(now time.Time, spec *api.JobSpec, stages []protocol.Stage) *pro
 		Limits: protocol.Limits{
 			Memory: orDefault(spec.Memory, max(defaultMemory, spec.Require.Memory)), Log: orDefault(spec.LogLimit, defaultLog),
 			Output: orDefault(spec.Output, defaultOutput), Timeout: orDefault(spec.Timeout, defaultTimeout), Idle: max(0, spec.IdleTimeout),
+			Elastic: spec.Memory <= 0,
 		},
 		Policy: spec.Policy, Require: spec.Require, Env: spec.Env,
 		Created: now, RunUntil: runUntil, KeepUntil: runUntil.Add(orDefault(spec.Keep, protocol.KeepFor)),

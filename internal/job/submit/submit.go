@@ -58,6 +58,12 @@ func (s *Service) Submit(ctx context.Context, spec api.JobSpec, progress api.Pro
 		return "", err
 	}
 	id := protocol.JobID(doc)
+	if m.Policy.WaitForNode { // the coordinators do not check such a job
+		s.Cluster.Discover(ctx)
+		if err := s.Runnable(ctx, m); err != nil {
+			return "", s.Cluster.ExplainBuilds(err, funcsOf(m))
+		}
+	}
 	if err := s.Store.Put(ctx, id, doc); err != nil {
 		return "", fmt.Errorf("storing the manifest: %w", err)
 	}
@@ -122,16 +128,19 @@ func (s *Service) chooseWorkers(ctx context.Context, m *protocol.Manifest) error
 		return ""
 	}
 	s.Cluster.Probe(ctx, s.Cluster.Alive(), cluster.DiscoverWait)
-	nodes := s.Cluster.Nodes()
+	nodes, needs := s.Cluster.Nodes(), m.Require.Needs()
 	for _, n := range nodes {
 		if whyNot(&n) == "" && len(m.Chosen) < protocol.MaxChosen {
-			m.Chosen = append(m.Chosen, protocol.Chosen{ID: n.ID, Boot: n.Boot, Slots: min(max(1, n.Slots), protocol.MaxCores)})
+			m.Chosen = append(m.Chosen, protocol.Chosen{ID: n.ID, Boot: n.Boot, Slots: min(max(1, n.Fits(needs, protocol.Usage{})), protocol.MaxCores)})
 		}
 	}
 	if len(m.Chosen) > 0 {
 		return nil
 	}
 	err := fmt.Errorf("%w: none can run all of its programs: %s", api.ErrNoCapableNode, scheduler.Reasons(nodes, whyNot))
+	if largest := scheduler.LargestOffer(nodes, needs); largest != "" {
+		err = fmt.Errorf("%w; %s", err, largest)
+	}
 	return s.Cluster.ExplainBuilds(err, funcsOf(m))
 }
 

@@ -33,6 +33,7 @@ func (c *Cluster) OnCapabilities(f func(context.Context)) { c.onCapabilities = f
 
 // Observe records the capabilities in a member's response.
 func (c *Cluster) Observe(ctx context.Context, id peer.ID, a *protocol.HeldAnswer) {
+	c.observeUsage(id, a)
 	if a.Can != nil && c.SetCapabilities(id, a.Boot, *a.Can) {
 		c.onCapabilities(ctx)
 	}
@@ -93,8 +94,10 @@ func (c *Cluster) ProbeEach(ctx context.Context, ids []peer.ID, wait time.Durati
 }
 
 // DiscoverLater probes, in the background, the nodes whose capabilities are unknown.
-func (c *Cluster) DiscoverLater(nodes []scheduler.Node) {
-	for _, id := range undiscovered(nodes) {
+func (c *Cluster) DiscoverLater(nodes []scheduler.Node) { c.probeLater(undiscovered(nodes)) }
+
+func (c *Cluster) probeLater(ids []peer.ID) {
+	for _, id := range ids {
 		if _, running := c.probing.LoadOrStore(id, true); running {
 			continue
 		}
@@ -139,6 +142,7 @@ func (c *Cluster) Nodes() []scheduler.Node {
 // Node returns a member as the scheduler sees it.
 func (c *Cluster) Node(m mesh.Member) scheduler.Node {
 	has, partial := c.capabilitiesOf(m)
+	has.Name = m.Name // load reports leave it out
 	if partial {
 		has.Cores = 0 // marks the node as undiscovered
 	}

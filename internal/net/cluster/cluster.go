@@ -84,6 +84,8 @@ type Cluster struct {
 	cfg            Config
 	capabilities   sync.Map // peer.ID -> capabilities
 	probing        sync.Map // peer.ID -> true while a probe is in flight
+	usage          sync.Map // peer.ID -> usage
+	known          known
 	onCapabilities func(context.Context)
 }
 

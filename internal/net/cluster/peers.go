@@ -20,6 +20,7 @@ const remotePeersWait = 1500 * time.Millisecond
 // Peers returns the members of this region: this node first, then the others by name and ID, then
 // those that are away, most recently seen first.
 func (c *Cluster) Peers() []api.Peer {
+	c.RefreshUsageLater()
 	var out []api.Peer
 	for _, m := range slices.Concat(c.Members(), c.Away()) {
 		out = append(out, c.peer(m))
@@ -65,6 +66,7 @@ func (c *Cluster) AllPeers(ctx context.Context) (peers []api.Peer, silent []stri
 	defer cancel()
 	var mu sync.Mutex
 	var wg sync.WaitGroup
+	wg.Go(func() { c.RefreshUsage(ctx) })
 	for _, r := range c.Regions() {
 		if r.Own {
 			continue
@@ -112,9 +114,15 @@ func (c *Cluster) peer(m mesh.Member) api.Peer {
 		Load:   float64(m.Load.Running+m.Load.Queued) / float64(max(1, m.Slots)),
 		Memory: has.Memory, FreeMemory: m.Load.FreeMemory, FreeDisk: m.Load.FreeDisk,
 		Blocks: m.Load.Blocks, Bytes: m.Load.Bytes, Latency: m.RTT.Seconds(),
-		Kinds: has.Kinds, Funcs: has.Funcs, Labels: has.Labels, Region: m.Region, Conns: len(c.Host().Network().ConnsToPeer(m.ID)),
+		Kinds: has.Kinds, Funcs: has.Funcs, Region: m.Region, Conns: len(c.Host().Network().ConnsToPeer(m.ID)),
 		Since: m.Since, Turned: m.Turned, Suspected: m.Suspected, Died: m.Died,
 		Draining: m.Draining && m.State != mesh.StateLeft && m.State != mesh.StateDead,
+	}
+	if p.Live() {
+		describeResources(&p, has, c.UsageOf(m))
+	} else {
+		last, _ := c.lastCapabilities(m)
+		describeResources(&p, last, protocol.Usage{})
 	}
 	if !m.LastSeen.IsZero() {
 		p.LastSeen = &m.LastSeen

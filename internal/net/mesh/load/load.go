@@ -20,8 +20,8 @@ type Load struct {
 	// Has lists the node's capabilities: program kinds, functions, slots (Cores), total memory and
 	// labels. It is empty until a report that includes them has arrived.
 	Has protocol.Needs `cbor:"-"`
-	// Partial means that Has omits functions and labels that did not fit. Ask the node for the full
-	// list.
+	// Partial means that Has omits GPUs, named resources, or functions and labels that did not fit.
+	// Ask the node for the full list.
 	Partial bool `cbor:"-"`
 }
 

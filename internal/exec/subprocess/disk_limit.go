@@ -1,0 +1,92 @@
+package subprocess
+
+import (
+	"io/fs"
+	"path/filepath"
+	"syscall"
+	"time"
+)
+
+const (
+	// diskInterval is the minimum time between two measurements of a task's directory. The pause is
+	// also at least diskPauseFactor times as long as a measurement, which visits every file.
+	diskInterval    = 500 * time.Millisecond
+	diskPauseFactor = 20
+	// minDefaultDisk is the size that a directory may always have by default. A disk that is nearly
+	// full is not the fault of a smaller one.
+	minDefaultDisk = 1 << 30
+)
+
+// watchDisk measures a task's directory until done is closed. If it exceeds limit bytes, the channel
+// receives the reason to kill the command. A limit of 0 allows half of the space that the directory
+// could take.
+func watchDisk(dir string, limit int64, done <-chan struct{}) <-chan string {
+	exceeded := make(chan string, 1)
+	go func() {
+		timer := time.NewTimer(diskInterval)
+		defer timer.Stop()
+		for {
+			select {
+			case <-done:
+				return
+			case <-timer.C:
+			}
+			began := time.Now()
+			if why := diskExcess(dirSize(dir, done), limit, freeSpace(dir)); why != "" {
+				exceeded <- why
+				return
+			}
+			timer.Reset(max(diskInterval, diskPauseFactor*time.Since(began)))
+		}
+	}()
+	return exceeded
+}
+
+// diskExcess returns the reason that a directory of the given size is too large, or "". The free
+// space is negative if it is unknown.
+func diskExcess(size, limit, free int64) string {
+	switch {
+	case limit > 0 && size > limit:
+		return "the files in the task's directory exceed this node's limit of " + formatBytes(limit) + "; start the node with more --task-disk"
+	case limit == 0 && free >= 0 && size > max(free, minDefaultDisk):
+		return "the files in the task's directory take " + formatBytes(size) + ", over half of this node's free disk space; to allow that, start the node with --task-disk SIZE"
+	}
+	return ""
+}
+
+// dirSize returns the disk space of the files in a directory, counting hard links once. It stops
+// early if done is closed.
+func dirSize(dir string, done <-chan struct{}) (size int64) {
+	linked := map[uint64]bool{}
+	_ = filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
+		select {
+		case <-done:
+			return fs.SkipAll
+		default:
+		}
+		if err != nil {
+			return nil // the command is removing files
+		}
+		info, err := d.Info()
+		if err != nil {
+			return nil
+		}
+		if st, ok := info.Sys().(*syscall.Stat_t); ok && !linked[st.Ino] {
+			size += st.Blocks * 512
+			if st.Nlink > 1 && !d.IsDir() {
+				linked[st.Ino] = true
+			}
+		}
+		return nil
+	})
+	return size
+}
+
+// freeSpace returns the bytes that are available on a directory's file system, or -1.
+func freeSpace(dir string) int64 {
+	var st syscall.Statfs_t
+	if syscall.Statfs(dir, &st) != nil || st.Blocks == 0 {
+		return -1
+	}
+	return int64(st.Bavail) * blockSize(&st)
+}

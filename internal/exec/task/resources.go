@@ -1,0 +1,44 @@
+package task
+
+import (
+	"context"
+
+	"github.com/meshnode/meshnode/internal/exec/gpu"
+	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// Grant is what the node has reserved for a task or a pool worker.
+type Grant struct {
+	GPUs   []protocol.GPU
+	Memory int64 // bytes
+	// MemoryCeiling is the most that a retry could reserve, or 0 if there must be none.
+	MemoryCeiling int64
+}
+
+// Confine restricts a run to a grant and to the node's limits on memory and disk space.
+func (r *Runner) Confine(run subprocess.Run, g Grant) subprocess.Run {
+	run.Share = subprocess.Share{Budget: r.cfg.Memory, Reserved: g.Memory, Ceiling: g.MemoryCeiling}
+	run.Disk = r.cfg.Disk
+	if run.Program.Kind == protocol.Exec { // a module must see the same environment on every node
+		run.GPUs = gpu.IDs(g.GPUs)
+		run.Env = append(run.Env[:len(run.Env):len(run.Env)], gpu.Env(g.GPUs)...)
+	}
+	return run
+}
+
+// gpusKey is the context key of the GPUs of a function.
+type gpusKey struct{}
+
+// WithGPUs returns a context in which Getenv reports the variables that select the given devices.
+func WithGPUs(ctx context.Context, gpus []protocol.GPU) context.Context {
+	if len(gpus) == 0 {
+		return ctx
+	}
+	return context.WithValue(ctx, gpusKey{}, gpus)
+}
+
+func gpuEnv(ctx context.Context) []string {
+	gpus, _ := ctx.Value(gpusKey{}).([]protocol.GPU)
+	return gpu.Env(gpus)
+}

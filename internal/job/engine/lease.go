@@ -1,0 +1,78 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/meshnode/meshnode/internal/exec/task"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
+)
+
+var errNoLease = errors.New("too many callers are waiting for the resources of this node")
+
+// Lease is a claim on memory, GPUs and named resources by a program that answers calls. It lasts
+// while the program's slot comes and goes. It implements calls.Lease.
+type Lease struct {
+	slot  *Slot
+	needs protocol.Needs
+}
+
+// NewLease returns a lease that has not been requested yet. It also sets the size of the slot.
+func (s *Slot) NewLease(needs protocol.Needs) *Lease { return &Lease{s, needs} }
+
+// Ask implements calls.Lease.
+func (e *Lease) Ask() (<-chan struct{}, error) {
+	s := e.slot
+	l, granted, accepted := s.loop, make(chan struct{}), false
+	ran := l.do(l.Group.Context(), func(now time.Time) {
+		var effects []scheduler.Effect
+		if effects, accepted = l.worker.AskLease(now, s.id, s.caller, e.needs); accepted {
+			l.granted[s.id] = granted
+		}
+		l.perform(now, effects)
+	})
+	switch {
+	case !ran:
+		return nil, context.Canceled
+	case !accepted:
+		return nil, errNoLease
+	}
+	return granted, nil
+}
+
+// Wanted implements calls.Lease. A process is never asked to exit.
+func (e *Lease) Wanted(idle bool) (wanted bool) {
+	s := e.slot
+	s.loop.do(s.loop.Group.Context(), func(now time.Time) { wanted = !s.immediate && s.loop.worker.LeaseWanted(now, s.id, idle) })
+	return wanted
+}
+
+// Give implements calls.Lease.
+func (e *Lease) Give() {
+	l, id := e.slot.loop, e.slot.id
+	l.post(l.Group.Context(), func(now time.Time) {
+		delete(l.granted, id)
+		l.perform(now, l.worker.EndLease(now, id))
+	})
+}
+
+// Grant returns what the slot's lease holds, if it has one.
+func (s *Slot) Grant() (g task.Grant) {
+	s.loop.do(s.loop.Group.Context(), func(time.Time) { g.GPUs, g.Memory = s.loop.worker.Leased(s.id) })
+	if !s.immediate { // a process cannot be retried
+		g.MemoryCeiling = s.loop.Cluster.Capabilities().Memory
+	}
+	return g
+}
+
+// grantOf returns what the worker has reserved for a span of tasks.
+func (l *loop) grantOf(j *job, e scheduler.Start) task.Grant {
+	m := j.plan.Manifest
+	g := task.Grant{GPUs: e.GPUs, Memory: e.Memory}
+	if !m.Policy.Once { // this node may be borrowed, and then is not among the candidates
+		g.MemoryCeiling = max(l.Cluster.Capabilities().Memory, scheduler.MemoryCeiling(m, e.Task.Stage, l.candidates(j)))
+	}
+	return g
+}
