@@ -94,7 +94,8 @@ func newSelection(peers []node.Peer, names, labels []string) (*selection, error)
 		s.nodes = append(s.nodes, found...)
 	}
 	s.nodes = slices.DeleteFunc(s.nodes, func(p node.Peer) bool {
-		return len(p.Kinds) > 0 && slices.ContainsFunc(labels, func(label string) bool { return !slices.Contains(p.Labels, label) })
+		has := slices.Concat(p.Labels, p.Platform)
+		return len(p.Kinds) > 0 && slices.ContainsFunc(labels, func(label string) bool { return !slices.Contains(has, label) })
 	})
 	if len(s.nodes) == 0 {
 		return nil, clierr.WithHint(fmt.Errorf("no selected node has the labels %q", labels), "see the nodes with: meshnode peer ls")

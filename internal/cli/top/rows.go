@@ -107,5 +107,14 @@ func (m *model) nodeRows() []row {
 
 // gpus formats how many of a node's GPUs are wholly or partly reserved.
 func gpus(p node.Peer) string {
-	return "-"
+	if len(p.GPUs) == 0 {
+		return "-"
+	}
+	busy := 0
+	for _, g := range p.GPUs {
+		if g.Busy() {
+			busy++
+		}
+	}
+	return fmt.Sprintf("%d/%d", busy, len(p.GPUs))
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -18,7 +19,7 @@ func TestPoolsFailuresAndUsage(t *testing.T) {
 	}
 	s := &Snapshot{
 		At: now, Jobs: []node.JobStatus{job("recent", &recently), job("old", &longAgo)},
-		Nodes: []node.Peer{{ID: "1", Name: "box", State: node.Alive}},
+		Nodes: []node.Peer{{ID: "1", Name: "box", State: node.Alive, GPUs: []api.GPU{{MilliUsed: 500}, {}, {}}}},
 		Activity: node.Activity{
 			Pools: []node.Pool{{Name: "train.py", Node: "1", Started: recently, Workers: 2, Done: 30, Pending: 70, Total: 100}},
 			Usage: []node.Usage{{Node: "1", CPU: 0.42, Memory: 8 << 30, MemoryUsed: 2 << 30}},
@@ -36,7 +37,7 @@ func TestPoolsFailuresAndUsage(t *testing.T) {
 	const failure = `  failed: a\u001b[2J.png (exit status 3 on box): oops`
 	text := strings.Join((&model{shown: s, width: plainWidth, color: true}).tables(-1), "\n")
 	rest := text
-	for _, want := range []string{"train.py from box", "running (70 pending)", "30/100", "###.......", "recent", "\x1b[31m" + failure, "NODE", "42%", "2.0 GiB/8.0 GiB"} {
+	for _, want := range []string{"train.py from box", "running (70 pending)", "30/100", "###.......", "recent", "\x1b[31m" + failure, "NODE", "42%", "2.0 GiB/8.0 GiB", "1/3"} {
 		var found bool
 		if _, rest, found = strings.Cut(rest, want); !found {
 			t.Fatalf("%q is missing or out of order in\n%s", want, text)

@@ -31,9 +31,9 @@ func (t *running) withJobSlot(ctx context.Context, p *protocol.Program, env []st
 	return append(slices.Clip(env), entry), release, err
 }
 
-// CommandBatch returns the program that runs shell commands outside a job as a task would run them.
-func CommandBatch(label string, files []subprocess.File) subprocess.Program {
-	p := subprocess.Program{Kind: protocol.Exec, Command: label, Errands: true, Files: files}
+// CommandBatch returns p as a program that runs shell commands outside a job, as a task would.
+func CommandBatch(p subprocess.Program) subprocess.Program {
+	p.Errands = true
 	asStreaming(&p)
 	return p
 }

@@ -62,14 +62,14 @@ func Send(r io.Reader, o Options, call func([]byte) error) error {
 	}
 }
 
-// Config holds the dependencies of a Worker. Every field but Files and Env is required.
+// Config holds the dependencies of a Worker. Every field is required.
 type Config struct {
-	Runner   calls.Runner
+	Runner calls.Runner
+	// Base is the run that an ordinary worker of the session would get. Commands inherit its files,
+	// environment and restrictions.
+	Base     subprocess.Run
+	Release  func() // called when the files are no longer needed
 	JobSlots *jobslot.Table
-	Files    []subprocess.File // copied into the directory of every command
-	Release  func()            // called when Files are no longer needed
-	Env      []string          // added to that of the commands
-	Memory   int64             // bytes that a command may use at most
 	Observer calls.Observer
 }
 
@@ -130,17 +130,15 @@ func (w *Worker) run(o Options, in *io.PipeReader) error {
 		return err
 	}
 	defer release()
-	memory := w.cfg.Memory
+	run := w.cfg.Base
+	run.Program = task.CommandBatch(run.Program)
+	run.Env = slices.Concat(run.Env, o.Env, []string{slot})
+	run.In, run.Out, run.Ended = in, messageWriter{w.cfg.Observer}, func() { _ = in.Close() }
+	run.Limits.Output, run.Limits.Timeout = math.MaxInt64/2, protocol.MaxLife // the command has its own
 	if o.Memory > 0 {
-		memory = min(memory, o.Memory)
+		run.Limits.Memory, run.Limits.Elastic = min(run.Limits.Memory, o.Memory), false
 	}
-	_, err = w.cfg.Runner.Run(w.ctx, subprocess.Run{
-		Program: task.CommandBatch("each", w.cfg.Files),
-		// The command has its own limits on time and output.
-		Limits: protocol.Limits{Memory: memory, Output: math.MaxInt64 / 2, Timeout: protocol.MaxLife},
-		Env:    task.WithHome(slices.Concat(o.Env, w.cfg.Env, []string{slot})),
-		In:     in, Out: messageWriter{w.cfg.Observer}, Ended: func() { _ = in.Close() },
-	})
+	_, err = w.cfg.Runner.Run(w.ctx, run)
 	return err
 }
 
