@@ -18,16 +18,18 @@ export function meshView(mesh, names, speed, speeds, run, act) {
   const peers = mesh.peers || [];
   const shown = peers.filter((p) => p.state !== 'away' && p.state !== 'left');
   const away = peers.length - shown.length;
+  const urgent = (mesh.findings || []).some((f) => f.level === 'bad');
   return [
     h('h1', { key: 'title', class: 'unseen' }, 'Overview'),
     h('section', { key: 'jobs', 'aria-labelledby': 'jobs' }, h('h2', { id: 'jobs' }, 'Jobs'), jobs(mesh, run, act, names), mesh.able && form(run, act)),
-    troubles(mesh, names),
-    h('section', { 'aria-labelledby': 'nodes' },
+    urgent && troubles(mesh, names),
+    h('section', { key: 'nodes', 'aria-labelledby': 'nodes' },
       h('h2', { id: 'nodes' }, 'Nodes'),
       numbers(shown, speed, speeds),
       h('ul', { class: 'nodes' }, shown.slice().sort(byName).map((p) => nodeCard(p, mesh.at, act, mesh.usage))),
-      picture(shown.slice().sort(byName), mesh.moves, names),
       away > 0 && h('p', { class: 'quiet' }, count(away, 'node is', 'nodes are') + ' offline')),
+    !urgent && troubles(mesh, names),
+    picture(shown.slice().sort(byName), mesh.moves, names),
   ];
 }
 
@@ -93,7 +95,7 @@ function nodeCard(p, now, act, usage) {
     alive && slots(p),
     h('div', { class: 'facts' },
       alive ? h('span', null, load) : h('span', null, 'its tasks were reassigned'),
-      alive && h('span', null, bytes(p.bytes), p.latency > 0 && ' · ' + span(p.latency * 1000) + ' latency')),
+      alive && h('span', null, bytes(p.bytes) + ' stored', p.latency > 0 && ' · ' + span(p.latency * 1000) + ' latency')),
     alive && meters(p, usage));
 }
 
@@ -164,7 +166,7 @@ function jobRow(j, mesh) {
     h('td', null, pill(j)),
     h('td', null, progress(j)),
     h('td', null, took),
-    h('td', null, mesh.left[j.job] || (ended(j) ? '' : '–')),
+    h('td', { title: mesh.left[j.job] }, mesh.left[j.job]?.split(':')[0] || (ended(j) ? '' : '–')),
     h('td', null, j.started ? clock(j.started) : 'not yet'));
 }
 
@@ -182,7 +184,8 @@ export function pill(j) {
 export function progress(j) {
   return h('div', { class: 'progress' },
     h('div', { class: 'bar ' + j.state, role: 'progressbar', 'aria-label': 'tasks done', 'aria-valuemin': '0', 'aria-valuemax': String(j.total), 'aria-valuenow': String(j.done) },
-      h('i', { class: 'done', style: { width: percent(j.done, j.total) + '%' } }),
+      h('i', { class: 'done', style: { width: percent(j.done - j.commands_failed, j.total) + '%' } }),
+      j.commands_failed > 0 && h('i', { class: 'broken', style: { width: percent(j.commands_failed, j.total) + '%' } }),
       h('i', { class: 'running', style: { width: percent(j.running, j.total) + '%' } })),
     h('span', null, j.commands ? number(j.commands_done) + ' of ' + number(j.parts) : number(j.done) + ' of ' + number(j.total)));
 }
