@@ -1,7 +1,10 @@
 // @ts-check
 // Failed commands, named by their arguments.
 
-/** @import { Described, Failure, Job, Names } from './types.js' */
+/** @typedef {import('./types.js').Described} Described */
+/** @typedef {import('./types.js').Failure} Failure */
+/** @typedef {import('./types.js').Job} Job */
+/** @typedef {import('./types.js').Names} Names */
 
 import { h, name } from './dom.js';
 import { count } from './format.js';

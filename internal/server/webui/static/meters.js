@@ -1,7 +1,10 @@
 // @ts-check
 // The meters on a node's card: its processors, memory, GPUs and named resources.
 
-/** @import { Described, GPU, Peer, Usage } from './types.js' */
+/** @typedef {import('./types.js').Described} Described */
+/** @typedef {import('./types.js').GPU} GPU */
+/** @typedef {import('./types.js').Peer} Peer */
+/** @typedef {import('./types.js').Usage} Usage */
 
 import { h, name } from './dom.js';
 import { bytes, count, percent } from './format.js';

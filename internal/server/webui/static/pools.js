@@ -1,7 +1,9 @@
 // @ts-check
 // Running pools, as rows of the table of jobs.
 
-/** @import { Described, Names, Pool } from './types.js' */
+/** @typedef {import('./types.js').Described} Described */
+/** @typedef {import('./types.js').Names} Names */
+/** @typedef {import('./types.js').Pool} Pool */
 
 import { h, name } from './dom.js';
 import { clock, count, number, percent, span } from './format.js';
