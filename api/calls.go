@@ -26,6 +26,8 @@ type CallSpec struct {
 	Require []string `json:"require"` // labels that a node must have
 	Node    string   `json:"node"`    // the name or ID of the node to use; "" for any
 	Here    bool     `json:"here"`    // use this node
+	// Secrets names secrets of this node, which the command receives as environment variables.
+	Secrets []string `json:"secrets,omitempty"`
 	// Inside is the value of MESHNODE_INSIDE if the caller is itself a worker on this node. Its slot
 	// is then available to others while it waits for replies.
 	Inside string `json:"inside"`

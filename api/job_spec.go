@@ -54,6 +54,9 @@ type JobSpec struct {
 	// Env lists environment variables for the job's programs, as NAME=VALUE. Names that begin with
 	// MESHNODE_ are reserved for the variables that the mesh sets.
 	Env []string `json:"env,omitempty"`
+	// Secrets names secrets of this node, which the job's programs receive as environment variables.
+	// They are encrypted to the live nodes that can run the job, and only those run its programs.
+	Secrets []string `json:"secrets,omitempty"`
 	// Expire limits the run time of the job. The default is 24 hours.
 	Expire time.Duration `json:"expire,omitempty"`
 	// Keep is how long the result is retained after that. The default is 7 days.

@@ -21,6 +21,7 @@ import (
 	"github.com/meshnode/meshnode/internal/data/meshfs"
 	"github.com/meshnode/meshnode/internal/data/repair"
 	"github.com/meshnode/meshnode/internal/data/replica"
+	"github.com/meshnode/meshnode/internal/exec/secret"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/job/callhost"
@@ -80,6 +81,7 @@ type services struct {
 	collector *repair.Collector
 	checker   *repair.Checker
 
+	secrets  *secret.Store
 	children *subprocess.Pool
 	runner   *task.Runner
 	ledgers  *ledger.Store
@@ -216,12 +218,13 @@ func (n *Node) openJobs() (err error) {
 	if n.children = c.Guests; n.children == nil {
 		n.children = subprocess.NewPool(subprocess.Config{Size: c.Slots, Dir: c.path(workersFolder), Logger: log})
 	}
+	n.secrets = secret.NewStore(c.path(secretsFile), n.cluster.Key())
 	funcs := map[string]task.Func{}
 	for name, id := range c.funcIDs() {
 		funcs[id] = task.Func(c.Funcs[name])
 	}
 	n.runner = task.NewRunner(task.Config{
-		Store: n.store, Guests: n.children, Funcs: funcs, Dir: c.path(tasksFolder),
+		Store: n.store, Guests: n.children, Funcs: funcs, Dir: c.path(tasksFolder), Key: n.cluster.Key(),
 		Inputs: engine.Inputs{Replicas: n.replicas, Logger: log}, SortMemory: c.sortMemory(),
 	})
 
@@ -233,7 +236,7 @@ func (n *Node) openJobs() (err error) {
 	n.collector = repair.NewCollector(repair.CollectorConfig{Config: shared, Retention: policy, Pins: n.content, Entries: n.entries, Named: n.files.Retained})
 	n.engine, err = engine.New(engine.Config{
 		Cluster: n.cluster, Store: n.store, Ledgers: n.ledgers, Replicas: n.replicas, Runner: n.runner, Memos: n.entries,
-		Repair: n.repair, Group: n.group, Logger: log, DiskFull: n.collector.DiskFull, Lies: c.faults().Lies,
+		Repair: n.repair, Group: n.group, Logger: log, DiskFull: n.collector.DiskFull, Lies: c.faults().lieShare(),
 	})
 	if err != nil {
 		return err
@@ -249,6 +252,7 @@ func (n *Node) openJobs() (err error) {
 	n.jobs = client.New(client.Config{Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Local: n.engine, Group: n.group, Logger: log})
 	n.submit = &submit.Service{
 		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Importer: n.content, Runnable: n.engine.Runnable, Scratch: c.path(scratchFolder), Logger: log,
+		Secrets: n.secrets,
 		Glob: func(ctx context.Context, pattern string) ([]FileInfo, error) {
 			files, _, err := meshfs.Glob(ctx, n.files, pattern)
 			return files, err
@@ -256,7 +260,7 @@ func (n *Node) openJobs() (err error) {
 	}
 	n.calls = callhost.New(callhost.Config{
 		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Importer: n.content, Runner: n.runner, NewSlot: n.engine.NewSlot,
-		Group: n.group, Logger: log, Dir: c.Dir, WorkDir: c.path(workersFolder),
+		Group: n.group, Logger: log, Dir: c.Dir, WorkDir: c.path(workersFolder), Secrets: n.secrets,
 	})
 	n.maps = &mapfunc.Mesh{
 		Resolve: n.cluster.ResolveFunc, Open: n.calls.Open, Submit: n.submit.Submit, Jobs: n.jobs,

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -37,6 +38,16 @@ type Faults struct {
 	Build string
 	// Lies makes the node return wrong results from its tasks.
 	Lies bool
+	// LieShare limits Lies to a random share of the runs. Zero means all of them.
+	LieShare float64
+}
+
+// lieShare returns the share of runs that return wrong results.
+func (f Faults) lieShare() float64 {
+	if !f.Lies {
+		return 0
+	}
+	return cmp.Or(f.LieShare, 1)
 }
 
 func (f Faults) watch() func(peer.ID, string) {

@@ -20,6 +20,8 @@ const (
 	// Stopped means that the submitter or an admin asked that no more tasks start. Running tasks
 	// finish.
 	Stopped FactKind = "stopped"
+	// Sampled means that the author drew the tasks of a spot check after it had learned the root.
+	Sampled FactKind = "sampled"
 	// Final means that the author verified enough complete copies of the result.
 	Final FactKind = "final"
 	// Failed means that the job cannot succeed.
@@ -29,7 +31,7 @@ const (
 )
 
 // JobFacts returns the kinds of facts that concern a whole job.
-func JobFacts() []FactKind { return []FactKind{Committed, Stopped, Final, Failed, Cancelled} }
+func JobFacts() []FactKind { return []FactKind{Committed, Stopped, Sampled, Final, Failed, Cancelled} }
 
 // FailKind is the reason that a run of a task failed.
 type FailKind string
@@ -85,11 +87,13 @@ type Fact struct {
 	Kind FactKind  `cbor:"2,keyasint"`
 	By   peer.ID   `cbor:"3,keyasint"`
 	At   time.Time `cbor:"4,keyasint"`
-	Root CID       `cbor:"5,keyasint"` // Final
+	Root CID       `cbor:"5,keyasint"` // Sampled, Final
 	Text string    `cbor:"6,keyasint"` // Stopped, Failed, Cancelled: why
 	Run  *Failure  `cbor:"7,keyasint"` // FailedRun
 	// Copies is the number of verified copies when the job was committed or ended.
 	Copies int `cbor:"8,keyasint"`
+	// Seed selects the tasks of a Sampled fact. It is random, and zero in other facts.
+	Seed Digest `cbor:"9,keyasint,omitzero"`
 }
 
 // SignFact sets f.By from the key and signs f. The fact's text may quote arbitrary program output,
@@ -131,11 +135,11 @@ func OpenFact(s Signed) (*Fact, error) {
 
 func (f *Fact) check() error {
 	switch f.Kind {
-	case Committed, FailedRun, Stopped, Final, Failed, Cancelled:
+	case Committed, FailedRun, Stopped, Sampled, Final, Failed, Cancelled:
 	default:
 		return fmt.Errorf("%w: a fact of an unknown kind", ErrReceipt)
 	}
-	if !f.Job.Defined() || len(f.Text) > MaxText || f.Copies < 0 || f.Copies > MaxCopies || !timeBounded(f.At) || (f.Kind == FailedRun) != (f.Run != nil) || (f.Kind == Final) != f.Root.Defined() {
+	if !f.Job.Defined() || len(f.Text) > MaxText || f.Copies < 0 || f.Copies > MaxCopies || !timeBounded(f.At) || (f.Kind == FailedRun) != (f.Run != nil) || (f.Kind == Final || f.Kind == Sampled) != f.Root.Defined() {
 		return fmt.Errorf("%w: a malformed %q", ErrReceipt, f.Kind)
 	}
 	if f.Run != nil && (len(f.Run.Tail) > MaxTail || len(f.Run.Text) > MaxText || !f.Run.Kind.known() || !f.Run.Task.valid()) {

@@ -58,6 +58,8 @@ type Manifest struct {
 	Policy    Policy   `cbor:"policy"`
 	Require   Require  `cbor:"require"`
 	Env       []string `cbor:"env,omitempty"` // NAME=VALUE, for every program
+	// Secrets is nil unless the job's programs receive secrets.
+	Secrets *Secrets `cbor:"secrets,omitempty"`
 	// Chosen lists the nodes that may run the tasks of an at-most-once job.
 	Chosen    []Chosen  `cbor:"chosen,omitempty"`
 	Created   time.Time `cbor:"created"`
@@ -130,6 +132,8 @@ func SignManifest(m Manifest, key crypto.PrivKey) ([]byte, error) {
 func (m *Manifest) extended() bool {
 	return slices.Contains([]bool{
 		m.Require.extended(),
+		m.Policy.Verifies(),
+		m.Secrets != nil,
 	}, true)
 }
 
@@ -193,6 +197,12 @@ func (m *Manifest) check() error {
 		return bad("%v", m.Require.check())
 	case checkEnv(m.Env) != nil:
 		return bad("%v", checkEnv(m.Env))
+	case m.Secrets.check() != nil:
+		return bad("%v", m.Secrets.check())
+	case m.Secrets != nil && m.Policy.Memo:
+		return bad("results that depend on secrets cannot be reused")
+	case m.Policy.Verifies() && m.Mode != Strict:
+		return bad("only a job in the mode %s can be verified", Strict)
 	case m.Region != "" && CheckRegion(m.Region) != nil:
 		return bad("%v", CheckRegion(m.Region))
 	case m.checkChosen() != nil:
@@ -267,7 +277,7 @@ func (m *Manifest) Sums() SumKind {
 }
 
 // Closure returns the distinct roots that the job needs in order to run: inputs, split tables,
-// programs and their files.
+// programs with their files, and the encrypted secrets.
 func (m *Manifest) Closure() []CID {
 	seen := map[CID]bool{}
 	var out []CID
@@ -288,6 +298,9 @@ func (m *Manifest) Closure() []CID {
 				add(f.CID)
 			}
 		}
+	}
+	if m.Secrets != nil {
+		add(m.Secrets.Envelope)
 	}
 	return out
 }

@@ -34,6 +34,9 @@ type Turn struct {
 	Estimate  time.Duration `cbor:"4,keyasint"` // of one task; 0 when unknown
 	Cores     int           `cbor:"5,keyasint"` // slots per task; 0 means one
 	Memory    int64         `cbor:"6,keyasint"` // bytes reserved per task; 0 means none
+	// Voters is a Bloom filter of the nodes that have already voted on the tasks. Those must not steal
+	// them, because a second run adds no vote.
+	Voters uint64 `cbor:"14,keyasint,omitempty"`
 }
 
 // Sized is a CID and the size of the content under it.
@@ -53,6 +56,9 @@ type Needs struct {
 	// Pinned means that only the node that holds the task may run it, and only once. It is not
 	// sent, because the receiver of a task has its manifest.
 	Pinned bool `cbor:"-"`
+	// Recipients, if set, lists the only nodes that can decrypt the task's secrets. Like Pinned, it
+	// is not sent.
+	Recipients []peer.ID `cbor:"-" json:"-"`
 }
 
 // Bid answers an offer with the number of tasks that the bidder accepts, or the reason for

@@ -78,6 +78,29 @@ type Policy struct {
 	// Speculate allows backup runs of slow shell commands ("meshnode each"), which have none by
 	// default. Other programs may always have backup runs, unless Once is set.
 	Speculate bool `cbor:"speculate,omitempty" json:"speculate,omitempty"`
+	// Verify is the number of different nodes that must agree on each task's result before it
+	// counts, from 2 to MaxVerify. With zero, one node suffices. It requires the mode Strict.
+	Verify int `cbor:"verify,omitempty" json:"verify,omitempty"`
+	// SpotCheck is the share of the job's tasks, from 0 to 1, that a second node must confirm before
+	// the job's result counts. The tasks are chosen at random after all results have been signed. It
+	// requires the mode Strict.
+	SpotCheck float64 `cbor:"spot_check,omitempty" json:"spot_check,omitempty"`
+}
+
+// MaxVerify limits Policy.Verify. A disputed task may need twice as many votes and one more, and
+// they must fit in the ledger.
+const MaxVerify = 5
+
+// Verifies reports whether tasks are run more than once to compare their results.
+func (p Policy) Verifies() bool { return p.Verify != 0 || p.SpotCheck != 0 }
+
+// Quorum returns the number of different nodes that must agree on a task that is verified. It is 1
+// if the policy verifies nothing.
+func (p Policy) Quorum() int {
+	if p.SpotCheck > 0 {
+		return 2
+	}
+	return max(1, p.Verify)
 }
 
 // ReusedTasks returns the counter of a task that reused an earlier job's result.
@@ -150,6 +173,25 @@ func (p Policy) check() error {
 		return errors.New("results of tasks with side effects cannot be reused")
 	case p.Retries < 0 || p.Retries > MaxRetries:
 		return fmt.Errorf("%d retries, at most %d", p.Retries, MaxRetries)
+	}
+	return p.CheckVerification()
+}
+
+// CheckVerification returns an error if Verify or SpotCheck is out of range, or conflicts with
+// another field.
+func (p Policy) CheckVerification() error {
+	switch {
+	case !p.Verifies():
+	case p.Verify != 0 && (p.Verify < 2 || p.Verify > MaxVerify):
+		return fmt.Errorf("--verify must be from 2 to %d, not %d", MaxVerify, p.Verify)
+	case !(p.SpotCheck >= 0 && p.SpotCheck <= 1): // also rejects NaN
+		return errors.New("--spot-check must be a share of at most 100%")
+	case p.Verify != 0 && p.SpotCheck != 0:
+		return errors.New("--verify and --spot-check cannot be combined, because --verify already checks every task")
+	case p.Once:
+		return errors.New("--verify and --spot-check run tasks again, so they cannot be combined with --once")
+	case p.Memo:
+		return errors.New("--verify and --spot-check cannot be combined with --memo, because a memoized result is the word of one node")
 	}
 	return nil
 }

@@ -17,6 +17,8 @@ type Engage struct {
 	Program Program `cbor:"2,keyasint"` // a command, with its files, or a function
 	// Now starts the program even if no slot is free.
 	Now bool `cbor:"3,keyasint,omitempty"`
+	// Secrets become environment variables of a command. The stream is encrypted to the receiver.
+	Secrets []Secret `cbor:"12,keyasint,omitempty"`
 }
 
 // DecodeEngage decodes and validates an Engage from a peer.
@@ -29,6 +31,9 @@ func DecodeEngage(b []byte) (*Engage, error) {
 		return nil, fmt.Errorf("%w: calls are answered by commands and functions, not by programs of kind %q", ErrBounds, e.Program.Kind)
 	}
 	if err := e.Program.check(); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrBounds, err)
+	}
+	if err := CheckSecrets(e.Secrets); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrBounds, err)
 	}
 	return &e, nil

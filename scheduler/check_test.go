@@ -18,7 +18,8 @@ type journal struct {
 	broken    error // the first violation
 	starts    int
 	begun     map[protocol.Key]int
-	ran       map[string]bool // the encoded receipts of finished runs
+	ran       map[string]bool       // the encoded receipts of finished runs
+	wrong     map[protocol.CID]bool // the results that faulty workers made up
 	failures  int
 	excuses   int // events that each allow one more run of a task
 	thefts    int
@@ -59,7 +60,7 @@ type post struct {
 }
 
 func newJournal() journal {
-	return journal{unheard: map[run]bool{}, begun: map[protocol.Key]int{}, ran: map[string]bool{}, awarder: map[protocol.Key]string{}, posts: map[post]time.Time{}, arrivals: map[post]time.Time{}}
+	return journal{wrong: map[protocol.CID]bool{}, unheard: map[run]bool{}, begun: map[protocol.Key]int{}, ran: map[string]bool{}, awarder: map[protocol.Key]string{}, posts: map[post]time.Time{}, arrivals: map[post]time.Time{}}
 }
 
 func (j *journal) object(format string, args ...any) {
@@ -264,7 +265,8 @@ func (s *sim) checkEnd() error {
 	all := s.derive(receipts, facts)
 	want := sequentialRoot(s.m)
 	for _, f := range all.Ledger.facts.job[protocol.Final] {
-		if f.open.Root != want && s.m.Mode == protocol.Strict {
+		unsampled := s.m.Policy.SpotCheck > 0 && len(s.seen.wrong) > 0 // see spotChecked
+		if f.open.Root != want && s.m.Mode == protocol.Strict && !unsampled {
 			return fmt.Errorf("I1: node %s states root %s, a sequential run gives %s", f.open.By, f.open.Root, want)
 		}
 	}
@@ -315,7 +317,7 @@ func (s *sim) checkExecutions() error {
 	if s.class == "quiet" && s.seen.excuses > 0 {
 		return fmt.Errorf("I10: %d tasks were offered again though nothing happened", s.seen.excuses)
 	}
-	if most := s.m.Tasks() + s.seen.excuses; s.seen.starts > most && s.m.Mode == protocol.Strict {
+	if most := s.m.Tasks() + s.seen.excuses; s.seen.starts > most && s.m.Mode == protocol.Strict && !s.m.Policy.Verifies() { // see runVerified
 		return fmt.Errorf("I10: %d executions of %d tasks, at most %d are excused", s.seen.starts, s.m.Tasks(), most)
 	}
 	return nil

@@ -27,11 +27,12 @@ type claim struct {
 type claims struct {
 	of      map[protocol.Key]claim // modified only by set and drop
 	by      map[peer.ID]map[protocol.Key]struct{}
-	soonest time.Time // no claim expires before this time
+	soonest time.Time              // no claim expires before this time
+	victims map[protocol.Key]claim // see noteVictims
 }
 
 func newClaims() *claims {
-	return &claims{of: map[protocol.Key]claim{}, by: map[peer.ID]map[protocol.Key]struct{}{}}
+	return &claims{of: map[protocol.Key]claim{}, by: map[peer.ID]map[protocol.Key]struct{}{}, victims: map[protocol.Key]claim{}}
 }
 
 func (cs *claims) set(k protocol.Key, c claim) {
@@ -57,6 +58,24 @@ func (cs *claims) drop(k protocol.Key) {
 	if delete(cs.by[c.by], k); len(cs.by[c.by]) == 0 {
 		delete(cs.by, c.by)
 	}
+}
+
+// noteVictims records the nodes from which a finished run's task was stolen. They claim the task a
+// little longer, which must not delay its next run in a verified job.
+func (cs *claims) noteVictims(now time.Time, k protocol.Key) {
+	if from := cs.of[k].from; len(from) > 0 {
+		cs.victims[k] = claim{from: slices.Concat(from, first(maxHolders, cs.victims[k].from)), until: now.Add(stolenClaimTTL + protocol.PingEvery)}
+	}
+}
+
+// outdated reports whether a node claims task k only because the task was stolen from it.
+func (cs *claims) outdated(now time.Time, k protocol.Key, by peer.ID) bool {
+	v, noted := cs.victims[k]
+	if noted && !v.until.After(now) {
+		delete(cs.victims, k)
+		return false
+	}
+	return noted && cs.of[k].by != by && slices.Contains(v.from, by)
 }
 
 // anyNode selects the claims of all nodes.

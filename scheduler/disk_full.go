@@ -34,7 +34,7 @@ func (s *Steward) retriesExhausted(k protocol.Key, runs, broken int, hosts map[p
 		return false
 	}
 	fresh := 0 // nodes on which it has not failed
-	for _, n := range s.capable(k.Stage) {
+	for _, n := range s.plan.eligible(k, s.capable(k.Stage)) {
 		if !hosts[n.ID] {
 			fresh++
 		}

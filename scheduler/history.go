@@ -157,6 +157,9 @@ func (s *Steward) whyNotOffered(now time.Time, k protocol.Key) string {
 	if len(capable) == 0 {
 		return s.whyNoNode(k.Stage)
 	}
+	if capable = s.plan.eligible(k, capable); len(capable) == 0 {
+		return s.plan.describeNoVoter(k)
+	}
 	resting := 0
 	for _, n := range capable {
 		if s.askAfter[n.ID].After(now) {

@@ -25,6 +25,11 @@ type Ledger struct {
 	refs           map[protocol.CID]resultRefs // by result
 	done           map[peer.ID]int             // by worker, the tasks for which its receipt sorts first
 	failedCommands int                         // failed commands in the receipts that done counts
+	signed         map[peer.ID]int             // by worker, its receipts
+
+	// decided is nil unless the job is verified. One receipt then does not finish a task, so only the
+	// plan knows whether a task lacks any.
+	decided func(protocol.Key) bool
 }
 
 // resultRefs counts the receipts that name a result, and those that carry it inline.
@@ -39,7 +44,7 @@ type entry struct {
 
 // newLedger returns an empty ledger for a job with the given number of tasks in each stage.
 func newLedger(job protocol.CID, tasks []int) *Ledger {
-	return &Ledger{job: job, tasks: newTable[record](tasks), facts: newFacts(), refs: map[protocol.CID]resultRefs{}, done: map[peer.ID]int{}}
+	return &Ledger{job: job, tasks: newTable[record](tasks), facts: newFacts(), refs: map[protocol.CID]resultRefs{}, done: map[peer.ID]int{}, signed: map[peer.ID]int{}}
 }
 
 // AddReceipt adds a verified receipt and reports whether it is new. It ignores a receipt for a task
@@ -85,6 +90,9 @@ func (l *Ledger) undo(r *protocol.Receipt) {
 // count updates the totals for a receipt that was added (1) or removed (-1).
 func (l *Ledger) count(e entry, by int32) {
 	l.receipts += int(by)
+	if l.signed[e.open.Worker] += int(by); l.signed[e.open.Worker] == 0 {
+		delete(l.signed, e.open.Worker)
+	}
 	v := l.refs[e.open.Result]
 	v.receipts += by
 	if e.signed.Block != nil {
@@ -162,7 +170,7 @@ func (l *Ledger) Announce(want, reply bool) *protocol.Announce {
 		a.Have[s] = make([]byte, (tasks+7)/8)
 	}
 	l.tasks.each(func(k protocol.Key, r *record) {
-		if len(r.receipts) > 0 {
+		if len(r.receipts) > 0 && !(want && l.wants(k)) {
 			a.Have[k.Stage][k.Index/8] |= 1 << (k.Index % 8)
 		}
 	})
@@ -170,6 +178,14 @@ func (l *Ledger) Announce(want, reply bool) *protocol.Announce {
 		a.Facts = append(a.Facts, s.id)
 	}
 	return a
+}
+
+// wants reports whether task k lacks receipts.
+func (l *Ledger) wants(k protocol.Key) bool {
+	if l.decided != nil {
+		return !l.decided(k)
+	}
+	return len(l.tasks.get(k).receipts) == 0
 }
 
 // announced reports whether the announcer has a receipt for task k.
@@ -188,7 +204,7 @@ func (l *Ledger) LackedBy(a *protocol.Announce) []*protocol.Done {
 		if !a.Want || len(r.receipts) == 0 || len(receipts) >= maxCatchUp {
 			return
 		}
-		if r.disputed() { // the announcer needs all votes to decide
+		if r.disputed() || l.decided != nil && !announced(a, k) { // the announcer needs all votes to decide
 			for _, e := range r.receipts {
 				receipts = append(receipts, e.signed)
 			}
@@ -213,7 +229,7 @@ func (l *Ledger) LackedBy(a *protocol.Announce) []*protocol.Done {
 func (l *Ledger) Lacks(a *protocol.Announce) bool {
 	for s, bits := range first(len(l.tasks.tasks), a.Have) {
 		for i := range min(l.tasks.tasks[s], 8*len(bits)) {
-			if bits[i/8]&(1<<(i%8)) != 0 && len(l.tasks.get(protocol.Key{Stage: s, Index: i}).receipts) == 0 {
+			if bits[i/8]&(1<<(i%8)) != 0 && l.wants(protocol.Key{Stage: s, Index: i}) {
 				return true
 			}
 		}
@@ -236,8 +252,14 @@ func Batches(job protocol.CID, receipts []protocol.SignedReceipt, facts []protoc
 	return out
 }
 
-// workers counts, for each node, the tasks for which its receipt sorts first.
-func (l *Ledger) workers() map[peer.ID]int { return maps.Clone(l.done) }
+// workers counts, for each node, the tasks for which its receipt sorts first. In a verified job it
+// counts all receipts, because some nodes would otherwise never appear.
+func (l *Ledger) workers() map[peer.ID]int {
+	if l.decided != nil {
+		return maps.Clone(l.signed)
+	}
+	return maps.Clone(l.done)
+}
 
 // executions counts the finished runs, including failed ones.
 func (l *Ledger) executions() int { return l.receipts + l.facts.failed }

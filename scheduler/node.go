@@ -38,6 +38,9 @@ func (n *Node) Can(needs protocol.Needs) string {
 	if n.NoWork {
 		return "its membership lacks the role work"
 	}
+	if needs.Recipients != nil && !slices.Contains(needs.Recipients, n.ID) {
+		return "the job's secrets were not encrypted to it (submit the job again to include it)"
+	}
 	for _, k := range needs.Kinds {
 		if !slices.Contains(n.Has.Kinds, k) {
 			if k == protocol.Exec {
@@ -84,6 +87,9 @@ func NeedsOf(m *protocol.Manifest, stage int) protocol.Needs {
 		if p.Kind == protocol.Func && !slices.Contains(n.Funcs, p.Func) {
 			n.Funcs = append(n.Funcs, p.Func)
 		}
+	}
+	if m.Secrets != nil && len(n.Kinds) > 0 {
+		n.Recipients = m.Secrets.Recipients
 	}
 	return n
 }

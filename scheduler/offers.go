@@ -42,8 +42,12 @@ func (s *Steward) offerReady(now time.Time) []Effect {
 	s.waiting = s.missingInput()
 	noCandidates := map[protocol.Key]bool{} // tasks for which no node can be asked now
 	unable := map[peer.ID]bool{}            // chosen nodes of at-most-once tasks that cannot be asked
+	var blocked [][]peer.ID                 // sets of voters beside which no node can be asked now
 	skip := func(k protocol.Key) bool {
 		once := isOnce(s.plan.Manifest, k.Stage)
+		if slices.ContainsFunc(blocked, func(voters []peer.ID) bool { return slices.Equal(voters, s.plan.voters[k]) }) {
+			return true
+		}
 		return noCandidates[k] || s.inputRetries[k].until.After(now) || s.taken(k) || once && (unable[s.chosen(k).ID] || s.plan.closed(k))
 	}
 	for len(s.offers) < maxOffers {
@@ -64,17 +68,26 @@ func (s *Steward) offerReady(now time.Time) []Effect {
 			s.waiting = s.whyNoNode(keys[0].Stage)
 			break
 		}
-		special := append(s.plan.Ledger.facts.failedTasks(), sortedKeys(s.plan.contested)...)
+		special := s.plan.Ledger.facts.failedTasks()
 		if len(special) > 0 {
 			keys = isolate(keys, special)
 		}
-		ask := s.candidates(now, keys[0], capable)
+		keys = s.plan.sameVoters(keys)
+		eligible := s.plan.eligible(keys[0], capable)
+		if len(eligible) == 0 {
+			s.waiting = s.plan.describeNoVoter(keys[0])
+		}
+		ask := s.candidates(now, keys[0], eligible)
 		if len(ask) == 0 && once {
 			unable[s.chosen(keys[0]).ID] = true
 			continue
 		}
 		if len(ask) == 0 && slices.Contains(special, keys[0]) {
 			noCandidates[keys[0]] = true // other tasks may still have candidates
+			continue
+		}
+		if len(ask) == 0 && len(eligible) < len(capable) && len(s.candidates(now, keys[0], capable)) > 0 {
+			blocked = append(blocked, s.plan.voters[keys[0]]) // only its voters have room, and other tasks can use it
 			continue
 		}
 		if len(ask) == 0 {
@@ -116,8 +129,8 @@ func (s *Steward) taken(k protocol.Key) bool {
 	return false
 }
 
-// isolate gives a task that has failed, or whose results conflict, an offer of its own, because it
-// has fewer candidates than other tasks.
+// isolate gives a task that has failed an offer of its own, because it has fewer candidates than
+// other tasks.
 func isolate(keys, failed []protocol.Key) []protocol.Key {
 	if slices.Contains(failed, keys[0]) {
 		return keys[:1]
@@ -284,6 +297,7 @@ func (s *Steward) assign(now time.Time, o *offer, h *bidder, keys []protocol.Key
 	if len(keys) == 0 {
 		return a
 	}
+	a.Turn.Voters = voterFilter(s.plan.voters[keys[0]]...)
 	if s.plan.Manifest.Stages[stage].IsSource() { // all tasks read the same table of splits
 		a.Common = s.inputs(keys[0])
 	}

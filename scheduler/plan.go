@@ -27,6 +27,11 @@ type Plan struct {
 	contested  map[protocol.Key]bool // disputed tasks without a majority
 	distrusted map[peer.ID]bool      // outvoted nodes
 	ambiguous  bool                  // a task of a provenance job produced different results
+
+	quorums quorums
+	// voters holds, for each task that has receipts for its current inputs but no result, the trusted
+	// nodes that signed them, sorted.
+	voters map[protocol.Key][]peer.ID
 }
 
 type task struct {
@@ -41,6 +46,10 @@ func NewPlan(job protocol.CID, m *protocol.Manifest) *Plan {
 	p := &Plan{
 		Job: job, Manifest: m, Ledger: newLedger(job, tasks), graph: protocol.GraphOf(m), tasks: newTable[task](tasks), done: make([]int, len(tasks)), low: make([][]int, len(tasks)),
 		disputed: map[protocol.Key]bool{}, contested: map[protocol.Key]bool{}, distrusted: map[peer.ID]bool{},
+		quorums: quorums{policy: &m.Policy, tasks: tasks}, voters: map[protocol.Key][]peer.ID{},
+	}
+	if m.Policy.Verifies() {
+		p.Ledger.decided = p.isDone
 	}
 	for s := range p.low {
 		p.low[s] = make([]int, len(p.tasks.pages[s]))
@@ -69,7 +78,15 @@ func (p *Plan) AddReceipt(signed protocol.SignedReceipt, open *protocol.Receipt)
 
 // AddFact adds a verified fact to the ledger and reports whether it was new.
 func (p *Plan) AddFact(signed protocol.Signed, open *protocol.Fact) bool {
-	return p.Ledger.AddFact(signed, open)
+	if !p.Ledger.AddFact(signed, open) {
+		return false
+	}
+	if open.Kind == protocol.Sampled && p.Manifest.Policy.SpotCheck > 0 {
+		for _, k := range p.quorums.resample(p.Ledger.facts.job[protocol.Sampled]) {
+			p.derive(k)
+		}
+	}
+	return true
 }
 
 // isDone reports whether task k has a result that counts.
@@ -114,6 +131,7 @@ func (p *Plan) derive(k protocol.Key) {
 // counted returns the result of task k that counts, or the zero CID.
 func (p *Plan) counted(k protocol.Key) (result protocol.CID, size int64) {
 	delete(p.contested, k)
+	delete(p.voters, k)
 	receipts := p.Ledger.tasks.get(k).receipts
 	if len(receipts) == 0 {
 		return "", 0
@@ -215,8 +233,16 @@ func (p *Plan) Find(k protocol.Key) {
 	}
 }
 
-// Root returns the job's root, or the zero CID if it is not known yet.
+// Root returns the job's root, or the zero CID if it is not known yet or awaits a spot check.
 func (p *Plan) Root() protocol.CID {
+	if root := p.lastResult(); !p.quorums.awaitsSample(root) {
+		return root
+	}
+	return ""
+}
+
+// lastResult returns the result of the job's last task.
+func (p *Plan) lastResult() protocol.CID {
 	return p.tasks.get(protocol.Key{Stage: len(p.Manifest.Stages) - 1}).result
 }
 

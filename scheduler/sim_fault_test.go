@@ -39,6 +39,8 @@ type scenario struct {
 	whole                    bool          // simulate the job's whole lifetime; see life
 	blind                    bool          // views show hung nodes as alive
 	careful                  bool          // nodes leave only by draining, so no result may be lost
+	faulty                   int           // the first nodes, which return wrong results
+	wrongShare               float64       // of their runs
 
 	faults   []func(*sim)
 	mutation mutation
@@ -46,11 +48,14 @@ type scenario struct {
 	verbose  bool // print the machines' log messages
 }
 
-// classes lists the kinds of scenario. Consecutive seeds cycle through them.
-var classes = []struct {
+// class is a kind of scenario.
+type class struct {
 	name string
 	set  func(c *scenario, rng *rand.Rand)
-}{
+}
+
+// classes lists the kinds of scenario. Consecutive seeds cycle through them.
+var classes = []class{
 	{"quiet", func(c *scenario, rng *rand.Rand) { c.loss, c.repeat, c.ordered = 0, 0, true }},
 	{"lossy", func(c *scenario, rng *rand.Rand) {}},
 	{"crashes", func(c *scenario, rng *rand.Rand) { c.faults = []func(*sim){crashes} }},

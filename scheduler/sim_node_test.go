@@ -118,6 +118,9 @@ func (n *simNode) know() {
 		return
 	}
 	n.plan = NewPlan(n.s.job, n.s.m)
+	if n.s.mutation == noQuorum {
+		n.plan.quorums.policy = &protocol.Policy{}
+	}
 	n.steward = NewSteward(n.plan, n.id, rand.New(rand.NewPCG(n.s.seed, uint64(n.index)+100*n.starts)))
 	n.steward.SetClock(n.clock)
 	n.look()
@@ -192,6 +195,7 @@ func (n *simNode) add(receipts []protocol.SignedReceipt, facts []protocol.Signed
 			n.perform(n.steward.Received(n.now(), open))
 		}
 		n.mutateAdd(open, before)
+		n.s.seen.verified(n, open.Task)
 	}
 	for _, f := range facts {
 		open := opened[protocol.Fact](n.s, f.Body)

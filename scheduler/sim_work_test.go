@@ -73,6 +73,8 @@ func (n *simNode) perform(effects []Effect) {
 			n.check(e)
 		case Settle:
 			n.settle(e)
+		case Sample:
+			n.drawSample(e)
 		case Conclude:
 			n.state(protocol.Fact{Kind: protocol.Failed, Text: e.Text})
 		case Unknown:
@@ -194,7 +196,7 @@ func (n *simNode) finish(e Start, took time.Duration) {
 		cids = append(cids, in.CID)
 	}
 	r := protocol.Receipt{Job: s.job, Task: e.Task, Inputs: inputsOf(e), Worker: n.id, Took: took, Size: s.bytes}
-	r.Result = simResult(e.Task, cids)
+	r.Result = n.falsify(simResult(e.Task, cids))
 	if s.m.Mode == protocol.Provenance {
 		r.Result = protocol.NewCID(protocol.CodecRaw, []byte(fmt.Sprint(r.Result, s.rng.IntN(4))))
 	}
@@ -309,6 +311,7 @@ func (n *simNode) settle(e Settle) {
 			n.check(Check{Task: protocol.Key{Stage: DataStage(n.s.m)}, Deps: deps})
 		case n.plan.Root() == e.Root: // the root has not changed in the meantime
 			n.s.seen.finals(n, joined, m.Copies())
+			n.s.seen.spotChecked(n, e.Root)
 			n.state(protocol.Fact{Kind: protocol.Final, Root: e.Root, Copies: m.Copies()})
 		}
 	})

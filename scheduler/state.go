@@ -91,7 +91,7 @@ func (p *Plan) Runs() []protocol.TaskRun {
 		result, counted := p.tasks.get(k).result, false
 		for _, e := range t.receipts {
 			r := e.open
-			counts := !counted && result != "" && r.Result == result
+			counts := !counted && result != "" && r.Result == result && p.trusts(r)
 			counted = counted || counts
 			out = append(out, protocol.TaskRun{
 				Task: k, Stage: name(k), Worker: r.Worker, Took: r.Took, Log: r.Log,
@@ -109,9 +109,10 @@ func (p *Plan) Runs() []protocol.TaskRun {
 }
 
 // NewRuns lists the run that counts for each finished task of a stage that is not in the bitmap
-// have. For at-most-once tasks without a result, it lists the failure.
+// have. For at-most-once tasks without a result, it lists the failure. With a spot check it
+// lists nothing until the check has passed, because any result may still be replaced.
 func (p *Plan) NewRuns(stage int, have []byte) []protocol.TaskRun {
-	if stage < 0 || stage >= len(p.Manifest.Stages) {
+	if stage < 0 || stage >= len(p.Manifest.Stages) || p.Manifest.Policy.SpotCheck > 0 && !p.Root().Defined() {
 		return nil
 	}
 	name := p.Manifest.Stages[stage].Name
@@ -123,7 +124,7 @@ func (p *Plan) NewRuns(stage int, have []byte) []protocol.TaskRun {
 			if tasks[i].result == "" || !lacks(k.Index) {
 				continue
 			}
-			at := slices.IndexFunc(p.Ledger.tasks.get(k).receipts, func(e entry) bool { return e.open.Result == tasks[i].result })
+			at := slices.IndexFunc(p.Ledger.tasks.get(k).receipts, func(e entry) bool { return e.open.Result == tasks[i].result && p.trusts(e.open) })
 			if at < 0 {
 				continue
 			}

@@ -155,10 +155,11 @@ func (w *Worker) feedLifelines(now time.Time) []Effect {
 // giveHalf removes the later half of the tasks that the thief can run from the queue, and sends
 // them. It returns nil if no task fits.
 func (w *Worker) giveHalf(now time.Time, thief peer.ID, number uint64, slots int, has protocol.Needs) []Effect {
-	node := Node{Has: has}
+	node := Node{ID: thief, Has: has}
+	voter := voterFilter(thief)
 	var fit []int // indexes into the queue
 	for i := range w.queue {
-		if x := &w.queue[i]; !x.needs.Pinned && node.Can(x.needs) == "" {
+		if x := &w.queue[i]; !x.needs.Pinned && x.turn.Voters&voter == 0 && node.Can(x.needs) == "" {
 			fit = append(fit, i)
 		}
 	}
@@ -167,8 +168,9 @@ func (w *Worker) giveHalf(now time.Time, thief peer.ID, number uint64, slots int
 	}
 	fit = fit[len(fit)/2:]
 	type kind struct { // the tasks of one stage share their queueing parameters
-		job   protocol.CID
-		stage int
+		job    protocol.CID
+		stage  int
+		voters uint64
 	}
 	batches := map[kind]*protocol.Loot{}
 	var kinds []kind
@@ -178,7 +180,7 @@ func (w *Worker) giveHalf(now time.Time, thief peer.ID, number uint64, slots int
 		if inputs += len(x.inputs); inputs > protocol.MaxInputs {
 			break
 		}
-		of := kind{x.job, x.task.Stage}
+		of := kind{x.job, x.task.Stage, x.turn.Voters}
 		if batches[of] == nil {
 			batches[of] = &protocol.Loot{Number: number, Job: x.job, Turn: x.turn}
 			kinds = append(kinds, of)

@@ -180,7 +180,7 @@ func (s *Steward) Pinged(now time.Time, from peer.ID, boot uint64, held []protoc
 	s.boots[from], s.runs[from] = boot, running
 	holds := make(map[protocol.Key]bool, len(held))
 	for i, k := range held {
-		if !s.plan.tasks.contains(k) || s.served(k, from) {
+		if !s.plan.tasks.contains(k) || s.served(k, from) || s.claims.outdated(now, k, from) {
 			continue
 		}
 		holds[k] = true
@@ -194,7 +194,8 @@ func (s *Steward) Pinged(now time.Time, from peer.ID, boot uint64, held []protoc
 // served reports whether a node has already delivered task k. It keeps claiming the task until all
 // coordinators have acknowledged the receipt, but has room for other tasks in the meantime.
 func (s *Steward) served(k protocol.Key, by peer.ID) bool {
-	return s.plan.isDone(k) && !s.plan.tasks.get(k).lost && s.plan.voted(k, by)
+	settled := s.plan.isDone(k) && !s.plan.tasks.get(k).lost
+	return (settled || s.plan.distrusted[by]) && s.plan.voted(k, by) || slices.Contains(s.plan.voters[k], by)
 }
 
 // claimedBy records that a node holds task k, as the primary run or, if another node has that, as
@@ -251,6 +252,9 @@ func (s *Steward) Received(now time.Time, r *protocol.Receipt) []Effect {
 			if !c.awarded.IsZero() {
 				s.pace.note(r.Worker, c.predicted, now.Sub(c.awarded))
 			}
+			if s.plan.Manifest.Policy.Verifies() {
+				claims.noteVictims(now, r.Task)
+			}
 			claims.drop(r.Task)
 		}
 	}
@@ -301,6 +305,8 @@ func (s *Steward) Tick(now time.Time) []Effect {
 		return append(out, s.plan.settle())
 	case s.plan.Ledger.Fact(protocol.Stopped) != nil:
 		return append(out, s.windDown(now)...)
+	case s.plan.quorums.awaitsSample(s.plan.lastResult()):
+		return append(out, s.plan.drawSample())
 	}
 	out = append(out, s.expire(now)...)
 	out = append(out, s.checkInputs()...)
@@ -403,7 +409,7 @@ func (s *Steward) verdict(k protocol.Key) string {
 			seen[evidence] = map[peer.ID]bool{}
 		}
 		seen[evidence][f.By] = true
-		if len(seen[evidence]) >= min(2, max(1, len(s.capable(k.Stage)))) {
+		if len(seen[evidence]) >= min(2, max(1, len(s.plan.eligible(k, s.capable(k.Stage))))) {
 			return s.plan.failureMessage(k, f)
 		}
 	}

@@ -11,18 +11,16 @@ import (
 )
 
 // candidates returns the nodes to ask about task k, according to the job's strategy. It leaves out
-// nodes that were just full or refused, and nodes that produced one of the task's conflicting
-// results. It includes nodes on which the task has failed only after no other was available for a
-// while.
+// nodes that were just full or refused. It includes nodes on which the task has failed only after no
+// other was available for a while.
 func (s *Steward) candidates(now time.Time, k protocol.Key, capable []Node) []Node {
 	failed := map[peer.ID]bool{}
 	for _, f := range s.plan.Ledger.Failures(k) {
 		failed[f.By] = true
 	}
-	contested := s.plan.contested[k]
 	held, asked := s.claimed(), s.asked()
 	open := slices.DeleteFunc(slices.Clone(capable), func(n Node) bool {
-		return s.askAfter[n.ID].After(now) || asked[n.ID] || contested && s.plan.voted(k, n.ID) || s.room(&n, k.Stage, held) == 0
+		return s.askAfter[n.ID].After(now) || asked[n.ID] || s.room(&n, k.Stage, held) == 0
 	})
 	if fresh := slices.DeleteFunc(slices.Clone(open), func(n Node) bool { return failed[n.ID] }); len(fresh) > 0 {
 		open = fresh

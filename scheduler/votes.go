@@ -21,55 +21,61 @@ import (
 // number.
 const maxReceiptsPerWorker = 2
 
+// vote is what a receipt claims about a task's output.
+type vote struct {
+	result protocol.CID
+	size   int64
+}
+
+func voteOf(r *protocol.Receipt) vote { return vote{r.Result, r.Size} }
+
 // ballot records which workers produced which results for a task from the same inputs.
-type ballot struct {
-	voters map[peer.ID][]protocol.CID
-	sizes  map[protocol.CID]int64
+type ballot map[peer.ID][]vote
+
+func (b ballot) cast(r *protocol.Receipt) {
+	if v := voteOf(r); !slices.Contains(b[r.Worker], v) {
+		b[r.Worker] = append(b[r.Worker], v)
+	}
 }
 
 // ballots returns a task's ballots by the digest of their inputs.
-func (r *record) ballots() map[protocol.Digest]*ballot {
-	out := map[protocol.Digest]*ballot{}
+func (r *record) ballots() map[protocol.Digest]ballot {
+	out := map[protocol.Digest]ballot{}
 	for _, e := range r.receipts {
-		b := out[e.open.Inputs]
-		if b == nil {
-			b = &ballot{voters: map[peer.ID][]protocol.CID{}, sizes: map[protocol.CID]int64{}}
-			out[e.open.Inputs] = b
+		if out[e.open.Inputs] == nil {
+			out[e.open.Inputs] = ballot{}
 		}
-		if !slices.Contains(b.voters[e.open.Worker], e.open.Result) {
-			b.voters[e.open.Worker] = append(b.voters[e.open.Worker], e.open.Result)
-		}
-		b.sizes[e.open.Result] = e.open.Size
+		out[e.open.Inputs].cast(e.open)
 	}
 	return out
 }
 
-// winner returns the result of a majority of the voters, or the zero CID without one. A worker
-// that produced two results has voted for neither.
-func (b *ballot) winner() protocol.CID {
-	votes := map[protocol.CID]int{}
-	for _, results := range b.voters {
-		if len(results) == 1 {
-			votes[results[0]]++
+// winner returns the vote of a majority of the voters that is also a quorum, or the zero vote. A
+// worker has one vote however often it ran the task, and none if it produced two results.
+func (b ballot) winner(quorum int) vote {
+	tally := map[vote]int{}
+	for _, votes := range b {
+		if len(votes) == 1 {
+			tally[votes[0]]++
 		}
 	}
-	for result, n := range votes {
-		if 2*n > len(b.voters) {
-			return result
+	for v, n := range tally {
+		if 2*n > len(b) && n >= quorum {
+			return v
 		}
 	}
-	return ""
+	return vote{}
 }
 
 // losers returns the workers that produced a result other than the winner.
-func (b *ballot) losers() []peer.ID {
-	winner := b.winner()
-	if winner == "" {
+func (b ballot) losers(quorum int) []peer.ID {
+	winner := b.winner(quorum)
+	if winner.result == "" {
 		return nil
 	}
 	var out []peer.ID
-	for id, results := range b.voters {
-		if len(results) > 1 || results[0] != winner {
+	for id, votes := range b {
+		if len(votes) > 1 || votes[0] != winner {
 			out = append(out, id)
 		}
 	}
@@ -78,12 +84,7 @@ func (b *ballot) losers() []peer.ID {
 
 // disputed reports whether a task has different results.
 func (r *record) disputed() bool {
-	for i := range r.receipts {
-		if a, b := r.receipts[0].open, r.receipts[i].open; a.Result != b.Result {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(r.receipts, func(e entry) bool { return voteOf(e.open) != voteOf(r.receipts[0].open) })
 }
 
 // lowest returns the lowest result among the receipts that count, and whether there are others.
@@ -92,7 +93,7 @@ func (p *Plan) lowest(k protocol.Key, counts func(*protocol.Receipt) bool) (resu
 		if !counts(e.open) || !p.trusts(e.open) {
 			continue
 		}
-		others = others || result != "" && e.open.Result != result
+		others = others || result != "" && voteOf(e.open) != vote{result, size}
 		if result == "" || e.open.Result < result {
 			result, size = e.open.Result, e.open.Size
 		}
@@ -101,25 +102,26 @@ func (p *Plan) lowest(k protocol.Key, counts func(*protocol.Receipt) bool) (resu
 }
 
 // elect returns the result that counts for a task of a strict job: the one on which all trusted
-// workers, or a majority of them, agree.
+// workers, or a majority of them, agree. They must also reach the task's quorum.
 func (p *Plan) elect(k protocol.Key, counts func(*protocol.Receipt) bool) (protocol.CID, int64) {
 	result, size, others := p.lowest(k, counts)
-	if !others {
+	quorum := p.quorums.of(k)
+	if result == "" || !others && quorum == 1 {
 		return result, size
 	}
-	b := ballot{voters: map[peer.ID][]protocol.CID{}, sizes: map[protocol.CID]int64{}}
+	b := ballot{}
 	for _, e := range p.Ledger.tasks.get(k).receipts {
-		if r := e.open; counts(r) && p.trusts(r) {
-			if !slices.Contains(b.voters[r.Worker], r.Result) {
-				b.voters[r.Worker] = append(b.voters[r.Worker], r.Result)
-			}
-			b.sizes[r.Result] = r.Size
+		if counts(e.open) && p.trusts(e.open) {
+			b.cast(e.open)
 		}
 	}
-	if winner := b.winner(); winner != "" {
-		return winner, b.sizes[winner]
+	if winner := b.winner(quorum); winner.result != "" {
+		return winner.result, winner.size
 	}
-	p.contested[k] = true
+	p.voters[k] = slices.Sorted(maps.Keys(b))
+	if others {
+		p.contested[k] = true
+	}
 	return "", 0
 }
 
@@ -139,7 +141,7 @@ func (p *Plan) updateDistrust(k protocol.Key) {
 	for _, d := range sortedKeys(p.disputed) {
 		rec := p.Ledger.tasks.get(d)
 		for _, b := range rec.ballots() {
-			for _, id := range b.losers() {
+			for _, id := range b.losers(p.Manifest.Policy.Quorum()) {
 				p.distrusted[id] = true
 			}
 		}
@@ -167,18 +169,63 @@ func (p *Plan) voted(k protocol.Key, id peer.ID) bool {
 	return slices.ContainsFunc(p.Ledger.tasks.get(k).receipts, func(e entry) bool { return e.open.Worker == id })
 }
 
-// undecidable returns the job's failure message if no node is left to decide a contested task, or
-// "".
+// undecidable returns the job's failure message if its votes cannot be decided, or "".
 func (s *Steward) undecidable() string {
-	for _, k := range sortedKeys(s.plan.contested) {
-		if slices.ContainsFunc(s.capable(k.Stage), func(n Node) bool { return !s.plan.voted(k, n.ID) }) {
-			continue
+	p, policy := s.plan, &s.plan.Manifest.Policy
+	for _, k := range sortedKeys(p.contested) {
+		switch voters := len(p.voters[k]); {
+		case policy.Verifies() && voters > 2*policy.Quorum(): // otherwise the task would run on every node
+			return p.describeDispute(k, fmt.Sprintf("%d nodes ran it without a majority", voters))
+		case len(p.eligible(k, s.capable(k.Stage))) == 0 && !(policy.Verifies() && p.hasAbsentVoter(k, s.nodes, s.gone)):
+			return p.describeDispute(k, "no other node is available to decide")
 		}
-		text := fmt.Sprintf("task %s of stage %q is not deterministic although the job declares it to be, or a node is broken, and no other node is available to decide:", k, s.plan.Manifest.Stages[k.Stage].Name)
-		for _, e := range s.plan.Ledger.tasks.get(k).receipts {
-			text += fmt.Sprintf(" node %s gave %s;", e.open.Worker, e.open.Result)
-		}
-		return text[:min(len(text), protocol.MaxText)-1]
+	}
+	if !policy.Verifies() || len(p.distrusted) < 2 || p.trustedInDisputes() >= policy.Quorum() {
+		return ""
+	}
+	// The nodes that won votes have lost others. A program with few possible results does that.
+	if k := sortedKeys(p.disputed)[0]; len(s.capable(k.Stage)) < policy.Quorum() {
+		return p.describeDispute(k, fmt.Sprintf("%d nodes have outvoted each other", len(p.distrusted)))
 	}
 	return ""
+}
+
+// hasAbsentVoter reports whether a node that is offline or paused could still vote on task k. It
+// considers the nodes that have left the view, and those that have worked on the job.
+func (p *Plan) hasAbsentVoter(k protocol.Key, live, gone []Node) bool {
+	absent, needs := map[peer.ID]bool{}, NeedsOf(p.Manifest, k.Stage)
+	for id := range p.Ledger.signed {
+		absent[id] = true
+	}
+	for _, n := range slices.Concat(gone, live) { // no live node is eligible now
+		n.Draining = false
+		absent[n.ID] = n.Can(needs) == "" && !n.Guest
+	}
+	for id, could := range absent {
+		if could && !p.distrusted[id] && !slices.Contains(p.voters[k], id) {
+			return true
+		}
+	}
+	return false
+}
+
+// trustedInDisputes counts the nodes that ran a disputed task and have not been outvoted.
+func (p *Plan) trustedInDisputes() int {
+	trusted := map[peer.ID]bool{}
+	for k := range p.disputed {
+		for _, e := range p.Ledger.tasks.get(k).receipts {
+			if p.trusts(e.open) {
+				trusted[e.open.Worker] = true
+			}
+		}
+	}
+	return len(trusted)
+}
+
+func (p *Plan) describeDispute(k protocol.Key, why string) string {
+	text := fmt.Sprintf("task %s of stage %q is not deterministic although the job declares it to be, or a node is broken, and %s:", k, p.Manifest.Stages[k.Stage].Name, why)
+	for _, e := range p.Ledger.tasks.get(k).receipts {
+		text += fmt.Sprintf(" node %s gave %s;", e.open.Worker, e.open.Result)
+	}
+	return text[:min(len(text), protocol.MaxText)-1]
 }

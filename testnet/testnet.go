@@ -89,6 +89,8 @@ type Config struct {
 	// Bad is the number of nodes that return wrong results from their tasks. They are the nodes
 	// with the highest indexes.
 	Bad int
+	// BadShare is the share of a bad node's runs that are wrong. The default is 1, or all of them.
+	BadShare float64
 	// Brisk makes nodes probe for failures as often as nodes on separate machines do. With many
 	// nodes on real sockets, the shortage of CPU then causes false suspicions. Without Brisk, 50
 	// nodes notice a hung node after about ten seconds; on real sockets, that time grows in

@@ -109,6 +109,7 @@ func (o *eachFlags) runFlags(f *pflag.FlagSet) {
 	f.BoolVar(&o.Once, "once", false, "start each command at most once, even if a node fails")
 	f.BoolVar(&o.Speculate, "speculate", false, "start a backup run of a command that is much slower than the others")
 	f.StringArrayVar(&o.Env, "env", nil, "pass NAME=VALUE, or the variables or exported bash functions NAME,NAME; may be repeated")
+	secretFlag(f, &o.Secrets)
 	f.StringVar(&o.Shell, "shell", os.Getenv("PARALLEL_SHELL"), "shell that runs the commands, such as bash (default: $PARALLEL_SHELL, or sh)")
 	f.Var((*flagvalue.Requirement)(&o.Require), "require", "what a command needs from its node: cpu=N,mem=SIZE,label=NAME[=VALUE]; may be repeated")
 	f.Var((*flagvalue.Size)(&o.Memory), "memory", "memory limit of one command (default: 1GiB, or --require mem= if that is more)")

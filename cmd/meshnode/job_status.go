@@ -111,6 +111,9 @@ func policyFacts(st node.JobStatus, known render.Names) [][]string {
 		}
 		rows = append(rows, []string{"policy", text + fmt.Sprintf(", fails after %d node failures of one task", p.Retries)})
 	}
+	if text := render.Verification(st.Policy); text != "" {
+		rows = append(rows, []string{"verification", text})
+	}
 	if st.Mode != "" {
 		rows = append(rows, []string{"mode", string(st.Mode)})
 	}

@@ -64,7 +64,7 @@ meshnode run --map filter.go --in docs`,
 	section("Run jobs", newJob(a), markVerbatim(newEach(a)), markVerbatim(newRun(a)),
 		markVerbatim(newSort(a)), markVerbatim(newJoin(a)), markVerbatim(newStreaming(a)))
 	section("Share files and keys", append(shortForms(a),
-		markVerbatim(newCat(a)), newGet(a), newFS(a), newMount(a), newWebDAV(a), newKV(a))...)
+		markVerbatim(newCat(a)), newGet(a), newFS(a), newMount(a), newWebDAV(a), newKV(a), newSecret(a))...)
 	section("Store content by CID", newAdd(a), newPin(a), newUnpin(a), newPins(a), newFind(a), newCAR(a), newIPFS(a))
 	section("Monitor and repair", newStatus(a), newTop(a), newUI(a), newMetrics(a), newDoctor(a), newCheck(a), newScrub(a), newGC(a), newEnv(a))
 	section("Try it on one machine", newDemo(a), newTestnet(a))

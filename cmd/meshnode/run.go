@@ -98,6 +98,7 @@ func (o *runOptions) flags(cmd *cobra.Command) {
 	f.IntVar(&o.Spec.Partitions, "partitions", 0, "number of reduce tasks and result parts (default 1)")
 	o.limitFlags(cmd)
 	o.policy.flags(cmd)
+	secretFlag(f, &o.Spec.Secrets)
 	o.endFlags(cmd)
 	o.dryRunFlags.flags(cmd)
 }

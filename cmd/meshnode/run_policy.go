@@ -27,6 +27,9 @@ type policyOptions struct {
 	expire   flagvalue.Duration
 	keep     flagvalue.Duration
 
+	verify    int
+	spotCheck flagvalue.Percent
+
 	keepGoing bool
 	memo      bool
 }
@@ -44,6 +47,8 @@ func (o *policyOptions) flags(cmd *cobra.Command) {
 	f.Var(&o.expire, "expire", "fail the job if it is unfinished after this time, such as 90m or 2d (default 24h)")
 	f.Var(&o.keep, "keep", "minimum time to keep the result after --expire, such as 12h or 2w (default 7d)")
 	f.IntVar(&o.retries, "retries", 0, fmt.Sprintf("runs of one task that may fail because of node problems, 1 to %d (default %d)", protocol.MaxRetries, protocol.DefaultRetries))
+	f.IntVar(&o.verify, "verify", 0, fmt.Sprintf("accept a task's result only if this many nodes agree on it, 2 to %d; implies --mode strict", protocol.MaxVerify))
+	f.Var(&o.spotCheck, "spot-check", "rerun a random share of the tasks, such as 5%, on other nodes; implies --mode strict")
 	f.BoolVar(&o.strict, "strict", false, "same as --mode strict")
 	_ = f.MarkHidden("strict") // the flag exists
 }
@@ -62,6 +67,8 @@ func (o *policyOptions) fill(cmd *cobra.Command, spec *node.JobSpec) error {
 		return errors.New("--expire must be positive, such as 90m")
 	case changed("keep") && o.keep <= 0:
 		return errors.New("--keep must be positive, such as 48h")
+	case changed("verify") && o.verify == 0:
+		return fmt.Errorf("--verify must be from 2 to %d, not 0", protocol.MaxVerify)
 	case o.strict && o.mode.Value == protocol.Provenance:
 		return errors.New("--strict and --mode provenance cannot be combined")
 	}
@@ -78,5 +85,6 @@ func (o *policyOptions) fill(cmd *cobra.Command, spec *node.JobSpec) error {
 	spec.Policy = protocol.Policy{Strategy: o.strategy.Value, Queue: o.queue.Value, Priority: o.priority, Retries: o.retries, KeepGoing: o.keepGoing, Memo: o.memo}
 	spec.Require, spec.Mode, spec.Env = protocol.Require(o.require), o.mode.Value, env
 	spec.Expire, spec.Keep = time.Duration(o.expire), time.Duration(o.keep)
-	return nil
+	spec.Policy.Verify, spec.Policy.SpotCheck = o.verify, float64(o.spotCheck)
+	return spec.Policy.CheckVerification()
 }

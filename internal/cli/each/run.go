@@ -279,7 +279,7 @@ func (r *runner) submit(ctx context.Context, jobs []*plan.Job) (protocol.CID, er
 			Name: stageName, Inputs: []string{r.spool}, Pieces: pieces,
 			Steps: []node.ProgramSpec{{Kind: protocol.Exec, Command: text, Errands: true}},
 		}},
-		Files: r.bundle.ProgramFiles(), Env: r.plan.Env, Memory: o.Memory, Output: math.MaxInt64,
+		Files: r.bundle.ProgramFiles(), Env: r.plan.Env, Secrets: o.Secrets, Memory: o.Memory, Output: math.MaxInt64,
 		Timeout: o.Lifetime(), Expire: o.Expire, Require: o.Require,
 		Policy: protocol.Policy{Priority: o.Priority, AtOnce: r.atOnce, Delay: o.Delay, Once: o.Once, Speculate: o.Speculate},
 	}

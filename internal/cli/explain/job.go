@@ -64,9 +64,16 @@ func (t *writer) job() {
 		t.gap()
 		t.table(rows)
 	}
-	if n := repeats(t.e.Stages); n > 0 {
+	if text := render.Verification(j.Policy); text != "" {
+		t.gap()
+		t.line("verification: %s", text)
+	} else if n := repeats(t.e.Stages); n > 0 {
 		t.gap()
 		t.line("%s repeated a task whose result was lost with a node, or that was slow", render.Count(n, "run"))
+	}
+	for _, id := range j.Distrusted {
+		t.gap()
+		t.line("%s was outvoted: other nodes agreed on a different result, so none of its results count and its tasks run elsewhere", t.names.Of(id))
 	}
 	t.reused()
 	t.truncated()

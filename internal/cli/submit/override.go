@@ -23,6 +23,10 @@ func Override(job, flags node.JobSpec) node.JobSpec {
 	overrideField(&job.Policy.Strategy, flags.Policy.Strategy)
 	overrideField(&job.Policy.Retries, flags.Policy.Retries)
 	overrideField(&job.Policy.Memo, flags.Policy.Memo)
+	if flags.Policy.Verifies() {
+		job.Policy.Verify, job.Policy.SpotCheck = flags.Policy.Verify, flags.Policy.SpotCheck
+	}
+	job.Secrets = append(job.Secrets, flags.Secrets...)
 	if flags.Policy.Queue != "" {
 		job.Policy.Queue, job.Policy.Priority = flags.Policy.Queue, flags.Policy.Priority
 	}

@@ -16,6 +16,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/exec/redact"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -175,6 +176,8 @@ func (s *server) runShell(t *childTask, e *shellcmd.Command, dir string, in io.R
 	if len(e.Tag) > 0 {
 		stdout = &shellcmd.Tagged{W: stdout, Tag: string(e.Tag)}
 	}
+	stderr := redact.NewWriter(io.MultiWriter(w.Stderr(), log), t.spec.Redact)
+	defer stderr.Flush() // if this fails, so does the end of the report
 	stdin := io.LimitReader(in, e.Input)
 	c, err := s.startCommand(t, shell{
 		name: e.Shell, text: e.Command, dir: dir, limit: e.Timeout, full: full, linger: t.spec.Linger,
@@ -184,7 +187,7 @@ func (s *server) runShell(t *childTask, e *shellcmd.Command, dir string, in io.R
 			c.in.Close()
 			_, _ = io.Copy(io.Discard, stdin) // the next command follows in the stream
 		},
-		out: write(stdout), err: write(io.MultiWriter(w.Stderr(), log)),
+		out: write(stdout), err: write(stderr),
 	})
 	if err != nil {
 		return failed(protocol.FailHost, "starting sh: %v", err)

@@ -55,6 +55,8 @@ type Run struct {
 	In      io.Reader // standard input; nil is empty
 	Out     io.Writer // standard output; nil discards
 	Err     io.Writer // if set, receives all of standard error as it is written
+	// Redact lists values to remove from standard error, wherever it goes.
+	Redact []string
 	// Ended, if set, is called when the program has exited. Run then waits for any Read of In that
 	// is in progress, so Ended must unblock a Read that depends on the program.
 	Ended func()

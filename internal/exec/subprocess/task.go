@@ -2,10 +2,12 @@ package subprocess
 
 import (
 	"context"
+	"io"
 	"path/filepath"
 	"sync"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/exec/redact"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -30,6 +32,7 @@ type task struct {
 	grace    *time.Timer
 
 	log      *headTail
+	stderr   *redact.Writer // writes to log and to run.Err
 	begun    time.Time
 	printed  int64
 	result   *taskResult
@@ -62,10 +65,12 @@ func (t *task) execute(ctx context.Context) (Report, error) {
 	fed := make(chan bool, 1) // whether all input frames and their end were sent
 	others.Go(func() { fed <- t.feed() })
 
+	t.stderr = redact.NewWriter(t.logWriter(), t.run.Redact)
 	sendErr := t.child.send(frameTask, protocol.Encode(spec))
 	if sendErr == nil {
 		t.listen()
 	}
+	_ = t.stderr.Flush() // a failing observer does not fail the task
 	took := time.Duration(0)
 	if !t.begun.IsZero() {
 		took = time.Since(t.begun)
@@ -83,10 +88,19 @@ func (t *task) execute(ctx context.Context) (Report, error) {
 	return report, t.err()
 }
 
+// logWriter returns the destinations of the program's standard error.
+func (t *task) logWriter() io.Writer {
+	if t.run.Err == nil {
+		return t.log
+	}
+	return io.MultiWriter(t.log, t.run.Err)
+}
+
 func (t *task) spec() (taskSpec, error) {
 	p := t.run.Program
 	spec := taskSpec{Kind: p.Kind, Module: p.Module, Command: p.Command, Errands: p.Errands, Folder: t.folder, Linger: p.Linger, InPath: p.InPath, Stopped: p.Stopped,
 		Memory: t.run.Limits.Memory, Seed: t.run.Seed, Env: t.run.Env, Slots: t.run.Slots}
+	spec.Redact = t.run.Redact
 	// The child currently has the same working directory, but nothing guarantees that.
 	var err error
 	if spec.Module != "" {
@@ -168,10 +182,7 @@ func (t *task) listen() {
 		case frameOutput:
 			t.write(content)
 		case frameLog:
-			_, _ = t.log.Write(content)
-			if t.run.Err != nil {
-				_, _ = t.run.Err.Write(content) // a failing observer does not fail the task
-			}
+			_, _ = t.stderr.Write(content) // a failing observer does not fail the task
 		case frameResult:
 			var r taskResult
 			if protocol.Decode(content, &r) == nil {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/exec/secret"
 	"github.com/meshnode/meshnode/internal/exec/shuffle"
 )
 
@@ -25,11 +26,11 @@ const (
 	inputLengthVar = "MESHNODE_INPUT_LENGTH"
 )
 
-// env returns the environment of the task's programs: the job's variables, followed by those that
-// identify the task.
+// env returns the environment of the task's programs: the job's variables and secrets, followed by
+// the variables that identify the task.
 func (t *running) env() []string {
 	given := t.w.Manifest.Env
-	env := given[:len(given):len(given)]
+	env := append(given[:len(given):len(given)], secret.Env(t.secrets)...)
 	if t.w.Manifest.Policy.Memo { // other jobs may reuse the result, so it must not depend on the job or index
 		env = append(env, stageVar+"="+t.stage.Name)
 	} else {

@@ -9,6 +9,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/meshnode/meshnode/internal/exec/secret"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -95,7 +96,7 @@ func (t *running) start(ctx context.Context, p *protocol.Program, from seedInput
 			return nil, &subprocess.Error{Kind: protocol.FailLoad, Text: fmt.Sprintf("the function %q is not registered on this node", p.Func)}
 		}
 		ctx = withInvocation(ctx, &Invocation{Args: p.Args, Index: t.w.Task.Index, Tasks: t.stage.Tasks, Streams: streams, t: t})
-		return runFunc(ctx, &t.r.abandoned, p.Func, f, t.w.Manifest.Limits, t.stderrWriter(), streams[0], out)
+		return runFunc(ctx, &t.r.abandoned, p.Func, t.redacted(f), t.w.Manifest.Limits, t.stderrWriter(), streams[0], out)
 	case protocol.Builtin:
 		files := &inputFiles{t: t}
 		log, err := runFunc(ctx, &t.r.abandoned, p.Func, t.operation(p, from, streams, files), t.w.Manifest.Limits, t.stderrWriter(), streams[0], out)
@@ -126,6 +127,7 @@ func (t *running) start(ctx context.Context, p *protocol.Program, from seedInput
 		Limits:  t.w.Manifest.Limits,
 		Seed:    seed(p, from),
 		Env:     env,
+		Redact:  secret.Values(t.secrets),
 		Slots:   t.w.Manifest.Require.Cores,
 		In:      in,
 		Out:     out,

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/crypto"
+
 	"github.com/meshnode/meshnode/internal/exec/shuffle"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/protocol"
@@ -21,6 +23,7 @@ type Config struct {
 	Guests Guests          // runs wasm and exec programs; if nil, they fail
 	Funcs  map[string]Func // in-process functions, by their name in manifests
 	Dir    string          // for scratch and program files; used only by this Runner
+	Key    crypto.PrivKey  // decrypts the secrets of jobs; if nil, tasks with secrets fail
 	// SortMemory is how many bytes a task may sort or merge before it spills to disk. Zero means
 	// shuffle.DefaultMemory.
 	SortMemory int64
@@ -134,7 +137,7 @@ func (r *Runner) Run(ctx context.Context, w Work) (Output, error) {
 		return Output{}, fmt.Errorf("running %s: %w", t, ctx.Err())
 	}
 	failed := *failedIn("", err)
-	failed.Text = oneLine(fmt.Sprintf("%s: %s", t, failed.Text))
+	failed.Text = oneLine(fmt.Sprintf("%s: %s", t, t.redact(failed.Text)))
 	failed.Log = t.log.Bytes()
 	return Output{}, &failed
 }
@@ -183,6 +186,7 @@ type running struct {
 	put   *inlinePutter
 	log   *logBuffer
 
+	secrets  []protocol.Secret
 	counters counters
 	tabs     tabs
 	split    storage.Split // empty unless the task reads a split
@@ -217,6 +221,9 @@ func (t *running) String() string {
 
 func (t *running) run(ctx context.Context) (Output, error) {
 	if err := t.assignInputs(); err != nil {
+		return Output{}, err
+	}
+	if err := t.openSecrets(ctx); err != nil {
 		return Output{}, err
 	}
 	switch t.stage.Kind {

@@ -23,7 +23,7 @@ func (t *running) runOrSkip(ctx context.Context) (Output, error) {
 		return out, err
 	}
 	t.skipped = true
-	_, _ = t.log.Write([]byte("\n" + protocol.SkippedMark + oneLine(fmt.Sprintf("%s: %s", t, failedIn("", err).Text)) + "\n")) // never fails
+	_, _ = t.log.Write([]byte("\n" + protocol.SkippedMark + oneLine(fmt.Sprintf("%s: %s", t, t.redact(failedIn("", err).Text))) + "\n")) // never fails
 	t.counters.reset()
 	t.counters.addCounter(protocol.SkippedTasks())
 	return t.compute(ctx)

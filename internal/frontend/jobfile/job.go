@@ -10,6 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/meshnode/meshnode/internal/quantity"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -25,6 +26,7 @@ func (r *reader) job(root *yaml.Node, o Options) (spec node.JobSpec) {
 		{"stages", func(n *yaml.Node) { stages = n }},
 		{"files", func(n *yaml.Node) { spec.Files = r.files(n) }},
 		{"env", func(n *yaml.Node) { spec.Env = r.env(n) }},
+		{"secrets", func(n *yaml.Node) { spec.Secrets = r.secrets(n) }},
 		{"partitions", func(n *yaml.Node) { parts = r.partitions(n) }},
 		{"compress", func(n *yaml.Node) { packed = r.flag(n, "compress") }},
 		{"policy", func(n *yaml.Node) { spec.Policy = r.policy(n) }},
@@ -32,13 +34,14 @@ func (r *reader) job(root *yaml.Node, o Options) (spec node.JobSpec) {
 		{"mode", func(n *yaml.Node) { spec.Mode = choose(r, n, "mode", protocol.Strict, protocol.Provenance) }},
 		{"copies", func(n *yaml.Node) { spec.Copies = int(r.number(n, "copies", 1, protocol.MaxCopies)) }},
 	}
+	fixed := len(fields)
 	for name, to := range map[string]*int64{"split": &spec.Split, "memory": &spec.Memory, "log_limit": &spec.LogLimit, "output_limit": &spec.Output} {
 		fields = append(fields, field{name, func(n *yaml.Node) { *to = r.size(n, name) }})
 	}
 	for name, to := range map[string]*time.Duration{"timeout": &spec.Timeout, "expire": &spec.Expire, "keep": &spec.Keep} {
 		fields = append(fields, field{name, func(n *yaml.Node) { *to = r.period(n, name) }})
 	}
-	slices.SortFunc(fields[11:], func(a, b field) int { return strings.Compare(a.name, b.name) }) // these came from maps, in random order
+	slices.SortFunc(fields[fixed:], func(a, b field) int { return strings.Compare(a.name, b.name) }) // these came from maps, in random order
 	r.mapping(root, "a job", fields, jobAdvice)
 	if r.parts == 0 {
 		r.parts = max(1, parts)
@@ -158,6 +161,27 @@ func (r *reader) env(n *yaml.Node) (out []string) {
 	return out
 }
 
+// secrets parses a list of the names of secrets.
+func (r *reader) secrets(n *yaml.Node) (names []string) {
+	for _, i := range r.list(n, "secrets") {
+		if err := protocol.CheckSecretName(i.text); err != nil {
+			r.fail(i.node, "secrets: %v", err)
+		}
+		names = append(names, i.text)
+	}
+	return names
+}
+
+// percent parses a percentage and returns it as a share.
+func (r *reader) percent(n *yaml.Node, what string) float64 {
+	text, ok := r.text(n, what)
+	share, err := quantity.ParsePercent(text)
+	if ok && err != nil {
+		r.fail(n, "%s: %v", what, err)
+	}
+	return share
+}
+
 func (r *reader) policy(n *yaml.Node) (p protocol.Policy) {
 	seen := r.mapping(n, "policy", []field{
 		{"strategy", func(n *yaml.Node) { p.Strategy = choose(r, n, "strategy", protocol.Strategies()...) }},
@@ -166,7 +190,12 @@ func (r *reader) policy(n *yaml.Node) (p protocol.Policy) {
 			p.Priority = int(r.number(n, "priority", -protocol.MaxPriority, protocol.MaxPriority))
 		}},
 		{"retries", func(n *yaml.Node) { p.Retries = int(r.number(n, "retries", 1, protocol.MaxRetries)) }},
+		{"verify", func(n *yaml.Node) { p.Verify = int(r.number(n, "verify", 2, protocol.MaxVerify)) }},
+		{"spot_check", func(n *yaml.Node) { p.SpotCheck = r.percent(n, "spot_check") }},
 	}, nil)
+	if p.Verify != 0 && p.SpotCheck != 0 {
+		r.fail(seen["spot_check"], "verify already checks every task; remove verify or spot_check")
+	}
 	key := seen["priority"]
 	switch {
 	case key == nil:

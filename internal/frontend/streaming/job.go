@@ -19,6 +19,7 @@ import (
 func (r *Request) Job(dir string) (node.JobSpec, error) {
 	spec := node.JobSpec{
 		Name: r.conf.name, Timeout: r.conf.timeout, IdleTimeout: r.conf.idle, Memory: r.conf.memory, Split: r.conf.split,
+		Secrets: r.secrets, Policy: r.policy,
 	}
 	if spec.Name == "" {
 		commands := slices.DeleteFunc([]string{r.mapper, r.reducer}, func(c string) bool { return c == "" })

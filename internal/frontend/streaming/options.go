@@ -2,7 +2,11 @@ package streaming
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
+
+	"github.com/meshnode/meshnode/internal/quantity"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // options lists the options of Hadoop Streaming, including the generic ones.
@@ -30,6 +34,17 @@ var options = []option{
 	{name: "io", arg: "NAME", text: "only text is supported", parse: class("text")},
 	{name: "verbose", text: "print the job before submitting it", parse: func(r *Request, _ string) error { r.Verbose = true; return nil }},
 	{name: "dir", arg: "DIR", text: "the node's directory, as in other meshnode commands", parse: set(func(r *Request) *string { return &r.Dir })},
+	{name: "secret", arg: "NAME", text: "secret to pass to all programs, as in meshnode run; repeatable", parse: func(r *Request, v string) error {
+		r.secrets = append(r.secrets, v)
+		return nil
+	}},
+	{name: "verify", arg: "N", text: "accept a task's result only if N nodes agree on it", parse: (*Request).setVerify},
+	{name: "spot-check", arg: "PERCENT", text: "rerun a random share of the tasks, such as 5%, on other nodes", parse: func(r *Request, v string) (err error) {
+		if r.policy.SpotCheck, err = quantity.ParsePercent(v); err != nil {
+			return err
+		}
+		return r.policy.CheckVerification()
+	}},
 	{name: "help", text: "print this help", parse: help}, {name: "h", parse: help}, {name: "info", parse: help},
 	{name: "lazyOutput", parse: func(*Request, string) error { return nil }}, // empty parts are written regardless
 	{name: "debug", parse: func(*Request, string) error { return nil }},
@@ -47,6 +62,13 @@ const (
 	noDebug    = "use meshnode job logs and meshnode job explain to investigate failures"
 	noCluster  = "the job runs on the mesh of the node in --dir"
 )
+
+func (r *Request) setVerify(text string) (err error) {
+	if r.policy.Verify, err = strconv.Atoi(text); err != nil || r.policy.Verify == 0 {
+		return fmt.Errorf("%.32q is not a number from 2 to %d", text, protocol.MaxVerify)
+	}
+	return r.policy.CheckVerification()
+}
 
 func help(r *Request, _ string) error {
 	r.Help = true

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // Request is a parsed Hadoop Streaming command line.
@@ -19,6 +21,8 @@ type Request struct {
 	inputs                    []string
 	files                     []shipped
 	env                       []string // NAME=VALUE, from -cmdenv
+	secrets                   []string
+	policy                    protocol.Policy // only its verification
 	conf                      conf
 	notes                     []string
 }

@@ -19,6 +19,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/replica"
+	"github.com/meshnode/meshnode/internal/exec/secret"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/job/calls"
@@ -46,6 +47,7 @@ type Config struct {
 	Replicas *replica.Service
 	Importer submit.Importer
 	Runner   *task.Runner
+	Secrets  *secret.Store
 	NewSlot  func(caller scheduler.Caller, immediate bool) *engine.Slot
 	Group    *lifetime.Group
 	Logger   *slog.Logger
@@ -160,7 +162,8 @@ func (h *Host) Start(ctx context.Context, from peer.ID, e *protocol.Engage, gran
 	defer release() // each command gets its own copies
 	return calls.StartCommand(ctx, h.children, subprocess.Run{
 		Program: subprocess.Program{Kind: protocol.Exec, Command: e.Program.Command, Files: files},
-		Limits:  protocol.Limits{Memory: c.Capabilities().Memory}, Env: h.environment(slot),
+		Limits:  protocol.Limits{Memory: c.Capabilities().Memory}, Env: append(h.environment(slot), secret.Env(e.Secrets)...),
+		Redact: secret.Values(e.Secrets),
 	}, to)
 }
 

@@ -48,8 +48,9 @@ type Options struct {
 	Now     bool // start workers even if no slot is free
 	// Once disables speculative execution, so that a call is retried only after its worker has
 	// exited.
-	Once   bool
-	Logger *slog.Logger
+	Once    bool
+	Secrets []protocol.Secret // for the workers' environment
+	Logger  *slog.Logger
 }
 
 // Listener receives a session's events. A method that blocks stalls the worker that caused the

@@ -169,7 +169,7 @@ func shares(m *protocol.Manifest, runs []protocol.TaskRun) ([]api.StageShare, []
 				failed := protocol.CountedFailed(r.Counters)
 				s.CommandsFailed, w.CommandsFailed = s.CommandsFailed+failed, w.CommandsFailed+failed
 			}
-			if !done[r.Task] {
+			if !done[r.Task] && (r.Counts || !m.Policy.Verifies()) {
 				done[r.Task], s.Done = true, s.Done+1
 			}
 		}

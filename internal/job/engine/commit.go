@@ -171,6 +171,7 @@ func errNotWritten(what string, job protocol.CID) error {
 }
 
 // Runnable fails with api.ErrNoCapableNode unless a live node, in any region, can run each stage.
+// A verified job needs its quorum of such nodes in this region.
 func (e *Engine) Runnable(ctx context.Context, m *protocol.Manifest) error {
 	for deadline := time.Now().Add(capableWait); ; {
 		nodes := e.Cluster.Nodes()
@@ -178,7 +179,7 @@ func (e *Engine) Runnable(ctx context.Context, m *protocol.Manifest) error {
 		var blocked []int
 		for stage := range m.Stages {
 			needs := scheduler.NeedsOf(m, stage)
-			if !slices.ContainsFunc(nodes, func(n scheduler.Node) bool { return n.Can(needs) == "" }) {
+			if len(nodes)-len(unable(nodes, needs)) < m.Policy.Quorum() {
 				blocked = append(blocked, stage)
 			}
 		}
@@ -186,12 +187,31 @@ func (e *Engine) Runnable(ctx context.Context, m *protocol.Manifest) error {
 			return nil
 		}
 		if time.Now().After(deadline) {
+			if m.Policy.Verifies() {
+				return errNoQuorum(m, nodes, blocked[0])
+			}
 			return e.runnableRemotely(ctx, m, nodes, blocked)
 		}
 		if !lifetime.Sleep(ctx, 100*time.Millisecond) {
 			return ctx.Err()
 		}
 	}
+}
+
+// unable returns the nodes that cannot run a task.
+func unable(nodes []scheduler.Node, needs protocol.Needs) []scheduler.Node {
+	return slices.DeleteFunc(slices.Clone(nodes), func(n scheduler.Node) bool { return n.Can(needs) == "" })
+}
+
+// errNoQuorum reports that too few nodes can run a stage of a verified job.
+func errNoQuorum(m *protocol.Manifest, nodes []scheduler.Node, stage int) error {
+	needs := scheduler.NeedsOf(m, stage)
+	others, why := unable(nodes, needs), "start more nodes"
+	if len(others) > 0 {
+		why = scheduler.Reasons(others, func(n *scheduler.Node) string { return n.Can(needs) })
+	}
+	return fmt.Errorf("%w: stage %q needs %d different nodes to verify its results, but only %d can run it: %s",
+		api.ErrNoCapableNode, m.Stages[stage].Name, m.Policy.Quorum(), len(nodes)-len(others), why)
 }
 
 // runnableRemotely fails unless other regions can run the stages that no local node can.

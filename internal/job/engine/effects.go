@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"crypto/rand"
 	"log/slog"
 	"maps"
 	"time"
@@ -55,6 +56,10 @@ func (l *loop) perform(now time.Time, effects []scheduler.Effect) {
 			l.checkResults(e)
 		case scheduler.Settle:
 			l.settle(e)
+		case scheduler.Sample:
+			f := protocol.Fact{Job: e.Job, Kind: protocol.Sampled, At: now, Root: e.Root}
+			_, _ = rand.Read(f.Seed[:]) // never fails
+			l.publish(now, f)
 		case scheduler.Conclude:
 			l.publish(now, protocol.Fact{Job: e.Job, Kind: protocol.Failed, At: now, Text: e.Text})
 		case scheduler.Unknown:

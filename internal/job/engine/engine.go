@@ -54,8 +54,8 @@ type Config struct {
 	Logger   *slog.Logger
 	// DiskFull is called when the disk becomes full. It must not block.
 	DiskFull func()
-	// Lies makes every task return a wrong result, for tests of voting.
-	Lies bool
+	// Lies is the share of runs that return a wrong result, for tests of voting.
+	Lies float64
 }
 
 // deps is what the parts of an Engine share.

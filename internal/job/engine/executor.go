@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -94,7 +95,7 @@ func (x *executor) run(ctx context.Context, w task.Work) outcome {
 	live := x.logs.Begin(w.Job, w.Task)
 	w.LiveLog = live
 	out, err := x.Runner.Run(ctx, w)
-	if err == nil && x.Lies {
+	if err == nil && x.Lies > 0 && rand.Float64() < x.Lies {
 		out.Block = fmt.Appendf(nil, "a lie of %s about task %s\n", x.Cluster.Name(), w.Task)
 		out.Size = int64(len(out.Block))
 		out.Result, err = x.Store.Add(ctx, protocol.CodecRaw, out.Block)

@@ -130,7 +130,7 @@ func (l *loop) onOffer(now time.Time, from peer.ID, o *protocol.Offer, missing i
 
 // acceptTasks sanitizes the tasks that a peer gives to this node, and reports whether the worker
 // may take them. It drops tasks that the job does not have or that only another node may run. Of
-// the peer's turn it keeps only the estimate; the rest comes from the manifest.
+// the peer's turn it keeps only the estimate and the voters; the rest comes from the manifest.
 func (l *loop) acceptTasks(id protocol.CID, tasks *[]protocol.Awarded, turn *protocol.Turn) (needs func(protocol.Key) protocol.Needs, ok bool) {
 	j := l.open[id]
 	if len(*tasks) > 0 && (j == nil || j.plan.Ledger.Fact(protocol.Stopped) != nil) {
@@ -139,9 +139,10 @@ func (l *loop) acceptTasks(id protocol.CID, tasks *[]protocol.Awarded, turn *pro
 	*tasks = slices.DeleteFunc(*tasks, func(t protocol.Awarded) bool {
 		return !verifier{l.deps}.hasTask(j.plan.Manifest, t.Task) || !scheduler.MayBegin(id, j.plan.Manifest, t.Task, l.id, l.Cluster.Boot())
 	})
-	estimate := turn.Estimate
+	estimate, voters := turn.Estimate, turn.Voters
 	if *turn = (protocol.Turn{}); len(*tasks) > 0 {
 		*turn = scheduler.TurnOf(j.plan.Manifest, (*tasks)[0].Task.Stage, estimate)
+		turn.Voters = voters
 	}
 	return func(k protocol.Key) protocol.Needs { return scheduler.NeedsOf(j.plan.Manifest, k.Stage) }, true
 }

@@ -58,6 +58,10 @@ func (b *builder) build(ctx context.Context) (m *protocol.Manifest, doc []byte, 
 	if err := b.Cluster.MaySubmit(b.Cluster.ID()); err != nil {
 		return nil, nil, err
 	}
+	secrets, err := b.lookUpSecrets()
+	if err != nil {
+		return nil, nil, err
+	}
 	if err := b.storeFiles(ctx); err != nil {
 		return nil, nil, err
 	}
@@ -70,6 +74,11 @@ func (b *builder) build(ctx context.Context) (m *protocol.Manifest, doc []byte, 
 		return nil, nil, fmt.Errorf("%w: results can be reused only if the job's commands and functions are deterministic; if they are, use the mode strict (--mode strict)", api.ErrInput)
 	}
 	m.Inputs, m.Bytes, m.Submitter, m.Region = b.roots, b.bytes, b.Cluster.ID(), b.Cluster.Region()
+	if len(secrets) > 0 {
+		if err := b.seal(ctx, m, secrets); err != nil {
+			return nil, nil, err
+		}
+	}
 	if m.Policy.Once {
 		if err := b.chooseWorkers(ctx, m); err != nil {
 			return nil, nil, err

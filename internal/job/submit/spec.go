@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"regexp"
 	"runtime"
+	"slices"
 	"strings"
 	"time"
 
@@ -62,6 +63,20 @@ func checkSpec(s *api.JobSpec) error {
 			return err
 		}
 	}
+	return checkVerification(s)
+}
+
+// checkVerification rejects a job whose results cannot be compared.
+func checkVerification(s *api.JobSpec) error {
+	switch err := s.Policy.CheckVerification(); {
+	case err != nil:
+		return fmt.Errorf("%w: %w", api.ErrInput, err)
+	case !s.Policy.Verifies():
+	case s.Mode == protocol.Provenance:
+		return fmt.Errorf("%w: --verify and --spot-check need deterministic programs, so they cannot be combined with --mode provenance", api.ErrInput)
+	case slices.ContainsFunc(s.Programs(), func(p *api.ProgramSpec) bool { return p.Errands }):
+		return fmt.Errorf("%w: the reports of commands include timings, so two runs never agree and they cannot be verified", api.ErrInput)
+	}
 	return nil
 }
 
@@ -97,10 +112,13 @@ func stagesOf(s *api.JobSpec) ([]api.StageSpec, error) {
 	return []api.StageSpec{read, {Name: "reduce", Kind: protocol.ReduceStage, From: []string{"map"}, Steps: []api.ProgramSpec{*s.Reduce}}}, nil
 }
 
-// modeOf returns the mode that the spec sets, or else the mode that its programs imply.
+// modeOf returns the mode that the spec sets, or else the mode that its policy or programs imply.
 func modeOf(s *api.JobSpec, stages []protocol.Stage) protocol.Mode {
 	if s.Mode != "" {
 		return s.Mode
+	}
+	if s.Policy.Verifies() {
+		return protocol.Strict
 	}
 	for i := range stages {
 		for _, p := range stages[i].Programs() {

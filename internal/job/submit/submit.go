@@ -15,6 +15,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/replica"
+	"github.com/meshnode/meshnode/internal/exec/secret"
 	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/internal/net/rpc"
@@ -40,6 +41,7 @@ type Service struct {
 	Store    *storage.Store
 	Replicas *replica.Service
 	Importer Importer
+	Secrets  *secret.Store
 	// Glob returns the files of the shared tree that a pattern selects.
 	Glob func(ctx context.Context, pattern string) ([]api.FileInfo, error)
 	// Runnable fails with api.ErrNoCapableNode if no live node can run one of a job's stages.

@@ -23,6 +23,9 @@ func (c *Client) Submit(ctx context.Context, spec node.JobSpec, report node.Prog
 	if err != nil {
 		return "", err
 	}
+	if err := c.checkSupport(ctx, &spec); err != nil {
+		return "", err
+	}
 	var reply submitReply
 	err = c.stream(ctx, http.MethodPost, "/v1/jobs", spec, decodeProgress(report), &reply)
 	return reply.Job, err

@@ -29,6 +29,7 @@ func (s *Server) routes() http.Handler {
 	mux.HandleFunc("GET /v1/checkup", sse.Repeat(pollInterval, s.checkup))
 	mux.HandleFunc("GET /v1/short", s.short)
 	s.admissionRoutes(mux)
+	s.secretRoutes(mux)
 	mux.HandleFunc("POST /v1/drain", withBody(s.drain))
 	mux.HandleFunc("POST /v1/undrain", s.undrain)
 	mux.HandleFunc("POST /v1/add", s.add)

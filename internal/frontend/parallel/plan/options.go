@@ -40,7 +40,7 @@ type Options struct {
 	TransferFiles, Returns, BaseFiles []string
 	Trc                               []string
 	Cleanup, Group, WillCite          bool
-	Env                               []string
+	Env, Secrets                      []string
 	Workdir, Name, Shell              string
 	Memory, Output                    int64
 	Require                           protocol.Require

@@ -1,0 +1,89 @@
+package main_test
+
+import (
+	"bytes"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// TestSecrets follows a secret through real nodes. No output and no file of any node may contain it.
+func TestSecrets(t *testing.T) {
+	const value = "correct-horse-battery-staple"
+	// leak prints the secret to standard error in two writes, and its length to standard output.
+	const leak = `printf 'token %s' "${TOKEN%-*}" >&2; sleep 0.1; echo "-${TOKEN##*-} end" >&2; echo ${#TOKEN}`
+	m := newMachine(t)
+	a := m.start("a")
+	b := m.start("b", "--allow-exec", "--join", a.invite())
+	m.meets(a, b)
+	dir := t.TempDir()
+	file := func(name, text string) string {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return filepath.Join(dir, name)
+	}
+	input := file("input", "line\n")
+	// expect runs a command, whose output must contain want but not the secret.
+	expect := func(p *process, status int, want string, args ...string) string {
+		t.Helper()
+		out, errout, got := p.run(args...)
+		if got != status || !strings.Contains(out+errout, want) || strings.Contains(out+errout, value) {
+			t.Fatalf("%v exited with status %d, want %d and %q:\n%s%s", args, got, status, want, out, errout)
+		}
+		return strings.TrimSpace(out)
+	}
+
+	set := exec.Command(a.bin, "--dir", a.home, "secret", "set", "TOKEN")
+	set.Stdin = strings.NewReader(value + "\n")
+	if out, err := set.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	expect(a, 0, "TOKEN", "secret", "ls")
+	expect(a, 2, "--file", "secret", "set", "OTHER", value)
+	expect(a, 2, "name of a secret", "secret", "set", "OTHER="+value)
+
+	expect(a, 0, "token *** end", "each", "--secret", "TOKEN", leak+"; : {}", ":::", "x")
+	expect(a, 1, "token *** end", "run", "--secret", "TOKEN", "--map", "exec:"+leak+"; exit 3", "--in", input)
+	expect(a, 0, "28\n", "run", file("job.yaml", "secrets: [TOKEN]\nin: input\nstages:\n  - map: 'exec:echo ${#TOKEN}'\n"))
+	expect(a, 0, "output directory", "streaming", "--secret", "TOKEN", "-input", input, "-output", filepath.Join(dir, "out"), "-mapper", "printenv TOKEN >&2", "-reducer", "NONE")
+	expect(a, 1, "--memo", "run", "--secret", "TOKEN", "--memo", "--strict", "--map", "exec:cat", "--in", input)
+	expect(b, 1, "no secret TOKEN", "run", "--secret", "TOKEN", "--map", "exec:cat", "--in", input)
+
+	// The job outlives its submitter. It waits for its only recipient, and not for a node that joins.
+	gate := filepath.Join(dir, "gate")
+	job := expect(a, 0, "", "run", "--detach", "--secret", "TOKEN", "--in", input, "--map", "exec:until [ -e "+gate+" ]; do sleep 0.05; done; "+leak)
+	c := m.start("c", "--allow-exec", "--join", a.invite())
+	m.meets(a, b, c)
+	expect(a, 0, "", "secret", "rm", "TOKEN")
+	b.kill()
+	eventually(t, "the job explains why it waits", func() bool {
+		out, _, _ := c.run("job", "status", job)
+		return strings.Contains(out, "secrets were not encrypted to it")
+	})
+	a.kill()
+	file("gate", "")
+	b = m.start("b", "--allow-exec")
+	expect(b, 0, "", "job", "wait", job)
+	expect(b, 0, "28\n", "job", "result", job)
+	expect(b, 0, "token *** end", "job", "logs", job)
+	expect(b, 0, "done", "job", "explain", job, "--json")
+
+	b.kill()
+	c.kill()
+	err := filepath.WalkDir(m.dir, func(path string, d fs.DirEntry, err error) error {
+		if err != nil || !d.Type().IsRegular() || path == a.bin || path == b.bin || path == c.bin {
+			return nil // a task's files may vanish during the walk
+		}
+		if content, _ := os.ReadFile(path); bytes.Contains(content, []byte(value)) {
+			t.Errorf("%s contains the secret", path)
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}

@@ -1,0 +1,125 @@
+package secret
+
+import (
+	"bytes"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/libp2p/go-libp2p/core/crypto"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+const value = "correct-horse-battery"
+
+func newNode(t *testing.T) (crypto.PrivKey, peer.ID) {
+	t.Helper()
+	key, _, err := crypto.GenerateEd25519Key(rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	id, err := peer.IDFromPrivateKey(key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return key, id
+}
+
+func TestEnvelopeIsBoundToItsJob(t *testing.T) {
+	_, submitter := newNode(t)
+	otherKey, other := newNode(t)
+	workerKey, worker := newNode(t)
+	recipients := []peer.ID{worker}
+	for len(recipients) < protocol.MaxRecipients {
+		_, id := newNode(t)
+		recipients = append(recipients, id)
+	}
+	m := protocol.Manifest{Submitter: submitter, Nonce: []byte("nonce"), Secrets: &protocol.Secrets{Names: []string{"TOKEN"}}}
+	secrets := []protocol.Secret{{Name: "TOKEN", Value: value}}
+	sealed, err := Seal(&m, secrets, recipients)
+	if err != nil || bytes.Contains(sealed, []byte(value)) {
+		t.Fatalf("Seal failed or left the value readable: %v", err)
+	}
+	if got, err := Open(&m, sealed, workerKey); err != nil || !slices.Equal(got, secrets) {
+		t.Errorf("a recipient got %v, %v", got, err)
+	}
+	if _, err := Open(&m, sealed, otherKey); err == nil {
+		t.Error("a node that is not a recipient opened the envelope")
+	}
+	for name, edit := range map[string]func(*protocol.Manifest){
+		"another submitter": func(m *protocol.Manifest) { m.Submitter = other },
+		"another job":       func(m *protocol.Manifest) { m.Nonce = []byte("other") },
+		"other names":       func(m *protocol.Manifest) { m.Secrets = &protocol.Secrets{Names: []string{"OTHER"}} },
+	} {
+		copied := m
+		edit(&copied)
+		if got, err := Open(&copied, sealed, workerKey); !errors.Is(err, ErrForeign) || got != nil {
+			t.Errorf("%s: got %v, %v", name, got, err)
+		}
+	}
+	sealed[len(sealed)-1] ^= 1
+	if _, err := Open(&m, sealed, workerKey); err == nil {
+		t.Error("a modified envelope was opened")
+	}
+}
+
+func TestStore(t *testing.T) {
+	key, _ := newNode(t)
+	path := filepath.Join(t.TempDir(), "secrets.age")
+	s := NewStore(path, key)
+	if err := errors.Join(s.Set("B", "old"), s.Set("B", value), s.Set("A", "x\ny\n"), s.Set("C", "z"), s.Remove("C")); err != nil {
+		t.Fatal(err)
+	}
+	if file, err := os.ReadFile(path); err != nil || bytes.Contains(file, []byte(value)) {
+		t.Fatalf("the file is missing or readable: %v", err)
+	}
+	s = NewStore(path, key)
+	got, err := s.Lookup([]string{"B", "A", "B"})
+	if want := []string{"A=x\ny\n", "B=" + value}; err != nil || !slices.Equal(Env(got), want) {
+		t.Errorf("Lookup returned %q, %v", Env(got), err)
+	}
+	if text := fmt.Sprint(got); strings.Contains(text, value) {
+		t.Errorf("secrets print as %s", text)
+	}
+	if list, err := s.List(); err != nil || len(list) != 2 || list[0].Name != "A" || list[1].Updated.IsZero() {
+		t.Errorf("List returned %v, %v", list, err)
+	}
+	otherKey, _ := newNode(t)
+	if _, err := NewStore(path, otherKey).List(); err == nil {
+		t.Error("another node read the store")
+	}
+}
+
+func TestStoreRefusesBadInput(t *testing.T) {
+	key, _ := newNode(t)
+	s := NewStore(filepath.Join(t.TempDir(), "secrets.age"), key)
+	large := strings.Repeat("x", protocol.MaxSecret)
+	if err := errors.Join(s.Set("A", large), s.Set("B", large), s.Set("C", "x")); err != nil {
+		t.Fatal(err)
+	}
+	lookup := func(names ...string) error { _, err := s.Lookup(names); return err }
+	for name, err := range map[string]error{
+		"a name with a value": s.Set("TOKEN="+value, "x"),
+		"a reserved name":     s.Set("MESHNODE_JOB", value),
+		"an empty value":      s.Set("D", ""),
+		"a NUL byte":          s.Set("D", value+"\x00"),
+		"binary data":         s.Set("D", value+"\xff"),
+		"a large value":       s.Set("D", large+"x"),
+		"removing nothing":    s.Remove("D"),
+		"an unknown name":     lookup("D"),
+		"looking up a value":  lookup("TOKEN=" + value),
+		"too much in total":   lookup("A", "B", "C"),
+	} {
+		if !errors.Is(err, api.ErrInput) || strings.Contains(err.Error(), value) {
+			t.Errorf("%s: got %v", name, err)
+		}
+	}
+}

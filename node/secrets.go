@@ -1,0 +1,32 @@
+package node
+
+import (
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/exec/secret"
+)
+
+// secretsFile holds a node's secrets, in its directory.
+const secretsFile = "secrets.age"
+
+// SecretInfo describes a stored secret.
+type SecretInfo = api.SecretInfo
+
+// Secrets holds the values that this node's jobs and pools can name in JobSpec.Secrets and
+// CallSpec.Secrets. They are stored only on this node, encrypted with its key. A node that runs a
+// program with a secret can read that secret.
+type Secrets struct{ store *secret.Store }
+
+// Secrets returns the secrets of this node.
+func (n *Node) Secrets() *Secrets { return &Secrets{n.secrets} }
+
+// Set stores or replaces a secret. Jobs that were already submitted keep the old value. It fails
+// with ErrInput unless name is a valid variable name and value is text of at most protocol.MaxSecret
+// bytes.
+func (s *Secrets) Set(name, value string) error { return s.store.Set(name, value) }
+
+// List describes the secrets, sorted by name.
+func (s *Secrets) List() ([]SecretInfo, error) { return s.store.List() }
+
+// Remove removes a secret. Jobs that were already submitted keep it. It fails with ErrInput if there
+// is no such secret.
+func (s *Secrets) Remove(name string) error { return s.store.Remove(name) }

@@ -1,0 +1,96 @@
+package protocol
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+)
+
+// Limits on secrets.
+const (
+	// MaxSecret limits the value of one secret. It leaves room for a private key with its chain.
+	MaxSecret = 32 << 10
+	// MaxSecrets limits the secrets of one job or pool. Their values may total MaxEnvBytes.
+	MaxSecrets = 32
+	// MaxRecipients limits the nodes to which a job's secrets are encrypted. It allows a whole region.
+	MaxRecipients = 256
+)
+
+// Secrets describes the secrets of a job. Their values are not part of the manifest.
+type Secrets struct {
+	Names []string `cbor:"1,keyasint"`
+	// Envelope is the block that holds the values, encrypted to the Recipients.
+	Envelope CID `cbor:"2,keyasint"`
+	// Recipients lists the only nodes that may run the job's programs.
+	Recipients []peer.ID `cbor:"3,keyasint"`
+}
+
+func (s *Secrets) check() error {
+	if s == nil {
+		return nil
+	}
+	if len(s.Names) == 0 || len(s.Names) > MaxSecrets || !s.Envelope.Defined() ||
+		len(s.Recipients) == 0 || len(s.Recipients) > MaxRecipients || !allNamed(s.Recipients) {
+		return errors.New("the description of the job's secrets is out of bounds")
+	}
+	for _, name := range s.Names {
+		if err := CheckSecretName(name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Secret is a value that a program receives as an environment variable.
+type Secret struct {
+	Name  string `cbor:"1,keyasint"`
+	Value string `cbor:"2,keyasint"`
+}
+
+// String returns only the name, so that a secret cannot be logged by accident.
+func (s Secret) String() string { return s.Name }
+
+var secretName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]{0,127}$`)
+
+// CheckSecretName returns an error unless name can be the name of a secret. The error does not
+// quote an invalid name, which may be a mistyped NAME=VALUE.
+func CheckSecretName(name string) error {
+	switch {
+	case !secretName.MatchString(name):
+		return errors.New("the name of a secret must have 1 to 128 letters, digits and underscores, and must not begin with a digit")
+	case strings.HasPrefix(name, "MESHNODE_"):
+		return fmt.Errorf("names that begin with MESHNODE_ are reserved: %s", name)
+	}
+	return nil
+}
+
+// CheckSecrets returns an error unless the secrets can be the environment variables of one program.
+func CheckSecrets(secrets []Secret) error {
+	if len(secrets) > MaxSecrets {
+		return fmt.Errorf("%d secrets are named, but the limit is %d", len(secrets), MaxSecrets)
+	}
+	size := 0
+	for i, s := range secrets {
+		if err := CheckSecretName(s.Name); err != nil {
+			return err
+		}
+		switch size += len(s.Value); {
+		case slices.ContainsFunc(secrets[:i], func(other Secret) bool { return other.Name == s.Name }):
+			return fmt.Errorf("the secret %s is named twice", s.Name)
+		case s.Value == "":
+			return fmt.Errorf("the value of the secret %s must not be empty", s.Name)
+		case len(s.Value) > MaxSecret:
+			return fmt.Errorf("the value of the secret %s exceeds the limit of %d KiB", s.Name, MaxSecret>>10)
+		case !utf8.ValidString(s.Value) || strings.ContainsRune(s.Value, 0):
+			return fmt.Errorf("the value of the secret %s must be UTF-8 text without NUL bytes; encode binary data with base64", s.Name)
+		case size > MaxEnvBytes:
+			return fmt.Errorf("the values of the secrets exceed the limit of %d KiB in total", MaxEnvBytes>>10)
+		}
+	}
+	return nil
+}
