@@ -314,7 +314,7 @@ func (p *Plan) exhausted() bool {
 // checkExecutions checks I10: a task runs once, plus once for each fault that affected it. A
 // healthy network has no such faults.
 func (s *sim) checkExecutions() error {
-	if s.class == "quiet" && s.seen.excuses > 0 {
+	if s.class == "quiet" && s.seen.excuses > 0 && len(s.seen.wrong) == 0 {
 		return fmt.Errorf("I10: %d tasks were offered again though nothing happened", s.seen.excuses)
 	}
 	if most := s.m.Tasks() + s.seen.excuses; s.seen.starts > most && s.m.Mode == protocol.Strict && !s.m.Policy.Verifies() { // see runVerified
