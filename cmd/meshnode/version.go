@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"regexp"
 	"runtime"
 	"runtime/debug"
 
@@ -20,11 +21,36 @@ type build struct {
 	Arch     string `json:"arch"`
 }
 
+// shortRevision is the number of digits with which Go abbreviates a commit.
+const shortRevision = 12
+
+// pseudoVersion matches the commit at the end of a version that Go derived from it.
+var pseudoVersion = regexp.MustCompile(`\d{14}-([0-9a-f]{12})$`)
+
+func (b build) String() string {
+	text := fmt.Sprintf("meshnode %s %s %s/%s", b.Version, b.Go, b.OS, b.Arch)
+	if b.Revision != "" {
+		text += " commit " + b.Revision[:min(len(b.Revision), shortRevision)]
+	}
+	if b.Modified {
+		text += " with uncommitted changes"
+	}
+	return text
+}
+
 func readBuild() build {
+	info, _ := debug.ReadBuildInfo()
+	return buildOf(info)
+}
+
+// buildOf interprets the build information, which may be nil.
+func buildOf(info *debug.BuildInfo) build {
 	b := build{Version: "devel", Go: runtime.Version(), OS: runtime.GOOS, Arch: runtime.GOARCH}
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
+	if info == nil {
 		return b
+	}
+	if m := pseudoVersion.FindStringSubmatch(info.Main.Version); m != nil { // go install records no revision
+		b.Revision = m[1]
 	}
 	if v := info.Main.Version; v != "" && v != "(devel)" {
 		b.Version = v
@@ -47,7 +73,8 @@ func newVersion() *cobra.Command {
 		Short: "Print the version",
 		Long: `Print the version.
 
-The output includes the Go version and the platform. No running node is needed.`,
+The output includes the Go version, the platform and the commit, if the binary was built
+in a Git clone. No running node is needed.`,
 		Example: "meshnode version\nmeshnode version --json",
 		Args:    exactly(0, "no arguments"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -55,7 +82,7 @@ The output includes the Go version and the platform. No running node is needed.`
 			if asJSON {
 				return render.JSON(cmd.OutOrStdout(), b)
 			}
-			_, err := fmt.Fprintf(cmd.OutOrStdout(), "meshnode %s %s %s/%s\n", b.Version, b.Go, b.OS, b.Arch)
+			_, err := fmt.Fprintln(cmd.OutOrStdout(), b)
 			return err
 		},
 	}
