@@ -1,5 +1,5 @@
 // Command meshnode runs and controls a node of a leaderless compute mesh. "meshnode start" runs a
-// node in the foreground, and the other commands call the node that runs in the same directory.
+// node, and the other commands call the node that runs in the same directory.
 //
 // This package defines the commands, their flags and their output. Their logic is in the
 // packages under internal/cli. Results go to standard output, and progress and errors to standard

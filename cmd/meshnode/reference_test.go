@@ -198,6 +198,9 @@ func configurationReference(t *testing.T, root *cobra.Command) string {
 	}
 	table := "| Key | Saved | Description |\n|---|---|---|\n"
 	start.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
+		if !config.IsSetting(f) {
+			return
+		}
 		saved := "no"
 		if slices.Contains(config.SavedFlags(), f.Name) {
 			saved = "yes"

@@ -40,9 +40,8 @@ func newRoot(a *app) *cobra.Command {
 Start a node on each of your machines and submit work from any of them. If a machine
 fails, the job still finishes with the same result.
 
-meshnode start runs a node in the foreground. The other commands talk to the node that
-runs in the same directory (--dir). docs/reference/commands.md has the details of every
-command.`,
+meshnode start runs a node. The other commands talk to the node that runs in the same
+directory (--dir). docs/reference/commands.md has the details of every command.`,
 		Example: `# Create a mesh on this machine.
 meshnode start
 # Print a token, then run meshnode start --join TOKEN on another machine.
@@ -60,7 +59,7 @@ meshnode run --map filter.go --in docs`,
 			root.AddCommand(cmd)
 		}
 	}
-	section("Set up a mesh", newStart(a), newInvite(a), newMember(a), newPeer(a), newDrain(a))
+	section("Set up a mesh", newStart(a), newStop(a), newInvite(a), newMember(a), newPeer(a), newDrain(a))
 	section("Run jobs", newJob(a), markVerbatim(newEach(a)), markVerbatim(newRun(a)),
 		markVerbatim(newSort(a)), markVerbatim(newJoin(a)), markVerbatim(newStreaming(a)))
 	section("Share files and keys", append(shortForms(a),

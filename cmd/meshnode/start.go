@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/spf13/cobra"
@@ -26,25 +27,28 @@ import (
 // startOptions are the flags of start.
 type startOptions struct {
 	daemon.Options
-	joinFile string // file that contains the token
+	joinFile     string // file that contains the token
+	detach       bool
+	startTimeout time.Duration
 }
 
 func newStart(a *app) *cobra.Command {
 	o := &startOptions{}
-	o.LogLevel = slog.LevelWarn
 	cmd := &cobra.Command{
 		Use:   "start",
-		Short: "Run a node in the foreground",
-		Long: `Run a node in the foreground.
+		Short: "Run a node",
+		Long: `Run a node, in the foreground unless you pass --detach.
 
 The first start creates a private mesh, or joins one with --join; later starts return to
-it. Ctrl-C or SIGTERM hands the node's work and data to other nodes and stops it. Flags
+it. Ctrl-C or meshnode stop hands the node's work and data to others and stops it. Flags
 that describe the node are saved in config.yaml, but flags that grant access, such as
 --allow-exec, apply to one start only. See docs/reference/configuration.md.
 
 ` + execWarning,
 		Example: `# Create a mesh, or return to it.
 meshnode start
+# Run the node in the background.
+meshnode start --detach
 # Join a mesh with a token from meshnode invite.
 meshnode start --join TOKEN --name kitchen
 # Join without exposing the token in the process list or shell history.
@@ -61,13 +65,21 @@ meshnode --dir /tmp/b start --listen /ip4/127.0.0.1/tcp/0 --join TOKEN`,
 			if err := o.check(cmd); err != nil {
 				return err
 			}
+			o.Ready = daemon.ReadyPipe()
 			err := o.readSettings(a, cmd)
 			if err == nil {
 				err = o.readToken(cmd)
 			}
+			ctx, end := untilHangup(cmd.Context())
+			defer end()
+			if err == nil && o.detach {
+				given, err := givenFlags(cmd)
+				if err != nil {
+					return err
+				}
+				return o.startDetached(ctx, a, given) // the node records its own exit
+			}
 			if err == nil {
-				ctx, end := untilHangup(cmd.Context())
-				defer end()
 				o.Config.Version = readBuild().Version
 				err = daemon.Run(ctx, a.Home, &o.Options, cmd.OutOrStdout())
 			}
@@ -75,6 +87,14 @@ meshnode --dir /tmp/b start --listen /ip4/127.0.0.1/tcp/0 --join TOKEN`,
 			return err
 		},
 	}
+	o.addFlags(cmd)
+	return cmd
+}
+
+// addFlags adds the flags of start to cmd. A flag that takes a path must be marked as such, so that a
+// service gets it as an absolute one.
+func (o *startOptions) addFlags(cmd *cobra.Command) {
+	o.LogLevel = slog.LevelWarn
 	f := cmd.Flags()
 	f.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		if name == "store-limit" {
@@ -96,13 +116,16 @@ meshnode --dir /tmp/b start --listen /ip4/127.0.0.1/tcp/0 --join TOKEN`,
 	f.BoolVar(&o.Config.NoNAT, "no-nat", false, "disable reachability probes, port mapping and hole punching")
 	f.BoolVar(&o.Config.NoRelay, "no-relay", false, "do not act as a relay or use one")
 	f.BoolVar(&o.Config.MDNS, "mdns", false, "discover members on the local network")
-	f.DurationVar(&o.StopTimeout, "stop-timeout", daemon.DefaultStopTimeout, "time allowed for handing over data after Ctrl-C; 0 stops at once")
+	f.DurationVar(&o.StopTimeout, "stop-timeout", daemon.DefaultStopTimeout, "time allowed for handing over data after Ctrl-C or meshnode stop; 0 stops at once")
 	f.Var((*flagvalue.Size)(&o.Config.Quota), "store-quota", "maximum size of the block store; alias --store-limit (default: the free disk space)")
 	f.StringVar(&o.Gateway, "gateway", "", "serve content and metrics over HTTP on this loopback address, such as 127.0.0.1:8080")
 	f.StringVar(&o.Config.SwarmKey, "ipfs-swarm-key", "", "swarm.key file of a private IPFS network to join")
 	f.StringVar(&o.Config.IPFSListen, "ipfs-listen", "", "multiaddr to listen on for IPFS nodes (default /ip4/127.0.0.1/tcp/0)")
 	f.Var((*flagvalue.LogLevel)(&o.LogLevel), "log-level", "log level: debug, info, warn or error (default warn)")
-	return cmd
+	o.detachFlags(cmd)
+	for _, name := range []string{"join-file", "ipfs-swarm-key", "log-file"} {
+		_ = cmd.MarkFlagFilename(name) // fails only for an unknown flag
+	}
 }
 
 // execWarning is the security note in the help of commands that run native programs.
@@ -130,6 +153,9 @@ func (o *startOptions) check(cmd *cobra.Command) error {
 	}
 	if o.StopTimeout < 0 || o.StopTimeout > daemon.MaxStopTimeout {
 		return clierr.Usage(cmd, fmt.Errorf("--stop-timeout must be from 0 to %v, not %v", daemon.MaxStopTimeout, o.StopTimeout))
+	}
+	if o.startTimeout <= 0 {
+		return clierr.Usage(cmd, fmt.Errorf("--start-timeout must be positive, not %v", o.startTimeout))
 	}
 	for _, label := range o.Config.Labels {
 		if err := node.CheckLabel(label); err != nil {

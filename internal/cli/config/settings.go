@@ -35,7 +35,7 @@ func LoadSettings(dir string, flags *pflag.FlagSet, check func() error) (*Settin
 	var known []string
 	s := &Settings{}
 	flags.VisitAll(func(f *pflag.Flag) {
-		if f.Name == "help" {
+		if !IsSetting(f) {
 			return
 		}
 		known = append(known, f.Name)

@@ -1,7 +1,9 @@
-// Package daemon runs a node in the foreground, with its local API and optional gateway, and hands
-// its data over to other nodes when it is told to stop.
+// Package daemon runs a node as a process, with its local API and optional gateway, and hands its data
+// over to other nodes when it is told to stop. [Detach] and [Stop] start and stop such a process from
+// another one.
 //
-// [Run] adjusts the garbage collector of the whole process, so a process should call it once.
+// [Run] adjusts the garbage collector and the output of the whole process, so a process should call it
+// once.
 package daemon
 
 import (
@@ -17,6 +19,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/config"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/doctor/checkup"
@@ -27,7 +30,7 @@ import (
 	"github.com/meshnode/meshnode/storage"
 )
 
-// Options configures a node that runs in the foreground.
+// Options configures the node of a process.
 type Options struct {
 	Config      node.Config   // Run sets Dir, Memory, Logger and Gateway
 	Memory      int64         // limit on task memory; 0 for the machine's memory
@@ -35,6 +38,8 @@ type Options struct {
 	StopTimeout time.Duration // time allowed for the handover after a signal
 	LogLevel    slog.Level
 	Settings    *config.Settings // saved once the node is up
+	LogFile     string           // replaces standard output and error once the node is up; "" for none
+	Ready       *os.File         // from ReadyPipe; written and closed once the node is up
 }
 
 // Run runs a node until ctx is done, which is not an error.
@@ -81,30 +86,62 @@ func Run(ctx context.Context, home config.Home, o *Options, out io.Writer) error
 			return errors.Join(fmt.Errorf("saving the node's name: %w", err), n.Close())
 		}
 	}
-	trimming, stopTrimming := context.WithCancel(ctx)
-	defer stopTrimming()
-	go trimWhenIdle(trimming)
+	process, err := lockProcess(dir, o.StopTimeout)
+	if err != nil {
+		return startHint(home, o, errors.Join(err, n.Close()))
+	}
+	var log *logFile
+	if o.LogFile != "" {
+		if log, err = openLog(o.LogFile); err != nil {
+			return clierr.WithHint(errors.Join(err, n.Close()), "choose a writable file with --log-file")
+		}
+	}
+	chores, stopChores := context.WithCancel(ctx)
+	defer stopChores()
+	go trimWhenIdle(chores)
 	ended := make(chan error, 1)
 	go func() {
-		err := serve(ctx, n, o, gate, func() error {
+		err := serve(ctx, n, o, gate, io.MultiWriter(process, os.Stderr), func() error {
 			o.Settings.Save(os.Stderr)
 			if err := checkup.ClearLastError(dir); err != nil {
 				o.Config.Logger.Warn("failed to clear the previous exit error; doctor will still report it", "err", err)
 			}
-			return printBanner(out, home, n, o.Config.AllowExec)
+			if err := printBanner(out, home, n, o); err != nil {
+				return err
+			}
+			return o.leaveTerminal(chores, log)
 		})
 		ended <- errors.Join(err, n.Close())
 	}()
 	select {
 	case err = <-ended:
 	case <-ctx.Done():
+		process.update(func(p *Process) { p.Stopping = true })
 		err = awaitExit(ended, o.StopTimeout)
 	}
 	if err != nil && !(ctx.Err() != nil && errors.Is(err, context.Canceled)) {
+		process.update(func(p *Process) { p.Error = err.Error() })
 		return startHint(home, o, err)
 	}
 	if ctx.Err() != nil {
 		fmt.Fprintln(os.Stderr, render.Printable(o.Config.Name)+" "+exitText(n))
+	}
+	return nil
+}
+
+// leaveTerminal switches to the log, if there is one, and lets a waiting Detach return. The log is
+// rotated until ctx is done.
+func (o *Options) leaveTerminal(ctx context.Context, log *logFile) error {
+	if log != nil {
+		if err := log.redirect(); err != nil {
+			return err
+		}
+		fmt.Fprintf(os.Stderr, "%s: %s is up as process %d, version %s\n", time.Now().Format(time.RFC3339), render.Printable(o.Config.Name), os.Getpid(), o.Config.Version)
+		go log.run(ctx)
+	}
+	if o.Ready != nil {
+		_, _ = o.Ready.Write([]byte{1}) // the node outlives a command that was killed
+		return o.Ready.Close()
 	}
 	return nil
 }
@@ -139,8 +176,8 @@ func savedName(dir string, log *slog.Logger) string {
 }
 
 // serve runs the node and, once it is ready, its local API and gateway. It returns when ctx is done
-// or one of them fails.
-func serve(ctx context.Context, n *node.Node, o *Options, gate *gatewayPort, ready func() error) error {
+// or one of them fails. The outcome of the handover goes to report.
+func serve(ctx context.Context, n *node.Node, o *Options, gate *gatewayPort, report io.Writer, ready func() error) error {
 	cfg := &o.Config
 	life, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
@@ -173,7 +210,7 @@ func serve(ctx context.Context, n *node.Node, o *Options, gate *gatewayPort, rea
 			served <- nil
 		case <-ctx.Done():
 			err = server.Close() // aborts any drain in progress
-			handOver(n, o.StopTimeout, os.Stderr)
+			handOver(n, o.StopTimeout, report)
 		}
 	}
 	cancel()

@@ -57,8 +57,8 @@ firewall allows its port. If it is behind a router, forward the port, restart th
 }
 
 // printBanner prints the node's addresses and how to invite other nodes.
-func printBanner(w io.Writer, home config.Home, n *node.Node, exec bool) error {
-	st := n.Status()
+func printBanner(w io.Writer, home config.Home, n *node.Node, o *Options) error {
+	st, exec := n.Status(), o.Config.AllowExec
 	may := "native commands are refused (--allow-exec)"
 	if exec {
 		may = "native commands are allowed"
@@ -71,6 +71,12 @@ func printBanner(w io.Writer, home config.Home, n *node.Node, exec bool) error {
 		rows = append(rows, []string{"gateway", GatewayURL(st.Gateway)})
 	}
 	rows = append(rows, []string{"home", st.Dir}, []string{"tasks", render.Count(st.Slots, "slot") + "; " + may})
+	if o.LogFile != "" {
+		rows = append(rows, []string{"log", o.LogFile})
+	}
+	if o.Ready != nil {
+		rows = append(rows, []string{"process", fmt.Sprintf("%d, in the background; stop it with: %s stop", os.Getpid(), home.Command())})
+	}
 	if _, err := fmt.Fprintf(w, "%s is up\n", render.Printable(st.Name)); err != nil {
 		return err
 	}
@@ -118,9 +124,9 @@ func startHint(home config.Home, o *Options, err error) error {
 		hint := "ask another admin for a new token (meshnode invite), and start again with --join TOKEN"
 		return clierr.WithStatus(clierr.WithHint(err, hint), clierr.StatusRemoved)
 	case errors.Is(err, node.ErrInUse) && o.Config.AllowExec:
-		return clierr.WithHint(err, "if that node refuses native commands, stop it (Ctrl-C or SIGTERM) and start it again with --allow-exec; or start a second node with another --dir")
+		return clierr.WithHint(err, "if that node refuses native commands, stop it ("+home.Command()+" stop) and start it again with --allow-exec; or start a second node with another --dir")
 	case errors.Is(err, node.ErrInUse) && o.Config.Join != "":
-		return clierr.WithHint(err, "to make that node join, stop it (Ctrl-C or SIGTERM) and repeat this command; or join with a second node in another --dir")
+		return clierr.WithHint(err, "to make that node join, stop it ("+home.Command()+" stop) and repeat this command; or join with a second node in another --dir")
 	case errors.Is(err, node.ErrInUse):
 		return clierr.WithHint(err, "talk to it with: "+home.Command()+" status; or start a second node with another --dir")
 	case errors.Is(err, storage.ErrDamaged):

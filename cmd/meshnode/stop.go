@@ -1,0 +1,54 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/daemon"
+)
+
+func newStop(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:   "stop",
+		Short: "Stop this node",
+		Long: `Stop this node.
+
+As after Ctrl-C, the node hands back its tasks and briefly copies the data that no other
+node has. The command returns when the node's process has exited. It fails if no node is
+running.
+
+To move all data away first, use meshnode drain.`,
+		Example: "meshnode stop\nmeshnode --dir /tmp/b stop",
+		Args:    exactly(0, "no arguments"),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			p, err := daemon.Stop(cmd.Context(), a.Home)
+			if err != nil {
+				return err
+			}
+			fmt.Fprint(cmd.ErrOrStderr(), p.Report)
+			if p.Error != "" {
+				return clierr.WithHint(errors.New("the node exited with an error: "+p.Error), "see what is wrong with: meshnode doctor")
+			}
+			_, err = fmt.Fprintln(cmd.OutOrStdout(), "the node has stopped"+restartText(a, p.Supervisor))
+			return err
+		},
+	}
+}
+
+// restartText explains when a service manager will start a stopped node again.
+func restartText(a *app, s *daemon.Supervisor) string {
+	switch {
+	case s == nil:
+		return ""
+	case !s.Installed:
+		return fmt.Sprintf(", but %s may restart it\nto keep it stopped, run: %s", s.Manager, s.StopCommand())
+	}
+	when, uninstall := "boot or login", a.Command()+" service uninstall"
+	if s.System {
+		when, uninstall = "boot", "sudo "+uninstall+" --system"
+	}
+	return fmt.Sprintf(", but %s starts it again at the next %s\nto start it now, run: %s\nto keep it stopped, run: %s", s.Manager, when, s.StartCommand(), uninstall)
+}
