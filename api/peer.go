@@ -59,6 +59,8 @@ type Peer struct {
 	Boot       uint64                 `json:"-"` // distinguishes this start of the member from others
 	// Draining reports that the member accepts no more work and no more copies.
 	Draining bool `json:"draining"`
+	// Paused reports that the member runs no tasks for now, but still stores data.
+	Paused bool `json:"paused"`
 	// LastSeen is the time of the last contact. It is nil for members of other regions.
 	LastSeen *time.Time `json:"last_seen"`
 	Conns    int        `json:"conns"`  // open connections to the member

@@ -56,6 +56,7 @@ func (n *Node) Checkup(ctx context.Context) []Finding {
 	case mesh.ReachPrivate:
 		f.Reach = checkup.ReachPrivate
 	}
+	f.Pause, f.Peers = n.pause.State(), n.Peers()
 	f.Store = checkup.InspectStore(n.cfg.Dir)
 	f.Store.Blocks, f.Store.Bytes = n.store.Stats()
 	f.Store.Full = n.store.Room()

@@ -42,6 +42,9 @@ type Config struct {
 	Funcs     map[string]Func // the Go functions that jobs and maps may call, by name
 	Quota     int64           // the maximum bytes of blocks; 0 allows the whole disk
 
+	// WhenIdle pauses the node while other programs need the CPU or the machine is on battery power.
+	WhenIdle bool
+
 	Gateway  string // the address of this process's HTTP gateway, if any, as Status reports it
 	SwarmKey string // a file with the key of a private IPFS network for a second host to join
 	// IPFSListen is the multiaddr of that host. The default is a random port on loopback.

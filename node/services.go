@@ -28,6 +28,7 @@ import (
 	"github.com/meshnode/meshnode/internal/job/engine"
 	"github.com/meshnode/meshnode/internal/job/ledger"
 	"github.com/meshnode/meshnode/internal/job/mapfunc"
+	"github.com/meshnode/meshnode/internal/job/pause"
 	"github.com/meshnode/meshnode/internal/job/retention"
 	"github.com/meshnode/meshnode/internal/job/submit"
 	"github.com/meshnode/meshnode/internal/lifetime"
@@ -88,6 +89,9 @@ type services struct {
 	submit   *submit.Service
 	calls    *callhost.Host
 	maps     *mapfunc.Mesh
+
+	pause     *pause.Switch
+	watchIdle func(ctx context.Context, report func(busy string)) // nil without Config.WhenIdle
 }
 
 // openServices creates the services and connects them. It starts none.
@@ -103,7 +107,7 @@ func (n *Node) openServices() (err error) {
 	if err := n.openNetwork(); err != nil {
 		return errors.Join(err, n.store.Close())
 	}
-	for _, open := range []func() error{n.forgetAbandonedMesh, n.openData, n.openJobs} {
+	for _, open := range []func() error{n.forgetAbandonedMesh, n.openData, n.openJobs, n.openPause} {
 		if err := open(); err != nil {
 			return errors.Join(err, n.mesh.Close(), n.store.Close())
 		}
@@ -269,7 +273,7 @@ func (n *Node) openJobs() (err error) {
 func (n *Node) startServices() error {
 	n.exchange.Start()
 	n.wire.Start()
-	for _, service := range []func(context.Context){n.engine.Run, n.entries.Run, n.repair.Run, n.collector.Run, n.checker.Run} {
+	for _, service := range []func(context.Context){n.engine.Run, n.entries.Run, n.repair.Run, n.collector.Run, n.checker.Run, n.runPause} {
 		n.group.Run(service)
 	}
 	n.group.Run(func(ctx context.Context) {

@@ -27,6 +27,7 @@ type Status struct {
 	Running  int      `json:"running"`
 	Queued   int      `json:"queued"`
 	Draining bool     `json:"draining"` // it accepts no new work and no new copies
+	Paused   *Pause   `json:"paused"`   // why it accepts no work for now; normally nil
 	Blocks   int64    `json:"blocks"`
 	Bytes    int64    `json:"bytes"`     // in those blocks
 	Full     string   `json:"full"`      // why the disk accepts no more data; normally empty
@@ -98,7 +99,7 @@ func (n *Node) Status() Status {
 	st := Status{
 		ID: n.ID(), Name: n.cfg.Name, Dir: n.cfg.Dir, Version: n.cfg.Version, Gateway: n.cfg.Gateway, Slots: n.cfg.Slots,
 		Addrs: m.Addrs(), Mesh: m.MeshID(), Region: m.Region(), Regions: regions, Roles: m.Roles(n.ID()),
-		Peers: len(n.cluster.Others(m.Alive())) + remoteMembers(regions), Draining: n.Draining(),
+		Peers: len(n.cluster.Others(m.Alive())) + remoteMembers(regions), Draining: n.Draining(), Paused: n.pause.State(),
 		Copying: n.pending.Count(), RSSBytes: residentMemory(), ClockOffset: n.clock.Offset().Seconds(),
 		Health: m.HealthScore(), GossipBytes: m.GossipBytes(), Reachability: n.Reachability(), Traffic: m.Traffic(),
 		Refused: n.refused.All(), Sent: n.wire.Sent(), Received: n.wire.Received(),

@@ -89,7 +89,7 @@ func (w *Worker) LendSlot(now time.Time, id uint64, lent bool) []Effect {
 // long as a task takes.
 func (w *Worker) SlotWanted(now time.Time, id uint64) bool {
 	at := slices.IndexFunc(w.calls.held, func(s callSlot) bool { return s.id == id })
-	if at < 0 {
+	if at < 0 || w.paused {
 		return true
 	}
 	s := w.calls.held[at]
@@ -127,7 +127,7 @@ func (w *Worker) grant(now time.Time) []Effect {
 		c.owed = false
 	}
 	cores, _ := w.used()
-	for len(c.waiting) > 0 && cores < w.slots && !c.owed {
+	for len(c.waiting) > 0 && cores < w.slots && !c.owed && !w.paused {
 		has := map[Caller]int{}
 		for _, s := range c.held {
 			has[s.by]++

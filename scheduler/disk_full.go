@@ -22,7 +22,7 @@ func (w *Worker) SetRoom(why string) []Effect {
 }
 
 // accepts reports whether the worker accepts new tasks.
-func (w *Worker) accepts() bool { return !w.draining && w.full == "" }
+func (w *Worker) accepts() bool { return !w.draining && !w.paused && w.full == "" }
 
 // retriesExhausted reports whether a task's host failures should fail the job. The task must have
 // used up its retries, either on that many broken nodes or on all nodes that can run it. One broken

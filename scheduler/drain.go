@@ -13,22 +13,28 @@ import (
 const DrainRefusal = "it is being drained"
 
 // whyGivenBack is the reason recorded for tasks that a worker returned.
-const whyGivenBack = "the node returned them: it is being stopped or drained, or its disk is full"
+const whyGivenBack = "the node returned them: it is being stopped, drained or paused, or its disk is full"
 
 // Drain makes the worker refuse new tasks and return its queued ones. If running is true, it also
 // stops and returns the running tasks. Finished tasks stay claimed until they are reported to Told.
 func (w *Worker) Drain(running bool) []Effect {
 	w.draining = true
 	back := w.emptyQueue()
+	stops := w.preempt(back, func(*workItem) bool { return running })
+	return append(stops, back.effects()...)
+}
+
+// preempt stops the matching tasks that have started, and adds them to back.
+func (w *Worker) preempt(back *returns, match func(*workItem) bool) []Effect {
 	var out []Effect
 	w.eachStarted(func(x *workItem) {
-		if running && !x.returned {
+		if match(x) && !x.returned {
 			x.returned = true
 			back.add(x.job, x.task)
 			out = append(out, Stop{Job: x.job, Task: x.task})
 		}
 	})
-	return append(out, back.effects()...)
+	return out
 }
 
 // emptyQueue gives up all queued tasks and reservations.

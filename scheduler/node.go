@@ -20,9 +20,11 @@ type Node struct {
 	// NoWork and NoStore mean that the node's membership lacks that role. With NoWork it runs no
 	// tasks, and with NoStore it stores no copies and coordinates no jobs.
 	NoWork, NoStore bool
-	// Draining means that the node is about to leave, or is paused. It gets no tasks or copies and
-	// coordinates no jobs.
+	// Draining means that the node is about to leave. It gets no tasks or copies and coordinates no
+	// jobs.
 	Draining bool
+	// Paused means that the node runs no tasks for now. Can ignores it, because a job may wait.
+	Paused bool
 	// Guest means that the node is in another region than the job. It runs the job's programs, but
 	// tasks that only combine results stay in the job's region.
 	Guest bool

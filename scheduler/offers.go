@@ -29,7 +29,7 @@ func (s *Steward) capable(stage int) []Node {
 		if n.Guest && len(s.plan.Manifest.Stages[stage].Steps) == 0 {
 			continue
 		}
-		if n.Can(needs) == "" && !s.plan.distrusted[n.ID] {
+		if n.Can(needs) == "" && !n.Paused && !s.plan.distrusted[n.ID] {
 			out = append(out, n)
 		}
 	}
@@ -339,6 +339,9 @@ func (s *Steward) inputs(k protocol.Key) []protocol.Input {
 
 // whyNoNode explains why no live node can run a stage.
 func (s *Steward) whyNoNode(stage int) string {
+	if why := whyPaused(s.nodes, s.plan.Manifest, stage); why != "" {
+		return why
+	}
 	needs := NeedsOf(s.plan.Manifest, stage)
 	missed := ""
 	could := func(n Node) bool {

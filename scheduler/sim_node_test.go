@@ -18,15 +18,15 @@ type simNode struct {
 	index int
 	disk  *disk
 
-	up               bool
-	starts           uint64 // the number of boots, which is also the boot ID
-	hangs            time.Time
-	draining, moving bool
-	offset           time.Duration // of its clock
-	drift            float64
-	speed            float64 // the factor by which its tasks take longer
-	view             []peer.ID
-	nodes            []Node // of the view
+	up                       bool
+	starts                   uint64 // the number of boots, which is also the boot ID
+	hangs                    time.Time
+	draining, moving, paused bool
+	offset                   time.Duration // of its clock
+	drift                    float64
+	speed                    float64 // the factor by which its tasks take longer
+	view                     []peer.ID
+	nodes                    []Node // of the view
 
 	plan     *Plan // nil until the node knows the job
 	steward  *Steward
@@ -93,7 +93,7 @@ func (n *simNode) every(d time.Duration, do func()) {
 // boot starts the node from its disk, with a new boot ID.
 func (n *simNode) boot() {
 	n.starts++
-	n.up, n.hangs, n.draining, n.moving = true, time.Time{}, false, false
+	n.up, n.hangs, n.draining, n.moving, n.paused = true, time.Time{}, false, false, false
 	n.plan, n.steward, n.ended, n.settling = nil, nil, false, false
 	n.worker, n.courier = NewWorker(2, 1<<40, rand.New(rand.NewPCG(n.s.seed, uint64(n.index)+100*n.starts+50))), NewCourier(1000*n.starts)
 	n.checking, n.running = map[protocol.Key]bool{}, map[protocol.Key]bool{}
@@ -155,7 +155,7 @@ func (n *simNode) look() {
 	n.nodes = nil
 	for _, id := range n.view {
 		running, queued := s.nodes[id].worker.Load()
-		n.nodes = append(n.nodes, Node{Boot: s.nodes[id].starts, Load: running + queued, ID: id, Slots: 2, Has: simHas, Draining: s.nodes[id].draining})
+		n.nodes = append(n.nodes, Node{Boot: s.nodes[id].starts, Load: running + queued, ID: id, Slots: 2, Has: simHas, Draining: s.nodes[id].draining, Paused: s.nodes[id].paused})
 	}
 	before := n.steward.Stewards()
 	if n.inform(); !slices.Equal(before, n.steward.Stewards()) {

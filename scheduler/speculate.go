@@ -134,7 +134,7 @@ func (s *Steward) stragglerLimit(stage int, tail bool) (limit time.Duration, kno
 // load.
 func (s *Steward) idleSlot() bool {
 	held := s.claimed()
-	return slices.ContainsFunc(s.nodes, func(n Node) bool { return max(n.Load, held[n.ID]) < n.Slots && !n.NoWork && !n.Draining })
+	return slices.ContainsFunc(s.nodes, func(n Node) bool { return max(n.Load, held[n.ID]) < n.Slots && !n.NoWork && !n.Draining && !n.Paused })
 }
 
 // release tells the nodes that still hold a finished task that they need not run it.

@@ -171,7 +171,8 @@ func (p *Plan) voted(k protocol.Key, id peer.ID) bool {
 // "".
 func (s *Steward) undecidable() string {
 	for _, k := range sortedKeys(s.plan.contested) {
-		if slices.ContainsFunc(s.capable(k.Stage), func(n Node) bool { return !s.plan.voted(k, n.ID) }) {
+		voters := append(s.capable(k.Stage), pausedFor(s.nodes, NeedsOf(s.plan.Manifest, k.Stage))...)
+		if slices.ContainsFunc(voters, func(n Node) bool { return !s.plan.voted(k, n.ID) }) {
 			continue
 		}
 		text := fmt.Sprintf("task %s of stage %q is not deterministic although the job declares it to be, or a node is broken, and no other node is available to decide:", k, s.plan.Manifest.Stages[k.Stage].Name)

@@ -32,6 +32,12 @@ func (s *Steward) whyIdle(now time.Time) string {
 	if next := s.begun.Add(s.plan.Manifest.Policy.Delay); len(stage.Steps) > 0 && next.After(now) {
 		return fmt.Sprintf("it waits %s between tasks; the next one starts at %s", s.plan.Manifest.Policy.Delay, next.UTC().Format(time.RFC3339))
 	}
+	if isOnce(s.plan.Manifest, keys[0].Stage) {
+		_, chosen := s.narrowToChosen(keys, s.nodes)
+		if why := whyPaused(chosen, s.plan.Manifest, keys[0].Stage); why != "" {
+			return why
+		}
+	}
 	capable := s.capable(keys[0].Stage)
 	if len(capable) == 0 {
 		return s.whyNoNode(keys[0].Stage)

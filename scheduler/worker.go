@@ -55,6 +55,7 @@ type Worker struct {
 	lifeline []lifeline
 	calls    callSlots
 	draining bool   // it accepts no more tasks
+	paused   bool   // it accepts no tasks or calls until Resume
 	full     string // the reason that there is no space for results, or ""
 	// begun holds the at-most-once tasks that have started here, by job. Memory suffices, because a
 	// restart changes the node's boot ID.
@@ -83,6 +84,9 @@ func (w *Worker) Offered(now time.Time, from peer.ID, o *protocol.Offer, missing
 	w.expire(now)
 	if w.full != "" {
 		refusal = w.full
+	}
+	if w.paused {
+		refusal = PauseRefusal
 	}
 	if w.draining {
 		refusal = DrainRefusal

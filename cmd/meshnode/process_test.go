@@ -37,7 +37,8 @@ type process struct {
 	bin    string
 	home   string
 	log    string
-	peer   string // its ID, cached by id
+	peer   string   // its ID, cached by id
+	env    []string // added to the environment of commands
 	cmd    *exec.Cmd
 	exited chan struct{}
 }
@@ -185,7 +186,7 @@ func (p *process) run(args ...string) (stdout, stderr string, status int) {
 	defer cancel()
 	cmd := exec.CommandContext(ctx, p.bin, append([]string{"--dir", p.home}, args...)...)
 	var out, errout bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &errout
+	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), p.env...), &out, &errout
 	err := cmd.Run()
 	var exit *exec.ExitError
 	if err != nil && !errors.As(err, &exit) || ctx.Err() != nil {

@@ -122,6 +122,7 @@ func (o *startOptions) addFlags(cmd *cobra.Command) {
 	f.StringVar(&o.Config.SwarmKey, "ipfs-swarm-key", "", "swarm.key file of a private IPFS network to join")
 	f.StringVar(&o.Config.IPFSListen, "ipfs-listen", "", "multiaddr to listen on for IPFS nodes (default /ip4/127.0.0.1/tcp/0)")
 	f.Var((*flagvalue.LogLevel)(&o.LogLevel), "log-level", "log level: debug, info, warn or error (default warn)")
+	f.BoolVar(&o.Config.WhenIdle, "when-idle", false, "pause while other programs need the CPU or the machine is on battery power")
 	o.detachFlags(cmd)
 	for _, name := range []string{"join-file", "ipfs-swarm-key", "log-file"} {
 		_ = cmd.MarkFlagFilename(name) // fails only for an unknown flag

@@ -89,6 +89,9 @@ func statusRows(st node.Status) [][]string {
 	if st.Draining {
 		rows = append(rows, []string{"drained", "accepts no work or copies until you run: meshnode drain --cancel"})
 	}
+	if st.Paused != nil {
+		rows = append(rows, []string{"paused", "accepts no work " + st.Paused.String()})
+	}
 	if c := st.Copying; c != nil {
 		rows = append(rows, []string{"copying", fmt.Sprintf("%s (%s) written here, still being replicated", render.Count(c.Files, "file"), quantity.FormatBytes(c.Bytes))})
 	}

@@ -71,6 +71,9 @@ func printBanner(w io.Writer, home config.Home, n *node.Node, o *Options) error 
 		rows = append(rows, []string{"gateway", GatewayURL(st.Gateway)})
 	}
 	rows = append(rows, []string{"home", st.Dir}, []string{"tasks", render.Count(st.Slots, "slot") + "; " + may})
+	if st.Paused != nil {
+		rows = append(rows, []string{"paused", "accepts no work " + st.Paused.String()})
+	}
 	if o.LogFile != "" {
 		rows = append(rows, []string{"log", o.LogFile})
 	}

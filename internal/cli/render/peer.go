@@ -76,6 +76,9 @@ func PeerState(p node.Peer) string {
 	if p.Draining {
 		return string(p.State) + " (drained)"
 	}
+	if p.Paused {
+		return string(p.State) + " (paused)"
+	}
 	return string(p.State)
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/doctor/machine"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/net/mesh"
@@ -36,6 +37,8 @@ type Facts struct {
 	Waiting   []Waiting
 	Refused   map[string]int64 // rejected messages, by cause
 	Short     Short
+	Pause     *api.Pause // of this node, or nil
+	Peers     []api.Peer
 }
 
 // Findings runs all checks.
@@ -45,6 +48,6 @@ func (f Facts) Findings() []Finding {
 		port(f.Mesh, f.Reach), clock(f.Now, f.Clocks), versions(f.Mesh, f.Version),
 		ownCertificate(f.Mesh, f.Now), members(f.Mesh),
 		disk(f.Store), copies(f.Short, len(groupPeers(f.Mesh).lost)), files(f.Store), slots(f.Resources), memory(f.Resources),
-		sandbox(f.Exec, f.Guards, f.Layers), jobs(f.waitingWithNames()), refused(f.Refused),
+		pauses(f.Pause, f.Peers), sandbox(f.Exec, f.Guards, f.Layers), jobs(f.waitingWithNames()), refused(f.Refused),
 	)
 }

@@ -143,7 +143,7 @@ func (m *sessionMesh) Places() ([]calls.Node, error) {
 			continue
 		}
 		n := m.cluster.Node(member)
-		place := calls.Node{ID: member.ID, Name: member.Name, Slots: n.Slots, Load: max(n.Load, m.host.engage(member.ID, 0))}
+		place := calls.Node{ID: member.ID, Name: member.Name, Slots: n.Slots, Paused: n.Paused, Load: max(n.Load, m.host.engage(member.ID, 0))}
 		switch cannot := n.Can(m.needs); {
 		case cannot != "":
 			why = fmt.Errorf("%s: %s", member.Name, cannot)

@@ -190,7 +190,7 @@ func (s *Session) speculate(now time.Time) {
 // failIfNoNodes ends the session if no node can run the pending calls.
 func (s *Session) failIfNoNodes(now time.Time, why error) {
 	well := slices.ContainsFunc(s.places, func(p Node) bool { return s.usable(p.ID) })
-	if len(s.calls) == 0 && !s.o.Now || well || len(s.workers) > 0 {
+	if len(s.calls) == 0 && !s.o.Now || well || s.nodesPaused || len(s.workers) > 0 {
 		s.noNodesSince = time.Time{}
 		return
 	}

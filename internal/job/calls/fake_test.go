@@ -38,6 +38,7 @@ type fakeHost struct {
 
 	mu       sync.Mutex
 	gone     bool
+	paused   bool
 	streams  map[int]context.CancelFunc
 	dialed   int
 	answered int
@@ -63,7 +64,7 @@ func (m *fakeMesh) Places() ([]Node, error) {
 	for _, h := range m.hosts {
 		h.mu.Lock()
 		if !h.gone {
-			out = append(out, Node{ID: h.id, Name: string(h.id), Slots: 1})
+			out = append(out, Node{ID: h.id, Name: string(h.id), Slots: 1, Paused: h.paused})
 		}
 		h.mu.Unlock()
 	}
@@ -122,6 +123,14 @@ func (m *fakeMesh) revive(i int) {
 	h := m.hosts[i]
 	h.mu.Lock()
 	h.gone = false
+	h.mu.Unlock()
+	m.change()
+}
+
+func (m *fakeMesh) setPaused(i int, paused bool) {
+	h := m.hosts[i]
+	h.mu.Lock()
+	h.paused = paused
 	h.mu.Unlock()
 	m.change()
 }

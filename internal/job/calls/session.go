@@ -25,6 +25,8 @@ type Node struct {
 	Name  string
 	Slots int
 	Load  int // running and queued tasks, as last reported
+	// Paused means that the node gets no workers until it resumes.
+	Paused bool
 }
 
 // Mesh is the session's view of the nodes.
@@ -101,6 +103,8 @@ type Session struct {
 	places       []Node
 	failed       map[peer.ID]*nodeFailures
 	noNodesSince time.Time // since when no node has been available
+	nodesPaused  bool      // a paused node could run workers
+	toldPaused   bool      // the listener knows that the calls wait for it
 	finishing    bool      // Finish was called
 	over         bool
 	err          error // why the session ended
@@ -122,7 +126,7 @@ func Open(ctx context.Context, o Options, mesh Mesh, to Listener) (*Session, err
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	places, err := mesh.Places()
+	places, _, err := findPlaces(mesh)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNoNodes, err)
 	}

@@ -23,6 +23,7 @@ type worker struct {
 	paused      bool // is waiting for a slot
 	recalling   bool // was asked to return the calls that have not started
 	retired     bool // its node gets no more calls
+	evicted     bool // is retired because its node was paused
 	assigned    []*call
 	bytes       int           // total size of the assigned calls
 	sent        uint64        // calls sent, minus those returned
@@ -174,6 +175,9 @@ func (s *Session) returned(w *worker, body []byte) error {
 		c.workers = slices.DeleteFunc(c.workers, func(x *worker) bool { return x == w })
 	}
 	s.queue.pushFront(rest)
+	if w.retired && len(w.assigned) == 0 {
+		w.stop()
+	}
 	s.dispatch()
 	return nil
 }
@@ -188,6 +192,9 @@ func (s *Session) workerExited(w *worker, why error) {
 	}
 	s.mu.Lock()
 	tell := w.started && !s.over
+	if w.evicted && ended == nil {
+		loss.Text, crashed = "its node was paused", false
+	}
 	s.mu.Unlock()
 	if tell {
 		s.listener.Left(w.id, loss)
@@ -264,9 +271,10 @@ func (s *Session) monitor() {
 	var told []Node
 	for s.ctx.Err() == nil {
 		changed := s.mesh.Changed()
-		places, why := s.mesh.Places()
+		places, paused, why := findPlaces(s.mesh)
 		s.mu.Lock()
 		s.places = places
+		s.leavePaused(paused)
 		for _, w := range s.workers {
 			gone := !slices.ContainsFunc(places, func(p Node) bool { return p.ID == w.place.ID })
 			if gone && !w.retired && w.started {
@@ -286,6 +294,7 @@ func (s *Session) monitor() {
 			}
 			s.listener.Staffed(room, names)
 		}
+		s.reportPaused(places, paused)
 		s.watch(changed, why)
 	}
 }

@@ -123,8 +123,9 @@ func (s *Service) chooseWorkers(ctx context.Context, m *protocol.Manifest) error
 	}
 	s.Cluster.Probe(ctx, s.Cluster.Alive(), cluster.DiscoverWait)
 	nodes := s.Cluster.Nodes()
+	anyActive := slices.ContainsFunc(nodes, func(n scheduler.Node) bool { return !n.Paused && whyNot(&n) == "" })
 	for _, n := range nodes {
-		if whyNot(&n) == "" && len(m.Chosen) < protocol.MaxChosen {
+		if whyNot(&n) == "" && !(n.Paused && anyActive) && len(m.Chosen) < protocol.MaxChosen {
 			m.Chosen = append(m.Chosen, protocol.Chosen{ID: n.ID, Boot: n.Boot, Slots: min(max(1, n.Slots), protocol.MaxCores)})
 		}
 	}

@@ -116,6 +116,9 @@ func (c *Cluster) peer(m mesh.Member) api.Peer {
 		Since: m.Since, Turned: m.Turned, Suspected: m.Suspected, Died: m.Died,
 		Draining: m.Draining && m.State != mesh.StateLeft && m.State != mesh.StateDead,
 	}
+	if m.Paused {
+		p.Slots, p.Paused = has.Cores, m.State != mesh.StateLeft && m.State != mesh.StateDead
+	}
 	if !m.LastSeen.IsZero() {
 		p.LastSeen = &m.LastSeen
 	}
@@ -126,7 +129,7 @@ func (c *Cluster) peer(m mesh.Member) api.Peer {
 func Slots(peers []api.Peer) int {
 	sum := 0
 	for _, p := range peers {
-		if p.State == api.Alive && !p.Draining {
+		if p.State == api.Alive && !p.Draining && !p.Paused {
 			sum += p.Slots
 		}
 	}

@@ -20,7 +20,7 @@ const maxAway = 64
 // Members returns the members of this region, sorted by ID. It includes this node and members that
 // died or left in the last ten minutes. Away returns the rest.
 func (m *Mesh) Members() []view.Member {
-	out := m.view.Members()
+	out, slots := m.view.Members(), m.slots()
 	for i := range out {
 		out[i].Region = m.id.Region
 		if rtt := m.activity.RTT(out[i].ID); rtt > 0 {
@@ -28,12 +28,13 @@ func (m *Mesh) Members() []view.Member {
 		}
 		if out[i].Self {
 			out[i].Load, out[i].Draining = m.gossip.Latest().Clone(), m.Draining(m.id.ID)
+			out[i].Slots, out[i].Paused = slots, slots == 0
 		}
 	}
 	if !slices.ContainsFunc(out, func(x view.Member) bool { return x.Self }) {
 		out = append(out, view.Member{
 			ID: m.id.ID, Name: m.cfg.Name, State: view.StateAlive, Self: true, Addrs: m.Addrs(), Version: m.cfg.Version,
-			Boot: m.cfg.Boot, Slots: m.cfg.Slots, Draining: m.Draining(m.id.ID), Load: m.gossip.Latest().Clone(), LastSeen: time.Now(),
+			Boot: m.cfg.Boot, Slots: slots, Paused: slots == 0, Draining: m.Draining(m.id.ID), Load: m.gossip.Latest().Clone(), LastSeen: time.Now(),
 			Region: m.id.Region,
 		})
 		slices.SortFunc(out, func(a, b view.Member) int { return cmp.Compare(a.ID, b.ID) })
@@ -99,23 +100,38 @@ func (m *Mesh) NameOf(p peer.ID) string {
 	return p.String()
 }
 
-// drainTimeout bounds the announcement that this node is draining. Members learn of it from the
-// next gossip round, or else from this node's RPC replies.
+// drainTimeout bounds the announcement that this node is draining or paused. Members learn of it
+// from the next gossip round, or else from this node's RPC replies.
 const drainTimeout = time.Second
 
 // SetDraining sets whether this node refuses new work and new replicas. Calling tell announces the
 // change to the other members, which takes up to a second.
-func (m *Mesh) SetDraining(on bool) (tell func()) {
+func (m *Mesh) SetDraining(on bool) (tell func()) { return m.setFlag(&m.draining, on) }
+
+// SetPaused is like SetDraining, for a node that refuses only work.
+func (m *Mesh) SetPaused(on bool) (tell func()) { return m.setFlag(&m.paused, on) }
+
+// slots returns the number of slots that this node offers now.
+func (m *Mesh) slots() int {
 	m.mu.Lock()
-	changed := m.draining != on
-	m.draining = on
+	defer m.mu.Unlock()
+	if m.paused {
+		return 0
+	}
+	return m.cfg.Slots
+}
+
+func (m *Mesh) setFlag(flag *bool, on bool) (tell func()) {
+	m.mu.Lock()
+	changed := *flag != on
+	*flag = on
 	m.mu.Unlock()
 	if !changed {
 		return func() {}
 	}
 	return func() {
 		if err := m.detector.Announce(drainTimeout); err != nil {
-			m.log.Debug("failed to announce the drain state", "err", err)
+			m.log.Debug("failed to announce whether the node accepts work", "err", err)
 		}
 	}
 }

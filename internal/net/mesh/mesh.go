@@ -72,6 +72,7 @@ type Mesh struct {
 	began    time.Time      // when the node began to listen
 	rejected []RejectedPeer // recently refused peers
 	draining bool           // see SetDraining
+	paused   bool           // see SetPaused
 }
 
 // New loads or creates the node's identity in cfg.Dir. The node resumes its previous membership,
@@ -247,7 +248,7 @@ func (m *Mesh) Reachability() nat.Reachability { return m.nat.Load().Reachabilit
 
 // meta returns the metadata that this node publishes through the failure detector.
 func (m *Mesh) meta() view.Meta {
-	return view.Meta{Name: m.cfg.Name, Version: m.cfg.Version, Boot: m.cfg.Boot, Slots: m.cfg.Slots, Addrs: link.EncodeAddrs(m.addrs()), Draining: m.Draining(m.id.ID)}
+	return view.Meta{Name: m.cfg.Name, Version: m.cfg.Version, Boot: m.cfg.Boot, Slots: m.slots(), Addrs: link.EncodeAddrs(m.addrs()), Draining: m.Draining(m.id.ID)}
 }
 
 // Alive returns the sorted members of this region that may be given work, including this node.

@@ -31,6 +31,8 @@ func (s *Server) routes() http.Handler {
 	s.admissionRoutes(mux)
 	mux.HandleFunc("POST /v1/drain", withBody(s.drain))
 	mux.HandleFunc("POST /v1/undrain", s.undrain)
+	mux.HandleFunc("POST /v1/pause", withBody(s.pause))
+	mux.HandleFunc("POST /v1/resume", s.resume)
 	mux.HandleFunc("POST /v1/add", s.add)
 	mux.HandleFunc("GET /v1/files/{cid}", withCID(s.cat))
 	mux.HandleFunc("POST /v1/files/{cid}/get", withCID(s.get))

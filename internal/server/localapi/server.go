@@ -133,6 +133,7 @@ type Node interface {
 	Jobs
 	Explainer
 	Drainer
+	Pauser
 	Maintainer
 	Pinner
 	Bridge

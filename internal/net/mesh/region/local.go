@@ -123,7 +123,7 @@ func (l *localRegion) membersOf(region string, infos []memberInfo, live bool) []
 		current.Has = i.Has
 		out = append(out, view.Member{
 			ID: i.Peer, Name: i.Meta.Name, State: i.State, Addrs: link.WithID(i.Meta.Multiaddrs(), i.Peer), Version: i.Meta.Version,
-			Boot: i.Meta.Boot, Slots: i.Meta.Slots, Load: current.Clone(), Region: region, Draining: i.Meta.Draining,
+			Boot: i.Meta.Boot, Slots: i.Meta.Slots, Load: current.Clone(), Region: region, Draining: i.Meta.Draining, Paused: i.Meta.Paused(),
 		})
 	}
 	slices.SortFunc(out, func(a, b view.Member) int { return cmp.Compare(a.ID, b.ID) })

@@ -24,11 +24,15 @@ type Meta struct {
 	Name    string
 	Version string
 	Boot    uint64
-	Slots   int
+	Slots   int      // 0 while the member is paused
 	Addrs   [][]byte // multiaddrs without /p2p/ID, best first
 	// Draining means that the member accepts no new work and no new replicas.
 	Draining bool
 }
+
+// Paused reports whether the member accepts no work for now. Meta cannot gain a field without breaking
+// earlier releases, so a paused member announces that it has no slots, which they understand too.
+func (m Meta) Paused() bool { return m.Slots == 0 && m.Boot != 0 }
 
 // Encode drops addresses from the end until the result fits in limit bytes.
 func (m Meta) Encode(limit int) []byte {

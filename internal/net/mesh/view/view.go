@@ -45,6 +45,7 @@ type Member struct {
 	Boot     uint64
 	Slots    int
 	Draining bool // it accepts no new work and no new replicas
+	Paused   bool // it accepts no work for now, and Slots is 0
 	Load     load.Load
 	LastSeen time.Time // when it was last heard from directly; the current time for this node
 	Region   string
@@ -68,7 +69,7 @@ type View struct {
 	mu      sync.Mutex
 	known   map[peer.ID]*memberState
 	alive   []peer.ID     // sorted
-	changed chan struct{} // closed when alive or a member's draining flag changes
+	changed chan struct{} // closed when alive or a member's draining or paused flag changes
 }
 
 // memberState is the view's entry for one member.
@@ -127,7 +128,7 @@ func (v *View) MarkUp(p peer.ID, m Meta, now time.Time) {
 	if s.meta.Boot != m.Boot {
 		s.hints = memberHints{}
 	}
-	changed := s.meta.Draining != m.Draining && p != v.self
+	changed := s.meta.Draining != m.Draining && p != v.self || s.meta.Paused() != m.Paused()
 	if s.addrs == nil || !slices.EqualFunc(s.meta.Addrs, m.Addrs, bytes.Equal) {
 		s.addrs = link.WithID(m.Multiaddrs(), p)
 	}
@@ -260,7 +261,7 @@ func (v *View) Live() []peer.ID {
 	return slices.Clone(v.alive)
 }
 
-// Change returns a channel that is closed when the live set or a draining flag next changes.
+// Change returns a channel that is closed when the live set or a draining or paused flag next changes.
 func (v *View) Change() <-chan struct{} {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -339,7 +340,7 @@ func (v *View) Members() []Member {
 		}
 		m := Member{
 			ID: p, Name: s.meta.Name, Self: p == v.self, Version: s.meta.Version,
-			Boot: s.meta.Boot, Slots: s.meta.Slots, Draining: s.meta.Draining, Load: s.hints.load.Clone(), LastSeen: s.heard,
+			Boot: s.meta.Boot, Slots: s.meta.Slots, Draining: s.meta.Draining, Paused: s.meta.Paused(), Load: s.hints.load.Clone(), LastSeen: s.heard,
 			Addrs: slices.Clone(s.addrs), RTT: s.hints.rtt,
 			Since: s.history.since, Turned: s.history.turned, Suspected: s.history.suspected, Died: s.history.died,
 		}

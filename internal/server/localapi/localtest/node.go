@@ -194,6 +194,10 @@ func (n *Node) Drain(ctx context.Context, o node.DrainOptions, report func(node.
 
 func (n *Node) Undrain(ctx context.Context) error { return n.enter(ctx, "Undrain") }
 
+func (n *Node) Pause(ctx context.Context, _ time.Duration) error { return n.enter(ctx, "Pause") }
+
+func (n *Node) Resume(ctx context.Context) error { return n.enter(ctx, "Resume") }
+
 // Drains returns the options of each Drain call.
 func (n *Node) Drains() []node.DrainOptions {
 	n.mu.Lock()

@@ -1,0 +1,105 @@
+package idle
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io/fs"
+	"path"
+	"strconv"
+	"strings"
+)
+
+// linuxSampler reads /proc and /sys.
+type linuxSampler struct {
+	self      int
+	proc, sys fs.FS
+	last      *cpuTimes
+}
+
+// cpuTimes are counters in clock ticks.
+type cpuTimes struct {
+	total    float64
+	programs float64 // the part of total that processes used
+	own      float64 // the part of programs that this process and its descendants used
+}
+
+func (l *linuxSampler) Sample(context.Context) (Sample, error) {
+	now, err := l.cpuTimes()
+	if err != nil {
+		return Sample{}, fmt.Errorf("measuring the CPU load: %w", err)
+	}
+	s, last := Sample{OnBattery: l.onBattery()}, l.last
+	l.last = &now
+	// The own time shrinks if a descendant exits without being waited for, which voids the sample.
+	if last != nil && now.total > last.total && now.own >= last.own {
+		others := now.programs - last.programs - (now.own - last.own)
+		s.Load, s.HasLoad = min(1, max(0, others/(now.total-last.total))), true
+	}
+	return s, nil
+}
+
+func (l *linuxSampler) cpuTimes() (cpuTimes, error) {
+	stat, err := fs.ReadFile(l.proc, "stat")
+	if err != nil {
+		return cpuTimes{}, err
+	}
+	// The first line has user, nice and system time, and then idle, iowait, irq, softirq and steal.
+	fields := strings.Fields(string(stat))
+	if len(fields) < 9 || fields[0] != "cpu" {
+		return cpuTimes{}, fmt.Errorf("unexpected start of /proc/stat: %.80q", stat)
+	}
+	entries, err := fs.ReadDir(l.proc, ".")
+	var all []process
+	for _, e := range entries {
+		if p, ok := l.process(e.Name()); ok {
+			all = append(all, p)
+		}
+	}
+	return cpuTimes{total: sum(fields[1:9]), programs: sum(fields[1:4]), own: treeCPU(all, l.self)}, err
+}
+
+// process reads an entry of /proc; see proc_pid_stat(5). The CPU time includes that of the children
+// that the process has waited for, so a finished task still counts.
+func (l *linuxSampler) process(name string) (process, bool) {
+	pid, err := strconv.Atoi(name)
+	if err != nil {
+		return process{}, false
+	}
+	stat, _ := fs.ReadFile(l.proc, name+"/stat") // it may have exited
+	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
+	if len(fields) < 15 {
+		return process{}, false
+	}
+	parent, err := strconv.Atoi(fields[1])
+	return process{pid: pid, parent: parent, cpu: sum(fields[11:15])}, err == nil
+}
+
+func sum(numbers []string) (total float64) {
+	for _, text := range numbers {
+		n, _ := strconv.ParseFloat(text, 64) // the kernel writes numbers
+		total += n
+	}
+	return total
+}
+
+// onBattery reports whether a battery is discharging and no power supply is connected. The batteries
+// of devices such as a mouse do not count.
+func (l *linuxSampler) onBattery() bool {
+	supplies, _ := fs.Glob(l.sys, "class/power_supply/*") // the pattern is valid
+	discharging := false
+	for _, dir := range supplies {
+		read := func(name string) string {
+			text, _ := fs.ReadFile(l.sys, path.Join(dir, name)) // all are optional
+			return strings.TrimSpace(string(text))
+		}
+		switch kind := read("type"); {
+		case read("scope") == "Device":
+		case kind == "Battery" || kind == "UPS":
+			discharging = discharging || read("status") == "Discharging"
+		case read("online") == "1":
+			return false
+		}
+	}
+	return discharging
+}
