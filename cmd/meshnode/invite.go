@@ -16,9 +16,10 @@ import (
 
 func newInvite(a *app) *cobra.Command {
 	var o node.InviteOptions
+	var remote sshOptions
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use:   "invite",
+		Use:   "invite [--ssh USER@HOST [-- START_FLAG...]]",
 		Short: "Create a token that lets a node join",
 		Long: `Create a token that lets a node join.
 
@@ -26,16 +27,24 @@ The token is the last line of the output. Anyone who has it can join the mesh un
 expires or is used up, so treat it like a password.
 
 Roles: submit (submit jobs and write data), work (run tasks), store (hold blocks) and
-admin (invite and remove members, and cancel their jobs).`,
+admin (invite and remove members, and cancel their jobs).
+
+With --ssh, the command uses your ssh to copy this program to another machine and start
+a node there. That node runs native commands only if you pass the flag for it after --.`,
 		Example: `meshnode invite
 # A node that may run tasks and store blocks, but not submit.
 meshnode invite --roles work,store --for 1h
 # One token for a whole rack.
 meshnode invite --nodes 20
 # On the other machine:
-meshnode start --join TOKEN`,
-		Args: exactly(0, "no arguments"),
-		RunE: func(cmd *cobra.Command, _ []string) error {
+meshnode start --join TOKEN
+# Or set that machine up from here.
+meshnode invite --ssh ada@kitchen -- --allow-exec --when-idle`,
+		Args: remote.checkArgs,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := remote.check(cmd, args); err != nil {
+				return clierr.Usage(cmd, err)
+			}
 			if err := checkInvite(cmd, o); err != nil {
 				return err
 			}
@@ -44,6 +53,9 @@ meshnode start --join TOKEN`,
 				return err
 			}
 			defer c.Close()
+			if remote.Destination != "" {
+				return remote.run(cmd, c, o, asJSON)
+			}
 			token, err := c.Invite(cmd.Context(), o)
 			if err != nil {
 				return err
@@ -61,7 +73,9 @@ meshnode start --join TOKEN`,
 	o.For = 24 * time.Hour
 	cmd.Flags().Var((*flagvalue.Duration)(&o.For), "for", "how long the token is valid, at most 90d")
 	cmd.Flags().IntVar(&o.Nodes, "nodes", 1, "number of nodes that may join with the token")
+	remote.addFlags(cmd)
 	jsonFlag(cmd, &asJSON)
+	cmd.SetFlagErrorFunc(explainInviteFlag)
 	cmd.AddCommand(newInviteList(a), newInviteRevoke(a))
 	return cmd
 }

@@ -59,7 +59,7 @@ meshnode run --map filter.go --in docs`,
 			root.AddCommand(cmd)
 		}
 	}
-	section("Set up a mesh", newStart(a), newStop(a), newInvite(a), newMember(a), newPeer(a), newPause(a), newResume(a), newDrain(a))
+	section("Set up a mesh", newStart(a), newStop(a), newService(a), newInvite(a), newMember(a), newPeer(a), newPause(a), newResume(a), newDrain(a))
 	section("Run jobs", newJob(a), markVerbatim(newEach(a)), markVerbatim(newRun(a)),
 		markVerbatim(newSort(a)), markVerbatim(newJoin(a)), markVerbatim(newStreaming(a)))
 	section("Share files and keys", append(shortForms(a),

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -77,7 +78,7 @@ meshnode --dir /tmp/b start --listen /ip4/127.0.0.1/tcp/0 --join TOKEN`,
 				if err != nil {
 					return err
 				}
-				return o.startDetached(ctx, a, given) // the node records its own exit
+				return o.startDetached(ctx, a, given, os.Stdout) // the node records its own exit
 			}
 			if err == nil {
 				o.Config.Version = readBuild().Version
@@ -88,6 +89,8 @@ meshnode --dir /tmp/b start --listen /ip4/127.0.0.1/tcp/0 --join TOKEN`,
 		},
 	}
 	o.addFlags(cmd)
+	cmd.Flags().BoolVar(&o.detach, "detach", false, "run in the background, and return when the node is ready")
+	config.MarkCommandLineOnly(cmd.Flags(), "detach") // a service manager needs the node in the foreground
 	return cmd
 }
 
@@ -123,7 +126,7 @@ func (o *startOptions) addFlags(cmd *cobra.Command) {
 	f.StringVar(&o.Config.IPFSListen, "ipfs-listen", "", "multiaddr to listen on for IPFS nodes (default /ip4/127.0.0.1/tcp/0)")
 	f.Var((*flagvalue.LogLevel)(&o.LogLevel), "log-level", "log level: debug, info, warn or error (default warn)")
 	f.BoolVar(&o.Config.WhenIdle, "when-idle", false, "pause while other programs need the CPU or the machine is on battery power")
-	o.detachFlags(cmd)
+	o.backgroundFlags(cmd)
 	for _, name := range []string{"join-file", "ipfs-swarm-key", "log-file"} {
 		_ = cmd.MarkFlagFilename(name) // fails only for an unknown flag
 	}

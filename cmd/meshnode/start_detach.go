@@ -11,18 +11,16 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/daemon"
 )
 
-// detachFlags adds the flags that run a node in the background.
-func (o *startOptions) detachFlags(cmd *cobra.Command) {
+// backgroundFlags adds the flags for a node that is detached or a service.
+func (o *startOptions) backgroundFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.BoolVar(&o.detach, "detach", false, "run in the background, and return when the node is ready")
-	config.MarkCommandLineOnly(f, "detach") // a service manager needs the node in the foreground
 	f.DurationVar(&o.startTimeout, "start-timeout", daemon.DefaultStartTimeout, "how long to wait for a node in the background to become ready")
 	f.StringVar(&o.LogFile, "log-file", "", "write the log to this file, and rotate it (default with --detach: "+daemon.LogName+" in the node's directory)")
 }
 
 // startDetached starts the node in the background with the given flags of start. The token travels
 // through a pipe, so it is not in the process list for as long as the node runs.
-func (o *startOptions) startDetached(ctx context.Context, a *app, given config.Arguments) error {
+func (o *startOptions) startDetached(ctx context.Context, a *app, given config.Arguments, banner *os.File) error {
 	dir, err := a.Path()
 	if err != nil {
 		return err
@@ -34,7 +32,7 @@ func (o *startOptions) startDetached(ctx context.Context, a *app, given config.A
 	if o.LogFile == "" {
 		args = append(args, "--log-file="+filepath.Join(dir, daemon.LogName))
 	}
-	return daemon.Detach(ctx, args, o.Config.Join, o.startTimeout)
+	return daemon.Detach(ctx, args, o.Config.Join, banner, o.startTimeout)
 }
 
 // givenFlags returns the flags on this process's command line.

@@ -46,9 +46,9 @@ func restartText(a *app, s *daemon.Supervisor) string {
 	case !s.Installed:
 		return fmt.Sprintf(", but %s may restart it\nto keep it stopped, run: %s", s.Manager, s.StopCommand())
 	}
-	when, uninstall := "boot or login", a.Command()+" service uninstall"
+	when := "boot or login"
 	if s.System {
-		when, uninstall = "boot", "sudo "+uninstall+" --system"
+		when = "boot"
 	}
-	return fmt.Sprintf(", but %s starts it again at the next %s\nto start it now, run: %s\nto keep it stopped, run: %s", s.Manager, when, s.StartCommand(), uninstall)
+	return fmt.Sprintf(", but %s starts it again at the next %s\nto start it now, run: %s\nto keep it stopped, run: %s service uninstall", s.Manager, when, s.StartCommand(), a.Command())
 }

@@ -29,11 +29,11 @@ const (
 )
 
 // Detach runs this program with args in the background, and returns once its node is ready. The
-// process reads stdin from its standard input. If the node fails to start, it prints the reason
-// itself, and the error has its exit status. If ctx is done or the timeout passes first, Detach stops
-// the process.
-func Detach(ctx context.Context, args []string, stdin string, timeout time.Duration) error {
-	cmd, ready, err := startDetached(args, stdin)
+// process reads stdin from its standard input, and prints its banner to stdout unless that is nil. If
+// the node fails to start, it prints the reason itself, and the error has its exit status. If ctx is
+// done or the timeout passes first, Detach stops the process.
+func Detach(ctx context.Context, args []string, stdin string, stdout *os.File, timeout time.Duration) error {
+	cmd, ready, err := startDetached(args, stdin, stdout)
 	if err != nil {
 		return fmt.Errorf("starting the node in the background: %w", err)
 	}
@@ -69,7 +69,7 @@ func Detach(ctx context.Context, args []string, stdin string, timeout time.Durat
 	return errors.New("the node was stopped before it was ready")
 }
 
-func startDetached(args []string, stdin string) (*exec.Cmd, *os.File, error) {
+func startDetached(args []string, stdin string, stdout *os.File) (*exec.Cmd, *os.File, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, nil, err
@@ -81,7 +81,10 @@ func startDetached(args []string, stdin string) (*exec.Cmd, *os.File, error) {
 	defer theirs.Close()
 	cmd := exec.Command(self, args...)
 	cmd.Env = append(os.Environ(), detachedVariable+"=1")
-	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = strings.NewReader(stdin), os.Stdout, os.Stderr, []*os.File{theirs}
+	cmd.Stdin, cmd.Stderr, cmd.ExtraFiles = strings.NewReader(stdin), os.Stderr, []*os.File{theirs}
+	if stdout != nil {
+		cmd.Stdout = stdout
+	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := cmd.Start(); err != nil {
 		return nil, nil, errors.Join(err, ready.Close())

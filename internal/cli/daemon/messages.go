@@ -56,13 +56,18 @@ firewall allows its port. If it is behind a router, forward the port, restart th
 `, strings.Join(at, ", "), more)
 }
 
+// CommandsText says whether a node runs native commands.
+func CommandsText(cfg node.Config) string {
+	if cfg.AllowExec {
+		return "native commands are allowed"
+	}
+	return "native commands are refused (--allow-exec)"
+}
+
 // printBanner prints the node's addresses and how to invite other nodes.
 func printBanner(w io.Writer, home config.Home, n *node.Node, o *Options) error {
 	st, exec := n.Status(), o.Config.AllowExec
-	may := "native commands are refused (--allow-exec)"
-	if exec {
-		may = "native commands are allowed"
-	}
+	may := CommandsText(o.Config)
 	rows := [][]string{{"peer ID", st.ID.String()}, {"mesh", st.Mesh}, {"region", st.Region}}
 	for _, addr := range st.Addrs {
 		rows = append(rows, []string{"address", addr})

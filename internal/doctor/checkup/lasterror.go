@@ -47,8 +47,8 @@ func ignoreMissing(err error) error {
 	return err
 }
 
-// loadLastError returns the recorded error, or nil if the file is missing or unreadable.
-func loadLastError(dir string) *LastError {
+// LoadLastError returns the recorded error, or nil if the file is missing or unreadable.
+func LoadLastError(dir string) *LastError {
 	b, err := os.ReadFile(filepath.Join(dir, lastErrorFile))
 	if err != nil {
 		return nil

@@ -60,7 +60,7 @@ func checkProcess(h Home, now time.Time) (f Finding, runs bool) {
 			"check its output (--log-level info shows more); if it hangs, kill its process"), true
 	}
 	text := "no node is running in " + h.Dir
-	if e := loadLastError(h.Dir); e != nil {
+	if e := LoadLastError(h.Dir); e != nil {
 		return problem("node", Bad, fmt.Sprintf("%s; the last one ended with an error, %s ago: %s", text, formatDuration(now.Sub(e.At)), e.Text), e.Hint), false
 	}
 	return problem("node", Bad, text, "start it with: meshnode start"), false

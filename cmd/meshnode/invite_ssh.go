@@ -1,0 +1,121 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/config"
+	"github.com/meshnode/meshnode/internal/cli/flagvalue"
+	"github.com/meshnode/meshnode/internal/cli/provision"
+	"github.com/meshnode/meshnode/internal/cli/render"
+	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// sshTokenLife is the default validity of a token that is used at once. It allows for a clock that is
+// somewhat wrong, and limits the harm of a token that a failed start left unused.
+const sshTokenLife = 15 * time.Minute
+
+// sshOptions are the flags of invite --ssh.
+type sshOptions struct{ provision.Options }
+
+func (o *sshOptions) addFlags(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.StringVar(&o.Destination, "ssh", "", "copy meshnode to USER@HOST and start a node there; flags after -- go to its meshnode start")
+	f.StringVar(&o.Binary, "binary", "", "with --ssh, the build of meshnode to copy (default: this one)")
+	f.StringVar(&o.Dir, "remote-dir", "", "with --ssh, the new node's directory (default: ~/.meshnode)")
+}
+
+// remoteStart returns a command with the flags that the remote node accepts.
+func remoteStart() *cobra.Command {
+	start := &cobra.Command{Use: "start"}
+	new(startOptions).addFlags(start)
+	return start
+}
+
+// explainInviteFlag explains a flag error, and where a flag of start belongs.
+func explainInviteFlag(cmd *cobra.Command, err error) error {
+	name, unknown := strings.CutPrefix(err.Error(), "unknown flag: --")
+	if unknown && cmd.Flags().Lookup("ssh") != nil && remoteStart().Flags().Lookup(name) != nil {
+		return clierr.WithHint(clierr.Usage(cmd, err), "flags for the new node go after --, as in: meshnode invite --ssh USER@HOST -- --"+name)
+	}
+	return clierr.Usage(cmd, flagvalue.Explain(cmd, err))
+}
+
+// checkArgs accepts arguments only after --ssh and a double dash.
+func (o *sshOptions) checkArgs(cmd *cobra.Command, args []string) error {
+	if cmd.Flags().Changed("ssh") && cmd.ArgsLenAtDash() == 0 {
+		return nil
+	}
+	return exactly(0, "no arguments")(cmd, args)
+}
+
+// check validates the flags, including those for the remote node in args.
+func (o *sshOptions) check(cmd *cobra.Command, args []string) error {
+	changed := cmd.Flags().Changed
+	switch {
+	case !changed("ssh") && (changed("binary") || changed("remote-dir")):
+		return errors.New("--binary and --remote-dir require --ssh")
+	case !changed("ssh"):
+		return nil
+	case changed("nodes"):
+		return errors.New("--nodes and --ssh cannot be combined")
+	}
+	if err := provision.CheckDestination(o.Destination); err != nil {
+		return fmt.Errorf("--ssh: %w", err)
+	}
+	start := remoteStart()
+	given, err := config.ParseArguments(start.Flags(), args) // the remote node checks the values
+	switch {
+	case err != nil:
+		return fmt.Errorf("after --: %w", flagvalue.Explain(start, err))
+	case start.Flags().NArg() > 0:
+		return fmt.Errorf("only flags of meshnode start may follow --, not %q", start.Flags().Arg(0))
+	case given.Has("join", "join-file"):
+		return errors.New("--ssh passes its own token, so omit --join and --join-file")
+	}
+	o.Flags = given.Strings()
+	return nil
+}
+
+// run sets up the remote node.
+func (o *sshOptions) run(cmd *cobra.Command, c *localapi.Client, invite node.InviteOptions, asJSON bool) error {
+	st, err := c.Status(cmd.Context())
+	if err != nil {
+		return err
+	}
+	if !slices.Contains(st.Roles, protocol.RoleAdmin) { // fail before anything is copied
+		return node.ErrNotAdmin
+	}
+	if !cmd.Flags().Changed("for") {
+		invite.For = sshTokenLife
+	}
+	o.Mesh, o.Progress = st.Mesh, cmd.ErrOrStderr()
+	if render.IsTerminal(o.Progress) {
+		o.Progress = &render.TerminalWriter{W: o.Progress}
+	}
+	o.Token = func(ctx context.Context) (string, error) { return c.Invite(ctx, invite) }
+	remote, err := provision.Run(cmd.Context(), o.Options)
+	switch {
+	case err != nil:
+		return err
+	case remote.ID == st.ID.String():
+		return clierr.WithHint(fmt.Errorf("the node on %s is this one", o.Destination), "name another machine, or start a second node with --remote-dir DIR")
+	case asJSON:
+		return render.JSON(cmd.OutOrStdout(), remote)
+	}
+	text := "has joined, and runs in the background until its machine restarts"
+	if !remote.Started {
+		text = "is already running in this mesh; to change its flags or upgrade it, stop it and repeat this command"
+	}
+	_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s %s\nits program is ~/%s on %s\n", render.Printable(remote.Name), text, provision.InstallPath, o.Destination)
+	return err
+}

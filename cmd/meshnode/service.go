@@ -1,0 +1,216 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/config"
+	"github.com/meshnode/meshnode/internal/cli/daemon"
+	"github.com/meshnode/meshnode/internal/cli/render"
+	"github.com/meshnode/meshnode/internal/cli/service"
+)
+
+func newService(a *app) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "service",
+		Short: "Start this node at boot or login",
+		Long: `Start this node at boot or login.
+
+The service uses systemd on Linux and launchd on macOS. It restarts the node after a crash.`,
+		Example: "meshnode service install --allow-exec\nmeshnode service status\nmeshnode service uninstall",
+	}
+	cmd.AddCommand(newServiceInstall(a), newServiceStatus(a), newServiceUninstall(a))
+	group(cmd)
+	return cmd
+}
+
+// installOptions are the flags of service install.
+type installOptions struct {
+	startOptions
+	system, print bool
+}
+
+func newServiceInstall(a *app) *cobra.Command {
+	o := &installOptions{}
+	cmd := &cobra.Command{
+		Use:   "install",
+		Short: "Install the service and start it",
+		Long: `Install the service and start it.
+
+The service runs this program as you, with your current PATH and the flags of meshnode
+start that you pass here. It allows native commands only if you ask for that. A token is
+used once and is not stored. Installing again replaces the flags and restarts the node.`,
+		Example: `meshnode service install --allow-exec --when-idle
+# Join a mesh, and start at boot. The command calls sudo itself.
+meshnode service install --system --join TOKEN
+# Show the unit without installing it.
+meshnode service install --print`,
+		Args: exactly(0, "no arguments"),
+		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd, a) },
+	}
+	o.addFlags(cmd)
+	f := cmd.Flags()
+	f.BoolVar(&o.system, "system", false, "install a system service, which does not depend on your login")
+	f.BoolVar(&o.print, "print", false, "print the service's file instead of installing it")
+	config.MarkCommandLineOnly(f, "system")
+	config.MarkCommandLineOnly(f, "print")
+	return cmd
+}
+
+func (o *installOptions) run(cmd *cobra.Command, a *app) error {
+	if os.Getuid() == 0 && os.Getenv("SUDO_USER") != "" && a.Dir == "" {
+		return clierr.WithHint(errors.New("under sudo, the node would run as root and with root's PATH"),
+			"repeat the command without sudo, which --system calls when it needs to; to run the node as root, pass --dir")
+	}
+	given, err := givenFlags(cmd)
+	if err == nil {
+		given, err = given.Without("system", "print").Absolute()
+	}
+	if err == nil {
+		err = o.check(cmd)
+	}
+	if err == nil {
+		err = o.readSettings(a, cmd)
+	}
+	if err != nil {
+		return err
+	}
+	host, dir, err := serviceHost(a)
+	if err != nil {
+		return err
+	}
+	s, err := service.New(host, dir, o.system)
+	if err != nil {
+		return err
+	}
+	command, err := service.NewCommand(given.Without("dir", "join", "join-file", "start-timeout").Strings(), o.StopTimeout)
+	if err != nil {
+		return err
+	}
+	if o.print {
+		text, err := s.Definition(command)
+		if err == nil {
+			_, err = cmd.OutOrStdout().Write(text)
+		}
+		return err
+	}
+	var join func() error
+	if given.Has("join", "join-file") {
+		if err := o.readToken(cmd); err != nil {
+			return err
+		}
+		join = func() error { return o.joinOnce(cmd, a, given) }
+	}
+	if err := s.Install(cmd.Context(), command, o.startTimeout, join); err != nil {
+		return err
+	}
+	fmt.Fprintf(cmd.OutOrStdout(), "installed %s; %s\n", s, daemon.CommandsText(o.Config))
+	return printServiceStatus(cmd, s, false)
+}
+
+// joinOnce runs the node until it has joined, so that the service needs no token.
+func (o *installOptions) joinOnce(cmd *cobra.Command, a *app, given config.Arguments) error {
+	if err := o.startDetached(cmd.Context(), a, given, nil); err != nil {
+		return err
+	}
+	_, err := daemon.Stop(cmd.Context(), a.Home)
+	return err
+}
+
+func newServiceStatus(a *app) *cobra.Command {
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:   "status",
+		Short: "Show whether the service is running",
+		Long: `Show whether the service is running.
+
+The exit status is 1 if it is not installed or not running.`,
+		Example: "meshnode service status\nmeshnode service status --json",
+		Args:    exactly(0, "no arguments"),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			s, err := installedService(a)
+			if err != nil {
+				return err
+			}
+			return printServiceStatus(cmd, s, asJSON)
+		},
+	}
+	jsonFlag(cmd, &asJSON)
+	return cmd
+}
+
+// printServiceStatus prints the state of a service, and fails if it is not running.
+func printServiceStatus(cmd *cobra.Command, s *service.Service, asJSON bool) error {
+	st, err := s.Status(cmd.Context())
+	switch {
+	case err != nil:
+	case asJSON:
+		err = render.JSON(cmd.OutOrStdout(), st)
+	default:
+		err = serviceTable(cmd.OutOrStdout(), s, st)
+	}
+	if err == nil && !st.Running {
+		return clierr.WithHint(errors.New("the service is not running"), "start it with: "+s.StartCommand())
+	}
+	return err
+}
+
+func serviceTable(w io.Writer, s *service.Service, st service.Status) error {
+	runs := "from boot"
+	switch {
+	case st.NeedsLogin && st.Manager == daemon.Systemd:
+		runs = "only while you are logged in; to run it from boot, enable lingering: loginctl enable-linger"
+	case st.NeedsLogin:
+		runs = "only while you are logged in; to run it from boot, install it with --system instead"
+	}
+	return render.Table(w, [][]string{{"state", st.State}, {"runs", runs}, {"file", st.File}, {"log", s.LogCommand()}})
+}
+
+func newServiceUninstall(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:   "uninstall",
+		Short: "Stop the service and remove it",
+		Long: `Stop the service and remove it.
+
+The node keeps its data and its membership, so you can start it again.`,
+		Example: "meshnode service uninstall",
+		Args:    exactly(0, "no arguments"),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			s, err := installedService(a)
+			if err == nil {
+				err = s.Uninstall(cmd.Context())
+			}
+			if err == nil {
+				_, err = fmt.Fprintln(cmd.OutOrStdout(), "removed", s)
+			}
+			return err
+		},
+	}
+}
+
+// serviceHost returns this machine and the node's directory.
+func serviceHost(a *app) (service.Host, string, error) {
+	host, err := service.ThisHost()
+	if err != nil {
+		return host, "", fmt.Errorf("finding where services are installed: %w", err)
+	}
+	dir, err := a.Path()
+	return host, dir, err
+}
+
+func installedService(a *app) (*service.Service, error) {
+	host, dir, err := serviceHost(a)
+	if err != nil {
+		return nil, err
+	}
+	s, err := service.Find(host, dir)
+	if s == nil && err == nil {
+		err = clierr.WithHint(errors.New("no service is installed for the node in "+dir), "install one with: meshnode service install")
+	}
+	return s, err
+}

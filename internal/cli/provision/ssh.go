@@ -1,0 +1,80 @@
+package provision
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os/exec"
+	"strings"
+	"time"
+
+	"github.com/meshnode/meshnode/internal/cli/clierr"
+)
+
+const (
+	// mark begins the lines in which a script reports a name and a value.
+	mark = "meshnode-provision "
+	// maxOutput bounds what is read from a script.
+	maxOutput = 1 << 20
+	// sshFailed is the exit status of ssh for its own errors.
+	sshFailed = 255
+	// outputGrace is how long a background process of ssh, such as a connection master, may hold its
+	// output open.
+	outputGrace = time.Second
+)
+
+// CheckDestination returns an error if text cannot be an SSH destination.
+func CheckDestination(text string) error {
+	if strings.HasPrefix(text, "-") || strings.HasSuffix(text, "@") || strings.ContainsAny(text, " \t\r\n") {
+		return fmt.Errorf("must be HOST, USER@HOST or ssh://USER@HOST:PORT, not %q", text)
+	}
+	return nil
+}
+
+// ssh runs a script on the machine, and returns the values that it reports. The step names it in errors.
+func (o *Options) ssh(ctx context.Context, step string, stdin io.Reader, script string, args ...string) (map[string]string, error) {
+	remote := "sh -c"
+	dir := strings.TrimPrefix(o.Dir, "~/") // the remote shell starts in the home directory
+	for _, word := range append([]string{preamble + script, "sh", dir}, args...) {
+		remote += " '" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+	}
+	// Without -T, a RequestTTY in the configuration would corrupt the program and echo the token.
+	cmd := exec.CommandContext(ctx, "ssh", "-T", "--", o.Destination, remote)
+	var out cappedBuffer
+	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = stdin, &out, o.Progress, outputGrace
+	err := cmd.Run()
+	var exit *exec.ExitError
+	switch {
+	case err == nil, errors.Is(err, exec.ErrWaitDelay):
+		return reported(out.text.String()), nil
+	case ctx.Err() != nil:
+		return nil, context.Cause(ctx)
+	case !errors.As(err, &exit):
+		return nil, clierr.WithHint(fmt.Errorf("running ssh: %w", err), "install an SSH client, or create a token with: meshnode invite")
+	case exit.ExitCode() == sshFailed:
+		return nil, clierr.WithHint(fmt.Errorf("ssh failed to reach %s", o.Destination), "check that this works: ssh "+o.Destination+"; set a port or a key in ~/.ssh/config")
+	}
+	return nil, clierr.WithHint(fmt.Errorf("%s failed on %s: %w", step, o.Destination, err),
+		"fix the problem reported above and repeat this command; if the machines share a home directory, give each node its own with --remote-dir")
+}
+
+// reported returns the values on the marked lines of a script's output.
+func reported(output string) map[string]string {
+	values := map[string]string{}
+	for line := range strings.Lines(output) {
+		if line, marked := strings.CutPrefix(line, mark); marked {
+			name, value, _ := strings.Cut(line, " ")
+			values[name] = strings.TrimSpace(value)
+		}
+	}
+	return values
+}
+
+// cappedBuffer keeps the first maxOutput bytes that are written to it.
+type cappedBuffer struct{ text strings.Builder }
+
+func (b *cappedBuffer) Write(p []byte) (int, error) {
+	b.text.Write(p[:min(len(p), maxOutput-b.text.Len())])
+	return len(p), nil
+}
