@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/data/entries"
 	"github.com/meshnode/meshnode/internal/doctor/checkup"
 	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/internal/net/mesh"
-	"github.com/meshnode/meshnode/protocol"
 )
 
 // Types of the mesh's members. Package api documents their fields.
@@ -101,14 +101,7 @@ func (n *Node) ForsookMesh() bool { return n.mesh.AbandonedMesh() }
 
 // describeData describes what this node would lose by abandoning its mesh, or returns "".
 func (n *Node) describeData() (string, error) {
-	names := 0
-	err := n.eachEntry(func(v protocol.Version) error {
-		_, e, err := n.store.Entries().Get(v.Name)
-		if err == nil && !e.Deleted {
-			names++
-		}
-		return err
-	})
+	names, err := entries.CountLive(n.store.Entries())
 	jobs, jobsErr := n.ledgers.Jobs()
 	blocks, _ := n.store.Stats()
 	var parts []string
@@ -123,29 +116,4 @@ func (n *Node) describeData() (string, error) {
 	add(len(jobs), "job", "jobs")
 	add(int(blocks), "block of files", "blocks of files")
 	return strings.Join(parts, ", "), errors.Join(err, jobsErr)
-}
-
-// forgetAbandonedMesh drops the tombstones of an abandoned mesh. In the new mesh, they would delete
-// the entries that have the same names.
-func (n *Node) forgetAbandonedMesh() error {
-	if !n.ForsookMesh() {
-		return nil
-	}
-	return n.eachEntry(n.store.Entries().Drop)
-}
-
-// eachEntry calls f, which may modify the store, for every local entry.
-func (n *Node) eachEntry(f func(protocol.Version) error) error {
-	var all []protocol.Version
-	var errs []error
-	for bucket := range protocol.EntryBuckets {
-		errs = append(errs, n.store.Entries().Versions(bucket, protocol.EntryName{}, func(v protocol.Version) (bool, error) {
-			all = append(all, v)
-			return true, nil
-		}))
-	}
-	for _, v := range all {
-		errs = append(errs, f(v))
-	}
-	return errors.Join(errs...)
 }

@@ -107,7 +107,7 @@ func (n *Node) openServices() (err error) {
 	if err := n.openNetwork(); err != nil {
 		return errors.Join(err, n.store.Close())
 	}
-	for _, open := range []func() error{n.forgetAbandonedMesh, n.openData, n.openJobs, n.openPause} {
+	for _, open := range []func() error{n.openData, n.openJobs, n.openPause} {
 		if err := open(); err != nil {
 			return errors.Join(err, n.mesh.Close(), n.store.Close())
 		}
@@ -168,6 +168,11 @@ func (n *Node) openNetwork() (err error) {
 }
 
 func (n *Node) openData() (err error) {
+	if n.ForsookMesh() {
+		if err := entries.ForgetMesh(n.store.Entries()); err != nil {
+			return err
+		}
+	}
 	log := n.cfg.Logger
 	n.replicas = replica.New(replica.Config{Cluster: n.cluster, Store: n.store, Exchange: n.exchange, Index: n.mesh, Group: n.group, Logger: log})
 	n.entries, err = entries.New(entries.Config{
