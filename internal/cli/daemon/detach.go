@@ -49,6 +49,7 @@ func Detach(ctx context.Context, args []string, stdin string, stdout *os.File, t
 	select {
 	case err := <-answer:
 		if err == nil {
+			go func() { _ = cmd.Wait() }() // in case the node exits before this process does
 			return nil
 		}
 	case <-ctx.Done():

@@ -18,6 +18,7 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/meshnode/meshnode/internal/cli/daemon"
 	"github.com/meshnode/meshnode/internal/cli/render"
@@ -48,7 +49,8 @@ func ThisHost() (Host, error) {
 func run(ctx context.Context, args ...string) (string, error) {
 	var stderr bytes.Buffer
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
-	cmd.Stderr = &stderr // sudo asks for its password on the terminal itself
+	cmd.WaitDelay = time.Second // a killed sudo may leave its command behind
+	cmd.Stderr = &stderr        // sudo asks for its password on the terminal itself
 	out, err := cmd.Output()
 	if said := strings.TrimSpace(stderr.String()); err != nil && said != "" {
 		err = errors.New(said)
