@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -25,8 +26,17 @@ func (n *Node) Jobs(ctx context.Context) ([]JobStatus, error) { return n.RecentJ
 // RecentJobs is like Jobs, but returns only the newest limit jobs, at a cost that does not depend on
 // the rest. A limit of 0 returns all jobs.
 func (n *Node) RecentJobs(ctx context.Context, limit int) ([]JobStatus, error) {
-	jobs, _, err := n.jobs.List(ctx, limit)
-	return jobs, err
+	list, err := n.ListJobs(ctx, limit)
+	return list.Jobs, err
+}
+
+// JobList is a list of jobs, with the number of places that may hold others.
+type JobList = api.JobList
+
+// ListJobs is like RecentJobs, but also reports how many members the list does not cover.
+func (n *Node) ListJobs(ctx context.Context, limit int) (JobList, error) {
+	list, _, err := n.jobs.List(ctx, limit)
+	return list, err
 }
 
 // JobStatus returns the progress of a job. It fails with ErrUnknownJob.

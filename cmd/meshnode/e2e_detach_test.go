@@ -67,9 +67,14 @@ func TestDetachAndStop(t *testing.T) {
 	if err := syscall.Kill(b.pid(), syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
+	a.fails(0, "the list may be incomplete", "job", "ls")
 	if b.must("stop"); b.pid() != 0 {
 		t.Error("stop returned before the process exited")
 	}
+	eventually(t, "job ls warns of the offline member", func() bool {
+		_, errout, _ := a.run("job", "ls")
+		return strings.Contains(errout, "1 member offline")
+	})
 	a.must("add", filepath.Join(repoRoot, "LICENSE"))
 	if _, errout, status := a.run("stop"); status != 0 || !strings.Contains(errout, "1 file or result") {
 		t.Errorf("stop exited with status %d, and must report the data that only this node has:\n%s", status, errout)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -25,8 +26,8 @@ func newJobList(a *app) *cobra.Command {
 		Short:   "List jobs, newest first",
 		Long: `List jobs, newest first.
 
-The list covers the jobs that live nodes know. With --json, all of them are printed unless
-you pass --limit.`,
+The list covers the jobs that live nodes know, and a warning says if others may be
+missing. With --json, all of them are printed unless you pass --limit.`,
 		Example: "meshnode job ls\nmeshnode job ls --limit 10\nmeshnode job ls --json | jq -r '.[] | select(.state == \"running\") | .job'",
 		Args:    exactly(0, "no arguments"),
 	}
@@ -35,10 +36,14 @@ you pass --limit.`,
 		if all || asJSON && !cmd.Flags().Changed("limit") {
 			fetch, limit = 0, math.MaxInt
 		}
-		jobs, err := c.RecentJobs(cmd.Context(), fetch)
+		found, err := c.ListJobs(cmd.Context(), fetch)
 		if err != nil {
 			return err
 		}
+		if missing := uncovered(found); missing != "" {
+			defer fmt.Fprintf(cmd.ErrOrStderr(), "meshnode: warning: the list may be incomplete: %s; see: %s peer ls\n", missing, a.Command())
+		}
+		jobs := found.Jobs
 		shown := jobs[:min(len(jobs), limit)]
 		if asJSON {
 			return render.JSON(cmd.OutOrStdout(), shown)
@@ -64,6 +69,20 @@ you pass --limit.`,
 	cmd.Flags().BoolVar(&all, "all", false, "list all jobs")
 	jsonFlag(cmd, &asJSON)
 	return cmd
+}
+
+// uncovered describes the members that a list does not cover, or returns "".
+func uncovered(list node.JobList) string {
+	var parts []string
+	add := func(count int, noun, state string) {
+		if count > 0 {
+			parts = append(parts, render.Count(count, noun)+state)
+		}
+	}
+	add(list.Offline, "member", " offline")
+	add(list.Silent, "member", " not answering")
+	add(list.SilentRegions, "region", " not answering")
+	return strings.Join(parts, ", ")
 }
 
 func jobRows(jobs []node.JobStatus) [][]string {

@@ -27,6 +27,7 @@ const (
 type jobSet struct {
 	states map[protocol.CID]protocol.JobState
 	total  int // the highest number of jobs that one node knows
+	silent int // the most requests for one page that got no response
 }
 
 func (s *jobSet) add(st protocol.JobState) {
@@ -46,11 +47,13 @@ func (s *jobSet) sorted() []protocol.JobState {
 // collect reads pages until each node has listed its newest limit jobs, or all of them if limit is
 // 0. Nodes know different jobs, and some know more about a job than others, so a node that is cut
 // short would leave gaps and wrong counts.
-func collect(limit int, ask func(*protocol.JobList) []*protocol.JobsAnswer) *jobSet {
+func collect(limit int, ask func(*protocol.JobList) (answers []*protocol.JobsAnswer, asked int)) *jobSet {
 	set := &jobSet{states: map[protocol.CID]protocol.JobState{}}
 	for from, pages := 0, 0; pages < maxListPages && (limit == 0 || from < limit); pages++ {
 		step := 0 // the shortest page of any node that has more
-		for _, a := range ask(&protocol.JobList{From: from, Limit: max(0, limit-from)}) {
+		answers, asked := ask(&protocol.JobList{From: from, Limit: max(0, limit-from)})
+		set.silent = max(set.silent, asked-len(answers))
+		for _, a := range answers {
 			for _, st := range a.Jobs {
 				set.add(st)
 			}
@@ -71,18 +74,18 @@ func collect(limit int, ask func(*protocol.JobList) []*protocol.JobsAnswer) *job
 
 // List returns the newest limit jobs in all regions, or all jobs if limit is 0. Older is a lower
 // bound on the number of jobs that were left out.
-func (c *Client) List(ctx context.Context, limit int) (jobs []api.JobStatus, older int, err error) {
+func (c *Client) List(ctx context.Context, limit int) (list api.JobList, older int, err error) {
 	if limit < 0 {
-		return nil, 0, fmt.Errorf("%w: the limit must not be negative", api.ErrInput)
+		return list, 0, fmt.Errorf("%w: the limit must not be negative", api.ErrInput)
 	}
 	if err := c.local.AwaitResumed(ctx); err != nil {
-		return nil, 0, err
+		return list, 0, err
 	}
 	remote := make(chan *jobSet, 1)
 	c.group.Go(func() {
-		remote <- collect(limit, func(q *protocol.JobList) []*protocol.JobsAnswer {
+		remote <- collect(limit, func(q *protocol.JobList) ([]*protocol.JobsAnswer, int) {
 			q.Wide = true
-			return slices.Collect(maps.Values(cluster.AskRegions(ctx, c.cluster, protocol.JobsCall, q)))
+			return slices.Collect(maps.Values(cluster.AskRegions(ctx, c.cluster, protocol.JobsCall, q))), len(c.cluster.RegionContacts())
 		})
 	})
 	set, other := c.listRegion(ctx, limit), <-remote
@@ -94,16 +97,18 @@ func (c *Client) List(ctx context.Context, limit int) (jobs []api.JobStatus, old
 	if limit > 0 {
 		states = states[:min(limit, len(states))]
 	}
-	jobs = make([]api.JobStatus, len(states))
+	list = api.JobList{Jobs: make([]api.JobStatus, len(states)), Silent: set.silent, SilentRegions: other.silent}
+	list.Offline = max(0, len(c.cluster.Members())+len(c.cluster.Away())-len(c.cluster.Alive())) // suspects are not asked either
 	for i, st := range states {
-		jobs[i] = statusOf(st)
+		list.Jobs[i] = statusOf(st)
 	}
-	return jobs, total - len(jobs), nil
+	return list, total - len(states), nil
 }
 
 func (c *Client) listRegion(ctx context.Context, limit int) *jobSet {
-	return collect(limit, func(q *protocol.JobList) []*protocol.JobsAnswer {
-		return cluster.AskAll(ctx, c.cluster, c.cluster.Alive(), protocol.JobsCall, q, cluster.BroadcastWait, func(*protocol.JobsAnswer) bool { return true })
+	return collect(limit, func(q *protocol.JobList) ([]*protocol.JobsAnswer, int) {
+		alive := c.cluster.Alive()
+		return cluster.AskAll(ctx, c.cluster, alive, protocol.JobsCall, q, cluster.BroadcastWait, func(*protocol.JobsAnswer) bool { return true }), len(alive)
 	})
 }
 

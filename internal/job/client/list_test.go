@@ -72,7 +72,8 @@ func TestListReturnsAllJobs(t *testing.T) {
 	clustertest.Run(t, func(t *testing.T) {
 		const jobs = 2000
 		clients, _ := startClients(t, nil, numbered(0, jobs, 1, protocol.StatePending, ""), numbered(0, jobs/2, 1, protocol.StateFailed, ""))
-		list, older, err := clients[0].List(t.Context(), 0)
+		found, older, err := clients[0].List(t.Context(), 0)
+		list := found.Jobs
 		if err != nil || len(list) != jobs || older != 0 {
 			t.Fatalf("got %d jobs and %d older ones, %v", len(list), older, err)
 		}
@@ -99,7 +100,8 @@ func TestListWithLimitReturnsNewestJobs(t *testing.T) {
 			clustertest.Run(t, func(t *testing.T) {
 				clients, _ := startClients(t, c.region, c.locals...)
 				for _, limit := range []int{1, 20, protocol.MaxJobsListed + 1, jobs - 1, jobs, jobs + 1} {
-					list, older, err := clients[0].List(t.Context(), limit)
+					found, older, err := clients[0].List(t.Context(), limit)
+					list := found.Jobs
 					if err != nil || len(list) != min(limit, jobs) {
 						t.Fatalf("limit %d: got %d jobs, %v", limit, len(list), err)
 					}

@@ -3,6 +3,7 @@ package localapi
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -97,6 +98,17 @@ func (c *Client) RecentJobs(ctx context.Context, limit int) ([]node.JobStatus, e
 	var all []node.JobStatus
 	err := c.call(ctx, http.MethodGet, "/v1/jobs?limit="+strconv.Itoa(limit), nil, &all)
 	return all, err
+}
+
+// ListJobs is like RecentJobs, but also reports how many members the list does not cover. A node of an
+// earlier release reports none.
+func (c *Client) ListJobs(ctx context.Context, limit int) (node.JobList, error) {
+	var list node.JobList
+	err := c.call(ctx, http.MethodGet, "/v1/regions/jobs?limit="+strconv.Itoa(limit), nil, &list)
+	if errors.Is(err, errOtherVersion) {
+		list.Jobs, err = c.RecentJobs(ctx, limit)
+	}
+	return list, err
 }
 
 // JobStatus returns the status of a job.

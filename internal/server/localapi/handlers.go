@@ -43,6 +43,7 @@ func (s *Server) routes() http.Handler {
 	mux.HandleFunc("POST /v1/jobs", s.submit)
 	mux.HandleFunc("POST /v1/plan", s.plan)
 	mux.HandleFunc("GET /v1/jobs", sse.Repeat(pollInterval, s.jobs))
+	mux.HandleFunc("GET /v1/regions/jobs", s.jobList)
 	mux.HandleFunc("GET /v1/regions/peers", s.allPeers)
 	mux.HandleFunc("GET /v1/jobs/{cid}", sse.Repeat(pollInterval, withCID(s.jobStatus)))
 	mux.HandleFunc("GET /v1/jobs/{cid}/wait", withCID(s.wait))

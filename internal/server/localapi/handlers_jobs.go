@@ -66,10 +66,28 @@ func checkSpec(spec node.JobSpec) error {
 	return nil
 }
 
-func (s *Server) jobs(w http.ResponseWriter, r *http.Request) {
+// limitOf returns the limit in a request's query, or 0.
+func limitOf(r *http.Request) (int, error) {
 	limit, err := strconv.Atoi(cmp.Or(r.URL.Query().Get("limit"), "0"))
 	if err != nil {
-		reply(w, r, struct{}{}, fmt.Errorf("%w: the limit must be a number", node.ErrInput))
+		return 0, fmt.Errorf("%w: the limit must be a number", node.ErrInput)
+	}
+	return limit, nil
+}
+
+func (s *Server) jobList(w http.ResponseWriter, r *http.Request) {
+	var list node.JobList
+	limit, err := limitOf(r)
+	if err == nil {
+		list, err = s.node.ListJobs(r.Context(), limit)
+	}
+	reply(w, r, list, err)
+}
+
+func (s *Server) jobs(w http.ResponseWriter, r *http.Request) {
+	limit, err := limitOf(r)
+	if err != nil {
+		reply(w, r, struct{}{}, err)
 		return
 	}
 	jobs, err := s.node.RecentJobs(r.Context(), limit)

@@ -61,6 +61,7 @@ type Jobs interface {
 	Submit(ctx context.Context, spec node.JobSpec, progress node.Progress) (protocol.CID, error)
 	Plan(ctx context.Context, spec node.JobSpec, progress node.Progress) (node.Plan, error)
 	RecentJobs(ctx context.Context, limit int) ([]node.JobStatus, error)
+	ListJobs(ctx context.Context, limit int) (node.JobList, error)
 	JobStatus(ctx context.Context, job protocol.CID) (node.JobStatus, error)
 	Wait(ctx context.Context, job protocol.CID, report func(node.JobStatus)) (node.JobStatus, error)
 	Result(ctx context.Context, job protocol.CID, w io.Writer) (provisional bool, err error)

@@ -292,6 +292,11 @@ func (n *Node) Plan(ctx context.Context, spec node.JobSpec, progress node.Progre
 	return plan, nil
 }
 
+func (n *Node) ListJobs(ctx context.Context, limit int) (node.JobList, error) {
+	jobs, err := n.RecentJobs(ctx, limit)
+	return node.JobList{Jobs: append([]node.JobStatus{}, jobs...)}, err
+}
+
 func (n *Node) RecentJobs(ctx context.Context, _ int) ([]node.JobStatus, error) {
 	if err := n.enter(ctx, "Jobs"); err != nil {
 		return nil, err
