@@ -31,6 +31,9 @@ func CheckCommandLine(args []string) error {
 	if err := cmd.Flags().ParseAll(rest, func(*pflag.Flag, string) error { return nil }); err != nil {
 		return err
 	}
+	if cmd.Name() == "invite" && cmd.ArgsLenAtDash() == 0 {
+		return CheckCommandLine(append([]string{"start"}, cmd.Flags().Args()...))
+	}
 	if extra := cmd.Flags().Args(); cmd.HasSubCommands() && len(extra) > 0 {
 		return fmt.Errorf("unknown command %q for %q", extra[0], cmd.CommandPath())
 	}

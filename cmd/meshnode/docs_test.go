@@ -192,7 +192,8 @@ func (s *docSession) startFromBlock(b docBlock) {
 			}
 		}
 	}
-	s.start(dir, args[1:]...)
+	// The test keeps the node as its own child, so that it can always kill it.
+	s.start(dir, slices.DeleteFunc(args[1:], func(arg string) bool { return arg == "--detach" })...)
 }
 
 // start starts or restarts the node in ~/dir on loopback, and waits until all running nodes see
@@ -204,7 +205,7 @@ func (s *docSession) start(dir string, args ...string) {
 	s.nodes[dir] = s.machine.start(dir, args...)
 	maps.DeleteFunc(s.nodes, func(_ string, p *process) bool {
 		select {
-		case <-p.exited: // a block drained or removed it
+		case <-p.exited: // a block stopped, drained or removed it
 			return true
 		default:
 			return false
