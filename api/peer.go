@@ -57,6 +57,10 @@ type Peer struct {
 	Latency    float64                `json:"latency"` // smoothed round trip in seconds; 0 if unknown
 	Region     string                 `json:"region"`
 	Boot       uint64                 `json:"-"` // distinguishes this start of the member from others
+	// Sandbox reports that the member confines native commands, and SandboxNetwork that it lets them
+	// use the network on request.
+	Sandbox        bool `json:"sandbox"`
+	SandboxNetwork bool `json:"sandbox_network"`
 	// Draining reports that the member accepts no more work and no more copies.
 	Draining bool `json:"draining"`
 	// LastSeen is the time of the last contact. It is nil for members of other regions.

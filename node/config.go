@@ -38,7 +38,8 @@ type Config struct {
 	Slots     int             // tasks that run at once; the default is the number of cores
 	Memory    int64           // bytes that tasks may reserve and sort in; the default is 1 GiB per slot
 	Labels    []string        // NAME or NAME=VALUE, which jobs may require
-	AllowExec bool            // run native commands for the members of the mesh
+	AllowExec bool            // run native commands for the members of the mesh, with this user's rights
+	Sandbox   *Sandbox        // run them confined instead (Linux)
 	Funcs     map[string]Func // the Go functions that jobs and maps may call, by name
 	Quota     int64           // the maximum bytes of blocks; 0 allows the whole disk
 
@@ -126,7 +127,10 @@ func (c Config) capabilities() protocol.Needs {
 	has := protocol.Needs{Kinds: []protocol.ProgramKind{protocol.Wasm}, Cores: c.Slots, Memory: c.Memory, Labels: c.Labels}
 	has.Funcs = slices.AppendSeq([]string{}, maps.Values(c.funcIDs()))
 	slices.Sort(has.Funcs)
-	if c.AllowExec {
+	if c.Sandbox != nil {
+		has.Sandbox, has.Network = true, c.Sandbox.Network
+	}
+	if c.AllowExec || has.Sandbox {
 		has.Kinds = append(has.Kinds, protocol.Exec)
 	}
 	if len(c.Funcs) > 0 {

@@ -23,6 +23,7 @@ import (
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/task"
+	"github.com/meshnode/meshnode/internal/exec/tenant"
 	"github.com/meshnode/meshnode/internal/job/callhost"
 	"github.com/meshnode/meshnode/internal/job/client"
 	"github.com/meshnode/meshnode/internal/job/engine"
@@ -81,6 +82,7 @@ type services struct {
 	checker   *repair.Checker
 
 	children *subprocess.Pool
+	tenants  *tenant.Set // nil without a sandbox
 	runner   *task.Runner
 	ledgers  *ledger.Store
 	engine   *engine.Engine
@@ -96,6 +98,9 @@ func (n *Node) openServices() (err error) {
 		if n.swarmKey, err = ipfs.ReadSwarmKey(n.cfg.SwarmKey); err != nil {
 			return fmt.Errorf("%w: %w", ErrInput, err)
 		}
+	}
+	if err := n.openSandbox(); err != nil {
+		return err
 	}
 	if err := n.openStore(); err != nil {
 		return err
@@ -214,14 +219,14 @@ func (n *Node) mayWrite(space protocol.Space) error {
 func (n *Node) openJobs() (err error) {
 	c, log := n.cfg, n.cfg.Logger
 	if n.children = c.Guests; n.children == nil {
-		n.children = subprocess.NewPool(subprocess.Config{Size: c.Slots, Dir: c.path(workersFolder), Logger: log})
+		n.children = subprocess.NewPool(subprocess.Config{Size: c.Slots, Dir: c.path(workersFolder), Logger: log, Confined: n.tenants != nil})
 	}
 	funcs := map[string]task.Func{}
 	for name, id := range c.funcIDs() {
 		funcs[id] = task.Func(c.Funcs[name])
 	}
 	n.runner = task.NewRunner(task.Config{
-		Store: n.store, Guests: n.children, Funcs: funcs, Dir: c.path(tasksFolder),
+		Store: n.store, Guests: n.children, Tenants: n.tenants, Funcs: funcs, Dir: c.path(tasksFolder),
 		Inputs: engine.Inputs{Replicas: n.replicas, Logger: log}, SortMemory: c.sortMemory(),
 	})
 
@@ -256,7 +261,7 @@ func (n *Node) openJobs() (err error) {
 	}
 	n.calls = callhost.New(callhost.Config{
 		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Importer: n.content, Runner: n.runner, NewSlot: n.engine.NewSlot,
-		Group: n.group, Logger: log, Dir: c.Dir, WorkDir: c.path(workersFolder),
+		Group: n.group, Logger: log, Dir: c.Dir, WorkDir: c.path(workersFolder), Tenants: n.tenants,
 	})
 	n.maps = &mapfunc.Mesh{
 		Resolve: n.cluster.ResolveFunc, Open: n.calls.Open, Submit: n.submit.Submit, Jobs: n.jobs,

@@ -53,6 +53,10 @@ type Needs struct {
 	// Pinned means that only the node that holds the task may run it, and only once. It is not
 	// sent, because the receiver of a task has its manifest.
 	Pinned bool `cbor:"-"`
+	// Sandbox means that commands are confined, and Network that confined commands may use the
+	// network.
+	Sandbox bool `cbor:"20,keyasint,omitempty"`
+	Network bool `cbor:"21,keyasint,omitempty"`
 }
 
 // Bid answers an offer with the number of tasks that the bidder accepts, or the reason for

@@ -17,6 +17,16 @@ type Engage struct {
 	Program Program `cbor:"2,keyasint"` // a command, with its files, or a function
 	// Now starts the program even if no slot is free.
 	Now bool `cbor:"3,keyasint,omitempty"`
+
+	Confinement Confinement `cbor:"20,keyasint,omitzero"`
+}
+
+// Confinement is what a pool's workers need from a node's sandbox.
+type Confinement struct {
+	// Tenant is set if a confined command opened the session, and is the caller's name for that
+	// command's submitter. The workers must then be confined too.
+	Tenant  string `cbor:"1,keyasint,omitempty"`
+	Network bool   `cbor:"2,keyasint,omitempty"`
 }
 
 // DecodeEngage decodes and validates an Engage from a peer.

@@ -22,6 +22,9 @@ type Require struct {
 	Resources []Amount `cbor:"resources,omitempty" json:"resources,omitempty"`
 	// Nodes lists the names or IDs of the nodes that may run the task. Empty means any node.
 	Nodes []string `cbor:"nodes,omitempty" json:"nodes,omitempty"`
+	// Network asks for network access for commands. Only a node with a sandbox withholds it, so
+	// earlier releases may ignore this field.
+	Network bool `cbor:"network,omitempty" json:"network,omitempty"`
 }
 
 // Amount is a number of units of a named resource.

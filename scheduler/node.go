@@ -41,10 +41,16 @@ func (n *Node) Can(needs protocol.Needs) string {
 	for _, k := range needs.Kinds {
 		if !slices.Contains(n.Has.Kinds, k) {
 			if k == protocol.Exec {
-				return "it does not allow exec (start it with --allow-exec)"
+				return "it does not allow exec (start it with --sandbox or --allow-exec)"
 			}
 			return fmt.Sprintf("it runs no %s programs", k)
 		}
+	}
+	if needs.Sandbox && !n.Has.Sandbox {
+		return "it has no sandbox, which the work of a sandboxed task needs"
+	}
+	if needs.Network && n.Has.Sandbox && !n.Has.Network && slices.Contains(needs.Kinds, protocol.Exec) {
+		return "its sandbox allows no network access (start it with --sandbox-network)"
 	}
 	for _, f := range needs.Funcs {
 		if !slices.Contains(n.Has.Funcs, f) {
@@ -73,6 +79,9 @@ func NeedsOf(m *protocol.Manifest, stage int) protocol.Needs {
 	if len(s.Steps) > 0 {
 		n.Cores, n.Memory, n.Labels = m.Require.Cores, m.Require.Memory, m.Require.Labels
 		n.Pinned = m.Policy.Once
+	}
+	if len(s.Programs()) > 0 { // a combiner is a command too
+		n.Network = m.Require.Network
 	}
 	for _, p := range s.Programs() {
 		if p.Kind == protocol.Builtin {

@@ -81,7 +81,17 @@ func TestDocCommands(t *testing.T) {
 // TestDocExamples runs the code blocks of the README and the manual against real nodes on
 // loopback. The blocks of a page run in order and share a working directory. A page gets a mesh
 // of three nodes unless its first runnable block starts a node. See docBlock for the markup.
-func TestDocExamples(t *testing.T) {
+func TestDocExamples(t *testing.T) { runDocExamples(t, "--allow-exec") }
+
+// TestDocExamplesInSandbox runs the same blocks on nodes that confine their commands.
+func TestDocExamplesInSandbox(t *testing.T) {
+	needs.Time(t, "it repeats every example")
+	needsSandbox(t)
+	runDocExamples(t, "--sandbox")
+}
+
+// runDocExamples runs the blocks on nodes that get execFlag wherever a page says --allow-exec.
+func runDocExamples(t *testing.T, execFlag string) {
 	for name, page := range docPages(t, "manual") {
 		blocks, err := parseDocBlocks(page)
 		if err != nil {
@@ -99,6 +109,7 @@ func TestDocExamples(t *testing.T) {
 		}
 		t.Run(strings.TrimSuffix(filepath.Base(name), ".md"), func(t *testing.T) {
 			s := newDocSession(t)
+			s.execFlag = execFlag
 			if !startsNode(blocks[first]) {
 				s.start(defaultDir, "--name", "one", "--allow-exec")
 				s.start("two", "--allow-exec", "--join", s.nodes[defaultDir].invite())
@@ -127,6 +138,8 @@ type docSession struct {
 	env   []string
 	nodes map[string]*process // by directory
 	token string              // the last token that a block printed, which replaces TOKEN
+
+	execFlag string // replaces --allow-exec
 }
 
 func newDocSession(t *testing.T) *docSession {
@@ -200,6 +213,9 @@ func (s *docSession) startFromBlock(b docBlock) {
 func (s *docSession) start(dir string, args ...string) {
 	if p := s.nodes[dir]; p != nil {
 		p.interrupt()
+	}
+	if at := slices.Index(args, "--allow-exec"); at >= 0 {
+		args[at] = s.execFlag
 	}
 	s.nodes[dir] = s.machine.start(dir, args...)
 	maps.DeleteFunc(s.nodes, func(_ string, p *process) bool {

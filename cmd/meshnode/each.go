@@ -18,7 +18,7 @@ standard input. They replace these strings, or else are appended to the command:
   {} argument   {.} without extension   {/} file name   {//} directory
   {/.} file name without extension   {#} command number   {1} {2} by position
 
-Commands run in temporary directories on nodes with --allow-exec. This is NOT a sandbox.
+Commands run in temporary directories on nodes with --sandbox, or --allow-exec (NOT a sandbox).
 File arguments are copied there, and only --return files come back. Output is never live,
 even with -u or --line-buffer: it appears when a command ends. The exit status is the
 number of failed commands (at most 101), or 255 for other errors.`

@@ -18,7 +18,7 @@ var unsupportedOptions = []struct{ options, instead string }{
 	{"i", "use -I STRING"},
 	{"E eof e skip-first-line", "filter the input first, for example with sed"},
 	{"S sshlogin sshloginfile slf ssh filter-hosts onall nonall controlmaster M wait",
-		"commands run on the nodes of the mesh that were started with --allow-exec (see: meshnode peer ls); choose among them with --require label=NAME"},
+		"commands run on the nodes of the mesh that were started with --sandbox or --allow-exec (see: meshnode peer ls); choose among them with --require label=NAME"},
 	{"hostgroups hgrp", "give nodes labels (meshnode start --label), and choose among them with --require label=NAME"},
 	{"latest-line ll files files0", "output appears when a command ends; --results DIR saves it in files"},
 	{"load noswap limit nice", "a node runs one command per slot (meshnode start --slots); -j N limits the whole mesh"},

@@ -26,7 +26,8 @@ The token is the last line of the output. Anyone who has it can join the mesh un
 expires or is used up, so treat it like a password.
 
 Roles: submit (submit jobs and write data), work (run tasks), store (hold blocks) and
-admin (invite and remove members, and cancel their jobs).`,
+admin (invite and remove members, and cancel their jobs). A node started with --allow-exec
+voids roles: any member that may submit can use that node's keys. --sandbox prevents this.`,
 		Example: `meshnode invite
 # A node that may run tasks and store blocks, but not submit.
 meshnode invite --roles work,store --for 1h

@@ -34,7 +34,8 @@ func newPeerList(a *app) *cobra.Command {
 
 The local node is marked with *. STATE is alive, suspect, dead, left, or away (offline for
 more than ten minutes). LOAD shows running and queued tasks over slots, as in 3+5/4.
-REGION and LABELS appear only when they are in use.`,
+EXEC shows how native commands run: sandbox, sandbox+net (with the network on request),
+full (--allow-exec) or no. REGION and LABELS appear only when they are in use.`,
 		Example: "meshnode peer ls\nmeshnode peer ls --wide\nmeshnode peer ls --json | jq -r '.[] | select(.state == \"alive\") | .name'",
 		Args:    exactly(0, "no arguments"),
 		RunE: a.withNode(func(cmd *cobra.Command, _ []string, c *localapi.Client) error {
@@ -91,6 +92,7 @@ func peerColumns(labelled, wide bool) []peerColumn {
 		{"LATENCY", render.IfOnline(render.Latency)},
 		{"STORES", render.IfOnline(stores)},
 		{"VERSION", func(p node.Peer) string { return render.OrDash(p.Version) }},
+		{"EXEC", render.IfOnline(render.ExecMode)},
 	}
 	if wide {
 		columns = append(columns,

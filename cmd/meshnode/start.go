@@ -27,6 +27,7 @@ import (
 type startOptions struct {
 	daemon.Options
 	joinFile string // file that contains the token
+	sandbox  sandboxOptions
 }
 
 func newStart(a *app) *cobra.Command {
@@ -40,7 +41,7 @@ func newStart(a *app) *cobra.Command {
 The first start creates a private mesh, or joins one with --join; later starts return to
 it. Ctrl-C or SIGTERM hands the node's work and data to other nodes and stops it. Flags
 that describe the node are saved in config.yaml, but flags that grant access, such as
---allow-exec, apply to one start only. See docs/reference/configuration.md.
+--sandbox, apply to one start only. See docs/reference/configuration.md.
 
 ` + execWarning,
 		Example: `# Create a mesh, or return to it.
@@ -63,6 +64,9 @@ meshnode --dir /tmp/b start --listen /ip4/127.0.0.1/tcp/0 --join TOKEN`,
 			}
 			err := o.readSettings(a, cmd)
 			if err == nil {
+				if err = o.sandbox.apply(&o.Config); err != nil {
+					return clierr.Usage(cmd, err)
+				}
 				err = o.readToken(cmd)
 			}
 			if err == nil {
@@ -92,6 +96,7 @@ meshnode --dir /tmp/b start --listen /ip4/127.0.0.1/tcp/0 --join TOKEN`,
 	f.Var((*flagvalue.Size)(&o.Memory), "task-memory", "total memory that tasks may reserve and sort in (default: the machine's memory)")
 	f.StringArrayVar(&o.Config.Labels, "label", nil, "label that jobs can require, NAME or NAME=VALUE; may be repeated")
 	f.BoolVar(&o.Config.AllowExec, "allow-exec", false, "let members run native commands here, without a sandbox")
+	o.sandbox.register(f)
 	f.StringArrayVar(&o.Config.Bootstrap, "bootstrap", nil, "additional member address to dial, ending in /p2p/ID; may be repeated")
 	f.BoolVar(&o.Config.NoNAT, "no-nat", false, "disable reachability probes, port mapping and hole punching")
 	f.BoolVar(&o.Config.NoRelay, "no-relay", false, "do not act as a relay or use one")
@@ -106,8 +111,8 @@ meshnode --dir /tmp/b start --listen /ip4/127.0.0.1/tcp/0 --join TOKEN`,
 }
 
 // execWarning is the security note in the help of commands that run native programs.
-const execWarning = `Native (exec) commands run only on nodes with --allow-exec. This is NOT a sandbox: they
-have all rights of the node's user, so allow them only if you trust every member.`
+const execWarning = `Native (exec) commands run only on nodes with --sandbox, which confines them, or with
+--allow-exec, which is NOT a sandbox: it gives them all rights of the node's user.`
 
 // check validates the flags.
 func (o *startOptions) check(cmd *cobra.Command) error {

@@ -31,7 +31,7 @@ func newStreaming(a *app) *cobra.Command {
 directory -output. Both -input and -output accept mesh:/PATH. If you press Ctrl-C, the job
 continues; collect its result with meshnode job result JOB --parts --out DIR.
 
-Commands run only on nodes started with --allow-exec, and are NOT sandboxed.
+Commands run only on nodes started with --sandbox, or --allow-exec (NOT a sandbox).
 See docs/reference/programs.md for the differences from Hadoop.`,
 		Example: `# word count
 meshnode streaming -files mapper.py,reducer.py -mapper mapper.py -reducer reducer.py -input books -output counts

@@ -43,12 +43,28 @@ def command(overrides: Mapping[str, str]) -> str:
     executable = sys.executable or "python3"
     if local := _exports(_local_environment()):
         same = f'[ -x {shlex.quote(executable)} ] && [ "$(uname -n)" = {shlex.quote(os.uname().nodename)} ]'
-        lines += [f"if {same}; then", *local, "fi"]
-    pythons = shlex.join(dict.fromkeys([executable, f"python{VERSION}", "python3", "python"]))
+        lines += [f'if [ -z "$MESHNODE_SANDBOX" ] && {same}; then', *local, "fi"]
+    lines += _prefer(executable)
+    pythons = f'"$own" python{VERSION} python3 python'
     arguments = shlex.join([*_options(), "worker.pyz", VERSION])
     lines.append(f'for p in {pythons}; do command -v "$p" >/dev/null 2>&1 && exec "$p" {arguments}; done')
     lines.append('echo "no Python is installed on $MESHNODE_NODE" >&2; exit 69')
     return "\n".join(lines)
+
+
+def _prefer(executable: str) -> list[str]:
+    """Returns commands that set $own to this interpreter, or in a sandbox to one that the worker may read."""
+    base = os.path.realpath(getattr(sys, "_base_executable", None) or executable)
+    needed = [executable] + [os.path.join(sys.prefix, "pyvenv.cfg")] * (sys.prefix != sys.base_prefix)
+
+    def readable(paths: list[str]) -> str:  # test -r does not see a sandbox's rules
+        return "{ " + " && ".join(f"true <{shlex.quote(path)}" for path in paths) + "; } 2>/dev/null"
+
+    return [
+        f'if [ -z "$MESHNODE_SANDBOX" ] || {readable(needed)}; then own={shlex.quote(executable)}',
+        f"elif {readable([base])}; then own={shlex.quote(base)}",
+        "else own=; fi",
+    ]
 
 
 def _local_environment() -> dict[str, str]:

@@ -6,10 +6,12 @@ import functools
 import hashlib
 import os
 
+from . import sandbox
+
 
 @functools.cache
 def machine() -> str:
-    """Returns an ID that is equal in two processes if they share /dev/shm."""
+    """Returns an ID that is equal in two processes if they share /dev/shm. A sandbox has its own."""
     try:
         with open("/proc/sys/kernel/random/boot_id") as file:
             boot = file.read().strip()
@@ -19,6 +21,8 @@ def machine() -> str:
         import uuid
 
         own = f"{uuid.getnode()}"
+    if sandbox.active():
+        own += " " + os.environ.get("MESHNODE_FOLDER", "")
     return hashlib.blake2b(own.encode(), digest_size=4).hexdigest()
 
 

@@ -7,6 +7,7 @@ own threads. All methods are thread-safe.
 
 from __future__ import annotations
 
+import base64
 import itertools
 import json
 import os
@@ -15,7 +16,7 @@ import threading
 from contextlib import AbstractContextManager
 from typing import Any, BinaryIO, Callable, NamedTuple
 
-from . import frames
+from . import frames, sandbox
 from .connection import WARN_SECONDS, Connection, format_error
 from .errors import ClosedError, MeshError, WorkerDiedError
 from .link import Link, WorkQueue
@@ -85,8 +86,9 @@ class Session:
         self._socket = connection.socket
         self._work_queue = WorkQueue()
         inside = os.environ.get("MESHNODE_INSIDE", "")  # a worker lends its slot while it waits for others
+        files = _inline(options.files) if sandbox.active() else {}
         # A node that refuses may have closed the connection already, but its reason is still readable.
-        self._try_send(frames.OPEN, json.dumps({**options._asdict(), "once": True, "inside": inside}).encode())
+        self._try_send(frames.OPEN, json.dumps({**options._asdict(), **files, "once": True, "inside": inside}).encode())
         self._reader.start()
         threading.Thread(target=self._watch, name="meshnode-watch", daemon=True).start()
         try:
@@ -247,6 +249,15 @@ class Session:
             link.close()
         if self._gone is not None:
             self._gone(details.get("status"), details.get("log") or "")
+
+
+def _inline(files: dict[str, str]) -> dict[str, Any]:
+    """Returns the fields that send files by content, because a node opens no paths for a task in its sandbox."""
+    contents = {}
+    for name, path in files.items():
+        with open(path, "rb") as file:
+            contents[name] = base64.b64encode(file.read()).decode()
+    return {"files": {}, "contents": contents}
 
 
 def _is_new(log: str) -> bool:

@@ -16,7 +16,7 @@ import types
 from multiprocessing import resource_tracker
 from typing import Any
 
-from . import messages
+from . import messages, sandbox
 from .machine import machine
 
 __all__ = ["ShareableList", "SharedMemory"]
@@ -48,6 +48,8 @@ class SharedMemory(_stdlib.SharedMemory):
                 "this block of shared memory is on another machine: pass it, or its name, to the process or "
                 "the task as an argument, which then runs there"
             )
+            if sandbox.active():
+                text = "this task runs in a sandbox, which shares no memory with other tasks or the calling program"
             raise FileNotFoundError(errno.ENOENT, text, name) from None
         if create and track:
             _created.add(self._name)

@@ -11,6 +11,7 @@ import sys
 import threading
 from typing import Any, Callable, NoReturn
 
+from . import sandbox
 from . import forks, frames, importer, messages, shares, stray_files, unpickling, worker_setup
 from .frames import INLINE, MAX_INLINE, OUT_OF_BAND, WARM_UP
 from .link import Link, LinkClosedError, Respond
@@ -231,6 +232,7 @@ class _Rebuilt:
 
 def _located(error: Exception) -> Exception:
     """Adds the name of the node to an error about a missing module or file."""
+    sandbox.add_hint(error)
     if isinstance(error, FileNotFoundError):
         worker_setup.add_file_hint(error)
     if not isinstance(error, ModuleNotFoundError) or error.name is None:

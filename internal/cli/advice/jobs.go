@@ -28,7 +28,8 @@ func Submit(ctx context.Context, err error) error {
 func NoCapableNode(text string) string {
 	var hints []string
 	for _, h := range [][2]string{
-		{"exec", "native commands run on nodes started with --allow-exec; or use a .wasm or .go program"},
+		{"exec", "native commands run on nodes started with --sandbox or --allow-exec; or use a .wasm or .go program"},
+		{"no network access", "omit --network, or ask the owner of a node to start it with --sandbox-network"},
 		{"function", "functions run on programs that register them"},
 		{"the label", "a label must match in full, as given to meshnode start --label (label=zone does not match zone=attic); list the labels with: meshnode peer ls"},
 		{"slots", "ask for less with --require cpu=, or start a node with more --slots"},

@@ -91,7 +91,7 @@ func Run(ctx context.Context, home config.Home, o *Options, out io.Writer) error
 			if err := checkup.ClearLastError(dir); err != nil {
 				o.Config.Logger.Warn("failed to clear the previous exit error; doctor will still report it", "err", err)
 			}
-			return printBanner(out, home, n, o.Config.AllowExec)
+			return printBanner(out, home, n, &o.Config)
 		})
 		ended <- errors.Join(err, n.Close())
 	}()

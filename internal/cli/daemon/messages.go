@@ -57,12 +57,9 @@ firewall allows its port. If it is behind a router, forward the port, restart th
 }
 
 // printBanner prints the node's addresses and how to invite other nodes.
-func printBanner(w io.Writer, home config.Home, n *node.Node, exec bool) error {
+func printBanner(w io.Writer, home config.Home, n *node.Node, cfg *node.Config) error {
 	st := n.Status()
-	may := "native commands are refused (--allow-exec)"
-	if exec {
-		may = "native commands are allowed"
-	}
+	may, execFlag := execMode(cfg)
 	rows := [][]string{{"peer ID", st.ID.String()}, {"mesh", st.Mesh}, {"region", st.Region}}
 	for _, addr := range st.Addrs {
 		rows = append(rows, []string{"address", addr})
@@ -85,17 +82,14 @@ func printBanner(w io.Writer, home config.Home, n *node.Node, exec bool) error {
 	if !slices.Contains(st.Roles, protocol.RoleAdmin) {
 		return nil // this node cannot invite
 	}
-	_, err := io.WriteString(w, inviteText(home.Command(), exec))
+	_, err := io.WriteString(w, inviteText(home.Command(), execFlag))
 	return err
 }
 
 // inviteText explains how to add a machine. If this node allows native commands, the suggested
 // command allows them too, because the new node would otherwise run no commands or Python workers.
-func inviteText(command string, exec bool) string {
-	start := "meshnode start --join TOKEN"
-	if exec {
-		start += " --allow-exec"
-	}
+func inviteText(command, execFlag string) string {
+	start := "meshnode start --join TOKEN" + execFlag
 	return fmt.Sprintf(`
 To add another machine, run here:   %s invite
 and on the other machine:           %s
@@ -110,6 +104,10 @@ func startHint(home config.Home, o *Options, err error) error {
 	switch {
 	case errors.As(err, &file):
 		return clierr.WithHint(err, file.Hint)
+	case errors.Is(err, node.ErrNoSandbox):
+		return clierr.WithHint(err, "without --sandbox, the node runs WebAssembly and built-in jobs only; if you trust every member with your account, use --allow-exec instead")
+	case errors.Is(err, node.ErrSandboxPath):
+		return clierr.WithHint(err, "give --sandbox-read and --sandbox-write existing paths outside "+o.Config.Dir)
 	case errors.As(err, &taken):
 		return clierr.WithHint(err, fmt.Sprintf("keep that node and join with a second one in its own directory (meshnode --dir %s-2 start --join TOKEN); or, if you no longer need anything in %s, move it away and repeat this command", o.Config.Dir, o.Config.Dir))
 	case errors.As(err, &removed) && removed.Subject == removed.Node:

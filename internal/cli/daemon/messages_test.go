@@ -3,15 +3,19 @@ package daemon
 import (
 	"strings"
 	"testing"
+
+	"github.com/meshnode/meshnode/node"
 )
 
 func TestInviteTextRepeatsAllowExec(t *testing.T) {
-	for exec, want := range map[bool]string{
-		false: "meshnode start --join TOKEN\n",
-		true:  "meshnode start --join TOKEN --allow-exec\n",
+	for cfg, want := range map[*node.Config]string{
+		{}:                         "meshnode start --join TOKEN\n",
+		{AllowExec: true}:          "meshnode start --join TOKEN --allow-exec\n",
+		{Sandbox: &node.Sandbox{}}: "meshnode start --join TOKEN --sandbox\n",
 	} {
+		_, exec := execMode(cfg)
 		if got := inviteText("meshnode", exec); !strings.HasSuffix(got, want) {
-			t.Errorf("inviteText with exec=%t returned %q, want suffix %q", exec, got, want)
+			t.Errorf("inviteText with exec=%q returned %q, want suffix %q", exec, got, want)
 		}
 	}
 }

@@ -2,11 +2,13 @@ package render
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
 	"github.com/meshnode/meshnode/internal/quantity"
 	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // Offline reports whether a member is offline.
@@ -85,4 +87,19 @@ func Latency(p node.Peer) string {
 		return "-"
 	}
 	return strconv.FormatFloat(1000*p.Latency, 'f', 1, 64) + " ms"
+}
+
+// ExecMode returns how a member runs native commands.
+func ExecMode(p node.Peer) string {
+	switch {
+	case len(p.Kinds) == 0: // it has not reported yet
+		return "-"
+	case !slices.Contains(p.Kinds, protocol.Exec):
+		return "no"
+	case !p.Sandbox:
+		return "full"
+	case p.SandboxNetwork:
+		return "sandbox+net"
+	}
+	return "sandbox"
 }

@@ -30,7 +30,8 @@ type Facts struct {
 	Clocks    []time.Duration // offsets of the members' clocks, sorted; positive means ahead
 	Store     Store
 	Resources Resources
-	Exec      bool // native commands are allowed
+	Exec      bool     // native commands are allowed without a sandbox
+	Sandbox   *Sandbox // nil unless they are confined
 	Guards    subprocess.Guards
 	Layers    []machine.Layer
 	Waiting   []Waiting
@@ -45,6 +46,6 @@ func (f Facts) Findings() []Finding {
 		port(f.Mesh, f.Reach), clock(f.Now, f.Clocks), versions(f.Mesh, f.Version),
 		ownCertificate(f.Mesh, f.Now), members(f.Mesh),
 		disk(f.Store), copies(f.Short, len(groupPeers(f.Mesh).lost)), files(f.Store), slots(f.Resources), memory(f.Resources),
-		sandbox(f.Exec, f.Guards, f.Layers), jobs(f.waitingWithNames()), refused(f.Refused),
+		f.Sandbox.findings(), sandbox(f.Exec, f.Guards, f.Layers), jobs(f.waitingWithNames()), refused(f.Refused),
 	)
 }

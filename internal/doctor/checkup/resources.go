@@ -56,14 +56,14 @@ func sandbox(exec bool, g subprocess.Guards, layers []machine.Layer) []Finding {
 	}
 	out := []Finding{ok("sandbox", "wasm runs in wazero's sandbox, in a separate process at lower priority (nice %d); %s", g.Nice, end)}
 	if exec {
-		out = append(out, problem("sandbox", Warn, "commands are not sandboxed: they run with all rights of the user who runs the node",
-			"use --allow-exec only if you trust every member to run commands as you; otherwise restart this node without it"))
+		out = append(out, problem("sandbox", Warn, "commands are not sandboxed: they run with all rights of the user who runs the node, so any member that may submit has all roles of this node",
+			"use --allow-exec only if you trust every member to run commands as you; otherwise restart this node with --sandbox instead"))
 	}
 	return append(out, kernel(layers))
 }
 
-// kernel lists the available isolation features. None is required yet, so a missing one is not a
-// problem.
+// kernel lists the available isolation features. Only --sandbox needs some of them, and it checks
+// for itself, so a missing one is not a problem.
 func kernel(layers []machine.Layer) Finding {
 	var works, lacks, spaces []string
 	for _, l := range layers {
@@ -82,7 +82,7 @@ func kernel(layers []machine.Layer) Finding {
 	if len(spaces) > 0 {
 		works = append([]string{"namespaces (" + strings.Join(spaces, ", ") + ")"}, works...)
 	}
-	text := "isolation features (not used for commands) available: " + orNone(strings.Join(works, ", "))
+	text := "isolation features available: " + orNone(strings.Join(works, ", "))
 	if len(lacks) > 0 {
 		text += "; unavailable: " + strings.Join(lacks, ", ")
 	}

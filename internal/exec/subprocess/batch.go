@@ -123,7 +123,7 @@ func (s *server) runBatchCommand(t *childTask, e *shellcmd.Command, in *bufio.Re
 	if r.Kind != "" {
 		return r
 	}
-	if err := returnFiles(e, root, w, &end); err != nil {
+	if err := s.asCommand(t, func() error { return returnFiles(e, root, w, &end) }); err != nil {
 		return failed(protocol.FailHost, "reading the files to return: %v", err)
 	}
 	if before != nil {

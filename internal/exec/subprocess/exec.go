@@ -50,6 +50,8 @@ type command struct {
 	done chan struct{} // closed when the shell has exited
 	over chan struct{} // closed when lingering has ended too
 
+	denials *denials // nil without a sandbox
+
 	peak       atomic.Int64
 	overMemory atomic.Bool // it exceeded its memory limit
 	timedOut   atomic.Bool // it exceeded its timeout
@@ -106,7 +108,8 @@ func (s *server) createTaskDir(folder string) error {
 func (s *server) removeTaskDir() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	_ = removeAll(s.folder) // the pool tries again when it closes
+	s.closeBox()
+	removeTaskDirs(s.folder)
 	s.folder, s.group = "", 0
 }
 
@@ -143,7 +146,7 @@ func (s *server) startCommand(t *childTask, what shell) (*command, error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := c.cmd.Start(); err != nil {
+	if err := s.launch(c); err != nil {
 		c.closePipes()
 		return nil, err
 	}
@@ -214,6 +217,7 @@ func (s *server) finish(c *command) (state *os.ProcessState, clean bool, err err
 	if err != nil {
 		return nil, clean, err
 	}
+	c.denials.explain(state)
 	if usage, ok := state.SysUsage().(*syscall.Rusage); ok {
 		c.peak.Store(max(c.peak.Load(), maxResident(usage)))
 	}

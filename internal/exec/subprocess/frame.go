@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -39,7 +40,7 @@ const (
 const (
 	// helloVersion is the content of the hello frame. It is checked because Config.Executable may
 	// be a different version.
-	helloVersion = "guest 6"
+	helloVersion = "guest 7"
 	headerSize   = 5
 	// chunkSize limits the content of input, output and log frames. It is large enough to amortize
 	// the cost of a frame, and small enough to keep a task's memory low.
@@ -69,6 +70,8 @@ type taskSpec struct {
 	InPath  bool                 `cbor:"11,keyasint,omitempty"`
 	Stopped time.Duration        `cbor:"12,keyasint,omitempty"`
 	Slots   int                  `cbor:"13,keyasint,omitempty"`
+
+	Sandbox *sandbox.Policy `cbor:"20,keyasint,omitempty"`
 }
 
 // taskResult is the content of a result frame. An empty Kind means success.

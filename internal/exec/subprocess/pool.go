@@ -27,6 +27,7 @@ type Config struct {
 	Idle       time.Duration // idle time after which a child exits; default: 30 s
 	Logger     *slog.Logger  // default: discard
 	Interpret  bool          // interpret modules even where wazero can compile them
+	Confined   bool          // refuse commands without Run.Sandbox
 }
 
 func (c Config) withDefaults() Config {
@@ -100,6 +101,9 @@ func (p *Pool) Close() error {
 func (p *Pool) Run(ctx context.Context, r Run) (Report, error) {
 	if err := r.Program.check(); err != nil {
 		return Report{}, err
+	}
+	if p.cfg.Confined && r.Program.Kind == protocol.Exec && r.Sandbox == nil {
+		return Report{}, failure(protocol.FailHost, "this node runs commands only in a sandbox")
 	}
 	r.Limits = withDefaults(r.Limits)
 	for again := true; ; again = false {

@@ -6,6 +6,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -58,6 +59,8 @@ type Run struct {
 	// Ended, if set, is called when the program has exited. Run then waits for any Read of In that
 	// is in progress, so Ended must unblock a Read that depends on the program.
 	Ended func()
+	// Sandbox, if set, confines a command. If it cannot be applied, the command does not start.
+	Sandbox *sandbox.Policy
 }
 
 // Report describes a run, whether or not it succeeded.

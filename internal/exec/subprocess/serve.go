@@ -7,6 +7,7 @@ import (
 	"sync"
 	"syscall"
 
+	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -32,10 +33,11 @@ type server struct {
 	free  chan []byte // input buffers for reuse
 	wasm  *wasmRunner // owned by the goroutine that runs tasks
 
-	mu           sync.Mutex // guards the fields below
-	shuttingDown bool       // the parent is gone, so no process may be started
-	folder       string     // the running command's directory
-	group        int        // its process group
+	mu           sync.Mutex   // guards the fields below
+	shuttingDown bool         // the parent is gone, so no process may be started
+	folder       string       // the running command's directory
+	group        int          // its process group
+	box          *sandbox.Box // its sandbox, if it has one
 }
 
 // childTask is a task and its pending input.
@@ -169,7 +171,7 @@ func (s *server) shutdown() {
 	s.shuttingDown = true
 	killAll(s.group)
 	if s.folder != "" {
-		_ = removeAll(s.folder)
+		removeTaskDirs(s.folder)
 	}
 	os.Exit(0)
 }

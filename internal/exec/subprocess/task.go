@@ -87,6 +87,7 @@ func (t *task) spec() (taskSpec, error) {
 	p := t.run.Program
 	spec := taskSpec{Kind: p.Kind, Module: p.Module, Command: p.Command, Errands: p.Errands, Folder: t.folder, Linger: p.Linger, InPath: p.InPath, Stopped: p.Stopped,
 		Memory: t.run.Limits.Memory, Seed: t.run.Seed, Env: t.run.Env, Slots: t.run.Slots}
+	spec.Sandbox = t.run.Sandbox
 	// The child currently has the same working directory, but nothing guarantees that.
 	var err error
 	if spec.Module != "" {
@@ -224,7 +225,7 @@ func (t *task) cleanUp(fed bool) {
 	t.child.end()
 	if t.folder != "" {
 		killByDir(t.folder)
-		_ = removeAll(t.folder)
+		removeTaskDirs(t.folder)
 	}
 }
 

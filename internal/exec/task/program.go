@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/exec/tenant"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -121,7 +122,7 @@ func (t *running) start(ctx context.Context, p *protocol.Program, from seedInput
 		asStreaming(&program)
 		env = WithHome(env)
 	}
-	report, err := runWatched(ctx, t.r.cfg.Guests.Run, subprocess.Run{
+	report, err := runWatched(ctx, t.runSubprocess, subprocess.Run{
 		Program: program,
 		Limits:  t.w.Manifest.Limits,
 		Seed:    seed(p, from),
@@ -135,6 +136,17 @@ func (t *running) start(ctx context.Context, p *protocol.Program, from seedInput
 		t.counters.addCounter(protocol.FailedCommands(report.FailedCommands))
 	}
 	return report.Log, err
+}
+
+// runSubprocess runs a program, in its submitter's sandbox if the node has one.
+func (t *running) runSubprocess(ctx context.Context, r subprocess.Run) (subprocess.Report, error) {
+	m := t.w.Manifest
+	release, err := t.r.cfg.Tenants.Confine(&r, tenant.Of(m.Submitter, m.Require.Network))
+	if err != nil {
+		return subprocess.Report{}, &subprocess.Error{Kind: protocol.FailHost, Text: err.Error()}
+	}
+	defer release()
+	return t.r.cfg.Guests.Run(ctx, r)
 }
 
 // stderrWriter returns the writer that receives a program's standard error as it is written.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/exec/shuffle"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/exec/tenant"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -24,6 +25,8 @@ type Config struct {
 	// SortMemory is how many bytes a task may sort or merge before it spills to disk. Zero means
 	// shuffle.DefaultMemory.
 	SortMemory int64
+	// Tenants confines commands. If it is nil, they run without a sandbox.
+	Tenants *tenant.Set
 }
 
 // Inputs fetches the data that tasks read. It must be safe for concurrent use.

@@ -21,6 +21,7 @@ import (
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/task"
+	"github.com/meshnode/meshnode/internal/exec/tenant"
 	"github.com/meshnode/meshnode/internal/job/calls"
 	"github.com/meshnode/meshnode/internal/job/engine"
 	"github.com/meshnode/meshnode/internal/job/submit"
@@ -39,7 +40,7 @@ const (
 	insideVar = "MESHNODE_INSIDE"
 )
 
-// Config holds the dependencies of a Host. Every field is required.
+// Config holds the dependencies of a Host. Every field but Tenants is required.
 type Config struct {
 	Cluster  *cluster.Cluster
 	Store    *storage.Store
@@ -49,8 +50,9 @@ type Config struct {
 	NewSlot  func(caller scheduler.Caller, immediate bool) *engine.Slot
 	Group    *lifetime.Group
 	Logger   *slog.Logger
-	Dir      string // the node's directory, in which workers find its socket
-	WorkDir  string // where workers get their folders
+	Dir      string      // the node's directory, in which workers find its socket
+	WorkDir  string      // where workers get their folders
+	Tenants  *tenant.Set // confines workers
 }
 
 // Host runs and opens call sessions. It implements calls.Host.
@@ -70,7 +72,7 @@ type Host struct {
 func New(cfg Config) *Host {
 	h := &Host{
 		cfg: cfg, slots: map[uint64]*engine.Slot{}, engaged: map[peer.ID]int{},
-		children: subprocess.NewPool(subprocess.Config{Size: maxStreams, Dir: cfg.WorkDir, Logger: cfg.Logger}),
+		children: subprocess.NewPool(subprocess.Config{Size: maxStreams, Dir: cfg.WorkDir, Logger: cfg.Logger, Confined: cfg.Tenants != nil}),
 	}
 	cfg.Cluster.Wire.Accept(protocol.PoolProtocol, h.serve)
 	return h
@@ -139,7 +141,7 @@ func (h *Host) Slot(c scheduler.Caller, immediate bool) calls.Slot {
 func (h *Host) Start(ctx context.Context, from peer.ID, e *protocol.Engage, granted calls.Slot, to calls.Observer) (calls.Program, error) {
 	c := h.cfg.Cluster
 	self := scheduler.Node{Has: c.Capabilities(), Draining: c.Leaving(), NoWork: !c.HasRole(c.ID(), protocol.RoleWork)}
-	if why := self.Can(needsOf(&e.Program, nil)); why != "" {
+	if why := self.Can(withConfinement(needsOf(&e.Program, nil), e.Confinement)); why != "" {
 		return nil, &calls.RefusedError{Text: why}
 	}
 	if !c.HasRole(from, protocol.RoleSubmit) {
@@ -158,7 +160,7 @@ func (h *Host) Start(ctx context.Context, from peer.ID, e *protocol.Engage, gran
 		return nil, fmt.Errorf("fetching the program's files: %w", err)
 	}
 	defer release() // each command gets its own copies
-	return calls.StartCommand(ctx, h.children, subprocess.Run{
+	return calls.StartCommand(ctx, h.runnerFor(from, e), subprocess.Run{
 		Program: subprocess.Program{Kind: protocol.Exec, Command: e.Program.Command, Files: files},
 		Limits:  protocol.Limits{Memory: c.Capabilities().Memory}, Env: h.environment(slot),
 	}, to)

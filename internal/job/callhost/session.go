@@ -63,13 +63,18 @@ func (h *Host) open(ctx context.Context, hold *storage.Hold, spec api.CallSpec, 
 	if err != nil {
 		return nil, err
 	}
+	confinement, err := confinementOf(ctx, spec)
+	if err != nil {
+		return nil, err
+	}
 	program, err := h.program(ctx, hold, spec)
 	if err != nil {
 		return nil, err
 	}
 	m := &sessionMesh{host: h, cluster: h.cfg.Cluster, only: spec.Node, needs: needsOf(program, spec.Require), inside: inside, process: spec.Process}
+	m.needs = withConfinement(m.needs, confinement)
 	h.cfg.Cluster.Discover(ctx)
-	s, err := calls.Open(ctx, calls.Options{Program: *program, Workers: spec.Workers, Now: spec.Process, Once: spec.Once, Logger: h.cfg.Logger}, m, to)
+	s, err := calls.Open(ctx, calls.Options{Program: *program, Confinement: confinement, Workers: spec.Workers, Now: spec.Process, Once: spec.Once, Logger: h.cfg.Logger}, m, to)
 	if errors.Is(err, calls.ErrNoNodes) {
 		err = h.cfg.Cluster.ExplainBuilds(fmt.Errorf("%w: %w", api.ErrNoCapableNode, err), m.needs.Funcs)
 	}

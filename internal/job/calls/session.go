@@ -50,6 +50,8 @@ type Options struct {
 	// exited.
 	Once   bool
 	Logger *slog.Logger
+
+	Confinement protocol.Confinement
 }
 
 // Listener receives a session's events. A method that blocks stalls the worker that caused the

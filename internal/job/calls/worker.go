@@ -57,7 +57,7 @@ func (s *Session) runWorker(w *worker) {
 		s.workerExited(w, err)
 		return
 	}
-	w.out.Post(kindEngage, protocol.Encode(protocol.Engage{Session: s.id, Program: s.o.Program, Now: s.o.Now}))
+	w.out.Post(kindEngage, protocol.Encode(protocol.Engage{Session: s.id, Program: s.o.Program, Now: s.o.Now, Confinement: s.o.Confinement}))
 	written := make(chan struct{})
 	go func() {
 		defer close(written)

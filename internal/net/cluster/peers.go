@@ -112,6 +112,7 @@ func (c *Cluster) peer(m mesh.Member) api.Peer {
 		Load:   float64(m.Load.Running+m.Load.Queued) / float64(max(1, m.Slots)),
 		Memory: has.Memory, FreeMemory: m.Load.FreeMemory, FreeDisk: m.Load.FreeDisk,
 		Blocks: m.Load.Blocks, Bytes: m.Load.Bytes, Latency: m.RTT.Seconds(),
+		Sandbox: has.Sandbox, SandboxNetwork: has.Network,
 		Kinds: has.Kinds, Funcs: has.Funcs, Labels: has.Labels, Region: m.Region, Conns: len(c.Host().Network().ConnsToPeer(m.ID)),
 		Since: m.Since, Turned: m.Turned, Suspected: m.Suspected, Died: m.Died,
 		Draining: m.Draining && m.State != mesh.StateLeft && m.State != mesh.StateDead,

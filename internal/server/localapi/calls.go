@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"strings"
 	"sync"
@@ -60,7 +59,28 @@ type (
 // idSize is the encoded size of a call ID or program ID.
 const idSize = 8
 
+// specDecoder decodes and checks an open frame. The function cleanUp must be called once the session
+// has stored the files in spec.
+type specDecoder func(body []byte) (spec node.CallSpec, cleanUp func(), err error)
+
+// decodeSpec is the specDecoder for the node's own user.
+func decodeSpec(body []byte) (spec node.CallSpec, cleanUp func(), err error) {
+	if err := json.Unmarshal(body, &spec); err != nil {
+		return spec, nil, fmt.Errorf("%w: decoding the open frame: %w", node.ErrInput, err)
+	}
+	for _, path := range spec.Files {
+		if err := absolute(path); err != nil {
+			return spec, nil, err
+		}
+	}
+	return spec, func() {}, nil
+}
+
 func (s *Server) callSession(w http.ResponseWriter, r *http.Request) {
+	s.runCallSession(w, r, decodeSpec)
+}
+
+func (s *Server) runCallSession(w http.ResponseWriter, r *http.Request, decode specDecoder) {
 	if !strings.EqualFold(r.Header.Get("Upgrade"), callsUpgrade) {
 		fail(w, r, fmt.Errorf("%w: this route requires the header Upgrade: %s", node.ErrInput, callsUpgrade))
 		return
@@ -85,7 +105,7 @@ func (s *Server) callSession(w http.ResponseWriter, r *http.Request) {
 		_ = c.out.Run(conn)
 	})
 	defer c.out.Close()
-	if err := s.serveCalls(ctx, c, conn, buf.Reader); err != nil && !errors.Is(err, calls.ErrEnded) {
+	if err := s.serveCalls(ctx, c, decode, buf.Reader); err != nil && !errors.Is(err, calls.ErrEnded) {
 		body, _ := encodeError(stopCause(r, err))
 		c.sendJSON(frameOver, nil, body)
 	}
@@ -94,24 +114,20 @@ func (s *Server) callSession(w http.ResponseWriter, r *http.Request) {
 
 // serveCalls runs a client's session until the client ends it. It returns the error that ended the
 // session early, if any.
-func (s *Server) serveCalls(ctx context.Context, c *callClient, conn net.Conn, in *bufio.Reader) error {
+func (s *Server) serveCalls(ctx context.Context, c *callClient, decode specDecoder, in *bufio.Reader) error {
 	kind, body, err := calls.ReadFrame(in)
 	if err != nil {
 		return nil // the client disconnected
 	}
-	var spec node.CallSpec
 	if kind != frameOpen {
 		return fmt.Errorf("%w: the first frame must open a session", node.ErrInput)
 	}
-	if err := json.Unmarshal(body, &spec); err != nil {
-		return fmt.Errorf("%w: decoding the open frame: %w", node.ErrInput, err)
-	}
-	for _, path := range spec.Files {
-		if err := absolute(path); err != nil {
-			return err
-		}
+	spec, cleanUp, err := decode(body)
+	if err != nil {
+		return err
 	}
 	session, err := s.node.Calls(ctx, spec, c)
+	cleanUp()
 	if err != nil {
 		return err
 	}

@@ -54,6 +54,7 @@ func errorKinds() []errorKind {
 		{"job_ended", node.ErrEnded, http.StatusConflict},
 		{"not_drained", node.ErrNotDrained, http.StatusConflict},
 		{"not_admin", node.ErrNotAdmin, http.StatusForbidden},
+		{"sandboxed", ErrSandboxed, http.StatusForbidden},
 		{"removed", node.ErrRemoved, http.StatusConflict},
 		{"in_use", node.ErrInUse, http.StatusConflict},
 		{"disk_full", node.ErrDiskFull, http.StatusInsufficientStorage},

@@ -218,6 +218,7 @@ func (s *Server) Run(ctx context.Context) error {
 		MaxHeaderBytes:    16 << 10,
 		ErrorLog:          slog.NewLogLogger(s.log.Handler(), slog.LevelDebug),
 	}
+	stopTenants := s.serveTenants(calls)
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(s.ln) }()
 
@@ -231,6 +232,7 @@ func (s *Server) Run(ctx context.Context) error {
 	endCalls(ErrStopping)
 	s.shutdown(ctx, server)
 	<-served
+	stopTenants()
 	s.calls.Wait()
 	return errors.Join(err, removeSocket(s.dir, s.file))
 }

@@ -64,7 +64,7 @@ func similar(a, b int64) bool {
 
 func sameNeeds(a, b protocol.Needs) bool {
 	return a.Cores == b.Cores && a.Memory == b.Memory && slices.Equal(a.Kinds, b.Kinds) &&
-		slices.Equal(a.Funcs, b.Funcs) && slices.Equal(a.Labels, b.Labels)
+		slices.Equal(a.Funcs, b.Funcs) && slices.Equal(a.Labels, b.Labels) && a.Sandbox == b.Sandbox && a.Network == b.Network
 }
 
 // Bounded reports whether l is within the protocol limits.

@@ -1,0 +1,105 @@
+package main_test
+
+import (
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/meshnode/meshnode/internal/exec/sandbox"
+	"github.com/meshnode/meshnode/internal/testkit/needs"
+)
+
+func needsSandbox(t *testing.T) {
+	t.Helper()
+	if _, err := sandbox.Probe(); err != nil {
+		needs.NotRun(t, "%v", err)
+	}
+}
+
+// TestSandbox checks nodes with --sandbox. Package subprocess tests each system call.
+func TestSandbox(t *testing.T) {
+	needsSandbox(t)
+	needs.Tools(t, "python3")
+	m := newMachine(t)
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ln.Close()
+	port := strconv.Itoa(ln.Addr().(*net.TCPAddr).Port)
+	readable, writable := t.TempDir(), t.TempDir()
+	write(t, filepath.Join(readable, "data"), "data\n")
+
+	// The readable paths contain the node's directory.
+	a := m.start("a", "--sandbox", "--sandbox-read", readable, "--sandbox-read", m.dir, "--sandbox-write", writable)
+	keys, _ := filepath.Glob(filepath.Join(a.home, "mesh", "*key*"))
+	if len(keys) == 0 {
+		t.Fatal("the node has no key file")
+	}
+	connect := `python3 -c 'import socket; socket.create_connection(("127.0.0.1", ` + port + `))'`
+	for _, c := range []struct{ command, out, say string }{
+		{command: "cat " + readable + "/data | tee " + writable + "/copy $HOME/a $TMPDIR/b c; rm c", out: "data\n"},
+		{command: "cat " + keys[0], say: "--sandbox-read"},
+		{command: "touch " + readable + "/new", say: "--sandbox-write"},
+		{command: "kill -0 " + strconv.Itoa(a.cmd.Process.Pid), say: "not permitted"},
+		{command: "cat /proc/" + strconv.Itoa(a.cmd.Process.Pid) + "/environ", say: "Permission denied"},
+		{command: "cd " + a.home + "; " + a.bin + " --dir . invite", say: "permission denied"},
+		{command: a.bin + " invite", say: "a task in a sandbox may not make this request"},
+		{command: connect, say: "request it with --network"},
+	} {
+		out, errout, status := a.work(readable, "", c.command+" #", ":::", "1")
+		if out != c.out || (status == 0) != (c.say == "") || !strings.Contains(errout, c.say) {
+			t.Errorf("%s: status %d, printed %q and %q; want %q and %q", c.command, status, out, errout, c.out, c.say)
+		}
+	}
+	if _, errout, status := a.work(readable, "", "--network", "true", ":::", "1"); status == 0 || !strings.Contains(errout, "--sandbox-network") {
+		t.Errorf("--network without a node that allows it: status %d, %s", status, errout)
+	}
+	if out, _, _ := a.run("doctor"); !strings.Contains(out, "commands run in a sandbox") {
+		t.Errorf("doctor printed %s", out)
+	}
+
+	b := m.start("b", "--sandbox", "--sandbox-network", "--join", a.invite())
+	m.meets(a, b)
+	if _, errout, status := a.work(readable, "", "--network", connect+" #", ":::", "1"); status != 0 {
+		t.Errorf("--network: status %d, %s", status, errout)
+	}
+	if _, _, status := b.work(readable, "", connect+" #", ":::", "1"); status == 0 {
+		t.Error("a command used the network without asking for it")
+	}
+	m.meets(a, b, m.start("c", "--allow-exec", "--join", a.invite()))
+	modes := regexp.MustCompile(`(?m)^a .* sandbox\nb .* sandbox\+net\nc .* full$`)
+	eventually(t, "peer ls shows the modes", func() bool { return modes.MatchString(a.must("peer", "ls")) })
+
+	t.Run("python", func(t *testing.T) {
+		cmd := exec.CommandContext(t.Context(), pythonFor(t, ""), "testdata/sandboxed.py", keys[0], port)
+		cmd.Env = append(os.Environ(), "MESHNODE_DIR="+a.home, "PYTHONPATH="+filepath.Join(repoRoot, "python"), "PYTHONDONTWRITEBYTECODE=1")
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Errorf("%v\n%s", err, out)
+		}
+	})
+}
+
+func TestSandboxRefusesToStart(t *testing.T) {
+	needsSandbox(t)
+	m := newMachine(t)
+	for _, c := range []struct{ env, args, say string }{
+		{"MESHNODE_TEST_LANDLOCK_ABI=2", "--sandbox", "Landlock version 2, but version 3 (Linux 6.2) is needed"},
+		{"", "--sandbox --allow-exec", "cannot be combined"},
+		{"", "--sandbox-network", "require --sandbox"},
+		{"", "--sandbox --sandbox-read " + m.dir + "/missing", "no such file"},
+		{"", "--sandbox --sandbox-write " + m.dir, "contains the node's directory"},
+	} {
+		args := append([]string{"--dir", filepath.Join(m.dir, "n"), "start", "--listen", "/ip4/127.0.0.1/tcp/0"}, strings.Fields(c.args)...)
+		cmd := exec.CommandContext(t.Context(), m.bin, args...)
+		cmd.Env = append(os.Environ(), strings.Fields(c.env)...)
+		if out, err := cmd.CombinedOutput(); err == nil || !strings.Contains(string(out), c.say) {
+			t.Errorf("start %s: %v, printed %s; want %q", c.args, err, out, c.say)
+		}
+	}
+}

@@ -1,0 +1,75 @@
+//go:build linux && (amd64 || arm64)
+
+package sandbox
+
+import (
+	"os"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// Landlock does not restrict changes of a file's mode, owner and times. The supervisor makes them
+// for files that the command may write. It may have root's capabilities, so it repeats the kernel's
+// checks of ownership.
+
+// changeable returns the status of a file, or an error unless the command may write there.
+func (s *supervisor) changeable(t target) (st unix.Stat_t, err error) {
+	if t.err != nil {
+		return st, t.err
+	}
+	if !t.within(s.box.writable) {
+		return st, unix.EPERM
+	}
+	if err := unix.Fstat(t.fd, &st); err != nil {
+		return st, err
+	}
+	if int(st.Uid) != os.Geteuid() && os.Geteuid() == 0 {
+		return st, unix.EPERM
+	}
+	return st, nil
+}
+
+func (s *supervisor) chmod(t target, mode uint64) error {
+	defer t.close()
+	st, err := s.changeable(t)
+	if err != nil {
+		return err
+	}
+	if st.Mode&unix.S_IFMT == unix.S_IFLNK {
+		return unix.EOPNOTSUPP
+	}
+	return unix.Chmod(t.link(), uint32(mode))
+}
+
+// chown succeeds only if it would change nothing.
+func (s *supervisor) chown(t target, user, group int) error {
+	defer t.close()
+	st, err := s.changeable(t)
+	if err == nil && (user != -1 && uint32(user) != st.Uid || group != -1 && uint32(group) != st.Gid) {
+		return unix.EPERM
+	}
+	return err
+}
+
+// setTimes answers utimensat.
+func (s *supervisor) setTimes(c *call) error {
+	var t target
+	if c.args[1] == 0 { // futimens
+		t = c.descriptor(0)
+	} else {
+		t = c.fileAt(c.int(3))
+	}
+	defer t.close()
+	if _, err := s.changeable(t); err != nil {
+		return err
+	}
+	if c.args[2] == 0 {
+		return unix.UtimesNanoAt(unix.AT_FDCWD, t.link(), nil, 0)
+	}
+	var times [2]unix.Timespec
+	if err := c.read(c.args[2], unsafe.Slice((*byte)(unsafe.Pointer(&times)), unsafe.Sizeof(times))); err != nil {
+		return err
+	}
+	return unix.UtimesNanoAt(unix.AT_FDCWD, t.link(), times[:], 0)
+}

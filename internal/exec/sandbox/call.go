@@ -1,0 +1,194 @@
+//go:build linux && (amd64 || arm64)
+
+package sandbox
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// atCWD is AT_FDCWD as an argument.
+const atCWD = 1<<32 + unix.AT_FDCWD
+
+// notification is struct seccomp_notif.
+type notification struct {
+	id     uint64
+	thread uint32
+	_      uint32
+	number int32
+	_      uint32
+	_      uint64
+	args   [6]uint64
+}
+
+// response is struct seccomp_notif_resp.
+type response struct {
+	id    uint64
+	value int64
+	errno int32
+	flags uint32
+}
+
+// call is a system call whose thread is waiting for the supervisor.
+type call struct {
+	notification
+	s     *supervisor
+	value int // the return value, if the call succeeds
+}
+
+// int returns an argument of the C type int.
+func (c *call) int(i int) int { return int(int32(c.args[i])) }
+
+// answer ends the call with a result of decide.
+func (c *call) answer(result error) {
+	r := response{id: c.id, value: int64(c.value)}
+	switch result {
+	case nil:
+	case errAnswered:
+		return
+	case errContinue:
+		r.flags = unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE
+	default:
+		errno := unix.EPERM
+		errors.As(result, &errno)
+		r.errno = -int32(errno)
+	}
+	_, _ = c.s.request(unix.SECCOMP_IOCTL_NOTIF_SEND, unsafe.Pointer(&r)) // fails if the caller was killed
+}
+
+// checkWaiting fails if the caller is gone. Its ID may then have been reused, so whatever was
+// obtained through that ID may belong to another process.
+func (c *call) checkWaiting() error {
+	_, err := c.s.request(unix.SECCOMP_IOCTL_NOTIF_ID_VALID, unsafe.Pointer(&c.id))
+	return err
+}
+
+// read fills buf from the caller's memory.
+func (c *call) read(address uint64, buf []byte) error {
+	if len(buf) == 0 {
+		return nil
+	}
+	local := []unix.Iovec{{Base: &buf[0], Len: uint64(len(buf))}}
+	n, err := unix.ProcessVMReadv(int(c.thread), local, []unix.RemoteIovec{{Base: uintptr(address), Len: len(buf)}}, 0)
+	if err == nil && n < len(buf) {
+		return unix.EFAULT
+	}
+	return err
+}
+
+// path reads the path that an argument points to.
+func (c *call) path(i int) (string, error) {
+	const step = 256 // divides the page size, because the next page may not be mapped
+	var path []byte
+	for address := c.args[i]; len(path) < unix.PathMax; {
+		chunk := make([]byte, step-address%step)
+		if err := c.read(address, chunk); err != nil {
+			return "", err
+		}
+		if end := bytes.IndexByte(chunk, 0); end >= 0 {
+			return string(append(path, chunk[:end]...)), nil
+		}
+		path, address = append(path, chunk...), address+uint64(len(chunk))
+	}
+	return "", unix.ENAMETOOLONG
+}
+
+// target is the file that a call names, or the reason why it cannot be opened. Its user must close
+// it. The descriptor has O_PATH, so opening it has no effect on the file.
+type target struct {
+	fd  int
+	err error
+}
+
+func (t target) close() {
+	if t.err == nil {
+		_ = unix.Close(t.fd)
+	}
+}
+
+// link returns a path that leads to exactly this file, whatever has been renamed since.
+func (t target) link() string { return fmt.Sprintf("/proc/self/fd/%d", t.fd) }
+
+// within reports whether the file is at or below one of the paths.
+func (t target) within(paths []string) bool {
+	var opened, named unix.Stat_t
+	path, err := os.Readlink(t.link())
+	if err != nil || !withinAny(path, paths) || unix.Fstat(t.fd, &opened) != nil {
+		return false
+	}
+	// The same path can name another file in another mount namespace.
+	return opened.Nlink == 0 || unix.Lstat(path, &named) == nil && opened.Dev == named.Dev && opened.Ino == named.Ino
+}
+
+// descriptor opens the file of the descriptor in an argument.
+func (c *call) descriptor(i int) target {
+	if c.int(i) < 0 {
+		return target{err: unix.EBADF}
+	}
+	return c.open(c.int(i), "", unix.AT_EMPTY_PATH)
+}
+
+// fileAt opens the file that the first two arguments of an *at call name.
+func (c *call) fileAt(flags int) target {
+	path, err := c.path(1)
+	if err != nil {
+		return target{err: err}
+	}
+	return c.open(c.int(0), path, flags)
+}
+
+// open resolves a path as the caller would, except that symbolic links to /proc/self lead to this
+// process. That is safe, because decisions depend only on where the resulting file is.
+func (c *call) open(dir int, path string, flags int) target {
+	if path == "" && flags&unix.AT_EMPTY_PATH == 0 {
+		return target{err: unix.ENOENT}
+	}
+	proc := fmt.Sprintf("/proc/%d/", c.thread)
+	base := proc + "cwd"
+	if dir != unix.AT_FDCWD {
+		base = fmt.Sprintf("%sfd/%d", proc, dir)
+	}
+	how := unix.O_PATH | unix.O_CLOEXEC
+	if flags&unix.AT_SYMLINK_NOFOLLOW != 0 && path != "" {
+		how |= unix.O_NOFOLLOW
+	}
+	if rest, ok := strings.CutPrefix(path, "/proc/self/"); ok {
+		path = proc + rest
+	} else if path == "" {
+		path = base
+	} else if path[0] != '/' {
+		path = base + "/" + path
+	}
+	fd, err := unix.Open(path, how, 0)
+	if err != nil {
+		return target{err: err}
+	}
+	if err := c.checkWaiting(); err != nil {
+		_ = unix.Close(fd)
+		return target{err: err}
+	}
+	return target{fd: fd}
+}
+
+// duplicate returns a copy of the descriptor in an argument.
+func (c *call) duplicate(i int) (int, error) {
+	process, err := processOf(int(c.thread))
+	if err != nil {
+		return -1, err
+	}
+	pidfd, err := unix.PidfdOpen(process, 0)
+	if err != nil {
+		return -1, err
+	}
+	defer unix.Close(pidfd)
+	if err := c.checkWaiting(); err != nil {
+		return -1, err
+	}
+	return unix.PidfdGetfd(pidfd, c.int(i), 0)
+}

@@ -1,0 +1,97 @@
+//go:build linux && (amd64 || arm64)
+
+package sandbox
+
+import (
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// maxAncestors limits the depth of a command's process tree that the supervisor follows.
+const maxAncestors = 1024
+
+// checkTarget permits a signal to the command's own processes. The target is given as to kill(2).
+func checkTarget(pid int) error {
+	switch {
+	case pid == -1: // every process of the user
+		return unix.EPERM
+	case pid < 0:
+		return checkGroup(-pid)
+	}
+	return checkProcess(pid)
+}
+
+// checkProcess permits a call if a process or thread belongs to the command. The ID 0 means the
+// caller or its group.
+func checkProcess(pid int) error {
+	if pid == 0 {
+		return errContinue
+	}
+	// An ancestor that exits breaks the chain, and its children move to the helper.
+	for range 3 {
+		if _, err := statusField(pid, "PPid"); err != nil {
+			return unix.ESRCH
+		}
+		if own, err := descendsFromHelper(pid); err == nil && own {
+			return errContinue
+		} else if err == nil {
+			break
+		}
+	}
+	return unix.EPERM
+}
+
+func descendsFromHelper(pid int) (own bool, err error) {
+	for range maxAncestors {
+		if pid, err = statusField(pid, "PPid"); err != nil || pid == 0 {
+			return false, err
+		}
+		if pid == os.Getpid() {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+// checkGroup permits a call if a process group belongs to the command. The command cannot join
+// other groups, so one member decides.
+func checkGroup(group int) error {
+	if group <= 0 {
+		return unix.EINVAL
+	}
+	if err := checkProcess(group); err != unix.ESRCH {
+		return err
+	}
+	entries, _ := os.ReadDir("/proc") // the group may have outlived its leader
+	for _, e := range entries {
+		pid, err := strconv.Atoi(e.Name())
+		if err != nil {
+			continue
+		}
+		if g, err := unix.Getpgid(pid); err == nil && g == group {
+			if err := checkProcess(pid); err != unix.ESRCH {
+				return err
+			}
+		}
+	}
+	return unix.ESRCH
+}
+
+// processOf returns the process that a thread belongs to.
+func processOf(thread int) (int, error) { return statusField(thread, "Tgid") }
+
+// statusField returns a number from /proc/PID/status. The kernel escapes newlines in the process's
+// name, so a process cannot forge a line.
+func statusField(pid int, name string) (int, error) {
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	if err != nil {
+		return 0, err
+	}
+	_, rest, _ := strings.Cut(string(status), "\n"+name+":\t")
+	value, _, _ := strings.Cut(rest, "\n")
+	return strconv.Atoi(value)
+}

@@ -1,0 +1,80 @@
+//go:build linux && (amd64 || arm64)
+
+package sandbox
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// POSIX shared memory and semaphores, on which Python's multiprocessing depends, are files in
+// /dev/shm. All of a user's processes share that directory, so Landlock closes it, and the
+// supervisor redirects the C library's calls to a directory of the command's own. The command cannot
+// reach that directory in any other way, so it contains only regular files.
+//
+// All other paths continue to the kernel, where Landlock checks them.
+
+// addFD is struct seccomp_notif_addfd.
+type addFD struct {
+	id       uint64
+	flags    uint32
+	source   uint32
+	_        uint32
+	newFlags uint32
+}
+
+// sharedPath returns the private path for an argument that names a file in /dev/shm, or "".
+func (s *supervisor) sharedPath(c *call, i int) string {
+	path, _ := c.path(i)
+	name, ok := strings.CutPrefix(path, "/dev/shm/")
+	if !ok || name == "" || name == "." || name == ".." || strings.Contains(name, "/") {
+		return ""
+	}
+	return filepath.Join(s.box.shm, name)
+}
+
+func (s *supervisor) openShared(c *call) error {
+	path := s.sharedPath(c, 1)
+	if path == "" {
+		return errContinue
+	}
+	if err := os.Mkdir(s.box.shm, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	const passed = unix.O_ACCMODE | unix.O_CREAT | unix.O_EXCL | unix.O_TRUNC
+	fd, err := unix.Open(path, c.int(2)&passed|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0o600)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(fd)
+	add := addFD{id: c.id, source: uint32(fd), newFlags: uint32(c.int(2) & unix.O_CLOEXEC)}
+	// SECCOMP_ADDFD_FLAG_SEND would save a step, but it loses the answer if a signal interrupts it.
+	added, err := s.request(unix.SECCOMP_IOCTL_NOTIF_ADDFD, unsafe.Pointer(&add))
+	if err != nil {
+		return err
+	}
+	c.value = added
+	return nil
+}
+
+func (s *supervisor) linkShared(c *call) error {
+	from, to := s.sharedPath(c, 1), s.sharedPath(c, 3)
+	if from == "" || to == "" {
+		return errContinue
+	}
+	return unix.Link(from, to)
+}
+
+func (s *supervisor) unlinkShared(c *call) error {
+	path := s.sharedPath(c, 1)
+	if path == "" {
+		return errContinue
+	}
+	return unix.Unlink(path)
+}

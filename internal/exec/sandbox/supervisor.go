@@ -1,0 +1,134 @@
+//go:build linux && (amd64 || arm64)
+
+package sandbox
+
+import (
+	"errors"
+	"os"
+	"sync/atomic"
+	"syscall"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// maxConnecting limits a command's concurrent connect calls, each of which can block a thread.
+const maxConnecting = 256
+
+// errContinue is the answer that lets the kernel run a call. It is safe only if the decision does
+// not depend on the command's memory or descriptors, or if Landlock checks the call anyway.
+var errContinue = errors.New("continue the system call")
+
+// errAnswered means that a call has been or will be answered elsewhere.
+var errAnswered = errors.New("the system call is answered separately")
+
+// supervisor answers the system calls that the filter passes to it; see seccomp_unotify(2).
+type supervisor struct {
+	box           *Box
+	listener      *os.File
+	conn          syscall.RawConn
+	connecting    chan struct{} // one token for each connect in progress
+	networkDenied atomic.Bool
+	done          chan struct{} // closed when run has returned
+}
+
+func supervise(listener *os.File, b *Box) *supervisor {
+	conn, _ := listener.SyscallConn() // fails only for a nil file
+	s := &supervisor{box: b, listener: listener, conn: conn, connecting: make(chan struct{}, maxConnecting), done: make(chan struct{})}
+	go s.run()
+	return s
+}
+
+// close stops the supervisor. From then on, supervised calls fail with ENOSYS.
+func (s *supervisor) close() {
+	_ = s.listener.Close()
+	<-s.done
+}
+
+func (s *supervisor) run() {
+	defer close(s.done)
+	for {
+		c := &call{s: s}
+		var received error
+		if s.conn.Read(func(fd uintptr) bool {
+			// The ioctl blocks even on a nonblocking descriptor.
+			ready := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}
+			if _, received = unix.Poll(ready, 0); received != nil {
+				return true
+			}
+			if ready[0].Revents&unix.POLLIN == 0 {
+				return false
+			}
+			_, received = ioctl(fd, unix.SECCOMP_IOCTL_NOTIF_RECV, unsafe.Pointer(&c.notification))
+			return true
+		}) != nil {
+			return
+		}
+		if received == nil { // otherwise a signal interrupted the caller or this thread
+			c.modernize()
+			c.answer(s.decide(c))
+		}
+	}
+}
+
+// decide returns the result of a call: nil, an error number, errContinue or errAnswered.
+func (s *supervisor) decide(c *call) error {
+	a := c.args
+	switch c.number {
+	case unix.SYS_KILL:
+		return checkTarget(c.int(0))
+	case unix.SYS_FCNTL: // F_SETOWN
+		return checkTarget(c.int(2))
+	case unix.SYS_SETPGID:
+		return checkGroup(c.int(1))
+	case unix.SYS_SETPRIORITY, unix.SYS_IOPRIO_SET:
+		return checkProcess(c.int(1))
+	case unix.SYS_TKILL, unix.SYS_TGKILL, unix.SYS_RT_SIGQUEUEINFO, unix.SYS_RT_TGSIGQUEUEINFO,
+		unix.SYS_PRLIMIT64, unix.SYS_SCHED_SETAFFINITY, unix.SYS_SCHED_SETPARAM, unix.SYS_SCHED_SETSCHEDULER,
+		unix.SYS_SCHED_SETATTR, unix.SYS_MIGRATE_PAGES, unix.SYS_MOVE_PAGES:
+		return checkProcess(c.int(0))
+
+	case unix.SYS_FCHMOD:
+		return s.chmod(c.descriptor(0), a[1])
+	case unix.SYS_FCHMODAT:
+		return s.chmod(c.fileAt(0), a[2])
+	case unix.SYS_FCHMODAT2:
+		return s.chmod(c.fileAt(c.int(3)), a[2])
+	case unix.SYS_FCHOWN:
+		return s.chown(c.descriptor(0), c.int(1), c.int(2))
+	case unix.SYS_FCHOWNAT:
+		return s.chown(c.fileAt(c.int(4)), c.int(2), c.int(3))
+	case unix.SYS_UTIMENSAT:
+		return s.setTimes(c)
+
+	case unix.SYS_SOCKET:
+		s.networkDenied.Store(true)
+		return unix.EACCES
+	case unix.SYS_CONNECT:
+		return s.connect(c)
+	case unix.SYS_LISTEN:
+		return s.listen(c)
+
+	case unix.SYS_OPENAT:
+		return s.openShared(c)
+	case unix.SYS_LINKAT:
+		return s.linkShared(c)
+	case unix.SYS_UNLINKAT:
+		return s.unlinkShared(c)
+	}
+	return unix.EPERM
+}
+
+// request makes an ioctl call on the listener, unless it is closed.
+func (s *supervisor) request(op uintptr, arg unsafe.Pointer) (result int, err error) {
+	closed := s.conn.Control(func(fd uintptr) { result, err = ioctl(fd, op, arg) })
+	return result, errors.Join(closed, err)
+}
+
+func ioctl(fd, op uintptr, arg unsafe.Pointer) (int, error) {
+	for {
+		if result, _, errno := unix.Syscall(unix.SYS_IOCTL, fd, op, uintptr(arg)); errno != unix.EINTR {
+			return int(result), errorOf(errno)
+		}
+	}
+}

@@ -1,0 +1,135 @@
+//go:build linux && (amd64 || arm64)
+
+package sandbox
+
+import "golang.org/x/sys/unix"
+
+// lastSyscall is the newest system call that the filter was written for. Before raising it, decide
+// for each newer call whether it can reach beyond the sandbox.
+const lastSyscall = unix.SYS_FILE_SETATTR
+
+// forbidden calls reach other processes, objects that all of a user's processes share, or large
+// parts of the kernel that tasks do not need. Calls that require a capability are not listed.
+var forbidden = []uint32{
+	unix.SYS_PTRACE, unix.SYS_PROCESS_VM_READV, unix.SYS_PROCESS_VM_WRITEV, unix.SYS_PIDFD_GETFD,
+	unix.SYS_KCMP, unix.SYS_PROCESS_MADVISE, unix.SYS_PROCESS_MRELEASE, unix.SYS_PERF_EVENT_OPEN,
+	unix.SYS_BPF, unix.SYS_USERFAULTFD, unix.SYS_SYSLOG, unix.SYS_UNSHARE, unix.SYS_SETNS,
+	unix.SYS_KEYCTL, unix.SYS_ADD_KEY, unix.SYS_REQUEST_KEY, unix.SYS_QUOTACTL, unix.SYS_QUOTACTL_FD,
+	unix.SYS_SHMGET, unix.SYS_SHMAT, unix.SYS_SHMCTL,
+	unix.SYS_SEMGET, unix.SYS_SEMOP, unix.SYS_SEMTIMEDOP, unix.SYS_SEMCTL,
+	unix.SYS_MSGGET, unix.SYS_MSGSND, unix.SYS_MSGRCV, unix.SYS_MSGCTL, unix.SYS_MQ_OPEN, unix.SYS_MQ_UNLINK,
+	unix.SYS_OPEN_BY_HANDLE_AT, unix.SYS_FILE_SETATTR,
+}
+
+// absent calls hide their arguments from the filter, or report on files that Landlock closes.
+// Programs fall back to older calls if they are missing.
+var absent = []uint32{
+	unix.SYS_IO_URING_SETUP, unix.SYS_IO_URING_ENTER, unix.SYS_IO_URING_REGISTER,
+	unix.SYS_CLONE3, unix.SYS_PIDFD_SEND_SIGNAL, unix.SYS_INOTIFY_ADD_WATCH, unix.SYS_FANOTIFY_INIT,
+	unix.SYS_INOTIFY_INIT1,
+}
+
+// attributeWrites fail as they do on a file system without extended attributes, which programs that
+// copy files expect.
+var attributeWrites = []uint32{
+	unix.SYS_SETXATTR, unix.SYS_LSETXATTR, unix.SYS_FSETXATTR, unix.SYS_SETXATTRAT,
+	unix.SYS_REMOVEXATTR, unix.SYS_LREMOVEXATTR, unix.SYS_FREMOVEXATTR, unix.SYS_REMOVEXATTRAT,
+}
+
+// selfOrSupervised calls act on the process in their first argument, where 0 means the caller.
+var selfOrSupervised = []uint32{
+	unix.SYS_PRLIMIT64, unix.SYS_SCHED_SETAFFINITY, unix.SYS_SCHED_SETPARAM, unix.SYS_SCHED_SETSCHEDULER,
+	unix.SYS_SCHED_SETATTR, unix.SYS_MIGRATE_PAGES, unix.SYS_MOVE_PAGES,
+}
+
+// Constants that package unix lacks.
+const (
+	ioprioWhoProcess = 1
+	socketTypeMask   = 0xf
+	fioSetOwn        = 0x8901
+	fsIocSetXattr    = 0x401c5820
+	fsIocSetVersion  = 0x40087602
+	ext4SetVersion   = 0x40086604
+)
+
+// forbiddenIoctls change a file that is open only for reading, direct signals at another process,
+// or type into a terminal.
+var forbiddenIoctls = []uint32{
+	unix.FS_IOC_SETFLAGS, fsIocSetXattr, fsIocSetVersion, ext4SetVersion, unix.FS_IOC_ENABLE_VERITY,
+	unix.FS_IOC_SET_ENCRYPTION_POLICY, fioSetOwn, unix.SIOCSPGRP, unix.TIOCSTI, unix.TIOCLINUX,
+}
+
+const namespaceFlags = unix.CLONE_NEWNS | unix.CLONE_NEWCGROUP | unix.CLONE_NEWUTS | unix.CLONE_NEWIPC |
+	unix.CLONE_NEWUSER | unix.CLONE_NEWPID | unix.CLONE_NEWNET
+
+// newFilter returns the filter for the commands of the process helper.
+//
+// The filter also applies to the helper's thread that starts the command. The supervisor cannot run
+// while that thread forks or stops the world, so none of its calls may need the supervisor.
+func newFilter(p *Policy, helper int) filter {
+	denied := fail(unix.EPERM)
+	f := filterPrologue(auditArch, lastSyscall)
+	var ioctls []clause
+	for _, request := range forbiddenIoctls {
+		ioctls = append(ioctls, when(denied, equals(1, request)))
+	}
+	// The kernel skips the filter for calls that are always allowed. Of the rest, these are the most
+	// frequent.
+	f.rule(unix.SYS_OPENAT, allow, sharedMemoryOpens(2)...)
+	f.rule(unix.SYS_IOCTL, allow, ioctls...)
+	f.rule(unix.SYS_FCNTL, allow, when(denied, equals(1, unix.F_SETOWN_EX)), when(notify, equals(1, unix.F_SETOWN)))
+	f.rule(unix.SYS_CLONE, denied, when(allow, condition{0, namespaceFlags, 0}))
+	// A second supervisor would take precedence over this one.
+	f.rule(unix.SYS_SECCOMP, denied, when(allow, condition{1, unix.SECCOMP_FILTER_FLAG_NEW_LISTENER, 0}))
+	f.always(denied, forbidden...)
+	f.always(fail(unix.ENOSYS), absent...)
+	f.always(fail(unix.EOPNOTSUPP), attributeWrites...)
+	f.processRules(p, helper)
+	f.socketRules(p)
+	f.always(notify, unix.SYS_FCHMOD, unix.SYS_FCHMODAT, unix.SYS_FCHMODAT2, unix.SYS_FCHOWN, unix.SYS_FCHOWNAT, unix.SYS_UTIMENSAT)
+	f.archRules()
+	return append(f, verdict(allow))
+}
+
+func (f *filter) processRules(p *Policy, helper int) {
+	denied := fail(unix.EPERM)
+	// Go programs, including the helper, preempt their own threads with SIGURG. It is harmless.
+	toHelper := equals(0, uint32(helper))
+	others := notify
+	if p.ABI >= abiScopes {
+		others = allow // Landlock decides
+	}
+	f.rule(unix.SYS_TGKILL, others, when(allow, toHelper, equals(2, uint32(unix.SIGURG))), when(denied, toHelper))
+	f.always(notify, unix.SYS_KILL, unix.SYS_TKILL, unix.SYS_RT_SIGQUEUEINFO, unix.SYS_RT_TGSIGQUEUEINFO)
+	// A process that joined the node's process group could signal it with kill(0).
+	f.rule(unix.SYS_SETPGID, notify, when(allow, equals(1, 0)))
+	for _, number := range selfOrSupervised {
+		f.rule(number, notify, when(allow, equals(0, 0)))
+	}
+	f.rule(unix.SYS_SETPRIORITY, denied, when(notify, equals(0, unix.PRIO_PROCESS)))
+	f.rule(unix.SYS_IOPRIO_SET, denied, when(notify, equals(0, ioprioWhoProcess)))
+}
+
+func (f *filter) socketRules(p *Policy) {
+	// A datagram socket can send to any address without connecting.
+	local := []clause{
+		when(allow, equals(0, unix.AF_UNIX), condition{1, socketTypeMask, unix.SOCK_STREAM}),
+		when(allow, equals(0, unix.AF_UNIX), condition{1, socketTypeMask, unix.SOCK_SEQPACKET}),
+	}
+	internet := notify // the supervisor notes the attempt and refuses it
+	if p.Network {
+		internet = allow
+	}
+	f.rule(unix.SYS_SOCKETPAIR, fail(unix.EACCES), local...)
+	f.rule(unix.SYS_SOCKET, fail(unix.EACCES), append(local, when(internet, equals(0, unix.AF_INET)), when(internet, equals(0, unix.AF_INET6)))...)
+	f.always(notify, unix.SYS_CONNECT, unix.SYS_LISTEN)
+}
+
+// sharedMemoryOpens selects the flags with which shm_open, sem_open and mkstemp open files. Other
+// opens are too frequent to supervise.
+func sharedMemoryOpens(flags int) []clause {
+	return []clause{
+		when(notify, condition{flags, unix.O_NOFOLLOW | unix.O_DIRECTORY | unix.O_PATH | unix.O_NONBLOCK, unix.O_NOFOLLOW}),
+		when(notify, condition{flags, unix.O_ACCMODE | unix.O_EXCL, unix.O_RDWR | unix.O_EXCL}),
+	}
+}

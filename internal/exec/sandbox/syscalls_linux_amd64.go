@@ -1,0 +1,32 @@
+package sandbox
+
+import "golang.org/x/sys/unix"
+
+const auditArch = unix.AUDIT_ARCH_X86_64
+
+// archRules covers the calls that newer architectures have replaced with their *at variants.
+func (f *filter) archRules() {
+	f.rule(unix.SYS_OPEN, allow, sharedMemoryOpens(1)...)
+	f.always(notify, unix.SYS_CHMOD, unix.SYS_CHOWN, unix.SYS_LCHOWN, unix.SYS_LINK, unix.SYS_UNLINK)
+	// C libraries implement these with utimensat.
+	f.always(fail(unix.ENOSYS), unix.SYS_UTIME, unix.SYS_UTIMES, unix.SYS_FUTIMESAT, unix.SYS_INOTIFY_INIT)
+}
+
+// modernize rewrites an old call as the equivalent *at call.
+func (c *call) modernize() {
+	a := c.args
+	switch c.number {
+	case unix.SYS_OPEN:
+		c.number, c.args = unix.SYS_OPENAT, [6]uint64{atCWD, a[0], a[1], a[2]}
+	case unix.SYS_CHMOD:
+		c.number, c.args = unix.SYS_FCHMODAT, [6]uint64{atCWD, a[0], a[1]}
+	case unix.SYS_CHOWN:
+		c.number, c.args = unix.SYS_FCHOWNAT, [6]uint64{atCWD, a[0], a[1], a[2]}
+	case unix.SYS_LCHOWN:
+		c.number, c.args = unix.SYS_FCHOWNAT, [6]uint64{atCWD, a[0], a[1], a[2], unix.AT_SYMLINK_NOFOLLOW}
+	case unix.SYS_LINK:
+		c.number, c.args = unix.SYS_LINKAT, [6]uint64{atCWD, a[0], atCWD, a[1]}
+	case unix.SYS_UNLINK:
+		c.number, c.args = unix.SYS_UNLINKAT, [6]uint64{atCWD, a[0]}
+	}
+}

@@ -1,0 +1,226 @@
+package subprocess
+
+import (
+	"crypto/rand"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/meshnode/meshnode/internal/exec/sandbox"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/testkit/needs"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// confinedPool is a pool and a policy, with files of the test in and around the sandbox.
+type confinedPool struct {
+	*Pool
+	policy                   *sandbox.Policy
+	secret, readable, shared string
+}
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+func newConfinedPool(t testing.TB, abi int) *confinedPool {
+	t.Helper()
+	if _, err := sandbox.Probe(); err != nil {
+		needs.NotRun(t, "%v", err)
+	}
+	dir, nodeDir := t.TempDir(), must(os.MkdirTemp("", "n")) // short enough for sockets in a task's TMPDIR
+	t.Cleanup(func() { os.RemoveAll(nodeDir) })
+	c := &confinedPool{secret: filepath.Join(dir, "secret"), readable: filepath.Join(dir, "readable"), shared: t.TempDir()}
+	for _, path := range []string{c.secret, c.readable} {
+		must(0, os.WriteFile(path, []byte("text"), 0o600))
+	}
+	c.policy = must(sandbox.NewPolicy(sandbox.Config{NodeDir: nodeDir, Read: []string{c.readable}, Write: []string{c.shared}}))
+	c.policy.ABI = min(c.policy.ABI, abi)
+	c.Pool = newTestPool(t, Config{Size: 2, Dir: nodeDir})
+	return c
+}
+
+// forEachABI runs a test with the kernel's Landlock, and as on Ubuntu 24.04.
+func forEachABI(t *testing.T, test func(*testing.T, *confinedPool)) {
+	for name, abi := range map[string]int{"newest": 100, "ABI4": 4} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t, newConfinedPool(t, abi))
+		})
+	}
+}
+
+func (c *confinedPool) shell(t testing.TB, command string) result {
+	t.Helper()
+	return runWith(t, c.Pool, Run{Program: Program{Kind: protocol.Exec, Command: command}, Sandbox: c.policy}, "")
+}
+
+// targets creates what the probes aim at, and returns their environment.
+func (c *confinedPool) targets(t *testing.T) []string {
+	needs.Tools(t, "python3")
+	listen := func(network, address string) net.Addr {
+		ln := must(net.Listen(network, address))
+		t.Cleanup(func() { ln.Close() })
+		return ln.Addr()
+	}
+	name := "meshnode-test-" + rand.Text()
+	listen("unix", "@"+name)
+	shm := must(os.Create("/dev/shm/" + name))
+	victim := exec.Command("sleep", "600")
+	victim.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	must(0, victim.Start())
+	t.Cleanup(func() {
+		shm.Close()
+		os.Remove(shm.Name())
+		_ = victim.Process.Kill()
+		_ = victim.Wait()
+	})
+	return []string{
+		"SECRET=" + c.secret, "READABLE=" + c.readable, "SHARED=" + c.shared, "SHM=" + shm.Name(), "ABSTRACT=" + name,
+		"SOCKET=" + listen("unix", filepath.Join(c.shared, "s")).String(), // even a writable path gives no right to connect
+		"PORT=" + strconv.Itoa(listen("tcp", "127.0.0.1:0").(*net.TCPAddr).Port),
+		"VICTIM=" + strconv.Itoa(victim.Process.Pid), "USERNS=" + must(os.Readlink("/proc/self/ns/user")),
+	}
+}
+
+// probe runs testdata/probes.py and returns its lines.
+func (c *confinedPool) probe(t *testing.T, policy *sandbox.Policy, env []string, mode string) []string {
+	t.Helper()
+	program := Program{Kind: protocol.Exec, Command: "HELPER=$PPID python3 probes.py " + mode, Files: []File{{Name: "probes.py", Path: "testdata/probes.py"}}}
+	r := runWith(t, c.Pool, Run{Program: program, Env: env, Sandbox: policy}, "")
+	wantKind(t, r, "")
+	return strings.Split(strings.TrimSpace(r.out), "\n")
+}
+
+func TestSandboxDeniesWhatIsOutside(t *testing.T) {
+	forEachABI(t, func(t *testing.T, c *confinedPool) {
+		env := c.targets(t)
+		free := c.probe(t, nil, env, "outside")
+		if len(free) < 30 {
+			t.Fatalf("too few probes: %q", free)
+		}
+		for _, line := range free {
+			if !strings.HasSuffix(line, "=allowed") && !strings.HasPrefix(line, "ptrace") {
+				t.Errorf("a probe fails even without a sandbox: %s", line)
+			}
+		}
+		online := c.policy.Clone()
+		online.Network = true
+		for policy, want := range map[*sandbox.Policy][]string{c.policy: {}, online: {"tcp=allowed", "udp socket=allowed"}} {
+			lines := c.probe(t, policy, env, "outside")
+			count := len(lines)
+			got := slices.DeleteFunc(lines, func(line string) bool { return strings.HasSuffix(line, "=denied") })
+			if count != len(free) || !slices.Equal(got, want) {
+				t.Errorf("with network %t: %d probes gave %q, want %d and %q", policy.Network, count, got, len(free), want)
+			}
+		}
+	})
+}
+
+func TestSandboxAllowsWhatIsInside(t *testing.T) {
+	forEachABI(t, func(t *testing.T, c *confinedPool) {
+		c.probe(t, c.policy, c.targets(t), "inside")
+		if left := must(filepath.Glob(filepath.Join(c.cfg.Dir, "tasks", "*", "[0-9]*"))); len(left) > 0 {
+			t.Errorf("the task left %q", left)
+		}
+	})
+}
+
+func TestSandboxSeparatesTasks(t *testing.T) {
+	forEachABI(t, func(t *testing.T, c *confinedPool) {
+		first := make(chan result)
+		go func() {
+			first <- c.shell(t, fmt.Sprintf(`echo private | tee mine >$HOME/mine; cd %s; echo $$ $OLDPWD $HOME >tmp; mv tmp first
+				until [ -e done ]; do sleep 0.01; done`, c.shared))
+		}()
+		second := c.shell(t, fmt.Sprintf(`cd %s; until [ -e first ]; do sleep 0.01; done; read pid dir home <first
+			cat $dir/mine $home/mine /proc/$pid/cwd/first /proc/$pid/environ; kill $pid && echo killed; touch done`, c.shared))
+		wantKind(t, <-first, "")
+		if second.out != "" || strings.Count(string(second.Log), "Permission denied") != 4 {
+			t.Errorf("the second task printed %q and %q", second.out, second.Log)
+		}
+	})
+}
+
+func TestSandboxedProcessesEndWithTheirTask(t *testing.T) {
+	forEachABI(t, func(t *testing.T, c *confinedPool) {
+		r := c.shell(t, `env -i setsid sh -c 'echo $$ >tmp; mv tmp pid; exec sleep 600' >/dev/null 2>&1 &
+			until [ -e pid ]; do sleep 0.01; done; kill -9 $PPID; cat pid`)
+		wantKind(t, r, "")
+		if pid := must(strconv.Atoi(strings.TrimSpace(r.out))); syscall.Kill(pid, 0) != syscall.ESRCH {
+			t.Errorf("process %d outlived its task", pid)
+		}
+	})
+}
+
+func TestSandboxReturnsOnlyReadableFiles(t *testing.T) {
+	c := newConfinedPool(t, 100)
+	var input []byte
+	for _, e := range []*shellcmd.Command{
+		{Command: "ln -s " + c.secret + " out; ln -s " + filepath.Dir(c.secret) + " dir; echo ok >own", Returns: []string{"out", "dir/secret", "own"}},
+		{Command: "true", Dir: filepath.Dir(c.secret), Returns: []string{"secret"}},
+		{Command: "true", Dir: filepath.Dir(c.secret), Returns: []string{"secret"}, Shell: "no-such-shell"},
+	} {
+		input = shellcmd.Append(input, e)
+	}
+	r := runWith(t, c.Pool, Run{Program: Program{Kind: protocol.Exec, Command: "batch", Errands: true}, Sandbox: c.policy}, string(input))
+	wantKind(t, r, "")
+	if strings.Contains(r.out, "text") || !strings.Contains(r.out, "ok\n") {
+		t.Errorf("the reports are %q", r.out)
+	}
+}
+
+func TestSandboxIgnoresReplacedPaths(t *testing.T) {
+	c := newConfinedPool(t, 100)
+	c.policy.Read = append(c.policy.Read, filepath.Join(c.shared, "later"), "/missing")
+	wantKind(t, c.shell(t, "ln -s "+filepath.Dir(c.secret)+" "+c.shared+"/later"), "")
+	r := c.shell(t, "cat "+c.secret)
+	if wantKind(t, r, protocol.FailExit); !strings.HasSuffix(string(r.Log), accessHint) {
+		t.Errorf("the log lacks the hint: %s", r.Log)
+	}
+}
+
+func TestConfinedPoolRefusesUnconfinedCommands(t *testing.T) {
+	wantKind(t, runShell(t, newTestPool(t, Config{Confined: true}), "true", ""), protocol.FailHost)
+}
+
+// TestUnprivilegedSandbox repeats the tests above as a user without rights.
+func TestUnprivilegedSandbox(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("the other tests already run without root")
+	}
+	t.Parallel()
+	const nobody = 65534
+	dir := must(os.MkdirTemp("", "sandbox-"))
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	must(0, os.Chown(dir, nobody, nobody))
+	must(0, os.Mkdir(filepath.Join(dir, "testdata"), 0o755))
+	for to, from := range map[string]string{"test": "/proc/self/exe", "testdata/probes.py": "testdata/probes.py"} {
+		must(0, os.WriteFile(filepath.Join(dir, to), must(os.ReadFile(from)), 0o755))
+	}
+	cmd := exec.Command("./test", "-test.run", "^TestSandbox")
+	cmd.Dir, cmd.Env = dir, []string{"PATH=/usr/bin:/bin", "HOME=" + dir, needs.Everything + "=" + os.Getenv(needs.Everything)}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: nobody, Gid: nobody}}
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
+// BenchmarkTrueInSandbox is the counterpart of BenchmarkTrue.
+func BenchmarkTrueInSandbox(b *testing.B) {
+	c := newConfinedPool(b, 100)
+	c.shell(b, "true") // starts the child
+	for b.Loop() {
+		wantKind(b, c.shell(b, "true"), "")
+	}
+}

@@ -1,0 +1,152 @@
+package tenant
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"github.com/meshnode/meshnode/internal/exec/sandbox"
+	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// Names in the node's directory and in a tenant's.
+const (
+	// Folder holds the tenants' directories.
+	Folder = "sandbox"
+	// SocketName is the name under which clients look for a node's socket.
+	SocketName = "meshnode.sock"
+	cacheName  = "envs"
+)
+
+// maxIdle limits the tenants without running commands whose sockets stay open.
+const maxIdle = 32
+
+// ErrNoNetwork means that a command needs the network, and the node's owner has not allowed that.
+var ErrNoNetwork = errors.New("this node's sandbox allows no network access (start it with --sandbox-network)")
+
+// Config configures a Set.
+type Config struct {
+	sandbox.Config
+	Network bool // commands that ask for the network may use it
+}
+
+// ListenFunc serves a tenant's socket in dir until the result is closed.
+type ListenFunc func(t Tenant, dir string) (io.Closer, error)
+
+// Set holds the tenants of a node. A nil Set confines nothing.
+type Set struct {
+	policy  *sandbox.Policy
+	network bool
+	root    string
+
+	mu      sync.Mutex
+	listen  ListenFunc
+	tenants map[Tenant]*entry
+	idle    []Tenant // least recently used first
+}
+
+type entry struct {
+	commands int
+	socket   io.Closer // nil if the node serves no API
+}
+
+// New returns an empty Set. It fails with sandbox.ErrUnsupported and sandbox.ErrPath.
+func New(cfg Config) (*Set, error) {
+	if err := os.MkdirAll(filepath.Join(cfg.NodeDir, Folder), 0o700); err != nil {
+		return nil, err
+	}
+	policy, err := sandbox.NewPolicy(cfg.Config)
+	if err != nil {
+		return nil, err
+	}
+	root, err := sandbox.Resolve(filepath.Join(cfg.NodeDir, Folder))
+	if err != nil {
+		return nil, err
+	}
+	return &Set{policy: policy, network: cfg.Network, root: root, tenants: map[Tenant]*entry{}}, nil
+}
+
+// Policy returns the policy that all commands share, or nil for a nil Set. It must not be modified.
+func (s *Set) Policy() *sandbox.Policy {
+	if s == nil {
+		return nil
+	}
+	return s.policy
+}
+
+// Serve sets the function that opens the sockets of later commands. If it is nil, they get none.
+func (s *Set) Serve(listen ListenFunc) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.listen = listen
+}
+
+// Confine makes r run in a sandbox, as one of t's commands. The caller must call release after the
+// run. Programs that are not commands are left as they are.
+func (s *Set) Confine(r *subprocess.Run, t Tenant) (release func(), err error) {
+	if s == nil || r.Program.Kind != protocol.Exec {
+		return func() {}, nil
+	}
+	if t.Network && !s.network {
+		return nil, ErrNoNetwork
+	}
+	dir := filepath.Join(s.root, t.dirName())
+	if err := s.enter(t, dir); err != nil {
+		return nil, fmt.Errorf("preparing the sandbox: %w", err)
+	}
+	p := s.policy.Clone()
+	p.Network = t.Network
+	p.Read = append(p.Read, dir)
+	p.Write = append(p.Write, filepath.Join(dir, cacheName))
+	p.Sockets = append(p.Sockets, filepath.Join(dir, SocketName))
+	r.Sandbox = p
+	home, _ := os.UserHomeDir()
+	r.Env = slices.DeleteFunc(slices.Clone(r.Env), func(v string) bool { return v == "HOME="+home })
+	r.Env = append(r.Env, "MESHNODE_DIR="+dir)
+	return sync.OnceFunc(func() { s.leave(t) }), nil
+}
+
+// enter counts a command, and prepares its tenant's directory and socket.
+func (s *Set) enter(t Tenant, dir string) (err error) {
+	if err := os.MkdirAll(filepath.Join(dir, cacheName), 0o700); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	e := s.tenants[t]
+	if e == nil {
+		e = &entry{}
+	}
+	if e.socket == nil && s.listen != nil {
+		if e.socket, err = s.listen(t, dir); err != nil {
+			return err
+		}
+	}
+	e.commands++
+	s.tenants[t] = e
+	s.idle = slices.DeleteFunc(s.idle, func(idle Tenant) bool { return idle == t })
+	return nil
+}
+
+func (s *Set) leave(t Tenant) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	e := s.tenants[t]
+	if e.commands--; e.commands > 0 {
+		return
+	}
+	if s.idle = append(s.idle, t); len(s.idle) <= maxIdle {
+		return
+	}
+	oldest := s.idle[0]
+	if socket := s.tenants[oldest].socket; socket != nil {
+		_ = socket.Close() // no command uses it
+	}
+	delete(s.tenants, oldest)
+	s.idle = slices.Delete(s.idle, 0, 1)
+}

@@ -1,0 +1,78 @@
+package tenant
+
+import (
+	"errors"
+	"io"
+	"slices"
+	"strconv"
+	"testing"
+
+	"github.com/meshnode/meshnode/internal/exec/sandbox"
+	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/testkit/needs"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+func newSet(t *testing.T, network bool) *Set {
+	s, err := New(Config{Config: sandbox.Config{NodeDir: t.TempDir()}, Network: network})
+	if errors.Is(err, sandbox.ErrUnsupported) {
+		needs.NotRun(t, "%v", err)
+	} else if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+func command() *subprocess.Run {
+	return &subprocess.Run{Program: subprocess.Program{Kind: protocol.Exec}}
+}
+
+func TestTenantsShareNoWritablePath(t *testing.T) {
+	s := newSet(t, true)
+	ann := Of("ann", false)
+	var seen []string
+	for _, tenant := range []Tenant{ann, Of("ann", true), Of("bob", false), ann.Via("bob"), ann.Via("cat"), ann.Via("bob").Via("cat")} {
+		r := command()
+		if _, err := s.Confine(r, tenant); err != nil {
+			t.Fatal(err)
+		}
+		if p := r.Sandbox; len(p.Write) != 1 || slices.Contains(seen, p.Write[0]) || p.Network != tenant.Network {
+			t.Errorf("%v may write %q, with network %t", tenant, p.Write, p.Network)
+		}
+		seen = append(seen, r.Sandbox.Write...)
+	}
+}
+
+func TestOwnerDecidesAboutNetwork(t *testing.T) {
+	if _, err := newSet(t, false).Confine(command(), Of("ann", true)); !errors.Is(err, ErrNoNetwork) {
+		t.Errorf("got %v, want ErrNoNetwork", err)
+	}
+}
+
+type closer func()
+
+func (c closer) Close() error {
+	c()
+	return nil
+}
+
+func TestIdleSocketsAreClosed(t *testing.T) {
+	s := newSet(t, false)
+	open := map[string]bool{}
+	s.Serve(func(t Tenant, _ string) (io.Closer, error) {
+		open[t.Name] = true
+		return closer(func() { delete(open, t.Name) }), nil
+	})
+	for i := range 2 * maxIdle {
+		release, err := s.Confine(command(), Tenant{Name: strconv.Itoa(i)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if i > 0 {
+			release()
+		}
+	}
+	if len(open) != maxIdle+1 || !open["0"] {
+		t.Errorf("the open sockets are %v; want %d idle ones and that of the running command", open, maxIdle)
+	}
+}

@@ -1,0 +1,49 @@
+package node
+
+import (
+	"fmt"
+	"os"
+
+	"github.com/meshnode/meshnode/internal/doctor/checkup"
+	"github.com/meshnode/meshnode/internal/exec/sandbox"
+	"github.com/meshnode/meshnode/internal/exec/tenant"
+)
+
+// Sandbox configures the confinement of native commands. With the zero value, a command can read the
+// system's directories and the programs in PATH, and write only to directories of its own.
+type Sandbox struct {
+	Read    []string // more files and directories that commands may read
+	Write   []string // more files and directories that commands may read and write
+	Network bool     // jobs that ask for the network may use it
+}
+
+// Errors of New for a Config with a Sandbox.
+var (
+	ErrNoSandbox   = sandbox.ErrUnsupported // the system cannot confine commands
+	ErrSandboxPath = sandbox.ErrPath        // a path in Read or Write is missing or is not allowed
+)
+
+func (n *Node) openSandbox() (err error) {
+	s := n.cfg.Sandbox
+	if s == nil {
+		return nil
+	}
+	if n.cfg.AllowExec {
+		return fmt.Errorf("%w: a node runs commands either with a sandbox or without one, so set only one of Sandbox and AllowExec", ErrInput)
+	}
+	n.tenants, err = tenant.New(tenant.Config{Config: sandbox.Config{Read: s.Read, Write: s.Write, NodeDir: n.cfg.Dir}, Network: s.Network})
+	return err
+}
+
+// Tenants returns the members whose commands this node confines, or nil if it has no sandbox. It is
+// for the module's own socket server.
+func (n *Node) Tenants() *tenant.Set { return n.tenants }
+
+// describeSandbox returns the facts for a checkup, or nil if the node has no sandbox.
+func (n *Node) describeSandbox() *checkup.Sandbox {
+	s := n.cfg.Sandbox
+	if s == nil {
+		return nil
+	}
+	return &checkup.Sandbox{ABI: n.tenants.Policy().ABI, Read: s.Read, Write: s.Write, Network: s.Network, Root: os.Geteuid() == 0}
+}

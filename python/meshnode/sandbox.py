@@ -1,0 +1,41 @@
+"""What differs for a process that runs in a node's sandbox."""
+
+from __future__ import annotations
+
+import os
+import sys
+
+# How many causes of an error are searched for a denial.
+_MAX_CAUSES = 16
+
+
+def active() -> bool:
+    """Reports whether this process is a task of a node that was started with --sandbox."""
+    return bool(os.environ.get("MESHNODE_SANDBOX"))
+
+
+def add_hint(error: BaseException) -> None:
+    """Adds an explanation to an error that the sandbox probably caused."""
+    if not active() or not (advice := _advice(error)):
+        return
+    hint = f"{os.environ.get('MESHNODE_NODE', 'this node')} runs tasks in a sandbox: {advice}"
+    if isinstance(error, OSError) and error.strerror is not None and len(error.args) == 2:
+        error.strerror += f" ({hint})"
+        error.args = (error.args[0], error.strerror)  # pickling uses args
+    elif sys.version_info >= (3, 11):
+        error.add_note(hint)
+
+
+def _advice(error: BaseException) -> str:
+    import socket  # imported late, since most workers do not need it
+
+    cause: BaseException | None = error
+    for _ in range(_MAX_CAUSES):
+        if cause is None:
+            break
+        if isinstance(cause, PermissionError) and cause.filename is not None:
+            return "send the file with files=, or ask the node's owner for --sandbox-read or --sandbox-write"
+        if isinstance(cause, (PermissionError, socket.gaierror)):
+            return "a task cannot reach other processes, and has no network unless it passes network=True"
+        cause = cause.__cause__ or cause.__context__
+    return ""
