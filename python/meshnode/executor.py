@@ -11,10 +11,11 @@ import operator
 import threading
 import time
 import weakref
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from concurrent.futures import Future
 from typing import Any, Callable, TypeVar
 
+from . import placement
 from .pool import Pool
 from .process import interrupted
 from .program import Settings
@@ -63,9 +64,9 @@ class _Window:
 class _FuturePool(Pool):
     """A pool whose results go to futures."""
 
-    def __init__(self, settings: Settings, *args: Any, env: str, files: Paths) -> None:
+    def __init__(self, settings: Settings, *args: Any, **options: Any) -> None:
         self._settings = settings
-        super().__init__(*args, env=env, files=files)
+        super().__init__(*args, **options)
         self._window = _Window(self._group)
 
     def submit(self, future: Future[Any], func: Callable[..., Any], args: Any, kwds: Any) -> None:
@@ -83,8 +84,8 @@ class _FuturePool(Pool):
 class Executor(concurrent.futures.Executor):
     """concurrent.futures.ProcessPoolExecutor, with workers on the machines of the mesh.
 
-    max_workers is the most calls that run at once. mp_context is accepted and ignored. env and files
-    have the same meaning as for Pool.
+    max_workers is the most calls that run at once. mp_context is accepted and ignored. env and the
+    keywords after it have the same meaning as for Pool.
     """
 
     _settings = Settings(title="MeshProcess", warm_up=False)
@@ -99,11 +100,31 @@ class Executor(concurrent.futures.Executor):
         mp_context: object = None,
         env: str = "caller",
         files: Paths = (),
+        cpus: int | None = None,
+        memory: placement.Size | None = None,
+        require: placement.Names = (),
+        nodes: placement.Names | None = None,
+        gpus: float | None = None,
+        gpu_memory: placement.Size | None = None,
+        resources: Mapping[str, int] | None = None,
     ) -> None:
         if max_workers is not None and operator.index(max_workers) <= 0:
             raise ValueError("max_workers must be greater than 0")
         self._pool = _FuturePool(
-            self._settings, max_workers, initializer, initargs, max_tasks_per_child, env=env, files=files
+            self._settings,
+            max_workers,
+            initializer,
+            initargs,
+            max_tasks_per_child,
+            env=env,
+            files=files,
+            cpus=cpus,
+            memory=memory,
+            require=require,
+            nodes=nodes,
+            gpus=gpus,
+            gpu_memory=gpu_memory,
+            resources=resources,
         )
         _finish_at_exit(self._pool)
         self._lock = threading.Lock()

@@ -16,7 +16,7 @@ from typing import Any, Callable
 from joblib._parallel_backends import FallbackToBackend
 from joblib.parallel import AutoBatchingMixin, ParallelBackendBase, register_parallel_backend
 
-from . import memmaps
+from . import memmaps, placement
 from .context import cpu_count
 from .errors import ClosedError
 from .executor import Executor
@@ -29,7 +29,8 @@ class _Workers(Executor):
     def __init__(self, count: int, threads: int | None, options: dict[str, Any]) -> None:
         limits = {} if threads is None else dict.fromkeys(THREAD_LIMITS, str(threads))
         self._settings = self._settings._replace(environment=limits, reducer=memmaps.reduce)
-        extras = {name: options[name] for name in ("env", "files") if name in options}
+        extras = {name: options[name] for name in ("env", "files", *placement.KEYWORDS) if name in options}
+        extras["require"] = options.get("labels", ())  # joblib has its own keyword named require
         super().__init__(count, options.get("initializer"), options.get("initargs", ()), **extras)
 
     def refresh(self) -> None:

@@ -24,6 +24,9 @@ THREAD_LIMITS = (
     "NUMEXPR_NUM_THREADS",
 )
 
+# These select the GPUs that a process uses.
+GPU_VARIABLES = ("CUDA_VISIBLE_DEVICES", "CUDA_DEVICE_ORDER", "ROCR_VISIBLE_DEVICES", "HIP_VISIBLE_DEVICES")
+
 # These mean the same on every machine.
 _PORTABLE = ("TZ", "PYTHONHASHSEED", "PYTHONUTF8", "PYTHONDEVMODE", "PYTHONINTMAXSTRDIGITS", *THREAD_LIMITS)
 
@@ -49,6 +52,14 @@ def command(overrides: Mapping[str, str]) -> str:
     lines.append(f'for p in {pythons}; do command -v "$p" >/dev/null 2>&1 && exec "$p" {arguments}; done')
     lines.append('echo "no Python is installed on $MESHNODE_NODE" >&2; exit 69')
     return "\n".join(lines)
+
+
+def thread_limits(cpus: int | None) -> dict[str, str]:
+    """Returns the thread limits of a worker that reserves cpus slots, except those that the user has set."""
+    chosen = () if "MESHNODE_INSIDE" in os.environ else os.environ  # in a worker, they describe its own slots
+    if cpus is None or "OMP_NUM_THREADS" in chosen:
+        return {}
+    return {name: str(cpus) for name in THREAD_LIMITS if name not in chosen}
 
 
 def _local_environment() -> dict[str, str]:

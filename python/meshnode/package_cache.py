@@ -113,7 +113,7 @@ class Cache:
         with open(os.path.join(new, "package.json"), "w") as file:
             paths = [file.path for file in contents.files if file.size]
             json.dump({"name": label.name, "version": label.version, "bytes": size, "files": paths}, file)
-        descriptor = _lock(new, fcntl.LOCK_SH)  # before the entry is visible, so that nobody evicts it
+        descriptor = _lock(new, fcntl.LOCK_SH)  # the lock prevents eviction once the entry is visible
         assert descriptor is not None
         try:
             with contextlib.suppress(FileNotFoundError):

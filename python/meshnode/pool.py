@@ -16,7 +16,7 @@ import traceback
 from collections.abc import Iterable, Mapping
 from typing import Any, Callable
 
-from . import project_files, unpickling
+from . import placement, project_files, unpickling
 from .package_source import check_env
 from .program import Program, Settings
 from .worker_group import WorkerGroup
@@ -71,6 +71,10 @@ class Pool(multiprocessing.pool.Pool):
     With env="caller", workers use this program's installed packages, which are copied to the nodes
     that lack them. With env="node", they use only the packages of their nodes. files names files and
     directories below the working directory, which workers get at the same relative paths.
+
+    Each worker reserves cpus slots, memory (bytes, or a size such as "8GiB"), gpus (a whole number,
+    or a fraction of one) with gpu_memory each, and the named resources. It runs only on a node that
+    has the labels in require, and that nodes names.
     """
 
     _settings = Settings()
@@ -85,6 +89,13 @@ class Pool(multiprocessing.pool.Pool):
         *,
         env: str = "caller",
         files: project_files.Paths = (),
+        cpus: int | None = None,
+        memory: placement.Size | None = None,
+        require: placement.Names = (),
+        nodes: placement.Names | None = None,
+        gpus: float | None = None,
+        gpu_memory: placement.Size | None = None,
+        resources: Mapping[str, int] | None = None,
     ) -> None:
         self._pool: Any = ()
         self._state = _stdlib.INIT
@@ -94,7 +105,16 @@ class Pool(multiprocessing.pool.Pool):
             raise ValueError("maxtasksperchild must be a positive int or None")
         if initializer is not None and not callable(initializer):
             raise TypeError("initializer must be a callable")
-        settings = self._settings._replace(env=check_env(env), files=project_files.check(files))
+        reserve = placement.check(
+            cpus=cpus,
+            memory=memory,
+            require=require,
+            nodes=nodes,
+            gpus=gpus,
+            gpu_memory=gpu_memory,
+            resources=resources,
+        )
+        settings = self._settings._replace(env=check_env(env), files=project_files.check(files), reserve=reserve)
         self._cache = _Results()
         self._taskqueue: queue.SimpleQueue[Any] = queue.SimpleQueue()
         self._group = WorkerGroup(Program(initializer, initargs, maxtasksperchild, settings), processes)

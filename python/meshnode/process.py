@@ -14,7 +14,7 @@ import weakref
 from collections.abc import Iterable, Mapping
 from typing import Any, Callable, NoReturn
 
-from . import shares, signals, unpickling, worker_setup
+from . import placement, shares, signals, unpickling, worker_setup
 from .link import Answer, Link
 
 # A worker delivers signals to itself. If it has not done so within this many seconds, for example
@@ -25,12 +25,13 @@ _SIGNAL_SECONDS = 5
 class Process(multiprocessing.process.BaseProcess):
     """A process on some machine of the mesh. It starts immediately, even if no slot is free.
 
-    env and files have the same meaning as for Pool.
+    env and the keywords after it have the same meaning as for Pool.
     """
 
     _start_method = None
     _mesh_env = "caller"  # subclasses often have an attribute named env or _env
     _mesh_files: tuple[str, ...] = ()
+    _mesh_reserve: Mapping[str, Any] = {}
 
     def __init__(
         self,
@@ -43,12 +44,28 @@ class Process(multiprocessing.process.BaseProcess):
         daemon: bool | None = None,
         env: str = "caller",
         files: Iterable[str | os.PathLike[str]] = (),
+        cpus: int | None = None,
+        memory: placement.Size | None = None,
+        require: placement.Names = (),
+        nodes: placement.Names | None = None,
+        gpus: float | None = None,
+        gpu_memory: placement.Size | None = None,
+        resources: Mapping[str, int] | None = None,
     ) -> None:
         from . import package_source, project_files  # most workers do not need these modules
 
         super().__init__(group, target, name, args, kwargs or {}, daemon=daemon)
         self._mesh_env = package_source.check_env(env)
         self._mesh_files = project_files.check(files)
+        self._mesh_reserve = placement.check(
+            cpus=cpus,
+            memory=memory,
+            require=require,
+            nodes=nodes,
+            gpus=gpus,
+            gpu_memory=gpu_memory,
+            resources=resources,
+        )
 
     @staticmethod
     def _Popen(process: Process) -> _Handle:
@@ -69,7 +86,13 @@ class _Handle:
         self._started = threading.Event()
         self._exited = threading.Event()
         self._ending = threading.Lock()
-        settings = Settings(process=True, env=process._mesh_env, files=process._mesh_files, on_start=self._on_start)
+        settings = Settings(
+            process=True,
+            env=process._mesh_env,
+            files=process._mesh_files,
+            reserve=process._mesh_reserve,
+            on_start=self._on_start,
+        )
         self._program = Program(settings=settings)
         packed = self._program.pack(_bootstrap, (process,), {})
         self.sentinel, self._end = os.pipe()

@@ -18,7 +18,7 @@ from . import imported, modules, node, package_source, project_files, shares, st
 from .definitions import Definitions, Packed
 from .errors import MeshError
 from .frames import INLINE, MAX_INLINE, OUT_OF_BAND, WARM_UP
-from .launch import command
+from .launch import GPU_VARIABLES, command, thread_limits
 from .link import Link
 from .machine import identity, machine
 from .output import Relay, report
@@ -45,6 +45,7 @@ class Settings(NamedTuple):
     environment: Mapping[str, str] = {}
     env: str = package_source.CALLER  # whose installed packages the workers use
     files: tuple[str, ...] = ()  # from project_files.check
+    reserve: Mapping[str, Any] = {}  # from placement.check
     reducer: values.Reducer = None
     on_start: Callable[[Link, int], None] | None = None  # receives each new worker's link and process ID
 
@@ -62,6 +63,7 @@ class Program:
         if unpickling.received.replaying:
             raise MeshError('a worker must not start workers while it creates a global: use if __name__ == "__main__"')
         self._settings = settings
+        self._environment = {**thread_limits(settings.reserve.get("cores")), **settings.environment}
         self._definitions = Definitions(settings.process, settings.reducer)
         self._earlier: list[Definitions] = []
         self._initial = (
@@ -93,7 +95,8 @@ class Program:
         """Opens a session on the local node."""
         settings = self._settings
         files = {"worker.pyz": worker_file()}
-        options = Options(command(settings.environment), files, workers, settings.process, here or self.needs_here)
+        here = here or self.needs_here
+        options = Options(command(self._environment), files, workers, settings.process, here, settings.reserve)
         requests: dict[str, Callable[..., Any]] = {
             "hello": self._hello,
             "locate": lambda link, name: modules.locate(name),
@@ -229,7 +232,9 @@ class Program:
     def _local(self) -> Local:
         folder = modules.folder()
         environment = {name: value for name, value in os.environ.items() if not name.startswith("MESHNODE_")}
-        environment.update(self._settings.environment)
+        environment.update(self._environment)
+        if "milli_gpus" in self._settings.reserve:  # the node has chosen the worker's devices
+            environment = {name: value for name, value in environment.items() if name not in GPU_VARIABLES}
         path = [entry or folder for entry in sys.path if isinstance(entry, str)]
         authkey = bytes(multiprocessing.current_process().authkey)
         return Local(folder, identity(folder), environment, sys.prefix, path, authkey)

@@ -12,6 +12,7 @@ import json
 import os
 import socket
 import threading
+from collections.abc import Mapping
 from contextlib import AbstractContextManager
 from typing import Any, BinaryIO, Callable, NamedTuple
 
@@ -41,6 +42,7 @@ class Options(NamedTuple):
     workers: int = 0  # the maximum; 0 means one per slot
     process: bool = False  # one worker, which starts even if no slot is free
     here: bool = False  # only on this machine
+    reserve: Mapping[str, Any] = {}  # from placement.check
 
 
 class Session:

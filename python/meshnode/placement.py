@@ -1,0 +1,109 @@
+"""The keywords that say what each worker or task needs from its node."""
+
+from __future__ import annotations
+
+import numbers
+import re
+from collections.abc import Iterable, Mapping
+from typing import Any, Union
+
+Size = Union[int, float, str]  # bytes, or a string such as "8GiB"
+Names = Union[str, Iterable[str]]
+
+KEYWORDS = ("cpus", "memory", "require", "nodes", "gpus", "gpu_memory", "resources")
+
+# These limits are those of the Go package protocol.
+_MAX_CORES = 4096
+_MAX_NAMES = 64
+_MAX_NAME = 256
+_WHOLE_GPU = 1000
+
+_SIZE = re.compile(r"(\d+\.?\d*|\.\d+) ?(?:([kmgt])(i?b?)|b?)", re.IGNORECASE)
+
+
+def check(
+    *,
+    cpus: int | None = None,
+    memory: Size | None = None,
+    require: Names | None = None,
+    nodes: Names | None = None,
+    gpus: float | None = None,
+    gpu_memory: Size | None = None,
+    resources: Mapping[str, int] | None = None,
+) -> dict[str, Any]:
+    """Validates the keywords, and returns them as the JSON object of a node's protocol.Require.
+
+    The object is empty if the keywords ask for nothing. gpu_memory implies one GPU.
+    """
+    if resources is not None and not isinstance(resources, Mapping):
+        raise TypeError(f'resources must be a dict, such as {{"license": 1}}, not {resources!r}')
+    if gpus is None and gpu_memory is not None:
+        gpus = 1
+    amounts = resources or {}
+    fields = {
+        "cores": cpus is not None and _count("cpus", cpus, _MAX_CORES),
+        "memory": memory is not None and parse_size("memory", memory),
+        "labels": require is not None and _names("require", require),
+        "nodes": nodes is not None and _names("nodes", nodes),
+        "milli_gpus": gpus is not None and _milli_gpus(gpus),
+        "gpu_memory": gpu_memory is not None and parse_size("gpu_memory", gpu_memory),
+        "resources": [
+            {"name": name, "n": _count(f"resources[{name!r}]", amounts[name], 2**31 - 1)}
+            for name in sorted(_names("resources", amounts.keys()))
+        ],
+    }
+    if nodes is not None and not fields["nodes"]:  # an empty list would select every node
+        raise ValueError("nodes must name at least one node")
+    if fields["gpu_memory"] and not fields["milli_gpus"]:
+        raise ValueError("gpu_memory cannot be combined with gpus=0")
+    return {name: value for name, value in fields.items() if value}
+
+
+def parse_size(keyword: str, size: Size) -> int:
+    """Returns a size in bytes. As on the command line, K and KiB mean 1024, and KB means 1000."""
+    problem = f'{keyword} must be a number of bytes or a size such as "8GiB", not {size!r}'
+    if isinstance(size, str):
+        match = _SIZE.fullmatch(size.strip().lower())
+        if match is None:
+            raise ValueError(problem)
+        power = "kmgt".index(match[2]) + 1 if match[2] else 0
+        size = float(match[1]) * (1000 if match[3] == "b" else 1024) ** power
+    elif not _is_number(size):
+        raise TypeError(problem)
+    if not 1 <= size < 2**63:
+        raise ValueError(problem)
+    return int(size)
+
+
+def _is_number(value: object) -> bool:
+    return isinstance(value, numbers.Real) and not isinstance(value, bool)
+
+
+def _count(keyword: str, value: int, limit: int) -> int:
+    problem = f"{keyword} must be a whole number from 1 to {limit}, not {value!r}"
+    if not _is_number(value):
+        raise TypeError(problem)
+    if not 1 <= value <= limit or value != int(value):
+        raise ValueError(problem)
+    return int(value)
+
+
+def _milli_gpus(gpus: float) -> int:
+    problem = f"gpus must be a whole number, or a fraction of one GPU from 0.001 to 1, not {gpus!r}"
+    if not _is_number(gpus):
+        raise TypeError(problem)
+    if not (0.001 <= gpus < 1 or (0 <= gpus <= _MAX_CORES and gpus == int(gpus))):
+        raise ValueError(problem)
+    return int(round(gpus * _WHOLE_GPU, 6))  # rounds down, so that six workers with 1/6 share one GPU
+
+
+def _names(keyword: str, names: Names) -> list[str]:
+    problem = f"{keyword} must be a name or a list of names, not {names!r}"
+    if isinstance(names, Mapping) or not isinstance(names, Iterable):
+        raise TypeError(problem)
+    found = [names] if isinstance(names, str) else list(names)
+    if not all(isinstance(name, str) for name in found):
+        raise TypeError(problem)
+    if len(found) > _MAX_NAMES or not all(0 < len(name.encode()) <= _MAX_NAME for name in found):
+        raise ValueError(f"{keyword} must have at most {_MAX_NAMES} names of 1 to {_MAX_NAME} bytes each")
+    return list(dict.fromkeys(found))
