@@ -16,5 +16,6 @@ func resourceFlags(f *pflag.FlagSet, r *protocol.Require) {
 	f.Var(part("gpu", "number"), "gpus", "GPUs that each task reserves, or a fraction of one such as 0.5")
 	f.Var(part("gpu-mem", "bytes"), "gpu-memory", "memory that each task needs on its GPU; without --gpus, tasks share a GPU")
 	f.Var((*flagvalue.Amounts)(&r.Resources), "resource", "units of a node's named resource that each task reserves; may be repeated")
+	f.BoolVar(&r.Network, "network", false, "let commands use the network; skips sandboxed nodes that do not allow it")
 	f.Var(all, "require", "what a task needs from its node: cpu=N,mem=SIZE,gpu=N,node=NAME,label=NAME[=VALUE]; may be repeated")
 }

@@ -6,7 +6,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/meshnode/meshnode/node"
-	"github.com/meshnode/meshnode/protocol"
 )
 
 // sandboxOptions are the flags of start that confine commands.
@@ -33,9 +32,4 @@ func (o *sandboxOptions) apply(cfg *node.Config) error {
 		return errors.New("--sandbox-read, --sandbox-write and --sandbox-network require --sandbox")
 	}
 	return nil
-}
-
-// networkFlag registers --network for a command that runs native programs.
-func networkFlag(f *pflag.FlagSet, r *protocol.Require) {
-	f.BoolVar(&r.Network, "network", false, "run only on nodes that let commands use the network")
 }

@@ -107,6 +107,7 @@ class Executor(concurrent.futures.Executor):
         gpus: float | None = None,
         gpu_memory: placement.Size | None = None,
         resources: Mapping[str, int] | None = None,
+        network: bool = False,
     ) -> None:
         if max_workers is not None and operator.index(max_workers) <= 0:
             raise ValueError("max_workers must be greater than 0")
@@ -125,6 +126,7 @@ class Executor(concurrent.futures.Executor):
             gpus=gpus,
             gpu_memory=gpu_memory,
             resources=resources,
+            network=network,
         )
         _finish_at_exit(self._pool)
         self._lock = threading.Lock()

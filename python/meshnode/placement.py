@@ -10,7 +10,7 @@ from typing import Any, Union
 Size = Union[int, float, str]  # bytes, or a string such as "8GiB"
 Names = Union[str, Iterable[str]]
 
-KEYWORDS = ("cpus", "memory", "require", "nodes", "gpus", "gpu_memory", "resources")
+KEYWORDS = ("cpus", "memory", "require", "nodes", "gpus", "gpu_memory", "resources", "network")
 
 # These limits are those of the Go package protocol.
 _MAX_CORES = 4096
@@ -30,6 +30,7 @@ def check(
     gpus: float | None = None,
     gpu_memory: Size | None = None,
     resources: Mapping[str, int] | None = None,
+    network: bool = False,
 ) -> dict[str, Any]:
     """Validates the keywords, and returns them as the JSON object of a node's protocol.Require.
 
@@ -47,6 +48,7 @@ def check(
         "nodes": nodes is not None and _names("nodes", nodes),
         "milli_gpus": gpus is not None and _milli_gpus(gpus),
         "gpu_memory": gpu_memory is not None and parse_size("gpu_memory", gpu_memory),
+        "network": bool(network),
         "resources": [
             {"name": name, "n": _count(f"resources[{name!r}]", amounts[name], 2**31 - 1)}
             for name in sorted(_names("resources", amounts.keys()))

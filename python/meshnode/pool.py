@@ -74,7 +74,8 @@ class Pool(multiprocessing.pool.Pool):
 
     Each worker reserves cpus slots, memory (bytes, or a size such as "8GiB"), gpus (a whole number,
     or a fraction of one) with gpu_memory each, and the named resources. It runs only on a node that
-    has the labels in require, and that nodes names.
+    has the labels in require, and that nodes names. In a sandbox, it can use the network only if
+    network is true.
     """
 
     _settings = Settings()
@@ -96,6 +97,7 @@ class Pool(multiprocessing.pool.Pool):
         gpus: float | None = None,
         gpu_memory: placement.Size | None = None,
         resources: Mapping[str, int] | None = None,
+        network: bool = False,
     ) -> None:
         self._pool: Any = ()
         self._state = _stdlib.INIT
@@ -113,6 +115,7 @@ class Pool(multiprocessing.pool.Pool):
             gpus=gpus,
             gpu_memory=gpu_memory,
             resources=resources,
+            network=network,
         )
         settings = self._settings._replace(env=check_env(env), files=project_files.check(files), reserve=reserve)
         self._cache = _Results()

@@ -51,6 +51,7 @@ class Process(multiprocessing.process.BaseProcess):
         gpus: float | None = None,
         gpu_memory: placement.Size | None = None,
         resources: Mapping[str, int] | None = None,
+        network: bool = False,
     ) -> None:
         from . import package_source, project_files  # most workers do not need these modules
 
@@ -65,6 +66,7 @@ class Process(multiprocessing.process.BaseProcess):
             gpus=gpus,
             gpu_memory=gpu_memory,
             resources=resources,
+            network=network,
         )
 
     @staticmethod

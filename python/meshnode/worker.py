@@ -11,8 +11,7 @@ import sys
 import threading
 from typing import Any, Callable, NoReturn
 
-from . import sandbox
-from . import forks, frames, importer, messages, shares, stray_files, unpickling, worker_setup
+from . import forks, frames, importer, messages, sandbox, shares, stray_files, unpickling, worker_setup
 from .frames import INLINE, MAX_INLINE, OUT_OF_BAND, WARM_UP
 from .link import Link, LinkClosedError, Respond
 from .machine import machine

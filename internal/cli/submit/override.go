@@ -28,6 +28,7 @@ func Override(job, flags node.JobSpec) node.JobSpec {
 		job.Policy.Queue, job.Policy.Priority = flags.Policy.Queue, flags.Policy.Priority
 	}
 	overrideField(&job.Require.Cores, flags.Require.Cores)
+	overrideField(&job.Require.Network, flags.Require.Network)
 	overrideField(&job.Require.Memory, flags.Require.Memory)
 	overrideField(&job.Require.MilliGPUs, flags.Require.MilliGPUs)
 	overrideField(&job.Require.GPUMemory, flags.Require.GPUMemory)

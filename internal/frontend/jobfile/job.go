@@ -186,6 +186,7 @@ func (r *reader) require(n *yaml.Node) (q protocol.Require) {
 		{"gpu_memory", func(n *yaml.Node) { q.GPUMemory = r.size(n, "gpu_memory") }},
 		{"resources", func(n *yaml.Node) { q.Resources = r.resources(n) }},
 		{"nodes", func(n *yaml.Node) { q.Nodes = r.nodes(n) }},
+		{"network", func(n *yaml.Node) { q.Network = r.flag(n, "network") }},
 		{"labels", func(n *yaml.Node) {
 			for _, i := range r.list(n, "labels") {
 				if err := node.CheckLabel(i.text); err != nil {

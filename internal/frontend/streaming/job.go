@@ -20,6 +20,7 @@ func (r *Request) Job(dir string) (node.JobSpec, error) {
 	spec := node.JobSpec{
 		Name: r.conf.name, Timeout: r.conf.timeout, IdleTimeout: r.conf.idle, Memory: r.conf.memory, Split: r.conf.split,
 	}
+	spec.Require.Network = r.network
 	if spec.Name == "" {
 		commands := slices.DeleteFunc([]string{r.mapper, r.reducer}, func(c string) bool { return c == "" })
 		spec.Name = protocol.Cut("streaming "+strings.Join(commands, " | "), protocol.MaxName)

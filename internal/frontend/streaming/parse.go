@@ -19,6 +19,7 @@ type Request struct {
 	inputs                    []string
 	files                     []shipped
 	env                       []string // NAME=VALUE, from -cmdenv
+	network                   bool
 	conf                      conf
 	notes                     []string
 }
