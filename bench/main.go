@@ -19,6 +19,7 @@ import (
 	"github.com/meshnode/meshnode/bench/internal/suite/kill"
 	"github.com/meshnode/meshnode/bench/internal/suite/mesh"
 	"github.com/meshnode/meshnode/bench/internal/suite/move"
+	"github.com/meshnode/meshnode/bench/internal/suite/sandbox"
 	"github.com/meshnode/meshnode/node"
 )
 
@@ -33,6 +34,7 @@ var suites = []struct {
 	{"iterate", "PageRank and k-means against sequential programs", iterate.Main},
 	{"move", "data transfer against Bitswap, rsync and Kubo", move.Main},
 	{"calls", "latency and throughput of pool calls", calls.Main},
+	{"sandbox", "what the sandbox adds to a command and a pool call", sandbox.Main},
 }
 
 func main() {

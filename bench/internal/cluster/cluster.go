@@ -45,8 +45,9 @@ type Config struct {
 	// it. The remaining fields do not apply.
 	Program *Program
 
-	Level string // log level; the default is warn
-	Net   string // kind of network; the default is OnLoopback
+	Sandbox bool   // start the nodes with --sandbox instead of --allow-exec
+	Level   string // log level; the default is warn
+	Net     string // kind of network; the default is OnLoopback
 	// Hosts is the number of namespaces, each with one address. The default is one per node, and
 	// the limit is MaxHosts.
 	Hosts int

@@ -67,8 +67,12 @@ func (c *Cluster) command(m *Member, token string) (*exec.Cmd, error) {
 	if p := c.cfg.Program; p != nil {
 		return p.command(m.Home, token, c.cfg.Slots)
 	}
+	execFlag := "--allow-exec"
+	if c.cfg.Sandbox {
+		execFlag = "--sandbox"
+	}
 	args := []string{"--dir", m.Home, "start", "--name", "n" + strconv.Itoa(m.Index),
-		"--allow-exec", "--slots", strconv.Itoa(c.cfg.Slots), "--log-level", c.cfg.Level}
+		execFlag, "--slots", strconv.Itoa(c.cfg.Slots), "--log-level", c.cfg.Level}
 	if addr := c.Network.listen(); addr != "" {
 		args = append(args, "--listen", addr)
 	}
