@@ -91,6 +91,7 @@ func TestDocExamplesInSandbox(t *testing.T) {
 }
 
 // runDocExamples runs the blocks on nodes that get execFlag wherever a page says --allow-exec.
+// A page that says --sandbox needs a kernel that supports it.
 func runDocExamples(t *testing.T, execFlag string) {
 	for name, page := range docPages(t, "manual") {
 		blocks, err := parseDocBlocks(page)
@@ -213,6 +214,9 @@ func (s *docSession) startFromBlock(b docBlock) {
 func (s *docSession) start(dir string, args ...string) {
 	if p := s.nodes[dir]; p != nil {
 		p.interrupt()
+	}
+	if slices.Contains(args, "--sandbox") {
+		needsSandbox(s.t)
 	}
 	if at := slices.Index(args, "--allow-exec"); at >= 0 {
 		args[at] = s.execFlag

@@ -104,6 +104,9 @@ func (s *Set) Confine(r *subprocess.Run, t Tenant) (release func(), err error) {
 	p.Read = append(p.Read, dir)
 	p.Write = append(p.Write, filepath.Join(dir, cacheName))
 	p.Sockets = append(p.Sockets, filepath.Join(dir, SocketName))
+	if len(r.GPUs) > 0 {
+		p.AllowGPUs()
+	}
 	r.Sandbox = p
 	home, _ := os.UserHomeDir()
 	r.Env = slices.DeleteFunc(slices.Clone(r.Env), func(v string) bool { return v == "HOME="+home })
