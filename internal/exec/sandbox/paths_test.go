@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -83,5 +84,15 @@ func TestOwnerPaths(t *testing.T) {
 	p, err := NewPolicy(Config{NodeDir: nodeDir, Read: []string{root}})
 	if err != nil || withinAny(nodeDir+"/key", p.Read) || !withinAny(root+"/data/file", p.Read) {
 		t.Errorf("a readable parent of the node gave %v, %v", p, err)
+	}
+}
+
+func TestAllowGPUs(t *testing.T) {
+	root := tree(t, "dev/nvidia0", "dev/nvidia-modeset", "dev/nvidiactl", "dev/dri/card0", "dev/dri/renderD128")
+	defer func(patterns []string) { gpuDevices = patterns }(gpuDevices)
+	gpuDevices = below(root, gpuDevices...)
+	var p Policy
+	if p.AllowGPUs(); !slices.Equal(p.GPUs, below(root, "dev/nvidia0", "dev/nvidiactl", "dev/dri/renderD128")) {
+		t.Errorf("the devices are %q", p.GPUs)
 	}
 }

@@ -5,14 +5,53 @@ package sandbox
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
 
 // maxAncestors limits the depth of a command's process tree that the supervisor follows.
 const maxAncestors = 1024
+
+// exitWait is how long kill waits for a child to exit.
+const exitWait = 200 * time.Millisecond
+
+var terminating = []unix.Signal{unix.SIGKILL, unix.SIGTERM, unix.SIGINT, unix.SIGHUP}
+
+// kill answers kill(2). A signal interrupts a call that the supervisor has not received yet, and
+// dash does not restart it. In "kill $a $b", the SIGCHLD for one child would often save the next, so
+// the supervisor terminates a child itself and answers once it has exited.
+func (s *supervisor) kill(c *call) error {
+	pid := c.int(0)
+	parent, err := statusField(pid, "PPid")
+	if err != nil || parent != int(c.thread) || !slices.Contains(terminating, unix.Signal(c.int(1))) {
+		return checkTarget(pid)
+	}
+	return s.later(c, terminateChild)
+}
+
+func terminateChild(c *call) error {
+	pidfd, err := unix.PidfdOpen(c.int(0), 0)
+	if err != nil {
+		return checkProcess(c.int(0))
+	}
+	defer unix.Close(pidfd)
+	if err := checkProcess(c.int(0)); err != errContinue { // the ID may have been reused
+		return err
+	}
+	if err := unix.PidfdSendSignal(pidfd, unix.Signal(c.int(1)), nil, 0); err != nil {
+		return err
+	}
+	exited := []unix.PollFd{{Fd: int32(pidfd), Events: unix.POLLIN}}
+	for timeout := unix.NsecToTimespec(exitWait.Nanoseconds()); ; { // the kernel counts it down
+		if _, err := unix.Ppoll(exited, &timeout, nil); err != unix.EINTR {
+			return nil
+		}
+	}
+}
 
 // checkTarget permits a signal to the command's own processes. The target is given as to kill(2).
 func checkTarget(pid int) error {

@@ -16,22 +16,8 @@ const (
 	maxAddress = 128 // of struct sockaddr_storage
 )
 
-// connect connects the caller's socket. It may block, so it answers from another goroutine.
+// connect connects the caller's socket.
 func (s *supervisor) connect(c *call) error {
-	select {
-	case s.connecting <- struct{}{}:
-	default:
-		return unix.EAGAIN
-	}
-	go func() {
-		err := s.connectSocket(c)
-		<-s.connecting
-		c.answer(err)
-	}()
-	return errAnswered
-}
-
-func (s *supervisor) connectSocket(c *call) error {
 	if c.int(2) < familySize || c.int(2) > maxAddress {
 		return unix.EINVAL
 	}

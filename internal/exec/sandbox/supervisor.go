@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxConnecting limits a command's concurrent connect calls, each of which can block a thread.
-const maxConnecting = 256
+// maxBlocking limits a command's calls that the supervisor waits for, each of which takes a thread.
+const maxBlocking = 256
 
 // errContinue is the answer that lets the kernel run a call. It is safe only if the decision does
 // not depend on the command's memory or descriptors, or if Landlock checks the call anyway.
@@ -27,14 +27,14 @@ type supervisor struct {
 	box           *Box
 	listener      *os.File
 	conn          syscall.RawConn
-	connecting    chan struct{} // one token for each connect in progress
+	blocking      chan struct{} // one token for each call that later has started
 	networkDenied atomic.Bool
 	done          chan struct{} // closed when run has returned
 }
 
 func supervise(listener *os.File, b *Box) *supervisor {
 	conn, _ := listener.SyscallConn() // fails only for a nil file
-	s := &supervisor{box: b, listener: listener, conn: conn, connecting: make(chan struct{}, maxConnecting), done: make(chan struct{})}
+	s := &supervisor{box: b, listener: listener, conn: conn, blocking: make(chan struct{}, maxBlocking), done: make(chan struct{})}
 	go s.run()
 	return s
 }
@@ -76,7 +76,7 @@ func (s *supervisor) decide(c *call) error {
 	a := c.args
 	switch c.number {
 	case unix.SYS_KILL:
-		return checkTarget(c.int(0))
+		return s.kill(c)
 	case unix.SYS_FCNTL: // F_SETOWN
 		return checkTarget(c.int(2))
 	case unix.SYS_SETPGID:
@@ -105,7 +105,7 @@ func (s *supervisor) decide(c *call) error {
 		s.networkDenied.Store(true)
 		return unix.EACCES
 	case unix.SYS_CONNECT:
-		return s.connect(c)
+		return s.later(c, s.connect)
 	case unix.SYS_LISTEN:
 		return s.listen(c)
 
@@ -117,6 +117,21 @@ func (s *supervisor) decide(c *call) error {
 		return s.unlinkShared(c)
 	}
 	return unix.EPERM
+}
+
+// later answers a call from another goroutine, because decide may block.
+func (s *supervisor) later(c *call, decide func(*call) error) error {
+	select {
+	case s.blocking <- struct{}{}:
+	default:
+		return unix.EAGAIN
+	}
+	go func() {
+		result := decide(c)
+		<-s.blocking
+		c.answer(result)
+	}()
+	return errAnswered
 }
 
 // request makes an ioctl call on the listener, unless it is closed.

@@ -47,36 +47,43 @@ const (
 	ioprioWhoProcess = 1
 	socketTypeMask   = 0xf
 	fioSetOwn        = 0x8901
-	fsIocSetXattr    = 0x401c5820
-	fsIocSetVersion  = 0x40087602
-	ext4SetVersion   = 0x40086604
+	fsIocGetXattr    = 0x801c581f
+	fsIocFiemap      = 0xc020660b
+	ioctlTypeMask    = 0xff00
 )
 
-// forbiddenIoctls change a file that is open only for reading, direct signals at another process,
-// or type into a terminal.
-var forbiddenIoctls = []uint32{
-	unix.FS_IOC_SETFLAGS, fsIocSetXattr, fsIocSetVersion, ext4SetVersion, unix.FS_IOC_ENABLE_VERITY,
-	unix.FS_IOC_SET_ENCRYPTION_POLICY, fioSetOwn, unix.SIOCSPGRP, unix.TIOCSTI, unix.TIOCLINUX,
+// ioctlClauses refuse requests that direct signals at another process or type into a terminal. They
+// also refuse most requests to file systems, many of which change a file that is open only for
+// reading.
+func ioctlClauses() []clause {
+	var clauses []clause
+	for _, request := range []uint32{unix.FS_IOC_GETFLAGS, fsIocGetXattr, fsIocFiemap, unix.FICLONE, unix.FICLONERANGE} {
+		clauses = append(clauses, when(allow, equals(1, request)))
+	}
+	for _, request := range []uint32{fioSetOwn, unix.SIOCSPGRP, unix.TIOCSTI, unix.TIOCLINUX} {
+		clauses = append(clauses, when(fail(unix.EPERM), equals(1, request)))
+	}
+	// The types of generic and ext4 requests, FAT, XFS, Btrfs, bcachefs, CIFS and F2FS.
+	for _, kind := range []uint32{'f', 'v', 'r', 'X', 0x94, 0xbc, 0xcf, 0xf5} {
+		clauses = append(clauses, when(fail(unix.ENOTTY), condition{1, ioctlTypeMask, kind << 8}))
+	}
+	return clauses
 }
 
 const namespaceFlags = unix.CLONE_NEWNS | unix.CLONE_NEWCGROUP | unix.CLONE_NEWUTS | unix.CLONE_NEWIPC |
 	unix.CLONE_NEWUSER | unix.CLONE_NEWPID | unix.CLONE_NEWNET
 
-// newFilter returns the filter for the commands of the process helper.
+// newFilter returns the filter for a command that a thread of the process helper starts.
 //
-// The filter also applies to the helper's thread that starts the command. The supervisor cannot run
-// while that thread forks or stops the world, so none of its calls may need the supervisor.
-func newFilter(p *Policy, helper int) filter {
+// The filter also applies to that thread. The supervisor cannot run
+// while the thread forks or stops the world, so none of its calls may need the supervisor.
+func newFilter(p *Policy, helper, thread int) filter {
 	denied := fail(unix.EPERM)
 	f := filterPrologue(auditArch, lastSyscall)
-	var ioctls []clause
-	for _, request := range forbiddenIoctls {
-		ioctls = append(ioctls, when(denied, equals(1, request)))
-	}
 	// The kernel skips the filter for calls that are always allowed. Of the rest, these are the most
 	// frequent.
 	f.rule(unix.SYS_OPENAT, allow, sharedMemoryOpens(2)...)
-	f.rule(unix.SYS_IOCTL, allow, ioctls...)
+	f.rule(unix.SYS_IOCTL, allow, ioctlClauses()...)
 	f.rule(unix.SYS_FCNTL, allow, when(denied, equals(1, unix.F_SETOWN_EX)), when(notify, equals(1, unix.F_SETOWN)))
 	f.rule(unix.SYS_CLONE, denied, when(allow, condition{0, namespaceFlags, 0}))
 	// A second supervisor would take precedence over this one.
@@ -84,23 +91,26 @@ func newFilter(p *Policy, helper int) filter {
 	f.always(denied, forbidden...)
 	f.always(fail(unix.ENOSYS), absent...)
 	f.always(fail(unix.EOPNOTSUPP), attributeWrites...)
-	f.processRules(p, helper)
+	f.processRules(p, helper, thread)
 	f.socketRules(p)
 	f.always(notify, unix.SYS_FCHMOD, unix.SYS_FCHMODAT, unix.SYS_FCHMODAT2, unix.SYS_FCHOWN, unix.SYS_FCHOWNAT, unix.SYS_UTIMENSAT)
 	f.archRules()
 	return append(f, verdict(allow))
 }
 
-func (f *filter) processRules(p *Policy, helper int) {
+func (f *filter) processRules(p *Policy, helper, thread int) {
 	denied := fail(unix.EPERM)
 	// Go programs, including the helper, preempt their own threads with SIGURG. It is harmless.
 	toHelper := equals(0, uint32(helper))
 	others := notify
 	if p.ABI >= abiScopes {
-		others = allow // Landlock decides
+		others = allow // Landlock decides, but the starting thread is within its domain
 	}
 	f.rule(unix.SYS_TGKILL, others, when(allow, toHelper, equals(2, uint32(unix.SIGURG))), when(denied, toHelper))
-	f.always(notify, unix.SYS_KILL, unix.SYS_TKILL, unix.SYS_RT_SIGQUEUEINFO, unix.SYS_RT_TGSIGQUEUEINFO)
+	f.rule(unix.SYS_RT_TGSIGQUEUEINFO, others, when(denied, toHelper))
+	for _, number := range []uint32{unix.SYS_KILL, unix.SYS_TKILL, unix.SYS_RT_SIGQUEUEINFO} {
+		f.rule(number, others, when(denied, equals(0, uint32(thread))))
+	}
 	// A process that joined the node's process group could signal it with kill(0).
 	f.rule(unix.SYS_SETPGID, notify, when(allow, equals(1, 0)))
 	for _, number := range selfOrSupervised {

@@ -50,5 +50,5 @@ func confineThread(rules ruleset, p *Policy) (listener *os.File, err error) {
 	if err := restrictThread(rules); err != nil {
 		return nil, err
 	}
-	return newFilter(p, os.Getpid()).install()
+	return newFilter(p, os.Getpid(), unix.Gettid()).install()
 }

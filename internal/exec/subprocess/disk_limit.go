@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"time"
+
+	"github.com/meshnode/meshnode/internal/exec/sandbox"
 )
 
 const (
@@ -32,7 +34,7 @@ func watchDisk(dir string, limit int64, done <-chan struct{}) <-chan string {
 			case <-timer.C:
 			}
 			began := time.Now()
-			if why := diskExcess(dirSize(dir, done), limit, freeSpace(dir)); why != "" {
+			if why := diskExcess(dirSize(dir, done)+dirSize(sandbox.PrivateDir(dir), done), limit, freeSpace(dir)); why != "" {
 				exceeded <- why
 				return
 			}

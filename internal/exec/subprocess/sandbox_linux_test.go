@@ -190,6 +190,32 @@ func TestSandboxIgnoresReplacedPaths(t *testing.T) {
 	}
 }
 
+// TestSandboxedShellKillsChildren sends signals while the shell receives SIGCHLD, which dash handles
+// without SA_RESTART.
+func TestSandboxedShellKillsChildren(t *testing.T) {
+	forEachABI(t, func(t *testing.T, c *confinedPool) {
+		r := c.shell(t, `for i in $(seq 10); do sleep 600 & all="$all $!"; done; for pid in $all; do kill -9 $pid; done`)
+		// On an overloaded machine, a child can take longer to exit than the supervisor waits.
+		if wantKind(t, r, ""); strings.Count(string(r.Log), "kill:") > 1 {
+			t.Errorf("the shell printed %s", r.Log)
+		}
+	})
+}
+
+func TestSandboxOpensGPUs(t *testing.T) {
+	c := newConfinedPool(t, 100)
+	command := "exec 3<>" + c.secret // stands in for a device
+	wantKind(t, c.shell(t, command), protocol.FailExit)
+	c.policy.GPUs = []string{c.secret}
+	wantKind(t, c.shell(t, command), "")
+}
+
+func TestSandboxDirectoriesCountAsDisk(t *testing.T) {
+	c := newConfinedPool(t, 100)
+	program := Program{Kind: protocol.Exec, Command: "head -c 2000000 /dev/urandom >$TMPDIR/big; sleep 600"}
+	wantKind(t, runWith(t, c.Pool, Run{Program: program, Sandbox: c.policy, Disk: 1 << 20}, ""), protocol.FailOutput)
+}
+
 func TestConfinedPoolRefusesUnconfinedCommands(t *testing.T) {
 	wantKind(t, runShell(t, newTestPool(t, Config{Confined: true}), "true", ""), protocol.FailHost)
 }
