@@ -46,8 +46,8 @@ func TestService(t *testing.T) {
 	if unit() != "" {
 		t.Error("a service that cannot start stays installed")
 	}
-	if out := b.must("service", "install", "--print", "--ipfs-swarm-key", "k"); !strings.Contains(out, `"--ipfs-swarm-key=/`) {
-		t.Errorf("a relative path was not made absolute:\n%s", out)
+	if out := b.must("service", "install", "--print", "--resource", "license=2", "--sandbox", "--sandbox-read", "data"); !strings.Contains(out, `"--resource=license=2" "--sandbox=true" "--sandbox-read=/`) {
+		t.Errorf("the unit must have the flags, with an absolute path:\n%s", out)
 	}
 
 	token := a.invite()

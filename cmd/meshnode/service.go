@@ -109,7 +109,7 @@ func (o *installOptions) run(cmd *cobra.Command, a *app) error {
 	if err := s.Install(cmd.Context(), command, o.startTimeout, join); err != nil {
 		return err
 	}
-	fmt.Fprintf(cmd.OutOrStdout(), "installed %s; %s\n", s, daemon.CommandsText(o.Config))
+	fmt.Fprintf(cmd.OutOrStdout(), "installed %s; %s\n", s, daemon.CommandsText(&o.Config))
 	return printServiceStatus(cmd, s, false)
 }
 

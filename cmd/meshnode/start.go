@@ -31,6 +31,7 @@ type startOptions struct {
 	joinFile     string // file that contains the token
 	detach       bool
 	startTimeout time.Duration
+	sandbox      sandboxOptions
 }
 
 func newStart(a *app) *cobra.Command {
@@ -43,7 +44,7 @@ func newStart(a *app) *cobra.Command {
 The first start creates a private mesh, or joins one with --join; later starts return to
 it. Ctrl-C or meshnode stop hands the node's work and data to others and stops it. Flags
 that describe the node are saved in config.yaml, but flags that grant access, such as
---allow-exec, apply to one start only. See docs/reference/configuration.md.
+--sandbox, apply to one start only. See docs/reference/configuration.md.
 
 ` + execWarning,
 		Example: `# Create a mesh, or return to it.
@@ -112,9 +113,12 @@ func (o *startOptions) addFlags(cmd *cobra.Command) {
 	f.StringArrayVar(&o.Config.Listen, "listen", nil, "multiaddr to listen on; may be repeated (default /ip4/0.0.0.0/tcp/0)")
 	f.StringArrayVar(&o.Config.Announce, "announce", nil, "public address of this node, such as 203.0.113.7:4001, if it is not a local one; may be repeated")
 	f.IntVar(&o.Config.Slots, "slots", 0, "number of tasks to run at once (default: the number of cores)")
-	f.Var((*flagvalue.Size)(&o.Memory), "task-memory", "total memory that tasks may reserve and sort in (default: the machine's memory)")
+	f.Var((*flagvalue.Size)(&o.Memory), "task-memory", "total memory of all tasks and pool workers (default: the machine's memory)")
+	f.Var((*flagvalue.Size)(&o.Config.TaskDisk), "task-disk", "maximum size of one task's directory (default: half of the free disk space)")
+	f.Var((*flagvalue.Amounts)(&o.Config.Resources), "resource", "units of a named resource that tasks can reserve, such as license=2; may be repeated")
 	f.StringArrayVar(&o.Config.Labels, "label", nil, "label that jobs can require, NAME or NAME=VALUE; may be repeated")
 	f.BoolVar(&o.Config.AllowExec, "allow-exec", false, "let members run native commands here, without a sandbox")
+	o.sandbox.register(f)
 	f.StringArrayVar(&o.Config.Bootstrap, "bootstrap", nil, "additional member address to dial, ending in /p2p/ID; may be repeated")
 	f.BoolVar(&o.Config.NoNAT, "no-nat", false, "disable reachability probes, port mapping and hole punching")
 	f.BoolVar(&o.Config.NoRelay, "no-relay", false, "do not act as a relay or use one")
@@ -127,14 +131,14 @@ func (o *startOptions) addFlags(cmd *cobra.Command) {
 	f.Var((*flagvalue.LogLevel)(&o.LogLevel), "log-level", "log level: debug, info, warn or error (default warn)")
 	f.BoolVar(&o.Config.WhenIdle, "when-idle", false, "pause while other programs need the CPU or the machine is on battery power")
 	o.backgroundFlags(cmd)
-	for _, name := range []string{"join-file", "ipfs-swarm-key", "log-file"} {
+	for _, name := range []string{"join-file", "ipfs-swarm-key", "log-file", "sandbox-read", "sandbox-write"} {
 		_ = cmd.MarkFlagFilename(name) // fails only for an unknown flag
 	}
 }
 
 // execWarning is the security note in the help of commands that run native programs.
-const execWarning = `Native (exec) commands run only on nodes with --allow-exec. This is NOT a sandbox: they
-have all rights of the node's user, so allow them only if you trust every member.`
+const execWarning = `Native (exec) commands run only on nodes with --sandbox, which confines them, or with
+--allow-exec, which is NOT a sandbox: it gives them all rights of the node's user.`
 
 // check validates the flags.
 func (o *startOptions) check(cmd *cobra.Command) error {
@@ -212,8 +216,13 @@ func (o *startOptions) readSettings(a *app, cmd *cobra.Command) error {
 	if wrong := new(nodefile.Error); errors.As(err, &wrong) {
 		// A usage error keeps a service manager from restarting the node in a loop.
 		return clierr.WithHint(clierr.Usage(cmd, err), "fix that line, or remove it to use the default; the keys are the flags in: meshnode start --help")
+	} else if err != nil {
+		return err
 	}
-	return err
+	if err := o.sandbox.apply(&o.Config); err != nil {
+		return clierr.Usage(cmd, err)
+	}
+	return nil
 }
 
 // readToken reads the token from standard input or a file, if the flags ask for that.

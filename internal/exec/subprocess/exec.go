@@ -50,11 +50,14 @@ type command struct {
 	done chan struct{} // closed when the shell has exited
 	over chan struct{} // closed when lingering has ended too
 
+	denials *denials // nil without a sandbox
+
 	peak       atomic.Int64
 	overMemory atomic.Bool // it exceeded its memory limit
 	timedOut   atomic.Bool // it exceeded its timeout
 	stalled    atomic.Bool // one of its processes stayed stopped for too long
 	overOutput atomic.Bool // it exceeded its output limit
+	overDisk   string      // why its directory was too large, or ""; valid after finish
 	outputHeld bool        // a descendant still held its output after linger; valid after finish
 }
 
@@ -106,7 +109,8 @@ func (s *server) createTaskDir(folder string) error {
 func (s *server) removeTaskDir() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	_ = removeAll(s.folder) // the pool tries again when it closes
+	s.closeBox()
+	removeTaskDirs(s.folder)
 	s.folder, s.group = "", 0
 }
 
@@ -143,7 +147,7 @@ func (s *server) startCommand(t *childTask, what shell) (*command, error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := c.cmd.Start(); err != nil {
+	if err := s.launch(c); err != nil {
 		c.closePipes()
 		return nil, err
 	}
@@ -214,6 +218,7 @@ func (s *server) finish(c *command) (state *os.ProcessState, clean bool, err err
 	if err != nil {
 		return nil, clean, err
 	}
+	c.denials.explain(state)
 	if usage, ok := state.SysUsage().(*syscall.Rusage); ok {
 		c.peak.Store(max(c.peak.Load(), maxResident(usage)))
 	}
@@ -244,6 +249,8 @@ func (c *command) result(state *os.ProcessState, err error) taskResult {
 	}
 	status, _ := state.Sys().(syscall.WaitStatus)
 	switch {
+	case c.overDisk != "":
+		return failed(protocol.FailOutput, "%s", c.overDisk)
 	case c.stalled.Load():
 		r := failed(protocol.FailTrap, "the command was killed because one of its processes was stopped by a signal for %v", c.t.spec.Stopped)
 		r.Signal = int(syscall.SIGKILL)
@@ -264,7 +271,7 @@ func (c *command) result(state *os.ProcessState, err error) taskResult {
 }
 
 func (c *command) tooLarge() string {
-	return "the command's processes need more memory than its limit of " + formatBytes(c.t.spec.Memory)
+	return "the command's processes need more memory than its limit of " + formatBytes(c.t.spec.Memory) + c.t.spec.MemoryHint
 }
 
 // explainStatus explains the shell's special exit statuses.
@@ -313,6 +320,7 @@ func (c *command) watch() {
 		defer limit.Stop()
 		late = limit.C
 	}
+	overDisk := watchDisk(c.t.spec.Folder, c.t.spec.Disk, c.over)
 	var still time.Duration // counted in samples, because this process may have been stopped too
 	for {
 		select {
@@ -323,6 +331,9 @@ func (c *command) watch() {
 			return
 		case <-c.full:
 			c.overOutput.Store(true)
+			killAll(c.cmd.Process.Pid)
+			return
+		case c.overDisk = <-overDisk:
 			killAll(c.cmd.Process.Pid)
 			return
 		case <-late:
