@@ -38,6 +38,7 @@ type scenario struct {
 	overruns                 float64       // the share of runs that take far longer than others
 	whole                    bool          // simulate the job's whole lifetime; see life
 	blind                    bool          // views show hung nodes as alive
+	resources                bool          // nodes have GPUs and licenses; see simNode.has
 	careful                  bool          // nodes leave only by draining, so no result may be lost
 
 	faults   []func(*sim)

@@ -48,6 +48,9 @@ func simNeeds(protocol.Key) protocol.Needs { return protocol.Needs{} }
 
 // needs returns a task's requirements, including whether another node may steal it.
 func (n *simNode) needs(k protocol.Key) protocol.Needs {
+	if n.s.resources {
+		return NeedsOf(n.s.m, k.Stage)
+	}
 	return protocol.Needs{Pinned: isOnce(n.s.m, k.Stage)}
 }
 
@@ -95,7 +98,7 @@ func (n *simNode) boot() {
 	n.starts++
 	n.up, n.hangs, n.draining, n.moving = true, time.Time{}, false, false
 	n.plan, n.steward, n.ended, n.settling = nil, nil, false, false
-	n.worker, n.courier = NewWorker(2, 1<<40, rand.New(rand.NewPCG(n.s.seed, uint64(n.index)+100*n.starts+50))), NewCourier(1000*n.starts)
+	n.worker, n.courier = NewWorkerWith(n.has(), rand.New(rand.NewPCG(n.s.seed, uint64(n.index)+100*n.starts+50))), NewCourier(1000*n.starts)
 	n.checking, n.running = map[protocol.Key]bool{}, map[protocol.Key]bool{}
 	n.clock, n.spans = NewClock(), map[protocol.Key]*simSpan{}
 	n.look()
@@ -155,7 +158,7 @@ func (n *simNode) look() {
 	n.nodes = nil
 	for _, id := range n.view {
 		running, queued := s.nodes[id].worker.Load()
-		n.nodes = append(n.nodes, Node{Boot: s.nodes[id].starts, Load: running + queued, ID: id, Slots: 2, Has: simHas, Draining: s.nodes[id].draining})
+		n.nodes = append(n.nodes, Node{Boot: s.nodes[id].starts, Load: running + queued, ID: id, Slots: 2, Has: s.nodes[id].has(), Draining: s.nodes[id].draining})
 	}
 	before := n.steward.Stewards()
 	if n.inform(); !slices.Equal(before, n.steward.Stewards()) {
@@ -165,13 +168,16 @@ func (n *simNode) look() {
 
 func (n *simNode) tick() {
 	if n.plan == nil {
+		if n.worker.Waiting() {
+			n.perform(n.worker.Tick(n.now(), n.id, nil, n.has()))
+		}
 		return
 	}
 	if !n.ended {
 		n.mutateTick()
 		n.perform(n.worker.SetRoom(n.whyFull()))
 		n.perform(n.steward.Tick(n.now()))
-		n.perform(n.worker.Tick(n.now(), n.id, n.nodes, simHas))
+		n.perform(n.worker.Tick(n.now(), n.id, n.nodes, n.has()))
 	}
 	if n.s.mutation != neverResend {
 		n.perform(n.courier.Tick(n.now(), func(protocol.CID) []peer.ID { return n.steward.Stewards() }))

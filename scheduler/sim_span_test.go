@@ -10,8 +10,9 @@ import (
 // simSpan is a series of tasks in one slot. As on a real node, the worker learns of their ends only
 // after the last one, or when it recalls them.
 type simSpan struct {
-	todo []Start // the first one is running
-	done []simEnd
+	start Start
+	todo  []Start // the first one is running
+	done  []simEnd
 }
 
 type simEnd struct {
@@ -29,7 +30,7 @@ func shortTasks(c *scenario, rng *rand.Rand) {
 }
 
 func (n *simNode) begin(e Start) {
-	span := &simSpan{todo: []Start{e}}
+	span := &simSpan{start: e, todo: []Start{e}}
 	for _, t := range e.Then {
 		span.todo = append(span.todo, Start{Job: e.Job, Task: t.Task, Inputs: t.Inputs})
 	}
@@ -38,6 +39,9 @@ func (n *simNode) begin(e Start) {
 			n.s.seen.object("node %s starts task %s, which it has started already", n.id, t.Task)
 		}
 		n.spans[t.Task] = span
+	}
+	if n.s.resources {
+		n.checkResources()
 	}
 	n.runNext(span)
 }

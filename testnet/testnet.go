@@ -71,10 +71,11 @@ type Config struct {
 	Slots     int    // number of tasks that a node runs at once; default 1
 	AllowExec bool
 	Funcs     map[string]node.Func
-	Roles     map[int][]string // roles by node index; default: all; the founder, node 0, starts with all
-	Labels    map[int][]string // labels by node index, which jobs can require
-	Quotas    map[int]int64    // maximum bytes of blocks by node index; default: no quota
-	Builds    map[int]string   // build hash (16 hexadecimal digits) that a node reports instead of its own
+	Roles     map[int][]string       // roles by node index; default: all; the founder, node 0, starts with all
+	Labels    map[int][]string       // labels by node index, which jobs can require
+	GPUs      map[int][]protocol.GPU // devices by node index, which need not exist
+	Quotas    map[int]int64          // maximum bytes of blocks by node index; default: no quota
+	Builds    map[int]string         // build hash (16 hexadecimal digits) that a node reports instead of its own
 	// Logger returns the logger for node i. By default, nodes do not log.
 	Logger func(i int) *slog.Logger
 

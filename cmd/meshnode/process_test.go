@@ -28,6 +28,7 @@ type machine struct {
 	t   *testing.T
 	dir string
 	bin string
+	env []string // added to the environment of the nodes that start next
 }
 
 // process is a running node, and a way to run commands against it.
@@ -104,7 +105,7 @@ func (m *machine) launch(space, name string, args ...string) *process {
 	if p.cmd = exec.Command(p.bin, args...); space != "" {
 		p.cmd = exec.Command("ip", append([]string{"netns", "exec", space, p.bin}, args...)...) // ip execs the node
 	}
-	p.cmd.Stdout, p.cmd.Stderr = log, log
+	p.cmd.Stdout, p.cmd.Stderr, p.cmd.Env = log, log, append(os.Environ(), m.env...)
 	if err := p.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}

@@ -51,8 +51,8 @@ meshnode start --join TOKEN --name kitchen
 ssh kitchen meshnode invite | meshnode start --join -
 # Return to a mesh whose members have all changed address.
 meshnode start --bootstrap /ip4/192.0.2.7/tcp/4001/p2p/12D3KooWMember
-# Offer labels and memory that jobs can require.
-meshnode start --label gpu --label zone=attic --task-memory 24GiB
+# Offer a label, memory and licenses that jobs can require. GPUs are detected.
+meshnode start --label zone=attic --task-memory 24GiB --resource license=2
 # Run two nodes on one machine.
 meshnode --dir /tmp/a start --listen /ip4/127.0.0.1/tcp/0
 meshnode --dir /tmp/b start --listen /ip4/127.0.0.1/tcp/0 --join TOKEN`,

@@ -1,0 +1,59 @@
+package gpu
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// There is no GPU in CI, so a script stands in for nvidia-smi.
+const threeDevices = `echo '0, GPU-aa11, NVIDIA A10, 23028'; echo '1, GPU-bb22, NVIDIA T4, 15360'; echo '2, GPU-cc33, Orin, 8, [N/A]'`
+
+func TestDetect(t *testing.T) {
+	a10, t4 := protocol.GPU{ID: "0", Name: "NVIDIA A10", Memory: 23028 << 20}, protocol.GPU{ID: "1", Name: "NVIDIA T4", Memory: 15360 << 20}
+	for _, c := range []struct {
+		name, script, env string
+		want              []protocol.GPU
+		err               string
+	}{
+		{name: "no GPUs"},
+		{name: "all", script: threeDevices, want: []protocol.GPU{a10, t4, {ID: "2", Name: "Orin, 8"}}},
+		{name: "by index and UUID", script: threeDevices, env: "CUDA_VISIBLE_DEVICES=1,GPU-aa,0", want: []protocol.GPU{t4, a10}},
+		{name: "hidden", script: threeDevices, env: "CUDA_VISIBLE_DEVICES=-1"},
+		{name: "partition", script: threeDevices, env: "CUDA_VISIBLE_DEVICES=MIG-1f", want: []protocol.GPU{{ID: "MIG-1f"}}},
+		{name: "unknown device", script: threeDevices, env: "CUDA_VISIBLE_DEVICES=7", err: "names the device 7"},
+		{name: "no driver", script: "echo 'NVIDIA-SMI has failed'; exit 9", err: "NVIDIA-SMI has failed"},
+		{name: "garbage", script: "echo hello", err: "unexpected line"},
+		{name: "AMD", env: "ROCR_VISIBLE_DEVICES=2,2", want: []protocol.GPU{{ID: "2", Variable: "ROCR_VISIBLE_DEVICES"}}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			dir := t.TempDir()
+			t.Setenv("PATH", dir)
+			if c.script != "" {
+				if err := os.WriteFile(filepath.Join(dir, "nvidia-smi"), []byte("#!/bin/sh\n"+c.script), 0o700); err != nil {
+					t.Fatal(err)
+				}
+			}
+			got, err := Detect(t.Context(), func(name string) (string, bool) { return strings.CutPrefix(c.env, name+"=") })
+			if !slices.Equal(got, c.want) || (err == nil) != (c.err == "") || err != nil && !strings.Contains(err.Error(), c.err) {
+				t.Errorf("got %v, %v; want %v, %q", got, err, c.want, c.err)
+			}
+		})
+	}
+}
+
+func TestEnv(t *testing.T) {
+	for want, gpus := range map[string][]protocol.GPU{
+		"": nil,
+		"CUDA_VISIBLE_DEVICES=0,3 CUDA_DEVICE_ORDER=PCI_BUS_ID": {{ID: "0"}, {ID: "3"}},
+		"HIP_VISIBLE_DEVICES=1":                                 {{ID: "1", Variable: "HIP_VISIBLE_DEVICES"}},
+	} {
+		if got := strings.Join(Env(gpus), " "); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
