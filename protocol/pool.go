@@ -23,7 +23,7 @@ type Engage struct {
 	// Reserve is what the program holds until it exits.
 	Reserve Require `cbor:"11,keyasint,omitempty"`
 	// Memory raises Reserve.Memory as far as the node allows; see Disengaged.Memory.
-	Memory int64 `cbor:"12,keyasint,omitempty"`
+	Memory int64 `cbor:"17,keyasint,omitempty"`
 }
 
 // DecodeEngage decodes and validates an Engage from a peer.
