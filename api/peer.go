@@ -37,6 +37,12 @@ type Peer struct {
 	Load    float64   `json:"load"` // running and queued tasks, divided by slots
 	Version string    `json:"version"`
 	Labels  []string  `json:"labels"` // labels that jobs may require, as far as this node knows them
+	// Platform lists the automatic labels, os=NAME and arch=NAME, which jobs may require too.
+	Platform []string `json:"platform"`
+	// GPUs and Resources are what the member offers to tasks. For a member that is offline, they are
+	// what it last reported.
+	GPUs      []GPU      `json:"gpus"`
+	Resources []Resource `json:"resources"`
 
 	// Doubt explains why the member is suspect. "connection" means that this node cannot reach it
 	// and assigns it no work. "probes" means that it has not answered some member's failure
@@ -57,8 +63,14 @@ type Peer struct {
 	Latency    float64                `json:"latency"` // smoothed round trip in seconds; 0 if unknown
 	Region     string                 `json:"region"`
 	Boot       uint64                 `json:"-"` // distinguishes this start of the member from others
+	// Sandbox reports that the member confines native commands, and SandboxNetwork that it lets them
+	// use the network on request.
+	Sandbox        bool `json:"sandbox"`
+	SandboxNetwork bool `json:"sandbox_network"`
 	// Draining reports that the member accepts no more work and no more copies.
 	Draining bool `json:"draining"`
+	// Paused reports that the member runs no tasks for now, but still stores data.
+	Paused bool `json:"paused"`
 	// LastSeen is the time of the last contact. It is nil for members of other regions.
 	LastSeen *time.Time `json:"last_seen"`
 	Conns    int        `json:"conns"`  // open connections to the member
@@ -68,6 +80,25 @@ type Peer struct {
 	// failure detector declared it dead. Both last as long as this node remembers the member.
 	Suspected int `json:"suspected"`
 	Died      int `json:"died"`
+}
+
+// GPU is a member's device, and the part of it that tasks and pool workers have reserved.
+type GPU struct {
+	ID         string `json:"id"` // as in CUDA_VISIBLE_DEVICES
+	Name       string `json:"name"`
+	Memory     int64  `json:"memory"`      // bytes; 0 if unknown
+	MilliUsed  int    `json:"milli_used"`  // thousandths of the device
+	MemoryUsed int64  `json:"memory_used"` // bytes
+}
+
+// Busy reports whether any part of the device is reserved.
+func (g GPU) Busy() bool { return g.MilliUsed > 0 || g.MemoryUsed > 0 }
+
+// Resource is a member's named resource, such as a license.
+type Resource struct {
+	Name  string `json:"name"`
+	Total int    `json:"total"`
+	Used  int    `json:"used"`
 }
 
 // Live reports whether the member may be given work: it is alive, or it is suspected only because

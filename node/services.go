@@ -24,11 +24,13 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/secret"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/task"
+	"github.com/meshnode/meshnode/internal/exec/tenant"
 	"github.com/meshnode/meshnode/internal/job/callhost"
 	"github.com/meshnode/meshnode/internal/job/client"
 	"github.com/meshnode/meshnode/internal/job/engine"
 	"github.com/meshnode/meshnode/internal/job/ledger"
 	"github.com/meshnode/meshnode/internal/job/mapfunc"
+	"github.com/meshnode/meshnode/internal/job/pause"
 	"github.com/meshnode/meshnode/internal/job/retention"
 	"github.com/meshnode/meshnode/internal/job/submit"
 	"github.com/meshnode/meshnode/internal/lifetime"
@@ -83,6 +85,7 @@ type services struct {
 
 	secrets  *secret.Store
 	children *subprocess.Pool
+	tenants  *tenant.Set // nil without a sandbox
 	runner   *task.Runner
 	ledgers  *ledger.Store
 	engine   *engine.Engine
@@ -90,6 +93,9 @@ type services struct {
 	submit   *submit.Service
 	calls    *callhost.Host
 	maps     *mapfunc.Mesh
+
+	pause     *pause.Switch
+	watchIdle func(ctx context.Context, report func(busy string)) // nil without Config.WhenIdle
 }
 
 // openServices creates the services and connects them. It starts none.
@@ -99,13 +105,16 @@ func (n *Node) openServices() (err error) {
 			return fmt.Errorf("%w: %w", ErrInput, err)
 		}
 	}
+	if err := n.openSandbox(); err != nil {
+		return err
+	}
 	if err := n.openStore(); err != nil {
 		return err
 	}
 	if err := n.openNetwork(); err != nil {
 		return errors.Join(err, n.store.Close())
 	}
-	for _, open := range []func() error{n.forgetAbandonedMesh, n.openData, n.openJobs} {
+	for _, open := range []func() error{n.openData, n.openJobs, n.openPause} {
 		if err := open(); err != nil {
 			return errors.Join(err, n.mesh.Close(), n.store.Close())
 		}
@@ -161,11 +170,17 @@ func (n *Node) openNetwork() (err error) {
 		Membership: m, Wire: n.wire, Clock: &n.clock, Refused: &n.refused, Group: n.group, Logger: c.Logger,
 		Name: c.Name, Capabilities: c.capabilities(), Funcs: c.funcIDs(),
 	})
+	n.cluster.LoadKnown(c.path(meshFolder))
 	n.pipes = pipes.New(n.cluster, n.group)
 	return nil
 }
 
 func (n *Node) openData() (err error) {
+	if n.ForsookMesh() {
+		if err := entries.ForgetMesh(n.store.Entries()); err != nil {
+			return err
+		}
+	}
 	log := n.cfg.Logger
 	n.replicas = replica.New(replica.Config{Cluster: n.cluster, Store: n.store, Exchange: n.exchange, Index: n.mesh, Group: n.group, Logger: log})
 	n.entries, err = entries.New(entries.Config{
@@ -216,7 +231,7 @@ func (n *Node) mayWrite(space protocol.Space) error {
 func (n *Node) openJobs() (err error) {
 	c, log := n.cfg, n.cfg.Logger
 	if n.children = c.Guests; n.children == nil {
-		n.children = subprocess.NewPool(subprocess.Config{Size: c.Slots, Dir: c.path(workersFolder), Logger: log})
+		n.children = subprocess.NewPool(subprocess.Config{Size: c.Slots, Dir: c.path(workersFolder), Logger: log, Confined: n.tenants != nil})
 	}
 	n.secrets = secret.NewStore(c.path(secretsFile), n.cluster.Key())
 	funcs := map[string]task.Func{}
@@ -224,8 +239,9 @@ func (n *Node) openJobs() (err error) {
 		funcs[id] = task.Func(c.Funcs[name])
 	}
 	n.runner = task.NewRunner(task.Config{
-		Store: n.store, Guests: n.children, Funcs: funcs, Dir: c.path(tasksFolder), Key: n.cluster.Key(),
+		Store: n.store, Guests: n.children, Tenants: n.tenants, Funcs: funcs, Dir: c.path(tasksFolder), Key: n.cluster.Key(),
 		Inputs: engine.Inputs{Replicas: n.replicas, Logger: log}, SortMemory: c.sortMemory(),
+		Memory: subprocess.NewBudget(c.Memory), Disk: c.TaskDisk,
 	})
 
 	// Repair reads the state of jobs, and the engine tells repair when that changes.
@@ -260,7 +276,7 @@ func (n *Node) openJobs() (err error) {
 	}
 	n.calls = callhost.New(callhost.Config{
 		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Importer: n.content, Runner: n.runner, NewSlot: n.engine.NewSlot,
-		Group: n.group, Logger: log, Dir: c.Dir, WorkDir: c.path(workersFolder), Secrets: n.secrets,
+		Group: n.group, Logger: log, Dir: c.Dir, WorkDir: c.path(workersFolder), Tenants: n.tenants, Secrets: n.secrets,
 	})
 	n.maps = &mapfunc.Mesh{
 		Resolve: n.cluster.ResolveFunc, Open: n.calls.Open, Submit: n.submit.Submit, Jobs: n.jobs,
@@ -273,12 +289,17 @@ func (n *Node) openJobs() (err error) {
 func (n *Node) startServices() error {
 	n.exchange.Start()
 	n.wire.Start()
-	for _, service := range []func(context.Context){n.engine.Run, n.entries.Run, n.repair.Run, n.collector.Run, n.checker.Run} {
+	for _, service := range []func(context.Context){n.engine.Run, n.entries.Run, n.repair.Run, n.collector.Run, n.checker.Run, n.runPause} {
 		n.group.Run(service)
 	}
 	n.group.Run(func(ctx context.Context) {
 		if lifetime.Await(ctx, n.Ready()) {
 			n.files.Run(ctx)
+		}
+	})
+	n.group.Run(func(ctx context.Context) {
+		if lifetime.Await(ctx, n.Ready()) {
+			n.cluster.RememberKnown(ctx, n.cfg.path(meshFolder))
 		}
 	})
 	n.group.Run(func(ctx context.Context) { n.cluster.WatchBuilds(ctx, n.cfg.scale(buildGrace)) })

@@ -20,9 +20,14 @@ type Node struct {
 	// NoWork and NoStore mean that the node's membership lacks that role. With NoWork it runs no
 	// tasks, and with NoStore it stores no copies and coordinates no jobs.
 	NoWork, NoStore bool
-	// Draining means that the node is about to leave, or is paused. It gets no tasks or copies and
-	// coordinates no jobs.
+	// Draining means that the node is about to leave. It gets no tasks or copies and coordinates no
+	// jobs.
 	Draining bool
+	// Paused means that the node runs no tasks for now. Can ignores it, because a job may wait.
+	Paused bool
+	// Offline means that the node is absent, and Has is what it last reported. A coordinator uses
+	// it only to explain why a job waits.
+	Offline bool
 	// Guest means that the node is in another region than the job. It runs the job's programs, but
 	// tasks that only combine results stay in the job's region.
 	Guest bool
@@ -44,10 +49,16 @@ func (n *Node) Can(needs protocol.Needs) string {
 	for _, k := range needs.Kinds {
 		if !slices.Contains(n.Has.Kinds, k) {
 			if k == protocol.Exec {
-				return "it does not allow exec (start it with --allow-exec)"
+				return "it does not allow exec (start it with --sandbox or --allow-exec)"
 			}
 			return fmt.Sprintf("it runs no %s programs", k)
 		}
+	}
+	if needs.Sandbox && !n.Has.Sandbox {
+		return "it has no sandbox, which the work of a sandboxed task needs"
+	}
+	if needs.Network && n.Has.Sandbox && !n.Has.Network && slices.Contains(needs.Kinds, protocol.Exec) {
+		return "its sandbox allows no network access (start it with --sandbox-network)"
 	}
 	for _, f := range needs.Funcs {
 		if !slices.Contains(n.Has.Funcs, f) {
@@ -65,7 +76,7 @@ func (n *Node) Can(needs protocol.Needs) string {
 	case needs.Memory > n.Has.Memory:
 		return fmt.Sprintf("it gives tasks %d MiB of memory, the task needs %d MiB", n.Has.Memory>>20, needs.Memory>>20)
 	}
-	return ""
+	return n.lacks(&needs)
 }
 
 // NeedsOf returns what a node needs to run the tasks of a stage. The job's requirements apply only
@@ -74,8 +85,11 @@ func NeedsOf(m *protocol.Manifest, stage int) protocol.Needs {
 	var n protocol.Needs
 	s := &m.Stages[stage]
 	if len(s.Steps) > 0 {
-		n.Cores, n.Memory, n.Labels = m.Require.Cores, m.Require.Memory, m.Require.Labels
+		n = m.Require.Needs()
 		n.Pinned = m.Policy.Once
+	}
+	if len(s.Programs()) > 0 { // a combiner is a command too
+		n.Network = m.Require.Network
 	}
 	for _, p := range s.Programs() {
 		if p.Kind == protocol.Builtin {

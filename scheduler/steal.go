@@ -53,10 +53,12 @@ type lifeline struct {
 	until  time.Time
 }
 
-// idle reports whether the queue is empty and a slot is free.
+// idle reports whether the queue is empty and a slot is free that no ticket has set aside.
 func (w *Worker) idle() bool {
-	cores, _ := w.used()
-	return len(w.queue) == 0 && cores < w.slots && w.reservedSlots() == 0
+	if len(w.queue) > 0 || w.usedSlots() >= w.slots || w.reservedSlots() > 0 {
+		return false
+	}
+	return len(w.waitlist) == 0 || !w.slotsHeld()
 }
 
 // Tick starts tasks that were held back while results were being copied, recalls overrunning spans,
@@ -79,9 +81,8 @@ func (w *Worker) Tick(now time.Time, self peer.ID, nodes []Node, has protocol.Ne
 	if victim == nil {
 		return out
 	}
-	cores, _ := w.used()
 	*t = stealState{number: w.rng.Uint64(), victim: victim.ID, until: now.Add(stealWait + min(victim.Trip, maxTrip)), open: true, failures: t.failures, lifelines: t.lifelines}
-	m := &protocol.Steal{Number: t.number, Slots: w.slots - cores, Has: has, Lifeline: t.failures >= lifelineAfter}
+	m := &protocol.Steal{Number: t.number, Slots: w.slots - w.usedSlots(), Has: has, Lifeline: t.failures >= lifelineAfter}
 	if m.Lifeline {
 		w.addLifeline(now, t.number)
 	}
@@ -159,7 +160,7 @@ func (w *Worker) giveHalf(now time.Time, thief peer.ID, number uint64, slots int
 	voter := voterFilter(thief)
 	var fit []int // indexes into the queue
 	for i := range w.queue {
-		if x := &w.queue[i]; !x.needs.Pinned && x.turn.Voters&voter == 0 && node.Can(x.needs) == "" {
+		if x := &w.queue[i]; !x.needs.Pinned && x.turn.Voters&voter == 0 && node.Can(x.needs) == "" && x.turn.Memory <= has.Memory {
 			fit = append(fit, i)
 		}
 	}
@@ -170,6 +171,7 @@ func (w *Worker) giveHalf(now time.Time, thief peer.ID, number uint64, slots int
 	type kind struct { // the tasks of one stage share their queueing parameters
 		job    protocol.CID
 		stage  int
+		memory int64 // a retried task reserves more
 		voters uint64
 	}
 	batches := map[kind]*protocol.Loot{}
@@ -180,7 +182,7 @@ func (w *Worker) giveHalf(now time.Time, thief peer.ID, number uint64, slots int
 		if inputs += len(x.inputs); inputs > protocol.MaxInputs {
 			break
 		}
-		of := kind{x.job, x.task.Stage, x.turn.Voters}
+		of := kind{x.job, x.task.Stage, x.turn.Memory, x.turn.Voters}
 		if batches[of] == nil {
 			batches[of] = &protocol.Loot{Number: number, Job: x.job, Turn: x.turn}
 			kinds = append(kinds, of)

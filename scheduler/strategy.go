@@ -16,8 +16,11 @@ import (
 func (s *Steward) candidates(now time.Time, k protocol.Key, capable []Node) []Node {
 	failed := map[peer.ID]bool{}
 	for _, f := range s.plan.Ledger.Failures(k) {
-		failed[f.By] = true
+		if f.Run.Memory == 0 { // otherwise the same node will do, with a larger reservation
+			failed[f.By] = true
+		}
 	}
+	capable = withMemory(capable, s.plan.retryMemory(k))
 	held, asked := s.claimed(), s.asked()
 	open := slices.DeleteFunc(slices.Clone(capable), func(n Node) bool {
 		return s.askAfter[n.ID].After(now) || asked[n.ID] || s.room(&n, k.Stage, held) == 0

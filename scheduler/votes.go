@@ -173,10 +173,11 @@ func (p *Plan) voted(k protocol.Key, id peer.ID) bool {
 func (s *Steward) undecidable() string {
 	p, policy := s.plan, &s.plan.Manifest.Policy
 	for _, k := range sortedKeys(p.contested) {
+		capable := append(s.capable(k.Stage), pausedFor(s.nodes, NeedsOf(p.Manifest, k.Stage))...)
 		switch voters := len(p.voters[k]); {
 		case policy.Verifies() && voters > 2*policy.Quorum(): // otherwise the task would run on every node
 			return p.describeDispute(k, fmt.Sprintf("%d nodes ran it without a majority", voters))
-		case len(p.eligible(k, s.capable(k.Stage))) == 0 && !(policy.Verifies() && p.hasAbsentVoter(k, s.nodes, s.gone)):
+		case len(p.eligible(k, capable)) == 0 && !(policy.Verifies() && p.hasAbsentVoter(k, s.nodes, s.gone)):
 			return p.describeDispute(k, "no other node is available to decide")
 		}
 	}

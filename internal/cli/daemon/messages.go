@@ -56,13 +56,16 @@ firewall allows its port. If it is behind a router, forward the port, restart th
 `, strings.Join(at, ", "), more)
 }
 
+// CommandsText says how a node runs native commands.
+func CommandsText(cfg *node.Config) string {
+	text, _ := execMode(cfg)
+	return text
+}
+
 // printBanner prints the node's addresses and how to invite other nodes.
-func printBanner(w io.Writer, home config.Home, n *node.Node, exec bool) error {
+func printBanner(w io.Writer, home config.Home, n *node.Node, o *Options) error {
 	st := n.Status()
-	may := "native commands are refused (--allow-exec)"
-	if exec {
-		may = "native commands are allowed"
-	}
+	may, execFlag := execMode(&o.Config)
 	rows := [][]string{{"peer ID", st.ID.String()}, {"mesh", st.Mesh}, {"region", st.Region}}
 	for _, addr := range st.Addrs {
 		rows = append(rows, []string{"address", addr})
@@ -71,6 +74,15 @@ func printBanner(w io.Writer, home config.Home, n *node.Node, exec bool) error {
 		rows = append(rows, []string{"gateway", GatewayURL(st.Gateway)})
 	}
 	rows = append(rows, []string{"home", st.Dir}, []string{"tasks", render.Count(st.Slots, "slot") + "; " + may})
+	if st.Paused != nil {
+		rows = append(rows, []string{"paused", "accepts no work " + st.Paused.String()})
+	}
+	if o.LogFile != "" {
+		rows = append(rows, []string{"log", o.LogFile})
+	}
+	if o.Ready != nil {
+		rows = append(rows, []string{"process", fmt.Sprintf("%d, in the background; stop it with: %s stop", os.Getpid(), home.Command())})
+	}
 	if _, err := fmt.Fprintf(w, "%s is up\n", render.Printable(st.Name)); err != nil {
 		return err
 	}
@@ -85,17 +97,14 @@ func printBanner(w io.Writer, home config.Home, n *node.Node, exec bool) error {
 	if !slices.Contains(st.Roles, protocol.RoleAdmin) {
 		return nil // this node cannot invite
 	}
-	_, err := io.WriteString(w, inviteText(home.Command(), exec))
+	_, err := io.WriteString(w, inviteText(home.Command(), execFlag))
 	return err
 }
 
 // inviteText explains how to add a machine. If this node allows native commands, the suggested
 // command allows them too, because the new node would otherwise run no commands or Python workers.
-func inviteText(command string, exec bool) string {
-	start := "meshnode start --join TOKEN"
-	if exec {
-		start += " --allow-exec"
-	}
+func inviteText(command, execFlag string) string {
+	start := "meshnode start --join TOKEN" + execFlag
 	return fmt.Sprintf(`
 To add another machine, run here:   %s invite
 and on the other machine:           %s
@@ -110,6 +119,10 @@ func startHint(home config.Home, o *Options, err error) error {
 	switch {
 	case errors.As(err, &file):
 		return clierr.WithHint(err, file.Hint)
+	case errors.Is(err, node.ErrNoSandbox):
+		return clierr.WithHint(err, "without --sandbox, the node runs WebAssembly and built-in jobs only; if you trust every member with your account, use --allow-exec instead")
+	case errors.Is(err, node.ErrSandboxPath):
+		return clierr.WithHint(err, "give --sandbox-read and --sandbox-write existing paths outside "+o.Config.Dir)
 	case errors.As(err, &taken):
 		return clierr.WithHint(err, fmt.Sprintf("keep that node and join with a second one in its own directory (meshnode --dir %s-2 start --join TOKEN); or, if you no longer need anything in %s, move it away and repeat this command", o.Config.Dir, o.Config.Dir))
 	case errors.As(err, &removed) && removed.Subject == removed.Node:
@@ -118,9 +131,9 @@ func startHint(home config.Home, o *Options, err error) error {
 		hint := "ask another admin for a new token (meshnode invite), and start again with --join TOKEN"
 		return clierr.WithStatus(clierr.WithHint(err, hint), clierr.StatusRemoved)
 	case errors.Is(err, node.ErrInUse) && o.Config.AllowExec:
-		return clierr.WithHint(err, "if that node refuses native commands, stop it (Ctrl-C or SIGTERM) and start it again with --allow-exec; or start a second node with another --dir")
+		return clierr.WithHint(err, "if that node refuses native commands, stop it ("+home.Command()+" stop) and start it again with --allow-exec; or start a second node with another --dir")
 	case errors.Is(err, node.ErrInUse) && o.Config.Join != "":
-		return clierr.WithHint(err, "to make that node join, stop it (Ctrl-C or SIGTERM) and repeat this command; or join with a second node in another --dir")
+		return clierr.WithHint(err, "to make that node join, stop it ("+home.Command()+" stop) and repeat this command; or join with a second node in another --dir")
 	case errors.Is(err, node.ErrInUse):
 		return clierr.WithHint(err, "talk to it with: "+home.Command()+" status; or start a second node with another --dir")
 	case errors.Is(err, storage.ErrDamaged):

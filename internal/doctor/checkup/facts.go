@@ -6,6 +6,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/doctor/machine"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/net/mesh"
@@ -30,12 +31,15 @@ type Facts struct {
 	Clocks    []time.Duration // offsets of the members' clocks, sorted; positive means ahead
 	Store     Store
 	Resources Resources
-	Exec      bool // native commands are allowed
+	Exec      bool     // native commands are allowed without a sandbox
+	Sandbox   *Sandbox // nil unless they are confined
 	Guards    subprocess.Guards
 	Layers    []machine.Layer
 	Waiting   []Waiting
 	Refused   map[string]int64 // rejected messages, by cause
 	Short     Short
+	Pause     *api.Pause // of this node, or nil
+	Peers     []api.Peer
 }
 
 // Findings runs all checks.
@@ -45,6 +49,6 @@ func (f Facts) Findings() []Finding {
 		port(f.Mesh, f.Reach), clock(f.Now, f.Clocks), versions(f.Mesh, f.Version),
 		ownCertificate(f.Mesh, f.Now), members(f.Mesh),
 		disk(f.Store), copies(f.Short, len(groupPeers(f.Mesh).lost)), files(f.Store), slots(f.Resources), memory(f.Resources),
-		sandbox(f.Exec, f.Guards, f.Layers), jobs(f.waitingWithNames()), refused(f.Refused),
+		pauses(f.Pause, f.Peers), f.Sandbox.findings(), sandbox(f.Exec, f.Guards, f.Layers), jobs(f.waitingWithNames()), refused(f.Refused),
 	)
 }

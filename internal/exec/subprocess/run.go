@@ -6,6 +6,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -57,9 +58,15 @@ type Run struct {
 	Err     io.Writer // if set, receives all of standard error as it is written
 	// Redact lists values to remove from standard error, wherever it goes.
 	Redact []string
+	// GPUs lists the IDs of the devices that are reserved for a command. Env selects them.
+	GPUs  []string
+	Share Share // the run's claim on the node's memory
+	Disk  int64 // limits the bytes in a command's directory; 0 means half of the free space
 	// Ended, if set, is called when the program has exited. Run then waits for any Read of In that
 	// is in progress, so Ended must unblock a Read that depends on the program.
 	Ended func()
+	// Sandbox, if set, confines a command. If it cannot be applied, the command does not start.
+	Sandbox *sandbox.Policy
 }
 
 // Report describes a run, whether or not it succeeded.
@@ -80,6 +87,8 @@ type Error struct {
 	// Signal is the signal that killed a command, if Kind is FailTrap.
 	Signal int
 	Text   string // a one-line message
+	// Memory, if Kind is FailHost, asks for another run that reserves this many bytes.
+	Memory int64
 }
 
 func (e *Error) Error() string { return e.Text }

@@ -21,6 +21,7 @@ func (r *Request) Job(dir string) (node.JobSpec, error) {
 		Name: r.conf.name, Timeout: r.conf.timeout, IdleTimeout: r.conf.idle, Memory: r.conf.memory, Split: r.conf.split,
 		Secrets: r.secrets, Policy: r.policy,
 	}
+	spec.Require.Network = r.network
 	if spec.Name == "" {
 		commands := slices.DeleteFunc([]string{r.mapper, r.reducer}, func(c string) bool { return c == "" })
 		spec.Name = protocol.Cut("streaming "+strings.Join(commands, " | "), protocol.MaxName)

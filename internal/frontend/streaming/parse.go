@@ -23,6 +23,7 @@ type Request struct {
 	env                       []string // NAME=VALUE, from -cmdenv
 	secrets                   []string
 	policy                    protocol.Policy // only its verification
+	network                   bool
 	conf                      conf
 	notes                     []string
 }

@@ -23,8 +23,10 @@ const maxQueuedBytes = 256 << 20
 type Node struct {
 	ID    peer.ID
 	Name  string
-	Slots int
+	Slots int // the session's workers that it can run at once
 	Load  int // running and queued tasks, as last reported
+	// Paused means that the node gets no workers until it resumes.
+	Paused bool
 }
 
 // Mesh is the session's view of the nodes.
@@ -44,13 +46,16 @@ type Mesh interface {
 // Options configure a session.
 type Options struct {
 	Program protocol.Program
-	Workers int  // maximum number of workers; 0 means one per slot
-	Now     bool // start workers even if no slot is free
+	Reserve protocol.Require // what each worker holds until it exits
+	Workers int              // maximum number of workers; 0 means one per slot
+	Now     bool             // start workers even if no slot is free
 	// Once disables speculative execution, so that a call is retried only after its worker has
 	// exited.
-	Once    bool
-	Secrets []protocol.Secret // for the workers' environment
-	Logger  *slog.Logger
+	Once   bool
+	Logger *slog.Logger
+
+	Confinement protocol.Confinement
+	Secrets     []protocol.Secret // for the workers' environment
 }
 
 // Listener receives a session's events. A method that blocks stalls the worker that caused the
@@ -99,9 +104,12 @@ type Session struct {
 	queue        callQueue
 	workers      []*worker
 	lastWorkerID uint64 // number of workers ever started
+	memory       int64  // bytes that new workers reserve, because a node ran out of memory
 	places       []Node
 	failed       map[peer.ID]*nodeFailures
 	noNodesSince time.Time // since when no node has been available
+	nodesPaused  bool      // a paused node could run workers
+	toldPaused   bool      // the listener knows that the calls wait for it
 	finishing    bool      // Finish was called
 	over         bool
 	err          error // why the session ended
@@ -123,7 +131,7 @@ func Open(ctx context.Context, o Options, mesh Mesh, to Listener) (*Session, err
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	places, err := mesh.Places()
+	places, _, err := findPlaces(mesh)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNoNodes, err)
 	}

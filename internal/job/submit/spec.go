@@ -46,6 +46,9 @@ func checkSpec(s *api.JobSpec) error {
 	if s.Mode != "" && s.Mode != protocol.Strict && s.Mode != protocol.Provenance {
 		return fmt.Errorf("%w: the mode %q is neither %s nor %s", api.ErrInput, s.Mode, protocol.Strict, protocol.Provenance)
 	}
+	if err := checkVerification(s); err != nil {
+		return err
+	}
 	if s.Expire < 0 || s.Keep < 0 {
 		return fmt.Errorf("%w: the times to run a job and to keep its result must be positive, not %v and %v", api.ErrInput, s.Expire, s.Keep)
 	}
@@ -58,12 +61,20 @@ func checkSpec(s *api.JobSpec) error {
 			return fmt.Errorf("%w: the variable %s belongs to the mesh; choose a name that does not begin with %s", api.ErrInput, name, reservedEnv)
 		}
 	}
-	for _, l := range s.Require.Labels {
+	return CheckRequire(s.Require)
+}
+
+// CheckRequire fails with api.ErrInput if a requirement is malformed or exceeds a limit.
+func CheckRequire(r protocol.Require) error {
+	for _, l := range r.Labels {
 		if err := CheckLabel(l); err != nil {
 			return err
 		}
 	}
-	return checkVerification(s)
+	if err := r.Check(); err != nil {
+		return fmt.Errorf("%w: %w", api.ErrInput, err)
+	}
+	return nil
 }
 
 // checkVerification rejects a job whose results cannot be compared.
@@ -139,6 +150,7 @@ func newManifest(now time.Time, spec *api.JobSpec, stages []protocol.Stage) *pro
 		Limits: protocol.Limits{
 			Memory: orDefault(spec.Memory, max(defaultMemory, spec.Require.Memory)), Log: orDefault(spec.LogLimit, defaultLog),
 			Output: orDefault(spec.Output, defaultOutput), Timeout: orDefault(spec.Timeout, defaultTimeout), Idle: max(0, spec.IdleTimeout),
+			Elastic: spec.Memory <= 0,
 		},
 		Policy: spec.Policy, Require: spec.Require, Env: spec.Env,
 		Created: now, RunUntil: runUntil, KeepUntil: runUntil.Add(orDefault(spec.Keep, protocol.KeepFor)),

@@ -20,8 +20,8 @@ type Load struct {
 	// Has lists the node's capabilities: program kinds, functions, slots (Cores), total memory and
 	// labels. It is empty until a report that includes them has arrived.
 	Has protocol.Needs `cbor:"-"`
-	// Partial means that Has omits functions and labels that did not fit. Ask the node for the full
-	// list.
+	// Partial means that Has omits GPUs, named resources, or functions and labels that did not fit.
+	// Ask the node for the full list.
 	Partial bool `cbor:"-"`
 }
 
@@ -64,7 +64,7 @@ func similar(a, b int64) bool {
 
 func sameNeeds(a, b protocol.Needs) bool {
 	return a.Cores == b.Cores && a.Memory == b.Memory && slices.Equal(a.Kinds, b.Kinds) &&
-		slices.Equal(a.Funcs, b.Funcs) && slices.Equal(a.Labels, b.Labels)
+		slices.Equal(a.Funcs, b.Funcs) && slices.Equal(a.Labels, b.Labels) && a.Sandbox == b.Sandbox && a.Network == b.Network
 }
 
 // Bounded reports whether l is within the protocol limits.

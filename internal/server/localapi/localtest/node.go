@@ -194,6 +194,10 @@ func (n *Node) Drain(ctx context.Context, o node.DrainOptions, report func(node.
 
 func (n *Node) Undrain(ctx context.Context) error { return n.enter(ctx, "Undrain") }
 
+func (n *Node) Pause(ctx context.Context, _ time.Duration) error { return n.enter(ctx, "Pause") }
+
+func (n *Node) Resume(ctx context.Context) error { return n.enter(ctx, "Resume") }
+
 // Drains returns the options of each Drain call.
 func (n *Node) Drains() []node.DrainOptions {
 	n.mu.Lock()
@@ -286,6 +290,11 @@ func (n *Node) Plan(ctx context.Context, spec node.JobSpec, progress node.Progre
 	plan := n.Planned
 	plan.Name = spec.Name
 	return plan, nil
+}
+
+func (n *Node) ListJobs(ctx context.Context, limit int) (node.JobList, error) {
+	jobs, err := n.RecentJobs(ctx, limit)
+	return node.JobList{Jobs: append([]node.JobStatus{}, jobs...)}, err
 }
 
 func (n *Node) RecentJobs(ctx context.Context, _ int) ([]node.JobStatus, error) {
