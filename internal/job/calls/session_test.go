@@ -92,6 +92,27 @@ func TestCallThatKillsWorkers(t *testing.T) {
 	})
 }
 
+// TestWorkersDecline checks that a call survives more declining workers than crashing ones, and that their
+// nodes get no further workers.
+func TestWorkersDecline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMesh(maxDeaths+2, func(*fakeProgram, string) (string, error) {
+			return "", &EndedError{Text: "a package is missing", Status: statusUnavailable}
+		})
+		unfit := m.hosts[:maxDeaths+1]
+		m.hosts[len(unfit)].program = after(time.Millisecond)
+		s, h := open(t, m, Options{Once: true, Workers: 1})
+		callAll(t, s, 10)
+		<-s.Ended()
+		h.wantAll(t, 10)
+		for _, host := range unfit {
+			if host.dialed != 1 {
+				t.Errorf("%s started %d workers, want 1", host.id, host.dialed)
+			}
+		}
+	})
+}
+
 // TestWorkersFailToStart checks that calls go to nodes where workers start, and that the session ends with
 // the reasons if they start nowhere.
 func TestWorkersFailToStart(t *testing.T) {

@@ -185,6 +185,9 @@ func (s *Session) workerExited(w *worker, why error) {
 	if errors.As(why, &ended) {
 		loss.Log, loss.Status = ended.Log, &ended.Status
 		crashed = ended.Status != 0 || w.replies == 0 // a clean exit after replies is a planned restart
+		if s.declines(why) {
+			crashed = false
+		}
 	}
 	s.mu.Lock()
 	tell := w.started && !s.over
@@ -214,7 +217,7 @@ func (s *Session) requeueCalls(w *worker, why error, crashed bool) (given []*cal
 	if s.over {
 		return nil
 	}
-	if !w.started && !w.retired {
+	if !w.started && !w.retired || s.declines(why) {
 		s.recordStartFailure(w, why)
 	}
 	for i, c := range w.assigned {
@@ -235,9 +238,19 @@ func (s *Session) requeueCalls(w *worker, why error, crashed bool) (given []*cal
 	return given
 }
 
+// statusUnavailable is EX_UNAVAILABLE in sysexits.h.
+const statusUnavailable = 69
+
+// declines reports whether a pool's worker exited because its node lacks something that the calls
+// need. The worker may have started, but its call is not to blame.
+func (s *Session) declines(why error) bool {
+	var ended *EndedError
+	return !s.o.Now && errors.As(why, &ended) && ended.Status == statusUnavailable
+}
+
 // cannotRunStatuses lists the exit statuses that mean that a worker cannot run on a node: a dependency is
-// missing (EX_UNAVAILABLE in sysexits.h), the command is not executable, or it was not found.
-var cannotRunStatuses = []int{69, 126, 127}
+// missing, the command is not executable, or it was not found.
+var cannotRunStatuses = []int{statusUnavailable, 126, 127}
 
 // recordStartFailure records that a worker failed to start on a node.
 func (s *Session) recordStartFailure(w *worker, why error) {

@@ -40,10 +40,15 @@ const (
 	frameOver    calls.Kind = 'Z' // errorBody; the last frame
 )
 
+// callsVersion tells a client which features the node has, since earlier nodes ignore unknown fields.
+// Version 2 has reservations, and lets a worker that has started decline its node.
+const callsVersion = 2
+
 type (
 	workersFrame struct {
 		Workers int      `json:"workers"`
 		Nodes   []string `json:"nodes"`
+		Version int      `json:"version"`
 	}
 	lossFrame struct {
 		Node    string `json:"node"`
@@ -214,6 +219,6 @@ func (c *callClient) Logged(name string, text []byte) {
 
 // Staffed implements node.CallListener.
 func (c *callClient) Staffed(workers int, nodes []string) {
-	c.sendJSON(frameWorkers, nil, workersFrame{workers, nodes})
+	c.sendJSON(frameWorkers, nil, workersFrame{workers, nodes, callsVersion})
 	c.once.Do(func() { close(c.staffed) })
 }
