@@ -56,6 +56,7 @@ func (s *Server) routes() http.Handler {
 	mux.HandleFunc("POST /v1/calls", s.callSession)
 	s.maintenanceRoutes(mux)
 	s.valueRoutes(mux)
+	s.cacheRoutes(mux)
 	s.treeRoutes(mux)
 	s.leaseRoutes(mux)
 	s.pinRoutes(mux)

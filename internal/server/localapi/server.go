@@ -101,6 +101,7 @@ type Values interface {
 	CompareAndSwap(ctx context.Context, key string, old, value []byte) (node.Value, error)
 	List(ctx context.Context, prefix string) ([]node.Value, error)
 	Watch(ctx context.Context, prefix string, each func(node.Value) error) error
+	Cache() *node.Cache
 }
 
 // Names is the shared tree of a node's region. *node.Tree implements it.

@@ -1,0 +1,10 @@
+package node
+
+import "github.com/meshnode/meshnode/internal/data/resultcache"
+
+// Cache holds results that programs have computed, for 30 days. Unlike a key's value, a result may
+// be large, and may be lost.
+type Cache = resultcache.Cache
+
+// Cache returns the result cache of the same region.
+func (kv *KV) Cache() *Cache { return resultcache.New(kv.n.entries, kv.n.content) }
