@@ -31,6 +31,7 @@ if TYPE_CHECKING:
     )
 
     from . import shared_memory
+    from .caching import cache, clear_cache
     from .context import cpu_count, get_context
     from .errors import ClosedError, HolderDiedError, MeshError, NotRunningError, WorkerDiedError
     from .executor import Executor
@@ -74,6 +75,8 @@ __all__ = [
     "Value",
     "WorkerDiedError",
     "active_children",
+    "cache",
+    "clear_cache",
     "cpu_count",
     "current_process",
     "freeze_support",
@@ -90,6 +93,7 @@ __all__ = [
 # Names are imported on first use, which halves the time that a worker takes to start.
 _EXPORTS = {
     ".errors": ("ClosedError HolderDiedError MeshError NotRunningError WorkerDiedError"),
+    ".caching": ("cache clear_cache"),
     ".context": ("cpu_count get_context"),
     ".executor": ("Executor"),
     ".managers": ("Manager"),

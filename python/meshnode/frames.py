@@ -26,6 +26,13 @@ MAX_INLINE = MAX_CALL - 64
 # A call that only makes the node start a worker, which then runs the pool's initializer.
 WARM_UP = b"~"
 
+# The exit status of a worker whose node lacks something that the calls need.
+UNAVAILABLE = 69
+
+# The value of MESHNODE_WORKER after worker_python has restarted a worker, and the file with the call
+# that the worker had received by then.
+RESTARTED, FIRST_CALL = "restarted", "first-call"
+
 
 class Unbuffered:
     """Reads a descriptor without a lock, which a blocked reader would hold at exit or in a fork."""

@@ -85,6 +85,11 @@ class Cache:
         while self._held:
             os.close(self._held.popitem()[1])
 
+    def keep_across_exec(self) -> None:
+        """Keeps the entries locked when this process replaces its program."""
+        for descriptor in self._held.values():
+            os.set_inheritable(descriptor, True)
+
     def _use(self, digest: str) -> bool:
         """Locks an entry and marks it as used. Returns False if it is missing or damaged."""
         entry = os.path.join(self.root, digest)

@@ -33,7 +33,10 @@ class Finder:
     """Finds the modules and metadata of the distributions in a catalog."""
 
     def __init__(self, catalog: Catalog, cache: Cache, ask: Callable[..., Any]) -> None:
-        self._installed = catalog.installed
+        self._installed = dict(catalog.installed)
+        self._offers_builds = catalog.builds
+        self._builds: dict[str, str] = {}  # what requests call the distributions that were built for this node
+        self._no_build: dict[str, str] = {}  # why the program has none of the others
         self._platforms = wheel_tags.current(), catalog.platform
         self._cache = cache
         self._ask = ask
@@ -94,7 +97,7 @@ class Finder:
                 choices = {n: self._choices.get(n) or self._choice(n, lambda: True) for n in self._installed}
         for found, choice in choices.items():
             if choice.source in (COPY, SOURCE) and found not in self._copies:
-                read = functools.partial(self._ask, "package_metadata", found)
+                read = functools.partial(self._ask, "package_metadata", self._builds.get(found, found))
                 yield Remote(read, functools.partial(self._root, found))
 
     def explain(self, module: str) -> str:
@@ -126,9 +129,10 @@ class Finder:
             if self._choices[name].source == COPY and name not in self._copies:
                 wanted = self._installed[name]
                 label = Label(name, wanted.version, os.path.basename(wanted.info))
-                download = functools.partial(transfer.download, self._ask, "package", name)
+                request = self._builds.get(name, name)
+                download = functools.partial(transfer.download, self._ask, "package", request)
                 with transfer.explained(wanted, _ALTERNATIVE):
-                    site = self._cache.provide(label, self._ask("package_digest", name), download)
+                    site = self._cache.provide(label, self._ask("package_digest", request), download)
                 sites = (i for i, entry in enumerate(sys.path) if str(entry).endswith("-packages"))
                 sys.path.insert(next(sites, len(sys.path)), site)
                 self._copies[name] = site
@@ -136,6 +140,9 @@ class Finder:
     def _choose(self, names: list[str]) -> list[str]:
         """Chooses the sources of distributions and their dependencies, and returns all their names."""
         needed = package_choice.closure(names, self._installed)
+        while wanted := next(filter(self._needs_build, needed), None):
+            self._request_build(wanted)
+            needed = package_choice.closure(names, self._installed)
         new = {n: self._choice(n, functools.partial(self._identical, n)) for n in needed if n not in self._choices}
         package_choice.reconcile(new, self._choices, self._installed, self._local)
         self._choices.update(new)
@@ -144,9 +151,33 @@ class Finder:
                 self._replaced.update(dict.fromkeys(_paths(local), self._installed[name]))
         return needed
 
+    def _needs_build(self, name: str) -> bool:
+        """Reports whether only a build for this platform can give the worker the program's version."""
+        wanted = self._installed[name]
+        if not self._offers_builds or name in self._choices or name in self._builds or name in self._no_build:
+            return False
+        if wanted.kind != distributions.WHEEL or not package_choice.obstacle(wanted, *self._platforms):
+            return False
+        local = self._local(name)
+        return local is None or not (_public(local.version) == _public(wanted.version) or _is_loaded(local))
+
+    def _request_build(self, name: str) -> None:
+        answer = self._ask("package_build", name, self._platforms[0])
+        if isinstance(answer, str):
+            self._no_build[name] = answer
+            return
+        for build in answer:
+            if build.name == name or build.name not in self._installed:
+                self._installed[build.name], self._builds[build.name] = build, build.info
+                for module in build.modules:
+                    if build.name not in self._owners.setdefault(module, []):
+                        self._owners[module].append(build.name)
+
     def _choice(self, name: str, identical: Callable[[], bool]) -> Choice:
         wanted, local = self._installed[name], self._local(name)
         obstacle = package_choice.obstacle(wanted, *self._platforms)
+        if name in self._no_build:
+            obstacle += f"; {self._no_build[name]}"
         return package_choice.choose(wanted, local, obstacle, local is not None and _is_loaded(local), identical)
 
     @functools.cached_property
@@ -162,13 +193,18 @@ class Finder:
         except OSError:
             return False
         with transfer.explained(self._installed[name], _ALTERNATIVE):
-            return bool(own.digest == self._ask("package_digest", name))
+            return bool(own.digest == self._ask("package_digest", self._builds.get(name, name)))
 
     def _root(self, name: str) -> str:
         with _import_lock():
             self._provide([name])
         local = self._local(name) if self._choices[name].source == NODE else None
         return self._copies.get(name) or (local or self._installed[name]).root
+
+
+def _public(version: str) -> str:
+    """Returns a version without its local part, such as +cpu."""
+    return version.partition("+")[0]
 
 
 def _directories(roots: Iterable[str], package: str) -> list[str]:

@@ -29,6 +29,7 @@ class Catalog(NamedTuple):
 
     platform: wheel_tags.Platform
     installed: dict[str, Distribution]
+    builds: bool = False  # whether the program answers requests for builds for other platforms
 
 
 # In a worker: its program's catalog and the link to it. The worker's own workers use the same.
@@ -54,6 +55,7 @@ class Source:
         self._lock = threading.Lock()  # a pool can have two sessions
         self._catalog: Catalog | None = None
         self._contents: dict[str, Contents] = {}
+        self.builds: dict[str, Distribution] = {}  # for other platforms; requests name them by their info
 
     def catalog(self) -> Catalog:
         if inherited is not None:
@@ -76,19 +78,22 @@ class Source:
             return {kind: functools.partial(_forward, inherited[1], kind) for kind in handlers}
         return handlers
 
+    def _distribution(self, name: str) -> Distribution:
+        return self.builds.get(name) or self.catalog().installed[name]
+
     def _read(self, name: str) -> Contents:
-        distribution = self.catalog().installed[name]
+        distribution = self._distribution(name)
         with self._lock:
             if name not in self._contents:
                 self._contents[name] = distributions.read_contents(distribution, transfer.memos())
             return self._contents[name]
 
     def _piece(self, link: Link, name: str, offset: int, node: str) -> bytes:
-        distribution = self.catalog().installed[name]
+        distribution = self._distribution(name)
         return self._sender.piece(link, str(distribution), distribution.root, self._read(name), offset, node)
 
     def _metadata(self, link: Link, name: str, file: str) -> str | None:
-        info = self.catalog().installed[name].info
+        info = self._distribution(name).info
         return distributions.read_text(info, file) if is_inside(file) else None
 
 

@@ -33,12 +33,10 @@ def check(
 ) -> dict[str, Any]:
     """Validates the keywords, and returns them as the JSON object of a node's protocol.Require.
 
-    The object is empty if the keywords ask for nothing. gpu_memory implies one GPU.
+    The object is empty if the keywords ask for nothing.
     """
     if resources is not None and not isinstance(resources, Mapping):
         raise TypeError(f'resources must be a dict, such as {{"license": 1}}, not {resources!r}')
-    if gpus is None and gpu_memory is not None:
-        gpus = 1
     amounts = resources or {}
     fields = {
         "cores": cpus is not None and _count("cpus", cpus, _MAX_CORES),
@@ -54,7 +52,7 @@ def check(
     }
     if nodes is not None and not fields["nodes"]:  # an empty list would select every node
         raise ValueError("nodes must name at least one node")
-    if fields["gpu_memory"] and not fields["milli_gpus"]:
+    if gpus == 0 and gpu_memory is not None:
         raise ValueError("gpu_memory cannot be combined with gpus=0")
     return {name: value for name, value in fields.items() if value}
 

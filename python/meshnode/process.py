@@ -203,7 +203,7 @@ def _bootstrap(process: Any) -> NoReturn:
         del process.run  # the process may pickle itself
         try:
             process.run()
-        except FileNotFoundError as e:
+        except OSError as e:
             worker_setup.add_file_hint(e)
             raise
 

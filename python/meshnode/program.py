@@ -14,13 +14,27 @@ import time
 from collections.abc import Mapping
 from typing import Any, Callable, NamedTuple
 
-from . import imported, modules, node, package_source, project_files, shares, stray_files, transfer, unpickling, values
+from . import (
+    imported,
+    modules,
+    node,
+    package_source,
+    project_files,
+    shares,
+    stray_files,
+    transfer,
+    unpickling,
+    uv_builds,
+    values,
+)
 from .definitions import Definitions, Packed
 from .errors import MeshError
+from .file_receiver import Receiver
 from .frames import INLINE, MAX_INLINE, OUT_OF_BAND, WARM_UP
 from .launch import GPU_VARIABLES, command, thread_limits
 from .link import Link
 from .machine import identity, machine
+from .other_platforms import Supplier
 from .output import Relay, report
 from .session import Options, Session
 from .sync_hosts import Parties
@@ -73,7 +87,9 @@ class Program:
         self._own = modules.own_names()
         sender = transfer.Sender()
         self._packages = package_source.Source(sender)
+        self._supplier = Supplier(self._packages, sender)
         self._files = project_files.Source(settings.files, sender)
+        self._returned = Receiver(self._files)
         self._imported: dict[str, list[str]] = {}
         for module, name in imported.from_own_modules().values():
             self._imported.setdefault(module, []).append(name)
@@ -96,7 +112,10 @@ class Program:
         settings = self._settings
         files = {"worker.pyz": worker_file()}
         here = here or self.needs_here
-        options = Options(command(self._environment), files, workers, settings.process, here, settings.reserve)
+        environment = dict(self._environment)
+        if not settings.process and uv_builds.available():  # once a process has started, it cannot move
+            environment["MESHNODE_UV"] = "1"
+        options = Options(command(environment), files, workers, settings.process, here, settings.reserve)
         requests: dict[str, Callable[..., Any]] = {
             "hello": self._hello,
             "locate": lambda link, name: modules.locate(name),
@@ -107,20 +126,25 @@ class Program:
             "snapshot": lambda link, number: self._find(lambda definitions: definitions.snapshot(number)),
             "define": lambda link, names: self._definitions.define(names),
             "call": lambda link, key: self._large_calls[key],
+            "leave_out": lambda link, *args: not settings.process and self._supplier.leave_out(session, *args),
+            **self._supplier.requests(),
             **self._packages.requests(),
             **self._files.requests(),
+            **self._returned.requests(),
         }
         inline: dict[str, Callable[..., None]] = {
             "print": self._print,
             "reply": lambda link, key, data: self._large_replies.update({key: data}),
             "stray": self._stray.update,
             "initialized": self._initialized,
+            **self._supplier.inline(),
             **shares.inline,
         }
         connection = node.connect(workers)  # last, since the node closes a connection that stays unused
         with self._changed:
             self._open_sessions += 1
-        return Session(connection, options, requests, inline, gone, self._session_ended)
+        session = Session(connection, options, requests, inline, gone, self._session_ended)
+        return session
 
     def pack(self, func: Callable[..., Any], args: Any, kwds: Any) -> Packed:
         """Pickles a call. It raises if a value cannot be pickled."""
@@ -173,6 +197,7 @@ class Program:
 
     def report_stray_files(self) -> None:
         self._stray.warn()
+        self._returned.close()
 
     def _find(self, get: Callable[[Definitions], Any]) -> Any:
         for definitions in (self._definitions, *self._earlier):
@@ -227,13 +252,15 @@ class Program:
     def _catalog(self, where: str, prefix: str) -> package_source.Catalog | None:
         """Returns the distributions to offer to a worker, or None if it uses only its own."""
         same_environment = where == machine() and prefix == sys.prefix and package_source.inherited is None
-        return None if same_environment or self._settings.env == package_source.NODE else self._packages.catalog()
+        if same_environment or self._settings.env == package_source.NODE:
+            return None
+        return self._packages.catalog()._replace(builds=True)
 
     def _local(self) -> Local:
         folder = modules.folder()
         environment = {name: value for name, value in os.environ.items() if not name.startswith("MESHNODE_")}
         environment.update(self._environment)
-        if "milli_gpus" in self._settings.reserve:  # the node has chosen the worker's devices
+        if self._settings.reserve.keys() & {"milli_gpus", "gpu_memory"}:  # the node has chosen the worker's devices
             environment = {name: value for name, value in environment.items() if name not in GPU_VARIABLES}
         path = [entry or folder for entry in sys.path if isinstance(entry, str)]
         authkey = bytes(multiprocessing.current_process().authkey)
@@ -261,6 +288,7 @@ class Program:
         self._initial.held.clear()
         for definitions in (self._definitions, *self._earlier):
             definitions.release()
+        self._files.close()
         self.report_stray_files()
 
 

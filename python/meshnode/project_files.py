@@ -1,14 +1,17 @@
 """The files argument: files and directories that workers get at the same relative paths.
 
 A worker that runs in the program's directory uses them in place. Any other worker fetches them
-into its node's cache, and copies them from there, so that a task cannot alter the cache.
+into its node's cache, and copies them from there, so that a task cannot alter the cache. What
+the task changes comes back through file_return.
 """
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import os
 import shutil
+import tempfile
 import threading
 import time
 from collections.abc import Iterable, Iterator
@@ -16,6 +19,8 @@ from typing import Any, Callable, Union
 
 from . import contents, modules, transfer
 from .contents import Contents
+from .file_return import APPEND, REMOVE, WRITE
+from .file_watch import Stamp, stamp
 from .link import Link
 from .output import report
 from .package_cache import Cache, Label
@@ -55,7 +60,7 @@ class Changes:
     """Notices when files are modified or removed, or when the entries of directories change."""
 
     def __init__(self, paths: Iterable[str]) -> None:
-        self._stamps = {path: _stamp(path) for path in paths}
+        self.stamps = {path: stamp(path, follow=True) for path in paths}
         self._due = 0.0
 
     def poll(self) -> list[str]:
@@ -63,7 +68,7 @@ class Changes:
         start = time.monotonic()
         if start < self._due:
             return []
-        changed = [path for path, stamp in self._stamps.items() if _stamp(path) != stamp]
+        changed = [path for path, known in self.stamps.items() if stamp(path, follow=True) != known]
         self._due = start + (time.monotonic() - start) / _CHECK_SHARE
         return changed
 
@@ -75,9 +80,12 @@ class Source:
         self.paths = paths
         self.root = modules.folder()
         self._sender = sender
-        self._lock = threading.Lock()  # a pool can have two sessions
+        self.lock = threading.RLock()  # a pool can have two sessions
         self._snapshots: dict[str, tuple[Contents, list[str]]] = {}
         self._changes: dict[str, Changes] = {}
+        self._sent: dict[str, Stamp | None] = {}  # the version of each entry that workers get
+        self._originals: dict[str, str] = {}  # where those versions are, if tasks have replaced them
+        self._scratch: tempfile.TemporaryDirectory[str] | None = None
 
     def requests(self) -> dict[str, Callable[..., Any]]:
         """Returns the handlers of the workers' requests."""
@@ -91,31 +99,66 @@ class Source:
 
     def warn_if_changed(self) -> None:
         """Warns once for each path of which some workers have an outdated copy."""
-        for path, changes in list(self._changes.items()):
-            if changes.poll() and self._changes.pop(path, None) is not None:
-                report(f"warning: {path} has changed, but workers on other machines keep their copy: use a new pool")
+        if not self._changes or not self.lock.acquire(blocking=False):
+            return
+        try:
+            changed = [path for path, changes in self._changes.items() if changes.poll()]
+            for path in changed:
+                del self._changes[path]
+        finally:
+            self.lock.release()
+        for path in changed:
+            report(f"warning: {path} has changed, but workers on other machines keep their copy: use a new pool")
+
+    def sent(self, path: str) -> Stamp | None:
+        """Returns the version of a file that workers get, or None if they get none."""
+        return self._sent.get(path)
+
+    @contextlib.contextmanager
+    def updating(self, path: str, action: str) -> Iterator[None]:
+        """Surrounds a change that a worker has sent. The caller holds the lock.
+
+        Workers that start later still get the original file, and a new or longer file causes no warning.
+        """
+        full, version = os.path.join(self.root, path), self._sent.get(path)
+        if action in (WRITE, REMOVE) and version and path not in self._originals and os.path.isfile(full):
+            self._scratch = self._scratch or tempfile.TemporaryDirectory(prefix=".meshnode-", dir=self.root)
+            original = os.path.join(self._scratch.name, str(len(self._originals)))
+            try:
+                os.link(os.path.realpath(full), original)
+            except OSError:  # it is on another file system
+                shutil.copy(full, original)
+            self._originals[path] = original
+        expected = [os.path.dirname(full), *[full] * (action == APPEND)]
+        current = [(c, p) for c in self._changes.values() for p in expected if p in c.stamps]
+        current = [(c, p) for c, p in current if c.stamps[p] == stamp(p, follow=True)]
+        try:
+            yield
+        finally:
+            for changes, entry in current:
+                changes.stamps[entry] = stamp(entry, follow=True)
+
+    def close(self) -> None:
+        """Removes the originals that were kept for workers."""
+        with self.lock:
+            if self._scratch is not None:
+                self._scratch.cleanup()
+            self._scratch, self._originals = None, {}
 
     def _read(self, path: str) -> tuple[Contents, list[str]]:
-        with self._lock:
+        with self.lock:
             if path not in self._snapshots:
-                entries = self._list(path)
+                entries = list_entries(self.root, path)
                 changes = Changes(os.path.join(self.root, entry) for entry in entries)
                 directories = [entry for entry in entries if os.path.isdir(os.path.join(self.root, entry))]
                 self._snapshots[path] = contents.read(self.root, entries, transfer.memos(), "/" + path), directories
                 self._changes[path] = changes
+                self._sent.update((entry, changes.stamps[os.path.join(self.root, entry)]) for entry in entries)
             return self._snapshots[path]
 
-    def _list(self, path: str) -> list[str]:
-        os.stat(os.path.join(self.root, path))  # raises if it has been removed
-        entries = []
-        for entry in _walk(self.root, path, ()):
-            entries.append(entry)
-            if len(entries) > MAX_ENTRIES:
-                raise ValueError(f"it contains more than {MAX_ENTRIES:,} files")
-        return entries
-
     def _piece(self, link: Link, path: str, offset: int, node: str) -> bytes:
-        return self._sender.piece(link, path, self.root, self._read(path)[0], offset, node)
+        with self.lock:
+            return self._sender.piece(link, path, self.root, self._read(path)[0], offset, node, self._originals)
 
     def _hint(self, link: Link, missing: str) -> str:
         """Returns how to send a file that a worker lacks, or "" if this machine lacks it too."""
@@ -149,6 +192,17 @@ def place(paths: Iterable[str], home: str, ask: Callable[..., Any]) -> list[str]
     return placed
 
 
+def list_entries(root: str, path: str) -> list[str]:
+    """Returns a path and everything under it, relative to root."""
+    os.stat(os.path.join(root, path))  # raises if it is missing
+    entries = []
+    for entry in _walk(root, path, ()):
+        entries.append(entry)
+        if len(entries) > MAX_ENTRIES:
+            raise ValueError(f"{path} contains more than {MAX_ENTRIES:,} files")
+    return entries
+
+
 def _walk(root: str, path: str, above: tuple[str, ...]) -> Iterator[str]:
     """Yields a path and everything under it. It follows links, except those that form a cycle."""
     full = os.path.join(root, path)
@@ -159,11 +213,3 @@ def _walk(root: str, path: str, above: tuple[str, ...]) -> Iterator[str]:
         for name in sorted(os.listdir(full)):
             if name != "__pycache__":
                 yield from _walk(root, f"{path}/{name}", (*above, real))
-
-
-def _stamp(path: str) -> tuple[int, int, int] | None:
-    try:
-        status = os.stat(path)
-    except OSError:
-        return None
-    return status.st_ino, status.st_size, status.st_mtime_ns

@@ -76,6 +76,9 @@ class Session:
         self._last_log = ""
         self._end_expected = options.process  # whether the node is expected to close the session
         self.workers = 0
+        self.nodes: list[str] = []
+        self.version = 1  # of the node's side of the protocol
+        self._notes: dict[str, None] = {}
         self.ended = threading.Event()
         self._opened = threading.Event()  # set by the first WORKERS frame or an error
         self._reader = threading.Thread(target=self._read, name="meshnode-session", daemon=True)
@@ -99,6 +102,9 @@ class Session:
         if self.error is not None:
             self.close()
             raise self.error
+        if options.reserve and self.version < 2:  # it would ignore the reservation
+            self.close()
+            raise MeshError("the local node is too old to place workers: update and restart it")
 
     def call(self, data: bytes, answered: Answered) -> None:
         """Sends a call, and blocks while too many are pending. answered receives the reply or an error."""
@@ -118,6 +124,10 @@ class Session:
     def exclusive(self) -> AbstractContextManager[Any]:
         """Returns a context manager in which no other thread sends, so no new worker is welcomed."""
         return self._sending
+
+    def note(self, text: str) -> None:
+        """Adds a line to the error with which the session may fail."""
+        self._notes = {**self._notes, text: None}
 
     def finish(self) -> None:
         """Tells the node that no more calls follow. The session ends once all are answered."""
@@ -210,7 +220,8 @@ class Session:
             number = frames.NUMBER.unpack_from(body)[0]
             self._link(number).received(body[frames.NUMBER.size :])
         elif kind == frames.WORKERS:
-            self.workers = json.loads(body)["workers"]
+            staff = json.loads(body)
+            self.workers, self.nodes, self.version = staff["workers"], staff["nodes"], staff.get("version", 1)
             self._opened.set()
         elif kind == frames.LOG:
             text = json.loads(body)["text"]
@@ -231,7 +242,7 @@ class Session:
         if details.get("code") == "stopping":
             return self._connection.lost()
         # The last log lines often give the reason, such as a missing Python.
-        return MeshError("\n".join(filter(None, (format_error(details), self._last_log.strip()))))
+        return MeshError("\n".join(filter(None, (format_error(details), self._last_log.strip(), *self._notes))))
 
     def _link(self, number: int) -> Link:
         link = self._links.get(number)

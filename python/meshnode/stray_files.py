@@ -1,11 +1,10 @@
-"""Warns about files that workers leave in their temporary directories, where they are lost."""
+"""Warns about files that workers leave next to their working directories, where they are lost."""
 
 from __future__ import annotations
 
 import os
 import time
 from collections.abc import Container
-from typing import Callable
 
 from .output import report
 
@@ -18,22 +17,20 @@ _TIMESTAMP_NS = 50_000_000
 
 
 class Watcher:
-    """Finds the files that a worker has created or modified under a directory."""
+    """Finds the files that a worker has created under a directory, except in its present subdirectories."""
 
     def __init__(self, root: str, ignored: Container[str]) -> None:
         self._root = root
         self._ignored = ignored
         self._listings: dict[str, tuple[int, list[str], list[str]]] = {}
         self._found: set[str] = set()
-        self._modified: set[str] = set()
-        self.modified: Callable[[], list[str]] = list  # returns the ignored files that have changed
+        self._skipped = {os.path.join(root, name) for name in os.listdir(root)}
 
     def changes(self) -> tuple[list[str], list[str]] | None:
         """Returns the paths that were added and removed since the last call, or None if there are none."""
         if len(self._found) >= MAX_FILES:
             return None
-        self._modified.update(self.modified())
-        found = set(filter(os.path.exists, self._modified))
+        found: set[str] = set()
         waiting = [self._root]
         while waiting and len(found) < MAX_FILES:
             files, directories = self._list(waiting.pop())
@@ -53,6 +50,8 @@ class Watcher:
             settled = time.time_ns() - modified > _TIMESTAMP_NS
             with os.scandir(directory) as entries:
                 for entry in entries:
+                    if entry.path in self._skipped:
+                        continue
                     if entry.is_dir(follow_symlinks=False):
                         directories += [entry.path] * (entry.name != "__pycache__")
                     elif entry.path not in self._ignored:
@@ -84,5 +83,5 @@ class Report:
             more = f" and {bound}{len(paths) - _MAX_NAMED} more" if len(paths) > _MAX_NAMED else ""
             report(
                 f"warning: files that workers wrote on {node} are lost: {', '.join(paths[:_MAX_NAMED])}{more}. "
-                "Return the data and write it from the main program."
+                "Only files below the working directory come back."
             )

@@ -11,7 +11,7 @@ import itertools
 import os
 import sys
 import zlib
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from typing import Any, Callable
 
 from .contents import Contents, File, MismatchError
@@ -37,12 +37,22 @@ class Sender:
     def __init__(self) -> None:
         self._announced = False
 
-    def piece(self, link: Link, what: str, root: str, contents: Contents, offset: int, node: str) -> bytes:
+    def piece(
+        self,
+        link: Link,
+        what: str,
+        root: str,
+        contents: Contents,
+        offset: int,
+        node: str,
+        moved: Mapping[str, str] = {},
+    ) -> bytes:
+        """Returns the piece at an offset. moved says where files are that are no longer under root."""
         parts, start = [], 0
         for file in contents.files:
             first, last = max(offset, start), min(offset + PIECE, start + file.size)
             if first < last:
-                with open(os.path.join(root, file.path), "rb") as source:
+                with open(moved.get(file.path) or os.path.join(root, file.path), "rb") as source:
                     source.seek(first - start)
                     parts.append(source.read(last - first))
             start += file.size

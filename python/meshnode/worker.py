@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import atexit
+import contextlib
 import itertools
 import os
 import pickle
@@ -11,12 +12,21 @@ import sys
 import threading
 from typing import Any, Callable, NoReturn
 
-from . import forks, frames, importer, messages, shares, stray_files, unpickling, worker_setup
+from . import file_return, forks, frames, importer, messages, shares, stray_files, unpickling, worker_setup
 from .frames import INLINE, MAX_INLINE, OUT_OF_BAND, WARM_UP
 from .link import Link, LinkClosedError, Respond
 from .machine import machine
 from .unpickling import Exit
 from .worker_output import Output
+
+# Tasks run in this subdirectory, so that what libraries write to HOME does not go to the program.
+_WORK = "work"
+
+# The most files that an error names.
+_MAX_NAMED = 5
+
+# How far a chain of exceptions is followed.
+_MAX_CAUSES = 10
 
 
 class Parent:
@@ -32,7 +42,11 @@ class Parent:
         self.link = forks.WorkerLink(lambda part: self._write(frames.MESSAGE, part), handlers)
         self.link.follow_forks()
         self._keys = itertools.count()
-        self._write(frames.STARTED)
+        if os.environ.pop("MESHNODE_WORKER", "") != frames.RESTARTED:
+            self._write(frames.STARTED)
+        elif os.path.exists(frames.FIRST_CALL):
+            with open(frames.FIRST_CALL, "rb") as file:
+                self.calls.put(file.read())
         threading.Thread(target=self._read, name="meshnode-reader", daemon=True).start()
 
     def reply(self, data: bytes) -> None:
@@ -76,8 +90,10 @@ class Worker:
         self._link = link = shares.parent = parent.link
         self._home = os.getcwd()
         self._mirror = importer.Mirror(os.path.join(self._home, ".modules"), link.ask)
-        self._mirror.copied.update(os.path.join(self._home, name) for name in os.listdir())
+        os.mkdir(_WORK)
+        os.chdir(_WORK)
         self._watcher = stray_files.Watcher(self._home, self._mirror.copied)
+        self._files: file_return.Sender | None = None  # set if the tasks run in this worker's own directory
         self._output = Output(link)
         atexit.register(self._at_exit)  # registered first, so it runs last
         self._welcome: worker_setup.Welcome = link.ask("hello", os.getpid(), machine(), sys.prefix)
@@ -86,6 +102,7 @@ class Worker:
     def run(self) -> None:
         failure = self._place_files() or _initialize(self._welcome.initial)
         if self._welcome.initial:
+            failure = self._return_files(failure is None) or failure
             self._flush()
             self._link.post("initialized")
         done = 0
@@ -94,7 +111,7 @@ class Worker:
                 self._parent.reply(failure or messages.dumps((True, None)))
                 continue
             body = data[1:] if data[:1] == INLINE else self._link.ask("call", data[1:])
-            reply = failure or _run(body)
+            reply = failure or self._run(body)
             del data, body
             self._flush()
             self._parent.reply(reply)
@@ -102,34 +119,70 @@ class Worker:
 
     def _place_files(self) -> bytes | None:
         """Fetches the paths in the pool's files argument. If that fails, returns the reply for every call."""
-        if not self._welcome.files or worker_setup.home is None:
+        if (home := worker_setup.home) is None:
             return None
-        from . import project_files
 
         def place() -> None:
-            placed = project_files.place(self._welcome.files, self._home, self._link.ask)
-            self._mirror.copied.update(placed)
-            self._watcher.modified = project_files.Changes(placed).poll
+            files = file_return.Sender(home, self._link.ask)
+            if self._welcome.files:
+                from . import project_files
+
+                project_files.place(self._welcome.files, home, self._link.ask)
+            files.start()
+            self._files = files
 
         reply, ok = _reply(place)
         return None if ok else reply
+
+    def _run(self, body: bytes) -> bytes:
+        def call() -> Any:
+            func, args, kwds = unpickling.unpack(body)
+            return forks.call(func, args, kwds)
+
+        try:
+            reply, ok = _reply(call)
+        except Exit as e:  # a Process has ended
+            if self._return_files(False) is not None:
+                raise Exit(e.args[0] or 1) from None
+            raise
+        failure = self._return_files(ok)
+        return failure if ok and failure else reply
+
+    def _return_files(self, raises: bool) -> bytes | None:
+        """Sends the files that have changed. If that fails, returns a reply, and prints it unless raises is set."""
+        failures = self._files.send() if self._files is not None else []
+        if not failures:
+            return None
+        from .errors import MeshError
+
+        more = f"; and {len(failures) - _MAX_NAMED} more" if len(failures) > _MAX_NAMED else ""
+        text = f"cannot bring back files that a task wrote on {_node()}: {'; '.join(failures[:_MAX_NAMED])}{more}"
+        if not raises:
+            print(f"meshnode: {text}", file=sys.stderr)
+        return _failed(MeshError(f"{text}: correct that, or let the task return the data"))
 
     def _flush(self) -> None:
         """Sends what a call printed, and the names of the files it left, ahead of its reply."""
         self._output.flush()
         changes = self._watcher.changes()
         if changes is not None:
-            node = os.environ.get("MESHNODE_NODE", "another node")
-            self._link.post("stray", node, *([self._describe(path) for path in paths] for paths in changes))
+            self._link.post("stray", _node(), *([self._describe(path) for path in paths] for paths in changes))
 
     def _describe(self, path: str) -> str:
         original = self._mirror.original(path)
-        return original if original != path else os.path.relpath(path, self._home)
+        return original if original != path else os.path.relpath(path, os.path.join(self._home, _WORK))
 
     def _at_exit(self) -> None:
-        if self._link.forked or self._link.closed:
+        if self._link.forked:
+            return
+        if self._link.closed:  # only standard error may still reach the program
+            if self._files is not None and (lost := self._files.pending()):
+                text = f"meshnode: warning: {lost[0]} was written on {_node()} after the last task, and is lost\n"
+                os.write(2, os.fsencode(text))
             return
         self._output.flush_c_streams()
+        with contextlib.suppress(LinkClosedError):
+            self._return_files(False)
         self._flush()
         shares.hand_over()
         self._parent.silence_other_threads()
@@ -169,12 +222,8 @@ def _initial(packed: bytes) -> None:
     initializer(*args)
 
 
-def _run(body: bytes) -> bytes:
-    def call() -> Any:
-        func, args, kwds = unpickling.unpack(body)
-        return forks.call(func, args, kwds)
-
-    return _reply(call)[0]
+def _node() -> str:
+    return os.environ.get("MESHNODE_NODE", "this node")
 
 
 def _reply(call: Callable[[], Any]) -> tuple[bytes, bool]:
@@ -183,6 +232,7 @@ def _reply(call: Callable[[], Any]) -> tuple[bytes, bool]:
         with unpickling.explained():
             value = call()
     except Exception as e:
+        _leave_if_unfit(e)
         return _failed(_located(e)), False
     except SystemExit as e:
         from .errors import WorkerDiedError
@@ -229,13 +279,27 @@ class _Rebuilt:
         return self._reduced
 
 
+def _leave_if_unfit(error: BaseException | None) -> None:
+    """Exits if a call failed for lack of a package that cannot be copied here, and other nodes can take it."""
+    for _ in range(_MAX_CAUSES):  # libraries raise their own ImportError for a missing dependency
+        if not isinstance(error, ImportError) or worker_setup.packages is None or shares.parent is None:
+            return
+        if error.name and (reason := worker_setup.packages.explain(error.name)):
+            if shares.parent.ask(
+                "leave_out", _node(), f"{reason}. To use the node, install it there for {sys.executable}"
+            ):
+                os._exit(frames.UNAVAILABLE)
+            return
+        error = error.__cause__ or error.__context__
+
+
 def _located(error: Exception) -> Exception:
     """Adds the name of the node to an error about a missing module or file."""
-    if isinstance(error, FileNotFoundError):
+    if isinstance(error, OSError):
         worker_setup.add_file_hint(error)
     if not isinstance(error, ModuleNotFoundError) or error.name is None:
         return error
-    node = os.environ.get("MESHNODE_NODE", "this node")
+    node = _node()
     reason = worker_setup.packages.explain(error.name) if worker_setup.packages else ""
     where = f"{node} ({reason})" if reason else node
     remedy = f"{error} on {where}: install it there for {sys.executable}, or use only nodes that have it"

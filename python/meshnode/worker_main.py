@@ -10,11 +10,14 @@ if found != wanted:
     if other and "MESHNODE_WORKER" not in os.environ:
         os.environ["MESHNODE_WORKER"] = "1"  # prevents a loop if that interpreter is mislabeled
         os.execv(other, [other, *sys.argv])
-    sys.stderr.write(
-        "the program runs on Python {}, and {} has {}: install python{} there\n".format(
-            wanted, os.environ.get("MESHNODE_NODE", "this node"), found, wanted
-        )
+    problem = "the program runs on Python {}, and {} has {}: install python{} there".format(
+        wanted, os.environ.get("MESHNODE_NODE", "this node"), found, wanted
     )
+    if "MESHNODE_UV" in os.environ and "MESHNODE_WORKER" not in os.environ and sys.hexversion >= 0x03090000:
+        from meshnode.worker_python import restart
+
+        restart(wanted, problem)
+    sys.stderr.write(problem + "\n")
     sys.exit(69)
 
 from meshnode.worker import work  # noqa: E402

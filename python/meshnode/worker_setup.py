@@ -19,8 +19,11 @@ if TYPE_CHECKING:
 # Finds the program's installed packages, unless this worker uses only its own.
 packages: Finder | None = None
 
-# This worker's temporary directory, or None if it runs in the program's directory.
+# This worker's own working directory, or None if it runs in the program's directory.
 home: str | None = None
+
+# How pandas reports a missing directory.
+_NO_DIRECTORY = "Cannot save file into a non-existent directory: "
 
 
 class Local(NamedTuple):
@@ -87,11 +90,15 @@ def parent_sentinel(link: Link) -> int:
     return sentinel
 
 
-def add_file_hint(error: FileNotFoundError) -> None:
+def add_file_hint(error: OSError) -> None:
     """Adds to an error how to send the missing file, if the program's machine has it."""
-    if home is None or shares.parent is None or type(error) is not FileNotFoundError:
+    if home is None or shares.parent is None:
         return
-    if isinstance(error.filename, (str, bytes, os.PathLike)) and len(error.args) == 2:
+    if type(error) is OSError and str(error).startswith(_NO_DIRECTORY):
+        missing = str(error).removeprefix(_NO_DIRECTORY).strip("'")
+    elif type(error) is not FileNotFoundError:
+        return
+    elif isinstance(error.filename, (str, bytes, os.PathLike)) and len(error.args) == 2:
         missing = os.fsdecode(error.filename)
     else:
         missing = str(error).removesuffix(" not found.")  # as NumPy reports it

@@ -1,10 +1,12 @@
-"""Installs small distributions as pip would, without building wheels."""
+"""Installs small distributions as pip would, and builds wheels of them."""
 
 from __future__ import annotations
 
 import shutil
 import sys
+import tempfile
 import venv
+import zipfile
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 
@@ -40,3 +42,20 @@ def install(
         (site / path).parent.mkdir(parents=True, exist_ok=True)
         (site / path).write_text(text)
     return site / info
+
+
+def build_wheel(
+    directory: Path,
+    name: str,
+    version: str = "1.0",
+    requires: Iterable[str] = (),
+    tag: str = "py3-none-any",
+) -> None:
+    """Writes a wheel of the distribution that install would create."""
+    with tempfile.TemporaryDirectory() as site:
+        wheel = f"Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: {tag}\n"
+        info = install(Path(site), name, version, requires=requires, metadata={"WHEEL": wheel})
+        (info / "METADATA").write_text("Metadata-Version: 2.1\n" + (info / "METADATA").read_text())
+        with zipfile.ZipFile(directory / f"{name}-{version}-{tag}.whl", "w") as archive:
+            for path in filter(Path.is_file, Path(site).rglob("*")):
+                archive.write(path, path.relative_to(site))

@@ -174,7 +174,7 @@ class _Session:
             self.options = json.loads(body)
             wanted = 1 if self.options["process"] else min(self.options["workers"] or self.node.slots, self.node.slots)
             self.wanted = wanted
-            self._send(frames.WORKERS, json.dumps({"workers": wanted, "nodes": ["standin"]}).encode())
+            self._send(frames.WORKERS, json.dumps({"workers": wanted, "nodes": ["standin"], "version": 2}).encode())
         elif kind == frames.CALL:
             while self.numbers < self.wanted:  # like a node, it starts no worker before the first call
                 self._start()

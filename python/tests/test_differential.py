@@ -30,11 +30,12 @@ import meshnode
 def write(i):
     os.makedirs("results", exist_ok=True)
     with open(f"results/{i}.txt", "w") as file:
-        file.write("lost")
+        file.write("text")
     return os.path.exists(__file__)
 
 with meshnode.Pool(2) as pool:
     print(pool.map(write, range(4), 1))
+    print([open(f"results/{i}.txt").read() for i in range(4)])
 """
 
 
@@ -104,11 +105,8 @@ class TestDifferential(unittest.TestCase):
         done = self.run_program("import meshnode; print(meshnode.cpu_count())")
         self.assertEqual(int(done.stdout), len(machines.WORKERS) * machines.SLOTS)
 
-    def test_warning_names_files_written_on_other_machines(self) -> None:
+    def test_files_written_on_other_machines_come_back(self) -> None:
         if not machines.unshare():
             self.skipTest("mount namespaces are unavailable")
         done = self.run_program(WRITES_FILES)
-        self.assertEqual(done.stdout, "[False, False, False, False]\n", "workers can see the program's files")
-        self.assertRegex(done.stderr, r"files that workers wrote on box\d are lost")
-        for i in range(4):
-            self.assertIn(f"results/{i}.txt", done.stderr)
+        self.assertEqual((done.stdout.splitlines(), done.stderr), ([str([False] * 4), str(["text"] * 4)], ""))

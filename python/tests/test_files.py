@@ -85,8 +85,7 @@ class TestFiles(ProgramTest):
                 config.write_text("by the program")
                 pool.apply(config.read_text)
         """)
-        self.assertEqual(output, ["one"])
-        self.assertRegex("\n".join(errors), "files that workers wrote on box. are lost: config.txt")
+        self.assertEqual(output, ["by a task"])
         self.assertIn("config.txt has changed", errors[-1])
 
     def test_file_that_was_removed_fails_the_call(self) -> None:

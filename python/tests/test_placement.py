@@ -29,7 +29,7 @@ class TestKeywords(unittest.TestCase):
             ({"gpus": 2}, {"milli_gpus": 2000}),
             ({"gpus": 0.29}, {"milli_gpus": 290}),
             ({"gpus": 1 / 6}, {"milli_gpus": 166}),
-            ({"gpu_memory": "1K"}, {"milli_gpus": 1000, "gpu_memory": 1024}),
+            ({"gpu_memory": "1K"}, {"gpu_memory": 1024}),
             ({"resources": {"b": 2, "a": 1}}, {"resources": [{"name": "a", "n": 1}, {"name": "b", "n": 2}]}),
         ]
         for keywords, expected in cases:

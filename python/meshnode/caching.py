@@ -1,0 +1,163 @@
+"""The decorator meshnode.cache, which stores the results of calls in the mesh."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import hashlib
+import http.client
+import inspect
+import json
+import os
+import pickle
+import urllib.parse
+from collections.abc import Iterable
+from typing import Any, Callable, TypeVar, Union, cast, overload
+
+from . import contents, node, package_digests, project_files
+from .connection import format_error
+from .digests import Declared, Hasher, UnhashableError
+from .errors import MeshError, NotRunningError
+from .output import report
+
+F = TypeVar("F", bound=Callable[..., Any])
+Files = Union[project_files.Paths, Callable[..., project_files.Paths]]
+
+# A node accepts no larger result.
+MAX_RESULT = 1 << 30
+
+# Seconds for which the node may be silent during a request.
+_TIMEOUT = 120
+
+# It changes whenever keys or stored results do.
+_FORMAT = 1
+
+_warned: set[tuple[str, str]] = set()
+
+
+@overload
+def cache(function: F, /, *, files: Files = (), ignore: Iterable[str] = ()) -> F: ...
+@overload
+def cache(*, files: Files = (), ignore: Iterable[str] = ()) -> Callable[[F], F]: ...
+def cache(function: F | None = None, /, *, files: Files = (), ignore: Iterable[str] = ()) -> Any:
+    """Makes a function return the result of an equal call that any member of the mesh has computed.
+
+    Calls are equal if they have the same arguments, code, values used by that code, installed
+    packages and files. files lists the files and directories that the function reads, or is a
+    function that returns them for the same arguments. ignore names arguments and variables that do
+    not affect the result. A call raises TypeError if one of the others cannot be hashed.
+    """
+    if isinstance(ignore, str):
+        raise TypeError(f"ignore must be a list of names, such as [{ignore!r}]")
+    if function is None:
+        return functools.partial(cache, files=files, ignore=ignore)
+    if not inspect.isroutine(function) or inspect.isbuiltin(function):
+        raise TypeError(f"meshnode.cache must be applied to a Python function, not {function!r}")
+    lazy = inspect.isgeneratorfunction, inspect.iscoroutinefunction, inspect.isasyncgenfunction
+    if any(test(function) for test in lazy):
+        raise TypeError(f"cannot cache {function.__qualname__}, because it is a generator or a coroutine")
+    declared = Declared(function, files if callable(files) else _paths(files), frozenset(ignore))
+
+    @functools.wraps(function)
+    def cached(*args: Any, **kwargs: Any) -> Any:
+        return _call(declared, args, kwargs)
+
+    vars(cached)["_meshnode_cache"] = declared
+    return cast(F, cached)
+
+
+def clear_cache(function: Callable[..., Any] | None = None) -> int:
+    """Removes the results of every version of a function, or of all functions, and returns their number."""
+    if function is not None and not hasattr(function, "_meshnode_cache"):
+        raise TypeError(f"{function!r} is not decorated with meshnode.cache")
+    try:
+        return int(json.loads(_request("DELETE", "", _name(function) if function else "", timeout=None))["removed"])
+    except (OSError, http.client.HTTPException) as e:
+        raise NotRunningError(f"cannot clear the cache: {e}") from None
+
+
+def _call(declared: Declared, args: Any, kwargs: Any) -> Any:
+    name, key = _name(declared.function), _key(declared, args, kwargs)
+    # A result that is missing, unavailable or unreadable is computed again.
+    with contextlib.suppress(Exception):
+        data = memoryview(_request("GET", key, name))
+        if data[:32] == hashlib.sha256(data[32:]).digest():
+            return pickle.loads(data[32:])
+    result = declared.function(*args, **kwargs)
+    try:
+        if _key(declared, args, kwargs) != key:
+            # A later hit would skip that change.
+            raise ValueError("the call changed its arguments, its files or a value that it uses (see ignore)")
+        body = pickle.dumps(result, 5)
+        if len(body) + 32 > MAX_RESULT:
+            raise ValueError(f"it is larger than {MAX_RESULT >> 20} MiB")
+        _request("PUT", key, name, (hashlib.sha256(body).digest(), body))
+    except Exception as e:
+        if (name, type(e).__name__) not in _warned:
+            _warned.add((name, type(e).__name__))
+            report(f"warning: a result of {declared.function.__qualname__} is not cached: {e}")
+    return result
+
+
+def _key(declared: Declared, args: Any, kwargs: Any) -> str:
+    function = declared.function
+    bound = inspect.signature(function, follow_wrapped=False).bind(*args, **kwargs)
+    bound.apply_defaults()
+    arguments = [
+        (f"the argument {n}", (n, v)) for n, v in bound.arguments.items() if n not in declared.ignored_arguments
+    ]
+    hasher = Hasher()
+    try:
+        digest = hashlib.sha256(hasher.digest([("", _FORMAT), ("the function", declared), *arguments]))
+    except UnhashableError as e:
+        remedy = (
+            "pass plain data instead, or name it in meshnode.cache(ignore=[...]) if the result does not depend on it"
+        )
+        raise TypeError(f"cannot cache {function.__qualname__}: {e}: {remedy}") from None
+    paths = set(_paths(declared.files(*args, **kwargs)) if callable(declared.files) else declared.files)
+    for inner in hasher.declared:
+        if not callable(inner.files):
+            paths.update(inner.files)
+        elif not declared.files:
+            raise TypeError(
+                f"cannot cache {function.__qualname__}: it calls {inner.function.__qualname__}, whose files "
+                "depend on its arguments: declare them with meshnode.cache(files=...) here too"
+            )
+    for path in sorted(paths):
+        root = os.sep if os.path.isabs(path) else os.getcwd()
+        entries = project_files.list_entries(root, path.lstrip(os.sep))
+        digest.update(contents.read(root, entries, package_digests.memos(), "/" + path).digest.encode())
+    return digest.hexdigest()
+
+
+def _paths(files: project_files.Paths) -> tuple[str, ...]:
+    if isinstance(files, (str, bytes, os.PathLike)):
+        raise TypeError(f"files must be a list of paths, such as [{files!r}]")
+    return tuple(os.path.normpath(os.fsdecode(path)) for path in files)
+
+
+def _name(function: Any) -> str:
+    return f"{function.__module__}.{function.__qualname__}"
+
+
+def _request(
+    method: str, key: str, function: str, body: tuple[bytes, ...] = (), timeout: float | None = _TIMEOUT
+) -> bytes:
+    connection = node.connect_running()
+    if connection is None:
+        raise NotRunningError("no node is running: start one with meshnode start")
+    with contextlib.closing(http.client.HTTPConnection("meshnode")) as client:
+        client.sock = connection.socket
+        client.sock.settimeout(timeout)
+        route = f"/v1/cache{key and '/' + key}?{urllib.parse.urlencode({'function': function})}"
+        with contextlib.suppress(BrokenPipeError):  # a node that refuses does not read the body
+            client.request(method, route, body, {"Content-Length": str(sum(map(len, body)))})
+        response = http.client.HTTPResponse(connection.socket, method=method)
+        with response:
+            response.begin()
+            data = response.read()
+    if response.status == 200:
+        return data
+    if response.getheader("Content-Type") != "application/json":
+        raise MeshError("the local node is too old to cache results: update and restart it")
+    raise MeshError(format_error(json.loads(data)))

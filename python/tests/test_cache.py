@@ -1,0 +1,267 @@
+"""meshnode.cache: its keys, and calls that are shared between programs, workers and machines."""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import os
+import subprocess
+import sys
+import tempfile
+import threading
+import types
+import unittest
+from pathlib import Path
+from typing import Any
+
+import machines
+import numpy
+from fake_packages import install
+from isolated import ProgramTest
+
+import meshnode
+from meshnode import caching
+from meshnode.digests import Hasher
+
+# Each expression has a digest of its own, which is the same in every process.
+VALUES = """
+import collections, dataclasses, datetime, decimal, enum, functools, math, pathlib, re
+import numpy as np, pandas as pd
+class Color(enum.Enum):
+    RED = 1
+    BLUE = 2
+@dataclasses.dataclass(frozen=True)
+class Point:
+    x: int
+    tags: frozenset = dataclasses.field(default_factory=frozenset)
+Pair = collections.namedtuple("Pair", "a b")
+def cycle(depth):
+    outer = [[]]
+    outer[0].append(outer if depth else outer[0])
+    return outer
+def closure(n):
+    return lambda: n
+days = pd.date_range("2020", periods=2)
+values = [
+    None, 0, 1, 1.0, True, 0.0, -0.0, "1", b"1", bytearray(b"1"), 10**30, float("nan"), "\\ud800",
+    [], (), {}, set(), frozenset(), [1, 2], [2, 1], [[1], 2], [1, [2]], ["ab", "c"], ["a", "bc"],
+    {"a", "b", "c", "d"}, {("a", 1), ("b", 2), Color.RED, Point(1)}, {"a": 1, "b": 2}, {"b": 2, "a": 1},
+    Color.RED, Color.BLUE, Point(1), Point(1, frozenset("xyz")), Pair(1, 2), (1, 2), cycle(0), cycle(1),
+    range(3), decimal.Decimal("1"), datetime.date(2020, 1, 1), pathlib.Path("1"), re.compile("1"),
+    collections.Counter("aab"), collections.deque([1]), math.sin, math.cos, np.sin, np.cos, np.mean, int,
+    closure(1), closure(2), lambda x: x in {"a", "b", "c"}, functools.partial(max, 1), functools.partial(max, 2),
+    np.zeros(4), np.zeros((2, 2)), np.zeros(4, int), np.zeros(0), np.array(0.0), np.float64(0), np.eye(3)[::2],
+    np.array(["a", {"x", "y"}], object), np.ma.array([1], mask=[0]), np.ma.array([1], mask=[1]),
+    np.array(["2020"], "M8[D]"), np.random.default_rng(1), np.random.default_rng(2),
+    pd.Series([1, 2]), pd.Series([1, 2], name="a"), pd.Series([1, 2], index=[1, 0]), pd.Series(["1", "2"]),
+    pd.Series([1, None], dtype="Int64"), pd.Series([1, 0], dtype="Int64"), pd.Series(["1", "2"], dtype="category"),
+    pd.Series(days), pd.Series(days.tz_localize("UTC")), pd.Series(days.to_period()), days,
+    pd.DataFrame({"a": [1], "b": ["x"]}), pd.DataFrame({"a": [1], "b": ["y"]}), pd.DataFrame({"b": ["x"], "a": [1]}),
+    pd.MultiIndex.from_tuples([(1, 2)]), pd.MultiIndex.from_tuples([(2, 1)]),
+]
+from meshnode.digests import Hasher
+for value in values:
+    print(Hasher().digest([("", value)]).hex(), ascii(value).split(" at 0x")[0].replace("\\n", " ")[:8])
+"""
+
+MODULE = """
+import functools
+import {helper}
+SCALE, UNUSED = 2, 0
+class Base:
+    offset = 10
+    @property
+    def shifted(self): return self.offset + 100
+class Shape(Base):
+    pass
+@functools.lru_cache
+def memoized(x, power=3): return x ** power
+def is_even(n): return n == 0 or is_odd(n - 1)
+def is_odd(n): return n != 0 and is_even(n - 1)
+def f(x):
+    from {helper} import late
+    return [SCALE * y for y in x], Shape().shifted, memoized(4), is_even(6), {helper}.used(), late
+"""
+HELPER = "LIMIT = 50\nlate = 60\nother = 70\ndef used(): return LIMIT\n"
+
+
+def key(function: Any, *args: Any, **kwargs: Any) -> str:
+    return caching._key(function._meshnode_cache, args, kwargs)
+
+
+class TestKeys(unittest.TestCase):
+    def test_values_are_distinct_and_stable(self) -> None:
+        root = str(Path(meshnode.__file__).parent.parent)
+        runs = []
+        for seed in "12":
+            environment = {**os.environ, "PYTHONHASHSEED": seed, "PYTHONPATH": root}
+            done = subprocess.run([sys.executable, "-c", VALUES], env=environment, capture_output=True, text=True)
+            self.assertEqual(done.stderr, "")
+            runs.append([line.split()[0] for line in done.stdout.splitlines()])
+        self.assertEqual(runs[0], runs[1])
+        self.assertEqual([i for i, digest in enumerate(runs[0]) if runs[0].count(digest) > 1], [])
+
+    def test_layout_in_memory_does_not_matter(self) -> None:
+        array, row = numpy.arange(6).reshape(2, 3), [1]
+        for first, second in [(array, numpy.asfortranarray(array)), ([row, row], [[1], [1]])]:
+            self.assertEqual(Hasher().digest([("", first)]), Hasher().digest([("", second)]))
+
+    def key_after(self, old: str, new: str) -> str:
+        for name, source in (("cached_helper", HELPER), ("cached_main", MODULE.format(helper="cached_helper"))):
+            sys.modules[name] = types.ModuleType(name)
+            self.addCleanup(sys.modules.pop, name, None)
+            exec(source.replace(old, new), vars(sys.modules[name]))
+        return key(meshnode.cache(sys.modules["cached_main"].f), [1])
+
+    def test_everything_that_is_used_counts(self) -> None:
+        original = self.key_after("", "")
+        edits = {
+            "2, 0": "3, 0",
+            "= 10": "= 11",
+            "+ 100": "- 100",
+            "=3": "=4",
+            "**": "*",
+            "!=": ">",
+            "50": "5",
+            "60": "6",
+        }
+        for old, new in edits.items():
+            with self.subTest(old):
+                self.assertNotEqual(self.key_after(old, new), original)
+        for old, new in {"2, 0": "2, 1", "70": "7", "def f": "# a comment\n\ndef f"}.items():
+            with self.subTest(old):
+                self.assertEqual(self.key_after(old, new), original)
+
+    def test_arguments_and_ignore(self) -> None:
+        calls = [0]
+
+        @meshnode.cache(ignore=["log", "calls"])
+        def f(x: int, y: int = 2, log: Any = sys.stderr) -> int:
+            return x + y + 0 * len(calls)
+
+        first = key(f, 1)
+        calls.append(1)
+        self.assertEqual({key(f, 1, 2), key(f, y=2, x=1), key(f, 1, log=None)}, {first})
+        self.assertNotEqual(key(f, 1, 3), first)
+
+    def test_files_of_inner_functions_count(self) -> None:
+        with tempfile.TemporaryDirectory() as directory:
+            data = Path(directory, "data")
+            inner = meshnode.cache(files=[directory])(lambda: 1)
+            named = meshnode.cache(files=lambda path: [path])(lambda path: 1)
+            outer = meshnode.cache(lambda: inner())
+            keys = set()
+            for text in "ab":
+                data.write_text(text)
+                keys |= {key(inner), key(outer), key(named, data)}
+            self.assertEqual(len(keys), 6)
+            self.assertRaisesRegex(TypeError, "declare them", key, meshnode.cache(lambda: named(data)))
+        self.assertRaises(FileNotFoundError, key, inner)
+
+    def test_refusals(self) -> None:
+        lock = threading.Lock()
+        deep: list[Any] = []
+        for _ in range(10_000):
+            deep = [deep]
+        cases: list[tuple[Any, Any, str]] = [
+            (lambda x: x, (i for i in "ab"), "the argument x cannot be hashed"),
+            (lambda x: x, meshnode.Value("i", 1), "in another process"),
+            (lambda x: x, deep, "nested too deeply"),
+            (lambda x: lock.locked(), 1, "lock of .* cannot be hashed"),
+            (lambda x: eval(x), "1", "uses eval"),
+        ]
+        for function, argument, text in cases:
+            with self.subTest(text), self.assertRaisesRegex(TypeError, f"^cannot cache .*{text}.*ignore="):
+                meshnode.cache(function)(argument)
+        self.assertRaisesRegex(TypeError, "generator", meshnode.cache, lambda: (yield))
+        self.assertRaisesRegex(TypeError, "Python function", meshnode.cache, itertools.count)
+
+
+PROGRAM = """
+    import dataclasses, lib, own
+    @dataclasses.dataclass
+    class Result:
+        data: bytes
+        version: str
+    WORDS = {"a", "b", "c"}
+
+    @meshnode.cache(files=["input"])
+    def compute(size):
+        return Result(os.urandom(size + len(WORDS) + own.EXTRA), lib.version)
+
+    def summary(size):
+        return compute(size).data[:8].hex()
+"""
+
+
+@unittest.skipUnless(machines.BINARY, "MESHNODE_BIN is not set")
+class TestMesh(ProgramTest):
+    laptop: Path
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        stack = contextlib.ExitStack()
+        cls.addClassCleanup(stack.close)
+        cls.laptop = stack.enter_context(machines.mesh(Path(stack.enter_context(tempfile.TemporaryDirectory()))))
+
+    def setUp(self) -> None:
+        self.create_caller(Path(tempfile.mkdtemp(dir=self.laptop)))
+        self.node_folder = str(self.laptop / ".meshnode")
+        install(self.caller, "lib")
+        (self.home / "project").mkdir()
+        (self.home / "project" / "own.py").write_text("EXTRA = 5")
+        (self.home / "project" / "input").write_text(self.id())
+
+    def test_programs_workers_and_jobs_share_results(self) -> None:
+        output, errors = self.run_program(
+            PROGRAM
+            + """
+    print(summary(1), summary(100_000))
+    with meshnode.Pool(files=["input"]) as pool:
+        print(*pool.map(summary, [1, 100_000]))
+        print(*pool.map(summary, [2, 200_000]))
+    print(summary(2), summary(200_000))
+    print(*meshnode.submit(summary, [2, 200_000], files=["input"]).results())
+    print(meshnode.clear_cache(compute) >= 4, summary(1))
+    """
+        )
+        self.assertEqual([line for line in errors if "warning" in line], [])
+        self.assertEqual(output[:5], [output[0]] * 2 + [output[2]] * 3)
+        self.assertEqual(output[5].split()[0], "True")
+        self.assertNotIn(output[5].split()[1], output[0])
+
+    def test_changes_invalidate(self) -> None:
+        def run() -> str:
+            return self.run_program(PROGRAM + "    print(summary(1))")[0][0]
+
+        results = [run()]
+        install(self.caller, "unrelated")
+        self.assertEqual(run(), results[0])
+        for path in (self.caller / "lib" / "__init__.py", self.home / "project" / "input"):
+            path.write_text(path.read_text() + "# edited")
+            results.append(run())
+        self.assertEqual(len(set(results)), 3)
+
+    def test_results_that_are_not_stored(self) -> None:
+        output, errors = self.run_program("""
+            import random
+            generator = random.Random(1)
+            draw = meshnode.cache(lambda: generator.random())
+            print(len({draw() for _ in range(3)}))
+            @meshnode.cache
+            def local():
+                return lambda: 7
+            print(local()())
+            os.environ["MESHNODE_DIR"] = "nowhere"
+            @meshnode.cache
+            def alone():
+                return 8
+            print(alone())
+        """)
+        self.assertEqual((output, len(errors)), (["3", "7", "8"], 3), errors)
+        for line, reason in zip(errors, ("changed its arguments", "local object", "no node is running")):
+            self.assertRegex(line, f"is not cached: .*{reason}")
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,181 @@
+"""Files that tasks write on other machines come back to the program."""
+
+from __future__ import annotations
+
+import os
+import random
+import shutil
+import tempfile
+import unittest
+from pathlib import Path
+from typing import Any
+from unittest import mock
+
+from test_pool import LIMIT, PoolTest
+
+import meshnode
+from meshnode import file_watch, program
+
+
+def write(path: str, text: str, mode: str = "w") -> None:
+    with open(path, mode) as file:
+        file.write(text)
+
+
+def in_turn(barrier: Any, path: str, mode: str) -> None:
+    """Writes a line in each of two workers."""
+    write(path, f"{barrier.wait(LIMIT)}\n", mode)
+
+
+def write_and_fail(path: str) -> None:
+    write(path, "before the error")
+    raise KeyError(path)
+
+
+def listing(root: Path) -> dict[str, bytes | None]:
+    return {str(path.relative_to(root)): path.read_bytes() if path.is_file() else None for path in root.rglob("*")}
+
+
+class TestReturn(PoolTest):
+    def setUp(self) -> None:
+        directory = tempfile.TemporaryDirectory()
+        self.addCleanup(directory.cleanup)
+        self.addCleanup(os.chdir, os.getcwd())
+        self.outside = Path(directory.name)
+        (self.outside / "project").mkdir()
+        os.chdir(self.outside / "project")
+        self.warnings: list[str] = []
+        for patch in (
+            mock.patch.object(program, "machine", lambda: "another"),
+            mock.patch.object(program, "identity", lambda path: None),
+            mock.patch("meshnode.output.show", lambda stream, text: self.warnings.append(text)),
+        ):
+            patch.start()
+            self.addCleanup(patch.stop)
+
+    def warned(self) -> list[str]:
+        return [text for text in self.warnings if "warning" in text]
+
+    def backups(self) -> list[str]:
+        return sorted(path.read_text() for path in Path(".meshnode-backup").rglob("*") if path.is_file())
+
+    def test_files_are_there_when_the_result_is(self) -> None:
+        os.mkdir("out")
+        with meshnode.Pool(1) as pool:
+            self.assertNotEqual(pool.apply(os.getcwd), os.getcwd())
+            for text in map(str, range(50)):  # many have the same size and timestamp
+                pool.apply(write, ("out/n", text))
+                self.assertEqual(Path("out/n").read_text(), text)
+            large = os.urandom(9 << 20)
+            pool.apply(Path("large").write_bytes, (large,))
+            pool.apply(os.system, ("mkdir -p a/empty && echo true >a/run && chmod +x a/run && mv out/n a/n",))
+            self.assertRaises(KeyError, pool.apply, write_and_fail, ("log",))
+        process = meshnode.Process(target=write, args=("by process", ""))
+        process.start()
+        process.join()
+        expected = {"a": None, "a/empty": None, "a/n": b"49", "a/run": b"true\n", "by process": b"", "out": None}
+        self.assertTrue(listing(Path()) == {**expected, "large": large, "log": b"before the error"}, os.listdir())
+        self.assertTrue(os.access("a/run", os.X_OK))
+        self.assertEqual(self.warned(), [])
+
+    def test_appended_lines_are_merged(self) -> None:
+        for files in ([], ["log"]):
+            write("log", "old\n")
+            with self.subTest(files), meshnode.Pool(2, files=files) as pool:
+                for _ in range(3):
+                    pool.starmap(in_turn, [(meshnode.Barrier(2), "log", "a")] * 2, 1)
+                self.assertEqual(sorted(Path("log").read_text().split()), [*"000111", "old"])
+        self.assertEqual((self.warned(), os.listdir()), ([], ["log"]))
+
+    def test_two_writers_lose_nothing(self) -> None:
+        with meshnode.Pool(2) as pool:
+            pool.starmap(in_turn, [(meshnode.Barrier(2), "result", "w")] * 2, 1)
+            self.assertEqual(sorted([Path("result").read_text(), *self.backups()]), ["0\n", "1\n"])
+            for _ in range(10):
+                pool.starmap(in_turn, [(meshnode.Barrier(2), "result", "w")] * 2, 1)
+        self.assertLessEqual(len(self.backups()), 2)
+        self.assertRegex(self.warned()[0], "replaced result without having seen .*meshnode-backup")
+
+    def test_only_unseen_versions_are_backed_up(self) -> None:
+        for name in ("sent", "edited", "removed", "unsent", "equal"):
+            write(name, name)
+        with meshnode.Pool(1, files=["sent", "edited", "removed"]) as pool:
+            pool.apply(int)
+            write("edited", "by the program")
+            pool.starmap(write, [(name, "equal") for name in ("sent", "edited", "unsent", "equal")])
+            pool.apply(os.remove, ("removed",))
+        self.assertEqual(self.backups(), ["by the program", "unsent"])
+        self.assertEqual({path.read_text() for path in Path().glob("[!.]*")}, {"equal"})
+        self.assertEqual(sorted(os.listdir()), [".meshnode-backup", "edited", "equal", "sent", "unsent"])
+
+    def test_later_workers_get_the_original(self) -> None:
+        write("input", "original")
+        with meshnode.Pool(1, maxtasksperchild=1, files=["input"]) as pool:
+            pool.apply(os.system, ('echo changed >input && rm -r "$MESHNODE_DIR/envs"',))
+            self.assertEqual(pool.apply(Path("input").read_text), "original")
+        self.assertEqual(listing(Path()), {"input": b"changed\n"})
+
+    def test_links_are_followed_only_below_the_directory(self) -> None:
+        os.symlink("real", "inside")
+        os.symlink(self.outside, "outside")
+        os.symlink(self.outside / "target", "dangling")
+        os.mkdir("directory")
+        with meshnode.Pool(1) as pool:
+            pool.apply(write, ("inside", "text"))
+            for path, reason in (
+                ("outside/x", "symbolic link"),
+                ("dangling", "symbolic link"),
+                ("directory", "regular"),
+            ):
+                with self.assertRaisesRegex(meshnode.MeshError, f"cannot bring back .*{path}: [^;]*{reason}"):
+                    pool.apply(write, (path, "text"))
+            pool.apply(os.symlink, ("/", "root"))
+            pool.apply(write, ("../above", "text"))
+        process = meshnode.Process(target=write, args=("dangling", "text"))
+        process.start()
+        process.join()
+        self.assertEqual((process.exitcode, os.listdir(self.outside)), (1, ["project"]))
+        self.assertEqual((os.readlink("inside"), Path("real").read_text()), ("real", "text"))
+        self.assertEqual(sorted(os.listdir()), ["dangling", "directory", "inside", "outside", "real"])
+        self.assertRegex("".join(self.warned()), r"(?s)links and special files, such as root.*are lost: \.\./above")
+
+    def test_full_disk_fails_the_task_and_keeps_the_file(self) -> None:
+        write("result", "old")
+        with meshnode.Pool(1, files=["result"]) as pool, mock.patch("os.replace", side_effect=OSError(28, "No space")):
+            self.assertRaisesRegex(meshnode.MeshError, "result: No space", pool.apply, write, ("result", "new"))
+        self.assertEqual(listing(Path()), {"result": b"old"})
+
+
+class TestTree(unittest.TestCase):
+    def test_replaying_the_changes_gives_the_same_tree(self) -> None:
+        for small in (0, 10**6):  # with and without inotify
+            with tempfile.TemporaryDirectory() as directory, mock.patch.object(file_watch, "_SMALL", small):
+                root, chance = Path(directory), random.Random(small)
+                tree, copy = file_watch.Tree(directory), dict[str, "bytes | None"]()
+                for _ in range(300):
+                    for _ in range(chance.randint(1, 4)):
+                        self.change(root, chance)
+                    for path, _, after in tree.changes():
+                        if after is None:
+                            del copy[path]
+                        else:
+                            copy[path] = (root / path).read_bytes() if after.is_file else None
+                    self.assertEqual(copy, listing(root))
+
+    def change(self, root: Path, chance: random.Random) -> None:
+        path, other = (root.joinpath(*chance.choices("abc", k=chance.randint(1, 3))) for _ in range(2))
+        actions: list[Any] = [
+            lambda: path.mkdir(parents=True),
+            lambda: path.write_bytes(chance.randbytes(2)),
+            lambda: path.write_bytes(chance.randbytes(2)),
+            lambda: path.rename(other),
+            lambda: shutil.rmtree(path) if path.is_dir() else path.unlink(),
+        ]
+        try:
+            chance.choice(actions)()
+        except OSError:
+            pass  # the action does not apply to this path
+
+
+if __name__ == "__main__":
+    unittest.main()
