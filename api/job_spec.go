@@ -19,6 +19,17 @@ type JobSpec struct {
 	Inputs []string `json:"inputs,omitempty"`
 	// Files lists paths on this node that are placed in each task's working directory.
 	Files []string `json:"files,omitempty"`
+	// Content lists paths on this node or CIDs that the job's commands read by CID through their
+	// node. The mesh retains them like inputs, but does not copy them into the tasks' directories.
+	// The commands get MESHNODE_DIR, MESHNODE_NODE and MESHNODE_TASK_MEMORY, and one that prints
+	// "reporter:unavailable:REASON" on standard error sends its task to another node.
+	Content []string `json:"content,omitempty"`
+	// Record is a path on this node or a CID: a file that describes the job to the program that
+	// submits it. It is retained for as long as the result.
+	Record string `json:"record,omitempty"`
+	// Items declares that the tasks of the last stage share this many items, which the job's status
+	// then counts; see protocol.ItemsOf.
+	Items int `json:"items,omitempty"`
 	// AsTheyAre turns off the decompression of files whose names end in .gz, .zst or .bz2.
 	AsTheyAre bool `json:"as_they_are,omitempty"`
 	// Whole makes Map read each file unmodified, in a task of its own. By default Map reads text;

@@ -55,6 +55,10 @@ type JobStatus struct {
 	// CommandsFailed counts the commands that have failed so far. A failed command does not fail
 	// its task.
 	CommandsFailed int `json:"commands_failed"`
+	// Items is JobSpec.Items, and ItemsDone counts the items that have ended, including failed ones.
+	// In such a job, CommandsFailed counts the failed items.
+	Items     int `json:"items,omitempty"`
+	ItemsDone int `json:"items_done,omitempty"`
 }
 
 // Peer IDs need custom JSON encoding for two reasons. An empty ID can be encoded but not decoded.

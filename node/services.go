@@ -223,6 +223,7 @@ func (n *Node) openJobs() (err error) {
 	n.runner = task.NewRunner(task.Config{
 		Store: n.store, Guests: n.children, Funcs: funcs, Dir: c.path(tasksFolder),
 		Inputs: engine.Inputs{Replicas: n.replicas, Logger: log}, SortMemory: c.sortMemory(),
+		Host: task.Host{Dir: c.Dir, Name: n.cluster.Name(), Memory: c.Memory},
 	})
 
 	// Repair reads the state of jobs, and the engine tells repair when that changes.

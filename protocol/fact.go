@@ -66,12 +66,16 @@ func (k FailKind) known() bool {
 // against the task while other nodes have space.
 const NoRoom = 1
 
+// Unavailable is the Code of a run whose program reported that its node cannot run the job, for
+// example because it lacks the right interpreter. It does not count against the task.
+const Unavailable = 2
+
 // Failure describes a failed run of a task.
 type Failure struct {
 	Task   Key      `cbor:"1,keyasint"`
 	Inputs Digest   `cbor:"2,keyasint"`
 	Kind   FailKind `cbor:"3,keyasint"`
-	Code   int      `cbor:"4,keyasint"` // the exit status for FailExit; NoRoom or 0 for FailHost
+	Code   int      `cbor:"4,keyasint"` // the exit status for FailExit; NoRoom, Unavailable or 0 for FailHost
 	Text   string   `cbor:"5,keyasint"` // a one-line message
 	Tail   []byte   `cbor:"6,keyasint"` // the tail of the task's log
 	Log    CID      `cbor:"7,keyasint"`

@@ -58,6 +58,14 @@ type Manifest struct {
 	Policy    Policy   `cbor:"policy"`
 	Require   Require  `cbor:"require"`
 	Env       []string `cbor:"env,omitempty"` // NAME=VALUE, for every program
+	// Content lists DAGs that the job's commands read through their node, such as Python packages.
+	// They are retained like inputs, but are not copied into the tasks' directories.
+	Content []CID `cbor:"content,omitempty"`
+	// Record is a file in which the submitting program describes the job. Unlike an input, it is
+	// retained for as long as the result.
+	Record CID `cbor:"record,omitempty"`
+	// Items is the number of items that the tasks of the data stage share; see ItemsOf.
+	Items int `cbor:"items,omitempty"`
 	// Chosen lists the nodes that may run the tasks of an at-most-once job.
 	Chosen    []Chosen  `cbor:"chosen,omitempty"`
 	Created   time.Time `cbor:"created"`
@@ -130,6 +138,7 @@ func SignManifest(m Manifest, key crypto.PrivKey) ([]byte, error) {
 func (m *Manifest) extended() bool {
 	return slices.Contains([]bool{
 		m.Require.extended(),
+		len(m.Content) > 0 || m.Record.Defined() || m.Items > 0,
 	}, true)
 }
 
@@ -197,6 +206,8 @@ func (m *Manifest) check() error {
 		return bad("%v", CheckRegion(m.Region))
 	case m.checkChosen() != nil:
 		return bad("%v", m.checkChosen())
+	case m.checkContent() != nil:
+		return bad("%v", m.checkContent())
 	case len(m.Nonce) != 16:
 		return bad("a nonce of %d bytes", len(m.Nonce))
 	case len(m.Name) > MaxName:
@@ -267,7 +278,7 @@ func (m *Manifest) Sums() SumKind {
 }
 
 // Closure returns the distinct roots that the job needs in order to run: inputs, split tables,
-// programs and their files.
+// programs and their files, content and the record.
 func (m *Manifest) Closure() []CID {
 	seen := map[CID]bool{}
 	var out []CID
@@ -277,9 +288,10 @@ func (m *Manifest) Closure() []CID {
 			out = append(out, c)
 		}
 	}
-	for _, c := range m.Inputs {
+	for _, c := range slices.Concat(m.Inputs, m.Content) {
 		add(c)
 	}
+	add(m.Record)
 	for _, s := range m.Stages {
 		add(s.Splits)
 		for _, p := range s.Programs() {

@@ -400,6 +400,9 @@ type JobState struct {
 	Unwell     int             `cbor:"31,keyasint,omitempty"` // failed commands of such a job
 	// CommandsDone counts the commands of such a job that have ended, including failed ones.
 	CommandsDone int `cbor:"32,keyasint,omitempty"`
+	// Items is Manifest.Items, and ItemsDone counts those of finished tasks. Unwell counts the failed.
+	Items     int `cbor:"50,keyasint,omitempty"`
+	ItemsDone int `cbor:"51,keyasint,omitempty"`
 }
 
 // TaskRun describes one run of a task, for the job's log.

@@ -106,11 +106,11 @@ func (s *Steward) stragglers(now time.Time) []protocol.Key {
 	})
 }
 
-// allowsBackups reports whether a stage's tasks may have backup runs. Shell commands often have
-// side effects and differ widely in duration, so their job must opt in.
+// allowsBackups reports whether a stage's tasks may have backup runs. Shell commands and items often
+// have side effects and differ widely in duration, so their job must opt in.
 func allowsBackups(m *protocol.Manifest, stage int) bool {
 	commands := slices.ContainsFunc(m.Stages[stage].Steps, func(p protocol.Program) bool { return p.Errands })
-	return !isOnce(m, stage) && (!commands || m.Policy.Speculate)
+	return !isOnce(m, stage) && (!commands && m.Items == 0 || m.Policy.Speculate)
 }
 
 // stragglerLimit returns the run time after which a task of the stage is a straggler. The argument

@@ -20,6 +20,7 @@ func (p *Plan) State() protocol.JobState {
 	if st.Errands {
 		st.CommandsDone = p.done[DataStage(p.Manifest)]
 	}
+	st.Items, st.ItemsDone = p.Manifest.Items, p.itemsDone()
 	st.Policy, st.RunUntil = p.Manifest.Policy.WithDefaults(), p.Manifest.RunUntil
 	st.Ambiguous, st.Distrusted = p.ambiguous, p.Distrusted()
 	st.Workers, st.Executions, st.Unwell = p.Ledger.workers(), p.Ledger.executions(), p.Ledger.failedCommands
@@ -46,6 +47,21 @@ func (p *Plan) State() protocol.JobState {
 		st.State = protocol.StateCancelled
 	}
 	return st
+}
+
+// itemsDone counts the items of the data stage's finished tasks.
+func (p *Plan) itemsDone() int {
+	if p.Manifest.Items == 0 {
+		return 0
+	}
+	stage, items := DataStage(p.Manifest), 0
+	tasks := p.Manifest.Stages[stage].Tasks
+	for i := range tasks {
+		if p.isDone(protocol.Key{Stage: stage, Index: i}) {
+			items += protocol.ItemsOf(p.Manifest.Items, tasks, i)
+		}
+	}
+	return items
 }
 
 // State returns the job's state as the coordinator sees it.

@@ -69,7 +69,7 @@ func (w *Worker) Tick(now time.Time, self peer.ID, nodes []Node, has protocol.Ne
 		w.stealFailed(now)
 	}
 	out := append(w.fill(now), w.recall(func(x *workItem) bool { return now.Sub(x.started) >= spanTimeout })...)
-	if !w.accepts() {
+	if !w.accepts() || len(w.declined) > 0 { // a thief cannot choose the jobs that it gets
 		return out
 	}
 	if t.open || now.Before(t.retryAt) || !w.idle() {

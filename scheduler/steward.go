@@ -368,6 +368,9 @@ func (s *Steward) judge(now time.Time) []Effect {
 	if s.plan.Manifest.Policy.Once {
 		return s.judgeOnce(now)
 	}
+	if text := noNodeAvailable(s); text != "" {
+		return []Effect{Conclude{Job: s.plan.Job, Text: text}}
+	}
 	for _, k := range s.plan.Ledger.facts.failedTasks() {
 		if r, _ := s.plan.Result(k); r == "" {
 			if text := s.verdict(k); text != "" {
@@ -390,7 +393,7 @@ func (s *Steward) verdict(k protocol.Key) string {
 	broken := map[peer.ID]bool{} // the hosts that failed although they had free space
 	for _, f := range failures {
 		if !f.Run.Kind.Deterministic() {
-			if f.Run.Kind == protocol.FailHost {
+			if f.Run.Kind == protocol.FailHost && !isUnavailable(f.Run) {
 				runs, hosts[f.By], last = runs+1, true, f
 				if f.Run.Code != protocol.NoRoom {
 					broken[f.By] = true

@@ -54,6 +54,7 @@ type Worker struct {
 	steal    stealState
 	lifeline []lifeline
 	calls    callSlots
+	declined declinedJobs
 	draining bool   // it accepts no more tasks
 	full     string // the reason that there is no space for results, or ""
 	// begun holds the at-most-once tasks that have started here, by job. Memory suffices, because a
@@ -81,6 +82,9 @@ func NewWorker(slots int, memory int64, rng *rand.Rand) *Worker {
 // this node lacks, and refusal, if set, is the reason that it cannot run the tasks.
 func (w *Worker) Offered(now time.Time, from peer.ID, o *protocol.Offer, missing int64, refusal string) []Effect {
 	w.expire(now)
+	if d, ok := w.declined[o.Job]; ok {
+		refusal = d.why
+	}
 	if w.full != "" {
 		refusal = w.full
 	}
@@ -173,6 +177,7 @@ func (w *Worker) expire(now time.Time) {
 			delete(w.reserved, id)
 		}
 	}
+	w.declined.expire(now)
 	w.stolen = slices.DeleteFunc(w.stolen, func(x workItem) bool { return !x.until.After(now) })
 	w.lifeline = slices.DeleteFunc(w.lifeline, func(l lifeline) bool { return !l.until.After(now) })
 }

@@ -68,6 +68,9 @@ func jobFacts(st node.JobStatus, known render.Names) [][]string {
 	if st.Commands {
 		tasks = fmt.Sprintf("%d of %d done, %d failed, %d running, %d queued", done, total, st.CommandsFailed, st.Running, st.Queued)
 	}
+	if st.Items > 0 {
+		tasks = fmt.Sprintf("%d of %d done, %d failed; %s running, %d queued", done, total, st.CommandsFailed, render.Count(st.Running, "task"), st.Queued)
+	}
 	rows := [][]string{
 		{"job", st.Job.String()}, {"name", render.OrDash(st.Name)}, {"state", render.JobState(st)}, {unit + "s", tasks},
 		{"input", quantity.FormatBytes(st.InputBytes) + ", " + quantity.FormatBytes(st.BytesDone) + " done"},

@@ -1,6 +1,7 @@
 package advice
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -63,12 +64,13 @@ func JobError(st node.JobStatus) error {
 	return nil
 }
 
-// CommandsError returns an error if any command of the job has failed.
+// CommandsError returns an error if any command or item of the job has failed.
 func CommandsError(st node.JobStatus) error {
 	if st.CommandsFailed == 0 {
 		return nil
 	}
-	return clierr.WithHint(fmt.Errorf("%d of %s failed", st.CommandsFailed, render.Count(st.Parts, "command")),
+	total := cmp.Or(st.Items, st.Parts)
+	return clierr.WithHint(fmt.Errorf("%d of %s failed", st.CommandsFailed, render.Count(total, render.FailureUnit(st))),
 		"see the failures with: meshnode job logs "+st.Job.String())
 }
 

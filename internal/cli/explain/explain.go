@@ -61,7 +61,7 @@ func (t *writer) now() {
 		state += ": " + text
 	}
 	if n := t.e.Job.CommandsFailed; n > 0 && t.e.Task == "" {
-		state += "; " + render.Count(n, "command") + " failed"
+		state += "; " + render.Count(n, render.FailureUnit(t.e.Job)) + " failed"
 	}
 	for _, r := range t.e.Runs {
 		if r.CommandsFailed > 0 {

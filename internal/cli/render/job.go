@@ -12,7 +12,18 @@ func JobProgress(st node.JobStatus) (done, total int, unit string) {
 	if st.Commands {
 		return st.CommandsDone, st.Parts, "command"
 	}
+	if st.Items > 0 {
+		return st.ItemsDone, st.Items, "item"
+	}
 	return st.Done, st.Total, "task"
+}
+
+// FailureUnit returns what a job's CommandsFailed counts.
+func FailureUnit(st node.JobStatus) string {
+	if st.Items > 0 {
+		return "item"
+	}
+	return "command"
 }
 
 // JobFraction formats a job's progress for a table.
@@ -25,7 +36,7 @@ func JobFraction(st node.JobStatus) string {
 // would look like success.
 func JobState(st node.JobStatus) string {
 	if st.CommandsFailed > 0 {
-		return fmt.Sprintf("%s (%s failed)", st.State, Count(st.CommandsFailed, "command"))
+		return fmt.Sprintf("%s (%s failed)", st.State, Count(st.CommandsFailed, FailureUnit(st)))
 	}
 	return string(st.State)
 }

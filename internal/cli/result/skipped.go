@@ -15,9 +15,13 @@ import (
 // maxReasons bounds the failed tasks that an error lists.
 const maxReasons = 10
 
-// SkippedTasks returns an error that lists the failed tasks that a --keep-going job skipped, or nil
-// if no task was skipped.
+// SkippedTasks returns an error that lists the failed tasks that a --keep-going job skipped, or that
+// counts a job's failed items. It returns nil if there are none.
 func SkippedTasks(ctx context.Context, c *localapi.Client, st node.JobStatus) error {
+	if st.Items > 0 && st.CommandsFailed > 0 {
+		return clierr.WithHint(fmt.Errorf("%d of %s failed", st.CommandsFailed, render.Count(st.Items, "item")),
+			`their lines have the field "error"; see the tracebacks with: meshnode job logs `+st.Job.String())
+	}
 	if !st.Policy.KeepGoing {
 		return nil
 	}

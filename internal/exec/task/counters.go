@@ -17,6 +17,8 @@ import (
 type counters struct {
 	mu   sync.Mutex
 	list []protocol.Counter
+	// unavailable is the reason in a line that starts with unavailableMark.
+	unavailable string
 }
 
 func (c *counters) all() []protocol.Counter {
@@ -36,6 +38,7 @@ func (c *counters) reset() {
 func (c *counters) writer() io.Writer { return &counterLines{to: c} }
 
 func (c *counters) add(line []byte) {
+	c.noteUnavailable(line)
 	rest, is := bytes.CutPrefix(bytes.TrimSuffix(line, []byte("\r")), counterMark)
 	if !is {
 		return
@@ -59,8 +62,9 @@ func (c *counters) addCounter(one protocol.Counter) {
 
 var counterMark = []byte("reporter:counter:")
 
-// maxCounterLine exceeds the length of any valid counter line.
-const maxCounterLine = 256
+// maxCounterLine exceeds the length of any valid counter line, and leaves room for a reason after
+// unavailableMark.
+const maxCounterLine = 1024
 
 // counterLines splits one program's standard error into lines.
 type counterLines struct {

@@ -125,7 +125,7 @@ func (t *running) start(ctx context.Context, p *protocol.Program, from seedInput
 		Program: program,
 		Limits:  t.w.Manifest.Limits,
 		Seed:    seed(p, from),
-		Env:     env,
+		Env:     t.withHost(env),
 		Slots:   t.w.Manifest.Require.Cores,
 		In:      in,
 		Out:     out,
@@ -134,7 +134,7 @@ func (t *running) start(ctx context.Context, p *protocol.Program, from seedInput
 	if report.FailedCommands > 0 {
 		t.counters.addCounter(protocol.FailedCommands(report.FailedCommands))
 	}
-	return report.Log, err
+	return report.Log, t.orUnavailable(err)
 }
 
 // stderrWriter returns the writer that receives a program's standard error as it is written.

@@ -24,6 +24,7 @@ type Config struct {
 	// SortMemory is how many bytes a task may sort or merge before it spills to disk. Zero means
 	// shuffle.DefaultMemory.
 	SortMemory int64
+	Host       Host // for the commands of jobs with content
 }
 
 // Inputs fetches the data that tasks read. It must be safe for concurrent use.

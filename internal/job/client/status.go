@@ -204,6 +204,7 @@ func statusOf(s protocol.JobState) api.JobStatus {
 		Policy: s.Policy.WithDefaults(), Shards: 1, Ambiguous: s.Ambiguous, Distrusted: s.Distrusted,
 		CopiesWanted: s.Wanted, Mode: s.Mode, Require: s.Require, Region: s.Region,
 		Commands: s.Errands, CommandsFailed: s.Unwell, CommandsDone: s.CommandsDone,
+		Items: s.Items, ItemsDone: s.ItemsDone,
 		Started: optional(s.Started), Finished: optional(s.Finished), RunUntil: optional(s.RunUntil),
 	}
 	if s.Errands && s.CommandsDone == 0 { // coordinators of earlier releases do not report it

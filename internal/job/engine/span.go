@@ -110,6 +110,7 @@ func (l *loop) collectSpan(now time.Time, s *span) {
 		case o.canceled:
 			l.worker.Told(s.job, o.receipt.Task)
 		case o.failure != nil:
+			l.worker.Failed(now, s.job, o.failure)
 			l.publishFailure(now, s.job, o.failure)
 		default:
 			results = append(results, o)

@@ -115,7 +115,7 @@ func (j jobData) items() (needed []scheduler.Item, obsolete []protocol.CID) {
 	// The data stage produces the parts of the result. Later stages only link them, so their results
 	// are held as single blocks, unless one is identical to a part.
 	data := scheduler.DataStage(m)
-	hasResult := j.summary == nil || j.summary.End == protocol.Final
+	hasResult := j.summary == nil || j.summary.End == protocol.Final || m.Items > 0
 	results := func(item scheduler.Item, stages func(stage int) bool) {
 		for _, r := range j.records.Receipts {
 			if stages(r.Body.Task.Stage) {
@@ -128,6 +128,9 @@ func (j jobData) items() (needed []scheduler.Item, obsolete []protocol.CID) {
 		results(scheduler.Item{Job: j.id, Copies: m.Copies, Kind: scheduler.ItemBlock}, func(stage int) bool { return stage > data })
 	}
 	add(scheduler.Item{Copies: m.Copies, Until: m.KeepUntil, Kind: scheduler.ItemBlock}, j.id)
+	if m.Record.Defined() {
+		add(scheduler.Item{Copies: m.Copies, Until: m.KeepUntil}, m.Record)
+	}
 	if !j.released {
 		add(scheduler.Item{Copies: m.Copies, Until: m.KeepUntil}, m.Closure()...)
 	}
@@ -141,18 +144,21 @@ func (j jobData) items() (needed []scheduler.Item, obsolete []protocol.CID) {
 }
 
 // Keep implements repair.Retention. Until a job is released, this node keeps its inputs and all its
-// results. After that, it keeps only the job's outcome.
+// results. After that, it keeps only the job's outcome and record. The finished items of a job that
+// failed or was canceled stay too, because a retry computes only the others.
 func (p *Policy) Keep(ctx context.Context, job protocol.CID, kept *storage.Kept) error {
 	records, err := p.Ledgers.Read(ctx, job)
 	kept.Alone = append(append(kept.Alone, job), records.Logs()...)
 	outcome, released := p.Ledgers.Released(job)
 	kept.Roots, kept.Alone = append(kept.Roots, outcome.Parts...), append(kept.Alone, outcome.Joins...)
-	if !released {
-		if m := p.manifest(ctx, job); m != nil {
-			kept.Roots = append(kept.Roots, m.Closure()...)
-		}
+	m := p.manifest(ctx, job)
+	switch {
+	case m != nil && !released:
+		kept.Roots = append(kept.Roots, m.Closure()...)
+	case m != nil && m.Record.Defined():
+		kept.Roots = append(kept.Roots, m.Record)
 	}
-	if !released || outcome.Memoized {
+	if !released || outcome.Memoized || m != nil && m.Items > 0 && len(outcome.Parts) == 0 {
 		for _, r := range records.Receipts {
 			kept.Roots = append(kept.Roots, r.Body.Result)
 		}

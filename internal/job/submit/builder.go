@@ -70,6 +70,9 @@ func (b *builder) build(ctx context.Context) (m *protocol.Manifest, doc []byte, 
 		return nil, nil, fmt.Errorf("%w: results can be reused only if the job's commands and functions are deterministic; if they are, use the mode strict (--mode strict)", api.ErrInput)
 	}
 	m.Inputs, m.Bytes, m.Submitter, m.Region = b.roots, b.bytes, b.Cluster.ID(), b.Cluster.Region()
+	if err := b.storeContent(ctx, m); err != nil {
+		return nil, nil, err
+	}
 	if m.Policy.Once {
 		if err := b.chooseWorkers(ctx, m); err != nil {
 			return nil, nil, err

@@ -48,6 +48,7 @@ func (s *Server) routes() http.Handler {
 	mux.HandleFunc("POST /v1/jobs/{cid}/parts", withCID(s.resultParts))
 	mux.HandleFunc("GET /v1/jobs/{cid}/logs", withCID(s.logs))
 	mux.HandleFunc("GET /v1/jobs/{cid}/logs/follow", withCID(s.followLogs))
+	mux.HandleFunc("GET /v1/jobs/{cid}/record", withCID(s.record))
 	mux.HandleFunc("GET /v1/jobs/{cid}/counters", withCID(s.counters))
 	mux.HandleFunc("GET /v1/jobs/{cid}/done", withCID(s.done))
 	mux.HandleFunc("GET /v1/jobs/{cid}/story", withCID(s.history))

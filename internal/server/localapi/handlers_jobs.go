@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -46,7 +47,11 @@ func withSpec(w http.ResponseWriter, r *http.Request, call func(ctx context.Cont
 // checkSpec rejects relative local paths. The node validates everything else.
 func checkSpec(spec node.JobSpec) error {
 	paths := append([]string{}, spec.Files...)
-	for _, inputs := range spec.AllInputs() {
+	content := slices.Clone(spec.Content)
+	if spec.Record != "" {
+		content = append(content, spec.Record)
+	}
+	for _, inputs := range append(spec.AllInputs(), &content) {
 		for _, in := range *inputs {
 			if _, err := protocol.ParseCID(in); err != nil && !strings.HasPrefix(in, node.TreePrefix) {
 				paths = append(paths, in)
@@ -93,6 +98,27 @@ func (s *Server) wait(w http.ResponseWriter, r *http.Request, job protocol.CID) 
 func (s *Server) result(w http.ResponseWriter, r *http.Request, job protocol.CID) {
 	raw(w, r, func(ctx context.Context, out io.Writer) (bool, error) {
 		return s.node.Result(ctx, job, out)
+	})
+}
+
+// record serves the file that the job's specification named as its record.
+func (s *Server) record(w http.ResponseWriter, r *http.Request, job protocol.CID) {
+	raw(w, r, func(ctx context.Context, out io.Writer) (bool, error) {
+		if _, err := s.node.JobStatus(ctx, job); err != nil {
+			return false, err
+		}
+		doc, err := s.node.Blocks(ctx, job).Get(ctx, job)
+		if err != nil {
+			return false, fmt.Errorf("reading the manifest of job %s: %w", job, err)
+		}
+		m, err := protocol.OpenManifest(doc)
+		if err != nil {
+			return false, err
+		}
+		if !m.Record.Defined() {
+			return false, fmt.Errorf("%w: job %s has no record", node.ErrInput, job)
+		}
+		return false, s.node.Cat(ctx, m.Record, out)
 	})
 }
 

@@ -53,7 +53,7 @@ function trouble(v, names) {
   const j = v.job;
   if (j.error) return h('pre', { class: 'box bad', tabindex: '0' }, names.in(j.error));
   if (j.waiting && !j.running) return h('p', { class: 'box warn' }, 'Waiting: ', name(names.in(j.waiting)));
-  if (j.commands_failed) return h('p', { class: 'box bad' }, `${count(j.commands_failed, 'command')} failed. See the logs below.`);
+  if (j.commands_failed) return h('p', { class: 'box bad' }, `${count(j.commands_failed, j.items ? 'item' : 'command')} failed. See the logs below.`);
   if (v.now.state === 'provisional') return h('p', { class: 'box' }, name(names.in(v.now.text)));
   return null;
 }

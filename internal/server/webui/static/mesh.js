@@ -166,7 +166,7 @@ export function pill(j) {
   const waits = j.waiting && !j.running && !ended(j);
   return [h('span', { class: 'pill ' + (waits ? 'waits' : j.state), title: waits ? j.waiting : meanings[j.state] },
     (waits ? '!' : marks[j.state] || '') + ' ' + (waits ? 'waiting' : j.state)),
-  j.commands_failed > 0 && [' ', h('span', { class: 'pill failed' }, '✕ ' + count(j.commands_failed, 'command') + ' failed')]];
+  j.commands_failed > 0 && [' ', h('span', { class: 'pill failed' }, '✕ ' + count(j.commands_failed, j.items ? 'item' : 'command') + ' failed')]];
 }
 
 export function progress(j) {
@@ -174,5 +174,5 @@ export function progress(j) {
     h('div', { class: 'bar ' + j.state, role: 'progressbar', 'aria-label': 'tasks done', 'aria-valuemin': '0', 'aria-valuemax': String(j.total), 'aria-valuenow': String(j.done) },
       h('i', { class: 'done', style: { width: percent(j.done, j.total) + '%' } }),
       h('i', { class: 'running', style: { width: percent(j.running, j.total) + '%' } })),
-    h('span', null, j.commands ? number(j.commands_done) + ' of ' + number(j.parts) : number(j.done) + ' of ' + number(j.total)));
+    h('span', null, j.items ? number(j.items_done || 0) + ' of ' + number(j.items) : j.commands ? number(j.commands_done) + ' of ' + number(j.parts) : number(j.done) + ' of ' + number(j.total)));
 }

@@ -1,0 +1,56 @@
+package task
+
+import (
+	"bytes"
+	"cmp"
+	"path/filepath"
+	"slices"
+	"strconv"
+
+	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// The commands of a job with content (see protocol.Manifest.Content) prepare their own environment.
+// They learn how to reach their node, and may report that it cannot run them.
+
+// Host describes the node to such commands.
+type Host struct {
+	Dir    string // the node's directory, which has its socket and its package cache
+	Name   string
+	Memory int64 // the bytes that all its tasks may use
+}
+
+// unavailableMark starts a line of standard error that says why this node cannot run the job.
+var unavailableMark = []byte("reporter:unavailable:")
+
+// withHost adds the variables that describe the node to env, if the job has content.
+func (t *running) withHost(env []string) []string {
+	if len(t.w.Manifest.Content) == 0 {
+		return env
+	}
+	h := t.r.cfg.Host
+	if dir, err := filepath.Abs(h.Dir); err == nil {
+		h.Dir = dir
+	}
+	return append(slices.Clip(env), "MESHNODE_DIR="+h.Dir, "MESHNODE_NODE="+h.Name, "MESHNODE_TASK_MEMORY="+strconv.FormatInt(h.Memory, 10))
+}
+
+func (c *counters) noteUnavailable(line []byte) {
+	if why, is := bytes.CutPrefix(line, unavailableMark); is {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.unavailable = cmp.Or(c.unavailable, string(bytes.TrimSpace(why)), "the program gave no reason")
+	}
+}
+
+// orUnavailable returns a host failure if a program has reported that the node cannot run it, and
+// otherwise the program's own error.
+func (t *running) orUnavailable(err error) error {
+	t.counters.mu.Lock()
+	defer t.counters.mu.Unlock()
+	if t.counters.unavailable == "" || len(t.w.Manifest.Content) == 0 {
+		return err
+	}
+	return &subprocess.Error{Kind: protocol.FailHost, Code: protocol.Unavailable, Text: t.counters.unavailable}
+}
