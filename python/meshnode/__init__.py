@@ -32,8 +32,17 @@ if TYPE_CHECKING:
 
     from . import shared_memory
     from .context import cpu_count, get_context
-    from .errors import ClosedError, HolderDiedError, MeshError, NotRunningError, WorkerDiedError
+    from .errors import (
+        ClosedError,
+        HolderDiedError,
+        JobError,
+        MeshError,
+        NotRunningError,
+        UnknownJobError,
+        WorkerDiedError,
+    )
     from .executor import Executor
+    from .jobs.job import Job, attach, submit
     from .managers import Manager
     from .pipes import Pipe
     from .pool import Pool
@@ -55,6 +64,8 @@ __all__ = [
     "Event",
     "Executor",
     "HolderDiedError",
+    "Job",
+    "JobError",
     "JoinableQueue",
     "Lock",
     "Manager",
@@ -71,9 +82,11 @@ __all__ = [
     "Semaphore",
     "SimpleQueue",
     "TimeoutError",
+    "UnknownJobError",
     "Value",
     "WorkerDiedError",
     "active_children",
+    "attach",
     "cpu_count",
     "current_process",
     "freeze_support",
@@ -85,13 +98,15 @@ __all__ = [
     "parent_process",
     "set_start_method",
     "shared_memory",
+    "submit",
 ]
 
 # Names are imported on first use, which halves the time that a worker takes to start.
 _EXPORTS = {
-    ".errors": ("ClosedError HolderDiedError MeshError NotRunningError WorkerDiedError"),
+    ".errors": ("ClosedError HolderDiedError JobError MeshError NotRunningError UnknownJobError WorkerDiedError"),
     ".context": ("cpu_count get_context"),
     ".executor": ("Executor"),
+    ".jobs.job": ("Job attach submit"),
     ".managers": ("Manager"),
     ".pipes": ("Pipe"),
     ".pool": ("Pool"),

@@ -99,6 +99,10 @@ class Definitions:
         found = self._snapshots.taken.get(number)
         return None if found is None else found.data
 
+    def snapshots(self) -> dict[int, bytes]:
+        """Returns all snapshots that have been taken, by number."""
+        return {number: snapshot.data for number, snapshot in self._snapshots.taken.items()}
+
     def define(self, names: Iterable[str]) -> Bundle:
         """Returns a bundle for globals that a worker found it needs."""
         # If this process is a worker too, hasattr fetches the global from its own program.

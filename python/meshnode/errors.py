@@ -28,3 +28,11 @@ class HolderDiedError(MeshError):
 
 class ClosedError(MeshError):
     """The pool or process was terminated before the task finished."""
+
+
+class JobError(MeshError):
+    """Items of a durable job have failed. The cause is the exception of the first."""
+
+
+class UnknownJobError(MeshError, LookupError):
+    """No durable job has the given name or ID."""

@@ -13,6 +13,7 @@ import marshal
 import pickle
 import sys
 import types
+import weakref
 from collections.abc import Container
 from typing import Any, Callable, Optional
 
@@ -33,6 +34,9 @@ Reducer = Optional[Callable[[Any, Any], Any]]
 
 # The files whose code this process has sent. Workers may request their source for tracebacks.
 sent_files: set[str] = set()
+
+# That code itself. A job is sent the modules that it imports.
+sent_code: weakref.WeakSet[types.CodeType] = weakref.WeakSet()
 
 
 class Packer(cloudpickle.Pickler, Carrying):  # type: ignore[misc]
@@ -67,6 +71,7 @@ class Packer(cloudpickle.Pickler, Carrying):  # type: ignore[misc]
             return super().reducer_override(obj) if isinstance(obj, type) else NotImplemented
         if kind is types.CodeType:
             sent_files.add(obj.co_filename)
+            sent_code.add(obj)
             return unpickling.code, (marshal.dumps(obj),)  # cloudpickle would drop the file name
         if kind is types.CellType and id(obj) in self._cells:
             return unpickling.cell, ()  # the function fills it, which allows for recursion

@@ -58,7 +58,7 @@ def _folder() -> Path:
 def _sources() -> list[tuple[str, Path]]:
     found = []
     for package in (Path(__file__).parent, Path(cloudpickle.__file__).parent):
-        found += [(f"{package.name}/{path.name}", path) for path in sorted(package.glob("*.py"))]
+        found += [(path.relative_to(package.parent).as_posix(), path) for path in sorted(package.rglob("*.py"))]
     return found
 
 

@@ -17,6 +17,5 @@ if found != wanted:
     )
     sys.exit(69)
 
-from meshnode.worker import work  # noqa: E402
-
-work()
+# A job's task names the module to run in place of a pool worker.
+__import__(os.environ.pop("MESHNODE_ENTRY", "meshnode.worker"), fromlist=["work"]).work()

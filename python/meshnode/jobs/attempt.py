@@ -1,0 +1,122 @@
+"""Collects the results of one job of the mesh: a durable job's first attempt, or one of its retries."""
+
+from __future__ import annotations
+
+import base64
+import contextlib
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Any
+
+from ..errors import MeshError, WorkerDiedError
+from . import client, records, submission, task
+from .records import Record
+from .written import Receiver
+
+
+class RemoteTraceback(Exception):
+    """The cause of an item's exception. Its text is the traceback on the node."""
+
+    def __str__(self) -> str:
+        return f'\n"""\n{self.args[0]}"""'
+
+
+class Attempt:
+    """One job of the mesh, and the outcomes of its items that have been collected."""
+
+    def __init__(self, job: str) -> None:
+        self.id = job
+        with contextlib.closing(self.record()) as lines:
+            first = next(lines, b"")
+        self.header = records.parse(first) if first.startswith(b'{"python_job":') else {}
+        if self.header.get("python_job") != submission.FORMAT:
+            raise MeshError(f"job {job} was not submitted by this version of meshnode.submit")
+        self.number: int = self.header["retry"]
+        self.indexes: Sequence[int] = self.header["indexes"] if self.number else range(self.header["count"])
+        self.outcomes: dict[int, Record] = {}
+        self._decoder = records.Decoder()
+        self._tasks: set[int] = set()  # those that have been collected
+
+    def record(self) -> Any:
+        """Returns a generator of the lines of the job's record."""
+        return client.lines(client.read(f"/v1/jobs/{self.id}/record"))
+
+    def status(self) -> dict[str, Any]:
+        status: dict[str, Any] = client.call(f"/v1/jobs/{self.id}")
+        return status
+
+    def collect(self, files: Receiver, idle: client.Idle) -> Iterator[list[int]]:
+        """Yields the items whose outcomes have just arrived, until all have one."""
+        status = self.status() if self._missing() else {}
+        if self._missing() and status["state"] != "final":
+            for message in client.stream(f"/v1/jobs/{self.id}/done", idle=idle):
+                done = message.get("report")
+                if done is not None and done["index"] not in self._tasks:
+                    inline = "content" in done or not done["size"]
+                    pieces = [base64.b64decode(done.get("content", ""))] if inline else self._read(done, idle)
+                    arrived = self._receive(pieces, files)
+                    self._tasks.add(done["index"])
+                    yield arrived
+                    if self._missing() and status["state"] in ("pending", "running"):
+                        idle()  # a steady stream of results must not postpone a timeout
+            status = self.status() if self._missing() else status
+        if self._missing() and status["state"] in ("final", "provisional"):
+            yield self._receive(client.read(f"/v1/jobs/{self.id}/result", idle=idle), files)
+        if self._missing():
+            yield self._abandon(status)
+
+    def value(self, index: int) -> Any:
+        try:
+            return self._decoder.value(self.outcomes[index])
+        except Exception as e:
+            raise MeshError(
+                f"the result of item {index} cannot be unpickled here ({type(e).__name__}: {e}): "
+                "collect it with the packages and modules that the job uses"
+            ) from e
+
+    def error(self, index: int) -> Exception | None:
+        """Returns the exception of an item that has failed, or None."""
+        outcome = self.outcomes[index]
+        if "error" not in outcome:
+            return None
+        error = None
+        if "pickle" in outcome:
+            with contextlib.suppress(Exception):  # many exception classes cannot be rebuilt from their arguments
+                error = self._decoder.value(outcome)
+        if not isinstance(error, Exception):
+            text = outcome["error"] + (f" (on {outcome['node']})" if "node" in outcome else "")
+            error = WorkerDiedError(text) if outcome.get("cause") == task.DIED else MeshError(text)
+        if "traceback" in outcome:
+            error.__cause__ = RemoteTraceback(outcome["traceback"])
+        return error
+
+    def _missing(self) -> bool:
+        return len(self.outcomes) < len(self.indexes)
+
+    def _read(self, done: Record, idle: client.Idle) -> Iterator[bytes]:
+        return client.read(f"/v1/files/{done['result']}", idle=idle)
+
+    def _receive(self, pieces: Iterable[bytes], files: Receiver) -> list[int]:
+        """Handles the output of tasks. If that is interrupted, no outcome is recorded."""
+        arrived = {}
+        try:
+            for record in map(records.parse, client.lines(pieces)):
+                if "define" in record:
+                    self._decoder.define(record)
+                elif "file" in record:
+                    files.receive(record, self.number)
+                elif record["item"] not in self.outcomes:
+                    arrived[record["item"]] = record
+        finally:
+            files.discard()
+        self.outcomes.update(arrived)
+        return list(arrived)
+
+    def _abandon(self, status: dict[str, Any]) -> list[int]:
+        """Fails the items that an ended job has no result for."""
+        if status["state"] not in ("cancelled", "failed"):
+            raise MeshError(f"job {self.id} is {status['state']}, but some of its results cannot be read: try again")
+        why = "the job was cancelled" if status["state"] == "cancelled" else f"the job failed: {status['error']}"
+        missing = [index for index in self.indexes if index not in self.outcomes]
+        outcome = {"error": f"the item has no result, because {why}"}
+        self.outcomes.update(dict.fromkeys(missing, outcome))
+        return missing

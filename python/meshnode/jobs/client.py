@@ -1,0 +1,160 @@
+"""A client of the local node's HTTP API; see docs/reference/http-api.md.
+
+It does not use http.client, which is slow to import and discards the trailer in which the node
+reports that a response is incomplete.
+"""
+
+from __future__ import annotations
+
+import base64
+import json
+import socket
+from collections.abc import Iterable, Iterator
+from typing import Any, Callable
+
+from .. import node
+from ..connection import format_error
+from ..errors import MeshError, NotRunningError
+
+_READ_SIZE = 1 << 20
+
+# Seconds between the calls of a request's idle function.
+_IDLE_SECONDS = 0.2
+
+# Called regularly while the node is silent. It may raise to abandon the request.
+Idle = Callable[[], None]
+
+
+class NodeError(MeshError):
+    """The node refused a request. code is the API's error code."""
+
+    def __init__(self, text: str, code: str = "") -> None:
+        super().__init__(text)
+        self.code = code
+
+
+def call(path: str, body: Any = None) -> Any:
+    """Returns a JSON response. The request is a POST if it has a body."""
+    return json.loads(b"".join(read(path, body)))
+
+
+def stream(path: str, body: Any = None, idle: Idle | None = None) -> Iterator[dict[str, Any]]:
+    """Yields the objects of a stream. All have the key report, except the last, which has result."""
+    for line in lines(read(path, body, idle)):
+        message = json.loads(line)
+        if message.get("error"):
+            raise _error(message["error"])
+        yield message
+        if message.get("done"):
+            return
+    raise _gone()
+
+
+def finish(path: str, body: Any) -> Any:
+    """Returns the result of a stream."""
+    *_, last = stream(path, body)
+    return last.get("result")
+
+
+def read(path: str, body: Any = None, idle: Idle | None = None) -> Iterator[bytes]:
+    """Yields the body of a response in pieces. Closing the iterator cancels the request."""
+    connection = node.connect_running()
+    if connection is None:
+        raise NotRunningError(
+            f"no node is running in {node.folder()}, and a job needs one that outlives this program: "
+            "start it with meshnode start, or use a Pool"
+        )
+    with connection.socket:
+        data = b"" if body is None else json.dumps(body).encode()
+        method = "GET" if body is None else "POST"
+        head = f"{method} {path} HTTP/1.1\r\nHost: meshnode\r\nConnection: close\r\nContent-Length: {len(data)}\r\n\r\n"
+        try:
+            connection.socket.sendall(head.encode() + data)
+        except OSError as e:
+            raise _gone() from e
+        response = _Response(connection.socket, idle)
+        status = response.line().split()[1]
+        pieces = response.body(response.headers())
+        if status != b"200":
+            text = b"".join(pieces).decode(errors="replace")
+            if text.startswith("{"):
+                raise _error(json.loads(text))
+            raise NodeError(f"the local node answered {path} with {text.strip()!r}: update and restart it")
+        yield from pieces
+
+
+def lines(pieces: Iterable[bytes]) -> Iterator[bytes]:
+    """Yields the lines in a sequence of pieces, without their newlines."""
+    parts: list[bytes] = []
+    for piece in pieces:
+        *complete, rest = piece.split(b"\n")
+        if complete:
+            complete[0], parts = b"".join([*parts, complete[0]]), []
+            yield from complete
+        parts.append(rest)
+    if any(parts):
+        yield b"".join(parts)
+
+
+class _Response:
+    def __init__(self, connection: socket.socket, idle: Idle | None) -> None:
+        self._socket = connection
+        self._idle = idle
+        self._buffer = bytearray()
+        connection.settimeout(_IDLE_SECONDS if idle else None)
+
+    def line(self) -> bytes:
+        while (end := self._buffer.find(b"\r\n")) < 0:
+            self._fill()
+        return self._take(end + 2)[:-2]
+
+    def headers(self) -> dict[bytes, bytes]:
+        fields = (line.partition(b":") for line in iter(self.line, b""))
+        return {name.lower(): value.strip() for name, _, value in fields}
+
+    def body(self, headers: dict[bytes, bytes]) -> Iterator[bytes]:
+        if headers.get(b"transfer-encoding") != b"chunked":
+            yield from self._exactly(int(headers[b"content-length"]))
+            return
+        while size := int(self.line(), 16):
+            yield from self._exactly(size)
+            self.line()
+        if error := self.headers().get(b"x-meshnode-error"):
+            raise _error(json.loads(base64.b64decode(error)))
+
+    def _exactly(self, size: int) -> Iterator[bytes]:
+        while size:
+            if not self._buffer:
+                self._fill()
+            piece = self._take(size)
+            size -= len(piece)
+            yield piece
+
+    def _take(self, size: int) -> bytes:
+        piece = bytes(self._buffer[:size])
+        del self._buffer[:size]
+        return piece
+
+    def _fill(self) -> None:
+        while True:
+            try:
+                data = self._socket.recv(_READ_SIZE)
+                break
+            except socket.timeout:
+                pass
+            except OSError as e:
+                raise _gone() from e
+            if self._idle is not None:
+                self._idle()
+        if not data:
+            raise _gone()
+        self._buffer += data
+
+
+def _error(details: dict[str, Any]) -> MeshError:
+    code = details.get("code", "")
+    return _gone() if code == "stopping" else NodeError(format_error(details), code)
+
+
+def _gone() -> NotRunningError:
+    return NotRunningError("the local node went away: restart it with meshnode start; submitted jobs are not affected")
