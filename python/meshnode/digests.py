@@ -133,6 +133,8 @@ class Hasher:
         kind = type(value)
         if kind is types.CodeType:
             return references.essence(value)
+        if kind in (types.GetSetDescriptorType, types.MemberDescriptorType):
+            return "attribute", value.__objclass__, value.__name__
         if kind is _LRU:
             return "lru_cache", value.__wrapped__
         if kind is types.MethodType:

@@ -147,8 +147,8 @@ class TestKeys(unittest.TestCase):
     def test_files_of_inner_functions_count(self) -> None:
         with tempfile.TemporaryDirectory() as directory:
             data = Path(directory, "data")
-            inner = meshnode.cache(files=[directory])(lambda: 1)
-            named = meshnode.cache(files=lambda path: [path])(lambda path: 1)
+            inner: Any = meshnode.cache(files=[directory])(lambda: 1)
+            named: Any = meshnode.cache(files=lambda path: [path])(lambda path: 1)
             outer = meshnode.cache(lambda: inner())
             keys = set()
             for text in "ab":

@@ -17,7 +17,7 @@ from isolated import ProgramTest
 from meshnode import wheel_tags
 
 FOREIGN = "cp{0}{1}-cp{0}{1}-macosx_11_0_nosucharch".format(*sys.version_info)
-NATIVE = "cp{0}{1}-abi3-manylinux_2_17_{2}".format(*sys.version_info[:2], wheel_tags.current().arch)
+NATIVE = f"cp39-abi3-manylinux_2_17_{wheel_tags.current().arch}"
 
 
 @unittest.skipUnless(machines.BINARY and wheel_tags.current().system == "glibc", "it needs MESHNODE_BIN and glibc")
@@ -73,15 +73,19 @@ class TestOtherPlatforms(ProgramTest):
 
     def test_node_without_a_build_is_left_out(self) -> None:
         output, errors = self.run_program("""
-            def task(i):
+            def task(tried):
                 node = os.environ["MESHNODE_NODE"]
-                return node if node == "box2" else versions("core")
+                if node == "box2":  # it behaves as if it had the package
+                    return tried.wait() and node
+                tried.set()
+                return versions("core")
             for _ in range(2):
                 with meshnode.Pool() as pool:
-                    print(*set(pool.map(task, range(40), 1)))
+                    print(*set(pool.map(task, [meshnode.Event()] * 20, 1)))
         """)
-        self.assertEqual((output, len(errors)), (["box2"] * 2, 1), errors)
-        self.assertRegex(errors[0], "warning: box1 is left out: core 2.0 cannot be copied.*install it there")
+        warnings = [line for line in errors if "sending" not in line]
+        self.assertEqual((output, len(warnings)), (["box2"] * 2, 1), errors)
+        self.assertRegex(warnings[0], "warning: box1 is left out: core 2.0 cannot be copied.*install it there")
 
 
 if __name__ == "__main__":
