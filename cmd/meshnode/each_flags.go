@@ -9,6 +9,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/flagvalue"
+	"github.com/meshnode/meshnode/internal/cli/pythonenv"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/plan"
 )
 
@@ -95,6 +96,7 @@ func (o *eachFlags) fileFlags(f *pflag.FlagSet) {
 	f.StringArrayVar(&o.Trc, "trc", nil, "same as --transfer --return FILE --cleanup")
 	f.BoolVar(&o.Cleanup, "cleanup", false, "remove the files from the worker afterward (always on)")
 	f.StringArrayVar(&o.BaseFiles, "basefile", nil, "send this file or directory with every command; may be repeated")
+	pythonenv.Flag(f, &o.PythonEnv)
 	f.StringVar(&o.Workdir, "workdir", "", "run in this absolute directory on the nodes (default: a temporary directory)")
 	f.StringVar(&o.Workdir, "wd", "", "same as --workdir")
 }

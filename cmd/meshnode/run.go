@@ -9,6 +9,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/input"
+	"github.com/meshnode/meshnode/internal/cli/pythonenv"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/node"
 )
@@ -92,6 +93,7 @@ func (o *runOptions) flags(cmd *cobra.Command) {
 	f.BoolVar(&o.Spec.Whole, "whole", false, "pass each file unchanged to its own task")
 	f.BoolVar(&o.Spec.CSV, "csv", false, "treat the inputs as CSV, and never split inside a quoted field")
 	f.StringArrayVar(&o.Spec.Files, "file", nil, "file to copy into each task's directory; may be repeated")
+	pythonenv.Flag(f, &o.PythonEnv)
 	f.BoolVarP(&o.policy.keepGoing, "keep-going", "k", false, "skip inputs on which the program fails, instead of failing the job")
 	f.BoolVar(&o.policy.memo, "memo", false, "reuse results of earlier --memo jobs with the same programs and input")
 	f.StringVarP(&o.Out.Path, "out", "o", "", "file for the result, local or mesh:/PATH; with --partitions or a trailing /, a new folder of parts")

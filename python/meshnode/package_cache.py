@@ -62,6 +62,32 @@ class Cache:
 
         The entry cannot be removed until this process exits or calls close.
         """
+
+        def fill(site: str) -> list[File]:
+            files, pieces = download()
+            size = sum(file.size for file in files)
+            self._evict(size)
+            if (free := shutil.disk_usage(self.root).free) < size:
+                raise OSError(errno.ENOSPC, f"it needs {size:,} bytes, and the disk has only {free:,} free")
+            _unpack(site, Contents(digest, files), pieces)
+            _write_record(site, label.info, files)
+            return files
+
+        return self._obtain(label, digest, fill)
+
+    def assemble(self, label: Label, digest: str, build: Callable[[str], None]) -> str:
+        """Is like provide, for an entry that build creates in the directory that it receives."""
+
+        def fill(site: str) -> list[File]:
+            build(site)
+            paths = (os.path.join(directory, name) for directory, _, names in os.walk(site) for name in names)
+            files = [File(os.path.relpath(path, site), os.lstat(path).st_size, False) for path in paths]
+            self._evict(sum(file.size for file in files))
+            return files
+
+        return self._obtain(label, digest, fill)
+
+    def _obtain(self, label: Label, digest: str, fill: Callable[[str], list[File]]) -> str:
         if not _DIGEST.fullmatch(digest):
             raise ValueError(f"{digest!r} is not a digest")
         entry = os.path.join(self.root, digest)
@@ -74,8 +100,7 @@ class Cache:
                     continue  # another worker has finished or given up
                 try:
                     if not self._use(digest):
-                        files, pieces = download()
-                        self._install(label, Contents(digest, files), pieces)
+                        self._install(label, digest, fill)
                 finally:
                     shutil.rmtree(entry + _PARTIAL, ignore_errors=True)
         return os.path.join(entry, _SITE)
@@ -104,19 +129,15 @@ class Cache:
             os.utime(entry)
         return True
 
-    def _install(self, label: Label, contents: Contents, pieces: Iterator[bytes]) -> None:
-        entry = os.path.join(self.root, contents.digest)
+    def _install(self, label: Label, digest: str, fill: Callable[[str], list[File]]) -> None:
+        entry = os.path.join(self.root, digest)
         new, old = os.path.join(entry + _PARTIAL, "new"), os.path.join(entry + _PARTIAL, "old")
         for leftover in (new, old):  # of a worker that was killed
             shutil.rmtree(leftover, ignore_errors=True)
-        size = sum(file.size for file in contents.files)
-        self._evict(size)
-        if (free := shutil.disk_usage(self.root).free) < size:
-            raise OSError(errno.ENOSPC, f"it needs {size:,} bytes, and the disk has only {free:,} free")
-        _unpack(os.path.join(new, _SITE), contents, pieces)
-        _write_record(os.path.join(new, _SITE), label.info, contents.files)
+        files = fill(os.path.join(new, _SITE))
+        size = sum(file.size for file in files)
         with open(os.path.join(new, "package.json"), "w") as file:
-            paths = [file.path for file in contents.files if file.size]
+            paths = [file.path for file in files if file.size]
             json.dump({"name": label.name, "version": label.version, "bytes": size, "files": paths}, file)
         descriptor = _lock(new, fcntl.LOCK_SH)  # the lock prevents eviction once the entry is visible
         assert descriptor is not None
@@ -127,7 +148,7 @@ class Cache:
         except BaseException:
             os.close(descriptor)
             raise
-        self._held[contents.digest] = descriptor
+        self._held[digest] = descriptor
 
     def _evict(self, needed: int) -> None:
         """Removes garbage, and then unused entries until needed more bytes fit within the limit."""

@@ -22,6 +22,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/config"
 	"github.com/meshnode/meshnode/internal/cli/progress"
+	"github.com/meshnode/meshnode/internal/cli/pythonenv"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/cli/result"
 	"github.com/meshnode/meshnode/internal/cli/submit"
@@ -71,6 +72,10 @@ func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.
 	if p.Concurrency != (parallel.Concurrency{}) {
 		r.atOnce = min(width, protocol.MaxTasks)
 	}
+	if r.python, err = pythonenv.Prepare(ctx, home, o.PythonEnv, stderr); err != nil {
+		return err
+	}
+	defer r.python.Close()
 	if err := r.openLog(); err != nil {
 		return err
 	}
@@ -111,6 +116,7 @@ type runner struct {
 	plan   *plan.Plan
 	client *localapi.Client
 	bundle *bundle.Bundle
+	python *pythonenv.Env
 	spool  string // the file that bundle writes
 	atOnce int    // 0 for one command per slot
 	out    io.Writer
@@ -285,6 +291,9 @@ func (r *runner) submit(ctx context.Context, jobs []*plan.Job) (protocol.CID, er
 	}
 	if o.Priority != 0 {
 		spec.Policy.Queue = protocol.ByPriority
+	}
+	if err := r.python.Apply(&spec); err != nil {
+		return "", err
 	}
 	job, err := r.client.Submit(ctx, spec, nil)
 	if err != nil {

@@ -22,6 +22,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/input"
 	"github.com/meshnode/meshnode/internal/cli/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/progress"
+	"github.com/meshnode/meshnode/internal/cli/pythonenv"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/cli/result"
 	"github.com/meshnode/meshnode/internal/exec/ops"
@@ -37,6 +38,7 @@ type Request struct {
 	Detach     bool         // print the job's ID instead of waiting
 	JSON       bool         // print the job's final status as JSON
 	PrintReads bool         // print the bytes that each node read
+	PythonEnv  string       // the value of --python-env
 	OnSent     func()       // called once the mesh has the job and its inputs; may be nil
 	Job        protocol.CID // set after submission
 }
@@ -64,6 +66,14 @@ func (o *Request) Run(ctx context.Context, home config.Home, c *localapi.Client,
 		o.Spec.Name = defaultName(&o.Spec)
 	}
 	if err := o.Out.CheckTree(ctx, c); err != nil {
+		return err
+	}
+	python, err := pythonenv.Prepare(ctx, home, o.PythonEnv, stderr)
+	if err != nil {
+		return err
+	}
+	defer python.Close()
+	if err := python.Apply(&o.Spec); err != nil {
 		return err
 	}
 	show := progress.New(stderr, "sending")

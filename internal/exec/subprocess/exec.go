@@ -1,7 +1,6 @@
 package subprocess
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -131,7 +130,7 @@ func copyIn(f File, folder string) error {
 
 func (s *server) startCommand(t *childTask, what shell) (*command, error) {
 	c := &command{shell: what, t: t, done: make(chan struct{}), over: make(chan struct{})}
-	c.cmd = exec.Command(cmp.Or(what.name, "sh"), "-c", what.text)
+	c.cmd = shellCommand(t.spec, what)
 	c.cmd.Dir = what.dir
 	c.cmd.SysProcAttr = dieWithThread()
 	c.cmd.Env = what.env

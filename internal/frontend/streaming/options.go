@@ -29,6 +29,7 @@ var options = []option{
 	{name: "outputformat", arg: "CLASS", text: "only TextOutputFormat is supported", parse: class("TextOutputFormat")},
 	{name: "io", arg: "NAME", text: "only text is supported", parse: class("text")},
 	{name: "verbose", text: "print the job before submitting it", parse: func(r *Request, _ string) error { r.Verbose = true; return nil }},
+	{name: "python-env", arg: "ENV", text: "send Python packages, as in meshnode run", parse: set(func(r *Request) *string { return &r.PythonEnv })},
 	{name: "dir", arg: "DIR", text: "the node's directory, as in other meshnode commands", parse: set(func(r *Request) *string { return &r.Dir })},
 	{name: "help", text: "print this help", parse: help}, {name: "h", parse: help}, {name: "info", parse: help},
 	{name: "lazyOutput", parse: func(*Request, string) error { return nil }}, // empty parts are written regardless

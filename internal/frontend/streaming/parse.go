@@ -15,6 +15,9 @@ type Request struct {
 	Verbose bool
 	Output  string // the new directory for the result
 
+	// PythonEnv is the value of --python-env, which is not a Hadoop option.
+	PythonEnv string
+
 	mapper, combiner, reducer string
 	inputs                    []string
 	files                     []shipped

@@ -46,6 +46,7 @@ type Options struct {
 	Require                           protocol.Require
 	Priority                          int
 	Expire                            time.Duration
+	PythonEnv                         string
 	Once, Speculate, Detach           bool
 
 	Given func(flag string) bool // reports whether the user set a flag

@@ -1,0 +1,123 @@
+"""The flag --python-env gives commands their packages on nodes that have only an interpreter."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+import machines
+import uv
+from fake_packages import build_wheel, create_environment, install
+
+from meshnode import MeshError
+from meshnode.jobs import requirements
+
+SHOW = "python -c 'import app, base; print(app.version, base.version)'"
+SCRIPT = """# /// script
+# requires-python = "{python}"
+#
+# dependencies = ["app<2"]
+# ///
+import app, base
+print(app.version, base.version)
+"""
+
+
+@unittest.skipUnless(machines.BINARY, "MESHNODE_BIN is not set")
+class TestCommands(unittest.TestCase):
+    laptop: Path
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        stack = contextlib.ExitStack()
+        cls.addClassCleanup(stack.close)
+        cls.laptop = stack.enter_context(machines.mesh(Path(stack.enter_context(tempfile.TemporaryDirectory()))))
+
+    def setUp(self) -> None:
+        self.home = Path(tempfile.mkdtemp(dir=self.laptop))
+        self.site = create_environment(self.home / "venv")
+        (self.home / "input").write_text("a\n")
+
+    def run_command(self, *args: str, status: int = 0, **variables: str) -> tuple[str, str]:
+        environment = {"HOME": str(self.home), "MESHNODE_DIR": str(self.laptop / ".meshnode"), "PATH": os.defpath}
+        environment.update({"VIRTUAL_ENV": str(self.home / "venv"), **variables})
+        command = [machines.BINARY, *args]
+        done = subprocess.run(
+            command, cwd=self.home, env=environment, capture_output=True, text=True, timeout=machines.LIMIT
+        )
+        self.assertEqual(done.returncode, status, done.stderr)
+        return done.stdout, done.stderr
+
+    def test_active_environment(self) -> None:
+        files = {"app/__init__.py": "version = '1.0'\ndef main(): print('tool', *__import__('sys').argv[1:])"}
+        install(self.site, "app", files=files, metadata={"entry_points.txt": "[console_scripts]\ntool = app:main\n"})
+        install(self.site, "base", "3.0")
+        command = f"{SHOW}; python3 -c 'import app'; yes | head -n 1; tool"
+        output, _ = self.run_command("each", "--python-env", "active", "-k", command, ":::", "a b", "c")
+        self.assertEqual(output, "1.0 3.0\ny\ntool a b\n1.0 3.0\ny\ntool c\n")
+        output, errors = self.run_command(
+            "run", "--python-env", "venv", "--map", "exec:tool", "--in", "input", VIRTUAL_ENV=""
+        )
+        self.assertEqual(output, "tool\n")
+        self.assertNotIn("sending app", errors)
+        self.run_command(
+            "streaming",
+            "--python-env",
+            "active",
+            "-input",
+            "input",
+            "-output",
+            "out",
+            "-mapper",
+            "tool",
+            "-reducer",
+            "NONE",
+        )
+        self.assertEqual((self.home / "out" / "part-00000").read_text().strip(), "tool")
+
+    def test_requirements_and_scripts(self) -> None:
+        for version in ("1.0", "2.0"):
+            build_wheel(self.home, "app", version, requires=["base"])
+        build_wheel(self.home, "base", "4.0")
+        (self.home / "uv.toml").write_text("offline = true\nno-index = true\nfind-links = ['.']\n")
+        (self.home / "requirements.txt").write_text("app\n")
+        (self.home / "script.py").write_text(SCRIPT.format(python=">=3.9"))
+        (self.home / "tools").mkdir()
+        (self.home / "tools" / "uv").symlink_to(uv.find_uv_bin())
+        path = f"{self.home}/tools:{os.defpath}"
+        output, _ = self.run_command("each", "--python-env", "requirements.txt", SHOW, ":::", "a", PATH=path)
+        self.assertEqual(output, "2.0 4.0\n")
+        output, _ = self.run_command("each", "--python-env", "script.py", "python", ":::", "script.py", PATH=path)
+        self.assertEqual(output, "1.0 4.0\n")
+        (self.home / "requirements.txt").write_text("nothing-of-this-name\n")
+        _, errors = self.run_command(
+            "each", "--python-env", "requirements.txt", "true", ":::", "a", status=255, PATH=path
+        )
+        self.assertRegex(errors, "(?s)nothing-of-this-name.*uv could not install it")
+
+    def test_errors(self) -> None:
+        _, errors = self.run_command("each", "--python-env", "missing.txt", "true", ":::", "a", status=255)
+        self.assertRegex(errors, "(?s)missing.txt.*pass active")
+        install(self.site, "core", tag="cp39-abi3-manylinux_2_17_nosucharch")
+        _, errors = self.run_command("each", "--python-env", "active", "true", ":::", "a", status=255)
+        self.assertRegex(errors, "core 1.0 cannot be copied.*nosucharch.*install that version there")
+
+
+class TestScriptBlocks(unittest.TestCase):
+    def test_python_versions(self) -> None:
+        major, minor = sys.version_info[:2]
+        for python in ("", ">=3.9, <4", f"=={major}.{minor}.*", "~=3.9", "!=3.8.*"):
+            self.assertEqual(requirements.dependencies(SCRIPT.format(python=python)), ["app<2"])
+        for python in (f">={major}.{minor + 1}", f"<{major}.{minor}", "~=3.8.1", "latest", '"'):
+            with self.subTest(python), self.assertRaisesRegex(MeshError, "^the script"):
+                requirements.dependencies(SCRIPT.format(python=python))
+        self.assertRaisesRegex(MeshError, "no PEP 723 block", requirements.dependencies, "print()")
+
+
+if __name__ == "__main__":
+    unittest.main()
