@@ -21,7 +21,7 @@ import re
 import sys
 import types
 from collections.abc import Iterable
-from typing import Any
+from typing import Any, TypeVar
 
 from . import array_digests, package_digests, references
 
@@ -135,6 +135,8 @@ class Hasher:
             return references.essence(value)
         if kind in (types.GetSetDescriptorType, types.MemberDescriptorType):
             return "attribute", value.__objclass__, value.__name__
+        if kind is TypeVar:
+            return "type variable", value.__name__, value.__bound__, value.__constraints__
         if kind is _LRU:
             return "lru_cache", value.__wrapped__
         if kind is types.MethodType:

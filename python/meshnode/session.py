@@ -242,7 +242,8 @@ class Session:
         if details.get("code") == "stopping":
             return self._connection.lost()
         # The last log lines often give the reason, such as a missing Python.
-        return MeshError("\n".join(filter(None, (format_error(details), self._last_log.strip(), *self._notes))))
+        lines = dict.fromkeys((format_error(details), *self._last_log.splitlines(), *self._notes))
+        return MeshError("\n".join(filter(None, lines)))
 
     def _link(self, number: int) -> Link:
         link = self._links.get(number)

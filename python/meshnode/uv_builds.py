@@ -44,6 +44,8 @@ class UnavailableError(Exception):
 
 def available() -> bool:
     """Reports whether the optional package uv is installed, which permits downloads."""
+    if "MESHNODE_INSIDE" in os.environ:  # a worker would fetch its program's copy, which lacks the binary
+        return False
     spec = importlib.util.find_spec("uv")
     return spec is not None and spec.origin is not None and "site-packages" in spec.origin
 
@@ -176,4 +178,4 @@ def _uv(arguments: list[str], environment: Mapping[str, str]) -> None:
     )
     if done.returncode != 0:
         words = [word for word in done.stderr.split() if word.isascii()]  # without the lines that uv draws
-        raise UnavailableError(" ".join(words)[:500].rstrip(".") or f"it exited with status {done.returncode}")
+        raise UnavailableError(" ".join(words)[:300].rstrip(".") or f"it exited with status {done.returncode}")
