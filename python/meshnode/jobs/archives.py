@@ -44,7 +44,7 @@ def store(
             archive.write(frames.frame(_PIECE, piece(offset)))
         archive.flush()
         check()
-        cid = client.finish("/v1/add", {"path": os.path.abspath(archive.name), "keep": _PIN_NS})["cid"]
+        cid = str(client.finish("/v1/add", {"path": os.path.abspath(archive.name), "keep": _PIN_NS})["cid"])
     with contextlib.suppress(OSError):  # a memo only saves time
         os.makedirs(os.path.dirname(memo), mode=0o700, exist_ok=True)
         with open(memo, "w") as file:

@@ -163,7 +163,8 @@ def _pickler_class() -> Any:
 
 def _is_plain(value: Any) -> bool:
     """Reports whether a value, with its types and its shared parts, survives a round trip through JSON."""
-    parts, containers = [value], set()
+    parts = [value]
+    containers: set[int] = set()
     for part in parts:
         kind = type(part)
         if kind is list or kind is dict:

@@ -66,7 +66,7 @@ class Receiver:
     def __init__(self, root: str) -> None:
         self._root = os.path.realpath(root)
         self._partial: BinaryIO | None = None
-        self._attempts: dict[str, int] = {}  # the attempt that each path has come from
+        self._saved: dict[str, tuple[int, int]] = {}  # the attempt that each file is from, and its time
         self._problems: dict[str, str] = {}
 
     def receive(self, record: records.Record, attempt: int) -> None:
@@ -115,21 +115,27 @@ class Receiver:
         import filecmp
 
         path, modified = record["file"], record["modified_ns"]
-        earlier, self._attempts[path] = self._attempts.get(path), attempt
-        if earlier != attempt:
+        present = os.stat(target).st_mtime_ns if os.path.isfile(target) else None
+        source, saved = self._saved.get(path, (None, None))
+        if saved != present:  # it has been edited or removed since
+            source = None
+        if present is not None and filecmp.cmp(partial, target, shallow=False):
+            if source != attempt:
+                self._problems.pop(path, None)  # an earlier attempt had another version
+            self._saved[path] = attempt, present
+            return
+        newer = present is not None and present > modified
+        if source == attempt:
+            self._problems[path] = "differ between its tasks, and only the newest version is saved"
+        elif source is None and newer:
+            self._problems[path] = "were not saved, because newer files have their names"
+        else:
             self._problems.pop(path, None)
-        if os.path.isfile(target):
-            if filecmp.cmp(partial, target, shallow=False):
-                return
-            kept = earlier in (None, attempt) and os.stat(target).st_mtime_ns > modified
-            if earlier == attempt:
-                self._problems[path] = "differ between its tasks, and only the newest version is saved"
-            elif kept:
-                self._problems[path] = "were not saved, because newer files have their names"
-            if kept:
-                return
+        if newer and (source is None or source >= attempt):
+            return
         if record["executable"]:
             mode = os.stat(partial).st_mode
             os.chmod(partial, mode | (mode & 0o444) >> 2)
         os.utime(partial, ns=(modified, modified))
         os.replace(partial, target)
+        self._saved[path] = attempt, os.stat(target).st_mtime_ns

@@ -1,0 +1,120 @@
+"""The parts of durable jobs that need no node."""
+
+from __future__ import annotations
+
+import contextlib
+import io
+import os
+import sys
+import tempfile
+import types
+import unittest
+from pathlib import Path
+from typing import Any
+from unittest import mock
+
+from meshnode.jobs import client, progress, records, submission, written
+
+
+class TestRecords(unittest.TestCase):
+    def test_values_survive(self) -> None:
+        shared: list[int] = []
+        plain: list[Any] = [None, True, -0.0, 2**53, "é\n\u2028", {"a": [1, 2.5]}]
+        pickled: list[Any] = [(1,), b"x", 2**53 + 1, float("inf"), {1: 2}, "\ud83d\ude00", [shared, shared], [0] * 5000]
+        for value in plain + pickled:
+            with self.subTest(ascii(value)[:40]):
+                line = records.line({"item": 7, **records.Encoder().fields(value)})
+                self.assertEqual((records.peek(line), line.count(b"\n")), ((7, False), 1))
+                record = records.parse(line)
+                self.assertEqual("value" in record, any(value is other for other in plain))
+                self.assertEqual(ascii(records.Decoder().value(record)), ascii(value))
+
+    def test_lines_span_pieces(self) -> None:
+        self.assertEqual(list(client.lines([b"a", b"b\n\nc", b"", b"\nd"])), [b"ab", b"", b"c", b"d"])
+
+
+class TestGrouping(unittest.TestCase):
+    def test_sizes_of_tasks(self) -> None:
+        for count, slots, chunksize, tasks in [
+            (6, 6, None, 6),
+            (100_000, 2, None, 200),
+            (5000, 100, None, 800),
+            (10, 2, 4, 3),
+            (0, 2, None, 1),
+        ]:
+            with self.subTest(count):
+                bounds = submission._bounds(count, slots, chunksize)
+                sizes = [end - start for start, end in zip(bounds, bounds[1:])]
+                self.assertEqual(sizes, [count // tasks + (i < count % tasks) for i in range(tasks)])
+        with self.assertRaisesRegex(ValueError, "use a chunksize of 2"):
+            submission._bounds(200_000, 2, 1)
+
+
+class TestWrittenFiles(unittest.TestCase):
+    def setUp(self) -> None:
+        directory = tempfile.TemporaryDirectory()
+        self.addCleanup(directory.cleanup)
+        self.base = Path(directory.name)
+        self.root = self.base / "collector"
+        self.root.mkdir()
+
+    def output(self, path: str, data: bytes, modified: int) -> list[records.Record]:
+        """Returns the records of a task that wrote one file."""
+        home = Path(tempfile.mkdtemp(dir=self.base))
+        (home / "unchanged").touch()
+        before = written.stamps(str(home))
+        (home / "file").write_bytes(data)
+        os.utime(home / "file", (modified, modified))
+        return [{**records.parse(line), "file": path} for line in written.lines(str(home), before)]
+
+    def collect(self, *outputs: tuple[int, list[records.Record]]) -> str:
+        receiver = written.Receiver(str(self.root))
+        for attempt, output in outputs:
+            for record in output:
+                receiver.receive(record, attempt)
+        with contextlib.redirect_stderr(io.StringIO()) as warnings:
+            receiver.warn()
+        return warnings.getvalue()
+
+    def test_large_file(self) -> None:
+        data = os.urandom(2 * written._CHUNK)
+        self.assertEqual(self.collect((0, self.output("a/b", data, 1))), "")
+        self.assertEqual([path.read_bytes() == data for path in (self.root / "a").iterdir()], [True])
+
+    def test_files_stay_below_the_directory(self) -> None:
+        (self.root / "link").symlink_to(self.base)
+        for path in ("../escaped", str(self.base / "escaped"), "link/escaped"):
+            self.assertIn("lead out of", self.collect((0, self.output(path, b"x", 1))))
+        self.assertFalse((self.base / "escaped").exists())
+
+    def test_newer_files_are_kept(self) -> None:
+        old, new = self.output("f", b"old", 1), self.output("f", b"new", 2)
+        for _ in range(2):
+            self.assertEqual(self.collect((0, old), (1, new)), "")
+        self.assertIn("differ between its tasks", self.collect((0, new), (0, old)))
+        self.assertEqual((self.root / "f").read_bytes(), b"new")
+        (self.root / "f").write_bytes(b"edited")
+        self.assertIn("newer files have their names: f", self.collect((0, old), (1, new)))
+        self.assertEqual((self.root / "f").read_bytes(), b"edited")
+
+
+@mock.patch.object(progress, "_DELAY_SECONDS", 0)
+class TestProgress(unittest.TestCase):
+    def test_terminal(self) -> None:
+        with mock.patch.object(progress, "_is_terminal", return_value=True):
+            with contextlib.redirect_stderr(io.StringIO()) as terminal:
+                line = progress.Progress("sweep", 2000)
+                line.update(1500, 2, "")
+                line.close()
+        self.assertEqual(terminal.getvalue(), "\x1b[Ksweep: 1,500 of 2,000 items, 2 failed\r\x1b[K")
+
+    def test_notebook(self) -> None:
+        ipython = mock.Mock(get_ipython=lambda: types.SimpleNamespace(kernel=object()))
+        with mock.patch.dict(sys.modules, IPython=ipython):
+            bar = progress.Progress("<b>", 4)
+        bar.update(1, 0, "")
+        bar.update(4, 0, "")
+        bar.close()
+        ipython.display.display.assert_called_once()
+        shown = ipython.display.display.return_value.update.call_args[0][0]["text/html"]
+        self.assertEqual(shown, '<progress value="4" max="4"></progress> &lt;b&gt;: 4 of 4 items')

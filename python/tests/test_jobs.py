@@ -1,0 +1,263 @@
+"""Durable jobs on real nodes that cannot see each other's files. MESHNODE_BIN names the binary."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import signal
+import socket
+import struct
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+import machines
+from fake_packages import install
+from isolated import ProgramTest
+
+from meshnode.connection import Connection
+
+FOREIGN = "cp{0}{1}-cp{0}{1}-manylinux_2_17_nosucharch".format(*sys.version_info)
+
+
+@unittest.skipUnless(machines.BINARY, "MESHNODE_BIN is not set")
+class MeshTest(ProgramTest):
+    root: Path
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        stack = contextlib.ExitStack()
+        cls.addClassCleanup(stack.close)
+        cls.root = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        cls.node_folder = str(stack.enter_context(machines.mesh(cls.root)) / ".meshnode")
+
+    def setUp(self) -> None:
+        self.create_caller(Path(tempfile.mkdtemp(dir=self.root / "laptop")))
+        (self.home / "project").mkdir()
+
+    def command(self, *args: str) -> subprocess.CompletedProcess[str]:
+        return subprocess.run([machines.BINARY, "--dir", self.node_folder, *args], capture_output=True, text=True)
+
+
+class TestJobs(MeshTest):
+    def test_a_failing_item_spares_the_others_of_its_task(self) -> None:
+        output, _ = self.run_program("""
+            import signal, threading, time
+
+            def work(x):
+                if x == "raise": raise KeyError(x)
+                if x == "crash": os.kill(os.getpid(), signal.SIGSEGV)
+                if x == "exit": sys.exit(3)
+                if x == "_exit": os._exit(0)
+                if x == "memory": kept = b"x" * (200 << 20); time.sleep(100)
+                if x == "lock": return threading.Lock()
+                if x == "damage": work.damaged = True
+                elif hasattr(work, "damaged"): os.abort()
+                print("saw", x)
+                return x
+
+            items = [0, "raise", "crash", (3,), "exit", "_exit", "memory", "lock", "damage", 9]
+            job = meshnode.submit(work, items, name="faults", chunksize=10, memory="100MiB")
+            for value in job.results(return_exceptions=True):
+                print(repr(value))
+            print(job.status(), sorted(job.errors()), job.items() == items)
+            print("raise KeyError(x)" in str(job.errors()[1].__cause__))
+            seen = []
+            try:
+                seen.extend(index for index, _ in job.as_completed())
+            except meshnode.JobError as e:
+                print(seen, str(e).splitlines()[0], repr(e.__cause__))
+        """)
+        wanted = [
+            "0",
+            r"KeyError\('raise'\)",
+            "WorkerDiedError.*signal 11",
+            r"\(3,\)",
+            r"WorkerDiedError.*SystemExit\(3\)",
+            "WorkerDiedError.*exited with status 0",
+            "WorkerDiedError.*more than 100 MiB of memory: pass a larger",
+            "MeshError.*_thread.lock.* cannot be pickled .*: return plain data",
+            "'damage'",
+            "9",
+            r".*state='finished', total=10, succeeded=4, failed=6, unfinished=0.* \[1, 2, 4, 5, 6, 7\] True",
+            "True",
+            r"\[0, 3, 8, 9\] 6 of the 10 items of job 'faults' failed; item 1: KeyError: 'raise' KeyError",
+        ]
+        self.assertEqual(len(output), len(wanted), output)
+        for line, pattern in zip(output, wanted):
+            self.assertRegex(line, "^" + pattern)
+
+        self.assertEqual(self.command("job", "wait", "faults").returncode, 1)
+        self.assertRegex(self.command("job", "ls").stdout, r"faults +final \(6 items failed\) +10/10")
+        self.assertRegex(self.command("job", "logs", "faults").stdout, "saw 0\nitem 1 failed: Traceback")
+        result = self.command("job", "result", "faults")
+        lines = [json.loads(line) for line in result.stdout.splitlines()]
+        self.assertEqual((lines[0], lines[3]["repr"], result.returncode), ({"item": 0, "value": 0}, "(3,)", 1))
+        self.assertIn("6 of 10 items failed", result.stderr)
+
+    def test_packages_modules_and_files_travel(self) -> None:
+        install(self.caller, "lazy", "2", requires=["base"])
+        install(self.caller, "base", "3")
+        install(self.caller, "dynamic", "4")
+        (self.home / "project" / "own.py").write_text("def load():\n    import lazy\n    return lazy.version\n")
+        (self.home / "project" / "in.txt").write_text("text")
+        source = """
+            def work(name):
+                import own
+                os.makedirs("out", exist_ok=True)
+                with open("in.txt") as source, open(f"out/{{name}}", "w") as target:
+                    target.write(source.read())
+                return own.load(), versions(name), importlib.metadata.version(name)
+
+            job = meshnode.submit(work, ["base", "dynamic"], files=["in.txt"], packages={})
+            print(*job.results(return_exceptions=True), sep="\\n")
+        """
+        output, errors = self.run_program(source.format([]))
+        self.assertEqual(output[0], "('2', '3', '3')")
+        self.assertRegex(output[1], r"No module named 'dynamic' on box\d: .*pass packages=\['dynamic'\]")
+        self.assertIn("sending lazy 2 to the mesh", errors[0])
+        self.assertEqual((self.home / "project" / "out" / "base").read_text(), "text")
+
+        output, errors = self.run_program(source.format(["dynamic"]))
+        self.assertEqual(output[1], "('2', '4', '4')")
+        self.assertIn("sending dynamic 4 ", errors[0])  # the first transfer of this run
+
+    def test_unsuitable_nodes_are_left_out(self) -> None:
+        install(self.caller, "native", tag=FOREIGN)
+        output, _ = self.run_program("""
+            def work(x):
+                if x == "nowhere" or os.environ["MESHNODE_NODE"] == "box1":
+                    import native
+                return os.environ["MESHNODE_NODE"]
+
+            print(set(meshnode.submit(work, range(6)).results()))
+            job = meshnode.submit(work, ["nowhere"])
+            print(" ".join(str(job.errors()[0]).split()))
+            print(job.status().state)
+        """)
+        self.assertEqual(output[0], "{'box2'}")
+        self.assertRegex(output[1], "no node can run the job.*native 1.0 cannot be copied, because it is built for")
+        self.assertEqual(output[2], "failed")
+
+    def test_results_arrive_early_and_survive_a_cancellation(self) -> None:
+        output, _ = self.run_program("""
+            import time
+
+            job = meshnode.submit(lambda x: time.sleep(x) or 1 // x, [0.001, 0, 1000, 1000], name="slow")
+            completed = job.as_completed(return_exceptions=True)
+            print(sorted(next(completed)[0] for _ in range(2)), list(job.errors(wait=False)))
+            try:
+                job.results(timeout=0.1)
+            except meshnode.TimeoutError as e:
+                print(e)
+            job.cancel()
+            job = meshnode.attach(job.id)
+            print(job.errors()[2], job.status().state)
+            print(job.retry(lambda x: -x).results())
+            job.cancel()
+
+            empty = meshnode.submit(abs, [], name="slow")
+            print(meshnode.attach("slow").id == empty.id, empty.results())
+        """)
+        self.assertEqual(
+            output,
+            [
+                "[0, 1] [1]",
+                "job 'slow' has not finished after 0.1 seconds; it continues",
+                "the item has no result, because the job was cancelled cancelled",
+                "[999.0, 0, -1000, -1000]",
+                "True []",
+            ],
+        )
+
+    def test_bad_input(self) -> None:
+        output, _ = self.run_program("""
+            import functools, threading
+
+            def check(function, *args, **options):
+                try:
+                    function(*args, **options)
+                except Exception as e:
+                    print(f"{type(e).__name__}: {e}")
+
+            check(meshnode.attach, "no such job")
+            check(meshnode.submit, abs, [1, threading.Lock()])
+            check(meshnode.submit, functools.partial(print, meshnode.Queue()), [1])
+            check(meshnode.submit, [1], [1])
+            check(meshnode.submit, abs, [1], name="a (retry 1)")
+            check(meshnode.submit, abs, [1], packages=["absent"])
+            check(meshnode.submit, abs, [1], cores=2)
+            check(meshnode.submit, abs, [1], require="absent")
+            os.environ["MESHNODE_DIR"] = os.getcwd()
+            check(meshnode.submit, abs, [1])
+        """)
+        wanted = [
+            "UnknownJobError: no job has the name or ID 'no such job': .*meshnode job ls",
+            "TypeError: item 1 cannot be pickled",
+            "TypeError: a job outlives this program",
+            "TypeError: the function must be callable",
+            "ValueError: name must not end like",
+            "ValueError: packages names 'absent'",
+            "TypeError: unexpected keyword argument 'cores'",
+            "NodeError: .*lacks the label",
+            "NotRunningError: .*outlives this program: start it with meshnode start",
+        ]
+        self.assertEqual(len(output), len(wanted), output)
+        for line, pattern in zip(output, wanted):
+            self.assertRegex(line, "^" + pattern)
+
+
+@unittest.skipUnless(hasattr(socket, "SO_PEERCRED"), "the test needs the process ID of a node")
+class TestLostSubmitter(MeshTest):
+    def test_another_machine_collects_and_retries(self) -> None:
+        install(self.caller, "model", "7")
+        gate = self.root / "gate"
+        self.run_program(f"""
+            import dataclasses, time
+
+            @dataclasses.dataclass
+            class Setting:
+                rate: int
+
+            def train(setting):
+                while not os.path.exists({str(gate)!r}):
+                    time.sleep(0.01)
+                import model
+                assert setting.rate % 2
+                return Setting(setting.rate * int(model.version))
+
+            meshnode.submit(train, map(Setting, range(6)), name="sweep")
+        """)
+        with Connection(self.node_folder).socket as node:
+            pid = struct.unpack("3i", node.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))[0]
+        os.kill(pid, signal.SIGKILL)
+        gate.touch()
+
+        def run_on(name: str, source: str) -> list[str]:
+            self.node_folder = str(self.root / name / ".meshnode")
+            self.create_caller(Path(tempfile.mkdtemp(dir=self.root / name)))
+            return self.run_program(source)[0]
+
+        output = run_on(
+            "box1",
+            """
+            job = meshnode.attach("sweep")
+            print(job.results(return_exceptions=True)[1::2], list(job.errors()))
+            print(list(job.retry(lambda setting: 8 // setting.rate).errors()))
+            """,
+        )
+        self.assertEqual(output, ["[Setting(rate=7), Setting(rate=21), Setting(rate=35)] [0, 2, 4]", "[0]"])
+        output = run_on(
+            "box2",
+            """
+            job = meshnode.attach("sweep")
+            print(job.status()[1:5])
+            job.retry(lambda setting: "fixed").results()
+            print(meshnode.attach("sweep (retry 1)").results())
+            """,
+        )
+        merged = "['fixed', Setting(rate=7), 4, Setting(rate=21), 2, Setting(rate=35)]"
+        self.assertEqual(output, ["(6, 5, 1, 0)", merged])
