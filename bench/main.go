@@ -14,6 +14,7 @@ import (
 
 	"github.com/meshnode/meshnode/bench/internal/suite/assign"
 	"github.com/meshnode/meshnode/bench/internal/suite/calls"
+	"github.com/meshnode/meshnode/bench/internal/suite/durable"
 	"github.com/meshnode/meshnode/bench/internal/suite/flow"
 	"github.com/meshnode/meshnode/bench/internal/suite/iterate"
 	"github.com/meshnode/meshnode/bench/internal/suite/kill"
@@ -33,6 +34,7 @@ var suites = []struct {
 	{"iterate", "PageRank and k-means against sequential programs", iterate.Main},
 	{"move", "data transfer against Bitswap, rsync and Kubo", move.Main},
 	{"calls", "latency and throughput of pool calls", calls.Main},
+	{"durable", "throughput of a durable Python job", durable.Main},
 }
 
 func main() {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -15,9 +16,11 @@ const clockTick = 10 * time.Millisecond
 
 // Usage is the resource usage of a process.
 type Usage struct {
-	CPU   time.Duration // user and system time so far
-	RSS   int64         // current resident bytes
-	Reads int64         // bytes read by system calls so far, from both sockets and files
+	CPU time.Duration // user and system time so far
+	// Reaped is the same for the descendants that have exited.
+	Reaped time.Duration
+	RSS    int64 // current resident bytes
+	Reads  int64 // bytes read by system calls so far, from both sockets and files
 }
 
 // ReadUsage returns the resource usage of a process. It needs Linux.
@@ -53,6 +56,30 @@ func (c *Cluster) MemberCPUSeconds() float64 {
 	return sum
 }
 
+// FamilyCPUSeconds is like MemberCPUSeconds, but includes the processes that the members started.
+func (c *Cluster) FamilyCPUSeconds() float64 {
+	sum := 0.0
+	for _, m := range c.Members {
+		sum += familyCPU(m.Pid()).Seconds()
+	}
+	return sum
+}
+
+func familyCPU(pid int) time.Duration {
+	u, _ := readStat(pid) // the process may have exited
+	sum := u.CPU + u.Reaped
+	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pid))
+	for _, list := range lists {
+		children, _ := os.ReadFile(list)
+		for field := range strings.FieldsSeq(string(children)) {
+			if child, err := strconv.Atoi(field); err == nil {
+				sum += familyCPU(child)
+			}
+		}
+	}
+	return sum
+}
+
 // CPUSeconds returns the CPU time of all processes that run nodes, which may include this one.
 func (c *Cluster) CPUSeconds() float64 {
 	sum := c.MemberCPUSeconds()
@@ -71,7 +98,7 @@ func readStat(pid int) (Usage, error) {
 	}
 	// The command name, in parentheses, may contain anything. Count the fields after it.
 	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
-	const user, system, pages = 11, 12, 21
+	const user, system, reapedUser, reapedSystem, pages = 11, 12, 13, 14, 21
 	if len(fields) <= pages {
 		return Usage{}, fmt.Errorf("too few fields in %q", stat)
 	}
@@ -79,7 +106,11 @@ func readStat(pid int) (Usage, error) {
 		n, _ := strconv.ParseInt(fields[i], 10, 64) // the kernel prints integers here
 		return n
 	}
-	return Usage{CPU: time.Duration(number(user)+number(system)) * clockTick, RSS: number(pages) * int64(os.Getpagesize())}, nil
+	return Usage{
+		CPU:    time.Duration(number(user)+number(system)) * clockTick,
+		Reaped: time.Duration(number(reapedUser)+number(reapedSystem)) * clockTick,
+		RSS:    number(pages) * int64(os.Getpagesize()),
+	}, nil
 }
 
 // readField returns the number that follows label in /proc/PID/file.
