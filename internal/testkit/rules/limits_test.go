@@ -42,6 +42,8 @@ var limitConstants = map[string]string{
 	"Environment variables":                                      "protocol.MaxEnv protocol.MaxEnvBytes",
 	"Arguments of a function or operation":                       "protocol.MaxArgs",
 	"One record, such as a line or a CSV row":                    "record.Max",
+	"Entries in a job's `content`, such as Python packages":      "protocol.MaxContent",
+	"Items of a Python job":                                      "protocol.MaxJobItems",
 	"Counters of a task":                                         "protocol.MaxCounters",
 	"Length of a counter name or group":                          "protocol.MaxCounterName",
 	"`--retries`":                                                "protocol.MaxRetries",

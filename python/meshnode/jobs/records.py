@@ -1,4 +1,4 @@
-"""The JSON lines that carry a job's items and results; see docs/reference/python.md.
+"""The JSON lines that carry a job's items and results; see docs/reference/python-jobs.md.
 
 A value that JSON represents exactly is written as JSON, so that any tool can read it. Any other is
 pickled. A pickle names the classes and functions of the main module, and a separate line defines
