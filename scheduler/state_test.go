@@ -40,3 +40,18 @@ func TestJobNamesTheNodeThatItWaitsFor(t *testing.T) {
 		t.Errorf("when it is back, and cannot any more: %s", why)
 	}
 }
+
+func TestStateCountsItems(t *testing.T) {
+	m := simManifest(3, 0, false)
+	m.Items = 8
+	s, now := aloneSteward(1, m)
+	for i, want := range []int{2, 5, 8} {
+		gave(s, now, "a", protocol.Key{Index: 2 - i})
+		if st := s.State(now); st.Items != 8 || st.ItemsDone != want {
+			t.Errorf("%d of %d items are done, want %d of 8", st.ItemsDone, st.Items, want)
+		}
+	}
+	if allowsBackups(m, 0) {
+		t.Error("the tasks of a job with items may have backup runs")
+	}
+}

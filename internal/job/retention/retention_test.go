@@ -32,6 +32,7 @@ type scenario struct {
 	copies                                int
 	end                                   protocol.FactKind // zero while the job is open
 	released, expired, remote, noManifest bool
+	items                                 bool // the job has items, "content" and a "record"
 }
 
 func (s scenario) setUp(t *testing.T) (p *Policy, job protocol.CID, names map[protocol.CID]string) {
@@ -43,6 +44,9 @@ func (s scenario) setUp(t *testing.T) (p *Policy, job protocol.CID, names map[pr
 	program := m.Stages[0].Steps[0]
 	m.Stages = scheduler.Stages(scheduler.Chain{Table: block("splits"), Splits: 2, Map: program, Reduce: &program, Partitions: 2})
 	m.Copies, m.Inputs = s.copies, []protocol.CID{block("input")}
+	if s.items {
+		m.Items, m.Content, m.Record = 5, []protocol.CID{block("content")}, block("record")
+	}
 	if s.remote {
 		m.Region = "elsewhere"
 	}
@@ -77,7 +81,7 @@ func (s scenario) setUp(t *testing.T) (p *Policy, job protocol.CID, names map[pr
 		node.Clock.SetOffset(time.Until(m.KeepUntil) + time.Second)
 	}
 	names = map[protocol.CID]string{job: "manifest"}
-	for _, name := range []string{"input", "splits", "shuffled", "log", "part", "join"} {
+	for _, name := range []string{"input", "splits", "shuffled", "log", "part", "join", "content", "record"} {
 		names[block(name)] = name
 	}
 	return p, job, names
@@ -133,6 +137,10 @@ func TestItems(t *testing.T) {
 			"ledger": "3 primary ranked", "part": "3 primary receipt", "join": "3 block primary receipt", "shuffled": "obsolete",
 			"manifest": "3 block lease", "log": "2 lease",
 		}},
+		"items, failed and released": {scenario{copies: 3, end: protocol.Failed, released: true, items: true}, items{
+			"ledger": "3 primary ranked", "part": "3 receipt", "join": "3 block receipt", "shuffled": "obsolete",
+			"manifest": "3 block lease", "record": "3 lease", "log": "2 lease",
+		}},
 		"expired": {scenario{copies: 3, end: protocol.Final, expired: true}, items{
 			"part": "obsolete", "join": "obsolete", "shuffled": "obsolete",
 			"manifest": "obsolete", "input": "obsolete", "splits": "obsolete", "log": "obsolete",
@@ -169,6 +177,9 @@ func TestKeep(t *testing.T) {
 		"final":              {scenario{copies: 3, end: protocol.Final}, []string{"input", "join", "part", "shuffled", "splits"}, []string{"log", "manifest"}},
 		"released":           {scenario{copies: 3, end: protocol.Final, released: true}, []string{"part"}, []string{"join", "log", "manifest"}},
 		"failed, released":   {scenario{copies: 3, end: protocol.Failed, released: true}, nil, []string{"log", "manifest"}},
+		"items":              {scenario{copies: 3, items: true}, []string{"content", "input", "join", "part", "record", "shuffled", "splits"}, []string{"log", "manifest"}},
+		"items, released":    {scenario{copies: 3, end: protocol.Final, released: true, items: true}, []string{"part", "record"}, []string{"join", "log", "manifest"}},
+		"items, failed":      {scenario{copies: 3, end: protocol.Failed, released: true, items: true}, []string{"join", "part", "record", "shuffled"}, []string{"log", "manifest"}},
 		"without a manifest": {scenario{copies: 3, noManifest: true}, []string{"join", "part", "shuffled"}, []string{"log", "manifest"}},
 	} {
 		t.Run(name, func(t *testing.T) {
