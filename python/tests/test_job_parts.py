@@ -37,7 +37,7 @@ class TestGrouping(unittest.TestCase):
     def test_sizes_of_tasks(self) -> None:
         for count, slots, chunksize, tasks in [
             (6, 6, None, 6),
-            (100_000, 2, None, 200),
+            (200_000, 2, None, 200),
             (5000, 100, None, 800),
             (10, 2, 4, 3),
             (0, 2, None, 1),

@@ -33,7 +33,7 @@ _NO_LIMIT = 1 << 60
 # a task for each item, up to the largest of these numbers.
 _MIN_TASKS = 128
 _TASKS_PER_SLOT = 8
-_ITEMS_PER_TASK = 500
+_ITEMS_PER_TASK = 1000
 
 
 class Options(NamedTuple):
