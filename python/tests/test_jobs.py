@@ -139,7 +139,9 @@ class TestJobs(MeshTest):
             print(job.status().state)
         """)
         self.assertEqual(output[0], "{'box2'}")
-        self.assertRegex(output[1], r"no node can run the job.* on node box\d: native 1.0 cannot be copied, because it is built for")
+        self.assertRegex(
+            output[1], r"no node can run the job.* on node box\d: native 1.0 cannot be copied, because it is built for"
+        )
         self.assertEqual(output[2], "failed")
 
     def test_results_arrive_early_and_survive_a_cancellation(self) -> None:

@@ -1,7 +1,8 @@
 """Runs a task's code in a child process, so that the task survives a crash or a lack of memory.
 
 The node would kill the whole task for exceeding a memory limit, and with it the results of the
-other items. The job therefore sets no such limit, and this module enforces it instead.
+other items. The job therefore sets no such limit. This module enforces it instead, and stays below
+the memory that the node gives to all tasks.
 """
 
 from __future__ import annotations
@@ -17,7 +18,11 @@ from typing import Callable, NamedTuple
 # What a child reports. UNAVAILABLE means that the node cannot run the job.
 LOADED, FINISHED, UNAVAILABLE = b"L", b"F", b"U"
 
-_SAMPLE_SECONDS = 0.05 if sys.platform.startswith("linux") else 1
+# The next sample is due when a child that allocates at this rate would reach its limit, within
+# these bounds. Sampling takes at most a share of the time.
+_BYTES_PER_SECOND = 4 << 30
+_MIN_PAUSE, _MAX_PAUSE = 0.005, 0.1
+_SAMPLING_SHARE = 0.1
 
 # How long a finished child may take to exit. A thread that an item left running can prevent it.
 _EXIT_SECONDS = 5
@@ -30,8 +35,11 @@ class Exit(NamedTuple):
     reason: str  # completes "the interpreter ..."
 
 
-def run(work: Callable[[Callable[[bytes], None]], None], memory: int) -> Exit:
-    """Calls work in a fork, with a function that sends a report. memory limits it and its descendants."""
+def run(work: Callable[[Callable[[bytes], None]], None], memory: int, remedy: str) -> Exit:
+    """Calls work in a fork, with a function that sends a report.
+
+    memory limits the fork and its descendants, and remedy tells the user how to raise that limit.
+    """
     reader, writer = os.pipe()
     pid = os.fork()
     if pid == 0:
@@ -47,28 +55,30 @@ def run(work: Callable[[Callable[[bytes], None]], None], memory: int) -> Exit:
         sys.exit(0)
     os.close(writer)
     try:
-        return _watch(pid, reader, memory)
+        return _watch(pid, reader, memory, remedy)
     finally:
         os.close(reader)
 
 
-def _watch(pid: int, reader: int, memory: int) -> Exit:
-    reports, reason, deadline, watched, pause = b"", "", float("inf"), [reader], _SAMPLE_SECONDS
+def _watch(pid: int, reader: int, memory: int, remedy: str) -> Exit:
+    reports, reason, deadline, watched, pause = b"", "", float("inf"), [reader], _MIN_PAUSE
     while True:
         ended, status = os.waitpid(pid, os.WNOHANG)
         if select.select(watched, [], [], 0 if ended else pause)[0]:
             data = os.read(reader, 64)
             reports += data
-            if not data:  # usually, the child is about to exit
-                watched, pause = [], 0.001
+            if not data:
+                watched = []
             if FINISHED in data:
                 deadline = time.monotonic() + _EXIT_SECONDS
         if ended:
             return Exit(reports, reason or _describe(status))
-        pause = min(2 * pause, _SAMPLE_SECONDS)
-        family = _family(pid)
-        if _exceeds(family, memory):
-            reason = f"needed more than {memory >> 20:,} MiB of memory: pass a larger value as memory"
+        start, family = time.process_time(), _family(pid)
+        room = memory - _resident(family, memory)
+        pause = max(min(room / _BYTES_PER_SECOND, _MAX_PAUSE), (time.process_time() - start) / _SAMPLING_SHARE)
+        pause = _MIN_PAUSE if reason or FINISHED in reports else max(pause, _MIN_PAUSE)
+        if room < 0:
+            reason = f"needed more than {memory >> 20:,} MiB of memory: {remedy}"
         if reason or time.monotonic() > deadline:
             for member in family:
                 with contextlib.suppress(OSError):  # it has exited
@@ -93,20 +103,20 @@ def _family(pid: int) -> list[int]:
     return family
 
 
-def _exceeds(family: list[int], limit: int) -> bool:
-    """Reports whether processes have more resident memory than limit, apart from mapped files."""
+def _resident(family: list[int], limit: int) -> int:
+    """Returns the resident memory of processes. It may overestimate an amount that is within limit."""
     if not sys.platform.startswith("linux"):
         import subprocess
 
         done = subprocess.run(["ps", "-o", "rss=", "-p", str(family[0])], capture_output=True)
-        return int(done.stdout.strip() or 0) << 10 > limit
+        return int(done.stdout.strip() or 0) << 10
     pages = [_read(f"/proc/{pid}/statm").split() for pid in family]
-    if sum(int(fields[1]) - int(fields[2]) for fields in pages if fields) * os.sysconf("SC_PAGE_SIZE") <= limit:
-        return False
-    # Forks share pages, which only this slower source divides among them.
+    total = sum(int(fields[1]) for fields in pages if fields) * os.sysconf("SC_PAGE_SIZE")
+    if total <= limit:
+        return total
+    # Processes share pages, which only this slower source divides among them.
     rows = [row.split() for pid in family for row in _read(f"/proc/{pid}/smaps_rollup").splitlines()]
-    shares = [int(row[1]) << 10 for row in rows if row[0] == b"Pss_Anon:"]
-    return not shares or sum(shares) > limit
+    return sum(int(row[1]) << 10 for row in rows if row[0] == b"Pss:") or total
 
 
 def _read(path: str) -> bytes:

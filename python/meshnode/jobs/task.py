@@ -17,9 +17,11 @@ from .. import forks, unpickling
 from . import environment, program, records, supervisor, written
 from .records import Record
 
-# The variable with the job's memory limit. The default is most of what the node gives to all tasks.
+# The variable with the job's memory limit, if it has one.
 MEMORY = "MESHNODE_ITEM_MEMORY"
-_NODE_SHARE = 0.95
+
+# The most of the node's task memory that an item may use. The rest is the supervisor's time to react.
+_NODE_SHARE = 0.9
 
 # The values of an error's field cause, for errors that are not exceptions of the function.
 DIED, UNSENDABLE = "died", "unsendable"
@@ -46,13 +48,15 @@ class Task:
     def run(self) -> None:
         self._program.place_files()
         before = written.stamps(self._home)
-        memory = int(os.environ.get(MEMORY) or _NODE_SHARE * int(os.environ["MESHNODE_TASK_MEMORY"]))
+        limit = int(_NODE_SHARE * int(os.environ["MESHNODE_TASK_MEMORY"])), "use a node with more --task-memory"
+        if MEMORY in os.environ:
+            limit = min(limit, (int(os.environ[MEMORY]), "pass a larger value as memory"))
         name = f".results-{os.urandom(8).hex()}"
         self._spool = os.open(name, os.O_RDWR | os.O_CREAT | os.O_APPEND, 0o600)
         os.remove(name)
         while self._done < len(self._items):
             first = self._done
-            end = supervisor.run(self._run_items, memory)
+            end = supervisor.run(self._run_items, *limit)
             if supervisor.UNAVAILABLE in end.reports:
                 sys.exit(1)
             self._count()
