@@ -204,7 +204,7 @@ class TestJobs(MeshTest):
             "ValueError: name must not end like",
             "ValueError: packages names 'absent'",
             "TypeError: unexpected keyword argument 'cores'",
-            "NodeError: .*lacks the label",
+            "MeshError: .*node box1: it lacks the label",
             "NotRunningError: .*outlives this program: start it with meshnode start",
         ]
         self.assertEqual(len(output), len(wanted), output)

@@ -44,9 +44,7 @@ class Attempt:
         status: dict[str, Any] = client.call(f"/v1/jobs/{self.id}")
         if "reporter:unavailable:" in status["error"]:  # the log's tail only repeats the first line
             status["error"] = status["error"].partition("\n")[0]
-        if status["error"] or status["waiting"]:
-            for peer in client.call("/v1/peers"):
-                status.update({key: status[key].replace(peer["id"], peer["name"]) for key in ("error", "waiting")})
+        status.update({key: client.with_names(status[key]) for key in ("error", "waiting")})
         return status
 
     def collect(self, files: Receiver, idle: client.Idle) -> Iterator[list[int]]:

@@ -56,6 +56,13 @@ def finish(path: str, body: Any) -> Any:
     return last.get("result")
 
 
+def with_names(text: str) -> str:
+    """Replaces the IDs of nodes in a message with their names."""
+    for peer in call("/v1/peers") if text else ():
+        text = text.replace(peer["id"], peer["name"] or peer["id"])
+    return text
+
+
 def read(path: str, body: Any = None, idle: Idle | None = None) -> Iterator[bytes]:
     """Yields the body of a response in pieces. Closing the iterator cancels the request."""
     connection = node.connect_running()

@@ -16,6 +16,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Callable, NamedTuple
 
 from .. import launch, package_source, placement, project_files
+from ..errors import MeshError
 from ..output import report
 from . import client, program, records, task
 
@@ -171,7 +172,10 @@ def submit(function: Callable[[Any], Any], items: Input, options: Options, title
             "expire": (_LIFE_DAYS - _KEEP_DAYS) * _DAY_NS,
             "keep": _KEEP_DAYS * _DAY_NS,
         }
-        return str(client.finish("/v1/jobs", spec)["job"])
+        try:
+            return str(client.finish("/v1/jobs", spec)["job"])
+        except client.NodeError as e:
+            raise MeshError(f"cannot submit the job: {client.with_names(str(e))}") from None
 
 
 def reuse(lines: Iterable[bytes], indexes: Iterable[int]) -> Input:
