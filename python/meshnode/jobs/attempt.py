@@ -42,6 +42,9 @@ class Attempt:
 
     def status(self) -> dict[str, Any]:
         status: dict[str, Any] = client.call(f"/v1/jobs/{self.id}")
+        if "reporter:unavailable:" in status["error"]:  # the log's tail only repeats the first line
+            status["error"] = status["error"].partition("\n")[0]
+        status.update({key: client.with_names(status[key]) for key in ("error", "waiting")})
         return status
 
     def collect(self, files: Receiver, idle: client.Idle) -> Iterator[list[int]]:

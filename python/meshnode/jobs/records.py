@@ -1,4 +1,4 @@
-"""The JSON lines that carry a job's items and results; see docs/reference/python.md.
+"""The JSON lines that carry a job's items and results; see docs/reference/python-jobs.md.
 
 A value that JSON represents exactly is written as JSON, so that any tool can read it. Any other is
 pickled. A pickle names the classes and functions of the main module, and a separate line defines
@@ -163,7 +163,8 @@ def _pickler_class() -> Any:
 
 def _is_plain(value: Any) -> bool:
     """Reports whether a value, with its types and its shared parts, survives a round trip through JSON."""
-    parts, containers = [value], set()
+    parts = [value]
+    containers: set[int] = set()
     for part in parts:
         kind = type(part)
         if kind is list or kind is dict:
