@@ -388,6 +388,9 @@ func (s *Steward) judge(now time.Time) []Effect {
 	if s.plan.Manifest.Policy.Once {
 		return s.judgeOnce(now)
 	}
+	if text := noNodeAvailable(s); text != "" {
+		return []Effect{Conclude{Job: s.plan.Job, Text: text}}
+	}
 	for _, k := range s.plan.Ledger.facts.failedTasks() {
 		if r, _ := s.plan.Result(k); r == "" {
 			if text := s.verdict(k); text != "" {
@@ -417,7 +420,7 @@ func (s *Steward) verdict(k protocol.Key) string {
 			continue
 		}
 		if !f.Run.Kind.Deterministic() {
-			if f.Run.Kind == protocol.FailHost {
+			if f.Run.Kind == protocol.FailHost && !isUnavailable(f.Run) {
 				runs, hosts[f.By], last = runs+1, true, f
 				if f.Run.Code != protocol.NoRoom {
 					broken[f.By] = true

@@ -127,7 +127,7 @@ func (t *running) start(ctx context.Context, p *protocol.Program, from seedInput
 		Program: program,
 		Limits:  t.w.Manifest.Limits,
 		Seed:    seed(p, from),
-		Env:     env,
+		Env:     t.withHost(env),
 		Redact:  secret.Values(t.secrets),
 		Slots:   t.w.Manifest.Require.Cores,
 		In:      in,
@@ -138,7 +138,7 @@ func (t *running) start(ctx context.Context, p *protocol.Program, from seedInput
 	if report.FailedCommands > 0 {
 		t.counters.addCounter(protocol.FailedCommands(report.FailedCommands))
 	}
-	return report.Log, err
+	return report.Log, t.orUnavailable(err)
 }
 
 // runSubprocess runs a program, in its submitter's sandbox if the node has one.

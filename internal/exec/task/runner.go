@@ -29,6 +29,7 @@ type Config struct {
 	// SortMemory is how many bytes a task may sort or merge before it spills to disk. Zero means
 	// shuffle.DefaultMemory.
 	SortMemory int64
+	Host       Host // for the commands of jobs with content
 	// Memory, if not nil, limits the total memory of the node's subprocesses.
 	Memory *subprocess.Budget
 	// Disk limits the bytes in a command's directory. Zero means half of the free space.
