@@ -54,6 +54,9 @@ type JobSpec struct {
 	// Env lists environment variables for the job's programs, as NAME=VALUE. Names that begin with
 	// MESHNODE_ are reserved for the variables that the mesh sets.
 	Env []string `json:"env,omitempty"`
+	// After lists jobs that must succeed before this one starts. If one of them fails, is cancelled or
+	// has failed commands, this job fails.
+	After []protocol.CID `json:"after,omitempty"`
 	// Expire limits the run time of the job. The default is 24 hours.
 	Expire time.Duration `json:"expire,omitempty"`
 	// Keep is how long the result is retained after that. The default is 7 days.

@@ -49,6 +49,8 @@ type JobStatus struct {
 	// Commands reports that the tasks run commands of "meshnode each". Each command produces a
 	// report with its output, its exit status and its files.
 	Commands bool `json:"commands"`
+	// RetryOf is the job whose failed commands this job reruns, if any.
+	RetryOf protocol.CID `json:"retry_of,omitempty"`
 	// CommandsDone counts the commands that have ended, including failed ones. Parts is the number
 	// of commands; Total also counts the tasks that concatenate their reports.
 	CommandsDone int `json:"commands_done"`

@@ -58,6 +58,9 @@ type Manifest struct {
 	Policy    Policy   `cbor:"policy"`
 	Require   Require  `cbor:"require"`
 	Env       []string `cbor:"env,omitempty"` // NAME=VALUE, for every program
+	// After lists the jobs that must succeed before any task starts.
+	After []CID  `cbor:"after,omitempty"`
+	Retry *Retry `cbor:"retry,omitempty"`
 	// Chosen lists the nodes that may run the tasks of an at-most-once job.
 	Chosen    []Chosen  `cbor:"chosen,omitempty"`
 	Created   time.Time `cbor:"created"`
@@ -129,6 +132,7 @@ func SignManifest(m Manifest, key crypto.PrivKey) ([]byte, error) {
 // extended reports whether m sets a field that requires ManifestExtended.
 func (m *Manifest) extended() bool {
 	return slices.Contains([]bool{
+		m.usesBatch(),
 		m.Require.extended(),
 	}, true)
 }
@@ -197,6 +201,8 @@ func (m *Manifest) check() error {
 		return bad("%v", CheckRegion(m.Region))
 	case m.checkChosen() != nil:
 		return bad("%v", m.checkChosen())
+	case m.checkBatch() != nil:
+		return bad("%v", m.checkBatch())
 	case len(m.Nonce) != 16:
 		return bad("a nonce of %d bytes", len(m.Nonce))
 	case len(m.Name) > MaxName:

@@ -57,6 +57,11 @@ type Policy struct {
 	// Retries is the number of runs of one task that may fail because of their hosts before the job
 	// fails. The default is DefaultRetries.
 	Retries int `cbor:"retries,omitempty" json:"retries"`
+	// Tries is how often a worker runs a shell command that keeps failing. The default is once.
+	Tries int `cbor:"tries,omitempty" json:"tries,omitempty"`
+	// Script marks the shell commands of "meshnode submit", which may run for a long time. Each has a
+	// checkpoint, its log includes its standard output, and it is not restarted on a brief silence.
+	Script bool `cbor:"script,omitempty" json:"script,omitempty"`
 	// AtOnce limits the job's concurrent program tasks across the mesh, and Delay is the time that
 	// a coordinator waits between two assignments. Zero means no limit. Both are hints, and may be
 	// exceeded briefly while two coordinators are active.

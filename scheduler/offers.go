@@ -292,7 +292,7 @@ func (s *Steward) assign(now time.Time, o *offer, h *bidder, keys []protocol.Key
 		if a.Tasks[i].Task = k; a.Common == nil {
 			a.Tasks[i].Inputs = s.inputs(k)
 		}
-		claims.set(k, claim{by: h.id, until: now.Add(protocol.ClaimTTL), awarded: now, predicted: h.ends[i]})
+		claims.set(k, claim{by: h.id, until: now.Add(timeoutsOf(s.plan.Manifest).claim), awarded: now, predicted: h.ends[i]})
 	}
 	s.history.note(now, protocol.Event{Kind: protocol.EventAwarded, Tasks: keys, Peer: h.id})
 	return a

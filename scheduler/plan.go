@@ -17,6 +17,7 @@ type Plan struct {
 	Job      protocol.CID
 	Manifest *protocol.Manifest
 	Ledger   *Ledger
+	After    Dependencies
 
 	graph *protocol.Graph
 	tasks table[task]
@@ -39,7 +40,7 @@ type task struct {
 func NewPlan(job protocol.CID, m *protocol.Manifest) *Plan {
 	tasks := tasksOf(m)
 	p := &Plan{
-		Job: job, Manifest: m, Ledger: newLedger(job, tasks), graph: protocol.GraphOf(m), tasks: newTable[task](tasks), done: make([]int, len(tasks)), low: make([][]int, len(tasks)),
+		Job: job, Manifest: m, After: newDependencies(m), Ledger: newLedger(job, tasks), graph: protocol.GraphOf(m), tasks: newTable[task](tasks), done: make([]int, len(tasks)), low: make([][]int, len(tasks)),
 		disputed: map[protocol.Key]bool{}, contested: map[protocol.Key]bool{}, distrusted: map[peer.ID]bool{},
 	}
 	for s := range p.low {

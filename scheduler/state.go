@@ -20,6 +20,9 @@ func (p *Plan) State() protocol.JobState {
 	if st.Errands {
 		st.CommandsDone = p.done[DataStage(p.Manifest)]
 	}
+	if r := p.Manifest.Retry; r != nil {
+		st.RetryOf = r.Job
+	}
 	st.Policy, st.RunUntil = p.Manifest.Policy.WithDefaults(), p.Manifest.RunUntil
 	st.Ambiguous, st.Distrusted = p.ambiguous, p.Distrusted()
 	st.Workers, st.Executions, st.Unwell = p.Ledger.workers(), p.Ledger.executions(), p.Ledger.failedCommands

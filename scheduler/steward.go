@@ -187,7 +187,7 @@ func (s *Steward) Pinged(now time.Time, from peer.ID, boot uint64, held []protoc
 		s.claimedBy(now, from, boot, k, i < running)
 	}
 	return s.free(now, from, func(k protocol.Key, c claim) bool {
-		return !holds[k] && (restarted || now.Sub(c.awarded) > awardGrace)
+		return !holds[k] && (restarted || now.Sub(c.awarded) > timeoutsOf(s.plan.Manifest).award)
 	}, "its node no longer holds it")
 }
 
@@ -214,7 +214,7 @@ func (s *Steward) claimedBy(now time.Time, from peer.ID, boot uint64, k protocol
 	if c.by != from {
 		c = claim{by: from}
 	}
-	c.until, c.boot = now.Add(protocol.ClaimTTL), boot
+	c.until, c.boot = now.Add(timeoutsOf(s.plan.Manifest).claim), boot
 	if running {
 		s.ran = now
 	}
@@ -238,7 +238,7 @@ func (s *Steward) Stolen(now time.Time, by peer.ID, m *protocol.Stolen) {
 			continue
 		}
 		from := append(first(maxHolders, s.claims.of[k].from), m.From)
-		s.claims.set(k, claim{by: by, from: from, until: now.Add(protocol.ClaimTTL), awarded: now})
+		s.claims.set(k, claim{by: by, from: from, until: now.Add(timeoutsOf(s.plan.Manifest).claim), awarded: now})
 		s.history.note(now, protocol.Event{Kind: protocol.EventStolen, Tasks: []protocol.Key{k}, Peer: by, Peers: []peer.ID{m.From}})
 	}
 }
@@ -301,6 +301,10 @@ func (s *Steward) Tick(now time.Time) []Effect {
 		return append(out, s.plan.settle())
 	case s.plan.Ledger.Fact(protocol.Stopped) != nil:
 		return append(out, s.windDown(now)...)
+	case s.plan.After.blocked(len(s.claims.of) > 0 || s.plan.Done() > 0):
+		waiting, effects := s.plan.After.decide(s.plan.Job)
+		s.waiting = waiting
+		return append(out, effects...)
 	}
 	out = append(out, s.expire(now)...)
 	out = append(out, s.checkInputs()...)
@@ -329,7 +333,7 @@ func (s *Steward) updateRole(now time.Time) []Effect {
 	}
 	s.acting = true
 	s.history.note(now, protocol.Event{Kind: protocol.EventSteward, Peer: s.self, Text: "offers the tasks from now on"})
-	s.since = now.Add(takeoverWait)
+	s.since = now.Add(timeoutsOf(s.plan.Manifest).takeover)
 	out := []Effect{Noted{Job: s.plan.Job, What: "stewardship taken up", Peer: s.self}}
 	for _, id := range s.stewards {
 		if id != s.self {

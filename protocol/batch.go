@@ -1,0 +1,37 @@
+package protocol
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// MaxAfter limits the jobs that one job waits for.
+const MaxAfter = 256
+
+// Retry describes a job that reruns the failed commands of an earlier job.
+type Retry struct {
+	Job CID `cbor:"1,keyasint"` // the earlier job
+	// Kept is a file that lists and links the reports of the commands that are not rerun. It is one
+	// of the manifest's inputs, so the complete result outlives the earlier job.
+	Kept CID `cbor:"2,keyasint"`
+}
+
+// usesBatch reports whether m sets a field of batch jobs, all of which require ManifestExtended.
+func (m *Manifest) usesBatch() bool {
+	return m.Policy.Script || m.Policy.Tries > 1 || len(m.After) > 0 || m.Retry != nil
+}
+
+func (m *Manifest) checkBatch() error {
+	switch {
+	case len(m.After) > MaxAfter || slices.Contains(m.After, ""):
+		return fmt.Errorf("a job may wait for at most %d other jobs, and each needs an ID", MaxAfter)
+	case m.Policy.Tries < 0 || m.Policy.Tries > MaxRetries:
+		return fmt.Errorf("a command may be tried at most %d times, not %d", MaxRetries, m.Policy.Tries)
+	case m.Policy.Once && (m.Policy.Tries > 1 || len(m.After) > 0):
+		return errors.New("a job whose tasks start at most once can neither retry them nor wait for other jobs")
+	case m.Retry != nil && (!m.Retry.Job.Defined() || !slices.Contains(m.Inputs, m.Retry.Kept)):
+		return errors.New("a retry must name the earlier job, and list its kept reports as an input")
+	}
+	return nil
+}

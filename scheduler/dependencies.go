@@ -1,0 +1,90 @@
+package scheduler
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// Dependencies tracks the jobs that must succeed before a job starts; see protocol.Manifest.After.
+//
+// It is not part of the ledger. How a job ended is recorded in that job's own ledger, so a new
+// coordinator can ask again.
+type Dependencies struct {
+	pending []protocol.CID
+	waiting map[protocol.CID]string // what is known about each pending job
+	failure string                  // why the job can never start, or ""
+}
+
+func newDependencies(m *protocol.Manifest) Dependencies {
+	return Dependencies{pending: slices.Clone(m.After)}
+}
+
+// Pending returns the jobs whose state the caller must pass to Observe from time to time.
+func (d *Dependencies) Pending() []protocol.CID { return slices.Clone(d.pending) }
+
+// Observe records the state of a job, which is nil if no live node knows it. It ignores jobs that
+// are not pending.
+func (d *Dependencies) Observe(job protocol.CID, st *protocol.JobState) {
+	at := slices.Index(d.pending, job)
+	if at < 0 {
+		return
+	}
+	if d.waiting == nil {
+		d.waiting = map[protocol.CID]string{}
+	}
+	if st == nil {
+		d.waiting[job] = fmt.Sprintf("job %s, which no live node knows", job)
+		return
+	}
+	name := fmt.Sprintf("job %s", job)
+	if st.Name != "" {
+		name += fmt.Sprintf(" (%q)", st.Name)
+	}
+	switch {
+	case st.State == protocol.StateFailed:
+		d.failure = name + " failed"
+	case st.State == protocol.StateCancelled:
+		d.failure = name + " was cancelled"
+	case st.State == protocol.StateFinal && st.Unwell > 0:
+		d.failure = fmt.Sprintf("%s ended with %d of %d commands failed", name, st.Unwell, st.Parts)
+	case st.State == protocol.StateFinal && countsAllCommands(st):
+		d.pending = slices.Delete(d.pending, at, at+1)
+	default:
+		d.waiting[job] = name + " to finish"
+	}
+}
+
+// countsAllCommands reports whether a final state counts every failed command. A node can learn
+// that a job is final before it has all the receipts.
+func countsAllCommands(st *protocol.JobState) bool {
+	return !st.Errands || st.CommandsDone >= st.Parts || st.Done >= st.Total
+}
+
+// blocked reports whether the job must not start yet. Started means that one of its tasks is
+// claimed or done, which proves that an earlier coordinator saw the dependencies succeed.
+func (d *Dependencies) blocked(started bool) bool {
+	if started {
+		*d = Dependencies{}
+	}
+	return len(d.pending) > 0
+}
+
+// decide returns what a blocked job waits for, or the effect that ends it.
+func (d *Dependencies) decide(job protocol.CID) (waiting string, effects []Effect) {
+	if d.failure != "" {
+		return "", []Effect{Conclude{Job: job, Text: DependencyFailed + d.failure}}
+	}
+	first, known := d.waiting[d.pending[0]]
+	if !known {
+		first = fmt.Sprintf("job %s to finish", d.pending[0])
+	}
+	if more := len(d.pending) - 1; more > 0 {
+		first += fmt.Sprintf(", and for %d more", more)
+	}
+	return "it waits for " + first, nil
+}
+
+// DependencyFailed starts the error of a job that ended because a dependency did not succeed.
+const DependencyFailed = "it did not start, because its dependency did not succeed: "
