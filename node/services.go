@@ -23,7 +23,9 @@ import (
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/task"
+	"github.com/meshnode/meshnode/internal/job/batch"
 	"github.com/meshnode/meshnode/internal/job/callhost"
+	"github.com/meshnode/meshnode/internal/job/checkpoint"
 	"github.com/meshnode/meshnode/internal/job/client"
 	"github.com/meshnode/meshnode/internal/job/engine"
 	"github.com/meshnode/meshnode/internal/job/ledger"
@@ -88,6 +90,9 @@ type services struct {
 	submit   *submit.Service
 	calls    *callhost.Host
 	maps     *mapfunc.Mesh
+
+	batch       *batch.Service
+	checkpoints *checkpoint.Service
 }
 
 // openServices creates the services and connects them. It starts none.
@@ -220,8 +225,14 @@ func (n *Node) openJobs() (err error) {
 	for name, id := range c.funcIDs() {
 		funcs[id] = task.Func(c.Funcs[name])
 	}
+	jobState := func(ctx context.Context, job protocol.CID) (protocol.JobState, error) { return n.jobs.State(ctx, job) } // n.jobs is set below
+	n.checkpoints, err = checkpoint.New(checkpoint.Config{Cluster: n.cluster, Store: n.store, Replicas: n.replicas, JobState: jobState, Logger: log})
+	if err != nil {
+		return err
+	}
 	n.runner = task.NewRunner(task.Config{
-		Store: n.store, Guests: n.children, Funcs: funcs, Dir: c.path(tasksFolder),
+		Checkpoints: n.checkpoints,
+		Store:       n.store, Guests: n.children, Funcs: funcs, Dir: c.path(tasksFolder),
 		Inputs: engine.Inputs{Replicas: n.replicas, Logger: log}, SortMemory: c.sortMemory(),
 	})
 
@@ -249,11 +260,13 @@ func (n *Node) openJobs() (err error) {
 	n.jobs = client.New(client.Config{Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Local: n.engine, Group: n.group, Logger: log})
 	n.submit = &submit.Service{
 		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Importer: n.content, Runnable: n.engine.Runnable, Scratch: c.path(scratchFolder), Logger: log,
+		JobState: jobState,
 		Glob: func(ctx context.Context, pattern string) ([]FileInfo, error) {
 			files, _, err := meshfs.Glob(ctx, n.files, pattern)
 			return files, err
 		},
 	}
+	n.batch = &batch.Service{Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Jobs: n.jobs, Coordinators: n.engine, Submitter: n.submit}
 	n.calls = callhost.New(callhost.Config{
 		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Importer: n.content, Runner: n.runner, NewSlot: n.engine.NewSlot,
 		Group: n.group, Logger: log, Dir: c.Dir, WorkDir: c.path(workersFolder),
@@ -272,6 +285,8 @@ func (n *Node) startServices() error {
 	for _, service := range []func(context.Context){n.engine.Run, n.entries.Run, n.repair.Run, n.collector.Run, n.checker.Run} {
 		n.group.Run(service)
 	}
+	n.group.Run(n.batch.Run)
+	n.group.Run(n.checkpoints.Run)
 	n.group.Run(func(ctx context.Context) {
 		if lifetime.Await(ctx, n.Ready()) {
 			n.files.Run(ctx)

@@ -23,6 +23,8 @@ const (
 	MaxCommand = 128<<10 - 1
 	// MaxHead limits an encoded Command, excluding the contents of its files and input.
 	MaxHead = 1 << 20
+	// MaxHeads limits the encoded commands of an array or a retry, each of which lists all its files.
+	MaxHeads = 256 << 20
 	// MaxFiles limits the files that are sent with a command, and those that it returns.
 	MaxFiles = 4096
 )
@@ -49,6 +51,12 @@ type Command struct {
 	Tag     []byte        `cbor:"11,keyasint,omitempty"` // prefix of each output line, before a tab
 	// Shared holds the attributes of files whose content is sent once, with the job's program.
 	Shared []File `cbor:"12,keyasint,omitempty"`
+
+	// Workers of earlier releases ignore the next three, so only scripts may set them; see
+	// protocol.Policy.Script.
+	Env      []string `cbor:"13,keyasint,omitempty"` // NAME=VALUE, in addition to the job's
+	ReturnAs []string `cbor:"14,keyasint,omitempty"` // if set, the names of Returns in the report
+	Script   string   `cbor:"15,keyasint,omitempty"` // the script that Command runs, relative to Dir
 }
 
 // File is a file that is sent with a command or returned by it.
@@ -115,7 +123,7 @@ func (e *Command) Check() error {
 			return fmt.Errorf("invalid name %q for a returned file", name)
 		}
 	}
-	return nil
+	return e.checkScript()
 }
 
 // Nested reports whether the command runs in a subdirectory of the task's directory.

@@ -153,7 +153,8 @@ func (r *ReportWriter) End(e *Outcome) error { return r.part(partEnd, protocol.E
 // Sink receives the contents of a report. A nil writer discards its stream.
 type Sink struct {
 	Stdout, Stderr io.Writer
-	// File opens the destination of a returned file. If it is nil, files are discarded.
+	// File opens the destination of a returned file. If it is nil, files are discarded. If the
+	// report ends early, a destination with the method Abort() gets that call instead of Close.
 	File func(File) (io.WriteCloser, error)
 }
 
@@ -161,6 +162,7 @@ type Sink struct {
 // last report, and ErrMalformed for a malformed one.
 func ReadReport(r *bufio.Reader, to Sink) (*Outcome, error) {
 	in := &reportReader{r: r, to: to}
+	defer in.abortFile()
 	for first := true; ; first = false {
 		end, err := in.next()
 		if err == io.EOF && first { // next does not wrap it
@@ -249,6 +251,13 @@ func (in *reportReader) open(content []byte) error {
 	}
 	in.file, err = in.to.File(f)
 	return err
+}
+
+// abortFile discards a file that is still open.
+func (in *reportReader) abortFile() {
+	if file, ok := in.file.(interface{ Abort() }); ok {
+		file.Abort()
+	}
 }
 
 func (in *reportReader) closeFile() error {

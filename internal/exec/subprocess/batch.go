@@ -10,7 +10,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -100,6 +99,9 @@ func (s *server) runBatchCommand(t *childTask, e *shellcmd.Command, in *bufio.Re
 	defer s.removeTaskDir()
 	root := t.spec.Folder
 	inputs, err := placeFiles(e, t.spec.Files, root, in)
+	if err == nil {
+		err = bringCheckpoint(t.spec)
+	}
 	if err != nil {
 		return failed(protocol.FailHost, "copying files into the task's directory: %v", err)
 	}
@@ -123,6 +125,7 @@ func (s *server) runBatchCommand(t *childTask, e *shellcmd.Command, in *bufio.Re
 	if r.Kind != "" {
 		return r
 	}
+	returnCheckpoint(t.spec, &end)
 	if err := returnFiles(e, root, w, &end); err != nil {
 		return failed(protocol.FailHost, "reading the files to return: %v", err)
 	}
@@ -175,10 +178,13 @@ func (s *server) runShell(t *childTask, e *shellcmd.Command, dir string, in io.R
 	if len(e.Tag) > 0 {
 		stdout = &shellcmd.Tagged{W: stdout, Tag: string(e.Tag)}
 	}
+	if t.spec.ScriptDir != "" {
+		stdout = io.MultiWriter(stdout, log)
+	}
 	stdin := io.LimitReader(in, e.Input)
 	c, err := s.startCommand(t, shell{
 		name: e.Shell, text: e.Command, dir: dir, limit: e.Timeout, full: full, linger: t.spec.Linger,
-		env: append(commandEnv(t.spec), seqVar+"="+strconv.Itoa(e.Seq)),
+		env: batchEnv(t.spec, e),
 		input: func(c *command) {
 			_, _ = io.Copy(c.in, stdin) // the command may close its input early
 			c.in.Close()

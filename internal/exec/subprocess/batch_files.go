@@ -85,8 +85,8 @@ const maxMissing = 16
 
 // returnFiles adds the requested files below dir to the report, and notes those that are missing.
 func returnFiles(e *shellcmd.Command, dir string, w *shellcmd.ReportWriter, end *shellcmd.Outcome) error {
-	for _, name := range e.Returns {
-		found, err := report(name, filepath.Join(dir, filepath.FromSlash(name)), w)
+	for i, name := range e.Returns {
+		found, err := report(e.ReturnName(i), filepath.Join(dir, filepath.FromSlash(name)), w)
 		if err != nil {
 			return err
 		}

@@ -56,19 +56,20 @@ const (
 
 // taskSpec is the content of a task frame.
 type taskSpec struct {
-	Kind    protocol.ProgramKind `cbor:"1,keyasint"`
-	Module  string               `cbor:"2,keyasint"`
-	Command string               `cbor:"3,keyasint"`
-	Files   []File               `cbor:"4,keyasint"`
-	Memory  int64                `cbor:"5,keyasint"`
-	Seed    [32]byte             `cbor:"6,keyasint"`
-	Folder  string               `cbor:"7,keyasint"` // Exec: the directory to create and later remove
-	Env     []string             `cbor:"8,keyasint"`
-	Errands bool                 `cbor:"9,keyasint,omitempty"`
-	Linger  time.Duration        `cbor:"10,keyasint,omitempty"`
-	InPath  bool                 `cbor:"11,keyasint,omitempty"`
-	Stopped time.Duration        `cbor:"12,keyasint,omitempty"`
-	Slots   int                  `cbor:"13,keyasint,omitempty"`
+	Kind      protocol.ProgramKind `cbor:"1,keyasint"`
+	Module    string               `cbor:"2,keyasint"`
+	Command   string               `cbor:"3,keyasint"`
+	Files     []File               `cbor:"4,keyasint"`
+	Memory    int64                `cbor:"5,keyasint"`
+	Seed      [32]byte             `cbor:"6,keyasint"`
+	Folder    string               `cbor:"7,keyasint"` // Exec: the directory to create and later remove
+	Env       []string             `cbor:"8,keyasint"`
+	ScriptDir string               `cbor:"42,keyasint,omitempty"`
+	Errands   bool                 `cbor:"9,keyasint,omitempty"`
+	Linger    time.Duration        `cbor:"10,keyasint,omitempty"`
+	InPath    bool                 `cbor:"11,keyasint,omitempty"`
+	Stopped   time.Duration        `cbor:"12,keyasint,omitempty"`
+	Slots     int                  `cbor:"13,keyasint,omitempty"`
 }
 
 // taskResult is the content of a result frame. An empty Kind means success.

@@ -55,6 +55,12 @@ type Run struct {
 	In      io.Reader // standard input; nil is empty
 	Out     io.Writer // standard output; nil discards
 	Err     io.Writer // if set, receives all of standard error as it is written
+	// ScriptDir, if set, makes shellcmd commands run as scripts, whose log includes their standard
+	// output. It is an absolute directory. Its shellcmd.CheckpointDir is moved into the task's
+	// directory, and back if the script exits by itself.
+	ScriptDir string
+	// Started, if set, is called with a command's directory, which may not exist yet.
+	Started func(dir string)
 	// Ended, if set, is called when the program has exited. Run then waits for any Read of In that
 	// is in progress, so Ended must unblock a Read that depends on the program.
 	Ended func()

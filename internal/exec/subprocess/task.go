@@ -87,6 +87,7 @@ func (t *task) spec() (taskSpec, error) {
 	p := t.run.Program
 	spec := taskSpec{Kind: p.Kind, Module: p.Module, Command: p.Command, Errands: p.Errands, Folder: t.folder, Linger: p.Linger, InPath: p.InPath, Stopped: p.Stopped,
 		Memory: t.run.Limits.Memory, Seed: t.run.Seed, Env: t.run.Env, Slots: t.run.Slots}
+	spec.ScriptDir = t.run.ScriptDir
 	// The child currently has the same working directory, but nothing guarantees that.
 	var err error
 	if spec.Module != "" {
@@ -162,6 +163,9 @@ func (t *task) listen() {
 			if t.begun.IsZero() { // a duplicate frame must not crash the node
 				t.begun = time.Now()
 				close(t.started)
+				if t.run.Started != nil {
+					t.run.Started(t.folder)
+				}
 			}
 		case frameCredit:
 			t.credit()

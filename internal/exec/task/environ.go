@@ -43,6 +43,9 @@ func (t *running) env() []string {
 		fmt.Sprintf("%s=%d", inputStartVar, part.Offset), fmt.Sprintf("%s=%d", inputLengthVar, part.Length))
 }
 
+// Env returns the environment of a task's programs, without the variables that describe its input.
+func Env(w Work) []string { return (&running{w: w, stage: &w.Manifest.Stages[w.Task.Stage]}).env() }
+
 // Invocation describes the task in which a function runs. See [Of].
 type Invocation struct {
 	Args         []byte      // arguments from the job

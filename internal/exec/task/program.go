@@ -121,7 +121,7 @@ func (t *running) start(ctx context.Context, p *protocol.Program, from seedInput
 		asStreaming(&program)
 		env = WithHome(env)
 	}
-	report, err := runWatched(ctx, t.r.cfg.Guests.Run, subprocess.Run{
+	report, err := runWatched(ctx, t.runGuest, subprocess.Run{
 		Program: program,
 		Limits:  t.w.Manifest.Limits,
 		Seed:    seed(p, from),

@@ -1,6 +1,7 @@
 package task
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -21,6 +22,8 @@ type Config struct {
 	Guests Guests          // runs wasm and exec programs; if nil, they fail
 	Funcs  map[string]Func // in-process functions, by their name in manifests
 	Dir    string          // for scratch and program files; used only by this Runner
+	// Checkpoints stores the checkpoints of scripts. If it is nil, scripts fail.
+	Checkpoints Checkpoints
 	// SortMemory is how many bytes a task may sort or merge before it spills to disk. Zero means
 	// shuffle.DefaultMemory.
 	SortMemory int64
@@ -58,6 +61,10 @@ type Work struct {
 	// LiveLog, if not nil, receives the programs' standard error as it is written. Its Write method
 	// must not fail.
 	LiveLog io.Writer
+	// LiveOutput is like LiveLog for the live output of a script; see package shellcmd.
+	LiveOutput io.Writer
+	// Store, if not nil, stores the task's result instead of Config.Store.
+	Store storage.Putter
 }
 
 // Output is the outcome of a successful task.
@@ -121,7 +128,7 @@ func (r *Runner) Run(ctx context.Context, w Work) (Output, error) {
 		r: r, w: w,
 		stage: &w.Manifest.Stages[w.Task.Stage],
 		get:   &tracker{Getter: r.cfg.Inputs.Getter(w.Inputs)},
-		put:   &inlinePutter{Putter: r.cfg.Store},
+		put:   &inlinePutter{Putter: cmp.Or(w.Store, r.cfg.Store)},
 		log:   newLogBuffer(w.Manifest.Limits.Log),
 	}
 	out, err := t.runAndWait(ctx)
@@ -185,6 +192,7 @@ type running struct {
 
 	counters counters
 	tabs     tabs
+	attempt  int           // from 1; see runTries
 	split    storage.Split // empty unless the task reads a split
 	spooled  int64         // bytes of fetched partitions
 	skipped  bool          // the program failed, and the task produces empty output
@@ -221,7 +229,7 @@ func (t *running) run(ctx context.Context) (Output, error) {
 	}
 	switch t.stage.Kind {
 	case protocol.MapStage, protocol.ZipStage, protocol.ReduceStage:
-		return t.runOrSkip(ctx)
+		return t.runTries(ctx)
 	case protocol.MergeStage:
 		return t.runWithTabs(ctx, t.merge)
 	case protocol.ConcatStage:

@@ -33,6 +33,7 @@ type executor struct {
 	*deps
 	loop       *loop // only for post
 	logs       livelog.Buffers
+	outputs    livelog.Outputs
 	finished   chan []outcome
 	prefetches chan struct{} // a semaphore
 }
@@ -93,6 +94,7 @@ func (x *executor) run(ctx context.Context, w task.Work) outcome {
 	}
 	live := x.logs.Begin(w.Job, w.Task)
 	w.LiveLog = live
+	defer x.prepareScript(&w)()
 	out, err := x.Runner.Run(ctx, w)
 	if err == nil && x.Lies {
 		out.Block = fmt.Appendf(nil, "a lie of %s about task %s\n", x.Cluster.Name(), w.Task)

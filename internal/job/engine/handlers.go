@@ -45,6 +45,7 @@ func (e *Engine) register(w *rpc.Wire) {
 	rpc.Handle(w, protocol.CancelCall, e.cancel)
 	rpc.Handle(w, protocol.LendCall, e.lend)
 	rpc.Handle(w, livelog.Call, e.loop.executor.logs.Serve)
+	rpc.Handle(w, livelog.OutputCall, e.loop.executor.outputs.Serve)
 }
 
 // runs returns one page of a job's finished runs.

@@ -58,6 +58,9 @@ func (b *builder) build(ctx context.Context) (m *protocol.Manifest, doc []byte, 
 	if err := b.Cluster.MaySubmit(b.Cluster.ID()); err != nil {
 		return nil, nil, err
 	}
+	if err := b.checkDependencies(ctx, b.spec.After); err != nil {
+		return nil, nil, err
+	}
 	if err := b.storeFiles(ctx); err != nil {
 		return nil, nil, err
 	}

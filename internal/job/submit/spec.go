@@ -123,7 +123,7 @@ func newManifest(now time.Time, spec *api.JobSpec, stages []protocol.Stage) *pro
 			Output: orDefault(spec.Output, defaultOutput), Timeout: orDefault(spec.Timeout, defaultTimeout), Idle: max(0, spec.IdleTimeout),
 		},
 		Policy: spec.Policy, Require: spec.Require, Env: spec.Env,
-		Created: now, RunUntil: runUntil, KeepUntil: runUntil.Add(orDefault(spec.Keep, protocol.KeepFor)),
+		After: spec.After, Created: now, RunUntil: runUntil, KeepUntil: runUntil.Add(orDefault(spec.Keep, protocol.KeepFor)),
 	}
 	_, _ = rand.Read(m.Nonce) // never fails
 	return m

@@ -42,6 +42,8 @@ type Service struct {
 	Importer Importer
 	// Glob returns the files of the shared tree that a pattern selects.
 	Glob func(ctx context.Context, pattern string) ([]api.FileInfo, error)
+	// JobState returns the state of a job; see client.Client.
+	JobState func(context.Context, protocol.CID) (protocol.JobState, error)
 	// Runnable fails with api.ErrNoCapableNode if no live node can run one of a job's stages.
 	Runnable func(context.Context, *protocol.Manifest) error
 	Scratch  string // a folder for temporary files
@@ -57,12 +59,18 @@ func (s *Service) Submit(ctx context.Context, spec api.JobSpec, progress api.Pro
 	if err != nil {
 		return "", err
 	}
+	return s.deliver(ctx, m, doc)
+}
+
+// deliver stores a signed manifest and hands it to the job's coordinators.
+func (s *Service) deliver(ctx context.Context, m *protocol.Manifest, doc []byte) (protocol.CID, error) {
 	id := protocol.JobID(doc)
 	if err := s.Store.Put(ctx, id, doc); err != nil {
 		return "", fmt.Errorf("storing the manifest: %w", err)
 	}
 	for attempt := 1; ; attempt++ {
-		switch err = s.send(ctx, m, doc); {
+		err := s.send(ctx, m, doc)
+		switch {
 		case errors.Is(err, api.ErrNoCapableNode):
 			return id, s.Cluster.ExplainBuilds(err, funcsOf(m))
 		case err == nil || ctx.Err() != nil || attempt == maxAttempts:

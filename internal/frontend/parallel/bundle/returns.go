@@ -120,6 +120,12 @@ type pendingFile struct {
 	attrs *shellcmd.Attrs
 }
 
+// Abort removes the incomplete file.
+func (p *pendingFile) Abort() {
+	_ = p.File.Close()
+	_ = os.Remove(p.Name()) // if this fails, the next transfer of the file removes it
+}
+
 func (p *pendingFile) Close() error {
 	err := p.File.Close()
 	if err == nil && p.attrs != nil {

@@ -1,0 +1,81 @@
+package api
+
+import (
+	"time"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// CommandState is the state of one command of a job of "meshnode submit" or "meshnode each".
+type CommandState string
+
+// The states of a command.
+const (
+	CommandUnfinished CommandState = "unfinished" // it has no report, or none yet
+	CommandSucceeded  CommandState = "succeeded"
+	CommandFailed     CommandState = "failed"
+)
+
+// CommandStatus describes one command of a job.
+type CommandStatus struct {
+	Index int          `json:"index"` // position in the job's complete result, from 0
+	State CommandState `json:"state"`
+	// Task is the task that runs the command, as STAGE/INDEX. It is empty if the job is a retry, and
+	// an earlier job ran the command successfully.
+	Task   string       `json:"task,omitempty"`
+	Report protocol.CID `json:"report,omitempty"` // the command's output, files and exit status
+	Size   int64        `json:"size,omitempty"`   // of Report
+}
+
+// CommandTask describes a task that runs a command, apart from its input.
+type CommandTask struct {
+	Task  string        `json:"task"` // STAGE/INDEX
+	Env   []string      `json:"env"`  // the job's variables and those that identify the task
+	Files []ProgramFile `json:"files"`
+	Cores int           `json:"cores"`
+	// Script reports that the task has a checkpoint; see protocol.Policy.Script.
+	Script bool `json:"script"`
+}
+
+// ProgramFile is a stored file that is placed in the working directory of each task.
+type ProgramFile struct {
+	Name string       `json:"name"`
+	CID  protocol.CID `json:"cid"`
+	Exec bool         `json:"exec"`
+}
+
+// OutputChunk is part of the live output of one run of a script. The chunks of a run form a
+// sequence of reports without returned files (see internal/exec/shellcmd).
+type OutputChunk struct {
+	Index  int    `json:"index"`  // of the task in its stage
+	Worker string `json:"worker"` // the node's ID
+	Run    int64  `json:"run"`    // unique on the worker
+	Offset int64  `json:"offset"` // of Data; beyond the previous chunk's end if output was dropped
+	Data   []byte `json:"data"`
+}
+
+// RetrySpec lists what changes when the failed commands of a job are rerun. The zero value changes
+// nothing.
+type RetrySpec struct {
+	// Script replaces the job's file of the same name or, if there is none, its script.
+	Script *Replacement `json:"script,omitempty"`
+	// Files replace the job's files of the same names.
+	Files   []Replacement  `json:"files,omitempty"`
+	After   []protocol.CID `json:"after,omitempty"`   // replaces the job's dependencies
+	Timeout time.Duration  `json:"timeout,omitempty"` // of one command
+	Memory  int64          `json:"memory,omitempty"`  // to reserve for one command, and its limit
+}
+
+// Replacement is a new version of a file that was sent with a job.
+type Replacement struct {
+	Name string `json:"name"` // as the commands name it
+	Path string `json:"path"` // of the new version, on this node
+}
+
+// Retried describes a job that reruns the failed commands of another.
+type Retried struct {
+	Job      protocol.CID `json:"job"`
+	Commands int          `json:"commands"` // the commands that run again
+	Kept     int          `json:"kept"`     // the commands whose results are kept
+	Replaced []string     `json:"replaced"` // the names of the replaced files
+}

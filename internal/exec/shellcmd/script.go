@@ -1,0 +1,61 @@
+package shellcmd
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// The checkpoint of a script.
+const (
+	// CheckpointVar holds the absolute path of CheckpointPath.
+	CheckpointVar = "MESHNODE_CHECKPOINT"
+	// CheckpointDir is a directory in the task's directory. It holds the checkpoint, and the
+	// temporary files that a script renames to it.
+	CheckpointDir = ".meshnode-checkpoint"
+	// CheckpointPath is the checkpoint, which the script creates as a file or a directory.
+	CheckpointPath = CheckpointDir + "/state"
+)
+
+// ArrayIndexVar holds the index of a task in an array.
+const ArrayIndexVar = "MESHNODE_ARRAY_INDEX"
+
+// ReturnName returns the name that the report gives to Returns[i].
+func (e *Command) ReturnName(i int) string {
+	if len(e.ReturnAs) > 0 {
+		return e.ReturnAs[i]
+	}
+	return e.Returns[i]
+}
+
+// checkScript checks the fields that only the commands of scripts set.
+func (e *Command) checkScript() error {
+	if len(e.ReturnAs) > 0 && len(e.ReturnAs) != len(e.Returns) {
+		return errors.New("either all returned files or none must be renamed")
+	}
+	if i := slices.IndexFunc(e.ReturnAs, func(name string) bool { return !Inside(name) }); i >= 0 {
+		return fmt.Errorf("invalid name %q for a returned file", e.ReturnAs[i])
+	}
+	for _, v := range e.Env {
+		if strings.IndexByte(v, '=') < 1 || strings.ContainsRune(v, 0) {
+			return fmt.Errorf("the environment variable %.64q is not NAME=VALUE", v)
+		}
+	}
+	return nil
+}
+
+// Status returns the exit status that a shell would report for the command. It is 0 only if the
+// command succeeded.
+func (e *Outcome) Status() int {
+	const signaled = 128
+	switch {
+	case e.Signal != 0:
+		return signaled + e.Signal
+	case e.Exit > 0 && e.Exit < 256:
+		return e.Exit
+	case e.Failed():
+		return 1
+	}
+	return 0
+}

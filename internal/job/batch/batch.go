@@ -1,0 +1,107 @@
+// Package batch serves the jobs whose tasks are shell commands, those of "meshnode submit" and
+// "meshnode each". It lists their commands, follows their output and reruns those that failed. It
+// also tells this node's coordinators how the jobs that they wait for have ended.
+//
+// Everything works from any node. Call [Service.Run] once. All methods are safe for concurrent use.
+// The methods of node.Batch with the same names document their errors.
+package batch
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/data/replica"
+	"github.com/meshnode/meshnode/internal/job/submit"
+	"github.com/meshnode/meshnode/internal/lifetime"
+	"github.com/meshnode/meshnode/internal/net/cluster"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
+	"github.com/meshnode/meshnode/storage"
+)
+
+const (
+	// dependencyPoll is the minimum pause between two rounds of queries for dependencies. After a
+	// round that took t, the pause is at least dependencyRest*t, which bounds the cost of long chains.
+	dependencyPoll = time.Second
+	dependencyRest = 4
+	// parallelQueries bounds the queries and fetches that one operation runs at once.
+	parallelQueries = 8
+)
+
+// Jobs queries jobs; see client.Client.
+type Jobs interface {
+	State(ctx context.Context, job protocol.CID) (protocol.JobState, error)
+	Runs(ctx context.Context, s protocol.JobState) []protocol.TaskRun
+}
+
+// Coordinators are the coordinators on this node; see engine.Engine.
+type Coordinators interface {
+	Dependencies(ctx context.Context) []protocol.CID
+	ObserveDependency(ctx context.Context, job protocol.CID, st *protocol.JobState)
+}
+
+// Service serves jobs of shell commands. Every field is required.
+type Service struct {
+	Cluster      *cluster.Cluster
+	Store        *storage.Store
+	Replicas     *replica.Service
+	Jobs         Jobs
+	Coordinators Coordinators
+	Submitter    *submit.Service
+}
+
+// Run polls the jobs that this node's coordinators wait for, until ctx is canceled.
+func (s *Service) Run(ctx context.Context) {
+	for pause := dependencyPoll; lifetime.Sleep(ctx, pause); {
+		began := time.Now()
+		var group errgroup.Group
+		group.SetLimit(parallelQueries)
+		for _, job := range s.Coordinators.Dependencies(ctx) {
+			group.Go(func() error {
+				if st, err := s.Jobs.State(ctx, job); err == nil {
+					s.Coordinators.ObserveDependency(ctx, job, &st)
+				} else if errors.Is(err, api.ErrUnknownJob) {
+					s.Coordinators.ObserveDependency(ctx, job, nil)
+				}
+				return nil
+			})
+		}
+		_ = group.Wait() // the functions never fail
+		pause = max(dependencyPoll, dependencyRest*time.Since(began))
+	}
+}
+
+// job is a job of shell commands. Its first stage runs one command in each task.
+type job struct {
+	state    protocol.JobState
+	manifest *protocol.Manifest
+	stage    *protocol.Stage
+	get      storage.Getter // reads the job's inputs
+	splits   *storage.Splits
+}
+
+// open returns a job. It fails with api.ErrInput if its tasks are not shell commands.
+func (s *Service) open(ctx context.Context, id protocol.CID) (*job, error) {
+	st, err := s.Jobs.State(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	doc, err := s.Replicas.Manifest(ctx, id, s.Cluster.Sources(st.Stewards))
+	if err != nil {
+		return nil, replica.NotFound(id, err)
+	}
+	m, err := protocol.OpenManifest(doc)
+	if err != nil {
+		return nil, err
+	}
+	stage := &m.Stages[0]
+	if scheduler.DataStage(m) != 0 || len(stage.Steps) != 1 || !stage.Steps[0].Errands {
+		return nil, fmt.Errorf("%w: job %s is not a job of meshnode submit or meshnode each", api.ErrInput, id)
+	}
+	return &job{state: st, manifest: m, stage: stage, get: s.Replicas.Getter(st.Stewards...), splits: storage.NewSplits()}, nil
+}

@@ -1,0 +1,218 @@
+package batch
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/job/submit"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage"
+)
+
+// edit applies the changes of a retry to a job's commands.
+//
+// The tasks of a job read ranges of one file. The retry's file links that one, followed by the new
+// versions of files and by the changed commands, so nothing that is unchanged is copied.
+type edit struct {
+	job     *job
+	put     storage.Putter
+	timeout time.Duration
+	files   map[string]*replacement // by the name that the commands use
+}
+
+// replacement is the new version of a file.
+type replacement struct {
+	storage.Part
+	exec   bool
+	offset int64 // in the retry's file
+	used   bool
+}
+
+// newEdit stores the new versions of files.
+func (s *Service) newEdit(ctx context.Context, hold *storage.Hold, j *job, spec api.RetrySpec) (*edit, error) {
+	e := &edit{job: j, put: hold, timeout: spec.Timeout, files: map[string]*replacement{}}
+	files := slices.Clone(spec.Files)
+	if spec.Script != nil {
+		name, err := j.scriptName(ctx, path.Clean(spec.Script.Name))
+		if err != nil {
+			return nil, err
+		}
+		files = append(files, api.Replacement{Name: name, Path: spec.Script.Path})
+	}
+	for _, f := range files {
+		name := path.Clean(f.Name)
+		if e.files[name] != nil {
+			return nil, fmt.Errorf("%w: %q is replaced twice", api.ErrInput, name)
+		}
+		stored, err := submit.StoreFile(ctx, s.Submitter.Importer, hold, name, f.Path)
+		if err != nil {
+			return nil, err
+		}
+		content, err := storage.NewFile(ctx, s.Store, stored.CID)
+		if err != nil {
+			return nil, err
+		}
+		e.files[name] = &replacement{Part: storage.Part{CID: stored.CID, Size: content.Size()}, exec: stored.Exec}
+	}
+	return e, nil
+}
+
+// scriptName returns the file that a fixed script replaces: the one with its name, or else the
+// script that was submitted, or else the only file with its extension that all commands share.
+func (j *job) scriptName(ctx context.Context, name string) (string, error) {
+	in, err := j.input(ctx, 0)
+	if err != nil {
+		return "", err
+	}
+	c := in.command
+	var similar []string
+	for _, f := range j.stage.Steps[0].Files {
+		if f.Name == name {
+			return name, nil
+		}
+		if path.Ext(f.Name) == path.Ext(name) {
+			similar = append(similar, f.Name)
+		}
+	}
+	switch {
+	case slices.ContainsFunc(c.Files, func(f shellcmd.File) bool { return f.Name == path.Join(c.Dir, name) }):
+	case c.Script != "":
+		return c.Script, nil
+	case len(similar) == 1:
+		return similar[0], nil
+	}
+	return name, nil
+}
+
+// replaced returns the names of the replaced files.
+func (e *edit) replaced() []string { return append([]string{}, slices.Sorted(maps.Keys(e.files))...) }
+
+// program returns the job's program with its files replaced.
+func (e *edit) program() protocol.Program {
+	p := e.job.stage.Steps[0]
+	p.Files = slices.Clone(p.Files)
+	for i, f := range p.Files {
+		if r := e.files[f.Name]; r != nil {
+			p.Files[i].CID, p.Files[i].Exec = r.CID, f.Exec || r.exec
+		}
+	}
+	return p
+}
+
+// inputs returns the retry's file, and the pieces of it that each of the tasks reads.
+func (e *edit) inputs(ctx context.Context, tasks []int) (protocol.CID, [][]storage.Piece, error) {
+	first, err := e.job.input(ctx, tasks[0])
+	if err != nil {
+		return "", nil, err
+	}
+	parts := []storage.Part{{CID: first.ranges[0].File, Size: first.ranges[0].Size}}
+	end := parts[0].Size
+	for _, name := range e.replaced() {
+		r := e.files[name]
+		r.used = slices.ContainsFunc(e.job.stage.Steps[0].Files, func(f protocol.File) bool { return f.Name == name })
+		parts, r.offset, end = append(parts, r.Part), end, end+r.Size
+	}
+	var headers []byte
+	splits := make([][]storage.Piece, len(tasks))
+	for i, index := range tasks {
+		in, err := e.job.input(ctx, index)
+		if err != nil {
+			return "", nil, err
+		}
+		if in.ranges[0].File != parts[0].CID {
+			return "", nil, fmt.Errorf("%w: the job's commands are not stored in one file", api.ErrInput)
+		}
+		if len(e.files) == 0 && e.timeout == 0 {
+			splits[i] = appendRange(nil, in.ranges, 0, protocol.MaxBytes)
+			continue
+		}
+		body, start := e.apply(in), len(headers)
+		if headers = shellcmd.Append(headers, in.command); len(headers) > shellcmd.MaxHeads {
+			return "", nil, fmt.Errorf("%w: the commands list too many files; put the files into an archive", api.ErrInput)
+		}
+		splits[i] = append([]storage.Piece{{Offset: end + int64(start), Length: int64(len(headers) - start)}}, body...)
+	}
+	for _, name := range e.replaced() {
+		if !e.files[name].used {
+			return "", nil, fmt.Errorf("%w: no file %q was sent with the failed commands; name the file as they do", api.ErrInput, name)
+		}
+	}
+	if len(headers) > 0 {
+		root, size, err := storage.Write(ctx, e.put, bytes.NewReader(headers))
+		if err != nil {
+			return "", nil, err
+		}
+		parts = append(parts, storage.Part{CID: root, Size: size})
+	}
+	file, err := concat(ctx, e.put, parts)
+	return file.CID, splits, err
+}
+
+// apply changes a task's command, and returns the pieces that follow it.
+func (e *edit) apply(in *input) (body []storage.Piece) {
+	c := in.command
+	c.Timeout = cmp.Or(e.timeout, c.Timeout)
+	byPath := map[string]*replacement{}
+	for name, r := range e.files {
+		byPath[path.Join(c.Dir, name)] = r
+	}
+	for i := range c.Shared {
+		if r := e.files[c.Shared[i].Name]; r != nil {
+			r.describe(&c.Shared[i])
+		}
+	}
+	offset := in.header
+	for i, f := range c.Files {
+		if r := byPath[f.Name]; r != nil && !f.Folder {
+			r.describe(&c.Files[i])
+			r.used, body = true, appendPiece(body, storage.Piece{Offset: r.offset, Length: r.Size})
+		} else {
+			body = appendRange(body, in.ranges, offset, f.Size)
+		}
+		offset += f.Size
+	}
+	return appendRange(body, in.ranges, offset, c.Input)
+}
+
+// describe updates the description of a file that r replaces. A file stays executable, and counts
+// as modified now, so that tools do not prefer what they derived from the old version.
+func (r *replacement) describe(f *shellcmd.File) {
+	f.Size, f.Exec = r.Size, f.Exec || r.exec
+	if f.Attrs == nil {
+		return
+	}
+	if f.Attrs.Seconds = time.Now().Unix(); f.Exec {
+		f.Attrs.Perm |= 0o100
+	}
+}
+
+// appendRange appends the pieces that hold up to n bytes of the concatenated ranges, from offset.
+func appendRange(pieces []storage.Piece, ranges []protocol.Range, offset, n int64) []storage.Piece {
+	for _, r := range ranges {
+		if length := min(r.Length-offset, n); length > 0 {
+			pieces, n = appendPiece(pieces, storage.Piece{Offset: r.Offset + offset, Length: length}), n-length
+		}
+		offset = max(0, offset-r.Length)
+	}
+	return pieces
+}
+
+// appendPiece appends a piece, or extends the last one, because a task may read only a few.
+func appendPiece(pieces []storage.Piece, p storage.Piece) []storage.Piece {
+	switch last := len(pieces) - 1; {
+	case p.Length == 0:
+	case last >= 0 && pieces[last].Offset+pieces[last].Length == p.Offset:
+		pieces[last].Length += p.Length
+	default:
+		pieces = append(pieces, p)
+	}
+	return pieces
+}

@@ -1,0 +1,101 @@
+package batch
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"slices"
+
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage"
+)
+
+// The kept file of a retry (protocol.Retry.Kept) starts with an index: the number of commands in
+// the complete result as a uvarint, and then a framed keptEntry for each. The reports follow. They
+// are linked, not copied, so that replicating the file replicates them.
+
+// keptEntry is a command's report, or zero for a command that the retry runs.
+type keptEntry struct {
+	_      struct{} `cbor:",toarray"`
+	Report protocol.CID
+	Size   int64
+}
+
+// maxKeptEntry bounds an encoded keptEntry.
+const maxKeptEntry = 128
+
+var errKept = errors.New("the list of kept results is malformed")
+
+// writeKept stores a kept file. The zero Part stands for a command that runs again.
+func writeKept(ctx context.Context, put storage.Putter, reports []storage.Part) (protocol.CID, error) {
+	index := binary.AppendUvarint(nil, uint64(len(reports)))
+	parts := make([]storage.Part, 1, 1+len(reports))
+	for _, r := range reports {
+		entry := protocol.Encode(keptEntry{Report: r.CID, Size: r.Size})
+		index = append(binary.AppendUvarint(index, uint64(len(entry))), entry...)
+		if r.CID.Defined() {
+			parts = append(parts, r)
+		}
+	}
+	var err error
+	if parts[0].CID, parts[0].Size, err = storage.Write(ctx, put, bytes.NewReader(index)); err != nil {
+		return "", err
+	}
+	whole, err := concat(ctx, put, parts)
+	return whole.CID, err
+}
+
+// readKept reads the index of a kept file, which must leave exactly tasks commands to run.
+func readKept(ctx context.Context, get storage.Getter, root protocol.CID, tasks int) ([]storage.Part, error) {
+	file, err := storage.NewFile(ctx, get, root)
+	if err != nil {
+		return nil, err
+	}
+	return decodeKept(bufio.NewReader(file), tasks)
+}
+
+func decodeKept(r *bufio.Reader, tasks int) ([]storage.Part, error) {
+	count, err := binary.ReadUvarint(r)
+	if err != nil {
+		return nil, err
+	}
+	if count > protocol.MaxTasks {
+		return nil, errKept
+	}
+	var reports []storage.Part
+	for range count {
+		frame, err := protocol.ReadFrame(r, maxKeptEntry)
+		if err != nil {
+			return nil, err
+		}
+		var e keptEntry
+		if protocol.Decode(frame, &e) != nil || e.Size < 0 {
+			return nil, errKept
+		}
+		if reports = append(reports, storage.Part{CID: e.Report, Size: e.Size}); !e.Report.Defined() {
+			tasks--
+		}
+	}
+	if tasks != 0 {
+		return nil, errKept
+	}
+	return reports, nil
+}
+
+// concat joins one or more files without copying them.
+func concat(ctx context.Context, put storage.Putter, parts []storage.Part) (storage.Part, error) {
+	for len(parts) > 1 {
+		var joined []storage.Part
+		for group := range slices.Chunk(parts, protocol.ConcatWidth) {
+			root, size, err := storage.Concat(ctx, put, group)
+			if err != nil {
+				return storage.Part{}, err
+			}
+			joined = append(joined, storage.Part{CID: root, Size: size})
+		}
+		parts = joined
+	}
+	return parts[0], nil
+}

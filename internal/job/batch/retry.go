@@ -1,0 +1,147 @@
+package batch
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
+	"github.com/meshnode/meshnode/storage"
+)
+
+// Retry submits a job that reruns the commands of another that failed or have no report. The new
+// job's manifest is a copy of the old one, so it has the same environment, limits and policy.
+func (s *Service) Retry(ctx context.Context, id protocol.CID, spec api.RetrySpec) (api.Retried, error) {
+	if spec.Timeout < 0 || spec.Memory < 0 {
+		return api.Retried{}, fmt.Errorf("%w: the timeout and the memory must not be negative", api.ErrInput)
+	}
+	j, err := s.open(ctx, id)
+	if err != nil {
+		return api.Retried{}, err
+	}
+	if !j.state.State.Ended() {
+		return api.Retried{}, fmt.Errorf("%w: it is %s, and only a job that has ended can be retried", api.ErrNotFinished, j.state.State)
+	}
+	all, err := s.commands(ctx, j)
+	if err != nil {
+		return api.Retried{}, err
+	}
+	roots := j.manifest.Closure()
+	for _, c := range all {
+		if c.State == api.CommandSucceeded {
+			roots = append(roots, c.Report)
+		}
+	}
+	defer s.Store.Guard(roots)()
+	hold := s.Store.Hold()
+	defer hold.Release()
+	reports, tasks, err := s.selectFailed(ctx, j, all)
+	if err != nil {
+		return api.Retried{}, err
+	}
+	edit, err := s.newEdit(ctx, hold, j, spec)
+	if err != nil {
+		return api.Retried{}, err
+	}
+	m, err := edit.manifest(ctx, tasks)
+	if err != nil {
+		return api.Retried{}, err
+	}
+	m.Retry = &protocol.Retry{Job: id}
+	if m.Retry.Kept, err = writeKept(ctx, hold, reports); err != nil {
+		return api.Retried{}, err
+	}
+	m.Inputs, m.Name = append(m.Inputs, m.Retry.Kept), retryName(m.Name)
+	if len(spec.After) > 0 || j.state.Executions > 0 { // a job that ran has met its dependencies
+		m.After = spec.After
+	}
+	if spec.Memory > 0 {
+		m.Limits.Memory, m.Require.Memory = spec.Memory, spec.Memory
+	}
+	for _, root := range m.Closure() { // no other node has the whole of a new file
+		if err := s.Replicas.FetchDAG(ctx, root, j.state.Stewards...); err != nil {
+			return api.Retried{}, fmt.Errorf("%w: the inputs of job %s: %w", api.ErrNotFound, id, err)
+		}
+	}
+	out := api.Retried{Commands: len(tasks), Kept: len(all) - len(tasks), Replaced: edit.replaced()}
+	out.Job, err = s.Submitter.Resubmit(ctx, m)
+	return out, err
+}
+
+// selectFailed returns the report of each command that succeeded, and the tasks of the others. It
+// stores the reports on this node.
+func (s *Service) selectFailed(ctx context.Context, j *job, all []command) (reports []storage.Part, tasks []int, err error) {
+	// Every command of a final job has a report, so one that is missing is only out of reach. The
+	// reports of other jobs are not kept for long.
+	final := j.state.State == protocol.StateFinal
+	if final && slices.ContainsFunc(all, func(c command) bool { return c.State == api.CommandUnfinished }) {
+		return nil, nil, fmt.Errorf("%w: no live node knows how all commands of job %s ended", api.ErrNotFound, j.state.Job)
+	}
+	reports = make([]storage.Part, len(all))
+	group, fetching := errgroup.WithContext(ctx)
+	group.SetLimit(parallelQueries)
+	for i, c := range all {
+		if c.State != api.CommandSucceeded {
+			continue
+		}
+		group.Go(func() error {
+			err := s.Replicas.FetchDAG(fetching, c.Report, j.state.Stewards...)
+			if err == nil {
+				reports[i] = storage.Part{CID: c.Report, Size: c.Size}
+			} else if final || c.task < 0 || ctx.Err() != nil {
+				return fmt.Errorf("%w: the result of command %d: %w", api.ErrNotFound, i+1, err)
+			}
+			return nil
+		})
+	}
+	if err := group.Wait(); err != nil {
+		return nil, nil, err
+	}
+	for i, c := range all {
+		if !reports[i].CID.Defined() {
+			tasks = append(tasks, c.task)
+		}
+	}
+	if len(tasks) == 0 {
+		return nil, nil, fmt.Errorf("%w: every command of job %s succeeded, so there is nothing to retry", api.ErrInput, j.state.Job)
+	}
+	return reports, tasks, nil
+}
+
+// manifest returns a copy of the job's manifest that runs only the given tasks, with the edits.
+func (e *edit) manifest(ctx context.Context, tasks []int) (protocol.Manifest, error) {
+	m := *e.job.manifest
+	file, splits, err := e.inputs(ctx, tasks)
+	if err != nil {
+		return m, err
+	}
+	stage := *e.job.stage
+	stage.Steps = []protocol.Program{e.program()}
+	table, t, err := storage.PlanPieces(ctx, e.job.get, e.put, file, splits)
+	if err != nil {
+		return m, fmt.Errorf("planning the tasks: %w", err)
+	}
+	stage.Splits, stage.Tasks = table, t.Count
+	m.Inputs, m.Bytes = []protocol.CID{file}, t.Bytes
+	m.Stages, err = scheduler.Lay([]protocol.Stage{stage})
+	return m, err
+}
+
+var retrySuffix = regexp.MustCompile(`-retry(\d{1,6})$`)
+
+// retryName returns a distinct name for a retry, so that the earlier job's name stays unambiguous.
+func retryName(name string) string {
+	n := 0
+	if m := retrySuffix.FindStringSubmatch(name); m != nil {
+		n, _ = strconv.Atoi(m[1]) // the pattern admits only numbers
+		name = name[:len(name)-len(m[0])]
+	}
+	suffix := "-retry" + strconv.Itoa(n+1)
+	return protocol.Cut(name, protocol.MaxName-len(suffix)) + suffix
+}

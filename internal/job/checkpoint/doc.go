@@ -1,0 +1,15 @@
+// Package checkpoint saves the state that a script writes to $MESHNODE_CHECKPOINT, and restores it
+// when the script runs again.
+//
+// The worker polls the checkpoint in the task's directory. When it has changed and no process is
+// writing to it, the worker stores it as a tar file (snapshot.go) and sends a record of it to the
+// nodes that rank first for the job (replicate.go). The first few of them fetch the content, and the
+// others only remember that it exists. Each node keeps its newest record of a task as a lease, which
+// protects the content from garbage collection until the job ends (records.go).
+//
+// Before a script starts, its worker asks the same nodes for their records. It restores the newest
+// content that it can fetch. If there are records but no content, the run fails with
+// protocol.FailInput, and the job waits for a holder to return.
+//
+// Create the service with [New] and call [Service.Run] once. It is safe for concurrent use.
+package checkpoint

@@ -1,0 +1,246 @@
+package checkpoint
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/internal/data/replica"
+	"github.com/meshnode/meshnode/internal/job/ledger"
+	"github.com/meshnode/meshnode/internal/lifetime"
+	"github.com/meshnode/meshnode/internal/net/cluster"
+	"github.com/meshnode/meshnode/internal/net/rpc"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
+	"github.com/meshnode/meshnode/storage"
+)
+
+const (
+	// extraWitnesses is the number of nodes, beyond those with a copy, that learn of a checkpoint.
+	// They are next in line to coordinate the job.
+	extraWitnesses = 5
+	// maintainEvery is how often a node checks whether the jobs of its records have ended, or have
+	// new witnesses.
+	maintainEvery = 5 * time.Second
+	// maxFetches bounds the checkpoints that a node fetches at once for other nodes.
+	maxFetches = 8
+)
+
+var (
+	keepCall = protocol.Call[keepRequest, protocol.PlainAnswer]{Number: 42, Name: "keep checkpoint"}
+	findCall = protocol.Call[findRequest, findResponse]{Number: 43, Name: "find checkpoint"}
+)
+
+// keepRequest asks a node to store a record, and with Content to fetch its content first.
+type keepRequest struct {
+	Record  record `cbor:"1,keyasint"`
+	Content bool   `cbor:"2,keyasint,omitempty"`
+}
+
+// Bounded implements protocol.Question.
+func (q keepRequest) Bounded() bool { return q.Record.bounded() }
+
+// findRequest asks a node for its record of a task.
+type findRequest struct {
+	Job  protocol.CID `cbor:"1,keyasint"`
+	Task protocol.Key `cbor:"2,keyasint"`
+}
+
+// Bounded implements protocol.Question.
+func (q findRequest) Bounded() bool { return q.Job.Defined() }
+
+type findResponse struct {
+	protocol.Answerer
+	Record *record `cbor:"2,keyasint,omitempty"`
+}
+
+// Bounded implements protocol.Answer.
+func (a findResponse) Bounded() bool { return a.Record == nil || a.Record.bounded() }
+
+// Config holds the dependencies of a Service. Every field is required.
+type Config struct {
+	Cluster  *cluster.Cluster
+	Store    *storage.Store
+	Replicas *replica.Service
+	// JobState returns the state of a job; see client.Client.
+	JobState func(ctx context.Context, job protocol.CID) (protocol.JobState, error)
+	Logger   *slog.Logger
+}
+
+// Service stores the checkpoints of a node. It implements task.Checkpoints.
+type Service struct {
+	cfg     Config
+	records *records
+	fetches chan struct{} // a semaphore
+}
+
+// New returns a Service and registers its RPC handlers. It starts nothing.
+func New(cfg Config) (*Service, error) {
+	records, err := loadRecords(cfg.Store)
+	if err != nil {
+		return nil, fmt.Errorf("reading the list of checkpoints: %w", err)
+	}
+	s := &Service{cfg: cfg, records: records, fetches: make(chan struct{}, maxFetches)}
+	rpc.Handle(cfg.Cluster.Wire, keepCall, func(ctx context.Context, from peer.ID, q *keepRequest) (*protocol.PlainAnswer, error) {
+		return &protocol.PlainAnswer{}, s.keep(ctx, from, q)
+	})
+	rpc.Handle(cfg.Cluster.Wire, findCall, func(_ context.Context, _ peer.ID, q *findRequest) (*findResponse, error) {
+		if r := records.get(q.Job, q.Task); r.Root.Defined() {
+			return &findResponse{Record: &r}, nil
+		}
+		return &findResponse{}, nil
+	})
+	return s, nil
+}
+
+// witnesses returns the nodes that should have the records of a job, in rank order. The first of
+// them are the job's coordinators.
+func (s *Service) witnesses(job protocol.CID, region string, copies int) []peer.ID {
+	return scheduler.Stewards(job, copies+extraWitnesses, s.cfg.Cluster.StoringIn(region))
+}
+
+// keep handles a keepRequest.
+func (s *Service) keep(ctx context.Context, from peer.ID, q *keepRequest) error {
+	c, r := s.cfg.Cluster, q.Record
+	if !c.HasRole(from, protocol.RoleWork) && !c.HasRole(from, protocol.RoleStore) {
+		return errors.New("only members with the role work or store may save checkpoints")
+	}
+	doc, err := s.cfg.Replicas.Manifest(ctx, r.Job, c.Sources([]peer.ID{from}))
+	if err != nil {
+		return err
+	}
+	m, err := protocol.OpenManifest(doc)
+	if err != nil {
+		return err
+	}
+	if !m.Policy.Script || !ledger.HasTask(m, r.Task) {
+		return fmt.Errorf("task %s of job %s is not a script", r.Task, r.Job)
+	}
+	if s.records.get(r.Job, r.Task).compare(r) > 0 {
+		return nil
+	}
+	if q.Content {
+		select {
+		case s.fetches <- struct{}{}:
+			defer func() { <-s.fetches }()
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		defer s.cfg.Store.Guard([]protocol.CID{r.Root})()
+		if err := s.cfg.Replicas.FetchDAG(ctx, r.Root, from); err != nil {
+			return err
+		}
+	}
+	return s.records.put(r, m.RunUntil)
+}
+
+// replicate copies a checkpoint to the first witnesses that accept it, and then tells the remaining
+// ones about it. A node that refuses keeps its older checkpoint. Replicate fails if it made fewer
+// copies than it could have.
+func (s *Service) replicate(ctx context.Context, r record, witnesses []peer.ID, copies int) error {
+	send := func(to []peer.ID, content bool, wait time.Duration) (accepted int, err error) {
+		errs := make([]error, len(to))
+		var wg sync.WaitGroup
+		for i, id := range to {
+			wg.Go(func() { _, errs[i] = rpc.Ask(ctx, s.cfg.Cluster.Wire, id, keepCall, &keepRequest{r, content}, wait) })
+		}
+		wg.Wait()
+		errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil })
+		return len(to) - len(errs), errors.Join(errs...)
+	}
+	var err error
+	missing := min(copies, len(witnesses))
+	for missing > 0 && len(witnesses) > 0 {
+		n := min(missing, len(witnesses))
+		var accepted int
+		accepted, err = send(witnesses[:n], true, rpc.HoldWait)
+		missing, witnesses = missing-accepted, witnesses[n:]
+	}
+	if missing > 0 {
+		return err
+	}
+	_, _ = send(witnesses, false, rpc.CallWait) // best effort, because the copies are made
+	return nil
+}
+
+// find returns the records of a task, newest first. It waits until every live witness has
+// responded, because a slow one may be the only one that knows. A dead one soon stops being a
+// witness.
+func (s *Service) find(ctx context.Context, m *protocol.Manifest, q *findRequest) ([]record, error) {
+	c := s.cfg.Cluster
+	found := []record{s.records.get(q.Job, q.Task)}
+	answered := map[peer.ID]bool{c.ID(): true}
+	for pause := time.Duration(0); lifetime.Sleep(ctx, pause); pause = findRetry {
+		ask := slices.DeleteFunc(s.witnesses(q.Job, m.Region, m.Copies), func(id peer.ID) bool { return answered[id] })
+		answers, errs := make([]*findResponse, len(ask)), make([]error, len(ask))
+		var wg sync.WaitGroup
+		for i, id := range ask {
+			wg.Go(func() { answers[i], errs[i] = rpc.Ask(ctx, c.Wire, id, findCall, q, rpc.CallWait) })
+		}
+		wg.Wait()
+		complete := true
+		for i, id := range ask {
+			var refused rpc.RemoteError // a node of an earlier release has no checkpoints
+			answered[id] = errs[i] == nil || errors.As(errs[i], &refused)
+			complete = complete && answered[id]
+			if errs[i] == nil && answers[i].Record != nil {
+				found = append(found, *answers[i].Record)
+			}
+		}
+		if complete {
+			found = slices.DeleteFunc(found, func(r record) bool { return r.Job != q.Job || r.Task != q.Task })
+			slices.SortFunc(found, func(a, b record) int { return b.compare(a) })
+			return slices.Compact(found), nil
+		}
+	}
+	return nil, ctx.Err()
+}
+
+// findRetry is the pause before a witness that did not respond is asked again.
+const findRetry = 500 * time.Millisecond
+
+// Run maintains this node's records until ctx is canceled. It drops those of ended jobs, and copies
+// the others whenever their job's witnesses change.
+func (s *Service) Run(ctx context.Context) {
+	told := map[protocol.CID][]peer.ID{} // the witnesses that were last sent each job's records
+	for lifetime.Sleep(ctx, maintainEvery) {
+		for job, until := range s.records.deadlines() {
+			st, err := s.cfg.JobState(ctx, job)
+			switch {
+			case err == nil && st.State.Ended(), s.cfg.Cluster.Clock.Now().After(until):
+				delete(told, job)
+				err = s.records.drop(job)
+			case err == nil:
+				if now := s.witnesses(job, st.Region, st.Wanted); !slices.Equal(now, told[job]) {
+					if err = s.replicateAll(ctx, job, now, st.Wanted); err == nil {
+						told[job] = now
+					}
+				}
+			}
+			if err != nil && ctx.Err() == nil {
+				s.cfg.Logger.Debug("failed to maintain checkpoints", "job", job, "error", err)
+			}
+		}
+	}
+}
+
+// replicateAll replicates the checkpoints of a job. Of those whose content is elsewhere, it sends
+// nothing, so that no witness gives up an older copy for a record that it cannot fetch.
+func (s *Service) replicateAll(ctx context.Context, job protocol.CID, witnesses []peer.ID, copies int) error {
+	for _, r := range s.records.of(job) {
+		local, err := s.cfg.Store.Complete(ctx, r.Root)
+		if err == nil && local {
+			err = s.replicate(ctx, r, witnesses, copies)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

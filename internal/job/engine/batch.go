@@ -1,0 +1,46 @@
+package engine
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/meshnode/meshnode/internal/exec/task"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// prepareScript adds what a script needs to w, and returns the function that releases it.
+func (x *executor) prepareScript(w *task.Work) (release func()) {
+	if !w.Manifest.Policy.Script {
+		return func() {}
+	}
+	// Nothing else refers to the output before the run ends, which may be many collections away.
+	hold, live := x.Store.Hold(), x.outputs.Begin(w.Job, w.Task)
+	w.Store, w.LiveOutput = hold, live
+	return func() {
+		x.outputs.End(live)
+		hold.Release()
+	}
+}
+
+// Dependencies returns the jobs that this node's actively coordinated jobs wait for.
+func (e *Engine) Dependencies(ctx context.Context) (jobs []protocol.CID) {
+	e.loop.do(ctx, func(time.Time) {
+		for _, j := range e.loop.open {
+			if j.steward.Acting() {
+				jobs = append(jobs, j.plan.After.Pending()...)
+			}
+		}
+	})
+	return slices.Compact(slices.Sorted(slices.Values(jobs)))
+}
+
+// ObserveDependency passes the state of a job to the jobs that wait for it. The state is nil if no
+// live node knows the job.
+func (e *Engine) ObserveDependency(ctx context.Context, job protocol.CID, st *protocol.JobState) {
+	e.loop.do(ctx, func(time.Time) {
+		for _, j := range e.loop.open {
+			j.plan.After.Observe(job, st)
+		}
+	})
+}

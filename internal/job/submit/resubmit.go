@@ -1,0 +1,54 @@
+package submit
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// Resubmit submits a new job that is derived from an earlier job's manifest. The new job belongs to
+// this node, and may run and is kept for as long as the earlier one. The caller must keep the
+// manifest's closure from garbage collection until Resubmit returns. It fails as Submit does.
+func (s *Service) Resubmit(ctx context.Context, m protocol.Manifest) (protocol.CID, error) {
+	if err := s.Cluster.MaySubmit(s.Cluster.ID()); err != nil {
+		return "", err
+	}
+	if err := s.checkDependencies(ctx, m.After); err != nil {
+		return "", err
+	}
+	now := s.Cluster.Clock.Local()
+	life := min(m.KeepUntil.Sub(m.Created), protocol.MaxLife)
+	m.RunUntil, m.KeepUntil = now.Add(min(m.RunUntil.Sub(m.Created), life)), now.Add(life)
+	m.Created, m.Version, m.Nonce = now, manifestVersion(), make([]byte, 16)
+	_, _ = rand.Read(m.Nonce) // never fails
+	m.Submitter, m.Region, m.Chosen = s.Cluster.ID(), s.Cluster.Region(), nil
+	if m.Policy.Once {
+		if err := s.chooseWorkers(ctx, &m); err != nil {
+			return "", err
+		}
+	}
+	doc, err := protocol.SignManifest(m, s.Cluster.Key())
+	if err != nil {
+		return "", fmt.Errorf("%w: %w", api.ErrInput, err)
+	}
+	return s.deliver(ctx, &m, doc)
+}
+
+// checkDependencies fails with api.ErrInput if a job is unknown, because it could never finish.
+func (s *Service) checkDependencies(ctx context.Context, jobs []protocol.CID) error {
+	if len(jobs) > protocol.MaxAfter {
+		return fmt.Errorf("%w: a job may wait for at most %d other jobs, not %d", api.ErrInput, protocol.MaxAfter, len(jobs))
+	}
+	for _, job := range jobs {
+		if _, err := s.JobState(ctx, job); errors.Is(err, api.ErrUnknownJob) {
+			return fmt.Errorf("%w: cannot wait for an %v", api.ErrInput, err)
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,47 @@
+package node
+
+import (
+	"context"
+	"io"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/job/batch"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// Batch gives access to the jobs whose tasks are shell commands, those of "meshnode submit" and
+// "meshnode each". Its methods fail with ErrUnknownJob, and with ErrInput for any other kind of job.
+type Batch struct{ service *batch.Service }
+
+// Batch returns the node's access to jobs of shell commands.
+func (n *Node) Batch() *Batch { return &Batch{n.batch} }
+
+// Commands returns the current state of a job's commands, in order. For a retry, they include the
+// commands that earlier jobs ran successfully.
+func (b *Batch) Commands(ctx context.Context, job protocol.CID) ([]api.CommandStatus, error) {
+	return b.service.Commands(ctx, job)
+}
+
+// Retry submits a new job that reruns the commands that failed or have no result. It fails as Submit
+// does, with ErrNotFinished if the job has not ended, and with ErrInput if nothing failed.
+func (b *Batch) Retry(ctx context.Context, job protocol.CID, spec api.RetrySpec) (api.Retried, error) {
+	return b.service.Retry(ctx, job, spec)
+}
+
+// Task describes a task, which is given as STAGE/INDEX or as the number of its command. It fails with
+// ErrUnknownTask.
+func (b *Batch) Task(ctx context.Context, job protocol.CID, task string) (api.CommandTask, error) {
+	return b.service.Task(ctx, job, task)
+}
+
+// TaskInput writes a task's encoded command, its files and its standard input to w. It fails as Task
+// does.
+func (b *Batch) TaskInput(ctx context.Context, job protocol.CID, task string, w io.Writer) error {
+	return b.service.TaskInput(ctx, job, task, w)
+}
+
+// FollowOutput calls each with the output of the job's scripts while they run, until the job ends.
+// The end of a run's output may be missing; its report has all of it.
+func (b *Batch) FollowOutput(ctx context.Context, job protocol.CID, each func(api.OutputChunk) error) error {
+	return b.service.FollowOutput(ctx, job, each)
+}
