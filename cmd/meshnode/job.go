@@ -33,6 +33,7 @@ meshnode job result JOB --out counts.txt
 meshnode job explain JOB`,
 	}
 	cmd.AddCommand(newJobList(a), newJobStatus(a), newJobWait(a), markVerbatim(newJobResult(a)), newJobLogs(a), newJobCounters(a), newJobExplain(a), newJobCancel(a))
+	cmd.AddCommand(newJobRetry(a), newJobShell(a))
 	group(cmd)
 	return cmd
 }
@@ -58,8 +59,8 @@ func newJobWait(a *app) *cobra.Command {
 		Short: "Wait for a job to finish",
 		Long: `Wait for a job to finish.
 
-The exit status is 1 if the job failed or was cancelled, or if a command of meshnode each
-failed. Ctrl-C stops waiting and leaves the job running.`,
+The exit status is 1 if the job failed or was cancelled, or if a command of meshnode submit
+or each failed. Ctrl-C stops waiting and leaves the job running.`,
 		Example: "meshnode job wait JOB\nmeshnode job wait JOB && meshnode job result JOB",
 		Args:    exactly(1, "one job"),
 	}
@@ -91,8 +92,9 @@ func newJobResult(a *app) *cobra.Command {
 An --out file is replaced only once the whole result has arrived. A provisional result,
 which is not fully replicated yet, comes with a warning.
 
-For a job of meshnode each, the result is the commands' output in the order of their
-arguments, and the exit status is 1 if any command failed.`,
+For a job of meshnode submit or each, the result is the commands' output in order. While
+the job runs, it is the output of those that have finished. The exit status is 1 if any
+command failed or is unfinished.`,
 		Example: `meshnode job result JOB
 meshnode job result JOB --out counts.txt
 meshnode job result JOB --parts --out counts
@@ -118,7 +120,7 @@ meshnode job result JOB --files thumbnails`,
 	cmd.Flags().StringVarP(&out.Path, "out", "o", "", "file for the result, local or mesh:/PATH; with --parts, a new folder")
 	cmd.Flags().BoolVar(&out.Parts, "parts", false, "write one file per partition: part-00000, part-00001, ...")
 	cmd.Flags().BoolVar(&out.Partial, "partial", false, "for a failed or cancelled job, output the tasks that finished")
-	cmd.Flags().StringVar(&out.Files, "files", "", "directory for the files that commands returned (each --return)")
+	cmd.Flags().StringVar(&out.Files, "files", "", "directory for the files that commands returned (--return)")
 	cmd.Flags().BoolVar(&out.Force, "force", false, "with --files: replace existing files")
 	return cmd
 }

@@ -18,19 +18,20 @@ import (
 
 func newJobLogs(a *app) *cobra.Command {
 	var task string
-	var follow, asJSON bool
+	var follow, failed, asJSON bool
 	cmd := &cobra.Command{
 		Use:   "logs JOB",
 		Short: "Print the standard error of a job's tasks",
 		Long: `Print the standard error of a job's tasks.
 
 Each finished run is printed in task order, including failed runs. With --follow, the logs
-of running tasks are streamed until the job ends. With --json, each entry is one line.`,
-		Example: "meshnode job logs JOB\nmeshnode job logs JOB --task 0/12\nmeshnode job logs -f JOB                # Ctrl-C leaves the job running.",
+of running tasks are streamed until the job ends. With --json, each entry is one line.
+The log of a job of meshnode submit also has its standard output.`,
+		Example: "meshnode job logs JOB\nmeshnode job logs JOB --task 0/12\nmeshnode job logs JOB --failed\nmeshnode job logs -f JOB                # Ctrl-C leaves the job running.",
 		Args:    exactly(1, "one job"),
 	}
 	print := withJob(a, func(ctx context.Context, c *localapi.Client, job protocol.CID) error {
-		p := logPrinter{w: cmd.OutOrStdout(), note: cmd.ErrOrStderr(), task: task, json: asJSON}
+		p := logPrinter{w: cmd.OutOrStdout(), note: cmd.ErrOrStderr(), task: task, failed: failed, json: asJSON}
 		if follow {
 			return followLogs(ctx, c, job, p)
 		}
@@ -40,21 +41,26 @@ of running tasks are streamed until the job ends. With --json, each entry is one
 		if task != "" && !taskPattern.MatchString(task) {
 			return clierr.Usage(cmd, fmt.Errorf("--task must be STAGE/INDEX, such as 0/12, not %q", task))
 		}
+		if failed && follow {
+			return clierr.Usage(cmd, errors.New("--failed shows finished runs, so it cannot be combined with --follow"))
+		}
 		return print(cmd, args)
 	}
 	cmd.Flags().StringVar(&task, "task", "", "show only this task: STAGE/INDEX, such as 0/12")
 	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "stream logs until the job ends")
+	cmd.Flags().BoolVar(&failed, "failed", false, "show only the runs and commands that failed")
 	jsonFlag(cmd, &asJSON)
 	return cmd
 }
 
 // logPrinter prints log entries.
 type logPrinter struct {
-	w     io.Writer
-	task  string // "" for all tasks
-	json  bool
-	names render.Names
-	note  io.Writer // for messages other than logs
+	w      io.Writer
+	task   string // "" for all tasks
+	failed bool   // only failed runs
+	json   bool
+	names  render.Names
+	note   io.Writer // for messages other than logs
 }
 
 func printLogs(ctx context.Context, c *localapi.Client, job protocol.CID, p logPrinter) error {
@@ -65,22 +71,36 @@ func printLogs(ctx context.Context, c *localapi.Client, job protocol.CID, p logP
 	p.names = render.NamesOf(peers)
 	printed := 0
 	err = c.Logs(ctx, job, func(e node.LogEntry) error {
-		if !p.wants(e.Task, e.Stage) {
+		if !p.wants(e.Task, e.Stage) || p.failed && !hasFailed(e) {
 			return nil
 		}
 		printed++
 		return p.print(e)
 	})
-	if err == nil && printed == 0 && p.task != "" {
+	if err != nil || printed > 0 {
+		return err
+	}
+	if p.task != "" {
 		if _, err := c.Explain(ctx, job, p.task); errors.Is(err, node.ErrUnknownTask) {
 			return err
 		}
+	}
+	note := "no task has finished yet; follow the running tasks with: meshnode job logs -f " + job.String()
+	switch st, err := c.JobStatus(ctx, job); {
+	case p.task != "" && !p.failed:
 		return fmt.Errorf("task %s has no finished run", p.task)
+	case err == nil && st.State.Ended() && st.Executions == 0 && st.Error != "":
+		note = "the job ended before a task had finished: " + render.Printable(st.Error)
+	case p.failed:
+		note = "no run has failed"
 	}
-	if err == nil && printed == 0 {
-		_, err = fmt.Fprintln(p.note, "no task has finished yet; follow the running tasks with: meshnode job logs -f "+job.String())
-	}
+	_, err = fmt.Fprintln(p.note, note)
 	return err
+}
+
+// hasFailed reports whether a run failed, or one of its commands, or its program under --keep-going.
+func hasFailed(e node.LogEntry) bool {
+	return e.Failed != "" || e.CommandsFailed > 0 || strings.Contains(e.Log, "\n"+protocol.SkippedMark)
 }
 
 // wants reports whether a task passes the filter, which names its stage by number or by name.

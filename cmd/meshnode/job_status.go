@@ -120,6 +120,9 @@ func policyFacts(st node.JobStatus, known render.Names) [][]string {
 	if st.RunUntil != nil && !st.State.Ended() {
 		rows = append(rows, []string{"runs until", render.Time(st.RunUntil)})
 	}
+	if st.RetryOf.Defined() {
+		rows = append(rows, []string{"retry of", st.RetryOf.String()})
+	}
 	if st.CommandsFailed > 0 {
 		rows = append(rows, []string{"failures", "see: meshnode job logs " + st.Job.String()})
 	}

@@ -61,7 +61,7 @@ meshnode run --map filter.go --in docs`,
 		}
 	}
 	section("Set up a mesh", newStart(a), newInvite(a), newMember(a), newPeer(a), newDrain(a))
-	section("Run jobs", newJob(a), markVerbatim(newEach(a)), markVerbatim(newRun(a)),
+	section("Run jobs", newJob(a), markVerbatim(newSubmit(a)), markVerbatim(newEach(a)), markVerbatim(newRun(a)),
 		markVerbatim(newSort(a)), markVerbatim(newJoin(a)), markVerbatim(newStreaming(a)))
 	section("Share files and keys", append(shortForms(a),
 		markVerbatim(newCat(a)), newGet(a), newFS(a), newMount(a), newWebDAV(a), newKV(a))...)
@@ -133,10 +133,10 @@ func emptyFlag(cmd *cobra.Command) error {
 }
 
 // emptyArgument rejects an empty argument for the same reason: fs get PATH "$DEST" would write to
-// the current directory. The kv and each commands are exempt.
+// the current directory. The kv, each and submit commands are exempt.
 func emptyArgument(cmd *cobra.Command, args []string) error {
 	at := slices.Index(args, "")
-	if at < 0 || cmd.Name() == "each" || cmd.HasParent() && cmd.Parent().Name() == "kv" {
+	if at < 0 || cmd.Name() == "each" || cmd.Name() == "submit" || cmd.HasParent() && cmd.Parent().Name() == "kv" {
 		return nil
 	}
 	return fmt.Errorf("argument %d is empty: omit it, or check for an unset variable", at+1)

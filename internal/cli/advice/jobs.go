@@ -11,6 +11,7 @@ import (
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
 )
 
 // Submit adds a hint to the error for a job that was not accepted.
@@ -53,6 +54,9 @@ func JobError(st node.JobStatus) error {
 	}
 	switch st.State {
 	case protocol.StateFailed:
+		if strings.HasPrefix(st.Error, scheduler.DependencyFailed) {
+			return clierr.WithHint(fmt.Errorf("%s failed\n%s", what, st.Error), "retry the dependency, and then this job with: meshnode job retry "+st.Job.String()+" --after NEW")
+		}
 		if st.RunUntil != nil && st.Finished != nil && !st.Finished.Before(*st.RunUntil) {
 			return clierr.WithHint(fmt.Errorf("%s failed\n%s", what, st.Error), "submit it again with a longer --expire (default 24h)")
 		}

@@ -283,6 +283,9 @@ func (r *runner) submit(ctx context.Context, jobs []*plan.Job) (protocol.CID, er
 		Timeout: o.Lifetime(), Expire: o.Expire, Require: o.Require,
 		Policy: protocol.Policy{Priority: o.Priority, AtOnce: r.atOnce, Delay: o.Delay, Once: o.Once, Speculate: o.Speculate},
 	}
+	if o.Detach && o.Retries > 1 { // otherwise this process submits the retries
+		spec.Policy.Tries = o.Retries
+	}
 	if o.Priority != 0 {
 		spec.Policy.Queue = protocol.ByPriority
 	}

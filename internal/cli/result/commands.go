@@ -27,7 +27,9 @@ type reportReader struct {
 
 	written                  map[string]bool // files that earlier commands returned
 	lost                     LostEffects
-	total, failed, discarded int // commands, failed commands, and discarded files
+	commands                 int    // in the complete result
+	overwritten              string // a file that several commands returned
+	total, failed, discarded int    // commands, failed commands, and discarded files
 	first                    *shellcmd.Outcome
 }
 
@@ -38,7 +40,7 @@ func (o Output) collectCommands(ctx context.Context, c *localapi.Client, st node
 			return err
 		}
 	}
-	r := &reportReader{files: o.Files, force: o.Force}
+	r := &reportReader{files: o.Files, force: o.Force, commands: st.Parts}
 	var err error
 	if o.Parts {
 		err = makeFolder(o.Path, func(dir string) error {
@@ -81,6 +83,9 @@ func (p *partFiles) close() error {
 
 // all reads all reports, from the result or, if the job has none, from its finished tasks.
 func (r *reportReader) all(ctx context.Context, c *localapi.Client, st node.JobStatus, stderr io.Writer) error {
+	if st.RetryOf.Defined() || !Available(st) && !st.State.Ended() {
+		return r.listed(ctx, c, st)
+	}
 	if Available(st) {
 		return r.stream(func(w io.Writer) error {
 			provisional, err := c.Result(ctx, st.Job, w)
@@ -91,6 +96,20 @@ func (r *reportReader) all(ctx context.Context, c *localapi.Client, st node.JobS
 	done, err := finishedTasks(ctx, c, st)
 	for i := 0; err == nil && i < len(done); i++ {
 		err = r.stream(func(w io.Writer) error { return c.Cat(ctx, done[i].Result, w) }, done[i].Index)
+	}
+	return err
+}
+
+// listed reads the reports that the job has now, including those that a retry has kept.
+func (r *reportReader) listed(ctx context.Context, c *localapi.Client, st node.JobStatus) error {
+	all, err := c.Batch().Commands(ctx, st.Job)
+	r.commands = len(all)
+	for i := 0; err == nil && i < len(all); i++ {
+		if report := all[i].Report; report.Defined() {
+			err = r.stream(func(w io.Writer) error { return c.Cat(ctx, report, w) }, i)
+		} else if Available(st) {
+			err = fmt.Errorf("no live node knows the result of command %d", i+1)
+		}
 	}
 	return err
 }
@@ -141,6 +160,9 @@ func (r *reportReader) receive(f shellcmd.File) (io.WriteCloser, error) {
 	if r.written == nil {
 		r.written = map[string]bool{}
 	}
+	if r.written[to] && !f.Folder {
+		r.overwritten = to
+	}
 	r.written[to] = true
 	return bundle.Receive(f, to)
 }
@@ -151,12 +173,19 @@ func (r *reportReader) summarize(st node.JobStatus, stderr io.Writer) error {
 	if r.discarded > 0 {
 		fmt.Fprintf(stderr, "meshnode: note: the commands returned %s; --files DIR saves them\n", render.Count(r.discarded, "file"))
 	}
-	if missing := st.Parts - r.total; missing > 0 {
-		fmt.Fprintf(stderr, "meshnode: warning: the job %s, and %d of its %s produced no result\n", endedText(st), missing, render.Count(st.Parts, "command"))
+	if r.overwritten != "" {
+		fmt.Fprintf(stderr, "meshnode: warning: several commands returned %s; it now has the last one's version\n", render.Printable(r.overwritten))
+	}
+	switch missing := r.commands - r.total; {
+	case missing > 0 && !st.State.Ended():
+		return clierr.WithHint(fmt.Errorf("the result is partial: %d of %d commands have finished, of which %d failed", r.total, r.commands, r.failed),
+			"wait for the rest with: meshnode job wait "+st.Job.String())
+	case missing > 0:
+		fmt.Fprintf(stderr, "meshnode: warning: the job %s, and %d of its %s produced no result\n", endedText(st), missing, render.Count(r.commands, "command"))
 	}
 	if r.failed == 0 {
 		return nil
 	}
 	return clierr.WithHint(fmt.Errorf("%d of %d commands failed; the first: %d (%s): %s", r.failed, r.total, r.first.Seq, r.first.Text(), render.Printable(r.first.Command)),
-		"see their standard error with: meshnode job logs "+st.Job.String())
+		"see their standard error with: meshnode job logs "+st.Job.String()+" --failed, and run them again with: meshnode job retry "+st.Job.String())
 }

@@ -102,8 +102,8 @@ func (o Output) Fetch(ctx context.Context, c *localapi.Client, job protocol.CID,
 		return clierr.WithHint(fmt.Errorf("%s: a partial result, or the output of each, cannot be written directly to the shared tree", o.Path),
 			"use a pipe instead of --out: ... | meshnode put - PATH")
 	case o.Files != "" && !st.Commands:
-		return clierr.WithHint(errors.New("only jobs of each return files"), "remove --files")
-	case st.Commands && (Available(st) || o.Partial && st.State.Ended()):
+		return clierr.WithHint(errors.New("only jobs of submit and each return files"), "remove --files")
+	case st.Commands && (Available(st) || o.Partial && st.State.Ended() || o.takesReady(st)):
 		return o.collectCommands(ctx, c, st, stdout, stderr)
 	case !Available(st) && o.Partial && st.State.Ended():
 		return o.collectPartial(ctx, c, st, stdout, stderr)
@@ -113,6 +113,12 @@ func (o Output) Fetch(ctx context.Context, c *localapi.Client, job protocol.CID,
 		err = SkippedTasks(ctx, c, st)
 	}
 	return err
+}
+
+// takesReady reports whether the output takes the finished commands of a running job. A file that
+// holds only some of them could pass for the result, so it needs Partial.
+func (o Output) takesReady(st node.JobStatus) bool {
+	return !st.State.Ended() && (st.CommandsDone > 0 || st.RetryOf.Defined()) && (o.Path == "" || o.Partial)
 }
 
 // needsPipe reports whether the destination is in the shared tree while the result is not a single

@@ -100,8 +100,10 @@ func (o *Options) checkRun() error {
 		return errors.New("--tag and --tagstring cannot be combined")
 	case o.Retries < 1:
 		return errors.New("--retries is the number of tries and must be at least 1")
-	case o.Detach && (o.Retries > 1 || o.Given("halt") || o.Joblog != "" || o.Verbose || o.ShowCommand):
-		return errors.New("--detach waits for no command, so it cannot be combined with --retries, --halt, --joblog, --verbose or -v")
+	case o.Detach && (o.Given("halt") || o.Joblog != "" || o.Verbose || o.ShowCommand):
+		return errors.New("--detach waits for no command, so it cannot be combined with --halt, --joblog, --verbose or -v")
+	case o.Detach && o.Retries > protocol.MaxRetries:
+		return fmt.Errorf("with --detach, --retries must be at most %d", protocol.MaxRetries)
 	case o.Once && o.Speculate:
 		return errors.New("--once and --speculate cannot be combined: a backup run starts a command again")
 	case o.Once && o.Retries > 1:

@@ -1,0 +1,104 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/meshnode/meshnode/internal/cli/batch"
+	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/flagvalue"
+	"github.com/meshnode/meshnode/internal/frontend/jobenv"
+	"github.com/meshnode/meshnode/internal/frontend/script"
+	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+const submitHelp = `Run a script on a node that has room for it.
+
+Submit prints the job's ID and returns. The job does not need this machine, and runs again
+only if its node is lost; it then finds what it last wrote to $MESHNODE_CHECKPOINT.
+
+The script runs in a temporary directory on a node with --allow-exec. It gets --file and
+the arguments that are relative paths of files, and only --return files come back. Options
+go before the script. After --, the words are a command that is installed on the nodes.`
+
+// submitFlags binds the flags of submit to its options.
+type submitFlags struct {
+	batch.Submission
+	array string
+	env   []string
+}
+
+func newSubmit(a *app) *cobra.Command {
+	o := &submitFlags{}
+	cmd := &cobra.Command{
+		Use:   "submit [OPTIONS] {SCRIPT [ARGS] | -- COMMAND}",
+		Short: "Run a script on a node that has room for it",
+		Long:  submitHelp,
+		Example: `# Train on a free GPU, and follow the output.
+meshnode submit --name train --gpus 1 --file data --return model.pt train.py --epochs 90
+meshnode job logs -f train
+# Wait for a command, and exit with its status.
+meshnode submit --wait --file src -- make -C src test
+# Run 100 tasks, each with its $MESHNODE_ARRAY_INDEX, once another job has succeeded.
+meshnode submit --after train --array 1-100 --return 'score-{}.txt' evaluate.sh`,
+		Args: atLeast(1, "a script, or -- and a command"),
+	}
+	submit := a.withNode(func(cmd *cobra.Command, _ []string, c *localapi.Client) error {
+		return batch.Submit(cmd.Context(), c, o.Submission, cmd.OutOrStdout(), os.Stderr)
+	})
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		o.Words, o.IsCommand = args, cmd.ArgsLenAtDash() == 0
+		if err := o.check(cmd); err != nil {
+			return clierr.Usage(cmd, err)
+		}
+		return submit(cmd, args)
+	}
+	o.register(cmd)
+	cmd.Flags().SetInterspersed(false) // flags after the script belong to the script
+	return cmd
+}
+
+func (o *submitFlags) register(cmd *cobra.Command) {
+	f, spec := cmd.Flags(), &o.Spec
+	f.SortFlags = false
+	f.BoolVar(&o.Wait, "wait", false, "print the script's output as it runs, fetch --return files, and exit with its status")
+	f.StringVar(&spec.Name, "name", "", "name of the job (default: the script)")
+	f.StringArrayVar(&o.Files, "file", nil, "send this file or directory; may be repeated")
+	f.StringArrayVar(&o.Returns, "return", nil, "bring back this file or directory, where {} is the array index; may be repeated")
+	f.StringVar(&o.array, "array", "", "run one task for each index, such as 1-100, 0-90:10 or 1,5,7; append %4 to run four at a time")
+	f.StringArrayVar(&o.After, "after", nil, "start only after this job has succeeded; may be repeated")
+	f.StringArrayVar(&o.env, "env", nil, "pass NAME=VALUE, or the variable NAME; may be repeated")
+	f.Var((*flagvalue.Size)(&spec.Memory), "memory", "memory that each task reserves, and its limit")
+	resourceFlags(f, &spec.Require)
+	f.Var((*flagvalue.Seconds)(&o.Timeout), "timeout", "kill a task after this time, in seconds or as in 90s or 5m (default: no limit)")
+	f.IntVar(&spec.Policy.Tries, "retries", 1, "try a failing task up to this many times")
+	f.Var((*flagvalue.Size)(&o.Output), "output-limit", "kill a task that prints more than this (default: no limit)")
+	f.IntVar(&spec.Policy.Priority, "priority", 0, "priority of the tasks, from -100 to 100")
+	f.Var((*flagvalue.Duration)(&spec.Expire), "expire", "fail the job if it is unfinished after this time; its files are kept 7 days longer (default 359d)")
+	jsonFlag(cmd, &o.JSON)
+}
+
+// check validates the flags, and parses those that are kept as text.
+func (o *submitFlags) check(cmd *cobra.Command) (err error) {
+	switch p := o.Spec.Policy; {
+	case p.Tries < 1 || p.Tries > protocol.MaxRetries:
+		return fmt.Errorf("--retries is the number of tries and must be from 1 to %d", protocol.MaxRetries)
+	case p.Priority < -protocol.MaxPriority || p.Priority > protocol.MaxPriority:
+		return fmt.Errorf("--priority must be from %d to %d", -protocol.MaxPriority, protocol.MaxPriority)
+	case cmd.Flags().Changed("expire") && (o.Spec.Expire <= 0 || o.Spec.Expire > script.MaxRunTime):
+		return errors.New("--expire must be positive and at most 359d")
+	case o.Wait && o.JSON:
+		return errors.New("--wait prints the script's output, so it cannot be combined with --json")
+	}
+	if o.array != "" {
+		if o.Array, err = script.ParseArray(o.array); err != nil {
+			return fmt.Errorf("--array: %w", err)
+		}
+	}
+	o.Spec.Env, err = jobenv.Parse(o.env, os.LookupEnv)
+	return err
+}

@@ -1,0 +1,96 @@
+// Package batch is the logic of meshnode submit, meshnode job retry and meshnode job shell.
+//
+// Each function serves one command, and is called once.
+package batch
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/meshnode/meshnode/internal/cli/advice"
+	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/progress"
+	"github.com/meshnode/meshnode/internal/cli/render"
+	"github.com/meshnode/meshnode/internal/cli/resolve"
+	"github.com/meshnode/meshnode/internal/frontend/script"
+	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// Submission holds the options of meshnode submit.
+type Submission struct {
+	script.Options
+	After []string // IDs or names of jobs
+	Wait  bool
+	JSON  bool
+}
+
+// Submit submits a script and prints its job's ID. With Wait, it follows the job instead, and
+// returns an error with the script's exit status if that is not 0.
+func Submit(ctx context.Context, c *localapi.Client, s Submission, stdout io.Writer, stderr *os.File) error {
+	var err error
+	if s.Spec.After, err = resolveAfter(ctx, c, s.After); err != nil {
+		return err
+	}
+	id, job, err := send(ctx, c, s, stderr)
+	switch {
+	case err != nil:
+		return err
+	case s.Wait:
+		fmt.Fprintf(stderr, "meshnode: submitted job %s\n", id)
+		return wait(ctx, c, id, job, s.Array.Indexes, stdout, stderr)
+	case s.JSON:
+		return render.JSONLine(stdout, map[string]protocol.CID{"job": id})
+	}
+	_, err = fmt.Fprintln(stdout, id)
+	return err
+}
+
+// send packs the job's files and submits it.
+func send(ctx context.Context, c *localapi.Client, s Submission, stderr *os.File) (protocol.CID, *script.Job, error) {
+	spool, err := os.CreateTemp("", "meshnode-submit-")
+	if err != nil {
+		return "", nil, err
+	}
+	defer os.Remove(spool.Name())
+	defer spool.Close()
+	defer context.AfterFunc(ctx, func() { spool.Close() })() // interrupts the packing of large files
+	job, err := script.Build(s.Options, spool, func(text string) { fmt.Fprintln(stderr, "meshnode: warning: "+text) })
+	switch {
+	case ctx.Err() != nil:
+		return "", nil, clierr.WithHint(context.Cause(ctx), "nothing was submitted")
+	case errors.Is(err, script.ErrNoScript):
+		return "", nil, clierr.WithHint(err, "to run a program that is installed on the nodes, put -- before it: meshnode submit -- "+render.ShellQuote(s.Words[0]))
+	case err != nil:
+		return "", nil, err
+	}
+	show := progress.New(stderr, "sending")
+	id, err := c.Submit(ctx, job.Spec, show.Bytes)
+	show.Close()
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return "", nil, clierr.WithHint(err, "the job was probably not accepted; check with: meshnode job ls")
+	case err != nil:
+		return "", nil, advice.Submit(ctx, render.FetchNames(ctx, c).ReplaceInError(err))
+	}
+	return id, job, nil
+}
+
+// resolveAfter resolves the values of --after.
+func resolveAfter(ctx context.Context, c *localapi.Client, texts []string) ([]protocol.CID, error) {
+	var jobs []protocol.CID
+	for _, text := range texts {
+		job, err := resolve.Job(ctx, c, text)
+		if err == nil {
+			_, err = c.JobStatus(ctx, job)
+		}
+		if err != nil {
+			return nil, clierr.WithHint(fmt.Errorf("--after: %w", err), "list the jobs with: meshnode job ls")
+		}
+		jobs = append(jobs, job)
+	}
+	return jobs, nil
+}

@@ -1,0 +1,180 @@
+package batch
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cli/advice"
+	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/render"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
+	"github.com/meshnode/meshnode/internal/frontend/script"
+	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// noteWaitingEvery limits how often a waiter prints why the job is not running.
+const noteWaitingEvery = 10 * time.Second
+
+// waiter follows a job of scripts.
+type waiter struct {
+	client  *localapi.Client
+	job     *script.Job
+	indexes []int // of an array
+	names   render.Names
+
+	mu             sync.Mutex // guards the fields below
+	stdout, stderr io.Writer
+	live           map[int]*console // by task
+	finished       map[int]bool
+	failed         int
+	first          *shellcmd.Outcome // of the failed task with the lowest index
+	lost           string            // describes files that a script wrote and did not return
+}
+
+// wait prints the output of a job's scripts as they run, and writes the files that they return.
+func wait(ctx context.Context, c *localapi.Client, id protocol.CID, job *script.Job, indexes []int, stdout, stderr io.Writer) error {
+	w := &waiter{
+		client: c, job: job, indexes: indexes, names: render.FetchNames(ctx, c),
+		stdout: stdout, stderr: stderr, live: map[int]*console{}, finished: map[int]bool{},
+	}
+	following, stop := context.WithCancel(ctx)
+	var helpers sync.WaitGroup
+	// The reports have all the output, and any lasting failure affects them too.
+	helpers.Go(func() { _ = c.Batch().FollowOutput(following, id, w.printLive) })
+	helpers.Go(func() { _, _ = c.Wait(following, id, w.noteWaiting()) })
+	st, err := c.Follow(ctx, id, script.Stage, func(d node.TaskDone) error { return w.finish(ctx, d) })
+	stop()
+	helpers.Wait()
+	if err == nil && !st.State.Ended() { // so that a following command finds the job ended
+		st, err = c.Wait(ctx, id, nil)
+	}
+	files := ""
+	if len(job.Returns[0]) > 0 {
+		files = " --files ."
+	}
+	switch {
+	case ctx.Err() != nil:
+		return clierr.WithHint(context.Cause(ctx), fmt.Sprintf("job %[1]s was not cancelled, and continues in the mesh\n"+
+			"follow it with: meshnode job logs -f %[1]s\nget its result with: meshnode job result %[1]s%[2]s\ncancel it with: meshnode job cancel %[1]s", id, files))
+	case advice.IsDisconnected(err):
+		return advice.Disconnected(err, id, files, "")
+	case err != nil:
+		return clierr.WithHint(err, fmt.Sprintf("the job is not affected; get its result with: meshnode job result %s%s", id, files))
+	}
+	return w.summarize(st)
+}
+
+// noteWaiting returns a function that prints why the job is waiting.
+func (w *waiter) noteWaiting() func(node.JobStatus) {
+	var last string
+	var noted time.Time
+	return func(st node.JobStatus) {
+		if st.Waiting == "" || st.Waiting == last || time.Since(noted) < noteWaitingEvery {
+			return
+		}
+		last, noted = st.Waiting, time.Now()
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		fmt.Fprintln(w.stderr, "meshnode: the job is pending: "+render.Printable(w.names.Replace(last)))
+	}
+}
+
+// console returns the printer of a task. The caller holds mu.
+func (w *waiter) console(task int) *console {
+	if w.live[task] == nil {
+		prefix := "meshnode: "
+		if len(w.indexes) > 0 {
+			prefix += fmt.Sprintf("index %d: ", w.indexes[task])
+		}
+		note := func(text string) { fmt.Fprintln(w.stderr, prefix+render.Printable(w.names.Replace(text))) }
+		w.live[task] = newConsole(w.stdout, w.stderr, len(w.indexes) > 1, note)
+	}
+	return w.live[task]
+}
+
+func (w *waiter) printLive(c api.OutputChunk) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if c.Index < 0 || c.Index >= len(w.job.Returns) || w.finished[c.Index] {
+		return nil
+	}
+	return w.console(c.Index).live(c)
+}
+
+// finish prints the rest of a task's output, and writes its files.
+func (w *waiter) finish(ctx context.Context, d node.TaskDone) error {
+	if d.Index < 0 || d.Index >= len(w.job.Returns) {
+		return fmt.Errorf("the node reported task %d of %d", d.Index+1, len(w.job.Returns))
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	out := w.console(d.Index)
+	w.finished[d.Index] = true
+	delete(w.live, d.Index)
+	end, err := out.finish(func(to shellcmd.Sink) (*shellcmd.Outcome, error) { return w.readReport(ctx, d.Result, to) }, w.receiver(d.Index))
+	if err != nil {
+		return fmt.Errorf("reading the result: %w", err)
+	}
+	if len(end.Left) > 0 && w.lost == "" {
+		w.lost = strings.Join(end.Left, ", ")
+	}
+	if end.Failed() {
+		if w.failed++; w.first == nil || end.Seq < w.first.Seq {
+			w.first = end
+		}
+	}
+	return nil
+}
+
+func (w *waiter) readReport(ctx context.Context, report protocol.CID, to shellcmd.Sink) (*shellcmd.Outcome, error) {
+	in, out := io.Pipe()
+	go func() { _ = out.CloseWithError(w.client.Cat(ctx, report, out)) }() // always returns nil
+	defer in.Close()
+	return shellcmd.ReadReport(bufio.NewReaderSize(in, 64<<10), to)
+}
+
+// receiver returns the function that opens a task's returned files. It rejects files that were not
+// requested, because the worker chooses the names.
+func (w *waiter) receiver(task int) func(shellcmd.File) (io.WriteCloser, error) {
+	return func(f shellcmd.File) (io.WriteCloser, error) {
+		if !slices.ContainsFunc(w.job.Returns[task], func(name string) bool { return strings.HasPrefix(f.Name+"/", name+"/") }) {
+			return nil, fmt.Errorf("a worker returned %q, which was not requested", f.Name)
+		}
+		return bundle.Receive(f, filepath.FromSlash(f.Name))
+	}
+}
+
+// summarize returns the error for how an ended job went, with the exit status of its first failed
+// script.
+func (w *waiter) summarize(st node.JobStatus) error {
+	if w.lost != "" {
+		fmt.Fprintf(w.stderr, "meshnode: warning: the script wrote %s only on the worker\nhint: name such files with --return\n", render.Printable(w.lost))
+	}
+	if missing := len(w.job.Returns) - len(w.finished); missing > 0 {
+		st.Error = w.names.Replace(st.Error)
+		if err := advice.JobError(st); err != nil {
+			return err
+		}
+		return clierr.WithHint(fmt.Errorf("the results of %s are out of reach", render.Count(missing, "task")), "try again with: meshnode job result "+st.Job.String())
+	}
+	if w.first == nil {
+		return nil
+	}
+	err := errors.New("the script failed: " + render.Printable(w.first.Text()))
+	if len(w.indexes) > 0 {
+		err = fmt.Errorf("%d of %s failed; the first is index %d: %s", w.failed, render.Count(len(w.indexes), "task"), w.first.Seq, render.Printable(w.first.Text()))
+	}
+	return clierr.WithStatus(clierr.WithHint(err, "run what failed again, optionally with a fixed script: meshnode job retry "+st.Job.String()+" [SCRIPT]"), w.first.Status())
+}

@@ -1,0 +1,256 @@
+// Package script builds the job of meshnode submit: a script or a command that runs once, or once
+// for each index of an array. Its tasks are shell commands like those of meshnode each, and package
+// bundle packs their files.
+//
+// [Build] reads local files and runs nothing. It is safe for concurrent use.
+package script
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/frontend/parallel"
+	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+const (
+	// Stage is the name of the stage that runs the script.
+	Stage = "script"
+	// MaxRunTime is the longest that a job can run while its result is kept for the default time.
+	MaxRunTime = protocol.MaxLife - protocol.KeepFor
+	// placeholder stands for the array index in the names of returned files.
+	placeholder = "{}"
+	// maxTitle bounds the command in the job's default name.
+	maxTitle = 200
+)
+
+// Options describes a job.
+type Options struct {
+	// Words are a script and its arguments or, with IsCommand, a command on the worker. A command of
+	// one word is shell code.
+	Words     []string
+	IsCommand bool
+	Files     []string // files and directories to send
+	Returns   []string // files and directories to bring back
+	Array     Array    // the zero value is a single task
+	Timeout   time.Duration
+	Output    int64 // limit of one task's output; 0 means no limit
+	// Spec holds the job's other settings, such as its name, environment and requirements.
+	Spec api.JobSpec
+}
+
+// Job is a job that is ready to submit.
+type Job struct {
+	Spec api.JobSpec
+	// Returns holds the names under which each task reports its files. They are relative to the
+	// directory that receives them.
+	Returns [][]string
+}
+
+// Build writes the job's commands and files to spool, which must exist until the job is submitted.
+// It calls warn for files that it cannot send.
+func Build(o Options, spool *os.File, warn func(string)) (*Job, error) {
+	if err := checkReturns(o); err != nil {
+		return nil, err
+	}
+	dir, err := os.Getwd()
+	if err != nil {
+		return nil, err
+	}
+	rules := &bundle.Rules{Dir: dir}
+	e := shellcmd.Command{Seq: 1, Timeout: o.Timeout, Limit: o.Output}
+	if rules.Base, err = describe(o, &e); err != nil {
+		return nil, err
+	}
+	b, err := bundle.New(spool, rules, nil, warn)
+	if err != nil {
+		return nil, err
+	}
+	var layout bundle.Layout // lets the task find the directories that its outputs go to
+	for _, name := range o.Returns {
+		if !strings.Contains(path.Dir(name), placeholder) {
+			layout.Returns = append(layout.Returns, bundle.Path{Local: name, Remote: name})
+		}
+	}
+	packed, err := b.Pack(&e, &layout, nil)
+	if err != nil {
+		return nil, err
+	}
+	makeExecutable(&e)
+	job := &Job{Spec: jobSpec(o, e.Command)}
+	stage := &job.Spec.Stages[0]
+	stage.Inputs, job.Spec.Files = []string{spool.Name()}, b.ProgramFiles()
+	for i := range max(1, len(o.Array.Indexes)) {
+		own := task(o, e, i)
+		if err := cmp.Or(own.Check(), b.Seal(&own, packed)); err != nil {
+			return nil, err
+		}
+		if size := packed.Pieces[0][1]; size > shellcmd.MaxHead || size*int64(len(o.Array.Indexes)) > shellcmd.MaxHeads {
+			return nil, fmt.Errorf("the list of %d files is too long for this many tasks; send the files as an archive", len(e.Files))
+		}
+		stage.Pieces, job.Returns = append(stage.Pieces, slices.Clone(packed.Pieces)), append(job.Returns, own.ReturnAs)
+	}
+	return job, b.Flush()
+}
+
+func checkReturns(o Options) error {
+	for _, name := range o.Returns {
+		switch {
+		case !shellcmd.Inside(path.Clean(name)) || !utf8.ValidString(name) || slices.Contains(strings.Split(name, "/"), ".."):
+			return fmt.Errorf("--return must name a file or a directory below the working directory, not %q", name)
+		case strings.Contains(name, placeholder) && len(o.Array.Indexes) == 0:
+			return fmt.Errorf("--return %s: %s stands for the index of a task, so it needs --array", name, placeholder)
+		}
+	}
+	return nil
+}
+
+// task returns the command of the i-th task. The returned files of an array go into a directory for
+// each task, unless all their names contain its index.
+func task(o Options, e shellcmd.Command, i int) shellcmd.Command {
+	index, dir := "", ""
+	if len(o.Array.Indexes) > 0 {
+		e.Seq = o.Array.Indexes[i]
+		index = strconv.Itoa(e.Seq)
+		e.Env = []string{shellcmd.ArrayIndexVar + "=" + index}
+		e.Command += " # index " + index // logs and errors show the command
+		if slices.ContainsFunc(o.Returns, func(name string) bool { return !strings.Contains(name, placeholder) }) {
+			dir = "task-" + index
+		}
+	}
+	e.Returns = nil
+	for _, name := range o.Returns {
+		name = strings.ReplaceAll(name, placeholder, index)
+		if as := path.Join(dir, name); !slices.Contains(e.ReturnAs, as) {
+			e.Returns, e.ReturnAs = append(e.Returns, path.Join(e.Dir, name)), append(e.ReturnAs, as)
+		}
+	}
+	return e
+}
+
+// jobSpec returns the job without its inputs.
+func jobSpec(o Options, command string) api.JobSpec {
+	spec := o.Spec
+	title := protocol.Cut(strings.ToValidUTF8(command, "?"), maxTitle)
+	if o.IsCommand {
+		spec.Name = cmp.Or(spec.Name, title)
+	} else {
+		spec.Name = cmp.Or(spec.Name, strings.ToValidUTF8(path.Base(o.Words[0]), "?"))
+	}
+	spec.Stages = []api.StageSpec{{Name: Stage, Steps: []api.ProgramSpec{{Kind: protocol.Exec, Command: title, Errands: true}}}}
+	spec.Expire = cmp.Or(spec.Expire, MaxRunTime)
+	spec.Timeout, spec.Output = spec.Expire, math.MaxInt64 // the command has its own limits
+	spec.Require.Memory = max(spec.Require.Memory, spec.Memory)
+	spec.Policy.Script, spec.Policy.AtOnce = true, o.Array.AtOnce
+	if spec.Policy.Priority != 0 {
+		spec.Policy.Queue = protocol.ByPriority
+	}
+	// Python buffers its output to a pipe, so a script would seem silent until it exits.
+	const unbuffered = "PYTHONUNBUFFERED="
+	if !slices.ContainsFunc(spec.Env, func(v string) bool { return strings.HasPrefix(v, unbuffered) }) {
+		spec.Env = append(slices.Clip(spec.Env), unbuffered+"1")
+	}
+	return spec
+}
+
+// describe sets the text and the script of e, and returns the local paths to send with it.
+func describe(o Options, e *shellcmd.Command) (files []string, err error) {
+	if len(o.Words) == 0 || strings.TrimSpace(o.Words[0]) == "" {
+		return nil, errors.New("the script or command must not be empty")
+	}
+	send := func(local string) (remote string) {
+		if local, remote = path.Clean(local), path.Clean(local); path.IsAbs(local) {
+			remote = path.Base(local)
+			local = path.Dir(local) + "/./" + remote
+		}
+		if !slices.Contains(files, local) {
+			files = append(files, local)
+		}
+		return remote
+	}
+	for _, local := range o.Files {
+		if _, err := os.Stat(local); err != nil {
+			return nil, fmt.Errorf("--file %s: %w", local, errors.Unwrap(err))
+		}
+		send(local)
+	}
+	words := slices.Clone(o.Words)
+	if !o.IsCommand {
+		interpreter, err := interpreterOf(words[0])
+		if err != nil {
+			return nil, err
+		}
+		script := send(words[0])
+		if words[0] = "./" + script; interpreter != "" {
+			words = slices.Insert(words, 0, interpreter)
+		}
+		if utf8.ValidString(script) {
+			e.Script = script
+		}
+	}
+	for _, word := range o.Words { // an absolute path probably exists on the worker
+		if info, err := os.Stat(word); err == nil && info.Mode().IsRegular() && !path.IsAbs(word) {
+			send(word)
+		}
+	}
+	if !o.IsCommand || len(words) > 1 {
+		for i, word := range words {
+			words[i] = parallel.Quote(word)
+		}
+	}
+	e.Command = strings.Join(words, " ")
+	return files, nil
+}
+
+// interpreters are for scripts without a #! line, by extension. The shell runs any other itself.
+var interpreters = map[string]string{".py": "python3", ".R": "Rscript", ".jl": "julia", ".bash": "bash"}
+
+// ErrNoScript reports that the script is not a local file.
+var ErrNoScript = errors.New("no such script")
+
+// interpreterOf returns the program that runs a local script, or "" if it can be executed.
+func interpreterOf(script string) (string, error) {
+	switch info, err := os.Stat(script); {
+	case errors.Is(err, os.ErrNotExist):
+		return "", fmt.Errorf("%s: %w", script, ErrNoScript)
+	case err != nil:
+		return "", err
+	case !info.Mode().IsRegular():
+		return "", fmt.Errorf("the script %s is not a regular file", script)
+	}
+	f, err := os.Open(script)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	head, err := io.ReadAll(io.LimitReader(f, 2))
+	if err != nil || string(head) == "#!" {
+		return "", err
+	}
+	return interpreters[path.Ext(script)], nil
+}
+
+// makeExecutable lets the worker execute the script, whatever its local mode is.
+func makeExecutable(e *shellcmd.Command) {
+	mark := func(files []shellcmd.File, name string) {
+		if i := slices.IndexFunc(files, func(f shellcmd.File) bool { return f.Name == name }); i >= 0 && e.Script != "" {
+			files[i].Exec = true
+			files[i].Attrs.Perm |= 0o100
+		}
+	}
+	mark(e.Shared, e.Script)
+	mark(e.Files, path.Join(e.Dir, e.Script))
+}
