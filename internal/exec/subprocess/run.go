@@ -55,6 +55,10 @@ type Run struct {
 	In      io.Reader // standard input; nil is empty
 	Out     io.Writer // standard output; nil discards
 	Err     io.Writer // if set, receives all of standard error as it is written
+	// GPUs lists the IDs of the devices that are reserved for a command. Env selects them.
+	GPUs  []string
+	Share Share // the run's claim on the node's memory
+	Disk  int64 // limits the bytes in a command's directory; 0 means half of the free space
 	// ScriptDir, if set, makes shellcmd commands run as scripts, whose log includes their standard
 	// output. It is an absolute directory. Its shellcmd.CheckpointDir is moved into the task's
 	// directory, and back if the script exits by itself.
@@ -84,6 +88,8 @@ type Error struct {
 	// Signal is the signal that killed a command, if Kind is FailTrap.
 	Signal int
 	Text   string // a one-line message
+	// Memory, if Kind is FailHost, asks for another run that reserves this many bytes.
+	Memory int64
 }
 
 func (e *Error) Error() string { return e.Text }
