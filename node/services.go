@@ -25,7 +25,9 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/exec/tenant"
+	"github.com/meshnode/meshnode/internal/job/batch"
 	"github.com/meshnode/meshnode/internal/job/callhost"
+	"github.com/meshnode/meshnode/internal/job/checkpoint"
 	"github.com/meshnode/meshnode/internal/job/client"
 	"github.com/meshnode/meshnode/internal/job/engine"
 	"github.com/meshnode/meshnode/internal/job/ledger"
@@ -96,6 +98,9 @@ type services struct {
 
 	pause     *pause.Switch
 	watchIdle func(ctx context.Context, report func(busy string)) // nil without Config.WhenIdle
+
+	batch       *batch.Service
+	checkpoints *checkpoint.Service
 }
 
 // openServices creates the services and connects them. It starts none.
@@ -238,8 +243,14 @@ func (n *Node) openJobs() (err error) {
 	for name, id := range c.funcIDs() {
 		funcs[id] = task.Func(c.Funcs[name])
 	}
+	jobState := func(ctx context.Context, job protocol.CID) (protocol.JobState, error) { return n.jobs.State(ctx, job) } // n.jobs is set below
+	n.checkpoints, err = checkpoint.New(checkpoint.Config{Cluster: n.cluster, Store: n.store, Replicas: n.replicas, JobState: jobState, Logger: log})
+	if err != nil {
+		return err
+	}
 	n.runner = task.NewRunner(task.Config{
-		Store: n.store, Guests: n.children, Tenants: n.tenants, Funcs: funcs, Dir: c.path(tasksFolder), Key: n.cluster.Key(),
+		Checkpoints: n.checkpoints,
+		Store:       n.store, Guests: n.children, Tenants: n.tenants, Funcs: funcs, Dir: c.path(tasksFolder), Key: n.cluster.Key(),
 		Inputs: engine.Inputs{Replicas: n.replicas, Logger: log}, SortMemory: c.sortMemory(),
 		Host:   task.Host{Dir: c.Dir, Name: n.cluster.Name(), Memory: c.Memory},
 		Memory: subprocess.NewBudget(c.Memory), Disk: c.TaskDisk,
@@ -269,12 +280,14 @@ func (n *Node) openJobs() (err error) {
 	n.jobs = client.New(client.Config{Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Local: n.engine, Group: n.group, Logger: log})
 	n.submit = &submit.Service{
 		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Importer: n.content, Runnable: n.engine.Runnable, Scratch: c.path(scratchFolder), Logger: log,
-		Secrets: n.secrets,
+		Secrets:  n.secrets,
+		JobState: jobState,
 		Glob: func(ctx context.Context, pattern string) ([]FileInfo, error) {
 			files, _, err := meshfs.Glob(ctx, n.files, pattern)
 			return files, err
 		},
 	}
+	n.batch = &batch.Service{Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Jobs: n.jobs, Coordinators: n.engine, Submitter: n.submit}
 	n.calls = callhost.New(callhost.Config{
 		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Importer: n.content, Runner: n.runner, NewSlot: n.engine.NewSlot,
 		Group: n.group, Logger: log, Dir: c.Dir, WorkDir: c.path(workersFolder), Tenants: n.tenants, Secrets: n.secrets,
@@ -293,6 +306,8 @@ func (n *Node) startServices() error {
 	for _, service := range []func(context.Context){n.engine.Run, n.entries.Run, n.repair.Run, n.collector.Run, n.checker.Run, n.runPause} {
 		n.group.Run(service)
 	}
+	n.group.Run(n.batch.Run)
+	n.group.Run(n.checkpoints.Run)
 	n.group.Run(func(ctx context.Context) {
 		if lifetime.Await(ctx, n.Ready()) {
 			n.files.Run(ctx)

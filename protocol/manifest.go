@@ -68,6 +68,9 @@ type Manifest struct {
 	Record CID `cbor:"record,omitempty"`
 	// Items is the number of items that the tasks of the data stage share; see ItemsOf.
 	Items int `cbor:"items,omitempty"`
+	// After lists the jobs that must succeed before any task starts.
+	After []CID  `cbor:"after,omitempty"`
+	Retry *Retry `cbor:"retry,omitempty"`
 	// Chosen lists the nodes that may run the tasks of an at-most-once job.
 	Chosen    []Chosen  `cbor:"chosen,omitempty"`
 	Created   time.Time `cbor:"created"`
@@ -142,6 +145,7 @@ func SignManifest(m Manifest, key crypto.PrivKey) ([]byte, error) {
 // extended reports whether m sets a field that requires ManifestExtended.
 func (m *Manifest) extended() bool {
 	return slices.Contains([]bool{
+		m.usesBatch(),
 		m.Require.extended(),
 		m.Policy.Verifies(),
 		m.Secrets != nil,
@@ -221,6 +225,8 @@ func (m *Manifest) check() error {
 		return bad("%v", m.checkChosen())
 	case m.checkContent() != nil:
 		return bad("%v", m.checkContent())
+	case m.checkBatch() != nil:
+		return bad("%v", m.checkBatch())
 	case len(m.Nonce) != 16:
 		return bad("a nonce of %d bytes", len(m.Nonce))
 	case len(m.Name) > MaxName:

@@ -21,6 +21,9 @@ func (p *Plan) State() protocol.JobState {
 		st.CommandsDone = p.done[DataStage(p.Manifest)]
 	}
 	st.Items, st.ItemsDone = p.Manifest.Items, p.itemsDone()
+	if r := p.Manifest.Retry; r != nil {
+		st.RetryOf = r.Job
+	}
 	st.Policy, st.RunUntil = p.Manifest.Policy.WithDefaults(), p.Manifest.RunUntil
 	st.Ambiguous, st.Distrusted = p.ambiguous, p.Distrusted()
 	st.Workers, st.Executions, st.Unwell = p.Ledger.workers(), p.Ledger.executions(), p.Ledger.failedCommands

@@ -108,6 +108,7 @@ class Executor(concurrent.futures.Executor):
         gpu_memory: placement.Size | None = None,
         resources: Mapping[str, int] | None = None,
         network: bool = False,
+        secrets: placement.Names = (),
     ) -> None:
         if max_workers is not None and operator.index(max_workers) <= 0:
             raise ValueError("max_workers must be greater than 0")
@@ -127,6 +128,7 @@ class Executor(concurrent.futures.Executor):
             gpu_memory=gpu_memory,
             resources=resources,
             network=network,
+            secrets=secrets,
         )
         _finish_at_exit(self._pool)
         self._lock = threading.Lock()

@@ -59,6 +59,14 @@ def check(
     return {name: value for name, value in fields.items() if value}
 
 
+def check_secrets(secrets: Names) -> tuple[str, ...]:
+    """Returns the names in the keyword secrets. Its errors do not quote it, because it may hold values by mistake."""
+    try:
+        return tuple(_names("secrets", secrets))
+    except TypeError:
+        raise TypeError('secrets must be a list of names, such as ["API_TOKEN"]; see: meshnode secret --help') from None
+
+
 def parse_size(keyword: str, size: Size) -> int:
     """Returns a size in bytes. As on the command line, K and KiB mean 1024, and KB means 1000."""
     problem = f'{keyword} must be a number of bytes or a size such as "8GiB", not {size!r}'

@@ -75,7 +75,7 @@ class Pool(multiprocessing.pool.Pool):
     Each worker reserves cpus slots, memory (bytes, or a size such as "8GiB"), gpus (a whole number,
     or a fraction of one) with gpu_memory each, and the named resources. It runs only on a node that
     has the labels in require, and that nodes names. In a sandbox, it can use the network only if
-    network is true.
+    network is true. secrets names secrets of the local node, which workers find in os.environ.
     """
 
     _settings = Settings()
@@ -98,6 +98,7 @@ class Pool(multiprocessing.pool.Pool):
         gpu_memory: placement.Size | None = None,
         resources: Mapping[str, int] | None = None,
         network: bool = False,
+        secrets: placement.Names = (),
     ) -> None:
         self._pool: Any = ()
         self._state = _stdlib.INIT
@@ -118,6 +119,7 @@ class Pool(multiprocessing.pool.Pool):
             network=network,
         )
         settings = self._settings._replace(env=check_env(env), files=project_files.check(files), reserve=reserve)
+        settings = settings._replace(secrets=placement.check_secrets(secrets))
         self._cache = _Results()
         self._taskqueue: queue.SimpleQueue[Any] = queue.SimpleQueue()
         self._group = WorkerGroup(Program(initializer, initargs, maxtasksperchild, settings), processes)

@@ -32,6 +32,7 @@ class Process(multiprocessing.process.BaseProcess):
     _mesh_env = "caller"  # subclasses often have an attribute named env or _env
     _mesh_files: tuple[str, ...] = ()
     _mesh_reserve: Mapping[str, Any] = {}
+    _mesh_secrets: tuple[str, ...] = ()
 
     def __init__(
         self,
@@ -52,12 +53,14 @@ class Process(multiprocessing.process.BaseProcess):
         gpu_memory: placement.Size | None = None,
         resources: Mapping[str, int] | None = None,
         network: bool = False,
+        secrets: placement.Names = (),
     ) -> None:
         from . import package_source, project_files  # most workers do not need these modules
 
         super().__init__(group, target, name, args, kwargs or {}, daemon=daemon)
         self._mesh_env = package_source.check_env(env)
         self._mesh_files = project_files.check(files)
+        self._mesh_secrets = placement.check_secrets(secrets)
         self._mesh_reserve = placement.check(
             cpus=cpus,
             memory=memory,
@@ -93,6 +96,7 @@ class _Handle:
             env=process._mesh_env,
             files=process._mesh_files,
             reserve=process._mesh_reserve,
+            secrets=process._mesh_secrets,
             on_start=self._on_start,
         )
         self._program = Program(settings=settings)

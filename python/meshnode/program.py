@@ -60,6 +60,7 @@ class Settings(NamedTuple):
     env: str = package_source.CALLER  # whose installed packages the workers use
     files: tuple[str, ...] = ()  # from project_files.check
     reserve: Mapping[str, Any] = {}  # from placement.check
+    secrets: tuple[str, ...] = ()  # names
     reducer: values.Reducer = None
     on_start: Callable[[Link, int], None] | None = None  # receives each new worker's link and process ID
 
@@ -115,7 +116,7 @@ class Program:
         environment = dict(self._environment)
         if not settings.process and uv_builds.available():  # once a process has started, it cannot move
             environment["MESHNODE_UV"] = "1"
-        options = Options(command(environment), files, workers, settings.process, here, settings.reserve)
+        options = Options(command(environment), files, workers, settings.process, here, settings.reserve, settings.secrets)
         requests: dict[str, Callable[..., Any]] = {
             "hello": self._hello,
             "locate": lambda link, name: modules.locate(name),
@@ -260,6 +261,8 @@ class Program:
         folder = modules.folder()
         environment = {name: value for name, value in os.environ.items() if not name.startswith("MESHNODE_")}
         environment.update(self._environment)
+        for name in self._settings.secrets:  # a variable of the same name must not replace the secret
+            environment.pop(name, None)
         if self._settings.reserve.keys() & {"milli_gpus", "gpu_memory"}:  # the node has chosen the worker's devices
             environment = {name: value for name, value in environment.items() if name not in GPU_VARIABLES}
         path = [entry or folder for entry in sys.path if isinstance(entry, str)]

@@ -44,6 +44,7 @@ class Options(NamedTuple):
     process: bool = False  # one worker, which starts even if no slot is free
     here: bool = False  # only on this machine
     reserve: Mapping[str, Any] = {}  # from placement.check
+    secrets: tuple[str, ...] = ()  # names
 
 
 class Session:
@@ -107,6 +108,9 @@ class Session:
         if options.reserve and self.version < 2:  # it would ignore the reservation
             self.close()
             raise MeshError("the local node is too old to place workers: update and restart it")
+        if options.secrets and self.version < 2:
+            self.close()
+            raise MeshError("the local node is too old to pass secrets: update and restart it")
 
     def call(self, data: bytes, answered: Answered) -> None:
         """Sends a call, and blocks while too many are pending. answered receives the reply or an error."""

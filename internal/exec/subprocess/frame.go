@@ -73,8 +73,9 @@ type taskSpec struct {
 	MemoryHint string               `cbor:"14,keyasint,omitempty"` // follows the message that Memory was exceeded
 	Disk       int64                `cbor:"15,keyasint,omitempty"`
 
-	Sandbox *sandbox.Policy `cbor:"20,keyasint,omitempty"`
-	Redact  []string        `cbor:"31,keyasint,omitempty"`
+	Sandbox   *sandbox.Policy `cbor:"20,keyasint,omitempty"`
+	Redact    []string        `cbor:"31,keyasint,omitempty"`
+	ScriptDir string          `cbor:"42,keyasint,omitempty"` // see Run.ScriptDir
 }
 
 // taskResult is the content of a result frame. An empty Kind means success.

@@ -103,6 +103,7 @@ func (t *task) spec() (taskSpec, error) {
 		Memory: t.memory.limit, MemoryHint: t.memory.hint, Disk: t.run.Disk, Seed: t.run.Seed, Env: t.run.Env, Slots: t.run.Slots}
 	spec.Sandbox = t.run.Sandbox
 	spec.Redact = t.run.Redact
+	spec.ScriptDir = t.run.ScriptDir
 	// The child currently has the same working directory, but nothing guarantees that.
 	var err error
 	if spec.Module != "" {
@@ -185,6 +186,9 @@ func (t *task) listen() {
 			if t.begun.IsZero() { // a duplicate frame must not crash the node
 				t.begun = time.Now()
 				close(t.started)
+				if t.run.Started != nil {
+					t.run.Started(t.folder)
+				}
 			}
 		case frameCredit:
 			t.credit()

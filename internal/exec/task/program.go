@@ -123,7 +123,7 @@ func (t *running) start(ctx context.Context, p *protocol.Program, from seedInput
 		asStreaming(&program)
 		env = WithHome(env)
 	}
-	report, err := runWatched(ctx, t.runSubprocess, t.r.Confine(subprocess.Run{
+	report, err := runWatched(ctx, t.runGuest, t.r.Confine(subprocess.Run{
 		Program: program,
 		Limits:  t.w.Manifest.Limits,
 		Seed:    seed(p, from),

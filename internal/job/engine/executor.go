@@ -34,6 +34,7 @@ type executor struct {
 	*deps
 	loop       *loop // only for post
 	logs       livelog.Buffers
+	outputs    livelog.Outputs
 	finished   chan []outcome
 	prefetches chan struct{} // a semaphore
 }
@@ -96,6 +97,7 @@ func (x *executor) run(ctx context.Context, w task.Work) outcome {
 	}
 	live := x.logs.Begin(w.Job, w.Task)
 	w.LiveLog = live
+	defer x.prepareScript(&w)()
 	out, err := x.Runner.Run(ctx, w)
 	if err == nil && x.Lies > 0 && rand.Float64() < x.Lies {
 		out.Block = fmt.Appendf(nil, "a lie of %s about task %s\n", x.Cluster.Name(), w.Task)

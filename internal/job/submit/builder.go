@@ -58,6 +58,9 @@ func (b *builder) build(ctx context.Context) (m *protocol.Manifest, doc []byte, 
 	if err := b.Cluster.MaySubmit(b.Cluster.ID()); err != nil {
 		return nil, nil, err
 	}
+	if err := b.checkDependencies(ctx, b.spec.After); err != nil {
+		return nil, nil, err
+	}
 	secrets, err := b.lookUpSecrets()
 	if err != nil {
 		return nil, nil, err
@@ -78,7 +81,7 @@ func (b *builder) build(ctx context.Context) (m *protocol.Manifest, doc []byte, 
 		return nil, nil, err
 	}
 	if len(secrets) > 0 {
-		if err := b.seal(ctx, m, secrets); err != nil {
+		if err := b.seal(ctx, b.hold, m, secrets); err != nil {
 			return nil, nil, err
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
+	"github.com/meshnode/meshnode/storage"
 )
 
 // lookUpSecrets returns the secrets that the spec names. It fails with api.ErrInput.
@@ -35,10 +36,23 @@ func (b *builder) lookUpSecrets() ([]protocol.Secret, error) {
 	return b.Secrets.Lookup(spec.Secrets)
 }
 
+// inheritSecrets returns the current values of the secrets that an earlier job used. It fails with
+// api.ErrInput if another node submitted that job, whose programs would then get this node's secrets.
+func (s *Service) inheritSecrets(earlier *protocol.Manifest) ([]protocol.Secret, error) {
+	switch {
+	case earlier.Secrets == nil:
+		return nil, nil
+	case earlier.Submitter != s.Cluster.ID():
+		return nil, fmt.Errorf("%w: the job uses secrets of node %s, so only that node can retry it", api.ErrInput, earlier.Submitter)
+	}
+	return s.Secrets.Lookup(earlier.Secrets.Names)
+}
+
 // seal encrypts secrets to the nodes that may run the job, and adds the envelope to its manifest. The
 // envelope is replicated with the job's inputs, so the job does not need this node afterward.
-func (b *builder) seal(ctx context.Context, m *protocol.Manifest, secrets []protocol.Secret) error {
-	recipients, err := b.recipients(ctx, m)
+func (s *Service) seal(ctx context.Context, hold *storage.Hold, m *protocol.Manifest, secrets []protocol.Secret) error {
+	m.Secrets = nil // earlier recipients do not limit the new ones
+	recipients, err := s.recipients(ctx, m)
 	if err != nil {
 		return err
 	}
@@ -46,23 +60,24 @@ func (b *builder) seal(ctx context.Context, m *protocol.Manifest, secrets []prot
 	if err != nil {
 		return err
 	}
-	envelope, err := b.hold.Add(ctx, protocol.CodecRaw, sealed)
+	envelope, err := hold.Add(ctx, protocol.CodecRaw, sealed)
 	if err != nil {
 		return fmt.Errorf("storing the job's secrets: %w", err)
 	}
 	m.Secrets = &protocol.Secrets{Envelope: envelope, Recipients: recipients}
-	for _, s := range secrets {
-		m.Secrets.Names = append(m.Secrets.Names, s.Name)
+	for _, one := range secrets {
+		m.Secrets.Names = append(m.Secrets.Names, one.Name)
 	}
 	return nil
 }
 
-// recipients returns the live nodes of this region that can run all of a job's programs. It fails
-// with api.ErrNoCapableNode.
+// recipients returns the live nodes of this region that can run all of a job's programs, and the
+// absent ones if the job waits for them. It fails with api.ErrNoCapableNode.
 func (s *Service) recipients(ctx context.Context, m *protocol.Manifest) ([]peer.ID, error) {
 	whyNot := func(n *scheduler.Node) string {
 		for stage := range m.Stages {
-			if why := n.Can(scheduler.NeedsOf(m, stage)); why != "" {
+			needs := scheduler.NeedsOf(m, stage)
+			if why := n.Can(needs); why != "" && !(m.Policy.WaitForNode && n.CanLater(needs)) {
 				return why
 			}
 		}
@@ -70,6 +85,9 @@ func (s *Service) recipients(ctx context.Context, m *protocol.Manifest) ([]peer.
 	}
 	s.Cluster.Probe(ctx, s.Cluster.Alive(), cluster.DiscoverWait)
 	nodes := s.Cluster.Nodes()
+	if m.Policy.WaitForNode {
+		nodes = append(nodes, s.Cluster.Absent()...)
+	}
 	var ids []peer.ID
 	for _, n := range nodes {
 		if whyNot(&n) == "" && len(ids) < protocol.MaxRecipients {
