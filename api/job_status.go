@@ -49,12 +49,18 @@ type JobStatus struct {
 	// Commands reports that the tasks run commands of "meshnode each". Each command produces a
 	// report with its output, its exit status and its files.
 	Commands bool `json:"commands"`
+	// RetryOf is the job whose failed commands this job reruns, if any.
+	RetryOf protocol.CID `json:"retry_of,omitempty"`
 	// CommandsDone counts the commands that have ended, including failed ones. Parts is the number
 	// of commands; Total also counts the tasks that concatenate their reports.
 	CommandsDone int `json:"commands_done"`
 	// CommandsFailed counts the commands that have failed so far. A failed command does not fail
 	// its task.
 	CommandsFailed int `json:"commands_failed"`
+	// Items is JobSpec.Items, and ItemsDone counts the items that have ended, including failed ones.
+	// In such a job, CommandsFailed counts the failed items.
+	Items     int `json:"items,omitempty"`
+	ItemsDone int `json:"items_done,omitempty"`
 }
 
 // Peer IDs need custom JSON encoding for two reasons. An empty ID can be encoded but not decoded.

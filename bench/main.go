@@ -14,11 +14,13 @@ import (
 
 	"github.com/meshnode/meshnode/bench/internal/suite/assign"
 	"github.com/meshnode/meshnode/bench/internal/suite/calls"
+	"github.com/meshnode/meshnode/bench/internal/suite/durable"
 	"github.com/meshnode/meshnode/bench/internal/suite/flow"
 	"github.com/meshnode/meshnode/bench/internal/suite/iterate"
 	"github.com/meshnode/meshnode/bench/internal/suite/kill"
 	"github.com/meshnode/meshnode/bench/internal/suite/mesh"
 	"github.com/meshnode/meshnode/bench/internal/suite/move"
+	"github.com/meshnode/meshnode/bench/internal/suite/sandbox"
 	"github.com/meshnode/meshnode/node"
 )
 
@@ -33,6 +35,8 @@ var suites = []struct {
 	{"iterate", "PageRank and k-means against sequential programs", iterate.Main},
 	{"move", "data transfer against Bitswap, rsync and Kubo", move.Main},
 	{"calls", "latency and throughput of pool calls", calls.Main},
+	{"sandbox", "what the sandbox adds to a command and a pool call", sandbox.Main},
+	{"durable", "throughput of a durable Python job", durable.Main},
 }
 
 func main() {

@@ -21,14 +21,19 @@ import (
 	"github.com/meshnode/meshnode/internal/data/meshfs"
 	"github.com/meshnode/meshnode/internal/data/repair"
 	"github.com/meshnode/meshnode/internal/data/replica"
+	"github.com/meshnode/meshnode/internal/exec/secret"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/task"
+	"github.com/meshnode/meshnode/internal/exec/tenant"
 	"github.com/meshnode/meshnode/internal/job/activity"
+	"github.com/meshnode/meshnode/internal/job/batch"
 	"github.com/meshnode/meshnode/internal/job/callhost"
+	"github.com/meshnode/meshnode/internal/job/checkpoint"
 	"github.com/meshnode/meshnode/internal/job/client"
 	"github.com/meshnode/meshnode/internal/job/engine"
 	"github.com/meshnode/meshnode/internal/job/ledger"
 	"github.com/meshnode/meshnode/internal/job/mapfunc"
+	"github.com/meshnode/meshnode/internal/job/pause"
 	"github.com/meshnode/meshnode/internal/job/retention"
 	"github.com/meshnode/meshnode/internal/job/submit"
 	"github.com/meshnode/meshnode/internal/lifetime"
@@ -81,7 +86,9 @@ type services struct {
 	collector *repair.Collector
 	checker   *repair.Checker
 
+	secrets  *secret.Store
 	children *subprocess.Pool
+	tenants  *tenant.Set // nil without a sandbox
 	runner   *task.Runner
 	ledgers  *ledger.Store
 	engine   *engine.Engine
@@ -90,6 +97,12 @@ type services struct {
 	calls    *callhost.Host
 	maps     *mapfunc.Mesh
 	activity *activity.Service
+
+	pause     *pause.Switch
+	watchIdle func(ctx context.Context, report func(busy string)) // nil without Config.WhenIdle
+
+	batch       *batch.Service
+	checkpoints *checkpoint.Service
 }
 
 // openServices creates the services and connects them. It starts none.
@@ -99,13 +112,16 @@ func (n *Node) openServices() (err error) {
 			return fmt.Errorf("%w: %w", ErrInput, err)
 		}
 	}
+	if err := n.openSandbox(); err != nil {
+		return err
+	}
 	if err := n.openStore(); err != nil {
 		return err
 	}
 	if err := n.openNetwork(); err != nil {
 		return errors.Join(err, n.store.Close())
 	}
-	for _, open := range []func() error{n.forgetAbandonedMesh, n.openData, n.openJobs} {
+	for _, open := range []func() error{n.openData, n.openJobs, n.openPause} {
 		if err := open(); err != nil {
 			return errors.Join(err, n.mesh.Close(), n.store.Close())
 		}
@@ -167,6 +183,11 @@ func (n *Node) openNetwork() (err error) {
 }
 
 func (n *Node) openData() (err error) {
+	if n.ForsookMesh() {
+		if err := entries.ForgetMesh(n.store.Entries()); err != nil {
+			return err
+		}
+	}
 	log := n.cfg.Logger
 	n.replicas = replica.New(replica.Config{Cluster: n.cluster, Store: n.store, Exchange: n.exchange, Index: n.mesh, Group: n.group, Logger: log})
 	n.entries, err = entries.New(entries.Config{
@@ -217,15 +238,23 @@ func (n *Node) mayWrite(space protocol.Space) error {
 func (n *Node) openJobs() (err error) {
 	c, log := n.cfg, n.cfg.Logger
 	if n.children = c.Guests; n.children == nil {
-		n.children = subprocess.NewPool(subprocess.Config{Size: c.Slots, Dir: c.path(workersFolder), Logger: log})
+		n.children = subprocess.NewPool(subprocess.Config{Size: c.Slots, Dir: c.path(workersFolder), Logger: log, Confined: n.tenants != nil})
 	}
+	n.secrets = secret.NewStore(c.path(secretsFile), n.cluster.Key())
 	funcs := map[string]task.Func{}
 	for name, id := range c.funcIDs() {
 		funcs[id] = task.Func(c.Funcs[name])
 	}
+	jobState := func(ctx context.Context, job protocol.CID) (protocol.JobState, error) { return n.jobs.State(ctx, job) } // n.jobs is set below
+	n.checkpoints, err = checkpoint.New(checkpoint.Config{Cluster: n.cluster, Store: n.store, Replicas: n.replicas, JobState: jobState, Logger: log})
+	if err != nil {
+		return err
+	}
 	n.runner = task.NewRunner(task.Config{
-		Store: n.store, Guests: n.children, Funcs: funcs, Dir: c.path(tasksFolder),
+		Checkpoints: n.checkpoints,
+		Store:       n.store, Guests: n.children, Tenants: n.tenants, Funcs: funcs, Dir: c.path(tasksFolder), Key: n.cluster.Key(),
 		Inputs: engine.Inputs{Replicas: n.replicas, Logger: log}, SortMemory: c.sortMemory(),
+		Host:   task.Host{Dir: c.Dir, Name: n.cluster.Name(), Memory: c.Memory},
 		Memory: subprocess.NewBudget(c.Memory), Disk: c.TaskDisk,
 	})
 
@@ -237,7 +266,7 @@ func (n *Node) openJobs() (err error) {
 	n.collector = repair.NewCollector(repair.CollectorConfig{Config: shared, Retention: policy, Pins: n.content, Entries: n.entries, Named: n.files.Retained})
 	n.engine, err = engine.New(engine.Config{
 		Cluster: n.cluster, Store: n.store, Ledgers: n.ledgers, Replicas: n.replicas, Runner: n.runner, Memos: n.entries,
-		Repair: n.repair, Group: n.group, Logger: log, DiskFull: n.collector.DiskFull, Lies: c.faults().Lies,
+		Repair: n.repair, Group: n.group, Logger: log, DiskFull: n.collector.DiskFull, Lies: c.faults().lieShare(),
 	})
 	if err != nil {
 		return err
@@ -253,14 +282,17 @@ func (n *Node) openJobs() (err error) {
 	n.jobs = client.New(client.Config{Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Local: n.engine, Group: n.group, Logger: log})
 	n.submit = &submit.Service{
 		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Importer: n.content, Runnable: n.engine.Runnable, Scratch: c.path(scratchFolder), Logger: log,
+		Secrets:  n.secrets,
+		JobState: jobState,
 		Glob: func(ctx context.Context, pattern string) ([]FileInfo, error) {
 			files, _, err := meshfs.Glob(ctx, n.files, pattern)
 			return files, err
 		},
 	}
+	n.batch = &batch.Service{Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Jobs: n.jobs, Coordinators: n.engine, Submitter: n.submit}
 	n.calls = callhost.New(callhost.Config{
 		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Importer: n.content, Runner: n.runner, NewSlot: n.engine.NewSlot,
-		Group: n.group, Logger: log, Dir: c.Dir, WorkDir: c.path(workersFolder),
+		Group: n.group, Logger: log, Dir: c.Dir, WorkDir: c.path(workersFolder), Tenants: n.tenants, Secrets: n.secrets,
 	})
 	n.activity = activity.New(n.cluster, n.calls.Pools)
 	n.maps = &mapfunc.Mesh{
@@ -274,9 +306,11 @@ func (n *Node) openJobs() (err error) {
 func (n *Node) startServices() error {
 	n.exchange.Start()
 	n.wire.Start()
-	for _, service := range []func(context.Context){n.engine.Run, n.entries.Run, n.repair.Run, n.collector.Run, n.checker.Run} {
+	for _, service := range []func(context.Context){n.engine.Run, n.entries.Run, n.repair.Run, n.collector.Run, n.checker.Run, n.runPause} {
 		n.group.Run(service)
 	}
+	n.group.Run(n.batch.Run)
+	n.group.Run(n.checkpoints.Run)
 	n.group.Run(func(ctx context.Context) {
 		if lifetime.Await(ctx, n.Ready()) {
 			n.files.Run(ctx)

@@ -20,9 +20,11 @@ type Node struct {
 	// NoWork and NoStore mean that the node's membership lacks that role. With NoWork it runs no
 	// tasks, and with NoStore it stores no copies and coordinates no jobs.
 	NoWork, NoStore bool
-	// Draining means that the node is about to leave, or is paused. It gets no tasks or copies and
-	// coordinates no jobs.
+	// Draining means that the node is about to leave. It gets no tasks or copies and coordinates no
+	// jobs.
 	Draining bool
+	// Paused means that the node runs no tasks for now. Can ignores it, because a job may wait.
+	Paused bool
 	// Offline means that the node is absent, and Has is what it last reported. A coordinator uses
 	// it only to explain why a job waits.
 	Offline bool
@@ -41,13 +43,22 @@ func (n *Node) Can(needs protocol.Needs) string {
 	if n.NoWork {
 		return "its membership lacks the role work"
 	}
+	if needs.Recipients != nil && !slices.Contains(needs.Recipients, n.ID) {
+		return "the job's secrets were not encrypted to it (submit the job again to include it)"
+	}
 	for _, k := range needs.Kinds {
 		if !slices.Contains(n.Has.Kinds, k) {
 			if k == protocol.Exec {
-				return "it does not allow exec (start it with --allow-exec)"
+				return "it does not allow exec (start it with --sandbox or --allow-exec)"
 			}
 			return fmt.Sprintf("it runs no %s programs", k)
 		}
+	}
+	if needs.Sandbox && !n.Has.Sandbox {
+		return "it has no sandbox, which the work of a sandboxed task needs"
+	}
+	if needs.Network && n.Has.Sandbox && !n.Has.Network && slices.Contains(needs.Kinds, protocol.Exec) {
+		return "its sandbox allows no network access (start it with --sandbox-network)"
 	}
 	for _, f := range needs.Funcs {
 		if !slices.Contains(n.Has.Funcs, f) {
@@ -77,6 +88,9 @@ func NeedsOf(m *protocol.Manifest, stage int) protocol.Needs {
 		n = m.Require.Needs()
 		n.Pinned = m.Policy.Once
 	}
+	if len(s.Programs()) > 0 { // a combiner is a command too
+		n.Network = m.Require.Network
+	}
 	for _, p := range s.Programs() {
 		if p.Kind == protocol.Builtin {
 			continue // every node has the built-in programs
@@ -87,6 +101,9 @@ func NeedsOf(m *protocol.Manifest, stage int) protocol.Needs {
 		if p.Kind == protocol.Func && !slices.Contains(n.Funcs, p.Func) {
 			n.Funcs = append(n.Funcs, p.Func)
 		}
+	}
+	if m.Secrets != nil && len(n.Kinds) > 0 {
+		n.Recipients = m.Secrets.Recipients
 	}
 	return n
 }

@@ -20,6 +20,10 @@ func (p *Plan) State() protocol.JobState {
 	if st.Errands {
 		st.CommandsDone = p.done[DataStage(p.Manifest)]
 	}
+	st.Items, st.ItemsDone = p.Manifest.Items, p.itemsDone()
+	if r := p.Manifest.Retry; r != nil {
+		st.RetryOf = r.Job
+	}
 	st.Policy, st.RunUntil = p.Manifest.Policy.WithDefaults(), p.Manifest.RunUntil
 	st.Ambiguous, st.Distrusted = p.ambiguous, p.Distrusted()
 	st.Workers, st.Executions, st.Unwell = p.Ledger.workers(), p.Ledger.executions(), p.Ledger.failedCommands
@@ -46,6 +50,21 @@ func (p *Plan) State() protocol.JobState {
 		st.State = protocol.StateCancelled
 	}
 	return st
+}
+
+// itemsDone counts the items of the data stage's finished tasks.
+func (p *Plan) itemsDone() int {
+	if p.Manifest.Items == 0 {
+		return 0
+	}
+	stage, items := DataStage(p.Manifest), 0
+	tasks := p.Manifest.Stages[stage].Tasks
+	for i := range tasks {
+		if p.isDone(protocol.Key{Stage: stage, Index: i}) {
+			items += protocol.ItemsOf(p.Manifest.Items, tasks, i)
+		}
+	}
+	return items
 }
 
 // State returns the job's state as the coordinator sees it.
@@ -91,7 +110,7 @@ func (p *Plan) Runs() []protocol.TaskRun {
 		result, counted := p.tasks.get(k).result, false
 		for _, e := range t.receipts {
 			r := e.open
-			counts := !counted && result != "" && r.Result == result
+			counts := !counted && result != "" && r.Result == result && p.trusts(r)
 			counted = counted || counts
 			out = append(out, protocol.TaskRun{
 				Task: k, Stage: name(k), Worker: r.Worker, Took: r.Took, Log: r.Log,
@@ -109,9 +128,10 @@ func (p *Plan) Runs() []protocol.TaskRun {
 }
 
 // NewRuns lists the run that counts for each finished task of a stage that is not in the bitmap
-// have. For at-most-once tasks without a result, it lists the failure.
+// have. For at-most-once tasks without a result, it lists the failure. With a spot check it
+// lists nothing until the check has passed, because any result may still be replaced.
 func (p *Plan) NewRuns(stage int, have []byte) []protocol.TaskRun {
-	if stage < 0 || stage >= len(p.Manifest.Stages) {
+	if stage < 0 || stage >= len(p.Manifest.Stages) || p.Manifest.Policy.SpotCheck > 0 && !p.Root().Defined() {
 		return nil
 	}
 	name := p.Manifest.Stages[stage].Name
@@ -123,7 +143,7 @@ func (p *Plan) NewRuns(stage int, have []byte) []protocol.TaskRun {
 			if tasks[i].result == "" || !lacks(k.Index) {
 				continue
 			}
-			at := slices.IndexFunc(p.Ledger.tasks.get(k).receipts, func(e entry) bool { return e.open.Result == tasks[i].result })
+			at := slices.IndexFunc(p.Ledger.tasks.get(k).receipts, func(e entry) bool { return e.open.Result == tasks[i].result && p.trusts(e.open) })
 			if at < 0 {
 				continue
 			}

@@ -68,6 +68,9 @@ func jobFacts(st node.JobStatus, known render.Names) [][]string {
 	if st.Commands {
 		tasks = fmt.Sprintf("%d of %d done, %d failed, %d running, %d queued", done, total, st.CommandsFailed, st.Running, st.Queued)
 	}
+	if st.Items > 0 {
+		tasks = fmt.Sprintf("%d of %d done, %d failed; %s running, %d queued", done, total, st.CommandsFailed, render.Count(st.Running, "task"), st.Queued)
+	}
 	rows := [][]string{
 		{"job", st.Job.String()}, {"name", render.OrDash(st.Name)}, {"state", render.JobState(st)}, {unit + "s", tasks},
 		{"input", quantity.FormatBytes(st.InputBytes) + ", " + quantity.FormatBytes(st.BytesDone) + " done"},
@@ -111,6 +114,9 @@ func policyFacts(st node.JobStatus, known render.Names) [][]string {
 		}
 		rows = append(rows, []string{"policy", text + fmt.Sprintf(", fails after %d node failures of one task", p.Retries)})
 	}
+	if text := render.Verification(st.Policy); text != "" {
+		rows = append(rows, []string{"verification", text})
+	}
 	if st.Mode != "" {
 		rows = append(rows, []string{"mode", string(st.Mode)})
 	}
@@ -119,6 +125,9 @@ func policyFacts(st node.JobStatus, known render.Names) [][]string {
 	}
 	if st.RunUntil != nil && !st.State.Ended() {
 		rows = append(rows, []string{"runs until", render.Time(st.RunUntil)})
+	}
+	if st.RetryOf.Defined() {
+		rows = append(rows, []string{"retry of", st.RetryOf.String()})
 	}
 	if st.CommandsFailed > 0 {
 		rows = append(rows, []string{"failures", "see: meshnode job logs " + st.Job.String()})

@@ -31,7 +31,7 @@ func newStreaming(a *app) *cobra.Command {
 directory -output. Both -input and -output accept mesh:/PATH. If you press Ctrl-C, the job
 continues; collect its result with meshnode job result JOB --parts --out DIR.
 
-Commands run only on nodes started with --allow-exec, and are NOT sandboxed.
+Commands run only on nodes started with --sandbox, or --allow-exec (NOT a sandbox).
 See docs/reference/programs.md for the differences from Hadoop.`,
 		Example: `# word count
 meshnode streaming -files mapper.py,reducer.py -mapper mapper.py -reducer reducer.py -input books -output counts
@@ -73,7 +73,7 @@ meshnode streaming -D stream.num.map.output.key.fields=2 \
 
 // runStreaming runs the job, writes its result in Hadoop's layout, and prints its counters.
 func runStreaming(ctx context.Context, a *app, r *streaming.Request, stdout io.Writer, stderr *os.File) error {
-	o := &submit.Request{Out: result.Output{Path: r.Output, Parts: true}}
+	o := &submit.Request{Out: result.Output{Path: r.Output, Parts: true}, PythonEnv: r.PythonEnv}
 	name, inTree := o.Out.InTree()
 	if _, err := os.Lstat(r.Output); !inTree && errors.Is(err, os.ErrNotExist) {
 		if err := os.MkdirAll(filepath.Dir(r.Output), 0o777); err != nil { // as Hadoop does

@@ -20,7 +20,7 @@ const settingsFile = "config.yaml"
 // SavedFlags returns the flags that are saved automatically. It must never include a flag that grants a
 // right or opens another way in.
 func SavedFlags() []string {
-	return []string{"name", "region", "listen", "announce", "slots", "task-memory", "task-disk", "label", "resource", "store-quota", "no-nat", "no-relay"}
+	return []string{"name", "region", "listen", "announce", "slots", "task-memory", "task-disk", "label", "resource", "store-quota", "no-nat", "no-relay", "when-idle"}
 }
 
 // Settings is a node's configuration file, with the flags to save once the node is up.
@@ -35,7 +35,7 @@ func LoadSettings(dir string, flags *pflag.FlagSet, check func() error) (*Settin
 	var known []string
 	s := &Settings{}
 	flags.VisitAll(func(f *pflag.Flag) {
-		if f.Name == "help" {
+		if !IsSetting(f) {
 			return
 		}
 		known = append(known, f.Name)

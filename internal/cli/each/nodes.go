@@ -156,8 +156,8 @@ func (s *selection) problem(p node.Peer) string {
 	case !p.Live():
 		return "is unreachable"
 	case len(p.Kinds) > 0 && !slices.Contains(p.Kinds, protocol.Exec):
-		return "does not allow commands; start it with --allow-exec"
-	case p.Draining:
+		return "does not allow commands; start it with --sandbox or --allow-exec"
+	case p.Draining || p.Paused:
 		return "is paused or drained"
 	}
 	return ""
@@ -201,7 +201,9 @@ func (r *runner) watchNodes(ctx context.Context, s *selection) error {
 		for i, old := range nodes {
 			if at := slices.IndexFunc(peers, func(p node.Peer) bool { return p.ID == old.ID }); at >= 0 {
 				nodes[i] = peers[at]
-				nodes[i].Draining = nodes[i].Draining && nodes[i].Running == 0 // it may finish its commands
+				if nodes[i].Running > 0 { // it may finish its commands
+					nodes[i].Draining, nodes[i].Paused = false, false
+				}
 			} else if old.Region == s.region {
 				nodes[i].State = node.Away
 			}

@@ -152,7 +152,7 @@ func (b *broadcast) runOn(ctx context.Context, n node.Peer, queue []*plan.Job) e
 		return nil
 	}
 	spec := node.CallSpec{Command: direct.Fallback, Commands: true, Node: n.ID.String(), Files: map[string]string{}}
-	spec.Reserve = b.runner.plan.Options.Require
+	spec.Reserve, spec.Secrets = b.runner.plan.Options.Require, b.runner.plan.Options.Secrets
 	spec.Reserve.Labels, spec.Reserve.Nodes = nil, nil // the selection has applied them
 	for _, name := range b.runner.bundle.ProgramFiles() {
 		spec.Files[name] = filepath.Join(b.runner.plan.Rules.Dir, name)

@@ -32,7 +32,7 @@ func fetchFailures(ctx context.Context, ask func(context.Context, protocol.CID) 
 	defer cancel()
 	all := map[string][]node.CommandFailure{}
 	for _, j := range jobs {
-		if j.CommandsFailed == 0 || len(all) == maxFailedJobs {
+		if j.CommandsFailed == 0 || j.Items > 0 || len(all) == maxFailedJobs {
 			continue
 		}
 		list := known[j.Job.String()]

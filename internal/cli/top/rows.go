@@ -92,7 +92,11 @@ func (m *model) nodeRows() []row {
 	}
 	rows := []row{cells("NODE", "STATE", "BUSY", "QUEUED", "CPU", "MEMORY", "GPUS", "FREE DISK", "LATENCY")}
 	for _, p := range m.nodes() {
-		r := cells(render.PeerName(p), render.PeerState(p), "-", "-", "-", "-", "-", "-", "-")
+		state := render.PeerState(p)
+		if p.Sandbox && p.Live() {
+			state += ", sandbox"
+		}
+		r := cells(render.PeerName(p), state, "-", "-", "-", "-", "-", "-", "-")
 		if !render.Offline(p) && p.State != node.Older {
 			cpu, memory := "-", "-"
 			if u, known := usage[p.ID]; known {

@@ -10,13 +10,13 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
 
 	"github.com/meshnode/meshnode/internal/exec/jobslot"
+	"github.com/meshnode/meshnode/internal/exec/redact"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -103,6 +103,9 @@ func (s *server) runBatchCommand(t *childTask, e *shellcmd.Command, in *bufio.Re
 	root, slot := t.spec.Folder, jobslot.Number(t.spec.Env)
 	e = e.WithSlot(slot)
 	inputs, err := placeFiles(e, t.spec.Files, root, in)
+	if err == nil {
+		err = bringCheckpoint(t.spec)
+	}
 	if err != nil {
 		return failed(protocol.FailHost, "copying files into the task's directory: %v", err)
 	}
@@ -126,7 +129,8 @@ func (s *server) runBatchCommand(t *childTask, e *shellcmd.Command, in *bufio.Re
 	if r.Kind != "" {
 		return r
 	}
-	if err := returnFiles(e, root, w, &end); err != nil {
+	returnCheckpoint(t.spec, &end)
+	if err := s.asCommand(t, func() error { return returnFiles(e, root, w, &end) }); err != nil {
 		return failed(protocol.FailHost, "reading the files to return: %v", err)
 	}
 	if before != nil {
@@ -178,16 +182,23 @@ func (s *server) runShell(t *childTask, e *shellcmd.Command, dir string, in io.R
 	if len(e.Tag) > 0 {
 		stdout = &shellcmd.Tagged{W: stdout, Tag: string(e.Tag)}
 	}
+	stderr := redact.NewWriter(io.MultiWriter(w.Stderr(), log), t.spec.Redact)
+	defer stderr.Flush()        // if this fails, so does the end of the report
+	if t.spec.ScriptDir != "" { // a script's output is a log, which is also shown live
+		logged := redact.NewWriter(io.MultiWriter(stdout, log), t.spec.Redact)
+		defer logged.Flush()
+		stdout = logged
+	}
 	stdin := io.LimitReader(in, e.Input)
 	c, err := s.startCommand(t, shell{
 		name: e.Shell, text: e.Command, dir: dir, limit: e.Timeout, full: full, linger: t.spec.Linger,
-		env: append(commandEnv(t.spec), seqVar+"="+strconv.Itoa(e.Seq)),
+		env: batchEnv(t.spec, e),
 		input: func(c *command) {
 			_, _ = io.Copy(c.in, stdin) // the command may close its input early
 			c.in.Close()
 			_, _ = io.Copy(io.Discard, stdin) // the next command follows in the stream
 		},
-		out: write(stdout), err: write(io.MultiWriter(w.Stderr(), log)),
+		out: write(stdout), err: write(stderr),
 	})
 	if err != nil {
 		return failed(protocol.FailHost, "starting sh: %v", err)

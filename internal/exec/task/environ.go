@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/exec/secret"
 	"github.com/meshnode/meshnode/internal/exec/shuffle"
 )
 
@@ -25,11 +26,11 @@ const (
 	inputLengthVar = "MESHNODE_INPUT_LENGTH"
 )
 
-// env returns the environment of the task's programs: the job's variables, followed by those that
-// identify the task.
+// env returns the environment of the task's programs: the job's variables and secrets, followed by
+// the variables that identify the task.
 func (t *running) env() []string {
 	given := t.w.Manifest.Env
-	env := given[:len(given):len(given)]
+	env := append(given[:len(given):len(given)], secret.Env(t.secrets)...)
 	if t.w.Manifest.Policy.Memo { // other jobs may reuse the result, so it must not depend on the job or index
 		env = append(env, stageVar+"="+t.stage.Name)
 	} else {
@@ -42,6 +43,9 @@ func (t *running) env() []string {
 	return append(env, inputVar+"="+t.split.Name,
 		fmt.Sprintf("%s=%d", inputStartVar, part.Offset), fmt.Sprintf("%s=%d", inputLengthVar, part.Length))
 }
+
+// Env returns the environment of a task's programs, without the variables that describe its input.
+func Env(w Work) []string { return (&running{w: w, stage: &w.Manifest.Stages[w.Task.Stage]}).env() }
 
 // Invocation describes the task in which a function runs. See [Of].
 type Invocation struct {

@@ -19,8 +19,10 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/replica"
+	"github.com/meshnode/meshnode/internal/exec/secret"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/task"
+	"github.com/meshnode/meshnode/internal/exec/tenant"
 	"github.com/meshnode/meshnode/internal/job/calls"
 	"github.com/meshnode/meshnode/internal/job/direct"
 	"github.com/meshnode/meshnode/internal/job/engine"
@@ -40,18 +42,20 @@ const (
 	insideVar = "MESHNODE_INSIDE"
 )
 
-// Config holds the dependencies of a Host. Every field is required.
+// Config holds the dependencies of a Host. Every field but Tenants is required.
 type Config struct {
 	Cluster  *cluster.Cluster
 	Store    *storage.Store
 	Replicas *replica.Service
 	Importer submit.Importer
 	Runner   *task.Runner
+	Secrets  *secret.Store
 	NewSlot  func(caller scheduler.Caller, immediate bool) *engine.Slot
 	Group    *lifetime.Group
 	Logger   *slog.Logger
-	Dir      string // the node's directory, in which workers find its socket
-	WorkDir  string // where workers get their folders
+	Dir      string      // the node's directory, in which workers find its socket
+	WorkDir  string      // where workers get their folders
+	Tenants  *tenant.Set // confines workers
 }
 
 // Host runs and opens call sessions. It implements calls.Host.
@@ -72,7 +76,7 @@ type Host struct {
 func New(cfg Config) *Host {
 	h := &Host{
 		cfg: cfg, slots: map[uint64]*engine.Slot{}, engaged: map[peer.ID]int{},
-		children: subprocess.NewPool(subprocess.Config{Size: maxStreams, Dir: cfg.WorkDir, Logger: cfg.Logger}),
+		children: subprocess.NewPool(subprocess.Config{Size: maxStreams, Dir: cfg.WorkDir, Logger: cfg.Logger, Confined: cfg.Tenants != nil}),
 	}
 	cfg.Cluster.Wire.Accept(protocol.PoolProtocol, h.serve)
 	return h
@@ -154,7 +158,7 @@ func (h *Host) Lease(from peer.ID, e *protocol.Engage, slot calls.Slot) (calls.L
 func (h *Host) admit(from peer.ID, e *protocol.Engage) error {
 	c := h.cfg.Cluster
 	self := scheduler.Node{ID: c.ID(), Has: c.Capabilities(), Draining: c.Leaving(), NoWork: !c.HasRole(c.ID(), protocol.RoleWork)}
-	if why := self.Can(needsOf(&e.Program, e.Reserve)); why != "" {
+	if why := self.Can(withConfinement(needsOf(&e.Program, e.Reserve), e.Confinement)); why != "" {
 		return &calls.RefusedError{Text: why}
 	}
 	if !c.HasRole(from, protocol.RoleSubmit) {
@@ -184,9 +188,10 @@ func (h *Host) Start(ctx context.Context, from peer.ID, e *protocol.Engage, gran
 	}
 	run := h.cfg.Runner.Confine(subprocess.Run{
 		Program: subprocess.Program{Kind: protocol.Exec, Command: e.Program.Command, Files: files},
-		Limits:  protocol.Limits{Memory: c.Capabilities().Memory, Elastic: true}, Env: h.environment(slot), Slots: e.Reserve.Cores,
+		Limits:  protocol.Limits{Memory: c.Capabilities().Memory, Elastic: true}, Slots: e.Reserve.Cores,
+		Env: append(h.environment(slot), secret.Env(e.Secrets)...), Redact: secret.Values(e.Secrets),
 	}, grant)
-	runner := h.children
+	runner := h.runnerFor(from, e)
 	if e.Program.Errands {
 		return direct.NewWorker(ctx, direct.Config{Runner: runner, Base: run, Release: release, JobSlots: h.cfg.Runner.JobSlots(), Observer: to}), nil
 	}

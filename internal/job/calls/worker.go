@@ -25,6 +25,7 @@ type worker struct {
 	paused      bool // is waiting for a slot
 	recalling   bool // was asked to return the calls that have not started
 	retired     bool // its node gets no more calls
+	evicted     bool // is retired because its node was paused
 	assigned    []*call
 	bytes       int           // total size of the assigned calls
 	sent        uint64        // calls sent, minus those returned
@@ -53,7 +54,7 @@ func (s *Session) runWorker(w *worker) {
 	defer stop()
 	s.mu.Lock()
 	w.stop = stop
-	engage := protocol.Engage{Session: s.id, Program: s.o.Program, Now: s.o.Now, Reserve: s.o.Reserve, Memory: s.memory}
+	engage := protocol.Engage{Session: s.id, Program: s.o.Program, Now: s.o.Now, Reserve: s.o.Reserve, Memory: s.memory, Confinement: s.o.Confinement, Secrets: s.o.Secrets}
 	s.mu.Unlock()
 	stream, err := s.mesh.Dial(ctx, w.place.ID)
 	if err != nil {
@@ -182,6 +183,9 @@ func (s *Session) returned(w *worker, body []byte) error {
 		c.workers = slices.DeleteFunc(c.workers, func(x *worker) bool { return x == w })
 	}
 	s.queue.pushFront(rest)
+	if w.retired && len(w.assigned) == 0 {
+		w.stop()
+	}
 	s.dispatch()
 	return nil
 }
@@ -193,6 +197,9 @@ func (s *Session) workerExited(w *worker, why error) {
 	if errors.As(why, &ended) {
 		loss.Log, loss.Status = ended.Log, &ended.Status
 		crashed = ended.Status != 0 || w.replies == 0 // a clean exit after replies is a planned restart
+		if s.declines(why) {
+			crashed = false
+		}
 	}
 	s.mu.Lock()
 	if ended != nil && ended.Preempted {
@@ -200,6 +207,9 @@ func (s *Session) workerExited(w *worker, why error) {
 		crashed, w.retired, s.memory = false, true, max(s.memory, ended.Memory)
 	}
 	tell := w.started && !s.over
+	if w.evicted && ended == nil {
+		loss.Text, crashed = "its node was paused", false
+	}
 	s.mu.Unlock()
 	if tell {
 		s.listener.Left(w.id, loss)
@@ -226,7 +236,7 @@ func (s *Session) requeueCalls(w *worker, why error, crashed bool) (given []*cal
 	if s.over {
 		return nil
 	}
-	if !w.started && !w.retired {
+	if !w.started && !w.retired || s.declines(why) {
 		s.recordStartFailure(w, why)
 	}
 	for i, c := range w.assigned {
@@ -247,9 +257,19 @@ func (s *Session) requeueCalls(w *worker, why error, crashed bool) (given []*cal
 	return given
 }
 
+// statusUnavailable is EX_UNAVAILABLE in sysexits.h.
+const statusUnavailable = 69
+
+// declines reports whether a pool's worker exited because its node lacks something that the calls
+// need. The worker may have started, but its call is not to blame.
+func (s *Session) declines(why error) bool {
+	var ended *EndedError
+	return !s.o.Now && errors.As(why, &ended) && ended.Status == statusUnavailable
+}
+
 // cannotRunStatuses lists the exit statuses that mean that a worker cannot run on a node: a dependency is
-// missing (EX_UNAVAILABLE in sysexits.h), the command is not executable, or it was not found.
-var cannotRunStatuses = []int{69, 126, 127}
+// missing, the command is not executable, or it was not found.
+var cannotRunStatuses = []int{statusUnavailable, 126, 127}
 
 // recordStartFailure records that a worker failed to start on a node.
 func (s *Session) recordStartFailure(w *worker, why error) {
@@ -276,9 +296,10 @@ func (s *Session) monitor() {
 	var told []Node
 	for s.ctx.Err() == nil {
 		changed := s.mesh.Changed()
-		places, why := s.mesh.Places()
+		places, paused, why := findPlaces(s.mesh)
 		s.mu.Lock()
 		s.places = places
+		s.leavePaused(paused)
 		for _, w := range s.workers {
 			gone := !slices.ContainsFunc(places, func(p Node) bool { return p.ID == w.place.ID })
 			if gone && !w.retired && w.started {
@@ -298,6 +319,7 @@ func (s *Session) monitor() {
 			}
 			s.listener.Staffed(room, names)
 		}
+		s.reportPaused(places, paused)
 		s.watch(changed, why)
 	}
 }

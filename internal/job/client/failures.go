@@ -24,7 +24,7 @@ func (c *Client) Failures(ctx context.Context, job protocol.CID) ([]api.CommandF
 		return nil, err
 	}
 	runs := slices.DeleteFunc(c.Runs(ctx, s), func(r protocol.TaskRun) bool {
-		return !r.Counts || protocol.CountedFailed(r.Counters) == 0 || r.Task.Stage >= len(m.Stages)
+		return !r.Counts || protocol.CountedFailed(r.Counters) == 0 || !runsCommands(m, r.Task.Stage)
 	})
 	out, splits := []api.CommandFailure{}, storage.NewSplits()
 	for _, r := range runs[:min(len(runs), api.MaxCommandFailures)] {
@@ -40,6 +40,12 @@ func (c *Client) Failures(ctx context.Context, job protocol.CID) ([]api.CommandF
 		return nil, fmt.Errorf("describing failed commands: %w", err)
 	}
 	return out, nil
+}
+
+// runsCommands reports whether a stage's tasks are shell commands. Those of a Python job count their
+// failed items in the same counter.
+func runsCommands(m *protocol.Manifest, stage int) bool {
+	return stage < len(m.Stages) && slices.ContainsFunc(m.Stages[stage].Steps, func(p protocol.Program) bool { return p.Errands })
 }
 
 // commandOf reads the command of a run from the job's input.

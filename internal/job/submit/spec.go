@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"regexp"
 	"runtime"
+	"slices"
 	"strings"
 	"time"
 
@@ -45,6 +46,9 @@ func checkSpec(s *api.JobSpec) error {
 	if s.Mode != "" && s.Mode != protocol.Strict && s.Mode != protocol.Provenance {
 		return fmt.Errorf("%w: the mode %q is neither %s nor %s", api.ErrInput, s.Mode, protocol.Strict, protocol.Provenance)
 	}
+	if err := checkVerification(s); err != nil {
+		return err
+	}
 	if s.Expire < 0 || s.Keep < 0 {
 		return fmt.Errorf("%w: the times to run a job and to keep its result must be positive, not %v and %v", api.ErrInput, s.Expire, s.Keep)
 	}
@@ -69,6 +73,20 @@ func CheckRequire(r protocol.Require) error {
 	}
 	if err := r.Check(); err != nil {
 		return fmt.Errorf("%w: %w", api.ErrInput, err)
+	}
+	return nil
+}
+
+// checkVerification rejects a job whose results cannot be compared.
+func checkVerification(s *api.JobSpec) error {
+	switch err := s.Policy.CheckVerification(); {
+	case err != nil:
+		return fmt.Errorf("%w: %w", api.ErrInput, err)
+	case !s.Policy.Verifies():
+	case s.Mode == protocol.Provenance:
+		return fmt.Errorf("%w: --verify and --spot-check need deterministic programs, so they cannot be combined with --mode provenance", api.ErrInput)
+	case slices.ContainsFunc(s.Programs(), func(p *api.ProgramSpec) bool { return p.Errands }):
+		return fmt.Errorf("%w: the reports of commands include timings, so two runs never agree and they cannot be verified", api.ErrInput)
 	}
 	return nil
 }
@@ -105,10 +123,13 @@ func stagesOf(s *api.JobSpec) ([]api.StageSpec, error) {
 	return []api.StageSpec{read, {Name: "reduce", Kind: protocol.ReduceStage, From: []string{"map"}, Steps: []api.ProgramSpec{*s.Reduce}}}, nil
 }
 
-// modeOf returns the mode that the spec sets, or else the mode that its programs imply.
+// modeOf returns the mode that the spec sets, or else the mode that its policy or programs imply.
 func modeOf(s *api.JobSpec, stages []protocol.Stage) protocol.Mode {
 	if s.Mode != "" {
 		return s.Mode
+	}
+	if s.Policy.Verifies() {
+		return protocol.Strict
 	}
 	for i := range stages {
 		for _, p := range stages[i].Programs() {
@@ -132,7 +153,7 @@ func newManifest(now time.Time, spec *api.JobSpec, stages []protocol.Stage) *pro
 			Elastic: spec.Memory <= 0,
 		},
 		Policy: spec.Policy, Require: spec.Require, Env: spec.Env,
-		Created: now, RunUntil: runUntil, KeepUntil: runUntil.Add(orDefault(spec.Keep, protocol.KeepFor)),
+		After: spec.After, Created: now, RunUntil: runUntil, KeepUntil: runUntil.Add(orDefault(spec.Keep, protocol.KeepFor)),
 	}
 	_, _ = rand.Read(m.Nonce) // never fails
 	return m

@@ -124,7 +124,9 @@ func (s *server) job(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case known:
 		v := rec.view(a, since)
-		v.Failures = rec.failedCommands(r.Context(), s.querier, v.Job.CommandsFailed)
+		if v.Job.Items == 0 { // a Python job has failed items instead
+			v.Failures = rec.failedCommands(r.Context(), s.querier, v.Job.CommandsFailed)
+		}
 		writeJSON(w, v)
 	case err != nil:
 		writeNodeError(w, err)

@@ -45,7 +45,7 @@ func (s *server) addActivity(ctx context.Context, v *meshView) {
 	v.Activity = s.activity.recent(ctx, s.querier)
 	v.Failures = map[string][]node.CommandFailure{}
 	for _, j := range v.Jobs {
-		if j.CommandsFailed > 0 && len(v.Failures) < maxFailedJobs {
+		if j.CommandsFailed > 0 && j.Items == 0 && len(v.Failures) < maxFailedJobs {
 			v.Failures[j.Job.String()] = s.records.of(j.Job).failedCommands(ctx, s.querier, j.CommandsFailed)
 		}
 	}

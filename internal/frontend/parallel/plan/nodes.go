@@ -42,6 +42,8 @@ func (o *Options) resolveNodeFlags(words []string, sources []parallel.Source, st
 	case !o.OnEveryNode():
 	case o.noArgs && len(words) == 0:
 		return errors.New("there is no command to run; try: meshnode each --nonall uptime")
+	case o.PythonEnv != "":
+		return errors.New("--python-env needs a job, and commands for every node start at once without one; select nodes with --on NAME and pass an argument")
 	case queued >= 0:
 		return fmt.Errorf("--%s needs a job, and commands for every node start at once without one; to queue a command, use: meshnode submit --require node=NAME", queueFlags[queued])
 	case r.Cores > 0 || r.Memory > 0 || r.MilliGPUs > 0 || r.GPUMemory > 0 || len(r.Resources) > 0:
