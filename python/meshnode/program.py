@@ -116,7 +116,9 @@ class Program:
         environment = dict(self._environment)
         if not settings.process and uv_builds.available():  # once a process has started, it cannot move
             environment["MESHNODE_UV"] = "1"
-        options = Options(command(environment), files, workers, settings.process, here, settings.reserve, settings.secrets)
+        options = Options(
+            command(environment), files, workers, settings.process, here, settings.reserve, settings.secrets
+        )
         requests: dict[str, Callable[..., Any]] = {
             "hello": self._hello,
             "locate": lambda link, name: modules.locate(name),
