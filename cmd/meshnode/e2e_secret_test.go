@@ -48,7 +48,7 @@ func TestSecrets(t *testing.T) {
 
 	expect(a, 0, "token *** end", "each", "--secret", "TOKEN", leak+"; : {}", ":::", "x")
 	expect(a, 1, "token *** end", "run", "--secret", "TOKEN", "--map", "exec:"+leak+"; exit 3", "--in", input)
-	expect(a, 0, "28\n", "run", file("job.yaml", "secrets: [TOKEN]\nin: input\nstages:\n  - map: 'exec:echo ${#TOKEN}'\n"))
+	expect(a, 0, "28\n", "run", file("job.yaml", "secrets: [TOKEN]\nin: input\nstages:\n  - name: length\n    map: 'exec:echo ${#TOKEN}'\n"))
 	expect(a, 0, "output directory", "streaming", "--secret", "TOKEN", "-input", input, "-output", filepath.Join(dir, "out"), "-mapper", "printenv TOKEN >&2", "-reducer", "NONE")
 	script := expect(a, 0, "", "submit", "--secret", "TOKEN", "printenv TOKEN; exit 3")
 	a.run("job", "wait", script)
@@ -60,6 +60,13 @@ func TestSecrets(t *testing.T) {
 	expect(a, 0, "***", "submit", "--wait", "--secret", "TOKEN", "printenv TOKEN")
 	expect(a, 1, "--memo", "run", "--secret", "TOKEN", "--memo", "--strict", "--map", "exec:cat", "--in", input)
 	expect(b, 1, "no secret TOKEN", "run", "--secret", "TOKEN", "--map", "exec:cat", "--in", input)
+
+	// Each front end passes on the request for verification, which one node cannot meet.
+	const tooFew = "needs 2 different nodes"
+	expect(a, 1, tooFew, "run", "--verify", "2", "--map", "exec:cat", "--in", input)
+	expect(a, 1, tooFew, "run", file("spot.yaml", "policy: {spot_check: 5%}\nin: input\nstages:\n  - {name: copy, map: 'exec:cat'}\n"))
+	expect(a, 1, tooFew, "streaming", "--verify", "2", "-input", input, "-output", filepath.Join(dir, "none"), "-mapper", "tac")
+	expect(a, 2, "timings", "each", "--verify", "2", "echo", ":::", "x")
 
 	// The job outlives its submitter. It waits for its only recipient, and not for a node that joins.
 	gate := filepath.Join(dir, "gate")

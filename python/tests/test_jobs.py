@@ -59,7 +59,7 @@ class TestJobs(MeshTest):
             job = meshnode.submit(leak, [0], name="secrets", secrets=["TOKEN"])
             print(list(job.retry(length).results()))
         """)
-        self.assertEqual(output.splitlines(), ["{13}", "[13]"])
+        self.assertEqual(output, ["{13}", "[13]"])
 
     def test_a_failing_item_spares_the_others_of_its_task(self) -> None:
         output, _ = self.run_program("""
