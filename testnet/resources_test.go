@@ -220,8 +220,13 @@ func TestJobWaitsForAbsentNode(t *testing.T) {
 	t.Parallel()
 	net, ctx := start(t, testnet.Config{Nodes: 2, Funcs: newCardUse(t).funcs(), GPUs: map[int][]protocol.GPU{1: cards(1, 8, 8)}})
 	awaitCondition(t, ctx, "the cards are known", func() bool { return len(net.Node(0).Peers()[1].GPUs) == 2 })
-	stored := filepath.Join(net.Node(0).Status().Dir, "mesh", "capabilities")
-	awaitCondition(t, ctx, "they are stored", func() bool { b, _ := os.ReadFile(stored); return strings.Contains(string(b), "1.1") })
+	stored := func(file, text string) bool {
+		b, _ := os.ReadFile(filepath.Join(net.Node(0).Status().Dir, "mesh", file))
+		return strings.Contains(string(b), text)
+	}
+	awaitCondition(t, ctx, "the member and its cards are stored", func() bool {
+		return stored("capabilities", "1.1") && stored("peers", string(net.Node(1).ID())) && stored("members", string(net.Node(1).ID()))
+	})
 	net.Kill(1)
 	net.Kill(0)
 	if err := net.Restart(ctx, 0, testnet.KeepDisk); err != nil {

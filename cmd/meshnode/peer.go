@@ -97,7 +97,6 @@ func peerColumns(labelled, wide bool) []peerColumn {
 			peerColumn{"RUNS", render.IfOnline(programs)},
 			peerColumn{"FREE MEMORY", render.IfOnline(freeMemory)},
 			peerColumn{"FREE DISK", render.IfOnline(render.FreeDisk)},
-			peerColumn{"PLATFORM", func(p node.Peer) string { return render.OrDash(strings.Join(p.Platform, ",")) }},
 			peerColumn{"ADDRESS", address})
 	}
 	if labelled {
@@ -109,6 +108,9 @@ func peerColumns(labelled, wide bool) []peerColumn {
 func peerRows(peers []node.Peer, wide bool) [][]string {
 	labelled := slices.ContainsFunc(peers, func(p node.Peer) bool { return len(p.Labels) > 0 })
 	columns := peerColumns(labelled, wide)
+	if wide && slices.ContainsFunc(peers, func(p node.Peer) bool { return len(p.Platform) > 0 }) {
+		columns = append(columns, peerColumn{"PLATFORM", func(p node.Peer) string { return render.OrDash(strings.Join(p.Platform, ",")) }})
+	}
 	if slices.ContainsFunc(peers, func(p node.Peer) bool { return len(p.GPUs)+len(p.Resources) > 0 }) {
 		columns = slices.Insert(columns, 4, peerColumn{"RESOURCES", resourceUse})
 	}

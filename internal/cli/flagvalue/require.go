@@ -16,7 +16,7 @@ import (
 // repeated.
 type Requirement protocol.Require
 
-const requirementSyntax = "must be a comma-separated list of cpu=N, mem=SIZE, gpu=N, gpu-mem=SIZE, resource=NAME=N, node=NAME and label=NAME[=VALUE]"
+const requirementSyntax = "must be a comma-separated list of cpu=N, mem=SIZE and label=NAME[=VALUE]; the other keys are gpu, gpu-mem, resource and node"
 
 func (r *Requirement) Set(text string) error {
 	for _, part := range strings.Split(text, ",") {

@@ -11,7 +11,7 @@ const (
 	// diskInterval is the minimum time between two measurements of a task's directory. The pause is
 	// also at least diskPauseFactor times as long as a measurement, which visits every file.
 	diskInterval    = 500 * time.Millisecond
-	diskPauseFactor = 20
+	diskPauseFactor = 50
 	// minDefaultDisk is the size that a directory may always have by default. A disk that is nearly
 	// full is not the fault of a smaller one.
 	minDefaultDisk = 1 << 30

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -211,4 +212,12 @@ func mistakes(t *testing.T, err error) []jobfile.Mistake {
 		t.Fatalf("got the error %v, want *Mistakes", err)
 	}
 	return m.All
+}
+
+func TestRequireResources(t *testing.T) {
+	got := must(t, "require: {gpu: 0.5, gpu_memory: 2GiB, resources: {license: 2}, nodes: attic}\nstages: [{name: s, in: a.txt}]").Require
+	want := protocol.Require{MilliGPUs: 500, GPUMemory: 2 << 30, Resources: []protocol.Amount{{Name: "license", N: 2}}, Nodes: []string{"attic"}}
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
 }

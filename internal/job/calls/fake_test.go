@@ -135,6 +135,8 @@ func (m *fakeMesh) change() {
 
 func (h *fakeHost) Slot(scheduler.Caller, bool) Slot { return &fakeSlot{h: h} }
 
+func (h *fakeHost) Lease(peer.ID, *protocol.Engage, Slot) (Lease, error) { return nil, nil }
+
 // fakeSlot is a slot of a fakeHost. It implements Slot.
 type fakeSlot struct {
 	h    *fakeHost
@@ -181,17 +183,18 @@ func (s *fakeSlot) Wanted() bool {
 
 // fakeProgram is a program on a fakeHost. It implements Program.
 type fakeProgram struct {
-	h   *fakeHost
-	ctx context.Context // ends with the worker's stream
+	h      *fakeHost
+	ctx    context.Context // ends with the worker's stream
+	memory int64           // that its session asked to reserve
 }
 
-func (h *fakeHost) Start(ctx context.Context, _ peer.ID, _ *protocol.Engage, _ Slot, _ Observer) (Program, error) {
+func (h *fakeHost) Start(ctx context.Context, _ peer.ID, e *protocol.Engage, _ Slot, _ Observer) (Program, error) {
 	if h.start != nil {
 		if err := h.start(); err != nil {
 			return nil, err
 		}
 	}
-	return &fakeProgram{h, ctx}, nil
+	return &fakeProgram{h, ctx, e.Memory}, nil
 }
 
 func (p *fakeProgram) Call(call []byte) ([]byte, error) {
@@ -295,5 +298,3 @@ func after(most time.Duration) func(*fakeProgram, string) (string, error) {
 		return call + "!", nil
 	}
 }
-
-func (h *fakeHost) Lease(peer.ID, *protocol.Engage, Slot) (Lease, error) { return nil, nil }

@@ -8,6 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	_ "github.com/meshnode/meshnode/internal/testkit/needs/needstest"
 	"github.com/meshnode/meshnode/protocol"
 )
 
