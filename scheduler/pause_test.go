@@ -37,6 +37,17 @@ func TestPausedWorkerGrantsNoCallSlots(t *testing.T) {
 	}
 }
 
+func TestPausedWorkerGrantsNoLeases(t *testing.T) {
+	w := NewWorker(2, 1<<30, nil)
+	w.Pause()
+	if effects, _ := w.AskLease(noon, 1, Caller{}, protocol.Needs{Memory: 1 << 30}); len(effects) > 0 {
+		t.Errorf("a request has the effects %v", effects)
+	}
+	if effects := w.Resume(noon); !slices.Equal(effects, []Effect{Granted{1}}) {
+		t.Errorf("resuming has the effects %v, want a grant", effects)
+	}
+}
+
 // pauses pauses nodes for a while, sometimes all of them at once.
 func pauses(s *sim) {
 	together, all := s.upTo(s.span()), s.rng.IntN(3) == 0

@@ -171,7 +171,7 @@ func (w *Worker) placeOf(due time.Time) int {
 
 // serveWaitlist wakes the coordinators, and grants the leases, whose turn has come.
 func (w *Worker) serveWaitlist(now time.Time) []Effect {
-	if len(w.waitlist) == 0 {
+	if len(w.waitlist) == 0 || w.paused {
 		return nil
 	}
 	var out []Effect

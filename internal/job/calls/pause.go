@@ -29,12 +29,12 @@ func findPlaces(mesh Mesh) (places, paused []Node, err error) {
 	return places, paused, err
 }
 
-// leavePaused retires the workers on paused nodes, and stops them after pauseGrace. A process keeps
-// running, because it cannot be repeated. The caller must hold s.mu.
+// leavePaused retires the workers on paused nodes, and stops them after pauseGrace. A process that has
+// started keeps running, because it cannot be repeated. The caller must hold s.mu.
 func (s *Session) leavePaused(paused []Node) {
 	s.nodesPaused = len(paused) > 0
 	for _, w := range s.workers {
-		if s.o.Now || w.evicted || w.stop == nil || !slices.ContainsFunc(paused, func(n Node) bool { return n.ID == w.place.ID }) {
+		if s.o.Now && w.started || w.evicted || w.stop == nil || !slices.ContainsFunc(paused, func(n Node) bool { return n.ID == w.place.ID }) {
 			continue
 		}
 		w.retired, w.evicted = true, true
@@ -50,7 +50,7 @@ func (s *Session) leavePaused(paused []Node) {
 // must not hold s.mu.
 func (s *Session) reportPaused(places, paused []Node) {
 	s.mu.Lock()
-	waiting := len(places) == 0 && len(paused) > 0 && !s.o.Now
+	waiting := len(places) == 0 && len(paused) > 0 && (!s.o.Now || len(s.workers) == 0)
 	report := waiting && !s.toldPaused && len(s.calls) > 0
 	s.toldPaused = waiting && (s.toldPaused || report)
 	s.mu.Unlock()
