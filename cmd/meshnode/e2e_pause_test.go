@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 
 // shows waits until a command's output contains text.
@@ -84,7 +86,7 @@ func TestPauseLetsOnceCommandFinish(t *testing.T) {
 
 func TestWhenIdleOnBattery(t *testing.T) {
 	if !onLinux() {
-		t.Skip("the stand-in battery is a sysfs directory")
+		needs.NotRun(t, "the stand-in battery is a sysfs directory")
 	}
 	m := newMachine(t)
 	a := m.unstarted("a")

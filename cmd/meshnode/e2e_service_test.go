@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 
 // standInSystemctl runs the one installed unit. It understands only the quoting that units share with
@@ -22,7 +24,7 @@ esac
 
 func TestService(t *testing.T) {
 	if !onLinux() {
-		t.Skip("the stand-in is for systemd")
+		needs.NotRun(t, "the stand-in is for systemd")
 	}
 	m := newMachine(t)
 	a, b := m.start("a"), m.unstarted("b")

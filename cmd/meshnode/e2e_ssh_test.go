@@ -98,7 +98,9 @@ func TestInviteOverSSH(t *testing.T) {
 		t.Errorf("invite printed %q", out)
 	}
 	m.meets(a, b)
-	a.fails(255, "allow-exec", "each", "true", ":::", "x")
+	if peers := b.must("peer", "ls", "--json"); strings.Contains(peers, `"exec"`) || !strings.Contains(peers, `"wasm"`) {
+		t.Errorf("the node must run only WebAssembly unless asked:\n%s", peers)
+	}
 	pid := b.pid()
 	if out := a.must("invite", "--ssh", "box"); !strings.Contains(out, "already running") || b.pid() != pid {
 		t.Errorf("repeating the command printed %q, and the node's PID went from %d to %d", out, pid, b.pid())
