@@ -93,8 +93,8 @@ func (n *testNode) query(t *testing.T, job protocol.CID) (a answers, loaded bool
 	must(t, err)
 	all, _, err := n.jobs.List(ctx, 0)
 	must(t, err)
-	if i := slices.IndexFunc(all, func(st api.JobStatus) bool { return st.Job == job }); i >= 0 {
-		a.listed = all[i]
+	if i := slices.IndexFunc(all.Jobs, func(st api.JobStatus) bool { return st.Job == job }); i >= 0 {
+		a.listed = all.Jobs[i]
 	}
 	var result bytes.Buffer
 	_, err = n.jobs.Result(ctx, job, &result)
