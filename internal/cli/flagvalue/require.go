@@ -20,7 +20,10 @@ const requirementSyntax = "must be a comma-separated list of cpu=N, mem=SIZE and
 
 func (r *Requirement) Set(text string) error {
 	for _, part := range strings.Split(text, ",") {
-		key, value, _ := strings.Cut(strings.TrimSpace(part), "=")
+		key, value, found := strings.Cut(strings.TrimSpace(part), "=")
+		if !found {
+			return errors.New(requirementSyntax)
+		}
 		if err := r.add(key, value); err != nil {
 			return err
 		}
