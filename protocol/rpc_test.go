@@ -54,7 +54,7 @@ func samples(t testing.TB) []sample {
 		sampleOf(HoldCall, Hold{
 			Roots: []CID{link("a")}, Sources: []peer.ID{worker}, Job: link("job"), Receipts: []SignedReceipt{{Body: []byte("r"), Sig: []byte("s")}}, Blocks: []CID{link("b")}, Until: 9,
 		}, PlainAnswer{Answerer{Boot: 7, Clock: at, Draining: true, Full: true, Error: "no"}}),
-		sampleOf(HeldCall, Held{Roots: []CID{link("a"), link("b")}, Job: link("job"), Until: 9}, HeldAnswer{by, []bool{true, false}, &needs, nil}),
+		sampleOf(HeldCall, Held{Roots: []CID{link("a"), link("b")}, Job: link("job"), Until: 9}, HeldAnswer{Answerer: by, Held: []bool{true, false}, Can: &needs}),
 		sampleOf(SubmitCall, Submit{Manifest: []byte("m")}, SubmitAnswer{by, 2}),
 		sampleOf(CommitCall, Commit{Manifest: []byte("m"), Facts: []Signed{signed}}, PlainAnswer{by}),
 		sampleOf(StatusCall, JobRef{Job: link("job"), Wide: true}, StatusAnswer{by, &state}),
