@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import os
+import tempfile
 import unittest
+from pathlib import Path
 from typing import Any
 from unittest import mock
 
 import joblib
+import machines
 from test_pool import PoolTest
 
 import meshnode
@@ -72,6 +75,18 @@ class TestSessions(PoolTest):
             with meshnode.Pool(1, cpus=3, gpus=1) as pool:
                 names = ["CUDA_VISIBLE_DEVICES", "OMP_NUM_THREADS", "MKL_NUM_THREADS"]
                 self.assertEqual(pool.map(os.getenv, names), ["1", "3", "2"])
+
+
+@unittest.skipUnless(machines.BINARY, "MESHNODE_BIN is not set")
+class TestMesh(unittest.TestCase):
+    def test_nodes_honor_the_keywords(self) -> None:
+        with tempfile.TemporaryDirectory() as root, machines.mesh(Path(root)) as laptop:
+            with mock.patch.dict(os.environ, MESHNODE_DIR=str(laptop / ".meshnode")):
+                with meshnode.Executor(cpus=machines.SLOTS, memory="64MiB", nodes="box2") as executor:
+                    self.assertEqual(executor.workers, 1)
+                    self.assertEqual(set(executor.map(os.getenv, ["MESHNODE_NODE"] * 8)), {"box2"})
+                self.assertRaisesRegex(meshnode.MeshError, "license", meshnode.Pool, resources={"license": 1})
+                self.assertRaisesRegex(meshnode.MeshError, "ssd", meshnode.Process(require="ssd").start)
 
 
 if __name__ == "__main__":
