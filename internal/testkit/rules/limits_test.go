@@ -81,6 +81,7 @@ var limitConstants = map[string]string{
 	"A call in the socket protocol":           "protocol.MaxCall",
 	"A message in the socket protocol":        "-",
 	"An encoded message in a Go `pool.Queue`": "pool.MaxMessage",
+	"A result of `meshnode.cache`":            "resultcache.MaxResult resultcache.lifetime",
 
 	// The Python package defines these, as package_cache.MAX_BYTES and project_files.MAX_ENTRIES.
 	"A node's cache of Python packages and `files`":   "-",
