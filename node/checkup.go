@@ -37,6 +37,7 @@ func (n *Node) Checkup(ctx context.Context) []Finding {
 	defer cancel()
 	f := checkup.Facts{
 		Self: n.ID(), Version: n.cfg.Version, Exec: n.cfg.AllowExec, Guards: subprocess.SystemGuards(), Layers: machine.Layers(),
+		Sandbox:   n.describeSandbox(),
 		Resources: checkup.Resources{Slots: n.cfg.Slots, Cores: runtime.NumCPU(), Promised: n.cfg.Memory, Memory: machine.Memory(), Group: machine.OwnGroup()},
 	}
 	var wg sync.WaitGroup
@@ -56,6 +57,7 @@ func (n *Node) Checkup(ctx context.Context) []Finding {
 	case mesh.ReachPrivate:
 		f.Reach = checkup.ReachPrivate
 	}
+	f.Pause, f.Peers = n.pause.State(), n.Peers()
 	f.Store = checkup.InspectStore(n.cfg.Dir)
 	f.Store.Blocks, f.Store.Bytes = n.store.Stats()
 	f.Store.Full = n.store.Room()

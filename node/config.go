@@ -38,13 +38,17 @@ type Config struct {
 	Slots     int             // tasks that run at once; the default is the number of cores
 	Memory    int64           // bytes for all tasks and pool workers together; the default is 1 GiB per slot
 	Labels    []string        // NAME or NAME=VALUE, which jobs may require
-	AllowExec bool            // run native commands for the members of the mesh
+	AllowExec bool            // run native commands for the members of the mesh, with this user's rights
+	Sandbox   *Sandbox        // run them confined instead (Linux)
 	Funcs     map[string]Func // the Go functions that jobs and maps may call, by name
 	Quota     int64           // the maximum bytes of blocks; 0 allows the whole disk
 
 	GPUs      []protocol.GPU    // the devices that tasks may reserve; they are not detected automatically
 	Resources []protocol.Amount // named resources that tasks may reserve, such as licenses
 	TaskDisk  int64             // the maximum bytes in a command's directory; 0 allows half of the free space
+
+	// WhenIdle pauses the node while other programs need the CPU or the machine is on battery power.
+	WhenIdle bool
 
 	Gateway  string // the address of this process's HTTP gateway, if any, as Status reports it
 	SwarmKey string // a file with the key of a private IPFS network for a second host to join
@@ -132,7 +136,10 @@ func (c Config) capabilities() protocol.Needs {
 	has.Name, has.GPUs, has.Resources = c.Name, c.GPUs, c.Resources
 	has.Funcs = slices.AppendSeq([]string{}, maps.Values(c.funcIDs()))
 	slices.Sort(has.Funcs)
-	if c.AllowExec {
+	if c.Sandbox != nil {
+		has.Sandbox, has.Network = true, c.Sandbox.Network
+	}
+	if c.AllowExec || has.Sandbox {
 		has.Kinds = append(has.Kinds, protocol.Exec)
 	}
 	if len(c.Funcs) > 0 {

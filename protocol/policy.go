@@ -57,6 +57,11 @@ type Policy struct {
 	// Retries is the number of runs of one task that may fail because of their hosts before the job
 	// fails. The default is DefaultRetries.
 	Retries int `cbor:"retries,omitempty" json:"retries"`
+	// Tries is how often a worker runs a shell command that keeps failing. The default is once.
+	Tries int `cbor:"tries,omitempty" json:"tries,omitempty"`
+	// Script marks the shell commands of "meshnode submit", which may run for a long time. Each has a
+	// checkpoint, its log includes its standard output, and it is not restarted on a brief silence.
+	Script bool `cbor:"script,omitempty" json:"script,omitempty"`
 	// AtOnce limits the job's concurrent program tasks across the mesh, and Delay is the time that
 	// a coordinator waits between two assignments. Zero means no limit. Both are hints, and may be
 	// exceeded briefly while two coordinators are active.
@@ -81,6 +86,29 @@ type Policy struct {
 	// WaitForNode accepts the job even if the only known nodes that can run it are offline or
 	// paused. The job then waits for one of them. It has no effect together with Once.
 	WaitForNode bool `cbor:"wait_for_node,omitempty" json:"wait_for_node,omitempty"`
+	// Verify is the number of different nodes that must agree on each task's result before it
+	// counts, from 2 to MaxVerify. With zero, one node suffices. It requires the mode Strict.
+	Verify int `cbor:"verify,omitempty" json:"verify,omitempty"`
+	// SpotCheck is the share of the job's tasks, from 0 to 1, that a second node must confirm before
+	// the job's result counts. The tasks are chosen at random after all results have been signed. It
+	// requires the mode Strict.
+	SpotCheck float64 `cbor:"spot_check,omitempty" json:"spot_check,omitempty"`
+}
+
+// MaxVerify limits Policy.Verify. A disputed task may need twice as many votes and one more, and
+// they must fit in the ledger.
+const MaxVerify = 5
+
+// Verifies reports whether tasks are run more than once to compare their results.
+func (p Policy) Verifies() bool { return p.Verify != 0 || p.SpotCheck != 0 }
+
+// Quorum returns the number of different nodes that must agree on a task that is verified. It is 1
+// if the policy verifies nothing.
+func (p Policy) Quorum() int {
+	if p.SpotCheck > 0 {
+		return 2
+	}
+	return max(1, p.Verify)
 }
 
 // ReusedTasks returns the counter of a task that reused an earlier job's result.
@@ -153,6 +181,25 @@ func (p Policy) check() error {
 		return errors.New("results of tasks with side effects cannot be reused")
 	case p.Retries < 0 || p.Retries > MaxRetries:
 		return fmt.Errorf("%d retries, at most %d", p.Retries, MaxRetries)
+	}
+	return p.CheckVerification()
+}
+
+// CheckVerification returns an error if Verify or SpotCheck is out of range, or conflicts with
+// another field.
+func (p Policy) CheckVerification() error {
+	switch {
+	case !p.Verifies():
+	case p.Verify != 0 && (p.Verify < 2 || p.Verify > MaxVerify):
+		return fmt.Errorf("--verify must be from 2 to %d, not %d", MaxVerify, p.Verify)
+	case !(p.SpotCheck >= 0 && p.SpotCheck <= 1): // also rejects NaN
+		return errors.New("--spot-check must be a share of at most 100%")
+	case p.Verify != 0 && p.SpotCheck != 0:
+		return errors.New("--verify and --spot-check cannot be combined, because --verify already checks every task")
+	case p.Once:
+		return errors.New("--verify and --spot-check run tasks again, so they cannot be combined with --once")
+	case p.Memo:
+		return errors.New("--verify and --spot-check cannot be combined with --memo, because a memoized result is the word of one node")
 	}
 	return nil
 }

@@ -20,10 +20,22 @@ type Engage struct {
 	Program Program `cbor:"2,keyasint"` // a command, with its files, or a function
 	// Now starts the program even if no slot is free.
 	Now bool `cbor:"3,keyasint,omitempty"`
+	// Secrets become environment variables of a command. The stream is encrypted to the receiver.
+	Secrets []Secret `cbor:"12,keyasint,omitempty"`
 	// Reserve is what the program holds until it exits.
 	Reserve Require `cbor:"11,keyasint,omitempty"`
 	// Memory raises Reserve.Memory as far as the node allows; see Disengaged.Memory.
 	Memory int64 `cbor:"17,keyasint,omitempty"`
+
+	Confinement Confinement `cbor:"20,keyasint,omitzero"`
+}
+
+// Confinement is what a pool's workers need from a node's sandbox.
+type Confinement struct {
+	// Tenant is set if a confined command opened the session, and is the caller's name for that
+	// command's submitter. The workers must then be confined too.
+	Tenant  string `cbor:"1,keyasint,omitempty"`
+	Network bool   `cbor:"2,keyasint,omitempty"`
 }
 
 // DecodeEngage decodes and validates an Engage from a peer.
@@ -36,6 +48,9 @@ func DecodeEngage(b []byte) (*Engage, error) {
 		return nil, fmt.Errorf("%w: calls are answered by commands and functions, not by programs of kind %q", ErrBounds, e.Program.Kind)
 	}
 	if err := cmp.Or(e.Program.check(), e.Reserve.check()); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrBounds, err)
+	}
+	if err := CheckSecrets(e.Secrets); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrBounds, err)
 	}
 	return &e, nil

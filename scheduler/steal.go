@@ -157,9 +157,10 @@ func (w *Worker) feedLifelines(now time.Time) []Effect {
 // them. It returns nil if no task fits.
 func (w *Worker) giveHalf(now time.Time, thief peer.ID, number uint64, slots int, has protocol.Needs) []Effect {
 	node := Node{ID: thief, Has: has}
+	voter := voterFilter(thief)
 	var fit []int // indexes into the queue
 	for i := range w.queue {
-		if x := &w.queue[i]; !x.needs.Pinned && node.Can(x.needs) == "" && x.turn.Memory <= has.Memory {
+		if x := &w.queue[i]; !x.needs.Pinned && x.turn.Voters&voter == 0 && node.Can(x.needs) == "" && x.turn.Memory <= has.Memory {
 			fit = append(fit, i)
 		}
 	}
@@ -171,6 +172,7 @@ func (w *Worker) giveHalf(now time.Time, thief peer.ID, number uint64, slots int
 		job    protocol.CID
 		stage  int
 		memory int64 // a retried task reserves more
+		voters uint64
 	}
 	batches := map[kind]*protocol.Loot{}
 	var kinds []kind
@@ -180,7 +182,7 @@ func (w *Worker) giveHalf(now time.Time, thief peer.ID, number uint64, slots int
 		if inputs += len(x.inputs); inputs > protocol.MaxInputs {
 			break
 		}
-		of := kind{x.job, x.task.Stage, x.turn.Memory}
+		of := kind{x.job, x.task.Stage, x.turn.Memory, x.turn.Voters}
 		if batches[of] == nil {
 			batches[of] = &protocol.Loot{Number: number, Job: x.job, Turn: x.turn}
 			kinds = append(kinds, of)

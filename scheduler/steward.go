@@ -194,21 +194,22 @@ func (s *Steward) Pinged(now time.Time, from peer.ID, boot uint64, held []protoc
 	s.boots[from], s.runs[from] = boot, running
 	holds := make(map[protocol.Key]bool, len(held))
 	for i, k := range held {
-		if !s.plan.tasks.contains(k) || s.served(k, from) {
+		if !s.plan.tasks.contains(k) || s.served(k, from) || s.claims.outdated(now, k, from) {
 			continue
 		}
 		holds[k] = true
 		s.claimedBy(now, from, boot, k, i < running)
 	}
 	return s.free(now, from, func(k protocol.Key, c claim) bool {
-		return !holds[k] && (restarted || now.Sub(c.awarded) > awardGrace)
+		return !holds[k] && (restarted || now.Sub(c.awarded) > timeoutsOf(s.plan.Manifest).award)
 	}, "its node no longer holds it")
 }
 
 // served reports whether a node has already delivered task k. It keeps claiming the task until all
 // coordinators have acknowledged the receipt, but has room for other tasks in the meantime.
 func (s *Steward) served(k protocol.Key, by peer.ID) bool {
-	return s.plan.isDone(k) && !s.plan.tasks.get(k).lost && s.plan.voted(k, by)
+	settled := s.plan.isDone(k) && !s.plan.tasks.get(k).lost
+	return (settled || s.plan.distrusted[by]) && s.plan.voted(k, by) || slices.Contains(s.plan.voters[k], by)
 }
 
 // claimedBy records that a node holds task k, as the primary run or, if another node has that, as
@@ -228,7 +229,7 @@ func (s *Steward) claimedBy(now time.Time, from peer.ID, boot uint64, k protocol
 	if c.by != from {
 		c = claim{by: from}
 	}
-	c.until, c.boot = now.Add(protocol.ClaimTTL), boot
+	c.until, c.boot = now.Add(timeoutsOf(s.plan.Manifest).claim), boot
 	if running {
 		s.ran = now
 	}
@@ -252,7 +253,7 @@ func (s *Steward) Stolen(now time.Time, by peer.ID, m *protocol.Stolen) {
 			continue
 		}
 		from := append(first(maxHolders, s.claims.of[k].from), m.From)
-		s.claims.set(k, claim{by: by, from: from, until: now.Add(protocol.ClaimTTL), awarded: now})
+		s.claims.set(k, claim{by: by, from: from, until: now.Add(timeoutsOf(s.plan.Manifest).claim), awarded: now})
 		s.history.note(now, protocol.Event{Kind: protocol.EventStolen, Tasks: []protocol.Key{k}, Peer: by, Peers: []peer.ID{m.From}})
 	}
 }
@@ -264,6 +265,9 @@ func (s *Steward) Received(now time.Time, r *protocol.Receipt) []Effect {
 		if c, held := claims.of[r.Task]; held && c.by == r.Worker {
 			if !c.awarded.IsZero() {
 				s.pace.note(r.Worker, c.predicted, now.Sub(c.awarded))
+			}
+			if s.plan.Manifest.Policy.Verifies() {
+				claims.noteVictims(now, r.Task)
 			}
 			claims.drop(r.Task)
 		}
@@ -315,6 +319,12 @@ func (s *Steward) Tick(now time.Time) []Effect {
 		return append(out, s.plan.settle())
 	case s.plan.Ledger.Fact(protocol.Stopped) != nil:
 		return append(out, s.windDown(now)...)
+	case s.plan.quorums.awaitsSample(s.plan.lastResult()):
+		return append(out, s.plan.drawSample())
+	case s.plan.After.blocked(len(s.claims.of) > 0 || s.plan.Done() > 0):
+		waiting, effects := s.plan.After.decide(s.plan.Job)
+		s.waiting = waiting
+		return append(out, effects...)
 	}
 	out = append(out, s.expire(now)...)
 	out = append(out, s.checkInputs()...)
@@ -343,7 +353,7 @@ func (s *Steward) updateRole(now time.Time) []Effect {
 	}
 	s.acting = true
 	s.history.note(now, protocol.Event{Kind: protocol.EventSteward, Peer: s.self, Text: "offers the tasks from now on"})
-	s.since = now.Add(takeoverWait)
+	s.since = now.Add(timeoutsOf(s.plan.Manifest).takeover)
 	out := []Effect{Noted{Job: s.plan.Job, What: "stewardship taken up", Peer: s.self}}
 	for _, id := range s.stewards {
 		if id != s.self {
@@ -427,7 +437,7 @@ func (s *Steward) verdict(k protocol.Key) string {
 			seen[evidence] = map[peer.ID]bool{}
 		}
 		seen[evidence][f.By] = true
-		if len(seen[evidence]) >= min(2, max(1, len(s.capable(k.Stage)))) {
+		if len(seen[evidence]) >= min(2, max(1, len(s.plan.eligible(k, s.capable(k.Stage))))) {
 			return s.plan.failureMessage(k, f)
 		}
 	}

@@ -61,6 +61,7 @@ type Worker struct {
 	calls    callSlots
 	declined declinedJobs
 	draining bool   // it accepts no more tasks
+	paused   bool   // it accepts no tasks or calls until Resume
 	full     string // the reason that there is no space for results, or ""
 	// begun holds the at-most-once tasks that have started here, by job. Memory suffices, because a
 	// restart changes the node's boot ID.
@@ -102,6 +103,9 @@ func (w *Worker) Offered(now time.Time, from peer.ID, o *protocol.Offer, missing
 	}
 	if w.full != "" {
 		refusal = w.full
+	}
+	if w.paused {
+		refusal = PauseRefusal
 	}
 	if w.draining {
 		refusal = DrainRefusal

@@ -114,6 +114,9 @@ func policyFacts(st node.JobStatus, known render.Names) [][]string {
 		}
 		rows = append(rows, []string{"policy", text + fmt.Sprintf(", fails after %d node failures of one task", p.Retries)})
 	}
+	if text := render.Verification(st.Policy); text != "" {
+		rows = append(rows, []string{"verification", text})
+	}
 	if st.Mode != "" {
 		rows = append(rows, []string{"mode", string(st.Mode)})
 	}
@@ -122,6 +125,9 @@ func policyFacts(st node.JobStatus, known render.Names) [][]string {
 	}
 	if st.RunUntil != nil && !st.State.Ended() {
 		rows = append(rows, []string{"runs until", render.Time(st.RunUntil)})
+	}
+	if st.RetryOf.Defined() {
+		rows = append(rows, []string{"retry of", st.RetryOf.String()})
 	}
 	if st.CommandsFailed > 0 {
 		rows = append(rows, []string{"failures", "see: meshnode job logs " + st.Job.String()})

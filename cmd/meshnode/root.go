@@ -40,9 +40,8 @@ func newRoot(a *app) *cobra.Command {
 Start a node on each of your machines and submit work from any of them. If a machine
 fails, the job still finishes with the same result.
 
-meshnode start runs a node in the foreground. The other commands talk to the node that
-runs in the same directory (--dir). docs/reference/commands.md has the details of every
-command.`,
+meshnode start runs a node. The other commands talk to the node that runs in the same
+directory (--dir). docs/reference/commands.md has the details of every command.`,
 		Example: `# Create a mesh on this machine.
 meshnode start
 # Print a token, then run meshnode start --join TOKEN on another machine.
@@ -60,11 +59,11 @@ meshnode run --map filter.go --in docs`,
 			root.AddCommand(cmd)
 		}
 	}
-	section("Set up a mesh", newStart(a), newInvite(a), newMember(a), newPeer(a), newDrain(a))
-	section("Run jobs", newJob(a), markVerbatim(newEach(a)), markVerbatim(newRun(a)),
+	section("Set up a mesh", newStart(a), newStop(a), newService(a), newInvite(a), newMember(a), newPeer(a), newPause(a), newResume(a), newDrain(a))
+	section("Run jobs", newJob(a), markVerbatim(newSubmit(a)), markVerbatim(newEach(a)), markVerbatim(newRun(a)),
 		markVerbatim(newSort(a)), markVerbatim(newJoin(a)), markVerbatim(newStreaming(a)))
 	section("Share files and keys", append(shortForms(a),
-		markVerbatim(newCat(a)), newGet(a), newFS(a), newMount(a), newWebDAV(a), newKV(a))...)
+		markVerbatim(newCat(a)), newGet(a), newFS(a), newMount(a), newWebDAV(a), newKV(a), newSecret(a))...)
 	section("Store content by CID", newAdd(a), newPin(a), newUnpin(a), newPins(a), newFind(a), newCAR(a), newIPFS(a))
 	section("Monitor and repair", newStatus(a), newTop(a), newUI(a), newMetrics(a), newDoctor(a), newCheck(a), newScrub(a), newGC(a), newEnv(a))
 	section("Try it on one machine", newDemo(a), newTestnet(a))
@@ -133,10 +132,10 @@ func emptyFlag(cmd *cobra.Command) error {
 }
 
 // emptyArgument rejects an empty argument for the same reason: fs get PATH "$DEST" would write to
-// the current directory. The kv and each commands are exempt.
+// the current directory. The kv, each and submit commands are exempt.
 func emptyArgument(cmd *cobra.Command, args []string) error {
 	at := slices.Index(args, "")
-	if at < 0 || cmd.Name() == "each" || cmd.HasParent() && cmd.Parent().Name() == "kv" {
+	if at < 0 || cmd.Name() == "each" || cmd.Name() == "submit" || cmd.HasParent() && cmd.Parent().Name() == "kv" {
 		return nil
 	}
 	return fmt.Errorf("argument %d is empty: omit it, or check for an unset variable", at+1)

@@ -10,7 +10,7 @@ from typing import Any, Union
 Size = Union[int, float, str]  # bytes, or a string such as "8GiB"
 Names = Union[str, Iterable[str]]
 
-KEYWORDS = ("cpus", "memory", "require", "nodes", "gpus", "gpu_memory", "resources")
+KEYWORDS = ("cpus", "memory", "require", "nodes", "gpus", "gpu_memory", "resources", "network")
 
 # These limits are those of the Go package protocol.
 _MAX_CORES = 4096
@@ -30,6 +30,7 @@ def check(
     gpus: float | None = None,
     gpu_memory: Size | None = None,
     resources: Mapping[str, int] | None = None,
+    network: bool = False,
 ) -> dict[str, Any]:
     """Validates the keywords, and returns them as the JSON object of a node's protocol.Require.
 
@@ -45,6 +46,7 @@ def check(
         "nodes": nodes is not None and _names("nodes", nodes),
         "milli_gpus": gpus is not None and _milli_gpus(gpus),
         "gpu_memory": gpu_memory is not None and parse_size("gpu_memory", gpu_memory),
+        "network": bool(network),
         "resources": [
             {"name": name, "n": _count(f"resources[{name!r}]", amounts[name], 2**31 - 1)}
             for name in sorted(_names("resources", amounts.keys()))
@@ -55,6 +57,14 @@ def check(
     if gpus == 0 and gpu_memory is not None:
         raise ValueError("gpu_memory cannot be combined with gpus=0")
     return {name: value for name, value in fields.items() if value}
+
+
+def check_secrets(secrets: Names) -> tuple[str, ...]:
+    """Returns the names in the keyword secrets. Its errors do not quote it, because it may hold values by mistake."""
+    try:
+        return tuple(_names("secrets", secrets))
+    except TypeError:
+        raise TypeError('secrets must be a list of names, such as ["API_TOKEN"]; see: meshnode secret --help') from None
 
 
 def parse_size(keyword: str, size: Size) -> int:

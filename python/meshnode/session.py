@@ -7,6 +7,7 @@ own threads. All methods are thread-safe.
 
 from __future__ import annotations
 
+import base64
 import itertools
 import json
 import os
@@ -16,7 +17,7 @@ from collections.abc import Mapping
 from contextlib import AbstractContextManager
 from typing import Any, BinaryIO, Callable, NamedTuple
 
-from . import frames
+from . import frames, sandbox
 from .connection import WARN_SECONDS, Connection, format_error
 from .errors import ClosedError, MeshError, WorkerDiedError
 from .link import Link, WorkQueue
@@ -43,6 +44,7 @@ class Options(NamedTuple):
     process: bool = False  # one worker, which starts even if no slot is free
     here: bool = False  # only on this machine
     reserve: Mapping[str, Any] = {}  # from placement.check
+    secrets: tuple[str, ...] = ()  # names
 
 
 class Session:
@@ -90,8 +92,9 @@ class Session:
         self._socket = connection.socket
         self._work_queue = WorkQueue()
         inside = os.environ.get("MESHNODE_INSIDE", "")  # a worker lends its slot while it waits for others
+        files = _inline(options.files) if sandbox.active() else {}
         # A node that refuses may have closed the connection already, but its reason is still readable.
-        self._try_send(frames.OPEN, json.dumps({**options._asdict(), "once": True, "inside": inside}).encode())
+        self._try_send(frames.OPEN, json.dumps({**options._asdict(), **files, "once": True, "inside": inside}).encode())
         self._reader.start()
         threading.Thread(target=self._watch, name="meshnode-watch", daemon=True).start()
         try:
@@ -105,6 +108,9 @@ class Session:
         if options.reserve and self.version < 2:  # it would ignore the reservation
             self.close()
             raise MeshError("the local node is too old to place workers: update and restart it")
+        if options.secrets and self.version < 2:
+            self.close()
+            raise MeshError("the local node is too old to pass secrets: update and restart it")
 
     def call(self, data: bytes, answered: Answered) -> None:
         """Sends a call, and blocks while too many are pending. answered receives the reply or an error."""
@@ -261,6 +267,15 @@ class Session:
             link.close()
         if self._gone is not None:
             self._gone(details.get("status"), details.get("log") or "")
+
+
+def _inline(files: dict[str, str]) -> dict[str, Any]:
+    """Returns the fields that send files by content, because a node opens no paths for a task in its sandbox."""
+    contents = {}
+    for name, path in files.items():
+        with open(path, "rb") as file:
+            contents[name] = base64.b64encode(file.read()).decode()
+    return {"files": {}, "contents": contents}
 
 
 def _is_new(log: str) -> bool:

@@ -43,6 +43,24 @@ class MeshTest(ProgramTest):
 
 
 class TestJobs(MeshTest):
+    def test_secrets(self) -> None:
+        (self.home / "token").write_text("correct-horse")
+        self.assertEqual(self.command("secret", "set", "TOKEN", "--file", str(self.home / "token")).stderr, "")
+        output, _ = self.run_program("""
+            def length(_):
+                return len(os.environ["TOKEN"])
+
+            def leak(_):
+                raise ValueError(os.environ["TOKEN"])
+
+            os.environ["TOKEN"] = "not the secret of the node"
+            with meshnode.Pool(secrets=["TOKEN"]) as pool:
+                print(set(pool.map(length, range(8))))
+            job = meshnode.submit(leak, [0], name="secrets", secrets=["TOKEN"])
+            print(list(job.retry(length).results()))
+        """)
+        self.assertEqual(output, ["{13}", "[13]"])
+
     def test_a_failing_item_spares_the_others_of_its_task(self) -> None:
         output, _ = self.run_program("""
             import signal, threading, time

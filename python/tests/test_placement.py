@@ -69,6 +69,22 @@ class TestSessions(PoolTest):
         sent = [session.options["reserve"] for session in self.node.sessions[before:] if session.options]
         self.assertEqual(sent, [{"cores": 2, "labels": ["ssd"], "milli_gpus": 500, "nodes": ["standin"]}] * 4)
 
+    def test_every_interface_names_secrets(self) -> None:
+        before = len(self.node.sessions)
+        meshnode.Pool(secrets=["TOKEN"]).terminate()
+        meshnode.Executor(secrets="TOKEN").shutdown()
+        process = meshnode.Process(secrets=["TOKEN"])
+        process.start()
+        process.join()
+        with joblib.parallel_config("meshnode", secrets=["TOKEN"]):
+            joblib.Parallel(2)([joblib.delayed(int)()])
+        sent = [session.options["secrets"] for session in self.node.sessions[before:] if session.options]
+        self.assertEqual(sent, [["TOKEN"]] * 4)
+        values: Any = {"TOKEN": "hunter2"}
+        with self.assertRaises(TypeError) as raised:
+            meshnode.Pool(secrets=values)
+        self.assertNotIn("hunter2", str(raised.exception))
+
     def test_workers_keep_their_devices_and_use_their_slots(self) -> None:
         program = mock.patch.dict(os.environ, CUDA_VISIBLE_DEVICES="0,1", MKL_NUM_THREADS="2")
         with program, mock.patch.dict(self.node.environment, CUDA_VISIBLE_DEVICES="1"):

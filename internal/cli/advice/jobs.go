@@ -12,6 +12,7 @@ import (
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
 )
 
 // Submit adds a hint to the error for a job that was not accepted.
@@ -29,7 +30,8 @@ func Submit(ctx context.Context, err error) error {
 func NoCapableNode(text string) string {
 	var hints []string
 	for _, h := range [][2]string{
-		{"exec", "native commands run on nodes started with --allow-exec; or use a .wasm or .go program"},
+		{"exec", "native commands run on nodes started with --sandbox or --allow-exec; or use a .wasm or .go program"},
+		{"no network access", "omit --network, or ask the owner of a node to start it with --sandbox-network"},
 		{"function", "functions run on programs that register them"},
 		{"the label", "a label must match in full, as given to meshnode start --label (label=zone does not match zone=attic); list the labels with: meshnode peer ls"},
 		{"slots", "ask for less with --require cpu=, or start a node with more --slots"},
@@ -57,6 +59,9 @@ func JobError(st node.JobStatus) error {
 	}
 	switch st.State {
 	case protocol.StateFailed:
+		if strings.HasPrefix(st.Error, scheduler.DependencyFailed) {
+			return clierr.WithHint(fmt.Errorf("%s failed\n%s", what, st.Error), "retry the dependency, and then this job with: meshnode job retry "+st.Job.String()+" --after NEW")
+		}
 		if st.RunUntil != nil && st.Finished != nil && !st.Finished.Before(*st.RunUntil) {
 			return clierr.WithHint(fmt.Errorf("%s failed\n%s", what, st.Error), "submit it again with a longer --expire (default 24h)")
 		}

@@ -10,12 +10,12 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/exec/redact"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -101,6 +101,9 @@ func (s *server) runBatchCommand(t *childTask, e *shellcmd.Command, in *bufio.Re
 	defer s.removeTaskDir()
 	root := t.spec.Folder
 	inputs, err := placeFiles(e, t.spec.Files, root, in)
+	if err == nil {
+		err = bringCheckpoint(t.spec)
+	}
 	if err != nil {
 		return failed(protocol.FailHost, "copying files into the task's directory: %v", err)
 	}
@@ -124,7 +127,8 @@ func (s *server) runBatchCommand(t *childTask, e *shellcmd.Command, in *bufio.Re
 	if r.Kind != "" {
 		return r
 	}
-	if err := returnFiles(e, root, w, &end); err != nil {
+	returnCheckpoint(t.spec, &end)
+	if err := s.asCommand(t, func() error { return returnFiles(e, root, w, &end) }); err != nil {
 		return failed(protocol.FailHost, "reading the files to return: %v", err)
 	}
 	if before != nil {
@@ -176,16 +180,23 @@ func (s *server) runShell(t *childTask, e *shellcmd.Command, dir string, in io.R
 	if len(e.Tag) > 0 {
 		stdout = &shellcmd.Tagged{W: stdout, Tag: string(e.Tag)}
 	}
+	stderr := redact.NewWriter(io.MultiWriter(w.Stderr(), log), t.spec.Redact)
+	defer stderr.Flush()        // if this fails, so does the end of the report
+	if t.spec.ScriptDir != "" { // a script's output is a log, which is also shown live
+		logged := redact.NewWriter(io.MultiWriter(stdout, log), t.spec.Redact)
+		defer logged.Flush()
+		stdout = logged
+	}
 	stdin := io.LimitReader(in, e.Input)
 	c, err := s.startCommand(t, shell{
 		name: e.Shell, text: e.Command, dir: dir, limit: e.Timeout, full: full, linger: t.spec.Linger,
-		env: append(commandEnv(t.spec), seqVar+"="+strconv.Itoa(e.Seq)),
+		env: batchEnv(t.spec, e),
 		input: func(c *command) {
 			_, _ = io.Copy(c.in, stdin) // the command may close its input early
 			c.in.Close()
 			_, _ = io.Copy(io.Discard, stdin) // the next command follows in the stream
 		},
-		out: write(stdout), err: write(io.MultiWriter(w.Stderr(), log)),
+		out: write(stdout), err: write(stderr),
 	})
 	if err != nil {
 		return failed(protocol.FailHost, "starting sh: %v", err)

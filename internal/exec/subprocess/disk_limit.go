@@ -5,13 +5,15 @@ import (
 	"path/filepath"
 	"syscall"
 	"time"
+
+	"github.com/meshnode/meshnode/internal/exec/sandbox"
 )
 
 const (
 	// diskInterval is the minimum time between two measurements of a task's directory. The pause is
 	// also at least diskPauseFactor times as long as a measurement, which visits every file.
 	diskInterval    = 500 * time.Millisecond
-	diskPauseFactor = 20
+	diskPauseFactor = 50
 	// minDefaultDisk is the size that a directory may always have by default. A disk that is nearly
 	// full is not the fault of a smaller one.
 	minDefaultDisk = 1 << 30
@@ -32,7 +34,7 @@ func watchDisk(dir string, limit int64, done <-chan struct{}) <-chan string {
 			case <-timer.C:
 			}
 			began := time.Now()
-			if why := diskExcess(dirSize(dir, done), limit, freeSpace(dir)); why != "" {
+			if why := diskExcess(dirSize(dir, done)+dirSize(sandbox.PrivateDir(dir), done), limit, freeSpace(dir)); why != "" {
 				exceeded <- why
 				return
 			}

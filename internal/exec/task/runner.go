@@ -1,6 +1,7 @@
 package task
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -9,8 +10,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/crypto"
+
 	"github.com/meshnode/meshnode/internal/exec/shuffle"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/exec/tenant"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -22,6 +26,9 @@ type Config struct {
 	Guests Guests          // runs wasm and exec programs; if nil, they fail
 	Funcs  map[string]Func // in-process functions, by their name in manifests
 	Dir    string          // for scratch and program files; used only by this Runner
+	Key    crypto.PrivKey  // decrypts the secrets of jobs; if nil, tasks with secrets fail
+	// Checkpoints stores the checkpoints of scripts. If it is nil, scripts fail.
+	Checkpoints Checkpoints
 	// SortMemory is how many bytes a task may sort or merge before it spills to disk. Zero means
 	// shuffle.DefaultMemory.
 	SortMemory int64
@@ -30,6 +37,8 @@ type Config struct {
 	Memory *subprocess.Budget
 	// Disk limits the bytes in a command's directory. Zero means half of the free space.
 	Disk int64
+	// Tenants confines commands. If it is nil, they run without a sandbox.
+	Tenants *tenant.Set
 }
 
 // Inputs fetches the data that tasks read. It must be safe for concurrent use.
@@ -65,6 +74,10 @@ type Work struct {
 	// LiveLog, if not nil, receives the programs' standard error as it is written. Its Write method
 	// must not fail.
 	LiveLog io.Writer
+	// LiveOutput is like LiveLog for the live output of a script; see package shellcmd.
+	LiveOutput io.Writer
+	// Store, if not nil, stores the task's result instead of Config.Store.
+	Store storage.Putter
 }
 
 // Output is the outcome of a successful task.
@@ -129,7 +142,7 @@ func (r *Runner) Run(ctx context.Context, w Work) (Output, error) {
 		r: r, w: w,
 		stage: &w.Manifest.Stages[w.Task.Stage],
 		get:   &tracker{Getter: r.cfg.Inputs.Getter(w.Inputs)},
-		put:   &inlinePutter{Putter: r.cfg.Store},
+		put:   &inlinePutter{Putter: cmp.Or(w.Store, r.cfg.Store)},
 		log:   newLogBuffer(w.Manifest.Limits.Log),
 	}
 	out, err := t.runAndWait(WithGPUs(ctx, w.Grant.GPUs))
@@ -142,7 +155,7 @@ func (r *Runner) Run(ctx context.Context, w Work) (Output, error) {
 		return Output{}, fmt.Errorf("running %s: %w", t, ctx.Err())
 	}
 	failed := *failedIn("", err)
-	failed.Text = oneLine(fmt.Sprintf("%s: %s", t, failed.Text))
+	failed.Text = oneLine(fmt.Sprintf("%s: %s", t, t.redact(failed.Text)))
 	failed.Log = t.log.Bytes()
 	return Output{}, &failed
 }
@@ -191,9 +204,11 @@ type running struct {
 	put   *inlinePutter
 	log   *logBuffer
 
+	secrets  []protocol.Secret
 	peak     atomic.Int64 // see Output.PeakMemory
 	counters counters
 	tabs     tabs
+	attempt  int           // from 1; see runTries
 	split    storage.Split // empty unless the task reads a split
 	spooled  int64         // bytes of fetched partitions
 	skipped  bool          // the program failed, and the task produces empty output
@@ -228,9 +243,12 @@ func (t *running) run(ctx context.Context) (Output, error) {
 	if err := t.assignInputs(); err != nil {
 		return Output{}, err
 	}
+	if err := t.openSecrets(ctx); err != nil {
+		return Output{}, err
+	}
 	switch t.stage.Kind {
 	case protocol.MapStage, protocol.ZipStage, protocol.ReduceStage:
-		return t.runOrSkip(ctx)
+		return t.runTries(ctx)
 	case protocol.MergeStage:
 		return t.runWithTabs(ctx, t.merge)
 	case protocol.ConcatStage:

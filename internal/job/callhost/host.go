@@ -19,8 +19,10 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/replica"
+	"github.com/meshnode/meshnode/internal/exec/secret"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/task"
+	"github.com/meshnode/meshnode/internal/exec/tenant"
 	"github.com/meshnode/meshnode/internal/job/calls"
 	"github.com/meshnode/meshnode/internal/job/engine"
 	"github.com/meshnode/meshnode/internal/job/submit"
@@ -39,18 +41,20 @@ const (
 	insideVar = "MESHNODE_INSIDE"
 )
 
-// Config holds the dependencies of a Host. Every field is required.
+// Config holds the dependencies of a Host. Every field but Tenants is required.
 type Config struct {
 	Cluster  *cluster.Cluster
 	Store    *storage.Store
 	Replicas *replica.Service
 	Importer submit.Importer
 	Runner   *task.Runner
+	Secrets  *secret.Store
 	NewSlot  func(caller scheduler.Caller, immediate bool) *engine.Slot
 	Group    *lifetime.Group
 	Logger   *slog.Logger
-	Dir      string // the node's directory, in which workers find its socket
-	WorkDir  string // where workers get their folders
+	Dir      string      // the node's directory, in which workers find its socket
+	WorkDir  string      // where workers get their folders
+	Tenants  *tenant.Set // confines workers
 }
 
 // Host runs and opens call sessions. It implements calls.Host.
@@ -70,7 +74,7 @@ type Host struct {
 func New(cfg Config) *Host {
 	h := &Host{
 		cfg: cfg, slots: map[uint64]*engine.Slot{}, engaged: map[peer.ID]int{},
-		children: subprocess.NewPool(subprocess.Config{Size: maxStreams, Dir: cfg.WorkDir, Logger: cfg.Logger}),
+		children: subprocess.NewPool(subprocess.Config{Size: maxStreams, Dir: cfg.WorkDir, Logger: cfg.Logger, Confined: cfg.Tenants != nil}),
 	}
 	cfg.Cluster.Wire.Accept(protocol.PoolProtocol, h.serve)
 	return h
@@ -152,7 +156,7 @@ func (h *Host) Lease(from peer.ID, e *protocol.Engage, slot calls.Slot) (calls.L
 func (h *Host) admit(from peer.ID, e *protocol.Engage) error {
 	c := h.cfg.Cluster
 	self := scheduler.Node{ID: c.ID(), Has: c.Capabilities(), Draining: c.Leaving(), NoWork: !c.HasRole(c.ID(), protocol.RoleWork)}
-	if why := self.Can(needsOf(&e.Program, e.Reserve)); why != "" {
+	if why := self.Can(withConfinement(needsOf(&e.Program, e.Reserve), e.Confinement)); why != "" {
 		return &calls.RefusedError{Text: why}
 	}
 	if !c.HasRole(from, protocol.RoleSubmit) {
@@ -181,9 +185,10 @@ func (h *Host) Start(ctx context.Context, from peer.ID, e *protocol.Engage, gran
 		return nil, fmt.Errorf("fetching the program's files: %w", err)
 	}
 	defer release() // each command gets its own copies
-	return calls.StartCommand(ctx, h.children, h.cfg.Runner.Confine(subprocess.Run{
+	return calls.StartCommand(ctx, h.runnerFor(from, e), h.cfg.Runner.Confine(subprocess.Run{
 		Program: subprocess.Program{Kind: protocol.Exec, Command: e.Program.Command, Files: files},
-		Limits:  protocol.Limits{Memory: c.Capabilities().Memory, Elastic: true}, Env: h.environment(slot), Slots: e.Reserve.Cores,
+		Limits:  protocol.Limits{Memory: c.Capabilities().Memory, Elastic: true}, Slots: e.Reserve.Cores,
+		Env: append(h.environment(slot), secret.Env(e.Secrets)...), Redact: secret.Values(e.Secrets),
 	}, grant), to)
 }
 

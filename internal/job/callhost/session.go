@@ -67,17 +67,26 @@ func (h *Host) open(ctx context.Context, hold *storage.Hold, spec api.CallSpec, 
 	if err != nil {
 		return nil, err
 	}
+	secrets, err := h.secrets(spec)
+	if err != nil {
+		return nil, err
+	}
+	confinement, err := confinementOf(ctx, spec)
+	if err != nil {
+		return nil, err
+	}
 	program, err := h.program(ctx, hold, spec)
 	if err != nil {
 		return nil, err
 	}
 	m := &sessionMesh{host: h, cluster: h.cfg.Cluster, only: spec.Node, needs: needsOf(program, spec.Reserve), leases: calls.NeedsLease(spec.Reserve), inside: inside, process: spec.Process}
 	m.needs.Labels = slices.Concat(m.needs.Labels, spec.Require)
+	m.needs = withConfinement(m.needs, confinement)
 	h.cfg.Cluster.Discover(ctx)
 	if m.leases {
 		h.cfg.Cluster.RefreshUsage(ctx)
 	}
-	s, err := calls.Open(ctx, calls.Options{Program: *program, Reserve: spec.Reserve, Workers: spec.Workers, Now: spec.Process, Once: spec.Once, Logger: h.cfg.Logger}, m, to)
+	s, err := calls.Open(ctx, calls.Options{Program: *program, Confinement: confinement, Reserve: spec.Reserve, Workers: spec.Workers, Now: spec.Process, Once: spec.Once, Secrets: secrets, Logger: h.cfg.Logger}, m, to)
 	if errors.Is(err, calls.ErrNoNodes) {
 		err = h.cfg.Cluster.ExplainBuilds(fmt.Errorf("%w: %w", api.ErrNoCapableNode, err), m.needs.Funcs)
 	}
@@ -156,7 +165,7 @@ func (m *sessionMesh) Places() ([]calls.Node, error) {
 			continue
 		}
 		n := m.cluster.Node(member)
-		place := calls.Node{ID: member.ID, Name: member.Name, Slots: n.Slots, Load: max(n.Load, m.host.engage(member.ID, 0))}
+		place := calls.Node{ID: member.ID, Name: member.Name, Slots: n.Slots, Paused: n.Paused, Load: max(n.Load, m.host.engage(member.ID, 0))}
 		if nodes = append(nodes, n); m.leases {
 			place.Slots = n.Fits(m.needs, protocol.Usage{})
 			free := min(n.Fits(m.needs, m.cluster.UsageOf(member)), (n.Slots-place.Load)/max(1, m.needs.Cores))

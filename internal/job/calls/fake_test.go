@@ -38,6 +38,7 @@ type fakeHost struct {
 
 	mu       sync.Mutex
 	gone     bool
+	paused   bool
 	streams  map[int]context.CancelFunc
 	dialed   int
 	answered int
@@ -63,7 +64,7 @@ func (m *fakeMesh) Places() ([]Node, error) {
 	for _, h := range m.hosts {
 		h.mu.Lock()
 		if !h.gone {
-			out = append(out, Node{ID: h.id, Name: string(h.id), Slots: 1})
+			out = append(out, Node{ID: h.id, Name: string(h.id), Slots: 1, Paused: h.paused})
 		}
 		h.mu.Unlock()
 	}
@@ -126,6 +127,14 @@ func (m *fakeMesh) revive(i int) {
 	m.change()
 }
 
+func (m *fakeMesh) setPaused(i int, paused bool) {
+	h := m.hosts[i]
+	h.mu.Lock()
+	h.paused = paused
+	h.mu.Unlock()
+	m.change()
+}
+
 func (m *fakeMesh) change() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -134,6 +143,8 @@ func (m *fakeMesh) change() {
 }
 
 func (h *fakeHost) Slot(scheduler.Caller, bool) Slot { return &fakeSlot{h: h} }
+
+func (h *fakeHost) Lease(peer.ID, *protocol.Engage, Slot) (Lease, error) { return nil, nil }
 
 // fakeSlot is a slot of a fakeHost. It implements Slot.
 type fakeSlot struct {
@@ -181,17 +192,18 @@ func (s *fakeSlot) Wanted() bool {
 
 // fakeProgram is a program on a fakeHost. It implements Program.
 type fakeProgram struct {
-	h   *fakeHost
-	ctx context.Context // ends with the worker's stream
+	h      *fakeHost
+	ctx    context.Context // ends with the worker's stream
+	memory int64           // that its session asked to reserve
 }
 
-func (h *fakeHost) Start(ctx context.Context, _ peer.ID, _ *protocol.Engage, _ Slot, _ Observer) (Program, error) {
+func (h *fakeHost) Start(ctx context.Context, _ peer.ID, e *protocol.Engage, _ Slot, _ Observer) (Program, error) {
 	if h.start != nil {
 		if err := h.start(); err != nil {
 			return nil, err
 		}
 	}
-	return &fakeProgram{h, ctx}, nil
+	return &fakeProgram{h, ctx, e.Memory}, nil
 }
 
 func (p *fakeProgram) Call(call []byte) ([]byte, error) {
@@ -295,5 +307,3 @@ func after(most time.Duration) func(*fakeProgram, string) (string, error) {
 		return call + "!", nil
 	}
 }
-
-func (h *fakeHost) Lease(peer.ID, *protocol.Engage, Slot) (Lease, error) { return nil, nil }

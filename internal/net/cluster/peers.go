@@ -114,9 +114,13 @@ func (c *Cluster) peer(m mesh.Member) api.Peer {
 		Load:   float64(m.Load.Running+m.Load.Queued) / float64(max(1, m.Slots)),
 		Memory: has.Memory, FreeMemory: m.Load.FreeMemory, FreeDisk: m.Load.FreeDisk,
 		Blocks: m.Load.Blocks, Bytes: m.Load.Bytes, Latency: m.RTT.Seconds(),
+		Sandbox: has.Sandbox, SandboxNetwork: has.Network,
 		Kinds: has.Kinds, Funcs: has.Funcs, Region: m.Region, Conns: len(c.Host().Network().ConnsToPeer(m.ID)),
 		Since: m.Since, Turned: m.Turned, Suspected: m.Suspected, Died: m.Died,
 		Draining: m.Draining && m.State != mesh.StateLeft && m.State != mesh.StateDead,
+	}
+	if m.Paused {
+		p.Slots, p.Paused = has.Cores, m.State != mesh.StateLeft && m.State != mesh.StateDead
 	}
 	if p.Live() {
 		describeResources(&p, has, c.UsageOf(m))
@@ -134,7 +138,7 @@ func (c *Cluster) peer(m mesh.Member) api.Peer {
 func Slots(peers []api.Peer) int {
 	sum := 0
 	for _, p := range peers {
-		if p.State == api.Alive && !p.Draining {
+		if p.State == api.Alive && !p.Draining && !p.Paused {
 			sum += p.Slots
 		}
 	}

@@ -61,6 +61,7 @@ type Jobs interface {
 	Submit(ctx context.Context, spec node.JobSpec, progress node.Progress) (protocol.CID, error)
 	Plan(ctx context.Context, spec node.JobSpec, progress node.Progress) (node.Plan, error)
 	RecentJobs(ctx context.Context, limit int) ([]node.JobStatus, error)
+	ListJobs(ctx context.Context, limit int) (node.JobList, error)
 	JobStatus(ctx context.Context, job protocol.CID) (node.JobStatus, error)
 	Wait(ctx context.Context, job protocol.CID, report func(node.JobStatus)) (node.JobStatus, error)
 	Result(ctx context.Context, job protocol.CID, w io.Writer) (provisional bool, err error)
@@ -134,6 +135,7 @@ type Node interface {
 	Jobs
 	Explainer
 	Drainer
+	Pauser
 	Maintainer
 	Pinner
 	Bridge
@@ -219,6 +221,7 @@ func (s *Server) Run(ctx context.Context) error {
 		MaxHeaderBytes:    16 << 10,
 		ErrorLog:          slog.NewLogLogger(s.log.Handler(), slog.LevelDebug),
 	}
+	stopTenants := s.serveTenants(calls)
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(s.ln) }()
 
@@ -232,6 +235,7 @@ func (s *Server) Run(ctx context.Context) error {
 	endCalls(ErrStopping)
 	s.shutdown(ctx, server)
 	<-served
+	stopTenants()
 	s.calls.Wait()
 	return errors.Join(err, removeSocket(s.dir, s.file))
 }

@@ -34,6 +34,10 @@ var limitConstants = map[string]string{
 	"Relays that a private node uses":     "-",
 	"Nodes that one relay serves":         "-",
 
+	"Paths of `--sandbox-read` and `--sandbox-write`": "sandbox.maxPaths",
+	"Size at which a log file is rotated":             "daemon.maxLogBytes",
+	"Rotated log files that are kept":                 "daemon.maxOldLogs",
+
 	"Length of a job, stage or function name":                    "protocol.MaxName",
 	"Stages in a job":                                            "protocol.MaxStages",
 	"Steps in a stage":                                           "protocol.MaxSteps",
@@ -44,6 +48,11 @@ var limitConstants = map[string]string{
 	"Splits of a stage that reads inputs and also has side data": "protocol.MaxInputs",
 	"Files sent with a program":                                  "protocol.MaxFiles",
 	"Environment variables":                                      "protocol.MaxEnv protocol.MaxEnvBytes",
+	"Secrets of a job or pool":                                   "protocol.MaxSecrets protocol.MaxEnvBytes",
+	"One secret":                                                 "protocol.MaxSecret",
+	"Secrets stored on a node":                                   "secret.MaxStored",
+	"Nodes that can run a job with secrets":                      "protocol.MaxRecipients",
+	"`--verify`":                                                 "protocol.MaxVerify",
 	"Arguments of a function or operation":                       "protocol.MaxArgs",
 	"One record, such as a line or a CSV row":                    "record.Max",
 	"Entries in a job's `content`, such as Python packages":      "protocol.MaxContent",

@@ -36,8 +36,8 @@ def submit(function: Callable[[Any], Any], items: Iterable[Any], *, name: str | 
 
     The job continues if this program exits or its machine leaves. The default name is the function's.
 
-    The options are env, files, cpus, memory, require, nodes, gpus, gpu_memory and resources, as for
-    a Pool, and these:
+    The options are env, files, cpus, memory, require, nodes, gpus, gpu_memory, resources and secrets, as
+    for a Pool, and these:
 
     packages: distributions or modules to send in addition to those that the program imports.
     chunksize: the most items that one task runs. Their results arrive together.
@@ -145,6 +145,8 @@ class Job:
             missing = [path for path in last.header["options"]["files"] if not os.path.exists(path)]
             if missing and "files" not in options:
                 raise MeshError(f"the job uses {missing[0]}, which is not here: retry in its directory, or pass files")
+            if last.header["options"].get("secrets") and "secrets" not in options and not _submitted_here(last):
+                raise MeshError("the job uses secrets of another node: retry it there, or pass secrets")
             options = {**last.header["options"], **options}
             header = {**last.header, "retry": last.number + 1, "continues": last.id, "indexes": failed}
             self._attempts.append(
@@ -223,6 +225,11 @@ def _start(
     checked = submission.Options.check(**options)
     header = {**header, "options": checked.keywords()}
     return Attempt(submission.submit(function, items, checked, lookup.title(header["name"], header["retry"]), header))
+
+
+def _submitted_here(attempt: Attempt) -> bool:
+    """Reports whether the local node submitted a job. Another member's job must not choose this node's secrets."""
+    return bool(client.call(f"/v1/jobs/{attempt.id}").get("submitter") == client.call("/v1/status")["id"])
 
 
 def _default_name(function: object) -> str:

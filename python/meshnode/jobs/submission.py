@@ -46,6 +46,7 @@ class Options(NamedTuple):
     chunksize: int | None
     require: dict[str, Any]
     needs: dict[str, Any]  # the keywords from which require was derived
+    secrets: tuple[str, ...]  # names
 
     @classmethod
     def check(
@@ -54,6 +55,7 @@ class Options(NamedTuple):
         files: project_files.Paths = (),
         packages: Iterable[str] = (),
         chunksize: int | None = None,
+        secrets: placement.Names = (),
         **needs: Any,
     ) -> Options:
         if unknown := sorted(set(needs) - set(placement.KEYWORDS)):
@@ -67,7 +69,8 @@ class Options(NamedTuple):
         if program.ANSWERS in (path.partition("/")[0] for path in paths):
             raise ValueError(f"files must not include {program.ANSWERS!r}, because tasks reserve that name")
         needs = {keyword: _plain(value) for keyword, value in needs.items()}
-        return cls(package_source.check_env(env), paths, names, chunksize, placement.check(**needs), needs)
+        require, secret_names = placement.check(**needs), placement.check_secrets(secrets)
+        return cls(package_source.check_env(env), paths, names, chunksize, require, needs, secret_names)
 
     def keywords(self) -> dict[str, Any]:
         """Returns the arguments of check in a form that JSON can hold."""
@@ -76,6 +79,7 @@ class Options(NamedTuple):
             "files": self.files,
             "packages": self.packages,
             "chunksize": self.chunksize,
+            "secrets": self.secrets,
             **self.needs,
         }
 
@@ -165,6 +169,7 @@ def submit(function: Callable[[Any], Any], items: Input, options: Options, title
             "record": path,
             "items": count,
             "require": options.require,
+            "secrets": options.secrets,
             "policy": {"wait_for_node": True},
             "memory": _NO_LIMIT,  # see supervisor
             "output": _NO_LIMIT,
