@@ -159,7 +159,7 @@ func (m *sessionMesh) Places() ([]calls.Node, error) {
 	}
 	var out []calls.Node
 	var nodes []scheduler.Node
-	why := errors.New("no such node is alive")
+	why, explained := errors.New("no such node is alive"), false
 	for _, member := range members {
 		if !slices.Contains(alive, member.ID) || m.only != "" && m.only != member.Name && m.only != member.ID.String() {
 			continue
@@ -173,7 +173,11 @@ func (m *sessionMesh) Places() ([]calls.Node, error) {
 		}
 		switch cannot := n.Can(m.needs); {
 		case cannot != "":
-			why = fmt.Errorf("%s: %s", member.Name, cannot)
+			// The user needs the reason of a node that was meant to run the workers.
+			meant := n.Can(protocol.Needs{Kinds: m.needs.Kinds, Nodes: m.needs.Nodes}) == ""
+			if meant || !explained {
+				why, explained = fmt.Errorf("%s: %s", member.Name, cannot), meant
+			}
 		case member.Self:
 			out = slices.Insert(out, 0, place)
 		case !m.acceptsCalls(member.ID):
