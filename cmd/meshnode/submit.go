@@ -10,6 +10,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/batch"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/flagvalue"
+	"github.com/meshnode/meshnode/internal/cli/pythonenv"
 	"github.com/meshnode/meshnode/internal/frontend/jobenv"
 	"github.com/meshnode/meshnode/internal/frontend/script"
 	"github.com/meshnode/meshnode/internal/server/localapi"
@@ -28,8 +29,9 @@ go before the script. After --, the words are a command that is installed on the
 // submitFlags binds the flags of submit to its options.
 type submitFlags struct {
 	batch.Submission
-	array string
-	env   []string
+	array     string
+	env       []string
+	pythonEnv string
 }
 
 func newSubmit(a *app) *cobra.Command {
@@ -47,7 +49,11 @@ meshnode submit --wait --file src -- make -C src test
 meshnode submit --after train --array 1-100 --return 'score-{}.txt' evaluate.sh`,
 		Args: atLeast(1, "a script, or -- and a command"),
 	}
-	submit := a.withNode(func(cmd *cobra.Command, _ []string, c *localapi.Client) error {
+	submit := a.withNode(func(cmd *cobra.Command, _ []string, c *localapi.Client) (err error) {
+		if o.Python, err = pythonenv.Prepare(cmd.Context(), a.Home, o.pythonEnv, os.Stderr); err != nil {
+			return err
+		}
+		defer o.Python.Close()
 		return batch.Submit(cmd.Context(), c, o.Submission, cmd.OutOrStdout(), os.Stderr)
 	})
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -73,6 +79,7 @@ func (o *submitFlags) register(cmd *cobra.Command) {
 	f.StringArrayVar(&o.After, "after", nil, "start only after this job has succeeded; may be repeated")
 	f.StringArrayVar(&o.env, "env", nil, "pass NAME=VALUE, or the variable NAME; may be repeated")
 	secretFlag(f, &spec.Secrets)
+	pythonenv.Flag(f, &o.pythonEnv)
 	f.Var((*flagvalue.Size)(&spec.Memory), "memory", "memory that each task reserves, and its limit")
 	resourceFlags(f, &spec.Require)
 	f.Var((*flagvalue.Seconds)(&o.Timeout), "timeout", "kill a task after this time, in seconds or as in 90s or 5m (default: no limit)")

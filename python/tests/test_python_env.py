@@ -79,6 +79,8 @@ class TestCommands(unittest.TestCase):
             "NONE",
         )
         self.assertEqual((self.home / "out" / "part-00000").read_text().strip(), "tool")
+        output, _ = self.run_command("submit", "--wait", "--python-env", "active", "--", "tool", "x")
+        self.assertEqual(output, "tool x\n")
 
     def test_requirements_and_scripts(self) -> None:
         for version in ("1.0", "2.0"):

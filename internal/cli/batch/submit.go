@@ -13,6 +13,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/advice"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/progress"
+	"github.com/meshnode/meshnode/internal/cli/pythonenv"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/cli/resolve"
 	"github.com/meshnode/meshnode/internal/frontend/script"
@@ -23,9 +24,10 @@ import (
 // Submission holds the options of meshnode submit.
 type Submission struct {
 	script.Options
-	After []string // IDs or names of jobs
-	Wait  bool
-	JSON  bool
+	After  []string       // IDs or names of jobs
+	Python *pythonenv.Env // may be nil
+	Wait   bool
+	JSON   bool
 }
 
 // Submit submits a script and prints its job's ID. With Wait, it follows the job instead, and
@@ -65,6 +67,9 @@ func send(ctx context.Context, c *localapi.Client, s Submission, stderr *os.File
 	case errors.Is(err, script.ErrNoScript):
 		return "", nil, clierr.WithHint(err, "to run a program that is installed on the nodes, put -- before it: meshnode submit -- "+render.ShellQuote(s.Words[0]))
 	case err != nil:
+		return "", nil, err
+	}
+	if err := s.Python.Apply(&job.Spec); err != nil {
 		return "", nil, err
 	}
 	show := progress.New(stderr, "sending")
