@@ -268,7 +268,7 @@ func (n *Node) openJobs() (err error) {
 			return files, err
 		},
 	}
-	n.batch = &batch.Service{Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Jobs: n.jobs, Coordinators: n.engine, Submitter: n.submit}
+	n.batch = &batch.Service{Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Jobs: n.jobs, Coordinators: n.engine, Submitter: n.submit, Logger: log}
 	n.calls = callhost.New(callhost.Config{
 		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Importer: n.content, Runner: n.runner, NewSlot: n.engine.NewSlot,
 		Group: n.group, Logger: log, Dir: c.Dir, WorkDir: c.path(workersFolder),

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 )
 
 // MaxAfter limits the jobs that one job waits for.
@@ -34,4 +35,16 @@ func (m *Manifest) checkBatch() error {
 		return errors.New("a retry must name the earlier job, and list its kept reports as an input")
 	}
 	return nil
+}
+
+// InputsUntil returns the end of a lease on the job's inputs that is taken at the given time.
+//
+// Nobody can end such a lease early, and a script may run for a year but seldom does. Its inputs are
+// therefore leased for a little longer than KeepFor, and its coordinator renews the lease daily.
+func (m *Manifest) InputsUntil(now time.Time) time.Time {
+	const day = 24 * time.Hour
+	if until := now.Truncate(day).Add(KeepFor + 2*day); m.Policy.Script && until.Before(m.KeepUntil) {
+		return until
+	}
+	return m.KeepUntil
 }

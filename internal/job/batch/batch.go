@@ -1,6 +1,7 @@
 // Package batch serves the jobs whose tasks are shell commands, those of "meshnode submit" and
 // "meshnode each". It lists their commands, follows their output and reruns those that failed. It
-// also tells this node's coordinators how the jobs that they wait for have ended.
+// also tells this node's coordinators how the jobs that they wait for have ended, and keeps the
+// inputs of their scripts leased.
 //
 // Everything works from any node. Call [Service.Run] once. All methods are safe for concurrent use.
 // The methods of node.Batch with the same names document their errors.
@@ -8,11 +9,10 @@ package batch
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"log/slog"
+	"sync"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/replica"
@@ -24,14 +24,8 @@ import (
 	"github.com/meshnode/meshnode/storage"
 )
 
-const (
-	// dependencyPoll is the minimum pause between two rounds of queries for dependencies. After a
-	// round that took t, the pause is at least dependencyRest*t, which bounds the cost of long chains.
-	dependencyPoll = time.Second
-	dependencyRest = 4
-	// parallelQueries bounds the queries and fetches that one operation runs at once.
-	parallelQueries = 8
-)
+// parallelQueries bounds the queries and fetches that one operation runs at once.
+const parallelQueries = 8
 
 // Jobs queries jobs; see client.Client.
 type Jobs interface {
@@ -43,6 +37,7 @@ type Jobs interface {
 type Coordinators interface {
 	Dependencies(ctx context.Context) []protocol.CID
 	ObserveDependency(ctx context.Context, job protocol.CID, st *protocol.JobState)
+	Scripts(ctx context.Context) map[protocol.CID]*protocol.Manifest
 }
 
 // Service serves jobs of shell commands. Every field is required.
@@ -53,26 +48,17 @@ type Service struct {
 	Jobs         Jobs
 	Coordinators Coordinators
 	Submitter    *submit.Service
+	Logger       *slog.Logger
 }
 
-// Run polls the jobs that this node's coordinators wait for, until ctx is canceled.
+// Run does this node's part for the jobs that it coordinates, until ctx is canceled.
 func (s *Service) Run(ctx context.Context) {
-	for pause := dependencyPoll; lifetime.Sleep(ctx, pause); {
-		began := time.Now()
-		var group errgroup.Group
-		group.SetLimit(parallelQueries)
-		for _, job := range s.Coordinators.Dependencies(ctx) {
-			group.Go(func() error {
-				if st, err := s.Jobs.State(ctx, job); err == nil {
-					s.Coordinators.ObserveDependency(ctx, job, &st)
-				} else if errors.Is(err, api.ErrUnknownJob) {
-					s.Coordinators.ObserveDependency(ctx, job, nil)
-				}
-				return nil
-			})
-		}
-		_ = group.Wait() // the functions never fail
-		pause = max(dependencyPoll, dependencyRest*time.Since(began))
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { s.pollDependencies(ctx) })
+	var leased map[protocol.CID]time.Time
+	for lifetime.Sleep(ctx, renewEvery) {
+		leased = s.renewInputs(ctx, leased)
 	}
 }
 

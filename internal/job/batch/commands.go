@@ -100,10 +100,13 @@ func (s *Service) TaskInput(ctx context.Context, id protocol.CID, text string, w
 	if err != nil {
 		return err
 	}
-	ranges, err := j.ranges(ctx, k.Index)
-	if err == nil {
-		_, err = io.Copy(w, storage.NewSplitReader(ctx, j.get, ranges))
+	split, err := j.split(ctx, k.Index)
+	if err != nil {
+		return err
 	}
+	r := j.splits.Open(ctx, j.get, split)
+	defer r.Close()
+	_, err = io.Copy(w, r)
 	return err
 }
 
@@ -142,21 +145,24 @@ type input struct {
 	ranges  []protocol.Range
 }
 
-func (j *job) ranges(ctx context.Context, index int) ([]protocol.Range, error) {
+func (j *job) split(ctx context.Context, index int) (storage.Split, error) {
 	split, err := j.splits.Find(ctx, j.get, j.stage.Splits, index)
-	return split.Ranges, replica.NotFound(j.stage.Splits, err)
+	return split, replica.NotFound(j.stage.Splits, err)
 }
 
 // input reads a task's command.
 func (j *job) input(ctx context.Context, index int) (*input, error) {
-	ranges, err := j.ranges(ctx, index)
+	split, err := j.split(ctx, index)
 	if err != nil {
 		return nil, err
 	}
+	ranges := split.Ranges
 	if len(ranges) == 0 || slices.ContainsFunc(ranges, func(r protocol.Range) bool { return r.File != ranges[0].File }) {
 		return nil, fmt.Errorf("%w: task 0/%d does not read a command from one file", api.ErrInput, index)
 	}
-	counted := &io.LimitedReader{R: storage.NewSplitReader(ctx, j.get, ranges), N: protocol.MaxBytes}
+	r := j.splits.Open(ctx, j.get, split)
+	defer r.Close()
+	counted := &io.LimitedReader{R: r, N: protocol.MaxBytes}
 	buffered := bufio.NewReader(counted)
 	e, err := shellcmd.Read(buffered)
 	if err != nil {

@@ -62,7 +62,7 @@ func (s *Service) Retry(ctx context.Context, id protocol.CID, spec api.RetrySpec
 		m.After = spec.After
 	}
 	if spec.Memory > 0 {
-		m.Limits.Memory, m.Require.Memory = spec.Memory, spec.Memory
+		m.Limits.Memory, m.Limits.Elastic, m.Require.Memory = spec.Memory, false, spec.Memory
 	}
 	for _, root := range m.Closure() { // no other node has the whole of a new file
 		if err := s.Replicas.FetchDAG(ctx, root, j.state.Stewards...); err != nil {

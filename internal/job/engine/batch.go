@@ -44,3 +44,16 @@ func (e *Engine) ObserveDependency(ctx context.Context, job protocol.CID, st *pr
 		}
 	})
 }
+
+// Scripts returns the manifests of the open jobs of scripts that this node actively coordinates.
+func (e *Engine) Scripts(ctx context.Context) map[protocol.CID]*protocol.Manifest {
+	jobs := map[protocol.CID]*protocol.Manifest{}
+	e.loop.do(ctx, func(time.Time) {
+		for id, j := range e.loop.open {
+			if j.steward.Acting() && j.plan.Manifest.Policy.Script {
+				jobs[id] = j.plan.Manifest
+			}
+		}
+	})
+	return jobs
+}

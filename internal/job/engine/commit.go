@@ -52,7 +52,7 @@ func (e *Engine) commit(ctx context.Context, doc []byte) (copies int, err error)
 		}
 	}
 
-	c := &commit{deps: e.deps, job: id, doc: doc, until: m.KeepUntil}
+	c := &commit{deps: e.deps, job: id, doc: doc, until: m.InputsUntil(m.Created)}
 	begin := scheduler.NewCommit
 	if c.inline, c.small = e.Replicas.Inline(ctx, append(m.Closure(), id)); c.small {
 		begin = scheduler.NewSmallCommit

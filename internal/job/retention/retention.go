@@ -62,7 +62,7 @@ func (p *Policy) Items(ctx context.Context, job protocol.CID) (needed []schedule
 		return nil, nil, err
 	}
 	_, released := p.Ledgers.Released(job)
-	j := jobData{id: job, manifest: p.manifest(ctx, job), records: records, summary: p.Summary(ctx, job), released: released}
+	j := jobData{id: job, manifest: p.manifest(ctx, job), records: records, summary: p.Summary(ctx, job), released: released, now: p.Cluster.Clock.Now()}
 	if j.manifest != nil {
 		j.local, j.expired = p.Cluster.IsLocal(j.manifest.Region), scheduler.LifeOf(j.manifest, p.Cluster.Clock.Now()) >= scheduler.Expired
 	}
@@ -79,6 +79,7 @@ type jobData struct {
 	local    bool            // the job belongs to this region
 	expired  bool
 	released bool // its inputs may go
+	now      time.Time
 }
 
 // items returns the job's desired state. If a root has several uses, the first one that is added
@@ -129,7 +130,7 @@ func (j jobData) items() (needed []scheduler.Item, obsolete []protocol.CID) {
 	}
 	add(scheduler.Item{Copies: m.Copies, Until: m.KeepUntil, Kind: scheduler.ItemBlock}, j.id)
 	if !j.released {
-		add(scheduler.Item{Copies: m.Copies, Until: m.KeepUntil}, m.Closure()...)
+		add(scheduler.Item{Copies: m.Copies, Until: m.InputsUntil(j.now)}, m.Closure()...)
 	}
 	intermediate := min(protocol.IntermediateCopies, m.Copies)
 	add(scheduler.Item{Copies: intermediate, Until: m.KeepUntil}, j.records.Logs()...)

@@ -95,7 +95,7 @@ func (s *Service) send(ctx context.Context, m *protocol.Manifest, doc []byte) er
 	inputs := m.Closure()
 	inline, small := s.Replicas.Inline(ctx, inputs)
 	if !small {
-		if _, err := s.Replicas.Place(ctx, replica.Placement{Key: string(inputs[0]), Roots: inputs, Copies: m.Copies, Until: m.KeepUntil}); err != nil {
+		if _, err := s.Replicas.Place(ctx, replica.Placement{Key: string(inputs[0]), Roots: inputs, Copies: m.Copies, Until: m.InputsUntil(m.Created)}); err != nil {
 			return fmt.Errorf("copying the job's inputs to other nodes: %w", err)
 		}
 	}

@@ -1,0 +1,62 @@
+package batch
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/data/replica"
+	"github.com/meshnode/meshnode/internal/lifetime"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+const (
+	// dependencyPoll is the minimum pause between two rounds of queries for dependencies. After a
+	// round that took t, the pause is at least dependencyRest*t, which bounds the cost of long chains.
+	dependencyPoll = time.Second
+	dependencyRest = 4
+	// renewEvery is how often the leases of inputs are checked. It is well below the interval of
+	// garbage collection, so they are renewed in time even if the whole mesh was off when they ended.
+	renewEvery = time.Minute
+)
+
+// pollDependencies polls the jobs that this node's coordinators wait for, until ctx is canceled.
+func (s *Service) pollDependencies(ctx context.Context) {
+	for pause := dependencyPoll; lifetime.Sleep(ctx, pause); {
+		began := time.Now()
+		var group errgroup.Group
+		group.SetLimit(parallelQueries)
+		for _, job := range s.Coordinators.Dependencies(ctx) {
+			group.Go(func() error {
+				if st, err := s.Jobs.State(ctx, job); err == nil {
+					s.Coordinators.ObserveDependency(ctx, job, &st)
+				} else if errors.Is(err, api.ErrUnknownJob) {
+					s.Coordinators.ObserveDependency(ctx, job, nil)
+				}
+				return nil
+			})
+		}
+		_ = group.Wait() // the functions never fail
+		pause = max(dependencyPoll, dependencyRest*time.Since(began))
+	}
+}
+
+// renewInputs extends the leases on the inputs of the scripts that this node coordinates; see
+// protocol.Manifest.InputsUntil. It takes and returns the ends of the leases that it has taken.
+func (s *Service) renewInputs(ctx context.Context, before map[protocol.CID]time.Time) map[protocol.CID]time.Time {
+	leased := map[protocol.CID]time.Time{}
+	for job, m := range s.Coordinators.Scripts(ctx) {
+		until, inputs := m.InputsUntil(s.Cluster.Clock.Now()), m.Closure()
+		if until.After(before[job]) && until.After(m.InputsUntil(m.Created)) {
+			if _, err := s.Replicas.Place(ctx, replica.Placement{Key: string(inputs[0]), Roots: inputs, Copies: m.Copies, Until: until}); err != nil {
+				s.Logger.Info("failed to renew the lease on a job's inputs; retrying later", "job", job, "error", err)
+				continue
+			}
+		}
+		leased[job] = until
+	}
+	return leased
+}
