@@ -78,7 +78,7 @@ func (o *submitFlags) register(cmd *cobra.Command) {
 	f.IntVar(&spec.Policy.Tries, "retries", 1, "try a failing task up to this many times")
 	f.Var((*flagvalue.Size)(&o.Output), "output-limit", "kill a task that prints more than this (default: no limit)")
 	f.IntVar(&spec.Policy.Priority, "priority", 0, "priority of the tasks, from -100 to 100")
-	f.Var((*flagvalue.Duration)(&spec.Expire), "expire", "fail the job if it is unfinished after this time; its files are kept 7 days longer (default 359d)")
+	f.Var((*flagvalue.Duration)(&spec.Expire), "expire", "fail the job if it is unfinished after this time; its result is kept 7 days longer (default 359d)")
 	jsonFlag(cmd, &o.JSON)
 }
 

@@ -47,7 +47,7 @@ func newConsole(stdout, stderr io.Writer, lines bool, note func(string)) *consol
 func (c *console) live(chunk api.OutputChunk) error {
 	if r := (run{chunk.Worker, chunk.Run}); !c.runs[r] {
 		if len(c.runs) > 0 {
-			c.note("the script's node was lost; it runs again on " + chunk.Worker)
+			c.note("the script was interrupted, and runs again on " + chunk.Worker)
 		}
 		c.runs[r], c.run, c.offset = true, r, 0
 		c.parser = shellcmd.NewLiveParser(shellcmd.LiveSink{

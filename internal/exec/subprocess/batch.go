@@ -180,7 +180,10 @@ func (s *server) runShell(t *childTask, e *shellcmd.Command, dir string, in io.R
 		stdout = &shellcmd.Tagged{W: stdout, Tag: string(e.Tag)}
 	}
 	if t.spec.ScriptDir != "" {
-		stdout = io.MultiWriter(stdout, log)
+		outLines, errLines := &lineWriter{w: log}, &lineWriter{w: log}
+		defer outLines.flush()
+		defer errLines.flush()
+		stdout, log = io.MultiWriter(stdout, outLines), errLines
 	}
 	stdin := io.LimitReader(in, e.Input)
 	c, err := s.startCommand(t, shell{

@@ -1,6 +1,7 @@
 package subprocess
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"io/fs"
@@ -19,6 +20,34 @@ func batchEnv(spec taskSpec, e *shellcmd.Command) []string {
 		env = append(env, shellcmd.CheckpointVar+"="+filepath.Join(spec.Folder, shellcmd.CheckpointPath))
 	}
 	return env
+}
+
+// maxHeldLine is the length at which an unfinished line enters a script's log anyway.
+const maxHeldLine = 4 << 10
+
+// lineWriter passes on whole lines, so that a script's two streams do not mix within a line of its
+// log. Unbuffered Python writes each word of a line separately.
+type lineWriter struct {
+	w    io.Writer
+	held []byte
+}
+
+func (l *lineWriter) Write(p []byte) (int, error) {
+	l.held = append(l.held, p...)
+	n := bytes.LastIndexByte(l.held, '\n') + 1
+	if len(l.held)-n >= maxHeldLine {
+		n = len(l.held)
+	}
+	_, err := l.w.Write(l.held[:n])
+	l.held = append(l.held[:0], l.held[n:]...)
+	return len(p), err
+}
+
+// flush ends an unfinished line.
+func (l *lineWriter) flush() {
+	if len(l.held) > 0 {
+		_, _ = l.Write([]byte{'\n'}) // the report that follows detects a failure
+	}
 }
 
 // bringCheckpoint moves a script's checkpoint directory into the task's directory.

@@ -154,7 +154,7 @@ func jobSpec(o Options, command string) api.JobSpec {
 	spec.Expire = cmp.Or(spec.Expire, MaxRunTime)
 	spec.Timeout, spec.Output = spec.Expire, math.MaxInt64 // the command has its own limits
 	spec.Require.Memory = max(spec.Require.Memory, spec.Memory)
-	spec.Policy.Script, spec.Policy.AtOnce = true, o.Array.AtOnce
+	spec.Policy.Script, spec.Policy.WaitForNode, spec.Policy.AtOnce = true, true, o.Array.AtOnce
 	if spec.Policy.Priority != 0 {
 		spec.Policy.Queue = protocol.ByPriority
 	}

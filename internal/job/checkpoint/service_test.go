@@ -1,0 +1,144 @@
+package checkpoint
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/meshnode/meshnode/internal/exec/task"
+	"github.com/meshnode/meshnode/internal/job/jobtest"
+	"github.com/meshnode/meshnode/internal/net/cluster/clustertest"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage"
+)
+
+// fixture is a mesh with one job of a script that wants two copies.
+type fixture struct {
+	*clustertest.Mesh
+	t        *testing.T
+	services map[int]*Service
+	work     task.Work
+	ended    atomic.Bool
+	ranked   []int // the members, in the job's rank order
+}
+
+func newFixture(t *testing.T, members int) *fixture {
+	f := &fixture{t: t, services: map[int]*Service{}}
+	jobState := func(context.Context, protocol.CID) (protocol.JobState, error) {
+		if f.ended.Load() {
+			return protocol.JobState{State: protocol.StateFinal}, nil
+		}
+		return protocol.JobState{State: protocol.StateRunning, Wanted: 2}, nil
+	}
+	f.Mesh = clustertest.New(t, clustertest.Config{Members: members, Setup: func(m *clustertest.Member) {
+		store, replicas := jobtest.Storage(t, m)
+		s, err := New(Config{Cluster: m.Cluster, Store: store, Replicas: replicas, JobState: jobState, Logger: m.Logger})
+		jobtest.Must(t, err)
+		f.services[m.Index] = s
+		m.Run(s.Run)
+	}})
+	m := jobtest.Manifest(1)
+	m.Policy.Script, m.Copies = true, 2
+	doc, err := protocol.SignManifest(*m, f.Member(0).Cluster.Key())
+	jobtest.Must(t, err)
+	f.work = task.Work{Job: protocol.JobID(doc), Manifest: m}
+	jobtest.Must(t, f.services[0].cfg.Store.Put(t.Context(), f.work.Job, doc))
+	for _, id := range f.services[0].witnesses(f.work.Job, "", 2) {
+		for i := range members {
+			if f.ID(i) == id {
+				f.ranked = append(f.ranked, i)
+			}
+		}
+	}
+	return f
+}
+
+// run starts the script on a member. It returns the restored state, and saves the next ones.
+func (f *fixture) run(member int, next ...string) (restored string, err error) {
+	dir := f.t.TempDir()
+	saver, err := f.services[member].Restore(f.t.Context(), f.work, dir, func(text string) { f.t.Log(text) })
+	if err != nil {
+		return "", err
+	}
+	path := filepath.Join(dir, state)
+	text, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		err = os.Mkdir(filepath.Dir(path), 0o700)
+	}
+	for _, text := range next {
+		jobtest.Must(f.t, errors.Join(os.WriteFile(path+".tmp", []byte(text), 0o600), os.Rename(path+".tmp", path)))
+		saver.Save(f.t.Context(), dir)
+	}
+	return string(text), err
+}
+
+func (f *fixture) wantRun(member int, want string, next ...string) {
+	f.t.Helper()
+	if got, err := f.run(member, next...); err != nil || got != want {
+		f.t.Fatalf("member %d restored %q, %v; want %q", member, got, err, want)
+	}
+}
+
+func (f *fixture) leases(member int) (n int) {
+	jobtest.Must(f.t, f.services[member].cfg.Store.Leases(func(storage.Lease) error { n++; return nil }))
+	return n
+}
+
+func TestNewestIsRestored(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		f := newFixture(t, 4)
+		f.wantRun(f.ranked[3], "", "one", "two")
+		f.Kill(f.ranked[3])
+		f.wantRun(f.ranked[2], "two", "three")
+		f.Restart(f.ranked[3]) // it still has "two"
+		f.wantRun(f.ranked[3], "three")
+	})
+}
+
+func TestUnreachableIsNotIgnored(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		f := newFixture(t, 4)
+		f.wantRun(f.ranked[0], "", "one")
+		f.Kill(f.ranked[0])
+		f.Kill(f.ranked[1])
+		var failed *task.Failed
+		if got, err := f.run(f.ranked[2]); !errors.As(err, &failed) || failed.Kind != protocol.FailInput {
+			t.Fatalf("without a copy, the script got %q, %v", got, err)
+		}
+		f.Restart(f.ranked[1])
+		f.wantRun(f.ranked[2], "one")
+	})
+}
+
+func TestCopiesAreReplaced(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		f := newFixture(t, 4)
+		f.wantRun(f.ranked[0], "", "one")
+		for _, member := range f.ranked[:3] {
+			f.Kill(member)
+			time.Sleep(2 * maintainEvery)
+		}
+		f.wantRun(f.ranked[3], "one")
+	})
+}
+
+func TestOnlyNeededCheckpointsAreLeased(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		f := newFixture(t, 2)
+		f.wantRun(0, "", "one", "two", "three")
+		if a, b := f.leases(0), f.leases(1); a != 1 || b != 1 {
+			t.Errorf("while the job runs, the members have %d and %d leases", a, b)
+		}
+		f.Restart(1)
+		f.ended.Store(true)
+		time.Sleep(2 * maintainEvery)
+		if a, b := f.leases(0), f.leases(1); a+b != 0 {
+			t.Errorf("after its end, the members have %d and %d leases", a, b)
+		}
+	})
+}

@@ -1,0 +1,99 @@
+package scheduler
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+func dependentSteward(after ...protocol.CID) (*Steward, time.Time) {
+	m := simManifest(1, 0, false)
+	m.After = after
+	return aloneSteward(3, m)
+}
+
+func conclusion(effects []Effect) string {
+	for _, e := range effects {
+		if c, ok := e.(Conclude); ok {
+			return c.Text
+		}
+	}
+	return ""
+}
+
+func TestDependencies(t *testing.T) {
+	first, second := protocol.NewCID(protocol.CodecDagCBOR, []byte("first")), protocol.NewCID(protocol.CodecDagCBOR, []byte("second"))
+	commands := func(done, failed int) *protocol.JobState {
+		return &protocol.JobState{State: protocol.StateFinal, Errands: true, Parts: 4, Total: 5, Done: done, CommandsDone: done, Unwell: failed}
+	}
+	for name, c := range map[string]struct {
+		state          *protocol.JobState
+		waiting, error string
+	}{
+		"running":          {state: &protocol.JobState{State: protocol.StateRunning, Name: "train"}, waiting: `("train") to finish`},
+		"provisional":      {state: &protocol.JobState{State: protocol.StateProvisional}, waiting: "to finish"},
+		"unknown":          {waiting: "no live node knows"},
+		"missing receipts": {state: commands(3, 0), waiting: "to finish"},
+		"failed":           {state: &protocol.JobState{State: protocol.StateFailed}, error: "failed"},
+		"cancelled":        {state: &protocol.JobState{State: protocol.StateCancelled}, error: "was cancelled"},
+		"failed commands":  {state: commands(4, 1), error: "1 of 4 commands failed"},
+		"succeeded":        {state: commands(4, 0)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, now := dependentSteward(first, second)
+			s.Begin(now)
+			s.plan.After.Observe(first, &protocol.JobState{State: protocol.StateFinal})
+			s.Tick(now)
+			if pending := s.plan.After.Pending(); len(s.offers) > 0 || !slices.Equal(pending, []protocol.CID{second}) {
+				t.Fatalf("after one of two dependencies: %d offers, and %v pending", len(s.offers), pending)
+			}
+			s.plan.After.Observe(second, c.state)
+			failure := conclusion(s.Tick(now))
+			waiting := s.State(now).Waiting
+			if !strings.HasSuffix(failure, c.error) || (failure == "") != (c.error == "") {
+				t.Errorf("the job fails with %q, want %q", failure, c.error)
+			}
+			if !strings.HasSuffix(waiting, c.waiting) || (waiting == "") != (c.waiting == "") {
+				t.Errorf("the job waits with %q, want %q", waiting, c.waiting)
+			}
+			if starts := c.waiting == "" && c.error == ""; starts != (len(s.offers) > 0) {
+				t.Errorf("%d offers", len(s.offers))
+			}
+		})
+	}
+}
+
+// A new coordinator must not hold back a running job whose dependency has expired since.
+func TestClaimProvesDependencies(t *testing.T) {
+	s, now := dependentSteward(protocol.NewCID(protocol.CodecDagCBOR, []byte("expired")))
+	s.Begin(now)
+	s.Pinged(now, "a", 1, []protocol.Key{{}}, 1)
+	s.Tick(now)
+	if pending, waiting := s.plan.After.Pending(), s.State(now).Waiting; len(pending) > 0 || waiting != "" {
+		t.Errorf("%v pending, and the job waits with %q", pending, waiting)
+	}
+}
+
+func TestScriptRunsAgainOnlyIfItsNodeIsLost(t *testing.T) {
+	m := simManifest(1, 0, false)
+	m.Policy.Script = true
+	s, now := aloneSteward(3, m)
+	worker := s.nodes[slices.IndexFunc(s.nodes, func(n Node) bool { return n.ID != s.self })].ID
+	wait := func(d time.Duration, while string) {
+		for end := now.Add(d); now.Before(end); now = now.Add(100 * time.Millisecond) {
+			if s.Tick(now); len(s.offers) > 0 {
+				t.Fatalf("the script was offered while %s", while)
+			}
+		}
+	}
+	wait(3*time.Second, "its worker had not noticed the new coordinator")
+	s.Pinged(now, worker, 1, []protocol.Key{{}}, 1)
+	wait(20*time.Second, "its worker was alive but silent")
+	s.SetNodes(now, slices.DeleteFunc(slices.Clone(s.nodes), func(n Node) bool { return n.ID == worker }))
+	if s.Tick(now); len(s.offers) == 0 {
+		t.Error("the script was not offered when its worker died")
+	}
+}
