@@ -21,8 +21,10 @@ import (
 	"github.com/meshnode/meshnode/internal/data/meshfs"
 	"github.com/meshnode/meshnode/internal/data/repair"
 	"github.com/meshnode/meshnode/internal/data/replica"
+	"github.com/meshnode/meshnode/internal/exec/secret"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/task"
+	"github.com/meshnode/meshnode/internal/exec/tenant"
 	"github.com/meshnode/meshnode/internal/job/batch"
 	"github.com/meshnode/meshnode/internal/job/callhost"
 	"github.com/meshnode/meshnode/internal/job/checkpoint"
@@ -30,6 +32,7 @@ import (
 	"github.com/meshnode/meshnode/internal/job/engine"
 	"github.com/meshnode/meshnode/internal/job/ledger"
 	"github.com/meshnode/meshnode/internal/job/mapfunc"
+	"github.com/meshnode/meshnode/internal/job/pause"
 	"github.com/meshnode/meshnode/internal/job/retention"
 	"github.com/meshnode/meshnode/internal/job/submit"
 	"github.com/meshnode/meshnode/internal/lifetime"
@@ -82,7 +85,9 @@ type services struct {
 	collector *repair.Collector
 	checker   *repair.Checker
 
+	secrets  *secret.Store
 	children *subprocess.Pool
+	tenants  *tenant.Set // nil without a sandbox
 	runner   *task.Runner
 	ledgers  *ledger.Store
 	engine   *engine.Engine
@@ -90,6 +95,9 @@ type services struct {
 	submit   *submit.Service
 	calls    *callhost.Host
 	maps     *mapfunc.Mesh
+
+	pause     *pause.Switch
+	watchIdle func(ctx context.Context, report func(busy string)) // nil without Config.WhenIdle
 
 	batch       *batch.Service
 	checkpoints *checkpoint.Service
@@ -102,13 +110,16 @@ func (n *Node) openServices() (err error) {
 			return fmt.Errorf("%w: %w", ErrInput, err)
 		}
 	}
+	if err := n.openSandbox(); err != nil {
+		return err
+	}
 	if err := n.openStore(); err != nil {
 		return err
 	}
 	if err := n.openNetwork(); err != nil {
 		return errors.Join(err, n.store.Close())
 	}
-	for _, open := range []func() error{n.forgetAbandonedMesh, n.openData, n.openJobs} {
+	for _, open := range []func() error{n.openData, n.openJobs, n.openPause} {
 		if err := open(); err != nil {
 			return errors.Join(err, n.mesh.Close(), n.store.Close())
 		}
@@ -170,6 +181,11 @@ func (n *Node) openNetwork() (err error) {
 }
 
 func (n *Node) openData() (err error) {
+	if n.ForsookMesh() {
+		if err := entries.ForgetMesh(n.store.Entries()); err != nil {
+			return err
+		}
+	}
 	log := n.cfg.Logger
 	n.replicas = replica.New(replica.Config{Cluster: n.cluster, Store: n.store, Exchange: n.exchange, Index: n.mesh, Group: n.group, Logger: log})
 	n.entries, err = entries.New(entries.Config{
@@ -220,8 +236,9 @@ func (n *Node) mayWrite(space protocol.Space) error {
 func (n *Node) openJobs() (err error) {
 	c, log := n.cfg, n.cfg.Logger
 	if n.children = c.Guests; n.children == nil {
-		n.children = subprocess.NewPool(subprocess.Config{Size: c.Slots, Dir: c.path(workersFolder), Logger: log})
+		n.children = subprocess.NewPool(subprocess.Config{Size: c.Slots, Dir: c.path(workersFolder), Logger: log, Confined: n.tenants != nil})
 	}
+	n.secrets = secret.NewStore(c.path(secretsFile), n.cluster.Key())
 	funcs := map[string]task.Func{}
 	for name, id := range c.funcIDs() {
 		funcs[id] = task.Func(c.Funcs[name])
@@ -233,8 +250,9 @@ func (n *Node) openJobs() (err error) {
 	}
 	n.runner = task.NewRunner(task.Config{
 		Checkpoints: n.checkpoints,
-		Store:       n.store, Guests: n.children, Funcs: funcs, Dir: c.path(tasksFolder),
+		Store:       n.store, Guests: n.children, Tenants: n.tenants, Funcs: funcs, Dir: c.path(tasksFolder), Key: n.cluster.Key(),
 		Inputs: engine.Inputs{Replicas: n.replicas, Logger: log}, SortMemory: c.sortMemory(),
+		Host:   task.Host{Dir: c.Dir, Name: n.cluster.Name(), Memory: c.Memory},
 		Memory: subprocess.NewBudget(c.Memory), Disk: c.TaskDisk,
 	})
 
@@ -246,7 +264,7 @@ func (n *Node) openJobs() (err error) {
 	n.collector = repair.NewCollector(repair.CollectorConfig{Config: shared, Retention: policy, Pins: n.content, Entries: n.entries, Named: n.files.Retained})
 	n.engine, err = engine.New(engine.Config{
 		Cluster: n.cluster, Store: n.store, Ledgers: n.ledgers, Replicas: n.replicas, Runner: n.runner, Memos: n.entries,
-		Repair: n.repair, Group: n.group, Logger: log, DiskFull: n.collector.DiskFull, Lies: c.faults().Lies,
+		Repair: n.repair, Group: n.group, Logger: log, DiskFull: n.collector.DiskFull, Lies: c.faults().lieShare(),
 	})
 	if err != nil {
 		return err
@@ -262,6 +280,7 @@ func (n *Node) openJobs() (err error) {
 	n.jobs = client.New(client.Config{Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Local: n.engine, Group: n.group, Logger: log})
 	n.submit = &submit.Service{
 		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Importer: n.content, Runnable: n.engine.Runnable, Scratch: c.path(scratchFolder), Logger: log,
+		Secrets:  n.secrets,
 		JobState: jobState,
 		Glob: func(ctx context.Context, pattern string) ([]FileInfo, error) {
 			files, _, err := meshfs.Glob(ctx, n.files, pattern)
@@ -271,7 +290,7 @@ func (n *Node) openJobs() (err error) {
 	n.batch = &batch.Service{Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Jobs: n.jobs, Coordinators: n.engine, Submitter: n.submit, Logger: log}
 	n.calls = callhost.New(callhost.Config{
 		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Importer: n.content, Runner: n.runner, NewSlot: n.engine.NewSlot,
-		Group: n.group, Logger: log, Dir: c.Dir, WorkDir: c.path(workersFolder),
+		Group: n.group, Logger: log, Dir: c.Dir, WorkDir: c.path(workersFolder), Tenants: n.tenants, Secrets: n.secrets,
 	})
 	n.maps = &mapfunc.Mesh{
 		Resolve: n.cluster.ResolveFunc, Open: n.calls.Open, Submit: n.submit.Submit, Jobs: n.jobs,
@@ -284,7 +303,7 @@ func (n *Node) openJobs() (err error) {
 func (n *Node) startServices() error {
 	n.exchange.Start()
 	n.wire.Start()
-	for _, service := range []func(context.Context){n.engine.Run, n.entries.Run, n.repair.Run, n.collector.Run, n.checker.Run} {
+	for _, service := range []func(context.Context){n.engine.Run, n.entries.Run, n.repair.Run, n.collector.Run, n.checker.Run, n.runPause} {
 		n.group.Run(service)
 	}
 	n.group.Run(n.batch.Run)

@@ -58,6 +58,16 @@ type Manifest struct {
 	Policy    Policy   `cbor:"policy"`
 	Require   Require  `cbor:"require"`
 	Env       []string `cbor:"env,omitempty"` // NAME=VALUE, for every program
+	// Secrets is nil unless the job's programs receive secrets.
+	Secrets *Secrets `cbor:"secrets,omitempty"`
+	// Content lists DAGs that the job's commands read through their node, such as Python packages.
+	// They are retained like inputs, but are not copied into the tasks' directories.
+	Content []CID `cbor:"content,omitempty"`
+	// Record is a file in which the submitting program describes the job. Unlike an input, it is
+	// retained for as long as the result.
+	Record CID `cbor:"record,omitempty"`
+	// Items is the number of items that the tasks of the data stage share; see ItemsOf.
+	Items int `cbor:"items,omitempty"`
 	// After lists the jobs that must succeed before any task starts.
 	After []CID  `cbor:"after,omitempty"`
 	Retry *Retry `cbor:"retry,omitempty"`
@@ -137,6 +147,9 @@ func (m *Manifest) extended() bool {
 	return slices.Contains([]bool{
 		m.usesBatch(),
 		m.Require.extended(),
+		m.Policy.Verifies(),
+		m.Secrets != nil,
+		len(m.Content) > 0 || m.Record.Defined() || m.Items > 0,
 	}, true)
 }
 
@@ -200,10 +213,18 @@ func (m *Manifest) check() error {
 		return bad("%v", m.Require.check())
 	case checkEnv(m.Env) != nil:
 		return bad("%v", checkEnv(m.Env))
+	case m.Secrets.check() != nil:
+		return bad("%v", m.Secrets.check())
+	case m.Secrets != nil && m.Policy.Memo:
+		return bad("results that depend on secrets cannot be reused")
+	case m.Policy.Verifies() && m.Mode != Strict:
+		return bad("only a job in the mode %s can be verified", Strict)
 	case m.Region != "" && CheckRegion(m.Region) != nil:
 		return bad("%v", CheckRegion(m.Region))
 	case m.checkChosen() != nil:
 		return bad("%v", m.checkChosen())
+	case m.checkContent() != nil:
+		return bad("%v", m.checkContent())
 	case m.checkBatch() != nil:
 		return bad("%v", m.checkBatch())
 	case len(m.Nonce) != 16:
@@ -276,7 +297,7 @@ func (m *Manifest) Sums() SumKind {
 }
 
 // Closure returns the distinct roots that the job needs in order to run: inputs, split tables,
-// programs and their files.
+// programs and their files, content, the record and the encrypted secrets.
 func (m *Manifest) Closure() []CID {
 	seen := map[CID]bool{}
 	var out []CID
@@ -286,9 +307,10 @@ func (m *Manifest) Closure() []CID {
 			out = append(out, c)
 		}
 	}
-	for _, c := range m.Inputs {
+	for _, c := range slices.Concat(m.Inputs, m.Content) {
 		add(c)
 	}
+	add(m.Record)
 	for _, s := range m.Stages {
 		add(s.Splits)
 		for _, p := range s.Programs() {
@@ -297,6 +319,9 @@ func (m *Manifest) Closure() []CID {
 				add(f.CID)
 			}
 		}
+	}
+	if m.Secrets != nil {
+		add(m.Secrets.Envelope)
 	}
 	return out
 }

@@ -22,7 +22,7 @@ func (w *Worker) SetRoom(why string) []Effect {
 }
 
 // accepts reports whether the worker accepts new tasks.
-func (w *Worker) accepts() bool { return !w.draining && w.full == "" }
+func (w *Worker) accepts() bool { return !w.draining && !w.paused && w.full == "" }
 
 // retriesExhausted reports whether a task's host failures should fail the job. The task must have
 // used up its retries, either on that many broken nodes or on all nodes that can run it. One broken
@@ -34,7 +34,7 @@ func (s *Steward) retriesExhausted(k protocol.Key, runs, broken int, hosts map[p
 		return false
 	}
 	fresh := 0 // nodes on which it has not failed
-	for _, n := range s.capable(k.Stage) {
+	for _, n := range s.plan.eligible(k, s.capable(k.Stage)) {
 		if !hosts[n.ID] {
 			fresh++
 		}

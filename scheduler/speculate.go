@@ -47,7 +47,7 @@ func (s *Steward) speculate(now time.Time) []Effect {
 			break
 		}
 		c := s.claims.of[k]
-		ask := s.candidates(now, k, slices.DeleteFunc(s.capable(k.Stage), func(n Node) bool { return n.ID == c.by || slices.Contains(c.from, n.ID) }))
+		ask := s.candidates(now, k, slices.DeleteFunc(s.plan.eligible(k, s.capable(k.Stage)), func(n Node) bool { return n.ID == c.by || slices.Contains(c.from, n.ID) }))
 		if len(ask) == 0 {
 			continue
 		}
@@ -106,11 +106,11 @@ func (s *Steward) stragglers(now time.Time) []protocol.Key {
 	})
 }
 
-// allowsBackups reports whether a stage's tasks may have backup runs. Shell commands often have
-// side effects and differ widely in duration, so their job must opt in.
+// allowsBackups reports whether a stage's tasks may have backup runs. Shell commands and items often
+// have side effects and differ widely in duration, so their job must opt in.
 func allowsBackups(m *protocol.Manifest, stage int) bool {
 	commands := slices.ContainsFunc(m.Stages[stage].Steps, func(p protocol.Program) bool { return p.Errands })
-	return !isOnce(m, stage) && (!commands || m.Policy.Speculate)
+	return !isOnce(m, stage) && (!commands && m.Items == 0 || m.Policy.Speculate)
 }
 
 // stragglerLimit returns the run time after which a task of the stage is a straggler. The argument
@@ -134,7 +134,7 @@ func (s *Steward) stragglerLimit(stage int, tail bool) (limit time.Duration, kno
 // load.
 func (s *Steward) idleSlot() bool {
 	held := s.claimed()
-	return slices.ContainsFunc(s.nodes, func(n Node) bool { return max(n.Load, held[n.ID]) < n.Slots && !n.NoWork && !n.Draining })
+	return slices.ContainsFunc(s.nodes, func(n Node) bool { return max(n.Load, held[n.ID]) < n.Slots && !n.NoWork && !n.Draining && !n.Paused })
 }
 
 // release tells the nodes that still hold a finished task that they need not run it.

@@ -71,10 +71,11 @@ type Config struct {
 	Slots     int    // number of tasks that a node runs at once; default 1
 	AllowExec bool
 	Funcs     map[string]node.Func
-	Roles     map[int][]string // roles by node index; default: all; the founder, node 0, starts with all
-	Labels    map[int][]string // labels by node index, which jobs can require
-	Quotas    map[int]int64    // maximum bytes of blocks by node index; default: no quota
-	Builds    map[int]string   // build hash (16 hexadecimal digits) that a node reports instead of its own
+	Roles     map[int][]string       // roles by node index; default: all; the founder, node 0, starts with all
+	Labels    map[int][]string       // labels by node index, which jobs can require
+	GPUs      map[int][]protocol.GPU // devices by node index, which need not exist
+	Quotas    map[int]int64          // maximum bytes of blocks by node index; default: no quota
+	Builds    map[int]string         // build hash (16 hexadecimal digits) that a node reports instead of its own
 	// Logger returns the logger for node i. By default, nodes do not log.
 	Logger func(i int) *slog.Logger
 
@@ -89,6 +90,8 @@ type Config struct {
 	// Bad is the number of nodes that return wrong results from their tasks. They are the nodes
 	// with the highest indexes.
 	Bad int
+	// BadShare is the share of a bad node's runs that are wrong. The default is 1, or all of them.
+	BadShare float64
 	// Brisk makes nodes probe for failures as often as nodes on separate machines do. With many
 	// nodes on real sockets, the shortage of CPU then causes false suspicions. Without Brisk, 50
 	// nodes notice a hung node after about ten seconds; on real sockets, that time grows in

@@ -9,6 +9,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/flagvalue"
+	"github.com/meshnode/meshnode/internal/cli/pythonenv"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/plan"
 )
 
@@ -95,6 +96,7 @@ func (o *eachFlags) fileFlags(f *pflag.FlagSet) {
 	f.StringArrayVar(&o.Trc, "trc", nil, "same as --transfer --return FILE --cleanup")
 	f.BoolVar(&o.Cleanup, "cleanup", false, "remove the files from the worker afterward (always on)")
 	f.StringArrayVar(&o.BaseFiles, "basefile", nil, "send this file or directory with every command; may be repeated")
+	pythonenv.Flag(f, &o.PythonEnv)
 	f.StringVar(&o.Workdir, "workdir", "", "run in this absolute directory on the nodes (default: a temporary directory)")
 	f.StringVar(&o.Workdir, "wd", "", "same as --workdir")
 }
@@ -109,6 +111,7 @@ func (o *eachFlags) runFlags(f *pflag.FlagSet) {
 	f.BoolVar(&o.Once, "once", false, "start each command at most once, even if a node fails")
 	f.BoolVar(&o.Speculate, "speculate", false, "start a backup run of a command that is much slower than the others")
 	f.StringArrayVar(&o.Env, "env", nil, "pass NAME=VALUE, or the variables or exported bash functions NAME,NAME; may be repeated")
+	secretFlag(f, &o.Secrets)
 	f.StringVar(&o.Shell, "shell", os.Getenv("PARALLEL_SHELL"), "shell that runs the commands, such as bash (default: $PARALLEL_SHELL, or sh)")
 	resourceFlags(f, &o.Require)
 	f.Var((*flagvalue.Size)(&o.Memory), "memory", "memory limit of one command (default: what its node has)")

@@ -28,6 +28,7 @@ type machine struct {
 	t   *testing.T
 	dir string
 	bin string
+	env []string // added to the environment of the nodes that start next
 }
 
 // process is a running node, and a way to run commands against it.
@@ -37,7 +38,8 @@ type process struct {
 	bin    string
 	home   string
 	log    string
-	peer   string // its ID, cached by id
+	peer   string   // its ID, cached by id
+	env    []string // added to the environment of commands
 	cmd    *exec.Cmd
 	exited chan struct{}
 }
@@ -104,7 +106,7 @@ func (m *machine) launch(space, name string, args ...string) *process {
 	if p.cmd = exec.Command(p.bin, args...); space != "" {
 		p.cmd = exec.Command("ip", append([]string{"netns", "exec", space, p.bin}, args...)...) // ip execs the node
 	}
-	p.cmd.Stdout, p.cmd.Stderr = log, log
+	p.cmd.Stdout, p.cmd.Stderr, p.cmd.Env = log, log, append(os.Environ(), m.env...)
 	if err := p.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -185,7 +187,7 @@ func (p *process) run(args ...string) (stdout, stderr string, status int) {
 	defer cancel()
 	cmd := exec.CommandContext(ctx, p.bin, append([]string{"--dir", p.home}, args...)...)
 	var out, errout bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &errout
+	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), p.env...), &out, &errout
 	err := cmd.Run()
 	var exit *exec.ExitError
 	if err != nil && !errors.As(err, &exit) || ctx.Err() != nil {

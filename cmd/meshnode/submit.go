@@ -72,6 +72,7 @@ func (o *submitFlags) register(cmd *cobra.Command) {
 	f.StringVar(&o.array, "array", "", "run one task for each index, such as 1-100, 0-90:10 or 1,5,7; append %4 to run four at a time")
 	f.StringArrayVar(&o.After, "after", nil, "start only after this job has succeeded; may be repeated")
 	f.StringArrayVar(&o.env, "env", nil, "pass NAME=VALUE, or the variable NAME; may be repeated")
+	secretFlag(f, &spec.Secrets)
 	f.Var((*flagvalue.Size)(&spec.Memory), "memory", "memory that each task reserves, and its limit")
 	resourceFlags(f, &spec.Require)
 	f.Var((*flagvalue.Seconds)(&o.Timeout), "timeout", "kill a task after this time, in seconds or as in 90s or 5m (default: no limit)")

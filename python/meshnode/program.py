@@ -14,13 +14,27 @@ import time
 from collections.abc import Mapping
 from typing import Any, Callable, NamedTuple
 
-from . import imported, modules, node, package_source, project_files, shares, stray_files, transfer, unpickling, values
+from . import (
+    imported,
+    modules,
+    node,
+    package_source,
+    project_files,
+    shares,
+    stray_files,
+    transfer,
+    unpickling,
+    uv_builds,
+    values,
+)
 from .definitions import Definitions, Packed
 from .errors import MeshError
+from .file_receiver import Receiver
 from .frames import INLINE, MAX_INLINE, OUT_OF_BAND, WARM_UP
-from .launch import command
+from .launch import GPU_VARIABLES, command, thread_limits
 from .link import Link
 from .machine import identity, machine
+from .other_platforms import Supplier
 from .output import Relay, report
 from .session import Options, Session
 from .sync_hosts import Parties
@@ -45,6 +59,8 @@ class Settings(NamedTuple):
     environment: Mapping[str, str] = {}
     env: str = package_source.CALLER  # whose installed packages the workers use
     files: tuple[str, ...] = ()  # from project_files.check
+    reserve: Mapping[str, Any] = {}  # from placement.check
+    secrets: tuple[str, ...] = ()  # names
     reducer: values.Reducer = None
     on_start: Callable[[Link, int], None] | None = None  # receives each new worker's link and process ID
 
@@ -62,6 +78,7 @@ class Program:
         if unpickling.received.replaying:
             raise MeshError('a worker must not start workers while it creates a global: use if __name__ == "__main__"')
         self._settings = settings
+        self._environment = {**thread_limits(settings.reserve.get("cores")), **settings.environment}
         self._definitions = Definitions(settings.process, settings.reducer)
         self._earlier: list[Definitions] = []
         self._initial = (
@@ -71,7 +88,9 @@ class Program:
         self._own = modules.own_names()
         sender = transfer.Sender()
         self._packages = package_source.Source(sender)
+        self._supplier = Supplier(self._packages, sender)
         self._files = project_files.Source(settings.files, sender)
+        self._returned = Receiver(self._files)
         self._imported: dict[str, list[str]] = {}
         for module, name in imported.from_own_modules().values():
             self._imported.setdefault(module, []).append(name)
@@ -93,7 +112,13 @@ class Program:
         """Opens a session on the local node."""
         settings = self._settings
         files = {"worker.pyz": worker_file()}
-        options = Options(command(settings.environment), files, workers, settings.process, here or self.needs_here)
+        here = here or self.needs_here
+        environment = dict(self._environment)
+        if not settings.process and uv_builds.available():  # once a process has started, it cannot move
+            environment["MESHNODE_UV"] = "1"
+        options = Options(
+            command(environment), files, workers, settings.process, here, settings.reserve, settings.secrets
+        )
         requests: dict[str, Callable[..., Any]] = {
             "hello": self._hello,
             "locate": lambda link, name: modules.locate(name),
@@ -104,20 +129,25 @@ class Program:
             "snapshot": lambda link, number: self._find(lambda definitions: definitions.snapshot(number)),
             "define": lambda link, names: self._definitions.define(names),
             "call": lambda link, key: self._large_calls[key],
+            "leave_out": lambda link, *args: not settings.process and self._supplier.leave_out(session, *args),
+            **self._supplier.requests(),
             **self._packages.requests(),
             **self._files.requests(),
+            **self._returned.requests(),
         }
         inline: dict[str, Callable[..., None]] = {
             "print": self._print,
             "reply": lambda link, key, data: self._large_replies.update({key: data}),
             "stray": self._stray.update,
             "initialized": self._initialized,
+            **self._supplier.inline(),
             **shares.inline,
         }
         connection = node.connect(workers)  # last, since the node closes a connection that stays unused
         with self._changed:
             self._open_sessions += 1
-        return Session(connection, options, requests, inline, gone, self._session_ended)
+        session = Session(connection, options, requests, inline, gone, self._session_ended)
+        return session
 
     def pack(self, func: Callable[..., Any], args: Any, kwds: Any) -> Packed:
         """Pickles a call. It raises if a value cannot be pickled."""
@@ -170,6 +200,7 @@ class Program:
 
     def report_stray_files(self) -> None:
         self._stray.warn()
+        self._returned.close()
 
     def _find(self, get: Callable[[Definitions], Any]) -> Any:
         for definitions in (self._definitions, *self._earlier):
@@ -224,12 +255,18 @@ class Program:
     def _catalog(self, where: str, prefix: str) -> package_source.Catalog | None:
         """Returns the distributions to offer to a worker, or None if it uses only its own."""
         same_environment = where == machine() and prefix == sys.prefix and package_source.inherited is None
-        return None if same_environment or self._settings.env == package_source.NODE else self._packages.catalog()
+        if same_environment or self._settings.env == package_source.NODE:
+            return None
+        return self._packages.catalog()._replace(builds=True)
 
     def _local(self) -> Local:
         folder = modules.folder()
         environment = {name: value for name, value in os.environ.items() if not name.startswith("MESHNODE_")}
-        environment.update(self._settings.environment)
+        environment.update(self._environment)
+        for name in self._settings.secrets:  # a variable of the same name must not replace the secret
+            environment.pop(name, None)
+        if self._settings.reserve.keys() & {"milli_gpus", "gpu_memory"}:  # the node has chosen the worker's devices
+            environment = {name: value for name, value in environment.items() if name not in GPU_VARIABLES}
         path = [entry or folder for entry in sys.path if isinstance(entry, str)]
         authkey = bytes(multiprocessing.current_process().authkey)
         return Local(folder, identity(folder), environment, sys.prefix, path, authkey)
@@ -256,6 +293,7 @@ class Program:
         self._initial.held.clear()
         for definitions in (self._definitions, *self._earlier):
             definitions.release()
+        self._files.close()
         self.report_stray_files()
 
 

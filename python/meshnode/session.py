@@ -7,15 +7,17 @@ own threads. All methods are thread-safe.
 
 from __future__ import annotations
 
+import base64
 import itertools
 import json
 import os
 import socket
 import threading
+from collections.abc import Mapping
 from contextlib import AbstractContextManager
 from typing import Any, BinaryIO, Callable, NamedTuple
 
-from . import frames
+from . import frames, sandbox
 from .connection import WARN_SECONDS, Connection, format_error
 from .errors import ClosedError, MeshError, WorkerDiedError
 from .link import Link, WorkQueue
@@ -41,6 +43,8 @@ class Options(NamedTuple):
     workers: int = 0  # the maximum; 0 means one per slot
     process: bool = False  # one worker, which starts even if no slot is free
     here: bool = False  # only on this machine
+    reserve: Mapping[str, Any] = {}  # from placement.check
+    secrets: tuple[str, ...] = ()  # names
 
 
 class Session:
@@ -74,6 +78,9 @@ class Session:
         self._last_log = ""
         self._end_expected = options.process  # whether the node is expected to close the session
         self.workers = 0
+        self.nodes: list[str] = []
+        self.version = 1  # of the node's side of the protocol
+        self._notes: dict[str, None] = {}
         self.ended = threading.Event()
         self._opened = threading.Event()  # set by the first WORKERS frame or an error
         self._reader = threading.Thread(target=self._read, name="meshnode-session", daemon=True)
@@ -85,8 +92,9 @@ class Session:
         self._socket = connection.socket
         self._work_queue = WorkQueue()
         inside = os.environ.get("MESHNODE_INSIDE", "")  # a worker lends its slot while it waits for others
+        files = _inline(options.files) if sandbox.active() else {}
         # A node that refuses may have closed the connection already, but its reason is still readable.
-        self._try_send(frames.OPEN, json.dumps({**options._asdict(), "once": True, "inside": inside}).encode())
+        self._try_send(frames.OPEN, json.dumps({**options._asdict(), **files, "once": True, "inside": inside}).encode())
         self._reader.start()
         threading.Thread(target=self._watch, name="meshnode-watch", daemon=True).start()
         try:
@@ -97,6 +105,12 @@ class Session:
         if self.error is not None:
             self.close()
             raise self.error
+        if options.reserve and self.version < 2:  # it would ignore the reservation
+            self.close()
+            raise MeshError("the local node is too old to place workers: update and restart it")
+        if options.secrets and self.version < 2:
+            self.close()
+            raise MeshError("the local node is too old to pass secrets: update and restart it")
 
     def call(self, data: bytes, answered: Answered) -> None:
         """Sends a call, and blocks while too many are pending. answered receives the reply or an error."""
@@ -116,6 +130,10 @@ class Session:
     def exclusive(self) -> AbstractContextManager[Any]:
         """Returns a context manager in which no other thread sends, so no new worker is welcomed."""
         return self._sending
+
+    def note(self, text: str) -> None:
+        """Adds a line to the error with which the session may fail."""
+        self._notes = {**self._notes, text: None}
 
     def finish(self) -> None:
         """Tells the node that no more calls follow. The session ends once all are answered."""
@@ -208,7 +226,8 @@ class Session:
             number = frames.NUMBER.unpack_from(body)[0]
             self._link(number).received(body[frames.NUMBER.size :])
         elif kind == frames.WORKERS:
-            self.workers = json.loads(body)["workers"]
+            staff = json.loads(body)
+            self.workers, self.nodes, self.version = staff["workers"], staff["nodes"], staff.get("version", 1)
             self._opened.set()
         elif kind == frames.LOG:
             text = json.loads(body)["text"]
@@ -229,7 +248,8 @@ class Session:
         if details.get("code") == "stopping":
             return self._connection.lost()
         # The last log lines often give the reason, such as a missing Python.
-        return MeshError("\n".join(filter(None, (format_error(details), self._last_log.strip()))))
+        lines = dict.fromkeys((format_error(details), *self._last_log.splitlines(), *self._notes))
+        return MeshError("\n".join(filter(None, lines)))
 
     def _link(self, number: int) -> Link:
         link = self._links.get(number)
@@ -247,6 +267,15 @@ class Session:
             link.close()
         if self._gone is not None:
             self._gone(details.get("status"), details.get("log") or "")
+
+
+def _inline(files: dict[str, str]) -> dict[str, Any]:
+    """Returns the fields that send files by content, because a node opens no paths for a task in its sandbox."""
+    contents = {}
+    for name, path in files.items():
+        with open(path, "rb") as file:
+            contents[name] = base64.b64encode(file.read()).decode()
+    return {"files": {}, "contents": contents}
 
 
 def _is_new(log: str) -> bool:

@@ -1,6 +1,7 @@
 package advice
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,7 +30,8 @@ func Submit(ctx context.Context, err error) error {
 func NoCapableNode(text string) string {
 	var hints []string
 	for _, h := range [][2]string{
-		{"exec", "native commands run on nodes started with --allow-exec; or use a .wasm or .go program"},
+		{"exec", "native commands run on nodes started with --sandbox or --allow-exec; or use a .wasm or .go program"},
+		{"no network access", "omit --network, or ask the owner of a node to start it with --sandbox-network"},
 		{"function", "functions run on programs that register them"},
 		{"the label", "a label must match in full, as given to meshnode start --label (label=zone does not match zone=attic); list the labels with: meshnode peer ls"},
 		{"slots", "ask for less with --require cpu=, or start a node with more --slots"},
@@ -70,12 +72,13 @@ func JobError(st node.JobStatus) error {
 	return nil
 }
 
-// CommandsError returns an error if any command of the job has failed.
+// CommandsError returns an error if any command or item of the job has failed.
 func CommandsError(st node.JobStatus) error {
 	if st.CommandsFailed == 0 {
 		return nil
 	}
-	return clierr.WithHint(fmt.Errorf("%d of %s failed", st.CommandsFailed, render.Count(st.Parts, "command")),
+	total := cmp.Or(st.Items, st.Parts)
+	return clierr.WithHint(fmt.Errorf("%d of %s failed", st.CommandsFailed, render.Count(total, render.FailureUnit(st))),
 		"see the failures with: meshnode job logs "+st.Job.String())
 }
 

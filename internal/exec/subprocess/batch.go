@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/exec/redact"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -127,7 +128,7 @@ func (s *server) runBatchCommand(t *childTask, e *shellcmd.Command, in *bufio.Re
 		return r
 	}
 	returnCheckpoint(t.spec, &end)
-	if err := returnFiles(e, root, w, &end); err != nil {
+	if err := s.asCommand(t, func() error { return returnFiles(e, root, w, &end) }); err != nil {
 		return failed(protocol.FailHost, "reading the files to return: %v", err)
 	}
 	if before != nil {
@@ -179,12 +180,16 @@ func (s *server) runShell(t *childTask, e *shellcmd.Command, dir string, in io.R
 	if len(e.Tag) > 0 {
 		stdout = &shellcmd.Tagged{W: stdout, Tag: string(e.Tag)}
 	}
-	if t.spec.ScriptDir != "" {
+	if t.spec.ScriptDir != "" { // a script's output is a log, which is also shown live
 		outLines, errLines := &lineWriter{w: log}, &lineWriter{w: log}
 		defer outLines.flush()
 		defer errLines.flush()
-		stdout, log = io.MultiWriter(stdout, outLines), errLines
+		logged := redact.NewWriter(io.MultiWriter(stdout, outLines), t.spec.Redact)
+		defer logged.Flush()
+		stdout, log = logged, errLines
 	}
+	stderr := redact.NewWriter(io.MultiWriter(w.Stderr(), log), t.spec.Redact)
+	defer stderr.Flush() // if this fails, so does the end of the report
 	stdin := io.LimitReader(in, e.Input)
 	c, err := s.startCommand(t, shell{
 		name: e.Shell, text: e.Command, dir: dir, limit: e.Timeout, full: full, linger: t.spec.Linger,
@@ -194,7 +199,7 @@ func (s *server) runShell(t *childTask, e *shellcmd.Command, dir string, in io.R
 			c.in.Close()
 			_, _ = io.Copy(io.Discard, stdin) // the next command follows in the stream
 		},
-		out: write(stdout), err: write(io.MultiWriter(w.Stderr(), log)),
+		out: write(stdout), err: write(stderr),
 	})
 	if err != nil {
 		return failed(protocol.FailHost, "starting sh: %v", err)

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -39,7 +40,7 @@ const (
 const (
 	// helloVersion is the content of the hello frame. It is checked because Config.Executable may
 	// be a different version.
-	helloVersion = "guest 6"
+	helloVersion = "guest 7"
 	headerSize   = 5
 	// chunkSize limits the content of input, output and log frames. It is large enough to amortize
 	// the cost of a frame, and small enough to keep a task's memory low.
@@ -72,7 +73,9 @@ type taskSpec struct {
 	MemoryHint string               `cbor:"14,keyasint,omitempty"` // follows the message that Memory was exceeded
 	Disk       int64                `cbor:"15,keyasint,omitempty"`
 
-	ScriptDir string `cbor:"42,keyasint,omitempty"` // see Run.ScriptDir
+	Sandbox   *sandbox.Policy `cbor:"20,keyasint,omitempty"`
+	Redact    []string        `cbor:"31,keyasint,omitempty"`
+	ScriptDir string          `cbor:"42,keyasint,omitempty"` // see Run.ScriptDir
 }
 
 // taskResult is the content of a result frame. An empty Kind means success.

@@ -6,6 +6,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -55,6 +56,8 @@ type Run struct {
 	In      io.Reader // standard input; nil is empty
 	Out     io.Writer // standard output; nil discards
 	Err     io.Writer // if set, receives all of standard error as it is written
+	// Redact lists values to remove from standard error, and from a script's standard output.
+	Redact []string
 	// GPUs lists the IDs of the devices that are reserved for a command. Env selects them.
 	GPUs  []string
 	Share Share // the run's claim on the node's memory
@@ -68,6 +71,8 @@ type Run struct {
 	// Ended, if set, is called when the program has exited. Run then waits for any Read of In that
 	// is in progress, so Ended must unblock a Read that depends on the program.
 	Ended func()
+	// Sandbox, if set, confines a command. If it cannot be applied, the command does not start.
+	Sandbox *sandbox.Policy
 }
 
 // Report describes a run, whether or not it succeeded.

@@ -9,7 +9,9 @@ import (
 	"io"
 	"slices"
 
+	"github.com/meshnode/meshnode/internal/exec/secret"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/exec/tenant"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -95,7 +97,7 @@ func (t *running) start(ctx context.Context, p *protocol.Program, from seedInput
 			return nil, &subprocess.Error{Kind: protocol.FailLoad, Text: fmt.Sprintf("the function %q is not registered on this node", p.Func)}
 		}
 		ctx = withInvocation(ctx, &Invocation{Args: p.Args, Index: t.w.Task.Index, Tasks: t.stage.Tasks, Streams: streams, t: t})
-		return runFunc(ctx, &t.r.abandoned, p.Func, f, t.w.Manifest.Limits, t.stderrWriter(), streams[0], out)
+		return runFunc(ctx, &t.r.abandoned, p.Func, t.redacted(f), t.w.Manifest.Limits, t.stderrWriter(), streams[0], out)
 	case protocol.Builtin:
 		files := &inputFiles{t: t}
 		log, err := runFunc(ctx, &t.r.abandoned, p.Func, t.operation(p, from, streams, files), t.w.Manifest.Limits, t.stderrWriter(), streams[0], out)
@@ -125,7 +127,8 @@ func (t *running) start(ctx context.Context, p *protocol.Program, from seedInput
 		Program: program,
 		Limits:  t.w.Manifest.Limits,
 		Seed:    seed(p, from),
-		Env:     env,
+		Env:     t.withHost(env),
+		Redact:  secret.Values(t.secrets),
 		Slots:   t.w.Manifest.Require.Cores,
 		In:      in,
 		Out:     out,
@@ -135,7 +138,18 @@ func (t *running) start(ctx context.Context, p *protocol.Program, from seedInput
 	if report.FailedCommands > 0 {
 		t.counters.addCounter(protocol.FailedCommands(report.FailedCommands))
 	}
-	return report.Log, err
+	return report.Log, t.orUnavailable(err)
+}
+
+// runSubprocess runs a program, in its submitter's sandbox if the node has one.
+func (t *running) runSubprocess(ctx context.Context, r subprocess.Run) (subprocess.Report, error) {
+	m := t.w.Manifest
+	release, err := t.r.cfg.Tenants.Confine(&r, tenant.Of(m.Submitter, m.Require.Network))
+	if err != nil {
+		return subprocess.Report{}, &subprocess.Error{Kind: protocol.FailHost, Text: err.Error()}
+	}
+	defer release()
+	return t.r.cfg.Guests.Run(ctx, r)
 }
 
 // stderrWriter returns the writer that receives a program's standard error as it is written.

@@ -10,8 +10,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/crypto"
+
 	"github.com/meshnode/meshnode/internal/exec/shuffle"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/exec/tenant"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -23,15 +26,19 @@ type Config struct {
 	Guests Guests          // runs wasm and exec programs; if nil, they fail
 	Funcs  map[string]Func // in-process functions, by their name in manifests
 	Dir    string          // for scratch and program files; used only by this Runner
+	Key    crypto.PrivKey  // decrypts the secrets of jobs; if nil, tasks with secrets fail
 	// Checkpoints stores the checkpoints of scripts. If it is nil, scripts fail.
 	Checkpoints Checkpoints
 	// SortMemory is how many bytes a task may sort or merge before it spills to disk. Zero means
 	// shuffle.DefaultMemory.
 	SortMemory int64
+	Host       Host // for the commands of jobs with content
 	// Memory, if not nil, limits the total memory of the node's subprocesses.
 	Memory *subprocess.Budget
 	// Disk limits the bytes in a command's directory. Zero means half of the free space.
 	Disk int64
+	// Tenants confines commands. If it is nil, they run without a sandbox.
+	Tenants *tenant.Set
 }
 
 // Inputs fetches the data that tasks read. It must be safe for concurrent use.
@@ -148,7 +155,7 @@ func (r *Runner) Run(ctx context.Context, w Work) (Output, error) {
 		return Output{}, fmt.Errorf("running %s: %w", t, ctx.Err())
 	}
 	failed := *failedIn("", err)
-	failed.Text = oneLine(fmt.Sprintf("%s: %s", t, failed.Text))
+	failed.Text = oneLine(fmt.Sprintf("%s: %s", t, t.redact(failed.Text)))
 	failed.Log = t.log.Bytes()
 	return Output{}, &failed
 }
@@ -197,6 +204,7 @@ type running struct {
 	put   *inlinePutter
 	log   *logBuffer
 
+	secrets  []protocol.Secret
 	peak     atomic.Int64 // see Output.PeakMemory
 	counters counters
 	tabs     tabs
@@ -233,6 +241,9 @@ func (t *running) String() string {
 
 func (t *running) run(ctx context.Context) (Output, error) {
 	if err := t.assignInputs(); err != nil {
+		return Output{}, err
+	}
+	if err := t.openSecrets(ctx); err != nil {
 		return Output{}, err
 	}
 	switch t.stage.Kind {

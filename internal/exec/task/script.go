@@ -60,7 +60,7 @@ func (t *running) note(text string) {
 // runGuest runs a program in a subprocess. For a script, it adds live output and checkpoints.
 func (t *running) runGuest(ctx context.Context, r subprocess.Run) (subprocess.Report, error) {
 	if !t.w.Manifest.Policy.Script || !r.Program.Errands {
-		return t.r.cfg.Guests.Run(ctx, r)
+		return t.runSubprocess(ctx, r)
 	}
 	if t.r.cfg.Checkpoints == nil {
 		return subprocess.Report{}, fmt.Errorf("this node cannot store the checkpoints of job %s", t.w.Job)
@@ -86,7 +86,7 @@ func (t *running) runGuest(ctx context.Context, r subprocess.Run) (subprocess.Re
 	watching, stop := context.WithCancel(ctx)
 	var watcher sync.WaitGroup
 	r.Started = func(dir string) { watcher.Go(func() { saver.Watch(watching, dir) }) }
-	report, err := t.r.cfg.Guests.Run(ctx, r)
+	report, err := t.runSubprocess(ctx, r)
 	stop()
 	watcher.Wait()
 	if err == nil && report.FailedCommands > 0 && !t.lastAttempt() {

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // Request is a parsed Hadoop Streaming command line.
@@ -15,10 +17,16 @@ type Request struct {
 	Verbose bool
 	Output  string // the new directory for the result
 
+	// PythonEnv is the value of --python-env, which is not a Hadoop option.
+	PythonEnv string
+
 	mapper, combiner, reducer string
 	inputs                    []string
 	files                     []shipped
 	env                       []string // NAME=VALUE, from -cmdenv
+	secrets                   []string
+	policy                    protocol.Policy // only its verification
+	network                   bool
 	conf                      conf
 	notes                     []string
 }

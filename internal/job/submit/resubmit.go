@@ -20,12 +20,23 @@ func (s *Service) Resubmit(ctx context.Context, m protocol.Manifest) (protocol.C
 	if err := s.checkDependencies(ctx, m.After); err != nil {
 		return "", err
 	}
+	secrets, err := s.inheritSecrets(&m)
+	if err != nil {
+		return "", err
+	}
 	now := s.Cluster.Clock.Local()
 	life := min(m.KeepUntil.Sub(m.Created), protocol.MaxLife)
 	m.RunUntil, m.KeepUntil = now.Add(min(m.RunUntil.Sub(m.Created), life)), now.Add(life)
 	m.Created, m.Version, m.Nonce = now, manifestVersion(), make([]byte, 16)
 	_, _ = rand.Read(m.Nonce) // never fails
 	m.Submitter, m.Region, m.Chosen = s.Cluster.ID(), s.Cluster.Region(), nil
+	if len(secrets) > 0 {
+		hold := s.Store.Hold() // until other nodes have the envelope
+		defer hold.Release()
+		if err := s.seal(ctx, hold, &m, secrets); err != nil {
+			return "", err
+		}
+	}
 	if m.Policy.Once {
 		if err := s.chooseWorkers(ctx, &m); err != nil {
 			return "", err

@@ -15,6 +15,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/replica"
+	"github.com/meshnode/meshnode/internal/exec/secret"
 	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/internal/net/rpc"
@@ -40,6 +41,7 @@ type Service struct {
 	Store    *storage.Store
 	Replicas *replica.Service
 	Importer Importer
+	Secrets  *secret.Store
 	// Glob returns the files of the shared tree that a pattern selects.
 	Glob func(ctx context.Context, pattern string) ([]api.FileInfo, error)
 	// JobState returns the state of a job; see client.Client.
@@ -137,8 +139,9 @@ func (s *Service) chooseWorkers(ctx context.Context, m *protocol.Manifest) error
 	}
 	s.Cluster.Probe(ctx, s.Cluster.Alive(), cluster.DiscoverWait)
 	nodes, needs := s.Cluster.Nodes(), m.Require.Needs()
+	anyActive := slices.ContainsFunc(nodes, func(n scheduler.Node) bool { return !n.Paused && whyNot(&n) == "" })
 	for _, n := range nodes {
-		if whyNot(&n) == "" && len(m.Chosen) < protocol.MaxChosen {
+		if whyNot(&n) == "" && !(n.Paused && anyActive) && len(m.Chosen) < protocol.MaxChosen {
 			m.Chosen = append(m.Chosen, protocol.Chosen{ID: n.ID, Boot: n.Boot, Slots: min(max(1, n.Fits(needs, protocol.Usage{})), protocol.MaxCores)})
 		}
 	}

@@ -40,12 +40,13 @@ type Options struct {
 	TransferFiles, Returns, BaseFiles []string
 	Trc                               []string
 	Cleanup, Group, WillCite          bool
-	Env                               []string
+	Env, Secrets                      []string
 	Workdir, Name, Shell              string
 	Memory, Output                    int64
 	Require                           protocol.Require
 	Priority                          int
 	Expire                            time.Duration
+	PythonEnv                         string
 	Once, Speculate, Detach           bool
 
 	Given func(flag string) bool // reports whether the user set a flag
