@@ -10,6 +10,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/batch"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/flagvalue"
+	"github.com/meshnode/meshnode/internal/cli/pythonenv"
 	"github.com/meshnode/meshnode/internal/frontend/jobenv"
 	"github.com/meshnode/meshnode/internal/frontend/script"
 	"github.com/meshnode/meshnode/internal/server/localapi"
@@ -48,7 +49,7 @@ meshnode submit --after train --array 1-100 --return 'score-{}.txt' evaluate.sh`
 		Args: atLeast(1, "a script, or -- and a command"),
 	}
 	submit := a.withNode(func(cmd *cobra.Command, _ []string, c *localapi.Client) error {
-		return batch.Submit(cmd.Context(), c, o.Submission, cmd.OutOrStdout(), os.Stderr)
+		return batch.Submit(cmd.Context(), a.Home, c, o.Submission, cmd.OutOrStdout(), os.Stderr)
 	})
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		o.Words, o.IsCommand = args, cmd.ArgsLenAtDash() == 0
@@ -72,6 +73,7 @@ func (o *submitFlags) register(cmd *cobra.Command) {
 	f.StringVar(&o.array, "array", "", "run one task for each index, such as 1-100, 0-90:10 or 1,5,7; append %4 to run four at a time")
 	f.StringArrayVar(&o.After, "after", nil, "start only after this job has succeeded; may be repeated")
 	f.StringArrayVar(&o.env, "env", nil, "pass NAME=VALUE, or the variable NAME; may be repeated")
+	pythonenv.Flag(f, &o.PythonEnv)
 	secretFlag(f, &spec.Secrets)
 	f.Var((*flagvalue.Size)(&spec.Memory), "memory", "memory that each task reserves, and its limit")
 	resourceFlags(f, &spec.Require)

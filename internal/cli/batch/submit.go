@@ -12,7 +12,9 @@ import (
 
 	"github.com/meshnode/meshnode/internal/cli/advice"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/config"
 	"github.com/meshnode/meshnode/internal/cli/progress"
+	"github.com/meshnode/meshnode/internal/cli/pythonenv"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/cli/resolve"
 	"github.com/meshnode/meshnode/internal/frontend/script"
@@ -23,19 +25,20 @@ import (
 // Submission holds the options of meshnode submit.
 type Submission struct {
 	script.Options
-	After []string // IDs or names of jobs
-	Wait  bool
-	JSON  bool
+	After     []string // IDs or names of jobs
+	PythonEnv string   // see pythonenv.Prepare
+	Wait      bool
+	JSON      bool
 }
 
 // Submit submits a script and prints its job's ID. With Wait, it follows the job instead, and
 // returns an error with the script's exit status if that is not 0.
-func Submit(ctx context.Context, c *localapi.Client, s Submission, stdout io.Writer, stderr *os.File) error {
+func Submit(ctx context.Context, home config.Home, c *localapi.Client, s Submission, stdout io.Writer, stderr *os.File) error {
 	var err error
 	if s.Spec.After, err = resolveAfter(ctx, c, s.After); err != nil {
 		return err
 	}
-	id, job, err := send(ctx, c, s, stderr)
+	id, job, err := send(ctx, home, c, s, stderr)
 	switch {
 	case err != nil:
 		return err
@@ -50,7 +53,7 @@ func Submit(ctx context.Context, c *localapi.Client, s Submission, stdout io.Wri
 }
 
 // send packs the job's files and submits it.
-func send(ctx context.Context, c *localapi.Client, s Submission, stderr *os.File) (protocol.CID, *script.Job, error) {
+func send(ctx context.Context, home config.Home, c *localapi.Client, s Submission, stderr *os.File) (protocol.CID, *script.Job, error) {
 	spool, err := os.CreateTemp("", "meshnode-submit-")
 	if err != nil {
 		return "", nil, err
@@ -65,6 +68,14 @@ func send(ctx context.Context, c *localapi.Client, s Submission, stderr *os.File
 	case errors.Is(err, script.ErrNoScript):
 		return "", nil, clierr.WithHint(err, "to run a program that is installed on the nodes, put -- before it: meshnode submit -- "+render.ShellQuote(s.Words[0]))
 	case err != nil:
+		return "", nil, err
+	}
+	python, err := pythonenv.Prepare(ctx, home, s.PythonEnv, stderr)
+	if err != nil {
+		return "", nil, err
+	}
+	defer python.Close()
+	if err := python.Apply(&job.Spec); err != nil {
 		return "", nil, err
 	}
 	show := progress.New(stderr, "sending")
