@@ -25,6 +25,7 @@ const maxPieces = 250
 // standard input, and one copy of each file.
 type Bundle struct {
 	w       *bufio.Writer
+	self    fs.FileInfo // the file that w writes, if any
 	size    int64
 	stored  map[string]content // by local path
 	dir     string
@@ -63,6 +64,12 @@ func New(w io.Writer, r *Rules, env []string, warn func(string)) (*Bundle, error
 	b := &Bundle{w: bufio.NewWriterSize(w, 1<<20), stored: map[string]content{}, dir: r.Dir, skipped: map[string]bool{}, warn: warn}
 	if dir, err := filepath.EvalSymlinks(r.Dir); err == nil { // ".." follows the physical path
 		b.dir = dir
+	}
+	if f, ok := w.(*os.File); ok {
+		var err error
+		if b.self, err = f.Stat(); err != nil {
+			return nil, err
+		}
 	}
 	var sums []string
 	for _, local := range r.Base {
@@ -166,7 +173,7 @@ func (b *Bundle) Pack(e *shellcmd.Command, l *Layout, stdin []byte) (*Packed, er
 // list returns the files that a command gets from the bundle, and sets its working directory.
 func (b *Bundle) list(e *shellcmd.Command, l *Layout) (*listing, error) {
 	inputs := slices.Concat(b.base, l.Args, l.Extra)
-	list := &listing{dir: workDir(b.dir, slices.Concat(inputs, l.Returns)), entries: map[string]entry{}, skipped: b.skip}
+	list := &listing{dir: workDir(b.dir, slices.Concat(inputs, l.Returns)), entries: map[string]entry{}, skipped: b.skip, bundle: b.self}
 	if list.dir != "" {
 		if e.Dir != "" {
 			return nil, fmt.Errorf("with --workdir, the files of --return must be below %s", e.Dir)

@@ -22,7 +22,8 @@ type entry struct {
 
 // listing collects the files of one command by their names in the task's directory.
 type listing struct {
-	dir     string // the command's working directory; see workDir
+	dir     string      // the command's working directory; see workDir
+	bundle  fs.FileInfo // the bundle's own file, or nil
 	entries map[string]entry
 	skipped func(local string, mode fs.FileMode)
 }
@@ -82,6 +83,9 @@ func (l *listing) addTree(name, local string, info fs.FileInfo) error {
 		}
 		if err != nil || !d.IsDir() && !info.Mode().IsRegular() {
 			l.skipped(child, d.Type())
+			continue
+		}
+		if os.SameFile(info, l.bundle) { // copying it into itself would never end
 			continue
 		}
 		if err := l.addTree(name+"/"+d.Name(), child, info); err != nil {
