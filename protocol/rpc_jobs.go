@@ -399,7 +399,7 @@ type JobState struct {
 	Region     string          `cbor:"29,keyasint"`           // region whose members coordinate the job
 	Errands    bool            `cbor:"30,keyasint,omitempty"` // the results are command reports (see internal/exec/shellcmd)
 	Unwell     int             `cbor:"31,keyasint,omitempty"` // failed commands of such a job
-	RetryOf    CID             `cbor:"42,keyasint,omitzero"` // see Manifest.Retry
+	RetryOf    CID             `cbor:"42,keyasint,omitzero"`  // see Manifest.Retry
 	// CommandsDone counts the commands of such a job that have ended, including failed ones.
 	CommandsDone int `cbor:"32,keyasint,omitempty"`
 	// Items is Manifest.Items, and ItemsDone counts those of finished tasks. Unwell counts the failed.

@@ -44,8 +44,8 @@ meshnode submit --name train --gpus 1 --file data --return model.pt train.py --e
 meshnode job logs -f train
 # Wait for a command, and exit with its status.
 meshnode submit --wait --file src -- make -C src test
-# Run 100 tasks, each with its $MESHNODE_ARRAY_INDEX, once another job has succeeded.
-meshnode submit --after train --array 1-100 --return 'score-{}.txt' evaluate.sh`,
+# Run 100 tasks, 8 at a time, each with its $MESHNODE_ARRAY_INDEX, after another job.
+meshnode submit --after train --array 1-100%8 --return 'score-{}.txt' evaluate.sh`,
 		Args: atLeast(1, "a script, or -- and a command"),
 	}
 	submit := a.withNode(func(cmd *cobra.Command, _ []string, c *localapi.Client) error {
@@ -70,7 +70,7 @@ func (o *submitFlags) register(cmd *cobra.Command) {
 	f.StringVar(&spec.Name, "name", "", "name of the job (default: the script)")
 	f.StringArrayVar(&o.Files, "file", nil, "send this file or directory; may be repeated")
 	f.StringArrayVar(&o.Returns, "return", nil, "bring back this file or directory, where {} is the array index; may be repeated")
-	f.StringVar(&o.array, "array", "", "run one task for each index, such as 1-100, 0-90:10 or 1,5,7; append %4 to run four at a time")
+	f.StringVar(&o.array, "array", "", "run one task for each index, such as 1-100, 0-90:10 or 1,5,7")
 	f.StringArrayVar(&o.After, "after", nil, "start only after this job has succeeded; may be repeated")
 	f.StringArrayVar(&o.env, "env", nil, "pass NAME=VALUE, or the variable NAME; may be repeated")
 	pythonenv.Flag(f, &o.PythonEnv)

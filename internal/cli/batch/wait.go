@@ -24,8 +24,12 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// noteWaitingEvery limits how often a waiter prints why the job is not running.
-const noteWaitingEvery = 10 * time.Second
+const (
+	// noteWaitingEvery limits how often a waiter prints why the job is not running.
+	noteWaitingEvery = 10 * time.Second
+	// statusTimeout bounds the query for a job's status after an interrupt.
+	statusTimeout = 2 * time.Second
+)
 
 // waiter follows a job of scripts.
 type waiter struct {
@@ -66,14 +70,26 @@ func wait(ctx context.Context, c *localapi.Client, id protocol.CID, job *script.
 	}
 	switch {
 	case ctx.Err() != nil:
-		return clierr.WithHint(context.Cause(ctx), fmt.Sprintf("job %[1]s was not cancelled, and continues in the mesh\n"+
-			"follow it with: meshnode job logs -f %[1]s\nget its result with: meshnode job result %[1]s%[2]s\ncancel it with: meshnode job cancel %[1]s", id, files))
+		return clierr.WithHint(context.Cause(ctx), interruptedHint(ctx, c, id, files))
 	case advice.IsDisconnected(err):
 		return advice.Disconnected(err, id, files, "")
 	case err != nil:
 		return clierr.WithHint(err, fmt.Sprintf("the job is not affected; get its result with: meshnode job result %s%s", id, files))
 	}
 	return w.summarize(st)
+}
+
+// interruptedHint says what became of a job whose waiter was interrupted. The argument files is
+// appended to "job result".
+func interruptedHint(ctx context.Context, c *localapi.Client, id protocol.CID, files string) string {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), statusTimeout)
+	defer cancel()
+	result := fmt.Sprintf("get its result with: meshnode job result %s%s", id, files)
+	if st, err := c.JobStatus(ctx, id); err == nil && st.State.Ended() {
+		return fmt.Sprintf("job %s had already ended, and is %s\n%s", id, render.JobState(st), result)
+	}
+	return fmt.Sprintf("job %[1]s was not cancelled, and continues in the mesh\n"+
+		"follow it with: meshnode job logs -f %[1]s\n%[2]s\ncancel it with: meshnode job cancel %[1]s", id, result)
 }
 
 // noteWaiting returns a function that prints why the job is waiting.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/job/jobtest"
+	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 
 const state = shellcmd.CheckpointPath
@@ -67,7 +68,7 @@ func TestOpenFileIsNotSaved(t *testing.T) {
 	jobtest.Must(t, err)
 	defer f.Close()
 	if _, known := openForWriting(f); !known {
-		t.Skip("this system cannot tell whether a file is open for writing")
+		needs.NotRun(t, "this system cannot tell whether a file is open for writing")
 	}
 	_, err = f.WriteString("the first half")
 	jobtest.Must(t, err)
