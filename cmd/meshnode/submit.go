@@ -29,9 +29,8 @@ go before the script. After --, the words are a command that is installed on the
 // submitFlags binds the flags of submit to its options.
 type submitFlags struct {
 	batch.Submission
-	array     string
-	env       []string
-	pythonEnv string
+	array string
+	env   []string
 }
 
 func newSubmit(a *app) *cobra.Command {
@@ -45,16 +44,12 @@ meshnode submit --name train --gpus 1 --file data --return model.pt train.py --e
 meshnode job logs -f train
 # Wait for a command, and exit with its status.
 meshnode submit --wait --file src -- make -C src test
-# Run 100 tasks, each with its $MESHNODE_ARRAY_INDEX, once another job has succeeded.
-meshnode submit --after train --array 1-100 --return 'score-{}.txt' evaluate.sh`,
+# Run 100 tasks, 8 at a time, each with its $MESHNODE_ARRAY_INDEX, after another job.
+meshnode submit --after train --array 1-100%8 --return 'score-{}.txt' evaluate.sh`,
 		Args: atLeast(1, "a script, or -- and a command"),
 	}
-	submit := a.withNode(func(cmd *cobra.Command, _ []string, c *localapi.Client) (err error) {
-		if o.Python, err = pythonenv.Prepare(cmd.Context(), a.Home, o.pythonEnv, os.Stderr); err != nil {
-			return err
-		}
-		defer o.Python.Close()
-		return batch.Submit(cmd.Context(), c, o.Submission, cmd.OutOrStdout(), os.Stderr)
+	submit := a.withNode(func(cmd *cobra.Command, _ []string, c *localapi.Client) error {
+		return batch.Submit(cmd.Context(), a.Home, c, o.Submission, cmd.OutOrStdout(), os.Stderr)
 	})
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		o.Words, o.IsCommand = args, cmd.ArgsLenAtDash() == 0
@@ -75,18 +70,18 @@ func (o *submitFlags) register(cmd *cobra.Command) {
 	f.StringVar(&spec.Name, "name", "", "name of the job (default: the script)")
 	f.StringArrayVar(&o.Files, "file", nil, "send this file or directory; may be repeated")
 	f.StringArrayVar(&o.Returns, "return", nil, "bring back this file or directory, where {} is the array index; may be repeated")
-	f.StringVar(&o.array, "array", "", "run one task for each index, such as 1-100, 0-90:10 or 1,5,7; append %4 to run four at a time")
+	f.StringVar(&o.array, "array", "", "run one task for each index, such as 1-100, 0-90:10 or 1,5,7")
 	f.StringArrayVar(&o.After, "after", nil, "start only after this job has succeeded; may be repeated")
 	f.StringArrayVar(&o.env, "env", nil, "pass NAME=VALUE, or the variable NAME; may be repeated")
+	pythonenv.Flag(f, &o.PythonEnv)
 	secretFlag(f, &spec.Secrets)
-	pythonenv.Flag(f, &o.pythonEnv)
 	f.Var((*flagvalue.Size)(&spec.Memory), "memory", "memory that each task reserves, and its limit")
 	resourceFlags(f, &spec.Require)
 	f.Var((*flagvalue.Seconds)(&o.Timeout), "timeout", "kill a task after this time, in seconds or as in 90s or 5m (default: no limit)")
 	f.IntVar(&spec.Policy.Tries, "retries", 1, "try a failing task up to this many times")
 	f.Var((*flagvalue.Size)(&o.Output), "output-limit", "kill a task that prints more than this (default: no limit)")
 	f.IntVar(&spec.Policy.Priority, "priority", 0, "priority of the tasks, from -100 to 100")
-	f.Var((*flagvalue.Duration)(&spec.Expire), "expire", "fail the job if it is unfinished after this time; its files are kept 7 days longer (default 359d)")
+	f.Var((*flagvalue.Duration)(&spec.Expire), "expire", "fail the job if it is unfinished after this time; its result is kept 7 days longer (default 359d)")
 	jsonFlag(cmd, &o.JSON)
 }
 

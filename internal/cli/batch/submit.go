@@ -12,11 +12,13 @@ import (
 
 	"github.com/meshnode/meshnode/internal/cli/advice"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/config"
 	"github.com/meshnode/meshnode/internal/cli/progress"
 	"github.com/meshnode/meshnode/internal/cli/pythonenv"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/cli/resolve"
 	"github.com/meshnode/meshnode/internal/frontend/script"
+	"github.com/meshnode/meshnode/internal/net/mesh"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -24,20 +26,23 @@ import (
 // Submission holds the options of meshnode submit.
 type Submission struct {
 	script.Options
-	After  []string       // IDs or names of jobs
-	Python *pythonenv.Env // may be nil
-	Wait   bool
-	JSON   bool
+	After     []string // IDs or names of jobs
+	PythonEnv string   // see pythonenv.Prepare
+	Wait      bool
+	JSON      bool
 }
 
 // Submit submits a script and prints its job's ID. With Wait, it follows the job instead, and
 // returns an error with the script's exit status if that is not 0.
-func Submit(ctx context.Context, c *localapi.Client, s Submission, stdout io.Writer, stderr *os.File) error {
+func Submit(ctx context.Context, home config.Home, c *localapi.Client, s Submission, stdout io.Writer, stderr *os.File) error {
 	var err error
 	if s.Spec.After, err = resolveAfter(ctx, c, s.After); err != nil {
 		return err
 	}
-	id, job, err := send(ctx, c, s, stderr)
+	if err := checkNoKeys(ctx, s.Files); err != nil {
+		return err
+	}
+	id, job, err := send(ctx, home, c, s, stderr)
 	switch {
 	case err != nil:
 		return err
@@ -52,7 +57,7 @@ func Submit(ctx context.Context, c *localapi.Client, s Submission, stdout io.Wri
 }
 
 // send packs the job's files and submits it.
-func send(ctx context.Context, c *localapi.Client, s Submission, stderr *os.File) (protocol.CID, *script.Job, error) {
+func send(ctx context.Context, home config.Home, c *localapi.Client, s Submission, stderr *os.File) (protocol.CID, *script.Job, error) {
 	spool, err := os.CreateTemp("", "meshnode-submit-")
 	if err != nil {
 		return "", nil, err
@@ -69,7 +74,12 @@ func send(ctx context.Context, c *localapi.Client, s Submission, stderr *os.File
 	case err != nil:
 		return "", nil, err
 	}
-	if err := s.Python.Apply(&job.Spec); err != nil {
+	python, err := pythonenv.Prepare(ctx, home, s.PythonEnv, stderr)
+	if err != nil {
+		return "", nil, err
+	}
+	defer python.Close()
+	if err := python.Apply(&job.Spec); err != nil {
 		return "", nil, err
 	}
 	show := progress.New(stderr, "sending")
@@ -82,6 +92,18 @@ func send(ctx context.Context, c *localapi.Client, s Submission, stderr *os.File
 		return "", nil, advice.Submit(ctx, render.FetchNames(ctx, c).ReplaceInError(err))
 	}
 	return id, job, nil
+}
+
+// checkNoKeys refuses to send a node's key, which every member could then read. The node checks the
+// files that it imports, but it sees these only as one packed file.
+func checkNoKeys(ctx context.Context, files []string) error {
+	for _, local := range files {
+		if key, _ := mesh.FindKey(ctx, local); key != "" { // packing reports unreadable files
+			return clierr.WithHint(fmt.Errorf("--file %s includes %s, and anyone who reads that key can impersonate its node", local, key),
+				"name only the files and directories that the script needs")
+		}
+	}
+	return nil
 }
 
 // resolveAfter resolves the values of --after.

@@ -182,13 +182,16 @@ func (s *server) runShell(t *childTask, e *shellcmd.Command, dir string, in io.R
 	if len(e.Tag) > 0 {
 		stdout = &shellcmd.Tagged{W: stdout, Tag: string(e.Tag)}
 	}
-	stderr := redact.NewWriter(io.MultiWriter(w.Stderr(), log), t.spec.Redact)
-	defer stderr.Flush()        // if this fails, so does the end of the report
 	if t.spec.ScriptDir != "" { // a script's output is a log, which is also shown live
-		logged := redact.NewWriter(io.MultiWriter(stdout, log), t.spec.Redact)
+		outLines, errLines := &lineWriter{w: log}, &lineWriter{w: log}
+		defer outLines.flush()
+		defer errLines.flush()
+		logged := redact.NewWriter(io.MultiWriter(stdout, outLines), t.spec.Redact)
 		defer logged.Flush()
-		stdout = logged
+		stdout, log = logged, errLines
 	}
+	stderr := redact.NewWriter(io.MultiWriter(w.Stderr(), log), t.spec.Redact)
+	defer stderr.Flush() // if this fails, so does the end of the report
 	stdin := io.LimitReader(in, e.Input)
 	c, err := s.startCommand(t, shell{
 		name: e.Shell, text: e.Command, dir: dir, limit: e.Timeout, full: full, linger: t.spec.Linger,
