@@ -25,6 +25,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/exec/tenant"
+	"github.com/meshnode/meshnode/internal/job/activity"
 	"github.com/meshnode/meshnode/internal/job/batch"
 	"github.com/meshnode/meshnode/internal/job/callhost"
 	"github.com/meshnode/meshnode/internal/job/checkpoint"
@@ -95,6 +96,7 @@ type services struct {
 	submit   *submit.Service
 	calls    *callhost.Host
 	maps     *mapfunc.Mesh
+	activity *activity.Service
 
 	pause     *pause.Switch
 	watchIdle func(ctx context.Context, report func(busy string)) // nil without Config.WhenIdle
@@ -292,6 +294,7 @@ func (n *Node) openJobs() (err error) {
 		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Importer: n.content, Runner: n.runner, NewSlot: n.engine.NewSlot,
 		Group: n.group, Logger: log, Dir: c.Dir, WorkDir: c.path(workersFolder), Tenants: n.tenants, Secrets: n.secrets,
 	})
+	n.activity = activity.New(n.cluster, n.calls.Pools)
 	n.maps = &mapfunc.Mesh{
 		Resolve: n.cluster.ResolveFunc, Open: n.calls.Open, Submit: n.submit.Submit, Jobs: n.jobs,
 		Group: n.group, Scratch: c.path(scratchFolder), Logger: log,

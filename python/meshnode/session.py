@@ -22,6 +22,7 @@ from .connection import WARN_SECONDS, Connection, format_error
 from .errors import ClosedError, MeshError, WorkerDiedError
 from .link import Link, WorkQueue
 from .output import report, show
+from .progress import program_name
 
 # Limits on the unanswered calls, all of which the node keeps in memory.
 MAX_CALLS = 64
@@ -94,7 +95,8 @@ class Session:
         inside = os.environ.get("MESHNODE_INSIDE", "")  # a worker lends its slot while it waits for others
         files = _inline(options.files) if sandbox.active() else {}
         # A node that refuses may have closed the connection already, but its reason is still readable.
-        self._try_send(frames.OPEN, json.dumps({**options._asdict(), **files, "once": True, "inside": inside}).encode())
+        spec = {**options._asdict(), **files, "name": program_name(), "once": True, "inside": inside}
+        self._try_send(frames.OPEN, json.dumps(spec).encode())
         self._reader.start()
         threading.Thread(target=self._watch, name="meshnode-watch", daemon=True).start()
         try:
@@ -130,6 +132,11 @@ class Session:
     def exclusive(self) -> AbstractContextManager[Any]:
         """Returns a context manager in which no other thread sends, so no new worker is welcomed."""
         return self._sending
+
+    def send_progress(self, done: int, total: int) -> None:
+        """Tells the node how many of the pool's tasks are done, for display."""
+        if self.version >= 2:  # an earlier release would end the session
+            self._try_send(frames.PROGRESS, json.dumps({"done": done, "total": total}).encode())
 
     def note(self, text: str) -> None:
         """Adds a line to the error with which the session may fail."""

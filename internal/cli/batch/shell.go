@@ -98,6 +98,7 @@ func rebuild(ctx context.Context, c *localapi.Client, job protocol.CID, t api.Co
 	if err != nil {
 		return nil, nil, err
 	}
+	e = e.WithSlot(1) // it is the only command here
 	cmd := exec.Command("sh")
 	if cmd.Dir, cmd.Env, err = subprocess.Rebuild(run, e, in, root); err != nil {
 		return nil, nil, err

@@ -12,6 +12,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/crypto"
 
+	"github.com/meshnode/meshnode/internal/exec/jobslot"
 	"github.com/meshnode/meshnode/internal/exec/shuffle"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/tenant"
@@ -104,6 +105,7 @@ type Runner struct {
 	files     *cache
 	splits    *storage.Splits
 	abandoned abandonedFuncs
+	jobSlots  jobslot.Table
 }
 
 // AbandonedFuncs returns the names of abandoned functions: those that ignored their context and are still

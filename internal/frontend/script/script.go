@@ -126,6 +126,7 @@ func task(o Options, e shellcmd.Command, i int) shellcmd.Command {
 		e.Seq = o.Array.Indexes[i]
 		index = strconv.Itoa(e.Seq)
 		e.Env = []string{shellcmd.ArrayIndexVar + "=" + index}
+		e.Label = "index " + index
 		e.Command += " # index " + index // logs and errors show the command
 		if slices.ContainsFunc(o.Returns, func(name string) bool { return !strings.Contains(name, placeholder) }) {
 			dir = "task-" + index

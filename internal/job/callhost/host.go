@@ -24,6 +24,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/exec/tenant"
 	"github.com/meshnode/meshnode/internal/job/calls"
+	"github.com/meshnode/meshnode/internal/job/direct"
 	"github.com/meshnode/meshnode/internal/job/engine"
 	"github.com/meshnode/meshnode/internal/job/submit"
 	"github.com/meshnode/meshnode/internal/lifetime"
@@ -63,6 +64,7 @@ type Host struct {
 	// children is separate from the pool that runs tasks, because workers stay for a whole session.
 	children  *subprocess.Pool
 	processes atomic.Int64 // see Processes
+	pools     poolList
 
 	mu      sync.Mutex
 	streams int
@@ -184,12 +186,17 @@ func (h *Host) Start(ctx context.Context, from peer.ID, e *protocol.Engage, gran
 	if err != nil {
 		return nil, fmt.Errorf("fetching the program's files: %w", err)
 	}
-	defer release() // each command gets its own copies
-	return calls.StartCommand(ctx, h.runnerFor(from, e), h.cfg.Runner.Confine(subprocess.Run{
+	run := h.cfg.Runner.Confine(subprocess.Run{
 		Program: subprocess.Program{Kind: protocol.Exec, Command: e.Program.Command, Files: files},
 		Limits:  protocol.Limits{Memory: c.Capabilities().Memory, Elastic: true}, Slots: e.Reserve.Cores,
 		Env: append(h.environment(slot), secret.Env(e.Secrets)...), Redact: secret.Values(e.Secrets),
-	}, grant), to)
+	}, grant)
+	runner := h.runnerFor(from, e)
+	if e.Program.Errands {
+		return direct.NewWorker(ctx, direct.Config{Runner: runner, Base: run, Release: release, JobSlots: h.cfg.Runner.JobSlots(), Observer: to}), nil
+	}
+	defer release() // each command gets its own copies
+	return calls.StartCommand(ctx, runner, run, to)
 }
 
 // register lets a worker's own sessions find its slot, until ctx is canceled.

@@ -30,6 +30,7 @@ const (
 	frameCall    calls.Kind = 'C' // call ID and payload
 	frameForget  calls.Kind = 'X' // call ID
 	frameEnd     calls.Kind = 'E'
+	frameCounts  calls.Kind = 'P' // countsFrame
 	frameMessage calls.Kind = 'M' // program ID and a message to or from it
 	frameWorkers calls.Kind = 'W' // workersFrame
 	frameLeft    calls.Kind = 'G' // program ID and a lossFrame
@@ -40,7 +41,7 @@ const (
 )
 
 // callsVersion tells a client which features the node has, since earlier nodes ignore unknown fields.
-// Version 2 has reservations, and lets a worker that has started decline its node.
+// Version 2 has reservations and frameCounts, and lets a worker that has started decline its node.
 const callsVersion = 2
 
 type (
@@ -48,6 +49,10 @@ type (
 		Workers int      `json:"workers"`
 		Nodes   []string `json:"nodes"`
 		Version int      `json:"version"`
+	}
+	countsFrame struct {
+		Done  int64 `json:"done"`
+		Total int64 `json:"total"`
 	}
 	lossFrame struct {
 		Node    string `json:"node"`
@@ -191,6 +196,12 @@ func (c *callClient) listen(session *node.CallSession, in *bufio.Reader) error {
 			session.Forget(id)
 		case frameMessage:
 			session.Message(id, body[idSize:])
+		case frameCounts:
+			var counts countsFrame
+			if err := json.Unmarshal(body, &counts); err != nil {
+				return fmt.Errorf("%w: decoding the progress frame: %w", node.ErrInput, err)
+			}
+			session.SetProgress(counts.Done, counts.Total)
 		case frameEnd:
 			session.Finish()
 		default:

@@ -134,6 +134,7 @@ type Node interface {
 	Blocks
 	Jobs
 	Explainer
+	Monitor
 	Drainer
 	Pauser
 	Maintainer
