@@ -85,6 +85,52 @@ func TestSandbox(t *testing.T) {
 	})
 }
 
+// TestSandboxedFeatures runs the features in which a task and its node exchange more than streams.
+func TestSandboxedFeatures(t *testing.T) {
+	needsSandbox(t)
+	needs.Time(t, "it sends Python packages several times")
+	python := pythonFor(t, "joblib")
+	m := newMachine(t)
+	a := m.start("a", "--sandbox")
+	key := filepath.Join(a.home, "mesh", "identity.key")
+	dir := t.TempDir()
+
+	venv, err := exec.Command(python, "-c", "import sys; print(sys.prefix)").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	prefix := strings.TrimSpace(string(venv))
+	if _, _, status := a.work(dir, "", "ls", ":::", prefix+"/lib/"); status == 0 {
+		needs.NotRun(t, "set %s to a virtual environment that is not on PATH", docPython)
+	}
+	cmd := exec.CommandContext(t.Context(), python, "testdata/sandboxed_jobs.py")
+	cmd.Env = append(os.Environ(), "MESHNODE_DIR="+a.home, "PYTHONPATH="+filepath.Join(repoRoot, "python"), "PYTHONDONTWRITEBYTECODE=1")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+	if out, errout, _ := a.work(dir, "", "--python-env", prefix, "python -c 'import joblib; print({})'", ":::", "7"); out != "7\n" {
+		t.Errorf("--python-env printed %q and %q", out, errout)
+	}
+	if out, errout, _ := a.work(dir, "", "--nonall", "echo $MESHNODE_SANDBOX; cat "+key); !strings.HasSuffix(out, "1\n") || !strings.Contains(errout, "denied") {
+		t.Errorf("--nonall printed %q and %q", out, errout)
+	}
+	script := `if [ -e $MESHNODE_CHECKPOINT ]; then cat $MESHNODE_CHECKPOINT; else echo resumed >$MESHNODE_CHECKPOINT; exit 1; fi`
+	if out, errout, status := a.run("submit", "--wait", "--retries", "2", "--", "sh", "-c", script); status != 0 || !strings.Contains(out+errout, "resumed\n") {
+		t.Errorf("a script with a checkpoint: status %d, printed %q and %q", status, out, errout)
+	}
+
+	// The cache of results needs the role work, which the node must not lend to a submitter.
+	b := m.start("b", "--join", inviteToken.FindString(a.must("invite", "--roles", "submit")))
+	m.meets(a, b)
+	put := `python3 -c 'import os, socket; os.chdir(os.environ["MESHNODE_DIR"]); s = socket.socket(socket.AF_UNIX); s.connect("meshnode.sock")
+s.sendall(b"PUT /v1/cache/%064d?function=f HTTP/1.0\r\nContent-Length: 1\r\n\r\nx" % {}); print(s.recv(12)[9:].decode())'`
+	for p, want := range map[*process]string{a: "200\n", b: "403\n"} {
+		if out, errout, _ := p.work(dir, "", put, ":::", "1"); out != want {
+			t.Errorf("writing to the cache for %s printed %q and %q, want %q", p.name, out, errout, want)
+		}
+	}
+}
+
 func TestSandboxRefusesToStart(t *testing.T) {
 	needsSandbox(t)
 	m := newMachine(t)

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -28,8 +29,8 @@ type sandboxed interface {
 var _ sandboxed = (*node.Node)(nil)
 
 // tenantRoutes returns the API for confined commands. A route belongs here only if it takes no path
-// on this machine, and does nothing that a member with only the role submit could not do.
-func (s *Server) tenantRoutes() http.Handler {
+// on this machine, and does nothing that the commands' submitter could not do on its own node.
+func (s *Server) tenantRoutes(t tenant.Tenant) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /v1/status", func(w http.ResponseWriter, r *http.Request) {
 		st := s.node.Status()
@@ -38,10 +39,27 @@ func (s *Server) tenantRoutes() http.Handler {
 	mux.HandleFunc("GET /v1/files/{cid}", withCID(s.cat))
 	mux.HandleFunc("GET /v1/files/{cid}/size", withCID(s.size))
 	mux.HandleFunc("POST /v1/calls", func(w http.ResponseWriter, r *http.Request) { s.runCallSession(w, r, s.decodeTenantSpec) })
+	cache := http.NewServeMux()
+	s.cacheRoutes(cache)
+	mux.Handle("GET /v1/cache/{key}", cache)
+	mux.HandleFunc("PUT /v1/cache/{key}", func(w http.ResponseWriter, r *http.Request) {
+		if role := protocol.SpaceMemo.Writer(); !s.hasRole(t, role) {
+			fail(w, r, fmt.Errorf("%w: its submitter is not known to have the role %s", ErrSandboxed, role))
+			return
+		}
+		cache.ServeHTTP(w, r)
+	})
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		fail(w, r, fmt.Errorf("%w: %s %s", ErrSandboxed, r.Method, r.URL.Path))
 	})
 	return mux
+}
+
+// hasRole reports whether a tenant is a member with a role.
+func (s *Server) hasRole(t tenant.Tenant, role string) bool {
+	return slices.ContainsFunc(s.node.Admitted(), func(a node.Admission) bool {
+		return t == tenant.Of(a.ID, t.Network) && slices.Contains(a.Roles, role)
+	})
 }
 
 // ErrSandboxed is the answer to a request that a confined command may not make.
@@ -50,6 +68,7 @@ var ErrSandboxed = errors.New("a task in a sandbox may not make this request")
 // tenantSpec is the open frame of a confined command. It lists the permitted fields, so that a new
 // field of node.CallSpec is closed to confined commands until it is added here.
 type tenantSpec struct {
+	Name     string            `json:"name"`
 	Command  string            `json:"command"`
 	Contents map[string][]byte `json:"contents"` // replaces Files
 	Workers  int               `json:"workers"`
@@ -80,7 +99,7 @@ func (s *Server) decodeTenantSpec(body []byte) (spec node.CallSpec, cleanUp func
 		return spec, nil, fmt.Errorf("%w: the worker has %d files, but the limit is %d", node.ErrInput, len(t.Contents), protocol.MaxFiles)
 	}
 	spec = node.CallSpec{
-		Command: t.Command, Files: map[string]string{}, Workers: t.Workers, Once: t.Once, Process: t.Process,
+		Name: t.Name, Command: t.Command, Files: map[string]string{}, Workers: t.Workers, Once: t.Once, Process: t.Process,
 		Require: t.Require, Node: t.Node, Here: t.Here, Inside: t.Inside, Reserve: t.Reserve,
 	}
 	cleanUp = func() {
@@ -110,7 +129,6 @@ func (s *Server) serveTenants(ctx context.Context) (stop func()) {
 	if !ok || n.Tenants() == nil {
 		return func() {}
 	}
-	handler := s.track(s.tenantRoutes())
 	open, closeAll := context.WithCancel(context.WithoutCancel(ctx))
 	var serving sync.WaitGroup
 	n.Tenants().Serve(func(t tenant.Tenant, dir string) (io.Closer, error) {
@@ -119,7 +137,7 @@ func (s *Server) serveTenants(ctx context.Context) (stop func()) {
 			return nil, err
 		}
 		server := &http.Server{
-			Handler:           handler,
+			Handler:           s.track(s.tenantRoutes(t)),
 			BaseContext:       func(net.Listener) context.Context { return callhost.WithTenant(ctx, t) },
 			ReadHeaderTimeout: 2 * time.Minute,
 			IdleTimeout:       2 * time.Minute,

@@ -36,8 +36,8 @@ def submit(function: Callable[[Any], Any], items: Iterable[Any], *, name: str | 
 
     The job continues if this program exits or its machine leaves. The default name is the function's.
 
-    The options are env, files, cpus, memory, require, nodes, gpus, gpu_memory, resources and secrets, as
-    for a Pool, and these:
+    The options are env, files, cpus, memory, require, nodes, gpus, gpu_memory, resources, network and
+    secrets, as for a Pool, and these:
 
     packages: distributions or modules to send in addition to those that the program imports.
     chunksize: the most items that one task runs. Their results arrive together.

@@ -1,0 +1,23 @@
+"""Checks the features that need the node from within a sandbox."""
+
+import os
+
+import meshnode
+
+
+def packaged(_):
+    import joblib
+
+    return os.path.relpath(joblib.__file__, os.environ["MESHNODE_DIR"]).split(os.sep)[0], os.environ["MESHNODE_SANDBOX"]
+
+
+@meshnode.cache
+def token(_):
+    return os.urandom(8)
+
+
+# The node cannot read this program's packages, so they must be sent.
+assert meshnode.submit(packaged, [1], packages=["joblib"]).results() == [("envs", "1")]
+with meshnode.Pool(1) as pool:
+    assert pool.apply(packaged, (1,)) == ("envs", "1")
+    assert pool.apply(token, (1,)) == token(1)
