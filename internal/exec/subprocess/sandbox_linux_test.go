@@ -223,7 +223,7 @@ func TestConfinedPoolRefusesUnconfinedCommands(t *testing.T) {
 // TestUnprivilegedSandbox repeats the tests above as a user without rights.
 func TestUnprivilegedSandbox(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("the other tests already run without root")
+		needs.NotRun(t, "only root can change its user; the other tests already run without rights")
 	}
 	t.Parallel()
 	const nobody = 65534
