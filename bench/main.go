@@ -19,6 +19,7 @@ import (
 	"github.com/meshnode/meshnode/bench/internal/suite/kill"
 	"github.com/meshnode/meshnode/bench/internal/suite/mesh"
 	"github.com/meshnode/meshnode/bench/internal/suite/move"
+	"github.com/meshnode/meshnode/bench/internal/suite/race"
 	"github.com/meshnode/meshnode/node"
 )
 
@@ -26,6 +27,7 @@ var suites = []struct {
 	name, summary string
 	main          func(args []string)
 }{
+	{"race", "commands, pools, sorts and files against the strongest rivals", race.Main},
 	{"kill", "what node failures cost a running job", kill.Main},
 	{"mesh", "mesh formation, idle cost and failure detection", mesh.Main},
 	{"assign", "scheduling efficiency and the overhead of tiny tasks", assign.Main},

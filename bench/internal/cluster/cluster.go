@@ -45,6 +45,10 @@ type Config struct {
 	// it. The remaining fields do not apply.
 	Program *Program
 
+	Flags []string // further flags of meshnode start
+	// Pinned runs node i on core i only. It needs taskset.
+	Pinned bool
+
 	Level string // log level; the default is warn
 	Net   string // kind of network; the default is OnLoopback
 	// Hosts is the number of namespaces, each with one address. The default is one per node, and

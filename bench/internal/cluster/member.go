@@ -75,7 +75,11 @@ func (c *Cluster) command(m *Member, token string) (*exec.Cmd, error) {
 	if token != "" {
 		args = append(args, "--join", token)
 	}
-	return c.Network.command(c.cfg.Place(m.Index), c.cfg.Bin, args...), nil
+	program, args := c.cfg.Bin, append(args, c.cfg.Flags...)
+	if c.cfg.Pinned {
+		program, args = "taskset", append([]string{"-c", strconv.Itoa(m.Index), program}, args...)
+	}
+	return c.Network.command(c.cfg.Place(m.Index), program, args...), nil
 }
 
 // Pid returns the node's process ID.
