@@ -10,9 +10,12 @@ package csvfile
 import (
 	"bufio"
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
+	"math/bits"
+	"slices"
 
 	"github.com/meshnode/meshnode/internal/exec/record"
 )
@@ -143,17 +146,38 @@ func (r *Reader) cut(line []byte) (field, rest []byte, more bool) {
 
 // plainRow splits a line without quotes, and reports whether it has any content.
 func (r *Reader) plainRow(line []byte) (filled bool) {
-	r.fields = r.fields[:0]
-	for more := true; more; {
-		var field []byte
-		field, line, more = r.cut(line)
-		if r.trim {
-			field = trimBlanks(field)
-		}
-		filled = filled || len(trimBlanks(field)) > 0
-		r.fields = append(r.fields, field)
+	if len(r.comma) == 1 {
+		r.fields = appendSplit(r.fields[:0], line, r.comma[0])
+	} else {
+		r.fields = slices.AppendSeq(r.fields[:0], bytes.SplitSeq(line, r.comma))
 	}
-	return filled
+	if r.trim {
+		for i, field := range r.fields {
+			r.fields[i] = trimBlanks(field)
+		}
+	}
+	return slices.ContainsFunc(r.fields, func(field []byte) bool { return len(trimBlanks(field)) > 0 })
+}
+
+// appendSplit appends the parts of line between the separators. It examines eight bytes at a time,
+// which is faster than a call of bytes.IndexByte for each short field.
+func appendSplit(fields [][]byte, line []byte, separator byte) [][]byte {
+	const ones, low = 0x0101010101010101, 0x7f7f7f7f7f7f7f7f
+	start, at := 0, 0
+	for ; at+8 <= len(line); at += 8 {
+		x := binary.LittleEndian.Uint64(line[at:]) ^ ones*uint64(separator)
+		// found has the top bit of each byte of x that is zero.
+		for found := ^(x&low + low | x | low); found != 0; found &= found - 1 {
+			end := at + bits.TrailingZeros64(found)/8
+			fields, start = append(fields, line[start:end]), end+1
+		}
+	}
+	for ; at < len(line); at++ {
+		if line[at] == separator {
+			fields, start = append(fields, line[start:at]), at+1
+		}
+	}
+	return append(fields, line[start:])
 }
 
 // quotedRow parses a row that has quotes and may continue on later lines.

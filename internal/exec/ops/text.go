@@ -1,9 +1,10 @@
 package ops
 
 import (
-	"bytes"
 	"fmt"
 	"unicode/utf8"
+
+	"github.com/meshnode/meshnode/internal/exec/record"
 )
 
 // appendJSON appends text as a JSON string (RFC 8259). Invalid UTF-8 is an error, or becomes U+FFFD
@@ -39,7 +40,7 @@ func appendJSON(dst, text []byte, lossy bool) ([]byte, error) {
 // appendField appends text as a tab-separated field. Tabs and newlines are escaped or rejected.
 func appendField(dst, text []byte, escape bool) ([]byte, error) {
 	if !escape {
-		if bytes.ContainsAny(text, "\t\n") {
+		if !record.IsField(text) {
 			return dst, fmt.Errorf("the field %.40q has a TAB or newline: set escape: true to write it as \\t or \\n", text)
 		}
 		return append(dst, text...), nil

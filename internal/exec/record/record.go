@@ -129,6 +129,19 @@ func Line(line []byte) Record {
 	return Record{Key: line}
 }
 
+// IsField reports whether text has no tab or newline, and so can be a line's key or another field.
+func IsField(text []byte) bool {
+	if len(text) > 32 {
+		return bytes.IndexByte(text, '\t') < 0 && bytes.IndexByte(text, '\n') < 0
+	}
+	for _, c := range text { // faster than two calls for short text
+		if c == '\t' || c == '\n' {
+			return false
+		}
+	}
+	return true
+}
+
 // Reader reads records from a stream.
 type Reader struct {
 	f   Format
@@ -207,7 +220,7 @@ func (w *Writer) Write(r Record) error {
 	if len(r.Key)+len(r.Order)+len(r.Value) > Max-32 {
 		return ErrTooLong
 	}
-	if w.f == Lines && (bytes.ContainsAny(r.Key, "\t\n") || bytes.IndexByte(r.Value, '\n') >= 0) {
+	if w.f == Lines && (!IsField(r.Key) || bytes.IndexByte(r.Value, '\n') >= 0) {
 		return fmt.Errorf("a line's key must not contain a tab or newline, nor its value a newline: %.40q", r.Key)
 	}
 	w.buf = w.f.Append(w.buf, r)

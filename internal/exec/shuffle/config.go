@@ -17,6 +17,17 @@ type Config struct {
 	// Memory is a Sorter's budget in bytes; 0 means DefaultMemory. A Sorter also uses small buffers
 	// and a few times the size of its longest record.
 	Memory int64
+	// Absorber, if set, sees each record before a Sorter buffers it. It needs sorted partitions that
+	// depend only on the key.
+	Absorber Absorber
+}
+
+// An Absorber combines records before they are sorted, so that fewer need sorting.
+type Absorber interface {
+	// Absorb reports whether it has taken a framed record. It must not retain the slice.
+	Absorb(framed []byte) bool
+	// Drain emits framed records that stand for those that were taken.
+	Drain(emit func(framed []byte) error) error
 }
 
 // MaxPartitions bounds the partitions of a Sorter.

@@ -54,8 +54,16 @@ func (s *Sorter) Write(p []byte) (int, error) {
 		return 0, s.err
 	}
 	var n int
-	n, s.err = s.cut.write(p, s.add)
+	n, s.err = s.cut.write(p, s.offer)
 	return n, s.err
+}
+
+// offer buffers a record unless the Absorber takes it.
+func (s *Sorter) offer(data []byte) error {
+	if a := s.cfg.Absorber; a != nil && a.Absorb(data) {
+		return nil
+	}
+	return s.add(data)
 }
 
 // add buffers one record, after making room for it.
@@ -222,7 +230,10 @@ func (s *Sorter) finish() error {
 		return nil
 	}
 	if s.err == nil {
-		s.err = s.cut.end(s.add)
+		s.err = s.cut.end(s.offer)
+	}
+	if s.err == nil && s.cfg.Absorber != nil {
+		s.err, s.cfg.Absorber = s.cfg.Absorber.Drain(s.add), nil
 	}
 	n := len(s.runs.list)
 	if s.err == nil && n > 0 && s.held > 0 && s.memory()+s.runs.cost(n) > s.cfg.Memory {

@@ -7,11 +7,15 @@ import (
 	"io"
 	"iter"
 
+	"github.com/meshnode/meshnode/internal/exec/ops"
 	"github.com/meshnode/meshnode/internal/exec/record"
 	"github.com/meshnode/meshnode/internal/exec/shuffle"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
+
+// A combiner's hash table may take 1/absorberShare of the sort memory.
+const absorberShare = 4
 
 // compute runs the task's input through its steps. It stores the output as a plain file, or sorted
 // and partitioned if the stage shuffles.
@@ -30,6 +34,12 @@ func (t *running) compute(ctx context.Context) (Output, error) {
 	}
 	cfg := t.shuffleConfig()
 	cfg.Partition = deal
+	if c := t.stage.Combine; c != nil && c.Kind == protocol.Builtin && t.stage.By == protocol.ByHash {
+		share := cfg.Memory / absorberShare
+		if cfg.Absorber = ops.NewAbsorber(c.Func, c.Args, cfg.Format, share); cfg.Absorber != nil {
+			cfg.Memory -= share
+		}
+	}
 	sorter := shuffle.NewSorter(t.r.scratch, cfg)
 	defer sorter.Close() // scratch files are unlinked, so an error leaks nothing
 	if err := t.steps(ctx, in, sorter); err != nil {
