@@ -20,7 +20,7 @@ import (
 const (
 	// parallelNames bounds the names that one operation works on at once in a folder. Their
 	// requests are batched into few RPCs.
-	parallelNames = 64
+	parallelNames = 128
 	// batchSize bounds the files whose content is replicated together.
 	batchSize = 256
 	// maxChains bounds the paths for which the last dot is remembered. A path that has dropped out

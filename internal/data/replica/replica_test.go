@@ -18,6 +18,7 @@ import (
 	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/net/cluster/clustertest"
 	"github.com/meshnode/meshnode/internal/net/rpc"
+	"github.com/meshnode/meshnode/internal/net/simnet"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
@@ -187,6 +188,24 @@ func TestScatteredDAG(t *testing.T) {
 		must(t, err)
 		if got := replicatest.Copies(nodes, root); got != 2 {
 			t.Errorf("%d nodes gathered the file, want 2", got)
+		}
+	})
+}
+
+func TestPlacingSmallFilesTakesFewRoundTrips(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		const files, roundTrip = 200, 50 * time.Millisecond
+		mesh, nodes := start(t, 2, serve)
+		mesh.Net.SetLink(0, 1, simnet.Link{Latency: roundTrip / 2})
+		mesh.Net.SetLink(1, 0, simnet.Link{Latency: roundTrip / 2})
+		var roots []protocol.CID
+		for i := range files {
+			roots = append(roots, nodes[0].Write(fmt.Sprint("file ", i)))
+		}
+		began := time.Now() // in virtual time
+		copies, err := nodes[0].Replicas.PlacePinned(t.Context(), roots, 2)
+		if trips := time.Since(began) / roundTrip; copies != 2 || err != nil || trips > 15 {
+			t.Errorf("got %d copies, %v, after %d round trips", copies, err, trips)
 		}
 	})
 }

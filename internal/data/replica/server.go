@@ -109,15 +109,16 @@ func (s *Server) fetch(ctx context.Context, q *protocol.Hold) error {
 		return err
 	}
 	sources := s.service.cluster.Others(q.Sources)
+	if slices.Contains(q.Roots, "") {
+		return errors.New("a root must not be empty")
+	}
+	if len(q.Roots) > 1 { // a small file is a single block, so this saves a round trip for each
+		if err := s.service.exchange.FetchBlocks(ctx, q.Roots, sources); err != nil {
+			return fmt.Errorf("copying %d roots: %w", len(q.Roots), err)
+		}
+	}
 	for _, root := range q.Roots {
-		if !root.Defined() {
-			return errors.New("a root must not be empty")
-		}
-		complete, err := s.service.store.Complete(ctx, root)
-		if err == nil && !complete {
-			err = s.service.exchange.FetchDAG(ctx, root, sources)
-		}
-		if err != nil {
+		if err := s.service.exchange.FetchDAG(ctx, root, sources); err != nil {
 			return fmt.Errorf("copying %s: %w", root, err)
 		}
 	}
