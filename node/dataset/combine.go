@@ -105,27 +105,27 @@ func keyIndexOf[K any](k keyCodec[K]) keyIndex[K] {
 	var made any
 	switch any(zero).(type) {
 	case string:
-		made = indexOf(func(key string) (string, int) { return strings.Clone(key), len(key) })
+		made = stringIndex()
 	case int:
-		made = indexOf(func(key int) (int, int) { return key, 8 })
+		made = newIntIndex[int]()
 	case int32:
-		made = indexOf(func(key int32) (int32, int) { return key, 4 })
+		made = newIntIndex[int32]()
 	case int64:
-		made = indexOf(func(key int64) (int64, int) { return key, 8 })
+		made = newIntIndex[int64]()
 	default:
 		return encodedIndex(k)
 	}
 	return made.(keyIndex[K])
 }
 
-func indexOf[K comparable](keep func(K) (K, int)) keyIndex[K] {
-	numbers := map[K]int{}
-	return keyIndex[K]{
-		func(key K) (int, bool) { i, known := numbers[key]; return i, known },
-		func(key K, i int) (K, int) {
-			key, bytes := keep(key)
+func stringIndex() keyIndex[string] {
+	numbers := map[string]int{}
+	return keyIndex[string]{
+		func(key string) (int, bool) { i, known := numbers[key]; return i, known },
+		func(key string, i int) (string, int) {
+			key = strings.Clone(key)
 			numbers[key] = i
-			return key, bytes
+			return key, len(key)
 		},
 		func() { clear(numbers) },
 	}

@@ -159,11 +159,11 @@ func (r *run) cursor(i int) (*cursor, error) {
 }
 
 func (c *cursor) next() {
-	rec, err := c.in.Next()
+	err := c.in.Scan(&c.rec)
 	if err == nil {
 		err = c.r.tick()
 	}
-	c.rec, c.more = rec, err == nil
+	c.more = err == nil
 	if err != nil && err != io.EOF { // readers return io.EOF unwrapped
 		c.err = err
 	}

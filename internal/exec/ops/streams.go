@@ -63,9 +63,17 @@ func (s *source) next() (record.Record, error) {
 // until the next.
 func (s *source) all() iter.Seq2[record.Record, error] {
 	return func(yield func(record.Record, error) bool) {
+		var r record.Record
 		for {
-			r, err := s.next()
-			if err == io.EOF || !yield(r, err) || err != nil {
+			err := s.in.Scan(&r)
+			if err == io.EOF { // readers return io.EOF unwrapped
+				return
+			}
+			if s.n++; err != nil {
+				yield(r, s.fail(err))
+				return
+			}
+			if !yield(r, nil) {
 				return
 			}
 		}

@@ -73,9 +73,9 @@ func (f Format) Append(dst []byte, r Record) []byte {
 		}
 		return append(dst, '\n')
 	}
-	for _, part := range [][]byte{r.Key, r.Order, r.Value} {
-		dst = binary.AppendUvarint(dst, uint64(len(part)))
-	}
+	dst = binary.AppendUvarint(dst, uint64(len(r.Key)))
+	dst = binary.AppendUvarint(dst, uint64(len(r.Order)))
+	dst = binary.AppendUvarint(dst, uint64(len(r.Value)))
 	return append(append(append(dst, r.Key...), r.Order...), r.Value...)
 }
 
@@ -160,8 +160,32 @@ func NewReader(f Format, r io.Reader) *Reader { return &Reader{f: f, r: r} }
 // Next returns the next record, which is valid until the next call. It returns io.EOF at the end,
 // and otherwise ErrTooLong, ErrMalformed or the stream's error.
 func (r *Reader) Next() (Record, error) {
+	var rec Record
+	err := r.Scan(&rec)
+	return rec, err
+}
+
+// Scan is like Next, but stores the record in rec. That saves a copy, which matters for records of
+// a few bytes.
+func (r *Reader) Scan(rec *Record) (err error) {
+	data := r.buf[r.at:]
+	if r.f == Pairs && len(data) >= 3 && data[0]|data[1]|data[2] < 0x80 { // each length takes one byte
+		order := 3 + int(data[0])
+		value := order + int(data[1])
+		if end := value + int(data[2]); end <= len(data) {
+			rec.Key, rec.Order, rec.Value = data[3:order:order], data[order:value:value], data[value:end:end]
+			r.at += end
+			return nil
+		}
+	}
+	*rec, err = r.cut()
+	return err
+}
+
+// cut decodes the next record of any size, and reads more data if necessary.
+func (r *Reader) cut() (Record, error) {
 	for {
-		rec, n, err := r.f.Cut(r.buf[r.at:], errors.Is(r.err, io.EOF))
+		rec, n, err := r.f.Cut(r.buf[r.at:], r.err != nil && errors.Is(r.err, io.EOF))
 		if err != nil {
 			return Record{}, err
 		}
