@@ -180,11 +180,11 @@ func (p *Placement) Tick(now time.Time) []Effect {
 		return p.ask(now)
 	case p.opening:
 		return p.afterInline(now, copies)
-	case p.least(p.verified) >= copies:
+	case p.reaches(copies, p.verified):
 		p.ended, p.why = true, ""
 		return nil
 	}
-	if p.least(p.current) >= copies && (p.round == 1 || !p.awaits(now)) {
+	if p.reaches(copies, p.current) && (p.round == 1 || !p.awaits(now)) {
 		return p.ask(now)
 	}
 	if p.awaits(now) {
@@ -226,7 +226,7 @@ func (p *Placement) sendInline(now time.Time, copies int) []Effect {
 // afterInline verifies the inline copies once all have succeeded. If a node times out or refuses,
 // it starts over with an inventory.
 func (p *Placement) afterInline(now time.Time, copies int) []Effect {
-	if p.least(p.reported) >= copies {
+	if p.reaches(copies, p.reported) {
 		p.opening = false
 		return p.ask(now)
 	}
@@ -306,41 +306,6 @@ func (p *Placement) silent(now time.Time, id peer.ID) bool {
 // outstanding reports whether any request is unanswered.
 func (p *Placement) outstanding() bool {
 	return slices.ContainsFunc(p.order, func(id peer.ID) bool { return p.nodes[id].open > 0 || len(p.nodes[id].copying) > 0 })
-}
-
-// reported reports whether a node has listed root i in this round, and verified whether it had also
-// listed it before under the same boot ID.
-func (p *Placement) reported(n *placementNode, i int) bool { return n.seen == p.round && n.holds[i] }
-func (p *Placement) verified(n *placementNode, i int) bool { return n.verified != nil && n.verified[i] }
-
-// current is like reported, for a node without an outstanding request. If late replies could start
-// a new round, the replies in flight would be late in turn, and slow nodes would never be verified.
-func (p *Placement) current(n *placementNode, i int) bool { return n.open == 0 && p.reported(n, i) }
-
-// count counts, for each root, the nodes that hold it.
-func (p *Placement) count(holds func(*placementNode, int) bool) []int {
-	counts := make([]int, len(p.roots))
-	for _, id := range p.order {
-		n := p.nodes[id]
-		if !n.counts || n.gone {
-			continue
-		}
-		for i := range counts {
-			if holds(n, i) {
-				counts[i]++
-			}
-		}
-	}
-	return counts
-}
-
-// least returns the lowest number of copies of any root.
-func (p *Placement) least(holds func(*placementNode, int) bool) int {
-	least := len(p.order)
-	for _, copies := range p.count(holds) {
-		least = min(least, copies)
-	}
-	return least
 }
 
 // copy requests the missing copies from nodes in rank order. It does not rely on copies whose

@@ -227,6 +227,7 @@ func (n *simNode) sweep() {
 		}
 		n.plan, n.steward, n.ended = nil, nil, false
 		n.disk.receipts, n.disk.facts, n.disk.has, n.disk.forgot = nil, nil, map[string]bool{}, true
+		n.disk.results, n.disk.indexed = map[protocol.CID]bool{}, 0
 	}
 }
 

@@ -88,6 +88,9 @@ func (s *sim) arrive(from, to peer.ID, m protocol.Message) {
 	if s.tracing {
 		s.note(from, to, m)
 	}
+	if from != to {
+		n.received++
+	}
 	n.deliver(from, m)
 }
 

@@ -27,6 +27,7 @@ type simNode struct {
 	speed            float64 // the factor by which its tasks take longer
 	view             []peer.ID
 	nodes            []Node // of the view
+	received         int    // messages from other nodes
 
 	plan     *Plan // nil until the node knows the job
 	steward  *Steward

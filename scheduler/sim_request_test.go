@@ -124,9 +124,11 @@ func (n *simNode) holds(c protocol.CID, result bool) bool {
 
 // vouches reports whether the disk has a receipt for a block.
 func (d *disk) vouches(s *sim, c protocol.CID) bool {
-	return slices.ContainsFunc(d.receipts, func(r protocol.SignedReceipt) bool {
-		return opened[protocol.Receipt](s, r.Body).Result == c
-	})
+	for _, r := range d.receipts[d.indexed:] {
+		d.results[opened[protocol.Receipt](s, r.Body).Result] = true
+	}
+	d.indexed = len(d.receipts)
+	return d.results[c]
 }
 
 // bring copies a block from a source that has it.

@@ -67,7 +67,8 @@ func newSim(c scenario) *sim {
 	}
 	s.now, s.lastFault = s.start, s.start
 	for i := range c.size + c.joiners {
-		id := peer.ID(fmt.Sprintf("\x00\x02%02d", i)) // an identity multihash
+		digits := fmt.Sprintf("%02d", i)
+		id := peer.ID(append([]byte{0, byte(len(digits))}, digits...)) // an identity multihash
 		n := &simNode{s: s, id: id, index: i, speed: 1, disk: newDisk()}
 		if c.skew {
 			n.offset = time.Duration(s.rng.Int64N(int64(time.Minute))) - 30*time.Second

@@ -14,14 +14,18 @@ import (
 type disk struct {
 	receipts []protocol.SignedReceipt
 	facts    []protocol.Signed
-	has      map[string]bool // the encoded receipts and facts
+	has      map[string]bool       // the encoded receipts and facts
+	results  map[protocol.CID]bool // of receipts[:indexed]
+	indexed  int
 	blocks   map[protocol.CID]bool
 	forgot   bool // the job has expired and was forgotten
 	full     bool
 	late     []func() // refused writes, to perform when there is space
 }
 
-func newDisk() *disk { return &disk{has: map[string]bool{}, blocks: map[protocol.CID]bool{}} }
+func newDisk() *disk {
+	return &disk{has: map[string]bool{}, results: map[protocol.CID]bool{}, blocks: map[protocol.CID]bool{}}
+}
 
 func (d *disk) receipt(r protocol.SignedReceipt) {
 	if d.full {

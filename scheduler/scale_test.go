@@ -1,0 +1,43 @@
+package scheduler
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/meshnode/meshnode/internal/testkit/needs"
+)
+
+// TestScale prints the figures of docs/design/scale.md. Each run must also pass the checkers, and
+// keep the slots at least half busy.
+func TestScale(t *testing.T) {
+	needs.Time(t, "it simulates up to 256 nodes and 100,000 tasks")
+	for _, c := range []struct {
+		nodes, tasks int
+		mean         time.Duration
+	}{
+		{4, 320, time.Second}, {16, 1280, time.Second}, {64, 5120, time.Second}, {256, 20_480, time.Second},
+		{4, 320, 100 * time.Millisecond}, {16, 1280, 100 * time.Millisecond}, {64, 5120, 100 * time.Millisecond}, {256, 20_480, 100 * time.Millisecond},
+		{256, 100_000, time.Second}, {256, 100_000, 100 * time.Millisecond},
+	} {
+		s := newSim(scenario{
+			seed: 1, class: "scale", size: c.nodes, m: simManifest(c.tasks, 0, false), taskTime: 2 * c.mean,
+			inline: true, bytes: 1, delay: time.Millisecond, ordered: true, limit: time.Hour,
+		})
+		if err := s.run(); err != nil {
+			t.Fatalf("%+v: %v", c, err)
+		}
+		var received []int
+		total := 0
+		for _, n := range s.nodes {
+			received, total = append(received, n.received), total+n.received
+		}
+		took := s.now.Sub(s.start).Seconds()
+		busy := c.mean.Seconds() * float64(c.tasks) / float64(simHas.Cores*c.nodes) / took
+		t.Logf("%d nodes, %d tasks of %v: %.1f s, %.0f%% busy, %.1f messages per task, %.0f per second at the busiest node",
+			c.nodes, c.tasks, c.mean, took, 100*busy, float64(total)/float64(c.tasks), float64(slices.Max(received))/took)
+		if busy < 0.5 {
+			t.Errorf("%+v: the slots were only %.0f%% busy", c, 100*busy)
+		}
+	}
+}
