@@ -73,9 +73,9 @@ func (f Format) Append(dst []byte, r Record) []byte {
 		}
 		return append(dst, '\n')
 	}
-	for _, part := range [][]byte{r.Key, r.Order, r.Value} {
-		dst = binary.AppendUvarint(dst, uint64(len(part)))
-	}
+	dst = binary.AppendUvarint(dst, uint64(len(r.Key)))
+	dst = binary.AppendUvarint(dst, uint64(len(r.Order)))
+	dst = binary.AppendUvarint(dst, uint64(len(r.Value)))
 	return append(append(append(dst, r.Key...), r.Order...), r.Value...)
 }
 
@@ -129,6 +129,19 @@ func Line(line []byte) Record {
 	return Record{Key: line}
 }
 
+// IsField reports whether text has no tab or newline, and so can be a line's key or another field.
+func IsField(text []byte) bool {
+	if len(text) > 32 {
+		return bytes.IndexByte(text, '\t') < 0 && bytes.IndexByte(text, '\n') < 0
+	}
+	for _, c := range text { // faster than two calls for short text
+		if c == '\t' || c == '\n' {
+			return false
+		}
+	}
+	return true
+}
+
 // Reader reads records from a stream.
 type Reader struct {
 	f   Format
@@ -147,8 +160,32 @@ func NewReader(f Format, r io.Reader) *Reader { return &Reader{f: f, r: r} }
 // Next returns the next record, which is valid until the next call. It returns io.EOF at the end,
 // and otherwise ErrTooLong, ErrMalformed or the stream's error.
 func (r *Reader) Next() (Record, error) {
+	var rec Record
+	err := r.Scan(&rec)
+	return rec, err
+}
+
+// Scan is like Next, but stores the record in rec. That saves a copy, which matters for records of
+// a few bytes.
+func (r *Reader) Scan(rec *Record) (err error) {
+	data := r.buf[r.at:]
+	if r.f == Pairs && len(data) >= 3 && data[0]|data[1]|data[2] < 0x80 { // each length takes one byte
+		order := 3 + int(data[0])
+		value := order + int(data[1])
+		if end := value + int(data[2]); end <= len(data) {
+			rec.Key, rec.Order, rec.Value = data[3:order:order], data[order:value:value], data[value:end:end]
+			r.at += end
+			return nil
+		}
+	}
+	*rec, err = r.cut()
+	return err
+}
+
+// cut decodes the next record of any size, and reads more data if necessary.
+func (r *Reader) cut() (Record, error) {
 	for {
-		rec, n, err := r.f.Cut(r.buf[r.at:], errors.Is(r.err, io.EOF))
+		rec, n, err := r.f.Cut(r.buf[r.at:], r.err != nil && errors.Is(r.err, io.EOF))
 		if err != nil {
 			return Record{}, err
 		}
@@ -207,7 +244,7 @@ func (w *Writer) Write(r Record) error {
 	if len(r.Key)+len(r.Order)+len(r.Value) > Max-32 {
 		return ErrTooLong
 	}
-	if w.f == Lines && (bytes.ContainsAny(r.Key, "\t\n") || bytes.IndexByte(r.Value, '\n') >= 0) {
+	if w.f == Lines && (!IsField(r.Key) || bytes.IndexByte(r.Value, '\n') >= 0) {
 		return fmt.Errorf("a line's key must not contain a tab or newline, nor its value a newline: %.40q", r.Key)
 	}
 	w.buf = w.f.Append(w.buf, r)
