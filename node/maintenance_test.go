@@ -1,8 +1,12 @@
 package node
 
 import (
+	"bytes"
+	"context"
 	"fmt"
+	"io"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -94,5 +98,35 @@ func TestDrainKeepsCopiesOfJob(t *testing.T) {
 				t.Errorf("after the drain, the other nodes have %d copies, want %d", got, copies)
 			}
 		})
+	}
+}
+
+// A task that writes for a long time sees many collections.
+func TestCollectionSparesOutputOfRunningTask(t *testing.T) {
+	t.Parallel()
+	var want []byte
+	for i := range 400_000 {
+		want = fmt.Appendf(want, "line %d\n", i)
+	}
+	var n *Node
+	var runs atomic.Int32
+	n = startNode(t, nil, Config{Funcs: map[string]Func{"write": func(ctx context.Context, _ io.Reader, out, _ io.Writer) error {
+		runs.Add(1)
+		if _, err := out.Write(want); err != nil {
+			return err
+		}
+		_, err := n.Collect(ctx, CollectOptions{All: true})
+		return err
+	}}})
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
+	defer cancel()
+	input, _ := writeLines(t, 1)
+	job, err := n.Submit(ctx, JobSpec{Map: ProgramSpec{Kind: "func", Func: "write"}, Inputs: []string{input}}, nil)
+	must(t, err)
+	_, err = n.Wait(ctx, job, nil)
+	must(t, err)
+	var got bytes.Buffer
+	if _, err := n.Result(ctx, job, &got); err != nil || !bytes.Equal(got.Bytes(), want) || runs.Load() != 1 {
+		t.Errorf("got %d of %d bytes after %d runs, %v", got.Len(), len(want), runs.Load(), err)
 	}
 }

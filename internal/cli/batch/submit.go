@@ -18,7 +18,6 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/cli/resolve"
 	"github.com/meshnode/meshnode/internal/frontend/script"
-	"github.com/meshnode/meshnode/internal/net/mesh"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -37,9 +36,6 @@ type Submission struct {
 func Submit(ctx context.Context, home config.Home, c *localapi.Client, s Submission, stdout io.Writer, stderr *os.File) error {
 	var err error
 	if s.Spec.After, err = resolveAfter(ctx, c, s.After); err != nil {
-		return err
-	}
-	if err := checkNoKeys(ctx, s.Files); err != nil {
 		return err
 	}
 	id, job, err := send(ctx, home, c, s, stderr)
@@ -92,18 +88,6 @@ func send(ctx context.Context, home config.Home, c *localapi.Client, s Submissio
 		return "", nil, advice.Submit(ctx, render.FetchNames(ctx, c).ReplaceInError(err))
 	}
 	return id, job, nil
-}
-
-// checkNoKeys refuses to send a node's key, which every member could then read. The node checks the
-// files that it imports, but it sees these only as one packed file.
-func checkNoKeys(ctx context.Context, files []string) error {
-	for _, local := range files {
-		if key, _ := mesh.FindKey(ctx, local); key != "" { // packing reports unreadable files
-			return clierr.WithHint(fmt.Errorf("--file %s includes %s, and anyone who reads that key can impersonate its node", local, key),
-				"name only the files and directories that the script needs")
-		}
-	}
-	return nil
 }
 
 // resolveAfter resolves the values of --after.

@@ -14,13 +14,9 @@ func (x *executor) prepareScript(w *task.Work) (release func()) {
 	if !w.Manifest.Policy.Script {
 		return func() {}
 	}
-	// Nothing else refers to the output before the run ends, which may be many collections away.
-	hold, live := x.Store.Hold(), x.outputs.Begin(w.Job, w.Task)
-	w.Store, w.LiveOutput = hold, live
-	return func() {
-		x.outputs.End(live)
-		hold.Release()
-	}
+	live := x.outputs.Begin(w.Job, w.Task)
+	w.LiveOutput = live
+	return func() { x.outputs.End(live) }
 }
 
 // Dependencies returns the jobs that this node's actively coordinated jobs wait for.

@@ -95,8 +95,10 @@ func (x *executor) run(ctx context.Context, w task.Work) outcome {
 		}
 		began = time.Now()
 	}
-	live := x.logs.Begin(w.Job, w.Task)
-	w.LiveLog = live
+	// Nothing else refers to the output before the run ends, which may be many collections away.
+	hold, live := x.Store.Hold(), x.logs.Begin(w.Job, w.Task)
+	defer hold.Release()
+	w.Store, w.LiveLog = hold, live
 	defer x.prepareScript(&w)()
 	out, err := x.Runner.Run(ctx, w)
 	if err == nil && x.Lies > 0 && rand.Float64() < x.Lies {

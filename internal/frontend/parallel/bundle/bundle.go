@@ -14,6 +14,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/net/mesh/datadir"
 	"github.com/meshnode/meshnode/storage"
 )
 
@@ -115,7 +116,12 @@ func (b *Bundle) ProgramFiles() []string {
 	return names
 }
 
+// copyFile copies a file that is to be sent. It refuses a node's key, which every member could then
+// read. The node checks the files that it imports, but it sees a bundle only as one file.
 func copyFile(w io.Writer, local string) (n int64, sum [32]byte, err error) {
+	if datadir.IsKey(local) {
+		return 0, sum, fmt.Errorf("%s is a key, and anyone who reads it can impersonate its node: send only the files and directories that the command needs", local)
+	}
 	f, err := os.Open(local)
 	if err != nil {
 		return 0, sum, err
