@@ -126,7 +126,7 @@ func TestMissingContentIsNotPinned(t *testing.T) {
 func TestPinIsNeverShortened(t *testing.T) {
 	clustertest.Run(t, func(t *testing.T) {
 		n := start(t, 1)[0]
-		root := n.Write("text")
+		root := n.Node.Write("text")
 		for _, step := range []struct{ keep, want time.Duration }{
 			{2 * time.Hour, 2 * time.Hour}, {time.Hour, 2 * time.Hour}, {3 * time.Hour, 3 * time.Hour}, {0, 0}, {time.Hour, 0},
 		} {
@@ -145,7 +145,7 @@ func TestFailedImportLeavesNoBlocks(t *testing.T) {
 		for i := range 200 {
 			must(t, os.WriteFile(filepath.Join(dir, fmt.Sprint(i)), fmt.Append(nil, "file ", i), 0o600))
 		}
-		old := n.Write("file 0") // the import finds this block in the store
+		old := n.Node.Write("file 0") // the import finds this block in the store
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		_, err := n.Add(ctx, dir, 0, func(int64, int64) {
@@ -166,7 +166,7 @@ func TestTruncatedCARLeavesNoBlocks(t *testing.T) {
 	clustertest.Run(t, func(t *testing.T) {
 		nodes := start(t, 2)
 		var car bytes.Buffer
-		must(t, nodes[0].ExportCAR(t.Context(), nodes[0].Write(strings.Repeat("several blocks ", 100_000)), &car))
+		must(t, nodes[0].ExportCAR(t.Context(), nodes[0].Node.Write(strings.Repeat("several blocks ", 100_000)), &car))
 		if _, err := nodes[1].ImportCAR(t.Context(), bytes.NewReader(car.Bytes()[:car.Len()-1]), 0, nil); !errors.Is(err, api.ErrInput) {
 			t.Errorf("ImportCAR returned %v", err)
 		}
@@ -197,7 +197,7 @@ func TestLend(t *testing.T) {
 func TestHandedOverPinLeavesLease(t *testing.T) {
 	clustertest.Run(t, func(t *testing.T) {
 		n := start(t, 1)[0]
-		pin := pins.Pin{CID: n.Write("text"), Copies: 1}
+		pin := pins.Pin{CID: n.Node.Write("text"), Copies: 1}
 		n.HandedOver(&protocol.Entry{EntryName: pin.Name(), Value: pin.Encode()})
 		if n.collect(t); !n.Holds(pin.CID) {
 			t.Fatal("the content was collected after its pin moved")
