@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/replica/replicatest"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/job/jobtest"
@@ -99,8 +100,9 @@ func TestEditReplacesFile(t *testing.T) {
 }
 
 func TestRetryName(t *testing.T) {
-	for name, want := range map[string]string{"train": "train-retry1", "train-retry9": "train-retry10", "retry": "retry-retry1"} {
-		if got := retryName(name); got != want {
+	others := []api.JobStatus{{Name: "fit-retry2"}, {Name: "fit-retry1"}}
+	for name, want := range map[string]string{"train": "train-retry1", "train-retry9": "train-retry10", "retry": "retry-retry1", "fit": "fit-retry3"} {
+		if got := retryName(name, others); got != want {
 			t.Errorf("%q became %q, want %q", name, got, want)
 		}
 	}

@@ -57,7 +57,11 @@ func (s *Service) Retry(ctx context.Context, id protocol.CID, spec api.RetrySpec
 	if m.Retry.Kept, err = writeKept(ctx, hold, reports); err != nil {
 		return api.Retried{}, err
 	}
-	m.Inputs, m.Name = append(m.Inputs, m.Retry.Kept), retryName(m.Name)
+	recent, _, err := s.Jobs.List(ctx, recentJobs)
+	if err != nil {
+		return api.Retried{}, err
+	}
+	m.Inputs, m.Name = append(m.Inputs, m.Retry.Kept), retryName(m.Name, recent.Jobs)
 	if len(spec.After) > 0 || j.state.Executions > 0 { // a job that ran has met its dependencies
 		m.After = spec.After
 	}
@@ -135,13 +139,23 @@ func (e *edit) manifest(ctx context.Context, tasks []int) (protocol.Manifest, er
 
 var retrySuffix = regexp.MustCompile(`-retry(\d{1,6})$`)
 
-// retryName returns a distinct name for a retry, so that the earlier job's name stays unambiguous.
-func retryName(name string) string {
+// recentJobs is the number of jobs whose names a retry avoids.
+const recentJobs = 100
+
+// retryName returns a name for a retry that differs from the earlier job's and from those of other
+// jobs, so that each name selects one job.
+func retryName(name string, others []api.JobStatus) string {
 	n := 0
 	if m := retrySuffix.FindStringSubmatch(name); m != nil {
 		n, _ = strconv.Atoi(m[1]) // the pattern admits only numbers
 		name = name[:len(name)-len(m[0])]
 	}
-	suffix := "-retry" + strconv.Itoa(n+1)
-	return protocol.Cut(name, protocol.MaxName-len(suffix)) + suffix
+	for {
+		n++
+		suffix := "-retry" + strconv.Itoa(n)
+		next := protocol.Cut(name, protocol.MaxName-len(suffix)) + suffix
+		if !slices.ContainsFunc(others, func(st api.JobStatus) bool { return st.Name == next }) {
+			return next
+		}
+	}
 }
