@@ -134,6 +134,14 @@ func submitRefuses(t *testing.T, a *process) {
 	a.expect(dir, 255, "impersonate its node", "each", "--basefile", a.home, "true", ":::", "1")
 	a.expect(dir, 1, "the task needs 64", "submit", "--gpus", "64", "--", "true")
 	a.expect(dir, 2, "must ascend", "submit", "--array", "5-1", "--", "true")
+	a.expect(dir, 1, "meshnode secret set NAME", "submit", "--secret", "MISSING", "--", "true")
+
+	write(t, filepath.Join(dir, "imports.sh"), "echo ModuleNotFoundError >&2; exit 1")
+	a.expect(dir, 127, "lacks a program", "submit", "--wait", "--", "no-such-program")
+	a.expect(dir, 1, "--python-env active", "submit", "--wait", "imports.sh")
+	newest := a.expect(dir, 0, "--gpus is passed to the script", "submit", "imports.sh", "--gpus=1")
+	a.expect(dir, 1, "1 of 1 command failed", "job", "wait", newest)
+	a.expect(dir, 1, "matches 2 jobs; the newest is "+newest, "job", "status", "imports.sh")
 }
 
 func submitFailsAndIsRetried(t *testing.T, a, b *process) {

@@ -40,7 +40,7 @@ meshnode invite --nodes 20
 # On the other machine:
 meshnode start --join TOKEN
 # Or set that machine up from here.
-meshnode invite --ssh ada@kitchen -- --allow-exec --when-idle`,
+meshnode invite --ssh ada@kitchen -- --sandbox --when-idle`,
 		Args: remote.checkArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := remote.check(cmd, args); err != nil {

@@ -26,7 +26,7 @@ func newJob(a *app) *cobra.Command {
 		Long: `List, inspect and cancel jobs, and get their results.
 
 These commands work from any node, even if the submitter is offline. JOB is a job's ID, a
-prefix of the ID, or its name (run --name), as long as it matches only one job.`,
+prefix of the ID, or its name (--name), as long as it matches only one job.`,
 		Example: `meshnode job ls
 meshnode job wait JOB
 meshnode job result JOB --out counts.txt

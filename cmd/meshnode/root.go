@@ -42,12 +42,14 @@ fails, the job still finishes with the same result.
 
 meshnode start runs a node. The other commands talk to the node that runs in the same
 directory (--dir). docs/reference/commands.md has the details of every command.`,
-		Example: `# Create a mesh on this machine.
-meshnode start
-# Print a token, then run meshnode start --join TOKEN on another machine.
+		Example: `# Create a mesh on this machine. On macOS, use --allow-exec instead of --sandbox.
+meshnode start --detach --sandbox
+# Print a token, then run meshnode start --sandbox --join TOKEN on another machine.
 meshnode invite
-# Run a Go program over the lines of all files in a directory.
-meshnode run --map filter.go --in docs`,
+# Run a command for each file, on all nodes.
+meshnode each 'wc -l {}' ::: *.txt
+# Run a script on one node, and get a file back.
+meshnode submit --wait --return model.pt train.py`,
 	}
 	root.PersistentFlags().StringVar(&a.Dir, "dir", "", "the node's directory (default: $"+config.DirVariable+", or ~/.meshnode)")
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return clierr.Usage(cmd, flagvalue.Explain(cmd, err)) })

@@ -40,9 +40,9 @@ docs/reference/jobfile.md.
 		Example: `# Preview a job file, then run it.
 meshnode run job.yaml --dry-run
 meshnode run job.yaml --out result.txt
-# Count words with two scripts, on nodes with --allow-exec.
+# Count words with two scripts, on nodes with --sandbox or --allow-exec.
 meshnode run --map 'exec:python3 m.py' --reduce 'exec:python3 r.py' --file m.py --file r.py --in docs
-# Do the same in sandboxed Go, with four partitions.
+# Do the same in Go, which runs on any node, with four partitions.
 meshnode run --map m.go --reduce r.go --combine r.go --partitions 4 --in docs --out counts
 # Submit a job and get its result later, from any node.
 meshnode run --map m.wasm --in bafybei... --detach

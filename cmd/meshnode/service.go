@@ -22,7 +22,7 @@ func newService(a *app) *cobra.Command {
 		Long: `Start this node at boot or login.
 
 The service uses systemd on Linux and launchd on macOS. It restarts the node after a crash.`,
-		Example: "meshnode service install --allow-exec\nmeshnode service status\nmeshnode service uninstall",
+		Example: "meshnode service install --sandbox\nmeshnode service status\nmeshnode service uninstall",
 	}
 	cmd.AddCommand(newServiceInstall(a), newServiceStatus(a), newServiceUninstall(a))
 	group(cmd)
@@ -45,7 +45,7 @@ func newServiceInstall(a *app) *cobra.Command {
 The service runs this program as you, with your current PATH and the flags of meshnode
 start that you pass here. It allows native commands only if you ask for that. A token is
 used once and is not stored. Installing again replaces the flags and restarts the node.`,
-		Example: `meshnode service install --allow-exec --when-idle
+		Example: `meshnode service install --sandbox --when-idle
 # Join a mesh, and start at boot. The command calls sudo itself.
 meshnode service install --system --join TOKEN
 # Show the unit without installing it.

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -22,9 +24,14 @@ const submitHelp = `Run a script on a node that has room for it.
 Submit prints the job's ID and returns. The job does not need this machine, and runs again
 only if its node is lost; it then finds what it last wrote to $MESHNODE_CHECKPOINT.
 
-The script runs in a temporary directory on a node with --allow-exec. It gets --file and
-the arguments that are relative paths of files, and only --return files come back. Options
-go before the script. After --, the words are a command that is installed on the nodes.`
+The script runs in a temporary directory on a node with --sandbox or --allow-exec. It gets
+--file and the arguments that are relative paths of files, and only --return files come
+back. Options go before the script. After --, the words are a command that is installed on
+the nodes.`
+
+// oftenMisplaced are the flags of submit that deserve a warning if they appear only after the
+// script. Scripts often have flags of their own with the other names, such as --name or --file.
+var oftenMisplaced = []string{"after", "array", "cpus", "gpu-memory", "gpus", "memory", "python-env", "return", "secret", "wait"}
 
 // submitFlags binds the flags of submit to its options.
 type submitFlags struct {
@@ -39,8 +46,8 @@ func newSubmit(a *app) *cobra.Command {
 		Use:   "submit [OPTIONS] {SCRIPT [ARGS] | -- COMMAND}",
 		Short: "Run a script on a node that has room for it",
 		Long:  submitHelp,
-		Example: `# Train on a free GPU, and follow the output.
-meshnode submit --name train --gpus 1 --file data --return model.pt train.py --epochs 90
+		Example: `# Train on a free GPU with your Python packages, and follow the output.
+meshnode submit --name train --gpus 1 --python-env active --file data --return model.pt train.py
 meshnode job logs -f train
 # Wait for a command, and exit with its status.
 meshnode submit --wait --file src -- make -C src test
@@ -56,6 +63,7 @@ meshnode submit --after train --array 1-100%8 --return 'score-{}.txt' evaluate.s
 		if err := o.check(cmd); err != nil {
 			return clierr.Usage(cmd, err)
 		}
+		o.warnMisplaced(cmd)
 		return submit(cmd, args)
 	}
 	o.register(cmd)
@@ -83,6 +91,20 @@ func (o *submitFlags) register(cmd *cobra.Command) {
 	f.IntVar(&spec.Policy.Priority, "priority", 0, "priority of the tasks, from -100 to 100")
 	f.Var((*flagvalue.Duration)(&spec.Expire), "expire", "fail the job if it is unfinished after this time; its result is kept 7 days longer (default 359d)")
 	jsonFlag(cmd, &o.JSON)
+}
+
+// warnMisplaced warns about arguments of the script that were probably meant for submit.
+func (o *submitFlags) warnMisplaced(cmd *cobra.Command) {
+	if o.IsCommand {
+		return
+	}
+	for _, word := range o.Words[1:] {
+		flag, _, _ := strings.Cut(word, "=")
+		name, isFlag := strings.CutPrefix(flag, "--")
+		if isFlag && slices.Contains(oftenMisplaced, name) && !cmd.Flags().Changed(name) {
+			fmt.Fprintf(os.Stderr, "meshnode: warning: %s is passed to the script; if you meant submit's option, put it before the script\n", flag)
+		}
+	}
 }
 
 // check validates the flags, and parses those that are kept as text.

@@ -118,6 +118,8 @@ func Hint(home config.Home, err error) string {
 		return "fix the program; it must compile as a single file with: GOOS=wasip1 GOARCH=wasm go build FILE"
 	case strings.Contains(err.Error(), "wasm"):
 		return "programs must be WASI preview 1 modules; for Go, build with: GOOS=wasip1 GOARCH=wasm go build"
+	case strings.Contains(err.Error(), "this node has no secret "):
+		return "each node has its own secrets; store one here with: meshnode secret set NAME"
 	case errors.Is(err, node.ErrInput):
 		return "check the command's arguments; see its --help"
 	case errors.Is(err, protocol.ErrCID):

@@ -44,7 +44,7 @@ func Submit(ctx context.Context, home config.Home, c *localapi.Client, s Submiss
 		return err
 	case s.Wait:
 		fmt.Fprintf(stderr, "meshnode: submitted job %s\n", id)
-		return wait(ctx, c, id, job, s.Array.Indexes, stdout, stderr)
+		return wait(ctx, c, id, job, s, stdout, stderr)
 	case s.JSON:
 		return render.JSONLine(stdout, map[string]protocol.CID{"job": id})
 	}

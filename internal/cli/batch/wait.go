@@ -37,21 +37,23 @@ type waiter struct {
 	job     *script.Job
 	indexes []int // of an array
 	names   render.Names
+	hasEnv  bool // the job has a --python-env
 
-	mu             sync.Mutex // guards the fields below
-	stdout, stderr io.Writer
-	live           map[int]*console // by task
-	finished       map[int]bool
-	failed         int
-	first          *shellcmd.Outcome // of the failed task with the lowest index
-	lost           string            // describes files that a script wrote and did not return
+	mu       sync.Mutex // guards the fields below
+	stdout   io.Writer
+	stderr   *importWatcher
+	live     map[int]*console // by task
+	finished map[int]bool
+	failed   int
+	first    *shellcmd.Outcome // of the failed task with the lowest index
+	lost     string            // describes files that a script wrote and did not return
 }
 
 // wait prints the output of a job's scripts as they run, and writes the files that they return.
-func wait(ctx context.Context, c *localapi.Client, id protocol.CID, job *script.Job, indexes []int, stdout, stderr io.Writer) error {
+func wait(ctx context.Context, c *localapi.Client, id protocol.CID, job *script.Job, s Submission, stdout, stderr io.Writer) error {
 	w := &waiter{
-		client: c, job: job, indexes: indexes, names: render.FetchNames(ctx, c),
-		stdout: stdout, stderr: stderr, live: map[int]*console{}, finished: map[int]bool{},
+		client: c, job: job, indexes: s.Array.Indexes, names: render.FetchNames(ctx, c), hasEnv: s.PythonEnv != "",
+		stdout: stdout, stderr: &importWatcher{Writer: stderr}, live: map[int]*console{}, finished: map[int]bool{},
 	}
 	following, stop := context.WithCancel(ctx)
 	var helpers sync.WaitGroup
@@ -192,5 +194,6 @@ func (w *waiter) summarize(st node.JobStatus) error {
 	if len(w.indexes) > 0 {
 		err = fmt.Errorf("%d of %s failed; the first is index %d: %s", w.failed, render.Count(len(w.indexes), "task"), w.first.Seq, render.Printable(w.first.Text()))
 	}
-	return clierr.WithStatus(clierr.WithHint(err, "run what failed again, optionally with a fixed script: meshnode job retry "+st.Job.String()+" [SCRIPT]"), w.first.Status())
+	hint := failureHint(st.Job.String(), w.first.Status(), w.stderr.failed && !w.hasEnv)
+	return clierr.WithStatus(clierr.WithHint(err, hint), w.first.Status())
 }

@@ -39,5 +39,5 @@ func Job(ctx context.Context, c *localapi.Client, text string) (protocol.CID, er
 	case 1:
 		return found[0], nil
 	}
-	return "", fmt.Errorf("%q matches %d jobs", text, len(found))
+	return "", fmt.Errorf("%q matches %d jobs; the newest is %s", text, len(found), found[0]) // the list is sorted
 }
