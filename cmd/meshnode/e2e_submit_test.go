@@ -131,10 +131,10 @@ func submitRefuses(t *testing.T, a *process) {
 	a.expect(dir, 1, `--after: "missing" matches no job`, "submit", "--after", "missing", "--", "true")
 	a.expect(dir, 1, "--after: unknown job", "submit", "--after", "bafyreigbzzmkfslqwj36m4derpt7ynsz5yvjlq67q6bpec7o4qzoy5jlhu", "--", "true")
 	a.expect(dir, 1, "impersonate its node", "submit", "--file", a.home, "--", "true")
-	a.expect(dir, 255, "impersonate its node", "each", "--basefile", a.home, "true", ":::", "1")
+	a.expect(dir, 255, "impersonate its node", "each", "--basefile", filepath.Dir(a.home)+"/./"+filepath.Base(a.home), "true", ":::", "1")
 	a.expect(dir, 1, "the task needs 64", "submit", "--gpus", "64", "--", "true")
 	a.expect(dir, 2, "must ascend", "submit", "--array", "5-1", "--", "true")
-	a.expect(dir, 1, "meshnode secret set NAME", "submit", "--secret", "MISSING", "--", "true")
+	a.expect(dir, 1, "secret set NAME", "submit", "--secret", "MISSING", "--", "true")
 
 	write(t, filepath.Join(dir, "imports.sh"), "echo ModuleNotFoundError >&2; exit 1")
 	a.expect(dir, 127, "lacks a program", "submit", "--wait", "--", "no-such-program")
