@@ -43,6 +43,7 @@ if TYPE_CHECKING:
         WorkerDiedError,
     )
     from .executor import Executor
+    from .handles import put
     from .jobs.job import Job, attach, submit
     from .managers import Manager
     from .pipes import Pipe
@@ -99,6 +100,7 @@ __all__ = [
     "get_start_method",
     "log_to_stderr",
     "parent_process",
+    "put",
     "set_start_method",
     "shared_memory",
     "submit",
@@ -110,6 +112,7 @@ _EXPORTS = {
     ".errors": ("ClosedError HolderDiedError JobError MeshError NotRunningError UnknownJobError WorkerDiedError"),
     ".context": ("cpu_count get_context"),
     ".executor": ("Executor"),
+    ".handles": ("put"),
     ".jobs.job": ("Job attach submit"),
     ".managers": ("Manager"),
     ".pipes": ("Pipe"),

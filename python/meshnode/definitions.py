@@ -15,16 +15,19 @@ function or class is sent again. Other globals are sent once, so that an initial
 from __future__ import annotations
 
 import dis
-import io
 import itertools
 import marshal
+import pickle
 import re
 import sys
 import threading
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import Any, NamedTuple
 
-from . import imported, recipes, unpickling, usage, values
+from . import blob_cache, imported, recipes, unpickling, usage, values
+from .blob_store import store
+from .blobs import Blob
+from .parcels import Parcel, Writer
 from .snapshots import ClassFirstError, NotNeededError, Snapshots
 from .standard import RefusedError
 from .unpickling import BUNDLE, INTRINSIC, MAIN, Bundle, Definition
@@ -48,6 +51,7 @@ class Packed(NamedTuple):
     data: bytes
     held: list[Any]  # must stay alive until the receiver is done with the value
     here: bool  # whether only this machine can load it
+    blobs: Sequence[Blob] = ()  # its large parts, which must stay alive too
 
 
 class _Entry(NamedTuple):
@@ -61,11 +65,14 @@ class Definitions:
     """The definitions that a program has prepared for one set of workers.
 
     single_use says that there is only one worker. With replace, all globals replace the versions
-    that the workers received from an earlier instance.
+    that the workers received from an earlier instance. With apart, the large parts of values and
+    globals become blobs, which the workers fetch from this process.
     """
 
-    def __init__(self, single_use: bool = False, reducer: Reducer = None, replace: bool = False) -> None:
-        self._snapshots = Snapshots(single_use, reducer)
+    def __init__(
+        self, single_use: bool = False, reducer: Reducer = None, replace: bool = False, apart: bool = False
+    ) -> None:
+        self._snapshots = Snapshots(single_use, reducer, store.add if apart else None)
         self._replace = replace
         self._lock = threading.RLock()
         self._entries: dict[str, _Entry] = {}
@@ -75,11 +82,16 @@ class Definitions:
 
     def pack(self, value: Any) -> Packed:
         """Pickles a value for unpickling.unpack, and takes snapshots of the globals that it uses."""
-        file = io.BytesIO()
-        file.write(BUNDLE.pack(0))
-        packer = Packer(file, self._snapshots.single_use, reducer=self._snapshots.reducer)
+        writer = Writer(self._snapshots.keep)
+        packer = Packer(writer, self._snapshots.single_use, None, self._snapshots.reducer, writer.buffer)
+        blobs: list[Blob] = []
+        packer.blobs = blobs if self._snapshots.keep else None
         packer.dump(value)
-        here = False
+        data = writer.finish()
+        if not isinstance(data, bytes):
+            blobs += data.references()
+            data = pickle.dumps(Call(blob_cache.load, data), pickle.HIGHEST_PROTOCOL)
+        number, here = 0, False
         if packer.uses or packer.dynamic:
             key = tuple(packer.uses), packer.dynamic, values.generation()
             with self._lock:
@@ -88,18 +100,16 @@ class Definitions:
                     self._bundles[number], here = self._collect(packer.uses, packer.dynamic)
                     self._cache[key] = number, here
                 number, here = self._cache[key]
-            file.seek(0)
-            file.write(BUNDLE.pack(number))
-        return Packed(file.getvalue(), packer.held, packer.here or here)
+        return Packed(BUNDLE.pack(number) + data, packer.held, packer.here or here, blobs)
 
     def bundle(self, number: int) -> Bundle | None:
         return self._bundles.get(number)
 
-    def snapshot(self, number: int) -> bytes | None:
+    def snapshot(self, number: int) -> bytes | Parcel | None:
         found = self._snapshots.taken.get(number)
         return None if found is None else found.data
 
-    def snapshots(self) -> dict[int, bytes]:
+    def snapshots(self) -> dict[int, bytes | Parcel]:
         """Returns all snapshots that have been taken, by number."""
         return {number: snapshot.data for number, snapshot in self._snapshots.taken.items()}
 
@@ -116,7 +126,11 @@ class Definitions:
         return self._snapshots.held
 
     def release(self) -> None:
-        """Drops the pipes and shared objects that were kept for workers."""
+        """Drops the pipes, shared objects and blobs that were kept for workers."""
+        taken = self._snapshots.taken
+        for number, snapshot in list(taken.items()):
+            if isinstance(snapshot.data, Parcel):
+                taken[number] = snapshot._replace(data=Parcel(b"", [], []))
         self._snapshots.held.clear()
 
     def _collect(self, names: Iterable[str], dynamic: bool) -> tuple[Bundle, bool]:
@@ -134,7 +148,7 @@ class Definitions:
         # Functions and classes come first, because loading data may call them.
         order = sorted((name for name in main if name in found), key=lambda name: not _is_code(main[name]))
         taken = self._snapshots.taken
-        small = {number: taken[number].data for number in reached if len(taken[number].data) <= INLINE}
+        small = {n: data for n in reached if isinstance(data := taken[n].data, bytes) and len(data) <= INLINE}
         return Bundle([found[name].definition for name in order], frozenset(found) - required, small), here
 
     def _reach(

@@ -9,20 +9,17 @@ from typing import BinaryIO
 HEADER = struct.Struct(">IB")
 NUMBER = struct.Struct(">Q")
 
-# A node rejects larger calls.
-MAX_CALL = 64 << 20
-
 # Frame types; see docs/reference/pool.md.
 OPEN, CALL, END, MESSAGE = b"O", b"C", b"E", b"M"
 PROGRESS = b"P"
 STARTED = b"H"  # a worker's first frame
 WORKERS, REPLY, GIVEN_UP, LOG, FAILED, GONE = b"W", b"R", b"D", b"L", b"Z", b"G"
 
+# The first byte of a call. INLINE: a pickled task follows. GROUP: the number of a group follows.
+INLINE, GROUP = b"=", b"*"
 
-# The first byte of a call or reply. INLINE: the data follows. OUT_OF_BAND: the data is too large for a
-# frame and travels as a message, and its key follows.
-INLINE, OUT_OF_BAND = b"=", b"?"
-MAX_INLINE = MAX_CALL - 64
+# Precedes the pickle in a task's reply: how long the task took.
+SECONDS = struct.Struct(">f")
 
 # A call that only makes the node start a worker, which then runs the pool's initializer.
 WARM_UP = b"~"
@@ -42,8 +39,12 @@ class Unbuffered:
         self._file = io.FileIO(descriptor, "rb", closefd=False)
 
     def read(self, count: int) -> bytes:
+        first = self._file.read(count)
+        if len(first) in (0, count):
+            return first
         data = bytearray(count)
-        view, have = memoryview(data), 0
+        view, have = memoryview(data), len(first)
+        view[:have] = first
         while have < count:
             got = self._file.readinto(view[have:])
             if not got:

@@ -99,7 +99,7 @@ class Link:
         self._on_request = on_request or {}
         self._numbers = itertools.count(1)
         self._waiting: dict[int, Respond] = {}
-        self._parts: list[bytes] = []
+        self._parts: list[memoryview] = []
         self._on_close: list[Callable[[], None]] = []
         self._closing = threading.Lock()
         self.closed = False
@@ -107,6 +107,11 @@ class Link:
     def post(self, kind: str, *args: Any) -> None:
         """Sends a message that has no answer."""
         self._post(0, kind, args)
+
+    def later(self, work: Callable[[], None]) -> None:
+        """Runs a function in the work queue. It is safe to call this from a finalizer."""
+        assert self._work_queue is not None
+        self._work_queue.do(work)
 
     def request(self, respond: Respond, kind: str, *args: Any) -> None:
         """Sends a request. respond is called exactly once, usually by the reader thread."""
@@ -127,12 +132,12 @@ class Link:
 
     def received(self, part: bytes) -> None:
         """Handles data from the other side. Only the reader thread calls it."""
-        marker, data = part[:1], part[1:]
+        marker, data = part[:1], memoryview(part)[1:]
         if marker != _WHOLE:
             self._parts.append(data)
             if marker == _MORE:
                 return
-            data, self._parts = b"".join(self._parts), []
+            data, self._parts = memoryview(b"".join(self._parts)), []
         try:
             self._dispatch(*pickle.loads(data))
         except Exception:

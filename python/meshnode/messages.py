@@ -11,6 +11,7 @@ import pickle
 from typing import Any, Callable
 
 from . import shares
+from .parcels import Parcel, Writer
 from .unpickling import MAIN, received
 
 # Reducers, by type, for objects that are more than their bytes. They receive the pickler, which
@@ -28,6 +29,7 @@ class Carrying:
         self.held: list[Any] = []  # must stay alive while the receiver may use the value
         self.here = False  # whether only this machine can use the value
         self.single_use = single_use  # whether the pickle is loaded at most once
+        self.blobs: list[Any] | None = None  # those that the receiver will fetch; None if it cannot
 
 
 def carrier_of(kind: type) -> Callable[[Any, Any], Any] | None:
@@ -42,8 +44,8 @@ def carrier_of(kind: type) -> Callable[[Any, Any], Any] | None:
 
 
 class _Plain(pickle.Pickler, Carrying):
-    def __init__(self, file: io.BytesIO) -> None:
-        pickle.Pickler.__init__(self, file, pickle.HIGHEST_PROTOCOL)
+    def __init__(self, file: Any, buffer_callback: Callable[[Any], bool] | None = None) -> None:
+        pickle.Pickler.__init__(self, file, pickle.HIGHEST_PROTOCOL, buffer_callback=buffer_callback)
         Carrying.__init__(self, single_use=True)
 
     def reducer_override(self, obj: Any) -> Any:
@@ -86,3 +88,23 @@ def dumps(value: Any) -> bytes:
     data, held = pack(value)
     pin(held)
     return data
+
+
+def dumps_apart(value: Any) -> bytes | Parcel:
+    """Like dumps, but returns a parcel of views of the value's memory if it has large parts."""
+    writer = Writer(memoryview)
+    plain = _Plain(writer, writer.buffer)
+    try:
+        plain.dump(value)
+        held = plain.held
+    except Exception:
+        held = None
+    del plain
+    if held is None:
+        from . import values
+
+        data, held = values.pack_message(value)
+        writer = Writer(memoryview)
+        writer.write(data)
+    pin(held)
+    return writer.finish()

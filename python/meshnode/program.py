@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import itertools
 import linecache
 import multiprocessing
 import multiprocessing.util
@@ -11,11 +10,12 @@ import pickle
 import sys
 import threading
 import time
-from collections.abc import Mapping
+from collections.abc import Hashable, Mapping
 from typing import Any, Callable, NamedTuple
 
 from . import (
     imported,
+    large_results,
     modules,
     node,
     package_source,
@@ -27,10 +27,12 @@ from . import (
     uv_builds,
     values,
 )
+from .blob_store import store
 from .definitions import Definitions, Packed
 from .errors import MeshError
 from .file_receiver import Receiver
-from .frames import INLINE, MAX_INLINE, OUT_OF_BAND, WARM_UP
+from .frames import INLINE, SECONDS, WARM_UP
+from .groups import Grouper
 from .launch import GPU_VARIABLES, command, thread_limits
 from .link import Link
 from .machine import identity, machine
@@ -79,7 +81,7 @@ class Program:
             raise MeshError('a worker must not start workers while it creates a global: use if __name__ == "__main__"')
         self._settings = settings
         self._environment = {**thread_limits(settings.reserve.get("cores")), **settings.environment}
-        self._definitions = Definitions(settings.process, settings.reducer)
+        self._definitions = Definitions(settings.process, settings.reducer, apart=True)
         self._earlier: list[Definitions] = []
         self._initial = (
             self._definitions.pack((initializer, tuple(initargs))) if initializer else Packed(b"", [], False)
@@ -94,9 +96,7 @@ class Program:
         self._imported: dict[str, list[str]] = {}
         for module, name in imported.from_own_modules().values():
             self._imported.setdefault(module, []).append(name)
-        self._keys = itertools.count()
-        self._large_calls: dict[bytes, bytes] = {}
-        self._large_replies: dict[bytes, bytes] = {}
+        self._grouper = Grouper()
         self._relays: dict[Link, dict[int, Relay]] = {}
         self._stray = stray_files.Report()
         self._changed = threading.Condition()
@@ -128,19 +128,21 @@ class Program:
             "bundle": lambda link, number: self._find(lambda definitions: definitions.bundle(number)),
             "snapshot": lambda link, number: self._find(lambda definitions: definitions.snapshot(number)),
             "define": lambda link, names: self._definitions.define(names),
-            "call": lambda link, key: self._large_calls[key],
             "leave_out": lambda link, *args: not settings.process and self._supplier.leave_out(session, *args),
             **self._supplier.requests(),
             **self._packages.requests(),
             **self._files.requests(),
             **self._returned.requests(),
+            **store.requests(),
+            **large_results.requests,
         }
         inline: dict[str, Callable[..., None]] = {
             "print": self._print,
-            "reply": lambda link, key, data: self._large_replies.update({key: data}),
             "stray": self._stray.update,
             "initialized": self._initialized,
             **self._supplier.inline(),
+            **self._grouper.inline(),
+            **store.inline(),
             **shares.inline,
         }
         connection = node.connect(workers)  # last, since the node closes a connection that stays unused
@@ -162,26 +164,31 @@ class Program:
     def refresh(self) -> None:
         """Makes later calls use the current values of the globals. No call may be in progress."""
         self._earlier = (self._earlier or [self._definitions])[:1]  # a new worker needs the initializer's
-        self._definitions = Definitions(reducer=self._settings.reducer, replace=True)
+        self._definitions = Definitions(reducer=self._settings.reducer, replace=True, apart=True)
 
-    def call(self, session: Session, packed: Packed, done: Done) -> None:
-        """Sends a call. The session's thread passes its result to done."""
+    def call(self, session: Session, packed: Packed, done: Done, kind: Hashable = None) -> None:
+        """Sends a call. The session's thread passes its result to done.
+
+        Consecutive calls of an equal kind, other than None, are grouped if they prove to be tiny.
+        """
         self._files.warn_if_changed()
-        key = b""
-        data = INLINE + packed.data
-        if len(data) > MAX_INLINE:
-            key = b"%d" % next(self._keys)
-            self._large_calls[key] = packed.data
-            data = OUT_OF_BAND + key
-        held = packed.held
+        held, blobs = packed.held, packed.blobs
 
         def answered(reply: bytes, error: BaseException | None) -> None:
-            self._large_calls.pop(key, None)
             result = self._result(reply) if error is None else (False, error)
             held.clear()  # only now, since the result may refer to the same objects
+            if blobs and error is None:
+                store.linger(blobs)
             done(*result)
 
-        session.call(data, answered)
+        if kind is None or blobs or self._limit is not None:
+            session.call(INLINE + packed.data, answered, sum(blob.size for blob in blobs))
+        else:
+            self._grouper.send(session, kind, packed.data, answered)
+
+    def wait_for_groups(self) -> None:
+        """Waits until no task that was sent can need another call, so that the sessions may finish."""
+        self._grouper.wait()
 
     def warm_up(self, session: Session, done: Done) -> None:
         """Makes the node start one more worker."""
@@ -210,8 +217,7 @@ class Program:
 
     def _result(self, reply: bytes) -> tuple[bool, Any]:
         try:
-            data = reply[1:] if reply[:1] == INLINE else self._large_replies.pop(reply[1:])
-            ok, value = pickle.loads(data)
+            ok, value = pickle.loads(memoryview(reply)[SECONDS.size :])
             return ok, value
         except Exception as e:  # for example, only the worker has its class
             return False, e
@@ -291,6 +297,8 @@ class Program:
             if self._open_sessions:
                 return
         self._initial.held.clear()
+        self._initial = self._initial._replace(blobs=())
+        store.drop_idle()
         for definitions in (self._definitions, *self._earlier):
             definitions.release()
         self._files.close()

@@ -28,6 +28,9 @@ from .progress import program_name
 MAX_CALLS = 64
 MAX_BYTES = 256 << 20
 
+# The limit on the blobs of those calls, unless more are needed to keep every worker busy.
+MAX_BLOB_BYTES = 256 << 20
+
 # Characters of a dead worker's log that its error includes.
 _MAX_LOG = 2000
 
@@ -72,8 +75,9 @@ class Session:
         self._on_end = on_end
         self._links: dict[int, Link] = {}
         self._numbers = itertools.count(1)
-        self._calls: dict[int, tuple[Answered, int]] = {}
+        self._calls: dict[int, tuple[Answered, int, int]] = {}  # with their bytes and those of their blobs
         self._bytes = 0
+        self._blob_bytes = 0
         self._room = threading.Condition()
         self.error: BaseException | None = None  # why the session accepts no more calls
         self._last_log = ""
@@ -114,16 +118,22 @@ class Session:
             self.close()
             raise MeshError("the local node is too old to pass secrets: update and restart it")
 
-    def call(self, data: bytes, answered: Answered) -> None:
-        """Sends a call, and blocks while too many are pending. answered receives the reply or an error."""
+    @property
+    def busy(self) -> bool:
+        """Whether a new call would have to wait for a worker."""
+        return len(self._calls) >= self.workers
+
+    def call(self, data: bytes, answered: Answered, blob_bytes: int = 0, wait: bool = True) -> None:
+        """Sends a call. With wait, it blocks while too many are pending. answered receives the reply or an error."""
         with self._room:
-            while self.error is None and self._is_full(len(data)):
+            while wait and self.error is None and self._is_full(len(data), blob_bytes):
                 self._room.wait()
             if self.error is not None:
                 raise self.error
             number = next(self._numbers)
-            self._calls[number] = answered, len(data)
+            self._calls[number] = answered, len(data), blob_bytes
             self._bytes += len(data)
+            self._blob_bytes += blob_bytes
         try:
             self._send(frames.CALL, frames.NUMBER.pack(number), data)
         except OSError:
@@ -157,7 +167,9 @@ class Session:
         if self._reader.ident is not None and threading.current_thread() is not self._reader:
             self._reader.join()
 
-    def _is_full(self, more: int) -> bool:
+    def _is_full(self, more: int, blob_bytes: int) -> bool:
+        if blob_bytes and len(self._calls) > self.workers and self._blob_bytes + blob_bytes > MAX_BLOB_BYTES:
+            return True
         limit = max(MAX_CALLS, 8 * self.workers)
         return len(self._calls) >= limit or (bool(self._calls) and self._bytes + more > MAX_BYTES)
 
@@ -177,6 +189,7 @@ class Session:
             if found is None:
                 return None
             self._bytes -= found[1]
+            self._blob_bytes -= found[2]
             self._room.notify()
         return found[0]
 
@@ -187,7 +200,7 @@ class Session:
                 self.error = error
             calls, self._calls = list(self._calls.values()), {}
             self._room.notify_all()
-        for answered, _ in calls:
+        for answered, _, _ in calls:
             answered(b"", self.error)
         self._opened.set()
 

@@ -18,6 +18,7 @@ import weakref
 from typing import Any, Callable, NamedTuple
 
 from . import imported, unpickling
+from .parcels import Parcel, Writer
 from .values import CODE_TYPES, Call, Packer, Reducer, name_in_main
 
 _numbers = itertools.count(1)
@@ -32,7 +33,7 @@ _BY_NAME = (*CODE_TYPES, types.BuiltinFunctionType)
 
 
 class Snapshot(NamedTuple):
-    data: bytes
+    data: bytes | Parcel
     uses: tuple[str, ...]  # the globals that its code uses
     dynamic: bool  # whether its code may use any global
     refers: frozenset[int]  # the earlier snapshots that it refers to
@@ -51,9 +52,10 @@ class ClassFirstError(Exception):
 
 
 class Snapshots:
-    """The snapshots taken for one set of workers."""
+    """The snapshots taken for one set of workers. See parcels.Writer for keep."""
 
-    def __init__(self, single_use: bool, reducer: Reducer) -> None:
+    def __init__(self, single_use: bool, reducer: Reducer, keep: Callable[[memoryview], Any] | None) -> None:
+        self.keep = keep
         self.taken: dict[int, Snapshot] = {}
         self.held: list[Any] = []
         self.single_use = single_use
@@ -69,7 +71,7 @@ class Snapshots:
         limit bounds the size of a value that the worker may not need. undefined reports whether
         a class of the main module has yet to be defined.
         """
-        file = _Limited(limit)
+        file = Writer(self.keep) if limit is None else _Limited(limit)
         packer = _SnapshotPacker(file, self, limit is not None, undefined)
         packer.dump(value)
         number = next(_numbers)
@@ -80,9 +82,8 @@ class Snapshots:
         if type(value) in (str, bytes, tuple, frozenset) and len(value) > 1:
             self.objects.setdefault(id(value), (number, None, value))
         self.held += packer.held
-        self.taken[number] = Snapshot(
-            file.getvalue(), tuple(packer.uses), packer.dynamic, frozenset(packer.refers), packer.here
-        )
+        data = file.finish() if isinstance(file, Writer) else file.getvalue()
+        self.taken[number] = Snapshot(data, tuple(packer.uses), packer.dynamic, frozenset(packer.refers), packer.here)
         return number
 
 
@@ -108,7 +109,8 @@ class _SnapshotPacker(Packer):
         self._adoptions: dict[int, Call] = {}
         self.defined: set[int] = set()  # the functions and classes that this snapshot contains
         self.refers: set[int] = set()
-        super().__init__(file, snapshots.single_use, reducer=snapshots.reducer)
+        buffer_callback = file.buffer if isinstance(file, Writer) else None
+        super().__init__(file, snapshots.single_use, None, snapshots.reducer, buffer_callback)
 
     def persistent_id(self, obj: Any) -> Any:
         """Returns a list for an object of an earlier snapshot, and a tuple for one of a module.

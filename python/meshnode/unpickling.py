@@ -6,7 +6,6 @@ definitions). This module imports little, because every worker loads it.
 
 from __future__ import annotations
 
-import contextlib
 import functools
 import importlib
 import io
@@ -17,8 +16,9 @@ import struct
 import sys
 import threading
 import types
-from collections.abc import Iterator
 from typing import Any, Callable, NamedTuple
+
+from . import blob_cache
 
 MAIN = "__main__"
 BUNDLE = struct.Struct(">Q")  # precedes a call: the number of its bundle, or 0
@@ -137,7 +137,11 @@ class Received:
         if number not in self._loaded:
             assert self.ask is not None
             data = self._data.pop(number, None) or self.ask("snapshot", number)
-            unpickler = _Unpickler(io.BytesIO(data))
+            if isinstance(data, bytes):
+                unpickler = _Unpickler(io.BytesIO(data))
+            else:
+                parcel = blob_cache.fetch(data)
+                unpickler = _Unpickler(parcel.open(), buffers=parcel.buffers)
             value = unpickler.load()
             memo = unpickler.memo.copy()
             self._loaded[number] = value, {i: obj for i, obj in memo.items() if type(obj) not in UNSHARED}
@@ -193,16 +197,15 @@ def unpack(data: bytes) -> Any:
     return pickle.loads(memoryview(data)[BUNDLE.size :])
 
 
-@contextlib.contextmanager
-def explained() -> Iterator[None]:
-    """Adds to a NameError the reason why the global was not sent."""
-    try:
-        yield
-    except NameError as e:
-        name = _missing_name(e)
-        if name in received.faults:
-            raise NameError(f"{e}: {received.explain(name)}") from e
-        raise
+class explained:
+    """A context manager that adds to a NameError the reason why the global was not sent."""
+
+    def __enter__(self) -> None:
+        pass
+
+    def __exit__(self, kind: Any, error: BaseException | None, traceback: Any) -> None:
+        if isinstance(error, NameError) and (name := _missing_name(error)) in received.faults:
+            raise NameError(f"{error}: {received.explain(name)}") from error
 
 
 def _missing_name(error: NameError) -> str:
@@ -273,6 +276,10 @@ def in_main(name: str) -> Any:
     """Returns the object with a qualified name in `__main__`."""
     received.need(name.partition(".")[0])
     return functools.reduce(getattr, name.split("."), sys.modules[MAIN])
+
+
+def same(value: Any) -> Any:
+    return value
 
 
 def in_module(module: str, name: str) -> Any:

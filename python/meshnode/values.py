@@ -9,7 +9,9 @@ from __future__ import annotations
 
 import functools
 import io
+import itertools
 import marshal
+import operator
 import pickle
 import sys
 import types
@@ -21,6 +23,7 @@ import cloudpickle
 
 from . import classes, imported, standard, unpickling, usage
 from .messages import Carrying, carrier_of
+from .parcels import Call as Call
 from .unpickling import INTRINSIC, MAIN, received
 
 CACHED = type(functools.lru_cache(maxsize=None)(lambda: None))
@@ -28,6 +31,9 @@ _DISPATCHER = functools.singledispatch(lambda value: None).__code__  # type: ign
 
 # A worker receives a new version of a global of these types when the program redefines it.
 CODE_TYPES = (type, types.FunctionType, types.ModuleType, CACHED)
+
+# Functions that are known to be importable, which saves much of the time that a tiny call takes.
+_IN_EVERY_CALL = frozenset({unpickling.in_main, unpickling.mapped, unpickling.star_mapped})
 
 # Receives the pickler and an object, and returns a reduce value or NotImplemented.
 Reducer = Optional[Callable[[Any, Any], Any]]
@@ -46,9 +52,14 @@ class Packer(cloudpickle.Pickler, Carrying):  # type: ignore[misc]
     """
 
     def __init__(
-        self, file: Any, single_use: bool = False, known: Container[str] | None = None, reducer: Reducer = None
+        self,
+        file: Any,
+        single_use: bool = False,
+        known: Container[str] | None = None,
+        reducer: Reducer = None,
+        buffer_callback: Callable[[Any], bool] | None = None,
     ) -> None:
-        cloudpickle.Pickler.__init__(self, file, protocol=pickle.HIGHEST_PROTOCOL)
+        cloudpickle.Pickler.__init__(self, file, pickle.HIGHEST_PROTOCOL, buffer_callback)
         Carrying.__init__(self, single_use)
         self.uses: dict[str, None] = {}
         self.dynamic = False  # whether the value may use any global
@@ -58,6 +69,8 @@ class Packer(cloudpickle.Pickler, Carrying):  # type: ignore[misc]
 
     def reducer_override(self, obj: Any) -> Any:
         kind = type(obj)
+        if kind is types.FunctionType and obj in _IN_EVERY_CALL:
+            return NotImplemented
         if obj is types.CodeType:
             return unpickling.in_module, ("types", "CodeType")
         if kind is types.FunctionType or kind is CACHED or issubclass(kind, type):
@@ -140,27 +153,22 @@ class Packer(cloudpickle.Pickler, Carrying):  # type: ignore[misc]
         return unpickling.function, (f.__code__, home, f.__name__, cells), state, None, None, unpickling.fill
 
 
-class Call:
-    """Pickles as the result of calling a function."""
-
-    def __init__(self, function: Callable[..., Any], *args: Any) -> None:
-        self._reduced = function, args
-
-    def __reduce__(self) -> Any:
-        return self._reduced
-
-
 class _Generation:
     """Counts the changes to the main module's set of names, functions and classes."""
 
     def __init__(self) -> None:
         self._state: tuple[int, list[str], list[Any]] = 0, [], []
+        self._kinds: tuple[list[type], list[bool]] = [], []  # the globals' types, and which are code
 
     def __call__(self) -> int:
         main = vars(sys.modules[MAIN]).copy()
-        names, code = list(main), [value for value in main.values() if issubclass(type(value), CODE_TYPES)]
+        kinds, is_code = self._kinds
+        if kinds != (present := list(map(type, main.values()))):  # this runs for every call
+            is_code = [issubclass(kind, CODE_TYPES) for kind in present]
+            self._kinds = present, is_code
+        names, code = list(main), list(itertools.compress(main.values(), is_code))
         number, old_names, old_code = self._state
-        if names != old_names or list(map(id, code)) != list(map(id, old_code)):
+        if names != old_names or len(code) != len(old_code) or any(map(operator.is_not, code, old_code)):
             number += 1
             self._state = number, names, code
         return number

@@ -4,18 +4,33 @@ from __future__ import annotations
 
 import atexit
 import contextlib
-import itertools
 import os
 import pickle
 import queue
 import sys
 import threading
+from time import perf_counter  # a task may patch the module
 from typing import Any, Callable, NoReturn
 
-from . import file_return, forks, frames, importer, messages, sandbox, shares, stray_files, unpickling, worker_setup
-from .frames import INLINE, MAX_INLINE, OUT_OF_BAND, WARM_UP
+from . import (
+    blob_cache,
+    file_return,
+    forks,
+    frames,
+    group_runner,
+    importer,
+    large_results,
+    messages,
+    sandbox,
+    shares,
+    stray_files,
+    unpickling,
+    worker_setup,
+)
+from .frames import GROUP, NUMBER, SECONDS, WARM_UP
 from .link import Link, LinkClosedError, Respond
 from .machine import machine
+from .parcels import Call
 from .unpickling import Exit
 from .worker_output import Output
 
@@ -38,10 +53,9 @@ class Parent:
         self._writing = threading.RLock()  # a signal handler may print while its thread is writing
         self._only: int | None = None  # the one thread that may still write
         self.calls: queue.SimpleQueue[bytes | None] = queue.SimpleQueue()
-        handlers = {**shares.inline, "signal": _deliver_signal}
+        handlers = {**shares.inline, **blob_cache.inline, "signal": _deliver_signal}
         self.link = forks.WorkerLink(lambda part: self._write(frames.MESSAGE, part), handlers)
         self.link.follow_forks()
-        self._keys = itertools.count()
         if os.environ.pop("MESHNODE_WORKER", "") != frames.RESTARTED:
             self._write(frames.STARTED)
         elif os.path.exists(frames.FIRST_CALL):
@@ -50,12 +64,7 @@ class Parent:
         threading.Thread(target=self._read, name="meshnode-reader", daemon=True).start()
 
     def reply(self, data: bytes) -> None:
-        if len(data) > MAX_INLINE:
-            key = b"%d %d %s" % (os.getpid(), next(self._keys), os.urandom(8))
-            self.link.post("reply", key, data)
-            self._write(frames.REPLY, OUT_OF_BAND, key)
-        else:
-            self._write(frames.REPLY, INLINE, data)
+        self._write(frames.REPLY, data)
 
     def silence_other_threads(self) -> None:
         """Prepares for exit, when Python freezes daemon threads even if they hold the write lock."""
@@ -97,6 +106,9 @@ class Worker:
         self._output = Output(link)
         atexit.register(self._at_exit)  # registered first, so it runs last
         self._welcome: worker_setup.Welcome = link.ask("hello", os.getpid(), machine(), sys.prefix)
+        self._local = self._welcome.local is not None
+        self._failure: bytes | None = None  # the reply for every task, if this worker could not be prepared
+        self._groups: group_runner.Runner | None = None
         worker_setup.apply(link, self._welcome, self._mirror)
 
     def run(self) -> None:
@@ -105,17 +117,28 @@ class Worker:
             failure = self._return_files(failure is None) or failure
             self._flush()
             self._link.post("initialized")
-        done = 0
+        self._failure, done = failure, 0
         while done != self._welcome.limit and (data := self._parent.calls.get()) is not None:
             if data == WARM_UP:
-                self._parent.reply(failure or messages.dumps((True, None)))
+                self._parent.reply(self._timed(failure or messages.dumps((True, None)), 0))
                 continue
-            body = data[1:] if data[:1] == INLINE else self._link.ask("call", data[1:])
-            reply = failure or self._run(body)
-            del data, body
+            reply = self._group(NUMBER.unpack(data[1:])[0]) if data[:1] == GROUP else self._task(data[1:])
+            del data
             self._flush()
             self._parent.reply(reply)
             done += 1
+
+    def _group(self, number: int) -> bytes:
+        self._groups = self._groups or group_runner.Runner(self._link, self._task, self._output.flush)
+        return self._groups.run(number)
+
+    def _task(self, body: bytes) -> bytes:
+        began = perf_counter()
+        reply = self._failure or self._run(body)
+        return self._timed(reply, perf_counter() - began)
+
+    def _timed(self, reply: bytes, seconds: float) -> bytes:
+        return SECONDS.pack(seconds) + large_results.shrink(reply, self._local)  # an exception can be large too
 
     def _place_files(self) -> bytes | None:
         """Fetches the paths in the pool's files argument. If that fails, returns the reply for every call."""
@@ -140,7 +163,7 @@ class Worker:
             return forks.call(func, args, kwds)
 
         try:
-            reply, ok = _reply(call)
+            reply, ok = _reply(call, self._local)
         except Exit as e:  # a Process has ended
             if self._return_files(False) is not None:
                 raise Exit(e.args[0] or 1) from None
@@ -226,8 +249,8 @@ def _node() -> str:
     return os.environ.get("MESHNODE_NODE", "this node")
 
 
-def _reply(call: Callable[[], Any]) -> tuple[bytes, bool]:
-    """Runs a call, and returns its reply and whether it succeeded."""
+def _reply(call: Callable[[], Any], local: bool = False) -> tuple[bytes, bool]:
+    """Runs a call, and returns its reply and whether it succeeded. See large_results.dumps for local."""
     try:
         with unpickling.explained():
             value = call()
@@ -243,7 +266,7 @@ def _reply(call: Callable[[], Any]) -> tuple[bytes, bool]:
     except BaseException as e:  # such as a KeyboardInterrupt that the function raised
         return _failed(e), False
     try:
-        return messages.dumps((True, value)), True
+        return large_results.dumps((True, value), local), True
     except Exception as e:
         return _unsendable(e, value), False
 
@@ -266,17 +289,7 @@ def _unsendable(reason: Exception, value: Any, traceback: str = "") -> bytes:
     from multiprocessing.pool import MaybeEncodingError, rebuild_exc  # type: ignore[attr-defined]
 
     error = MaybeEncodingError(reason, value)
-    return messages.dumps((False, _Rebuilt(rebuild_exc, (error, traceback)) if traceback else error))
-
-
-class _Rebuilt:
-    """Pickles as the result of calling a function."""
-
-    def __init__(self, function: Callable[..., Any], args: Any) -> None:
-        self._reduced = function, args
-
-    def __reduce__(self) -> Any:
-        return self._reduced
+    return messages.dumps((False, Call(rebuild_exc, error, traceback) if traceback else error))
 
 
 def _leave_if_unfit(error: BaseException | None) -> None:

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import functools
 import threading
 import traceback
+import types
+from collections.abc import Hashable
 from typing import Any, Callable
 
-from . import progress
+from . import progress, unpickling
 from .definitions import Packed
 from .errors import ClosedError, MeshError
 from .output import report
@@ -49,7 +52,7 @@ class WorkerGroup:
         session = self._session(packed.here)
         if session.workers < self._processes and not self._warned:
             self._check_barriers(packed, session.workers)
-        self.program.call(session, packed, done)
+        self.program.call(session, packed, done, _kind(func, args))
 
     def report_progress(self, current: Callable[[], progress.Counts]) -> None:
         """Keeps the node informed of the pool's counts until the workers have stopped."""
@@ -62,6 +65,7 @@ class WorkerGroup:
             self.program.wait_for_initializers(self._warming, self._anywhere)
             if self._failure is not None and not self._used:  # no task has reported it
                 traceback.print_exception(type(self._failure), self._failure, None)
+        self.program.wait_for_groups()
         for session in self._sessions():
             session.finish()
 
@@ -106,3 +110,16 @@ class WorkerGroup:
     def _sessions(self) -> list[Session]:
         with self._opening:
             return list(dict.fromkeys(s for s in (self._anywhere, self._here) if s is not None))
+
+
+def _kind(func: Callable[..., Any], args: Any) -> Hashable:
+    """Returns a value that is equal for tasks that probably take equally long."""
+    items = 1
+    if func is unpickling.mapped or func is unpickling.star_mapped:
+        func, items = args[0][0], len(args[0][1])
+    if isinstance(func, functools.partial):
+        func = func.func
+    if isinstance(func, types.MethodType):
+        func = func.__func__
+    # The code is the same for all closures of a function. Its ID keeps nothing alive.
+    return id(func.__code__ if isinstance(func, types.FunctionType) else func), items
