@@ -74,6 +74,10 @@ func TestSessionErrors(t *testing.T) {
 				t.Errorf("%s: got %v, want %v", name, err, c.want)
 			}
 		}
+		unknown := api.CallSpec{Reserve: protocol.Require{Nodes: []string{"lab9"}}}
+		if _, err := where(t.Context(), hosts[0], unknown); err == nil || !strings.HasSuffix(err.Error(), "no live node is named lab9") {
+			t.Errorf("an unknown required node: got %v", err)
+		}
 		mesh.SetRoles(0, protocol.RoleWork)
 		if _, err := where(t.Context(), hosts[0], api.CallSpec{Node: "node1"}); err == nil || !strings.Contains(err.Error(), "lacks the role submit") {
 			t.Errorf("a caller that may not submit: got %v", err)

@@ -163,6 +163,9 @@ func (m *sessionMesh) Places() ([]calls.Node, error) {
 	var out []calls.Node
 	var nodes []scheduler.Node
 	why, explained := errors.New("no such node is alive"), false
+	if len(m.needs.Nodes) > 0 {
+		why = fmt.Errorf("no live node is named %s", protocol.Cut(strings.Join(m.needs.Nodes, " or "), protocol.MaxName))
+	}
 	for _, member := range members {
 		if !slices.Contains(alive, member.ID) || m.only != "" && m.only != member.Name && m.only != member.ID.String() {
 			continue
@@ -175,6 +178,8 @@ func (m *sessionMesh) Places() ([]calls.Node, error) {
 			place.Load = place.Slots - free
 		}
 		switch cannot := n.Can(m.needs); {
+		case len(m.needs.Nodes) > 0 && !slices.Contains(m.needs.Nodes, n.Has.Name) && !slices.Contains(m.needs.Nodes, n.ID.String()):
+			// The caller did not ask for this node, so its reason explains nothing.
 		case cannot != "":
 			// The user needs the reason of a node that was meant to run the workers.
 			meant := n.Can(protocol.Needs{Kinds: m.needs.Kinds, Nodes: m.needs.Nodes}) == ""
