@@ -97,3 +97,40 @@ func TestScriptRunsAgainOnlyIfItsNodeIsLost(t *testing.T) {
 		t.Error("the script was not offered when its worker died")
 	}
 }
+
+func TestScriptOutlastsAShortOutage(t *testing.T) {
+	for name, c := range map[string]struct {
+		outage  time.Duration
+		boot    uint64 // of the worker after the outage, or 0 if it stays away
+		offered bool
+	}{
+		"the worker returns":      {20 * time.Second, 1, false},
+		"the worker has rebooted": {10 * time.Second, 2, true},
+		"the worker stays away":   {29 * time.Second, 0, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := simManifest(1, 0, false)
+			m.Policy.Script = true
+			s, now := aloneSteward(3, m)
+			nodes := slices.Clone(s.nodes)
+			worker := &nodes[slices.IndexFunc(nodes, func(n Node) bool { return n.ID != s.self })]
+			offersWithin := func(d time.Duration) bool {
+				for end := now.Add(d); now.Before(end) && len(s.offers) == 0; now = now.Add(100 * time.Millisecond) {
+					s.SetNodes(now, nodes)
+					s.Tick(now)
+				}
+				return len(s.offers) > 0
+			}
+			s.Pinged(now, worker.ID, 1, []protocol.Key{{}}, 1)
+			worker.Offline, worker.Silent = true, true
+			s.SetNodes(now, nodes)
+			if worker.Silent = false; offersWithin(c.outage) {
+				t.Fatal("the script was offered during the outage")
+			}
+			worker.Offline, worker.Boot = c.boot == 0, c.boot
+			if got := offersWithin(2 * time.Second); got != c.offered {
+				t.Errorf("offered: %v, want %v", got, c.offered)
+			}
+		})
+	}
+}

@@ -26,8 +26,11 @@ type Node struct {
 	// Paused means that the node runs no tasks for now. Can ignores it, because a job may wait.
 	Paused bool
 	// Offline means that the node is absent, and Has is what it last reported. A coordinator uses
-	// it only to explain why a job waits.
+	// it to explain why a job waits.
 	Offline bool
+	// Silent means that an offline node has stopped responding, but its connection is still open. It
+	// may only be stalled or cut off, whereas the connections of a process that exits are closed.
+	Silent bool
 	// Guest means that the node is in another region than the job. It runs the job's programs, but
 	// tasks that only combine results stay in the job's region.
 	Guest bool

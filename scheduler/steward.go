@@ -53,7 +53,8 @@ type Steward struct {
 	awake    time.Time // this node stays passive until then; see Woke
 	heard    map[peer.ID]time.Time
 	boots    map[peer.ID]uint64
-	runs     map[peer.ID]int // the running tasks in each node's last heartbeat
+	runs     map[peer.ID]int  // the running tasks in each node's last heartbeat
+	silent   map[peer.ID]bool // offline nodes that keep their claims; see silentHolders
 
 	acting   bool
 	since    time.Time // when this node became active, plus takeoverWait
@@ -112,7 +113,7 @@ func (s *Steward) Waiting() string { return s.waiting }
 // restarted lose their claims.
 func (s *Steward) SetNodes(now time.Time, nodes []Node) []Effect {
 	known := s.nodes
-	started := map[peer.ID]uint64{} // the new boot IDs of restarted nodes
+	started := map[peer.ID]uint64{} // the boot IDs of nodes that may have restarted
 	s.nodes = slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return n.Offline })
 	slices.SortFunc(s.nodes, func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
 	var ids []peer.ID
@@ -121,7 +122,7 @@ func (s *Steward) SetNodes(now time.Time, nodes []Node) []Effect {
 		alive[n.ID] = true
 		at, there := slices.BinarySearchFunc(known, n.ID, func(k Node, id peer.ID) int { return cmp.Compare(k.ID, id) })
 		joined = joined || !there
-		if there && known[at].Boot != n.Boot {
+		if there && known[at].Boot != n.Boot || s.silent[n.ID] {
 			started[n.ID] = n.Boot
 		}
 		if n.stores() {
@@ -139,8 +140,9 @@ func (s *Steward) SetNodes(now time.Time, nodes []Node) []Effect {
 		clear(s.inputRetries) // the new node may have a missing input
 	}
 	s.countNodes(now)
+	s.silent = silentHolders(s, nodes, alive)
 	return append(
-		s.free(now, anyNode, func(_ protocol.Key, c claim) bool { return !alive[c.by] }, "its node is offline"),
+		s.free(now, anyNode, func(_ protocol.Key, c claim) bool { return !alive[c.by] && !s.silent[c.by] }, "its node is offline"),
 		s.free(now, anyNode, func(_ protocol.Key, c claim) bool {
 			boot, anew := started[c.by]
 			return anew && c.boot != boot && now.Sub(c.awarded) > awardGrace/2

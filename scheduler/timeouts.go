@@ -3,11 +3,13 @@ package scheduler
 import (
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshnode/meshnode/protocol"
 )
 
 // timeouts determine how soon a coordinator offers a task that a silent node may still be running.
-// A node that the failure detector declares dead loses its tasks at once, whatever these are.
+// A node that the failure detector declares dead loses its tasks at once, except as silentHolders says.
 type timeouts struct {
 	claim    time.Duration // the lifetime of a claim
 	award    time.Duration // see awardGrace
@@ -22,4 +24,21 @@ func timeoutsOf(m *protocol.Manifest) timeouts {
 		return timeouts{claim: 30 * time.Second, award: 10 * time.Second, takeover: 5 * time.Second}
 	}
 	return timeouts{claim: protocol.ClaimTTL, award: awardGrace, takeover: takeoverWait}
+}
+
+// silentHolders returns the offline nodes that keep their claims on scripts until the claims expire.
+// The failure detector gives up on a silent node within seconds, and so short a stall or outage must
+// not restart a script. A node stays in the set even if its connection is closed later, because this
+// node closes a silent connection itself.
+func silentHolders(s *Steward, nodes []Node, alive map[peer.ID]bool) map[peer.ID]bool {
+	if !s.plan.Manifest.Policy.Script {
+		return nil
+	}
+	silent := map[peer.ID]bool{}
+	for i := range nodes {
+		if n := &nodes[i]; !alive[n.ID] && (n.Silent || s.silent[n.ID]) && len(s.claims.by[n.ID]) > 0 {
+			silent[n.ID] = true
+		}
+	}
+	return silent
 }

@@ -80,7 +80,10 @@ func (c *Cluster) Absent() []scheduler.Node {
 		}
 		if has, ok := c.lastCapabilities(m); ok {
 			has.Name = m.Name
-			out = append(out, scheduler.Node{ID: m.ID, Slots: has.Cores, Has: has, Offline: true, NoWork: !c.HasRole(m.ID, protocol.RoleWork)})
+			out = append(out, scheduler.Node{
+				ID: m.ID, Slots: has.Cores, Has: has, NoWork: !c.HasRole(m.ID, protocol.RoleWork),
+				Offline: true, Silent: m.State == mesh.StateDead && c.Connected(m.ID),
+			})
 		}
 	}
 	return out
