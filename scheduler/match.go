@@ -95,11 +95,12 @@ func LargestOffer(nodes []Node, needs protocol.Needs) string {
 	for _, a := range needs.Resources {
 		measures = append(measures, measure{int64(a.N), func(n *Node) int64 { return int64(alloc.AmountOf(n.Has.Resources, a.Name)) }, units("of " + a.Name)})
 	}
+	fixed := protocol.Needs{Kinds: needs.Kinds, Labels: needs.Labels, Nodes: needs.Nodes} // asking for less does not change these
 	for _, m := range measures {
 		var best *Node
 		most := int64(0)
 		for i := range nodes {
-			if n := &nodes[i]; !n.NoWork && n.isAmong(needs.Nodes) && m.has(n) > most {
+			if n := &nodes[i]; n.CanLater(fixed) && m.has(n) > most {
 				best, most = n, m.has(n)
 			}
 		}

@@ -34,8 +34,8 @@ func NoCapableNode(text string) string {
 		{"no network access", "omit --network, or ask the owner of a node to start it with --sandbox-network"},
 		{"function", "functions run on programs that register them"},
 		{"the label", "a label must match in full, as given to meshnode start --label (label=zone does not match zone=attic); list the labels with: meshnode peer ls"},
-		{"slots", "ask for less with --require cpu=, or start a node with more --slots"},
-		{"of memory", "ask for less with --require mem=, or start a node with more --task-memory"},
+		{"slots", "ask for less with --cpus or --require cpu=, or start a node with more --slots"},
+		{"of memory", "ask for less with --memory or --require mem=, or start a node with more --task-memory"},
 		{"GPU", "ask for less with --gpus or --gpu-memory; list the GPUs with: meshnode peer ls"},
 		{"the resource", "ask for less with --resource, or start a node with --resource NAME=N"},
 		{"the required nodes", "a node is named by its name or its full ID; list them with: meshnode peer ls"},
@@ -44,6 +44,9 @@ func NoCapableNode(text string) string {
 		if strings.Contains(text, h[0]) {
 			hints = append(hints, h[1])
 		}
+	}
+	if len(hints) > 1 && strings.Contains(text, "exec") {
+		hints = hints[1:] // other nodes allow commands, and lack something else
 	}
 	if len(hints) == 0 {
 		return "list the live nodes with: meshnode peer ls"
