@@ -9,7 +9,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"math"
 	"os"
 	"path"
@@ -198,9 +197,10 @@ func describe(o Options, e *shellcmd.Command) (files []string, err error) {
 		if words[0] = "./" + script; interpreter != "" {
 			words = slices.Insert(words, 0, interpreter)
 		}
-		if utf8.ValidString(script) {
-			e.Script = script
+		if !utf8.ValidString(script) {
+			return nil, fmt.Errorf("the name of the script %q is not valid UTF-8; rename it", script)
 		}
+		e.Script = script
 	}
 	for _, word := range o.Words { // an absolute path probably exists on the worker
 		if info, err := os.Stat(word); err == nil && info.Mode().IsRegular() && !path.IsAbs(word) {
@@ -214,34 +214,6 @@ func describe(o Options, e *shellcmd.Command) (files []string, err error) {
 	}
 	e.Command = strings.Join(words, " ")
 	return files, nil
-}
-
-// interpreters are for scripts without a #! line, by extension. The shell runs any other itself.
-var interpreters = map[string]string{".py": "python3", ".R": "Rscript", ".jl": "julia", ".bash": "bash"}
-
-// ErrNoScript reports that the script is not a local file.
-var ErrNoScript = errors.New("no such script")
-
-// interpreterOf returns the program that runs a local script, or "" if it can be executed.
-func interpreterOf(script string) (string, error) {
-	switch info, err := os.Stat(script); {
-	case errors.Is(err, os.ErrNotExist):
-		return "", fmt.Errorf("%s: %w", script, ErrNoScript)
-	case err != nil:
-		return "", err
-	case !info.Mode().IsRegular():
-		return "", fmt.Errorf("the script %s is not a regular file", script)
-	}
-	f, err := os.Open(script)
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
-	head, err := io.ReadAll(io.LimitReader(f, 2))
-	if err != nil || string(head) == "#!" {
-		return "", err
-	}
-	return interpreters[path.Ext(script)], nil
 }
 
 // makeExecutable lets the worker execute the script, whatever its local mode is.

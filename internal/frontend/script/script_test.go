@@ -143,3 +143,24 @@ func TestBadInput(t *testing.T) {
 		}
 	}
 }
+
+func TestWindowsText(t *testing.T) {
+	for _, c := range []struct{ name, text, refusal string }{
+		{"a.sh", "#!/bin/sh\r\necho\r\n", "CRLF"},
+		{"a.sh", "echo > out\r\n", "CRLF"},
+		{"a.bash", "echo\r\n", "CRLF"},
+		{"a.py", "#!/usr/bin/env python3\r\n", "CRLF"},
+		{"a.sh", byteOrderMark + "#!/bin/bash\n", "byte order mark"},
+		{"a.py", byteOrderMark + "print()\r\n", ""},
+		{"a.sh", "cat <<END\nheader\r\nEND\n", ""},
+		{"binary", "\x7fELF\x00\r\n", ""},
+	} {
+		script := filepath.Join(t.TempDir(), c.name)
+		if err := os.WriteFile(script, []byte(c.text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := interpreterOf(script); (err == nil) != (c.refusal == "") || err != nil && !strings.Contains(err.Error(), c.refusal) {
+			t.Errorf("%s with %q: got %v, want %q", c.name, c.text, err, c.refusal)
+		}
+	}
+}

@@ -1,0 +1,58 @@
+package script
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"strings"
+)
+
+const (
+	// maxFirstLine is how much of a script is read to decide how it runs.
+	maxFirstLine  = 4 << 10
+	byteOrderMark = "\ufeff"
+)
+
+// interpreters are for scripts without a #! line, by extension. The shell runs any other itself.
+var interpreters = map[string]string{".py": "python3", ".R": "Rscript", ".jl": "julia", ".bash": "bash"}
+
+// ErrNoScript reports that the script is not a local file.
+var ErrNoScript = errors.New("no such script")
+
+// interpreterOf returns the program that runs a local script, or "" if it can be executed.
+func interpreterOf(script string) (string, error) {
+	switch info, err := os.Stat(script); {
+	case errors.Is(err, os.ErrNotExist):
+		return "", fmt.Errorf("%s: %w", script, ErrNoScript)
+	case err != nil:
+		return "", err
+	case !info.Mode().IsRegular():
+		return "", fmt.Errorf("the script %s is not a regular file", script)
+	}
+	f, err := os.Open(script)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	head, err := io.ReadAll(io.LimitReader(f, maxFirstLine))
+	if err != nil {
+		return "", err
+	}
+	line, _, _ := strings.Cut(string(head), "\n")
+	line, marked := strings.CutPrefix(line, byteOrderMark)
+	interpreter := interpreters[path.Ext(script)]
+	if strings.HasPrefix(line, "#!") {
+		interpreter = ""
+	}
+	switch {
+	case interpreter != "" && interpreter != "bash", strings.ContainsRune(line, 0):
+		// These interpreters accept Windows text, and a binary has no lines.
+	case marked:
+		return "", fmt.Errorf("the script %s starts with a byte order mark, which a shell cannot run; remove it with dos2unix", script)
+	case strings.HasSuffix(line, "\r"):
+		return "", fmt.Errorf("the script %s has Windows line endings (CRLF), which a shell cannot run; convert it with dos2unix", script)
+	}
+	return interpreter, nil
+}
