@@ -111,10 +111,7 @@ func eachNamesLostNode(t *testing.T, a, c *process) {
 	dir := t.TempDir()
 	started := filepath.Join(dir, "started")
 	var runs sync.WaitGroup
-	runs.Go(func() {
-		args := []string{"--on", "c", "touch " + started + "-job; sleep {}", ":::", "600"}
-		expectEach(t, a, dir, args, 255, "", "the remaining commands cannot run: c is ")
-	})
+	until := startReading(t, a.in(dir, "each", "--on", "c", "touch "+started+"-job; sleep {}", ":::", "600"))
 	runs.Go(func() {
 		args := []string{"--on", "b", "--on", "c", "--onall", "if [ $MESHNODE_NODE = c ]; then touch " + started + "; sleep 600; fi; echo {}", ":::", "1", "2"}
 		expectEach(t, a, dir, args, 2, "b\t1\nb\t2\n", "c was lost, and command 1 may or may not have run there", "incomplete on 1 of 2 nodes: c")
@@ -122,5 +119,7 @@ func eachNamesLostNode(t *testing.T, a, c *process) {
 	eventually(t, "both commands run on c", func() bool { found, _ := filepath.Glob(started + "*"); return len(found) == 2 })
 	c.kill()
 	runs.Wait()
+	until("warning: c is ")
+	until("for a selected node to return")
 	expectEach(t, a, dir, []string{"--require", "label=lab", "--nonall", "echo up"}, 1, "b\tup\n", "meshnode: c is ")
 }

@@ -24,8 +24,8 @@ const (
 	maxListedNodes = 30
 	// nodePoll is how often a job of --on checks that its nodes can still run it.
 	nodePoll = time.Second
-	// nodeGrace is how long such a job waits when none can, which is enough for a node to restart.
-	nodeGrace = 10 * time.Second
+	// nodeGrace is how long such a job waits when none can, which is enough for a machine to reboot.
+	nodeGrace = 5 * time.Minute
 )
 
 // selection holds the nodes that --on, --onall or --nonall select.
@@ -181,7 +181,7 @@ func (r *runner) onSelected(ctx context.Context, s *selection) error {
 	watched := make(chan struct{})
 	go func() {
 		defer close(watched)
-		cancel(r.watchNodes(ctx, s))
+		cancel(s.watch(ctx, r.client.Peers, r.errout))
 	}()
 	err := r.all(ctx)
 	cancel(nil)
@@ -189,11 +189,11 @@ func (r *runner) onSelected(ctx context.Context, s *selection) error {
 	return err
 }
 
-// watchNodes warns of each selected node that is lost, and returns an error when all are.
-func (r *runner) watchNodes(ctx context.Context, s *selection) error {
-	known := s.problems(s.nodes)
+// watch warns of each selected node that is lost, and returns an error if all stay lost.
+func (s *selection) watch(ctx context.Context, listPeers func(context.Context) ([]node.Peer, error), stderr io.Writer) error {
+	known, waiting := s.problems(s.nodes), false
 	for usable := time.Now(); lifetime.Sleep(ctx, nodePoll); {
-		peers, err := r.client.Peers(ctx)
+		peers, err := listPeers(ctx)
 		if err != nil {
 			continue // the run notices that its own node is gone
 		}
@@ -212,11 +212,14 @@ func (r *runner) watchNodes(ctx context.Context, s *selection) error {
 		for _, text := range problems {
 			if !slices.Contains(known, text) {
 				known = append(known, text)
-				fmt.Fprintln(r.errout, "meshnode: warning: "+text)
+				fmt.Fprintln(stderr, "meshnode: warning: "+text)
 			}
 		}
 		if len(problems) < len(nodes) {
-			usable = time.Now()
+			usable, waiting = time.Now(), false
+		} else if !waiting {
+			waiting = true
+			fmt.Fprintf(stderr, "meshnode: waiting up to %.0f minutes for a selected node to return\n", nodeGrace.Minutes())
 		} else if time.Since(usable) > nodeGrace {
 			return clierr.WithHint(errors.New("the remaining commands cannot run: "+strings.Join(problems, "; ")),
 				"with --joblog FILE, --resume runs only the unfinished commands")

@@ -206,6 +206,7 @@ func (r *runner) wave(ctx context.Context, jobs []*plan.Job) error {
 	pipe := make(chan os.Signal, 1)
 	signal.Notify(pipe, syscall.SIGPIPE)
 	defer signal.Stop(pipe)
+	defer r.notePending(ctx, job)()
 	ended := 0
 	st, err := r.client.Follow(ctx, job, stageName, func(d node.TaskDone) error {
 		if d.Index < 0 || d.Index >= len(jobs) {
