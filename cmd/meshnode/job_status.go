@@ -44,15 +44,29 @@ final, failed or cancelled. For its history, use meshnode job explain.`,
 		if err != nil {
 			return err
 		}
-		return printStatus(cmd, st, render.NamesOf(peers))
+		return printStatus(cmd, st, whereRunning(ctx, c, st), render.NamesOf(peers))
 	})
 	jsonFlag(cmd, &asJSON)
 	return cmd
 }
 
-func printStatus(cmd *cobra.Command, st node.JobStatus, known render.Names) error {
-	w := cmd.OutOrStdout()
-	if err := render.Table(w, jobFacts(st, known)); err != nil {
+// whereRunning says where a job's only command runs, or returns "".
+func whereRunning(ctx context.Context, c *localapi.Client, st node.JobStatus) string {
+	if !st.Commands || st.Parts != 1 || st.Running == 0 {
+		return ""
+	}
+	if e, err := c.Explain(ctx, st.Job, "0/0"); err == nil && e.Now.State == "running" {
+		return e.Now.Text
+	}
+	return ""
+}
+
+func printStatus(cmd *cobra.Command, st node.JobStatus, running string, known render.Names) error {
+	w, rows := cmd.OutOrStdout(), jobFacts(st, known)
+	if running != "" {
+		rows = append(rows, []string{"now", known.Replace(running)})
+	}
+	if err := render.Table(w, rows); err != nil {
 		return err
 	}
 	if st.Error != "" {

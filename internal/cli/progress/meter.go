@@ -89,11 +89,20 @@ func jobText(st node.JobStatus, rate float64, eta time.Duration) string {
 	if eta > 0 {
 		parts = append(parts, "ETA "+max(eta.Round(time.Second), time.Second).String())
 	}
-	parts = append(parts, render.Count(len(st.Workers), "worker"))
+	parts = append(parts, render.Count(workers(st), "worker"))
 	if st.Waiting != "" && st.Running == 0 && !st.State.Ended() {
 		parts = append(parts, "waiting: "+render.Printable(st.Waiting))
 	}
 	return strings.Join(parts, ", ")
+}
+
+// workers counts the nodes that finished tasks. A node that only joined the reports of commands must
+// not make it seem that a command ran twice.
+func workers(st node.JobStatus) int {
+	if st.Commands {
+		return min(len(st.Workers), st.CommandsDone)
+	}
+	return len(st.Workers)
 }
 
 // bytesText formats a transfer's progress as one line.
@@ -114,7 +123,7 @@ func Summary(st node.JobStatus, took time.Duration) string {
 		took = st.Finished.Sub(*st.Started)
 	}
 	done, _, unit := render.JobProgress(st)
-	text := fmt.Sprintf("%s on %s in %s", render.Count(done, unit), render.Count(len(st.Workers), "node"), render.Duration(took))
+	text := fmt.Sprintf("%s on %s in %s", render.Count(done, unit), render.Count(workers(st), "node"), render.Duration(took))
 	if again := st.Executions - st.Done; again > 0 {
 		text += fmt.Sprintf(", %d run again", again)
 	}

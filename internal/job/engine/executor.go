@@ -108,6 +108,9 @@ func (x *executor) run(ctx context.Context, w task.Work) outcome {
 	switch {
 	case ctx.Err() != nil:
 		err = nil // a canceled run has not failed
+		if w.Manifest.Policy.Script {
+			fmt.Fprintln(live, "meshnode: the node ended this run, because it is paused or stopping, or because the job no longer needs the run")
+		}
 	case err != nil:
 		o.failure = x.failure(&o.receipt, err)
 		o.peak = o.failure.Memory
