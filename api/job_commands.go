@@ -64,6 +64,9 @@ type RetrySpec struct {
 	After   []protocol.CID `json:"after,omitempty"`   // replaces the job's dependencies
 	Timeout time.Duration  `json:"timeout,omitempty"` // of one command
 	Memory  int64          `json:"memory,omitempty"`  // to reserve for one command, and its limit
+	// Resume selects whether scripts continue from their checkpoints. By default they do, unless a
+	// file is replaced: the old version may have saved a wrong state.
+	Resume *bool `json:"resume,omitempty"`
 }
 
 // Replacement is a new version of a file that was sent with a job.
@@ -78,4 +81,8 @@ type Retried struct {
 	Commands int          `json:"commands"` // the commands that run again
 	Kept     int          `json:"kept"`     // the commands whose results are kept
 	Replaced []string     `json:"replaced"` // the names of the replaced files
+	// Checkpoints counts the commands to rerun that have a checkpoint, and Resumed reports whether
+	// they continue from it. Neither is set if RetrySpec.Resume is false.
+	Checkpoints int  `json:"checkpoints,omitempty"`
+	Resumed     bool `json:"resumed,omitempty"`
 }

@@ -246,7 +246,8 @@ func (n *Node) openJobs() (err error) {
 		funcs[id] = task.Func(c.Funcs[name])
 	}
 	jobState := func(ctx context.Context, job protocol.CID) (protocol.JobState, error) { return n.jobs.State(ctx, job) } // n.jobs is set below
-	n.checkpoints, err = checkpoint.New(checkpoint.Config{Cluster: n.cluster, Store: n.store, Replicas: n.replicas, JobState: jobState, Logger: log})
+	runs := func(ctx context.Context, st protocol.JobState) []protocol.TaskRun { return n.jobs.Runs(ctx, st) }
+	n.checkpoints, err = checkpoint.New(checkpoint.Config{Cluster: n.cluster, Store: n.store, Replicas: n.replicas, JobState: jobState, Runs: runs, Logger: log})
 	if err != nil {
 		return err
 	}
@@ -289,7 +290,7 @@ func (n *Node) openJobs() (err error) {
 			return files, err
 		},
 	}
-	n.batch = &batch.Service{Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Jobs: n.jobs, Coordinators: n.engine, Submitter: n.submit, Logger: log}
+	n.batch = &batch.Service{Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Jobs: n.jobs, Coordinators: n.engine, Checkpoints: n.checkpoints, Submitter: n.submit, Logger: log}
 	n.calls = callhost.New(callhost.Config{
 		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Importer: n.content, Runner: n.runner, NewSlot: n.engine.NewSlot,
 		Group: n.group, Logger: log, Dir: c.Dir, WorkDir: c.path(workersFolder), Tenants: n.tenants, Secrets: n.secrets,

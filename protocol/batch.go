@@ -16,6 +16,17 @@ type Retry struct {
 	// Kept is a file that lists and links the reports of the commands that are not rerun. It is one
 	// of the manifest's inputs, so the complete result outlives the earlier job.
 	Kept CID `cbor:"2,keyasint"`
+	// Checkpoints holds, by task index, the checkpoints from which scripts start. Each is one of the
+	// manifest's inputs.
+	Checkpoints map[int]CID `cbor:"3,keyasint,omitempty"`
+}
+
+// FirstCheckpoint returns the checkpoint that a task has from an earlier job, or the zero CID.
+func (m *Manifest) FirstCheckpoint(k Key) CID {
+	if m.Retry == nil || k.Stage != 0 {
+		return ""
+	}
+	return m.Retry.Checkpoints[k.Index]
 }
 
 // usesBatch reports whether m sets a field of batch jobs, all of which require ManifestExtended.
@@ -33,6 +44,21 @@ func (m *Manifest) checkBatch() error {
 		return errors.New("a job whose tasks start at most once can neither retry them nor wait for other jobs")
 	case m.Retry != nil && (!m.Retry.Job.Defined() || !slices.Contains(m.Inputs, m.Retry.Kept)):
 		return errors.New("a retry must name the earlier job, and list its kept reports as an input")
+	case m.Retry != nil:
+		return m.Retry.checkCheckpoints(m.Inputs)
+	}
+	return nil
+}
+
+func (r *Retry) checkCheckpoints(inputs []CID) error {
+	listed := make(map[CID]bool, len(inputs))
+	for _, c := range inputs {
+		listed[c] = true
+	}
+	for _, c := range r.Checkpoints {
+		if !listed[c] {
+			return errors.New("a retry must list its checkpoints as inputs")
+		}
 	}
 	return nil
 }

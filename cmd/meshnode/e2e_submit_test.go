@@ -122,6 +122,13 @@ func submitWaits(t *testing.T, a *process) {
 
 	const resumes = `[ -e "$MESHNODE_CHECKPOINT" ] && exec cat "$MESHNODE_CHECKPOINT"; echo saved > "$MESHNODE_CHECKPOINT"; exit 1`
 	wantText(t, "the second attempt's output", a.expect(dir, 0, "", "submit", "--wait", "--retries", "2", "--", resumes), "saved")
+
+	write(t, filepath.Join(dir, "resumes.sh"), `[ "$MESHNODE_ARRAY_INDEX" = 1 ] && exit; `+resumes)
+	job := a.expect(dir, 0, "", "submit", "--array", "1-2", "resumes.sh")
+	a.expect(dir, 1, "1 of 2 commands failed", "job", "wait", job)
+	a.expect(dir, 1, "ignoring 1 checkpoint", "job", "retry", "--wait", job, "resumes.sh")
+	job = a.expect(dir, 0, "resuming from 1 checkpoint", "job", "retry", "--wait", job)
+	wantText(t, "the retry's output", a.must("job", "result", job), "saved\n")
 }
 
 func submitRefuses(t *testing.T, a *process) {

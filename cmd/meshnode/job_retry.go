@@ -14,6 +14,7 @@ import (
 
 func newJobRetry(a *app) *cobra.Command {
 	var o batch.RetryOptions
+	var resume bool
 	cmd := &cobra.Command{
 		Use:   "retry JOB [SCRIPT]",
 		Short: "Rerun the failed commands of a job",
@@ -24,7 +25,7 @@ commands that failed or have no result, and prints its ID. The result of the new
 complete: it includes the commands that had succeeded.
 
 The commands get the files that were sent originally. SCRIPT is a fixed version of the
-job's script.`,
+job's script. Scripts continue from their checkpoints, unless you replace a file.`,
 		Example: `meshnode job logs --failed JOB
 meshnode job result "$(meshnode job retry --wait JOB fixed.sh)"
 meshnode job retry JOB --file config.yaml --timeout 2h`,
@@ -35,6 +36,9 @@ meshnode job retry JOB --file config.yaml --timeout 2h`,
 	})
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		o.Script = firstOr(args[1:], "")
+		if cmd.Flags().Changed("resume") {
+			o.Spec.Resume = &resume
+		}
 		return retry(cmd, args)
 	}
 	f := cmd.Flags()
@@ -42,6 +46,7 @@ meshnode job retry JOB --file config.yaml --timeout 2h`,
 	f.StringArrayVar(&o.After, "after", nil, "wait for this job instead of the original dependencies; may be repeated")
 	f.Var((*flagvalue.Seconds)(&o.Spec.Timeout), "timeout", "new time limit of one command")
 	f.Var((*flagvalue.Size)(&o.Spec.Memory), "memory", "new memory reservation and limit of one command")
+	f.BoolVar(&resume, "resume", false, "continue from the checkpoints even if a file is replaced; =false starts over")
 	f.BoolVar(&o.Wait, "wait", false, "wait for the new job, as job wait does")
 	jsonFlag(cmd, &o.JSON)
 	return cmd

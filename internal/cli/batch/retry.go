@@ -51,6 +51,11 @@ func Retry(ctx context.Context, c *localapi.Client, job protocol.CID, o RetryOpt
 		text += " with a new " + render.Printable(strings.Join(retried.Replaced, ", "))
 	}
 	fmt.Fprintf(stderr, "meshnode: %s; the new job's result will be complete: meshnode job result %s\n", text, retried.Job)
+	if saved := render.Count(retried.Checkpoints, "checkpoint"); retried.Resumed {
+		fmt.Fprintf(stderr, "meshnode: resuming from %s; to start over instead, cancel the new job and pass --resume=false\n", saved)
+	} else if retried.Checkpoints > 0 {
+		fmt.Fprintf(stderr, "meshnode: ignoring %s, because a file was replaced; to resume instead, cancel the new job and pass --resume\n", saved)
+	}
 	if o.JSON {
 		err = render.JSONLine(stdout, retried)
 	} else {

@@ -89,7 +89,7 @@ func (t *running) runGuest(ctx context.Context, r subprocess.Run) (subprocess.Re
 	report, err := t.runSubprocess(ctx, r)
 	stop()
 	watcher.Wait()
-	if err == nil && report.FailedCommands > 0 && !t.lastAttempt() {
+	if err == nil && report.FailedCommands > 0 { // for the next attempt, or for a retry of the job
 		saver.Save(ctx, r.ScriptDir)
 	}
 	return report, err

@@ -40,6 +40,12 @@ type Coordinators interface {
 	Scripts(ctx context.Context) map[protocol.CID]*protocol.Manifest
 }
 
+// Checkpoints finds the checkpoints of scripts; see checkpoint.Service.
+type Checkpoints interface {
+	Has(ctx context.Context, job protocol.CID, m *protocol.Manifest, k protocol.Key) (bool, error)
+	Fetch(ctx context.Context, job protocol.CID, m *protocol.Manifest, k protocol.Key) (root protocol.CID, release func(), err error)
+}
+
 // Service serves jobs of shell commands. Every field is required.
 type Service struct {
 	Cluster      *cluster.Cluster
@@ -47,6 +53,7 @@ type Service struct {
 	Replicas     *replica.Service
 	Jobs         Jobs
 	Coordinators Coordinators
+	Checkpoints  Checkpoints
 	Submitter    *submit.Service
 	Logger       *slog.Logger
 }

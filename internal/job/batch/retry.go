@@ -64,12 +64,17 @@ func (s *Service) Retry(ctx context.Context, id protocol.CID, spec api.RetrySpec
 	if spec.Memory > 0 {
 		m.Limits.Memory, m.Limits.Elastic, m.Require.Memory = spec.Memory, false, spec.Memory
 	}
+	out := api.Retried{Commands: len(tasks), Kept: len(all) - len(tasks), Replaced: edit.replaced()}
+	release, err := s.resume(ctx, j, tasks, spec.Resume, &m, &out)
+	if err != nil {
+		return api.Retried{}, err
+	}
+	defer release()
 	for _, root := range m.Closure() { // no other node has the whole of a new file
 		if err := s.Replicas.FetchDAG(ctx, root, j.state.Stewards...); err != nil {
 			return api.Retried{}, fmt.Errorf("%w: the inputs of job %s: %w", api.ErrNotFound, id, err)
 		}
 	}
-	out := api.Retried{Commands: len(tasks), Kept: len(all) - len(tasks), Replaced: edit.replaced()}
 	out.Job, err = s.Submitter.Resubmit(ctx, m)
 	return out, err
 }

@@ -5,7 +5,8 @@
 // writing to it, the worker stores it as a tar file (snapshot.go) and sends a record of it to the
 // nodes that rank first for the job (replicate.go). The first few of them fetch the content, and the
 // others only remember that it exists. Each node keeps its newest record of a task as a lease, which
-// protects the content from garbage collection until the job ends (records.go).
+// protects the content from garbage collection (records.go). When the job has ended, only the records
+// of tasks that did not succeed remain for a few days, so that a retry can use them (maintain.go).
 //
 // Before a script starts, its worker asks the same nodes for their records. It restores the newest
 // content that it can fetch. If there are records but no content, the run fails with

@@ -22,6 +22,7 @@ type record struct {
 	Job  protocol.CID `cbor:"1,keyasint"`
 	Task protocol.Key `cbor:"2,keyasint"`
 	// Version counts the task's checkpoints across all its runs. It does not depend on clocks.
+	// Version 0 is the checkpoint that a retry has from the earlier job, which is never sent.
 	Version int64        `cbor:"3,keyasint"`
 	Root    protocol.CID `cbor:"4,keyasint"` // a tar file
 }
@@ -37,6 +38,14 @@ func (r record) bounded() bool {
 // may use the same version.
 func (r record) compare(o record) int {
 	return cmp.Or(cmp.Compare(r.Version, o.Version), cmp.Compare(r.Root, o.Root))
+}
+
+// name names the checkpoint in messages.
+func (r record) name() string {
+	if r.Version == 0 {
+		return "the checkpoint of the earlier job"
+	}
+	return fmt.Sprintf("checkpoint %d", r.Version)
 }
 
 func (r record) leaseName() string {
@@ -60,7 +69,7 @@ func parseLease(l storage.Lease) (r record, ok bool) {
 }
 
 // records holds this node's newest record of each task. The leases in the store are the durable
-// copy. The tasks of unfinished jobs bound its size.
+// copy. The tasks of unfinished and recently failed jobs bound its size.
 type records struct {
 	store *storage.Store
 
@@ -69,7 +78,7 @@ type records struct {
 }
 
 type jobRecords struct {
-	until time.Time // the job's deadline
+	until time.Time // when the job expires
 	tasks map[protocol.Key]record
 }
 
@@ -126,7 +135,7 @@ func (t *records) get(job protocol.CID, k protocol.Key) record {
 	return record{}
 }
 
-// deadlines returns the deadline of each job that has records.
+// deadlines returns when each job that has records expires.
 func (t *records) deadlines() map[protocol.CID]time.Time {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -147,15 +156,32 @@ func (t *records) of(job protocol.CID) []record {
 	return nil
 }
 
-// drop removes the records of a job, so that its checkpoints are collected.
-func (t *records) drop(job protocol.CID) error {
+// drop removes the matching records of a job, so that their checkpoints are collected.
+func (t *records) drop(job protocol.CID, match func(protocol.Key) bool) error {
 	for _, r := range t.of(job) {
-		if err := t.store.Unlease(r.leaseName()); err != nil {
+		if !match(r.Task) {
+			continue
+		}
+		if err := t.remove(r); err != nil {
 			return err
 		}
 	}
+	return nil
+}
+
+// remove removes a record, unless a newer one has replaced it.
+func (t *records) remove(r record) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	delete(t.jobs, job)
+	j := t.jobs[r.Job]
+	if j == nil || j.tasks[r.Task] != r {
+		return nil
+	}
+	if err := t.store.Unlease(r.leaseName()); err != nil {
+		return err
+	}
+	if delete(j.tasks, r.Task); len(j.tasks) == 0 {
+		delete(t.jobs, r.Job)
+	}
 	return nil
 }

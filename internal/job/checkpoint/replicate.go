@@ -25,9 +25,6 @@ const (
 	// extraWitnesses is the number of nodes, beyond those with a copy, that learn of a checkpoint.
 	// They are next in line to coordinate the job.
 	extraWitnesses = 5
-	// maintainEvery is how often a node checks whether the jobs of its records have ended, or have
-	// new witnesses.
-	maintainEvery = 5 * time.Second
 	// maxFetches bounds the checkpoints that a node fetches at once for other nodes.
 	maxFetches = 8
 )
@@ -70,7 +67,9 @@ type Config struct {
 	Replicas *replica.Service
 	// JobState returns the state of a job; see client.Client.
 	JobState func(ctx context.Context, job protocol.CID) (protocol.JobState, error)
-	Logger   *slog.Logger
+	// Runs returns the finished runs of a job's tasks; see client.Client.
+	Runs   func(ctx context.Context, st protocol.JobState) []protocol.TaskRun
+	Logger *slog.Logger
 }
 
 // Service stores the checkpoints of a node. It implements task.Checkpoints.
@@ -137,7 +136,7 @@ func (s *Service) keep(ctx context.Context, from peer.ID, q *keepRequest) error 
 			return err
 		}
 	}
-	return s.records.put(r, m.RunUntil)
+	return s.records.put(r, m.KeepUntil)
 }
 
 // replicate copies a checkpoint to the first witnesses that accept it, and then tells the remaining
@@ -175,6 +174,9 @@ func (s *Service) replicate(ctx context.Context, r record, witnesses []peer.ID, 
 func (s *Service) find(ctx context.Context, m *protocol.Manifest, q *findRequest) ([]record, error) {
 	c := s.cfg.Cluster
 	found := []record{s.records.get(q.Job, q.Task)}
+	if root := m.FirstCheckpoint(q.Task); root.Defined() {
+		found = append(found, record{Job: q.Job, Task: q.Task, Root: root})
+	}
 	answered := map[peer.ID]bool{c.ID(): true}
 	for pause := time.Duration(0); lifetime.Sleep(ctx, pause); pause = findRetry {
 		ask := slices.DeleteFunc(s.witnesses(q.Job, m.Region, m.Copies), func(id peer.ID) bool { return answered[id] })
@@ -204,43 +206,3 @@ func (s *Service) find(ctx context.Context, m *protocol.Manifest, q *findRequest
 
 // findRetry is the pause before a witness that did not respond is asked again.
 const findRetry = 500 * time.Millisecond
-
-// Run maintains this node's records until ctx is canceled. It drops those of ended jobs, and copies
-// the others whenever their job's witnesses change.
-func (s *Service) Run(ctx context.Context) {
-	told := map[protocol.CID][]peer.ID{} // the witnesses that were last sent each job's records
-	for lifetime.Sleep(ctx, maintainEvery) {
-		for job, until := range s.records.deadlines() {
-			st, err := s.cfg.JobState(ctx, job)
-			switch {
-			case err == nil && st.State.Ended(), s.cfg.Cluster.Clock.Now().After(until):
-				delete(told, job)
-				err = s.records.drop(job)
-			case err == nil:
-				if now := s.witnesses(job, st.Region, st.Wanted); !slices.Equal(now, told[job]) {
-					if err = s.replicateAll(ctx, job, now, st.Wanted); err == nil {
-						told[job] = now
-					}
-				}
-			}
-			if err != nil && ctx.Err() == nil {
-				s.cfg.Logger.Debug("failed to maintain checkpoints", "job", job, "error", err)
-			}
-		}
-	}
-}
-
-// replicateAll replicates the checkpoints of a job. Of those whose content is elsewhere, it sends
-// nothing, so that no witness gives up an older copy for a record that it cannot fetch.
-func (s *Service) replicateAll(ctx context.Context, job protocol.CID, witnesses []peer.ID, copies int) error {
-	for _, r := range s.records.of(job) {
-		local, err := s.cfg.Store.Complete(ctx, r.Root)
-		if err == nil && local {
-			err = s.replicate(ctx, r, witnesses, copies)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}

@@ -41,23 +41,52 @@ func (s *Service) Restore(ctx context.Context, w task.Work, dir string, note fun
 		return v, nil
 	}
 	v.version = found[0].Version
-	for i, r := range found {
-		defer s.cfg.Store.Guard([]protocol.CID{r.Root})()
-		if err = s.cfg.Replicas.FetchDAG(ctx, r.Root); errors.Is(err, storage.ErrFull) {
-			return nil, fmt.Errorf("fetching checkpoint %d: %w", r.Version, err)
-		} else if err != nil {
-			continue
-		}
-		if v.saved, err = s.extract(ctx, r.Root, dir); err != nil {
-			return nil, fmt.Errorf("restoring checkpoint %d: %w", r.Version, err)
-		}
-		if i > 0 {
-			note(fmt.Sprintf("no live node has checkpoint %d", v.version))
-		}
-		note(fmt.Sprintf("resuming from checkpoint %d", r.Version))
-		return v, nil
+	r, release, err := s.fetchNewest(ctx, found)
+	if errors.Is(err, storage.ErrFull) {
+		return nil, err
+	} else if err != nil {
+		return nil, &task.Failed{Kind: protocol.FailInput, Lost: found[0].Root, Text: err.Error()}
 	}
-	return nil, &task.Failed{Kind: protocol.FailInput, Lost: found[0].Root, Text: fmt.Sprintf("no live node has checkpoint %d: %v", v.version, err)}
+	defer release()
+	if v.saved, err = s.extract(ctx, r.Root, dir); err != nil {
+		return nil, fmt.Errorf("restoring %s: %w", r.name(), err)
+	}
+	if r != found[0] {
+		note("no live node has " + found[0].name())
+	}
+	note("resuming from " + r.name())
+	return v, nil
+}
+
+// Has reports whether a task has a checkpoint.
+func (s *Service) Has(ctx context.Context, job protocol.CID, m *protocol.Manifest, k protocol.Key) (bool, error) {
+	found, err := s.find(ctx, m, &findRequest{job, k})
+	return len(found) > 0, err
+}
+
+// Fetch copies a task's newest reachable checkpoint to this node, and protects it from garbage
+// collection until release is called. It returns the zero CID if the task has no checkpoint.
+func (s *Service) Fetch(ctx context.Context, job protocol.CID, m *protocol.Manifest, k protocol.Key) (root protocol.CID, release func(), err error) {
+	found, err := s.find(ctx, m, &findRequest{job, k})
+	if err != nil || len(found) == 0 {
+		return "", func() {}, err
+	}
+	r, release, err := s.fetchNewest(ctx, found)
+	return r.Root, release, err
+}
+
+// fetchNewest fetches the first of the records whose content is reachable, and guards that content.
+func (s *Service) fetchNewest(ctx context.Context, found []record) (_ record, release func(), err error) {
+	for _, r := range found {
+		release = s.cfg.Store.Guard([]protocol.CID{r.Root})
+		if err = s.cfg.Replicas.FetchDAG(ctx, r.Root); err == nil {
+			return r, release, nil
+		}
+		if release(); errors.Is(err, storage.ErrFull) {
+			return record{}, nil, fmt.Errorf("fetching %s: %w", r.name(), err)
+		}
+	}
+	return record{}, nil, fmt.Errorf("no live node has %s: %w", found[0].name(), err)
 }
 
 // extract writes a local checkpoint to dir, and returns its listing there.
@@ -149,7 +178,7 @@ func (v *saver) save(ctx context.Context, dir string, running bool) (size int64,
 		}
 	}
 	m := v.work.Manifest
-	if err := v.records.put(r, m.RunUntil); err != nil {
+	if err := v.records.put(r, m.KeepUntil); err != nil {
 		return files.size(), err
 	}
 	v.version = r.Version

@@ -24,20 +24,30 @@ type fixture struct {
 	services map[int]*Service
 	work     task.Work
 	ended    atomic.Bool
-	ranked   []int // the members, in the job's rank order
+	failed   atomic.Bool // the job failed so long ago that a retry has one minute left
+	ranked   []int       // the members, in the job's rank order
 }
 
 func newFixture(t *testing.T, members int) *fixture {
 	f := &fixture{t: t, services: map[int]*Service{}}
+	began := time.Now()
+	runs := func(context.Context, protocol.JobState) []protocol.TaskRun {
+		if f.failed.Load() {
+			return nil
+		}
+		return []protocol.TaskRun{{Counts: true}}
+	}
 	jobState := func(context.Context, protocol.CID) (protocol.JobState, error) {
-		if f.ended.Load() {
-			return protocol.JobState{State: protocol.StateFinal}, nil
+		if f.failed.Load() {
+			return protocol.JobState{State: protocol.StateFailed, Wanted: 2, Finished: began.Add(time.Minute - keepForRetry)}, nil
+		} else if f.ended.Load() {
+			return protocol.JobState{State: protocol.StateFinal, Parts: 1, Finished: began}, nil
 		}
 		return protocol.JobState{State: protocol.StateRunning, Wanted: 2}, nil
 	}
 	f.Mesh = clustertest.New(t, clustertest.Config{Members: members, Setup: func(m *clustertest.Member) {
 		store, replicas := jobtest.Storage(t, m)
-		s, err := New(Config{Cluster: m.Cluster, Store: store, Replicas: replicas, JobState: jobState, Logger: m.Logger})
+		s, err := New(Config{Cluster: m.Cluster, Store: store, Replicas: replicas, JobState: jobState, Runs: runs, Logger: m.Logger})
 		jobtest.Must(t, err)
 		f.services[m.Index] = s
 		m.Run(s.Run)
@@ -140,5 +150,26 @@ func TestOnlyNeededCheckpointsAreLeased(t *testing.T) {
 		if a, b := f.leases(0), f.leases(1); a+b != 0 {
 			t.Errorf("after its end, the members have %d and %d leases", a, b)
 		}
+	})
+}
+
+func TestFailedTaskKeepsItsCheckpointForARetry(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		f := newFixture(t, 2)
+		f.wantRun(0, "", "one")
+		f.failed.Store(true)
+		time.Sleep(2 * maintainEvery)
+		root, release, err := f.services[1].Fetch(t.Context(), f.work.Job, f.work.Manifest, f.work.Task)
+		jobtest.Must(t, err)
+		defer release()
+		time.Sleep(time.Minute)
+		if a, b := f.leases(0), f.leases(1); a+b != 0 {
+			t.Errorf("after the time for a retry, the members have %d and %d leases", a, b)
+		}
+
+		f.failed.Store(false)
+		f.work.Manifest.Retry = &protocol.Retry{Checkpoints: map[int]protocol.CID{0: root}}
+		f.wantRun(0, "one", "two")
+		f.wantRun(1, "two")
 	})
 }

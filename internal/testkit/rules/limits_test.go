@@ -66,6 +66,7 @@ var limitConstants = map[string]string{
 	"Tasks in an array":                                          "protocol.MaxTasks",
 	"Jobs that one job waits for":                                "protocol.MaxAfter",
 	"A checkpoint":                                               "checkpoint.MaxSize checkpoint.MaxEntries",
+	"Checkpoints from which one `job retry` resumes":             "batch.maxResumed",
 	"The file lists of all tasks of an array or a retry":         "shellcmd.MaxHeads",
 	"Commands in one `each` job":                                 "protocol.MaxTasks protocol.MaxOnce",
 	"Commands in one run of `each`":                              "parallel.MaxJobs",

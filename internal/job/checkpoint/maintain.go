@@ -1,0 +1,99 @@
+package checkpoint
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/internal/lifetime"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+const (
+	// maintainEvery is how often a node checks whether the jobs of its records have ended, or have
+	// new witnesses.
+	maintainEvery = 5 * time.Second
+	// keepForRetry is how long the checkpoint of a task that did not succeed outlives its job. It
+	// covers a weekend.
+	keepForRetry = 3 * 24 * time.Hour
+)
+
+// upkeep is what Run remembers about a job that has records.
+type upkeep struct {
+	state protocol.JobState
+	told  []peer.ID // the witnesses that were last sent the records
+	// settled means that the job has ended, and that the records of its successful tasks are gone.
+	settled bool
+}
+
+// Run maintains this node's records until ctx is canceled. It drops those that no run or retry
+// needs, and copies the others whenever their job's witnesses change.
+func (s *Service) Run(ctx context.Context) {
+	var before map[protocol.CID]upkeep
+	for lifetime.Sleep(ctx, maintainEvery) {
+		after := map[protocol.CID]upkeep{}
+		for job, until := range s.records.deadlines() {
+			u := before[job]
+			if err := s.maintain(ctx, job, until, &u); err != nil && ctx.Err() == nil {
+				s.cfg.Logger.Debug("failed to maintain checkpoints", "job", job, "error", err)
+			}
+			after[job] = u
+		}
+		before = after
+	}
+}
+
+// maintain does one round of Run for a job that expires at until.
+func (s *Service) maintain(ctx context.Context, job protocol.CID, until time.Time, u *upkeep) (err error) {
+	if now := s.cfg.Cluster.Clock.Now(); now.After(until) || u.settled && now.Sub(u.state.Finished) > keepForRetry {
+		return s.records.drop(job, func(protocol.Key) bool { return true })
+	}
+	if !u.settled {
+		if u.state, err = s.cfg.JobState(ctx, job); err != nil {
+			return err
+		}
+		if u.state.State.Ended() {
+			if u.settled, err = s.dropSucceeded(ctx, job, u.state); err != nil {
+				return err
+			}
+		}
+	}
+	if now := s.witnesses(job, u.state.Region, u.state.Wanted); !slices.Equal(now, u.told) {
+		if err = s.replicateAll(ctx, job, now, u.state.Wanted); err == nil {
+			u.told = now
+		}
+	}
+	return err
+}
+
+// dropSucceeded drops the records of an ended job's successful tasks. It reports whether that is
+// done: a node can learn that a job is final before it knows all of its runs.
+func (s *Service) dropSucceeded(ctx context.Context, job protocol.CID, st protocol.JobState) (done bool, err error) {
+	succeeded := map[protocol.Key]bool{}
+	for _, r := range s.cfg.Runs(ctx, st) {
+		if r.Counts && r.Task.Stage == 0 {
+			succeeded[r.Task] = protocol.CountedFailed(r.Counters) == 0
+		}
+	}
+	if err := s.records.drop(job, func(k protocol.Key) bool { return succeeded[k] }); err != nil {
+		return false, err
+	}
+	return st.State != protocol.StateFinal || len(succeeded) >= st.Parts || s.cfg.Cluster.Clock.Now().Sub(st.Finished) > keepForRetry, nil
+}
+
+// replicateAll replicates the checkpoints of a job. Of those whose content is elsewhere, it sends
+// nothing, so that no witness gives up an older copy for a record that it cannot fetch.
+func (s *Service) replicateAll(ctx context.Context, job protocol.CID, witnesses []peer.ID, copies int) error {
+	for _, r := range s.records.of(job) {
+		local, err := s.cfg.Store.Complete(ctx, r.Root)
+		if err == nil && local {
+			err = s.replicate(ctx, r, witnesses, copies)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
