@@ -2,8 +2,8 @@ package batch
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
-	"errors"
 	"hash"
 	"io"
 
@@ -95,7 +95,7 @@ func (c *console) finish(read func(shellcmd.Sink) (*shellcmd.Outcome, error), re
 	}
 	c.stdout.skip, c.stderr.skip = c.stdout.size, c.stderr.size
 	end, err := read(shellcmd.Sink{Stdout: &c.stdout, Stderr: &c.stderr, File: receive})
-	return end, errors.Join(err, c.stdout.flush(), c.stderr.flush())
+	return end, cmp.Or(err, c.stdout.flush(), c.stderr.flush())
 }
 
 // stream prints a task's standard output or standard error, and remembers what it has printed.
@@ -107,6 +107,8 @@ type stream struct {
 	size int64
 	sum  hash.Hash
 	skip int64 // bytes to discard, because they were printed before
+	// err is the first error of to. It lasts, because size counts the lost output as printed.
+	err error
 }
 
 func (s *stream) Write(p []byte) (int, error) {
@@ -119,16 +121,21 @@ func (s *stream) Write(p []byte) (int, error) {
 	if whole := bytes.LastIndexByte(s.line, '\n') + 1; s.lines && ready-whole < maxLine {
 		ready = whole
 	}
-	return len(p), s.print(ready)
+	if err := s.print(ready); err != nil {
+		return 0, err
+	}
+	return len(p), nil
 }
 
 // print prints the first n buffered bytes.
-func (s *stream) print(n int) (err error) {
+func (s *stream) print(n int) error {
+	if n > 0 && s.err == nil {
+		_, s.err = s.to.Write(s.line[:n])
+	}
 	if n > 0 {
-		_, err = s.to.Write(s.line[:n])
 		s.line = append(s.line[:0], s.line[n:]...)
 	}
-	return err
+	return s.err
 }
 
 func (s *stream) flush() error { return s.print(len(s.line)) }

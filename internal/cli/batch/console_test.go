@@ -3,8 +3,10 @@ package batch
 import (
 	"bufio"
 	"bytes"
+	"errors"
 	"io"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/meshnode/meshnode/api"
@@ -77,5 +79,30 @@ func TestConsole(t *testing.T) {
 				t.Errorf("printed %q and %q with the notes %q; want %q and %q with %d", &stdout, &stderr, notes, c.stdout, c.stderr, c.notes)
 			}
 		})
+	}
+}
+
+// fullOnce fails its first write, as a disk does that is full for a moment.
+type fullOnce struct{ failed bool }
+
+func (f *fullOnce) Write(p []byte) (int, error) {
+	if f.failed {
+		return len(p), nil
+	}
+	f.failed = true
+	return 0, syscall.ENOSPC
+}
+
+func TestLostOutputIsAnError(t *testing.T) {
+	whole := report("a\n", ".")
+	for _, live := range [][]byte{nil, whole} {
+		c := newConsole(&fullOnce{}, io.Discard, false, func(string) {})
+		_ = c.live(api.OutputChunk{Data: live}) // the waiter ignores this error too
+		_, err := c.finish(func(to shellcmd.Sink) (*shellcmd.Outcome, error) {
+			return shellcmd.ReadReport(bufio.NewReader(bytes.NewReader(whole)), to)
+		}, nil)
+		if !errors.Is(err, syscall.ENOSPC) {
+			t.Errorf("after %d live bytes: %v", len(live), err)
+		}
 	}
 }

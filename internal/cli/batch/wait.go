@@ -19,14 +19,15 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
 	"github.com/meshnode/meshnode/internal/frontend/script"
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 const (
-	// noteWaitingEvery limits how often a waiter prints why the job is not running.
-	noteWaitingEvery = 10 * time.Second
+	// waitingPoll is how often a waiter asks why the job is not running.
+	waitingPoll = 2 * time.Second
 	// statusTimeout bounds the query for a job's status after an interrupt.
 	statusTimeout = 2 * time.Second
 )
@@ -57,7 +58,7 @@ func wait(ctx context.Context, c *localapi.Client, id protocol.CID, job *script.
 	var helpers sync.WaitGroup
 	// The reports have all the output, and any lasting failure affects them too.
 	helpers.Go(func() { _ = c.Batch().FollowOutput(following, id, w.printLive) })
-	helpers.Go(func() { _, _ = c.Wait(following, id, w.noteWaiting()) })
+	helpers.Go(func() { w.noteWaiting(following, id) })
 	st, err := c.Follow(ctx, id, script.Stage, func(d node.TaskDone) error { return w.finish(ctx, d) })
 	stop()
 	helpers.Wait()
@@ -92,18 +93,22 @@ func interruptedHint(ctx context.Context, c *localapi.Client, id protocol.CID, f
 		"follow it with: meshnode job logs -f %[1]s\n%[2]s\ncancel it with: meshnode job cancel %[1]s", id, result)
 }
 
-// noteWaiting returns a function that prints why the job is waiting.
-func (w *waiter) noteWaiting() func(node.JobStatus) {
-	var last string
-	var noted time.Time
-	return func(st node.JobStatus) {
-		if st.Waiting == "" || st.Waiting == last || time.Since(noted) < noteWaitingEvery {
-			return
+// noteWaiting prints why the job is waiting, until ctx is done. A reason must last for two polls,
+// because a script seems to be queued until its node's first heartbeat.
+func (w *waiter) noteWaiting(ctx context.Context, id protocol.CID) {
+	var seen, noted string
+	for lifetime.Sleep(ctx, waitingPoll) {
+		st, err := w.client.JobStatus(ctx, id)
+		if err != nil {
+			continue
 		}
-		last, noted = st.Waiting, time.Now()
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		fmt.Fprintln(w.stderr, "meshnode: the job is pending: "+render.Printable(w.names.Replace(last)))
+		if st.Waiting != "" && st.Waiting == seen && seen != noted {
+			noted = seen
+			w.mu.Lock()
+			fmt.Fprintln(w.stderr, "meshnode: the job is pending: "+render.Printable(w.names.Replace(noted)))
+			w.mu.Unlock()
+		}
+		seen = st.Waiting
 	}
 }
 
