@@ -122,7 +122,9 @@ func (e *Engine) begin(ctx context.Context, fact ledger.Fact, sources []peer.ID)
 	return e.recordCommit(ctx, fact.Body.Job, func(now time.Time, j *job) {
 		j.located = now
 		j.steward.SetSources(sources)
-		first := j.plan.Ledger.Fact(protocol.Committed) == nil
+		// Another coordinator may have sent this very fact back already.
+		known := j.plan.Ledger.Fact(protocol.Committed)
+		first := known == nil || known.By == e.id && known.At.Unix() == fact.Body.At.Unix()
 		e.loop.add(now, j, ledger.Batch{Facts: []ledger.Fact{fact}})
 		if first {
 			e.loop.perform(now, j.steward.Begin(now))
