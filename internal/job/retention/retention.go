@@ -179,7 +179,7 @@ func (p *Policy) Release(ctx context.Context) {
 			continue
 		}
 		for _, outcome := range p.outcomes(ctx, s) {
-			if !p.mayRelease(ctx, m, s, outcome) {
+			if !failedLongAgo(m, s, p.Cluster.Clock.Now()) && !p.mayRelease(ctx, m, s, outcome) {
 				continue
 			}
 			outcome.Memoized = m.Policy.Memo
@@ -189,6 +189,12 @@ func (p *Policy) Release(ctx context.Context) {
 			break
 		}
 	}
+}
+
+// failedLongAgo reports whether a job of scripts has been failed for protocol.KeepFor. Other failed
+// jobs keep their inputs until their deadline, but that of a script is usually a year away.
+func failedLongAgo(m *protocol.Manifest, s *ledger.Summary, now time.Time) bool {
+	return m.Policy.Script && s.End == protocol.Failed && now.Sub(s.State.Finished) > protocol.KeepFor
 }
 
 // outcomes returns what an ended job's result may consist of. A node that did not coordinate the job

@@ -198,3 +198,15 @@ func TestKeep(t *testing.T) {
 		})
 	}
 }
+
+func TestFailedScriptKeepsItsInputsForAWeek(t *testing.T) {
+	m, failed := &protocol.Manifest{Policy: protocol.Policy{Script: true}}, time.Now()
+	s := &ledger.Summary{End: protocol.Failed, State: protocol.JobState{Finished: failed}}
+	late := failed.Add(protocol.KeepFor + time.Hour)
+	if failedLongAgo(m, s, failed.Add(protocol.KeepFor)) || !failedLongAgo(m, s, late) {
+		t.Error("the inputs must be kept for exactly KeepFor")
+	}
+	if s.End = protocol.Final; failedLongAgo(m, s, late) {
+		t.Error("a final job must verify the copies of its result first")
+	}
+}
