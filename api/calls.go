@@ -34,7 +34,8 @@ type CallSpec struct {
 	// Secrets names secrets of this node, which the command receives as environment variables.
 	Secrets []string `json:"secrets,omitempty"`
 	// Inside is the value of MESHNODE_INSIDE if the caller is itself a worker on this node. Its slot
-	// is then available to others while it waits for replies.
+	// is then available to others while it waits for replies. A job's task passes "task", and one
+	// worker then starts even if no slot is free.
 	Inside string `json:"inside"`
 	// Reserve is what each worker needs from its node. The default is one slot.
 	Reserve protocol.Require `json:"reserve,omitzero"`

@@ -40,6 +40,8 @@ const (
 	maxStreams = 1024
 	// insideVar tells a worker the ID of its slot; see api.CallSpec.Inside.
 	insideVar = "MESHNODE_INSIDE"
+	// insideTask is the value of insideVar in a job's task, which cannot lend its slot.
+	insideTask = "task"
 )
 
 // Config holds the dependencies of a Host. Every field but Tenants is required.

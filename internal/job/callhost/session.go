@@ -89,7 +89,7 @@ func (h *Host) open(ctx context.Context, hold *storage.Hold, spec api.CallSpec, 
 	if m.leases {
 		h.cfg.Cluster.RefreshUsage(ctx)
 	}
-	s, err := calls.Open(ctx, calls.Options{Program: *program, Confinement: confinement, Reserve: spec.Reserve, Workers: spec.Workers, Now: spec.Process, Once: spec.Once, Secrets: secrets, Logger: h.cfg.Logger}, m, to)
+	s, err := calls.Open(ctx, calls.Options{Program: *program, Confinement: confinement, Reserve: spec.Reserve, Workers: spec.Workers, Now: spec.Process, Borrow: spec.Inside == insideTask, Once: spec.Once, Secrets: secrets, Logger: h.cfg.Logger}, m, to)
 	if errors.Is(err, calls.ErrNoNodes) {
 		err = h.cfg.Cluster.ExplainBuilds(fmt.Errorf("%w: %w", api.ErrNoCapableNode, err), m.needs.Funcs)
 	}
@@ -99,7 +99,7 @@ func (h *Host) open(ctx context.Context, hold *storage.Hold, spec api.CallSpec, 
 // callerSlot returns the slot of the worker that opens a session. It returns nil if the caller is
 // not a worker or has outlived its slot.
 func (h *Host) callerSlot(inside string) (*engine.Slot, error) {
-	if inside == "" {
+	if inside == "" || inside == insideTask {
 		return nil, nil
 	}
 	id, err := strconv.ParseUint(inside, 10, 64)

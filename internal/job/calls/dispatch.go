@@ -94,13 +94,18 @@ func (s *Session) assign(now time.Time, w *worker, c *call) {
 
 // startWorkers starts workers until there are want of them or the capacity is reached.
 func (s *Session) startWorkers(want int) {
+	borrow := s.o.Borrow && want > 0 && !slices.ContainsFunc(s.workers, func(w *worker) bool { return w.borrows })
+	if borrow { // the others may never get a slot
+		want = max(want, len(s.workers)+1)
+	}
 	for want = min(want, s.capacity()); len(s.workers) < want && !s.over; {
 		place := s.pickNode()
 		if place == nil {
 			return
 		}
 		s.lastWorkerID++
-		w := &worker{id: s.lastWorkerID, place: *place, created: time.Now(), out: NewOutbox()}
+		w := &worker{id: s.lastWorkerID, place: *place, created: time.Now(), out: NewOutbox(), borrows: borrow}
+		borrow = false
 		s.workers = append(s.workers, w)
 		s.wg.Go(func() { s.runWorker(w) })
 	}

@@ -49,6 +49,9 @@ type Options struct {
 	Reserve protocol.Require // what each worker holds until it exits
 	Workers int              // maximum number of workers; 0 means one per slot
 	Now     bool             // start workers even if no slot is free
+	// Borrow starts one of the workers even if no slot is free. It takes the place of a caller that
+	// keeps its own slot while it waits, so that such callers cannot deadlock by filling the mesh.
+	Borrow bool
 	// Once disables speculative execution, so that a call is retried only after its worker has
 	// exited.
 	Once   bool
