@@ -1,4 +1,4 @@
-"""Describes the arrays of NumPy and pandas by their contents, whatever their layout in memory."""
+"""Describes the arrays of NumPy and pandas by their contents, and not by how they are stored."""
 
 from __future__ import annotations
 
@@ -11,9 +11,9 @@ def state(value: Any) -> tuple[Any, ...] | None:
     numpy, pandas = sys.modules.get("numpy"), sys.modules.get("pandas")
     if numpy is not None and type(value) in (numpy.ndarray, numpy.memmap):
         if value.dtype.hasobject:  # the bytes are addresses
-            return value.dtype, value.shape, value.ravel().tolist()
+            return value.dtype, value.shape, _order(value), value.ravel().tolist()
         data = numpy.ascontiguousarray(value).reshape(-1).view(numpy.uint8) if value.nbytes else b""
-        return value.dtype, value.shape, memoryview(data)
+        return value.dtype, value.shape, _order(value), memoryview(data)
     if pandas is None or not type(value).__module__.startswith("pandas"):
         return None
     if type(value) is pandas.DataFrame:
@@ -27,6 +27,12 @@ def state(value: Any) -> tuple[Any, ...] | None:
     if isinstance(value, pandas.Index):
         return value.name, getattr(value, "freq", None), _column(value)
     return None
+
+
+def _order(array: Any) -> list[int]:
+    """Returns an array's axes from the slowest to the fastest in memory, which ravel(order="K") reveals."""
+    axes = [axis for axis in range(array.ndim) if array.shape[axis] > 1 and array.size]
+    return sorted(axes, key=lambda axis: -abs(array.strides[axis]))
 
 
 def _column(column: Any) -> Any:

@@ -14,7 +14,7 @@ import urllib.parse
 from collections.abc import Iterable
 from typing import Any, Callable, TypeVar, Union, cast, overload
 
-from . import contents, node, package_digests, project_files
+from . import contents, file_reads, node, package_digests, project_files
 from .connection import format_error
 from .digests import Declared, Hasher, UnhashableError
 from .errors import MeshError, NotRunningError
@@ -77,14 +77,18 @@ def clear_cache(function: Callable[..., Any] | None = None) -> int:
 
 
 def _call(declared: Declared, args: Any, kwargs: Any) -> Any:
-    name, key = _name(declared.function), _key(declared, args, kwargs)
+    name, (key, paths) = _name(declared.function), _key_and_files(declared, args, kwargs)
     # A result that is missing, unavailable or unreadable is computed again.
     with contextlib.suppress(Exception):
         data = memoryview(_request("GET", key, name))
         if data[:32] == hashlib.sha256(data[32:]).digest():
             return pickle.loads(data[32:])
-    result = declared.function(*args, **kwargs)
+    with file_reads.watch() as reads:
+        result = declared.function(*args, **kwargs)
     try:
+        if undeclared := reads.undeclared(paths, [*args, *kwargs.values()]):
+            # A later hit would ignore changes to that file.
+            raise ValueError(f"the call read {undeclared}: declare it with meshnode.cache(files=[...])")
         if _key(declared, args, kwargs) != key:
             # A later hit would skip that change.
             raise ValueError("the call changed its arguments, its files or a value that it uses (see ignore)")
@@ -100,6 +104,11 @@ def _call(declared: Declared, args: Any, kwargs: Any) -> Any:
 
 
 def _key(declared: Declared, args: Any, kwargs: Any) -> str:
+    return _key_and_files(declared, args, kwargs)[0]
+
+
+def _key_and_files(declared: Declared, args: Any, kwargs: Any) -> tuple[str, list[str]]:
+    """Returns the key of a call, and the absolute paths of the files and directories that it covers."""
     function = declared.function
     bound = inspect.signature(function, follow_wrapped=False).bind(*args, **kwargs)
     bound.apply_defaults()
@@ -127,7 +136,7 @@ def _key(declared: Declared, args: Any, kwargs: Any) -> str:
         root = os.sep if os.path.isabs(path) else os.getcwd()
         entries = project_files.list_entries(root, path.lstrip(os.sep))
         digest.update(contents.read(root, entries, package_digests.memos(), "/" + path).digest.encode())
-    return digest.hexdigest()
+    return digest.hexdigest(), [os.path.abspath(path) for path in paths]
 
 
 def _paths(files: project_files.Paths) -> tuple[str, ...]:

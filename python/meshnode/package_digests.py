@@ -11,6 +11,7 @@ import hashlib
 import importlib.machinery
 import importlib.util
 import os
+import re
 import sys
 from collections.abc import Iterable
 
@@ -77,7 +78,20 @@ def _identify(top: str) -> list[str]:
     if not owners:
         return [f"{top} {_loose(top, places)}"]
     needed = package_choice.closure(owners, installed)
-    return [_describe(installed[name]) for name in needed if name not in _BUNDLED]
+    return [_describe(installed[name]) + _loaded_version(installed[name]) for name in needed if name not in _BUNDLED]
+
+
+def _loaded_version(found: Distribution) -> str:
+    """Returns the version that this process has imported, if the files now belong to another.
+
+    That happens if a package is upgraded under a running notebook, whose results are still the old version's.
+    """
+    release = re.compile(r"[\d.]*\d")
+    for module in found.modules:
+        version = getattr(sys.modules.get(module), "__dict__", {}).get("__version__")
+        if isinstance(version, str) and release.findall(version)[:1] != release.findall(found.version)[:1]:
+            return f" loaded as {version}"
+    return ""
 
 
 def _describe(found: Distribution) -> str:

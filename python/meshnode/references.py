@@ -14,7 +14,7 @@ from . import package_digests, usage
 
 # With these, code can reach globals and modules that it does not name.
 _DYNAMIC_BUILTINS = frozenset({"eval", "exec", "globals", "__import__"})
-_DYNAMIC_NAMES = frozenset({"import_module", "__globals__", "f_globals"})
+_DYNAMIC_NAMES = frozenset({"import_module", "__globals__", "f_globals", "__subclasses__", "run_path", "run_module"})
 
 # Methods such as DataFrame.query look up the globals that a string names.
 _EVALUATING = frozenset({"query", "eval", "evaluate", "from_formula", "dmatrices", "get_type_hints"})
@@ -87,7 +87,11 @@ def globals_of(f: types.FunctionType, ignore: Container[str]) -> Iterator[tuple[
 def dynamic_lookups(f: types.FunctionType) -> frozenset[str]:
     """Returns the names through which a function can reach code and values that it does not name."""
     used = usage.of(f.__code__)
-    return _DYNAMIC_BUILTINS.intersection(used.globals).difference(f.__globals__) | (_DYNAMIC_NAMES & used.names)
+    found = _DYNAMIC_BUILTINS.intersection(used.globals).difference(f.__globals__) | (_DYNAMIC_NAMES & used.names)
+    # A test such as "torch" in sys.modules is harmless, unlike sys.modules[__name__].
+    if {"sys", "modules"} <= used.names and ("__name__" in used.globals or "__main__" in used.words):
+        found |= {"sys.modules"}
+    return found
 
 
 def is_exported(value: Any) -> bool:

@@ -51,6 +51,7 @@ values = [
     collections.Counter("aab"), collections.deque([1]), math.sin, math.cos, np.sin, np.cos, np.mean, int,
     closure(1), closure(2), lambda x: x in {"a", "b", "c"}, functools.partial(max, 1), functools.partial(max, 2),
     np.zeros(4), np.zeros((2, 2)), np.zeros(4, int), np.zeros(0), np.array(0.0), np.float64(0), np.eye(3)[::2],
+    np.zeros((2, 2), order="F"),
     np.array(["a", {"x", "y"}], object), np.ma.array([1], mask=[0]), np.ma.array([1], mask=[1]),
     np.array(["2020"], "M8[D]"), np.random.default_rng(1), np.random.default_rng(2),
     pd.Series([1, 2]), pd.Series([1, 2], name="a"), pd.Series([1, 2], index=[1, 0]), pd.Series(["1", "2"]),
@@ -101,9 +102,9 @@ class TestKeys(unittest.TestCase):
         self.assertEqual(runs[0], runs[1])
         self.assertEqual([i for i, digest in enumerate(runs[0]) if runs[0].count(digest) > 1], [])
 
-    def test_layout_in_memory_does_not_matter(self) -> None:
-        array, row = numpy.arange(6).reshape(2, 3), [1]
-        for first, second in [(array, numpy.asfortranarray(array)), ([row, row], [[1], [1]])]:
+    def test_gaps_and_sharing_in_memory_do_not_matter(self) -> None:
+        array, row = numpy.arange(8).reshape(2, 4)[:, ::2], [1]
+        for first, second in [(array, array.copy()), ([row, row], [[1], [1]])]:
             self.assertEqual(Hasher().digest([("", first)]), Hasher().digest([("", second)]))
 
     def key_after(self, old: str, new: str) -> str:
@@ -169,6 +170,8 @@ class TestKeys(unittest.TestCase):
             (lambda x: x, deep, "nested too deeply"),
             (lambda x: lock.locked(), 1, "lock of .* cannot be hashed"),
             (lambda x: eval(x), "1", "uses eval"),
+            (lambda x: getattr(sys.modules[__name__], x), "key", "uses sys.modules"),
+            (lambda x: x.__subclasses__(), int, "uses __subclasses__"),
         ]
         for function, argument, text in cases:
             with self.subTest(text), self.assertRaisesRegex(TypeError, f"^cannot cache .*{text}.*ignore="):
@@ -241,6 +244,41 @@ class TestMesh(ProgramTest):
             path.write_text(path.read_text() + "# edited")
             results.append(run())
         self.assertEqual(len(set(results)), 3)
+
+    def test_an_upgrade_under_a_running_program(self) -> None:
+        files = {"upgraded/__init__.py": "__version__ = '1.0'"}
+        install(self.caller, "upgraded", "2.0", files=files)  # as if the program had imported it earlier
+        source = """
+            import upgraded
+            upgraded.__version__ = {!r}
+            print(meshnode.cache(lambda: upgraded.__version__)())
+        """
+        self.assertEqual(
+            [self.run_program(source.format(version))[0] for version in ("1.0", "2.0")], [["1.0"], ["2.0"]]
+        )
+
+    def test_undeclared_files(self) -> None:
+        output, errors = self.run_program("""
+            import pathlib
+
+            @meshnode.cache
+            def load(path):
+                return pathlib.Path(path).read_text()
+
+            @meshnode.cache
+            def scratch():
+                import own
+                pathlib.Path("scratch").write_text(os.urandom(8).hex())
+                return pathlib.Path("scratch").read_text()
+
+            for path in ("input", "../outside"):
+                for text in "ab":
+                    pathlib.Path(path).write_text(text)
+                    print(load(path))
+            print(scratch() == scratch())
+        """)
+        self.assertEqual((output, len(errors)), ([*"abab", "True"], 1), errors)
+        self.assertRegex(errors[0], "load is not cached: the call read input: declare it")
 
     def test_results_that_are_not_stored(self) -> None:
         output, errors = self.run_program("""
