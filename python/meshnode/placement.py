@@ -18,6 +18,9 @@ _MAX_NAMES = 64
 _MAX_NAME = 256
 _WHOLE_GPU = 1000
 
+# A smaller size was meant in gigabytes or megabytes.
+_MIN_SIZE = 1 << 20
+
 _SIZE = re.compile(r"(\d+\.?\d*|\.\d+) ?(?:([kmgt])(i?b?)|b?)", re.IGNORECASE)
 
 
@@ -80,6 +83,8 @@ def parse_size(keyword: str, size: Size) -> int:
         raise TypeError(problem)
     if not 1 <= size < 2**63:
         raise ValueError(problem)
+    if size < _MIN_SIZE:
+        raise ValueError(f'{keyword} must be at least 1 MiB, not {size:g} bytes: add a unit, as in "8GiB"')
     return int(size)
 
 

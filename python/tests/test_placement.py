@@ -23,7 +23,7 @@ class TestKeywords(unittest.TestCase):
         cases: list[tuple[dict[str, Any], dict[str, Any]]] = [
             ({}, {}),
             ({"gpus": 0}, {}),
-            ({"cpus": 4.0, "memory": 100}, {"cores": 4, "memory": 100}),
+            ({"cpus": 4.0, "memory": 1 << 20}, {"cores": 4, "memory": 1 << 20}),
             ({"memory": "8GiB"}, {"memory": 8 << 30}),
             ({"memory": "1.5 g"}, {"memory": 3 << 29}),
             ({"memory": "10MB"}, {"memory": 10**7}),
@@ -32,7 +32,7 @@ class TestKeywords(unittest.TestCase):
             ({"gpus": 2}, {"milli_gpus": 2000}),
             ({"gpus": 0.29}, {"milli_gpus": 290}),
             ({"gpus": 1 / 6}, {"milli_gpus": 166}),
-            ({"gpu_memory": "1K"}, {"gpu_memory": 1024}),
+            ({"gpu_memory": "2048K"}, {"gpu_memory": 2 << 20}),
             ({"resources": {"b": 2, "a": 1}}, {"resources": [{"name": "a", "n": 1}, {"name": "b", "n": 2}]}),
         ]
         for keywords, expected in cases:
@@ -42,7 +42,7 @@ class TestKeywords(unittest.TestCase):
     def test_invalid(self) -> None:
         cases: dict[str, list[Any]] = {
             "cpus": [0, 0.5, 1.5, True, "2", 5000, float("nan")],
-            "memory": [0, -1, "8 gallons", "", "1e9", [1], float("inf")],
+            "memory": [0, -1, 8, "512", "8 gallons", "", "1e9", [1], float("inf")],
             "require": ["", [1], {"zone": "a"}, 7],
             "nodes": [[], "x" * 300],
             "gpus": [1.5, -1, 0.0001, "1", float("nan")],
