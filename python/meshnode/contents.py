@@ -13,6 +13,9 @@ from typing import NamedTuple
 # A file can change again without getting a newer timestamp for this long.
 _TIMESTAMP_NS = 50_000_000
 
+# The start of an Ed25519 private key in libp2p's encoding.
+_KEY_HEADER = b"\x08\x01\x12"
+
 
 class MismatchError(Exception):
     """Files do not have the expected digest."""
@@ -40,6 +43,15 @@ class Contents(NamedTuple):
 def is_inside(path: str) -> bool:
     """Reports whether a path is relative and cannot leave the directory that it is joined to."""
     return "\0" not in path and {"", ".", ".."}.isdisjoint(path.split("/"))
+
+
+def is_key(path: str) -> bool:
+    """Reports whether a file holds the private key of a node or a mesh, as datadir.IsKey does in Go."""
+    if os.path.basename(path) not in ("identity.key", "mesh.key") or not os.path.isfile(path):
+        return False
+    with contextlib.suppress(OSError), open(path, "rb") as file:
+        return file.read(3) == _KEY_HEADER
+    return False
 
 
 def read(root: str, paths: Iterable[str], memos: str, key: str) -> Contents:

@@ -15,6 +15,7 @@ import zipimport
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
+from .contents import is_key
 from .machine import identity
 
 # The most entries that are read from one directory on sys.path, and from one package.
@@ -159,7 +160,7 @@ def files(name: str) -> tuple[list[tuple[str, int, bytes]], list[str]]:
     for path, status in sorted(found, key=lambda file: file[1].st_size):
         if not path.endswith(suffixes) and not (location and path == location.archive):
             room -= status.st_size
-            if room < 0 or len(sent) >= _MAX_ENTRIES:
+            if room < 0 or len(sent) >= _MAX_ENTRIES or is_key(path):
                 omitted.append(path)
                 continue
         try:

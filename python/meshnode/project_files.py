@@ -149,6 +149,8 @@ class Source:
         with self.lock:
             if path not in self._snapshots:
                 entries = list_entries(self.root, path)
+                if key := next((e for e in entries if contents.is_key(os.path.join(self.root, e))), None):
+                    raise ValueError(f"files must not include {key}, because its readers can impersonate a node")
                 changes = Changes(os.path.join(self.root, entry) for entry in entries)
                 directories = [entry for entry in entries if os.path.isdir(os.path.join(self.root, entry))]
                 self._snapshots[path] = contents.read(self.root, entries, transfer.memos(), "/" + path), directories

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import io
 import os
+import socket
 import sys
 import tempfile
 import types
@@ -13,6 +14,7 @@ from pathlib import Path
 from typing import Any
 from unittest import mock
 
+from meshnode.errors import NotRunningError
 from meshnode.jobs import client, progress, records, submission, written
 
 
@@ -31,6 +33,15 @@ class TestRecords(unittest.TestCase):
 
     def test_lines_span_pieces(self) -> None:
         self.assertEqual(list(client.lines([b"a", b"b\n\nc", b"", b"\nd"])), [b"ab", b"", b"c", b"d"])
+
+
+class TestFrozenNode(unittest.TestCase):
+    @mock.patch.multiple(client, WARN_SECONDS=0, _IDLE_SECONDS=0.001, _FROZEN_SECONDS=0.05)
+    def test_a_request_ends(self) -> None:
+        ours, theirs = socket.socketpair()
+        with ours, theirs, mock.patch.object(client, "answers", return_value=False):
+            with contextlib.redirect_stderr(io.StringIO()), self.assertRaisesRegex(NotRunningError, "restart it"):
+                client._Response(ours, None).line()
 
 
 class TestGrouping(unittest.TestCase):
@@ -86,6 +97,18 @@ class TestWrittenFiles(unittest.TestCase):
         for path in ("../escaped", str(self.base / "escaped"), "link/escaped"):
             self.assertIn("lead out of", self.collect((0, self.output(path, b"x", 1))))
         self.assertFalse((self.base / "escaped").exists())
+
+    def test_older_files_are_backed_up(self) -> None:
+        (self.root / "log").write_bytes(b"mine")
+        os.utime(self.root / "log", (1, 1))
+        self.assertIn("now in .meshnode-backup", self.collect((0, self.output("log", b"appended", 2))))
+        self.assertEqual(sorted(path.read_bytes() for path in self.root.rglob("log")), [b"appended", b"mine"])
+
+    def test_unusable_names_do_not_withhold_the_rest(self) -> None:
+        large = bytes(written._CHUNK + 1)
+        outputs = [(0, self.output(path, large, 1)) for path in ("a", "a/b", "c/d", "c", "e")]
+        self.assertRegex(self.collect(*outputs), r"(?s)cannot be used here.*: a/b\n.*: c\n")
+        self.assertEqual(sorted(os.listdir(self.root)), ["a", "c", "e"])
 
     def test_newer_files_are_kept(self) -> None:
         old, new = self.output("f", b"old", 1), self.output("f", b"new", 2)

@@ -143,6 +143,19 @@ class TestJobs(MeshTest):
         self.assertEqual(output[1], "('2', '4', '4')")
         self.assertIn("sending dynamic 4 ", errors[0])  # the first transfer of this run
 
+    def test_optional_dependencies_are_explained(self) -> None:
+        install(self.caller, "optional")
+        output, _ = self.run_program("""
+            def work(name):
+                try:
+                    importlib.import_module(name)
+                except ImportError:
+                    raise ImportError("install the extra")
+
+            print(meshnode.submit(work, ["optional"]).errors()[0])
+        """)
+        self.assertRegex(output[0], r"^install the extra .*pass packages=\['optional'\]")
+
     def test_unsuitable_nodes_are_left_out(self) -> None:
         install(self.caller, "native", tag=FOREIGN)
         output, _ = self.run_program("""
@@ -193,6 +206,53 @@ class TestJobs(MeshTest):
             ],
         )
 
+    def test_asking_for_results_does_not_hide_them_from_as_completed(self) -> None:
+        output, _ = self.run_program(f"""
+            import time
+
+            def work(x):
+                while x and not os.path.exists({str(self.root / "asked")!r}):
+                    time.sleep(0.01)
+
+            job = meshnode.submit(work, range(3))
+            for index, _ in job.as_completed():
+                open({str(self.root / "asked")!r}, "w").close()
+                print(index, job.errors())
+        """)
+        self.assertEqual(sorted(output), ["0 {}", "1 {}", "2 {}"])
+
+    def test_items_that_fill_the_mesh_can_use_pools(self) -> None:
+        output, _ = self.run_program(f"""
+            import time
+
+            def double(x):
+                return 2 * x
+
+            def work(x):
+                open(f"{self.root}/started-{{x}}", "w").close()
+                while not all(os.path.exists(f"{self.root}/started-{{n}}") for n in range(2)):
+                    time.sleep(0.01)
+                with meshnode.Pool(2, maxtasksperchild=1) as pool:
+                    return pool.map(double, [x, 5])
+
+            print(meshnode.submit(work, range(2), cpus={machines.SLOTS}).results())
+        """)
+        self.assertEqual(output, ["[[0, 10], [2, 10]]"])
+
+    def test_files_that_cannot_come_back_are_named(self) -> None:
+        (self.home / "project" / "own.py").write_text("")
+        _, errors = self.run_program("""
+            def work(_):
+                import own
+                for path in ("kept", "../above", own.__file__ + ".out"):
+                    open(path, "w").close()
+                os.symlink("kept", "link")
+
+            meshnode.submit(work, [0]).results()
+            assert os.path.exists("kept")
+        """)
+        self.assertRegex(errors[-1], r"are lost, .*: \.\./above, /\S*/project/own.py.out, link$")
+
     def test_bad_input(self) -> None:
         output, _ = self.run_program("""
             import functools, threading
@@ -207,6 +267,11 @@ class TestJobs(MeshTest):
             check(meshnode.submit, abs, [1, threading.Lock()])
             check(meshnode.submit, functools.partial(print, meshnode.Queue()), [1])
             check(meshnode.submit, [1], [1])
+            check(meshnode.submit, lambda x: (yield), [1])
+            os.mkdir("node")
+            with open("node/identity.key", "wb") as file:
+                file.write(b"\\x08\\x01\\x12\\x40" + bytes(64))
+            check(meshnode.submit, abs, [1], files=["node"])
             check(meshnode.submit, abs, [1], name="a (retry 1)")
             check(meshnode.submit, abs, [1], packages=["absent"])
             check(meshnode.submit, abs, [1], cores=2)
@@ -219,6 +284,8 @@ class TestJobs(MeshTest):
             "TypeError: item 1 cannot be pickled",
             "TypeError: a job outlives this program",
             "TypeError: the function must be callable",
+            "TypeError: the function must not be a generator: return a list",
+            "ValueError: files must not include node/identity.key",
             "ValueError: name must not end like",
             "ValueError: packages names 'absent'",
             "TypeError: unexpected keyword argument 'cores'",

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import importlib
 import os
 import subprocess
 import sys
@@ -92,6 +93,8 @@ class TestCommands(unittest.TestCase):
         (self.home / "tools").mkdir()
         (self.home / "tools" / "uv").symlink_to(uv.find_uv_bin())
         path = f"{self.home}/tools:{os.defpath}"
+        if sys.version_info < (3, 11):  # it has no tomllib, so pip's parser is used
+            (self.site / "pip").symlink_to(Path(str(importlib.import_module("pip").__file__)).parent)
         output, _ = self.run_command("each", "--python-env", "requirements.txt", SHOW, ":::", "a", PATH=path)
         self.assertEqual(output, "2.0 4.0\n")
         output, _ = self.run_command("each", "--python-env", "script.py", "python", ":::", "script.py", PATH=path)

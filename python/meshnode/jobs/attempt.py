@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import contextlib
+import itertools
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
@@ -32,7 +33,7 @@ class Attempt:
             raise MeshError(f"job {job} was not submitted by this version of meshnode.submit")
         self.number: int = self.header["retry"]
         self.indexes: Sequence[int] = self.header["indexes"] if self.number else range(self.header["count"])
-        self.outcomes: dict[int, Record] = {}
+        self.outcomes: dict[int, Record] = {}  # in the order of their arrival
         self._decoder = records.Decoder()
         self._tasks: set[int] = set()  # those that have been collected
 
@@ -40,32 +41,42 @@ class Attempt:
         """Returns a generator of the lines of the job's record."""
         return client.lines(client.read(f"/v1/jobs/{self.id}/record"))
 
-    def status(self) -> dict[str, Any]:
-        status: dict[str, Any] = client.call(f"/v1/jobs/{self.id}")
+    def status(self, idle: client.Idle | None = None) -> dict[str, Any]:
+        status: dict[str, Any] = client.call(f"/v1/jobs/{self.id}", idle=idle)
         if "reporter:unavailable:" in status["error"]:  # the log's tail only repeats the first line
             status["error"] = status["error"].partition("\n")[0]
         status.update({key: client.with_names(status[key]) for key in ("error", "waiting")})
         return status
 
     def collect(self, files: Receiver, idle: client.Idle) -> Iterator[list[int]]:
-        """Yields the items whose outcomes have just arrived, until all have one."""
-        status = self.status() if self._missing() else {}
+        """Yields each item once, in batches, when it has an outcome. Several of these generators can be active."""
+        position = 0
+        for _ in itertools.chain([None], self._fetch(files, idle), [None]):
+            while new := len(self.outcomes) - position:  # another generator may add some while this one is suspended
+                position += new
+                yield list(itertools.islice(reversed(self.outcomes), new))[::-1]
+
+    def _fetch(self, files: Receiver, idle: client.Idle) -> Iterator[None]:
+        """Records outcomes until all items have one, and yields after each step."""
+        status = self.status(idle) if self._missing() else {}
         if self._missing() and status["state"] != "final":
             for message in client.stream(f"/v1/jobs/{self.id}/done", idle=idle):
                 done = message.get("report")
                 if done is not None and done["index"] not in self._tasks:
                     inline = "content" in done or not done["size"]
                     pieces = [base64.b64decode(done.get("content", ""))] if inline else self._read(done, idle)
-                    arrived = self._receive(pieces, files)
+                    self._receive(pieces, files)
                     self._tasks.add(done["index"])
-                    yield arrived
-                    if self._missing() and status["state"] in ("pending", "running"):
+                    yield
+                    if not self._missing():
+                        return
+                    if status["state"] in ("pending", "running"):
                         idle()  # a steady stream of results must not postpone a timeout
-            status = self.status() if self._missing() else status
+            status = self.status(idle) if self._missing() else status
         if self._missing() and status["state"] in ("final", "provisional"):
-            yield self._receive(client.read(f"/v1/jobs/{self.id}/result", idle=idle), files)
+            self._receive(client.read(f"/v1/jobs/{self.id}/result", idle=idle), files)
         if self._missing():
-            yield self._abandon(status)
+            self._abandon(status)
 
     def value(self, index: int) -> Any:
         try:
@@ -98,7 +109,7 @@ class Attempt:
     def _read(self, done: Record, idle: client.Idle) -> Iterator[bytes]:
         return client.read(f"/v1/files/{done['result']}", idle=idle)
 
-    def _receive(self, pieces: Iterable[bytes], files: Receiver) -> list[int]:
+    def _receive(self, pieces: Iterable[bytes], files: Receiver) -> None:
         """Handles the output of tasks. If that is interrupted, no outcome is recorded."""
         arrived = {}
         try:
@@ -107,14 +118,15 @@ class Attempt:
                     self._decoder.define(record)
                 elif "file" in record:
                     files.receive(record, self.number)
+                elif "lost" in record:
+                    files.lost(record["lost"])
                 elif record["item"] not in self.outcomes:
                     arrived[record["item"]] = record
         finally:
             files.discard()
         self.outcomes.update(arrived)
-        return list(arrived)
 
-    def _abandon(self, status: dict[str, Any]) -> list[int]:
+    def _abandon(self, status: dict[str, Any]) -> None:
         """Fails the items that an ended job has no result for."""
         if status["state"] not in ("cancelled", "failed"):
             raise MeshError(f"job {self.id} is {status['state']}, but some of its results cannot be read: try again")
@@ -122,4 +134,3 @@ class Attempt:
         missing = [index for index in self.indexes if index not in self.outcomes]
         outcome = {"error": f"the item has no result, because {why}"}
         self.outcomes.update(dict.fromkeys(missing, outcome))
-        return missing

@@ -9,17 +9,22 @@ from __future__ import annotations
 import base64
 import json
 import socket
+import time
 from collections.abc import Iterable, Iterator
 from typing import Any, Callable
 
 from .. import node
-from ..connection import format_error
+from ..connection import WARN_SECONDS, answers, format_error
 from ..errors import MeshError, NotRunningError
+from ..output import report
 
 _READ_SIZE = 1 << 20
 
 # Seconds between the calls of a request's idle function.
 _IDLE_SECONDS = 0.2
+
+# Seconds after which a node that answers no request at all counts as frozen.
+_FROZEN_SECONDS = 60
 
 # Called regularly while the node is silent. It may raise to abandon the request.
 Idle = Callable[[], None]
@@ -33,9 +38,9 @@ class NodeError(MeshError):
         self.code = code
 
 
-def call(path: str, body: Any = None) -> Any:
+def call(path: str, body: Any = None, idle: Idle | None = None) -> Any:
     """Returns a JSON response. The request is a POST if it has a body."""
-    return json.loads(b"".join(read(path, body)))
+    return json.loads(b"".join(read(path, body, idle)))
 
 
 def stream(path: str, body: Any = None, idle: Idle | None = None) -> Iterator[dict[str, Any]]:
@@ -108,7 +113,7 @@ class _Response:
         self._socket = connection
         self._idle = idle
         self._buffer = bytearray()
-        connection.settimeout(_IDLE_SECONDS if idle else None)
+        connection.settimeout(_IDLE_SECONDS)
 
     def line(self) -> bytes:
         while (end := self._buffer.find(b"\r\n")) < 0:
@@ -143,6 +148,7 @@ class _Response:
         return piece
 
     def _fill(self) -> None:
+        alive = probed = time.monotonic()
         while True:
             try:
                 data = self._socket.recv(_READ_SIZE)
@@ -153,9 +159,24 @@ class _Response:
                 raise _gone() from e
             if self._idle is not None:
                 self._idle()
+            if time.monotonic() > probed + WARN_SECONDS:
+                alive, probed = _probe(alive, warn=alive == probed)
         if not data:
             raise _gone()
         self._buffer += data
+
+
+def _probe(alive: float, warn: bool) -> tuple[float, float]:
+    """Tells a slow request from a frozen node. Returns when the node last answered, and the current time."""
+    answered, now = answers(node.folder()), time.monotonic()
+    if answered:
+        return now, now
+    text = f"the node in {node.folder()} has not answered for {now - alive:.0f} seconds"
+    if now > alive + _FROZEN_SECONDS:
+        raise NotRunningError(f"{text}: restart it; submitted jobs are not affected")
+    if warn:
+        report(f"{text}: waiting for it")
+    return alive, now
 
 
 def _error(details: dict[str, Any]) -> MeshError:

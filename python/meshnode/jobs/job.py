@@ -138,6 +138,9 @@ class Job:
 
         The retry gets this program's packages and files. The options of submit override the earlier ones.
         """
+        submission.check_function(function)
+        checked = submission.Options.check(**options).keywords()  # before a long wait
+        options = {keyword: checked[keyword] for keyword in options}
         self._attempts += lookup.later(self._attempts[-1])  # another program may have retried it
         failed = sorted(index for index, owner in self._completed(None) if "error" in owner.outcomes[index])
         if failed:
@@ -166,17 +169,17 @@ class Job:
         try:
             for attempt, following in zip(attempts, [*attempts[1:], None]):
                 retried = set(following.indexes if following else ())
-                batches = attempt.collect(self._files, waiter.idle)
-                batch: list[int] | None = list(attempt.outcomes)
-                while batch is not None:
+                if following is None and count is not None and waiter.done >= count:
+                    yield from ((index, attempt) for index in list(attempt.outcomes))
+                    return
+                for batch in attempt.collect(self._files, waiter.idle):
                     owned = [index for index in batch if index not in retried]
                     waiter.add(len(owned), sum("error" in attempt.outcomes[index] for index in owned))
                     if quiet:
                         waiter.progress.hide()
                     yield from ((index, attempt) for index in owned)
-                    if waiter.done >= (self._total if count is None else count) and following is None:
+                    if following is None and count is not None and waiter.done >= count:
                         return
-                    batch = next(batches, None)
         finally:
             waiter.progress.close()
             self._files.warn()
@@ -213,9 +216,12 @@ class _Waiter:
         if now > self._asked + _STATUS_SECONDS:
             self._asked = now
             with contextlib.suppress(client.NodeError):  # its coordinators may be changing
-                self._waiting = self._job.status().reason
+                self._waiting = self._job._attempts[-1].status(self._check_timeout)["waiting"]
         self.progress.update(self.done, self.failed, self._waiting)
-        if self._timeout is not None and now > self._start + self._timeout:
+        self._check_timeout()
+
+    def _check_timeout(self) -> None:
+        if self._timeout is not None and time.monotonic() > self._start + self._timeout:
             raise TimeoutError(f"job {self._job.name!r} has not finished after {self._timeout} seconds; it continues")
 
 

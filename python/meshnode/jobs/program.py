@@ -24,7 +24,6 @@ from .environment import Environment
 
 # The names in a task's directory that belong to the program.
 ANSWERS, MODULES = ".program", ".modules"
-RESERVED = ("worker.pyz", ANSWERS, MODULES)
 
 # The launch command exits with status 69 if the node lacks the right interpreter.
 _COMMAND = """(
@@ -133,10 +132,24 @@ class Loaded:
         self._setup: _Setup = self._ask("setup", None)
         self._provider = environment.Provider(self._setup.environment, give_up)
         self._explain: Callable[[str], str] = lambda module: ""
+        self._mirror = importer.Mirror(os.path.join(self._home, MODULES), self._ask)
 
-    def place_files(self) -> None:
-        """Copies the paths of the files argument into the task's directory."""
-        self._provider.place_files(self._home)
+    def place_files(self, directory: str) -> None:
+        """Copies the paths of the files argument into a directory."""
+        self._provider.place_files(directory)
+
+    def strays(self, working: str) -> list[str]:
+        """Returns the files that were written next to the working directory, or next to the program's modules."""
+        found = []
+        for directory, directories, names in os.walk(self._home):
+            directories[:] = [n for n in directories if n != "__pycache__" and os.path.join(directory, n) != working]
+            found += [os.path.join(directory, name) for name in names]
+        own = {os.path.join(self._home, name) for name in (ANSWERS, "worker.pyz")}
+        if os.path.isdir(self._mirror.root):
+            sent = (file for name in self._setup.modules for file in self._ask("files", name))
+            own.update(self._mirror.root + path for path, _, _ in sent)
+        original = self._mirror.original
+        return [original(p) if original(p) != p else os.path.relpath(p, working) for p in found if p not in own]
 
     def value(self) -> Any:
         """Makes this process resemble the submitting program, and returns the shipped value."""
@@ -147,8 +160,7 @@ class Loaded:
         main = sys.modules[unpickling.MAIN] = unpickling.Main(unpickling.MAIN)
         vars(main).update(setup.main, __builtins__=builtins)
         self._explain = self._provider.install().explain
-        mirror = importer.Mirror(os.path.join(self._home, MODULES), self._ask)
-        sys.meta_path.insert(0, importer.Finder(setup.modules, mirror, setup.imported))
+        sys.meta_path.insert(0, importer.Finder(setup.modules, self._mirror, setup.imported))
         return unpickling.unpack(setup.value)
 
     def explained(self, error: BaseException) -> BaseException:
@@ -156,6 +168,14 @@ class Loaded:
         if type(error) is FileNotFoundError and error.strerror and len(error.args) == 2:
             error.strerror += " (a job has only the files in its files argument, at their relative paths)"
             error.args = error.errno, error.strerror  # pickling uses args
+        cause = error.__cause__ or error.__context__
+        absent = str(cause.name).partition(".")[0] if isinstance(cause, ModuleNotFoundError) else ""
+        if isinstance(error, ImportError) and not error.name and absent in self._setup.left_out:
+            # A library has reworded the error about one of its optional dependencies.
+            error.msg = (
+                f"{error} ({absent} was not sent with the job: pass packages=[{self._setup.left_out[absent]!r}])"
+            )
+            error.args = (error.msg,)
         if not isinstance(error, ModuleNotFoundError) or error.name is None:
             return error
         if reason := self._explain(error.name):

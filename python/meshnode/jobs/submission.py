@@ -6,6 +6,7 @@ line, the definitions that the items need, and a line for each item (see records
 
 from __future__ import annotations
 
+import inspect
 import itertools
 import numbers
 import os
@@ -66,8 +67,6 @@ class Options(NamedTuple):
         if chunksize is not None and (type(chunksize) is not int or chunksize < 1):
             raise ValueError(f"chunksize must be a whole number of at least 1, not {chunksize!r}")
         paths = project_files.check(files)
-        if program.ANSWERS in (path.partition("/")[0] for path in paths):
-            raise ValueError(f"files must not include {program.ANSWERS!r}, because tasks reserve that name")
         needs = {keyword: _plain(value) for keyword, value in needs.items()}
         require, secret_names = placement.check(**needs), placement.check_secrets(secrets)
         return cls(package_source.check_env(env), paths, names, chunksize, require, needs, secret_names)
@@ -118,10 +117,19 @@ def encode(items: Iterable[Any]) -> Input:
     return Input(lines(), encoder.used)
 
 
-def submit(function: Callable[[Any], Any], items: Input, options: Options, title: str, header: records.Record) -> str:
-    """Submits a job and returns its ID. Its header gets the given fields, which include those of a retry."""
+def check_function(function: object) -> None:
+    """Refuses a function that could not return a result for any item."""
     if not callable(function):
         raise TypeError(f"the function must be callable, not {records.summary(function)}")
+    if inspect.isgeneratorfunction(function):
+        raise TypeError("the function must not be a generator: return a list instead")
+    if inspect.iscoroutinefunction(function) or inspect.isasyncgenfunction(function):
+        raise TypeError("the function must not be async: call it with asyncio.run in an ordinary function")
+
+
+def submit(function: Callable[[Any], Any], items: Input, options: Options, title: str, header: records.Record) -> str:
+    """Submits a job and returns its ID. Its header gets the given fields, which include those of a retry."""
+    check_function(function)
     slots = _slots()
     with tempfile.TemporaryDirectory(prefix="meshnode-") as folder, tempfile.TemporaryFile() as body:
         definitions, offsets = [], [0]

@@ -20,6 +20,9 @@ from .records import Record
 # The variable with the job's memory limit, if it has one.
 MEMORY = "MESHNODE_ITEM_MEMORY"
 
+# The items' working directory. What they write to its parent stays within the task's directory.
+_WORK = "work"
+
 # The most of the node's task memory that an item may use. The rest is the supervisor's time to react.
 _NODE_SHARE = 0.9
 
@@ -35,7 +38,7 @@ class Task:
 
     def __init__(self, lines: list[bytes], output: int) -> None:
         self._output = output
-        self._home = os.getcwd()
+        self._home = os.path.join(os.getcwd(), _WORK)
         self._items = [line for line in lines if records.peek(line)]
         self._decoder = records.Decoder()
         for line in lines:
@@ -46,7 +49,8 @@ class Task:
         self._done = self._failed = self._checked = 0
 
     def run(self) -> None:
-        self._program.place_files()
+        os.mkdir(self._home)
+        self._program.place_files(self._home)
         before = written.stamps(self._home)
         limit = int(_NODE_SHARE * int(os.environ["MESHNODE_TASK_MEMORY"])), "use a node with more --task-memory"
         if MEMORY in os.environ:
@@ -69,6 +73,7 @@ class Task:
                 self._count()
         with open(self._output, "wb") as output:
             output.writelines(written.lines(self._home, before))
+            output.writelines(records.line({"lost": path}) for path in self._program.strays(self._home))
             output.writelines(self._spooled(0))
         if self._failed:
             _log(f"\nreporter:counter:meshnode,failed commands,{self._failed}\n")
@@ -93,6 +98,9 @@ class Task:
         """Runs the remaining items. Only the child calls it."""
         self._report = report
         os.close(self._output)
+        os.makedirs(self._home, exist_ok=True)  # an earlier item may have removed it
+        os.chdir(self._home)
+        os.environ.update(PWD=self._home, MESHNODE_INSIDE="task")  # see docs/reference/pool.md
         faulthandler.enable()
         sys.stdout.reconfigure(line_buffering=True)  # type: ignore[union-attr]
         encoder = records.Encoder()
