@@ -86,7 +86,7 @@ def _call(declared: Declared, args: Any, kwargs: Any) -> Any:
     with file_reads.watch() as reads:
         result = declared.function(*args, **kwargs)
     try:
-        if undeclared := reads.undeclared(paths, [*args, *kwargs.values()]):
+        if undeclared := reads.undeclared(paths, _arguments(declared, args, kwargs).values()):
             # A later hit would ignore changes to that file.
             raise ValueError(f"the call read {undeclared}: declare it with meshnode.cache(files=[...])")
         if _key(declared, args, kwargs) != key:
@@ -110,11 +110,7 @@ def _key(declared: Declared, args: Any, kwargs: Any) -> str:
 def _key_and_files(declared: Declared, args: Any, kwargs: Any) -> tuple[str, list[str]]:
     """Returns the key of a call, and the absolute paths of the files and directories that it covers."""
     function = declared.function
-    bound = inspect.signature(function, follow_wrapped=False).bind(*args, **kwargs)
-    bound.apply_defaults()
-    arguments = [
-        (f"the argument {n}", (n, v)) for n, v in bound.arguments.items() if n not in declared.ignored_arguments
-    ]
+    arguments = [(f"the argument {n}", (n, v)) for n, v in _arguments(declared, args, kwargs).items()]
     hasher = Hasher()
     try:
         digest = hashlib.sha256(hasher.digest([("", _FORMAT), ("the function", declared), *arguments]))
@@ -137,6 +133,13 @@ def _key_and_files(declared: Declared, args: Any, kwargs: Any) -> tuple[str, lis
         entries = project_files.list_entries(root, path.lstrip(os.sep))
         digest.update(contents.read(root, entries, package_digests.memos(), "/" + path).digest.encode())
     return digest.hexdigest(), [os.path.abspath(path) for path in paths]
+
+
+def _arguments(declared: Declared, args: Any, kwargs: Any) -> dict[str, Any]:
+    """Returns the arguments of a call by name, with the defaults and without the ignored ones."""
+    bound = inspect.signature(declared.function, follow_wrapped=False).bind(*args, **kwargs)
+    bound.apply_defaults()
+    return {name: value for name, value in bound.arguments.items() if name not in declared.ignored_arguments}
 
 
 def _paths(files: project_files.Paths) -> tuple[str, ...]:

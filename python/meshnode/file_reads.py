@@ -20,6 +20,9 @@ from . import modules
 # The most files that are remembered for one call.
 _MAX_FILES = 10_000
 
+# A longer argument is not a path.
+_MAX_PATH = 4096
+
 # The key covers code by other means.
 _CODE = (".py", ".pyc", ".pyz", ".so")
 
@@ -43,18 +46,18 @@ class Reads:
 
         Libraries read their own files in many places. A file therefore counts only if it is under the
         working directory or under a path in arguments, and is neither hidden nor installed there.
+        An argument that names a file counts as a read, since a compiled library may have opened it.
         """
         named = [os.fsdecode(a) for a in arguments if isinstance(a, (str, os.PathLike))]
-        roots = [os.path.join(self._directory, name) for name in ("", *named)]
+        roots = [os.path.join(self._directory, name) for name in ("", *named) if len(name) < _MAX_PATH]
         roots = [root for root in map(os.path.normpath, roots) if root.strip(os.sep)]
         covered = tuple(os.path.join(form, "") for path in declared for form in (path, os.path.realpath(path)))
-        for path, is_input in self._is_input.items():
+        for path, is_input in {**dict.fromkeys(roots, True), **self._is_input}.items():
             below = (path.removeprefix(root) for root in roots if (path + os.sep).startswith(root + os.sep))
-            if not is_input or all(os.sep + "." in rest for rest in below):
+            if not is_input or all(os.sep + "." in rest for rest in below) or not self._existed(path):
                 continue
-            if any((form + os.sep).startswith(covered) for form in (path, os.path.realpath(path))):
-                continue
-            if not modules.installed(path) and self._existed(path):
+            is_declared = any((form + os.sep).startswith(covered) for form in (path, os.path.realpath(path)))
+            if not is_declared and not modules.installed(path):
                 return path.removeprefix(os.path.join(self._directory, ""))
         return ""
 
@@ -62,7 +65,7 @@ class Reads:
         """Reports whether a path is a regular file that the call, or a subprocess of it, has not written."""
         try:
             status = os.stat(path)
-        except OSError:
+        except (OSError, ValueError):
             return False
         return stat.S_ISREG(status.st_mode) and status.st_ctime_ns <= self._start
 

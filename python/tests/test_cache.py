@@ -271,14 +271,16 @@ class TestMesh(ProgramTest):
                 pathlib.Path("scratch").write_text(os.urandom(8).hex())
                 return pathlib.Path("scratch").read_text()
 
-            for path in ("input", "../outside"):
-                for text in "ab":
+            fixed = meshnode.cache(lambda: pathlib.Path("input").read_text())
+            unseen = meshnode.cache(lambda path: os.popen("cat " + path).read())
+            for text in "ab":
+                for path in ("input", "../outside"):
                     pathlib.Path(path).write_text(text)
-                    print(load(path))
+                print(load("../outside"), fixed(), unseen("input"))
             print(scratch() == scratch())
         """)
-        self.assertEqual((output, len(errors)), ([*"abab", "True"], 1), errors)
-        self.assertRegex(errors[0], "load is not cached: the call read input: declare it")
+        self.assertEqual((output, len(errors)), (["a a a", "b b b", "True"], 2), errors)
+        self.assertRegex(errors[1], "is not cached: the call read input: declare it")
 
     def test_results_that_are_not_stored(self) -> None:
         output, errors = self.run_program("""
