@@ -108,6 +108,11 @@ class Finder:
                 return f"{self._installed[name]} cannot be copied, because {choice.reason}"
         return ""
 
+    def provide_all(self) -> None:
+        """Copies every distribution that an import would copy."""
+        with _import_lock():
+            self._provide(list(self._installed))
+
     def _prepare(self, top: str) -> None:
         """Makes the distributions that provide a top-level module importable."""
         owners = self._owners[top]

@@ -35,6 +35,14 @@ class Catalog(NamedTuple):
 # In a worker: its program's catalog and the link to it. The worker's own workers use the same.
 inherited: tuple[Catalog, Link] | None = None
 
+# In a job's task: puts all of the job's distributions on sys.path, so that the task can offer them.
+unpack_all: Callable[[], None] | None = None
+
+
+def uses_copies() -> bool:
+    """Reports whether this process uses another program's packages, which its interpreter alone lacks."""
+    return inherited is not None or unpack_all is not None
+
 
 def check_env(env: str) -> str:
     """Returns env if it is valid."""
@@ -60,6 +68,8 @@ class Source:
     def catalog(self) -> Catalog:
         if inherited is not None:
             return inherited[0]
+        if unpack_all is not None:
+            unpack_all()
         with self._lock:
             if self._catalog is None:
                 self._catalog = Catalog(wheel_tags.current(), _scan())

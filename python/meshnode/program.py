@@ -254,7 +254,7 @@ class Program:
 
     def _catalog(self, where: str, prefix: str) -> package_source.Catalog | None:
         """Returns the distributions to offer to a worker, or None if it uses only its own."""
-        same_environment = where == machine() and prefix == sys.prefix and package_source.inherited is None
+        same_environment = where == machine() and prefix == sys.prefix and not package_source.uses_copies()
         if same_environment or self._settings.env == package_source.NODE:
             return None
         return self._packages.catalog()._replace(builds=True)

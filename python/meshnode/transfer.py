@@ -64,7 +64,7 @@ class Sender:
         if not _is_terminal():
             if not self._announced:
                 self._announced = True
-                report(f"{text}, and whatever else the nodes lack; they cache it for later runs")
+                report(f"{text}; nodes cache what they receive, so later runs send only changes")
         elif offset + PIECE < size:
             show("stderr", f"\x1b[Kmeshnode: {text}: {offset >> 20} of {size >> 20} MiB\r")
             if offset == 0:

@@ -8,7 +8,7 @@ import sys
 from types import ModuleType
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from . import importer, modules, shares, unpickling
+from . import importer, modules, sandbox, shares, unpickling
 from .link import Link
 from .machine import identity
 
@@ -105,7 +105,8 @@ def add_file_hint(error: OSError) -> None:
     if not missing or os.path.exists(missing):
         return
     if hint := shares.parent.ask("project_hint", missing.removeprefix(home + os.sep)):
-        note = f" (it is on the calling machine, but not on {os.environ.get('MESHNODE_NODE', 'this node')}: {hint})"
+        place = "in the sandbox " * sandbox.active() + f"on {os.environ.get('MESHNODE_NODE', 'this node')}"
+        note = f" (it is on the calling machine, but not {place}: {hint})"
         error.args = (*error.args[:-1], f"{error.args[-1]}{note}")  # pickling uses args
         if error.strerror is not None:
             error.strerror += note

@@ -222,11 +222,14 @@ class TestJobs(MeshTest):
         self.assertEqual(sorted(output), ["0 {}", "1 {}", "2 {}"])
 
     def test_items_that_fill_the_mesh_can_use_pools(self) -> None:
+        install(self.caller, "factor", "2")
+        (self.home / "project" / "scale.py").write_text("import factor\nby = int(factor.version)")
         output, _ = self.run_program(f"""
             import time
 
             def double(x):
-                return 2 * x
+                import scale
+                return scale.by * x
 
             def work(x):
                 open(f"{self.root}/started-{{x}}", "w").close()

@@ -89,7 +89,7 @@ class TestCommands(unittest.TestCase):
         build_wheel(self.home, "base", "4.0")
         (self.home / "uv.toml").write_text("offline = true\nno-index = true\nfind-links = ['.']\n")
         (self.home / "requirements.txt").write_text("app\n")
-        (self.home / "script.py").write_text(SCRIPT.format(python=">=3.9"))
+        (self.home / "script.py").write_text(SCRIPT.format(python=">=3.9"), "utf-8-sig")
         (self.home / "tools").mkdir()
         (self.home / "tools" / "uv").symlink_to(uv.find_uv_bin())
         path = f"{self.home}/tools:{os.defpath}"

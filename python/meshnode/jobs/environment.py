@@ -115,6 +115,7 @@ class Provider:
         """Makes the distributions importable. Each is unpacked when it is first imported on this node."""
         finder = package_finder.Finder(self._environment.catalog, self._cache, self.ask)
         finder.install()
+        package_source.unpack_all = finder.provide_all
         return finder
 
     def site(self, name: str) -> str:

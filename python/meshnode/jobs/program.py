@@ -161,6 +161,7 @@ class Loaded:
         vars(main).update(setup.main, __builtins__=builtins)
         self._explain = self._provider.install().explain
         sys.meta_path.insert(0, importer.Finder(setup.modules, self._mirror, setup.imported))
+        modules.inherited = setup.modules, []
         return unpickling.unpack(setup.value)
 
     def explained(self, error: BaseException) -> BaseException:
@@ -180,6 +181,8 @@ class Loaded:
             return error
         if reason := self._explain(error.name):
             self._give_up(f"{reason}: install it there for {sys.executable}")
+        if str(error) != f"No module named {error.name!r}":  # a pool's worker has already explained it
+            return error
         name = self._setup.left_out.get(error.name.partition(".")[0])
         remedy = f"it was not sent with the job: pass packages=[{name!r}]" if name else "install it there"
         text = f"{error} on {os.environ['MESHNODE_NODE']}: {remedy}"

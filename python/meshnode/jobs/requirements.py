@@ -30,7 +30,7 @@ _COMPARISONS = {
 
 def install(source: str, scratch: str) -> str:
     """Returns a new directory under scratch with the packages that a file asks for."""
-    with open(source, encoding="utf-8", errors="replace") as file:
+    with open(source, encoding="utf-8-sig", errors="replace") as file:
         text = file.read()
     target = os.path.join(scratch, "site-packages")
     if source.endswith(".py") or text.startswith("#!") or _BLOCK.search(text):
