@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import importlib
 import os
 import subprocess
 import sys
@@ -88,10 +89,12 @@ class TestCommands(unittest.TestCase):
         build_wheel(self.home, "base", "4.0")
         (self.home / "uv.toml").write_text("offline = true\nno-index = true\nfind-links = ['.']\n")
         (self.home / "requirements.txt").write_text("app\n")
-        (self.home / "script.py").write_text(SCRIPT.format(python=">=3.9"))
+        (self.home / "script.py").write_text(SCRIPT.format(python=">=3.9"), "utf-8-sig")
         (self.home / "tools").mkdir()
         (self.home / "tools" / "uv").symlink_to(uv.find_uv_bin())
         path = f"{self.home}/tools:{os.defpath}"
+        if sys.version_info < (3, 11):  # it has no tomllib, so pip's parser is used
+            (self.site / "pip").symlink_to(Path(str(importlib.import_module("pip").__file__)).parent)
         output, _ = self.run_command("each", "--python-env", "requirements.txt", SHOW, ":::", "a", PATH=path)
         self.assertEqual(output, "2.0 4.0\n")
         output, _ = self.run_command("each", "--python-env", "script.py", "python", ":::", "script.py", PATH=path)
