@@ -141,7 +141,7 @@ func (n *Node) openStore() (err error) {
 			"bytes", m.Bytes, "kept_aside", m.Aside)
 	}
 	for _, dir := range []string{n.cfg.path(scratchFolder), n.cfg.path(tasksFolder)} { // left by an earlier run
-		if err := errors.Join(os.RemoveAll(dir), os.MkdirAll(dir, 0o700)); err != nil {
+		if err := errors.Join(subprocess.RemoveAll(dir), os.MkdirAll(dir, 0o700)); err != nil {
 			return errors.Join(fmt.Errorf("clearing temporary files: %w", err), n.store.Close())
 		}
 	}

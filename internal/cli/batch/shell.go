@@ -51,7 +51,7 @@ func Shell(ctx context.Context, c *localapi.Client, job protocol.CID, o ShellOpt
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(temp)
+	defer subprocess.RemoveAll(temp)
 	root, err := filepath.Abs(cmp.Or(o.Out, filepath.Join(temp, "task")))
 	if err == nil {
 		err = os.Mkdir(root, 0o700)
@@ -61,7 +61,7 @@ func Shell(ctx context.Context, c *localapi.Client, job protocol.CID, o ShellOpt
 	}
 	e, cmd, err := rebuild(ctx, c, job, t, temp, root)
 	if err != nil {
-		return errors.Join(fmt.Errorf("rebuilding task %s: %w", t.Task, err), os.RemoveAll(root))
+		return errors.Join(fmt.Errorf("rebuilding task %s: %w", t.Task, err), subprocess.RemoveAll(root))
 	}
 	args := o.Command
 	if len(args) == 0 {

@@ -39,14 +39,18 @@ func (s *supervisor) chmod(t target, mode uint64) error {
 	if st.Mode&unix.S_IFMT == unix.S_IFLNK {
 		return unix.EOPNOTSUPP
 	}
+	if st.Mode&unix.S_IFMT != unix.S_IFDIR {
+		mode &^= unix.S_ISUID | unix.S_ISGID // the program would run as the node's owner
+	}
 	return unix.Chmod(t.link(), uint32(mode))
 }
 
-// chown succeeds only if it would change nothing.
+// chown never changes an owner. It reports success to user 0 anyway, because programs such as tar
+// assume that root can restore owners, and fail if it cannot.
 func (s *supervisor) chown(t target, user, group int) error {
 	defer t.close()
 	st, err := s.changeable(t)
-	if err == nil && (user != -1 && uint32(user) != st.Uid || group != -1 && uint32(group) != st.Gid) {
+	if err == nil && os.Geteuid() != 0 && (user != -1 && uint32(user) != st.Uid || group != -1 && uint32(group) != st.Gid) {
 		return unix.EPERM
 	}
 	return err

@@ -136,6 +136,7 @@ func (s *server) runBatchCommand(t *childTask, e *shellcmd.Command, in *bufio.Re
 	if before != nil {
 		before.noteEffects(e.Returns, &end)
 	}
+	redactNames(&end, t.spec.Redact)
 	if end.Failed() {
 		r.FailedCommands = 1
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/exec/redact"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 )
 
@@ -117,4 +118,14 @@ func (s *snapshot) display(path string) string {
 		path = rel
 	}
 	return strings.ToValidUTF8(filepath.ToSlash(path), "?")
+}
+
+// redactNames removes secrets from the names that the command chose. For example, wget names a file
+// after its URL, including a token in the query.
+func redactNames(end *shellcmd.Outcome, secrets []string) {
+	for _, names := range [][]string{end.Left, end.Missing} {
+		for i, name := range names {
+			names[i] = redact.String(name, secrets)
+		}
+	}
 }

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 )
@@ -85,20 +86,26 @@ const maxMissing = 16
 
 // returnFiles adds the requested files below dir to the report, and notes those that are missing.
 func returnFiles(e *shellcmd.Command, dir string, w *shellcmd.ReportWriter, end *shellcmd.Outcome) error {
+	missing := func(name string) {
+		if len(end.Missing) < maxMissing {
+			end.Missing = append(end.Missing, strings.ToValidUTF8(name, "?"))
+		}
+	}
 	for i, name := range e.Returns {
-		found, err := report(e.ReturnName(i), filepath.Join(dir, filepath.FromSlash(name)), w)
+		found, err := report(e.ReturnName(i), filepath.Join(dir, filepath.FromSlash(name)), w, missing)
 		if err != nil {
 			return err
 		}
-		if !found && len(end.Missing) < maxMissing {
-			end.Missing = append(end.Missing, strings.ToValidUTF8(name, "?"))
+		if !found {
+			missing(name)
 		}
 	}
 	return nil
 }
 
-// report writes a file, or a directory and everything in it, to the report.
-func report(name, path string, w *shellcmd.ReportWriter) (found bool, err error) {
+// report writes a file, or a directory and everything in it, to the report. It calls missing for
+// the entries of a directory that it cannot read.
+func report(name, path string, w *shellcmd.ReportWriter, missing func(string)) (found bool, err error) {
 	info, err := os.Stat(path)
 	if err != nil {
 		return false, nil
@@ -114,11 +121,16 @@ func report(name, path string, w *shellcmd.ReportWriter) (found bool, err error)
 		return false, nil
 	}
 	for _, d := range in {
-		if d.Type() == fs.ModeSymlink { // a link could form a cycle or lead outside the directory
+		if !d.IsDir() && !d.Type().IsRegular() { // a link could form a cycle or lead outside the directory
 			continue
 		}
-		if _, err := report(name+"/"+d.Name(), filepath.Join(path, d.Name()), w); err != nil {
+		entry := name + "/" + d.Name()
+		found, err := report(entry, filepath.Join(path, d.Name()), w, missing)
+		if err != nil {
 			return false, err
+		}
+		if !found {
+			missing("a readable " + entry)
 		}
 	}
 	return true, nil
@@ -128,7 +140,8 @@ func reportFile(name, path string, info fs.FileInfo, w *shellcmd.ReportWriter) (
 	if !info.Mode().IsRegular() {
 		return false, nil
 	}
-	from, err := os.Open(path)
+	// In a shared directory, another command may have replaced the file with a named pipe.
+	from, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return false, nil
 	}

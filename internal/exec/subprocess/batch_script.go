@@ -70,8 +70,8 @@ func returnCheckpoint(spec taskSpec, end *shellcmd.Outcome) {
 	switch {
 	case spec.ScriptDir == "":
 	case end.Signal != 0 || end.Reason != "" || end.Exit > signaled || moveCheckpoint(spec.Folder, spec.ScriptDir) != nil:
-		_ = removeAll(filepath.Join(spec.Folder, shellcmd.CheckpointDir))
-		_ = removeAll(filepath.Join(spec.ScriptDir, shellcmd.CheckpointDir))
+		_ = RemoveAll(filepath.Join(spec.Folder, shellcmd.CheckpointDir))
+		_ = RemoveAll(filepath.Join(spec.ScriptDir, shellcmd.CheckpointDir))
 	}
 }
 
@@ -91,7 +91,7 @@ func moveCheckpoint(fromDir, toDir string) error {
 	if err == nil {
 		err = os.CopyFS(to, tree)
 	}
-	return errors.Join(err, removeAll(from))
+	return errors.Join(err, RemoveAll(from))
 }
 
 // Rebuild fills the empty directory root as a worker does before it runs the command e of r. It

@@ -126,3 +126,11 @@ func TestMalformedBatch(t *testing.T) {
 	wantKind(t, runWith(t, p, Run{Program: Program{Kind: protocol.Exec, Command: "errands", Errands: true}}, string(shellcmd.Append(nil, &e))+"short"), protocol.FailHost)
 	wantEmpty(t, p)
 }
+
+func TestBatchRedactsNamesOfFiles(t *testing.T) {
+	input := shellcmd.Append(nil, &shellcmd.Command{Command: `touch "page?key=$TOKEN"`})
+	run := Run{Program: Program{Kind: protocol.Exec, Command: "batch", Errands: true}, Env: []string{"TOKEN=hunter2"}, Redact: []string{"hunter2"}}
+	if r := runWith(t, newTestPool(t, Config{Size: 1}), run, string(input)); !strings.Contains(r.out, "page?key=***") {
+		t.Errorf("the report is %q, %v", r.out, r.err)
+	}
+}

@@ -63,7 +63,7 @@ func (f *poolDirs) close() error {
 	if f == nil {
 		return nil
 	}
-	err := removeAll(f.own)
+	err := RemoveAll(f.own)
 	return errors.Join(err, f.lock.Close())
 }
 
@@ -101,22 +101,37 @@ func removeStale(tasks string) {
 			continue
 		}
 		killByDir(own)
-		_ = removeAll(own)
+		_ = RemoveAll(own)
 		lock.Close()
 	}
 }
 
-// removeAll removes a directory, even if a program has made its subdirectories read-only.
-func removeAll(dir string) error {
-	err := os.RemoveAll(dir)
-	if err == nil {
+// RemoveAll is like os.RemoveAll, even if a program has made subdirectories read-only. Whatever a
+// program may have written must be removed with it.
+func RemoveAll(dir string) error {
+	if os.RemoveAll(dir) == nil {
 		return nil
 	}
-	_ = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
-		if d != nil && d.IsDir() {
-			_ = os.Chmod(path, 0o700)
-		}
-		return nil
-	})
+	if parent, err := os.OpenRoot(filepath.Dir(dir)); err == nil {
+		makeWritable(parent, filepath.Base(dir))
+		parent.Close()
+	}
 	return os.RemoveAll(dir)
+}
+
+// makeWritable gives the owner full access to a tree of directories, as far as it can. It uses
+// descriptors, because the tree may be deeper than a path can be long.
+func makeWritable(parent *os.Root, name string) {
+	if info, err := parent.Lstat(name); err != nil || !info.IsDir() || parent.Chmod(name, 0o700) != nil {
+		return
+	}
+	dir, err := parent.OpenRoot(name)
+	if err != nil {
+		return
+	}
+	defer dir.Close()
+	entries, _ := fs.ReadDir(dir.FS(), ".")
+	for _, e := range entries {
+		makeWritable(dir, e.Name())
+	}
 }

@@ -58,6 +58,8 @@ type Run struct {
 	Err     io.Writer // if set, receives all of standard error as it is written
 	// Redact lists values to remove from standard error, and from a script's standard output.
 	Redact []string
+	// RawErr, if set, receives standard error before Redact applies. Its errors are ignored.
+	RawErr io.Writer
 	// GPUs lists the IDs of the devices that are reserved for a command. Env selects them.
 	GPUs  []string
 	Share Share // the run's claim on the node's memory

@@ -106,6 +106,6 @@ func (d *denials) explain(state *os.ProcessState) {
 // removeTaskDirs removes a command's directory and the private directory of its sandbox. The pool
 // tries again when it closes.
 func removeTaskDirs(folder string) {
-	_ = removeAll(folder)
-	_ = removeAll(sandbox.PrivateDir(folder))
+	_ = RemoveAll(folder)
+	_ = RemoveAll(sandbox.PrivateDir(folder))
 }

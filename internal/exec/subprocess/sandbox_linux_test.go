@@ -1,6 +1,7 @@
 package subprocess
 
 import (
+	"bufio"
 	"crypto/rand"
 	"fmt"
 	"net"
@@ -220,13 +221,41 @@ func TestConfinedPoolRefusesUnconfinedCommands(t *testing.T) {
 	wantKind(t, runShell(t, newTestPool(t, Config{Confined: true}), "true", ""), protocol.FailHost)
 }
 
-// TestUnprivilegedSandbox repeats the tests above as a user without rights.
-func TestUnprivilegedSandbox(t *testing.T) {
+func TestSandboxUnpacksArchivesOfOtherUsers(t *testing.T) {
+	r := newConfinedPool(t, 100).shell(t, `echo >f; tar cf a.tar --owner=1234 --group=1234 --mode=6755 f; rm f
+		tar xpf a.tar && stat -c '%a %u' f`)
+	if wantKind(t, r, ""); r.out != fmt.Sprintf("755 %d\n", os.Geteuid()) {
+		t.Errorf("the file has the mode and owner %q", r.out)
+	}
+}
+
+func TestSandboxReportsUnreadableResults(t *testing.T) {
+	c := newConfinedPool(t, 100)
+	input := shellcmd.Append(nil, &shellcmd.Command{Command: "mkdir out; touch out/a out/b; chmod 0 out/b; mkfifo out/pipe", Returns: []string{"out"}})
+	r := runWith(t, c.Pool, Run{Program: Program{Kind: protocol.Exec, Command: "batch", Errands: true}, Sandbox: c.policy}, string(input))
+	end := must(shellcmd.ReadReport(bufio.NewReader(strings.NewReader(r.out)), shellcmd.Sink{}))
+	if !slices.Equal(end.Missing, []string{"a readable out/b"}) {
+		t.Errorf("the missing files are %q", end.Missing)
+	}
+}
+
+// TestSandboxRemovesReadOnlyTrees builds a tree that is deeper than a path can be long.
+func TestSandboxRemovesReadOnlyTrees(t *testing.T) {
+	c := newConfinedPool(t, 100)
+	wantKind(t, c.shell(t, `set -e; mkdir -p a/closed/inner; chmod 500 a/closed
+		for i in $(seq 20); do mkdir b; mv a b/`+strings.Repeat("x", 250)+`; mv b a; done`), "")
+	if left := must(filepath.Glob(filepath.Join(c.cfg.Dir, "tasks", "*", "[0-9]*"))); len(left) > 0 {
+		t.Errorf("the task left %q", left)
+	}
+}
+
+const nobody = 65534
+
+// unprivileged returns a command whose directory belongs to nobody and has a copy of these tests.
+func unprivileged(t *testing.T, name string, args ...string) *exec.Cmd {
 	if os.Geteuid() != 0 {
 		needs.NotRun(t, "only root can change its user; the other tests already run without rights")
 	}
-	t.Parallel()
-	const nobody = 65534
 	dir := must(os.MkdirTemp("", "sandbox-"))
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	must(0, os.Chown(dir, nobody, nobody))
@@ -234,10 +263,34 @@ func TestUnprivilegedSandbox(t *testing.T) {
 	for to, from := range map[string]string{"test": "/proc/self/exe", "testdata/probes.py": "testdata/probes.py"} {
 		must(0, os.WriteFile(filepath.Join(dir, to), must(os.ReadFile(from)), 0o755))
 	}
-	cmd := exec.Command("./test", "-test.run", "^TestSandbox")
+	t.Parallel() // only now, because a concurrent fork would keep the copy open for writing
+	cmd := exec.Command(name, args...)
 	cmd.Dir, cmd.Env = dir, []string{"PATH=/usr/bin:/bin", "HOME=" + dir, needs.Everything + "=" + os.Getenv(needs.Everything)}
+	return cmd
+}
+
+// TestUnprivilegedSandbox repeats the tests above as a user without rights.
+func TestUnprivilegedSandbox(t *testing.T) {
+	cmd := unprivileged(t, "./test", "-test.run", "^TestSandbox")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: nobody, Gid: nobody}}
 	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
+// TestUnprivilegedSandboxWithoutUserNamespaces repeats them where no user namespace can be created.
+// The limit that it sets belongs to a namespace of its own, so the machine is not affected.
+func TestUnprivilegedSandboxWithoutUserNamespaces(t *testing.T) {
+	needs.Tools(t, "setpriv", "unshare")
+	cmd := unprivileged(t, "sh", "-ec", fmt.Sprintf(`echo 0 >/proc/sys/user/max_user_namespaces || exit 77
+		if unshare --user true; then echo "a user namespace can still be created"; exit 1; fi
+		exec setpriv --reuid %d --regid %[1]d --clear-groups ./test -test.run ^TestSandbox`, nobody))
+	ids := []syscall.SysProcIDMap{{Size: nobody + 1}}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWUSER, UidMappings: ids, GidMappings: ids, GidMappingsEnableSetgroups: true}
+	switch out, err := cmd.CombinedOutput(); {
+	case cmd.ProcessState == nil || cmd.ProcessState.ExitCode() == 77:
+		needs.NotRun(t, "cannot set up a user namespace: %v %s", err, out)
+	case err != nil:
 		t.Errorf("%v\n%s", err, out)
 	}
 }

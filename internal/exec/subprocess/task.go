@@ -195,6 +195,9 @@ func (t *task) listen() {
 		case frameOutput:
 			t.write(content)
 		case frameLog:
+			if t.run.RawErr != nil {
+				_, _ = t.run.RawErr.Write(content)
+			}
 			_, _ = t.stderr.Write(content) // a failing observer does not fail the task
 		case frameResult:
 			var r taskResult

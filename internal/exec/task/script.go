@@ -75,7 +75,7 @@ func (t *running) runGuest(ctx context.Context, r subprocess.Run) (subprocess.Re
 	if err != nil {
 		return subprocess.Report{}, err
 	}
-	defer os.RemoveAll(r.ScriptDir)
+	defer subprocess.RemoveAll(r.ScriptDir)
 	if r.ScriptDir, err = filepath.Abs(r.ScriptDir); err != nil {
 		return subprocess.Report{}, err
 	}

@@ -65,13 +65,32 @@ func (l listing) size() (n int64) {
 	return n
 }
 
+// taskFS is a task's directory for fs.WalkDir. The ReadDir of an os.Root would block forever if the
+// script had just replaced a directory with a named pipe.
+type taskFS struct {
+	fs.StatFS
+	root *os.Root
+}
+
+// ReadDir implements fs.ReadDirFS.
+func (t taskFS) ReadDir(name string) ([]fs.DirEntry, error) {
+	dir, err := t.root.OpenFile(name, os.O_RDONLY|syscall.O_DIRECTORY, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer dir.Close()
+	entries, err := dir.ReadDir(-1)
+	slices.SortFunc(entries, func(a, b fs.DirEntry) int { return strings.Compare(a.Name(), b.Name()) })
+	return entries, err
+}
+
 // list lists the checkpoint, or nothing if it does not exist. It leaves out special files.
 func list(root *os.Root) (listing, error) {
 	if _, err := root.Stat(shellcmd.CheckpointPath); errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 	var files listing
-	err := fs.WalkDir(root.FS(), shellcmd.CheckpointPath, func(name string, d fs.DirEntry, err error) error {
+	err := fs.WalkDir(taskFS{root.FS().(fs.StatFS), root}, shellcmd.CheckpointPath, func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.Type()&^(fs.ModeDir|fs.ModeSymlink) != 0 {
 			return err
 		}

@@ -5,8 +5,10 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"io/fs"
 	"os"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
@@ -137,4 +139,12 @@ func FuzzExtract(f *testing.F) {
 			t.Errorf("the directory holds %v, %v", entries, err)
 		}
 	})
+}
+
+func TestDirectoryThatBecameAPipeDoesNotBlock(t *testing.T) {
+	root := taskRoot(t)
+	jobtest.Must(t, syscall.Mkfifo(root.Name()+"/"+state, 0o600))
+	if _, err := fs.ReadDir(taskFS{root: root}, state); !errors.Is(err, syscall.ENOTDIR) {
+		t.Errorf("got %v, want ENOTDIR", err)
+	}
 }
