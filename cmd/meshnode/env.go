@@ -50,12 +50,20 @@ func newEnvList(a *app) *cobra.Command {
 				return render.JSON(cmd.OutOrStdout(), packages)
 			}
 			rows := [][]string{{"PACKAGE", "VERSION", "DIGEST", "SIZE", "LAST USED"}}
+			sandboxed := slices.ContainsFunc(packages, func(p envcache.Package) bool { return p.Sandbox != "" })
+			if sandboxed {
+				rows[0] = append(rows[0], "SANDBOX")
+			}
 			for _, p := range packages {
 				used := render.Time(&p.LastUsed)
 				if p.InUse {
 					used = "in use"
 				}
-				rows = append(rows, []string{render.OrDash(p.Name), render.OrDash(p.Version), p.Digest[:envcache.ShortDigest], quantity.FormatBytes(p.Bytes), used})
+				row := []string{render.OrDash(p.Name), render.OrDash(p.Version), p.Digest[:envcache.ShortDigest], quantity.FormatBytes(p.Bytes), used}
+				if sandboxed {
+					row = append(row, render.OrDash(p.Sandbox))
+				}
+				rows = append(rows, row)
 			}
 			return render.Table(cmd.OutOrStdout(), rows)
 		},

@@ -13,7 +13,7 @@ import (
 // create makes a directory in the cache, and locks it as a worker would unless how is 0.
 func create(t *testing.T, c Cache, name, description string, how int) {
 	t.Helper()
-	path := filepath.Join(c.root, name)
+	path := c.path("", name)
 	if err := errors.Join(os.MkdirAll(path, 0o700), os.WriteFile(filepath.Join(path, "package.json"), []byte(description), 0o600)); err != nil {
 		t.Fatal(err)
 	}
@@ -55,8 +55,8 @@ func TestRemovalSparesLockedDirectories(t *testing.T) {
 	if err := c.Sweep(); err != nil {
 		t.Fatal(err)
 	}
-	left, err := filepath.Glob(filepath.Join(c.root, "*"))
-	if want := []string{filepath.Join(c.root, used), filepath.Join(c.root, "unpacking.partial")}; err != nil || !slices.Equal(left, want) {
+	left, err := filepath.Glob(c.path("", "*"))
+	if want := []string{c.path("", used), c.path("", "unpacking.partial")}; err != nil || !slices.Equal(left, want) {
 		t.Errorf("the cache contains %v, %v; want %v", left, err, want)
 	}
 }
@@ -70,5 +70,34 @@ func TestMatches(t *testing.T) {
 		if got := p.Matches(selector); got != want {
 			t.Errorf("Matches(%q) = %v, want %v", selector, got, want)
 		}
+	}
+}
+
+func TestTenantsEntriesAreRemovedButNotFollowed(t *testing.T) {
+	c, outside := In(t.TempDir()), t.TempDir()
+	at := func(letter string) string { return c.path("ann", strings.Repeat(letter, 64)) }
+	private := filepath.Join(outside, "package.json")
+	if err := errors.Join(
+		os.WriteFile(private, []byte(`{"name": "private"}`), 0o600),
+		os.MkdirAll(at("a"), 0o700), os.WriteFile(at("a")+"/package.json", []byte(`{"name": "numpy"}`), 0o600), os.Chmod(at("a"), 0o500),
+		os.Symlink(outside, at("b")),
+		os.Mkdir(at("c"), 0o700), os.Symlink(private, at("c")+"/package.json"),
+		syscall.Mkfifo(at("d"), 0o600), syscall.Mkfifo(at("d")+partialSuffix, 0o600),
+		os.Mkdir(at("e"), 0o700), syscall.Mkfifo(at("e")+"/package.json", 0o600),
+	); err != nil {
+		t.Fatal(err)
+	}
+	packages, err := c.List()
+	var names []string
+	for _, p := range packages {
+		names, err = append(names, p.Sandbox+":"+p.Name), errors.Join(err, c.Remove(p))
+	}
+	if want := []string{"ann:", "ann:", "ann:", "ann:", "ann:numpy"}; err != nil || !slices.Equal(names, want) {
+		t.Errorf("removed %q, %v; want %q", names, err, want)
+	}
+	err = c.Sweep()
+	left, _ := filepath.Glob(c.path("ann", "*"))
+	if _, lost := os.Stat(private); err != nil || lost != nil || len(left) > 0 {
+		t.Errorf("Sweep() = %v; the cache has %q; the file outside: %v", err, left, lost)
 	}
 }

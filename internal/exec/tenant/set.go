@@ -20,7 +20,8 @@ const (
 	Folder = "sandbox"
 	// SocketName is the name under which clients look for a node's socket.
 	SocketName = "meshnode.sock"
-	cacheName  = "envs"
+	// CacheName is the directory in which workers cache Python packages.
+	CacheName = "envs"
 )
 
 // maxIdle limits the tenants without running commands whose sockets stay open.
@@ -102,7 +103,7 @@ func (s *Set) Confine(r *subprocess.Run, t Tenant) (release func(), err error) {
 	p := s.policy.Clone()
 	p.Network = t.Network
 	p.Read = append(p.Read, dir)
-	p.Write = append(p.Write, filepath.Join(dir, cacheName))
+	p.Write = append(p.Write, filepath.Join(dir, CacheName))
 	p.Sockets = append(p.Sockets, filepath.Join(dir, SocketName))
 	if len(r.GPUs) > 0 {
 		p.AllowGPUs()
@@ -116,14 +117,18 @@ func (s *Set) Confine(r *subprocess.Run, t Tenant) (release func(), err error) {
 
 // enter counts a command, and prepares its tenant's directory and socket.
 func (s *Set) enter(t Tenant, dir string) (err error) {
-	if err := os.MkdirAll(filepath.Join(dir, cacheName), 0o700); err != nil {
-		return err
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	e := s.tenants[t]
 	if e == nil {
 		e = &entry{}
+	}
+	if _, err := os.Lstat(dir); e.socket != nil && errors.Is(err, os.ErrNotExist) {
+		_ = e.socket.Close() // the owner has deleted the directory, and the socket with it
+		e.socket = nil
+	}
+	if err := os.MkdirAll(filepath.Join(dir, CacheName), 0o700); err != nil {
+		return err
 	}
 	if e.socket == nil && s.listen != nil {
 		if e.socket, err = s.listen(t, dir); err != nil {

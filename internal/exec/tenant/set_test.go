@@ -3,6 +3,7 @@ package tenant
 import (
 	"errors"
 	"io"
+	"os"
 	"slices"
 	"strconv"
 	"testing"
@@ -74,5 +75,29 @@ func TestIdleSocketsAreClosed(t *testing.T) {
 	}
 	if len(open) != maxIdle+1 || !open["0"] {
 		t.Errorf("the open sockets are %v; want %d idle ones and that of the running command", open, maxIdle)
+	}
+}
+
+func TestDeletedDirectoryGetsANewSocket(t *testing.T) {
+	s := newSet(t, false)
+	opened, closed := 0, 0
+	s.Serve(func(Tenant, string) (io.Closer, error) {
+		opened++
+		return closer(func() { closed++ }), nil
+	})
+	run := func() {
+		release, err := s.Confine(command(), Tenant{Name: "ann"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		release()
+	}
+	run()
+	run()
+	if err := os.RemoveAll(s.root); err != nil {
+		t.Fatal(err)
+	}
+	if run(); opened != 2 || closed != 1 {
+		t.Errorf("%d sockets were opened and %d closed, want 2 and 1", opened, closed)
 	}
 }
