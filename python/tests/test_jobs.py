@@ -50,16 +50,29 @@ class TestJobs(MeshTest):
             def length(_):
                 return len(os.environ["TOKEN"])
 
-            def leak(_):
-                raise ValueError(os.environ["TOKEN"])
+            class Refused(Exception):
+                pass
+
+            def leak(kind):
+                import subprocess, threading
+                token = os.environ["TOKEN"]
+                if kind == 0: raise Refused("x" * 990 + token, {"key": token.encode()})
+                if kind == 1: subprocess.run(["false", token], check=True)
+                if kind == 2: raise ValueError(token, threading.Lock())
+                if kind == 3: sys.exit(token)
+                return token, threading.Lock()
 
             os.environ["TOKEN"] = "not the secret of the node"
             with meshnode.Pool(secrets=["TOKEN"]) as pool:
                 print(set(pool.map(length, range(8))))
-            job = meshnode.submit(leak, [0], name="secrets", secrets=["TOKEN"])
+            job = meshnode.submit(leak, range(5), name="secrets", secrets=["TOKEN"])
+            errors = job.results(return_exceptions=True)
+            print(type(errors[0]) is Refused, errors[0].args[1], errors[1].cmd)
+            print([error for error in errors if "correct" in f"{error} {error.__cause__}"])
             print(list(job.retry(length).results()))
         """)
-        self.assertEqual(output, ["{13}", "[13]"])
+        self.assertEqual(output, ["{13}", "True {'key': b'***'} ['false', '***']", "[]", "[13, 13, 13, 13, 13]"])
+        self.assertNotIn("correct", self.command("job", "result", "secrets").stdout)
 
     def test_a_failing_item_spares_the_others_of_its_task(self) -> None:
         output, _ = self.run_program("""

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"unicode/utf8"
 
+	"github.com/meshnode/meshnode/internal/exec/redact"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -34,11 +35,12 @@ func (c *counters) reset() {
 	c.list = nil
 }
 
-// writer returns a writer that parses the standard error of one program.
-func (c *counters) writer() io.Writer { return &counterLines{to: c} }
+// writer returns a writer that parses the standard error of one program. It removes the secrets
+// from the names that it finds. Removing them first could damage a line's syntax or its amount.
+func (c *counters) writer(secrets ...string) io.Writer { return &counterLines{to: c, secrets: secrets} }
 
-func (c *counters) add(line []byte) {
-	c.noteUnavailable(line)
+func (c *counters) add(line []byte, secrets []string) {
+	c.noteUnavailable(line, secrets)
 	rest, is := bytes.CutPrefix(bytes.TrimSuffix(line, []byte("\r")), counterMark)
 	if !is {
 		return
@@ -51,7 +53,13 @@ func (c *counters) add(line []byte) {
 	if err != nil {
 		return
 	}
-	c.addCounter(protocol.Counter{Group: fields[0], Name: fields[1], N: n})
+	one := protocol.Counter{Group: fields[0], Name: fields[1], N: n}
+	if len(secrets) > 0 && one != protocol.FailedCommands(int(n)) {
+		for _, name := range []*string{&one.Group, &one.Name} {
+			*name = protocol.Cut(redact.String(*name, secrets), protocol.MaxCounterName)
+		}
+	}
+	c.addCounter(one)
 }
 
 func (c *counters) addCounter(one protocol.Counter) {
@@ -68,8 +76,9 @@ const maxCounterLine = 1024
 
 // counterLines splits one program's standard error into lines.
 type counterLines struct {
-	to   *counters
-	line []byte // the current incomplete line, truncated to maxCounterLine
+	to      *counters
+	secrets []string
+	line    []byte // the current incomplete line, truncated to maxCounterLine
 }
 
 func (l *counterLines) Write(p []byte) (int, error) {
@@ -84,7 +93,7 @@ func (l *counterLines) Write(p []byte) (int, error) {
 		if end < 0 {
 			break
 		}
-		l.to.add(l.line)
+		l.to.add(l.line, l.secrets)
 		l.line, p = l.line[:0], p[end+1:]
 	}
 	return n, nil

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/meshnode/meshnode/internal/exec/redact"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -36,11 +37,11 @@ func (t *running) withHost(env []string) []string {
 	return append(slices.Clip(env), "MESHNODE_DIR="+h.Dir, "MESHNODE_NODE="+h.Name, "MESHNODE_TASK_MEMORY="+strconv.FormatInt(h.Memory, 10))
 }
 
-func (c *counters) noteUnavailable(line []byte) {
+func (c *counters) noteUnavailable(line []byte, secrets []string) {
 	if why, is := bytes.CutPrefix(line, unavailableMark); is {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.unavailable = cmp.Or(c.unavailable, string(bytes.TrimSpace(why)), "the program gave no reason")
+		c.unavailable = cmp.Or(c.unavailable, redact.String(string(bytes.TrimSpace(why)), secrets), "the program gave no reason")
 	}
 }
 

@@ -2,6 +2,7 @@ package task
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -137,7 +138,8 @@ func (t *running) start(ctx context.Context, p *protocol.Program, from seedInput
 		Slots:   t.w.Manifest.Require.Cores,
 		In:      in,
 		Out:     out,
-		Err:     t.stderrWriter(),
+		Err:     cmp.Or(t.w.LiveLog, io.Discard),
+		RawErr:  t.counters.writer(secret.Values(t.secrets)...),
 	}, t.w.Grant))
 	t.peak.Store(max(t.peak.Load(), report.PeakMemory))
 	if report.FailedCommands > 0 {
@@ -157,7 +159,7 @@ func (t *running) runSubprocess(ctx context.Context, r subprocess.Run) (subproce
 	return t.r.cfg.Guests.Run(ctx, r)
 }
 
-// stderrWriter returns the writer that receives a program's standard error as it is written.
+// stderrWriter returns the writer that receives a function's log as it is written.
 func (t *running) stderrWriter() io.Writer {
 	if t.w.LiveLog == nil {
 		return t.counters.writer()

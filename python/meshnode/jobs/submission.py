@@ -18,7 +18,7 @@ from typing import Any, Callable, NamedTuple
 from .. import launch, package_source, placement, project_files
 from ..errors import MeshError
 from ..output import report
-from . import client, program, records, task
+from . import client, program, records, redaction, task
 
 # The version of the header.
 FORMAT = 1
@@ -137,6 +137,8 @@ def submit(function: Callable[[Any], Any], items: Input, options: Options, title
         variables = launch.thread_limits(options.require.get("cores"))
         if "memory" in options.require:
             variables[task.MEMORY] = str(options.require["memory"])
+        if options.secrets:
+            variables[redaction.NAMES] = ",".join(options.secrets)
         shipped = program.ship(
             (function, list(items.used.values())),
             task.__name__,

@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from typing import Any, BinaryIO, Callable, NoReturn
 
 from .. import forks, unpickling
-from . import environment, program, records, supervisor, written
+from . import environment, program, records, redaction, supervisor, written
 from .records import Record
 
 # The variable with the job's memory limit, if it has one.
@@ -41,6 +41,7 @@ class Task:
         for line in lines:
             if line and not records.peek(line):
                 self._decoder.define(records.parse(line))
+        self._secrets = redaction.Secrets.of_task()
         self._report: Callable[[bytes], None] = lambda report: None
         self._program = program.Loaded(self._give_up)
         self._done = self._failed = self._checked = 0
@@ -113,7 +114,7 @@ class Task:
         try:
             fields = encoder.fields(value)
         except BaseException as e:
-            text = f"the result {records.summary(value)} cannot be pickled ({_message(e)})"
+            text = f"the result {self._secrets.summary(value)} cannot be pickled ({self._message(e)})"
             return {"error": f"{text}: return plain data, or write a file", "cause": UNSENDABLE}
         return fields if "value" in fields else {"repr": records.summary(value), **fields}
 
@@ -133,15 +134,23 @@ class Task:
         while frames is not None and frames.tb_frame.f_globals.get("__name__", "").startswith("meshnode."):
             frames = frames.tb_next
         fields = {
-            "error": _message(error),
-            "traceback": "".join(traceback.format_exception(type(error), error, frames)),
+            "error": self._message(error),
+            "traceback": self._secrets.text("".join(traceback.format_exception(type(error), error, frames))),
         }
         if not isinstance(error, Exception):  # raising it would end the collecting program
-            return None, {**fields, "error": f"the function raised {records.summary(error)}", "cause": DIED}
+            return None, {**fields, "error": f"the function raised {self._secrets.summary(error)}", "cause": DIED}
         try:
-            return None, {**fields, **encoder.fields(error)}
+            return None, {**fields, **encoder.fields(self._secrets.copy(error))}
         except Exception:
             return None, fields
+
+    def _message(self, error: BaseException) -> str:
+        try:
+            text = self._secrets.text(str(error))
+        except Exception:
+            text = ""
+        text = text if len(text) <= _MAX_MESSAGE else text[:_MAX_MESSAGE] + "..."
+        return f"{type(error).__qualname__}: {text}" if text else type(error).__qualname__
 
     def _fail(self, line: bytes, fields: Record) -> None:
         index = _index(line)
@@ -180,15 +189,6 @@ def _index(line: bytes) -> int:
     item = records.peek(line)
     assert item is not None
     return item[0]
-
-
-def _message(error: BaseException) -> str:
-    try:
-        text = str(error)
-    except Exception:
-        text = ""
-    text = text if len(text) <= _MAX_MESSAGE else text[:_MAX_MESSAGE] + "..."
-    return f"{type(error).__qualname__}: {text}" if text else type(error).__qualname__
 
 
 def _log(text: str) -> None:

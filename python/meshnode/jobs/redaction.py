@@ -1,0 +1,80 @@
+"""Removes a job's secrets from its items' exceptions, which are stored where every member can read them.
+
+The node redacts a task's log in the same way; see the Go package internal/exec/redact.
+"""
+
+from __future__ import annotations
+
+import io
+import json
+import os
+import pickle
+import re
+import types
+from collections.abc import Iterable
+from typing import Any
+
+from . import records
+
+# The variable that names the job's secrets, separated by commas.
+NAMES = "MESHNODE_SECRETS"
+
+_MARK = "***"
+
+# The length from which one line of a multi-line value is redacted by itself.
+_MIN_LINE = 8
+
+
+class Secrets:
+    """The values to remove."""
+
+    def __init__(self, values: Iterable[str]) -> None:
+        forms = set()
+        for value in values:
+            lines = [line for line in map(str.strip, value.splitlines()) if len(line) >= _MIN_LINE]
+            for text in (value, value.strip(), *lines):  # messages often quote their arguments
+                forms |= {text, repr(text)[1:-1], repr(os.fsencode(text))[2:-1], json.dumps(text)[1:-1]}
+        self._pattern = "|".join(map(re.escape, sorted(forms - {""}, key=len, reverse=True)))
+
+    @classmethod
+    def of_task(cls) -> Secrets:
+        return cls(os.environ.get(name, "") for name in os.environ.get(NAMES, "").split(",") if name)
+
+    def text(self, text: str) -> str:
+        return re.sub(self._pattern, _MARK, text) if self._pattern else text
+
+    def summary(self, value: Any) -> str:
+        """Describes a value. An abbreviation could contain part of a secret, which would not be recognized."""
+        return f"<{type(value).__qualname__}>" if self._pattern else records.summary(value)
+
+    def copy(self, value: Any) -> Any:
+        """Returns a copy of value whose strings and bytes are redacted. It raises if value cannot be pickled."""
+        if not self._pattern:
+            return value
+        replacements: list[Any] = []
+        redact = self._redact
+
+        class Pickler(pickle.Pickler):
+            def persistent_id(self, obj: Any) -> int | None:
+                new = redact(obj)
+                if new is obj and not isinstance(obj, (type, types.FunctionType)):  # code may have no importable name
+                    return None
+                replacements.append(new)
+                return len(replacements) - 1
+
+        class Unpickler(pickle.Unpickler):
+            def persistent_load(self, index: int) -> Any:
+                return replacements[index]
+
+        file = io.BytesIO()
+        Pickler(file, pickle.HIGHEST_PROTOCOL).dump(value)
+        file.seek(0)
+        return Unpickler(file).load()
+
+    def _redact(self, obj: Any) -> Any:
+        """Returns obj itself unless it is a string or bytes with a secret."""
+        if type(obj) is str and re.search(self._pattern, obj):
+            return self.text(obj)
+        if type(obj) in (bytes, bytearray) and re.search(pattern := os.fsencode(self._pattern), obj):
+            return type(obj)(re.sub(pattern, _MARK.encode(), obj))
+        return obj
