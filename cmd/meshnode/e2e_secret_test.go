@@ -10,6 +10,20 @@ import (
 	"testing"
 )
 
+func TestEachVerifiesCommands(t *testing.T) {
+	m := newMachine(t)
+	a := m.start("a", "--allow-exec")
+	m.meets(a, m.start("b", "--allow-exec", "--join", a.invite()))
+	out, errout, status := a.run("each", "--verify", "2", "-k", "printf {}; echo note >&2; echo .", ":::", "x", "y")
+	if out != "x.\ny.\n" || errout != "note\nnote\n" || status != 0 {
+		t.Errorf("status %d, output %q and %q", status, out, errout)
+	}
+	out, errout, status = a.run("each", "--verify", "2", "echo $$", ":::", "x")
+	if out != "" || !strings.Contains(errout, "not deterministic") || status != 255 {
+		t.Errorf("status %d, output %q and %q", status, out, errout)
+	}
+}
+
 // TestSecrets follows a secret through real nodes. No output and no file of any node may contain it.
 func TestSecrets(t *testing.T) {
 	const value = "correct-horse-battery-staple"
@@ -66,7 +80,7 @@ func TestSecrets(t *testing.T) {
 	expect(a, 1, tooFew, "run", "--verify", "2", "--map", "exec:cat", "--in", input)
 	expect(a, 1, tooFew, "run", file("spot.yaml", "policy: {spot_check: 5%}\nin: input\nstages:\n  - {name: copy, map: 'exec:cat'}\n"))
 	expect(a, 1, tooFew, "streaming", "--verify", "2", "-input", input, "-output", filepath.Join(dir, "none"), "-mapper", "tac")
-	expect(a, 255, "timings", "each", "--verify", "2", "echo", ":::", "x")
+	expect(a, 255, tooFew, "each", "--verify", "2", "echo", ":::", "x")
 
 	// The job outlives its submitter. It waits for its only recipient, and not for a node that joins.
 	gate := filepath.Join(dir, "gate")

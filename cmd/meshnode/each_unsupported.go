@@ -59,10 +59,6 @@ func eachFlagError(err error) error {
 	if len(m[1]) == 1 {
 		name = "-" + m[1]
 	}
-	if name == "--verify" || name == "--spot-check" {
-		return clierr.WithHint(fmt.Errorf("each does not support %s: the report of a command includes timings, so two runs never agree", name),
-			"run a deterministic command over files with: meshnode run --whole --map exec:COMMAND --in FILE... --verify 2")
-	}
 	for _, u := range unsupportedOptions {
 		if slices.Contains(strings.Fields(u.options), m[1]) {
 			return clierr.WithHint(fmt.Errorf("%s of GNU parallel is not supported", name), cmp.Or(u.instead, "leave it out"))

@@ -118,6 +118,9 @@ func (r *runner) ended(ctx context.Context, job protocol.CID, j *plan.Job, d nod
 	} else if x.end, err = r.report(ctx, d, shellcmd.Sink{Stderr: &complaint}); err != nil {
 		return fmt.Errorf("reading the result of command %d: %w", j.Seq, err)
 	}
+	if x.end.Started.IsZero() { // a verified report has no timings
+		x.end.Started = time.Now()
+	}
 	j.Tries++
 	status, failed := x.failed()
 	if failed {

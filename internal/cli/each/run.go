@@ -44,6 +44,9 @@ const cancelTimeout = 10 * time.Second
 // the plan go to stderr. Progress and the commands' own errors go to the process's standard error.
 func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.Writer) error {
 	o := p.Options
+	if (o.Verify != 0 || o.SpotCheck != 0) && p.UsesSlot() {
+		return errors.New("a command's job slot differs between runs, so {%} cannot be combined with --verify or --spot-check")
+	}
 	p.OnLayout = func(jobs []*plan.Job) { noteTransfers(stderr, p, jobs) }
 	selected, err := selectNodes(ctx, home, p, stderr)
 	if err != nil {
@@ -300,6 +303,7 @@ func (r *runner) submit(ctx context.Context, jobs []*plan.Job) (protocol.CID, er
 		Timeout: o.Lifetime(), Expire: o.Expire, Require: o.Require,
 		Policy: protocol.Policy{Priority: o.Priority, AtOnce: r.atOnce, Delay: o.Delay, Once: o.Once, Speculate: o.Speculate},
 	}
+	spec.Policy.Verify, spec.Policy.SpotCheck = o.Verify, o.SpotCheck
 	spec.Policy.JobSlots = r.plan.UsesSlot()
 	if o.Detach && o.Retries > 1 { // otherwise this process submits the retries
 		spec.Policy.Tries = o.Retries

@@ -73,7 +73,7 @@ func (t *running) program(ctx context.Context, role string, p *protocol.Program,
 		}
 		streams = []io.Reader{t.keyed(p, buffered)}
 	}
-	log, err := t.start(ctx, p, from, streams, sink)
+	log, err := t.startComparable(ctx, p, from, streams, sink)
 	_, _ = t.log.Write(log) // never fails
 	for _, source := range sources {
 		if source.err != nil {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"regexp"
 	"runtime"
-	"slices"
 	"strings"
 	"time"
 
@@ -85,8 +84,8 @@ func checkVerification(s *api.JobSpec) error {
 	case !s.Policy.Verifies():
 	case s.Mode == protocol.Provenance:
 		return fmt.Errorf("%w: --verify and --spot-check need deterministic programs, so they cannot be combined with --mode provenance", api.ErrInput)
-	case slices.ContainsFunc(s.Programs(), func(p *api.ProgramSpec) bool { return p.Errands }):
-		return fmt.Errorf("%w: the reports of commands include timings, so two runs never agree and they cannot be verified", api.ErrInput)
+	case s.Policy.Script:
+		return fmt.Errorf("%w: scripts cannot be verified, because their runs share checkpoints", api.ErrInput)
 	}
 	return nil
 }

@@ -46,7 +46,8 @@ type Options struct {
 	Workdir, Name, Shell              string
 	Memory, Output                    int64
 	Require                           protocol.Require
-	Priority                          int
+	Priority, Verify                  int
+	SpotCheck                         float64
 	Expire                            time.Duration
 	PythonEnv                         string
 	Once, Speculate, Detach           bool
@@ -98,6 +99,7 @@ func (o *Options) checkInput() error {
 
 // checkRun rejects other flags that contradict each other.
 func (o *Options) checkRun() error {
+	verification := protocol.Policy{Verify: o.Verify, SpotCheck: o.SpotCheck, Once: o.Once}
 	switch {
 	case o.Resumes() && (o.Joblog == "" || o.Joblog == "-"):
 		return errors.New("--resume and --resume-failed need a job log: name it with --joblog FILE")
@@ -113,6 +115,10 @@ func (o *Options) checkRun() error {
 		return errors.New("--once and --speculate cannot be combined: a backup run starts a command again")
 	case o.Once && o.Retries > 1:
 		return errors.New("--once and --retries cannot be combined: a retry starts a command again")
+	case o.Given("verify") && o.Verify == 0:
+		return fmt.Errorf("--verify must be from 2 to %d, not 0", protocol.MaxVerify)
+	case verification.Verifies() && o.OnEveryNode():
+		return errors.New("--onall and --nonall show each node's own output, so they cannot be combined with --verify or --spot-check")
 	case o.Workdir != "" && !strings.HasPrefix(o.Workdir, "/"):
 		return errors.New("--workdir takes an absolute directory on the nodes; without it, each command gets a temporary one")
 	case o.Workdir != "" && (o.Transfer || len(o.TransferFiles)+len(o.Trc)+len(o.BaseFiles) > 0):
@@ -120,7 +126,7 @@ func (o *Options) checkRun() error {
 	case o.Pipe && (o.Transfer || len(o.Trc) > 0):
 		return errors.New("--transfer sends arguments, and --pipe has none; name files with --transferfile or --basefile")
 	}
-	return nil
+	return verification.CheckVerification()
 }
 
 // perJob returns the maximum number of records for one command.
