@@ -2,12 +2,11 @@ package subprocess
 
 import (
 	"bufio"
-	"cmp"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"sync"
@@ -23,6 +22,9 @@ import (
 
 // seqVar holds a command's sequence number, as in GNU parallel.
 const seqVar = "PARALLEL_SEQ"
+
+// signalStatus plus the number of a signal is a shell's status for a child that the signal killed.
+const signalStatus = 128
 
 // errStopped is returned by reads of a task's input once the task is stopped.
 var errStopped = errors.New("the task was stopped")
@@ -64,18 +66,34 @@ type outputWriter struct{ s *server }
 
 func (f outputWriter) Write(b []byte) (int, error) { return len(b), f.s.send(frameOutput, b) }
 
-// runBatch runs the commands in a task's input one at a time, each in a new directory.
+// queuedOutput writes output that the task's result follows at once.
+type queuedOutput struct{ s *server }
+
+func (q queuedOutput) Write(b []byte) (int, error) {
+	q.s.queue(frameOutput, b)
+	return len(b), nil
+}
+
+// runBatch runs the commands in a task's input one at a time, each in an empty directory.
 func (s *server) runBatch(t *childTask) taskResult {
 	// The shell's parent-death signal is tied to this thread.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	if s.send(frameStarted, nil) != nil {
-		s.shutdown()
+	in := s.batch
+	if len(t.spec.Batch) > 0 {
+		in.Reset(bytes.NewReader(t.spec.Batch))
+	} else {
+		in.Reset(&batchInput{s: s, t: t})
+		if s.send(frameStarted, nil) != nil {
+			s.shutdown()
+		}
 	}
-	in := bufio.NewReaderSize(&batchInput{s: s, t: t}, chunkSize)
 	w := shellcmd.NewReportWriter(outputWriter{s})
 	var all taskResult
 	for {
+		if isClosed(t.stop) {
+			return taskResult{Kind: protocol.FailHost, Text: errStopped.Error(), Peak: all.Peak, Retire: all.Retire}
+		}
 		e, err := shellcmd.Read(in)
 		if err == io.EOF { // Read does not wrap it
 			return all
@@ -99,7 +117,8 @@ func (s *server) runBatchCommand(t *childTask, e *shellcmd.Command, in *bufio.Re
 	if err := s.createTaskDir(t.spec.Folder); err != nil {
 		return failed(protocol.FailHost, "creating the task's directory: %v", err)
 	}
-	defer s.removeTaskDir()
+	pristine := false
+	defer func() { s.releaseTaskDir(pristine) }()
 	root, slot := t.spec.Folder, jobslot.Number(t.spec.Env)
 	e = e.WithSlot(slot)
 	inputs, err := placeFiles(e, t.spec.Files, root, in)
@@ -133,11 +152,15 @@ func (s *server) runBatchCommand(t *childTask, e *shellcmd.Command, in *bufio.Re
 	if err := s.asCommand(t, func() error { return returnFiles(e, root, w, &end) }); err != nil {
 		return failed(protocol.FailHost, "reading the files to return: %v", err)
 	}
-	if before != nil {
+	pristine = len(inputs) == 0 && t.spec.Sandbox == nil && !r.Retire && s.isPristine(t.spec.Folder)
+	if before != nil && !pristine {
 		before.noteEffects(e.Returns, &end)
 	}
 	if end.Failed() {
 		r.FailedCommands = 1
+	}
+	if len(t.spec.Batch) > 0 && in.Buffered() == 0 { // it fits into the buffer, so this is the last command
+		w = shellcmd.NewReportWriter(queuedOutput{s})
 	}
 	if log.end(&end) != nil || w.End(&end) != nil {
 		s.shutdown()
@@ -150,7 +173,7 @@ func cannotRun(e *shellcmd.Command, dir string) string {
 	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
 		return fmt.Sprintf("the directory %s does not exist on this node", dir)
 	}
-	if _, err := exec.LookPath(cmp.Or(e.Shell, "sh")); err != nil {
+	if _, err := findShell(e.Shell); err != nil {
 		return fmt.Sprintf("the shell %s is not installed on this node", e.Shell)
 	}
 	return ""
@@ -192,16 +215,19 @@ func (s *server) runShell(t *childTask, e *shellcmd.Command, dir string, in io.R
 	}
 	stderr := redact.NewWriter(io.MultiWriter(w.Stderr(), log), t.spec.Redact)
 	defer stderr.Flush() // if this fails, so does the end of the report
-	stdin := io.LimitReader(in, e.Input)
-	c, err := s.startCommand(t, shell{
-		name: e.Shell, text: e.Command, dir: dir, limit: e.Timeout, full: full, linger: t.spec.Linger,
-		env: batchEnv(t.spec, e),
-		input: func(c *command) {
+	var input func(*command)
+	if e.Input > 0 {
+		input = func(c *command) {
+			stdin := io.LimitReader(in, e.Input)
 			_, _ = io.Copy(c.in, stdin) // the command may close its input early
 			c.in.Close()
 			_, _ = io.Copy(io.Discard, stdin) // the next command follows in the stream
-		},
-		out: write(stdout), err: write(stderr),
+		}
+	}
+	c, err := s.startCommand(t, shell{
+		name: e.Shell, text: e.Command, dir: dir, limit: e.Timeout, full: full, linger: t.spec.Linger,
+		mayBeDirect: e.Timeout == 0, // the signal of a timeout goes to the shell
+		env:         batchEnv(t.spec, e), input: input, out: write(stdout), err: write(stderr),
 	})
 	if err != nil {
 		return failed(protocol.FailHost, "starting sh: %v", err)
@@ -219,8 +245,11 @@ func (s *server) runShell(t *childTask, e *shellcmd.Command, dir string, in io.R
 		end.Exit, end.Signal, end.Reason = -1, int(syscall.SIGKILL), c.tooLarge()
 	case c.overDisk != "":
 		end.Exit, end.Signal, end.Reason = -1, int(syscall.SIGKILL), c.overDisk
-	case c.overOutput.Load():
+	case c.isFull(): // even if it exited before it could be killed
 		end.Exit, end.Signal, end.Reason = -1, int(syscall.SIGKILL), "it printed more than its limit of "+formatBytes(e.Limit)
+	case status.Signaled() && c.direct && !isClosed(t.stop):
+		end.Exit = signalStatus + int(status.Signal())
+		_ = c.err([]byte(signalMessage(status))) // if this fails, so does the end of the report
 	case status.Signaled():
 		end.Signal = int(status.Signal())
 	default:

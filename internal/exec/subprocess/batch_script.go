@@ -66,10 +66,9 @@ func bringCheckpoint(spec taskSpec) error {
 // was killed, it may have been in the middle of a write, so the directory is removed instead. In
 // both cases, the last saved checkpoint remains if this fails.
 func returnCheckpoint(spec taskSpec, end *shellcmd.Outcome) {
-	const signaled = 128 // a shell's status for a killed child is above this
 	switch {
 	case spec.ScriptDir == "":
-	case end.Signal != 0 || end.Reason != "" || end.Exit > signaled || moveCheckpoint(spec.Folder, spec.ScriptDir) != nil:
+	case end.Signal != 0 || end.Reason != "" || end.Exit > signalStatus || moveCheckpoint(spec.Folder, spec.ScriptDir) != nil:
 		_ = removeAll(filepath.Join(spec.Folder, shellcmd.CheckpointDir))
 		_ = removeAll(filepath.Join(spec.ScriptDir, shellcmd.CheckpointDir))
 	}

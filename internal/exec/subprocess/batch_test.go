@@ -90,6 +90,7 @@ func TestBatch(t *testing.T) {
 	add(shellcmd.Command{Command: "sleep 1000 & setsid sleep 1000 & echo on"}, "", outcome{out: "on\n"})
 	add(shellcmd.Command{Command: "head -c 200000000 /dev/zero | tail -c 199999999 | sleep 1000"}, "", outcome{exit: -1, signal: 9, why: "more memory"})
 	add(shellcmd.Command{Command: "printf abc; yes", Limit: 1 << 20}, "", outcome{out: "?", exit: -1, signal: 9, why: "printed more than its limit of 1 MiB"})
+	add(shellcmd.Command{Command: "printf abcd", Limit: 3}, "", outcome{exit: -1, signal: 9, why: "printed more than its limit of 3 bytes"})
 	add(shellcmd.Command{Command: "cat"}, "", outcome{})
 	got := runErrands(t, p, Limits{Memory: 64 << 20}, string(input))
 	if len(got) != len(want) {
@@ -107,7 +108,7 @@ func TestBatch(t *testing.T) {
 			}
 		}
 	}
-	wantEmpty(t, p)
+	wantOnlySpares(t, p, 1)
 	if p.live != 1 {
 		t.Errorf("%d children live, want the one that served all of it", p.live)
 	}

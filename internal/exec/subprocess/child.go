@@ -48,6 +48,8 @@ type child struct {
 	done   chan struct{} // closed once the process is reaped
 	closed sync.Once
 
+	received, unsent []byte // buffers for the content of frames
+
 	modules []string    // the modules that it has compiled, most recently used last
 	timer   *time.Timer // the pool's idle timer
 }
@@ -119,7 +121,8 @@ func startChild(cfg Config, s *starter, dirs *poolDirs) (*child, error) {
 	growPipe(in)
 	growPipe(out)
 	c := &child{conn: newConn(out, in), in: in, out: out, fds: fds, dirs: dirs,
-		stderr: newHeadTail(16 << 10), done: make(chan struct{})}
+		stderr: newHeadTail(16 << 10), done: make(chan struct{}),
+		received: make([]byte, chunkSize), unsent: make([]byte, chunkSize)}
 	c.cmd = exec.Command(exe)
 	c.cmd.Args = []string{name, "guest-process"} // what ps shows
 	c.cmd.Env = childEnv(dirs.cache, cfg.Interpret)

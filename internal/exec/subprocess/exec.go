@@ -8,7 +8,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
-	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -25,16 +24,17 @@ const (
 
 // shell specifies a command: its text, its directory and its streams.
 type shell struct {
-	name  string // the shell to use; "" means sh
-	text  string
-	dir   string
-	env   []string
-	limit time.Duration // timeout; 0 means none
-	full  chan struct{} // if set, closed when the output limit is exceeded
+	name        string // the shell to use; "" means sh
+	text        string
+	dir         string
+	env         []string
+	mayBeDirect bool          // the shell may be skipped if the command does not need it
+	limit       time.Duration // timeout; 0 means none
+	full        chan struct{} // if set, closed when the output limit is exceeded
 	// linger is how long background processes may keep printing after the shell exits.
 	linger time.Duration
 	// input writes the command's standard input and closes it. It must return once the command and
-	// all of its descendants have exited.
+	// all of its descendants have exited. If it is nil, the input is empty.
 	input    func(c *command)
 	out, err func([]byte) error // receive its output
 }
@@ -49,13 +49,14 @@ type command struct {
 	done chan struct{} // closed when the shell has exited
 	over chan struct{} // closed when lingering has ended too
 
+	started time.Time
+	direct  bool     // the program was started without the shell
 	denials *denials // nil without a sandbox
 
 	peak       atomic.Int64
 	overMemory atomic.Bool // it exceeded its memory limit
 	timedOut   atomic.Bool // it exceeded its timeout
 	stalled    atomic.Bool // one of its processes stayed stopped for too long
-	overOutput atomic.Bool // it exceeded its output limit
 	overDisk   string      // why its directory was too large, or ""; valid after finish
 	outputHeld bool        // a descendant still held its output after linger; valid after finish
 }
@@ -65,7 +66,7 @@ func (s *server) runExec(t *childTask) taskResult {
 	if err := s.createTaskDir(t.spec.Folder); err != nil {
 		return failed(protocol.FailHost, "creating the task's directory: %v", err)
 	}
-	defer s.removeTaskDir()
+	defer s.releaseTaskDir(false)
 	for _, f := range t.spec.Files {
 		if err := copyIn(f, t.spec.Folder); err != nil {
 			return failed(protocol.FailHost, "copying the file %s into the task's directory: %v", f.Name, err)
@@ -94,25 +95,6 @@ func (s *server) runExec(t *childTask) taskResult {
 	return result
 }
 
-// createTaskDir creates a task's directory. It blocks forever if the child is exiting.
-func (s *server) createTaskDir(folder string) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if err := os.Mkdir(folder, 0o700); err != nil {
-		return err
-	}
-	s.folder = folder
-	return nil
-}
-
-func (s *server) removeTaskDir() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.closeBox()
-	removeTaskDirs(s.folder)
-	s.folder, s.group = "", 0
-}
-
 // copyIn copies a file, because a link would let the program modify the original.
 func copyIn(f File, folder string) error {
 	src, err := os.Open(f.Path)
@@ -130,98 +112,6 @@ func copyIn(f File, folder string) error {
 	}
 	_, err = io.Copy(dst, src)
 	return errors.Join(err, dst.Close())
-}
-
-func (s *server) startCommand(t *childTask, what shell) (*command, error) {
-	c := &command{shell: what, t: t, done: make(chan struct{}), over: make(chan struct{})}
-	c.cmd = shellCommand(t.spec, what)
-	c.cmd.Dir = what.dir
-	c.cmd.SysProcAttr = dieWithThread()
-	c.cmd.Env = what.env
-	theirs, err := c.pipes()
-	defer closeAll(theirs)
-	if err != nil {
-		c.closePipes()
-		return nil, err
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if err := s.launch(c); err != nil {
-		c.closePipes()
-		return nil, err
-	}
-	s.group = c.cmd.Process.Pid
-	return c, nil
-}
-
-// pipes creates the three standard streams and returns the command's ends.
-func (c *command) pipes() ([]*os.File, error) {
-	var theirs []*os.File
-	for i, ours := range []**os.File{&c.in, &c.outs[0], &c.outs[1]} {
-		r, w, err := os.Pipe()
-		if err != nil {
-			return theirs, fmt.Errorf("creating a pipe: %w", err)
-		}
-		if i == 0 {
-			*ours = w
-			c.cmd.Stdin = r
-			theirs = append(theirs, r)
-			continue
-		}
-		*ours = r
-		theirs = append(theirs, w)
-		if i == 1 {
-			growPipe(w)
-			c.cmd.Stdout = w
-		} else {
-			c.cmd.Stderr = w
-		}
-	}
-	growPipe(c.in)
-	return theirs, nil
-}
-
-func closeAll(files []*os.File) {
-	for _, f := range files {
-		if f != nil {
-			f.Close()
-		}
-	}
-}
-
-func (c *command) closePipes() { closeAll([]*os.File{c.in, c.outs[0], c.outs[1]}) }
-
-// finish copies the streams until the shell exits, and kills any remaining descendants. It returns
-// the shell's state, and whether all descendants are gone.
-func (s *server) finish(c *command) (state *os.ProcessState, clean bool, err error) {
-	var streams, watcher sync.WaitGroup
-	silent := make(chan struct{}) // closed at the end of standard output
-	streams.Go(func() { c.input(c) })
-	streams.Go(func() {
-		s.copyOutput(c.out, c.outs[0])
-		close(silent)
-	})
-	streams.Go(func() { s.copyOutput(c.err, c.outs[1]) })
-	watcher.Go(c.watch)
-
-	state, err = c.cmd.Process.Wait()
-	close(c.done)
-	if err == nil && state.Success() {
-		c.await(silent)
-	}
-	close(c.over)
-	watcher.Wait()
-	clean = killAll(c.cmd.Process.Pid)
-	streams.Wait()
-	c.closePipes()
-	if err != nil {
-		return nil, clean, err
-	}
-	c.denials.explain(state)
-	if usage, ok := state.SysUsage().(*syscall.Rusage); ok {
-		c.peak.Store(max(c.peak.Load(), maxResident(usage)))
-	}
-	return state, clean, nil
 }
 
 // await waits up to linger for the end of standard output. That can come after the shell's exit,
@@ -296,26 +186,25 @@ func (c *command) holdInput() {
 	}
 }
 
-func (s *server) copyOutput(to func([]byte) error, from *os.File) {
-	buf := make([]byte, chunkSize)
-	for {
-		n, err := from.Read(buf)
-		if n > 0 && to(buf[:n]) != nil {
-			s.shutdown()
-		}
-		if err != nil {
-			return
-		}
+// isFull reports whether the command has exceeded its output limit.
+func (c *command) isFull() bool { return isClosed(c.full) }
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
 	}
 }
 
 // watch kills the command when the parent stops it or it exceeds a limit.
 func (c *command) watch() {
-	timer := time.NewTimer(firstSample)
+	timer := time.NewTimer(firstSample - time.Since(c.started))
 	defer timer.Stop()
 	var late <-chan time.Time
 	if c.limit > 0 {
-		limit := time.NewTimer(c.limit)
+		limit := time.NewTimer(c.limit - time.Since(c.started))
 		defer limit.Stop()
 		late = limit.C
 	}
@@ -329,7 +218,6 @@ func (c *command) watch() {
 			killAll(c.cmd.Process.Pid)
 			return
 		case <-c.full:
-			c.overOutput.Store(true)
 			killAll(c.cmd.Process.Pid)
 			return
 		case c.overDisk = <-overDisk:

@@ -93,9 +93,16 @@ func TestThreadLimits(t *testing.T) {
 // wantEmpty checks that no task left a directory or a process behind.
 func wantEmpty(t *testing.T, p *Pool) {
 	t.Helper()
+	wantOnlySpares(t, p, 0)
+}
+
+// wantOnlySpares is like wantEmpty, but allows up to n empty directories that are kept for reuse.
+func wantOnlySpares(t *testing.T, p *Pool, n int) {
+	t.Helper()
 	entries, err := os.ReadDir(p.dirs.own)
-	if err != nil || len(entries) != 1 {
-		t.Errorf("left in the pool's folder: %v, %v", entries, err)
+	files, _ := filepath.Glob(filepath.Join(p.dirs.own, "*", "*"))
+	if err != nil || len(entries) > 1+n || len(files) > 0 {
+		t.Errorf("left in the pool's folder: %v, %v, %v", entries, files, err)
 	}
 	if left := processesOf(p.dirs.own); len(left) > 0 {
 		t.Errorf("processes left: %v", left)

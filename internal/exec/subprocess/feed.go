@@ -21,7 +21,7 @@ func (t *task) feed() bool {
 	case p.Kind == protocol.Exec && !p.Errands:
 		t.fillPipe()
 	case t.run.In != nil:
-		t.sendFrames(make([]byte, chunkSize))
+		t.sendFrames(t.child.unsent)
 	}
 	return t.child.send(frameInputEnd, nil) == nil
 }

@@ -21,7 +21,9 @@ import (
 //	        log and one credit per input consumed, and finally result
 //
 // The next task follows the previous task's inputEnd. A single command gets no input frames.
-// Instead, before started, the child passes the command's standard input through the [fdSocket].
+// Instead, before started, the child passes the command's standard input through the [fdSocket]. A
+// batch whose input is in its task frame counts as started once that is sent, and has no
+// started, input or inputEnd frames.
 type frameType byte
 
 const (
@@ -40,7 +42,7 @@ const (
 const (
 	// helloVersion is the content of the hello frame. It is checked because Config.Executable may
 	// be a different version.
-	helloVersion = "guest 7"
+	helloVersion = "guest 8"
 	headerSize   = 5
 	// chunkSize limits the content of input, output and log frames. It is large enough to amortize
 	// the cost of a frame, and small enough to keep a task's memory low.
@@ -76,6 +78,7 @@ type taskSpec struct {
 	Sandbox   *sandbox.Policy `cbor:"20,keyasint,omitempty"`
 	Redact    []string        `cbor:"31,keyasint,omitempty"`
 	ScriptDir string          `cbor:"42,keyasint,omitempty"` // see Run.ScriptDir
+	Batch     []byte          `cbor:"43,keyasint,omitempty"` // see Run.Batch
 }
 
 // taskResult is the content of a result frame. An empty Kind means success.
@@ -96,24 +99,35 @@ type conn struct {
 
 	mu  sync.Mutex // guards the fields below
 	w   io.Writer
-	buf []byte
+	buf []byte // frames that are not written yet
 }
 
 func newConn(r io.Reader, w io.Writer) *conn {
 	return &conn{r: bufio.NewReaderSize(r, 4<<10), w: w}
 }
 
-// send writes one frame with a single Write. It does not retain content.
+// send writes any queued frames and then this one with a single Write. It does not retain content.
 func (c *conn) send(t frameType, content []byte) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.buf = append(c.buf[:0], byte(t))
-	c.buf = binary.BigEndian.AppendUint32(c.buf, uint32(len(content)))
-	c.buf = append(c.buf, content...)
-	if _, err := c.w.Write(c.buf); err != nil {
+	frames := appendFrame(c.buf, t, content)
+	c.buf = frames[:0]
+	if _, err := c.w.Write(frames); err != nil {
 		return fmt.Errorf("sending a %c frame: %w", t, err)
 	}
 	return nil
+}
+
+// queue keeps a frame for the next call of send, which saves waking the receiver.
+func (c *conn) queue(t frameType, content []byte) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.buf = appendFrame(c.buf, t, content)
+}
+
+func appendFrame(b []byte, t frameType, content []byte) []byte {
+	b = binary.BigEndian.AppendUint32(append(b, byte(t)), uint32(len(content)))
+	return append(b, content...)
 }
 
 // receive reads one frame into buf, or into a new buffer if buf is too small.

@@ -4,8 +4,10 @@ package subprocess
 
 import (
 	"os"
+	"os/exec"
 	"runtime"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -59,3 +61,11 @@ func killAll(group int) bool {
 func sample(int, int64) (used int64, stopped bool) { return 0, false }
 
 func killByDir(string) {}
+
+func newPipe() (r, w *os.File, err error) { return os.Pipe() }
+
+func (*server) finishQuickly(*command, time.Time) bool { return false }
+
+func directCommand(*taskSpec, *shell) *exec.Cmd { return nil }
+
+func signalMessage(syscall.WaitStatus) string { return "" }

@@ -16,6 +16,9 @@ var ErrClosed = errors.New("the subprocess pool is closed")
 // maxCommand limits a command's length. One argument of a process can have 128 KiB.
 const maxCommand = 64 << 10
 
+// MaxBatch limits Run.Batch.
+const MaxBatch = 16 << 10
+
 // Program is what a task runs.
 type Program struct {
 	Kind    protocol.ProgramKind // Wasm or Exec
@@ -56,6 +59,9 @@ type Run struct {
 	In      io.Reader // standard input; nil is empty
 	Out     io.Writer // standard output; nil discards
 	Err     io.Writer // if set, receives all of standard error as it is written
+	// Batch, if not empty, is the whole input of a program that runs shellcmd commands, and In is
+	// not read. It has at most MaxBatch bytes, and reaches the child in one message with the program.
+	Batch []byte
 	// Redact lists values to remove from standard error, and from a script's standard output.
 	Redact []string
 	// GPUs lists the IDs of the devices that are reserved for a command. Env selects them.

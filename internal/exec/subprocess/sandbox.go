@@ -22,7 +22,7 @@ const (
 // letter is omitted because its case varies.
 var denialTexts = [][]byte{[]byte("ermission denied"), []byte("peration not permitted")}
 
-// openBox returns the sandbox of the current command, which removeTaskDir closes. The caller must
+// openBox returns the sandbox of the current command, which releaseTaskDir closes. The caller must
 // hold s.mu.
 func (s *server) openBox(t *childTask) (_ *sandbox.Box, err error) {
 	if s.box == nil {

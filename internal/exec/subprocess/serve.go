@@ -1,6 +1,7 @@
 package subprocess
 
 import (
+	"bufio"
 	"fmt"
 	"os"
 	"os/signal"
@@ -31,11 +32,16 @@ type server struct {
 	cache string
 	tasks chan *childTask
 	free  chan []byte // input buffers for reuse
-	wasm  *wasmRunner // owned by the goroutine that runs tasks
+
+	// These are owned by the goroutine that runs tasks.
+	wasm     *wasmRunner
+	pristine dirState           // of folder, when it was created
+	batch    *bufio.Reader      // reads the input of a batch
+	outputs  [2][chunkSize]byte // buffers for a command's standard output and standard error
 
 	mu           sync.Mutex   // guards the fields below
 	shuttingDown bool         // the parent is gone, so no process may be started
-	folder       string       // the running command's directory
+	folder       string       // the running command's directory, or the one kept for the next
 	group        int          // its process group
 	box          *sandbox.Box // its sandbox, if it has one
 }
@@ -60,7 +66,7 @@ func serve(cache string) int {
 		fmt.Fprintf(os.Stderr, "%s is set, but no pool started this process: unset it\n", childVar)
 		return 1
 	}
-	s := &server{conn: newConn(in, out), fds: fds, cache: cache,
+	s := &server{conn: newConn(in, out), fds: fds, cache: cache, batch: bufio.NewReaderSize(nil, chunkSize),
 		tasks: make(chan *childTask, 1), free: make(chan []byte, window+1)}
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP)

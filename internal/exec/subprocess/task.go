@@ -45,6 +45,7 @@ func newTask(c *child, r Run, closing <-chan struct{}) *task {
 	t := &task{run: r, child: c, memory: planMemory(&r), closing: closing, log: newHeadTail(r.Limits.Log),
 		started: make(chan struct{}), done: make(chan struct{}), stopped: make(chan struct{}),
 		credits: make(chan struct{}, window)}
+	t.stderr = redact.NewWriter(t.logWriter(), r.Redact)
 	for range window {
 		t.credits <- struct{}{}
 	}
@@ -62,13 +63,22 @@ func (t *task) execute(ctx context.Context) (Report, error) {
 		return Report{}, err
 	}
 	var others sync.WaitGroup
-	others.Go(func() { t.watch(ctx) })
 	fed := make(chan bool, 1) // whether all input frames and their end were sent
-	others.Go(func() { fed <- t.feed() })
+	small := len(t.run.Batch) > 0
+	if small {
+		fed <- true
+	} else {
+		others.Go(func() { t.watch(ctx) })
+		others.Go(func() { fed <- t.feed() })
+	}
 
-	t.stderr = redact.NewWriter(t.logWriter(), t.run.Redact)
 	sendErr := t.child.send(frameTask, protocol.Encode(spec))
+	stopWatching := func() {}
 	if sendErr == nil {
+		if small {
+			t.begin()
+			stopWatching = t.watchLater(ctx)
+		}
 		t.listen()
 	}
 	_ = t.stderr.Flush() // a failing observer does not fail the task
@@ -80,6 +90,7 @@ func (t *task) execute(ctx context.Context) (Report, error) {
 	if t.run.Ended != nil && !t.begun.IsZero() { // otherwise no input was read, and Run may retry
 		t.run.Ended()
 	}
+	stopWatching()
 	others.Wait()
 	t.cleanUp(<-fed)
 	report := Report{Log: t.log.Bytes(), Took: took}
@@ -104,6 +115,7 @@ func (t *task) spec() (taskSpec, error) {
 	spec.Sandbox = t.run.Sandbox
 	spec.Redact = t.run.Redact
 	spec.ScriptDir = t.run.ScriptDir
+	spec.Batch = t.run.Batch
 	// The child currently has the same working directory, but nothing guarantees that.
 	var err error
 	if spec.Module != "" {
@@ -150,7 +162,7 @@ func (t *task) watch(ctx context.Context) {
 		case <-begun:
 			limit := t.run.Limits.Timeout
 			late = failure(protocol.FailTime, "the program ran longer than its time limit of %v", limit)
-			timer.Reset(limit)
+			timer.Reset(limit - time.Since(t.begun))
 			begun = nil
 			var leave func()
 			evicted, leave = t.joinBudget()
@@ -173,22 +185,41 @@ func (t *task) watch(ctx context.Context) {
 	}
 }
 
+// watchLater calls watch after a delay, which spares a short command the goroutine. The caller must
+// call wait after it closes t.done.
+func (t *task) watchLater(ctx context.Context) (wait func()) {
+	ended := make(chan struct{})
+	timer := time.AfterFunc(firstSample, func() {
+		defer close(ended)
+		t.watch(ctx)
+	})
+	return func() {
+		if !timer.Stop() {
+			<-ended
+		}
+	}
+}
+
+// begin records that the program has started.
+func (t *task) begin() {
+	t.begun = time.Now()
+	close(t.started)
+	if t.run.Started != nil {
+		t.run.Started(t.folder)
+	}
+}
+
 // listen handles the child's frames until the task ends or the child dies.
 func (t *task) listen() {
-	buf := make([]byte, chunkSize)
 	for {
-		kind, content, err := t.child.receive(buf)
+		kind, content, err := t.child.receive(t.child.received)
 		if err != nil {
 			return
 		}
 		switch kind {
 		case frameStarted:
 			if t.begun.IsZero() { // a duplicate frame must not crash the node
-				t.begun = time.Now()
-				close(t.started)
-				if t.run.Started != nil {
-					t.run.Started(t.folder)
-				}
+				t.begin()
 			}
 		case frameCredit:
 			t.credit()

@@ -2,6 +2,7 @@ package task
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -128,6 +129,10 @@ func (t *running) start(ctx context.Context, p *protocol.Program, from seedInput
 		asStreaming(&program)
 		env = WithHome(env)
 	}
+	batch, in, err := t.smallBatch(p, in)
+	if err != nil {
+		return nil, err
+	}
 	report, err := runWatched(ctx, t.runGuest, t.r.Confine(subprocess.Run{
 		Program: program,
 		Limits:  t.w.Manifest.Limits,
@@ -136,6 +141,7 @@ func (t *running) start(ctx context.Context, p *protocol.Program, from seedInput
 		Redact:  secret.Values(t.secrets),
 		Slots:   t.w.Manifest.Require.Cores,
 		In:      in,
+		Batch:   batch,
 		Out:     out,
 		Err:     t.stderrWriter(),
 	}, t.w.Grant))
@@ -144,6 +150,19 @@ func (t *running) start(ctx context.Context, p *protocol.Program, from seedInput
 		t.counters.addCounter(protocol.FailedCommands(report.FailedCommands))
 	}
 	return report.Log, t.orUnavailable(err)
+}
+
+// smallBatch reads the input of a program that runs shell commands, if it is small enough for
+// subprocess.Run.Batch. Otherwise it returns a reader of the whole input.
+func (t *running) smallBatch(p *protocol.Program, in io.Reader) ([]byte, io.Reader, error) {
+	if !p.Errands || t.w.Manifest.Limits.Idle > 0 { // the first read starts the idle timer
+		return nil, in, nil
+	}
+	head, err := io.ReadAll(io.LimitReader(in, subprocess.MaxBatch+1))
+	if len(head) > subprocess.MaxBatch {
+		return nil, io.MultiReader(bytes.NewReader(head), in), err
+	}
+	return head, in, err
 }
 
 // runSubprocess runs a program, in its submitter's sandbox if the node has one.

@@ -1,0 +1,101 @@
+package subprocess
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+)
+
+func TestSplitWords(t *testing.T) {
+	for text, want := range map[string][]string{
+		"/bin/true 1":              {"/bin/true", "1"},
+		`  gzip -9 'a b' '' x=y `:  {"gzip", "-9", "a b", "", "x=y"},
+		`cat 'it'"'"'s $HOME *'`:   {"cat", "it's $HOME *"},
+		"cat 'caf\xe9\n' \"a 'b\"": {"cat", "caf\xe9\n", "a 'b"},
+	} {
+		if got := splitWords(text); !slices.Equal(got, want) {
+			t.Errorf("splitWords(%q) = %q, want %q", text, got, want)
+		}
+	}
+	for _, text := range []string{
+		"", " ", "''", "-x", "+x", "A=1 ls", "echo a", "'echo' a", "time ls", ". ./x", "! ls", "ls 'a", `ls "$A"`, "ls \"`a`\"",
+		`ls "\\"`, `ls \a`, "ls *", "ls ?", "ls [a]", "ls ~", "ls $A", "ls #a", "ls;ls", "ls&", "ls|ls", "ls>a", "ls<a", "ls\nls", "(ls)",
+	} {
+		if got := splitWords(text); got != nil {
+			t.Errorf("splitWords(%q) = %q, but the command needs a shell", text, got)
+		}
+	}
+}
+
+// TestDirectMatchesShell runs each command as it is and with the shell named, which prevents a
+// direct start.
+func TestDirectMatchesShell(t *testing.T) {
+	real, bin := t.TempDir(), t.TempDir()
+	linked := filepath.Join(bin, "link")
+	if err := os.Symlink(real, linked); err != nil {
+		t.Fatal(err)
+	}
+	for name, text := range map[string]string{"plain": `echo "$0" "$@"`, "script": "#!/bin/sh\necho \"$0\"", "orphan": "#!/none\n", "ls": ""} {
+		mode := os.FileMode(0o700)
+		if text == "" {
+			mode = 0o600
+		}
+		if err := os.WriteFile(filepath.Join(bin, name), []byte(text), mode); err != nil {
+			t.Fatal(err)
+		}
+	}
+	p := newTestPool(t, Config{Size: 1, Dir: linked})
+	path := []string{"PATH=" + bin + "/:" + os.Getenv("PATH")}
+	var commands []shellcmd.Command
+	for _, text := range []string{
+		"/bin/true 1", "/bin/false", "/bin/echo 'a  b' '' c", "echo -e a", "cat", "cat none", "env", "printenv PWD", "none", "./none", "/",
+		"plain a", "script", "orphan", "ls /dev/null", bin + "/ls", "ls /proc/self/fd", "seq 100000",
+		"stat -L -c '%F' /dev/stdin", "grep -E 'Sig(Blk|Ign)' /proc/self/status", "cat /proc/self/oom_score_adj", "setsid sh -c 'sleep 0.05; exit 3'",
+		"sh -c 'sleep 1000 & echo on'", "sh -c 'sleep 0.05; kill $$'",
+	} {
+		commands = append(commands, shellcmd.Command{Command: text, Env: path})
+	}
+	for _, signal := range []int{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 24, 25, 26, 27, 29, 30, 31, 34, 64} {
+		commands = append(commands, shellcmd.Command{Command: fmt.Sprintf("sh -c 'kill -%d $$'", signal)})
+	}
+	for _, variable := range []string{"A.B=1", "IFS=x", "OPTIND=3", "PWD=/", "PS1=x", "PATH=.:/usr/bin:/bin"} {
+		commands = append(commands, shellcmd.Command{Command: "env", Env: []string{variable}})
+	}
+	commands = append(commands, shellcmd.Command{Command: "printenv PWD", Dir: linked}, shellcmd.Command{Command: "printenv PWD", Dir: "a/b"})
+	for _, e := range commands {
+		input := shellcmd.Append(nil, &e)
+		e.Shell = "sh"
+		got := runErrands(t, p, Limits{}, string(shellcmd.Append(input, &e)))
+		for i := range got { // the order of variables is unspecified
+			got[i].out = strings.Join(slices.Sorted(strings.Lines(got[i].out)), "")
+		}
+		if !reflect.DeepEqual(got[0], got[1]) {
+			t.Errorf("%s: %.1000s\nwith the shell: %.1000s", e.Command, fmt.Sprintf("%+v", got[0]), fmt.Sprintf("%+v", got[1]))
+		}
+	}
+	wantOnlySpares(t, p, 1)
+}
+
+// TestDirectStart checks that no shell stands between the child and a program, and that the
+// program's process group is neither its own nor the child's.
+func TestDirectStart(t *testing.T) {
+	p := newTestPool(t, Config{Size: 1})
+	got := runErrands(t, p, Limits{}, string(shellcmd.Append(nil, &shellcmd.Command{Command: "cut '-d ' -f1,4,5 /proc/self/stat"})))
+	var pid, parent, group int
+	if _, err := fmt.Sscan(got[0].out, &pid, &parent, &group); err != nil {
+		t.Fatalf("%+v: %v", got, err)
+	}
+	child := p.idle[0].pid()
+	if !isForkingDash() {
+		t.Skip("commands start directly only where sh is Debian's dash")
+	}
+	if parent != child || group == pid || group == child {
+		t.Errorf("process %d has parent %d and group %d under the child %d", pid, parent, group, child)
+	}
+}
