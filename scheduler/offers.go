@@ -51,7 +51,7 @@ func (s *Steward) offerReady(now time.Time) []Effect {
 		return noCandidates[k] || s.inputRetries[k].until.After(now) || s.taken(k) || once && (unable[s.chosen(k).ID] || s.plan.closed(k))
 	}
 	for len(s.offers) < maxOffers {
-		keys := s.throttle(now, s.plan.Ready(protocol.MaxOfferBatch, skip))
+		keys := s.throttle(now, offerable(s, skip))
 		if len(keys) == 0 {
 			break
 		}
@@ -97,6 +97,20 @@ func (s *Steward) offerReady(now time.Time) []Effect {
 		out = append(out, s.open(now, keys, ask, "")...)
 	}
 	return out
+}
+
+// offerable returns ready tasks of one stage. While no node has room, which is true at most ticks
+// of a large job, it does not search beyond the first.
+func offerable(s *Steward, skip func(protocol.Key) bool) []protocol.Key {
+	keys := s.plan.Ready(1, skip)
+	if len(keys) == 0 {
+		return nil
+	}
+	held := s.claimed()
+	if !slices.ContainsFunc(s.nodes, func(n Node) bool { return s.room(&n, keys[0].Stage, held) > 0 }) {
+		return keys
+	}
+	return s.plan.Ready(protocol.MaxOfferBatch, skip)
 }
 
 // batchSize returns the number of ready tasks to put in one offer. It is as many as the candidates

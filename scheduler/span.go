@@ -11,9 +11,9 @@ import (
 // without returning to the worker. If a span overruns, its unstarted tasks are recalled to the
 // queue, where a free slot or a thief can take them (rule R10).
 const (
-	// shortTask is the longest task that runs in a span. For longer tasks, the round trip through
-	// the node's event loop is negligible.
-	shortTask = 2 * time.Millisecond
+	// shortTask is the longest task that runs in a span: two of them fill one. It covers the
+	// shortest native commands.
+	shortTask = spanTime / 2
 	// spanTime is the intended duration of a span, and spanTimeout the time at which it has
 	// overrun. Its results, and calls that need its slot, wait until it ends.
 	spanTime    = protocol.DoneFlush / 2

@@ -140,7 +140,7 @@ func (p *Plan) NewRuns(stage int, have []byte) []protocol.TaskRun {
 	for page, tasks := range p.tasks.pages[stage] { // an unallocated page has no finished tasks
 		for i := range tasks {
 			k := protocol.Key{Stage: stage, Index: page*pageTasks + i}
-			if tasks[i].result == "" || !lacks(k.Index) {
+			if !lacks(k.Index) || tasks[i].result == "" {
 				continue
 			}
 			at := slices.IndexFunc(p.Ledger.tasks.get(k).receipts, func(e entry) bool { return e.open.Result == tasks[i].result && p.trusts(e.open) })
