@@ -82,8 +82,8 @@ func TestDirectMatchesShell(t *testing.T) {
 	wantOnlySpares(t, p, 1)
 }
 
-// TestDirectStart checks that no shell stands between the child and a program, and that the
-// program's process group is neither its own nor the child's.
+// TestDirectStart checks that a program is not in the child's process group. Where the shell can be
+// skipped, the program must also be started by the child, and must not lead its group.
 func TestDirectStart(t *testing.T) {
 	p := newTestPool(t, Config{Size: 1})
 	got := runErrands(t, p, Limits{}, string(shellcmd.Append(nil, &shellcmd.Command{Command: "cut '-d ' -f1,4,5 /proc/self/stat"})))
@@ -92,10 +92,7 @@ func TestDirectStart(t *testing.T) {
 		t.Fatalf("%+v: %v", got, err)
 	}
 	child := p.idle[0].pid()
-	if !isForkingDash() {
-		t.Skip("commands start directly only where sh is Debian's dash")
-	}
-	if parent != child || group == pid || group == child {
+	if group == child || isForkingDash() && (parent != child || group == pid) {
 		t.Errorf("process %d has parent %d and group %d under the child %d", pid, parent, group, child)
 	}
 }
