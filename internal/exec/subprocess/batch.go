@@ -156,6 +156,7 @@ func (s *server) runBatchCommand(t *childTask, e *shellcmd.Command, in *bufio.Re
 	if before != nil && !pristine {
 		before.noteEffects(e.Returns, &end)
 	}
+	redactNames(&end, t.spec.Redact)
 	if end.Failed() {
 		r.FailedCommands = 1
 	}

@@ -3,6 +3,7 @@ package task
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -73,7 +74,7 @@ func (t *running) program(ctx context.Context, role string, p *protocol.Program,
 		}
 		streams = []io.Reader{t.keyed(p, buffered)}
 	}
-	log, err := t.start(ctx, p, from, streams, sink)
+	log, err := t.startComparable(ctx, p, from, streams, sink)
 	_, _ = t.log.Write(log) // never fails
 	for _, source := range sources {
 		if source.err != nil {
@@ -143,7 +144,8 @@ func (t *running) start(ctx context.Context, p *protocol.Program, from seedInput
 		In:      in,
 		Batch:   batch,
 		Out:     out,
-		Err:     t.stderrWriter(),
+		Err:     cmp.Or(t.w.LiveLog, io.Discard),
+		RawErr:  t.counters.writer(secret.Values(t.secrets)...),
 	}, t.w.Grant))
 	t.peak.Store(max(t.peak.Load(), report.PeakMemory))
 	if report.FailedCommands > 0 {
@@ -176,7 +178,7 @@ func (t *running) runSubprocess(ctx context.Context, r subprocess.Run) (subproce
 	return t.r.cfg.Guests.Run(ctx, r)
 }
 
-// stderrWriter returns the writer that receives a program's standard error as it is written.
+// stderrWriter returns the writer that receives a function's log as it is written.
 func (t *running) stderrWriter() io.Writer {
 	if t.w.LiveLog == nil {
 		return t.counters.writer()
