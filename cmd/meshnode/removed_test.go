@@ -12,19 +12,19 @@ import (
 )
 
 // TestRemovedNodeExitStatus checks that a removed node exits, then and on its next start, with a
-// status that the manual's systemd unit does not restart.
+// status that the service's systemd unit does not restart.
 func TestRemovedNodeExitStatus(t *testing.T) {
 	m := newMachine(t)
 	a := m.start("a")
 	b := m.start("b", "--join", a.invite())
 	m.meets(a, b)
-	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "manual", "operating.md"))
+	unit, err := os.ReadFile(filepath.Join("..", "..", "internal", "cli", "service", "systemd.go"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	line := regexp.MustCompile(`(?m)^RestartPreventExitStatus=(.*)$`).FindSubmatch(page)
+	line := regexp.MustCompile(`(?m)^RestartPreventExitStatus=(.*)$`).FindSubmatch(unit)
 	if line == nil {
-		t.Fatal("the manual's unit lacks RestartPreventExitStatus")
+		t.Fatal("the service's unit lacks RestartPreventExitStatus")
 	}
 	final := strings.Fields(string(line[1]))
 	ends := func(p *process) {
