@@ -65,7 +65,7 @@ func (r *Retry) checkCheckpoints(inputs []CID) error {
 
 // InputsUntil returns the end of a lease on the job's inputs that is taken at the given time.
 //
-// Nobody can end such a lease early, and a script may run for a year but seldom does. Its inputs are
+// Such a lease cannot end early, and a script may run for a year but seldom does. Its inputs are
 // therefore leased for a little longer than KeepFor, and its coordinator renews the lease daily.
 func (m *Manifest) InputsUntil(now time.Time) time.Time {
 	const day = 24 * time.Hour

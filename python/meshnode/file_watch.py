@@ -1,6 +1,6 @@
 """Finds the files that have changed under a directory since the last look.
 
-A worker looks after every call, so a look must miss nothing and cost almost nothing. In a small tree
+A worker checks after every call, so a check must miss nothing and cost almost nothing. In a small tree
 it compares the stamp of every entry. In a larger one on Linux, inotify says which stamps to compare.
 """
 

@@ -14,7 +14,7 @@ import (
 )
 
 // Load reports have a fixed format without room for GPUs and named resources. Their use is fetched
-// with a probe, and only while somebody is looking.
+// with a probe, and only while a client asks for them.
 const (
 	// usageTTL is how long a member's usage counts as current.
 	usageTTL = 500 * time.Millisecond
