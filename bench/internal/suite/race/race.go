@@ -9,6 +9,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/meshnode/meshnode/bench/internal/runner"
@@ -98,6 +99,10 @@ func report(w io.Writer, o options, all []trial) error {
 	var missed []string
 	table := []string{stats.Header([]string{"Case", "meshnode", "Rival", "Its time", "Ratio", "Target", "Node's peak MiB"})}
 	for _, r := range o.races {
+		if !slices.ContainsFunc(all, func(t trial) bool { return t.Case == r.name }) {
+			missed = append(missed, r.name+": not measured")
+			continue
+		}
 		of := func(get func(trial) float64) []float64 {
 			return stats.Values(all, func(t trial) float64 {
 				if t.Case != r.name {

@@ -53,7 +53,7 @@ func newTrack(ctx context.Context, o options, dir string) (t *track, err error) 
 
 // run runs all trials of a race on new nodes.
 func (t *track) run(ctx context.Context, r race, progress io.Writer) (trials []trial, err error) {
-	dir := filepath.Join(t.dir, r.name)
+	dir := filepath.Join(t.dir, "case-"+r.name)
 	if !t.keep {
 		defer os.RemoveAll(dir)
 	}
