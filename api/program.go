@@ -14,6 +14,9 @@ type ProgramSpec struct {
 	// Errands makes an exec program read a sequence of commands, each with its input, and write a
 	// report for each (see internal/exec/shellcmd). Command is then the name shown to users.
 	Errands bool `json:"errands,omitempty"`
+	// Resident makes an exec program serve many tasks in one process, through frames on its standard
+	// streams; see docs/reference/programs.md.
+	Resident bool `json:"resident,omitempty"`
 	// Func names the function of a func program, or the operation of an op program.
 	Func string `json:"func,omitempty"`
 	// Args is passed to a func or op program. For an op program it is a JSON object.

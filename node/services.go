@@ -21,6 +21,7 @@ import (
 	"github.com/meshnode/meshnode/internal/data/meshfs"
 	"github.com/meshnode/meshnode/internal/data/repair"
 	"github.com/meshnode/meshnode/internal/data/replica"
+	"github.com/meshnode/meshnode/internal/exec/resident"
 	"github.com/meshnode/meshnode/internal/exec/secret"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/task"
@@ -86,17 +87,18 @@ type services struct {
 	collector *repair.Collector
 	checker   *repair.Checker
 
-	secrets  *secret.Store
-	children *subprocess.Pool
-	tenants  *tenant.Set // nil without a sandbox
-	runner   *task.Runner
-	ledgers  *ledger.Store
-	engine   *engine.Engine
-	jobs     *client.Client
-	submit   *submit.Service
-	calls    *callhost.Host
-	maps     *mapfunc.Mesh
-	activity *activity.Service
+	secrets   *secret.Store
+	children  *subprocess.Pool
+	residents *resident.Pool
+	tenants   *tenant.Set // nil without a sandbox
+	runner    *task.Runner
+	ledgers   *ledger.Store
+	engine    *engine.Engine
+	jobs      *client.Client
+	submit    *submit.Service
+	calls     *callhost.Host
+	maps      *mapfunc.Mesh
+	activity  *activity.Service
 
 	pause     *pause.Switch
 	watchIdle func(ctx context.Context, report func(busy string)) // nil without Config.WhenIdle
@@ -240,6 +242,7 @@ func (n *Node) openJobs() (err error) {
 	if n.children = c.Guests; n.children == nil {
 		n.children = subprocess.NewPool(subprocess.Config{Size: c.Slots, Dir: c.path(workersFolder), Logger: log, Confined: n.tenants != nil})
 	}
+	n.residents = resident.NewPool(subprocess.Config{Size: c.Slots, Dir: c.path(workersFolder), Logger: log, Confined: n.tenants != nil})
 	n.secrets = secret.NewStore(c.path(secretsFile), n.cluster.Key())
 	funcs := map[string]task.Func{}
 	for name, id := range c.funcIDs() {
@@ -252,8 +255,8 @@ func (n *Node) openJobs() (err error) {
 		return err
 	}
 	n.runner = task.NewRunner(task.Config{
-		Checkpoints: n.checkpoints,
-		Store:       n.store, Guests: n.children, Tenants: n.tenants, Funcs: funcs, Dir: c.path(tasksFolder), Key: n.cluster.Key(),
+		Checkpoints: n.checkpoints, Residents: n.residents,
+		Store: n.store, Guests: n.children, Tenants: n.tenants, Funcs: funcs, Dir: c.path(tasksFolder), Key: n.cluster.Key(),
 		Inputs: engine.Inputs{Replicas: n.replicas, Logger: log}, SortMemory: c.sortMemory(),
 		Host:   task.Host{Dir: c.Dir, Name: n.cluster.Name(), Memory: c.Memory},
 		Memory: subprocess.NewBudget(c.Memory), Disk: c.TaskDisk,
@@ -343,6 +346,7 @@ func (n *Node) closeServices() error {
 	if n.cfg.Guests == nil {
 		_ = n.children.Close()
 	}
+	_ = n.residents.Close()
 	_ = n.calls.Close()
 	n.group.Wait()
 	var strayErr error

@@ -150,6 +150,7 @@ func (m *Manifest) extended() bool {
 		m.Require.extended(),
 		m.Policy.Verifies(),
 		m.Secrets != nil,
+		slices.ContainsFunc(m.Stages, func(s Stage) bool { return s.By == ByIndex || s.hasResident() }),
 		len(m.Content) > 0 || m.Record.Defined() || m.Items > 0,
 	}, true)
 }
@@ -242,6 +243,8 @@ func (m *Manifest) check() error {
 		return bad("mode %q", m.Mode)
 	case m.Limits.Memory < 1 || m.Limits.Log < 0 || m.Limits.Output < 0 || m.Limits.Timeout < 1:
 		return bad("limits %+v", m.Limits)
+	case (m.Limits.Idle > 0 || m.Policy.Memo) && slices.ContainsFunc(m.Stages, func(s Stage) bool { return s.hasResident() }):
+		return bad("a resident command cannot have an idle timeout or memoized results")
 	case m.KeepUntil.Before(m.RunUntil) || m.RunUntil.Before(m.Created):
 		return bad("its times are out of order")
 	case !timeBounded(m.Created) || !timeBounded(m.KeepUntil):

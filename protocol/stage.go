@@ -61,6 +61,8 @@ const (
 	BySpread Partitioner = "spread"
 	// ByTurns assigns records round-robin, ignoring the key. The partitions are not sorted.
 	ByTurns Partitioner = "turns"
+	// ByIndex takes the key as the number of the partition, in big-endian order.
+	ByIndex Partitioner = "index"
 )
 
 // ProgramKind determines how a program is run.
@@ -85,6 +87,8 @@ type Program struct {
 	Func    string `cbor:"func,omitempty"`  // Func: NAME@VERSION; Builtin: NAME
 	Args    []byte `cbor:"args,omitempty"`  // Func, Builtin
 	Files   []File `cbor:"files,omitempty"` // placed in the task's working directory
+	// Resident makes an Exec program serve many tasks in one process (see internal/exec/resident).
+	Resident bool `cbor:"resident,omitempty"`
 }
 
 // File is a file that is shipped with a program.
@@ -104,6 +108,11 @@ func (s *Stage) Programs() []*Program {
 		out = append(out, s.Combine)
 	}
 	return out
+}
+
+// hasResident reports whether one of the stage's programs is resident.
+func (s *Stage) hasResident() bool {
+	return slices.ContainsFunc(s.Programs(), func(p *Program) bool { return p.Resident })
 }
 
 // IsSource reports whether the stage reads splits of the job's inputs.
@@ -241,7 +250,7 @@ func (s *Stage) checkOutput() error {
 		return errors.New("a concat stage is not partitioned")
 	case s.Partitions == 0 && (s.By != ByHash || s.Packed || s.Combine != nil):
 		return errors.New("a shuffle without partitions")
-	case s.By != ByHash && s.By != ByTurns && !ranged:
+	case s.By != ByHash && s.By != ByTurns && s.By != ByIndex && !ranged:
 		return fmt.Errorf("unknown partitioner %q", s.By)
 	case ranged && s.Kind != MergeStage && len(s.Beside) == 0:
 		return errors.New("partitions by range without splitters")
@@ -260,6 +269,8 @@ func (p *Program) check() error {
 	switch {
 	case p.Errands && p.Kind != Exec:
 		return fmt.Errorf("a program of kind %q cannot read commands", p.Kind)
+	case p.Resident && (p.Kind != Exec || p.Errands):
+		return errors.New("only a plain command can be resident")
 	case p.Kind == Wasm && p.Module.Defined():
 	case p.Kind == Exec && p.Command != "" && len(p.Command) <= 64<<10:
 	case (p.Kind == Func || p.Kind == Builtin) && p.Func != "" && len(p.Func) <= MaxName && len(p.Args) <= MaxArgs:

@@ -146,7 +146,7 @@ func outputText(s *node.PlannedStage) string {
 	if s.Partitions == 0 {
 		return "-"
 	}
-	by := map[protocol.Partitioner]string{protocol.ByHash: "by key", protocol.ByTurns: "in turn", protocol.ByRange: "by range", protocol.BySpread: "by range"}[s.By]
+	by := map[protocol.Partitioner]string{protocol.ByHash: "by key", protocol.ByTurns: "in turn", protocol.ByRange: "by range", protocol.BySpread: "by range", protocol.ByIndex: "by index"}[s.By]
 	text := render.Count(s.Partitions, "partition") + " " + by
 	if s.Combine != "" {
 		text += ", combined by " + stepsText([]string{s.Combine})

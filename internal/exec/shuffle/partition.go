@@ -8,7 +8,7 @@ import (
 )
 
 // Partitioner assigns records to partitions. It is a pure function on which nodes of all versions
-// must agree. The implementations are [Hash], [Range], [Spread] and [Deal].
+// must agree. The implementations are [Hash], [Range], [Spread], [Deal] and [Index].
 type Partitioner interface {
 	// of returns the partition, out of n, for record j of a task.
 	of(key, order []byte, j, n int) int

@@ -215,6 +215,8 @@ func (t *running) partitioner(ctx context.Context) (shuffle.Partitioner, error) 
 	switch t.stage.By {
 	case protocol.ByHash:
 		return shuffle.Hash{}, nil
+	case protocol.ByIndex:
+		return shuffle.Index{}, nil
 	case protocol.ByTurns:
 		return shuffle.Deal{Task: t.w.Task.Index}, nil
 	}

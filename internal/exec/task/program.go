@@ -108,6 +108,9 @@ func (t *running) start(ctx context.Context, p *protocol.Program, from seedInput
 		}
 		return log, err
 	}
+	if p.Resident {
+		return nil, t.runResident(ctx, p, streams, out)
+	}
 	if t.r.cfg.Guests == nil {
 		return nil, errNoGuests
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/crypto"
 
 	"github.com/meshnode/meshnode/internal/exec/jobslot"
+	"github.com/meshnode/meshnode/internal/exec/resident"
 	"github.com/meshnode/meshnode/internal/exec/shuffle"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/tenant"
@@ -28,6 +29,8 @@ type Config struct {
 	Funcs  map[string]Func // in-process functions, by their name in manifests
 	Dir    string          // for scratch and program files; used only by this Runner
 	Key    crypto.PrivKey  // decrypts the secrets of jobs; if nil, tasks with secrets fail
+	// Residents runs resident commands. If it is nil, they fail.
+	Residents *resident.Pool
 	// Checkpoints stores the checkpoints of scripts. If it is nil, scripts fail.
 	Checkpoints Checkpoints
 	// SortMemory is how many bytes a task may sort or merge before it spills to disk. Zero means

@@ -202,7 +202,7 @@ func (b *builder) program(ctx context.Context, spec *api.ProgramSpec) (p *protoc
 			err = fmt.Errorf("%w: %w", api.ErrInput, err)
 		}
 	case protocol.Exec:
-		p.Command, p.Errands, p.Files = spec.Command, spec.Errands, b.files
+		p.Command, p.Errands, p.Resident, p.Files = spec.Command, spec.Errands, spec.Resident, b.files
 	case protocol.Func:
 		p.Args = []byte(spec.Args)
 		p.Func, err = b.Cluster.ResolveFunc(spec.Func)
@@ -220,7 +220,7 @@ func (b *builder) program(ctx context.Context, spec *api.ProgramSpec) (p *protoc
 }
 
 func programKey(spec *api.ProgramSpec) string {
-	return fmt.Sprintf("%s\n%s\n%s\n%v\n%s\n%x", spec.Kind, spec.Path, spec.Command, spec.Errands, spec.Func, spec.Args)
+	return fmt.Sprintf("%s\n%s\n%s\n%v %v\n%s\n%x", spec.Kind, spec.Path, spec.Command, spec.Errands, spec.Resident, spec.Func, spec.Args)
 }
 
 // storeModule stores a WebAssembly module. It compiles a Go source file first.

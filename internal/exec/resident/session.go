@@ -1,0 +1,176 @@
+package resident
+
+import (
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"io"
+	"sync"
+	"time"
+
+	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// The node sends the first two types of frames, and the worker the others.
+const (
+	frameTask   = 'T' // a header, in JSON
+	frameData   = 'D' // the next bytes of an input; none at its end
+	frameRead   = 'R' // asks for frameData of the input with a four-byte number
+	frameOutput = 'O'
+	frameLog    = 'L'
+	frameDone   = 'E' // the task has succeeded
+	frameLast   = 'X' // the task has succeeded, and the worker must not get another
+	frameFailed = 'F' // the task has failed, for the reason in the payload
+)
+
+const (
+	chunkSize = 256 << 10 // of frameData; the pipe to the worker holds several
+	maxReason = 64 << 10  // of frameFailed
+)
+
+// chunks holds buffers for frames. Most tasks are small, and would spend their time zeroing one.
+var chunks = sync.Pool{New: func() any { return new([headerSize + chunkSize]byte) }}
+
+// Task is the work for one worker. Run uses its streams only until it returns.
+type Task struct {
+	Header
+	Inputs    []io.Reader // the worker reads them in any order, and need not finish them
+	Out, Log  io.Writer
+	MaxOutput int64         // in bytes; 0 means no limit
+	Timeout   time.Duration // 0 means no limit
+}
+
+// Header describes a task to its worker.
+type Header struct {
+	Index  int          `json:"index"`
+	Tasks  int          `json:"tasks"`  // in its stage
+	Beside int          `json:"beside"` // how many of the last inputs are side inputs
+	Record protocol.CID `json:"record"` // of the job
+	Env    []string     `json:"env"`    // the variables that differ between tasks
+}
+
+// session is one attempt to run a task in a worker.
+type session struct {
+	*Task
+	worker *worker
+	slots  int
+
+	inputs   []input
+	printed  int64
+	answered bool // the worker has sent a frame, so the task's streams may have been used
+	reusable bool // the worker is waiting for another task
+}
+
+// input reads one chunk ahead of the worker, so that fetching overlaps with its work.
+type input struct {
+	buffer *[headerSize + chunkSize]byte // nil before the first request
+	size   int
+	ended  bool
+}
+
+func (s *session) run(ctx context.Context) error {
+	s.worker.stderr.redirect(s.Log)
+	defer s.worker.stderr.redirect(nil)
+	s.inputs = make([]input, len(s.Inputs))
+	keep := context.AfterFunc(ctx, s.worker.stop)
+	err := s.serve()
+	for _, in := range s.inputs {
+		if in.buffer != nil {
+			chunks.Put(in.buffer)
+		}
+	}
+	if !keep() {
+		s.reusable = false
+		return context.Cause(ctx)
+	}
+	return err
+}
+
+// serve sends the task, and handles the worker's frames until the task ends.
+func (s *session) serve() error {
+	header, err := json.Marshal(struct {
+		Header
+		Inputs int `json:"inputs"`
+		Slots  int `json:"slots"`
+	}{s.Header, len(s.Inputs), s.slots})
+	if err != nil {
+		return fmt.Errorf("encoding a task: %w", err)
+	}
+	if err := s.worker.send(frameTask, append(make([]byte, headerSize), header...)); err != nil {
+		return err
+	}
+	buffer := chunks.Get().(*[headerSize + chunkSize]byte)
+	defer chunks.Put(buffer)
+	for err == nil {
+		var kind byte
+		var size int64
+		if kind, size, err = s.worker.receive(); err != nil {
+			break
+		}
+		s.answered = true
+		payload := io.LimitReader(s.worker, size)
+		switch {
+		case kind == frameRead && size == 4:
+			err = s.answer(payload)
+		case kind == frameOutput && size >= 0:
+			if s.printed += size; s.MaxOutput > 0 && s.printed > s.MaxOutput {
+				return &subprocess.Error{Kind: protocol.FailOutput, Text: fmt.Sprintf("the program printed more than its limit of %d bytes", s.MaxOutput)}
+			}
+			_, err = io.CopyBuffer(s.Out, payload, buffer[:])
+		case kind == frameLog && size >= 0:
+			_, err = io.CopyBuffer(&s.worker.stderr, payload, buffer[:])
+		case (kind == frameDone || kind == frameLast) && size == 0:
+			s.reusable = kind == frameDone
+			return nil
+		case kind == frameFailed && size >= 0 && size <= maxReason:
+			var reason []byte
+			if reason, err = io.ReadAll(payload); err == nil {
+				err = &subprocess.Error{Kind: protocol.FailExit, Code: 1, Text: string(reason)}
+			}
+		default:
+			err = violation("a frame of type %q and %d bytes", kind, size)
+		}
+	}
+	return err
+}
+
+// answer sends the next chunk of the input that a request names.
+func (s *session) answer(request io.Reader) error {
+	var number uint32
+	if err := binary.Read(request, binary.BigEndian, &number); err != nil {
+		return err
+	}
+	if int64(number) >= int64(len(s.inputs)) {
+		return violation("a request for input %d of %d", number, len(s.inputs))
+	}
+	in, from := &s.inputs[number], s.Inputs[number]
+	if in.buffer == nil {
+		in.buffer = chunks.Get().(*[headerSize + chunkSize]byte)
+		if err := in.fill(from); err != nil {
+			return err
+		}
+	}
+	if err := s.worker.send(frameData, in.buffer[:headerSize+in.size]); err != nil {
+		return err
+	}
+	return in.fill(from)
+}
+
+// fill reads the next chunk. Unlike io.ReadFull, it does not mistake a reader's own
+// io.ErrUnexpectedEOF for the end.
+func (in *input) fill(from io.Reader) error {
+	for in.size = 0; in.size < chunkSize && !in.ended; {
+		n, err := from.Read(in.buffer[headerSize+in.size:])
+		in.size += n
+		if in.ended = err == io.EOF; err != nil && !in.ended { // readers return io.EOF unwrapped
+			return err
+		}
+	}
+	return nil
+}
+
+func violation(format string, args ...any) error {
+	return &subprocess.Error{Kind: protocol.FailRecord, Text: "the resident command sent " + fmt.Sprintf(format, args...) + "; its standard output must consist of frames"}
+}

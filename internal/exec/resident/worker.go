@@ -1,0 +1,105 @@
+package resident
+
+import (
+	"bufio"
+	"context"
+	"encoding/binary"
+	"io"
+	"sync"
+	"time"
+
+	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// headerSize is the size of a frame's length and type.
+const headerSize = 5
+
+// worker is one run of a resident command. It belongs to one task at a time, or to the idle list.
+type worker struct {
+	key    string
+	stop   context.CancelFunc
+	in     io.Writer
+	out    *bufio.Reader
+	stderr relay
+	timer  *time.Timer // the pool's idle timer
+
+	exited chan struct{}
+	err    error // why it exited; valid once exited is closed
+}
+
+// newWorker returns a worker, and the function that runs its command until it exits.
+func newWorker(ctx context.Context, key string) (*worker, func(*subprocess.Pool, Start)) {
+	ctx, cancel := context.WithCancel(ctx)
+	theirIn, in := io.Pipe()
+	out, theirOut := io.Pipe()
+	w := &worker{key: key, stop: cancel, in: in, out: bufio.NewReader(out), exited: make(chan struct{})}
+	hangUp := func() { // closing a pipe never fails
+		_ = in.Close()
+		_ = theirOut.Close()
+	}
+	return w, func(children *subprocess.Pool, start Start) {
+		defer close(w.exited)
+		defer cancel()
+		defer hangUp()
+		defer context.AfterFunc(ctx, hangUp)()
+		w.err = start(ctx, children, subprocess.Run{In: theirIn, Out: theirOut, Err: &w.stderr, Ended: hangUp})
+	}
+}
+
+// send writes a frame. The first headerSize bytes of the buffer are free for its header.
+func (w *worker) send(kind byte, frame []byte) error {
+	binary.BigEndian.PutUint32(frame, uint32(len(frame)-headerSize+1)) // frames are far below 4 GiB
+	frame[headerSize-1] = kind
+	if _, err := w.in.Write(frame); err != nil {
+		return w.failure()
+	}
+	return nil
+}
+
+// receive reads the header of a frame, and returns its type and the size of its payload.
+func (w *worker) receive() (kind byte, size int64, err error) {
+	var header [headerSize]byte
+	if _, err := io.ReadFull(w, header[:]); err != nil {
+		return 0, 0, err
+	}
+	return header[headerSize-1], int64(binary.BigEndian.Uint32(header[:])) - 1, nil
+}
+
+// Read reads the command's output. At its end, it returns the reason instead of io.EOF.
+func (w *worker) Read(p []byte) (int, error) {
+	n, err := w.out.Read(p)
+	if err != nil {
+		err = w.failure()
+	}
+	return n, err
+}
+
+// failure waits for a command whose streams have closed, and returns why it exited.
+func (w *worker) failure() error {
+	if <-w.exited; w.err != nil {
+		return w.err
+	}
+	return &subprocess.Error{Kind: protocol.FailTrap, Text: "the command exited before it had finished its task"}
+}
+
+// relay passes a worker's log to its current task, and drops it between tasks.
+type relay struct {
+	mu sync.Mutex
+	to io.Writer
+}
+
+func (r *relay) redirect(to io.Writer) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.to = to
+}
+
+func (r *relay) Write(p []byte) (int, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.to != nil {
+		_, _ = r.to.Write(p) // a failing observer does not fail the task
+	}
+	return len(p), nil
+}
