@@ -65,6 +65,11 @@ func (n *Node) Follow(ctx context.Context, job protocol.CID, stage string, each 
 	return n.jobs.Follow(ctx, job, stage, each)
 }
 
+// Watch is like Follow, but does not copy the results to this node. TaskDone.Content is always nil.
+func (n *Node) Watch(ctx context.Context, job protocol.CID, stage string, each func(TaskDone) error) (JobStatus, error) {
+	return n.jobs.Watch(ctx, job, stage, each)
+}
+
 // Result writes a job's result to w. Provisional reports that the result does not have all its copies
 // yet. Result fails with ErrUnknownJob, ErrNotFinished, ErrJobFailed and ErrNotFound.
 func (n *Node) Result(ctx context.Context, job protocol.CID, w io.Writer) (provisional bool, err error) {

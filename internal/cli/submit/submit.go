@@ -86,7 +86,8 @@ func (o *Request) Run(ctx context.Context, home config.Home, c *localapi.Client,
 	if o.OnSent != nil {
 		o.OnSent()
 	}
-	o.warnFewCopies(ctx, c, job, stderr)
+	started, _ := c.JobStatus(ctx, job) // it only enables a warning and a head start; Wait reports errors
+	warnFewCopies(started, stderr)
 	if o.Detach {
 		if o.JSON {
 			return render.JSONLine(stdout, struct {
@@ -96,8 +97,10 @@ func (o *Request) Run(ctx context.Context, home config.Home, c *localapi.Client,
 		_, err := fmt.Fprintln(stdout, job)
 		return err
 	}
+	early := o.Out.WriteEarly(ctx, c, started)
+	defer early.Close()
 	st, err := Wait(ctx, c, job, stderr)
-	if err == nil {
+	if err == nil && !early.Finish(st.Root) {
 		err = o.Out.FetchPlain(ctx, c, job, stdout, stderr)
 	}
 	if err == nil {
@@ -127,11 +130,9 @@ func (o *Request) Run(ctx context.Context, home config.Home, c *localapi.Client,
 	return o.report(home, st, err, stdout, stderr)
 }
 
-// warnFewCopies warns if the region has too few nodes for the requested copies. Later steps report
-// any other problem.
-func (o *Request) warnFewCopies(ctx context.Context, c *localapi.Client, job protocol.CID, stderr io.Writer) {
-	st, err := c.JobStatus(ctx, job)
-	if err != nil || st.Copies < 1 || st.Copies >= st.CopiesWanted {
+// warnFewCopies warns if the region has too few nodes for the requested copies.
+func warnFewCopies(st node.JobStatus, stderr io.Writer) {
+	if st.Copies < 1 || st.Copies >= st.CopiesWanted {
 		return
 	}
 	fmt.Fprintf(stderr, "meshnode: warning: the job runs with %s instead of %d: its region%s has too few live storage nodes\n", render.Copies(st.Copies), st.CopiesWanted, regionSuffix(st.Region))

@@ -29,12 +29,23 @@ const (
 	parallelFetches = 8
 )
 
-// Follow calls each once for every task of a stage, as the tasks finish.
+// Follow calls each once for every task of a stage, as the tasks finish and their results arrive on
+// this node.
 func (c *Client) Follow(ctx context.Context, job protocol.CID, stage string, each func(api.TaskDone) error) (api.JobStatus, error) {
+	return c.follow(ctx, job, stage, true, each)
+}
+
+// Watch is like Follow, but leaves the results where they are.
+func (c *Client) Watch(ctx context.Context, job protocol.CID, stage string, each func(api.TaskDone) error) (api.JobStatus, error) {
+	return c.follow(ctx, job, stage, false, each)
+}
+
+func (c *Client) follow(ctx context.Context, job protocol.CID, stage string, fetch bool, each func(api.TaskDone) error) (api.JobStatus, error) {
 	f, err := c.newFollower(ctx, job, stage)
 	if err != nil {
 		return api.JobStatus{}, err
 	}
+	f.fetch = fetch
 	var checked time.Time
 	for askAll := false; f.remaining > 0; {
 		ended := f.state.State.Ended()
@@ -62,6 +73,7 @@ type follower struct {
 	*Client
 	state      protocol.JobState
 	stage      int
+	fetch      bool // store the results on this node
 	tasks      int
 	delivered  []byte // a bit for each task
 	remaining  int
@@ -122,13 +134,16 @@ func (f *follower) deliver(ctx context.Context, runs []protocol.TaskRun, each fu
 		return r.Task.Stage != f.stage || r.Task.Index >= f.tasks || !r.Result.Defined() && r.Failed == "" ||
 			f.delivered[r.Task.Index/8]&(1<<(r.Task.Index%8)) != 0
 	})
-	for i, local := range f.fetchResults(ctx, runs) {
-		if !local {
+	var local []bool
+	if f.fetch {
+		local = f.fetchResults(ctx, runs)
+	}
+	for i, r := range runs {
+		if f.fetch && !local[i] {
 			continue
 		}
-		r := runs[i]
 		d := api.TaskDone{Task: r.Task.String(), Index: r.Task.Index, Worker: r.Worker, Took: r.Took, Result: r.Result, Size: r.Size, Failed: r.Failed}
-		if r.Failed == "" && r.Size <= maxInlineContent && r.Result.Codec() == protocol.CodecRaw {
+		if f.fetch && r.Failed == "" && r.Size <= maxInlineContent && r.Result.Codec() == protocol.CodecRaw {
 			var err error
 			if d.Content, err = f.store.Get(ctx, r.Result); err != nil {
 				continue

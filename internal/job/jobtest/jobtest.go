@@ -53,6 +53,11 @@ func (Importer) Import(ctx context.Context, hold *storage.Hold, path string, _ a
 	return storage.Import(ctx, hold, path, nil)
 }
 
+// ImportFunc is like Import, and reports no blocks.
+func (i Importer) ImportFunc(ctx context.Context, hold *storage.Hold, path string, _ api.Progress, _ func(protocol.CID, int)) (storage.Imported, error) {
+	return i.Import(ctx, hold, path, nil)
+}
+
 // Spec returns a job that applies a function to one small file.
 func Spec(t testing.TB, function, input string) api.JobSpec {
 	t.Helper()

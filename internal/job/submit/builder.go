@@ -29,6 +29,7 @@ type builder struct {
 	hold     *storage.Hold
 	spec     *api.JobSpec
 	progress api.Progress
+	stored   func(c protocol.CID, size int) // called with the new blocks of inputs; may be nil
 	slots    int // of the mesh, fixed for all stages
 
 	files    []protocol.File // that accompany the programs

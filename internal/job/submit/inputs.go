@@ -173,7 +173,7 @@ func (b *builder) input(ctx context.Context, name string) (protocol.CID, error) 
 		return root, nil
 	}
 	if _, err := os.Lstat(name); err == nil {
-		imported, err := b.Importer.Import(ctx, b.hold, name, b.progress)
+		imported, err := b.Importer.ImportFunc(ctx, b.hold, name, b.progress, b.stored)
 		if err != nil {
 			return "", err
 		}

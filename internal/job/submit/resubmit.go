@@ -46,7 +46,7 @@ func (s *Service) Resubmit(ctx context.Context, m protocol.Manifest) (protocol.C
 	if err != nil {
 		return "", fmt.Errorf("%w: %w", api.ErrInput, err)
 	}
-	return s.deliver(ctx, &m, doc)
+	return s.deliver(ctx, &m, doc, "")
 }
 
 // checkDependencies fails with api.ErrInput if a job is unknown, because it could never finish.

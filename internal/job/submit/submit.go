@@ -5,6 +5,7 @@
 package submit
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,6 +34,7 @@ const (
 // Importer stores local files; see content.Service.
 type Importer interface {
 	Import(ctx context.Context, hold *storage.Hold, path string, progress api.Progress) (storage.Imported, error)
+	ImportFunc(ctx context.Context, hold *storage.Hold, path string, progress api.Progress, stored func(c protocol.CID, size int)) (storage.Imported, error)
 }
 
 // Service submits and plans jobs. Every field is required.
@@ -57,15 +59,20 @@ type Service struct {
 func (s *Service) Submit(ctx context.Context, spec api.JobSpec, progress api.Progress) (protocol.CID, error) {
 	hold := s.Store.Hold() // until other nodes have the imported files
 	defer hold.Release()
-	m, doc, err := s.newBuilder(hold, &spec, progress).build(ctx)
+	b := s.newBuilder(hold, &spec, progress)
+	forward := s.Replicas.Forward(ctx, cmp.Or(spec.Copies, protocol.DefaultCopies))
+	b.stored = forward.Add
+	m, doc, err := b.build(ctx)
+	key := forward.Stop()
 	if err != nil {
 		return "", err
 	}
-	return s.deliver(ctx, m, doc)
+	return s.deliver(ctx, m, doc, key)
 }
 
-// deliver stores a signed manifest and hands it to the job's coordinators.
-func (s *Service) deliver(ctx context.Context, m *protocol.Manifest, doc []byte) (protocol.CID, error) {
+// deliver stores a signed manifest and hands it to the job's coordinators. Key is the placement
+// key of the job's inputs, or "" for the default.
+func (s *Service) deliver(ctx context.Context, m *protocol.Manifest, doc []byte, key string) (protocol.CID, error) {
 	id := protocol.JobID(doc)
 	if m.Policy.WaitForNode { // the coordinators do not check such a job
 		s.Cluster.Discover(ctx)
@@ -77,7 +84,7 @@ func (s *Service) deliver(ctx context.Context, m *protocol.Manifest, doc []byte)
 		return "", fmt.Errorf("storing the manifest: %w", err)
 	}
 	for attempt := 1; ; attempt++ {
-		err := s.send(ctx, m, doc)
+		err := s.send(ctx, m, doc, key)
 		switch {
 		case errors.Is(err, api.ErrNoCapableNode):
 			return id, s.Cluster.ExplainBuilds(err, funcsOf(m))
@@ -93,11 +100,11 @@ func (s *Service) deliver(ctx context.Context, m *protocol.Manifest, doc []byte)
 
 // send replicates a job's inputs, or inlines them if they are small, and asks the coordinators in
 // rank order to commit the job. If one is slow it also asks the next: a second commit is harmless.
-func (s *Service) send(ctx context.Context, m *protocol.Manifest, doc []byte) error {
+func (s *Service) send(ctx context.Context, m *protocol.Manifest, doc []byte, key string) error {
 	inputs := m.Closure()
 	inline, small := s.Replicas.Inline(ctx, inputs)
 	if !small {
-		if _, err := s.Replicas.Place(ctx, replica.Placement{Key: string(inputs[0]), Roots: inputs, Copies: m.Copies, Until: m.InputsUntil(m.Created)}); err != nil {
+		if _, err := s.Replicas.Place(ctx, replica.Placement{Key: cmp.Or(key, string(inputs[0])), Roots: inputs, Copies: m.Copies, Until: m.InputsUntil(m.Created)}); err != nil {
 			return fmt.Errorf("copying the job's inputs to other nodes: %w", err)
 		}
 	}

@@ -174,6 +174,9 @@ func (s *Server) counters(w http.ResponseWriter, r *http.Request, job protocol.C
 // done streams each task of a stage as it completes, at the pace of the client.
 func (s *Server) done(w http.ResponseWriter, r *http.Request, job protocol.CID) {
 	streamAll(w, r, func(each func(node.TaskDone) error) (node.JobStatus, error) {
+		if r.URL.Query().Get("fetch") == "false" {
+			return s.node.Watch(r.Context(), job, r.URL.Query().Get("stage"), each)
+		}
 		return s.node.Follow(r.Context(), job, r.URL.Query().Get("stage"), each)
 	})
 }

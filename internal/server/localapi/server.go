@@ -69,6 +69,7 @@ type Jobs interface {
 	Logs(ctx context.Context, job protocol.CID, each func(node.LogEntry) error) error
 	FollowLogs(ctx context.Context, job protocol.CID, each func(node.LogPart) error) (node.JobStatus, error)
 	Counters(ctx context.Context, job protocol.CID) ([]node.Counter, error)
+	Watch(ctx context.Context, job protocol.CID, stage string, each func(node.TaskDone) error) (node.JobStatus, error)
 	Follow(ctx context.Context, job protocol.CID, stage string, each func(node.TaskDone) error) (node.JobStatus, error)
 	Cancel(ctx context.Context, job protocol.CID) error
 	Stop(ctx context.Context, job protocol.CID) error

@@ -170,6 +170,10 @@ func (im *importer) scanFile(ctx context.Context, e *entry, path string) error {
 	return nil
 }
 
+// chunkBuffers saves clearing and faulting in new memory for each chunk, which costs more than
+// reading it.
+var chunkBuffers = sync.Pool{New: func() any { return new([ChunkSize]byte) }}
+
 // chunk stores length bytes of a file.
 func (im *importer) chunk(ctx context.Context, file *sharedFile, offset, length int64) (Subtree, error) {
 	if err := ctx.Err(); err != nil {
@@ -179,7 +183,9 @@ func (im *importer) chunk(ctx context.Context, file *sharedFile, offset, length 
 	if err != nil {
 		return Subtree{}, err
 	}
-	buf := make([]byte, length)
+	chunk := chunkBuffers.Get().(*[ChunkSize]byte)
+	defer chunkBuffers.Put(chunk)
+	buf := chunk[:length]
 	n, err := f.ReadAt(buf, offset)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return Subtree{}, err

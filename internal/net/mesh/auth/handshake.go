@@ -152,7 +152,7 @@ func NewAdmission(g *Gate) tcphost.Security {
 }
 
 func (a *admission) SecureInbound(ctx context.Context, insecure net.Conn, p peer.ID) (sec.SecureConn, error) {
-	conn, err := a.Transport.SecureInbound(ctx, insecure, p)
+	conn, err := tcphost.Coalesce(insecure, func(c net.Conn) (sec.SecureConn, error) { return a.Transport.SecureInbound(ctx, c, p) })
 	if err != nil {
 		return nil, err
 	}
@@ -164,7 +164,7 @@ func (a *admission) SecureOutbound(ctx context.Context, insecure net.Conn, p pee
 		_ = insecure.Close()
 		return nil, ErrConnected // skip the handshake, which is most of the cost
 	}
-	conn, err := a.Transport.SecureOutbound(ctx, insecure, p)
+	conn, err := tcphost.Coalesce(insecure, func(c net.Conn) (sec.SecureConn, error) { return a.Transport.SecureOutbound(ctx, c, p) })
 	if err != nil {
 		return nil, err
 	}

@@ -427,6 +427,11 @@ func (n *Node) Follow(ctx context.Context, job protocol.CID, _ string, each func
 	return n.Seen[len(n.Seen)-1], nil
 }
 
+// Watch is Follow.
+func (n *Node) Watch(ctx context.Context, job protocol.CID, stage string, each func(node.TaskDone) error) (node.JobStatus, error) {
+	return n.Follow(ctx, job, stage, each)
+}
+
 // FindTask accepts only the numeric keys in n.Stories.
 func (n *Node) FindTask(_ context.Context, job protocol.CID, text string) (protocol.Key, error) {
 	if err := n.known(job); err != nil {
