@@ -42,17 +42,23 @@ func (s *Server) tenantRoutes(t tenant.Tenant) http.Handler {
 	cache := http.NewServeMux()
 	s.cacheRoutes(cache)
 	mux.Handle("GET /v1/cache/{key}", cache)
-	mux.HandleFunc("PUT /v1/cache/{key}", func(w http.ResponseWriter, r *http.Request) {
-		if role := protocol.SpaceMemo.Writer(); !s.hasRole(t, role) {
-			fail(w, r, fmt.Errorf("%w: its submitter is not known to have the role %s", ErrSandboxed, role))
-			return
-		}
-		cache.ServeHTTP(w, r)
-	})
+	mux.Handle("PUT /v1/cache/{key}", s.requireRole(t, protocol.SpaceMemo.Writer(), cache))
+	s.tenantTreeRoutes(mux, t)
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		fail(w, r, fmt.Errorf("%w: %s %s", ErrSandboxed, r.Method, r.URL.Path))
 	})
 	return mux
+}
+
+// requireRole refuses requests unless the tenant is a member with a role.
+func (s *Server) requireRole(t tenant.Tenant, role string, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !s.hasRole(t, role) {
+			fail(w, r, fmt.Errorf("%w: its submitter is not known to have the role %s", ErrSandboxed, role))
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
 }
 
 // hasRole reports whether a tenant is a member with a role.

@@ -34,6 +34,7 @@ type nameRequest struct {
 	Length  int64           `json:"length,omitempty"`
 	Put     node.PutOptions `json:"put,omitzero"`
 	Holders bool            `json:"holders,omitempty"` // also look up the holders
+	Follow  bool            `json:"follow,omitempty"`  // follow symbolic links
 	Job     protocol.CID    `json:"job,omitempty"`
 	New     bool            `json:"new,omitempty"` // the destination must not exist
 }
@@ -57,7 +58,7 @@ func (q *nameRequest) mode() fs.FileMode {
 
 func (s *Server) treeRoutes(mux *http.ServeMux) {
 	mux.HandleFunc("POST /v1/fs/stat", withBody(func(w http.ResponseWriter, r *http.Request, q nameRequest) {
-		info, err := s.tree.Stat(r.Context(), q.Path)
+		info, err := s.stat(r.Context(), q)
 		one := []node.FileInfo{info}
 		if err == nil && q.Holders {
 			err = s.tree.FindCopies(r.Context(), one)
@@ -116,6 +117,13 @@ func (s *Server) treeRoutes(mux *http.ServeMux) {
 	mux.HandleFunc("POST /v1/fs/write", s.writeName)
 	mux.HandleFunc("POST /v1/fs/put", withBody(s.putName))
 	mux.HandleFunc("POST /v1/fs/get", withBody(s.getName))
+}
+
+func (s *Server) stat(ctx context.Context, q nameRequest) (node.FileInfo, error) {
+	if q.Follow {
+		return node.ResolveTree(ctx, s.tree, q.Path)
+	}
+	return s.tree.Stat(ctx, q.Path)
 }
 
 func (s *Server) readName(w http.ResponseWriter, r *http.Request, q nameRequest) {

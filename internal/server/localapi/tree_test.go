@@ -14,17 +14,28 @@ import (
 	"github.com/meshnode/meshnode/node"
 )
 
-// startNode starts a real single-node mesh and returns a client for it.
-func startNode(t *testing.T) (*Client, context.Context) {
+// runNode runs a real single-node mesh until the test ends.
+func runNode(t *testing.T) *node.Node {
 	t.Helper()
-	dir := t.TempDir()
-	n, err := node.New(node.Config{Dir: filepath.Join(dir, "n"), Name: "n", Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Slots: 1, Testing: true})
+	n, err := node.New(node.Config{Dir: t.TempDir(), Name: "n", Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Slots: 1, Testing: true})
 	if err != nil {
 		t.Fatal(err)
 	}
 	ran := make(chan error, 1)
 	go func() { ran <- n.Run(context.Background()) }()
+	t.Cleanup(func() {
+		if err := errors.Join(n.Close(), <-ran); err != nil {
+			t.Error(err)
+		}
+	})
 	<-n.Ready()
+	return n
+}
+
+// startNode starts a real single-node mesh and returns a client for it.
+func startNode(t *testing.T) (*Client, context.Context) {
+	t.Helper()
+	n, dir := runNode(t), t.TempDir()
 	s, err := New(n, n.KV(), n.Tree(), filepath.Join(dir, "s"), nil)
 	if err != nil {
 		t.Fatal(err)
@@ -37,7 +48,7 @@ func startNode(t *testing.T) (*Client, context.Context) {
 	}
 	t.Cleanup(func() {
 		_ = c.Close()
-		if err := errors.Join(s.Close(), <-serving, n.Close(), <-ran); err != nil {
+		if err := errors.Join(s.Close(), <-serving); err != nil {
 			t.Error(err)
 		}
 	})
