@@ -120,6 +120,16 @@ class _Loader(importlib.machinery.SourceFileLoader):
             record_baseline(module, self._imported)
 
 
+def offer_filesystem() -> None:
+    """Registers mesh:// when fsspec is imported. A worker lacks the entry point that does so elsewhere."""
+
+    def register(registry: ModuleType) -> None:
+        registry.register_implementation("mesh", "meshnode.fsspec.MeshFileSystem", clobber=True)
+
+    # Waiting for the package itself would bypass the finder that copies it from the program.
+    AfterImport("fsspec.registry", register).install()
+
+
 class AfterImport:
     """Calls a function when a module has been imported, without causing the import."""
 

@@ -77,6 +77,7 @@ def apply(link: Link, welcome: Welcome, mirror: importer.Mirror) -> None:
     sys.meta_path.append(importer.Finder(welcome.modules[1], mirror, welcome.imported))
     # Importing multiprocessing would slow the start of every worker.
     importer.AfterImport("multiprocessing.process", lambda process: _identify(process, link, welcome)).install()
+    importer.offer_filesystem()
     if welcome.log_level is not None:
         import multiprocessing
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import base64
 import json
+import select
 import socket
 import time
 from collections.abc import Iterable, Iterator
@@ -45,7 +46,12 @@ def call(path: str, body: Any = None, idle: Idle | None = None) -> Any:
 
 def stream(path: str, body: Any = None, idle: Idle | None = None) -> Iterator[dict[str, Any]]:
     """Yields the objects of a stream. All have the key report, except the last, which has result."""
-    for line in lines(read(path, body, idle)):
+    return messages(read(path, body, idle))
+
+
+def messages(pieces: Iterable[bytes]) -> Iterator[dict[str, Any]]:
+    """Yields the objects in the body of a stream."""
+    for line in lines(pieces):
         message = json.loads(line)
         if message.get("error"):
             raise _error(message["error"])
@@ -76,23 +82,82 @@ def read(path: str, body: Any = None, idle: Idle | None = None) -> Iterator[byte
             f"no node is running in {node.folder()}, and a job needs one that outlives this program: "
             "start it with meshnode start, or use a Pool"
         )
-    with connection.socket:
+    yield from request(connection.socket, path, body, idle)
+
+
+def request(connection: socket.socket, path: str, body: Any = None, idle: Idle | None = None) -> Iterator[bytes]:
+    """Is like read, on a new connection to the node, which it closes."""
+    with connection:
         data = b"" if body is None else json.dumps(body).encode()
-        method = "GET" if body is None else "POST"
-        head = f"{method} {path} HTTP/1.1\r\nHost: meshnode\r\nConnection: close\r\nContent-Length: {len(data)}\r\n\r\n"
+        head = _head("GET" if body is None else "POST", path, f"Content-Length: {len(data)}")
         try:
-            connection.socket.sendall(head.encode() + data)
+            connection.sendall(head + data)
         except OSError as e:
             raise _gone() from e
-        response = _Response(connection.socket, idle)
-        status = response.line().split()[1]
-        pieces = response.body(response.headers())
-        if status != b"200":
-            text = b"".join(pieces).decode(errors="replace")
-            if text.startswith("{"):
-                raise _error(json.loads(text))
-            raise NodeError(f"the local node answered {path} with {text.strip()!r}: update and restart it")
-        yield from pieces
+        yield from _receive(connection, path, idle)
+
+
+class Upload:
+    """A POST whose body is sent in pieces, and whose response is a stream."""
+
+    def __init__(self, connection: socket.socket, path: str) -> None:
+        self._socket = connection
+        self._path = path
+        connection.settimeout(WARN_SECONDS)
+        self._send(_head("POST", path, "Transfer-Encoding: chunked"))
+
+    def send(self, data: bytes | bytearray | memoryview) -> None:
+        """Sends the next piece. It fails if the node has refused the request in the meantime."""
+        if data:
+            for part in (b"%x\r\n" % len(data), data, b"\r\n"):
+                self._send(part)
+        poll = select.poll()
+        poll.register(self._socket, select.POLLIN)
+        if poll.poll(0):
+            self._result()
+            raise NodeError("the local node answered before the end of an upload")
+
+    def finish(self) -> Any:
+        """Ends the body, and returns the result."""
+        self._send(b"0\r\n\r\n")
+        return self._result()
+
+    def close(self) -> None:
+        """Closes the connection. The node discards a body that has not been finished."""
+        self._socket.close()
+
+    def _send(self, data: bytes | bytearray | memoryview) -> None:
+        view = memoryview(data)
+        alive = probed = time.monotonic()
+        while view:
+            try:
+                view = view[self._socket.send(view) :]
+                alive = probed = time.monotonic()
+            except socket.timeout:
+                alive, probed = _probe(alive, warn=alive == probed)
+            except OSError as e:
+                self._result()  # the node may have sent its reason before it closed the connection
+                raise _gone() from e
+
+    def _result(self) -> Any:
+        *_, last = messages(_receive(self._socket, self._path.partition("?")[0], None))
+        return last.get("result")
+
+
+def _head(method: str, path: str, framing: str) -> bytes:
+    return f"{method} {path} HTTP/1.1\r\nHost: meshnode\r\nConnection: close\r\n{framing}\r\n\r\n".encode()
+
+
+def _receive(connection: socket.socket, path: str, idle: Idle | None) -> Iterator[bytes]:
+    response = _Response(connection, idle)
+    status = response.line().split()[1]
+    pieces = response.body(response.headers())
+    if status != b"200":
+        text = b"".join(pieces).decode(errors="replace")
+        if text.startswith("{"):
+            raise _error(json.loads(text))
+        raise NodeError(f"the local node answered {path} with {text.strip()!r}: update and restart it")
+    yield from pieces
 
 
 def lines(pieces: Iterable[bytes]) -> Iterator[bytes]:

@@ -58,6 +58,8 @@ def select(installed: dict[str, Distribution], required: Iterable[str], optional
             closure = [installed[name] for name in package_choice.closure(chosen, installed)]
             waiting.update(m for d in closure if d.kind == distributions.EDITABLE for m in d.modules)
         waiting -= seen
+    if chosen and "fsspec" in installed:  # libraries import it only when they first see a mesh:// path
+        chosen.add("fsspec")
     needed = set(package_choice.closure(chosen, installed))
     left_out = {module: names[0] for module, names in owners.items() if needed.isdisjoint(names)}
     left_out.update({name: name for name in own if name not in sent})

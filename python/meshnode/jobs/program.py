@@ -161,6 +161,7 @@ class Loaded:
         vars(main).update(setup.main, __builtins__=builtins)
         self._explain = self._provider.install().explain
         sys.meta_path.insert(0, importer.Finder(setup.modules, self._mirror, setup.imported))
+        importer.offer_filesystem()
         modules.inherited = setup.modules, []
         return unpickling.unpack(setup.value)
 

@@ -1,0 +1,164 @@
+"""The node's routes for the shared tree, with the errors of a filesystem.
+
+Only a definite answer of the node becomes FileNotFoundError. Paths are absolute and normalized.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+import json
+import os
+import socket
+import time
+import urllib.parse
+from collections.abc import Iterator
+from typing import Any
+
+from .. import node
+from ..errors import MeshError, NotRunningError
+from ..jobs import client
+
+# A file, folder or link, as in the response of /v1/fs/stat.
+Entry = dict[str, Any]
+
+# The errors that mean that a path does not exist.
+MISSING = (FileNotFoundError, NotADirectoryError)
+
+# The error numbers of the API's codes. OSError chooses the subclass.
+_NUMBERS = {
+    "not_exist": errno.ENOENT,
+    "exist": errno.EEXIST,
+    "not_folder": errno.ENOTDIR,
+    "is_folder": errno.EISDIR,
+    "not_empty": errno.ENOTEMPTY,
+    "disk_full": errno.ENOSPC,
+    "sandboxed": errno.EACCES,
+    "removed": errno.EACCES,
+    "bad_input": errno.EINVAL,
+}
+
+# The seconds between a task's attempts to connect. A node runs tasks before it serves its socket.
+_RETRY_SECONDS = (0.5, 2, 5)
+
+
+class UnavailableError(MeshError, OSError):
+    """The nodes that hold a name or its content cannot be reached. The path may well exist."""
+
+
+class ChangedError(MeshError, OSError):
+    """Other writers kept changing a path, so the operation did not take effect."""
+
+
+def error(number: int, path: str, text: str = "") -> OSError:
+    """Returns the subclass of OSError for an error number."""
+    return OSError(number, text or os.strerror(number), url(path))
+
+
+def url(path: str) -> str:
+    return "mesh:/" + path
+
+
+def stat(path: str, follow: bool = False) -> Entry:
+    """Describes a path. With follow, the entry is that of a link's target, and has the target's path."""
+    entry: Entry = _call("stat", path, follow=follow)
+    return entry
+
+
+def lookup(path: str) -> Entry | None:
+    """Is like stat, but returns None for a path that does not exist."""
+    try:
+        return stat(path)
+    except MISSING:
+        return None
+
+
+def children(path: str) -> list[Entry]:
+    return _call("list", path) or []
+
+
+def change(route: str, path: str, **fields: Any) -> None:
+    """Calls one of the routes that change names, such as mkdir."""
+    with _translated(path):
+        for _ in client.messages(_request(route, path=path, **fields)):
+            pass
+
+
+def make_parents(path: str) -> None:
+    change("mkdir", path.rpartition("/")[0] or "/", all=True)
+
+
+def pieces(entry: Entry, start: int, end: int) -> Iterator[bytes]:
+    """Yields a range of the content that an entry names, whatever its path holds now."""
+    missing = min(end, entry["size"]) - start
+    if missing <= 0:
+        return
+    with _translated(entry["path"]):
+        info = {"path": entry["path"], "kind": "file", "cid": entry["cid"]}
+        for piece in _request("read", info=info, offset=start, length=missing):
+            missing -= len(piece)
+            yield piece
+    if missing:
+        raise error(errno.EIO, entry["path"], "the content is shorter than the size in the file's entry")
+
+
+def retain(holder: str, epoch: int, cids: list[str]) -> None:
+    """Replaces the content that a holder keeps from being collected."""
+    with _translated("/"):
+        b"".join(_request("retain", holder=holder, epoch=epoch, roots=cids, full=True))
+
+
+class Upload:
+    """A file on its way to the node. Nothing appears at its path before finish."""
+
+    def __init__(self, info: Entry) -> None:
+        self._path = info["path"]
+        make_parents(self._path)
+        query = urllib.parse.urlencode({"info": json.dumps(info, ensure_ascii=False)})
+        with _translated(self._path):
+            self._upload = client.Upload(_connect(), f"/v1/fs/write?{query}")
+
+    def send(self, data: bytes | bytearray | memoryview) -> None:
+        with _translated(self._path):
+            self._upload.send(data)
+
+    def finish(self) -> None:
+        """Publishes the file, and returns once it is replicated."""
+        with _translated(self._path):
+            self._upload.finish()
+
+    def close(self) -> None:
+        self._upload.close()
+
+
+def _call(route: str, path: str, **fields: Any) -> Any:
+    with _translated(path):
+        return json.loads(b"".join(_request(route, path=path, **fields)))
+
+
+def _request(route: str, **body: Any) -> Iterator[bytes]:
+    return client.request(_connect(), f"/v1/fs/{route}", body)
+
+
+def _connect() -> socket.socket:
+    for delay in _RETRY_SECONDS if "MESHNODE_NODE" in os.environ else ():
+        if (connection := node.connect_running()) is not None:
+            return connection.socket
+        time.sleep(delay)
+    if (connection := node.connect_running()) is None:
+        raise NotRunningError(f"mesh:// needs a node, and none runs in {node.folder()}: start it with meshnode start")
+    return connection.socket
+
+
+@contextlib.contextmanager
+def _translated(path: str) -> Iterator[None]:
+    try:
+        yield
+    except client.NodeError as e:
+        if e.code in _NUMBERS:
+            raise error(_NUMBERS[e.code], path, str(e)) from None
+        if e.code == "changed":
+            raise ChangedError(f"{url(path)}: {e}") from None
+        if e.code in ("not_found", "unreachable", "maybe"):  # not_found is about content, not names
+            raise UnavailableError(f"{url(path)} is unavailable: {e}") from None
+        raise error(errno.EIO, path, str(e)) from None
