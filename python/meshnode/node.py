@@ -44,10 +44,10 @@ def folder() -> str:
     return os.environ.get("MESHNODE_DIR") or str(Path.home() / ".meshnode")
 
 
-def connect_running() -> Connection | None:
-    """Returns a connection to this machine's node, or None if it is not running."""
+def connect_running(directory: str | None = None) -> Connection | None:
+    """Returns a connection to this machine's node, or to the one in a directory, or None if it is not running."""
     try:
-        return Connection(folder())
+        return Connection(directory or folder())
     except (FileNotFoundError, ConnectionRefusedError, NotADirectoryError):
         pass
     except PermissionError:
@@ -60,8 +60,11 @@ def connect_running() -> Connection | None:
 def connect(slots: int = 0) -> Connection:
     """Returns a connection to this machine's node, or to a private one with at least slots slots."""
     connection = connect_running()
-    if connection is not None:
-        return connection
+    return connection or Connection(private_folder(slots), own=True)
+
+
+def private_folder(slots: int = 0) -> str:
+    """Returns the directory of a private node with at least slots slots, which it starts if necessary."""
     with _starting:
         for private in _private:
             if private.slots >= slots and private.runs():
@@ -69,7 +72,7 @@ def connect(slots: int = 0) -> Connection:
         else:
             private = _PrivateNode(max(slots, os.cpu_count() or 1))
             _private.append(private)
-    return Connection(private.folder, own=True)
+    return private.folder
 
 
 class _PrivateNode:

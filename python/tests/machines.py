@@ -35,6 +35,11 @@ def unshare() -> tuple[str, ...]:
     return ()
 
 
+def path() -> str:
+    """Returns a PATH for nodes, which has a Python of this version."""
+    return os.pathsep.join([os.path.dirname(os.path.realpath(sys.executable)), os.environ["PATH"]])
+
+
 @contextlib.contextmanager
 def mesh(root: Path) -> Iterator[Path]:
     """Runs three nodes, and yields the home of the one that runs no workers.
@@ -44,8 +49,6 @@ def mesh(root: Path) -> Iterator[Path]:
     homes = [root / name for name in ("laptop", *WORKERS)]
     for home in homes:
         (home / "tmp").mkdir(parents=True)
-
-    path = os.pathsep.join([os.path.dirname(os.path.realpath(sys.executable)), os.environ["PATH"]])
 
     def ask(*args: str) -> str:
         command = [BINARY, "--dir", str(homes[0] / ".meshnode"), *args]
@@ -59,10 +62,11 @@ def mesh(root: Path) -> Iterator[Path]:
                 if unshare():
                     others = [str(other) for other in homes if other != home]
                     command = [*unshare(), "sh", "-c", _HIDE, "sh", *others, "--", *command]
-            environment = {"PATH": path, "HOME": str(home), "TMPDIR": str(home / "tmp")}
+            environment = {"PATH": path(), "HOME": str(home), "TMPDIR": str(home / "tmp")}
             log = stack.enter_context(open(home / "log", "wb"))
             node = stack.enter_context(subprocess.Popen(command, cwd=home, env=environment, stdout=log, stderr=log))
             stack.callback(node.terminate)
+            (home / "pid").write_text(str(node.pid))
             wait(lambda: bool(ask("status")), homes)
         wait(lambda: ask("peer", "ls").count("alive") == len(homes), homes)
         yield homes[0]

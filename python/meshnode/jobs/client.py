@@ -7,6 +7,8 @@ reports that a response is incomplete.
 from __future__ import annotations
 
 import base64
+import contextlib
+import contextvars
 import json
 import select
 import socket
@@ -30,6 +32,9 @@ _FROZEN_SECONDS = 60
 # Called regularly while the node is silent. It may raise to abandon the request.
 Idle = Callable[[], None]
 
+# The directory of the node to use in place of the user's.
+_chosen: contextvars.ContextVar[str | None] = contextvars.ContextVar("node", default=None)
+
 
 class NodeError(MeshError):
     """The node refused a request. code is the API's error code."""
@@ -37,6 +42,20 @@ class NodeError(MeshError):
     def __init__(self, text: str, code: str = "") -> None:
         super().__init__(text)
         self.code = code
+
+
+@contextlib.contextmanager
+def at(folder: str | None) -> Iterator[None]:
+    """Sends the requests that start within the block to the node in a directory. None means the user's node."""
+    token = _chosen.set(folder)
+    try:
+        yield
+    finally:
+        _chosen.reset(token)
+
+
+def _folder() -> str:
+    return _chosen.get() or node.folder()
 
 
 def call(path: str, body: Any = None, idle: Idle | None = None) -> Any:
@@ -76,10 +95,10 @@ def with_names(text: str) -> str:
 
 def read(path: str, body: Any = None, idle: Idle | None = None) -> Iterator[bytes]:
     """Yields the body of a response in pieces. Closing the iterator cancels the request."""
-    connection = node.connect_running()
+    connection = node.connect_running(_chosen.get())
     if connection is None:
         raise NotRunningError(
-            f"no node is running in {node.folder()}, and a job needs one that outlives this program: "
+            f"no node is running in {_folder()}, and a job needs one that outlives this program: "
             "start it with meshnode start, or use a Pool"
         )
     yield from request(connection.socket, path, body, idle)
@@ -233,10 +252,10 @@ class _Response:
 
 def _probe(alive: float, warn: bool) -> tuple[float, float]:
     """Tells a slow request from a frozen node. Returns when the node last answered, and the current time."""
-    answered, now = answers(node.folder()), time.monotonic()
+    answered, now = answers(_folder()), time.monotonic()
     if answered:
         return now, now
-    text = f"the node in {node.folder()} has not answered for {now - alive:.0f} seconds"
+    text = f"the node in {_folder()} has not answered for {now - alive:.0f} seconds"
     if now > alive + _FROZEN_SECONDS:
         raise NotRunningError(f"{text}: restart it; submitted jobs are not affected")
     if warn:

@@ -45,7 +45,7 @@ def select(installed: dict[str, Distribution], required: Iterable[str], optional
             raise ValueError(f"packages names {name!r}, which is neither installed nor a module of this program")
     named = [*required, *optional]
     chosen = {name for name in map(distributions.normalize, named) if name in installed}
-    waiting = {*named, *_loaded(installed), *(name for code in list(values.sent_code) for name in _imported(code))}
+    waiting = {*named, *_loaded(installed), *(name for code in list(values.sent_code) for name in named_by(code))}
     seen: set[str] = set()
     sent = {}
     while waiting:
@@ -82,14 +82,14 @@ def _loaded(installed: dict[str, Distribution]) -> set[str]:
     return loaded
 
 
-def _imported(code: types.CodeType) -> Iterator[str]:
+def named_by(code: types.CodeType) -> Iterator[str]:
     """Yields the top-level names in the import statements of code and the code nested in it."""
     for instruction in dis.get_instructions(code):
         if instruction.opname == "IMPORT_NAME" and instruction.argval:
             yield instruction.argval.partition(".")[0]
     for constant in code.co_consts:
         if isinstance(constant, types.CodeType):
-            yield from _imported(constant)
+            yield from named_by(constant)
 
 
 def _imported_by_files(files: Files) -> Iterator[str]:

@@ -22,7 +22,8 @@ _WARN_SECONDS = 10
 class Progress:
     """A line on a terminal, or a bar in a notebook. Elsewhere it only says why a job is stalled."""
 
-    def __init__(self, name: str, total: int) -> None:
+    def __init__(self, name: str, total: int, unit: str = "items") -> None:
+        self._unit = unit
         self._name = name
         self._total = total
         self._terminal = _is_terminal()
@@ -64,7 +65,7 @@ class Progress:
 
     def _text(self) -> str:
         done, failed, waiting = self._state
-        parts = [f"{self._name}: {done:,} of {self._total:,} items", *[f"{failed:,} failed"] * bool(failed)]
+        parts = [f"{self._name}: {done:,} of {self._total:,} {self._unit}", *[f"{failed:,} failed"] * bool(failed)]
         if waiting and done < self._total:
             parts.append("waiting: " + "".join(c if c.isprintable() else " " for c in waiting))
         elif self._first is not None and self._first[1] < done < self._total:

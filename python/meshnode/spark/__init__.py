@@ -1,0 +1,70 @@
+"""PySpark's RDD interface on a mesh, without a JVM; see docs/reference/spark.md.
+
+    from meshnode.spark import SparkContext
+
+    sc = SparkContext()
+    words = sc.textFile("books").flatMap(str.split)
+    print(words.map(lambda word: (word, 1)).reduceByKey(lambda a, b: a + b).take(10))
+
+An RDD (rdd, pairs, transformations, lineage) builds a plan, which stages compiles and runner submits
+as a job. Each slot keeps one worker, which runs steps, shuffle, combining, grouping and sorting.
+"""
+
+from __future__ import annotations
+
+import importlib
+from typing import TYPE_CHECKING, Any
+
+from . import unsupported
+
+if TYPE_CHECKING:
+    from .accumulators import Accumulator, AccumulatorParam
+    from .broadcast import Broadcast
+    from .conf import SparkConf
+    from .context import SparkContext
+    from .files import SparkFiles
+    from .job import Job, SparkException, attach
+    from .rdd import RDD
+    from .storagelevel import StorageLevel
+    from .taskcontext import TaskContext
+
+__all__ = [
+    "RDD",
+    "Accumulator",
+    "AccumulatorParam",
+    "Broadcast",
+    "Job",
+    "SparkConf",
+    "SparkContext",
+    "SparkException",
+    "SparkFiles",
+    "StorageLevel",
+    "TaskContext",
+    "attach",
+]
+
+# Names are imported on first use, because a worker needs few of them.
+_EXPORTS = {
+    ".accumulators": "Accumulator AccumulatorParam",
+    ".broadcast": "Broadcast",
+    ".conf": "SparkConf",
+    ".context": "SparkContext",
+    ".files": "SparkFiles",
+    ".job": "Job SparkException attach",
+    ".rdd": "RDD",
+    ".storagelevel": "StorageLevel",
+    ".taskcontext": "TaskContext",
+}
+_HOMES = {name: module for module, names in _EXPORTS.items() for name in names.split()}
+
+
+def __getattr__(name: str) -> Any:
+    if name in unsupported.NAMES:
+        unsupported.refuse(name, unsupported.NAMES[name])
+    if name not in _HOMES:
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    return getattr(importlib.import_module(_HOMES[name], __name__), name)
+
+
+def __dir__() -> list[str]:
+    return sorted({*globals(), *__all__})

@@ -1,0 +1,90 @@
+"""Pickles functions and data in the driver, and records what else their tasks need.
+
+As in PySpark, a function of the main module is pickled with the current values of the globals that it uses.
+"""
+
+from __future__ import annotations
+
+import io
+import marshal
+import os
+import pickle
+import sys
+import types
+from typing import Any, NamedTuple
+
+import cloudpickle
+
+from ..jobs import imports
+from .accumulators import Accumulator
+from .broadcast import Broadcast
+
+_PACKAGE = os.path.dirname(__file__) + os.sep
+
+
+class Needs:
+    """What must accompany some pickles."""
+
+    def __init__(self) -> None:
+        self.broadcasts: dict[str, Broadcast[Any]] = {}
+        self.modules: set[str] = set()  # that import statements name
+        self.sources: set[str] = set()  # the files of their code
+        self.accumulates = False
+
+    def update(self, other: Needs) -> None:
+        self.broadcasts.update(other.broadcasts)
+        self.modules |= other.modules
+        self.sources |= other.sources
+        self.accumulates |= other.accumulates
+
+    def dumps(self, value: Any) -> bytes:
+        """Pickles a value, and adds its needs."""
+        file = io.BytesIO()
+        _Pickler(file, self).dump(value)
+        return file.getvalue()
+
+
+class Closure(NamedTuple):
+    data: bytes
+    needs: Needs
+
+
+def capture(function: Any, site: str) -> Closure:
+    needs = Needs()
+    try:
+        return Closure(needs.dumps(function), needs)
+    except (pickle.PicklingError, TypeError) as e:
+        raise pickle.PicklingError(
+            f"{site}: a function, or a value that it uses, cannot be sent to workers: {e}"
+        ) from e
+
+
+def call_site() -> str:
+    """Returns the method of this package that the program is calling, and where it does so."""
+    frame = sys._getframe(1)
+    name = frame.f_code.co_name
+    while frame.f_back is not None and frame.f_code.co_filename.startswith(_PACKAGE):
+        name, frame = frame.f_code.co_name, frame.f_back
+    return f"{name} at {os.path.basename(frame.f_code.co_filename)}:{frame.f_lineno}"
+
+
+class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
+    def __init__(self, file: io.BytesIO, needs: Needs) -> None:
+        super().__init__(file, pickle.HIGHEST_PROTOCOL)
+        self._needs = needs
+
+    def reducer_override(self, obj: Any) -> Any:
+        kind = type(obj)
+        if kind is types.CodeType:
+            if obj.co_filename.startswith(_PACKAGE):
+                obj = obj.replace(co_filename="meshnode/spark/" + os.path.basename(obj.co_filename))
+            else:
+                self._needs.sources.add(obj.co_filename)
+                self._needs.modules.update(imports.named_by(obj))
+            return marshal.loads, (marshal.dumps(obj),)  # cloudpickle would drop the file name
+        if kind is Broadcast and obj.path is not None:
+            self._needs.broadcasts[obj.key] = obj
+            self._needs.update(obj.contents)
+        elif kind is Accumulator:
+            self._needs.accumulates = True
+        return super().reducer_override(obj)

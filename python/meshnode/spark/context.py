@@ -1,0 +1,248 @@
+"""The entry point of a program: it creates RDDs and shared variables."""
+
+from __future__ import annotations
+
+import getpass
+import importlib
+import operator
+import os
+import re
+import shutil
+import sys
+import threading
+import time
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any, Callable, ClassVar, NoReturn, TypeVar
+
+from ..jobs import client
+from . import closures, paths, plan, sources, unsupported
+from .accumulators import Accumulator, AccumulatorParam, AddingAccumulatorParam
+from .broadcast import Broadcast
+from .conf import SparkConf
+from .files import ARCHIVES, SparkFiles
+from .lineage import check_count
+from .rdd import RDD
+from .runner import Runner
+from .taskcontext import TaskContext
+
+T = TypeVar("T")
+
+_LOCAL_MASTER = re.compile(r"local(?:\[(\d+)(?:,\s*\d+)?\])?")
+
+
+class SparkContext:
+    """Runs jobs on the mesh of this machine's node, or on a private node if none is running.
+
+    The master only sets the default parallelism: local[N] means N, and anything else means the
+    mesh's slots. The parameters that configure PySpark's JVM, serializers and profilers are ignored.
+    """
+
+    version = "4.0.0"  # of the PySpark interface
+    uiWebUrl = None
+
+    _active: ClassVar[SparkContext | None] = None
+    _lock = threading.RLock()
+
+    def __init__(
+        self,
+        master: str | None = None,
+        appName: str | None = None,
+        sparkHome: str | None = None,
+        pyFiles: Sequence[str] | None = None,
+        environment: Mapping[str, Any] | None = None,
+        batchSize: int = 0,
+        serializer: Any = None,
+        conf: SparkConf | None = None,
+        gateway: Any = None,
+        jsc: Any = None,
+        profiler_cls: Any = None,
+    ) -> None:
+        if TaskContext.get() is not None:
+            raise RuntimeError('a task cannot create a SparkContext: create it under if __name__ == "__main__"')
+        self._conf = SparkConf().setAll(conf.getAll() if conf else ()).setExecutorEnv(pairs=(environment or {}).items())
+        self._conf.setAll(
+            (key, value) for key, value in (("spark.master", master), ("spark.app.name", appName)) if value
+        )
+        self.master: str = self._conf.get("spark.master", "mesh")
+        self.appName: str = self._conf.get("spark.app.name", "spark")
+        self.startTime = int(time.time() * 1000)
+        self.applicationId = f"mesh-{self.startTime}"
+        local = _LOCAL_MASTER.fullmatch(self.master)
+        threads = max(1, int(local[1] or 1)) if local else 0
+        self.parallelism = self._conf.number("spark.default.parallelism", 0)  # 0 unless it has been set
+        self._checkpoints: str | None = None
+        self._properties = threading.local()
+        with self._lock:
+            if SparkContext._active is not None:
+                raise ValueError("a SparkContext is already running: stop it first, or use SparkContext.getOrCreate")
+            self.runner = Runner(self._conf)
+            self.defaultParallelism = self.parallelism or threads or max(2, self.runner.slots())
+            self.defaultMinPartitions = min(2, self.defaultParallelism)
+            SparkFiles.root = os.path.join(self.runner.directory, "files")
+            os.mkdir(SparkFiles.root)
+            for path in pyFiles or ():
+                self.addPyFile(path)
+            SparkContext._active = self
+
+    @classmethod
+    def getOrCreate(cls, conf: SparkConf | None = None) -> SparkContext:
+        with cls._lock:
+            return SparkContext._active or cls(conf=conf)
+
+    def stop(self) -> None:
+        """Cancels the actions that other threads are waiting for, and removes the context's files."""
+        with self._lock:
+            if SparkContext._active is self:
+                SparkContext._active = SparkFiles.root = None
+                sys.path[:] = [path for path in sys.path if not str(path).startswith(self.runner.directory)]
+        self.runner.close()
+
+    def __enter__(self) -> SparkContext:
+        return self
+
+    def __exit__(self, *details: object) -> None:
+        self.stop()
+
+    def __repr__(self) -> str:
+        return f"<SparkContext master={self.master} appName={self.appName}>"
+
+    def __reduce__(self) -> NoReturn:
+        raise TypeError("only the driver can use a SparkContext, so a task's function must not refer to one")
+
+    def parallelize(self, c: Iterable[T], numSlices: int | None = None) -> RDD[T]:
+        site = closures.call_site()
+        count = self.defaultParallelism if numSlices is None else check_count(numSlices, plan.MAX_TASKS)
+        if isinstance(c, range):
+            return RDD(self, sources.numbers(site, c, count))
+        return RDD(self, sources.local_data(site, self.runner.scratch(), sources.slices(list(c), count)))
+
+    def range(self, start: int, end: int | None = None, step: int = 1, numSlices: int | None = None) -> RDD[int]:
+        return self.parallelize(range(0, start, step) if end is None else range(start, end, step), numSlices)
+
+    def emptyRDD(self) -> RDD[Any]:
+        return self.parallelize(range(0), 1)
+
+    def textFile(self, name: paths.Path, minPartitions: int | None = None, use_unicode: bool = True) -> RDD[str]:
+        """Reads the lines of files, directories and patterns, which are separated by commas."""
+        return self._read(sources.text, name, self._least(minPartitions), self._slots(), use_unicode)
+
+    def wholeTextFiles(
+        self, path: paths.Path, minPartitions: int | None = None, use_unicode: bool = True
+    ) -> RDD[tuple[str, str]]:
+        least = self._least(minPartitions)
+        return self._read(sources.whole_files, self.runner.scratch(), path, least, self._slots(), use_unicode)
+
+    def binaryFiles(self, path: paths.Path, minPartitions: int | None = None) -> RDD[tuple[str, bytes]]:
+        least = self._least(minPartitions)
+        return self._read(sources.whole_files, self.runner.scratch(), path, least, self._slots(), False)
+
+    def binaryRecords(self, path: paths.Path, recordLength: int) -> RDD[bytes]:
+        if operator.index(recordLength) < 1:
+            raise ValueError(f"recordLength must be at least 1, not {recordLength}")
+        return self._read(sources.records, path, recordLength, self._slots())
+
+    def pickleFile(self, name: paths.Path, minPartitions: int | None = None) -> RDD[Any]:
+        """Reads the output of this package's saveAsPickleFile, with a partition for each file."""
+        return self._read(sources.pickles, name)
+
+    def union(self, rdds: Sequence[RDD[T]]) -> RDD[T]:
+        return rdds[0].concatenated(rdds[1:]) if rdds else self.emptyRDD()
+
+    def broadcast(self, value: T) -> Broadcast[T]:
+        needs, path = closures.Needs(), self.runner.scratch()
+        with open(path, "wb") as file:
+            file.write(needs.dumps(value))
+        return Broadcast(os.urandom(8).hex(), path, needs)
+
+    def accumulator(self, value: T, accum_param: AccumulatorParam[T] | None = None) -> Accumulator[T]:
+        if accum_param is None:
+            kind = next((kind for kind in (int, float, complex) if isinstance(value, kind)), None)
+            if kind is None:
+                raise TypeError(f"an accumulator of type {type(value).__name__} needs an AccumulatorParam")
+            accum_param = AddingAccumulatorParam(kind())
+        return Accumulator(value, accum_param)
+
+    def addFile(self, path: paths.Path, recursive: bool = False) -> None:
+        """Sends a local file to every worker, where SparkFiles.get finds it."""
+        source = paths.locate(path)
+        if source.shared or os.path.isdir(source.path):
+            unsupported.refuse("addFile of directories and mesh:// paths", "add each local file, or a zip archive")
+        name, snapshot = os.path.basename(source.path), self.runner.scratch()
+        shutil.copyfile(source.path, snapshot)
+        shutil.copy(source.path, SparkFiles.get(name))
+        self.runner.files[name] = snapshot
+
+    def addPyFile(self, path: paths.Path) -> None:
+        """Makes a module, or the modules in an archive, importable in the driver and in tasks."""
+        self.addFile(path)
+        name = os.path.basename(path)
+        entry = SparkFiles.get(name) if name.endswith(ARCHIVES) else SparkFiles.getRootDirectory()
+        if entry not in sys.path:
+            sys.path.insert(1, entry)
+        importlib.invalidate_caches()
+        self.runner.shipment.forget()
+
+    @property
+    def listFiles(self) -> list[str]:
+        return [f"file:{SparkFiles.get(name)}" for name in self.runner.files]
+
+    def runJob(
+        self,
+        rdd: RDD[Any],
+        partitionFunc: Callable[[Any], Iterable[T]],
+        partitions: Sequence[int] | None = None,
+        allowLocal: bool = False,
+    ) -> list[T]:
+        """Returns the concatenated results of a function of each partition, or of the given ones."""
+        if partitions is None:
+            return rdd.mapPartitions(partitionFunc).collect()
+        chosen = list(partitions)
+        if not all(0 <= index < rdd.getNumPartitions() for index in chosen):
+            raise ValueError(f"the RDD has {rdd.getNumPartitions()} partitions, so it lacks some of {chosen}")
+        results = list(rdd.mapPartitions(partitionFunc).run(only=frozenset(chosen)).partitions())
+        return [element for index in chosen for element in results[index]]
+
+    def cancelAllJobs(self) -> None:
+        self.runner.cancel_all()
+
+    def getConf(self) -> SparkConf:
+        return SparkConf().setAll(self._conf.getAll())
+
+    def setCheckpointDir(self, dirName: str) -> None:
+        """Records the name only. Checkpoints are stored on the mesh."""
+        self._checkpoints = dirName
+
+    def getCheckpointDir(self) -> str | None:
+        return self._checkpoints
+
+    def setLogLevel(self, logLevel: str) -> None:
+        """Does nothing, because the driver has no log."""
+
+    def setLocalProperty(self, key: str, value: str | None) -> None:
+        vars(self._properties)[key] = value
+
+    def getLocalProperty(self, key: str) -> str | None:
+        return vars(self._properties).get(key)
+
+    def setJobGroup(self, groupId: str, description: str, interruptOnCancel: bool = False) -> None:
+        self.setLocalProperty("spark.jobGroup.id", groupId)
+        self.setJobDescription(description)
+
+    def setJobDescription(self, value: str) -> None:
+        self.setLocalProperty("spark.job.description", value)
+
+    def sparkUser(self) -> str:
+        return getpass.getuser()
+
+    def _read(self, source: Callable[..., plan.Node], *arguments: Any) -> RDD[Any]:
+        with client.at(self.runner.folder):
+            return RDD(self, source(closures.call_site(), *arguments))
+
+    def _least(self, partitions: int | None) -> int:
+        return check_count(partitions, plan.MAX_TASKS) if partitions else self.defaultMinPartitions
+
+    def _slots(self) -> int:
+        return max(1, self.runner.slots())
+
+
+unsupported.add_stubs(SparkContext, unsupported.CONTEXT)

@@ -1,0 +1,36 @@
+"""The files that SparkContext.addFile sends to every worker."""
+
+from __future__ import annotations
+
+import importlib
+import os
+import sys
+
+# The files that Python imports from, when they are on its path.
+ARCHIVES = (".zip", ".egg", ".whl")
+
+
+class SparkFiles:
+    root: str | None = None  # the directory with this process's copies
+
+    @classmethod
+    def get(cls, filename: str) -> str:
+        """Returns the local path of an added file."""
+        return os.path.join(cls.getRootDirectory(), filename)
+
+    @classmethod
+    def getRootDirectory(cls) -> str:
+        if cls.root is None:
+            raise RuntimeError("no SparkContext is running: create one first")
+        return cls.root
+
+    @classmethod
+    def place(cls, name: str, data: bytes) -> None:
+        """Stores a worker's copy of a file."""
+        path = cls.get(name)
+        with open(path, "wb") as file:
+            file.write(data)
+        os.chmod(path, 0o700)  # it may be a command for pipe
+        if name.endswith(ARCHIVES) and path not in sys.path:
+            sys.path.insert(1, path)
+        importlib.invalidate_caches()

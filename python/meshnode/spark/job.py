@@ -1,0 +1,154 @@
+"""The job of an action: waiting for it, explaining its failure, and reading its result."""
+
+from __future__ import annotations
+
+import base64
+import contextlib
+import itertools
+import pickle
+from collections.abc import Iterator
+from typing import Any, Callable
+
+from ..errors import MeshError, UnknownJobError
+from ..jobs import client
+from ..jobs.progress import Progress
+from ..output import show
+from . import batches, program
+
+_TRACEBACK = "Traceback (most recent call last):"
+
+# The part of an action that runs in the driver.
+Finish = Callable[["Job"], Any]
+
+
+class SparkException(MeshError):
+    """A job has failed. The message names the operation, and includes the traceback of a user's function."""
+
+
+class Job:
+    """The job of one action. It runs on the mesh whether or not a program waits for it."""
+
+    def __init__(self, job: str, name: str, described: program.Program, folder: str | None = None) -> None:
+        self.id = job
+        self.name = name
+        self.folder = folder  # of the private node, if there is one
+        self._program = described
+        self._status: dict[str, Any] = {}
+
+    def __repr__(self) -> str:
+        return f"<Job {self.name!r}, {self.id}>"
+
+    def result(self) -> Any:
+        """Waits for the job, and returns what its action returns. For saveAsTextFile, it creates the directory."""
+        if self._program.finish is None:
+            raise SparkException(
+                f"the newest job named {self.name!r} only prepared an action, such as by filling a cache: "
+                "run the program again, or use RDD.submit, which needs a single job"
+            )
+        self.wait()
+        with client.at(self.folder):
+            return pickle.loads(self._program.finish)(self)
+
+    def cancel(self) -> None:
+        with client.at(self.folder):
+            try:
+                client.call(f"/v1/jobs/{self.id}/cancel", {})
+            except client.NodeError as e:
+                if e.code != "job_ended":
+                    raise
+
+    def wait(self) -> None:
+        """Waits until the job has ended. It raises SparkException unless the job has succeeded."""
+        progress, status = None, self._status
+
+        def update() -> None:
+            if progress is not None:
+                progress.update(status["done"], 0, status["waiting"] and client.with_names(status["waiting"]))
+
+        with client.at(self.folder), contextlib.ExitStack() as stack:
+            for message in client.stream(f"/v1/jobs/{self.id}/wait", idle=update):
+                status.update(message.get("report") or message["result"])
+                if progress is None:
+                    progress = Progress(self.name, status["total"], "tasks")
+                    stack.callback(progress.close)
+                update()
+            if status["state"] != "final":
+                raise self._failure()
+
+    @property
+    def root(self) -> str:
+        return str(self._status["root"])
+
+    def partitions(self) -> Iterator[list[Any]]:
+        """Returns the partitions of the result, which are read as they are needed."""
+        with client.at(self.folder):
+            chunks = client.read(f"/v1/jobs/{self.id}/result")
+            first = next(chunks, b"")  # the request starts here
+        return self._complete(batches.partitions(itertools.chain([first], chunks)))
+
+    def elements(self) -> Iterator[Any]:
+        return itertools.chain.from_iterable(self.partitions())
+
+    def read_logs(self) -> dict[tuple[str, int], dict[str, Any]]:
+        """Prints what the tasks printed, and returns their updates of accumulators by stage and index."""
+        updates, tasks, seen = {}, dict.fromkeys(self._program.stages, 1), set()
+        for run in self._runs():
+            if run["failed"] or run["task"] in seen:
+                continue
+            text = run["log"]
+            if self._program.accumulates and run["stage"] in tasks:
+                text, found, line = text.rpartition("\n" + program.UPDATES)
+                if not found:
+                    continue  # another run may have its log
+                count, data = line.split()[:2]
+                tasks[run["stage"]] = int(count)
+                updates[run["stage"], int(run["task"].partition("/")[2])] = pickle.loads(base64.b64decode(data))
+            seen.add(run["task"])
+            if text:
+                show("stderr", text)
+        if self._program.accumulates and len(updates) != sum(tasks.values()):
+            raise SparkException(
+                f"the accumulators of job {self.id} are incomplete, because the logs of some tasks were lost "
+                "with their nodes: run the action again"
+            )
+        return dict(sorted(updates.items()))
+
+    def _runs(self) -> list[dict[str, Any]]:
+        with client.at(self.folder):
+            return [message["report"] for message in client.stream(f"/v1/jobs/{self.id}/logs") if "report" in message]
+
+    def _complete(self, partitions: Iterator[list[Any]]) -> Iterator[list[Any]]:
+        count = 0
+        for count, partition in enumerate(partitions, 1):  # noqa: B007
+            yield partition
+        if count != self._status["parts"]:
+            raise SparkException(
+                f"job {self.id} returned {count} of {self._status['parts']} partitions: update all nodes"
+            )
+
+    def _failure(self) -> SparkException:
+        if self._status["state"] == "cancelled":
+            return SparkException(f"job {self.id} was cancelled")
+        reason = client.with_names(self._status["error"].partition("\n")[0])
+        failed = [run for run in self._runs() if run["failed"] and run["stage"] in self._program.stages]
+        named = [run for run in failed if f"task {run['task']}" in reason] or failed
+        if not named:
+            return SparkException(f"the job failed: {reason}")
+        run = named[-1]
+        where = f"partition {run['task'].partition('/')[2]} of the stage for {self._program.stages[run['stage']].site}"
+        log = run["log"][max(0, run["log"].find(_TRACEBACK)) :].strip()
+        log = "" if "reporter:unavailable:" in log else log
+        return SparkException(f"{where} failed: {reason}\n\n{log}".strip())
+
+
+def attach(name: str) -> Job:
+    """Returns the newest job with a name, which is an appName or the argument of RDD.submit, or the job with an ID."""
+    for job in client.call("/v1/jobs"):  # newest first
+        if name in (job["name"], job["job"]):
+            with contextlib.suppress(client.NodeError, ValueError):
+                described = program.decode(b"".join(client.read(f"/v1/jobs/{job['job']}/record")))
+                return Job(job["job"], job["name"], described)
+            raise UnknownJobError(
+                f"the job {name!r} has expired, or was not submitted by this version of meshnode.spark"
+            )
+    raise UnknownJobError(f"no job has the name or ID {name!r}: meshnode job ls lists all jobs")

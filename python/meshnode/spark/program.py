@@ -1,0 +1,59 @@
+"""What the driver tells the workers and later readers about one job. It is the job's record."""
+
+from __future__ import annotations
+
+import pickle
+from collections.abc import Container
+from typing import Any, NamedTuple, Union
+
+# Starts a record. The number is the version of the format.
+MAGIC = b"meshnode.spark 1\n"
+
+# Starts the line of a task's log that holds its updates of accumulators.
+UPDATES = "meshnode.spark updates: "
+
+# The most bytes of those updates, and the size of a log whose second half has room for them in Base64.
+MAX_UPDATES, LOG_LIMIT = 16 << 20, 48 << 20
+
+
+class Read(NamedTuple):
+    """An input of the task."""
+
+    number: int
+    beside: bool = False
+
+
+class Call(NamedTuple):
+    """A pickled function of iterables, which returns an iterable."""
+
+    function: bytes
+    arguments: tuple[Any, ...]  # expressions
+
+
+Expression = Union[Read, Call]
+
+
+class Stage(NamedTuple):
+    output: Expression  # yields the bytes of a task's output
+    site: str  # the operation that ends the stage, and where the program calls it
+    only: Container[int] | None = None  # if set, the other partitions are empty
+
+
+class Program(NamedTuple):
+    stages: dict[str, Stage]
+    broadcasts: dict[str, str]  # CIDs by ID
+    files: dict[str, str]  # CIDs by name
+    sources: dict[str, list[str]]  # lines by file, for tracebacks
+    accumulates: bool  # whether every task reports its updates
+    memory: int | None  # see TaskContext.memory
+    finish: bytes | None  # the pickled part of the action that runs in the driver
+
+    def encode(self) -> bytes:
+        return MAGIC + pickle.dumps(self, pickle.HIGHEST_PROTOCOL)
+
+
+def decode(data: bytes) -> Program:
+    if not data.startswith(MAGIC):
+        raise ValueError("the job was not submitted by this version of meshnode.spark")
+    program: Program = pickle.loads(memoryview(data)[len(MAGIC) :])
+    return program

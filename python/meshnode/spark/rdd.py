@@ -1,0 +1,273 @@
+"""The RDD class, and its actions.
+
+Most actions summarize each partition in a task, and merge the summaries in the driver.
+"""
+
+from __future__ import annotations
+
+import collections
+import functools
+import itertools
+import math
+import operator
+import random
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Any, Callable, TypeVar
+
+from ..jobs import client
+from . import batches, closures, formats, paths, plan, saving, steps, summaries, unsupported
+from .combining import Combiner
+from .hashing import portable_hash as portable_hash
+from .job import Job
+from .lineage import Partitioner as Partitioner
+from .pairs import Binary, PairTransformations
+from .runner import Action
+from .statcounter import StatCounter
+from .transformations import choose_seed
+
+T = TypeVar("T")
+U = TypeVar("U")
+
+_GZIP = "org.apache.hadoop.io.compress.GzipCodec"
+
+# The range of HyperLogLog's precision, in bits.
+_MIN_BITS, _MAX_BITS = 4, 24
+
+# Another level of treeReduce pays only if each of its tasks merges this many results.
+_MIN_FAN_IN = 8
+
+
+class RDD(PairTransformations[T]):
+    """A lazy, partitioned collection with the methods of PySpark's RDD; see docs/reference/spark.md."""
+
+    def collect(self) -> list[T]:
+        elements: list[T] = self._act(_collect)
+        return elements
+
+    def submit(self, name: str) -> Job:
+        """Starts collect as one job, and returns without waiting. meshnode.spark.attach(name) finds the job."""
+        return self.ctx.runner.submit(self._to_node(), Action(closures.call_site(), _collect), name)
+
+    def toLocalIterator(self, prefetchPartitions: bool = False) -> Iterator[T]:
+        """Computes all partitions, and then fetches one at a time."""
+        return self.run(_collect).elements()
+
+    def collectAsMap(self) -> dict[Any, Any]:
+        pairs: dict[Any, Any] = self._summarize(iter, dict)
+        return pairs
+
+    def foreach(self, f: Callable[[T], object]) -> None:
+        self.map(f).foreachPartition(iter)
+
+    def foreachPartition(self, f: Callable[[Iterator[T]], object]) -> None:
+        def visit(elements: Iterator[T]) -> tuple[()]:
+            result = f(elements)
+            collections.deque(result if isinstance(result, Iterator) else (), 0)
+            return ()
+
+        self._summarize(visit, lambda nothing: None)
+
+    def count(self) -> int:
+        return int(self._summarize(steps.counted, sum))
+
+    def sum(self) -> Any:
+        return self._summarize(lambda elements: [sum(elements)], sum)
+
+    def reduce(self, f: Callable[[T, T], T]) -> T:
+        result: T = self._only(functools.partial(summaries.reduced, f))
+        return result
+
+    def fold(self, zeroValue: T, op: Callable[[T, T], T]) -> T:
+        return self.aggregate(zeroValue, op, op)
+
+    def aggregate(self, zeroValue: U, seqOp: Callable[[U, T], U], combOp: Callable[[U, U], U]) -> U:
+        merge = functools.partial(summaries.folded, zeroValue, combOp)
+        result: U = self._summarize(lambda elements: [summaries.folded(zeroValue, seqOp, elements)], merge)
+        return result
+
+    def treeReduce(self, f: Callable[[T, T], T], depth: int = 2) -> T:
+        return self._then(summaries.reduced, f)._narrowed(f, depth).reduce(f)
+
+    def treeAggregate(self, zeroValue: U, seqOp: Callable[[U, T], U], combOp: Callable[[U, U], U], depth: int = 2) -> U:
+        totals: RDD[U] = self._then(lambda elements: [summaries.folded(zeroValue, seqOp, elements)])
+        return totals._narrowed(combOp, depth).reduce(combOp)
+
+    def max(self, key: Callable[[T], Any] | None = None) -> T:
+        result: T = self._only(functools.partial(summaries.extreme, max, key))
+        return result
+
+    def min(self, key: Callable[[T], Any] | None = None) -> T:
+        result: T = self._only(functools.partial(summaries.extreme, min, key))
+        return result
+
+    def stats(self) -> StatCounter:
+        counter: StatCounter = self._statistic(lambda counter: counter)
+        return counter
+
+    def mean(self) -> Any:
+        return self._statistic(StatCounter.mean)
+
+    def variance(self) -> Any:
+        return self._statistic(StatCounter.variance)
+
+    def stdev(self) -> Any:
+        return self._statistic(StatCounter.stdev)
+
+    def sampleVariance(self) -> Any:
+        return self._statistic(StatCounter.sampleVariance)
+
+    def sampleStdev(self) -> Any:
+        return self._statistic(StatCounter.sampleStdev)
+
+    def histogram(self, buckets: int | Sequence[Any]) -> tuple[Sequence[Any], list[int]]:
+        """Counts the elements in equal buckets, or between sorted edges. It ignores None and NaN."""
+        if isinstance(buckets, int):
+            if buckets < 1:
+                raise ValueError(f"a histogram needs at least one bucket, not {buckets}")
+            ranges = self.filter(summaries.is_present).map(lambda x: (x, x))
+            low, high = ranges._only(functools.partial(summaries.reduced, _widest), False)
+            edges: Sequence[Any] = summaries.even_edges(low, high, buckets)
+        elif not isinstance(buckets, (list, tuple)):
+            raise TypeError(f"buckets must be a number or a list of edges, not {buckets!r}")
+        elif (
+            len(edges := buckets) < 2 or not all(map(summaries.is_present, edges)) or sorted(set(edges)) != list(edges)
+        ):
+            raise ValueError(f"a histogram needs two or more increasing edges, not {buckets!r}")
+        result: tuple[Sequence[Any], list[int]] = self._summarize(
+            lambda elements: [summaries.histogram(edges, elements)], lambda parts: (edges, list(map(sum, zip(*parts))))
+        )
+        return result
+
+    def countByValue(self) -> dict[T, int]:
+        site = closures.call_site()
+        merge = functools.partial(summaries.table, Combiner(None, operator.add, operator.add, site))
+        counts: dict[T, int] = self._summarize(
+            functools.partial(summaries.tally, site), lambda pairs: collections.defaultdict(int, merge(pairs))
+        )
+        return counts
+
+    def countByKey(self) -> dict[Any, int]:
+        return self.keys().countByValue()
+
+    def countApproxDistinct(self, relativeSD: float = 0.05) -> int:
+        bits = max(_MIN_BITS, math.ceil(2 * math.log2(1.054 / relativeSD))) if relativeSD > 0 else math.inf
+        if bits > _MAX_BITS:
+            raise ValueError(f"relativeSD must be at least 0.0003, not {relativeSD}: use distinct().count()")
+        sketch = functools.partial(summaries.registers, closures.call_site(), int(bits))
+        return int(self._summarize(lambda elements: [sketch(elements)], summaries.cardinality))
+
+    def reduceByKeyLocally(self, func: Binary) -> dict[Any, Any]:
+        merge = functools.partial(summaries.table, Combiner(None, func, func, closures.call_site()))
+        totals: dict[Any, Any] = self._summarize(lambda pairs: merge(pairs).items(), merge)
+        return totals
+
+    def lookup(self, key: Any) -> list[Any]:
+        return self._then(lambda pairs: (pair[1] for pair in pairs if pair[0] == key)).collect()
+
+    def top(self, num: int, key: Callable[[T], Any] | None = None) -> list[T]:
+        return self._ordered(num, key, True)
+
+    def takeOrdered(self, num: int, key: Callable[[T], Any] | None = None) -> list[T]:
+        if num < 0:
+            raise ValueError(f"num must not be negative, not {num}")
+        return self._ordered(num, key, False)
+
+    def take(self, num: int) -> list[T]:
+        """Returns the first elements. It tries the first partition alone, unless that would repeat a shuffle."""
+        if num <= 0:
+            return []
+        heads = self._then(lambda elements: itertools.islice(elements, num))
+
+        def first(job: Job) -> list[T]:
+            return list(itertools.islice(job.elements(), num))
+
+        if self._estimate() == 1 or not plan.is_one_stage(heads._to_node()):
+            return first(heads.run(first))
+        taken = first(heads.run(only=range(1)))
+        return taken if len(taken) == num else (taken + first(heads.run(only=range(1, plan.MAX_TASKS))))[:num]
+
+    def first(self) -> T:
+        for element in self.take(1):
+            return element
+        raise ValueError("RDD is empty")
+
+    def isEmpty(self) -> bool:
+        return not self._then(lambda elements: (None for _ in elements)).take(1)
+
+    def takeSample(self, withReplacement: bool, num: int, seed: int | None = None) -> list[T]:
+        """Returns num random elements in random order. Without replacement, it returns at most all."""
+        if num < 0:
+            raise ValueError(f"num must not be negative, not {num}")
+        seed = choose_seed(seed)
+        lowest = functools.partial(summaries.ordered, num, operator.itemgetter(0), False)
+        drawn = [pair[1] for pair in lowest(self._then(steps.with_draws, seed)._then(lowest).run().elements())]
+        if not withReplacement or not drawn:
+            return drawn
+        # Each draw repeats an earlier element as often as a uniform draw would, or else takes the next new one.
+        total, generator, used, sample = sum(self._then(steps.counted).run().elements()), random.Random(seed), 0, []
+        for _ in range(num):
+            index = min(generator.randrange(total), used, len(drawn) - 1)
+            used += index == used
+            sample.append(drawn[index])
+        return sample
+
+    def saveAsTextFile(self, path: paths.Path, compressionCodecClass: str | None = None) -> None:
+        if compressionCodecClass not in (None, _GZIP):
+            unsupported.refuse(f"the codec {compressionCodecClass}", f"use {_GZIP}")
+        self._save(path, *((formats.write_gzip, ".gz") if compressionCodecClass else (formats.write_lines, "")))
+
+    def saveAsPickleFile(self, path: paths.Path, batchSize: int = 10) -> None:
+        """Saves the elements for SparkContext.pickleFile. Spark itself cannot read the files."""
+        self._save(path, batches.encode, "")
+
+    def _save(self, path: paths.Path, write: Callable[..., Any], suffix: str) -> None:
+        target = paths.locate(path)
+        with client.at(self.ctx.runner.folder):
+            saving.check_absent(target)
+        self._act(functools.partial(saving.save, target, suffix), write)
+
+    def _summarize(self, each: Callable[[Iterator[T]], Iterable[Any]], merge: Callable[[Iterator[Any]], Any]) -> Any:
+        """Returns merge of the concatenated results of each, which gets one partition."""
+        return self._then(each)._act(lambda job: merge(job.elements()))
+
+    def _only(self, reduce: Callable[[Iterable[Any]], list[Any]], final: bool = True) -> Any:
+        """Applies a function that returns at most one element to each partition, and then to their results."""
+        site = closures.call_site()
+
+        def finish(job: Job) -> Any:
+            for result in reduce(job.elements()):
+                return result
+            raise ValueError(f"{site}: the RDD is empty")
+
+        return finish(self._then(reduce).run(finish if final else None))
+
+    def _ordered(self, count: int, key: Any, largest: bool) -> list[T]:
+        select = functools.partial(summaries.ordered, count, key, largest)
+        elements: list[T] = self._summarize(select, select)
+        return elements
+
+    def _statistic(self, get: Callable[[StatCounter], Any]) -> Any:
+        merge = functools.partial(summaries.folded, StatCounter(), StatCounter.mergeStats)
+        return self._summarize(lambda elements: [StatCounter(elements)], lambda counters: get(merge(counters)))
+
+    def _narrowed(self, f: Binary, depth: int) -> RDD[T]:
+        """Reduces neighboring partitions in up to depth - 1 stages, so that the driver gets fewer results."""
+        if depth < 1:
+            raise ValueError(f"depth must be at least 1, not {depth}")
+        rdd, count = self, self._estimate()
+        fan_in = max(math.ceil(count ** (1 / depth)), _MIN_FAN_IN)
+        while count > 2 * fan_in:
+            count = min(-(-count // fan_in), plan.MAX_PARTITIONS)
+            rdd = rdd.coalesce(count)._then(summaries.reduced, f)
+        return rdd
+
+
+def _collect(job: Job) -> list[Any]:
+    return list(job.elements())
+
+
+def _widest(a: tuple[Any, Any], b: tuple[Any, Any]) -> tuple[Any, Any]:
+    return min(a[0], b[0]), max(a[1], b[1])
+
+
+unsupported.add_stubs(RDD, unsupported.RDD)

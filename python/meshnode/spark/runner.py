@@ -1,0 +1,222 @@
+"""Runs the actions of one context as jobs."""
+
+from __future__ import annotations
+
+import contextlib
+import linecache
+import os
+import shutil
+import tempfile
+import threading
+import time
+import weakref
+from collections.abc import Container
+from typing import Any, Callable, NamedTuple
+
+from .. import node as local
+from .. import placement
+from ..errors import MeshError
+from ..jobs import client, lookup
+from . import accumulators, batches, closures, plan, program, stages
+from .conf import SparkConf
+from .job import Finish, Job, SparkException
+from .plan import Node
+from .shipment import Shipment
+
+_DAY = 24 * 3600
+_SECOND_NS = 10**9
+_NO_LIMIT = 1 << 60
+
+# The seconds for which a result is kept after its job's deadline.
+_KEEP_READ, _KEEP_CACHED, _KEEP_NAMED = 600, _DAY, 7 * _DAY
+
+_UNNAMED = "spark"
+
+
+class Action(NamedTuple):
+    """How a job ends."""
+
+    site: str
+    finish: Finish | None = None  # None if the job only prepares an action
+    write: Callable[..., Any] = batches.encode  # converts a partition to bytes
+    only: Container[int] | None = None  # the partitions to compute
+
+
+class Runner:
+    """Submits jobs to the user's node, or to a private one if none is running. It is safe for concurrent use."""
+
+    def __init__(self, conf: SparkConf) -> None:
+        self._name = conf.get("spark.app.name") and lookup.check_name(conf.get("spark.app.name"))
+        self._memory = conf.size("spark.python.worker.memory")
+        self._life = conf.number("spark.meshnode.hours", 24) * 3600
+        self._require = placement.check(
+            cpus=conf.number("spark.task.cpus", 0) or None,
+            require=conf.names("spark.meshnode.require") or None,
+            network=conf.get("spark.meshnode.network", "false").lower() == "true",
+        )
+        connection = local.connect_running()
+        if connection is not None:
+            connection.socket.close()
+        self.folder = None if connection else local.private_folder()
+        self.directory = tempfile.mkdtemp(prefix="meshnode-spark-")
+        self._remove = weakref.finalize(self, _remove, self.directory, os.getpid())
+        packages = conf.names("spark.meshnode.packages")
+        self.shipment = Shipment(self.directory, self.folder is not None, packages, conf.environment())
+        self.files: dict[str, str] = {}  # the paths of added files, by name
+        self._running: set[Job] = set()
+        self._storing = threading.RLock()
+
+    def slots(self) -> int:
+        """Returns the slots of the live nodes that run commands."""
+        with client.at(self.folder):
+            peers = client.call("/v1/peers")
+        return sum(peer["slots"] for peer in peers if peer["state"] == "alive" and "exec" in (peer["kinds"] or ()))
+
+    def close(self) -> None:
+        self.cancel_all()
+        self._remove()
+
+    def cancel_all(self) -> None:
+        for job in list(self._running):
+            job.cancel()
+
+    def scratch(self) -> str:
+        """Returns the path of a new, empty file, which lasts at most as long as the context."""
+        self._check_open()
+        descriptor, path = tempfile.mkstemp(dir=self.directory)
+        os.close(descriptor)
+        return path
+
+    def run(self, node: Node, action: Action) -> Job:
+        """Computes a node, and returns its finished job."""
+        with client.at(self.folder):
+            while True:
+                try:
+                    with self._storing:
+                        for earlier in plan.worth_storing(node):
+                            self._store(earlier)
+                    return self._run(node, action, _KEEP_READ)
+                except _CacheLostError:
+                    continue
+
+    def submit(self, node: Node, action: Action, name: str) -> Job:
+        """Starts one job that computes a node, and does not wait for it."""
+        if self.folder is not None:
+            raise MeshError("a submitted job needs a node that outlives this program: start one with meshnode start")
+        if stages.overflow(node) is not None:
+            raise ValueError(
+                f"{action.site}: the RDD needs too many stages for one job: cache and count an earlier one"
+            )
+        while True:
+            with contextlib.suppress(_CacheLostError):
+                return self._submit(node, action, lookup.check_name(name), _KEEP_NAMED)[0]
+
+    def count_partitions(self, root: Node) -> int:
+        """Returns the exact number of a node's partitions. For files, it asks the node how it splits them."""
+        for node in plan.ancestry(root, lambda node: not node.estimated):
+            if not node.estimated:
+                continue
+            if node.kind is plan.Kind.SOURCE:
+                with client.at(self.folder):
+                    planned = client.finish("/v1/plan", {"stages": [{"name": "read", **node.fields}]})
+                node.partitions = planned["stages"][0]["tasks"]
+            else:
+                counts = [parent.partitions for parent in node.parents]
+                node.partitions = sum(counts) if node.kind is plan.Kind.UNION else counts[0]
+            node.estimated = False
+        return root.partitions
+
+    def _store(self, node: Node) -> None:
+        if node.stored is None:
+            until = time.time() + self._life
+            job = self._run(node, Action(node.site), _KEEP_CACHED)
+            sizes = [client.call(f"/v1/files/{part}/size")["bytes"] for part in client.call(f"/v1/jobs/{job.id}/parts")]
+            node.stored = plan.Stored(job.root, sizes, until)
+
+    def _run(self, node: Node, action: Action, keep: int) -> Job:
+        with self._storing:
+            while (earlier := stages.overflow(node)) is not None:
+                self._store(earlier)
+        job, compiled = self._submit(node, action, self._name, keep)
+        self._running.add(job)
+        try:
+            job.wait()
+        except KeyboardInterrupt:
+            with contextlib.suppress(MeshError):
+                job.cancel()
+            raise
+        finally:
+            self._running.discard(job)
+        for (stage, index), updates in job.read_logs().items():
+            # Spark keeps a shuffle's files, so its map tasks count only in the first job.
+            counted = compiled.shuffles[stage].counted if stage in compiled.shuffles else set()
+            if index not in counted:
+                counted.add(index)
+                accumulators.apply(updates)
+        for shuffle in compiled.shuffles.values():
+            shuffle.computed = True
+        return job
+
+    def _submit(self, node: Node, action: Action, name: str | None, keep: int) -> tuple[Job, stages.Compiler]:
+        self._check_open()
+        compiled = stages.Compiler()
+        compiled.finish(node, action.site, action.write, action.only)
+        described = self._describe(compiled, action.finish if name else None)
+        shipped = self.shipment.program(compiled.needs.modules)
+        step = {"kind": "exec", "command": shipped.command, "resident": True}
+        record = self.scratch()
+        spec = {
+            "name": name or _UNNAMED,
+            "stages": [{**spec, "steps": [step] * (spec["name"] in compiled.stages)} for spec in compiled.specs],
+            "files": shipped.files,
+            "content": [*shipped.content, *described.broadcasts.values(), *described.files.values()],
+            "record": record,
+            "require": self._require,
+            "policy": {"wait_for_node": True},
+            "log_limit": program.LOG_LIMIT if described.accumulates else 0,
+            "output": _NO_LIMIT,
+            "timeout": self._life * _SECOND_NS,
+            "expire": self._life * _SECOND_NS,
+            "keep": keep * _SECOND_NS,
+        }
+        try:
+            with open(record, "wb") as file:
+                file.write(described.encode())
+            job = client.finish("/v1/jobs", spec)["job"]
+        except client.NodeError as e:
+            lost = [node for node in compiled.reused if node.stored is None or node.stored.root in str(e)]
+            for node in lost:
+                node.stored = None
+            if lost:
+                raise _CacheLostError from e
+            raise SparkException(f"{action.site}: cannot submit the job: {client.with_names(str(e))}") from None
+        finally:
+            os.remove(record)
+        return Job(job, name or _UNNAMED, described, self.folder), compiled
+
+    def _describe(self, compiled: stages.Compiler, finish: Finish | None) -> program.Program:
+        needs = compiled.needs
+        if any(broadcast.destroyed for broadcast in needs.broadcasts.values()):
+            raise SparkException("the job uses a broadcast variable that has been destroyed")
+        return program.Program(
+            stages=compiled.stages,
+            broadcasts={key: self.shipment.add(str(broadcast.path)) for key, broadcast in needs.broadcasts.items()},
+            files={name: self.shipment.add(path) for name, path in self.files.items()},
+            sources={path: linecache.getlines(path) for path in needs.sources},
+            accumulates=needs.accumulates,
+            memory=self._memory,
+            finish=None if finish is None else closures.Needs().dumps(finish),
+        )
+
+    def _check_open(self) -> None:
+        if not self._remove.alive:
+            raise SparkException("the SparkContext has been stopped: create another")
+
+
+class _CacheLostError(Exception):
+    """No live node has a stored partition. Its node has been marked, so that the next attempt computes it."""
+
+
+def _remove(directory: str, owner: int) -> None:
+    if os.getpid() == owner:  # a fork that exits must leave it
+        shutil.rmtree(directory, ignore_errors=True)

@@ -1,0 +1,45 @@
+"""Saves the result of a job as a directory of parts, locally or in the shared tree."""
+
+from __future__ import annotations
+
+import errno
+import os
+import posixpath
+import tempfile
+
+from ..jobs import client
+from . import paths
+from .job import Job
+from .paths import Location
+
+_MARKER = "_SUCCESS"
+
+
+def check_absent(target: Location) -> None:
+    if paths.look_up(target) is not None:
+        raise FileExistsError(errno.EEXIST, "the output directory already exists: remove it first", str(target))
+
+
+def save(target: Location, suffix: str, job: Job) -> None:
+    """Creates the directory, with a file for each partition. The marker comes last."""
+    check_absent(target)
+    (_save_shared if target.shared else _save_local)(target.path, suffix, job)
+
+
+def _save_local(path: str, suffix: str, job: Job) -> None:
+    os.makedirs(os.path.dirname(path), exist_ok=True)
+    client.call(f"/v1/jobs/{job.id}/parts", {"path": path})
+    for name in os.listdir(path) if suffix else ():
+        os.rename(os.path.join(path, name), os.path.join(path, name + suffix))
+    with open(os.path.join(path, _MARKER), "x"):
+        pass
+
+
+def _save_shared(path: str, suffix: str, job: Job) -> None:
+    client.finish("/v1/fs/mkdir", {"path": posixpath.dirname(path), "mode": 0o755, "all": True})
+    client.finish("/v1/fs/result", {"job": job.id, "path": path, "all": True})
+    for part in client.call("/v1/fs/list", {"path": path}) if suffix else ():
+        client.finish("/v1/fs/rename", {"path": part["path"], "to": part["path"] + suffix})
+    with tempfile.NamedTemporaryFile() as empty:
+        os.chmod(empty.name, 0o644)
+        client.finish("/v1/fs/put", {"path": posixpath.join(path, _MARKER), "to": os.path.abspath(empty.name)})

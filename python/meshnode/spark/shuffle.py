@@ -1,0 +1,106 @@
+"""The map side of shuffles. Each function divides a task's elements, and yields their records."""
+
+from __future__ import annotations
+
+import bisect
+import functools
+import itertools
+import operator
+from collections.abc import Iterable, Iterator
+from typing import Any, Callable
+
+from . import batches, combining, hashing, taskcontext
+from .combining import Combiner, Pairs
+from .sorting import KeyFunction
+
+# A task divides about this many bytes at a time.
+_ROUND_BYTES = 4 << 20
+
+
+def by_key(site: str, count: int, function: Callable[[Any], int], pairs: Pairs) -> Iterator[bytes]:
+    """Sends each pair to the partition that a function of its key selects."""
+    batcher = batches.Batcher(pairs, _ROUND_BYTES)
+    for batch in batcher:
+        try:
+            keys, values = [key for key, _ in batch], [value for _, value in batch]
+        except (TypeError, ValueError):
+            for pair in batch:
+                hashing.check_pair(pair, site)
+            raise
+        data = _divide(site, count, function, keys, values)
+        batcher.took(len(data))
+        yield data
+
+
+def combined(combiner: Combiner, count: int, function: Callable[[Any], int], pairs: Pairs) -> Iterator[bytes]:
+    """Is like by_key, but sends aggregates."""
+    for table in combining.tables(combiner, pairs):
+        batcher, rest = batches.Batcher(table, _ROUND_BYTES), iter(table.values())
+        for keys in batcher:
+            data = _divide(combiner.site, count, function, keys, list(itertools.islice(rest, len(keys))))
+            batcher.took(len(data))
+            yield data
+
+
+def by_range(
+    site: str, count: int, function: KeyFunction, ascending: bool, pairs: Pairs, boundaries: Iterable[Any]
+) -> Iterator[bytes]:
+    """Sends each pair to the partition between whose boundaries its key falls."""
+    position = functools.partial(bisect.bisect_left, list(boundaries))
+
+    def choose(key: Any) -> int:
+        index = position(key if function is None else function(key))
+        return index if ascending else count - 1 - index
+
+    return by_key(site, count, position if function is None and ascending else choose, pairs)
+
+
+def in_turn(count: int, elements: Iterable[Any]) -> Iterator[bytes]:
+    """Deals elements to the partitions in turn."""
+    task = taskcontext.current()
+    turn, batcher = task.index * max(1, count // task.tasks), batches.Batcher(elements, _ROUND_BYTES)
+    for batch in batcher:
+        data = b"".join(
+            batches.record(batches.ROWS, batches.dumps(batch[i::count]), (turn + i) % count)
+            for i in range(min(count, len(batch)))
+        )
+        turn += len(batch)
+        batcher.took(len(data))
+        yield data
+
+
+def in_order(count: int, elements: Iterable[Any]) -> Iterator[bytes]:
+    """Sends all elements to one partition, which neighboring tasks share."""
+    task = taskcontext.current()
+    partition = ((task.index + 1) * count - 1) // task.tasks
+    return (batches.record(batches.ROWS, data, partition) for data in batches.pickled(elements))
+
+
+def _divide(site: str, count: int, function: Callable[[Any], int], keys: list[Any], values: list[Any]) -> bytes:
+    witnessed = False
+    if function is not hashing.portable_hash:
+        hashes = [operator.index(function(key)) for key in keys]
+    elif hashing.is_plain(keys):
+        hashes = list(map(hash, keys))
+    else:
+        try:
+            hashes = list(map(function, keys))
+        except TypeError:
+            for key in keys:
+                hashing.check_key(key, site)
+            raise
+        witnessed = count > 1  # the receiver checks that it computes the same hashes
+    positions: list[list[int]] = [[] for _ in range(count)]
+    for position, code in enumerate(hashes):
+        positions[code % count].append(position)
+    records = []
+    for partition, chosen in enumerate(positions):
+        if chosen:
+            pick = (
+                operator.itemgetter(*chosen)
+                if len(chosen) > 1
+                else operator.itemgetter(slice(chosen[0], chosen[0] + 1))
+            )
+            columns = pick(keys), pick(values), pick(hashes) if witnessed else None
+            records.append(batches.record(batches.COLUMNS, batches.dumps(columns), partition))
+    return b"".join(records)

@@ -1,0 +1,147 @@
+"""Creates the nodes at which lineages start."""
+
+from __future__ import annotations
+
+import functools
+import itertools
+import os
+import weakref
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Any
+
+from ..jobs import client
+from . import batches, closures, formats, paths, plan, taskcontext
+from .paths import Entry
+from .plan import Node
+
+# The bounds of the default size of a split. Between them, every slot gets a split.
+_MIN_SPLIT, _MAX_SPLIT = 1 << 20, 32 << 20
+
+# The node joins a file's tail to the previous split if it is at most this share of one.
+_TAIL_SHARE = 10
+
+_COMPRESSED = (".gz", ".zst", ".bz2")
+_UNREADABLE = (".snappy", ".lz4", ".deflate", ".lzo", ".xz", ".parquet", ".orc")
+
+# The most inputs that a job can name.
+_MAX_INPUTS = 4096
+
+# PySpark divides a list between partitions in groups of at most this many elements.
+_MAX_GROUP = 1024
+
+
+class _Scratch:
+    """Removes a file when the node that reads it is collected."""
+
+    def __init__(self, path: str) -> None:
+        weakref.finalize(self, _remove, path, os.getpid())
+
+
+def _remove(path: str, owner: int) -> None:
+    if os.getpid() == owner and os.path.exists(path):
+        os.remove(path)
+
+
+def local_data(site: str, path: str, partitions: Iterable[Iterable[Any]]) -> Node:
+    """Writes partitions to a file, and returns a node that reads them."""
+    needs, offsets, scratch = closures.Needs(), [0], _Scratch(path)
+    with open(path, "wb") as file:
+        for partition in partitions:
+            file.writelines(batches.encode(partition, needs.dumps))
+            offsets.append(file.tell())
+    pieces = [[[start, end - start]] for start, end in zip(offsets, offsets[1:])]
+    node = plan.source(site, {"inputs": [path], "pieces": pieces}, None, len(pieces))
+    node.needs, node.keep = needs, scratch
+    return node
+
+
+def slices(elements: Sequence[Any], count: int) -> Iterator[Sequence[Any]]:
+    """Divides elements at the same positions as PySpark."""
+    group = max(1, min(len(elements) // count, _MAX_GROUP))
+    groups = -(-len(elements) // group)
+    return (elements[i * groups // count * group : (i + 1) * groups // count * group] for i in range(count))
+
+
+def numbers(site: str, values: range, count: int) -> Node:
+    return plan.source(site, {"tasks": count}, functools.partial(_part_of_range, values), count)
+
+
+def _part_of_range(values: range, nothing: object) -> range:
+    task = taskcontext.current()
+    return values[task.index * len(values) // task.tasks : (task.index + 1) * len(values) // task.tasks]
+
+
+def text(site: str, path: paths.Path, least: int, slots: int, unicode: bool) -> Node:
+    matches = paths.match(path)
+    for entry in (found := list(paths.files(matches))):
+        if entry.location.path.endswith(_UNREADABLE):
+            raise NotImplementedError(
+                f"{site}: {entry.location} is not text in a supported form: use plain, .gz, .bz2 or .zst files, "
+                "or decode it yourself after binaryFiles"
+            )
+    reader = functools.partial(formats.read_lines, unicode)
+    return _split(site, matches, found, {"text": True}, reader, least, slots)
+
+
+def records(site: str, path: paths.Path, length: int, slots: int) -> Node:
+    matches, reader = paths.match(path), functools.partial(formats.read_records, length)
+    return _split(site, matches, list(paths.files(matches)), {"record": length}, reader, 1, slots)
+
+
+def pickles(site: str, path: paths.Path) -> Node:
+    matches = paths.match(path)
+    found = list(paths.files(matches))
+    fields = {**_inputs(matches, found), "record": -1, "apart": True}
+    return plan.source(site, fields, iter, len(found), estimated=True) if found else numbers(site, range(0), 1)
+
+
+def _split(
+    site: str, matches: list[Entry], found: list[Entry], fields: dict[str, Any], reader: Any, least: int, slots: int
+) -> Node:
+    total = sum(entry.size for entry in found)
+    if not total:
+        return numbers(site, range(0), 1)
+    rounds = -(-total // (_MAX_SPLIT * slots))  # so that all slots finish together
+    size = -(-total // max(least, min(rounds * slots, total // _MIN_SPLIT)))
+    apart = len(found) <= plan.MAX_PARTITIONS
+    count = sum(_count_splits(entry, size) for entry in found) if apart else -(-total // size)
+    fields = {**fields, **_inputs(matches, found), "split": size, "apart": apart}
+    return plan.source(site, fields, reader, count, estimated=True)
+
+
+def _count_splits(entry: Entry, size: int) -> int:
+    if entry.location.path.endswith(_COMPRESSED):
+        return min(entry.size, 1)
+    return max(min(entry.size, 1), -(-(entry.size - size // _TAIL_SHARE) // size))
+
+
+def _inputs(matches: list[Entry], found: list[Entry]) -> dict[str, Any]:
+    if len(found) <= _MAX_INPUTS:
+        return {"inputs": [entry.location.as_input() for entry in found]}
+    return {"inputs": [entry.location.as_input() for entry in matches], "skip_hidden": True}
+
+
+def whole_files(site: str, scratch: str, path: paths.Path, least: int, slots: int, unicode: bool) -> Node:
+    """Returns a node with the name and the content of each file."""
+    found = list(paths.files(paths.match(path)))
+    total = sum(entry.size + 1 for entry in found)
+    count = max(least, min(slots, total // _MIN_SPLIT), -(-total // _MAX_SPLIT))
+    starts = itertools.accumulate((entry.size + 1 for entry in found), initial=0)
+    groups = itertools.groupby(zip(found, starts), lambda pair: pair[1] * count // total)
+    partitions = ((_reference(entry) for entry, _ in group) for _, group in groups)
+    node = local_data(site, scratch, partitions if found else [()])
+    return Node(plan.Kind.NARROW, site, [node], functools.partial(_contents, unicode))
+
+
+def _reference(entry: Entry) -> tuple[str, str | bytes]:
+    """Returns a file's name, and its content or, if workers can read that themselves, its CID."""
+    if entry.location.shared:
+        return str(entry.location), entry.cid if entry.size else b""
+    with open(entry.location.path, "rb") as file:
+        return str(entry.location), file.read()
+
+
+def _contents(unicode: bool, references: Iterable[tuple[str, str | bytes]]) -> Iterator[tuple[str, str | bytes]]:
+    for name, reference in references:
+        data = reference if isinstance(reference, bytes) else b"".join(client.read(f"/v1/files/{reference}"))
+        yield name, data.decode(errors="replace") if unicode else data

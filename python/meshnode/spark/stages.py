@@ -1,0 +1,154 @@
+"""Compiles a lineage to the stages of one job.
+
+Narrow nodes are fused into the stage that produces their input. A shuffle ends a stage. So does a
+node that the next stage can only read from stored results, such as a parent of a union.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Container
+from typing import Any, Callable, NamedTuple
+
+from . import batches, closures, plan, program
+from .plan import Kind, Node
+from .program import Call, Expression, Read
+
+# A job has at most 256 stages. This budget for the cost of its nodes leaves room for those that the mesh adds.
+_BUDGET = 180
+
+# A task reads at most this many stages, each of which may have 512 shuffle files.
+_MAX_FUSED = 7
+
+# The mesh merges the files of a shuffle with more tasks than this, in up to three more stages.
+_MAX_FAN_IN = 512
+
+
+class _Open(NamedTuple):
+    """A stage to which more nodes can be fused."""
+
+    fields: dict[str, Any]  # the kind, and the inputs or the names in from
+    expression: Expression
+    beside: tuple[str, ...] = ()
+
+
+class Compiler:
+    def __init__(self) -> None:
+        self.specs: list[dict[str, Any]] = []
+        self.stages: dict[str, program.Stage] = {}
+        self.needs = closures.Needs()
+        self.shuffles: dict[str, Node] = {}  # by the name of their map stage
+        self.reused: list[Node] = []  # the stored nodes that the job reads
+        self._names: dict[tuple[Node, bool], str] = {}
+        self._encode = self.needs.dumps(batches.encode)
+
+    def finish(self, node: Node, site: str, write: Callable[..., Any], only: Container[int] | None) -> None:
+        """Adds the last stage. write converts the elements of a partition to bytes."""
+        stage = self._compute(node) if node.stored is None else self._open(node)
+        self._add(stage._replace(expression=Call(self.needs.dumps(write), (stage.expression,))), site, only=only)
+
+    def _open(self, node: Node) -> _Open:
+        if node.stored is not None:
+            self.reused.append(node)
+            return _Open(node.stored.fields(), Read(0))
+        if node.cached:
+            return _Open({"kind": "zip", "from": [self._store(node)]}, Read(0))
+        return self._compute(node)
+
+    def _compute(self, node: Node) -> _Open:
+        if node.kind is Kind.SOURCE:
+            self.needs.update(node.needs)
+            return self._apply(node, [_Open(node.fields, Read(0))])
+        if node.kind is Kind.SHUFFLE:
+            return _Open({"kind": "reduce", "from": [self._shuffle(node)]}, Read(0))
+        if node.kind is Kind.NARROW:
+            return self._apply(node, self._side_by_side(node))
+        names = [self._store(parent) for parent in node.parents]
+        width = -1 if node.kind is Kind.GATHER else 1
+        return self._apply(node, [_Open({"kind": "map", "from": names, "width": width}, Read(0))])
+
+    def _side_by_side(self, node: Node) -> list[_Open]:
+        """Opens a node's parents so that one task can read them all."""
+        if len(node.parents) == 1:
+            return [self._open(node.parents[0])]
+        if len(node.parents) <= _MAX_FUSED and all(_is_shuffled(parent) for parent in node.parents):
+            return [self._open(parent) for parent in node.parents]
+        return [_Open({"kind": "zip", "from": [self._store(parent)]}, Read(0)) for parent in node.parents]
+
+    def _apply(self, node: Node, inputs: list[_Open]) -> _Open:
+        """Fuses a node's function to its inputs. If there are several, each reads one stage and nothing beside it."""
+        if node.closure is None:
+            return inputs[0]
+        self.needs.update(node.closure.needs)
+        fields, beside = inputs[0].fields, inputs[0].beside
+        arguments = [_renumbered(stage.expression, number) for number, stage in enumerate(inputs)]
+        if len(inputs) > 1:
+            fields = {**fields, "from": [stage.fields["from"][0] for stage in inputs]}
+        if node.beside is not None:
+            arguments.append(Read(len(beside), beside=True))
+            beside += (self._store(node.beside),)
+        return _Open(fields, Call(node.closure.data, tuple(arguments)), beside)
+
+    def _store(self, node: Node) -> str:
+        """Returns the name of a stage whose results are the node's partitions."""
+        if (node, False) not in self._names:
+            stage = self._compute(node) if node.stored is None else self._open(node)
+            copies = stage.expression == Read(0) and node.kind is not Kind.SHUFFLE  # the batches are reused as they are
+            encoded = stage._replace(expression=Call(self._encode, (stage.expression,)))
+            self._names[node, False] = self._add(stage if copies else encoded, node.site, runs=not copies)
+        return self._names[node, False]
+
+    def _shuffle(self, node: Node) -> str:
+        """Returns the name of a shuffle's map stage."""
+        if (node, True) not in self._names:
+            stage = self._apply(node, [self._open(node.parents[0])])
+            name = self._names[node, True] = self._add(stage, node.site)
+            self.specs[-1].update(partitions=node.partitions, by="index")
+            self.shuffles[name] = node
+        return self._names[node, True]
+
+    def _add(self, stage: _Open, site: str, only: Container[int] | None = None, runs: bool = True) -> str:
+        name = f"{len(self.specs):02}-{site.partition(' ')[0].strip('_<>')}"
+        self.specs.append({"name": name, **stage.fields, "beside": stage.beside, "pairs": True})
+        if runs:
+            self.stages[name] = program.Stage(stage.expression, site, only)
+        return name
+
+
+def overflow(root: Node) -> Node | None:
+    """Returns a node to store first if root needs too many stages for one job, and otherwise None."""
+    spent, last = 0, None
+    for node in plan.unstored(root):
+        spent += _cost(node)
+        if spent > _BUDGET and last is not None:
+            return last
+        if _cost(node):
+            last = node
+    return None
+
+
+def _cost(node: Node) -> int:
+    """Returns the most stages that a node adds to a job."""
+    cost = node.cached + (node.beside is not None)
+    if node.kind is Kind.SHUFFLE:
+        return cost + (4 if node.parents[0].partitions > _MAX_FAN_IN // 2 else 1)
+    if node.kind is Kind.NARROW and len(node.parents) == 1:
+        return cost
+    return cost + len(node.parents)
+
+
+def _is_shuffled(node: Node) -> bool:
+    """Reports whether a task can compute a node from one shuffle alone."""
+    while node.stored is None and not node.cached:
+        if node.kind is not Kind.NARROW or len(node.parents) > 1 or node.beside is not None:
+            return node.kind is Kind.SHUFFLE
+        node = node.parents[0]
+    return False
+
+
+def _renumbered(expression: Expression, number: int) -> Expression:
+    """Makes an expression with one input read the input with a number instead."""
+    if number == 0:
+        return expression
+    if isinstance(expression, Read):
+        return Read(number)
+    return Call(expression.function, tuple(_renumbered(argument, number) for argument in expression.arguments))

@@ -1,0 +1,144 @@
+"""The entry module of a worker, which runs the tasks of one SparkContext, one after another."""
+
+from __future__ import annotations
+
+import base64
+import faulthandler
+import gc
+import linecache
+import os
+import pickle
+import sys
+import time
+import traceback
+from collections.abc import Iterable
+from typing import Any, NoReturn
+
+from ..errors import MeshError
+from ..jobs import client, environment
+from ..jobs.program import Loaded
+from . import batches, channel, hashing, memory, program, taskcontext
+from .files import SparkFiles
+
+# By default, an operation may hold this share of a slot's memory. A task has at most a few that hold any.
+_SLOT_SHARE = 4
+_MAX_MEMORY = 512 << 20
+
+
+# Tasks allocate many containers and few cycles, so the collector's default of 700 wastes most of its time.
+_GC_THRESHOLD = 200_000
+
+# The seconds between attempts to read content. A node runs tasks before it serves its socket.
+_RETRY_SECONDS = (0.5, 2, 5, 0)
+
+_MAX_REASON = 1000
+
+
+class Worker:
+    def __init__(self) -> None:
+        self._channel = channel.Channel()
+        self._directory = os.getcwd()
+        self._record = ""  # the CID of self._program
+        self._broadcasts: dict[str, Any] = {}  # values by ID
+        self._files: dict[str, str] = {}  # CIDs by name
+        self._first = True
+        if fault := hashing.interpreter_fault():
+            self._give_up(fault)
+        self._loaded = Loaded(self._give_up)
+        os.environ.update(self._loaded.value()["environment"], MESHNODE_INSIDE="task")  # see docs/reference/pool.md
+        SparkFiles.root = self._directory
+        sys.path.insert(0, self._directory)
+
+    def serve(self) -> None:
+        while header := self._channel.next_task():
+            before = memory.resident()
+            try:
+                task = self._run(header)
+            except BaseException as e:
+                self._fail(self._loaded.explained(e))
+                return
+            taskcontext.enter(None)
+            # Memory that a task leaves behind would hide the growth of the next one from its gauges.
+            bloated = task.spilled or (not self._first and memory.resident() > before + task.memory // 2)
+            self._first = False
+            self._channel.end_task(channel.LAST if bloated else channel.DONE)
+
+    def _run(self, header: dict[str, Any]) -> taskcontext.TaskContext:
+        header["variables"] = dict(variable.split("=", 1) for variable in header["env"])
+        os.environ.update(header["variables"])
+        if header["record"] != self._record:
+            self._load(header["record"])
+        name = header["variables"]["MESHNODE_STAGE"]
+        stage = self._program.stages[name]
+        share = int(os.environ["MESHNODE_TASK_MEMORY"]) // header["slots"] // _SLOT_SHARE
+        limit = self._program.memory or min(share, _MAX_MEMORY)
+        task = taskcontext.TaskContext(header, limit, self._directory, self._broadcast)
+        taskcontext.enter(task)
+        if stage.only is None or task.index in stage.only:
+            output = self._evaluate(stage.output, header["inputs"] - header["beside"])
+        else:
+            output = batches.encode(())
+        for data in output:
+            self._channel.write(data)
+        if self._program.accumulates:
+            self._report(task)
+        return task
+
+    def _evaluate(self, expression: program.Expression, first_beside: int) -> Iterable[Any]:
+        if isinstance(expression, program.Read):
+            return self._channel.input(expression.number + first_beside * expression.beside)
+        arguments = [self._evaluate(argument, first_beside) for argument in expression.arguments]
+        result: Iterable[Any] = pickle.loads(expression.function)(*arguments)
+        return result
+
+    def _load(self, record: str) -> None:
+        self._program, self._record = program.decode(self._fetch(record)), record
+        self._broadcasts = {key: value for key, value in self._broadcasts.items() if key in self._program.broadcasts}
+        linecache.cache.update({path: (0, None, lines, path) for path, lines in self._program.sources.items()})
+        for name, cid in self._program.files.items():
+            if self._files.get(name) != cid:
+                SparkFiles.place(name, self._fetch(cid))
+                self._files[name] = cid
+
+    def _broadcast(self, key: str) -> Any:
+        if key not in self._program.broadcasts:
+            raise MeshError("the broadcast variable was not sent with this job: refer to it in the function")
+        if key not in self._broadcasts:
+            self._broadcasts[key] = pickle.loads(self._fetch(self._program.broadcasts[key]))
+        return self._broadcasts[key]
+
+    def _fetch(self, cid: str) -> bytes:
+        for delay in _RETRY_SECONDS:
+            try:
+                return b"".join(client.read(f"/v1/files/{cid}"))
+            except MeshError as e:
+                reason = f"cannot read {cid}: {e}"
+                time.sleep(delay)
+        self._give_up(reason)
+
+    def _report(self, task: taskcontext.TaskContext) -> None:
+        data = batches.dumps(task.updates)
+        if len(data) > program.MAX_UPDATES:
+            raise ValueError(
+                f"a task may add at most {program.MAX_UPDATES >> 20} MiB to accumulators: use aggregate instead"
+            )
+        self._channel.log.write(f"\n{program.UPDATES}{task.tasks} {base64.b64encode(data).decode()}\n")
+
+    def _fail(self, error: BaseException) -> None:
+        report = traceback.TracebackException.from_exception(error)
+        report.stack[:] = [frame for frame in report.stack if "meshnode/spark/" not in frame.filename]
+        self._channel.log.write("\n" + "".join(report.format()))
+        reason = "".join(report.format_exception_only())[-_MAX_REASON:]
+        self._channel.end_task(channel.FAILED, reason.encode(errors="replace"))
+
+    def _give_up(self, reason: str) -> NoReturn:
+        environment.unavailable(reason)
+        os._exit(1)
+
+
+def work() -> None:
+    faulthandler.enable()
+    worker = Worker()
+    gc.freeze()
+    gc.set_threshold(_GC_THRESHOLD)
+    worker.serve()
