@@ -8,7 +8,8 @@ const (
 // arena stores bytes or entries in large chunks, which never move and contain no pointers for the
 // garbage collector to scan.
 type arena[T any] struct {
-	first, largest int // the lengths of the first and of the largest regular chunk
+	first, largest int                    // the lengths of the first and of the largest regular chunk
+	alloc          func(capacity int) []T // returns an empty chunk
 	chunks         [][]T
 	current        int // the chunk that is being filled
 	size           int // total capacity of all chunks
@@ -34,7 +35,7 @@ func (a *arena[T]) growth(n int) int {
 func (a *arena[T]) take(n int) (room []T, chunk, pos int) {
 	if !a.fits(n) {
 		size := a.growth(n)
-		a.chunks = append(a.chunks, make([]T, 0, size))
+		a.chunks = append(a.chunks, a.alloc(size))
 		a.size += size
 	}
 	c := a.chunks[a.current]
@@ -59,4 +60,4 @@ func (a *arena[T]) reset() {
 }
 
 // drop frees all chunks.
-func (a *arena[T]) drop() { *a = arena[T]{first: a.first, largest: a.largest} }
+func (a *arena[T]) drop() { *a = arena[T]{first: a.first, largest: a.largest, alloc: a.alloc} }

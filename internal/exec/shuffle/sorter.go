@@ -38,8 +38,8 @@ func NewSorter(dir string, c Config) *Sorter {
 	most := max(1, int(min(c.Memory/16, maxChunk)))
 	s := &Sorter{
 		cfg: c, err: err, cut: cutter{f: c.Format}, runs: runs{cfg: c, dir: dir},
-		records: arena[byte]{first: firstChunk, largest: most},
-		entries: arena[entry]{first: 256, largest: max(1, min(most/entryCost, 4096))},
+		records: arena[byte]{first: firstChunk, largest: most, alloc: newChunk},
+		entries: arena[entry]{first: 256, largest: max(1, min(most/entryCost, 4096)), alloc: func(n int) []entry { return make([]entry, 0, n) }},
 	}
 	if err == nil {
 		s.ends = make([]int, c.Partitions)
@@ -300,10 +300,12 @@ func (h *heldSource) next() ([]byte, error) {
 	return nil, io.EOF
 }
 
-// Close releases memory and scratch files. It may be called twice.
+// Close releases memory and scratch files. The partitions must not be read afterward. It may
+// be called twice.
 func (s *Sorter) Close() error {
 	s.err = errClosed
 	s.cut.partial, s.sorted = nil, nil
+	recycle(s.records.chunks)
 	s.records.drop()
 	s.entries.drop()
 	return s.runs.close()

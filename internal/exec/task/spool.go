@@ -1,12 +1,10 @@
 package task
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"sync"
 
 	"github.com/meshnode/meshnode/internal/exec/shuffle"
@@ -74,8 +72,8 @@ type spool struct {
 	data interface {
 		io.ReaderAt
 		io.WriterAt
+		io.Closer
 	}
-	file *os.File // backs data; nil if data is in memory
 
 	packed   bool
 	decoders []io.Closer
@@ -91,13 +89,13 @@ func (t *running) spool(ctx context.Context, pieces []piece) (*spool, error) {
 		}
 	}
 	if t.spooled = s.at[len(pieces)]; t.spooled <= t.sortMemory() {
-		s.data = memoryFile(make([]byte, t.spooled))
+		s.data = shuffle.NewMemoryFile(t.spooled)
 	} else {
 		f, err := shuffle.Scratch(t.r.scratch)
 		if err != nil {
 			return nil, err
 		}
-		s.data, s.file = f, f
+		s.data = f
 	}
 	err := forEach(ctx, len(pieces), func(ctx context.Context, i int) error {
 		return t.fetch(ctx, pieces[i], io.NewOffsetWriter(s.data, s.at[i]))
@@ -152,19 +150,7 @@ func (s *spool) Close() error {
 	for _, u := range s.decoders {
 		_ = u.Close() // always returns nil
 	}
-	if s.file == nil {
-		return nil
-	}
-	return s.file.Close()
-}
-
-// memoryFile is a fixed-size buffer. Each byte is written once, before it is read.
-type memoryFile []byte
-
-func (m memoryFile) WriteAt(p []byte, off int64) (int, error) { return copy(m[off:], p), nil }
-
-func (m memoryFile) ReadAt(p []byte, off int64) (int, error) {
-	return bytes.NewReader(m).ReadAt(p, off)
+	return s.data.Close()
 }
 
 // boundedWriter rejects writes beyond size, where the next piece starts, and records the write
