@@ -22,7 +22,7 @@ from unittest import mock
 import machines
 import spark_model
 
-from meshnode.spark import AccumulatorParam, SparkConf, SparkContext, SparkException, SparkFiles, stages
+from meshnode.spark import RDD, AccumulatorParam, SparkConf, SparkContext, SparkException, SparkFiles, stages
 
 LONG = bool(os.environ.get("MESHNODE_TEST_LONG"))
 
@@ -89,7 +89,7 @@ class TestRDD(ContextTest):
 
         numbers = self.sc.range(3)
         place = r" at test_spark\.py:\d+"
-        for rdd, pattern in [
+        cases: list[tuple[RDD[Any], str]] = [
             (numbers.map(lambda x: ([x], x)).reduceByKey(add), rf"reduceByKey{place}: the key \[\d\] cannot be hashed"),
             (numbers.keyBy(lambda x: object()).groupByKey(), rf"groupByKey{place}: .* compared by identity"),
             (numbers.keyBy(lambda x: Unstable()).partitionBy(2), "differs between processes"),
@@ -97,7 +97,8 @@ class TestRDD(ContextTest):
             (numbers.map(divide), rf"(?s)collect{place}.*test_spark.py\", line \d+, in divide\n *return 1 / x"),
             (numbers.map(lambda x: next(iter(()))), "StopIteration"),
             (numbers.map(os._exit), "partition . of the stage .* (exited|exit status)"),
-        ]:
+        ]
+        for rdd, pattern in cases:
             with self.subTest(pattern), self.assertRaisesRegex(SparkException, pattern):
                 rdd.collect()
         with self.assertRaisesRegex(pickle.PicklingError, f"map{place}.*a task cannot use an RDD"):

@@ -121,7 +121,7 @@ class TestSandbox(SparkTest):
         (self.home / "project").mkdir()
         spark_inputs.write(self.home / "project")
         command = [machines.BINARY, "--dir", self.node_folder, "start", "--sandbox", "--listen", "/ip4/127.0.0.1/tcp/0"]
-        log = stack.enter_context(open(root / "log", "wb"))
+        log = stack.enter_context((root / "log").open("wb"))
         environment = {"PATH": machines.path(), "HOME": os.fspath(root)}
         node = stack.enter_context(subprocess.Popen(command, env=environment, stdout=log, stderr=log))
         stack.callback(node.terminate)

@@ -57,6 +57,7 @@ var limitConstants = map[string]string{
 	"One record, such as a line or a CSV row":                    "record.Max",
 	"Entries in a job's `content`, such as Python packages":      "protocol.MaxContent",
 	"Items of a Python job":                                      "protocol.MaxJobItems",
+	"Accumulator updates of one RDD task":                        "-",
 	"Counters of a task":                                         "protocol.MaxCounters",
 	"Length of a counter name or group":                          "protocol.MaxCounterName",
 	"`--retries`":                                                "protocol.MaxRetries",

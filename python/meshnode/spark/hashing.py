@@ -19,6 +19,7 @@ from collections.abc import Sized
 from typing import Any
 
 _hash = hash
+_TUPLE_HASH: Any = tuple.__hash__
 
 # Equal to hash(None) from Python 3.12 on.
 _NONE = 0xFCA86420
@@ -42,7 +43,7 @@ def is_plain(keys: list[Any]) -> bool:
     others.discard(float)
     if not others:
         return True
-    if any(kind.__hash__ is not tuple.__hash__ for kind in others):
+    if any(kind.__hash__ is not _TUPLE_HASH for kind in others):
         return False
     tuples = keys if others == kinds else [key for key in keys if type(key) in others]
     return is_plain(list(itertools.chain.from_iterable(tuples)))
@@ -104,7 +105,7 @@ def _canonical(key: Any) -> Any:
     if key is None:
         return _NONE
     method: Any = kind.__hash__
-    if method is tuple.__hash__:
+    if method is _TUPLE_HASH:
         return tuple(map(_canonical, key))
     if method is frozenset.__hash__:
         return frozenset(map(_canonical, key))
@@ -116,7 +117,7 @@ def _canonical(key: Any) -> Any:
         raise TypeError(f"{kind.__name__} objects are compared by identity, which a copy on another machine loses")
     if isinstance(method, types.FunctionType):
         with _patching:
-            outer, builtins.hash = builtins.hash, portable_hash  # type: ignore[assignment]
+            outer, builtins.hash = builtins.hash, portable_hash
             try:
                 return _Hashed(_hash(key))
             finally:

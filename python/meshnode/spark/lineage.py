@@ -61,7 +61,7 @@ class Lineage(Generic[T]):
         self._id = next(_ids)
         self._name: str | None = None
         self._level = StorageLevel.NONE
-        self._checkpointed = False
+        self.is_checkpointed = False
 
     def __repr__(self) -> str:
         return f"{self._name + ' ' if self._name else ''}RDD[{self._id}] from {self._site}"
@@ -101,11 +101,11 @@ class Lineage(Generic[T]):
     def persist(self, storageLevel: StorageLevel = StorageLevel.MEMORY_ONLY) -> RDD[T]:
         """Makes the next action store all partitions, from where later actions read them."""
         self._level = storageLevel
-        self._to_node().cached = self.is_cached or self._checkpointed
+        self._to_node().cached = self.is_cached or self.is_checkpointed
         return cast("RDD[T]", self)
 
     def unpersist(self, blocking: bool = False) -> RDD[T]:
-        if self.is_cached and not self._checkpointed:
+        if self.is_cached and not self.is_checkpointed:
             self._to_node().stored = None
         return self.persist(StorageLevel.NONE)
 
@@ -114,17 +114,17 @@ class Lineage(Generic[T]):
 
     def checkpoint(self) -> None:
         """Is like cache. A stored RDD has several copies, and later jobs do not depend on its lineage."""
-        self._checkpointed = self._to_node().cached = True
+        self.is_checkpointed = self._to_node().cached = True
 
     def isCheckpointed(self) -> bool:
-        return self._checkpointed and self._to_node().stored is not None
+        return self.is_checkpointed and self._to_node().stored is not None
 
     localCheckpoint, isLocallyCheckpointed = checkpoint, isCheckpointed
 
     def getCheckpointFile(self) -> str | None:
         """Returns the CID of the stored partitions."""
         stored = self._to_node().stored
-        return stored.root if stored and self._checkpointed else None
+        return stored.root if stored and self.is_checkpointed else None
 
     def cleanShuffleDependencies(self, blocking: bool = False) -> None:
         """Does nothing: the files of a shuffle are released when its job ends."""

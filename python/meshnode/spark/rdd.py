@@ -86,7 +86,8 @@ class RDD(PairTransformations[T]):
         return result
 
     def treeReduce(self, f: Callable[[T, T], T], depth: int = 2) -> T:
-        return self._then(summaries.reduced, f)._narrowed(f, depth).reduce(f)
+        totals: RDD[T] = self._then(summaries.reduced, f)
+        return totals._narrowed(f, depth).reduce(f)
 
     def treeAggregate(self, zeroValue: U, seqOp: Callable[[U, T], U], combOp: Callable[[U, U], U], depth: int = 2) -> U:
         totals: RDD[U] = self._then(lambda elements: [summaries.folded(zeroValue, seqOp, elements)])

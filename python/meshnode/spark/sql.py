@@ -18,7 +18,7 @@ class Builder:
     def config(
         self, key: str | None = None, value: Any = None, conf: SparkConf | None = None, *, map: Any = None
     ) -> Builder:
-        given = conf.getAll() if conf is not None else map if map is not None else {key: value}
+        given: Any = conf.getAll() if conf is not None else map if map is not None else {key: value}
         return Builder({**self._settings, **dict(given)})
 
     def appName(self, name: str) -> Builder:

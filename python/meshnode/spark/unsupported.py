@@ -40,7 +40,9 @@ CONTEXT = {
     **dict.fromkeys(("addJobTag", "removeJobTag", "getJobTags", "clearJobTags"), _JOBS),
     **dict.fromkeys(("show_profiles", "dump_profiles"), _PROFILE),
     **dict.fromkeys(("setSystemProperty", "getSystemProperty"), "there is no JVM, so use SparkConf"),
-    "addArchive": "use addFile, and unpack the archive in the task",
+    **dict.fromkeys(("addArchive", "listArchives"), "use addFile, and unpack the archive in the task"),
+    "resources": _RESOURCES,
+    "setInterruptOnCancel": "omit it, since cancelling a job always stops its tasks",
 }
 
 

@@ -86,6 +86,8 @@ var races = []race{
 	pools("arguments", "Python: %d NumPy arguments of 50 MB", 8, -1, 2),
 	pools("results", "Python: %d NumPy results of 50 MB", 8, -1, 2),
 	pools("shared", "Python: the same array of 50 MB in %d calls", 40, -1, 1),
+	rddRace("words", "RDD API: word count of %d MiB", 64, writeWords),
+	rddRace("pagerank", "RDD API: ten rounds of PageRank on %d links", 1_000_000, writeLinks),
 	{
 		name: "words", workload: "word count of %d MiB, with a mapper that counts in a hash table", size: 256, input: writeWords,
 		mesh: mesh(`"$MESHNODE" run --file "$BIN/map" --file "$BIN/reduce" --map exec:./map --reduce exec:./reduce --in "$IN" --out "$OUT"`),

@@ -1,0 +1,67 @@
+package race
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+)
+
+// These match bench/rivals/rdd_race.py.
+const (
+	rankRounds = 10
+	rankUnit   = 1_000_000
+	rankFloor  = 150_000
+	rankShare  = 85 // percent
+)
+
+// rddRace returns a race of one PySpark program, in which only the imported module differs.
+func rddRace(program, workload string, size int, input func(string, int, uint64) (check, error)) race {
+	run := func(name, module string, target float64) entrant {
+		return entrant{name: name, script: `"$PYTHON" bench/rivals/rdd_race.py ` + module + " " + program, selfTimed: true, target: target}
+	}
+	return race{
+		name: "rdd-" + program, workload: workload, size: size, input: input,
+		mesh: run(meshName, "meshnode.spark", 0), rivals: []entrant{run("PySpark", "pyspark", 0.5)},
+	}
+}
+
+// writeLinks writes lines of two page numbers. A page has ten links on average, and low numbers are
+// the more common targets.
+func writeLinks(path string, n int, seed uint64) (check, error) {
+	rng, pages := rand.New(rand.NewPCG(seed, 5)), max(1, n/10)
+	links := map[int][]int{}
+	err := writeFile(path, func(line []byte) []byte {
+		if n--; n < 0 {
+			return nil
+		}
+		from, to := rng.IntN(pages), rng.IntN(1+rng.IntN(pages))
+		links[from] = append(links[from], to)
+		return fmt.Appendf(line, "%d %d\n", from, to)
+	})
+	want := map[string]int64{}
+	for page, rank := range rankPages(links) {
+		want[strconv.Itoa(page)] = rank
+	}
+	return checkTotals(want, 1), err
+}
+
+// rankPages computes PageRank in integers. A page that receives nothing drops out, as in a join.
+func rankPages(links map[int][]int) map[int]int64 {
+	ranks := map[int]int64{}
+	for page := range links {
+		ranks[page] = rankUnit
+	}
+	for range rankRounds {
+		totals := map[int]int64{}
+		for page, rank := range ranks {
+			for _, target := range links[page] {
+				totals[target] += rank / int64(len(links[page]))
+			}
+		}
+		for page, total := range totals {
+			totals[page] = rankFloor + total*rankShare/100
+		}
+		ranks = totals
+	}
+	return ranks
+}
