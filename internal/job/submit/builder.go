@@ -30,7 +30,7 @@ type builder struct {
 	spec     *api.JobSpec
 	progress api.Progress
 	stored   func(c protocol.CID, size int) // called with the new blocks of inputs; may be nil
-	slots    int // of the mesh, fixed for all stages
+	slots    int                            // of the mesh, fixed for all stages
 
 	files    []protocol.File // that accompany the programs
 	programs map[string]*protocol.Program
