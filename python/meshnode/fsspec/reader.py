@@ -86,7 +86,7 @@ class Reader(AbstractBufferedFile):  # type: ignore[misc]
 
     def readlines(self, hint: int | None = -1) -> list[bytes]:
         """Returns the remaining lines. The inherited method invents an empty one at the end of a file."""
-        lines: list[bytes] = io.IOBase.readlines(self, hint or -1)  # type: ignore[arg-type]
+        lines: list[bytes] = io.IOBase.readlines(self, hint or -1)
         return lines
 
     def close(self) -> None:
