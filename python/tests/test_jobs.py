@@ -124,6 +124,8 @@ class TestJobs(MeshTest):
         self.assertEqual(self.command("job", "wait", "faults").returncode, 1)
         self.assertRegex(self.command("job", "ls").stdout, r"faults +final \(6 items failed\) +10/10")
         self.assertRegex(self.command("job", "logs", "faults").stdout, "saw 0\nitem 1 failed: Traceback")
+        for flags in ((), ("--follow",), ("--json",)):
+            self.assertNotIn("reporter:", self.command("job", "logs", "faults", *flags).stdout)
         result = self.command("job", "result", "faults")
         lines = [json.loads(line) for line in result.stdout.splitlines()]
         self.assertEqual((lines[0], lines[3]["repr"], result.returncode), ({"item": 0, "value": 0}, "(3,)", 1))

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"sync"
 	"time"
@@ -97,6 +98,17 @@ func (c *Client) Logs(ctx context.Context, job protocol.CID, each func(api.LogEn
 
 // Log returns the log of a run, or only its tail if the stored log is unavailable.
 func (c *Client) Log(ctx context.Context, r protocol.TaskRun) string {
+	return withoutOwnCounter(c.storedLog(ctx, r))
+}
+
+// ownCounter matches the line with which a task of a durable Python job reports its failed items,
+// and the newline that the task writes before it.
+var ownCounter = regexp.MustCompile(`\nreporter:counter:meshnode,failed commands,\d+\n`)
+
+// withoutOwnCounter removes that line from a log, because the user's program did not write it.
+func withoutOwnCounter(log string) string { return ownCounter.ReplaceAllLiteralString(log, "") }
+
+func (c *Client) storedLog(ctx context.Context, r protocol.TaskRun) string {
 	if !r.Log.Defined() {
 		return string(r.Tail)
 	}
