@@ -64,11 +64,8 @@ func (c *client) call(ctx context.Context, body []byte, done func(answer)) {
 
 // translateError translates the reason why a session ended into this package's errors.
 func translateError(err error) error {
-	switch {
-	case errors.Is(err, calls.ErrEnded):
+	if errors.Is(err, calls.ErrEnded) {
 		return ErrClosed
-	case errors.Is(err, calls.ErrNoNodes):
-		return fmt.Errorf("%w: %w", node.ErrNoCapableNode, err)
 	}
 	return err
 }

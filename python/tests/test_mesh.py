@@ -15,7 +15,7 @@ from unittest import mock
 
 import tasks
 
-from meshnode import Pipe, Pool, Process, Queue, shared_memory
+from meshnode import MeshError, Pipe, Pool, Process, Queue, shared_memory
 
 PROGRAM = os.environ.get("MESHNODE_BIN", "")
 LIMIT = 120
@@ -104,6 +104,11 @@ class TestMesh(unittest.TestCase):
             self.wait(lambda: any(counts[1:] == (5, 200) for counts in shown()))
             self.assertIn(shown()[0][0], {"unittest", "test_mesh.py"})
         self.wait(lambda: not shown())
+
+    def test_a_refusal_states_its_reason_once(self) -> None:
+        with self.assertRaises(MeshError) as refused, Pool(require=["unicorn"]) as pool:
+            pool.apply(here)
+        self.assertRegex(str(refused.exception), r"^no live node can run this program: (?!no node).*unicorn")
 
     def test_killed_worker(self) -> None:
         with Pool() as pool:

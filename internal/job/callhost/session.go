@@ -91,7 +91,7 @@ func (h *Host) open(ctx context.Context, hold *storage.Hold, spec api.CallSpec, 
 	}
 	s, err := calls.Open(ctx, calls.Options{Program: *program, Confinement: confinement, Reserve: spec.Reserve, Workers: spec.Workers, Now: spec.Process, Borrow: spec.Inside == insideTask, Once: spec.Once, Secrets: secrets, Logger: h.cfg.Logger}, m, to)
 	if errors.Is(err, calls.ErrNoNodes) {
-		err = h.cfg.Cluster.ExplainBuilds(fmt.Errorf("%w: %w", api.ErrNoCapableNode, err), m.needs.Funcs)
+		err = h.cfg.Cluster.ExplainBuilds(err, m.needs.Funcs)
 	}
 	return s, err
 }

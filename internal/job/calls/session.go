@@ -13,6 +13,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -85,7 +86,7 @@ type Loss struct {
 }
 
 // ErrNoNodes means that no node can run the session's workers.
-var ErrNoNodes = errors.New("no node can run workers")
+var ErrNoNodes = api.ErrNoCapableNode
 
 // Session distributes calls to workers. See the package comment.
 type Session struct {

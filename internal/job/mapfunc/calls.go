@@ -93,11 +93,7 @@ func mapByCalls[In, Out any](ctx context.Context, m *Mesh, name string, items []
 		case <-ctx.Done():
 			return nil, fmt.Errorf("calling %q: %w", name, ctx.Err())
 		case <-session.Ended():
-			err := cmp.Or(ctx.Err(), m.Group.Err(), session.Err())
-			if errors.Is(err, calls.ErrNoNodes) {
-				err = fmt.Errorf("%w: %w", api.ErrNoCapableNode, err)
-			}
-			return nil, fmt.Errorf("calling %q: %w", name, err)
+			return nil, fmt.Errorf("calling %q: %w", name, cmp.Or(ctx.Err(), m.Group.Err(), session.Err()))
 		}
 	}
 }
