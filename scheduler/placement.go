@@ -36,8 +36,8 @@ type Placement struct {
 	want    int
 	order   []peer.ID // all nodes, in that order
 	nodes   map[peer.ID]*placementNode
-	// scattered means that the blocks of a root may be spread over several nodes, none of which has
-	// them all. All nodes are then listed as sources.
+	// scattered reports whether a root's blocks may be spread over several nodes, with no complete
+	// copy on any of them. If it is set, copy requests list every node as a source.
 	scattered bool
 	last      bool    // this is the second placement of a Settlement
 	from      peer.ID // the node that holds all roots and sends them inline
