@@ -37,7 +37,7 @@ func (n *Node) Checkup(ctx context.Context) []Finding {
 	defer cancel()
 	f := checkup.Facts{
 		Self: n.ID(), Version: n.cfg.Version, Exec: n.cfg.AllowExec, Guards: subprocess.SystemGuards(), Layers: machine.Layers(),
-		Sandbox:   n.describeSandbox(),
+		Sandbox:   (*checkup.Sandbox)(n.tenants.Describe()),
 		Resources: checkup.Resources{Slots: n.cfg.Slots, Cores: runtime.NumCPU(), Promised: n.cfg.Memory, Memory: machine.Memory(), Group: machine.OwnGroup()},
 	}
 	var wg sync.WaitGroup

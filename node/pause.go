@@ -26,19 +26,11 @@ func (n *Node) Resume(ctx context.Context) error { return n.pause.Resume(ctx) }
 func (n *Node) openPause() (err error) {
 	cfg := pause.Config{Dir: n.cfg.Dir, Worker: n.engine, Members: n.mesh, Logger: n.cfg.Logger}
 	if n.cfg.WhenIdle {
-		if cfg.Busy, n.watchIdle, err = idle.Watch(idle.NewSampler(), n.cfg.Logger); err != nil {
+		if cfg.Busy, cfg.Watch, err = idle.Watch(idle.NewSampler(), n.cfg.Logger); err != nil {
 			return fmt.Errorf("cannot tell when this machine is idle: %w", err)
 		}
 	}
 	n.pause = pause.New(cfg)
 	n.engine.StartPaused(n.pause.State() != nil)
 	return nil
-}
-
-// runPause pauses and resumes the node until ctx is done.
-func (n *Node) runPause(ctx context.Context) {
-	if n.watchIdle != nil {
-		n.group.Go(func() { n.watchIdle(ctx, func(why string) { n.pause.SetBusy(ctx, why) }) })
-	}
-	n.pause.Run(ctx)
 }

@@ -2,9 +2,7 @@ package node
 
 import (
 	"fmt"
-	"os"
 
-	"github.com/meshnode/meshnode/internal/doctor/checkup"
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/internal/exec/tenant"
 )
@@ -38,12 +36,3 @@ func (n *Node) openSandbox() (err error) {
 // Tenants returns the members whose commands this node confines, or nil if it has no sandbox. It is
 // for the module's own socket server.
 func (n *Node) Tenants() *tenant.Set { return n.tenants }
-
-// describeSandbox returns the facts for a checkup, or nil if the node has no sandbox.
-func (n *Node) describeSandbox() *checkup.Sandbox {
-	s := n.cfg.Sandbox
-	if s == nil {
-		return nil
-	}
-	return &checkup.Sandbox{ABI: n.tenants.Policy().ABI, Read: s.Read, Write: s.Write, Network: s.Network, Root: os.Geteuid() == 0}
-}

@@ -98,8 +98,7 @@ type services struct {
 	maps     *mapfunc.Mesh
 	activity *activity.Service
 
-	pause     *pause.Switch
-	watchIdle func(ctx context.Context, report func(busy string)) // nil without Config.WhenIdle
+	pause *pause.Switch
 
 	batch       *batch.Service
 	checkpoints *checkpoint.Service
@@ -307,7 +306,7 @@ func (n *Node) openJobs() (err error) {
 func (n *Node) startServices() error {
 	n.exchange.Start()
 	n.wire.Start()
-	for _, service := range []func(context.Context){n.engine.Run, n.entries.Run, n.repair.Run, n.collector.Run, n.checker.Run, n.runPause} {
+	for _, service := range []func(context.Context){n.engine.Run, n.entries.Run, n.repair.Run, n.collector.Run, n.checker.Run, n.pause.Run} {
 		n.group.Run(service)
 	}
 	n.group.Run(n.batch.Run)

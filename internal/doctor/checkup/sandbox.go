@@ -1,14 +1,13 @@
 package checkup
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/meshnode/meshnode/internal/exec/tenant"
+)
 
 // Sandbox describes how a node confines native commands.
-type Sandbox struct {
-	ABI         int      // the version of Landlock
-	Read, Write []string // the paths that the owner has added
-	Network     bool     // commands may use the network on request
-	Root        bool     // the node runs as root
-}
+type Sandbox tenant.Description
 
 // findings describes what commands can reach. A nil s has no findings.
 func (s *Sandbox) findings() []Finding {

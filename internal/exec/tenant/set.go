@@ -41,9 +41,9 @@ type ListenFunc func(t Tenant, dir string) (io.Closer, error)
 
 // Set holds the tenants of a node. A nil Set confines nothing.
 type Set struct {
-	policy  *sandbox.Policy
-	network bool
-	root    string
+	policy *sandbox.Policy
+	cfg    Config
+	root   string
 
 	mu      sync.Mutex
 	listen  ListenFunc
@@ -69,7 +69,7 @@ func New(cfg Config) (*Set, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Set{policy: policy, network: cfg.Network, root: root, tenants: map[Tenant]*entry{}}, nil
+	return &Set{policy: policy, cfg: cfg, root: root, tenants: map[Tenant]*entry{}}, nil
 }
 
 // Policy returns the policy that all commands share, or nil for a nil Set. It must not be modified.
@@ -78,6 +78,22 @@ func (s *Set) Policy() *sandbox.Policy {
 		return nil
 	}
 	return s.policy
+}
+
+// Description says how a node confines native commands.
+type Description struct {
+	ABI         int      // the version of Landlock
+	Read, Write []string // the paths that the owner has added
+	Network     bool     // commands may use the network on request
+	Root        bool     // the node runs as root
+}
+
+// Describe returns how commands are confined, or nil for a nil Set.
+func (s *Set) Describe() *Description {
+	if s == nil {
+		return nil
+	}
+	return &Description{ABI: s.policy.ABI, Read: s.cfg.Read, Write: s.cfg.Write, Network: s.cfg.Network, Root: os.Geteuid() == 0}
 }
 
 // Serve sets the function that opens the sockets of later commands. If it is nil, they get none.
@@ -93,7 +109,7 @@ func (s *Set) Confine(r *subprocess.Run, t Tenant) (release func(), err error) {
 	if s == nil || r.Program.Kind != protocol.Exec {
 		return func() {}, nil
 	}
-	if t.Network && !s.network {
+	if t.Network && !s.cfg.Network {
 		return nil, ErrNoNetwork
 	}
 	dir := filepath.Join(s.root, t.dirName())

@@ -50,6 +50,16 @@ func TestOwnerDecidesAboutNetwork(t *testing.T) {
 	}
 }
 
+func TestDescribe(t *testing.T) {
+	if d := (*Set)(nil).Describe(); d != nil {
+		t.Errorf("a nil Set is described as %+v", d)
+	}
+	s := newSet(t, true)
+	if d := s.Describe(); d.ABI != s.Policy().ABI || !d.Network || len(d.Read)+len(d.Write) > 0 || d.Root != (os.Geteuid() == 0) {
+		t.Errorf("got %+v; want the network, and none of the system's paths", d)
+	}
+}
+
 type closer func()
 
 func (c closer) Close() error {

@@ -40,13 +40,15 @@ type Members interface {
 	SetPaused(paused bool) (broadcast func())
 }
 
-// Config holds the dependencies of a Switch. Every field but Busy is required.
+// Config holds the dependencies of a Switch. Every field but Busy and Watch is required.
 type Config struct {
 	Dir     string
 	Worker  Worker
 	Members Members
 	Logger  *slog.Logger
 	Busy    string // why the machine is busy at the start, or ""
+	// Watch reports each later change of Busy until ctx is done.
+	Watch func(ctx context.Context, report func(busy string))
 }
 
 // request is the stored form of the owner's pause.
@@ -108,8 +110,14 @@ func (s *Switch) State() *api.Pause {
 	return nil
 }
 
-// Run ends a pause when its time is over. It returns when ctx is done.
+// Run applies the reports of Config.Watch, and ends a pause when its time is over. It returns when
+// ctx is done and Watch has returned.
 func (s *Switch) Run(ctx context.Context) {
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	if s.cfg.Watch != nil {
+		watching.Go(func() { s.cfg.Watch(ctx, func(why string) { s.SetBusy(ctx, why) }) })
+	}
 	for ctx.Err() == nil {
 		// This fails only if the node is stopping. The expired file is harmless.
 		_ = s.change(ctx, func(p *api.Pause) error {

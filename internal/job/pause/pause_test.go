@@ -62,3 +62,34 @@ func TestSwitch(t *testing.T) {
 		expect("with a damaged file", os.WriteFile(filepath.Join(cfg.Dir, fileName), []byte("{"), 0o600), false, true)
 	})
 }
+
+func TestRunAppliesWatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		worker, reports := &fakeWorker{}, make(chan string)
+		s := New(Config{
+			Dir: t.TempDir(), Worker: worker, Members: &fakeMembers{}, Logger: slog.New(slog.DiscardHandler),
+			Watch: func(_ context.Context, report func(string)) {
+				for why := range reports {
+					report(why)
+				}
+			},
+		})
+		ctx, cancel := context.WithCancel(t.Context())
+		var returned atomic.Bool
+		go func() {
+			s.Run(ctx)
+			returned.Store(true)
+		}()
+		defer close(reports)
+		for _, why := range []string{"it is in use", ""} {
+			reports <- why
+			if synctest.Wait(); worker.Load() != (why != "") {
+				t.Errorf("after the report %q, paused = %t", why, worker.Load())
+			}
+		}
+		cancel()
+		if synctest.Wait(); returned.Load() {
+			t.Error("Run returned before Watch")
+		}
+	})
+}
