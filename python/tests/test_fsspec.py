@@ -23,7 +23,7 @@ from unittest import mock
 import fsspec
 import isolated
 import machines
-import pandas  # type: ignore[import-untyped]
+import pandas  # type: ignore[import-untyped, unused-ignore]
 
 from meshnode import NotRunningError
 from meshnode.fsspec import MeshFileSystem, UnavailableError, retention, tree

@@ -80,8 +80,8 @@ def children(path: str) -> list[Entry]:
 def change(route: str, path: str, **fields: Any) -> None:
     """Calls one of the routes that change names, such as mkdir."""
     with _translated(path):
-        for _ in client.messages(_request(route, path=path, **fields)):
-            pass
+        # The whole response is read first, so that an error's traceback keeps no connection open.
+        list(client.messages(list(_request(route, path=path, **fields))))
 
 
 def make_parents(path: str) -> None:
