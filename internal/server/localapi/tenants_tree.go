@@ -18,11 +18,13 @@ import (
 func (s *Server) tenantTreeRoutes(mux *http.ServeMux, t tenant.Tenant) {
 	tree := http.NewServeMux()
 	s.treeRoutes(tree)
-	for _, op := range []string{"stat", "list", "read"} {
-		mux.Handle("POST /v1/fs/"+op, s.unlessRemoved(t, tree))
+	for _, route := range []string{"POST /v1/fs/stat", "POST /v1/fs/list", "POST /v1/fs/read"} {
+		mux.Handle(route, s.unlessRemoved(t, tree))
 	}
-	for _, op := range []string{"write", "mkdir", "set", "remove", "copy", "rename"} {
-		mux.Handle("POST /v1/fs/"+op, s.requireRole(t, protocol.SpaceFiles.Writer(), tree))
+	for _, route := range []string{
+		"POST /v1/fs/write", "POST /v1/fs/mkdir", "POST /v1/fs/set", "POST /v1/fs/remove", "POST /v1/fs/copy", "POST /v1/fs/rename",
+	} {
+		mux.Handle(route, s.requireRole(t, protocol.SpaceFiles.Writer(), tree))
 	}
 	if n, ok := s.node.(lessor); ok {
 		mux.Handle("POST /v1/fs/retain", s.unlessRemoved(t, withBody(func(w http.ResponseWriter, r *http.Request, q lease.Retention) {
