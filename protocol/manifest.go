@@ -146,6 +146,7 @@ func SignManifest(m Manifest, key crypto.PrivKey) ([]byte, error) {
 func (m *Manifest) extended() bool {
 	return slices.Contains([]bool{
 		m.Policy.JobSlots,
+		m.Policy.NoBackups,
 		m.usesBatch(),
 		m.Require.extended(),
 		m.Policy.Verifies(),

@@ -84,8 +84,10 @@ type Policy struct {
 	// reused results.
 	Memo bool `cbor:"memo,omitempty" json:"memo,omitempty"`
 	// Speculate allows backup runs of slow shell commands ("meshnode each"), which have none by
-	// default. Other programs may always have backup runs, unless Once is set.
+	// default. Other programs may always have backup runs, unless Once or NoBackups is set.
 	Speculate bool `cbor:"speculate,omitempty" json:"speculate,omitempty"`
+	// NoBackups rules out backup runs of all programs, for a job whose tasks may have side effects.
+	NoBackups bool `cbor:"no_backups,omitempty" json:"no_backups,omitempty"`
 	// WaitForNode accepts the job even if the only known nodes that can run it are offline or
 	// paused. The job then waits for one of them. It has no effect together with Once.
 	WaitForNode bool `cbor:"wait_for_node,omitempty" json:"wait_for_node,omitempty"`

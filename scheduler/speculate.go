@@ -110,6 +110,9 @@ func (s *Steward) stragglers(now time.Time) []protocol.Key {
 // have side effects and differ widely in duration, so their job must opt in.
 func allowsBackups(m *protocol.Manifest, stage int) bool {
 	commands := slices.ContainsFunc(m.Stages[stage].Steps, func(p protocol.Program) bool { return p.Errands })
+	if m.Policy.NoBackups && len(m.Stages[stage].Steps) > 0 {
+		return false
+	}
 	return !isOnce(m, stage) && (!commands && m.Items == 0 || m.Policy.Speculate)
 }
 

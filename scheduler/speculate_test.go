@@ -14,10 +14,11 @@ func TestBackupRuns(t *testing.T) {
 		name                string
 		finished            int // short tasks that ended before the long one
 		commands, speculate bool
-		want                bool
+		ruledOut, want      bool
 	}{
 		{name: "program with nothing to compare with"},
 		{name: "program slower than the others", finished: 5, want: true},
+		{name: "backups ruled out", finished: 5, ruledOut: true},
 		{name: "only command", commands: true},
 		{name: "command slower than the others", finished: 30, commands: true},
 		{name: "backups requested", finished: 5, commands: true, speculate: true, want: true},
@@ -26,6 +27,7 @@ func TestBackupRuns(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			m := simManifest(c.finished+1, 0, false)
 			m.Stages[0].Steps[0].Errands, m.Policy.Speculate = c.commands, c.speculate
+			m.Policy.NoBackups = c.ruledOut
 			s, now := aloneSteward(3, m)
 			s.Begin(now)
 			for i := range c.finished {

@@ -132,6 +132,17 @@ class TestRDD(ContextTest):
         self.assertEqual(([sums.count() for _ in range(3)], calls.value), ([2, 2, 2], 220))
         self.assertLessEqual(len(workers.value), os.cpu_count() or 1, "jobs must share their workers")
 
+    def test_a_result_leaves_the_classes_of_the_program_alone(self) -> None:
+        factor = 1
+
+        class Scaled:
+            def get(self) -> int:
+                return factor
+
+        (result,) = self.sc.range(1).map(lambda _: Scaled()).collect()
+        factor = 2
+        self.assertEqual((type(result), result.get()), (Scaled, 2))
+
     def test_a_lost_cache_is_computed_again(self) -> None:
         cached = self.sc.range(5).cache()
         cached.count()

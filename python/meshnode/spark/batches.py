@@ -88,7 +88,7 @@ def elements(chunks: Iterable[bytes]) -> Iterator[Any]:
     return itertools.chain.from_iterable(_load(kind, data) for kind, data in _batches(chunks) if kind != _END)
 
 
-def partitions(chunks: Iterable[bytes]) -> Iterator[list[Any]]:
+def partitions(chunks: Iterable[bytes], loads: Callable[[bytes], Any]) -> Iterator[list[Any]]:
     """Yields the elements of each stored partition in a stream."""
     partition: list[Any] = []
     for kind, data in _batches(chunks):
@@ -96,7 +96,7 @@ def partitions(chunks: Iterable[bytes]) -> Iterator[list[Any]]:
             yield partition
             partition = []
         else:
-            partition += _load(kind, data)
+            partition += loads(data)
 
 
 def _load(kind: bytes, data: bytes) -> Iterable[Any]:

@@ -11,6 +11,7 @@ import os
 import pickle
 import sys
 import types
+import weakref
 from typing import Any, NamedTuple
 
 import cloudpickle
@@ -20,6 +21,9 @@ from .accumulators import Accumulator
 from .broadcast import Broadcast
 
 _PACKAGE = os.path.dirname(__file__) + os.sep
+
+# The classes that this process has pickled.
+_sent_classes: weakref.WeakSet[type] = weakref.WeakSet()
 
 
 class Needs:
@@ -59,6 +63,15 @@ def capture(function: Any, site: str) -> Closure:
         ) from e
 
 
+def loads(data: bytes) -> Any:
+    """Unpickles a worker's result.
+
+    cloudpickle would replace the methods of the program's classes with the worker's copies, which
+    no longer see changes to the program's globals.
+    """
+    return _Unpickler(io.BytesIO(data)).load()
+
+
 def call_site() -> str:
     """Returns the method of this package that the program is calling, and where it does so."""
     frame = sys._getframe(1)
@@ -87,4 +100,14 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
             self._needs.update(obj.contents)
         elif kind is Accumulator:
             self._needs.accumulates = True
+        elif isinstance(obj, type):
+            _sent_classes.add(obj)
         return super().reducer_override(obj)
+
+
+class _Unpickler(pickle.Unpickler):
+    def find_class(self, module: str, name: str) -> Any:
+        found = super().find_class(module, name)
+        if module.startswith("cloudpickle") and name == "_class_setstate":
+            return lambda kind, state: kind if kind in _sent_classes else found(kind, state)
+        return found

@@ -63,6 +63,13 @@ class SparkConf:
             raise ValueError(f"{key} must be a whole number of at least 1, not {text!r}")
         return default if text is None else int(text)
 
+    def flag(self, key: str) -> bool:
+        """Returns a setting that is false by default."""
+        text = self._values.get(key, "false")
+        if text.lower() not in ("true", "false"):
+            raise ValueError(f"{key} must be true or false, not {text!r}")
+        return text.lower() == "true"
+
     def size(self, key: str) -> int | None:
         """Returns a setting in bytes. As in Spark, a bare number means MiB."""
         if key not in self._values:

@@ -152,7 +152,9 @@ class SparkContext:
         needs, path = closures.Needs(), self.runner.scratch()
         with open(path, "wb") as file:
             file.write(needs.dumps(value))
-        return Broadcast(os.urandom(8).hex(), path, needs)
+        broadcast: Broadcast[T] = Broadcast(os.urandom(8).hex(), path, needs)
+        sources.remove_with(broadcast, path)
+        return broadcast
 
     def accumulator(self, value: T, accum_param: AccumulatorParam[T] | None = None) -> Accumulator[T]:
         if accum_param is None:

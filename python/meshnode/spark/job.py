@@ -5,7 +5,6 @@ from __future__ import annotations
 import base64
 import contextlib
 import itertools
-import pickle
 from collections.abc import Iterator
 from typing import Any, Callable
 
@@ -13,7 +12,7 @@ from ..errors import MeshError, UnknownJobError
 from ..jobs import client
 from ..jobs.progress import Progress
 from ..output import show
-from . import batches, program
+from . import batches, closures, program
 
 _TRACEBACK = "Traceback (most recent call last):"
 
@@ -47,7 +46,7 @@ class Job:
             )
         self.wait()
         with client.at(self.folder):
-            return pickle.loads(self._program.finish)(self)
+            return closures.loads(self._program.finish)(self)
 
     def cancel(self) -> None:
         with client.at(self.folder):
@@ -84,7 +83,7 @@ class Job:
         with client.at(self.folder):
             chunks = client.read(f"/v1/jobs/{self.id}/result")
             first = next(chunks, b"")  # the request starts here
-        return self._complete(batches.partitions(itertools.chain([first], chunks)))
+        return self._complete(batches.partitions(itertools.chain([first], chunks), closures.loads))
 
     def elements(self) -> Iterator[Any]:
         return itertools.chain.from_iterable(self.partitions())
@@ -102,7 +101,7 @@ class Job:
                     continue  # another run may have its log
                 count, data = line.split()[:2]
                 tasks[run["stage"]] = int(count)
-                updates[run["stage"], int(run["task"].partition("/")[2])] = pickle.loads(base64.b64decode(data))
+                updates[run["stage"], int(run["task"].partition("/")[2])] = closures.loads(base64.b64decode(data))
             seen.add(run["task"])
             if text:
                 show("stderr", text)

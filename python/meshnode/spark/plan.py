@@ -61,7 +61,6 @@ class Node:
         self.estimated: bool = kind in (Kind.NARROW, Kind.UNION) and any(parent.estimated for parent in parents)
         self.fields: dict[str, Any] = {}  # of a source's stage
         self.needs = closures.Needs()  # of a source's data
-        self.keep: Any = None  # the owner of a source's file
         self.members: list[Node] = []  # of a union, however many nodes it takes to join them
         self.cached = False
         self.computed = False  # whether a job has run this shuffle

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
 import linecache
 import os
 import shutil
@@ -49,10 +50,11 @@ class Runner:
         self._name = conf.get("spark.app.name") and lookup.check_name(conf.get("spark.app.name"))
         self._memory = conf.size("spark.python.worker.memory")
         self._life = conf.number("spark.meshnode.hours", 24) * 3600
+        self._speculates = conf.flag("spark.speculation")
         self._require = placement.check(
             cpus=conf.number("spark.task.cpus", 0) or None,
             require=conf.names("spark.meshnode.require") or None,
-            network=conf.get("spark.meshnode.network", "false").lower() == "true",
+            network=conf.flag("spark.meshnode.network"),
         )
         connection = local.connect_running()
         if connection is not None:
@@ -63,6 +65,7 @@ class Runner:
         packages = conf.names("spark.meshnode.packages")
         self.shipment = Shipment(self.directory, self.folder is not None, packages, conf.environment())
         self.files: dict[str, str] = {}  # the paths of added files, by name
+        self._numbers = itertools.count()
         self._running: set[Job] = set()
         self._storing = threading.RLock()
 
@@ -83,7 +86,7 @@ class Runner:
     def scratch(self) -> str:
         """Returns the path of a new, empty file, which lasts at most as long as the context."""
         self._check_open()
-        descriptor, path = tempfile.mkstemp(dir=self.directory)
+        descriptor, path = tempfile.mkstemp(f"-{next(self._numbers)}", dir=self.directory)  # names must never recur
         os.close(descriptor)
         return path
 
@@ -172,7 +175,7 @@ class Runner:
             "content": [*shipped.content, *described.broadcasts.values(), *described.files.values()],
             "record": record,
             "require": self._require,
-            "policy": {"wait_for_node": True},
+            "policy": {"wait_for_node": True, "no_backups": not self._speculates},
             "log_limit": program.LOG_LIMIT if described.accumulates else 0,
             "output": _NO_LIMIT,
             "timeout": self._life * _SECOND_NS,

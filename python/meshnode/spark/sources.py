@@ -30,28 +30,27 @@ _MAX_INPUTS = 4096
 _MAX_GROUP = 1024
 
 
-class _Scratch:
-    """Removes a file when the node that reads it is collected."""
-
-    def __init__(self, path: str) -> None:
-        weakref.finalize(self, _remove, path, os.getpid())
+def remove_with(owner: object, path: str) -> None:
+    """Removes a file when an object is collected."""
+    weakref.finalize(owner, _remove, path, os.getpid())
 
 
-def _remove(path: str, owner: int) -> None:
-    if os.getpid() == owner and os.path.exists(path):
+def _remove(path: str, process: int) -> None:
+    if os.getpid() == process and os.path.exists(path):  # a fork that exits must leave it
         os.remove(path)
 
 
 def local_data(site: str, path: str, partitions: Iterable[Iterable[Any]]) -> Node:
     """Writes partitions to a file, and returns a node that reads them."""
-    needs, offsets, scratch = closures.Needs(), [0], _Scratch(path)
+    needs, offsets = closures.Needs(), [0]
     with open(path, "wb") as file:
         for partition in partitions:
             file.writelines(batches.encode(partition, needs.dumps))
             offsets.append(file.tell())
     pieces = [[[start, end - start]] for start, end in zip(offsets, offsets[1:])]
     node = plan.source(site, {"inputs": [path], "pieces": pieces}, None, len(pieces))
-    node.needs, node.keep = needs, scratch
+    node.needs = needs
+    remove_with(node, path)
     return node
 
 
