@@ -66,7 +66,8 @@ class Shipment:
             self._added.clear()
 
     def _wanted(self) -> set[str]:
-        return self._modules | {name.partition(".")[0] for name in list(sys.modules)}
+        loaded = {name.partition(".")[0] for name in list(sys.modules)}
+        return (self._modules | loaded).difference(getattr(sys, "stdlib_module_names", ()))  # new in Python 3.10
 
 
 def _is_fresh(since: float) -> bool:
