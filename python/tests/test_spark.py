@@ -8,6 +8,7 @@ import contextlib
 import dataclasses
 import decimal
 import fractions
+import importlib
 import io
 import os
 import pickle
@@ -105,6 +106,8 @@ class TestRDD(ContextTest):
             numbers.map(lambda x: numbers.count()).collect()
         with self.assertRaisesRegex(NotImplementedError, "binaryFiles"):
             self.sc.sequenceFile("x")  # type: ignore[attr-defined]
+        with self.assertRaisesRegex(NotImplementedError, "sql.functions: .*Dask"):
+            importlib.import_module("meshnode.spark.sql.functions")
         with self.assertRaisesRegex(FileNotFoundError, "missing"):
             self.sc.textFile(self.folder / "missing*")
         with self.assertRaisesRegex(ValueError, "4,096"):
@@ -130,6 +133,8 @@ class TestRDD(ContextTest):
         self.assertEqual((cached.unpersist().max(), calls.value), (39, 180))
         sums = cached.keyBy(lambda x: x % 2).reduceByKey(add, 2)
         self.assertEqual(([sums.count() for _ in range(3)], calls.value), ([2, 2, 2], 220))
+        ordered = cached.sortBy(abs, numPartitions=2)
+        self.assertEqual(([ordered.count() for _ in range(2)], calls.value), ([40, 40], 260))
         self.assertLessEqual(len(workers.value), os.cpu_count() or 1, "jobs must share their workers")
 
     def test_a_result_leaves_the_classes_of_the_program_alone(self) -> None:

@@ -1,4 +1,7 @@
-"""meshnode.spark on real nodes that cannot see each other's files. MESHNODE_BIN names the binary."""
+"""meshnode.spark on real nodes that cannot see each other's files. MESHNODE_BIN names the binary.
+
+MESHNODE_TEST_LONG=1 runs all examples.
+"""
 
 from __future__ import annotations
 
@@ -45,7 +48,7 @@ class TestMesh(SparkTest):
     def test_examples_and_the_death_of_a_worker(self) -> None:
         self.start_mesh()
         spark_inputs.write(self.home / "project")
-        for name in spark_inputs.ARGUMENTS:
+        for name in spark_inputs.ARGUMENTS if os.environ.get("MESHNODE_TEST_LONG") else ("pagerank", "logs"):
             self.check_example(name)
         self.check_shared_tree_and_packages()
         self.check_jobs_outlive_their_driver()

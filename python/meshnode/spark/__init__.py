@@ -13,6 +13,7 @@ as a job. Each slot keeps one worker, which runs steps, shuffle, combining, grou
 from __future__ import annotations
 
 import importlib
+import sys
 from typing import TYPE_CHECKING, Any
 
 from . import unsupported
@@ -56,6 +57,8 @@ _EXPORTS = {
     ".taskcontext": "TaskContext",
 }
 _HOMES = {name: module for module, names in _EXPORTS.items() for name in names.split()}
+
+sys.meta_path.append(unsupported.Finder())
 
 
 def __getattr__(name: str) -> Any:

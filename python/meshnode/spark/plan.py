@@ -64,7 +64,7 @@ class Node:
         self.members: list[Node] = []  # of a union, however many nodes it takes to join them
         self.cached = False
         self.computed = False  # whether a job has run this shuffle
-        self.counted: set[int] = set()  # the tasks of this shuffle whose accumulators have been added
+        self.counted: set[tuple[int, int]] = set()  # the tasks before this shuffle that have added to accumulators
         self._stored: Stored | None = None
 
     @property

@@ -151,12 +151,13 @@ class Runner:
         finally:
             self._running.discard(job)
         for (stage, index), updates in job.read_logs().items():
-            # Spark keeps a shuffle's files, so its map tasks count only in the first job.
-            counted = compiled.shuffles[stage].counted if stage in compiled.shuffles else set()
-            if index not in counted:
-                counted.add(index)
-                accumulators.apply(updates)
-        for shuffle in compiled.shuffles.values():
+            if stage in compiled.shuffles:  # Spark keeps a shuffle's files, so these tasks count only in the first job
+                shuffle, computed = compiled.shuffles[stage]
+                if (id(computed), index) in shuffle.counted:
+                    continue
+                shuffle.counted.add((id(computed), index))
+            accumulators.apply(updates)
+        for shuffle, _ in compiled.shuffles.values():
             shuffle.computed = True
         return job
 

@@ -8,6 +8,10 @@ from . import unsupported
 from .conf import SparkConf
 from .context import SparkContext
 
+__path__: list[str] = []  # so that importing sql.functions reaches unsupported.Finder
+
+_MISSING = ("Column", "DataFrame", "HiveContext", "Row", "SQLContext", "Window")
+
 
 class Builder:
     """Collects settings. Each method returns a new builder, so SparkSession.builder stays empty."""
@@ -47,14 +51,12 @@ class SparkSession:
         self.stop()
 
     def __getattr__(self, name: str) -> Any:
-        return _missing(f"SparkSession.{name}", name)
+        if name.startswith("_"):
+            raise AttributeError(name)
+        unsupported.refuse(f"SparkSession.{name}", unsupported.TABLES)
 
 
 def __getattr__(name: str) -> Any:
-    return _missing(f"sql.{name}", name)
-
-
-def _missing(title: str, name: str) -> Any:
-    if name.startswith("_"):
-        raise AttributeError(name)
-    unsupported.refuse(title, unsupported.TABLES)
+    if name not in _MISSING:  # pickle and inspect look for arbitrary names in every module
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    unsupported.refuse(f"sql.{name}", unsupported.TABLES)

@@ -36,7 +36,9 @@ class Compiler:
         self.specs: list[dict[str, Any]] = []
         self.stages: dict[str, program.Stage] = {}
         self.needs = closures.Needs()
-        self.shuffles: dict[str, Node] = {}  # by the name of their map stage
+        # For each stage that leads to a shuffle: the nearest one, and the node that the stage computes.
+        self.shuffles: dict[str, tuple[Node, Node]] = {}
+        self._enclosing: list[Node] = []  # the shuffles that are being compiled
         self.reused: list[Node] = []  # the stored nodes that the job reads
         self._names: dict[tuple[Node, bool], str] = {}
         self._encode = self.needs.dumps(batches.encode)
@@ -94,16 +96,19 @@ class Compiler:
             stage = self._compute(node) if node.stored is None else self._open(node)
             copies = stage.expression == Read(0) and node.kind is not Kind.SHUFFLE  # the batches are reused as they are
             encoded = stage._replace(expression=Call(self._encode, (stage.expression,)))
-            self._names[node, False] = self._add(stage if copies else encoded, node.site, runs=not copies)
+            name = self._names[node, False] = self._add(stage if copies else encoded, node.site, runs=not copies)
+            if self._enclosing:
+                self.shuffles[name] = self._enclosing[-1], node
         return self._names[node, False]
 
     def _shuffle(self, node: Node) -> str:
         """Returns the name of a shuffle's map stage."""
         if (node, True) not in self._names:
+            self._enclosing.append(node)
             stage = self._apply(node, [self._open(node.parents[0])])
             name = self._names[node, True] = self._add(stage, node.site)
             self.specs[-1].update(partitions=node.partitions, by="index")
-            self.shuffles[name] = node
+            self.shuffles[name] = self._enclosing.pop(), node
         return self._names[node, True]
 
     def _add(self, stage: _Open, site: str, only: Container[int] | None = None, runs: bool = True) -> str:

@@ -17,9 +17,13 @@ NAMES = {
     **dict.fromkeys(("BarrierTaskContext", "RDDBarrier"), "use meshnode.Process with meshnode.Barrier"),
     **dict.fromkeys(("MarshalSerializer", "CPickleSerializer"), "omit the serializer, since data is always pickled"),
     **dict.fromkeys(("Profiler", "BasicProfiler"), _PROFILE),
+}
+
+_MODULES = {
     **dict.fromkeys(("ml", "mllib"), "use scikit-learn with meshnode.joblib, or NumPy inside mapPartitions"),
     "streaming": "use meshnode.Queue with meshnode.Process, or run a job for each batch",
     "pandas": TABLES,
+    "sql": TABLES,
 }
 
 RDD = {
@@ -44,6 +48,16 @@ CONTEXT = {
     "resources": _RESOURCES,
     "setInterruptOnCancel": "omit it, since cancelling a job always stops its tasks",
 }
+
+
+class Finder:
+    """Explains the import of one of PySpark's other packages. It comes after all other finders."""
+
+    @staticmethod
+    def find_spec(name: str, path: object, target: object = None) -> None:
+        module = name.removeprefix(f"{__package__}.")
+        if module != name and (alternative := _MODULES.get(module.partition(".")[0])):
+            refuse(module, alternative)
 
 
 def refuse(name: str, alternative: str) -> NoReturn:
