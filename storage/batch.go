@@ -70,6 +70,14 @@ func (s *Store) PutBlocks(ctx context.Context, blocks []Block) error {
 		}
 		small = append(small, b)
 	}
+	return s.putSmall(ctx, small)
+}
+
+// IsSmall reports whether PutBlocks writes a block of the given size together with others.
+func IsSmall(size int) bool { return size <= smallBlock }
+
+// putSmall stores small blocks that are known to match their CIDs. It reorders them.
+func (s *Store) putSmall(ctx context.Context, small []Block) error {
 	if len(small) == 0 {
 		return nil
 	}

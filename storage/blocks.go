@@ -173,6 +173,7 @@ func (s *Store) putVerified(ctx context.Context, c protocol.CID, data []byte) (i
 		return false, err
 	}
 	defer release()
+	s.verified.note(c, data)
 	isNew, busy, err := s.writeTracked(ctx, c, data)
 	for busy != nil && err == nil { // the stored copy is being deleted, so write it again
 		<-busy
@@ -181,7 +182,6 @@ func (s *Store) putVerified(ctx context.Context, c protocol.CID, data []byte) (i
 	if err != nil {
 		return false, fmt.Errorf("writing block %s: %w", c, wrapFull(err))
 	}
-	s.verified.note(c, data)
 	return isNew, nil
 }
 

@@ -156,6 +156,14 @@ func (p *verifiedCache) note(c protocol.CID, data []byte) {
 	p.sums[c] = sum
 }
 
+// has reports whether a block was noted, which means that it is not small.
+func (p *verifiedCache) has(c protocol.CID) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	_, known := p.sums[c]
+	return known
+}
+
 // verify reports whether data matches c.
 func (p *verifiedCache) verify(c protocol.CID, data []byte) bool {
 	p.mu.Lock()

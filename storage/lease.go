@@ -36,26 +36,37 @@ type Lease struct {
 // it. A power failure within a second can, unless SyncMeta was called. Lease returns ErrFull if
 // there is no space.
 func (s *Store) Lease(name string, roots, alone []protocol.CID, until time.Time) error {
-	l := Lease{Name: name, Roots: roots, Alone: alone, Until: until}
-	if err := l.check(); err != nil {
-		return err
+	return s.LeaseAll([]Lease{{Name: name, Roots: roots, Alone: alone, Until: until}})
+}
+
+// LeaseAll is like Lease for many leases with distinct names, at little more than the cost of one.
+// It stores all of them or none.
+func (s *Store) LeaseAll(leases []Lease) error {
+	if len(leases) == 0 {
+		return nil
+	}
+	for _, l := range leases {
+		if err := l.check(); err != nil {
+			return err
+		}
 	}
 	release, err := s.use()
 	if err != nil {
 		return err
 	}
 	defer release()
-	if err := s.checkSpace(metaReserve); err != nil {
-		return fmt.Errorf("storing the lease %q: %w", name, err)
+	if err = s.checkSpace(metaReserve); err == nil {
+		err = wrapFull(s.putLeases(leases))
 	}
-	switch changed, err := s.putLease(l); {
-	case err != nil:
-		return fmt.Errorf("storing the lease %q: %w", name, wrapFull(err))
-	case changed:
-		s.flush.touch()
+	if err != nil {
+		return fmt.Errorf("storing the lease %q: %w", leases[0].Name, err)
 	}
-	for _, c := range alone {
-		s.usage.touch(c)
+	var roots []protocol.CID
+	for _, l := range leases {
+		roots = append(roots, l.Roots...)
+		for _, c := range l.Alone {
+			s.usage.touch(c)
+		}
 	}
 	s.Guard(roots)() // a running collection has already read the leases
 	return nil
@@ -76,20 +87,31 @@ func (l Lease) check() error {
 	return nil
 }
 
-// putLease writes a lease, replacing the one with the same name.
-func (s *Store) putLease(l Lease) (changed bool, err error) {
+// putLeases writes leases, replacing those with the same names.
+func (s *Store) putLeases(leases []Lease) error {
 	s.leasing.Lock()
 	defer s.leasing.Unlock()
-	key, value := spaceKey(leaseSpace, l.Name), l.encode()
-	old, err := s.meta.read(key)
-	switch {
-	case errors.Is(err, ErrNotFound):
-	case err != nil:
-		return false, err
-	case len(old) == len(value) && bytes.Equal(old[8:], value[8:]) && bytes.Compare(old[:8], value[:8]) >= 0:
-		return false, nil // same content, and the stored deadline is not earlier
+	batch := s.meta.NewBatch()
+	defer batch.Close()
+	for _, l := range leases {
+		key, value := spaceKey(leaseSpace, l.Name), l.encode()
+		old, err := s.meta.read(key)
+		switch {
+		case errors.Is(err, ErrNotFound):
+		case err != nil:
+			return err
+		case len(old) == len(value) && bytes.Equal(old[8:], value[8:]) && bytes.Compare(old[:8], value[:8]) >= 0:
+			continue // same content, and the stored deadline is not earlier
+		}
+		if err := batch.Set(key, value, nil); err != nil {
+			return err
+		}
 	}
-	return true, s.meta.Set(key, value, pebble.Sync)
+	if batch.Empty() {
+		return nil
+	}
+	defer s.flush.touch()
+	return batch.Commit(pebble.Sync)
 }
 
 // Unlease removes a lease. An unknown name is not an error. A running collection may still

@@ -74,6 +74,20 @@ func TestLeaseIsBounded(t *testing.T) {
 	equal(t, "leases", len(leases(t, s)), 1)
 }
 
+func TestLeaseAll(t *testing.T) {
+	s := open(t, t.TempDir())
+	a, b, unleased := rawBlock(t, s, 1, 100), rawBlock(t, s, 2, 100), rawBlock(t, s, 3, 100)
+	until := time.Now().Add(time.Hour)
+	if s.LeaseAll([]Lease{{Name: "c", Roots: []protocol.CID{unleased}, Until: until}, {}}) == nil {
+		t.Error("a batch with a malformed lease was accepted")
+	}
+	all := []Lease{{Name: "a", Roots: []protocol.CID{a}, Until: until}, {Name: "b", Alone: []protocol.CID{b}, Until: until}}
+	ok(t, s.LeaseAll(all[:1]))
+	ok(t, s.LeaseAll(all)) // the first is unchanged
+	collect(t, s, Kept{}, CollectOptions{All: true})
+	wantBlocks(t, s, a, b)
+}
+
 func TestLeaseKeepsUntilItEnds(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, dir)

@@ -137,7 +137,7 @@ func prefixEnd(prefix []byte) []byte {
 func (db *database) read(key []byte) ([]byte, error) {
 	value, done, err := db.Get(key)
 	if errors.Is(err, pebble.ErrNotFound) {
-		return nil, fmt.Errorf("%q: %w", key[1:], ErrNotFound)
+		return nil, missingKey(key[1:])
 	}
 	if err != nil {
 		return nil, fmt.Errorf("reading %q: %w", key[1:], err)
@@ -145,6 +145,13 @@ func (db *database) read(key []byte) ([]byte, error) {
 	defer done.Close()
 	return append([]byte{}, value...), nil
 }
+
+// missingKey is ErrNotFound for a key. It is formatted only on demand, because most lookups miss and
+// few of those errors are printed.
+type missingKey string
+
+func (k missingKey) Error() string { return fmt.Sprintf("%q: %v", string(k), ErrNotFound) }
+func (k missingKey) Unwrap() error { return ErrNotFound }
 
 func (db *database) getInternal(key string) ([]byte, error) {
 	return db.read(spaceKey(internalSpace, key))

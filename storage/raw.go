@@ -23,6 +23,7 @@ type rawBlocks struct {
 	meta       *database
 	data       *flatfs.Datastore
 	writeCache writeCache
+	large      func(protocol.CID) bool // reports blocks that are known to be too large for the database
 }
 
 func smallKey(c protocol.CID) []byte { return spaceKey(smallSpace, string(c)) }
@@ -78,6 +79,9 @@ func (r *rawBlocks) load(ctx context.Context, c protocol.CID) ([]byte, error) {
 func (r *rawBlocks) small(c protocol.CID) ([]byte, error) {
 	if data, known := r.writeCache.get(c); known {
 		return data, nil
+	}
+	if r.large(c) {
+		return nil, datastore.ErrNotFound
 	}
 	data, err := r.meta.read(smallKey(c))
 	if errors.Is(err, ErrNotFound) {

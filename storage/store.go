@@ -91,6 +91,7 @@ func OpenConfig(cfg Config) (*Store, error) {
 // openOn is like OpenConfig with a custom file system for the database.
 func openOn(disk vfs.FS, cfg Config) (*Store, error) {
 	s := &Store{dir: cfg.Dir, raw: rawBlocks{dir: cfg.Dir}, synced: syncMarker{cfg.Dir}, disk: disk, usage: newUsage(), verified: newVerifiedCache()}
+	s.raw.large = s.verified.has
 	s.SetQuota(cfg.Quota)
 	if err := s.open(cfg.Volatile); err != nil {
 		_ = s.Close()

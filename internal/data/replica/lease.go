@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage"
 )
 
 const (
@@ -48,15 +49,12 @@ func (s *Service) lease(roots, blocks []protocol.CID, until int64) error {
 	case end.Before(now.Add(PinLease + time.Minute)):
 		prefix = PinLeasePrefix
 	}
+	var leases []storage.Lease
 	for _, c := range roots {
-		if err := s.store.Lease(prefix+c.String(), []protocol.CID{c}, nil, end); err != nil {
-			return err
-		}
+		leases = append(leases, storage.Lease{Name: prefix + c.String(), Roots: []protocol.CID{c}, Until: end})
 	}
 	for _, c := range blocks {
-		if err := s.store.Lease(blockLeasePrefix+c.String(), nil, []protocol.CID{c}, end); err != nil {
-			return err
-		}
+		leases = append(leases, storage.Lease{Name: blockLeasePrefix + c.String(), Alone: []protocol.CID{c}, Until: end})
 	}
-	return nil
+	return s.store.LeaseAll(leases)
 }
