@@ -2,6 +2,7 @@ package exchange
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,6 +28,9 @@ const readBuffer = 64 << 10
 
 // maxStoring is the number of blocks of one download that may be written concurrently.
 const maxStoring = 4
+
+// maxSmallBatch is the number of small blocks that are stored in one write.
+const maxSmallBatch = 64
 
 // request sends req to source and passes the response stream to receive. The stream is reset when
 // ctx is done or the source is known to be gone.
@@ -74,10 +78,14 @@ func (x *Exchange) download(ctx context.Context, source peer.ID, req request, si
 	storing, storeCtx := errgroup.WithContext(ctx)
 	storing.SetLimit(min(maxStoring, runtime.GOMAXPROCS(0)))
 	d := &download{x: x, source: source, sink: sink, deep: req.Kind == reqDAG, wanted: map[protocol.CID]bool{}, storing: storing, awaited: map[protocol.CID]bool{}, lastProgress: time.Now()}
+	d.batches = req.Shared && len(req.CIDs) > 1
 	d.want(req.CIDs)
 	defer x.register(d)()
 	// The stream uses storeCtx, so the first block that cannot be stored aborts the transfer.
-	err = x.request(storeCtx, source, req, func(r *bufio.Reader) error { return d.receive(storeCtx, r) })
+	err = x.request(storeCtx, source, req, func(r *bufio.Reader) error {
+		err := d.receive(storeCtx, r)
+		return cmp.Or(d.storeSmall(storeCtx), err)
+	})
 	if serr := storing.Wait(); serr != nil {
 		err = serr
 	}
@@ -96,6 +104,8 @@ type download struct {
 	pending int // the number of true values in wanted
 	got     int
 	storing *errgroup.Group
+	batches bool            // the sink is the store, so small blocks may be written together
+	small   []storage.Block // received, and waiting for storeSmall
 
 	mu           sync.Mutex
 	awaited      map[protocol.CID]bool // blocks that other goroutines may wait for until they are stored
@@ -192,6 +202,11 @@ func (d *download) want(cids []protocol.CID) {
 
 func (d *download) receive(ctx context.Context, r *bufio.Reader) error {
 	for {
+		if r.Buffered() == 0 || len(d.small) == maxSmallBatch { // other goroutines may be waiting for them
+			if err := d.storeSmall(ctx); err != nil {
+				return err
+			}
+		}
 		h, err := readHeader(r)
 		if err != nil {
 			return err
@@ -241,6 +256,11 @@ func (d *download) block(ctx context.Context, r io.Reader, h header) error {
 		return fmt.Errorf("reading block %s: %w", h.CID, err)
 	}
 	d.got++
+	if d.batches && h.CID.Codec() == protocol.CodecRaw && storage.IsSmall(len(*buf)) {
+		d.small = append(d.small, storage.Block{CID: h.CID, Data: slices.Clone(*buf)})
+		d.x.buffers.Put(buf)
+		return nil
+	}
 	if !d.deep || h.CID.Codec() == protocol.CodecRaw {
 		d.storing.Go(func() error {
 			defer d.x.buffers.Put(buf)
@@ -281,6 +301,26 @@ func (w *progressReader) Read(p []byte) (int, error) {
 func (d *download) store(ctx context.Context, c protocol.CID, data []byte) error {
 	err := d.sink(ctx, c, data)
 	d.settle([]protocol.CID{c})
+	return storeError(ctx, err)
+}
+
+// storeSmall verifies and stores the small blocks that have been received.
+func (d *download) storeSmall(ctx context.Context) error {
+	if len(d.small) == 0 {
+		return nil
+	}
+	cids := make([]protocol.CID, len(d.small))
+	for i, b := range d.small {
+		cids[i] = b.CID
+	}
+	err := d.x.store.PutBlocks(ctx, d.small)
+	d.small = nil
+	d.settle(cids)
+	return storeError(ctx, err)
+}
+
+// storeError marks a failure to store a block as local, unless the source is at fault.
+func storeError(ctx context.Context, err error) error {
 	if err == nil || errors.Is(err, storage.ErrMismatch) || ctx.Err() != nil {
 		return err
 	}

@@ -99,6 +99,30 @@ func TestDishonestSourceIsSkipped(t *testing.T) {
 	}
 }
 
+// TestSmallBlocksAreVerified fetches more small blocks than one write holds, first from a source that
+// corrupts one of them.
+func TestSmallBlocksAreVerified(t *testing.T) {
+	honest, n := newNode(t), newNode(t)
+	var cids []protocol.CID
+	for i := range 2*maxSmallBatch + 1 {
+		cids = append(cids, honest.add(t, noise(uint64(i), 100)))
+	}
+	bad := liar(t, func(s network.Stream) {
+		sendBlock(s, cids[1], noise(2, 100))
+		sendBlock(s, cids[0], noise(0, 100))
+		_ = writeHeader(s, header{Kind: respEnd})
+	})
+	if err := n.x.FetchBlocks(timely(t), cids, n.knows(bad)); !errors.Is(err, ErrUnavailable) || has(t, n, cids[1]) {
+		t.Fatalf("fetching from the corrupt source: %v; its block is stored: %v", err, has(t, n, cids[1]))
+	}
+	ok(t, n.x.FetchBlocks(timely(t), cids, n.knows(bad, honest)))
+	for i, c := range cids {
+		if !bytes.Equal(n.read(t, c), noise(uint64(i), 100)) {
+			t.Errorf("block %d has the wrong content", i)
+		}
+	}
+}
+
 func TestSourceDiesMidway(t *testing.T) {
 	honest, n := newNode(t), newNode(t)
 	data := noise(5, 6*mib)
