@@ -124,7 +124,7 @@ func (e *Entries) accessOnce(ctx context.Context, name protocol.EntryName, chang
 		}
 		a.Include(local, complete && e.coverage.has(bucket))
 	}
-	if err := e.cfg.Wire.Drive(ctx, a, e.ask); err != nil {
+	if err := e.cfg.Wire.DriveQueued(ctx, a, e.enqueue, e.sendUnbatched); err != nil {
 		return nil, err
 	}
 	for _, free := range a.Free() {

@@ -62,28 +62,31 @@ type batch struct {
 
 // request is one message of an access to one replica.
 type request struct {
-	ctx   context.Context // of the access, which waits in another goroutine
-	ask   scheduler.Ask
-	done  chan struct{} // closed when reply and err are set
-	reply scheduler.Reply
-	err   error
+	ctx      context.Context // of the access, which waits in another goroutine
+	ask      scheduler.Ask
+	complete func(scheduler.Reply, error)
 }
 
-func (q *request) complete(r scheduler.Reply, err error) {
-	q.reply, q.err = r, err
-	close(q.done)
-}
-
-// ask sends a request of an access to a node, in a batch if other accesses are in progress.
-func (e *Entries) ask(ctx context.Context, a scheduler.Ask) (scheduler.Reply, error) {
+// enqueue adds a request of an access to a batch, if other accesses are in progress. It is an
+// rpc.QueueFunc.
+func (e *Entries) enqueue(ctx context.Context, a scheduler.Ask, done func(scheduler.Reply, error)) bool {
 	if a.Question == scheduler.AskCopy || len(e.batcher.accesses) < 2 || e.batcher.refusesBatches(a.To) {
+		return false
+	}
+	e.batcher.add(&request{ctx, a, done}, e.sendBatch)
+	return true
+}
+
+// ask sends a request to a node, in a batch if possible, and waits for the reply.
+func (e *Entries) ask(ctx context.Context, a scheduler.Ask) (scheduler.Reply, error) {
+	var reply scheduler.Reply
+	done := make(chan error, 1)
+	if !e.enqueue(ctx, a, func(r scheduler.Reply, err error) { reply = r; done <- err }) {
 		return e.sendUnbatched(ctx, a)
 	}
-	q := &request{ctx: ctx, ask: a, done: make(chan struct{})}
-	e.batcher.add(q, e.sendBatch)
 	select {
-	case <-q.done:
-		return q.reply, q.err
+	case err := <-done:
+		return reply, err
 	case <-ctx.Done():
 		return scheduler.Reply{}, ctx.Err()
 	}

@@ -25,11 +25,20 @@ func newSignatureCache() signatureCache {
 
 func (p signatureCache) add(s protocol.Signed) { p.sums.Add(digestOf(s), struct{}{}) }
 
-// open is like protocol.OpenEntry, but does not verify a cached signature again.
-func (p signatureCache) open(s protocol.Signed) (*protocol.Entry, error) {
+// knownFunc reports whether the signature of an entry is known to be valid.
+type knownFunc func(protocol.EntryName, protocol.Signed) bool
+
+// open is like protocol.OpenEntry, but does not verify a signature that is cached, or that known
+// accepts. Known may be nil.
+func (p signatureCache) open(s protocol.Signed, known knownFunc) (*protocol.Entry, error) {
 	sum := digestOf(s)
 	if p.sums.Contains(sum) {
 		return protocol.ReadEntry(s)
+	}
+	if known != nil {
+		if entry, err := protocol.ReadEntry(s); err != nil || known(entry.EntryName, s) {
+			return entry, err
+		}
 	}
 	entry, err := protocol.OpenEntry(s)
 	if err == nil {

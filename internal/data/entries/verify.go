@@ -1,6 +1,7 @@
 package entries
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -34,20 +35,34 @@ func (e *Entries) verifyAnswer(ctx context.Context, by peer.ID, told *protocol.T
 	if by == e.cfg.ID {
 		return nil
 	}
-	_, err := e.open(ctx, by, told.Entries)
+	_, err := e.openKnown(ctx, by, told.Entries, e.isStored)
 	if err != nil {
 		e.cfg.Refused(rpc.CauseOf(err))
 	}
 	return err
 }
 
+// isStored reports whether this node stores exactly this record, and so has verified it before. Most
+// answers repeat stored records, and looking one up costs a fraction of verifying it.
+func (e *Entries) isStored(name protocol.EntryName, s protocol.Signed) bool {
+	records, _ := e.store.Records(name) // after an error, the signature is verified
+	return slices.ContainsFunc(records, func(r protocol.Record) bool {
+		return bytes.Equal(r.Signed.Body, s.Body) && bytes.Equal(r.Signed.Sig, s.Sig)
+	})
+}
+
 // open verifies and decodes entries from a peer. It asks that peer for any certificate it lacks,
 // because the peer has verified the same entries.
 func (e *Entries) open(ctx context.Context, from peer.ID, signed []protocol.Signed) ([]storage.Merging, error) {
+	return e.openKnown(ctx, from, signed, nil)
+}
+
+// openKnown is like open, but trusts the signatures that known accepts, unless that is nil.
+func (e *Entries) openKnown(ctx context.Context, from peer.ID, signed []protocol.Signed, known knownFunc) ([]storage.Merging, error) {
 	var out []storage.Merging
 	var unknown []peer.ID
 	for _, s := range signed {
-		entry, err := e.verified.open(s)
+		entry, err := e.verified.open(s, known)
 		if err != nil {
 			return nil, rpc.WithCause(rpc.RefusedSignature, err)
 		}

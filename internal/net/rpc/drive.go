@@ -24,6 +24,9 @@ const (
 	// copying a large file.
 	firstHeartbeat    = 100 * time.Millisecond
 	heartbeatInterval = time.Second
+	// eventBuffer lets the goroutine that answers many queued requests continue without waiting for
+	// each machine.
+	eventBuffer = 8
 )
 
 // Machine is a state machine that sends requests to other nodes until it ends.
@@ -56,11 +59,21 @@ func ReplyOf[A protocol.Answer](a *A) scheduler.Reply {
 // Drive runs m until it ends, and then cancels its outstanding requests. It fails if ctx is done
 // first.
 func (w *Wire) Drive(ctx context.Context, m Machine, put RequestFunc) error {
+	return w.DriveQueued(ctx, m, nil, put)
+}
+
+// QueueFunc queues one of a machine's requests without blocking, or returns false. Another goroutine
+// later calls done, at most once, with what a RequestFunc would return.
+type QueueFunc func(ctx context.Context, a scheduler.Ask, done func(scheduler.Reply, error)) bool
+
+// DriveQueued is like Drive, but offers each request to queue first, unless that is nil. A queued
+// request needs no goroutine of its own, and gets no heartbeats.
+func (w *Wire) DriveQueued(ctx context.Context, m Machine, queue QueueFunc, put RequestFunc) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	events := make(chan func(now time.Time) []scheduler.Effect)
+	events := make(chan func(now time.Time) []scheduler.Effect, eventBuffer)
 	post := func(f func(now time.Time) []scheduler.Effect) {
 		select {
 		case events <- f:
@@ -69,9 +82,11 @@ func (w *Wire) Drive(ctx context.Context, m Machine, put RequestFunc) error {
 	}
 	perform := func(effects []scheduler.Effect) {
 		for _, e := range effects {
-			if a, ok := e.(scheduler.Ask); ok {
-				wg.Go(func() { w.runRequest(ctx, m, a, put, post) })
+			a, ok := e.(scheduler.Ask)
+			if !ok || queue != nil && queue(ctx, a, func(r scheduler.Reply, err error) { post(answered(m, a, r, err)) }) {
+				continue
 			}
+			wg.Go(func() { w.runRequest(ctx, m, a, put, post) })
 		}
 	}
 	tick := time.NewTicker(tickInterval)
@@ -115,6 +130,11 @@ func (w *Wire) runRequest(ctx context.Context, m Machine, a scheduler.Ask, runRe
 		})
 	}
 	r, err := runRequest(ctx, a)
+	post(answered(m, a, r, err))
+}
+
+// answered returns the event that tells m the outcome of a request.
+func answered(m Machine, a scheduler.Ask, r scheduler.Reply, err error) func(time.Time) []scheduler.Effect {
 	r.Ask = a
 	var refused RemoteError
 	switch {
@@ -123,7 +143,7 @@ func (w *Wire) runRequest(ctx context.Context, m Machine, a scheduler.Ask, runRe
 	case err != nil:
 		r.Gone = err.Error()
 	}
-	post(func(now time.Time) []scheduler.Effect { return m.Answered(now, r) })
+	return func(now time.Time) []scheduler.Effect { return m.Answered(now, r) }
 }
 
 // heartbeats pings a node until ctx is done, and calls alive for each success. This node always
