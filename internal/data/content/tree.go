@@ -24,6 +24,11 @@ func (t TreeStorage) Open(ctx context.Context, root protocol.CID) (*storage.File
 	return t.s.replicas.Open(ctx, root)
 }
 
+// Reader implements meshfs.Content.
+func (t TreeStorage) Reader(ctx context.Context, roots []protocol.CID, sizes []int64) storage.Getter {
+	return t.s.replicas.FilesReader(ctx, roots, sizes)
+}
+
 // Explain implements meshfs.Content.
 func (TreeStorage) Explain(root protocol.CID, err error) error { return replica.NotFound(root, err) }
 

@@ -11,29 +11,45 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
 
-// maxListed bounds the paths that one error names.
-const maxListed = 5
+const (
+	// maxListed bounds the paths that one error names.
+	maxListed = 5
+	// Files of up to smallFile bytes are located and fetched in batches, parallelBatches at once.
+	// A larger file has enough blocks or bytes to be worth its own round trips.
+	smallFile       = 64 << 10
+	parallelBatches = 4
+)
 
 // Get copies a file, a link or a folder from the tree to a local path. If the content of some files
 // is out of reach, it copies the others and then fails with an error that names them.
 func (t *Tree) Get(ctx context.Context, name, local string, force bool, progress api.Progress) (api.Transferred, error) {
-	d := download{t: t, local: local, force: force, progress: progress}
-	if err := Walk(ctx, t, name, func(info api.FileInfo) error {
-		d.all, d.total = append(d.all, info), d.total+info.Size
-		return nil
-	}); err != nil {
-		return d.done, err
+	all, err := listTree(ctx, t, name)
+	if err != nil {
+		return api.Transferred{}, err
 	}
-	if _, err := os.Lstat(local); err == nil && !force {
+	d := download{t: t, local: local, force: force, progress: progress, all: all, missing: map[string]error{}}
+	_, err = os.Lstat(local)
+	exists := err == nil
+	if exists && !force {
 		return d.done, pathError("get", local, fs.ErrExist)
 	}
-	err := d.run(ctx)
+	for _, info := range all { // before anything is written
+		if d.total += info.Size; !exists {
+			continue
+		}
+		if err := checkKind(info, d.target(info)); err != nil {
+			return d.done, err
+		}
+	}
+	err = d.run(ctx)
 	return d.done, err
 }
 
@@ -45,8 +61,15 @@ type download struct {
 	progress api.Progress
 	all      []api.FileInfo // folders precede their contents
 	total    int64
-	done     api.Transferred
+
+	mu      sync.Mutex
+	done    api.Transferred
+	written int64            // bytes, including those of unfinished files
+	missing map[string]error // by path: why its content is out of reach
 }
+
+// opener opens the content of a file. It fails with api.ErrNotFound.
+type opener func(context.Context, api.FileInfo) (*storage.File, error)
 
 // target returns the local path of an entry.
 func (d *download) target(info api.FileInfo) string {
@@ -54,32 +77,76 @@ func (d *download) target(info api.FileInfo) string {
 }
 
 func (d *download) run(ctx context.Context) error {
-	for _, info := range d.all { // before anything is written
-		if err := checkKind(info, d.target(info)); err != nil {
-			return err
+	var folders, small, others []api.FileInfo
+	for _, info := range d.all {
+		switch {
+		case info.Kind == api.KindFolder:
+			folders = append(folders, info)
+		case info.Kind == api.KindFile && info.Size <= smallFile && info.CID.Check() == nil:
+			small = append(small, info)
+		default:
+			others = append(others, info)
 		}
 	}
-	var missing []api.FileInfo
-	var first error
-	for _, info := range d.all {
-		err := pathError("get", info.Path, d.one(ctx, info))
-		if errors.Is(err, api.ErrNotFound) {
-			if missing = append(missing, info); first == nil {
-				first = err
-			}
-		} else if err != nil {
-			return err
-		}
+	if err := d.each(ctx, folders, nil); err != nil {
+		return err
+	}
+	if err := forEachLimit(ctx, parallelBatches, slices.Collect(slices.Chunk(small, batchSize)), d.batch); err != nil {
+		return err
+	}
+	if err := d.each(ctx, others, d.t.Open); err != nil {
+		return err
 	}
 	for _, info := range slices.Backward(d.all) { // last, because writing into a folder changes its time
 		if info.Kind == api.KindFolder && info.Path != "/" {
 			_ = os.Chtimes(d.target(info), info.ModTime, info.ModTime)
 		}
 	}
-	if len(missing) == 0 || len(d.all) == 1 {
-		return first
+	if len(d.missing) == 0 || len(d.all) == 1 {
+		return d.missing[d.all[0].Path]
 	}
+	missing := slices.DeleteFunc(slices.Clone(d.all), func(info api.FileInfo) bool { return d.missing[info.Path] == nil })
 	return pathError("get", d.all[0].Path, fmt.Errorf("the copy is incomplete; content %w for %s", api.ErrNotFound, listPaths(missing)))
+}
+
+// batch copies small files through one reader.
+func (d *download) batch(ctx context.Context, files []api.FileInfo) error {
+	reader := sync.OnceValue(func() storage.Getter { // a forced get may skip every file
+		roots, sizes := make([]protocol.CID, len(files)), make([]int64, len(files))
+		for i, info := range files {
+			roots[i], sizes[i] = info.CID, info.Size
+		}
+		return d.t.cfg.Content.Reader(ctx, roots, sizes)
+	})
+	return d.each(ctx, files, func(ctx context.Context, info api.FileInfo) (*storage.File, error) {
+		f, err := storage.NewFile(ctx, reader(), info.CID)
+		if err != nil && ctx.Err() == nil { // its holders may have changed since the batch was located
+			return d.t.Open(ctx, info)
+		}
+		return f, err
+	})
+}
+
+// each copies entries in order. It notes those whose content is out of reach, and continues.
+func (d *download) each(ctx context.Context, all []api.FileInfo, open opener) error {
+	for _, info := range all {
+		err := ctx.Err()
+		if err == nil {
+			err = d.one(ctx, info, open)
+		}
+		if err = pathError("get", info.Path, err); errors.Is(err, api.ErrNotFound) {
+			d.locked(func() { d.missing[info.Path] = err })
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d *download) locked(f func()) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	f()
 }
 
 func listPaths(all []api.FileInfo) string {
@@ -105,13 +172,13 @@ func checkKind(info api.FileInfo, to string) error {
 	return fmt.Errorf("%w: the local %s is a folder, but %s is not; move it away first", api.ErrInput, to, info.Path)
 }
 
-func (d *download) one(ctx context.Context, info api.FileInfo) error {
+func (d *download) one(ctx context.Context, info api.FileInfo, open opener) error {
 	to := d.target(info)
 	existing, err := os.Lstat(to)
 	exists := err == nil
 	switch {
 	case info.Kind == api.KindFolder:
-		d.done.Folders++
+		d.locked(func() { d.done.Folders++ })
 		if exists && existing.IsDir() {
 			return nil
 		}
@@ -119,24 +186,24 @@ func (d *download) one(ctx context.Context, info api.FileInfo) error {
 	case exists && existing.IsDir():
 		return fmt.Errorf("%s is a folder: %w", to, fs.ErrExist)
 	case info.Kind == api.KindLink:
-		d.done.Links++
+		d.locked(func() { d.done.Links++ })
 		if exists && d.force {
 			_ = os.Remove(to) // if this fails, so does Symlink
 		}
 		return os.Symlink(info.Target, to)
 	case exists && d.force && existing.Mode().IsRegular() && existing.Size() == info.Size &&
 		existing.ModTime().Sub(info.ModTime).Abs() < time.Microsecond: // the precision of store formats 2 and 3
-		d.done.Skipped++
+		d.locked(func() { d.done.Skipped++ })
 		return nil
 	}
-	return d.file(ctx, info, to)
+	return d.file(ctx, info, to, open)
 }
 
 // file downloads to a temporary name and renames it, so that a partial file is never visible.
-func (d *download) file(ctx context.Context, info api.FileInfo, to string) error {
+func (d *download) file(ctx context.Context, info api.FileInfo, to string, open opener) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	f, err := d.t.Open(ctx, info)
+	f, err := open(ctx, info)
 	if err != nil {
 		return err
 	}
@@ -146,11 +213,12 @@ func (d *download) file(ctx context.Context, info api.FileInfo, to string) error
 		_ = os.Remove(temp)
 		return d.t.cfg.Content.Explain(info.CID, err)
 	}
-	d.done.Files++
-	d.done.Bytes += info.Size
+	d.locked(func() { d.done.Files, d.done.Bytes = d.done.Files+1, d.done.Bytes+info.Size })
 	_ = os.Chtimes(temp, info.ModTime, info.ModTime)
-	if stat, err := os.Lstat(temp); err == nil && info.Mode&0o200 == 0 {
-		_ = os.Chmod(temp, stat.Mode()&^0o200) // it was writable only for the download
+	if info.Mode&0o200 == 0 { // it was writable only for the download
+		if stat, err := os.Lstat(temp); err == nil {
+			_ = os.Chmod(temp, stat.Mode()&^0o200)
+		}
 	}
 	return os.Rename(temp, to)
 }
@@ -161,21 +229,22 @@ func (d *download) writeFile(at string, f *storage.File, mode fs.FileMode) (err 
 		return err
 	}
 	defer func() { err = errors.Join(err, out.Close()) }()
-	_, err = f.WriteTo(&progressWriter{out, d.done.Bytes, d.total, d.progress})
+	_, err = f.WriteTo(progressWriter{out, d})
 	return err
 }
 
 // progressWriter reports the bytes that pass through it.
 type progressWriter struct {
 	io.Writer
-	done, total int64
-	report      api.Progress
+	d *download
 }
 
-func (w *progressWriter) Write(b []byte) (int, error) {
+func (w progressWriter) Write(b []byte) (int, error) {
 	n, err := w.Writer.Write(b)
-	if w.done += int64(n); w.report != nil {
-		w.report(w.done, w.total)
-	}
+	w.d.locked(func() {
+		if w.d.written += int64(n); w.d.progress != nil {
+			w.d.progress(w.d.written, w.d.total)
+		}
+	})
 	return n, err
 }

@@ -8,7 +8,8 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"slices"
+	"strings"
+	"sync"
 	"unicode/utf8"
 
 	"github.com/meshnode/meshnode/api"
@@ -52,20 +53,16 @@ type upload struct {
 	created  map[string]bool // folders that this upload made
 	total    int64           // bytes
 	imported int64           // bytes
-	done     api.Transferred
+
+	mu   sync.Mutex // guards done while batches are being named
+	done api.Transferred
 }
 
 // source is a local file, folder or link.
 type source struct {
 	local string
 	info  api.FileInfo // as it will be in the tree, without its content
-}
-
-// pendingFile is a local file that is about to be saved.
-type pendingFile struct {
-	*save
-	local  string
-	before api.FileInfo // what its path held when a forced put began
+	depth int          // 0 for the path that was put
 }
 
 // scan lists and validates everything before anything is written. Folders precede their contents.
@@ -83,8 +80,12 @@ func (p *upload) scan(ctx context.Context, local, clean string) error {
 		if err != nil {
 			return err
 		}
-		info, err := p.describe(at, d, path.Join(clean, filepath.ToSlash(below)))
-		p.sources = append(p.sources, source{at, info})
+		s := source{local: at}
+		if below = filepath.ToSlash(below); below != "." {
+			s.depth = 1 + strings.Count(below, "/")
+		}
+		s.info, err = p.describe(at, d, path.Join(clean, below))
+		p.sources = append(p.sources, s)
 		return err
 	})
 }
@@ -121,56 +122,58 @@ func (p *upload) describe(at string, d fs.DirEntry, to string) (api.FileInfo, er
 func (p *upload) isCreated(folder string) bool { return p.created[folder] }
 
 func (p *upload) run(ctx context.Context) error {
+	var levels [][]api.FileInfo // the folders, by depth
+	var links []api.FileInfo
 	files := p.sources[:0]
 	for _, s := range p.sources {
-		var err error
 		switch s.info.Kind {
 		case api.KindFolder:
-			err = p.t.create(ctx, s.info, p.isCreated)
-			if p.created[s.info.Path] = err == nil; errors.Is(err, fs.ErrExist) {
-				err = p.t.checkFolder(ctx, s.info.Path)
+			if s.depth == len(levels) {
+				levels = append(levels, nil)
 			}
-			p.done.Folders++
+			levels[s.depth] = append(levels[s.depth], s.info)
 		case api.KindLink:
-			err = p.link(ctx, s.info)
-			p.done.Links++
+			links = append(links, s.info)
 		default:
 			files = append(files, s)
 		}
-		if err != nil {
-			return pathError("put", s.info.Path, err)
-		}
 	}
-	if p.o.Force { // it replaces only the versions that existed when it began, so it reads them all first
-		return p.saveFiles(ctx, files)
-	}
-	for batch := range slices.Chunk(files, batchSize) {
-		if err := p.saveFiles(ctx, batch); err != nil {
+	for _, folders := range levels {
+		if err := p.createFolders(ctx, folders); err != nil {
 			return err
 		}
 	}
-	return nil
+	if err := forEach(ctx, links, func(ctx context.Context, info api.FileInfo) error {
+		return pathError("put", info.Path, p.link(ctx, info))
+	}); err != nil {
+		return err
+	}
+	p.done.Links = len(links)
+	return p.saveFiles(ctx, files)
 }
 
-func (p *upload) saveFiles(ctx context.Context, sources []source) error {
-	files := make([]*pendingFile, len(sources))
-	for i, s := range sources {
-		files[i] = &pendingFile{save: newSave(s.info), local: s.local}
-	}
-	if p.o.Force {
-		if err := forEach(ctx, files, func(ctx context.Context, f *pendingFile) (err error) {
-			f.before, err = p.t.beginSave(ctx, f.save)
-			return pathError("put", f.Info.Path, err)
-		}); err != nil {
-			return err
+// createFolders creates folders whose parents exist.
+func (p *upload) createFolders(ctx context.Context, folders []api.FileInfo) error {
+	var mu sync.Mutex
+	var created []string
+	err := forEach(ctx, folders, func(ctx context.Context, info api.FileInfo) error {
+		err := p.t.create(ctx, info, p.isCreated)
+		if errors.Is(err, fs.ErrExist) {
+			err = p.t.checkFolder(ctx, info.Path)
+		} else if err == nil {
+			mu.Lock()
+			defer mu.Unlock()
+			created = append(created, info.Path)
 		}
+		return pathError("put", info.Path, err)
+	})
+	for _, folder := range created {
+		p.created[folder] = true
 	}
-	for batch := range slices.Chunk(files, batchSize) {
-		if err := p.batch(ctx, batch); err != nil {
-			return err
-		}
+	if err == nil {
+		p.done.Folders += len(folders)
 	}
-	return nil
+	return err
 }
 
 func (p *upload) link(ctx context.Context, info api.FileInfo) error {
@@ -190,61 +193,4 @@ func (p *upload) link(ctx context.Context, info api.FileInfo) error {
 	}
 	_, err = p.t.link(ctx, info)
 	return err
-}
-
-// batch imports files, replicates their content, and names them.
-func (p *upload) batch(ctx context.Context, files []*pendingFile) error {
-	hold := p.t.cfg.Store.Hold()
-	defer hold.Release()
-	infos := make([]api.FileInfo, len(files))
-	for i, f := range files {
-		before := p.imported
-		imported, err := p.t.cfg.Content.Import(ctx, hold, f.local, func(bytes int64) {
-			if p.progress != nil {
-				p.progress(before+bytes, p.total)
-			}
-		})
-		if err != nil {
-			return err
-		}
-		p.imported += imported.Bytes
-		f.Info.CID, f.Info.Size = imported.Root, imported.Bytes
-		infos[i] = f.Info
-	}
-	// Content is placed even for files that are skipped below, so putting a file again restores
-	// content that was lost.
-	roots := rootsOf(infos)
-	defer p.t.cfg.Store.Guard(roots)()
-	held, err := p.t.cfg.Replicas.Place(ctx, roots, p.o.Copies)
-	if err != nil {
-		return err
-	}
-	saves := p.changed(files)
-	if len(saves) == 0 {
-		return nil
-	}
-	if wanted := min(p.o.Copies, len(p.t.cfg.Replicas.Keepers())); p.done.CopiesWanted == 0 || held-wanted < p.done.Copies-p.done.CopiesWanted {
-		p.done.Copies, p.done.CopiesWanted = held, wanted
-	}
-	if err := p.t.saveAll(ctx, saves, p.isCreated); err != nil {
-		return err
-	}
-	for _, s := range saves {
-		p.done.Files++
-		p.done.Bytes += s.Info.Size
-	}
-	return nil
-}
-
-// changed returns the saves of the files that the tree did not have yet, so that a forced put
-// resumes an interrupted one.
-func (p *upload) changed(files []*pendingFile) (saves []*save) {
-	for _, f := range files {
-		if was, is := f.before, f.Info; was.CID == is.CID && was.Copies == is.Copies && was.Mode == is.Mode {
-			p.done.Skipped++
-		} else {
-			saves = append(saves, f.save)
-		}
-	}
-	return saves
 }

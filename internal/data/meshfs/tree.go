@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
@@ -47,6 +48,9 @@ type Region interface {
 type Content interface {
 	// Open fails with api.ErrNotFound.
 	Open(ctx context.Context, root protocol.CID) (*storage.File, error)
+	// Reader returns a getter for files of the given sizes that are read in order. It needs few round
+	// trips for small ones.
+	Reader(ctx context.Context, roots []protocol.CID, sizes []int64) storage.Getter
 	// Explain turns the error of a read that could not find a block into api.ErrNotFound.
 	Explain(root protocol.CID, err error) error
 	// Import stores a local file in hold, and removes its blocks again if that fails.
@@ -117,13 +121,26 @@ func pathError(op, path string, err error) error {
 
 // forEach calls do for each element concurrently, and cancels the other calls when one fails.
 func forEach[T any](ctx context.Context, all []T, do func(context.Context, T) error) error {
+	return forEachLimit(ctx, parallelNames, all, do)
+}
+
+// forEachLimit is like forEach with at most limit calls at once. It reuses its goroutines, because
+// growing a new stack for each call costs as much as signing an entry.
+func forEachLimit[T any](ctx context.Context, limit int, all []T, do func(context.Context, T) error) error {
 	if len(all) == 1 {
 		return do(ctx, all[0])
 	}
 	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(parallelNames)
-	for _, one := range all {
-		group.Go(func() error { return do(ctx, one) })
+	var taken atomic.Int64
+	for range min(limit, len(all)) {
+		group.Go(func() error {
+			for i := taken.Add(1) - 1; i < int64(len(all)); i = taken.Add(1) - 1 {
+				if err := do(ctx, all[i]); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
 	}
 	return group.Wait()
 }

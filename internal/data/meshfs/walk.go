@@ -11,8 +11,12 @@ import (
 	"github.com/meshnode/meshnode/api"
 )
 
-// maxHops bounds the symbolic links followed to reach one file, as in Linux.
-const maxHops = 40
+const (
+	// maxHops bounds the symbolic links followed to reach one file, as in Linux.
+	maxHops = 40
+	// parallelListings bounds the folders that are listed at once. Each takes an RPC to every keeper.
+	parallelListings = 8
+)
 
 // Lister describes paths, as a Tree does.
 type Lister interface {
@@ -43,6 +47,49 @@ func walkFrom(ctx context.Context, t Lister, info api.FileInfo, fn func(api.File
 		}
 	}
 	return nil
+}
+
+// listTree returns what Walk visits, in the same order. It lists several folders at once.
+func listTree(ctx context.Context, t Lister, name string) ([]api.FileInfo, error) {
+	type node struct {
+		info     api.FileInfo
+		children []node
+	}
+	info, err := t.Stat(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	root := &node{info: info}
+	for level := []*node{root}; len(level) > 0 && info.Kind == api.KindFolder; {
+		if err := forEachLimit(ctx, parallelListings, level, func(ctx context.Context, folder *node) error {
+			children, err := t.List(ctx, folder.info.Path)
+			for _, child := range children {
+				folder.children = append(folder.children, node{info: child})
+			}
+			return ignore(err, fs.ErrNotExist) // it was removed during the walk
+		}); err != nil {
+			return nil, err
+		}
+		var next []*node
+		for _, folder := range level {
+			for i := range folder.children {
+				if child := &folder.children[i]; child.info.Kind == api.KindFolder {
+					next = append(next, child)
+				}
+			}
+		}
+		level = next
+	}
+	var all []api.FileInfo
+	var flatten func(*node)
+	flatten = func(n *node) {
+		all = append(all, n.info)
+		for i := range n.children {
+			flatten(&n.children[i])
+		}
+	}
+	flatten(root)
+	return all, nil
 }
 
 // Resolve is like Stat, but follows symbolic links that stay inside the tree. It fails with

@@ -53,6 +53,20 @@ func sampleTree() fakeTree {
 	}
 }
 
+func TestListTreeMatchesWalk(t *testing.T) {
+	for _, name := range []string{"/", "/a", "/a/x", "/link", "/absent"} {
+		var want []api.FileInfo
+		wantErr := Walk(t.Context(), sampleTree(), name, func(info api.FileInfo) error {
+			want = append(want, info)
+			return nil
+		})
+		got, err := listTree(t.Context(), sampleTree(), name)
+		if !slices.EqualFunc(got, want, func(a, b api.FileInfo) bool { return a.Path == b.Path }) || (err == nil) != (wantErr == nil) {
+			t.Errorf("listTree(%s) = %v, %v; want %v, %v", name, got, err, want, wantErr)
+		}
+	}
+}
+
 func TestResolve(t *testing.T) {
 	for name, want := range map[string]string{
 		"/a/x": "/a/x", "/a/to-x": "/a/x", "/a/b/up": "/a/x", "/link": "/a/b", "/twice": "/a/b", "/link/z.log": "/a/b/z.log", "/twice/up": "/a/x", "/": "/",
