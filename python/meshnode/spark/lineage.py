@@ -119,7 +119,10 @@ class Lineage(Generic[T]):
     def isCheckpointed(self) -> bool:
         return self.is_checkpointed and self._to_node().stored is not None
 
-    localCheckpoint, isLocallyCheckpointed = checkpoint, isCheckpointed
+    localCheckpoint = checkpoint
+
+    def isLocallyCheckpointed(self) -> bool:
+        return self.is_checkpointed
 
     def getCheckpointFile(self) -> str | None:
         """Returns the CID of the stored partitions."""
