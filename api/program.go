@@ -9,15 +9,17 @@ import (
 // ProgramSpec describes a program as the user specifies it.
 type ProgramSpec struct {
 	Kind    protocol.ProgramKind `json:"kind"`
-	Path    string               `json:"path,omitempty"`    // a .wasm or .go file
+	Path    string               `json:"path,omitempty"`    // a .wasm or .go file, or an executable
 	Command string               `json:"command,omitempty"` // the command of an exec program
 	// Errands makes an exec program read a sequence of commands, each with its input, and write a
 	// report for each (see internal/exec/shellcmd). Command is then the name shown to users.
 	Errands bool `json:"errands,omitempty"`
-	// Func names the function of a func program, or the operation of an op program.
+	// Func names the function of a func or binary program, or the operation of an op program.
 	Func string `json:"func,omitempty"`
-	// Args is passed to a func or op program. For an op program it is a JSON object.
+	// Args is passed to a func, binary or op program. For an op program it is a JSON object.
 	Args Args `json:"args,omitempty"`
+	// Platform is the GOOS/GOARCH for which the executable of a binary program was built.
+	Platform string `json:"platform,omitempty"`
 }
 
 // Args holds the bytes that are passed to a program. It is a string so that a ProgramSpec is

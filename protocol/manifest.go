@@ -147,6 +147,7 @@ func (m *Manifest) extended() bool {
 	return slices.Contains([]bool{
 		m.Policy.JobSlots,
 		m.usesBatch(),
+		m.HasBinary(),
 		m.Require.extended(),
 		m.Policy.Verifies(),
 		m.Secrets != nil,

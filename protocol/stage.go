@@ -71,20 +71,24 @@ const (
 	Exec    ProgramKind = "exec" // a command for sh -c
 	Func    ProgramKind = "func" // a Go function registered by name
 	Builtin ProgramKind = "op"   // an operation that every node knows
+	// Binary is a function in a Go executable that the job ships. A node runs it if it allows Exec.
+	Binary ProgramKind = "binary"
 )
 
 // Program is the code that a task runs. It reads records from standard input and writes records to
 // standard output.
 type Program struct {
 	Kind    ProgramKind `cbor:"kind"`
-	Module  CID         `cbor:"module"`            // Wasm
+	Module  CID         `cbor:"module"`            // Wasm; Binary: the executable
 	Command string      `cbor:"command,omitempty"` // Exec
 	// Errands makes an Exec program read a sequence of commands, each with its input, and write a
 	// report for each (see internal/exec/shellcmd). Command is then the name shown to users.
 	Errands bool   `cbor:"errands,omitempty"`
-	Func    string `cbor:"func,omitempty"`  // Func: NAME@VERSION; Builtin: NAME
-	Args    []byte `cbor:"args,omitempty"`  // Func, Builtin
+	Func    string `cbor:"func,omitempty"`  // Func: NAME@VERSION; Builtin, Binary: NAME
+	Args    []byte `cbor:"args,omitempty"`  // Func, Builtin, Binary
 	Files   []File `cbor:"files,omitempty"` // placed in the task's working directory
+	// Platform is the GOOS/GOARCH of a Binary program.
+	Platform string `cbor:"platform,omitempty"`
 }
 
 // File is a file that is shipped with a program.
@@ -262,7 +266,9 @@ func (p *Program) check() error {
 		return fmt.Errorf("a program of kind %q cannot read commands", p.Kind)
 	case p.Kind == Wasm && p.Module.Defined():
 	case p.Kind == Exec && p.Command != "" && len(p.Command) <= 64<<10:
-	case (p.Kind == Func || p.Kind == Builtin) && p.Func != "" && len(p.Func) <= MaxName && len(p.Args) <= MaxArgs:
+	case p.Kind == Binary && (!p.Module.Defined() || !platformPattern.MatchString(p.Platform)):
+		return fmt.Errorf("a program of kind %q needs an executable and a platform such as linux/amd64", p.Kind)
+	case (p.Kind == Func || p.Kind == Builtin || p.Kind == Binary) && p.Func != "" && len(p.Func) <= MaxName && len(p.Args) <= MaxArgs:
 	default:
 		return fmt.Errorf("a program of kind %q without its content", p.Kind)
 	}

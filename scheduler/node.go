@@ -3,6 +3,7 @@ package scheduler
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -70,6 +71,9 @@ func (n *Node) Can(needs protocol.Needs) string {
 	}
 	for _, l := range needs.Labels {
 		if !slices.Contains(n.Has.Labels, l) {
+			if strings.HasPrefix(l, "os=") || strings.HasPrefix(l, "arch=") {
+				return fmt.Sprintf("it lacks the label %q (it is of another platform)", l)
+			}
 			return fmt.Sprintf("it lacks the label %q (start it with --label)", l)
 		}
 	}
@@ -98,8 +102,12 @@ func NeedsOf(m *protocol.Manifest, stage int) protocol.Needs {
 		if p.Kind == protocol.Builtin {
 			continue // every node has the built-in programs
 		}
-		if !slices.Contains(n.Kinds, p.Kind) {
-			n.Kinds = append(n.Kinds, p.Kind)
+		kind := p.Kind
+		if kind == protocol.Binary {
+			kind, n.Labels = protocol.Exec, slices.Concat(n.Labels, p.PlatformLabels())
+		}
+		if !slices.Contains(n.Kinds, kind) {
+			n.Kinds = append(n.Kinds, kind)
 		}
 		if p.Kind == protocol.Func && !slices.Contains(n.Funcs, p.Func) {
 			n.Funcs = append(n.Funcs, p.Func)

@@ -48,7 +48,7 @@ func (w *Worker) Failed(now time.Time, job protocol.CID, run *protocol.Failure) 
 // noNodeAvailable returns the reason to fail a job that no node can run, or "". A job waits instead
 // if it has made progress, or if a node that has not tried it may return.
 func noNodeAvailable(s *Steward) string {
-	if len(s.plan.Manifest.Content) == 0 || s.plan.Done() > 0 {
+	if m := s.plan.Manifest; s.plan.Done() > 0 || len(m.Content) == 0 && !m.HasBinary() {
 		return ""
 	}
 	tried := map[peer.ID]bool{}
