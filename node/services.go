@@ -22,6 +22,7 @@ import (
 	"github.com/meshnode/meshnode/internal/data/repair"
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/exec/secret"
+	"github.com/meshnode/meshnode/internal/exec/shipped"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/exec/tenant"
@@ -88,6 +89,7 @@ type services struct {
 
 	secrets  *secret.Store
 	children *subprocess.Pool
+	binaries *shipped.Pool
 	tenants  *tenant.Set // nil without a sandbox
 	runner   *task.Runner
 	ledgers  *ledger.Store
@@ -240,6 +242,7 @@ func (n *Node) openJobs() (err error) {
 	if n.children = c.Guests; n.children == nil {
 		n.children = subprocess.NewPool(subprocess.Config{Size: c.Slots, Dir: c.path(workersFolder), Logger: log, Confined: n.tenants != nil})
 	}
+	n.binaries = shipped.NewPool(subprocess.Config{Dir: c.path(workersFolder), Logger: log, Confined: n.tenants != nil}, c.Slots)
 	n.secrets = secret.NewStore(c.path(secretsFile), n.cluster.Key())
 	funcs := map[string]task.Func{}
 	for name, id := range c.funcIDs() {
@@ -256,7 +259,7 @@ func (n *Node) openJobs() (err error) {
 		Store:       n.store, Guests: n.children, Tenants: n.tenants, Funcs: funcs, Dir: c.path(tasksFolder), Key: n.cluster.Key(),
 		Inputs: engine.Inputs{Replicas: n.replicas, Logger: log}, SortMemory: c.sortMemory(),
 		Host:   task.Host{Dir: c.Dir, Name: n.cluster.Name(), Memory: c.Memory},
-		Memory: subprocess.NewBudget(c.Memory), Disk: c.TaskDisk,
+		Memory: subprocess.NewBudget(c.Memory), Disk: c.TaskDisk, Binaries: n.binaries,
 	})
 
 	// Repair reads the state of jobs, and the engine tells repair when that changes.
@@ -343,6 +346,7 @@ func (n *Node) closeServices() error {
 	if n.cfg.Guests == nil {
 		_ = n.children.Close()
 	}
+	_ = n.binaries.Close()
 	_ = n.calls.Close()
 	n.group.Wait()
 	var strayErr error

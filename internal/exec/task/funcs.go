@@ -41,7 +41,8 @@ func runFunc(ctx context.Context, strays *abandonedFuncs, name string, f Func, l
 		err = &subprocess.Error{Kind: protocol.FailTime, Text: fmt.Sprintf("ran longer than its limit of %s", limits.Timeout)}
 	default:
 		var panicked *subprocess.Error
-		if !errors.As(err, &panicked) {
+		var failed *Failed // such as a lost side input, which is not the function's fault
+		if !errors.As(err, &panicked) && !errors.As(err, &failed) {
 			err = &subprocess.Error{Kind: protocol.FailExit, Code: 1, Text: "returned an error: " + err.Error()}
 		}
 	}

@@ -100,6 +100,8 @@ func (t *running) start(ctx context.Context, p *protocol.Program, from seedInput
 		}
 		ctx = withInvocation(ctx, &Invocation{Args: p.Args, Index: t.w.Task.Index, Tasks: t.stage.Tasks, Streams: streams, t: t})
 		return runFunc(ctx, &t.r.abandoned, p.Func, t.redacted(f), t.w.Manifest.Limits, t.stderrWriter(), streams[0], out)
+	case protocol.Binary:
+		return t.runBinary(ctx, p, streams, out)
 	case protocol.Builtin:
 		files := &inputFiles{t: t}
 		log, err := runFunc(ctx, &t.r.abandoned, p.Func, t.operation(p, from, streams, files), t.w.Manifest.Limits, t.stderrWriter(), streams[0], out)

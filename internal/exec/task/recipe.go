@@ -89,7 +89,7 @@ func (t *running) dependsOnIndex() bool {
 		return true
 	}
 	for _, p := range t.stage.Programs() {
-		if p.Kind == protocol.Func || p.Kind == protocol.Builtin {
+		if p.Kind == protocol.Func || p.Kind == protocol.Builtin || p.Kind == protocol.Binary {
 			return true
 		}
 	}

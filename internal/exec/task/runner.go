@@ -13,6 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/crypto"
 
 	"github.com/meshnode/meshnode/internal/exec/jobslot"
+	"github.com/meshnode/meshnode/internal/exec/shipped"
 	"github.com/meshnode/meshnode/internal/exec/shuffle"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/tenant"
@@ -40,6 +41,8 @@ type Config struct {
 	Disk int64
 	// Tenants confines commands. If it is nil, they run without a sandbox.
 	Tenants *tenant.Set
+	// Binaries runs the executables that jobs ship. If it is nil, they fail.
+	Binaries *shipped.Pool
 }
 
 // Inputs fetches the data that tasks read. It must be safe for concurrent use.
@@ -103,6 +106,7 @@ type Runner struct {
 	scratch   string
 	modules   *cache
 	files     *cache
+	binaries  *cache
 	splits    *storage.Splits
 	abandoned abandonedFuncs
 	jobSlots  jobslot.Table
@@ -131,6 +135,8 @@ func NewRunner(cfg Config) *Runner {
 		modules: newCache(filepath.Join(cfg.Dir, "modules"), ".wasm", keepModules, maxModule),
 		files:   newCache(filepath.Join(cfg.Dir, "files"), "", keepFiles, maxFile),
 		splits:  storage.NewSplits(),
+
+		binaries: newCache(filepath.Join(cfg.Dir, "binaries"), "", keepBinaries, maxFile),
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 
 // takesStreams reports whether a program reads several streams in parallel.
 func takesStreams(p *protocol.Program) bool {
-	return p.Kind == protocol.Builtin || p.Kind == protocol.Func && len(p.Args) > 0
+	return p.Kind == protocol.Builtin || p.Kind == protocol.Binary || p.Kind == protocol.Func && len(p.Args) > 0
 }
 
 // isSubprocess reports whether a program occupies one of the node's limited subprocesses.

@@ -33,6 +33,7 @@ type builder struct {
 
 	files    []protocol.File // that accompany the programs
 	programs map[string]*protocol.Program
+	binaries map[string]protocol.CID // by path
 	inputs   map[string]protocol.CID
 	tables   map[string]splitTable
 	roots    []protocol.CID // of all inputs, in order
@@ -43,6 +44,7 @@ func (s *Service) newBuilder(hold *storage.Hold, spec *api.JobSpec, progress api
 	return &builder{
 		Service: s, hold: hold, spec: spec, progress: progress, slots: cluster.Slots(s.Cluster.Peers()),
 		programs: map[string]*protocol.Program{}, inputs: map[string]protocol.CID{}, tables: map[string]splitTable{},
+		binaries: map[string]protocol.CID{},
 	}
 }
 
@@ -206,6 +208,8 @@ func (b *builder) program(ctx context.Context, spec *api.ProgramSpec) (p *protoc
 	case protocol.Func:
 		p.Args = []byte(spec.Args)
 		p.Func, err = b.Cluster.ResolveFunc(spec.Func)
+	case protocol.Binary:
+		p, err = b.storeBinary(ctx, spec)
 	case protocol.Wasm:
 		p.Files = b.files
 		p.Module, err = b.storeModule(ctx, spec.Path)
@@ -220,7 +224,7 @@ func (b *builder) program(ctx context.Context, spec *api.ProgramSpec) (p *protoc
 }
 
 func programKey(spec *api.ProgramSpec) string {
-	return fmt.Sprintf("%s\n%s\n%s\n%v\n%s\n%x", spec.Kind, spec.Path, spec.Command, spec.Errands, spec.Func, spec.Args)
+	return fmt.Sprintf("%s\n%s\n%s\n%v\n%s\n%x\n%s", spec.Kind, spec.Path, spec.Command, spec.Errands, spec.Func, spec.Args, spec.Platform)
 }
 
 // storeModule stores a WebAssembly module. It compiles a Go source file first.

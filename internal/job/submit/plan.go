@@ -119,8 +119,8 @@ func (b *builder) describe(p *protocol.Program) string {
 		return ""
 	case p.Kind == protocol.Exec:
 		return "exec:" + p.Command
-	case p.Kind == protocol.Func:
-		return "func:" + p.Func
+	case p.Kind == protocol.Func || p.Kind == protocol.Binary:
+		return string(p.Kind) + ":" + p.Func
 	case p.Kind == protocol.Builtin:
 		if args := string(p.Args); args != "" && args != "{}" {
 			return p.Func + " " + args
