@@ -145,7 +145,7 @@ func scenario(ts *testscript.TestScript, name string) *localtest.Node {
 	}
 	running := st
 	running.State, running.Done, running.Running, running.Finished = protocol.StateRunning, 1, 1, nil
-	n.Output, n.Parts = []byte("a\t1\n"), [][]byte{[]byte("a\t1\n"), nil}
+	n.Output, n.PartFiles = []byte("a\t1\n"), [][]byte{[]byte("a\t1\n"), nil}
 	n.Counted = []node.Counter{{Group: "lines", Name: "bad", Value: 3}, {Group: "lines", Name: "good\x1b", Value: 5}, {Group: "words", Name: "all", Value: -1}}
 	switch name {
 	case "final":

@@ -143,6 +143,13 @@ func (c *Client) Result(ctx context.Context, job protocol.CID, w io.Writer) (pro
 	return c.raw(ctx, jobPath(job, "/result"), w)
 }
 
+// Parts returns the files that the job's result concatenates.
+func (c *Client) Parts(ctx context.Context, job protocol.CID) ([]protocol.CID, error) {
+	var parts []protocol.CID
+	err := c.call(ctx, http.MethodGet, jobPath(job, "/parts"), nil, &parts)
+	return parts, err
+}
+
 // ResultParts makes the node write the job's result to a new folder at path.
 func (c *Client) ResultParts(ctx context.Context, job protocol.CID, path string) (provisional bool, err error) {
 	path, err = filepath.Abs(path)

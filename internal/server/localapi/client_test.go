@@ -153,7 +153,7 @@ func TestJobs(t *testing.T) {
 func TestResult(t *testing.T) {
 	n, c := pair(t)
 	n.Output, n.Partial = bytes.Repeat([]byte("0123456789"), 100_000), true
-	n.Parts = [][]byte{[]byte("a"), nil}
+	n.PartFiles = [][]byte{[]byte("a"), nil}
 	var out bytes.Buffer
 	provisional, err := c.Result(t.Context(), localtest.Job(), &out)
 	ok(t, err)

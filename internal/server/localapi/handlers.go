@@ -49,6 +49,7 @@ func (s *Server) routes() http.Handler {
 	mux.HandleFunc("GET /v1/jobs/{cid}", sse.Repeat(pollInterval, withCID(s.jobStatus)))
 	mux.HandleFunc("GET /v1/jobs/{cid}/wait", withCID(s.wait))
 	mux.HandleFunc("GET /v1/jobs/{cid}/result", withCID(s.result))
+	mux.HandleFunc("GET /v1/jobs/{cid}/parts", withCID(s.parts))
 	mux.HandleFunc("POST /v1/jobs/{cid}/parts", withCID(s.resultParts))
 	mux.HandleFunc("GET /v1/jobs/{cid}/logs", withCID(s.logs))
 	mux.HandleFunc("GET /v1/jobs/{cid}/logs/follow", withCID(s.followLogs))

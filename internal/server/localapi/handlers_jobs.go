@@ -140,6 +140,11 @@ func (s *Server) record(w http.ResponseWriter, r *http.Request, job protocol.CID
 	})
 }
 
+func (s *Server) parts(w http.ResponseWriter, r *http.Request, job protocol.CID) {
+	parts, err := s.node.Parts(r.Context(), job)
+	reply(w, r, parts, err)
+}
+
 func (s *Server) resultParts(w http.ResponseWriter, r *http.Request, job protocol.CID) {
 	path, err := decodePath(w, r)
 	if err != nil {

@@ -65,6 +65,7 @@ type Jobs interface {
 	JobStatus(ctx context.Context, job protocol.CID) (node.JobStatus, error)
 	Wait(ctx context.Context, job protocol.CID, report func(node.JobStatus)) (node.JobStatus, error)
 	Result(ctx context.Context, job protocol.CID, w io.Writer) (provisional bool, err error)
+	Parts(ctx context.Context, job protocol.CID) ([]protocol.CID, error)
 	ResultParts(ctx context.Context, job protocol.CID, path string) (provisional bool, err error)
 	Logs(ctx context.Context, job protocol.CID, each func(node.LogEntry) error) error
 	FollowLogs(ctx context.Context, job protocol.CID, each func(node.LogPart) error) (node.JobStatus, error)

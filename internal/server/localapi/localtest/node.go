@@ -32,15 +32,15 @@ type Node struct {
 	Errs    map[string]error // the error that each method returns, by name
 	Hangs   map[string]bool  // methods that block until their context is done
 
-	Seen    []node.JobStatus // statuses that Wait reports; the last one is final
-	Planned node.Plan
-	Output  []byte // the job's result, written before any Errs["Result"]
-	Parts   [][]byte
-	Partial bool // the result is provisional
-	Entries []node.LogEntry
-	Counted []node.Counter
-	Dones   []node.TaskDone             // tasks that Follow reports
-	Stories map[string]node.Explanation // by STAGE/INDEX, or "" for the whole job
+	Seen      []node.JobStatus // statuses that Wait reports; the last one is final
+	Planned   node.Plan
+	Output    []byte // the job's result, written before any Errs["Result"]
+	PartFiles [][]byte
+	Partial   bool // the result is provisional
+	Entries   []node.LogEntry
+	Counted   []node.Counter
+	Dones     []node.TaskDone             // tasks that Follow reports
+	Stories   map[string]node.Explanation // by STAGE/INDEX, or "" for the whole job
 
 	Entered chan string // receives the name of each method that blocks
 
@@ -352,6 +352,17 @@ func (n *Node) Result(ctx context.Context, job protocol.CID, w io.Writer) (bool,
 	return n.Partial, n.enter(ctx, "Result")
 }
 
+func (n *Node) Parts(ctx context.Context, job protocol.CID) ([]protocol.CID, error) {
+	if err := n.known(job); err != nil {
+		return nil, err
+	}
+	var parts []protocol.CID
+	for _, part := range n.PartFiles {
+		parts = append(parts, protocol.NewCID(protocol.CodecRaw, part))
+	}
+	return parts, n.enter(ctx, "Parts")
+}
+
 func (n *Node) ResultParts(ctx context.Context, job protocol.CID, path string) (bool, error) {
 	n.touch(path)
 	if err := n.enter(ctx, "ResultParts"); err != nil {
@@ -363,7 +374,7 @@ func (n *Node) ResultParts(ctx context.Context, job protocol.CID, path string) (
 	if err := os.Mkdir(path, 0o700); err != nil {
 		return false, err
 	}
-	for i, part := range n.Parts {
+	for i, part := range n.PartFiles {
 		if err := os.WriteFile(filepath.Join(path, fmt.Sprintf("part-%05d", i)), part, 0o600); err != nil {
 			return false, err
 		}
