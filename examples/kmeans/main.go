@@ -1,6 +1,6 @@
 // Command kmeans clusters points with Lloyd's algorithm, as one job.
 //
-//	go run ./examples/kmeans [-join TOKEN] [-k 3] [FILE]
+//	go run ./examples/kmeans [-mesh | -join TOKEN] [-k 3] [FILE]
 //
 // Each line of the file is a point, written as comma-separated numbers.
 package main
@@ -13,12 +13,12 @@ import (
 
 	"github.com/meshnode/meshnode/examples/kmeans/cluster"
 	"github.com/meshnode/meshnode/examples/nodes"
-	"github.com/meshnode/meshnode/node"
 	ds "github.com/meshnode/meshnode/node/dataset"
 )
 
 func main() {
-	join := flag.String("join", "", "invitation token of the mesh to join")
+	ds.Init()
+	where := nodes.Flags()
 	k := flag.Int("k", 3, "number of clusters")
 	rounds := flag.Int("rounds", 10, "number of iterations")
 	flag.Parse()
@@ -26,8 +26,8 @@ func main() {
 	if path == "" {
 		path = "examples/kmeans/points.csv"
 	}
-	err := nodes.Run(context.Background(), 3, *join, ds.Funcs(), func(n *node.Node) error {
-		result, err := cluster.Centres.Run(context.Background(), n, cluster.Args{Points: path, K: *k, Rounds: *rounds})
+	err := where.Run(context.Background(), func(mesh *ds.Mesh) error {
+		result, err := cluster.Centres.RunOn(context.Background(), mesh, cluster.Args{Points: path, K: *k, Rounds: *rounds})
 		if err != nil {
 			return err
 		}

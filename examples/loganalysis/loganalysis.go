@@ -1,7 +1,7 @@
 // Command loganalysis summarizes web server logs in one job. It reports the most requested URLs,
 // the bytes sent by status code and the approximate number of visitors.
 //
-//	go run ./examples/loganalysis [-join TOKEN] [FILE OR DIRECTORY]
+//	go run ./examples/loganalysis [-mesh | -join TOKEN] [FILE OR DIRECTORY]
 //
 // The logs must be in the Common Log Format.
 package main
@@ -15,7 +15,6 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/examples/nodes"
-	"github.com/meshnode/meshnode/node"
 	ds "github.com/meshnode/meshnode/node/dataset"
 )
 
@@ -82,21 +81,22 @@ func parse(line string) (r request, ok bool) {
 }
 
 func main() {
-	join := flag.String("join", "", "invitation token of the mesh to join")
+	ds.Init()
+	where := nodes.Flags()
 	top := flag.Int("top", 10, "number of URLs to report")
 	flag.Parse()
 	path := flag.Arg(0)
 	if path == "" {
 		path = "examples/loganalysis/access.log"
 	}
-	if err := run(context.Background(), *join, Args{Logs: path, Top: *top}); err != nil {
+	if err := run(context.Background(), where, Args{Logs: path, Top: *top}); err != nil {
 		log.Fatal(err)
 	}
 }
 
-func run(ctx context.Context, token string, a Args) error {
-	return nodes.Run(ctx, 3, token, ds.Funcs(), func(n *node.Node) error {
-		result, err := analysis.Run(ctx, n, a)
+func run(ctx context.Context, where *nodes.Choice, a Args) error {
+	return where.Run(ctx, func(mesh *ds.Mesh) error {
+		result, err := analysis.RunOn(ctx, mesh, a)
 		if err != nil {
 			return err
 		}

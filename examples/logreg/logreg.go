@@ -1,7 +1,7 @@
 // Command logreg fits a logistic regression by gradient descent, as one job. In each round the
 // gradients of all tasks are merged in a tree.
 //
-//	go run ./examples/logreg [-join TOKEN] [FILE]
+//	go run ./examples/logreg [-mesh | -join TOKEN] [FILE]
 //
 // Each line of the file is a sample: its class, 0 or 1, and its features, separated by commas.
 package main
@@ -17,7 +17,6 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/examples/nodes"
-	"github.com/meshnode/meshnode/node"
 	ds "github.com/meshnode/meshnode/node/dataset"
 )
 
@@ -108,15 +107,16 @@ func (s step) from(w []float64, rate float64) []float64 {
 }
 
 func main() {
-	join := flag.String("join", "", "invitation token of the mesh to join")
+	ds.Init()
+	where := nodes.Flags()
 	rounds := flag.Int("rounds", 20, "number of iterations")
 	flag.Parse()
 	path := flag.Arg(0)
 	if path == "" {
 		path = "examples/logreg/samples.csv"
 	}
-	err := nodes.Run(context.Background(), 3, *join, ds.Funcs(), func(n *node.Node) error {
-		result, err := logReg.Run(context.Background(), n, Args{Samples: path, Width: 2, Rounds: *rounds, Rate: 0.5})
+	err := where.Run(context.Background(), func(mesh *ds.Mesh) error {
+		result, err := logReg.RunOn(context.Background(), mesh, Args{Samples: path, Width: 2, Rounds: *rounds, Rate: 0.5})
 		if err != nil {
 			return err
 		}

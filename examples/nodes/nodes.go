@@ -1,56 +1,69 @@
-// Package nodes starts in-process nodes for the examples. It keeps no state.
+// Package nodes finds or starts the mesh on which an example runs. It keeps no state.
 package nodes
 
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
 
 	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/node/dataset"
 )
 
-// Run starts count nodes with the given functions, calls f with the last one, and closes them all
-// when f returns. The nodes join the mesh of a token from "meshnode invite", or form their own mesh
-// if the token is empty.
-func Run(ctx context.Context, count int, token string, funcs map[string]node.Func, f func(*node.Node) error) (err error) {
+// Choice selects a mesh. The zero value selects three nodes in this process.
+type Choice struct {
+	Running bool   // use the node that "meshnode start" runs on this machine
+	Token   string // embed a node that joins the mesh of this token from "meshnode invite"
+}
+
+// Flags defines the flags -mesh and -join, which set the result.
+func Flags() *Choice {
+	var c Choice
+	flag.BoolVar(&c.Running, "mesh", false, "run on the mesh of this machine's node")
+	flag.StringVar(&c.Token, "join", "", "run on the mesh of this invitation `token`, without a node on this machine")
+	return &c
+}
+
+// Run calls f with the chosen mesh, and closes any nodes that it started when f returns.
+func (c *Choice) Run(ctx context.Context, f func(*dataset.Mesh) error) error {
+	switch {
+	case c.Running && c.Token != "":
+		return errors.New("-mesh and -join cannot be combined")
+	case c.Running:
+		mesh, err := dataset.Connect("")
+		if err != nil {
+			return err
+		}
+		defer mesh.Close()
+		return f(mesh)
+	case c.Token != "": // the node has no Funcs, so jobs ship this program to the other members
+		return embed(ctx, 1, node.Config{Join: c.Token}, f)
+	}
+	return embed(ctx, 3, node.Config{Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Funcs: dataset.Funcs()}, f)
+}
+
+// embed starts count nodes of one mesh, and calls f with the last one.
+func embed(ctx context.Context, count int, cfg node.Config, f func(*dataset.Mesh) error) (err error) {
 	dir, err := os.MkdirTemp("", "meshnode-example-")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	var listen []string // the default is all interfaces, so that other members can connect
-	if token == "" {
-		listen = []string{"/ip4/127.0.0.1/tcp/0"}
-	}
 	var last *node.Node
 	for i := range count {
 		if i > 0 {
-			if token, err = last.Invite(node.InviteOptions{}); err != nil {
+			if cfg.Join, err = last.Invite(node.InviteOptions{}); err != nil {
 				return err
 			}
 		}
-		n, err := start(ctx, node.Config{Dir: filepath.Join(dir, fmt.Sprint(i)), Join: token, Listen: listen, Funcs: funcs})
-		if err != nil {
+		cfg.Dir = filepath.Join(dir, fmt.Sprint(i))
+		if last, err = node.Start(ctx, cfg); err != nil {
 			return err
 		}
-		defer func() { err = errors.Join(err, n.Close()) }()
-		last = n
+		defer func(n *node.Node) { err = errors.Join(err, n.Close()) }(last)
 	}
-	return f(last)
-}
-
-func start(ctx context.Context, cfg node.Config) (*node.Node, error) {
-	n, err := node.New(cfg)
-	if err != nil {
-		return nil, err
-	}
-	ended := make(chan error, 1)
-	go func() { ended <- n.Run(ctx) }()
-	select {
-	case <-n.Ready():
-	case err = <-ended:
-	}
-	return n, err
+	return f(dataset.Embedded(last))
 }

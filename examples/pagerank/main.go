@@ -1,7 +1,7 @@
 // Command pagerank computes PageRank as one job of about forty stages. The job survives the failure
 // of any node.
 //
-//	go run ./examples/pagerank [-join TOKEN] [FILE]
+//	go run ./examples/pagerank [-mesh | -join TOKEN] [FILE]
 //
 // Each line of the file is a link: the numbers of its source and its target page.
 package main
@@ -14,26 +14,26 @@ import (
 
 	"github.com/meshnode/meshnode/examples/nodes"
 	"github.com/meshnode/meshnode/examples/pagerank/rank"
-	"github.com/meshnode/meshnode/node"
 	ds "github.com/meshnode/meshnode/node/dataset"
 )
 
 func main() {
-	join := flag.String("join", "", "invitation token of the mesh to join")
+	ds.Init()
+	where := nodes.Flags()
 	rounds := flag.Int("rounds", 10, "number of iterations")
 	flag.Parse()
 	path := flag.Arg(0)
 	if path == "" {
 		path = "examples/pagerank/links.txt"
 	}
-	if err := run(context.Background(), *join, rank.Args{Links: path, Rounds: *rounds, Partitions: 4}); err != nil {
+	if err := run(context.Background(), where, rank.Args{Links: path, Rounds: *rounds, Partitions: 4}); err != nil {
 		log.Fatal(err)
 	}
 }
 
-func run(ctx context.Context, token string, a rank.Args) error {
-	return nodes.Run(ctx, 3, token, ds.Funcs(), func(n *node.Node) error {
-		result, err := rank.Best.Run(ctx, n, a)
+func run(ctx context.Context, where *nodes.Choice, a rank.Args) error {
+	return where.Run(ctx, func(mesh *ds.Mesh) error {
+		result, err := rank.Best.RunOn(ctx, mesh, a)
 		if err != nil {
 			return err
 		}

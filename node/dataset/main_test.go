@@ -15,7 +15,11 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	beforeInit()
+	Init()
+	goleak.VerifyTestMain(m)
+}
 
 // fataler is a testing.T or a rapid.T.
 type fataler interface {

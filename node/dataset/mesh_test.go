@@ -61,69 +61,74 @@ var (
 	built atomic.Int32
 )
 
-// TestOnMesh runs pipelines on several nodes, and exercises the methods of Result.
+// TestOnMesh runs pipelines inside several nodes that have registered them.
 func TestOnMesh(t *testing.T) {
 	needs.NotShort(t, "the test starts nodes")
-	dir := t.TempDir()
+	testnet.Run(t, testnet.Config{Nodes: 3, Funcs: Funcs()}, func(t *testing.T, net *testnet.Net) {
+		exercise(t, Embedded(net.Node(1)), Embedded(net.Node(2)))
+	})
+}
+
+// exercise runs pipelines through two nodes of a mesh, and calls the methods of Result.
+func exercise(t *testing.T, mesh, other *Mesh) {
+	ctx, dir := t.Context(), t.TempDir()
 	path := filepath.Join(dir, "text")
 	if err := os.WriteFile(path, []byte(strings.Repeat("a b a\nc\n", 40)), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	testnet.Run(t, testnet.Config{Nodes: 3, Funcs: Funcs()}, func(t *testing.T, net *testnet.Net) {
-		ctx, n := t.Context(), net.Node(1)
-		result, err := counted.Run(ctx, n, words{Path: path})
-		if err != nil {
-			t.Fatal(err)
-		}
-		all, err := result.Collect(ctx)
-		if err != nil {
-			t.Fatal(err)
-		}
-		counts := []Pair[string, int]{{"a", 80}, {"b", 40}, {"c", 40}}
-		want(t, "counts", all, counts)
-		elsewhere := counted.Attach(net.Node(2), result.Job)
-		if first, err := elsewhere.Take(ctx, 2); err != nil || !slices.Equal(first, all[:2]) {
-			t.Errorf("the first two are %v, %v", first, err)
-		}
-		if count, err := elsewhere.Count(ctx); err != nil || count != 3 {
-			t.Errorf("%d elements, %v", count, err)
-		}
-		if counters, err := result.Counters(ctx); err != nil || counters["words"] != 160 {
-			t.Errorf("the counters are %v, %v", counters, err)
-		}
-		checkSaved(t, result, filepath.Join(dir, "saved"))
+	result, err := counted.RunOn(ctx, mesh, words{Path: path})
+	if err != nil {
+		t.Fatal(err)
+	}
+	all, err := result.Collect(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	counts := []Pair[string, int]{{"a", 80}, {"b", 40}, {"c", 40}}
+	want(t, "counts", all, counts)
+	elsewhere := counted.AttachOn(other, result.Job)
+	if first, err := elsewhere.Take(ctx, 2); err != nil || !slices.Equal(first, all[:2]) {
+		t.Errorf("the first two are %v, %v", first, err)
+	}
+	if count, err := elsewhere.Count(ctx); err != nil || count != 3 {
+		t.Errorf("%d elements, %v", count, err)
+	}
+	if counters, err := result.Counters(ctx); err != nil || counters["words"] != 160 {
+		t.Errorf("the counters are %v, %v", counters, err)
+	}
+	checkSaved(t, result, filepath.Join(dir, "saved"))
 
-		strict, err := counted.With(func(s *node.JobSpec) { s.Mode, s.Copies = protocol.Strict, 2 }).Run(ctx, n, words{Path: path})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if again, err := strict.Collect(ctx); err != nil || !slices.Equal(again, all) {
-			t.Errorf("the strict job gave %v, %v", again, err)
-		}
+	strict, err := counted.With(func(s *node.JobSpec) { s.Mode, s.Copies = protocol.Strict, 2 }).RunOn(ctx, mesh, words{Path: path})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if again, err := strict.Collect(ctx); err != nil || !slices.Equal(again, all) {
+		t.Errorf("the strict job gave %v, %v", again, err)
+	}
 
-		handle, err := result.Handle(ctx)
-		if err != nil || handle.Partitions != 3 || !handle.Hashed {
-			t.Fatalf("the handle is %+v, %v", handle, err)
-		}
-		often, err := frequent.Run(ctx, net.Node(2), handle)
-		if err != nil {
-			t.Fatal(err)
-		}
-		keys, err := often.Collect(ctx)
-		if err != nil {
-			t.Fatal(err)
-		}
-		want(t, "frequent words", keys, []string{"a", "b", "c"})
-		_, err = mistaken.Run(ctx, n, Handle[Pair[string, int64]](handle))
-		mustSay(t, err, node.ErrJobFailed, "has elements of type dataset.Pair[string,int], not dataset.Pair[string,int64]")
+	handle, err := result.Handle(ctx)
+	if err != nil || handle.Partitions != 3 || !handle.Hashed {
+		t.Fatalf("the handle is %+v, %v", handle, err)
+	}
+	often, err := frequent.RunOn(ctx, other, handle)
+	if err != nil {
+		t.Fatal(err)
+	}
+	keys, err := often.Collect(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	want(t, "frequent words", keys, []string{"a", "b", "c"})
+	_, err = mistaken.RunOn(ctx, mesh, Handle[Pair[string, int64]](handle))
+	mustSay(t, err, node.ErrJobFailed, "has elements of type dataset.Pair[string,int], not dataset.Pair[string,int64]")
 
-		_, err = failing.Run(ctx, n, "panic")
-		mustSay(t, err, node.ErrJobFailed, `the function of "divide" (Map at mesh_test.go:`, "panicked: runtime error: integer divide by zero")
-		_, err = failing.Run(ctx, n, "error")
-		mustSay(t, err, node.ErrJobFailed, `"look" (TryMap at mesh_test.go:`, "it is naught")
-		_, err = different.Run(ctx, n, "")
-		mustSay(t, err, node.ErrJobFailed, `the pipeline "test-different" has other stages here than where it was submitted`)
-	})
+	_, err = failing.RunOn(ctx, mesh, "panic")
+	mustSay(t, err, node.ErrJobFailed, `the function of "divide" (Map at mesh_test.go:`, "panicked: runtime error: integer divide by zero")
+	_, err = failing.RunOn(ctx, mesh, "error")
+	mustSay(t, err, node.ErrJobFailed, `"look" (TryMap at mesh_test.go:`, "it is naught")
+	built.Add(100) // a new worker process counts from 0
+	_, err = different.RunOn(ctx, mesh, "")
+	mustSay(t, err, node.ErrJobFailed, `the pipeline "test-different" has other stages here than where it was submitted`)
 }
 
 func checkSaved(t *testing.T, r *Result[Pair[string, int]], dir string) {
@@ -168,6 +173,12 @@ func TestUnknownPipeline(t *testing.T) {
 	needs.NotShort(t, "the test starts nodes")
 	testnet.Run(t, testnet.Config{Nodes: 1}, func(t *testing.T, net *testnet.Net) {
 		_, err := failing.Run(t.Context(), net.Node(0), "")
-		mustSay(t, err, node.ErrNoCapableNode, `no live node has a function "test-failing" registered`, "Config.Funcs")
+		mustSay(t, err, node.ErrNoCapableNode, "--allow-exec")
+
+		defer self.Store(self.Swap(nil)) // as in a program that does not call Init
+		_, err = failing.Run(t.Context(), net.Node(0), "")
+		mustSay(t, err, node.ErrNoCapableNode, `no live node has a function "test-failing" registered`, "Config.Funcs", "dataset.Init")
+		_, err = failing.RunOn(t.Context(), connect(t, net.Node(0)), "")
+		mustSay(t, err, node.ErrInput, "main must first call dataset.Init")
 	})
 }

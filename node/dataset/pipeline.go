@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"maps"
 	"runtime/debug"
 	"sync"
 
@@ -26,8 +25,14 @@ type Pipeline[A, T any] struct {
 // it is global, so that every node built from the same source has every pipeline.
 var registry = struct {
 	sync.Mutex
-	funcs map[string]node.Func
-}{funcs: map[string]node.Func{}}
+	pipelines map[string]runnable
+}{pipelines: map[string]runnable{}}
+
+// runnable is a Pipeline of any types.
+type runnable interface {
+	serve(ctx context.Context, in io.Reader, out, log io.Writer) error
+	runTask(r *run, out io.Writer) error
+}
 
 // Define registers a pipeline. The function build describes it, and is called by the submitter and
 // again by every task. For the same argument, build must create the same sets by the same
@@ -40,19 +45,23 @@ func Define[A, T any](name string, build func(f *Flow, arg A) Set[T]) *Pipeline[
 	p := &Pipeline[A, T]{name: name, build: build}
 	registry.Lock()
 	defer registry.Unlock()
-	if name == "" || len(name) > protocol.MaxName/2 || registry.funcs[name] != nil {
+	if name == "" || len(name) > protocol.MaxName/2 || registry.pipelines[name] != nil {
 		panic(fmt.Sprintf("dataset: invalid pipeline name %q: it must be unique and have 1 to %d bytes", name, protocol.MaxName/2))
 	}
-	registry.funcs[name] = p.serve
+	registry.pipelines[name] = p
 	return p
 }
 
 // Funcs returns the functions of all defined pipelines. Pass them as node.Config.Funcs to every
-// node that should run them.
+// embedded node that should run them in its own process.
 func Funcs() map[string]node.Func {
 	registry.Lock()
 	defer registry.Unlock()
-	return maps.Clone(registry.funcs)
+	funcs := map[string]node.Func{}
+	for name, p := range registry.pipelines {
+		funcs[name] = p.serve
+	}
+	return funcs
 }
 
 // With returns a copy of the pipeline that calls adjust on each job before submitting it. Adjust
@@ -100,14 +109,19 @@ func (p *Pipeline[A, T]) make(arg A) (m compiled, err error) {
 	return m, nil
 }
 
-// serve runs a task.
+// serve runs a task in a node's process.
 func (p *Pipeline[A, T]) serve(ctx context.Context, _ io.Reader, out, log io.Writer) error {
-	var given invocation
 	inv := node.Of(ctx)
 	if inv == nil || len(inv.Args) == 0 {
 		return fmt.Errorf("%q is a pipeline: submit it with its Run or Submit", p.name)
 	}
-	if err := protocol.Decode(inv.Args, &given); err != nil {
+	return p.runTask(&run{ctx: ctx, inv: inv, beside: inv.Beside, scratch: inv.Scratch, log: log}, out)
+}
+
+// runTask rebuilds the pipeline, and runs the stage that the task's arguments name.
+func (p *Pipeline[A, T]) runTask(r *run, out io.Writer) error {
+	var given invocation
+	if err := protocol.Decode(r.inv.Args, &given); err != nil {
 		return loadError("the arguments of the pipeline %q: %v", p.name, err)
 	}
 	args, err := codecOf[A]()
@@ -125,42 +139,12 @@ func (p *Pipeline[A, T]) serve(ctx context.Context, _ io.Reader, out, log io.Wri
 	if !bytes.Equal(fingerprint(m.stages), given.Fingerprint) || given.Stage < 0 || given.Stage >= len(m.stages) {
 		return loadError("the pipeline %q has other stages here than where it was submitted: it must not depend on the time, the machine or map iteration order", p.name)
 	}
-	return runStage(ctx, m.stages[given.Stage], given.Combine, inv, out, log)
+	return r.runStage(m.stages[given.Stage], given.Combine, out)
 }
 
 // loadError returns a failure that would occur on every node.
 func loadError(format string, args ...any) error {
 	return &subprocess.Error{Kind: protocol.FailLoad, Text: fmt.Sprintf(format, args...)}
-}
-
-// Submit submits a job that computes the pipeline for arg. Once it returns, the job no longer
-// depends on this node. It returns the errors of [node.Node.Submit], including
-// [node.ErrNoCapableNode] if no node has the pipeline, and [node.ErrInput] if the pipeline is
-// invalid.
-func (p *Pipeline[A, T]) Submit(ctx context.Context, n *node.Node, arg A) (*Result[T], error) {
-	spec, m, err := p.spec(arg, func(job protocol.CID) ([]protocol.CID, error) { return n.Parts(ctx, job) })
-	if err != nil {
-		return nil, err
-	}
-	job, err := n.Submit(ctx, spec, nil)
-	if err != nil {
-		return nil, err
-	}
-	return &Result[T]{Job: job, node: n, hashed: m.last.hashed}, nil
-}
-
-// Run calls [Pipeline.Submit] and then [Result.Wait].
-func (p *Pipeline[A, T]) Run(ctx context.Context, n *node.Node, arg A) (*Result[T], error) {
-	r, err := p.Submit(ctx, n, arg)
-	if err != nil {
-		return nil, err
-	}
-	return r, r.Wait(ctx)
-}
-
-// Attach returns the result of a job of this pipeline that was submitted on any node.
-func (p *Pipeline[A, T]) Attach(n *node.Node, job protocol.CID) *Result[T] {
-	return &Result[T]{Job: job, node: n}
 }
 
 // maxArgsBytes bounds the total size of all stages' arguments in a manifest.

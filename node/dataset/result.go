@@ -20,8 +20,9 @@ import (
 type Result[T any] struct {
 	Job protocol.CID // identifies the job to package node and the meshnode command
 
-	node   *node.Node
-	hashed bool
+	mesh    *Mesh
+	hashed  bool
+	shipped bool // this program submitted the job with its executable
 }
 
 // Handle refers to a result, and can be passed as the argument of another pipeline. See [From].
@@ -34,9 +35,12 @@ type Handle[T any] struct {
 // Wait waits for the job to end. It returns [node.ErrJobFailed], with the failed operation in its
 // message, or [node.ErrUnknownJob].
 func (r *Result[T]) Wait(ctx context.Context) error {
-	st, err := r.node.Wait(ctx, r.Job, nil)
+	st, err := r.mesh.jobs.Wait(ctx, r.Job, nil)
 	if err == nil && (st.State == protocol.StateFailed || st.State == protocol.StateCancelled) {
 		err = fmt.Errorf("%w: %s", node.ErrJobFailed, st.Error)
+	}
+	if err == nil && r.shipped {
+		r.mesh.warnOfFailedStarts(ctx, r.Job)
 	}
 	return err
 }
@@ -47,7 +51,7 @@ func (r *Result[T]) Handle(ctx context.Context) (Handle[T], error) {
 	if err := r.Wait(ctx); err != nil {
 		return Handle[T]{}, err
 	}
-	parts, err := r.node.Parts(ctx, r.Job)
+	parts, err := r.mesh.jobs.Parts(ctx, r.Job)
 	return Handle[T]{r.Job.String(), len(parts), r.hashed}, err
 }
 
@@ -62,7 +66,7 @@ func (r *Result[T]) records(ctx context.Context, each func(partition int, rec re
 	in, out := io.Pipe()
 	fetched := make(chan error, 1)
 	go func() {
-		_, err := r.node.Result(ctx, r.Job, out)
+		_, err := r.mesh.jobs.Result(ctx, r.Job, out)
 		_ = out.CloseWithError(err) // it always returns nil
 		fetched <- err
 	}()
@@ -178,7 +182,7 @@ func (r *Result[T]) Count(ctx context.Context) (int64, error) {
 // even if it ran twice. An operation that several stages compute counts in each of them, unless it
 // is followed by [Cache]. Counters can return [node.ErrUnknownJob].
 func (r *Result[T]) Counters(ctx context.Context) (map[string]int64, error) {
-	all, err := r.node.Counters(ctx, r.Job)
+	all, err := r.mesh.jobs.Counters(ctx, r.Job)
 	out := map[string]int64{}
 	for _, c := range all {
 		if c.Group == counterGroup {
@@ -200,7 +204,7 @@ func (r *Result[T]) SaveText(ctx context.Context, dir string) error {
 	err := r.elements(ctx, func(partition int, v T) error { return to.write(partition, v) })
 	if err == nil {
 		var parts []protocol.CID
-		if parts, err = r.node.Parts(ctx, r.Job); err == nil {
+		if parts, err = r.mesh.jobs.Parts(ctx, r.Job); err == nil {
 			err = to.begin(len(parts) - 1) // trailing partitions may be empty
 		}
 	}

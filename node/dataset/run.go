@@ -20,6 +20,8 @@ type run struct {
 	ctx   context.Context // stored here because emit functions take no context
 	inv   *node.Invocation
 	stage *stage
+	// beside opens a side input.
+	beside func(ctx context.Context, i int) (io.ReadCloser, error)
 	// scratch creates a file for data that does not fit in memory.
 	scratch func() (*os.File, error)
 	out     *record.Writer
@@ -41,8 +43,8 @@ func (r *run) tick() error {
 }
 
 // runStage runs one task of a stage, or the stage's combiner.
-func runStage(ctx context.Context, s *stage, combine bool, inv *node.Invocation, out, log io.Writer) (err error) {
-	r := &run{ctx: ctx, inv: inv, stage: s, scratch: inv.Scratch, out: record.NewWriter(record.Pairs, out), log: log}
+func (r *run) runStage(s *stage, combine bool, out io.Writer) (err error) {
+	r.stage, r.out = s, record.NewWriter(record.Pairs, out)
 	defer func() {
 		if p := recover(); p != nil {
 			err = r.panicked(p)
@@ -57,7 +59,7 @@ func runStage(ctx context.Context, s *stage, combine bool, inv *node.Invocation,
 		err = r.out.Flush()
 	}
 	if err == nil && !combine && s.mode != sampling { // sampled elements are read again later
-		s.end.flow.reportCounters(log)
+		s.end.flow.reportCounters(r.log)
 	}
 	return err
 }
@@ -129,7 +131,7 @@ func (r *run) besideRecords(o *op, each func(*record.Reader) error) error {
 		if b != o {
 			continue
 		}
-		in, err := r.inv.Beside(r.ctx, i)
+		in, err := r.beside(r.ctx, i)
 		if err != nil {
 			return err
 		}

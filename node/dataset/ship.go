@@ -1,0 +1,127 @@
+package dataset
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"runtime"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/meshnode/meshnode/internal/exec/shipped"
+	sorting "github.com/meshnode/meshnode/internal/exec/shuffle"
+	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+const platform = runtime.GOOS + "/" + runtime.GOARCH
+
+// self is the program's executable. It is nil until Init is called.
+var self atomic.Pointer[executable]
+
+// Init lets the program run its pipelines on ordinary nodes, by shipping its own executable to
+// them. It must be the first call in main, or in TestMain.
+//
+// In a copy that a node has started, Init runs tasks and never returns, so the rest of main runs
+// only on the submitter. Package initialization runs everywhere. Init also calls [node.ServeChild].
+func Init() {
+	node.ServeChild()
+	shipped.ServeIfWorker(serveShipped)
+	if self.Load() == nil {
+		self.Store(openExecutable())
+	}
+}
+
+// serveShipped runs a task in a worker process.
+func serveShipped(ctx context.Context, c *shipped.Call) error {
+	registry.Lock()
+	p := registry.pipelines[c.Func]
+	registry.Unlock()
+	if p == nil {
+		return loadError("the pipeline %q is not defined when main calls dataset.Init: define it in a package-level variable", c.Func)
+	}
+	scratch := func() (*os.File, error) { return sorting.Scratch(".") } // the node gives each worker a directory
+	inv := &node.Invocation{Args: c.Args, Index: c.Index, Tasks: c.Tasks, Streams: c.Streams}
+	return p.runTask(&run{ctx: ctx, inv: inv, beside: c.Beside, scratch: scratch, log: c.Log}, c.Out)
+}
+
+// executable is the file of the running program. It stays open, because a rebuild may replace the
+// file at its path.
+type executable struct {
+	file *os.File
+	err  error
+}
+
+func openExecutable() *executable {
+	path, err := os.Executable()
+	if err != nil {
+		return &executable{err: err}
+	}
+	f, err := os.Open(path)
+	return &executable{f, err}
+}
+
+// path returns a path with the executable's content, which is valid until release is called.
+func (e *executable) path() (path string, release func(), err error) {
+	if e.err != nil {
+		return "", nil, e.err
+	}
+	running, err := e.file.Stat()
+	if err != nil {
+		return "", nil, err
+	}
+	if current, err := os.Lstat(e.file.Name()); err == nil && os.SameFile(running, current) {
+		return e.file.Name(), func() {}, nil
+	}
+	temp, err := os.CreateTemp("", "meshnode-executable-")
+	if err != nil {
+		return "", nil, err
+	}
+	release = func() { _ = os.Remove(temp.Name()) }
+	_, err = io.Copy(temp, io.NewSectionReader(e.file, 0, running.Size()))
+	if err := errors.Join(err, temp.Close()); err != nil {
+		release()
+		return "", nil, err
+	}
+	return temp.Name(), release, nil
+}
+
+// ships reports whether a pipeline needs the executable to be shipped, as opposed to running in the
+// nodes that have registered it.
+func (m *Mesh) ships(pipeline string) bool {
+	if m.embedded == nil {
+		return true
+	}
+	registered := func(id string) bool { return id == pipeline || strings.HasPrefix(id, pipeline+"@") }
+	return self.Load() != nil && !slices.ContainsFunc(m.embedded.Peers(), func(p node.Peer) bool {
+		return p.Self && slices.ContainsFunc(p.Funcs, registered)
+	})
+}
+
+// ship submits the job of a pipeline with the program's executable.
+func (m *Mesh) ship(ctx context.Context, pipeline string, spec node.JobSpec) (protocol.CID, error) {
+	if self.Load() == nil {
+		return "", fmt.Errorf("%w: the pipeline %q cannot be shipped to other nodes: main must first call dataset.Init", node.ErrInput, pipeline)
+	}
+	path, release, err := self.Load().path()
+	if err != nil {
+		return "", fmt.Errorf("reading this program's executable: %w", err)
+	}
+	defer release()
+	for _, p := range spec.Programs() {
+		if p.Kind == protocol.Func {
+			p.Kind, p.Path, p.Platform = protocol.Binary, path, platform
+		}
+	}
+	job, err := m.jobs.Submit(ctx, spec, nil)
+	switch {
+	case err == nil:
+		m.warnOfPlatforms(ctx)
+	case strings.Contains(err.Error(), fmt.Sprintf("unknown kind of program %q", protocol.Binary)):
+		err = fmt.Errorf("%w; this machine's node runs an earlier release: update meshnode and restart it", err)
+	}
+	return job, err
+}
