@@ -1,7 +1,6 @@
 // Package dataset provides distributed collections on a mesh, similar to Spark's RDDs.
 //
-// A program defines named pipelines with [Define], and registers them with the nodes that it
-// embeds:
+// A program defines named pipelines with [Define], and runs them on the mesh of the machine's node:
 //
 //	var wordCount = dataset.Define("wordcount", func(f *dataset.Flow, path string) dataset.Set[dataset.Pair[string, int]] {
 //		words := dataset.FlatMap(dataset.Text(f, path), strings.Fields)
@@ -9,10 +8,17 @@
 //		return dataset.ReduceByKey(ones, func(a, b int) int { return a + b }, dataset.Partitions(4))
 //	})
 //
-//	n, err := node.New(node.Config{Funcs: dataset.Funcs(), ...})
-//	...
-//	result, err := wordCount.Run(ctx, n, "docs")
-//	for pair, err := range result.All(ctx) { ... }
+//	func main() {
+//		dataset.Init()
+//		mesh, err := dataset.Connect("")
+//		...
+//		result, err := wordCount.RunOn(ctx, mesh, "docs")
+//		for pair, err := range result.All(ctx) { ... }
+//	}
+//
+// The job ships the program's executable to the nodes of the same platform that allow commands; see
+// [Init]. Alternatively, every machine runs the program, and embeds a node with [Funcs] in its
+// configuration. [Pipeline.Run] then runs the tasks inside those nodes.
 //
 // # Execution
 //
@@ -22,8 +28,8 @@
 //
 // Closures are not sent over the network. Every task calls the pipeline function with the same
 // argument, and so builds the same closures. A node that builds different sets fails its tasks with
-// an error. Only nodes that run the same binary receive tasks, unless the pipeline's name ends in a
-// version, as in "wordcount@v1".
+// an error. With [Funcs], only nodes that run the same binary receive tasks, unless the pipeline's
+// name ends in a version, as in "wordcount@v1".
 //
 // # Rules for functions
 //
@@ -41,6 +47,6 @@
 //
 // # Concurrency
 //
-// A [Pipeline] and a [Result] are safe for concurrent use. A [Flow] and its sets are valid only
-// during the call of the pipeline function that created them.
+// A [Pipeline], a [Mesh] and a [Result] are safe for concurrent use. A [Flow] and its sets are valid
+// only during the call of the pipeline function that created them.
 package dataset

@@ -42,6 +42,7 @@ func (p *process) call(ctx context.Context, c *Call) (reusable bool, err error) 
 		return false, err
 	}
 	p.log.finish(r.Log)
+	c.PeakMemory = r.Peak
 	if r.Kind != "" {
 		return true, &subprocess.Error{Kind: r.Kind, Code: r.Code, Text: string(r.Error)}
 	}
@@ -53,7 +54,7 @@ type session struct {
 	*process
 	*Call
 	opened []io.ReadCloser // side inputs, which are numbered after the streams
-	begun  bool            // the worker has responded, so inputs may have been read
+	begun  bool            // the worker has started the call
 }
 
 // run starts the call and answers the worker's frames until it replies.
@@ -72,8 +73,9 @@ func (s *session) run(ctx context.Context) (r reply, err error) {
 		if err != nil {
 			return r, err
 		}
-		s.begun = true
 		switch f.kind {
+		case frameBegin:
+			s.begun = true
 		case frameRead:
 			err = s.sendChunk(f.input)
 		case frameOpen:

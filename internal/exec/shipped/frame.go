@@ -38,6 +38,7 @@ const (
 // Frames from the worker.
 const (
 	frameHello  frameKind = 'h' // version
+	frameBegin  frameKind = 's' // the call has started
 	frameOpen   frameKind = 'b' // opens a side input, which gets the next free input number
 	frameRead   frameKind = 'r' // asks for one chunk of an input
 	frameOutput frameKind = 'o'
@@ -70,6 +71,8 @@ type reply struct {
 	// Log is what the function wrote to its own log. It holds counters, and is kept apart from what
 	// the program prints so that an unfinished line cannot damage them.
 	Log []byte `cbor:"4,keyasint"`
+	// Peak is the worker's memory in bytes, if the call increased it, and otherwise 0.
+	Peak int64 `cbor:"5,keyasint"`
 }
 
 type frame struct {

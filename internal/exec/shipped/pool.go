@@ -26,6 +26,9 @@ type Call struct {
 	// Beside opens the task's i-th side input.
 	Beside   func(ctx context.Context, i int) (io.ReadCloser, error)
 	Out, Log io.Writer
+	// PeakMemory is set by Pool.Call. It is an estimate in bytes, or 0 if the call needed no more than
+	// its worker already had.
+	PeakMemory int64
 }
 
 // Executable says how to start a worker.

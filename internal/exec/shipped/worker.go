@@ -10,6 +10,7 @@ import (
 	"os"
 	"runtime"
 	"runtime/debug"
+	"runtime/metrics"
 	"strconv"
 	"sync"
 	"syscall"
@@ -89,6 +90,9 @@ func serve(h Handler, in io.Reader, out, log io.Writer) error {
 		}
 		w.recycle(f.content)
 		trim.Stop()
+		if err := w.send(frame{kind: frameBegin}); err != nil {
+			return err
+		}
 		go w.run(h, w.newCall(q), func() { trim.Reset(trimAfter) })
 	}
 }
@@ -111,6 +115,7 @@ func (w *worker) newCall(q request) *Call {
 func (w *worker) run(h Handler, c *Call, done func()) {
 	var log bytes.Buffer
 	c.Log = &log
+	before := footprint()
 	err := errors.New("the function exited its goroutine instead of returning")
 	defer func() {
 		if p := recover(); p != nil {
@@ -119,11 +124,22 @@ func (w *worker) run(h Handler, c *Call, done func()) {
 		done()
 		r := replyOf(err)
 		r.Log = log.Bytes()[:min(log.Len(), maxReplyText)]
+		if after := footprint(); after > before {
+			r.Peak = after
+		}
 		// If these writes fail, the node is gone, and serve returns.
 		_, _ = io.WriteString(w.log, endOfLog)
 		_ = w.send(frame{kind: frameReply, content: protocol.Encode(r)})
 	}()
 	err = h(context.Background(), c) // the node cancels a call by killing the process
+}
+
+// footprint returns the memory that the runtime holds. The runtime returns memory slowly, so this is
+// close to its recent peak.
+func footprint() int64 {
+	s := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
+	metrics.Read(s)
+	return max(0, int64(s[0].Value.Uint64()-s[1].Value.Uint64())-ballastSize)
 }
 
 // replyOf reports an error as the node does for a function in its own process.
@@ -172,67 +188,4 @@ func (w *worker) recycle(b []byte) {
 	case w.free <- b:
 	default:
 	}
-}
-
-// input is a stream or a side input. It asks for the next chunk as soon as it receives one, so that
-// the node fetches and merges while the function computes.
-type input struct {
-	w      *worker
-	number int
-	next   chan frame
-	chunk  frame // zero before the first read
-	rest   []byte
-}
-
-func (w *worker) newInput() *input {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	in := &input{w: w, number: len(w.inputs), next: make(chan frame, 1)}
-	w.inputs = append(w.inputs, in)
-	return in
-}
-
-func (in *input) Read(p []byte) (int, error) {
-	for len(in.rest) == 0 {
-		if err := in.advance(); err != nil {
-			return 0, err
-		}
-	}
-	n := copy(p, in.rest)
-	in.rest = in.rest[n:]
-	return n, nil
-}
-
-func (in *input) advance() error {
-	in.w.recycle(in.chunk.content)
-	in.chunk.content = nil
-	switch in.chunk.kind {
-	case frameLast:
-		return io.EOF
-	case 0:
-		if err := in.ask(); err != nil {
-			return err
-		}
-	}
-	in.chunk = <-in.next
-	if in.rest = in.chunk.content; in.chunk.kind == frameLast {
-		return nil
-	}
-	return in.ask()
-}
-
-func (in *input) ask() error { return in.w.send(frame{kind: frameRead, input: in.number}) }
-
-// output is the output of the current call.
-type output struct{ w *worker }
-
-func (o output) Write(p []byte) (n int, err error) {
-	for n < len(p) {
-		size := min(len(p)-n, chunkSize)
-		if err := o.w.send(frame{kind: frameOutput, content: p[n : n+size]}); err != nil {
-			return n, err
-		}
-		n += size
-	}
-	return n, nil
 }

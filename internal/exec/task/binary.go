@@ -38,10 +38,12 @@ func (t *running) runBinary(ctx context.Context, p *protocol.Program, streams []
 		return nil, fmt.Errorf("preparing the program's executable: %w", err)
 	}
 	call := func(ctx context.Context, _ io.Reader, out, log io.Writer) error {
-		err := t.r.cfg.Binaries.Call(ctx, t.executable(path), &shipped.Call{
+		c := &shipped.Call{
 			Func: p.Func, Args: p.Args, Index: t.w.Task.Index, Tasks: t.stage.Tasks,
 			Streams: streams, Beside: t.openSideInput, Out: out, Log: log,
-		})
+		}
+		err := t.r.cfg.Binaries.Call(ctx, t.executable(path), c)
+		t.peak.Store(max(t.peak.Load(), c.PeakMemory))
 		if err == nil || errors.Is(err, ctx.Err()) {
 			return err
 		}
