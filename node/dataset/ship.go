@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/meshnode/meshnode/internal/exec/resident"
 	"github.com/meshnode/meshnode/internal/exec/shipped"
 	sorting "github.com/meshnode/meshnode/internal/exec/shuffle"
 	"github.com/meshnode/meshnode/node"
@@ -36,7 +37,7 @@ func Init() {
 }
 
 // serveShipped runs a task in a worker process.
-func serveShipped(ctx context.Context, c *shipped.Call) error {
+func serveShipped(c *resident.Call) error {
 	registry.Lock()
 	p := registry.pipelines[c.Func]
 	registry.Unlock()
@@ -44,8 +45,13 @@ func serveShipped(ctx context.Context, c *shipped.Call) error {
 		return loadError("the pipeline %q is not defined when main calls dataset.Init: define it in a package-level variable", c.Func)
 	}
 	scratch := func() (*os.File, error) { return sorting.Scratch(".") } // the node gives each worker a directory
+	beside := func(_ context.Context, i int) (io.ReadCloser, error) {
+		in, err := c.SideInput(i)
+		return io.NopCloser(in), err
+	}
+	ctx := context.Background() // the node cancels a task by killing the process
 	inv := &node.Invocation{Args: c.Args, Index: c.Index, Tasks: c.Tasks, Streams: c.Streams}
-	return p.runTask(&run{ctx: ctx, inv: inv, beside: c.Beside, scratch: scratch, log: c.Log}, c.Out)
+	return p.runTask(&run{ctx: ctx, inv: inv, beside: beside, scratch: scratch, log: c.Log}, c.Out)
 }
 
 // executable is the file of the running program. It stays open, because a rebuild may replace the

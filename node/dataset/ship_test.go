@@ -173,9 +173,9 @@ func checkFailures(t *testing.T, mesh *Mesh) {
 		limits node.JobSpec
 		want   string
 	}{
-		{"exit", node.JobSpec{}, "the program ended with exit status 0 before its function returned"},
+		{"exit", node.JobSpec{}, "the program exited before it had finished its task"},
 		{"crash", node.JobSpec{}, "the program crashed: panic: in another goroutine"},
-		{"hang", node.JobSpec{Timeout: 100 * time.Millisecond}, "ran longer than its limit of 100ms"},
+		{"hang", node.JobSpec{Timeout: 100 * time.Millisecond}, "time limit of 100ms"},
 		{"grow", node.JobSpec{Memory: 128 << 20}, "more memory than its limit of 128 MiB"},
 	} {
 		limited := misbehaving.With(func(s *node.JobSpec) { s.Timeout, s.Memory = c.limits.Timeout, c.limits.Memory })

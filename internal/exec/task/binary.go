@@ -2,17 +2,12 @@ package task
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
-	"slices"
 
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
-	"github.com/meshnode/meshnode/internal/exec/secret"
 	"github.com/meshnode/meshnode/internal/exec/shipped"
-	"github.com/meshnode/meshnode/internal/exec/subprocess"
-	"github.com/meshnode/meshnode/internal/exec/tenant"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -20,54 +15,31 @@ import (
 // is copied again from the block store.
 const keepBinaries = 4
 
-// runBinary runs a function of the job's own executable, and returns its log. The function has the
-// same streams, limits and failures as one in the node's process.
-func (t *running) runBinary(ctx context.Context, p *protocol.Program, streams []io.Reader, out io.Writer) ([]byte, error) {
-	if t.r.cfg.Binaries == nil {
-		return nil, errNoGuests
+// runBinary runs a function of the job's own executable in a resident worker. It writes the log
+// directly.
+func (t *running) runBinary(ctx context.Context, p *protocol.Program, streams []io.Reader, out io.Writer) error {
+	if t.r.cfg.Residents == nil {
+		return errNoGuests
 	}
 	path, release, err := t.r.binaries.fetch(ctx, t.get, p.Module)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer release()
 	if path, err = sandbox.Resolve(path); err == nil {
 		err = os.Chmod(path, 0o500)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("preparing the program's executable: %w", err)
+		return fmt.Errorf("preparing the program's executable: %w", err)
 	}
-	call := func(ctx context.Context, _ io.Reader, out, log io.Writer) error {
-		c := &shipped.Call{
-			Func: p.Func, Args: p.Args, Index: t.w.Task.Index, Tasks: t.stage.Tasks,
-			Streams: streams, Beside: t.openSideInput, Out: out, Log: log,
-		}
-		err := t.r.cfg.Binaries.Call(ctx, t.executable(path), c)
-		t.peak.Store(max(t.peak.Load(), c.PeakMemory))
-		if err == nil || errors.Is(err, ctx.Err()) {
-			return err
-		}
-		return failedIn("", err) // the function's own errors already have a kind, so any other is the node's
-	}
-	return runFunc(ctx, &t.r.abandoned, p.Func, t.redacted(call), t.w.Manifest.Limits, t.stderrWriter(), nil, out)
-}
-
-// executable describes the task's worker process. The worker outlives the task, so its environment
-// has only what all tasks of the job share.
-func (t *running) executable(path string) shipped.Executable {
-	m, tenants := t.w.Manifest, t.r.cfg.Tenants
-	return shipped.Executable{
-		Key:  fmt.Sprint(t.w.Job, path, t.w.Grant),
-		Path: path,
-		Run: t.r.Confine(subprocess.Run{
-			Program: subprocess.Program{Kind: protocol.Exec},
-			Limits:  m.Limits,
-			Env:     WithHome(slices.Concat(m.Env, secret.Env(t.secrets))),
-			Redact:  secret.Values(t.secrets),
-			Slots:   m.Require.Cores,
-		}, t.w.Grant),
-		Confine: func(r *subprocess.Run) (func(), error) {
-			return tenants.Confine(r, tenant.Of(m.Submitter, m.Require.Network))
-		},
-	}
+	task, end := t.residentTask(ctx, streams, out)
+	defer end()
+	task.Func, task.Args = p.Func, p.Args
+	var diagnosis shipped.Diagnosis
+	task.Log = io.MultiWriter(task.Log, &diagnosis)
+	m := t.w.Manifest
+	env := shipped.Env(path, m.Limits, m.Require.Cores, WithHome(t.jobEnv()))
+	key, start := t.residentWorker(&protocol.Program{Kind: protocol.Exec, Command: shipped.Command}, env, path)
+	err = t.r.cfg.Residents.Run(ctx, key, start, task)
+	return diagnosis.Explain(err, task.Begun)
 }

@@ -1,0 +1,159 @@
+package resident
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// Call is a task as a worker written in Go sees it. Its streams must not be used concurrently, or
+// after the handler has returned.
+type Call struct {
+	Header
+	Streams []io.Reader // the inputs, without the side inputs
+	Out     io.Writer
+	// Log follows what the task prints, on a new line. It is for short text, such as counters.
+	Log io.Writer
+	// PeakMemory is reported to the node, if the handler sets it.
+	PeakMemory int64
+
+	client *client
+	sides  []*clientInput // the latest reader of each side input
+}
+
+// SideInput returns a reader of the i-th side input from its start. Any earlier one then fails.
+func (c *Call) SideInput(i int) (io.Reader, error) {
+	if i < 0 || i >= len(c.sides) {
+		return nil, fmt.Errorf("the stage has %d side inputs, but number %d was requested", len(c.sides), i)
+	}
+	number := len(c.Streams) + i
+	if earlier := c.sides[i]; earlier != nil {
+		earlier.rest, earlier.err = nil, errors.New("the side input was opened again")
+		c.client.send(frameReopen, binary.BigEndian.AppendUint32(nil, uint32(number)))
+	}
+	c.sides[i] = &clientInput{client: c.client, number: number}
+	return c.sides[i], nil
+}
+
+// client is the worker's side of the protocol.
+type client struct {
+	in  *bufio.Reader
+	out *bufio.Writer // its errors are sticky, and Flush reports them
+}
+
+// Serve is a worker's side of the protocol. It calls handle for each task, until the connection to
+// the node fails. A *subprocess.Error of the kind FailTrap or FailLoad keeps its kind.
+func Serve(in io.Reader, out, stderr io.Writer, handle func(*Call) error) error {
+	c := &client{bufio.NewReader(in), bufio.NewWriterSize(out, 64<<10)}
+	for {
+		payload, err := c.receive(frameTask, nil)
+		if err != nil {
+			return err
+		}
+		var task taskFrame
+		if err := json.Unmarshal(payload, &task); err != nil {
+			return fmt.Errorf("decoding a task: %w", err)
+		}
+		c.send(frameBegin, nil)
+		if err := c.out.Flush(); err != nil {
+			return err
+		}
+		var log bytes.Buffer
+		call := &Call{Header: task.Header, Out: clientOutput{c}, Log: &log, client: c, sides: make([]*clientInput, task.Beside)}
+		for i := range task.Inputs - task.Beside {
+			call.Streams = append(call.Streams, &clientInput{client: c, number: i})
+		}
+		failure := handle(call)
+		if _, err := io.WriteString(stderr, syncMark); err != nil {
+			return err
+		}
+		c.send(frameSync, nil)
+		c.send(frameLog, log.Bytes())
+		c.send(framePeak, binary.BigEndian.AppendUint64(nil, uint64(call.PeakMemory)))
+		c.end(failure)
+	}
+}
+
+// end sends the outcome of a task. It words an error as the node does for its own functions.
+func (c *client) end(err error) {
+	var failed *subprocess.Error
+	switch {
+	case err == nil:
+		c.send(frameDone, nil)
+	case errors.As(err, &failed) && (failed.Kind == protocol.FailTrap || failed.Kind == protocol.FailLoad):
+		c.send(frameFault, []byte(protocol.Cut(string(failed.Kind)+" "+failed.Text, maxReason)))
+	default:
+		c.send(frameFailed, []byte(protocol.Cut("returned an error: "+err.Error(), maxReason)))
+	}
+}
+
+// send buffers a frame until the next call of receive.
+func (c *client) send(kind byte, payload []byte) {
+	_, _ = c.out.Write(append(binary.BigEndian.AppendUint32(c.out.AvailableBuffer(), uint32(len(payload)+1)), kind))
+	_, _ = c.out.Write(payload)
+}
+
+// receive returns the payload of the next frame, in buf if it fits.
+func (c *client) receive(kind byte, buf []byte) ([]byte, error) {
+	var header [headerSize]byte
+	err := c.out.Flush()
+	if err == nil {
+		_, err = io.ReadFull(c.in, header[:])
+	}
+	size := int(binary.BigEndian.Uint32(header[:])) - 1
+	if err == nil && (header[headerSize-1] != kind || size < 0) {
+		err = fmt.Errorf("expected a frame of type %q, not %q", kind, header[headerSize-1])
+	}
+	if err == nil {
+		if size > cap(buf) {
+			buf = make([]byte, size)
+		}
+		_, err = io.ReadFull(c.in, buf[:size])
+	}
+	if err != nil { // not wrapped, so that no reader mistakes it for the end of an input
+		return nil, fmt.Errorf("the connection to the node failed: %v", err)
+	}
+	return buf[:size], nil
+}
+
+// clientInput reads one input of a task.
+type clientInput struct {
+	client      *client
+	number      int
+	chunk, rest []byte
+	err         error
+}
+
+func (in *clientInput) Read(p []byte) (int, error) {
+	if len(in.rest) == 0 && in.err == nil {
+		in.client.send(frameRead, binary.BigEndian.AppendUint32(nil, uint32(in.number)))
+		if in.chunk, in.err = in.client.receive(frameData, in.chunk); in.err == nil && len(in.chunk) == 0 {
+			in.err = io.EOF
+		}
+		in.rest = in.chunk
+	}
+	n := copy(p, in.rest)
+	in.rest = in.rest[n:]
+	return n, in.err
+}
+
+// clientOutput writes the output of a task.
+type clientOutput struct{ client *client }
+
+func (o clientOutput) Write(p []byte) (int, error) {
+	for chunk := range slices.Chunk(p, chunkSize) {
+		o.client.send(frameOutput, chunk)
+	}
+	if _, err := o.client.out.Write(nil); err != nil {
+		return 0, err
+	}
+	return len(p), nil
+}

@@ -1,0 +1,82 @@
+package shipped
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"strings"
+	"syscall"
+
+	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// cannotStart begins the failure of a task whose node cannot run the executable.
+const cannotStart = "the program cannot start on this node: "
+
+// maxLine limits a line that a Diagnosis keeps. It exceeds the length of a failure's message plus
+// that of a secret, so that no secret is cut before the message is redacted.
+const maxLine = 2 * protocol.MaxSecret
+
+// WhyUnavailable extracts the reason from the failure of a task whose node could not start the
+// executable. It reports false for any other failure.
+func WhyUnavailable(failure string) (reason string, ok bool) {
+	_, reason, ok = strings.Cut(failure, cannotStart)
+	return reason, ok
+}
+
+// Diagnosis reads a task's log to explain why its worker exited. The zero value is ready to use.
+type Diagnosis struct {
+	line  []byte // the current line
+	last  string // the last line that is not empty
+	crash string // the line in which the Go runtime reported a crash
+}
+
+// Write implements io.Writer and never fails.
+func (d *Diagnosis) Write(p []byte) (int, error) {
+	for piece := range bytes.Lines(p) {
+		d.line = append(d.line, piece[:min(len(piece), maxLine-len(d.line))]...)
+		if piece[len(piece)-1] == '\n' {
+			d.endLine()
+		}
+	}
+	return len(p), nil
+}
+
+func (d *Diagnosis) endLine() {
+	line := string(bytes.TrimSpace(d.line))
+	d.line, d.last = d.line[:0], cmp.Or(line, d.last)
+	if strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ") {
+		d.crash = line
+	}
+}
+
+// Explain returns the failure of a task, given the error of resident.Pool.Run. An executable that
+// exits before it has begun a task makes its node unavailable for the job.
+func (d *Diagnosis) Explain(err error, begun bool) error {
+	exit, ok := errors.AsType[*subprocess.Error](err)
+	if !ok || exit.Kind != protocol.FailExit && exit.Kind != protocol.FailTrap {
+		return err
+	}
+	d.endLine()
+	failed := *exit
+	if rest, ofProcess := strings.CutPrefix(failed.Text, "the command "); ofProcess {
+		failed.Text = "the program " + rest
+	} else {
+		return err // the function reported it
+	}
+	switch {
+	case failed.Signal == int(syscall.SIGKILL) || failed.Signal == int(syscall.SIGTERM):
+		failed.Kind = protocol.FailHost // a user or the kernel did that, so another run may succeed
+	case !begun:
+		// A dynamic loader names the executable, whose path in the cache means nothing to the user.
+		why := cmp.Or(d.crash, d.last, failed.Text)
+		if path, rest, found := strings.Cut(why, ": "); found && strings.HasPrefix(path, "/") {
+			why = rest
+		}
+		return &subprocess.Error{Kind: protocol.FailHost, Code: protocol.Unavailable, Text: cannotStart + why}
+	case d.crash != "":
+		return &subprocess.Error{Kind: protocol.FailTrap, Text: "the program crashed: " + d.crash}
+	}
+	return &failed
+}

@@ -1,0 +1,91 @@
+package task
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"math"
+	"slices"
+
+	"github.com/meshnode/meshnode/internal/exec/redact"
+	"github.com/meshnode/meshnode/internal/exec/resident"
+	"github.com/meshnode/meshnode/internal/exec/secret"
+	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/exec/tenant"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// runResident runs the task in a worker of a resident command. It writes the log directly.
+func (t *running) runResident(ctx context.Context, p *protocol.Program, streams []io.Reader, out io.Writer) error {
+	if t.r.cfg.Residents == nil {
+		return errNoGuests
+	}
+	task, end := t.residentTask(ctx, streams, out)
+	defer end()
+	key, start := t.residentWorker(p, t.jobEnv())
+	return t.orUnavailable(t.r.cfg.Residents.Run(ctx, key, start, task))
+}
+
+// jobEnv returns the variables that all tasks of the job share.
+func (t *running) jobEnv() []string { return slices.Concat(t.w.Manifest.Env, secret.Env(t.secrets)) }
+
+// residentTask describes the task to a worker. The caller must call end after running it.
+func (t *running) residentTask(ctx context.Context, streams []io.Reader, out io.Writer) (task *resident.Task, end func()) {
+	m, secrets := t.w.Manifest, secret.Values(t.secrets)
+	side := func(i int) io.Reader { return t.files(ctx, t.stage.Beside[i], t.sideInputs[i]) }
+	inputs := slices.Clone(streams)
+	for i := range t.sideInputs {
+		inputs = append(inputs, side(i))
+	}
+	var logs io.Writer = t.log
+	if t.w.LiveLog != nil {
+		logs = io.MultiWriter(logs, t.w.LiveLog)
+	}
+	log := redact.NewWriter(logs, secrets)
+	task = &resident.Task{
+		Header: resident.Header{
+			Index: t.w.Task.Index, Tasks: t.stage.Tasks, Beside: len(t.sideInputs), Record: m.Record,
+			Env: t.env()[len(t.jobEnv()):],
+		},
+		Inputs: inputs, Reopen: side, Out: out, Log: io.MultiWriter(t.counters.writer(secrets...), log),
+		MaxOutput: m.Limits.Output, Timeout: m.Limits.Timeout,
+	}
+	return task, func() {
+		_ = log.Flush() // none of its writers fails
+		t.peak.Store(max(t.peak.Load(), task.PeakMemory))
+	}
+}
+
+// residentWorker returns how to start a worker for the task, and the key of the workers that are
+// equivalent to that one. They may belong to other jobs of the same submitter. A sandbox lets the
+// worker read the given paths, which env must name.
+func (t *running) residentWorker(p *protocol.Program, env []string, readable ...string) (key string, start resident.Start) {
+	m, runner, grant, get := t.w.Manifest, t.r, t.w.Grant, t.get // the worker outlives the task
+	env = t.withHost(env)
+	owner := tenant.Of(m.Submitter, m.Require.Network)
+	limits := protocol.Limits{Memory: m.Limits.Memory, Elastic: m.Limits.Elastic, Log: 1, Output: math.MaxInt64, Timeout: protocol.MaxLife}
+	if len(grant.GPUs) == 0 { // an idle worker must not keep the memory of a GPU
+		key = fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(protocol.Encode(p), "%q %v %v %v %d", env, owner, limits, grant, m.Require.Cores)))
+	}
+	return key, func(ctx context.Context, children *subprocess.Pool, r subprocess.Run) error {
+		files, release, err := runner.fetchFiles(ctx, get, p.Files)
+		if err != nil {
+			return err
+		}
+		defer release()
+		r.Program = subprocess.Program{Kind: p.Kind, Command: p.Command, Files: files}
+		r.Limits, r.Env, r.Slots = limits, env, m.Require.Cores
+		r = runner.Confine(r, grant)
+		leave, err := runner.cfg.Tenants.Confine(&r, owner)
+		if err != nil {
+			return &subprocess.Error{Kind: protocol.FailHost, Text: err.Error()}
+		}
+		defer leave()
+		if r.Sandbox != nil {
+			r.Sandbox.Read = append(r.Sandbox.Read, readable...)
+		}
+		_, err = children.Run(ctx, r)
+		return err
+	}
+}
