@@ -34,7 +34,7 @@ const (
 )
 
 const (
-	chunkSize = 256 << 10 // of frameData; the pipe to the worker holds several
+	chunkSize = 256 << 10 // of frameData
 	maxReason = 64 << 10  // of frameFailed
 )
 

@@ -43,8 +43,15 @@ func newWorker(ctx context.Context, key string) (*worker, func(*subprocess.Pool,
 		defer cancel()
 		defer hangUp()
 		defer context.AfterFunc(ctx, hangUp)()
-		w.err = start(ctx, children, subprocess.Run{In: theirIn, Out: theirOut, Err: &w.stderr, Ended: hangUp})
+		w.err = start(ctx, children, subprocess.Run{In: wholeFrames{theirIn}, Out: theirOut, Err: &w.stderr, Ended: hangUp})
 	}
+}
+
+// wholeFrames makes io.Copy move a frame in one write, instead of in pieces of 32 KiB.
+type wholeFrames struct{ io.Reader }
+
+func (r wholeFrames) WriteTo(w io.Writer) (int64, error) {
+	return io.CopyBuffer(w, r.Reader, make([]byte, headerSize+chunkSize))
 }
 
 // send writes a frame. The first headerSize bytes of the buffer are free for its header.

@@ -62,6 +62,8 @@ func ServeIfWorker(handle func(*resident.Call) error) {
 	for _, fd := range []int{inFD, outFD, logFD} {
 		syscall.CloseOnExec(fd)
 	}
+	growPipe(inFD)
+	growPipe(outFD)
 	ballast := make([]byte, ballastSize)
 	if n, _ := strconv.ParseInt(limit, 10, 64); n > 0 && os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(n/4*3 + ballastSize) // garbage alone must not exceed the limit

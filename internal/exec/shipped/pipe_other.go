@@ -1,0 +1,6 @@
+//go:build !linux
+
+package shipped
+
+// growPipe does nothing, because only Linux can resize a pipe.
+func growPipe(int) {}
