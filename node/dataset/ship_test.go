@@ -9,6 +9,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -178,6 +179,10 @@ func checkFailures(t *testing.T, mesh *Mesh) {
 		{"hang", node.JobSpec{Timeout: 100 * time.Millisecond}, "time limit of 100ms"},
 		{"grow", node.JobSpec{Memory: 128 << 20}, "more memory than its limit of 128 MiB"},
 	} {
+		if c.limits.Memory > 0 && runtime.GOOS != "linux" {
+			t.Log("the memory limit is not checked, because only Linux measures memory")
+			continue
+		}
 		limited := misbehaving.With(func(s *node.JobSpec) { s.Timeout, s.Memory = c.limits.Timeout, c.limits.Memory })
 		_, err := limited.RunOn(t.Context(), mesh, c.how)
 		mustSay(t, err, node.ErrJobFailed, c.want)

@@ -161,6 +161,11 @@ func TestResult(t *testing.T) {
 	equal(t, "result", out.Len(), len(n.Output))
 
 	dir := filepath.Join(t.TempDir(), "out")
+	cids, err := c.Parts(t.Context(), localtest.Job())
+	if err != nil {
+		t.Fatal(err)
+	}
+	equal(t, "CIDs", cids, []protocol.CID{protocol.NewCID(protocol.CodecRaw, []byte("a")), protocol.NewCID(protocol.CodecRaw, nil)})
 	provisional, err = c.ResultParts(t.Context(), localtest.Job(), dir)
 	ok(t, err)
 	equal(t, "provisional", provisional, true)
