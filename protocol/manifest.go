@@ -148,6 +148,7 @@ func (m *Manifest) extended() bool {
 		m.Policy.JobSlots,
 		m.Policy.NoBackups,
 		m.usesBatch(),
+		m.HasBinary(),
 		m.Require.extended(),
 		m.Policy.Verifies(),
 		m.Secrets != nil,

@@ -10,6 +10,7 @@ package resident
 
 import (
 	"context"
+	"io"
 	"slices"
 	"sync"
 	"time"
@@ -69,7 +70,7 @@ func (p *Pool) Run(ctx context.Context, key string, start Start, t *Task) error 
 		defer cancel()
 	}
 	for {
-		w, reused, err := p.acquire(key, start)
+		w, reused, err := p.acquire(key, start, t.Log)
 		if err != nil {
 			return err
 		}
@@ -77,14 +78,15 @@ func (p *Pool) Run(ctx context.Context, key string, start Start, t *Task) error 
 		err = s.run(ctx)
 		p.release(w, s.reusable && key != "")
 		// An idle worker may have been killed, for example to free memory.
-		if err == nil || !reused || s.answered || ctx.Err() != nil {
+		if err == nil || !reused || t.Begun || ctx.Err() != nil {
 			return err
 		}
 	}
 }
 
 // acquire returns an idle worker, or starts one. Idle workers of other programs make room for it.
-func (p *Pool) acquire(key string, start Start) (w *worker, reused bool, err error) {
+// The worker's standard error goes to log.
+func (p *Pool) acquire(key string, start Start, log io.Writer) (w *worker, reused bool, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.ctx.Err() != nil {
@@ -95,6 +97,7 @@ func (p *Pool) acquire(key string, start Start) (w *worker, reused bool, err err
 		if w.key == key {
 			p.idle = slices.Delete(p.idle, i, i+1)
 			w.timer.Stop()
+			w.stderr.redirect(log)
 			return w, true, nil
 		}
 	}
@@ -104,6 +107,7 @@ func (p *Pool) acquire(key string, start Start) (w *worker, reused bool, err err
 		p.idle = slices.Delete(p.idle, 0, 1)
 	}
 	w, run := newWorker(p.ctx, key)
+	w.stderr.redirect(log)
 	p.running.Go(func() { run(p.children, start) })
 	return w, false, nil
 }

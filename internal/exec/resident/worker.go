@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/binary"
 	"io"
-	"sync"
 	"time"
 
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
@@ -34,6 +33,7 @@ func newWorker(ctx context.Context, key string) (*worker, func(*subprocess.Pool,
 	theirIn, in := io.Pipe()
 	out, theirOut := io.Pipe()
 	w := &worker{key: key, stop: cancel, in: in, out: bufio.NewReader(out), exited: make(chan struct{})}
+	w.stderr.synced = make(chan struct{}, 1)
 	hangUp := func() { // closing a pipe never fails
 		_ = in.Close()
 		_ = theirOut.Close()
@@ -43,8 +43,15 @@ func newWorker(ctx context.Context, key string) (*worker, func(*subprocess.Pool,
 		defer cancel()
 		defer hangUp()
 		defer context.AfterFunc(ctx, hangUp)()
-		w.err = start(ctx, children, subprocess.Run{In: theirIn, Out: theirOut, Err: &w.stderr, Ended: hangUp})
+		w.err = start(ctx, children, subprocess.Run{In: wholeFrames{theirIn}, Out: theirOut, Err: &w.stderr, Ended: hangUp})
 	}
+}
+
+// wholeFrames makes io.Copy move a frame in one write, instead of in pieces of 32 KiB.
+type wholeFrames struct{ io.Reader }
+
+func (r wholeFrames) WriteTo(w io.Writer) (int64, error) {
+	return io.CopyBuffer(w, r.Reader, make([]byte, headerSize+chunkSize))
 }
 
 // send writes a frame. The first headerSize bytes of the buffer are free for its header.
@@ -81,25 +88,4 @@ func (w *worker) failure() error {
 		return w.err
 	}
 	return &subprocess.Error{Kind: protocol.FailTrap, Text: "the command exited before it had finished its task"}
-}
-
-// relay passes a worker's log to its current task, and drops it between tasks.
-type relay struct {
-	mu sync.Mutex
-	to io.Writer
-}
-
-func (r *relay) redirect(to io.Writer) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.to = to
-}
-
-func (r *relay) Write(p []byte) (int, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.to != nil {
-		_, _ = r.to.Write(p) // a failing observer does not fail the task
-	}
-	return len(p), nil
 }

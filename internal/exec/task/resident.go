@@ -21,33 +21,46 @@ func (t *running) runResident(ctx context.Context, p *protocol.Program, streams 
 	if t.r.cfg.Residents == nil {
 		return errNoGuests
 	}
+	task, end := t.residentTask(ctx, streams, out)
+	defer end()
+	key, start := t.residentWorker(p, t.jobEnv())
+	return t.orUnavailable(t.r.cfg.Residents.Run(ctx, key, start, task))
+}
+
+// jobEnv returns the variables that all tasks of the job share.
+func (t *running) jobEnv() []string { return slices.Concat(t.w.Manifest.Env, secret.Env(t.secrets)) }
+
+// residentTask describes the task to a worker. The caller must call end after running it.
+func (t *running) residentTask(ctx context.Context, streams []io.Reader, out io.Writer) (task *resident.Task, end func()) {
 	m, secrets := t.w.Manifest, secret.Values(t.secrets)
+	side := func(i int) io.Reader { return t.files(ctx, t.stage.Beside[i], t.sideInputs[i]) }
 	inputs := slices.Clone(streams)
-	for i, list := range t.sideInputs {
-		inputs = append(inputs, t.files(ctx, t.stage.Beside[i], list))
+	for i := range t.sideInputs {
+		inputs = append(inputs, side(i))
 	}
 	var logs io.Writer = t.log
 	if t.w.LiveLog != nil {
 		logs = io.MultiWriter(logs, t.w.LiveLog)
 	}
 	log := redact.NewWriter(logs, secrets)
-	defer log.Flush() // none of its writers fails
-
-	shared := slices.Concat(m.Env, secret.Env(t.secrets))
-	key, start := t.residentWorker(p, shared)
-	return t.orUnavailable(t.r.cfg.Residents.Run(ctx, key, start, &resident.Task{
+	task = &resident.Task{
 		Header: resident.Header{
 			Index: t.w.Task.Index, Tasks: t.stage.Tasks, Beside: len(t.sideInputs), Record: m.Record,
-			Env: t.env()[len(shared):],
+			Env: t.env()[len(t.jobEnv()):],
 		},
-		Inputs: inputs, Out: out, Log: io.MultiWriter(t.counters.writer(secrets...), log),
+		Inputs: inputs, Reopen: side, Out: out, Log: io.MultiWriter(t.counters.writer(secrets...), log),
 		MaxOutput: m.Limits.Output, Timeout: m.Limits.Timeout,
-	}))
+	}
+	return task, func() {
+		_ = log.Flush() // none of its writers fails
+		t.peak.Store(max(t.peak.Load(), task.PeakMemory))
+	}
 }
 
 // residentWorker returns how to start a worker for the task, and the key of the workers that are
-// equivalent to that one. They may belong to other jobs of the same submitter.
-func (t *running) residentWorker(p *protocol.Program, env []string) (key string, start resident.Start) {
+// equivalent to that one. They may belong to other jobs of the same submitter. A sandbox lets the
+// worker read the given paths, which env must name.
+func (t *running) residentWorker(p *protocol.Program, env []string, readable ...string) (key string, start resident.Start) {
 	m, runner, grant, get := t.w.Manifest, t.r, t.w.Grant, t.get // the worker outlives the task
 	env = t.withHost(env)
 	owner := tenant.Of(m.Submitter, m.Require.Network)
@@ -69,6 +82,9 @@ func (t *running) residentWorker(p *protocol.Program, env []string) (key string,
 			return &subprocess.Error{Kind: protocol.FailHost, Text: err.Error()}
 		}
 		defer leave()
+		if r.Sandbox != nil {
+			r.Sandbox.Read = append(r.Sandbox.Read, readable...)
+		}
 		_, err = children.Run(ctx, r)
 		return err
 	}

@@ -106,6 +106,7 @@ type Runner struct {
 	scratch   string
 	modules   *cache
 	files     *cache
+	binaries  *cache
 	splits    *storage.Splits
 	abandoned abandonedFuncs
 	jobSlots  jobslot.Table
@@ -134,6 +135,8 @@ func NewRunner(cfg Config) *Runner {
 		modules: newCache(filepath.Join(cfg.Dir, "modules"), ".wasm", keepModules, maxModule),
 		files:   newCache(filepath.Join(cfg.Dir, "files"), "", keepFiles, maxFile),
 		splits:  storage.NewSplits(),
+
+		binaries: newCache(filepath.Join(cfg.Dir, "binaries"), "", keepBinaries, maxFile),
 	}
 }
 
