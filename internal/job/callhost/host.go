@@ -191,7 +191,7 @@ func (h *Host) Start(ctx context.Context, from peer.ID, e *protocol.Engage, gran
 	run := h.cfg.Runner.Confine(subprocess.Run{
 		Program: subprocess.Program{Kind: protocol.Exec, Command: e.Program.Command, Files: files},
 		Limits:  protocol.Limits{Memory: c.Capabilities().Memory, Elastic: true}, Slots: e.Reserve.Cores,
-		Env: append(h.environment(slot), secret.Env(e.Secrets)...), Redact: secret.Values(e.Secrets),
+		Env: append(h.environment(slot, e), secret.Env(e.Secrets)...), Redact: secret.Values(e.Secrets),
 	}, grant)
 	runner := h.runnerFor(from, e)
 	if e.Program.Errands {
@@ -213,12 +213,26 @@ func (h *Host) register(ctx context.Context, slot *engine.Slot) {
 	})
 }
 
-func (h *Host) environment(slot *engine.Slot) []string {
+func (h *Host) environment(slot *engine.Slot, e *protocol.Engage) []string {
 	dir, err := filepath.Abs(h.cfg.Dir)
 	if err != nil {
 		dir = h.cfg.Dir
 	}
-	return task.WithHome([]string{"MESHNODE_DIR=" + dir, "MESHNODE_NODE=" + h.cfg.Cluster.Name(), insideVar + "=" + strconv.FormatUint(slot.ID(), 10)})
+	return task.WithHome([]string{
+		"MESHNODE_DIR=" + dir,
+		"MESHNODE_NODE=" + h.cfg.Cluster.Name(),
+		"MESHNODE_WORKER_MEMORY=" + strconv.FormatInt(h.memoryShare(e), 10),
+		insideVar + "=" + strconv.FormatUint(slot.ID(), 10),
+	})
+}
+
+// memoryShare returns the bytes that a worker can use even when all other slots are busy.
+func (h *Host) memoryShare(e *protocol.Engage) int64 {
+	if reserved := max(e.Reserve.Memory, e.Memory); reserved > 0 {
+		return reserved
+	}
+	has := h.cfg.Cluster.Capabilities()
+	return has.Memory / int64(max(1, has.Cores)) * int64(max(1, e.Reserve.Cores))
 }
 
 // needsOf returns what a node must offer to run a worker.

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 	"sync"
 
 	"github.com/meshnode/meshnode/internal/job/calls"
@@ -91,20 +90,14 @@ func (s *Server) callSession(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *Server) runCallSession(w http.ResponseWriter, r *http.Request, decode specDecoder) {
-	if !strings.EqualFold(r.Header.Get("Upgrade"), callsUpgrade) {
-		fail(w, r, fmt.Errorf("%w: this route requires the header Upgrade: %s", node.ErrInput, callsUpgrade))
+	if !requireUpgrade(w, r, callsUpgrade) {
 		return
 	}
-	conn, buf, err := http.NewResponseController(w).Hijack()
-	if err != nil {
-		fail(w, r, fmt.Errorf("taking over the connection: %w", err))
+	conn, in, ok := upgrade(w, r, callsUpgrade)
+	if !ok {
 		return
 	}
 	defer conn.Close()
-	head := "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: " + callsUpgrade + "\r\n\r\n"
-	if _, err := conn.Write([]byte(head)); err != nil {
-		return
-	}
 	c := &callClient{out: calls.NewOutbox(), staffed: make(chan struct{})}
 	var writing sync.WaitGroup
 	defer writing.Wait()
@@ -115,7 +108,7 @@ func (s *Server) runCallSession(w http.ResponseWriter, r *http.Request, decode s
 		_ = c.out.Run(conn)
 	})
 	defer c.out.Close()
-	if err := s.serveCalls(ctx, c, decode, buf.Reader); err != nil && !errors.Is(err, calls.ErrEnded) {
+	if err := s.serveCalls(ctx, c, decode, in); err != nil && !errors.Is(err, calls.ErrEnded) {
 		body, _ := encodeError(stopCause(r, err))
 		c.sendJSON(frameOver, nil, body)
 	}

@@ -142,6 +142,7 @@ type Node interface {
 	Pinner
 	Bridge
 	Caller
+	Piper
 }
 
 var (

@@ -39,6 +39,7 @@ func (s *Server) tenantRoutes(t tenant.Tenant) http.Handler {
 	mux.HandleFunc("GET /v1/files/{cid}", withCID(s.cat))
 	mux.HandleFunc("GET /v1/files/{cid}/size", withCID(s.size))
 	mux.HandleFunc("POST /v1/calls", func(w http.ResponseWriter, r *http.Request) { s.runCallSession(w, r, s.decodeTenantSpec) })
+	s.pipeRoutes(mux)
 	cache := http.NewServeMux()
 	s.cacheRoutes(cache)
 	mux.Handle("GET /v1/cache/{key}", cache)
