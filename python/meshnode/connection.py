@@ -29,14 +29,15 @@ class Connection:
         self._folder = folder
         self._own = own
 
-    def upgrade(self) -> None:
-        """Turns a connection to the node's local API into one that carries frames."""
-        head = self._handshake()
+    def upgrade(self, path: str = "/v1/calls", protocol: str = "meshnode-calls/1", purpose: str = "run pools") -> bytes:
+        """Switches a connection to the node's local API to another protocol, and returns the response's header."""
+        request = f"POST {path} HTTP/1.1\r\nHost: meshnode\r\nConnection: Upgrade\r\nUpgrade: {protocol}\r\n"
+        head = self._handshake(f"{request}Content-Length: 0\r\n\r\n".encode())
         status = head.split(b" ", 2)[1]
         if status == b"101":
-            return
-        if status == b"404":
-            raise MeshError("the local node is too old to run pools: update and restart it")
+            return head
+        if status == b"404" and b"json" not in head:
+            raise MeshError(f"the local node is too old to {purpose}: update and restart it")
         self.socket.settimeout(5)
         try:
             body = self.socket.makefile("rb").read(_length(head))
@@ -45,11 +46,11 @@ class Connection:
             text = head.decode(errors="replace").splitlines()[0]
         raise MeshError(f"the node refused: {text}")
 
-    def _handshake(self) -> bytes:
+    def _handshake(self, request: bytes) -> bytes:
         """Requests the upgrade. On a busy machine, the node may time out a connection that is unused."""
         for _ in range(_ATTEMPTS):
             try:
-                return self._request_upgrade()
+                return self._request_upgrade(request)
             except NotRunningError:
                 raise
             except ConnectionError:
@@ -60,12 +61,9 @@ class Connection:
                 raise self.lost() from e
         raise NotRunningError(f"the node in {self._folder} closed {_ATTEMPTS} connections without an answer")
 
-    def _request_upgrade(self) -> bytes:
+    def _request_upgrade(self, request: bytes) -> bytes:
         """Returns the header of the node's response."""
-        self.socket.sendall(
-            b"POST /v1/calls HTTP/1.1\r\nHost: meshnode\r\nConnection: Upgrade\r\n"
-            b"Upgrade: meshnode-calls/1\r\nContent-Length: 0\r\n\r\n"
-        )
+        self.socket.sendall(request)
         head = b""
         start, warned = time.monotonic(), False
         self.socket.settimeout(WARN_SECONDS)

@@ -104,6 +104,10 @@ class Link:
         self._closing = threading.Lock()
         self.closed = False
 
+    def handle(self, inline: dict[str, Callable[..., None]]) -> None:
+        """Adds inline handlers."""
+        self._inline = {**self._inline, **inline}
+
     def post(self, kind: str, *args: Any) -> None:
         """Sends a message that has no answer."""
         self._post(0, kind, args)

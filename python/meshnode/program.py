@@ -65,6 +65,8 @@ class Settings(NamedTuple):
     secrets: tuple[str, ...] = ()  # names
     reducer: values.Reducer = None
     on_start: Callable[[Link, int], None] | None = None  # receives each new worker's link and process ID
+    requests: Mapping[str, Callable[..., Any]] = {}  # further handlers of the workers' messages; see link
+    inline: Mapping[str, Callable[..., None]] = {}
 
 
 class Program:
@@ -135,6 +137,7 @@ class Program:
             **self._returned.requests(),
             **store.requests(),
             **large_results.requests,
+            **settings.requests,
         }
         inline: dict[str, Callable[..., None]] = {
             "print": self._print,
@@ -144,6 +147,7 @@ class Program:
             **self._grouper.inline(),
             **store.inline(),
             **shares.inline,
+            **settings.inline,
         }
         connection = node.connect(workers)  # last, since the node closes a connection that stays unused
         with self._changed:
@@ -175,7 +179,7 @@ class Program:
         held, blobs = packed.held, packed.blobs
 
         def answered(reply: bytes, error: BaseException | None) -> None:
-            result = self._result(reply) if error is None else (False, error)
+            result = load_reply(reply) if error is None else (False, error)
             held.clear()  # only now, since the result may refer to the same objects
             if blobs and error is None:
                 store.linger(blobs)
@@ -192,7 +196,7 @@ class Program:
 
     def warm_up(self, session: Session, done: Done) -> None:
         """Makes the node start one more worker."""
-        session.call(WARM_UP, lambda reply, error: done(*(self._result(reply) if error is None else (False, error))))
+        session.call(WARM_UP, lambda reply, error: done(*(load_reply(reply) if error is None else (False, error))))
 
     def wait_for_initializers(self, count: int, session: Session) -> None:
         """Waits until count workers have run the initializer, or the mesh has no room for more."""
@@ -214,17 +218,6 @@ class Program:
             if (found := get(definitions)) is not None:
                 return found
         raise MeshError("the globals of this call have been replaced by those of a later one")
-
-    def _result(self, reply: bytes) -> tuple[bool, Any]:
-        try:
-            ok, value = pickle.loads(memoryview(reply)[SECONDS.size :])
-            return ok, value
-        except Exception as e:  # for example, only the worker has its class
-            return False, e
-        except BaseException as e:  # a SystemExit would end the caller silently
-            error = MeshError(f"unpickling the result raised {e!r}")
-            error.__cause__ = e
-            return False, error
 
     def _hello(self, link: Link, pid: int, where: str, prefix: str) -> Welcome:
         name = shares.child_name(shares.name)
@@ -303,6 +296,19 @@ class Program:
             definitions.release()
         self._files.close()
         self.report_stray_files()
+
+
+def load_reply(reply: bytes) -> tuple[bool, Any]:
+    """Returns whether a task returned, and its value or exception. Only the session's thread may call it."""
+    try:
+        ok, value = pickle.loads(memoryview(reply)[SECONDS.size :])
+        return ok, value
+    except Exception as e:  # for example, only the worker has its class
+        return False, e
+    except BaseException as e:  # a SystemExit would end the caller silently
+        error = MeshError(f"unpickling the result raised {e!r}")
+        error.__cause__ = e
+        return False, error
 
 
 def _files(link: Link, name: str) -> list[tuple[str, int, bytes]]:

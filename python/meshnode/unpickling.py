@@ -91,6 +91,12 @@ class Received:
             if key is not None:
                 self._taken.add(key)
 
+    def forget(self) -> None:
+        """Drops the loaded snapshots, and makes take load each bundle again. The globals keep their values."""
+        with self._lock:
+            self._taken.clear()
+            self._loaded.clear()
+
     def need(self, name: str) -> None:
         """Loads a definition that has arrived but is not loaded yet."""
         if name not in self._pending:

@@ -43,6 +43,9 @@ _MAX_NAMED = 5
 # How far a chain of exceptions is followed.
 _MAX_CAUSES = 10
 
+# The worker of this process, for a call that runs many tasks.
+current: Worker | None = None
+
 
 class Parent:
     """The program that this process works for, at the other end of two pipes."""
@@ -110,6 +113,17 @@ class Worker:
         self._failure: bytes | None = None  # the reply for every task, if this worker could not be prepared
         self._groups: group_runner.Runner | None = None
         worker_setup.apply(link, self._welcome, self._mirror)
+
+    @property
+    def directory(self) -> str:
+        """This worker's directory on the node's disk."""
+        return self._home
+
+    def run_task(self, body: bytes) -> bytes:
+        """Runs a packed task within the current call, sends its files and output, and returns its reply."""
+        reply = self._task(body)
+        self._flush()
+        return reply
 
     def run(self) -> None:
         failure = self._place_files() or _initialize(self._welcome.initial)
@@ -213,11 +227,13 @@ class Worker:
 
 def work() -> NoReturn:
     """Serves standard input and output until the calls end."""
+    global current
     incoming, outgoing = os.dup(0), os.dup(1)
     with open(os.devnull) as nothing:
         os.dup2(nothing.fileno(), 0)
     try:
-        Worker(Parent(incoming, outgoing)).run()
+        current = Worker(Parent(incoming, outgoing))
+        current.run()
     except Exit as e:
         sys.exit(e.args[0])
     except LinkClosedError:
