@@ -6,5 +6,5 @@ import "embed"
 
 // Sources holds the directory meshnode.
 //
-//go:embed meshnode/*.py meshnode/jobs/*.py
+//go:embed meshnode/*.py meshnode/dask/*.py meshnode/jobs/*.py
 var Sources embed.FS

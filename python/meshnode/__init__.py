@@ -128,7 +128,7 @@ _EXPORTS = {
     ),
 }
 _HOMES = {name: module for module, names in _EXPORTS.items() for name in names.split()}
-_SUBMODULES = ("connection", "managers", "pool", "queues", "shared_memory", "sharedctypes", "synchronize")
+_SUBMODULES = ("connection", "dask", "managers", "pool", "queues", "shared_memory", "sharedctypes", "synchronize")
 
 
 def __getattr__(name: str) -> Any:

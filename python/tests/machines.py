@@ -8,7 +8,7 @@ import os
 import subprocess
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Callable
 
@@ -36,8 +36,8 @@ def unshare() -> tuple[str, ...]:
 
 
 @contextlib.contextmanager
-def mesh(root: Path) -> Iterator[Path]:
-    """Runs three nodes, and yields the home of the one that runs no workers.
+def mesh(root: Path, flags: Sequence[str] = ("--allow-exec",)) -> Iterator[Path]:
+    """Runs three nodes, and yields the home of the one that runs no workers. The others get flags.
 
     If unshare is available, each of the other two sees only its own directory under root.
     """
@@ -55,7 +55,7 @@ def mesh(root: Path) -> Iterator[Path]:
         for home in homes:
             command = [BINARY, "start", "--name", home.name, "--listen", "/ip4/127.0.0.1/tcp/0", "--stop-timeout", "0"]
             if home.name in WORKERS:
-                command += ["--allow-exec", "--slots", str(SLOTS), "--join", ask("invite")]
+                command += [*flags, "--slots", str(SLOTS), "--join", ask("invite")]
                 if unshare():
                     others = [str(other) for other in homes if other != home]
                     command = [*unshare(), "sh", "-c", _HIDE, "sh", *others, "--", *command]

@@ -1,0 +1,139 @@
+"""compute and persist, on workers that stay until the program exits."""
+
+from __future__ import annotations
+
+import functools
+import multiprocessing.util
+import os
+import threading
+import weakref
+from collections.abc import Mapping
+from typing import Any
+
+import dask
+from dask._task_spec import convert_legacy_graph
+from dask.callbacks import local_callbacks
+from dask.core import flatten
+from dask.local import nested_get
+
+from ..errors import MeshError
+from ..link import WorkQueue
+from . import options
+from .callbacks import Callbacks
+from .cluster import Cluster, Generation
+from .computation import Computation
+from .graph import Plan
+from .persisted import Partition, Persisted
+from .steps import Key
+
+
+class _Client:
+    """The workers of this process. Computations from several threads take turns."""
+
+    def __init__(self) -> None:
+        self._lock = threading.RLock()
+        self._computing = False
+        self._cluster: Cluster | None = None
+        self._finalizers = WorkQueue()
+        multiprocessing.util.Finalize(None, self._stop, exitpriority=15)  # as a pool, before the private node
+
+    def run(self, graph: Any, keys: Any, persist: bool, callbacks: Any, num_workers: int | None) -> Any:
+        # Building the graph may itself compute something, such as the divisions of a sort.
+        graph = convert_legacy_graph(dict(graph if isinstance(graph, Mapping) else graph.__dask_graph__()))
+        wanted = list(dict.fromkeys(flatten(keys) if isinstance(keys, list) else [keys]))
+        chosen = options.current(num_workers)
+        with self._lock, local_callbacks(callbacks) as active:
+            if self._computing:
+                raise MeshError("a Dask callback must not start a computation on the mesh")
+            hooks, failed = Callbacks(active, graph), True
+            try:
+                self._computing = True
+                hooks.start()
+                values = self._compute(convert_legacy_graph(graph), wanted, persist, hooks, chosen)
+                failed = False
+            finally:
+                self._computing = False
+                hooks.finish(failed)
+        return nested_get(keys, values)
+
+    def close(self) -> None:
+        with self._lock:
+            self._stop()
+
+    def _compute(
+        self, graph: dict[Key, Any], keys: list[Key], persist: bool, hooks: Callbacks, chosen: options.Options
+    ) -> dict[Key, Any]:
+        generation = Generation()
+        plan = Plan(graph, keys, generation)
+        fetchers = {} if persist else {key: plan.fetcher(key) for key in keys}
+        partitions = self._partitions(plan, keys) if persist else {}
+        hooks.planned(plan)
+        cluster = self._open(chosen)
+        computation, reusable = Computation(cluster, hooks, lasting=persist), False
+        try:
+            cluster.definitions = generation.definitions
+            for partition in (*plan.partitions.values(), *partitions.values()):
+                cluster.scheduler.keep(partition.result)
+            reusable = computation.run(fetchers.values(), (partition.result for partition in partitions.values()))
+        finally:
+            if not reusable:  # after Ctrl-C, this stops the tasks and drops a state that may be half updated
+                self._stop()
+        if computation.failure is not None:
+            raise computation.failure
+        if persist:
+            return {key: Persisted(key, partition) for key, partition in partitions.items()}
+        return {key: computation.values[task] for key, task in fetchers.items()}
+
+    def _partitions(self, plan: Plan, keys: list[Key]) -> dict[Key, Partition]:
+        """Returns one partition for each result, even if several keys are aliases of it."""
+        by_number = {partition.result.number: partition for partition in plan.partitions.values()}
+        for key in keys:
+            result = plan.results[key]
+            if result.number not in by_number:
+                partition = by_number[result.number] = Partition(result)
+                discard = functools.partial(self._discard, result.number)
+                weakref.finalize(partition, self._finalizers.do, discard).atexit = False
+        return {key: by_number[plan.results[key].number] for key in keys}
+
+    def _discard(self, number: int) -> None:
+        with self._lock:
+            if self._cluster is not None:
+                self._cluster.scheduler.discard(number)
+                self._cluster.send_releases()
+
+    def _open(self, chosen: options.Options) -> Cluster:
+        if self._cluster is not None and (self._cluster.options != chosen or self._cluster.session.error is not None):
+            self._stop()
+        if self._cluster is None:
+            self._cluster = Cluster(chosen)
+        return self._cluster
+
+    def _stop(self) -> None:
+        cluster, self._cluster = self._cluster, None
+        if cluster is not None:
+            cluster.close()
+
+
+_clients: dict[int, _Client] = {}  # by process ID, because a fork needs its own workers
+
+
+def _client() -> _Client:
+    return _clients.get(os.getpid()) or _clients.setdefault(os.getpid(), _Client())
+
+
+def compute(graph: Any, keys: Any, *, callbacks: Any = None, num_workers: int | None = None, **ignored: Any) -> Any:
+    """Returns the values of keys. Dask also passes the keywords that are meant for its optimizers."""
+    return _client().run(graph, keys, False, callbacks, num_workers)
+
+
+def persist(collections: Any, **keywords: Any) -> Any:
+    """Returns collections whose partitions are on the workers."""
+
+    def schedule(graph: Any, keys: Any, *, callbacks: Any = None, num_workers: int | None = None, **_: Any) -> Any:
+        return _client().run(graph, keys, True, callbacks, num_workers)
+
+    return dask.persist(*collections, traverse=False, scheduler=schedule, **keywords)
+
+
+def close() -> None:
+    _client().close()

@@ -1,0 +1,188 @@
+"""Runs one graph: it feeds the workers' events to the scheduler, and carries out its decisions."""
+
+from __future__ import annotations
+
+import queue
+import sys
+import time
+from collections.abc import Iterable
+from typing import Any
+
+from ..blob_store import store
+from ..errors import MeshError, WorkerDiedError
+from . import executor, options
+from .callbacks import Callbacks, Remote
+from .cluster import Cluster, Exit
+from .graph import Work
+from .scheduler import MAX_DEATHS, MAX_MISSES
+from .steps import Order, Report
+from .tasks import Input, Result, Task
+
+# After a failure, the running tasks have this long to end before their workers are killed.
+_GRACE_SECONDS = 2.0
+
+# How often the node is told the progress, which it shows on its web page and in top.
+_PROGRESS_SECONDS = 0.5
+
+# The most events that are handled before idle workers get tasks again.
+_MAX_EVENTS = 64
+
+
+class Computation:
+    """One call of compute or persist. With lasting, its tasks can be run again after it has ended."""
+
+    def __init__(self, cluster: Cluster, callbacks: Callbacks, lasting: bool) -> None:
+        self.values: dict[Task, Any] = {}  # of the tasks that were to be delivered
+        self.failure: BaseException | None = None
+        self._cluster = cluster
+        self._scheduler = cluster.scheduler
+        self._callbacks = callbacks
+        self._lasting = lasting
+        self._undelivered: set[Task] = set()
+        self._sent: dict[int, Task] = {}
+        self._config = options.for_tasks()
+        self._configured: set[int] = set()
+        self._done = 0
+        self._abandoned_shifts = 0  # since a task last finished
+
+    def run(self, deliver: Iterable[Task], hold: Iterable[Result]) -> bool:
+        """Sets values or failure, and returns whether the workers are idle and can be used again."""
+        while self._handle_events(0):  # those since the last computation
+            pass
+        self.failure = None
+        self._undelivered.update(deliver)
+        for result in (*(task.result() for task in self._undelivered), *hold):
+            self._scheduler.want(result)
+        next_progress = 0.0
+        while self._scheduler.active and self.failure is None:
+            self._dispatch()
+            if self.failure is not None:
+                break
+            if time.monotonic() >= next_progress:
+                next_progress = time.monotonic() + _PROGRESS_SECONDS
+                self._cluster.session.send_progress(self._done, self._done + self._scheduler.active)
+            self._handle_events(_PROGRESS_SECONDS)
+            if self._cluster.session.error is not None:
+                raise self._cluster.session.error
+        self._cluster.session.send_progress(self._done, self._done)
+        return self._wind_down()
+
+    def _wind_down(self) -> bool:
+        self._scheduler.cancel()
+        for worker in self._scheduler.placement.busy():
+            self._cluster.post(worker, "dask_recall")
+        deadline = time.monotonic() + _GRACE_SECONDS
+        while self._scheduler.placement.busy() and (left := deadline - time.monotonic()) > 0:
+            self._handle_events(left)
+        self._cluster.send_releases()
+        return not self._scheduler.placement.busy()
+
+    def _dispatch(self) -> None:
+        self._cluster.send_releases()
+        orders: dict[int, list[Order]] = {}
+        for worker, task, inputs in self._scheduler.assign():
+            if self.failure is None:
+                try:
+                    call = self._pack(task)
+                except Exception as e:
+                    self._fail(e, f"while pickling the Dask task {task.step.key!r}")
+            if self.failure is not None:
+                self._scheduler.stalled(worker, 0, [task])
+                continue
+            self._sent[task.number] = task
+            orders.setdefault(worker, []).append(Order(task.number, inputs, task.step.generation.number, call))
+            self._callbacks.sent(task.step.key)
+        for worker, batch in orders.items():
+            if worker not in self._configured:
+                self._configured.add(worker)
+                self._cluster.post(worker, "dask_configure", self._config)
+            self._cluster.post(worker, "dask_run", batch)
+        self._cluster.request_shifts()
+
+    def _pack(self, task: Task) -> bytes:
+        work: Work = task.step
+        if work.packed is None:
+            arguments = work.step, task in self._undelivered
+            work.packed = work.generation.definitions.pack((executor.run_step, arguments, {}))
+            if self._lasting:  # a recomputation must not see later changes to the task's arguments
+                work.step = None
+        return work.packed.data
+
+    def _handle_events(self, timeout: float) -> int:
+        for count in range(_MAX_EVENTS):
+            try:
+                name, *args = self._cluster.events.get(not count and timeout > 0, timeout)
+            except queue.Empty:
+                return count
+            getattr(self, f"_on_{name}")(*args)
+        return _MAX_EVENTS
+
+    def _fail(self, error: BaseException, note: str = "") -> None:
+        if self.failure is None:
+            self.failure = error
+            if note and sys.version_info >= (3, 11):
+                error.add_note(note)
+        self._scheduler.cancel()
+
+    def _on_shift_began(self, worker: int) -> None:
+        self._cluster.on_shift.add(worker)
+        self._scheduler.joined(worker)
+
+    def _on_shift_ended(self, ok: bool, value: Any) -> None:
+        self._cluster.shifts -= 1
+        if ok:
+            self._cluster.on_shift.discard(value)
+            return
+        # The node abandons a call after several deaths, which need not have one cause.
+        self._abandoned_shifts += 1
+        if not isinstance(value, WorkerDiedError) or self._abandoned_shifts > self._cluster.session.workers + 1:
+            self._fail(value)
+
+    def _on_finished(self, worker: int, report: Report, ok: bool, value: Any) -> None:
+        task = self._sent.pop(report.number)
+        work: Work = task.step
+        node = self._cluster.nodes[worker]
+        if not ok:
+            self._fail(value, f"in the Dask task {work.key!r} on {node}")
+        self._scheduler.finished(worker, task, report.seconds, report.sizes, report.copies)
+        if self.failure is not None:
+            return
+        self._done, self._abandoned_shifts = self._done + 1, 0
+        if work.step is not None and work.packed is not None:
+            if work.packed.blobs:
+                store.linger(work.packed.blobs)
+            work.packed = None
+        if task in self._undelivered:
+            self._undelivered.remove(task)
+            self.values[task] = value
+            self._scheduler.unwant(task.number)
+        else:
+            value = Remote(report.sizes[0])
+        self._callbacks.finished(work.key, value, f"{node}-{worker}")
+
+    def _on_stalled(self, worker: int, seconds: float, returned: list[int]) -> None:
+        self._scheduler.stalled(worker, seconds, [self._sent.pop(number) for number in returned])
+
+    def _on_missed(self, worker: int, number: int, inputs: list[Input]) -> None:
+        task, nodes = self._sent.pop(number), self._cluster.nodes
+        if self._scheduler.missed(worker, task, inputs):
+            self._fail(
+                MeshError(
+                    f"the Dask task {task.step.key!r} could not fetch its inputs {MAX_MISSES} times, the last time "
+                    f"from {nodes[inputs[0].holder]} to {nodes[worker]}: check their connection with meshnode doctor"
+                )
+            )
+
+    def _on_left(self, worker: int, end: Exit) -> None:
+        self._cluster.on_shift.discard(worker)
+        self._scheduler.joined(worker)  # it may have exited before its first shift
+        if (task := self._scheduler.left(worker, end.crashed)) is not None:
+            if end.status is None:
+                how = "was lost with its node"
+            else:
+                how = f"was killed by signal {-end.status}" if end.status < 0 else f"exited with status {end.status}"
+            text = (
+                f"{MAX_DEATHS} workers died while running the Dask task {task.step.key!r}. The last one, "
+                f"on {end.node}, {how}. If it lacks memory, use smaller partitions or set meshnode.memory"
+            )
+            self._fail(WorkerDiedError(f"{text}\n{end.log}".strip()))

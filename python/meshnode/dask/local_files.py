@@ -1,0 +1,218 @@
+"""Makes a local path mean the program's disk on every worker.
+
+Dask resolves a path in the program, and puts a local filesystem object into its tasks. A worker on
+another machine would read and write its own disk with it. Such a worker therefore gets a filesystem
+that forwards each operation to the program. Writers that use no such object are refused.
+"""
+
+from __future__ import annotations
+
+import functools
+import io
+import os
+import pickle
+import sys
+from types import ModuleType
+from typing import Any, Callable
+
+from fsspec import AbstractFileSystem
+from fsspec.implementations.local import LocalFileSystem
+
+from .. import transfer
+from ..blobs import PIECE, pipelined
+from ..errors import MeshError
+from ..importer import AfterImport
+from ..link import Link
+from ..parcels import Call
+
+_FORWARDED = ("info", "ls", "mkdir", "makedirs", "rmdir", "rm", "rm_file", "cp_file", "mv", "modified", "created")
+
+# The link to the program, in a worker that does not share its disk.
+_program: Link | None = None
+
+
+def reduce(packer: Any, obj: Any) -> Any:
+    """Pickles the local filesystems of fsspec and pyarrow for a worker."""
+    kind = type(obj)
+    if kind is LocalFileSystem:
+        return _filesystem, (obj.auto_mkdir,)
+    if kind.__name__ == "LocalFileSystem" and kind.__module__.startswith("pyarrow."):
+        return _arrow_filesystem, ()
+    if kind.__name__ == "FragmentWrapper" and kind.__module__.startswith("dask."):  # it pickles its filesystem itself
+        rebuild, (*arguments, fields) = obj.__reduce__()
+        local, portable = pickle.dumps(_arrow_filesystem()), pickle.dumps(Call(_arrow_filesystem))
+        return rebuild, (*arguments, tuple(portable if type(f) is bytes and f == local else f for f in fields))
+    return NotImplemented
+
+
+def prepare_worker(program: Link | None) -> None:
+    """Sets the link on which to forward operations, or None if this worker shares the program's disk."""
+    global _program
+    _program = program
+    AfterImport("dask.array.core", functools.partial(_guard, "load_store_chunk", _check_store)).install()
+    AfterImport("dask.dataframe.io.hdf", functools.partial(_guard, "_pd_to_hdf", _check_hdf)).install()
+
+
+def add_hint(error: FileNotFoundError) -> None:
+    """Explains the failure of a task that opens a path itself."""
+    if _program is not None and sys.version_info >= (3, 11):
+        error.add_note(
+            f"{transfer.node_name()} does not share the program's disk. Unless Dask opens the file, "
+            "use a mesh:// URL, or list the file under meshnode.files in Dask's configuration."
+        )
+
+
+def _filesystem(auto_mkdir: bool) -> Any:
+    return (_SharedFileSystem if _program is None else _ForwardingFileSystem)(auto_mkdir)
+
+
+def _arrow_filesystem() -> Any:
+    from pyarrow import fs
+
+    return fs.LocalFileSystem() if _program is None else fs.PyFileSystem(fs.FSSpecHandler(_filesystem(False)))
+
+
+class _SharedFileSystem(LocalFileSystem):  # type: ignore[misc]
+    """The program's disk, for a process that shares it. A result may carry it to one that does not."""
+
+    def __reduce__(self) -> Any:
+        return _filesystem, (self.auto_mkdir,)
+
+
+class _ForwardingFileSystem(AbstractFileSystem):  # type: ignore[misc]
+    """The program's disk, for a worker that does not share it."""
+
+    protocol = "meshnode-program"  # libraries bypass a filesystem whose protocol is "file"
+    root_marker = "/"
+
+    def __init__(self, auto_mkdir: bool) -> None:
+        super().__init__()
+        assert _program is not None
+        self.auto_mkdir = auto_mkdir
+        self._link = _program
+        for method in _FORWARDED:
+            setattr(self, method, functools.partial(self._forward, method))
+
+    @classmethod
+    def _strip_protocol(cls, path: Any) -> Any:
+        return LocalFileSystem._strip_protocol(path)
+
+    def _forward(self, method: str, *args: Any, **options: Any) -> Any:
+        return self._link.ask("dask_filesystem", method, args, options)
+
+    def _open(self, path: str, mode: str = "rb", **options: Any) -> Any:
+        if self.auto_mkdir and "r" not in mode:
+            self.makedirs(os.path.dirname(path), exist_ok=True)
+        file = _File(self._link, path, mode)
+        buffered = io.BufferedRandom if "+" in mode else io.BufferedReader if "r" in mode else io.BufferedWriter
+        return buffered(file, PIECE)
+
+    def __reduce__(self) -> Any:
+        return _filesystem, (self.auto_mkdir,)
+
+
+class _File(io.RawIOBase):
+    """A file of the program. Each request names the path, so a worker's death leaves nothing open."""
+
+    def __init__(self, link: Link, path: str, mode: str) -> None:
+        self.name, self.mode = path, mode
+        self._link = link
+        self._size: int = link.ask("dask_open", path, mode)
+        self._position = self._size if "a" in mode else 0
+
+    def readable(self) -> bool:
+        return "r" in self.mode or "+" in self.mode
+
+    def writable(self) -> bool:
+        return "r" not in self.mode or "+" in self.mode
+
+    def seekable(self) -> bool:
+        return True
+
+    def seek(self, offset: int, whence: int = io.SEEK_SET) -> int:
+        self._position = max(0, offset + (0, self._position, self._size)[whence])
+        return self._position
+
+    def readinto(self, target: Any) -> int:
+        view, start = memoryview(target).cast("B"), self._position
+        end = min(self._size, start + len(view))
+        requests = (("dask_read", self.name, at, min(PIECE, end - at)) for at in range(start, end, PIECE))
+        for data in pipelined(self._link, requests):
+            view[self._position - start : self._position - start + len(data)] = data
+            self._position += len(data)
+        return self._position - start
+
+    def readall(self) -> bytes:
+        return self.read(max(0, self._size - self._position)) or b""
+
+    def write(self, data: Any) -> int:
+        view, start = memoryview(data).cast("B"), self._position
+        offsets = range(0, len(view), PIECE)
+        requests = (("dask_write", self.name, start + at, bytes(view[at : at + PIECE])) for at in offsets)
+        self._position += sum(pipelined(self._link, requests))
+        self._size = max(self._size, self._position)
+        return len(view)
+
+
+def _call(link: Link, method: str, args: Any, options: Any) -> Any:
+    return getattr(LocalFileSystem(), method)(*args, **options)
+
+
+def _open(link: Link, path: str, mode: str) -> int:
+    with open(path, mode) as file:
+        return os.fstat(file.fileno()).st_size
+
+
+def _read(link: Link, path: str, offset: int, count: int) -> bytes:
+    with open(path, "rb") as file:
+        file.seek(offset)
+        data = file.read(count)
+    if len(data) < count:
+        raise OSError(f"{path} was truncated while a task was reading it")
+    return data
+
+
+def _write(link: Link, path: str, offset: int, data: bytes) -> int:
+    with open(path, "r+b") as file:
+        file.seek(offset)
+        return file.write(data)
+
+
+# The program's handlers.
+requests: dict[str, Callable[..., Any]] = {
+    "dask_filesystem": _call,
+    "dask_open": _open,
+    "dask_read": _read,
+    "dask_write": _write,
+}
+
+
+def _guard(name: str, check: Callable[..., None], module: ModuleType) -> None:
+    """Makes a function of Dask pass its arguments to check first. Tasks refer to it by name."""
+    function = getattr(module, name, None)
+    if function is None:
+        return
+
+    @functools.wraps(function)
+    def guarded(*args: Any, **options: Any) -> Any:
+        check(*args)
+        return function(*args, **options)
+
+    setattr(module, name, guarded)
+
+
+def _check_store(chunk: Any, target: Any, *rest: Any) -> None:
+    if isinstance(target, sys.modules["numpy"].ndarray):
+        raise MeshError("dask.array.store would fill a worker's copy of the NumPy array: use compute instead")
+    if type(getattr(target, "store", None)).__name__ in ("LocalStore", "DirectoryStore"):
+        _check_shared("a Zarr array", "use a mesh:// URL")
+
+
+def _check_hdf(*args: Any) -> None:
+    _check_shared("an HDF file", "use to_parquet, with a local path or a mesh:// URL")
+
+
+def _check_shared(what: str, remedy: str) -> None:
+    if _program is not None:
+        name = transfer.node_name()
+        raise MeshError(f"cannot write {what} on {name}, which does not share the program's disk: {remedy}")

@@ -1,0 +1,52 @@
+"""The graph nodes that stand for persisted partitions."""
+
+from __future__ import annotations
+
+import os
+from typing import Any
+
+from dask._task_spec import DataNode, GraphNode
+
+from .steps import Key
+from .tasks import Result
+
+
+class Partition:
+    """A result that the workers keep as long as this object is alive."""
+
+    def __init__(self, result: Result) -> None:
+        self.result = result
+        self.token = os.urandom(16).hex()
+
+
+class Persisted(GraphNode):  # type: ignore[misc]
+    """A partition in a graph. Other schedulers, and pickle, get its value from the mesh."""
+
+    def __init__(self, key: Any, partition: Partition) -> None:
+        self.key = key
+        self.partition = partition
+        self._dependencies: frozenset[Key] = frozenset()
+
+    @property
+    def block_fusion(self) -> bool:
+        return True  # the scheduler would not find it inside another task
+
+    def copy(self) -> Persisted:
+        return Persisted(self.key, self.partition)
+
+    def substitute(self, subs: Any, key: Key = None) -> Persisted:
+        return Persisted(self.key if key is None else key, self.partition)
+
+    def __call__(self, values: Any = ()) -> Any:
+        from . import get
+
+        return get({"partition": self}, "partition", callbacks=())
+
+    def __reduce__(self) -> Any:
+        return DataNode, (self.key, self())
+
+    def __dask_tokenize__(self) -> str:
+        return self.partition.token
+
+    def __repr__(self) -> str:
+        return f"Persisted({self.key!r})"

@@ -1,0 +1,43 @@
+"""What the program and its workers tell each other about tasks."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable
+from typing import Any, Callable, NamedTuple
+
+from .tasks import Input
+
+Key = Hashable
+
+# The remedy for a disk shuffle that cannot be replaced.
+USE_TASK_SHUFFLE = 'pass shuffle_method="tasks" to the dataframe operation, or shuffle="tasks" to groupby of a bag'
+
+
+class Step(NamedTuple):
+    """The code of a task. run receives a dict with the values of the inputs.
+
+    A step that has pieces returns a list of its own value and then theirs. Each of those is stored,
+    fetched and released on its own.
+    """
+
+    run: Callable[[dict[Key, Any]], Any]
+    inputs: tuple[Key, ...]
+    pieces: tuple[Key, ...] = ()
+
+
+class Order(NamedTuple):
+    """Tells a worker to run a task."""
+
+    number: int  # of the task and its first result
+    inputs: list[Input]
+    generation: int  # identifies the version of the program's globals that the task uses
+    call: bytes  # a packed call of executor.run_step
+
+
+class Report(NamedTuple):
+    """Tells the program that a task has run."""
+
+    number: int
+    seconds: float
+    sizes: list[int]  # of its results; empty if it has failed
+    copies: list[int]  # the inputs that the worker has fetched and stored
