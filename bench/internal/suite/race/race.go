@@ -41,7 +41,7 @@ type options struct {
 func usage() string {
 	var b strings.Builder
 	b.WriteString(usageHead)
-	for _, r := range races {
+	for _, r := range slices.Concat(races, daskRaces) {
 		fmt.Fprintf(&b, "  %-9s %s\n", r.name, fmt.Sprintf(r.workload, r.size))
 	}
 	return b.String() + "\nFlags:\n"
@@ -71,7 +71,7 @@ func parse(args []string, stderr io.Writer) (o options, err error) {
 	case o.scaling && o.alone:
 		return o, errors.New("--scaling and --alone cannot be combined")
 	}
-	o.races, err = runner.Select(*cases, races, func(r race) string { return r.name })
+	o.races, err = runner.Select(*cases, slices.Concat(races, daskRaces), func(r race) string { return r.name })
 	return o, err
 }
 
