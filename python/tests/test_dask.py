@@ -299,3 +299,16 @@ class TestSpilling(DaskTest):
 @LONG
 class TestSandbox(TestCollections):
     flags = ("--sandbox",)
+
+
+@LONG
+@unittest.skipIf(sys.prefix == sys.base_prefix, "the nodes would use the program's environment")
+class TestCopiedPackages(DaskTest):
+    def test_only_the_program_has_dask_and_the_filesystem(self) -> None:
+        SALES.to_parquet("mesh://sales.parquet")
+        with mock.patch.object(sys, "executable", "/nonexistent/python"):
+            self.assertNotIn(dask.__file__, self.everywhere(lambda: dask.__file__))
+            got = dd.read_parquet("mesh://sales.parquet").groupby("city").amount.mean().nlargest(10).compute()
+            rows = dask.delayed(lambda: len(pandas.read_parquet("mesh://sales.parquet")))().compute()
+        assert_series_equal(got, SALES.groupby("city").amount.mean().nlargest(10), check_index_type=False)
+        self.assertEqual(rows, len(SALES))
