@@ -61,6 +61,8 @@ const (
 	BySpread Partitioner = "spread"
 	// ByTurns assigns records round-robin, ignoring the key. The partitions are not sorted.
 	ByTurns Partitioner = "turns"
+	// ByIndex takes the key as the number of the partition, in big-endian order.
+	ByIndex Partitioner = "index"
 )
 
 // ProgramKind determines how a program is run.
@@ -71,20 +73,26 @@ const (
 	Exec    ProgramKind = "exec" // a command for sh -c
 	Func    ProgramKind = "func" // a Go function registered by name
 	Builtin ProgramKind = "op"   // an operation that every node knows
+	// Binary is a function in a Go executable that the job ships. A node runs it if it allows Exec.
+	Binary ProgramKind = "binary"
 )
 
 // Program is the code that a task runs. It reads records from standard input and writes records to
 // standard output.
 type Program struct {
 	Kind    ProgramKind `cbor:"kind"`
-	Module  CID         `cbor:"module"`            // Wasm
+	Module  CID         `cbor:"module"`            // Wasm; Binary: the executable
 	Command string      `cbor:"command,omitempty"` // Exec
 	// Errands makes an Exec program read a sequence of commands, each with its input, and write a
 	// report for each (see internal/exec/shellcmd). Command is then the name shown to users.
 	Errands bool   `cbor:"errands,omitempty"`
-	Func    string `cbor:"func,omitempty"`  // Func: NAME@VERSION; Builtin: NAME
-	Args    []byte `cbor:"args,omitempty"`  // Func, Builtin
+	Func    string `cbor:"func,omitempty"`  // Func: NAME@VERSION; Builtin, Binary: NAME
+	Args    []byte `cbor:"args,omitempty"`  // Func, Builtin, Binary
 	Files   []File `cbor:"files,omitempty"` // placed in the task's working directory
+	// Resident makes an Exec program serve many tasks in one process (see internal/exec/resident).
+	Resident bool `cbor:"resident,omitempty"`
+	// Platform is the GOOS/GOARCH of a Binary program.
+	Platform string `cbor:"platform,omitempty"`
 }
 
 // File is a file that is shipped with a program.
@@ -104,6 +112,11 @@ func (s *Stage) Programs() []*Program {
 		out = append(out, s.Combine)
 	}
 	return out
+}
+
+// hasResident reports whether one of the stage's programs is resident.
+func (s *Stage) hasResident() bool {
+	return slices.ContainsFunc(s.Programs(), func(p *Program) bool { return p.Resident })
 }
 
 // IsSource reports whether the stage reads splits of the job's inputs.
@@ -241,7 +254,7 @@ func (s *Stage) checkOutput() error {
 		return errors.New("a concat stage is not partitioned")
 	case s.Partitions == 0 && (s.By != ByHash || s.Packed || s.Combine != nil):
 		return errors.New("a shuffle without partitions")
-	case s.By != ByHash && s.By != ByTurns && !ranged:
+	case s.By != ByHash && s.By != ByTurns && s.By != ByIndex && !ranged:
 		return fmt.Errorf("unknown partitioner %q", s.By)
 	case ranged && s.Kind != MergeStage && len(s.Beside) == 0:
 		return errors.New("partitions by range without splitters")
@@ -260,9 +273,13 @@ func (p *Program) check() error {
 	switch {
 	case p.Errands && p.Kind != Exec:
 		return fmt.Errorf("a program of kind %q cannot read commands", p.Kind)
+	case p.Resident && (p.Kind != Exec || p.Errands):
+		return errors.New("only a plain command can be resident")
 	case p.Kind == Wasm && p.Module.Defined():
 	case p.Kind == Exec && p.Command != "" && len(p.Command) <= 64<<10:
-	case (p.Kind == Func || p.Kind == Builtin) && p.Func != "" && len(p.Func) <= MaxName && len(p.Args) <= MaxArgs:
+	case p.Kind == Binary && (!p.Module.Defined() || !platformPattern.MatchString(p.Platform)):
+		return fmt.Errorf("a program of kind %q needs an executable and a platform such as linux/amd64", p.Kind)
+	case (p.Kind == Func || p.Kind == Builtin || p.Kind == Binary) && p.Func != "" && len(p.Func) <= MaxName && len(p.Args) <= MaxArgs:
 	default:
 		return fmt.Errorf("a program of kind %q without its content", p.Kind)
 	}
