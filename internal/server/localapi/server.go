@@ -143,6 +143,7 @@ type Node interface {
 	Pinner
 	Bridge
 	Caller
+	Piper
 }
 
 var (
