@@ -74,8 +74,11 @@ class _Client:
             cluster.definitions = generation.definitions
             for partition in (*plan.partitions.values(), *partitions.values()):
                 cluster.scheduler.keep(partition.result)
+            for earlier in {partition.result.producer.step.generation for partition in plan.partitions.values()}:
+                cluster.files.allow(earlier.files)  # a partition may hold results of fsspec.open
             reusable = computation.run(fetchers.values(), (partition.result for partition in partitions.values()))
         finally:
+            cluster.files.reset()
             if not reusable:  # after Ctrl-C, this stops the tasks and drops a state that may be half updated
                 self._stop()
         if computation.failure is not None:

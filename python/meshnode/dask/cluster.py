@@ -18,9 +18,11 @@ from ..errors import MeshError
 from ..frames import UNAVAILABLE
 from ..link import Link, LinkClosedError, Respond
 from ..program import Program, load_reply
-from . import executor, local_files
+from . import executor, local_files, named_files
+from .file_server import FileServer
 from .options import Options
 from .persisted import Persisted
+from .reruns import Reruns
 from .scheduler import Scheduler
 from .steps import Report
 
@@ -33,7 +35,10 @@ class Generation:
 
     def __init__(self) -> None:
         self.number = next(_generation_numbers)
-        self.definitions = Definitions(reducer=_reduce, replace=True, apart=True)
+        self.found: list[Any] = []  # the filesystems and files that pickling has met, until the caller clears it
+        self.definitions = Definitions(reducer=functools.partial(_reduce, self.found), replace=True, apart=True)
+        self.reruns = Reruns()
+        self.files: set[named_files.Named] = set()  # that its tasks and globals name
         _generations[self.number] = self
 
 
@@ -58,6 +63,7 @@ class Cluster:
     def __init__(self, options: Options) -> None:
         self.options = options
         self.scheduler = Scheduler()
+        self.files = FileServer()
         self.events: queue.SimpleQueue[tuple[Any, ...]] = queue.SimpleQueue()
         self.nodes: dict[int, str] = {}  # of each worker
         self.on_shift: set[int] = set()
@@ -68,7 +74,7 @@ class Cluster:
         self._closed: int | None = None  # the worker whose exit the session is about to report
         settings = options.settings._replace(
             requests={
-                **local_files.requests,
+                **self.files.requests,
                 "bundle": functools.partial(_find, Definitions.bundle),
                 "snapshot": functools.partial(_find, Definitions.snapshot),
                 "define": lambda link, names: self.definitions.define(names),
@@ -135,9 +141,11 @@ class Cluster:
             self.events.put(("left", worker, Exit(self.nodes[worker], status, log)))
 
 
-def _reduce(packer: Any, obj: Any) -> Any:
+def _reduce(found: list[Any], packer: Any, obj: Any) -> Any:
     if type(obj) is Persisted:  # fetching its value would wait for the computation that is pickling it
         raise TypeError("a task's function cannot refer to a persisted collection: pass it as an argument")
+    if named_files.is_relevant(obj):
+        found.append(obj)
     return local_files.reduce(packer, obj)
 
 

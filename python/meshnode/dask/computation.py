@@ -10,7 +10,7 @@ from typing import Any
 
 from ..blob_store import store
 from ..errors import MeshError, WorkerDiedError
-from . import executor, options
+from . import executor, named_files, options
 from .callbacks import Callbacks, Remote
 from .cluster import Cluster, Exit
 from .graph import Work
@@ -86,6 +86,8 @@ class Computation:
                     call = self._pack(task)
                 except Exception as e:
                     self._fail(e, f"while pickling the Dask task {task.step.key!r}")
+                else:
+                    self._admit(task)
             if self.failure is not None:
                 self._scheduler.stalled(worker, 0, [task])
                 continue
@@ -104,9 +106,33 @@ class Computation:
         if work.packed is None:
             arguments = work.step, task in self._undelivered
             work.packed = work.generation.definitions.pack((executor.run_step, arguments, {}))
-            if self._lasting:  # a recomputation must not see later changes to the task's arguments
+            if found := work.generation.found:
+                work.files = frozenset(named_files.find(work.step) | named_files.find(found))
+                work.generation.files |= work.files
+                found.clear()
+            if self._lasting:  # a recomputation must not see later changes to the task's arguments or files
+                work.generation.reruns.remember_sources(work.files)
                 work.step = None
         return work.packed.data
+
+    def _admit(self, task: Task) -> None:
+        """Gives workers access to a task's files, or fails if running it again would give a wrong result."""
+        work: Work = task.step
+        try:
+            if work.sent:
+                work.generation.reruns.check_sources(work.files)
+            work.generation.reruns.sending(task.number, work.files)
+        except (MeshError, OSError) as e:
+            self._fail(e)
+            return
+        work.sent = True
+        self._cluster.files.allow(work.files)
+
+    def _take_back(self, number: int) -> Task:
+        """Returns a task that was sent but not started."""
+        task = self._sent.pop(number)
+        task.step.generation.reruns.returned(number, task.step.files)
+        return task
 
     def _handle_events(self, timeout: float) -> int:
         for count in range(_MAX_EVENTS):
@@ -161,10 +187,10 @@ class Computation:
         self._callbacks.finished(work.key, value, f"{node}-{worker}")
 
     def _on_stalled(self, worker: int, seconds: float, returned: list[int]) -> None:
-        self._scheduler.stalled(worker, seconds, [self._sent.pop(number) for number in returned])
+        self._scheduler.stalled(worker, seconds, [self._take_back(number) for number in returned])
 
     def _on_missed(self, worker: int, number: int, inputs: list[Input]) -> None:
-        task, nodes = self._sent.pop(number), self._cluster.nodes
+        task, nodes = self._take_back(number), self._cluster.nodes
         if self._scheduler.missed(worker, task, inputs):
             self._fail(
                 MeshError(

@@ -21,7 +21,7 @@ from .. import frames, shares, unpickling, worker, worker_setup
 from ..errors import MeshError
 from ..link import Link
 from ..transfer import node_name
-from . import local_files, peers
+from . import guards, local_files, peers
 from .steps import USE_TASK_SHUFFLE, Order, Report, Step
 from .store import Store
 
@@ -157,6 +157,7 @@ def _executor() -> _Executor:
         raise MeshError(f"cannot use {name}, because {reason}")
     dask.config.set(scheduler="synchronous")  # a task that computes a collection of its own has one slot
     local_files.prepare_worker(None if worker_setup.home is None else link)
+    guards.install()
     return _Executor(link, host, int(os.environ["MESHNODE_WORKER_MEMORY"]))
 
 

@@ -12,6 +12,7 @@ from dask.utils import key_split
 
 from ..definitions import Packed
 from . import shuffles
+from .named_files import Named
 from .persisted import Partition, Persisted
 from .steps import Key, Step
 from .tasks import Result, Task
@@ -24,13 +25,15 @@ _NUMBERS_PER_GRAPH = 1 << 40
 class Work:
     """What a worker needs to run a task."""
 
-    __slots__ = ("generation", "key", "packed", "step")
+    __slots__ = ("files", "generation", "key", "packed", "sent", "step")
 
     def __init__(self, key: Key, step: Step, generation: Any) -> None:
         self.key = key
         self.step: Step | None = step  # None once it has been packed for good
         self.generation = generation
         self.packed: Packed | None = None
+        self.files: frozenset[Named] = frozenset()  # known once it has been packed
+        self.sent = False
 
 
 class Plan:

@@ -2,18 +2,17 @@
 
 Dask resolves a path in the program, and puts a local filesystem object into its tasks. A worker on
 another machine would read and write its own disk with it. Such a worker therefore gets a filesystem
-that forwards each operation to the program. Writers that use no such object are refused.
+that forwards each operation to the program (see file_server). Zarr's stores use no such object, and
+are refused.
 """
 
 from __future__ import annotations
 
 import functools
 import io
-import os
 import pickle
 import sys
-from types import ModuleType
-from typing import Any, Callable
+from typing import Any
 
 from fsspec import AbstractFileSystem
 from fsspec.implementations.local import LocalFileSystem
@@ -21,14 +20,32 @@ from fsspec.implementations.local import LocalFileSystem
 from .. import transfer
 from ..blobs import PIECE, pipelined
 from ..errors import MeshError
-from ..importer import AfterImport
 from ..link import Link
 from ..parcels import Call
 
-_FORWARDED = ("info", "ls", "mkdir", "makedirs", "rmdir", "rm", "rm_file", "cp_file", "mv", "modified", "created")
+# For each forwarded method, whether it changes each of its leading arguments, which are paths.
+FORWARDED = {
+    **dict.fromkeys(("info", "ls", "exists", "isdir", "isfile", "modified", "created"), (False,)),
+    **dict.fromkeys(("mkdir", "makedirs", "rmdir", "rm", "rm_file"), (True,)),
+    "cp_file": (False, True),
+    "mv": (True, True),
+}
+
+# Zarr takes a missing chunk for one that holds the fill value, so another disk would yield zeros.
+_ZARR_STORES = ("LocalStore", "DirectoryStore", "NestedDirectoryStore")
 
 # The link to the program, in a worker that does not share its disk.
 _program: Link | None = None
+
+
+def is_local(obj: Any) -> bool:
+    """Reports whether obj is a filesystem, or a Parquet fragment, that reduce gives access to the program's disk."""
+    kind = type(obj)
+    if kind.__name__ == "FragmentWrapper" and kind.__module__.startswith("dask."):
+        return any(type(field) is bytes and field == pickle.dumps(_arrow_filesystem()) for field in obj.__reduce__()[1][-1])
+    if kind in (LocalFileSystem, _SharedFileSystem):
+        return True
+    return kind.__name__ == "LocalFileSystem" and kind.__module__.startswith("pyarrow.")
 
 
 def reduce(packer: Any, obj: Any) -> Any:
@@ -42,6 +59,8 @@ def reduce(packer: Any, obj: Any) -> Any:
         rebuild, (*arguments, fields) = obj.__reduce__()
         local, portable = pickle.dumps(_arrow_filesystem()), pickle.dumps(Call(_arrow_filesystem))
         return rebuild, (*arguments, tuple(portable if type(f) is bytes and f == local else f for f in fields))
+    if kind.__name__ in _ZARR_STORES and kind.__module__.startswith("zarr."):
+        return _zarr_store, (pickle.dumps(obj),)
     return NotImplemented
 
 
@@ -49,8 +68,12 @@ def prepare_worker(program: Link | None) -> None:
     """Sets the link on which to forward operations, or None if this worker shares the program's disk."""
     global _program
     _program = program
-    AfterImport("dask.array.core", functools.partial(_guard, "load_store_chunk", _check_store)).install()
-    AfterImport("dask.dataframe.io.hdf", functools.partial(_guard, "_pd_to_hdf", _check_hdf)).install()
+
+
+def check_shared(action: str, remedy: str) -> None:
+    """Raises an error unless this worker shares the program's disk."""
+    if _program is not None:
+        raise MeshError(f"cannot {action} on {transfer.node_name()}, which does not share the program's disk: {remedy}")
 
 
 def add_hint(error: FileNotFoundError) -> None:
@@ -64,6 +87,11 @@ def add_hint(error: FileNotFoundError) -> None:
 
 def _filesystem(auto_mkdir: bool) -> Any:
     return (_SharedFileSystem if _program is None else _ForwardingFileSystem)(auto_mkdir)
+
+
+def _zarr_store(pickled: bytes) -> Any:
+    check_shared("use a Zarr array with a local path", "use a mesh:// URL")
+    return pickle.loads(pickled)
 
 
 def _arrow_filesystem() -> Any:
@@ -90,7 +118,7 @@ class _ForwardingFileSystem(AbstractFileSystem):  # type: ignore[misc]
         assert _program is not None
         self.auto_mkdir = auto_mkdir
         self._link = _program
-        for method in _FORWARDED:
+        for method in FORWARDED:
             setattr(self, method, functools.partial(self._forward, method))
 
     @classmethod
@@ -101,9 +129,7 @@ class _ForwardingFileSystem(AbstractFileSystem):  # type: ignore[misc]
         return self._link.ask("dask_filesystem", method, args, options)
 
     def _open(self, path: str, mode: str = "rb", **options: Any) -> Any:
-        if self.auto_mkdir and "r" not in mode:
-            self.makedirs(os.path.dirname(path), exist_ok=True)
-        file = _File(self._link, path, mode)
+        file = _File(self._link, path, mode, self.auto_mkdir)
         buffered = io.BufferedRandom if "+" in mode else io.BufferedReader if "r" in mode else io.BufferedWriter
         return buffered(file, PIECE)
 
@@ -114,10 +140,10 @@ class _ForwardingFileSystem(AbstractFileSystem):  # type: ignore[misc]
 class _File(io.RawIOBase):
     """A file of the program. Each request names the path, so a worker's death leaves nothing open."""
 
-    def __init__(self, link: Link, path: str, mode: str) -> None:
+    def __init__(self, link: Link, path: str, mode: str, make_parents: bool) -> None:
         self.name, self.mode = path, mode
         self._link = link
-        self._size: int = link.ask("dask_open", path, mode)
+        self._size: int = link.ask("dask_open", path, mode, make_parents)
         self._position = self._size if "a" in mode else 0
 
     def readable(self) -> bool:
@@ -152,67 +178,3 @@ class _File(io.RawIOBase):
         self._position += sum(pipelined(self._link, requests))
         self._size = max(self._size, self._position)
         return len(view)
-
-
-def _call(link: Link, method: str, args: Any, options: Any) -> Any:
-    return getattr(LocalFileSystem(), method)(*args, **options)
-
-
-def _open(link: Link, path: str, mode: str) -> int:
-    with open(path, mode) as file:
-        return os.fstat(file.fileno()).st_size
-
-
-def _read(link: Link, path: str, offset: int, count: int) -> bytes:
-    with open(path, "rb") as file:
-        file.seek(offset)
-        data = file.read(count)
-    if len(data) < count:
-        raise OSError(f"{path} was truncated while a task was reading it")
-    return data
-
-
-def _write(link: Link, path: str, offset: int, data: bytes) -> int:
-    with open(path, "r+b") as file:
-        file.seek(offset)
-        return file.write(data)
-
-
-# The program's handlers.
-requests: dict[str, Callable[..., Any]] = {
-    "dask_filesystem": _call,
-    "dask_open": _open,
-    "dask_read": _read,
-    "dask_write": _write,
-}
-
-
-def _guard(name: str, check: Callable[..., None], module: ModuleType) -> None:
-    """Makes a function of Dask pass its arguments to check first. Tasks refer to it by name."""
-    function = getattr(module, name, None)
-    if function is None:
-        return
-
-    @functools.wraps(function)
-    def guarded(*args: Any, **options: Any) -> Any:
-        check(*args)
-        return function(*args, **options)
-
-    setattr(module, name, guarded)
-
-
-def _check_store(chunk: Any, target: Any, *rest: Any) -> None:
-    if isinstance(target, sys.modules["numpy"].ndarray):
-        raise MeshError("dask.array.store would fill a worker's copy of the NumPy array: use compute instead")
-    if type(getattr(target, "store", None)).__name__ in ("LocalStore", "DirectoryStore"):
-        _check_shared("a Zarr array", "use a mesh:// URL")
-
-
-def _check_hdf(*args: Any) -> None:
-    _check_shared("an HDF file", "use to_parquet, with a local path or a mesh:// URL")
-
-
-def _check_shared(what: str, remedy: str) -> None:
-    if _program is not None:
-        name = transfer.node_name()
-        raise MeshError(f"cannot write {what} on {name}, which does not share the program's disk: {remedy}")
