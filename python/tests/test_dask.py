@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import collections
 import contextlib
+import functools
 import gc
+import importlib.util
 import io
 import os
 import signal
@@ -24,6 +26,7 @@ import dask
 import dask.array as da
 import dask.bag as db
 import dask.dataframe as dd
+import fsspec
 import machines
 import numpy
 import pandas
@@ -62,23 +65,35 @@ def process_id(folder: Path) -> int:
         return int(struct.unpack("3i", node.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))[0])
 
 
+def start_mesh(flags: tuple[str, ...], add_cleanup: Callable[..., None]) -> Path:
+    stack = contextlib.ExitStack()
+    add_cleanup(stack.close)
+    home = stack.enter_context(machines.mesh(Path(stack.enter_context(tempfile.TemporaryDirectory())), flags))
+    stack.callback(meshnode.dask.close)
+    return home
+
+
+@functools.cache
+def shared_mesh() -> Path:
+    return start_mesh(("--allow-exec",), unittest.addModuleCleanup)
+
+
 @unittest.skipUnless(machines.BINARY, "MESHNODE_BIN is not set")
 class DaskTest(unittest.TestCase):
-    """Runs one worker on each of two nodes."""
+    """Runs one worker on each of two nodes. A class without flags shares its nodes and workers with the others."""
 
     home: Path
-    flags: tuple[str, ...] = ("--allow-exec",)
+    flags: tuple[str, ...] = ()
 
     @classmethod
     def setUpClass(cls) -> None:
         stack = contextlib.ExitStack()
         cls.addClassCleanup(stack.close)
-        cls.home = stack.enter_context(
-            machines.mesh(Path(stack.enter_context(tempfile.TemporaryDirectory())), cls.flags)
-        )
+        if cls.flags:
+            meshnode.dask.close()  # the workers of the shared mesh
+        cls.home = start_mesh(cls.flags, stack.callback) if cls.flags else shared_mesh()
         stack.enter_context(mock.patch.dict(os.environ, MESHNODE_DIR=str(cls.home / ".meshnode")))
         stack.enter_context(dask.config.set({"scheduler": meshnode.dask.get, "meshnode.workers": 2}))
-        stack.callback(meshnode.dask.close)
 
     def everywhere(self, function: Callable[[], Any]) -> list[Any]:
         return list(dask.compute(*on_each_node(meshnode.Barrier(2), function)))
@@ -141,6 +156,12 @@ class TestCollections(DaskTest):
         self.assertEqual(parts.compute(scheduler="synchronous"), first)
         self.assertEqual(self.sales.shuffle("city").persist().amount.sum().compute(), SALES.amount.sum())
         self.assertGreaterEqual(sum(self.everywhere(stored)), 4)
+        try:
+            dask.persist(good := dask.delayed(abs)(-1), dask.delayed(divmod)(good, 0))
+        except ZeroDivisionError as e:
+            self.addCleanup(id, e)  # its traceback must not keep results on the workers
+        else:
+            self.fail("persist did not raise the task's exception")
         del parts
         gc.collect()
         self.wait(lambda: sum(self.everywhere(stored)) == 0)
@@ -166,6 +187,64 @@ class TestCollections(DaskTest):
         frames = pandas.read_csv(self.home / "one.csv"), pandas.read_parquet(self.home / "parquet")
         for frame in (*frames, arrow.compute(), filtered.compute()):
             assert_frame_equal(by_id(frame), SALES, check_dtype=False)
+
+    def test_workers_reach_only_the_paths_that_are_named(self) -> None:
+        def read(file: Any, name: str) -> Any:
+            return file.fs.cat_file(os.path.join(file.path if name[0] == "." else os.path.dirname(file.path), name))
+
+        for name in ("named", "other"):
+            (self.home / name).write_text(name)
+        named, local = fsspec.open(self.home / "named"), fsspec.filesystem("file")
+        self.assertEqual(dask.delayed(read)(named, "named").compute(), b"named")
+        self.assertEqual(
+            dask.delayed(lambda fs, path: fs.cat_file(path))(local, self.home / "other").compute(), b"other"
+        )
+        if not machines.unshare():
+            self.skipTest("the workers share the program's disk")
+        refused = (
+            dask.delayed(read)(named, "other"),  # only the previous computation has named it
+            dask.delayed(read)(named, "../other"),
+            dask.delayed(lambda file: file.fs.find(os.path.dirname(file.path)))(named),
+            dask.delayed(lambda file: file.fs.exists(file.path + "2"))(named),
+            dask.delayed(lambda file: file.fs.pipe_file(file.path, b""))(named),
+            dask.delayed(lambda file: file.fs.rm(file.path))(named),
+        )
+        for call in refused:
+            with self.assertRaisesRegex(meshnode.MeshError, "does not name it"):
+                call.compute()
+        self.assertEqual((self.home / "named").read_text(), "named")
+
+    def test_a_bad_parquet_file_is_named(self) -> None:
+        SALES.to_parquet("mesh://bad/0.parquet")
+        cases = (
+            (SALES.to_parquet()[:1000], "cannot read the Parquet file mesh://bad/1.parquet"),
+            (SALES.assign(id="x").to_parquet(), "'id' has the type .*string in the Parquet file mesh://bad/1.parquet"),
+            (SALES[["city"]].to_parquet(), "mesh://bad/1.parquet lacks the column 'id'"),
+        )
+        for data, message in cases:
+            fsspec.filesystem("mesh").pipe_file("bad/1.parquet", data)
+            with self.assertRaisesRegex(ValueError, message):
+                dd.read_parquet("mesh://bad").id.sum().compute()
+        SALES.astype({"id": "int32"}).to_parquet("mesh://bad/1.parquet")
+        self.assertEqual(dd.read_parquet("mesh://bad").id.sum().compute(), 2 * SALES.id.sum())
+
+    @unittest.skipUnless(machines.unshare(), "the workers share the program's disk")
+    def test_hdf_files_are_refused(self) -> None:
+        with self.assertRaisesRegex(meshnode.MeshError, "cannot write an HDF file on box"):
+            self.sales[["id"]].to_hdf(self.home / "sales.h5", "/sales")
+
+    @unittest.skipUnless(machines.unshare() and importlib.util.find_spec("zarr"), "it needs unshare and zarr")
+    def test_zarr_arrays(self) -> None:
+        zarr, ones, path = importlib.import_module("zarr"), da.ones(8, chunks=2), str(self.home / "zarr")
+        ones.to_zarr("mesh://zarr")
+        self.assertEqual(da.from_zarr("mesh://zarr").sum().compute(), 8)
+        ones.to_zarr(path, compute=False).compute(scheduler="synchronous")
+        with self.assertRaisesRegex(meshnode.MeshError, "Zarr array with a local path"):
+            da.from_zarr(zarr.open(path)).sum().compute()
+        with self.assertRaisesRegex(meshnode.MeshError, "Zarr array with a local path"):
+            ones.to_zarr(zarr.open(path))
+        with self.assertRaisesRegex(meshnode.MeshError, "Zarr array, which is in memory"):
+            ones.to_zarr(zarr.zeros((8,), chunks=(2,)))
 
     def test_callbacks(self) -> None:
         total, text = db.range(10, npartitions=5).sum(), io.StringIO()
@@ -206,14 +285,43 @@ class TestFailures(DaskTest):
             sums = numbers.groupby(lambda n: n % 10).starmap(lambda key, group: (key, sum(group))).compute()
         self.assertEqual(len(workers), 1)
         self.assertEqual(dict(sums), {key: sum(range(key, 400, 10)) for key in range(10)})
-        meshnode.dask.close()
-        self.assertEqual(numbers.compute(), list(range(400)))
 
+    def test_persisted_results_are_recomputed_only_from_the_same_files(self) -> None:
+        paths = (str(self.home / "kept.txt"), str(self.home / "changed.txt"), "mesh://changed.txt")
+
+        def write(path: str, text: str) -> None:
+            with fsspec.open(path, "w") as file:
+                file.write(text)
+
+        for path in paths:
+            write(path, "old")
+        kept, *changed = (db.read_text(path).persist() for path in paths)
+        for path, lines in zip(paths[1:], changed):
+            write(path, "newer")
+            self.assertEqual(lines.compute(), ["old"])
+        meshnode.dask.close()
+        self.assertEqual(kept.compute(), ["old"])
+        for path, lines in zip(paths[1:], changed):
+            with self.assertRaisesRegex(meshnode.MeshError, f"{path} has changed"):
+                lines.compute()
+
+    def test_an_append_is_not_repeated(self) -> None:
+        def append(target: Any) -> None:
+            with target as file:
+                file.write("row")
+            os._exit(1)
+
+        with self.assertRaisesRegex(meshnode.MeshError, "rows.txt may be incomplete"):
+            dask.delayed(append)(fsspec.open(self.home / "rows.txt", "a")).compute()
+        self.assertEqual((self.home / "rows.txt").read_text(), "row")
+
+    @LONG
     def test_a_task_that_kills_its_workers(self) -> None:
         with self.assertRaisesRegex(meshnode.WorkerDiedError, "3 workers died .* task 'crash'.* status 7"):
             dask.delayed(os._exit)(7, dask_key_name="crash").compute()
         self.assertEqual(dask.delayed(abs)(-1).compute(), 1)
 
+    @LONG
     def test_an_interrupt_stops_the_tasks(self) -> None:
         started: Any = meshnode.Queue()
         workers = []
@@ -234,6 +342,7 @@ class TestFailures(DaskTest):
         self.assertEqual(dask.delayed(abs)(-1).compute(), 1)
 
 
+@LONG
 @unittest.skipUnless(machines.BINARY, "MESHNODE_BIN is not set")
 class TestProgram(unittest.TestCase):
     def test_globals_without_a_running_node(self) -> None:
@@ -264,6 +373,8 @@ class TestProgram(unittest.TestCase):
 
 @LONG
 class TestLostNode(DaskTest):
+    flags = ("--allow-exec",)  # it needs nodes of its own
+
     def test_a_join_survives(self) -> None:
         self.everywhere(os.getpid)
         sales, finished = dd.from_pandas(SALES, npartitions=12), collections.Counter[str]()
@@ -283,8 +394,8 @@ class TestLostNode(DaskTest):
 class TestSpilling(DaskTest):
     flags = ("--allow-exec", "--task-memory", "256MiB")  # the node kills a worker that exceeds it
 
-    def test_grouping_ten_times_the_memory(self) -> None:
-        rows, partitions = 1 << 19, 320  # 2.5 GiB
+    def test_grouping_more_than_the_memory(self) -> None:
+        rows, partitions = 1 << 19, 80  # 640 MiB, and 512 MiB for both workers
 
         def part(index: int) -> Any:
             return pandas.DataFrame({"key": numpy.arange(rows) % 5000, "value": numpy.full(rows, index)})

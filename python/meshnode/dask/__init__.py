@@ -7,7 +7,8 @@
 
 The program turns Dask's graph into tasks (graph, shuffles), decides where each one runs (scheduler)
 and sends it to a pool worker (computation, cluster). A worker runs its tasks (executor), keeps
-their results (store) and fetches their inputs from other workers (peers).
+their results (store) and fetches their inputs from other workers (peers). The program finds
+the files in tasks (named_files), serves the local ones (file_server) and checks retries (reruns).
 """
 
 from __future__ import annotations

@@ -82,6 +82,9 @@ class _Client:
             if not reusable:  # after Ctrl-C, this stops the tasks and drops a state that may be half updated
                 self._stop()
         if computation.failure is not None:
+            # The error's traceback keeps the new partitions alive, for example in a notebook.
+            for partition in set(partitions.values()) - set(plan.partitions.values()):
+                self._discard(partition.result.number)
             raise computation.failure
         if persist:
             return {key: Persisted(key, partition) for key, partition in partitions.items()}

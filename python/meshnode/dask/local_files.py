@@ -42,7 +42,9 @@ def is_local(obj: Any) -> bool:
     """Reports whether obj is a filesystem, or a Parquet fragment, that reduce gives access to the program's disk."""
     kind = type(obj)
     if kind.__name__ == "FragmentWrapper" and kind.__module__.startswith("dask."):
-        return any(type(field) is bytes and field == pickle.dumps(_arrow_filesystem()) for field in obj.__reduce__()[1][-1])
+        return any(
+            type(field) is bytes and field == pickle.dumps(_arrow_filesystem()) for field in obj.__reduce__()[1][-1]
+        )
     if kind in (LocalFileSystem, _SharedFileSystem):
         return True
     return kind.__name__ == "LocalFileSystem" and kind.__module__.startswith("pyarrow.")
