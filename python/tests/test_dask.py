@@ -65,7 +65,7 @@ def process_id(folder: Path) -> int:
         return int(struct.unpack("3i", node.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))[0])
 
 
-def start_mesh(flags: tuple[str, ...], add_cleanup: Callable[..., None]) -> Path:
+def start_mesh(flags: tuple[str, ...], add_cleanup: Callable[..., Any]) -> Path:
     stack = contextlib.ExitStack()
     add_cleanup(stack.close)
     home = stack.enter_context(machines.mesh(Path(stack.enter_context(tempfile.TemporaryDirectory())), flags))
