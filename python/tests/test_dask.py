@@ -124,14 +124,17 @@ class TestCollections(DaskTest):
             bag = db.from_sequence(range(200), npartitions=partitions).groupby(lambda n: n % 7)
             self.assertEqual(sorted(bag.map(lambda group: (group[0], sorted(group[1])))), want)
 
-    def test_shuffles(self) -> None:
+    def test_a_shuffle(self) -> None:
+        medians = self.sales.groupby("city").amount.median().compute()
+        self.assertEqual(medians.to_dict(), SALES.groupby("city").amount.median().to_dict())
+
+    @LONG
+    def test_joins_and_sorts(self) -> None:
         other = SALES[["id", "amount"]].iloc[::-3]
         for method, direct in (("disk", shuffles.MAX_DIRECT), ("disk", 1), ("tasks", 1)):
             with self.subTest(method=method, direct=direct), mock.patch.object(shuffles, "MAX_DIRECT", direct):
                 joined = self.sales.merge(dd.from_pandas(other, npartitions=5), on="id", shuffle_method=method)
                 assert_frame_equal(by_id(joined.compute()), by_id(SALES.merge(other, on="id")), check_dtype=False)
-        medians = self.sales.groupby("city").amount.median().compute()
-        self.assertEqual(medians.to_dict(), SALES.groupby("city").amount.median().to_dict())
         self.assertEqual(list(self.sales.sort_values("amount").compute().amount), sorted(SALES.amount))
 
     def test_results_do_not_pass_through_the_program(self) -> None:
@@ -273,6 +276,7 @@ class TestCollections(DaskTest):
 
 
 class TestFailures(DaskTest):
+    @LONG
     def test_lost_results_are_recomputed(self) -> None:
         workers = self.everywhere(os.getpid)
         numbers = db.range(400, npartitions=8).map(abs).persist()
