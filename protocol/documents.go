@@ -75,7 +75,8 @@ type SplitPage struct {
 	// told its name.
 	Names []string `cbor:"names,omitempty"`
 	// Files maps the index of each text split that spans several files to the file names of its
-	// ranges. The names are only for messages and may be shortened.
+	// ranges. Those names are only for messages and may be shortened. Splits of Parquet files always
+	// have their full names, which can hold the values of partition columns.
 	Files map[int][]string `cbor:"files,omitempty"`
 }
 

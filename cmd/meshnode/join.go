@@ -7,6 +7,7 @@ import (
 	"io"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -16,6 +17,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/exec/ops"
 	"github.com/meshnode/meshnode/internal/exec/shuffle"
+	"github.com/meshnode/meshnode/internal/frontend/csvcmd"
 	"github.com/meshnode/meshnode/internal/frontend/flow"
 	"github.com/meshnode/meshnode/internal/quantity"
 	"github.com/meshnode/meshnode/internal/server/localapi"
@@ -26,10 +28,11 @@ import (
 // joinOptions are the flags of join.
 type joinOptions struct {
 	submission
-	inputs     []string // two
-	first      int      // field numbers
-	second     int
-	both       int
+	inputs     []string  // two
+	keys       [2]string // the join field of each file: a number, or with csv a list of columns
+	fields     [2]int    // keys as numbers, without csv
+	both       string
+	csv        bool
 	separator  string
 	unpaired   []int
 	only       []int
@@ -56,6 +59,8 @@ To add this machine to a mesh, use meshnode start --join TOKEN instead.`,
 meshnode join visits users
 # by field 2 of visits and field 1 of users, keeping users without visits
 meshnode join -t , --header -1 2 -2 1 -a 2 visits.csv users.csv -o named.csv
+# CSV with a header and quotes, by column names
+meshnode join --csv -1 user_id -2 id visits.csv users.csv
 # the third field of the users without visits
 meshnode join -t , -1 2 -v 2 --form 2.3 visits.csv users.csv`,
 		Args: cobra.ArbitraryArgs,
@@ -77,9 +82,10 @@ meshnode join -t , -1 2 -v 2 --form 2.3 visits.csv users.csv`,
 func (o *joinOptions) addFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.SortFlags = false
-	f.IntVarP(&o.first, "first-field", "1", 1, "join field of the first file")
-	f.IntVarP(&o.second, "second-field", "2", 1, "join field of the second file")
-	f.IntVarP(&o.both, "field", "j", 0, "join field of both files")
+	f.StringVarP(&o.keys[0], "first-field", "1", "1", "join field of the first file")
+	f.StringVarP(&o.keys[1], "second-field", "2", "1", "join field of the second file")
+	f.StringVarP(&o.both, "field", "j", "", "join field of both files")
+	f.BoolVar(&o.csv, "csv", false, "read CSV with a header, or Parquet, and write CSV; -1, -2, -j and --form then take lists of columns")
 	f.StringVarP(&o.separator, "field-separator", "t", "", "byte that separates fields (default: blanks in the input, a space in the output)")
 	f.IntSliceVarP(&o.unpaired, "all", "a", nil, "also print the unmatched lines of this file, 1 or 2; repeatable")
 	f.IntSliceVarP(&o.only, "only", "v", nil, "print only the unmatched lines of this file, 1 or 2; repeatable")
@@ -114,15 +120,16 @@ func (o *joinOptions) parse(cmd *cobra.Command) error {
 		if changed("first-field") || changed("second-field") {
 			return clierr.Usage(cmd, errors.New("-j sets the field of both files: leave out -1 and -2, or -j"))
 		}
-		o.first, o.second = o.both, o.both
+		o.keys = [2]string{o.both, o.both}
 	}
 	if o.separator == `\0` {
 		o.separator = "\x00"
 	}
+	if err := o.parseKeys(cmd); err != nil {
+		return clierr.Usage(cmd, err)
+	}
 	switch {
-	case o.first < 1 || o.second < 1:
-		return clierr.Usage(cmd, errors.New("fields are counted from 1"))
-	case len(o.separator) > 1:
+	case len(o.separator) > 1 && !o.csv:
 		return clierr.Usage(cmd, fmt.Errorf("-t must be one byte, not %q; in a shell, a TAB is $'\\t'", o.separator))
 	case slices.ContainsFunc(slices.Concat(o.unpaired, o.only), func(n int) bool { return n != 1 && n != 2 }):
 		return clierr.Usage(cmd, errors.New("-a and -v take 1 or 2, the file whose unmatched lines to print"))
@@ -137,7 +144,7 @@ func (o *joinOptions) parse(cmd *cobra.Command) error {
 	case o.inputs[0] == input.Stdin && o.inputs[1] == input.Stdin:
 		return clierr.Usage(cmd, errors.New("standard input is named twice, but can be read only once"))
 	}
-	if changed("form") {
+	if changed("form") && !o.csv {
 		if err := ops.CheckRowForm(o.form); err != nil {
 			return clierr.Usage(cmd, fmt.Errorf("--form: %w", err))
 		}
@@ -152,6 +159,23 @@ func (o *joinOptions) parse(cmd *cobra.Command) error {
 	return nil
 }
 
+// parseKeys validates the join fields. Columns are checked once the headers are known.
+func (o *joinOptions) parseKeys(cmd *cobra.Command) error {
+	if o.csv {
+		return checkCSVFlags(cmd, o.separator, "zero-terminated")
+	}
+	for i, key := range o.keys {
+		n, err := strconv.ParseInt(key, 0, 0)
+		if err != nil {
+			return fmt.Errorf("the join field must be a number, not %q; to name a column, add --csv", key)
+		}
+		if o.fields[i] = int(n); n < 1 {
+			return errors.New("fields are counted from 1")
+		}
+	}
+	return nil
+}
+
 // check verifies the inputs and the output before anything is sent.
 func (o *joinOptions) check() error {
 	for _, in := range o.inputs {
@@ -162,7 +186,7 @@ func (o *joinOptions) check() error {
 			return err
 		}
 	}
-	if err := input.CheckEncoding(o.inputs); err != nil {
+	if err := input.CheckEncoding(o.inputs); err != nil && !o.csv {
 		return err
 	}
 	return o.Out.Check()
@@ -185,7 +209,9 @@ func (o *joinOptions) how() string {
 
 // plan chooses the number of partitions and builds the stages.
 func (o *joinOptions) plan(ctx context.Context, c *localapi.Client, note io.Writer) error {
-	input.WarnWindowsText(note, o.inputs)
+	if !o.csv {
+		input.WarnWindowsText(note, o.inputs)
+	}
 	j := flow.Joining{Name: "join", Separator: o.separator, How: o.how(), Partitions: o.partitions, Memory: o.Spec.Memory, Only: len(o.only) > 0, Form: o.form, Empty: o.empty, JoinMode: o.mode}
 	all := int64(0)
 	for i, in := range o.inputs {
@@ -197,15 +223,16 @@ func (o *joinOptions) plan(ctx context.Context, c *localapi.Client, note io.Writ
 			return clierr.WithHint(fmt.Errorf("--split %d makes too many splits of %s", int64(o.split), quantity.FormatBytes(bytes)), "omit --split to choose a size automatically")
 		}
 		all += bytes
-		j.Sides[i] = flow.Side{Inputs: []string{in}, Bytes: bytes, Field: []int{o.first, o.second}[i]}
+		j.Sides[i] = flow.Side{Inputs: []string{in}, Bytes: bytes, Field: o.fields[i]}
 	}
 	if o.Spec.Name == "" {
 		o.Spec.Name = "join"
 	}
 	if o.broadcast {
-		return o.planBroadcast(j, note)
-	}
-	if j.Partitions == 0 {
+		if err := checkBroadcast(j, note); err != nil {
+			return err
+		}
+	} else if j.Partitions == 0 {
 		peers, _, err := c.AllPeers(ctx)
 		if err != nil {
 			return err
@@ -213,18 +240,35 @@ func (o *joinOptions) plan(ctx context.Context, c *localapi.Client, note io.Writ
 		j.Partitions = flow.Partitions(all, node.Slots(peers))
 		fmt.Fprintf(note, "joining %s in %s\n", quantity.FormatBytes(all), render.Count(j.Partitions, "part"))
 	}
-	o.Spec.Stages = flow.JoinLines(j)
-	return nil
+	var err error
+	o.Spec.Stages, err = o.stages(ctx, c, j)
+	return err
 }
 
-// planBroadcast builds the stages of a join that sends one file to every task.
-func (o *joinOptions) planBroadcast(j flow.Joining, note io.Writer) error {
+// stages builds the stages of the join.
+func (o *joinOptions) stages(ctx context.Context, c *localapi.Client, j flow.Joining) (stages []node.StageSpec, err error) {
+	switch {
+	case o.csv:
+		var tables [2]csvcmd.Table
+		for i := range tables {
+			if tables[i], err = openTable(ctx, c, j.Sides[i].Inputs, o.separator); err != nil {
+				return nil, err
+			}
+		}
+		return csvcmd.Join(j, tables, o.keys, o.broadcast)
+	case o.broadcast:
+		return flow.BroadcastLines(j), nil
+	}
+	return flow.JoinLines(j), nil
+}
+
+// checkBroadcast checks the size of the file that is sent to every task, and announces it.
+func checkBroadcast(j flow.Joining, note io.Writer) error {
 	file, bytes := j.Table()+1, j.Sides[j.Table()].Bytes
 	if bytes > shuffle.DefaultMemory {
 		return clierr.WithHint(fmt.Errorf("--broadcast would send file %d to every task, but it has %s and the limit is %s", file, quantity.FormatBytes(bytes), quantity.FormatBytes(shuffle.DefaultMemory)),
 			"omit --broadcast")
 	}
 	fmt.Fprintf(note, "joining with file %d, of %s, sent to every task\n", file, quantity.FormatBytes(bytes))
-	o.Spec.Stages = flow.BroadcastLines(j)
 	return nil
 }

@@ -52,7 +52,7 @@ meshnode run --map 'exec:python3 fit.py' --file fit.py --in sets --require cpu=2
 meshnode run --map 'exec:sed "s/$FROM/mesh/"' --env FROM=grid --env USER --in logs --strategy locality --expire 1h`,
 		Args: oneJobFile,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := o.describe(cmd, args); err != nil {
+			if err := o.describe(cmd, a, args); err != nil {
 				return err
 			}
 			if err := o.check(); err != nil {
@@ -106,7 +106,7 @@ func (o *runOptions) flags(cmd *cobra.Command) {
 }
 
 // describe builds the job's specification from a job file or from flags.
-func (o *runOptions) describe(cmd *cobra.Command, args []string) error {
+func (o *runOptions) describe(cmd *cobra.Command, a *app, args []string) error {
 	if err := o.dryRunFlags.check(cmd); err != nil {
 		return clierr.Usage(cmd, err)
 	}
@@ -121,7 +121,7 @@ func (o *runOptions) describe(cmd *cobra.Command, args []string) error {
 	case len(args) > 1:
 		return clierr.Usage(cmd, fmt.Errorf("%s takes one job file, not %s", cmd.CommandPath(), render.Count(len(args), "argument")))
 	case len(args) > 0:
-		err = o.fromFile(cmd, args[0])
+		err = o.fromFile(cmd, a, args[0])
 	default:
 		err = o.parse(cmd)
 	}

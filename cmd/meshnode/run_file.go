@@ -12,10 +12,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/input"
 	"github.com/meshnode/meshnode/internal/cli/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/cli/submit"
 	"github.com/meshnode/meshnode/internal/frontend/jobfile"
+	"github.com/meshnode/meshnode/internal/server/localapi"
 )
 
 // oneJobFile accepts at most one argument besides the inputs that follow --in.
@@ -36,7 +38,7 @@ func isJobFile(name string) bool {
 }
 
 // fromFile builds the specification from a job file. Mistakes in the file are usage errors.
-func (o *runOptions) fromFile(cmd *cobra.Command, name string) error {
+func (o *runOptions) fromFile(cmd *cobra.Command, a *app, name string) error {
 	for flag, text := range map[string]string{"--map": o.mapText, "--reduce": o.reduceText, "--combine": o.combine} {
 		if text != "" {
 			return clierr.Usage(cmd, fmt.Errorf("a job file cannot be combined with %s", flag))
@@ -61,9 +63,22 @@ func (o *runOptions) fromFile(cmd *cobra.Command, name string) error {
 	if err != nil {
 		return err
 	}
-	spec, err := jobfile.Parse(name, text, jobfile.Options{Inputs: o.Spec.Inputs, Partitions: o.Spec.Partitions})
+	var c *localapi.Client // only for the columns of inputs that are stored in the mesh
+	var dialErr error
+	files := input.Lister(cmd.Context(), func() (*localapi.Client, error) {
+		if c == nil && dialErr == nil {
+			c, dialErr = a.Dial()
+		}
+		return c, dialErr
+	})
+	spec, err := jobfile.Parse(name, text, jobfile.Options{Inputs: o.Spec.Inputs, Partitions: o.Spec.Partitions, Files: files})
+	if c != nil {
+		defer c.Close()
+	}
 	var wrong *jobfile.Mistakes
 	switch {
+	case dialErr != nil:
+		return dialErr
 	case errors.As(err, &wrong) && len(wrong.All) > 1:
 		return clierr.WithHint(clierr.Usage(cmd, fmt.Errorf("%s has %s\n%w", name, render.Count(len(wrong.All), "mistake"), err)), fileHint)
 	case err != nil:

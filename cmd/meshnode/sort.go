@@ -39,6 +39,7 @@ type sortOptions struct {
 	fixed      sortkey.Fixed // set with --record-size
 	partitions int
 	zero       bool
+	csv        bool
 	checkMode  string // the argument of --check, or "" to sort
 	checkQuiet bool
 }
@@ -55,6 +56,8 @@ With no file, or with -, sort reads standard input. The result goes to standard 
 See docs/reference/programs.md for details.`,
 		Example: `# by the second field, largest number first, then by the first field
 meshnode sort -t , -k 2,2nr -k 1,1 visits.csv -o sorted.csv
+# CSV with a header and quotes, by column names
+meshnode sort --csv -k amount:r -k city sales.csv
 # the distinct lines of a directory of logs
 meshnode sort -u logs
 # the output of another program
@@ -124,6 +127,7 @@ func (o *sortOptions) addFlags(cmd *cobra.Command) {
 	})
 	f.StringArrayVarP(&o.keys, "key", "k", nil, "sort key, as FIELD[.BYTE][OPTIONS][,FIELD[.BYTE][OPTIONS]]; repeatable")
 	f.StringArrayVarP(&o.separators, "field-separator", "t", nil, "byte that separates fields (default: blanks)")
+	f.BoolVar(&o.csv, "csv", false, "read CSV with a header, or Parquet, and write CSV; a key is COLUMN[:OPTIONS], and numbers sort by value")
 	o.flags = map[byte]*bool{}
 	for _, s := range sortFlags {
 		o.flags[s.letter[0]] = f.BoolP(s.name, s.letter, false, s.text)
@@ -163,8 +167,11 @@ func sortFlagError(err error) error {
 	} else if _, name, found := strings.Cut(err.Error(), "unknown flag: "); found {
 		option = name
 	}
-	if option == "" {
+	switch option {
+	case "":
 		return err
+	case "--header":
+		return errors.New("--header is not a sort option: --csv keeps the header on top, and lets -k name a column, as in: meshnode sort --csv -k amount sales.csv")
 	}
 	if _, parsed := sortkey.Parse([]string{option}); parsed != nil {
 		return parsed
@@ -190,6 +197,9 @@ func (o *sortOptions) parse(cmd *cobra.Command) error {
 	o.Out.PartsIfSlash()
 	if err := o.fill(cmd); err != nil {
 		return err
+	}
+	if o.csv {
+		return o.parseCSV(cmd)
 	}
 	if o.record > 0 {
 		return o.parseRecord()
@@ -263,7 +273,7 @@ func (o *sortOptions) check() error {
 			return err
 		}
 	}
-	if o.record == 0 {
+	if o.record == 0 && !o.csv {
 		if err := input.CheckEncoding(o.inputs); err != nil {
 			return err
 		}
@@ -297,6 +307,8 @@ func (o *sortOptions) plan(ctx context.Context, c *localapi.Client, note io.Writ
 		Name: "sort", Source: node.StageSpec{Inputs: o.inputs, ZeroTerminated: o.zero}, Partitions: parts, Bytes: bytes, Memory: o.Spec.Memory,
 	}
 	switch {
+	case o.csv:
+		o.Spec.Stages, err = o.csvStages(ctx, c, s)
 	case o.checkMode != "":
 		o.Spec.Stages = flow.CheckSorted(s, o.options)
 	case o.record > 0:

@@ -129,3 +129,6 @@ func (h *Header) Repeats(row [][]byte) (bool, error) {
 	return false, fmt.Errorf("the row %.200q looks like a second header with the columns in another order: "+
 		"pass the original files to in: with format: csv instead of concatenating them", names)
 }
+
+// SameName reports whether two column names are equal without case and surrounding blanks.
+func SameName(a, b string) bool { return fold(a) == fold(b) }

@@ -3,6 +3,7 @@ package ops
 import (
 	"strconv"
 
+	"github.com/meshnode/meshnode/internal/exec/decimal"
 	"github.com/meshnode/meshnode/internal/exec/record"
 	"github.com/meshnode/meshnode/internal/exec/shuffle"
 )
@@ -100,7 +101,7 @@ func (p *partialSums) Absorb(framed []byte) bool {
 		return false
 	}
 	r := record.Line(framed[:len(framed)-1])
-	n, scale, ok := parseSmall(r.Value)
+	n, scale, ok := decimal.ParseSmall(r.Value)
 	if !ok {
 		return false
 	}
@@ -119,7 +120,7 @@ func (p *partialSums) Drain(emit func([]byte) error) error {
 	var line []byte
 	for key, i := range p.numbers { // sums are exact, so their order does not matter
 		line = append(append(line[:0], key...), '\t')
-		line = placePoint(strconv.AppendInt(line, p.sums[i].n, 10), len(line), p.sums[i].scale)
+		line = decimal.PlacePoint(strconv.AppendInt(line, p.sums[i].n, 10), len(line), p.sums[i].scale)
 		if err := emit(append(line, '\n')); err != nil {
 			return err
 		}

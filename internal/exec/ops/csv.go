@@ -26,6 +26,8 @@ type csvRows struct {
 	Skip    int64    `json:"skip"`
 	Trim    bool     `json:"trim"`
 	Ragged  bool     `json:"ragged"`
+
+	scan *Scan // set by table-csv
 }
 
 // header specifies the column names: the first row, a list, or neither, which means numbers.

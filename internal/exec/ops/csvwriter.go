@@ -39,6 +39,8 @@ func (w *csvWriter) begin(layout csvfile.Layout) error {
 	err := w.choose(names, w.names)
 	if w.Header.first && w.Columns == nil && (err != nil || csvfile.Named(names) != csvfile.Named(w.names)) && !slices.Equal(names, w.names) {
 		err = fmt.Errorf("the header %.200q differs from the first file's, %.200q: list the wanted columns in columns", names, w.names)
+	} else if w.scan != nil && w.scan.Complete && (err != nil || csvfile.Named(names) != csvfile.Named(w.names)) {
+		err = fmt.Errorf("the header %.200q differs from the first file's, %.200q: read only the columns that all files have", names, w.names)
 	} else if errors.Is(err, csvfile.ErrNoColumn) {
 		err = fmt.Errorf("%w; if this row is not the header, set skip to the number of lines above the header, or list the names in header", err)
 	}
@@ -116,6 +118,12 @@ func (w *csvWriter) write(row [][]byte) (err error) {
 		err = w.object(row)
 	} else {
 		err = w.fields(row)
+	}
+	if err == nil && w.scan != nil {
+		if keep, err := w.scan.Keep(w.buf[start:]); !keep {
+			w.buf = w.buf[:start]
+			return err
+		}
 	}
 	w.buf = append(w.buf, '\n')
 	if err == nil && len(w.buf)-start > record.Max {

@@ -91,6 +91,25 @@
 // tab-separated field is an error. With escape, fields use \t, \n, \r and \\, as in PostgreSQL's
 // COPY.
 //
+// # Tables
+//
+// These operations read or write the rows of package table. They refer to fields by position,
+// counted from 0, and width is the number of fields in an input row.
+//
+//   - table-parquet {columns, complete, where, numbers}: reads the named columns of the row groups
+//     that begin in the task's split, and keeps the rows that table-where would keep.
+//   - table-csv {columns, complete, where, numbers, ...}: does the same for CSV, with the other
+//     arguments of csv.
+//   - table-where {width, where, numbers}: keeps the rows that meet all conditions.
+//   - table-select {width, fields}: keeps the given fields.
+//   - table-keys {width, by}: converts rows to pairs whose keys are in the order of by.
+//   - table-group {width, by, aggregates}: converts rows to partial results, in any order.
+//   - table-merge {width, by, aggregates, final}: combines sorted partial results. With final, it
+//     writes one row for each key.
+//   - table-pack {width, keys, values, right, unmatched}: prepares rows for join or lookup.
+//   - table-unpack {widths, fields}: converts the output of that join to rows.
+//   - table-write {names, comma, null}: converts rows to CSV. The first task writes the header.
+//
 // # Sketches
 //
 // A sketch summarizes keys in little memory. Sketches can be merged in any order.

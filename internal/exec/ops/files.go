@@ -17,6 +17,12 @@ const byteOrderMark = "\ufeff"
 type File struct {
 	Name   string
 	Offset int64 // of the part, in bytes
+	Length int64 // of the part
+	Size   int64 // of the whole file
+
+	// Raw and Range read the stored bytes of any part of the file.
+	Raw   io.ReaderAt
+	Range func(offset, length int64) io.ReadCloser
 
 	Open   func() io.ReadCloser        // returns the lines of the part
 	Head   func(n int64) io.ReadCloser // returns the file's first n bytes, or more

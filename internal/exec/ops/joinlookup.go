@@ -28,7 +28,7 @@ func (j *joinlookup) run(t Task, out, _ io.Writer) error {
 	if j.Header && len(t.Beside) > 1 {
 		headers.Beside, t.Beside = t.Beside[1:], t.Beside[:1]
 	}
-	partners := table{last: map[string]int{}}
+	partners := lookupTable{last: map[string]int{}}
 	err := t.readBeside(format(record.Pairs), func(s *source) error { return partners.read(s, t.Memory) })
 	if errors.Is(err, errTableFull) {
 		return fmt.Errorf("file %d exceeds the task's limit of %d MiB: join without --broadcast", j.Beside, t.Memory>>20)
@@ -58,7 +58,7 @@ func (j *joinlookup) run(t Task, out, _ io.Writer) error {
 }
 
 // rows writes the rows for one line.
-func (j *joinlookup) rows(w *bufio.Writer, line record.Record, partners *table) error {
+func (j *joinlookup) rows(w *bufio.Writer, line record.Record, partners *lookupTable) error {
 	own, other := 2-j.Beside, j.Beside-1
 	r := row{key: line.Key}
 	r.values[own], r.present[own] = line.Value, true
@@ -78,7 +78,7 @@ func (j *joinlookup) rows(w *bufio.Writer, line record.Record, partners *table) 
 }
 
 // header writes the header row. The side data of headers holds the headers of the streamed input.
-func (j *joinlookup) header(w *bufio.Writer, headers Task, partners *table) error {
+func (j *joinlookup) header(w *bufio.Writer, headers Task, partners *lookupTable) error {
 	var r row
 	for value := range partners.of(nil) {
 		if err := r.addHeader(j.Beside-1, value); err != nil {

@@ -27,7 +27,7 @@ func (l *lookup) check() error {
 }
 
 func (l *lookup) run(t Task, out, _ io.Writer) error {
-	rows := table{last: map[string]int{}}
+	rows := lookupTable{last: map[string]int{}}
 	if err := t.readBeside(format(record.Lines), func(s *source) error { return rows.read(s, t.Memory) }); err != nil {
 		return err
 	}
@@ -62,8 +62,8 @@ func (l *lookup) run(t Task, out, _ io.Writer) error {
 	return w.Flush()
 }
 
-// table is a multimap that keeps the values of each key in insertion order.
-type table struct {
+// lookupTable is a multimap that keeps the values of each key in insertion order.
+type lookupTable struct {
 	last map[string]int // the last entry of each key
 	all  []entry
 }
@@ -80,7 +80,7 @@ const entryCost = 128
 var errTableFull = errors.New("sort both sides and use join")
 
 // read loads all records. It returns errTableFull if they do not fit in memory.
-func (t *table) read(s *source, memory int64) error {
+func (t *lookupTable) read(s *source, memory int64) error {
 	held := int64(0)
 	for r, err := range s.all() {
 		if err != nil {
@@ -94,7 +94,7 @@ func (t *table) read(s *source, memory int64) error {
 	return nil
 }
 
-func (t *table) add(r record.Record) {
+func (t *lookupTable) add(r record.Record) {
 	at := len(t.all)
 	e := entry{value: bytes.Clone(r.Value), next: at}
 	if last, ok := t.last[string(r.Key)]; ok {
@@ -105,7 +105,7 @@ func (t *table) add(r record.Record) {
 }
 
 // of yields the values of key.
-func (t *table) of(key []byte) iter.Seq[[]byte] {
+func (t *lookupTable) of(key []byte) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		last, ok := t.last[string(key)]
 		if !ok {

@@ -13,6 +13,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/meshnode/meshnode/internal/exec/decimal"
 	"github.com/meshnode/meshnode/internal/exec/record"
 )
 
@@ -68,7 +69,7 @@ func TestSumOfFractions(t *testing.T) {
 			t.Errorf("%s: %q, want %q", c.values, got, c.want)
 		}
 	}
-	for _, bad := range []string{"", "\tx", "\t1 ", "\t0x10", "\tinf", "\tnan", "\t1_000", "\t1e", "\t.", "\t1e400", "\t--1", "\t" + strings.Repeat("1", maxDigits+1)} {
+	for _, bad := range []string{"", "\tx", "\t1 ", "\t0x10", "\tinf", "\tnan", "\t1_000", "\t1e", "\t.", "\t1e400", "\t--1", "\t" + strings.Repeat("1", decimal.MaxDigits+1)} {
 		if out, err := try("sum", nil, task("a\t1\nb"+bad+"\n")); err == nil || !strings.Contains(err.Error(), "record 2") {
 			t.Errorf("%.20q: %q, %v", bad, out, err)
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/meshnode/meshnode/internal/exec/decimal"
 	"github.com/meshnode/meshnode/internal/exec/record"
 )
 
@@ -19,10 +20,10 @@ func (*sum) run(t Task, out, _ io.Writer) error {
 	}
 	w := record.NewWriter(record.Lines, out)
 	var keys runs
-	var of decimal
+	var of decimal.Sum
 	var text []byte
 	write := func() error {
-		text = of.append(text[:0])
+		text = of.Append(text[:0])
 		return w.Write(record.Record{Key: keys.key, Value: text})
 	}
 	for r, err := range in.all() {
@@ -33,12 +34,12 @@ func (*sum) run(t Task, out, _ io.Writer) error {
 			if err := write(); err != nil {
 				return err
 			}
-			of = decimal{}
+			of = decimal.Sum{}
 		}
 		if _, err = keys.next(r.Key); err != nil {
 			return in.fail(err)
 		}
-		if err := of.add(r.Value); err != nil {
+		if err := of.Add(r.Value); err != nil {
 			return in.fail(fmt.Errorf("key %.40q: %w; each line must be a key, a tab and a number", r.Key, err))
 		}
 	}
@@ -56,7 +57,7 @@ type grandTotal struct{}
 func (*grandTotal) check() error { return nil }
 
 func (*grandTotal) run(t Task, out, _ io.Writer) error {
-	var sum decimal
+	var sum decimal.Sum
 	empty := true
 	err := t.eachLine(func(line []byte) error {
 		line = bytes.TrimSpace(bytes.TrimPrefix(line, []byte(byteOrderMark)))
@@ -67,11 +68,11 @@ func (*grandTotal) run(t Task, out, _ io.Writer) error {
 			line = line[1 : n-1]
 		}
 		empty = false
-		return sum.add(line)
+		return sum.Add(line)
 	})
 	if err != nil || empty {
 		return err
 	}
-	_, err = out.Write(append(sum.append(nil), '\n'))
+	_, err = out.Write(append(sum.Append(nil), '\n'))
 	return err
 }

@@ -5,6 +5,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/meshnode/meshnode/internal/exec/record"
+	"github.com/meshnode/meshnode/internal/exec/table"
 )
 
 // appendJSON appends text as a JSON string (RFC 8259). Invalid UTF-8 is an error, or becomes U+FFFD
@@ -45,19 +46,5 @@ func appendField(dst, text []byte, escape bool) ([]byte, error) {
 		}
 		return append(dst, text...), nil
 	}
-	for _, c := range text {
-		switch c {
-		case '\t':
-			dst = append(dst, '\\', 't')
-		case '\n':
-			dst = append(dst, '\\', 'n')
-		case '\r':
-			dst = append(dst, '\\', 'r')
-		case '\\':
-			dst = append(dst, '\\', '\\')
-		default:
-			dst = append(dst, c)
-		}
-	}
-	return dst, nil
+	return table.AppendEscaped(dst, text), nil
 }

@@ -128,7 +128,7 @@ func quoteWarnings(separator byte, counted Counted) []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("a quoted field contains the separator %q and was split there, as GNU sort and join do: "+
-		"to read CSV with quotes, use a job file with format: csv", separator)}
+		"to read CSV with quotes, add --csv to the command, or use format: csv in a job file", separator)}
 }
 
 func (k *keys) warnings(counted Counted) []string {

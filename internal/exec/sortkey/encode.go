@@ -34,7 +34,7 @@ func (o order) append(dst, text []byte, last bool) []byte {
 	case last && !o.reverse:
 		dst = append(dst, text...)
 	default:
-		dst = appendText(dst, text)
+		dst = AppendText(dst, text)
 	}
 	if o.reverse {
 		invert(dst[start:])
@@ -48,8 +48,8 @@ func invert(key []byte) {
 	}
 }
 
-// appendText escapes and terminates text, so that no encoding is a prefix of another.
-func appendText(dst, text []byte) []byte {
+// AppendText escapes and terminates text, so that no encoding is a prefix of another.
+func AppendText(dst, text []byte) []byte {
 	for {
 		i := bytes.IndexByte(text, 0)
 		if i < 0 {

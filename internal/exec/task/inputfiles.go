@@ -20,16 +20,22 @@ type inputFiles struct {
 	fault atomic.Pointer[error]
 }
 
-// list returns the files that p reads, or nil if p does not read the lines of a split directly.
+// list returns the files that p reads, or nil if p reads neither the lines of a split directly nor
+// its row groups.
 func (f *inputFiles) list(ctx context.Context, p *protocol.Program) []ops.File {
 	t, split := f.t, f.t.split
-	if !t.stage.IsSource() || split.Record != 0 || len(t.stage.Steps) == 0 || p != &t.stage.Steps[0] {
+	if !t.stage.IsSource() || split.Record != 0 && p.Func != ops.ParquetOp || len(t.stage.Steps) == 0 || p != &t.stage.Steps[0] {
 		return nil
 	}
 	files := make([]ops.File, len(split.Ranges))
 	for i, r := range split.Ranges {
 		files[i] = ops.File{
-			Name: split.FileName(i), Offset: r.Offset,
+			Name: split.FileName(i), Offset: r.Offset, Length: r.Length, Size: r.Size,
+			Raw: &rawFile{ctx: ctx, files: f, cid: r.File},
+			Range: func(offset, length int64) io.ReadCloser {
+				part := protocol.Range{File: r.File, Offset: offset, Length: length, Size: r.Size}
+				return f.open(ctx, storage.Split{Ranges: []protocol.Range{part}, Record: protocol.WholeFiles})
+			},
 			Open:   func() io.ReadCloser { return f.open(ctx, split.Part(i)) },
 			Head:   func(n int64) io.ReadCloser { return f.open(ctx, split.Head(i, n)) },
 			Before: func() io.ReadCloser { return f.open(ctx, split.Before(i)) },
@@ -43,11 +49,35 @@ func (f *inputFiles) open(ctx context.Context, part storage.Split) io.ReadCloser
 	return struct {
 		io.Reader
 		io.Closer
-	}{inputReader{r: r, failure: func(err error) error {
-		err = f.t.get.failure(part.Ranges[0].File, err)
-		f.fault.CompareAndSwap(nil, &err)
-		return err
-	}}, r}
+	}{inputReader{r: r, failure: func(err error) error { return f.failure(part.Ranges[0].File, err) }}, r}
+}
+
+// failure converts an error from reading a file to a task failure, and records it.
+func (f *inputFiles) failure(file protocol.CID, err error) error {
+	err = f.t.get.failure(file, err)
+	f.fault.CompareAndSwap(nil, &err)
+	return err
+}
+
+// rawFile reads an input file at any offset. It opens the file on the first read.
+type rawFile struct {
+	ctx   context.Context // stored because ReadAt takes no context
+	files *inputFiles
+	cid   protocol.CID
+	file  *storage.File
+}
+
+func (r *rawFile) ReadAt(p []byte, offset int64) (n int, err error) {
+	if r.file == nil {
+		r.file, err = storage.NewFile(r.ctx, r.files.t.get, r.cid)
+	}
+	if err == nil {
+		n, err = r.file.ReadAt(p, offset)
+	}
+	if err != nil && err != io.EOF { // io.EOF is never wrapped
+		err = r.files.failure(r.cid, err)
+	}
+	return n, err
 }
 
 // exitedWithError reports whether a function returned an error, as opposed to exceeding a limit.

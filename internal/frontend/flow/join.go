@@ -14,6 +14,8 @@ type Side struct {
 	Inputs []string
 	Bytes  int64 // estimated size of the inputs
 	Field  int   // the join field, counted from 1
+	// Source, if set, is read instead of Inputs.
+	Source *node.StageSpec
 }
 
 // Joining describes a join in the style of join(1).
@@ -32,6 +34,9 @@ type Joining struct {
 
 // source returns a stage that reads one side.
 func (j *Joining) source(side int) node.StageSpec {
+	if s := j.Sides[side].Source; s != nil {
+		return *s
+	}
 	return node.StageSpec{Inputs: j.Sides[side].Inputs, ZeroTerminated: j.Zero}
 }
 
@@ -65,7 +70,7 @@ func (j *Joining) filter(side int) []node.StageSpec {
 		return nil
 	}
 	keys := j.source(1 - side)
-	keys.Split, keys.Steps = splitFor(other.Bytes), []node.ProgramSpec{Op("joinkeys", j.keys(1-side))}
+	keys.Split, keys.Steps = splitFor(other.Bytes), append(slices.Clip(keys.Steps), Op("joinkeys", j.keys(1-side)))
 	args := map[string]any{"kind": "bloom", "format": pairs, "capacity": min(max(other.Bytes/keyBytes, 1<<10), maxFilterKeys)}
 	return Sketch(fmt.Sprintf("%s-keys%d", j.Name, 2-side), keys, args, false, nil)
 }

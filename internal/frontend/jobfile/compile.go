@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/internal/exec/ops"
+	"github.com/meshnode/meshnode/internal/exec/table"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -19,6 +20,7 @@ type compiler struct {
 	named    map[string]bool // the names of the file's stages
 	taken    map[string]bool // the generated names
 	current  *decl           // the stage being compiled
+	after    usage           // of the output of the step being compiled
 }
 
 // pipe is a stage under construction: its input and its steps so far.
@@ -32,6 +34,10 @@ type pipe struct {
 	alone bool
 	// tabs reports that a built-in verb wrote the lines, with tabs between their fields.
 	tabs bool
+	// columns describes the lines if they are the rows of a table, and is nil otherwise.
+	columns table.Schema
+	// broken reports that a mistake has been reported, so that the columns are unknown.
+	broken bool
 }
 
 // compile converts the declared stages to job stages.
@@ -46,12 +52,16 @@ func (r *reader) compile(decls []*decl) []node.StageSpec {
 			c.readers[ref.text] += 2 // a stage that is side data must be kept unchanged
 		}
 	}
+	traceUsage(decls, usage{all: true, named: r.csvOutput != nil})
 	for _, d := range decls {
 		c.current = d
 		if len(d.beside) > 0 && !slices.ContainsFunc(d.steps, readsSideData) {
 			r.fail(d.beside[0].node, "beside has no effect: only programs and some operations (op:) read side data")
 		}
 		c.stage(d)
+	}
+	if r.csvOutput != nil {
+		c.writeCSV(r.csvOutput, c.current.name)
 	}
 	for i := range c.out {
 		if n := len(c.out[i].Steps); n > protocol.MaxSteps {
@@ -83,7 +93,7 @@ func (c *compiler) stage(d *decl) {
 	}
 	p := c.open(d)
 	if d.in != nil {
-		c.addSteps(d, &p, d.in.steps, 0)
+		c.addSteps(d, &p, c.inputSteps(d, &p), 0)
 	}
 	c.finish(d, &p, d.steps)
 }
@@ -107,7 +117,7 @@ func (c *compiler) finish(d *decl, p *pipe, steps []step) {
 // declared name.
 func (c *compiler) addSteps(d *decl, p *pipe, steps []step, wides int) {
 	for _, s := range steps {
-		if _, is := s.verb.(invalidVerb); is {
+		if _, is := s.verb.(invalidVerb); is || p.broken {
 			continue
 		}
 		if !slices.Contains(s.verb.takes(), p.form) {
@@ -127,11 +137,13 @@ func (c *compiler) addSteps(d *decl, p *pipe, steps []step, wides int) {
 		if p.by == "" {
 			p.by = s.name
 		}
+		c.after = s.after
 		if err := s.verb.compile(c, p, name); err != nil {
 			c.r.fail(s.node, "%s: %v", s.name, err)
+			p.broken = true
 			return
 		}
-		p.tabs = writesTabs(s, p.tabs)
+		p.tabs, p.columns = writesTabs(s, p.tabs), columnsAfter(s, p.columns)
 		if is {
 			p.by, p.alone, p.bytes = s.name, false, 0
 		}
@@ -188,7 +200,10 @@ func (c *compiler) open(d *decl) pipe {
 		case i > 0 && one.form != p.form:
 			c.r.fail(ref.node, "the stage %s produces other records than %s: %s", ref.text, d.from[0].text, one.describe())
 		}
-		p.form, p.tabs = one.form, p.tabs && one.tabs
+		if i > 0 {
+			one.columns = commonColumns(p.columns, one.columns)
+		}
+		p.form, p.tabs, p.columns, p.broken = one.form, p.tabs && one.tabs, one.columns, p.broken || one.broken
 	}
 	if p.form == fixed || p.form == whole {
 		p.form = lines // the error has been reported
@@ -204,14 +219,16 @@ func recordOf(in *input) int64 {
 }
 
 // reopen continues a stage that has no other reader, so that it writes the verb's shuffle itself
-// instead of an intermediate result.
+// instead of an intermediate result. It also lets the reader of a table's files apply where.
 func (c *compiler) reopen(name string, v verb) (pipe, bool) {
 	w, is := v.(wide)
 	p := c.compiled[name]
-	if !is || c.readers[name] != 1 || w.twice() && (len(p.spec.Inputs) == 0 || !samples(v)) {
+	_, filters := v.(*whereVerb)
+	continues := is && (!w.twice() || len(p.spec.Inputs) > 0 && samples(v)) || filters && p.endsInScan()
+	at := slices.IndexFunc(c.out, func(s node.StageSpec) bool { return s.Name == name })
+	if !continues || c.readers[name] != 1 || at < 0 {
 		return pipe{}, false
 	}
-	at := slices.IndexFunc(c.out, func(s node.StageSpec) bool { return s.Name == name })
 	c.out = slices.Delete(c.out, at, at+1)
 	return p, true
 }
@@ -241,7 +258,7 @@ func (c *compiler) cut(p *pipe) {
 	}
 	p.spec.Pairs = p.form == pairs
 	c.emit(p.spec)
-	*p = pipe{spec: node.StageSpec{From: []string{p.spec.Name}}, form: p.form, record: p.record, tabs: p.tabs}
+	*p = pipe{spec: node.StageSpec{From: []string{p.spec.Name}}, form: p.form, record: p.record, tabs: p.tabs, columns: p.columns}
 }
 
 // label generates a unique name for an intermediate stage.

@@ -52,7 +52,7 @@ var synonyms = map[string]string{
 	"inputs": "in", "input": "in", "paths": "in", "reads": "from", "needs": "from", "depends_on": "from", "after": "from",
 	"environment": "env", "replicas": "copies", "replication": "copies", "requires": "require", "resources": "require",
 	"tasks": "stages", "jobs": "stages", "steps": "stages", "shards": "partitions", "parallelism": "partitions", "reducers": "partitions",
-	"flat_map": "flatmap", "mapper": "map", "run": "map", "command": "map", "where": "filter", "select": "json",
+	"flat_map": "flatmap", "mapper": "map", "run": "map", "command": "map", "avg": "mean", "average": "mean", "summarize": "aggregate", "agg": "aggregate",
 	"reducer": "reduce", "fold": "aggregate", "tree_aggregate": "aggregate", "groupby": "group", "group_by": "group",
 	"reducebykey": "reduce", "reduce_by_key": "reduce", "unique": "distinct", "uniq": "distinct", "dedup": "distinct",
 	"order_by": "sort", "orderby": "sort", "sortby": "sort", "sort_by": "sort", "limit": "head", "take": "head", "first": "head",

@@ -33,7 +33,7 @@ func writesTabs(s step, before bool) bool {
 		return v.args.To == "tsv"
 	case *opVerb:
 		return operationWritesTabs(v.op, before)
-	case *groupVerb, *sumVerb, *indexVerb, *sketchVerb, countVerb, totalVerb:
+	case *jsonVerb, *parquetVerb, *groupByVerb, *groupVerb, *sumVerb, *indexVerb, *sketchVerb, countVerb, totalVerb:
 		return true
 	}
 	return before // the remaining verbs only select or reorder lines

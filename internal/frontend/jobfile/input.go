@@ -23,7 +23,7 @@ const (
 )
 
 // formatNames lists the values of format.
-var formatNames = []string{"lines", "whole", "csv", "jsonl", "fixed"}
+var formatNames = []string{"lines", "whole", "csv", "parquet", "jsonl", "fixed"}
 
 // input describes the files that a stage reads.
 type input struct {
@@ -39,6 +39,8 @@ type input struct {
 	bytes      int64 // the estimated total size
 	// anyBytes is set by an explicit format: lines, which allows binary files.
 	anyBytes bool
+	// formatted reports that the file gives a format.
+	formatted bool
 }
 
 // input parses the field in. If instead is not empty, it replaces the paths. The result is nil if
@@ -120,6 +122,7 @@ func (r *reader) addSize(in *input, path string) {
 
 // format parses an input format: a name, or a mapping from a name to its options.
 func (r *reader) format(in *input, n *yaml.Node) {
+	in.formatted = true
 	v := follow(n)
 	if v.Kind != yaml.MappingNode {
 		text, ok := r.text(n, "format")
@@ -140,6 +143,8 @@ func (r *reader) formatOf(in *input, at *yaml.Node, name string, options *yaml.N
 	switch name {
 	case "csv":
 		in.steps = []step{r.step(at, "csv", options)}
+	case "parquet":
+		in.steps = []step{r.parquet(at, options, given)}
 	case "jsonl":
 		if given { // without options, the lines are unchanged
 			in.steps = []step{r.step(at, "json", options)}

@@ -29,6 +29,11 @@ func (r *reader) job(root *yaml.Node, o Options) (spec node.JobSpec) {
 		{"secrets", func(n *yaml.Node) { spec.Secrets = r.secrets(n) }},
 		{"partitions", func(n *yaml.Node) { parts = r.partitions(n) }},
 		{"compress", func(n *yaml.Node) { packed = r.flag(n, "compress") }},
+		{"output", func(n *yaml.Node) {
+			if choose(r, n, "output", "lines", "csv") == "csv" {
+				r.csvOutput = n
+			}
+		}},
 		{"policy", func(n *yaml.Node) { spec.Policy = r.policy(n) }},
 		{"require", func(n *yaml.Node) { spec.Require = r.require(n) }},
 		{"mode", func(n *yaml.Node) { spec.Mode = choose(r, n, "mode", protocol.Strict, protocol.Provenance) }},

@@ -11,6 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/meshnode/meshnode/internal/frontend/schema"
 	"github.com/meshnode/meshnode/node"
 )
 
@@ -22,6 +23,8 @@ type Options struct {
 	Inputs     []string // replaces the paths of the job's in
 	Partitions int      // for verbs that set none; the default is the file's value, or 1
 	Disk       Disk     // the default is the local file system
+	// Files lists the inputs of a job that uses column names. The default is schema.Local.
+	Files schema.Lister
 	// Lookup returns an environment variable that the file names without a value. The default is
 	// os.LookupEnv.
 	Lookup func(name string) (string, bool)
@@ -30,9 +33,12 @@ type Options struct {
 // Parse converts the text of a job file to a job. The file's name provides the base of relative
 // paths and the default job name. Errors have the type *Mistakes.
 func Parse(file string, text []byte, o Options) (node.JobSpec, error) {
-	r := &reader{dir: filepath.Dir(file), disk: o.Disk, lookup: o.Lookup, parts: o.Partitions}
+	r := &reader{dir: filepath.Dir(file), disk: o.Disk, lister: o.Files, lookup: o.Lookup, parts: o.Partitions}
 	if r.disk == nil {
 		r.disk = osDisk{}
+	}
+	if r.lister == nil {
+		r.lister = schema.Local
 	}
 	if r.lookup == nil {
 		r.lookup = os.LookupEnv

@@ -9,6 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/meshnode/meshnode/internal/frontend/schema"
 	"github.com/meshnode/meshnode/internal/quantity"
 )
 
@@ -19,10 +20,13 @@ const maxItems = 4096
 type reader struct {
 	dir      string
 	disk     Disk
+	lister   schema.Lister
 	lookup   func(string) (string, bool)
 	parts    int   // the default number of partitions
 	memory   int64 // the job's memory limit per task, if set
 	mistakes []Mistake
+	// csvOutput is the value of output if it asks for CSV.
+	csvOutput *yaml.Node
 }
 
 func (r *reader) fail(n *yaml.Node, format string, args ...any) {

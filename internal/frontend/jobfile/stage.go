@@ -19,13 +19,15 @@ type decl struct {
 	from   []item
 	beside []item
 	steps  []step
+	usage  usage // of its input
 }
 
 // step is one verb of a stage.
 type step struct {
-	name string
-	node *yaml.Node
-	verb verb
+	name  string
+	node  *yaml.Node
+	verb  verb
+	after usage // of its output
 }
 
 // stageName matches valid stage names. The length leaves room for generated suffixes.

@@ -34,6 +34,7 @@ var verbs = map[string]func(r *reader, n *yaml.Node, name string) verb{
 	"sort": readSort, "top": readTop,
 	"count": readCount, "sum": readSum, "total": readTotal, "index": readIndex,
 	"csv": readCSV, "json": readJSON, "sketch": readSketch, "op": readOp,
+	"where": readWhere, "select": readSelect,
 }
 
 var verbNames = slices.Sorted(maps.Keys(verbOptions))
@@ -43,9 +44,11 @@ var verbNames = slices.Sorted(maps.Keys(verbOptions))
 var verbOptions = map[string][]string{
 	"map": {"program"}, "flatmap": {"program"}, "filter": {"program"},
 	"reduce":      {"program", "combine", "partitions", "key", "order", "separator"},
-	"aggregate":   {"program", "combine"},
+	"aggregate":   {"program", "combine", "by", "count", "sum", "mean", "min", "max", "partitions"},
 	"group":       {"separator", "order", "lossy", "partitions"},
-	"join":        {"how", "absent", "broadcast", "partitions"},
+	"join":        {"how", "absent", "broadcast", "partitions", "on"},
+	"where":       {"conditions"},
+	"select":      {""},
 	"union":       {""},
 	"distinct":    {"by", "separator", "partitions"},
 	"sample":      {"fraction", "seed"},

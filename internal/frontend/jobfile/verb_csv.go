@@ -17,6 +17,8 @@ type csvVerb struct {
 	args csvArgs
 	// first reports that the first row of each file holds the column names.
 	first bool
+	// headerGiven reports that the file sets header.
+	headerGiven bool
 	// multiline reports that quoted fields may contain line breaks.
 	multiline bool
 }
@@ -31,13 +33,15 @@ type csvArgs struct {
 	Skip    int64    `json:"skip,omitempty"`
 	Trim    bool     `json:"trim,omitempty"`
 	Ragged  bool     `json:"ragged,omitempty"`
+	// Complete is an argument of table-csv; see ops.Scan.
+	Complete bool `json:"complete,omitempty"`
 }
 
 func readCSV(r *reader, n *yaml.Node, name string) verb {
 	v := &csvVerb{args: csvArgs{To: "tsv"}}
 	r.verbFields(n, name,
 		func(n *yaml.Node) {
-			if follow(n).Kind == yaml.SequenceNode {
+			if v.headerGiven = true; follow(n).Kind == yaml.SequenceNode {
 				v.args.Header = texts(r.list(n, "header"))
 			} else if v.first = r.flag(n, "header"); v.first {
 				v.args.Header = true
@@ -68,6 +72,14 @@ func (v *csvVerb) compile(c *compiler, p *pipe, _ string) error {
 		// To cut between rows, the submitter reads each file. That is cheap only for local files.
 		s.CSV = v.multiline || !slices.ContainsFunc(s.Inputs, isRemote)
 	}
+	op := "csv"
+	if p.columns = nil; c.after.named && v.args.To == "tsv" {
+		var err error
+		if v, err = v.asTable(c, p, direct); err != nil {
+			return err
+		}
+		op = "table-csv"
+	}
 	// Each task finds the header of its own files. It needs the first header of the whole input
 	// only to order the output columns, or if it does not read files.
 	if v.first && (!direct || v.args.Columns == nil) {
@@ -78,7 +90,7 @@ func (v *csvVerb) compile(c *compiler, p *pipe, _ string) error {
 		c.emit(header)
 		p.spec.Beside = []string{header.Name}
 	}
-	return c.operation(p, flow.Op("csv", v.args))
+	return c.operation(p, flow.Op(op, v.args))
 }
 
 // isRemote reports whether an input is stored in the mesh.

@@ -113,19 +113,6 @@ func (v *reduceVerb) compile(c *compiler, p *pipe, name string) error {
 	return nil
 }
 
-// readAggregate parses a reduce to a single value.
-func readAggregate(r *reader, n *yaml.Node, name string) verb {
-	v := &reduceVerb{}
-	v.Partitions = 1
-	seen := r.verbFields(n, name,
-		func(n *yaml.Node) { v.Program = r.program(n, name) },
-		func(n *yaml.Node) { v.Combine = r.combiner(n) })
-	if r.needs(n, seen, name, "program", "aggregate: max.go") && v.Combine == nil {
-		v.Combine = &v.Program // the program must accept its own output
-	}
-	return v
-}
-
 // groupVerb writes one line for each key.
 type groupVerb struct {
 	onLines
@@ -156,87 +143,11 @@ func (v *groupVerb) compile(c *compiler, p *pipe, name string) error {
 	return nil
 }
 
-// joinVerb joins the stages in from.
-type joinVerb struct {
-	onLines
-	how, absent string
-	broadcast   bool
-	partitions  int
-}
-
-func readJoin(r *reader, n *yaml.Node, name string) verb {
-	v := &joinVerb{partitions: r.parts}
-	seen := r.verbFields(n, name,
-		func(n *yaml.Node) { v.how = choose(r, n, "how", "inner", "left", "right", "outer") },
-		func(n *yaml.Node) { v.absent, _ = r.text(n, "absent") },
-		func(n *yaml.Node) { v.broadcast = r.flag(n, "broadcast") },
-		func(n *yaml.Node) { v.partitions = r.partitions(n) })
-	if v.broadcast && (v.how == "right" || v.how == "outer") {
-		r.fail(seen["how"], "with broadcast, how must be inner or left, not %s, because no task sees all of the first stage", v.how)
-	}
-	if v.broadcast && seen["partitions"] != nil {
-		r.fail(seen["partitions"], "partitions has no effect with broadcast, which does not repartition the first stage")
-	}
-	return v
-}
-
-// compile rejects a join that is not the first step of a stage with from.
-func (v *joinVerb) compile(*compiler, *pipe, string) error {
-	return errors.New("it must be the first step of a stage whose from: names two stages")
-}
-
-// joinStage compiles a stage that begins with a join.
-func (c *compiler) joinStage(d *decl, v *joinVerb) {
-	at := d.steps[0].node
-	for _, ref := range d.from {
-		if one := c.compiled[ref.text]; one.form != lines {
-			c.r.fail(ref.node, "join reads lines, but the stage %s produces %s", ref.text, one.describe())
-			return
-		}
-	}
-	switch {
-	case len(d.from) < 2:
-		c.r.fail(at, "join: from: must name two or more stages")
-		return
-	case len(d.from) > 2 && v.broadcast, len(d.from) > 2 && v.how != "" && v.how != "inner":
-		c.r.fail(at, "join: %d stages can only be joined with how: inner, and without broadcast", len(d.from))
-		return
-	case v.broadcast:
-		c.broadcast(d, v)
-		return
-	}
-	var p pipe
-	name := d.name
-	if slices.ContainsFunc(d.steps[1:], func(s step) bool { _, is := s.verb.(wide); return is }) {
-		name = c.label("join")
-	}
-	var sides []node.StageSpec
-	for _, ref := range d.from {
-		side, ok := c.reopen(ref.text, v)
-		if !ok {
-			side.spec = node.StageSpec{From: []string{ref.text}}
-		}
-		sides = append(sides, side.spec)
-	}
-	stages := flow.Join(name, sides, v.how, v.absent, v.partitions)
-	for _, s := range stages[:len(stages)-1] {
-		c.emit(s)
-	}
-	p.spec, p.by, p.tabs = stages[len(stages)-1], "join", true
-	c.finish(d, &p, d.steps[1:])
-}
-
-// broadcast compiles a join with a table that each task holds in memory.
-func (c *compiler) broadcast(d *decl, v *joinVerb) {
-	p := pipe{spec: node.StageSpec{From: []string{d.from[0].text}}, by: "join", alone: true, tabs: true}
-	p.spec = flow.Lookup("", p.spec, d.from[1].text, v.how, v.absent)[0]
-	c.finish(d, &p, d.steps[1:])
-}
-
 // distinctVerb removes duplicate lines.
 type distinctVerb struct {
 	onLines
 	by         []string
+	columns    []string // instead of by
 	partitions int
 }
 
@@ -244,10 +155,12 @@ func readDistinct(r *reader, n *yaml.Node, name string) verb {
 	v := &distinctVerb{partitions: r.parts}
 	separator := ""
 	seen := r.verbFields(n, name,
-		func(n *yaml.Node) { v.by = r.order(n, "by") },
+		func(n *yaml.Node) { v.by, v.columns = r.orderBy(n) },
 		func(n *yaml.Node) { separator = r.separator(n) },
 		func(n *yaml.Node) { v.partitions = r.partitions(n) })
-	if v.by != nil {
+	if v.columns != nil {
+		r.noSeparator(seen, v.columns)
+	} else if v.by != nil {
 		v.by = slices.Concat(separatedBy(separator), v.by)
 		r.sortable(seen["by"], v.by)
 	} else if at := seen["separator"]; at != nil {
@@ -257,6 +170,13 @@ func readDistinct(r *reader, n *yaml.Node, name string) verb {
 }
 
 func (v *distinctVerb) compile(c *compiler, p *pipe, name string) error {
+	if v.columns != nil {
+		keys, err := p.rowKeys(v.columns)
+		if err == nil {
+			c.take(p, flow.DistinctRows(name, p.spec, keys, v.partitions), lines)
+		}
+		return err
+	}
 	c.take(p, flow.Distinct(name, p.spec, p.sortOptions(v.by), v.partitions), lines)
 	return nil
 }

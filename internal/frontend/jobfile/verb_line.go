@@ -56,23 +56,6 @@ func readSample(r *reader, n *yaml.Node, name string) verb {
 	return &opVerb{op: flow.Op("sample", args)}
 }
 
-func readJSON(r *reader, n *yaml.Node, name string) verb {
-	var args struct {
-		Fields []string `json:"fields"`
-		Absent string   `json:"absent"`
-		Escape bool     `json:"escape"`
-	}
-	seen := r.verbFields(n, name,
-		func(n *yaml.Node) { args.Fields = texts(r.list(n, "fields")) },
-		func(n *yaml.Node) { args.Absent, _ = r.text(n, "absent") },
-		func(n *yaml.Node) { args.Escape = r.flag(n, "escape") })
-	v := &opVerb{op: flow.Op("json", args)}
-	if r.needs(n, seen, name, "fields", "json: [user.id, time]") && len(args.Fields) > 0 {
-		r.checkOp(n, v.op)
-	}
-	return v
-}
-
 // These operations read or write pairs regardless of their format argument, or read side data.
 var (
 	readPairs  = []string{"values", "sketch-merge", "sketch-estimate"}
@@ -96,6 +79,10 @@ func readOp(r *reader, n *yaml.Node, _ string) verb {
 	}
 	if name.Value == "join" {
 		r.fail(n, "op: join: %v", errStreams)
+		return invalidVerb{}
+	}
+	if strings.HasPrefix(name.Value, "table-") {
+		r.fail(n, "op: %s is a part of the verbs for tables: use those instead", name.Value)
 		return invalidVerb{}
 	}
 	given, err := arguments(args)

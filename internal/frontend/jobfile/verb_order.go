@@ -14,6 +14,7 @@ import (
 // sortVerb is a total sort, of lines by sort(1) options or of binary records by a range of bytes.
 type sortVerb struct {
 	by             []string
+	columns        []string // instead of by
 	partitions     int
 	memory         int64
 	offset, length int64 // the key of binary records
@@ -23,11 +24,12 @@ func readSort(r *reader, n *yaml.Node, name string) verb {
 	v := &sortVerb{partitions: r.parts, memory: r.memory}
 	separator := ""
 	seen := r.verbFields(n, name,
-		func(n *yaml.Node) { v.by = r.order(n, "by") },
+		func(n *yaml.Node) { v.by, v.columns = r.orderBy(n) },
 		func(n *yaml.Node) { separator = r.separator(n) },
 		func(n *yaml.Node) { v.partitions = r.partitions(n) },
 		func(n *yaml.Node) { v.offset = r.number(n, "offset", 0, sortkey.MaxSize) },
 		func(n *yaml.Node) { v.length = r.number(n, "length", 1, sortkey.MaxSize) })
+	r.noSeparator(seen, v.columns)
 	if separator != "" {
 		v.by = slices.Concat(separatedBy(separator), v.by)
 		r.sortable(seen["separator"], v.by)
@@ -59,6 +61,13 @@ func (v *sortVerb) compile(c *compiler, p *pipe, name string) error {
 		}
 		return err
 	}
+	if v.columns != nil {
+		keys, err := p.rowKeys(v.columns)
+		if err == nil {
+			c.take(p, flow.SortRows(s, keys, false), lines)
+		}
+		return err
+	}
 	stages, err := flow.SortLines(s, p.sortOptions(v.by))
 	if err == nil {
 		c.take(p, stages, lines)
@@ -69,8 +78,9 @@ func (v *sortVerb) compile(c *compiler, p *pipe, name string) error {
 // topVerb selects the first lines in a sort order.
 type topVerb struct {
 	onLines
-	n  int64
-	by []string
+	n       int64
+	by      []string
+	columns []string // instead of by
 }
 
 func readTop(r *reader, n *yaml.Node, name string) verb {
@@ -78,17 +88,25 @@ func readTop(r *reader, n *yaml.Node, name string) verb {
 	separator := ""
 	seen := r.verbFields(n, name,
 		func(n *yaml.Node) { v.n = r.positive(n, "n") },
-		func(n *yaml.Node) { v.by = r.order(n, "by") },
+		func(n *yaml.Node) { v.by, v.columns = r.orderBy(n) },
 		func(n *yaml.Node) { separator = r.separator(n) })
 	if r.needs(n, seen, name, "n", "top: {n: 10, by: \"-k2,2nr\"}") {
 		r.needs(n, seen, name, "by", "top: {n: 10, by: \"-k2,2nr\"}, because the default order is ascending")
 	}
+	r.noSeparator(seen, v.columns)
 	v.by = slices.Concat(separatedBy(separator), v.by)
 	r.sortable(seen["separator"], v.by)
 	return v
 }
 
 func (v *topVerb) compile(c *compiler, p *pipe, name string) error {
+	if v.columns != nil {
+		keys, err := p.rowKeys(v.columns)
+		if err == nil {
+			c.take(p, flow.TopRows(name, p.spec, keys, v.n), lines)
+		}
+		return err
+	}
 	stages, err := flow.Top(name, p.spec, p.sortOptions(v.by), v.n)
 	if err == nil {
 		c.take(p, stages, lines)

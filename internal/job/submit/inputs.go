@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/job/rowgroups"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -46,7 +47,8 @@ func (b *builder) split(ctx context.Context, s *api.StageSpec) (splitTable, erro
 		return splitTable{}, fmt.Errorf("%w: stage %q has %d inputs, at most %d", api.ErrInput, s.Name, len(inputs), protocol.MaxInputs)
 	}
 	cut := b.cutOf(s)
-	key := fmt.Sprintf("%q %v", inputs, cut)
+	cutInputs, format := rowgroups.Cutter(s)
+	key := fmt.Sprintf("%q %v %s", inputs, cut, format)
 	if t, done := b.tables[key]; done {
 		return t, nil
 	}
@@ -59,7 +61,7 @@ func (b *builder) split(ctx context.Context, s *api.StageSpec) (splitTable, erro
 		}
 		sources, roots = append(sources, storage.Source{Root: root, Name: name}), append(roots, root)
 	}
-	cid, t, err := storage.CutInputs(ctx, b.Replicas.Reader(ctx, roots...), b.Store, sources, cut)
+	cid, t, err := cutInputs(ctx, b.Replicas.Reader(ctx, roots...), b.Store, sources, cut)
 	if err != nil {
 		return splitTable{}, fmt.Errorf("planning the splits of stage %q: %w", s.Name, err)
 	}

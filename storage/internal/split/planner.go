@@ -27,6 +27,8 @@ type planner struct {
 	file   string   // the file being cut
 	names  []string // the file of each range in split
 	full   bool     // there are too many splits; only bytes are counted from here on
+
+	keepNames bool // the name of every range is stored unshortened
 }
 
 // begin starts a file with the given name.
@@ -182,11 +184,14 @@ func (pl *planner) closeSplit(ctx context.Context) error {
 	if pl.apart || pl.text {
 		pl.page.Names = append(pl.page.Names, pl.name)
 	}
-	if pl.text && pl.name == "" && len(pl.names) > 1 {
+	if pl.keepNames || pl.text && pl.name == "" && len(pl.names) > 1 {
 		if pl.page.Files == nil {
 			pl.page.Files = map[int][]string{}
 		}
-		pl.page.Files[len(pl.page.Splits)-1] = shortNames(pl.names)
+		if !pl.keepNames {
+			pl.names = shortNames(pl.names)
+		}
+		pl.page.Files[len(pl.page.Splits)-1] = pl.names
 	}
 	pl.split, pl.names, pl.bytes = nil, nil, 0
 	if len(pl.page.Splits) < protocol.SplitsPerPage {

@@ -22,6 +22,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/exec/ops"
 	"github.com/meshnode/meshnode/internal/exec/task"
+	"github.com/meshnode/meshnode/internal/job/rowgroups"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -261,7 +262,8 @@ func (b *blocks) split(job node.JobSpec, s *node.StageSpec, made *protocol.Stage
 			cut.Size = size
 		}
 	}
-	table, t, err := storage.CutInputs(context.Background(), b, b, sources, cut)
+	cutInputs, _ := rowgroups.Cutter(s)
+	table, t, err := cutInputs(context.Background(), b, b, sources, cut)
 	made.Splits, made.Tasks = table, t.Count
 	return err
 }

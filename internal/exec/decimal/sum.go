@@ -1,8 +1,13 @@
-package ops
+// Package decimal adds and compares decimal numbers exactly, so that a result depends neither on
+// the order of its terms nor on the machine. A number has an optional sign, fraction and exponent.
+//
+// The package starts no goroutines. A Sum must be used by one goroutine at a time.
+package decimal
 
 import (
 	"bytes"
 	"fmt"
+	"math"
 	"math/big"
 	"math/bits"
 	"slices"
@@ -10,15 +15,15 @@ import (
 )
 
 const (
-	// maxDigits bounds the length of a number, because parsing takes quadratic time.
-	maxDigits = 100_000
+	// MaxDigits bounds the length of a number, because parsing takes quadratic time.
+	MaxDigits = 100_000
 	// smallDigits is the number of decimal digits that always fit in an int64.
 	smallDigits = 18
 )
 
-// decimal is an exact sum of decimal numbers, so it does not depend on the order of its terms.
+// Sum is an exact sum of decimal numbers, so it does not depend on the order of its terms.
 // The zero value is 0.
-type decimal struct {
+type Sum struct {
 	// small[i] is a partial sum in units of 10^-i. Terms that fit are added here without
 	// allocating or rescaling. Bit i of used is set if small[i] has had a term.
 	small [smallDigits + 1]int64
@@ -28,9 +33,9 @@ type decimal struct {
 	scale int
 }
 
-// add adds a number with an optional sign, fraction and exponent.
-func (d *decimal) add(text []byte) error {
-	n, scale, ok := parseSmall(text)
+// Add adds a number with an optional sign, fraction and exponent.
+func (d *Sum) Add(text []byte) error {
+	n, scale, ok := ParseSmall(text)
 	if !ok {
 		return d.addLong(text)
 	}
@@ -42,8 +47,8 @@ func (d *decimal) add(text []byte) error {
 	return nil
 }
 
-// parseSmall parses a number of at most smallDigits digits without an exponent, as n * 10^-scale.
-func parseSmall(text []byte) (n int64, scale int, ok bool) {
+// ParseSmall parses a number of at most 18 digits without an exponent, as n * 10^-scale.
+func ParseSmall(text []byte) (n int64, scale int, ok bool) {
 	negative, text := cutSign(text)
 	digits, point := 0, false
 	for _, c := range text {
@@ -73,9 +78,9 @@ func cutSign(text []byte) (negative bool, rest []byte) {
 }
 
 // addLong adds a number that has many digits or an exponent.
-func (d *decimal) addLong(text []byte) error {
-	if len(text) > maxDigits {
-		return fmt.Errorf("a number has %d digits, and the limit is %d", len(text), maxDigits)
+func (d *Sum) addLong(text []byte) error {
+	if len(text) > MaxDigits {
+		return fmt.Errorf("a number has %d digits, and the limit is %d", len(text), MaxDigits)
 	}
 	negative, mantissa := cutSign(text)
 	exponent := 0
@@ -107,7 +112,7 @@ func (d *decimal) addLong(text []byte) error {
 }
 
 // addLarge adds n * 10^-scale. It may modify n.
-func (d *decimal) addLarge(n *big.Int, scale int) {
+func (d *Sum) addLarge(n *big.Int, scale int) {
 	if d.large == nil {
 		d.large = new(big.Int)
 	}
@@ -126,24 +131,29 @@ func shiftDecimal(n *big.Int, places int) *big.Int {
 	return n.Mul(n, new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(places)), nil))
 }
 
-// append appends the sum to dst, without an exponent or trailing zeros.
-func (d *decimal) append(dst []byte) []byte {
+// Append appends the sum to dst, without an exponent or trailing zeros.
+func (d *Sum) Append(dst []byte) []byte {
 	start := len(dst)
 	if d.large == nil && bits.OnesCount32(d.used) == 1 {
 		scale := bits.TrailingZeros32(d.used)
-		return placePoint(strconv.AppendInt(dst, d.small[scale], 10), start, scale)
+		return PlacePoint(strconv.AppendInt(dst, d.small[scale], 10), start, scale)
 	}
+	d.collect()
+	return PlacePoint(d.large.Append(dst, 10), start, d.scale)
+}
+
+// collect moves all partial sums into d.large.
+func (d *Sum) collect() {
 	for scale, n := range d.small {
 		if n != 0 || scale == 0 {
 			d.addLarge(big.NewInt(n), scale)
 		}
 	}
 	clear(d.small[:])
-	return placePoint(d.large.Append(dst, 10), start, d.scale)
 }
 
-// placePoint divides the integer in dst[start:] by 10^scale.
-func placePoint(dst []byte, start, scale int) []byte {
+// PlacePoint divides the integer in dst[start:] by 10^scale.
+func PlacePoint(dst []byte, start, scale int) []byte {
 	if scale == 0 {
 		return dst
 	}
@@ -155,4 +165,35 @@ func placePoint(dst []byte, start, scale int) []byte {
 	}
 	dst = slices.Insert(dst, len(dst)-scale, '.')
 	return bytes.TrimSuffix(bytes.TrimRight(dst, "0"), []byte("."))
+}
+
+// Mean returns the float64 that is nearest to the sum divided by n, which must be positive.
+func (d *Sum) Mean(n int64) float64 {
+	const exact = 1 << 53 // integers up to here are float64 values, whose quotient is rounded once
+	if d.large == nil && bits.OnesCount32(d.used) == 1 {
+		scale := bits.TrailingZeros32(d.used)
+		sum, divisor := float64(d.small[scale]), float64(n)*math.Pow10(scale)
+		if math.Abs(sum) < exact && divisor < exact {
+			return sum / divisor
+		}
+	}
+	d.collect()
+	mean, _ := new(big.Rat).SetFrac(d.large, shiftDecimal(big.NewInt(n), d.scale)).Float64()
+	return mean
+}
+
+// AppendFloat appends the shortest text that identifies a float of 32 or 64 bits. As in JSON, only
+// very large and very small numbers have an exponent.
+func AppendFloat(dst []byte, f float64, bitSize int) []byte {
+	switch abs := math.Abs(f); {
+	case f == 0:
+		return append(dst, '0') // also for negative zero, which must group with zero
+	case math.IsInf(f, 1):
+		return append(dst, "Infinity"...)
+	case math.IsInf(f, -1):
+		return append(dst, "-Infinity"...)
+	case abs < 1e-6 || abs >= 1e21:
+		return strconv.AppendFloat(dst, f, 'e', -1, bitSize)
+	}
+	return strconv.AppendFloat(dst, f, 'f', -1, bitSize)
 }

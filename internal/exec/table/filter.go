@@ -1,0 +1,131 @@
+package table
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/meshnode/meshnode/internal/exec/decimal"
+)
+
+// Condition is a test of one field. As in SQL, null passes only the test "is null".
+type Condition struct {
+	Column string `json:"column"` // for messages
+	Field  int    `json:"field"`
+	Op     string `json:"op"` // one of operators
+	// Values holds one value for a comparison, and any number for "in" and "not in".
+	Values []Literal `json:"values,omitempty"`
+}
+
+// Literal is a value in a condition.
+type Literal struct {
+	Text   string `json:"text"`
+	Number bool   `json:"number,omitempty"` // compare by value, not bytewise
+
+	key  []byte // of a number; see decimal.AppendKey
+	bare bool   // it was written without quotes
+}
+
+var operators = []string{"=", "!=", "<", "<=", ">", ">=", "in", "not in", "is null", "is not null"}
+
+// Numeric names a field whose values must be numbers or null.
+type Numeric struct {
+	Column string `json:"column"`
+	Field  int    `json:"field"`
+}
+
+// Filter selects rows, and checks those that it keeps.
+type Filter struct {
+	Where []Condition `json:"where,omitempty"`
+	// Numbers lets the reader of a file report a bad value before an aggregate does, because only
+	// the reader knows its place.
+	Numbers []Numeric `json:"numbers,omitempty"`
+
+	width    int
+	row      Row
+	buf, key []byte
+}
+
+// Prepare validates the filter for rows of the given width. It must precede Keep.
+func (f *Filter) Prepare(width int) error {
+	f.width = width
+	err := CheckFields(width)
+	for _, n := range f.Numbers {
+		err = errors.Join(err, CheckFields(width, n.Field))
+	}
+	for _, c := range f.Where {
+		err = errors.Join(err, CheckFields(width, c.Field))
+		if !slices.Contains(operators, c.Op) || strings.ContainsAny(c.Op, "<=>") && len(c.Values) != 1 {
+			return fmt.Errorf("%q with %d values is not a condition", c.Op, len(c.Values))
+		}
+		for i, v := range c.Values {
+			var ok bool
+			if c.Values[i].key, ok = decimal.AppendKey(nil, []byte(v.Text)); v.Number && !ok {
+				return fmt.Errorf("%.40q is not a number", v.Text)
+			}
+		}
+	}
+	return err
+}
+
+// Keep reports whether a line meets all conditions.
+func (f *Filter) Keep(line []byte) (bool, error) {
+	if len(f.Where)+len(f.Numbers) == 0 {
+		return true, nil
+	}
+	if err := f.row.Split(line, f.width); err != nil {
+		return false, err
+	}
+	for i := range f.Where {
+		if ok, err := f.test(&f.Where[i]); !ok {
+			return false, err
+		}
+	}
+	for _, n := range f.Numbers {
+		if field := f.row[n.Field]; len(field) > 0 && !decimal.Valid(field) {
+			return false, notNumber(n.Column, field)
+		}
+	}
+	return true, nil
+}
+
+func notNumber(column string, field []byte) error {
+	return fmt.Errorf("column %q: %.40q is not a number such as -1234.5: correct it, or drop such rows first with where", column, Unescape(new([]byte), field))
+}
+
+func (f *Filter) test(c *Condition) (bool, error) {
+	field := f.row[c.Field]
+	if len(field) == 0 || c.Op == "is null" {
+		return len(field) == 0 && c.Op == "is null", nil
+	}
+	text := Unescape(&f.buf, field)
+	switch c.Op {
+	case "is not null":
+		return true, nil
+	case "=", "in", "!=", "not in":
+		found := slices.ContainsFunc(c.Values, func(v Literal) bool {
+			order, ok := f.compare(text, v)
+			return ok && order == 0
+		})
+		return found == (c.Op == "=" || c.Op == "in"), nil
+	}
+	order, ok := f.compare(text, c.Values[0])
+	switch {
+	case !ok:
+		return false, notNumber(c.Column, field)
+	case order == 0:
+		return len(c.Op) == 2, nil
+	}
+	return order < 0 == (c.Op[0] == '<'), nil
+}
+
+// compare compares text with v. It returns false if only v is a number.
+func (f *Filter) compare(text []byte, v Literal) (order int, ok bool) {
+	if !v.Number {
+		return bytes.Compare(text, []byte(v.Text)), true
+	}
+	f.key, ok = decimal.AppendKey(f.key[:0], text)
+	return bytes.Compare(f.key, v.key), ok
+}

@@ -1,0 +1,104 @@
+package table
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/meshnode/meshnode/internal/exec/decimal"
+	"github.com/meshnode/meshnode/internal/exec/sortkey"
+)
+
+// The first byte of a key for a value that is not a number. Nulls are last in both directions.
+const (
+	textKey = decimal.AfterNumbers
+	nullKey = 0xff
+)
+
+// SortKey is one column of a sort order. By default, numbers compare by value and precede all other
+// text, which compares bytewise.
+type SortKey struct {
+	Field      int  `json:"field"`
+	Descending bool `json:"descending,omitempty"`
+	Text       bool `json:"text,omitempty"` // numbers compare as text too
+	// Letters holds ordering options of sort(1), such as "Vf", which replace the default order.
+	Letters string `json:"letters,omitempty"`
+}
+
+// SortLetters lists the valid letters of a SortKey.
+const SortLetters = "bdfghinV"
+
+// Order converts rows to keys whose byte order is the order of the rows.
+type Order struct {
+	keys     []SortKey
+	letters  []*sortkey.Keys // nil for a key in the default order
+	buf, key []byte
+}
+
+// NewOrder returns the order of rows of the given width.
+func NewOrder(keys []SortKey, width int) (*Order, error) {
+	o := &Order{keys: keys, letters: make([]*sortkey.Keys, len(keys))}
+	for i, k := range keys {
+		err := CheckFields(width, k.Field)
+		if strings.Trim(k.Letters, SortLetters) != "" {
+			err = fmt.Errorf("the ordering options %q must be letters from %s", k.Letters, SortLetters)
+		}
+		if err == nil && k.Letters != "" {
+			o.letters[i], err = sortkey.Parse([]string{"-s", "-" + k.Letters})
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return o, nil
+}
+
+// AppendKey appends the key of a row.
+func (o *Order) AppendKey(dst []byte, row Row) []byte {
+	for i, k := range o.keys {
+		if len(row[k.Field]) == 0 {
+			dst = append(dst, nullKey)
+			continue
+		}
+		start, text := len(dst), Unescape(&o.buf, row[k.Field])
+		if o.letters[i] != nil {
+			o.key = o.letters[i].Append(o.key[:0], text)
+			text = o.key
+		}
+		dst = appendValueKey(dst, text, k.Text || o.letters[i] != nil)
+		for j := start; k.Descending && j < len(dst); j++ {
+			dst[j] = ^dst[j]
+		}
+	}
+	return dst
+}
+
+// appendValueKey appends the key of a value that is not null.
+func appendValueKey(dst, text []byte, asText bool) []byte {
+	if !asText {
+		if key, ok := decimal.AppendKey(dst, text); ok {
+			return key
+		}
+	}
+	return sortkey.AppendText(append(dst, textKey), text)
+}
+
+// CutWord removes a final word, such as "desc", from the name of a column. It returns name
+// unchanged if s has a column with that whole name.
+func (s Schema) CutWord(name, word string) (string, bool) {
+	i := len(name) - len(word) - 1
+	if _, err := s.Index(name); err == nil || i < 1 || !strings.EqualFold(name[i:], " "+word) {
+		return name, false
+	}
+	return strings.TrimSpace(name[:i]), true
+}
+
+// SortKey parses a key of the form "COLUMN [text] [asc|desc]".
+func (s Schema) SortKey(text string) (k SortKey, err error) {
+	name, descending := s.CutWord(text, "desc")
+	if !descending {
+		name, _ = s.CutWord(name, "asc")
+	}
+	name, asText := s.CutWord(name, "text")
+	c, field, err := s.Find(name)
+	return SortKey{Field: field, Descending: descending, Text: asText || c.Type == Text}, err
+}

@@ -1,0 +1,108 @@
+package flow
+
+import (
+	"slices"
+
+	"github.com/meshnode/meshnode/internal/exec/ops"
+	"github.com/meshnode/meshnode/internal/exec/table"
+	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// The functions of this file build stages whose lines are the rows of package table.
+
+// ReadParquet returns a stage that reads the inputs of source as Parquet. With complete, it is an
+// error if a file has other columns.
+func ReadParquet(source node.StageSpec, columns table.Schema, complete bool) node.StageSpec {
+	source.Text, source.TextOnly, source.SkipHidden = false, false, true
+	source.Steps = []node.ProgramSpec{Op(ops.ParquetOp, ops.ParquetScan{Columns: columns.Read().Names(), Scan: ops.Scan{Complete: complete}})}
+	return source
+}
+
+// SortRows returns the stages of a stable sort of rows. With unique, it keeps the first row of each
+// key. It sets s.Keys and s.Values itself.
+func SortRows(s Sorting, keys ops.RowKeys, unique bool) []node.StageSpec {
+	s.Keys, s.Values = []node.ProgramSpec{Op("table-keys", keys)}, []node.ProgramSpec{Op("values", values{})}
+	if unique {
+		s.Values, s.Together = slices.Insert(s.Values, 0, Op("distinct", framed{pairs})), true
+	}
+	return Sort(s)
+}
+
+// TopRows returns the first n rows in the order of keys.
+func TopRows(name string, source node.StageSpec, keys ops.RowKeys, n int64) []node.StageSpec {
+	return combineRows(name, source, keys, 1, Op("head", head{N: n, Format: pairs}))
+}
+
+// DistinctRows keeps the first row of each key.
+func DistinctRows(name string, source node.StageSpec, keys ops.RowKeys, partitions int) []node.StageSpec {
+	return combineRows(name, source, keys, partitions, Op("distinct", framed{pairs}))
+}
+
+// combineRows sorts rows by keys, and runs a step both before and after the shuffle.
+func combineRows(name string, source node.StageSpec, keys ops.RowKeys, partitions int, step node.ProgramSpec) []node.StageSpec {
+	mapStage := mapSide(source, name, partitions, Op("table-keys", keys))
+	mapStage.Pairs, mapStage.Combine = true, &step
+	return []node.StageSpec{mapStage, reduceSide(name, []node.StageSpec{mapStage}, step, Op("values", values{}))}
+}
+
+// Aggregate writes one row for each key. Each task sends one partial result per key.
+func Aggregate(name string, source node.StageSpec, g table.Grouping, partitions int) []node.StageSpec {
+	if len(g.By) == 0 {
+		partitions = 1 // each partition would write a row
+	}
+	mapStage := mapSide(source, name, partitions, Op("table-group", g))
+	mapStage.Combine = op("table-merge", ops.MergeGroups{Grouping: g})
+	return []node.StageSpec{mapStage, reduceSide(name, []node.StageSpec{mapStage}, Op("table-merge", ops.MergeGroups{Grouping: g, Final: true}))}
+}
+
+// JoinRows joins two tables through a hash shuffle.
+func JoinRows(name string, sources []node.StageSpec, j table.Join, how string, partitions int) []node.StageSpec {
+	sources = slices.Clone(sources)
+	for i := range sources {
+		sources[i] = packRows(sources[i], j.Sides[i])
+	}
+	return unpackRows(Join(name, sources, how, "", partitions), j)
+}
+
+// LookupRows joins source with all rows of small, which must be named and which each task holds in
+// memory. The last stage is unnamed.
+func LookupRows(source, small node.StageSpec, j table.Join, how string) []node.StageSpec {
+	lookup := Lookup("", packRows(source, j.Sides[0]), small.Name, how, "")
+	return unpackRows(append([]node.StageSpec{packRows(small, j.Sides[1])}, lookup...), j)
+}
+
+// JoinTables is like JoinLines, or with broadcast like BroadcastLines, for sides whose Source writes
+// rows. It sets the options that describe lines itself.
+func JoinTables(j Joining, plan table.Join, broadcast bool) []node.StageSpec {
+	j.Separator, j.Form, j.Empty, j.Header = "\t", "0,1.2,2.2", "", false
+	for i := range j.Sides {
+		packed := packRows(*j.Sides[i].Source, plan.Sides[i])
+		j.Sides[i].Source, j.Sides[i].Field = &packed, 1
+	}
+	if broadcast {
+		return unpackRows(BroadcastLines(j), plan)
+	}
+	return unpackRows(JoinLines(j), plan)
+}
+
+func packRows(source node.StageSpec, side table.JoinSide) node.StageSpec {
+	source.Steps = append(slices.Clip(source.Steps), Op("table-pack", side))
+	return source
+}
+
+func unpackRows(stages []node.StageSpec, j table.Join) []node.StageSpec {
+	return Then(stages, Op("table-unpack", j.Result))
+}
+
+// Then appends steps to the last stage.
+func Then(stages []node.StageSpec, steps ...node.ProgramSpec) []node.StageSpec {
+	last := &stages[len(stages)-1]
+	last.Steps = slices.Concat(last.Steps, steps)
+	return stages
+}
+
+// ReadsRows reports whether a step reads files into rows.
+func ReadsRows(p node.ProgramSpec) bool {
+	return p.Kind == protocol.Builtin && (p.Func == ops.ParquetOp || p.Func == "table-csv")
+}

@@ -1,0 +1,72 @@
+package split
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage/internal/dag"
+)
+
+// NamedRange is a range of a file, and that file's path.
+type NamedRange struct {
+	protocol.Range
+	Name   string
+	Weight int64
+}
+
+// PlanRanges packs ranges into splits and stores the split table. See storage.PlanRanges for
+// details.
+func PlanRanges(ctx context.Context, p dag.Adder, ranges []NamedRange, size int64) (table protocol.CID, t protocol.SplitTable, err error) {
+	pl := planner{put: p, size: size, table: protocol.SplitTable{Record: protocol.WholeFiles}, keepNames: true}
+	weight, nameBytes := int64(0), 0
+	for _, r := range ranges {
+		if storedName(r.Name) != r.Name {
+			return "", t, fmt.Errorf("the path %.200q must be UTF-8 of at most %d bytes", r.Name, protocol.MaxFileName)
+		}
+		n := len(pl.split)
+		if n > 0 && (weight+r.Weight > size || n == rangesPerSplit || nameBytes+len(r.Name) > nameBudget) {
+			if err := pl.closeSplit(ctx); err != nil {
+				return "", t, err
+			}
+			n, weight, nameBytes = 0, 0, 0
+		}
+		weight, pl.table.Bytes = weight+r.Weight, pl.table.Bytes+r.Length
+		if n > 0 && pl.names[n-1] == r.Name && pl.split[n-1].File == r.File && pl.split[n-1].Offset+pl.split[n-1].Length == r.Offset {
+			pl.split[n-1].Length += r.Length
+			continue
+		}
+		pl.split, pl.names, nameBytes = append(pl.split, r.Range), append(pl.names, r.Name), nameBytes+len(r.Name)
+	}
+	if err := pl.finish(ctx); err != nil {
+		return "", t, err
+	}
+	table, _, err = dag.PutDoc(ctx, p, pl.table)
+	return table, pl.table, err
+}
+
+// DefaultSize returns the split size for an input size and a number of slots.
+func DefaultSize(bytes int64, slots int) int64 { return splitSize(bytes, slots) }
+
+// OpenText returns the lines of a file as a task reads them. See storage.OpenText for details.
+func OpenText(name string, r io.Reader) (io.ReadCloser, error) {
+	packed := bufio.NewReader(r)
+	plain := io.NopCloser(packed)
+	if how := packOf(name); how != protocol.Plain && isCompressed(packed, how) {
+		var err error
+		if plain, err = decompress(packed, how); err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrPacked, err)
+		}
+	}
+	text, err := newTextReader(plain, true)
+	if err != nil {
+		_ = plain.Close() // the read has already failed
+		return nil, err
+	}
+	return struct {
+		io.Reader
+		io.Closer
+	}{text, plain}, nil
+}

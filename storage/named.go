@@ -1,0 +1,29 @@
+package storage
+
+import (
+	"context"
+	"io"
+
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage/internal/split"
+)
+
+// NamedRange is a range of a file that must be read whole, such as a row group of a Parquet file.
+type NamedRange struct {
+	protocol.Range
+	Name   string // the file's path, which Split.FileName returns unshortened
+	Weight int64  // the work of reading the range, in bytes
+}
+
+// PlanRanges packs ranges, in order, into splits whose weight is at most size, and stores the split
+// table. A heavier range becomes a split of its own. Adjacent ranges within a split are joined.
+func PlanRanges(ctx context.Context, p Putter, ranges []NamedRange, size int64) (table protocol.CID, t protocol.SplitTable, err error) {
+	return split.PlanRanges(ctx, adderFor(p), convert(ranges, func(r NamedRange) split.NamedRange { return split.NamedRange(r) }), size)
+}
+
+// DefaultSplitSize returns the size that CutInputs chooses for an input size and a number of slots.
+func DefaultSplitSize(bytes int64, slots int) int64 { return split.DefaultSize(bytes, slots) }
+
+// OpenText returns the content of a file as a task reads it with Cut.Text and Cut.TextOnly. The
+// extension of name selects the decompression. The caller must close the result.
+func OpenText(name string, r io.Reader) (io.ReadCloser, error) { return split.OpenText(name, r) }
