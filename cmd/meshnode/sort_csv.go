@@ -9,7 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/input"
+	"github.com/meshnode/meshnode/internal/exec/csvfile"
 	"github.com/meshnode/meshnode/internal/frontend/csvcmd"
 	"github.com/meshnode/meshnode/internal/frontend/flow"
 	"github.com/meshnode/meshnode/internal/server/localapi"
@@ -31,7 +33,11 @@ func checkCSVFlags(cmd *cobra.Command, separator string, refused ...string) erro
 
 // openTable finds the columns of the inputs of sort --csv or join --csv.
 func openTable(ctx context.Context, c *localapi.Client, inputs []string, separator string) (csvcmd.Table, error) {
-	return csvcmd.Open(input.Lister(ctx, func() (*localapi.Client, error) { return c, nil }), inputs, separator)
+	t, err := csvcmd.Open(input.Lister(ctx, func() (*localapi.Client, error) { return c, nil }), inputs, separator)
+	if errors.As(err, new(*csvfile.LineError)) {
+		err = clierr.WithHint(err, "skip and comma are options of job files; here, -t sets the separator, and tail -n +2 FILE | meshnode ... drops a title")
+	}
+	return t, err
 }
 
 // parseCSV validates the flags of sort --csv. The keys are checked once the header is known.

@@ -98,14 +98,20 @@ type RowKeys struct {
 	By    []table.SortKey `json:"by"`
 
 	order *table.Order
+	doubts
 }
 
 func (k *RowKeys) check() (err error) {
+	for _, key := range k.By {
+		if key.Untyped != "" {
+			k.watch(key.Untyped, key.Field)
+		}
+	}
 	k.order, err = table.NewOrder(k.By, k.Width)
 	return err
 }
 
-func (k *RowKeys) run(t Task, out, _ io.Writer) error {
+func (k *RowKeys) run(t Task, out, log io.Writer) error {
 	w := record.NewWriter(record.Pairs, out)
 	var row table.Row
 	var key []byte
@@ -113,13 +119,14 @@ func (k *RowKeys) run(t Task, out, _ io.Writer) error {
 		if err := row.Split(line, k.Width); err != nil {
 			return err
 		}
+		k.see(row)
 		key = k.order.AppendKey(key[:0], row)
 		return w.Write(record.Record{Key: key, Value: line})
 	})
 	if err != nil {
 		return err
 	}
-	return w.Flush()
+	return errors.Join(w.Flush(), k.report(log))
 }
 
 type packRows struct{ table.JoinSide }

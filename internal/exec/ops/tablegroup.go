@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"errors"
 	"io"
 
 	"github.com/meshnode/meshnode/internal/exec/record"
@@ -12,15 +13,28 @@ import (
 const groupShare = 4
 
 // groupRows converts rows to partial results. A key may occur several times in its output.
-type groupRows struct{ table.Grouping }
+type groupRows struct {
+	table.Grouping
+	doubts
+}
 
-func (g *groupRows) check() error { return g.Check() }
+func (g *groupRows) check() error {
+	for _, a := range g.Aggregates {
+		if a.Untyped && (a.Func == table.Min || a.Func == table.Max) {
+			g.watch(a.Column, a.Field)
+		}
+	}
+	return g.Check()
+}
 
-func (g *groupRows) run(t Task, out, _ io.Writer) error {
+func (g *groupRows) run(t Task, out, log io.Writer) error {
 	groups, w := table.NewGrouper(&g.Grouping), &lineWriter{out: out}
 	err := t.eachRow(func(line []byte) error {
-		if err := groups.Add(line); err != nil || groups.Size() < t.Memory/groupShare {
+		if err := groups.Add(line); err != nil {
 			return err
+		}
+		if g.see(groups.Last()); groups.Size() < t.Memory/groupShare {
+			return nil
 		}
 		return groups.Drain(w.write)
 	})
@@ -30,7 +44,7 @@ func (g *groupRows) run(t Task, out, _ io.Writer) error {
 	if err != nil {
 		return err
 	}
-	return w.flush()
+	return errors.Join(w.flush(), g.report(log))
 }
 
 // MergeGroups holds the arguments of table-merge.

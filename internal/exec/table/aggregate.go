@@ -31,6 +31,8 @@ type Aggregate struct {
 	Column string `json:"column,omitempty"` // for messages
 	Field  int    `json:"field,omitempty"`
 	Text   bool   `json:"text,omitempty"` // Min and Max compare numbers as text too
+	// Untyped reports that Min or Max compares a column of unknown type, so that a [Doubt] applies.
+	Untyped bool `json:"untyped,omitempty"`
 }
 
 // Adds reports whether the function needs numbers.
@@ -187,6 +189,9 @@ func (g *Grouper) Add(line []byte) error {
 	}
 	return nil
 }
+
+// Last returns the row that was added last. It aliases that line.
+func (g *Grouper) Last() Row { return g.row }
 
 // Size returns the approximate memory that the groups take.
 func (g *Grouper) Size() int64 { return g.grown }

@@ -115,8 +115,10 @@ func (f *Filter) test(c *Condition) (bool, error) {
 	switch {
 	case !ok:
 		return false, notNumber(c.Column, field)
+	case isDate([]byte(c.Values[0].Text)) && !isDate(text):
+		return false, fmt.Errorf("column %q: %.40q is not a date such as 2024-12-31, so it cannot be compared with one", c.Column, text)
 	case order == 0:
-		return len(c.Op) == 2, nil
+		return strings.HasSuffix(c.Op, "="), nil
 	}
 	return order < 0 == (c.Op[0] == '<'), nil
 }

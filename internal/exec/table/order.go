@@ -22,6 +22,8 @@ type SortKey struct {
 	Text       bool `json:"text,omitempty"` // numbers compare as text too
 	// Letters holds ordering options of sort(1), such as "Vf", which replace the default order.
 	Letters string `json:"letters,omitempty"`
+	// Untyped is the name of the column if its type is unknown, so that a [Doubt] applies.
+	Untyped string `json:"untyped,omitempty"`
 }
 
 // SortLetters lists the valid letters of a SortKey.
@@ -100,5 +102,13 @@ func (s Schema) SortKey(text string) (k SortKey, err error) {
 	}
 	name, asText := s.CutWord(name, "text")
 	c, field, err := s.Find(name)
-	return SortKey{Field: field, Descending: descending, Text: asText || c.Type == Text}, err
+	return SortKey{Field: field, Descending: descending, Text: asText}.For(c), err
+}
+
+// For returns the key adjusted to the type of its column.
+func (k SortKey) For(c Column) SortKey {
+	if k.Text = k.Text || c.Type == Text; c.Type == Untyped && !k.Text && k.Letters == "" {
+		k.Untyped = c.Name
+	}
+	return k
 }

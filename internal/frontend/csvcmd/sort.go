@@ -28,8 +28,8 @@ func Sort(s flow.Sorting, t Table, o Order) ([]node.StageSpec, error) {
 		for i := first; i <= last; i++ {
 			keys.By = append(keys.By, table.SortKey{
 				Field: i, Descending: strings.Contains(letters, "r"), Letters: strings.NewReplacer("r", "", "t", "").Replace(letters),
-				Text: strings.Contains(letters, "t") || t.columns[i].Type == table.Text,
-			})
+				Text: strings.Contains(letters, "t"),
+			}.For(t.columns[i]))
 		}
 	}
 	if len(o.Keys) == 0 {

@@ -95,10 +95,7 @@ func (v csvVerb) asTable(c *compiler, p *pipe, direct bool) (*csvVerb, error) {
 		if err != nil {
 			return nil, err
 		}
-		for _, name := range layout.First {
-			names = append(names, strings.TrimSpace(name))
-		}
-		v.args.Complete = c.after.all
+		names, v.args.Complete = layout.First, c.after.all
 	}
 	if p.columns = c.after.prune(table.NewSchema(names...)); p.columns.Width() == 0 {
 		p.columns[0].Unread = false // to the operation, no columns means all

@@ -143,7 +143,8 @@ func (list Lister) Parquet(inputs []string) (columns table.Schema, err error) {
 	return columns, err
 }
 
-// CSV returns the layout of the first file that has a header.
+// CSV returns the layout of the first file that has a header. Its names have no surrounding blanks,
+// which also makes a reader ignore the blanks after each separator of a padded file.
 func (list Lister) CSV(inputs []string, format csvfile.Format) (layout csvfile.Layout, err error) {
 	format.Header = true
 	found, err := list.each(inputs, func(name string, data io.ReaderAt, size int64) (bool, error) {
@@ -164,6 +165,9 @@ func (list Lister) CSV(inputs []string, format csvfile.Format) (layout csvfile.L
 	})
 	if err == nil && !found {
 		err = fmt.Errorf("%s is empty and has no header", inputs[0])
+	}
+	for i, name := range layout.First {
+		layout.First[i] = strings.TrimSpace(name)
 	}
 	return layout, err
 }
