@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode/utf8"
 )
 
 // ErrNoColumn is wrapped by the error of Select for a name that the header lacks.
@@ -82,6 +83,8 @@ type Header struct {
 	names  []string
 	folded []string // sorted
 	size   int      // of all names, without surrounding blanks
+	// initials marks the bytes with which a name may begin.
+	initials [256]bool
 }
 
 // NewHeader returns the Header of a file whose columns have the given names.
@@ -89,8 +92,27 @@ func NewHeader(names []string) *Header {
 	h := &Header{names: names, folded: foldAll(names)}
 	for _, name := range names {
 		h.size += len(trimBlanks([]byte(name)))
+		if name = strings.TrimSpace(name); name != "" {
+			h.initials[strings.ToLower(name)[0]], h.initials[strings.ToUpper(name)[0]] = true, true
+		}
 	}
 	return h
+}
+
+// isName reports whether a field is one of the names.
+func (h *Header) isName(field []byte) bool {
+	return slices.ContainsFunc(h.names, func(name string) bool {
+		return strings.EqualFold(strings.TrimSpace(name), string(trimBlanks(field)))
+	})
+}
+
+// isData reports whether a row's first field shows that the row is neither blank nor a header, and
+// has no byte-order mark.
+func (h *Header) isData(first []byte) bool {
+	if len(first) == 0 || isBlank(first[0]) || first[0] == byteOrderMark[0] {
+		return false
+	}
+	return first[0] < utf8.RuneSelf && !h.initials[first[0]] || !h.isName(first)
 }
 
 func foldAll(names []string) []string {
@@ -112,9 +134,7 @@ func (h *Header) Repeats(row [][]byte) (bool, error) {
 	for _, field := range row {
 		size += len(trimBlanks(field))
 	}
-	if size != h.size || !slices.ContainsFunc(h.names, func(name string) bool {
-		return strings.EqualFold(strings.TrimSpace(name), string(trimBlanks(row[0])))
-	}) {
+	if size != h.size || !h.isName(row[0]) {
 		return false, nil
 	}
 	names := toStrings(row)

@@ -55,19 +55,28 @@ type Reader struct {
 	ends   []int  // the end of each field in text
 	// strays counts quotes in unusual places, which suggest that the separator is wrong.
 	strays int
+
+	run     []byte // plain lines that have been scanned but not consumed; see Project
+	wantRun bool   // the next token is such a run, which may be empty
+	backoff int    // rows until Project looks for a run again
 }
 
 // NewReader returns a Reader for fields separated by comma. With trim, it ignores blanks around
 // fields.
 func NewReader(r io.Reader, comma string, trim bool) *Reader {
 	rows := &Reader{lines: bufio.NewScanner(r), comma: []byte(comma), trim: trim}
-	rows.lines.Buffer(nil, record.Max)
+	rows.lines.Buffer(make([]byte, 0, runBytes), record.Max)
 	rows.lines.Split(rows.splitLine)
 	return rows
 }
 
 // splitLine is a bufio.SplitFunc for all three line endings.
 func (r *Reader) splitLine(data []byte, atEOF bool) (advance int, line []byte, err error) {
+	if r.wantRun && len(data) > 0 {
+		line = plainLines(data, r.comma[0])
+		r.size += int64(len(line))
+		return len(line), line, nil
+	}
 	end := bytes.IndexByte(data, '\n')
 	line, advance, r.ending = data, len(data), '\n'
 	if end >= 0 {
@@ -87,6 +96,10 @@ func (r *Reader) splitLine(data []byte, atEOF bool) (advance int, line []byte, e
 }
 
 func (r *Reader) nextLine() ([]byte, error) {
+	if line, rest, ok := bytes.Cut(r.run, []byte("\n")); ok {
+		r.run, r.read, r.ending = rest, r.read+1, '\n'
+		return line, nil
+	}
 	if r.lines.Scan() {
 		r.read++
 		return r.lines.Bytes(), nil
@@ -162,12 +175,9 @@ func (r *Reader) plainRow(line []byte) (filled bool) {
 // appendSplit appends the parts of line between the separators. It examines eight bytes at a time,
 // which is faster than a call of bytes.IndexByte for each short field.
 func appendSplit(fields [][]byte, line []byte, separator byte) [][]byte {
-	const ones, low = 0x0101010101010101, 0x7f7f7f7f7f7f7f7f
 	start, at := 0, 0
 	for ; at+8 <= len(line); at += 8 {
-		x := binary.LittleEndian.Uint64(line[at:]) ^ ones*uint64(separator)
-		// found has the top bit of each byte of x that is zero.
-		for found := ^(x&low + low | x | low); found != 0; found &= found - 1 {
+		for found := matches(binary.LittleEndian.Uint64(line[at:]), separator); found != 0; found &= found - 1 {
 			end := at + bits.TrailingZeros64(found)/8
 			fields, start = append(fields, line[start:end]), end+1
 		}

@@ -78,7 +78,14 @@ func (w *csvWriter) choose(names, wanted []string) (err error) {
 func (w *csvWriter) copy(r io.Reader, layout csvfile.Layout, skip int64) error {
 	rows := csvfile.NewReader(r, layout.Comma, layout.Trim)
 	err := rows.SkipLines(skip)
+	plain := csvfile.Projection{Header: w.columns, Fields: w.chosen}
+	if w.scan != nil {
+		plain.Keep = w.scan.Keep
+	}
 	for err == nil {
+		if w.To == "tsv" && w.columns != nil {
+			w.buf = rows.Project(w.buf, plain)
+		}
 		var row [][]byte
 		if row, err = rows.Next(); err != nil {
 			break

@@ -158,6 +158,16 @@ var (
 		"pick":       {args: `{"max": 10}`, in: line}, "sample": {args: `{"fraction": 0.5}`, in: line}, "sketch": {args: `{"kind": "hll"}`, in: line},
 		"sketch-estimate": {in: exampleSketch}, "sketch-filter": {in: line, beside: exampleSketch}, "sketch-merge": {in: exampleSketch},
 		"splitters": {args: `{"partitions": 3}`, in: line}, "sum": {in: line}, "total": {in: "1\n"}, "values": {in: pairs},
+
+		"table-csv":    {args: `{"columns": ["2"]}`, in: "a,b\n"},
+		"table-group":  {args: `{"width": 2, "by": [0]}`, in: line},
+		"table-keys":   {args: `{"width": 2, "by": [{"field": 1}]}`, in: line},
+		"table-merge":  {args: `{"width": 1, "by": [0]}`, in: "k\n"},
+		"table-pack":   {args: `{"width": 2, "keys": [1]}`, in: line},
+		"table-select": {args: `{"width": 2, "fields": [1]}`, in: line},
+		"table-unpack": {args: `{"widths": [1, 1, 1], "fields": [2]}`, in: "k\ta\tb\n"},
+		"table-where":  {args: `{"width": 2}`, in: line},
+		"table-write":  {args: `{"names": ["a", "b"]}`, in: line},
 	}
 	// exampleSketch is a small Bloom filter that contains the key 1.
 	exampleSketch = func() string {
@@ -185,6 +195,9 @@ func (e example) task(of func(one string) io.Reader) Task {
 
 func eachExample(t *testing.T, do func(t *testing.T, name string, e example)) {
 	for _, name := range Names() {
+		if name == ParquetOp {
+			continue // it reads no stream, and is tested with package jobfile
+		}
 		e, ok := examples[name]
 		if !ok {
 			t.Errorf("no example of %s", name)
@@ -302,7 +315,7 @@ func TestReadSizeIsIrrelevant(t *testing.T) {
 // TestEmptyInput checks the output of each operation for empty input.
 func TestEmptyInput(t *testing.T) {
 	want := map[string]string{
-		"count": "0\n", "splitters": framed(record.Pairs, record.Record{}, record.Record{}),
+		"count": "0\n", "table-write": "a,b\n", "splitters": framed(record.Pairs, record.Record{}, record.Record{}),
 		"sketch": run(t, "sketch", `{"kind": "hll"}`, task("")),
 	}
 	eachExample(t, func(t *testing.T, name string, e example) {

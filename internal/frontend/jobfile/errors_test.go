@@ -71,7 +71,7 @@ func TestMistakes(t *testing.T) {
 		{head + "- {name: s, in: '[a'}", `2:17: in: the pattern "[a" is malformed`},
 		{head + "- {name: s, in: {format: csv}}", `2:17: in requires paths`},
 		{head + "- {name: s, in: {paths: a.txt, csv: }}", `2:32: in has no field "csv": use format: csv`},
-		{head + "- {name: s, in: {paths: a.txt, format: cvs}}", `2:40: format must be one of lines, whole, csv, jsonl, fixed, not "cvs": did you mean csv?`},
+		{head + "- {name: s, in: {paths: a.txt, format: cvs}}", `2:40: format must be one of lines, whole, csv, parquet, jsonl, fixed, not "cvs": did you mean csv?`},
 		{head + "- {name: s, in: {paths: a.txt, format: fixed}}", `2:40: format: fixed requires the record size`},
 		{head + "- {name: s, in: {paths: a.txt, format: fixed x}}", `2:40: the size of a record must be an integer from 1 to`},
 		{head + "- {name: s, in: {paths: a.txt, format: {whole: 3}}}", `2:48: format: whole has no options`},
@@ -84,7 +84,7 @@ func TestMistakes(t *testing.T) {
 		{head + "- {name: s, in: a.txt}\n- {name: t, from: s, beside: s, sort: }", `3:30: beside has no effect`},
 		// Verbs.
 		{head + "- {name: s, in: a.txt, srot: }", `2:24: a stage has no field "srot": did you mean sort?`},
-		{head + "- {name: s, in: a.txt, partitions: 3}", `2:24: a stage has no field "partitions": it is an option of distinct, group, join, `},
+		{head + "- {name: s, in: a.txt, partitions: 3}", `2:24: a stage has no field "partitions": it is an option of aggregate, distinct, group, join, `},
 		{head + "- {name: s, in: a.txt, by_key: true}", `2:24: a stage has no field "by_key": it is an option of repartition`},
 		{head + "- {name: s, in: a.txt, map: m.go, sort: }", `2:35: the stage has two verbs, map and sort: list them in order under steps:`},
 		{head + "- {name: s, in: a.txt, steps: [distinct], sort: }", `2:43: the stage has steps, so sort belongs among them`},

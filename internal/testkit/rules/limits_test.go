@@ -54,6 +54,8 @@ var limitConstants = map[string]string{
 	"Nodes that can run a job with secrets":                      "protocol.MaxRecipients",
 	"`--verify`":                                                 "protocol.MaxVerify",
 	"Arguments of a function or operation":                       "protocol.MaxArgs",
+	"Columns that a job reads from a table":                      "table.MaxColumns",
+	"Footer of a Parquet file":                                   "parquetfile.maxFooter",
 	"One record, such as a line or a CSV row":                    "record.Max",
 	"Entries in a job's `content`, such as Python packages":      "protocol.MaxContent",
 	"Items of a Python job":                                      "protocol.MaxJobItems",

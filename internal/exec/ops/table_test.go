@@ -1,0 +1,73 @@
+package ops
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func runOnText(t *testing.T, name, args, in string, memory int64) (out, log string) {
+	t.Helper()
+	var o, l bytes.Buffer
+	if err := Run(context.Background(), name, []byte(args), Task{Tasks: 1, Streams: []io.Reader{strings.NewReader(in)}, Memory: memory}, &o, &l); err != nil {
+		t.Fatal(err)
+	}
+	return o.String(), l.String()
+}
+
+// TestGroupingDoesNotDependOnMemory checks the combined partial results, which nodes compare.
+func TestGroupingDoesNotDependOnMemory(t *testing.T) {
+	const args = `{"width": 2, "by": [0], "aggregates": [{"func": "mean", "field": 1}, {"func": "min", "field": 1}]}`
+	var in strings.Builder
+	for i := range 3000 {
+		fmt.Fprintf(&in, "k%d\t%s\n", i%100, []string{"1.0", "1", "", "1e0", "2.5", "7", "01"}[i%7])
+	}
+	combine := func(memory int64) (partials int, merged string) {
+		out, _ := runOnText(t, "table-group", args, in.String(), memory)
+		lines := slices.Sorted(strings.Lines(out))
+		merged, _ = runOnText(t, "table-merge", args, strings.Join(lines, ""), memory)
+		return len(lines), merged
+	}
+	few, want := combine(1 << 20)
+	many, got := combine(16 << 10)
+	if few != 100 || many <= few || got != want {
+		t.Errorf("%d partial results gave %.80q, and %d gave %.80q", few, want, many, got)
+	}
+}
+
+func TestWarningAboutTextOrder(t *testing.T) {
+	const args = `{"width": 1, "by": [{"field": 0, "untyped": "amount"}]}`
+	for values, want := range map[string]bool{
+		"1|2.5||-3e4": false, "Oslo|Route 66": false, "2024-01-31|2024-02-01 10:00:00": false,
+		"1|N/A": true, "1,200.50": true, "$99": true, "31/01/2024": true, "31 Jan 2024": true,
+	} {
+		_, log := runOnText(t, "table-keys", args, strings.ReplaceAll(values, "|", "\n"), 0)
+		got := Warnings("table-keys", []byte(args), func(group, name string) int64 { return int64(strings.Count(log, group+","+name+",")) })
+		if len(got) > 0 != want {
+			t.Errorf("%s: got the warnings %q", values, got)
+		}
+	}
+}
+
+func TestTableArgumentsAreChecked(t *testing.T) {
+	for name, args := range map[string]string{
+		"table-csv":     `{"header": true}`,
+		"table-group":   `{"width": 1, "aggregates": [{"func": "sum", "field": 1}]}`,
+		"table-keys":    `{"width": 1, "by": [{"field": -1}]}`,
+		"table-merge":   `{"width": 1, "aggregates": [{"func": "median"}]}`,
+		"table-pack":    `{"width": 1, "keys": [1]}`,
+		"table-parquet": `{"columns": ["a"], "numbers": [{"field": 1}]}`,
+		"table-select":  `{"width": 1, "fields": [1]}`,
+		"table-unpack":  `{"widths": [1, 1, 1], "fields": [3]}`,
+		"table-where":   `{"width": 1, "where": [{"field": 0, "op": "<"}]}`,
+		"table-write":   `{"names": ["a"], "comma": "\""}`,
+	} {
+		if err := Check(name, []byte(args)); err == nil || !strings.Contains(err.Error(), "invalid arguments") {
+			t.Errorf("%s %s: got %v", name, args, err)
+		}
+	}
+}
