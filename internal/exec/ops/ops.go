@@ -92,6 +92,9 @@ func Names() []string { return slices.Sorted(maps.Keys(operations)) }
 // ErrUnknown for an unknown name.
 func Check(name string, args []byte) error {
 	_, err := parse(name, args)
+	if err == nil && len(args) > protocol.MaxArgs {
+		return fmt.Errorf("the arguments of operation %s have %d bytes, but the limit is %d: name fewer columns or values", name, len(args), protocol.MaxArgs)
+	}
 	return err
 }
 
