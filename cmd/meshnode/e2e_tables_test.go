@@ -43,7 +43,7 @@ func TestTables(t *testing.T) {
 		{[]string{"join", "--csv", "-2", "2", "-a", "1", "-e", "none", "--broadcast", "--form", "pets.name", people, pets}, 0, "pets.name\nnone\nRex\nnone\n", ""},
 		{[]string{"join", "-j", "id", people, pets}, 2, "", "add --csv"},
 		{[]string{"fs", "put", path("sales"), "/sales"}, 0, "", ""},
-		{[]string{"run", job}, 0, "year,mean_amount\n2023,0.15\n2024,7\n", ""},
+		{[]string{"run", job}, 0, "year,mean_Amount\n2023,0.15\n2024,7\n", ""},
 	} {
 		stdout, stderr, status := a.run(c.args...)
 		if status != c.status || stdout != c.stdout && c.args[0] != "fs" || !strings.Contains(stderr, c.stderr) {
