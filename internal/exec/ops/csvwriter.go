@@ -39,6 +39,8 @@ func (w *csvWriter) begin(layout csvfile.Layout) error {
 	err := w.choose(names, w.names)
 	if w.Header.first && w.Columns == nil && (err != nil || csvfile.Named(names) != csvfile.Named(w.names)) && !slices.Equal(names, w.names) {
 		err = fmt.Errorf("the header %.200q differs from the first file's, %.200q: list the wanted columns in columns", names, w.names)
+	} else if w.scan != nil && w.scan.Complete && (err != nil || csvfile.Named(names) != csvfile.Named(w.names)) {
+		err = fmt.Errorf("the header %.200q differs from the first file's, %.200q: read only the columns that all files have", names, w.names)
 	} else if errors.Is(err, csvfile.ErrNoColumn) {
 		err = fmt.Errorf("%w; if this row is not the header, set skip to the number of lines above the header, or list the names in header", err)
 	}
@@ -76,7 +78,14 @@ func (w *csvWriter) choose(names, wanted []string) (err error) {
 func (w *csvWriter) copy(r io.Reader, layout csvfile.Layout, skip int64) error {
 	rows := csvfile.NewReader(r, layout.Comma, layout.Trim)
 	err := rows.SkipLines(skip)
+	plain := csvfile.Projection{Header: w.columns, Fields: w.chosen}
+	if w.scan != nil {
+		plain.Keep = w.scan.Keep
+	}
 	for err == nil {
+		if w.To == "tsv" && w.columns != nil {
+			w.buf = rows.Project(w.buf, plain)
+		}
 		var row [][]byte
 		if row, err = rows.Next(); err != nil {
 			break
@@ -116,6 +125,12 @@ func (w *csvWriter) write(row [][]byte) (err error) {
 		err = w.object(row)
 	} else {
 		err = w.fields(row)
+	}
+	if err == nil && w.scan != nil {
+		if keep, err := w.scan.Keep(w.buf[start:]); !keep {
+			w.buf = w.buf[:start]
+			return err
+		}
 	}
 	w.buf = append(w.buf, '\n')
 	if err == nil && len(w.buf)-start > record.Max {
