@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"os"
 
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/node"
@@ -15,7 +14,10 @@ import (
 // minEarlyInput is the input size from which a job's result is likely to be worth a head start.
 const minEarlyInput = 32 << 20
 
-var errOtherResult = errors.New("the parts that were written do not form the job's result")
+var (
+	errOtherResult      = errors.New("the parts that were written do not form the job's result")
+	errOtherDestination = errors.New("the destination changed while the job ran")
+)
 
 // partSource is the part of the socket API that an Early needs.
 type partSource interface {
@@ -23,7 +25,9 @@ type partSource interface {
 	Cat(ctx context.Context, id protocol.CID, w io.Writer) error
 }
 
-// Early writes the parts of a result to a temporary file while the job is still running.
+// Early writes the parts of a result to a temporary file while the job is still running. That can
+// take hours, so the file has no name where the system allows it: other programs do not find it,
+// and it disappears if this process is killed.
 //
 // A task may run again and give another result, so the file replaces the destination only if its
 // parts hash to the final result. The methods of a nil Early do nothing.
@@ -41,25 +45,30 @@ func (o Output) WriteEarly(ctx context.Context, c *localapi.Client, st node.JobS
 	if o.Path == "" || o.Parts || inTree || st.Commands || st.InputBytes < minEarlyInput || st.Parts < 2 || st.Parts > protocol.ConcatWidth {
 		return nil
 	}
-	if info, err := os.Stat(o.Path); err == nil && !info.Mode().IsRegular() {
+	to, err := resolve(o.Path)
+	if err != nil || !to.mode.IsRegular() {
 		return nil // what a pipe or device has received cannot be taken back
 	}
-	return startEarly(ctx, c, st, o.Path)
+	return startEarly(ctx, c, st, o.Path, to)
 }
 
-func startEarly(ctx context.Context, source partSource, st node.JobStatus, path string) *Early {
+// startEarly starts to write to path, which currently resolves to the regular file to.
+func startEarly(ctx context.Context, source partSource, st node.JobStatus, path string, to destination) *Early {
 	ctx, abort := context.WithCancel(ctx)
 	running, stopWatching := context.WithCancel(ctx)
 	e := &Early{abort: abort, stopWatching: stopWatching, final: make(chan protocol.CID, 1), done: make(chan struct{})}
 	go func() {
 		defer close(e.done)
-		e.err = WriteFile(path, func(w io.Writer) error {
+		e.err = to.replace(createUnnamed, func(w io.Writer) error {
 			parts := &partWriter{source: source, job: st.Job, w: w, finished: map[int]node.TaskDone{}}
 			parts.watch(ctx, running)
 			select {
 			case root := <-e.final:
 				if len(parts.written) < st.Parts {
 					parts.watch(ctx, ctx)
+				}
+				if now, _ := resolve(path); now != to { // for example by chmod, or by a new link
+					return errOtherDestination
 				}
 				return parts.check(ctx, root)
 			case <-ctx.Done():

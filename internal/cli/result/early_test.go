@@ -53,6 +53,28 @@ func (j *fakeJob) Cat(_ context.Context, id protocol.CID, w io.Writer) error {
 	return errors.Join(err, io.ErrUnexpectedEOF)
 }
 
+func (j *fakeJob) start(t *testing.T, path string) *Early {
+	t.Helper()
+	to, err := resolve(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return startEarly(t.Context(), j, node.JobStatus{Parts: len(j.parts)}, path, to)
+}
+
+func rootOf(t *testing.T, texts []string) protocol.CID {
+	t.Helper()
+	var parts []storage.Part
+	for _, p := range texts {
+		parts = append(parts, storage.Part{CID: cidOf(p), Size: int64(len(p))})
+	}
+	root, _, err := storage.Concat(t.Context(), discardBlocks{}, parts)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return root
+}
+
 func TestEarly(t *testing.T) {
 	parts := []string{"a\n", "bb\n", "ccc\n"}
 	for name, c := range map[string]struct {
@@ -74,22 +96,14 @@ func TestEarly(t *testing.T) {
 					t.Fatal(err)
 				}
 				c.job.parts = parts
-				e := startEarly(t.Context(), &c.job, node.JobStatus{Parts: len(parts)}, path)
+				e := c.job.start(t, path)
 				synctest.Wait()
 				if c.job.read != c.early {
 					t.Errorf("read %d parts while the job ran, want %d", c.job.read, c.early)
 				}
 				wantFile(t, path, "old")
 				if c.final != nil {
-					var final []storage.Part
-					for _, p := range c.final {
-						final = append(final, storage.Part{CID: cidOf(p), Size: int64(len(p))})
-					}
-					root, _, err := storage.Concat(t.Context(), discardBlocks{}, final)
-					if err != nil {
-						t.Fatal(err)
-					}
-					if got := e.Finish(root); got != (c.want != "old") {
+					if got := e.Finish(rootOf(t, c.final)); got != (c.want != "old") {
 						t.Errorf("Finish returned %v", got)
 					}
 				}
@@ -101,4 +115,23 @@ func TestEarly(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestEarlyYieldsToChangedDestination checks that a file that became private while the job ran is
+// not replaced with a readable one.
+func TestEarlyYieldsToChangedDestination(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		path := filepath.Join(t.TempDir(), "out")
+		job := fakeJob{parts: []string{"a\n", "b\n", "c\n"}, running: []int{0, 1, 2}}
+		e := job.start(t, path)
+		defer e.Close()
+		synctest.Wait()
+		if err := os.WriteFile(path, []byte("old"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if e.Finish(rootOf(t, job.parts)) {
+			t.Error("Finish replaced the file")
+		}
+		wantFile(t, path, "old")
+	})
 }

@@ -6,14 +6,12 @@ package result
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path"
-	"path/filepath"
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/cli/clierr"
@@ -170,40 +168,4 @@ func (o Output) write(ctx context.Context, c *localapi.Client, job protocol.CID,
 		return err
 	})
 	return provisional, err
-}
-
-// WriteFile replaces the file at path atomically with the output of fill. A pipe or device is
-// written directly.
-func WriteFile(path string, fill func(io.Writer) error) error {
-	mode := os.FileMode(0o666)
-	if info, err := os.Stat(path); err == nil {
-		if !info.Mode().IsRegular() {
-			return writeThrough(path, fill)
-		}
-		mode = info.Mode().Perm()
-		if path, err = filepath.EvalSymlinks(path); err != nil {
-			return fmt.Errorf("resolving %s: %w", path, err)
-		}
-	}
-	temp := filepath.Join(filepath.Dir(path), ".meshnode-"+rand.Text()[:8]+".tmp") // the target's name may already have the maximum length
-	f, err := os.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
-	if err != nil {
-		return err
-	}
-	err = errors.Join(fill(f), f.Close())
-	if err == nil {
-		err = os.Rename(temp, path)
-	}
-	if err != nil {
-		_ = os.Remove(temp) // the mesh still has the data
-	}
-	return err
-}
-
-func writeThrough(path string, fill func(io.Writer) error) error {
-	f, err := os.OpenFile(path, os.O_WRONLY, 0)
-	if err != nil {
-		return err
-	}
-	return errors.Join(fill(f), f.Close())
 }
