@@ -46,7 +46,7 @@ func (o Output) WriteEarly(ctx context.Context, c *localapi.Client, st node.JobS
 		return nil
 	}
 	to, err := resolve(o.Path)
-	if err != nil || !to.mode.IsRegular() {
+	if err != nil || !to.replaceable() {
 		return nil // what a pipe or device has received cannot be taken back
 	}
 	return startEarly(ctx, c, st, o.Path, to)

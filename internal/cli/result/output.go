@@ -56,7 +56,10 @@ func (o Output) Check() error {
 	if err == nil && info.IsDir() {
 		return clierr.WithHint(fmt.Errorf("%s is a folder", o.Path), "name a file; to create a folder of parts, use --out NEW/ or job result --parts")
 	}
-	return pathcheck.ParentExists(o.Path)
+	if err := pathcheck.ParentExists(o.Path); err != nil {
+		return err
+	}
+	return checkWritable(o.Path)
 }
 
 // InTree returns the destination's path in the shared tree, if it is there. A local directory named

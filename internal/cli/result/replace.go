@@ -7,16 +7,25 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/meshnode/meshnode/internal/cli/clierr"
 )
 
-// WriteFile replaces the file at path atomically with the output of fill. A pipe or device is
-// written directly.
+// maxLinks bounds the symbolic links that lead to a new file, as in Linux.
+const maxLinks = 40
+
+// WriteFile replaces the file at path atomically with the output of fill. A pipe, a device or a
+// standard stream is written directly.
 func WriteFile(path string, fill func(io.Writer) error) error {
 	to, err := resolve(path)
 	switch {
 	case err != nil:
 		return err
-	case !to.mode.IsRegular():
+	case to.stream != nil:
+		return fill(to.stream)
+	case !to.replaceable():
 		return writeThrough(path, fill)
 	}
 	return to.replace(createNamed, fill)
@@ -24,23 +33,68 @@ func WriteFile(path string, fill func(io.Writer) error) error {
 
 // destination is what a path refers to at one time.
 type destination struct {
-	path string // with symbolic links resolved, if it is a regular file
-	mode os.FileMode
+	path   string // with symbolic links resolved, if it is replaceable
+	mode   os.FileMode
+	stream *os.File // a standard stream that is redirected to a file, which others write as well
 }
+
+func (d destination) replaceable() bool { return d.stream == nil && d.mode.IsRegular() }
 
 func resolve(path string) (destination, error) {
 	info, err := os.Stat(path)
-	switch {
-	case err != nil: // writing reports any problem other than a new file
-		return destination{path, 0o666}, nil
-	case !info.Mode().IsRegular():
-		return destination{path, info.Mode()}, nil
+	if err != nil { // writing reports any problem other than a new file
+		return resolveNew(path)
+	}
+	if !info.Mode().IsRegular() {
+		return destination{path: path, mode: info.Mode()}, nil
+	}
+	switch filepath.Clean(path) {
+	case "/dev/stdout", "/dev/fd/1", "/proc/self/fd/1":
+		return destination{stream: os.Stdout}, nil
+	case "/dev/stderr", "/dev/fd/2", "/proc/self/fd/2":
+		return destination{stream: os.Stderr}, nil
 	}
 	target, err := filepath.EvalSymlinks(path)
 	if err != nil {
 		return destination{}, fmt.Errorf("resolving %s: %w", path, err)
 	}
-	return destination{target, info.Mode().Perm()}, nil
+	return destination{path: target, mode: info.Mode().Perm()}, nil
+}
+
+// resolveNew follows links to a file that does not exist yet, as a shell's redirection does.
+func resolveNew(path string) (destination, error) {
+	at := path
+	for range maxLinks {
+		target, err := os.Readlink(at)
+		if err != nil {
+			return destination{path: at, mode: 0o666}, nil
+		}
+		if !filepath.IsAbs(target) {
+			target = sibling(at, target)
+		}
+		at = target
+	}
+	return destination{}, fmt.Errorf("resolving %s: %w", path, unix.ELOOP)
+}
+
+// sibling returns name in the directory of path. It does not clean the result, because ".." after a
+// link does not undo that link.
+func sibling(path, name string) string {
+	dir, _ := filepath.Split(path)
+	return dir + name
+}
+
+// checkWritable fails if WriteFile could not create its temporary file for path.
+func checkWritable(path string) error {
+	to, err := resolve(path)
+	if err != nil || !to.replaceable() {
+		return err
+	}
+	if err := unix.Access(sibling(to.path, "."), unix.W_OK); err != nil {
+		return clierr.WithHint(fmt.Errorf("%s: cannot create a file in the directory %s: %w", path, filepath.Dir(to.path), err),
+			"name a file in another directory, or redirect standard output instead")
+	}
+	return nil
 }
 
 // createFunc creates a new file, which has the given path at the latest when link has returned.
@@ -53,7 +107,7 @@ func createNamed(path string, mode os.FileMode) (*os.File, func() error, error) 
 
 // replace fills a temporary file and renames it to the destination.
 func (d destination) replace(create createFunc, fill func(io.Writer) error) error {
-	temp := filepath.Join(filepath.Dir(d.path), ".meshnode-"+rand.Text()[:8]+".tmp") // the target's name may already have the maximum length
+	temp := sibling(d.path, ".meshnode-"+rand.Text()[:8]+".tmp") // the target's name may already have the maximum length
 	f, link, err := create(temp, d.mode)
 	if err != nil {
 		return err

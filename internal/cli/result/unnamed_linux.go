@@ -3,7 +3,6 @@ package result
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 
 	"golang.org/x/sys/unix"
 )
@@ -11,7 +10,7 @@ import (
 // createUnnamed is a createFunc whose file has no name until it is linked, if the file system
 // supports that.
 func createUnnamed(path string, mode os.FileMode) (*os.File, func() error, error) {
-	f, err := os.OpenFile(filepath.Dir(path), os.O_WRONLY|unix.O_TMPFILE, mode)
+	f, err := os.OpenFile(sibling(path, "."), os.O_WRONLY|unix.O_TMPFILE, mode)
 	if err != nil {
 		return createNamed(path, mode)
 	}
