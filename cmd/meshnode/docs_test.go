@@ -263,8 +263,10 @@ func pythonFor(t *testing.T, code string) string {
 		python = "python3"
 	}
 	probe := "import cloudpickle; assert int(cloudpickle.__version__.split('.')[0]) >= 3"
-	if strings.Contains(code, "joblib") {
-		probe += "; import joblib"
+	for word, modules := range map[string]string{"joblib": "joblib", "dask": "dask, pandas", "parquet": "fsspec, pyarrow"} {
+		if strings.Contains(code, word) {
+			probe += "; import " + modules
+		}
 	}
 	if err := exec.Command(python, "-c", probe).Run(); err != nil {
 		needs.NotRun(t, "set %s to a Python with the packages of python/tests/requirements.txt (%s: %v)", docPython, python, err)
