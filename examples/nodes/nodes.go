@@ -16,14 +16,14 @@ import (
 // Choice selects a mesh. The zero value selects three nodes in this process.
 type Choice struct {
 	Running bool   // use the node that "meshnode start" runs on this machine
-	Token   string // embed a node that joins the mesh of this token from "meshnode invite"
+	Token   string // let the three nodes join the mesh of this token from "meshnode invite"
 }
 
 // Flags defines the flags -mesh and -join, which set the result.
 func Flags() *Choice {
 	var c Choice
 	flag.BoolVar(&c.Running, "mesh", false, "run on the mesh of this machine's node")
-	flag.StringVar(&c.Token, "join", "", "run on the mesh of this invitation `token`, without a node on this machine")
+	flag.StringVar(&c.Token, "join", "", "invitation `token` of the mesh to join")
 	return &c
 }
 
@@ -39,19 +39,23 @@ func (c *Choice) Run(ctx context.Context, f func(*dataset.Mesh) error) error {
 		}
 		defer mesh.Close()
 		return f(mesh)
-	case c.Token != "": // the node has no Funcs, so jobs ship this program to the other members
-		return embed(ctx, 1, node.Config{Join: c.Token}, f)
 	}
-	return embed(ctx, 3, node.Config{Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Funcs: dataset.Funcs()}, f)
+	return Run(ctx, 3, c.Token, dataset.Funcs(), func(n *node.Node) error { return f(dataset.Embedded(n)) })
 }
 
-// embed starts count nodes of one mesh, and calls f with the last one.
-func embed(ctx context.Context, count int, cfg node.Config, f func(*dataset.Mesh) error) (err error) {
+// Run starts count nodes with the given functions, calls f with the last one, and closes them all
+// when f returns. The nodes join the mesh of a token from "meshnode invite", or form their own mesh
+// if the token is empty.
+func Run(ctx context.Context, count int, token string, funcs map[string]node.Func, f func(*node.Node) error) (err error) {
 	dir, err := os.MkdirTemp("", "meshnode-example-")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir)
+	cfg := node.Config{Join: token, Funcs: funcs} // it listens on all interfaces, so that other members can connect
+	if token == "" {
+		cfg.Listen = []string{"/ip4/127.0.0.1/tcp/0"}
+	}
 	var last *node.Node
 	for i := range count {
 		if i > 0 {
@@ -65,5 +69,5 @@ func embed(ctx context.Context, count int, cfg node.Config, f func(*dataset.Mesh
 		}
 		defer func(n *node.Node) { err = errors.Join(err, n.Close()) }(last)
 	}
-	return f(dataset.Embedded(last))
+	return f(last)
 }
