@@ -7,6 +7,8 @@ import (
 	"testing/synctest"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 
 // TestEarlyFileHasNoName checks that a killed process would leave nothing behind.
@@ -14,7 +16,7 @@ func TestEarlyFileHasNoName(t *testing.T) {
 	dir := t.TempDir()
 	probe, err := os.OpenFile(dir, os.O_WRONLY|unix.O_TMPFILE, 0o600)
 	if err != nil {
-		t.Skipf("the file system has no unnamed files: %v", err)
+		needs.NotRun(t, "the file system has no unnamed files: %v", err)
 	}
 	probe.Close()
 	synctest.Test(t, func(t *testing.T) {
