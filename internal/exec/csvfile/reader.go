@@ -55,6 +55,8 @@ type Reader struct {
 	ends   []int  // the end of each field in text
 	// strays counts quotes in unusual places, which suggest that the separator is wrong.
 	strays int
+	// skipped is the largest number of fields in a row that was skipped for being blank.
+	skipped int
 
 	run     []byte // plain lines that have been scanned but not consumed; see Project
 	wantRun bool   // the next token is such a run, which may be empty
@@ -143,8 +145,12 @@ func (r *Reader) Next() ([][]byte, error) {
 		if r.plainRow(line) {
 			return r.fields, nil
 		}
+		r.skipped = max(r.skipped, len(r.fields))
 	}
 }
+
+// Skipped reports whether a blank row with at least the given number of fields has been skipped.
+func (r *Reader) Skipped(fields int) bool { return r.skipped >= fields }
 
 // cut splits line at its first separator.
 func (r *Reader) cut(line []byte) (field, rest []byte, more bool) {

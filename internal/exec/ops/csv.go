@@ -81,7 +81,7 @@ func (c *csvRows) format() csvfile.Format {
 	return f
 }
 
-func (c *csvRows) run(t Task, out, _ io.Writer) error {
+func (c *csvRows) run(t Task, out, log io.Writer) error {
 	w := &csvWriter{csvRows: c, out: out, names: c.Columns}
 	if w.names == nil {
 		w.names = c.Header.names
@@ -91,6 +91,9 @@ func (c *csvRows) run(t Task, out, _ io.Writer) error {
 		err = c.readStream(t, w)
 	} else {
 		err = c.readFiles(t, w)
+	}
+	if err == nil && c.scan != nil && w.skippedNulls {
+		err = addCounter(log, csvGroup, blankCounter, 1)
 	}
 	if err != nil {
 		return err
@@ -118,11 +121,15 @@ func (c *csvRows) readFiles(t Task, w *csvWriter) error {
 		}
 		skip := layout.Skip
 		if f.Offset > 2*layout.Size+int64(len(byteOrderMark)) { // even if every line ended in CRLF
-			skip = 0
+			skip = -1
 		} else if before, err := f.linesBefore(); err == nil {
 			skip -= before
 		} else {
 			return err
+		}
+		// In a table of one column, such as a list of words, a value may equal the column's name.
+		if c.scan != nil && c.Header.first && len(layout.First) == 1 && layout.Line == layout.Skip+1 {
+			w.headerLine = cmp.Or(skip+1, -1)
 		}
 		r := f.Open()
 		if err := errors.Join(f.locate(w.copy(r, layout, skip)), r.Close()); err != nil {

@@ -23,11 +23,16 @@ type csvWriter struct {
 	width   int             // the number of fields in a row
 	chosen  []int           // the field of each output column
 	keys    [][]byte        // the JSON key of each output column, with its colon
+	// headerLine, unless it is 0, is the only line that can be a header. It is negative if the
+	// header precedes the part that is read.
+	headerLine int64
+
+	skippedNulls bool // a row of the header's width was skipped for being blank
 }
 
 // begin prepares for the rows of a file.
 func (w *csvWriter) begin(layout csvfile.Layout) error {
-	w.columns, w.width = nil, 0
+	w.columns, w.width, w.headerLine = nil, 0, 0
 	names := w.Header.names
 	if w.Header.first || names != nil && csvfile.SameNames(layout.First, names) {
 		names = layout.First
@@ -90,13 +95,14 @@ func (w *csvWriter) copy(r io.Reader, layout csvfile.Layout, skip int64) error {
 		if row, err = rows.Next(); err != nil {
 			break
 		}
-		if err := w.write(row); err != nil {
+		if err := w.write(row, rows.Line()); err != nil {
 			return &csvfile.LineError{Line: rows.Line(), Err: err}
 		}
 		if len(w.buf) >= pieceSize {
 			err = w.flush()
 		}
 	}
+	w.skippedNulls = w.skippedNulls || w.columns != nil && rows.Skipped(w.width)
 	if err == io.EOF {
 		return nil
 	}
@@ -109,8 +115,8 @@ func (w *csvWriter) flush() error {
 	return err
 }
 
-func (w *csvWriter) write(row [][]byte) (err error) {
-	if w.columns != nil {
+func (w *csvWriter) write(row [][]byte, line int64) (err error) {
+	if w.columns != nil && (w.headerLine == 0 || w.headerLine == line) {
 		if repeated, err := w.columns.Repeats(row); repeated || err != nil {
 			return err
 		}

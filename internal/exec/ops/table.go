@@ -129,32 +129,6 @@ func (k *RowKeys) run(t Task, out, log io.Writer) error {
 	return errors.Join(w.Flush(), k.report(log))
 }
 
-type packRows struct{ table.JoinSide }
-
-func (p *packRows) check() error { return p.Check() }
-
-func (p *packRows) run(t Task, out, _ io.Writer) error {
-	var row table.Row
-	return t.mapRows(out, func(dst, line []byte) ([]byte, bool, error) {
-		if err := row.Split(line, p.Width); err != nil {
-			return dst, false, err
-		}
-		dst, keep := p.Pack(dst, row)
-		return dst, keep, nil
-	})
-}
-
-type unpackRows struct{ table.Joined }
-
-func (u *unpackRows) check() error { return u.Check() }
-
-func (u *unpackRows) run(t Task, out, _ io.Writer) error {
-	return t.mapRows(out, func(dst, line []byte) ([]byte, bool, error) {
-		dst, err := u.Unpack(dst, line)
-		return dst, true, err
-	})
-}
-
 // WriteCSV holds the arguments of table-write.
 type WriteCSV struct {
 	Names RawStrings `json:"names"`

@@ -2,7 +2,6 @@ package ops
 
 import (
 	"fmt"
-	"hash/fnv"
 	"io"
 
 	"github.com/meshnode/meshnode/internal/exec/table"
@@ -32,12 +31,7 @@ func (d *doubts) see(row table.Row) {
 	}
 }
 
-// doubtCounter names the counter of a column. The column's own name may be too long for that.
-func doubtCounter(column string) string {
-	h := fnv.New32a()
-	_, _ = io.WriteString(h, column) // a hash never fails
-	return fmt.Sprintf("tasks with text in column %08x", h.Sum32())
-}
+func doubtCounter(column string) string { return "tasks with text in column " + digest(column) }
 
 func (d *doubts) report(log io.Writer) (err error) {
 	for i := 0; i < len(d.watched) && err == nil; i++ {
@@ -51,7 +45,7 @@ func (d *doubts) report(log io.Writer) (err error) {
 func (d *doubts) warnings(counted Counted) (out []string) {
 	for _, name := range d.names {
 		if counted(orderGroup, doubtCounter(name)) > 0 {
-			out = append(out, fmt.Sprintf("column %q has values that were compared as text, because they are neither numbers such as -1234.5 nor dates such as 2024-12-31: "+
+			out = append(out, fmt.Sprintf("column %q has values that were compared as text, because they are neither numbers such as -1234.5 nor dates such as 2024-12-31 in one time zone: "+
 				"if that is intended, write %q in a job file, or -k %q", name, name+" text", name+":t"))
 		}
 	}

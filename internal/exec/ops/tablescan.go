@@ -81,3 +81,16 @@ func (c *csvScan) check() error {
 	c.To, c.Escape, c.scan = "tsv", true, &c.Scan
 	return errors.Join(c.csvRows.check(), c.Prepare(len(c.Columns)))
 }
+
+// The counter of tasks that skipped a row which other tools read as nulls.
+const (
+	csvGroup     = "meshnode csv"
+	blankCounter = "tasks with a blank row"
+)
+
+func (c *csvScan) warnings(counted Counted) []string {
+	if counted(csvGroup, blankCounter) == 0 {
+		return nil
+	}
+	return []string{`CSV rows whose fields are all empty were skipped: to keep such a row, write its first field as ""`}
+}

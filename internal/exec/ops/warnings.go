@@ -42,10 +42,13 @@ func addCounter(log io.Writer, group, name string, n int64) error {
 }
 
 // group returns a counter group that distinguishes this operation from those with other fields.
-func (j *jsonLines) group() string {
+func (j *jsonLines) group() string { return jsonGroup + " " + digest(strings.Join(j.Fields, "\n")) }
+
+// digest stands for text in the name of a counter, which is short and cannot contain a comma.
+func digest(text string) string {
 	h := fnv.New32a()
-	_, _ = io.WriteString(h, strings.Join(j.Fields, "\n")) // a hash never fails
-	return fmt.Sprintf("%s %08x", jsonGroup, h.Sum32())
+	_, _ = io.WriteString(h, text) // a hash never fails
+	return fmt.Sprintf("%08x", h.Sum32())
 }
 
 func missingCounter(field int) string { return "tasks without field " + strconv.Itoa(field+1) }

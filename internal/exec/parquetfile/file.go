@@ -64,7 +64,8 @@ type RowGroup struct {
 // Open reads the metadata of a file. Path is the file's slash-separated path.
 func Open(path string, data io.ReaderAt, size int64) (f *File, err error) {
 	defer recoverCorruption(&err)
-	if err := checkEnds(data, size); err != nil {
+	footer, err := findFooter(data, size)
+	if err != nil {
 		return nil, err
 	}
 	file, err := parquet.OpenFile(data, size, parquet.SkipPageIndex(true), parquet.SkipBloomFilters(true), parquet.ReadBufferSize(readBuffer))
@@ -80,35 +81,39 @@ func Open(path string, data io.ReaderAt, size int64) (f *File, err error) {
 		f.addColumn(c, leaves)
 	}
 	f.addPartitions(path)
+	if err := f.checkConcatenation(footer); err != nil {
+		return nil, err
+	}
 	return f, f.findRowGroups()
 }
 
 var errEncrypted = errors.New("it is an encrypted Parquet file, which is not supported: write it again without encryption")
 
-// checkEnds explains the common reasons why a file has no valid footer.
-func checkEnds(data io.ReaderAt, size int64) error {
+// findFooter returns the offset of the footer, or explains the common reasons why there is none.
+func findFooter(data io.ReaderAt, size int64) (int64, error) {
 	var head [4]byte
 	var tail [8]byte
 	if size < int64(len(head)+len(tail)) {
-		return fmt.Errorf("it has only %d bytes, so it is truncated or not a Parquet file", size)
+		return 0, fmt.Errorf("it has only %d bytes, so it is truncated or not a Parquet file", size)
 	}
 	if n, err := data.ReadAt(head[:], 0); n < len(head) {
-		return err
+		return 0, err
 	}
 	if n, err := data.ReadAt(tail[:], size-int64(len(tail))); n < len(tail) {
-		return err
+		return 0, err
 	}
-	switch footer := binary.LittleEndian.Uint32(tail[:]); {
+	footer := int64(binary.LittleEndian.Uint32(tail[:]))
+	switch {
 	case string(head[:]) == EncryptedMagic:
-		return errEncrypted
+		return 0, errEncrypted
 	case string(head[:]) != Magic:
-		return fmt.Errorf("it is not a Parquet file: it begins with %q instead of %q", head[:], Magic)
+		return 0, fmt.Errorf("it is not a Parquet file: it begins with %q instead of %q", head[:], Magic)
 	case string(tail[4:]) != Magic:
-		return fmt.Errorf("the Parquet file is truncated: it ends at byte %d without a footer; copy it again, or wait until it is completely written", size)
+		return 0, fmt.Errorf("the Parquet file is truncated: it ends at byte %d without a footer; copy it again, or wait until it is completely written", size)
 	case footer > maxFooter:
-		return fmt.Errorf("the Parquet footer has %d bytes, but the limit is %d MiB: write smaller files or larger row groups", footer, maxFooter>>20)
+		return 0, fmt.Errorf("the Parquet footer has %d bytes, but the limit is %d MiB: write smaller files or larger row groups", footer, maxFooter>>20)
 	}
-	return nil
+	return size - int64(len(tail)) - footer, nil
 }
 
 // recoverCorruption turns a panic into an error, because the library panics on some invalid files.
@@ -194,6 +199,31 @@ func (f *File) findRowGroups() error {
 		}
 		f.groups = append(f.groups, RowGroup{Offset: start, Length: end - start, FirstRow: rows, Rows: g.NumRows, index: i})
 		rows += g.NumRows
+	}
+	return nil
+}
+
+// checkConcatenation detects files that were joined with cat. Only the last one's footer is read,
+// and its offsets point into the first. The bytes that it does not account for are then exactly the
+// earlier files.
+func (f *File) checkConcatenation(footer int64) error {
+	end := int64(len(Magic))
+	for _, g := range f.file.Metadata().RowGroups {
+		for _, c := range g.Columns {
+			offset, length := chunkRange(&c.MetaData)
+			end = max(end, offset+length, c.ColumnIndexOffset+int64(c.ColumnIndexLength), c.OffsetIndexOffset+int64(c.OffsetIndexLength))
+		}
+	}
+	var seam [2 * len(Magic)]byte
+	at := footer - end - int64(len(Magic))
+	if at < 0 {
+		return nil
+	}
+	if n, err := f.data.ReadAt(seam[:], at); n < len(seam) {
+		return err
+	}
+	if string(seam[:]) == Magic+Magic {
+		return errors.New("it consists of several Parquet files, which cannot be concatenated: read the original files instead")
 	}
 	return nil
 }

@@ -29,13 +29,13 @@ type Scanner struct {
 }
 
 // Select returns a Scanner for the named columns, or an error if one cannot be read.
-func (f *File) Select(names []string) (*Scanner, error) {
+func (f *File) Select(names []string) (_ *Scanner, err error) {
+	defer recoverCorruption(&err)
 	s, schema := &Scanner{f: f}, f.Schema()
 	known := schema.Names()
 	for _, name := range names {
 		i := slices.Index(known, name)
 		if i < 0 || slices.Contains(known[i+1:], name) {
-			var err error
 			if i, err = schema.Index(name); err != nil {
 				return nil, err
 			}
@@ -44,7 +44,7 @@ func (f *File) Select(names []string) (*Scanner, error) {
 		if c.refusal != "" {
 			return nil, fmt.Errorf("column %q holds %s, which is not supported: list the other columns in select", c.Name, c.refusal)
 		}
-		if err := f.checkCodec(c); err != nil {
+		if err := f.checkChunks(c); err != nil {
 			return nil, err
 		}
 		s.columns = append(s.columns, c)
@@ -52,11 +52,17 @@ func (f *File) Select(names []string) (*Scanner, error) {
 	return s, nil
 }
 
-func (f *File) checkCodec(c *column) error {
+// checkChunks checks the metadata of a column in every row group.
+func (f *File) checkChunks(c *column) error {
 	if c.leaf < 0 {
 		return nil
 	}
 	all := f.file.Metadata().RowGroups
+	for i, g := range all {
+		if values := g.Columns[c.leaf].MetaData.NumValues; values != g.NumRows {
+			return fmt.Errorf("the Parquet file is corrupt: row group %d has %d rows, but %d values of column %q", i+1, g.NumRows, values, c.Name)
+		}
+	}
 	for _, g := range f.groups {
 		switch codec := all[g.index].Columns[c.leaf].MetaData.Codec; {
 		case !slices.Contains(codecs, codec):

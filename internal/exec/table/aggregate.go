@@ -30,7 +30,8 @@ type Aggregate struct {
 	Func   Func   `json:"func"`
 	Column string `json:"column,omitempty"` // for messages
 	Field  int    `json:"field,omitempty"`
-	Text   bool   `json:"text,omitempty"` // Min and Max compare numbers as text too
+	Text   bool   `json:"text,omitempty"`  // Min and Max compare numbers as text too
+	Dated  bool   `json:"dated,omitempty"` // Min and Max compare dates or timestamps
 	// Untyped reports that Min or Max compares a column of unknown type, so that a [Doubt] applies.
 	Untyped bool `json:"untyped,omitempty"`
 }
@@ -107,7 +108,11 @@ func (c *accumulator) add(a *Aggregate, s *state, field []byte, n int64) error {
 
 // offer keeps field if it is the new minimum or maximum. The spelling decides between equal numbers.
 func (c *accumulator) offer(a *Aggregate, s *state, field []byte) error {
-	c.key = append(appendValueKey(c.key[:0], Unescape(&c.buf, field), a.Text), field...)
+	if text := Unescape(&c.buf, field); a.Dated {
+		c.key = append(appendDateKey(c.key[:0], text), field...)
+	} else {
+		c.key = append(appendValueKey(c.key[:0], text, a.Text), field...)
+	}
 	if len(s.best) > 0 {
 		if (c.key[0] == textKey) != (s.best[0] == textKey) {
 			return fmt.Errorf("column %q has both numbers and text, such as %.40q and %.40q: drop the wrong rows first with where, or compare all as text with %s: %s text",

@@ -64,19 +64,15 @@ func (c Condition) Bind(s Schema) (Condition, error) {
 		if v.bare && !v.Number && slices.Contains(s.Names(), v.Text) {
 			return c, fmt.Errorf("%s is a column, but a condition compares with a value: if you mean the text, write '%[1]s'", v.Text)
 		}
+		if text := []byte(v.Text); column.Type == Untyped && strings.ContainsAny(c.Op, "<>") && v.bare && !v.Number && localNumber.Match(text) && !sortsAsText.Match(text) {
+			return c, fmt.Errorf("%s is neither a number such as -1234.5 nor a date such as 2024-12-31: to compare it as text, write '%[1]s'", v.Text)
+		}
 		if c.Values[i], err = v.as(column.Type); err != nil {
 			return c, fmt.Errorf("column %q: %w", column.Name, err)
 		}
 	}
 	return c, nil
 }
-
-// Layouts of dates and times in rows. They sort bytewise.
-const (
-	DateLayout      = time.DateOnly
-	TimeLayout      = "15:04:05.999999999"
-	TimestampLayout = DateLayout + " " + TimeLayout
-)
 
 // literalLayouts lists the accepted layouts for a type. The first is the one that rows use.
 var literalLayouts = map[Type][]string{
@@ -88,7 +84,11 @@ var literalLayouts = map[Type][]string{
 // as returns the literal as a column of the given type spells it.
 func (v Literal) as(t Type) (Literal, error) {
 	switch t {
-	case Untyped, Text:
+	case Text:
+		return v, nil
+	case Untyped:
+		_, v.Instant = parseInstant([]byte(v.Text))
+		v.Boolean = v.bare && (strings.EqualFold(v.Text, "true") || strings.EqualFold(v.Text, "false"))
 		return v, nil
 	case Number:
 		if _, ok := decimal.AppendKey(nil, []byte(v.Text)); ok {

@@ -24,6 +24,7 @@ type Doubt struct {
 
 	numbers, local bool
 	texts          int
+	zone           []byte // of the first timestamp that has one
 }
 
 // See examines a row.
@@ -36,14 +37,16 @@ func (d *Doubt) See(row Row) {
 		if d.texts++; d.texts <= examinedTexts && !d.local {
 			d.local = localNumber.Match(field) && !sortsAsText.Match(field)
 		}
+		if len(field) > len(DateLayout) && !d.local && isDate(field) {
+			if _, zone := cutZone(field); d.zone == nil {
+				d.zone = bytes.Clone(zone)
+			} else if zone != nil && !bytes.Equal(zone, d.zone) {
+				_, d.local = parseInstant(field)
+			}
+		}
 	}
 }
 
-// Raised reports whether the column mixes numbers with text, or has numbers or dates in a format
-// that compares as text.
+// Raised reports whether the column mixes numbers with text, mixes time zones, or has numbers or
+// dates in a format that compares as text.
 func (d *Doubt) Raised() bool { return d.local || d.numbers && d.texts > 0 }
-
-// isDate reports whether text begins with a date such as 2024-12-31.
-func isDate(text []byte) bool {
-	return len(text) >= len(DateLayout) && text[4] == '-' && text[7] == '-' && len(bytes.TrimLeft(text[:len(DateLayout)], "0123456789-")) == 0
-}

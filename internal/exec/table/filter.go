@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/meshnode/meshnode/internal/exec/decimal"
 )
@@ -23,9 +24,13 @@ type Condition struct {
 type Literal struct {
 	Text   string `json:"text"`
 	Number bool   `json:"number,omitempty"` // compare by value, not bytewise
+	// In an untyped column, a point in time or a truth value has several spellings.
+	Instant bool `json:"instant,omitempty"`
+	Boolean bool `json:"boolean,omitempty"`
 
-	key  []byte // of a number; see decimal.AppendKey
-	bare bool   // it was written without quotes
+	at   time.Time // of an instant
+	key  []byte    // of a number; see decimal.AppendKey
+	bare bool      // it was written without quotes
 }
 
 var operators = []string{"=", "!=", "<", "<=", ">", ">=", "in", "not in", "is null", "is not null"}
@@ -64,6 +69,9 @@ func (f *Filter) Prepare(width int) error {
 			var ok bool
 			if c.Values[i].key, ok = decimal.AppendKey(nil, []byte(v.Text)); v.Number && !ok {
 				return fmt.Errorf("%.40q is not a number", v.Text)
+			}
+			if c.Values[i].at, ok = parseInstant([]byte(v.Text)); v.Instant && !ok {
+				return fmt.Errorf("%.40q is not a date or timestamp", v.Text)
 			}
 		}
 	}
@@ -116,6 +124,9 @@ func (f *Filter) test(c *Condition) (bool, error) {
 	case !ok:
 		return false, notNumber(c.Column, field)
 	case isDate([]byte(c.Values[0].Text)) && !isDate(text):
+		if farDate.Match(text) {
+			return (text[0] == '-') == (c.Op[0] == '<'), nil
+		}
 		return false, fmt.Errorf("column %q: %.40q is not a date such as 2024-12-31, so it cannot be compared with one", c.Column, text)
 	case order == 0:
 		return strings.HasSuffix(c.Op, "="), nil
@@ -125,6 +136,14 @@ func (f *Filter) test(c *Condition) (bool, error) {
 
 // compare compares text with v. It returns false if only v is a number.
 func (f *Filter) compare(text []byte, v Literal) (order int, ok bool) {
+	if v.Instant && max(len(text), len(v.Text)) > len(DateLayout) { // two dates compare bytewise
+		if at, ok := parseInstant(text); ok {
+			return at.Compare(v.at), true
+		}
+	}
+	if v.Boolean && bytes.EqualFold(text, []byte(v.Text)) {
+		return 0, true
+	}
 	if !v.Number {
 		return bytes.Compare(text, []byte(v.Text)), true
 	}

@@ -16,6 +16,8 @@ type JoinSide struct {
 	Right  bool  `json:"right,omitempty"`
 	// Unmatched keeps the rows whose key has a null. As in SQL, they match nothing.
 	Unmatched bool `json:"unmatched,omitempty"`
+	// Labels describes each pair of key columns for messages. It is the same on both sides.
+	Labels []string `json:"labels,omitempty"`
 }
 
 // Check validates the side.
@@ -102,21 +104,43 @@ type Join struct {
 	Schema Schema
 }
 
+// matchKeys returns a label for each pair of key columns. It refuses a pair whose values are never
+// spelled alike, such as a date and a timestamp.
+func matchKeys(inputs [2]JoinInput) (labels []string, err error) {
+	for k := range inputs[0].Keys {
+		var names [2]string
+		var types [2]Type
+		for i, in := range inputs {
+			c, _, err := in.Schema.Find(in.Keys[k])
+			if err != nil {
+				return nil, fmt.Errorf("%s: %w", in.Name, err)
+			}
+			names[i], types[i] = in.Name+"."+c.Name, c.Type
+		}
+		if types[0] != types[1] && !slices.Contains(types[:], Untyped) && !slices.Contains(types[:], Text) {
+			return nil, fmt.Errorf("%s is a %s and %s is a %s, so no keys would match: write both columns with one type", names[0], types[0], names[1], types[1])
+		}
+		labels = append(labels, names[0]+" = "+names[1])
+	}
+	return labels, nil
+}
+
 // PlanJoin plans an inner, left, right or outer join.
 func PlanJoin(inputs [2]JoinInput, how string) (Join, error) {
 	var j Join
 	if a, b := len(inputs[0].Keys), len(inputs[1].Keys); a != b {
 		return j, fmt.Errorf("the key of %s has %d columns, but that of %s has %d", inputs[0].Name, a, inputs[1].Name, b)
 	}
+	labels, err := matchKeys(inputs)
+	if err != nil {
+		return j, err
+	}
 	next := len(inputs[0].Keys) // the position of the next value among the fields of the result
 	j.Result.Widths[0] = next
 	for i, in := range inputs {
-		side := JoinSide{Width: in.Schema.Width(), Right: i == 1, Unmatched: how == "outer" || how == []string{"left", "right"}[i]}
+		side := JoinSide{Width: in.Schema.Width(), Labels: labels, Right: i == 1, Unmatched: how == "outer" || how == []string{"left", "right"}[i]}
 		for _, name := range in.Keys {
-			_, field, err := in.Schema.Find(name)
-			if err != nil {
-				return j, fmt.Errorf("%s: %w", in.Name, err)
-			}
+			_, field, _ := in.Schema.Find(name) // matchKeys has found it
 			side.Keys = append(side.Keys, field)
 		}
 		field := 0

@@ -2,6 +2,7 @@ package table
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/exec/decimal"
@@ -19,7 +20,8 @@ const (
 type SortKey struct {
 	Field      int  `json:"field"`
 	Descending bool `json:"descending,omitempty"`
-	Text       bool `json:"text,omitempty"` // numbers compare as text too
+	Text       bool `json:"text,omitempty"`  // numbers compare as text too
+	Dated      bool `json:"dated,omitempty"` // the column holds dates or timestamps
 	// Letters holds ordering options of sort(1), such as "Vf", which replace the default order.
 	Letters string `json:"letters,omitempty"`
 	// Untyped is the name of the column if its type is unknown, so that a [Doubt] applies.
@@ -28,6 +30,18 @@ type SortKey struct {
 
 // SortLetters lists the valid letters of a SortKey.
 const SortLetters = "bdfghinV"
+
+// Exact returns keys with the same order, under which only values with the same spelling are equal.
+// Otherwise, removing duplicates would lose identifiers that look like numbers, such as 007 and 7.
+func Exact(keys []SortKey) []SortKey {
+	exact := slices.Clone(keys)
+	for _, k := range keys {
+		if !k.Text && !k.Dated && k.Letters == "" {
+			exact = append(exact, SortKey{Field: k.Field, Text: true})
+		}
+	}
+	return exact
+}
 
 // Order converts rows to keys whose byte order is the order of the rows.
 type Order struct {
@@ -66,7 +80,11 @@ func (o *Order) AppendKey(dst []byte, row Row) []byte {
 			o.key = o.letters[i].Append(o.key[:0], text)
 			text = o.key
 		}
-		dst = appendValueKey(dst, text, k.Text || o.letters[i] != nil)
+		if asText := k.Text || o.letters[i] != nil; k.Dated && !asText {
+			dst = appendDateKey(dst, text)
+		} else {
+			dst = appendValueKey(dst, text, asText)
+		}
 		for j := start; k.Descending && j < len(dst); j++ {
 			dst[j] = ^dst[j]
 		}
@@ -107,6 +125,7 @@ func (s Schema) SortKey(text string) (k SortKey, err error) {
 
 // For returns the key adjusted to the type of its column.
 func (k SortKey) For(c Column) SortKey {
+	k.Dated = c.Type.Dated()
 	if k.Text = k.Text || c.Type == Text; c.Type == Untyped && !k.Text && k.Letters == "" {
 		k.Untyped = c.Name
 	}

@@ -104,15 +104,16 @@ func CheckFields(width int, fields ...int) error {
 }
 
 // AppendCSV appends the row as a line of CSV (RFC 4180). The empty string is quoted, and null is
-// not, unless the line would be blank.
+// not, unless it begins a row of blank fields, which a reader would skip.
 func (r Row) AppendCSV(dst []byte, comma string) []byte {
 	var buf []byte
+	blank := !slices.ContainsFunc(r, func(field []byte) bool { return len(bytes.Trim(Unescape(&buf, field), " \t")) > 0 })
 	for i, field := range r {
 		if i > 0 {
 			dst = append(dst, comma...)
 		}
 		text := Unescape(&buf, field)
-		if !needsQuotes(text, comma) && (len(text) > 0 || len(field) == 0 && len(r) > 1) {
+		if !needsQuotes(text, comma) && string(field) != EmptyString && (i > 0 || !blank) {
 			dst = append(dst, text...)
 			continue
 		}

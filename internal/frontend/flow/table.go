@@ -22,10 +22,12 @@ func ReadParquet(source node.StageSpec, columns table.Schema, complete bool) nod
 // SortRows returns the stages of a stable sort of rows. With unique, it keeps the first row of each
 // key. It sets s.Keys and s.Values itself.
 func SortRows(s Sorting, keys ops.RowKeys, unique bool) []node.StageSpec {
-	s.Keys, s.Values = []node.ProgramSpec{Op("table-keys", keys)}, []node.ProgramSpec{Op("values", values{})}
+	s.Values = []node.ProgramSpec{Op("values", values{})}
 	if unique {
+		keys.By = table.Exact(keys.By)
 		s.Values, s.Together = slices.Insert(s.Values, 0, Op("distinct", framed{pairs})), true
 	}
+	s.Keys = []node.ProgramSpec{Op("table-keys", keys)}
 	return Sort(s)
 }
 
@@ -36,6 +38,7 @@ func TopRows(name string, source node.StageSpec, keys ops.RowKeys, n int64) []no
 
 // DistinctRows keeps the first row of each key.
 func DistinctRows(name string, source node.StageSpec, keys ops.RowKeys, partitions int) []node.StageSpec {
+	keys.By = table.Exact(keys.By)
 	return combineRows(name, source, keys, partitions, Op("distinct", framed{pairs}))
 }
 

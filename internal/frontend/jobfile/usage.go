@@ -78,7 +78,7 @@ func usageBefore(s step, after usage) usage {
 	case *distinctVerb:
 		return ordered(v.columns)
 	case countVerb:
-		return usage{parsed: true}
+		return usage{named: after.named, parsed: true} // so that it counts rows, not lines
 	case *headVerb:
 		return after.and(usage{parsed: true})
 	case *coalesceVerb, unionVerb:

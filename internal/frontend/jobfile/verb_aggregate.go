@@ -116,7 +116,7 @@ func (f function) bind(s table.Schema) (table.Aggregate, table.Column, error) {
 	if a.Text {
 		out.Type = table.Text
 	} else if compares {
-		out.Type, a.Untyped = in.Type, in.Type == table.Untyped
+		out.Type, a.Untyped, a.Dated = in.Type, in.Type == table.Untyped, in.Type.Dated()
 	}
 	return a, out, err
 }
