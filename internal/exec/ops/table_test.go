@@ -47,13 +47,13 @@ func TestWarningAboutTextOrder(t *testing.T) {
 		"2024-01-31T10:00Z|2024-02-01T10:00Z": false, "2024-01-31 10:00:00+01:00|2024-07-01 10:00:00+02:00": true,
 	} {
 		_, log := runOnText(t, "table-keys", args, strings.ReplaceAll(values, "|", "\n"), 0)
-		if got := warningsOf("table-keys", args, log); len(got) > 0 != want {
+		if got := warningsInLog("table-keys", args, log); len(got) > 0 != want {
 			t.Errorf("%s: got the warnings %q", values, got)
 		}
 	}
 }
 
-func warningsOf(name, args, log string) []string {
+func warningsInLog(name, args, log string) []string {
 	return Warnings(name, []byte(args), func(group, name string) int64 { return int64(strings.Count(log, group+","+name+",")) })
 }
 
@@ -62,7 +62,7 @@ func TestWarningAboutKeySpelling(t *testing.T) {
 	for keys, want := range map[[2]string]bool{{"1.0", "1"}: true, {"10.00", "-3"}: true, {"1.0", "2.0"}: false, {"10", "1"}: false, {"v1.0", "1"}: false} {
 		_, left := runOnText(t, "table-pack", fmt.Sprintf(side, false), keys[0], 0)
 		_, right := runOnText(t, "table-pack", fmt.Sprintf(side, true), keys[1], 0)
-		if got := warningsOf("table-pack", fmt.Sprintf(side, false), left+right); len(got) > 0 != want {
+		if got := warningsInLog("table-pack", fmt.Sprintf(side, false), left+right); len(got) > 0 != want {
 			t.Errorf("%q: got the warnings %q", keys, got)
 		}
 	}
@@ -71,8 +71,7 @@ func TestWarningAboutKeySpelling(t *testing.T) {
 func TestWarningAboutBlankRows(t *testing.T) {
 	const args = `{"header": true, "columns": ["a"]}`
 	for text, want := range map[string]bool{"a,b\n,\n1,2\n": true, "a\n1\n\n2\n": true, "a,b\n1,2\n\n": false, "a,b\n\"\",\n": false} {
-		_, log := runOnText(t, "table-csv", args, text, 0)
-		if got := warningsOf("table-csv", args, log); len(got) > 0 != want {
+		if got := warningsOf(t, "table-csv", args, text); got != "" != want {
 			t.Errorf("%q: got the warnings %q", text, got)
 		}
 	}

@@ -184,7 +184,8 @@ func (c *cursor) appendNext(dst []byte) ([]byte, error) {
 }
 
 // fill reads more values, or moves to the next page.
-func (c *cursor) fill() error {
+func (c *cursor) fill() (err error) {
+	defer recoverCorruption(&err) // here, so that the error names the row and column
 	if c.values != nil {
 		n, err := c.values.ReadValues(c.batch[:batchValues])
 		if c.batch, c.next = c.batch[:n], 0; err != nil && err != io.EOF { // readers return io.EOF unwrapped

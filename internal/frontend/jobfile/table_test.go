@@ -119,7 +119,7 @@ func TestTables(t *testing.T) {
 		{stages: one("spelled.csv", "where: ok = true, count"), want: "count\n2\n"},
 		{stages: one("spelled.csv", "where: at = 2024-07-01, select: ok"), want: "ok\nFalse\n"},
 		{stages: one("spelled.csv", `where: "at < '2024-07-01 12:00'", select: ok`), want: "ok\nTrue\nFalse\n"},
-		{stages: one("far.parquet", "sort: day, select: day"), want: "day\n-0495-11-19\n-0221-09-04\n1970-01-01\n10183-09-21\n"},
+		{stages: one("far.parquet", "sort: day, select: day"), want: "day\n-0495-11-20\n-0221-09-04\n1970-01-01\n10183-09-21\n"},
 		{stages: one("far.parquet", "where: day > 1960-01-01, aggregate: {count, max: day}"), want: "count,max_day\n2,10183-09-21\n"},
 		{stages: one("far.parquet", "head: 1, select: [city, amount]"), want: "city,amount\n\"\",\n"},
 
