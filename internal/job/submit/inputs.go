@@ -183,7 +183,8 @@ func (b *builder) input(ctx context.Context, name string) (protocol.CID, error) 
 	}
 	root, err := protocol.ParseCID(name)
 	if err != nil {
-		return "", fmt.Errorf("%w: %s is neither a file, nor a folder, nor a CID", api.ErrInput, name)
+		return "", fmt.Errorf("%w: %s is not a local file, a local folder or a CID: for a path in the shared tree, write mesh:/PATH",
+			api.ErrInput, name)
 	}
 	if !b.Replicas.Exist(ctx, []protocol.CID{root}) {
 		return "", fmt.Errorf("%w: input %s", api.ErrNotFound, root)

@@ -1,6 +1,9 @@
 package submit
 
 import (
+	"errors"
+	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/meshnode/meshnode/api"
@@ -31,5 +34,13 @@ func TestPortableSplitsIgnoreSlots(t *testing.T) {
 	}
 	if s := (&api.StageSpec{}); small.cutOf(s) == large.cutOf(s) {
 		t.Error("the default cut ignores the number of slots")
+	}
+}
+
+func TestMissingInputSuggestsTree(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "sales")
+	_, err := new(builder).input(t.Context(), name)
+	if !errors.Is(err, api.ErrInput) || !strings.Contains(err.Error(), name) || !strings.Contains(err.Error(), "mesh:/PATH") {
+		t.Errorf("got %v, want an input error that names %s and suggests mesh:/PATH", err, name)
 	}
 }
