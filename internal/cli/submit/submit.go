@@ -68,6 +68,7 @@ func (o *Request) Run(ctx context.Context, home config.Home, c *localapi.Client,
 	if err := o.Out.CheckTree(ctx, c); err != nil {
 		return err
 	}
+	warnParquet(&o.Spec, o.Out.Path, stderr)
 	python, err := pythonenv.Prepare(ctx, home, o.PythonEnv, stderr)
 	if err != nil {
 		return err
