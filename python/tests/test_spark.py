@@ -23,7 +23,9 @@ from unittest import mock
 import machines
 import spark_model
 
-from meshnode.spark import RDD, AccumulatorParam, SparkConf, SparkContext, SparkException, SparkFiles, stages
+from meshnode.errors import NotRunningError
+from meshnode.jobs import client
+from meshnode.spark import RDD, AccumulatorParam, SparkConf, SparkContext, SparkException, SparkFiles, batches, stages
 
 LONG = bool(os.environ.get("MESHNODE_TEST_LONG"))
 
@@ -110,6 +112,9 @@ class TestRDD(ContextTest):
             importlib.import_module("meshnode.spark.sql.functions")
         with self.assertRaisesRegex(FileNotFoundError, "missing"):
             self.sc.textFile(self.folder / "missing*")
+        (odd := self.folder / os.fsdecode(b"caf\xe9")).write_text("x")
+        with self.assertRaisesRegex(ValueError, r"caf\\xe9' is not UTF-8"):
+            self.sc.textFile(odd)
         with self.assertRaisesRegex(ValueError, "4,096"):
             numbers.repartition(5000)
 
@@ -155,6 +160,36 @@ class TestRDD(ContextTest):
         assert node.stored is not None
         node.stored = node.stored._replace(root="bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy")
         self.assertEqual(cached.sum(), 10)
+
+    def test_unpersist_keeps_the_variables_of_earlier_rounds(self) -> None:
+        rounds, chain = (400, stages._MAX_CHAIN) if LONG else (5, 2)
+        current = self.sc.parallelize([0], 1)
+        for i in range(rounds):
+            previous, current = current, current.map(lambda x: x + i).cache()  # noqa: B023
+            previous.unpersist()
+        with mock.patch.object(stages, "_MAX_CHAIN", chain):
+            self.assertEqual(current.unpersist().map(str).collect(), [str(sum(range(rounds)))])
+
+    def test_the_most_shuffles_of_a_job_compile(self) -> None:
+        pairs = self.sc.parallelize([(0, 1)], 1)
+        for _ in range(stages._BUDGET):
+            pairs = pairs.map(tuple).reduceByKey(add, 1)
+        compiled = stages.Compiler()
+        compiled.finish(pairs._to_node(), "collect", batches.encode, None)
+        self.assertEqual(len(compiled.specs), stages._BUDGET + 1)
+
+    def test_splits_of_a_random_order_are_disjoint(self) -> None:
+        train, test = self.sc.range(100, numSlices=2).sortBy(lambda _: random.random()).randomSplit([1, 1])
+        self.assertEqual(sorted(train.collect() + test.collect()), list(range(100)))
+
+    def test_a_driver_waits_for_its_node(self) -> None:
+        job = self.sc.range(1).run()
+        job.folder = None  # a private node is never restarted
+        final = [{"result": {"state": "final", "total": 1, "done": 1, "waiting": ""}}]
+        with contextlib.redirect_stderr(io.StringIO()) as printed:
+            with mock.patch.object(client, "stream", side_effect=[NotRunningError(), NotRunningError(), final]):
+                job.wait()
+        self.assertEqual(printed.getvalue().count("the local node has stopped"), 1)
 
     def test_a_loop_of_more_stages_than_a_job_may_have(self) -> None:
         rounds, budget = (400, stages._BUDGET) if LONG else (12, 8)

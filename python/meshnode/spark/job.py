@@ -5,16 +5,20 @@ from __future__ import annotations
 import base64
 import contextlib
 import itertools
+import time
 from collections.abc import Iterator
 from typing import Any, Callable
 
-from ..errors import MeshError, UnknownJobError
+from ..errors import MeshError, NotRunningError, UnknownJobError
 from ..jobs import client
 from ..jobs.progress import Progress
 from ..output import show
 from . import batches, closures, program
 
 _TRACEBACK = "Traceback (most recent call last):"
+
+# How long a driver waits for its node to return, and the pause between its attempts, in seconds.
+_RESTART_SECONDS, _RETRY_SECONDS = 60, 0.25
 
 # The part of an action that runs in the driver.
 Finish = Callable[["Job"], Any]
@@ -65,7 +69,7 @@ class Job:
                 progress.update(status["done"], 0, status["waiting"] and client.with_names(status["waiting"]))
 
         with client.at(self.folder), contextlib.ExitStack() as stack:
-            for message in client.stream(f"/v1/jobs/{self.id}/wait", idle=update):
+            for message in self._follow(update):
                 status.update(message.get("report") or message["result"])
                 if progress is None:
                     progress = Progress(self.name, status["total"], "tasks")
@@ -111,6 +115,25 @@ class Job:
                 "with their nodes: run the action again"
             )
         return dict(sorted(updates.items()))
+
+    def _follow(self, idle: Callable[[], None]) -> Iterator[dict[str, Any]]:
+        """Yields the job's statuses until it ends, also across a restart of the local node."""
+        deadline = None
+        while True:
+            try:
+                for message in client.stream(f"/v1/jobs/{self.id}/wait", idle=idle):
+                    deadline = None
+                    yield message
+                return
+            except (NotRunningError, client.NodeError) as e:
+                if deadline is None:
+                    if self.folder is not None or not isinstance(e, NotRunningError):
+                        raise
+                    deadline = time.monotonic() + _RESTART_SECONDS
+                    show("stderr", f"meshnode: the local node has stopped; waiting {_RESTART_SECONDS} s for it\n")
+                elif time.monotonic() > deadline:  # until then, a new node may not have found the job
+                    raise NotRunningError(f"job {self.id} continues, but this program cannot follow it: {e}") from None
+            time.sleep(_RETRY_SECONDS)
 
     def _runs(self) -> list[dict[str, Any]]:
         with client.at(self.folder):

@@ -102,6 +102,8 @@ class Lineage(Generic[T]):
         """Makes the next action store all partitions, from where later actions read them."""
         self._level = storageLevel
         self._to_node().cached = self.is_cached or self.is_checkpointed
+        if self.is_cached:
+            self._fix()
         return cast("RDD[T]", self)
 
     def unpersist(self, blocking: bool = False) -> RDD[T]:
@@ -115,6 +117,7 @@ class Lineage(Generic[T]):
     def checkpoint(self) -> None:
         """Is like cache. A stored RDD has several copies, and later jobs do not depend on its lineage."""
         self.is_checkpointed = self._to_node().cached = True
+        self._fix()
 
     def isCheckpointed(self) -> bool:
         return self.is_checkpointed and self._to_node().stored is not None
@@ -186,11 +189,15 @@ class Lineage(Generic[T]):
         """Returns the number of partitions without asking the node. For files, it may be slightly off."""
         return self._pending()[0].partitions
 
+    def _fix(self) -> None:
+        """Makes later RDDs start from this one's node, so that its functions keep their variables after unpersist."""
+        self._parent = self._step = None
+
     def _pending(self) -> tuple[Node, list[steps.Step]]:
         """Returns the nearest node that this RDD must start from, and the steps after it."""
         rdd: Lineage[Any] = self
         later = []
-        while rdd._parent is not None and rdd._step is not None and not (rdd._node and rdd._node.cached):
+        while rdd._parent is not None and rdd._step is not None:
             later.append(rdd._step)
             rdd = rdd._parent
         assert rdd._node is not None

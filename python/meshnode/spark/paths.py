@@ -18,6 +18,7 @@ Path = Union[str, "os.PathLike[str]"]
 _SCHEME = re.compile(r"(mesh|file):/*|(\w[\w+.-]+)://")
 _SEPARATOR = re.compile(r",(?![^{]*\})")  # a comma outside of braces
 _BRACES = re.compile(r"\{([^{}]*,[^{}]*)\}")
+_SURROGATE = re.compile("[\ud800-\udfff]")  # stands for a byte that is not UTF-8
 _WILDCARD = re.compile(r"[*?[]")
 
 
@@ -33,6 +34,8 @@ class Location(NamedTuple):
 
     def as_input(self) -> str:
         """Returns the name of a job's input. The node takes a path of the shared tree for a pattern."""
+        if _SURROGATE.search(self.path):
+            raise ValueError(f"the name {os.fsencode(self.path)!r} is not UTF-8: rename the file")
         return "mesh:" + re.sub(r"[*?[\\]", r"\\\g<0>", self.path) if self.shared else self.path
 
 

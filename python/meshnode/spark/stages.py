@@ -19,6 +19,9 @@ _BUDGET = 180
 # A task reads at most this many stages, each of which may have 512 shuffle files.
 _MAX_FUSED = 7
 
+# The most narrow nodes in a row. Compiling, pickling and running them is recursive.
+_MAX_CHAIN = 64
+
 # The mesh merges the files of a shuffle with more tasks than this, in up to three more stages.
 _MAX_FAN_IN = 512
 
@@ -45,6 +48,9 @@ class Compiler:
 
     def finish(self, node: Node, site: str, write: Callable[..., Any], only: Container[int] | None) -> None:
         """Adds the last stage. write converts the elements of a partition to bytes."""
+        for earlier in plan.unstored(node):  # in order, because recursion through all of them would be too deep
+            if earlier.kind is Kind.SHUFFLE:
+                self._shuffle(earlier)
         stage = self._compute(node) if node.stored is None else self._open(node)
         self._add(stage._replace(expression=Call(self.needs.dumps(write), (stage.expression,))), site, only=only)
 
@@ -122,7 +128,13 @@ class Compiler:
 def overflow(root: Node) -> Node | None:
     """Returns a node to store first if root needs too many stages for one job, and otherwise None."""
     spent, last = 0, None
+    chains: dict[Node, int] = {}  # the number of narrow nodes in a row that end at each
     for node in plan.unstored(root):
+        if node.kind is Kind.NARROW:
+            longest = max(node.parents, key=lambda parent: chains.get(parent, 0))
+            chains[node] = chains.get(longest, 0) + 1
+            if chains[node] > _MAX_CHAIN:
+                return longest
         spent += _cost(node)
         if spent > _BUDGET and last is not None:
             return last

@@ -8,7 +8,7 @@ import random
 from collections.abc import Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any, Callable, TypeVar
 
-from . import closures, grouping, shuffle, steps
+from . import closures, grouping, plan, shuffle, steps
 from .lineage import Lineage, check_count
 from .plan import Kind, Node
 
@@ -67,8 +67,11 @@ class Transformations(Lineage[T]):
         if any(weight < 0 for weight in weights) or not sum(weights) > 0:
             raise ValueError(f"the weights must not be negative, and one must be positive: {list(weights)}")
         sums, seed = list(itertools.accumulate(weights, initial=0)), choose_seed(seed)
+        source = self._then(iter, keeps_keys=True)
+        if not plan.is_one_stage(self._pending()[0]):
+            source.cache()  # another run of a shuffle may have another order, and the splits would overlap
         return [
-            self._then(steps.drawn_between, low / sums[-1], high / sums[-1], seed, keeps_keys=True)
+            source._then(steps.drawn_between, low / sums[-1], high / sums[-1], seed, keeps_keys=True)
             for low, high in zip(sums, sums[1:])
         ]
 
