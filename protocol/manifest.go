@@ -128,7 +128,9 @@ func SignManifest(m Manifest, key crypto.PrivKey) ([]byte, error) {
 	if m.extended() {
 		m.Version = ManifestExtended
 	}
-	signed, err := sign(domainManifest, Encode(m), key)
+	wire := m
+	wire.Stages = wireStages(m.Stages)
+	signed, err := sign(domainManifest, Encode(wire), key)
 	if err != nil {
 		return nil, err
 	}
@@ -199,6 +201,7 @@ func readManifest(body []byte) (Manifest, error) {
 		m, err = readV1(body)
 	case 2, 3, ManifestSHA, ManifestVersion, ManifestExtended:
 		err = Decode(body, &m)
+		restoreStages(m.Stages)
 	default:
 		err = fmt.Errorf("version %d, this node knows 1 to %d: update it", head.Version, ManifestExtended)
 	}

@@ -45,6 +45,8 @@ type Stage struct {
 	Pairs      bool        `cbor:"pairs,omitempty"`  // the output is key-value pairs, not lines
 	Packed     bool        `cbor:"packed,omitempty"` // partitions are zstd frames
 	Combine    *Program    `cbor:"combine,omitempty"`
+	// WireIndex stands for ByIndex in a signed manifest. Only SignManifest sets it.
+	WireIndex bool `cbor:"index,omitempty" json:"-"`
 }
 
 // Partitioner determines the shuffle partition of a record.

@@ -71,6 +71,9 @@ func (n *Node) Can(needs protocol.Needs) string {
 	}
 	for _, l := range needs.Labels {
 		if !slices.Contains(n.Has.Labels, l) {
+			if l == protocol.LabelResident {
+				return "it runs an earlier release (update it)"
+			}
 			if strings.HasPrefix(l, "os=") || strings.HasPrefix(l, "arch=") {
 				return fmt.Sprintf("it lacks the label %q (it is of another platform)", l)
 			}
@@ -94,6 +97,8 @@ func NeedsOf(m *protocol.Manifest, stage int) protocol.Needs {
 	if len(s.Steps) > 0 {
 		n = m.Require.Needs()
 		n.Pinned = m.Policy.Once
+	} else if s.Combine != nil && s.Combine.Kind == protocol.Binary {
+		n.Labels = []string{protocol.LabelResident}
 	}
 	if len(s.Programs()) > 0 { // a combiner is a command too
 		n.Network = m.Require.Network

@@ -104,17 +104,25 @@ func WithPlatform(labels []string, os, arch string) []string {
 	if len(labels)+2 > protocol.MaxLabels {
 		return labels
 	}
-	return append(slices.Clone(labels), "os="+os, "arch="+arch)
+	labels = slices.Clone(labels)
+	if len(labels)+3 <= protocol.MaxLabels {
+		labels = append(labels, protocol.LabelResident) // earlier releases expect the platform last
+	}
+	return append(labels, "os="+os, "arch="+arch)
 }
 
-// splitLabels reverses WithPlatform.
+// splitLabels reverses WithPlatform. It omits protocol.LabelResident, which users never name.
 func splitLabels(labels []string) (own, platform []string) {
 	n := len(labels) - 2
-	switch {
-	case n < 0 || !strings.HasPrefix(labels[n], "os=") || !strings.HasPrefix(labels[n+1], "arch="):
+	if n < 0 || !strings.HasPrefix(labels[n], "os=") || !strings.HasPrefix(labels[n+1], "arch=") {
 		return labels, nil
-	case n == 0:
-		return nil, labels
 	}
-	return labels[:n:n], labels[n:]
+	platform = labels[n:]
+	if n > 0 && labels[n-1] == protocol.LabelResident {
+		n--
+	}
+	if n == 0 {
+		return nil, platform
+	}
+	return labels[:n:n], platform
 }
