@@ -23,6 +23,10 @@ import (
 // of an iterative program.
 const idleTimeout = 30 * time.Second
 
+// workersPerSlot limits the workers of a node, busy or idle. With one, two programs that run at the
+// same time would stop each other's workers, and start a new one for almost every task.
+const workersPerSlot = 2
+
 // Start runs a worker's command until it exits or ctx ends. It must use the streams and the Ended
 // function of r, and fill in the rest.
 type Start func(ctx context.Context, children *subprocess.Pool, r subprocess.Run) error
@@ -43,7 +47,7 @@ type Pool struct {
 // NewPool returns a pool for a node with cfg.Size slots. It starts no processes.
 func NewPool(cfg subprocess.Config) *Pool {
 	p := &Pool{slots: max(1, cfg.Size)}
-	cfg.Size = 2 * p.slots // a worker may start while the one that it replaces is exiting
+	cfg.Size = (workersPerSlot + 1) * p.slots // a worker may start while the one that it replaces is exiting
 	p.children = subprocess.NewPool(cfg)
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	return p
@@ -101,7 +105,7 @@ func (p *Pool) acquire(key string, start Start, log io.Writer) (w *worker, reuse
 			return w, true, nil
 		}
 	}
-	for len(p.idle) > 0 && p.busy+len(p.idle) > p.slots {
+	for len(p.idle) > 0 && p.busy+len(p.idle) > workersPerSlot*p.slots {
 		p.idle[0].timer.Stop()
 		p.idle[0].stop()
 		p.idle = slices.Delete(p.idle, 0, 1)

@@ -32,7 +32,7 @@ func residentJob(t *testing.T, script string) (*blocks, *Runner, *protocol.Manif
 
 func TestResidentCommandServesEquivalentJobs(t *testing.T) {
 	b, r, m := residentJob(t, `n=0; while next; do n=$((n+1)); printf '\0\0\0\2O%d\0\0\0\1E' $n; done`)
-	for _, step := range []struct{ env, want string }{{"A=1", "123"}, {"A=1", "456"}, {"A=2", "123"}} {
+	for _, step := range []struct{ env, want string }{{"A=1", "123"}, {"A=1", "456"}, {"A=2", "123"}, {"A=1", "789"}} {
 		m.Env = []string{step.env}
 		if got := b.read(t, runAll(t, r, m).Result); got != step.want {
 			t.Errorf("with %s, the tasks were numbered %s, want %s", step.env, got, step.want)
