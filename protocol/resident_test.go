@@ -17,6 +17,7 @@ func TestEarlierReleasesCanReadResidentJobs(t *testing.T) {
 			key, _ := testKey(t, 1)
 			m := testManifest()
 			change(&m.Stages[0])
+			m.Stages[1].By, m.Stages[1].Combine = m.Stages[0].By, m.Stages[0].Combine
 			doc, err := SignManifest(m, key)
 			if err != nil {
 				t.Fatal(err)
