@@ -71,6 +71,16 @@ var operations = map[string]func() step{
 	"sketch-merge":    func() step { return new(sketchMerge) },
 	"splitters":       func() step { return new(splitters) },
 	"sum":             func() step { return new(sum) },
+	"table-csv":       func() step { return new(csvScan) },
+	"table-group":     func() step { return new(groupRows) },
+	"table-keys":      func() step { return new(RowKeys) },
+	"table-merge":     func() step { return new(MergeGroups) },
+	"table-pack":      func() step { return new(packRows) },
+	ParquetOp:         func() step { return new(ParquetScan) },
+	"table-select":    func() step { return new(Select) },
+	"table-unpack":    func() step { return new(unpackRows) },
+	"table-where":     func() step { return new(Where) },
+	"table-write":     func() step { return new(WriteCSV) },
 	"total":           func() step { return new(grandTotal) },
 	"values":          func() step { return new(values) },
 }
@@ -82,6 +92,9 @@ func Names() []string { return slices.Sorted(maps.Keys(operations)) }
 // ErrUnknown for an unknown name.
 func Check(name string, args []byte) error {
 	_, err := parse(name, args)
+	if err == nil && len(args) > protocol.MaxArgs {
+		return fmt.Errorf("the arguments of operation %s have %d bytes, but the limit is %d: name fewer columns or values", name, len(args), protocol.MaxArgs)
+	}
 	return err
 }
 
