@@ -128,7 +128,17 @@ _EXPORTS = {
     ),
 }
 _HOMES = {name: module for module, names in _EXPORTS.items() for name in names.split()}
-_SUBMODULES = ("connection", "dask", "managers", "pool", "queues", "shared_memory", "sharedctypes", "synchronize")
+_SUBMODULES = (
+    "connection",
+    "dask",
+    "managers",
+    "pool",
+    "queues",
+    "shared_memory",
+    "sharedctypes",
+    "spark",
+    "synchronize",
+)
 
 
 def __getattr__(name: str) -> Any:

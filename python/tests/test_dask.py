@@ -236,7 +236,7 @@ class TestCollections(DaskTest):
         with self.assertRaisesRegex(meshnode.MeshError, "cannot write an HDF file on box"):
             self.sales[["id"]].to_hdf(self.home / "sales.h5", "/sales")
 
-    @unittest.skipUnless(machines.unshare() and importlib.util.find_spec("zarr"), "it needs unshare and zarr")
+    @unittest.skipUnless(machines.unshare(), "it needs unshare")
     def test_zarr_arrays(self) -> None:
         zarr, ones, path = importlib.import_module("zarr"), da.ones(8, chunks=2), str(self.home / "zarr")
         ones.to_zarr("mesh://zarr")

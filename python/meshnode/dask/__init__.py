@@ -25,7 +25,7 @@ def _client() -> ModuleType:
     except ModuleNotFoundError as e:
         if e.name not in ("dask", "dask._task_spec"):
             raise
-        raise ModuleNotFoundError('meshnode.dask needs a recent Dask: pip install "meshnode[dask]"', name="dask") from e
+        raise ModuleNotFoundError("meshnode.dask needs a recent Dask: pip install -U dask", name="dask") from e
     from . import client
 
     return client
