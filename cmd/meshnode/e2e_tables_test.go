@@ -38,10 +38,10 @@ func TestTables(t *testing.T) {
 		{[]string{"sort", "--csv", "-u", "-k2,2nr", path("sales")}, 0, "Amount,year\n7,2024\n0.1,2023\n", ""},
 		{[]string{"sort", "--csv", "-k", "age", people}, 1, "", `there is no column "age": the columns are id, name`},
 		{[]string{"sort", "--header", people}, 2, "", "--csv"},
-		{[]string{"join", "--csv", "-1", "id", "-2", "owner", "--partitions", "2", people, pets}, 0, "id,name,pets.name\n9,\"two\nlines\",Rex\n", ""},
+		{[]string{"join", "--csv", "--by", "id=owner", "--partitions", "2", people, pets}, 0, "id,name,pets.name\n9,\"two\nlines\",Rex\n", ""},
 		{[]string{"join", "--csv", "-2", "2", "-v", "2", people, pets}, 0, "name,owner\nstray,\nTom,7\n", ""},
 		{[]string{"join", "--csv", "-2", "2", "-a", "1", "-e", "none", "--broadcast", "--form", "pets.name", people, pets}, 0, "pets.name\nnone\nRex\nnone\n", ""},
-		{[]string{"join", "-j", "id", people, pets}, 2, "", "add --csv"},
+		{[]string{"join", "--by", "id", people, pets}, 2, "", "add --csv"},
 		{[]string{"fs", "put", path("sales"), "/sales"}, 0, "", ""},
 		{[]string{"run", job}, 0, "year,mean_Amount\n2023,0.15\n2024,7\n", ""},
 	} {

@@ -28,10 +28,11 @@ import (
 // joinOptions are the flags of join.
 type joinOptions struct {
 	submission
-	inputs     []string  // two
-	keys       [2]string // the join field of each file: a number, or with csv a list of columns
-	fields     [2]int    // keys as numbers, without csv
-	both       string
+	inputs     []string // two
+	fields     [2]int   // the number of each file's join field
+	both       int
+	by         string
+	keys       [2]string // with csv, the join columns of each file
 	csv        bool
 	separator  string
 	unpaired   []int
@@ -60,7 +61,7 @@ meshnode join visits users
 # by field 2 of visits and field 1 of users, keeping users without visits
 meshnode join -t , --header -1 2 -2 1 -a 2 visits.csv users.csv -o named.csv
 # CSV with a header and quotes, by column names
-meshnode join --csv -1 user_id -2 id visits.csv users.csv
+meshnode join --csv --by user_id=id visits.csv users.csv
 # the third field of the users without visits
 meshnode join -t , -1 2 -v 2 --form 2.3 visits.csv users.csv`,
 		Args: cobra.ArbitraryArgs,
@@ -82,10 +83,11 @@ meshnode join -t , -1 2 -v 2 --form 2.3 visits.csv users.csv`,
 func (o *joinOptions) addFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.SortFlags = false
-	f.StringVarP(&o.keys[0], "first-field", "1", "1", "join field of the first file")
-	f.StringVarP(&o.keys[1], "second-field", "2", "1", "join field of the second file")
-	f.StringVarP(&o.both, "field", "j", "", "join field of both files")
-	f.BoolVar(&o.csv, "csv", false, "read CSV with a header, or Parquet, and write CSV; -1, -2, -j and --form then take lists of columns")
+	f.IntVarP(&o.fields[0], "first-field", "1", 1, "join field of the first file")
+	f.IntVarP(&o.fields[1], "second-field", "2", 1, "join field of the second file")
+	f.IntVarP(&o.both, "field", "j", 0, "join field of both files")
+	f.BoolVar(&o.csv, "csv", false, "read CSV with a header, or Parquet, and write CSV; --form then takes a list of columns")
+	f.StringVar(&o.by, "by", "", "with --csv, the join `columns` of both files, or FIRST=SECOND if their names differ")
 	f.StringVarP(&o.separator, "field-separator", "t", "", "byte that separates fields (default: blanks in the input, a space in the output)")
 	f.IntSliceVarP(&o.unpaired, "all", "a", nil, "also print the unmatched lines of this file, 1 or 2; repeatable")
 	f.IntSliceVarP(&o.only, "only", "v", nil, "print only the unmatched lines of this file, 1 or 2; repeatable")
@@ -120,7 +122,7 @@ func (o *joinOptions) parse(cmd *cobra.Command) error {
 		if changed("first-field") || changed("second-field") {
 			return clierr.Usage(cmd, errors.New("-j sets the field of both files: leave out -1 and -2, or -j"))
 		}
-		o.keys = [2]string{o.both, o.both}
+		o.fields = [2]int{o.both, o.both}
 	}
 	if o.separator == `\0` {
 		o.separator = "\x00"
@@ -161,19 +163,25 @@ func (o *joinOptions) parse(cmd *cobra.Command) error {
 
 // parseKeys validates the join fields. Columns are checked once the headers are known.
 func (o *joinOptions) parseKeys(cmd *cobra.Command) error {
-	if o.csv {
-		return checkCSVFlags(cmd, o.separator, "zero-terminated")
+	changed := cmd.Flags().Changed
+	switch {
+	case min(o.fields[0], o.fields[1]) < 1:
+		return errors.New("fields are counted from 1")
+	case changed("by") && !o.csv:
+		return errors.New("--by names columns: add --csv")
+	case changed("by") && slices.ContainsFunc([]string{"first-field", "second-field", "field"}, changed):
+		return errors.New("--by sets the columns of both files: leave out -1, -2 and -j, or --by")
+	case !o.csv:
+		return nil
 	}
-	for i, key := range o.keys {
-		n, err := strconv.ParseInt(key, 0, 0)
-		if err != nil {
-			return fmt.Errorf("the join field must be a number, not %q; to name a column, add --csv", key)
-		}
-		if o.fields[i] = int(n); n < 1 {
-			return errors.New("fields are counted from 1")
+	o.keys = [2]string{strconv.Itoa(o.fields[0]), strconv.Itoa(o.fields[1])}
+	if changed("by") {
+		first, second, differ := strings.Cut(o.by, "=")
+		if o.keys = [2]string{first, second}; !differ {
+			o.keys[1] = first
 		}
 	}
-	return nil
+	return checkCSVFlags(cmd, o.separator, "zero-terminated")
 }
 
 // check verifies the inputs and the output before anything is sent.
