@@ -20,7 +20,13 @@ import (
 // tableBucket is the size of a routing table bucket and of a DHT response. A region is small and
 // fully connected. With libp2p's default of 20, the table would hold every member, and every
 // joining node would query all of them.
-const tableBucket = 8
+//
+// It must exceed 10. The DHT refills a table of up to 10 peers after every change. If that table had
+// a full bucket, two peers could evict each other from it without end.
+const tableBucket = 11
+
+// recordCopies is the number of nodes that store each provider record.
+const recordCopies = 8
 
 // newDHT starts the mesh's private Kademlia DHT. It finds members whose known addresses fail, and
 // holds provider records. Its value store is disabled because nothing uses it.

@@ -68,7 +68,7 @@ func (r *providerRecords) announce(roots []protocol.CID) error {
 	if r.provider == nil {
 		p, err := provider.New(
 			provider.WithHost(r.dht.Host()), provider.WithRouter(r.dht), provider.WithMessageSender(r.dht.MessageSender()),
-			provider.WithSelfAddrs(r.dht.FilteredAddrs), provider.WithReplicationFactor(tableBucket), provider.WithReprovideInterval(reprovideInterval),
+			provider.WithSelfAddrs(r.dht.FilteredAddrs), provider.WithReplicationFactor(recordCopies), provider.WithReprovideInterval(reprovideInterval),
 			provider.WithAddLocalRecord(func(ctx context.Context, h multihash.Multihash) error {
 				return r.dht.ProviderStore().AddProvider(ctx, h, peer.AddrInfo{ID: r.dht.PeerID()})
 			}),
