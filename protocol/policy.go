@@ -117,7 +117,7 @@ func (p Policy) Quorum() int {
 }
 
 // ReusedTasks returns the counter of a task that reused an earlier job's result.
-func ReusedTasks() Counter { return Counter{Group: "meshnode", Name: "reused tasks", N: 1} }
+func ReusedTasks() Counter { return Counter{Group: controlGroup, Name: "reused tasks", N: 1} }
 
 // IsReused reports whether a run with these counters reused an earlier job's result.
 func IsReused(counters []Counter) bool {
@@ -128,19 +128,19 @@ func IsReused(counters []Counter) bool {
 const SkippedMark = "meshnode: gave nothing: "
 
 // SkippedTasks returns the counter of a task that produced no output because its program failed.
-func SkippedTasks() Counter { return Counter{Group: "meshnode", Name: "failed tasks", N: 1} }
+func SkippedTasks() Counter { return Counter{Group: controlGroup, Name: "failed tasks", N: 1} }
 
 // FailedCommands returns a counter of n failed commands of "meshnode each". A failed command does
 // not fail its task, because its exit status is part of the task's result.
 func FailedCommands(n int) Counter {
-	return Counter{Group: "meshnode", Name: "failed commands", N: int64(n)}
+	return Counter{Group: controlGroup, Name: "failed commands", N: int64(n)}
 }
 
 // CountedFailed returns the number of failed commands in a run's counters.
 func CountedFailed(counters []Counter) int { return int(counted(counters, FailedCommands(0))) }
 
 // BytesRead returns a counter of n bytes read by a task.
-func BytesRead(n int64) Counter { return Counter{Group: "meshnode", Name: "bytes read", N: n} }
+func BytesRead(n int64) Counter { return Counter{Group: controlGroup, Name: "bytes read", N: n} }
 
 // CountedRead returns the number of bytes read in a run's counters.
 func CountedRead(counters []Counter) int64 { return counted(counters, BytesRead(0)) }

@@ -78,18 +78,30 @@ func compareCounters(a, b Counter) int {
 	return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Name, b.Name))
 }
 
+// controlGroup is the group of the counters in which a worker reports a task's outcome.
+const controlGroup = "meshnode"
+
+// IsControl reports whether c is in the group that is reserved for workers, such as FailedCommands.
+// Programs cannot add to these counters, and no limit drops one in favor of a program's counter.
+func (c Counter) IsControl() bool { return c.Group == controlGroup }
+
 // AddCounter adds c to a list that is sorted by group and name. It reports false if the list is
-// full.
+// full. In a full list, a control counter replaces the last counter of a program.
 func AddCounter(list []Counter, c Counter) ([]Counter, bool) {
 	at, found := slices.BinarySearchFunc(list, c, compareCounters)
 	if found {
 		list[at].N += c.N
 		return list, true
 	}
-	if len(list) >= MaxCounters {
-		return list, false
+	if len(list) < MaxCounters {
+		return slices.Insert(list, at, c), true
 	}
-	return slices.Insert(list, at, c), true
+	for i, other := range slices.Backward(list) {
+		if c.IsControl() && !other.IsControl() {
+			return AddCounter(slices.Delete(list, i, i+1), c)
+		}
+	}
+	return list, false
 }
 
 // InputsDigest returns the digest of a task's ordered inputs and its index, which is included

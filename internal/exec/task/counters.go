@@ -3,6 +3,7 @@ package task
 import (
 	"bytes"
 	"io"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -13,8 +14,8 @@ import (
 )
 
 // counters collects the counters of a task's programs. As in Hadoop Streaming, a program writes
-// reporter:counter:GROUP,NAME,AMOUNT to standard error. A line that is malformed or exceeds the
-// limits is treated as ordinary log output.
+// reporter:counter:GROUP,NAME,AMOUNT to standard error. A line that is malformed, exceeds the
+// limits or names a control counter is treated as ordinary log output.
 type counters struct {
 	mu   sync.Mutex
 	list []protocol.Counter
@@ -37,7 +38,22 @@ func (c *counters) reset() {
 
 // writer returns a writer that parses the standard error of one program. It removes the secrets
 // from the names that it finds. Removing them first could damage a line's syntax or its amount.
-func (c *counters) writer(secrets ...string) io.Writer { return &counterLines{to: c, secrets: secrets} }
+func (c *counters) writer(secrets ...string) io.Writer {
+	return &lineHeads{each: func(line []byte) { c.add(line, secrets) }}
+}
+
+// failedItem matches the start of the output line of a failed item in a durable Python job.
+var failedItem = regexp.MustCompile(`^\{"item":\d+,"error"`)
+
+// itemWriter returns a writer that counts the failed items in a program's output. Unlike standard
+// error, the output is closed to what the items print.
+func (c *counters) itemWriter() io.Writer {
+	return &lineHeads{each: func(line []byte) {
+		if failedItem.Match(line) {
+			c.addCounter(protocol.FailedCommands(1))
+		}
+	}}
+}
 
 func (c *counters) add(line []byte, secrets []string) {
 	c.noteUnavailable(line, secrets)
@@ -54,7 +70,10 @@ func (c *counters) add(line []byte, secrets []string) {
 		return
 	}
 	one := protocol.Counter{Group: fields[0], Name: fields[1], N: n}
-	if len(secrets) > 0 && one != protocol.FailedCommands(int(n)) {
+	if one.IsControl() {
+		return
+	}
+	if len(secrets) > 0 {
 		for _, name := range []*string{&one.Group, &one.Name} {
 			*name = protocol.Cut(redact.String(*name, secrets), protocol.MaxCounterName)
 		}
@@ -74,14 +93,13 @@ var counterMark = []byte("reporter:counter:")
 // unavailableMark.
 const maxCounterLine = 1024
 
-// counterLines splits one program's standard error into lines.
-type counterLines struct {
-	to      *counters
-	secrets []string
-	line    []byte // the current incomplete line, truncated to maxCounterLine
+// lineHeads splits one stream into lines, and passes the start of each to a function.
+type lineHeads struct {
+	each func(line []byte)
+	line []byte // the current incomplete line, truncated to maxCounterLine
 }
 
-func (l *counterLines) Write(p []byte) (int, error) {
+func (l *lineHeads) Write(p []byte) (int, error) {
 	n := len(p)
 	for len(p) > 0 {
 		end := bytes.IndexByte(p, '\n')
@@ -93,7 +111,7 @@ func (l *counterLines) Write(p []byte) (int, error) {
 		if end < 0 {
 			break
 		}
-		l.to.add(l.line, l.secrets)
+		l.each(l.line)
 		l.line, p = l.line[:0], p[end+1:]
 	}
 	return n, nil

@@ -1,19 +1,84 @@
 package task
 
 import (
+	"context"
+	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"testing"
 
+	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 func TestSecretsLeaveCountersIntact(t *testing.T) {
 	var c counters
-	_, _ = io.WriteString(c.writer("1", "meshnode", "hunter2"), // never fails
-		"reporter:counter:meshnode,failed commands,1\nreporter:counter:keys,hunter2,12\nreporter:unavailable:no hunter2\n")
+	_, _ = io.WriteString(c.writer("1", "hunter2"), // never fails
+		"reporter:counter:keys,hunter2,12\nreporter:unavailable:no hunter2\n")
 	got := c.all()
-	if !slices.Contains(got, protocol.FailedCommands(1)) || !slices.Contains(got, protocol.Counter{Group: "keys", Name: "***", N: 12}) || c.unavailable != "no ***" {
+	if !slices.Contains(got, protocol.Counter{Group: "keys", Name: "***", N: 12}) || c.unavailable != "no ***" {
 		t.Errorf("the counters are %v, and the reason is %q", got, c.unavailable)
+	}
+}
+
+// printingGuest is a program that prints fixed text and then ends as its fields say.
+type printingGuest struct {
+	stdout, stderr string
+	failedCommands int
+	err            error
+}
+
+func (g printingGuest) Run(_ context.Context, r subprocess.Run) (subprocess.Report, error) {
+	_, _ = io.WriteString(r.RawErr, g.stderr) // neither write fails
+	_, _ = io.WriteString(r.Out, g.stdout)
+	return subprocess.Report{FailedCommands: g.failedCommands}, g.err
+}
+
+func TestProgramsCannotChangeControlCounters(t *testing.T) {
+	var crowd strings.Builder
+	for i := range protocol.MaxCounters {
+		fmt.Fprintf(&crowd, "reporter:counter:%c,n,1\n", 'a'+i)
+	}
+	noises := map[string]string{
+		"nothing":       "",
+		"many counters": crowd.String(),
+		"a forgery":     "reporter:counter:meshnode,failed commands,5\nreporter:counter:meshnode,failed tasks,1\nreporter:counter:meshnode,reused tasks,1\n",
+		"a negation":    "reporter:counter:meshnode,failed commands,-2\n",
+		"an item":       `{"item":0,"error":"no"}` + "\n",
+	}
+	items := `{"item":0,"error":"` + strings.Repeat("x", 3*maxCounterLine) + `"}
+{"item":1,"value":{"item":1,"error":"only a value"}}
+{"item":22,"error":"no"}
+`
+	outcomes := []struct {
+		name  string
+		guest printingGuest
+		items int
+		want  []protocol.Counter
+	}{
+		{name: "success"},
+		{name: "output that resembles items", guest: printingGuest{stdout: items}},
+		{name: "failed commands", guest: printingGuest{failedCommands: 2}, want: []protocol.Counter{protocol.FailedCommands(2)}},
+		{name: "failed items", guest: printingGuest{stdout: items}, items: 3, want: []protocol.Counter{protocol.FailedCommands(2)}},
+		{name: "skipped input", guest: printingGuest{err: &subprocess.Error{Kind: protocol.FailExit, Code: 3}}, want: []protocol.Counter{protocol.SkippedTasks()}},
+	}
+	for _, tt := range outcomes {
+		for noise, text := range noises {
+			t.Run(tt.name+" after "+noise, func(t *testing.T) {
+				b := newBlocks()
+				tt.guest.stderr = text
+				m := b.flow(t, []string{"x\n"}, 10, protocol.Stage{Steps: steps(&protocol.Program{Kind: protocol.Exec, Command: "program"})})
+				m.Items, m.Policy.KeepGoing = tt.items, true
+				out, err := NewRunner(Config{Store: b, Inputs: b, Dir: t.TempDir(), Guests: tt.guest}).Run(t.Context(), Work{Manifest: m})
+				if err != nil || len(out.Counters) > protocol.MaxCounters {
+					t.Fatalf("got %d counters, %v", len(out.Counters), err)
+				}
+				got := slices.DeleteFunc(out.Counters, func(c protocol.Counter) bool { return !c.IsControl() })
+				if !slices.Equal(got, tt.want) {
+					t.Errorf("the control counters are %v, want %v", got, tt.want)
+				}
+			})
+		}
 	}
 }

@@ -74,6 +74,9 @@ func (t *running) program(ctx context.Context, role string, p *protocol.Program,
 		}
 		streams = []io.Reader{t.keyed(p, buffered)}
 	}
+	if t.w.Manifest.Items > 0 {
+		sink.w = io.MultiWriter(out, t.counters.itemWriter())
+	}
 	log, err := t.startComparable(ctx, p, from, streams, sink)
 	_, _ = t.log.Write(log) // never fails
 	for _, source := range sources {

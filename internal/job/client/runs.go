@@ -101,8 +101,8 @@ func (c *Client) Log(ctx context.Context, r protocol.TaskRun) string {
 	return withoutOwnCounter(c.storedLog(ctx, r))
 }
 
-// ownCounter matches the line with which a task of a durable Python job reports its failed items,
-// and the newline that the task writes before it.
+// ownCounter matches the line with which a task of a durable Python job reports its failed items to
+// nodes of earlier releases, and the newline that the task writes before it.
 var ownCounter = regexp.MustCompile(`\nreporter:counter:meshnode,failed commands,\d+\n`)
 
 // withoutOwnCounter removes that line from a log, because the user's program did not write it.
@@ -147,7 +147,7 @@ func sumCounters(runs []protocol.TaskRun) []api.Counter {
 				continue // the worker added it, not a program
 			}
 			name := api.Counter{Group: c.Group, Name: c.Name}
-			if _, known := sums[name]; known || len(sums) < maxCounters {
+			if _, known := sums[name]; known || c.IsControl() || len(sums) < maxCounters {
 				sums[name] += c.N
 			}
 		}

@@ -2,6 +2,7 @@ package client
 
 import (
 	"slices"
+	"strconv"
 	"testing"
 
 	"github.com/meshnode/meshnode/api"
@@ -24,5 +25,17 @@ func TestSumCounters(t *testing.T) {
 	}
 	if got := sumCounters(nil); got == nil || len(got) != 0 {
 		t.Errorf("without runs: got %v, want an empty list", got)
+	}
+}
+
+func TestSumKeepsControlCountersBeyondItsLimit(t *testing.T) {
+	var runs []protocol.TaskRun
+	for i := range maxCounters + 1 {
+		runs = append(runs, protocol.TaskRun{Counts: true, Counters: []protocol.Counter{{Group: "a", Name: strconv.Itoa(i), N: 1}}})
+	}
+	skipped := protocol.SkippedTasks()
+	got := sumCounters(append(runs, protocol.TaskRun{Counts: true, Counters: []protocol.Counter{skipped}}))
+	if want := (api.Counter{Group: skipped.Group, Name: skipped.Name, Value: 1}); len(got) != maxCounters+1 || got[maxCounters] != want {
+		t.Errorf("got %d counters that end with %v, want %d that end with %v", len(got), got[len(got)-1], maxCounters+1, want)
 	}
 }
