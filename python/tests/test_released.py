@@ -8,14 +8,50 @@ from __future__ import annotations
 import dis
 import importlib
 import inspect
+import pkgutil
+import re
 import unittest
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
 BASELINE = Path(__file__).resolve().parents[2] / ".ci" / "released" / "python.txt"
-MODULES = ("meshnode", "meshnode.shared_memory", "meshnode.joblib")
 REQUIRES = " requires "
+IMPORTS = " can be imported"
+ADDRESS = re.compile(" at 0x[0-9a-f]+")
+
+# The modules that users import, with their public names. "*" stands for the names in __all__, or else
+# for those that the module defines.
+PUBLIC = {
+    "meshnode": "*",
+    "meshnode.connection": "wait",
+    "meshnode.context": "*",
+    "meshnode.dask": "*",
+    "meshnode.errors": "*",
+    "meshnode.fsspec": "*",
+    "meshnode.handles": "Handle put",
+    "meshnode.joblib": "*",
+    "meshnode.jobs.job": "Job Status attach submit",
+    "meshnode.managers": "*",
+    "meshnode.pool": "*",
+    "meshnode.process": "Process",
+    "meshnode.queues": "*",
+    "meshnode.shared_memory": "*",
+    "meshnode.sharedctypes": "*",
+    "meshnode.spark": "*",
+    "meshnode.spark.accumulators": "Accumulator AccumulatorParam AddingAccumulatorParam",
+    "meshnode.spark.broadcast": "*",
+    "meshnode.spark.conf": "*",
+    "meshnode.spark.context": "*",
+    "meshnode.spark.files": "*",
+    "meshnode.spark.rdd": "*",
+    "meshnode.spark.resultiterable": "ResultIterable",
+    "meshnode.spark.sql": "*",
+    "meshnode.spark.statcounter": "*",
+    "meshnode.spark.storagelevel": "*",
+    "meshnode.spark.taskcontext": "TaskContext",
+    "meshnode.synchronize": "*",
+}
 
 
 def is_ours(value: object) -> bool:
@@ -36,7 +72,7 @@ def describe_function(name: str, function: Callable[..., Any]) -> Iterator[str]:
         if p.default is p.empty:
             yield f"{name}{REQUIRES}{p.name}"
         else:
-            yield f"{name} defaults {p.name} to {p.default!r}"
+            yield f"{name} defaults {p.name} to {ADDRESS.sub('', repr(p.default))}"
 
 
 def describe_class(name: str, cls: type) -> Iterator[str]:
@@ -65,16 +101,29 @@ def describe_class(name: str, cls: type) -> Iterator[str]:
 
 
 def describe_package() -> Iterator[str]:
-    for module_name in MODULES:
+    first_names: dict[int, str] = {}
+    for module_name, listed in PUBLIC.items():
         module = importlib.import_module(module_name)
         defined = [n for n, v in vars(module).items() if getattr(v, "__module__", "") == module_name and n[0] != "_"]
-        for attribute in getattr(module, "__all__", defined):
+        for attribute in getattr(module, "__all__", defined) if listed == "*" else listed.split():
             name, value = f"{module_name}.{attribute}", getattr(module, attribute)
             yield f"{name} exists"
-            if inspect.isclass(value):
+            if first_names.setdefault(id(value), name) != name:
+                yield f"{name} is {first_names[id(value)]}"
+            elif inspect.isclass(value):
                 yield from describe_class(name, value)
             elif inspect.isfunction(value):
-                yield from describe_function(name, value)
+                if is_ours(value):  # those of multiprocessing vary with Python's version
+                    yield from describe_function(name, value)
+            elif is_ours(type(value)):
+                yield from describe_class(name, type(value))
+
+
+def list_modules() -> Iterator[str]:
+    """Yields the modules that do not look private. Programs and stored pickles may name any of them."""
+    for module in pkgutil.walk_packages(importlib.import_module("meshnode").__path__, "meshnode."):
+        if "._" not in module.name and module.name != "meshnode.worker_main":  # that one is a script
+            yield module.name
 
 
 def incompatibilities(released: set[str], current: set[str]) -> list[str]:
@@ -92,9 +141,16 @@ class ReleasedTest(unittest.TestCase):
     maxDiff = None
 
     def test_package_is_compatible(self) -> None:
-        released = set(BASELINE.read_text().splitlines())
+        released = {line for line in BASELINE.read_text().splitlines() if not line.endswith(IMPORTS)}
         self.assertIn("meshnode.Pool exists", released, "the baseline is incomplete")
         self.assertEqual(incompatibilities(released, set(describe_package())), [])
+
+    def test_modules_can_be_imported(self) -> None:
+        names = [line.removesuffix(IMPORTS) for line in BASELINE.read_text().splitlines() if line.endswith(IMPORTS)]
+        self.assertIn("meshnode.pool", names, "the baseline is incomplete")
+        for name in names:
+            with self.subTest(name):
+                importlib.import_module(name)
 
     def test_only_additions_pass(self) -> None:
         released = set(describe_function("f", lambda a, b=1: None))
@@ -113,4 +169,4 @@ class ReleasedTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    print("\n".join(sorted(set(describe_package()))))
+    print("\n".join(sorted({*describe_package(), *(name + IMPORTS for name in list_modules())})))
