@@ -2,22 +2,29 @@
 
 Only the worker may use its pipes to the node. A fork therefore opens a link to the worker, which
 forwards its messages. The fork can then print, import modules and use queues as the worker does.
+
+The worker may reply or exit as soon as it sees a fork exit, without reading the rest of the fork's
+link. So a fork that does not wait for an answer waits until its message has been forwarded.
 """
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import os
+import select
 import sys
 import threading
 from typing import TYPE_CHECKING, Any, Callable
 
 from . import frames, shares
-from .link import Link, Respond
+from .link import Link, LinkClosedError, Respond
 from .unpickling import Exit
 
 if TYPE_CHECKING:
     import socket  # imported late, since most workers never fork
+
+_forks: dict[str, socket.socket] = {}  # the worker's ends of their links, by name
 
 
 class WorkerLink(Link):
@@ -35,15 +42,23 @@ class WorkerLink(Link):
 
     def post(self, kind: str, *args: Any) -> None:
         if self.forked and threading.current_thread() is not self._reader:
-            # The worker must forward the message before it sees this fork exit and replies.
             self.ask("forward_post", kind, args)
         else:
             super().post(kind, *args)
 
     def request(self, respond: Respond, kind: str, *args: Any) -> None:
-        if self.forked and kind not in ("use", "forward_post"):
+        if self.forked and kind not in ("use", "forward_post", "flush"):
             kind, args = "forward", (kind, args)
         super().request(respond, kind, *args)
+
+    def flush(self) -> None:
+        if self.forked:
+            with contextlib.suppress(LinkClosedError):  # the earlier requests have then failed too
+                self.ask("flush")
+
+    def running_forks(self) -> list[str]:
+        """Returns the names of the forks that have opened a link and have not exited."""
+        return [name for name, connection in list(_forks.items()) if _is_open(connection)]
 
     def _prepare(self) -> None:
         if self._address is None:
@@ -88,6 +103,7 @@ class WorkerLink(Link):
             **shares.inline,
             "forward": lambda link, respond, kind, args: self.request(respond, kind, *args),
             "forward_post": self._forward_post,
+            "flush": lambda link, respond: respond(True, None),
         }
         while True:
             _, descriptors, _, _ = socket.recv_fds(listener, 1, 1)
@@ -113,17 +129,29 @@ def _write(connection: socket.socket, lock: Any, part: bytes) -> None:
 
 
 def _read(connection: socket.socket, link: Link) -> None:
-    stream = frames.Unbuffered(connection.fileno())
+    stream, name = frames.Unbuffered(connection.fileno()), ""
     try:
         while (got := frames.read(stream)) is not None:
             if got[0] == frames.STARTED:
-                shares.add_child(got[1].decode(), link)
+                name = got[1].decode()
+                _forks[name] = connection
+                shares.add_child(name, link)
             else:
                 link.received(got[1])
     except OSError:
         pass  # the other side has exited
+    _forks.pop(name, None)
     link.close()
     connection.close()
+
+
+def _is_open(connection: socket.socket) -> bool:
+    """Reports whether the other side still has a socket, whatever its reader thread has seen so far."""
+    poller = select.poll()
+    with contextlib.suppress(ValueError):  # the reader thread has closed it
+        poller.register(connection, select.POLLIN)
+        return not any(events & (select.POLLHUP | select.POLLNVAL) for _, events in poller.poll(0))
+    return False
 
 
 def call(func: Callable[..., Any], args: Any, kwds: Any) -> Any:

@@ -112,6 +112,9 @@ class Link:
         """Sends a message that has no answer."""
         self._post(0, kind, args)
 
+    def flush(self) -> None:
+        """Waits until the messages sent so far would arrive even if this process exited. Here they already would."""
+
     def later(self, work: Callable[[], None]) -> None:
         """Runs a function in the work queue. It is safe to call this from a finalizer."""
         assert self._work_queue is not None

@@ -17,7 +17,7 @@ import weakref
 from multiprocessing import reduction
 from typing import Any, Callable
 
-from . import messages
+from . import messages, shares
 from .hosted import ExpiredError
 from .link import LinkClosedError, WorkQueue
 from .pipe_host import ORPHANED, PipeHost
@@ -32,6 +32,7 @@ _Connection: Any = multiprocessing.connection.Connection
 _hosts: weakref.WeakKeyDictionary[Any, Ref] = weakref.WeakKeyDictionary()
 _remote: weakref.WeakSet[RemoteConnection] = weakref.WeakSet()
 _sharing: weakref.WeakValueDictionary[tuple[int, int], threading.Event] = weakref.WeakValueDictionary()  # by inode
+_forking = threading.local()  # its attribute opened is the pipe on which a new fork reports that it holds its ends
 
 
 def Pipe(duplex: bool = True) -> tuple[Any, Any]:
@@ -108,8 +109,6 @@ class RemoteConnection(_Connection):  # type: ignore[misc]
 
     def flush(self) -> None:
         """Waits until the messages sent so far are in the pipe, or have failed."""
-        if os.getpid() != self._creator and not self.closed:
-            return  # a fork has sent nothing, and would never see the answers to its parent's messages
         for pending, _ in list(self._unconfirmed)[-1:]:
             while not pending.wait(0.05):  # another thread may be waiting for it too
                 pass
@@ -121,15 +120,19 @@ class RemoteConnection(_Connection):  # type: ignore[misc]
         os.close(self._signal)
 
     def _send_bytes(self, buffer: Any) -> None:
-        if os.getpid() != self._creator:  # a fork inherited this object
-            self._open_handle("")
         with self._sending:
             sent = self._unconfirmed
             while sent and (sent[0][0].done or len(sent) >= WINDOW_MESSAGES or sum(n for _, n in sent) > WINDOW):
                 while not sent[0][0].wait(0.05):
                     pass
                 _confirm(sent.popleft()[0])
-            sent.append((self.ref.start("send", bytes(buffer)), len(buffer)))
+            pending = self.ref.start("send", bytes(buffer))
+            if shares.parent is not None:
+                shares.parent.flush()  # this process may exit as soon as send returns
+            if pending.done:
+                _confirm(pending)
+            else:
+                sent.append((pending, len(buffer)))
 
     def _recv_bytes(self, maxsize: int | None = None) -> io.BytesIO | None:
         try:
@@ -279,6 +282,38 @@ def _closer(pid: int) -> WorkQueue:
     """Returns the thread that closes the handles of collected objects. A fork needs its own."""
     return WorkQueue()
 
+
+def _before_fork() -> None:
+    _forking.opened = None
+    if any(not connection.closed for connection in list(_remote)):
+        _forking.opened = os.pipe()
+
+
+def _wait_for_fork() -> None:
+    """Waits until the fork holds its ends, so that they stay open if this process closes them or exits."""
+    if _forking.opened is not None:
+        reader, writer = _forking.opened
+        os.close(writer)
+        with open(reader, "rb", buffering=0) as opened:
+            opened.read(1)
+
+
+def _inherit() -> None:
+    """Makes a new fork a holder of every open end, as it is of its parent's descriptors."""
+    try:
+        for connection in list(_remote):
+            connection._unconfirmed.clear()  # only the parent receives the answers
+            if not connection.closed:
+                connection._open_handle("")
+    finally:
+        if _forking.opened is not None:
+            os.write(_forking.opened[1], b".")
+            for descriptor in _forking.opened:
+                os.close(descriptor)
+
+
+# A worker registers its link's hooks before it imports this module, so the fork has a link by then.
+os.register_at_fork(before=_before_fork, after_in_parent=_wait_for_fork, after_in_child=_inherit)
 
 reduction.ForkingPickler.register(LocalConnection, multiprocessing.connection.reduce_connection)  # type: ignore[attr-defined]
 

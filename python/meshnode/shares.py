@@ -37,17 +37,22 @@ def add_child(child: str, link: Link) -> None:
     """Routes requests for a child over a link until it closes."""
 
     def closed() -> None:
-        _children.pop(child, None)
         _exited(link, child)
+        _children.pop(child, None)  # only now, or hand_over could miss a child whose exit is not yet reported
 
     _children[child] = link
     link.on_close(closed)
 
 
-def hand_over() -> None:
-    """Prepares for an orderly exit: sends the parent the objects that must outlive this process."""
-    for child, link in list(_children.items()):  # so that they are not reported as orphans
-        _exited(link, child)
+def hand_over(orphans: list[str]) -> None:
+    """Prepares for an orderly exit: sends the parent the objects that must outlive this process.
+
+    orphans are the children that still run. The hosts of their objects learn that they were cut off,
+    and that the other children have exited.
+    """
+    for child, link in list(_children.items()):
+        if child not in orphans:
+            _exited(link, child)
     for address, hosted in list(_hosted.items()):
         successor = hosted.successor()
         if successor is not None and parent is not None:

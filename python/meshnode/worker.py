@@ -221,7 +221,7 @@ class Worker:
         with contextlib.suppress(LinkClosedError):
             self._return_files(False)
         self._flush()
-        shares.hand_over()
+        shares.hand_over(self._link.running_forks())
         self._parent.silence_other_threads()
 
 

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import contextlib
+import io
 import multiprocessing
+import os
 import socket
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -14,6 +17,8 @@ from test_synchronize import SharedObjectTest
 
 import meshnode
 from meshnode import Pipe, Process
+
+LARGE = 30_000_000  # bytes, which a worker needs longer to forward than to exit
 
 
 def send(connection: Any, value: object) -> None:
@@ -32,9 +37,52 @@ def start_child(forked: bool, target: Any, *args: Any) -> None:
     child.join()
 
 
-def flood(connection: Any, count: int) -> None:
+def send_later(connection: Any, go: Any) -> None:
+    go.wait(LIMIT)
+    connection.send("late")
+
+
+def fork_and_close(connection: Any) -> None:
+    """Closes its own end before its fork has used the inherited one."""
+    context = multiprocessing.get_context("fork")
+    go = context.Event()
+    child = context.Process(target=send_later, args=(connection, go))
+    child.start()
+    connection.close()
+    go.set()
+    child.join()
+
+
+def abandon_fork(connection: Any) -> None:
+    """Exits while a fork could still send."""
+    worker_exited, writer = os.pipe()
+    if os.fork() == 0:
+        os.close(writer)
+        os.read(worker_exited, 1)
+        os._exit(0)
+
+
+def put_large(queue: Any) -> None:
+    queue.put(bytes(LARGE))
+
+
+def lend_pipe(connection: Any) -> None:
+    first, second = Pipe()
+    with first, second:
+        connection.send(second)
+        connection.recv()
+
+
+def send_from_fork(connection: Any) -> int | None:
+    child = multiprocessing.get_context("fork").Process(target=send, args=(connection, "lost"))
+    child.start()
+    child.join(LIMIT)
+    return child.exitcode
+
+
+def flood(connection: Any, count: int, size: int = 10_000) -> None:
     for i in range(count):
-        connection.send((i, bytes(10_000)))
+        connection.send((i, bytes(size)))
 
 
 def send_descriptor(connection: Any) -> None:
@@ -98,6 +146,40 @@ class TestPipes(SharedObjectTest):
                 writer.close()
                 self.assertEqual(self.receive(reader), "done")
                 self.assertRaises(EOFError, self.receive, reader)
+
+    def test_fork_that_exits_right_after_a_large_message(self) -> None:
+        reader, writer = Pipe(False)
+        self.start(start_child, True, flood, writer, 1, LARGE)
+        writer.close()
+        self.assertEqual(len(self.receive(reader)[1]), LARGE)
+        self.assertRaises(EOFError, self.receive, reader)
+
+        queue = meshnode.Queue()
+        self.start(start_child, True, put_large, queue).join(LIMIT)
+        self.assertEqual(len(queue.get_nowait()), LARGE)
+
+    def test_fork_keeps_an_end_that_its_parent_closes(self) -> None:
+        for depth in (0, 1):
+            with self.subTest(depth=depth):
+                reader, writer = Pipe(False)
+                self.start(*[start_child, True] * depth, fork_and_close, writer)
+                writer.close()
+                self.assertEqual(self.receive(reader), "late")
+                self.assertRaises(EOFError, self.receive, reader)
+
+    def test_reader_learns_that_a_fork_outlived_its_worker(self) -> None:
+        reader, writer = Pipe(False)
+        self.start(abandon_fork, writer)
+        writer.close()
+        with self.assertRaisesRegex(ConnectionResetError, "its parent died"):
+            self.receive(reader)
+
+    def test_send_fails_in_a_fork_that_has_no_link(self) -> None:
+        ours, theirs = Pipe()
+        self.start(lend_pipe, theirs)
+        with self.receive(ours) as remote, contextlib.redirect_stderr(io.StringIO()):
+            self.assertEqual(send_from_fork(remote), 1)
+        ours.send("done")
 
     def test_maxlength(self) -> None:
         first, second = meshnode.Pipe()
