@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import multiprocessing.process
 import multiprocessing.util
 import os
@@ -136,7 +137,11 @@ class _Handle:
 
     def terminate(self) -> None:
         acknowledged = self._signal(signal.SIGTERM)
-        self._termination = self._termination or (acknowledged, time.monotonic() + _SIGNAL_SECONDS)
+        if self._termination is None and self.returncode is None:
+            self._termination = acknowledged, time.monotonic() + _SIGNAL_SECONDS
+            # A program that waits for the sentinel never polls. At exit no thread can start, but join polls.
+            with contextlib.suppress(RuntimeError):
+                threading.Thread(target=self.wait, args=(_SIGNAL_SECONDS + 1,), daemon=True).start()
 
     def interrupt(self) -> None:
         self._signal(signal.SIGINT)

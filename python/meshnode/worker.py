@@ -23,6 +23,7 @@ from . import (
     messages,
     sandbox,
     shares,
+    signals,
     stray_files,
     unpickling,
     worker_setup,
@@ -242,8 +243,7 @@ def work() -> NoReturn:
 
 
 def _deliver_signal(link: Link, respond: Respond, number: int) -> None:
-    from . import signals
-
+    """Runs in the reader thread, which must not import: a task may hold the import lock until it reads an answer."""
     respond(True, None)
     signals.deliver(number)
 

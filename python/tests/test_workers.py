@@ -4,14 +4,17 @@ from __future__ import annotations
 
 import concurrent.futures
 import contextlib
+import ctypes
 import io
 import multiprocessing
 import os
+import shlex
 import signal
 import sys
 import tempfile
 import threading
 import time
+from multiprocessing.connection import wait
 from pathlib import Path
 from typing import Any
 from unittest import mock
@@ -55,7 +58,23 @@ def sleep_with_pending_signal() -> None:
     time.sleep(2 * LIMIT)
 
 
+def hold_interpreter_lock(marker: str) -> None:
+    ctypes.PyDLL(None).system(f"touch {shlex.quote(marker)}; exec sleep {2 * LIMIT}".encode())
+
+
 class TestSignals(PoolTest):
+    def test_sentinel_of_a_process_that_cannot_take_its_signal(self) -> None:
+        with tempfile.TemporaryDirectory() as folder, mock.patch("meshnode.process._SIGNAL_SECONDS", 0.05):
+            marker = os.path.join(folder, "held")
+            process = meshnode.Process(target=hold_interpreter_lock, args=(marker,))
+            process.start()
+            self.addCleanup(process.kill)
+            while not os.path.exists(marker):
+                self.assertEqual(wait([process.sentinel], 0.01), [])
+            process.terminate()
+            self.assertEqual(wait([process.sentinel], LIMIT), [process.sentinel])
+        self.assertEqual(process.exitcode, -signal.SIGTERM)
+
     def test_pending_handler_runs_during_a_blocking_call(self) -> None:
         process = meshnode.Process(target=sleep_with_pending_signal)
         process.start()
