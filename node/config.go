@@ -12,6 +12,7 @@ import (
 	"runtime"
 	"slices"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/shuffle"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/job/submit"
@@ -24,7 +25,7 @@ import (
 type Config struct {
 	Dir     string // holds the node's keys, blocks and temporary files; required
 	Name    string // shown to users; the default is the host name
-	Version string // of the program, shown to users; the default is "devel"
+	Version string // of the program, shown to users; the default is api.Version
 
 	Listen    []string // multiaddrs; the default is /ip4/0.0.0.0/tcp/0
 	Announce  []string // additional addresses at which others reach the node: HOST:PORT or multiaddrs
@@ -86,7 +87,7 @@ func (c Config) withDefaults() Config {
 	if len(c.Listen) == 0 {
 		c.Listen = []string{"/ip4/0.0.0.0/tcp/0"}
 	}
-	c.Version = cmp.Or(c.Version, "devel")
+	c.Version = cmp.Or(c.Version, api.Version)
 	c.Slots = cmp.Or(c.Slots, runtime.NumCPU())
 	c.Memory = cmp.Or(c.Memory, int64(c.Slots)<<30)
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))

@@ -21,6 +21,7 @@ import (
 	"charm.land/fang/v2"
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/advice"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/render"
@@ -53,18 +54,17 @@ func run() int {
 // execute runs the command tree. Help is styled only on a terminal and without NO_COLOR, because
 // fang queries the terminal's background color, and some terminals never answer.
 func execute(ctx context.Context, root *cobra.Command) error {
-	version := readBuild().Version
 	manPage := len(os.Args) > 1 && os.Args[1] == "man" // fang provides this command, which is usually piped
 	if manPage || render.IsInteractive(os.Stdout) && os.Getenv("NO_COLOR") == "" {
 		for _, g := range root.Groups() { // fang's own titles have no colon
 			g.Title = strings.TrimSuffix(g.Title, ":")
 		}
 		return fang.Execute(ctx, root,
-			fang.WithVersion(version),
+			fang.WithVersion(api.Version),
 			fang.WithErrorHandler(func(io.Writer, fang.Styles, error) {}), // run prints it
 		)
 	}
-	root.Version, root.SilenceErrors, root.SilenceUsage = version, true, true
+	root.Version, root.SilenceErrors, root.SilenceUsage = api.Version, true, true
 	return root.ExecuteContext(ctx)
 }
 

@@ -82,7 +82,6 @@ meshnode --dir /tmp/b start --listen /ip4/127.0.0.1/tcp/0 --join TOKEN`,
 				return o.startDetached(ctx, a, given, os.Stdout) // the node records its own exit
 			}
 			if err == nil {
-				o.Config.Version = readBuild().Version
 				err = daemon.Run(ctx, a.Home, &o.Options, cmd.OutOrStdout())
 			}
 			daemon.RecordExit(a.Home, err)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/render"
 )
 
@@ -45,15 +46,12 @@ func readBuild() build {
 
 // buildOf interprets the build information, which may be nil.
 func buildOf(info *debug.BuildInfo) build {
-	b := build{Version: "devel", Go: runtime.Version(), OS: runtime.GOOS, Arch: runtime.GOARCH}
+	b := build{Version: api.Version, Go: runtime.Version(), OS: runtime.GOOS, Arch: runtime.GOARCH}
 	if info == nil {
 		return b
 	}
 	if m := pseudoVersion.FindStringSubmatch(info.Main.Version); m != nil { // go install records no revision
 		b.Revision = m[1]
-	}
-	if v := info.Main.Version; v != "" && v != "(devel)" {
-		b.Version = v
 	}
 	for _, s := range info.Settings {
 		switch s.Key {

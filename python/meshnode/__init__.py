@@ -53,7 +53,7 @@ if TYPE_CHECKING:
     from .sharedctypes import Array, RawArray, RawValue, Value
     from .synchronize import Barrier, BoundedSemaphore, Condition, Event, Lock, RLock, Semaphore
 
-__version__ = "0.1.0"
+__version__ = "0.2.0"
 
 __all__ = [
     "Array",

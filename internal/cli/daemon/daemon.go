@@ -19,6 +19,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/config"
 	"github.com/meshnode/meshnode/internal/cli/render"
@@ -140,7 +141,7 @@ func (o *Options) leaveTerminal(ctx context.Context, log *logFile) error {
 		if err := log.redirect(); err != nil {
 			return err
 		}
-		fmt.Fprintf(os.Stderr, "%s: %s is up as process %d, version %s\n", time.Now().Format(time.RFC3339), render.Printable(o.Config.Name), os.Getpid(), o.Config.Version)
+		fmt.Fprintf(os.Stderr, "%s: %s is up as process %d, version %s\n", time.Now().Format(time.RFC3339), render.Printable(o.Config.Name), os.Getpid(), api.Version)
 		go log.run(ctx)
 	}
 	if o.Ready != nil {
