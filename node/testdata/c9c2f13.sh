@@ -13,56 +13,10 @@
 # Each archive holds the node "desk". A second node, "laptop", makes the concurrent writes and is
 # then removed from the mesh, so that desk is the only member.
 set -euo pipefail
-here=$(cd "$(dirname "$0")" && pwd)
-scratch=$(mktemp -d)
-declare -A pids=()
-cleanup() {
-	for pid in "${pids[@]}"; do kill "$pid" || true; done
-	wait
-	rm -rf "$scratch"
-}
-trap cleanup EXIT
+# shellcheck source=node/testdata/nodes.sh
+. "$(dirname "$0")/nodes.sh" c9c2f13
 
-old=${MESHNODE_OLD_c9c2f13:-}
-if [ -z "$old" ]; then
-	old=$scratch/meshnode
-	mkdir "$scratch/source"
-	git -C "$here/../.." archive c9c2f13 | tar -C "$scratch/source" -xf -
-	(cd "$scratch/source" && CGO_ENABLED=0 go build -o "$old" ./cmd/meshnode)
-fi
-cd "$scratch"
-umask 022
-
-desk() { "$old" --dir desk "$@"; }
-laptop() { "$old" --dir laptop "$@"; }
-
-# await COMMAND... retries the command until it succeeds.
-await() {
-	for _ in $(seq 600); do
-		if "$@" >/dev/null 2>&1; then return; fi
-		sleep 0.2
-	done
-	echo "timed out waiting for: $*" >&2
-	return 1
-}
-
-# prints PATTERN COMMAND... succeeds if the command prints a matching line.
-prints() { grep -q -- "$1" <<<"$("${@:2}")"; }
-fails() { ! "$@"; }
 sees_both() { [ "$("$1" peer ls | grep -c ' alive')" -eq 2 ]; }
-
-start() {
-	PATH=$scratch/bin:$PATH "$old" --dir "$1" start --name "$1" --listen /ip4/127.0.0.1/tcp/0 \
-		--slots 4 --allow-exec "${@:2}" >>"$1.log" 2>&1 &
-	pids[$1]=$!
-	await "$1" status
-}
-
-stop() {
-	kill -INT "${pids[$1]}"
-	wait "${pids[$1]}"
-	unset "pids[$1]"
-}
 
 new_mesh() {
 	start desk
@@ -89,18 +43,7 @@ remove_laptop() {
 	desk member remove laptop
 }
 
-# archive NAME stops desk and writes its directory to NAME.tar.gz.
-archive() {
-	stop desk
-	rm -rf desk/tmp desk/tasks desk/store/ballast # the ballast is 4 MiB of reserved space
-	mv desk node
-	tar --sort=name --owner=0 --group=0 --numeric-owner -cf - node | gzip -9n >"$here/$1.tar.gz"
-	rm -rf node laptop
-	ls -l "$here/$1.tar.gz"
-}
-
 # With this command on the node's PATH, maps 2 and 3 of a job never finish. Without it they do.
-mkdir bin
 cat >bin/meshnode-hold <<'END'
 #!/bin/sh
 case $MESHNODE_TASK in 0/2 | 0/3) exec sleep 3600 ;; esac
