@@ -15,7 +15,8 @@ import (
 // The releases from which a mesh can be updated.
 const (
 	format1 = "d07fb39" // the last commit that wrote stores of format 1
-	release = "c9c2f13"
+	earlier = "c9c2f13"
+	release = "cabddc15"
 )
 
 // earlierBinary builds the program of an earlier commit from this repository's history, unless
@@ -78,7 +79,9 @@ func TestMeshIsUpdated(t *testing.T) {
 	needs.Time(t, "it builds earlier releases")
 	t.Parallel()
 	t.Run(format1, updateDuringJob)
-	t.Run(release, updateDuringWrites)
+	t.Run(earlier, func(t *testing.T) { updateDuringWrites(t, earlier) })
+	t.Run(release+"/writes", func(t *testing.T) { updateDuringWrites(t, release) })
+	t.Run(release+"/jobs", updateBetweenJobs)
 }
 
 // updateDuringJob updates a mesh while a job runs. Until the last node is updated, the mesh runs as
@@ -127,4 +130,50 @@ func updateDuringJob(t *testing.T) {
 			t.Errorf("node %s has %q", p.name, got)
 		}
 	}
+}
+
+// updateBetweenJobs updates a mesh of the latest release one node at a time. It stays one mesh, in
+// which every node submits jobs and reads the results of the others. A script that waits throughout
+// finishes in the end, and so does the job that depends on it.
+func updateBetweenJobs(t *testing.T) {
+	m := newMachine(t)
+	current := m.bin
+	m.bin = earlierBinary(t, release)
+	nodes := []*process{m.start("a", "--allow-exec")}
+	for _, name := range []string{"b", "c"} {
+		nodes = append(nodes, m.start(name, "--allow-exec", "--join", nodes[0].invite()))
+	}
+	m.meets(nodes...)
+	submit := func(p *process, args ...string) string {
+		return strings.TrimSpace(p.must(append([]string{"submit"}, args...)...))
+	}
+	checkResult := func(job, want string) {
+		t.Helper()
+		for _, p := range nodes {
+			p.must("job", "wait", job)
+			if got := p.must("job", "result", job); got != want {
+				t.Errorf("node %s has the result %q, want %q", p.name, got, want)
+			}
+		}
+	}
+	gate := filepath.Join(m.dir, "gate")
+	waiting := submit(nodes[0], "--", "while [ ! -e '"+gate+"' ]; do sleep 1; done; echo waited")
+	dependent := submit(nodes[0], "--after", waiting, "--", "echo followed")
+
+	m.bin = current
+	for i := range nodes {
+		nodes[i] = m.update(nodes[i])
+		m.meets(nodes...)
+		var after []string
+		for _, p := range nodes {
+			job := submit(p, append(after, "--", "echo from "+p.name)...)
+			checkResult(job, "from "+p.name+"\n")
+			after = []string{"--after", job}
+		}
+	}
+	if err := os.WriteFile(gate, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	checkResult(waiting, "waited\n")
+	checkResult(dependent, "followed\n")
 }

@@ -16,10 +16,10 @@ import (
 // updateDuringWrites updates four nodes one at a time, and writes on an old and a new node after
 // each step. Old and new nodes may form one mesh or two halves, and a new node may refuse writes
 // while others are old. In the end, every node must have every acknowledged write.
-func updateDuringWrites(t *testing.T) {
+func updateDuringWrites(t *testing.T, from string) {
 	m := newMachine(t)
 	current := m.bin
-	m.bin = earlierBinary(t, release)
+	m.bin = earlierBinary(t, from)
 	nodes := []*process{m.start("a")}
 	for _, name := range []string{"b", "c", "d"} {
 		nodes = append(nodes, m.start(name, "--join", nodes[0].invite()))
