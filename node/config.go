@@ -15,7 +15,6 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/shuffle"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
-	"github.com/meshnode/meshnode/internal/job/submit"
 	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/internal/net/mesh"
 	"github.com/meshnode/meshnode/protocol"
@@ -167,4 +166,4 @@ func CheckAnnounce(addr string) error {
 
 // CheckLabel fails with ErrInput unless a label is NAME or NAME=VALUE. A name consists of letters,
 // digits and . _ / -, and a value has no commas or spaces.
-func CheckLabel(label string) error { return submit.CheckLabel(label) }
+func CheckLabel(label string) error { return api.CheckLabel(label) }

@@ -7,10 +7,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"syscall"
 	"time"
 
 	flatfs "github.com/ipfs/go-ds-flatfs"
+
+	"github.com/meshnode/meshnode/internal/disk"
 )
 
 // The modification time of syncedFile is the time up to which all writes are on disk. After an
@@ -89,36 +90,5 @@ func ensureLayout(dir string, layout *flatfs.ShardIdV1) error {
 // new content. If sync is set, the same holds for a power failure, and the file is on disk when
 // ReplaceFile returns.
 func ReplaceFile(path string, data []byte, sync bool) error {
-	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+"-*") // mode 0600
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(data)
-	if err == nil && sync {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	if !sync {
-		return nil
-	}
-	return syncDir(filepath.Dir(path))
-}
-
-// syncDir flushes a directory's entries to disk. Without it, a power failure after a rename may
-// leave neither the old nor the new file.
-func syncDir(path string) error {
-	dir, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	err = dir.Sync()
-	if errors.Is(err, syscall.EINVAL) || errors.Is(err, syscall.ENOTSUP) { // some file systems cannot sync a directory
-		err = nil
-	}
-	return errors.Join(err, dir.Close())
+	return disk.ReplaceFile(path, data, sync)
 }

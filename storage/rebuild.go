@@ -16,6 +16,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/wal"
+
+	"github.com/meshnode/meshnode/internal/disk"
 )
 
 // ErrDamaged means that the store's database cannot be opened, for example because the disk lost
@@ -76,7 +78,7 @@ func finishRebuild(dir string) error {
 	if errors.Is(err, fs.ErrNotExist) { // the store is new
 		return nil
 	}
-	return errors.Join(err, syncDir(dir))
+	return errors.Join(err, disk.SyncDir(dir))
 }
 
 // salvage copies the readable data of a database into a new one.

@@ -11,6 +11,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/meshnode/meshnode/internal/disk"
 )
 
 // Errors that callers can test for with errors.Is.
@@ -20,11 +22,11 @@ var (
 	// ErrNotFound means that the block or key is not in this store.
 	ErrNotFound = errors.New("not in this store")
 	// ErrFull means that the disk is full or the quota is exhausted.
-	ErrFull = errors.New("the disk is full: free some space, or use a directory on another disk")
+	ErrFull = disk.ErrFull
 	// ErrMismatch means that a block's bytes do not match its CID.
 	ErrMismatch = errors.New("the data does not match the CID")
 	// ErrClosed means that the store was closed.
-	ErrClosed = errors.New("the store is closed")
+	ErrClosed = disk.ErrClosed
 )
 
 // stripes is the number of locks for block writes. Two writers of the same block take the same

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/meshnode/meshnode/storage"
+	"github.com/meshnode/meshnode/internal/disk"
 )
 
 // Group is a context and the goroutines that must exit before its owner releases its resources.
@@ -34,10 +34,10 @@ func NewGroup() *Group {
 // Context returns a context that is canceled by Stop.
 func (g *Group) Context() context.Context { return g.ctx }
 
-// Err returns an error that wraps storage.ErrClosed after Stop, and nil before.
+// Err returns an error that wraps disk.ErrClosed after Stop, and nil before.
 func (g *Group) Err() error {
 	if g.ctx.Err() != nil {
-		return fmt.Errorf("%w: the node has stopped", storage.ErrClosed)
+		return fmt.Errorf("%w: the node has stopped", disk.ErrClosed)
 	}
 	return nil
 }

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/meshnode/meshnode/storage"
+	"github.com/meshnode/meshnode/internal/disk"
 )
 
 func TestWaitIncludesGoroutinesStartedAfterStop(t *testing.T) {
@@ -35,7 +35,7 @@ func TestEnterFailsAfterStop(t *testing.T) {
 		}
 		time.AfterFunc(time.Second, leave)
 		g.Stop()
-		if _, ok := g.Enter(); ok || !errors.Is(g.Err(), storage.ErrClosed) {
+		if _, ok := g.Enter(); ok || !errors.Is(g.Err(), disk.ErrClosed) {
 			t.Errorf("after Stop: entered=%v, %v", ok, g.Err())
 		}
 		g.Wait()

@@ -17,7 +17,6 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/cli/submit"
 	"github.com/meshnode/meshnode/internal/server/localapi"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -41,7 +40,7 @@ func Retry(ctx context.Context, c *localapi.Client, job protocol.CID, o RetryOpt
 		return err
 	}
 	retried, err := c.Batch().Retry(ctx, job, spec)
-	if errors.Is(err, node.ErrNotFinished) {
+	if errors.Is(err, api.ErrNotFinished) {
 		return clierr.WithHint(err, fmt.Sprintf("wait for it with: meshnode job wait %[1]s, or end it with: meshnode job cancel %[1]s", job))
 	} else if err != nil {
 		return advice.Submit(ctx, render.FetchNames(context.WithoutCancel(ctx), c).ReplaceInError(err))

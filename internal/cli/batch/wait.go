@@ -21,7 +21,6 @@ import (
 	"github.com/meshnode/meshnode/internal/frontend/script"
 	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/server/localapi"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -61,7 +60,7 @@ func wait(ctx context.Context, c *localapi.Client, id protocol.CID, job *script.
 	// The reports have all the output, and any lasting failure affects them too.
 	helpers.Go(func() { _ = c.Batch().FollowOutput(following, id, w.printLive) })
 	helpers.Go(func() { w.noteWaiting(following, id) })
-	st, err := c.Follow(ctx, id, script.Stage, func(d node.TaskDone) error { return w.finish(ctx, d) })
+	st, err := c.Follow(ctx, id, script.Stage, func(d api.TaskDone) error { return w.finish(ctx, d) })
 	stop()
 	helpers.Wait()
 	if err == nil && !st.State.Ended() { // so that a following command finds the job ended
@@ -137,7 +136,7 @@ func (w *waiter) printLive(c api.OutputChunk) error {
 }
 
 // finish prints the rest of a task's output, and writes its files.
-func (w *waiter) finish(ctx context.Context, d node.TaskDone) error {
+func (w *waiter) finish(ctx context.Context, d api.TaskDone) error {
 	if d.Index < 0 || d.Index >= len(w.job.Returns) {
 		return fmt.Errorf("the node reported task %d of %d", d.Index+1, len(w.job.Returns))
 	}
@@ -181,7 +180,7 @@ func (w *waiter) receiver(task int) func(shellcmd.File) (io.WriteCloser, error) 
 
 // summarize returns the error for how an ended job went, with the exit status of its first failed
 // script.
-func (w *waiter) summarize(st node.JobStatus) error {
+func (w *waiter) summarize(st api.JobStatus) error {
 	if w.lost != "" {
 		fmt.Fprintf(w.stderr, "meshnode: warning: the script wrote %s only on the worker\nhint: name such files with --return\n", render.Printable(w.lost))
 	}

@@ -10,12 +10,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/config"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/plan"
 	"github.com/meshnode/meshnode/internal/lifetime"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -30,9 +30,9 @@ const (
 
 // selection holds the nodes that --on, --onall or --nonall select.
 type selection struct {
-	nodes  []node.Peer // by name
-	region string      // of the local node
-	silent []string    // regions whose members are unknown
+	nodes  []api.Peer // by name
+	region string     // of the local node
+	silent []string   // regions whose members are unknown
 }
 
 // selectNodes returns the nodes of a run, or nil if the commands may run anywhere. For a job, it
@@ -78,9 +78,9 @@ func selectNodes(ctx context.Context, home config.Home, p *plan.Plan, stderr io.
 
 // newSelection selects the peers with the given names, or all if there are none, that have the
 // labels. A peer whose labels are unknown stays selected, so that its absence is reported.
-func newSelection(peers []node.Peer, names, labels []string) (*selection, error) {
+func newSelection(peers []api.Peer, names, labels []string) (*selection, error) {
 	s := &selection{}
-	if self := slices.IndexFunc(peers, func(p node.Peer) bool { return p.Self }); self >= 0 {
+	if self := slices.IndexFunc(peers, func(p api.Peer) bool { return p.Self }); self >= 0 {
 		s.region = peers[self].Region
 	}
 	if len(names) == 0 {
@@ -93,25 +93,25 @@ func newSelection(peers []node.Peer, names, labels []string) (*selection, error)
 		}
 		s.nodes = append(s.nodes, found...)
 	}
-	s.nodes = slices.DeleteFunc(s.nodes, func(p node.Peer) bool {
+	s.nodes = slices.DeleteFunc(s.nodes, func(p api.Peer) bool {
 		has := slices.Concat(p.Labels, p.Platform)
 		return len(p.Kinds) > 0 && slices.ContainsFunc(labels, func(label string) bool { return !slices.Contains(has, label) })
 	})
 	if len(s.nodes) == 0 {
 		return nil, clierr.WithHint(fmt.Errorf("no selected node has the labels %q", labels), "see the nodes with: meshnode peer ls")
 	}
-	slices.SortFunc(s.nodes, func(a, b node.Peer) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
-	s.nodes = slices.CompactFunc(s.nodes, func(a, b node.Peer) bool { return a.ID == b.ID })
+	slices.SortFunc(s.nodes, func(a, b api.Peer) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
+	s.nodes = slices.CompactFunc(s.nodes, func(a, b api.Peer) bool { return a.ID == b.ID })
 	return s, nil
 }
 
 // findNodes returns the peers that one value of --on names: by name, by full or short ID, or as a
 // list with commas. A live node hides offline ones of the same name, which it has replaced.
-func findNodes(peers []node.Peer, name string) ([]node.Peer, error) {
-	found := slices.DeleteFunc(slices.Clone(peers), func(p node.Peer) bool {
+func findNodes(peers []api.Peer, name string) ([]api.Peer, error) {
+	found := slices.DeleteFunc(slices.Clone(peers), func(p api.Peer) bool {
 		return name == "" || name != p.Name && name != p.ID.String() && name != render.ShortID(p.ID)
 	})
-	if slices.ContainsFunc(found, node.Peer.Live) {
+	if slices.ContainsFunc(found, api.Peer.Live) {
 		found = slices.DeleteFunc(found, render.Offline)
 	}
 	if len(found) > 0 {
@@ -129,7 +129,7 @@ func findNodes(peers []node.Peer, name string) ([]node.Peer, error) {
 	return append(head, tail...), err
 }
 
-func listNames(peers []node.Peer) string {
+func listNames(peers []api.Peer) string {
 	var names []string
 	for _, p := range peers {
 		names = append(names, nodeName(p))
@@ -141,13 +141,13 @@ func listNames(peers []node.Peer) string {
 	return strings.Join(names, ", ")
 }
 
-func nodeName(p node.Peer) string { return render.Printable(cmp.Or(p.Name, render.ShortID(p.ID))) }
+func nodeName(p api.Peer) string { return render.Printable(cmp.Or(p.Name, render.ShortID(p.ID))) }
 
 // problem returns why a node cannot run commands, as a predicate of its name, or "" if it may. A
 // node that has not reported its capabilities yet gets the benefit of the doubt.
-func (s *selection) problem(p node.Peer) string {
+func (s *selection) problem(p api.Peer) string {
 	switch {
-	case p.State == node.Older:
+	case p.State == api.Older:
 		return "runs an earlier release; update it"
 	case render.Offline(p):
 		return "is offline"
@@ -164,7 +164,7 @@ func (s *selection) problem(p node.Peer) string {
 }
 
 // problems describes those of the nodes that cannot run commands.
-func (s *selection) problems(nodes []node.Peer) []string {
+func (s *selection) problems(nodes []api.Peer) []string {
 	var out []string
 	for _, p := range nodes {
 		if why := s.problem(p); why != "" {
@@ -190,7 +190,7 @@ func (r *runner) onSelected(ctx context.Context, s *selection) error {
 }
 
 // watch warns of each selected node that is lost, and returns an error if all stay lost.
-func (s *selection) watch(ctx context.Context, listPeers func(context.Context) ([]node.Peer, error), stderr io.Writer) error {
+func (s *selection) watch(ctx context.Context, listPeers func(context.Context) ([]api.Peer, error), stderr io.Writer) error {
 	known, waiting := s.problems(s.nodes), false
 	for usable := time.Now(); lifetime.Sleep(ctx, nodePoll); {
 		peers, err := listPeers(ctx)
@@ -199,13 +199,13 @@ func (s *selection) watch(ctx context.Context, listPeers func(context.Context) (
 		}
 		nodes := slices.Clone(s.nodes)
 		for i, old := range nodes {
-			if at := slices.IndexFunc(peers, func(p node.Peer) bool { return p.ID == old.ID }); at >= 0 {
+			if at := slices.IndexFunc(peers, func(p api.Peer) bool { return p.ID == old.ID }); at >= 0 {
 				nodes[i] = peers[at]
 				if nodes[i].Running > 0 { // it may finish its commands
 					nodes[i].Draining, nodes[i].Paused = false, false
 				}
 			} else if old.Region == s.region {
-				nodes[i].State = node.Away
+				nodes[i].State = api.Away
 			}
 		}
 		problems := s.problems(nodes)

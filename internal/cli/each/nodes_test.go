@@ -5,19 +5,19 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/render"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 func TestSelection(t *testing.T) {
 	exec := []protocol.ProgramKind{protocol.Exec}
-	peers := []node.Peer{
-		{ID: "1", Name: "laptop", Self: true, State: node.Alive, Kinds: []protocol.ProgramKind{protocol.Wasm}},
-		{ID: "2", Name: "box", State: node.Alive, Kinds: exec, Labels: []string{"gpu"}},
-		{ID: "3", Name: "box", State: node.Away},
-		{ID: "4", Name: "a,b", State: node.Alive, Kinds: exec, Draining: true},
-		{ID: "5", Name: "far", State: node.Alive, Kinds: exec, Region: "west"},
+	peers := []api.Peer{
+		{ID: "1", Name: "laptop", Self: true, State: api.Alive, Kinds: []protocol.ProgramKind{protocol.Wasm}},
+		{ID: "2", Name: "box", State: api.Alive, Kinds: exec, Labels: []string{"gpu"}},
+		{ID: "3", Name: "box", State: api.Away},
+		{ID: "4", Name: "a,b", State: api.Alive, Kinds: exec, Draining: true},
+		{ID: "5", Name: "far", State: api.Alive, Kinds: exec, Region: "west"},
 	}
 	for _, c := range []struct{ names, labels, want string }{
 		{"", "", "a,b is paused|box |box is offline|far is in the|laptop does not"},

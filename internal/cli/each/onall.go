@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/progress"
 	"github.com/meshnode/meshnode/internal/cli/render"
@@ -24,7 +25,6 @@ import (
 	"github.com/meshnode/meshnode/internal/frontend/parallel/plan"
 	"github.com/meshnode/meshnode/internal/job/direct"
 	"github.com/meshnode/meshnode/internal/server/localapi"
-	"github.com/meshnode/meshnode/node"
 )
 
 // maxNodesAtOnce bounds the nodes that run the commands of --onall at the same time. Each needs a
@@ -120,7 +120,7 @@ func (b *broadcast) prepare(jobs []*plan.Job) ([][]*plan.Job, error) {
 
 // copyFor returns a node's copy of a command. It has its own identity, so that --resume runs it on
 // exactly the nodes that the job log lacks.
-func copyFor(j *plan.Job, n node.Peer) *plan.Job {
+func copyFor(j *plan.Job, n api.Peer) *plan.Job {
 	own, packed := *j, *j.Packed
 	sum := sha256.Sum256([]byte(packed.Identity + " on " + n.ID.String()))
 	packed.Identity = hex.EncodeToString(sum[:])[:len(packed.Identity)]
@@ -129,7 +129,7 @@ func copyFor(j *plan.Job, n node.Peer) *plan.Job {
 }
 
 // distinctNames returns the names of nodes, with the short ID added to those that share one.
-func distinctNames(nodes []node.Peer) render.Names {
+func distinctNames(nodes []api.Peer) render.Names {
 	names, count := render.NamesOf(nodes), map[string]int{}
 	for _, n := range nodes {
 		count[n.Name]++
@@ -143,7 +143,7 @@ func distinctNames(nodes []node.Peer) render.Names {
 }
 
 // runOn runs commands on one node. It returns an error only if the whole run must stop.
-func (b *broadcast) runOn(ctx context.Context, n node.Peer, queue []*plan.Job) error {
+func (b *broadcast) runOn(ctx context.Context, n api.Peer, queue []*plan.Job) error {
 	if len(queue) == 0 {
 		return nil
 	}
@@ -151,7 +151,7 @@ func (b *broadcast) runOn(ctx context.Context, n node.Peer, queue []*plan.Job) e
 		b.miss(n, why, queue)
 		return nil
 	}
-	spec := node.CallSpec{Command: direct.Fallback, Commands: true, Node: n.ID.String(), Files: map[string]string{}}
+	spec := api.CallSpec{Command: direct.Fallback, Commands: true, Node: n.ID.String(), Files: map[string]string{}}
 	spec.Reserve, spec.Secrets = b.runner.plan.Options.Require, b.runner.plan.Options.Secrets
 	spec.Reserve.Labels, spec.Reserve.Nodes = nil, nil // the selection has applied them
 	for _, name := range b.runner.bundle.ProgramFiles() {
@@ -203,10 +203,10 @@ func (b *broadcast) starting(j *plan.Job) (bool, error) {
 }
 
 // execute runs a command and stores its report in a file, whose name becomes that of the task.
-func (b *broadcast) execute(worker *localapi.Process, j *plan.Job) (node.TaskDone, error) {
+func (b *broadcast) execute(worker *localapi.Process, j *plan.Job) (api.TaskDone, error) {
 	report, err := os.CreateTemp(b.dir, "")
 	if err != nil {
-		return node.TaskDone{}, err
+		return api.TaskDone{}, err
 	}
 	defer report.Close()
 	var pieces []io.Reader
@@ -219,14 +219,14 @@ func (b *broadcast) execute(worker *localapi.Process, j *plan.Job) (node.TaskDon
 		return err
 	})
 	if err != nil {
-		return node.TaskDone{}, err
+		return api.TaskDone{}, err
 	}
 	size, err := report.Seek(0, io.SeekCurrent)
-	return node.TaskDone{Task: filepath.Base(report.Name()), Size: size}, err
+	return api.TaskDone{Task: filepath.Base(report.Name()), Size: size}, err
 }
 
 // fetch writes a stored report to w.
-func (b *broadcast) fetch(_ context.Context, d node.TaskDone, w io.Writer) error {
+func (b *broadcast) fetch(_ context.Context, d api.TaskDone, w io.Writer) error {
 	report, err := os.Open(filepath.Join(b.dir, d.Task))
 	if err != nil {
 		return err
@@ -237,7 +237,7 @@ func (b *broadcast) fetch(_ context.Context, d node.TaskDone, w io.Writer) error
 }
 
 // ended handles the result of a command, and reports whether --retries runs it again.
-func (b *broadcast) ended(ctx context.Context, j *plan.Job, d node.TaskDone) (again bool, err error) {
+func (b *broadcast) ended(ctx context.Context, j *plan.Job, d api.TaskDone) (again bool, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	r := b.runner
@@ -253,7 +253,7 @@ func (b *broadcast) ended(ctx context.Context, j *plan.Job, d node.TaskDone) (ag
 }
 
 // miss records that a node did not finish its commands.
-func (b *broadcast) miss(n node.Peer, why string, left []*plan.Job) {
+func (b *broadcast) miss(n api.Peer, why string, left []*plan.Job) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	name := render.Printable(b.runner.names[n.ID])

@@ -15,13 +15,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/cli/submit"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/plan"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -32,7 +32,7 @@ const unknownStatus = -1
 // outcome is the final result of a command.
 type outcome struct {
 	job  *plan.Job
-	done node.TaskDone
+	done api.TaskDone
 	end  *shellcmd.Outcome
 
 	stderr string // the end of a failed command's standard error
@@ -109,7 +109,7 @@ func (o *order) rest() []*outcome {
 }
 
 // ended handles the result of a command.
-func (r *runner) ended(ctx context.Context, job protocol.CID, j *plan.Job, d node.TaskDone) error {
+func (r *runner) ended(ctx context.Context, job protocol.CID, j *plan.Job, d api.TaskDone) error {
 	x := &outcome{job: j, done: d}
 	var complaint tail
 	var err error
@@ -169,14 +169,14 @@ func (r *runner) checkHalt(ctx context.Context, job protocol.CID) error {
 	if !job.Defined() { // the commands of --onall belong to no job
 		return nil
 	}
-	if err := r.client.Stop(ctx, job); err != nil && !errors.Is(err, node.ErrEnded) {
+	if err := r.client.Stop(ctx, job); err != nil && !errors.Is(err, api.ErrEnded) {
 		return fmt.Errorf("halting: %w", err)
 	}
 	return nil
 }
 
 // report reads a command's report.
-func (r *runner) report(ctx context.Context, d node.TaskDone, to shellcmd.Sink) (*shellcmd.Outcome, error) {
+func (r *runner) report(ctx context.Context, d api.TaskDone, to shellcmd.Sink) (*shellcmd.Outcome, error) {
 	if len(d.Content) > 0 {
 		return shellcmd.ReadReport(bufio.NewReader(bytes.NewReader(d.Content)), to)
 	}

@@ -17,6 +17,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/advice"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/config"
@@ -30,7 +31,6 @@ import (
 	"github.com/meshnode/meshnode/internal/frontend/parallel/plan"
 	"github.com/meshnode/meshnode/internal/quantity"
 	"github.com/meshnode/meshnode/internal/server/localapi"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -75,7 +75,7 @@ func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.
 		return err
 	}
 	r := &runner{plan: p, client: c, bundle: ready.Bundle, spool: spool.Name(), out: stdout, errout: os.Stderr}
-	r.fetch = func(ctx context.Context, d node.TaskDone, w io.Writer) error { return c.Cat(ctx, d.Result, w) }
+	r.fetch = func(ctx context.Context, d api.TaskDone, w io.Writer) error { return c.Cat(ctx, d.Result, w) }
 	if p.Concurrency != (parallel.Concurrency{}) {
 		r.atOnce = min(width, protocol.MaxTasks)
 	}
@@ -134,7 +134,7 @@ type runner struct {
 	atOnce int    // 0 for one command per slot
 	out    io.Writer
 	errout *os.File
-	fetch  func(context.Context, node.TaskDone, io.Writer) error // writes a command's report
+	fetch  func(context.Context, api.TaskDone, io.Writer) error // writes a command's report
 
 	todo   []*plan.Job
 	retry  []*plan.Job // failed commands that will be retried
@@ -211,7 +211,7 @@ func (r *runner) wave(ctx context.Context, jobs []*plan.Job) error {
 	defer signal.Stop(pipe)
 	defer r.notePending(ctx, job)()
 	ended := 0
-	st, err := r.client.Follow(ctx, job, stageName, func(d node.TaskDone) error {
+	st, err := r.client.Follow(ctx, job, stageName, func(d api.TaskDone) error {
 		if d.Index < 0 || d.Index >= len(jobs) {
 			return fmt.Errorf("the node reported command %d of %d", d.Index+1, len(jobs))
 		}
@@ -268,14 +268,14 @@ func (r *runner) disconnected(err error, job protocol.CID) error {
 func (r *runner) cancel(ctx context.Context, job protocol.CID) error {
 	ctx, end := context.WithTimeout(context.WithoutCancel(ctx), cancelTimeout)
 	defer end()
-	if err := r.client.Cancel(ctx, job); err != nil && !errors.Is(err, node.ErrEnded) {
+	if err := r.client.Cancel(ctx, job); err != nil && !errors.Is(err, api.ErrEnded) {
 		return clierr.WithHint(fmt.Errorf("commands may still run: cancelling job %s: %w", job, err), "cancel it with: meshnode job cancel "+job.String())
 	}
 	return nil
 }
 
 func (r *runner) submit(ctx context.Context, jobs []*plan.Job) (protocol.CID, error) {
-	pieces := make([][]node.Piece, len(jobs))
+	pieces := make([][]api.Piece, len(jobs))
 	for i, j := range jobs {
 		if err := r.bundle.Seal(&j.Shell, j.Packed); err != nil {
 			return "", err
@@ -294,11 +294,11 @@ func (r *runner) submit(ctx context.Context, jobs []*plan.Job) (protocol.CID, er
 	if name == "" {
 		name = "each " + text
 	}
-	spec := node.JobSpec{
+	spec := api.JobSpec{
 		Name: protocol.Cut(name, protocol.MaxName),
-		Stages: []node.StageSpec{{
+		Stages: []api.StageSpec{{
 			Name: stageName, Inputs: []string{r.spool}, Pieces: pieces,
-			Steps: []node.ProgramSpec{{Kind: protocol.Exec, Command: text, Errands: true}},
+			Steps: []api.ProgramSpec{{Kind: protocol.Exec, Command: text, Errands: true}},
 		}},
 		Files: r.bundle.ProgramFiles(), Env: r.plan.Env, Secrets: o.Secrets, Memory: o.Memory, Output: math.MaxInt64,
 		Timeout: o.Lifetime(), Expire: o.Expire, Require: o.Require,

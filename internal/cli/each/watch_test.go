@@ -7,14 +7,14 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 )
 
 func TestSelectedNodeMayReboot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const reboot = 2 * time.Minute
-		s, began := &selection{nodes: []node.Peer{{Name: "attic", State: node.Alive}}}, time.Now()
-		listPeers := func(context.Context) ([]node.Peer, error) {
+		s, began := &selection{nodes: []api.Peer{{Name: "attic", State: api.Alive}}}, time.Now()
+		listPeers := func(context.Context) ([]api.Peer, error) {
 			if since := time.Since(began); since >= reboot && since <= 2*reboot {
 				return s.nodes, nil
 			}

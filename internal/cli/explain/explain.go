@@ -11,13 +11,13 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/render"
-	"github.com/meshnode/meshnode/node"
 )
 
 // writer formats an explanation as text.
 type writer struct {
-	e     node.Explanation
+	e     api.Explanation
 	names render.Names
 	self  string // the command prefix for hints
 	out   strings.Builder
@@ -78,7 +78,7 @@ func (t *writer) now() {
 
 // Text describes the history and state of a job or task. The argument self is the
 // command prefix for hints.
-func Text(e node.Explanation, known render.Names, self string) string {
+func Text(e api.Explanation, known render.Names, self string) string {
 	t := &writer{e: e, names: known, self: self}
 	if t.e.Task != "" {
 		t.task()

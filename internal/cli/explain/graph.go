@@ -6,9 +6,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/quantity"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -22,7 +22,7 @@ type edge struct {
 
 // graphOf returns a plan's nodes, as pairs of ID and label, and its edges. It omits the stages that
 // concatenate the result.
-func graphOf(p node.Plan) (boxes [][2]string, lines []edge) {
+func graphOf(p api.Plan) (boxes [][2]string, lines []edge) {
 	for i, in := range p.Inputs {
 		boxes = append(boxes, [2]string{"i" + strconv.Itoa(i), shortPath(in.Name) + "\n" + quantity.FormatBytes(in.Bytes)})
 	}
@@ -60,7 +60,7 @@ func graphOf(p node.Plan) (boxes [][2]string, lines []edge) {
 }
 
 // Dot writes a plan as a Graphviz graph.
-func Dot(w io.Writer, p node.Plan) error {
+func Dot(w io.Writer, p api.Plan) error {
 	var b strings.Builder
 	quote := func(text string) string { // escapes each line and joins them with \n
 		parts := strings.Split(text, "\n")
@@ -98,7 +98,7 @@ func Dot(w io.Writer, p node.Plan) error {
 }
 
 // Mermaid writes a plan as a Mermaid flowchart.
-func Mermaid(w io.Writer, p node.Plan) error {
+func Mermaid(w io.Writer, p api.Plan) error {
 	var b strings.Builder
 	escaped := func(text string) string {
 		parts := strings.Split(text, "\n")

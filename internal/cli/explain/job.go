@@ -9,9 +9,9 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/quantity"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -50,7 +50,7 @@ func (t *writer) job() {
 	}
 	if len(t.e.Workers) > 0 {
 		rows := [][]string{{"WORKER", "RESULTS", "FAILED", "TIME"}}
-		read := slices.ContainsFunc(t.e.Workers, func(w node.WorkerShare) bool { return w.Read > 0 })
+		read := slices.ContainsFunc(t.e.Workers, func(w api.WorkerShare) bool { return w.Read > 0 })
 		if read {
 			rows[0] = append(rows[0], "READ")
 		}
@@ -119,7 +119,7 @@ func (t *writer) reused() {
 }
 
 // repeats returns the number of successful runs beyond one per task.
-func repeats(stages []node.StageShare) int {
+func repeats(stages []api.StageShare) int {
 	n := 0
 	for _, s := range stages {
 		n += max(0, s.Runs-s.Failed-s.Done)
@@ -207,7 +207,7 @@ func anomalyKinds() []anomaly {
 
 // anomalies counts the unusual events and lists the most significant ones.
 func (t *writer) anomalies() {
-	var telling []node.StoryEvent
+	var telling []api.StoryEvent
 	var counted [][]string
 	events := mergeSteals(t.e.Events)
 	for _, kind := range anomalyKinds() {
@@ -239,7 +239,7 @@ func (t *writer) anomalies() {
 	t.gap()
 	t.line("notable events, timed from %s, %s:", render.Time(&began), what)
 	t.dropped()
-	slices.SortStableFunc(telling, func(a, b node.StoryEvent) int { return a.At.Compare(b.At) })
+	slices.SortStableFunc(telling, func(a, b api.StoryEvent) int { return a.At.Compare(b.At) })
 	var rows [][]string
 	for _, e := range telling {
 		rows = append(rows, []string{since(began, e.At), taskList(e.Tasks), t.event(e)})
@@ -255,8 +255,8 @@ func (t *writer) anomalies() {
 
 // mergeSteals merges all steals between one pair of nodes into a single event. An idle node
 // routinely steals many tasks in a row.
-func mergeSteals(events []node.StoryEvent) []node.StoryEvent {
-	var out []node.StoryEvent
+func mergeSteals(events []api.StoryEvent) []api.StoryEvent {
+	var out []api.StoryEvent
 	first := map[string]int{}
 	for _, e := range events {
 		if e.Kind != protocol.EventStolen {

@@ -12,15 +12,15 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/advice"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/quantity"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 // Plan prints a plan's stages, its inputs and the nodes that hold them.
-func Plan(w io.Writer, p node.Plan, known render.Names) error {
+func Plan(w io.Writer, p api.Plan, known render.Names) error {
 	name := ""
 	if p.Name != "" {
 		name = " " + render.Printable(p.Name)
@@ -115,7 +115,7 @@ func truncate(text string) string {
 }
 
 // readsText describes the input of a stage's tasks.
-func readsText(p node.Plan, i int) string {
+func readsText(p api.Plan, i int) string {
 	s := &p.Stages[i]
 	var from, beside []string
 	for _, j := range s.From {
@@ -142,7 +142,7 @@ func readsText(p node.Plan, i int) string {
 }
 
 // outputText describes how a stage partitions its output.
-func outputText(s *node.PlannedStage) string {
+func outputText(s *api.PlannedStage) string {
 	if s.Partitions == 0 {
 		return "-"
 	}

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/render"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -76,7 +76,7 @@ func since(began, at time.Time) string {
 }
 
 // event describes one event.
-func (t *writer) event(e node.StoryEvent) string {
+func (t *writer) event(e api.StoryEvent) string {
 	text := t.describe(e)
 	if e.Times > 1 {
 		text += fmt.Sprintf(" (%d times)", e.Times)
@@ -84,7 +84,7 @@ func (t *writer) event(e node.StoryEvent) string {
 	return text
 }
 
-func (t *writer) describe(e node.StoryEvent) string {
+func (t *writer) describe(e api.StoryEvent) string {
 	who, why := t.names.Of(e.Peer), t.named(e.Text)
 	switch e.Kind {
 	case protocol.EventOffered:
@@ -124,7 +124,7 @@ func (t *writer) describe(e node.StoryEvent) string {
 	return strings.TrimSpace(fmt.Sprintf("%s %s %s", e.Kind, who, why)) // an event kind from a newer release
 }
 
-func (t *writer) bid(who string, e node.StoryEvent) string {
+func (t *writer) bid(who string, e api.StoryEvent) string {
 	when := who + " can start at once"
 	if e.Took > 0 {
 		when = who + " can start in " + render.Duration(e.Took)

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/quantity"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -80,7 +80,7 @@ func (r *Requirement) add(key, value string) error {
 		}
 		r.Nodes = append(r.Nodes, value)
 	case "label":
-		if err := node.CheckLabel(value); err != nil {
+		if err := api.CheckLabel(value); err != nil {
 			return err
 		}
 		if len(r.Labels) == protocol.MaxLabels {

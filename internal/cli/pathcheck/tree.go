@@ -6,9 +6,9 @@ import (
 	"path"
 	"strings"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/render"
-	"github.com/meshnode/meshnode/node"
 )
 
 // Simplify rewrites a path error as "PATH: problem", without the operation.
@@ -23,9 +23,9 @@ func Simplify(err error) error {
 		why = "no such file or folder"
 	case errors.Is(err, fs.ErrExist):
 		why = "already exists"
-	case errors.Is(err, node.ErrIsFolder):
+	case errors.Is(err, api.ErrIsFolder):
 		why = "is a folder"
-	case errors.Is(err, node.ErrNotFolder):
+	case errors.Is(err, api.ErrNotFolder):
 		why = "not a folder"
 	default:
 		// The local API reduces at.Err to a sentinel, so only err's text has the full reason.
@@ -39,7 +39,7 @@ func Simplify(err error) error {
 
 // HintMissingParent adds a hint to err if the parent folder of dst is missing.
 func HintMissingParent(err error, dst string) error {
-	folder := path.Dir(path.Clean("/" + strings.TrimPrefix(dst, node.TreePrefix)))
+	folder := path.Dir(path.Clean("/" + strings.TrimPrefix(dst, api.TreePrefix)))
 	var at *fs.PathError
 	if !errors.Is(err, fs.ErrNotExist) || !errors.As(err, &at) || at.Path != folder {
 		return err

@@ -5,8 +5,8 @@ import (
 	"io/fs"
 	"testing"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
-	"github.com/meshnode/meshnode/node"
 )
 
 func TestSimplify(t *testing.T) {
@@ -16,8 +16,8 @@ func TestSimplify(t *testing.T) {
 	}
 	for want, err := range map[string]error{
 		"/a: no such file or folder": remote("put /a: file does not exist", fs.ErrNotExist),
-		"/a: bad input: the reason":  remote("put /a: bad input: the reason", node.ErrInput),
-		"a text without the path":    remote("a text without the path", node.ErrInput),
+		"/a: bad input: the reason":  remote("put /a: bad input: the reason", api.ErrInput),
+		"a text without the path":    remote("a text without the path", api.ErrInput),
 	} {
 		once := Simplify(err)
 		if twice := Simplify(once); once.Error() != want || twice.Error() != want || !errors.Is(twice, err) {

@@ -14,9 +14,9 @@ import (
 	"github.com/vbauerster/mpb/v8"
 	"github.com/vbauerster/mpb/v8/decor"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/quantity"
-	"github.com/meshnode/meshnode/node"
 )
 
 // Display shows progress on standard error: a live bar on a terminal, and occasional lines
@@ -46,7 +46,7 @@ func New(stderr *os.File, what string) *Display {
 	return d
 }
 
-// Bytes shows a transfer's progress. It is a node.Progress.
+// Bytes shows a transfer's progress. It is a api.Progress.
 func (d *Display) Bytes(done, total int64) {
 	now := d.now()
 	d.meter.add(sample{at: now, bytes: done})
@@ -54,7 +54,7 @@ func (d *Display) Bytes(done, total int64) {
 }
 
 // Job shows a job's progress.
-func (d *Display) Job(st node.JobStatus) {
+func (d *Display) Job(st api.JobStatus) {
 	now := d.now()
 	d.meter.add(sample{now, st.BytesDone, st.Done})
 	st.Waiting = d.Names.Replace(st.Waiting)
@@ -147,7 +147,7 @@ func (b *bar) close() {
 }
 
 // Drain shows the progress of a drain.
-func (d *Display) Drain(st node.DrainStatus) {
+func (d *Display) Drain(st api.DrainStatus) {
 	done, total := st.Moved, st.Bytes
 	if total == 0 {
 		done, total = int64(st.Held), int64(st.Roots)
@@ -170,13 +170,13 @@ func drainWaitText(tasks, messages int) string {
 	return ", waiting for " + strings.Join(waits, " and ")
 }
 
-func drainText(st node.DrainStatus) string {
+func drainText(st api.DrainStatus) string {
 	switch st.Phase {
-	case node.DrainTasks:
+	case api.DrainTasks:
 		return "refusing new work" + drainWaitText(st.Running, st.Unheard)
-	case node.DrainLedger:
+	case api.DrainLedger:
 		return "handing over job state" + drainWaitText(0, st.Unheard)
-	case node.DrainData:
+	case api.DrainData:
 		if st.Roots == 0 {
 			return "finding the data to replicate"
 		}

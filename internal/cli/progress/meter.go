@@ -5,9 +5,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/quantity"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -72,7 +72,7 @@ func (m *meter) eta(total int) time.Duration {
 }
 
 // jobText formats a job's progress as one line.
-func jobText(st node.JobStatus, rate float64, eta time.Duration) string {
+func jobText(st api.JobStatus, rate float64, eta time.Duration) string {
 	done, total, unit := render.JobProgress(st)
 	parts := []string{fmt.Sprintf("%d/%d %ss", done, total, unit)}
 	if st.CommandsFailed > 0 {
@@ -98,7 +98,7 @@ func jobText(st node.JobStatus, rate float64, eta time.Duration) string {
 
 // workers counts the nodes that finished tasks. A node that only joined the reports of commands must
 // not make it seem that a command ran twice.
-func workers(st node.JobStatus) int {
+func workers(st api.JobStatus) int {
 	if st.Commands {
 		return min(len(st.Workers), st.CommandsDone)
 	}
@@ -118,7 +118,7 @@ func bytesText(done, total int64, rate float64) string {
 }
 
 // Summary summarizes a successful job in one line.
-func Summary(st node.JobStatus, took time.Duration) string {
+func Summary(st api.JobStatus, took time.Duration) string {
 	if st.Started != nil && st.Finished != nil {
 		took = st.Finished.Sub(*st.Started)
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -18,22 +18,22 @@ var epoch = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 func TestJobText(t *testing.T) {
 	two := map[peer.ID]int{"a": 1, "b": 2}
 	for _, c := range []struct {
-		st   node.JobStatus
+		st   api.JobStatus
 		rate float64
 		eta  time.Duration
 		want string
 	}{
-		{node.JobStatus{State: protocol.StatePending}, 0, 0, "0/0 tasks, 0 running, 0 queued, 0 workers"},
+		{api.JobStatus{State: protocol.StatePending}, 0, 0, "0/0 tasks, 0 running, 0 queued, 0 workers"},
 		{
-			node.JobStatus{State: protocol.StateRunning, Total: 40, Done: 12, Running: 4, Queued: 24, Workers: two},
+			api.JobStatus{State: protocol.StateRunning, Total: 40, Done: 12, Running: 4, Queued: 24, Workers: two},
 			3 << 19, 12345 * time.Millisecond, "12/40 tasks, 4 running, 24 queued, 1.5 MiB/s, ETA 12s, 2 workers",
 		},
 		{
-			node.JobStatus{State: protocol.StateRunning, Total: 2, Queued: 2, Waiting: "no node\x1b allows exec"},
+			api.JobStatus{State: protocol.StateRunning, Total: 2, Queued: 2, Waiting: "no node\x1b allows exec"},
 			0, time.Millisecond, "0/2 tasks, 0 running, 2 queued, ETA 1s, 0 workers, waiting: no node\\u001b allows exec",
 		},
-		{node.JobStatus{State: protocol.StateProvisional, Total: 2, Done: 2, Workers: two}, 0, 0, "2/2 tasks, provisional, 2 workers"},
-		{node.JobStatus{State: protocol.StateFailed, Total: 2, Done: 1, Waiting: "x"}, 0, 0, "1/2 tasks, failed, 0 workers"},
+		{api.JobStatus{State: protocol.StateProvisional, Total: 2, Done: 2, Workers: two}, 0, 0, "2/2 tasks, provisional, 2 workers"},
+		{api.JobStatus{State: protocol.StateFailed, Total: 2, Done: 1, Waiting: "x"}, 0, 0, "1/2 tasks, failed, 0 workers"},
 	} {
 		if got := jobText(c.st, c.rate, c.eta); got != c.want {
 			t.Errorf("got %q, want %q", got, c.want)
@@ -54,7 +54,7 @@ func TestBytesText(t *testing.T) {
 
 func TestDoneText(t *testing.T) {
 	end := epoch.Add(2 * time.Second)
-	st := node.JobStatus{Done: 2, Executions: 3, Workers: map[peer.ID]int{"a": 2}}
+	st := api.JobStatus{Done: 2, Executions: 3, Workers: map[peer.ID]int{"a": 2}}
 	if got, want := Summary(st, 1500*time.Millisecond), "2 tasks on 1 node in 1.5s, 1 run again"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
@@ -171,7 +171,7 @@ func TestPlainWithoutATerminal(t *testing.T) {
 		t.Fatal(err)
 	}
 	d := New(f, "running")
-	d.Job(node.JobStatus{State: protocol.StateRunning, Total: 3})
+	d.Job(api.JobStatus{State: protocol.StateRunning, Total: 3})
 	d.Close()
 	if err := f.Close(); err != nil {
 		t.Fatal(err)
@@ -187,14 +187,14 @@ func TestPlainWithoutATerminal(t *testing.T) {
 
 func TestDrainTextOmitsZeroCounts(t *testing.T) {
 	for _, tt := range []struct {
-		status node.DrainStatus
+		status api.DrainStatus
 		want   string
 	}{
-		{node.DrainStatus{Phase: node.DrainTasks}, "refusing new work"},
-		{node.DrainStatus{Phase: node.DrainTasks, Running: 2}, "refusing new work, waiting for 2 tasks to finish"},
-		{node.DrainStatus{Phase: node.DrainTasks, Running: 1, Unheard: 3}, "refusing new work, waiting for 1 task to finish and 3 messages to be acknowledged"},
-		{node.DrainStatus{Phase: node.DrainLedger}, "handing over job state"},
-		{node.DrainStatus{Phase: node.DrainLedger, Unheard: 1}, "handing over job state, waiting for 1 message to be acknowledged"},
+		{api.DrainStatus{Phase: api.DrainTasks}, "refusing new work"},
+		{api.DrainStatus{Phase: api.DrainTasks, Running: 2}, "refusing new work, waiting for 2 tasks to finish"},
+		{api.DrainStatus{Phase: api.DrainTasks, Running: 1, Unheard: 3}, "refusing new work, waiting for 1 task to finish and 3 messages to be acknowledged"},
+		{api.DrainStatus{Phase: api.DrainLedger}, "handing over job state"},
+		{api.DrainStatus{Phase: api.DrainLedger, Unheard: 1}, "handing over job state, waiting for 1 message to be acknowledged"},
 	} {
 		if got := drainText(tt.status); got != tt.want {
 			t.Errorf("drainText(%+v) = %q, want %q", tt.status, got, tt.want)

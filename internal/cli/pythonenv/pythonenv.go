@@ -20,10 +20,10 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/config"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/python"
 )
@@ -124,11 +124,11 @@ func (e *Env) capture(ctx context.Context, interpreter, requirements, nodeDir st
 }
 
 // Apply makes the commands of a job run in the environment.
-func (e *Env) Apply(spec *node.JobSpec) error {
+func (e *Env) Apply(spec *api.JobSpec) error {
 	if e == nil {
 		return nil
 	}
-	if !slices.ContainsFunc(spec.Programs(), func(p *node.ProgramSpec) bool { return p.Kind == protocol.Exec }) {
+	if !slices.ContainsFunc(spec.Programs(), func(p *api.ProgramSpec) bool { return p.Kind == protocol.Exec }) {
 		return errors.New("--python-env applies to commands, and this job has none")
 	}
 	launcher := filepath.Join(e.dir, subprocess.Launcher)

@@ -3,12 +3,12 @@ package render
 import (
 	"fmt"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 )
 
 // JobProgress returns a job's progress in the unit that its user thinks in. A job of each counts
 // commands, which leaves out the tasks that concatenate their reports.
-func JobProgress(st node.JobStatus) (done, total int, unit string) {
+func JobProgress(st api.JobStatus) (done, total int, unit string) {
 	if st.Commands {
 		return st.CommandsDone, st.Parts, "command"
 	}
@@ -19,7 +19,7 @@ func JobProgress(st node.JobStatus) (done, total int, unit string) {
 }
 
 // FailureUnit returns what a job's CommandsFailed counts.
-func FailureUnit(st node.JobStatus) string {
+func FailureUnit(st api.JobStatus) string {
 	if st.Items > 0 {
 		return "item"
 	}
@@ -27,14 +27,14 @@ func FailureUnit(st node.JobStatus) string {
 }
 
 // JobFraction formats a job's progress for a table.
-func JobFraction(st node.JobStatus) string {
+func JobFraction(st api.JobStatus) string {
 	done, total, _ := JobProgress(st)
 	return fmt.Sprintf("%d/%d", done, total)
 }
 
 // JobState formats a job's state. A failed command does not fail its job, so the state alone
 // would look like success.
-func JobState(st node.JobStatus) string {
+func JobState(st api.JobStatus) string {
 	if st.CommandsFailed > 0 {
 		return fmt.Sprintf("%s (%s failed)", st.State, Count(st.CommandsFailed, FailureUnit(st)))
 	}

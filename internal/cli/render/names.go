@@ -6,9 +6,8 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
-	"github.com/meshnode/meshnode/internal/server/localapi"
-	"github.com/meshnode/meshnode/node"
 )
 
 // ShortID returns a suffix of a peer ID that is long enough to identify it.
@@ -55,7 +54,7 @@ func (n Names) ReplaceInError(err error) error {
 }
 
 // NamesOf returns the names of peers.
-func NamesOf(peers []node.Peer) Names {
+func NamesOf(peers []api.Peer) Names {
 	all := make(Names, len(peers))
 	for _, p := range peers {
 		all[p.ID] = p.Name
@@ -66,9 +65,14 @@ func NamesOf(peers []node.Peer) Names {
 // fullID matches a peer ID in a message.
 var fullID = regexp.MustCompile(`\b(12D3KooW|Qm)[1-9A-HJ-NP-Za-km-z]{44}\b`)
 
+// PeerLister lists the members of all regions, as a client of a node does.
+type PeerLister interface {
+	AllPeers(ctx context.Context) (peers []api.Peer, silent []string, err error)
+}
+
 // FetchNames asks the node for the names of its peers. On failure it returns nil, and messages show
 // IDs instead.
-func FetchNames(ctx context.Context, c *localapi.Client) Names {
+func FetchNames(ctx context.Context, c PeerLister) Names {
 	peers, _, err := c.AllPeers(ctx)
 	if err != nil {
 		return nil

@@ -6,19 +6,19 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/quantity"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 // Offline reports whether a member is offline.
-func Offline(p node.Peer) bool {
-	return p.State == node.Dead || p.State == node.Left || p.State == node.Away
+func Offline(p api.Peer) bool {
+	return p.State == api.Dead || p.State == api.Left || p.State == api.Away
 }
 
 // PeersForJSON replaces nil slices with empty ones, so that the JSON has no nulls.
-func PeersForJSON(peers []node.Peer) []node.Peer {
-	all := make([]node.Peer, 0, len(peers))
+func PeersForJSON(peers []api.Peer) []api.Peer {
+	all := make([]api.Peer, 0, len(peers))
 	for _, p := range peers {
 		p.Addrs, p.Labels, p.Funcs = NonNil(p.Addrs), NonNil(p.Labels), NonNil(p.Funcs)
 		p.Kinds, p.Platform, p.GPUs, p.Resources = NonNil(p.Kinds), NonNil(p.Platform), NonNil(p.GPUs), NonNil(p.Resources)
@@ -36,9 +36,9 @@ func NonNil[T any](list []T) []T {
 }
 
 // IfOnline wraps cell to show a dash for offline and outdated nodes, whose last report is stale.
-func IfOnline(cell func(node.Peer) string) func(node.Peer) string {
-	return func(p node.Peer) string {
-		if Offline(p) || p.State == node.Older {
+func IfOnline(cell func(api.Peer) string) func(api.Peer) string {
+	return func(p api.Peer) string {
+		if Offline(p) || p.State == api.Older {
 			return "-"
 		}
 		return cell(p)
@@ -46,10 +46,10 @@ func IfOnline(cell func(node.Peer) string) func(node.Peer) string {
 }
 
 // NoLoadReport reports whether the member has not sent a load report yet.
-func NoLoadReport(p node.Peer) bool { return p.FreeDisk == 0 && p.FreeMemory == 0 }
+func NoLoadReport(p api.Peer) bool { return p.FreeDisk == 0 && p.FreeMemory == 0 }
 
 // FreeDisk formats a node's free disk space.
-func FreeDisk(p node.Peer) string {
+func FreeDisk(p api.Peer) string {
 	if NoLoadReport(p) {
 		return "-"
 	}
@@ -57,7 +57,7 @@ func FreeDisk(p node.Peer) string {
 }
 
 // PeerName formats a node's name, marking the local node.
-func PeerName(p node.Peer) string {
+func PeerName(p api.Peer) string {
 	if p.Self {
 		return p.Name + " *"
 	}
@@ -65,14 +65,14 @@ func PeerName(p node.Peer) string {
 }
 
 // PeerState formats a node's state.
-func PeerState(p node.Peer) string {
-	if p.State == node.Suspect && p.Doubt != "" {
+func PeerState(p api.Peer) string {
+	if p.State == api.Suspect && p.Doubt != "" {
 		return fmt.Sprintf("%s (%s)", p.State, p.Doubt)
 	}
 	if Offline(p) && p.LastSeen != nil {
 		return fmt.Sprintf("%s (seen %s)", p.State, ago(time.Since(*p.LastSeen)))
 	}
-	if p.State == node.Older {
+	if p.State == api.Older {
 		return string(p.State) + " (update it)"
 	}
 	if p.Draining {
@@ -85,7 +85,7 @@ func PeerState(p node.Peer) string {
 }
 
 // Latency formats a node's round-trip time.
-func Latency(p node.Peer) string {
+func Latency(p api.Peer) string {
 	if p.Latency <= 0 {
 		return "-"
 	}
@@ -93,7 +93,7 @@ func Latency(p node.Peer) string {
 }
 
 // ExecMode returns how a member runs native commands.
-func ExecMode(p node.Peer) string {
+func ExecMode(p api.Peer) string {
 	switch {
 	case len(p.Kinds) == 0: // it has not reported yet
 		return "-"

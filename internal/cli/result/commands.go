@@ -9,12 +9,12 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
 	"github.com/meshnode/meshnode/internal/server/localapi"
-	"github.com/meshnode/meshnode/node"
 )
 
 // reportReader reads the reports of a job of each: the commands' output, in the order of their
@@ -34,7 +34,7 @@ type reportReader struct {
 }
 
 // collectCommands writes the output of a job of each. It returns an error if any command failed.
-func (o Output) collectCommands(ctx context.Context, c *localapi.Client, st node.JobStatus, stdout, stderr io.Writer) error {
+func (o Output) collectCommands(ctx context.Context, c *localapi.Client, st api.JobStatus, stdout, stderr io.Writer) error {
 	if o.Files != "" {
 		if err := os.MkdirAll(o.Files, 0o777); err != nil {
 			return err
@@ -82,7 +82,7 @@ func (p *partFiles) close() error {
 }
 
 // all reads all reports, from the result or, if the job has none, from its finished tasks.
-func (r *reportReader) all(ctx context.Context, c *localapi.Client, st node.JobStatus, stderr io.Writer) error {
+func (r *reportReader) all(ctx context.Context, c *localapi.Client, st api.JobStatus, stderr io.Writer) error {
 	if st.RetryOf.Defined() || !Available(st) && !st.State.Ended() {
 		return r.listed(ctx, c, st)
 	}
@@ -101,7 +101,7 @@ func (r *reportReader) all(ctx context.Context, c *localapi.Client, st node.JobS
 }
 
 // listed reads the reports that the job has now, including those that a retry has kept.
-func (r *reportReader) listed(ctx context.Context, c *localapi.Client, st node.JobStatus) error {
+func (r *reportReader) listed(ctx context.Context, c *localapi.Client, st api.JobStatus) error {
 	all, err := c.Batch().Commands(ctx, st.Job)
 	r.commands = len(all)
 	for i := 0; err == nil && i < len(all); i++ {
@@ -168,7 +168,7 @@ func (r *reportReader) receive(f shellcmd.File) (io.WriteCloser, error) {
 }
 
 // summarize prints warnings, and returns an error if a command failed.
-func (r *reportReader) summarize(st node.JobStatus, stderr io.Writer) error {
+func (r *reportReader) summarize(st api.JobStatus, stderr io.Writer) error {
 	r.lost.Print(stderr)
 	if r.discarded > 0 {
 		fmt.Fprintf(stderr, "meshnode: note: the commands returned %s; --files DIR saves them\n", render.Count(r.discarded, "file"))

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"io"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/server/localapi"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -21,7 +21,7 @@ var (
 
 // partSource is the part of the socket API that an Early needs.
 type partSource interface {
-	Watch(ctx context.Context, job protocol.CID, stage string, each func(node.TaskDone) error) (node.JobStatus, error)
+	Watch(ctx context.Context, job protocol.CID, stage string, each func(api.TaskDone) error) (api.JobStatus, error)
 	Cat(ctx context.Context, id protocol.CID, w io.Writer) error
 }
 
@@ -40,7 +40,7 @@ type Early struct {
 
 // WriteEarly starts to write the result of a running job. It returns nil unless the destination is a
 // local file and the job is large. The caller must call Close.
-func (o Output) WriteEarly(ctx context.Context, c *localapi.Client, st node.JobStatus) *Early {
+func (o Output) WriteEarly(ctx context.Context, c *localapi.Client, st api.JobStatus) *Early {
 	_, inTree := o.InTree()
 	if o.Path == "" || o.Parts || inTree || st.Commands || st.InputBytes < minEarlyInput || st.Parts < 2 || st.Parts > protocol.ConcatWidth {
 		return nil
@@ -53,14 +53,14 @@ func (o Output) WriteEarly(ctx context.Context, c *localapi.Client, st node.JobS
 }
 
 // startEarly starts to write to path, which currently resolves to the regular file to.
-func startEarly(ctx context.Context, source partSource, st node.JobStatus, path string, to destination) *Early {
+func startEarly(ctx context.Context, source partSource, st api.JobStatus, path string, to destination) *Early {
 	ctx, abort := context.WithCancel(ctx)
 	running, stopWatching := context.WithCancel(ctx)
 	e := &Early{abort: abort, stopWatching: stopWatching, final: make(chan protocol.CID, 1), done: make(chan struct{})}
 	go func() {
 		defer close(e.done)
 		e.err = to.replace(createUnnamed, func(w io.Writer) error {
-			parts := &partWriter{source: source, job: st.Job, w: w, finished: map[int]node.TaskDone{}}
+			parts := &partWriter{source: source, job: st.Job, w: w, finished: map[int]api.TaskDone{}}
 			parts.watch(ctx, running)
 			select {
 			case root := <-e.final:
@@ -104,7 +104,7 @@ type partWriter struct {
 	source   partSource
 	job      protocol.CID
 	w        io.Writer
-	finished map[int]node.TaskDone
+	finished map[int]api.TaskDone
 	written  []storage.Part
 	err      error // of a part, which may be half written
 }
@@ -113,7 +113,7 @@ type partWriter struct {
 // ctx interrupts a part.
 func (p *partWriter) watch(ctx, watching context.Context) {
 	// If the request fails, parts are missing, which check detects.
-	_, _ = p.source.Watch(watching, p.job, "", func(d node.TaskDone) error {
+	_, _ = p.source.Watch(watching, p.job, "", func(d api.TaskDone) error {
 		p.finished[d.Index] = d
 		for p.err == nil {
 			next, ok := p.finished[len(p.written)]

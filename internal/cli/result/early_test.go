@@ -9,7 +9,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -25,20 +25,20 @@ type fakeJob struct {
 	read    int
 }
 
-func (j *fakeJob) Watch(ctx context.Context, _ protocol.CID, _ string, each func(node.TaskDone) error) (node.JobStatus, error) {
+func (j *fakeJob) Watch(ctx context.Context, _ protocol.CID, _ string, each func(api.TaskDone) error) (api.JobStatus, error) {
 	first, order := !j.asked, j.running
 	if j.asked = true; !first {
 		order = []int{0, 1, 2}
 	}
 	for _, i := range order {
-		if err := each(node.TaskDone{Index: i, Result: cidOf(j.parts[i]), Size: int64(len(j.parts[i]))}); err != nil {
-			return node.JobStatus{}, err
+		if err := each(api.TaskDone{Index: i, Result: cidOf(j.parts[i]), Size: int64(len(j.parts[i]))}); err != nil {
+			return api.JobStatus{}, err
 		}
 	}
 	if first {
 		<-ctx.Done()
 	}
-	return node.JobStatus{}, ctx.Err()
+	return api.JobStatus{}, ctx.Err()
 }
 
 func (j *fakeJob) Cat(_ context.Context, id protocol.CID, w io.Writer) error {
@@ -59,7 +59,7 @@ func (j *fakeJob) start(t *testing.T, path string) *Early {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return startEarly(t.Context(), j, node.JobStatus{Parts: len(j.parts)}, path, to)
+	return startEarly(t.Context(), j, api.JobStatus{Parts: len(j.parts)}, path, to)
 }
 
 func rootOf(t *testing.T, texts []string) protocol.CID {

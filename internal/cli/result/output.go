@@ -14,11 +14,11 @@ import (
 	"path"
 	"strings"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -65,7 +65,7 @@ func (o Output) Check() error {
 // InTree returns the destination's path in the shared tree, if it is there. A local directory named
 // "mesh:" takes precedence.
 func (o Output) InTree() (name string, is bool) {
-	name, is = strings.CutPrefix(o.Path, node.TreePrefix)
+	name, is = strings.CutPrefix(o.Path, api.TreePrefix)
 	return name, is && strings.HasPrefix(name, "/") && pathcheck.ParentExists(o.Path) != nil
 }
 
@@ -81,14 +81,14 @@ func (o Output) CheckTree(ctx context.Context, c *localapi.Client) error {
 		return pathcheck.Simplify(err)
 	case o.Parts:
 		return clierr.WithHint(fmt.Errorf("%s already exists", o.Path), "name a new folder; nothing was overwritten")
-	case info.Kind == node.KindFolder:
+	case info.Kind == api.KindFolder:
 		return clierr.WithHint(fmt.Errorf("%s is a folder", o.Path), "name a file in it; to create a folder of parts, use --out NEW/ or job result --parts")
 	default:
 		return nil
 	}
 	info, err := c.Tree().Stat(ctx, path.Dir(name))
-	if err == nil && info.Kind != node.KindFolder {
-		err = &fs.PathError{Op: "open", Path: info.Path, Err: node.ErrNotFolder}
+	if err == nil && info.Kind != api.KindFolder {
+		err = &fs.PathError{Op: "open", Path: info.Path, Err: api.ErrNotFolder}
 	}
 	return pathcheck.Simplify(pathcheck.HintMissingParent(err, name))
 }
@@ -118,19 +118,19 @@ func (o Output) Fetch(ctx context.Context, c *localapi.Client, job protocol.CID,
 
 // takesReady reports whether the output takes the finished commands of a running job. A file that
 // holds only some of them could pass for the result, so it needs Partial.
-func (o Output) takesReady(st node.JobStatus) bool {
+func (o Output) takesReady(st api.JobStatus) bool {
 	return !st.State.Ended() && (st.CommandsDone > 0 || st.RetryOf.Defined()) && (o.Path == "" || o.Partial)
 }
 
 // needsPipe reports whether the destination is in the shared tree while the result is not a single
 // stored file.
-func (o Output) needsPipe(st node.JobStatus) bool {
+func (o Output) needsPipe(st api.JobStatus) bool {
 	_, inTree := o.InTree()
 	return inTree && (st.Commands || !Available(st) && o.Partial && st.State.Ended())
 }
 
 // Available reports whether a job has a provisional or final result.
-func Available(st node.JobStatus) bool {
+func Available(st api.JobStatus) bool {
 	return st.State == protocol.StateProvisional || st.State == protocol.StateFinal
 }
 
@@ -138,9 +138,9 @@ func Available(st node.JobStatus) bool {
 func (o Output) FetchPlain(ctx context.Context, c *localapi.Client, job protocol.CID, stdout, stderr io.Writer) error {
 	provisional, err := o.write(ctx, c, job, stdout)
 	switch {
-	case errors.Is(err, node.ErrNotFinished):
+	case errors.Is(err, api.ErrNotFinished):
 		return clierr.WithHint(err, "wait for it with: meshnode job wait "+job.String())
-	case errors.Is(err, node.ErrJobFailed):
+	case errors.Is(err, api.ErrJobFailed):
 		return clierr.WithHint(render.FetchNames(ctx, c).ReplaceInError(err), "see what happened with: meshnode job logs "+job.String()+", and get the output of the finished tasks with: meshnode job result "+job.String()+" --partial")
 	case err != nil:
 		return err

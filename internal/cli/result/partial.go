@@ -10,29 +10,29 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 // finishedTasks returns the finished output tasks of an ended job, in order. It drops their contents,
 // which may not fit in memory, so the caller fetches each one later.
-func finishedTasks(ctx context.Context, c *localapi.Client, st node.JobStatus) ([]node.TaskDone, error) {
-	var done []node.TaskDone
-	_, err := c.Follow(ctx, st.Job, "", func(d node.TaskDone) error {
+func finishedTasks(ctx context.Context, c *localapi.Client, st api.JobStatus) ([]api.TaskDone, error) {
+	var done []api.TaskDone
+	_, err := c.Follow(ctx, st.Job, "", func(d api.TaskDone) error {
 		if d.Failed == "" {
 			d.Content = nil
 			done = append(done, d)
 		}
 		return nil
 	})
-	slices.SortFunc(done, func(a, b node.TaskDone) int { return cmp.Compare(a.Index, b.Index) })
+	slices.SortFunc(done, func(a, b api.TaskDone) int { return cmp.Compare(a.Index, b.Index) })
 	return done, err
 }
 
 // collectPartial writes the output of the finished tasks of a failed or cancelled job.
-func (o Output) collectPartial(ctx context.Context, c *localapi.Client, st node.JobStatus, stdout, stderr io.Writer) error {
+func (o Output) collectPartial(ctx context.Context, c *localapi.Client, st api.JobStatus, stdout, stderr io.Writer) error {
 	done, err := finishedTasks(ctx, c, st)
 	if err != nil {
 		return err
@@ -64,7 +64,7 @@ func (o Output) collectPartial(ctx context.Context, c *localapi.Client, st node.
 }
 
 // endedText describes how a job without a result ended.
-func endedText(st node.JobStatus) string {
+func endedText(st api.JobStatus) string {
 	if st.State == protocol.StateCancelled {
 		return "was cancelled"
 	}

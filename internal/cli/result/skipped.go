@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -17,7 +17,7 @@ const maxReasons = 10
 
 // SkippedTasks returns an error that lists the failed tasks that a --keep-going job skipped, or that
 // counts a job's failed items. It returns nil if there are none.
-func SkippedTasks(ctx context.Context, c *localapi.Client, st node.JobStatus) error {
+func SkippedTasks(ctx context.Context, c *localapi.Client, st api.JobStatus) error {
 	if st.Items > 0 && st.CommandsFailed > 0 {
 		return clierr.WithHint(fmt.Errorf("%d of %s failed", st.CommandsFailed, render.Count(st.Items, "item")),
 			`their lines have the field "error"; see the tracebacks with: meshnode job logs `+st.Job.String())
@@ -54,7 +54,7 @@ func SkippedTasks(ctx context.Context, c *localapi.Client, st node.JobStatus) er
 func failureReasons(ctx context.Context, c *localapi.Client, job protocol.CID) ([]string, error) {
 	var why []string
 	named := map[string]bool{} // a task may have run twice
-	err := c.Logs(ctx, job, func(e node.LogEntry) error {
+	err := c.Logs(ctx, job, func(e api.LogEntry) error {
 		_, told, found := strings.Cut("\n"+e.Log, "\n"+protocol.SkippedMark)
 		if !found || named[e.Task] || len(why) == maxReasons {
 			return nil

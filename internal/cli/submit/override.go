@@ -5,12 +5,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 // Override returns job with the fields that are set in flags replaced.
-func Override(job, flags node.JobSpec) node.JobSpec {
+func Override(job, flags api.JobSpec) api.JobSpec {
 	overrideField(&job.Name, flags.Name)
 	overrideField(&job.Split, flags.Split)
 	overrideField(&job.Timeout, flags.Timeout)

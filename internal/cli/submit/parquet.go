@@ -6,16 +6,16 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/render"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 // warnParquet warns about files that are named like Parquet, but that built-in operations will read
 // or write as lines. The user's own programs may handle any format.
-func warnParquet(spec *node.JobSpec, out string, stderr io.Writer) {
+func warnParquet(spec *api.JobSpec, out string, stderr io.Writer) {
 	isParquet := func(name string) bool { return strings.HasSuffix(strings.ToLower(name), ".parquet") }
-	if len(spec.Stages) == 0 || slices.ContainsFunc(spec.Programs(), func(p *node.ProgramSpec) bool { return p.Kind != protocol.Builtin }) {
+	if len(spec.Stages) == 0 || slices.ContainsFunc(spec.Programs(), func(p *api.ProgramSpec) bool { return p.Kind != protocol.Builtin }) {
 		return
 	}
 	if isParquet(out) {

@@ -16,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/advice"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/config"
@@ -27,13 +28,12 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/result"
 	"github.com/meshnode/meshnode/internal/exec/ops"
 	"github.com/meshnode/meshnode/internal/server/localapi"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 // Request is a job to submit, with the options for waiting for it and writing its result.
 type Request struct {
-	Spec       node.JobSpec
+	Spec       api.JobSpec
 	Out        result.Output
 	Detach     bool         // print the job's ID instead of waiting
 	JSON       bool         // print the job's final status as JSON
@@ -132,7 +132,7 @@ func (o *Request) Run(ctx context.Context, home config.Home, c *localapi.Client,
 }
 
 // warnFewCopies warns if the region has too few nodes for the requested copies.
-func warnFewCopies(st node.JobStatus, stderr io.Writer) {
+func warnFewCopies(st api.JobStatus, stderr io.Writer) {
 	if st.Copies < 1 || st.Copies >= st.CopiesWanted {
 		return
 	}
@@ -141,7 +141,7 @@ func warnFewCopies(st node.JobStatus, stderr io.Writer) {
 
 // report prints the job's status as a line of JSON. It goes to standard error if the result went to
 // standard output, and to standard output otherwise.
-func (o *Request) report(home config.Home, st node.JobStatus, failed error, stdout io.Writer, stderr *os.File) error {
+func (o *Request) report(home config.Home, st api.JobStatus, failed error, stdout io.Writer, stderr *os.File) error {
 	advice.PrintError(stderr, home, failed)
 	to := stdout
 	if o.Out.Path == "" {
@@ -158,7 +158,7 @@ func (o *Request) report(home config.Home, st node.JobStatus, failed error, stdo
 
 // advise extends the hint of a failed job. Only the client can do this, because it knows both the
 // job's commands and the local files.
-func (o *Request) advise(err error, st node.JobStatus) error {
+func (o *Request) advise(err error, st api.JobStatus) error {
 	var given *clierr.HintError
 	if st.State != protocol.StateFailed || !errors.As(err, &given) {
 		return err
@@ -176,7 +176,7 @@ func (o *Request) advise(err error, st node.JobStatus) error {
 const MaxTitle = 200
 
 // defaultName returns a job's default name, which lists its programs.
-func defaultName(spec *node.JobSpec) string {
+func defaultName(spec *api.JobSpec) string {
 	var names []string
 	for _, p := range spec.Programs() {
 		switch {
@@ -200,7 +200,7 @@ func regionSuffix(region string) string {
 }
 
 // Wait shows a job's progress until it ends. It returns an error if the job did not succeed.
-func Wait(ctx context.Context, c *localapi.Client, job protocol.CID, stderr *os.File) (node.JobStatus, error) {
+func Wait(ctx context.Context, c *localapi.Client, job protocol.CID, stderr *os.File) (api.JobStatus, error) {
 	show := progress.New(stderr, "job")
 	show.Names = render.FetchNames(ctx, c)
 	began := time.Now()

@@ -10,11 +10,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/exec/ops"
 	"github.com/meshnode/meshnode/internal/quantity"
 	"github.com/meshnode/meshnode/internal/server/localapi"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -31,11 +31,11 @@ func printReads(ctx context.Context, c *localapi.Client, job protocol.CID, w io.
 	ctx, cancel := context.WithTimeout(ctx, readsTimeout)
 	defer cancel()
 	e, err := c.Explain(ctx, job, "")
-	readers := slices.DeleteFunc(e.Workers, func(w node.WorkerShare) bool { return w.Read == 0 })
+	readers := slices.DeleteFunc(e.Workers, func(w api.WorkerShare) bool { return w.Read == 0 })
 	if err != nil || len(readers) == 0 {
 		return
 	}
-	slices.SortStableFunc(readers, func(a, b node.WorkerShare) int { return cmp.Compare(b.Read, a.Read) })
+	slices.SortStableFunc(readers, func(a, b api.WorkerShare) int { return cmp.Compare(b.Read, a.Read) })
 	names := render.FetchNames(ctx, c)
 	var parts []string
 	for _, r := range readers[:min(len(readers), maxReaders)] {
@@ -48,8 +48,8 @@ func printReads(ctx context.Context, c *localapi.Client, job protocol.CID, w io.
 }
 
 // printWarnings prints the warnings of a finished job's built-in operations.
-func printWarnings(ctx context.Context, c *localapi.Client, job protocol.CID, spec *node.JobSpec, stderr io.Writer) {
-	counters := sync.OnceValue(func() []node.Counter {
+func printWarnings(ctx context.Context, c *localapi.Client, job protocol.CID, spec *api.JobSpec, stderr io.Writer) {
+	counters := sync.OnceValue(func() []api.Counter {
 		all, err := c.Counters(ctx, job)
 		if err != nil { // the result is complete, so this does not fail the command
 			fmt.Fprintf(stderr, "meshnode: warning: cannot retrieve warnings about the input: %v\n", err)

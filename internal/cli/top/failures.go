@@ -6,7 +6,6 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/render"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -20,17 +19,17 @@ const (
 )
 
 // current reports whether a job is running, or has just ended with a failure.
-func current(j node.JobStatus, now time.Time) bool {
+func current(j api.JobStatus, now time.Time) bool {
 	failed := j.CommandsFailed > 0 || j.State == protocol.StateFailed
 	return !j.State.Ended() || failed && j.Finished != nil && now.Sub(*j.Finished) < failureShown
 }
 
 // fetchFailures describes the failed commands of the newest jobs that have any. It asks only about
 // jobs whose list in known is incomplete.
-func fetchFailures(ctx context.Context, ask func(context.Context, protocol.CID) ([]node.CommandFailure, error), jobs []node.JobStatus, known map[string][]node.CommandFailure) map[string][]node.CommandFailure {
+func fetchFailures(ctx context.Context, ask func(context.Context, protocol.CID) ([]api.CommandFailure, error), jobs []api.JobStatus, known map[string][]api.CommandFailure) map[string][]api.CommandFailure {
 	ctx, cancel := context.WithTimeout(ctx, failuresTimeout)
 	defer cancel()
-	all := map[string][]node.CommandFailure{}
+	all := map[string][]api.CommandFailure{}
 	for _, j := range jobs {
 		if j.CommandsFailed == 0 || j.Items > 0 || len(all) == maxFailedJobs {
 			continue

@@ -8,9 +8,9 @@ import (
 	"github.com/charmbracelet/x/ansi"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/quantity"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -47,7 +47,7 @@ func (m *model) jobRows() []row {
 	return rows
 }
 
-func jobRow(j node.JobStatus, now time.Time) row {
+func jobRow(j api.JobStatus, now time.Time) row {
 	since := "-"
 	if j.Started != nil {
 		since = cmp.Or(j.Finished, &now).Sub(*j.Started).Round(time.Second).String()
@@ -60,7 +60,7 @@ func jobRow(j node.JobStatus, now time.Time) row {
 	return r
 }
 
-func poolRow(p node.Pool, names render.Names, now time.Time) row {
+func poolRow(p api.Pool, names render.Names, now time.Time) row {
 	state, calls, progress := "idle", fmt.Sprintf("%d done", p.Done), ""
 	if p.Pending > 0 {
 		state = fmt.Sprintf("running (%d pending)", p.Pending)
@@ -72,7 +72,7 @@ func poolRow(p node.Pool, names render.Names, now time.Time) row {
 		fmt.Sprint(min(int64(p.Workers), p.Pending)), fmt.Sprint(p.Workers), max(0, now.Sub(p.Started)).Round(time.Second).String())
 }
 
-func failureRow(f node.CommandFailure, names render.Names) row {
+func failureRow(f api.CommandFailure, names render.Names) row {
 	text := fmt.Sprintf("  failed: %s (%s on %s)", cmp.Or(f.Args, f.Command, "task "+f.Task), cmp.Or(f.Reason, "log lost"), nameOf(f.Worker, names))
 	if f.Stderr != "" {
 		text += ": " + f.Stderr
@@ -86,7 +86,7 @@ func shorten(name string) string { return ansi.Truncate(render.Printable(name), 
 
 // nodeRows returns the table of nodes.
 func (m *model) nodeRows() []row {
-	usage := map[peer.ID]node.Usage{}
+	usage := map[peer.ID]api.Usage{}
 	for _, u := range m.shown.Usage {
 		usage[u.Node] = u
 	}
@@ -97,7 +97,7 @@ func (m *model) nodeRows() []row {
 			state += ", sandbox"
 		}
 		r := cells(render.PeerName(p), state, "-", "-", "-", "-", "-", "-", "-")
-		if !render.Offline(p) && p.State != node.Older {
+		if !render.Offline(p) && p.State != api.Older {
 			cpu, memory := "-", "-"
 			if u, known := usage[p.ID]; known {
 				cpu, memory = fmt.Sprintf("%.0f%%", 100*u.CPU), quantity.FormatBytes(u.MemoryUsed)+"/"+quantity.FormatBytes(u.Memory)
@@ -110,7 +110,7 @@ func (m *model) nodeRows() []row {
 }
 
 // gpus formats how many of a node's GPUs are wholly or partly reserved.
-func gpus(p node.Peer) string {
+func gpus(p api.Peer) string {
 	if len(p.GPUs) == 0 {
 		return "-"
 	}

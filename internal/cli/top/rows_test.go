@@ -7,28 +7,27 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 func TestPoolsFailuresAndUsage(t *testing.T) {
 	now := time.Now()
 	recently, longAgo := now.Add(-time.Minute), now.Add(-2*failureShown)
-	job := func(name string, finished *time.Time) node.JobStatus {
-		return node.JobStatus{Job: protocol.NewCID(protocol.CodecRaw, []byte(name)), Name: name, State: protocol.StateFinal, CommandsFailed: 1, Finished: finished}
+	job := func(name string, finished *time.Time) api.JobStatus {
+		return api.JobStatus{Job: protocol.NewCID(protocol.CodecRaw, []byte(name)), Name: name, State: protocol.StateFinal, CommandsFailed: 1, Finished: finished}
 	}
 	s := &Snapshot{
-		At: now, Jobs: []node.JobStatus{job("recent", &recently), job("old", &longAgo)},
-		Nodes: []node.Peer{{ID: "1", Name: "box", State: node.Alive, GPUs: []api.GPU{{MilliUsed: 500}, {}, {}}}},
-		Activity: node.Activity{
-			Pools: []node.Pool{{Name: "train.py", Node: "1", Started: recently, Workers: 2, Done: 30, Pending: 70, Total: 100}},
-			Usage: []node.Usage{{Node: "1", CPU: 0.42, Memory: 8 << 30, MemoryUsed: 2 << 30}},
+		At: now, Jobs: []api.JobStatus{job("recent", &recently), job("old", &longAgo)},
+		Nodes: []api.Peer{{ID: "1", Name: "box", State: api.Alive, GPUs: []api.GPU{{MilliUsed: 500}, {}, {}}}},
+		Activity: api.Activity{
+			Pools: []api.Pool{{Name: "train.py", Node: "1", Started: recently, Workers: 2, Done: 30, Pending: 70, Total: 100}},
+			Usage: []api.Usage{{Node: "1", CPU: 0.42, Memory: 8 << 30, MemoryUsed: 2 << 30}},
 		},
 	}
 	asked := 0
-	ask := func(context.Context, protocol.CID) ([]node.CommandFailure, error) {
+	ask := func(context.Context, protocol.CID) ([]api.CommandFailure, error) {
 		asked++
-		return []node.CommandFailure{{Worker: "1", Args: "a\x1b[2J.png", Reason: "exit status 3", Stderr: "oops"}}, nil
+		return []api.CommandFailure{{Worker: "1", Args: "a\x1b[2J.png", Reason: "exit status 3", Stderr: "oops"}}, nil
 	}
 	s.Failures = fetchFailures(t.Context(), ask, s.Jobs, fetchFailures(t.Context(), ask, s.Jobs, nil))
 	if asked != len(s.Jobs) {

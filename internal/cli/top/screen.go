@@ -10,9 +10,9 @@ import (
 	tea "charm.land/bubbletea/v2"
 	"github.com/charmbracelet/x/ansi"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/quantity"
-	"github.com/meshnode/meshnode/node"
 )
 
 // model is the state of the interactive screen.
@@ -36,13 +36,13 @@ type model struct {
 // sortOrders are the columns by which nodes are sorted, busiest first.
 var sortOrders = []struct {
 	name string
-	by   func(p, q node.Peer) int
+	by   func(p, q api.Peer) int
 }{
-	{"load", func(p, q node.Peer) int { return cmp.Compare(q.Load, p.Load) }},
-	{"running", func(p, q node.Peer) int { return cmp.Compare(q.Running, p.Running) }},
-	{"name", func(p, q node.Peer) int { return cmp.Compare(p.Name, q.Name) }},
-	{"free disk", func(p, q node.Peer) int { return cmp.Compare(p.FreeDisk, q.FreeDisk) }},
-	{"latency", func(p, q node.Peer) int { return cmp.Compare(q.Latency, p.Latency) }},
+	{"load", func(p, q api.Peer) int { return cmp.Compare(q.Load, p.Load) }},
+	{"running", func(p, q api.Peer) int { return cmp.Compare(q.Running, p.Running) }},
+	{"name", func(p, q api.Peer) int { return cmp.Compare(p.Name, q.Name) }},
+	{"free disk", func(p, q api.Peer) int { return cmp.Compare(p.FreeDisk, q.FreeDisk) }},
+	{"latency", func(p, q api.Peer) int { return cmp.Compare(q.Latency, p.Latency) }},
 }
 
 // Messages: snapshotMsg carries a snapshot, and refreshMsg triggers the next refresh.
@@ -177,7 +177,7 @@ func (m *model) tables(height int) []string {
 	s := m.shown
 	var slots, running, queued, up int
 	for _, p := range s.Nodes {
-		if !render.Offline(p) && p.State != node.Older {
+		if !render.Offline(p) && p.State != api.Older {
 			up, slots, running, queued = up+1, slots+p.Slots, running+p.Running, queued+p.Queued
 		}
 	}
@@ -197,14 +197,14 @@ func (m *model) tables(height int) []string {
 }
 
 // nodes returns the nodes that match the filter, sorted.
-func (m *model) nodes() []node.Peer {
-	var out []node.Peer
+func (m *model) nodes() []api.Peer {
+	var out []api.Peer
 	for _, p := range m.shown.Nodes {
 		if m.matches(p.Name, p.ID.String(), string(p.State), strings.Join(p.Labels, " ")) {
 			out = append(out, p)
 		}
 	}
-	slices.SortStableFunc(out, func(p, q node.Peer) int {
+	slices.SortStableFunc(out, func(p, q api.Peer) int {
 		if render.Offline(p) != render.Offline(q) { // online nodes come first
 			if render.Offline(p) {
 				return 1
@@ -220,11 +220,11 @@ func (m *model) nodes() []node.Peer {
 	return out
 }
 
-func (m *model) jobs() []node.JobStatus {
+func (m *model) jobs() []api.JobStatus {
 	if m.shown == nil {
 		return nil
 	}
-	var out []node.JobStatus
+	var out []api.JobStatus
 	for _, j := range m.shown.Jobs {
 		if (m.ended || current(j, m.shown.At)) && m.matches(j.Job.String(), j.Name, string(j.State)) {
 			out = append(out, j)
@@ -233,11 +233,11 @@ func (m *model) jobs() []node.JobStatus {
 	return out
 }
 
-func (m *model) pools() []node.Pool {
+func (m *model) pools() []api.Pool {
 	if m.shown == nil {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(m.shown.Pools), func(p node.Pool) bool { return !m.matches("pool", p.Name) })
+	return slices.DeleteFunc(slices.Clone(m.shown.Pools), func(p api.Pool) bool { return !m.matches("pool", p.Name) })
 }
 
 func (m *model) matches(texts ...string) bool {

@@ -14,9 +14,9 @@ import (
 
 	tea "charm.land/bubbletea/v2"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
-	"github.com/meshnode/meshnode/node"
 )
 
 const (
@@ -59,12 +59,12 @@ func Print(w io.Writer, s *Snapshot) error {
 
 // Snapshot is a node's view of the mesh at one moment.
 type Snapshot struct {
-	At    time.Time        `json:"at"`
-	Nodes []node.Peer      `json:"nodes"`
-	Jobs  []node.JobStatus `json:"jobs"` // newest first
-	node.Activity
+	At    time.Time       `json:"at"`
+	Nodes []api.Peer      `json:"nodes"`
+	Jobs  []api.JobStatus `json:"jobs"` // newest first
+	api.Activity
 	// Failures holds the first failed commands of the newest jobs that have any, by job.
-	Failures map[string][]node.CommandFailure `json:"failures"`
+	Failures map[string][]api.CommandFailure `json:"failures"`
 	// This node's total traffic, and its rates since the previous snapshot.
 	Received     int64   `json:"received_bytes"`
 	Sent         int64   `json:"sent_bytes"`
@@ -82,7 +82,7 @@ func takeSnapshot(ctx context.Context, c *localapi.Client, before *Snapshot) (*S
 	for _, t := range st.Traffic {
 		s.Received, s.Sent = s.Received+t.ReceivedBytes, s.Sent+t.SentBytes
 	}
-	var failures map[string][]node.CommandFailure
+	var failures map[string][]api.CommandFailure
 	if before != nil {
 		failures = before.Failures
 		passed := s.At.Sub(before.At).Seconds()

@@ -7,24 +7,24 @@ package csvcmd
 import (
 	"strconv"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/csvfile"
 	"github.com/meshnode/meshnode/internal/exec/ops"
 	"github.com/meshnode/meshnode/internal/exec/table"
 	"github.com/meshnode/meshnode/internal/frontend/flow"
 	"github.com/meshnode/meshnode/internal/frontend/schema"
-	"github.com/meshnode/meshnode/node"
 )
 
 // Table is an input whose columns are known.
 type Table struct {
-	source  node.StageSpec // writes its rows
+	source  api.StageSpec // writes its rows
 	columns table.Schema
 	comma   string
 }
 
 // Open finds the columns of inputs. If comma is empty, the separator of each file is detected.
 func Open(list schema.Lister, inputs []string, comma string) (Table, error) {
-	t := Table{source: node.StageSpec{Inputs: inputs, Text: true, TextOnly: true, CSV: true, SkipHidden: true}, comma: comma}
+	t := Table{source: api.StageSpec{Inputs: inputs, Text: true, TextOnly: true, CSV: true, SkipHidden: true}, comma: comma}
 	isParquet, err := list.IsParquet(inputs)
 	if err != nil {
 		return t, err
@@ -40,7 +40,7 @@ func Open(list schema.Lister, inputs []string, comma string) (Table, error) {
 	}
 	t.columns, t.comma = table.NewSchema(layout.First...), layout.Comma
 	args := map[string]any{"header": true, "columns": layout.First, "comma": comma, "complete": true}
-	t.source.Steps = []node.ProgramSpec{flow.Op("table-csv", args)}
+	t.source.Steps = []api.ProgramSpec{flow.Op("table-csv", args)}
 	return t, table.CheckFields(len(t.columns))
 }
 
@@ -54,6 +54,6 @@ func find(columns table.Schema, text string) (int, error) {
 }
 
 // write returns the step that converts rows to CSV.
-func write(columns table.Schema, comma, null string) node.ProgramSpec {
+func write(columns table.Schema, comma, null string) api.ProgramSpec {
 	return flow.Op("table-write", ops.WriteCSV{Names: columns.Names(), Comma: comma, Null: ops.RawString(null)})
 }

@@ -7,15 +7,15 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/ops"
 	"github.com/meshnode/meshnode/internal/exec/table"
 	"github.com/meshnode/meshnode/internal/frontend/flow"
-	"github.com/meshnode/meshnode/node"
 )
 
 // Join returns the stages that join two tables. Each key is a list of columns, separated by commas,
 // and so is j.Form. The result has the separator of the first table.
-func Join(j flow.Joining, tables [2]Table, keys [2]string, broadcast bool) ([]node.StageSpec, error) {
+func Join(j flow.Joining, tables [2]Table, keys [2]string, broadcast bool) ([]api.StageSpec, error) {
 	comma := cmp.Or(tables[0].comma, tables[1].comma)
 	var inputs [2]table.JoinInput
 	for i, t := range tables {

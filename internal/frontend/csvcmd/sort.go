@@ -7,10 +7,10 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/ops"
 	"github.com/meshnode/meshnode/internal/exec/table"
 	"github.com/meshnode/meshnode/internal/frontend/flow"
-	"github.com/meshnode/meshnode/node"
 )
 
 // Order is the order of a sort.
@@ -21,7 +21,7 @@ type Order struct {
 }
 
 // Sort returns the stages that sort a table. It sets s.Source itself.
-func Sort(s flow.Sorting, t Table, o Order) ([]node.StageSpec, error) {
+func Sort(s flow.Sorting, t Table, o Order) ([]api.StageSpec, error) {
 	keys := ops.RowKeys{Width: len(t.columns)}
 	add := func(first, last int, letters string) {
 		letters = cmp.Or(letters, o.Letters)

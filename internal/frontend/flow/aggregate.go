@@ -1,52 +1,52 @@
 package flow
 
 import (
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 // Count writes the number of lines. Each task counts its own, and a tree adds up the counts.
-func Count(name string, source node.StageSpec) []node.StageSpec {
+func Count(name string, source api.StageSpec) []api.StageSpec {
 	return Total(name, read(source, name, "-count", Op("count", none{})))
 }
 
 // Total adds up lines that each hold one number, and writes the sum as one line.
-func Total(name string, source node.StageSpec) []node.StageSpec {
+func Total(name string, source api.StageSpec) []api.StageSpec {
 	adds := mapSide(source, name, 1, Op("total", none{}))
 	adds.Combine = op("total", none{})
-	return []node.StageSpec{adds, reduceSide(name, []node.StageSpec{adds}, Op("total", none{}))}
+	return []api.StageSpec{adds, reduceSide(name, []api.StageSpec{adds}, Op("total", none{}))}
 }
 
 // Sum adds up lines of a key, a tab and a number, and writes one line for each key.
-func Sum(name string, source node.StageSpec, partitions int) []node.StageSpec {
+func Sum(name string, source api.StageSpec, partitions int) []api.StageSpec {
 	adds := mapSide(source, name, partitions)
 	adds.Combine = op("sum", none{})
-	return []node.StageSpec{adds, reduceSide(name, []node.StageSpec{adds}, Op("sum", none{}))}
+	return []api.StageSpec{adds, reduceSide(name, []api.StageSpec{adds}, Op("sum", none{}))}
 }
 
 // Sketch builds a sketch of the keys of lines, with args for the sketch operation. Each task builds
 // its own, and a tree merges them. If estimated is set, the result is the estimate for the keys in
 // of, or the number of distinct keys. Otherwise it is the sketch, as one pair.
-func Sketch(name string, source node.StageSpec, args any, estimated bool, of []string) []node.StageSpec {
+func Sketch(name string, source api.StageSpec, args any, estimated bool, of []string) []api.StageSpec {
 	made := mapSide(source, name, 1, Op("sketch", args))
 	made.Pairs, made.Combine = true, op("sketch-merge", none{})
-	last := reduceSide(name, []node.StageSpec{made}, Op("sketch-merge", none{}))
+	last := reduceSide(name, []api.StageSpec{made}, Op("sketch-merge", none{}))
 	if estimated {
-		last.Steps = []node.ProgramSpec{Op("sketch-estimate", estimate{of})}
+		last.Steps = []api.ProgramSpec{Op("sketch-estimate", estimate{of})}
 	} else {
 		last.Pairs = true
 	}
-	return []node.StageSpec{made, last}
+	return []api.StageSpec{made, last}
 }
 
 // Number prefixes each line with its position, counted from first, and a tab. It reads source
 // twice, so the steps of source must be cheap and deterministic.
-func Number(name string, source node.StageSpec, first int64) []node.StageSpec {
+func Number(name string, source api.StageSpec, first int64) []api.StageSpec {
 	source.Name = ""
 	counts := read(source, name, "-counts", Op("count", none{}))
 	last := read(source, name, "", Op("number", number{first}))
 	last.Beside = []string{counts.Name}
-	return []node.StageSpec{counts, last}
+	return []api.StageSpec{counts, last}
 }
 
 // headerLines is how many lines of CSV are searched for the header, after the skipped ones. Blank
@@ -55,9 +55,9 @@ const headerLines = 256
 
 // Header returns a stage that holds the first lines of CSV input. The csv operation reads the
 // column names from it as side data. Skip is the number of lines that precede the header.
-func Header(name string, source node.StageSpec, skip int64) node.StageSpec {
-	first := node.StageSpec{Name: name, Inputs: source.Inputs, From: source.From, Kind: source.Kind, Text: source.Text}
-	first.Steps = []node.ProgramSpec{Op("head", head{N: skip + headerLines})}
+func Header(name string, source api.StageSpec, skip int64) api.StageSpec {
+	first := api.StageSpec{Name: name, Inputs: source.Inputs, From: source.From, Kind: source.Kind, Text: source.Text}
+	first.Steps = []api.ProgramSpec{Op("head", head{N: skip + headerLines})}
 	if len(first.Inputs) > 0 {
 		first.Sample, first.Split = 1, minSample
 	} else {

@@ -3,8 +3,8 @@ package flow
 import (
 	"slices"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/ops"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -14,7 +14,7 @@ import (
 // consists of lines unless stated otherwise.
 
 // read returns source with steps appended. An unnamed source is named name+suffix.
-func read(source node.StageSpec, name, suffix string, steps ...node.ProgramSpec) node.StageSpec {
+func read(source api.StageSpec, name, suffix string, steps ...api.ProgramSpec) api.StageSpec {
 	if source.Name == "" {
 		source.Name = name + suffix
 	}
@@ -23,15 +23,15 @@ func read(source node.StageSpec, name, suffix string, steps ...node.ProgramSpec)
 }
 
 // mapSide is like read, but also hash-partitions the output.
-func mapSide(source node.StageSpec, name string, partitions int, steps ...node.ProgramSpec) node.StageSpec {
+func mapSide(source api.StageSpec, name string, partitions int, steps ...api.ProgramSpec) api.StageSpec {
 	s := read(source, name, "-split", steps...)
 	s.Partitions = max(1, partitions)
 	return s
 }
 
 // reduceSide returns the stage that reads the partitions of other stages.
-func reduceSide(name string, from []node.StageSpec, steps ...node.ProgramSpec) node.StageSpec {
-	s := node.StageSpec{Name: name, Kind: protocol.ReduceStage, Steps: steps}
+func reduceSide(name string, from []api.StageSpec, steps ...api.ProgramSpec) api.StageSpec {
+	s := api.StageSpec{Name: name, Kind: protocol.ReduceStage, Steps: steps}
 	for i := range from {
 		s.From = append(s.From, from[i].Name)
 	}
@@ -70,7 +70,7 @@ type (
 )
 
 // op returns an operation as a pointer, for use as a combiner.
-func op(name string, args any) *node.ProgramSpec {
+func op(name string, args any) *api.ProgramSpec {
 	p := Op(name, args)
 	return &p
 }

@@ -12,12 +12,12 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/shuffle"
 	"github.com/meshnode/meshnode/internal/exec/sortkey"
 	"github.com/meshnode/meshnode/internal/frontend/flow"
 	"github.com/meshnode/meshnode/internal/frontend/flow/flowtest"
 	_ "github.com/meshnode/meshnode/internal/testkit/needs/needstest"
-	"github.com/meshnode/meshnode/node"
 )
 
 // table is the content of one input file.
@@ -60,13 +60,13 @@ func keyed(r *rapid.T, name string) table {
 }
 
 // runHere runs stages over tables, with a random split size.
-func runHere(r *rapid.T, stages []node.StageSpec, tables map[string]table) flowtest.Result {
+func runHere(r *rapid.T, stages []api.StageSpec, tables map[string]table) flowtest.Result {
 	r.Helper()
 	inputs := map[string]string{}
 	for name, x := range tables {
 		inputs[name] = x.text()
 	}
-	job := node.JobSpec{Stages: stages, Split: rapid.Int64Range(20, 500).Draw(r, "split")}
+	job := api.JobSpec{Stages: stages, Split: rapid.Int64Range(20, 500).Draw(r, "split")}
 	result, err := flowtest.Run(job, inputs, nil)
 	if err != nil {
 		r.Fatalf("running %v: %v", names(stages), err)
@@ -77,14 +77,14 @@ func runHere(r *rapid.T, stages []node.StageSpec, tables map[string]table) flowt
 	return result
 }
 
-func names(stages []node.StageSpec) (out []string) {
+func names(stages []api.StageSpec) (out []string) {
 	for _, s := range stages {
 		out = append(out, s.Name)
 	}
 	return out
 }
 
-func source(input string) node.StageSpec { return node.StageSpec{Inputs: []string{input}} }
+func source(input string) api.StageSpec { return api.StageSpec{Inputs: []string{input}} }
 
 // want compares a result with the expected lines.
 func want(r *rapid.T, result flowtest.Result, lines []string) {
@@ -304,13 +304,13 @@ func TestJoin(t *testing.T) {
 		in := map[string]table{"x": keyed(r, "left"), "y": keyed(r, "right")}
 		how := rapid.SampledFrom([]string{"", "inner", "left", "right", "outer"}).Draw(r, "how")
 		p := partitions(r)
-		sides := []node.StageSpec{source("x"), source("y")}
+		sides := []api.StageSpec{source("x"), source("y")}
 		want(r, runHere(r, flow.Join("j", sides, how, "?", p), in), inPartitions(joinedBy(how, in["x"].lines, in["y"].lines), p, key))
 		if how == "right" || how == "outer" {
 			return
 		}
-		small := node.StageSpec{Name: "small", Inputs: []string{"y"}}
-		stages := append([]node.StageSpec{small}, flow.Lookup("j", source("x"), "small", how, "?")...)
+		small := api.StageSpec{Name: "small", Inputs: []string{"y"}}
+		stages := append([]api.StageSpec{small}, flow.Lookup("j", source("x"), "small", how, "?")...)
 		want(r, runHere(r, stages, in), lookedUp(how, in["x"].lines, in["y"].lines))
 	})
 }
@@ -357,7 +357,7 @@ func TestUnionAndCoalesce(t *testing.T) {
 		n := rapid.IntRange(1, 4).Draw(r, "parts")
 		x, y := source("x"), source("y")
 		x.Name, y.Name = "one", "other"
-		result := runHere(r, []node.StageSpec{x, y, {Name: "u", From: []string{"one", "other"}, Width: -n}}, in)
+		result := runHere(r, []api.StageSpec{x, y, {Name: "u", From: []string{"one", "other"}, Width: -n}}, in)
 		want(r, result, slices.Concat(in["x"].lines, in["y"].lines))
 		if len(result.Parts) > n {
 			r.Fatalf("%d parts, at most %d", len(result.Parts), n)
@@ -397,7 +397,7 @@ func TestSortRecordsHere(t *testing.T) {
 		if err != nil {
 			r.Fatal(err)
 		}
-		result, err := flowtest.Run(node.JobSpec{Stages: stages, Split: 40}, in, nil)
+		result, err := flowtest.Run(api.JobSpec{Stages: stages, Split: 40}, in, nil)
 		if err != nil {
 			r.Fatal(err)
 		}
@@ -410,7 +410,7 @@ func TestSortRecordsHere(t *testing.T) {
 
 // TestNames checks that a source keeps its name, and that other stages are named after the result.
 func TestNames(t *testing.T) {
-	named := node.StageSpec{Name: "lines", Inputs: []string{"x"}}
+	named := api.StageSpec{Name: "lines", Inputs: []string{"x"}}
 	sorted, err := flow.SortLines(flow.Sorting{Name: "s", Source: named, Partitions: 3}, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -420,15 +420,15 @@ func TestNames(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, test := range []struct {
-		stages []node.StageSpec
+		stages []api.StageSpec
 		want   string
 	}{
 		{flow.Count("n", named), "[lines n]"},
 		{sorted, "[s-sample s-splitters lines s]"},
 		{flow.Number("n", source("x"), 0), "[n-counts n]"},
-		{flow.Join("j", []node.StageSpec{named, source("y")}, "", "", 1), "[lines j-side2 j]"},
+		{flow.Join("j", []api.StageSpec{named, source("y")}, "", "", 1), "[lines j-side2 j]"},
 		{top, "[t-split t]"},
-		{[]node.StageSpec{flow.Header("h", source("x"), 0)}, "[h]"},
+		{[]api.StageSpec{flow.Header("h", source("x"), 0)}, "[h]"},
 	} {
 		if got := fmt.Sprint(names(test.stages)); got != test.want {
 			t.Errorf("the stages are %s, not %s", got, test.want)

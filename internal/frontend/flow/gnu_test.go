@@ -12,11 +12,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/ops"
 	"github.com/meshnode/meshnode/internal/frontend/flow"
 	"github.com/meshnode/meshnode/internal/frontend/flow/flowtest"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
-	"github.com/meshnode/meshnode/node"
 )
 
 // gnu runs a GNU tool in the C locale. It returns the output, or the diagnostic if the exit status
@@ -52,9 +52,9 @@ func randomLines(r *rand.Rand, separator string, zero bool) string {
 	return b.String()
 }
 
-func runInMemory(t *testing.T, r *rand.Rand, stages []node.StageSpec, inputs map[string]string) string {
+func runInMemory(t *testing.T, r *rand.Rand, stages []api.StageSpec, inputs map[string]string) string {
 	t.Helper()
-	result, err := flowtest.Run(node.JobSpec{Stages: stages, Split: oneOf[int64](r, 7, 50, 1000)}, inputs, nil)
+	result, err := flowtest.Run(api.JobSpec{Stages: stages, Split: oneOf[int64](r, 7, 50, 1000)}, inputs, nil)
 	if err != nil {
 		t.Fatalf("inputs %q: %v", inputs, err)
 	}
@@ -76,7 +76,7 @@ func TestSortFlagsMatchGNU(t *testing.T) {
 		if zero {
 			flags = append(flags, "-z")
 		}
-		s := flow.Sorting{Name: "s", Source: node.StageSpec{Inputs: []string{"x", "y"}, ZeroTerminated: zero}, Partitions: 1 + r.IntN(3)}
+		s := flow.Sorting{Name: "s", Source: api.StageSpec{Inputs: []string{"x", "y"}, ZeroTerminated: zero}, Partitions: 1 + r.IntN(3)}
 		stages, err := flow.SortLines(s, options)
 		if err != nil {
 			t.Fatal(err)
@@ -181,8 +181,8 @@ func gnuFlags(j flow.Joining) (join, sort []string) {
 func TestJoinHeadersOfSeveralFiles(t *testing.T) {
 	j := flow.Joining{Name: "j", How: "left", Separator: ",", JoinMode: ops.JoinMode{Header: true}}
 	j.Sides = [2]flow.Side{{Inputs: []string{"a", "b"}, Field: 1}, {Inputs: []string{"c"}, Field: 1}}
-	for _, stages := range [][]node.StageSpec{flow.JoinLines(j), flow.BroadcastLines(j)} {
-		job := node.JobSpec{Stages: stages, Split: 6}
+	for _, stages := range [][]api.StageSpec{flow.JoinLines(j), flow.BroadcastLines(j)} {
+		job := api.JobSpec{Stages: stages, Split: 6}
 		inputs := map[string]string{"a": "id,n\n1,x\n", "b": "id,n\n2,y\n", "c": "key,m\n2,z\n"}
 		if got, err := flowtest.Run(job, inputs, nil); err != nil || got.Text != "id,n,m\n1,x\n2,y,z\n" {
 			t.Errorf("equal headers: got %q, %v", got.Text, err)

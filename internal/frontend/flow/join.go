@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/ops"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -15,7 +15,7 @@ type Side struct {
 	Bytes  int64 // estimated size of the inputs
 	Field  int   // the join field, counted from 1
 	// Source, if set, is read instead of Inputs.
-	Source *node.StageSpec
+	Source *api.StageSpec
 }
 
 // Joining describes a join in the style of join(1).
@@ -33,11 +33,11 @@ type Joining struct {
 }
 
 // source returns a stage that reads one side.
-func (j *Joining) source(side int) node.StageSpec {
+func (j *Joining) source(side int) api.StageSpec {
 	if s := j.Sides[side].Source; s != nil {
 		return *s
 	}
-	return node.StageSpec{Inputs: j.Sides[side].Inputs, ZeroTerminated: j.Zero}
+	return api.StageSpec{Inputs: j.Sides[side].Inputs, ZeroTerminated: j.Zero}
 }
 
 // keys returns the arguments of the joinkeys operation for one side.
@@ -64,7 +64,7 @@ func (j *Joining) unpaired(side int) bool {
 // filter returns the stages that build a Bloom filter of the other side's keys. The tasks that read
 // this side use it to drop unmatched lines before the shuffle. It returns nil if those lines are
 // wanted or filtering would not pay.
-func (j *Joining) filter(side int) []node.StageSpec {
+func (j *Joining) filter(side int) []api.StageSpec {
 	this, other := j.Sides[side], j.Sides[1-side]
 	if j.unpaired(side) || this.Bytes < minFiltered || other.Bytes > this.Bytes/filterShare {
 		return nil
@@ -77,12 +77,12 @@ func (j *Joining) filter(side int) []node.StageSpec {
 
 // JoinLines returns the stages that join two unsorted inputs. The output equals that of join(1) on
 // the inputs after a stable sort by their join fields.
-func JoinLines(j Joining) []node.StageSpec {
-	var filters, samples, mapStages []node.StageSpec
+func JoinLines(j Joining) []api.StageSpec {
+	var filters, samples, mapStages []api.StageSpec
 	for i, side := range j.Sides {
 		s := Sorting{
 			Name: fmt.Sprintf("%s-side%d", j.Name, i+1), Source: j.source(i), Bytes: side.Bytes, Memory: j.Memory / 2,
-			Partitions: max(1, j.Partitions), Together: true, Keys: []node.ProgramSpec{Op("joinkeys", j.keys(i))},
+			Partitions: max(1, j.Partitions), Together: true, Keys: []api.ProgramSpec{Op("joinkeys", j.keys(i))},
 		}
 		if filter := j.filter(i); filter != nil {
 			filters = append(filters, filter...)
@@ -97,17 +97,17 @@ func JoinLines(j Joining) []node.StageSpec {
 	}
 	last := reduceSide(j.Name, mapStages, Op("join", j.rows()))
 	if len(samples) == 0 {
-		return slices.Concat(filters, mapStages, []node.StageSpec{last})
+		return slices.Concat(filters, mapStages, []api.StageSpec{last})
 	}
-	divide := node.StageSpec{
+	divide := api.StageSpec{
 		Name: j.Name + "-splitters", From: []string{samples[0].Name, samples[1].Name}, Width: -1, Pairs: true,
-		Steps: []node.ProgramSpec{Splitters(j.Partitions)},
+		Steps: []api.ProgramSpec{Splitters(j.Partitions)},
 	}
 	for i := range mapStages {
 		last := len(mapStages[i].Beside) - 1 // replace the splitters that Sort added
 		mapStages[i].Beside, mapStages[i].By = append(mapStages[i].Beside[:last:last], divide.Name), protocol.ByRange
 	}
-	return slices.Concat(filters, samples, []node.StageSpec{divide}, mapStages, []node.StageSpec{last})
+	return slices.Concat(filters, samples, []api.StageSpec{divide}, mapStages, []api.StageSpec{last})
 }
 
 // Table returns the side that BroadcastLines sends to all tasks. It is the smaller side, unless
@@ -122,12 +122,12 @@ func (j *Joining) Table() int {
 // BroadcastLines returns stages that produce the rows of JoinLines without a shuffle. Each task
 // holds the whole Table side, and the rows keep the order of the other side. Outer joins are not
 // supported.
-func BroadcastLines(j Joining) []node.StageSpec {
-	keyed := func(suffix string, side int, keys joinkeys) node.StageSpec {
+func BroadcastLines(j Joining) []api.StageSpec {
+	keyed := func(suffix string, side int, keys joinkeys) api.StageSpec {
 		return read(j.source(side), j.Name, suffix, Op("joinkeys", keys))
 	}
 	small, large := j.Table(), 1-j.Table()
-	stages := []node.StageSpec{keyed("-table", small, j.keys(small))}
+	stages := []api.StageSpec{keyed("-table", small, j.keys(small))}
 	if j.Header {
 		keys := j.keys(large)
 		keys.OnlyHeader = true

@@ -6,9 +6,9 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/sortkey"
 	"github.com/meshnode/meshnode/internal/frontend/flow"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/testnet"
 )
 
@@ -21,13 +21,13 @@ func TestSortReportsBytesRead(t *testing.T) {
 	if err := os.WriteFile(path, data, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	stages, err := flow.SortFixed(flow.Sorting{Name: "sort", Source: node.StageSpec{Inputs: []string{path}}, Partitions: 1}, sortkey.Fixed{Size: 100, Length: 10})
+	stages, err := flow.SortFixed(flow.Sorting{Name: "sort", Source: api.StageSpec{Inputs: []string{path}}, Partitions: 1}, sortkey.Fixed{Size: 100, Length: 10})
 	if err != nil {
 		t.Fatal(err)
 	}
 	testnet.Simulate(t, testnet.Config{Nodes: 3}, func(t *testing.T, net *testnet.Net) {
 		ctx, n := t.Context(), net.Node(0)
-		job, err := n.Submit(ctx, node.JobSpec{Stages: stages, Split: size / 8}, nil)
+		job, err := n.Submit(ctx, api.JobSpec{Stages: stages, Split: size / 8}, nil)
 		if err == nil {
 			_, err = n.Wait(ctx, job, nil)
 		}

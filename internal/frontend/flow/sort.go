@@ -1,6 +1,6 @@
 // Package flow builds the stages of common multi-stage operations, for commands and job files.
 //
-// Functions such as [SortLines], [JoinLines] and [Reduce] return stages for a node.JobSpec. They do
+// Functions such as [SortLines], [JoinLines] and [Reduce] return stages for a api.JobSpec. They do
 // no I/O and are safe for concurrent use.
 package flow
 
@@ -8,32 +8,32 @@ import (
 	"encoding/json"
 	"slices"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/ops"
 	"github.com/meshnode/meshnode/internal/exec/sortkey"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 // Op returns the built-in operation with the given name (see internal/exec/ops). It panics if args
 // cannot be encoded as JSON.
-func Op(name string, args any) node.ProgramSpec {
+func Op(name string, args any) api.ProgramSpec {
 	data, err := json.Marshal(args)
 	if err != nil {
 		panic(err) // a programming error
 	}
-	return node.ProgramSpec{Kind: protocol.Builtin, Func: name, Args: node.Args(data)}
+	return api.ProgramSpec{Kind: protocol.Builtin, Func: name, Args: api.Args(data)}
 }
 
 // Sorting describes a sort. The steps in Keys convert records to pairs, which are sorted by key,
 // and the steps in Values convert the sorted pairs to the result.
 type Sorting struct {
-	Name       string         // the name of the last stage, and the prefix of the others
-	Source     node.StageSpec // the input: Inputs, Split, Record and ZeroTerminated, or From
-	Keys       []node.ProgramSpec
-	Values     []node.ProgramSpec
+	Name       string        // the name of the last stage, and the prefix of the others
+	Source     api.StageSpec // the input: Inputs, Split, Record and ZeroTerminated, or From
+	Keys       []api.ProgramSpec
+	Values     []api.ProgramSpec
 	Partitions int
 	Bytes      int64 // estimated input size, for sampling; 0 if Source reads other stages
-	Memory     int64 // a task's memory limit (node.JobSpec.Memory); 0 for the default
+	Memory     int64 // a task's memory limit (api.JobSpec.Memory); 0 for the default
 	// Together keeps equal keys in one partition, at the cost of balance if one key is frequent.
 	Together bool
 	Packed   bool
@@ -55,8 +55,8 @@ const (
 
 // Sort returns the stages of a stable total sort. The concatenated parts of the result are in
 // order.
-func Sort(s Sorting) []node.StageSpec {
-	out := func(suffix string, from node.StageSpec) node.StageSpec {
+func Sort(s Sorting) []api.StageSpec {
+	out := func(suffix string, from api.StageSpec) api.StageSpec {
 		from.Name, from.Steps = s.Name+suffix, slices.Concat(from.Steps, s.Keys)
 		return from
 	}
@@ -68,10 +68,10 @@ func Sort(s Sorting) []node.StageSpec {
 		mapStage.Name = s.Source.Name
 	}
 	mapStage.Partitions, mapStage.Pairs, mapStage.Packed = s.Partitions, true, s.Packed
-	last := node.StageSpec{Name: s.Name, Kind: protocol.ReduceStage, From: []string{mapStage.Name}, Steps: s.Values}
+	last := api.StageSpec{Name: s.Name, Kind: protocol.ReduceStage, From: []string{mapStage.Name}, Steps: s.Values}
 	if s.Partitions <= 1 {
 		mapStage.Partitions = 1
-		return []node.StageSpec{mapStage, last}
+		return []api.StageSpec{mapStage, last}
 	}
 	sample := out("-sample", s.Source)
 	if len(sample.Inputs) > 0 {
@@ -79,15 +79,15 @@ func Sort(s Sorting) []node.StageSpec {
 	}
 	sample.Pairs = true
 	sample.Steps = append(sample.Steps, Op("pick", pick{Max: s.perTask(&sample), Format: "pairs"}))
-	divide := node.StageSpec{
+	divide := api.StageSpec{
 		Name: s.Name + "-splitters", From: []string{sample.Name}, Width: -1, Pairs: true,
-		Steps: []node.ProgramSpec{Op("splitters", splitters{Partitions: s.Partitions, Format: "pairs"})},
+		Steps: []api.ProgramSpec{Op("splitters", splitters{Partitions: s.Partitions, Format: "pairs"})},
 	}
 	mapStage.Beside, mapStage.By = append(slices.Clone(mapStage.Beside), divide.Name), protocol.BySpread
 	if s.Together {
 		mapStage.By = protocol.ByRange
 	}
-	return []node.StageSpec{sample, divide, mapStage, last}
+	return []api.StageSpec{sample, divide, mapStage, last}
 }
 
 // splitFor returns the split size for an input size, or 0 for the job's default. More than
@@ -107,7 +107,7 @@ func splitFor(bytes int64) int64 {
 
 // perTask returns the number of keys that each sampling task picks, so that all of them fit in the
 // task that computes the splitters.
-func (s *Sorting) perTask(sample *node.StageSpec) int {
+func (s *Sorting) perTask(sample *api.StageSpec) int {
 	memory := int64(pickMemory)
 	if s.Memory > 0 {
 		memory = min(memory, s.Memory/2)
@@ -122,13 +122,13 @@ func (s *Sorting) perTask(sample *node.StageSpec) int {
 
 // SortLines returns the stages that sort lines as LC_ALL=C sort does with the given options. It
 // sets s.Keys and s.Values itself, and returns the errors of sortkey.Parse.
-func SortLines(s Sorting, options []string) ([]node.StageSpec, error) {
+func SortLines(s Sorting, options []string) ([]api.StageSpec, error) {
 	keys, err := sortkey.Parse(options)
 	if err != nil {
 		return nil, err
 	}
-	s.Keys = []node.ProgramSpec{Op("keys", lineKeys{Options: options, Bare: true, Zero: s.Source.ZeroTerminated})}
-	s.Values = []node.ProgramSpec{Op("values", values{Bare: true, Zero: s.Source.ZeroTerminated})}
+	s.Keys = []api.ProgramSpec{Op("keys", lineKeys{Options: options, Bare: true, Zero: s.Source.ZeroTerminated})}
+	s.Values = []api.ProgramSpec{Op("values", values{Bare: true, Zero: s.Source.ZeroTerminated})}
 	if keys.Unique() {
 		s.Values = slices.Insert(s.Values, 0, Op("distinct", framed{Format: "pairs"}))
 		s.Together = true
@@ -138,23 +138,23 @@ func SortLines(s Sorting, options []string) ([]node.StageSpec, error) {
 
 // CheckSorted returns the stages of sort -c for s.Source. The result is empty if the lines are
 // sorted, and otherwise "LINE: disorder: TEXT" for the first line that is out of order.
-func CheckSorted(s Sorting, options []string) []node.StageSpec {
+func CheckSorted(s Sorting, options []string) []api.StageSpec {
 	args := map[string]any{"options": ops.RawStrings(options), "zero": s.Source.ZeroTerminated}
 	summaries := read(s.Source, s.Name, "-split", Op("disorder", args))
 	summaries.Pairs = true
 	args["merge"] = true
-	return []node.StageSpec{summaries, {Name: s.Name, From: []string{summaries.Name}, Width: -1, Steps: []node.ProgramSpec{Op("disorder", args)}}}
+	return []api.StageSpec{summaries, {Name: s.Name, From: []string{summaries.Name}, Width: -1, Steps: []api.ProgramSpec{Op("disorder", args)}}}
 }
 
 // SortFixed returns the stages that sort fixed-size binary records. It returns an error if record
 // is invalid.
-func SortFixed(s Sorting, record sortkey.Fixed) ([]node.StageSpec, error) {
+func SortFixed(s Sorting, record sortkey.Fixed) ([]api.StageSpec, error) {
 	if err := record.Check(); err != nil {
 		return nil, err
 	}
 	s.Source.Record = int64(record.Size)
-	s.Keys = []node.ProgramSpec{Op("fixed", fixed{record.Size, record.Offset, record.Length})}
-	s.Values = []node.ProgramSpec{Op("values", values{Raw: true})}
+	s.Keys = []api.ProgramSpec{Op("fixed", fixed{record.Size, record.Offset, record.Length})}
+	s.Values = []api.ProgramSpec{Op("values", values{Raw: true})}
 	return Sort(s), nil
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/sortkey"
 	"github.com/meshnode/meshnode/internal/frontend/flow"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
@@ -22,8 +23,8 @@ import (
 )
 
 // run runs stages on a node and returns the result.
-func run(ctx context.Context, n *node.Node, stages []node.StageSpec) (string, error) {
-	job, err := n.Submit(ctx, node.JobSpec{Stages: stages, Copies: 1}, nil)
+func run(ctx context.Context, n *node.Node, stages []api.StageSpec) (string, error) {
+	job, err := n.Submit(ctx, api.JobSpec{Stages: stages, Copies: 1}, nil)
 	if err != nil {
 		return "", err
 	}
@@ -105,7 +106,7 @@ func TestMatchesGNUSort(t *testing.T) {
 			options := drawOptions(t)
 			s := flow.Sorting{
 				Name: "sort", Bytes: bytes, Packed: rapid.Bool().Draw(t, "packed"),
-				Source:     node.StageSpec{Inputs: files, Split: max(20, bytes/rapid.Int64Range(1, 12).Draw(t, "splits"))},
+				Source:     api.StageSpec{Inputs: files, Split: max(20, bytes/rapid.Int64Range(1, 12).Draw(t, "splits"))},
 				Partitions: rapid.IntRange(1, 6).Draw(t, "partitions"),
 			}
 			stages, err := flow.SortLines(s, options)
@@ -139,7 +140,7 @@ func TestFixed(t *testing.T) {
 		if err := os.WriteFile(file, data, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		s := flow.Sorting{Name: "sort", Bytes: int64(len(data)), Partitions: 3, Source: node.StageSpec{Inputs: []string{file}, Split: 1000}}
+		s := flow.Sorting{Name: "sort", Bytes: int64(len(data)), Partitions: 3, Source: api.StageSpec{Inputs: []string{file}, Split: 1000}}
 		stages, err := flow.SortFixed(s, sortkey.Fixed{Size: size, Offset: 3, Length: 3})
 		if err != nil {
 			t.Fatal(err)

@@ -1,6 +1,6 @@
 package flow
 
-import "github.com/meshnode/meshnode/node"
+import "github.com/meshnode/meshnode/api"
 
 const (
 	// SampleBytes is the size of the sample from which splitters are chosen if the input size is
@@ -10,11 +10,11 @@ const (
 )
 
 // Pick returns the step that samples keys in each task of a sampling stage.
-func Pick(partitions int) node.ProgramSpec {
+func Pick(partitions int) api.ProgramSpec {
 	return Op("pick", pick{Max: picks * partitions, Format: "pairs"})
 }
 
 // Splitters returns the step that computes splitters from all sampled keys.
-func Splitters(partitions int) node.ProgramSpec {
+func Splitters(partitions int) api.ProgramSpec {
 	return Op("splitters", splitters{Partitions: partitions, Format: "pairs"})
 }

@@ -3,9 +3,9 @@ package flow
 import (
 	"slices"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/ops"
 	"github.com/meshnode/meshnode/internal/exec/table"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -13,54 +13,54 @@ import (
 
 // ReadParquet returns a stage that reads the inputs of source as Parquet. With complete, it is an
 // error if a file has other columns.
-func ReadParquet(source node.StageSpec, columns table.Schema, complete bool) node.StageSpec {
+func ReadParquet(source api.StageSpec, columns table.Schema, complete bool) api.StageSpec {
 	source.Text, source.TextOnly, source.SkipHidden = false, false, true
-	source.Steps = []node.ProgramSpec{Op(ops.ParquetOp, ops.ParquetScan{Columns: columns.Read().Names(), Scan: ops.Scan{Complete: complete}})}
+	source.Steps = []api.ProgramSpec{Op(ops.ParquetOp, ops.ParquetScan{Columns: columns.Read().Names(), Scan: ops.Scan{Complete: complete}})}
 	return source
 }
 
 // SortRows returns the stages of a stable sort of rows. With unique, it keeps the first row of each
 // key. It sets s.Keys and s.Values itself.
-func SortRows(s Sorting, keys ops.RowKeys, unique bool) []node.StageSpec {
-	s.Values = []node.ProgramSpec{Op("values", values{})}
+func SortRows(s Sorting, keys ops.RowKeys, unique bool) []api.StageSpec {
+	s.Values = []api.ProgramSpec{Op("values", values{})}
 	if unique {
 		keys.By = table.Exact(keys.By)
 		s.Values, s.Together = slices.Insert(s.Values, 0, Op("distinct", framed{pairs})), true
 	}
-	s.Keys = []node.ProgramSpec{Op("table-keys", keys)}
+	s.Keys = []api.ProgramSpec{Op("table-keys", keys)}
 	return Sort(s)
 }
 
 // TopRows returns the first n rows in the order of keys.
-func TopRows(name string, source node.StageSpec, keys ops.RowKeys, n int64) []node.StageSpec {
+func TopRows(name string, source api.StageSpec, keys ops.RowKeys, n int64) []api.StageSpec {
 	return combineRows(name, source, keys, 1, Op("head", head{N: n, Format: pairs}))
 }
 
 // DistinctRows keeps the first row of each key.
-func DistinctRows(name string, source node.StageSpec, keys ops.RowKeys, partitions int) []node.StageSpec {
+func DistinctRows(name string, source api.StageSpec, keys ops.RowKeys, partitions int) []api.StageSpec {
 	keys.By = table.Exact(keys.By)
 	return combineRows(name, source, keys, partitions, Op("distinct", framed{pairs}))
 }
 
 // combineRows sorts rows by keys, and runs a step both before and after the shuffle.
-func combineRows(name string, source node.StageSpec, keys ops.RowKeys, partitions int, step node.ProgramSpec) []node.StageSpec {
+func combineRows(name string, source api.StageSpec, keys ops.RowKeys, partitions int, step api.ProgramSpec) []api.StageSpec {
 	mapStage := mapSide(source, name, partitions, Op("table-keys", keys))
 	mapStage.Pairs, mapStage.Combine = true, &step
-	return []node.StageSpec{mapStage, reduceSide(name, []node.StageSpec{mapStage}, step, Op("values", values{}))}
+	return []api.StageSpec{mapStage, reduceSide(name, []api.StageSpec{mapStage}, step, Op("values", values{}))}
 }
 
 // Aggregate writes one row for each key. Each task sends one partial result per key.
-func Aggregate(name string, source node.StageSpec, g table.Grouping, partitions int) []node.StageSpec {
+func Aggregate(name string, source api.StageSpec, g table.Grouping, partitions int) []api.StageSpec {
 	if len(g.By) == 0 {
 		partitions = 1 // each partition would write a row
 	}
 	mapStage := mapSide(source, name, partitions, Op("table-group", g))
 	mapStage.Combine = op("table-merge", ops.MergeGroups{Grouping: g})
-	return []node.StageSpec{mapStage, reduceSide(name, []node.StageSpec{mapStage}, Op("table-merge", ops.MergeGroups{Grouping: g, Final: true}))}
+	return []api.StageSpec{mapStage, reduceSide(name, []api.StageSpec{mapStage}, Op("table-merge", ops.MergeGroups{Grouping: g, Final: true}))}
 }
 
 // JoinRows joins two tables through a hash shuffle.
-func JoinRows(name string, sources []node.StageSpec, j table.Join, how string, partitions int) []node.StageSpec {
+func JoinRows(name string, sources []api.StageSpec, j table.Join, how string, partitions int) []api.StageSpec {
 	sources = slices.Clone(sources)
 	for i := range sources {
 		sources[i] = packRows(sources[i], j.Sides[i])
@@ -70,14 +70,14 @@ func JoinRows(name string, sources []node.StageSpec, j table.Join, how string, p
 
 // LookupRows joins source with all rows of small, which must be named and which each task holds in
 // memory. The last stage is unnamed.
-func LookupRows(source, small node.StageSpec, j table.Join, how string) []node.StageSpec {
+func LookupRows(source, small api.StageSpec, j table.Join, how string) []api.StageSpec {
 	lookup := Lookup("", packRows(source, j.Sides[0]), small.Name, how, "")
-	return unpackRows(append([]node.StageSpec{packRows(small, j.Sides[1])}, lookup...), j)
+	return unpackRows(append([]api.StageSpec{packRows(small, j.Sides[1])}, lookup...), j)
 }
 
 // JoinTables is like JoinLines, or with broadcast like BroadcastLines, for sides whose Source writes
 // rows. It sets the options that describe lines itself.
-func JoinTables(j Joining, plan table.Join, broadcast bool) []node.StageSpec {
+func JoinTables(j Joining, plan table.Join, broadcast bool) []api.StageSpec {
 	j.Separator, j.Form, j.Empty, j.Header = "\t", "0,1.2,2.2", "", false
 	for i := range j.Sides {
 		packed := packRows(*j.Sides[i].Source, plan.Sides[i])
@@ -89,23 +89,23 @@ func JoinTables(j Joining, plan table.Join, broadcast bool) []node.StageSpec {
 	return unpackRows(JoinLines(j), plan)
 }
 
-func packRows(source node.StageSpec, side table.JoinSide) node.StageSpec {
+func packRows(source api.StageSpec, side table.JoinSide) api.StageSpec {
 	source.Steps = append(slices.Clip(source.Steps), Op("table-pack", side))
 	return source
 }
 
-func unpackRows(stages []node.StageSpec, j table.Join) []node.StageSpec {
+func unpackRows(stages []api.StageSpec, j table.Join) []api.StageSpec {
 	return Then(stages, Op("table-unpack", j.Result))
 }
 
 // Then appends steps to the last stage.
-func Then(stages []node.StageSpec, steps ...node.ProgramSpec) []node.StageSpec {
+func Then(stages []api.StageSpec, steps ...api.ProgramSpec) []api.StageSpec {
 	last := &stages[len(stages)-1]
 	last.Steps = slices.Concat(last.Steps, steps)
 	return stages
 }
 
 // ReadsRows reports whether a step reads files into rows.
-func ReadsRows(p node.ProgramSpec) bool {
+func ReadsRows(p api.ProgramSpec) bool {
 	return p.Kind == protocol.Builtin && (p.Func == ops.ParquetOp || p.Func == "table-csv")
 }

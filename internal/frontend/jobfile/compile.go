@@ -5,16 +5,16 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/ops"
 	"github.com/meshnode/meshnode/internal/exec/table"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 // compiler converts the stages of a file to the stages of a job.
 type compiler struct {
 	r        *reader
-	out      []node.StageSpec
+	out      []api.StageSpec
 	compiled map[string]pipe // the result of each compiled stage of the file
 	readers  map[string]int
 	named    map[string]bool // the names of the file's stages
@@ -25,7 +25,7 @@ type compiler struct {
 
 // pipe is a stage under construction: its input and its steps so far.
 type pipe struct {
-	spec   node.StageSpec
+	spec   api.StageSpec
 	by     string // the verb that started it
 	form   form   // the form of its output
 	record int64  // the record size, if form is fixed
@@ -41,7 +41,7 @@ type pipe struct {
 }
 
 // compile converts the declared stages to job stages.
-func (r *reader) compile(decls []*decl) []node.StageSpec {
+func (r *reader) compile(decls []*decl) []api.StageSpec {
 	c := &compiler{r: r, compiled: map[string]pipe{}, readers: map[string]int{}, named: map[string]bool{}, taken: map[string]bool{}}
 	for _, d := range decls {
 		c.named[d.name] = true
@@ -179,7 +179,7 @@ func (p *pipe) describe() string {
 func (c *compiler) open(d *decl) pipe {
 	if d.in != nil {
 		return pipe{
-			spec: node.StageSpec{
+			spec: api.StageSpec{
 				Inputs: d.in.paths, Split: d.in.split, Sample: d.in.sample, Record: recordOf(d.in),
 				Text: d.in.form == lines, TextOnly: d.in.form == lines && !d.in.anyBytes,
 			},
@@ -191,7 +191,7 @@ func (c *compiler) open(d *decl) pipe {
 			return p
 		}
 	}
-	p := pipe{spec: node.StageSpec{From: texts(d.from)}, tabs: true}
+	p := pipe{spec: api.StageSpec{From: texts(d.from)}, tabs: true}
 	for i, ref := range d.from {
 		one := c.compiled[ref.text]
 		switch {
@@ -225,7 +225,7 @@ func (c *compiler) reopen(name string, v verb) (pipe, bool) {
 	p := c.compiled[name]
 	_, filters := v.(*whereVerb)
 	continues := is && (!w.twice() || len(p.spec.Inputs) > 0 && samples(v)) || filters && p.endsInScan()
-	at := slices.IndexFunc(c.out, func(s node.StageSpec) bool { return s.Name == name })
+	at := slices.IndexFunc(c.out, func(s api.StageSpec) bool { return s.Name == name })
 	if !continues || c.readers[name] != 1 || at < 0 {
 		return pipe{}, false
 	}
@@ -258,7 +258,7 @@ func (c *compiler) cut(p *pipe) {
 	}
 	p.spec.Pairs = p.form == pairs
 	c.emit(p.spec)
-	*p = pipe{spec: node.StageSpec{From: []string{p.spec.Name}}, form: p.form, record: p.record, tabs: p.tabs, columns: p.columns}
+	*p = pipe{spec: api.StageSpec{From: []string{p.spec.Name}}, form: p.form, record: p.record, tabs: p.tabs, columns: p.columns}
 }
 
 // label generates a unique name for an intermediate stage.
@@ -278,10 +278,10 @@ func (c *compiler) label(verb string) string {
 }
 
 // emit adds a finished stage to the job.
-func (c *compiler) emit(s node.StageSpec) {
+func (c *compiler) emit(s api.StageSpec) {
 	_, done := c.compiled[s.Name]
 	clash := c.named[s.Name] && !done && s.Name != c.current.name
-	if clash || slices.ContainsFunc(c.out, func(o node.StageSpec) bool { return o.Name == s.Name }) {
+	if clash || slices.ContainsFunc(c.out, func(o api.StageSpec) bool { return o.Name == s.Name }) {
 		c.r.fail(c.current.node, "the stage %s needs an intermediate stage named %s, but another stage has that name: rename one of the two", c.current.name, s.Name)
 		return
 	}
@@ -289,7 +289,7 @@ func (c *compiler) emit(s node.StageSpec) {
 }
 
 // take emits all stages but the last, with which the pipe continues.
-func (c *compiler) take(p *pipe, stages []node.StageSpec, gives form) {
+func (c *compiler) take(p *pipe, stages []api.StageSpec, gives form) {
 	for _, s := range stages[:len(stages)-1] {
 		c.emit(s)
 	}
@@ -297,7 +297,7 @@ func (c *compiler) take(p *pipe, stages []node.StageSpec, gives form) {
 }
 
 // addProgram adds a program, and gives it the stage's side data.
-func (c *compiler) addProgram(p *pipe, program node.ProgramSpec) {
+func (c *compiler) addProgram(p *pipe, program api.ProgramSpec) {
 	if len(c.current.beside) > 0 && p.alone {
 		c.cut(p)
 	}
@@ -310,7 +310,7 @@ func (c *compiler) addProgram(p *pipe, program node.ProgramSpec) {
 }
 
 // operation adds a built-in operation. It returns an error for invalid arguments.
-func (c *compiler) operation(p *pipe, op node.ProgramSpec) error {
+func (c *compiler) operation(p *pipe, op api.ProgramSpec) error {
 	if err := ops.Check(op.Func, []byte(op.Args)); err != nil {
 		return err
 	}

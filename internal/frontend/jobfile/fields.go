@@ -4,8 +4,8 @@ import (
 	"encoding/json"
 	"slices"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/sortkey"
-	"github.com/meshnode/meshnode/node"
 )
 
 // sortOptions returns options of sort(1) for the lines of p. If a built-in verb wrote those lines
@@ -39,7 +39,7 @@ func writesTabs(s step, before bool) bool {
 	return before // the remaining verbs only select or reorder lines
 }
 
-func operationWritesTabs(op node.ProgramSpec, before bool) bool {
+func operationWritesTabs(op api.ProgramSpec, before bool) bool {
 	switch op.Func {
 	case "csv":
 		var args struct{ To string }

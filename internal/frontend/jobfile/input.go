@@ -7,8 +7,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/sortkey"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -94,7 +94,7 @@ func inAdvice(name string) string {
 // latter.
 func (r *reader) paths(in *input, n *yaml.Node) {
 	for _, i := range r.list(n, "in") {
-		if strings.HasPrefix(i.text, node.TreePrefix) {
+		if strings.HasPrefix(i.text, api.TreePrefix) {
 			in.paths = append(in.paths, i.text)
 			continue
 		}

@@ -10,13 +10,13 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/quantity"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 // job parses the top-level mapping.
-func (r *reader) job(root *yaml.Node, o Options) (spec node.JobSpec) {
+func (r *reader) job(root *yaml.Node, o Options) (spec api.JobSpec) {
 	var stages, in *yaml.Node
 	packed := false
 	parts := 0
@@ -223,8 +223,8 @@ func (r *reader) require(n *yaml.Node) (q protocol.Require) {
 		{"network", func(n *yaml.Node) { q.Network = r.flag(n, "network") }},
 		{"labels", func(n *yaml.Node) {
 			for _, i := range r.list(n, "labels") {
-				if err := node.CheckLabel(i.text); err != nil {
-					r.fail(i.node, "labels: %s", strings.TrimPrefix(err.Error(), node.ErrInput.Error()+": "))
+				if err := api.CheckLabel(i.text); err != nil {
+					r.fail(i.node, "labels: %s", strings.TrimPrefix(err.Error(), api.ErrInput.Error()+": "))
 				}
 				q.Labels = append(q.Labels, i.text)
 			}

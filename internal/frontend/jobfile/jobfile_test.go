@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/frontend/jobfile"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -43,16 +43,16 @@ var disk = files{"dir/a.txt", "dir/b.txt", "dir/u.csv", "dir/m.go", "dir/r.wasm"
 
 const cid = "bafkreihdwdcefgh4dqkjv67uzcmw7ojee6xedzdetojuzjevtenxquvyku"
 
-func parse(text string) (node.JobSpec, error) { return parseOn(text, disk) }
+func parse(text string) (api.JobSpec, error) { return parseOn(text, disk) }
 
-func parseOn(text string, disk files) (node.JobSpec, error) {
+func parseOn(text string, disk files) (api.JobSpec, error) {
 	return jobfile.Parse("dir/job.yaml", []byte(text), jobfile.Options{Disk: disk, Lookup: func(name string) (string, bool) {
 		return "here", name == "HERE"
 	}})
 }
 
 // must parses a valid job file.
-func must(t *testing.T, text string) node.JobSpec {
+func must(t *testing.T, text string) api.JobSpec {
 	t.Helper()
 	spec, err := parse(text)
 	if err != nil {
@@ -83,14 +83,14 @@ stages:
   - name: all
     map: m.go
 `)
-	want := node.JobSpec{
+	want := api.JobSpec{
 		Name: "words", Files: []string{"dir/u.csv", "dir/sub/a.txt"}, Env: []string{"A=b=c", "HERE=here", "N=1"},
 		Split: 64 << 20, Timeout: 5 * time.Minute, Memory: 2 << 30, LogLimit: 1 << 10, Output: 1_000_000, Copies: 2,
 		Mode: protocol.Provenance, Expire: 24 * time.Hour, Keep: 14 * 24 * time.Hour,
 		Policy:  protocol.Policy{Strategy: protocol.ByLocality, Queue: protocol.ByPriority, Priority: -3, Retries: 7},
 		Require: protocol.Require{Cores: 2, Memory: 8 << 30, Labels: []string{"gpu", "zone=attic"}},
-		Stages: []node.StageSpec{{Name: "all", Inputs: []string{"dir/a.txt"}, Text: true,
-			Steps: []node.ProgramSpec{{Kind: protocol.Wasm, Path: "dir/m.go"}}}},
+		Stages: []api.StageSpec{{Name: "all", Inputs: []string{"dir/a.txt"}, Text: true,
+			Steps: []api.ProgramSpec{{Kind: protocol.Wasm, Path: "dir/m.go"}}}},
 	}
 	if got, want := fmt.Sprintf("%+v", spec), fmt.Sprintf("%+v", want); got != want {
 		t.Errorf("got\n%s, want\n%s", got, want)
@@ -101,7 +101,7 @@ stages:
 }
 
 // outline summarizes the stages as NAME<FROM+BESIDE:STEPS>PARTITIONS.
-func outline(spec node.JobSpec) string {
+func outline(spec api.JobSpec) string {
 	var out []string
 	for _, s := range spec.Stages {
 		text := s.Name

@@ -11,8 +11,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/frontend/schema"
-	"github.com/meshnode/meshnode/node"
 )
 
 // MaxFile bounds the size of a job file.
@@ -32,7 +32,7 @@ type Options struct {
 
 // Parse converts the text of a job file to a job. The file's name provides the base of relative
 // paths and the default job name. Errors have the type *Mistakes.
-func Parse(file string, text []byte, o Options) (node.JobSpec, error) {
+func Parse(file string, text []byte, o Options) (api.JobSpec, error) {
 	r := &reader{dir: filepath.Dir(file), disk: o.Disk, lister: o.Files, lookup: o.Lookup, parts: o.Partitions}
 	if r.disk == nil {
 		r.disk = osDisk{}
@@ -43,7 +43,7 @@ func Parse(file string, text []byte, o Options) (node.JobSpec, error) {
 	if r.lookup == nil {
 		r.lookup = os.LookupEnv
 	}
-	var spec node.JobSpec
+	var spec api.JobSpec
 	if root := r.document(text); root != nil {
 		spec = r.job(root, o)
 		if spec.Name == "" {
@@ -55,7 +55,7 @@ func Parse(file string, text []byte, o Options) (node.JobSpec, error) {
 	}
 	all := &Mistakes{File: file, All: r.mistakes}
 	all.sort()
-	return node.JobSpec{}, all
+	return api.JobSpec{}, all
 }
 
 // document returns the file's only YAML document, or nil after reporting an error.

@@ -6,7 +6,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -14,24 +14,24 @@ import (
 const ProgramForms = "a program is x.wasm, x.go (compiled here), exec:COMMAND ARGS, or func:NAME"
 
 // Program parses the specification of a program.
-func Program(text string) (node.ProgramSpec, error) {
+func Program(text string) (api.ProgramSpec, error) {
 	scheme, rest, _ := strings.Cut(text, ":")
 	rest = strings.TrimSpace(rest)
 	switch {
 	case scheme == "exec" && rest != "":
-		return node.ProgramSpec{Kind: protocol.Exec, Command: rest}, nil
+		return api.ProgramSpec{Kind: protocol.Exec, Command: rest}, nil
 	case scheme == "func" && rest != "":
-		return node.ProgramSpec{Kind: protocol.Func, Func: rest}, nil
+		return api.ProgramSpec{Kind: protocol.Func, Func: rest}, nil
 	case scheme == "exec" || scheme == "func":
-		return node.ProgramSpec{}, fmt.Errorf("the program %q names nothing after the colon", text)
+		return api.ProgramSpec{}, fmt.Errorf("the program %q names nothing after the colon", text)
 	case strings.HasSuffix(text, ".wasm") || strings.HasSuffix(text, ".go"):
-		return node.ProgramSpec{Kind: protocol.Wasm, Path: text}, nil
+		return api.ProgramSpec{Kind: protocol.Wasm, Path: text}, nil
 	}
-	return node.ProgramSpec{}, fmt.Errorf("%q is not a program", text)
+	return api.ProgramSpec{}, fmt.Errorf("%q is not a program", text)
 }
 
 // program parses a program, and checks that its file exists.
-func (r *reader) program(n *yaml.Node, what string) (p node.ProgramSpec) {
+func (r *reader) program(n *yaml.Node, what string) (p api.ProgramSpec) {
 	text, ok := r.text(n, what)
 	if !ok {
 		return p

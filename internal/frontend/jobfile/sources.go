@@ -3,7 +3,7 @@ package jobfile
 import (
 	"slices"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -18,13 +18,13 @@ func (c *compiler) settleInputs() {
 		if len(s.Steps) > 0 {
 			parses = parsesLines(s.Steps[0])
 		}
-		samples := sampled[s.Name] || slices.ContainsFunc(s.Steps, func(p node.ProgramSpec) bool {
+		samples := sampled[s.Name] || slices.ContainsFunc(s.Steps, func(p api.ProgramSpec) bool {
 			return p.Kind == protocol.Builtin && p.Func == "sample"
 		})
 		for _, name := range s.From {
 			parsed[name], sampled[name] = parsed[name] || parses, sampled[name] || samples
 		}
-		if slices.ContainsFunc(s.Steps, func(p node.ProgramSpec) bool { return p.Kind == protocol.Builtin && p.Func == "lookup" }) {
+		if slices.ContainsFunc(s.Steps, func(p api.ProgramSpec) bool { return p.Kind == protocol.Builtin && p.Func == "lookup" }) {
 			for _, name := range s.Beside {
 				parsed[name] = true
 			}
@@ -34,4 +34,4 @@ func (c *compiler) settleInputs() {
 	}
 }
 
-func parsesLines(p node.ProgramSpec) bool { return p.Kind == protocol.Builtin && p.Func != "cat" }
+func parsesLines(p api.ProgramSpec) bool { return p.Kind == protocol.Builtin && p.Func != "cat" }

@@ -7,7 +7,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -34,7 +34,7 @@ type step struct {
 var stageName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_-]{0,59}$`)
 
 // stages parses and compiles the list of stages. All is the input of stages that name none.
-func (r *reader) stages(n *yaml.Node, all *input) []node.StageSpec {
+func (r *reader) stages(n *yaml.Node, all *input) []api.StageSpec {
 	v := follow(n)
 	if v.Kind != yaml.SequenceNode || len(v.Content) == 0 {
 		r.fail(n, "stages must be a list of mappings, each with a name, not %s", describe(n))

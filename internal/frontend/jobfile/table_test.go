@@ -17,14 +17,14 @@ import (
 
 	"github.com/parquet-go/parquet-go"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/frontend/flow/flowtest"
 	"github.com/meshnode/meshnode/internal/frontend/jobfile"
 	"github.com/meshnode/meshnode/internal/frontend/schema"
-	"github.com/meshnode/meshnode/node"
 )
 
 // parseTables parses a job that writes CSV, over files in memory.
-func parseTables(stages string, in map[string]string) (node.JobSpec, error) {
+func parseTables(stages string, in map[string]string) (api.JobSpec, error) {
 	list := func(name string) ([]schema.File, error) {
 		read := func(use func(io.ReaderAt, int64) error) error {
 			return use(strings.NewReader(in[name]), int64(len(in[name])))

@@ -6,7 +6,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 )
 
 // verb is an operation of a stage, with its options.
@@ -125,7 +125,7 @@ func (r *reader) needs(n *yaml.Node, seen map[string]*yaml.Node, verb, option, e
 }
 
 // programVerb is a verb that runs a program on the stage's input.
-type programVerb struct{ program node.ProgramSpec }
+type programVerb struct{ program api.ProgramSpec }
 
 func readProgramVerb(r *reader, n *yaml.Node, name string) verb {
 	v := &programVerb{}

@@ -6,9 +6,9 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/ops"
 	"github.com/meshnode/meshnode/internal/frontend/flow"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -96,7 +96,7 @@ func (v *csvVerb) compile(c *compiler, p *pipe, _ string) error {
 // isRemote reports whether an input is stored in the mesh.
 func isRemote(input string) bool {
 	_, err := protocol.ParseCID(input)
-	return err == nil || strings.HasPrefix(input, node.TreePrefix)
+	return err == nil || strings.HasPrefix(input, api.TreePrefix)
 }
 
 // readFilesDirectly makes p read input files in place of stages that only pass those files on.
@@ -117,7 +117,7 @@ func (c *compiler) readFilesDirectly(p *pipe) {
 
 // passedFiles returns one stage that reads the same files as the named stages, if those stages do
 // nothing else.
-func (c *compiler) passedFiles(names []string) (all node.StageSpec, ok bool) {
+func (c *compiler) passedFiles(names []string) (all api.StageSpec, ok bool) {
 	for i, name := range names {
 		one := c.compiled[name].spec
 		if one.Name == "" || len(one.Steps) > 0 || one.Kind == protocol.ReduceStage || one.Width != 0 {
@@ -147,7 +147,7 @@ func (c *compiler) passedFiles(names []string) (all node.StageSpec, ok bool) {
 func (c *compiler) release(names []string) {
 	for _, name := range names {
 		if c.readers[name]--; c.readers[name] == 0 {
-			c.out = slices.DeleteFunc(c.out, func(s node.StageSpec) bool { return s.Name == name })
+			c.out = slices.DeleteFunc(c.out, func(s api.StageSpec) bool { return s.Name == name })
 			c.release(c.compiled[name].spec.From)
 		}
 	}

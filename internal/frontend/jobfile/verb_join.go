@@ -9,9 +9,9 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/table"
 	"github.com/meshnode/meshnode/internal/frontend/flow"
-	"github.com/meshnode/meshnode/node"
 )
 
 // joinVerb joins the stages in from.
@@ -86,12 +86,12 @@ func (c *compiler) joinStage(d *decl, v *joinVerb) {
 }
 
 // shuffle returns the stages of a join that partitions all sides.
-func (v *joinVerb) shuffle(c *compiler, d *decl, plan table.Join) []node.StageSpec {
+func (v *joinVerb) shuffle(c *compiler, d *decl, plan table.Join) []api.StageSpec {
 	name := d.name
 	if slices.ContainsFunc(d.steps[1:], func(s step) bool { _, is := s.verb.(wide); return is }) {
 		name = c.label("join")
 	}
-	var sides []node.StageSpec
+	var sides []api.StageSpec
 	for _, ref := range d.from {
 		side, ok := c.reopen(ref.text, v)
 		if !ok {
@@ -106,7 +106,7 @@ func (v *joinVerb) shuffle(c *compiler, d *decl, plan table.Join) []node.StageSp
 }
 
 // lookup returns the stages of a join with a table that each task holds in memory.
-func (v *joinVerb) lookup(c *compiler, from []item, plan table.Join) []node.StageSpec {
+func (v *joinVerb) lookup(c *compiler, from []item, plan table.Join) []api.StageSpec {
 	if v.on == nil {
 		return flow.Lookup("", fromStage(from[0].text), from[1].text, v.how, v.absent)
 	}
@@ -152,4 +152,4 @@ func (v *joinVerb) plan(c *compiler, from []item) (table.Join, error) {
 }
 
 // fromStage returns a stage that reads another.
-func fromStage(name string) node.StageSpec { return node.StageSpec{From: []string{name}} }
+func fromStage(name string) api.StageSpec { return api.StageSpec{From: []string{name}} }

@@ -6,9 +6,9 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/sortkey"
 	"github.com/meshnode/meshnode/internal/frontend/flow"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -63,7 +63,7 @@ func readReduce(r *reader, n *yaml.Node, name string) verb {
 	return v
 }
 
-func (r *reader) combiner(n *yaml.Node) *node.ProgramSpec {
+func (r *reader) combiner(n *yaml.Node) *api.ProgramSpec {
 	p := r.program(n, "combine")
 	return &p
 }

@@ -8,14 +8,14 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/ops"
 	"github.com/meshnode/meshnode/internal/frontend/flow"
-	"github.com/meshnode/meshnode/node"
 )
 
 // opVerb is a verb that runs a built-in operation on the stage's input.
 type opVerb struct {
-	op     node.ProgramSpec
+	op     api.ProgramSpec
 	in     form
 	out    form
 	beside bool // the operation reads one stage as side data
@@ -38,7 +38,7 @@ func (v *opVerb) compile(c *compiler, p *pipe, _ string) error {
 }
 
 // checkOp validates the arguments of an operation.
-func (r *reader) checkOp(n *yaml.Node, op node.ProgramSpec) {
+func (r *reader) checkOp(n *yaml.Node, op api.ProgramSpec) {
 	if err := ops.Check(op.Func, []byte(op.Args)); err != nil {
 		r.fail(n, "%s", strings.TrimPrefix(err.Error(), "invalid arguments for operation "))
 	}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/meshfs"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -83,7 +82,7 @@ func (r *Request) inputsOf(text string) ([]string, error) {
 	}
 	var out []string
 	for _, pattern := range splitOutside(text, ',') {
-		if strings.HasPrefix(pattern, node.TreePrefix+"/") { // the node expands * and ?
+		if strings.HasPrefix(pattern, api.TreePrefix+"/") { // the node expands * and ?
 			out = append(out, braces(pattern)...)
 			continue
 		}
@@ -175,7 +174,7 @@ func (r *Request) CheckTree(ctx context.Context, tree meshfs.Lister) error {
 		return err
 	}
 	for _, input := range inputs {
-		if pattern, inTree := strings.CutPrefix(input, node.TreePrefix); inTree {
+		if pattern, inTree := strings.CutPrefix(input, api.TreePrefix); inTree {
 			if err := checkFlat(ctx, tree, pattern); err != nil {
 				return fmt.Errorf("-input %s: %w", input, err)
 			}
@@ -206,7 +205,7 @@ func checkFlat(ctx context.Context, tree meshfs.Lister, pattern string) error {
 		}
 		for _, e := range entries {
 			if e.Kind == api.KindFolder && !isHidden(e.Path) {
-				return subdirectoryError(node.TreePrefix + e.Path)
+				return subdirectoryError(api.TreePrefix + e.Path)
 			}
 		}
 	}

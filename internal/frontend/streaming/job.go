@@ -9,15 +9,15 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/frontend/flow"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 // Job builds the job and resolves its files. Renamed files are linked into dir, which must exist
 // until the job has been submitted.
-func (r *Request) Job(dir string) (node.JobSpec, error) {
-	spec := node.JobSpec{
+func (r *Request) Job(dir string) (api.JobSpec, error) {
+	spec := api.JobSpec{
 		Name: r.conf.name, Timeout: r.conf.timeout, IdleTimeout: r.conf.idle, Memory: r.conf.memory, Split: r.conf.split,
 		Secrets: r.secrets, Policy: r.policy,
 	}
@@ -36,15 +36,15 @@ func (r *Request) Job(dir string) (node.JobSpec, error) {
 	if spec.Files, err = r.linkFiles(dir); err != nil {
 		return spec, err
 	}
-	read := node.StageSpec{Name: "map", Kind: protocol.MapStage, Inputs: inputs, Apart: true, Text: true, SkipHidden: true}
+	read := api.StageSpec{Name: "map", Kind: protocol.MapStage, Inputs: inputs, Apart: true, Text: true, SkipHidden: true}
 	if read.Steps, err = r.steps(r.mapper, phaseMap); err != nil {
 		return spec, err
 	}
 	if r.conf.reduces == 0 || r.reducer == "NONE" {
-		spec.Stages = []node.StageSpec{read}
+		spec.Stages = []api.StageSpec{read}
 		return spec, nil
 	}
-	reduce := node.StageSpec{Name: "reduce", Kind: protocol.ReduceStage, From: []string{read.Name}}
+	reduce := api.StageSpec{Name: "reduce", Kind: protocol.ReduceStage, From: []string{read.Name}}
 	if reduce.Steps, err = r.steps(r.reducer, phaseReduce); err != nil {
 		return spec, err
 	}
@@ -54,7 +54,7 @@ func (r *Request) Job(dir string) (node.JobSpec, error) {
 	} else if err := r.combine(&read); err != nil {
 		return spec, err
 	}
-	spec.Stages = []node.StageSpec{read, reduce}
+	spec.Stages = []api.StageSpec{read, reduce}
 	return spec, nil
 }
 
@@ -69,7 +69,7 @@ func (c *conf) byFields() bool {
 }
 
 // byFields adds the hadoop operation, which partitions and sorts by key fields.
-func (r *Request) byFields(read, reduce *node.StageSpec) {
+func (r *Request) byFields(read, reduce *api.StageSpec) {
 	c := &r.conf
 	args := struct {
 		Separator  string `json:"separator"`
@@ -89,7 +89,7 @@ func (r *Request) byFields(read, reduce *node.StageSpec) {
 }
 
 // combine adds the combiner.
-func (r *Request) combine(read *node.StageSpec) error {
+func (r *Request) combine(read *api.StageSpec) error {
 	switch {
 	case r.reducer == "aggregate" && (r.combiner == "" || r.combiner == "aggregate"):
 		sum := flow.Op("sum", struct{}{})
@@ -110,18 +110,18 @@ func (r *Request) combine(read *node.StageSpec) error {
 const onlyLongs = `awk '!sub(/^LongValueSum:/, "") { print "the aggregate reducer supports only LongValueSum:KEY<TAB>NUMBER, not: " $0 > "/dev/stderr"; exit 3 } { print }'`
 
 // steps returns the steps for a command or class.
-func (r *Request) steps(command, phase string) ([]node.ProgramSpec, error) {
+func (r *Request) steps(command, phase string) ([]api.ProgramSpec, error) {
 	name := simpleName(command)
 	switch {
 	case command == "", name == "IdentityMapper" && phase == phaseMap, name == "IdentityReducer" && phase != phaseMap:
 		return nil, nil
 	case command == "aggregate" && phase == phaseReduce:
-		return []node.ProgramSpec{flow.Op("sum", struct{}{}), {Kind: protocol.Exec, Command: onlyLongs}}, nil
+		return []api.ProgramSpec{flow.Op("sum", struct{}{}), {Kind: protocol.Exec, Command: onlyLongs}}, nil
 	case strings.HasPrefix(command, "org.apache.") || command == "aggregate":
 		return nil, fmt.Errorf("the %s %s is not supported: use a command, IdentityMapper, IdentityReducer, or aggregate as the reducer", phase, command)
 	}
 	text, err := r.shell(command, phase)
-	return []node.ProgramSpec{{Kind: protocol.Exec, Command: text}, flow.Op("newlines", struct{}{})}, err
+	return []api.ProgramSpec{{Kind: protocol.Exec, Command: text}, flow.Op("newlines", struct{}{})}, err
 }
 
 // environment returns the job-wide variables that Hadoop gives to programs.

@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/disk"
 	"github.com/meshnode/meshnode/internal/lifetime"
-	"github.com/meshnode/meshnode/storage"
 )
 
 const (
@@ -150,7 +150,7 @@ func (s *Switch) Pause(ctx context.Context, d time.Duration) error {
 			return err
 		}
 		// The owner gets the machine back even if its disk is full.
-		if err := storage.ReplaceFile(s.path, text, true); err != nil {
+		if err := disk.ReplaceFile(s.path, text, true); err != nil {
 			saveErr = fmt.Errorf("the node is paused, but will not be after a restart: %w", err)
 		}
 		p.Requested, p.Until = true, r.Until

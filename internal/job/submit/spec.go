@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"crypto/rand"
 	"fmt"
-	"regexp"
 	"runtime"
 	"strings"
 	"time"
@@ -25,19 +24,6 @@ const (
 
 // reservedEnv is the prefix of the environment variables that the mesh sets for a task.
 const reservedEnv = "MESHNODE_"
-
-var labelPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._/-]*(=[!-+\--~]*)?$`)
-
-// CheckLabel fails with api.ErrInput unless a label has the form NAME or NAME=VALUE.
-func CheckLabel(label string) error {
-	if len(label) > protocol.MaxName {
-		return fmt.Errorf("%w: the label %.32q... has %d bytes; the limit is %d", api.ErrInput, label, len(label), protocol.MaxName)
-	}
-	if !labelPattern.MatchString(label) {
-		return fmt.Errorf("%w: %q is not a valid label; use NAME or NAME=VALUE, with only letters, digits and . _ / - in the name, and no commas or spaces in the value", api.ErrInput, label)
-	}
-	return nil
-}
 
 // checkSpec rejects the errors that can be found before anything is stored or sent. The rest is
 // checked with the manifest.
@@ -66,7 +52,7 @@ func checkSpec(s *api.JobSpec) error {
 // CheckRequire fails with api.ErrInput if a requirement is malformed or exceeds a limit.
 func CheckRequire(r protocol.Require) error {
 	for _, l := range r.Labels {
-		if err := CheckLabel(l); err != nil {
+		if err := api.CheckLabel(l); err != nil {
 			return err
 		}
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/disk"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage"
 )
 
 // Limits for RPCs.
@@ -64,7 +64,7 @@ func (h *handler[Q, A]) answer(ctx context.Context, from peer.ID, q *Q) *A {
 	if a == nil {
 		a = new(A)
 	}
-	by.Full = protocol.By(a).Full || errors.Is(err, storage.ErrFull)
+	by.Full = protocol.By(a).Full || errors.Is(err, disk.ErrFull)
 	if err != nil {
 		h.w.cfg.Refused(CauseOf(err))
 		by.Error = protocol.Cut(err.Error(), protocol.MaxText)

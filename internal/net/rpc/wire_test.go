@@ -16,8 +16,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"go.uber.org/goleak"
 
+	"github.com/meshnode/meshnode/internal/disk"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage"
 )
 
 // testTimeout bounds every wait in these tests.
@@ -190,7 +190,7 @@ func TestFullStoreIsReported(t *testing.T) {
 	w := New(Config{Host: a})
 	defer w.Close()
 	Handle(w, protocol.HoldCall, func(context.Context, peer.ID, *protocol.Hold) (*protocol.PlainAnswer, error) {
-		return nil, fmt.Errorf("holding: %w", storage.ErrFull)
+		return nil, fmt.Errorf("holding: %w", disk.ErrFull)
 	})
 	if answer, err := Ask(t.Context(), w, a.ID(), protocol.HoldCall, &protocol.Hold{}, testTimeout); err == nil || !answer.Full {
 		t.Errorf("answer %+v, %v", answer, err)

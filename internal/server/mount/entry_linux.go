@@ -11,8 +11,8 @@ import (
 	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/server/treefs"
-	"github.com/meshnode/meshnode/node"
 )
 
 const (
@@ -75,11 +75,11 @@ func (e *entry) lastPath() (string, error) {
 }
 
 // typeOf returns the file type bits of a mode.
-func typeOf(kind node.FileKind) uint32 {
+func typeOf(kind api.FileKind) uint32 {
 	switch kind {
-	case node.KindFolder:
+	case api.KindFolder:
 		return syscall.S_IFDIR
-	case node.KindLink:
+	case api.KindLink:
 		return syscall.S_IFLNK
 	}
 	return syscall.S_IFREG
@@ -87,7 +87,7 @@ func typeOf(kind node.FileKind) uint32 {
 
 // fill reports the entry's attributes to the kernel. While the entry is open, those of the open
 // version take precedence over info, because the kernel limits reads to the size that it was told.
-func (e *entry) fill(out *fuse.Attr, info node.FileInfo) {
+func (e *entry) fill(out *fuse.Attr, info api.FileInfo) {
 	const blockSize, sector = 4096, 512
 	e.mu.Lock()
 	if len(e.handles) > 0 {
@@ -98,7 +98,7 @@ func (e *entry) fill(out *fuse.Attr, info node.FileInfo) {
 	out.Mode = typeOf(info.Kind) | info.Mode&0o777
 	out.Size = uint64(info.Size)
 	out.Nlink = 1
-	if info.Kind == node.KindLink {
+	if info.Kind == api.KindLink {
 		out.Size = uint64(len(info.Target))
 	}
 	out.Blocks, out.Blksize = (out.Size+sector-1)/sector, blockSize
@@ -130,7 +130,7 @@ func (e *entry) Lookup(kernel context.Context, name string, out *fuse.EntryOut) 
 	return child, errno
 }
 
-type statFunc func(ctx context.Context, name string) (node.FileInfo, error)
+type statFunc func(ctx context.Context, name string) (api.FileInfo, error)
 
 func (e *entry) lookup(kernel context.Context, name string, stat statFunc, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
 	ctx, done := e.m.request(kernel)
@@ -212,13 +212,13 @@ func (e *entry) unname(name string) {
 }
 
 // stat returns the entry's attributes, which may be cached.
-func (e *entry) stat(ctx context.Context) (node.FileInfo, error) {
+func (e *entry) stat(ctx context.Context) (api.FileInfo, error) {
 	if h := e.anyHandle(); h != nil {
 		return h.Stat(), nil
 	}
 	at, err := e.lastPath()
 	if err != nil {
-		return node.FileInfo{}, err
+		return api.FileInfo{}, err
 	}
 	info, err := e.m.files.Stat(ctx, at)
 	if err == nil && typeOf(info.Kind) != e.Mode() {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/hanwen/go-fuse/v2/fs"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/server/treefs"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/storage"
 )
 
@@ -32,13 +32,13 @@ var errnos = []struct {
 	errno syscall.Errno
 }{
 	{treefs.ErrNoLock, syscall.ENOLCK},
-	{node.ErrUnreachable, syscall.EIO}, // never ENOENT: programs act on a missing file
+	{api.ErrUnreachable, syscall.EIO}, // never ENOENT: programs act on a missing file
 	{errStale, syscall.ESTALE},
 	{iofs.ErrNotExist, syscall.ENOENT},
 	{iofs.ErrExist, syscall.EEXIST},
-	{node.ErrIsFolder, syscall.EISDIR},
-	{node.ErrNotFolder, syscall.ENOTDIR},
-	{node.ErrNotEmpty, syscall.ENOTEMPTY},
+	{api.ErrIsFolder, syscall.EISDIR},
+	{api.ErrNotFolder, syscall.ENOTDIR},
+	{api.ErrNotEmpty, syscall.ENOTEMPTY},
 	{treefs.ErrLocked, syscall.EAGAIN},
 	{treefs.ErrReadOnly, syscall.EROFS},
 	{treefs.ErrTooLong, syscall.ENAMETOOLONG},
@@ -46,7 +46,7 @@ var errnos = []struct {
 	{treefs.ErrTooMany, syscall.ENFILE},
 	{storage.ErrFull, syscall.ENOSPC},
 	{syscall.ENOSPC, syscall.ENOSPC},
-	{node.ErrInput, syscall.EINVAL},
+	{api.ErrInput, syscall.EINVAL},
 	{context.DeadlineExceeded, syscall.EIO},
 	{context.Canceled, syscall.EINTR},
 }

@@ -17,10 +17,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/server/mount"
 	"github.com/meshnode/meshnode/internal/server/treefs"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/testnet"
 )
 
@@ -213,7 +213,7 @@ func TestReadOnly(t *testing.T) {
 	if err := tree.Mkdir(t.Context(), "/sub", 0o755, false); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := tree.Write(t.Context(), node.FileInfo{Path: "/sub/x", Mode: 0o644}, strings.NewReader("x")); err != nil {
+	if _, err := tree.Write(t.Context(), api.FileInfo{Path: "/sub/x", Mode: 0o644}, strings.NewReader("x")); err != nil {
 		t.Fatal(err)
 	}
 	dir := mounted(t, tree, treefs.Options{Root: "/sub", ReadOnly: true})

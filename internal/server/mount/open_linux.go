@@ -14,8 +14,8 @@ import (
 	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/server/treefs"
-	"github.com/meshnode/meshnode/node"
 )
 
 // Open opens the current version of the file. If this inode cannot show that version, Open returns
@@ -48,7 +48,7 @@ func (e *entry) open(ctx context.Context, flags int, retry bool) (*handle, error
 	if err == nil {
 		current, err = e.m.files.Open(ctx, at, flags, 0)
 	}
-	if errors.Is(err, node.ErrIsFolder) || errors.Is(err, node.ErrInput) {
+	if errors.Is(err, api.ErrIsFolder) || errors.Is(err, api.ErrInput) {
 		err = errStale // the name now has another type
 	}
 	if err = staleIfMissing(err); err != nil && !errors.Is(err, errStale) {

@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/server/treefs"
 	"github.com/meshnode/meshnode/internal/server/treefs/treefstest"
 	"github.com/meshnode/meshnode/node"
@@ -137,11 +138,11 @@ func (m twoMounts) snapshot(t *testing.T) {
 func (m twoMounts) collection(t *testing.T) {
 	_, b := m.paths(t)
 	ctx, tree, content := t.Context(), m.net.Node(0).Tree(), strings.Repeat("retained", 1<<19)
-	info, err := tree.Write(ctx, node.FileInfo{Path: "/" + filepath.Base(b), Mode: 0o644, Copies: 1}, strings.NewReader(content))
+	info, err := tree.Write(ctx, api.FileInfo{Path: "/" + filepath.Base(b), Mode: 0o644, Copies: 1}, strings.NewReader(content))
 	must(t, err)
-	control, err := tree.Write(ctx, node.FileInfo{Path: "/control", Copies: 1}, strings.NewReader("never opened"))
+	control, err := tree.Write(ctx, api.FileInfo{Path: "/control", Copies: 1}, strings.NewReader("never opened"))
 	must(t, err)
-	collected := func(file node.FileInfo) func() bool {
+	collected := func(file api.FileInfo) func() bool {
 		return func() bool {
 			for i := range 3 {
 				must(t, second(m.net.Node(i).Collect(ctx, node.CollectOptions{All: true})))
@@ -356,7 +357,7 @@ func TestOutageIsAnIOError(t *testing.T) {
 	dir := mounted(t, tree, treefs.Options{})
 	known := filepath.Join(dir, "known")
 	must(t, os.WriteFile(known, []byte("x"), 0o644))
-	tree.FailLookups(func(string, string) error { return node.ErrUnreachable })
+	tree.FailLookups(func(string, string) error { return api.ErrUnreachable })
 	defer tree.FailLookups(nil)
 	for what, err := range map[string]error{
 		"list":   second(os.ReadDir(dir)),

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 )
 
 const (
@@ -29,12 +29,12 @@ type attributeCache struct {
 }
 
 type cachedInfo struct {
-	info  node.FileInfo
+	info  api.FileInfo
 	until time.Time
 }
 
 // stat returns the attributes of a path from the cache or the tree.
-func (a *attributeCache) stat(ctx context.Context, tree Names, full string) (node.FileInfo, error) {
+func (a *attributeCache) stat(ctx context.Context, tree Names, full string) (api.FileInfo, error) {
 	a.mu.Lock()
 	k := a.names[full]
 	a.mu.Unlock()
@@ -45,7 +45,7 @@ func (a *attributeCache) stat(ctx context.Context, tree Names, full string) (nod
 }
 
 // fetch returns the attributes of a path from the tree, and updates the cache.
-func (a *attributeCache) fetch(ctx context.Context, tree Names, full string) (node.FileInfo, error) {
+func (a *attributeCache) fetch(ctx context.Context, tree Names, full string) (api.FileInfo, error) {
 	asked := a.token()
 	info, err := tree.Stat(ctx, full)
 	switch {
@@ -57,7 +57,7 @@ func (a *attributeCache) fetch(ctx context.Context, tree Names, full string) (no
 		defer a.mu.Unlock()
 		delete(a.names, full)
 	}
-	return node.FileInfo{}, err
+	return api.FileInfo{}, err
 }
 
 // token returns a token to take before a request to the tree, for store and unchanged.
@@ -68,7 +68,7 @@ func (a *attributeCache) token() uint64 {
 }
 
 // store caches an answer of the tree.
-func (a *attributeCache) store(asked uint64, info node.FileInfo) {
+func (a *attributeCache) store(asked uint64, info api.FileInfo) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if !a.unchangedLocked(asked, info.Path) {

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -67,7 +67,7 @@ func (b *blockCache) close() {
 }
 
 // readAt reads the content of a file, as io.ReaderAt does.
-func (b *blockCache) readAt(ctx context.Context, info node.FileInfo, p []byte, off int64) (n int, err error) {
+func (b *blockCache) readAt(ctx context.Context, info api.FileInfo, p []byte, off int64) (n int, err error) {
 	for n < len(p) {
 		at := off + int64(n)
 		if at >= info.Size {
@@ -83,7 +83,7 @@ func (b *blockCache) readAt(ctx context.Context, info node.FileInfo, p []byte, o
 }
 
 // get waits for one block.
-func (b *blockCache) get(ctx context.Context, info node.FileInfo, index int64) ([]byte, error) {
+func (b *blockCache) get(ctx context.Context, info api.FileInfo, index int64) ([]byte, error) {
 	one := b.want(info, index)
 	select {
 	case <-one.ready:
@@ -94,14 +94,14 @@ func (b *blockCache) get(ctx context.Context, info node.FileInfo, index int64) (
 }
 
 // fetchAhead prefetches the blocks that follow index.
-func (b *blockCache) fetchAhead(info node.FileInfo, index int64) {
+func (b *blockCache) fetchAhead(info api.FileInfo, index int64) {
 	for i := index + 1; i <= index+readAhead && i*blockSize < info.Size; i++ {
 		b.want(info, i)
 	}
 }
 
 // want returns a block from the cache, and starts fetching it if it is missing.
-func (b *blockCache) want(info node.FileInfo, index int64) *block {
+func (b *blockCache) want(info api.FileInfo, index int64) *block {
 	key := blockKey{info.CID, index}
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -131,7 +131,7 @@ func (b *blockCache) remove(one *block) {
 	}
 }
 
-func (b *blockCache) fetch(one *block, info node.FileInfo) {
+func (b *blockCache) fetch(one *block, info api.FileInfo) {
 	defer close(one.ready)
 	one.data, one.err = b.read(info, one.key.index*blockSize)
 	if one.err != nil { // the next reader retries
@@ -141,7 +141,7 @@ func (b *blockCache) fetch(one *block, info node.FileInfo) {
 	}
 }
 
-func (b *blockCache) read(info node.FileInfo, off int64) ([]byte, error) {
+func (b *blockCache) read(info api.FileInfo, off int64) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(b.life, fetchTimeout)
 	defer cancel()
 	select {
@@ -163,7 +163,7 @@ func (b *blockCache) read(info node.FileInfo, off int64) ([]byte, error) {
 }
 
 // errShortContent returns the error for content that is shorter than its entry states.
-func errShortContent(info node.FileInfo) error {
+func errShortContent(info api.FileInfo) error {
 	return fmt.Errorf("reading %s: the content is shorter than the expected %d bytes: %w", info.Path, info.Size, io.ErrUnexpectedEOF)
 }
 

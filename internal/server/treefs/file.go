@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -33,7 +33,7 @@ type file struct {
 
 	mu sync.Mutex // guards the fields below, and is never held for long
 	// info.CID is the version that the next save is based on, or zero for a new file.
-	info     node.FileInfo
+	info     api.FileInfo
 	spool    *os.File // nil until the first write
 	gone     bool     // removed, replaced or abandoned: it must not be saved
 	lockLost bool     // its changes were made under a lock that was lost: saves fail
@@ -43,7 +43,7 @@ type file struct {
 }
 
 // state returns the file's state.
-func (f *file) state() (info node.FileInfo, spool *os.File) {
+func (f *file) state() (info api.FileInfo, spool *os.File) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.info, f.spool
@@ -147,7 +147,7 @@ func (f *file) drop() {
 }
 
 // pending returns the file's attributes, and whether it has changes that the tree lacks.
-func (f *file) pending() (node.FileInfo, bool) {
+func (f *file) pending() (api.FileInfo, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.info, !f.gone && f.written != f.saved

@@ -13,8 +13,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/lease"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -35,7 +35,7 @@ const (
 // Errors in addition to those of the tree, which are passed on.
 var (
 	ErrReadOnly = errors.New("the file or file system is read-only")
-	ErrTooLong  = fmt.Errorf("%w: a name of more than %d bytes, or a path of more than %d", node.ErrInput, MaxName, protocol.MaxEntryKey)
+	ErrTooLong  = fmt.Errorf("%w: a name of more than %d bytes, or a path of more than %d", api.ErrInput, MaxName, protocol.MaxEntryKey)
 	ErrTooLarge = errors.New("the file would be too large")
 	ErrTooMany  = fmt.Errorf("the limit of %d open files is reached", maxOpen)
 	ErrLocked   = errors.New("the file is locked")
@@ -45,8 +45,8 @@ var (
 
 // Names is the namespace of a tree.
 type Names interface {
-	Stat(ctx context.Context, path string) (node.FileInfo, error)
-	List(ctx context.Context, path string) ([]node.FileInfo, error)
+	Stat(ctx context.Context, path string) (api.FileInfo, error)
+	List(ctx context.Context, path string) ([]api.FileInfo, error)
 	Mkdir(ctx context.Context, path string, mode fs.FileMode, parents bool) error
 	Symlink(ctx context.Context, target, path string) error
 	SetAttributes(ctx context.Context, path string, mode *fs.FileMode, modTime *time.Time) error
@@ -57,10 +57,10 @@ type Names interface {
 
 // Contents reads and writes the files of a tree.
 type Contents interface {
-	Read(ctx context.Context, info node.FileInfo, offset, length int64, w io.Writer) error
-	Write(ctx context.Context, info node.FileInfo, r io.Reader) (node.FileInfo, error)
+	Read(ctx context.Context, info api.FileInfo, offset, length int64, w io.Writer) error
+	Write(ctx context.Context, info api.FileInfo, r io.Reader) (api.FileInfo, error)
 	// WriteHere is like Write, but does not wait for copies on other nodes. Copied waits for them.
-	WriteHere(ctx context.Context, info node.FileInfo, r io.Reader) (node.FileInfo, error)
+	WriteHere(ctx context.Context, info api.FileInfo, r io.Reader) (api.FileInfo, error)
 	Copied(ctx context.Context, root protocol.CID) error
 }
 

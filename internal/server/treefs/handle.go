@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 )
 
 // Handle is an open file. The caller must close it.
@@ -31,7 +31,7 @@ func (h *Handle) file() *file {
 }
 
 // Stat returns the attributes of the open version, including local changes.
-func (h *Handle) Stat() node.FileInfo {
+func (h *Handle) Stat() api.FileInfo {
 	info, _ := h.file().state()
 	return info
 }

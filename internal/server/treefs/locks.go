@@ -7,7 +7,7 @@ import (
 	"io/fs"
 	"time"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 )
 
 const (
@@ -75,7 +75,7 @@ func (h *Handle) tryLock(l Lock, queue bool) (revalidated bool, err error) {
 	switch {
 	case errors.Is(err, ErrLocked), errors.Is(err, ErrLockLost):
 		return false, err
-	case errors.Is(err, node.ErrInput) && !l.Exclusive:
+	case errors.Is(err, api.ErrInput) && !l.Exclusive:
 		// The node's role lets it write neither files nor leases. Its readers have snapshots.
 	case err != nil:
 		h.releaseIdleLease()
@@ -107,7 +107,7 @@ func (h *Handle) revalidate(ctx context.Context, firstLock bool) error {
 	}
 	f, err := h.t.openCurrent(ctx, full, nil, h.write)
 	switch {
-	case errors.Is(err, fs.ErrNotExist), errors.Is(err, node.ErrIsFolder), errors.Is(err, node.ErrInput):
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, api.ErrIsFolder), errors.Is(err, api.ErrInput):
 		return nil
 	case err != nil:
 		return err

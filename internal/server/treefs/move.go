@@ -6,7 +6,7 @@ import (
 	"io/fs"
 	"path"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 )
 
 // holdFiles keeps open files from being saved, moved or removed until undo is called.
@@ -22,15 +22,15 @@ func holdFiles(files []*file) (undo func()) {
 }
 
 // forgetEntry drops the cached attributes of an entry, including those of a folder's members.
-func (t *FS) forgetEntry(full string, kind node.FileKind) {
-	if kind == node.KindFolder {
+func (t *FS) forgetEntry(full string, kind api.FileKind) {
+	if kind == api.KindFolder {
 		full = ""
 	}
 	t.attrs.invalidate(full)
 }
 
 // Remove removes a file, link or empty folder, and if all is set also a folder's contents. Open
-// files stay usable. It fails with fs.ErrNotExist and node.ErrNotEmpty.
+// files stay usable. It fails with fs.ErrNotExist and api.ErrNotEmpty.
 func (t *FS) Remove(ctx context.Context, name string, all bool) error {
 	full, err := t.changing(name)
 	if err != nil {
@@ -45,17 +45,17 @@ func (t *FS) Remove(ctx context.Context, name string, all bool) error {
 	return pathError("remove", name, err)
 }
 
-func (t *FS) remove(ctx context.Context, full string, kind node.FileKind, all bool) ([]*openPath, error) {
+func (t *FS) remove(ctx context.Context, full string, kind api.FileKind, all bool) ([]*openPath, error) {
 	open := t.filesBelow(full)
 	defer holdFiles(open)()
 	inTree := true
 	for _, f := range open {
 		switch {
 		case !f.isNew():
-		case kind != node.KindFolder:
+		case kind != api.KindFolder:
 			inTree = false
 		case !all:
-			return nil, node.ErrNotEmpty
+			return nil, api.ErrNotEmpty
 		}
 	}
 	defer t.forgetEntry(full, kind)
@@ -70,8 +70,8 @@ func (t *FS) remove(ctx context.Context, full string, kind node.FileKind, all bo
 }
 
 // Rename moves a file, link or folder. If replace is set, it replaces a file or link, or an empty
-// folder with a folder. It fails with fs.ErrNotExist, fs.ErrExist, node.ErrIsFolder,
-// node.ErrNotFolder and node.ErrNotEmpty.
+// folder with a folder. It fails with fs.ErrNotExist, fs.ErrExist, api.ErrIsFolder,
+// api.ErrNotFolder and api.ErrNotEmpty.
 func (t *FS) Rename(ctx context.Context, from, to string, replace bool) error {
 	src, err := t.changing(from)
 	if err != nil {
@@ -93,7 +93,7 @@ func (t *FS) Rename(ctx context.Context, from, to string, replace bool) error {
 	case src == dst:
 		return nil
 	case within(src, dst):
-		return pathError("rename", to, node.ErrInput)
+		return pathError("rename", to, api.ErrInput)
 	case exists:
 		err = replaceable(info, old)
 	case errors.Is(err, fs.ErrNotExist):
@@ -102,7 +102,7 @@ func (t *FS) Rename(ctx context.Context, from, to string, replace bool) error {
 	if err != nil {
 		return pathError("rename", to, err)
 	}
-	if exists && old.Kind == node.KindFolder {
+	if exists && old.Kind == api.KindFolder {
 		if err := t.Remove(ctx, to, false); err != nil {
 			return err
 		}
@@ -113,19 +113,19 @@ func (t *FS) Rename(ctx context.Context, from, to string, replace bool) error {
 }
 
 // replaceable fails unless info may take the place of old.
-func replaceable(info, old node.FileInfo) error {
-	switch folder := info.Kind == node.KindFolder; {
-	case folder && old.Kind != node.KindFolder:
-		return node.ErrNotFolder
-	case !folder && old.Kind == node.KindFolder:
-		return node.ErrIsFolder
+func replaceable(info, old api.FileInfo) error {
+	switch folder := info.Kind == api.KindFolder; {
+	case folder && old.Kind != api.KindFolder:
+		return api.ErrNotFolder
+	case !folder && old.Kind == api.KindFolder:
+		return api.ErrIsFolder
 	}
 	return nil
 }
 
 // move renames an entry in the tree and the open files below it. It returns the open paths that
 // were replaced, followed by those that moved.
-func (t *FS) move(ctx context.Context, src, dst string, kind node.FileKind, replace bool) (affected []*openPath, err error) {
+func (t *FS) move(ctx context.Context, src, dst string, kind api.FileKind, replace bool) (affected []*openPath, err error) {
 	open := t.filesBelow(src, dst)
 	defer holdFiles(open)()
 	for _, f := range open { // the tree can move only what it has

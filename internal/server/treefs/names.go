@@ -9,20 +9,20 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 )
 
 // Stat returns the attributes of a path, which may be cached and include unsaved changes. It fails
 // with fs.ErrNotExist.
-func (t *FS) Stat(ctx context.Context, name string) (node.FileInfo, error) {
+func (t *FS) Stat(ctx context.Context, name string) (api.FileInfo, error) {
 	full, err := t.full(name)
 	if err != nil {
-		return node.FileInfo{}, err
+		return api.FileInfo{}, err
 	}
 	return t.stat(ctx, full)
 }
 
-func (t *FS) stat(ctx context.Context, full string) (node.FileInfo, error) {
+func (t *FS) stat(ctx context.Context, full string) (api.FileInfo, error) {
 	if info, ok := t.pending(full); ok {
 		return info, nil
 	}
@@ -31,15 +31,15 @@ func (t *FS) stat(ctx context.Context, full string) (node.FileInfo, error) {
 
 // Refresh is like Stat, but bypasses the cache. If another node has replaced or removed the file,
 // the handles that have it open stop being current.
-func (t *FS) Refresh(ctx context.Context, name string) (node.FileInfo, error) {
+func (t *FS) Refresh(ctx context.Context, name string) (api.FileInfo, error) {
 	full, err := t.full(name)
 	if err != nil {
-		return node.FileInfo{}, err
+		return api.FileInfo{}, err
 	}
 	return t.refresh(ctx, full)
 }
 
-func (t *FS) refresh(ctx context.Context, full string) (node.FileInfo, error) {
+func (t *FS) refresh(ctx context.Context, full string) (api.FileInfo, error) {
 	asked := t.attrs.token()
 	if info, ok := t.pending(full); ok {
 		return info, nil
@@ -59,15 +59,15 @@ func (t *FS) refresh(ctx context.Context, full string) (node.FileInfo, error) {
 // mustBeFolder fails unless the path is a folder.
 func (t *FS) mustBeFolder(ctx context.Context, full string) error {
 	info, err := t.stat(ctx, full)
-	if err == nil && info.Kind != node.KindFolder {
-		err = node.ErrNotFolder
+	if err == nil && info.Kind != api.KindFolder {
+		err = api.ErrNotFolder
 	}
 	return err
 }
 
 // List returns the entries of a folder, sorted by name. It fails with fs.ErrNotExist and
-// node.ErrNotFolder.
-func (t *FS) List(ctx context.Context, name string) ([]node.FileInfo, error) {
+// api.ErrNotFolder.
+func (t *FS) List(ctx context.Context, name string) ([]api.FileInfo, error) {
 	full, err := t.full(name)
 	if err != nil {
 		return nil, err
@@ -89,8 +89,8 @@ func (t *FS) List(ctx context.Context, name string) ([]node.FileInfo, error) {
 }
 
 // with inserts or replaces an entry in a list that is sorted by path.
-func with(all []node.FileInfo, info node.FileInfo) []node.FileInfo {
-	at, found := slices.BinarySearchFunc(all, info.Path, func(i node.FileInfo, name string) int { return strings.Compare(i.Path, name) })
+func with(all []api.FileInfo, info api.FileInfo) []api.FileInfo {
+	at, found := slices.BinarySearchFunc(all, info.Path, func(i api.FileInfo, name string) int { return strings.Compare(i.Path, name) })
 	if found {
 		all[at] = info
 		return all
@@ -98,7 +98,7 @@ func with(all []node.FileInfo, info node.FileInfo) []node.FileInfo {
 	return slices.Insert(all, at, info)
 }
 
-// Mkdir makes a folder. It fails with fs.ErrExist, fs.ErrNotExist and node.ErrNotFolder.
+// Mkdir makes a folder. It fails with fs.ErrExist, fs.ErrNotExist and api.ErrNotFolder.
 func (t *FS) Mkdir(ctx context.Context, name string, mode fs.FileMode) error {
 	full, err := t.changing(name)
 	if err != nil {
@@ -125,15 +125,15 @@ func (t *FS) Symlink(ctx context.Context, target, name string) error {
 }
 
 // Put atomically creates or replaces a file with the content of r. It uses the Mode, ModTime and
-// Base of info. It fails with node.ErrIsFolder, fs.ErrNotExist and, for a strict base,
-// node.ErrChanged.
-func (t *FS) Put(ctx context.Context, name string, info node.FileInfo, r io.Reader) (node.FileInfo, error) {
+// Base of info. It fails with api.ErrIsFolder, fs.ErrNotExist and, for a strict base,
+// api.ErrChanged.
+func (t *FS) Put(ctx context.Context, name string, info api.FileInfo, r io.Reader) (api.FileInfo, error) {
 	full, err := t.changing(name)
 	if err != nil {
-		return node.FileInfo{}, err
+		return api.FileInfo{}, err
 	}
 	defer t.attrs.invalidate(full)
-	return t.tree.Write(ctx, node.FileInfo{Path: full, Kind: node.KindFile, Mode: info.Mode, ModTime: info.ModTime, Base: info.Base}, r)
+	return t.tree.Write(ctx, api.FileInfo{Path: full, Kind: api.KindFile, Mode: info.Mode, ModTime: info.ModTime, Base: info.Base}, r)
 }
 
 // SetAttributes changes the permission bits and the modification time. A nil argument is left

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 )
 
 func writable(flags int) bool { return flags&(os.O_WRONLY|os.O_RDWR) != 0 }
@@ -18,8 +18,8 @@ func writable(flags int) bool { return flags&(os.O_WRONLY|os.O_RDWR) != 0 }
 // of package os. With O_EXCL the file is created in the tree at once, and of several concurrent
 // callers on connected nodes only one succeeds; otherwise a new file appears with its first save.
 //
-// Open fails with fs.ErrNotExist, fs.ErrExist, node.ErrIsFolder, ErrReadOnly, ErrTooMany, and
-// node.ErrInput for a symbolic link.
+// Open fails with fs.ErrNotExist, fs.ErrExist, api.ErrIsFolder, ErrReadOnly, ErrTooMany, and
+// api.ErrInput for a symbolic link.
 func (t *FS) Open(ctx context.Context, name string, flags int, mode fs.FileMode) (*Handle, error) {
 	write, resolve := writable(flags), t.full
 	if write {
@@ -29,9 +29,9 @@ func (t *FS) Open(ctx context.Context, name string, flags int, mode fs.FileMode)
 	if err != nil {
 		return nil, err
 	}
-	var create *node.FileInfo
+	var create *api.FileInfo
 	if write && flags&os.O_CREATE != 0 {
-		create = &node.FileInfo{Path: full, Kind: node.KindFile, Mode: uint32(mode.Perm()), ModTime: time.Now()}
+		create = &api.FileInfo{Path: full, Kind: api.KindFile, Mode: uint32(mode.Perm()), ModTime: time.Now()}
 	}
 	exclusive := create != nil && flags&os.O_EXCL != 0
 	if exclusive {
@@ -53,7 +53,7 @@ func (t *FS) Open(ctx context.Context, name string, flags int, mode fs.FileMode)
 	return h, nil
 }
 
-func (t *FS) createExclusive(ctx context.Context, info node.FileInfo) error {
+func (t *FS) createExclusive(ctx context.Context, info api.FileInfo) error {
 	if _, ok := t.pending(info.Path); ok {
 		return fs.ErrExist
 	}
@@ -64,15 +64,15 @@ func (t *FS) createExclusive(ctx context.Context, info node.FileInfo) error {
 
 // openCurrent looks a path up in the tree, and returns a new reference to the file of that version.
 // If the path is missing and create is not nil, it returns a new file with those attributes.
-func (t *FS) openCurrent(ctx context.Context, full string, create *node.FileInfo, write bool) (*file, error) {
+func (t *FS) openCurrent(ctx context.Context, full string, create *api.FileInfo, write bool) (*file, error) {
 	for {
 		asked := t.attrs.token()
 		info, err := t.refresh(ctx, full)
 		switch {
-		case err == nil && info.Kind == node.KindFolder:
-			err = node.ErrIsFolder
-		case err == nil && info.Kind != node.KindFile:
-			err = node.ErrInput
+		case err == nil && info.Kind == api.KindFolder:
+			err = api.ErrIsFolder
+		case err == nil && info.Kind != api.KindFile:
+			err = api.ErrInput
 		case errors.Is(err, fs.ErrNotExist) && create != nil:
 			info, err = *create, t.mustBeFolder(ctx, path.Dir(full))
 		}
@@ -92,7 +92,7 @@ func (t *FS) openCurrent(ctx context.Context, full string, create *node.FileInfo
 
 // acquire returns a new reference to the file for the result of a lookup. It returns nil if a local
 // change has made that result obsolete.
-func (t *FS) acquire(asked uint64, info node.FileInfo, write bool) (*file, error) {
+func (t *FS) acquire(asked uint64, info api.FileInfo, write bool) (*file, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !t.attrs.unchanged(asked, info.Path) {
@@ -115,7 +115,7 @@ func (t *FS) acquire(asked uint64, info node.FileInfo, write bool) (*file, error
 }
 
 // addFile makes a version the current file of a path. The caller holds t.mu.
-func (t *FS) addFile(p *openPath, info node.FileInfo) error {
+func (t *FS) addFile(p *openPath, info api.FileInfo) error {
 	if t.openFiles >= maxOpen {
 		return ErrTooMany
 	}

@@ -5,7 +5,7 @@ import (
 	"path"
 	"slices"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 )
 
 // openPath is a path at which files are open. It has several when other nodes replace the file
@@ -23,7 +23,7 @@ type openPath struct {
 
 // reconcile compares the current file with the tree's entry, which is zero if the path is missing.
 // Unsaved changes stay visible locally until they are saved. The caller holds FS.mu.
-func (p *openPath) reconcile(info node.FileInfo) {
+func (p *openPath) reconcile(info api.FileInfo) {
 	f := p.current
 	if f == nil {
 		return
@@ -32,7 +32,7 @@ func (p *openPath) reconcile(info node.FileInfo) {
 	defer f.mu.Unlock()
 	switch {
 	case f.written != f.saved:
-	case info.Kind == node.KindFile && info.CID == f.info.CID:
+	case info.Kind == api.KindFile && info.CID == f.info.CID:
 		f.info = info
 	default:
 		p.current = nil
@@ -74,18 +74,18 @@ func (t *FS) currentAt(full string) *file {
 }
 
 // pending returns the attributes of a path if its current file has unsaved changes.
-func (t *FS) pending(full string) (node.FileInfo, bool) {
+func (t *FS) pending(full string) (api.FileInfo, bool) {
 	if f := t.currentAt(full); f != nil {
 		return f.pending()
 	}
-	return node.FileInfo{}, false
+	return api.FileInfo{}, false
 }
 
 // pendingIn returns the attributes of the files in a folder that have unsaved changes.
-func (t *FS) pendingIn(folder string) []node.FileInfo {
+func (t *FS) pendingIn(folder string) []api.FileInfo {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	var out []node.FileInfo
+	var out []api.FileInfo
 	for name, p := range t.open {
 		if p.current != nil && path.Dir(name) == folder {
 			if info, ok := p.current.pending(); ok {

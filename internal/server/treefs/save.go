@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 )
 
 // save writes the file's unsaved changes, if any, to the tree.
@@ -25,7 +25,7 @@ func (f *file) saveHeld(ctx context.Context) error {
 	f.mu.Lock()
 	info, spool, written, lockLost := f.info, f.spool, f.written, f.lockLost
 	clean := f.gone || written == f.saved
-	base := &node.Base{CID: info.CID, KeepMode: info.CID.Defined() && !f.modeSet}
+	base := &api.Base{CID: info.CID, KeepMode: info.CID.Defined() && !f.modeSet}
 	f.mu.Unlock()
 	switch {
 	case clean:
@@ -36,7 +36,7 @@ func (f *file) saveHeld(ctx context.Context) error {
 	if err := f.confirmLock(ctx); err != nil {
 		return pathError("save", info.Path, err)
 	}
-	var saved node.FileInfo
+	var saved api.FileInfo
 	var err error
 	if spool == nil {
 		saved, err = f.t.createUnlessExists(ctx, info)
@@ -81,10 +81,10 @@ func (f *file) confirmLock(ctx context.Context) error {
 }
 
 // createEmpty creates an empty file. It fails with fs.ErrExist if the path exists.
-func (t *FS) createEmpty(ctx context.Context, info node.FileInfo) (node.FileInfo, error) {
-	info.Base = &node.Base{Strict: true}
+func (t *FS) createEmpty(ctx context.Context, info api.FileInfo) (api.FileInfo, error) {
+	info.Base = &api.Base{Strict: true}
 	created, err := t.tree.WriteHere(ctx, info, strings.NewReader(""))
-	if errors.Is(err, node.ErrChanged) || errors.Is(err, node.ErrIsFolder) {
+	if errors.Is(err, api.ErrChanged) || errors.Is(err, api.ErrIsFolder) {
 		err = fs.ErrExist
 	}
 	return created, err
@@ -93,18 +93,18 @@ func (t *FS) createEmpty(ctx context.Context, info node.FileInfo) (node.FileInfo
 // createUnlessExists saves a file that was created but never written. Such a file must not
 // displace one that another node created meanwhile. The result is the empty file that is now at
 // the path, or zero if the path holds something else.
-func (t *FS) createUnlessExists(ctx context.Context, info node.FileInfo) (node.FileInfo, error) {
+func (t *FS) createUnlessExists(ctx context.Context, info api.FileInfo) (api.FileInfo, error) {
 	created, err := t.createEmpty(ctx, info)
 	if !errors.Is(err, fs.ErrExist) {
 		return created, err
 	}
 	switch other, err := t.tree.Stat(ctx, info.Path); {
-	case err == nil && other.Kind == node.KindFile && other.Size == 0:
+	case err == nil && other.Kind == api.KindFile && other.Size == 0:
 		return other, nil
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
-		return node.FileInfo{}, err
+		return api.FileInfo{}, err
 	}
-	return node.FileInfo{}, nil
+	return api.FileInfo{}, nil
 }
 
 // copied waits until the saved content has its copies.

@@ -12,10 +12,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/lease"
 	"github.com/meshnode/meshnode/internal/server/treefs"
 	"github.com/meshnode/meshnode/internal/server/treefs/treefstest"
-	"github.com/meshnode/meshnode/node"
 )
 
 // flakyLeases is a connection to the lease service that can be cut.
@@ -26,7 +26,7 @@ type flakyLeases struct {
 
 func (f *flakyLeases) Lock(ctx context.Context, q lease.LockRequest) (bool, error) {
 	if f.cut.Load() {
-		return false, node.ErrUnreachable
+		return false, api.ErrUnreachable
 	}
 	return f.Leases.Lock(ctx, q)
 }

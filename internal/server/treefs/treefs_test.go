@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/server/treefs"
 	"github.com/meshnode/meshnode/internal/server/treefs/treefstest"
-	"github.com/meshnode/meshnode/node"
 )
 
 const newFile = os.O_RDWR | os.O_CREATE | os.O_TRUNC
@@ -156,7 +156,7 @@ func TestReadAhead(t *testing.T) {
 	f := newFS(t, tree, treefs.Options{})
 	want := make([]byte, 5<<20+12345)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(want)
-	if _, err := f.Put(t.Context(), "/x", node.FileInfo{Mode: 0o600}, bytes.NewReader(want)); err != nil {
+	if _, err := f.Put(t.Context(), "/x", api.FileInfo{Mode: 0o600}, bytes.NewReader(want)); err != nil {
 		t.Fatal(err)
 	}
 	h := open(t, f, "/x", os.O_RDONLY)
@@ -197,14 +197,14 @@ func TestNames(t *testing.T) {
 		want error
 	}{
 		"mkdir of an existing folder":   {f.Mkdir(ctx, "/a", 0o755), fs.ErrExist},
-		"a file over a folder":          {f.Rename(ctx, "/a/x", "/empty", true), node.ErrIsFolder},
-		"a folder over a file":          {f.Rename(ctx, "/empty", "/a/x", true), node.ErrNotFolder},
-		"a folder over a non-empty one": {f.Rename(ctx, "/empty", "/full", true), node.ErrNotEmpty},
-		"a folder into itself":          {f.Rename(ctx, "/a", "/a/b/c", true), node.ErrInput},
+		"a file over a folder":          {f.Rename(ctx, "/a/x", "/empty", true), api.ErrIsFolder},
+		"a folder over a file":          {f.Rename(ctx, "/empty", "/a/x", true), api.ErrNotFolder},
+		"a folder over a non-empty one": {f.Rename(ctx, "/empty", "/full", true), api.ErrNotEmpty},
+		"a folder into itself":          {f.Rename(ctx, "/a", "/a/b/c", true), api.ErrInput},
 		"rename without replacing":      {f.Rename(ctx, "/a/x", "/full/y", false), fs.ErrExist},
 		"rename into a missing folder":  {f.Rename(ctx, "/a/x", "/none/x", true), fs.ErrNotExist},
 		"rename of a missing file":      {f.Rename(ctx, "/none", "/x", true), fs.ErrNotExist},
-		"removal of a non-empty folder": {f.Remove(ctx, "/full", false), node.ErrNotEmpty},
+		"removal of a non-empty folder": {f.Remove(ctx, "/full", false), api.ErrNotEmpty},
 		"removal of a missing file":     {f.Remove(ctx, "/none", false), fs.ErrNotExist},
 		"a name too long":               {f.Mkdir(ctx, "/"+strings.Repeat("n", 256), 0o755), treefs.ErrTooLong},
 	} {
@@ -212,7 +212,7 @@ func TestNames(t *testing.T) {
 			t.Errorf("%s: %v, want %v", name, c.err, c.want)
 		}
 	}
-	if _, err := f.Open(ctx, "/a", os.O_RDONLY, 0); !errors.Is(err, node.ErrIsFolder) {
+	if _, err := f.Open(ctx, "/a", os.O_RDONLY, 0); !errors.Is(err, api.ErrIsFolder) {
 		t.Errorf("opening a folder: %v", err)
 	}
 	if _, err := f.Open(ctx, "/a/x", newFile|os.O_EXCL, 0); !errors.Is(err, fs.ErrExist) {
@@ -236,7 +236,7 @@ func TestMovedWhileOpen(t *testing.T) {
 	}
 	h := open(t, f, "/d/x", newFile)
 	write(t, h, "one", 0)
-	if err := f.Remove(ctx, "/d", false); !errors.Is(err, node.ErrNotEmpty) {
+	if err := f.Remove(ctx, "/d", false); !errors.Is(err, api.ErrNotEmpty) {
 		t.Errorf("removing a folder that has an unsaved file: %v", err)
 	}
 	if err := f.Rename(ctx, "/d", "/e", true); err != nil {
@@ -294,11 +294,11 @@ func TestFailedSave(t *testing.T) {
 	put(t, f, "/x", "before")
 	h := open(t, f, "/x", newFile)
 	write(t, h, "after", 0)
-	tree.Fail(node.ErrUnreachable)
-	if err := h.Flush(t.Context()); !errors.Is(err, node.ErrUnreachable) {
+	tree.Fail(api.ErrUnreachable)
+	if err := h.Flush(t.Context()); !errors.Is(err, api.ErrUnreachable) {
 		t.Errorf("flush: %v", err)
 	}
-	if err := h.Close(t.Context()); !errors.Is(err, node.ErrUnreachable) {
+	if err := h.Close(t.Context()); !errors.Is(err, api.ErrUnreachable) {
 		t.Errorf("close: %v", err)
 	}
 	r := open(t, f, "/x", os.O_RDONLY)

@@ -13,10 +13,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/server/treefs"
 	"github.com/meshnode/meshnode/internal/server/treefs/treefstest"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
-	"github.com/meshnode/meshnode/node"
 )
 
 const exclusiveLock = `<?xml version="1.0" encoding="utf-8" ?><D:lockinfo xmlns:D="DAV:">
@@ -187,7 +187,7 @@ func TestParallelMkcol(t *testing.T) {
 func TestEveryMethodReportsAnOutage(t *testing.T) {
 	c := newClient(t)
 	store(t, c.tree, "/x", "precious")
-	c.tree.FailLookups(func(string, string) error { return node.ErrUnreachable })
+	c.tree.FailLookups(func(string, string) error { return api.ErrUnreachable })
 	for _, method := range []string{"GET", "HEAD", "OPTIONS", "PROPFIND", "PROPPATCH", "PUT", "MKCOL", "DELETE", "COPY", "MOVE"} {
 		c.do(503, method, "/x", "", "Depth", "0", "Destination", "/y")
 	}
@@ -255,7 +255,7 @@ func TestRclone(t *testing.T) {
 
 	c.tree.FailLookups(func(op, name string) error {
 		if op == "list" && strings.HasSuffix(name, "c#d") {
-			return node.ErrUnreachable
+			return api.ErrUnreachable
 		}
 		return nil
 	})

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/server/treefs"
-	"github.com/meshnode/meshnode/node"
 )
 
 // Modes of new files and folders.
@@ -29,7 +29,7 @@ func (h *handler) get(w http.ResponseWriter, r *request) error {
 	switch {
 	case !visible(r.info):
 		return errNotFound
-	case r.info.Kind == node.KindFolder:
+	case r.info.Kind == api.KindFolder:
 		return refuse(http.StatusMethodNotAllowed, folderText)
 	}
 	file, err := h.tree.Open(r.Context(), r.name, os.O_RDONLY, 0)
@@ -67,10 +67,10 @@ func (h *handler) put(w http.ResponseWriter, r *request) error {
 	switch {
 	case r.Header.Get("Content-Range") != "":
 		return refuse(http.StatusNotImplemented, "partial uploads are not supported")
-	case r.info.Kind == node.KindLink:
+	case r.info.Kind == api.KindLink:
 		return errLink
-	case r.info.Kind == node.KindFolder:
-		return node.ErrIsFolder
+	case r.info.Kind == api.KindFolder:
+		return api.ErrIsFolder
 	case exists(r.info):
 		mode = r.info.Mode
 	}
@@ -82,12 +82,12 @@ func (h *handler) put(w http.ResponseWriter, r *request) error {
 		return err
 	}
 	// With a base, an edit that another node saves during the upload becomes a conflict file.
-	base := cmp.Or(h.locks.base(r.name), &node.Base{CID: r.info.CID})
+	base := cmp.Or(h.locks.base(r.name), &api.Base{CID: r.info.CID})
 	if hasPreconditions(r.Header) || ifNamesETag(r.Header) {
-		base = &node.Base{CID: r.info.CID, Strict: true}
+		base = &api.Base{CID: r.info.CID, Strict: true}
 	}
 	base.KeepMode = true
-	info, err := h.tree.Put(r.Context(), r.name, node.FileInfo{Mode: mode, ModTime: modified, Base: base}, r.Body)
+	info, err := h.tree.Put(r.Context(), r.name, api.FileInfo{Mode: mode, ModTime: modified, Base: base}, r.Body)
 	if err != nil {
 		return creating(err)
 	}
@@ -124,7 +124,7 @@ func parseUnixTime(text string) (time.Time, bool) {
 }
 
 // modTime returns the modification time of a resource. The root folder may have none.
-func modTime(info node.FileInfo) time.Time {
+func modTime(info api.FileInfo) time.Time {
 	if info.ModTime.IsZero() {
 		return time.Unix(0, 0)
 	}

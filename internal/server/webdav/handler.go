@@ -10,8 +10,8 @@ import (
 	"path"
 	"strings"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/server/treefs"
-	"github.com/meshnode/meshnode/node"
 )
 
 const (
@@ -42,9 +42,9 @@ type handler struct {
 // request is an HTTP request together with the current state of the resource that it names.
 type request struct {
 	*http.Request
-	name   string        // clean path of the resource
-	info   node.FileInfo // zero if the resource does not exist
-	tokens []string      // lock tokens submitted in the If header
+	name   string       // clean path of the resource
+	info   api.FileInfo // zero if the resource does not exist
+	tokens []string     // lock tokens submitted in the If header
 }
 
 // methods maps each supported method to its implementation.
@@ -115,23 +115,23 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) (err error) {
 
 // find returns the current state of a path, or the zero FileInfo if nothing is there. It bypasses
 // the attribute cache, because clients base synchronization and overwrites on the result.
-func (h *handler) find(ctx context.Context, name string) (node.FileInfo, error) {
+func (h *handler) find(ctx context.Context, name string) (api.FileInfo, error) {
 	info, err := h.tree.Refresh(ctx, name)
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, node.ErrNotFolder) {
-		return node.FileInfo{}, nil
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, api.ErrNotFolder) {
+		return api.FileInfo{}, nil
 	}
 	return info, err
 }
 
 // visible reports whether info describes a resource that clients can see.
-func visible(info node.FileInfo) bool { return exists(info) && info.Kind != node.KindLink }
+func visible(info api.FileInfo) bool { return exists(info) && info.Kind != api.KindLink }
 
 func (h *handler) options(w http.ResponseWriter, r *request) error {
 	allow := "OPTIONS, LOCK, PUT, MKCOL"
 	switch r.info.Kind {
-	case node.KindFolder:
+	case api.KindFolder:
 		allow = "OPTIONS, LOCK, DELETE, PROPPATCH, COPY, MOVE, UNLOCK, PROPFIND"
-	case node.KindFile:
+	case api.KindFile:
 		allow = "OPTIONS, LOCK, GET, HEAD, POST, DELETE, PROPPATCH, COPY, MOVE, UNLOCK, PROPFIND, PUT"
 	}
 	w.Header().Set("Allow", allow)

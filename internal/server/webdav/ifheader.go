@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 )
 
 // ifList is one parenthesized list of the If header (RFC 4918, section 10.4). A list holds if all
@@ -115,7 +115,7 @@ func (h *handler) checkIf(r *request) error {
 // listHolds evaluates one list. In an untagged list, a token may belong to any resource that the
 // request affects, because clients send the token of a MOVE's destination that way.
 func (h *handler) listHolds(r *request, list ifList) (holds bool, err error) {
-	var info node.FileInfo
+	var info api.FileInfo
 	var affected []string
 	if list.resource == "" {
 		info, affected = r.info, []string{r.name, path.Dir(r.name)}

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 )
 
 // maxLockTimeout is the longest time that a lock lasts without a refresh, so that the lock of a
@@ -44,7 +44,7 @@ func (h *handler) lock(w http.ResponseWriter, r *request) error {
 		return h.refreshLock(w, r)
 	case body.Write == nil || (body.Exclusive == nil) == (body.Shared == nil):
 		return refuse(http.StatusBadRequest, "lockinfo must ask for an exclusive or a shared write lock")
-	case r.info.Kind == node.KindLink:
+	case r.info.Kind == api.KindLink:
 		return errLink
 	}
 	deep, err := infiniteDepth(r.Header)
@@ -76,8 +76,8 @@ func (h *handler) createLocked(r *request, token string) (status int, err error)
 		return 0, err
 	}
 	status = http.StatusCreated
-	info, err := h.tree.Put(r.Context(), r.name, node.FileInfo{Mode: fileMode, Base: &node.Base{Strict: true}}, strings.NewReader(""))
-	if errors.Is(err, node.ErrChanged) {
+	info, err := h.tree.Put(r.Context(), r.name, api.FileInfo{Mode: fileMode, Base: &api.Base{Strict: true}}, strings.NewReader(""))
+	if errors.Is(err, api.ErrChanged) {
 		status = http.StatusOK
 		info, err = h.find(r.Context(), r.name)
 	}

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -156,12 +156,12 @@ func (t *lockTable) permits(name string, tokens []string) bool {
 
 // base returns the version that an upload to a locked file began from, or nil if the file has no
 // lock of its own. The tree then keeps an edit that was made meanwhile through another node.
-func (t *lockTable) base(name string) *node.Base {
+func (t *lockTable) base(name string) *api.Base {
 	locks := t.matching(func(l *davLock) bool { return l.root == name })
 	if len(locks) == 0 {
 		return nil
 	}
-	return &node.Base{CID: locks[0].base}
+	return &api.Base{CID: locks[0].base}
 }
 
 // setBase records that the holder of a file's lock has written the given content.

@@ -10,7 +10,7 @@ import (
 	"path"
 	"time"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 )
 
 func (h *handler) mkcol(w http.ResponseWriter, r *request) error {
@@ -76,11 +76,11 @@ func (h *handler) prepareTarget(r *request) (target, error) {
 	switch {
 	case err != nil:
 		return to, err
-	case old.Kind == node.KindLink:
+	case old.Kind == api.KindLink:
 		return to, errLink
 	case to.exists && !to.overwrite:
 		return to, errPrecondition
-	case !to.exists, old.Kind == node.KindFile && r.info.Kind == node.KindFile:
+	case !to.exists, old.Kind == api.KindFile && r.info.Kind == api.KindFile:
 		return to, h.locks.mayWrite(name, to.exists, r.tokens)
 	}
 	to.staged = true
@@ -137,7 +137,7 @@ func (h *handler) copy(w http.ResponseWriter, r *request) error {
 		return err
 	}
 	err = h.transfer(r.Context(), to, func(ctx context.Context, name string) error {
-		if r.info.Kind == node.KindFolder {
+		if r.info.Kind == api.KindFolder {
 			return h.copyFolder(ctx, r.name, name, fs.FileMode(r.info.Mode), recursive)
 		}
 		return h.copyFile(ctx, r.name, name, to.overwrite, modified)
@@ -162,11 +162,11 @@ func (h *handler) copyFile(ctx context.Context, from, to string, overwrite bool,
 		return err
 	}
 	defer file.Close(ctx)
-	var base *node.Base
+	var base *api.Base
 	if !overwrite {
-		base = &node.Base{Strict: true}
+		base = &api.Base{Strict: true}
 	}
-	_, err = h.tree.Put(ctx, to, node.FileInfo{Mode: file.Stat().Mode, ModTime: modified, Base: base}, contentOf(ctx, file))
+	_, err = h.tree.Put(ctx, to, api.FileInfo{Mode: file.Stat().Mode, ModTime: modified, Base: base}, contentOf(ctx, file))
 	return err
 }
 
@@ -181,9 +181,9 @@ func (h *handler) copyFolder(ctx context.Context, from, to string, mode fs.FileM
 	for _, child := range children {
 		name := path.Base(child.Path)
 		switch child.Kind {
-		case node.KindFolder:
+		case api.KindFolder:
 			err = h.copyFolder(ctx, path.Join(from, name), path.Join(to, name), fs.FileMode(child.Mode), true)
-		case node.KindFile:
+		case api.KindFile:
 			err = h.copyFile(ctx, path.Join(from, name), path.Join(to, name), true, time.Time{})
 		}
 		if err != nil {

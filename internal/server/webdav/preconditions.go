@@ -5,14 +5,14 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 )
 
 // exists reports whether info describes a resource. The zero FileInfo stands for a missing one.
-func exists(info node.FileInfo) bool { return info.Kind != "" }
+func exists(info api.FileInfo) bool { return info.Kind != "" }
 
 // etag returns the entity tag of a file, which is its quoted CID, or "" for anything else.
-func etag(info node.FileInfo) string {
+func etag(info api.FileInfo) string {
 	if !info.CID.Defined() {
 		return ""
 	}
@@ -26,7 +26,7 @@ func hasPreconditions(h http.Header) bool {
 
 // preconditionsHold evaluates the conditional headers of a request that modifies a resource, in
 // the order of RFC 9110, section 13.2.2.
-func preconditionsHold(h http.Header, info node.FileInfo) bool {
+func preconditionsHold(h http.Header, info api.FileInfo) bool {
 	if tags := strings.Join(h.Values("If-Match"), ","); tags != "" {
 		if !matchesAny(tags, info) {
 			return false
@@ -42,7 +42,7 @@ func preconditionsHold(h http.Header, info node.FileInfo) bool {
 }
 
 // matchesAny reports whether a resource matches a comma-separated list of entity tags, or "*".
-func matchesAny(tags string, info node.FileInfo) bool {
+func matchesAny(tags string, info api.FileInfo) bool {
 	for tag := range strings.SplitSeq(tags, ",") {
 		tag = strings.TrimSpace(tag)
 		if tag == "*" && exists(info) || tag != "" && tag == etag(info) {

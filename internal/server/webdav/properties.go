@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 )
 
 // propfindBody is the body of a PROPFIND request. An empty body asks for all properties.
@@ -39,7 +39,7 @@ func (h *handler) propfind(w http.ResponseWriter, r *request) error {
 		return refuse(http.StatusBadRequest, "propfind must contain allprop, propname or prop")
 	}
 	responses := []string{h.describe(r.name, r.info, body)}
-	if depth == "1" && r.info.Kind == node.KindFolder {
+	if depth == "1" && r.info.Kind == api.KindFolder {
 		children, err := h.tree.List(r.Context(), r.name)
 		if err != nil {
 			return err
@@ -54,7 +54,7 @@ func (h *handler) propfind(w http.ResponseWriter, r *request) error {
 }
 
 // describe formats the requested properties of one resource.
-func (h *handler) describe(name string, info node.FileInfo, body propfindBody) string {
+func (h *handler) describe(name string, info api.FileInfo, body propfindBody) string {
 	live := h.liveProperties(name, info)
 	var found, missing []string
 	if body.Prop == nil || len(body.Prop.Props) == 0 {
@@ -73,14 +73,14 @@ func (h *handler) describe(name string, info node.FileInfo, body propfindBody) s
 			}
 		}
 	}
-	return dav("response", href(name, info.Kind == node.KindFolder),
+	return dav("response", href(name, info.Kind == api.KindFolder),
 		propstat(http.StatusOK, found), propstat(http.StatusNotFound, missing))
 }
 
 var supportedLocks = dav("lockentry", lockKind(false)) + dav("lockentry", lockKind(true))
 
 // liveProperties returns the XML values of a resource's DAV properties by name.
-func (h *handler) liveProperties(name string, info node.FileInfo) map[string]string {
+func (h *handler) liveProperties(name string, info api.FileInfo) map[string]string {
 	live := map[string]string{
 		"resourcetype":    "<D:collection/>",
 		"displayname":     escape(strings.TrimPrefix(path.Base(name), "/")),
@@ -88,7 +88,7 @@ func (h *handler) liveProperties(name string, info node.FileInfo) map[string]str
 		"supportedlock":   supportedLocks,
 		"lockdiscovery":   activeLocks(h.locks.covering(name)...),
 	}
-	if info.Kind == node.KindFile {
+	if info.Kind == api.KindFile {
 		live["resourcetype"] = ""
 		live["getcontentlength"] = strconv.FormatInt(info.Size, 10)
 		live["getcontenttype"] = escape(contentType(name))
@@ -134,7 +134,7 @@ func (h *handler) proppatch(w http.ResponseWriter, r *request) error {
 			return err
 		}
 	}
-	return writeXML(w, http.StatusMultiStatus, "multistatus", dav("response", href(r.name, r.info.Kind == node.KindFolder),
+	return writeXML(w, http.StatusMultiStatus, "multistatus", dav("response", href(r.name, r.info.Kind == api.KindFolder),
 		propstat(http.StatusForbidden, refused), propstat(status, accepted)))
 }
 

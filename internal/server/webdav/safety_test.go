@@ -9,15 +9,15 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/server/treefs"
 	"github.com/meshnode/meshnode/internal/server/treefs/treefstest"
-	"github.com/meshnode/meshnode/node"
 )
 
 // store writes a file directly to the tree, as another node would, and returns its entity tag.
 func store(t *testing.T, tree *treefstest.Memory, name, content string) string {
 	t.Helper()
-	info, err := tree.Write(t.Context(), node.FileInfo{Path: name, Mode: 0o750}, strings.NewReader(content))
+	info, err := tree.Write(t.Context(), api.FileInfo{Path: name, Mode: 0o750}, strings.NewReader(content))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,7 +53,7 @@ func TestProppatchKeepsContentAndMode(t *testing.T) {
 
 func TestFailedListingIsUnavailable(t *testing.T) {
 	for _, failing := range []string{"list", "stat"} {
-		for _, cause := range []error{node.ErrUnreachable, errors.New("connection reset")} {
+		for _, cause := range []error{api.ErrUnreachable, errors.New("connection reset")} {
 			tree := treefstest.New()
 			at := serve(t, tree, treefs.Options{})
 			store(t, tree, "/x", "x")
@@ -104,8 +104,8 @@ func TestConditionalPut(t *testing.T) {
 // racingTree lets another writer win between the evaluation of a precondition and the write.
 type racingTree struct{ *treefstest.Memory }
 
-func (r racingTree) Write(ctx context.Context, info node.FileInfo, body io.Reader) (node.FileInfo, error) {
-	if _, err := r.Memory.Write(ctx, node.FileInfo{Path: info.Path}, strings.NewReader("winner")); err != nil {
+func (r racingTree) Write(ctx context.Context, info api.FileInfo, body io.Reader) (api.FileInfo, error) {
+	if _, err := r.Memory.Write(ctx, api.FileInfo{Path: info.Path}, strings.NewReader("winner")); err != nil {
 		return info, err
 	}
 	return r.Memory.Write(ctx, info, body)
@@ -141,7 +141,7 @@ type failingTree struct {
 
 func (f *failingTree) unlessNth(do func() error) error {
 	if f.n.Add(-1) == 0 {
-		return node.ErrNotFound
+		return api.ErrNotFound
 	}
 	return do()
 }
@@ -154,7 +154,7 @@ func (f *failingTree) CopyNew(ctx context.Context, from, to string, move bool) e
 	return f.unlessNth(func() error { return f.Memory.CopyNew(ctx, from, to, move) })
 }
 
-func (f *failingTree) Read(ctx context.Context, info node.FileInfo, offset, length int64, w io.Writer) error {
+func (f *failingTree) Read(ctx context.Context, info api.FileInfo, offset, length int64, w io.Writer) error {
 	return f.unlessNth(func() error { return f.Memory.Read(ctx, info, offset, length, w) })
 }
 

@@ -8,8 +8,8 @@ import (
 	"net/http"
 	"syscall"
 
-	"github.com/meshnode/meshnode/node"
-	"github.com/meshnode/meshnode/storage"
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/disk"
 )
 
 // refusal is an error that carries its HTTP status.
@@ -37,17 +37,17 @@ var statuses = []struct {
 	err    error
 	status int
 }{
-	{storage.ErrFull, http.StatusInsufficientStorage},
+	{disk.ErrFull, http.StatusInsufficientStorage},
 	{syscall.ENOSPC, http.StatusInsufficientStorage},
-	{node.ErrUnreachable, http.StatusServiceUnavailable},
-	{node.ErrChanged, http.StatusPreconditionFailed},
+	{api.ErrUnreachable, http.StatusServiceUnavailable},
+	{api.ErrChanged, http.StatusPreconditionFailed},
 	{fs.ErrNotExist, http.StatusNotFound},
 	{fs.ErrExist, http.StatusMethodNotAllowed},
-	{node.ErrIsFolder, http.StatusMethodNotAllowed},
-	{node.ErrNotFolder, http.StatusConflict},
-	{node.ErrNotEmpty, http.StatusConflict},
+	{api.ErrIsFolder, http.StatusMethodNotAllowed},
+	{api.ErrNotFolder, http.StatusConflict},
+	{api.ErrNotEmpty, http.StatusConflict},
 	{fs.ErrPermission, http.StatusForbidden},
-	{node.ErrInput, http.StatusBadRequest},
+	{api.ErrInput, http.StatusBadRequest},
 }
 
 // statusOf returns the HTTP status for an error. An unknown error is a 503, so that a client
@@ -83,7 +83,7 @@ func writeStatus(w http.ResponseWriter, status int) error {
 
 // creating adapts the error of an operation that creates a resource: a missing path is the parent.
 func creating(err error) error {
-	if errors.Is(err, fs.ErrNotExist) && !errors.Is(err, node.ErrUnreachable) {
+	if errors.Is(err, fs.ErrNotExist) && !errors.Is(err, api.ErrUnreachable) {
 		return errNoParent
 	}
 	return err

@@ -11,11 +11,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/server/treefs"
 	"github.com/meshnode/meshnode/internal/server/treefs/treefstest"
 	"github.com/meshnode/meshnode/internal/server/webdav"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
-	"github.com/meshnode/meshnode/node"
 )
 
 // serve serves a tree and returns its URL.
@@ -160,8 +160,8 @@ func TestInterruptedUpload(t *testing.T) {
 	if got := tree.Content("/x"); got != "before" {
 		t.Errorf("the tree has %q", got)
 	}
-	tree.Fail(node.ErrUnreachable)
-	if status, _, text := ask(t, "PUT", at+"/x", "after"); status != 503 || !strings.Contains(text, node.ErrUnreachable.Error()) {
+	tree.Fail(api.ErrUnreachable)
+	if status, _, text := ask(t, "PUT", at+"/x", "after"); status != 503 || !strings.Contains(text, api.ErrUnreachable.Error()) {
 		t.Errorf("unreachable: %d %q", status, text)
 	}
 }
@@ -212,7 +212,7 @@ func TestForeignOriginsAreRefused(t *testing.T) {
 
 func TestReadOnly(t *testing.T) {
 	tree := treefstest.New()
-	if _, err := tree.Write(t.Context(), node.FileInfo{Path: "/x"}, strings.NewReader("x")); err != nil {
+	if _, err := tree.Write(t.Context(), api.FileInfo{Path: "/x"}, strings.NewReader("x")); err != nil {
 		t.Fatal(err)
 	}
 	at := serve(t, tree, treefs.Options{ReadOnly: true})

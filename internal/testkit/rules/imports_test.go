@@ -9,7 +9,7 @@ import (
 // layers lists the folders of the module from the lowest layer to the highest. A package belongs to
 // the longest folder that contains it. It may import its own layer and lower ones.
 var layers = [][]string{
-	{"protocol", "python"},
+	{"protocol", "python", "internal/disk"},
 	{"storage", "scheduler"},
 	{"api", "internal/lifetime", "internal/quantity", "internal/spelling", "internal/testkit"},
 	{"internal/net"},

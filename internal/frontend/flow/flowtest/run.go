@@ -20,10 +20,10 @@ import (
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/ops"
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/job/rowgroups"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
@@ -39,7 +39,7 @@ type Result struct {
 
 // Run runs a job whose programs are functions or built-in operations. The maps provide the inputs
 // and functions by name.
-func Run(job node.JobSpec, inputs map[string]string, funcs map[string]task.Func) (Result, error) {
+func Run(job api.JobSpec, inputs map[string]string, funcs map[string]task.Func) (Result, error) {
 	b := &blocks{data: map[protocol.CID][]byte{}}
 	dir, err := os.MkdirTemp("", "flowtest-*")
 	if err != nil {
@@ -65,7 +65,7 @@ func Run(job node.JobSpec, inputs map[string]string, funcs map[string]task.Func)
 }
 
 // layout builds the parts of a manifest that tasks use, and validates it like a submitted one.
-func layout(b *blocks, job node.JobSpec, inputs map[string]string) (*protocol.Manifest, error) {
+func layout(b *blocks, job api.JobSpec, inputs map[string]string) (*protocol.Manifest, error) {
 	at := map[string]int{}
 	var flow []protocol.Stage
 	for i := range job.Stages {
@@ -128,8 +128,8 @@ func refer(at map[string]int, names []string, to *[]int) error {
 	return nil
 }
 
-func programs(s *node.StageSpec, made *protocol.Stage) error {
-	convert := func(p *node.ProgramSpec) (protocol.Program, error) {
+func programs(s *api.StageSpec, made *protocol.Stage) error {
+	convert := func(p *api.ProgramSpec) (protocol.Program, error) {
 		switch p.Kind {
 		case protocol.Builtin:
 			return protocol.Program{Kind: p.Kind, Func: p.Func, Args: []byte(p.Args)}, ops.Check(p.Func, []byte(p.Args))
@@ -238,7 +238,7 @@ func (b *blocks) read(root protocol.CID) (string, error) {
 }
 
 // split divides the inputs of a stage into splits.
-func (b *blocks) split(job node.JobSpec, s *node.StageSpec, made *protocol.Stage, inputs map[string]string) error {
+func (b *blocks) split(job api.JobSpec, s *api.StageSpec, made *protocol.Stage, inputs map[string]string) error {
 	if s.Tasks > 0 {
 		table, err := storage.EmptySplits(context.Background(), b, s.Tasks)
 		made.Splits, made.Tasks = table, s.Tasks

@@ -14,8 +14,8 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/crypto"
 
+	"github.com/meshnode/meshnode/internal/disk"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage"
 )
 
 // Dir is the directory that holds a node's keys and its knowledge of the mesh. Its files are
@@ -65,7 +65,7 @@ func (h Dir) Read(name string) ([]byte, error) {
 
 // Write replaces a file atomically. With sync, the new content also survives a power loss.
 func (h Dir) Write(name string, b []byte, sync bool) error {
-	if err := storage.ReplaceFile(h.Path(name), b, sync); err != nil {
+	if err := disk.ReplaceFile(h.Path(name), b, sync); err != nil {
 		return fmt.Errorf("writing %s: %w", h.Path(name), err)
 	}
 	return nil

@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -24,7 +24,7 @@ var errMissing = fmt.Errorf("node error: %w", fs.ErrNotExist)
 // Memory is an in-memory tree. It has no cache, so it shows what other nodes would see.
 type Memory struct {
 	mu       sync.Mutex
-	names    map[string]node.FileInfo
+	names    map[string]api.FileInfo
 	contents map[protocol.CID][]byte
 	reads    int
 	writes   int
@@ -34,14 +34,14 @@ type Memory struct {
 
 // New returns an empty tree.
 func New() *Memory {
-	return &Memory{names: map[string]node.FileInfo{"/": {Path: "/", Kind: node.KindFolder, Mode: 0o755}}, contents: map[protocol.CID][]byte{}}
+	return &Memory{names: map[string]api.FileInfo{"/": {Path: "/", Kind: api.KindFolder, Mode: 0o755}}, contents: map[protocol.CID][]byte{}}
 }
 
-func (m *Memory) Stat(_ context.Context, name string) (node.FileInfo, error) {
+func (m *Memory) Stat(_ context.Context, name string) (api.FileInfo, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if err := m.lookupError("stat", name); err != nil {
-		return node.FileInfo{}, err
+		return api.FileInfo{}, err
 	}
 	info, ok := m.names[name]
 	if !ok {
@@ -54,13 +54,13 @@ func (m *Memory) folder(name string) error {
 	switch info, ok := m.names[name]; {
 	case !ok:
 		return errMissing
-	case info.Kind != node.KindFolder:
-		return node.ErrNotFolder
+	case info.Kind != api.KindFolder:
+		return api.ErrNotFolder
 	}
 	return nil
 }
 
-func (m *Memory) List(_ context.Context, name string) ([]node.FileInfo, error) {
+func (m *Memory) List(_ context.Context, name string) ([]api.FileInfo, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if err := m.lookupError("list", name); err != nil {
@@ -69,17 +69,17 @@ func (m *Memory) List(_ context.Context, name string) ([]node.FileInfo, error) {
 	if err := m.folder(name); err != nil {
 		return nil, err
 	}
-	var out []node.FileInfo
+	var out []api.FileInfo
 	for at, info := range m.names {
 		if at != "/" && path.Dir(at) == name {
 			out = append(out, info)
 		}
 	}
-	slices.SortFunc(out, func(a, b node.FileInfo) int { return strings.Compare(a.Path, b.Path) })
+	slices.SortFunc(out, func(a, b api.FileInfo) int { return strings.Compare(a.Path, b.Path) })
 	return out, nil
 }
 
-func (m *Memory) add(info node.FileInfo) error {
+func (m *Memory) add(info api.FileInfo) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if _, ok := m.names[info.Path]; ok {
@@ -93,11 +93,11 @@ func (m *Memory) add(info node.FileInfo) error {
 }
 
 func (m *Memory) Mkdir(_ context.Context, name string, mode fs.FileMode, _ bool) error {
-	return m.add(node.FileInfo{Path: name, Kind: node.KindFolder, Mode: uint32(mode), ModTime: time.Now()})
+	return m.add(api.FileInfo{Path: name, Kind: api.KindFolder, Mode: uint32(mode), ModTime: time.Now()})
 }
 
 func (m *Memory) Symlink(_ context.Context, target, name string) error {
-	return m.add(node.FileInfo{Path: name, Kind: node.KindLink, Target: target})
+	return m.add(api.FileInfo{Path: name, Kind: api.KindLink, Target: target})
 }
 
 func (m *Memory) SetAttributes(_ context.Context, name string, mode *fs.FileMode, modTime *time.Time) error {
@@ -136,7 +136,7 @@ func (m *Memory) Remove(_ context.Context, name string, all bool) error {
 	case len(below) == 0:
 		return errMissing
 	case len(below) > 1 && !all:
-		return node.ErrNotEmpty
+		return api.ErrNotEmpty
 	}
 	for _, at := range below {
 		delete(m.names, at)
@@ -150,7 +150,7 @@ func (m *Memory) Rename(_ context.Context, from, to string) error {
 	if _, ok := m.names[from]; !ok {
 		return errMissing
 	}
-	if is, ok := m.names[to]; ok && is.Kind == node.KindFolder {
+	if is, ok := m.names[to]; ok && is.Kind == api.KindFolder {
 		return fs.ErrExist
 	}
 	for _, at := range m.below(from) {
@@ -173,13 +173,13 @@ func (m *Memory) CopyNew(ctx context.Context, from, to string, move bool) error 
 	return m.Rename(ctx, from, to)
 }
 
-func (m *Memory) Read(_ context.Context, info node.FileInfo, offset, length int64, w io.Writer) error {
+func (m *Memory) Read(_ context.Context, info api.FileInfo, offset, length int64, w io.Writer) error {
 	m.mu.Lock()
 	content, ok := m.contents[info.CID]
 	m.reads++
 	m.mu.Unlock()
 	if !ok {
-		return fmt.Errorf("%w: %q", node.ErrNotFound, info.CID)
+		return fmt.Errorf("%w: %q", api.ErrNotFound, info.CID)
 	}
 	content = content[min(offset, int64(len(content))):]
 	if length >= 0 {
@@ -189,7 +189,7 @@ func (m *Memory) Read(_ context.Context, info node.FileInfo, offset, length int6
 	return err
 }
 
-func (m *Memory) Write(_ context.Context, info node.FileInfo, r io.Reader) (node.FileInfo, error) {
+func (m *Memory) Write(_ context.Context, info api.FileInfo, r io.Reader) (api.FileInfo, error) {
 	content, err := io.ReadAll(r)
 	if err != nil {
 		return info, err
@@ -203,17 +203,17 @@ func (m *Memory) Write(_ context.Context, info node.FileInfo, r io.Reader) (node
 	if err := m.folder(path.Dir(info.Path)); err != nil {
 		return info, err
 	}
-	if is, ok := m.names[info.Path]; ok && is.Kind == node.KindFolder {
-		return info, node.ErrIsFolder
+	if is, ok := m.names[info.Path]; ok && is.Kind == api.KindFolder {
+		return info, api.ErrIsFolder
 	}
-	info.CID, info.Size, info.Kind = protocol.NewCID(protocol.CodecRaw, content), int64(len(content)), node.KindFile
+	info.CID, info.Size, info.Kind = protocol.NewCID(protocol.CodecRaw, content), int64(len(content)), api.KindFile
 	if err := m.checkBase(info); err != nil {
 		return info, err
 	}
 	if info.ModTime.IsZero() {
 		info.ModTime = time.Now()
 	}
-	if current := m.names[info.Path]; info.Base != nil && info.Base.KeepMode && current.Kind == node.KindFile {
+	if current := m.names[info.Path]; info.Base != nil && info.Base.KeepMode && current.Kind == api.KindFile {
 		info.Mode = current.Mode
 	}
 	info.Base = nil
@@ -223,12 +223,12 @@ func (m *Memory) Write(_ context.Context, info node.FileInfo, r io.Reader) (node
 
 // checkBase applies info.Base before a write: it fails a conditional write, or moves the version
 // that the writer has not seen to a conflict file.
-func (m *Memory) checkBase(info node.FileInfo) error {
+func (m *Memory) checkBase(info api.FileInfo) error {
 	current, exists := m.names[info.Path]
 	switch {
 	case info.Base == nil, current.CID == info.Base.CID && exists == info.Base.CID.Defined():
 	case info.Base.Strict:
-		return &fs.PathError{Op: "write", Path: info.Path, Err: node.ErrChanged}
+		return &fs.PathError{Op: "write", Path: info.Path, Err: api.ErrChanged}
 	case exists && current.CID != info.CID:
 		ext := path.Ext(info.Path)
 		current.Path = fmt.Sprintf("%s.conflict-%d%s", strings.TrimSuffix(info.Path, ext), m.writes, ext)
@@ -269,7 +269,7 @@ func (m *Memory) lookupError(op, name string) error {
 	return nil
 }
 
-func (m *Memory) WriteHere(ctx context.Context, info node.FileInfo, r io.Reader) (node.FileInfo, error) {
+func (m *Memory) WriteHere(ctx context.Context, info api.FileInfo, r io.Reader) (api.FileInfo, error) {
 	return m.Write(ctx, info, r)
 }
 
