@@ -16,6 +16,7 @@ import (
 	"time"
 
 	cli "github.com/meshnode/meshnode/cmd/meshnode"
+	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 
@@ -78,22 +79,27 @@ func TestDocCommands(t *testing.T) {
 	}
 }
 
-// TestDocExamples runs the code blocks of the README and the manual against real nodes on
-// loopback. The blocks of a page run in order and share a working directory. A page gets a mesh
-// of three nodes unless its first runnable block starts a node. See docBlock for the markup.
-func TestDocExamples(t *testing.T) { runDocExamples(t, "--allow-exec") }
+// quickstart is the page whose examples run without the e2e tag.
+const quickstart = "docs/manual/quickstart.md"
 
-// TestDocExamplesInSandbox runs the same blocks on nodes that confine their commands.
-func TestDocExamplesInSandbox(t *testing.T) {
-	needs.Time(t, "it repeats every example")
-	needsSandbox(t)
-	runDocExamples(t, "--sandbox")
+// TestQuickstart runs the code blocks of the manual's first page.
+func TestQuickstart(t *testing.T) {
+	t.Parallel()
+	page, ok := docPages(t, "manual")[quickstart]
+	if !ok {
+		t.Fatalf("%s does not exist", quickstart)
+	}
+	runDocExamples(t, map[string]string{quickstart: page}, "--allow-exec")
 }
 
-// runDocExamples runs the blocks on nodes that get execFlag wherever a page says --allow-exec.
-// A page that says --sandbox needs a kernel that supports it.
-func runDocExamples(t *testing.T, execFlag string) {
-	for name, page := range docPages(t, "manual") {
+// runDocExamples runs the code blocks of pages against real nodes on loopback. The blocks of a page
+// run in order and share a working directory. A page gets a mesh of three nodes unless its first
+// runnable block starts a node. See docBlock for the markup.
+//
+// The nodes get execFlag wherever a page says --allow-exec. A page that says --sandbox needs a kernel
+// that supports it.
+func runDocExamples(t *testing.T, pages map[string]string, execFlag string) {
+	for name, page := range pages {
 		blocks, err := parseDocBlocks(page)
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
@@ -167,6 +173,13 @@ func newDocSession(t *testing.T) *docSession {
 		"PATH="+path+string(os.PathListSeparator)+os.Getenv("PATH"),
 		"PYTHONPATH="+python, "PYTHONDONTWRITEBYTECODE=1")
 	return s
+}
+
+func needsSandbox(t *testing.T) {
+	t.Helper()
+	if _, err := sandbox.Probe(); err != nil {
+		needs.NotRun(t, "%v", err)
+	}
 }
 
 func startsNode(b docBlock) bool {

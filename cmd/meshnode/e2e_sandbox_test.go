@@ -1,3 +1,5 @@
+//go:build e2e
+
 package main_test
 
 import (
@@ -10,16 +12,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
-
-func needsSandbox(t *testing.T) {
-	t.Helper()
-	if _, err := sandbox.Probe(); err != nil {
-		needs.NotRun(t, "%v", err)
-	}
-}
 
 // TestSandbox checks nodes with --sandbox. Package subprocess tests each system call.
 func TestSandbox(t *testing.T) {

@@ -1,10 +1,11 @@
+//go:build e2e
+
 package main
 
 import (
 	"bytes"
 	"flag"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -55,19 +56,6 @@ func TestEachMatchesParallel(t *testing.T) {
 		t.Errorf("only %d of %d command lines were compared", compared, *parallelSeeds)
 	}
 	t.Logf("compared %d of %d command lines", compared, *parallelSeeds)
-}
-
-// eachDryRun returns the output of each --dry-run.
-func eachDryRun(t *testing.T, stdin string, args ...string) (string, error) {
-	var out strings.Builder
-	cmd := newEach(&app{})
-	cmd.SilenceUsage, cmd.SilenceErrors = true, true
-	cmd.SetArgs(append([]string{"--dry-run"}, args...))
-	cmd.SetIn(strings.NewReader(stdin))
-	cmd.SetOut(&out)
-	cmd.SetErr(io.Discard)
-	err := cmd.ExecuteContext(t.Context())
-	return out.String(), err
 }
 
 // lineGenerator generates one command line with its input.

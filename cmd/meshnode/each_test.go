@@ -73,3 +73,16 @@ func TestEachIsInterruptedWhileReading(t *testing.T) {
 		}
 	}
 }
+
+// eachDryRun returns the output of each --dry-run.
+func eachDryRun(t *testing.T, stdin string, args ...string) (string, error) {
+	var out strings.Builder
+	cmd := newEach(&app{})
+	cmd.SilenceUsage, cmd.SilenceErrors = true, true
+	cmd.SetArgs(append([]string{"--dry-run"}, args...))
+	cmd.SetIn(strings.NewReader(stdin))
+	cmd.SetOut(&out)
+	cmd.SetErr(io.Discard)
+	err := cmd.ExecuteContext(t.Context())
+	return out.String(), err
+}

@@ -145,3 +145,18 @@ func TestNothingIsLeftOpen(t *testing.T) {
 		}
 	}
 }
+
+// TestEndToEndTestsAreTagged checks that files named e2e_*_test.go stay out of the default tests. It
+// also checks that no file excludes the tag, because the linters run only with it.
+func TestEndToEndTestsAreTagged(t *testing.T) {
+	for _, s := range sources(t) {
+		first, _, _ := strings.Cut(s.text, "\n")
+		tagged := strings.HasPrefix(first, "//go:build e2e") // as .ci/steps finds them
+		switch {
+		case !tagged && strings.HasPrefix(path.Base(s.name), "e2e_"):
+			t.Errorf("%s must start with //go:build e2e", s.name)
+		case !tagged && strings.HasPrefix(first, "//go:build") && strings.Contains(first, "e2e"):
+			t.Errorf("%s: a build constraint that names e2e must start with it", s.name)
+		}
+	}
+}
