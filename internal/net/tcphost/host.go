@@ -36,7 +36,7 @@ import (
 // Transport constructs the transport for a host's connections.
 type Transport func(transport.Upgrader, network.ResourceManager) (transport.Transport, error)
 
-// Security constructs the security transport, which is libp2p's TLS or a wrapper around it.
+// Security constructs the security transport, which is [TLS] or a wrapper around it.
 type Security func(protocol.ID, crypto.PrivKey, []upgrader.StreamMuxer) (sec.SecureTransport, error)
 
 // Config lists a host's parts. Key, Resources and Conns are required. Closing the host closes
@@ -62,9 +62,7 @@ func (c Config) withDefaults() Config {
 		c.Transport = TCP()
 	}
 	if c.Security == nil {
-		c.Security = func(id protocol.ID, key crypto.PrivKey, muxers []upgrader.StreamMuxer) (sec.SecureTransport, error) {
-			return libp2ptls.New(id, key, muxers)
-		}
+		c.Security = TLS
 	}
 	if c.Muxer == nil {
 		c.Muxer = yamux.DefaultTransport

@@ -16,7 +16,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/sec"
 	tptu "github.com/libp2p/go-libp2p/p2p/net/upgrader"
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/client"
-	libp2ptls "github.com/libp2p/go-libp2p/p2p/security/tls"
 
 	"github.com/meshnode/meshnode/internal/net/tcphost"
 	"github.com/meshnode/meshnode/protocol"
@@ -136,23 +135,23 @@ func WithProbe(ctx context.Context) context.Context {
 // connection. The exchange precedes the muxer, so strangers cannot open streams. Early muxer
 // negotiation in TLS still works.
 type admission struct {
-	*libp2ptls.Transport
+	sec.SecureTransport
 	gate *Gate
 }
 
 // NewAdmission returns the constructor of a security transport that admits peers through g.
 func NewAdmission(g *Gate) tcphost.Security {
 	return func(id libp2pproto.ID, key crypto.PrivKey, muxers []tptu.StreamMuxer) (sec.SecureTransport, error) {
-		t, err := libp2ptls.New(id, key, muxers)
+		t, err := tcphost.TLS(id, key, muxers)
 		if err != nil {
 			return nil, err
 		}
-		return &admission{Transport: t, gate: g}, nil
+		return &admission{SecureTransport: t, gate: g}, nil
 	}
 }
 
 func (a *admission) SecureInbound(ctx context.Context, insecure net.Conn, p peer.ID) (sec.SecureConn, error) {
-	conn, err := tcphost.Coalesce(insecure, func(c net.Conn) (sec.SecureConn, error) { return a.Transport.SecureInbound(ctx, c, p) })
+	conn, err := tcphost.Coalesce(insecure, func(c net.Conn) (sec.SecureConn, error) { return a.SecureTransport.SecureInbound(ctx, c, p) })
 	if err != nil {
 		return nil, err
 	}
@@ -164,7 +163,7 @@ func (a *admission) SecureOutbound(ctx context.Context, insecure net.Conn, p pee
 		_ = insecure.Close()
 		return nil, ErrConnected // skip the handshake, which is most of the cost
 	}
-	conn, err := tcphost.Coalesce(insecure, func(c net.Conn) (sec.SecureConn, error) { return a.Transport.SecureOutbound(ctx, c, p) })
+	conn, err := tcphost.Coalesce(insecure, func(c net.Conn) (sec.SecureConn, error) { return a.SecureTransport.SecureOutbound(ctx, c, p) })
 	if err != nil {
 		return nil, err
 	}
