@@ -12,6 +12,7 @@ from typing import Any
 
 from .errors import MeshError, NotRunningError
 from .output import report
+from .request_fields import STRICT
 
 # Seconds without an answer before the user is warned, and before opening a session fails.
 WARN_SECONDS = 10
@@ -32,7 +33,7 @@ class Connection:
     def upgrade(self, path: str = "/v1/calls", protocol: str = "meshnode-calls/1", purpose: str = "run pools") -> bytes:
         """Switches a connection to the node's local API to another protocol, and returns the response's header."""
         request = f"POST {path} HTTP/1.1\r\nHost: meshnode\r\nConnection: Upgrade\r\nUpgrade: {protocol}\r\n"
-        head = self._handshake(f"{request}Content-Length: 0\r\n\r\n".encode())
+        head = self.handshake(f"{request}{STRICT}\r\nContent-Length: 0\r\n\r\n".encode())
         status = head.split(b" ", 2)[1]
         if status == b"101":
             return head
@@ -46,8 +47,8 @@ class Connection:
             text = head.decode(errors="replace").splitlines()[0]
         raise MeshError(f"the node refused: {text}")
 
-    def _handshake(self, request: bytes) -> bytes:
-        """Requests the upgrade. On a busy machine, the node may time out a connection that is unused."""
+    def handshake(self, request: bytes) -> bytes:
+        """Returns the header of a response. On a busy machine, the node may time out a connection that is unused."""
         for _ in range(_ATTEMPTS):
             try:
                 return self._request_upgrade(request)
@@ -111,7 +112,7 @@ def answers(folder: str) -> bool:
 def format_error(error: dict[str, Any]) -> str:
     """Formats an error from the node, including its hint."""
     text = str(error.get("error") or error.get("message") or error)
-    hint = error.get("hint")
+    hint = "update and restart it" if error.get("code") == "old_node" else error.get("hint")
     return f"{text}: {hint}" if hint else text
 
 

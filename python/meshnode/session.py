@@ -17,7 +17,7 @@ from collections.abc import Mapping
 from contextlib import AbstractContextManager
 from typing import Any, BinaryIO, Callable, NamedTuple
 
-from . import frames, sandbox
+from . import frames, request_fields, sandbox
 from .connection import WARN_SECONDS, Connection, format_error
 from .errors import ClosedError, MeshError, WorkerDiedError
 from .link import Link, WorkQueue
@@ -89,18 +89,19 @@ class Session:
         self.ended = threading.Event()
         self._opened = threading.Event()  # set by the first WORKERS frame or an error
         self._reader = threading.Thread(target=self._read, name="meshnode-session", daemon=True)
+        inside = os.environ.get("MESHNODE_INSIDE", "")  # a worker lends its slot while it waits for others
+        spec = {**options._asdict(), "name": program_name(), "once": True, "inside": inside}
         try:
+            request_fields.check("/v1/calls", spec, connection.handshake)
             connection.upgrade()
         except BaseException:
             connection.socket.close()
             raise
         self._socket = connection.socket
         self._work_queue = WorkQueue()
-        inside = os.environ.get("MESHNODE_INSIDE", "")  # a worker lends its slot while it waits for others
         files = _inline(options.files) if sandbox.active() else {}
         # A node that refuses may have closed the connection already, but its reason is still readable.
-        spec = {**options._asdict(), **files, "name": program_name(), "once": True, "inside": inside}
-        self._try_send(frames.OPEN, json.dumps(spec).encode())
+        self._try_send(frames.OPEN, json.dumps({**spec, **files}).encode())
         self._reader.start()
         threading.Thread(target=self._watch, name="meshnode-watch", daemon=True).start()
         try:
@@ -111,12 +112,6 @@ class Session:
         if self.error is not None:
             self.close()
             raise self.error
-        if options.reserve and self.version < 2:  # it would ignore the reservation
-            self.close()
-            raise MeshError("the local node is too old to place workers: update and restart it")
-        if options.secrets and self.version < 2:
-            self.close()
-            raise MeshError("the local node is too old to pass secrets: update and restart it")
 
     @property
     def busy(self) -> bool:

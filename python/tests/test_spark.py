@@ -23,10 +23,9 @@ from unittest import mock
 import machines
 import spark_model
 
-from meshnode.errors import MeshError, NotRunningError
+from meshnode.errors import NotRunningError
 from meshnode.jobs import client
 from meshnode.spark import RDD, AccumulatorParam, SparkConf, SparkContext, SparkException, SparkFiles, batches, stages
-from meshnode.spark.runner import Runner
 
 LONG = bool(os.environ.get("MESHNODE_TEST_LONG"))
 
@@ -191,12 +190,6 @@ class TestRDD(ContextTest):
             with mock.patch.object(client, "stream", side_effect=[NotRunningError(), NotRunningError(), final]):
                 job.wait()
         self.assertEqual(printed.getvalue().count("the local node has stopped"), 1)
-
-    def test_a_local_node_of_an_earlier_release_is_refused(self) -> None:
-        refusal = client.NodeError('bad manifest: stage 0: unknown partitioner "index"', "bad_input")
-        with mock.patch.object(client, "finish", side_effect=refusal):
-            with self.assertRaisesRegex(MeshError, "update meshnode"):
-                Runner(SparkConf())
 
     def test_a_loop_of_more_stages_than_a_job_may_have(self) -> None:
         rounds, budget = (400, stages._BUDGET) if LONG else (12, 8)

@@ -80,6 +80,8 @@ func Hint(home config.Home, err error) string {
 		return Unresponsive(silent)
 	case errors.Is(err, localapi.ErrStopping), errors.Is(err, localapi.ErrGone):
 		return "accepted jobs continue; use any other node, or restart this one with: " + home.Command() + " start"
+	case errors.Is(err, localapi.ErrOldNode):
+		return "restart the node, so that it runs this release; accepted jobs continue: " + home.Command() + " stop, and then " + home.Command() + " start"
 	case errors.Is(err, node.ErrUnknownJob):
 		return "list the jobs with: " + home.Command() + " job ls"
 	case errors.Is(err, node.ErrNotAdmin):

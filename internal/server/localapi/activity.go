@@ -34,7 +34,7 @@ func (s *Server) failures(w http.ResponseWriter, r *http.Request, job protocol.C
 func (c *Client) Activity(ctx context.Context) (node.Activity, error) {
 	all := node.Activity{Pools: []node.Pool{}, Usage: []node.Usage{}}
 	err := c.quickCall(ctx, http.MethodGet, "/v1/activity", nil, &all)
-	if errors.Is(err, errOtherVersion) {
+	if errors.Is(err, ErrOldNode) {
 		return all, nil
 	}
 	return all, err

@@ -72,10 +72,10 @@ const idSize = 8
 // has stored the files in spec.
 type specDecoder func(body []byte) (spec node.CallSpec, cleanUp func(), err error)
 
-// decodeSpec is the specDecoder for the node's own user.
-func decodeSpec(body []byte) (spec node.CallSpec, cleanUp func(), err error) {
-	if err := json.Unmarshal(body, &spec); err != nil {
-		return spec, nil, fmt.Errorf("%w: decoding the open frame: %w", node.ErrInput, err)
+// decodeSpec decodes the open frame of the node's own user.
+func decodeSpec(r *http.Request, body []byte) (spec node.CallSpec, cleanUp func(), err error) {
+	if err := decodeRequest(r, body, &spec); err != nil {
+		return spec, nil, err
 	}
 	for _, path := range spec.Files {
 		if err := absolute(path); err != nil {
@@ -86,7 +86,7 @@ func decodeSpec(body []byte) (spec node.CallSpec, cleanUp func(), err error) {
 }
 
 func (s *Server) callSession(w http.ResponseWriter, r *http.Request) {
-	s.runCallSession(w, r, decodeSpec)
+	s.runCallSession(w, r, func(body []byte) (node.CallSpec, func(), error) { return decodeSpec(r, body) })
 }
 
 func (s *Server) runCallSession(w http.ResponseWriter, r *http.Request, decode specDecoder) {

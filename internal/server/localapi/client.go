@@ -76,10 +76,6 @@ func (c *Client) Status(ctx context.Context) (node.Status, error) {
 	return st, err
 }
 
-// errOtherVersion means that the node does not know a route. The node may have been started before
-// this binary was upgraded.
-var errOtherVersion = errors.New("is it of another version?")
-
 // AllPeers returns the members of all regions, and the names of the regions that did not respond.
 // For a node of the first release, which has no regions, it returns Peers.
 func (c *Client) AllPeers(ctx context.Context) (peers []node.Peer, silent []string, err error) {
@@ -87,7 +83,7 @@ func (c *Client) AllPeers(ctx context.Context) (peers []node.Peer, silent []stri
 	defer cancel()
 	var all peersReply
 	err = c.call(ctx, http.MethodGet, "/v1/regions/peers", nil, &all)
-	if errors.Is(err, errOtherVersion) {
+	if errors.Is(err, ErrOldNode) {
 		all.Peers, err = c.Peers(ctx)
 	}
 	return all.Peers, all.Silent, err
@@ -189,6 +185,9 @@ func (c *Client) do(ctx context.Context, method, path string, body any) (*http.R
 		if err != nil {
 			return nil, fmt.Errorf("encoding a request: %w", err)
 		}
+		if err := c.checkFields(ctx, path, b); err != nil {
+			return nil, err
+		}
 		content = bytes.NewReader(b)
 	}
 	ctx, end := c.watch(ctx)
@@ -197,6 +196,7 @@ func (c *Client) do(ctx context.Context, method, path string, body any) (*http.R
 		end()
 		return nil, fmt.Errorf("making a request: %w", err)
 	}
+	req.Header.Set(headerStrict, "true")
 	if raw {
 		req.ContentLength = up.size
 	}
@@ -212,7 +212,7 @@ func (c *Client) do(ctx context.Context, method, path string, body any) (*http.R
 	defer resp.Body.Close()
 	var failed errorBody
 	if err := json.NewDecoder(io.LimitReader(resp.Body, maxReply)).Decode(&failed); err != nil {
-		return nil, fmt.Errorf("the node in %s answered %s to %s %s: %w", c.dir, resp.Status, method, path, errOtherVersion)
+		return nil, fmt.Errorf("%w: it answered %s to %s %s", ErrOldNode, resp.Status, method, path)
 	}
 	return nil, failed.decode()
 }

@@ -24,9 +24,6 @@ func (c *Client) Submit(ctx context.Context, spec node.JobSpec, report node.Prog
 	if err != nil {
 		return "", err
 	}
-	if err := c.checkSupport(ctx, &spec); err != nil {
-		return "", err
-	}
 	var reply submitReply
 	err = c.stream(ctx, http.MethodPost, "/v1/jobs", spec, decodeProgress(report), &reply)
 	return reply.Job, err
@@ -108,7 +105,7 @@ func (c *Client) RecentJobs(ctx context.Context, limit int) ([]node.JobStatus, e
 func (c *Client) ListJobs(ctx context.Context, limit int) (node.JobList, error) {
 	var list node.JobList
 	err := c.call(ctx, http.MethodGet, "/v1/regions/jobs?limit="+strconv.Itoa(limit), nil, &list)
-	if errors.Is(err, errOtherVersion) {
+	if errors.Is(err, ErrOldNode) {
 		list.Jobs, err = c.RecentJobs(ctx, limit)
 	}
 	return list, err

@@ -37,6 +37,11 @@ func (e *WorkerError) Error() string { return e.Text }
 // OpenProcess opens a session whose worker starts at once. The session lasts until ctx is done or
 // Close is called.
 func (c *Client) OpenProcess(ctx context.Context, spec node.CallSpec) (*Process, error) {
+	spec.Process, spec.Once = true, true
+	body, _ := json.Marshal(spec) // cannot fail for strings and numbers
+	if err := c.checkFields(ctx, "/v1/calls", body); err != nil {
+		return nil, err
+	}
 	ctx, end := c.watch(ctx)
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://meshnode/v1/calls", nil)
 	if err != nil {
@@ -45,6 +50,7 @@ func (c *Client) OpenProcess(ctx context.Context, spec node.CallSpec) (*Process,
 	}
 	req.Header.Set("Connection", "Upgrade")
 	req.Header.Set("Upgrade", callsUpgrade)
+	req.Header.Set(headerStrict, "true")
 	resp, err := c.http.Do(req)
 	if err != nil {
 		defer end()
@@ -59,10 +65,8 @@ func (c *Client) OpenProcess(ctx context.Context, spec node.CallSpec) (*Process,
 	var upgraded bool
 	if p.conn, upgraded = resp.Body.(io.Writer); !upgraded {
 		p.Close()
-		return nil, fmt.Errorf("the node in %s answered %s to a call session: %w", c.dir, resp.Status, errOtherVersion)
+		return nil, fmt.Errorf("%w: it answered %s to a call session", ErrOldNode, resp.Status)
 	}
-	spec.Process, spec.Once = true, true
-	body, _ := json.Marshal(spec) // cannot fail for strings and numbers
 	p.send(frameOpen, body)
 	return p, nil
 }
@@ -121,7 +125,7 @@ func (p *Process) awaitReply(w io.Writer) ([]byte, error) {
 				return nil, fmt.Errorf("decoding the end of a session: %w", err)
 			}
 			err := failed.decode()
-			if errors.Is(err, ErrStopping) || errors.Is(err, node.ErrInput) {
+			if errors.Is(err, ErrStopping) || errors.Is(err, node.ErrInput) || errors.Is(err, ErrOldNode) {
 				return nil, err
 			}
 			return nil, &WorkerError{Text: cmp.Or(p.lastLog, err.Error())}

@@ -15,6 +15,9 @@ var (
 	ErrStopping = errors.New("the node is being stopped")
 	// ErrGone means that the node exited or stopped responding during a call.
 	ErrGone = errors.New("the node went away")
+	// ErrOldNode means that the node does not know a route or a field. It was probably started before
+	// this binary was upgraded.
+	ErrOldNode = errors.New("the node runs an older release than this program")
 	// ErrForbidden means that the peer process belongs to another user.
 	ErrForbidden = errors.New("the socket belongs to another user")
 	// ErrNoEntry means that the user lacks permission to enter the node's directory.
@@ -74,6 +77,7 @@ func errorKinds() []errorKind {
 		{"not_published", node.ErrNotPublished, http.StatusNotFound},
 		{"not_exist", fs.ErrNotExist, http.StatusNotFound},
 		{"exist", fs.ErrExist, http.StatusConflict},
+		{"old_node", ErrOldNode, http.StatusBadRequest},
 		{"stopping", ErrStopping, http.StatusServiceUnavailable},
 	}
 }

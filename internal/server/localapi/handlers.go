@@ -214,10 +214,7 @@ func decodeBody(w http.ResponseWriter, r *http.Request, v any) error {
 	if err != nil {
 		return fmt.Errorf("%w: reading the request: %w", node.ErrInput, err)
 	}
-	if err := json.Unmarshal(b, v); err != nil {
-		return fmt.Errorf("%w: decoding the request: %w", node.ErrInput, err)
-	}
-	return nil
+	return decodeRequest(r, b, v)
 }
 
 // reply writes v, or err if it is not nil.

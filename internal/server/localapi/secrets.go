@@ -2,7 +2,6 @@ package localapi
 
 import (
 	"context"
-	"errors"
 	"net/http"
 
 	"github.com/meshnode/meshnode/node"
@@ -52,16 +51,4 @@ func (c *Client) SetSecret(ctx context.Context, name string, value []byte) error
 // RemoveSecret removes a secret.
 func (c *Client) RemoveSecret(ctx context.Context, name string) error {
 	return c.call(ctx, http.MethodPost, "/v1/secrets/remove", secretRequest{Name: name}, &struct{}{})
-}
-
-// checkSupport fails if a job needs secrets or verification, and the running node predates them. Such
-// a node would ignore those fields, and return an unverified result.
-func (c *Client) checkSupport(ctx context.Context, spec *node.JobSpec) error {
-	if len(spec.Secrets) == 0 && !spec.Policy.Verifies() {
-		return nil
-	}
-	if _, err := c.Secrets(ctx); errors.Is(err, errOtherVersion) {
-		return err
-	}
-	return nil
 }

@@ -253,11 +253,13 @@ func (s *Server) shutdown(ctx context.Context, server *http.Server) {
 	}
 }
 
-// track lets Run wait for the handlers, because http.Server.Close does not.
+// track lets Run wait for the handlers, because http.Server.Close does not. It also marks all
+// responses with headerStrict.
 func (s *Server) track(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		s.calls.Add(1)
 		defer s.calls.Done()
+		w.Header().Set(headerStrict, "true")
 		h.ServeHTTP(w, r)
 	})
 }

@@ -139,8 +139,8 @@ func (s *Server) readName(w http.ResponseWriter, r *http.Request, q nameRequest)
 // writeName writes the request body to a file. The file's metadata is in the query string.
 func (s *Server) writeName(w http.ResponseWriter, r *http.Request) {
 	var info node.FileInfo
-	if err := json.Unmarshal([]byte(r.URL.Query().Get("info")), &info); err != nil {
-		fail(w, r, fmt.Errorf("%w: decoding the request: %w", node.ErrInput, err))
+	if err := decodeRequest(r, []byte(r.URL.Query().Get("info")), &info); err != nil {
+		fail(w, r, err)
 		return
 	}
 	if err := http.NewResponseController(w).EnableFullDuplex(); err != nil {
@@ -286,6 +286,9 @@ func (t *Tree) write(ctx context.Context, info node.FileInfo, r io.Reader, how s
 	text, err := json.Marshal(info)
 	if err != nil {
 		return info, fmt.Errorf("encoding a request: %w", err)
+	}
+	if err := t.c.checkFields(ctx, "/v1/fs/write", text); err != nil {
+		return info, err
 	}
 	up := &upload{r: r}
 	var out node.FileInfo

@@ -16,7 +16,7 @@ import time
 from collections.abc import Iterable, Iterator
 from typing import Any, Callable
 
-from .. import node
+from .. import node, request_fields
 from ..connection import WARN_SECONDS, answers, format_error
 from ..errors import MeshError, NotRunningError
 from ..output import report
@@ -110,6 +110,7 @@ def request(connection: socket.socket, path: str, body: Any = None, idle: Idle |
         data = b"" if body is None else json.dumps(body).encode()
         head = _head("GET" if body is None else "POST", path, f"Content-Length: {len(data)}")
         try:
+            request_fields.check(path, body, _Response(connection, idle).ask)
             connection.sendall(head + data)
         except OSError as e:
             raise _gone() from e
@@ -119,9 +120,15 @@ def request(connection: socket.socket, path: str, body: Any = None, idle: Idle |
 class Upload:
     """A POST whose body is sent in pieces, and whose response is a stream."""
 
-    def __init__(self, connection: socket.socket, path: str) -> None:
+    def __init__(self, connection: socket.socket, path: str, fields: Any = None) -> None:
+        """fields is the JSON value in the path's query, if it has one."""
         self._socket = connection
         self._path = path
+        try:
+            request_fields.check(path.partition("?")[0], fields, _Response(connection, None).ask)
+        except BaseException:
+            connection.close()
+            raise
         connection.settimeout(WARN_SECONDS)
         self._send(_head("POST", path, "Transfer-Encoding: chunked"))
 
@@ -164,7 +171,8 @@ class Upload:
 
 
 def _head(method: str, path: str, framing: str) -> bytes:
-    return f"{method} {path} HTTP/1.1\r\nHost: meshnode\r\nConnection: close\r\n{framing}\r\n\r\n".encode()
+    lines = f"{method} {path} HTTP/1.1", "Host: meshnode", "Connection: close", request_fields.STRICT, framing
+    return "\r\n".join([*lines, "", ""]).encode()
 
 
 def _receive(connection: socket.socket, path: str, idle: Idle | None) -> Iterator[bytes]:
@@ -198,6 +206,11 @@ class _Response:
         self._idle = idle
         self._buffer = bytearray()
         connection.settimeout(_IDLE_SECONDS)
+
+    def ask(self, request: bytes) -> bytes:
+        """Sends a request whose response has no body, and returns the response."""
+        self._socket.sendall(request)
+        return b"\n".join(iter(self.line, b""))
 
     def line(self) -> bytes:
         while (end := self._buffer.find(b"\r\n")) < 0:

@@ -60,8 +60,6 @@ class Runner:
         if connection is not None:
             connection.socket.close()
         self.folder = None if connection else local.private_folder()
-        with client.at(self.folder):
-            _check_release()
         self.directory = tempfile.mkdtemp(prefix="meshnode-spark-")
         self._remove = weakref.finalize(self, _remove, self.directory, os.getpid())
         packages = conf.names("spark.meshnode.packages")
@@ -221,17 +219,6 @@ class Runner:
 
 class _CacheLostError(Exception):
     """No live node has a stored partition. Its node has been marked, so that the next attempt computes it."""
-
-
-def _check_release() -> None:
-    """Refuses a local node that does not know resident commands. It would submit jobs that return nothing."""
-    shuffle = {"name": "map", "tasks": 1, "partitions": 1, "by": "index", "steps": [{"kind": "exec", "command": "cat"}]}
-    try:
-        client.finish("/v1/plan", {"stages": [shuffle, {"name": "reduce", "kind": "reduce", "from": ["map"]}]})
-    except client.NodeError as e:
-        if "unknown partitioner" not in str(e):  # they came in the same release
-            raise
-        raise MeshError("this machine's node runs an earlier release: update meshnode and restart it") from None
 
 
 def _remove(directory: str, owner: int) -> None:
