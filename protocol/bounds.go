@@ -81,7 +81,7 @@ func (m *Ping) bounded() bool {
 }
 
 func (m *Done) bounded() bool {
-	return m.Job.Defined() && len(m.Receipts) <= 4*MaxReceiptBatch && len(m.Facts) <= 4*MaxReceiptBatch
+	return m.Job.Defined() && len(m.Receipts) <= 4*MaxReceiptBatch && len(m.Facts)+len(m.Extensions) <= 4*MaxReceiptBatch
 }
 
 func (m *Ack) bounded() bool { return m.Job.Defined() && len(m.Numbers) <= MaxAcks }
@@ -92,7 +92,7 @@ func (m *Announce) bounded() bool {
 			return false
 		}
 	}
-	return m.Job.Defined() && len(m.Have) <= MaxStages && len(m.Facts) <= MaxFacts
+	return m.Job.Defined() && len(m.Have) <= MaxStages && len(m.Facts)+len(m.Extensions) <= MaxFacts
 }
 
 func (m *Steal) bounded() bool { return m.Slots >= 0 && m.Slots <= MaxCores && m.Has.bounded() }

@@ -28,6 +28,8 @@ const (
 	Failed FactKind = "failed"
 	// Cancelled means that the submitter or an admin canceled the job.
 	Cancelled FactKind = "cancelled"
+	// Lost means that the author found no live holder of a task's result.
+	Lost FactKind = "lost"
 )
 
 // JobFacts returns the kinds of facts that concern a whole job.
@@ -87,8 +89,20 @@ type Failure struct {
 	Memory int64 `cbor:"9,keyasint,omitempty"`
 }
 
-// Fact is a statement about a whole job or about a failed run of one of its tasks. Like receipts,
-// facts are append-only.
+// MaxLostReceipts limits the receipts in a Loss. It is several times what a ledger keeps of a task.
+const MaxLostReceipts = 64
+
+// Loss lists the receipts of a task whose results were found to be lost. It supersedes the task's
+// losses of lower rounds.
+type Loss struct {
+	Task  Key `cbor:"1,keyasint"`
+	Round int `cbor:"2,keyasint"` // starts at 1
+	// Receipts holds the SHA2-256 hashes of the receipts' signed bodies, the latest loss first.
+	Receipts []Digest `cbor:"3,keyasint"`
+}
+
+// Fact is a statement about a whole job or about one of its tasks. Like receipts, facts are
+// append-only.
 type Fact struct {
 	Job  CID       `cbor:"1,keyasint"`
 	Kind FactKind  `cbor:"2,keyasint"`
@@ -101,6 +115,7 @@ type Fact struct {
 	Copies int `cbor:"8,keyasint"`
 	// Seed selects the tasks of a Sampled fact. It is random, and zero in other facts.
 	Seed Digest `cbor:"9,keyasint,omitzero"`
+	Loss *Loss  `cbor:"10,keyasint,omitempty"` // Lost
 }
 
 // SignFact sets f.By from the key and signs f. The fact's text may quote arbitrary program output,
@@ -141,9 +156,7 @@ func OpenFact(s Signed) (*Fact, error) {
 }
 
 func (f *Fact) check() error {
-	switch f.Kind {
-	case Committed, FailedRun, Stopped, Sampled, Final, Failed, Cancelled:
-	default:
+	if !f.Kind.known() {
 		return fmt.Errorf("%w: a fact of an unknown kind", ErrReceipt)
 	}
 	if !f.Job.Defined() || len(f.Text) > MaxText || f.Copies < 0 || f.Copies > MaxCopies || !timeBounded(f.At) || (f.Kind == FailedRun) != (f.Run != nil) || (f.Kind == Final || f.Kind == Sampled) != f.Root.Defined() {
@@ -151,6 +164,9 @@ func (f *Fact) check() error {
 	}
 	if f.Run != nil && (len(f.Run.Tail) > MaxTail || len(f.Run.Text) > MaxText || !f.Run.Kind.known() || !f.Run.Task.valid() || f.Run.Memory < 0) {
 		return fmt.Errorf("%w: a malformed failure", ErrReceipt)
+	}
+	if l := f.Loss; (f.Kind == Lost) != (l != nil) || l != nil && (!l.Task.valid() || l.Round < 1 || len(l.Receipts) > MaxLostReceipts) {
+		return fmt.Errorf("%w: a malformed loss", ErrReceipt)
 	}
 	return nil
 }

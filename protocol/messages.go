@@ -143,6 +143,9 @@ type Done struct {
 	Number   uint64   `cbor:"2,keyasint"`
 	Receipts Receipts `cbor:"3,keyasint"`
 	Facts    []Signed `cbor:"4,keyasint"`
+	// Extensions holds the facts of newer kinds on the wire; see FactKind.Extension. They are part of
+	// Facts in the messages passed to EncodeMessage and returned by DecodeMessage.
+	Extensions []Signed `cbor:"5,keyasint,omitempty"`
 }
 
 // Ack acknowledges Done messages.
@@ -161,6 +164,8 @@ type Announce struct {
 	// Want asks for the receipts that the sender lacks, because it keeps the job's ledger. Other
 	// nodes are sent only facts, such as that the job has ended.
 	Want bool `cbor:"6,keyasint,omitempty"`
+	// Extensions is like Facts for the newer kinds, which an older node would request forever.
+	Extensions []Digest `cbor:"7,keyasint,omitempty"`
 }
 
 // Steal asks a node for half of its queued tasks. A lifeline request stays registered for a while,
@@ -242,7 +247,12 @@ func MessageName(kind byte) string {
 func EncodeMessage(m Message) []byte { return EncodeUnfolded(fold(m)) }
 
 // EncodeUnfolded is like EncodeMessage for JobProtocol2, which lists tasks individually.
-func EncodeUnfolded(m Message) []byte { return append([]byte{m.kind()}, Encode(m)...) }
+func EncodeUnfolded(m Message) []byte {
+	if d, ok := m.(*Done); ok {
+		m = d.splitFacts()
+	}
+	return append([]byte{m.kind()}, Encode(m)...)
+}
 
 // DecodeMessage reverses EncodeMessage and checks the message's bounds. It does not verify
 // signatures, since signed data has its own types.
@@ -264,6 +274,9 @@ func DecodeMessage(b []byte) (Message, error) {
 	}
 	if unfold(m) != nil || !m.bounded() {
 		return nil, fmt.Errorf("decoding a %T: %w", m, ErrBounds)
+	}
+	if d, ok := m.(*Done); ok {
+		d.joinFacts()
 	}
 	return m, nil
 }
