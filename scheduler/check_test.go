@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"reflect"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 // journal records what really happened, which no node knows. The checkers compare it with the
 // nodes' state.
 type journal struct {
+	lineage
 	broken    error // the first violation
 	starts    int
 	begun     map[protocol.Key]int
@@ -60,7 +62,7 @@ type post struct {
 }
 
 func newJournal() journal {
-	return journal{wrong: map[protocol.CID]bool{}, unheard: map[run]bool{}, begun: map[protocol.Key]int{}, ran: map[string]bool{}, awarder: map[protocol.Key]string{}, posts: map[post]time.Time{}, arrivals: map[post]time.Time{}}
+	return journal{lineage: newLineage(), wrong: map[protocol.CID]bool{}, unheard: map[run]bool{}, begun: map[protocol.Key]int{}, ran: map[string]bool{}, awarder: map[protocol.Key]string{}, posts: map[post]time.Time{}, arrivals: map[post]time.Time{}}
 }
 
 func (j *journal) object(format string, args ...any) {
@@ -141,6 +143,7 @@ func (j *journal) awarded(n *simNode, a *protocol.Award) {
 		if r, _ := n.plan.Result(t.Task); r != "" && !n.plan.tasks.get(t.Task).lost {
 			j.object("I10: node %s awards task %s, which it knows to be done", n.id, t.Task)
 		}
+		j.repeated(n, t.Task)
 		if last := j.awarder[t.Task]; last != "" && last != who {
 			j.excuses++
 		}
@@ -176,7 +179,7 @@ func (j *journal) finals(n *simNode, parts []protocol.CID, copies int) {
 
 // check checks the invariants of a finished run.
 func (s *sim) check() error {
-	for _, c := range []func() error{s.checkLedgers, s.checkJoin, s.checkEnd, s.checkExecutions, s.checkPosts, s.checkDrains} {
+	for _, c := range []func() error{s.checkLedgers, s.checkJoin, s.checkEnd, s.checkLineage, s.checkExecutions, s.checkPosts, s.checkDrains} {
 		if err := c(); err != nil {
 			return err
 		}
@@ -193,7 +196,7 @@ func (s *sim) checkLedgers() error {
 			return
 		}
 		receipts, facts := n.plan.Ledger.Everything()
-		if len(n.disk.late) == 0 && !same(s.derive(n.disk.receipts, n.disk.facts).Ledger, n.plan.Ledger) {
+		if len(n.disk.late) == 0 && !n.diskMatches() {
 			broken = fmt.Errorf("node %s: the disk and the ledger differ", n.id)
 		}
 		for _, r := range receipts {
@@ -209,6 +212,17 @@ func (s *sim) checkLedgers() error {
 	return broken
 }
 
+// diskMatches reports whether a restart would keep the ledger. In a provenance job, it may instead
+// find a better use for receipts that the ledger has dropped, so the disk need only have all records.
+func (n *simNode) diskMatches() bool {
+	if n.s.m.Mode != protocol.Provenance {
+		return same(n.s.derive(n.disk.receipts, n.disk.facts).Ledger, n.plan.Ledger)
+	}
+	receipts, facts := n.plan.Ledger.Everything()
+	return !slices.ContainsFunc(receipts, func(r protocol.SignedReceipt) bool { return !n.disk.has[string(r.Body)] }) &&
+		!slices.ContainsFunc(facts, func(f protocol.Signed) bool { return !n.disk.has[string(f.Body)] })
+}
+
 func results(p *Plan) [][]protocol.CID {
 	out := make([][]protocol.CID, len(p.Manifest.Stages))
 	for s, stage := range p.Manifest.Stages {
@@ -221,11 +235,14 @@ func results(p *Plan) [][]protocol.CID {
 
 func (s *sim) derive(receipts []protocol.SignedReceipt, facts []protocol.Signed) *Plan {
 	p := NewPlan(s.job, s.m)
-	for _, r := range receipts {
-		p.AddReceipt(r, opened[protocol.Receipt](s, r.Body))
-	}
 	for _, f := range facts {
 		p.AddFact(f, opened[protocol.Fact](s, f.Body))
+	}
+	if s.m.Mode == protocol.Provenance { // its bounds depend on the results of earlier stages
+		receipts = s.byStage(receipts)
+	}
+	for _, r := range receipts {
+		p.AddReceipt(r, opened[protocol.Receipt](s, r.Body))
 	}
 	return p
 }
@@ -361,6 +378,9 @@ func (l *Ledger) Everything() ([]protocol.SignedReceipt, []protocol.Signed) {
 		for _, s := range l.facts.runs[k] {
 			facts = append(facts, s.signed)
 		}
+	}
+	for _, k := range sortedKeys(l.facts.losses) {
+		facts = append(facts, l.facts.losses[k].signed)
 	}
 	return receipts, facts
 }

@@ -53,7 +53,7 @@ type GaveBack struct {
 }
 
 // Check finds out whether any node still holds the results of Deps, after a worker failed to read
-// the inputs of Task. The caller reports lost results to [Plan.Lose] and the others to [Plan.Find].
+// the inputs of Task. The caller reports each result to [Steward.Checked].
 type Check struct {
 	Job  protocol.CID
 	Task protocol.Key

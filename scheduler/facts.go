@@ -22,10 +22,12 @@ const (
 	maxFailures = 1024
 )
 
-// facts holds a job's signed statements: those about the whole job, and those about failed runs.
+// facts holds a job's signed statements: those about the whole job, about failed runs, and about
+// lost results.
 type facts struct {
 	job    map[protocol.FactKind][]statement // sorted with byRootAndTime
 	runs   map[protocol.Key][]statement      // failed runs, sorted with byWeight
+	losses map[protocol.Key]statement        // the highest round of each task
 	failed int                               // the number of failed runs
 }
 
@@ -36,7 +38,7 @@ type statement struct {
 }
 
 func newFacts() facts {
-	return facts{job: map[protocol.FactKind][]statement{}, runs: map[protocol.Key][]statement{}}
+	return facts{job: map[protocol.FactKind][]statement{}, runs: map[protocol.Key][]statement{}, losses: map[protocol.Key]statement{}}
 }
 
 func factID(s protocol.Signed) protocol.Digest { return sha256.Sum256(s.Body) }
@@ -67,6 +69,14 @@ func byRootAndTime(a, b statement) int {
 // add adds a fact and reports whether it is new and was kept.
 func (f *facts) add(signed protocol.Signed, open *protocol.Fact) bool {
 	s := statement{factID(signed), signed, open}
+	if open.Loss != nil {
+		last, known := f.losses[open.Loss.Task]
+		if known && cmp.Or(cmp.Compare(open.Loss.Round, last.open.Loss.Round), byID(s, last)) <= 0 {
+			return false
+		}
+		f.losses[open.Loss.Task] = s
+		return true
+	}
 	if open.Run == nil {
 		list, added := insertBounded(f.job[open.Kind], s, maxFactsOfKind, byRootAndTime)
 		f.job[open.Kind] = list
@@ -109,7 +119,8 @@ func (f *facts) dropLast() protocol.Digest {
 	return id
 }
 
-// all returns the facts in a fixed order: those about the job, then the failed runs by task.
+// all returns the facts in a fixed order: those about the job, then the failed runs by task. It
+// omits the losses, which may be as many as the tasks, and therefore travel with the receipts.
 func (f *facts) all() []statement {
 	var out []statement
 	for _, kind := range protocol.JobFacts() {

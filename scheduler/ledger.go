@@ -15,21 +15,24 @@ import (
 const maxReceiptsPerTask = 16
 
 // Ledger is what a node knows about a job: a set of receipts for each task, and a set of facts. It
-// only grows, and neither the order of additions nor duplicates affect it. Assignments never enter
-// it (rule R6), and results are derived from the set alone (rule R8).
+// only grows, and within its bounds neither the order of additions nor duplicates affect it.
+// Assignments never enter it (rule R6), and results are derived from the set alone (rule R8).
 type Ledger struct {
-	job            protocol.CID
-	tasks          table[record]
-	receipts       int // of all tasks
-	facts          facts
-	refs           map[protocol.CID]resultRefs // by result
-	done           map[peer.ID]int             // by worker, the tasks for which its receipt sorts first
-	failedCommands int                         // failed commands in the receipts that done counts
-	signed         map[peer.ID]int             // by worker, its receipts
+	job        protocol.CID
+	tasks      table[record]
+	receipts   int // of all tasks
+	facts      facts
+	refs       map[protocol.CID]resultRefs // by result
+	done       map[peer.ID]int             // by worker, the tasks for which its receipt sorts first
+	signed     map[peer.ID]int             // by worker, its receipts
+	overflowed bool
 
 	// decided is nil unless the job is verified. One receipt then does not finish a task, so only the
 	// plan knows whether a task lacks any.
 	decided func(protocol.Key) bool
+	// preference is nil in a strict job. In other jobs, each new result of a task makes the receipts
+	// of its readers useless, and those must not crowd out their replacements.
+	preference func(protocol.Key) func(a, b entry) int
 }
 
 // resultRefs counts the receipts that name a result, and those that carry it inline.
@@ -47,36 +50,29 @@ func newLedger(job protocol.CID, tasks []int) *Ledger {
 	return &Ledger{job: job, tasks: newTable[record](tasks), facts: newFacts(), refs: map[protocol.CID]resultRefs{}, done: map[peer.ID]int{}, signed: map[peer.ID]int{}}
 }
 
-// AddReceipt adds a verified receipt and reports whether it is new. It ignores a receipt for a task
-// that the job does not have. If a task has too many receipts, in total or from one worker, the
-// lowest are kept, so that the outcome does not depend on the order of arrival.
+// AddReceipt adds a verified receipt and reports whether it is new and was kept. It ignores a
+// receipt for a task that the job does not have.
 func (l *Ledger) AddReceipt(signed protocol.SignedReceipt, open *protocol.Receipt) bool {
-	k := open.Task
 	if !l.covers(open) {
 		return false
 	}
-	rec := l.tasks.at(k)
+	rec := l.tasks.at(open.Task)
 	at, found := rec.find(&signed)
-	if found || at == maxReceiptsPerTask {
+	if found {
 		return false
 	}
-	if at == 0 && len(rec.receipts) > 0 {
+	if len(rec.receipts) > 0 {
 		l.undo(rec.receipts[0].open)
 	}
 	rec.receipts = slices.Insert(rec.receipts, at, entry{signed, open})
 	l.count(rec.receipts[at], 1)
-	dropped := rec.excess(open.Worker)
-	if dropped < 0 && len(rec.receipts) > maxReceiptsPerTask {
-		dropped = maxReceiptsPerTask
-	}
+	dropped := l.excess(rec, open)
 	if dropped >= 0 {
+		l.overflowed = true
 		l.count(rec.receipts[dropped], -1)
 		rec.receipts = slices.Delete(rec.receipts, dropped, dropped+1)
 	}
-	if at == 0 {
-		l.done[open.Worker]++
-		l.failedCommands += protocol.CountedFailed(open.Counters)
-	}
+	l.done[rec.receipts[0].open.Worker]++
 	return dropped != at
 }
 
@@ -84,7 +80,6 @@ func (l *Ledger) undo(r *protocol.Receipt) {
 	if l.done[r.Worker]--; l.done[r.Worker] == 0 {
 		delete(l.done, r.Worker)
 	}
-	l.failedCommands -= protocol.CountedFailed(r.Counters)
 }
 
 // count updates the totals for a receipt that was added (1) or removed (-1).
@@ -105,18 +100,37 @@ func (l *Ledger) count(e entry, by int32) {
 	l.refs[e.open.Result] = v
 }
 
-// excess returns the index of a worker's first receipt beyond its limit, or -1.
-func (r *record) excess(worker peer.ID) int {
-	n := 0
-	for i, e := range r.receipts {
-		if e.open.Worker != worker {
-			continue
-		}
-		if n++; n > maxReceiptsPerWorker {
-			return i
+// excess returns the index of the receipt to drop if the one just added exceeds the limit of its
+// worker or of its task, or -1. That is the least preferred, and among equals the highest.
+//
+// A receipt that arrives before those of its inputs may be dropped although it would count later.
+// LackedBy then sends it again, or its task runs again.
+func (l *Ledger) excess(r *record, added *protocol.Receipt) int {
+	own := 0
+	for _, e := range r.receipts {
+		if e.open.Worker == added.Worker {
+			own++
 		}
 	}
-	return -1
+	if own <= maxReceiptsPerWorker && len(r.receipts) <= maxReceiptsPerTask {
+		return -1
+	}
+	order := func(a, b entry) int { return 0 }
+	if l.preference != nil {
+		order = l.preference(added.Task)
+	}
+	worst := -1
+	for i, e := range r.receipts {
+		if (own <= maxReceiptsPerWorker || e.open.Worker == added.Worker) && (worst < 0 || order(e, r.receipts[worst]) >= 0) {
+			worst = i
+		}
+	}
+	return worst
+}
+
+// varies reports whether a task's receipts differ in their results or inputs.
+func (r *record) varies() bool {
+	return r.disputed() || slices.ContainsFunc(r.receipts, func(e entry) bool { return e.open.Inputs != r.receipts[0].open.Inputs })
 }
 
 // covers reports whether a receipt belongs to a task of this job.
@@ -132,7 +146,10 @@ func (r *record) find(s *protocol.SignedReceipt) (at int, found bool) {
 
 // AddFact adds a verified fact and reports whether it is new.
 func (l *Ledger) AddFact(signed protocol.Signed, open *protocol.Fact) bool {
-	return open.Job == l.job && (open.Run == nil || l.tasks.contains(open.Run.Task)) && l.facts.add(signed, open)
+	if open.Run != nil && !l.tasks.contains(open.Run.Task) || open.Loss != nil && !l.tasks.contains(open.Loss.Task) {
+		return false
+	}
+	return open.Job == l.job && l.facts.add(signed, open)
 }
 
 // Fact returns a fact of the given kind, or nil. It prefers the lowest root, then the earliest
@@ -175,7 +192,11 @@ func (l *Ledger) Announce(want, reply bool) *protocol.Announce {
 		}
 	})
 	for _, s := range l.facts.all() {
-		a.Facts = append(a.Facts, s.id)
+		if s.open.Kind.Extension() {
+			a.Extensions = append(a.Extensions, s.id)
+		} else {
+			a.Facts = append(a.Facts, s.id)
+		}
 	}
 	return a
 }
@@ -200,23 +221,39 @@ const maxCatchUp = 64 * protocol.MaxReceiptBatch
 // number, and are not acknowledged.
 func (l *Ledger) LackedBy(a *protocol.Announce) []*protocol.Done {
 	var receipts []protocol.SignedReceipt
+	var facts []protocol.Signed
+	var varying []protocol.Key
+	sendAll := func(k protocol.Key) {
+		for _, e := range l.tasks.get(k).receipts {
+			receipts = append(receipts, e.signed)
+		}
+		if loss, known := l.facts.losses[k]; known {
+			facts = append(facts, loss.signed)
+		}
+	}
 	l.tasks.each(func(k protocol.Key, r *record) {
 		if !a.Want || len(r.receipts) == 0 || len(receipts) >= maxCatchUp {
 			return
 		}
-		if r.disputed() || l.decided != nil && !announced(a, k) { // the announcer needs all votes to decide
-			for _, e := range r.receipts {
-				receipts = append(receipts, e.signed)
+		if announced(a, k) {
+			if r.varies() { // the announcer may have a receipt that does not count
+				varying = append(varying, k)
 			}
-		} else if !announced(a, k) {
+		} else if r.varies() || l.decided != nil { // the announcer needs all votes to decide
+			sendAll(k)
+		} else {
 			receipts = append(receipts, r.receipts[0].signed)
 		}
 	})
+	for _, k := range varying {
+		if len(receipts) < maxCatchUp {
+			sendAll(k)
+		}
+	}
 	has := make(map[protocol.Digest]bool, len(a.Facts))
-	for _, id := range a.Facts {
+	for _, id := range slices.Concat(a.Facts, a.Extensions) {
 		has[id] = true
 	}
-	var facts []protocol.Signed
 	for _, s := range l.facts.all() {
 		if !has[s.id] {
 			facts = append(facts, s.signed)
@@ -238,7 +275,7 @@ func (l *Ledger) Lacks(a *protocol.Announce) bool {
 	for _, s := range l.facts.all() {
 		has[s.id] = true
 	}
-	return slices.ContainsFunc(a.Facts, func(id protocol.Digest) bool { return !has[id] })
+	return slices.ContainsFunc(slices.Concat(a.Facts, a.Extensions), func(id protocol.Digest) bool { return !has[id] })
 }
 
 // Batches splits receipts and facts into messages of bounded size.
@@ -263,6 +300,10 @@ func (l *Ledger) workers() map[peer.ID]int {
 
 // executions counts the finished runs, including failed ones.
 func (l *Ledger) executions() int { return l.receipts + l.facts.failed }
+
+// Overflowed reports whether the ledger has dropped a receipt. The node may still hold that result,
+// and must then keep the receipt elsewhere (rule R2).
+func (l *Ledger) Overflowed() bool { return l.overflowed }
 
 // Vouched returns those results for which the ledger has a receipt. The map's value is true if a
 // receipt carries the result inline.

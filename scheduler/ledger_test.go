@@ -74,29 +74,22 @@ func TestLedgerCounts(t *testing.T) {
 			Job: job, Task: protocol.Key{Index: rng.IntN(3)}, Result: results[rng.IntN(len(results))],
 			Took: time.Duration(rng.IntN(1000)), Worker: peer.ID(fmt.Sprintf("%03d", rng.IntN(12))),
 		}
-		if n := rng.IntN(3); n > 0 {
-			r.Counters = []protocol.Counter{{Group: "a", Name: "b", N: 7}, protocol.FailedCommands(n)}
-		}
 		signed := protocol.SignedReceipt{Body: protocol.Encode(r)}
 		if rng.IntN(2) == 0 {
 			signed.Block = []byte("rides")
 		}
 		l.AddReceipt(signed, r)
-		workers, vouched, unwell := map[peer.ID]int{}, map[protocol.CID]bool{}, 0
+		workers, vouched := map[peer.ID]int{}, map[protocol.CID]bool{}
 		l.tasks.each(func(_ protocol.Key, rec *record) {
 			for i, e := range rec.receipts {
 				if i == 0 {
 					workers[e.open.Worker]++
-					unwell += protocol.CountedFailed(e.open.Counters)
 				}
 				vouched[e.open.Result] = vouched[e.open.Result] || e.signed.Block != nil
 			}
 		})
 		if got := l.workers(); !maps.Equal(got, workers) {
 			t.Fatalf("counted %v, holds %v", got, workers)
-		}
-		if l.failedCommands != unwell {
-			t.Fatalf("counted %d failed commands, holds %d", l.failedCommands, unwell)
 		}
 		if got := l.Vouched(results); !maps.Equal(got, vouched) {
 			t.Fatalf("vouches for %v, holds %v", got, vouched)

@@ -9,10 +9,10 @@ import (
 )
 
 // Plan derives from a manifest and a ledger which tasks are done, which may run next, and the job's
-// root. If a task has several results, the lowest CID counts, or the majority's if the job is
-// declared deterministic. A receipt counts only if its inputs are the results that count for its
-// dependencies. Every node with the same receipts therefore derives the same root, in whatever
-// order they arrived.
+// root. If a task has several results, the lowest CID that is not lost counts, or the majority's if
+// the job is declared deterministic. A receipt counts only if its inputs are the results that count
+// for its dependencies. Every node with the same ledger therefore derives the same root, in whatever
+// order its records arrived.
 type Plan struct {
 	Job      protocol.CID
 	Manifest *protocol.Manifest
@@ -23,6 +23,8 @@ type Plan struct {
 	tasks table[task]
 	done  []int   // the number of finished tasks, by stage
 	low   [][]int // by stage and page: all tasks below this offset are done and not lost
+
+	failedCommands int // in the results that count
 
 	disputed   map[protocol.Key]bool // tasks with conflicting results
 	contested  map[protocol.Key]bool // disputed tasks without a majority
@@ -38,6 +40,7 @@ type Plan struct {
 type task struct {
 	result protocol.CID // the result that counts; zero until the task is done
 	size   int64
+	failed int  // the commands in the result that failed
 	lost   bool // no node holds the result; a hint that a new receipt clears
 }
 
@@ -51,6 +54,9 @@ func NewPlan(job protocol.CID, m *protocol.Manifest) *Plan {
 	}
 	if m.Policy.Verifies() {
 		p.Ledger.decided = p.isDone
+	}
+	if m.Mode != protocol.Strict {
+		p.Ledger.preference = p.preference
 	}
 	for s := range p.low {
 		p.low[s] = make([]int, len(p.tasks.pages[s]))
@@ -87,6 +93,9 @@ func (p *Plan) AddFact(signed protocol.Signed, open *protocol.Fact) bool {
 			p.derive(k)
 		}
 	}
+	if open.Loss != nil {
+		p.derive(open.Loss.Task)
+	}
 	return true
 }
 
@@ -104,6 +113,7 @@ func (p *Plan) reopen(k protocol.Key) {
 // derive recomputes which result of task k counts, and propagates a change to its dependents.
 func (p *Plan) derive(k protocol.Key) {
 	result, size := p.counted(k)
+	p.countFailed(k, result)
 	if result == p.tasks.get(k).result {
 		return
 	}
@@ -117,7 +127,7 @@ func (p *Plan) derive(k protocol.Key) {
 		p.done[k.Stage]--
 		p.reopen(k)
 	}
-	t.result, t.size = result, size
+	t.result, t.size, t.lost = result, size, false
 	whole = whole || p.done[k.Stage] == stage
 	for _, readers := range p.graph.Dependents(k) {
 		if readers.Count > 1 && !whole {
@@ -126,6 +136,18 @@ func (p *Plan) derive(k protocol.Key) {
 		for i := range readers.Count {
 			p.derive(protocol.Key{Stage: readers.Stage, Index: readers.From + i})
 		}
+	}
+}
+
+// countFailed updates the number of failed commands for the result that counts for task k.
+func (p *Plan) countFailed(k protocol.Key, result protocol.CID) {
+	receipts, failed := p.Ledger.tasks.get(k).receipts, 0
+	if at := slices.IndexFunc(receipts, func(e entry) bool { return e.open.Result == result }); at >= 0 {
+		failed = protocol.CountedFailed(receipts[at].open.Counters)
+	}
+	if before := p.tasks.get(k).failed; before != failed {
+		p.failedCommands += failed - before
+		p.at(k).failed = failed
 	}
 }
 
@@ -146,7 +168,11 @@ func (p *Plan) counted(k protocol.Key) (result protocol.CID, size int64) {
 		return p.elect(k, counts)
 	}
 	result, size, others := p.lowest(k, counts)
-	p.ambiguous = p.ambiguous || others
+	if others {
+		p.ambiguous = true
+		best := slices.MinFunc(receipts, p.preference(k)).open
+		return best.Result, best.Size
+	}
 	return result, size
 }
 

@@ -125,10 +125,13 @@ func (n *simNode) know() {
 	if n.s.mutation == noQuorum {
 		n.plan.quorums.policy = &protocol.Policy{}
 	}
+	if n.s.mutation == keepLowest {
+		n.plan.Ledger.preference = nil
+	}
 	n.steward = NewSteward(n.plan, n.id, rand.New(rand.NewPCG(n.s.seed, uint64(n.index)+100*n.starts)))
 	n.steward.SetClock(n.clock)
 	n.look()
-	n.add(n.disk.receipts, n.disk.facts)
+	n.add(n.s.byStage(n.disk.receipts), n.disk.facts)
 	n.announce()
 }
 
@@ -190,20 +193,6 @@ func (n *simNode) tick() {
 
 // add merges receipts and facts into the ledger, in memory and on disk.
 func (n *simNode) add(receipts []protocol.SignedReceipt, facts []protocol.Signed) {
-	for _, r := range receipts {
-		open := opened[protocol.Receipt](n.s, r.Body)
-		before, _ := n.plan.Result(open.Task)
-		if r.Block != nil {
-			n.disk.blocks[open.Result] = true
-		}
-		if n.plan.AddReceipt(r, open) {
-			n.disk.receipt(r)
-			n.lifeGrows()
-			n.perform(n.steward.Received(n.now(), open))
-		}
-		n.mutateAdd(open, before)
-		n.s.seen.verified(n, open.Task)
-	}
 	for _, f := range facts {
 		open := opened[protocol.Fact](n.s, f.Body)
 		if n.plan.AddFact(f, open) {
@@ -217,6 +206,21 @@ func (n *simNode) add(receipts []protocol.SignedReceipt, facts []protocol.Signed
 			}
 			n.steward.FailedRun(n.now(), open.By, open.Run)
 		}
+	}
+	for _, r := range receipts {
+		open := opened[protocol.Receipt](n.s, r.Body)
+		before, _ := n.plan.Result(open.Task)
+		if r.Block != nil {
+			n.disk.blocks[open.Result] = true
+		}
+		n.s.seen.offered(n, open)
+		if n.plan.AddReceipt(r, open) {
+			n.disk.receipt(r)
+			n.lifeGrows()
+			n.perform(n.steward.Received(n.now(), open))
+		}
+		n.mutateAdd(open, before)
+		n.s.seen.verified(n, open.Task)
 	}
 	if n.ended {
 		return
@@ -244,6 +248,13 @@ func (n *simNode) spread(kind protocol.FactKind) {
 			n.s.send(n, id, &protocol.Done{Job: n.s.job, Facts: ends})
 		}
 	}
+}
+
+// byStage returns receipts in the order in which a node loads them from its disk.
+func (s *sim) byStage(receipts []protocol.SignedReceipt) []protocol.SignedReceipt {
+	return slices.SortedStableFunc(slices.Values(receipts), func(a, b protocol.SignedReceipt) int {
+		return opened[protocol.Receipt](s, a.Body).Task.Stage - opened[protocol.Receipt](s, b.Body).Task.Stage
+	})
 }
 
 // opened decodes a signed body, with a cache shared by all nodes.

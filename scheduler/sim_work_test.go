@@ -79,6 +79,10 @@ func (n *simNode) perform(effects []Effect) {
 			n.settle(e)
 		case Sample:
 			n.drawSample(e)
+		case Record:
+			if e.Fact.Kind != protocol.Lost || n.s.mutation != lostStillCounts {
+				n.state(e.Fact)
+			}
 		case Conclude:
 			n.state(protocol.Fact{Kind: protocol.Failed, Text: e.Text})
 		case Unknown:
@@ -201,13 +205,18 @@ func (n *simNode) finish(e Start, took time.Duration) {
 	}
 	r := protocol.Receipt{Job: s.job, Task: e.Task, Inputs: inputsOf(e), Worker: n.id, Took: took, Size: s.bytes}
 	r.Result = n.falsify(simResult(e.Task, cids))
-	if s.m.Mode == protocol.Provenance {
+	if s.random {
+		r.Result = s.randomResult(e)
+	} else if s.m.Mode == protocol.Provenance {
 		r.Result = protocol.NewCID(protocol.CodecRaw, []byte(fmt.Sprint(r.Result, s.rng.IntN(4))))
 	}
 	signed := protocol.SignedReceipt{Body: protocol.Encode(r)}
 	s.seen.ran[string(signed.Body)] = true
 	n.disk.blocks[r.Result] = true
 	told := func() {
+		if n.plan != nil {
+			n.disk.receipt(signed) // even if the ledger has no room for it
+		}
 		n.tell([]protocol.SignedReceipt{signed}, nil)
 		n.worker.Told(s.job, e.Task)
 	}
@@ -251,6 +260,7 @@ func (n *simNode) hold(c protocol.CID, r protocol.SignedReceipt) bool {
 		return false
 	}
 	n.disk.blocks[c] = true
+	n.disk.receipt(r)
 	n.add([]protocol.SignedReceipt{r}, nil)
 	return true
 }
@@ -271,13 +281,13 @@ func (n *simNode) check(e Check) {
 			if !c.Defined() || n.s.mutation == ignoreLoss {
 				continue
 			}
-			if len(n.holders(c)) > 0 {
-				n.plan.Find(d)
-				continue
+			held := len(n.holders(c)) > 0
+			if !held {
+				n.s.seen.excuses++ // its task runs again
+				n.s.seen.lost++
+				n.s.seen.missed[c] = true
 			}
-			n.s.seen.excuses++ // its task runs again
-			n.s.seen.lost++
-			n.plan.Lose(d)
+			n.perform(n.steward.Checked(d, c, held))
 		}
 		if !n.ended {
 			n.perform(n.steward.Tick(n.now()))

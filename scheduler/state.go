@@ -26,7 +26,7 @@ func (p *Plan) State() protocol.JobState {
 	}
 	st.Policy, st.RunUntil = p.Manifest.Policy.WithDefaults(), p.Manifest.RunUntil
 	st.Ambiguous, st.Distrusted = p.ambiguous, p.Distrusted()
-	st.Workers, st.Executions, st.Unwell = p.Ledger.workers(), p.Ledger.executions(), p.Ledger.failedCommands
+	st.Workers, st.Executions, st.Unwell = p.Ledger.workers(), p.Ledger.executions(), p.failedCommands
 	if c := p.Ledger.Fact(protocol.Committed); c != nil {
 		st.Started, st.Copies = c.At, c.Copies
 	}

@@ -56,20 +56,20 @@ type Steward struct {
 	runs     map[peer.ID]int  // the running tasks in each node's last heartbeat
 	silent   map[peer.ID]bool // offline nodes that keep their claims; see silentHolders
 
-	acting   bool
-	since    time.Time // when this node became active, plus takeoverWait
-	claims   *claims
-	offers   map[uint64]*offer
-	askAfter map[peer.ID]time.Time // the earliest time to ask each node again
-	refused  map[peer.ID]string    // the reasons of the nodes that refused their last offer
-	checked  map[protocol.Key]int  // the input failures of each task that have been checked
-	settled  time.Time
-	waiting  string
-	took     []durations // by stage
-	lastFree peer.ID     // the sender of the last receipt, which has a free slot
-	sources  []peer.ID   // the nodes that hold all inputs of the first stage
-	clock    *Clock      // for absolute deadlines; nil means the local clock
-	pace     pace
+	acting    bool
+	since     time.Time // when this node became active, plus takeoverWait
+	claims    *claims
+	offers    map[uint64]*offer
+	askAfter  map[peer.ID]time.Time // the earliest time to ask each node again
+	refused   map[peer.ID]string    // the reasons of the nodes that refused their last offer
+	unchecked map[protocol.Key]bool // tasks that failed to read an input; see checkInputs
+	settled   time.Time
+	waiting   string
+	took      []durations // by stage
+	lastFree  peer.ID     // the sender of the last receipt, which has a free slot
+	sources   []peer.ID   // the nodes that hold all inputs of the first stage
+	clock     *Clock      // for absolute deadlines; nil means the local clock
+	pace      pace
 
 	inputRetries  map[protocol.Key]inputBackoff // tasks that could not read an input
 	failedAt      map[protocol.Key]time.Time
@@ -92,7 +92,7 @@ func NewSteward(plan *Plan, self peer.ID, rng *rand.Rand) *Steward {
 		plan: plan, self: self, rng: rng, once: newOnceState(),
 		heard: map[peer.ID]time.Time{}, boots: map[peer.ID]uint64{}, runs: map[peer.ID]int{},
 		claims: newClaims(), offers: map[uint64]*offer{},
-		askAfter: map[peer.ID]time.Time{}, refused: map[peer.ID]string{}, checked: map[protocol.Key]int{},
+		askAfter: map[peer.ID]time.Time{}, refused: map[peer.ID]string{}, unchecked: map[protocol.Key]bool{},
 		took: make([]durations, len(plan.Manifest.Stages)), pace: pace{}, backups: newClaims(), inputRetries: map[protocol.Key]inputBackoff{}, failedAt: map[protocol.Key]time.Time{}, dropped: map[peer.ID]int{},
 	}
 }
@@ -287,6 +287,7 @@ func (s *Steward) FailedRun(now time.Time, by peer.ID, run *protocol.Failure) {
 	s.failedAt[run.Task] = now
 	if run.Kind == protocol.FailInput {
 		s.backOff(now, run)
+		s.unchecked[run.Task] = true
 	}
 	s.history.note(now, protocol.Event{Kind: protocol.EventFailed, Tasks: []protocol.Key{run.Task}, Peer: by, Text: protocol.Cut(run.Text, protocol.MaxName)})
 	for _, claims := range []*claims{s.claims, s.backups} {
@@ -464,27 +465,4 @@ func (p *Plan) failureMessage(k protocol.Key, f *protocol.Fact) string {
 		text += "\n" + string(f.Run.Tail)
 	}
 	return protocol.Cut(text, protocol.MaxText)
-}
-
-// checkInputs asks which inputs are lost, once for each run that failed to read one.
-func (s *Steward) checkInputs() []Effect {
-	var out []Effect
-	for _, k := range s.plan.Ledger.facts.failedTasks() {
-		n := 0
-		for _, f := range s.plan.Ledger.Failures(k) {
-			if f.Run.Kind == protocol.FailInput {
-				n++
-			}
-		}
-		if n <= s.checked[k] {
-			continue
-		}
-		s.checked[k] = n
-		check := Check{Job: s.plan.Job, Task: k}
-		check.Deps = s.plan.dependencies(k)
-		if len(check.Deps) > 0 {
-			out = append(out, check)
-		}
-	}
-	return out
 }

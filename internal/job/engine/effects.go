@@ -60,6 +60,9 @@ func (l *loop) perform(now time.Time, effects []scheduler.Effect) {
 			f := protocol.Fact{Job: e.Job, Kind: protocol.Sampled, At: now, Root: e.Root}
 			_, _ = rand.Read(f.Seed[:]) // never fails
 			l.publish(now, f)
+		case scheduler.Record:
+			e.Fact.At = now
+			l.publish(now, e.Fact)
 		case scheduler.Conclude:
 			l.publish(now, protocol.Fact{Job: e.Job, Kind: protocol.Failed, At: now, Text: e.Text})
 		case scheduler.Unknown:
@@ -171,14 +174,7 @@ func (l *loop) checkResults(e scheduler.Check) {
 		return func(now time.Time) {
 			delete(j.checking, e.Task)
 			for i, k := range e.Deps {
-				switch c, _ := j.plan.Result(k); {
-				case !c.Defined() || c != results[i]:
-				case len(holders[c]) > 0:
-					j.plan.Find(k)
-				default:
-					l.Logger.Info("result lost, to be computed again", "job", e.Job, "task", k)
-					j.plan.Lose(k)
-				}
+				l.perform(now, j.steward.Checked(k, results[i], len(holders[results[i]]) > 0))
 			}
 			if !j.ended {
 				l.perform(now, j.steward.Tick(now))

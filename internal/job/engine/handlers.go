@@ -146,12 +146,12 @@ func (e *Engine) storeReceipts(ctx context.Context, id protocol.CID, b ledger.Ba
 	return nil
 }
 
-// Vouched implements replica.Ledgers. It reads the disk only if the ledger in memory is missing or
-// is ahead of the disk.
+// Vouched implements replica.Ledgers. It reads the disk only if the ledger in memory is missing, is
+// ahead of the disk, or has dropped receipts.
 func (e *Engine) Vouched(ctx context.Context, id protocol.CID, results []protocol.CID) (vouched map[protocol.CID]bool) {
 	if e.manifest(id) != nil {
 		e.loop.do(ctx, func(time.Time) {
-			if j := e.loop.jobs[id]; j != nil && len(j.unwritten) == 0 {
+			if j := e.loop.jobs[id]; j != nil && len(j.unwritten) == 0 && !j.plan.Ledger.Overflowed() {
 				vouched = j.plan.Ledger.Vouched(results)
 			}
 		})

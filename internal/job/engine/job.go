@@ -121,6 +121,8 @@ func (l *loop) loadJob(now time.Time, id protocol.CID, m *protocol.Manifest, sto
 	l.refreshIfStale(now)
 	j := l.newJob(now, id, m)
 	_, j.archived = l.archive.Lookup(id)
+	// The disk also has the receipts that the ledger dropped. Earlier stages decide which ones count.
+	slices.SortStableFunc(stored.Receipts, func(a, b ledger.Receipt) int { return a.Body.Task.Stage - b.Body.Task.Stage })
 	l.merge(now, j, stored, true)
 	switch {
 	case j.ended && j.archived:
@@ -179,13 +181,7 @@ func (l *loop) merge(now time.Time, j *job, b ledger.Batch, fromDisk bool) {
 	var added ledger.Batch
 	var effects []scheduler.Effect
 	stopped := false
-	for _, r := range b.Receipts {
-		if check.hasTask(j.plan.Manifest, r.Body.Task) && j.plan.AddReceipt(r.Signed, r.Body) {
-			added.Receipts = append(added.Receipts, r)
-			effects = append(effects, j.steward.Received(now, r.Body)...)
-		}
-	}
-	for _, f := range b.Facts {
+	for _, f := range b.Facts { // first, because they decide which receipts a full ledger keeps
 		if !check.allowsFact(j.plan.Manifest, f.Body) || !j.plan.AddFact(f.Signed, f.Body) {
 			continue
 		}
@@ -193,6 +189,12 @@ func (l *loop) merge(now time.Time, j *job, b ledger.Batch, fromDisk bool) {
 		stopped = stopped || f.Body.Kind == protocol.Stopped
 		if f.Body.Run != nil {
 			j.steward.FailedRun(now, f.Body.By, f.Body.Run)
+		}
+	}
+	for _, r := range b.Receipts {
+		if check.hasTask(j.plan.Manifest, r.Body.Task) && j.plan.AddReceipt(r.Signed, r.Body) {
+			added.Receipts = append(added.Receipts, r)
+			effects = append(effects, j.steward.Received(now, r.Body)...)
 		}
 	}
 	j.used, j.hasLogs = now, j.hasLogs || len(added.Logs()) > 0

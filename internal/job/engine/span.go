@@ -134,7 +134,9 @@ func (l *loop) publishFailure(now time.Time, job protocol.CID, run *protocol.Fai
 func (l *loop) publishReceipts(now time.Time, id protocol.CID, receipts []ledger.Receipt) {
 	j, b := l.jobs[id], ledger.Batch{Receipts: receipts}
 	if j != nil {
-		l.add(now, j, b)
+		if l.add(now, j, b); j.plan.Ledger.Overflowed() { // this node holds the results, so it keeps their receipts
+			l.write(j, b)
+		}
 	}
 	tasks := make([]protocol.Key, len(receipts))
 	for i, r := range receipts {

@@ -1,0 +1,102 @@
+package scheduler
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"slices"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// A task whose result no live node holds runs again. In a provenance job the new result may differ,
+// and must then replace the old one on every node, even if its CID is higher. The coordinator
+// therefore records a Lost fact, which ranks the old result's receipts below all others. As soon as
+// another result counts, the receipts of the task's readers have the wrong inputs, so the readers run
+// again too.
+//
+// The fact names receipts rather than a result, because the next run may produce the same result. A
+// lost result keeps counting until it has a replacement, so nothing is repeated if its holder returns
+// before then, or if no unfinished task reads it.
+
+// Record is an effect that adds a fact to the job's ledger. The caller sets its author and time.
+type Record struct{ Fact protocol.Fact }
+
+func (Record) effect() {}
+
+// checkInputs asks which inputs are lost, for each needed task that has failed to read one since
+// the last call.
+func (s *Steward) checkInputs() []Effect {
+	var out []Effect
+	for _, k := range sortedKeys(s.unchecked) {
+		if deps := s.plan.dependencies(k); len(deps) > 0 && s.plan.needed(k) {
+			out = append(out, Check{Job: s.plan.Job, Task: k, Deps: deps})
+		}
+	}
+	clear(s.unchecked)
+	return out
+}
+
+// Checked handles the outcome of a Check for one task: whether any node holds the given result. It
+// does nothing if that result no longer counts.
+func (s *Steward) Checked(k protocol.Key, result protocol.CID, held bool) []Effect {
+	p := s.plan
+	if counts, _ := p.Result(k); !result.Defined() || result != counts || p.Ended() != nil {
+		return nil
+	}
+	if held {
+		p.Find(k)
+		return nil
+	}
+	p.Lose(k)
+	out := []Effect{Noted{Job: p.Job, What: "result lost, to be computed again", Task: k}}
+	if loss := p.Ledger.nextLoss(k, result); loss != nil && p.Manifest.Mode != protocol.Strict {
+		out = append(out, Record{protocol.Fact{Job: p.Job, Kind: protocol.Lost, Loss: loss}})
+	}
+	return out
+}
+
+// id identifies a receipt among those of its task.
+func (e entry) id() protocol.Digest { return sha256.Sum256(e.signed.Body) }
+
+// nextLoss returns the statement that a result of task k is lost, or nil if the ledger has it.
+func (l *Ledger) nextLoss(k protocol.Key, result protocol.CID) *protocol.Loss {
+	next := &protocol.Loss{Task: k, Round: 1}
+	for _, e := range l.tasks.get(k).receipts {
+		if e.open.Result == result && l.lostRank(e) == 0 {
+			next.Receipts = append(next.Receipts, e.id())
+		}
+	}
+	if len(next.Receipts) == 0 {
+		return nil
+	}
+	if last, known := l.facts.losses[k]; known {
+		next.Round += last.open.Loss.Round
+		next.Receipts = first(protocol.MaxLostReceipts, append(next.Receipts, last.open.Loss.Receipts...))
+	}
+	return next
+}
+
+// lostRank returns 0 for a receipt whose result is not recorded as lost. Otherwise it returns a
+// number that is higher for earlier losses.
+func (l *Ledger) lostRank(e entry) int {
+	last, known := l.facts.losses[e.open.Task]
+	if !known {
+		return 0
+	}
+	return 1 + slices.Index(last.open.Loss.Receipts, e.id())
+}
+
+// preference returns the order in which the receipts of task k count in a provenance job: those
+// with the current inputs first, then those whose result is not lost, then the lowest result.
+func (p *Plan) preference(k protocol.Key) func(a, b entry) int {
+	digest, _ := p.InputsDigest(k)
+	stale := func(e entry) int {
+		if e.open.Inputs == digest {
+			return 0
+		}
+		return 1
+	}
+	return func(a, b entry) int {
+		return cmp.Or(stale(a)-stale(b), p.Ledger.lostRank(a)-p.Ledger.lostRank(b), cmp.Compare(a.open.Result, b.open.Result))
+	}
+}
