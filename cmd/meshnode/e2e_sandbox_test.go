@@ -71,7 +71,7 @@ func TestSandbox(t *testing.T) {
 	eventually(t, "peer ls shows the modes", func() bool { return modes.MatchString(a.must("peer", "ls")) })
 
 	t.Run("python", func(t *testing.T) {
-		cmd := exec.CommandContext(t.Context(), pythonFor(t, ""), "testdata/sandboxed.py", keys[0], port)
+		cmd := exec.CommandContext(t.Context(), needs.Python(t), "testdata/sandboxed.py", keys[0], port)
 		cmd.Env = append(os.Environ(), "MESHNODE_DIR="+a.home, "PYTHONPATH="+filepath.Join(repoRoot, "python"), "PYTHONDONTWRITEBYTECODE=1")
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Errorf("%v\n%s", err, out)
@@ -83,7 +83,7 @@ func TestSandbox(t *testing.T) {
 func TestSandboxedFeatures(t *testing.T) {
 	needsSandbox(t)
 	needs.Time(t, "it sends Python packages several times")
-	python := pythonFor(t, "joblib")
+	python := needs.Python(t, "joblib")
 	m := newMachine(t)
 	a := m.start("a", "--sandbox")
 	key := filepath.Join(a.home, "mesh", "identity.key")
@@ -95,7 +95,7 @@ func TestSandboxedFeatures(t *testing.T) {
 	}
 	prefix := strings.TrimSpace(string(venv))
 	if _, _, status := a.work(dir, "", "ls", ":::", prefix+"/lib/"); status == 0 {
-		needs.NotRun(t, "set %s to a virtual environment that is not on PATH", docPython)
+		needs.NotRun(t, "set %s to a virtual environment that is not on PATH", needs.Interpreter)
 	}
 	cmd := exec.CommandContext(t.Context(), python, "testdata/sandboxed_jobs.py")
 	cmd.Env = append(os.Environ(), "MESHNODE_DIR="+a.home, "PYTHONPATH="+filepath.Join(repoRoot, "python"), "PYTHONDONTWRITEBYTECODE=1")

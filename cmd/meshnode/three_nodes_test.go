@@ -25,6 +25,7 @@ func TestProcesses(t *testing.T) {
 	b := m.start("b", "--join", a.invite())
 	c := m.start("c", "--join", a.invite())
 	m.meets(a, b, c)
+	checkVersions(t, a)
 
 	corpus := filepath.Join(m.dir, "corpus")
 	files := writeCorpus(t, corpus, corpusSeed, corpusBytes)
@@ -138,3 +139,17 @@ func (p *process) json(v any, args ...string) {
 }
 
 func decode(out string, v any) error { return json.Unmarshal([]byte(out), v) }
+
+// checkVersions checks that peer ls shows the version of the program for every node.
+func checkVersions(t *testing.T, p *process) {
+	t.Helper()
+	var program struct{ Version string }
+	var peers []struct{ Name, Version string }
+	p.json(&program, "version")
+	p.json(&peers, "peer", "ls")
+	for _, peer := range peers {
+		if peer.Version != program.Version {
+			t.Errorf("node %s has version %q, but its program has %q", peer.Name, peer.Version, program.Version)
+		}
+	}
+}

@@ -21,7 +21,7 @@ if [ -z "$old" ]; then
 	old=$scratch/meshnode
 	(cd "$scratch/source" && CGO_ENABLED=0 go build -o "$old" ./cmd/meshnode)
 fi
-cd "$scratch"
+cd "$scratch" || exit
 umask 022
 
 desk() { "$old" --dir desk "$@"; }

@@ -1,0 +1,27 @@
+name: long
+
+on:
+  schedule:
+    - cron: "17 3 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  long:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # the upgrade tests build earlier releases from the history
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: go.mod
+      - uses: actions/setup-python@v5
+        with:
+          python-version: "3.11" # the version that wrote the Python jobs in node/testdata
+      - uses: mamba-org/setup-micromamba@v2 # installs Kubo, GoReleaser and actionlint
+      # Root installs the missing tools, and runs the tests of network namespaces and mounts.
+      - run: sudo --preserve-env env "PATH=$PATH" bash .ci/long
