@@ -28,7 +28,8 @@ const (
 // It asks all nodes what they hold, requests the missing copies, and then asks the holders again. A
 // node counts only if it has confirmed twice in a row under the same boot ID, the second time after
 // all copies were made (rules R1 and R5). The placement does not wait for an unresponsive node
-// while others are available.
+// while others are available. If there are no others, it waits until the node responds or goes
+// offline, and fails if neither happens (rule R17).
 type Placement struct {
 	roots   []protocol.CID
 	shallow bool   // the roots are single blocks, without their descendants
@@ -55,7 +56,8 @@ type Placement struct {
 // placementNode is what a placement knows about a node.
 type placementNode struct {
 	counts   bool // it stores blocks for others
-	gone     bool // it is unreachable or has timed out
+	offline  bool // it has left the live view
+	gone     bool // it is offline, is unreachable or has timed out, so its copies do not count
 	doubted  bool // it timed out before the placement began, and has not replied since
 	refused  bool // it failed to make a requested copy
 	full     bool // it has reported a full disk
@@ -68,6 +70,8 @@ type placementNode struct {
 	open     int          // the round of its unanswered request, or 0
 	copying  map[int]bool // the roots that it was asked to copy
 	until    time.Time    // when to ask another node for those copies
+	drops    int          // how often it was unreachable
+	retry    time.Time    // when to ask it again although it is gone, or zero
 }
 
 // NewPlacement returns a placement of roots on want nodes. Only copies on keepers count. Any node
@@ -111,33 +115,16 @@ func (p *Placement) Doubt(ids []peer.ID) {
 	}
 }
 
-// SetNodes sets the live nodes. Nodes that are gone no longer count, and new nodes are left to the
-// next placement.
-func (p *Placement) SetNodes(now time.Time, alive []peer.ID) []Effect {
-	for _, id := range p.order {
-		if !slices.Contains(alive, id) {
-			p.drop(id, "it is offline")
-		}
-	}
-	return p.Tick(now)
-}
-
-func (p *Placement) drop(id peer.ID, why string) {
-	n := p.nodes[id]
-	n.gone, n.open, n.copying = true, 0, nil
-	p.why = fmt.Sprintf("node %s: %s", id, why)
-}
-
 // Ended reports whether the placement has succeeded or failed.
 func (p *Placement) Ended() bool { return p.ended }
 
 // Copies returns the target, which is lower than requested if too few live nodes have free space. A
-// node is discounted only if it reports a full disk. One that is silent or refuses for another
-// reason may just be slow, which must not cost a copy (rule R17).
+// node is discounted only if it is offline or reports a full disk. One that is silent, unreachable
+// or refuses for another reason may just be slow, which must not cost a copy (rule R17).
 func (p *Placement) Copies() int {
 	n := 0
 	for _, id := range p.order {
-		if pl := p.nodes[id]; pl.counts && !pl.gone && (!pl.full || pl.holdsAll()) {
+		if pl := p.nodes[id]; pl.counts && !pl.offline && (!pl.full || pl.holdsAll()) {
 			n++
 		}
 	}
@@ -190,14 +177,14 @@ func (p *Placement) Tick(now time.Time) []Effect {
 	if p.awaits(now) {
 		return nil
 	}
-	out := p.copy(now)
+	out := append(p.copy(now), p.retryDue(now)...)
 	if len(out) > 0 || p.outstanding() {
 		return out
 	}
 	if p.some {
 		return p.askAll(now)
 	}
-	p.ended = true
+	p.ended = !p.willRetry()
 	return nil
 }
 
@@ -213,7 +200,7 @@ func (p *Placement) sendInline(now time.Time, copies int) []Effect {
 		if !n.doubted {
 			copies--
 		}
-		n.copying, n.until = map[int]bool{}, now.Add(hedgeDelay)
+		n.copying, n.asked, n.until = map[int]bool{}, now, now.Add(hedgeDelay)
 		for i := range p.roots {
 			n.copying[i] = true
 		}
@@ -248,17 +235,6 @@ func (p *Placement) askAll(now time.Time) []Effect {
 	return p.ask(now)
 }
 
-// dropUnresponsive gives up on nodes that have timed out. A node that is looking up thousands of
-// roots sends heartbeats, and does not time out.
-func (p *Placement) dropUnresponsive(now time.Time) {
-	for _, id := range p.order {
-		n := p.nodes[id]
-		if n.open > 0 && now.Sub(n.asked) >= replyTimeout && now.Sub(n.heard) >= replyTimeout || len(n.copying) > 0 && now.Sub(n.until) >= replyTimeout {
-			p.drop(id, "it does not respond")
-		}
-	}
-}
-
 // ask starts a round of inventory requests. The first round goes to all nodes, and later rounds
 // only to holders.
 func (p *Placement) ask(now time.Time) []Effect {
@@ -290,7 +266,7 @@ func (p *Placement) awaits(now time.Time) bool {
 		timeout = shortHedgeDelay
 	}
 	for _, id := range p.order {
-		if n := p.nodes[id]; n.open > 0 && !n.doubted && now.Sub(n.asked) < timeout {
+		if n := p.nodes[id]; n.open > 0 && !n.doubted && !n.gone && now.Sub(n.asked) < timeout {
 			return true
 		}
 	}
@@ -331,7 +307,7 @@ func (p *Placement) copy(now time.Time) []Effect {
 			}
 		}
 		if len(copying) > 0 {
-			n.copying, n.until = copying, now.Add(hedgeDelay)
+			n.copying, n.asked, n.until = copying, now, now.Add(hedgeDelay)
 			out = append(out, p.withRoots(ask, roots))
 		}
 	}
@@ -369,35 +345,21 @@ func (p *Placement) addSource(ask *Ask, i int) bool {
 	return slices.ContainsFunc(ask.Sources, func(id peer.ID) bool { return p.reported(p.nodes[id], i) })
 }
 
-// Alive records a heartbeat from a node that is working on a request.
-func (p *Placement) Alive(now time.Time, id peer.ID) {
-	n := p.nodes[id]
-	if n == nil {
-		return
-	}
-	if now.After(n.heard) { // a presumed heartbeat is in the past
-		n.heard = now
-	}
-	if len(n.copying) > 0 {
-		n.until = now.Add(heartbeatTimeout)
-	}
-}
-
 // Answered handles the reply to an Ask.
 func (p *Placement) Answered(now time.Time, r Reply) []Effect {
 	n := p.nodes[r.Ask.To]
-	if n == nil || p.ended {
+	if n == nil || n.offline || p.ended {
 		return nil
 	}
 	n.doubted = false
 	switch {
 	case r.Gone != "":
-		p.drop(r.Ask.To, r.Gone)
+		p.unreachable(now, r.Ask.To, r.Gone)
 	case r.Ask.Question == AskHeld:
 		n.heard = now
 		n.counts, n.full = n.counts && !r.Draining, r.Full
 		p.inventory(n, r)
-	case r.Ask.Question == AskHold:
+	case r.Ask.Question == AskHold && !n.gone:
 		p.copied(n, r)
 	}
 	return p.Tick(now)
@@ -419,7 +381,7 @@ func (p *Placement) inventory(n *placementNode, r Reply) {
 			n.verified[i] = n.holds[i] && r.Held[i]
 		}
 	}
-	n.gone, n.boot, n.holds, n.seen = false, r.Boot, r.Held, p.round
+	n.gone, n.retry, n.boot, n.holds, n.seen = false, time.Time{}, r.Boot, r.Held, p.round
 }
 
 // copied records the outcome of a copy request. A successful copy is verified in the next round.

@@ -191,22 +191,6 @@ func TestDoubtCostsNoCopy(t *testing.T) {
 	}
 }
 
-// TestPlacementSmallMesh has one of two nodes never reply. The other continues alone once the
-// failure detector would have reported it.
-func TestPlacementSmallMesh(t *testing.T) {
-	ids := peers(2)
-	p := NewPlacement("key", []protocol.CID{someRoot}, 3, ids, ids)
-	took := play(p, func(a Ask, now time.Time) (Reply, time.Duration) {
-		if a.To == ids[1] {
-			return Reply{}, 0
-		}
-		return reply(a, 1, true), time.Millisecond
-	})
-	if r := p.Result(); !r.Enough() || r.Copies != 1 || took > replyTimeout+hedgeDelay {
-		t.Errorf("placed %+v after %s", r, took)
-	}
-}
-
 // TestPlacementReportsLostRoots places a root that no node holds.
 func TestPlacementReportsLostRoots(t *testing.T) {
 	ids := peers(3)

@@ -15,11 +15,11 @@ const (
 	// more than a second to notice a hung node.
 	hedgeDelay = 300 * time.Millisecond
 	// heartbeatTimeout replaces hedgeDelay for a node that sends heartbeats during a long request,
-	// such as copying a large file.
-	heartbeatTimeout = 2 * time.Second
-	// replyTimeout is how long to wait before treating a node as dead, whatever the membership
-	// says. A busy node still responds to the failure detector, which would have reported a dead
-	// one by then.
+	// such as copying a large file. On a slow link they are seconds apart, and a copy to one more
+	// node would slow it further. The failure detector reports a node that hangs meanwhile.
+	heartbeatTimeout = 10 * time.Second
+	// replyTimeout is how long to wait for a node whose reply is not essential. A placement cannot
+	// go on without its nodes; see silenceTimeout.
 	replyTimeout = 2 * time.Second
 )
 

@@ -42,6 +42,7 @@ func NewSettlement(job protocol.CID, parts, last []protocol.CID, want int, alive
 
 // SetNodes sets the live nodes.
 func (s *Settlement) SetNodes(now time.Time, alive []peer.ID) []Effect {
+	s.alive = alive
 	return s.step(now, s.place.SetNodes(now, alive))
 }
 
@@ -91,7 +92,7 @@ func (s *Settlement) Failed() string { return s.why }
 func (s *Settlement) Lost() bool { return s.lost }
 
 // Copies returns the number of nodes that hold each block of the result. It is the lower count of
-// the two placements, because a node that was full or silent for a part may still hold the linking
+// the two placements, because a node that was full or offline for a part may still hold the linking
 // blocks.
 func (s *Settlement) Copies() int {
 	if s.parts > 0 {

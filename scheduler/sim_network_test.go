@@ -11,8 +11,9 @@ import (
 // network decides which messages arrive: those within one side of a partition, over links that are
 // not cut in that direction.
 type network struct {
-	side map[peer.ID]int
-	cut  map[[2]peer.ID]bool // from, to
+	side     map[peer.ID]int
+	cut      map[[2]peer.ID]bool // from, to
+	*uplinks                     // nil if bandwidth is unlimited
 }
 
 func (w *network) carries(from, to peer.ID) bool {
@@ -66,9 +67,9 @@ func (s *sim) latency(from, to peer.ID) time.Duration {
 		return 0
 	}
 	if s.ordered {
-		return s.delay
+		return s.queued(from) + s.delay
 	}
-	d := time.Millisecond + s.upTo(s.delay)
+	d := s.queued(from) + time.Millisecond + s.upTo(s.delay)
 	if s.rng.IntN(100) == 0 {
 		d += s.upTo(10 * s.delay) // a straggler, which others overtake
 	}

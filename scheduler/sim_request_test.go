@@ -27,8 +27,10 @@ func (n *simNode) pursue(m asker, carry requestHandler, then func()) {
 	var perform func([]Effect)
 	perform = func(effects []Effect) {
 		for _, e := range effects {
+			answered := false
+			n.heartbeats(m, e.(Ask).To, func() bool { return ended || answered })
 			n.put(e.(Ask), carry, func(r Reply) {
-				if !ended {
+				if answered = true; !ended {
 					perform(m.Answered(n.now(), r))
 				}
 			})
@@ -41,7 +43,7 @@ func (n *simNode) pursue(m asker, carry requestHandler, then func()) {
 	var tick func()
 	tick = func() {
 		if !ended {
-			perform(m.SetNodes(n.now(), n.view))
+			perform(m.SetNodes(n.now(), n.viewFor(m)))
 			perform(m.Tick(n.now()))
 			n.later(25*time.Millisecond, tick)
 		}
@@ -64,8 +66,8 @@ func (n *simNode) put(a Ask, carry requestHandler, reply func(Reply)) {
 		return
 	}
 	answered := false
-	n.later(10*time.Second, func() { // the RPC timeout
-		if !answered {
+	n.later(10*time.Second, func() { // the connection breaks
+		if !answered && !s.outlasts(a.To) {
 			reply(Reply{Ask: a, Gone: "timeout"})
 		}
 	})
@@ -105,7 +107,7 @@ func (n *simNode) carryBlocks(vouchers map[protocol.CID]protocol.SignedReceipt) 
 			answer(Reply{Refused: "its disk is full"})
 			return
 		}
-		x.later(time.Millisecond+n.s.upTo(2*n.s.delay+10*time.Millisecond), func() {
+		x.later(x.download(a)+time.Millisecond+n.s.upTo(2*n.s.delay+10*time.Millisecond), func() {
 			for _, c := range slices.Concat(a.Blocks, a.Roots) {
 				if !x.bring(c, a.Sources, vouchers) {
 					answer(Reply{Refused: "nobody gives the block"})
