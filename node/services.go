@@ -166,7 +166,8 @@ func (n *Node) openNetwork() (err error) {
 	n.exchange = exchange.New(exchange.Config{Host: m.Host(), Store: n.store, Logger: c.Logger, Allow: m.IsMember, While: m.While})
 	n.wire = rpc.New(rpc.Config{
 		Host: m.Host(), Logger: c.Logger, Allow: m.IsMember, Refused: n.refused.Add,
-		Alive: m.Alive, Changed: m.Changed, While: m.While, RoundTrip: m.RoundTrip, SentTo: n.exchange.SentTo,
+		Alive: m.Alive, Changed: m.Changed, While: m.While, RoundTrip: m.RoundTrip,
+		HeardFrom: m.HeardFrom, Progress: n.exchange.LastReceived,
 		Receive: func(ctx context.Context, from peer.ID, message protocol.Message) {
 			n.engine.Receive(ctx, from, message)
 		},

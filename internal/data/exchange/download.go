@@ -160,6 +160,7 @@ func (d *download) noteProgress() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.lastProgress = time.Now()
+	d.x.received.Store(new(d.lastProgress))
 	if !d.started {
 		d.started = true
 		d.wake()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/host"
@@ -73,9 +74,10 @@ type Exchange struct {
 	while func(context.Context, peer.ID) (context.Context, context.CancelFunc)
 	idle  time.Duration // idleTimeout
 
-	slots   chan struct{} // semaphore with one token per stream being served
-	buffers sync.Pool     // of *[]byte, for incoming blocks
-	trees   trees
+	slots    chan struct{} // semaphore with one token per stream being served
+	buffers  sync.Pool     // of *[]byte, for incoming blocks
+	trees    trees
+	received atomic.Pointer[time.Time] // see LastReceived
 
 	mu      sync.Mutex
 	closed  bool
@@ -92,7 +94,6 @@ type Exchange struct {
 type client struct {
 	queued int           // streams, waiting or served; guarded by Exchange.mu
 	slots  chan struct{} // semaphore with one token per stream being served
-	sent   time.Time     // when it last accepted a block; guarded by Exchange.mu
 }
 
 // New returns an exchange that is not serving yet.
@@ -137,21 +138,12 @@ func (x *Exchange) Start() {
 	x.host.SetStreamHandler(protocol.BlockProtocol, func(s network.Stream) { x.handle(ctx, s) })
 }
 
-// SentTo returns when p last accepted a block, or the zero time if p is not being served.
-func (x *Exchange) SentTo(p peer.ID) time.Time {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if c := x.peers[p]; c != nil {
-		return c.sent
+// LastReceived returns when block data last arrived from any peer.
+func (x *Exchange) LastReceived() time.Time {
+	if at := x.received.Load(); at != nil {
+		return *at
 	}
 	return time.Time{}
-}
-
-// sent records that a peer accepted a block.
-func (x *Exchange) sent(c *client) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	c.sent = time.Now()
 }
 
 // Close stops serving, cancels shared fetches and waits for them. It may be called more than once.

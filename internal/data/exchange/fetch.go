@@ -90,7 +90,7 @@ type fetchSpec struct {
 
 // fetch requests the missing blocks from the sources until none is missing.
 func (x *Exchange) fetch(ctx context.Context, sources []peer.ID, w fetchSpec) error {
-	return retryBusy(ctx, func(failed *failures) (done bool, err error) {
+	return x.retryBusy(ctx, func(failed *failures) (done bool, err error) {
 		for _, source := range x.others(sources) {
 			if done, err := x.drain(ctx, source, w, failed); done || err != nil {
 				return done, err
@@ -160,18 +160,20 @@ func requestsFor(kind int, wanted []protocol.CID) []request {
 	return out
 }
 
-// retryBusy calls try until it succeeds or fails, retrying with backoff while a source is busy.
-func retryBusy(ctx context.Context, try func(failed *failures) (done bool, err error)) error {
-	for round := 0; ; round++ {
+// retryBusy calls try until it succeeds or fails, retrying with backoff while a source is busy. It
+// does not give up while other blocks arrive, because on a slow link they occupy the source for long.
+func (x *Exchange) retryBusy(ctx context.Context, try func(failed *failures) (done bool, err error)) error {
+	for round, since := 0, time.Now(); ; round++ {
 		var failed failures
 		if done, err := try(&failed); done || err != nil {
 			return err
 		}
-		if !failed.busy || round == busyRounds {
+		if !failed.busy || round >= busyRounds && !x.LastReceived().After(since) {
 			return failed.error()
 		}
+		since = time.Now()
 		select {
-		case <-time.After(busyWait << round):
+		case <-time.After(busyWait << min(round, busyRounds)):
 		case <-ctx.Done():
 			return ctx.Err()
 		}

@@ -47,7 +47,7 @@ func (r *rangeFetch) run(ctx context.Context, sources []peer.ID) error {
 	if !errors.Is(err, storage.ErrNotFound) {
 		return err
 	}
-	return retryBusy(ctx, func(failed *failures) (done bool, err error) {
+	return r.x.retryBusy(ctx, func(failed *failures) (done bool, err error) {
 		failed.about = r.req.CIDs[0]
 		for _, source := range r.x.others(sources) {
 			err := r.remote(ctx, source)

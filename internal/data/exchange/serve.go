@@ -101,7 +101,7 @@ func (x *Exchange) serve(ctx context.Context, c *client, s network.Stream) error
 	if req.Kind == reqRange {
 		err = x.serveRange(ctx, w, req)
 	} else {
-		err = x.serveBlocks(ctx, w, req, from, func() { x.sent(c) })
+		err = x.serveBlocks(ctx, w, req, from)
 	}
 	if err == nil {
 		err = w.Flush()
@@ -156,9 +156,8 @@ type readResult struct {
 const aheadBlocks = 2
 
 // serveBlocks streams the requested blocks, overlapping reads and writes. Small blocks are
-// buffered, because a packet for each would cost more than waiting for the next disk read. It calls
-// sent after each block is written or buffered.
-func (x *Exchange) serveBlocks(ctx context.Context, w *bufio.Writer, req request, to peer.ID, sent func()) error {
+// buffered, because a packet for each would cost more than waiting for the next disk read.
+func (x *Exchange) serveBlocks(ctx context.Context, w *bufio.Writer, req request, to peer.ID) error {
 	ctx, cancel := context.WithCancel(ctx)
 	blocks := make(chan readResult, aheadBlocks)
 	failed := make(chan error, 1)
@@ -179,7 +178,6 @@ func (x *Exchange) serveBlocks(ctx context.Context, w *bufio.Writer, req request
 		if err != nil {
 			return err
 		}
-		sent()
 	}
 	if err := <-failed; err != nil {
 		return writeHeader(w, header{Kind: respFailed, Text: truncate(err.Error(), maxTextSent)})

@@ -122,7 +122,7 @@ func (m *idleStream) Write(p []byte) (int, error) {
 	for {
 		if !m.writing || m.written >= idleBytes {
 			m.writing, m.written = true, 0
-			if err := m.SetWriteDeadline(time.Now().Add(m.idle)); err != nil {
+			if err := m.SetWriteDeadline(time.Now().Add(writeIdleFactor * m.idle)); err != nil {
 				return total, err
 			}
 		}
@@ -137,5 +137,9 @@ func (m *idleStream) Write(p []byte) (int, error) {
 	}
 }
 
-// writePiece is the number of bytes that the peer must accept within one idle timeout.
-const writePiece = 256 << 10
+// The peer must accept writePiece bytes within writeIdleFactor idle timeouts. A writer needs more
+// time than a reader, because flow control reports progress only in steps of 128 KiB or more.
+const (
+	writePiece      = 256 << 10
+	writeIdleFactor = 12
+)

@@ -145,7 +145,7 @@ func PinKey(root protocol.CID) string { return scheduler.KeepKey(pins.Bucket(roo
 
 // Asker returns the function that sends the AskHeld and AskHold questions of a state machine. The
 // arguments are as in Placement. The machine decides when a node is too slow, from its heartbeats,
-// so the RPCs have a long timeout.
+// so the RPCs have no timeout.
 func (s *Service) Asker(job protocol.CID, receipts Receipts, until time.Time) rpc.RequestFunc {
 	held := func(ctx context.Context, a scheduler.Ask, roots, blocks []protocol.CID) (scheduler.Reply, error) {
 		q := &protocol.Held{Roots: roots, Blocks: blocks, Job: job, Until: Unix(until)}

@@ -80,6 +80,9 @@ func (s *Server) hold(ctx context.Context, q *protocol.Hold) error {
 	if len(q.Roots)+len(q.Blocks) > MaxRoots || len(q.Sources) > protocol.MaxSources {
 		return fmt.Errorf("a request may name at most %d roots and %d sources", MaxRoots, protocol.MaxSources)
 	}
+	if slices.Contains(q.Roots, "") {
+		return errors.New("a root must not be empty")
+	}
 	select {
 	case s.holds <- struct{}{}:
 		defer func() { <-s.holds }()
@@ -93,6 +96,7 @@ func (s *Server) hold(ctx context.Context, q *protocol.Hold) error {
 	if err != nil {
 		return err
 	}
+	defer s.service.store.Guard(q.Roots)() // a slow copy outlasts several collections
 	if err := s.fetch(ctx, q); err != nil {
 		return err
 	}
@@ -109,9 +113,6 @@ func (s *Server) fetch(ctx context.Context, q *protocol.Hold) error {
 		return err
 	}
 	sources := s.service.cluster.Others(q.Sources)
-	if slices.Contains(q.Roots, "") {
-		return errors.New("a root must not be empty")
-	}
 	if len(q.Roots) > 1 { // a small file is a single block, so this saves a round trip for each
 		if err := s.service.exchange.FetchBlocks(ctx, q.Roots, sources); err != nil {
 			return fmt.Errorf("copying %d roots: %w", len(q.Roots), err)

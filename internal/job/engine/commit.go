@@ -111,7 +111,7 @@ func (c *commit) ask(ctx context.Context, a scheduler.Ask) (scheduler.Reply, err
 			return scheduler.Reply{}, err
 		}
 		q := &protocol.Commit{Manifest: c.doc, Facts: []protocol.Signed{fact.Signed}}
-		answer, err := rpc.Ask(ctx, c.Cluster.Wire, a.To, protocol.CommitCall, q, rpc.CallWait)
+		answer, err := rpc.Ask(ctx, c.Cluster.Wire, a.To, protocol.CommitCall, q, rpc.HoldWait) // it may queue behind other jobs' inputs
 		return rpc.ReplyOf(answer), err
 	}
 	return c.Replicas.Asker("", nil, c.until)(ctx, a)

@@ -41,7 +41,6 @@ func Storage(t testing.TB, m *clustertest.Member) (*storage.Store, *replica.Serv
 	x := exchange.New(exchange.Config{Host: m.Host, Store: store, Logger: m.Logger, Allow: func(peer.ID) bool { return true }, While: m.Cluster.While})
 	x.Start()
 	m.OnStop(x.Close)
-	m.SentTo = x.SentTo
 	return store, replica.New(replica.Config{Cluster: m.Cluster, Store: store, Exchange: x, Index: m, Group: m.Group, Logger: m.Logger})
 }
 

@@ -296,3 +296,6 @@ func (m *Mesh) AbandonedMesh() bool { return m.id.Abandoned }
 
 // RoundTrip returns an upper estimate of the round trip to p, or 0 if none was measured.
 func (m *Mesh) RoundTrip(p peer.ID) time.Duration { return m.activity.MaxRTT(p) }
+
+// HeardFrom returns when any bytes last arrived from p, or the zero time.
+func (m *Mesh) HeardFrom(p peer.ID) time.Time { return m.activity.LastRead(p) }

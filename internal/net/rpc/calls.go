@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -18,8 +19,11 @@ import (
 const (
 	// CallWait is the timeout for a call that is answered from memory.
 	CallWait = 2 * time.Second
-	// HoldWait is the timeout for a call that fetches blocks.
-	HoldWait = 10 * time.Minute
+	// HoldWait is the timeout for a call that fetches blocks, and never passes. Only the called node
+	// knows whether a copy progresses, so it ends the call; see stallTimeout.
+	HoldWait = time.Duration(1 << 62)
+	// stallTimeout is how long a node serves a call while it receives no block data.
+	stallTimeout = 10 * time.Minute
 	// maxCalls bounds the calls that are served at once.
 	maxCalls = 256
 )
@@ -87,6 +91,7 @@ func Ask[Q protocol.Question, A protocol.Answer](ctx context.Context, w *Wire, t
 		if !answers {
 			return nil, fmt.Errorf("this node does not answer %s", c.Name)
 		}
+		defer w.onStall(cancel)()
 		return checkAnswer(h.answer(ctx, to, q))
 	}
 	frame, err := w.roundTrip(ctx, to, c.Name, c.EncodeQuestion(q))
@@ -183,14 +188,44 @@ func (w *Wire) serveCall(s network.Stream) {
 		w.refuse(s, "not a member of this mesh")
 		return
 	}
-	ctx, cancel := context.WithTimeout(w.ctx, HoldWait)
+	ctx, cancel := context.WithCancel(w.ctx)
 	defer cancel()
 	w.wg.Go(func() { // cancel the handler when the caller goes away
 		_ = s.SetReadDeadline(time.Time{})
 		_, _ = in.ReadByte()
 		cancel()
 	})
-	w.reply(s, answer(ctx, from))
+	var once sync.Once
+	defer w.onStall(func() { // a handler that is stuck on its disk would never answer
+		once.Do(func() { w.refuse(s, fmt.Sprintf("the %s call made no progress for %s", name, w.stall)) })
+		cancel()
+	})()
+	a := answer(ctx, from)
+	once.Do(func() { w.reply(s, a) })
+}
+
+// onStall calls f once w.stall has passed both since now and since this node last received block
+// data, unless stop is called first.
+func (w *Wire) onStall(f func()) (stop func()) {
+	stopped := make(chan struct{})
+	first := time.AfterFunc(w.stall, func() { // most calls never need this goroutine
+		for {
+			left := w.stall - time.Since(w.cfg.Progress())
+			if left <= 0 {
+				f()
+				return
+			}
+			select {
+			case <-time.After(left):
+			case <-stopped:
+				return
+			}
+		}
+	})
+	return func() {
+		first.Stop()
+		close(stopped)
+	}
 }
 
 // open decodes a request, and returns the call's name and the function that answers it.

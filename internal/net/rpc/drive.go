@@ -8,6 +8,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 )
@@ -83,7 +84,7 @@ func (w *Wire) DriveQueued(ctx context.Context, m Machine, queue QueueFunc, put 
 	perform := func(effects []scheduler.Effect) {
 		for _, e := range effects {
 			a, ok := e.(scheduler.Ask)
-			if !ok || queue != nil && queue(ctx, a, func(r scheduler.Reply, err error) { post(answered(m, a, r, err)) }) {
+			if !ok || queue != nil && queue(ctx, a, func(r scheduler.Reply, err error) { post(w.answered(m, a, r, err)) }) {
 				continue
 			}
 			wg.Go(func() { w.runRequest(ctx, m, a, put, post) })
@@ -130,11 +131,11 @@ func (w *Wire) runRequest(ctx context.Context, m Machine, a scheduler.Ask, runRe
 		})
 	}
 	r, err := runRequest(ctx, a)
-	post(answered(m, a, r, err))
+	post(w.answered(m, a, r, err))
 }
 
 // answered returns the event that tells m the outcome of a request.
-func answered(m Machine, a scheduler.Ask, r scheduler.Reply, err error) func(time.Time) []scheduler.Effect {
+func (w *Wire) answered(m Machine, a scheduler.Ask, r scheduler.Reply, err error) func(time.Time) []scheduler.Effect {
 	r.Ask = a
 	var refused RemoteError
 	switch {
@@ -143,36 +144,31 @@ func answered(m Machine, a scheduler.Ask, r scheduler.Reply, err error) func(tim
 	case err != nil:
 		r.Gone = err.Error()
 	}
-	return func(now time.Time) []scheduler.Effect { return m.Answered(now, r) }
+	return func(now time.Time) []scheduler.Effect {
+		out := m.Answered(now, r)
+		if _, waits := m.(HeartbeatReceiver); !waits || r.Gone == "" || m.Ended() {
+			return out
+		}
+		// The node may have gone offline before Drive began to watch for changes.
+		return append(out, m.SetNodes(now, w.cfg.Alive())...)
+	}
 }
 
-// heartbeats pings a node until ctx is done, and calls alive for each success. This node always
-// counts as alive. So does a peer that is receiving blocks from here, because a ping would queue
-// behind them.
+// heartbeats calls alive for each sign of life from a node, until ctx is done. Any bytes from the
+// node count, because a ping would queue behind the blocks that it is receiving. Only a silent node
+// is pinged. This node always counts as alive.
 func (w *Wire) heartbeats(ctx context.Context, to peer.ID, alive func()) {
-	wait := time.NewTimer(firstHeartbeat)
-	defer wait.Stop()
-	for looked := time.Now(); ; {
-		select {
-		case <-wait.C:
-		case <-ctx.Done():
-			return
-		}
-		if w.cfg.SentTo(to).After(looked) {
-			looked = time.Now()
-			alive()
-			wait.Reset(heartbeatInterval)
-			continue
-		}
-		q := &protocol.Held{Roots: []protocol.CID{EmptyBlock}}
-		err := error(nil)
-		if to != w.cfg.Host.ID() {
-			_, err = Ask(ctx, w, to, protocol.HeldCall, q, CallWait)
-		}
-		if err == nil {
+	since := time.Now()
+	heard := func() bool { return to == w.cfg.Host.ID() || w.cfg.HeardFrom(to).After(since) }
+	ping := func() bool {
+		_, err := Ask(ctx, w, to, protocol.HeldCall, &protocol.Held{Roots: []protocol.CID{EmptyBlock}}, CallWait)
+		return err == nil
+	}
+	for wait := firstHeartbeat; lifetime.Sleep(ctx, wait); wait = heartbeatInterval {
+		if heard() || ping() || heard() {
+			since = time.Now()
 			alive()
 		}
-		wait.Reset(heartbeatInterval)
 	}
 }
 

@@ -50,8 +50,11 @@ type Config struct {
 	// they change.
 	Alive   func() []peer.ID
 	Changed func() <-chan struct{}
-	// SentTo returns when a peer last accepted block data, which proves that it is alive.
-	SentTo func(p peer.ID) time.Time
+	// HeardFrom returns when any bytes last arrived from a peer, which proves that it is alive.
+	HeardFrom func(p peer.ID) time.Time
+	// Progress returns when this node last received block data. The calls that it serves do not
+	// time out while that goes on.
+	Progress func() time.Time
 	// While returns a context that is also canceled when the peer is known to be gone, so that
 	// callers do not wait for a hung peer.
 	While func(ctx context.Context, p peer.ID) (context.Context, context.CancelFunc)
@@ -78,8 +81,11 @@ func (c Config) withDefaults() Config {
 	if c.Changed == nil {
 		c.Changed = func() <-chan struct{} { return nil }
 	}
-	if c.SentTo == nil {
-		c.SentTo = func(peer.ID) time.Time { return time.Time{} }
+	if c.HeardFrom == nil {
+		c.HeardFrom = func(peer.ID) time.Time { return time.Time{} }
+	}
+	if c.Progress == nil {
+		c.Progress = func() time.Time { return time.Time{} }
 	}
 	if c.While == nil {
 		c.While = func(ctx context.Context, _ peer.ID) (context.Context, context.CancelFunc) { return ctx, func() {} }
@@ -97,6 +103,7 @@ type Wire struct {
 	calls          chan struct{}       // a semaphore for the calls being served
 	handlers       map[int]callHandler // by call number; read-only after Start
 	streams        map[libp2p.ID]network.StreamHandler
+	stall          time.Duration // stallTimeout
 
 	mu       sync.Mutex
 	outboxes map[peer.ID]chan []byte
@@ -111,6 +118,7 @@ type Wire struct {
 func New(cfg Config) *Wire {
 	w := &Wire{cfg: cfg.withDefaults(), calls: make(chan struct{}, maxCalls), handlers: map[int]callHandler{}, outboxes: map[peer.ID]chan []byte{}, inbound: map[peer.ID]int{}}
 	w.streams = map[libp2p.ID]network.StreamHandler{protocol.CallProtocol: w.serveCall, protocol.JobProtocol: w.serveMessages, protocol.JobProtocol2: w.serveMessages}
+	w.stall = stallTimeout
 	w.ctx, w.cancel = context.WithCancel(context.Background())
 	return w
 }

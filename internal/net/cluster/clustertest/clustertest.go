@@ -102,9 +102,8 @@ type Member struct {
 	Refused rpc.Tally
 	Clock   cluster.Clock
 
-	// Setup may set these. See rpc.Config.
+	// Setup may set this. See rpc.Config.
 	Receive func(ctx context.Context, from peer.ID, m protocol.Message)
-	SentTo  func(peer.ID) time.Time
 
 	mesh      *Mesh
 	services  []func(context.Context)
@@ -247,13 +246,11 @@ func (c *Mesh) boot(i int) *Member {
 	m := &Member{
 		Index: i, ID: r.ID, Dir: r.dir, Host: h, Group: lifetime.NewGroup(), Logger: c.cfg.Logger.With("node", r.Name), mesh: c,
 		Receive: func(context.Context, peer.ID, protocol.Message) {},
-		SentTo:  func(peer.ID) time.Time { return time.Time{} },
 	}
 	v := &view{mesh: c, member: m, self: r, boot: r.Boot + 1, ready: make(chan struct{})}
 	m.Wire = rpc.New(rpc.Config{
 		Host: h, Logger: m.Logger, Refused: m.Refused.Add, Alive: v.Alive, Changed: v.Changed, While: v.While,
 		Receive: func(ctx context.Context, from peer.ID, message protocol.Message) { m.Receive(ctx, from, message) },
-		SentTo:  func(id peer.ID) time.Time { return m.SentTo(id) },
 		About: func() protocol.Answerer {
 			return protocol.Answerer{Boot: v.boot, Clock: m.Clock.Local(), Draining: v.Draining(m.ID)}
 		},

@@ -107,3 +107,6 @@ func (a *Activities) RTT(p peer.ID) time.Duration { return a.of(p).smoothed() }
 
 // MaxRTT returns an upper estimate of the round trip to p, or 0 if none was measured.
 func (a *Activities) MaxRTT(p peer.ID) time.Duration { return a.of(p).rto() }
+
+// LastRead returns when bytes last arrived from p, or the zero time.
+func (a *Activities) LastRead(p peer.ID) time.Time { return a.of(p).last() }
