@@ -190,6 +190,7 @@ func TestPrograms(t *testing.T) {
 	cut := strings.LastIndexByte(text[:len(text)/2], '\n') + 1
 	for _, p := range pairs {
 		t.Run(p.name, func(t *testing.T) {
+			t.Parallel()
 			if p.name == "python" {
 				needs.Tools(t, "python3")
 			}

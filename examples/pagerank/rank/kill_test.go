@@ -12,6 +12,7 @@ import (
 // TestNodeFailures kills the submitter and another node partway through the iterations, and checks
 // that the job continues and computes the correct ranks.
 func TestNodeFailures(t *testing.T) {
+	t.Parallel()
 	const submitter, other, reader = 2, 5, 0
 	path, content := links(t, 2000)
 	net := nodestest.Start(t, 8)

@@ -57,6 +57,7 @@ func collect(t testing.TB, n *node.Node, a Args) []ds.Pair[int32, float64] {
 // TestPageRank runs the job twice on three nodes. The ranks must match the sequential program's,
 // and both runs must agree bit for bit.
 func TestPageRank(t *testing.T) {
+	t.Parallel()
 	path, content := links(t, 500)
 	net := nodestest.Start(t, 3)
 	ranks := collect(t, net.Node(1), Args{path, 10, 3})

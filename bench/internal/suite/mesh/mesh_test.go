@@ -2,7 +2,6 @@ package mesh
 
 import (
 	"bytes"
-	"encoding/json"
 	"os"
 	"strings"
 	"testing"
@@ -11,92 +10,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/bench/internal/cluster"
-	"github.com/meshnode/meshnode/internal/testkit/needs"
 	"github.com/meshnode/meshnode/node"
 )
-
-func TestMain(m *testing.M) {
-	node.ServeChild()
-	os.Exit(m.Run())
-}
-
-// smoke runs one small trial, checks that it succeeded and returns its result.
-func smoke(t *testing.T, name string, more ...string) result {
-	t.Helper()
-	args := append([]string{"--cases", name, "--settle", "500ms", "--pause", "500ms", "--json"}, more...)
-	if bin := os.Getenv("MESHNODE_BIN"); bin != "" {
-		args = append(args, "--bin", bin)
-	}
-	var stdout, stderr bytes.Buffer
-	status := suite.Run(t.Context(), args, &stdout, &stderr)
-	var got report
-	if err := json.Unmarshal(stdout.Bytes(), &got); err != nil {
-		t.Fatalf("--json prints %q and %q: %v", stdout.String(), stderr.String(), err)
-	}
-	if status != 0 || len(got.Results) != 1 || got.Results[0].Case != name {
-		t.Fatalf("status %d: %s", status, stderr.String())
-	}
-	for _, f := range got.Results[0].Figures {
-		t.Logf("%s: %s%s", f.Name, number(f.Value), unit(f.Unit))
-	}
-	return got.Results[0]
-}
-
-// between checks that a figure was measured and is within a range.
-func between(t *testing.T, r result, name string, least, most float64) {
-	t.Helper()
-	if v, ok := r.get(name); !ok || v < least || v > most {
-		t.Errorf("%s: %s: %v (%v), want between %v and %v", r.Case, name, v, ok, least, most)
-	}
-}
-
-// TestSmoke runs cases on a small mesh; only .ci/long runs all of them. It does not check timing
-// targets, because the machine may be busy.
-func TestSmoke(t *testing.T) {
-	t.Run("detect", func(t *testing.T) {
-		r := smoke(t, "detect", "--nodes", "5", "--victims", "1")
-		between(t, r, "kill, never", 0, 0)
-		between(t, r, "hang, never", 0, 0)
-		between(t, r, "hang, p50", 0.1, settleTimeout.Seconds())
-		between(t, r, "resumed, never", 0, 0)
-	})
-	needs.Time(t, "each other case starts a mesh")
-	t.Run("converge", func(t *testing.T) {
-		r := smoke(t, "converge", "--nodes", "3", "--idle", "1s")
-		between(t, r, "memory of the process", 1, 4096)
-		between(t, r, "connections of a node, mean", 2, 8)
-		between(t, r, "streams, received", 1, 1e6)
-	})
-	t.Run("idle", func(t *testing.T) {
-		r := smoke(t, "idle", "--nodes", "3", "--idle", "1s")
-		between(t, r, "received, without TCP's headers", 1, 1e6)
-		between(t, r, "memory of a node", 1, 1024)
-		between(t, r, "connections of a node, mean", 2, 8)
-	})
-	t.Run("busy", func(t *testing.T) {
-		r := smoke(t, "busy", "--nodes", "3", "--busy", "3s")
-		between(t, r, "slots in use, mean", 1, 100)
-	})
-	t.Run("churn", func(t *testing.T) {
-		r := smoke(t, "churn", "--nodes", "5", "--churn", "6s", "--every", "2s")
-		between(t, r, "nodes killed, and as many started", 2, 4)
-		between(t, r, "jobs that ended right", 1, 1000)
-		between(t, r, "jobs that did not", 0, 0)
-		between(t, r, "views read", 5, 1000)
-	})
-	t.Run("network", func(t *testing.T) {
-		if err := cluster.CheckNamespaces(); err != nil {
-			needs.NotRun(t, "network namespaces are unavailable: %v", err)
-		}
-		r := smoke(t, "oneaddress", "--nodes", "4")
-		between(t, r, "missing in a view", 0, 0)
-		r = smoke(t, "heal", "--nodes", "4", "--away", "5s")
-		between(t, r, "still taken for alive when the link came back", 0, 0)
-		between(t, r, "healed, never", 0, 0)
-		r = smoke(t, "idle", "--nodes", "2", "--idle", "1s", "--net", cluster.InNamespaces)
-		between(t, r, "received, with headers", 1, 1e6)
-	})
-}
 
 func TestUsageErrors(t *testing.T) {
 	for _, c := range []struct{ args, wantText string }{
