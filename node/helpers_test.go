@@ -14,6 +14,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/net/mesh"
 	"github.com/meshnode/meshnode/internal/net/rpc"
+	"github.com/meshnode/meshnode/internal/testkit/needs"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -25,6 +26,7 @@ var loopback = []string{"/ip4/127.0.0.1/tcp/0"}
 // TestMain lets the nodes in these tests run commands in children of this binary.
 func TestMain(m *testing.M) {
 	ServeChild()
+	needs.Parallel(4)
 	os.Exit(m.Run())
 }
 

@@ -45,6 +45,7 @@ func TestCrashes(t *testing.T) {
 		return
 	}
 	needs.NotShort(t, "the test kills many processes")
+	t.Parallel()
 	seed := *crashSeed
 	if seed == 0 {
 		seed = uint64(time.Now().UnixNano())

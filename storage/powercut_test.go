@@ -27,6 +27,7 @@ var outages = flag.Int("outages", 8, "how many stores TestPowerCuts has lose the
 // data survives. The store must then open, have everything that it acknowledged more than a second
 // earlier, and never report a missing block as present.
 func TestPowerCuts(t *testing.T) {
+	t.Parallel()
 	mended, kept, torn := 0, 0, 0
 	for seed := range uint64(*outages) {
 		home := t.TempDir()

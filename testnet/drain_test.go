@@ -392,6 +392,7 @@ func TestDrainGivesUp(t *testing.T) {
 
 // TestDrainAlone checks that the last node refuses to leave with its data, unless it is forced to.
 func TestDrainAlone(t *testing.T) {
+	t.Parallel()
 	net, ctx := start(t, testnet.Config{Nodes: 1})
 	if _, err := net.Node(0).Add(ctx, write(t, filepath.Join(t.TempDir(), "file"), []byte("alone")), nil); err != nil {
 		t.Fatal(err)

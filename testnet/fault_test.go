@@ -89,10 +89,12 @@ func everyFault(t *testing.T, net *testnet.Net) {
 }
 
 func TestFaultsOnSockets(t *testing.T) {
+	t.Parallel()
 	testnet.Run(t, testnet.Config{Nodes: 4, Brisk: true}, everyFault)
 }
 
 func TestFaultsSimulated(t *testing.T) {
+	t.Parallel()
 	simulate(t, testnet.Config{Nodes: 4}, everyFault)
 }
 
@@ -122,6 +124,7 @@ func TestSlowMachines(t *testing.T) {
 
 // TestLiar checks that a bad node returns wrong results and an honest node does not.
 func TestLiar(t *testing.T) {
+	t.Parallel()
 	funcs := map[string]node.Func{"copy": copyFunc}
 	simulate(t, testnet.Config{Nodes: 2, Bad: 1, Funcs: funcs, Roles: map[int][]string{1: {"work"}}}, func(t *testing.T, net *testnet.Net) {
 		path, want, split := numbers(t, 40)
@@ -175,6 +178,7 @@ func TestRandomFaults(t *testing.T) {
 
 // TestPlay executes a random plan, after which the mesh must converge.
 func TestPlay(t *testing.T) {
+	t.Parallel()
 	simulate(t, testnet.Config{Nodes: 6}, func(t *testing.T, net *testnet.Net) {
 		plan := testnet.RandomFaults(3, testnet.Faults{Nodes: 6, For: 2 * time.Minute, Last: 20 * time.Second})
 		if err := net.Play(t.Context(), plan); err != nil {

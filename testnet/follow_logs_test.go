@@ -19,6 +19,7 @@ import (
 // TestLogsAreFollowed checks that another node receives a task's log while the task is running; the
 // task blocks until then. Each task's log is delivered exactly once, whenever the task ended.
 func TestLogsAreFollowed(t *testing.T) {
+	t.Parallel()
 	received := make(chan struct{})
 	talk := func(ctx context.Context, in io.Reader, out, log io.Writer) error {
 		lines := bufio.NewScanner(in)

@@ -170,6 +170,7 @@ func TestRefusals(t *testing.T) {
 }
 
 func TestEmptyInput(t *testing.T) {
+	t.Parallel()
 	net, ctx := start(t, testnet.Config{Nodes: 2})
 	job, err := net.Node(0).Submit(ctx, wordCount(t, 0, 2, write(t, filepath.Join(t.TempDir(), "empty"), nil)), nil)
 	if err != nil {
@@ -188,6 +189,7 @@ func TestEmptyInput(t *testing.T) {
 }
 
 func TestCancel(t *testing.T) {
+	t.Parallel()
 	net, ctx := start(t, testnet.Config{Nodes: 3, AllowExec: true})
 	input := text(t, t.TempDir(), "in", 100)
 	job, err := net.Node(0).Submit(ctx, node.JobSpec{Map: exec("sleep 1000"), Inputs: []string{input}}, nil)
@@ -221,6 +223,7 @@ func TestCancel(t *testing.T) {
 }
 
 func TestLogs(t *testing.T) {
+	t.Parallel()
 	net, ctx := start(t, testnet.Config{Nodes: 2, AllowExec: true})
 	input := text(t, t.TempDir(), "in", 100)
 	job, err := net.Node(0).Submit(ctx, node.JobSpec{Map: exec("echo seen >&2; cat"), Inputs: []string{input}, Split: 300}, nil)
@@ -243,6 +246,7 @@ func TestLogs(t *testing.T) {
 }
 
 func TestMapOverASlice(t *testing.T) {
+	t.Parallel()
 	square := node.MapFunc(func(_ context.Context, n int) (int, error) { return n * n, nil })
 	net, ctx := start(t, testnet.Config{Nodes: 3, Funcs: map[string]node.Func{"square": square}})
 	var items []int
@@ -262,6 +266,7 @@ func TestMapOverASlice(t *testing.T) {
 
 // TestMapOutlivesNodes kills one worker after another during a Map.
 func TestMapOutlivesNodes(t *testing.T) {
+	t.Parallel()
 	const items, nodes = 2000, 5
 	busy := make(chan struct{}, 10*items) // some items run twice
 	square := node.MapFunc(func(_ context.Context, n int) (int, error) {
@@ -295,6 +300,7 @@ func TestMapOutlivesNodes(t *testing.T) {
 
 // TestFilesFromAnyNode adds a folder on one node and reads it on another after the first has died.
 func TestFilesFromAnyNode(t *testing.T) {
+	t.Parallel()
 	net, ctx := start(t, testnet.Config{Nodes: 5})
 	dir := filepath.Join(t.TempDir(), "in")
 	if err := os.MkdirAll(filepath.Join(dir, "sub"), 0o700); err != nil {
@@ -381,6 +387,7 @@ func TestKillLeavesNothing(t *testing.T) {
 
 // TestRoles checks that a member is limited to the roles in its invitation.
 func TestRoles(t *testing.T) {
+	t.Parallel()
 	net, ctx := start(t, testnet.Config{Nodes: 3, AllowExec: true, Roles: map[int][]string{1: {"submit"}, 2: {"work", "store"}}})
 	input := text(t, t.TempDir(), "in", 2000)
 	spec := node.JobSpec{Map: exec("cat"), Inputs: []string{input}, Split: 300}

@@ -18,6 +18,7 @@ import (
 )
 
 func TestValues(t *testing.T) {
+	t.Parallel()
 	net, ctx := start(t, testnet.Config{Nodes: 5})
 	for i := range 5 {
 		if _, err := net.Node(i).KV().Put(ctx, fmt.Sprintf("a/%d", i), []byte(fmt.Sprint("value ", i))); err != nil {

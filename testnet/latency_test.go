@@ -26,6 +26,7 @@ func falseDeaths(list []testnet.Event, faulty ...int) []testnet.Event {
 // another node is hung or unplugged, or while a file transfer shares the connections with the
 // probes. It also checks that all nodes share the work.
 func TestFarMachines(t *testing.T) {
+	t.Parallel()
 	for name, trip := range map[string]time.Duration{"LAN": 0, "50 ms": 50 * time.Millisecond, "200 ms": 200 * time.Millisecond} {
 		t.Run(name, func(t *testing.T) {
 			const nodes, faulty = 6, 4
@@ -108,6 +109,7 @@ func addReplicated(t *testing.T, net *testnet.Net, size int) {
 // TestLatencyIncrease checks that connections established on a LAN still use the full bandwidth
 // after the latency grows. It runs in virtual time.
 func TestLatencyIncrease(t *testing.T) {
+	t.Parallel()
 	const nodes, trip = 3, 200 * time.Millisecond
 	simulate(t, testnet.Config{Nodes: nodes, Brisk: true}, func(t *testing.T, net *testnet.Net) {
 		for i := range nodes {

@@ -157,6 +157,7 @@ func TestMemoReusesResults(t *testing.T) {
 
 // TestMemoRequiresStrictMode checks that Memo is refused for programs that may be nondeterministic.
 func TestMemoRequiresStrictMode(t *testing.T) {
+	t.Parallel()
 	net, ctx := start(t, testnet.Config{Nodes: 1, Funcs: map[string]node.Func{"copy": copyFunc}})
 	path := filepath.Join(t.TempDir(), "file")
 	if err := os.WriteFile(path, bytes.Repeat([]byte("x\n"), 3), 0o600); err != nil {

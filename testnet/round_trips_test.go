@@ -19,6 +19,7 @@ import (
 // TestRoundTrips counts the round trips from submitting one tiny task until its result is
 // available. In virtual time, only the network latency takes any time.
 func TestRoundTrips(t *testing.T) {
+	t.Parallel()
 	const trip, most = 50 * time.Millisecond, 10
 	cfg := testnet.Config{Nodes: 5, Slots: 2, Brisk: true, Funcs: map[string]node.Func{"copy": copyFunc}, Link: testnet.Link{Latency: trip / 2}}
 	simulate(t, cfg, func(t *testing.T, net *testnet.Net) {
@@ -68,6 +69,7 @@ func TestRoundTrips(t *testing.T) {
 // TestManyTasksFarApart runs 200 tasks of 50 ms on ten slots with a round trip of 50 ms. Each slot
 // has 1 s of work, and communication may add about as much again.
 func TestManyTasksFarApart(t *testing.T) {
+	t.Parallel()
 	const trip, tasks, most = 50 * time.Millisecond, 200, 2300 * time.Millisecond
 	naps := func(ctx context.Context, in io.Reader, out, log io.Writer) error {
 		time.Sleep(50 * time.Millisecond)
@@ -116,6 +118,7 @@ func TestManyTasksFarApart(t *testing.T) {
 // TestSmallFilesAreBatched downloads a folder of small files from distant nodes, and checks that
 // each round trip fetches many of them.
 func TestSmallFilesAreBatched(t *testing.T) {
+	t.Parallel()
 	const trip, files, most = 50 * time.Millisecond, 600, 12
 	simulate(t, testnet.Config{Nodes: 5, Brisk: true, Link: testnet.Link{Latency: trip / 2}}, func(t *testing.T, net *testnet.Net) {
 		dir := filepath.Join(t.TempDir(), "in")

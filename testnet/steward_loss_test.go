@@ -15,6 +15,7 @@ import (
 // small that only they store it. Surviving this is not guaranteed, but it works because the workers
 // have cached the input and prefetched the remaining pages of splits.
 func TestSmallJobOutlivesAllItsCopies(t *testing.T) {
+	t.Parallel()
 	cfg := testnet.Config{Nodes: 7, Slots: 4, Brisk: true, Funcs: map[string]node.Func{"slow": slowCopy}}
 	simulate(t, cfg, func(t *testing.T, net *testnet.Net) {
 		path, want, split := numbers(t, 4*protocol.SplitsPerPage)

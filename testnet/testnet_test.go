@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"compress/gzip"
 	"context"
-	"flag"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -15,6 +14,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/examples/wordcount"
+	"github.com/meshnode/meshnode/internal/testkit/needs"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/testnet"
@@ -22,10 +22,8 @@ import (
 
 func TestMain(m *testing.M) {
 	node.ServeChild()
-	flag.Parse()
-	if err := flag.Set("test.parallel", "4"); err != nil { // the tests mostly wait and need little CPU
-		panic(err)
-	}
+	needs.Parallel(4)
+	needs.Memory()
 	os.Exit(m.Run())
 }
 
@@ -110,6 +108,7 @@ func finish(t *testing.T, ctx context.Context, n *node.Node, job protocol.CID) (
 }
 
 func TestMapOnOneNode(t *testing.T) {
+	t.Parallel()
 	net, ctx := start(t, testnet.Config{Nodes: 1, AllowExec: true})
 	input := text(t, t.TempDir(), "in", 1000)
 	spec := node.JobSpec{Map: node.ProgramSpec{Kind: protocol.Exec, Command: "cat"}, Inputs: []string{input}, Split: 500}
@@ -130,6 +129,7 @@ func TestMapOnOneNode(t *testing.T) {
 // TestCompressedInput checks that an input is decompressed only if its content is compressed, even
 // if its name ends in .gz.
 func TestCompressedInput(t *testing.T) {
+	t.Parallel()
 	net, ctx := start(t, testnet.Config{Nodes: 1, AllowExec: true})
 	var packed bytes.Buffer
 	w := gzip.NewWriter(&packed)

@@ -14,6 +14,7 @@ import (
 // TestManySmallFiles puts several batches of files of mixed sizes, with one copy each, so that the
 // reader must fetch most of them from other nodes.
 func TestManySmallFiles(t *testing.T) {
+	t.Parallel()
 	const files, folders = 600, 1 + 5 + 5*7
 	net, ctx := start(t, testnet.Config{Nodes: 3})
 	check := func(err error) {

@@ -29,6 +29,7 @@ func paths(t *testing.T, ctx context.Context, tree *node.Tree, name string) stri
 }
 
 func TestTree(t *testing.T) {
+	t.Parallel()
 	net, ctx := start(t, testnet.Config{Nodes: 5})
 	a, b := net.Node(0).Tree(), net.Node(3).Tree()
 	write := func(tree *node.Tree, name, content string) error {
@@ -229,6 +230,7 @@ func TestJobReadsTree(t *testing.T) {
 // TestTooDeepFolder checks that putting a folder with overlong paths writes nothing and returns a
 // short error.
 func TestTooDeepFolder(t *testing.T) {
+	t.Parallel()
 	net, ctx := start(t, testnet.Config{Nodes: 1})
 	dir := t.TempDir()
 	if err := os.MkdirAll(dir+strings.Repeat("/d", 600), 0o755); err != nil {

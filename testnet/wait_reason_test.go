@@ -17,6 +17,7 @@ import (
 // TestEveryNodeReportsWaitReason checks that every node reports why a job is not running, although
 // only its stewards know the reason and most nodes are not stewards.
 func TestEveryNodeReportsWaitReason(t *testing.T) {
+	t.Parallel()
 	const special = 5 // the only node with the label
 	require := protocol.Require{Labels: []string{"rare"}}
 	for name, c := range map[string]struct {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -24,6 +23,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/localtest"
+	"github.com/meshnode/meshnode/internal/testkit/needs"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -37,11 +37,8 @@ type suite struct{ m *testing.M }
 
 // Run implements testscript.TestingM.
 func (s suite) Run() int {
-	flag.Parse()
+	needs.Parallel(4)
 	dir, err := os.MkdirTemp("", "meshnode-test-")
-	if err == nil {
-		err = flag.Set("test.parallel", "4") // the tests mostly wait
-	}
 	if err == nil {
 		err = os.Setenv("MESHNODE_TEST_SHARED", dir) // read by the tests of package main_test
 	}

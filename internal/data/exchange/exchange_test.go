@@ -27,6 +27,7 @@ import (
 const mib = storage.ChunkSize
 
 func TestFetchDAG(t *testing.T) {
+	t.Parallel()
 	a, b := newNode(t), newNode(t)
 	data := noise(1, 5*mib+17)
 	root := a.add(t, data)
@@ -46,6 +47,7 @@ func TestFetchDAG(t *testing.T) {
 // TestFetchDAGSkipsStoredBlocks fetches a root whose leaves are already stored. Little more than
 // the root may be transferred.
 func TestFetchDAGSkipsStoredBlocks(t *testing.T) {
+	t.Parallel()
 	came := &received{Reporter: metrics.NewBandwidthCounter()}
 	a, b := newNode(t), newNode(t, libp2p.BandwidthReporter(came))
 	data := noise(9, 2*mib)
@@ -69,6 +71,7 @@ type received struct {
 func (r *received) LogRecvMessage(n int64) { r.bytes.Add(n) }
 
 func TestFetchDAGCombinesSources(t *testing.T) {
+	t.Parallel()
 	a, b, c := newNode(t), newNode(t), newNode(t)
 	data := noise(2, 4*mib)
 	root := a.add(t, data)
@@ -88,6 +91,7 @@ func TestFetchDAGCombinesSources(t *testing.T) {
 }
 
 func TestFetchDAGOfAFolder(t *testing.T) {
+	t.Parallel()
 	a, b := newNode(t), newNode(t)
 	var leaves []protocol.CID
 	for i := range 3000 { // more than fit in one request
@@ -157,6 +161,7 @@ func TestNoSourceHasIt(t *testing.T) {
 }
 
 func TestFetchRange(t *testing.T) {
+	t.Parallel()
 	a, b := newNode(t), newNode(t)
 	data := noise(3, 3*mib)
 	file := a.add(t, data)
@@ -205,6 +210,7 @@ func (b bytesAt) WriteAt(p []byte, offset int64) (int, error) {
 // TestDamageIsFoundByTheReceiver flips a bit on the disk of a source and of the node itself. The
 // correct data must arrive from the next source, and the corrupt block must be removed.
 func TestDamageIsFoundByTheReceiver(t *testing.T) {
+	t.Parallel()
 	data := noise(8, 2*mib)
 	leaf := protocol.NewCID(protocol.CodecRaw, data[mib:])
 	damaged := func(t *testing.T) *node {
@@ -275,6 +281,7 @@ func flipBit(t *testing.T, n *node, content []byte) {
 }
 
 func TestReaderKeepsNothing(t *testing.T) {
+	t.Parallel()
 	a, b := newNode(t), newNode(t)
 	data := noise(9, 3*mib)
 	root := a.add(t, data)

@@ -73,6 +73,7 @@ func lies(root protocol.CID, node, leaf []byte) map[string]func(network.Stream) 
 }
 
 func TestDishonestSourceIsSkipped(t *testing.T) {
+	t.Parallel()
 	honest := newNode(t)
 	data := noise(1, mib+100)
 	root := honest.add(t, data)
@@ -124,6 +125,7 @@ func TestSmallBlocksAreVerified(t *testing.T) {
 }
 
 func TestSourceDiesMidway(t *testing.T) {
+	t.Parallel()
 	honest, n := newNode(t), newNode(t)
 	data := noise(5, 6*mib)
 	root := honest.add(t, data)
@@ -191,6 +193,7 @@ func TestCancel(t *testing.T) {
 }
 
 func TestSilentSourceTimesOut(t *testing.T) {
+	t.Parallel()
 	honest, n := newNode(t), newNode(t)
 	n.x.idle = 3 * time.Second // enough for the honest source on a busy machine
 	root := honest.add(t, []byte("testTimeout"))

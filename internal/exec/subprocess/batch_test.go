@@ -62,6 +62,7 @@ func runErrands(t *testing.T, p *Pool, limits Limits, input string) []outcome {
 // TestBatch runs many commands in one task. None fails the task or sees another's files, and each
 // gets its own input.
 func TestBatch(t *testing.T) {
+	t.Parallel()
 	p := newTestPool(t, Config{Size: 1})
 	big := strings.Repeat("0123456789abcde\n", 1<<17)
 	var input []byte
@@ -86,7 +87,7 @@ func TestBatch(t *testing.T) {
 	add(shellcmd.Command{Command: "ls -A caf*; cat d/e/f", Files: []shellcmd.File{{Name: "caf\xe9"}, {Name: "d/e", Folder: true}, {Name: "d/e/f", Size: 1}}}, "1", outcome{out: "caf\xe9\n1"})
 	add(shellcmd.Command{Command: "pwd", Dir: "/"}, "", outcome{out: "/\n"})
 	add(shellcmd.Command{Command: "pwd", Dir: "/none/such", Input: 2}, "xx", outcome{exit: 1, why: "the directory /none/such does not exist"})
-	add(shellcmd.Command{Command: "echo begun; sleep 1000 & sleep 1000", Timeout: 100 * time.Millisecond}, "", outcome{out: "begun\n", exit: -1, signal: 15, why: "longer than its time limit of 100ms"})
+	add(shellcmd.Command{Command: "echo begun; sleep 1000 & sleep 1000", Timeout: time.Second}, "", outcome{out: "begun\n", exit: -1, signal: 15, why: "longer than its time limit of 1s"})
 	add(shellcmd.Command{Command: "sleep 1000 & setsid sleep 1000 & echo on"}, "", outcome{out: "on\n"})
 	add(shellcmd.Command{Command: "head -c 200000000 /dev/zero | tail -c 199999999 | sleep 1000"}, "", outcome{exit: -1, signal: 9, why: "more memory"})
 	add(shellcmd.Command{Command: "printf abc; yes", Limit: 1 << 20}, "", outcome{out: "?", exit: -1, signal: 9, why: "printed more than its limit of 1 MiB"})

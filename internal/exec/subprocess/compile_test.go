@@ -23,6 +23,7 @@ func writeFile(t *testing.T, name, text string) string {
 const hello = "package main\n\nfunc main() { println(min(1, 2)) }\n"
 
 func TestCompileGoIsReproducible(t *testing.T) {
+	t.Parallel()
 	var modules [][]byte
 	for _, name := range []string{"hello.go", "other_test.go"} {
 		out := filepath.Join(t.TempDir(), "x.wasm")
@@ -50,6 +51,7 @@ func TestCompileGoIsReproducible(t *testing.T) {
 }
 
 func TestCompileGoErrors(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name, source string
 		want         []string

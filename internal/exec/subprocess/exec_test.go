@@ -18,6 +18,7 @@ import (
 )
 
 func TestCommand(t *testing.T) {
+	t.Parallel()
 	p := newTestPool(t, Config{Size: 1})
 	big := strings.Repeat("0123456789abcde\n", 1<<18)
 	for _, c := range []struct {

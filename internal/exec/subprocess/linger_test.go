@@ -25,6 +25,7 @@ func TestLateInput(t *testing.T) {
 // TestLateOutput checks that a background process may print after the command exits, and
 // that one that never closes its output causes a failure instead of a truncated result.
 func TestLateOutput(t *testing.T) {
+	t.Parallel()
 	p := newTestPool(t, Config{Size: 1})
 	run := func(command string, linger time.Duration) result {
 		return runWith(t, p, Run{Program: Program{Kind: protocol.Exec, Command: command, Linger: linger}}, "one\ntwo\nthree\n")
@@ -56,6 +57,7 @@ func TestLateOutput(t *testing.T) {
 }
 
 func TestBatchLateOutput(t *testing.T) {
+	t.Parallel()
 	p := newTestPool(t, Config{Size: 1})
 	var in []byte
 	for i, command := range []string{"(sleep 0.3; echo late) &", "echo soon; sleep 1000 &"} {

@@ -10,6 +10,7 @@ import (
 // TestStoppedCommand checks that a command stopped by a signal is killed if Program.Stopped is set,
 // and otherwise waits to be continued.
 func TestStoppedCommand(t *testing.T) {
+	t.Parallel()
 	p := newTestPool(t, Config{Size: 1})
 	stops := Program{Kind: protocol.Exec, Command: "kill -STOP $$", Stopped: 2 * sampleInterval}
 	r := runWith(t, p, Run{Program: stops}, "")

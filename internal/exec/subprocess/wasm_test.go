@@ -15,6 +15,7 @@ func TestGoGuest(t *testing.T) { testGoGuest(t, newGoPool(t, 1)) }
 
 // TestInterpreter repeats the tests with the interpreter.
 func TestInterpreter(t *testing.T) {
+	t.Parallel()
 	p := newTestPool(t, Config{Size: 1, Interpret: true})
 	testGoGuest(t, p)
 	testModules(t, p)

@@ -3,7 +3,6 @@ package mesh
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"os"
 	"slices"
@@ -22,16 +21,15 @@ import (
 	"github.com/meshnode/meshnode/internal/net/mesh/load"
 	"github.com/meshnode/meshnode/internal/net/mesh/meshtest"
 	"github.com/meshnode/meshnode/internal/net/mesh/view"
+	"github.com/meshnode/meshnode/internal/testkit/needs"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 // TestMain fails if goroutines outlive the tests. It retries because memberlist's probes and
 // gossipsub's loops exit with a delay.
 func TestMain(m *testing.M) {
-	flag.Parse()
-	if err := flag.Set("test.parallel", "8"); err != nil { // the tests mostly wait, so they need no core each
-		panic(err)
-	}
+	needs.Parallel(8)
+	needs.Memory()
 	status := m.Run()
 	end := time.Now().Add(meshtest.Timeout)
 	err := goleak.Find()
