@@ -132,8 +132,8 @@ class _Session:
             self.connection.close()
             return
         stream = self.connection.makefile("rb")
-        while stream.readline().strip():
-            pass
+        while b"".join(iter(lambda: stream.readline().strip(), b"")).startswith(b"HEAD"):  # the probe of its release
+            self.connection.sendall(b"HTTP/1.1 405 Method Not Allowed\r\nX-Meshnode-Strict: true\r\n\r\n")
         self.connection.sendall(
             b"HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: meshnode-calls/1\r\n\r\n"
         )
