@@ -47,6 +47,7 @@ func (n *Node) Checkup(ctx context.Context) []Finding {
 		}
 	})
 	f.Clocks = n.engine.SampleClocks(ctx, n.cluster.Sources(nil))
+	f.Future.Names, f.Future.Ahead = n.entries.Future()
 	f.Short = n.Short(ctx)
 	wg.Wait()
 

@@ -20,8 +20,8 @@ func (h *bareMember) entry(t *testing.T, key string, at time.Time, signer crypto
 	return signed
 }
 
-// TestInvalidEntriesAreRefused covers forged entries, entries from the future, and writers that lack
-// the role.
+// TestInvalidEntriesAreRefused covers forged entries, stamps that no clock explains, and writers that
+// lack the role.
 func TestInvalidEntriesAreRefused(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, nil, Config{})
@@ -41,7 +41,7 @@ func TestInvalidEntriesAreRefused(t *testing.T) {
 	}{
 		"forged":          {writer, RefusedSignature, writer.entry(t, "k", now, other)},
 		"truncated":       {writer, RefusedSignature, protocol.Signed{Body: []byte{0xa1}}},
-		"from the future": {writer, RefusedBounds, writer.entry(t, "k", now.Add(time.Hour), writer.Key())},
+		"from the future": {writer, RefusedBounds, writer.entry(t, "k", now.AddDate(200, 0, 0), writer.Key())},
 		"by a worker":     {worker, RefusedSigner, worker.entry(t, "k", now, worker.Key())},
 	} {
 		count := func() int64 { return n.Status().Refused[string(c.cause)] }
@@ -51,7 +51,7 @@ func TestInvalidEntriesAreRefused(t *testing.T) {
 			t.Errorf("%s: answered %q, and %s was counted %d times", name, a.Error, c.cause, count()-before)
 		}
 	}
-	ahead := protocol.Stamp{At: now.Add(time.Hour).UnixMicro(), By: writer.ID()}
+	ahead := protocol.Stamp{At: now.AddDate(200, 0, 0).UnixMicro(), By: writer.ID()}
 	if a := ask(t, writer, protocol.PromiseCall, &protocol.Promise{Name: protocol.EntryName{Space: protocol.SpaceValues, Key: "k"}, Ballot: ahead}); a.Error == "" {
 		t.Error("a ballot from the future is promised")
 	}

@@ -35,10 +35,9 @@ type Value struct {
 // may be lost. There are no transactions across keys.
 //
 // During a partition, or while a node that hung is considered dead, each side continues alone with
-// the same guarantees. When the sides meet, the last writer wins, by its own clock; a node that is
-// more than a minute ahead is refused. The other side's write is lost, even if it was a successful
-// CompareAndSwap, so that is not a lock across a partition. All replicas converge within ten
-// seconds.
+// the same guarantees. When the sides meet, the last writer wins, by its own clock. The other
+// side's write is lost, even if it was a successful CompareAndSwap, so that is not a lock across a
+// partition. All replicas converge within ten seconds.
 //
 // A key is reported as absent, and a listing succeeds, only on the word of a node that has a
 // complete, though possibly stale, copy of the keys in question. In a region of up to 16 live

@@ -209,7 +209,7 @@ func (n *Node) openData() (err error) {
 		Clock: n.clock.Now, Changed: n.mesh.Changed, MayWrite: func() error { return n.mayWrite(protocol.SpaceFiles) },
 	})
 	n.leases = &lease.Service{
-		Locks:    &lease.Locks{Registers: n.entries, Now: n.clock.Now},
+		Locks:    &lease.Locks{Registers: n.entries, Now: n.clock.Now, ClocksDiffer: n.entries.ClocksDiffer},
 		Retainer: lease.NewRetainer(lease.RetainerConfig{ID: n.ID(), Wire: n.wire, Members: n.mesh.Alive, Store: n.store}),
 	}
 	return nil

@@ -199,7 +199,18 @@ func (e *Entries) commit(batch *pebble.Batch) error {
 }
 
 // Drop removes a name if its records still match v.
-func (e *Entries) Drop(v protocol.Version) error {
+func (e *Entries) Drop(v protocol.Version) error { return e.replace(v, nil) }
+
+// Replace makes m the only record of its name if the records still match v, even if they have a
+// higher stamp. A crash leaves either the old records or the new one.
+func (e *Entries) Replace(v protocol.Version, m Merging) error {
+	if m.Entry.EntryName != v.Name {
+		return fmt.Errorf("replacing %q: the new entry has the name %q", v.Name.Key, m.Entry.Key)
+	}
+	return e.replace(v, protocol.Records{protocol.Record(m)})
+}
+
+func (e *Entries) replace(v protocol.Version, with protocol.Records) error {
 	release, err := e.store.use()
 	if err != nil {
 		return err
@@ -215,13 +226,19 @@ func (e *Entries) Drop(v protocol.Version) error {
 	batch := e.store.meta.NewBatch()
 	defer batch.Close()
 	err = errors.Join(batch.Delete(entryKey(v.Name), nil), batch.Delete(bucketKey(v.Name), nil))
+	if len(with) > 0 {
+		err = errors.Join(err, batch.Set(entryKey(v.Name), encodeRecords(with), nil), batch.Set(bucketKey(v.Name), protocol.Encode(VersionOf(with)), nil))
+	}
 	if err == nil {
 		err = batch.Commit(pebble.Sync)
 	}
 	if err != nil {
-		return fmt.Errorf("dropping %q: %w", v.Name.Key, wrapFull(err))
+		return fmt.Errorf("updating %q: %w", v.Name.Key, wrapFull(err))
 	}
 	e.checksumOf(v.Name).toggle(v.Sum, -1)
+	if len(with) > 0 {
+		e.checksumOf(v.Name).toggle(VersionOf(with).Sum, 1)
+	}
 	e.store.flush.touch()
 	return nil
 }

@@ -116,7 +116,7 @@ func (m *treeModel) run() {
 	m.reunite()
 	m.work(m.all(), 20)
 	m.reunite()
-	faults := []func(){m.partition, m.partition, m.takeTurns, m.restore, m.replaceDisk, m.longAbsence}
+	faults := []func(){m.partition, m.partition, m.takeTurns, m.restore, m.replaceDisk, m.longAbsence, m.wrongClock}
 	m.rnd.Shuffle(len(faults), func(i, j int) { faults[i], faults[j] = faults[j], faults[i] })
 	for _, fault := range faults[:4] {
 		fault()
@@ -204,6 +204,23 @@ func (m *treeModel) longAbsence() {
 		m.net.ClockSkew(i, m.skew)
 	}
 	m.runOnly(rest)
+}
+
+// wrongClock lets a node work with a clock that is hours off, first alone and then perhaps with the
+// others, and corrects the clock.
+func (m *treeModel) wrongClock() {
+	i, off := m.rnd.IntN(len(m.nodes)), pick(m.rnd, []time.Duration{2 * time.Hour, -2 * time.Hour})
+	m.logf("the clock of node %d is off by %s", i, off)
+	m.net.ClockSkew(i, m.skew+off)
+	m.split([]int{i}, m.others(i))
+	m.work([]int{i}, 8)
+	m.work(m.others(i), 4)
+	if m.rnd.IntN(2) == 0 {
+		m.reunite()
+		m.work(m.all(), 8)
+	}
+	m.logf("the clock of node %d is corrected", i)
+	m.net.ClockSkew(i, m.skew)
 }
 
 func (m *treeModel) split(groups ...[]int) {

@@ -176,6 +176,9 @@ func (e *Entries) sendBatch(all []*request) {
 	to := all[0].ask.To
 	several, order := encodeBatch(all)
 	answer, err := rpc.Ask(ctx, e.cfg.Wire, to, protocol.SeveralCall, several, batchTimeout)
+	if err == nil {
+		e.noteClock(to, answer.Clock)
+	}
 	var refused rpc.RemoteError
 	if err == nil && len(answer.Each) != len(order) {
 		err = errors.New("the answer does not match the batch")

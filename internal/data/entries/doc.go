@@ -4,7 +4,7 @@
 // The three live storing nodes that rank first for a bucket are its keepers. Reads and writes run
 // CASPaxos among them (access.go), so a name is linearizable while nodes agree on who is alive. Each
 // side of a partition has its own keepers, and anti-entropy merges the sides afterwards (rounds.go,
-// sync.go).
+// sync.go). A wrong clock affects only which of two concurrent writes wins (clocks.go).
 //
 // Files and keys, together the namespace, get two more guarantees:
 //

@@ -22,9 +22,6 @@ const (
 	SmallRegion = 16
 	// entryCopies is the number of keepers of a bucket.
 	entryCopies = protocol.DefaultCopies
-	// maxEntryAhead bounds how far a writer's clock may be ahead. An entry from the future would
-	// win over later writes for that long.
-	maxEntryAhead = time.Minute
 	// entryPage bounds the bytes of entries in one message.
 	entryPage = protocol.MaxMessage / 2
 )
@@ -87,6 +84,7 @@ type Entries struct {
 	batcher  batcher
 	verified signatureCache
 	changes  changeLog
+	clocks   clocks
 	rounds   rounds
 	outbox   outbox
 }

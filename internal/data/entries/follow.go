@@ -107,7 +107,8 @@ func (f *follower) deliver(entry *protocol.Entry) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	last, delivered := f.seen[entry.Key]
-	if last.Compare(entry.Stamp) >= 0 {
+	restamped := f.e.inFuture(last) && f.e.ahead(entry.Stamp).Abs() < futureAfter
+	if last.Compare(entry.Stamp) >= 0 && !restamped {
 		return
 	}
 	f.seen[entry.Key] = entry.Stamp

@@ -149,9 +149,20 @@ func (e *Entries) Survey(ctx context.Context, name protocol.EntryName) (*protoco
 	if len(nodes) > SmallRegion {
 		nodes = nodes[:min(formerRanks, len(nodes))]
 	}
+	records, complete, err := e.lookAt(ctx, name, nodes)
+	if err != nil {
+		return nil, err
+	}
+	if len(records) == 0 && !complete {
+		return nil, e.nameOffline(scheduler.ErrIncomplete, e.Offline())
+	}
+	return records.Entry(), nil
+}
+
+// lookAt merges the records that nodes have of a name, and reports whether any has a complete copy of
+// its bucket. It fails with scheduler.ErrNotReached unless all respond.
+func (e *Entries) lookAt(ctx context.Context, name protocol.EntryName, nodes []peer.ID) (records protocol.Records, complete bool, err error) {
 	var mu sync.Mutex
-	var records protocol.Records
-	complete := false
 	group, ctx := errgroup.WithContext(ctx)
 	for _, id := range nodes {
 		group.Go(func() error {
@@ -170,11 +181,6 @@ func (e *Entries) Survey(ctx context.Context, name protocol.EntryName) (*protoco
 			return nil
 		})
 	}
-	if err := group.Wait(); err != nil {
-		return nil, err
-	}
-	if len(records) == 0 && !complete {
-		return nil, e.nameOffline(scheduler.ErrIncomplete, e.Offline())
-	}
-	return records.Entry(), nil
+	err = group.Wait()
+	return records, complete, err
 }

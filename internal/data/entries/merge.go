@@ -52,6 +52,7 @@ func (e *Entries) mergeDistinct(all []storage.Merging, accept bool) ([]bool, err
 	}
 	for i, m := range taken {
 		if merged[i].Taken {
+			e.clocks.stored(m.Entry.Stamp)
 			e.changes.add(m.Entry.EntryName)
 			e.cfg.Stored(merged[i].Other, m.Entry)
 		}

@@ -154,6 +154,7 @@ type outcome struct {
 // round synchronizes every shard with its other holders, and returns the delay until the next round.
 func (e *Entries) round(ctx context.Context) time.Duration {
 	changed, m := e.cfg.Mesh.Changed(), e.membership()
+	e.restampOwn(ctx, m)
 	horizon := e.latestHorizon()
 	expire := time.Since(e.rounds.expiredAt) > expireEvery && e.Count() > 0
 	shards := e.planRound(m, expire)

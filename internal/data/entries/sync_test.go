@@ -70,7 +70,7 @@ func newReplica(t *testing.T, h host.Host, region *fixedRegion, handle func(*Ent
 	t.Helper()
 	store, err := storage.OpenConfig(storage.Config{Dir: t.TempDir(), Volatile: true})
 	must(t, err)
-	w := rpc.New(rpc.Config{Host: h})
+	w := rpc.New(rpc.Config{Host: h, About: func() protocol.Answerer { return protocol.Answerer{Clock: time.Now()} }})
 	e, err := New(Config{
 		ID: h.ID(), Boot: 1, Mesh: fixedMesh{h}, Region: region, Wire: w, Store: store.Entries(), Logger: slog.New(slog.DiscardHandler),
 		Keepers: region.Alive, Clock: time.Now, Over: func() error { return nil }, MayWrite: func(protocol.Space) error { return nil },

@@ -21,6 +21,7 @@ func askEntries[Q protocol.Question](ctx context.Context, e *Entries, to peer.ID
 	if err != nil {
 		return answer, err // the answer may give the reason
 	}
+	e.noteClock(to, answer.Clock)
 	if err := e.verifyAnswer(ctx, to, answer.Told); err != nil {
 		return nil, err
 	}
@@ -69,7 +70,7 @@ func (e *Entries) openKnown(ctx context.Context, from peer.ID, signed []protocol
 		if err := e.checkStamp(entry.Stamp); err != nil {
 			return nil, err
 		}
-		if by := entry.Stamp.By; !e.authorized(entry) && !slices.Contains(unknown, by) {
+		if by := entry.Stamp.By; !e.authorized(s, entry) && !slices.Contains(unknown, by) {
 			unknown = append(unknown, by)
 		}
 		out = append(out, storage.Merging{Signed: s, Entry: entry})
@@ -83,20 +84,22 @@ func (e *Entries) openKnown(ctx context.Context, from peer.ID, signed []protocol
 		}
 	}
 	for _, m := range out {
-		if !e.authorized(m.Entry) {
+		if !e.authorized(m.Signed, m.Entry) {
 			return nil, rpc.WithCause(rpc.RefusedSigner, fmt.Errorf("the entry was written by %s, which is not a known member with the role %s", m.Entry.Stamp.By, m.Entry.Space.Writer()))
 		}
 	}
 	return out, nil
 }
 
-// authorized reports whether the writer of an entry had the required role when it wrote.
-func (e *Entries) authorized(entry *protocol.Entry) bool {
-	return slices.Contains(e.cfg.Mesh.RolesAt(entry.Stamp.By, time.UnixMicro(entry.Stamp.At)), entry.Space.Writer())
+// authorized reports whether the writer of an entry had the required role when it wrote. An entry
+// that is stored here stays valid, so that its name can still be read and written.
+func (e *Entries) authorized(s protocol.Signed, entry *protocol.Entry) bool {
+	roles := e.cfg.Mesh.RolesAt(entry.Stamp.By, time.UnixMicro(entry.Stamp.At))
+	return slices.Contains(roles, entry.Space.Writer()) || e.isStored(entry.EntryName, s)
 }
 
 func (e *Entries) checkStamp(s protocol.Stamp) error {
-	if at := time.UnixMicro(s.At); at.After(e.cfg.Clock().Add(maxEntryAhead)) {
+	if at := time.UnixMicro(s.At); e.ahead(s) > maxStampAhead {
 		return rpc.WithCause(rpc.RefusedBounds, fmt.Errorf("the entry is stamped in the future (%s): check the clock of the node that wrote it", at.Format(time.RFC3339)))
 	}
 	return nil

@@ -51,14 +51,40 @@ func TestLockRules(t *testing.T) {
 		},
 	} {
 		state, now := lockState{}, time.Unix(1e9, 0)
+		locks := &Locks{Now: func() time.Time { return now }}
 		for i, s := range steps {
 			now = now.Add(s.after)
 			var got bool
-			state, got = state.apply(LockRequest{Op: s.op, Holder: s.holder}, now)
+			state, got = locks.decide(state, LockRequest{Op: s.op, Holder: s.holder})
 			if got != s.want {
 				t.Errorf("%s: step %d, %+v: got %v", name, i, s, got)
 			}
 		}
+	}
+}
+
+// TestLeaseOfAWrongClock checks that a lease lasts as long as usual, whatever its holder's clock says.
+func TestLeaseOfAWrongClock(t *testing.T) {
+	for name, c := range map[string]struct {
+		skew   time.Duration
+		differ bool
+	}{"fast": {2 * time.Hour, true}, "slow": {-2 * time.Hour, true}, "fast, then corrected": {2 * time.Hour, false}} {
+		synctest.Test(t, func(t *testing.T) {
+			holder := &Locks{Now: func() time.Time { return time.Now().Add(c.skew) }}
+			other := &Locks{Now: time.Now, ClocksDiffer: func() bool { return c.differ }}
+			var state lockState
+			for range 5 {
+				state, _ = holder.decide(state, LockRequest{Op: Acquire, Holder: "a"})
+				if _, ok := other.decide(state, LockRequest{Op: Acquire, Holder: "b"}); ok {
+					t.Errorf("%s: a lock was taken from a holder that renews it", name)
+				}
+				time.Sleep(LockTTL / 2)
+			}
+			time.Sleep(LockTTL / 2)
+			if _, ok := other.decide(state, LockRequest{Op: Acquire, Holder: "b"}); !ok {
+				t.Errorf("%s: the lock outlasted its lease", name)
+			}
+		})
 	}
 }
 

@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
@@ -17,6 +20,8 @@ const (
 	LockTTL = 20 * time.Second
 	// queueTTL is how long a waiter stays next in line after it stops polling.
 	queueTTL = time.Second
+	// maxSightings bounds the leases whose age a node remembers.
+	maxSightings = 4096
 )
 
 // LockOp is an operation on a lock.
@@ -61,10 +66,11 @@ type lockState struct {
 }
 
 // apply returns the state after a request, and the request's result.
-func (s lockState) apply(q LockRequest, now time.Time) (lockState, bool) {
+// Held and queued are the time that is left to Holder and to Next.
+func (s lockState) apply(q LockRequest, now time.Time, held, queued time.Duration) (lockState, bool) {
 	mine := s.Holder == q.Holder
-	taken := !mine && now.UnixMilli() < s.Expires
-	reserved := s.Next != q.Holder && now.UnixMilli() < s.NextExpires
+	taken := !mine && held > 0
+	reserved := s.Next != q.Holder && queued > 0
 	switch {
 	case q.Op == Test:
 		return s, !taken
@@ -82,7 +88,7 @@ func (s lockState) apply(q LockRequest, now time.Time) (lockState, bool) {
 			s.Next, s.NextExpires = "", 0
 		}
 		return s, true
-	case q.Op == Queue && !reserved && s.NextExpires < now.Add(queueTTL/2).UnixMilli():
+	case q.Op == Queue && !reserved && queued < queueTTL/2:
 		s.Next, s.NextExpires = q.Holder, now.Add(queueTTL).UnixMilli()
 	}
 	return s, false
@@ -107,6 +113,42 @@ type Registers interface {
 type Locks struct {
 	Registers Registers
 	Now       func() time.Time // the clock that the region agrees on
+	// ClocksDiffer reports that the region does not agree on the time. It may be nil.
+	ClocksDiffer func() bool
+
+	once      sync.Once
+	sightings *lru.Cache[grant, time.Time] // when this node first saw each lease
+}
+
+// grant identifies one lease on a lock, or on the place in its queue.
+type grant struct {
+	path, holder string
+	expires      int64
+	ttl          time.Duration
+}
+
+// left returns how long a lease still lasts. Its expiry is a time on the holder's clock, which may be
+// wrong. But it began before this node first saw it, so it ends at most its TTL after that.
+func (l *Locks) left(g grant, now time.Time) time.Duration {
+	if g.holder == "" {
+		return 0
+	}
+	l.once.Do(func() { l.sightings, _ = lru.New[grant, time.Time](maxSightings) }) // fails only for a size below one
+	left := g.ttl
+	if first, seen, _ := l.sightings.PeekOrAdd(g, time.Now()); seen {
+		left -= time.Since(first)
+	}
+	if l.ClocksDiffer != nil && l.ClocksDiffer() {
+		return left
+	}
+	return min(left, time.UnixMilli(g.expires).Sub(now))
+}
+
+// decide applies a request to a state at the current time.
+func (l *Locks) decide(s lockState, q LockRequest) (lockState, bool) {
+	now := l.Now()
+	held, queued := grant{q.Path, s.Holder, s.Expires, LockTTL}, grant{q.Path, s.Next, s.NextExpires, queueTTL}
+	return s.apply(q, now, l.left(held, now), l.left(queued, now))
 }
 
 // errUnchanged aborts a change that would write the same state again.
@@ -126,14 +168,14 @@ func (l *Locks) Lock(ctx context.Context, q LockRequest) (ok bool, err error) {
 			return false, fmt.Errorf("reading the lock of %s: %w", q.Path, err)
 		}
 		state := stateOf(e)
-		if next, ok := state.apply(q, l.Now()); next == state {
+		if next, ok := l.decide(state, q); next == state {
 			return ok, nil
 		}
 	}
 	_, err = l.Registers.Change(ctx, name, func(e *protocol.Entry) (*protocol.Entry, error) {
 		state := stateOf(e)
 		var next lockState
-		switch next, ok = state.apply(q, l.Now()); next {
+		switch next, ok = l.decide(state, q); next {
 		case state:
 			return nil, errUnchanged
 		case lockState{}:

@@ -50,6 +50,20 @@ func clock(now time.Time, ahead []time.Duration) []Finding {
 	return []Finding{problem("clock", level, text, setClockHint)}
 }
 
+// Future describes the paths, keys, pins and locks on this node that are dated in the future.
+type Future struct {
+	Names int
+	Ahead time.Duration // of the latest
+}
+
+func future(f Future) []Finding {
+	if f.Names == 0 {
+		return nil
+	}
+	text := fmt.Sprintf("%s of files, keys, pins or locks dated up to %s in the future: a clock is or was wrong", count(f.Names, "record"), formatDuration(f.Ahead))
+	return []Finding{problem("clock", Warn, text, "check the clocks of all members; the data stays readable and writable, but until that time such a key wins over a write made offline, and nodes of earlier releases cannot read it")}
+}
+
 // median returns the median of a sorted list. Of two middle values it picks the one closer to zero.
 func median(sorted []time.Duration) time.Duration {
 	low, high := sorted[(len(sorted)-1)/2], sorted[len(sorted)/2]

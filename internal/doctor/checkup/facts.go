@@ -29,6 +29,7 @@ type Facts struct {
 	Version   string // version of this node
 	Reach     Reach
 	Clocks    []time.Duration // offsets of the members' clocks, sorted; positive means ahead
+	Future    Future
 	Store     Store
 	Resources Resources
 	Exec      bool     // native commands are allowed without a sandbox
@@ -46,7 +47,7 @@ type Facts struct {
 func (f Facts) Findings() []Finding {
 	return slices.Concat(
 		identities(f.Mesh), peers(f.Mesh, f.Now), admission(f.Mesh, f.Now), timing(f.Mesh),
-		port(f.Mesh, f.Reach), clock(f.Now, f.Clocks), versions(f.Mesh, f.Version),
+		port(f.Mesh, f.Reach), clock(f.Now, f.Clocks), future(f.Future), versions(f.Mesh, f.Version),
 		ownCertificate(f.Mesh, f.Now), members(f.Mesh),
 		disk(f.Store), copies(f.Short, len(groupPeers(f.Mesh).lost)), files(f.Store), slots(f.Resources), memory(f.Resources),
 		pauses(f.Pause, f.Peers), f.Sandbox.findings(), sandbox(f.Exec, f.Guards, f.Layers), jobs(f.waitingWithNames()), refused(f.Refused),
