@@ -115,6 +115,9 @@ func TestInviteOverSSH(t *testing.T) {
 		t.Fatalf("restarting the node exited with status %d, and must copy nothing:\n%s", status, errout)
 	}
 	m.meets(a, b) // with its old ID
+	if tokens := strings.TrimSpace(a.must("invite", "ls", "--json")); tokens != "[]" {
+		t.Errorf("a failed start and a restart left tokens valid: %s", tokens)
+	}
 	if got := a.must("each", "echo", ":::", "x"); got != "x\n" {
 		t.Errorf("the command printed %q", got)
 	}

@@ -21,8 +21,11 @@ import (
 )
 
 // sshTokenLife is the default validity of a token that is used at once. It allows for a clock that is
-// somewhat wrong, and limits the harm of a token that a failed start left unused.
+// somewhat wrong, and limits the harm if this command is killed before it can revoke the token.
 const sshTokenLife = 15 * time.Minute
+
+// revokeTimeout bounds the revocation of an unused token, which goes on after an interrupt.
+const revokeTimeout = 30 * time.Second
 
 // sshOptions are the flags of invite --ssh.
 type sshOptions struct{ provision.Options }
@@ -102,8 +105,15 @@ func (o *sshOptions) run(cmd *cobra.Command, c *localapi.Client, invite node.Inv
 	if render.IsTerminal(o.Progress) {
 		o.Progress = &render.TerminalWriter{W: o.Progress}
 	}
-	o.Token = func(ctx context.Context) (string, error) { return c.Invite(ctx, invite) }
+	var token string
+	o.Token = func(ctx context.Context) (_ string, err error) {
+		token, err = c.Invite(ctx, invite)
+		return token, err
+	}
 	remote, err := provision.Run(cmd.Context(), o.Options)
+	if err := revokeUnused(cmd.Context(), c, token); err != nil {
+		fmt.Fprintf(o.Progress, "warning: the token that was sent to %s may still be valid: %v; revoke it with meshnode invite ls and meshnode invite revoke\n", o.Destination, err)
+	}
 	switch {
 	case err != nil:
 		return err
@@ -117,5 +127,21 @@ func (o *sshOptions) run(cmd *cobra.Command, c *localapi.Client, invite node.Inv
 		text = "is already running in this mesh; to change its flags or upgrade it, stop it and repeat this command"
 	}
 	_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s %s\nits program is ~/%s on %s\n", render.Printable(remote.Name), text, provision.InstallPath, o.Destination)
+	return err
+}
+
+// revokeUnused revokes a token unless a node has joined with it. It stays unused if the start fails,
+// and also if the remote node was already a member.
+func revokeUnused(ctx context.Context, c *localapi.Client, token string) error {
+	id, issued := node.TokenID(token)
+	if !issued {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), revokeTimeout)
+	defer cancel()
+	live, err := c.Invitations(ctx)
+	if slices.ContainsFunc(live, func(i node.Invitation) bool { return i.ID == id }) {
+		_, err = c.Revoke(ctx, id)
+	}
 	return err
 }
