@@ -71,8 +71,8 @@ func TokenID(token string) (peer.ID, bool) {
 // Admission describes a member's certificate, or its removal.
 type Admission struct {
 	ID        peer.ID   `json:"id"`
-	Roles     []string  `json:"roles"` // sorted; empty after a removal
-	Until     time.Time `json:"until"`
+	Roles     []string  `json:"roles"`                // sorted; empty after a removal
+	Until     time.Time `json:"until"`                // protocol.Never if the certificate renews itself
 	InvitedBy peer.ID   `json:"invited_by,omitempty"` // empty for the founder
 	Removed   *Removal  `json:"removed,omitempty"`
 }

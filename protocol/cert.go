@@ -43,21 +43,28 @@ const (
 	MaxChain = 16
 	// MaxChainBytes limits an encoded chain. A certificate takes about 250 bytes.
 	MaxChainBytes = 16 << 10
-	// MemberValidity is the lifetime of a member's certificate. It outlasts most machines, so that
-	// a mesh never stops for lack of a renewal.
+	// MemberValidity is the full term of a member's certificate. A certificate with a full term
+	// renews itself until its member is removed. One with a shorter term ends on its date.
 	MemberValidity = 5 * 365 * 24 * time.Hour
 	// MaxInviteValidity limits the lifetime of a token, which is a secret that is sent by mail and
 	// chat.
 	MaxInviteValidity = 90 * 24 * time.Hour
 	// MaxInvited limits the members that one token admits.
 	MaxInvited = 4096
-	// ClockSkew is how far ahead the clock of a certificate's issuer may be.
+	// ClockSkew is how far ahead the clock of a token's issuer may be.
 	ClockSkew = 10 * time.Minute
+	// MaxClockError is how far in the future a member's certificate or a removal may be dated. It
+	// covers a clock that was set in the wrong time zone.
+	MaxClockError = 48 * time.Hour
 
 	maxPeerID   = 64 // an Ed25519 peer ID has 38 bytes
 	maxCertBody = 1 << 10
 	domainCert  = "meshnode certificate 1\n"
 )
+
+// Never returns the expiry of a membership that renews itself. It is a date that JSON can hold in any
+// time zone.
+func Never() time.Time { return time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC) }
 
 // Cert is the content of one link of a Chain. Its subject is a member or, in an invitation, a key
 // that may admit up to Nodes members.
@@ -273,13 +280,26 @@ func (c *Cert) follows(above *Cert, first bool) error {
 // inDate checks the certificate's validity period. A used invitation may have expired, because the
 // certificate issued with it remains valid.
 func (c *Cert) inDate(now time.Time, last bool) error {
-	if now.Add(ClockSkew).Unix() < c.NotBefore {
+	early := MaxClockError
+	if c.Invite && last {
+		early = ClockSkew // a slow clock would revive an expired token
+	}
+	if now.Add(early).Unix() < c.NotBefore {
 		return fmt.Errorf("%w: begins only at %s; check this machine's clock", ErrExpired, date(c.NotBefore))
 	}
-	if (!c.Invite || last) && now.Unix() > c.NotAfter {
+	if (!c.Invite || last) && now.Unix() > c.end() {
 		return fmt.Errorf("%w: ended at %s", ErrExpired, date(c.NotAfter))
 	}
 	return nil
+}
+
+// end returns the last second at which the certificate is valid, after all renewals. Renewal needs no
+// new signature, so it cannot fail, and chains do not grow.
+func (c *Cert) end() int64 {
+	if !c.Invite && c.NotAfter-c.NotBefore == int64(MemberValidity/time.Second) {
+		return Never().Unix()
+	}
+	return c.NotAfter
 }
 
 func date(unix int64) string { return time.Unix(unix, 0).UTC().Format(time.RFC3339) }
@@ -380,17 +400,27 @@ func (c *Chain) OneTimeKeys() map[peer.ID]peer.ID {
 	return out
 }
 
+// Since returns the time at which the chain's newest certificate begins.
+func (c *Chain) Since() time.Time {
+	certs, _ := c.certs() // an invalid chain has none
+	var since int64
+	for _, cert := range certs {
+		since = max(since, cert.NotBefore)
+	}
+	return time.Unix(since, 0)
+}
+
 // Until returns the time at which the membership expires. That is the earliest expiry of the
-// chain's certificates, ignoring used invitations.
+// chain's certificates, ignoring used invitations, or [Never] if they all renew themselves.
 func (c *Chain) Until() time.Time {
 	certs, err := c.certs()
 	if err != nil {
 		return time.Time{}
 	}
-	end := certs[len(certs)-1].NotAfter
+	end := certs[len(certs)-1].end()
 	for _, cert := range certs {
 		if !cert.Invite {
-			end = min(end, cert.NotAfter)
+			end = min(end, cert.end())
 		}
 	}
 	return time.Unix(end, 0)

@@ -112,8 +112,8 @@ func TestChainRefusals(t *testing.T) {
 		{"nil", nil, mesh.id, worker.id, now, ErrNotMember},
 		{"another peer", member, mesh.id, other.id, now, ErrNotMember},
 		{"another mesh", member, otherMesh.id, worker.id, now, ErrWrongMesh},
-		{"after its end", member, mesh.id, worker.id, now.Add(MemberValidity + time.Hour), ErrExpired},
-		{"before its beginning", member, mesh.id, worker.id, now.Add(-time.Hour), ErrExpired},
+		{"before its beginning", member, mesh.id, worker.id, now.Add(-MaxClockError - time.Hour), ErrExpired},
+		{"valid by a slow clock", member, mesh.id, worker.id, now.Add(-12 * time.Hour), nil},
 		{"issued by no admin", noAdmin, mesh.id, other.id, now, ErrNotMember},
 		{"root left out", &Chain{Links: member.Links[1:]}, mesh.id, worker.id, now, ErrNotMember},
 		{"the invitation alone", &Chain{Links: member.Links[:2]}, mesh.id, worker.id, now, ErrNotMember},
@@ -266,4 +266,44 @@ func FuzzDecodeChain(f *testing.F) {
 			t.Fatal("a forged chain verifies")
 		}
 	})
+}
+
+// forADay returns a chain that makes a party an admin for one day.
+func forADay(t testing.TB, c *Chain, admin, to party, now time.Time) *Chain {
+	t.Helper()
+	mesh, err := c.Mesh()
+	if err != nil {
+		t.Fatal(err)
+	}
+	chain, err := c.extend(admin.key, Cert{Mesh: mesh, Subject: to.id, Roles: AllRoles(), NotBefore: now.Unix(), NotAfter: now.Add(24 * time.Hour).Unix()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return chain
+}
+
+func TestOnlyAFullTermRenews(t *testing.T) {
+	now := time.Unix(1_800_000_000, 0)
+	later := now.Add(3 * MemberValidity)
+	mesh, founder, founders := founded(t, now)
+	admin, guest, worker := newParty(t), newParty(t), newParty(t)
+	admins, guests := invited(t, founders, founder, admin, AllRoles(), now), forADay(t, founders, founder, guest, now)
+	work, tomorrow := []string{RoleWork}, now.Add(24*time.Hour)
+	for name, c := range map[string]struct {
+		chain   *Chain
+		subject party
+		roles   []string // nil if it has ended
+		until   time.Time
+	}{
+		"the founder":             {founders, founder, AllRoles(), Never()},
+		"invited early":           {invited(t, admins, admin, worker, work, now), worker, work, Never()},
+		"invited after the term":  {invited(t, admins, admin, worker, work, later), worker, work, Never()},
+		"a short term":            {guests, guest, nil, tomorrow},
+		"invited by a short term": {invited(t, guests, guest, worker, work, now), worker, nil, tomorrow},
+	} {
+		roles, err := c.chain.Verify(mesh.id, c.subject.id, later)
+		if !slices.Equal(roles, c.roles) || errors.Is(err, ErrExpired) != (c.roles == nil) || !c.chain.Until().Equal(c.until) {
+			t.Errorf("%s: roles %q until %s, %v", name, roles, c.chain.Until(), err)
+		}
+	}
 }

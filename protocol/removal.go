@@ -78,7 +78,7 @@ func OpenRemoval(seen *Seen, s Signed, mesh peer.ID, now time.Time) (*Removal, e
 	if err := Decode(s.Body, &r); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNotMember, err)
 	}
-	if r.At > now.Add(ClockSkew).Unix() {
+	if r.At > now.Add(MaxClockError).Unix() {
 		return nil, fmt.Errorf("%w: a removal dated %s, which is in the future; check this machine's clock", ErrExpired, date(r.At))
 	}
 	if err := r.check(seen, mesh); err != nil {
@@ -107,6 +107,9 @@ func (r *Removal) check(seen *Seen, mesh peer.ID) error {
 	roles, err := chain.VerifySeen(seen, mesh, r.By, time.Unix(r.At, 0))
 	if err != nil {
 		return err
+	}
+	if since := chain.Since(); r.At < since.Add(-ClockSkew).Unix() {
+		return fmt.Errorf("%w: its author's certificate begins only at %s; check the clocks", ErrExpired, date(since.Unix()))
 	}
 	if !slices.Contains(roles, RoleAdmin) {
 		return ErrNotAdmin

@@ -95,7 +95,7 @@ func TestWrongRemovalsAreRefused(t *testing.T) {
 		"of no peer":             {r.admin, r.admins, func(m *Removal) { m.Subject = "no peer" }, ErrNotMember},
 		"before time began":      {r.admin, r.admins, func(m *Removal) { m.At = -1 }, ErrNotMember},
 		"before its author came": {r.admin, r.admins, func(m *Removal) { m.At -= 3600 }, ErrExpired},
-		"after its author's end": {r.admin, r.admins, func(m *Removal) { m.At += int64(MemberValidity/time.Second) + 1 }, ErrExpired},
+		"after its author's end": {r.admin, forADay(t, r.founders, r.founder, r.admin, r.now), func(m *Removal) { m.At += 2 * 24 * 3600 }, ErrExpired},
 		"a long name":            {r.admin, r.admins, func(m *Removal) { m.Name = long }, ErrNotMember},
 		"by a long name":         {r.admin, r.admins, func(m *Removal) { m.ByName = long }, ErrNotMember},
 		"a name that is no text": {r.admin, r.admins, func(m *Removal) { m.Name = "lost \xff" }, ErrNotMember},
@@ -124,7 +124,7 @@ func TestWrongRemovalsAreRefused(t *testing.T) {
 		t.Errorf("one from another mesh: %v", err)
 	}
 	m := r.removal()
-	m.At = r.now.Add(ClockSkew + time.Second).Unix()
+	m.At = r.now.Add(MaxClockError + time.Second).Unix()
 	if signed, err = r.admins.Remove(r.admin.key, m); err != nil {
 		t.Fatal(err)
 	}

@@ -115,9 +115,8 @@ func occupyPort(t *testing.T, addr string) (stop func()) {
 	return func() { _ = ln.Close(); <-ended }
 }
 
-// TestDoctorFindsAnExpiredCertificate checks that a node whose certificate expired a year ago does
-// not start, and that doctor explains why.
-func TestDoctorFindsAnExpiredCertificate(t *testing.T) {
+// TestCertificateOutlastsItsTerm checks the directory of a mesh that was founded six years ago.
+func TestCertificateOutlastsItsTerm(t *testing.T) {
 	m := newMachine(t)
 	p := &process{t: t, name: "old", bin: m.bin, home: filepath.Join(m.dir, "old")}
 	folder := filepath.Join(p.home, "mesh")
@@ -137,10 +136,7 @@ func TestDoctorFindsAnExpiredCertificate(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(folder, "member.cert"), chain.Encode(), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, errout, status := p.run("start", "--listen", "/ip4/127.0.0.1/tcp/0"); status != 1 || !strings.Contains(errout, "ended at") {
-		t.Errorf("start with an expired certificate: status %d: %s", status, errout)
-	}
-	p.says(1, "bad   certificate", "certificate expired on "+began.Add(protocol.MemberValidity).UTC().Format(time.DateOnly), "new --dir")
+	m.start("old").says(0, "renews itself, for all roles")
 }
 
 func newKey(t *testing.T, path string) crypto.PrivKey {

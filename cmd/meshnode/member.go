@@ -10,6 +10,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 func newMember(a *app) *cobra.Command {
@@ -65,7 +66,11 @@ func memberRows(all []node.Admission, known render.Names) [][]string {
 			out = append(out, []string{render.Names{m.ID: r.Name}.Of(m.ID), what, r.At.Local().Format(time.DateOnly), "removed by " + render.Names{r.By: r.ByName}.Of(r.By)})
 			continue
 		}
-		rows = append(rows, []string{known.Of(m.ID), strings.Join(m.Roles, ","), m.Until.Local().Format(time.DateOnly), inviterText(m.InvitedBy, known)})
+		until := m.Until.Local().Format(time.DateOnly)
+		if m.Until.Equal(protocol.Never()) {
+			until = "-"
+		}
+		rows = append(rows, []string{known.Of(m.ID), strings.Join(m.Roles, ","), until, inviterText(m.InvitedBy, known)})
 	}
 	return append(rows, out...)
 }

@@ -13,21 +13,9 @@ import (
 // expiryWarning is how early an expiring certificate is reported. It leaves time to find an admin.
 const expiryWarning = 14 * 24 * time.Hour
 
-// ownCertificate checks the certificate of a running node. A certificate expires no later than the
-// inviter's, so the hint depends on whether any member's certificate lasts longer.
-func ownCertificate(h mesh.Health, now time.Time) []Finding {
-	out := certificate(h.Until, h.Roles, now)
-	later := slices.ContainsFunc(h.Contacts, func(c mesh.Contact) bool { return c.Until.After(h.Until) })
-	if out[0].Level != OK && !later {
-		out[0].Text += "; no known member's certificate expires later"
-		out[0].Hint = "certificates cannot be renewed; before that date, create a new mesh in a new --dir (meshnode start), invite the other nodes (meshnode invite), and add the data that you want to keep"
-	}
-	return out
-}
-
 // certificate reports a certificate's expiry and roles.
 func certificate(until time.Time, roles []string, now time.Time) []Finding {
-	const again = "certificates cannot be renewed; ask an admin whose certificate expires later for a token (meshnode invite), and join with it in a new --dir"
+	const again = "this certificate was issued for a limited time; ask an admin for a token (meshnode invite), and join with it in a new --dir"
 	left := until.Sub(now)
 	day := until.UTC().Format(time.DateOnly)
 	switch {
@@ -44,10 +32,14 @@ func certificate(until time.Time, roles []string, now time.Time) []Finding {
 			lacks = append(lacks, r.means)
 		}
 	}
-	if len(lacks) > 0 {
-		return []Finding{ok("certificate", "valid until %s; this node may not %s", day, strings.Join(lacks, " or "))}
+	valid := "valid until " + day
+	if until.Equal(protocol.Never()) {
+		valid = "renews itself"
 	}
-	return []Finding{ok("certificate", "valid until %s, for all roles", day)}
+	if len(lacks) > 0 {
+		return []Finding{ok("certificate", "%s; this node may not %s", valid, strings.Join(lacks, " or "))}
+	}
+	return []Finding{ok("certificate", "%s, for all roles", valid)}
 }
 
 // members reports the members whose certificates have expired.

@@ -58,15 +58,12 @@ func TestCertificate(t *testing.T) {
 	all := protocol.AllRoles()
 	check(t, map[string]expect{
 		"good":         {certificate(noon.Add(expiryWarning), all, noon), OK, "valid until 2026-01-16, for all roles", ""},
+		"renews":       {certificate(protocol.Never(), all, noon), OK, "renews itself, for all roles", ""},
 		"ends soon":    {certificate(noon.Add(expiryWarning-time.Second), all, noon), Warn, "expires in 13 days", "meshnode invite"},
 		"ends today":   {certificate(noon.Add(90*time.Minute), all, noon), Warn, "expires in 90 minutes", "new --dir"},
 		"ended":        {certificate(noon, nil, noon), Bad, "expired on 2026-01-02", "new --dir"},
 		"lacks a role": {certificate(noon.Add(2*expiryWarning), []string{protocol.RoleStore, protocol.RoleWork}, noon), OK, "may not submit jobs or invite others", ""},
 	})
-	soon := mesh.Health{Until: noon.Add(24 * time.Hour), Roles: all, Contacts: []mesh.Contact{{ID: "a", Until: noon.Add(24 * time.Hour)}}}
-	check(t, map[string]expect{"all expire": {ownCertificate(soon, noon), Warn, "no known member's certificate expires later", "create a new mesh"}})
-	soon.Contacts[0].Until = noon.Add(48 * time.Hour)
-	check(t, map[string]expect{"another expires later": {ownCertificate(soon, noon), Warn, "expires in 24 hours, on 2026-01-03", "ask an admin whose certificate"}})
 	expired := alive("old")
 	expired.Expired = true
 	check(t, map[string]expect{"a member's": {members(mesh.Health{Contacts: []mesh.Contact{expired, alive("a")}}), Warn, "the certificate has expired on 1 other member: old", "meshnode invite"}})

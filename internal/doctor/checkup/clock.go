@@ -11,8 +11,9 @@ const (
 	// badSkew is the offset at which a node starts to use the other members' time.
 	badSkew = 30 * time.Second
 	// skewPrecision is the precision of reported offsets, roughly one round trip.
-	skewPrecision = 10 * time.Millisecond
-	setClockHint  = "set this machine's clock and enable time synchronization (on most Linux systems: timedatectl set-ntp true)"
+	skewPrecision     = 10 * time.Millisecond
+	compareClocksHint = "compare the clocks of both machines (date -u), and correct the one that is wrong"
+	setClockHint      = "set this machine's clock and enable time synchronization (on most Linux systems: timedatectl set-ntp true)"
 )
 
 // clock compares the local clock with the median of the members' clocks. Ahead holds their offsets,

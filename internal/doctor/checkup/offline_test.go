@@ -91,10 +91,10 @@ func TestOfflineDialsMembers(t *testing.T) {
 	wantFinding(t, got, Warn, "another program is using tcp port", "stop that program")
 
 	years := time.Now().Add(protocol.MemberValidity + time.Hour)
-	wantFinding(t, Offline(t.Context(), ours, years), Bad, "certificate expired on", "for a token")
+	wantFinding(t, Offline(t.Context(), ours, years), OK, "renews itself", "")
 	back := Offline(t.Context(), ours, time.Now().Add(-time.Hour-time.Second))
 	wantFinding(t, back, Bad, "minutes in the future", "timedatectl")
-	wantFinding(t, back, Bad, "begins only at", "set this machine's clock")
+	wantFinding(t, Offline(t.Context(), ours, time.Now().AddDate(0, -1, 0)), Bad, "begins only at", "set this machine's clock")
 }
 
 // TestOfflineBeforeAdmission checks a node that was never admitted, because the member in its token

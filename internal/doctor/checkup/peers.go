@@ -1,11 +1,13 @@
 package checkup
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"time"
 
 	"github.com/meshnode/meshnode/internal/net/mesh"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // maxNamed limits the members that are listed individually.
@@ -150,8 +152,11 @@ func admission(h mesh.Health, now time.Time) (out []Finding) {
 		if now.Sub(s.At) > rejectionWindow {
 			continue
 		}
-		out = append(out, problem("admission", Warn, fmt.Sprintf("a node was denied admission %s ago: %s: %v", formatDuration(now.Sub(s.At)), memberLabel("", s.ID), s.Err),
-			"to admit it, create a new token with: meshnode invite"))
+		hint := "to admit it, create a new token with: meshnode invite"
+		if errors.Is(s.Err, protocol.ErrExpired) {
+			hint = compareClocksHint + "; if both are right, create a new token with: meshnode invite"
+		}
+		out = append(out, problem("admission", Warn, fmt.Sprintf("a node was denied admission %s ago: %s: %v", formatDuration(now.Sub(s.At)), memberLabel("", s.ID), s.Err), hint))
 	}
 	return out
 }

@@ -136,6 +136,7 @@ func TestWhy(t *testing.T) {
 		"refused":      {failed(mesh.CauseRefused, "h:1", nil), "nothing listens at h:1", "meshnode start"},
 		"silent":       {failed(mesh.CauseSilent, "h:1", nil), "h:1 does not answer", "firewall"},
 		"no route":     {failed(mesh.CauseNoRoute, "h:1", nil), "no route to h:1", "network"},
+		"out of date":  {failed(mesh.CauseOutOfDate, "h:1", nil), "this machine's clock", "compare the clocks"},
 		"other node":   {failed(mesh.CauseOtherNode, "h:1", nil), "another node answers at h:1", "new address"},
 		"stranger":     {failed(mesh.CauseStranger, "h:1", nil), "other than meshnode answers at h:1", "--listen"},
 		"no address":   {failed(mesh.CauseNoAddress, "", nil), "its address is unknown", "--join"},

@@ -27,6 +27,8 @@ func Why(f *mesh.DialFailure) (text, hint string) {
 		return "this machine has no route to " + at, "check this machine's network: cable, Wi-Fi, VPN"
 	case mesh.CauseTurnedAway:
 		return explainRejection(f.Err)
+	case mesh.CauseOutOfDate:
+		return "its certificate is not valid by this machine's clock", compareClocksHint
 	case mesh.CauseOtherNode:
 		return "another node answers at " + at, "its address now belongs to another node; it will announce its new address when it restarts and reaches any member"
 	case mesh.CauseStranger:

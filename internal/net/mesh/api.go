@@ -58,6 +58,7 @@ const (
 	CauseSilent     = dial.CauseSilent
 	CauseNoRoute    = dial.CauseNoRoute
 	CauseTurnedAway = dial.CauseTurnedAway
+	CauseOutOfDate  = dial.CauseOutOfDate
 	CauseOtherNode  = dial.CauseOtherNode
 	CauseStranger   = dial.CauseStranger
 	CauseNoAddress  = dial.CauseNoAddress

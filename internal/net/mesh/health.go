@@ -23,8 +23,8 @@ type Health struct {
 	Listen   []string      // the actual listen addresses, as HOST:PORT
 	Accepted int64         // inbound connections since the start
 	Up       time.Duration // time since the node began to listen, or 0
-	Until    time.Time     // when this node's certificate expires
-	Roles    []string      // sorted; empty once the certificate has expired
+	Until    time.Time     // when this node's certificate expires, or protocol.Never
+	Roles    []string      // sorted
 	Newcomer bool          // no member has admitted this node yet
 	Region   string        // this node's region
 	Others   []RegionInfo  // the other regions of the mesh
@@ -48,7 +48,6 @@ type Contact struct {
 	// Foreign is set if the member is connected but runs another major version of the protocols.
 	Foreign bool
 	Expired bool          // its certificate has expired
-	Until   time.Time     // when its certificate expires; zero if none was seen
 	Failure *dial.Failure // nil if the last dial succeeded or none was needed
 }
 
@@ -118,8 +117,7 @@ func (m *Mesh) contacts(now time.Time) []Contact {
 		return all[p]
 	}
 	for p, until := range m.roster.Expiries() {
-		c := at(p)
-		c.Until, c.Expired = until, !now.Before(until)
+		at(p).Expired = !now.Before(until)
 	}
 	for _, member := range m.view.Members() {
 		c := at(member.ID)

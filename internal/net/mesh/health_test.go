@@ -134,7 +134,7 @@ func TestLook(t *testing.T) {
 		t.Errorf("it knows %+v", r.Known)
 	}
 	later := time.Now().Add(protocol.MemberValidity + time.Hour)
-	if r := Inspect(string(b.dir), later); !errors.Is(r.CertErr, protocol.ErrExpired) || len(r.Roles) != 0 {
+	if r := Inspect(string(b.dir), later); r.CertErr != nil || len(r.Roles) == 0 || len(r.Known) != 1 {
 		t.Errorf("years later: %+v", r)
 	}
 	if err := os.WriteFile(filepath.Join(string(b.dir), datadir.IdentityFile), []byte("x"), 0o600); err != nil {

@@ -154,7 +154,7 @@ func (m *Mesh) assemble() {
 
 // loadState loads what previous runs knew about the mesh.
 func (m *Mesh) loadState(now time.Time) error {
-	if _, err := m.roster.Admit(m.id.ID, m.id.Chain.Encode(), now); err != nil {
+	if err := m.roster.AdmitSelf(m.id, now); err != nil {
 		return fmt.Errorf("checking this node's own certificate: %w", err)
 	}
 	// Skip this node's own saved entry, which may rest on a token that was refused. The node would

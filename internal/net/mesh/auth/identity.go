@@ -73,7 +73,7 @@ func LoadIdentity(h datadir.Dir, cfg IdentityConfig, now time.Time) (*Identity, 
 			return nil, fmt.Errorf("joining: %w", err)
 		}
 	}
-	if token != nil && id.orphaned(h, now) {
+	if token != nil && id.orphaned(h) {
 		id.Chain = nil // join again with the new token
 	}
 	switch {
@@ -98,13 +98,13 @@ func LoadIdentity(h datadir.Dir, cfg IdentityConfig, now time.Time) (*Identity, 
 }
 
 // orphaned reports whether the node's inviter or token was revoked, but not the node itself.
-func (id *Identity) orphaned(h datadir.Dir, now time.Time) bool {
+func (id *Identity) orphaned(h datadir.Dir) bool {
 	mesh, err := id.Chain.Mesh()
 	if err != nil {
 		return false
 	}
 	r := NewRoster(mesh, nil)
-	if r.loadRemovals(h, now) != nil || r.removed.out[id.ID] != nil {
+	if r.loadRemovals(h) != nil || r.removed.out[id.ID] != nil {
 		return false
 	}
 	return r.removed.revocationOf(id.ID, id.Chain.Grants()) != nil
@@ -148,14 +148,23 @@ func (id *Identity) resume(h datadir.Dir, now time.Time) error {
 	if err != nil {
 		return fmt.Errorf("loading %s: %w", datadir.CertFile, err)
 	}
-	if _, err := id.Chain.Verify(mesh, id.ID, now); err != nil {
-		return fmt.Errorf("the certificate in %s is not valid: %w; join again in a new --dir with a new token (meshnode invite)", h, err)
+	if _, err := id.Chain.Verify(mesh, id.ID, lastValid(id.Chain, now)); err != nil {
+		return fmt.Errorf("the certificate in %s is not valid: %w; if the time is right, join again in a new --dir with a new token (meshnode invite)", h, err)
 	}
 	id.Mesh = mesh
 	if _, err := h.LoadKey(datadir.MeshKeyFile); err != nil {
 		id.Damaged = append(id.Damaged, err)
 	}
 	return nil
+}
+
+// lastValid returns now, or the end of a chain that has expired. A node checks its own chain at that
+// time, so that it still starts and serves its local data when other members refuse it.
+func lastValid(chain *protocol.Chain, now time.Time) time.Time {
+	if until := chain.Until(); until.Before(now) {
+		return until
+	}
+	return now
 }
 
 // redeem turns a token into a certificate, which is saved only after a member has accepted it.

@@ -65,6 +65,15 @@ type revocation struct {
 	stay        map[peer.ID]struct{}
 }
 
+// signsUntil returns the latest date of a valid signature by the removed member. What it signed just
+// before its removal bears a later date if its clock was fast.
+func (o *revocation) signsUntil() time.Time {
+	if o.compromised {
+		return time.Unix(o.at+1, -1)
+	}
+	return time.Unix(o.at, 0).Add(protocol.MaxClockError)
+}
+
 // removals is the part of a roster that holds revocations. The roster's lock guards it.
 type removals struct {
 	records map[[sha256.Size]byte]*removal

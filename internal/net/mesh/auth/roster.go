@@ -47,7 +47,10 @@ type entry struct {
 	roles []string
 	until time.Time
 	out   *revocation // nil unless the member is revoked
+	self  bool
 }
+
+func (e *entry) validAt(at time.Time) bool { return e.self || at.Before(e.until) }
 
 // NewRoster returns an empty roster. The rosters of one process may share seen.
 func NewRoster(mesh peer.ID, seen *protocol.Seen) *Roster {
@@ -96,13 +99,24 @@ func (r *Roster) Admit(p peer.ID, encoded []byte, now time.Time) (added bool, er
 	return true, nil
 }
 
+// AdmitSelf stores this node's own chain. Its roles do not expire here; see lastValid.
+func (r *Roster) AdmitSelf(id *Identity, now time.Time) error {
+	if _, err := r.Admit(id.ID, id.Chain.Encode(), lastValid(id.Chain, now)); err != nil {
+		return err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.members[id.ID].self = true
+	return nil
+}
+
 // knows reports whether exactly this chain has been verified and is still valid. The error is
 // non-nil if p is nevertheless revoked.
 func (r *Roster) knows(p peer.ID, encoded []byte, now time.Time) (bool, error) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	e := r.members[p]
-	if e == nil || !now.Before(e.until) || !slices.Equal(e.chain, encoded) {
+	if e == nil || !e.validAt(now) || !slices.Equal(e.chain, encoded) {
 		return false, nil
 	}
 	if e.out != nil {
@@ -116,14 +130,14 @@ func (r *Roster) IsMember(p peer.ID) bool {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	e := r.members[p]
-	return e != nil && e.out == nil && r.Clock().Before(e.until)
+	return e != nil && e.out == nil && e.validAt(r.Clock())
 }
 
 // Roles returns the roles of p, or nil if it is not a member.
 func (r *Roster) Roles(p peer.ID) []string {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	if e := r.members[p]; e != nil && e.out == nil && r.Clock().Before(e.until) {
+	if e := r.members[p]; e != nil && e.out == nil && e.validAt(r.Clock()) {
 		return slices.Clone(e.roles)
 	}
 	return nil
@@ -134,7 +148,7 @@ func (r *Roster) Roles(p peer.ID) []string {
 func (r *Roster) SignedRoles(p peer.ID) []string {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	if e := r.members[p]; e != nil && (e.out == nil || !e.out.compromised) && r.Clock().Before(e.until) {
+	if e := r.members[p]; e != nil && (e.out == nil || !e.out.compromised) && e.validAt(r.Clock()) {
 		return slices.Clone(e.roles)
 	}
 	return nil
@@ -144,7 +158,7 @@ func (r *Roster) SignedRoles(p peer.ID) []string {
 func (r *Roster) RolesAt(p peer.ID, at time.Time) []string {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	if e := r.members[p]; e != nil && at.Before(e.until) && (e.out == nil || at.Unix() <= e.out.at) {
+	if e := r.members[p]; e != nil && e.validAt(at) && (e.out == nil || !at.After(e.out.signsUntil())) {
 		return slices.Clone(e.roles)
 	}
 	return nil
@@ -227,7 +241,7 @@ func (r *Roster) Save(h datadir.Dir, sync bool) error {
 
 // Load adds the saved members and revocations to r, skipping the members in except.
 func (r *Roster) Load(h datadir.Dir, now time.Time, except ...peer.ID) error {
-	if err := r.loadRemovals(h, now); err != nil {
+	if err := r.loadRemovals(h); err != nil {
 		return err
 	}
 	b, err := h.Read(datadir.RosterFile)
@@ -241,8 +255,8 @@ func (r *Roster) Load(h datadir.Dir, now time.Time, except ...peer.ID) error {
 }
 
 // loadRemovals adds the saved revocations to r. Those of an abandoned mesh fail verification and
-// are skipped.
-func (r *Roster) loadRemovals(h datadir.Dir, now time.Time) error {
+// are skipped. Their dates were checked on arrival, and a slow clock must not undo them.
+func (r *Roster) loadRemovals(h datadir.Dir) error {
 	b, err := h.Read(datadir.RemovedFile)
 	if b == nil || err != nil {
 		return err
@@ -252,7 +266,7 @@ func (r *Roster) loadRemovals(h datadir.Dir, now time.Time) error {
 		return h.Damaged(datadir.RemovedFile, err, "its %d bytes are not a list of removed members", len(b))
 	}
 	for _, s := range all {
-		_, _ = r.Remove(s, now)
+		_, _ = r.Remove(s, protocol.Never())
 	}
 	return nil
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/net/mesh/auth"
 	"github.com/meshnode/meshnode/internal/net/mesh/view"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 func TestDialFailurePicksTheMostSpecificCause(t *testing.T) {
@@ -39,6 +40,7 @@ func TestDialFailurePicksTheMostSpecificCause(t *testing.T) {
 		"not admitted":        {&swarm.DialError{DialErrors: []swarm.TransportError{at(far, refused), at(near, away)}}, CauseTurnedAway, ""},
 		"another key":         {&swarm.DialError{DialErrors: []swarm.TransportError{at(far, fmt.Errorf("tls: %w", sec.ErrPeerIDMismatch{}))}}, CauseOtherNode, "10.0.0.1:5"},
 		"no meshnode":         {&swarm.DialError{DialErrors: []swarm.TransportError{at(far, fmt.Errorf("failed to negotiate security protocol: %w", io.EOF))}}, CauseStranger, "10.0.0.1:5"},
+		"out of date":         {&swarm.DialError{DialErrors: []swarm.TransportError{at(far, fmt.Errorf("failed to negotiate security protocol: %w", protocol.ErrExpired))}}, CauseOutOfDate, "10.0.0.1:5"},
 		"no route":            {&swarm.DialError{DialErrors: []swarm.TransportError{at(far, syscall.EHOSTUNREACH)}}, CauseNoRoute, "10.0.0.1:5"},
 		"no address":          {fmt.Errorf("looking: %w", ErrNoAddress), CauseNoAddress, ""},
 		"other":               {errors.New("who knows"), CauseOther, ""},

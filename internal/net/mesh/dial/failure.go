@@ -19,6 +19,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/net/mesh/auth"
 	"github.com/meshnode/meshnode/internal/net/mesh/link"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // Cause classifies why a member could not be reached.
@@ -29,6 +30,7 @@ const (
 	CauseSilent     Cause = "silent"      // the dial timed out
 	CauseNoRoute    Cause = "no_route"    // this machine has no route to the address
 	CauseTurnedAway Cause = "turned_away" // the member refused to admit this node
+	CauseOutOfDate  Cause = "out_of_date" // its certificate is not valid by this node's clock
 	CauseOtherNode  Cause = "other_node"  // a node with another key answered
 	CauseStranger   Cause = "stranger"    // a program other than meshnode answered
 	CauseNoAddress  Cause = "no_address"  // no address is known
@@ -68,7 +70,7 @@ func newFailure(err error, now time.Time) *Failure {
 // weight ranks causes by how informative they are.
 func weight(c Cause) int {
 	switch c {
-	case CauseTurnedAway:
+	case CauseTurnedAway, CauseOutOfDate:
 		return 6
 	case CauseOtherNode:
 		return 5
@@ -93,6 +95,8 @@ func CauseOf(err error) Cause {
 	switch {
 	case errors.As(err, &refused):
 		return CauseTurnedAway
+	case errors.Is(err, protocol.ErrExpired):
+		return CauseOutOfDate
 	case errors.As(err, &other):
 		return CauseOtherNode
 	case errors.Is(err, ErrNoAddress), errors.Is(err, swarm.ErrNoAddresses):
