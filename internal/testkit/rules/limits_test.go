@@ -30,13 +30,13 @@ var limitConstants = map[string]string{
 	"Length of a label":                   "protocol.MaxName",
 	"Lifetime of a token":                 "protocol.MaxInviteValidity",
 	"Nodes that one token admits":         "protocol.MaxInvited",
-	"Lifetime of a member certificate":    "protocol.MemberValidity",
 	"Relays that a private node uses":     "-",
 	"Nodes that one relay serves":         "-",
 
-	"Paths of `--sandbox-read` and `--sandbox-write`": "sandbox.maxPaths",
-	"Size at which a log file is rotated":             "daemon.maxLogBytes",
-	"Rotated log files that are kept":                 "daemon.maxOldLogs",
+	"Paths of `--sandbox-read` and `--sandbox-write`":   "sandbox.maxPaths",
+	"Term of a member certificate, which renews itself": "protocol.MemberValidity",
+	"Size at which a log file is rotated":               "daemon.maxLogBytes",
+	"Rotated log files that are kept":                   "daemon.maxOldLogs",
 
 	"Length of a job, stage or function name":                    "protocol.MaxName",
 	"Stages in a job":                                            "protocol.MaxStages",
