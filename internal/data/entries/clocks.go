@@ -63,7 +63,9 @@ func (e *Entries) ClocksDiffer() (differ bool) {
 }
 
 // ahead returns how far a stamp is ahead of this node's time.
-func (e *Entries) ahead(s protocol.Stamp) time.Duration { return time.UnixMicro(s.At).Sub(e.cfg.Clock()) }
+func (e *Entries) ahead(s protocol.Stamp) time.Duration {
+	return time.UnixMicro(s.At).Sub(e.cfg.Clock())
+}
 
 func (e *Entries) inFuture(s protocol.Stamp) bool { return e.ahead(s) > futureAfter }
 
