@@ -27,6 +27,7 @@ from typing import Any, NamedTuple
 from . import blob_cache, imported, recipes, unpickling, usage, values
 from .blob_store import store
 from .blobs import Blob
+from .messages import carrier_of
 from .parcels import Parcel, Writer
 from .snapshots import ClassFirstError, NotNeededError, Snapshots
 from .standard import RefusedError
@@ -83,7 +84,7 @@ class Definitions:
     def pack(self, value: Any) -> Packed:
         """Pickles a value for unpickling.unpack, and takes snapshots of the globals that it uses."""
         writer = Writer(self._snapshots.keep)
-        packer = Packer(writer, self._snapshots.single_use, None, self._snapshots.reducer, writer.buffer)
+        packer = Packer(writer, carrier_of, self._snapshots.single_use, None, self._snapshots.reducer, writer.buffer)
         blobs: list[Blob] = []
         packer.blobs = blobs if self._snapshots.keep else None
         packer.dump(value)

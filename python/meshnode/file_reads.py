@@ -16,6 +16,7 @@ from collections.abc import Iterable, Iterator
 from typing import Any
 
 from . import modules
+from .machine import working_directory
 
 # The most files that are remembered for one call.
 _MAX_FILES = 10_000
@@ -34,7 +35,7 @@ class Reads:
 
     def __init__(self) -> None:
         self._start = time.time_ns()
-        self._directory = modules.folder()
+        self._directory = working_directory()
         self._is_input: dict[str, bool] = {}  # whether each file was first opened for reading
 
     def opened(self, path: str, flags: int) -> None:

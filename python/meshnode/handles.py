@@ -21,7 +21,7 @@ class Handle(Generic[T]):
 
     def __init__(self, value: T) -> None:
         writer = Writer(store.add)
-        packer = Packer(writer, buffer_callback=writer.buffer)
+        packer = Packer(writer, messages.carrier_of, buffer_callback=writer.buffer)
         packer.dump(value)
         data = writer.finish(_MIN_SHARED)
         self._parcel = Parcel(data, [], []) if isinstance(data, bytes) else data

@@ -33,3 +33,11 @@ def identity(path: str) -> tuple[str, int, int] | None:
     except OSError:
         return None
     return machine(), status.st_dev, status.st_ino
+
+
+def working_directory() -> str:
+    """Returns the working directory, or "" if it has been removed."""
+    try:
+        return os.getcwd()
+    except FileNotFoundError:
+        return ""

@@ -6,40 +6,31 @@ longer to import. The output is always readable by pickle.loads.
 
 from __future__ import annotations
 
+import functools
 import io
 import pickle
 from typing import Any, Callable
 
 from . import shares
+from .carrying import Carrier, Carrying
 from .parcels import Parcel, Writer
 from .unpickling import MAIN, received
 
-# Reducers, by type, for objects that are more than their bytes. They receive the pickler, which
-# has the attributes of a Carrying, and the object.
-carriers: dict[type, Callable[[Any, Any], Any]] = {shares.Ref: shares.reduce_ref}
+# The module that defines such a type adds its carrier.
+carriers: dict[type, Carrier] = {shares.Ref: shares.reduce_ref}
 
 # Shared objects that were sent in a message. The receiver may use them at any time.
 _pinned: dict[tuple[str, int], shares.Ref] = {}
 
 
-class Carrying:
-    """What a pickler records about the objects that it has seen."""
-
-    def __init__(self, single_use: bool) -> None:
-        self.held: list[Any] = []  # must stay alive while the receiver may use the value
-        self.here = False  # whether only this machine can use the value
-        self.single_use = single_use  # whether the pickle is loaded at most once
-        self.blobs: list[Any] | None = None  # those that the receiver will fetch; None if it cannot
-
-
-def carrier_of(kind: type) -> Callable[[Any, Any], Any] | None:
+def carrier_of(kind: type) -> Carrier | None:
     """Returns the carrier for a type, if it has one."""
     if kind in carriers:
         return carriers[kind]
     if hasattr(kind, "recv_bytes_into") and any(b.__module__ == "multiprocessing.connection" for b in kind.__mro__):
-        from . import pipes
+        from . import pipe_ends
 
-        return pipes.reduce
+        return functools.partial(pipe_ends.reduce, dumps)
     return None
 
 
@@ -71,7 +62,7 @@ def pack(value: Any) -> tuple[bytes, list[Any]]:
         del plain
     from . import values
 
-    return values.pack_message(value)
+    return values.pack_message(value, carrier_of)
 
 
 def pin(held: list[Any]) -> None:
@@ -103,7 +94,7 @@ def dumps_apart(value: Any) -> bytes | Parcel:
     if held is None:
         from . import values
 
-        data, held = values.pack_message(value)
+        data, held = values.pack_message(value, carrier_of)
         writer = Writer(memoryview)
         writer.write(data)
     pin(held)

@@ -16,7 +16,7 @@ from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 from .contents import is_key
-from .machine import identity
+from .machine import identity, working_directory
 
 # The most entries that are read from one directory on sys.path, and from one package.
 _MAX_ENTRIES = 10_000
@@ -61,19 +61,11 @@ def _library_directories() -> tuple[str, ...]:
     return tuple(place + os.sep for name in found if name for place in (name, os.path.realpath(name)))
 
 
-def folder() -> str:
-    """Returns the working directory, or "" if it has been removed."""
-    try:
-        return os.getcwd()
-    except FileNotFoundError:
-        return ""
-
-
 def own_names() -> tuple[list[str], list[str]]:
     """Returns the program's top-level modules, and the directories that may be namespace packages."""
     modules, folders = set(inherited[0]), set(inherited[1])
     for place in dict.fromkeys(sys.path):
-        place = place or folder()
+        place = place or working_directory()
         if os.path.isdir(place) and not installed(os.path.join(place, "x")):
             found, open_ones = _in_folder(place)
             modules |= found

@@ -35,13 +35,13 @@ from .frames import INLINE, SECONDS, WARM_UP
 from .groups import Grouper
 from .launch import GPU_VARIABLES, command, thread_limits
 from .link import Link
-from .machine import identity, machine
+from .machine import identity, machine, working_directory
 from .other_platforms import Supplier
 from .output import Relay, report
 from .session import Options, Session
 from .sync_hosts import Parties
+from .welcome import Local, Welcome
 from .worker_file import worker_file
-from .worker_setup import Local, Welcome
 
 # Receives whether the function returned, and its value or exception.
 Done = Callable[[bool, Any], None]
@@ -259,7 +259,7 @@ class Program:
         return self._packages.catalog()._replace(builds=True)
 
     def _local(self) -> Local:
-        folder = modules.folder()
+        folder = working_directory()
         environment = {name: value for name, value in os.environ.items() if not name.startswith("MESHNODE_")}
         environment.update(self._environment)
         for name in self._settings.secrets:  # a variable of the same name must not replace the secret

@@ -17,11 +17,12 @@ import time
 from collections.abc import Iterable, Iterator
 from typing import Any, Callable, Union
 
-from . import contents, modules, transfer
+from . import contents, transfer
 from .contents import Contents
 from .file_return import APPEND, REMOVE, WRITE
 from .file_watch import Stamp, stamp
 from .link import Link
+from .machine import working_directory
 from .output import report
 from .package_cache import Cache, Label
 
@@ -78,7 +79,7 @@ class Source:
 
     def __init__(self, paths: tuple[str, ...], sender: transfer.Sender) -> None:
         self.paths = paths
-        self.root = modules.folder()
+        self.root = working_directory()
         self._sender = sender
         self.lock = threading.RLock()  # a pool can have two sessions
         self._snapshots: dict[str, tuple[Contents, list[str]]] = {}

@@ -18,6 +18,7 @@ import weakref
 from typing import Any, Callable, NamedTuple
 
 from . import imported, unpickling
+from .messages import carrier_of
 from .parcels import Parcel, Writer
 from .values import CODE_TYPES, Call, Packer, Reducer, name_in_main
 
@@ -110,7 +111,7 @@ class _SnapshotPacker(Packer):
         self.defined: set[int] = set()  # the functions and classes that this snapshot contains
         self.refers: set[int] = set()
         buffer_callback = file.buffer if isinstance(file, Writer) else None
-        super().__init__(file, snapshots.single_use, None, snapshots.reducer, buffer_callback)
+        super().__init__(file, carrier_of, snapshots.single_use, None, snapshots.reducer, buffer_callback)
 
     def persistent_id(self, obj: Any) -> Any:
         """Returns a list for an object of an earlier snapshot, and a tuple for one of a module.
@@ -201,7 +202,7 @@ class _SnapshotPacker(Packer):
         if type(obj) is object or imported.is_generator(obj):
             return Call(unpickling.in_module, *home)
         file = _Limited(1 << 20 if self._optional else None)
-        packer = Packer(file, self.single_use, reducer=self._snapshots.reducer)
+        packer = Packer(file, carrier_of, self.single_use, reducer=self._snapshots.reducer)
         try:
             packer.dump(obj)
         except NotNeededError:

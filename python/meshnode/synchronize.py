@@ -58,9 +58,9 @@ class _Permits:
         return True
 
     def _release(self, confirm: bool) -> None:
-        pipes = sys.modules.get("meshnode.pipes")
-        if pipes is not None:
-            pipes.flush()  # the next holder's messages must come after this one's
+        pipe_ends = sys.modules.get("meshnode.pipe_ends")
+        if pipe_ends is not None:
+            pipe_ends.flush()  # the next holder's messages must come after this one's
         if confirm:
             self._ref.call("release")
         else:

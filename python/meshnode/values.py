@@ -22,7 +22,7 @@ from typing import Any, Callable, Optional
 import cloudpickle
 
 from . import classes, imported, standard, unpickling, usage
-from .messages import Carrying, carrier_of
+from .carrying import Carrier, Carrying
 from .parcels import Call as Call
 from .unpickling import INTRINSIC, MAIN, received
 
@@ -38,6 +38,9 @@ _IN_EVERY_CALL = frozenset({unpickling.in_main, unpickling.mapped, unpickling.st
 # Receives the pickler and an object, and returns a reduce value or NotImplemented.
 Reducer = Optional[Callable[[Any, Any], Any]]
 
+# Returns the carrier for a type, if it has one.
+CarrierOf = Callable[[type], Optional[Carrier]]
+
 # The files whose code this process has sent. Workers may request their source for tracebacks.
 sent_files: set[str] = set()
 
@@ -48,12 +51,14 @@ sent_code: weakref.WeakSet[types.CodeType] = weakref.WeakSet()
 class Packer(cloudpickle.Pickler, Carrying):  # type: ignore[misc]
     """Pickles one value and records the globals of the main module that it uses.
 
+    carrier_of is messages.carrier_of, which this module cannot import because messages falls back on it.
     known holds the globals that the receiver can get by name, or is None if it can get them all.
     """
 
     def __init__(
         self,
         file: Any,
+        carrier_of: CarrierOf,
         single_use: bool = False,
         known: Container[str] | None = None,
         reducer: Reducer = None,
@@ -63,6 +68,7 @@ class Packer(cloudpickle.Pickler, Carrying):  # type: ignore[misc]
         Carrying.__init__(self, single_use)
         self.uses: dict[str, None] = {}
         self.dynamic = False  # whether the value may use any global
+        self._carrier_of = carrier_of
         self._known = known
         self._reducer = reducer
         self._cells: set[int] = set()
@@ -90,7 +96,7 @@ class Packer(cloudpickle.Pickler, Carrying):  # type: ignore[misc]
             return unpickling.cell, ()  # the function fills it, which allows for recursion
         if kind is types.MethodType or kind is types.BuiltinMethodType:
             return imported.reduce_method(obj)
-        carrier = carrier_of(kind)
+        carrier = self._carrier_of(kind)
         if carrier is not None:
             return self.carry(carrier, obj)
         if kind is io.TextIOWrapper and obj not in (sys.stdout, sys.stderr):
@@ -115,7 +121,7 @@ class Packer(cloudpickle.Pickler, Carrying):  # type: ignore[misc]
             return unpickling.dispatcher, (obj.__wrapped__,), state, None, None, unpickling.fill_dispatcher
         return self._function(obj)
 
-    def carry(self, carrier: Callable[[Any, Any], Any], obj: Any) -> Any:
+    def carry(self, carrier: Carrier, obj: Any) -> Any:
         return carrier(self, obj)
 
     def open_file(self, file: Any) -> Any:
@@ -177,11 +183,11 @@ class _Generation:
 generation = _Generation()
 
 
-def pack_message(value: Any) -> tuple[bytes, list[Any]]:
+def pack_message(value: Any, carrier_of: CarrierOf) -> tuple[bytes, list[Any]]:
     """Pickles a value whose receiver requests the globals that it lacks. See messages.pack."""
     file = io.BytesIO()
     in_worker = received.ask is not None
-    packer = Packer(file, single_use=True, known=received.versions if in_worker else None)
+    packer = Packer(file, carrier_of, single_use=True, known=received.versions if in_worker else None)
     packer.dump(value)
     data = file.getvalue()
     if packer.uses:

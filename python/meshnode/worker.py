@@ -33,6 +33,7 @@ from .link import Link, LinkClosedError, Respond
 from .machine import machine
 from .parcels import Call
 from .unpickling import Exit
+from .welcome import Welcome
 from .worker_output import Output
 
 # Tasks run in this subdirectory, so that what libraries write to HOME does not go to the program.
@@ -109,7 +110,7 @@ class Worker:
         self._files: file_return.Sender | None = None  # set if the tasks run in this worker's own directory
         self._output = Output(link)
         atexit.register(self._at_exit)  # registered first, so it runs last
-        self._welcome: worker_setup.Welcome = link.ask("hello", os.getpid(), machine(), sys.prefix)
+        self._welcome: Welcome = link.ask("hello", os.getpid(), machine(), sys.prefix)
         self._local = self._welcome.local is not None
         self._failure: bytes | None = None  # the reply for every task, if this worker could not be prepared
         self._groups: group_runner.Runner | None = None

@@ -6,11 +6,12 @@ import builtins
 import os
 import sys
 from types import ModuleType
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING
 
 from . import importer, modules, sandbox, shares, unpickling
 from .link import Link
 from .machine import identity
+from .welcome import Local, Welcome
 
 if TYPE_CHECKING:
     from .package_finder import Finder
@@ -24,37 +25,6 @@ home: str | None = None
 
 # How pandas reports a missing directory.
 _NO_DIRECTORY = "Cannot save file into a non-existent directory: "
-
-
-class Local(NamedTuple):
-    """What only a worker on the program's own machine receives."""
-
-    folder: str
-    folder_identity: Any
-    environment: dict[str, str]
-    prefix: str  # sys.prefix
-    path: list[str]  # sys.path
-    authkey: bytes
-
-
-class Welcome(NamedTuple):
-    """The program's answer to a new worker."""
-
-    name: str  # for routing; see shares
-    number: tuple[int, ...]  # as in the names of multiprocessing's processes
-    title: str  # its name as a multiprocessing process
-    parent: tuple[str, int]  # the program's name and process ID
-    modules: tuple[list[str], list[str]]
-    imported: dict[str, list[str]]
-    main: dict[str, Any]
-    argv: list[str]
-    log_level: int | None
-    initial: bytes  # the pickled initializer and its arguments, if any
-    limit: int | None  # of tasks
-    local: Local | None
-    packages: Catalog | None
-    files: tuple[str, ...]  # see project_files
-    files_identity: Any  # of the directory that they are relative to
 
 
 def apply(link: Link, welcome: Welcome, mirror: importer.Mirror) -> None:

@@ -96,7 +96,7 @@ class _Client:
         for key in keys:
             result = plan.results[key]
             if result.number not in by_number:
-                partition = by_number[result.number] = Partition(result)
+                partition = by_number[result.number] = Partition(result, compute)
                 discard = functools.partial(self._discard, result.number)
                 weakref.finalize(partition, self._finalizers.do, discard).atexit = False
         return {key: by_number[plan.results[key].number] for key in keys}

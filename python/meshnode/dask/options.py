@@ -9,7 +9,8 @@ from typing import Any, NamedTuple
 
 import dask.config
 
-from .. import modules, placement, project_files
+from .. import placement, project_files
+from ..machine import working_directory
 from ..package_source import CALLER, check_env
 from ..program import Settings
 
@@ -46,7 +47,7 @@ def current(num_workers: int | None) -> Options:
         secrets=placement.check_secrets(given.pop("secrets", ())),
         reserve=placement.check(**given),
     )
-    return Options(workers or 0, settings, modules.folder())
+    return Options(workers or 0, settings, working_directory())
 
 
 def for_tasks() -> dict[str, Any]:

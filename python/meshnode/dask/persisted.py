@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from typing import Any
+from typing import Any, Callable
 
 from dask._task_spec import DataNode, GraphNode
 
@@ -12,10 +12,11 @@ from .tasks import Result
 
 
 class Partition:
-    """A result that the workers keep as long as this object is alive."""
+    """A result that the workers keep as long as this object is alive. compute is the scheduler."""
 
-    def __init__(self, result: Result) -> None:
+    def __init__(self, result: Result, compute: Callable[..., Any]) -> None:
         self.result = result
+        self.compute = compute
         self.token = os.urandom(16).hex()
 
 
@@ -38,9 +39,7 @@ class Persisted(GraphNode):  # type: ignore[misc]
         return Persisted(self.key if key is None else key, self.partition)
 
     def __call__(self, values: Any = ()) -> Any:
-        from . import get
-
-        return get({"partition": self}, "partition", callbacks=())
+        return self.partition.compute({"partition": self}, "partition", callbacks=())
 
     def __reduce__(self) -> Any:
         return DataNode, (self.key, self())

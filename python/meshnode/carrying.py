@@ -1,0 +1,18 @@
+"""What the picklers share to send objects that are more than their bytes, such as queues and pipes."""
+
+from __future__ import annotations
+
+from typing import Any, Callable
+
+# Reduces one such object. It receives the pickler, which is a Carrying, and the object.
+Carrier = Callable[[Any, Any], Any]
+
+
+class Carrying:
+    """What a pickler records about the objects that it has seen."""
+
+    def __init__(self, single_use: bool) -> None:
+        self.held: list[Any] = []  # must stay alive while the receiver may use the value
+        self.here = False  # whether only this machine can use the value
+        self.single_use = single_use  # whether the pickle is loaded at most once
+        self.blobs: list[Any] | None = None  # those that the receiver will fetch; None if it cannot
