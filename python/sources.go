@@ -4,7 +4,8 @@ package python
 
 import "embed"
 
-// Sources holds the directory meshnode.
+// Sources holds the top-level modules and the private packages of the directory meshnode. The
+// patterns name files, because embedding a directory omits names that start with an underscore.
 //
-//go:embed meshnode/*.py meshnode/dask/*.py meshnode/jobs/*.py
+//go:embed meshnode/*.py meshnode/_*/*.py
 var Sources embed.FS

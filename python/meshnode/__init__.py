@@ -11,7 +11,10 @@ If no node is running on this machine, the package starts a private one that exi
 from __future__ import annotations
 
 import importlib
+import sys
 from typing import TYPE_CHECKING, Any
+
+from . import _aliases
 
 if TYPE_CHECKING:
     from multiprocessing import (
@@ -44,7 +47,7 @@ if TYPE_CHECKING:
     )
     from .executor import Executor
     from .handles import put
-    from .jobs.job import Job, attach, submit
+    from .jobs import Job, attach, submit
     from .managers import Manager
     from .pipes import Pipe
     from .pool import Pool
@@ -113,7 +116,7 @@ _EXPORTS = {
     ".context": ("cpu_count get_context"),
     ".executor": ("Executor"),
     ".handles": ("put"),
-    ".jobs.job": ("Job attach submit"),
+    ".jobs": ("Job attach submit"),
     ".managers": ("Manager"),
     ".pipes": ("Pipe"),
     ".pool": ("Pool"),
@@ -139,6 +142,8 @@ _SUBMODULES = (
     "spark",
     "synchronize",
 )
+
+sys.meta_path.append(_aliases.Finder())
 
 
 def __getattr__(name: str) -> Any:

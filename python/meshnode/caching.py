@@ -14,11 +14,13 @@ import urllib.parse
 from collections.abc import Iterable
 from typing import Any, Callable, TypeVar, Union, cast, overload
 
-from . import contents, file_reads, node, package_digests, project_files
-from .connection import format_error
-from .digests import Declared, Hasher, UnhashableError
+from ._cache import file_reads, package_digests
+from ._cache.digests import Declared, Hasher, UnhashableError
+from ._client import node
+from ._client.connection import format_error
+from ._files import contents, project_files
+from ._system.output import report
 from .errors import MeshError, NotRunningError
-from .output import report
 
 F = TypeVar("F", bound=Callable[..., Any])
 Files = Union[project_files.Paths, Callable[..., project_files.Paths]]

@@ -7,8 +7,8 @@ import os
 import sys
 from typing import Any
 
-from . import node
-from .session import Options, Session
+from ._client import node
+from ._client.session import Options, Session
 
 
 def cpu_count() -> int:

@@ -15,13 +15,13 @@ from collections.abc import Iterable, Iterator, Mapping
 from concurrent.futures import Future
 from typing import Any, Callable, TypeVar
 
-from . import placement
+from ._caller.program import Settings
+from ._caller.worker_group import WorkerGroup
+from ._client import placement
+from ._client.session import MAX_CALLS
+from ._files.project_files import Paths
 from .pool import Pool
 from .process import interrupted
-from .program import Settings
-from .project_files import Paths
-from .session import MAX_CALLS
-from .worker_group import WorkerGroup
 
 T = TypeVar("T")
 

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import Any, Generic, TypeVar
 
-from . import blob_cache, messages, unpickling
-from .blob_store import store
-from .blobs import Blob
-from .parcels import Parcel, Writer
-from .values import Packer
+from ._pickling import blob_cache, messages, unpickling
+from ._pickling.blob_store import store
+from ._pickling.blobs import Blob
+from ._pickling.parcels import Parcel, Writer
+from ._pickling.values import Packer
 
 T = TypeVar("T")
 

@@ -16,11 +16,12 @@ from typing import Any, Callable
 from joblib._parallel_backends import FallbackToBackend
 from joblib.parallel import AutoBatchingMixin, ParallelBackendBase, register_parallel_backend
 
-from . import memmaps, placement
+from ._caller.launch import THREAD_LIMITS
+from ._client import placement
+from ._pickling import memmaps
 from .context import cpu_count
 from .errors import ClosedError
 from .executor import Executor
-from .launch import THREAD_LIMITS
 
 
 class _Workers(Executor):

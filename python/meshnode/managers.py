@@ -15,10 +15,11 @@ import weakref
 from collections.abc import Iterable, Iterator
 from typing import Any, Callable
 
-from . import messages, queues, synchronize
-from .hosted import Hosted, Request
-from .link import WorkQueue
-from .shares import Ref
+from . import queues, synchronize
+from ._pickling import messages
+from ._sync.hosted import Hosted, Request
+from ._sync.shares import Ref
+from ._wire.link import WorkQueue
 
 
 class Namespace(types.SimpleNamespace):

@@ -6,8 +6,8 @@ import multiprocessing
 import threading
 from typing import Any
 
-from . import messages
-from .pipe_ends import LocalConnection
+from ._pickling import messages
+from ._sync.pipe_ends import LocalConnection
 
 
 def Pipe(duplex: bool = True) -> tuple[Any, Any]:

@@ -16,11 +16,13 @@ import traceback
 from collections.abc import Iterable, Mapping
 from typing import Any, Callable
 
-from . import placement, project_files, unpickling
-from .package_source import check_env
-from .program import Program, Settings
-from .progress import Counts, counts, expect
-from .worker_group import WorkerGroup
+from ._caller.program import Program, Settings
+from ._caller.worker_group import WorkerGroup
+from ._client import placement
+from ._client.progress import Counts, counts, expect
+from ._files import project_files
+from ._packages.package_source import check_env
+from ._pickling import unpickling
 
 _stdlib: Any = multiprocessing.pool  # untyped, for access to its private names
 

@@ -15,8 +15,11 @@ import weakref
 from collections.abc import Iterable, Mapping
 from typing import Any, Callable, NoReturn
 
-from . import placement, shares, signals, unpickling, worker_setup
-from .link import Answer, Link
+from ._client import placement
+from ._pickling import unpickling
+from ._sync import shares
+from ._wire.link import Answer, Link
+from ._worker import signals, startup
 
 # A worker delivers signals to itself. If it has not done so within this many seconds, for example
 # because C code holds the interpreter lock, terminate kills it.
@@ -56,7 +59,8 @@ class Process(multiprocessing.process.BaseProcess):
         network: bool = False,
         secrets: placement.Names = (),
     ) -> None:
-        from . import package_source, project_files  # most workers do not need these modules
+        from ._files import project_files
+        from ._packages import package_source  # most workers do not need these modules
 
         super().__init__(group, target, name, args, kwargs or {}, daemon=daemon)
         self._mesh_env = package_source.check_env(env)
@@ -82,7 +86,7 @@ class _Handle:
     """The interface that multiprocessing expects of a running process."""
 
     def __init__(self, process: Process) -> None:
-        from .program import Program, Settings  # the worker imports this module too, and needs neither
+        from ._caller.program import Program, Settings  # the worker imports this module too, and needs neither
 
         self.returncode: int | None = None
         self._name = process.name
@@ -215,12 +219,12 @@ def _bootstrap(process: Any) -> NoReturn:
         try:
             process.run()
         except OSError as e:
-            worker_setup.add_file_hint(e)
+            startup.add_file_hint(e)
             raise
 
-    if worker_setup.home is not None and "run" not in vars(process):
+    if startup.home is not None and "run" not in vars(process):
         process.run = run
-    raise unpickling.Exit(process._bootstrap(worker_setup.parent_sentinel(shares.parent)))
+    raise unpickling.Exit(process._bootstrap(startup.parent_sentinel(shares.parent)))
 
 
 multiprocessing.util.Finalize(None, _interrupt, exitpriority=5)  # before multiprocessing joins its children

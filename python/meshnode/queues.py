@@ -13,9 +13,10 @@ import types
 from queue import Empty, Full
 from typing import Any
 
-from . import messages, shares
-from .hosted import WAIT, ExpiredError, Hosted, Request, descends
-from .link import LinkClosedError
+from ._pickling import messages
+from ._sync import shares
+from ._sync.hosted import WAIT, ExpiredError, Hosted, Request, descends
+from ._wire.link import LinkClosedError
 
 
 class _Items(Hosted):

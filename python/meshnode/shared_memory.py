@@ -16,8 +16,9 @@ import types
 from multiprocessing import resource_tracker
 from typing import Any
 
-from . import messages, sandbox
-from .machine import machine
+from ._pickling import messages
+from ._system import sandbox
+from ._system.machine import machine
 
 __all__ = ["ShareableList", "SharedMemory"]
 

@@ -13,9 +13,9 @@ from collections.abc import Iterator
 from multiprocessing.sharedctypes import typecode_to_type  # type: ignore[attr-defined]
 from typing import Any, NamedTuple
 
-from . import messages
-from .hosted import Hosted, Request
-from .shares import Ref
+from ._pickling import messages
+from ._sync.hosted import Hosted, Request
+from ._sync.shares import Ref
 from .synchronize import RLock
 
 # A path leads from the object to one of its parts. A string is an attribute; others are indexes.

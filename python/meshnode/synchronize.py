@@ -12,9 +12,9 @@ import time
 import weakref
 from typing import Any, Callable, TypeVar
 
-from . import sync_hosts
-from .hosted import ExpiredError
-from .shares import Ref
+from ._sync import sync_hosts
+from ._sync.hosted import ExpiredError
+from ._sync.shares import Ref
 
 T = TypeVar("T")
 
@@ -58,7 +58,7 @@ class _Permits:
         return True
 
     def _release(self, confirm: bool) -> None:
-        pipe_ends = sys.modules.get("meshnode.pipe_ends")
+        pipe_ends = sys.modules.get("meshnode._sync.pipe_ends")
         if pipe_ends is not None:
             pipe_ends.flush()  # the next holder's messages must come after this one's
         if confirm:

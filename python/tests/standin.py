@@ -19,7 +19,7 @@ import tempfile
 import threading
 from typing import Any
 
-from meshnode import frames
+from meshnode._wire import frames
 
 MAX_DEATHS = 3
 AHEAD = 2

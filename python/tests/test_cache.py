@@ -21,7 +21,7 @@ from isolated import ProgramTest
 
 import meshnode
 from meshnode import caching
-from meshnode.digests import Hasher
+from meshnode._cache.digests import Hasher
 
 # Each expression has a digest of its own, which is the same in every process.
 VALUES = """
@@ -60,7 +60,7 @@ values = [
     pd.DataFrame({"a": [1], "b": ["x"]}), pd.DataFrame({"a": [1], "b": ["y"]}), pd.DataFrame({"b": ["x"], "a": [1]}),
     pd.MultiIndex.from_tuples([(1, 2)]), pd.MultiIndex.from_tuples([(2, 1)]),
 ]
-from meshnode.digests import Hasher
+from meshnode._cache.digests import Hasher
 for value in values:
     print(Hasher().digest([("", value)]).hex(), ascii(value).split(" at 0x")[0].replace("\\n", " ")[:8])
 """

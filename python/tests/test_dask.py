@@ -36,9 +36,9 @@ from pandas.testing import assert_frame_equal, assert_series_equal
 
 import meshnode
 import meshnode.fsspec
-from meshnode.connection import Connection
+from meshnode._client.connection import Connection
+from meshnode._wire.link import Link
 from meshnode.dask import shuffles
-from meshnode.link import Link
 
 LONG = unittest.skipUnless(os.environ.get("MESHNODE_TEST_LONG"), "MESHNODE_TEST_LONG is not set")
 

@@ -14,7 +14,8 @@ from unittest import mock
 from test_pool import LIMIT, PoolTest
 
 import meshnode
-from meshnode import file_watch, program
+from meshnode._caller import program
+from meshnode._files import file_watch
 
 
 def write(path: str, text: str, mode: str = "w") -> None:
@@ -48,7 +49,7 @@ class TestReturn(PoolTest):
         for patch in (
             mock.patch.object(program, "machine", lambda: "another"),
             mock.patch.object(program, "identity", lambda path: None),
-            mock.patch("meshnode.output.show", lambda stream, text: self.warnings.append(text)),
+            mock.patch("meshnode._system.output.show", lambda stream, text: self.warnings.append(text)),
         ):
             patch.start()
             self.addCleanup(patch.stop)

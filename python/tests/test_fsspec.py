@@ -26,8 +26,8 @@ import machines
 import pandas  # type: ignore[import-untyped, unused-ignore]
 
 from meshnode import NotRunningError
+from meshnode._client import api
 from meshnode.fsspec import MeshFileSystem, UnavailableError, retention, tree
-from meshnode.jobs import client
 
 MIB = 1 << 20
 ODD_NAMES = ["a b ", "100%25", "#1", "why?", "ä€😀", "a[1]", "*", "new\nline", "x=1&y+2", "back\\slash"]
@@ -241,16 +241,16 @@ class TestNames(FilesystemTest):
 
     def test_unavailable_is_not_missing(self) -> None:
         self.create("a/x", "b/c/x")
-        lost, real = f"{self.dir}/b/c", client.request
+        lost, real = f"{self.dir}/b/c", api.request
 
         def request(connection: Any, route: str, body: Any) -> Iterator[bytes]:
             if body.get("path") == lost:
                 connection.close()
-                raise client.NodeError("box1 is offline", "unreachable")
+                raise api.NodeError("box1 is offline", "unreachable")
             return real(connection, route, body)
 
         fs = self.fs
-        with mock.patch.object(client, "request", request):
+        with mock.patch.object(api, "request", request):
             for method in (fs.exists, fs.lexists, fs.isdir, fs.isfile, fs.ls, fs.glob, fs.open):
                 self.assertRaisesRegex(UnavailableError, "b/c is unavailable: box1 is offline", method, lost)
             for method in (fs.find, fs.du, lambda path: list(fs.walk(path)), lambda path: fs.glob(path + "/**/x")):

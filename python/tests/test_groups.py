@@ -15,8 +15,10 @@ from unittest import mock
 import tasks
 from standin import StandIn
 
-from meshnode import ClosedError, Pool, WorkerDiedError, frames, groups
-from meshnode.session import Session
+from meshnode import ClosedError, Pool, WorkerDiedError
+from meshnode._caller import groups
+from meshnode._client.session import Session
+from meshnode._wire import frames
 
 LIMIT = 60
 COUNT, SPECIAL = 600, 400

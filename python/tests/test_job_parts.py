@@ -14,8 +14,9 @@ from pathlib import Path
 from typing import Any
 from unittest import mock
 
+from meshnode._client import api
+from meshnode._jobs import progress, records, submission, written
 from meshnode.errors import NotRunningError
-from meshnode.jobs import client, progress, records, submission, written
 
 
 class TestRecords(unittest.TestCase):
@@ -32,16 +33,16 @@ class TestRecords(unittest.TestCase):
                 self.assertEqual(ascii(records.Decoder().value(record)), ascii(value))
 
     def test_lines_span_pieces(self) -> None:
-        self.assertEqual(list(client.lines([b"a", b"b\n\nc", b"", b"\nd"])), [b"ab", b"", b"c", b"d"])
+        self.assertEqual(list(api.lines([b"a", b"b\n\nc", b"", b"\nd"])), [b"ab", b"", b"c", b"d"])
 
 
 class TestFrozenNode(unittest.TestCase):
-    @mock.patch.multiple(client, WARN_SECONDS=0, _IDLE_SECONDS=0.001, _FROZEN_SECONDS=0.05)
+    @mock.patch.multiple(api, WARN_SECONDS=0, _IDLE_SECONDS=0.001, _FROZEN_SECONDS=0.05)
     def test_a_request_ends(self) -> None:
         ours, theirs = socket.socketpair()
-        with ours, theirs, mock.patch.object(client, "answers", return_value=False):
+        with ours, theirs, mock.patch.object(api, "answers", return_value=False):
             with contextlib.redirect_stderr(io.StringIO()), self.assertRaisesRegex(NotRunningError, "restart it"):
-                client._Response(ours, None).line()
+                api._Response(ours, None).line()
 
 
 class TestGrouping(unittest.TestCase):

@@ -18,7 +18,7 @@ import machines
 from fake_packages import install
 from isolated import ProgramTest
 
-from meshnode.connection import Connection
+from meshnode._client.connection import Connection
 
 FOREIGN = "cp{0}{1}-cp{0}{1}-manylinux_2_17_nosucharch".format(*sys.version_info)
 

@@ -22,7 +22,8 @@ import tasks
 from standin import StandIn
 
 import meshnode
-from meshnode import Pool, blob_store, blobs, parcels
+from meshnode import Pool
+from meshnode._pickling import blob_store, blobs, parcels
 
 try:
     import numpy
@@ -223,7 +224,7 @@ class TestOtherMachines(isolated.ProgramTest):
             self.create_caller(Path(tempfile.mkdtemp(dir=laptop)))
             self.node_folder = str(laptop / ".meshnode")
             output, _ = self.run_program("""
-                from meshnode.blobs import Blob
+                from meshnode._pickling.blobs import Blob
                 sent, piece = [], Blob.piece
                 Blob.piece = lambda blob, offset: sent.append(offset) or piece(blob, offset)
                 TABLE = os.urandom(3 << 20)

@@ -14,7 +14,7 @@ import uv
 from fake_packages import build_wheel, install
 from isolated import ProgramTest
 
-from meshnode import wheel_tags
+from meshnode._packages import wheel_tags
 
 FOREIGN = "cp{0}{1}-cp{0}{1}-macosx_11_0_nosucharch".format(*sys.version_info)
 NATIVE = f"cp39-abi3-manylinux_2_17_{wheel_tags.current().arch}"

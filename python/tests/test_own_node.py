@@ -52,7 +52,8 @@ Executor(1).submit(late, "third")
 # The supervisor, which would stop the node, receives SIGSTOP.
 STOPPED = """
 import os, signal
-from meshnode import Pool, node
+from meshnode import Pool
+from meshnode._client import node
 
 with Pool(1) as pool:
     pool.apply(abs, (1,))
@@ -64,7 +65,8 @@ print(own.folder)
 
 # HOME belongs to another user. The error is simulated, because root can read any directory.
 REFUSED = """
-from meshnode import Pool, node
+from meshnode import Pool
+from meshnode._client import node
 
 def connection(folder, own=False, real=node.Connection):
     if own:

@@ -17,10 +17,11 @@ from unittest import mock
 
 from fake_packages import install
 
-from meshnode import contents, distributions, wheel_tags
-from meshnode.contents import File, MismatchError
-from meshnode.package_cache import Cache, Label
-from meshnode.wheel_tags import Platform
+from meshnode._files import contents
+from meshnode._files.contents import File, MismatchError
+from meshnode._files.package_cache import Cache, Label
+from meshnode._packages import distributions, wheel_tags
+from meshnode._packages.wheel_tags import Platform
 
 
 class Package:

@@ -218,7 +218,7 @@ class TestOnMesh(ProgramTest):
                     barrier.wait()
                     return os.environ["MESHNODE_NODE"], versions("travels")
 
-                from meshnode import package_source
+                from meshnode._packages import package_source
                 piece, sent = package_source.Source._piece, []
                 package_source.Source._piece = lambda *args: sent.append(args[-1]) or piece(*args)
                 with meshnode.Pool() as pool:

@@ -15,7 +15,7 @@ from test_pool import PoolTest
 
 import meshnode
 import meshnode.joblib
-from meshnode import placement
+from meshnode._client import placement
 
 
 class TestKeywords(unittest.TestCase):

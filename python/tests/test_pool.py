@@ -22,7 +22,8 @@ import tasks
 from standin import StandIn
 
 import meshnode
-from meshnode import Pool, output
+from meshnode import Pool
+from meshnode._system import output
 
 LIMIT = 60  # seconds after which a test counts as hung
 
@@ -317,8 +318,8 @@ class TestLife(PoolTest):
                 result.get(LIMIT)
 
     def test_node_that_hangs(self) -> None:
-        patience = mock.patch.multiple("meshnode.connection", WARN_SECONDS=0.05, _LIMIT=0.2)
-        with patience, mock.patch("meshnode.session.WARN_SECONDS", 0.05), Pool(1) as pool:
+        patience = mock.patch.multiple("meshnode._client.connection", WARN_SECONDS=0.05, _LIMIT=0.2)
+        with patience, mock.patch("meshnode._client.session.WARN_SECONDS", 0.05), Pool(1) as pool:
             with contextlib.redirect_stderr(io.StringIO()) as printed:
                 with mock.patch.object(self.node, "deaf", True):
                     result = pool.apply_async(tasks.sleep, (LIMIT,))
@@ -355,7 +356,7 @@ class TestRefusals(unittest.TestCase):
     def test_python_of_another_version(self) -> None:
         node = StandIn()
         self.addCleanup(node.close)
-        patched = mock.patch("meshnode.program.command", lambda environment: "exec python3 worker.pyz 3.1")
+        patched = mock.patch("meshnode._caller.program.command", lambda environment: "exec python3 worker.pyz 3.1")
         with mock.patch.dict(os.environ, MESHNODE_DIR=node.folder), patched:
             with self.assertRaisesRegex(meshnode.MeshError, "install python3.1 there"), Pool(1) as pool:
                 pool.apply(tasks.square, (1,))

@@ -24,7 +24,7 @@ from test_pool import LIMIT, PoolTest
 
 import meshnode
 from meshnode import Executor, JoinableQueue, Pipe, Pool, Process, Queue, shared_memory
-from meshnode.machine import machine
+from meshnode._system.machine import machine
 
 
 def echo(connection: Any) -> None:
@@ -354,7 +354,7 @@ class TestExecutor(PoolTest):
 
 class TestUnreachable(unittest.TestCase):
     def test_nothing_to_start(self) -> None:
-        from meshnode import binary
+        from meshnode._client import binary
 
         with mock.patch.dict("os.environ", MESHNODE_DIR="/nowhere", MESHNODE_BIN="/nowhere/meshnode"):
             with self.assertRaisesRegex(meshnode.NotRunningError, "MESHNODE_BIN"):

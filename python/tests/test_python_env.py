@@ -16,7 +16,7 @@ import uv
 from fake_packages import build_wheel, create_environment, install
 
 from meshnode import MeshError
-from meshnode.jobs import requirements
+from meshnode._jobs import requirements
 
 SHOW = "python -c 'import app, base; print(app.version, base.version)'"
 SCRIPT = """# /// script

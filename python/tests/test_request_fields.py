@@ -6,8 +6,8 @@ import socket
 import unittest
 from typing import Any
 
+from meshnode._client import api
 from meshnode.errors import MeshError
-from meshnode.jobs import client
 
 # How each kind of node answers the probe.
 FIRST = b"HTTP/1.1 404 Not Found\r\n\r\n"
@@ -23,7 +23,7 @@ class RequestFields(unittest.TestCase):
             theirs.sendall(node)
             theirs.shutdown(socket.SHUT_WR)
             with self.assertRaises(MeshError) as raised:
-                list(client.request(ours, route, body))
+                list(api.request(ours, route, body))
             return received.read(), str(raised.exception)
 
     def test_only_a_node_that_would_ignore_a_field_is_refused(self) -> None:

@@ -23,8 +23,8 @@ from unittest import mock
 import machines
 import spark_model
 
+from meshnode._client import api
 from meshnode.errors import NotRunningError
-from meshnode.jobs import client
 from meshnode.spark import RDD, AccumulatorParam, SparkConf, SparkContext, SparkException, SparkFiles, batches, stages
 
 LONG = bool(os.environ.get("MESHNODE_TEST_LONG"))
@@ -187,7 +187,7 @@ class TestRDD(ContextTest):
         job.folder = None  # a private node is never restarted
         final = [{"result": {"state": "final", "total": 1, "done": 1, "waiting": ""}}]
         with contextlib.redirect_stderr(io.StringIO()) as printed:
-            with mock.patch.object(client, "stream", side_effect=[NotRunningError(), NotRunningError(), final]):
+            with mock.patch.object(api, "stream", side_effect=[NotRunningError(), NotRunningError(), final]):
                 job.wait()
         self.assertEqual(printed.getvalue().count("the local node has stopped"), 1)
 

@@ -76,11 +76,11 @@ class TestMesh(SparkTest):
     def check_jobs_outlive_their_driver(self) -> None:
         self.run_program(f"""{PRELUDE}
             import threading
-            from meshnode.jobs import client
+            from meshnode._client import api
             sc = SparkContext(appName="orphan")
             sc.range(9).map(lambda x: (x % 2, x)).cache().reduceByKey(add).sortByKey().submit("detached")
             threading.Thread(target=sc.range(4, numSlices=4).map(lambda x: time.sleep(0.3) or x).sum).start()
-            while not any(job["name"] == "orphan" for job in client.call("/v1/jobs")):
+            while not any(job["name"] == "orphan" for job in api.call("/v1/jobs")):
                 time.sleep(0.01)
             os._exit(0)
         """)

@@ -23,8 +23,10 @@ import tasks
 from test_pool import LIMIT, PoolTest
 
 import meshnode
-from meshnode import Executor, Pool, session, signals
-from meshnode.launch import THREAD_LIMITS
+from meshnode import Executor, Pool
+from meshnode._caller.launch import THREAD_LIMITS
+from meshnode._client import session
+from meshnode._worker import signals
 
 
 class ExitsWhenLoaded:

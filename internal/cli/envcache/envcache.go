@@ -1,5 +1,6 @@
 // Package envcache lists and removes the Python packages that workers have cached in a node's
-// directory. The workers fill the cache; python/meshnode/package_cache.py describes its layout.
+// directory. The workers fill the cache; python/meshnode/_files/package_cache.py describes
+// its layout.
 //
 // A worker holds a shared flock on the directory of each package that it uses. Removal takes an
 // exclusive one, so all functions are safe to call while workers and other commands run.

@@ -1,7 +1,7 @@
 // Package pythonenv implements --python-env, which gives the commands of a job a Python environment
 // on nodes that have only an interpreter.
 //
-// The work is done by the module meshnode.jobs.command_submit, which runs on the user's Python. It
+// The work is done by the module meshnode._jobs.command_submit, which runs on the user's Python. It
 // stores the packages in the mesh and writes a launcher, which the job carries as one of its files.
 // An Env must not be used concurrently with its Close method.
 package pythonenv
@@ -34,7 +34,7 @@ const Active = "active"
 const (
 	usage = "send Python packages with the commands: active, a virtual environment, a requirements file, or a script with a PEP 723 block"
 	// script is placed next to the package's sources, so that it imports those.
-	script = "from meshnode.jobs.command_submit import main\nmain()\n"
+	script = "from meshnode._jobs.command_submit import main\nmain()\n"
 	// The script writes the CIDs of the packages, or the reason why it failed, into these files.
 	contentFile, errorFile = "content", "error"
 	// interruptGrace is how long the script may take to stop after an interrupt.

@@ -16,8 +16,8 @@ from dask.callbacks import local_callbacks
 from dask.core import flatten
 from dask.local import nested_get
 
+from .._wire.link import WorkQueue
 from ..errors import MeshError
-from ..link import WorkQueue
 from . import options
 from .callbacks import Callbacks
 from .cluster import Cluster, Generation

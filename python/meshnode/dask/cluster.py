@@ -13,11 +13,11 @@ import queue
 import weakref
 from typing import Any, NamedTuple
 
-from ..definitions import Definitions
+from .._caller.program import Program, load_reply
+from .._pickling.definitions import Definitions
+from .._wire.frames import UNAVAILABLE
+from .._wire.link import Link, LinkClosedError, Respond
 from ..errors import MeshError
-from ..frames import UNAVAILABLE
-from ..link import Link, LinkClosedError, Respond
-from ..program import Program, load_reply
 from . import executor, local_files, named_files
 from .file_server import FileServer
 from .options import Options

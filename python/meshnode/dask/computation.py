@@ -8,7 +8,7 @@ import time
 from collections.abc import Iterable
 from typing import Any
 
-from ..blob_store import store
+from .._pickling.blob_store import store
 from ..errors import MeshError, WorkerDiedError
 from . import executor, named_files, options
 from .callbacks import Callbacks, Remote

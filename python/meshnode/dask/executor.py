@@ -17,10 +17,13 @@ from typing import Any
 import dask.config
 from dask.sizeof import sizeof
 
-from .. import frames, shares, unpickling, worker, worker_setup
+from .._files.transfer import node_name
+from .._pickling import unpickling
+from .._sync import shares
+from .._wire import frames
+from .._wire.link import Link
+from .._worker import loop, startup
 from ..errors import MeshError
-from ..link import Link
-from ..transfer import node_name
 from . import guards, local_files, peers
 from .steps import USE_TASK_SHUFFLE, Order, Report, Step
 from .store import Store
@@ -34,7 +37,7 @@ _STALL_SECONDS = 0.2
 
 
 class _Executor:
-    def __init__(self, link: Link, host: worker.Worker, memory: int) -> None:
+    def __init__(self, link: Link, host: loop.Worker, memory: int) -> None:
         self._link = link
         self._host = host
         self._store = Store(memory, host.directory)
@@ -148,7 +151,7 @@ class _Executor:
 
 @functools.cache
 def _executor() -> _Executor:
-    link, host = shares.parent, worker.current
+    link, host = shares.parent, loop.current
     assert link is not None and host is not None
     if "MESHNODE_WORKER_MEMORY" not in os.environ:  # the release that sets it is the first with pipes for workers
         name, reason = node_name(), "it is too old to run Dask's tasks: update it"
@@ -156,7 +159,7 @@ def _executor() -> _Executor:
             os._exit(frames.UNAVAILABLE)
         raise MeshError(f"cannot use {name}, because {reason}")
     dask.config.set(scheduler="synchronous")  # a task that computes a collection of its own has one slot
-    local_files.prepare_worker(None if worker_setup.home is None else link)
+    local_files.prepare_worker(None if startup.home is None else link)
     guards.install()
     return _Executor(link, host, int(os.environ["MESHNODE_WORKER_MEMORY"]))
 

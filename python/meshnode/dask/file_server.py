@@ -9,8 +9,8 @@ from typing import Any, Callable
 
 from fsspec.implementations.local import LocalFileSystem
 
+from .._wire.link import Link
 from ..errors import MeshError
-from ..link import Link
 from .local_files import FORWARDED
 from .named_files import Named
 

@@ -10,7 +10,7 @@ from dask._task_spec import Alias
 from dask.order import order
 from dask.utils import key_split
 
-from ..definitions import Packed
+from .._pickling.definitions import Packed
 from . import shuffles
 from .named_files import Named
 from .persisted import Partition, Persisted

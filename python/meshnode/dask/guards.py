@@ -8,8 +8,8 @@ import sys
 from types import ModuleType
 from typing import Any, Callable
 
+from .._worker.importer import AfterImport
 from ..errors import MeshError
-from ..importer import AfterImport
 from . import local_files
 
 

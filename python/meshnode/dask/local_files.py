@@ -17,11 +17,11 @@ from typing import Any
 from fsspec import AbstractFileSystem
 from fsspec.implementations.local import LocalFileSystem
 
-from .. import transfer
-from ..blobs import PIECE, pipelined
+from .._files import transfer
+from .._pickling.blobs import PIECE, pipelined
+from .._pickling.parcels import Call
+from .._wire.link import Link
 from ..errors import MeshError
-from ..link import Link
-from ..parcels import Call
 
 # For each forwarded method, whether it changes each of its leading arguments, which are paths.
 FORWARDED = {

@@ -9,10 +9,11 @@ from typing import Any, NamedTuple
 
 import dask.config
 
-from .. import placement, project_files
-from ..machine import working_directory
-from ..package_source import CALLER, check_env
-from ..program import Settings
+from .._caller.program import Settings
+from .._client import placement
+from .._files import project_files
+from .._packages.package_source import CALLER, check_env
+from .._system.machine import working_directory
 
 _NAMES = ("workers", "env", "files", "secrets", *placement.KEYWORDS)
 

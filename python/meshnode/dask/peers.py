@@ -14,12 +14,13 @@ import threading
 import urllib.parse
 from typing import Any, Callable, NoReturn
 
-from .. import frames, node
-from ..connection import Connection
+from .._client import node
+from .._client.connection import Connection
+from .._files.transfer import node_name
+from .._pickling.parcels import Parcel
+from .._wire import frames
+from .._wire.link import Link, Respond
 from ..errors import MeshError
-from ..link import Link, Respond
-from ..parcels import Parcel
-from ..transfer import node_name
 from .store import Store
 
 # The most pipes that a worker, and all workers of a node, keep open for fetching. Two nodes allow

@@ -12,9 +12,9 @@ import weakref
 from collections.abc import Iterable
 from typing import Any, Callable, NamedTuple
 
-from .. import messages
-from ..parcels import Parcel
-from ..transfer import node_name
+from .._files.transfer import node_name
+from .._pickling import messages
+from .._pickling.parcels import Parcel
 
 # The shares of a worker's memory that its results, and the whole process, may fill. The rest is for
 # the running task.

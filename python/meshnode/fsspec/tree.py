@@ -15,9 +15,8 @@ import urllib.parse
 from collections.abc import Iterator
 from typing import Any
 
-from .. import node
+from .._client import api, node
 from ..errors import MeshError, NotRunningError
-from ..jobs import client
 
 # A file, folder or link, as in the response of /v1/fs/stat.
 Entry = dict[str, Any]
@@ -81,7 +80,7 @@ def change(route: str, path: str, **fields: Any) -> None:
     """Calls one of the routes that change names, such as mkdir."""
     with _translated(path):
         # The whole response is read first, so that an error's traceback keeps no connection open.
-        list(client.messages(list(_request(route, path=path, **fields))))
+        list(api.messages(list(_request(route, path=path, **fields))))
 
 
 def make_parents(path: str) -> None:
@@ -116,7 +115,7 @@ class Upload:
         make_parents(self._path)
         query = urllib.parse.urlencode({"info": json.dumps(info, ensure_ascii=False)})
         with _translated(self._path):
-            self._upload = client.Upload(_connect(), f"/v1/fs/write?{query}", info)
+            self._upload = api.Upload(_connect(), f"/v1/fs/write?{query}", info)
 
     def send(self, data: bytes | bytearray | memoryview) -> None:
         with _translated(self._path):
@@ -137,7 +136,7 @@ def _call(route: str, path: str, **fields: Any) -> Any:
 
 
 def _request(route: str, **body: Any) -> Iterator[bytes]:
-    return client.request(_connect(), f"/v1/fs/{route}", body)
+    return api.request(_connect(), f"/v1/fs/{route}", body)
 
 
 def _connect() -> socket.socket:
@@ -154,7 +153,7 @@ def _connect() -> socket.socket:
 def _translated(path: str) -> Iterator[None]:
     try:
         yield
-    except client.NodeError as e:
+    except api.NodeError as e:
         if e.code in _NUMBERS:
             raise error(_NUMBERS[e.code], path, str(e)) from None
         if e.code == "changed":

@@ -11,7 +11,7 @@ import threading
 from collections.abc import Iterator
 from typing import Any
 
-from .. import frames
+from .._wire import frames
 from . import batches
 
 TASK, DATA, READ, OUTPUT, LOG, DONE, LAST, FAILED = b"T", b"D", b"R", b"O", b"L", b"E", b"X", b"F"

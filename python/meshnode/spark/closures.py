@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 
 import cloudpickle
 
-from ..jobs import imports
+from .._jobs import imports
 from .accumulators import Accumulator
 from .broadcast import Broadcast
 

@@ -14,7 +14,7 @@ import time
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Callable, ClassVar, NoReturn, TypeVar
 
-from ..jobs import client
+from .._client import api
 from . import closures, paths, plan, sources, unsupported
 from .accumulators import Accumulator, AccumulatorParam, AddingAccumulatorParam
 from .broadcast import Broadcast
@@ -237,7 +237,7 @@ class SparkContext:
         return getpass.getuser()
 
     def _read(self, source: Callable[..., plan.Node], *arguments: Any) -> RDD[Any]:
-        with client.at(self.runner.folder):
+        with api.at(self.runner.folder):
             return RDD(self, source(closures.call_site(), *arguments))
 
     def _least(self, partitions: int | None) -> int:

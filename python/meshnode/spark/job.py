@@ -9,10 +9,10 @@ import time
 from collections.abc import Iterator
 from typing import Any, Callable
 
+from .._client import api
+from .._jobs.progress import Progress
+from .._system.output import show
 from ..errors import MeshError, NotRunningError, UnknownJobError
-from ..jobs import client
-from ..jobs.progress import Progress
-from ..output import show
 from . import batches, closures, program
 
 _TRACEBACK = "Traceback (most recent call last):"
@@ -49,14 +49,14 @@ class Job:
                 "run the program again, or use RDD.submit, which needs a single job"
             )
         self.wait()
-        with client.at(self.folder):
+        with api.at(self.folder):
             return closures.loads(self._program.finish)(self)
 
     def cancel(self) -> None:
-        with client.at(self.folder):
+        with api.at(self.folder):
             try:
-                client.call(f"/v1/jobs/{self.id}/cancel", {})
-            except client.NodeError as e:
+                api.call(f"/v1/jobs/{self.id}/cancel", {})
+            except api.NodeError as e:
                 if e.code != "job_ended":
                     raise
 
@@ -66,9 +66,9 @@ class Job:
 
         def update() -> None:
             if progress is not None:
-                progress.update(status["done"], 0, status["waiting"] and client.with_names(status["waiting"]))
+                progress.update(status["done"], 0, status["waiting"] and api.with_names(status["waiting"]))
 
-        with client.at(self.folder), contextlib.ExitStack() as stack:
+        with api.at(self.folder), contextlib.ExitStack() as stack:
             for message in self._follow(update):
                 status.update(message.get("report") or message["result"])
                 if progress is None:
@@ -84,8 +84,8 @@ class Job:
 
     def partitions(self) -> Iterator[list[Any]]:
         """Returns the partitions of the result, which are read as they are needed."""
-        with client.at(self.folder):
-            chunks = client.read(f"/v1/jobs/{self.id}/result")
+        with api.at(self.folder):
+            chunks = api.read(f"/v1/jobs/{self.id}/result")
             first = next(chunks, b"")  # the request starts here
         return self._complete(batches.partitions(itertools.chain([first], chunks), closures.loads))
 
@@ -121,11 +121,11 @@ class Job:
         deadline = None
         while True:
             try:
-                for message in client.stream(f"/v1/jobs/{self.id}/wait", idle=idle):
+                for message in api.stream(f"/v1/jobs/{self.id}/wait", idle=idle):
                     deadline = None
                     yield message
                 return
-            except (NotRunningError, client.NodeError) as e:
+            except (NotRunningError, api.NodeError) as e:
                 if deadline is None:
                     if self.folder is not None or not isinstance(e, NotRunningError):
                         raise
@@ -136,8 +136,8 @@ class Job:
             time.sleep(_RETRY_SECONDS)
 
     def _runs(self) -> list[dict[str, Any]]:
-        with client.at(self.folder):
-            return [message["report"] for message in client.stream(f"/v1/jobs/{self.id}/logs") if "report" in message]
+        with api.at(self.folder):
+            return [message["report"] for message in api.stream(f"/v1/jobs/{self.id}/logs") if "report" in message]
 
     def _complete(self, partitions: Iterator[list[Any]]) -> Iterator[list[Any]]:
         count = 0
@@ -151,7 +151,7 @@ class Job:
     def _failure(self) -> SparkException:
         if self._status["state"] == "cancelled":
             return SparkException(f"job {self.id} was cancelled")
-        reason = client.with_names(self._status["error"].partition("\n")[0])
+        reason = api.with_names(self._status["error"].partition("\n")[0])
         failed = [run for run in self._runs() if run["failed"] and run["stage"] in self._program.stages]
         named = [run for run in failed if f"task {run['task']}" in reason] or failed
         if not named:
@@ -165,10 +165,10 @@ class Job:
 
 def attach(name: str) -> Job:
     """Returns the newest job with a name, which is an appName or the argument of RDD.submit, or the job with an ID."""
-    for job in client.call("/v1/jobs"):  # newest first
+    for job in api.call("/v1/jobs"):  # newest first
         if name in (job["name"], job["job"]):
-            with contextlib.suppress(client.NodeError, ValueError):
-                described = program.decode(b"".join(client.read(f"/v1/jobs/{job['job']}/record")))
+            with contextlib.suppress(api.NodeError, ValueError):
+                described = program.decode(b"".join(api.read(f"/v1/jobs/{job['job']}/record")))
                 return Job(job["job"], job["name"], described)
             raise UnknownJobError(
                 f"the job {name!r} has expired, or was not submitted by this version of meshnode.spark"

@@ -8,7 +8,7 @@ import operator
 from collections.abc import Container, Sequence
 from typing import TYPE_CHECKING, Any, Callable, Generic, NamedTuple, NoReturn, TypeVar, cast
 
-from ..jobs import client
+from .._client import api
 from . import batches, closures, plan, steps
 from .job import Finish, Job
 from .plan import Kind, Node
@@ -159,7 +159,7 @@ class Lineage(Generic[T]):
     def _act(self, finish: Finish, write: Callable[..., Any] = batches.encode) -> Any:
         """Runs an action. finish must be picklable, so that another program can attach to the job."""
         job = self.run(finish, write)
-        with client.at(job.folder):
+        with api.at(job.folder):
             return finish(job)
 
     def _new(self, node: Node, partitioner: Partitioner | None = None) -> RDD[Any]:

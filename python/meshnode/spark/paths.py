@@ -11,7 +11,7 @@ import stat
 from collections.abc import Iterator
 from typing import NamedTuple, Union
 
-from ..jobs import client
+from .._client import api
 
 Path = Union[str, "os.PathLike[str]"]
 
@@ -96,8 +96,8 @@ def look_up(location: Location) -> Entry | None:
             raise ValueError(f"{location.path} is neither a file nor a directory: copy its data to a file")
         return Entry(location, stat.S_ISDIR(info.st_mode), info.st_size)
     try:
-        return _shared_entry(location, client.call("/v1/fs/stat", {"path": location.path}))
-    except client.NodeError as e:
+        return _shared_entry(location, api.call("/v1/fs/stat", {"path": location.path}))
+    except api.NodeError as e:
         if e.code in ("not_exist", "not_folder"):
             return None
         raise
@@ -112,8 +112,7 @@ def _shared_entry(location: Location, info: dict[str, str]) -> Entry:
 def _children(directory: Location, pattern: str = "*") -> list[Entry]:
     if directory.shared:
         infos = {
-            posixpath.basename(info["path"]): info
-            for info in client.call("/v1/fs/list", {"path": directory.path}) or ()
+            posixpath.basename(info["path"]): info for info in api.call("/v1/fs/list", {"path": directory.path}) or ()
         }
         return [_shared_entry(directory.child(name), infos[name]) for name in sorted(fnmatch.filter(infos, pattern))]
     entries = (look_up(directory.child(name)) for name in sorted(fnmatch.filter(os.listdir(directory.path), pattern)))

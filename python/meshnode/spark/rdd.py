@@ -14,7 +14,7 @@ import random
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Callable, TypeVar
 
-from ..jobs import client
+from .._client import api
 from . import batches, closures, formats, paths, plan, saving, steps, summaries, unsupported
 from .combining import Combiner
 from .hashing import portable_hash as portable_hash
@@ -223,7 +223,7 @@ class RDD(PairTransformations[T]):
 
     def _save(self, path: paths.Path, write: Callable[..., Any], suffix: str) -> None:
         target = paths.locate(path)
-        with client.at(self.ctx.runner.folder):
+        with api.at(self.ctx.runner.folder):
             saving.check_absent(target)
         self._act(functools.partial(saving.save, target, suffix), write)
 

@@ -14,10 +14,10 @@ import weakref
 from collections.abc import Container
 from typing import Any, Callable, NamedTuple
 
-from .. import node as local
-from .. import placement
+from .._client import api, placement
+from .._client import node as local
+from .._jobs import lookup
 from ..errors import MeshError
-from ..jobs import client, lookup
 from . import accumulators, batches, closures, plan, program, stages
 from .conf import SparkConf
 from .job import Finish, Job, SparkException
@@ -71,8 +71,8 @@ class Runner:
 
     def slots(self) -> int:
         """Returns the slots of the live nodes that run commands."""
-        with client.at(self.folder):
-            peers = client.call("/v1/peers")
+        with api.at(self.folder):
+            peers = api.call("/v1/peers")
         return sum(peer["slots"] for peer in peers if peer["state"] == "alive" and "exec" in (peer["kinds"] or ()))
 
     def close(self) -> None:
@@ -92,7 +92,7 @@ class Runner:
 
     def run(self, node: Node, action: Action) -> Job:
         """Computes a node, and returns its finished job."""
-        with client.at(self.folder):
+        with api.at(self.folder):
             while True:
                 try:
                     with self._storing:
@@ -120,8 +120,8 @@ class Runner:
             if not node.estimated:
                 continue
             if node.kind is plan.Kind.SOURCE:
-                with client.at(self.folder):
-                    planned = client.finish("/v1/plan", {"stages": [{"name": "read", **node.fields}]})
+                with api.at(self.folder):
+                    planned = api.finish("/v1/plan", {"stages": [{"name": "read", **node.fields}]})
                 node.partitions = planned["stages"][0]["tasks"]
             else:
                 counts = [parent.partitions for parent in node.parents]
@@ -133,7 +133,7 @@ class Runner:
         if node.stored is None:
             until = time.time() + self._life
             job = self._run(node, Action(node.site), _KEEP_CACHED)
-            sizes = [client.call(f"/v1/files/{part}/size")["bytes"] for part in client.call(f"/v1/jobs/{job.id}/parts")]
+            sizes = [api.call(f"/v1/files/{part}/size")["bytes"] for part in api.call(f"/v1/jobs/{job.id}/parts")]
             node.stored = plan.Stored(job.root, sizes, until)
 
     def _run(self, node: Node, action: Action, keep: int) -> Job:
@@ -186,14 +186,14 @@ class Runner:
         try:
             with open(record, "wb") as file:
                 file.write(described.encode())
-            job = client.finish("/v1/jobs", spec)["job"]
-        except client.NodeError as e:
+            job = api.finish("/v1/jobs", spec)["job"]
+        except api.NodeError as e:
             lost = [node for node in compiled.reused if node.stored is None or node.stored.root in str(e)]
             for node in lost:
                 node.stored = None
             if lost:
                 raise _CacheLostError from e
-            raise SparkException(f"{action.site}: cannot submit the job: {client.with_names(str(e))}") from None
+            raise SparkException(f"{action.site}: cannot submit the job: {api.with_names(str(e))}") from None
         finally:
             os.remove(record)
         return Job(job, name or _UNNAMED, described, self.folder), compiled

@@ -7,7 +7,7 @@ import os
 import posixpath
 import tempfile
 
-from ..jobs import client
+from .._client import api
 from . import paths
 from .job import Job
 from .paths import Location
@@ -28,7 +28,7 @@ def save(target: Location, suffix: str, job: Job) -> None:
 
 def _save_local(path: str, suffix: str, job: Job) -> None:
     os.makedirs(os.path.dirname(path), exist_ok=True)
-    client.call(f"/v1/jobs/{job.id}/parts", {"path": path})
+    api.call(f"/v1/jobs/{job.id}/parts", {"path": path})
     for name in os.listdir(path) if suffix else ():
         os.rename(os.path.join(path, name), os.path.join(path, name + suffix))
     with open(os.path.join(path, _MARKER), "x"):
@@ -36,10 +36,10 @@ def _save_local(path: str, suffix: str, job: Job) -> None:
 
 
 def _save_shared(path: str, suffix: str, job: Job) -> None:
-    client.finish("/v1/fs/mkdir", {"path": posixpath.dirname(path), "mode": 0o755, "all": True})
-    client.finish("/v1/fs/result", {"job": job.id, "path": path, "all": True})
-    for part in client.call("/v1/fs/list", {"path": path}) if suffix else ():
-        client.finish("/v1/fs/rename", {"path": part["path"], "to": part["path"] + suffix})
+    api.finish("/v1/fs/mkdir", {"path": posixpath.dirname(path), "mode": 0o755, "all": True})
+    api.finish("/v1/fs/result", {"job": job.id, "path": path, "all": True})
+    for part in api.call("/v1/fs/list", {"path": path}) if suffix else ():
+        api.finish("/v1/fs/rename", {"path": part["path"], "to": part["path"] + suffix})
     with tempfile.NamedTemporaryFile() as empty:
         os.chmod(empty.name, 0o644)
-        client.finish("/v1/fs/put", {"path": posixpath.join(path, _MARKER), "to": os.path.abspath(empty.name)})
+        api.finish("/v1/fs/put", {"path": posixpath.join(path, _MARKER), "to": os.path.abspath(empty.name)})

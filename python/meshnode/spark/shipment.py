@@ -9,9 +9,9 @@ import threading
 import time
 from collections.abc import Mapping
 
-from .. import package_source
-from ..jobs import client
-from ..jobs import program as shipping
+from .._client import api
+from .._jobs import program as shipping
+from .._packages import package_source
 
 # Content is pinned for an hour, which covers the time until a job retains it. It is sent again well before that.
 _PIN_SECONDS = 3600
@@ -55,7 +55,7 @@ class Shipment:
         """Returns the CID of a file that does not change."""
         with self._lock:
             if path not in self._added or not _is_fresh(self._added[path][1]):
-                added = client.finish("/v1/add", {"path": path, "keep": _PIN_SECONDS * 10**9})
+                added = api.finish("/v1/add", {"path": path, "keep": _PIN_SECONDS * 10**9})
                 self._added[path] = added["cid"], time.time()
             return self._added[path][0]
 

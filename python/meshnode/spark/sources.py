@@ -9,7 +9,7 @@ import weakref
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
-from ..jobs import client
+from .._client import api
 from . import batches, closures, formats, paths, plan, taskcontext
 from .paths import Entry
 from .plan import Node
@@ -142,5 +142,5 @@ def _reference(entry: Entry) -> tuple[str, str | bytes]:
 
 def _contents(unicode: bool, references: Iterable[tuple[str, str | bytes]]) -> Iterator[tuple[str, str | bytes]]:
     for name, reference in references:
-        data = reference if isinstance(reference, bytes) else b"".join(client.read(f"/v1/files/{reference}"))
+        data = reference if isinstance(reference, bytes) else b"".join(api.read(f"/v1/files/{reference}"))
         yield name, data.decode(errors="replace") if unicode else data

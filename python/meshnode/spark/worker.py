@@ -14,9 +14,10 @@ import traceback
 from collections.abc import Iterable
 from typing import Any, NoReturn
 
+from .._client import api
+from .._jobs import environment
+from .._jobs.program import Loaded
 from ..errors import MeshError
-from ..jobs import client, environment
-from ..jobs.program import Loaded
 from . import batches, channel, hashing, memory, program, taskcontext
 from .files import SparkFiles
 
@@ -110,7 +111,7 @@ class Worker:
     def _fetch(self, cid: str) -> bytes:
         for delay in _RETRY_SECONDS:
             try:
-                return b"".join(client.read(f"/v1/files/{cid}"))
+                return b"".join(api.read(f"/v1/files/{cid}"))
             except MeshError as e:
                 reason = f"cannot read {cid}: {e}"
                 time.sleep(delay)

@@ -1,0 +1,319 @@
+"""The program's side of its workers: it welcomes them, sends calls and answers their requests."""
+
+from __future__ import annotations
+
+import linecache
+import multiprocessing
+import multiprocessing.util
+import os
+import pickle
+import sys
+import threading
+import time
+from collections.abc import Hashable, Mapping
+from typing import Any, Callable, NamedTuple
+
+from .._client import node
+from .._client.session import Options, Session
+from .._files import project_files, stray_files, transfer
+from .._files.file_receiver import Receiver
+from .._packages import modules, package_source
+from .._pickling import imported, large_results, unpickling, values
+from .._pickling.blob_store import store
+from .._pickling.definitions import Definitions, Packed
+from .._sync import shares
+from .._sync.sync_hosts import Parties
+from .._system.machine import identity, machine, working_directory
+from .._system.output import Relay, report
+from .._wire.frames import INLINE, SECONDS, WARM_UP
+from .._wire.link import Link
+from .._wire.welcome import Local, Welcome
+from ..errors import MeshError
+from . import uv_builds
+from .groups import Grouper
+from .launch import GPU_VARIABLES, command, thread_limits
+from .other_platforms import Supplier
+from .worker_file import worker_file
+
+# Receives whether the function returned, and its value or exception.
+Done = Callable[[bool, Any], None]
+
+# Seconds for which a closed pool waits for another worker to start and run its initializer.
+_START_SECONDS = 3
+
+_warned: set[str] = set()
+
+
+class Settings(NamedTuple):
+    """How the workers of a pool, an executor, a process or joblib differ."""
+
+    title: str = "MeshPoolWorker"  # the start of current_process().name
+    process: bool = False  # one worker, which starts even if no slot is free
+    warm_up: bool = True  # whether all workers run the initializer without waiting for a task
+    environment: Mapping[str, str] = {}
+    env: str = package_source.CALLER  # whose installed packages the workers use
+    files: tuple[str, ...] = ()  # from project_files.check
+    reserve: Mapping[str, Any] = {}  # from placement.check
+    secrets: tuple[str, ...] = ()  # names
+    reducer: values.Reducer = None
+    on_start: Callable[[Link, int], None] | None = None  # receives each new worker's link and process ID
+    requests: Mapping[str, Callable[..., Any]] = {}  # further handlers of the workers' messages; see link
+    inline: Mapping[str, Callable[..., None]] = {}
+
+
+class Program:
+    """This process, as seen by the workers of one pool or process."""
+
+    def __init__(
+        self,
+        initializer: Callable[..., object] | None = None,
+        initargs: Any = (),
+        limit: int | None = None,
+        settings: Settings = Settings(),  # noqa: B008
+    ) -> None:
+        if unpickling.received.replaying:
+            raise MeshError('a worker must not start workers while it creates a global: use if __name__ == "__main__"')
+        self._settings = settings
+        self._environment = {**thread_limits(settings.reserve.get("cores")), **settings.environment}
+        self._definitions = Definitions(settings.process, settings.reducer, apart=True)
+        self._earlier: list[Definitions] = []
+        self._initial = (
+            self._definitions.pack((initializer, tuple(initargs))) if initializer else Packed(b"", [], False)
+        )
+        self._limit = limit
+        self._own = modules.own_names()
+        sender = transfer.Sender()
+        self._packages = package_source.Source(sender)
+        self._supplier = Supplier(self._packages, sender)
+        self._files = project_files.Source(settings.files, sender)
+        self._returned = Receiver(self._files)
+        self._imported: dict[str, list[str]] = {}
+        for module, name in imported.from_own_modules().values():
+            self._imported.setdefault(module, []).append(name)
+        self._grouper = Grouper()
+        self._relays: dict[Link, dict[int, Relay]] = {}
+        self._stray = stray_files.Report()
+        self._changed = threading.Condition()
+        self._initializing: set[Link] = set()
+        self._started = 0
+        self._open_sessions = 0
+        self.needs_here = self._initial.here
+        self.warms_up = settings.warm_up and initializer is not None
+
+    def open(
+        self, workers: int = 0, here: bool = False, gone: Callable[[int | None, str], None] | None = None
+    ) -> Session:
+        """Opens a session on the local node."""
+        settings = self._settings
+        files = {"worker.pyz": worker_file()}
+        here = here or self.needs_here
+        environment = dict(self._environment)
+        if not settings.process and uv_builds.available():  # once a process has started, it cannot move
+            environment["MESHNODE_UV"] = "1"
+        options = Options(
+            command(environment), files, workers, settings.process, here, settings.reserve, settings.secrets
+        )
+        requests: dict[str, Callable[..., Any]] = {
+            "hello": self._hello,
+            "locate": lambda link, name: modules.locate(name),
+            "files": _files,
+            "data": lambda link, path: modules.data(path),
+            "source": _source,
+            "bundle": lambda link, number: self._find(lambda definitions: definitions.bundle(number)),
+            "snapshot": lambda link, number: self._find(lambda definitions: definitions.snapshot(number)),
+            "define": lambda link, names: self._definitions.define(names),
+            "leave_out": lambda link, *args: not settings.process and self._supplier.leave_out(session, *args),
+            **self._supplier.requests(),
+            **self._packages.requests(),
+            **self._files.requests(),
+            **self._returned.requests(),
+            **store.requests(),
+            **large_results.requests,
+            **settings.requests,
+        }
+        inline: dict[str, Callable[..., None]] = {
+            "print": self._print,
+            "stray": self._stray.update,
+            "initialized": self._initialized,
+            **self._supplier.inline(),
+            **self._grouper.inline(),
+            **store.inline(),
+            **shares.inline,
+            **settings.inline,
+        }
+        connection = node.connect(workers)  # last, since the node closes a connection that stays unused
+        with self._changed:
+            self._open_sessions += 1
+        session = Session(connection, options, requests, inline, gone, self._session_ended)
+        return session
+
+    def pack(self, func: Callable[..., Any], args: Any, kwds: Any) -> Packed:
+        """Pickles a call. It raises if a value cannot be pickled."""
+        return self._definitions.pack((func, args, kwds))
+
+    def largest_barrier(self, call: Packed) -> int:
+        """Returns the most parties of any barrier of this process that a call can reach, or 0."""
+        held = (*call.held, *self._initial.held, *self._definitions.held)
+        hosted = (item.local for item in held if isinstance(item, shares.Ref))
+        return max((item.parties for item in hosted if isinstance(item, Parties)), default=0)
+
+    def refresh(self) -> None:
+        """Makes later calls use the current values of the globals. No call may be in progress."""
+        self._earlier = (self._earlier or [self._definitions])[:1]  # a new worker needs the initializer's
+        self._definitions = Definitions(reducer=self._settings.reducer, replace=True, apart=True)
+
+    def call(self, session: Session, packed: Packed, done: Done, kind: Hashable = None) -> None:
+        """Sends a call. The session's thread passes its result to done.
+
+        Consecutive calls of an equal kind, other than None, are grouped if they prove to be tiny.
+        """
+        self._files.warn_if_changed()
+        held, blobs = packed.held, packed.blobs
+
+        def answered(reply: bytes, error: BaseException | None) -> None:
+            result = load_reply(reply) if error is None else (False, error)
+            held.clear()  # only now, since the result may refer to the same objects
+            if blobs and error is None:
+                store.linger(blobs)
+            done(*result)
+
+        if kind is None or blobs or self._limit is not None:
+            session.call(INLINE + packed.data, answered, sum(blob.size for blob in blobs))
+        else:
+            self._grouper.send(session, kind, packed.data, answered)
+
+    def wait_for_groups(self) -> None:
+        """Waits until no task that was sent can need another call, so that the sessions may finish."""
+        self._grouper.wait()
+
+    def warm_up(self, session: Session, done: Done) -> None:
+        """Makes the node start one more worker."""
+        session.call(WARM_UP, lambda reply, error: done(*(load_reply(reply) if error is None else (False, error))))
+
+    def wait_for_initializers(self, count: int, session: Session) -> None:
+        """Waits until count workers have run the initializer, or the mesh has no room for more."""
+        with self._changed:
+            started, since = self._started, time.monotonic()
+            while session.error is None and (
+                self._initializing or (self._started < count and time.monotonic() < since + _START_SECONDS)
+            ):
+                self._changed.wait(0.1)
+                if self._started != started:
+                    started, since = self._started, time.monotonic()
+
+    def report_stray_files(self) -> None:
+        self._stray.warn()
+        self._returned.close()
+
+    def _find(self, get: Callable[[Definitions], Any]) -> Any:
+        for definitions in (self._definitions, *self._earlier):
+            if (found := get(definitions)) is not None:
+                return found
+        raise MeshError("the globals of this call have been replaced by those of a later one")
+
+    def _hello(self, link: Link, pid: int, where: str, prefix: str) -> Welcome:
+        name = shares.child_name(shares.name)
+        shares.add_child(name, link)
+        with self._changed:
+            self._started += 1
+            if self._initial.data:
+                self._initializing.add(link)
+        link.on_close(lambda: self._left(link))
+        if self._settings.on_start is not None:
+            self._settings.on_start(link, pid)
+        process: Any = multiprocessing.process
+        current = process.current_process()
+        number = () if self._settings.process else (*current._identity, next(process._process_counter))
+        logger = multiprocessing.util._logger  # type: ignore[attr-defined]
+        return Welcome(
+            name=name,
+            number=number,
+            title=f"{self._settings.title}-{':'.join(map(str, number))}",
+            parent=(current.name, os.getpid()),
+            modules=self._own,
+            imported=self._imported,
+            main=modules.describe_main(),
+            argv=sys.argv,
+            log_level=logger and logger.getEffectiveLevel(),
+            initial=self._initial.data,
+            limit=self._limit,
+            local=self._local() if where == machine() else None,
+            packages=self._catalog(where, prefix),
+            files=self._files.paths,
+            files_identity=identity(self._files.root),
+        )
+
+    def _catalog(self, where: str, prefix: str) -> package_source.Catalog | None:
+        """Returns the distributions to offer to a worker, or None if it uses only its own."""
+        same_environment = where == machine() and prefix == sys.prefix and not package_source.uses_copies()
+        if same_environment or self._settings.env == package_source.NODE:
+            return None
+        return self._packages.catalog()._replace(builds=True)
+
+    def _local(self) -> Local:
+        folder = working_directory()
+        environment = {name: value for name, value in os.environ.items() if not name.startswith("MESHNODE_")}
+        environment.update(self._environment)
+        for name in self._settings.secrets:  # a variable of the same name must not replace the secret
+            environment.pop(name, None)
+        if self._settings.reserve.keys() & {"milli_gpus", "gpu_memory"}:  # the node has chosen the worker's devices
+            environment = {name: value for name, value in environment.items() if name not in GPU_VARIABLES}
+        path = [entry or folder for entry in sys.path if isinstance(entry, str)]
+        authkey = bytes(multiprocessing.current_process().authkey)
+        return Local(folder, identity(folder), environment, sys.prefix, path, authkey)
+
+    def _print(self, link: Link, stream: int, data: bytes) -> None:
+        if link not in self._relays:
+            self._relays[link] = {1: Relay("stdout"), 2: Relay("stderr")}
+        self._relays[link][stream].write(data)
+
+    def _initialized(self, link: Link) -> None:
+        with self._changed:
+            self._initializing.discard(link)
+            self._changed.notify_all()
+
+    def _left(self, link: Link) -> None:
+        self._initialized(link)
+        self._relays.pop(link, None)
+
+    def _session_ended(self) -> None:
+        with self._changed:
+            self._open_sessions -= 1
+            if self._open_sessions:
+                return
+        self._initial.held.clear()
+        self._initial = self._initial._replace(blobs=())
+        store.drop_idle()
+        for definitions in (self._definitions, *self._earlier):
+            definitions.release()
+        self._files.close()
+        self.report_stray_files()
+
+
+def load_reply(reply: bytes) -> tuple[bool, Any]:
+    """Returns whether a task returned, and its value or exception. Only the session's thread may call it."""
+    try:
+        ok, value = pickle.loads(memoryview(reply)[SECONDS.size :])
+        return ok, value
+    except Exception as e:  # for example, only the worker has its class
+        return False, e
+    except BaseException as e:  # a SystemExit would end the caller silently
+        error = MeshError(f"unpickling the result raised {e!r}")
+        error.__cause__ = e
+        return False, error
+
+
+def _files(link: Link, name: str) -> list[tuple[str, int, bytes]]:
+    sent, omitted = modules.files(name)
+    if omitted and name not in _warned:
+        _warned.add(name)
+        report(
+            f"warning: {len(omitted)} files of the package {name} are not sent to other machines, such as "
+            f"{omitted[-1]}: they cannot be read, or its data files exceed {modules.MAX_DATA >> 20} MiB"
+        )
+    return sent
+
+
+def _source(link: Link, path: str) -> str:
+    """Returns the source of a file whose code was sent to a worker."""
+    return "".join(linecache.getlines(path)) if path in values.sent_files else ""

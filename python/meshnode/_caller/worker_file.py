@@ -1,0 +1,81 @@
+"""Builds worker.pyz, which contains this package and cloudpickle, so that nodes need only Python."""
+
+from __future__ import annotations
+
+import functools
+import hashlib
+import io
+import multiprocessing.util
+import os
+import py_compile
+import shutil
+import sys
+import tempfile
+import zipfile
+from pathlib import Path
+
+import cloudpickle
+
+_PACKAGE = Path(os.path.abspath(__file__)).parents[1]
+
+# A fixed timestamp makes the archive reproducible.
+_DATE = (1980, 1, 1, 0, 0, 0)
+
+
+@functools.cache
+def worker_file() -> str:
+    """Returns the path of worker.pyz, which is built once per package version and interpreter."""
+    archive = str(_PACKAGE.parent)
+    if os.path.isfile(archive):
+        return archive  # this is a worker itself
+    sources = _sources()
+    digest = hashlib.blake2b(sys.version.encode(), digest_size=12)
+    for name, path in sources:
+        digest.update(name.encode() + path.read_bytes())
+    folder = _folder()
+    target = folder / f"worker-{digest.hexdigest()}.pyz"
+    if not target.exists():
+        with tempfile.NamedTemporaryFile(dir=folder, delete=False) as file:
+            file.write(_archive(sources))
+        os.replace(file.name, target)
+    return str(target)
+
+
+def _folder() -> Path:
+    """Returns a cache directory, or a temporary one if no cache is writable."""
+    cache = Path(os.environ.get("XDG_CACHE_HOME") or "~/.cache") / "meshnode"
+    for folder in (cache, Path(tempfile.gettempdir()) / f"meshnode-{os.getuid()}"):
+        try:
+            folder = folder.expanduser()
+            folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+            if folder.lstat().st_uid == os.getuid() and os.access(folder, os.W_OK):
+                return folder
+        except (OSError, RuntimeError):
+            pass  # the home directory is missing or read-only
+    own = tempfile.mkdtemp(prefix="meshnode-")
+    multiprocessing.util.Finalize(None, shutil.rmtree, args=(own, True), exitpriority=-20)  # after the node has stopped
+    return Path(own)
+
+
+def _sources() -> list[tuple[str, Path]]:
+    found = []
+    for package in (_PACKAGE, Path(cloudpickle.__file__).parent):
+        found += [(path.relative_to(package.parent).as_posix(), path) for path in sorted(package.rglob("*.py"))]
+    return found
+
+
+def _archive(sources: list[tuple[str, Path]]) -> bytes:
+    """Returns the archive. It has bytecode for a fast start, and sources for tracebacks."""
+    out = io.BytesIO()
+    with zipfile.ZipFile(out, "w", zipfile.ZIP_DEFLATED) as archive, tempfile.TemporaryDirectory() as scratch:
+        for name, path in sources:
+            data = path.read_bytes()
+            if name == "meshnode/_worker/main.py":
+                name = "__main__.py"
+            else:
+                compiled = os.path.join(scratch, "module.pyc")
+                mode = py_compile.PycInvalidationMode.UNCHECKED_HASH
+                py_compile.compile(str(path), compiled, dfile=name, doraise=True, invalidation_mode=mode)
+                archive.writestr(zipfile.ZipInfo(name + "c", _DATE), Path(compiled).read_bytes())
+            archive.writestr(zipfile.ZipInfo(name, _DATE), data)
+    return out.getvalue()

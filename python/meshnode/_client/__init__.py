@@ -1,0 +1,6 @@
+"""Talks to the node on this machine.
+
+node finds or starts one, with binary, and opens a connection. A connection carries either the
+requests of api or a session, which runs calls on workers. placement and progress describe a session
+or a job to the node.
+"""

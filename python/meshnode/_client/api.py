@@ -1,0 +1,285 @@
+"""A client of the local node's HTTP API; see docs/reference/http-api.md.
+
+It does not use http.client, which is slow to import and discards the trailer in which the node
+reports that a response is incomplete.
+"""
+
+from __future__ import annotations
+
+import base64
+import contextlib
+import contextvars
+import json
+import select
+import socket
+import time
+from collections.abc import Iterable, Iterator
+from typing import Any, Callable
+
+from .._system.output import report
+from ..errors import MeshError, NotRunningError
+from . import node, request_fields
+from .connection import WARN_SECONDS, answers, format_error
+
+_READ_SIZE = 1 << 20
+
+# Seconds between the calls of a request's idle function.
+_IDLE_SECONDS = 0.2
+
+# Seconds after which a node that answers no request at all counts as frozen.
+_FROZEN_SECONDS = 60
+
+# Called regularly while the node is silent. It may raise to abandon the request.
+Idle = Callable[[], None]
+
+# The directory of the node to use in place of the user's.
+_chosen: contextvars.ContextVar[str | None] = contextvars.ContextVar("node", default=None)
+
+
+class NodeError(MeshError):
+    """The node refused a request. code is the API's error code."""
+
+    def __init__(self, text: str, code: str = "") -> None:
+        super().__init__(text)
+        self.code = code
+
+
+@contextlib.contextmanager
+def at(folder: str | None) -> Iterator[None]:
+    """Sends the requests that start within the block to the node in a directory. None means the user's node."""
+    token = _chosen.set(folder)
+    try:
+        yield
+    finally:
+        _chosen.reset(token)
+
+
+def _folder() -> str:
+    return _chosen.get() or node.folder()
+
+
+def call(path: str, body: Any = None, idle: Idle | None = None) -> Any:
+    """Returns a JSON response. The request is a POST if it has a body."""
+    return json.loads(b"".join(read(path, body, idle)))
+
+
+def stream(path: str, body: Any = None, idle: Idle | None = None) -> Iterator[dict[str, Any]]:
+    """Yields the objects of a stream. All have the key report, except the last, which has result."""
+    return messages(read(path, body, idle))
+
+
+def messages(pieces: Iterable[bytes]) -> Iterator[dict[str, Any]]:
+    """Yields the objects in the body of a stream."""
+    for line in lines(pieces):
+        message = json.loads(line)
+        if message.get("error"):
+            raise _error(message["error"])
+        yield message
+        if message.get("done"):
+            return
+    raise _gone()
+
+
+def finish(path: str, body: Any) -> Any:
+    """Returns the result of a stream."""
+    *_, last = stream(path, body)
+    return last.get("result")
+
+
+def with_names(text: str) -> str:
+    """Replaces the IDs of nodes in a message with their names."""
+    for peer in call("/v1/peers") if text else ():
+        text = text.replace(peer["id"], peer["name"] or peer["id"])
+    return text
+
+
+def read(path: str, body: Any = None, idle: Idle | None = None) -> Iterator[bytes]:
+    """Yields the body of a response in pieces. Closing the iterator cancels the request."""
+    connection = node.connect_running(_chosen.get())
+    if connection is None:
+        raise NotRunningError(
+            f"no node is running in {_folder()}, and a job needs one that outlives this program: "
+            "start it with meshnode start, or use a Pool"
+        )
+    yield from request(connection.socket, path, body, idle)
+
+
+def request(connection: socket.socket, path: str, body: Any = None, idle: Idle | None = None) -> Iterator[bytes]:
+    """Is like read, on a new connection to the node, which it closes."""
+    with connection:
+        data = b"" if body is None else json.dumps(body).encode()
+        head = _head("GET" if body is None else "POST", path, f"Content-Length: {len(data)}")
+        try:
+            request_fields.check(path, body, _Response(connection, idle).ask)
+            connection.sendall(head + data)
+        except OSError as e:
+            raise _gone() from e
+        yield from _receive(connection, path, idle)
+
+
+class Upload:
+    """A POST whose body is sent in pieces, and whose response is a stream."""
+
+    def __init__(self, connection: socket.socket, path: str, fields: Any = None) -> None:
+        """fields is the JSON value in the path's query, if it has one."""
+        self._socket = connection
+        self._path = path
+        try:
+            request_fields.check(path.partition("?")[0], fields, _Response(connection, None).ask)
+        except BaseException:
+            connection.close()
+            raise
+        connection.settimeout(WARN_SECONDS)
+        self._send(_head("POST", path, "Transfer-Encoding: chunked"))
+
+    def send(self, data: bytes | bytearray | memoryview) -> None:
+        """Sends the next piece. It fails if the node has refused the request in the meantime."""
+        if data:
+            for part in (b"%x\r\n" % len(data), data, b"\r\n"):
+                self._send(part)
+        poll = select.poll()
+        poll.register(self._socket, select.POLLIN)
+        if poll.poll(0):
+            self._result()
+            raise NodeError("the local node answered before the end of an upload")
+
+    def finish(self) -> Any:
+        """Ends the body, and returns the result."""
+        self._send(b"0\r\n\r\n")
+        return self._result()
+
+    def close(self) -> None:
+        """Closes the connection. The node discards a body that has not been finished."""
+        self._socket.close()
+
+    def _send(self, data: bytes | bytearray | memoryview) -> None:
+        view = memoryview(data)
+        alive = probed = time.monotonic()
+        while view:
+            try:
+                view = view[self._socket.send(view) :]
+                alive = probed = time.monotonic()
+            except socket.timeout:
+                alive, probed = _probe(alive, warn=alive == probed)
+            except OSError as e:
+                self._result()  # the node may have sent its reason before it closed the connection
+                raise _gone() from e
+
+    def _result(self) -> Any:
+        *_, last = messages(_receive(self._socket, self._path.partition("?")[0], None))
+        return last.get("result")
+
+
+def _head(method: str, path: str, framing: str) -> bytes:
+    lines = f"{method} {path} HTTP/1.1", "Host: meshnode", "Connection: close", request_fields.STRICT, framing
+    return "\r\n".join([*lines, "", ""]).encode()
+
+
+def _receive(connection: socket.socket, path: str, idle: Idle | None) -> Iterator[bytes]:
+    response = _Response(connection, idle)
+    status = response.line().split()[1]
+    pieces = response.body(response.headers())
+    if status != b"200":
+        text = b"".join(pieces).decode(errors="replace")
+        if text.startswith("{"):
+            raise _error(json.loads(text))
+        raise NodeError(f"the local node answered {path} with {text.strip()!r}: update and restart it")
+    yield from pieces
+
+
+def lines(pieces: Iterable[bytes]) -> Iterator[bytes]:
+    """Yields the lines in a sequence of pieces, without their newlines."""
+    parts: list[bytes] = []
+    for piece in pieces:
+        *complete, rest = piece.split(b"\n")
+        if complete:
+            complete[0], parts = b"".join([*parts, complete[0]]), []
+            yield from complete
+        parts.append(rest)
+    if any(parts):
+        yield b"".join(parts)
+
+
+class _Response:
+    def __init__(self, connection: socket.socket, idle: Idle | None) -> None:
+        self._socket = connection
+        self._idle = idle
+        self._buffer = bytearray()
+        connection.settimeout(_IDLE_SECONDS)
+
+    def ask(self, request: bytes) -> bytes:
+        """Sends a request whose response has no body, and returns the response."""
+        self._socket.sendall(request)
+        return b"\n".join(iter(self.line, b""))
+
+    def line(self) -> bytes:
+        while (end := self._buffer.find(b"\r\n")) < 0:
+            self._fill()
+        return self._take(end + 2)[:-2]
+
+    def headers(self) -> dict[bytes, bytes]:
+        fields = (line.partition(b":") for line in iter(self.line, b""))
+        return {name.lower(): value.strip() for name, _, value in fields}
+
+    def body(self, headers: dict[bytes, bytes]) -> Iterator[bytes]:
+        if headers.get(b"transfer-encoding") != b"chunked":
+            yield from self._exactly(int(headers[b"content-length"]))
+            return
+        while size := int(self.line(), 16):
+            yield from self._exactly(size)
+            self.line()
+        if error := self.headers().get(b"x-meshnode-error"):
+            raise _error(json.loads(base64.b64decode(error)))
+
+    def _exactly(self, size: int) -> Iterator[bytes]:
+        while size:
+            if not self._buffer:
+                self._fill()
+            piece = self._take(size)
+            size -= len(piece)
+            yield piece
+
+    def _take(self, size: int) -> bytes:
+        piece = bytes(self._buffer[:size])
+        del self._buffer[:size]
+        return piece
+
+    def _fill(self) -> None:
+        alive = probed = time.monotonic()
+        while True:
+            try:
+                data = self._socket.recv(_READ_SIZE)
+                break
+            except socket.timeout:
+                pass
+            except OSError as e:
+                raise _gone() from e
+            if self._idle is not None:
+                self._idle()
+            if time.monotonic() > probed + WARN_SECONDS:
+                alive, probed = _probe(alive, warn=alive == probed)
+        if not data:
+            raise _gone()
+        self._buffer += data
+
+
+def _probe(alive: float, warn: bool) -> tuple[float, float]:
+    """Tells a slow request from a frozen node. Returns when the node last answered, and the current time."""
+    answered, now = answers(_folder()), time.monotonic()
+    if answered:
+        return now, now
+    text = f"the node in {_folder()} has not answered for {now - alive:.0f} seconds"
+    if now > alive + _FROZEN_SECONDS:
+        raise NotRunningError(f"{text}: restart it; submitted jobs are not affected")
+    if warn:
+        report(f"{text}: waiting for it")
+    return alive, now
+
+
+def _error(details: dict[str, Any]) -> MeshError:
+    code = details.get("code", "")
+    return _gone() if code == "stopping" else NodeError(format_error(details), code)
+
+
+def _gone() -> NotRunningError:
+    return NotRunningError("the local node went away: restart it with meshnode start; submitted jobs are not affected")

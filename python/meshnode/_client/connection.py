@@ -1,0 +1,152 @@
+"""A connection to a node through the Unix socket in its directory."""
+
+from __future__ import annotations
+
+import json
+import os
+import socket
+import sys
+import time
+from typing import Any
+
+from .._system.output import report
+from ..errors import MeshError, NotRunningError
+from .request_fields import STRICT
+
+# Seconds without an answer before the user is warned, and before opening a session fails.
+WARN_SECONDS = 10
+_LIMIT = 60
+
+# How many connections a new session tries.
+_ATTEMPTS = 3
+
+
+class Connection:
+    """A connection to the node in a directory. own says that it is this program's private node."""
+
+    def __init__(self, folder: str, own: bool = False) -> None:
+        self.socket = _connect(folder)
+        self._folder = folder
+        self._own = own
+
+    def upgrade(self, path: str = "/v1/calls", protocol: str = "meshnode-calls/1", purpose: str = "run pools") -> bytes:
+        """Switches a connection to the node's local API to another protocol, and returns the response's header."""
+        request = f"POST {path} HTTP/1.1\r\nHost: meshnode\r\nConnection: Upgrade\r\nUpgrade: {protocol}\r\n"
+        head = self.handshake(f"{request}{STRICT}\r\nContent-Length: 0\r\n\r\n".encode())
+        status = head.split(b" ", 2)[1]
+        if status == b"101":
+            return head
+        if status == b"404" and b"json" not in head:
+            raise MeshError(f"the local node is too old to {purpose}: update and restart it")
+        self.socket.settimeout(5)
+        try:
+            body = self.socket.makefile("rb").read(_length(head))
+            text = format_error(json.loads(body))
+        except (OSError, ValueError):
+            text = head.decode(errors="replace").splitlines()[0]
+        raise MeshError(f"the node refused: {text}")
+
+    def handshake(self, request: bytes) -> bytes:
+        """Returns the header of a response. On a busy machine, the node may time out a connection that is unused."""
+        for _ in range(_ATTEMPTS):
+            try:
+                return self._request_upgrade(request)
+            except NotRunningError:
+                raise
+            except ConnectionError:
+                self.socket.close()
+            try:
+                self.socket = _connect(self._folder)
+            except OSError as e:
+                raise self.lost() from e
+        raise NotRunningError(f"the node in {self._folder} closed {_ATTEMPTS} connections without an answer")
+
+    def _request_upgrade(self, request: bytes) -> bytes:
+        """Returns the header of the node's response."""
+        self.socket.sendall(request)
+        head = b""
+        start, warned = time.monotonic(), False
+        self.socket.settimeout(WARN_SECONDS)
+        while not head.endswith(b"\r\n\r\n"):  # byte by byte: frames follow
+            try:
+                got = self.socket.recv(1)
+            except socket.timeout:
+                if time.monotonic() > start + _LIMIT:
+                    raise NotRunningError(f"{self._silent(_LIMIT)}: restart it") from None
+                if not warned:
+                    warned = True
+                    report(f"{self._silent(WARN_SECONDS)}: waiting for it")
+                continue
+            if not got:
+                raise ConnectionResetError
+            head += got
+        self.socket.settimeout(None)
+        return head
+
+    def answers(self) -> bool:
+        """Reports whether the node answers on a new connection."""
+        return answers(self._folder)
+
+    def lost(self) -> NotRunningError:
+        """Returns the error for a session that the node closed unexpectedly."""
+        if self._own:
+            return NotRunningError("this program's private node has exited: a new pool will start another")
+        return NotRunningError("the local node went away: restart it with meshnode start")
+
+    def _silent(self, seconds: int) -> str:
+        return f"the node in {self._folder} has not answered for {seconds} seconds"
+
+
+def answers(folder: str) -> bool:
+    """Reports whether the node in a directory serves requests."""
+    try:
+        with _connect(folder) as connection:
+            connection.settimeout(WARN_SECONDS)
+            connection.sendall(b"GET /v1/status HTTP/1.0\r\nHost: meshnode\r\n\r\n")
+            return connection.recv(5) == b"HTTP/"
+    except OSError:
+        return False
+
+
+def format_error(error: dict[str, Any]) -> str:
+    """Formats an error from the node, including its hint."""
+    text = str(error.get("error") or error.get("message") or error)
+    hint = "update and restart it" if error.get("code") == "old_node" else error.get("hint")
+    return f"{text}: {hint}" if hint else text
+
+
+def _connect(folder: str) -> socket.socket:
+    """Connects to the node in a directory."""
+    path = os.path.join(folder, "meshnode.sock")
+    connection = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
+    try:
+        if len(os.fsencode(path)) < 100 or not sys.platform.startswith("linux"):
+            connection.connect(path)
+        else:  # the path is too long for a socket address, so go through the directory's descriptor
+            at = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
+            try:
+                connection.connect(f"/proc/self/fd/{at}/meshnode.sock")
+            finally:
+                os.close(at)
+        _check_owner(connection, folder)
+    except BaseException:
+        connection.close()
+        raise
+    return connection
+
+
+def _check_owner(connection: socket.socket, folder: str) -> None:
+    """Refuses another user's node, because that user could read everything that the program sends."""
+    if not hasattr(socket, "SO_PEERCRED"):
+        return
+    credentials = connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12)
+    owner = int.from_bytes(credentials[4:8], sys.byteorder)
+    if owner not in (0, os.getuid()) and os.getuid() != 0:
+        raise PermissionError(f"the node in {folder} belongs to another user ({owner})")
+
+
+def _length(head: bytes) -> int:
+    for line in head.lower().splitlines():
+        if line.startswith(b"content-length:"):
+            return int(line.partition(b":")[2])
+    return -1

@@ -1,0 +1,87 @@
+"""Warns about files that workers leave next to their working directories, where they are lost."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Container
+
+from .._system.output import report
+
+# A worker stops looking once it has found this many, since each look lists the changed directories.
+MAX_FILES = 500
+_MAX_NAMED = 20
+
+# A directory can change again without getting a newer timestamp for this long.
+_TIMESTAMP_NS = 50_000_000
+
+
+class Watcher:
+    """Finds the files that a worker has created under a directory, except in its present subdirectories."""
+
+    def __init__(self, root: str, ignored: Container[str]) -> None:
+        self._root = root
+        self._ignored = ignored
+        self._listings: dict[str, tuple[int, list[str], list[str]]] = {}
+        self._found: set[str] = set()
+        self._skipped = {os.path.join(root, name) for name in os.listdir(root)}
+
+    def changes(self) -> tuple[list[str], list[str]] | None:
+        """Returns the paths that were added and removed since the last call, or None if there are none."""
+        if len(self._found) >= MAX_FILES:
+            return None
+        found: set[str] = set()
+        waiting = [self._root]
+        while waiting and len(found) < MAX_FILES:
+            files, directories = self._list(waiting.pop())
+            found.update(files)
+            waiting += directories
+        before, self._found = self._found, found
+        return (sorted(found - before), sorted(before - found)) if found != before else None
+
+    def _list(self, directory: str) -> tuple[list[str], list[str]]:
+        files: list[str] = []
+        directories: list[str] = []
+        try:
+            modified = os.stat(directory).st_mtime_ns
+            known = self._listings.get(directory)
+            if known is not None and known[0] == modified:
+                return known[1], known[2]
+            settled = time.time_ns() - modified > _TIMESTAMP_NS
+            with os.scandir(directory) as entries:
+                for entry in entries:
+                    if entry.path in self._skipped:
+                        continue
+                    if entry.is_dir(follow_symlinks=False):
+                        directories += [entry.path] * (entry.name != "__pycache__")
+                    elif entry.path not in self._ignored:
+                        files.append(entry.path)
+        except OSError:
+            return [], []  # it was removed
+        self._listings[directory] = modified if settled else 0, files, directories
+        return files, directories
+
+
+class Report:
+    """Collects what the workers of a session have found."""
+
+    def __init__(self) -> None:
+        self._files: dict[object, tuple[str, set[str]]] = {}
+
+    def update(self, worker: object, node: str, added: list[str], removed: list[str]) -> None:
+        paths = self._files.setdefault(worker, (node, set()))[1]
+        paths.difference_update(removed)
+        paths.update(added)
+
+    def warn(self) -> None:
+        """Prints one warning for each node, and starts over."""
+        workers, self._files = list(self._files.values()), {}
+        for node in sorted({node for node, paths in workers if paths}):
+            found = [paths for name, paths in workers if name == node]
+            paths = sorted(set().union(*found))
+            bound = "at least " if any(len(own) >= MAX_FILES for own in found) else ""
+            more = f" and {bound}{len(paths) - _MAX_NAMED} more" if len(paths) > _MAX_NAMED else ""
+            report(
+                f"warning: files that workers wrote on {node} are lost: {', '.join(paths[:_MAX_NAMED])}{more}. "
+                "Only files below the working directory come back."
+            )

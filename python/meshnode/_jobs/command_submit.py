@@ -1,0 +1,110 @@
+"""Prepares the environment of --python-env. The Go package internal/cli/pythonenv runs this module.
+
+It stores the distributions in the mesh and writes the job's launcher: a shell script, followed by a
+zip archive with this package and the description of the environment (see command_task).
+"""
+
+from __future__ import annotations
+
+import functools
+import importlib.util
+import marshal
+import os
+import pickle
+import shlex
+import sys
+import zipfile
+from pathlib import Path
+
+from .._caller.launch import VERSION
+from .._files import transfer
+from .._packages import distributions, modules, wheel_tags
+from .._packages.distributions import EDITABLE, WHEEL, Distribution
+from .._packages.package_source import Catalog
+from .._system.output import report
+from .._wire.link import Link
+from ..errors import MeshError
+from . import archives, requirements
+from .environment import Archive, Environment
+
+# The node runs the job's file of this name in place of each command.
+_LAUNCHER = ".meshnode-launcher"
+
+# The shell never reads past the exit, where the archive starts.
+_SCRIPT = """for p in {pythons}; do
+    "$p" -I -S -c 'import sys; sys.exit(sys.version_info[:2] != {version})' 2>/dev/null </dev/null &&
+        exec "$p" -I "$0" "$@"
+done
+echo "reporter:unavailable:it has no Python {name}: install python{name} there" >&2
+exit 69
+"""
+
+_MAIN = b"from meshnode._jobs.command_task import main\nmain(__loader__)\n"
+
+# A fixed timestamp makes the launcher reproducible, which --memo relies on.
+_DATE = (1980, 1, 1, 0, 0, 0)
+
+# The most distributions that a warning names.
+_MAX_NAMED = 5
+
+
+def main() -> None:
+    """Writes the launcher and the file content, or the file error, into the directory in the first argument."""
+    directory, source = Path(sys.argv[1]), sys.argv[2]
+    try:
+        if source:
+            sites = [requirements.install(source, str(directory))]
+        else:
+            sites = [entry for entry in sys.path if modules.installed(os.path.join(entry, "x"))]
+        environment = _capture([distributions.read(info) for _, info in sorted(distributions.find(sites).items())])
+        _write_launcher(directory / _LAUNCHER, environment)
+        (directory / "content").write_text("\n".join(environment.content))
+    except (MeshError, OSError) as e:
+        (directory / "error").write_text(str(e), "utf-8", "replace")
+        sys.exit(1)
+    except KeyboardInterrupt:
+        sys.exit(1)
+
+
+def _capture(found: list[Distribution]) -> Environment:
+    for kinds, why in (
+        ({EDITABLE}, "are editable installs and are not sent: install them without -e"),
+        ({distributions.CONDA, distributions.SYSTEM}, "come from conda or the system, so nodes use their own"),
+    ):
+        if names := [d.name for d in found if d.kind in kinds]:
+            more = f" and {len(names) - _MAX_NAMED} more" if len(names) > _MAX_NAMED else ""
+            report(f"warning: these packages {why} ({', '.join(names[:_MAX_NAMED])}{more})")
+    wheels, sender = [d for d in found if d.kind == WHEEL], transfer.Sender()
+    catalog = Catalog(wheel_tags.current(), {d.name: d._replace(info=os.path.basename(d.info)) for d in wheels})
+    return Environment(catalog, {("package", d.name): _store(d, sender) for d in wheels}, {}, {})
+
+
+def _store(distribution: Distribution, sender: transfer.Sender) -> Archive:
+    read = functools.partial(distributions.read_contents, distribution, transfer.memos())
+    contents, link = read(), Link(lambda part: None, {})
+
+    def piece(offset: int) -> bytes:
+        return sender.piece(link, str(distribution), distribution.root, contents, offset, "the mesh")
+
+    def check() -> None:
+        if read().digest != contents.digest:
+            raise MeshError(f"{distribution} changed while it was being sent: run the command again")
+
+    return Archive(contents.digest, archives.store(contents.digest, lambda: contents.files, piece, check))
+
+
+def _write_launcher(path: Path, environment: Environment) -> None:
+    pythons = shlex.join([f"python{VERSION}", "python3", "python", os.path.realpath(sys.executable)])
+    path.write_bytes(os.fsencode(_SCRIPT.format(pythons=pythons, version=sys.version_info[:2], name=VERSION)))
+    root = Path(__file__).parents[2]
+    files = {"__main__.py": _MAIN, "environment": pickle.dumps(environment)}
+    files.update((str(file.relative_to(root)), file.read_bytes()) for file in sorted(root.glob("meshnode/**/*.py")))
+    with zipfile.ZipFile(path, "a") as archive:
+        for name, data in files.items():
+            if name.endswith(".py"):  # bytecode starts faster, and this version of marshal is reproducible
+                code = marshal.dumps(compile(data, name, "exec", dont_inherit=True), 2)
+                name, data = (
+                    name + "c",
+                    importlib.util.MAGIC_NUMBER + b"\x01" + bytes(11) + code,
+                )  # hash-based, unchecked
+            archive.writestr(zipfile.ZipInfo(name, _DATE), data, zipfile.ZIP_DEFLATED)

@@ -1,0 +1,211 @@
+"""Ships a Python value and everything that it needs as the program of a job's stage.
+
+ship records the answers that a pool's caller would give to its workers: globals, source files and
+the program's own modules. A task opens them with Loaded. What the task does with the value is up to
+its entry module.
+
+The file of answers holds their pickles, then a pickled index, and then the offset of that index.
+"""
+
+from __future__ import annotations
+
+import builtins
+import linecache
+import os
+import pickle
+import sys
+from collections.abc import Iterable, Mapping
+from typing import Any, Callable, NamedTuple, NoReturn
+
+from .._packages import modules, package_source
+from .._pickling import unpickling
+from .._wire.frames import NUMBER
+from .._worker import importer
+from . import environment
+from .environment import Environment
+
+# The names in a task's directory that belong to the program.
+ANSWERS, MODULES = ".program", ".modules"
+
+# The launch command exits with status 69 if the node lacks the right interpreter.
+_COMMAND = """(
+{launch}
+)
+status=$?
+if [ $status = 69 ]; then echo "reporter:unavailable:it has no Python {version}: install python{version} there" >&2; fi
+exit $status"""
+
+
+class Shipped(NamedTuple):
+    """The parts of a job's specification that run a shipped value."""
+
+    command: str
+    files: list[str]
+    content: list[str]
+    names: list[str]  # of the distributions and modules that were sent
+
+
+class _Setup(NamedTuple):
+    value: bytes
+    environment: Environment
+    modules: list[str]
+    left_out: dict[str, str]
+    imported: dict[str, list[str]]
+    main: dict[str, Any]
+    argv: list[str]
+
+
+def ship(
+    value: Any,
+    entry: str,
+    folder: str,
+    *,
+    env: str = package_source.CALLER,
+    files: tuple[str, ...] = (),
+    packages: Iterable[str] = (),
+    optional: Iterable[str] = (),
+    variables: Mapping[str, str] = {},
+) -> Shipped:
+    """Prepares a program whose tasks call work() in the module entry.
+
+    folder must exist until the job is submitted. packages and optional are passed to imports.select.
+    """
+    from .._caller import launch
+    from .._caller.worker_file import worker_file
+    from .._pickling import imported, values
+    from .._pickling.definitions import Definitions
+    from .._system.output import report
+    from . import imports
+
+    definitions = Definitions()
+    packed = definitions.pack(value)
+    if packed.held or packed.here or definitions.held:
+        raise TypeError("a job outlives this program, so it cannot use its queues, pipes, locks or shared memory")
+    selection = imports.select(environment.installed().installed, packages, optional)
+    names = selection.distributions if env == package_source.CALLER else []
+    left_out = {m: name for m, name in selection.left_out.items() if env == package_source.CALLER or m == name}
+
+    answers: dict[tuple[str, Any], Any] = {("snapshot", n): data for n, data in definitions.snapshots().items()}
+    (bundle,) = unpickling.BUNDLE.unpack_from(packed.data)
+    answers["bundle", bundle] = definitions.bundle(bundle)
+    answers.update({("source", path): "".join(linecache.getlines(path)) for path in list(values.sent_files)})
+    for name, (location, sent, omitted) in selection.modules.items():
+        answers["locate", name] = location._replace(identities=[])  # a task never imports them in place
+        answers["files", name] = sent
+        if omitted:
+            report(f"warning: {len(omitted)} files of the package {name} are not sent, such as {omitted[-1]}")
+    shared: dict[str, list[str]] = {}
+    for module, name in imported.from_own_modules().values():
+        shared.setdefault(module, []).append(name)
+    captured = environment.capture(names, files)
+    own = list(selection.modules)
+    answers["setup", None] = _Setup(packed.data, captured, own, left_out, shared, modules.describe_main(), sys.argv)
+
+    paths = [os.path.join(os.path.abspath(folder), name) for name in (ANSWERS, "worker.pyz")]
+    _write(paths[0], answers)
+    with open(worker_file(), "rb") as source, open(paths[1], "wb") as target:
+        target.write(source.read())
+    command = _COMMAND.format(launch=launch.command({**variables, "MESHNODE_ENTRY": entry}), version=launch.VERSION)
+    # The answers are listed as content too, because only a job with content can reach its nodes.
+    return Shipped(command, paths, [paths[0], *captured.content], [*names, *own])
+
+
+def _write(path: str, answers: dict[tuple[str, Any], Any]) -> None:
+    index = {}
+    with open(path, "wb") as file:
+        for key, answer in answers.items():
+            start = file.tell()
+            pickle.dump(answer, file, pickle.HIGHEST_PROTOCOL)
+            index[key] = start, file.tell()
+        start = file.tell()
+        pickle.dump(index, file, pickle.HIGHEST_PROTOCOL)
+        file.write(NUMBER.pack(start))
+
+
+class Loaded:
+    """The shipped program in a task's directory. See environment.Provider for give_up."""
+
+    def __init__(self, give_up: Callable[[str], NoReturn]) -> None:
+        self._give_up = give_up
+        self._home = os.getcwd()
+        self._descriptor = os.open(ANSWERS, os.O_RDONLY)
+        end = os.fstat(self._descriptor).st_size - NUMBER.size
+        (start,) = NUMBER.unpack(os.pread(self._descriptor, NUMBER.size, end))
+        self._index: dict[tuple[str, Any], tuple[int, int]] = self._read(start, end)
+        self._setup: _Setup = self._ask("setup", None)
+        self._provider = environment.Provider(self._setup.environment, give_up)
+        self._explain: Callable[[str], str] = lambda module: ""
+        self._mirror = importer.Mirror(os.path.join(self._home, MODULES), self._ask)
+
+    def place_files(self, directory: str) -> None:
+        """Copies the paths of the files argument into a directory."""
+        self._provider.place_files(directory)
+
+    def strays(self, working: str) -> list[str]:
+        """Returns the files that were written next to the working directory, or next to the program's modules."""
+        found = []
+        for directory, directories, names in os.walk(self._home):
+            directories[:] = [n for n in directories if n != "__pycache__" and os.path.join(directory, n) != working]
+            found += [os.path.join(directory, name) for name in names]
+        own = {os.path.join(self._home, name) for name in (ANSWERS, "worker.pyz")}
+        if os.path.isdir(self._mirror.root):
+            sent = (file for name in self._setup.modules for file in self._ask("files", name))
+            own.update(self._mirror.root + path for path, _, _ in sent)
+        original = self._mirror.original
+        return [original(p) if original(p) != p else os.path.relpath(p, working) for p in found if p not in own]
+
+    def value(self) -> Any:
+        """Makes this process resemble the submitting program, and returns the shipped value."""
+        setup = self._setup
+        sys.argv[:] = setup.argv
+        unpickling.received.ask = self._ask
+        sys.modules["meshnode._worker.main"] = sys.modules[unpickling.MAIN]  # keeps it from being collected
+        main = sys.modules[unpickling.MAIN] = unpickling.Main(unpickling.MAIN)
+        vars(main).update(setup.main, __builtins__=builtins)
+        self._explain = self._provider.install().explain
+        sys.meta_path.insert(0, importer.Finder(setup.modules, self._mirror, setup.imported))
+        importer.offer_filesystem()
+        modules.inherited = setup.modules, []
+        return unpickling.unpack(setup.value)
+
+    def explained(self, error: BaseException) -> BaseException:
+        """Adds a remedy to an error about a missing module or file. It gives up if the node is the cause."""
+        if type(error) is FileNotFoundError and error.strerror and len(error.args) == 2:
+            error.strerror += " (a job has only the files in its files argument, at their relative paths)"
+            error.args = error.errno, error.strerror  # pickling uses args
+        cause = error.__cause__ or error.__context__
+        absent = str(cause.name).partition(".")[0] if isinstance(cause, ModuleNotFoundError) else ""
+        if isinstance(error, ImportError) and not error.name and absent in self._setup.left_out:
+            # A library has reworded the error about one of its optional dependencies.
+            error.msg = (
+                f"{error} ({absent} was not sent with the job: pass packages=[{self._setup.left_out[absent]!r}])"
+            )
+            error.args = (error.msg,)
+        if not isinstance(error, ModuleNotFoundError) or error.name is None:
+            return error
+        if reason := self._explain(error.name):
+            self._give_up(f"{reason}: install it there for {sys.executable}")
+        if str(error) != f"No module named {error.name!r}":  # a pool's worker has already explained it
+            return error
+        name = self._setup.left_out.get(error.name.partition(".")[0])
+        remedy = f"it was not sent with the job: pass packages=[{name!r}]" if name else "install it there"
+        text = f"{error} on {os.environ['MESHNODE_NODE']}: {remedy}"
+        return ModuleNotFoundError(text, name=error.name, path=error.path).with_traceback(error.__traceback__)
+
+    def _ask(self, kind: str, key: Any) -> Any:
+        if kind == "define":  # only the globals that the value uses have been sent
+            return unpickling.Bundle([], frozenset(), {})
+        if (kind, key) in self._index:
+            return self._read(*self._index[kind, key])
+        if kind == "source":
+            return ""
+        raise FileNotFoundError(f"{key} was not sent with the job")
+
+    def _read(self, start: int, end: int) -> Any:
+        parts = []
+        while start < end:  # pread, because forks share the file's offset
+            parts.append(os.pread(self._descriptor, end - start, start))
+            if not parts[-1]:
+                raise EOFError(f"{ANSWERS} has been truncated")
+            start += len(parts[-1])
+        return pickle.loads(b"".join(parts))

@@ -1,0 +1,157 @@
+"""Reads the metadata and files of installed distributions.
+
+Programs and workers both use this module. It does not use importlib.metadata, which is slow to
+import and parses far more than is needed here.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import importlib.machinery
+import json
+import os
+import re
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from .._files import contents
+from .._files.contents import Contents, is_inside
+
+# How a distribution was installed. Only a WHEEL can be copied to another machine.
+WHEEL, EDITABLE, CONDA, SYSTEM = "wheel", "editable", "conda", "system"
+
+_SYSTEM_PREFIXES = ("/usr/lib/", "/usr/lib64/", "/nix/store/")
+
+# These files describe one installation. Without them, a wheel has the same digest everywhere.
+_INSTALLER_FILES = ("INSTALLER", "RECORD", "REQUESTED", "direct_url.json", "uv_cache.json")
+
+_REQUIREMENT = re.compile(r"([\w.-]+)\s*(?:\[[^]]*\])?([^;]*)(.*)")
+
+
+class Distribution(NamedTuple):
+    """An installed distribution."""
+
+    name: str  # normalized
+    version: str
+    info: str  # the path of its .dist-info or .egg-info
+    kind: str
+    modules: tuple[str, ...]  # the top-level names that it provides
+    requires: dict[str, bool]  # its dependencies, and whether it restricts the version of each
+    tags: tuple[str, ...]  # of its wheel
+
+    @property
+    def root(self) -> str:
+        """The directory that it is installed in."""
+        return os.path.dirname(self.info)
+
+    def __str__(self) -> str:
+        return f"{self.name} {self.version}"
+
+
+def normalize(name: str) -> str:
+    return re.sub(r"[-_.]+", "-", name).lower()
+
+
+def find(directories: Iterable[str]) -> dict[str, str]:
+    """Returns the metadata path of each distribution, by name. Earlier directories take precedence."""
+    found: dict[str, str] = {}
+    for directory in directories:
+        try:
+            with os.scandir(os.path.abspath(directory)) as listing:
+                entries = [entry for entry in listing if entry.name.endswith((".dist-info", ".egg-info"))]
+            # An interrupted upgrade can leave the metadata of an older version behind.
+            entries.sort(key=lambda entry: (entry.name.endswith(".egg-info"), -entry.stat().st_mtime_ns))
+        except OSError:
+            continue  # sys.path may name archives and missing directories
+        for entry in entries:
+            found.setdefault(_name(entry.name), entry.path)
+    return found
+
+
+def read(info: str) -> Distribution:
+    """Returns the distribution with the given metadata path."""
+    try:
+        status = os.stat(info)
+    except OSError:
+        return _read(info, None)
+    return _read(info, (status.st_ino, status.st_ctime_ns))
+
+
+@functools.lru_cache(maxsize=4096)
+def _read(info: str, stamp: object) -> Distribution:
+    """Parses a distribution's metadata. A reinstallation changes stamp, which invalidates the cache."""
+    metadata = read_text(info, "METADATA") or read_text(info, "PKG-INFO") or read_text(*os.path.split(info)) or ""
+    requires: dict[str, bool] = {}
+    for line in _headers(metadata, "Requires-Dist"):
+        # Other markers need no evaluation, because only installed dependencies are considered.
+        if (match := _REQUIREMENT.match(line)) and not re.search(r"\bextra\b", match[3]):
+            requires[normalize(match[1])] = bool(match[2].strip())
+    name, paths = _name(os.path.basename(info)), recorded(info)
+    kind = _kind(info, bool(paths))
+    if paths and kind != EDITABLE:
+        modules = {_module(path) for path in paths}
+    else:
+        modules = set((read_text(info, "top_level.txt") or name.replace("-", "_")).split())
+    version = next(iter(_headers(metadata, "Version")), "unknown")
+    tags = tuple(sorted(_headers(read_text(info, "WHEEL") or "", "Tag")))
+    return Distribution(name, version, info, kind, tuple(sorted(filter(None, modules))), requires, tags)
+
+
+def read_text(directory: str, name: str) -> str | None:
+    """Returns the text of a metadata file, or None if it cannot be read."""
+    try:
+        with open(os.path.join(directory, name), encoding="utf-8", errors="surrogateescape") as file:
+            return file.read()
+    except OSError:
+        return None
+
+
+def recorded(info: str) -> list[str]:
+    """Returns the paths in a distribution's RECORD, except bytecode caches and those outside its root."""
+    paths = set()
+    for line in (read_text(info, "RECORD") or "").splitlines():
+        path = line.rsplit(",", 2)[0]
+        if path.startswith('"'):
+            path = path[1:-1].replace('""', '"')
+        if "__pycache__/" not in path and is_inside(path := os.path.normpath(path)):
+            paths.add(path)
+    return sorted(paths)
+
+
+def read_contents(distribution: Distribution, memos: str) -> Contents:
+    """Returns a distribution's files and digest. The hashes in RECORD would miss a file that was edited."""
+    omitted = {f"{os.path.basename(distribution.info)}/{name}" for name in _INSTALLER_FILES}
+    paths = [path for path in recorded(distribution.info) if path not in omitted]
+    if not paths:
+        raise FileNotFoundError(f"{distribution.info} has been removed")
+    return contents.read(distribution.root, paths, memos, distribution.name)
+
+
+def _name(info: str) -> str:
+    return normalize(info.rpartition(".")[0].partition("-")[0])
+
+
+def _headers(text: str, name: str) -> list[str]:
+    return [value.strip() for value in re.findall(rf"(?m)^{name}:(.*)", text.partition("\n\n")[0])]
+
+
+def _module(path: str) -> str:
+    """Returns the top-level module that a file belongs to, or ""."""
+    first, slash, _ = path.partition("/")
+    name, dot, suffix = first.partition(".")
+    if slash:
+        return "" if dot else name
+    return name if dot + suffix in importlib.machinery.all_suffixes() or suffix.endswith(".so") else ""
+
+
+def _kind(info: str, has_record: bool) -> str:
+    with contextlib.suppress(ValueError, LookupError, TypeError):
+        if json.loads(read_text(info, "direct_url.json") or "{}")["dir_info"]["editable"]:
+            return EDITABLE
+    installer = (read_text(info, "INSTALLER") or "").strip()
+    if installer == "conda":
+        return CONDA
+    if not has_record or installer in ("debian", "dpkg", "rpm") or info.startswith(_SYSTEM_PREFIXES):
+        return SYSTEM
+    return WHEEL

@@ -1,0 +1,133 @@
+"""The program's installed packages, as it describes and sends them to workers (see package_finder)."""
+
+from __future__ import annotations
+
+import functools
+import importlib.machinery
+import os
+import sys
+import threading
+from typing import Any, Callable, NamedTuple
+
+from .._files import transfer
+from .._files.contents import Contents, is_inside
+from .._system.output import report
+from .._wire.link import Link
+from . import distributions, modules, wheel_tags
+from .distributions import Distribution
+
+# The values of the env argument.
+CALLER, NODE = "caller", "node"
+
+# Every worker has these in worker.pyz.
+_BUNDLED = ("meshnode", "cloudpickle")
+
+_warned: set[tuple[str, str]] = set()
+
+
+class Catalog(NamedTuple):
+    """The distributions that a program offers to its workers."""
+
+    platform: wheel_tags.Platform
+    installed: dict[str, Distribution]
+    builds: bool = False  # whether the program answers requests for builds for other platforms
+
+
+# In a worker: its program's catalog and the link to it. The worker's own workers use the same.
+inherited: tuple[Catalog, Link] | None = None
+
+# In a job's task: puts all of the job's distributions on sys.path, so that the task can offer them.
+unpack_all: Callable[[], None] | None = None
+
+
+def uses_copies() -> bool:
+    """Reports whether this process uses another program's packages, which its interpreter alone lacks."""
+    return inherited is not None or unpack_all is not None
+
+
+def check_env(env: str) -> str:
+    """Returns env if it is valid."""
+    if env not in (CALLER, NODE):
+        raise ValueError(f'env must be "{CALLER}" or "{NODE}", not {env!r}')
+    return env
+
+
+class Source:
+    """Answers the package requests of one pool's workers.
+
+    It reads the list of distributions and the state of each one's files once, so that all those
+    workers get the same versions.
+    """
+
+    def __init__(self, sender: transfer.Sender) -> None:
+        self._sender = sender
+        self._lock = threading.Lock()  # a pool can have two sessions
+        self._catalog: Catalog | None = None
+        self._contents: dict[str, Contents] = {}
+        self.builds: dict[str, Distribution] = {}  # for other platforms; requests name them by their info
+
+    def catalog(self) -> Catalog:
+        if inherited is not None:
+            return inherited[0]
+        if unpack_all is not None:
+            unpack_all()
+        with self._lock:
+            if self._catalog is None:
+                self._catalog = Catalog(wheel_tags.current(), _scan())
+            return self._catalog
+
+    def requests(self) -> dict[str, Callable[..., Any]]:
+        """Returns the handlers of the workers' requests."""
+        handlers: dict[str, Callable[..., Any]] = {
+            "package_digest": lambda link, name: self._read(name).digest,
+            "package_files": lambda link, name: self._read(name).files,
+            "package_piece": self._piece,
+            "package_metadata": self._metadata,
+            "package_warning": _warn,
+        }
+        if inherited is not None:
+            return {kind: functools.partial(_forward, inherited[1], kind) for kind in handlers}
+        return handlers
+
+    def _distribution(self, name: str) -> Distribution:
+        return self.builds.get(name) or self.catalog().installed[name]
+
+    def _read(self, name: str) -> Contents:
+        distribution = self._distribution(name)
+        with self._lock:
+            if name not in self._contents:
+                self._contents[name] = distributions.read_contents(distribution, transfer.memos())
+            return self._contents[name]
+
+    def _piece(self, link: Link, name: str, offset: int, node: str) -> bytes:
+        distribution = self._distribution(name)
+        return self._sender.piece(link, str(distribution), distribution.root, self._read(name), offset, node)
+
+    def _metadata(self, link: Link, name: str, file: str) -> str | None:
+        info = self._distribution(name).info
+        return distributions.read_text(info, file) if is_inside(file) else None
+
+
+def _scan() -> dict[str, Distribution]:
+    """Returns the installed distributions. Other directories on sys.path hold the program's own modules."""
+    sites = [entry for entry in sys.path if isinstance(entry, str) and modules.installed(os.path.join(entry, "x"))]
+    library = os.path.dirname(os.__file__)
+    standard = [library, os.path.join(library, "lib-dynload")]
+    installed = {}
+    for name, info in distributions.find(sites).items():
+        if name not in _BUNDLED:
+            found = distributions.read(info)
+            # The standard library hides a backport of one of its modules.
+            names = (m for m in found.modules if not importlib.machinery.PathFinder.find_spec(m, standard))
+            installed[name] = found._replace(modules=tuple(m for m in names if m not in _BUNDLED))
+    return installed
+
+
+def _forward(parent: Link, kind: str, link: Link, *args: Any) -> Any:
+    return parent.ask(kind, *args)
+
+
+def _warn(link: Link, name: str, version: str, text: str) -> None:
+    if (name, version) not in _warned:
+        _warned.add((name, version))
+        report(f"warning: {text}")

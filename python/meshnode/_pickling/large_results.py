@@ -1,0 +1,87 @@
+"""Sends the large parts of a result to the program, ahead of the reply that refers to them.
+
+The program has each part before the worker replies, so a result never depends on its worker.
+"""
+
+from __future__ import annotations
+
+import functools
+import pickle
+from typing import Any, Callable
+
+from .._sync import shares
+from .._wire.link import Link
+from . import messages
+from .blobs import PIECE, Address, Blob, new_key, pipelined
+from .parcels import LARGE, Call, Parcel
+
+# In a program: the parts that await their replies, by worker and key.
+_arrived: dict[Link, dict[str, memoryview]] = {}
+
+
+def dumps(value: Any, local: bool) -> bytes:
+    """Returns a small pickle of a value for the program. local says that it is on this machine."""
+    data = messages.dumps_apart(value)
+    return data if isinstance(data, bytes) else _send_parcel(data, local)
+
+
+def shrink(data: bytes, local: bool) -> bytes:
+    """Returns a small pickle of the same value as data."""
+    if len(data) < LARGE:
+        return data
+    return _send_parcel(Parcel(memoryview(data), [], []), local)
+
+
+def _send_parcel(parcel: Parcel, local: bool) -> bytes:
+    return pickle.dumps(Call(_load, parcel.map(functools.partial(_send, local))), pickle.HIGHEST_PROTOCOL)
+
+
+def _send(local: bool, data: memoryview) -> str:
+    link, key, size = shares.parent, new_key(), len(data)
+    assert link is not None
+    if local:
+        blob = Blob.create(key, size, [data])
+        if link.ask("result_open", blob.address):
+            return key
+        del blob
+    requests = (("result_piece", key, size, at, bytes(data[at : at + PIECE])) for at in range(0, size, PIECE))
+    for _ in pipelined(link, requests):
+        pass
+    return key
+
+
+def _parts(link: Link) -> dict[str, memoryview]:
+    parts = _arrived.get(link)
+    if parts is None:
+        parts = _arrived[link] = {}
+        link.on_close(functools.partial(_left, link))
+    return parts
+
+
+def _left(link: Link) -> None:
+    del _arrived[link]
+
+
+def _open(link: Link, address: Address) -> bool:
+    blob = Blob.open(address)
+    if blob is not None:
+        _parts(link)[address.key] = blob.copy()
+    return blob is not None
+
+
+def _piece(link: Link, key: str, size: int, offset: int, data: bytes) -> None:
+    parts = _parts(link)
+    if offset == 0:
+        parts[key] = memoryview(bytearray(size))
+    parts[key][offset : offset + len(data)] = data
+
+
+def _take(key: str) -> memoryview:
+    return next(parts for parts in list(_arrived.values()) if key in parts).pop(key)
+
+
+def _load(parcel: Parcel) -> Any:
+    return parcel.map(_take).load()
+
+
+requests: dict[str, Callable[..., Any]] = {"result_open": _open, "result_piece": _piece}

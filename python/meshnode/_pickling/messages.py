@@ -1,0 +1,101 @@
+"""Pickling of results, queue items and pipe messages.
+
+Most values need only the standard pickler. The others fall back to values.Packer, which takes
+longer to import. The output is always readable by pickle.loads.
+"""
+
+from __future__ import annotations
+
+import functools
+import io
+import pickle
+from typing import Any, Callable
+
+from .._sync import shares
+from .carrying import Carrier, Carrying
+from .parcels import Parcel, Writer
+from .unpickling import MAIN, received
+
+# The module that defines such a type adds its carrier.
+carriers: dict[type, Carrier] = {shares.Ref: shares.reduce_ref}
+
+# Shared objects that were sent in a message. The receiver may use them at any time.
+_pinned: dict[tuple[str, int], shares.Ref] = {}
+
+
+def carrier_of(kind: type) -> Carrier | None:
+    """Returns the carrier for a type, if it has one."""
+    if kind in carriers:
+        return carriers[kind]
+    if hasattr(kind, "recv_bytes_into") and any(b.__module__ == "multiprocessing.connection" for b in kind.__mro__):
+        from .._sync import pipe_ends
+
+        return functools.partial(pipe_ends.reduce, dumps)
+    return None
+
+
+class _Plain(pickle.Pickler, Carrying):
+    def __init__(self, file: Any, buffer_callback: Callable[[Any], bool] | None = None) -> None:
+        pickle.Pickler.__init__(self, file, pickle.HIGHEST_PROTOCOL, buffer_callback=buffer_callback)
+        Carrying.__init__(self, single_use=True)
+
+    def reducer_override(self, obj: Any) -> Any:
+        carrier = carrier_of(type(obj))
+        if carrier is not None:
+            return carrier(self, obj)
+        if type(obj).__module__.startswith("multiprocessing.") and hasattr(obj, "_authkey"):
+            raise pickle.PicklingError("a manager's proxy needs its key")
+        name = getattr(obj, "__qualname__", "") if callable(obj) else ""
+        if name and getattr(obj, "__module__", "") == MAIN and name.partition(".")[0] not in received.versions:
+            raise pickle.PicklingError("the receiver may not have this definition")
+        return NotImplemented
+
+
+def pack(value: Any) -> tuple[bytes, list[Any]]:
+    """Returns the pickle of a value and the objects that must stay alive until it is loaded."""
+    file = io.BytesIO()
+    plain = _Plain(file)
+    try:
+        plain.dump(value)
+        return file.getvalue(), plain.held
+    except Exception:
+        del plain
+    from . import values
+
+    return values.pack_message(value, carrier_of)
+
+
+def pin(held: list[Any]) -> None:
+    """Keeps what a message refers to available to its receiver."""
+    for item in held:
+        if isinstance(item, shares.Ref):
+            _pinned[item.address] = item
+        elif hasattr(item, "detach"):
+            item.detach()
+
+
+def dumps(value: Any) -> bytes:
+    """Returns the pickle of a value for any process of this program."""
+    data, held = pack(value)
+    pin(held)
+    return data
+
+
+def dumps_apart(value: Any) -> bytes | Parcel:
+    """Like dumps, but returns a parcel of views of the value's memory if it has large parts."""
+    writer = Writer(memoryview)
+    plain = _Plain(writer, writer.buffer)
+    try:
+        plain.dump(value)
+        held = plain.held
+    except Exception:
+        held = None
+    del plain
+    if held is None:
+        from . import values
+
+        data, held = values.pack_message(value, carrier_of)
+        writer = Writer(memoryview)
+        writer.write(data)
+    pin(held)
+    return writer.finish()

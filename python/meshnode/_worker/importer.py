@@ -1,0 +1,156 @@
+"""Imports the calling program's own modules in a worker.
+
+A worker that sees the program's files imports them in place. Any other worker first copies the
+whole package into a private directory. Either way, code, extension modules and data files are
+real files that the standard loaders handle.
+"""
+
+from __future__ import annotations
+
+import importlib.machinery
+import importlib.util
+import os
+import sys
+import threading
+from collections.abc import Sequence
+from importlib.machinery import ModuleSpec
+from types import CodeType, ModuleType
+from typing import Any, Callable
+
+from .._packages.modules import Location
+from .._system.machine import identity
+
+
+class Mirror:
+    """Copies of the program's files, stored under root by their absolute paths."""
+
+    def __init__(self, root: str, ask: Callable[..., Any]) -> None:
+        self.root = root
+        self.ask = ask
+        self.copied: set[str] = set()
+        self._lock = threading.RLock()
+
+    def provide(self, name: str, location: Location) -> str:
+        """Makes a module's files available, and returns the prefix to add to their paths."""
+        if [identity(root) for root in location.roots] == location.identities:
+            return ""
+        with self._lock:
+            if not self.copied.issuperset(self.root + root for root in location.roots):
+                for path, mode, data in self.ask("files", name):
+                    self._write(self.root + path, mode, data)
+                self.copied.update(self.root + root for root in location.roots)
+        return self.root
+
+    def original(self, path: str) -> str:
+        """Returns the path that a file has on the program's machine."""
+        return path.removeprefix(self.root)
+
+    def _write(self, path: str, mode: int, data: bytes) -> None:
+        # A fork of this worker may have mapped an extension module, so never write in place.
+        os.makedirs(os.path.dirname(path), exist_ok=True)
+        partial = f"{path}.{os.getpid()}.partial"
+        self.copied.update((path, partial))
+        with open(partial, "wb") as file:
+            file.write(data)
+        os.chmod(partial, mode | 0o400)
+        os.replace(partial, path)
+
+
+class Finder:
+    """Finds the modules under the given top-level names.
+
+    imported maps a module to those of its objects that the program's main module has too.
+    """
+
+    def __init__(self, names: Sequence[str], mirror: Mirror, imported: dict[str, list[str]]) -> None:
+        self._names = set(names)
+        self._mirror = mirror
+        self._imported = imported
+
+    def find_spec(self, name: str, path: Sequence[str] | None, target: ModuleType | None = None) -> ModuleSpec | None:
+        if name.partition(".")[0] not in self._names:
+            return None
+        spec = self._top_level(name) if path is None else importlib.machinery.PathFinder.find_spec(name, path)
+        if spec is not None and type(spec.loader) is importlib.machinery.SourceFileLoader:
+            spec.loader = _Loader(name, spec.loader.path, self._mirror, self._imported.get(name, []))
+        return spec
+
+    def _top_level(self, name: str) -> ModuleSpec | None:
+        location: Location | None = self._mirror.ask("locate", name)
+        if location is None:
+            return None
+        prefix = self._mirror.provide(name, location)
+        directories = location.directories and [prefix + directory for directory in location.directories]
+        if location.origin is None:
+            spec = ModuleSpec(name, None, is_package=True)
+            spec.submodule_search_locations = directories
+            return spec
+        if location.archive:
+            parent = os.path.dirname(directories[0] if directories else prefix + location.origin)
+            return importlib.machinery.PathFinder.find_spec(name, [parent])
+        return importlib.util.spec_from_file_location(
+            name, prefix + location.origin, submodule_search_locations=directories
+        )
+
+
+class _Loader(importlib.machinery.SourceFileLoader):
+    def __init__(self, name: str, path: str, mirror: Mirror, imported: list[str]) -> None:
+        super().__init__(name, path)
+        self._mirror = mirror
+        self._imported = imported
+
+    def get_code(self, fullname: str) -> CodeType | None:
+        original = self._mirror.original(self.path)
+        if original == self.path:
+            return super().get_code(fullname)
+        # Tracebacks then name the file that the user knows.
+        return compile(self.get_data(self.path), original, "exec", dont_inherit=True)
+
+    def get_data(self, path: str) -> bytes:
+        original = self._mirror.original(path)
+        if original == path or os.path.exists(path):
+            return super().get_data(path)
+        return bytes(self._mirror.ask("data", original))  # next to a module that is not a package
+
+    def exec_module(self, module: ModuleType) -> None:
+        super().exec_module(module)
+        if self._imported:
+            from .._pickling.imported import record_baseline
+
+            record_baseline(module, self._imported)
+
+
+def offer_filesystem() -> None:
+    """Registers mesh:// when fsspec is imported. A worker lacks the entry point that does so elsewhere."""
+
+    def register(registry: ModuleType) -> None:
+        registry.register_implementation("mesh", "meshnode.fsspec.MeshFileSystem", clobber=True)
+
+    # Waiting for the package itself would bypass the finder that copies it from the program.
+    AfterImport("fsspec.registry", register).install()
+
+
+class AfterImport:
+    """Calls a function when a module has been imported, without causing the import."""
+
+    def __init__(self, name: str, then: Callable[[ModuleType], None]) -> None:
+        self._name = name
+        self._then = then
+
+    def install(self) -> None:
+        if self._name in sys.modules:
+            self._then(sys.modules[self._name])
+        else:
+            sys.meta_path.insert(0, self)
+
+    def find_spec(self, name: str, path: Sequence[str] | None, target: ModuleType | None = None) -> ModuleSpec | None:
+        spec = importlib.machinery.PathFinder.find_spec(name, path) if name == self._name else None
+        if spec is not None and spec.loader is not None:
+            execute = spec.loader.exec_module
+
+            def exec_module(module: ModuleType) -> None:
+                execute(module)
+                self._then(module)
+
+            spec.loader.exec_module = exec_module  # type: ignore[method-assign]
+        return spec

@@ -1,0 +1,101 @@
+"""Sends a worker's standard output and error to its program."""
+
+from __future__ import annotations
+
+import io
+import os
+import select
+import sys
+import threading
+from typing import Any
+
+from .._wire.link import Link
+
+_READ_SIZE = 1 << 16
+
+# The most reads in one drain, so that a subprocess that never stops printing cannot block it.
+_MAX_READS = 32
+
+
+class Output:
+    """Replaces sys.stdout and sys.stderr, and captures descriptor 1 for subprocesses and C code.
+
+    Descriptor 2 stays with the node, which then has the last output of a worker that crashes.
+    """
+
+    def __init__(self, link: Link) -> None:
+        self._link = link
+        self._pid = os.getpid()
+        self._lock = threading.RLock()
+        self._captured, writer = os.pipe()
+        os.set_blocking(self._captured, False)
+        os.dup2(writer, 1)
+        os.close(writer)
+        threading.Thread(target=self._pump, name="meshnode-output", daemon=True).start()
+        for number, name in ((1, "stdout"), (2, "stderr")):
+            buffered = io.BufferedWriter(_Stream(self, number))
+            setattr(sys, name, io.TextIOWrapper(buffered, "utf-8", "backslashreplace", line_buffering=True))
+
+    def write(self, number: int, data: bytes) -> None:
+        self._drain()  # what a subprocess printed earlier comes first
+        self._link.post("print", number, data)
+
+    def flush(self) -> None:
+        """Sends everything that has been printed so far."""
+        for stream in (sys.stdout, sys.stderr):
+            try:
+                stream.flush()
+            except (ValueError, AttributeError):
+                pass  # the task closed or replaced the stream
+        self._drain()
+
+    def flush_c_streams(self) -> None:
+        """Sends what C extensions have buffered, which they would otherwise write too late."""
+        try:
+            import ctypes
+
+            ctypes.CDLL(None).fflush(None)
+        except (ImportError, OSError, AttributeError):
+            return  # this interpreter cannot call the C library
+        self._drain()
+
+    def _pump(self) -> None:
+        poller = select.poll()
+        poller.register(self._captured, select.POLLIN)
+        try:
+            while poller.poll() and self._drain():
+                pass
+        except OSError:
+            pass  # the node has closed the worker's pipes
+
+    def _drain(self) -> bool:
+        """Sends what was written to descriptor 1. Returns False once all writers have closed it."""
+        if os.getpid() != self._pid:
+            return True  # in a fork, the worker keeps doing this
+        with self._lock:
+            for _ in range(_MAX_READS):
+                try:
+                    data = os.read(self._captured, _READ_SIZE)
+                except BlockingIOError:
+                    break
+                if not data:
+                    return False
+                self._link.post("print", 1, data)
+        return True
+
+
+class _Stream(io.RawIOBase):
+    def __init__(self, output: Output, number: int) -> None:
+        self._output = output
+        self._number = number
+
+    def writable(self) -> bool:
+        return True
+
+    def fileno(self) -> int:
+        return self._number
+
+    def write(self, data: Any) -> int:
+        data = bytes(data)
+        self._output.write(self._number, data)
+        return len(data)

@@ -1,0 +1,118 @@
+"""Makes a new worker resemble a child process of its program."""
+
+from __future__ import annotations
+
+import builtins
+import os
+import sys
+from types import ModuleType
+from typing import TYPE_CHECKING
+
+from .._packages import modules
+from .._pickling import unpickling
+from .._sync import shares
+from .._system import sandbox
+from .._system.machine import identity
+from .._wire.link import Link
+from .._wire.welcome import Local, Welcome
+from . import importer
+
+if TYPE_CHECKING:
+    from .._packages.package_source import Catalog
+    from .package_finder import Finder
+
+# Finds the program's installed packages, unless this worker uses only its own.
+packages: Finder | None = None
+
+# This worker's own working directory, or None if it runs in the program's directory.
+home: str | None = None
+
+# How pandas reports a missing directory.
+_NO_DIRECTORY = "Cannot save file into a non-existent directory: "
+
+
+def apply(link: Link, welcome: Welcome, mirror: importer.Mirror) -> None:
+    global home
+    shares.name = welcome.name
+    temporary = os.getcwd()
+    if welcome.local is not None:
+        _enter(welcome.local)
+    if welcome.files and identity(os.curdir) != welcome.files_identity:  # the program has changed its directory
+        os.chdir(temporary)
+    home = temporary if os.getcwd() == temporary else None
+    sys.argv[:] = welcome.argv
+    unpickling.received.ask = link.ask
+    sys.modules["meshnode._worker.main"] = sys.modules[unpickling.MAIN]  # keeps it from being collected
+    main = sys.modules[unpickling.MAIN] = unpickling.Main(unpickling.MAIN)
+    vars(main).update(welcome.main, __builtins__=builtins)
+    own = welcome.modules[0] + (_use_packages(link, welcome.packages) if welcome.packages else [])
+    modules.inherited = own, welcome.modules[1]
+    sys.meta_path.insert(0, importer.Finder(own, mirror, welcome.imported))
+    sys.meta_path.append(importer.Finder(welcome.modules[1], mirror, welcome.imported))
+    # Importing multiprocessing would slow the start of every worker.
+    importer.AfterImport("multiprocessing.process", lambda process: _identify(process, link, welcome)).install()
+    importer.offer_filesystem()
+    if welcome.log_level is not None:
+        import multiprocessing
+
+        multiprocessing.get_logger().setLevel(welcome.log_level)
+
+
+def parent_sentinel(link: Link) -> int:
+    """Returns a descriptor that becomes readable when the program has exited."""
+    sentinel, writer = os.pipe()
+    link.on_close(lambda: os.close(writer))
+    return sentinel
+
+
+def add_file_hint(error: OSError) -> None:
+    """Adds to an error how to send the missing file, if the program's machine has it."""
+    if home is None or shares.parent is None:
+        return
+    if type(error) is OSError and str(error).startswith(_NO_DIRECTORY):
+        missing = str(error).removeprefix(_NO_DIRECTORY).strip("'")
+    elif type(error) is not FileNotFoundError:
+        return
+    elif isinstance(error.filename, (str, bytes, os.PathLike)) and len(error.args) == 2:
+        missing = os.fsdecode(error.filename)
+    else:
+        missing = str(error).removesuffix(" not found.")  # as NumPy reports it
+    if not missing or os.path.exists(missing):
+        return
+    if hint := shares.parent.ask("project_hint", missing.removeprefix(home + os.sep)):
+        place = "in the sandbox " * sandbox.active() + f"on {os.environ.get('MESHNODE_NODE', 'this node')}"
+        note = f" (it is on the calling machine, but not {place}: {hint})"
+        error.args = (*error.args[:-1], f"{error.args[-1]}{note}")  # pickling uses args
+        if error.strerror is not None:
+            error.strerror += note
+
+
+def _use_packages(link: Link, catalog: Catalog) -> list[str]:
+    """Makes the program's distributions importable, and returns the modules of the editable ones."""
+    from .._files import package_cache
+    from .._packages import package_source
+    from . import package_finder
+
+    global packages
+    package_source.inherited = catalog, link
+    cache = package_cache.Cache.of_node()
+    packages = package_finder.Finder(catalog, cache, link.ask)
+    packages.install()
+    return packages.editable
+
+
+def _enter(local: Local) -> None:
+    os.environ.update(local.environment)
+    if local.folder and identity(local.folder) == local.folder_identity:
+        os.chdir(local.folder)
+    if local.prefix == sys.prefix:
+        sys.path += [entry for entry in local.path if entry not in sys.path]
+
+
+def _identify(process: ModuleType, link: Link, welcome: Welcome) -> None:
+    """Sets what multiprocessing.current_process and parent_process return."""
+    current = process.current_process()
+    current.name, current._identity = welcome.title, welcome.number
+    if welcome.local is not None:
+        current.authkey = welcome.local.authkey
+    vars(process)["_parent_process"] = process._ParentProcess(*welcome.parent, parent_sentinel(link))
