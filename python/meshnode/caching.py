@@ -44,10 +44,17 @@ def cache(*, files: Files = (), ignore: Iterable[str] = ()) -> Callable[[F], F]:
 def cache(function: F | None = None, /, *, files: Files = (), ignore: Iterable[str] = ()) -> Any:
     """Makes a function return the result of an equal call that any member of the mesh has computed.
 
+        @meshnode.cache(files=["data"], ignore=["verbose"])
+        def train(rate, verbose=False):
+            ...
+
     Calls are equal if they have the same arguments, code, values used by that code, installed
-    packages and files. files lists the files and directories that the function reads, or is a
-    function that returns them for the same arguments. ignore names arguments and variables that do
-    not affect the result. A call raises TypeError if one of the others cannot be hashed.
+    packages and files. A call raises TypeError if one of those cannot be hashed.
+
+    Args:
+        files: The files and directories that the function reads, or a function that returns them
+            for the same arguments.
+        ignore: The names of arguments and variables that do not affect the result.
     """
     if isinstance(ignore, str):
         raise TypeError(f"ignore must be a list of names, such as [{ignore!r}]")
@@ -69,7 +76,11 @@ def cache(function: F | None = None, /, *, files: Files = (), ignore: Iterable[s
 
 
 def clear_cache(function: Callable[..., Any] | None = None) -> int:
-    """Removes the results of every version of a function, or of all functions, and returns their number."""
+    """Removes the results of every version of a cached function, and returns their number.
+
+    Without a function, it removes the results of all functions in the region, including those that
+    other members have stored. It raises NotRunningError if no node is running.
+    """
     if function is not None and not hasattr(function, "_meshnode_cache"):
         raise TypeError(f"{function!r} is not decorated with meshnode.cache")
     try:

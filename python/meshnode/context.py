@@ -40,7 +40,14 @@ class Context:
 
 
 def get_context(method: str | None = None) -> Context:
-    """Returns a context. It raises ValueError for a start method that multiprocessing lacks."""
+    """Returns an object with the attributes of this package, for code that expects a context.
+
+        context = get_context("spawn")
+        with context.Pool() as pool:
+            ...
+
+    The start method has no effect, but one that multiprocessing lacks raises ValueError.
+    """
     if method is None:
         return Context(multiprocessing.get_start_method(allow_none=True) or "spawn")
     return Context(multiprocessing.get_context(method).get_start_method())

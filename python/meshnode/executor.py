@@ -84,8 +84,16 @@ class _FuturePool(Pool):
 class Executor(concurrent.futures.Executor):
     """concurrent.futures.ProcessPoolExecutor, with workers on the machines of the mesh.
 
-    max_workers is the most calls that run at once. mp_context is accepted and ignored. env and the
-    keywords after it have the same meaning as for Pool.
+        with Executor() as executor:
+            futures = [executor.submit(int, text) for text in ["4", "2"]]
+            numbers = [future.result() for future in futures]
+
+    A function's exception is raised by result, with the worker's traceback as its cause. A call is
+    rerun if its worker dies, and raises WorkerDiedError after the third death. It can be canceled
+    only until it has been sent, shortly before a worker is free.
+
+    max_workers is the most calls that run at once, and defaults to the slots in the mesh. mp_context
+    is ignored. env and the keywords after it have the same meaning as for Pool.
     """
 
     _settings = Settings(title="MeshProcess", warm_up=False)

@@ -56,6 +56,9 @@ class Handle(Generic[T]):
 def put(value: T) -> Handle[T]:
     """Takes a snapshot of a value, which is then sent to each machine at most once.
 
+        table = meshnode.put(load_table())
+        pool.starmap(score, [(table, row) for row in rows])
+
     Pass the handle to any number of tasks, as an argument or inside one. Each task receives its own
     copy of the value. The snapshot is freed once the handle and its calls are gone.
     """

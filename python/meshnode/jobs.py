@@ -37,13 +37,22 @@ class Status(NamedTuple):
 def submit(function: Callable[[Any], Any], items: Iterable[Any], *, name: str | None = None, **options: Any) -> Job:
     """Starts a job that calls function(item) for each item, and returns once the mesh has it.
 
-    The job continues if this program exits or its machine leaves. The default name is the function's.
+        job = meshnode.submit(train, [0.1, 0.01], name="sweep")
+        print(job.results())
+
+    The job continues if this program exits or its machine leaves, and attach finds it again. If a
+    node is lost, its items run again, so the function should be safe to repeat.
 
     The options are env, files, cpus, memory, require, nodes, gpus, gpu_memory, resources, network and
-    secrets, as for a Pool, and these:
+    secrets, as for a Pool, and the last two below.
 
-    packages: distributions or modules to send in addition to those that the program imports.
-    chunksize: the most items that one task runs. Their results arrive together.
+    Args:
+        name: The name for attach and meshnode job ls. The default is the function's.
+        packages: Distributions or modules to send in addition to those that the program imports.
+        chunksize: The most items that one task runs. Their results arrive together.
+
+    Raises:
+        NotRunningError: No node is running on this machine. A private one would exit with the program.
     """
     if unpickling.received.replaying:
         raise MeshError('a task must not submit a job while it creates a global: use if __name__ == "__main__"')
@@ -52,17 +61,31 @@ def submit(function: Callable[[Any], Any], items: Iterable[Any], *, name: str | 
 
 
 def attach(name_or_id: str) -> Job:
-    """Returns a job that any member of the mesh has submitted. A name selects the newest job with that name."""
+    """Returns a job that any member of the mesh has submitted, with all its retries.
+
+        job = meshnode.attach("sweep")
+        print(job.status())
+
+    A name selects the newest job with that name, and a prefix of an ID is enough. It raises
+    UnknownJobError if no job matches.
+    """
     if not isinstance(name_or_id, str):
         raise TypeError(f"attach takes the name or ID of a job, not {name_or_id!r}")
     return Job(lookup.find(name_or_id))
 
 
 class Job:
-    """A durable job and its retries. An item is identified by its index in the submitted list.
+    """A durable job and its retries. Get one from submit or attach.
+
+    An item is identified by its index in the submitted list, and fails without affecting the others:
+
+        if job.errors():
+            job.retry(corrected)
+        values = job.results()
 
     The methods that return results or errors also save the files that the items wrote, below the
-    directory in which this object was created. It is not safe for concurrent use.
+    directory in which this object was created. Their timeout raises meshnode.TimeoutError, and does
+    not stop the job. A Job is not safe for concurrent use.
     """
 
     def __init__(self, attempts: list[Attempt]) -> None:

@@ -239,26 +239,33 @@ class SyncManager:
         """Returns immediately, since a manager has no process to wait for."""
 
     def Pool(self, *args: Any, **options: Any) -> Any:
+        """Returns a meshnode.Pool with the given arguments."""
         from .pool import Pool
 
         return Pool(*args, **options)
 
     def Namespace(self, /, **attributes: Any) -> Any:
+        """Returns a proxy for an object whose attributes are shared."""
         return self._manage(NamespaceProxy, Namespace(**attributes))
 
     def Value(self, typecode: Any, value: Any, lock: bool = True) -> Any:
+        """Returns a proxy whose attribute value is shared. It is not converted to typecode, and lock is ignored."""
         return self._manage(ValueProxy, _Value(typecode=typecode, value=value))
 
     def Array(self, typecode: str, sequence: Iterable[Any], lock: bool = True) -> Any:
+        """Returns a proxy for a shared array.array. lock is ignored."""
         return self._manage(ArrayProxy, array.array(typecode, sequence))
 
     def list(self, items: Iterable[Any] = (), /) -> Any:
+        """Returns a proxy for a shared list, which starts with copies of the items."""
         return self._manage(ListProxy, [*items])
 
     def dict(self, /, *args: Any, **items: Any) -> Any:
+        """Returns a proxy for a shared dictionary. The arguments are those of dict."""
         return self._manage(DictProxy, dict(*args, **items))
 
     def set(self, items: Iterable[Any] = (), /) -> Any:
+        """Returns a proxy for a shared set, which starts with copies of the items."""
         return self._manage(SetProxy, {*items})
 
     def _manage(self, proxy: type[Proxy], value: Any) -> Any:
@@ -273,5 +280,14 @@ class _Value(types.SimpleNamespace):
 
 
 def Manager() -> SyncManager:
-    """Returns a running manager."""
+    """Returns a running manager, which creates containers that processes on any machines can share.
+
+        with Manager() as manager, Pool() as pool:
+            seen = manager.dict()
+            pool.map(lambda n: seen.update({n: n * n}), range(10))
+            print(seen.copy())
+
+    The objects live in this process, and others use them through proxies. An item that a proxy
+    returns is a copy, so assign it again after you change it.
+    """
     return SyncManager()

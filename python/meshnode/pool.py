@@ -72,20 +72,37 @@ class _Results(dict[int, Any]):
 
 
 class Pool(multiprocessing.pool.Pool):
-    """A pool of worker processes on the machines of the mesh.
+    """A pool of worker processes on the machines of the mesh, with the methods of multiprocessing.Pool.
 
-    processes limits the number of workers, which is at most the number of slots in the mesh and
-    defaults to it. Functions, lambdas and the program's own modules are sent to the workers.
-    context is accepted for compatibility and ignored.
+        with Pool() as pool:
+            squares = pool.map(lambda x: x * x, range(100))
 
-    With env="caller", workers use this program's installed packages, which are copied to the nodes
-    that lack them. With env="node", they use only the packages of their nodes. files names files and
-    directories below the working directory, which workers get at the same relative paths.
+    Functions, lambdas, the globals that they use and the program's own modules are sent to the
+    workers. A task is rerun if its worker dies, so it should be safe to repeat. Files that a task
+    writes below its working directory come back before its result.
 
-    Each worker reserves cpus slots, memory (bytes, or a size such as "8GiB"), gpus (a whole number,
-    or a fraction of one) with gpu_memory each, and the named resources. It runs only on a node that
-    has the labels in require, and that nodes names. In a sandbox, it can use the network only if
-    network is true. secrets names secrets of the local node, which workers find in os.environ.
+    Args:
+        processes: The most workers. The default, and the limit, is the number of slots in the mesh.
+        initializer: A function that each worker calls with initargs before its first task.
+        maxtasksperchild: The number of tasks after which a worker is replaced.
+        context: Ignored.
+        env: With "caller", workers use this program's installed packages, which are copied to the
+            nodes that lack them. With "node", they use only the packages of their nodes.
+        files: Files and directories below the working directory, which workers get at the same
+            relative paths.
+        cpus: The slots that each worker reserves.
+        memory: The memory that each worker reserves, in bytes or as a size such as "8GiB".
+        require: Labels that a worker's node must have.
+        nodes: The names or IDs of the nodes to choose from.
+        gpus: The GPUs that each worker reserves: a whole number, or a fraction of one.
+        gpu_memory: The memory that it reserves on each GPU.
+        resources: Amounts of the resources that a node's owner has declared, by name.
+        network: Whether a worker in a sandbox may use the network.
+        secrets: Names of secrets of the local node, which workers find in os.environ.
+
+    Raises:
+        MeshError: No node qualifies. The message gives the reason.
+        NotRunningError: No node is running on this machine, and none could be started.
     """
 
     _settings = Settings()

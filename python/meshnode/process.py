@@ -27,7 +27,16 @@ _SIGNAL_SECONDS = 5
 
 
 class Process(multiprocessing.process.BaseProcess):
-    """A process on some machine of the mesh. It starts immediately, even if no slot is free.
+    """multiprocessing.Process, on some machine of the mesh.
+
+        results = Queue()
+        process = Process(target=results.put, args=("hello",))
+        process.start()
+        print(results.get())
+        process.join()
+
+    It starts immediately, even if no slot is free, and is never rerun: if its node is lost, its
+    exitcode is 1. pid is valid only on the process's own machine, so stop it with terminate or kill.
 
     env and the keywords after it have the same meaning as for Pool.
     """

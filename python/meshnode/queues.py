@@ -71,7 +71,16 @@ class _Items(Hosted):
 
 
 class Queue:
-    """multiprocessing.Queue for processes on any machines."""
+    """multiprocessing.Queue for processes on any machines.
+
+        results = Queue()
+        Process(target=results.put, args=(42,)).start()
+        print(results.get(timeout=10))
+
+    The process that creates a queue stores its items, so the queue lasts as long as that process.
+    Pass it to others as an argument, a result or a global. If maxsize is positive, the queue holds at
+    most that many items.
+    """
 
     __class_getitem__: Any = classmethod(types.GenericAlias)
 
@@ -81,6 +90,11 @@ class Queue:
         self._closed = False
 
     def put(self, obj: Any, block: bool = True, timeout: float | None = None) -> None:
+        """Adds a copy of obj, or raises the pickler's error.
+
+        If the queue is full, it waits for up to timeout seconds, or not at all without block, and then
+        raises queue.Full.
+        """
         self._check()
         item = messages.dumps(obj)
         if self._maxsize <= 0:
@@ -92,6 +106,11 @@ class Queue:
             raise Full from None
 
     def get(self, block: bool = True, timeout: float | None = None) -> Any:
+        """Removes and returns the oldest item.
+
+        If the queue is empty, it waits for up to timeout seconds, or not at all without block, and then
+        raises queue.Empty.
+        """
         self._check()
         try:
             reply = self._ref.call("get", timeout=timeout if block else 0, undo=self._restore)
@@ -100,19 +119,24 @@ class Queue:
         return pickle.loads(self._accept(reply))
 
     def put_nowait(self, obj: Any) -> None:
+        """Adds a copy of obj, or raises queue.Full."""
         self.put(obj, False)
 
     def get_nowait(self) -> Any:
+        """Removes and returns the oldest item, or raises queue.Empty."""
         return self.get(False)
 
     def qsize(self) -> int:
+        """Returns the number of items, which another process may change at any time."""
         return int(self._ref.call("qsize"))
 
     def empty(self) -> bool:
+        """Reports whether the queue has no items at the moment."""
         self._check()
         return self.qsize() == 0
 
     def full(self) -> bool:
+        """Reports whether the queue has maxsize items at the moment."""
         return 0 < self._maxsize <= self.qsize()
 
     def close(self) -> None:
@@ -148,17 +172,26 @@ class Queue:
 
 
 class JoinableQueue(Queue):
-    """A queue whose consumers report when they have finished an item."""
+    """A queue whose consumers report when they have finished an item.
+
+    A consumer calls task_done once for each item that it gets, and a producer waits for all of them
+    with join.
+    """
 
     def task_done(self) -> None:
+        """Marks one item as finished. It raises ValueError if all already are."""
         self._ref.call("task_done")
 
     def join(self) -> None:
+        """Waits until task_done has been called for every item that was put."""
         self._ref.call("join")
 
 
 class SimpleQueue(Queue):
-    """A queue without a size limit."""
+    """A Queue without a size limit.
+
+    Unlike multiprocessing's, it has all the methods of Queue.
+    """
 
     def __init__(self) -> None:
         super().__init__()

@@ -33,7 +33,16 @@ class BlockName(str):
 
 
 class SharedMemory(_stdlib.SharedMemory):
-    """A block of this machine's memory; see multiprocessing.shared_memory.SharedMemory."""
+    """A block of this machine's memory; see multiprocessing.shared_memory.SharedMemory.
+
+        block = SharedMemory(create=True, size=1 << 20)
+        pool.apply(fill, (block,))
+        block.close()
+        block.unlink()
+
+    A task that receives a block or its name runs on the machine that created the block. To give
+    read-only data to tasks on all machines, use meshnode.put.
+    """
 
     def __init__(self, name: str | None = None, create: bool = False, size: int = 0, *, track: bool = True) -> None:
         if create and name is None:

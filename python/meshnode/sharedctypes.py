@@ -187,12 +187,18 @@ class SynchronizedArray(Synchronized):
 
 
 def RawValue(typecode_or_type: Any, *args: Any) -> Any:
-    """Returns a ctypes object that stays shared when it is sent to another process."""
+    """Returns a ctypes object that stays shared when it is sent to another process.
+
+    It is a Value without the lock.
+    """
     return _share(typecode_to_type.get(typecode_or_type, typecode_or_type), *args)
 
 
 def RawArray(typecode_or_type: Any, size_or_initializer: Any) -> Any:
-    """Returns a ctypes array that stays shared when it is sent to another process."""
+    """Returns a ctypes array that stays shared when it is sent to another process.
+
+    It is an Array without the lock.
+    """
     item = typecode_to_type.get(typecode_or_type, typecode_or_type)
     if isinstance(size_or_initializer, int):
         return _share(item * size_or_initializer)
@@ -200,12 +206,29 @@ def RawArray(typecode_or_type: Any, size_or_initializer: Any) -> Any:
 
 
 def Value(typecode_or_type: Any, *args: Any, lock: Any = True) -> Any:
-    """Returns a RawValue, guarded by a lock unless lock is False."""
+    """Returns a value that processes on any machines can read and write.
+
+        count = Value("i", 0)
+        with count.get_lock():  # += reads and then writes, so it needs the lock
+            count.value += 1
+
+    typecode_or_type is a ctypes type or a code of the array module, and args initialize it. lock is
+    True for a new RLock, False for none, or the lock to use. Each read or write is a request to the
+    process that created the value.
+    """
     return _synchronize(RawValue(typecode_or_type, *args), lock)
 
 
 def Array(typecode_or_type: Any, size_or_initializer: Any, *, lock: Any = True) -> Any:
-    """Returns a RawArray, guarded by a lock unless lock is False."""
+    """Returns an array that processes on any machines can read and write.
+
+        totals = Array("d", 10)
+        totals[:3] = [1.0, 2.0, 3.0]
+
+    size_or_initializer is a number of zeros or a sequence of items. The other arguments are as for
+    Value. Each access is a request to the process that created the array, so prefer slices to loops.
+    It cannot back a NumPy array; use shared_memory for that.
+    """
     return _synchronize(RawArray(typecode_or_type, size_or_initializer), lock)
 
 

@@ -32,7 +32,13 @@ def _client() -> ModuleType:
 
 
 class _Get:
-    """Computes the keys of a Dask graph on the mesh. Pass it to Dask as the scheduler."""
+    """Computes the keys of a Dask graph on the mesh. Pass it to Dask as the scheduler:
+
+        frame.compute(scheduler=meshnode.dask.get)
+
+    The workers start with the first computation, and stay until the program exits or calls close.
+    Their options, such as meshnode.workers and meshnode.memory, are in Dask's configuration.
+    """
 
     def __call__(self, graph: Any, keys: Any, **options: Any) -> Any:
         return _client().compute(graph, keys, **options)

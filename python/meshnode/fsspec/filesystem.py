@@ -20,7 +20,15 @@ from .writer import Writer
 
 
 class MeshFileSystem(Listing):
-    """The shared tree of the local node's region.
+    """The shared tree of the local node's region, as an fsspec filesystem.
+
+        fs = fsspec.filesystem("mesh")
+        with fs.open("notes/today.txt", "w") as file:
+            file.write("hello")
+        print(fs.ls("notes"))
+
+    Libraries that use fsspec, such as pandas, accept mesh:// URLs. A node must be running on this
+    machine. A file that is open for reading is a snapshot, which later writes do not change.
 
     copies is the number of nodes that store each written file. By default, a new file gets the mesh's
     default, and an overwritten file keeps its number.

@@ -43,7 +43,14 @@ class AddingAccumulatorParam(AccumulatorParam[Any]):
 
 
 class Accumulator(Generic[T]):
-    """A sum over tasks. A task counts once, however often it runs. Create one with SparkContext.accumulator."""
+    """A sum over tasks. Create one with SparkContext.accumulator.
+
+        blank = sc.accumulator(0)
+        lines.foreach(lambda line: blank.add(not line))
+        print(blank.value)
+
+    A task counts once, however often it runs. The value changes when an action returns.
+    """
 
     def __init__(self, value: T, accum_param: AccumulatorParam[T], aid: str | None = None) -> None:
         self.aid = aid or os.urandom(8).hex()
@@ -57,6 +64,7 @@ class Accumulator(Generic[T]):
 
     @property
     def value(self) -> T:
+        """The sum so far. Only the driver can read or set it."""
         _check_driver()
         return self._value
 
@@ -66,6 +74,7 @@ class Accumulator(Generic[T]):
         self._value = value
 
     def add(self, term: T) -> None:
+        """Adds a term, in a task or in the driver."""
         task = TaskContext.get()
         with _lock:
             if task is None:

@@ -11,7 +11,11 @@ T = TypeVar("T")
 
 
 class Broadcast(Generic[T]):
-    """A value as it was when SparkContext.broadcast was called. Functions carry only its ID."""
+    """A value as it was when SparkContext.broadcast was called. Functions carry only its ID.
+
+    names = sc.broadcast({1: "one", 2: "two"})
+    numbers.map(lambda n: names.value[n])
+    """
 
     def __init__(self, key: str, path: str | None = None, contents: Any = None) -> None:
         self.key = key
@@ -25,6 +29,7 @@ class Broadcast(Generic[T]):
 
     @property
     def value(self) -> T:
+        """The value. Tasks of one worker share it, so they must not modify it."""
         # Caching the value in the object makes later reads cheap, and functions read it for each element.
         try:
             return self._value
@@ -45,6 +50,7 @@ class Broadcast(Generic[T]):
         """Does nothing: a worker drops the value when it starts a job that does not use it."""
 
     def destroy(self, blocking: bool = False) -> None:
+        """Makes any further use of the variable raise RuntimeError."""
         self.destroyed = True
         vars(self).pop("_value", None)
 

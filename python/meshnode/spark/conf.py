@@ -12,6 +12,13 @@ _SIZE = re.compile(r"(\d+)(?:([kmgt])i?b?|(b))?", re.IGNORECASE)
 
 
 class SparkConf:
+    """The settings of a SparkContext, as strings by key. The setters return this object.
+
+        sc = SparkContext(conf=SparkConf().setAppName("words").set("spark.task.cpus", 2))
+
+    Settings that have no meaning on a mesh are accepted and ignored.
+    """
+
     def __init__(self, loadDefaults: bool = True) -> None:
         self._values: dict[str, str] = {}
 

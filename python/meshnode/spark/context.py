@@ -31,7 +31,13 @@ _LOCAL_MASTER = re.compile(r"local(?:\[(\d+)(?:,\s*\d+)?\])?")
 
 
 class SparkContext:
-    """Runs jobs on the mesh of this machine's node, or on a private node if none is running.
+    """Creates RDDs, and runs their jobs on the mesh of this machine's node.
+
+        with SparkContext(appName="squares") as sc:
+            print(sc.range(100).map(lambda x: x * x).sum())
+
+    If no node is running, it starts a private one. A program has one context at a time. With an
+    appName, attach finds the job of the latest action from any member of the mesh.
 
     The master only sets the default parallelism: local[N] means N, and anything else means the
     mesh's slots. The parameters that configure PySpark's JVM, serializers and profilers are ignored.
@@ -86,6 +92,7 @@ class SparkContext:
 
     @classmethod
     def getOrCreate(cls, conf: SparkConf | None = None) -> SparkContext:
+        """Returns the running context, or else a new one with conf."""
         with cls._lock:
             return SparkContext._active or cls(conf=conf)
 
@@ -110,6 +117,7 @@ class SparkContext:
         raise TypeError("only the driver can use a SparkContext, so a task's function must not refer to one")
 
     def parallelize(self, c: Iterable[T], numSlices: int | None = None) -> RDD[T]:
+        """Returns an RDD of a collection's items, in numSlices partitions."""
         site = closures.call_site()
         count = self.defaultParallelism if numSlices is None else check_count(numSlices, plan.MAX_TASKS)
         if isinstance(c, range):
@@ -117,9 +125,11 @@ class SparkContext:
         return RDD(self, sources.local_data(site, self.runner.scratch(), sources.slices(list(c), count)))
 
     def range(self, start: int, end: int | None = None, step: int = 1, numSlices: int | None = None) -> RDD[int]:
+        """Returns an RDD of the integers that the built-in range would yield."""
         return self.parallelize(range(0, start, step) if end is None else range(start, end, step), numSlices)
 
     def emptyRDD(self) -> RDD[Any]:
+        """Returns an RDD without elements."""
         return self.parallelize(range(0), 1)
 
     def textFile(self, name: paths.Path, minPartitions: int | None = None, use_unicode: bool = True) -> RDD[str]:
@@ -129,14 +139,17 @@ class SparkContext:
     def wholeTextFiles(
         self, path: paths.Path, minPartitions: int | None = None, use_unicode: bool = True
     ) -> RDD[tuple[str, str]]:
+        """Returns a pair of the name and the text of each file."""
         least = self._least(minPartitions)
         return self._read(sources.whole_files, self.runner.scratch(), path, least, self._slots(), use_unicode)
 
     def binaryFiles(self, path: paths.Path, minPartitions: int | None = None) -> RDD[tuple[str, bytes]]:
+        """Returns a pair of the name and the bytes of each file."""
         least = self._least(minPartitions)
         return self._read(sources.whole_files, self.runner.scratch(), path, least, self._slots(), False)
 
     def binaryRecords(self, path: paths.Path, recordLength: int) -> RDD[bytes]:
+        """Reads files as records of recordLength bytes."""
         if operator.index(recordLength) < 1:
             raise ValueError(f"recordLength must be at least 1, not {recordLength}")
         return self._read(sources.records, path, recordLength, self._slots())
@@ -146,9 +159,11 @@ class SparkContext:
         return self._read(sources.pickles, name)
 
     def union(self, rdds: Sequence[RDD[T]]) -> RDD[T]:
+        """Returns the elements of all the RDDs, including duplicates."""
         return rdds[0].concatenated(rdds[1:]) if rdds else self.emptyRDD()
 
     def broadcast(self, value: T) -> Broadcast[T]:
+        """Takes a snapshot of a value, which is sent to workers apart from the functions that use it."""
         needs, path = closures.Needs(), self.runner.scratch()
         with open(path, "wb") as file:
             file.write(needs.dumps(value))
@@ -157,6 +172,7 @@ class SparkContext:
         return broadcast
 
     def accumulator(self, value: T, accum_param: AccumulatorParam[T] | None = None) -> Accumulator[T]:
+        """Returns a sum that starts at value. Any type but a number needs an accum_param."""
         if accum_param is None:
             kind = next((kind for kind in (int, float, complex) if isinstance(value, kind)), None)
             if kind is None:
@@ -205,9 +221,11 @@ class SparkContext:
         return [element for index in chosen for element in results[index]]
 
     def cancelAllJobs(self) -> None:
+        """Cancels the actions that this context is running."""
         self.runner.cancel_all()
 
     def getConf(self) -> SparkConf:
+        """Returns a copy of the settings."""
         return SparkConf().setAll(self._conf.getAll())
 
     def setCheckpointDir(self, dirName: str) -> None:

@@ -11,6 +11,12 @@ ARCHIVES = (".zip", ".egg", ".whl")
 
 
 class SparkFiles:
+    """Finds the files that SparkContext.addFile has sent, in the driver and in tasks.
+
+    sc.addFile("stopwords.txt")
+    rdd.map(lambda word: word in open(SparkFiles.get("stopwords.txt")).read())
+    """
+
     root: str | None = None  # the directory with this process's copies
 
     @classmethod

@@ -53,6 +53,7 @@ class Job:
             return closures.loads(self._program.finish)(self)
 
     def cancel(self) -> None:
+        """Stops the job, unless it has already ended."""
         with api.at(self.folder):
             try:
                 api.call(f"/v1/jobs/{self.id}/cancel", {})

@@ -88,14 +88,17 @@ class Lineage(Generic[T]):
         return cast("RDD[T]", self)
 
     def getNumPartitions(self) -> int:
+        """Returns the number of partitions, which is the number of tasks that compute this RDD."""
         return self.ctx.runner.count_partitions(self._pending()[0])
 
     def toDebugString(self) -> bytes:
+        """Describes the steps that compute this RDD, a line for each."""
         nodes = reversed(plan.ancestry(self._to_node(), lambda node: node.stored is not None))
         lines = (f"({n.partitions}) {n.kind.value}: {n.site}{' [stored]' if n.stored else ''}" for n in nodes)
         return "\n".join(lines).encode()
 
     def cache(self) -> RDD[T]:
+        """Is persist with the default level."""
         return self.persist()
 
     def persist(self, storageLevel: StorageLevel = StorageLevel.MEMORY_ONLY) -> RDD[T]:
@@ -107,6 +110,7 @@ class Lineage(Generic[T]):
         return cast("RDD[T]", self)
 
     def unpersist(self, blocking: bool = False) -> RDD[T]:
+        """Makes later actions compute this RDD again. It frees no disk space at once."""
         if self.is_cached and not self.is_checkpointed:
             self._to_node().stored = None
         return self.persist(StorageLevel.NONE)
@@ -120,6 +124,7 @@ class Lineage(Generic[T]):
         self._fix()
 
     def isCheckpointed(self) -> bool:
+        """Reports whether an action has stored this RDD since checkpoint was called."""
         return self.is_checkpointed and self._to_node().stored is not None
 
     localCheckpoint = checkpoint

@@ -30,24 +30,30 @@ Hash = Callable[[Any], int]
 
 class PairTransformations(Transformations[T]):
     def keys(self) -> RDD[Any]:
+        """Returns the key of each pair."""
         return self._then(steps.mapped, operator.itemgetter(0))
 
     def values(self) -> RDD[Any]:
+        """Returns the value of each pair."""
         return self._then(steps.mapped, operator.itemgetter(1))
 
     def mapValues(self, f: Unary) -> Pairs:
+        """Replaces each pair's value with f(value)."""
         return self._then(steps.values_mapped, f, keeps_keys=True)
 
     def flatMapValues(self, f: Callable[[Any], Iterable[Any]]) -> Pairs:
+        """Returns a pair with the same key for each item of f(value)."""
         return self._then(steps.values_flat_mapped, f, keeps_keys=True)
 
     def sampleByKey(self, withReplacement: bool, fractions: Mapping[Any, float], seed: int | None = None) -> RDD[T]:
+        """Is like sample, with a fraction for each key."""
         for fraction in fractions.values():
             check_fraction(fraction)
         seed = choose_seed(seed)
         return self._then(steps.sampled, lambda pair: fractions[pair[0]], withReplacement, seed, keeps_keys=True)
 
     def partitionBy(self, numPartitions: int | None, partitionFunc: Hash = portable_hash) -> Pairs:
+        """Moves each pair to the partition partitionFunc(key) % numPartitions."""
         return self._partitioned(self._partitioner(numPartitions, partitionFunc))
 
     def combineByKey(
@@ -58,6 +64,11 @@ class PairTransformations(Transformations[T]):
         numPartitions: int | None = None,
         partitionFunc: Hash = portable_hash,
     ) -> Pairs:
+        """Returns a pair for each key, with a summary of its values.
+
+        createCombiner makes a summary of one value, mergeValue adds a value to a summary, and
+        mergeCombiners merges two summaries.
+        """
         combiner = Combiner(createCombiner, mergeValue, mergeCombiners, closures.call_site())
         partitioner = self._partitioner(numPartitions, partitionFunc)
         if partitioner == self.partitioner:
@@ -67,6 +78,7 @@ class PairTransformations(Transformations[T]):
         return shuffled._then(combining.combine, combiner.merging(), keeps_keys=True)
 
     def reduceByKey(self, func: Binary, numPartitions: int | None = None, partitionFunc: Hash = portable_hash) -> Pairs:
+        """Returns a pair for each key, whose values are combined with an associative and commutative function."""
         return self.combineByKey(None, func, func, numPartitions, partitionFunc)
 
     def aggregateByKey(
@@ -77,6 +89,8 @@ class PairTransformations(Transformations[T]):
         numPartitions: int | None = None,
         partitionFunc: Hash = portable_hash,
     ) -> Pairs:
+        """Folds each key's values into a copy of zeroValue with seqFunc, and merges the results with combFunc."""
+
         def create(value: Any) -> Any:
             return seqFunc(copy.deepcopy(zeroValue), value)
 
@@ -85,6 +99,7 @@ class PairTransformations(Transformations[T]):
     def foldByKey(
         self, zeroValue: Any, func: Binary, numPartitions: int | None = None, partitionFunc: Hash = portable_hash
     ) -> Pairs:
+        """Is like reduceByKey, but starts from a copy of zeroValue in each partition."""
         return self.aggregateByKey(zeroValue, func, func, numPartitions, partitionFunc)
 
     def groupByKey(self, numPartitions: int | None = None, partitionFunc: Hash = portable_hash) -> Pairs:
@@ -96,42 +111,54 @@ class PairTransformations(Transformations[T]):
     def groupBy(
         self, f: Callable[[T], Any], numPartitions: int | None = None, partitionFunc: Hash = portable_hash
     ) -> Pairs:
+        """Returns each result of f with an iterable of the elements that have it."""
         return self.keyBy(f).groupByKey(numPartitions, partitionFunc)
 
     def distinct(self, numPartitions: int | None = None) -> RDD[T]:
+        """Returns each element once."""
         return self._as_keys().reduceByKey(operator.or_, numPartitions).keys()
 
     def cogroup(self, other: RDD[Any], numPartitions: int | None = None) -> Pairs:
+        """Returns (key, (values here, values in other)) for each key of either RDD."""
         return self._together([other], numPartitions, grouping.cogroup)
 
     def groupWith(self, other: RDD[Any], *others: RDD[Any]) -> Pairs:
+        """Is like cogroup, for any number of RDDs."""
         return self._together([other, *others], None, grouping.cogroup)
 
     def join(self, other: RDD[Any], numPartitions: int | None = None) -> Pairs:
+        """Returns (key, (value, other value)) for every two pairs with equal keys."""
         return self._together([other], numPartitions, grouping.join, False, False)
 
     def leftOuterJoin(self, other: RDD[Any], numPartitions: int | None = None) -> Pairs:
+        """Is like join, but keeps the keys that other lacks, with None as its value."""
         return self._together([other], numPartitions, grouping.join, True, False)
 
     def rightOuterJoin(self, other: RDD[Any], numPartitions: int | None = None) -> Pairs:
+        """Is like join, but keeps the keys that only other has, with None as the first value."""
         return self._together([other], numPartitions, grouping.join, False, True)
 
     def fullOuterJoin(self, other: RDD[Any], numPartitions: int | None = None) -> Pairs:
+        """Is like join, but keeps the keys that either side lacks, with None as that side's value."""
         return self._together([other], numPartitions, grouping.join, True, True)
 
     def subtractByKey(self, other: RDD[Any], numPartitions: int | None = None) -> RDD[T]:
+        """Returns the pairs whose keys other lacks."""
         groups = self.cogroup(other.mapValues(lambda _: None), numPartitions)
         return groups._then(steps.values_flat_mapped, lambda sides: () if sides[1] else sides[0], keeps_keys=True)
 
     def subtract(self, other: RDD[Any], numPartitions: int | None = None) -> RDD[T]:
+        """Returns the elements that other lacks."""
         return self.keyBy(lambda x: x).subtractByKey(other._as_keys(), numPartitions).values()
 
     def intersection(self, other: RDD[Any]) -> RDD[T]:
+        """Returns each element that both RDDs have, once."""
         return self._as_keys().cogroup(other._as_keys()).filter(lambda group: all(group[1])).keys()
 
     def sortByKey(
         self, ascending: bool | None = True, numPartitions: int | None = None, keyfunc: KeyFunction = None
     ) -> RDD[T]:
+        """Sorts the pairs by key, or by keyfunc(key)."""
         count, site, ascending = self._count(numPartitions), closures.call_site(), bool(ascending)
         if count == 1:
             ranges = self._shuffled(functools.partial(shuffle.in_order, 1), 1)
@@ -144,6 +171,7 @@ class PairTransformations(Transformations[T]):
         return ranges._then(sorting.sort, keyfunc, ascending)
 
     def sortBy(self, keyfunc: Callable[[T], Any], ascending: bool = True, numPartitions: int | None = None) -> RDD[T]:
+        """Sorts the elements by keyfunc(element)."""
         return self.keyBy(keyfunc).sortByKey(ascending, numPartitions).values()
 
     def repartitionAndSortWithinPartitions(
@@ -153,6 +181,7 @@ class PairTransformations(Transformations[T]):
         ascending: bool = True,
         keyfunc: KeyFunction = None,
     ) -> RDD[T]:
+        """Is like partitionBy, and sorts each partition by key."""
         return self.partitionBy(numPartitions, partitionFunc)._then(sorting.sort, keyfunc, ascending, keeps_keys=True)
 
     def _as_keys(self) -> Pairs:

@@ -38,9 +38,18 @@ _MIN_FAN_IN = 8
 
 
 class RDD(PairTransformations[T]):
-    """A lazy, partitioned collection with the methods of PySpark's RDD; see docs/reference/spark.md."""
+    """A lazy, partitioned collection with the methods of PySpark's RDD. Get one from a SparkContext.
+
+        lengths = sc.textFile("books").flatMap(str.split).map(len)
+        print(lengths.mean())
+
+    A transformation, such as map, only returns another RDD. An action, such as collect, runs a job
+    on the mesh. Each action computes its elements again, so cache an RDD that several use. Methods
+    that work by key need elements that are pairs of a key and a value.
+    """
 
     def collect(self) -> list[T]:
+        """Returns all elements in a list."""
         elements: list[T] = self._act(_collect)
         return elements
 
@@ -53,13 +62,17 @@ class RDD(PairTransformations[T]):
         return self.run(_collect).elements()
 
     def collectAsMap(self) -> dict[Any, Any]:
+        """Returns all pairs in a dictionary, which keeps one value for each key."""
         pairs: dict[Any, Any] = self._summarize(iter, dict)
         return pairs
 
     def foreach(self, f: Callable[[T], object]) -> None:
+        """Calls f with each element, on the workers."""
         self.map(f).foreachPartition(iter)
 
     def foreachPartition(self, f: Callable[[Iterator[T]], object]) -> None:
+        """Calls f with an iterator over each partition, on the workers."""
+
         def visit(elements: Iterator[T]) -> tuple[()]:
             result = f(elements)
             collections.deque(result if isinstance(result, Iterator) else (), 0)
@@ -68,56 +81,71 @@ class RDD(PairTransformations[T]):
         self._summarize(visit, lambda nothing: None)
 
     def count(self) -> int:
+        """Returns the number of elements."""
         return int(self._summarize(steps.counted, sum))
 
     def sum(self) -> Any:
+        """Returns the sum of the elements."""
         return self._summarize(lambda elements: [sum(elements)], sum)
 
     def reduce(self, f: Callable[[T, T], T]) -> T:
+        """Combines the elements with an associative function. It raises ValueError if there are none."""
         result: T = self._only(functools.partial(summaries.reduced, f))
         return result
 
     def fold(self, zeroValue: T, op: Callable[[T, T], T]) -> T:
+        """Is like reduce, but starts from zeroValue in each partition, and again to merge their results."""
         return self.aggregate(zeroValue, op, op)
 
     def aggregate(self, zeroValue: U, seqOp: Callable[[U, T], U], combOp: Callable[[U, U], U]) -> U:
+        """Folds each partition into zeroValue with seqOp, and merges the results with combOp."""
         merge = functools.partial(summaries.folded, zeroValue, combOp)
         result: U = self._summarize(lambda elements: [summaries.folded(zeroValue, seqOp, elements)], merge)
         return result
 
     def treeReduce(self, f: Callable[[T, T], T], depth: int = 2) -> T:
+        """Is like reduce, but merges the results of partitions in up to depth rounds."""
         totals: RDD[T] = self._then(summaries.reduced, f)
         return totals._narrowed(f, depth).reduce(f)
 
     def treeAggregate(self, zeroValue: U, seqOp: Callable[[U, T], U], combOp: Callable[[U, U], U], depth: int = 2) -> U:
+        """Is like aggregate, but merges the results of partitions in up to depth rounds."""
         totals: RDD[U] = self._then(lambda elements: [summaries.folded(zeroValue, seqOp, elements)])
         return totals._narrowed(combOp, depth).reduce(combOp)
 
     def max(self, key: Callable[[T], Any] | None = None) -> T:
+        """Returns the largest element. It raises ValueError if there are none."""
         result: T = self._only(functools.partial(summaries.extreme, max, key))
         return result
 
     def min(self, key: Callable[[T], Any] | None = None) -> T:
+        """Returns the smallest element. It raises ValueError if there are none."""
         result: T = self._only(functools.partial(summaries.extreme, min, key))
         return result
 
     def stats(self) -> StatCounter:
+        """Returns the count, mean, variance and range of the elements, from one job."""
         counter: StatCounter = self._statistic(lambda counter: counter)
         return counter
 
     def mean(self) -> Any:
+        """Returns the arithmetic mean of the elements."""
         return self._statistic(StatCounter.mean)
 
     def variance(self) -> Any:
+        """Returns the population variance, which divides by the count."""
         return self._statistic(StatCounter.variance)
 
     def stdev(self) -> Any:
+        """Returns the square root of variance."""
         return self._statistic(StatCounter.stdev)
 
     def sampleVariance(self) -> Any:
+        """Returns the sample variance, which divides by the count minus one."""
         return self._statistic(StatCounter.sampleVariance)
 
     def sampleStdev(self) -> Any:
+        """Returns the square root of sampleVariance."""
         return self._statistic(StatCounter.sampleStdev)
 
     def histogram(self, buckets: int | Sequence[Any]) -> tuple[Sequence[Any], list[int]]:
@@ -140,6 +168,7 @@ class RDD(PairTransformations[T]):
         return result
 
     def countByValue(self) -> dict[T, int]:
+        """Returns how often each element occurs."""
         site = closures.call_site()
         merge = functools.partial(summaries.table, Combiner(None, operator.add, operator.add, site))
         counts: dict[T, int] = self._summarize(
@@ -148,9 +177,11 @@ class RDD(PairTransformations[T]):
         return counts
 
     def countByKey(self) -> dict[Any, int]:
+        """Returns the number of pairs with each key."""
         return self.keys().countByValue()
 
     def countApproxDistinct(self, relativeSD: float = 0.05) -> int:
+        """Estimates the number of distinct elements, with a relative standard deviation of relativeSD."""
         bits = max(_MIN_BITS, math.ceil(2 * math.log2(1.054 / relativeSD))) if relativeSD > 0 else math.inf
         if bits > _MAX_BITS:
             raise ValueError(f"relativeSD must be at least 0.0003, not {relativeSD}: use distinct().count()")
@@ -158,17 +189,21 @@ class RDD(PairTransformations[T]):
         return int(self._summarize(lambda elements: [sketch(elements)], summaries.cardinality))
 
     def reduceByKeyLocally(self, func: Binary) -> dict[Any, Any]:
+        """Is like reduceByKey, but returns a dictionary and needs no shuffle."""
         merge = functools.partial(summaries.table, Combiner(None, func, func, closures.call_site()))
         totals: dict[Any, Any] = self._summarize(lambda pairs: merge(pairs).items(), merge)
         return totals
 
     def lookup(self, key: Any) -> list[Any]:
+        """Returns the values of the pairs with a key."""
         return self._then(lambda pairs: (pair[1] for pair in pairs if pair[0] == key)).collect()
 
     def top(self, num: int, key: Callable[[T], Any] | None = None) -> list[T]:
+        """Returns the num largest elements, in descending order."""
         return self._ordered(num, key, True)
 
     def takeOrdered(self, num: int, key: Callable[[T], Any] | None = None) -> list[T]:
+        """Returns the num smallest elements, in ascending order."""
         if num < 0:
             raise ValueError(f"num must not be negative, not {num}")
         return self._ordered(num, key, False)
@@ -188,11 +223,13 @@ class RDD(PairTransformations[T]):
         return taken if len(taken) == num else (taken + first(heads.run(only=range(1, plan.MAX_TASKS))))[:num]
 
     def first(self) -> T:
+        """Returns the first element. It raises ValueError if there are none."""
         for element in self.take(1):
             return element
         raise ValueError("RDD is empty")
 
     def isEmpty(self) -> bool:
+        """Reports whether there are no elements."""
         return not self._then(lambda elements: (None for _ in elements)).take(1)
 
     def takeSample(self, withReplacement: bool, num: int, seed: int | None = None) -> list[T]:
@@ -213,6 +250,7 @@ class RDD(PairTransformations[T]):
         return sample
 
     def saveAsTextFile(self, path: paths.Path, compressionCodecClass: str | None = None) -> None:
+        """Writes a line for each element into a new local or mesh:// directory, with a file for each partition."""
         if compressionCodecClass not in (None, _GZIP):
             unsupported.refuse(f"the codec {compressionCodecClass}", f"use {_GZIP}")
         self._save(path, *((formats.write_gzip, ".gz") if compressionCodecClass else (formats.write_lines, "")))

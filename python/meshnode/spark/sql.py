@@ -36,6 +36,8 @@ class Builder:
 
 
 class SparkSession:
+    """Holds a SparkContext: SparkSession.builder.getOrCreate().sparkContext. It has no DataFrames."""
+
     builder = Builder({})
 
     def __init__(self, sparkContext: SparkContext) -> None:

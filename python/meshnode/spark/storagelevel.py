@@ -6,6 +6,8 @@ from typing import ClassVar
 
 
 class StorageLevel:
+    """The argument of RDD.persist. Every level but NONE stores the partitions on the disks of nodes."""
+
     NONE: ClassVar[StorageLevel]
     DISK_ONLY: ClassVar[StorageLevel]
     DISK_ONLY_2: ClassVar[StorageLevel]

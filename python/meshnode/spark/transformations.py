@@ -31,31 +31,39 @@ def check_fraction(fraction: float) -> None:
 
 class Transformations(Lineage[T]):
     def map(self, f: Callable[[T], U], preservesPartitioning: bool = False) -> RDD[U]:
+        """Returns f(element) for each element."""
         return self._then(steps.mapped, f, keeps_keys=preservesPartitioning)
 
     def flatMap(self, f: Callable[[T], Iterable[U]], preservesPartitioning: bool = False) -> RDD[U]:
+        """Returns the items of f(element) for each element."""
         return self._then(steps.flat_mapped, f, keeps_keys=preservesPartitioning)
 
     def filter(self, f: Callable[[T], Any]) -> RDD[T]:
+        """Returns the elements for which f is true."""
         return self._then(steps.filtered, f, keeps_keys=True)
 
     def mapPartitions(self, f: Callable[[Iterator[T]], Iterable[U]], preservesPartitioning: bool = False) -> RDD[U]:
+        """Replaces each partition with the items that f returns for an iterator over it."""
         return self._then(f, keeps_keys=preservesPartitioning)
 
     def mapPartitionsWithIndex(
         self, f: Callable[[int, Iterator[T]], Iterable[U]], preservesPartitioning: bool = False
     ) -> RDD[U]:
+        """Is like mapPartitions, but f first receives the partition's index."""
         return self._then(steps.with_index, f, keeps_keys=preservesPartitioning)
 
     mapPartitionsWithSplit = mapPartitionsWithIndex
 
     def glom(self) -> RDD[list[T]]:
+        """Returns a list of the elements of each partition."""
         return self._then(lambda elements: [list(elements)])
 
     def keyBy(self, f: Callable[[T], U]) -> RDD[tuple[U, T]]:
+        """Returns (f(element), element) for each element."""
         return self._then(steps.keyed, f)
 
     def pipe(self, command: str, env: dict[str, str] | None = None, checkCode: bool = False) -> RDD[str]:
+        """Writes each partition to a command as lines, and returns the lines that it prints."""
         return self._then(steps.piped, command, env or {}, checkCode)
 
     def sample(self, withReplacement: bool, fraction: float, seed: int | None = None) -> RDD[T]:
@@ -64,6 +72,7 @@ class Transformations(Lineage[T]):
         return self._then(steps.sampled, lambda _: fraction, withReplacement, choose_seed(seed), keeps_keys=True)
 
     def randomSplit(self, weights: Sequence[float], seed: int | None = None) -> list[RDD[T]]:
+        """Assigns each element at random to one of several RDDs, in proportion to weights."""
         if any(weight < 0 for weight in weights) or not sum(weights) > 0:
             raise ValueError(f"the weights must not be negative, and one must be positive: {list(weights)}")
         sums, seed = list(itertools.accumulate(weights, initial=0)), choose_seed(seed)
@@ -76,6 +85,7 @@ class Transformations(Lineage[T]):
         ]
 
     def union(self, other: RDD[U]) -> RDD[T | U]:
+        """Returns the elements of both RDDs, including duplicates."""
         others: list[Any] = [other]
         return self.concatenated(others)  # type: ignore[return-value]
 
@@ -87,6 +97,7 @@ class Transformations(Lineage[T]):
         return self._with_all(grouping.product, other)
 
     def repartition(self, numPartitions: int) -> RDD[T]:
+        """Spreads the elements over numPartitions partitions, with a shuffle."""
         count = check_count(numPartitions)
         return self._shuffled(functools.partial(shuffle.in_turn, count), count)
 
@@ -95,16 +106,19 @@ class Transformations(Lineage[T]):
         return self.repartition(numPartitions) if shuffle else self._coalesced(numPartitions)
 
     def zip(self, other: RDD[U]) -> RDD[tuple[T, U]]:
+        """Pairs the elements by position. The partitions of both RDDs must have the same sizes."""
         counts = self.getNumPartitions(), other.getNumPartitions()
         if counts[0] != counts[1]:
             raise ValueError(f"zip needs equal numbers of partitions, not {counts}: use zipWithIndex and join")
         return self._zipped([self, other], functools.partial(steps.zipped, closures.call_site()))
 
     def zipWithIndex(self) -> RDD[tuple[T, int]]:
+        """Returns (element, index) for each element, counting from 0."""
         source = self._once()
         return source._with_all(steps.numbered, source._then(steps.counted))
 
     def zipWithUniqueId(self) -> RDD[tuple[T, int]]:
+        """Is like zipWithIndex, but the numbers may have gaps, so the partitions need not be counted."""
         return self._then(steps.identified)
 
     def _coalesced(self, count: int) -> RDD[T]:
