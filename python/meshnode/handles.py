@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import operator
 from typing import Any, Generic, TypeVar
 
-from ._pickling import blob_cache, messages, unpickling
+from ._pickling import blob_cache, messages
 from ._pickling.blob_store import store
 from ._pickling.blobs import Blob
 from ._pickling.parcels import Parcel, Writer
@@ -34,7 +35,7 @@ class Handle(Generic[T]):
 
     def __reduce__(self) -> Any:
         """Pickles the value itself, for receivers that cannot fetch it, such as a job or a queue."""
-        return unpickling.same, (self.get(),)
+        return operator.getitem, ((self.get(),), 0)  # names no module of this package, so any release loads it
 
     def __copy__(self) -> Handle[T]:
         return self

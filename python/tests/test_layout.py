@@ -125,6 +125,11 @@ class TestMovedModules(unittest.TestCase):
         self.assertEqual(pickle.loads(handle), 7)
         self.assertEqual(repr(pickle.loads(status)), repr(jobs.Status("finished", 3, 2, 1, 0, "")))
 
+    def test_handle_is_stored_in_a_form_that_the_release_loads(self) -> None:
+        stored = pickle.dumps(meshnode.put(7))
+        self.assertNotIn(b"meshnode", stored)
+        self.assertEqual(pickle.loads(stored), 7)
+
     def test_cache_keys_name_the_first_path(self) -> None:
         released = digests._join("installed meshnode.jobs.job.submit")
         self.assertEqual(digests.Hasher()._definition(meshnode.submit), released)

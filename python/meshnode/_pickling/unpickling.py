@@ -285,6 +285,7 @@ def in_main(name: str) -> Any:
 
 
 def same(value: Any) -> Any:
+    """Earlier releases named this function in the items of jobs, for the value of a Handle."""
     return value
 
 
