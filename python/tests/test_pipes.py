@@ -110,6 +110,12 @@ class TestPipes(SharedObjectTest):
         self.start(send, theirs, "hello")
         self.assertEqual(self.receive(ours), "hello")
 
+    def test_method_of_an_end_as_the_target(self) -> None:
+        reader, writer = Pipe(False)
+        self.start(writer.send, "hello")
+        writer.close()
+        self.assertEqual(self.receive(reader), "hello")
+
     def test_descriptors_are_refused(self) -> None:
         ours, theirs = Pipe()
         self.start(send_descriptor, theirs)

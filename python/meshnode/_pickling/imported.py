@@ -29,10 +29,12 @@ _adopted: dict[Home, bytes] = {}
 
 
 def reduce_method(method: Any) -> Any:
-    """Reduces a method that a module exports from a hidden object, such as random.seed."""
+    """Reduces a method that a module exports from a hidden object, such as random.seed, or one of a pipe."""
     owner = method.__self__
     if owner is None or isinstance(owner, (type, types.ModuleType)):
         return NotImplemented
+    if hasattr(type(owner), "recv_bytes_into"):  # an end of a pipe has another class in the receiver
+        return getattr, (owner, method.__name__)
     module = type(owner).__module__
     if module != unpickling.MAIN:
         for name, value in _attributes(sys.modules.get(module)):
