@@ -53,7 +53,7 @@ func TestReleasedBatchWork(t *testing.T) {
 	t.Run("python", func(t *testing.T) {
 		python := needs.Python(t)
 		if err := exec.Command(python, "-c", "import sys; assert sys.version_info[:2] == (3, 11)").Run(); err != nil {
-			t.Skipf("NOT RUN: Python 3.11 wrote the job and the cached results, and %s is another version", python)
+			needs.NotRun(t, "the job and the cached results need Python 3.11, which wrote them, and %s is another version", python)
 		}
 		serveSocket(t, n, dir)
 		cmd := exec.CommandContext(ctx, python, "-B", "testdata/cabddc15.py", "read", strconv.FormatInt(written.Unix(), 10))
