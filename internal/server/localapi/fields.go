@@ -40,6 +40,7 @@ policy: +tries +script +job_slots +no_backups +verify +spot_check
 require reserve: cores memory labels +milli_gpus +gpu_memory +resources +nodes +network
 /v1/jobs/*/retry: script files after timeout memory resume
 /v1/calls: command files func name workers once process require node here inside +commands +secrets +reserve
+/v1/calls: +contents
 /v1/fs/lock /v1/fs/retain: op path holder epoch roots full
 /v1/fs/write info: path kind cid size mode mod_time target copies by conflict_of holders copies_wanted new +base
 base: cid strict keep_mode

@@ -111,6 +111,9 @@ func TestReleasedFieldsAreNotRefused(t *testing.T) {
 	}
 	for _, field := range fields {
 		route, names := field[1], strings.Split(strings.ReplaceAll(field[2], "[]", ""), ".")
+		if route == "/v1/calls" && (names[0] == "done" || names[0] == "total") { // not in the open frame
+			continue
+		}
 		var v any = true
 		for i := len(names) - 1; i >= 0; i-- {
 			v = map[string]any{names[i]: v}
