@@ -93,6 +93,6 @@ func (n *simNode) collect(span *simSpan) {
 		n.perform(n.worker.Recalled(n.now(), n.s.job, todo[0].Task))
 	}
 	for _, e := range done {
-		n.conclude(e.Start, e.took, goesOn[e.Task])
+		n.awaitRoom(e.Task, e.took, func() { n.conclude(e.Start, e.took, goesOn[e.Task]) })
 	}
 }

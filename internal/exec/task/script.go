@@ -47,15 +47,21 @@ func (t *running) lastAttempt() bool { return t.attempt >= t.w.Manifest.Policy.T
 
 // note adds a line from the worker to the task's log and to its live streams.
 func (t *running) note(text string) {
-	line := "meshnode: " + text + "\n"
-	_, _ = t.log.Write([]byte(line)) // none of these writers fails
-	if t.w.LiveLog != nil {
-		_, _ = t.w.LiveLog.Write([]byte(line))
+	_, _ = io.WriteString(t.log, noteLine(text)) // never fails
+	t.w.Note(text)
+}
+
+// Note adds a line from the worker to the task's live streams.
+func (w *Work) Note(text string) {
+	if w.LiveLog != nil {
+		_, _ = io.WriteString(w.LiveLog, noteLine(text)) // neither writer fails
 	}
-	if t.w.LiveOutput != nil {
-		_ = shellcmd.NewReportWriter(t.w.LiveOutput).Note(text)
+	if w.LiveOutput != nil {
+		_ = shellcmd.NewReportWriter(w.LiveOutput).Note(text)
 	}
 }
+
+func noteLine(text string) string { return "meshnode: " + text + "\n" }
 
 // runGuest runs a program in a subprocess. For a script, it adds live output and checkpoints.
 func (t *running) runGuest(ctx context.Context, r subprocess.Run) (subprocess.Report, error) {

@@ -96,10 +96,11 @@ func (x *executor) run(ctx context.Context, w task.Work) outcome {
 		began = time.Now()
 	}
 	// Nothing else refers to the output before the run ends, which may be many collections away.
-	hold, live := x.Store.Hold(), x.logs.Begin(w.Job, w.Task)
-	defer hold.Release()
-	w.Store, w.LiveLog = hold, live
+	store, live := x.newOutputStore(&o, began), x.logs.Begin(w.Job, w.Task)
+	defer store.Release()
+	w.Store, w.LiveLog = store, live
 	defer x.prepareScript(&w)()
+	store.note = w.Note
 	out, err := x.Runner.Run(ctx, w)
 	if err == nil && x.Lies > 0 && rand.Float64() < x.Lies {
 		out.Block = fmt.Appendf(nil, "a lie of %s about task %s\n", x.Cluster.Name(), w.Task)
@@ -221,11 +222,12 @@ func (x *executor) reportBatch(ctx context.Context, batch []outcome) {
 		}
 	}
 	if err := x.Store.PutBlocks(ctx, inlined); err != nil {
-		for _, o := range batch {
-			run := x.failure(&o.receipt, fmt.Errorf("storing the output: %w", err))
-			x.loop.post(ctx, func(now time.Time) { x.loop.publishFailure(now, o.receipt.Job, run) })
-		}
-		return
+		batch = slices.DeleteFunc(slices.Clone(batch), func(o outcome) bool {
+			if o.receipt.Block != nil {
+				x.Group.Go(func() { x.reportLate(ctx, o) })
+			}
+			return o.receipt.Block != nil
+		})
 	}
 	byJob := map[protocol.CID][]outcome{}
 	for _, o := range batch {
@@ -280,6 +282,7 @@ func (x *executor) replicate(ctx context.Context, o outcome, receipt protocol.Si
 	if r.Log.Defined() {
 		q.Roots = append(q.Roots, r.Log)
 	}
+	defer x.Store.Guard(q.Roots)() // the ledger keeps them only once the receipt is published
 	plan := scheduler.CopiesOf(r.Job, m, r.Task, r.Size, r.Took)
 	targets, copies := plan.Targets(x.id, x.Cluster.StoringIn(x.Cluster.Home(m))), plan.Count
 	if len(o.holders) > 0 { // a reused result stays where it is, and this node has no copy to count

@@ -32,6 +32,7 @@ var (
 )
 
 var testFuncs = map[string]task.Func{
+	"emit@1": emit,
 	"hang@1": func(ctx context.Context, _ io.Reader, _, _ io.Writer) error {
 		<-ctx.Done()
 		return ctx.Err()
@@ -71,7 +72,7 @@ func (r *fakeRepair) Forget(job protocol.CID)       { r.groups.Delete(job) }
 
 func startMesh(t *testing.T, nodes int) *testMesh {
 	tm := &testMesh{nodes: make([]*testNode, nodes)}
-	has := protocol.Needs{Kinds: []protocol.ProgramKind{protocol.Func}, Funcs: []string{"hang@1", "upper@1"}, Cores: 1, Memory: 1 << 30}
+	has := protocol.Needs{Kinds: []protocol.ProgramKind{protocol.Func}, Funcs: []string{"emit@1", "hang@1", "upper@1"}, Cores: 1, Memory: 1 << 30}
 	tm.Mesh = clustertest.New(t, clustertest.Config{Members: nodes, Capabilities: has, Setup: func(m *clustertest.Member) {
 		if m.Index < nodes {
 			tm.nodes[m.Index] = newTestNode(t, tm, m)
