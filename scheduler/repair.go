@@ -186,6 +186,17 @@ func (r *Repair) SetAbsent(id peer.ID, since time.Time) {
 	}
 }
 
+// EndGrace ends the grace period of the absent nodes that removed reports, because they cannot
+// return with their copies.
+func (r *Repair) EndGrace(now time.Time, removed func(peer.ID) bool) {
+	for id := range r.absent {
+		if removed(id) {
+			delete(r.absent, id)
+			r.review(now.Add(memberDebounce))
+		}
+	}
+}
+
 // review schedules an evaluation of all groups no later than at.
 func (r *Repair) review(at time.Time) {
 	if r.reviewAt.IsZero() || at.Before(r.reviewAt) {

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/lifetime"
@@ -132,6 +133,7 @@ func (l *Loop) PinsChanged(bucket int) {
 func (l *Loop) refreshMembers() {
 	l.update(func(now time.Time, m *scheduler.Repair) {
 		m.SetMembers(now, l.cfg.Cluster.Nodes())
+		m.EndGrace(now, func(id peer.ID) bool { return !l.cfg.Cluster.HasRole(id, protocol.RoleStore) })
 		l.shortage = nil
 	})
 }

@@ -63,6 +63,26 @@ func TestLastCopyIsDuplicated(t *testing.T) {
 	})
 }
 
+// TestRemovedNodeIsNotAwaited removes a holder that is already offline.
+func TestRemovedNodeIsNotAwaited(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		r := start(t, 4)
+		root := cidOf("three copies")
+		order := r.ranked(root)
+		for _, n := range order[:3] {
+			n.Write("three copies")
+		}
+		r.pin(root, 3, order[:3]...)
+		time.Sleep(time.Minute)
+		r.Kill(order[0].Index)
+		time.Sleep(time.Minute)
+		r.wantCopies("during the grace period", root, 2)
+		r.SetRoles(order[0].Index)
+		time.Sleep(10 * time.Second)
+		r.wantCopies("after the removal", root, 3)
+	})
+}
+
 // TestAnyHolderDuplicatesLastCopy uses an intermediate result, which no coordinator restores.
 func TestAnyHolderDuplicatesLastCopy(t *testing.T) {
 	clustertest.Run(t, func(t *testing.T) {

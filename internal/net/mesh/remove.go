@@ -158,6 +158,7 @@ func (m *Mesh) enforceRemovals() {
 		return
 	}
 	m.view.Refresh(time.Now())
+	m.view.Notify() // repair stops waiting for a removed member, even one that was already offline
 	for _, p := range m.host.Network().Peers() {
 		if out := m.roster.RemovalOf(p); out != nil {
 			if out.By != m.id.ID {
