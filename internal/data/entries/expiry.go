@@ -3,16 +3,17 @@ package entries
 import (
 	"time"
 
+	"github.com/meshnode/meshnode/internal/data/pins"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
 
 const (
-	// backupAge is how long a tombstone of the namespace is kept at least, even if every member has
-	// seen it. A node restored from an older backup may bring deleted names back.
+	// backupAge is how long a tombstone of the namespace or of a user's pin is kept at least, even if
+	// every member has seen it. A node restored from an older backup may bring deleted names back.
 	backupAge = 90 * 24 * time.Hour
-	// forgetAfter is how long memos, locks and the tombstones of pins are kept. A pin that returns
-	// after that only costs space.
+	// forgetAfter is how long memos, locks and the tombstones of files' pins are kept. The tree
+	// removes such a pin again if it returns, because no file needs it.
 	forgetAfter = 30 * 24 * time.Hour
 	// expireEvery is how often expired entries are dropped.
 	expireEvery = time.Hour
@@ -23,7 +24,7 @@ func (e *Entries) latestHorizon() int64 { return e.cfg.Clock().Add(-backupAge).U
 
 // expired reports whether an entry may be dropped.
 func (e *Entries) expired(entry *protocol.Entry) bool {
-	if entry.Space.IsNamespace() {
+	if entry.Space.IsNamespace() || pins.IsUserPin(entry.EntryName) {
 		return entry.Deleted && entry.Stamp.At < e.coverage.horizon()
 	}
 	return (entry.Deleted || entry.Space != protocol.SpacePins) && entry.Stamp.At < e.cfg.Clock().Add(-forgetAfter).UnixMicro()

@@ -169,7 +169,7 @@ func (e *Entries) round(ctx context.Context) time.Duration {
 	e.expirePromises()
 	if expire {
 		// If all members have identical copies, each has seen every tombstone.
-		if m.small() && m.isEveryone(m.live) && !slices.ContainsFunc(shards, func(o *outcome) bool { return o.namespace && (o.failed || o.differed) }) {
+		if m.small() && m.isEveryone(m.live) && !slices.ContainsFunc(shards, func(o *outcome) bool { return o.failed || o.namespace && o.differed }) {
 			e.warn(e.coverage.advance(horizon))
 		}
 		e.rounds.expiredAt = time.Now()

@@ -46,7 +46,7 @@ type value struct {
 
 // Name returns the name of the pin's entry.
 func (p Pin) Name() protocol.EntryName {
-	suffix := "/pin"
+	suffix := userSuffix
 	if p.Path != "" {
 		sum := sha256.Sum256([]byte(p.Path))
 		suffix = "/fs-" + strings.ToLower(base32.HexEncoding.WithPadding(base32.NoPadding).EncodeToString(sum[:16]))
@@ -55,6 +55,14 @@ func (p Pin) Name() protocol.EntryName {
 		suffix += "-" + strconv.FormatUint(p.ID, 32)
 	}
 	return protocol.EntryName{Space: protocol.SpacePins, Key: p.CID.String() + suffix}
+}
+
+// userSuffix ends the key of a user's pin.
+const userSuffix = "/pin"
+
+// IsUserPin reports whether an entry is a user's pin, rather than that of a file.
+func IsUserPin(name protocol.EntryName) bool {
+	return name.Space == protocol.SpacePins && strings.HasSuffix(name.Key, userSuffix)
 }
 
 // Bucket returns the bucket of all pins of a DAG.
