@@ -12,7 +12,7 @@ import (
 // free space (rule R17).
 
 // The least time for which a run waits for space for its output; see OutputWait. An at-most-once
-// task waits longer, because giving up loses its output for good.
+// task waits longer, because giving up loses its output permanently.
 const (
 	minOutputWait     = 10 * time.Minute
 	minOnceOutputWait = time.Hour
