@@ -17,10 +17,10 @@ func newDemo(a *app) *cobra.Command {
 		Short: "Count words on 50 nodes while ten of them are killed",
 		Long: `Count words on 50 nodes while ten of them are killed.
 
-The demo starts real nodes on loopback inside this process and counts the words of the Go
-source tree, or of --in. During the job it kills ten nodes, including the submitter and
-one coordinator. It then compares the result byte for byte with a sequential count. The
-exit status is 1 if they differ.`,
+The demo starts real nodes on loopback inside this process and counts the words of
+generated text, or of --in. During the job it kills ten nodes, including the submitter
+and one coordinator. It then compares the result byte for byte with a sequential count.
+The exit status is 1 if they differ.`,
 		Example: `meshnode demo
 meshnode demo --in /usr/share/doc --nodes 20`,
 		Args: cobra.NoArgs,
@@ -31,7 +31,7 @@ meshnode demo --in /usr/share/doc --nodes 20`,
 			return demo.Run(cmd.Context(), o, cmd.OutOrStdout())
 		},
 	}
-	cmd.Flags().StringVar(&o.Input, "in", "", "directory of text files to count (default: the Go source tree)")
+	cmd.Flags().StringVar(&o.Input, "in", "", "directory of text files to count (default: generated text)")
 	cmd.Flags().IntVar(&o.Nodes, "nodes", 50, "number of nodes")
 	return cmd
 }

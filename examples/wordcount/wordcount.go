@@ -30,6 +30,16 @@ var mapModule string
 //go:embed reduce.wasm
 var reduceModule string
 
+//go:embed c/map.wasm
+var cMapModule string
+
+//go:embed c/reduce.wasm
+var cReduceModule string
+
+// CModules returns the C versions of the mapper and the reducer, compiled to WebAssembly. They are
+// far smaller than the Go versions, so nodes fetch, compile and start them much faster.
+func CModules() (mapper, reducer []byte) { return []byte(cMapModule), []byte(cReduceModule) }
+
 // MapModule returns map.go compiled to WebAssembly.
 func MapModule() []byte { return []byte(mapModule) }
 

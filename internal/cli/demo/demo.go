@@ -14,6 +14,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -21,6 +22,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/examples/wordcount"
+	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/quantity"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
@@ -29,10 +31,9 @@ import (
 
 // Parameters of the demo.
 const (
-	Victims       = 10      // nodes killed while the job runs
-	splitSize     = 1 << 20 // bytes per map task
-	killAtPercent = 20      // percentage of tasks done when the nodes are killed
-	topCount      = 20      // words shown
+	Victims       = 10 // nodes killed while the job runs
+	killAtPercent = 20 // percentage of tasks done when the nodes are killed
+	topCount      = 20 // words shown
 	// statusTimeout bounds how long the demo retries while the responding nodes do not know the job.
 	statusTimeout = time.Minute
 	// maxKilledHolders is the number of input replicas that may be killed, which leaves one.
@@ -41,7 +42,7 @@ const (
 
 // Options configures the demo.
 type Options struct {
-	Input string
+	Input string // a directory; the default is generated text
 	Nodes int
 }
 
@@ -49,8 +50,7 @@ type Options struct {
 type demo struct {
 	*console
 	net     *testnet.Net
-	folder  string
-	files   []string
+	in      *input
 	faults  *faultCounter
 	job     protocol.CID
 	holders []peer.ID // nodes that held the input before the kill
@@ -59,19 +59,21 @@ type demo struct {
 
 // Run runs the demo and narrates it on out.
 func Run(ctx context.Context, o *Options, out io.Writer) error {
-	folder, err := sourceTree(o.Input)
-	if err != nil {
-		return err
-	}
-	d := &demo{console: newConsole(out), folder: folder, faults: newFaultCounter()}
-	if err := d.listFiles(); err != nil {
-		return err
-	}
+	d := &demo{console: newConsole(out), faults: newFaultCounter()}
 	scratch, err := os.MkdirTemp("", "meshnode-demo-")
 	if err != nil {
 		return fmt.Errorf("creating a temporary directory: %w", err)
 	}
 	defer os.RemoveAll(scratch)
+	if o.Input != "" {
+		d.in, err = readInput(o.Input)
+	} else {
+		d.printf("generating text to count; use --in DIR to count your own files")
+		d.in, err = generateInput(filepath.Join(scratch, "text"), runtime.NumCPU())
+	}
+	if err != nil {
+		return err
+	}
 	d.printf("starting %d nodes in this process", o.Nodes)
 	var made atomic.Int64
 	end := d.whileIdle(func() string {
@@ -80,7 +82,7 @@ func Run(ctx context.Context, o *Options, out io.Writer) error {
 		}
 		return "all nodes started; waiting for them to discover each other"
 	})
-	defer testnet.SpareGC(o.Nodes)()
+	defer testnet.SpareGC(testnet.MaxNodes)() // at any size, time matters more here than memory
 	d.net, err = testnet.Start(ctx, testnet.Config{
 		Nodes: o.Nodes, Dir: filepath.Join(scratch, "nodes"),
 		Logger: func(int) *slog.Logger { made.Add(1); return slog.New(d.faults) },
@@ -97,7 +99,7 @@ func Run(ctx context.Context, o *Options, out io.Writer) error {
 func (d *demo) run(ctx context.Context, scratch string) error {
 	d.printf("%d nodes are up and have discovered each other", d.net.Len())
 	submitter := d.net.Len() / 2
-	d.printf("node %s imports %s and submits the job", d.name(submitter), d.folder)
+	d.printf("node %s imports %s and submits the job", d.name(submitter), d.in.dir)
 	if err := d.submit(ctx, d.net.Node(submitter), scratch); err != nil {
 		return err
 	}
@@ -126,7 +128,8 @@ func (d *demo) name(i int) string { return d.net.Node(i).Status().Name }
 // submit submits the word count.
 func (d *demo) submit(ctx context.Context, n *node.Node, scratch string) error {
 	mapper, reducer := filepath.Join(scratch, "map.wasm"), filepath.Join(scratch, "reduce.wasm")
-	if err := errors.Join(os.WriteFile(mapper, wordcount.MapModule(), 0o600), os.WriteFile(reducer, wordcount.ReduceModule(), 0o600)); err != nil {
+	mapCode, reduceCode := wordcount.CModules()
+	if err := errors.Join(os.WriteFile(mapper, mapCode, 0o600), os.WriteFile(reducer, reduceCode, 0o600)); err != nil {
 		return err
 	}
 	reduce := &node.ProgramSpec{Kind: protocol.Wasm, Path: reducer}
@@ -135,9 +138,9 @@ func (d *demo) submit(ctx context.Context, n *node.Node, scratch string) error {
 		return fmt.Sprintf("imported %s so far; replicating to other nodes", quantity.FormatBytes(read.Load()))
 	})
 	job, err := n.Submit(ctx, node.JobSpec{
-		Name: "wordcount", Split: splitSize,
+		Name: "wordcount", Split: d.in.split(d.net.Len()),
 		Stages: []node.StageSpec{{ // read the raw bytes, as the sequential count does
-			Name: "map", Kind: protocol.MapStage, Inputs: []string{d.folder}, AsTheyAre: true,
+			Name: "map", Kind: protocol.MapStage, Inputs: []string{d.in.dir}, AsTheyAre: true,
 			Steps: []node.ProgramSpec{{Kind: protocol.Wasm, Path: mapper}}, Partitions: 1, Combine: reduce,
 		}, {
 			Name: "reduce", Kind: protocol.ReduceStage, From: []string{"map"}, Steps: []node.ProgramSpec{*reduce},
@@ -152,7 +155,7 @@ func (d *demo) submit(ctx context.Context, n *node.Node, scratch string) error {
 	if err != nil {
 		return err
 	}
-	d.printf("job %s is committed: %s of input, %d tasks, %d copies of its data", job, quantity.FormatBytes(st.InputBytes), st.Total, st.Copies)
+	d.printf("job %s is committed: %s of input, %d tasks, %s of its data", job, quantity.FormatBytes(st.InputBytes), st.Total, render.Copies(st.Copies))
 	d.printf("its coordinators are %s", d.names(st.Stewards))
 	return nil
 }

@@ -4,13 +4,8 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,46 +16,10 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/examples/wordcount"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/quantity"
 	"github.com/meshnode/meshnode/node"
 )
-
-// sourceTree returns the directory whose words are counted.
-func sourceTree(given string) (string, error) {
-	if given != "" {
-		info, err := os.Stat(given)
-		if err != nil {
-			return "", clierr.WithHint(fmt.Errorf("%s: no such directory", given), "use a directory with a few megabytes of text")
-		}
-		if !info.IsDir() {
-			return "", clierr.WithHint(fmt.Errorf("%s is not a directory", given), "use a directory with a few megabytes of text")
-		}
-		return filepath.Abs(given)
-	}
-	roots := []string{"/usr/local/go", "/usr/lib/go"}
-	if out, err := exec.Command("go", "env", "GOROOT").Output(); err == nil {
-		roots = slices.Insert(roots, 0, strings.TrimSpace(string(out)))
-	}
-	for _, root := range roots {
-		src := filepath.Join(root, "src")
-		if info, err := os.Stat(src); root != "" && err == nil && info.IsDir() {
-			return src, nil
-		}
-	}
-	return "", clierr.WithHint(errors.New("the default input, Go's source tree, was not found"), "use a directory with a few megabytes of text: meshnode demo --in DIR")
-}
-
-// listFiles lists the files that the sequential count reads.
-func (d *demo) listFiles() error {
-	return filepath.WalkDir(d.folder, func(path string, e fs.DirEntry, err error) error {
-		if err == nil && e.Type().IsRegular() {
-			d.files = append(d.files, path)
-		}
-		return err
-	})
-}
 
 // faultCounter is a log handler that counts the faults that the nodes report. Every coordinator
 // logs a lost claim, so it counts distinct tasks rather than log records.
@@ -122,7 +81,7 @@ func (d *demo) names(ids []peer.ID) string {
 
 // report prints the most frequent words, the tasks of each worker, and the recovery statistics.
 func (d *demo) report(st node.JobStatus, result []byte) {
-	fmt.Fprintf(d, "\nThe %d most frequent words of %d files:\n", topCount, len(d.files))
+	fmt.Fprintf(d, "\nThe %d most frequent words of %d files:\n", topCount, len(d.in.files))
 	for _, w := range topWords(result, topCount) {
 		fmt.Fprintf(d, "%10d  %s\n", w.count, render.Printable(w.word))
 	}
@@ -182,7 +141,7 @@ func (d *demo) compare(result []byte) error {
 	fmt.Fprintln(d)
 	var want bytes.Buffer
 	defer d.whileIdle(func() string { return "counting the same files sequentially" })()
-	if err := wordcount.Count(&want, wordcount.Files(d.files)); err != nil {
+	if err := wordcount.Count(&want, wordcount.Files(d.in.files)); err != nil {
 		return err
 	}
 	d.printf("the sequential count took %s; the nodes share this machine's cores, so the demo shows fault tolerance, not speed", render.Duration(time.Since(began)))
