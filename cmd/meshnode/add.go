@@ -13,6 +13,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/progress"
 	"github.com/meshnode/meshnode/internal/cli/render"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 func newAdd(a *app) *cobra.Command {
@@ -58,7 +59,7 @@ meshnode run --map 'exec:tr a-z A-Z' --in $(meshnode add docs)`,
 				fmt.Fprintf(os.Stderr, "meshnode: note: skipped %s pointing outside the folder\n", render.Count(added.LinksLeft, "symbolic link"))
 			}
 			noteLongerPin(keep, added.Until)
-			warnFewCopies(added.Copies, added.CopiesWanted, os.Stderr)
+			warnFewCopies(added.Copies, added.CopiesWanted, protocol.DefaultCopies, os.Stderr)
 			if asJSON {
 				return render.JSON(cmd.OutOrStdout(), added)
 			}
@@ -71,10 +72,16 @@ meshnode run --map 'exec:tr a-z A-Z' --in $(meshnode add docs)`,
 	return cmd
 }
 
-// warnFewCopies warns if content has fewer copies than wanted because other nodes are full.
-func warnFewCopies(made, wanted int, stderr io.Writer) {
-	if made < wanted {
+// warnFewCopies warns if content has fewer copies than were asked for. Wanted is the number that the
+// live nodes could hold if they had room.
+func warnFewCopies(made, wanted, asked int, stderr io.Writer) {
+	switch {
+	case made < wanted:
 		fmt.Fprintf(stderr, "meshnode: warning: %s instead of %d: other nodes are full; more copies are made when they have room (see: meshnode peer ls --wide)\n",
 			render.Copies(made), wanted)
+	case made == 1 && asked > 1:
+		fmt.Fprintf(stderr, "meshnode: 1 copy instead of %d: too few nodes are online, so this is the only copy; more copies are made when nodes join\n", asked)
+	case made > 1 && made < asked:
+		fmt.Fprintf(stderr, "meshnode: %s instead of %d: too few nodes are online; more copies are made when nodes join\n", render.Copies(made), asked)
 	}
 }

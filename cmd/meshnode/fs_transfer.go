@@ -82,10 +82,7 @@ interrupted upload.`,
 				return err
 			})
 			show.Close()
-			warnFewCopies(all.Copies, all.CopiesWanted, os.Stderr)
-			if all.CopiesWanted > 0 && all.CopiesWanted < o.Copies {
-				fmt.Fprintf(os.Stderr, "meshnode: %s instead of %d: too few nodes are online; more copies are made when nodes join\n", render.Copies(all.Copies), o.Copies)
-			}
+			warnFewCopies(all.Copies, all.CopiesWanted, o.Copies, os.Stderr)
 			if asJSON {
 				err = errors.Join(render.JSON(cmd.OutOrStdout(), all), err)
 			}
@@ -109,7 +106,7 @@ func putInput(cmd *cobra.Command, t *localapi.Tree, name string, o node.PutOptio
 		return pathcheck.HintMissingParent(err, name)
 	}
 	if is, err := t.StatHolders(cmd.Context(), name); err == nil {
-		warnFewCopies(len(is.Holders), is.CopiesWanted, os.Stderr)
+		warnFewCopies(len(is.Holders), is.CopiesWanted, o.Copies, os.Stderr)
 	}
 	return nil
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/pythonenv"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/cli/resolve"
+	"github.com/meshnode/meshnode/internal/cli/submit"
 	"github.com/meshnode/meshnode/internal/frontend/script"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
@@ -45,7 +46,9 @@ func Submit(ctx context.Context, home config.Home, c *localapi.Client, s Submiss
 	case s.Wait:
 		fmt.Fprintf(stderr, "meshnode: submitted job %s\n", id)
 		return wait(ctx, c, id, job, s, stdout, stderr)
-	case s.JSON:
+	}
+	submit.WarnOnlyCopy(ctx, c, id, stderr)
+	if s.JSON {
 		return render.JSONLine(stdout, map[string]protocol.CID{"job": id})
 	}
 	_, err = fmt.Fprintln(stdout, id)

@@ -139,6 +139,16 @@ func warnFewCopies(st api.JobStatus, stderr io.Writer) {
 	fmt.Fprintf(stderr, "meshnode: warning: the job runs with %s instead of %d: its region%s has too few live storage nodes\n", render.Copies(st.Copies), st.CopiesWanted, regionSuffix(st.Region))
 }
 
+// WarnOnlyCopy warns if a job that the user is about to leave is stored on a single node.
+func WarnOnlyCopy(ctx context.Context, c *localapi.Client, job protocol.CID, stderr io.Writer) {
+	st, err := c.JobStatus(ctx, job)
+	if err != nil || st.Copies != 1 || st.CopiesWanted == 1 || len(st.Stewards) == 0 {
+		return // the job was accepted, so an error must not fail the command
+	}
+	fmt.Fprintf(stderr, "meshnode: warning: %s has the only copy of the job, so keep it running; add a node with: meshnode invite\n",
+		render.Printable(render.FetchNames(ctx, c).Of(st.Stewards[0])))
+}
+
 // report prints the job's status as a line of JSON. It goes to standard error if the result went to
 // standard output, and to standard output otherwise.
 func (o *Request) report(home config.Home, st api.JobStatus, failed error, stdout io.Writer, stderr *os.File) error {
