@@ -36,7 +36,8 @@ type selection struct {
 }
 
 // selectNodes returns the nodes of a run, or nil if the commands may run anywhere. For a job, it
-// sets the plan's requirement, and fails if none of the nodes can run commands.
+// sets the plan's requirement. Unless the job is detached, it fails if none of the nodes can run
+// commands.
 func selectNodes(ctx context.Context, home config.Home, p *plan.Plan, stderr io.Writer) (*selection, error) {
 	o := p.Options
 	if o.DryRun || len(o.On) == 0 && !o.OnEveryNode() {
@@ -63,11 +64,14 @@ func selectNodes(ctx context.Context, home config.Home, p *plan.Plan, stderr io.
 		return s, nil
 	}
 	problems := s.problems(s.nodes)
-	if len(problems) == len(s.nodes) {
+	outlook := "the other nodes get its commands"
+	if len(problems) == len(s.nodes) && o.Detach { // the node refuses the job unless one of them can run it later
+		outlook = "the job can only wait for it"
+	} else if len(problems) == len(s.nodes) {
 		return nil, clierr.WithHint(errors.New("no selected node can run commands: "+strings.Join(problems, "; ")), "see the nodes with: meshnode peer ls")
 	}
 	for _, text := range problems {
-		fmt.Fprintf(stderr, "meshnode: warning: %s; the other nodes get its commands\n", text)
+		fmt.Fprintf(stderr, "meshnode: warning: %s; %s\n", text, outlook)
 	}
 	o.Require.Nodes = nil
 	for _, n := range s.nodes {

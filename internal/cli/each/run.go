@@ -117,6 +117,7 @@ func (r *runner) detach(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	submit.WarnOnlyCopy(ctx, r.client, job, r.errout)
 	expiry := time.Now().Add(r.plan.Options.Lifetime())
 	fmt.Fprintf(r.errout, "meshnode: note: the job expires in %s, at %s, unless it has finished; --expire sets this limit\n",
 		r.plan.Options.Lifetime(), render.Time(&expiry))
@@ -305,7 +306,7 @@ func (r *runner) submit(ctx context.Context, jobs []*plan.Job) (protocol.CID, er
 		Policy: protocol.Policy{Priority: o.Priority, AtOnce: r.atOnce, Delay: o.Delay, Once: o.Once, Speculate: o.Speculate},
 	}
 	spec.Policy.Verify, spec.Policy.SpotCheck = o.Verify, o.SpotCheck
-	spec.Policy.JobSlots = r.plan.UsesSlot()
+	spec.Policy.JobSlots, spec.Policy.WaitForNode = r.plan.UsesSlot(), o.Detach
 	if o.Detach && o.Retries > 1 { // otherwise this process submits the retries
 		spec.Policy.Tries = o.Retries
 	}
