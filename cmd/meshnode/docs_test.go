@@ -27,6 +27,9 @@ const docPython = "MESHNODE_TEST_PYTHON"
 // defaultDir is the node directory, relative to HOME, of commands without --dir.
 const defaultDir = ".meshnode"
 
+// firstSteps are the pages whose readers have never started a node, so they get no mesh.
+var firstSteps = []string{"README.md", quickstart}
+
 var (
 	repoRoot    = filepath.Join("..", "..")
 	fencedBlock = regexp.MustCompile("(?ms)^```.*?^```")
@@ -93,8 +96,8 @@ func TestQuickstart(t *testing.T) {
 }
 
 // runDocExamples runs the code blocks of pages against real nodes on loopback. The blocks of a page
-// run in order and share a working directory. A page gets a mesh of three nodes unless its first
-// runnable block starts a node. See docBlock for the markup.
+// run in order and share a working directory. A page gets a mesh of three nodes unless it is one of
+// firstSteps, or its first runnable block starts a node. See docBlock for the markup.
 //
 // The nodes get execFlag wherever a page says --allow-exec. A page that says --sandbox needs a kernel
 // that supports it.
@@ -117,7 +120,7 @@ func runDocExamples(t *testing.T, pages map[string]string, execFlag string) {
 		t.Run(strings.TrimSuffix(filepath.Base(name), ".md"), func(t *testing.T) {
 			s := newDocSession(t)
 			s.execFlag = execFlag
-			if !startsNode(blocks[first]) {
+			if !slices.Contains(firstSteps, name) && !startsNode(blocks[first]) {
 				s.start(defaultDir, "--name", "one", "--allow-exec")
 				s.start("two", "--allow-exec", "--join", s.nodes[defaultDir].invite())
 				s.start("three", "--allow-exec", "--join", s.nodes[defaultDir].invite())

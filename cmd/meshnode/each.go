@@ -53,6 +53,11 @@ meshnode each --halt soon,fail=10% 'test-case {}' ::: $(seq 1000)`,
 			if err != nil {
 				return each.WithErrorStatus(clierr.Usage(cmd, err))
 			}
+			if !o.DryRun || o.Multi || o.ContextMulti { // these divide the arguments by the number of slots
+				if err := a.ensureNode(cmd, lastingInEach(&o.Options), p.Concurrency.Fixed()); err != nil {
+					return each.WithErrorStatus(err)
+				}
+			}
 			return each.WithErrorStatus(each.Run(cmd.Context(), a.Home, p, cmd.OutOrStdout(), cmd.ErrOrStderr()))
 		},
 	}

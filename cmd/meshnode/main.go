@@ -11,6 +11,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"os"
 	"os/signal"
@@ -24,6 +25,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/advice"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/daemon"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 )
@@ -37,6 +39,13 @@ func main() {
 func run() int {
 	ctx, end := untilSignal()
 	defer end()
+	if daemon.IsTemporary() {
+		err := daemon.ServeTemporary(ctx)
+		if err != nil {
+			fmt.Fprintln(os.Stderr, "meshnode:", err)
+		}
+		return clierr.ExitStatus(err)
+	}
 	a := &app{}
 	root := newRoot(a)
 	var failed error
@@ -48,6 +57,11 @@ func run() int {
 		err = failed
 	}
 	advice.PrintError(os.Stderr, a.Home, err)
+	if a.ownNode != nil {
+		if err := a.ownNode.Close(); err != nil {
+			fmt.Fprintln(os.Stderr, "meshnode: warning:", err)
+		}
+	}
 	return clierr.ExitStatus(err)
 }
 

@@ -11,13 +11,17 @@ import (
 
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/config"
+	"github.com/meshnode/meshnode/internal/cli/daemon"
 	"github.com/meshnode/meshnode/internal/cli/flagvalue"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 )
 
 // app holds the global flags.
-type app struct{ config.Home }
+type app struct {
+	config.Home
+	ownNode *daemon.Temporary // set by ensureNode
+}
 
 // withNode runs call with the running node.
 func (a *app) withNode(call func(cmd *cobra.Command, args []string, c *localapi.Client) error) func(*cobra.Command, []string) error {
@@ -41,7 +45,8 @@ Start a node on each of your machines and submit work from any of them. If a mac
 fails, the job still finishes with the same result.
 
 meshnode start runs a node. The other commands talk to the node that runs in the same
-directory (--dir). docs/reference/commands.md has the details of every command.`,
+directory (--dir). Until you start one, each, run, sort, join and streaming use a temporary
+node. docs/reference/commands.md has the details of every command.`,
 		Example: `# Create a mesh on this machine. On macOS, use --allow-exec instead of --sandbox.
 meshnode start --detach --sandbox
 # Print a token, then run meshnode start --sandbox --join TOKEN on another machine.

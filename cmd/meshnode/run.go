@@ -58,7 +58,7 @@ meshnode run --map 'exec:sed "s/$FROM/mesh/"' --env FROM=grid --env USER --in lo
 			if err := o.check(); err != nil {
 				return err
 			}
-			c, err := a.Dial()
+			c, err := a.dialFor(cmd, &o.Request)
 			if err != nil {
 				return err
 			}

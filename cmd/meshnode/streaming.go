@@ -55,7 +55,7 @@ meshnode streaming -D stream.num.map.output.key.fields=2 \
 			if r.Dir != "" {
 				a.Dir = r.Dir
 			}
-			return runStreaming(cmd.Context(), a, r, cmd.OutOrStdout(), os.Stderr)
+			return runStreaming(cmd, a, r, cmd.OutOrStdout(), os.Stderr)
 		},
 	}
 	// Cobra does not know Hadoop's options, so the usage text lists them.
@@ -72,7 +72,7 @@ meshnode streaming -D stream.num.map.output.key.fields=2 \
 }
 
 // runStreaming runs the job, writes its result in Hadoop's layout, and prints its counters.
-func runStreaming(ctx context.Context, a *app, r *streaming.Request, stdout io.Writer, stderr *os.File) error {
+func runStreaming(cmd *cobra.Command, a *app, r *streaming.Request, stdout io.Writer, stderr *os.File) error {
 	o := &submit.Request{Out: result.Output{Path: r.Output, Parts: true}, PythonEnv: r.PythonEnv}
 	name, inTree := o.Out.InTree()
 	if _, err := os.Lstat(r.Output); !inTree && errors.Is(err, os.ErrNotExist) {
@@ -99,11 +99,12 @@ func runStreaming(ctx context.Context, a *app, r *streaming.Request, stdout io.W
 			return err
 		}
 	}
-	c, err := a.Dial()
+	c, err := a.dialFor(cmd, o)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
+	ctx := cmd.Context()
 	if err := r.CheckTree(ctx, c.Tree()); err != nil {
 		return err
 	}

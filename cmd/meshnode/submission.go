@@ -72,7 +72,7 @@ func (o *submission) checkPartitions(cmd *cobra.Command, n int) error {
 
 // runOver stages the inputs, calls plan to build the job, and runs it.
 func (o *submission) runOver(cmd *cobra.Command, a *app, inputs *[]string, plan func(ctx context.Context, c *localapi.Client, note io.Writer) error) error {
-	c, err := a.Dial()
+	c, err := a.dialFor(cmd, &o.Request, *inputs...)
 	if err != nil {
 		return err
 	}

@@ -58,6 +58,14 @@ func errorText(err error, onScreen bool) string {
 
 // Hint returns advice for err, or "" if the error needs no hint.
 func Hint(home config.Home, err error) string {
+	if home.Temporary != "" {
+		return temporaryHint(err, nodeHint(config.Home{Dir: home.Temporary}, err))
+	}
+	return nodeHint(home, err)
+}
+
+// nodeHint returns advice for err that assumes a node which outlives the command.
+func nodeHint(home config.Home, err error) string {
 	var given *clierr.HintError
 	var wrong *clierr.UsageError
 	var none *localapi.NotRunningError

@@ -1,6 +1,6 @@
 // Package daemon runs a node as a process, with its local API and optional gateway, and hands its data
 // over to other nodes when it is told to stop. [Detach] and [Stop] start and stop such a process from
-// another one.
+// another one, and [StartTemporary] starts one that lasts for a single command.
 //
 // [Run] adjusts the garbage collector and the output of the whole process, so a process should call it
 // once.
@@ -13,9 +13,11 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"runtime/debug"
 	"strings"
+	"syscall"
 	"time"
 	"unicode/utf8"
 
@@ -39,13 +41,16 @@ type Options struct {
 	Gateway     string        // address of the HTTP gateway; "" for none
 	StopTimeout time.Duration // time allowed for the handover after a signal
 	LogLevel    slog.Level
-	Settings    *config.Settings // saved once the node is up
+	Settings    *config.Settings // saved once the node is up; may be nil
 	LogFile     string           // replaces standard output and error once the node is up; "" for none
 	Ready       *os.File         // from ReadyPipe; written and closed once the node is up
 }
 
 // Run runs a node until ctx is done, which is not an error.
 func Run(ctx context.Context, home config.Home, o *Options, out io.Writer) error {
+	// A node outlives the reader of its output, as in "start --detach | head -1". While SIGPIPE is
+	// caught, a write fails instead. Ignoring the signal would also ignore it in the node's tasks.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	dir, err := home.Path()
 	if err != nil {
 		return err
@@ -107,11 +112,13 @@ func Run(ctx context.Context, home config.Home, o *Options, out io.Writer) error
 	ended := make(chan error, 1)
 	go func() {
 		err := serve(ctx, n, o, gate, io.MultiWriter(process, os.Stderr), func() error {
-			o.Settings.Save(os.Stderr)
+			if o.Settings != nil {
+				o.Settings.Save(os.Stderr)
+			}
 			if err := checkup.ClearLastError(dir); err != nil {
 				o.Config.Logger.Warn("failed to clear the previous exit error; doctor will still report it", "err", err)
 			}
-			if err := printBanner(out, home, n, o); err != nil {
+			if err := printBanner(out, home, n, o); err != nil && !errors.Is(err, syscall.EPIPE) {
 				return err
 			}
 			return o.leaveTerminal(chores, log)

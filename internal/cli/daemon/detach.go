@@ -33,11 +33,57 @@ const (
 // the node fails to start, it prints the reason itself, and the error has its exit status. If ctx is
 // done or the timeout passes first, Detach stops the process.
 func Detach(ctx context.Context, args []string, stdin string, stdout *os.File, timeout time.Duration) error {
-	cmd, ready, err := startDetached(args, stdin, stdout)
+	cmd, err := selfCommand(args...)
 	if err != nil {
-		return fmt.Errorf("starting the node in the background: %w", err)
+		return err
 	}
-	defer ready.Close()
+	cmd.Stdin = strings.NewReader(stdin)
+	if stdout != nil {
+		cmd.Stdout = stdout
+	}
+	_, err = detach(ctx, cmd, timeout)
+	return err
+}
+
+// selfCommand returns a command that runs this program in its own session.
+func selfCommand(args ...string) (*exec.Cmd, error) {
+	self, err := os.Executable()
+	if err != nil {
+		return nil, fmt.Errorf("starting the node in the background: %w", err)
+	}
+	cmd := exec.Command(self, args...)
+	cmd.Env, cmd.Stderr = append(os.Environ(), detachedVariable+"=1"), os.Stderr
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	return cmd, nil
+}
+
+// detached is the process of a node that this process has started.
+type detached struct {
+	process *os.Process
+	exited  chan error // receives the result of Wait
+}
+
+// await waits for the process to exit, and kills it after the timeout. It must be called at most once.
+func (d *detached) await(timeout time.Duration) {
+	kill := time.AfterFunc(timeout, func() { _ = d.process.Kill() })
+	defer kill.Stop()
+	<-d.exited
+}
+
+// detach starts cmd and waits until its node is ready. If it fails, the process has exited.
+func detach(ctx context.Context, cmd *exec.Cmd, timeout time.Duration) (*detached, error) {
+	ready, theirs, err := os.Pipe()
+	if err == nil {
+		defer ready.Close()
+		cmd.ExtraFiles = []*os.File{theirs}
+		err = cmd.Start()
+		_ = theirs.Close() // nothing was written
+	}
+	if err != nil {
+		return nil, fmt.Errorf("starting the node in the background: %w", err)
+	}
+	d := &detached{process: cmd.Process, exited: make(chan error, 1)}
+	go func() { d.exited <- cmd.Wait() }()
 	answer := make(chan error, 1)
 	go func() {
 		_, err := io.ReadFull(ready, make([]byte, 1))
@@ -49,48 +95,22 @@ func Detach(ctx context.Context, args []string, stdin string, stdout *os.File, t
 	select {
 	case err := <-answer:
 		if err == nil {
-			go func() { _ = cmd.Wait() }() // in case the node exits before this process does
-			return nil
+			return d, nil
 		}
 	case <-ctx.Done():
-		_ = cmd.Process.Signal(syscall.SIGTERM) // it may have exited already
-		kill := time.AfterFunc(DefaultStopTimeout+shutdownTimeout, func() { _ = cmd.Process.Kill() })
-		defer kill.Stop()
-		_ = cmd.Wait()
-		return context.Cause(ctx)
+		_ = d.process.Signal(syscall.SIGTERM) // it may have exited already
+		d.await(DefaultStopTimeout + shutdownTimeout)
+		return nil, context.Cause(ctx)
 	}
-	err = cmd.Wait()
+	err = <-d.exited
 	var exit *exec.ExitError
 	switch {
 	case errors.As(err, &exit) && exit.Exited():
-		return clierr.Printed(clierr.WithStatus(err, exit.ExitCode()))
+		return nil, clierr.Printed(clierr.WithStatus(err, exit.ExitCode()))
 	case err != nil:
-		return fmt.Errorf("the node exited before it was ready: %w", err)
+		return nil, fmt.Errorf("the node exited before it was ready: %w", err)
 	}
-	return errors.New("the node was stopped before it was ready")
-}
-
-func startDetached(args []string, stdin string, stdout *os.File) (*exec.Cmd, *os.File, error) {
-	self, err := os.Executable()
-	if err != nil {
-		return nil, nil, err
-	}
-	ready, theirs, err := os.Pipe()
-	if err != nil {
-		return nil, nil, err
-	}
-	defer theirs.Close()
-	cmd := exec.Command(self, args...)
-	cmd.Env = append(os.Environ(), detachedVariable+"=1")
-	cmd.Stdin, cmd.Stderr, cmd.ExtraFiles = strings.NewReader(stdin), os.Stderr, []*os.File{theirs}
-	if stdout != nil {
-		cmd.Stdout = stdout
-	}
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	if err := cmd.Start(); err != nil {
-		return nil, nil, errors.Join(err, ready.Close())
-	}
-	return cmd, ready, nil
+	return nil, errors.New("the node was stopped before it was ready")
 }
 
 // ReadyPipe returns the value for Options.Ready if Detach started this process, and nil otherwise.

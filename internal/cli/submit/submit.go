@@ -65,6 +65,9 @@ func (o *Request) Run(ctx context.Context, home config.Home, c *localapi.Client,
 	if o.Spec.Name == "" {
 		o.Spec.Name = defaultName(&o.Spec)
 	}
+	if home.Temporary != "" {
+		o.Spec.Copies = 1 // no other node can join
+	}
 	if err := o.Out.CheckTree(ctx, c); err != nil {
 		return err
 	}
