@@ -20,10 +20,6 @@ import (
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 
-// docPython names the environment variable that selects the interpreter for Python blocks.
-// The default is python3.
-const docPython = "MESHNODE_TEST_PYTHON"
-
 // defaultDir is the node directory, relative to HOME, of commands without --dir.
 const defaultDir = ".meshnode"
 
@@ -274,20 +270,13 @@ func (s *docSession) run(t *testing.T, b docBlock) {
 
 // pythonFor returns an interpreter that has the packages which a Python block needs.
 func pythonFor(t *testing.T, code string) string {
-	python := os.Getenv(docPython)
-	if python == "" {
-		python = "python3"
-	}
-	probe := "import cloudpickle; assert int(cloudpickle.__version__.split('.')[0]) >= 3"
-	for word, modules := range map[string]string{"joblib": "joblib", "dask": "dask, pandas", "parquet": "fsspec, pyarrow"} {
+	var modules []string
+	for word, needed := range map[string][]string{"joblib": {"joblib"}, "dask": {"dask", "pandas"}, "parquet": {"fsspec", "pyarrow"}} {
 		if strings.Contains(code, word) {
-			probe += "; import " + modules
+			modules = append(modules, needed...)
 		}
 	}
-	if err := exec.Command(python, "-c", probe).Run(); err != nil {
-		needs.NotRun(t, "set %s to a Python with the packages of python/tests/requirements.txt (%s: %v)", docPython, python, err)
-	}
-	return python
+	return needs.Python(t, modules...)
 }
 
 func (s *docSession) write(t *testing.T, name, text string) {
