@@ -420,6 +420,8 @@ class TestSandbox(TestCollections):
 @unittest.skipIf(sys.prefix == sys.base_prefix, "the nodes would use the program's environment")
 class TestCopiedPackages(DaskTest):
     def test_only_the_program_has_dask_and_the_filesystem(self) -> None:
+        meshnode.dask.close()  # the workers of an earlier test run on the program's interpreter
+        self.addCleanup(meshnode.dask.close)
         SALES.to_parquet("mesh://sales.parquet")
         with mock.patch.object(sys, "executable", "/nonexistent/python"):
             self.assertNotIn(dask.__file__, self.everywhere(lambda: dask.__file__))
