@@ -30,10 +30,14 @@ const (
 	Cancelled FactKind = "cancelled"
 	// Lost means that the author found no live holder of a task's result.
 	Lost FactKind = "lost"
+	// Cleared means that the author saw some of the jobs in the manifest's After succeed.
+	Cleared FactKind = "cleared"
 )
 
 // JobFacts returns the kinds of facts that concern a whole job.
-func JobFacts() []FactKind { return []FactKind{Committed, Stopped, Sampled, Final, Failed, Cancelled} }
+func JobFacts() []FactKind {
+	return []FactKind{Committed, Cleared, Stopped, Sampled, Final, Failed, Cancelled}
+}
 
 // FailKind is the reason that a run of a task failed.
 type FailKind string
@@ -101,6 +105,11 @@ type Loss struct {
 	Receipts []Digest `cbor:"3,keyasint"`
 }
 
+// Met lists the dependencies of a job that have succeeded.
+type Met struct {
+	Jobs []int `cbor:"1,keyasint"` // indexes into the manifest's After
+}
+
 // Fact is a statement about a whole job or about one of its tasks. Like receipts, facts are
 // append-only.
 type Fact struct {
@@ -116,6 +125,7 @@ type Fact struct {
 	// Seed selects the tasks of a Sampled fact. It is random, and zero in other facts.
 	Seed Digest `cbor:"9,keyasint,omitzero"`
 	Loss *Loss  `cbor:"10,keyasint,omitempty"` // Lost
+	Met  *Met   `cbor:"11,keyasint,omitempty"` // Cleared
 }
 
 // SignFact sets f.By from the key and signs f. The fact's text may quote arbitrary program output,
@@ -167,6 +177,9 @@ func (f *Fact) check() error {
 	}
 	if l := f.Loss; (f.Kind == Lost) != (l != nil) || l != nil && (!l.Task.valid() || l.Round < 1 || len(l.Receipts) > MaxLostReceipts) {
 		return fmt.Errorf("%w: a malformed loss", ErrReceipt)
+	}
+	if (f.Kind == Cleared) != (f.Met != nil) || f.Met != nil && len(f.Met.Jobs) > MaxAfter {
+		return fmt.Errorf("%w: a malformed list of dependencies", ErrReceipt)
 	}
 	return nil
 }

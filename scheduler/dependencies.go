@@ -9,16 +9,18 @@ import (
 
 // Dependencies tracks the jobs that must succeed before a job starts; see protocol.Manifest.After.
 //
-// It is not part of the ledger. How a job ended is recorded in that job's own ledger, so a new
-// coordinator can ask again.
+// A dependency may expire or be deleted while the job still waits for another one, or for a node. The
+// coordinator therefore records each success in a Cleared fact, and a failure by failing the job.
 type Dependencies struct {
-	pending []protocol.CID
-	waiting map[protocol.CID]string // what is known about each pending job
-	failure string                  // why the job can never start, or ""
+	all        []protocol.CID
+	pending    []protocol.CID
+	unrecorded []protocol.CID          // no Cleared fact lists them; includes the pending ones
+	waiting    map[protocol.CID]string // what is known about each pending job
+	failure    string                  // why the job can never start, or ""
 }
 
 func newDependencies(m *protocol.Manifest) Dependencies {
-	return Dependencies{pending: slices.Clone(m.After)}
+	return Dependencies{all: m.After, pending: slices.Clone(m.After), unrecorded: slices.Clone(m.After)}
 }
 
 // Pending returns the jobs whose state the caller must pass to Observe from time to time.
@@ -62,13 +64,42 @@ func countsAllCommands(st *protocol.JobState) bool {
 	return !st.Errands || st.CommandsDone >= st.Parts || st.Done >= st.Total
 }
 
-// blocked reports whether the job must not start yet. Started means that one of its tasks is
-// claimed or done, which proves that an earlier coordinator saw the dependencies succeed.
-func (d *Dependencies) blocked(started bool) bool {
-	if started {
-		*d = Dependencies{}
+// metBy returns the indexes of the dependencies that a fact lists.
+func metBy(f *protocol.Fact) []int {
+	if f.Met == nil {
+		return nil
 	}
-	return len(d.pending) > 0
+	return f.Met.Jobs
+}
+
+// apply notes the successes that a fact in the ledger lists.
+func (d *Dependencies) apply(f *protocol.Fact) {
+	for _, i := range metBy(f) {
+		if i >= 0 && i < len(d.all) {
+			met := func(job protocol.CID) bool { return job == d.all[i] }
+			d.pending, d.unrecorded = slices.DeleteFunc(d.pending, met), slices.DeleteFunc(d.unrecorded, met)
+		}
+	}
+}
+
+// record returns the effect that records all successes so far, if any of them is new. Started means
+// that one of the job's tasks is claimed or done, which proves that an earlier coordinator saw all
+// dependencies succeed.
+func (d *Dependencies) record(job protocol.CID, started bool) []Effect {
+	if started {
+		d.pending = nil
+	}
+	if len(d.unrecorded) == len(d.pending) {
+		return nil
+	}
+	d.unrecorded = slices.Clone(d.pending)
+	met := &protocol.Met{}
+	for i, dependency := range d.all {
+		if !slices.Contains(d.pending, dependency) {
+			met.Jobs = append(met.Jobs, i)
+		}
+	}
+	return []Effect{Record{protocol.Fact{Job: job, Kind: protocol.Cleared, Met: met}}}
 }
 
 // decide returns what a blocked job waits for, or the effect that ends it.

@@ -77,6 +77,32 @@ func TestClaimProvesDependencies(t *testing.T) {
 	}
 }
 
+// A job may have more dependencies than a ledger keeps facts of one kind.
+func TestLedgerKeepsEveryMetDependency(t *testing.T) {
+	var after []protocol.CID
+	for i := range protocol.MaxAfter {
+		after = append(after, protocol.NewCID(protocol.CodecDagCBOR, []byte{byte(i)}))
+	}
+	s, now := dependentSteward(after...)
+	s.Begin(now)
+	for _, job := range after[1:] {
+		s.plan.After.Observe(job, &protocol.JobState{State: protocol.StateFinal})
+		if n := recordFacts(s.plan, append(s.Tick(now), s.Tick(now)...)); n != 1 {
+			t.Fatalf("%d facts were recorded for one dependency", n)
+		}
+	}
+	restarted := NewPlan(s.plan.Job, s.plan.Manifest)
+	for _, f := range s.plan.Ledger.Stated(protocol.Cleared) {
+		restarted.AddFact(f, decoded[protocol.Fact](f.Body))
+	}
+	if pending := restarted.After.Pending(); !slices.Equal(pending, after[:1]) {
+		t.Errorf("after a restart, %d dependencies are pending, want only the first", len(pending))
+	}
+	if a := s.plan.Ledger.Announce(true, true); len(a.Extensions) != maxFactsOfKind || len(a.Facts) != len(s.plan.Ledger.Stated(protocol.Committed)) {
+		t.Errorf("%d extensions are announced, and %d facts that older nodes would request", len(a.Extensions), len(a.Facts))
+	}
+}
+
 func TestScriptRunsAgainOnlyIfItsNodeIsLost(t *testing.T) {
 	m := simManifest(1, 0, false)
 	m.Policy.Script = true

@@ -61,9 +61,10 @@ func weight(k protocol.FailKind) int {
 	return 2
 }
 
-// byRootAndTime orders facts of one kind: the lowest root first, then the earliest.
+// byRootAndTime orders facts of one kind: the lowest root first, then the earliest. Of the Cleared
+// facts, those that list more dependencies come first, so that a full ledger keeps the latest.
 func byRootAndTime(a, b statement) int {
-	return cmp.Or(cmp.Compare(a.open.Root, b.open.Root), a.open.At.Compare(b.open.At), byID(a, b))
+	return cmp.Or(cmp.Compare(a.open.Root, b.open.Root), len(metBy(b.open))-len(metBy(a.open)), a.open.At.Compare(b.open.At), byID(a, b))
 }
 
 // add adds a fact and reports whether it is new and was kept.

@@ -93,6 +93,7 @@ func (p *Plan) AddFact(signed protocol.Signed, open *protocol.Fact) bool {
 			p.derive(k)
 		}
 	}
+	p.After.apply(open)
 	if open.Loss != nil {
 		p.derive(open.Loss.Task)
 	}

@@ -15,6 +15,9 @@ const (
 	keepLowest      mutation = "a full ledger keeps the lowest receipts, even if they cannot count"
 )
 
+// omitted holds the kind of fact that a mutation does not record.
+var omitted = map[mutation]protocol.FactKind{lostStillCounts: protocol.Lost, forgetDependencies: protocol.Cleared}
+
 // lossClasses lists the scenarios in which results are lost, and each run of a task has a new one.
 var lossClasses = []class{
 	{"unread results", func(c *scenario, rng *rand.Rand) { c.faults = []func(*sim){loseUnread, loseBlocks} }},

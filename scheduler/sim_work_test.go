@@ -80,7 +80,7 @@ func (n *simNode) perform(effects []Effect) {
 		case Sample:
 			n.drawSample(e)
 		case Record:
-			if e.Fact.Kind != protocol.Lost || n.s.mutation != lostStillCounts {
+			if e.Fact.Kind != omitted[n.s.mutation] {
 				n.state(e.Fact)
 			}
 		case Conclude:

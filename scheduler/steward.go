@@ -313,6 +313,7 @@ func (s *Steward) Tick(now time.Time) []Effect {
 	if effects := s.judge(now); effects != nil {
 		return append(out, effects...)
 	}
+	out = append(out, s.plan.After.record(s.plan.Job, len(s.claims.of) > 0 || s.plan.Done() > 0)...)
 	switch {
 	case s.plan.complete():
 		if now.Sub(s.settled) < settleEvery {
@@ -324,7 +325,7 @@ func (s *Steward) Tick(now time.Time) []Effect {
 		return append(out, s.windDown(now)...)
 	case s.plan.quorums.awaitsSample(s.plan.lastResult()):
 		return append(out, s.plan.drawSample())
-	case s.plan.After.blocked(len(s.claims.of) > 0 || s.plan.Done() > 0):
+	case len(s.plan.After.pending) > 0:
 		waiting, effects := s.plan.After.decide(s.plan.Job)
 		s.waiting = waiting
 		return append(out, effects...)

@@ -25,7 +25,7 @@ type verifier struct{ *deps }
 // the job; see mayCancel.
 var factRoles = map[protocol.FactKind]string{
 	protocol.FailedRun: protocol.RoleWork,
-	protocol.Sampled:   protocol.RoleStore, protocol.Lost: protocol.RoleStore,
+	protocol.Sampled:   protocol.RoleStore, protocol.Lost: protocol.RoleStore, protocol.Cleared: protocol.RoleStore,
 	protocol.Committed: protocol.RoleStore, protocol.Final: protocol.RoleStore, protocol.Failed: protocol.RoleStore,
 }
 
