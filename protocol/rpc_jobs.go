@@ -146,22 +146,27 @@ type JobRef struct {
 	// Patience is how long the receiver may delay its response while waiting for the job to end. It
 	// applies only to StatusCall.
 	Patience time.Duration `cbor:"6,keyasint,omitempty"`
+	// Ended asks for a comparison of ended jobs instead of a status. It applies only to StatusCall.
+	Ended *EndedJobs `cbor:"10,keyasint,omitempty"`
 }
 
 // Bounded implements Question.
 func (j JobRef) Bounded() bool {
-	return j.Job.Defined() && j.From >= 0 && j.Patience >= 0 && j.Patience <= MaxPatience &&
+	return j.Job.Defined() && j.From >= 0 && j.Patience >= 0 && j.Patience <= MaxPatience && j.Ended.bounded() &&
 		(j.New == nil || j.New.Stage >= 0 && j.New.Stage < MaxStages && len(j.New.Have) <= MaxTasks/8)
 }
 
 // StatusAnswer reports a job's progress. Status is nil if the job is unknown.
 type StatusAnswer struct {
 	Answerer
-	Status *JobState `cbor:"5,keyasint,omitempty"`
+	Status   *JobState   `cbor:"5,keyasint,omitempty"`
+	Compared *Comparison `cbor:"30,keyasint,omitempty"` // answers JobRef.Ended
 }
 
 // Bounded implements Answer.
-func (a StatusAnswer) Bounded() bool { return a.Status == nil || a.Status.bounded() }
+func (a StatusAnswer) Bounded() bool {
+	return (a.Status == nil || a.Status.bounded()) && a.Compared.bounded()
+}
 
 // RunsAnswer lists runs of a job's tasks.
 type RunsAnswer struct {

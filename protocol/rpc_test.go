@@ -57,7 +57,7 @@ func samples(t testing.TB) []sample {
 		sampleOf(HeldCall, Held{Roots: []CID{link("a"), link("b")}, Job: link("job"), Until: 9}, HeldAnswer{Answerer: by, Held: []bool{true, false}, Can: &needs}),
 		sampleOf(SubmitCall, Submit{Manifest: []byte("m")}, SubmitAnswer{by, 2}),
 		sampleOf(CommitCall, Commit{Manifest: []byte("m"), Facts: []Signed{signed}}, PlainAnswer{by}),
-		sampleOf(StatusCall, JobRef{Job: link("job"), Wide: true}, StatusAnswer{by, &state}),
+		sampleOf(StatusCall, JobRef{Job: link("job"), Wide: true}, StatusAnswer{Answerer: by, Status: &state}),
 		sampleOf(JobsCall, JobList{Limit: 10, From: 3}, JobsAnswer{by, []JobState{state, {}}, 4}), // one job is known only by its ID
 		sampleOf(RunsCall, JobRef{Job: link("job"), From: 2, New: &NewRuns{Stage: 2, Have: []byte{1, 2}}}, RunsAnswer{by, []TaskRun{
 			{Task: Key{Index: 3}, Stage: "map", Worker: worker, Took: time.Second, Log: link("log"), Tail: []byte("x")},
@@ -146,6 +146,7 @@ func TestQuestionsOutOfBoundsAreRefused(t *testing.T) {
 		"too many facts":       CommitCall.EncodeQuestion(&Commit{Facts: make([]Signed, MaxFacts+1)}),
 		"runs of no stage":     RunsCall.EncodeQuestion(&JobRef{Job: link("job"), New: &NewRuns{Stage: -1}}),
 		"too many runs known":  RunsCall.EncodeQuestion(&JobRef{Job: link("job"), New: &NewRuns{Have: make([]byte, MaxTasks/8+1)}}),
+		"too many versions":    StatusCall.EncodeQuestion(&JobRef{Job: link("job"), Ended: &EndedJobs{Jobs: slices.Repeat([]JobVersion{{Job: link("job")}}, MaxEndedJobs+1)}}),
 		"no job":               StatusCall.EncodeQuestion(&JobRef{}),
 		"less than no jobs":    JobsCall.EncodeQuestion(&JobList{Limit: -1}),
 		"before the first job": JobsCall.EncodeQuestion(&JobList{From: -1}),

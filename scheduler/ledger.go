@@ -18,13 +18,16 @@ const maxReceiptsPerTask = 16
 // only grows, and within its bounds neither the order of additions nor duplicates affect it.
 // Assignments never enter it (rule R6), and results are derived from the set alone (rule R8).
 type Ledger struct {
-	job        protocol.CID
-	tasks      table[record]
-	receipts   int // of all tasks
-	facts      facts
-	refs       map[protocol.CID]resultRefs // by result
-	done       map[peer.ID]int             // by worker, the tasks for which its receipt sorts first
-	signed     map[peer.ID]int             // by worker, its receipts
+	job      protocol.CID
+	tasks    table[record]
+	receipts int // of all tasks
+	facts    facts
+	refs     map[protocol.CID]resultRefs // by result
+	done     map[peer.ID]int             // by worker, the tasks for which its receipt sorts first
+	signed   map[peer.ID]int             // by worker, its receipts
+	// resume holds where LackedBy's lists of lacked and of varying tasks were last cut off. An announcer
+	// may keep asking for tasks that it was sent, which must not starve the others.
+	resume     [2]protocol.Key
 	overflowed bool
 
 	// decided is nil unless the job is verified. One receipt then does not finish a task, so only the
@@ -220,34 +223,34 @@ const maxCatchUp = 64 * protocol.MaxReceiptBatch
 // LackedBy returns the receipts and facts that the announcer wants and lacks. The messages have no
 // number, and are not acknowledged.
 func (l *Ledger) LackedBy(a *protocol.Announce) []*protocol.Done {
-	var receipts []protocol.SignedReceipt
-	var facts []protocol.Signed
-	var varying []protocol.Key
-	sendAll := func(k protocol.Key) {
-		for _, e := range l.tasks.get(k).receipts {
-			receipts = append(receipts, e.signed)
-		}
-		if loss, known := l.facts.losses[k]; known {
-			facts = append(facts, loss.signed)
-		}
-	}
+	var lacked, varying []protocol.Key
 	l.tasks.each(func(k protocol.Key, r *record) {
-		if !a.Want || len(r.receipts) == 0 || len(receipts) >= maxCatchUp {
-			return
-		}
-		if announced(a, k) {
-			if r.varies() { // the announcer may have a receipt that does not count
-				varying = append(varying, k)
-			}
-		} else if r.varies() || l.decided != nil { // the announcer needs all votes to decide
-			sendAll(k)
-		} else {
-			receipts = append(receipts, r.receipts[0].signed)
+		switch {
+		case !a.Want || len(r.receipts) == 0:
+		case !announced(a, k):
+			lacked = append(lacked, k)
+		case r.varies(): // the announcer may have a receipt that does not count
+			varying = append(varying, k)
 		}
 	})
-	for _, k := range varying {
-		if len(receipts) < maxCatchUp {
-			sendAll(k)
+	var receipts []protocol.SignedReceipt
+	var facts []protocol.Signed
+	for i, keys := range [][]protocol.Key{lacked, varying} {
+		at, _ := slices.BinarySearchFunc(keys, l.resume[i], protocol.Key.Compare)
+		for _, k := range slices.Concat(keys[at:], keys[:at]) {
+			if len(receipts) >= maxCatchUp {
+				l.resume[i] = k
+				break
+			}
+			entries := l.tasks.at(k).receipts
+			if l.decided == nil && !l.tasks.at(k).varies() { // otherwise the announcer needs all to decide
+				entries = entries[:1]
+			} else if loss, known := l.facts.losses[k]; known {
+				facts = append(facts, loss.signed)
+			}
+			for _, e := range entries {
+				receipts = append(receipts, e.signed)
+			}
 		}
 	}
 	has := make(map[protocol.Digest]bool, len(a.Facts))

@@ -60,7 +60,7 @@ func (e entry) id() protocol.Digest { return sha256.Sum256(e.signed.Body) }
 
 // nextLoss returns the statement that a result of task k is lost, or nil if the ledger has it.
 func (l *Ledger) nextLoss(k protocol.Key, result protocol.CID) *protocol.Loss {
-	next := &protocol.Loss{Task: k, Round: 1}
+	next := &protocol.Loss{Task: k, Round: l.lossRound(k) + 1}
 	for _, e := range l.tasks.get(k).receipts {
 		if e.open.Result == result && l.lostRank(e) == 0 {
 			next.Receipts = append(next.Receipts, e.id())
@@ -70,10 +70,17 @@ func (l *Ledger) nextLoss(k protocol.Key, result protocol.CID) *protocol.Loss {
 		return nil
 	}
 	if last, known := l.facts.losses[k]; known {
-		next.Round += last.open.Loss.Round
 		next.Receipts = first(protocol.MaxLostReceipts, append(next.Receipts, last.open.Loss.Receipts...))
 	}
 	return next
+}
+
+// lossRound returns the round of the last loss of task k, or 0.
+func (l *Ledger) lossRound(k protocol.Key) int {
+	if last, known := l.facts.losses[k]; known {
+		return last.open.Loss.Round
+	}
+	return 0
 }
 
 // lostRank returns 0 for a receipt whose result is not recorded as lost. Otherwise it returns a

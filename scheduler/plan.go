@@ -31,6 +31,7 @@ type Plan struct {
 	distrusted map[peer.ID]bool      // outvoted nodes
 	ambiguous  bool                  // a task of a provenance job produced different results
 
+	seal    seal
 	quorums quorums
 	// voters holds, for each task that has receipts for its current inputs but no result, the trusted
 	// nodes that signed them, sorted.
@@ -80,6 +81,7 @@ func (p *Plan) AddReceipt(signed protocol.SignedReceipt, open *protocol.Receipt)
 	}
 	p.derive(k)
 	p.updateDistrust(k)
+	p.updateSeal()
 	return true
 }
 
@@ -97,6 +99,7 @@ func (p *Plan) AddFact(signed protocol.Signed, open *protocol.Fact) bool {
 	if open.Loss != nil {
 		p.derive(open.Loss.Task)
 	}
+	p.updateSeal()
 	return true
 }
 
@@ -121,6 +124,7 @@ func (p *Plan) derive(k protocol.Key) {
 	stage := p.Manifest.Stages[k.Stage].Tasks
 	whole := p.done[k.Stage] == stage
 	t := p.at(k)
+	p.seal.changed(k, t.result)
 	switch {
 	case t.result == "":
 		p.done[k.Stage]++

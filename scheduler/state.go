@@ -25,7 +25,7 @@ func (p *Plan) State() protocol.JobState {
 		st.RetryOf = r.Job
 	}
 	st.Policy, st.RunUntil = p.Manifest.Policy.WithDefaults(), p.Manifest.RunUntil
-	st.Ambiguous, st.Distrusted = p.ambiguous, p.Distrusted()
+	st.Ambiguous, st.Distrusted = p.ambiguous || p.rivalRoots(), p.Distrusted()
 	st.Workers, st.Executions, st.Unwell = p.Ledger.workers(), p.Ledger.executions(), p.failedCommands
 	if c := p.Ledger.Fact(protocol.Committed); c != nil {
 		st.Started, st.Copies = c.At, c.Copies

@@ -31,6 +31,7 @@ import (
 type Local interface {
 	AwaitResumed(ctx context.Context) error
 	AwaitEnd(ctx context.Context, job protocol.CID, timeout time.Duration)
+	Compare(ctx context.Context, ended []protocol.JobVersion) (*protocol.Comparison, error)
 	Home(job protocol.CID) (region string, known bool)
 	State(ctx context.Context, job protocol.CID) *protocol.JobState
 	List(ctx context.Context, skip, limit int) (page []protocol.JobState, total int)

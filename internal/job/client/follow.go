@@ -104,11 +104,15 @@ func (c *Client) newFollower(ctx context.Context, job protocol.CID, stage string
 // asks every coordinator, and after the job's end every node, until it has all remaining tasks.
 func (f *follower) poll(ctx context.Context, all bool) []protocol.TaskRun {
 	nodes := f.stewards(f.state.Region, f.state.Job)
-	if f.state.State.Ended() {
-		nodes = slices.Clone(f.cluster.Witnesses(f.state.Region, f.state.Job))
-	}
 	if self := slices.Index(nodes, f.cluster.ID()); self > 0 {
 		nodes[0], nodes[self] = nodes[self], nodes[0]
+	}
+	if f.state.State.Ended() { // other nodes come last, because they may not know that a run was replaced
+		for _, id := range f.cluster.Witnesses(f.state.Region, f.state.Job) {
+			if !slices.Contains(nodes, id) {
+				nodes = append(nodes, id)
+			}
+		}
 	}
 	var out []protocol.TaskRun
 	seen := map[protocol.Key]bool{}

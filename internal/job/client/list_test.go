@@ -22,6 +22,10 @@ func (fakeLocal) AwaitEnd(context.Context, protocol.CID, time.Duration) {}
 func (fakeLocal) Home(protocol.CID) (string, bool)                      { return "", false }
 func (fakeLocal) Stalled(context.Context) []protocol.JobState           { return nil }
 
+func (fakeLocal) Compare(context.Context, []protocol.JobVersion) (*protocol.Comparison, error) {
+	return nil, nil
+}
+
 func (l fakeLocal) State(_ context.Context, job protocol.CID) *protocol.JobState {
 	if i := slices.IndexFunc(l, func(s protocol.JobState) bool { return s.Job == job }); i >= 0 {
 		return new(l[i])

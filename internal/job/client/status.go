@@ -148,6 +148,10 @@ func (c *Client) ask(ctx context.Context, nodes []peer.ID, job protocol.CID, wai
 
 // serveStatus returns this node's view of a job, or for a node of another region that of the region.
 func (c *Client) serveStatus(ctx context.Context, _ peer.ID, q *protocol.JobRef) (*protocol.StatusAnswer, error) {
+	if q.Ended != nil {
+		compared, err := c.local.Compare(ctx, q.Ended.Jobs)
+		return &protocol.StatusAnswer{Compared: compared}, err
+	}
 	c.local.AwaitEnd(ctx, q.Job, q.Patience)
 	if !q.Wide {
 		return &protocol.StatusAnswer{Status: c.local.State(ctx, q.Job)}, nil

@@ -114,6 +114,7 @@ func (e *Engine) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { e.loop.executor.report(ctx) })
+	wg.Go(func() { e.reconcile(ctx) })
 	wg.Go(func() {
 		e.resume(ctx)
 		e.sweep(ctx)

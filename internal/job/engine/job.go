@@ -67,11 +67,19 @@ func (j *job) state(now time.Time) protocol.JobState {
 // summary describes the job, which must have ended.
 func (j *job) summary() *ledger.Summary {
 	m := j.plan.Manifest
-	s := &ledger.Summary{State: j.state(time.Now()), End: j.plan.Ended().Kind, Created: m.Created, KeepUntil: m.KeepUntil}
-	if parts, joins, known := j.plan.Outcome(); known {
-		s.Outcome = &ledger.Outcome{Parts: parts, Joins: joins, Memoized: m.Policy.Memo}
+	return &ledger.Summary{
+		State: j.state(time.Now()), End: j.plan.Ended().Kind, Outcome: j.outcome(),
+		Created: m.Created, KeepUntil: m.KeepUntil, Version: j.steward.Ending().Version(),
 	}
-	return s
+}
+
+// outcome returns what the job's result consists of, or nil if that is not known here.
+func (j *job) outcome() *ledger.Outcome {
+	parts, joins, known := j.plan.Outcome()
+	if !known {
+		return nil
+	}
+	return &ledger.Outcome{Parts: parts, Joins: joins, Memoized: j.plan.Manifest.Policy.Memo}
 }
 
 // started returns the time by which jobs are listed.
@@ -120,13 +128,16 @@ func (l *loop) loadJob(now time.Time, id protocol.CID, m *protocol.Manifest, sto
 	}
 	l.refreshIfStale(now)
 	j := l.newJob(now, id, m)
-	_, j.archived = l.archive.Lookup(id)
+	var history []protocol.Event
+	if _, j.archived = l.archive.Lookup(id); j.archived {
+		history = l.archive.History(id) // the merge removes an outdated summary with its history
+	}
 	// The disk also has the receipts that the ledger dropped. Earlier stages decide which ones count.
 	slices.SortStableFunc(stored.Receipts, func(a, b ledger.Receipt) int { return a.Body.Task.Stage - b.Body.Task.Stage })
 	l.merge(now, j, stored, true)
 	switch {
-	case j.ended && j.archived:
-		j.steward.SetHistory(l.archive.History(id))
+	case j.ended && len(history) > 0:
+		j.steward.SetHistory(history)
 	case !j.ended:
 		l.unarchive(j) // in case the record of its end was lost
 		l.Cluster.DiscoverLater(l.nodes)
@@ -180,7 +191,7 @@ func (l *loop) merge(now time.Time, j *job, b ledger.Batch, fromDisk bool) {
 	check := verifier{l.deps}
 	var added ledger.Batch
 	var effects []scheduler.Effect
-	stopped := false
+	stopped, was := false, j.plan.Ended()
 	for _, f := range b.Facts { // first, because they decide which receipts a full ledger keeps
 		if !check.allowsFact(j.plan.Manifest, f.Body) || !j.plan.AddFact(f.Signed, f.Body) {
 			continue
@@ -213,6 +224,11 @@ func (l *loop) merge(now time.Time, j *job, b ledger.Batch, fromDisk bool) {
 	}
 	if !j.ended {
 		l.perform(now, j.steward.Tick(now))
+	} else if len(added.Receipts)+len(added.Facts) > 0 {
+		if l.uphold(now, j); was != nil {
+			l.amend(j, was)
+		}
+		l.noteVersion(j)
 	}
 }
 

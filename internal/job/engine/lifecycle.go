@@ -194,6 +194,7 @@ func (e *Engine) expire(ctx context.Context, at time.Time) {
 		for id := range forgotten {
 			e.loop.remove(id)
 			e.loop.worker.Forget(id)
+			e.loop.reconciler.Forget(id)
 		}
 	})
 	for id := range forgotten {

@@ -43,9 +43,10 @@ type loop struct {
 	quotas   sync.Map      // peer.ID -> chan struct{}; bounded by the members that the mesh remembers
 	executor *executor
 
-	worker  *scheduler.Worker
-	courier *scheduler.Courier
-	clock   *scheduler.Clock
+	worker     *scheduler.Worker
+	courier    *scheduler.Courier
+	clock      *scheduler.Clock
+	reconciler *scheduler.Reconciler
 
 	jobs    map[protocol.CID]*job
 	open    map[protocol.CID]*job // the jobs that have not ended
@@ -71,12 +72,17 @@ func newLoop(d *deps) *loop {
 	l := &loop{
 		deps: d, events: make(chan func(time.Time), maxEvents), done: make(chan struct{}),
 		worker:  scheduler.NewWorkerWith(d.Cluster.Capabilities(), newRand()),
-		courier: scheduler.NewCourier(rand.Uint64() >> 1), clock: scheduler.NewClock(),
+		courier: scheduler.NewCourier(rand.Uint64() >> 1), clock: scheduler.NewClock(), reconciler: scheduler.NewReconciler(d.id),
 		jobs: map[protocol.CID]*job{}, open: map[protocol.CID]*job{},
 		running: map[jobTask]*startedTask{}, granted: map[uint64]chan struct{}{},
 	}
 	l.loans = loans{loop: l, workers: map[peer.ID]*borrowed{}}
 	l.executor = newExecutor(l)
+	for _, entry := range d.archive.Entries() {
+		if d.Cluster.IsLocal(entry.Region) {
+			l.reconciler.Set(entry.Job, entry.Copies, entry.Version)
+		}
+	}
 	return l
 }
 

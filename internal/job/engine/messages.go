@@ -174,14 +174,20 @@ func (l *loop) onAnnounce(now time.Time, from peer.ID, a *protocol.Announce) {
 	}
 	j.used = now
 	to := peerJob{from, a.Job}
-	a.Want = a.Want && l.replies.allow(now, to)
+	allowed := l.replies.allow(now, to)
+	a.Want = a.Want && allowed
 	for _, d := range j.plan.Ledger.LackedBy(a) {
 		if len(d.Receipts) > 0 {
 			l.replies.record(now, to)
 		}
 		l.send(from, d)
 	}
-	if a.Reply && j.plan.Ledger.Lacks(a) {
+	switch {
+	case !a.Reply:
+	case allowed && j.steward.Ending().Diverged():
+		l.replies.record(now, to)
+		l.perform(now, j.steward.Ending().Announce(from, true, false))
+	case j.plan.Ledger.Lacks(a):
 		l.send(from, j.plan.Ledger.Announce(true, false))
 	}
 }

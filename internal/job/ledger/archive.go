@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"maps"
@@ -27,6 +28,8 @@ type Summary struct {
 	Outcome   *Outcome  `cbor:"3,keyasint,omitempty"`
 	Created   time.Time `cbor:"4,keyasint"`
 	KeepUntil time.Time `cbor:"5,keyasint"`
+	// Version is what anti-entropy compares. Summaries of older releases have none.
+	Version protocol.Digest `cbor:"10,keyasint,omitzero"`
 }
 
 // Entry is the part of a summary that an Archive keeps in memory.
@@ -36,6 +39,7 @@ type Entry struct {
 	KeepUntil time.Time
 	Region    string
 	Copies    int // that the job requested
+	Version   protocol.Digest
 }
 
 // Archive stores the summaries of ended jobs, and their histories for "job explain".
@@ -60,6 +64,9 @@ func OpenArchive(store *storage.Store) (*Archive, error) {
 
 func (s *Summary) entry() Entry {
 	e := Entry{Job: s.State.Job, Started: s.State.Started, KeepUntil: s.KeepUntil, Region: s.State.Region, Copies: s.State.Wanted}
+	if e.Version = s.Version; e.Version == (protocol.Digest{}) { // differs from the versions of other ends
+		e.Version = sha256.Sum256([]byte(string(s.End) + string(s.State.Root)))
+	}
 	if e.Started.IsZero() {
 		e.Started = s.Created
 	}

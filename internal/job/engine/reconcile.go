@@ -1,0 +1,141 @@
+package engine
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/internal/job/ledger"
+	"github.com/meshnode/meshnode/internal/lifetime"
+	"github.com/meshnode/meshnode/internal/net/rpc"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// reconcileEvery is how often the comparisons of ended jobs are batched; see scheduler.Reconciler.
+const reconcileEvery = time.Second
+
+// reconcile runs anti-entropy for ended jobs until ctx is canceled.
+func (e *Engine) reconcile(ctx context.Context) {
+	for lifetime.Sleep(ctx, reconcileEvery) {
+		var due map[peer.ID][]protocol.JobVersion
+		e.loop.do(ctx, func(now time.Time) {
+			e.loop.reconciler.SetMembers(e.Cluster.Storing())
+			due = e.loop.reconciler.Due(now)
+		})
+		var wg sync.WaitGroup
+		for id, versions := range due {
+			wg.Go(func() { e.compareWith(ctx, id, versions) })
+		}
+		wg.Wait()
+	}
+}
+
+// compareWith compares ended jobs with a coordinator, and loads only those that differ, to exchange
+// their records. It leaves the jobs that the coordinator does not know to repair, which copies them at
+// its own pace. The reconciler repeats every comparison that did not agree.
+func (e *Engine) compareWith(ctx context.Context, id peer.ID, versions []protocol.JobVersion) {
+	q := &protocol.JobRef{Job: versions[0].Job, Ended: &protocol.EndedJobs{Jobs: versions}}
+	a, err := rpc.Ask(ctx, e.Cluster.Wire, id, protocol.StatusCall, q, rpc.CallWait)
+	if err != nil {
+		e.Logger.Debug("failed to compare ended jobs", "peer", id, "error", err)
+		return
+	}
+	var c protocol.Comparison // an older node cannot compare, so it is not asked again
+	if a.Compared != nil {
+		c = *a.Compared
+	}
+	var agreed []protocol.JobVersion
+	for _, v := range versions {
+		if slices.Contains(c.Different, v.Job) {
+			e.withJob(ctx, v.Job, func(now time.Time, j *job) { e.loop.exchange(now, j, id) })
+		} else if !slices.Contains(c.Unknown, v.Job) {
+			agreed = append(agreed, v)
+		}
+	}
+	e.loop.do(ctx, func(time.Time) {
+		for _, v := range agreed {
+			e.loop.reconciler.Agreed(id, v)
+		}
+	})
+}
+
+// exchange starts to merge the ledger of an ended job with a coordinator's.
+func (l *loop) exchange(now time.Time, j *job, with peer.ID) {
+	l.refreshIfStale(now)
+	l.perform(now, j.steward.SetNodes(now, l.candidates(j)))
+	l.noteVersion(j)
+	l.perform(now, j.steward.Ending().Announce(with, slices.Contains(j.steward.Stewards(), l.id), true))
+}
+
+// Compare compares a peer's versions of ended jobs with this node's. It loads no job.
+func (e *Engine) Compare(ctx context.Context, theirs []protocol.JobVersion) (*protocol.Comparison, error) {
+	c := &protocol.Comparison{}
+	err := e.do(ctx, func(time.Time) {
+		for _, v := range theirs {
+			switch own, ended := e.loop.reconciler.Version(v.Job); {
+			case !ended && e.loop.open[v.Job] == nil:
+				c.Unknown = append(c.Unknown, v.Job)
+			case !ended || own != v.Digest:
+				c.Different = append(c.Different, v.Job)
+			}
+		}
+	})
+	return c, err
+}
+
+// noteVersion passes the version of an ended job to the reconciler. Only the job's own region
+// reconciles it.
+func (l *loop) noteVersion(j *job) {
+	if !j.ended || !l.Cluster.IsLocal(j.home) {
+		return
+	}
+	version := j.steward.Ending().Version()
+	if entry, _ := l.archive.Lookup(j.plan.Job); entry.Version != version {
+		l.unarchive(j)
+	}
+	l.reconciler.Set(j.plan.Job, j.plan.Manifest.Copies, version)
+}
+
+// amend acts on new records of a job that had already ended with the given fact.
+func (l *loop) amend(j *job, was *protocol.Fact) {
+	id := j.plan.Job
+	if end := j.plan.Ended(); end != was {
+		l.broadcast(j, end.Kind)
+	}
+	if !j.plan.State().Ambiguous {
+		return
+	}
+	outcome := j.outcome()
+	if outcome == nil {
+		return
+	}
+	// The other side of a partition may have won, whose result this node must now keep and replicate.
+	if kept, released := l.Ledgers.Released(id); released && !slices.Equal(kept.Joins, outcome.Joins) {
+		if err := l.Ledgers.Release(id, *outcome); err != nil {
+			l.Logger.Warn("failed to record the new result of a job", "job", id, "error", err)
+		}
+	}
+	l.Repair.Track(l.endedGroup(id, j.home, j.plan.Manifest.Copies, 0, time.Time{}))
+}
+
+// uphold demotes the late receipts that have displaced a part of a job's final result.
+func (l *loop) uphold(now time.Time, j *job) {
+	facts := j.plan.Uphold()
+	if len(facts) == 0 || !l.Cluster.HasRole(l.id, protocol.RoleStore) { // other nodes would refuse them
+		return
+	}
+	var b ledger.Batch
+	for _, f := range facts {
+		f.At = now
+		fact, err := ledger.SignFact(f, l.Cluster.Key())
+		if err != nil {
+			l.Logger.Error("failed to sign a fact", "job", f.Job, "error", err)
+			return
+		}
+		b.Facts = append(b.Facts, fact)
+	}
+	l.add(now, j, b)
+}

@@ -1,0 +1,155 @@
+package scheduler
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+const (
+	// The delay before a comparison that did not agree is repeated starts at minCompareBackoff and
+	// doubles up to maxCompareBackoff.
+	minCompareBackoff = time.Second
+	maxCompareBackoff = 30 * time.Minute
+	// maxRanked bounds the jobs whose coordinators one call of Due computes. Each hashes all members.
+	maxRanked = 1024
+)
+
+// Reconciler schedules anti-entropy for ended jobs. A node compares its version of a job with each of
+// the job's coordinators until they agree. It compares again only when its version changes or a node
+// becomes a coordinator, so jobs cost nothing while neither happens.
+type Reconciler struct {
+	self     peer.ID
+	members  []peer.ID
+	jobs     map[protocol.CID]*endedJob
+	unranked []protocol.CID        // the jobs whose coordinators may have changed
+	pending  map[protocol.CID]bool // the jobs that may have a comparison left
+	soonest  time.Time             // no comparison is due before then
+}
+
+type endedJob struct {
+	version  protocol.Digest
+	copies   int
+	unranked bool
+	peers    []comparison // one for each other coordinator
+}
+
+type comparison struct {
+	with   peer.ID
+	agreed bool
+	next   time.Time
+	wait   time.Duration
+}
+
+// NewReconciler returns the Reconciler of node self, without any jobs.
+func NewReconciler(self peer.ID) *Reconciler {
+	return &Reconciler{self: self, jobs: map[protocol.CID]*endedJob{}, pending: map[protocol.CID]bool{}}
+}
+
+// Set records this node's version of an ended job that has the given number of coordinators; see
+// [Ending.Version].
+func (r *Reconciler) Set(job protocol.CID, copies int, version protocol.Digest) {
+	j := r.jobs[job]
+	if j == nil {
+		j = &endedJob{copies: copies}
+		r.jobs[job] = j
+	} else if j.version == version {
+		return
+	}
+	j.version, j.peers = version, nil
+	r.rankLater(job)
+}
+
+// Version returns the version that was set for a job.
+func (r *Reconciler) Version(job protocol.CID) (version protocol.Digest, known bool) {
+	if j := r.jobs[job]; j != nil {
+		return j.version, true
+	}
+	return version, false
+}
+
+// Forget removes a job.
+func (r *Reconciler) Forget(job protocol.CID) {
+	delete(r.jobs, job)
+	delete(r.pending, job)
+}
+
+// SetMembers sets the live nodes that may be coordinators.
+func (r *Reconciler) SetMembers(ids []peer.ID) {
+	if ids = slices.Sorted(slices.Values(ids)); slices.Equal(ids, r.members) {
+		return
+	}
+	r.members = ids
+	for _, job := range slices.Sorted(maps.Keys(r.jobs)) {
+		r.rankLater(job)
+	}
+}
+
+func (r *Reconciler) rankLater(job protocol.CID) {
+	if j := r.jobs[job]; !j.unranked {
+		j.unranked, r.unranked = true, append(r.unranked, job)
+	}
+}
+
+// rank updates a job's coordinators, and keeps the comparisons with those that remain.
+func (r *Reconciler) rank(job protocol.CID, j *endedJob) {
+	before := j.peers
+	j.unranked, j.peers = false, nil
+	for _, id := range Stewards(job, j.copies, r.members) {
+		if at := slices.IndexFunc(before, func(c comparison) bool { return c.with == id }); at >= 0 {
+			j.peers = append(j.peers, before[at])
+		} else if id != r.self {
+			j.peers = append(j.peers, comparison{with: id})
+			r.pending[job], r.soonest = true, time.Time{}
+		}
+	}
+}
+
+// Due returns the versions to compare now, by peer. Each is returned again later, unless the caller
+// passes it to Agreed.
+func (r *Reconciler) Due(now time.Time) map[peer.ID][]protocol.JobVersion {
+	batch := first(maxRanked, r.unranked)
+	r.unranked = r.unranked[len(batch):]
+	for _, job := range batch {
+		if j := r.jobs[job]; j != nil {
+			r.rank(job, j)
+		}
+	}
+	if len(r.pending) == 0 || now.Before(r.soonest) {
+		return nil
+	}
+	due := map[peer.ID][]protocol.JobVersion{}
+	r.soonest = now.Add(maxCompareBackoff)
+	for _, job := range slices.Sorted(maps.Keys(r.pending)) {
+		j := r.jobs[job]
+		delete(r.pending, job)
+		for i := range j.peers {
+			c := &j.peers[i]
+			if c.agreed {
+				continue
+			}
+			if !now.Before(c.next) && len(due[c.with]) < protocol.MaxEndedJobs {
+				due[c.with] = append(due[c.with], protocol.JobVersion{Job: job, Digest: j.version})
+				c.wait = min(max(minCompareBackoff, 2*c.wait), maxCompareBackoff)
+				c.next = now.Add(c.wait)
+			}
+			if r.pending[job] = true; c.next.Before(r.soonest) {
+				r.soonest = c.next
+			}
+		}
+	}
+	return due
+}
+
+// Agreed records that a peer has the given version of a job.
+func (r *Reconciler) Agreed(with peer.ID, v protocol.JobVersion) {
+	if j := r.jobs[v.Job]; j != nil && j.version == v.Digest {
+		for i := range j.peers {
+			j.peers[i].agreed = j.peers[i].agreed || j.peers[i].with == with
+		}
+	}
+}
