@@ -53,7 +53,7 @@ type GaveBack struct {
 }
 
 // Check finds out whether any node still holds the results of Deps, after a worker failed to read
-// the inputs of Task. The caller reports each result to [Steward.Checked].
+// the inputs of Task. The caller reports each result to [Plan.Checked].
 type Check struct {
 	Job  protocol.CID
 	Task protocol.Key

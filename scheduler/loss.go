@@ -38,8 +38,7 @@ func (s *Steward) checkInputs() []Effect {
 
 // Checked handles the outcome of a Check for one task: whether any node holds the given result. It
 // does nothing if that result no longer counts.
-func (s *Steward) Checked(k protocol.Key, result protocol.CID, held bool) []Effect {
-	p := s.plan
+func (p *Plan) Checked(k protocol.Key, result protocol.CID, held bool) []Effect {
 	if counts, _ := p.Result(k); !result.Defined() || result != counts || p.Ended() != nil {
 		return nil
 	}

@@ -78,7 +78,7 @@ func TestRerunReplacesLostResult(t *testing.T) {
 			if !slices.EqualFunc(results(p), results(follower), slices.Equal) {
 				t.Fatalf("after run %d, another coordinator derives %v, want %v", run, results(follower), results(p))
 			}
-			if n := recordFacts(p, s.Checked(mapper, want, false)); n != 1 || !p.needed(mapper) {
+			if n := recordFacts(p, p.Checked(mapper, want, false)); n != 1 || !p.needed(mapper) {
 				t.Fatalf("loss %d recorded %d facts; the task is needed: %v", run, n, p.needed(mapper))
 			}
 		}
@@ -92,15 +92,15 @@ func TestLostResultCountsUntilItIsReplaced(t *testing.T) {
 	p, mapper, reader := s.plan, protocol.Key{}, protocol.Key{Stage: 1}
 	old := produce(p, mapper, "a", 1, "old", protocol.FailedCommands(1))
 	produce(p, reader, "a", 1, "read")
-	recordFacts(p, s.Checked(mapper, old, false))
-	if n := recordFacts(p, s.Checked(mapper, old, false)); n != 0 {
+	recordFacts(p, p.Checked(mapper, old, false))
+	if n := recordFacts(p, p.Checked(mapper, old, false)); n != 0 {
 		t.Errorf("the same loss was recorded %d more times", n)
 	}
-	if s.Checked(mapper, old, true); p.needed(mapper) || !p.isDone(reader) || p.State().Unwell != 1 {
+	if p.Checked(mapper, old, true); p.needed(mapper) || !p.isDone(reader) || p.State().Unwell != 1 {
 		t.Errorf("work is repeated although the holder has returned: %+v", p.State())
 	}
 	replacement := produce(p, mapper, "b", 2, "new")
-	s.Checked(mapper, old, true)
+	p.Checked(mapper, old, true)
 	if got, _ := p.Result(mapper); got != replacement || p.isDone(reader) || p.State().Unwell != 0 {
 		t.Errorf("%s counts, want %s without its reader and failed commands: %+v", got, replacement, p.State())
 	}

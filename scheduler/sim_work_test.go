@@ -287,7 +287,7 @@ func (n *simNode) check(e Check) {
 				n.s.seen.lost++
 				n.s.seen.missed[c] = true
 			}
-			n.perform(n.steward.Checked(d, c, held))
+			n.perform(n.plan.Checked(d, c, held))
 		}
 		if !n.ended {
 			n.perform(n.steward.Tick(n.now()))

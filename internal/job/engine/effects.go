@@ -174,7 +174,7 @@ func (l *loop) checkResults(e scheduler.Check) {
 		return func(now time.Time) {
 			delete(j.checking, e.Task)
 			for i, k := range e.Deps {
-				l.perform(now, j.steward.Checked(k, results[i], len(holders[results[i]]) > 0))
+				l.perform(now, j.plan.Checked(k, results[i], len(holders[results[i]]) > 0))
 			}
 			if !j.ended {
 				l.perform(now, j.steward.Tick(now))
