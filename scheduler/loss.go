@@ -38,8 +38,7 @@ func (s *Steward) checkInputs() []Effect {
 
 // Checked handles the outcome of a Check for one task: whether any node holds the given result. It
 // does nothing if that result no longer counts.
-func (s *Steward) Checked(k protocol.Key, result protocol.CID, held bool) []Effect {
-	p := s.plan
+func (p *Plan) Checked(k protocol.Key, result protocol.CID, held bool) []Effect {
 	if counts, _ := p.Result(k); !result.Defined() || result != counts || p.Ended() != nil {
 		return nil
 	}
@@ -60,7 +59,7 @@ func (e entry) id() protocol.Digest { return sha256.Sum256(e.signed.Body) }
 
 // nextLoss returns the statement that a result of task k is lost, or nil if the ledger has it.
 func (l *Ledger) nextLoss(k protocol.Key, result protocol.CID) *protocol.Loss {
-	next := &protocol.Loss{Task: k, Round: 1}
+	next := &protocol.Loss{Task: k, Round: l.lossRound(k) + 1}
 	for _, e := range l.tasks.get(k).receipts {
 		if e.open.Result == result && l.lostRank(e) == 0 {
 			next.Receipts = append(next.Receipts, e.id())
@@ -70,10 +69,17 @@ func (l *Ledger) nextLoss(k protocol.Key, result protocol.CID) *protocol.Loss {
 		return nil
 	}
 	if last, known := l.facts.losses[k]; known {
-		next.Round += last.open.Loss.Round
 		next.Receipts = first(protocol.MaxLostReceipts, append(next.Receipts, last.open.Loss.Receipts...))
 	}
 	return next
+}
+
+// lossRound returns the round of the last loss of task k, or 0.
+func (l *Ledger) lossRound(k protocol.Key) int {
+	if last, known := l.facts.losses[k]; known {
+		return last.open.Loss.Round
+	}
+	return 0
 }
 
 // lostRank returns 0 for a receipt whose result is not recorded as lost. Otherwise it returns a

@@ -80,7 +80,7 @@ func (n *simNode) perform(effects []Effect) {
 		case Sample:
 			n.drawSample(e)
 		case Record:
-			if e.Fact.Kind != protocol.Lost || n.s.mutation != lostStillCounts {
+			if e.Fact.Kind != omitted[n.s.mutation] {
 				n.state(e.Fact)
 			}
 		case Conclude:
@@ -287,7 +287,7 @@ func (n *simNode) check(e Check) {
 				n.s.seen.lost++
 				n.s.seen.missed[c] = true
 			}
-			n.perform(n.steward.Checked(d, c, held))
+			n.perform(n.plan.Checked(d, c, held))
 		}
 		if !n.ended {
 			n.perform(n.steward.Tick(n.now()))
