@@ -98,7 +98,7 @@ func (c *Client) List(ctx context.Context, limit int) (list api.JobList, older i
 		states = states[:min(limit, len(states))]
 	}
 	list = api.JobList{Jobs: make([]api.JobStatus, len(states)), Silent: set.silent, SilentRegions: other.silent}
-	list.Offline = max(0, len(c.cluster.Members())+len(c.cluster.Away())-len(c.cluster.Alive())) // suspects are not asked either
+	list.Offline = len(c.offline())
 	for i, st := range states {
 		list.Jobs[i] = statusOf(st)
 	}

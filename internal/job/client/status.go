@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -39,10 +40,21 @@ const (
 type unknownJobError struct {
 	job             protocol.CID
 	asked, answered int
+	offline         []string // the names of the members that could not be asked
 }
+
+// maxNamed bounds the nodes that an error names.
+const maxNamed = 5
 
 func (e *unknownJobError) Error() string {
 	text := fmt.Sprintf("%v: %s", api.ErrUnknownJob, e.job)
+	if n := len(e.offline); n > 0 {
+		names := strings.Join(e.offline[:min(n, maxNamed)], ", ")
+		if n > maxNamed {
+			names += fmt.Sprintf(" and %d more", n-maxNamed)
+		}
+		text = fmt.Sprintf("job %s is on no live node, but offline nodes may have it (%s); start them and try again", e.job, names)
+	}
 	if e.answered < e.asked {
 		text += fmt.Sprintf(" (%d of %d nodes did not answer in time, and may know it)", e.asked-e.answered, e.asked)
 	}
@@ -87,9 +99,22 @@ func (c *Client) State(ctx context.Context, job protocol.CID) (protocol.JobState
 		s = cmp.Or(<-remote, s)
 	}
 	if s == nil {
-		return protocol.JobState{}, cmp.Or[error](ctx.Err(), &unknownJobError{job, len(asked), answered})
+		return protocol.JobState{}, cmp.Or[error](ctx.Err(), &unknownJobError{job, len(asked), answered, c.offline()})
 	}
 	return *s, nil
+}
+
+// offline returns the sorted names of the region's members that are not alive. It includes suspects,
+// which are not asked either.
+func (c *Client) offline() (names []string) {
+	alive := c.cluster.Alive()
+	for _, m := range slices.Concat(c.cluster.Members(), c.cluster.Away()) {
+		if !slices.Contains(alive, m.ID) {
+			names = append(names, cmp.Or(m.Name, m.ID.String()))
+		}
+	}
+	slices.Sort(names)
+	return names
 }
 
 // regionOf returns a job's region, or "" for the local region if it is unknown.
