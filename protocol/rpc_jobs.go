@@ -44,6 +44,8 @@ type Hold struct {
 	Until int64 `cbor:"6,keyasint,omitempty"`
 	// Sent holds blocks of these DAGs inline, so that they need not be fetched.
 	Sent Sent `cbor:"7,keyasint,omitempty"`
+	// For is the job that needs the content until then. The job's removal ends the lease early.
+	For CID `cbor:"12,keyasint,omitzero"`
 }
 
 // Sent holds small blocks that are sent inline with a request, which saves a distant receiver a
@@ -78,8 +80,9 @@ type Held struct {
 	Roots  []CID `cbor:"1,keyasint"`
 	Job    CID   `cbor:"2,keyasint,omitempty"`
 	Blocks []CID `cbor:"3,keyasint,omitempty"`
-	// Until asks the receiver to retain the stored content, like Hold.Until.
+	// Until and For ask the receiver to retain the stored content, as in Hold.
 	Until int64 `cbor:"4,keyasint,omitempty"`
+	For   CID   `cbor:"12,keyasint,omitzero"`
 }
 
 // Bounded implements Question.

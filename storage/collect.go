@@ -23,6 +23,8 @@ var errOverrun = errors.New("too many concurrent reads and writes to track which
 type Kept struct {
 	Roots []protocol.CID // DAGs, retained as far as they are stored
 	Alone []protocol.CID // single blocks, without their descendants
+	// IgnoredLeases lists the prefixes of the names of leases that retain nothing in this collection.
+	IgnoredLeases []string
 }
 
 // CollectOptions configures Collect. The zero value of a field selects its default.
@@ -43,6 +45,9 @@ type Collected struct {
 	Blocks, Bytes int64 // deleted
 	Kept          int64 // blocks retained
 	Waiting       int64 // retained blocks that are unreferenced; a later collection may delete them
+	// JobBytes is the size of the retained blocks that only jobs need. A node reports it for a dry run
+	// with All, and a Store never does.
+	JobBytes int64 `json:",omitempty"`
 }
 
 // Collect deletes the blocks that are not reachable from keep, a lease, a guard or a hold. It
@@ -105,7 +110,7 @@ func (r *collection) run(ctx context.Context, keep Kept) (err error) {
 		return err
 	}
 	r.index.done()
-	leased, err := r.store.leased(time.Now(), !r.options.DryRun)
+	leased, err := r.store.leased(time.Now(), !r.options.DryRun, keep.IgnoredLeases...)
 	if err != nil {
 		return err
 	}

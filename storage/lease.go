@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -131,6 +133,23 @@ func (s *Store) Unlease(name string) error {
 	return nil
 }
 
+// UnleasePrefix is like Unlease for all leases whose names start with prefix.
+func (s *Store) UnleasePrefix(prefix string) error {
+	release, err := s.use()
+	if err != nil {
+		return err
+	}
+	defer release()
+	s.leasing.Lock()
+	defer s.leasing.Unlock()
+	first := spaceKey(leaseSpace, prefix)
+	if err := s.meta.DeleteRange(first, prefixEnd(first), pebble.Sync); err != nil {
+		return fmt.Errorf("ending the leases under %q: %w", prefix, wrapFull(err))
+	}
+	s.flush.touch()
+	return nil
+}
+
 // Leases calls fn for each lease in a snapshot, in order of name. Expired leases are included until
 // a collection removes them. An error from fn stops the listing and is returned.
 func (s *Store) Leases(fn func(Lease) error) error {
@@ -164,11 +183,15 @@ func (s *Store) Leases(fn func(Lease) error) error {
 	return nil
 }
 
-// leased returns what the unexpired leases protect. If remove is set, it deletes the expired ones.
-func (s *Store) leased(now time.Time, remove bool) (k Kept, err error) {
+// leased returns what the unexpired leases protect, except for those whose names have one of the
+// ignored prefixes. If remove is set, it deletes the expired ones.
+func (s *Store) leased(now time.Time, remove bool, ignored ...string) (k Kept, err error) {
 	s.leasing.Lock()
 	defer s.leasing.Unlock()
 	err = s.Leases(func(l Lease) error {
+		if slices.ContainsFunc(ignored, func(prefix string) bool { return strings.HasPrefix(l.Name, prefix) }) {
+			return nil
+		}
 		if l.Until.After(now) {
 			k.Roots, k.Alone = append(k.Roots, l.Roots...), append(k.Alone, l.Alone...)
 			return nil

@@ -146,6 +146,7 @@ func (c *Collector) Collect(ctx context.Context, o storage.CollectOptions) (stor
 		return storage.Collected{}, err
 	}
 	kept := storage.Kept{Roots: slices.AppendSeq(append(named, leased...), maps.Keys(pinned))}
+	withoutJobs := storage.Kept{Roots: slices.Clip(kept.Roots), IgnoredLeases: []string{replica.JobLeasePrefix, replica.CheckpointLeasePrefix}}
 	jobs, err := c.cfg.Jobs.IDs()
 	if err != nil {
 		return storage.Collected{}, err
@@ -158,7 +159,13 @@ func (c *Collector) Collect(ctx context.Context, o storage.CollectOptions) (stor
 	if err := ctx.Err(); err != nil { // a manifest may have been skipped
 		return storage.Collected{}, err
 	}
-	return c.cfg.Store.Collect(ctx, kept, o)
+	done, err := c.cfg.Store.Collect(ctx, kept, o)
+	if err != nil || !o.DryRun || !o.All {
+		return done, err
+	}
+	more, err := c.cfg.Store.Collect(ctx, withoutJobs, o)
+	done.JobBytes = max(0, more.Bytes-done.Bytes)
+	return done, err
 }
 
 // isKeeper reports whether this node is one of the members that store the pins of root, and so

@@ -264,6 +264,9 @@ func (l *Loop) place(ctx context.Context, p scheduler.RepairPlacement) {
 // batches divides a placement into requests that each fit one RPC.
 func (l *Loop) batches(ctx context.Context, p scheduler.RepairPlacement) []replica.Placement {
 	request := replica.Placement{Key: p.Key, Copies: p.Target, Shallow: p.Kind == scheduler.ItemBlock, Ranked: p.Ranked, Until: p.Until, Job: p.Job}
+	if _, isBucket := l.buckets[p.Key]; !isBucket && !p.Until.IsZero() {
+		request.For = protocol.CID(p.Key)
+	}
 	switch {
 	case p.Job != "":
 		request.Receipts = l.cfg.Jobs.Receipts(ctx, p.Job)

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"strings"
 	"time"
 
 	"github.com/meshnode/meshnode/protocol"
@@ -22,6 +23,34 @@ const (
 	blockLeasePrefix = "alone/"
 )
 
+// Prefixes of the names of leases that belong to a job. The job's ID and a slash follow, so that jobs
+// which share content each have a lease on it.
+const (
+	JobLeasePrefix        = "job/"
+	CheckpointLeasePrefix = "checkpoint/"
+)
+
+func jobLeases(job protocol.CID) string { return JobLeasePrefix + job.String() + "/" }
+
+// LeasingJobs returns the jobs for which other nodes have placed content here; see Placement.For.
+func (s *Service) LeasingJobs() (jobs []protocol.CID, err error) {
+	last := ""
+	err = s.store.Leases(func(l storage.Lease) error {
+		rest, ofJob := strings.CutPrefix(l.Name, JobLeasePrefix)
+		if text, _, _ := strings.Cut(rest, "/"); ofJob && text != last { // the leases of a job are adjacent
+			last = text
+			if job, err := protocol.ParseCID(text); err == nil {
+				jobs = append(jobs, job)
+			}
+		}
+		return nil
+	})
+	return jobs, err
+}
+
+// EndJobLeases ends the leases on the content that was placed here for a job.
+func (s *Service) EndJobLeases(job protocol.CID) error { return s.store.UnleasePrefix(jobLeases(job)) }
+
 // PinLeaseEnd returns the end of a new lease for pinned content. It is rounded so that repeated
 // placements seldom rewrite a lease.
 func (s *Service) PinLeaseEnd() time.Time {
@@ -39,13 +68,16 @@ func (s *Service) EndPinLease(root protocol.CID) error {
 }
 
 // lease keeps the copies that another node placed here. Until is a Unix time, or 0 for the default.
-func (s *Service) lease(roots, blocks []protocol.CID, until int64) error {
+// The job may be empty.
+func (s *Service) lease(roots, blocks []protocol.CID, until int64, job protocol.CID) error {
 	now := s.cluster.Clock.Now()
 	end := time.Unix(min(until, now.Add(protocol.MaxLife).Unix()), 0)
-	prefix := heldLeasePrefix
+	prefix, blockPrefix := heldLeasePrefix, blockLeasePrefix
 	switch {
 	case until == 0:
 		end = now.Add(defaultLease)
+	case job.Defined():
+		prefix, blockPrefix = jobLeases(job)+prefix, jobLeases(job)+blockPrefix
 	case end.Before(now.Add(PinLease + time.Minute)):
 		prefix = PinLeasePrefix
 	}
@@ -54,7 +86,7 @@ func (s *Service) lease(roots, blocks []protocol.CID, until int64) error {
 		leases = append(leases, storage.Lease{Name: prefix + c.String(), Roots: []protocol.CID{c}, Until: end})
 	}
 	for _, c := range blocks {
-		leases = append(leases, storage.Lease{Name: blockLeasePrefix + c.String(), Alone: []protocol.CID{c}, Until: end})
+		leases = append(leases, storage.Lease{Name: blockPrefix + c.String(), Alone: []protocol.CID{c}, Until: end})
 	}
 	return s.store.LeaseAll(leases)
 }

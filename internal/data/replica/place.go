@@ -45,6 +45,8 @@ type Placement struct {
 	Ranked bool
 	// Until is how long holders keep the copies if nothing else does. Zero leaves it to the holder.
 	Until time.Time
+	// For is the job that needs the copies until then, if any. Its removal frees them.
+	For protocol.CID
 	// Job and Receipts are set for the results of tasks, which count only with their receipts.
 	Job      protocol.CID
 	Receipts Receipts
@@ -72,7 +74,7 @@ func (s *Service) Replicate(ctx context.Context, p Placement) (scheduler.Placed,
 func (s *Service) replicateOn(ctx context.Context, p Placement, nodes []peer.ID) (scheduler.Placed, error) {
 	run := func(begin func(string, []protocol.CID, int, []peer.ID, []peer.ID) *scheduler.Placement) (scheduler.Placed, error) {
 		machine := begin(p.Key, p.Roots, p.Copies, s.cluster.Alive(), nodes)
-		if err := s.cluster.Wire.Drive(ctx, machine, s.Asker(p.Job, p.Receipts, p.Until)); err != nil {
+		if err := s.cluster.Wire.Drive(ctx, machine, s.Asker(p)); err != nil {
 			return scheduler.Placed{}, err
 		}
 		return machine.Result(), nil
@@ -143,12 +145,12 @@ func (s *Service) PlacePinned(ctx context.Context, roots []protocol.CID, copies 
 // PinKey returns the placement key of a pinned DAG, which is also that of its pins.
 func PinKey(root protocol.CID) string { return scheduler.KeepKey(pins.Bucket(root)) }
 
-// Asker returns the function that sends the AskHeld and AskHold questions of a state machine. The
-// arguments are as in Placement. The machine decides when a node is too slow, from its heartbeats,
-// so the RPCs have no timeout.
-func (s *Service) Asker(job protocol.CID, receipts Receipts, until time.Time) rpc.RequestFunc {
+// Asker returns the function that sends the AskHeld and AskHold questions of a state machine. It
+// uses only p's lease, job and receipts. The machine decides when a node is too slow, from its
+// heartbeats, so the RPCs have no timeout.
+func (s *Service) Asker(p Placement) rpc.RequestFunc {
 	held := func(ctx context.Context, a scheduler.Ask, roots, blocks []protocol.CID) (scheduler.Reply, error) {
-		q := &protocol.Held{Roots: roots, Blocks: blocks, Job: job, Until: Unix(until)}
+		q := &protocol.Held{Roots: roots, Blocks: blocks, Job: p.Job, Until: Unix(p.Until), For: p.For}
 		answer, err := rpc.Ask(ctx, s.cluster.Wire, a.To, protocol.HeldCall, q, rpc.HoldWait)
 		r := rpc.ReplyOf(answer)
 		if err == nil {
@@ -158,9 +160,9 @@ func (s *Service) Asker(job protocol.CID, receipts Receipts, until time.Time) rp
 		return r, err
 	}
 	hold := func(ctx context.Context, a scheduler.Ask, roots, blocks []protocol.CID) (scheduler.Reply, error) {
-		q := &protocol.Hold{Roots: roots, Blocks: blocks, Sources: a.Sources, Job: job, Until: Unix(until)}
+		q := &protocol.Hold{Roots: roots, Blocks: blocks, Sources: a.Sources, Job: p.Job, Until: Unix(p.Until), For: p.For}
 		for _, c := range slices.Concat(roots, blocks) {
-			if r, ok := receipts[c]; ok {
+			if r, ok := p.Receipts[c]; ok {
 				q.Receipts = append(q.Receipts, r)
 			}
 		}

@@ -101,7 +101,7 @@ func (s *Server) hold(ctx context.Context, q *protocol.Hold) error {
 		return err
 	}
 	if q.Until != 0 || len(q.Receipts) == 0 { // otherwise the ledger keeps the copies
-		if err := s.service.lease(q.Roots, q.Blocks, q.Until); err != nil {
+		if err := s.service.lease(q.Roots, q.Blocks, q.Until, q.For); err != nil {
 			return err
 		}
 	}
@@ -156,7 +156,7 @@ func (s *Server) held(ctx context.Context, q *protocol.Held) ([]bool, error) {
 			blocks = append(blocks, item.Root)
 		}
 	}
-	if err := s.service.lease(roots, blocks, q.Until); err != nil {
+	if err := s.service.lease(roots, blocks, q.Until, q.For); err != nil {
 		return nil, err
 	}
 	return s.check(ctx, items) // a collection may have run before the lease began

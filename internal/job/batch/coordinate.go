@@ -51,7 +51,7 @@ func (s *Service) renewInputs(ctx context.Context, before map[protocol.CID]time.
 	for job, m := range s.Coordinators.Scripts(ctx) {
 		until, inputs := m.InputsUntil(s.Cluster.Clock.Now()), m.Closure()
 		if until.After(before[job]) && until.After(m.InputsUntil(m.Created)) {
-			if _, err := s.Replicas.Place(ctx, replica.Placement{Key: string(inputs[0]), Roots: inputs, Copies: m.Copies, Until: until}); err != nil {
+			if _, err := s.Replicas.Place(ctx, replica.Placement{Key: string(inputs[0]), Roots: inputs, Copies: m.Copies, Until: until, For: job}); err != nil {
 				s.Logger.Info("failed to renew the lease on a job's inputs; retrying later", "job", job, "error", err)
 				continue
 			}

@@ -10,12 +10,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
 
 // leasePrefix starts the name of a record's lease. JOB/STAGE/INDEX/VERSION follows.
-const leasePrefix = "checkpoint/"
+const leasePrefix = replica.CheckpointLeasePrefix
 
 // record identifies one checkpoint of a task.
 type record struct {

@@ -104,7 +104,7 @@ func (c *commit) fact(copies int) (ledger.Fact, error) {
 func (c *commit) ask(ctx context.Context, a scheduler.Ask) (scheduler.Reply, error) {
 	switch {
 	case a.Question == scheduler.AskKeep, a.Question == scheduler.AskHold && c.small:
-		return c.Replicas.Hold(ctx, a.To, &protocol.Hold{Roots: a.Roots, Sources: []peer.ID{c.id}, Until: replica.Unix(c.until), Sent: c.inline})
+		return c.Replicas.Hold(ctx, a.To, &protocol.Hold{Roots: a.Roots, Sources: []peer.ID{c.id}, Until: replica.Unix(c.until), For: c.job, Sent: c.inline})
 	case a.Question == scheduler.AskCommit:
 		fact, err := c.fact(a.Copies)
 		if err != nil {
@@ -114,7 +114,7 @@ func (c *commit) ask(ctx context.Context, a scheduler.Ask) (scheduler.Reply, err
 		answer, err := rpc.Ask(ctx, c.Cluster.Wire, a.To, protocol.CommitCall, q, rpc.HoldWait) // it may queue behind other jobs' inputs
 		return rpc.ReplyOf(answer), err
 	}
-	return c.Replicas.Asker("", nil, c.until)(ctx, a)
+	return c.Replicas.Asker(replica.Placement{Until: c.until, For: c.job})(ctx, a)
 }
 
 // begin records a commit and starts offering the job's tasks. Sources hold all its inputs.

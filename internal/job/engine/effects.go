@@ -132,7 +132,7 @@ func (l *loop) settle(e scheduler.Settle) {
 	maps.Copy(receipts, more)
 	s := scheduler.NewSettlement(e.Job, parts, last, j.plan.Manifest.Copies, l.Cluster.Alive(), l.Cluster.Storing())
 	l.background(func(ctx context.Context) func(time.Time) {
-		err := l.Cluster.Wire.Drive(ctx, s, l.Replicas.Asker(e.Job, receipts, time.Time{}))
+		err := l.Cluster.Wire.Drive(ctx, s, l.Replicas.Asker(replica.Placement{Job: e.Job, Receipts: receipts}))
 		return func(now time.Time) {
 			j.settling = false
 			switch {

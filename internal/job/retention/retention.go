@@ -230,7 +230,7 @@ func (p *Policy) mayRelease(ctx context.Context, m *protocol.Manifest, s *ledger
 		})
 	}
 	r := scheduler.NewReleaseOf(time.Now(), p.Cluster.Clock.Now(), m, s.End, o.Parts, o.Joins, members)
-	if p.Cluster.Wire.Drive(ctx, r, p.Replicas.Asker(s.State.Job, nil, time.Time{})) != nil {
+	if p.Cluster.Wire.Drive(ctx, r, p.Replicas.Asker(replica.Placement{Job: s.State.Job})) != nil {
 		return false
 	}
 	if r.Failed() != "" {

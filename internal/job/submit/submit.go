@@ -104,7 +104,8 @@ func (s *Service) send(ctx context.Context, m *protocol.Manifest, doc []byte, ke
 	inputs := m.Closure()
 	inline, small := s.Replicas.Inline(ctx, inputs)
 	if !small {
-		if _, err := s.Replicas.Place(ctx, replica.Placement{Key: cmp.Or(key, string(inputs[0])), Roots: inputs, Copies: m.Copies, Until: m.InputsUntil(m.Created)}); err != nil {
+		p := replica.Placement{Key: cmp.Or(key, string(inputs[0])), Roots: inputs, Copies: m.Copies, Until: m.InputsUntil(m.Created), For: protocol.JobID(doc)}
+		if _, err := s.Replicas.Place(ctx, p); err != nil {
 			return fmt.Errorf("copying the job's inputs to other nodes: %w", err)
 		}
 	}
