@@ -14,6 +14,8 @@ var (
 	ErrJobFailed = errors.New("the job ended without a result")
 	// ErrEnded reports that the job has ended and can no longer be changed.
 	ErrEnded = errors.New("the job has ended already")
+	// ErrNotSubmitter reports that this node has neither submitted the job nor the admin role.
+	ErrNotSubmitter = errors.New("only the job's submitter or an admin may do this")
 	// ErrNoCapableNode reports that no live node can run one of the job's programs.
 	ErrNoCapableNode = errors.New("no live node can run this program")
 )

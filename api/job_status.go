@@ -125,3 +125,12 @@ func optionalID(id peer.ID) *peer.ID {
 	}
 	return &id
 }
+
+// RemovedJob describes the removal of a job.
+type RemovedJob struct {
+	Job  protocol.CID `json:"job"`
+	Name string       `json:"name"`
+	// Unconfirmed counts the members that are offline, did not respond or run an older release. They
+	// free their copies when they have returned or been updated.
+	Unconfirmed int `json:"unconfirmed"`
+}

@@ -28,6 +28,8 @@ type (
 	JobStatus = api.JobStatus
 	// TaskDone is a finished task and its result.
 	TaskDone = api.TaskDone
+	// RemovedJob describes the removal of a job.
+	RemovedJob = api.RemovedJob
 	// Counter is a number that the programs of a job have added to.
 	Counter = api.Counter
 	// LogEntry is the log of one run of a task.
@@ -53,6 +55,8 @@ type (
 var (
 	// ErrUnknownJob reports that no reachable live member knows the job.
 	ErrUnknownJob = api.ErrUnknownJob
+	// ErrNotSubmitter reports that this node has neither submitted the job nor the admin role.
+	ErrNotSubmitter = api.ErrNotSubmitter
 	// ErrUnknownTask reports that the job has no such task.
 	ErrUnknownTask = api.ErrUnknownTask
 	// ErrNotFinished reports that the job has no result yet.

@@ -126,3 +126,10 @@ func (n *Node) Cancel(ctx context.Context, job protocol.CID) error { return n.jo
 // Stop prevents a job from starting more tasks. The job ends when its running tasks do. Stop fails as
 // Cancel does.
 func (n *Node) Stop(ctx context.Context, job protocol.CID) error { return n.jobs.Stop(ctx, job) }
+
+// RemoveJob deletes an ended job, after which it is unknown. Its result, logs and inputs become
+// garbage on every node, unless a path, a pin or another job needs them. Jobs that already wait for it
+// still learn how it ended. RemoveJob fails with ErrUnknownJob, ErrNotSubmitter and ErrNotFinished.
+func (n *Node) RemoveJob(ctx context.Context, job protocol.CID) (RemovedJob, error) {
+	return n.jobs.Remove(ctx, job)
+}

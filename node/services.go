@@ -249,8 +249,9 @@ func (n *Node) openJobs() (err error) {
 		funcs[id] = task.Func(c.Funcs[name])
 	}
 	jobState := func(ctx context.Context, job protocol.CID) (protocol.JobState, error) { return n.jobs.State(ctx, job) } // n.jobs is set below
+	lookup := func(ctx context.Context, job protocol.CID) (protocol.JobState, error) { return n.jobs.Lookup(ctx, job) }
 	runs := func(ctx context.Context, st protocol.JobState) []protocol.TaskRun { return n.jobs.Runs(ctx, st) }
-	n.checkpoints, err = checkpoint.New(checkpoint.Config{Cluster: n.cluster, Store: n.store, Replicas: n.replicas, JobState: jobState, Runs: runs, Logger: log})
+	n.checkpoints, err = checkpoint.New(checkpoint.Config{Cluster: n.cluster, Store: n.store, Replicas: n.replicas, JobState: lookup, Runs: runs, Logger: log})
 	if err != nil {
 		return err
 	}
@@ -263,7 +264,7 @@ func (n *Node) openJobs() (err error) {
 	})
 
 	// Repair reads the state of jobs, and the engine tells repair when that changes.
-	policy := &retention.Policy{Cluster: n.cluster, Store: n.store, Ledgers: n.ledgers, Replicas: n.replicas, Logger: log}
+	policy := &retention.Policy{Cluster: n.cluster, Store: n.store, Ledgers: n.ledgers, Replicas: n.replicas, Lookup: lookup, Logger: log}
 	shared := repair.Config{Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Jobs: policy, Pending: n.pending, Group: n.group, Logger: log, Scale: c.scale}
 	n.repair = repair.NewLoop(shared)
 	n.checker = repair.NewChecker(shared, n.files.Check)

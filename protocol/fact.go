@@ -28,6 +28,9 @@ const (
 	Failed FactKind = "failed"
 	// Cancelled means that the submitter or an admin canceled the job.
 	Cancelled FactKind = "cancelled"
+	// Removed means that the submitter or an admin deleted the job's data. It does not change how the
+	// job ended.
+	Removed FactKind = "removed"
 	// Lost means that the author found no live holder of a task's result.
 	Lost FactKind = "lost"
 	// Cleared means that the author saw some of the jobs in the manifest's After succeed.
@@ -36,7 +39,7 @@ const (
 
 // JobFacts returns the kinds of facts that concern a whole job.
 func JobFacts() []FactKind {
-	return []FactKind{Committed, Cleared, Stopped, Sampled, Final, Failed, Cancelled}
+	return []FactKind{Committed, Cleared, Stopped, Sampled, Final, Failed, Cancelled, Removed}
 }
 
 // FailKind is the reason that a run of a task failed.

@@ -340,7 +340,7 @@ func (a JobsAnswer) Bounded() bool {
 	return a.More >= 0 && len(a.Jobs) <= MaxJobsListed && all(a.Jobs, (*JobState).bounded)
 }
 
-// Cancel asks the receiver to keep and spread a signed cancellation.
+// Cancel asks the receiver to keep and spread a signed fact that cancels, stops or removes a job.
 type Cancel struct {
 	Job  CID    `cbor:"1,keyasint"`
 	Fact Signed `cbor:"2,keyasint"`
@@ -413,6 +413,8 @@ type JobState struct {
 	// Items is Manifest.Items, and ItemsDone counts those of finished tasks. Unwell counts the failed.
 	Items     int `cbor:"50,keyasint,omitempty"`
 	ItemsDone int `cbor:"51,keyasint,omitempty"`
+	// Removal is the job's Removed fact, if it has one. It is signed, so that any node can act on it.
+	Removal *Signed `cbor:"60,keyasint,omitempty"`
 }
 
 // TaskRun describes one run of a task, for the job's log.

@@ -293,7 +293,7 @@ func (p *Plan) StageDone(stage int) int { return p.done[stage] }
 // Ended returns the fact that ended the job, or nil if it has not ended. Cancelled takes precedence
 // over Final, and Final over Failed.
 func (p *Plan) Ended() *protocol.Fact {
-	for _, kind := range []protocol.FactKind{protocol.Cancelled, protocol.Final, protocol.Failed} {
+	for _, kind := range []protocol.FactKind{protocol.Cancelled, protocol.Final, protocol.Failed, protocol.Removed} {
 		if f := p.Ledger.Fact(kind); f != nil {
 			return f
 		}

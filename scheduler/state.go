@@ -41,12 +41,15 @@ func (p *Plan) State() protocol.JobState {
 		return st
 	}
 	st.Finished, st.Error = end.At, end.Text
+	if removals := p.Ledger.Stated(protocol.Removed); len(removals) > 0 {
+		st.Removal = &removals[0]
+	}
 	switch end.Kind {
 	case protocol.Final:
 		st.State, st.Root, st.Copies = protocol.StateFinal, end.Root, end.Copies
 	case protocol.Failed:
 		st.State = protocol.StateFailed
-	case protocol.Cancelled:
+	case protocol.Cancelled, protocol.Removed: // a node may learn of the removal first
 		st.State = protocol.StateCancelled
 	}
 	return st

@@ -94,7 +94,7 @@ func TestFullDisks(t *testing.T) {
 		if status != 1 || !strings.Contains(errout, "disk is full") {
 			t.Fatalf("on a full disk, add exited with %d: %s", status, errout)
 		}
-		return strings.Contains(errout, "hint: or run the command on a node with room: a (")
+		return strings.Contains(errout, "job rm JOB, and then gc --all; or run the command on a node with room: a (")
 	})
 	if out := b.must("fs", "ls", "-l", "/"); strings.Count(out, "1 of 3") != 5 {
 		t.Errorf("another node lists\n%s", out)

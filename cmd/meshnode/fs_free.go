@@ -17,6 +17,7 @@ type diskUsage struct {
 	Stored  int64  `json:"stored_bytes"`
 	Free    int64  `json:"free_bytes"`
 	Garbage *int64 `json:"unkept_bytes,omitempty"` // known only for this node
+	Jobs    *int64 `json:"job_bytes,omitempty"`    // likewise
 	unknown bool   // the node has not reported yet
 }
 
@@ -27,8 +28,9 @@ func newFSFree(a *app) *cobra.Command {
 		Short: "Show used and free space on each node",
 		Long: `Show used and free space on each node.
 
-The table covers the live nodes of this region. It is followed by the amount of garbage on
-this node, which is collected automatically, or at once by meshnode gc --all.`,
+The table covers the live nodes of this region. It is followed by the space on this node
+that only jobs use, which meshnode job rm frees, and by the amount of garbage, which is
+collected automatically, or at once by meshnode gc --all.`,
 		Example: "meshnode fs df",
 		Args:    exactly(0, "no arguments"),
 		RunE: a.withNode(func(cmd *cobra.Command, _ []string, c *localapi.Client) error {
@@ -47,7 +49,7 @@ this node, which is collected automatically, or at once by meshnode gc --all.`,
 				}
 				r := diskUsage{Name: p.Name, Stored: p.Bytes, Free: p.FreeDisk, unknown: p.Bytes == 0 && p.FreeDisk == 0}
 				if p.Self {
-					r.Garbage = &unkept.Bytes
+					r.Garbage, r.Jobs = &unkept.Bytes, &unkept.JobBytes
 				}
 				all = append(all, r)
 			}
@@ -57,8 +59,15 @@ this node, which is collected automatically, or at once by meshnode gc --all.`,
 			if err := render.Table(cmd.OutOrStdout(), roomRows(all)); err != nil {
 				return err
 			}
+			notes := ""
+			if unkept.JobBytes > 0 {
+				notes = fmt.Sprintf("\nthis node holds %s for jobs; remove ended ones with meshnode job rm JOB", quantity.FormatBytes(unkept.JobBytes))
+			}
 			if unkept.Bytes > 0 {
-				_, err = fmt.Fprintf(cmd.OutOrStdout(), "\nthis node holds %s of garbage; it is collected automatically, or now with meshnode gc --all\n", quantity.FormatBytes(unkept.Bytes))
+				notes += fmt.Sprintf("\nthis node holds %s of garbage; it is collected automatically, or now with meshnode gc --all", quantity.FormatBytes(unkept.Bytes))
+			}
+			if notes != "" {
+				_, err = fmt.Fprintln(cmd.OutOrStdout(), notes)
 			}
 			return err
 		}),

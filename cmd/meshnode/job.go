@@ -22,8 +22,8 @@ import (
 func newJob(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "job",
-		Short: "List, inspect and cancel jobs, and get their results",
-		Long: `List, inspect and cancel jobs, and get their results.
+		Short: "List, inspect, cancel and remove jobs, and get their results",
+		Long: `List, inspect, cancel and remove jobs, and get their results.
 
 These commands work from any node, even if the submitter is offline. JOB is a job's ID, a
 prefix of the ID, or its name (--name), as long as it matches only one job.`,
@@ -33,7 +33,7 @@ meshnode job result JOB --out counts.txt
 meshnode job explain JOB`,
 	}
 	cmd.AddCommand(newJobList(a), newJobStatus(a), newJobWait(a), markVerbatim(newJobResult(a)), newJobLogs(a), newJobCounters(a), newJobExplain(a), newJobCancel(a))
-	cmd.AddCommand(newJobRetry(a), newJobShell(a))
+	cmd.AddCommand(newJobRemove(a), newJobRetry(a), newJobShell(a))
 	group(cmd)
 	return cmd
 }

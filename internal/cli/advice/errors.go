@@ -94,12 +94,14 @@ func nodeHint(home config.Home, err error) string {
 		return "list the jobs with: " + home.Command() + " job ls"
 	case errors.Is(err, node.ErrNotAdmin):
 		return "run meshnode invite on a node with the admin role; a node has the roles of the token that it joined with (meshnode invite --roles submit,work,store,admin)"
+	case errors.Is(err, node.ErrNotSubmitter):
+		return "run this command on the node that submitted the job, or on one with the admin role"
 	case MissingRole(err) != "":
 		return MissingRole(err)
 	case errors.Is(err, node.ErrNotFinished):
 		return "wait for it with: " + home.Command() + " job wait JOB"
 	case errors.Is(err, node.ErrDiskFull):
-		return nodesWithRoom(home)
+		return "see what uses the space with: " + home.Command() + " df; free it with rm PATH, unpin CID or job rm JOB, and then gc --all" + nodesWithRoom(home)
 	case errors.Is(err, node.ErrNoIPFS):
 		return "start the node with --ipfs-swarm-key and the private IPFS network's swarm.key file"
 	case errors.Is(err, node.ErrNoIPFSPeer):
@@ -147,7 +149,7 @@ func Unresponsive(e *localapi.SilentError) string {
 	return fmt.Sprintf("if it was suspended (Ctrl-Z), resume it with: kill -CONT %s; if it hangs, run kill -9 %s, which loses no data, and restart it. Accepted jobs continue on the other nodes", pid, pid)
 }
 
-// nodesWithRoom returns a hint that names the nodes with the most free disk space.
+// nodesWithRoom returns the end of a hint, which names the nodes with the most free disk space.
 func nodesWithRoom(home config.Home) string {
 	c, err := home.Dial()
 	if err != nil {
@@ -167,7 +169,7 @@ func nodesWithRoom(home config.Home) string {
 	if len(names) == 0 {
 		return ""
 	}
-	return "or run the command on a node with room: " + strings.Join(names, ", ")
+	return "; or run the command on a node with room: " + strings.Join(names, ", ")
 }
 
 // minSuggestedRoom is the free space that a node needs to be suggested.

@@ -31,7 +31,7 @@ func (s *Service) pollDependencies(ctx context.Context) {
 		group.SetLimit(parallelQueries)
 		for _, job := range s.Coordinators.Dependencies(ctx) {
 			group.Go(func() error {
-				if st, err := s.Jobs.State(ctx, job); err == nil {
+				if st, err := s.Jobs.Lookup(ctx, job); err == nil { // a removed job still tells how it ended
 					s.Coordinators.ObserveDependency(ctx, job, &st)
 				} else if errors.Is(err, api.ErrUnknownJob) {
 					s.Coordinators.ObserveDependency(ctx, job, nil)

@@ -15,6 +15,8 @@ const (
 	// maintainEvery is how often a node checks whether the jobs of its records have ended, or have
 	// new witnesses.
 	maintainEvery = 5 * time.Second
+	// recheckEvery is how often a node checks whether an ended job has been removed.
+	recheckEvery = 30 * time.Second
 	// keepForRetry is how long the checkpoint of a task that did not succeed outlives its job. It
 	// covers a weekend.
 	keepForRetry = 3 * 24 * time.Hour
@@ -23,6 +25,7 @@ const (
 // upkeep is what Run remembers about a job that has records.
 type upkeep struct {
 	state protocol.JobState
+	asked time.Time // when state was requested
 	told  []peer.ID // the witnesses that were last sent the records
 	// settled means that the job has ended, and that the records of its successful tasks are gone.
 	settled bool
@@ -47,17 +50,23 @@ func (s *Service) Run(ctx context.Context) {
 
 // maintain does one round of Run for a job that expires at until.
 func (s *Service) maintain(ctx context.Context, job protocol.CID, until time.Time, u *upkeep) (err error) {
+	all := func(protocol.Key) bool { return true }
 	if now := s.cfg.Cluster.Clock.Now(); now.After(until) || u.settled && now.Sub(u.state.Finished) > keepForRetry {
-		return s.records.drop(job, func(protocol.Key) bool { return true })
+		return s.records.drop(job, all)
 	}
-	if !u.settled {
-		if u.state, err = s.cfg.JobState(ctx, job); err != nil {
+	if !u.settled || time.Since(u.asked) >= recheckEvery {
+		u.asked = time.Now()
+		st, err := s.cfg.JobState(ctx, job)
+		if err != nil {
 			return err
 		}
-		if u.state.State.Ended() {
-			if u.settled, err = s.dropSucceeded(ctx, job, u.state); err != nil {
-				return err
-			}
+		if u.state = st; st.Removal != nil {
+			return s.records.drop(job, all)
+		}
+	}
+	if !u.settled && u.state.State.Ended() {
+		if u.settled, err = s.dropSucceeded(ctx, job, u.state); err != nil {
+			return err
 		}
 	}
 	if now := s.witnesses(job, u.state.Region, u.state.Wanted); !slices.Equal(now, u.told) {

@@ -25,7 +25,8 @@ type fixture struct {
 	work     task.Work
 	ended    atomic.Bool
 	failed   atomic.Bool // the job failed so long ago that a retry has one minute left
-	ranked   []int       // the members, in the job's rank order
+	removed  atomic.Bool
+	ranked   []int // the members, in the job's rank order
 }
 
 func newFixture(t *testing.T, members int) *fixture {
@@ -38,7 +39,9 @@ func newFixture(t *testing.T, members int) *fixture {
 		return []protocol.TaskRun{{Counts: true}}
 	}
 	jobState := func(context.Context, protocol.CID) (protocol.JobState, error) {
-		if f.failed.Load() {
+		if f.removed.Load() {
+			return protocol.JobState{State: protocol.StateFailed, Finished: began, Removal: &protocol.Signed{}}, nil
+		} else if f.failed.Load() {
 			return protocol.JobState{State: protocol.StateFailed, Wanted: 2, Finished: began.Add(time.Minute - keepForRetry)}, nil
 		} else if f.ended.Load() {
 			return protocol.JobState{State: protocol.StateFinal, Parts: 1, Finished: began}, nil
@@ -171,5 +174,19 @@ func TestFailedTaskKeepsItsCheckpointForARetry(t *testing.T) {
 		f.work.Manifest.Retry = &protocol.Retry{Checkpoints: map[int]protocol.CID{0: root}}
 		f.wantRun(0, "one", "two")
 		f.wantRun(1, "two")
+	})
+}
+
+func TestRemovedJobKeepsNoCheckpoint(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		f := newFixture(t, 2)
+		f.wantRun(0, "", "one")
+		f.failed.Store(true)
+		time.Sleep(2 * maintainEvery)
+		f.removed.Store(true)
+		time.Sleep(recheckEvery + maintainEvery) // less than the time for a retry
+		if a, b := f.leases(0), f.leases(1); a+b != 0 {
+			t.Errorf("the members have %d and %d leases", a, b)
+		}
 	})
 }

@@ -72,8 +72,8 @@ func collect(limit int, ask func(*protocol.JobList) (answers []*protocol.JobsAns
 	return set
 }
 
-// List returns the newest limit jobs in all regions, or all jobs if limit is 0. Older is a lower
-// bound on the number of jobs that were left out.
+// List returns the newest limit jobs in all regions, or all jobs if limit is 0. Older is an
+// estimate of the number of jobs that were left out.
 func (c *Client) List(ctx context.Context, limit int) (list api.JobList, older int, err error) {
 	if limit < 0 {
 		return list, 0, fmt.Errorf("%w: the limit must not be negative", api.ErrInput)
@@ -81,19 +81,24 @@ func (c *Client) List(ctx context.Context, limit int) (list api.JobList, older i
 	if err := c.local.AwaitResumed(ctx); err != nil {
 		return list, 0, err
 	}
-	remote := make(chan *jobSet, 1)
-	c.group.Go(func() {
-		remote <- collect(limit, func(q *protocol.JobList) ([]*protocol.JobsAnswer, int) {
-			q.Wide = true
-			return slices.Collect(maps.Values(cluster.AskRegions(ctx, c.cluster, protocol.JobsCall, q))), len(c.cluster.RegionContacts())
-		})
-	})
-	set, other := c.listRegion(ctx, limit), <-remote
-	for _, st := range other.states {
-		set.add(st)
+	// Nodes list removed jobs too, so that one node which knows of a removal hides the job on all.
+	var set, other *jobSet
+	var states []protocol.JobState
+	var total int
+	for asked := limit; ; asked *= 2 {
+		set, other = c.listRegions(ctx, asked)
+		known := max(len(set.states), set.total, other.total)
+		newest := set.sorted()
+		if asked > 0 { // beyond these, the node that knows of a removal may not have listed the job
+			newest = newest[:min(asked, len(newest))]
+		}
+		seen := len(newest)
+		states = slices.DeleteFunc(newest, func(st protocol.JobState) bool { return st.Removal != nil })
+		total = known - (seen - len(states))
+		if len(states) == seen || len(states) > limit || seen < asked || asked == 0 {
+			break
+		}
 	}
-	states := set.sorted()
-	total := max(len(states), set.total, other.total)
 	if limit > 0 {
 		states = states[:min(limit, len(states))]
 	}
@@ -103,6 +108,23 @@ func (c *Client) List(ctx context.Context, limit int) (list api.JobList, older i
 		list.Jobs[i] = statusOf(st)
 	}
 	return list, total - len(states), nil
+}
+
+// listRegions returns the newest limit jobs of each node in all regions, and apart from these the
+// jobs of the other regions.
+func (c *Client) listRegions(ctx context.Context, limit int) (set, other *jobSet) {
+	remote := make(chan *jobSet, 1)
+	c.group.Go(func() {
+		remote <- collect(limit, func(q *protocol.JobList) ([]*protocol.JobsAnswer, int) {
+			q.Wide = true
+			return slices.Collect(maps.Values(cluster.AskRegions(ctx, c.cluster, protocol.JobsCall, q))), len(c.cluster.RegionContacts())
+		})
+	})
+	set, other = c.listRegion(ctx, limit), <-remote
+	for _, st := range other.states {
+		set.add(st)
+	}
+	return set, other
 }
 
 func (c *Client) listRegion(ctx context.Context, limit int) *jobSet {

@@ -78,8 +78,17 @@ func (c *Client) Status(ctx context.Context, job protocol.CID) (api.JobStatus, e
 	return statusOf(s), nil
 }
 
-// State returns a job's state. It fails with api.ErrUnknownJob.
+// State returns a job's state. It fails with api.ErrUnknownJob, also if the job was removed.
 func (c *Client) State(ctx context.Context, job protocol.CID) (protocol.JobState, error) {
+	s, err := c.Lookup(ctx, job)
+	if s.Removal != nil {
+		return protocol.JobState{}, fmt.Errorf("%w: %s was removed", api.ErrUnknownJob, job)
+	}
+	return s, err
+}
+
+// Lookup is like State, but also returns the state of a removed job.
+func (c *Client) Lookup(ctx context.Context, job protocol.CID) (protocol.JobState, error) {
 	if err := replica.CheckCID(job); err != nil {
 		return protocol.JobState{}, err
 	}
@@ -189,13 +198,19 @@ func (c *Client) serveStatus(ctx context.Context, _ peer.ID, q *protocol.JobRef)
 }
 
 // merge combines two views of a job, of which the first may be nil. The more advanced view wins,
-// except that only the acting coordinator knows why nothing is running.
+// except that only the acting coordinator knows why nothing is running, and that either may know of a
+// removal.
 func merge(a, b *protocol.JobState) *protocol.JobState {
 	if a == nil {
 		return b
 	}
 	if compareProgress(b, a) > 0 {
 		a, b = b, a
+	}
+	if a.Removal == nil && b.Removal != nil {
+		out := *a
+		out.Removal = b.Removal
+		return &out
 	}
 	if a.Waiting != "" || b.Waiting == "" || a.State.Ended() {
 		return a

@@ -1,18 +1,18 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/job/ledger"
 	"github.com/meshnode/meshnode/internal/job/livelog"
-	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -80,32 +80,40 @@ func (e *Engine) explain(ctx context.Context, _ peer.ID, q *protocol.Explain) (*
 	return a, nil
 }
 
-// cancel records and forwards a fact that cancels or stops a job.
+// cancel records and forwards a fact that cancels, stops or removes a job.
 func (e *Engine) cancel(ctx context.Context, _ peer.ID, q *protocol.Cancel) (*protocol.CancelAnswer, error) {
 	b, err := e.verify.open(ctx, &protocol.Done{Job: q.Job, Facts: []protocol.Signed{q.Fact}})
 	if err != nil {
 		return &protocol.CancelAnswer{}, err
 	}
+	fact := b.Facts[0].Body
 	known := e.withJob(ctx, q.Job, func(now time.Time, j *job) {
-		fact := b.Facts[0].Body
-		if fact.Kind != protocol.Cancelled && fact.Kind != protocol.Stopped || !e.verify.mayCancel(fact.By, j.plan.Manifest) {
-			err = cluster.WithCause(api.RefusedCancel, errors.New("only its submitter and members with the admin role may cancel a job"))
+		if !byUser(fact.Kind) || !e.verify.mayCancel(fact.By, j.plan.Manifest) {
+			err = errMayNotCancel
 			return
 		}
 		e.loop.add(now, j, b)
 		e.loop.forward(now, j, b)
-		if !e.loop.durable(j, fact.Kind) {
+		// A full disk refuses the record of a removal until the removal has freed some space.
+		if !e.loop.durable(j, fact.Kind) && fact.Kind != protocol.Removed {
 			err = errNotWritten("the cancellation", q.Job)
 		}
 	})
 	if !known {
 		err = e.Group.Err()
 	}
+	if err == nil && fact.Kind == protocol.Removed {
+		err = e.endLeases(ctx, fact)
+	}
 	return &protocol.CancelAnswer{Known: known}, err
 }
 
-// CheckReceipts implements replica.Ledgers. It refuses the receipts of an expired job.
+// CheckReceipts implements replica.Ledgers. It refuses the receipts of an expired job, and all data
+// of a removed one.
 func (e *Engine) CheckReceipts(ctx context.Context, q *protocol.Hold) (store func() error, err error) {
+	if job := cmp.Or(q.Job, q.For); e.Summary(ctx, job).Removed() {
+		return nil, fmt.Errorf("job %s was removed", job)
+	}
 	if len(q.Receipts) == 0 {
 		return func() error { return nil }, nil
 	}

@@ -123,7 +123,7 @@ func (e *Engine) Stalled(ctx context.Context) (out []protocol.JobState) {
 func (e *Engine) Results(ctx context.Context) (roots []protocol.CID) {
 	ids, _ := e.IDs() // results that are not advertised are still found
 	for _, id := range ids {
-		if s := e.Summary(ctx, id); s != nil && s.End == protocol.Final {
+		if s := e.Summary(ctx, id); s != nil && s.End == protocol.Final && !s.Removed() {
 			roots = append(roots, s.State.Root)
 		}
 	}

@@ -121,11 +121,16 @@ func (v verifier) hasTask(m *protocol.Manifest, k protocol.Key) bool {
 
 // allowsFact reports whether a fact may enter its job's ledger, and counts a refusal if not.
 func (v verifier) allowsFact(m *protocol.Manifest, f *protocol.Fact) bool {
-	if (f.Kind == protocol.Cancelled || f.Kind == protocol.Stopped) && !v.mayCancel(f.By, m) {
+	if byUser(f.Kind) && !v.mayCancel(f.By, m) {
 		v.Cluster.Refuse(api.RefusedCancel)
 		return false
 	}
 	return f.Run == nil || v.hasTask(m, f.Run.Task)
+}
+
+// byUser reports whether a kind of fact is a user's request, whose signer must pass mayCancel.
+func byUser(k protocol.FactKind) bool {
+	return k == protocol.Cancelled || k == protocol.Stopped || k == protocol.Removed
 }
 
 func (v verifier) mayCancel(by peer.ID, m *protocol.Manifest) bool {

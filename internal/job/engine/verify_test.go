@@ -61,6 +61,7 @@ func TestInvalidMessagesAreRefused(t *testing.T) {
 			"a final root":                   {api.RefusedFinal, frames(fact(protocol.Fact{Kind: protocol.Final, Root: unknown}))},
 			"a failed job":                   {api.RefusedFinal, frames(fact(protocol.Fact{Kind: protocol.Failed, Text: "give up"}))},
 			"a commit":                       {api.RefusedSigner, frames(fact(protocol.Fact{Kind: protocol.Committed}))},
+			"a removal":                      {api.RefusedCancel, frames(fact(protocol.Fact{Kind: protocol.Removed}))},
 			"a cancellation":                 {api.RefusedCancel, frames(fact(protocol.Fact{Kind: protocol.Cancelled}))},
 			"a forgery after valid messages": {api.RefusedFinal, frames(&protocol.Ping{}, &protocol.Ack{Job: unknown}, fact(protocol.Fact{Kind: protocol.Final, Root: unknown}))},
 		} {

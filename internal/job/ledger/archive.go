@@ -32,6 +32,9 @@ type Summary struct {
 	Version protocol.Digest `cbor:"10,keyasint,omitzero"`
 }
 
+// Removed reports whether the job was removed. The summary may be nil.
+func (s *Summary) Removed() bool { return s != nil && s.State.Removal != nil }
+
 // Entry is the part of a summary that an Archive keeps in memory.
 type Entry struct {
 	Job       protocol.CID

@@ -25,6 +25,7 @@ type Engine interface {
 	IDs() ([]protocol.CID, error)
 	Summary(ctx context.Context, job protocol.CID) *ledger.Summary
 	SyncLedger(ctx context.Context, job protocol.CID)
+	ApplyRemoval(ctx context.Context, job protocol.CID, fact protocol.Signed) error
 }
 
 // Policy implements repair.Jobs and repair.Retention. Every field is required.
@@ -35,6 +36,8 @@ type Policy struct {
 	Ledgers  *ledger.Store
 	Replicas *replica.Service
 	Logger   *slog.Logger
+	// Lookup asks other nodes for the state of a job; see client.Client.
+	Lookup func(ctx context.Context, job protocol.CID) (protocol.JobState, error)
 }
 
 // manifest returns a job's manifest, or nil if it is not on this node.
@@ -90,7 +93,7 @@ func (j jobData) items() (needed []scheduler.Item, obsolete []protocol.CID) {
 		for _, item.Root = range roots {
 			switch {
 			case seen[item.Root]:
-			case item.Copies == 0 || j.expired:
+			case item.Copies == 0 || j.expired || j.summary.Removed():
 				obsolete = append(obsolete, item.Root)
 			default:
 				needed = append(needed, item)
@@ -146,8 +149,13 @@ func (j jobData) items() (needed []scheduler.Item, obsolete []protocol.CID) {
 
 // Keep implements repair.Retention. Until a job is released, this node keeps its inputs and all its
 // results. After that, it keeps only the job's outcome and record. The finished items of a job that
-// failed or was canceled stay too, because a retry computes only the others.
+// failed or was canceled stay too, because a retry computes only the others. Of a removed job
+// only the manifest stays, without which its ledger could not be loaded.
 func (p *Policy) Keep(ctx context.Context, job protocol.CID, kept *storage.Kept) error {
+	if p.Summary(ctx, job).Removed() {
+		kept.Alone = append(kept.Alone, job)
+		return nil
+	}
 	records, err := p.Ledgers.Read(ctx, job)
 	kept.Alone = append(append(kept.Alone, job), records.Logs()...)
 	outcome, released := p.Ledgers.Released(job)
@@ -169,13 +177,14 @@ func (p *Policy) Keep(ctx context.Context, job protocol.CID, kept *storage.Kept)
 
 // Release implements repair.Retention (rules R3 and R4).
 func (p *Policy) Release(ctx context.Context) {
+	p.applyRemovals(ctx)
 	jobs, _ := p.IDs() // the collection that follows reports the error
 	for _, job := range jobs {
 		if _, released := p.Ledgers.Released(job); released {
 			continue
 		}
 		s, m := p.Summary(ctx, job), p.manifest(ctx, job)
-		if s == nil || m == nil {
+		if s == nil || m == nil || s.Removed() {
 			continue
 		}
 		for _, outcome := range p.outcomes(ctx, s) {

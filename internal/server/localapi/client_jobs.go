@@ -230,4 +230,11 @@ func (c *Client) Stop(ctx context.Context, job protocol.CID) error {
 	return c.call(ctx, http.MethodPost, jobPath(job, "/stop"), nil, &done)
 }
 
+// RemoveJob deletes a job that has ended.
+func (c *Client) RemoveJob(ctx context.Context, job protocol.CID) (node.RemovedJob, error) {
+	var removed node.RemovedJob
+	err := c.call(ctx, http.MethodPost, jobPath(job, "/remove"), nil, &removed)
+	return removed, err
+}
+
 func jobPath(job protocol.CID, verb string) string { return "/v1/jobs/" + job.String() + verb }

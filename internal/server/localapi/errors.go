@@ -57,6 +57,7 @@ func errorKinds() []errorKind {
 		{"job_ended", node.ErrEnded, http.StatusConflict},
 		{"not_drained", node.ErrNotDrained, http.StatusConflict},
 		{"not_admin", node.ErrNotAdmin, http.StatusForbidden},
+		{"not_submitter", node.ErrNotSubmitter, http.StatusForbidden},
 		{"sandboxed", ErrSandboxed, http.StatusForbidden},
 		{"removed", node.ErrRemoved, http.StatusConflict},
 		{"in_use", node.ErrInUse, http.StatusConflict},

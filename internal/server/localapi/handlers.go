@@ -64,6 +64,7 @@ func (s *Server) routes() http.Handler {
 	mux.HandleFunc("POST /v1/jobs/{cid}/retry", s.withBatch(serveRetry))
 	mux.HandleFunc("POST /v1/jobs/{cid}/cancel", withCID(s.cancel))
 	mux.HandleFunc("POST /v1/jobs/{cid}/stop", withCID(s.stopJob))
+	mux.HandleFunc("POST /v1/jobs/{cid}/remove", withCID(s.removeJob))
 	mux.HandleFunc("POST /v1/calls", s.callSession)
 	s.pipeRoutes(mux)
 	s.maintenanceRoutes(mux)

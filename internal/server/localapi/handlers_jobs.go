@@ -226,3 +226,8 @@ func (s *Server) cancel(w http.ResponseWriter, r *http.Request, job protocol.CID
 func (s *Server) stopJob(w http.ResponseWriter, r *http.Request, job protocol.CID) {
 	reply(w, r, struct{}{}, s.node.Stop(r.Context(), job))
 }
+
+func (s *Server) removeJob(w http.ResponseWriter, r *http.Request, job protocol.CID) {
+	removed, err := s.node.RemoveJob(r.Context(), job)
+	reply(w, r, removed, err)
+}

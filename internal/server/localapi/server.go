@@ -74,6 +74,7 @@ type Jobs interface {
 	Follow(ctx context.Context, job protocol.CID, stage string, each func(node.TaskDone) error) (node.JobStatus, error)
 	Cancel(ctx context.Context, job protocol.CID) error
 	Stop(ctx context.Context, job protocol.CID) error
+	RemoveJob(ctx context.Context, job protocol.CID) (node.RemovedJob, error)
 }
 
 // Explainer reports the history of jobs and tasks.

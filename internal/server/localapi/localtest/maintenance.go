@@ -16,6 +16,8 @@ func (n *Node) Collect(ctx context.Context, o node.CollectOptions) (node.Collect
 	done := node.Collected{Blocks: 2, Bytes: 3 << 20, Kept: 40}
 	if !o.All {
 		done.Waiting = 1
+	} else if o.DryRun {
+		done.JobBytes = 5 << 20
 	}
 	return done, nil
 }

@@ -1,0 +1,58 @@
+package retention
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// Limits on the queries before one collection. The jobs are asked about in random order, so that
+// later collections reach the rest.
+const (
+	maxLookups      = 256
+	parallelLookups = 8
+	lookupsWait     = 5 * time.Second
+)
+
+// applyRemovals acts on the removals that this node was not sent, for example because it was offline.
+// Anti-entropy brings them to the ledgers in a job's region. A node that holds only a job's inputs or
+// logs, or belongs to another region, asks before it collects, as it does for other nodes' pins.
+func (p *Policy) applyRemovals(ctx context.Context) {
+	leasing, _ := p.Replicas.LeasingJobs() // the collection that follows reports these errors
+	jobs, _ := p.IDs()
+	slices.Sort(leasing)
+	jobs = slices.Compact(slices.Sorted(slices.Values(append(jobs, leasing...))))
+	rand.Shuffle(len(jobs), func(i, j int) { jobs[i], jobs[j] = jobs[j], jobs[i] })
+	asking, cancel := context.WithTimeout(ctx, lookupsWait)
+	defer cancel()
+	apply := func(job protocol.CID, fact protocol.Signed) {
+		if err := p.ApplyRemoval(ctx, job, fact); err != nil && ctx.Err() == nil {
+			p.Logger.Warn("failed to free the data of a removed job", "job", job, "error", err)
+		}
+	}
+	var group errgroup.Group
+	group.SetLimit(parallelLookups)
+	lookups := 0
+	for _, job := range jobs {
+		_, leased := slices.BinarySearch(leasing, job)
+		s := p.Summary(ctx, job)
+		switch unreconciled := s == nil && leased || s != nil && !p.Cluster.IsLocal(s.State.Region); {
+		case s.Removed() && leased:
+			apply(job, *s.State.Removal)
+		case !s.Removed() && unreconciled && lookups < maxLookups:
+			lookups++
+			group.Go(func() error {
+				if st, err := p.Lookup(asking, job); err == nil && st.Removal != nil {
+					apply(job, *st.Removal)
+				}
+				return nil
+			})
+		}
+	}
+	_ = group.Wait() // the functions never fail
+}
