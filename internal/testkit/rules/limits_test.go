@@ -66,6 +66,7 @@ var limitConstants = map[string]string{
 	"`--priority`, positive or negative":                         "protocol.MaxPriority",
 	"Copies":                                                     "protocol.MaxCopies",
 	"`--expire` plus `--keep`":                                   "protocol.MaxLife",
+	"Wait of a script or command for space for its output":       "scheduler.minOutputWait scheduler.minOnceOutputWait",
 	"Tasks in an array":                                          "protocol.MaxTasks",
 	"Jobs that one job waits for":                                "protocol.MaxAfter",
 	"A checkpoint":                                               "checkpoint.MaxSize checkpoint.MaxEntries",
