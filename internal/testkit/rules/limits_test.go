@@ -118,8 +118,11 @@ var limitConstants = map[string]string{
 
 var (
 	limitRow   = regexp.MustCompile(`(?m)^\| (.+?) \| (.*\d.*) \|$`)
-	limitValue = regexp.MustCompile(`(\d+(?:,\d{3})*)(?: (KiB|MiB|GiB|days))?`)
-	limitUnits = map[string]int64{"": 1, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30, "days": int64(24 * time.Hour)}
+	limitValue = regexp.MustCompile(`(\d+(?:,\d{3})*)(?: (KiB|MiB|GiB|minutes|hour|days))?`)
+	limitUnits = map[string]int64{
+		"": 1, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30,
+		"minutes": int64(time.Minute), "hour": int64(time.Hour), "days": int64(24 * time.Hour),
+	}
 )
 
 // TestLimitsMatchConstants checks the numbers on the limits page against the source code.
