@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/meshnode/meshnode/api"
 )
 
 // wantFinding requires a finding of the given check and level that contains text.
@@ -27,7 +29,7 @@ func TestCheckup(t *testing.T) {
 	wantFinding(t, got, "certificate", LevelOK, "for all roles")
 	wantFinding(t, got, "slots", LevelOK, "1 slot")
 	wantFinding(t, got, "disk", LevelOK, "free")
-	wantFinding(t, got, "version", LevelWarn, "this node has devel") // the peer reports no version
+	wantFinding(t, got, "version", LevelWarn, "this node has "+api.Version) // the peer reports no version
 	wantFinding(t, got, "sandbox", LevelOK, "wasm")
 	wantFinding(t, got, "jobs", LevelOK, "no job is waiting")
 }
