@@ -53,7 +53,8 @@ meshnode each --halt soon,fail=10% 'test-case {}' ::: $(seq 1000)`,
 			if err != nil {
 				return each.WithErrorStatus(clierr.Usage(cmd, err))
 			}
-			if !o.DryRun || o.Multi || o.ContextMulti { // these divide the arguments by the number of slots
+			// Without -j N, -m and -X divide the arguments by the number of slots, even in a dry run.
+			if !o.DryRun || (o.Multi || o.ContextMulti) && p.Concurrency.Fixed() == 0 {
 				if err := a.ensureNode(cmd, lastingInEach(&o.Options), p.Concurrency.Fixed()); err != nil {
 					return each.WithErrorStatus(err)
 				}
