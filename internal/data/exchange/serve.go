@@ -70,6 +70,7 @@ func (x *Exchange) leave(p peer.ID, c *client) {
 	x.queued--
 	if c.queued--; c.queued == 0 {
 		delete(x.peers, p)
+		x.served.Store(p, time.Now())
 	}
 	x.tasks.Done()
 }
