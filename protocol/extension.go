@@ -22,13 +22,13 @@ func isExtension(s Signed) bool {
 	return Decode(s.Body, &head) == nil && head.Kind.Extension()
 }
 
-// splitFacts returns d as it is sent, with its extensions apart from the other facts.
-func (d *Done) splitFacts() *Done {
-	if !slices.ContainsFunc(d.Facts, isExtension) {
-		return d
+// splitFacts returns m as it is sent, with its extensions apart from the other facts.
+func (m *Done) splitFacts() *Done {
+	if !slices.ContainsFunc(m.Facts, isExtension) {
+		return m
 	}
-	out := &Done{Job: d.Job, Number: d.Number, Receipts: d.Receipts}
-	for _, f := range d.Facts {
+	out := &Done{Job: m.Job, Number: m.Number, Receipts: m.Receipts}
+	for _, f := range m.Facts {
 		if isExtension(f) {
 			out.Extensions = append(out.Extensions, f)
 		} else {
@@ -39,11 +39,11 @@ func (d *Done) splitFacts() *Done {
 }
 
 // joinFacts reverses splitFacts. It skips the kinds of later releases.
-func (d *Done) joinFacts() {
-	for _, f := range d.Extensions {
+func (m *Done) joinFacts() {
+	for _, f := range m.Extensions {
 		if isExtension(f) {
-			d.Facts = append(d.Facts, f)
+			m.Facts = append(m.Facts, f)
 		}
 	}
-	d.Extensions = nil
+	m.Extensions = nil
 }
