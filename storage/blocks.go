@@ -77,7 +77,7 @@ func (s *Store) sizeOf(ctx context.Context, c protocol.CID) (int64, error) {
 }
 
 // Get returns a block, or ErrNotFound. A block that is corrupt on disk is deleted and reported as
-// not found.
+// not found. Get also returns the leaves that are read in place; see Hold.ImportInPlace.
 func (s *Store) Get(ctx context.Context, c protocol.CID) ([]byte, error) {
 	release, err := s.begin(ctx)
 	if err != nil {
@@ -88,10 +88,10 @@ func (s *Store) Get(ctx context.Context, c protocol.CID) ([]byte, error) {
 		return nil, fmt.Errorf("empty CID: %w", ErrNotFound)
 	}
 	s.usage.touch(c)
-	return s.get(ctx, c)
+	return s.getAnywhere(ctx, c, s.get)
 }
 
-// get is like Get but does not protect the block from garbage collection.
+// get returns a stored block, without protecting it from garbage collection.
 func (s *Store) get(ctx context.Context, c protocol.CID) ([]byte, error) {
 	if data := s.readCache.get(c); data != nil {
 		return data, nil
@@ -127,7 +127,7 @@ func (u unchecked) Get(ctx context.Context, c protocol.CID) ([]byte, error) {
 	}
 	defer release()
 	u.usage.touch(c)
-	return u.raw.load(ctx, c)
+	return u.getAnywhere(ctx, c, u.raw.load)
 }
 
 // Add stores a block and returns its CID. Once Add has returned, a crash of the process cannot lose

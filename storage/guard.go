@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -43,11 +44,19 @@ type Hold struct {
 	store      *Store
 	blocks     map[digest]struct{} // guarded by usage.mu
 	everything bool                // guarded by usage.mu
+
+	// The following fields are for the files that the hold reads in place.
+
+	released     atomic.Bool
+	snapshotting sync.Mutex
+	changed      context.Context // canceled by fail, with the first change as its cause
+	fail         context.CancelCauseFunc
 }
 
 // Hold returns a Putter that protects every block passed to it, new or not, until its Release.
 func (s *Store) Hold() *Hold {
 	h := &Hold{store: s, blocks: map[digest]struct{}{}}
+	h.changed, h.fail = context.WithCancelCause(context.Background())
 	s.usage.mu.Lock()
 	defer s.usage.mu.Unlock()
 	s.usage.holds[h] = struct{}{}
@@ -96,8 +105,11 @@ func (h *Hold) protect(d digest) {
 	}
 }
 
-// Release ends the hold. It may be called more than once.
+// Release ends the hold, and closes the files that it reads in place. It may be called more than
+// once.
 func (h *Hold) Release() {
+	h.released.Store(true)
+	h.store.refs.drop(func(f *referencedFile) bool { return f.hold == h })
 	u := h.store.usage
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -54,6 +54,7 @@ type Store struct {
 	named         atomic.Bool // see Named
 	readCache     readCache
 	verified      *verifiedCache
+	refs          references
 
 	writing [stripes]sync.Mutex // indexed by the last byte of the CID
 
@@ -169,6 +170,7 @@ func (s *Store) close() error {
 	s.closed = true
 	s.life.Unlock()
 	s.uses.Wait()
+	s.refs.drop(func(*referencedFile) bool { return true })
 	var errs []error
 	if s.flush != nil {
 		s.flush.stop()

@@ -31,13 +31,17 @@ type Imported struct {
 
 // Import stores the file or directory at path. See storage.Import for details.
 func Import(ctx context.Context, p dag.Adder, path string, report func(bytes int64)) (Imported, error) {
+	return (&importer{put: p, report: report}).run(ctx, path)
+}
+
+func (im *importer) run(ctx context.Context, path string) (Imported, error) {
 	info, err := os.Stat(path)
 	if err != nil {
 		return Imported{}, err
 	}
 	group, scanning := errgroup.WithContext(ctx)
 	group.SetLimit(runtime.GOMAXPROCS(0))
-	im := importer{put: p, group: group, report: report}
+	im.group = group
 	tree, err := im.scan(scanning, path, fs.FileInfoToDirEntry(info), 0)
 	// A worker's error takes precedence, because it is what canceled the scan.
 	if werr := group.Wait(); werr != nil {
@@ -57,6 +61,7 @@ func Import(ctx context.Context, p dag.Adder, path string, report func(bytes int
 // inner nodes.
 type importer struct {
 	put    dag.Adder
+	refer  Referrer // nil unless the import is in place
 	group  *errgroup.Group
 	files  int // used only by the scanning goroutine
 	left   int // symbolic links that point outside the root; likewise
@@ -147,6 +152,9 @@ func (im *importer) scanFile(ctx context.Context, e *entry, path string) error {
 	}
 	im.files++
 	size := info.Size()
+	if im.refer != nil && size > ChunkSize {
+		return im.scanInPlace(ctx, e, path)
+	}
 	chunks := max(1, (size+ChunkSize-1)/ChunkSize)
 	e.leaves = make([]Subtree, chunks)
 	file := &sharedFile{path: path}
@@ -197,13 +205,18 @@ func (im *importer) chunk(ctx context.Context, file *sharedFile, offset, length 
 	if err != nil {
 		return Subtree{}, err
 	}
+	im.advance(length)
+	return leaf, nil
+}
+
+// advance reports that n more bytes have been imported.
+func (im *importer) advance(n int64) {
 	im.mu.Lock()
 	defer im.mu.Unlock()
-	im.bytes += length
+	im.bytes += n
 	if im.report != nil {
 		im.report(im.bytes)
 	}
-	return leaf, nil
 }
 
 // build stores the inner nodes of e and returns the link to it.

@@ -1,0 +1,94 @@
+package storage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+
+	"github.com/meshnode/meshnode/storage/internal/extent"
+	"github.com/meshnode/meshnode/storage/internal/unixfs"
+)
+
+// ImportInPlace is like Import, with the same CIDs, but does not store the leaves of files of more
+// than one chunk. The store keeps such a file open and reads its leaves from it, until Snapshot or
+// Release. They can be read with Get, but do not count as stored.
+//
+// Appending to the file, renaming it or removing it has no effect. A leaf that was overwritten or
+// truncated is not found, and fails the hold; see Changed. If that happens during the import, the
+// error wraps ErrChanged.
+func (h *Hold) ImportInPlace(ctx context.Context, path string, progress func(bytes int64)) (Imported, error) {
+	return ImportInPlace(ctx, h, h, path, progress)
+}
+
+// ImportInPlace is like Hold.ImportInPlace, and writes the blocks that it stores to p.
+func ImportInPlace(ctx context.Context, p Putter, h *Hold, path string, progress func(bytes int64)) (Imported, error) {
+	refer := func(ctx context.Context, f *os.File, leaves []extent.Extent) error {
+		if file := h.store.refs.open(h, f); file != nil {
+			for _, leaf := range leaves {
+				h.protect(digestOf(leaf.CID)) // a stored copy is read first, and Snapshot relies on it
+			}
+			h.store.refs.add(file, leaves...)
+			return nil
+		}
+		defer f.Close()
+		buf := make([]byte, ChunkSize)
+		for _, leaf := range leaves {
+			data, err := leaf.Read(f, buf)
+			if err == nil {
+				err = p.Put(ctx, leaf.CID, data)
+			}
+			if err != nil {
+				return fmt.Errorf("importing %s: %w", f.Name(), err)
+			}
+		}
+		return nil
+	}
+	imported, err := unixfs.ImportInPlace(ctx, adderFor(p), refer, path, progress)
+	return Imported(imported), err
+}
+
+// errReleased is the error of a snapshot that comes too late.
+var errReleased = errors.New("the hold was released")
+
+// Snapshot stores the leaves that finished imports left in place, after checking them against their
+// CIDs. Their files then no longer matter. It may be called repeatedly, and while the leaves are
+// read. If a leaf was overwritten or truncated, the error wraps ErrChanged.
+func (h *Hold) Snapshot(ctx context.Context) error {
+	h.snapshotting.Lock()
+	defer h.snapshotting.Unlock()
+	refs := h.store.refs.of(h)
+	var files []*referencedFile
+	buf := make([]byte, min(len(refs), 1)*ChunkSize)
+	for _, ref := range refs {
+		if err := h.storeLeaf(ctx, ref, buf); err != nil {
+			return fmt.Errorf("storing %s: %w", ref.file.Name(), err)
+		}
+		files = slices.Compact(append(files, ref.file))
+	}
+	if h.released.Load() { // refs may be incomplete
+		return errReleased
+	}
+	h.store.refs.drop(func(f *referencedFile) bool { return slices.Contains(files, f) })
+	return nil
+}
+
+func (h *Hold) storeLeaf(ctx context.Context, ref reference, buf []byte) error {
+	if stored, err := h.store.Has(ctx, ref.CID); err != nil || stored {
+		return err
+	}
+	data, err := ref.read(buf)
+	if err != nil {
+		return err
+	}
+	return h.Put(ctx, ref.CID, data)
+}
+
+// Changed returns a channel that is closed when a read finds that a file of ImportInPlace was
+// overwritten or truncated.
+func (h *Hold) Changed() <-chan struct{} { return h.changed.Done() }
+
+// Err returns nil until Changed is closed, and then an error that wraps ErrChanged and names the
+// file.
+func (h *Hold) Err() error { return context.Cause(h.changed) }
