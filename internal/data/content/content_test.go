@@ -162,6 +162,32 @@ func TestFailedImportLeavesNoBlocks(t *testing.T) {
 	})
 }
 
+func TestInputInPlaceIsServedButIsNoCopy(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		nodes, ctx, path := start(t, 2), t.Context(), filepath.Join(t.TempDir(), "input")
+		text := strings.Repeat("a line of text\n", storage.ChunkSize/7)
+		must(t, os.WriteFile(path, []byte(text), 0o600))
+		hold := nodes[0].Store.Hold()
+		defer hold.Release()
+		in, err := nodes[0].ImportInPlace(ctx, hold, path, nil)
+		must(t, err)
+		for _, n := range nodes {
+			var got strings.Builder
+			if err := n.Cat(ctx, in.Root, &got); err != nil || got.String() != text {
+				t.Errorf("node %d reads %d of %d bytes: %v", n.Index, got.Len(), len(text), err)
+			}
+		}
+		if holders := nodes[1].Replicas.HoldersOf(ctx, in.Root); len(holders) > 0 {
+			t.Errorf("%v claim to hold the input", holders)
+		}
+		_, err = nodes[1].Replicas.Hold(ctx, nodes[0].Cluster.ID(), &protocol.Hold{Roots: []protocol.CID{in.Root}})
+		must(t, err)
+		if hold.Release(); !nodes[0].Holds(in.Root) {
+			t.Error("the node that was asked to hold its own input has no copy")
+		}
+	})
+}
+
 func TestTruncatedCARLeavesNoBlocks(t *testing.T) {
 	clustertest.Run(t, func(t *testing.T) {
 		nodes := start(t, 2)

@@ -25,18 +25,41 @@ func (s *Service) Import(ctx context.Context, hold *storage.Hold, path string, p
 // ImportFunc is like Import, and calls stored, unless it is nil, with each block that is new to this
 // node. The calls may be concurrent.
 func (s *Service) ImportFunc(ctx context.Context, hold *storage.Hold, path string, progress api.Progress, stored func(c protocol.CID, size int)) (storage.Imported, error) {
-	key, err := mesh.FindKey(ctx, path)
-	if err != nil {
+	if err := refuseKeys(ctx, path); err != nil {
 		return storage.Imported{}, err
 	}
-	if key != "" {
-		return storage.Imported{}, keyError(key)
+	return s.importAny(ctx, hold, path, withoutTotal(progress), stored)
+}
+
+// ImportInPlace is like Import, but leaves the content of large files where it is. See
+// storage.Hold.ImportInPlace.
+func (s *Service) ImportInPlace(ctx context.Context, hold *storage.Hold, path string, progress api.Progress) (storage.Imported, error) {
+	if err := refuseKeys(ctx, path); err != nil {
+		return storage.Imported{}, err
 	}
-	var report func(int64)
-	if progress != nil {
-		report = func(done int64) { progress(done, 0) }
+	staged := s.stage(hold)
+	imported, err := storage.ImportInPlace(ctx, staged, hold, path, withoutTotal(progress))
+	if err != nil {
+		staged.rollBack(ctx)
 	}
-	return s.importAny(ctx, hold, path, report, stored)
+	return imported, err
+}
+
+// refuseKeys fails if path is or contains a node's key.
+func refuseKeys(ctx context.Context, path string) error {
+	key, err := mesh.FindKey(ctx, path)
+	if err == nil && key != "" {
+		return keyError(key)
+	}
+	return err
+}
+
+// withoutTotal adapts progress to an import, which does not know its size. It keeps nil.
+func withoutTotal(progress api.Progress) func(int64) {
+	if progress == nil {
+		return nil
+	}
+	return func(done int64) { progress(done, 0) }
 }
 
 func (s *Service) importAny(ctx context.Context, hold *storage.Hold, path string, progress func(int64), stored func(protocol.CID, int)) (storage.Imported, error) {

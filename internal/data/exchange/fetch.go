@@ -90,6 +90,9 @@ type fetchSpec struct {
 
 // fetch requests the missing blocks from the sources until none is missing.
 func (x *Exchange) fetch(ctx context.Context, sources []peer.ID, w fetchSpec) error {
+	if w.stores {
+		w.missing = x.notReferenced(ctx, w.missing)
+	}
 	return x.retryBusy(ctx, func(failed *failures) (done bool, err error) {
 		for _, source := range x.others(sources) {
 			if done, err := x.drain(ctx, source, w, failed); done || err != nil {
@@ -102,6 +105,21 @@ func (x *Exchange) fetch(ctx context.Context, sources []peer.ID, w fetchSpec) er
 		}
 		return len(wanted) == 0, err
 	})
+}
+
+// notReferenced wraps missing so that it first stores the blocks that this node reads in place.
+func (x *Exchange) notReferenced(ctx context.Context, missing func() ([]protocol.CID, error)) func() ([]protocol.CID, error) {
+	return func() ([]protocol.CID, error) {
+		for {
+			wanted, err := missing()
+			if err != nil {
+				return nil, err
+			}
+			if stored, err := x.store.Materialize(ctx, wanted); stored == 0 || err != nil {
+				return wanted, err
+			}
+		}
+	}
 }
 
 // drain repeats requests to one source as long as it makes progress. A source that sent a corrupt

@@ -119,7 +119,7 @@ func (r *reader) remember(cids []protocol.CID, at *location) {
 // locate finds the holders of the DAGs that are not local: in this region, then in the others.
 func (r *reader) locate(ctx context.Context, roots []protocol.CID) {
 	roots = slices.DeleteFunc(slices.Clone(roots), func(c protocol.CID) bool {
-		local, err := r.service.store.Complete(ctx, c)
+		local, err := r.service.store.Readable(ctx, c)
 		return err == nil && local
 	})
 	found := r.service.locateHere(ctx, roots, rpc.CallWait)

@@ -63,6 +63,11 @@ func (s *Service) Getter(preferred ...peer.ID) storage.Getter {
 	return s.exchange.Getter(func(context.Context, protocol.CID) []peer.ID { return s.cluster.Sources(preferred) })
 }
 
+// Streamer is like Getter but stores nothing.
+func (s *Service) Streamer(preferred ...peer.ID) storage.Getter {
+	return s.exchange.Reader(func(context.Context, protocol.CID) []peer.ID { return s.cluster.Sources(preferred) })
+}
+
 // FetchBlocks stores blocks on this node. It tries the preferred nodes first.
 func (s *Service) FetchBlocks(ctx context.Context, blocks []protocol.CID, preferred ...peer.ID) error {
 	return s.exchange.FetchBlocks(ctx, blocks, s.cluster.Sources(preferred))
