@@ -24,6 +24,10 @@ type tracker struct {
 var errEnded = errors.New("read after the task ended")
 
 func (t *tracker) Get(ctx context.Context, c protocol.CID) ([]byte, error) {
+	return t.getFrom(ctx, t.Getter, c)
+}
+
+func (t *tracker) getFrom(ctx context.Context, from storage.Getter, c protocol.CID) ([]byte, error) {
 	t.mu.Lock()
 	if t.ended {
 		t.mu.Unlock()
@@ -32,7 +36,7 @@ func (t *tracker) Get(ctx context.Context, c protocol.CID) ([]byte, error) {
 	t.busy.Add(1)
 	t.mu.Unlock()
 	defer t.busy.Done()
-	data, err := t.Getter.Get(ctx, c)
+	data, err := from.Get(ctx, c)
 	if err != nil && ctx.Err() == nil {
 		t.mu.Lock()
 		defer t.mu.Unlock()
@@ -64,6 +68,19 @@ func (t *tracker) failure(root protocol.CID, err error) error {
 		return &Failed{Kind: protocol.FailRecord, Text: err.Error(), cause: err}
 	}
 	return lost(root, err)
+}
+
+// leafStreamer is a tracker's Getter that reads raw blocks from another source.
+type leafStreamer struct {
+	tracker *tracker
+	leaves  storage.Getter
+}
+
+func (s leafStreamer) Get(ctx context.Context, c protocol.CID) ([]byte, error) {
+	if c.Codec() == protocol.CodecRaw {
+		return s.tracker.getFrom(ctx, s.leaves, c)
+	}
+	return s.tracker.Get(ctx, c)
 }
 
 // inlinePutter is a Putter that remembers the last small block, which may be the entire result.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/meshnode/meshnode/internal/exec/shuffle"
 	"github.com/meshnode/meshnode/protocol"
@@ -66,10 +67,23 @@ func (t *running) openSplit(ctx context.Context, in *taskInput) error {
 	}
 	in.from.Ranges = split.Ranges
 	t.split = split
-	r := t.r.splits.Open(ctx, t.get, split)
+	r := t.readSplit(ctx, split)
 	in.closers = append(in.closers, r)
 	in.streams = []io.Reader{inputReader{r: r, failure: func(err error) error { return t.get.failure(root, err) }}}
 	return nil
+}
+
+// minStreamed is the length of the shortest range whose leaves are not stored. Neighboring tasks
+// share most leaves of a shorter one, which would cross the network once for each of them.
+const minStreamed = 4 * storage.ChunkSize
+
+// readSplit opens a split. The leaves of a large one are read once, so they are not stored.
+func (t *running) readSplit(ctx context.Context, split storage.Split) io.ReadCloser {
+	var get storage.Getter = t.get
+	if slices.ContainsFunc(split.Ranges, func(r protocol.Range) bool { return r.Length >= minStreamed }) {
+		get = leafStreamer{t.get, t.r.cfg.Inputs.Streamer(t.w.Inputs)}
+	}
+	return t.r.splits.Open(ctx, get, split)
 }
 
 // smallFiles returns the single-block files of a split. They are worth fetching in a batch.

@@ -45,7 +45,7 @@ func (f *inputFiles) list(ctx context.Context, p *protocol.Program) []ops.File {
 }
 
 func (f *inputFiles) open(ctx context.Context, part storage.Split) io.ReadCloser {
-	r := f.t.r.splits.Open(ctx, f.t.get, part)
+	r := f.t.readSplit(ctx, part)
 	return struct {
 		io.Reader
 		io.Closer

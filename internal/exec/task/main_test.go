@@ -70,6 +70,8 @@ func (b *blocks) forget(c protocol.CID) {
 
 func (b *blocks) Getter([]protocol.Input) storage.Getter { return b }
 
+func (b *blocks) Streamer([]protocol.Input) storage.Getter { return b }
+
 func (b *blocks) Prefetch(context.Context, []protocol.CID, []protocol.Input) {}
 
 func (b *blocks) Range(ctx context.Context, file protocol.CID, offset, length int64, sum protocol.Sum, _ protocol.Input, w io.WriterAt) error {

@@ -48,8 +48,10 @@ type Config struct {
 // Inputs fetches the data that tasks read. It must be safe for concurrent use.
 type Inputs interface {
 	// Getter returns a getter that tries the local store, then the holders named by in, and then
-	// any other node.
+	// any other node. It stores the blocks that it fetches.
 	Getter(in []protocol.Input) storage.Getter
+	// Streamer is like Getter but stores nothing.
+	Streamer(in []protocol.Input) storage.Getter
 	// Range writes exactly the given range of a file to the start of w, and fails unless the bytes
 	// hash to sum. It searches the same nodes as Getter.
 	Range(ctx context.Context, file protocol.CID, offset, length int64, sum protocol.Sum, in protocol.Input, w io.WriterAt) error

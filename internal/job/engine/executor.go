@@ -310,6 +310,11 @@ func (t Inputs) Getter(in []protocol.Input) storage.Getter {
 	return t.Replicas.Getter(namedHolders(in)...)
 }
 
+// Streamer implements task.Inputs.
+func (t Inputs) Streamer(in []protocol.Input) storage.Getter {
+	return t.Replicas.Streamer(namedHolders(in)...)
+}
+
 // Prefetch implements task.Inputs.
 func (t Inputs) Prefetch(ctx context.Context, blocks []protocol.CID, in []protocol.Input) {
 	if err := t.Replicas.FetchBlocks(ctx, blocks, namedHolders(in)...); err != nil {

@@ -208,8 +208,10 @@ func (b *blocks) Put(_ context.Context, c protocol.CID, data []byte) error {
 	return nil
 }
 
-// Getter, Prefetch and Range implement the input interface of package task.
+// Getter, Streamer, Prefetch and Range implement the input interface of package task.
 func (b *blocks) Getter([]protocol.Input) storage.Getter { return b }
+
+func (b *blocks) Streamer([]protocol.Input) storage.Getter { return b }
 
 func (b *blocks) Prefetch(context.Context, []protocol.CID, []protocol.Input) {}
 
