@@ -60,7 +60,8 @@ type Peer struct {
 	Bytes      int64                  `json:"bytes"`  // size of the stored blocks
 	Kinds      []protocol.ProgramKind `json:"kinds"`  // kinds of programs that the member runs
 	Funcs      []string               `json:"funcs"`
-	Latency    float64                `json:"latency"` // smoothed round trip in seconds; 0 if unknown
+	Latency    float64                `json:"latency"`        // smoothed round trip in seconds; 0 if unknown
+	Rate       int64                  `json:"rate,omitempty"` // of recent block transfers, in bytes per second
 	Region     string                 `json:"region"`
 	Boot       uint64                 `json:"-"` // distinguishes this start of the member from others
 	// Sandbox reports that the member confines native commands, and SandboxNetwork that it lets them

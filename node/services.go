@@ -177,7 +177,7 @@ func (n *Node) openNetwork() (err error) {
 	})
 	n.cluster = cluster.New(cluster.Config{
 		Membership: m, Wire: n.wire, Clock: &n.clock, Refused: &n.refused, Group: n.group, Logger: c.Logger,
-		Name: c.Name, Capabilities: c.capabilities(), Funcs: c.funcIDs(),
+		Name: c.Name, Capabilities: c.capabilities(), Funcs: c.funcIDs(), Rate: n.exchange.Rate,
 	})
 	n.cluster.LoadKnown(c.path(meshFolder))
 	n.pipes = pipes.New(n.cluster, n.group)

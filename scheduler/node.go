@@ -37,6 +37,9 @@ type Node struct {
 	Guest bool
 	// Trip is the round-trip time to the node, or 0 if it is unknown.
 	Trip time.Duration
+	// Rate is the measured speed of block transfers to or from the node in bytes per second, or 0 if
+	// it is unknown.
+	Rate float64
 }
 
 // Can returns the reason that the node cannot run a task with these needs, or "" if it can.

@@ -61,13 +61,15 @@ func (x *Exchange) exchange(s network.Stream, req request, receive func(r *bufio
 		return err
 	}
 	stream := &idleStream{Stream: s, idle: x.idle}
+	req.Chunked = true
 	if err := protocol.WriteFrame(stream, protocol.Encode(req)); err != nil {
 		return fmt.Errorf("sending the request: %w", err)
 	}
-	if err := s.CloseWrite(); err != nil {
-		return fmt.Errorf("sending the request: %w", err)
+	response, err := openResponse(stream, x.link(s.Conn().RemotePeer()))
+	if err != nil {
+		return err
 	}
-	return receive(bufio.NewReaderSize(stream, readBuffer))
+	return receive(bufio.NewReaderSize(response, readBuffer))
 }
 
 // download requests blocks from one source, passes them to sink and returns their number. An error

@@ -79,6 +79,7 @@ type Exchange struct {
 	trees    trees
 	received atomic.Pointer[time.Time] // see LastReceived
 	served   sync.Map                  // by member, when its last stream ended
+	links    sync.Map                  // by member, its *link
 
 	mu      sync.Mutex
 	closed  bool

@@ -75,7 +75,7 @@ func (x *Exchange) leave(p peer.ID, c *client) {
 	x.tasks.Done()
 }
 
-// serve reads the request, waits for its turn and serves it.
+// serve reads a request and responds to it.
 func (x *Exchange) serve(ctx context.Context, c *client, s network.Stream) error {
 	if err := s.Scope().SetService(protocol.BlockProtocol); err != nil {
 		return err
@@ -85,7 +85,19 @@ func (x *Exchange) serve(ctx context.Context, c *client, s network.Stream) error
 	if err != nil {
 		return err
 	}
-	from, sent := s.Conn().RemotePeer(), false
+	from := s.Conn().RemotePeer()
+	if !req.Chunked {
+		return x.respond(ctx, c, from, req, stream)
+	}
+	chunks := newChunkWriter(stream, x.link(from))
+	err = x.respond(ctx, c, from, req, chunks)
+	chunks.finish(err == nil)
+	return err
+}
+
+// respond waits for the request's turn and writes the response.
+func (x *Exchange) respond(ctx context.Context, c *client, from peer.ID, req request, stream io.Writer) (err error) {
+	sent := false
 	if x.shared(ctx, req, from) {
 		others, in := x.trees.enter(req.CIDs[0], from, time.Now())
 		if !in {

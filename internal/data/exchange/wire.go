@@ -32,6 +32,9 @@ type request struct {
 	// Shared means that the client stores and forwards the blocks, and follows redirects. See
 	// tree.go.
 	Shared bool `cbor:"6,keyasint,omitempty"`
+	// Chunked asks for a chunked response, and means that the client will acknowledge the chunks. See
+	// chunks.go.
+	Chunked bool `cbor:"16,keyasint,omitempty"`
 }
 
 func (r *request) check() error {
@@ -82,13 +85,18 @@ const maxTextSent = 512
 func readHeader(r *bufio.Reader) (header, error) {
 	var h header
 	b, err := protocol.ReadFrame(r, maxHeader)
-	if errors.Is(err, io.EOF) {
-		return h, errors.New("the peer closed the stream early")
-	}
 	if err != nil {
-		return h, err
+		return h, closedEarly(err)
 	}
 	return h, protocol.Decode(b, &h)
+}
+
+// closedEarly replaces io.EOF, where the response should have continued.
+func closedEarly(err error) error {
+	if errors.Is(err, io.EOF) {
+		return errors.New("the peer closed the stream early")
+	}
+	return err
 }
 
 func writeHeader(w io.Writer, h header) error {

@@ -148,7 +148,7 @@ func (c *Cluster) Node(m mesh.Member) scheduler.Node {
 	}
 	return scheduler.Node{
 		ID: m.ID, Boot: m.Boot, Slots: m.Slots, Load: m.Load.Running + m.Load.Queued, Has: has,
-		Draining: m.Draining, Paused: m.Paused, Trip: c.RoundTrip(m.ID),
+		Draining: m.Draining, Paused: m.Paused, Trip: c.RoundTrip(m.ID), Rate: c.cfg.Rate(m.ID),
 		NoWork: !c.HasRole(m.ID, protocol.RoleWork), NoStore: !c.HasRole(m.ID, protocol.RoleStore),
 	}
 }

@@ -68,6 +68,8 @@ type Config struct {
 	Refused    *rpc.Tally // counts rejected input from peers, by cause
 	Group      *lifetime.Group
 	Logger     *slog.Logger
+	// Rate returns the measured bytes per second of transfers with a member, or 0.
+	Rate func(peer.ID) float64
 
 	Name         string         // of this node
 	Capabilities protocol.Needs // what this node offers to tasks

@@ -113,7 +113,7 @@ func (c *Cluster) peer(m mesh.Member) api.Peer {
 		Slots: m.Slots, Boot: m.Boot, Running: m.Load.Running, Queued: m.Load.Queued,
 		Load:   float64(m.Load.Running+m.Load.Queued) / float64(max(1, m.Slots)),
 		Memory: has.Memory, FreeMemory: m.Load.FreeMemory, FreeDisk: m.Load.FreeDisk,
-		Blocks: m.Load.Blocks, Bytes: m.Load.Bytes, Latency: m.RTT.Seconds(),
+		Blocks: m.Load.Blocks, Bytes: m.Load.Bytes, Latency: m.RTT.Seconds(), Rate: int64(c.cfg.Rate(m.ID)),
 		Sandbox: has.Sandbox, SandboxNetwork: has.Network,
 		Kinds: has.Kinds, Funcs: has.Funcs, Region: m.Region, Conns: len(c.Host().Network().ConnsToPeer(m.ID)),
 		Since: m.Since, Turned: m.Turned, Suspected: m.Suspected, Died: m.Died,

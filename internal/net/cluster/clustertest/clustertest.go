@@ -256,6 +256,7 @@ func (c *Mesh) boot(i int) *Member {
 		},
 	})
 	m.Cluster = cluster.New(cluster.Config{
+		Rate:       func(peer.ID) float64 { return 0 },
 		Membership: v, Wire: m.Wire, Clock: &m.Clock, Refused: &m.Refused, Group: m.Group, Logger: m.Logger,
 		Name: r.Name, Capabilities: c.cfg.Capabilities, Funcs: c.cfg.Funcs,
 	})

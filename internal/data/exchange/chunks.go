@@ -1,0 +1,223 @@
+package exchange
+
+import (
+	"bufio"
+	"bytes"
+	"fmt"
+	"io"
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// If a request asks for it, the response travels in chunks, and the client acknowledges each with one
+// byte. The server measures the link from the acknowledgments, and reports the rate in later chunks.
+// Chunks know nothing of the headers and blocks inside them.
+
+// chunkedMark is the first byte of a chunked response. A server that does not know chunks starts with
+// the length of a header, which is never zero.
+const chunkedMark = 0
+
+// The acknowledgments.
+const (
+	ackRead    = 0 // the client has read the next chunk
+	ackDelayed = 1 // the same, but the client's disk had kept it from reading for maxReadPause
+)
+
+const (
+	// maxChunk limits the content of a chunk. Large chunks need fewer acknowledgments.
+	maxChunk = 256 << 10
+	// slowChunk is the limit unless the link is known to be fast. It takes 13 ms at 20 Mbit/s.
+	slowChunk = 32 << 10
+	// fastRate is the rate in bytes per second from which a link is fast: 300 Mbit/s.
+	fastRate = 300e6 / 8
+	// maxReadPause is less than a full block takes at fastRate, so that a slow disk does not make a
+	// fast link look slow.
+	maxReadPause = 25 * time.Millisecond
+)
+
+// chunkHeader precedes the Size bytes of a chunk.
+type chunkHeader struct {
+	Size int `cbor:"1,keyasint"`
+	// Rate is the server's estimate in bytes per second, if it has changed during this response.
+	Rate uint64 `cbor:"2,keyasint,omitempty"`
+}
+
+// chunkBuffers holds the buffers in which chunks are assembled, so that each takes one write.
+var chunkBuffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
+
+// chunkWriter is the server's end of a chunked response. One goroutine writes and then calls finish.
+type chunkWriter struct {
+	stream   *idleStream
+	link     *link
+	marked   bool          // chunkedMark has been sent
+	reported time.Time     // the time of the last estimate that the client need not be told
+	unacked  []int         // the sizes of the chunks in flight, oldest first; guarded by link.mu
+	done     chan struct{} // closed when readAcks returns
+}
+
+func newChunkWriter(stream *idleStream, l *link) *chunkWriter {
+	w := &chunkWriter{stream: stream, link: l, reported: time.Now(), done: make(chan struct{})}
+	_ = stream.SetReadDeadline(time.Time{}) // a client that stops reading makes a write time out
+	go w.readAcks(stream.Stream)
+	return w
+}
+
+func (w *chunkWriter) Write(p []byte) (written int, err error) {
+	for written < len(p) {
+		n, err := w.writeChunk(p[written:])
+		if err != nil {
+			return written, err
+		}
+		written += n
+	}
+	return written, nil
+}
+
+// writeChunk sends a prefix of p, and returns its length.
+func (w *chunkWriter) writeChunk(p []byte) (int, error) {
+	w.link.mu.Lock()
+	estimate := w.link.out.estimate
+	w.link.mu.Unlock()
+	rate, limit := estimate.get(time.Now()), slowChunk
+	if rate >= fastRate {
+		limit = maxChunk
+	}
+	p = p[:min(len(p), limit)]
+	h := chunkHeader{Size: len(p)}
+	if estimate.at.After(w.reported) { // repeating an old estimate would keep it from expiring
+		h.Rate, w.reported = uint64(rate), estimate.at
+	}
+
+	buf := chunkBuffers.Get().(*bytes.Buffer)
+	defer chunkBuffers.Put(buf)
+	buf.Reset()
+	if !w.marked {
+		w.marked = true
+		buf.WriteByte(chunkedMark)
+	}
+	if err := protocol.WriteFrame(buf, protocol.Encode(h)); err != nil {
+		return 0, err
+	}
+	buf.Write(p)
+
+	w.link.mu.Lock()
+	w.unacked = append(w.unacked, buf.Len())
+	w.link.out.sent(buf.Len())
+	w.link.mu.Unlock()
+	_, err := w.stream.Write(buf.Bytes())
+	return len(p), err
+}
+
+// readAcks passes the acknowledgments to the meter until the client closes the stream.
+func (w *chunkWriter) readAcks(s network.Stream) {
+	defer close(w.done)
+	acks := make([]byte, 64)
+	for {
+		n, err := s.Read(acks)
+		if !w.acked(acks[:n]) || err != nil {
+			return
+		}
+	}
+}
+
+// acked records acknowledgments. It reports false if there are more of them than chunks.
+func (w *chunkWriter) acked(acks []byte) bool {
+	w.link.mu.Lock()
+	defer w.link.mu.Unlock()
+	if len(acks) > len(w.unacked) {
+		return false
+	}
+	now := time.Now()
+	for _, ack := range acks {
+		if ack == ackDelayed {
+			w.link.out.interrupt()
+		}
+		w.link.out.acked(now, w.unacked[0])
+		w.unacked = w.unacked[1:]
+	}
+	return true
+}
+
+// finish waits for the last acknowledgments of a complete response, and abandons the others.
+func (w *chunkWriter) finish(complete bool) {
+	deadline := time.Now()
+	if complete && w.stream.CloseWrite() == nil {
+		deadline = deadline.Add(w.stream.idle)
+	}
+	_ = w.stream.SetReadDeadline(deadline)
+	<-w.done
+	w.link.mu.Lock()
+	defer w.link.mu.Unlock()
+	for _, n := range w.unacked {
+		w.link.out.abandoned(n)
+	}
+}
+
+// chunkReader is the client's end of a chunked response.
+type chunkReader struct {
+	in   *bufio.Reader
+	acks io.Writer
+	link *link
+
+	left     int       // the unread bytes of the current chunk
+	returned time.Time // when Read last returned
+	ack      byte      // for the current chunk
+}
+
+// openResponse returns the content of the response that arrives on s, whether it is chunked or not.
+func openResponse(s io.ReadWriter, l *link) (io.Reader, error) {
+	in := bufio.NewReaderSize(s, maxHeader)
+	first, err := in.Peek(1)
+	if err != nil {
+		return nil, closedEarly(err)
+	}
+	if first[0] != chunkedMark {
+		return in, nil
+	}
+	_, _ = in.Discard(1)
+	return &chunkReader{in: in, acks: s, link: l, returned: time.Now()}, nil
+}
+
+func (r *chunkReader) Read(p []byte) (int, error) {
+	if time.Since(r.returned) > maxReadPause {
+		r.ack = ackDelayed
+	}
+	defer func() { r.returned = time.Now() }()
+	if r.left == 0 {
+		if err := r.next(); err != nil {
+			return 0, err
+		}
+	}
+	n, err := r.in.Read(p[:min(len(p), r.left)])
+	if r.left -= n; r.left == 0 {
+		_, _ = r.acks.Write([]byte{r.ack}) // if the stream is broken, a read will report it
+		r.ack = ackRead
+	}
+	return n, err
+}
+
+// next reads the header of a chunk.
+func (r *chunkReader) next() error {
+	b, err := protocol.ReadFrame(r.in, maxHeader)
+	if err != nil {
+		return err
+	}
+	var h chunkHeader
+	if err := protocol.Decode(b, &h); err != nil {
+		return err
+	}
+	if h.Size <= 0 || h.Size > maxChunk {
+		return fmt.Errorf("the peer sent a chunk of %d bytes", h.Size)
+	}
+	if h.Rate > 0 {
+		r.link.mu.Lock()
+		r.link.in = estimate{float64(h.Rate), time.Now()}
+		r.link.mu.Unlock()
+	}
+	r.left = h.Size
+	return nil
+}

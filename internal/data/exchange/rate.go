@@ -1,0 +1,115 @@
+package exchange
+
+import (
+	"math"
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+)
+
+const (
+	// warmupBytes is the start of a train that is not measured. It takes a round trip however fast
+	// the link is, and a token bucket lets it through however slow the link is.
+	warmupBytes = 256 << 10
+	// A rate is known once minSampleBytes or minSampleTime have been measured.
+	minSampleBytes = 512 << 10
+	minSampleTime  = 150 * time.Millisecond
+	// rateHalfLife is the measured time after which older measurements have half their weight.
+	rateHalfLife = time.Second
+	// rateTTL is how long a rate is remembered, because a laptop may move to another network.
+	rateTTL = 5 * time.Minute
+)
+
+// meter estimates the rate at which one peer receives data, from its acknowledgments on all streams.
+//
+// A train is a period in which some data is always unacknowledged. Only the time between the
+// acknowledgments of a train is measured, so neither the round trip nor a sender that waits for its
+// disk or its own source lowers the rate. A meter reads no clock, and its zero value is ready.
+type meter struct {
+	inFlight int       // bytes sent, and neither acknowledged nor abandoned
+	skip     int       // bytes to be acknowledged before measuring resumes
+	lastAck  time.Time // the start of the next measured interval
+
+	bytes, seconds float64 // decaying sums of the measured intervals
+	estimate       estimate
+}
+
+// estimate is a rate in bytes per second that expires.
+type estimate struct {
+	rate float64
+	at   time.Time
+}
+
+// get returns the rate, or 0 if it is unknown.
+func (e estimate) get(now time.Time) float64 {
+	if now.Sub(e.at) > rateTTL {
+		return 0
+	}
+	return e.rate
+}
+
+// sent records that n bytes are about to be written.
+func (m *meter) sent(n int) {
+	if m.inFlight == 0 {
+		m.skip = warmupBytes
+	}
+	m.inFlight += n
+}
+
+// acked records that the peer has read n bytes.
+func (m *meter) acked(now time.Time, n int) {
+	elapsed := now.Sub(m.lastAck).Seconds()
+	m.inFlight, m.lastAck = m.inFlight-n, now
+	if m.skip > 0 {
+		m.skip -= n
+		return
+	}
+	weight := math.Exp2(-elapsed / rateHalfLife.Seconds())
+	if now.Sub(m.estimate.at) > rateTTL {
+		weight, m.estimate = 0, estimate{}
+	}
+	m.bytes, m.seconds = m.bytes*weight+float64(n), m.seconds*weight+elapsed
+	m.estimate.at = now
+	if m.seconds > 0 && (m.bytes >= minSampleBytes || m.seconds >= minSampleTime.Seconds()) {
+		m.estimate.rate = m.bytes / m.seconds
+	}
+}
+
+// interrupt excludes the data in flight, whose acknowledgments will not show the pace of the link.
+func (m *meter) interrupt() { m.skip = max(warmupBytes, m.inFlight) }
+
+// abandoned records that n bytes will never be acknowledged. They may still occupy the link.
+func (m *meter) abandoned(n int) {
+	m.inFlight -= n
+	m.interrupt()
+}
+
+// link holds the rates of both directions between this node and a peer.
+type link struct {
+	mu  sync.Mutex
+	out meter
+	in  estimate // as the peer's meter last reported it
+}
+
+func (x *Exchange) link(p peer.ID) *link {
+	l, ok := x.links.Load(p)
+	if !ok {
+		l, _ = x.links.LoadOrStore(p, new(link))
+	}
+	return l.(*link)
+}
+
+// Rate returns the bytes per second of recent block transfers between this node and p, or 0 if it is
+// unknown. If both directions are known, it returns the slower one. The rate counts bytes as they
+// cross the link, and is only p's share of a link that other transfers were using too.
+func (x *Exchange) Rate(p peer.ID) float64 {
+	l, now := x.link(p), time.Now()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	out, in := l.out.estimate.get(now), l.in.get(now)
+	if out == 0 || in == 0 {
+		return max(out, in)
+	}
+	return min(out, in)
+}
