@@ -46,6 +46,8 @@ type Hold struct {
 	Sent Sent `cbor:"7,keyasint,omitempty"`
 	// For is the job that needs the content until then. The job's removal ends the lease early.
 	For CID `cbor:"12,keyasint,omitzero"`
+	// Background means that no task or reader waits for the copies, so other transfers go first.
+	Background bool `cbor:"13,keyasint,omitempty"`
 }
 
 // Sent holds small blocks that are sent inline with a request, which saves a distant receiver a

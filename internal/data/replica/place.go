@@ -43,6 +43,8 @@ type Placement struct {
 	// Ranked counts only the copies on the first nodes in rank order, unless these cannot take one.
 	// Otherwise existing copies count wherever they are.
 	Ranked bool
+	// Background makes the transfers yield to those that tasks and readers wait for.
+	Background bool
 	// Until is how long holders keep the copies if nothing else does. Zero leaves it to the holder.
 	Until time.Time
 	// For is the job that needs the copies until then, if any. Its removal frees them.
@@ -146,8 +148,8 @@ func (s *Service) PlacePinned(ctx context.Context, roots []protocol.CID, copies 
 func PinKey(root protocol.CID) string { return scheduler.KeepKey(pins.Bucket(root)) }
 
 // Asker returns the function that sends the AskHeld and AskHold questions of a state machine. It
-// uses only p's lease, job and receipts. The machine decides when a node is too slow, from its
-// heartbeats, so the RPCs have no timeout.
+// uses only p's lease, priority, job and receipts. The machine decides when a node is too slow, from
+// its heartbeats, so the RPCs have no timeout.
 func (s *Service) Asker(p Placement) rpc.RequestFunc {
 	held := func(ctx context.Context, a scheduler.Ask, roots, blocks []protocol.CID) (scheduler.Reply, error) {
 		q := &protocol.Held{Roots: roots, Blocks: blocks, Job: p.Job, Until: Unix(p.Until), For: p.For}
@@ -160,7 +162,7 @@ func (s *Service) Asker(p Placement) rpc.RequestFunc {
 		return r, err
 	}
 	hold := func(ctx context.Context, a scheduler.Ask, roots, blocks []protocol.CID) (scheduler.Reply, error) {
-		q := &protocol.Hold{Roots: roots, Blocks: blocks, Sources: a.Sources, Job: p.Job, Until: Unix(p.Until), For: p.For}
+		q := &protocol.Hold{Roots: roots, Blocks: blocks, Sources: a.Sources, Job: p.Job, Until: Unix(p.Until), For: p.For, Background: p.Background}
 		for _, c := range slices.Concat(roots, blocks) {
 			if r, ok := p.Receipts[c]; ok {
 				q.Receipts = append(q.Receipts, r)
