@@ -50,6 +50,8 @@ type Config struct {
 	Sandbox bool     // start the nodes with --sandbox instead of --allow-exec
 	Level   string   // log level; the default is warn
 	Net     string   // kind of network; the default is OnLoopback
+	// Link limits the rate of the first host's link in each direction. It needs InNamespaces.
+	Link Rate
 	// Hosts is the number of namespaces, each with one address. The default is one per node, and
 	// the limit is MaxHosts.
 	Hosts int
@@ -113,7 +115,7 @@ func withStartTimeout(ctx context.Context, nodes int) (context.Context, context.
 }
 
 func (c *Cluster) start(ctx context.Context) (err error) {
-	if c.Network, err = newNetwork(c.cfg.Net, c.cfg.Hosts); err != nil {
+	if c.Network, err = newNetwork(c.cfg); err != nil {
 		return err
 	}
 	var founder *Member // nil if the founder runs in this process

@@ -219,15 +219,17 @@ func ip(args ...string) error {
 	return err
 }
 
-// ipOut runs ip(8) in its own process group, so that Ctrl-C does not interrupt setup or cleanup.
-func ipOut(args ...string) ([]byte, error) {
-	cmd := exec.Command("ip", args...)
+func ipOut(args ...string) ([]byte, error) { return output("ip", args...) }
+
+// output runs a program in its own process group, so that Ctrl-C does not interrupt setup or cleanup.
+func output(program string, args ...string) ([]byte, error) {
+	cmd := exec.Command(program, args...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
-		return nil, fmt.Errorf("ip %s: %w: %s", strings.Join(args, " "), err, bytes.TrimSpace(stderr.Bytes()))
+		return nil, fmt.Errorf("%s %s: %w: %s", program, strings.Join(args, " "), err, bytes.TrimSpace(stderr.Bytes()))
 	}
 	return out, nil
 }

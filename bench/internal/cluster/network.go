@@ -50,15 +50,18 @@ func CheckNet(kind string) error {
 }
 
 // newNetwork creates a network. The caller must remove it, even after an error.
-func newNetwork(kind string, hosts int) (Network, error) {
-	if kind != InNamespaces {
+func newNetwork(cfg Config) (Network, error) {
+	if cfg.Net != InNamespaces {
 		return loopback{}, nil
 	}
-	if hosts > MaxHosts {
-		return nil, fmt.Errorf("%d namespaces exceed the limit of %d", hosts, MaxHosts)
+	if cfg.Hosts > MaxHosts {
+		return nil, fmt.Errorf("%d namespaces exceed the limit of %d", cfg.Hosts, MaxHosts)
 	}
-	n := &namespaces{prefix: newPrefix(), hosts: hosts}
-	return n, n.create()
+	n := &namespaces{prefix: newPrefix(), hosts: cfg.Hosts}
+	if err := n.create(); err != nil || cfg.Link == 0 {
+		return n, err
+	}
+	return n, n.shape(0, cfg.Link)
 }
 
 // loopback is the machine's own loopback interface, on which links cannot be cut.

@@ -60,24 +60,37 @@ func (c *Cluster) MemberCPUSeconds() float64 {
 func (c *Cluster) FamilyCPUSeconds() float64 {
 	sum := 0.0
 	for _, m := range c.Members {
-		sum += familyCPU(m.Pid()).Seconds()
+		for _, pid := range family(m.Pid()) {
+			u, _ := readStat(pid) // the process may have exited
+			sum += (u.CPU + u.Reaped).Seconds()
+		}
 	}
 	return sum
 }
 
-func familyCPU(pid int) time.Duration {
-	u, _ := readStat(pid) // the process may have exited
-	sum := u.CPU + u.Reaped
+// Written returns the bytes that the member and the processes that it started have written to disk.
+// The kernel counts a page when it becomes dirty. Without Linux, the result is 0.
+func (m *Member) Written() (sum int64) {
+	for _, pid := range family(m.Pid()) {
+		n, _ := readField(pid, "io", "write_bytes:") // the count of an exited process passes to its parent
+		sum += n
+	}
+	return sum
+}
+
+// family returns a process and its descendants.
+func family(pid int) []int {
+	pids := []int{pid}
 	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pid))
 	for _, list := range lists {
 		children, _ := os.ReadFile(list)
 		for field := range strings.FieldsSeq(string(children)) {
 			if child, err := strconv.Atoi(field); err == nil {
-				sum += familyCPU(child)
+				pids = append(pids, family(child)...)
 			}
 		}
 	}
-	return sum
+	return pids
 }
 
 // CPUSeconds returns the CPU time of all processes that run nodes, which may include this one.

@@ -1,5 +1,7 @@
 package race
 
+import "github.com/meshnode/meshnode/bench/internal/cluster"
+
 // race is a workload and the programs that compete on it.
 type race struct {
 	name     string
@@ -10,6 +12,8 @@ type race struct {
 	input  func(path string, size int, seed uint64) (check, error)
 	mesh   entrant
 	rivals []entrant
+	// cpuBound means that the race measures scaling, with or without --scaling.
+	cpuBound bool
 }
 
 // entrant is a shell script that does a race's work. Its environment has:
@@ -17,7 +21,7 @@ type race struct {
 //   - MESHNODE, the binary, and MESHNODE_DIR and OTHER_DIR, the directories of two nodes;
 //   - IN and OUT, the paths of the input and the answer;
 //   - SIZE, SEED and WORKERS;
-//   - PYTHON, and BIN, a directory with the word count's map and reduce.
+//   - PYTHON, and BIN, a directory with the programs map, reduce and burn.
 type entrant struct {
 	name   string
 	script string
@@ -25,6 +29,8 @@ type entrant struct {
 	selfTimed bool
 	// target is the largest acceptable ratio of meshnode's time to this rival's. Zero means none.
 	target float64
+	// slack is the number of seconds by which meshnode may be slower, whatever the ratio.
+	slack float64
 }
 
 const (
@@ -34,17 +40,34 @@ const (
 	scalingEfficiency = 0.85
 )
 
-// rivals returns the entrants that compete with the mesh.
-func (o options) rivals(r race) []entrant {
+// of returns the options with the defaults of a race.
+func (o options) of(r race) options {
+	o.scaling = o.scaling || r.cpuBound
+	if o.nodes == 0 {
+		o.nodes = 2
+		if o.link > 0 && !o.scaling {
+			o.nodes = 3
+		}
+	}
+	return o
+}
+
+// entrants returns the mesh, followed by its rivals.
+func (o options) entrants(r race) []entrant {
+	o = o.of(r)
+	one := r.mesh
+	one.name = oneNodeName
 	switch {
 	case o.alone:
-		return nil
-	case o.scaling:
-		one := r.mesh
-		one.name, one.target = oneNodeName, 1/(scalingEfficiency*float64(o.nodes))
-		return []entrant{one}
+		return []entrant{r.mesh}
+	case o.scaling && (o.link == 0 || r.cpuBound && o.link >= cluster.Gbit):
+		one.target = 1 / (scalingEfficiency * float64(o.nodes))
+	case o.link > 0:
+		one.target, one.slack = linkTarget, linkSlack
+	default:
+		return append([]entrant{r.mesh}, r.rivals...)
 	}
-	return r.rivals
+	return []entrant{r.mesh, one}
 }
 
 func mesh(script string) entrant { return entrant{name: meshName, script: script} }
@@ -66,6 +89,11 @@ func pools(name, workload string, size int, multiprocessing, ray float64) race {
 	}
 	return r
 }
+
+const (
+	wordsScript = `"$MESHNODE" run --file "$BIN/map" --file "$BIN/reduce" --map exec:./map --reduce exec:./reduce --in "$IN" --out "$OUT"`
+	sortScript  = `"$MESHNODE" sort "$IN" -o "$OUT"`
+)
 
 const sumJob = `stages:
   - name: totals
@@ -90,7 +118,7 @@ var races = []race{
 	rddRace("pagerank", "RDD API: ten rounds of PageRank on %d links", 1_000_000, writeLinks),
 	{
 		name: "words", workload: "word count of %d MiB, with a mapper that counts in a hash table", size: 256, input: writeWords,
-		mesh: mesh(`"$MESHNODE" run --file "$BIN/map" --file "$BIN/reduce" --map exec:./map --reduce exec:./reduce --in "$IN" --out "$OUT"`),
+		mesh: mesh(wordsScript),
 		rivals: []entrant{
 			{name: "GNU parallel", target: 1.1,
 				script: `parallel --will-cite -j "$WORKERS" --pipepart -a "$IN" --block -1 "$BIN/map" | sort -s -t '	' -k 1,1 | "$BIN/reduce" >"$OUT"`},
@@ -98,8 +126,9 @@ var races = []race{
 		},
 	},
 	{
-		name: "sort", workload: "sort of %d lines of 100 bytes", size: 5_000_000, input: writeLines,
-		mesh: mesh(`"$MESHNODE" sort "$IN" -o "$OUT"`),
+		name: "sort", workload: "sort of %d lines of 100 bytes", size: 5_000_000,
+		input: func(path string, n int, seed uint64) (check, error) { return writeLines(path, n, seed, alphanumeric) },
+		mesh:  mesh(sortScript),
 		rivals: []entrant{
 			{name: "GNU sort", script: `sort --parallel="$WORKERS" -S 1G "$IN" -o "$OUT"`, target: 0.7},
 			duckDB("sort", 0),

@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"strings"
 )
 
 // check returns an error unless the file or directory at path is the right answer.
@@ -68,9 +69,10 @@ func checkTotals(want map[string]int64, unit float64) check {
 	}
 }
 
-// writeWords writes lines of eight words, whose frequencies follow Zipf's law.
+// writeWords writes lines of eight words, whose frequencies follow Zipf's law. The vocabulary is ten
+// times as large as the mapper's table.
 func writeWords(path string, mib int, seed uint64) (check, error) {
-	const distinct = 100_000
+	const distinct = 1_000_000
 	zipf := rand.NewZipf(rand.New(rand.NewPCG(seed, 1)), 1.1, 1, distinct-1)
 	counts, left := make([]int64, distinct), int64(mib)<<20
 	err := writeFile(path, func(line []byte) []byte {
@@ -95,21 +97,52 @@ func writeWords(path string, mib int, seed uint64) (check, error) {
 	return checkTotals(want, 1), err
 }
 
-// writeLines writes lines of 100 bytes that begin with ten random letters and digits.
-func writeLines(path string, n int, seed uint64) (check, error) {
-	const alphabet = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
-	rng, hashSeed := rand.New(rand.NewPCG(seed, 2)), maphash.MakeSeed()
+// lineBytes is the length of the lines of writeLines, with their newline.
+const lineBytes = 100
+
+// alphanumeric is the alphabet of lines that a rival reads as text.
+const alphanumeric = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
+
+// anyBytes returns an alphabet whose lines do not compress: every byte from the space upward.
+func anyBytes() string {
+	var b strings.Builder
+	for c := ' '; c <= math.MaxUint8; c++ {
+		b.WriteByte(byte(c))
+	}
+	return b.String()
+}
+
+// writeCountedLines writes lines of random bytes. The answer is numbers that add up to their count.
+func writeCountedLines(path string, mib int, seed uint64) (check, error) {
+	want := mib << 20 / lineBytes
+	_, err := writeLines(path, want, seed, anyBytes())
+	return func(path string) error {
+		got := 0
+		err := eachLine(path, func(line []byte) error {
+			n, err := strconv.Atoi(string(bytes.TrimSpace(line)))
+			got += n
+			return err
+		})
+		if err == nil && got != want {
+			err = fmt.Errorf("it counts %d lines instead of %d", got, want)
+		}
+		return err
+	}, err
+}
+
+// writeLines writes n lines of random bytes from an alphabet. The answer is the sorted lines.
+func writeLines(path string, n int, seed uint64, alphabet string) (check, error) {
+	rng, hashSeed := rand.NewPCG(seed, 2), maphash.MakeSeed()
 	var want uint64 // the sum of the lines' hashes, which does not depend on their order
 	err := writeFile(path, func(line []byte) []byte {
 		if n--; n < 0 {
 			return nil
 		}
-		for range 10 {
-			line = append(line, alphabet[rng.IntN(len(alphabet))])
-		}
-		line = fmt.Appendf(line, " %032x ", n)
-		for len(line) < 99 {
-			line = append(line, alphabet[(n+len(line))%len(alphabet)])
+		for bits := uint64(0); len(line) < lineBytes-1; bits >>= 8 {
+			if len(line)%8 == 0 {
+				bits = rng.Uint64()
+			}
+			line = append(line, alphabet[int(byte(bits))*len(alphabet)>>8])
 		}
 		want += maphash.Bytes(hashSeed, line)
 		return append(line, '\n')
