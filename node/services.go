@@ -167,7 +167,7 @@ func (n *Node) openNetwork() (err error) {
 	n.wire = rpc.New(rpc.Config{
 		Host: m.Host(), Logger: c.Logger, Allow: m.IsMember, Refused: n.refused.Add,
 		Alive: m.Alive, Changed: m.Changed, While: m.While, RoundTrip: m.RoundTrip,
-		HeardFrom: m.HeardFrom, LastServed: n.exchange.LastServed, Progress: n.exchange.LastReceived,
+		HeardFrom: m.HeardFrom, Congested: n.exchange.Congested, Progress: n.exchange.LastReceived,
 		Receive: func(ctx context.Context, from peer.ID, message protocol.Message) {
 			n.engine.Receive(ctx, from, message)
 		},

@@ -1,11 +1,15 @@
 package node
 
 import (
+	"context"
+	"fmt"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -21,6 +25,19 @@ func TestSubmitSkipsUnresponsiveNode(t *testing.T) {
 		_ = s.Reset()
 	})
 	path, _ := writeLines(t, 1)
+	// The node keeps fetching small blocks, as a worker would. That must not pass for progress.
+	ctx, stop := context.WithCancel(t.Context())
+	var fetcher sync.WaitGroup
+	defer fetcher.Wait()
+	defer stop()
+	fetcher.Go(func() {
+		for i := 0; lifetime.Sleep(ctx, 50*time.Millisecond); i++ {
+			from := nodes[i%4]
+			if c, err := from.store.Add(ctx, protocol.CodecRaw, fmt.Append(nil, i)); err == nil {
+				_ = nodes[4].replicas.FetchBlocks(ctx, []protocol.CID{c}, from.ID())
+			}
+		}
+	})
 	for i, n := range nodes[:4] {
 		began := time.Now()
 		_, err := n.Submit(t.Context(), JobSpec{Map: ProgramSpec{Kind: protocol.Func, Func: "upper"}, Inputs: []string{path}}, nil)

@@ -60,7 +60,7 @@ func (x *Exchange) exchange(s network.Stream, req request, receive func(r *bufio
 	if err := s.Scope().SetService(protocol.BlockProtocol); err != nil {
 		return err
 	}
-	stream := &idleStream{Stream: s, idle: x.idle}
+	stream := &idleStream{Stream: s, idle: x.idle, backlog: &x.backlog}
 	if err := protocol.WriteFrame(stream, protocol.Encode(req)); err != nil {
 		return fmt.Errorf("sending the request: %w", err)
 	}

@@ -78,7 +78,7 @@ type Exchange struct {
 	buffers  sync.Pool     // of *[]byte, for incoming blocks
 	trees    trees
 	received atomic.Pointer[time.Time] // see LastReceived
-	served   sync.Map                  // by member, when its last stream ended
+	backlog  backlog
 
 	mu      sync.Mutex
 	closed  bool
@@ -137,18 +137,6 @@ func (x *Exchange) Start() {
 	ctx, cancel := context.WithCancel(context.Background())
 	x.stop = cancel
 	x.host.SetStreamHandler(protocol.BlockProtocol, func(s network.Stream) { x.handle(ctx, s) })
-}
-
-// LastServed returns when this node last served blocks to p, or the zero time.
-func (x *Exchange) LastServed(p peer.ID) time.Time {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if x.peers[p] != nil {
-		return time.Now()
-	}
-	ended, _ := x.served.Load(p)
-	at, _ := ended.(time.Time)
-	return at
 }
 
 // LastReceived returns when block data last arrived from any peer.

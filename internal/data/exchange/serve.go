@@ -70,7 +70,6 @@ func (x *Exchange) leave(p peer.ID, c *client) {
 	x.queued--
 	if c.queued--; c.queued == 0 {
 		delete(x.peers, p)
-		x.served.Store(p, time.Now())
 	}
 	x.tasks.Done()
 }
@@ -80,7 +79,7 @@ func (x *Exchange) serve(ctx context.Context, c *client, s network.Stream) error
 	if err := s.Scope().SetService(protocol.BlockProtocol); err != nil {
 		return err
 	}
-	stream := &idleStream{Stream: s, idle: x.idle}
+	stream := &idleStream{Stream: s, idle: x.idle, backlog: &x.backlog}
 	req, err := readRequest(bufio.NewReaderSize(stream, requestBuffer))
 	if err != nil {
 		return err

@@ -100,6 +100,7 @@ func writeHeader(w io.Writer, h header) error {
 type idleStream struct {
 	network.Stream
 	idle          time.Duration
+	backlog       *backlog
 	read, written int // bytes since the deadline was renewed
 	started       bool
 	writing       bool
@@ -114,6 +115,7 @@ func (m *idleStream) Read(p []byte) (int, error) {
 	}
 	n, err := m.Stream.Read(p)
 	m.read += n
+	m.backlog.add(time.Now(), n)
 	return n, err
 }
 
@@ -130,6 +132,7 @@ func (m *idleStream) Write(p []byte) (int, error) {
 		n, err := m.Stream.Write(p[:min(len(p), writePiece)])
 		total += n
 		m.written += n
+		m.backlog.add(time.Now(), n)
 		p = p[n:]
 		if err != nil || len(p) == 0 {
 			return total, err

@@ -155,16 +155,12 @@ func (w *Wire) answered(m Machine, a scheduler.Ask, r scheduler.Reply, err error
 }
 
 // heartbeats calls alive for each sign of life from a node, until ctx is done. A ping would queue
-// behind blocks, so any bytes from the node count once it has fetched blocks during the request, or
-// while this node receives some. Otherwise it must answer a ping, because a node whose RPCs are stuck
-// still answers the failure detector. This node always counts as alive.
+// behind blocks, so any bytes from the node count while the link may be congested. Otherwise it must
+// answer a ping, because a node whose RPCs are stuck still answers the failure detector, and still
+// fetches blocks. This node always counts as alive.
 func (w *Wire) heartbeats(ctx context.Context, to peer.ID, alive func()) {
-	began := time.Now()
-	since := began
-	heard := func() bool {
-		transfers := w.cfg.LastServed(to).After(began) || w.cfg.Progress().After(since)
-		return to == w.cfg.Host.ID() || transfers && w.cfg.HeardFrom(to).After(since)
-	}
+	since := time.Now()
+	heard := func() bool { return to == w.cfg.Host.ID() || w.cfg.Congested() && w.cfg.HeardFrom(to).After(since) }
 	ping := func() bool {
 		_, err := Ask(ctx, w, to, protocol.HeldCall, &protocol.Held{Roots: []protocol.CID{EmptyBlock}}, CallWait)
 		return err == nil

@@ -52,8 +52,8 @@ type Config struct {
 	Changed func() <-chan struct{}
 	// HeardFrom returns when any bytes last arrived from a peer, which proves that it is alive.
 	HeardFrom func(p peer.ID) time.Time
-	// LastServed returns when this node last sent blocks to a peer. The default is always.
-	LastServed func(p peer.ID) time.Time
+	// Congested reports whether RPCs may be queued behind block data. The default is always.
+	Congested func() bool
 	// Progress returns when this node last received block data. The calls that it serves do not
 	// time out while that goes on.
 	Progress func() time.Time
@@ -86,8 +86,8 @@ func (c Config) withDefaults() Config {
 	if c.HeardFrom == nil {
 		c.HeardFrom = func(peer.ID) time.Time { return time.Time{} }
 	}
-	if c.LastServed == nil {
-		c.LastServed = func(peer.ID) time.Time { return time.Now() }
+	if c.Congested == nil {
+		c.Congested = func() bool { return true }
 	}
 	if c.Progress == nil {
 		c.Progress = func() time.Time { return time.Time{} }
