@@ -108,6 +108,7 @@ func writeHeader(w io.Writer, h header) error {
 type idleStream struct {
 	network.Stream
 	idle          time.Duration
+	backlog       *backlog
 	read, written int // bytes since the deadline was renewed
 	started       bool
 	writing       bool
@@ -122,6 +123,7 @@ func (m *idleStream) Read(p []byte) (int, error) {
 	}
 	n, err := m.Stream.Read(p)
 	m.read += n
+	m.backlog.add(time.Now(), n)
 	return n, err
 }
 
@@ -138,6 +140,7 @@ func (m *idleStream) Write(p []byte) (int, error) {
 		n, err := m.Stream.Write(p[:min(len(p), writePiece)])
 		total += n
 		m.written += n
+		m.backlog.add(time.Now(), n)
 		p = p[n:]
 		if err != nil || len(p) == 0 {
 			return total, err
