@@ -103,6 +103,14 @@ func (n *Node) ExportCAR(ctx context.Context, c protocol.CID, w io.Writer) error
 	return n.content.ExportCAR(ctx, c, w)
 }
 
+// StoreFileSet stores the files in r as one file, which can be the input of jobs; see
+// [StageSpec.Pieces]. It shares the blocks of unchanged files with earlier sets. Only this node keeps
+// it, until release is called. The format of r is that of the route /v1/filesets in
+// docs/reference/http-api.md.
+func (n *Node) StoreFileSet(ctx context.Context, r io.Reader) (root protocol.CID, release func(), err error) {
+	return n.content.StoreFileSet(ctx, r)
+}
+
 // ImportCAR stores a CAR file, and replicates and pins its roots as Add does. If the file is invalid,
 // or lacks blocks that this node does not have either, it stores nothing and fails with ErrInput.
 // Size is the file's size for progress, or 0.

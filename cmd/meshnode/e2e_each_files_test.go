@@ -3,6 +3,8 @@
 package main_test
 
 import (
+	"crypto/rand"
+	"encoding/json"
 	"errors"
 	"os"
 	"os/exec"
@@ -47,6 +49,41 @@ func eachKeepsFiles(t *testing.T, a *process) {
 	}
 	if got, err := os.ReadFile(filepath.Join(top, "data/x.copy")); err != nil || string(got) != "data/x\n" {
 		t.Errorf("data/x.copy holds %q, %v", got, err)
+	}
+}
+
+// eachSendsOnlyChanges checks that a worker does not store unchanged files again.
+func eachSendsOnlyChanges(t *testing.T, a, worker *process) {
+	dir, large := t.TempDir(), make([]byte, 3<<20)
+	_, _ = rand.Read(large) // never fails
+	write(t, filepath.Join(dir, "large"), string(large))
+	write(t, filepath.Join(dir, "added"), "five\n")
+	storedAfter := func(want string, files ...string) int {
+		if out, errout, status := a.work(dir, "", append([]string{"-k", "--require", "node=" + worker.name, "wc -c <", ":::"}, files...)...); status != 0 || out != want {
+			t.Fatalf("each %s: status %d, printed %q and %q", files, status, out, errout)
+		}
+		var st struct{ Bytes int }
+		out, err := exec.CommandContext(t.Context(), worker.bin, "--dir", worker.home, "status", "--json").Output()
+		if err := errors.Join(err, json.Unmarshal(out, &st)); err != nil {
+			t.Fatal(err)
+		}
+		return st.Bytes
+	}
+	before := storedAfter("3145728\n", "large")
+	if more := storedAfter("5\n3145728\n", "added", "large") - before; more > 1<<19 {
+		t.Errorf("a new file of 5 bytes made the worker store %d more", more)
+	}
+}
+
+// eachRetriesWithOriginalFiles checks that a retry does not see what was written to its files
+// after the run began.
+func eachRetriesWithOriginalFiles(t *testing.T, a *process) {
+	dir := t.TempDir()
+	path := filepath.Join(dir, "f")
+	write(t, path, "original\n")
+	command := "grep -q original " + path + " && { echo changed >" + path + "; exit 1; }; cat {}"
+	if out, errout, status := a.work(dir, "", "--retries", "2", command, ":::", "f"); status != 0 || out != "original\n" {
+		t.Errorf("status %d, printed %q and %q", status, out, errout)
 	}
 }
 

@@ -34,6 +34,8 @@ func TestEach(t *testing.T) {
 	eachBasics(t, a)
 	eachSendsFiles(t, a)
 	eachKeepsFiles(t, a)
+	eachSendsOnlyChanges(t, a, b)
+	eachRetriesWithOriginalFiles(t, a)
 	eachTakesCommonOptions(t, a)
 	eachThumbnails(t, a)
 	eachResumes(t, a)

@@ -57,14 +57,13 @@ func Submit(ctx context.Context, home config.Home, c *localapi.Client, s Submiss
 
 // send packs the job's files and submits it.
 func send(ctx context.Context, home config.Home, c *localapi.Client, s Submission, stderr *os.File) (protocol.CID, *script.Job, error) {
-	spool, err := os.CreateTemp("", "meshnode-submit-")
+	set, err := c.NewFileSet(ctx)
 	if err != nil {
 		return "", nil, err
 	}
-	defer os.Remove(spool.Name())
-	defer spool.Close()
-	defer context.AfterFunc(ctx, func() { spool.Close() })() // interrupts the packing of large files
-	job, err := script.Build(s.Options, spool, func(text string) { fmt.Fprintln(stderr, "meshnode: warning: "+text) })
+	defer set.Close()
+	defer context.AfterFunc(ctx, func() { set.Close() })() // interrupts the packing of large files
+	job, err := script.Build(s.Options, set, func(text string) { fmt.Fprintln(stderr, "meshnode: warning: "+text) })
 	switch {
 	case ctx.Err() != nil:
 		return "", nil, clierr.WithHint(context.Cause(ctx), "nothing was submitted")

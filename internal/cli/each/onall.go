@@ -35,7 +35,7 @@ const maxNodesAtOnce = 64
 // job, so that they start even if the node's slots are busy.
 type broadcast struct {
 	selection *selection
-	input     *os.File // the bundle
+	input     *os.File // the file set
 	dir       string   // holds reports until they are printed
 
 	mu      sync.Mutex // guards all below
@@ -54,11 +54,9 @@ func (r *runner) onEveryNode(ctx context.Context, s *selection, jobs []*plan.Job
 		return parallel.ErrTooManyJobs
 	}
 	b := &broadcast{runner: r, selection: s}
-	queues, err := b.prepare(jobs)
-	if err != nil {
-		return err
-	}
-	if b.input, err = os.Open(r.spool); err != nil {
+	queues := b.prepare(jobs)
+	var err error
+	if b.input, err = os.Open(r.input); err != nil {
 		return err
 	}
 	defer b.input.Close()
@@ -94,13 +92,8 @@ func (r *runner) onEveryNode(ctx context.Context, s *selection, jobs []*plan.Job
 }
 
 // prepare returns the pending commands of each node.
-func (b *broadcast) prepare(jobs []*plan.Job) ([][]*plan.Job, error) {
+func (b *broadcast) prepare(jobs []*plan.Job) [][]*plan.Job {
 	r := b.runner
-	for _, j := range jobs {
-		if err := r.bundle.Seal(&j.Shell, j.Packed); err != nil {
-			return nil, err
-		}
-	}
 	r.names, r.tally.Total = distinctNames(b.selection.nodes), 0
 	var queues [][]*plan.Job
 	for _, n := range b.selection.nodes {
@@ -115,7 +108,7 @@ func (b *broadcast) prepare(jobs []*plan.Job) ([][]*plan.Job, error) {
 		}
 		queues = append(queues, queue)
 	}
-	return queues, r.bundle.Flush()
+	return queues
 }
 
 // copyFor returns a node's copy of a command. It has its own identity, so that --resume runs it on

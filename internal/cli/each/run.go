@@ -26,6 +26,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/cli/result"
 	"github.com/meshnode/meshnode/internal/cli/submit"
+	"github.com/meshnode/meshnode/internal/data/fileset"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/plan"
@@ -64,17 +65,21 @@ func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.
 		return err
 	}
 	defer c.Close()
-	spool, err := os.CreateTemp("", "meshnode-each-")
+	var set fileset.Writer
+	if o.OnEveryNode() { // this process sends the files, without a job
+		set, err = fileset.NewSpool()
+	} else {
+		set, err = c.NewFileSet(ctx)
+	}
 	if err != nil {
 		return err
 	}
-	defer os.Remove(spool.Name())
-	defer spool.Close()
-	ready, err := p.Prepare(ctx, width, spool)
+	defer set.Close()
+	ready, err := p.Prepare(ctx, width, set)
 	if err != nil {
 		return err
 	}
-	r := &runner{plan: p, client: c, bundle: ready.Bundle, spool: spool.Name(), out: stdout, errout: os.Stderr}
+	r := &runner{plan: p, client: c, bundle: ready.Bundle, out: stdout, errout: os.Stderr}
 	r.fetch = func(ctx context.Context, d api.TaskDone, w io.Writer) error { return c.Cat(ctx, d.Result, w) }
 	if p.Concurrency != (parallel.Concurrency{}) {
 		r.atOnce = min(width, protocol.MaxTasks)
@@ -89,6 +94,13 @@ func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.
 	defer r.close()
 	r.todo = p.Pending(ready.Jobs, r.log)
 	r.tally.Total = len(r.todo)
+	sent := r.todo
+	if o.OnEveryNode() { // each node has its own pending commands
+		sent = ready.Jobs
+	}
+	if err := r.seal(sent, set); err != nil {
+		return err
+	}
 	if o.Detach {
 		return r.detach(ctx)
 	}
@@ -102,6 +114,18 @@ func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.
 		return r.onSelected(ctx, selected)
 	}
 	return r.all(ctx)
+}
+
+// seal completes the file set with the commands. All jobs of the run read this one set, so a retry
+// gets the original files even if a command has overwritten them.
+func (r *runner) seal(jobs []*plan.Job, set fileset.Writer) (err error) {
+	for _, j := range jobs {
+		if err := r.bundle.Seal(&j.Shell, j.Packed); err != nil {
+			return err
+		}
+	}
+	r.input, err = set.Finish()
+	return err
 }
 
 // detach submits the commands and prints their job's ID.
@@ -131,7 +155,7 @@ type runner struct {
 	client *localapi.Client
 	bundle *bundle.Bundle
 	python *pythonenv.Env
-	spool  string // the file that bundle writes
+	input  string // the file set that bundle filled
 	atOnce int    // 0 for one command per slot
 	out    io.Writer
 	errout *os.File
@@ -278,13 +302,7 @@ func (r *runner) cancel(ctx context.Context, job protocol.CID) error {
 func (r *runner) submit(ctx context.Context, jobs []*plan.Job) (protocol.CID, error) {
 	pieces := make([][]api.Piece, len(jobs))
 	for i, j := range jobs {
-		if err := r.bundle.Seal(&j.Shell, j.Packed); err != nil {
-			return "", err
-		}
 		pieces[i] = j.Packed.Pieces
-	}
-	if err := r.bundle.Flush(); err != nil {
-		return "", err
 	}
 	o, text := r.plan.Options, strings.Join(r.plan.Words, " ")
 	if text == "" {
@@ -298,7 +316,7 @@ func (r *runner) submit(ctx context.Context, jobs []*plan.Job) (protocol.CID, er
 	spec := api.JobSpec{
 		Name: protocol.Cut(name, protocol.MaxName),
 		Stages: []api.StageSpec{{
-			Name: stageName, Inputs: []string{r.spool}, Pieces: pieces,
+			Name: stageName, Inputs: []string{r.input}, Pieces: pieces,
 			Steps: []api.ProgramSpec{{Kind: protocol.Exec, Command: text, Errands: true}},
 		}},
 		Files: r.bundle.ProgramFiles(), Env: r.plan.Env, Secrets: o.Secrets, Memory: o.Memory, Output: math.MaxInt64,

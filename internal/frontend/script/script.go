@@ -19,6 +19,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/data/fileset"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
@@ -59,9 +60,9 @@ type Job struct {
 	Returns [][]string
 }
 
-// Build writes the job's commands and files to spool, which must exist until the job is submitted.
+// Build writes the job's commands and files to set, which must stay open until the job is submitted.
 // It calls warn for files that it cannot send.
-func Build(o Options, spool *os.File, warn func(string)) (*Job, error) {
+func Build(o Options, set fileset.Writer, warn func(string)) (*Job, error) {
 	if err := checkReturns(o); err != nil {
 		return nil, err
 	}
@@ -74,7 +75,7 @@ func Build(o Options, spool *os.File, warn func(string)) (*Job, error) {
 	if rules.Base, err = describe(o, &e); err != nil {
 		return nil, err
 	}
-	b, err := bundle.New(spool, rules, nil, warn)
+	b, err := bundle.New(set, rules, nil, warn)
 	if err != nil {
 		return nil, err
 	}
@@ -91,7 +92,7 @@ func Build(o Options, spool *os.File, warn func(string)) (*Job, error) {
 	makeExecutable(&e)
 	job := &Job{Spec: jobSpec(o, e.Command)}
 	stage := &job.Spec.Stages[0]
-	stage.Inputs, job.Spec.Files = []string{spool.Name()}, b.ProgramFiles()
+	job.Spec.Files = b.ProgramFiles()
 	for i := range max(1, len(o.Array.Indexes)) {
 		own := task(o, e, i)
 		if err := cmp.Or(own.Check(), b.Seal(&own, packed)); err != nil {
@@ -102,7 +103,9 @@ func Build(o Options, spool *os.File, warn func(string)) (*Job, error) {
 		}
 		stage.Pieces, job.Returns = append(stage.Pieces, slices.Clone(packed.Pieces)), append(job.Returns, own.ReturnAs)
 	}
-	return job, b.Flush()
+	input, err := set.Finish()
+	stage.Inputs = []string{input}
+	return job, err
 }
 
 func checkReturns(o Options) error {

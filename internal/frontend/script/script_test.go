@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/data/fileset"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 )
 
@@ -44,7 +45,7 @@ func build(t *testing.T, o Options) (*Job, []*shellcmd.Command, error) {
 			t.Fatal(err)
 		}
 	}
-	spool, err := os.Create(filepath.Join(t.TempDir(), "spool"))
+	spool, err := fileset.NewSpool()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/data/fileset"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/job/submit"
 	"github.com/meshnode/meshnode/protocol"
@@ -152,7 +153,7 @@ func (e *edit) inputs(ctx context.Context, tasks []int) (protocol.CID, [][]stora
 		}
 		parts = append(parts, storage.Part{CID: root, Size: size})
 	}
-	file, err := concat(ctx, e.put, parts)
+	file, err := fileset.Join(ctx, e.put, parts)
 	return file.CID, splits, err
 }
 

@@ -6,8 +6,8 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"slices"
 
+	"github.com/meshnode/meshnode/internal/data/fileset"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -43,7 +43,7 @@ func writeKept(ctx context.Context, put storage.Putter, reports []storage.Part) 
 	if parts[0].CID, parts[0].Size, err = storage.Write(ctx, put, bytes.NewReader(index)); err != nil {
 		return "", err
 	}
-	whole, err := concat(ctx, put, parts)
+	whole, err := fileset.Join(ctx, put, parts)
 	return whole.CID, err
 }
 
@@ -82,20 +82,4 @@ func decodeKept(r *bufio.Reader, tasks int) ([]storage.Part, error) {
 		return nil, errKept
 	}
 	return reports, nil
-}
-
-// concat joins one or more files without copying them.
-func concat(ctx context.Context, put storage.Putter, parts []storage.Part) (storage.Part, error) {
-	for len(parts) > 1 {
-		var joined []storage.Part
-		for group := range slices.Chunk(parts, protocol.ConcatWidth) {
-			root, size, err := storage.Concat(ctx, put, group)
-			if err != nil {
-				return storage.Part{}, err
-			}
-			joined = append(joined, storage.Part{CID: root, Size: size})
-		}
-		parts = joined
-	}
-	return parts[0], nil
 }

@@ -142,18 +142,10 @@ func (c *Client) checkFields(ctx context.Context, route string, body []byte) err
 	if err != nil || ignoredField(route, v, true) == "" {
 		return err
 	}
-	ctx, cancel := c.quick(ctx)
-	defer cancel()
-	// Only the first release lacks this route, and the wrong method keeps it from having an effect.
-	req, err := http.NewRequestWithContext(ctx, http.MethodHead, "http://meshnode/v1/resume", nil)
+	resp, err := c.head(ctx, "/v1/resume") // only the first release lacks this route
 	if err != nil {
-		return fmt.Errorf("making a request: %w", err)
+		return err
 	}
-	resp, err := c.http.Do(req)
-	if err != nil {
-		return c.connError(ctx, err)
-	}
-	_ = resp.Body.Close()
 	if resp.Header.Get(headerStrict) != "" {
 		return nil
 	}
@@ -161,6 +153,23 @@ func (c *Client) checkFields(ctx context.Context, route string, body []byte) err
 		return fmt.Errorf("%w, and would ignore the field %q", ErrOldNode, name)
 	}
 	return nil
+}
+
+// head asks whether the node has a route for POST, which it lacks if the status is 404. The wrong
+// method keeps the request from having an effect.
+func (c *Client) head(ctx context.Context, route string) (*http.Response, error) {
+	ctx, cancel := c.quick(ctx)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodHead, "http://meshnode"+route, nil)
+	if err != nil {
+		return nil, fmt.Errorf("making a request: %w", err)
+	}
+	resp, err := c.http.Do(req)
+	if err != nil {
+		return nil, c.connError(ctx, err)
+	}
+	_ = resp.Body.Close()
+	return resp, nil
 }
 
 // decodeRequest decodes the JSON of a request into the pointer v. If the client has asked for it,

@@ -40,6 +40,7 @@ func (s *Server) routes() http.Handler {
 	mux.HandleFunc("GET /v1/files/{cid}/size", withCID(s.size))
 	mux.HandleFunc("GET /v1/files/{cid}/car", withCID(s.exportCAR))
 	mux.HandleFunc("POST /v1/car", s.importCAR)
+	mux.HandleFunc("POST /v1/filesets", s.holdFileSet)
 	mux.Handle(gateway.Prefix, gateway.New(s.node, s.log))
 	mux.HandleFunc("POST /v1/jobs", s.submit)
 	mux.HandleFunc("POST /v1/plan", s.plan)

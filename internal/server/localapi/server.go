@@ -44,6 +44,7 @@ type Admission interface {
 // Files adds and reads content by CID.
 type Files interface {
 	AddFor(ctx context.Context, path string, keep time.Duration, progress node.Progress) (node.Added, error)
+	StoreFileSet(ctx context.Context, r io.Reader) (root protocol.CID, release func(), err error)
 	Cat(ctx context.Context, c protocol.CID, w io.Writer) error
 	Size(ctx context.Context, c protocol.CID) (int64, error)
 	Get(ctx context.Context, c protocol.CID, path string, progress node.Progress) error

@@ -1,7 +1,7 @@
 package bundle
 
 import (
-	"bufio"
+	"bytes"
 	"crypto/sha256"
 	"fmt"
 	"io"
@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/data/fileset"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/net/mesh/datadir"
 	"github.com/meshnode/meshnode/storage"
@@ -22,19 +23,19 @@ import (
 // 256 ranges, including its head and its standard input.
 const maxPieces = 250
 
-// Bundle writes the input that all commands of a run share: each command's description, its
+// Bundle fills the file set that all commands of a run share: each command's description, its
 // standard input, and one copy of each file.
 type Bundle struct {
-	w       *bufio.Writer
-	self    fs.FileInfo // the file that w writes, if any
-	size    int64
-	stored  map[string]content // by local path
-	dir     string
-	base    []Path
-	shared  []shellcmd.File // base files that are sent with the program instead
-	context string          // what all commands depend on, for their identities
-	skipped map[string]bool
-	warn    func(string)
+	set      fileset.Adder
+	self     fs.FileInfo        // the file that set writes, if any
+	identify bool               // see Rules.Identify
+	stored   map[string]content // by local path
+	dir      string
+	base     []Path
+	shared   []shellcmd.File // base files that are sent with the program instead
+	context  string          // what all commands depend on, for their identities
+	skipped  map[string]bool
+	warn     func(string)
 }
 
 // content is the stored content of a file.
@@ -45,7 +46,7 @@ type content struct {
 
 // Packed is a command whose files are in a bundle.
 type Packed struct {
-	Identity string      // see shellcmd.Identity
+	Identity string      // see shellcmd.Identity; empty without Rules.Identify
 	Pieces   []api.Piece // the ranges that its task reads; Seal sets the first
 	returns  map[string]string
 }
@@ -59,16 +60,16 @@ func (p *Packed) Size() int64 {
 	return n
 }
 
-// New returns a bundle that writes to w. The argument env is the commands' environment. The bundle
+// New returns a bundle that adds to set. The argument env is the commands' environment. The bundle
 // calls warn for each entry of a directory that it cannot send.
-func New(w io.Writer, r *Rules, env []string, warn func(string)) (*Bundle, error) {
-	b := &Bundle{w: bufio.NewWriterSize(w, 1<<20), stored: map[string]content{}, dir: r.Dir, skipped: map[string]bool{}, warn: warn}
+func New(set fileset.Adder, r *Rules, env []string, warn func(string)) (*Bundle, error) {
+	b := &Bundle{set: set, identify: r.Identify, stored: map[string]content{}, dir: r.Dir, skipped: map[string]bool{}, warn: warn}
 	if dir, err := filepath.EvalSymlinks(r.Dir); err == nil { // ".." follows the physical path
 		b.dir = dir
 	}
-	if f, ok := w.(*os.File); ok {
+	if spool, ok := set.(*fileset.Spool); ok {
 		var err error
-		if b.self, err = f.Stat(); err != nil {
+		if b.self, err = spool.Stat(); err != nil {
 			return nil, err
 		}
 	}
@@ -88,7 +89,8 @@ func New(w io.Writer, r *Rules, env []string, warn func(string)) (*Bundle, error
 }
 
 // addBase adds a file that every command gets. A regular file in the caller's directory is sent
-// with the program, which reaches each node only once; addBase then returns its name and digest.
+// with the program, which reaches each node only once; addBase then returns its name and digest,
+// if identities need them.
 func (b *Bundle) addBase(local string) (string, error) {
 	remote, err := remotePath(local, true)
 	if err != nil {
@@ -102,9 +104,18 @@ func (b *Bundle) addBase(local string) (string, error) {
 		b.base = append(b.base, Path{local, remote})
 		return "", nil
 	}
-	_, sum, err := copyFile(io.Discard, local)
+	f, err := open(local)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
 	b.shared = append(b.shared, shellcmd.Describe(local, info))
-	return fmt.Sprintf("%q %x", local, sum), err
+	if !b.identify {
+		return "", nil
+	}
+	h := sha256.New()
+	_, err = io.Copy(h, f)
+	return fmt.Sprintf("%q %x", local, h.Sum(nil)), err
 }
 
 // ProgramFiles returns the files that the caller must send with the job's program.
@@ -116,29 +127,25 @@ func (b *Bundle) ProgramFiles() []string {
 	return names
 }
 
-// copyFile copies a file that is to be sent. It refuses a node's key, which every member could then
-// read. The node checks the files that it imports, but it sees a bundle only as one file.
-func copyFile(w io.Writer, local string) (n int64, sum [32]byte, err error) {
+// open opens a file that is to be sent. It refuses a node's key, which every member could then
+// read. The node checks the files that it imports, but it gets the members of a set without names.
+func open(local string) (*os.File, error) {
 	if datadir.IsKey(local) {
-		return 0, sum, fmt.Errorf("%s is a key, and anyone who reads it can impersonate its node: send only the files and directories that the command needs", local)
+		return nil, fmt.Errorf("%s is a key, and anyone who reads it can impersonate its node: send only the files and directories that the command needs", local)
 	}
-	f, err := os.Open(local)
-	if err != nil {
-		return 0, sum, err
-	}
-	defer f.Close()
-	h := sha256.New()
-	if n, err = io.Copy(io.MultiWriter(w, h), f); err != nil {
-		return 0, sum, fmt.Errorf("copying %q: %w", local, err)
-	}
-	return n, [32]byte(h.Sum(nil)), nil
+	return os.Open(local)
 }
 
-func (b *Bundle) write(p []byte) (api.Piece, error) {
-	piece := api.Piece{b.size, int64(len(p))}
-	_, err := b.w.Write(p)
-	b.size += int64(len(p))
-	return piece, err
+// add adds a member to the set.
+func (b *Bundle) add(r io.Reader) (c content, err error) {
+	if !b.identify {
+		c.piece, err = b.set.Add(r)
+		return c, err
+	}
+	h := sha256.New()
+	c.piece, err = b.set.Add(io.TeeReader(r, h))
+	h.Sum(c.sum[:0])
+	return c, err
 }
 
 // Pack stores a command's files and standard input, and describes them in e.
@@ -163,11 +170,13 @@ func (b *Bundle) Pack(e *shellcmd.Command, l *Layout, stdin []byte) (*Packed, er
 		return nil, err
 	}
 	e.Input, e.Shared = int64(len(stdin)), b.shared
-	p.Identity = shellcmd.Identity(e, sums, sha256.Sum256(stdin), b.context)
+	if b.identify {
+		p.Identity = shellcmd.Identity(e, sums, sha256.Sum256(stdin), b.context)
+	}
 	// These come after the identity, because the first run may create them on the caller's machine.
 	e.Files = append(e.Files, outputDirs(e, l, list)...)
 	if len(stdin) > 0 {
-		piece, err := b.write(stdin)
+		piece, err := b.set.Add(bytes.NewReader(stdin))
 		if err != nil {
 			return nil, err
 		}
@@ -243,21 +252,20 @@ func (b *Bundle) content(local string) (content, error) {
 	if known {
 		return c, nil
 	}
-	n, sum, err := copyFile(b.w, local)
+	f, err := open(local)
 	if err != nil {
 		return c, err
 	}
-	c = content{api.Piece{b.size, n}, sum}
-	b.stored[local], b.size = c, b.size+n
+	defer f.Close()
+	if c, err = b.add(f); err != nil {
+		return c, fmt.Errorf("copying %q: %w", local, err)
+	}
+	b.stored[local] = c
 	return c, nil
 }
 
 // Seal stores the description of a packed command that is about to be submitted.
-func (b *Bundle) Seal(e *shellcmd.Command, p *Packed) error {
-	var err error
-	p.Pieces[0], err = b.write(shellcmd.Append(nil, e))
+func (b *Bundle) Seal(e *shellcmd.Command, p *Packed) (err error) {
+	p.Pieces[0], err = b.set.Add(bytes.NewReader(shellcmd.Append(nil, e)))
 	return err
 }
-
-// Flush writes any buffered data.
-func (b *Bundle) Flush() error { return b.w.Flush() }

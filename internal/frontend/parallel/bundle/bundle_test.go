@@ -1,6 +1,7 @@
 package bundle
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"os"
@@ -9,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/data/fileset"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
 )
@@ -43,7 +45,7 @@ func pack(t *testing.T, r Rules, command, returns string, lists ...[]string) (e 
 		}
 		r.Returns = []Pattern{pattern}
 	}
-	b, err := New(io.Discard, &r, nil, func(text string) { t.Errorf("warning: %s", text) })
+	b, err := New(fileset.NewEncoder(io.Discard), &r, nil, func(text string) { t.Errorf("warning: %s", text) })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -117,9 +119,9 @@ func TestScatteredFilesAreStoredAgain(t *testing.T) {
 }
 
 func TestIdentityIgnoresTimesAndOutputDirectories(t *testing.T) {
-	project(t)
+	top := project(t)
 	identity := func() string {
-		_, p, err := pack(t, Rules{}, "", "out/{}", []string{"f"})
+		_, p, err := pack(t, Rules{Identify: true}, "", "out/{}", []string{"f"})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -134,6 +136,12 @@ func TestIdentityIgnoresTimesAndOutputDirectories(t *testing.T) {
 	}
 	if after := identity(); after != before {
 		t.Errorf("the identity changed from %s to %s", before, after)
+	}
+	if err := os.WriteFile("f", bytes.Repeat([]byte("x"), len(top+"/project/f")), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if identity() == before {
+		t.Error("the identity does not depend on the file's content")
 	}
 }
 

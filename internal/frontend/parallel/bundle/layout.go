@@ -44,6 +44,7 @@ type Rules struct {
 	Base     []string // sent with every command
 	Transfer []Pattern
 	Returns  []Pattern
+	Identify bool // compute the commands' identities, which hashes every file
 }
 
 // Path is one file as the caller and the command name it.

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/meshnode/meshnode/internal/data/fileset"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 )
 
@@ -31,7 +32,8 @@ func TestInterruptedReturnLeavesNoFile(t *testing.T) {
 // A directory that is sent may contain the temporary directory.
 func TestBundleDoesNotSendItself(t *testing.T) {
 	t.Chdir(t.TempDir())
-	spool, err := os.Create("spool")
+	t.Setenv("TMPDIR", ".")
+	spool, err := fileset.NewSpool()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -119,7 +119,7 @@ func (p *Plan) parseTemplates() error {
 			return fmt.Errorf("--results: %w", err)
 		}
 	}
-	p.Rules = bundle.Rules{Args: p.sendMode(), Base: o.BaseFiles}
+	p.Rules = bundle.Rules{Args: p.sendMode(), Base: o.BaseFiles, Identify: o.Joblog != ""}
 	if p.Rules.Transfer, err = parsePatterns("--transferfile", o.TransferFiles, syntax); err != nil {
 		return err
 	}

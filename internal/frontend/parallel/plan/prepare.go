@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/meshnode/meshnode/internal/data/fileset"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
 )
@@ -16,12 +17,12 @@ type prepared struct {
 	Bundle *bundle.Bundle
 }
 
-// Prepare reads all input and packs the commands into w. It returns as soon as ctx is done. A read
+// Prepare reads all input and packs the commands into set. It returns as soon as ctx is done. A read
 // from a pipe or a terminal cannot be interrupted, so that read is abandoned to the process's exit.
-func (p *Plan) Prepare(ctx context.Context, width int, w io.Writer) (*prepared, error) {
+func (p *Plan) Prepare(ctx context.Context, width int, set fileset.Adder) (*prepared, error) {
 	out := &prepared{}
 	done := make(chan error, 1)
-	go func() { done <- p.pack(out, width, w) }()
+	go func() { done <- p.pack(out, width, set) }()
 	select {
 	case err := <-done:
 		return out, err
@@ -30,7 +31,7 @@ func (p *Plan) Prepare(ctx context.Context, width int, w io.Writer) (*prepared, 
 	}
 }
 
-func (p *Plan) pack(out *prepared, width int, w io.Writer) error {
+func (p *Plan) pack(out *prepared, width int, set fileset.Adder) error {
 	var jobs []parallel.Job
 	var err error
 	if !p.Options.Pipe {
@@ -41,7 +42,7 @@ func (p *Plan) pack(out *prepared, width int, w io.Writer) error {
 	for _, text := range p.command.Warnings(p.Shell == "") {
 		p.warn(text)
 	}
-	if out.Bundle, err = bundle.New(w, &p.Rules, p.Env, p.warn); err != nil {
+	if out.Bundle, err = bundle.New(set, &p.Rules, p.Env, p.warn); err != nil {
 		return err
 	}
 	if p.Options.Pipe {
@@ -115,7 +116,7 @@ func (p *Plan) Pending(jobs []*Job, log *parallel.Log) []*Job {
 
 // DryRun prints the commands that would run.
 func (p *Plan) DryRun(ctx context.Context, width int, w io.Writer) error {
-	ready, err := p.Prepare(ctx, width, io.Discard)
+	ready, err := p.Prepare(ctx, width, fileset.NewEncoder(io.Discard))
 	if err != nil {
 		return err
 	}
