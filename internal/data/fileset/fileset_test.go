@@ -93,7 +93,7 @@ func TestMembersAreAtTheirRanges(t *testing.T) {
 func TestOnlyChangesAreStoredAgain(t *testing.T) {
 	for _, c := range []struct{ count, size, maxBlocks, maxNew int }{
 		{count: 4, size: 3 << 19, maxBlocks: 13, maxNew: 1 << 10},
-		{count: protocol.ConcatWidth + 10, size: packSize, maxBlocks: protocol.ConcatWidth + 13, maxNew: packSize},
+		{count: protocol.ConcatWidth + 10, size: packSize, maxBlocks: protocol.ConcatWidth + 30, maxNew: packSize},
 		{count: 5000, size: 1000, maxBlocks: 100, maxNew: 8 * packSize},
 	} {
 		b, members := blocks{}, randomMembers(1, slices.Repeat([]int{c.size}, c.count)...)

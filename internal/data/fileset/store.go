@@ -77,11 +77,15 @@ func (s *storer) write(ctx context.Context, r io.Reader) error {
 	return err
 }
 
+// joinWidth is the number of links in a block below the root. A worker keeps a root decoded, but
+// decodes the blocks below it again for each range that it reads.
+const joinWidth = 32
+
 // Join concatenates any number of stored files without copying them.
 func Join(ctx context.Context, put storage.Putter, parts []storage.Part) (whole storage.Part, err error) {
 	if len(parts) > protocol.ConcatWidth {
 		var joined []storage.Part
-		for group := range slices.Chunk(parts, protocol.ConcatWidth) {
+		for group := range slices.Chunk(parts, joinWidth) {
 			if whole, err = Join(ctx, put, group); err != nil {
 				return whole, err
 			}
