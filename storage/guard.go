@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 	"sync"
-	"sync/atomic"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage/internal/extent"
 )
 
 // maxHeld is the number of blocks that a Hold tracks individually, at 16 bytes each. That covers 4
@@ -45,18 +45,13 @@ type Hold struct {
 	blocks     map[digest]struct{} // guarded by usage.mu
 	everything bool                // guarded by usage.mu
 
-	// The following fields are for the files that the hold reads in place.
-
-	released     atomic.Bool
+	files        *extent.Owner // those that it reads in place
 	snapshotting sync.Mutex
-	changed      context.Context // canceled by fail, with the first change as its cause
-	fail         context.CancelCauseFunc
 }
 
 // Hold returns a Putter that protects every block passed to it, new or not, until its Release.
 func (s *Store) Hold() *Hold {
-	h := &Hold{store: s, blocks: map[digest]struct{}{}}
-	h.changed, h.fail = context.WithCancelCause(context.Background())
+	h := &Hold{store: s, blocks: map[digest]struct{}{}, files: s.refs.NewOwner()}
 	s.usage.mu.Lock()
 	defer s.usage.mu.Unlock()
 	s.usage.holds[h] = struct{}{}
@@ -108,8 +103,7 @@ func (h *Hold) protect(d digest) {
 // Release ends the hold, and closes the files that it reads in place. It may be called more than
 // once.
 func (h *Hold) Release() {
-	h.released.Store(true)
-	h.store.refs.drop(func(f *referencedFile) bool { return f.hold == h })
+	h.files.Close()
 	u := h.store.usage
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -11,6 +11,9 @@ import (
 	"github.com/meshnode/meshnode/storage/internal/unixfs"
 )
 
+// ErrChanged means that a file that is read in place was overwritten or truncated.
+var ErrChanged = extent.ErrChanged
+
 // ImportInPlace is like Import, with the same CIDs, but does not store the leaves of files of more
 // than one chunk. The store keeps such a file open and reads its leaves from it, until Snapshot or
 // Release. They can be read with Get, but do not count as stored.
@@ -25,11 +28,11 @@ func (h *Hold) ImportInPlace(ctx context.Context, path string, progress func(byt
 // ImportInPlace is like Hold.ImportInPlace, and writes the blocks that it stores to p.
 func ImportInPlace(ctx context.Context, p Putter, h *Hold, path string, progress func(bytes int64)) (Imported, error) {
 	refer := func(ctx context.Context, f *os.File, leaves []extent.Extent) error {
-		if file := h.store.refs.open(h, f); file != nil {
+		if file := h.files.Adopt(f, maxInPlaceFiles); file != nil {
 			for _, leaf := range leaves {
 				h.protect(digestOf(leaf.CID)) // a stored copy is read first, and Snapshot relies on it
 			}
-			h.store.refs.add(file, leaves...)
+			file.Add(leaves...)
 			return nil
 		}
 		defer f.Close()
@@ -58,27 +61,27 @@ var errReleased = errors.New("the hold was released")
 func (h *Hold) Snapshot(ctx context.Context) error {
 	h.snapshotting.Lock()
 	defer h.snapshotting.Unlock()
-	refs := h.store.refs.of(h)
-	var files []*referencedFile
+	refs, open := h.files.Refs()
+	if !open {
+		return errReleased
+	}
+	var files []*extent.File
 	buf := make([]byte, min(len(refs), 1)*ChunkSize)
 	for _, ref := range refs {
 		if err := h.storeLeaf(ctx, ref, buf); err != nil {
-			return fmt.Errorf("storing %s: %w", ref.file.Name(), err)
+			return fmt.Errorf("storing %s: %w", ref.File.Name(), err)
 		}
-		files = slices.Compact(append(files, ref.file))
+		files = slices.Compact(append(files, ref.File))
 	}
-	if h.released.Load() { // refs may be incomplete
-		return errReleased
-	}
-	h.store.refs.drop(func(f *referencedFile) bool { return slices.Contains(files, f) })
+	h.store.refs.Drop(func(f *extent.File) bool { return slices.Contains(files, f) })
 	return nil
 }
 
-func (h *Hold) storeLeaf(ctx context.Context, ref reference, buf []byte) error {
+func (h *Hold) storeLeaf(ctx context.Context, ref extent.Ref, buf []byte) error {
 	if stored, err := h.store.Has(ctx, ref.CID); err != nil || stored {
 		return err
 	}
-	data, err := ref.read(buf)
+	data, err := ref.Read(buf)
 	if err != nil {
 		return err
 	}
@@ -87,8 +90,8 @@ func (h *Hold) storeLeaf(ctx context.Context, ref reference, buf []byte) error {
 
 // Changed returns a channel that is closed when a read finds that a file of ImportInPlace was
 // overwritten or truncated.
-func (h *Hold) Changed() <-chan struct{} { return h.changed.Done() }
+func (h *Hold) Changed() <-chan struct{} { return h.files.Changed() }
 
 // Err returns nil until Changed is closed, and then an error that wraps ErrChanged and names the
 // file.
-func (h *Hold) Err() error { return context.Cause(h.changed) }
+func (h *Hold) Err() error { return h.files.Err() }

@@ -161,7 +161,7 @@ func TestSnapshotBesideReaders(t *testing.T) {
 	ok(t, os.Truncate(in.path, 0))
 	_, err := s.Collect(ctx, Kept{}, CollectOptions{All: true})
 	ok(t, errors.Join(err, readsBack(ctx, s, in.root), in.Snapshot(ctx), in.Err()))
-	equal(t, "open files", len(s.refs.files), 0)
+	equal(t, "references", s.refs.Len(), 0)
 }
 
 func TestTwoHoldsReferToOneLeaf(t *testing.T) {
@@ -176,10 +176,10 @@ func TestTwoHoldsReferToOneLeaf(t *testing.T) {
 func TestFilesBeyondTheLimitAreStored(t *testing.T) {
 	s := open(t, t.TempDir())
 	other := s.Hold()
-	for range maxReferencedFiles {
+	for range maxInPlaceFiles {
 		f, err := os.Open(os.DevNull)
 		ok(t, err)
-		s.refs.open(other, f)
+		other.files.Adopt(f, maxInPlaceFiles)
 	}
 	in := importInPlace(t, s)
 	ok(t, os.Truncate(in.path, 0))

@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/meshnode/meshnode/internal/disk"
+	"github.com/meshnode/meshnode/storage/internal/extent"
 )
 
 // Errors that callers can test for with errors.Is.
@@ -170,7 +171,7 @@ func (s *Store) close() error {
 	s.closed = true
 	s.life.Unlock()
 	s.uses.Wait()
-	s.refs.drop(func(*referencedFile) bool { return true })
+	s.refs.Drop(func(*extent.File) bool { return true })
 	var errs []error
 	if s.flush != nil {
 		s.flush.stop()
