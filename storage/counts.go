@@ -76,8 +76,12 @@ func (s *Store) count() error {
 		if err != nil {
 			return err
 		}
-		if info.Size() == 0 || info.ModTime().After(doubtful) && isDamaged(path, c) {
-			return os.Remove(path)
+		recent := info.ModTime().After(doubtful)
+		if info.Size() == 0 || recent && isDamaged(path, c) {
+			return s.raw.unsynced.Change(path, func() error { return os.Remove(path) })
+		}
+		if recent { // after a crash of the process, it may still be only in the page cache
+			s.raw.unsynced.Add(path)
 		}
 		s.blocks.Add(1)
 		s.bytes.Add(info.Size())

@@ -3,7 +3,6 @@ package storage
 import (
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"sync"
 	"time"
@@ -189,12 +188,7 @@ var _ vfs.FS = (*lazyFS)(nil)
 // syncAll flushes blocks and logs to disk.
 func (s *Store) syncAll() {
 	began := time.Now()
-	err := s.meta.logs.sync()
-	dir, e := os.Open(s.dir)
-	if e == nil {
-		e = errors.Join(syncDisk(dir), dir.Close())
-	}
-	if err = errors.Join(err, e); err != nil {
+	if err := errors.Join(s.meta.logs.sync(), s.raw.unsynced.Sync()); err != nil {
 		// Make the next Open treat the shutdown as unclean.
 		s.counted.Store(false)
 		return

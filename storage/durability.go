@@ -61,15 +61,16 @@ func (m syncMarker) unsyncedSince() time.Time {
 	return info.ModTime().Add(-clockSlack)
 }
 
+// blockLayout shards by two characters. That gives 1,024 directories, so a million blocks make about
+// a thousand files in each.
+var blockLayout = flatfs.NextToLast(2)
+
 // openBlocks opens or creates the block directory.
 func openBlocks(dir string) (*flatfs.Datastore, error) {
-	// Sharding by two characters gives 1,024 directories, so a million blocks make about a thousand
-	// files in each.
-	layout := flatfs.NextToLast(2)
-	if err := ensureLayout(dir, layout); err != nil {
+	if err := ensureLayout(dir, blockLayout); err != nil {
 		return nil, fmt.Errorf("preparing the folder of the blocks: %w", err)
 	}
-	return flatfs.CreateOrOpen(dir, layout, false)
+	return flatfs.CreateOrOpen(dir, blockLayout, false)
 }
 
 // ensureLayout makes sure that the sharding file is intact. Flatfs does not sync that file and

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"io/fs"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -32,7 +33,7 @@ func TestPowerCuts(t *testing.T) {
 	for seed := range uint64(*outages) {
 		home := t.TempDir()
 		synctest.Test(t, func(t *testing.T) {
-			o := &outage{t: t, home: home, rnd: rand.New(rand.NewPCG(seed, 0)), disk: vfs.NewCrashableMem(), writer: newWriter(t, seed), acked: map[int]time.Time{}}
+			o := &outage{t: t, home: home, rnd: rand.New(rand.NewPCG(seed, 0)), disk: vfs.NewCrashableMem(), writer: newWriter(t, seed), acked: map[int]time.Time{}, safe: map[string]bool{}}
 			o.start()
 			for range 3 {
 				o.work()
@@ -85,29 +86,16 @@ func (o *outage) start() {
 		at = filepath.Dir(at)
 		ok(o.t, syncVFSDir(o.disk, at))
 	}
-	f := o.store.flush
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	all := f.flush
-	f.flush = func() {
-		there := o.files()
-		all()
+	unsynced := o.store.raw.unsynced
+	flush := unsynced.Flush
+	unsynced.Flush = func(path string) error {
 		o.mu.Lock()
 		defer o.mu.Unlock()
-		o.safe = there
-	}
-}
-
-// files returns the block files.
-func (o *outage) files() map[string]bool {
-	out := map[string]bool{}
-	ok(o.t, filepath.WalkDir(filepath.Join(o.dir(), "blocks"), func(path string, d fs.DirEntry, err error) error {
-		if err == nil && filepath.Ext(path) == ".data" {
-			out[filepath.Base(path)] = true
+		if _, err := os.Stat(path); err == nil {
+			o.safe[filepath.Base(path)] = true
 		}
-		return err
-	}))
-	return out
+		return flush(path)
+	}
 }
 
 // work stores DAGs for a while, each with a lease, a metadata value and an entry.
@@ -140,7 +128,7 @@ func (o *outage) cut() {
 	o.starts++
 	to := o.dir()
 	o.mu.Lock()
-	safe := o.safe
+	safe := maps.Clone(o.safe)
 	o.mu.Unlock()
 	ok(o.t, filepath.WalkDir(from, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
@@ -160,6 +148,7 @@ func (o *outage) cut() {
 	}))
 	ok(o.t, moveIn(o.disk, from, to))
 	o.start()
+	last.raw.unsynced.Flush = func(string) error { return nil } // it has no power
 	ok(o.t, last.Close())
 }
 

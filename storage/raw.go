@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/ipfs/go-datastore"
 	flatfs "github.com/ipfs/go-ds-flatfs"
 
+	"github.com/meshnode/meshnode/internal/disk"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -22,11 +24,18 @@ type rawBlocks struct {
 	dir        string // the store's directory
 	meta       *database
 	data       *flatfs.Datastore
+	unsynced   *disk.Unsynced // nil in a volatile store
 	writeCache writeCache
 	large      func(protocol.CID) bool // reports blocks that are known to be too large for the database
 }
 
 func smallKey(c protocol.CID) []byte { return spaceKey(smallSpace, string(c)) }
+
+// path returns the name that flatfs gives to the file of a block.
+func (r *rawBlocks) path(c protocol.CID) string {
+	name := blockKey(c).BaseNamespace()
+	return filepath.Join(r.dir, "blocks", blockLayout.Func()(name), name+".data")
+}
 
 // size returns the size of a block in the database or in a file, or datastore.ErrNotFound.
 func (r *rawBlocks) size(ctx context.Context, c protocol.CID) (int, error) {
@@ -94,7 +103,7 @@ func (r *rawBlocks) save(ctx context.Context, c protocol.CID, data []byte) error
 	if len(data) <= smallBlock {
 		return r.meta.Set(smallKey(c), data, pebble.Sync)
 	}
-	return r.data.Put(ctx, blockKey(c), data)
+	return r.unsynced.Change(r.path(c), func() error { return r.data.Put(ctx, blockKey(c), data) })
 }
 
 func (r *rawBlocks) erase(ctx context.Context, c protocol.CID) error {
@@ -106,7 +115,7 @@ func (r *rawBlocks) erase(ctx context.Context, c protocol.CID) error {
 	if err != nil && !errors.Is(err, datastore.ErrNotFound) {
 		return err
 	}
-	err = r.data.Delete(ctx, blockKey(c))
+	err = r.unsynced.Change(r.path(c), func() error { return r.data.Delete(ctx, blockKey(c)) })
 	if errors.Is(err, datastore.ErrNotFound) {
 		return nil
 	}

@@ -126,6 +126,7 @@ func (s *Store) open(volatile bool) error {
 		if err := s.synced.create(); err != nil {
 			return err
 		}
+		s.raw.unsynced = disk.NewUnsynced(filepath.Dir(s.dir))
 	}
 	_, err = os.Stat(filepath.Join(s.dir, metaDir))
 	isNew := errors.Is(err, os.ErrNotExist)
@@ -152,7 +153,8 @@ func (s *Store) open(volatile bool) error {
 	if isNew && s.blocks.Load() == 0 { // a new store was never closed, but has lost nothing
 		s.unclean = false
 	}
-	s.flush.touch() // existing data may not be on disk yet
+	s.raw.unsynced.Add(filepath.Join(s.dir, metaDir)) // existing data may not be on disk yet
+	s.flush.touch()
 	return nil
 }
 

@@ -1,7 +1,7 @@
-// Package disk replaces files durably, and defines the errors of a store that cannot be written.
+// Package disk replaces and flushes files, and defines the errors of a store that cannot be written.
 //
-// Package storage exports both. They are declared here so that a package can use them without
-// linking the store's database. All functions are safe for concurrent use.
+// Package storage exports ReplaceFile and the errors. They are declared here so that a package can
+// use them without linking the store's database. All functions are safe for concurrent use.
 package disk
 
 import (
