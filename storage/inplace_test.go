@@ -121,20 +121,14 @@ func TestEditsDuringAnImportInPlace(t *testing.T) {
 func TestReferenceIsNoCopy(t *testing.T) {
 	s, ctx := open(t, t.TempDir()), t.Context()
 	in := importInPlace(t, s)
-	is := func(check func(context.Context, protocol.CID) (bool, error), c protocol.CID) bool {
-		t.Helper()
-		yes, err := check(ctx, c)
-		ok(t, err)
-		return yes
-	}
 	ok(t, readsBack(ctx, s, in.root)) // fills the caches
 	blocks, _ := s.Stats()
 	equal(t, "stored blocks", blocks, 1)
-	equal(t, "readable", is(s.Readable, in.root), true)
-	equal(t, "complete", is(s.Complete, in.root), false)
-	equal(t, "has a leaf", is(s.Has, raw(threeLeaves[:ChunkSize])), false)
+	equal(t, "readable", is(t, s.Readable, in.root), true)
+	equal(t, "complete", is(t, s.Complete, in.root), false)
+	equal(t, "has a leaf", is(t, s.Has, raw(threeLeaves[:ChunkSize])), false)
 	in.Release()
-	equal(t, "readable after Release", is(s.Readable, in.root), false)
+	equal(t, "readable after Release", is(t, s.Readable, in.root), false)
 	if err := in.Snapshot(ctx); err == nil {
 		t.Error("a snapshot succeeded after Release")
 	}

@@ -13,8 +13,8 @@ func (e quotaError) Error() string {
 // Is makes a quotaError match ErrFull.
 func (quotaError) Is(target error) bool { return target == ErrFull }
 
-// Quota returns the limit on the total size of blocks, or 0 for no limit. Metadata does not
-// count, because a node that cannot write metadata cannot free space either.
+// Quota returns the limit on the total size of blocks and scratch files, or 0 for no limit. Metadata
+// does not count, because a node that cannot write metadata cannot free space either.
 func (s *Store) Quota() int64 { return s.quota.Load() }
 
 // SetQuota changes the quota, and 0 removes it. Existing blocks remain even if they exceed it.
@@ -25,7 +25,7 @@ func (s *Store) SetQuota(bytes int64) { s.quota.Store(max(bytes, 0)) }
 func (s *Store) reserve(n int64) error {
 	for {
 		used, quota := s.bytes.Load(), s.quota.Load()
-		if n > 0 && quota > 0 && used+n > quota {
+		if n > 0 && quota > 0 && used+s.scratchBytes.Load()+n > quota {
 			return quotaError{quota}
 		}
 		if s.bytes.CompareAndSwap(used, used+n) {
@@ -37,5 +37,5 @@ func (s *Store) reserve(n int64) error {
 // quotaLeft returns the unused bytes of the quota, and whether there is a quota.
 func (s *Store) quotaLeft() (bytes uint64, limited bool) {
 	quota := s.quota.Load()
-	return uint64(max(quota-s.bytes.Load(), 0)), quota > 0
+	return uint64(max(quota-s.bytes.Load()-s.scratchBytes.Load(), 0)), quota > 0
 }

@@ -55,7 +55,10 @@ type Store struct {
 	named         atomic.Bool // see Named
 	readCache     readCache
 	verified      *verifiedCache
-	refs          references
+
+	refs           references
+	scratchBytes   atomic.Int64 // they count against the quota
+	scratchResults sync.Map     // protocol.CID -> *Scratch
 
 	writing [stripes]sync.Mutex // indexed by the last byte of the CID
 

@@ -174,7 +174,9 @@ func (c *Checker) incomplete(ctx context.Context) (incomplete []api.Lack, absent
 			return nil, nil, err
 		}
 		for _, item := range items {
-			if seen[item.Root] || item.Kind != scheduler.ItemDAG || item.Root.Codec() == protocol.CodecRaw {
+			// A node has the document of each shuffle that it reads, or that it keeps in scratch files.
+			shuffle := item.Job != "" && item.Root.Codec() == protocol.CodecDagCBOR
+			if seen[item.Root] || item.Kind != scheduler.ItemDAG || item.Root.Codec() == protocol.CodecRaw || shuffle {
 				continue
 			}
 			seen[item.Root] = true

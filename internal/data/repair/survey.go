@@ -82,6 +82,8 @@ func (l *Loop) keepLocal(ctx context.Context, items []scheduler.Item, always fun
 		case keep:
 		case item.Kind == scheduler.ItemBlock:
 			keep, err = l.cfg.Store.Has(ctx, item.Root)
+		case item.Job != "":
+			keep, err = l.cfg.Store.HasResult(ctx, item.Root)
 		default:
 			keep, err = l.cfg.Store.Complete(ctx, item.Root)
 		}

@@ -51,7 +51,7 @@ type inventoryResponse struct {
 func (a inventoryResponse) Bounded() bool { return len(a.Held) <= maxInventory }
 
 func (s *Server) inventory(ctx context.Context, _ peer.ID, q *inventoryRequest) (*inventoryResponse, error) {
-	held, err := s.check(ctx, q.Items)
+	held, err := s.check(ctx, q.Items, true)
 	return &inventoryResponse{Held: held}, err
 }
 

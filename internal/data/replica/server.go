@@ -143,7 +143,7 @@ func (s *Server) held(ctx context.Context, q *protocol.Held) ([]bool, error) {
 	if len(items) > MaxRoots {
 		return nil, fmt.Errorf("a request may name at most %d roots", MaxRoots)
 	}
-	held, err := s.check(ctx, items)
+	held, err := s.check(ctx, items, q.Until != 0)
 	if err != nil || q.Until == 0 || !slices.Contains(held, true) {
 		return held, err
 	}
@@ -159,11 +159,12 @@ func (s *Server) held(ctx context.Context, q *protocol.Held) ([]bool, error) {
 	if err := s.service.lease(roots, blocks, q.Until, q.For); err != nil {
 		return nil, err
 	}
-	return s.check(ctx, items) // a collection may have run before the lease began
+	return s.check(ctx, items, true) // a collection may have run before the lease began
 }
 
-// check reports which items this node holds.
-func (s *Server) check(ctx context.Context, items []itemRef) ([]bool, error) {
+// check reports which items this node holds. A shuffle in scratch files ends with its job, so it
+// counts as the result of a task, but not as content that must last.
+func (s *Server) check(ctx context.Context, items []itemRef, mustLast bool) ([]bool, error) {
 	results := map[protocol.CID][]protocol.CID{}
 	for _, item := range items {
 		if item.Job != "" {
@@ -185,6 +186,8 @@ func (s *Server) check(ctx context.Context, items []itemRef) ([]bool, error) {
 			held[i] = s.ledgers.HasEnded(ctx, item.Root)
 		case item.Kind == scheduler.ItemBlock:
 			held[i], err = s.service.store.Has(ctx, item.Root)
+		case item.Job != "" || !mustLast:
+			held[i], err = s.service.store.HasResult(ctx, item.Root)
 		default:
 			held[i], err = s.service.store.Complete(ctx, item.Root)
 		}

@@ -82,7 +82,7 @@ func (t *running) store(ctx context.Context, in *taskInput) (Output, error) {
 // shuffle stores the sorted partitions in one file, with a document that indexes them. It applies
 // the stage's combiner, if any.
 func (t *running) shuffle(ctx context.Context, from seedInputs, parts iter.Seq2[int, io.Reader]) (Output, error) {
-	file := storage.NewPartitions(ctx, t.put, t.w.Manifest.Sums())
+	file := t.w.Scratch.NewPartitions(ctx, t.put, t.w.Manifest.Sums())
 	defer file.Close()
 	pack := newCompressor(t.stage.Packed)
 	for p, records := range parts {
@@ -102,6 +102,9 @@ func (t *running) shuffle(ctx context.Context, from seedInputs, parts iter.Seq2[
 		return Output{}, wrapStoreError(err)
 	}
 	result, _, err := storage.PutDoc(ctx, t.put, doc)
+	if err == nil {
+		t.w.Scratch.AddResult(result)
+	}
 	return Output{Result: result, Size: doc.Size()}, err
 }
 

@@ -84,6 +84,8 @@ type Work struct {
 	LiveOutput io.Writer
 	// Store, if not nil, stores the task's result instead of Config.Store.
 	Store storage.Putter
+	// Scratch, if not nil, keeps the job's shuffles on this node.
+	Scratch *storage.Scratch
 }
 
 // Output is the outcome of a successful task.

@@ -66,10 +66,11 @@ func (t *running) document(ctx context.Context, in protocol.Input) (protocol.Shu
 }
 
 // spool holds fetched pieces until they are merged. Merging directly from the network would block a
-// sender for as long as other sources have smaller keys.
+// sender for as long as other sources have smaller keys. Pieces in this node's scratch files are
+// read from there instead.
 type spool struct {
-	at   []int64 // start offset of each piece, then the end of the last
-	data interface {
+	pieces []io.Reader // nil for an empty piece
+	data   interface {
 		io.ReaderAt
 		io.WriterAt
 		io.Closer
@@ -81,15 +82,24 @@ type spool struct {
 
 // spool fetches the pieces into memory if they fit, and otherwise into a scratch file.
 func (t *running) spool(ctx context.Context, pieces []piece) (*spool, error) {
-	s := &spool{at: make([]int64, len(pieces)+1), packed: t.w.Manifest.Stages[t.stage.From[0]].Packed}
+	s := &spool{pieces: make([]io.Reader, len(pieces)), packed: t.w.Manifest.Stages[t.stage.From[0]].Packed}
+	at := make([]int64, len(pieces)+1) // the start of each fetched piece, then the end of the last
+	t.spooled = 0
 	for i, p := range pieces {
-		s.at[i+1] = s.at[i] + p.part.Length
-		if s.at[i+1] > maxSpool {
+		if t.spooled += p.part.Length; t.spooled > maxSpool {
 			return nil, fmt.Errorf("%d inputs are too large to merge: more than %d bytes", len(pieces), int64(maxSpool))
 		}
+		if at[i+1] = at[i]; p.part.Length == 0 {
+			continue
+		}
+		if r, local := t.w.Scratch.Section(ctx, p.file, p.part.Offset, p.part.Length); local {
+			s.pieces[i] = inputReader{r, func(err error) error { return lost(p.in.CID, err) }}
+		} else {
+			at[i+1] += p.part.Length
+		}
 	}
-	if t.spooled = s.at[len(pieces)]; t.spooled <= t.sortMemory() {
-		s.data = shuffle.NewMemoryFile(t.spooled)
+	if size := at[len(pieces)]; size <= t.sortMemory() {
+		s.data = shuffle.NewMemoryFile(size)
 	} else {
 		f, err := shuffle.Scratch(t.r.scratch)
 		if err != nil {
@@ -98,7 +108,11 @@ func (t *running) spool(ctx context.Context, pieces []piece) (*spool, error) {
 		s.data = f
 	}
 	err := forEach(ctx, len(pieces), func(ctx context.Context, i int) error {
-		return t.fetch(ctx, pieces[i], io.NewOffsetWriter(s.data, s.at[i]))
+		if at[i] == at[i+1] {
+			return nil
+		}
+		s.pieces[i] = io.NewSectionReader(s.data, at[i], at[i+1]-at[i])
+		return t.fetch(ctx, pieces[i], io.NewOffsetWriter(s.data, at[i]))
 	})
 	if err != nil {
 		_ = s.Close() // the file is unlinked, so an error leaks nothing
@@ -109,9 +123,6 @@ func (t *running) spool(ctx context.Context, pieces []piece) (*spool, error) {
 
 // fetch writes one piece to w.
 func (t *running) fetch(ctx context.Context, p piece, w io.WriterAt) error {
-	if p.part.Length == 0 {
-		return nil
-	}
 	to := &boundedWriter{w: w, size: p.part.Length}
 	err := t.r.cfg.Inputs.Range(ctx, p.file, p.part.Offset, p.part.Length, protocol.Sum{Digest: p.part.Sum, Kind: t.w.Manifest.Sums()}, p.in, to)
 	if to.err != nil {
@@ -123,15 +134,14 @@ func (t *running) fetch(ctx context.Context, p piece, w io.WriterAt) error {
 	return nil
 }
 
-// readers returns readers for the non-empty pieces from i up to, but not including, j.
+// readers returns readers for the non-empty pieces from i up to, but not including, j. Each
+// piece can be read once.
 func (s *spool) readers(i, j int) []io.Reader {
 	var out []io.Reader
-	for ; i < j; i++ {
-		n := s.at[i+1] - s.at[i]
-		if n == 0 {
+	for _, r := range s.pieces[i:j] {
+		if r == nil {
 			continue
 		}
-		var r io.Reader = io.NewSectionReader(s.data, s.at[i], n)
 		if s.packed {
 			u, err := decompress(r)
 			if err != nil {

@@ -120,6 +120,7 @@ func (x *executor) run(ctx context.Context, w task.Work) outcome {
 	default:
 		o.peak = out.PeakMemory
 		o.setResult(out, x.storeLog(out.Log))
+		x.persist(ctx, &o)
 	}
 	x.logs.End(live, err)
 	return o

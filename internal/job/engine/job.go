@@ -41,6 +41,7 @@ type job struct {
 	located   time.Time // when the holders of its inputs were last looked up
 	settling  bool
 	checking  map[protocol.Key]bool
+	scratch   *storage.Scratch // see scratchOf
 
 	ended       bool
 	over        chan struct{} // closed when it ends
@@ -260,6 +261,7 @@ func (l *loop) end(now time.Time, j *job) {
 	delete(l.open, id)
 	close(j.over)
 	l.perform(now, l.worker.Drop(id))
+	l.freeScratch(j)
 	if j.archived {
 		return // it was only loaded again
 	}
@@ -340,6 +342,7 @@ func (l *loop) unarchive(j *job) {
 }
 
 func (l *loop) remove(id protocol.CID) {
+	l.freeScratch(l.jobs[id])
 	delete(l.jobs, id)
 	delete(l.open, id)
 	l.manifests.Delete(id)

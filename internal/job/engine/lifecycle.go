@@ -186,6 +186,7 @@ func (e *Engine) expire(ctx context.Context, at time.Time) {
 			life := scheduler.LifeOf(j.plan.Manifest, at)
 			if life > scheduler.Running {
 				e.loop.perform(now, e.loop.worker.Drop(id))
+				e.loop.freeScratch(j)
 			}
 			if life == scheduler.Forgotten {
 				forgotten[id] = true

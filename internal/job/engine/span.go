@@ -74,10 +74,11 @@ func (l *loop) startSpan(now time.Time, e scheduler.Start) {
 		s.todo[i] = startedTask{t, s, ctx, cancel}
 		l.running[jobTask{e.Job, t.Task}] = &s.todo[i]
 	}
-	first, grant := &s.todo[0], l.grantOf(j, e)
+	first, w := &s.todo[0], task.Work{Job: s.job, Manifest: s.manifest, Grant: l.grantOf(j, e), Scratch: l.scratchOf(j)}
 	l.background(func(context.Context) func(time.Time) {
 		for t := first; t != nil; {
-			t = s.advance(l.executor.run(t.ctx, task.Work{Job: s.job, Manifest: s.manifest, Task: t.Task, Inputs: t.Inputs, Grant: grant}))
+			w.Task, w.Inputs = t.Task, t.Inputs
+			t = s.advance(l.executor.run(t.ctx, w))
 		}
 		return func(now time.Time) { l.collectSpan(now, s) }
 	})

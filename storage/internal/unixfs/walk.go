@@ -134,3 +134,28 @@ func (w *fileWalk) resolve(ctx context.Context, l dag.Link) (child, *Node, error
 	}
 	return child{link: l, dir: n.isDir(), size: n.Size}, n, nil
 }
+
+// Leaves calls visit, in order, for each raw leaf that overlaps a range of a file, with the part of
+// the leaf that is in the range. It does not read the leaves, so the caller must check their sizes.
+func Leaves(ctx context.Context, g dag.Getter, root protocol.CID, offset, length int64, visit func(leaf protocol.CID, offset, length int64) error) error {
+	var walk func(c protocol.CID, offset, length int64, depth int) error
+	walk = func(c protocol.CID, offset, length int64, depth int) error {
+		if c.Codec() == protocol.CodecRaw {
+			return visit(c, offset, length)
+		}
+		n, err := GetNode(ctx, g, c)
+		if err != nil {
+			return err
+		}
+		if !n.isFile() || len(n.Data) > 0 || depth > maxFileDepth || offset < 0 || length > n.Size-offset {
+			return dag.Malformed("%s has no raw leaves for bytes %d+%d", c, offset, length)
+		}
+		for end := offset + length; offset < end && err == nil; offset += length {
+			i, start := span{node: n}.child(offset)
+			length = min(end, start+n.Sizes[i]) - offset
+			err = walk(n.Links[i].CID, offset-start, length, depth+1)
+		}
+		return err
+	}
+	return walk(root, offset, length, 0)
+}

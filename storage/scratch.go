@@ -1,0 +1,165 @@
+package storage
+
+import (
+	"context"
+	"errors"
+	"io"
+	"sync"
+
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage/internal/extent"
+	"github.com/meshnode/meshnode/storage/internal/unixfs"
+)
+
+// Scratch keeps the shuffles of one job in unlinked files, which are never synced and are freed by
+// Release. Only their leaves are there, as references. Inner nodes and documents are stored.
+//
+// Each concurrent writer appends to a file of its own, which the next writer continues. All scratch
+// files of a store take at most half of its free space. Beyond that, and after a failure of one of
+// the files, leaves are stored as usual. A Scratch is safe for concurrent use, and a nil Scratch
+// stores everything.
+type Scratch struct {
+	store *Store
+	files *extent.Owner
+
+	mu       sync.Mutex
+	idle     []*scratchFile
+	bytes    int64          // its share of Store.scratchBytes
+	results  []protocol.CID // its keys in Store.scratchResults
+	released bool
+}
+
+// scratchFile is a file that one writer at a time appends to.
+type scratchFile struct {
+	*extent.File
+	end int64
+}
+
+// Scratch returns an empty Scratch, which must be released.
+func (s *Store) Scratch() *Scratch { return &Scratch{store: s, files: s.refs.NewOwner()} }
+
+// NewPartitions is like the function NewPartitions, and passes only what must be stored to p.
+func (s *Scratch) NewPartitions(ctx context.Context, p Putter, sums protocol.SumKind) *Partitions {
+	return &Partitions{unixfs.NewPartitions(ctx, scratchAdder{s, p}, sums)}
+}
+
+type scratchAdder struct {
+	scratch *Scratch
+	rest    Putter
+}
+
+func (a scratchAdder) Add(ctx context.Context, codec uint64, data []byte) (protocol.CID, error) {
+	if a.scratch != nil && codec != protocol.CodecDagPB && !IsSmall(len(data)) {
+		if c, ok := a.scratch.add(codec, data); ok {
+			return c, nil
+		}
+	}
+	return AddBlock(ctx, a.rest, codec, data) // this reports a full or failing disk
+}
+
+// add appends a leaf to a file, and reports whether it could.
+func (s *Scratch) add(codec uint64, data []byte) (protocol.CID, bool) {
+	c := protocol.NewCID(codec, data)
+	if s.files.Err() != nil {
+		return "", false
+	}
+	if _, known := s.files.Find(c); known {
+		return c, true
+	}
+	f := s.take(int64(len(data)))
+	if f == nil {
+		return "", false
+	}
+	if _, err := f.WriteAt(data, f.end); err != nil {
+		return "", false // the file stays readable, and gets no more writes
+	}
+	f.Add(extent.New(c, f.end, data))
+	f.end += int64(len(data))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.idle = append(s.idle, f)
+	return c, true
+}
+
+// take reserves n bytes and returns a file that no other writer has, or nil.
+func (s *Scratch) take(n int64) *scratchFile {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.released || s.store.scratchBytes.Load()+2*n > s.store.FreeDisk() {
+		return nil
+	}
+	if len(s.idle) == 0 {
+		spool, err := s.store.Spool()
+		if err != nil {
+			return nil
+		}
+		file := s.files.Adopt(spool, maxOpenFiles)
+		if file == nil {
+			_ = spool.Close() // it was never used
+			return nil
+		}
+		s.idle = append(s.idle, &scratchFile{File: file})
+	}
+	f := s.idle[len(s.idle)-1]
+	s.idle, s.bytes = s.idle[:len(s.idle)-1], s.bytes+n
+	s.store.scratchBytes.Add(n)
+	return f
+}
+
+// AddResult records the stored document of a shuffle that NewPartitions wrote. See HasResult.
+func (s *Scratch) AddResult(doc protocol.CID) {
+	if s == nil {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.released {
+		s.results = append(s.results, doc)
+		s.store.scratchResults.Store(doc, s)
+	}
+}
+
+// HasResult is like Complete, and also counts a shuffle in a Scratch. That is as good as a copy of
+// a result that can be recomputed, but it ends with its job or this process.
+func (s *Store) HasResult(ctx context.Context, root protocol.CID) (bool, error) {
+	if scratch, ok := s.scratchResults.Load(root); ok && scratch.(*Scratch).files.Err() == nil {
+		return s.Readable(ctx, root)
+	}
+	return s.Complete(ctx, root)
+}
+
+var errNotInScratch = errors.New("not in scratch")
+
+// Section returns a reader of a range of a shuffle file, if all of the range is in the scratch and
+// intact. The reader needs no memory, and fails after Release. It does not check the bytes again,
+// because no other process can open the files.
+func (s *Scratch) Section(ctx context.Context, file protocol.CID, offset, length int64) (io.Reader, bool) {
+	if s == nil {
+		return nil, false
+	}
+	var parts []io.Reader
+	err := unixfs.Leaves(ctx, s.store, file, offset, length, func(leaf protocol.CID, from, n int64) error {
+		ref, ok := s.files.Find(leaf)
+		if !ok || n > int64(ref.Size)-from {
+			return errNotInScratch
+		}
+		parts = append(parts, io.NewSectionReader(ref.File, ref.Offset+from, n))
+		return unixfs.WithChunk(func(buf []byte) error {
+			_, err := ref.Read(buf)
+			return err
+		})
+	})
+	return io.MultiReader(parts...), err == nil
+}
+
+// Release frees the files. It may be called more than once.
+func (s *Scratch) Release() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, doc := range s.results {
+		s.store.scratchResults.CompareAndDelete(doc, s)
+	}
+	s.files.Close()
+	s.store.scratchBytes.Add(-s.bytes)
+	s.released, s.bytes, s.results = true, 0, nil
+}
