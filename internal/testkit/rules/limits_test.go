@@ -97,6 +97,8 @@ var limitConstants = map[string]string{
 	"A block, including one imported from IPFS or a CAR file": "protocol.MaxBlock",
 	"Blocks that a node publishes to IPFS":                    "ipfs.MaxBlocks",
 
+	"Input files that a node reads in place; it copies the others": "storage.maxInPlaceFiles",
+
 	"A call in the socket protocol":           "protocol.MaxCall",
 	"A message in the socket protocol":        "-",
 	"An encoded message in a Go `pool.Queue`": "pool.MaxMessage",
