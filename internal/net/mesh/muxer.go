@@ -8,6 +8,8 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/p2p/muxer/yamux"
+
+	"github.com/meshnode/meshnode/internal/net/tcphost"
 )
 
 // Yamux grows stream windows based on its last round-trip measurement. If the path gets longer, as
@@ -20,7 +22,7 @@ const (
 	rareRTTInterval     = 10 * time.Minute
 )
 
-// muxer is libp2p's yamux with adjusted intervals for round-trip measurement.
+// muxer is libp2p's yamux with a short send queue, and adjusted intervals for round-trip measurement.
 type muxer struct {
 	calm bool // no connection measures often, because many nodes share this process
 
@@ -30,6 +32,10 @@ type muxer struct {
 
 // NewConn implements network.Multiplexer.
 func (m *muxer) NewConn(c net.Conn, server bool, scope network.PeerScope) (network.MuxedConn, error) {
+	return tcphost.ShortQueue(c, func(c net.Conn) (network.MuxedConn, error) { return m.newYamux(c, server, scope) })
+}
+
+func (m *muxer) newYamux(c net.Conn, server bool, scope network.PeerScope) (network.MuxedConn, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock() // yamux has no handshake, so nothing here waits for the peer
 	m.frequent = slices.DeleteFunc(m.frequent, network.MuxedConn.IsClosed)

@@ -16,10 +16,11 @@ var recordBuffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
 // Coalesce secures a connection with handshake, and makes each Write on the result take one Write on
 // raw. Package tls writes each record by itself, and those system calls cost more than encrypting.
+// If raw is a socket, Coalesce also limits the unsent data in its buffer.
 //
 // A Write is buffered whole, so the caller must bound its size, as a stream multiplexer does.
 func Coalesce(raw net.Conn, handshake func(net.Conn) (sec.SecureConn, error)) (sec.SecureConn, error) {
-	below := &corkedConn{Conn: raw}
+	below := &corkedConn{Conn: limitUnsent(raw)}
 	conn, err := handshake(below)
 	if err != nil {
 		return nil, err

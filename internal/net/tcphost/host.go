@@ -4,6 +4,8 @@
 // and WebSockets make up a quarter of a small program. [New] assembles the same parts in the same
 // order without them. It starts the host's background services, and the host is safe for concurrent
 // use.
+//
+// [Coalesce] and [ShortQueue] tune a connection for bulk data that shares it with messages.
 package tcphost
 
 import (

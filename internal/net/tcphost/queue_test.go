@@ -1,0 +1,100 @@
+package tcphost
+
+import (
+	"io"
+	"net"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/p2p/muxer/yamux"
+)
+
+// slowConn carries a megabyte per second, and counts the bytes.
+type slowConn struct {
+	net.Conn
+	carried atomic.Int64
+}
+
+func (c *slowConn) Write(p []byte) (int, error) {
+	time.Sleep(time.Duration(len(p)) * time.Microsecond)
+	c.carried.Add(int64(len(p)))
+	return c.Conn.Write(p)
+}
+
+// TestMessageOvertakesBulkData also fails if yamux changes the layout of its writes.
+func TestMessageOvertakesBulkData(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const piece = 32 << 10
+		check := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		near, far := net.Pipe()
+		slow := &slowConn{Conn: near}
+		var wg sync.WaitGroup
+		defer wg.Wait()
+		sender, err := ShortQueue(slow, func(c net.Conn) (network.MuxedConn, error) { return yamux.DefaultTransport.NewConn(c, false, nil) })
+		check(err)
+		defer sender.Close()
+		receiver, err := yamux.DefaultTransport.NewConn(far, true, nil)
+		check(err)
+		defer receiver.Close()
+		open := func() (out, in network.MuxedStream) {
+			out, err := sender.OpenStream(t.Context())
+			check(err)
+			in, err = receiver.AcceptStream()
+			check(err)
+			return out, in
+		}
+		messages, messagesIn := open()
+		bulk, bulkIn := open()
+		wg.Go(func() { _, _ = io.Copy(io.Discard, bulkIn) })
+		wg.Go(func() {
+			for err := error(nil); err == nil; {
+				_, err = bulk.Write(make([]byte, piece))
+			}
+		})
+		began := time.Now()
+		for range 20 {
+			time.Sleep(100 * time.Millisecond)
+			before := slow.carried.Load()
+			_, err := messages.Write([]byte("ping"))
+			check(err)
+			_, err = io.ReadFull(messagesIn, make([]byte, 4))
+			check(err)
+			if ahead := slow.carried.Load() - before; ahead > 2*piece {
+				t.Fatalf("a message waited for %d bytes", ahead)
+			}
+		}
+		if carried, possible := slow.carried.Load(), time.Since(began).Microseconds(); carried < possible*9/10 {
+			t.Errorf("the link carried %d of %d bytes", carried, possible)
+		}
+	})
+}
+
+// discardConn accepts all writes at once.
+type discardConn struct{ net.Conn }
+
+func (discardConn) Write(p []byte) (int, error) { return len(p), nil }
+
+func TestUnsentLimitFollowsThroughput(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		limit := 0
+		c := &unsentConn{Conn: discardConn{}, setLimit: func(bytes int) { limit = bytes }}
+		for _, step := range []struct{ perMillisecond, want int }{{2500, minUnsent}, {125_000, 1_250_000}, {1, minUnsent}} {
+			for p, i := make([]byte, step.perMillisecond), 0; i < 200; i++ {
+				_, _ = c.Write(p)
+				time.Sleep(time.Millisecond)
+			}
+			if limit < step.want-1 || limit > step.want+1 {
+				t.Errorf("at %d bytes per millisecond the limit is %d, want %d", step.perMillisecond, limit, step.want)
+			}
+		}
+	})
+}
