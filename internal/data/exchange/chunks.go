@@ -3,6 +3,7 @@ package exchange
 import (
 	"bufio"
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"sync"
@@ -15,7 +16,8 @@ import (
 
 // If a request asks for it, the response travels in chunks, and the client acknowledges each with one
 // byte. The server measures the link from the acknowledgments, and reports the rate in later chunks.
-// Chunks know nothing of the headers and blocks inside them.
+// Chunks are also the unit of compression and of priority. They know nothing of the headers and blocks
+// inside them.
 
 // chunkedMark is the first byte of a chunked response. A server that does not know chunks starts with
 // the length of a header, which is never zero.
@@ -28,11 +30,13 @@ const (
 )
 
 const (
-	// maxChunk limits the content of a chunk. Large chunks need fewer acknowledgments.
-	maxChunk = 256 << 10
-	// slowChunk is the limit unless the link is known to be fast. It takes 13 ms at 20 Mbit/s.
+	// A chunk holds what the link carries in chunkTime, between slowChunk and maxChunk bytes. Large
+	// chunks cost less, but a message may wait for one chunk of each stream.
+	chunkTime = 5 * time.Millisecond
 	slowChunk = 32 << 10
-	// fastRate is the rate in bytes per second from which a link is fast: 300 Mbit/s.
+	maxChunk  = 256 << 10
+	// fastRate is the rate in bytes per second from which a link is fast: 300 Mbit/s. Compression
+	// would no longer keep up with it.
 	fastRate = 300e6 / 8
 	// maxReadPause is less than a full block takes at fastRate, so that a slow disk does not make a
 	// fast link look slow.
@@ -44,6 +48,8 @@ type chunkHeader struct {
 	Size int `cbor:"1,keyasint"`
 	// Rate is the server's estimate in bytes per second, if it has changed during this response.
 	Rate uint64 `cbor:"2,keyasint,omitempty"`
+	// Compressed means that the bytes are a zstd frame of at most maxChunk bytes of content.
+	Compressed bool `cbor:"3,keyasint,omitempty"`
 }
 
 // chunkBuffers holds the buffers in which chunks are assembled, so that each takes one write.
@@ -51,16 +57,22 @@ var chunkBuffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
 // chunkWriter is the server's end of a chunked response. One goroutine writes and then calls finish.
 type chunkWriter struct {
-	stream   *idleStream
-	link     *link
-	marked   bool          // chunkedMark has been sent
-	reported time.Time     // the time of the last estimate that the client need not be told
-	unacked  []int         // the sizes of the chunks in flight, oldest first; guarded by link.mu
-	done     chan struct{} // closed when readAcks returns
+	stream     *idleStream
+	link       *link
+	uplink     *uplink
+	background bool
+	compressor compressor
+	marked     bool          // chunkedMark has been sent
+	reported   time.Time     // the time of the last estimate that the client need not be told
+	unacked    []int         // the sizes of the chunks in flight, oldest first; guarded by link.mu
+	done       chan struct{} // closed when readAcks returns
 }
 
-func newChunkWriter(stream *idleStream, l *link) *chunkWriter {
-	w := &chunkWriter{stream: stream, link: l, reported: time.Now(), done: make(chan struct{})}
+func (x *Exchange) newChunkWriter(stream *idleStream, background bool) *chunkWriter {
+	w := &chunkWriter{
+		stream: stream, link: x.link(stream.Conn().RemotePeer()), uplink: x.uplink, background: background,
+		compressor: compressor{codec: x.codec}, reported: time.Now(), done: make(chan struct{}),
+	}
 	_ = stream.SetReadDeadline(time.Time{}) // a client that stops reading makes a write time out
 	go w.readAcks(stream.Stream)
 	return w
@@ -79,15 +91,21 @@ func (w *chunkWriter) Write(p []byte) (written int, err error) {
 
 // writeChunk sends a prefix of p, and returns its length.
 func (w *chunkWriter) writeChunk(p []byte) (int, error) {
+	limited := w.background && w.marked && w.uplink.yield() // the first chunk shows that the response has begun
 	w.link.mu.Lock()
 	estimate := w.link.out.estimate
 	w.link.mu.Unlock()
 	rate, limit := estimate.get(time.Now()), slowChunk
-	if rate >= fastRate {
-		limit = maxChunk
+	if !limited {
+		limit = int(min(max(rate*chunkTime.Seconds(), slowChunk), maxChunk))
 	}
 	p = p[:min(len(p), limit)]
-	h := chunkHeader{Size: len(p)}
+	var h chunkHeader
+	chunk := p
+	if 0 < rate && rate < fastRate {
+		chunk, h.Compressed = w.compressor.compress(p)
+	}
+	h.Size = len(chunk)
 	if estimate.at.After(w.reported) { // repeating an old estimate would keep it from expiring
 		h.Rate, w.reported = uint64(rate), estimate.at
 	}
@@ -102,12 +120,15 @@ func (w *chunkWriter) writeChunk(p []byte) (int, error) {
 	if err := protocol.WriteFrame(buf, protocol.Encode(h)); err != nil {
 		return 0, err
 	}
-	buf.Write(p)
+	buf.Write(chunk)
 
 	w.link.mu.Lock()
 	w.unacked = append(w.unacked, buf.Len())
 	w.link.out.sent(buf.Len())
 	w.link.mu.Unlock()
+	if !w.background {
+		w.uplink.sent(buf.Len())
+	}
 	_, err := w.stream.Write(buf.Bytes())
 	return len(p), err
 }
@@ -159,17 +180,20 @@ func (w *chunkWriter) finish(complete bool) {
 
 // chunkReader is the client's end of a chunked response.
 type chunkReader struct {
-	in   *bufio.Reader
-	acks io.Writer
-	link *link
+	in    *bufio.Reader
+	acks  io.Writer
+	link  *link
+	codec codec
 
-	left     int       // the unread bytes of the current chunk
+	left     int    // the bytes of the current chunk that are still to be received
+	content  []byte // the unread content of a compressed chunk, in buf
+	buf      []byte
 	returned time.Time // when Read last returned
 	ack      byte      // for the current chunk
 }
 
 // openResponse returns the content of the response that arrives on s, whether it is chunked or not.
-func openResponse(s io.ReadWriter, l *link) (io.Reader, error) {
+func (x *Exchange) openResponse(s io.ReadWriter, l *link) (io.Reader, error) {
 	in := bufio.NewReaderSize(s, maxHeader)
 	first, err := in.Peek(1)
 	if err != nil {
@@ -179,7 +203,7 @@ func openResponse(s io.ReadWriter, l *link) (io.Reader, error) {
 		return in, nil
 	}
 	_, _ = in.Discard(1)
-	return &chunkReader{in: in, acks: s, link: l, returned: time.Now()}, nil
+	return &chunkReader{in: in, acks: s, link: l, codec: x.codec, returned: time.Now()}, nil
 }
 
 func (r *chunkReader) Read(p []byte) (int, error) {
@@ -187,11 +211,21 @@ func (r *chunkReader) Read(p []byte) (int, error) {
 		r.ack = ackDelayed
 	}
 	defer func() { r.returned = time.Now() }()
-	if r.left == 0 {
+	if r.left == 0 && len(r.content) == 0 {
 		if err := r.next(); err != nil {
 			return 0, err
 		}
 	}
+	if len(r.content) == 0 {
+		return r.receive(p)
+	}
+	n := copy(p, r.content)
+	r.content = r.content[n:]
+	return n, nil
+}
+
+// receive reads bytes of the current chunk, and acknowledges it after the last.
+func (r *chunkReader) receive(p []byte) (int, error) {
 	n, err := r.in.Read(p[:min(len(p), r.left)])
 	if r.left -= n; r.left == 0 {
 		_, _ = r.acks.Write([]byte{r.ack}) // if the stream is broken, a read will report it
@@ -200,7 +234,7 @@ func (r *chunkReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// next reads the header of a chunk.
+// next reads the header of a chunk, and the whole chunk if it is compressed.
 func (r *chunkReader) next() error {
 	b, err := protocol.ReadFrame(r.in, maxHeader)
 	if err != nil {
@@ -218,6 +252,18 @@ func (r *chunkReader) next() error {
 		r.link.in = estimate{float64(h.Rate), time.Now()}
 		r.link.mu.Unlock()
 	}
-	r.left = h.Size
-	return nil
+	if r.left = h.Size; !h.Compressed {
+		return nil
+	}
+	chunk := make([]byte, h.Size)
+	for r.left > 0 {
+		if _, err := r.receive(chunk[h.Size-r.left:]); err != nil {
+			return err
+		}
+	}
+	if r.buf, err = r.codec.decompress(chunk, r.buf); err == nil && len(r.buf) == 0 {
+		err = errors.New("the peer sent an empty chunk")
+	}
+	r.content = r.buf
+	return err
 }

@@ -10,6 +10,9 @@
 // receiver trusts nothing: each block must match its CID, and must have been requested or be linked
 // from an earlier block.
 //
+// [Exchange.FetchCopies] makes replicas, which spread along a chain and may yield to other transfers.
+// Transfers measure their link, for [Exchange.Rate], and are compressed if it is slow.
+//
 // All methods are safe for concurrent use. Concurrent fetches of the same content are shared. Close
 // waits for all goroutines to exit.
 package exchange

@@ -65,7 +65,7 @@ func (x *Exchange) exchange(s network.Stream, req request, receive func(r *bufio
 	if err := protocol.WriteFrame(stream, protocol.Encode(req)); err != nil {
 		return fmt.Errorf("sending the request: %w", err)
 	}
-	response, err := openResponse(stream, x.link(s.Conn().RemotePeer()))
+	response, err := x.openResponse(stream, x.link(s.Conn().RemotePeer()))
 	if err != nil {
 		return err
 	}
@@ -80,6 +80,7 @@ func (x *Exchange) download(ctx context.Context, source peer.ID, req request, si
 	storing, storeCtx := errgroup.WithContext(ctx)
 	storing.SetLimit(min(maxStoring, runtime.GOMAXPROCS(0)))
 	d := &download{x: x, source: source, sink: sink, deep: req.Kind == reqDAG, wanted: map[protocol.CID]bool{}, storing: storing, awaited: map[protocol.CID]bool{}, lastProgress: time.Now()}
+	d.background = req.Purpose == forBackground
 	d.batches = req.Shared && len(req.CIDs) > 1
 	d.want(req.CIDs)
 	defer x.register(d)()
@@ -100,6 +101,8 @@ type download struct {
 	source peer.ID
 	sink   blockSink
 	deep   bool
+	// background downloads are slow on purpose, so only background requests wait for them.
+	background bool
 	// wanted holds the blocks that the source may send: those requested and those linked from
 	// received blocks. A value is true until the block arrives.
 	wanted  map[protocol.CID]bool

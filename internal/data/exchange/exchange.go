@@ -31,6 +31,8 @@ const (
 	// already saturate the disk and the CPU.
 	maxServed     = 32
 	maxServedPeer = 8
+	// maxBackgroundPeer leaves half of a peer's slots to the foreground.
+	maxBackgroundPeer = maxServedPeer / 2
 	// maxQueued limits the additional streams that wait to be served, and maxQueuedPeer those of
 	// one peer.
 	maxQueued     = 256
@@ -76,7 +78,10 @@ type Exchange struct {
 
 	slots    chan struct{} // semaphore with one token per stream being served
 	buffers  sync.Pool     // of *[]byte, for incoming blocks
-	trees    trees
+	trees    trees         // of the requests forUse
+	chains   trees         // of the others
+	uplink   *uplink
+	codec    codec
 	received atomic.Pointer[time.Time] // see LastReceived
 	links    sync.Map                  // by member, its *link
 	backlog  backlog
@@ -94,8 +99,9 @@ type Exchange struct {
 
 // client is the serving state for one peer.
 type client struct {
-	queued int           // streams, waiting or served; guarded by Exchange.mu
-	slots  chan struct{} // semaphore with one token per stream being served
+	queued     int           // streams, waiting or served; guarded by Exchange.mu
+	slots      chan struct{} // semaphore with one token per stream being served
+	background chan struct{} // the same for the background streams among them
 }
 
 // New returns an exchange that is not serving yet.
@@ -112,6 +118,9 @@ func New(cfg Config) *Exchange {
 		flights:   map[string]*flight{},
 		downloads: map[*download]bool{},
 		trees:     trees{by: map[protocol.CID]*tree{}},
+		chains:    trees{by: map[protocol.CID]*tree{}, chain: true},
+		uplink:    newUplink(),
+		codec:     newCodec(),
 	}
 	if x.log == nil {
 		x.log = slog.New(slog.DiscardHandler)

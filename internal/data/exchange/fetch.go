@@ -24,17 +24,25 @@ const (
 // still missing. It returns ErrUnavailable or the store's error, and keeps the blocks received
 // until then. On success, the store has marked the root complete.
 func (x *Exchange) FetchDAG(ctx context.Context, root protocol.CID, sources []peer.ID) error {
+	return x.fetchDAG(ctx, root, sources, forUse)
+}
+
+func (x *Exchange) fetchDAG(ctx context.Context, root protocol.CID, sources []peer.ID, why purpose) error {
 	whole, err := x.store.Complete(ctx, root)
 	if err != nil || whole {
 		return err
 	}
-	err = x.share(ctx, "dag "+string(root), func(ctx context.Context) error {
+	key := "dag " + string(root)
+	if why == forBackground { // a task must not wait for this fetch
+		key = "background " + key
+	}
+	err = x.share(ctx, key, func(ctx context.Context) error {
 		if root.Codec() != protocol.CodecRaw {
-			if err := x.FetchBlocks(ctx, []protocol.CID{root}, sources); err != nil {
+			if err := x.fetchBlocks(ctx, []protocol.CID{root}, sources, why); err != nil {
 				return err
 			}
 		}
-		return x.fetch(ctx, sources, fetchSpec{kind: reqDAG, sink: x.store.Put, stores: true, missing: func() ([]protocol.CID, error) {
+		return x.fetch(ctx, sources, fetchSpec{kind: reqDAG, why: why, sink: x.store.Put, stores: true, missing: func() ([]protocol.CID, error) {
 			return x.store.Missing(ctx, root, maxWanted)
 		}})
 	})
@@ -47,8 +55,12 @@ func (x *Exchange) FetchDAG(ctx context.Context, root protocol.CID, sources []pe
 // FetchBlocks fetches the given blocks into the store, without their descendants. It returns the
 // same errors as FetchDAG.
 func (x *Exchange) FetchBlocks(ctx context.Context, cids []protocol.CID, sources []peer.ID) error {
+	return x.fetchBlocks(ctx, cids, sources, forUse)
+}
+
+func (x *Exchange) fetchBlocks(ctx context.Context, cids []protocol.CID, sources []peer.ID, why purpose) error {
 	todo := cids
-	err := x.fetch(ctx, sources, fetchSpec{kind: reqBlocks, sink: x.store.Put, stores: true, missing: func() ([]protocol.CID, error) {
+	err := x.fetch(ctx, sources, fetchSpec{kind: reqBlocks, why: why, sink: x.store.Put, stores: true, missing: func() ([]protocol.CID, error) {
 		var missing []protocol.CID
 		for len(todo) > 0 && len(missing) < maxWanted {
 			here, err := x.store.Has(ctx, todo[0])
@@ -69,6 +81,27 @@ func (x *Exchange) FetchBlocks(ctx context.Context, cids []protocol.CID, sources
 	return nil
 }
 
+// FetchCopies fetches whole DAGs and single blocks of which this node is to hold copies. Nodes that
+// copy the same content fetch it from each other, so that a source sends it once. A background fetch
+// yields to the source's other transfers. FetchCopies returns the same errors as FetchDAG.
+func (x *Exchange) FetchCopies(ctx context.Context, roots, blocks []protocol.CID, sources []peer.ID, background bool) error {
+	why := forCopy
+	if background {
+		why = forBackground
+	}
+	if len(roots) > 1 { // a small file is a single block, so this saves a round trip for each
+		if err := x.fetchBlocks(ctx, roots, sources, why); err != nil {
+			return err
+		}
+	}
+	for _, root := range roots {
+		if err := x.fetchDAG(ctx, root, sources, why); err != nil {
+			return err
+		}
+	}
+	return x.fetchBlocks(ctx, blocks, sources, why)
+}
+
 func firstOf(cids []protocol.CID) string {
 	if len(cids) == 0 {
 		return "none"
@@ -83,6 +116,7 @@ type blockSink func(ctx context.Context, c protocol.CID, data []byte) error
 // fetchSpec describes what a fetch requests and where the blocks go.
 type fetchSpec struct {
 	kind    int // the kind of request
+	why     purpose
 	sink    blockSink
 	missing func() ([]protocol.CID, error) // returns up to maxWanted blocks
 	stores  bool                           // the blocks are stored, so this node can serve them
@@ -133,7 +167,7 @@ func (x *Exchange) drain(ctx context.Context, source peer.ID, w fetchSpec, faile
 		}
 		received := 0
 		for _, req := range requestsFor(w.kind, wanted) {
-			req.Checked, req.Shared = checked, w.stores && !checked
+			req.Checked, req.Shared, req.Purpose = checked, w.stores && !checked, w.why
 			received, err = x.download(ctx, source, req, w.sink)
 			var others *redirectError
 			if errors.As(err, &others) {

@@ -92,6 +92,14 @@ type link struct {
 	in  estimate // as the peer's meter last reported it
 }
 
+// rates returns the current estimates.
+func (l *link) rates() (in, out float64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := time.Now()
+	return l.in.get(now), l.out.estimate.get(now)
+}
+
 func (x *Exchange) link(p peer.ID) *link {
 	l, ok := x.links.Load(p)
 	if !ok {
@@ -104,10 +112,7 @@ func (x *Exchange) link(p peer.ID) *link {
 // unknown. If both directions are known, it returns the slower one. The rate counts bytes as they
 // cross the link, and is only p's share of a link that other transfers were using too.
 func (x *Exchange) Rate(p peer.ID) float64 {
-	l, now := x.link(p), time.Now()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	out, in := l.out.estimate.get(now), l.in.get(now)
+	in, out := x.link(p).rates()
 	if out == 0 || in == 0 {
 		return max(out, in)
 	}

@@ -55,7 +55,7 @@ func (x *Exchange) enter(p peer.ID) *client {
 		return nil
 	}
 	if c == nil {
-		c = &client{slots: make(chan struct{}, maxServedPeer)}
+		c = &client{slots: make(chan struct{}, maxServedPeer), background: make(chan struct{}, maxBackgroundPeer)}
 		x.peers[p] = c
 	}
 	c.queued++
@@ -85,10 +85,13 @@ func (x *Exchange) serve(ctx context.Context, c *client, s network.Stream) error
 		return err
 	}
 	from := s.Conn().RemotePeer()
+	if req.Purpose != forBackground {
+		defer x.uplink.begin()()
+	}
 	if !req.Chunked {
 		return x.respond(ctx, c, from, req, stream)
 	}
-	chunks := newChunkWriter(stream, x.link(from))
+	chunks := x.newChunkWriter(stream, req.Purpose == forBackground)
 	err = x.respond(ctx, c, from, req, chunks)
 	chunks.finish(err == nil)
 	return err
@@ -98,13 +101,21 @@ func (x *Exchange) serve(ctx context.Context, c *client, s network.Stream) error
 func (x *Exchange) respond(ctx context.Context, c *client, from peer.ID, req request, stream io.Writer) (err error) {
 	sent := false
 	if x.shared(ctx, req, from) {
-		others, in := x.trees.enter(req.CIDs[0], from, time.Now())
-		if !in {
+		trees, keys := &x.chains, req.CIDs
+		if req.Purpose == forUse {
+			trees, keys = &x.trees, keys[:1]
+		}
+		joined, others := trees.enter(keys, from, time.Now())
+		if joined == nil {
 			return writeHeader(stream, header{Kind: respRedirect, Peers: others})
 		}
-		defer func() { x.trees.leave(req.CIDs[0], from, sent, time.Now()) }()
+		defer func() { trees.leave(joined, from, sent, time.Now()) }()
 	}
-	end, ok := x.acquire(ctx, c)
+	semaphores := []chan struct{}{c.background, c.slots, x.slots}
+	if req.Purpose != forBackground {
+		semaphores = semaphores[1:]
+	}
+	end, ok := acquire(ctx, semaphores...)
 	if !ok {
 		return writeHeader(stream, header{Kind: respBusy})
 	}
@@ -122,23 +133,24 @@ func (x *Exchange) respond(ctx context.Context, c *client, from peer.ID, req req
 	return err
 }
 
-// acquire waits for one of the peer's slots and then for a global slot. It reports false on
-// timeout.
-func (x *Exchange) acquire(ctx context.Context, c *client) (end func(), ok bool) {
+// acquire takes a token from each semaphore in turn. It reports false on timeout.
+func acquire(ctx context.Context, semaphores ...chan struct{}) (end func(), ok bool) {
 	ctx, cancel := context.WithTimeout(ctx, queueTimeout)
 	defer cancel()
-	select {
-	case c.slots <- struct{}{}:
-	case <-ctx.Done():
-		return nil, false
+	release := func(taken []chan struct{}) {
+		for _, s := range taken {
+			<-s
+		}
 	}
-	select {
-	case x.slots <- struct{}{}:
-		return func() { <-x.slots; <-c.slots }, true
-	case <-ctx.Done():
-		<-c.slots
-		return nil, false
+	for i, s := range semaphores {
+		select {
+		case s <- struct{}{}:
+		case <-ctx.Done():
+			release(semaphores[:i])
+			return nil, false
+		}
 	}
+	return func() { release(semaphores) }, true
 }
 
 func readRequest(r *bufio.Reader) (request, error) {
@@ -217,7 +229,7 @@ func (x *Exchange) readBlocks(ctx context.Context, req request, to peer.ID, out 
 	get := from.Get
 	if req.Shared {
 		get = func(ctx context.Context, c protocol.CID) ([]byte, error) {
-			return x.getOrWait(ctx, from, c, to, func() {
+			return x.getOrWait(ctx, from, c, to, req.Purpose, func() {
 				select {
 				case out <- readResult{cid: c, coming: true}:
 				case <-ctx.Done():

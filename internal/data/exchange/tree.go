@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -19,6 +20,11 @@ import (
 // many nodes then takes little longer than reaching one, and no node sends many copies. If the
 // redirects fail, for example because a relay died, the client asks the source again without
 // allowing a redirect.
+//
+// Copies spread along a chain, which is a tree with one branch: their placement waits for the slowest
+// holder anyway, and the source's uplink is often the narrowest link. A node redirects a request for
+// a copy if it has recently sent any of those blocks to another holder, or is sending them. The
+// holders thus need not start together, or lack the same blocks.
 
 const (
 	// fanout is the number of peers to which a node sends one object at once. With one, a slow peer
@@ -33,19 +39,28 @@ const (
 	// before it returns to the source.
 	maxHops    = 8
 	maxDetours = 12
-	// largeBlock is the size from which sending a block costs more than an extra request.
+	// largeBlock is the size from which sending blocks costs more than an extra request.
 	largeBlock = 128 << 10
+	// maxKeys limits the blocks whose recipients are remembered. Others are sent to every client.
+	maxKeys = 1 << 16
+	// slowRelay is how many times slower than the source a peer must be known to be before a client
+	// ignores a redirect to it. Two would break even, but rates vary with the load.
+	slowRelay = 4
 )
 
 // trees tracks which objects are being sent to which peers. It is safe for concurrent use.
 type trees struct {
-	mu sync.Mutex
-	by map[protocol.CID]*tree // keyed by the first requested block
+	chain bool // one recipient is enough, even after its transfer has ended
+
+	mu    sync.Mutex
+	by    map[protocol.CID]*tree // keyed by requested blocks
+	swept time.Time              // when expired trees were last deleted
 }
 
 // tree lists the peers that this node has sent, or is sending, one object.
 type tree struct {
 	active    int
+	left      time.Time // when a transfer last ended
 	children  []child
 	redirects int // the number of redirects so far
 }
@@ -57,25 +72,25 @@ type child struct {
 	listedAt int       // the value of redirects when this peer was last listed first
 }
 
-// enter admits p as a recipient of an object, or returns the peers to redirect it to.
-func (t *trees) enter(c protocol.CID, p peer.ID, now time.Time) (others []peer.ID, in bool) {
+// enter admits p as a recipient of the object that any of keys names, and returns its tree.
+// Otherwise it returns the peers to redirect p to.
+func (t *trees) enter(keys []protocol.CID, p peer.ID, now time.Time) (joined *tree, others []peer.ID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	here := t.by[c]
-	if here == nil {
-		here = &tree{}
-		t.by[c] = here
-	}
+	here := t.find(keys, now)
 	here.children = slices.DeleteFunc(here.children, func(b child) bool {
 		return !b.active && (b.id == p || now.Sub(b.since) > childTTL)
 	})
 	known := slices.ContainsFunc(here.children, func(b child) bool { return b.id == p })
-	if here.active < fanout || known || len(here.children) == 0 {
+	if !t.chain && here.active < fanout || known || len(here.children) == 0 {
+		for _, c := range keys[:min(len(keys), maxKeys-len(t.by))] {
+			t.by[c] = here
+		}
 		here.active++
 		if len(here.children) < maxChildren && !known {
 			here.children = append(here.children, child{id: p, active: true, since: now})
 		}
-		return nil, true
+		return here, nil
 	}
 	slices.SortStableFunc(here.children, func(a, b child) int { return a.listedAt - b.listedAt })
 	for i := range min(len(here.children), maxHints) {
@@ -83,15 +98,28 @@ func (t *trees) enter(c protocol.CID, p peer.ID, now time.Time) (others []peer.I
 	}
 	here.redirects++
 	here.children[0].listedAt = here.redirects
-	return others, false
+	return nil, others
+}
+
+// find returns the tree of the first of keys that has one, or a new tree.
+func (t *trees) find(keys []protocol.CID, now time.Time) *tree {
+	if now.Sub(t.swept) > childTTL {
+		t.swept = now
+		maps.DeleteFunc(t.by, func(_ protocol.CID, old *tree) bool { return old.active == 0 && now.Sub(old.left) > childTTL })
+	}
+	for _, c := range keys {
+		if here := t.by[c]; here != nil {
+			return here
+		}
+	}
+	return &tree{}
 }
 
 // leave ends a transfer that enter admitted.
-func (t *trees) leave(c protocol.CID, p peer.ID, sent bool, now time.Time) {
+func (t *trees) leave(here *tree, p peer.ID, sent bool, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	here := t.by[c]
-	here.active--
+	here.active, here.left = here.active-1, now
 	for i := range here.children {
 		if b := &here.children[i]; b.id == p {
 			b.active, b.since = false, now
@@ -100,9 +128,6 @@ func (t *trees) leave(c protocol.CID, p peer.ID, sent bool, now time.Time) {
 	if !sent {
 		here.children = slices.DeleteFunc(here.children, func(b child) bool { return b.id == p })
 	}
-	if here.active == 0 {
-		delete(t.by, c) // the next client is served directly
-	}
 }
 
 // shared reports whether a request takes part in tree distribution.
@@ -110,11 +135,18 @@ func (x *Exchange) shared(ctx context.Context, req request, from peer.ID) bool {
 	if !req.Shared || req.Kind == reqRange {
 		return false
 	}
-	if req.Kind == reqDAG && len(req.CIDs) > 1 || x.incoming(req.CIDs[0], from) != nil {
+	first := req.CIDs[0]
+	if req.Kind == reqDAG && (len(req.CIDs) > 1 || first.Codec() != protocol.CodecRaw) || x.incoming(first, from, req.Purpose) != nil {
 		return true
 	}
-	size, err := x.store.Size(ctx, req.CIDs[0])
-	return err == nil && size >= largeBlock
+	var total int64
+	for _, c := range req.CIDs {
+		size, err := x.store.Size(ctx, c)
+		if total += int64(size); err != nil || total >= largeBlock {
+			return err == nil
+		}
+	}
+	return false
 }
 
 // redirectError lists the peers to ask instead.
@@ -135,7 +167,7 @@ func (x *Exchange) followRedirects(ctx context.Context, source peer.ID, req requ
 	var todo []stop
 	push := func(peers []peer.ID, hops int) {
 		for i := min(len(peers), maxHints) - 1; i >= 0; i-- {
-			if p := peers[i]; !asked[p] && hops <= maxHops && p.Validate() == nil && x.allow(p) {
+			if p := peers[i]; !asked[p] && hops <= maxHops && p.Validate() == nil && x.allow(p) && !x.muchSlower(p, source) {
 				asked[p] = true
 				todo = append(todo, stop{p, hops})
 			}
@@ -149,14 +181,23 @@ func (x *Exchange) followRedirects(ctx context.Context, source peer.ID, req requ
 		var further *redirectError
 		var local *localError
 		switch {
-		case got > 0, errors.As(err, &local), ctx.Err() != nil:
+		case errors.As(err, &local), errors.Is(err, storage.ErrMismatch), ctx.Err() != nil:
 			return got, err
+		case got > 0:
+			return got, nil // if the peer failed midway, the source is still good for the rest
 		case errors.As(err, &further):
 			push(further.peers, at.hops+1)
 		}
 	}
 	req.Shared = false
 	return x.download(ctx, source, req, sink)
+}
+
+// muchSlower reports whether p is known to send to this node much more slowly than source does.
+func (x *Exchange) muchSlower(p, source peer.ID) bool {
+	in, _ := x.link(p).rates()
+	direct, _ := x.link(source).rates()
+	return in > 0 && in*slowRelay < direct
 }
 
 // Nodes that fetch a lost block also ask each other for it, and must not wait for each other in a
@@ -172,11 +213,11 @@ const (
 
 // incoming returns a download that is expected to deliver a block, or nil. It ignores downloads
 // from p, because p is the peer that asks.
-func (x *Exchange) incoming(c protocol.CID, p peer.ID) *download {
+func (x *Exchange) incoming(c protocol.CID, p peer.ID, why purpose) *download {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for d := range x.downloads {
-		if d.source != p && d.awaits(c) {
+		if d.source != p && (!d.background || why == forBackground) && d.awaits(c) {
 			return d
 		}
 	}
@@ -185,8 +226,8 @@ func (x *Exchange) incoming(c protocol.CID, p peer.ID) *download {
 
 // getOrWait reads a block, waiting for it if it is being downloaded. It calls waits when it begins
 // to wait for a download that has started.
-func (x *Exchange) getOrWait(ctx context.Context, from storage.Getter, c protocol.CID, p peer.ID, waits func()) ([]byte, error) {
-	d := x.incoming(c, p) // check before the store, since the block may arrive in between
+func (x *Exchange) getOrWait(ctx context.Context, from storage.Getter, c protocol.CID, p peer.ID, why purpose, waits func()) ([]byte, error) {
+	d := x.incoming(c, p, why) // check before the store, since the block may arrive in between
 	data, err := from.Get(ctx, c)
 	if !errors.Is(err, storage.ErrNotFound) || d == nil {
 		return data, err

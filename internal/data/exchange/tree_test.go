@@ -73,7 +73,7 @@ func TestRedirects(t *testing.T) {
 		gone := newHost(t)
 		first := firstLeaf(t, source, root)
 		for _, id := range []peer.ID{gone.ID(), below.ID()} {
-			if _, in := source.x.trees.enter(first, id, time.Now()); !in {
+			if joined, _ := source.x.trees.enter([]protocol.CID{first}, id, time.Now()); joined == nil {
 				t.Fatal("the source sends it to fewer")
 			}
 		}
@@ -107,9 +107,9 @@ func TestTree(t *testing.T) {
 	c := protocol.NewCID(protocol.CodecRaw, []byte("x"))
 	ts := trees{by: map[protocol.CID]*tree{}}
 	enter := func(p peer.ID) []peer.ID {
-		others, in := ts.enter(c, p, now)
-		if in != (others == nil) {
-			t.Fatalf("%s: in %v, named %v", p, in, others)
+		joined, others := ts.enter([]protocol.CID{c}, p, now)
+		if (joined == nil) == (others == nil) {
+			t.Fatalf("%s: joined %v, named %v", p, joined, others)
 		}
 		return others
 	}
@@ -123,15 +123,15 @@ func TestTree(t *testing.T) {
 	if len(one) != 2 || len(two) != 2 || one[0] == two[0] {
 		t.Errorf("all are sent to the same: %v, %v", one, two)
 	}
-	ts.leave(c, "a", true, now)
-	ts.leave(c, "a", true, now)
+	ts.leave(ts.by[c], "a", true, now)
+	ts.leave(ts.by[c], "a", true, now)
 	if enter("f") != nil {
 		t.Error("no peer is admitted after one has left")
 	}
 	if got := enter("g"); len(got) != 3 { // a has it
 		t.Errorf("the fourth peer is redirected to %v", got)
 	}
-	ts.leave(c, "b", false, now)
+	ts.leave(ts.by[c], "b", false, now)
 	if enter("g") != nil {
 		t.Error("no peer is admitted after a failure")
 	}
@@ -142,10 +142,10 @@ func TestTree(t *testing.T) {
 	if got := enter("h"); len(got) != 2 {
 		t.Errorf("who had it long ago is named: %v", got)
 	}
-	ts.leave(c, "f", true, now)
-	ts.leave(c, "g", true, now)
-	if len(ts.by) != 0 {
-		t.Error("what is sent to nobody is remembered")
+	ts.leave(ts.by[c], "f", true, now)
+	ts.leave(ts.by[c], "g", true, now)
+	if ts.find(nil, now.Add(2*childTTL)); len(ts.by) != 0 {
+		t.Error("an expired tree is remembered")
 	}
 }
 

@@ -20,6 +20,15 @@ const (
 	reqRange  = 3 // a byte range of the given file
 )
 
+// purpose determines a request's priority, and how eagerly it is redirected.
+type purpose int
+
+const (
+	forUse        purpose = iota // a task or a reader waits for the blocks
+	forCopy                      // the client is to be one of several holders
+	forBackground                // the same, and other transfers go first
+)
+
 // request is the first frame of a stream.
 type request struct {
 	Kind   int            `cbor:"1,keyasint"`
@@ -35,6 +44,8 @@ type request struct {
 	// Chunked asks for a chunked response, and means that the client will acknowledge the chunks. See
 	// chunks.go.
 	Chunked bool `cbor:"16,keyasint,omitempty"`
+	// Purpose is why the client wants the blocks.
+	Purpose purpose `cbor:"17,keyasint,omitempty"`
 }
 
 func (r *request) check() error {

@@ -113,20 +113,8 @@ func (s *Server) fetch(ctx context.Context, q *protocol.Hold) error {
 		return err
 	}
 	sources := s.service.cluster.Others(q.Sources)
-	if len(q.Roots) > 1 { // a small file is a single block, so this saves a round trip for each
-		if err := s.service.exchange.FetchBlocks(ctx, q.Roots, sources); err != nil {
-			return fmt.Errorf("copying %d roots: %w", len(q.Roots), err)
-		}
-	}
-	for _, root := range q.Roots {
-		if err := s.service.exchange.FetchDAG(ctx, root, sources); err != nil {
-			return fmt.Errorf("copying %s: %w", root, err)
-		}
-	}
-	if len(q.Blocks) > 0 {
-		if err := s.service.exchange.FetchBlocks(ctx, q.Blocks, sources); err != nil {
-			return fmt.Errorf("copying the blocks that link a result: %w", err)
-		}
+	if err := s.service.exchange.FetchCopies(ctx, q.Roots, q.Blocks, sources, q.Background); err != nil {
+		return fmt.Errorf("making a copy: %w", err)
 	}
 	return nil
 }

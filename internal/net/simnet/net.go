@@ -33,6 +33,8 @@ type Net struct {
 	closed    bool
 	wg        sync.WaitGroup // the bridges' goroutines; incremented under mu before closed is set
 
+	carried sync.Map // pair -> *atomic.Int64
+
 	randMu sync.Mutex
 	rand   *rand.Rand
 }
@@ -45,6 +47,14 @@ func New(cfg Config) *Net {
 	}
 	n.now.Store(newLinks(cfg.Base))
 	return n
+}
+
+// Carried returns the number of bytes that one host has sent to another through simulated links.
+func (n *Net) Carried(from, to int) int { return int(n.counter(from, to).Load()) }
+
+func (n *Net) counter(from, to int) *atomic.Int64 {
+	c, _ := n.carried.LoadOrStore(pair{from, to}, new(atomic.Int64))
+	return c.(*atomic.Int64)
 }
 
 // Close closes all socket connections, including held ones, and waits for their goroutines.

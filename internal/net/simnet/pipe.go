@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -17,6 +18,7 @@ const window = 16 << 20
 type pipe struct {
 	net      *Net
 	from, to int
+	carried  *atomic.Int64
 
 	wake chan struct{} // signals a blocked reader
 	room chan struct{} // signals a blocked writer
@@ -41,7 +43,7 @@ type segment struct {
 }
 
 func newPipe(n *Net, from, to int) *pipe {
-	return &pipe{net: n, from: from, to: to, wake: make(chan struct{}, 1), room: make(chan struct{}, 1)}
+	return &pipe{net: n, from: from, to: to, carried: n.counter(from, to), wake: make(chan struct{}, 1), room: make(chan struct{}, 1)}
 }
 
 // signal wakes a waiter without blocking.
@@ -121,6 +123,7 @@ func (p *pipe) append(s segment, now time.Time) {
 	p.last = s.at
 	p.queue = append(p.queue, s)
 	p.size += len(s.data)
+	p.carried.Add(int64(len(s.data)))
 }
 
 // read waits for bytes.
