@@ -130,24 +130,20 @@ func (s *Store) HasResult(ctx context.Context, root protocol.CID) (bool, error) 
 
 var errNotInScratch = errors.New("not in scratch")
 
-// Section returns a reader of a range of a shuffle file, if all of the range is in the scratch and
-// intact. The reader needs no memory, and fails after Release. It does not check the bytes again,
-// because no other process can open the files.
+// Section returns a reader of a range of a shuffle file, if all of the range is in the scratch. The
+// reader needs little memory. It fails after Release, or if a file is damaged.
 func (s *Scratch) Section(ctx context.Context, file protocol.CID, offset, length int64) (io.Reader, bool) {
-	if s == nil {
+	if s == nil || s.files.Err() != nil {
 		return nil, false
 	}
 	var parts []io.Reader
 	err := unixfs.Leaves(ctx, s.store, file, offset, length, func(leaf protocol.CID, from, n int64) error {
 		ref, ok := s.files.Find(leaf)
-		if !ok || n > int64(ref.Size)-from {
+		if !ok || from < 0 || n > int64(ref.Size)-from {
 			return errNotInScratch
 		}
-		parts = append(parts, io.NewSectionReader(ref.File, ref.Offset+from, n))
-		return unixfs.WithChunk(func(buf []byte) error {
-			_, err := ref.Read(buf)
-			return err
-		})
+		parts = append(parts, ref.Section(int(from), int(n)))
+		return nil
 	})
 	return io.MultiReader(parts...), err == nil
 }

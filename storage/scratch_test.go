@@ -3,6 +3,7 @@ package storage
 import (
 	"bytes"
 	"context"
+	"errors"
 	"io"
 	"testing"
 
@@ -11,7 +12,7 @@ import (
 )
 
 // partitions are empty, in a shared block, and in blocks of their own.
-var partitions = [][]byte{nil, dagtest.Noise(1, 10_000), dagtest.Noise(2, 20_000), dagtest.Noise(3, 2*ChunkSize+10_000)}
+var partitions = [][]byte{nil, dagtest.Noise(1, 70_000), dagtest.Noise(2, 100_000), dagtest.Noise(3, 2*ChunkSize+10_000)}
 
 func writeShuffle(t *testing.T, s *Scratch, p Putter, sums protocol.SumKind) (protocol.CID, protocol.Shuffle) {
 	t.Helper()
@@ -79,6 +80,10 @@ func TestDamagedScratchIsLostAndThenStored(t *testing.T) {
 	refs, _ := scratch.files.Refs()
 	_, err := refs[0].File.WriteAt([]byte("damage"), refs[0].Offset)
 	ok(t, err)
+	r, _ := scratch.Section(t.Context(), doc.File, 0, doc.Size())
+	got, err := io.ReadAll(r)
+	equal(t, "the damage is found", errors.Is(err, ErrChanged), true)
+	equal(t, "the bytes before it are right", bytes.HasPrefix(bytes.Join(partitions, nil), got), true)
 	_, local := scratch.Section(t.Context(), doc.File, 0, doc.Size())
 	equal(t, "local", local, false)
 	equal(t, "has the result", is(t, s.HasResult, root), false)

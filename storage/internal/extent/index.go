@@ -41,10 +41,14 @@ type Ref struct {
 // Read is like Extent.Read, and reports a change to the file's owner.
 func (r Ref) Read(buf []byte) ([]byte, error) {
 	data, err := r.Extent.Read(r.File.File, buf)
+	return data, r.report(err)
+}
+
+func (r Ref) report(err error) error {
 	if errors.Is(err, ErrChanged) {
 		r.File.Owner.fail(err)
 	}
-	return data, err
+	return err
 }
 
 // Find returns the references to a block, oldest first.

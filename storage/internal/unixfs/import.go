@@ -182,13 +182,6 @@ func (im *importer) scanFile(ctx context.Context, e *entry, path string) error {
 // reading it.
 var chunkBuffers = sync.Pool{New: func() any { return new([ChunkSize]byte) }}
 
-// WithChunk calls use with a buffer of ChunkSize bytes, which it must not retain.
-func WithChunk(use func(buf []byte) error) error {
-	chunk := chunkBuffers.Get().(*[ChunkSize]byte)
-	defer chunkBuffers.Put(chunk)
-	return use(chunk[:])
-}
-
 // chunk stores length bytes of a file.
 func (im *importer) chunk(ctx context.Context, file *sharedFile, offset, length int64) (Subtree, error) {
 	if err := ctx.Err(); err != nil {
