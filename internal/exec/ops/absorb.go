@@ -1,12 +1,20 @@
 package ops
 
 import (
-	"bytes"
 	"strconv"
 
 	"github.com/meshnode/meshnode/internal/exec/decimal"
 	"github.com/meshnode/meshnode/internal/exec/record"
 	"github.com/meshnode/meshnode/internal/exec/shuffle"
+)
+
+const (
+	// keyOverhead is the memory that a key takes in a keyTable, besides its bytes.
+	keyOverhead = 80
+	// maxMissRatio is how many lookups may miss a full table for each one that hits, before the
+	// lookups cost more than the sorting that they save. The ratio counts after minMisses.
+	maxMissRatio = 4
+	minMisses    = 1 << 16
 )
 
 // NewAbsorber returns a hash table that does most of a combiner's work before its input is sorted,
@@ -25,6 +33,34 @@ func NewAbsorber(combiner string, args []byte, f record.Format, memory int64) sh
 		}
 	}
 	return nil
+}
+
+// keyTable numbers keys in order of arrival, until its memory is used up.
+type keyTable struct {
+	numbers      map[string]int
+	room         int64
+	hits, misses int // misses counts the keys that did not fit
+}
+
+func newKeyTable(memory int64) keyTable { return keyTable{numbers: map[string]int{}, room: memory} }
+
+// useless reports whether the keys repeat too rarely for the table to help.
+func (t *keyTable) useless() bool { return t.misses > minMisses && t.misses > maxMissRatio*t.hits }
+
+// find returns the number of a key, or -1 if the key is new and does not fit.
+func (t *keyTable) find(key []byte) (number int, known bool) {
+	if number, known = t.numbers[string(key)]; known {
+		t.hits++
+		return number, true
+	}
+	size := int64(len(key) + keyOverhead)
+	if size > t.room {
+		t.misses++
+		return -1, false
+	}
+	number, t.room = len(t.numbers), t.room-size
+	t.numbers[string(key)] = number
+	return number, false
 }
 
 // seenKeys drops the records that distinct would drop.
@@ -64,12 +100,12 @@ func (p *partialSums) Absorb(framed []byte) bool {
 	if p.useless() {
 		return false
 	}
-	tab := bytes.IndexByte(framed, '\t')
-	n, scale, ok := decimal.ParseSmall(framed[tab+1 : len(framed)-1])
-	if !ok || tab < 0 {
+	r := record.Line(framed[:len(framed)-1])
+	n, scale, ok := decimal.ParseSmall(r.Value)
+	if !ok {
 		return false
 	}
-	switch i, known := p.find(framed[:tab]); {
+	switch i, known := p.find(r.Key); {
 	case known:
 		return p.sums[i].add(fixedPoint{n, scale})
 	case i >= 0:
@@ -82,8 +118,8 @@ func (p *partialSums) Absorb(framed []byte) bool {
 // Drain implements shuffle.Absorber.
 func (p *partialSums) Drain(emit func([]byte) error) error {
 	var line []byte
-	for i := range p.sums {
-		line = append(append(line[:0], p.key(i)...), '\t')
+	for key, i := range p.numbers { // sums are exact, so their order does not matter
+		line = append(append(line[:0], key...), '\t')
 		line = decimal.PlacePoint(strconv.AppendInt(line, p.sums[i].n, 10), len(line), p.sums[i].scale)
 		if err := emit(append(line, '\n')); err != nil {
 			return err
