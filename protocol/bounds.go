@@ -19,7 +19,7 @@ func (m *Offer) bounded() bool {
 
 func (t *Turn) bounded() bool {
 	return t.Queue.known() && t.Priority >= -MaxPriority && t.Priority <= MaxPriority && t.Estimate >= 0 && t.Estimate <= MaxEstimate &&
-		t.Cores >= 0 && t.Cores <= MaxCores && t.Memory >= 0
+		t.Cores >= 0 && t.Cores <= MaxCores && t.Memory >= 0 && t.Transfer >= 0
 }
 
 // Bounded reports whether n is within the protocol's limits.

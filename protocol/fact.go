@@ -13,6 +13,8 @@ import (
 type FactKind string
 
 const (
+	// Started means that the submitter began an early job before its commit; see Manifest.Early.
+	Started FactKind = "started"
 	// Committed means that the author verified that the job can run without its submitter.
 	Committed FactKind = "committed"
 	// FailedRun means that the author ran the task and it failed.
@@ -39,7 +41,7 @@ const (
 
 // JobFacts returns the kinds of facts that concern a whole job.
 func JobFacts() []FactKind {
-	return []FactKind{Committed, Cleared, Stopped, Sampled, Final, Failed, Cancelled, Removed}
+	return []FactKind{Started, Committed, Cleared, Stopped, Sampled, Final, Failed, Cancelled, Removed}
 }
 
 // FailKind is the reason that a run of a task failed.

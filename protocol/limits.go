@@ -162,6 +162,8 @@ const (
 const (
 	// JobProtocol carries the one-way job messages. See Message.
 	JobProtocol = "/meshnode/job/3"
+	// EarlyProtocol is never opened. A node lists it to say that it understands Manifest.Early.
+	EarlyProtocol = "/meshnode/early/1"
 	// JobProtocol2 carries the same messages without spans, for nodes that lack JobProtocol.
 	JobProtocol2 = "/meshnode/job/2"
 	// CallProtocol carries RPCs.

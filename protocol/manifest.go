@@ -71,6 +71,9 @@ type Manifest struct {
 	// After lists the jobs that must succeed before any task starts.
 	After []CID  `cbor:"after,omitempty"`
 	Retry *Retry `cbor:"retry,omitempty"`
+	// Early means that the submitter's node is the job's first coordinator, and may run its tasks
+	// before the commit. A node that ignores this waits for the commit, and at worst repeats tasks.
+	Early bool `cbor:"early,omitempty"`
 	// Chosen lists the nodes that may run the tasks of an at-most-once job.
 	Chosen    []Chosen  `cbor:"chosen,omitempty"`
 	Created   time.Time `cbor:"created"`

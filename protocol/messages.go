@@ -38,6 +38,9 @@ type Turn struct {
 	// Voters is a Bloom filter of the nodes that have already voted on the tasks. Those must not steal
 	// them, because a second run adds no vote.
 	Voters uint64 `cbor:"14,keyasint,omitempty"`
+	// Transfer is how much longer the data of one task would travel if another node ran it. A task
+	// cannot be stolen before it has been queued for that long.
+	Transfer time.Duration `cbor:"15,keyasint,omitempty"`
 }
 
 // Sized is a CID and the size of the content under it.

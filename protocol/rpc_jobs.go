@@ -19,6 +19,7 @@ var (
 	ExplainCall = Call[Explain, ExplainAnswer]{9, "explain"}
 	FindCall    = Call[Find, FindAnswer]{10, "find"}
 	LendCall    = Call[Lend, LendAnswer]{11, "lend"}
+	SecureCall  = Call[JobRef, PlainAnswer]{45, "secure"}
 )
 
 // Short summarizes the under-replicated content.
@@ -151,6 +152,8 @@ type JobRef struct {
 	// Patience is how long the receiver may delay its response while waiting for the job to end. It
 	// applies only to StatusCall.
 	Patience time.Duration `cbor:"6,keyasint,omitempty"`
+	// UntilResult ends that delay as soon as the job has a provisional result.
+	UntilResult bool `cbor:"11,keyasint,omitempty"`
 	// Ended asks for a comparison of ended jobs instead of a status. It applies only to StatusCall.
 	Ended *EndedJobs `cbor:"10,keyasint,omitempty"`
 }
@@ -285,6 +288,9 @@ const (
 	EventFull      EventKind = "full"        // Peer has no free capacity
 	EventSilent    EventKind = "silent"      // Peer did not respond
 	EventAwarded   EventKind = "awarded"     // to Peer
+	EventStayed    EventKind = "stayed"      // on Peer, near its data, for the reason Text
+	EventMoved     EventKind = "moved"       // to Peer, away from its data, for the reason Text
+	EventRecalled  EventKind = "recalled"    // from Peer, which was still waiting for its data: Text
 	EventStarted   EventKind = "started"     // on Peer
 	EventStolen    EventKind = "stolen"      // by Peer, from the first of Peers
 	EventLost      EventKind = "lost"        // Peer no longer holds the task, for the reason Text
@@ -417,6 +423,9 @@ type JobState struct {
 	ItemsDone int `cbor:"51,keyasint,omitempty"`
 	// Removal is the job's Removed fact, if it has one. It is signed, so that any node can act on it.
 	Removal *Signed `cbor:"60,keyasint,omitempty"`
+	// Early is Manifest.Early. Uncommitted means that such a job is open, and depends on its submitter.
+	Early       bool `cbor:"61,keyasint,omitempty"`
+	Uncommitted bool `cbor:"62,keyasint,omitempty"`
 }
 
 // TaskRun describes one run of a task, for the job's log.

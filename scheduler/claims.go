@@ -18,6 +18,8 @@ type claim struct {
 	until     time.Time
 	awarded   time.Time
 	predicted time.Duration // from the award to the task's end
+	moved     bool          // its node is away from its data
+	transfer  time.Duration // expected for the move; for a task at home, for the cheapest one, if any
 	running   bool
 	began     time.Time // when a heartbeat first reported it as running
 }

@@ -240,7 +240,7 @@ func (s *Steward) closeOffers(now time.Time) []Effect {
 		}
 		for _, n := range o.asked {
 			if o.bids[n] == nil {
-				s.askAfter[n] = now.Add(10 * idleWait)
+				s.askAfter[n], s.refused[n] = now.Add(10*idleWait), "it did not respond"
 				s.history.note(now, protocol.Event{Kind: protocol.EventSilent, Tasks: o.keys, Peer: n})
 			}
 		}
@@ -280,14 +280,21 @@ func (s *Steward) award(now time.Time, id uint64) []Effect {
 	// A task may have been claimed or finished since the offer was made.
 	keys := slices.DeleteFunc(slices.Clone(o.keys), func(k protocol.Key) bool { return !s.wants(k, o.backupFor) })
 	var order []*bidder // in the order in which they were first chosen
-	for range keys {
+	g := survey(s, now, o.keys[0], s.plan.eligible(o.keys[0], s.capable(o.keys[0].Stage)))
+	for i := range keys {
+		for _, h := range hands {
+			if i > 0 && !g.admits(h.id) { // each node was admitted for one task when it was asked
+				h.room = 0
+			}
+		}
 		h := s.choose(hands, estimate, s.took[o.keys[0].Stage].n == 0)
 		if h == nil {
 			break
 		}
 		if len(h.ends) == 0 {
-			order = append(order, h)
+			order, h.why = append(order, h), g.explain(h.id)
 		}
+		g.assign(h.id)
 		h.room, h.start = h.room-1, h.start+estimate
 		h.ends = append(h.ends, h.start)
 	}
@@ -297,15 +304,15 @@ func (s *Steward) award(now time.Time, id uint64) []Effect {
 	}
 	var out []Effect
 	for _, h := range hands {
-		a := s.assign(now, o, h, spans[h])
+		a := s.assign(now, o, h, spans[h], g.claim(h.id))
 		a.Reservation = id
 		out = append(out, Send{To: h.id, Message: a})
 	}
 	return out
 }
 
-// assign records a bidder's claims and returns the award to send to it.
-func (s *Steward) assign(now time.Time, o *offer, h *bidder, keys []protocol.Key) *protocol.Award {
+// assign records a bidder's claims, which are based on c, and returns the award to send to it.
+func (s *Steward) assign(now time.Time, o *offer, h *bidder, keys []protocol.Key, c claim) *protocol.Award {
 	stage, claims := o.keys[0].Stage, s.claims
 	if o.backupFor != "" {
 		claims = s.backups
@@ -314,7 +321,9 @@ func (s *Steward) assign(now time.Time, o *offer, h *bidder, keys []protocol.Key
 	if len(keys) == 0 {
 		return a
 	}
-	a.Turn.Voters = voterFilter(s.plan.voters[keys[0]]...)
+	if a.Turn.Voters = voterFilter(s.plan.voters[keys[0]]...); !c.moved {
+		a.Turn.Transfer = c.transfer
+	}
 	if s.plan.Manifest.Stages[stage].IsSource() { // all tasks read the same table of splits
 		a.Common = s.inputs(keys[0])
 	}
@@ -323,9 +332,13 @@ func (s *Steward) assign(now time.Time, o *offer, h *bidder, keys []protocol.Key
 		if a.Tasks[i].Task = k; a.Common == nil {
 			a.Tasks[i].Inputs = s.inputs(k)
 		}
-		claims.set(k, claim{by: h.id, until: now.Add(timeoutsOf(s.plan.Manifest).claim), awarded: now, predicted: h.ends[i]})
+		c.until, c.awarded, c.predicted = now.Add(timeoutsOf(s.plan.Manifest).claim), now, h.ends[i]
+		claims.set(k, c)
 	}
 	s.history.note(now, protocol.Event{Kind: protocol.EventAwarded, Tasks: keys, Peer: h.id})
+	if h.why.Tasks = keys; h.why.Kind != "" && o.backupFor == "" {
+		s.history.note(now, h.why)
+	}
 	return a
 }
 

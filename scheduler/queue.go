@@ -93,6 +93,7 @@ type workItem struct {
 	needs        protocol.Needs
 	grant        alloc.Grant // what it holds while it runs
 	begin, due   time.Duration
+	queued       time.Time  // when it arrived
 	started      time.Time  // when it began to run
 	until        time.Time  // for a stolen task, how long this node still claims it
 	returned     bool       // it was returned while running, and is no longer claimed

@@ -45,7 +45,14 @@ func (l *life) begin() {
 	l.submitter.disk.blocks[l.s.job] = true
 	l.began = l.s.now
 	l.s.each(up, (*simNode).look)
-	l.submitter.submit()
+	switch {
+	case !l.s.m.Early:
+		l.submitter.submit()
+	case l.s.link != nil:
+		l.submitter.startEarly(time.Hour)
+	default:
+		l.submitter.startEarly(l.s.upTo(l.s.span()))
+	}
 }
 
 // maySpare reports whether one more node may fail. Any number may fail before a commit begins.
@@ -176,7 +183,9 @@ func (n *simNode) carrySubmit(x *simNode, a Ask, answer func(Reply)) {
 		s.seen.commits(x, c, verified)
 		x.know()
 		x.add(nil, []protocol.Signed{fact})
-		x.perform(x.steward.Begin(x.now()))
+		if !s.m.Early {
+			x.perform(x.steward.Begin(x.now()))
+		}
 		answer(Reply{})
 	})
 }

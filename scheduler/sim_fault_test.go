@@ -42,6 +42,7 @@ type scenario struct {
 	careful                  bool          // nodes leave only by draining, so no result may be lost
 	faulty                   int           // the first nodes, which return wrong results
 	wrongShare               float64       // of their runs
+	link                     *thinLink     // between the submitter and all others; may be nil
 	random                   bool          // each run of a task has a new result; see lineage
 
 	faults   []func(*sim)

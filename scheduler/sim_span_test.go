@@ -62,13 +62,18 @@ func (n *simNode) runNext(span *simSpan) {
 			}
 		})
 	}
-	n.later(took, func() {
+	ended := func() {
 		if span.done, span.todo = append(span.done, simEnd{e, took}), span.todo[1:]; len(span.todo) > 0 {
 			n.runNext(span)
 		} else {
 			n.collect(span)
 		}
-	})
+	}
+	if began := n.s.now; n.s.link != nil {
+		n.s.link.run(n, e, func() { took = n.s.now.Sub(began); ended() })
+		return
+	}
+	n.later(took, ended)
 }
 
 // collect reports the finished tasks of a span, and recalls the unstarted ones.

@@ -54,6 +54,7 @@ func (n *simNode) perform(effects []Effect) {
 		case Send:
 			if a, award := e.Message.(*protocol.Award); award {
 				n.s.seen.awarded(n, a)
+				n.checkAward(a)
 			}
 			n.s.send(n, e.To, e.Message)
 		case Start:
@@ -225,7 +226,7 @@ func (n *simNode) finish(e Start, took time.Duration) {
 		told()
 		return
 	}
-	if s.m.Stages[e.Task.Stage].Kind == protocol.ConcatStage { // it is copied during settlement, with its parts and their receipts
+	if s.m.Stages[e.Task.Stage].Kind == protocol.ConcatStage || n.plan != nil && n.plan.Uncommitted() { // it is copied during settlement, with its parts and their receipts
 		told()
 		return
 	}

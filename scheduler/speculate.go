@@ -53,11 +53,17 @@ func (s *Steward) speculate(now time.Time) []Effect {
 		}
 		why := fmt.Sprintf("it has run for %s; of the %d finished tasks of its stage, 95%% took less than %s",
 			now.Sub(c.began).Round(time.Millisecond), s.took[k.Stage].n, s.took[k.Stage].quantile(0.95).Round(time.Millisecond))
-		s.history.note(now, protocol.Event{Kind: protocol.EventSpeculate, Tasks: []protocol.Key{k}, Peer: c.by, Text: why})
-		out = append(out, Noted{Job: s.plan.Job, What: "slow task offered again", Task: k, Peer: c.by, Why: why})
-		out = append(out, s.open(now, []protocol.Key{k}, ask, c.by)...)
+		out = append(out, offerBackup(s, now, k, ask, why)...)
 	}
 	return out
+}
+
+// offerBackup offers a second run of the claimed task k to some nodes.
+func offerBackup(s *Steward, now time.Time, k protocol.Key, ask []Node, why string) []Effect {
+	holder := s.claims.of[k].by
+	s.history.note(now, protocol.Event{Kind: protocol.EventSpeculate, Tasks: []protocol.Key{k}, Peer: holder, Text: why})
+	noted := Noted{Job: s.plan.Job, What: "slow task offered again", Task: k, Peer: holder, Why: why}
+	return append([]Effect{noted}, s.open(now, []protocol.Key{k}, ask, holder)...)
 }
 
 // abandonStuck abandons a task's first run when its backup is also far too slow. Both may be stuck,

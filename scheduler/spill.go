@@ -42,7 +42,7 @@ func (s *Steward) Lacks(now time.Time) (protocol.Needs, int) {
 // unplaced returns ready tasks of one stage that are neither claimed nor offered. It leaves out
 // tasks that only combine results, which stay in the job's region.
 func (s *Steward) unplaced() []protocol.Key {
-	if !s.acting || s.plan.Ended() != nil || s.plan.Ledger.Fact(protocol.Committed) == nil {
+	if !s.acting || s.plan.Ended() != nil || !s.plan.mayOffer(s.self) {
 		return nil
 	}
 	keys := s.plan.Ready(maxUnplaced, s.taken)

@@ -15,8 +15,7 @@ func (p *Plan) State() protocol.JobState {
 		Total: p.Manifest.Tasks(), Done: p.Done(), Root: p.Root(),
 		Submitter: p.Manifest.Submitter, Copies: p.Manifest.Copies,
 	}
-	data := &p.Manifest.Stages[DataStage(p.Manifest)]
-	st.Parts, st.Errands = data.Tasks, len(data.Steps) > 0 && data.Steps[len(data.Steps)-1].Errands
+	st.Parts, st.Errands = p.Manifest.Stages[DataStage(p.Manifest)].Tasks, runsCommands(p.Manifest)
 	if st.Errands {
 		st.CommandsDone = p.done[DataStage(p.Manifest)]
 	}
@@ -29,6 +28,12 @@ func (p *Plan) State() protocol.JobState {
 	st.Workers, st.Executions, st.Unwell = p.Ledger.workers(), p.Ledger.executions(), p.failedCommands
 	if c := p.Ledger.Fact(protocol.Committed); c != nil {
 		st.Started, st.Copies = c.At, c.Copies
+	}
+	if f := p.Ledger.Fact(protocol.Started); f != nil {
+		st.Started = f.At
+	}
+	if st.Early = p.Manifest.Early; p.Uncommitted() {
+		st.Uncommitted, st.Copies = p.Ended() == nil, 1
 	}
 	if st.Done > 0 {
 		st.State = protocol.StateRunning

@@ -160,7 +160,9 @@ func (w *Worker) giveHalf(now time.Time, thief peer.ID, number uint64, slots int
 	voter := voterFilter(thief)
 	var fit []int // indexes into the queue
 	for i := range w.queue {
-		if x := &w.queue[i]; !x.needs.Pinned && x.turn.Voters&voter == 0 && node.Can(x.needs) == "" && x.turn.Memory <= has.Memory {
+		x := &w.queue[i]
+		movable := !x.needs.Pinned && now.Sub(x.queued) >= x.turn.Transfer
+		if movable && x.turn.Voters&voter == 0 && node.Can(x.needs) == "" && x.turn.Memory <= has.Memory {
 			fit = append(fit, i)
 		}
 	}
@@ -185,6 +187,7 @@ func (w *Worker) giveHalf(now time.Time, thief peer.ID, number uint64, slots int
 		of := kind{x.job, x.task.Stage, x.turn.Memory, x.turn.Voters}
 		if batches[of] == nil {
 			batches[of] = &protocol.Loot{Number: number, Job: x.job, Turn: x.turn}
+			batches[of].Turn.Transfer = 0 // the tasks have left their data
 			kinds = append(kinds, of)
 		}
 		t := protocol.Awarded{Task: x.task, Inputs: x.inputs}

@@ -48,6 +48,7 @@ type Steward struct {
 	nodes    []Node    // the live nodes, sorted by ID
 	gone     []Node    // the last known state of departed nodes, most recent first
 	members  []peer.ID // the live nodes that may be coordinators
+	byRank   []peer.ID // the first members in the job's rank order
 	stewards []peer.ID
 	ranked   time.Time // when stewards last changed
 	awake    time.Time // this node stays passive until then; see Woke
@@ -70,6 +71,7 @@ type Steward struct {
 	sources   []peer.ID   // the nodes that hold all inputs of the first stage
 	clock     *Clock      // for absolute deadlines; nil means the local clock
 	pace      pace
+	traffic   traffic
 
 	inputRetries  map[protocol.Key]inputBackoff // tasks that could not read an input
 	failedAt      map[protocol.Key]time.Time
@@ -89,7 +91,7 @@ type Steward struct {
 // NewSteward returns the coordinator of a plan's job on node self.
 func NewSteward(plan *Plan, self peer.ID, rng *rand.Rand) *Steward {
 	return &Steward{
-		plan: plan, self: self, rng: rng, once: newOnceState(),
+		plan: plan, self: self, rng: rng, once: newOnceState(), traffic: newTraffic(plan.Manifest),
 		heard: map[peer.ID]time.Time{}, boots: map[peer.ID]uint64{}, runs: map[peer.ID]int{},
 		claims: newClaims(), offers: map[uint64]*offer{},
 		askAfter: map[peer.ID]time.Time{}, refused: map[peer.ID]string{}, unchecked: map[protocol.Key]bool{},
@@ -131,10 +133,10 @@ func (s *Steward) SetNodes(now time.Time, nodes []Node) []Effect {
 	}
 	s.gone = departed(alive, nodes, known, s.gone)
 	if !slices.Equal(ids, s.members) { // ranking hashes every member, and SetNodes is called every second
-		s.members = ids
-		if ranks := Stewards(s.plan.Job, s.plan.Manifest.Copies, ids); !slices.Equal(ranks, s.stewards) {
-			s.stewards, s.ranked = ranks, now
-		}
+		s.members, s.byRank = ids, Stewards(s.plan.Job, s.plan.Manifest.Copies, ids)
+	}
+	if ranks := s.plan.coordinators(s.byRank, s.nodes); !slices.Equal(ranks, s.stewards) {
+		s.stewards, s.ranked = ranks, now
 	}
 	if joined {
 		clear(s.inputRetries) // the new node may have a missing input
@@ -254,8 +256,11 @@ func (s *Steward) Stolen(now time.Time, by peer.ID, m *protocol.Stolen) {
 		if c, held := s.claims.of[k]; held && c.by != m.From {
 			continue
 		}
-		from := append(first(maxHolders, s.claims.of[k].from), m.From)
-		s.claims.set(k, claim{by: by, from: from, until: now.Add(timeoutsOf(s.plan.Manifest).claim), awarded: now})
+		was := s.claims.of[k]
+		c := claim{by: by, from: append(first(maxHolders, was.from), m.From), until: now.Add(timeoutsOf(s.plan.Manifest).claim), awarded: now}
+		c.transfer, c.moved = was.transfer, was.transfer > 0
+		s.claims.set(k, c)
+		s.traffic.anyMoved = s.traffic.anyMoved || c.moved
 		s.history.note(now, protocol.Event{Kind: protocol.EventStolen, Tasks: []protocol.Key{k}, Peer: by, Peers: []peer.ID{m.From}})
 	}
 }
@@ -263,6 +268,7 @@ func (s *Steward) Stolen(now time.Time, by peer.ID, m *protocol.Stolen) {
 // Received handles a receipt that has just entered the ledger. It ends the task's claim, notes that
 // the worker has room, and tells other nodes that run the task to stop.
 func (s *Steward) Received(now time.Time, r *protocol.Receipt) []Effect {
+	s.traffic.finished(now, r, s.claims.of[r.Task].moved && s.claims.of[r.Task].by == r.Worker)
 	for _, claims := range []*claims{s.claims, s.backups} {
 		if c, held := claims.of[r.Task]; held && c.by == r.Worker {
 			if !c.awarded.IsZero() {
@@ -302,13 +308,17 @@ func (s *Steward) FailedRun(now time.Time, by peer.ID, run *protocol.Failure) {
 // result, and offers ready tasks.
 func (s *Steward) Tick(now time.Time) []Effect {
 	out := s.updateRole(now)
-	if !s.acting || now.Before(s.since) || s.plan.Ledger.Fact(protocol.Committed) == nil {
+	if !s.acting || now.Before(s.since) || !s.plan.Manifest.Early && !s.plan.mayOffer(s.self) {
 		return out
 	}
 	if s.plan.Ended() != nil {
 		s.waiting = ""
 		s.history.shorten()
 		return append(out, s.dropOffers()...)
+	}
+	if !s.plan.mayOffer(s.self) && !s.plan.complete() && !s.overdue(now) { // any coordinator may end the job
+		s.waiting = s.plan.awaitingSubmitter()
+		return out
 	}
 	if effects := s.judge(now); effects != nil {
 		return append(out, effects...)
@@ -334,6 +344,7 @@ func (s *Steward) Tick(now time.Time) []Effect {
 	out = append(out, s.checkInputs()...)
 	out = append(out, s.closeOffers(now)...)
 	out = append(out, s.offerReady(now)...)
+	out = append(out, takeBack(s, now)...)
 	return append(out, s.speculate(now)...)
 }
 
@@ -375,7 +386,7 @@ func (s *Steward) stepDown(now time.Time, why string) []Effect {
 }
 
 // Begin lets the coordinator make offers without waiting for a takeover. The job has just been
-// committed, so there are no claims to collect.
+// committed or started early, so there are no claims to collect.
 func (s *Steward) Begin(now time.Time) []Effect {
 	out := s.updateRole(now)
 	s.since = now

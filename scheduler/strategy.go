@@ -11,8 +11,8 @@ import (
 )
 
 // candidates returns the nodes to ask about task k, according to the job's strategy. It leaves out
-// nodes that were just full or refused. It includes nodes on which the task has failed only after no
-// other was available for a while.
+// nodes that were just full or refused, and those that are too far from the task's data. It includes
+// nodes on which the task has failed only after no other was available for a while.
 func (s *Steward) candidates(now time.Time, k protocol.Key, capable []Node) []Node {
 	failed := map[peer.ID]bool{}
 	for _, f := range s.plan.Ledger.Failures(k) {
@@ -29,6 +29,10 @@ func (s *Steward) candidates(now time.Time, k protocol.Key, capable []Node) []No
 		open = fresh
 	} else if len(failed) < len(capable) && now.Sub(s.failedAt[k]) < elsewhereWait {
 		return nil
+	}
+	if len(open) > 0 && len(failed) == 0 {
+		g := survey(s, now, k, capable)
+		open = slices.DeleteFunc(open, func(n Node) bool { return !g.admits(n.ID) })
 	}
 	if home := s.runLocally(k, open, held); home != nil {
 		return home
@@ -178,15 +182,7 @@ type bidder struct {
 	room  int
 	score float64         // lower is better
 	ends  []time.Duration // the predicted end of each assigned task, relative to the award
-}
-
-// missingRate is the assumed speed of fetching inputs, in bytes per nanosecond. That is 100 MB/s,
-// or a gigabit link.
-const missingRate = 0.1
-
-// fetchTime estimates the time to fetch a number of bytes from other nodes.
-func fetchTime(missing float64) time.Duration {
-	return time.Duration(min(missing/missingRate, float64(protocol.MaxEstimate)))
+	why   protocol.Event  // explains the choice of this node, unless its Kind is empty
 }
 
 // expected estimates the run time of task k as the mean of its stage. Until a task of the stage has
@@ -196,15 +192,8 @@ func (s *Steward) expected(k protocol.Key) time.Duration {
 	if s.took[k.Stage].n > 0 {
 		return max(s.took[k.Stage].mean(), time.Millisecond)
 	}
-	reads := 0.0
-	if s.plan.Manifest.Stages[k.Stage].IsSource() {
-		reads = s.plan.splitSize()
-	}
-	for _, dep := range s.plan.dependencies(k) {
-		_, size := s.plan.Result(dep)
-		reads += float64(size / s.plan.readers(k.Stage))
-	}
-	return max(fetchTime(2*reads), time.Millisecond)
+	reads, _ := s.plan.whereabouts(k, s.members)
+	return max(travelTime(2*reads, assumedRate), time.Millisecond)
 }
 
 // bidders returns the nodes that bid for at least one task of an offer.
@@ -219,7 +208,11 @@ func (s *Steward) bidders(o *offer) []*bidder {
 		if k := o.keys[0]; s.plan.Manifest.Stages[k.Stage].IsSource() && len(s.sources) > 0 && !slices.Contains(s.sources, who) {
 			missing += s.plan.splitSize()
 		}
-		h := &bidder{id: who, bid: b, start: b.Start + fetchTime(missing), room: b.Tasks}
+		link := Node{}
+		if at := slices.IndexFunc(s.nodes, func(n Node) bool { return n.ID == who }); at >= 0 {
+			link = s.nodes[at]
+		}
+		h := &bidder{id: who, bid: b, start: b.Start + travelTime(missing, link.rate()), room: b.Tasks}
 		if s.plan.Manifest.Policy.Strategy == protocol.ByLocality {
 			h.score = missing * float64(time.Hour) // bytes first, then time
 		}

@@ -32,6 +32,7 @@ func TestStrategiesChooseWhomToAsk(t *testing.T) {
 		protocol.AtRandom:   func(s *Steward, asked []peer.ID) bool { return len(asked) == protocol.OfferFanout },
 	} {
 		s, now := bidders(strategy)
+		s.plan.Manifest.Bytes = 100 << 10 // cheap enough to move
 		s.Begin(now)
 		for _, o := range s.offers {
 			if !want(s, o.asked) || len(o.asked) != protocol.OfferFanout {
@@ -170,7 +171,7 @@ func TestNowExplainsWaitingTask(t *testing.T) {
 // nodes. One node holds all inputs, and the other has been slow before.
 func TestIdleNodesEachGetOne(t *testing.T) {
 	m := simManifest(2, 0, false)
-	m.Bytes = 2 << 20
+	m.Bytes = 512 << 10
 	for range 20 { // the choice has a random component
 		s, now := aloneSteward(2, m)
 		s.SetSources([]peer.ID{s.nodes[0].ID})

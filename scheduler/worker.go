@@ -222,7 +222,7 @@ func (w *Worker) take(now time.Time, job protocol.CID, tasks []protocol.Awarded,
 			continue
 		}
 		here[t.Task], fresh[t.Task] = true, true
-		x := workItem{job: job, task: t.Task, inputs: t.Inputs, turn: turn, needs: needs(t.Task)}
+		x := workItem{job: job, task: t.Task, inputs: t.Inputs, turn: turn, needs: needs(t.Task), queued: now}
 		if len(x.inputs) == 0 {
 			x.inputs, x.commonInputs = common, true
 		}

@@ -1,0 +1,102 @@
+package scheduler
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// An early job runs before it is committed, so that no input has to cross the network first. Until the
+// commit, only its submitter has the inputs, and only that node offers tasks (rule R23). The other
+// coordinators follow the ledger from the start, and can take over once the job is committed. The
+// submitter stays the first coordinator after the commit, so that the commit interrupts nothing.
+
+const (
+	// commitDelay is how long an early job runs before its inputs are copied. A job that ends sooner is
+	// cheaper to submit again than to protect.
+	commitDelay = 10 * time.Second
+	// cheapCommit is the longest copy that is made at once.
+	cheapCommit = 50 * time.Millisecond
+)
+
+// CommitDelay returns how long to put off the commit of an early job that has so many bytes to copy
+// to some of the nodes.
+func CommitDelay(bytes int64, nodes []Node) time.Duration {
+	rate := float64(assumedRate)
+	for i := range nodes {
+		rate = min(rate, nodes[i].rate())
+	}
+	if travelTime(float64(bytes), rate) <= cheapCommit {
+		return 0
+	}
+	return commitDelay
+}
+
+// Uncommitted reports whether the job is early, and its ledger has no commit.
+func (p *Plan) Uncommitted() bool {
+	return p.Manifest.Early && p.Ledger.Fact(protocol.Committed) == nil
+}
+
+// mayOffer reports whether a coordinator may offer the job's tasks (rules R1 and R23).
+func (p *Plan) mayOffer(coordinator peer.ID) bool {
+	if p.Uncommitted() {
+		return coordinator == p.Manifest.Submitter && p.Ledger.Fact(protocol.Started) != nil
+	}
+	return p.Ledger.Fact(protocol.Committed) != nil
+}
+
+// coordinators returns the job's coordinators, given those by rank and the live nodes. A draining
+// submitter leads only for as long as no other node may.
+func (p *Plan) coordinators(ranked []peer.ID, nodes []Node) []peer.ID {
+	submitter := p.Manifest.Submitter
+	leads := func(n Node) bool { return n.ID == submitter && (n.stores() || p.Uncommitted()) }
+	if !p.Manifest.Early || !slices.ContainsFunc(nodes, leads) {
+		return ranked
+	}
+	return append([]peer.ID{submitter}, slices.DeleteFunc(slices.Clone(ranked), func(id peer.ID) bool { return id == submitter })...)
+}
+
+// awaitingSubmitter explains why another coordinator does not run an uncommitted job.
+func (p *Plan) awaitingSubmitter() string {
+	return fmt.Sprintf("its submitter, node %s, went offline before the job's inputs were copied, and some of its tasks may have run; "+
+		"start that node again, or cancel the job and submit it again", p.Manifest.Submitter)
+}
+
+// InputUse says what a job's inputs may still be needed for.
+type InputUse int
+
+const (
+	// InputsUnused means that the job has ended, and has nothing to retry.
+	InputsUnused InputUse = iota
+	// InputsSpare means that the job has succeeded, but a part of its result could still be lost.
+	InputsSpare
+	// InputsNeeded means that tasks remain, or that commands or items can be retried.
+	InputsNeeded
+)
+
+// InputUse returns the current use of the job's inputs. An early job is committed only while they are
+// needed, so one that succeeds quickly copies nothing but its result.
+func (p *Plan) InputUse() InputUse {
+	end := p.Ended()
+	switch retryable := p.Manifest.Items > 0 || runsCommands(p.Manifest); {
+	case p.Ledger.Fact(protocol.Removed) != nil:
+		return InputsUnused
+	case retryable && (p.failedCommands > 0 || end != nil && end.Kind != protocol.Final):
+		return InputsNeeded
+	case end != nil:
+		return InputsUnused
+	case p.complete():
+		return InputsSpare
+	}
+	return InputsNeeded
+}
+
+// runsCommands reports whether the parts of a job's result are the reports of shell commands.
+func runsCommands(m *protocol.Manifest) bool {
+	steps := m.Stages[DataStage(m)].Steps
+	return len(steps) > 0 && steps[len(steps)-1].Errands
+}

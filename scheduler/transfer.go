@@ -1,0 +1,303 @@
+package scheduler
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// The network is not free: a gigabit link takes longer to carry a byte than most programs take to
+// process it. For each task, the nodes that need the least transfer are its home, and all others are
+// away. A task moves away only if it would finish sooner there than at the end of the queue at home.
+//
+// Until a task of the stage has finished, the time that the first ones have taken so far stands in for
+// their length. A task thus waits at home for about as long as its transfer would take, and then moves,
+// which costs at most twice the better choice (the ski rental problem).
+
+const (
+	// assumedRate is the speed of a link that has not been measured, in bytes per second: a gigabit.
+	assumedRate = 100e6
+	// negligibleTransfer is a time that is not worth avoiding, because an offer takes about as long.
+	negligibleTransfer = 5 * time.Millisecond
+)
+
+// rate returns the speed of the link to the node in bytes per second.
+func (n *Node) rate() float64 { return cmp.Or(n.Rate, assumedRate) }
+
+// travelTime returns how long a link takes for a number of bytes.
+func travelTime(bytes, rate float64) time.Duration {
+	return time.Duration(min(bytes/rate*float64(time.Second), float64(protocol.MaxEstimate)))
+}
+
+// traffic is what a coordinator remembers of its job's transfers.
+type traffic struct {
+	stages []stageTraffic
+	// busy holds the times until which the links to nodes carry the data of moved tasks. The entry
+	// anyNode is for the uplinks of the home nodes, which all moves share.
+	busy map[peer.ID]time.Time
+
+	anyMoved bool      // a claim may be that of a moved task
+	reviewed time.Time // see takeBack
+}
+
+type stageTraffic struct {
+	progressed time.Time // when the stage was first offered, or a task last finished that had not moved
+	output     float64   // the bytes in all results so far
+	atHome     average   // the run times of the tasks that had not moved
+}
+
+func newTraffic(m *protocol.Manifest) traffic {
+	return traffic{stages: make([]stageTraffic, len(m.Stages)), busy: map[peer.ID]time.Time{}}
+}
+
+// finished records a receipt.
+func (t *traffic) finished(now time.Time, r *protocol.Receipt, moved bool) {
+	stage := &t.stages[r.Task.Stage]
+	if stage.output += float64(r.Size); !moved {
+		stage.progressed = now
+		stage.atHome.add(r.Took)
+	}
+}
+
+// route is what it costs to run a task on one node.
+type route struct {
+	in, back time.Duration // to fetch its inputs, and to deliver its result to the node that reads it
+	away     bool
+	measured bool // the link's rate is known
+	slots    int  // the tasks that the node runs at once
+}
+
+// geography holds the routes of one task, and decides which of them pay. Tasks that are offered
+// together are taken to be alike.
+type geography struct {
+	routes    map[peer.ID]route
+	home      []peer.ID
+	homeSlots int
+	least     time.Duration // the transfer at home
+	homeIn    time.Duration // the part of that before the task runs
+	nearest   time.Duration // the least extra transfer of a node that is away, or 0 if none is
+
+	now     time.Time
+	traffic *traffic
+	held    map[peer.ID]int
+	left    int           // the stage's unfinished tasks that have not moved
+	took    time.Duration // the mean run time at home, or 0
+	stalled time.Duration // since the last progress at home
+	shuffle bool          // the next stage waits for the result
+}
+
+// survey returns the geography of task k among some nodes that can run it.
+func survey(s *Steward, now time.Time, k protocol.Key, nodes []Node) *geography {
+	m, stage := s.plan.Manifest, &s.traffic.stages[k.Stage]
+	if stage.progressed.IsZero() {
+		stage.progressed = now
+	}
+	g := &geography{
+		routes: routesOf(s, k, nodes), least: math.MaxInt64, now: now, traffic: &s.traffic, held: s.claimed(),
+		left: m.Stages[k.Stage].Tasks - s.plan.done[k.Stage], took: stage.atHome.mean(), stalled: now.Sub(stage.progressed),
+		shuffle: k.Stage < DataStage(m),
+	}
+	willing := func(n *Node) bool { return s.refused[n.ID] == "" && s.dropped[n.ID] < dropThreshold }
+	for i := range nodes {
+		if r := g.routes[nodes[i].ID]; willing(&nodes[i]) && r.in+r.back < g.least {
+			g.least, g.homeIn = r.in+r.back, r.in
+		}
+	}
+	strategy := m.Policy.WithDefaults().Strategy
+	for i := range nodes {
+		n := &nodes[i]
+		r := g.routes[n.ID]
+		switch extra := r.in + r.back - g.least; {
+		case extra > negligibleTransfer && (strategy == protocol.ByLoad || strategy == protocol.ByLocality):
+			r.away, g.nearest = true, min(cmp.Or(g.nearest, extra), extra)
+			g.routes[n.ID] = r
+			for moved := range s.claims.by[n.ID] {
+				if moved.Stage == k.Stage {
+					g.left--
+				}
+			}
+		case willing(n):
+			g.home = append(g.home, n.ID)
+			g.homeSlots += r.slots
+		}
+	}
+	return g
+}
+
+// routesOf returns the routes of task k. The coordinator knows only the rates of its own links, and
+// takes the slower of two for the link between the other ends.
+func routesOf(s *Steward, k protocol.Key, nodes []Node) map[peer.ID]route {
+	m := s.plan.Manifest
+	total, holds := s.plan.whereabouts(k, s.sources)
+	output := total
+	if n := s.took[k.Stage].n; n > 0 {
+		output = s.traffic.stages[k.Stage].output / float64(n)
+	}
+	source := 0.0 // the rate of the fastest other node that holds a part of the inputs
+	for i := range s.nodes {
+		if n := &s.nodes[i]; holds[n.ID] > 0 && n.ID == s.self {
+			source = math.Inf(1)
+		} else if holds[n.ID] > 0 {
+			source = max(source, n.rate())
+		}
+	}
+	routes, cores := make(map[peer.ID]route, len(nodes)), max(1, NeedsOf(m, k.Stage).Cores)
+	for i := range nodes {
+		n := &nodes[i]
+		r, rate := route{measured: n.Rate > 0, slots: max(1, n.Slots/cores)}, min(n.rate(), cmp.Or(source, assumedRate))
+		if n.ID == s.self {
+			r.measured, rate = true, slowestHolder(s, holds)
+		}
+		r.in = travelTime(total-holds[n.ID], rate)
+		if m.Early && n.ID != m.Submitter && m.Stages[k.Stage].Kind != protocol.ConcatStage { // the user waits there
+			r.back = travelTime(output, n.rate())
+		}
+		routes[n.ID] = r
+	}
+	return routes
+}
+
+// slowestHolder returns the lowest rate of the other nodes that hold a part of a task's inputs.
+func slowestHolder(s *Steward, holds map[peer.ID]float64) float64 {
+	rate := 0.0
+	for i := range s.nodes {
+		if n := &s.nodes[i]; holds[n.ID] > 0 && n.ID != s.self {
+			rate = min(cmp.Or(rate, n.rate()), n.rate())
+		}
+	}
+	return cmp.Or(rate, assumedRate)
+}
+
+// whereabouts returns the bytes that task k reads, and how many of them each node holds. Sources hold the
+// job's inputs, which are left out if there are none.
+func (p *Plan) whereabouts(k protocol.Key, sources []peer.ID) (total float64, holds map[peer.ID]float64) {
+	holds = map[peer.ID]float64{}
+	add := func(bytes float64, holders []peer.ID) {
+		total += bytes
+		for _, id := range holders {
+			holds[id] += bytes
+		}
+	}
+	stage := &p.Manifest.Stages[k.Stage]
+	if stage.IsSource() && len(sources) > 0 {
+		add(p.splitSize(), sources)
+	}
+	deps := p.dependencies(k)
+	sample := first(maxSurveyedInputs, deps)
+	for i := range sample { // evenly spaced, because adjacent tasks run on the same node
+		dep := deps[i*len(deps)/len(sample)]
+		// A concatenation reads only the first block of each part, which is all of a raw one.
+		if result, size := p.Result(dep); size > protocol.MaxInline && (stage.Kind != protocol.ConcatStage || result.Codec() == protocol.CodecRaw) {
+			add(float64(size)/float64(p.readers(k.Stage))*float64(len(deps))/float64(len(sample)), p.Holders(dep, nil))
+		}
+	}
+	return total, holds
+}
+
+// maxSurveyedInputs bounds the inputs of a task from which the places of all are estimated.
+const maxSurveyedInputs = 32
+
+// wait returns how long the last task would wait for a slot at home. If home has stalled, perhaps on the
+// work of other jobs, it is expected to stall for as long again. Its own transfers do not count, because a
+// move would compete with them.
+func (g *geography) wait() time.Duration {
+	rounds := float64(max(0, g.left-1) / max(1, g.homeSlots))
+	fetching := float64(g.homeIn) * float64(max(1, g.homeSlots/max(1, len(g.home))))
+	wait := max(rounds, 1) * (float64(g.stalled) - fetching)
+	if g.took > 0 { // the running tasks are half done
+		wait = max((rounds-0.5)*(float64(g.took)-fetching), float64(g.stalled-g.took))
+	}
+	return time.Duration(min(max(0, wait), math.MaxInt64/2))
+}
+
+// cost returns how much longer the transfers of one more task would take on a node than at home.
+func (g *geography) cost(id peer.ID) time.Duration {
+	r := g.routes[id]
+	queue := max(0, g.traffic.busy[id].Sub(g.now), g.traffic.busy[anyNode].Sub(g.now))
+	return queue + r.in + r.back - g.least
+}
+
+// admits reports whether a node should get one more task. The first move over an unmeasured link is also
+// its measurement, so that one need not pay for the way back.
+func (g *geography) admits(id peer.ID) bool {
+	r := g.routes[id]
+	busy, probed := g.traffic.busy[id]
+	switch {
+	case g.took == 0 && g.nearest > 0 && g.held[id] >= r.slots:
+		return false // a task of unknown length is not queued, so that it can still go elsewhere
+	case !r.away:
+		return true
+	case r.measured:
+	case !probed:
+		return g.cost(id) < g.wait()
+	case busy.After(g.now):
+		return false
+	}
+	return g.pays(r, g.cost(id))
+}
+
+// pays reports whether a route that is away is worth a cost. The result of a shuffle travels only when the
+// next stage asks for it. All slots of the reader then wait, which must cost less than the task saves.
+func (g *geography) pays(r route, cost time.Duration) bool {
+	readerSlots := time.Duration(max(1, g.homeSlots/max(1, len(g.home))))
+	return cost < g.wait() && (!g.shuffle || r.back <= cmp.Or(g.took, g.stalled)/readerSlots)
+}
+
+// assign records that a node gets one more task.
+func (g *geography) assign(id peer.ID) {
+	r := g.routes[id]
+	if g.held[id]++; !r.away {
+		return
+	}
+	fastest := r.in + r.back - g.least
+	for _, other := range g.routes {
+		if other.away {
+			fastest = min(fastest, other.in+other.back-g.least)
+		}
+	}
+	occupy := func(link peer.ID, d time.Duration) {
+		g.traffic.busy[link] = g.now.Add(max(0, g.traffic.busy[link].Sub(g.now)) + d)
+	}
+	occupy(id, r.in+r.back-g.least)
+	occupy(anyNode, fastest/time.Duration(max(1, len(g.home))))
+	g.left--
+	g.traffic.anyMoved = true
+}
+
+// claim returns the part of a claim that describes the route to a node.
+func (g *geography) claim(id peer.ID) claim {
+	if r := g.routes[id]; r.away {
+		return claim{by: id, moved: true, transfer: r.in + r.back}
+	}
+	return claim{by: id, transfer: g.nearest}
+}
+
+// explain returns the event that says why the next task goes to a node, or no event if transfers play no
+// part in that.
+func (g *geography) explain(id peer.ID) protocol.Event {
+	e, transfer := protocol.Event{Kind: protocol.EventStayed, Peer: id}, g.nearest
+	if g.routes[id].away {
+		e.Kind, transfer = protocol.EventMoved, g.cost(id)
+	} else if transfer == 0 || g.anyAdmitted() {
+		return protocol.Event{}
+	}
+	e.Text = fmt.Sprintf("moving a task's data takes about %s, and the wait for a slot near it %s", transfer.Round(time.Millisecond), g.wait().Round(time.Millisecond))
+	if e.Kind == protocol.EventStayed && transfer < g.wait() {
+		e.Text = fmt.Sprintf("the links are busy, or a task's result would travel for longer than the task runs; moving its data takes about %s", transfer.Round(time.Millisecond))
+	}
+	return e
+}
+
+func (g *geography) anyAdmitted() bool {
+	for id, r := range g.routes {
+		if r.away && g.admits(id) {
+			return true
+		}
+	}
+	return false
+}
