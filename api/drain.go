@@ -60,6 +60,8 @@ type DrainStatus struct {
 	// Copies is the lowest number of other nodes that hold any of the held roots.
 	Copies int  `json:"copies"`
 	Left   bool `json:"left"` // the node is now leaving the mesh
+	// Uncommitted counts the attached jobs that cannot continue without this node.
+	Uncommitted int `json:"uncommitted,omitempty"`
 	// Handover is set if DrainOptions.Last was.
 	Handover *Handover `json:"handover,omitempty"`
 }
@@ -69,6 +71,8 @@ func (s *DrainStatus) Undone() string {
 	switch {
 	case s.Short > 0:
 		return fmt.Sprintf("%d of the %d files and results here are not held by enough other nodes: %s", s.Short, s.Roots, s.Why)
+	case s.Uncommitted > 0:
+		return fmt.Sprintf("running jobs whose inputs are only on this node: %d; they continue when it starts again", s.Uncommitted)
 	case s.Phase == DrainData:
 		return fmt.Sprintf("of the %d files and results here, %d are known to be held by enough other nodes", s.Roots, s.Held)
 	case s.Phase == DrainTasks:

@@ -75,6 +75,11 @@ type JobSpec struct {
 	Expire time.Duration `json:"expire,omitempty"`
 	// Keep is how long the result is retained after that. The default is 7 days.
 	Keep time.Duration `json:"keep,omitempty"`
+	// Attached lets the job start before its inputs have been copied, which is much faster if they
+	// are local. The submission may then return while the job still depends on this node and on the
+	// input files; see JobStatus.Uncommitted. Appending to such a file, renaming it or removing it does
+	// no harm, but overwriting it fails the job. In the socket API this is a query parameter.
+	Attached bool `json:"-"`
 }
 
 // Programs returns pointers to all programs of the job.

@@ -61,6 +61,9 @@ type JobStatus struct {
 	// In such a job, CommandsFailed counts the failed items.
 	Items     int `json:"items,omitempty"`
 	ItemsDone int `json:"items_done,omitempty"`
+	// Uncommitted reports that an attached job is open and would not survive the loss of its
+	// submitter's node.
+	Uncommitted bool `json:"uncommitted,omitempty"`
 }
 
 // Peer IDs need custom JSON encoding for two reasons. An empty ID can be encoded but not decoded.

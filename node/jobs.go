@@ -9,9 +9,16 @@ import (
 )
 
 // Submit stores and replicates a job's programs and inputs, and hands the job to its coordinators.
-// When it returns, the job no longer needs this node. It fails with ErrInput and ErrNoCapableNode.
+// When it returns, the job no longer needs this node, unless the spec says that it is attached. It
+// fails with ErrInput and ErrNoCapableNode.
 func (n *Node) Submit(ctx context.Context, spec JobSpec, progress Progress) (protocol.CID, error) {
 	return n.submit.Submit(ctx, spec, progress)
+}
+
+// Detach returns when an attached job of this node no longer reads its local input files, so that they
+// may change. The node then commits the job without further delay. Detach does nothing for other jobs.
+func (n *Node) Detach(ctx context.Context, job protocol.CID) error {
+	return n.submit.Custodian.Detach(ctx, job)
 }
 
 // Plan prepares a job as Submit does, including its inputs, and describes it without submitting it.

@@ -278,8 +278,9 @@ func (n *Node) openJobs() (err error) {
 	}
 	policy.Engine = n.engine
 	server := replica.NewServer(n.replicas, n.engine, n.repair.LocalShortage)
+	custodian := submit.NewCustodian(submit.CustodianConfig{Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Engine: n.engine, Group: n.group, Logger: log})
 	n.drainer = repair.NewDrainer(repair.DrainConfig{
-		Loop: n.repair, Worker: n.engine, Entries: n.entries, Leave: n.stop,
+		Loop: n.repair, Worker: n.engine, Submitter: custodian, Entries: n.entries, Leave: n.stop,
 		Processes: func() int { return n.calls.Processes() }, // n.calls is set below
 		Quiesce:   func(ctx context.Context) error { return cmp.Or(server.Quiesce(ctx), n.content.AdoptLegacy(ctx)) },
 	})
@@ -287,8 +288,7 @@ func (n *Node) openJobs() (err error) {
 	n.jobs = client.New(client.Config{Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Local: n.engine, Group: n.group, Logger: log})
 	n.submit = &submit.Service{
 		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Importer: n.content, Runnable: n.engine.Runnable, Scratch: c.path(scratchFolder), Logger: log,
-		Secrets:  n.secrets,
-		JobState: jobState,
+		Secrets: n.secrets, JobState: jobState, Custodian: custodian,
 		Glob: func(ctx context.Context, pattern string) ([]FileInfo, error) {
 			files, _, err := meshfs.Glob(ctx, n.files, pattern)
 			return files, err
@@ -314,6 +314,7 @@ func (n *Node) startServices() error {
 	for _, service := range []func(context.Context){n.engine.Run, n.entries.Run, n.repair.Run, n.collector.Run, n.checker.Run, n.pause.Run} {
 		n.group.Run(service)
 	}
+	n.group.Run(n.submit.Custodian.Resume)
 	n.group.Run(n.batch.Run)
 	n.group.Run(n.checkpoints.Run)
 	n.group.Run(func(ctx context.Context) {

@@ -19,16 +19,10 @@ const KeyFolder = "mesh"
 // file that is too large does not fill the disk. It refuses a node's keys with api.ErrInput, because
 // every member could read them.
 func (s *Service) Import(ctx context.Context, hold *storage.Hold, path string, progress api.Progress) (storage.Imported, error) {
-	return s.ImportFunc(ctx, hold, path, progress, nil)
-}
-
-// ImportFunc is like Import, and calls stored, unless it is nil, with each block that is new to this
-// node. The calls may be concurrent.
-func (s *Service) ImportFunc(ctx context.Context, hold *storage.Hold, path string, progress api.Progress, stored func(c protocol.CID, size int)) (storage.Imported, error) {
 	if err := refuseKeys(ctx, path); err != nil {
 		return storage.Imported{}, err
 	}
-	return s.importAny(ctx, hold, path, withoutTotal(progress), stored)
+	return s.importAny(ctx, hold, path, withoutTotal(progress))
 }
 
 // ImportInPlace is like Import, but leaves the content of large files where it is. See
@@ -62,9 +56,8 @@ func withoutTotal(progress api.Progress) func(int64) {
 	return func(done int64) { progress(done, 0) }
 }
 
-func (s *Service) importAny(ctx context.Context, hold *storage.Hold, path string, progress func(int64), stored func(protocol.CID, int)) (storage.Imported, error) {
+func (s *Service) importAny(ctx context.Context, hold *storage.Hold, path string, progress func(int64)) (storage.Imported, error) {
 	staged := s.stage(hold)
-	staged.stored = stored
 	imported, err := storage.Import(ctx, staged, path, progress)
 	if err != nil {
 		staged.rollBack(ctx)
@@ -85,7 +78,6 @@ func keyError(key string) error {
 type staging struct {
 	service *Service
 	hold    *storage.Hold
-	stored  func(c protocol.CID, size int) // may be nil
 
 	mu    sync.Mutex
 	added []protocol.CID
@@ -100,7 +92,7 @@ func (s *staging) Adder() storage.Putter { return s }
 func (s *staging) Add(ctx context.Context, codec uint64, data []byte) (protocol.CID, error) {
 	c, isNew, err := s.hold.AddNew(ctx, codec, data)
 	if err == nil && isNew {
-		s.record(c, len(data))
+		s.record(c)
 	}
 	return c, err
 }
@@ -109,7 +101,7 @@ func (s *staging) Add(ctx context.Context, codec uint64, data []byte) (protocol.
 func (s *staging) Put(ctx context.Context, c protocol.CID, data []byte) error {
 	isNew, err := s.hold.PutNew(ctx, c, data)
 	if err == nil && isNew {
-		s.record(c, len(data))
+		s.record(c)
 	}
 	return err
 }
@@ -119,10 +111,7 @@ func (s *staging) Get(ctx context.Context, c protocol.CID) ([]byte, error) {
 	return s.service.store.Get(ctx, c)
 }
 
-func (s *staging) record(c protocol.CID, size int) {
-	if s.stored != nil {
-		s.stored(c, size)
-	}
+func (s *staging) record(c protocol.CID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.added = append(s.added, c)

@@ -34,7 +34,7 @@ func (TreeStorage) Explain(root protocol.CID, err error) error { return replica.
 
 // Import implements meshfs.Content.
 func (t TreeStorage) Import(ctx context.Context, hold *storage.Hold, path string, progress func(int64)) (storage.Imported, error) {
-	return t.s.importAny(ctx, hold, path, progress, nil)
+	return t.s.importAny(ctx, hold, path, progress)
 }
 
 // CheckImport implements meshfs.Content.

@@ -54,11 +54,20 @@ type Entries interface {
 	HandAll(ctx context.Context) error
 }
 
+// Submitter has custody of the jobs that this node has started before their commit.
+type Submitter interface {
+	// DetachAll copies their input files into the store, so that a restart can continue them.
+	DetachAll(ctx context.Context)
+	// CommitAll waits for an attempt to commit each of them, and returns the number that remain.
+	CommitAll(ctx context.Context) (uncommitted int)
+}
+
 // DrainConfig holds the dependencies of a Drainer. Every field is required.
 type DrainConfig struct {
-	Loop    *Loop
-	Worker  Worker
-	Entries Entries
+	Loop      *Loop
+	Worker    Worker
+	Entries   Entries
+	Submitter Submitter
 	// Processes counts the running workers of calls that cannot be repeated on another node. A drain
 	// waits for them as it does for tasks.
 	Processes func() int
@@ -125,6 +134,7 @@ func (d *Drainer) Drain(ctx context.Context, o api.DrainOptions, report func(api
 	}
 	run := &drain{Drainer: d, options: o, report: report, status: api.DrainStatus{Phase: api.DrainTasks}, roots: map[protocol.CID]*drainedRoot{}}
 	err = run.run(ctx)
+	run.status.Uncommitted = d.Submitter.CommitAll(ctx) // after the data, which may have no other copy
 	run.finishHandover()
 	if err == nil && run.status.Undone() != "" {
 		err = fmt.Errorf("%w: %s", api.ErrNotDrained, run.status.Undone())
@@ -188,6 +198,7 @@ func (d *drain) run(ctx context.Context) error {
 		return err
 	}
 	d.enter(api.DrainTasks)
+	d.Submitter.DetachAll(ctx)
 	if err := d.await(ctx, func() bool { return d.status.Running == 0 }); err != nil {
 		return err
 	}

@@ -63,7 +63,7 @@ func start(t *testing.T, size int) *region {
 			Config: cfg, Retention: idle{}, Pins: idle{}, Entries: r, Named: func(context.Context) ([]protocol.CID, error) { return nil, nil },
 		})
 		n.drainer = NewDrainer(DrainConfig{
-			Loop: n.loop, Worker: worker{r}, Entries: r, Quiesce: n.Serve().Quiesce, Leave: func() { r.departed = true },
+			Loop: n.loop, Worker: worker{r}, Submitter: noCustody{}, Entries: r, Quiesce: n.Serve().Quiesce, Leave: func() { r.departed = true },
 			Processes: func() int { return 0 },
 		})
 		m.Run(n.loop.Run)
@@ -187,3 +187,9 @@ func (idle) ExpirePins(context.Context) error                        { return ni
 func (idle) ProtectLegacy(context.Context, func(context.Context, map[protocol.CID]bool)) error {
 	return nil
 }
+
+// noCustody is a Submitter without early jobs.
+type noCustody struct{}
+
+func (noCustody) DetachAll(context.Context)     {}
+func (noCustody) CommitAll(context.Context) int { return 0 }

@@ -49,7 +49,7 @@ type Config struct {
 	Cluster  *cluster.Cluster
 	Store    *storage.Store
 	Replicas *replica.Service
-	Importer submit.Importer
+	Importer submit.FileImporter
 	Runner   *task.Runner
 	Secrets  *secret.Store
 	NewSlot  func(caller scheduler.Caller, immediate bool) *engine.Slot

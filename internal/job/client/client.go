@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -30,7 +31,7 @@ import (
 // Local is this node's own knowledge of jobs; see engine.Engine.
 type Local interface {
 	AwaitResumed(ctx context.Context) error
-	AwaitEnd(ctx context.Context, job protocol.CID, timeout time.Duration)
+	AwaitMilestone(ctx context.Context, job protocol.CID, untilResult bool, timeout time.Duration)
 	Compare(ctx context.Context, ended []protocol.JobVersion) (*protocol.Comparison, error)
 	Home(job protocol.CID) (region string, known bool)
 	State(ctx context.Context, job protocol.CID) *protocol.JobState
@@ -138,6 +139,24 @@ func (c *Client) manifest(ctx context.Context, s protocol.JobState) (*protocol.M
 // stewards returns the nodes that should be a job's coordinators.
 func (c *Client) stewards(region string, job protocol.CID) []peer.ID {
 	return scheduler.Stewards(job, protocol.DefaultCopies, c.cluster.StoringIn(region))
+}
+
+// stewardsOf is like stewards, but puts the live submitter of an early job first.
+func (c *Client) stewardsOf(s protocol.JobState) []peer.ID {
+	ranked := c.stewards(s.Region, s.Job)
+	switch {
+	case c.leads(&s):
+		return []peer.ID{s.Submitter}
+	case !s.Early || !slices.Contains(c.cluster.Alive(), s.Submitter):
+		return ranked
+	}
+	return append([]peer.ID{s.Submitter}, slices.DeleteFunc(ranked, func(id peer.ID) bool { return id == s.Submitter })...)
+}
+
+// leads reports whether this node is the only one that may run a job. The others then know nothing
+// more about it, and asking them would take long on a busy link.
+func (c *Client) leads(s *protocol.JobState) bool {
+	return s != nil && s.Uncommitted && s.Submitter == c.cluster.ID()
 }
 
 // detailWait returns the timeout of a query for a job's runs or history. The node may first have to

@@ -103,8 +103,8 @@ func (c *Client) newFollower(ctx context.Context, job protocol.CID, stage string
 // poll returns new runs from the first coordinator that responds, preferably this node. With all, it
 // asks every coordinator, and after the job's end every node, until it has all remaining tasks.
 func (f *follower) poll(ctx context.Context, all bool) []protocol.TaskRun {
-	nodes := f.stewards(f.state.Region, f.state.Job)
-	if self := slices.Index(nodes, f.cluster.ID()); self > 0 {
+	nodes := f.stewardsOf(f.state)
+	if self := slices.Index(nodes, f.cluster.ID()); self > 0 && !f.state.Early {
 		nodes[0], nodes[self] = nodes[self], nodes[0]
 	}
 	if f.state.State.Ended() { // other nodes come last, because they may not know that a run was replaced

@@ -17,10 +17,10 @@ import (
 // fakeLocal is the jobs that one node knows, newest first.
 type fakeLocal []protocol.JobState
 
-func (fakeLocal) AwaitResumed(context.Context) error                    { return nil }
-func (fakeLocal) AwaitEnd(context.Context, protocol.CID, time.Duration) {}
-func (fakeLocal) Home(protocol.CID) (string, bool)                      { return "", false }
-func (fakeLocal) Stalled(context.Context) []protocol.JobState           { return nil }
+func (fakeLocal) AwaitResumed(context.Context) error                                { return nil }
+func (fakeLocal) AwaitMilestone(context.Context, protocol.CID, bool, time.Duration) {}
+func (fakeLocal) Home(protocol.CID) (string, bool)                                  { return "", false }
+func (fakeLocal) Stalled(context.Context) []protocol.JobState                       { return nil }
 
 func (fakeLocal) Compare(context.Context, []protocol.JobVersion) (*protocol.Comparison, error) {
 	return nil, nil

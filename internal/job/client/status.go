@@ -141,7 +141,16 @@ func (c *Client) askStewards(ctx context.Context, region string, job protocol.CI
 	if err := c.cluster.LearnRegion(ctx, region); err != nil {
 		return nil
 	}
-	s, _ := c.ask(ctx, c.stewards(region, job), job, stewardsWait)
+	local, asked := c.local.State(ctx, job), c.stewards(region, job)
+	if c.leads(local) {
+		return local
+	}
+	s, _ := c.ask(ctx, asked, job, stewardsWait)
+	if s != nil && s.Early && !slices.Contains(asked, s.Submitter) && slices.Contains(c.cluster.Alive(), s.Submitter) {
+		if first, _ := c.ask(ctx, []peer.ID{s.Submitter}, job, stewardsWait); first != nil {
+			s = merge(first, s)
+		}
+	}
 	return s
 }
 
@@ -186,7 +195,7 @@ func (c *Client) serveStatus(ctx context.Context, _ peer.ID, q *protocol.JobRef)
 		compared, err := c.local.Compare(ctx, q.Ended.Jobs)
 		return &protocol.StatusAnswer{Compared: compared}, err
 	}
-	c.local.AwaitEnd(ctx, q.Job, q.Patience)
+	c.local.AwaitMilestone(ctx, q.Job, q.UntilResult, q.Patience)
 	if !q.Wide {
 		return &protocol.StatusAnswer{Status: c.local.State(ctx, q.Job)}, nil
 	}
@@ -248,7 +257,7 @@ func statusOf(s protocol.JobState) api.JobStatus {
 		Policy: s.Policy.WithDefaults(), Shards: 1, Ambiguous: s.Ambiguous, Distrusted: s.Distrusted,
 		CopiesWanted: s.Wanted, Mode: s.Mode, Require: s.Require, Region: s.Region,
 		Commands: s.Errands, RetryOf: s.RetryOf, CommandsFailed: s.Unwell, CommandsDone: s.CommandsDone,
-		Items: s.Items, ItemsDone: s.ItemsDone,
+		Items: s.Items, ItemsDone: s.ItemsDone, Uncommitted: s.Uncommitted,
 		Started: optional(s.Started), Finished: optional(s.Finished), RunUntil: optional(s.RunUntil),
 	}
 	if s.Errands && s.CommandsDone == 0 { // coordinators of earlier releases do not report it
@@ -278,11 +287,11 @@ func (c *Client) Wait(ctx context.Context, job protocol.CID, report func(api.Job
 			st = last
 		}
 		if !st.State.Ended() {
-			if st.State != last.State || st.Done != last.Done || st.Running != last.Running || st.Queued != last.Queued || st.Waiting != last.Waiting {
+			if progressed(last, st) {
 				report(st)
 			}
 			last = st
-			if final := c.longPoll(ctx, job, st.Stewards, min(max(minPoll, time.Since(began)/10), maxPoll)); final != nil {
+			if final := c.longPoll(ctx, job, st, min(max(minPoll, time.Since(began)/10), maxPoll)); final != nil {
 				st = statusOf(*final)
 			}
 		}
@@ -296,15 +305,26 @@ func (c *Client) Wait(ctx context.Context, job protocol.CID, report func(api.Job
 	}
 }
 
-// longPoll waits for the delay. It returns early, with the job's state, if the first coordinator
-// reports that the job is final.
-func (c *Client) longPoll(ctx context.Context, job protocol.CID, stewards []peer.ID, delay time.Duration) *protocol.JobState {
+// progressed reports whether a waiter is told of the change from one status to another.
+func progressed(a, b api.JobStatus) bool {
+	return a.State != b.State || a.Done != b.Done || a.Running != b.Running || a.Queued != b.Queued ||
+		a.Waiting != b.Waiting || a.Uncommitted != b.Uncommitted
+}
+
+// longPoll waits for the delay. It returns early if the first coordinator reports a result that is not
+// in the last status, and with the job's state if that is final.
+func (c *Client) longPoll(ctx context.Context, job protocol.CID, last api.JobStatus, delay time.Duration) *protocol.JobState {
 	deadline := time.Now().Add(delay)
-	if len(stewards) > 0 {
-		delay = min(max(delay, longPollTrips*c.cluster.RoundTrip(stewards[0])), maxPoll)
-		a, err := rpc.Ask(ctx, c.cluster.Wire, stewards[0], protocol.StatusCall, &protocol.JobRef{Job: job, Patience: delay}, delay+cluster.StragglerWait)
-		if err == nil && a.Status != nil && a.Status.Job == job && c.rememberIfFinal(*a.Status) {
+	if len(last.Stewards) > 0 {
+		first := last.Stewards[0]
+		q := &protocol.JobRef{Job: job, UntilResult: !last.Root.Defined()}
+		q.Patience = min(max(delay, longPollTrips*c.cluster.RoundTrip(first)), maxPoll)
+		switch a, err := rpc.Ask(ctx, c.cluster.Wire, first, protocol.StatusCall, q, q.Patience+cluster.StragglerWait); {
+		case err != nil || a.Status == nil || a.Status.Job != job:
+		case c.rememberIfFinal(*a.Status):
 			return a.Status
+		case q.UntilResult && a.Status.Root.Defined():
+			return nil
 		}
 	}
 	lifetime.Sleep(ctx, time.Until(deadline))

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,29 +25,39 @@ import (
 // capabilities, before it concludes that none can run a job.
 const capableWait = time.Second
 
+// admit checks that a new job may run, and stores its manifest.
+func (e *Engine) admit(ctx context.Context, doc []byte) (protocol.CID, *protocol.Manifest, error) {
+	m, err := protocol.OpenManifest(doc)
+	if err != nil {
+		return "", nil, err
+	}
+	id := protocol.JobID(doc)
+	if e.life(m) != scheduler.Running {
+		err := fmt.Errorf("job %s had to finish by %s; submit the work again as a new job", id, m.RunUntil.Format(time.RFC3339))
+		return "", nil, cluster.WithCause(api.RefusedExpired, err)
+	}
+	if err := e.Cluster.MaySubmit(m.Submitter); err != nil {
+		return "", nil, err
+	}
+	if err := e.Store.Put(ctx, id, doc); err != nil {
+		return "", nil, fmt.Errorf("storing the manifest: %w", err)
+	}
+	return id, m, nil
+}
+
 // commit makes a submitted job independent of its submitter and starts it (rule R1). It replicates
 // the job's inputs and manifest, and has the other coordinators record the commit. It returns the
 // number of copies with which the job runs.
 func (e *Engine) commit(ctx context.Context, doc []byte) (copies int, err error) {
-	m, err := protocol.OpenManifest(doc)
+	id, m, err := e.admit(ctx, doc)
 	if err != nil {
 		return 0, err
-	}
-	id := protocol.JobID(doc)
-	if e.life(m) != scheduler.Running {
-		return 0, cluster.WithCause(api.RefusedExpired, fmt.Errorf("job %s had to finish by %s; submit the work again as a new job", id, m.RunUntil.Format(time.RFC3339)))
-	}
-	if err := e.Cluster.MaySubmit(m.Submitter); err != nil {
-		return 0, err
-	}
-	if err := e.Store.Put(ctx, id, doc); err != nil {
-		return 0, fmt.Errorf("storing the manifest: %w", err)
 	}
 	// The submitter has already asked the nodes that rank before this one, without success.
 	ranked := scheduler.Rank(string(id), e.Cluster.Storing())
 	silent := slices.Clone(ranked[:max(0, slices.Index(ranked, e.id))])
 	silent = append(silent, e.Cluster.Discover(ctx, silent...)...)
-	if !m.Policy.WaitForNode { // otherwise the submitter has checked, and may know other absent nodes
+	if !m.Policy.WaitForNode && !m.Early { // otherwise the submitter has checked, and may know other absent nodes
 		if err := e.Runnable(ctx, m); err != nil {
 			return 0, err
 		}
@@ -117,14 +128,15 @@ func (c *commit) ask(ctx context.Context, a scheduler.Ask) (scheduler.Reply, err
 	return c.Replicas.Asker(replica.Placement{Until: c.until, For: c.job})(ctx, a)
 }
 
-// begin records a commit and starts offering the job's tasks. Sources hold all its inputs.
+// begin records a commit or an early start, and starts offering the job's tasks. Sources hold all its
+// inputs.
 func (e *Engine) begin(ctx context.Context, fact ledger.Fact, sources []peer.ID) error {
-	return e.recordCommit(ctx, fact.Body.Job, func(now time.Time, j *job) {
+	return e.record(ctx, fact.Body.Job, fact.Body.Kind, func(now time.Time, j *job) {
 		j.located = now
 		j.steward.SetSources(sources)
 		// Another coordinator may have sent this very fact back already.
-		known := j.plan.Ledger.Fact(protocol.Committed)
-		first := known == nil || known.By == e.id && known.At.Unix() == fact.Body.At.Unix()
+		known := cmp.Or(j.plan.Ledger.Fact(protocol.Started), j.plan.Ledger.Fact(protocol.Committed))
+		first := known == nil || known.Kind == fact.Body.Kind && known.By == e.id && known.At.Unix() == fact.Body.At.Unix()
 		e.loop.add(now, j, ledger.Batch{Facts: []ledger.Fact{fact}})
 		if first {
 			e.loop.perform(now, j.steward.Begin(now))
@@ -151,20 +163,20 @@ func (e *Engine) acceptCommit(ctx context.Context, q *protocol.Commit) error {
 	if err != nil {
 		return err
 	}
-	return e.recordCommit(ctx, id, func(now time.Time, j *job) { e.loop.add(now, j, b) })
+	return e.record(ctx, id, protocol.Committed, func(now time.Time, j *job) { e.loop.add(now, j, b) })
 }
 
-// recordCommit calls add in the loop, and fails unless the commit is then on disk. Otherwise the job
-// would not survive a restart.
-func (e *Engine) recordCommit(ctx context.Context, id protocol.CID, add func(time.Time, *job)) error {
+// record calls add in the loop, and fails unless a fact of the given kind is then on disk. Otherwise
+// the job would not survive a restart.
+func (e *Engine) record(ctx context.Context, id protocol.CID, kind protocol.FactKind, add func(time.Time, *job)) error {
 	if err := e.ensureJob(ctx, id, e.id); err != nil {
 		return err
 	}
 	err := fmt.Errorf("job %s was not accepted: it has expired, or this node is stopping", id)
 	e.withJob(ctx, id, func(now time.Time, j *job) {
 		add(now, j)
-		if err = nil; !e.loop.durable(j, protocol.Committed) {
-			err = errNotWritten("the commit", id)
+		if err = nil; !e.loop.durable(j, kind) {
+			err = errNotWritten("the start", id)
 		}
 	})
 	return err

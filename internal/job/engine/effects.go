@@ -179,6 +179,7 @@ func (l *loop) checkResults(e scheduler.Check) {
 			if !j.ended {
 				l.perform(now, j.steward.Tick(now))
 			}
+			j.noteMilestone()
 		}
 	})
 }

@@ -53,6 +53,10 @@ type outcome struct {
 	canceled bool
 	failure  *protocol.Failure
 
+	// uncommitted means that the job still depends on its submitter, so a copy of the result would
+	// delay the job without making it safe.
+	uncommitted bool
+
 	peak int64 // the memory that the run used, or needed
 
 	memoKey *protocol.EntryName // under which to memoize the result, or nil
@@ -286,6 +290,9 @@ func (x *executor) replicate(ctx context.Context, o outcome, receipt protocol.Si
 	defer x.Store.Guard(q.Roots)() // the ledger keeps them only once the receipt is published
 	plan := scheduler.CopiesOf(r.Job, m, r.Task, r.Size, r.Took)
 	targets, copies := plan.Targets(x.id, x.Cluster.StoringIn(x.Cluster.Home(m))), plan.Count
+	if o.uncommitted {
+		copies = 0
+	}
 	if len(o.holders) > 0 { // a reused result stays where it is, and this node has no copy to count
 		targets = append(slices.Clone(o.holders), slices.DeleteFunc(targets, func(id peer.ID) bool { return slices.Contains(o.holders, id) })...)
 		q.Sources = append(q.Sources, o.holders[:min(len(o.holders), protocol.MaxCopies)]...)

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"errors"
 	"iter"
 	"maps"
@@ -43,8 +44,10 @@ type job struct {
 	checking  map[protocol.Key]bool
 	scratch   *storage.Scratch // see scratchOf
 
+	inCustody bool // this node has started the job early, and its commit has not returned
+	milestone milestone
+
 	ended       bool
-	over        chan struct{} // closed when it ends
 	resendUntil time.Time
 	used        time.Time
 	archived    bool // the archive has a current summary
@@ -55,6 +58,7 @@ func (j *job) state(now time.Time) protocol.JobState {
 	st, m := j.steward.State(now), j.plan.Manifest
 	st.Bytes, st.Policy, st.RunUntil = m.Bytes, m.Policy, m.RunUntil
 	st.Wanted, st.Mode, st.Require, st.Region = m.Copies, m.Mode, m.Require, j.home
+	st.Uncommitted = st.Uncommitted || j.inCustody && !j.ended
 	done, total := 0, 0
 	for i := range m.Stages {
 		if m.Stages[i].IsSource() {
@@ -85,7 +89,7 @@ func (j *job) outcome() *ledger.Outcome {
 
 // started returns the time by which jobs are listed.
 func (j *job) started() time.Time {
-	if f := j.plan.Ledger.Fact(protocol.Committed); f != nil {
+	if f := cmp.Or(j.plan.Ledger.Fact(protocol.Started), j.plan.Ledger.Fact(protocol.Committed)); f != nil {
 		return f.At
 	}
 	return j.plan.Manifest.Created
@@ -106,7 +110,7 @@ func (l *loop) openJobs() iter.Seq[*job] {
 func (l *loop) newJob(now time.Time, id protocol.CID, m *protocol.Manifest) *job {
 	j := &job{
 		home: l.Cluster.Home(m), plan: scheduler.NewPlan(id, m),
-		checking: map[protocol.Key]bool{}, over: make(chan struct{}), used: now,
+		checking: map[protocol.Key]bool{}, milestone: milestone{next: make(chan struct{})}, used: now,
 	}
 	j.steward = scheduler.NewSteward(j.plan, l.id, newRand())
 	j.steward.SetClock(l.clock)
@@ -231,6 +235,7 @@ func (l *loop) merge(now time.Time, j *job, b ledger.Batch, fromDisk bool) {
 		}
 		l.noteVersion(j)
 	}
+	j.noteMilestone()
 }
 
 // write stores new records, or queues them in order if the disk refuses.
@@ -259,7 +264,6 @@ func (l *loop) end(now time.Time, j *job) {
 	l.perform(now, j.steward.Tick(now)) // frees reservations
 	j.ended, j.resendUntil = true, now.Add(resendFor)
 	delete(l.open, id)
-	close(j.over)
 	l.perform(now, l.worker.Drop(id))
 	l.freeScratch(j)
 	if j.archived {

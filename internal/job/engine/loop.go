@@ -218,7 +218,7 @@ func (l *loop) tick(now time.Time) {
 			j.announced = now
 			l.announce(j)
 		}
-		if j.steward.Acting() && now.Sub(j.located) >= locateEvery {
+		if j.steward.Acting() && !j.inCustody && now.Sub(j.located) >= locateEvery {
 			unlocated = append(unlocated, j)
 		}
 	}

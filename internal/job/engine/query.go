@@ -48,20 +48,21 @@ func (l *loop) stateOf(now time.Time, id protocol.CID) *protocol.JobState {
 	return &st
 }
 
-// AwaitEnd returns when a job that is open on this node ends, or after the timeout.
-func (e *Engine) AwaitEnd(ctx context.Context, id protocol.CID, timeout time.Duration) {
-	var over chan struct{}
+// AwaitMilestone returns when a job that is open on this node gets its result, becomes independent of
+// this node or ends, or after the timeout. With untilResult, it returns at once if there is a result.
+func (e *Engine) AwaitMilestone(ctx context.Context, id protocol.CID, untilResult bool, timeout time.Duration) {
+	var next chan struct{}
 	if timeout > 0 {
 		e.loop.do(ctx, func(time.Time) {
-			if j := e.loop.open[id]; j != nil {
-				over = j.over
+			if j := e.loop.open[id]; j != nil && !(untilResult && j.milestone.hasResult) {
+				next = j.milestone.next
 			}
 		})
 	}
-	if over != nil {
+	if next != nil {
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
-		lifetime.Await(ctx, over)
+		lifetime.Await(ctx, next)
 	}
 }
 

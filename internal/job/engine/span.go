@@ -107,8 +107,10 @@ func (l *loop) collectSpan(now time.Time, s *span) {
 		}
 		l.perform(now, l.worker.Recalled(now, s.job, todo[0].Task))
 	}
-	results := done[:0]
+	j := l.jobs[s.job]
+	results, uncommitted := done[:0], j != nil && j.plan.Uncommitted() && l.Cluster.IsLocal(j.home)
 	for _, o := range done {
+		o.uncommitted = uncommitted
 		switch {
 		case o.canceled:
 			l.worker.Told(s.job, o.receipt.Task)

@@ -24,8 +24,8 @@ type verifier struct{ *deps }
 // factRoles maps each kind of fact to the role that its signer needs. The right to cancel depends on
 // the job; see mayCancel.
 var factRoles = map[protocol.FactKind]string{
-	protocol.FailedRun: protocol.RoleWork,
-	protocol.Sampled:   protocol.RoleStore, protocol.Lost: protocol.RoleStore, protocol.Cleared: protocol.RoleStore,
+	protocol.FailedRun: protocol.RoleWork, protocol.Started: protocol.RoleStore,
+	protocol.Sampled: protocol.RoleStore, protocol.Lost: protocol.RoleStore, protocol.Cleared: protocol.RoleStore,
 	protocol.Committed: protocol.RoleStore, protocol.Final: protocol.RoleStore, protocol.Failed: protocol.RoleStore,
 }
 
@@ -123,6 +123,10 @@ func (v verifier) hasTask(m *protocol.Manifest, k protocol.Key) bool {
 func (v verifier) allowsFact(m *protocol.Manifest, f *protocol.Fact) bool {
 	if byUser(f.Kind) && !v.mayCancel(f.By, m) {
 		v.Cluster.Refuse(api.RefusedCancel)
+		return false
+	}
+	if f.Kind == protocol.Started && (!m.Early || f.By != m.Submitter) {
+		v.Cluster.Refuse(api.RefusedSigner)
 		return false
 	}
 	return f.Run == nil || v.hasTask(m, f.Run.Task)

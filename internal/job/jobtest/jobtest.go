@@ -52,9 +52,9 @@ func (Importer) Import(ctx context.Context, hold *storage.Hold, path string, _ a
 	return storage.Import(ctx, hold, path, nil)
 }
 
-// ImportFunc is like Import, and reports no blocks.
-func (i Importer) ImportFunc(ctx context.Context, hold *storage.Hold, path string, _ api.Progress, _ func(protocol.CID, int)) (storage.Imported, error) {
-	return i.Import(ctx, hold, path, nil)
+// ImportInPlace is like Import, but leaves the content of large files where it is.
+func (Importer) ImportInPlace(ctx context.Context, hold *storage.Hold, path string, _ api.Progress) (storage.Imported, error) {
+	return storage.ImportInPlace(ctx, hold, hold, path, nil)
 }
 
 // Spec returns a job that applies a function to one small file.

@@ -85,6 +85,12 @@ type jobData struct {
 	now      time.Time
 }
 
+// uncommitted reports whether the job has started early and was not committed. Its inputs then have no
+// copies to repair.
+func (j jobData) uncommitted() bool {
+	return j.manifest.Early && !slices.ContainsFunc(j.records.Facts, func(f ledger.Fact) bool { return f.Body.Kind == protocol.Committed })
+}
+
 // items returns the job's desired state. If a root has several uses, the first one that is added
 // counts, so the most important go first.
 func (j jobData) items() (needed []scheduler.Item, obsolete []protocol.CID) {
@@ -135,7 +141,7 @@ func (j jobData) items() (needed []scheduler.Item, obsolete []protocol.CID) {
 	if m.Record.Defined() {
 		add(scheduler.Item{Copies: m.Copies, Until: m.KeepUntil}, m.Record)
 	}
-	if !j.released {
+	if !j.released && !j.uncommitted() {
 		add(scheduler.Item{Copies: m.Copies, Until: m.InputsUntil(j.now)}, m.Closure()...)
 	}
 	intermediate := min(protocol.IntermediateCopies, m.Copies)

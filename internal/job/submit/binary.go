@@ -21,7 +21,7 @@ func (b *builder) storeBinary(ctx context.Context, spec *api.ProgramSpec) (*prot
 	} else if !info.Mode().IsRegular() {
 		return nil, fmt.Errorf("%w: the program's executable %s is not a file", api.ErrInput, spec.Path)
 	}
-	imported, err := b.Importer.Import(ctx, b.hold, spec.Path, b.progress)
+	imported, err := b.Import(ctx, b.hold, spec.Path, b.progress)
 	p.Module, b.binaries[spec.Path] = imported.Root, imported.Root
 	return p, err
 }

@@ -29,8 +29,8 @@ type builder struct {
 	hold     *storage.Hold
 	spec     *api.JobSpec
 	progress api.Progress
-	stored   func(c protocol.CID, size int) // called with the new blocks of inputs; may be nil
-	slots    int                            // of the mesh, fixed for all stages
+	slots    int  // of the mesh, fixed for all stages
+	early    bool // the job may start before its commit
 
 	files    []protocol.File // that accompany the programs
 	programs map[string]*protocol.Program
@@ -39,11 +39,12 @@ type builder struct {
 	tables   map[string]splitTable
 	roots    []protocol.CID // of all inputs, in order
 	bytes    int64          // in all splits
+	imported int64          // the bytes of all local files
 }
 
 func (s *Service) newBuilder(hold *storage.Hold, spec *api.JobSpec, progress api.Progress) *builder {
 	return &builder{
-		Service: s, hold: hold, spec: spec, progress: progress, slots: cluster.Slots(s.Cluster.Peers()),
+		Service: s, hold: hold, spec: spec, progress: progress, slots: cluster.Slots(s.Cluster.Peers()), early: s.mayStartEarly(spec),
 		programs: map[string]*protocol.Program{}, inputs: map[string]protocol.CID{}, tables: map[string]splitTable{},
 		binaries: map[string]protocol.CID{},
 	}
@@ -95,6 +96,10 @@ func (b *builder) build(ctx context.Context) (m *protocol.Manifest, doc []byte, 
 		if err := b.chooseWorkers(ctx, m); err != nil {
 			return nil, nil, err
 		}
+	}
+	if b.early {
+		_, inline := b.Replicas.Inline(ctx, m.Closure())
+		m.Early = !inline // otherwise the commit takes a few round trips
 	}
 	if doc, err = protocol.SignManifest(*m, b.Cluster.Key()); err != nil {
 		return nil, nil, fmt.Errorf("%w: %w", api.ErrInput, err)
@@ -165,10 +170,17 @@ func linkStage(s *api.StageSpec, earlier map[string]int) (protocol.Stage, error)
 	return stage, nil
 }
 
+// Import implements FileImporter, and counts the bytes.
+func (b *builder) Import(ctx context.Context, hold *storage.Hold, path string, progress api.Progress) (storage.Imported, error) {
+	imported, err := b.Importer.Import(ctx, hold, path, progress)
+	b.imported += imported.Bytes
+	return imported, err
+}
+
 // storeFiles stores the files that accompany the programs.
 func (b *builder) storeFiles(ctx context.Context) error {
 	for _, local := range b.spec.Files {
-		f, err := StoreFile(ctx, b.Importer, b.hold, filepath.Base(local), local)
+		f, err := StoreFile(ctx, b, b.hold, filepath.Base(local), local)
 		if err != nil {
 			return err
 		}
@@ -182,7 +194,7 @@ func (b *builder) storeFiles(ctx context.Context) error {
 }
 
 // StoreFile stores a regular file that is to appear in a program's folder under the given name.
-func StoreFile(ctx context.Context, importer Importer, hold *storage.Hold, name, local string) (protocol.File, error) {
+func StoreFile(ctx context.Context, importer FileImporter, hold *storage.Hold, name, local string) (protocol.File, error) {
 	info, err := os.Stat(local)
 	if err != nil {
 		return protocol.File{}, fmt.Errorf("%w: %w", api.ErrInput, err)
@@ -244,6 +256,6 @@ func (b *builder) storeModule(ctx context.Context, module string) (protocol.CID,
 	if err := subprocess.CheckWasm(module); err != nil {
 		return "", fmt.Errorf("%w: %w", api.ErrInput, err)
 	}
-	imported, err := b.Importer.Import(ctx, b.hold, module, nil)
+	imported, err := b.Import(ctx, b.hold, module, nil)
 	return imported.Root, err
 }

@@ -175,10 +175,15 @@ func (b *builder) input(ctx context.Context, name string) (protocol.CID, error) 
 		return root, nil
 	}
 	if _, err := os.Lstat(name); err == nil {
-		imported, err := b.Importer.ImportFunc(ctx, b.hold, name, b.progress, b.stored)
+		store := b.Importer.Import
+		if b.early && readsInPlace(b.spec, name) {
+			store = b.Importer.ImportInPlace
+		}
+		imported, err := store(ctx, b.hold, name, b.progress)
 		if err != nil {
 			return "", err
 		}
+		b.imported += imported.Bytes
 		return b.addInput(name, imported.Root), nil
 	}
 	root, err := protocol.ParseCID(name)

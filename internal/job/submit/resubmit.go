@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -29,7 +30,7 @@ func (s *Service) Resubmit(ctx context.Context, m protocol.Manifest) (protocol.C
 	m.RunUntil, m.KeepUntil = now.Add(min(m.RunUntil.Sub(m.Created), life)), now.Add(life)
 	m.Created, m.Version, m.Nonce = now, manifestVersion(), make([]byte, 16)
 	_, _ = rand.Read(m.Nonce) // never fails
-	m.Submitter, m.Region, m.Chosen = s.Cluster.ID(), s.Cluster.Region(), nil
+	m.Submitter, m.Region, m.Chosen, m.Early = s.Cluster.ID(), s.Cluster.Region(), nil, false
 	if len(secrets) > 0 {
 		hold := s.Store.Hold() // until other nodes have the envelope
 		defer hold.Release()
@@ -46,19 +47,25 @@ func (s *Service) Resubmit(ctx context.Context, m protocol.Manifest) (protocol.C
 	if err != nil {
 		return "", fmt.Errorf("%w: %w", api.ErrInput, err)
 	}
-	return s.deliver(ctx, &m, doc, "")
+	return s.deliver(ctx, &m, doc)
 }
 
-// checkDependencies fails with api.ErrInput if a job is unknown, because it could never finish.
+// checkDependencies fails with api.ErrInput if a job is unknown, because it could never finish. For the
+// same reason, it has the submitter of an uncommitted job commit it.
 func (s *Service) checkDependencies(ctx context.Context, jobs []protocol.CID) error {
 	if len(jobs) > protocol.MaxAfter {
 		return fmt.Errorf("%w: a job may wait for at most %d other jobs, not %d", api.ErrInput, protocol.MaxAfter, len(jobs))
 	}
 	for _, job := range jobs {
-		if _, err := s.JobState(ctx, job); errors.Is(err, api.ErrUnknownJob) {
+		switch st, err := s.JobState(ctx, job); {
+		case errors.Is(err, api.ErrUnknownJob):
 			return fmt.Errorf("%w: cannot wait for an %v", api.ErrInput, err)
-		} else if err != nil {
+		case err != nil:
 			return err
+		case st.Uncommitted:
+			if _, err := rpc.Ask(ctx, s.Cluster.Wire, st.Submitter, protocol.SecureCall, &protocol.JobRef{Job: job}, rpc.HoldWait); err != nil {
+				return fmt.Errorf("cannot wait for job %s, whose inputs are only on node %s: %w", job, st.Submitter, err)
+			}
 		}
 	}
 	return nil

@@ -1,11 +1,11 @@
 // Package submit turns a job spec into a signed manifest and hands it to the job's coordinators.
 //
 // It stores the job's programs and inputs, divides the inputs into splits, and replicates all of it,
-// so that the job no longer needs the submitter. All methods are safe for concurrent use.
+// so that the job no longer needs the submitter. An attached job starts before that, and is in this
+// node's custody meanwhile. All methods are safe for concurrent use.
 package submit
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,10 +31,15 @@ const (
 	retryDelay  = 300 * time.Millisecond
 )
 
-// Importer stores local files; see content.Service.
-type Importer interface {
+// FileImporter stores local files; see content.Service.
+type FileImporter interface {
 	Import(ctx context.Context, hold *storage.Hold, path string, progress api.Progress) (storage.Imported, error)
-	ImportFunc(ctx context.Context, hold *storage.Hold, path string, progress api.Progress, stored func(c protocol.CID, size int)) (storage.Imported, error)
+}
+
+// Importer can also leave the content of the files where it is.
+type Importer interface {
+	FileImporter
+	ImportInPlace(ctx context.Context, hold *storage.Hold, path string, progress api.Progress) (storage.Imported, error)
 }
 
 // Service submits and plans jobs. Every field is required.
@@ -49,42 +54,59 @@ type Service struct {
 	// JobState returns the state of a job; see client.Client.
 	JobState func(context.Context, protocol.CID) (protocol.JobState, error)
 	// Runnable fails with api.ErrNoCapableNode if no live node can run one of a job's stages.
-	Runnable func(context.Context, *protocol.Manifest) error
-	Scratch  string // a folder for temporary files
-	Logger   *slog.Logger
+	Runnable  func(context.Context, *protocol.Manifest) error
+	Custodian *Custodian
+	Scratch   string // a folder for temporary files
+	Logger    *slog.Logger
 }
 
 // Submit submits a job. It fails with api.ErrInput and api.ErrNoCapableNode. If it fails after the
 // job was sent, it also returns the ID, because the job may have started.
 func (s *Service) Submit(ctx context.Context, spec api.JobSpec, progress api.Progress) (protocol.CID, error) {
 	hold := s.Store.Hold() // until other nodes have the imported files
-	defer hold.Release()
+	release := hold.Release
+	defer func() { release() }()
 	b := s.newBuilder(hold, &spec, progress)
-	forward := s.Replicas.Forward(ctx, cmp.Or(spec.Copies, protocol.DefaultCopies))
-	b.stored = forward.Add
 	m, doc, err := b.build(ctx)
-	key := forward.Stop()
 	if err != nil {
 		return "", err
 	}
-	return s.deliver(ctx, m, doc, key)
+	if !m.Early {
+		if err := hold.Snapshot(ctx); err != nil {
+			return "", fmt.Errorf("storing the job's inputs: %w", err)
+		}
+		return s.deliver(ctx, m, doc)
+	}
+	if err := s.checkRunnable(ctx, m); err != nil {
+		return "", err
+	}
+	release = func() {}
+	return protocol.JobID(doc), s.Custodian.start(ctx, m, doc, hold, b.imported)
 }
 
-// deliver stores a signed manifest and hands it to the job's coordinators. Key is the placement
-// key of the job's inputs, or "" for the default.
-func (s *Service) deliver(ctx context.Context, m *protocol.Manifest, doc []byte, key string) (protocol.CID, error) {
+// checkRunnable makes the check that the coordinators leave out for a job that is early or waits for
+// nodes.
+func (s *Service) checkRunnable(ctx context.Context, m *protocol.Manifest) error {
+	s.Cluster.Discover(ctx)
+	if err := s.Runnable(ctx, m); err != nil {
+		return s.Cluster.ExplainBuilds(err, funcsOf(m))
+	}
+	return nil
+}
+
+// deliver stores a signed manifest and hands it to the job's coordinators.
+func (s *Service) deliver(ctx context.Context, m *protocol.Manifest, doc []byte) (protocol.CID, error) {
 	id := protocol.JobID(doc)
-	if m.Policy.WaitForNode { // the coordinators do not check such a job
-		s.Cluster.Discover(ctx)
-		if err := s.Runnable(ctx, m); err != nil {
-			return "", s.Cluster.ExplainBuilds(err, funcsOf(m))
+	if m.Policy.WaitForNode {
+		if err := s.checkRunnable(ctx, m); err != nil {
+			return "", err
 		}
 	}
 	if err := s.Store.Put(ctx, id, doc); err != nil {
 		return "", fmt.Errorf("storing the manifest: %w", err)
 	}
 	for attempt := 1; ; attempt++ {
-		err := s.send(ctx, m, doc, key)
+		err := commit(ctx, s.Cluster, s.Replicas, m, doc)
 		switch {
 		case errors.Is(err, api.ErrNoCapableNode):
 			return id, s.Cluster.ExplainBuilds(err, funcsOf(m))
@@ -98,23 +120,25 @@ func (s *Service) deliver(ctx context.Context, m *protocol.Manifest, doc []byte,
 	}
 }
 
-// send replicates a job's inputs, or inlines them if they are small, and asks the coordinators in
+// commit replicates a job's inputs, or inlines them if they are small, and asks the coordinators in
 // rank order to commit the job. If one is slow it also asks the next: a second commit is harmless.
-func (s *Service) send(ctx context.Context, m *protocol.Manifest, doc []byte, key string) error {
+func commit(ctx context.Context, c *cluster.Cluster, replicas *replica.Service, m *protocol.Manifest, doc []byte) error {
 	inputs := m.Closure()
-	inline, small := s.Replicas.Inline(ctx, inputs)
+	inline, small := replicas.Inline(ctx, inputs)
 	if !small {
-		p := replica.Placement{Key: cmp.Or(key, string(inputs[0])), Roots: inputs, Copies: m.Copies, Until: m.InputsUntil(m.Created), For: protocol.JobID(doc)}
-		if _, err := s.Replicas.Place(ctx, p); err != nil {
+		p := replica.Placement{
+			Key: string(inputs[0]), Roots: inputs, Copies: m.Copies, Until: m.InputsUntil(m.Created), For: protocol.JobID(doc), Background: m.Early,
+		}
+		if _, err := replicas.Place(ctx, p); err != nil {
 			return fmt.Errorf("copying the job's inputs to other nodes: %w", err)
 		}
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	q, candidates := &protocol.Submit{Manifest: doc, Sent: inline}, m.Copies+replica.MaxHoldFailures
-	h := scheduler.NewHedge(1, scheduler.Stewards(protocol.JobID(doc), candidates, s.Cluster.Storing()), candidates)
-	err := s.Cluster.Wire.Drive(ctx, rpc.Hedged{Hedge: h}, func(ctx context.Context, a scheduler.Ask) (scheduler.Reply, error) {
-		answer, err := rpc.Ask(ctx, s.Cluster.Wire, a.To, protocol.SubmitCall, q, rpc.HoldWait)
+	h := scheduler.NewHedge(1, scheduler.Stewards(protocol.JobID(doc), candidates, c.Storing()), candidates)
+	err := c.Wire.Drive(ctx, rpc.Hedged{Hedge: h}, func(ctx context.Context, a scheduler.Ask) (scheduler.Reply, error) {
+		answer, err := rpc.Ask(ctx, c.Wire, a.To, protocol.SubmitCall, q, rpc.HoldWait)
 		if err != nil {
 			if why, ok := strings.CutPrefix(err.Error(), api.ErrNoCapableNode.Error()); ok { // the others would say the same
 				cancel(fmt.Errorf("%w%s", api.ErrNoCapableNode, why))

@@ -24,8 +24,12 @@ func (c *Client) Submit(ctx context.Context, spec node.JobSpec, report node.Prog
 	if err != nil {
 		return "", err
 	}
+	route := "/v1/jobs"
+	if spec.Attached {
+		route += "?attached=true" // a node that ignores this commits the job first
+	}
 	var reply submitReply
-	err = c.stream(ctx, http.MethodPost, "/v1/jobs", spec, decodeProgress(report), &reply)
+	err = c.stream(ctx, http.MethodPost, route, spec, decodeProgress(report), &reply)
 	return reply.Job, err
 }
 
@@ -228,6 +232,12 @@ func (c *Client) Cancel(ctx context.Context, job protocol.CID) error {
 func (c *Client) Stop(ctx context.Context, job protocol.CID) error {
 	var done struct{}
 	return c.call(ctx, http.MethodPost, jobPath(job, "/stop"), nil, &done)
+}
+
+// Detach returns when an attached job no longer reads its local input files.
+func (c *Client) Detach(ctx context.Context, job protocol.CID) error {
+	var done struct{}
+	return c.call(ctx, http.MethodPost, jobPath(job, "/detach"), nil, &done)
 }
 
 // RemoveJob deletes a job that has ended.

@@ -138,6 +138,7 @@ func prune(v any) (zero bool) {
 // checkFields returns ErrOldNode if the node would ignore a field of a request. It asks the node
 // only if the first release would, and every time, because the node may have been restarted.
 func (c *Client) checkFields(ctx context.Context, route string, body []byte) error {
+	route, _, _ = strings.Cut(route, "?")
 	v, err := setFields(body)
 	if err != nil || ignoredField(route, v, true) == "" {
 		return err

@@ -63,6 +63,7 @@ func (s *Server) routes() http.Handler {
 	mux.HandleFunc("GET /v1/jobs/{cid}/task", s.withBatch(serveTask))
 	mux.HandleFunc("GET /v1/jobs/{cid}/task/input", s.withBatch(serveTaskInput))
 	mux.HandleFunc("POST /v1/jobs/{cid}/retry", s.withBatch(serveRetry))
+	mux.HandleFunc("POST /v1/jobs/{cid}/detach", withCID(s.detach))
 	mux.HandleFunc("POST /v1/jobs/{cid}/cancel", withCID(s.cancel))
 	mux.HandleFunc("POST /v1/jobs/{cid}/stop", withCID(s.stopJob))
 	mux.HandleFunc("POST /v1/jobs/{cid}/remove", withCID(s.removeJob))

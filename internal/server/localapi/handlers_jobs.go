@@ -16,6 +16,7 @@ import (
 
 func (s *Server) submit(w http.ResponseWriter, r *http.Request) {
 	withSpec(w, r, func(ctx context.Context, spec node.JobSpec, report node.Progress) (any, error) {
+		spec.Attached = r.URL.Query().Get("attached") == "true"
 		job, err := s.node.Submit(ctx, spec, report)
 		return submitReply{job}, err
 	})
@@ -221,6 +222,10 @@ func (s *Server) history(w http.ResponseWriter, r *http.Request, job protocol.CI
 
 func (s *Server) cancel(w http.ResponseWriter, r *http.Request, job protocol.CID) {
 	reply(w, r, struct{}{}, s.node.Cancel(r.Context(), job))
+}
+
+func (s *Server) detach(w http.ResponseWriter, r *http.Request, job protocol.CID) {
+	reply(w, r, struct{}{}, s.node.Detach(r.Context(), job))
 }
 
 func (s *Server) stopJob(w http.ResponseWriter, r *http.Request, job protocol.CID) {

@@ -75,6 +75,7 @@ type Jobs interface {
 	Follow(ctx context.Context, job protocol.CID, stage string, each func(node.TaskDone) error) (node.JobStatus, error)
 	Cancel(ctx context.Context, job protocol.CID) error
 	Stop(ctx context.Context, job protocol.CID) error
+	Detach(ctx context.Context, job protocol.CID) error
 	RemoveJob(ctx context.Context, job protocol.CID) (node.RemovedJob, error)
 }
 

@@ -468,6 +468,14 @@ func (n *Node) Explain(ctx context.Context, job protocol.CID, task *protocol.Key
 	return n.Stories[""], n.known(job)
 }
 
+// Detach behaves like Cancel.
+func (n *Node) Detach(ctx context.Context, job protocol.CID) error {
+	if err := n.enter(ctx, "Detach"); err != nil {
+		return err
+	}
+	return n.known(job)
+}
+
 // Stop behaves like Cancel.
 func (n *Node) Stop(ctx context.Context, job protocol.CID) error {
 	if err := n.enter(ctx, "Stop"); err != nil {

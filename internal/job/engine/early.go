@@ -1,0 +1,98 @@
+package engine
+
+import (
+	"context"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/internal/job/ledger"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
+)
+
+// This file has the engine's part in the early jobs that this node submits; see submit.Engine.
+
+// StartEarly starts one of this node's jobs without a commit. Sources hold all its inputs. The job
+// counts as uncommitted until EndCustody, even if a coordinator has recorded the commit here, because
+// the others may not have it yet.
+func (e *Engine) StartEarly(ctx context.Context, doc []byte, sources []peer.ID) error {
+	id, _, err := e.admit(ctx, doc)
+	if err != nil {
+		return err
+	}
+	fact, err := ledger.SignFact(protocol.Fact{Job: id, Kind: protocol.Started, At: e.Cluster.Clock.Local()}, e.Cluster.Key())
+	if err != nil {
+		return err
+	}
+	if err := e.begin(ctx, fact, sources); err != nil {
+		return err
+	}
+	e.withJob(ctx, id, func(now time.Time, j *job) {
+		j.inCustody = true
+		e.loop.forward(now, j, ledger.Batch{Facts: []ledger.Fact{fact}})
+	})
+	e.Logger.Info("job started before its commit", "job", id)
+	return nil
+}
+
+// ResumeCustody returns this node's open jobs that are uncommitted, once those on disk are loaded.
+func (e *Engine) ResumeCustody(ctx context.Context) (jobs []protocol.CID, err error) {
+	if err := e.AwaitResumed(ctx); err != nil {
+		return nil, err
+	}
+	err = e.do(ctx, func(time.Time) {
+		for j := range e.loop.openJobs() {
+			if j.plan.Uncommitted() && j.plan.Manifest.Submitter == e.id {
+				j.inCustody, jobs = true, append(jobs, j.plan.Job)
+			}
+		}
+	})
+	return jobs, err
+}
+
+// EndCustody records that a job is committed, or needs no commit.
+func (e *Engine) EndCustody(ctx context.Context, id protocol.CID) {
+	e.withJob(ctx, id, func(_ time.Time, j *job) {
+		j.inCustody, j.located = false, time.Time{}
+		e.loop.announce(j) // the reply has the commit, if this node was not asked to record it
+		j.noteMilestone()
+	})
+}
+
+// InputUse returns what a job's inputs are needed for, and a channel that is closed when that may
+// have changed.
+func (e *Engine) InputUse(ctx context.Context, id protocol.CID) (use scheduler.InputUse, changed <-chan struct{}) {
+	e.withJob(ctx, id, func(_ time.Time, j *job) {
+		if e.life(j.plan.Manifest) == scheduler.Running {
+			use, changed = j.plan.InputUse(), j.milestone.next
+		}
+	})
+	return use, changed
+}
+
+// Fail fails a job, unless it has ended.
+func (e *Engine) Fail(ctx context.Context, id protocol.CID, why string) {
+	e.withJob(ctx, id, func(now time.Time, j *job) {
+		if !j.ended {
+			e.loop.perform(now, []scheduler.Effect{scheduler.Conclude{Job: id, Text: protocol.Cut(why, protocol.MaxText)}})
+		}
+	})
+}
+
+// milestone is the part of a job's state that waiters react to at once.
+type milestone struct {
+	hasResult, ended, inCustody bool
+	use                         scheduler.InputUse
+	next                        chan struct{} // closed when one of the other fields changes
+}
+
+// noteMilestone wakes the job's waiters if it has reached another milestone.
+func (j *job) noteMilestone() {
+	now := milestone{j.plan.Root().Defined(), j.ended, j.inCustody, j.plan.InputUse(), j.milestone.next}
+	if now != j.milestone {
+		close(now.next)
+		now.next = make(chan struct{})
+		j.milestone = now
+	}
+}

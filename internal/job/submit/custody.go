@@ -1,0 +1,144 @@
+package submit
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/lifetime"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
+	"github.com/meshnode/meshnode/storage"
+)
+
+// maxCommitBackoff bounds the delay between two attempts to commit an early job.
+const maxCommitBackoff = time.Minute
+
+// custody is the state of one early job.
+type custody struct {
+	*CustodianConfig
+	id       protocol.CID
+	manifest *protocol.Manifest
+	doc      []byte
+	hold     *storage.Hold // of the inputs, some of which are read in place
+	resumed  bool          // the node has restarted, so those that were read in place are gone
+	urgent   chan struct{} // asks for an attempt now
+
+	mu   sync.Mutex
+	next *attempt
+}
+
+// attempt is the outcome of an attempt to commit, or of the whole custody.
+type attempt struct {
+	done chan struct{} // closed when err is set
+	err  error
+}
+
+// run returns when the job is committed, or needs no commit. It makes the first attempt after the delay.
+func (c *custody) run(ctx context.Context, delay time.Duration) {
+	timer := time.NewTimer(delay)
+	defer timer.Stop()
+	inputChanged := c.hold.Changed()
+	for due, backoff := false, retryDelay; ; {
+		use, changed := c.Engine.InputUse(ctx, c.id)
+		switch {
+		case use == scheduler.InputsUnused:
+			return
+		case use == scheduler.InputsSpare: // the user has the result, and is free to change the files
+		case c.hold.Err() != nil:
+			c.Engine.Fail(ctx, c.id, c.hold.Err().Error())
+			return
+		case due:
+			switch err := c.commit(ctx, changed); {
+			case err == nil:
+				return
+			case c.resumed && errors.Is(err, api.ErrNotFound):
+				c.Engine.Fail(ctx, c.id, "its submitter restarted before the job's inputs were copied; some of its tasks or commands may have run; submit it again")
+				return
+			case !errors.Is(err, errOvertaken):
+				c.Logger.Warn("failed to commit a running job", "job", c.id, "retry", backoff, "error", err)
+				c.report(err, false)
+				timer.Reset(backoff)
+				due, backoff = false, min(2*backoff, maxCommitBackoff)
+			}
+			continue
+		}
+		select {
+		case <-timer.C:
+			due = true
+		case <-c.urgent:
+			due = true
+		case <-inputChanged:
+			inputChanged = nil
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// errOvertaken interrupts the commit of a job that has succeeded meanwhile.
+var errOvertaken = errors.New("the job no longer needs its inputs")
+
+// commit makes one attempt to commit the job. It gives up if the job stops needing its inputs, which
+// leaves the link to the result.
+func (c *custody) commit(ctx context.Context, changed <-chan struct{}) error {
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	watcher.Go(func() {
+		for use := scheduler.InputsNeeded; use == scheduler.InputsNeeded && lifetime.Await(ctx, changed); {
+			use, changed = c.Engine.InputUse(ctx, c.id)
+		}
+		cancel(errOvertaken)
+	})
+	err := c.snapshot(ctx)
+	if err == nil {
+		err = commit(ctx, c.Cluster, c.Replicas, c.manifest, c.doc)
+	}
+	if err != nil && ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return err
+}
+
+func (c *custody) snapshot(ctx context.Context) error {
+	if err := c.hold.Snapshot(ctx); err != nil {
+		return fmt.Errorf("storing the inputs of job %s: %w", c.id, err)
+	}
+	return nil
+}
+
+// hurry asks for the commit without further delay.
+func (c *custody) hurry() {
+	select {
+	case c.urgent <- struct{}{}:
+	default:
+	}
+}
+
+// await hurries the commit, and returns when an attempt has failed or the custody has ended.
+func (c *custody) await(ctx context.Context) error {
+	c.mu.Lock()
+	a := c.next
+	c.mu.Unlock()
+	if c.hurry(); !lifetime.Await(ctx, a.done) {
+		return ctx.Err()
+	}
+	return a.err
+}
+
+// report passes an outcome to those who await it. Later callers get the last one too.
+func (c *custody) report(err error, last bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.next.err = err
+	close(c.next.done)
+	if !last {
+		c.next = &attempt{done: make(chan struct{})}
+	}
+}

@@ -1,0 +1,55 @@
+package submit
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// maxScript is the size of the largest accompanying file that is searched for the name of an input.
+const maxScript = 256 << 10
+
+// mayStartEarly reports whether a job may run before its commit. This node must be able to coordinate
+// it, and all others must know that it does. A job that may not repeat a task, or that is expected
+// to outlive the caller, gains too little to risk it.
+func (s *Service) mayStartEarly(spec *api.JobSpec) bool {
+	if !spec.Attached || spec.Policy.Once || spec.Policy.Script || len(spec.After) > 0 {
+		return false
+	}
+	return slices.Contains(s.Cluster.Storing(), s.Cluster.ID()) &&
+		!slices.ContainsFunc(s.Cluster.Others(s.Cluster.Alive()), func(id peer.ID) bool { return !s.Cluster.Wire.Lists(id, protocol.EarlyProtocol) })
+}
+
+// readsInPlace reports whether an early job can read a local file without a copy of its own. It cannot
+// if its commands fetch the file by CID, or may overwrite it.
+//
+// Tasks run in directories of their own, so they reach the file only by a path that has its name after
+// a slash. If a program builds that path in another way, the job fails and says that its input changed.
+func readsInPlace(spec *api.JobSpec, path string) bool {
+	if path == spec.Record || slices.Contains(spec.Content, path) {
+		return false
+	}
+	mention := regexp.MustCompile(`/["']?` + regexp.QuoteMeta(strings.ToValidUTF8(filepath.Base(path), "\uFFFD")) + `($|[^\w.-])`)
+	runsCommand := false
+	for _, p := range spec.Programs() {
+		if p.Errands || mention.MatchString(p.Command) {
+			return false
+		}
+		runsCommand = runsCommand || p.Kind == protocol.Exec
+	}
+	inScript := func(file string) bool {
+		if info, err := os.Stat(file); err != nil || info.Size() > maxScript {
+			return false
+		}
+		text, _ := os.ReadFile(file) // it has been imported, so an error has been reported
+		return mention.Match(text)
+	}
+	return !runsCommand || !slices.ContainsFunc(spec.Env, mention.MatchString) && !slices.ContainsFunc(spec.Files, inScript)
+}
