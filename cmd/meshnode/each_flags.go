@@ -129,6 +129,7 @@ func (o *eachFlags) runFlags(f *pflag.FlagSet) {
 	f.Var((*flagvalue.Duration)(&o.Expire), "expire", "fail the job if it is unfinished after this time, such as 90m or 2d (default 24h)")
 	f.StringVar(&o.Name, "name", "", "name of the job (default: the command)")
 	f.BoolVar(&o.Detach, "detach", false, "print the job's ID and return once the mesh has the commands")
+	f.BoolVar(&o.Safe, "safe", false, "copy the commands' files to other nodes before the first command starts")
 }
 
 // checkDetach rejects the flags that --detach replaces with another command.

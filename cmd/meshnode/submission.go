@@ -34,11 +34,12 @@ func (o *submission) limitFlags(cmd *cobra.Command) {
 	f.IntVar(&o.Spec.Copies, "copies", 0, "number of nodes that store the job and its result (default 3)")
 }
 
-// endFlags adds --name, --detach and --json.
+// endFlags adds --name, --detach, --safe and --json.
 func (o *submission) endFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVar(&o.Spec.Name, "name", "", "name of the job")
 	f.BoolVar(&o.Detach, "detach", false, "print the job's ID and return once the mesh has the job")
+	f.BoolVar(&o.Safe, "safe", false, "copy the inputs to other nodes before the job starts, and the result before returning")
 	jsonFlag(cmd, &o.JSON)
 }
 

@@ -20,6 +20,7 @@ type Mesh struct {
 
 // jobs is what a pipeline needs from a node, whether it is in this process or in another.
 type jobs interface {
+	Detach(ctx context.Context, job protocol.CID) error
 	Submit(ctx context.Context, spec node.JobSpec, progress node.Progress) (protocol.CID, error)
 	Wait(ctx context.Context, job protocol.CID, report func(node.JobStatus)) (node.JobStatus, error)
 	Result(ctx context.Context, job protocol.CID, w io.Writer) (provisional bool, err error)

@@ -14,10 +14,15 @@ import (
 // [node.ErrNoCapableNode] if no node can run the pipeline, and [node.ErrInput] if the pipeline is
 // invalid.
 func (p *Pipeline[A, T]) SubmitOn(ctx context.Context, mesh *Mesh, arg A) (*Result[T], error) {
+	return p.submit(ctx, mesh, arg, false)
+}
+
+func (p *Pipeline[A, T]) submit(ctx context.Context, mesh *Mesh, arg A, attached bool) (*Result[T], error) {
 	spec, m, err := p.spec(arg, func(job protocol.CID) ([]protocol.CID, error) { return mesh.jobs.Parts(ctx, job) })
 	if err != nil {
 		return nil, err
 	}
+	spec.Attached = attached
 	r := &Result[T]{mesh: mesh, hashed: m.last.hashed, shipped: mesh.ships(p.name)}
 	if r.shipped {
 		r.Job, err = mesh.ship(ctx, p.name, spec)
@@ -30,13 +35,18 @@ func (p *Pipeline[A, T]) SubmitOn(ctx context.Context, mesh *Mesh, arg A) (*Resu
 	return r, nil
 }
 
-// RunOn calls [Pipeline.SubmitOn] and then [Result.Wait].
+// RunOn is like [Pipeline.SubmitOn] followed by [Result.Wait], except that the tasks start before local
+// inputs have been copied; see [node.JobSpec.Attached]. If ctx ends first, the job continues, and
+// RunOn returns once the job no longer reads those files.
 func (p *Pipeline[A, T]) RunOn(ctx context.Context, mesh *Mesh, arg A) (*Result[T], error) {
-	r, err := p.SubmitOn(ctx, mesh, arg)
+	r, err := p.submit(ctx, mesh, arg, true)
 	if err != nil {
 		return nil, err
 	}
-	return r, r.Wait(ctx)
+	if err = r.Wait(ctx); err != nil && ctx.Err() != nil {
+		_ = mesh.jobs.Detach(context.WithoutCancel(ctx), r.Job) // if this fails, the job's status says why
+	}
+	return r, err
 }
 
 // AttachOn returns the result of a job of this pipeline that was submitted on any node.
@@ -51,7 +61,7 @@ func (p *Pipeline[A, T]) Submit(ctx context.Context, n *node.Node, arg A) (*Resu
 	return p.SubmitOn(ctx, Embedded(n), arg)
 }
 
-// Run calls [Pipeline.Submit] and then [Result.Wait].
+// Run is [Pipeline.RunOn] for a node in this process.
 func (p *Pipeline[A, T]) Run(ctx context.Context, n *node.Node, arg A) (*Result[T], error) {
 	return p.RunOn(ctx, Embedded(n), arg)
 }

@@ -13,18 +13,30 @@ import (
 	"github.com/meshnode/meshnode/scheduler"
 )
 
-// pendingPoll is how often a run checks whether its job is stuck. Shorter runs never check.
-const pendingPoll = 5 * time.Second
+const (
+	// pendingPoll is how often a run checks whether its job is stuck, and how long it waits before it
+	// says so.
+	pendingPoll = 5 * time.Second
+	// commitPoll is how often it checks while the job is uncommitted.
+	commitPoll = 500 * time.Millisecond
+)
 
-// notePending prints why no node takes the commands of a job, such as that all nodes are paused,
-// until stop is called. Commands that are merely queued need no explanation.
-func (r *runner) notePending(ctx context.Context, job protocol.CID) (stop func()) {
+// watch prints the changes in a job's safety, and why no node takes its commands, such as that all
+// nodes are paused, until stop is called. Commands that are merely queued need no explanation.
+func (r *runner) watch(ctx context.Context, job protocol.CID) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var poller sync.WaitGroup
 	poller.Go(func() {
-		for noted := ""; lifetime.Sleep(ctx, pendingPoll); {
+		began, noted := time.Now(), ""
+		for delay := time.Duration(0); lifetime.Sleep(ctx, delay); {
 			st, err := r.client.JobStatus(ctx, job)
-			if err == nil && st.Running+st.Queued == 0 && st.Waiting != noted && isStuck(st.Waiting) {
+			if note := r.safety.Observe(st); note != "" {
+				fmt.Fprintln(r.errout, note)
+			}
+			if delay = pendingPoll; r.safety.Uncommitted() {
+				delay = commitPoll
+			}
+			if err == nil && time.Since(began) >= pendingPoll && st.Running+st.Queued == 0 && st.Waiting != noted && isStuck(st.Waiting) {
 				noted = st.Waiting
 				fmt.Fprintln(r.errout, "meshnode: the commands are pending: "+render.Printable(r.names.Replace(noted)))
 			}

@@ -171,6 +171,7 @@ type runner struct {
 	failed *failedCommand // the failed command with the lowest number
 	unsent string         // a warning about an argument that a successful command did not find
 	lost   result.LostEffects
+	safety submit.Safety
 	halted bool
 	atHalt parallel.Tally // the tally when the --halt condition was met
 }
@@ -234,7 +235,7 @@ func (r *runner) wave(ctx context.Context, jobs []*plan.Job) error {
 	pipe := make(chan os.Signal, 1)
 	signal.Notify(pipe, syscall.SIGPIPE)
 	defer signal.Stop(pipe)
-	defer r.notePending(ctx, job)()
+	defer r.watch(ctx, job)()
 	ended := 0
 	st, err := r.client.Follow(ctx, job, stageName, func(d api.TaskDone) error {
 		if d.Index < 0 || d.Index >= len(jobs) {
@@ -286,7 +287,7 @@ func (r *runner) disconnected(err error, job protocol.CID) error {
 	if len(r.plan.Rules.Returns) > 0 {
 		flags = " --files DIR"
 	}
-	return advice.Disconnected(fmt.Errorf("%d of %d commands had finished: %w", r.tally.Failed+r.tally.Succeeded, r.tally.Total, err), job, flags, strings.Join(more, "; "))
+	return r.safety.Disconnected(fmt.Errorf("%d of %d commands had finished: %w", r.tally.Failed+r.tally.Succeeded, r.tally.Total, err), job, flags, strings.Join(more, "; "))
 }
 
 // cancel cancels the rest of a job, even if ctx is already done.
@@ -328,6 +329,7 @@ func (r *runner) submit(ctx context.Context, jobs []*plan.Job) (protocol.CID, er
 	if o.Detach && o.Retries > 1 { // otherwise this process submits the retries
 		spec.Policy.Tries = o.Retries
 	}
+	spec.Attached = !o.Detach && !o.Safe
 	if o.Priority != 0 {
 		spec.Policy.Queue = protocol.ByPriority
 	}

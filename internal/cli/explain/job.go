@@ -202,6 +202,9 @@ func anomalyKinds() []anomaly {
 		{protocol.EventSpeculate, "slow, and offered to a second node"},
 		{protocol.EventSteward, ""},
 		{protocol.EventStolen, "stolen by an idle node"},
+		{protocol.EventRecalled, "taken back from behind a slow link"},
+		{protocol.EventMoved, "moved away from the data, to finish sooner"},
+		{protocol.EventStayed, "kept near the data, although other nodes were free"},
 	}
 }
 

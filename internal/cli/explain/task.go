@@ -99,6 +99,12 @@ func (t *writer) describe(e api.StoryEvent) string {
 		return who + " did not answer in time"
 	case protocol.EventAwarded:
 		return "awarded to " + who
+	case protocol.EventStayed:
+		return "stayed near its data on " + who + because(why)
+	case protocol.EventMoved:
+		return "moved away from its data to " + who + because(why)
+	case protocol.EventRecalled:
+		return "taken back from " + who + because(why)
 	case protocol.EventStarted:
 		return "started on " + who
 	case protocol.EventStolen:

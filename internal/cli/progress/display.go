@@ -32,6 +32,8 @@ type Display struct {
 type screen interface {
 	// draw shows text. A change of state is shown immediately.
 	draw(now time.Time, text, state string, done, total int64)
+	// note prints a line that stays on the screen.
+	note(line string)
 	close()
 }
 
@@ -72,6 +74,13 @@ func (d *Display) Steps(text string, done, total int) {
 	d.screen.draw(now, text, "", int64(done), int64(total))
 }
 
+// Note prints a line above the progress, unless it is empty.
+func (d *Display) Note(line string) {
+	if line != "" {
+		d.screen.note(line)
+	}
+}
+
 // Close clears the display.
 func (d *Display) Close() { d.screen.close() }
 
@@ -105,6 +114,8 @@ func (l *lines) draw(now time.Time, text, state string, done, total int64) {
 	l.last, l.tenths, l.state = now, tenths, state
 	fmt.Fprintf(l.w, "%s: %s\n", l.what, text)
 }
+
+func (l *lines) note(line string) { fmt.Fprintln(l.w, line) }
 
 func (l *lines) close() {}
 
@@ -141,6 +152,8 @@ func (b *bar) draw(_ time.Time, text, _ string, done, total int64) {
 }
 
 // close removes the bar.
+func (b *bar) note(line string) { fmt.Fprintln(b.all, line) }
+
 func (b *bar) close() {
 	b.bar.Abort(true)
 	b.all.Wait()

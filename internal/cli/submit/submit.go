@@ -14,7 +14,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/advice"
@@ -36,11 +35,14 @@ type Request struct {
 	Spec       api.JobSpec
 	Out        result.Output
 	Detach     bool         // print the job's ID instead of waiting
+	Safe       bool         // commit the job before it starts, and wait until it is final
 	JSON       bool         // print the job's final status as JSON
 	PrintReads bool         // print the bytes that each node read
 	PythonEnv  string       // the value of --python-env
-	OnSent     func()       // called once the mesh has the job and its inputs; may be nil
+	OnSent     func()       // called once the inputs may be removed; may be nil
 	Job        protocol.CID // set after submission
+
+	safety Safety
 }
 
 // Check verifies the files, inputs and destination before anything is sent.
@@ -80,6 +82,8 @@ func (o *Request) Run(ctx context.Context, home config.Home, c *localapi.Client,
 	if err := python.Apply(&o.Spec); err != nil {
 		return err
 	}
+	_, inTree := o.Out.InTree()
+	o.Spec.Attached = !o.Detach && !o.Safe && !inTree
 	show := progress.New(stderr, "sending")
 	job, err := c.Submit(ctx, o.Spec, show.Bytes)
 	show.Close()
@@ -101,12 +105,7 @@ func (o *Request) Run(ctx context.Context, home config.Home, c *localapi.Client,
 		_, err := fmt.Fprintln(stdout, job)
 		return err
 	}
-	early := o.Out.WriteEarly(ctx, c, started)
-	defer early.Close()
-	st, err := Wait(ctx, c, job, stderr)
-	if err == nil && !early.Finish(st.Root) {
-		err = o.Out.FetchPlain(ctx, c, job, stdout, stderr)
-	}
+	st, err := o.collect(ctx, c, started, stdout, stderr)
 	if err == nil {
 		err = result.SkippedTasks(ctx, c, st)
 	}
@@ -124,8 +123,14 @@ func (o *Request) Run(ctx context.Context, home config.Home, c *localapi.Client,
 	var signal *clierr.SignalError
 	switch {
 	case advice.IsDisconnected(err):
-		return advice.Disconnected(err, job, as, "")
+		return o.safety.Disconnected(err, job, as, "")
 	case errors.As(err, &signal):
+		if o.safety.Uncommitted() {
+			fmt.Fprintln(stderr, "meshnode: storing the job's inputs, so that it can continue; press Ctrl-C again to exit at once")
+			if failed := c.Detach(context.WithoutCancel(ctx), job); failed != nil {
+				return clierr.WithHint(err, fmt.Sprintf("the job still reads its input files, so leave them unchanged: %v", failed))
+			}
+		}
 		return clierr.WithHint(err, "the job is still running; get its result with: "+home.Command()+" job result "+job.String()+as)
 	}
 	if !o.JSON || !st.Job.Defined() {
@@ -134,9 +139,30 @@ func (o *Request) Run(ctx context.Context, home config.Home, c *localapi.Client,
 	return o.report(home, st, err, stdout, stderr)
 }
 
+// collect waits for the job and writes its result. The user of an attached job has a copy of the result
+// then, and so need not wait for the mesh's copies, unless a final status is to be printed.
+func (o *Request) collect(ctx context.Context, c *localapi.Client, started api.JobStatus, stdout io.Writer, stderr *os.File) (api.JobStatus, error) {
+	if note := o.safety.Observe(started); note != "" {
+		fmt.Fprintln(stderr, note)
+	}
+	early := o.Out.WriteEarly(ctx, c, started)
+	defer early.Close()
+	st, err := wait(ctx, c, o.Job, o.Spec.Attached && !o.JSON, &o.safety, stderr)
+	switch {
+	case err != nil || early.Finish(st.Root):
+		return st, err
+	case st.State == protocol.StateFinal:
+		return st, o.Out.FetchPlain(ctx, c, o.Job, stdout, stderr)
+	}
+	return st, o.Out.FetchProvisional(ctx, c, st, stdout, func() (api.JobStatus, error) {
+		fmt.Fprintln(stderr, "meshnode: note: a part of the result is unavailable; waiting until it has been computed again")
+		return wait(ctx, c, o.Job, false, &o.safety, stderr)
+	})
+}
+
 // warnFewCopies warns if the region has too few nodes for the requested copies.
 func warnFewCopies(st api.JobStatus, stderr io.Writer) {
-	if st.Copies < 1 || st.Copies >= st.CopiesWanted {
+	if st.Uncommitted || st.Copies < 1 || st.Copies >= st.CopiesWanted {
 		return
 	}
 	fmt.Fprintf(stderr, "meshnode: warning: the job runs with %s instead of %d: its region%s has too few live storage nodes\n", render.Copies(st.Copies), st.CopiesWanted, regionSuffix(st.Region))
@@ -210,25 +236,4 @@ func regionSuffix(region string) string {
 		return ""
 	}
 	return " " + strconv.Quote(region)
-}
-
-// Wait shows a job's progress until it ends. It returns an error if the job did not succeed.
-func Wait(ctx context.Context, c *localapi.Client, job protocol.CID, stderr *os.File) (api.JobStatus, error) {
-	show := progress.New(stderr, "job")
-	show.Names = render.FetchNames(ctx, c)
-	began := time.Now()
-	st, err := c.Wait(ctx, job, show.Job)
-	if err == nil {
-		show.Job(st)
-	}
-	show.Close()
-	if err != nil && (ctx.Err() != nil || !st.State.Ended()) {
-		return st, err
-	}
-	st.Error = show.Names.Replace(st.Error)
-	if err := advice.JobError(st); err != nil {
-		return st, err
-	}
-	fmt.Fprintln(stderr, progress.Summary(st, time.Since(began)))
-	return st, nil
 }

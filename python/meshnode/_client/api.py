@@ -110,7 +110,7 @@ def request(connection: socket.socket, path: str, body: Any = None, idle: Idle |
         data = b"" if body is None else json.dumps(body).encode()
         head = _head("GET" if body is None else "POST", path, f"Content-Length: {len(data)}")
         try:
-            request_fields.check(path, body, _Response(connection, idle).ask)
+            request_fields.check(path.partition("?")[0], body, _Response(connection, idle).ask)
             connection.sendall(head + data)
         except OSError as e:
             raise _gone() from e

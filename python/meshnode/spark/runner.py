@@ -186,7 +186,7 @@ class Runner:
         try:
             with open(record, "wb") as file:
                 file.write(described.encode())
-            job = api.finish("/v1/jobs", spec)["job"]
+            job = api.finish("/v1/jobs?attached=true", spec)["job"]
         except api.NodeError as e:
             lost = [node for node in compiled.reused if node.stored is None or node.stored.root in str(e)]
             for node in lost:

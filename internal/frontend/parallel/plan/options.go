@@ -50,7 +50,7 @@ type Options struct {
 	SpotCheck                         float64
 	Expire                            time.Duration
 	PythonEnv                         string
-	Once, Speculate, Detach           bool
+	Once, Speculate, Detach, Safe     bool
 
 	Given func(flag string) bool // reports whether the user set a flag
 

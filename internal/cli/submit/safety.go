@@ -1,0 +1,48 @@
+package submit
+
+import (
+	"fmt"
+	"sync/atomic"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cli/advice"
+	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// Safety follows whether an attached job would survive the loss of its submitter's node. The zero value
+// is a safe job. Observe must be called from one goroutine at a time.
+type Safety struct {
+	uncommitted atomic.Bool
+	warned      bool
+}
+
+// Uncommitted reports whether the job depended on this node when it was last observed.
+func (s *Safety) Uncommitted() bool { return s.uncommitted.Load() }
+
+// Observe returns the line that tells the user of a change in the job's safety, or "". It says nothing
+// if no other node could take over.
+func (s *Safety) Observe(st api.JobStatus) string {
+	if !st.Job.Defined() || st.State.Ended() {
+		return ""
+	}
+	switch s.uncommitted.Store(st.Uncommitted); {
+	case st.Uncommitted && !s.warned && len(st.Stewards) > 1:
+		s.warned = true
+		return "meshnode: note: the job depends on this node until its inputs are copied; --safe copies them first"
+	case !st.Uncommitted && s.warned:
+		s.warned = false
+		return "meshnode: note: the job is now safe from the loss of this node"
+	}
+	return ""
+}
+
+// Disconnected adds a hint to the error for a lost submitting node; see advice.Disconnected.
+func (s *Safety) Disconnected(err error, job protocol.CID, flags, more string) error {
+	if !s.Uncommitted() {
+		return advice.Disconnected(err, job, flags, more)
+	}
+	err = fmt.Errorf("%w\nthe job's inputs were not yet copied to other nodes, and some of its tasks or commands may have run", err)
+	return clierr.WithRemoteHint(err, fmt.Sprintf("run the command again; or restart the node, which continues the job if it still can, "+
+		"and then run: meshnode job wait %s; meshnode job result %s%s", job, job, flags))
+}
