@@ -211,7 +211,7 @@ func TestSubmit(t *testing.T) {
 		Partitions: 3, Split: 4, Timeout: time.Second, Copies: 2, Mode: protocol.Strict,
 		Policy:  protocol.Policy{Strategy: protocol.ByLocality, Queue: protocol.ByPriority, Priority: -3, Retries: 7},
 		Require: protocol.Require{Cores: 2, Memory: 1 << 30, Labels: []string{"gpu"}},
-		Env:     []string{"A=b"}, Expire: time.Hour, Keep: time.Minute,
+		Env:     []string{"A=b"}, Expire: time.Hour, Keep: time.Minute, Attached: true,
 	}
 	job, err := c.Submit(t.Context(), spec, func(_, _ int64) {})
 	ok(t, err)
