@@ -191,7 +191,7 @@ func (b *builder) input(ctx context.Context, name string) (protocol.CID, error) 
 		return "", fmt.Errorf("%w: %s is not a local file, a local folder or a CID: for a path in the shared tree, write mesh:/PATH",
 			api.ErrInput, name)
 	}
-	if !b.Replicas.Exist(ctx, []protocol.CID{root}) {
+	if here, _ := b.Store.Has(ctx, root); !here && !b.Replicas.Exist(ctx, []protocol.CID{root}) {
 		return "", fmt.Errorf("%w: input %s", api.ErrNotFound, root)
 	}
 	return b.addInput(name, root), nil

@@ -127,7 +127,7 @@ func commit(ctx context.Context, c *cluster.Cluster, replicas *replica.Service, 
 	inline, small := replicas.Inline(ctx, inputs)
 	if !small {
 		p := replica.Placement{
-			Key: string(inputs[0]), Roots: inputs, Copies: m.Copies, Until: m.InputsUntil(m.Created), For: protocol.JobID(doc), Background: m.Early,
+			Key: placementKey(m), Roots: inputs, Copies: m.Copies, Until: m.InputsUntil(m.Created), For: protocol.JobID(doc), Background: m.Early,
 		}
 		if _, err := replicas.Place(ctx, p); err != nil {
 			return fmt.Errorf("copying the job's inputs to other nodes: %w", err)
@@ -153,6 +153,15 @@ func commit(ctx context.Context, c *cluster.Cluster, replicas *replica.Service, 
 		return context.Cause(ctx)
 	}
 	return fmt.Errorf("no steward accepted the job: %s", h.Why())
+}
+
+// placementKey returns the key that ranks the nodes for a job's inputs. The same input goes to the same
+// nodes. A file set has a new root in every run but mostly old blocks, so it follows its submitter.
+func placementKey(m *protocol.Manifest) string {
+	if slices.ContainsFunc(m.Stages[0].Steps, func(p protocol.Program) bool { return p.Errands }) {
+		return string(m.Submitter)
+	}
+	return string(m.Closure()[0])
 }
 
 // chooseWorkers names the nodes, and their current boots, that may run the tasks of a job whose
