@@ -36,6 +36,7 @@ type scenario struct {
 	heals             bool // the fault is healed after --away
 	restart           bool // killed nodes restart before the next round
 	firstFaultAt      int  // percent of the tasks done at the first fault; 0 means --at
+	attached          bool // the job starts before its commit; see runAttached
 	mayLose           bool // the job may be lost, provided that its status explains why
 	target            target
 	// victims returns the nodes to fail, one slice per round. Each round after the first waits
@@ -64,6 +65,8 @@ func scenarios() []scenario {
 		{name: "worker", description: "SIGKILL of a worker that has no other role", fault: killed, victims: oneWorker, target: target{capacity: workerKill, noticed: killDetection}},
 		{name: "stop-worker", description: "SIGSTOP of a worker", fault: stopped, victims: oneWorker, target: target{noticed: hangDetection}},
 		{name: "submitter", description: "SIGKILL of the submitter", fault: killed, victims: theSubmitter, target: target{over: killCost, noticed: killDetection}},
+		{name: "attached", description: "SIGKILL of the submitter of meshnode run on a local file, after it has said that the job is safe; ignores --sort",
+			fault: killed, attached: true, victims: theSubmitter, target: target{over: killCost, noticed: killDetection}},
 		{name: "stop-submitter", description: "SIGSTOP of the submitter", fault: stopped, victims: theSubmitter, target: target{over: hangCost, noticed: hangDetection}},
 	}
 	for rank := range protocol.DefaultCopies {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/meshnode/meshnode/bench/internal/cluster"
@@ -36,6 +37,7 @@ type trial struct {
 	progress  progress
 	statusErr error            // error of the last status request
 	accepted  chan probeResult // nil until the probe jobs are submitted
+	command   sync.WaitGroup   // of an attached job
 	res       result
 }
 
@@ -90,11 +92,12 @@ func (t *trial) run(ctx context.Context, dir string) error {
 	if t.work, err = newWorkload(dir, "kill", t.tasks, t.length, t.copies); err != nil {
 		return err
 	}
-	if t.sort {
+	if t.sort && !t.attached {
 		if err := t.work.sort(t.nodes * t.slots); err != nil {
 			return err
 		}
 	}
+	defer t.command.Wait()
 	ctx, cancel := context.WithTimeoutCause(ctx, t.limit+t.away, fmt.Errorf("the job was not done within %s", t.limit))
 	defer cancel()
 	if err := t.submit(ctx); err != nil {
@@ -119,7 +122,12 @@ func (t *trial) submit(ctx context.Context) error {
 	submitter := t.mesh.Members[len(t.mesh.Members)-1]
 	began := time.Now()
 	var err error
-	if t.job, err = submitter.Client.Submit(ctx, t.work.spec, nil); err != nil {
+	if t.attached {
+		t.job, err = t.runAttached(ctx, submitter)
+	} else {
+		t.job, err = submitter.Client.Submit(ctx, t.work.spec, nil)
+	}
+	if err != nil {
 		return fmt.Errorf("submitting the job: %w", err)
 	}
 	t.began = time.Now()
