@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -117,24 +118,25 @@ func (c *queuedConn) wrap(s network.MuxedStream, err error) (network.MuxedStream
 	return &queuedStream{MuxedStream: s, queue: c.queue}, nil
 }
 
-// queuedStream is a stream that waits for its earlier writes. Like a yamux stream, it allows one
-// writer at a time.
+// queuedStream is a stream that waits for its earlier writes.
 type queuedStream struct {
 	network.MuxedStream
 	queue *sendQueue
-	burst int   // bytes written since the last wait
-	end   int64 // the position in the queue of the last of them
+	burst atomic.Int64 // bytes written since the last wait
+	end   atomic.Int64 // the position in the queue of the last of them
 }
 
 func (s *queuedStream) Write(p []byte) (written int, err error) {
 	for written < len(p) && err == nil {
-		if s.burst >= streamBurst {
-			s.queue.wait(s.end)
-			s.burst = 0
+		if s.burst.Load() >= streamBurst {
+			s.queue.wait(s.end.Load())
+			s.burst.Store(0)
 		}
 		var n int
 		n, err = s.MuxedStream.Write(p[written:min(len(p), written+maxPiece)])
-		written, s.burst, s.end = written+n, s.burst+n, s.queue.add(n)
+		written += n
+		s.burst.Add(int64(n))
+		s.end.Store(s.queue.add(n))
 	}
 	return written, err
 }

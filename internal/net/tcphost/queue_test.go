@@ -78,22 +78,33 @@ func TestMessageOvertakesBulkData(t *testing.T) {
 	})
 }
 
-// discardConn accepts all writes at once.
-type discardConn struct{ net.Conn }
+// fakeSocket accepts all writes at once.
+type fakeSocket struct {
+	net.Conn
+	rtt   time.Duration
+	limit int
+}
 
-func (discardConn) Write(p []byte) (int, error) { return len(p), nil }
+func (*fakeSocket) Write(p []byte) (int, error) { return len(p), nil }
+func (s *fakeSocket) setUnsentLimit(bytes int)  { s.limit = bytes }
+func (s *fakeSocket) minRTT() time.Duration     { return s.rtt }
 
 func TestUnsentLimitFollowsThroughput(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		limit := 0
-		c := &unsentConn{Conn: discardConn{}, setLimit: func(bytes int) { limit = bytes }}
-		for _, step := range []struct{ perMillisecond, want int }{{2500, minUnsent}, {125_000, 1_250_000}, {1, minUnsent}} {
-			for p, i := make([]byte, step.perMillisecond), 0; i < 200; i++ {
+		s := &fakeSocket{}
+		c := &unsentConn{Conn: s, socket: s}
+		for _, step := range []struct {
+			perMillisecond int
+			rtt            time.Duration
+			want           int
+		}{{2500, 0, minUnsent}, {2500, 90 * time.Millisecond, 250_000}, {125_000, 0, 1_250_000}, {1, 0, minUnsent}} {
+			s.rtt = step.rtt
+			for p, i := make([]byte, step.perMillisecond), 0; i < 6000; i++ {
 				_, _ = c.Write(p)
 				time.Sleep(time.Millisecond)
 			}
-			if limit < step.want-1 || limit > step.want+1 {
-				t.Errorf("at %d bytes per millisecond the limit is %d, want %d", step.perMillisecond, limit, step.want)
+			if s.limit < step.want-1 || s.limit > step.want+1 {
+				t.Errorf("%+v: the limit is %d", step, s.limit)
 			}
 		}
 	})

@@ -1,6 +1,8 @@
-//go:build !linux && !darwin
+//go:build !linux
 
 package tcphost
 
-// setUnsentLimit does nothing, because this system has no TCP_NOTSENT_LOWAT.
-func setUnsentLimit(uintptr, int) {}
+import "net"
+
+// limitUnsent returns c, because the limit is implemented only on Linux.
+func limitUnsent(c net.Conn) net.Conn { return c }

@@ -1,0 +1,35 @@
+package tcphost
+
+import (
+	"net"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// limitUnsent returns c with a limit on its unsent data, or c itself if it is not a socket.
+func limitUnsent(c net.Conn) net.Conn {
+	if socket, ok := c.(syscall.Conn); ok {
+		if raw, err := socket.SyscallConn(); err == nil {
+			return &unsentConn{Conn: c, socket: linuxSocket{raw}}
+		}
+	}
+	return c
+}
+
+// linuxSocket implements socket. It ignores errors: without the limit, messages only wait longer.
+type linuxSocket struct{ syscall.RawConn }
+
+func (s linuxSocket) setUnsentLimit(bytes int) {
+	_ = s.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, bytes) })
+}
+
+func (s linuxSocket) minRTT() (rtt time.Duration) {
+	_ = s.Control(func(fd uintptr) {
+		if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+			rtt = time.Duration(info.Min_rtt) * time.Microsecond
+		}
+	})
+	return rtt
+}
