@@ -3,6 +3,7 @@ package exchange
 import (
 	"bytes"
 	"errors"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -203,6 +204,26 @@ func TestNoCircularWait(t *testing.T) {
 			if err := <-errs; !errors.Is(err, ErrUnavailable) || ctx.Err() != nil {
 				t.Fatalf("got %v, want ErrUnavailable", err)
 			}
+		}
+	}
+}
+
+// TestSlowRelayIsSkipped redirects a client to a peer that has the block.
+func TestSlowRelayIsSkipped(t *testing.T) {
+	for relayRate, wantUsed := range map[float64]bool{0: true, 50e6: true, 1e6: false} {
+		source, n, data := newNode(t), newNode(t), noise(1, 100)
+		c := source.add(t, data)
+		var used atomic.Bool
+		relay := liar(t, func(s network.Stream) {
+			used.Store(true)
+			sendBlock(s, c, data)
+			_ = writeHeader(s, header{Kind: respEnd})
+		})
+		ids := n.knows(source, relay)
+		n.x.link(ids[0]).in, n.x.link(ids[1]).in = estimate{100e6, time.Now()}, estimate{relayRate, time.Now()}
+		_, err := n.x.followRedirects(timely(t), ids[0], request{Kind: reqBlocks, CIDs: []protocol.CID{c}}, ids[1:], n.store.Put)
+		if err != nil || !has(t, n, c) || used.Load() != wantUsed {
+			t.Errorf("a relay at %.0f bytes per second: used %t, error %v", relayRate, used.Load(), err)
 		}
 	}
 }
