@@ -13,6 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/meshnode/meshnode/api"
+	_ "github.com/meshnode/meshnode/internal/testkit/needs/needstest"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
