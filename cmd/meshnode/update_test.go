@@ -162,6 +162,7 @@ func updateBetweenJobs(t *testing.T) {
 	waiting := submit(nodes[0], "--", "while [ ! -e '"+gate+"' ]; do sleep 1; done; echo waited")
 	dependent := submit(nodes[0], "--after", waiting, "--", "echo followed")
 
+	input, text := largeInput(t)
 	m.bin = current
 	for i := range nodes {
 		nodes[i] = m.update(nodes[i])
@@ -171,6 +172,11 @@ func updateBetweenJobs(t *testing.T) {
 			job := submit(p, append(after, "--", "echo from "+p.name)...)
 			checkResult(job, "from "+p.name+"\n")
 			after = []string{"--after", job}
+			// A new node starts an attached job early only when all others are new too.
+			out, errout, status := p.run("run", "--map", "exec:cat", "--in", input, "--split", "1MiB")
+			if status != 0 || out != text || i < len(nodes)-1 && strings.Contains(errout, "depends on this node") {
+				t.Errorf("an attached job of node %s gave %d bytes of %d, status %d:\n%s", p.name, len(out), len(text), status, errout)
+			}
 		}
 	}
 	if err := os.WriteFile(gate, nil, 0o600); err != nil {

@@ -43,7 +43,10 @@ func handOver(n *node.Node, within time.Duration, stderr io.Writer) {
 		return
 	}
 	if st := n.Status(); st.Neighbours() == 0 {
-		warnLastNode(n, st, within, stderr)
+		ctx, cancel := context.WithTimeout(context.Background(), within)
+		defer cancel()
+		detachJobs(ctx, n, stderr)
+		warnLastNode(ctx, n, st, stderr)
 		return
 	}
 	o := node.DrainOptions{Now: true, Force: true, Stay: true, Last: true, Timeout: within}
@@ -55,12 +58,26 @@ func handOver(n *node.Node, within time.Duration, stderr io.Writer) {
 	known, undone := render.NamesOf(n.Peers()), st.Undone()
 	if h := st.Handover; h != nil {
 		fmt.Fprint(stderr, handoverText(h, known))
-		if h.Count > 0 { // the handover report already lists these
+		if h.Count > 0 && (st.Short > 0 || st.Uncommitted == 0) { // the handover report already lists these
 			undone = st.Why
 		}
 	}
 	if undone != "" {
 		fmt.Fprintf(stderr, "meshnode: not handed over: %s\nhint: it is still in the node's directory; start the node again and run: meshnode drain\n", known.Replace(undone))
+	}
+}
+
+// detachJobs stores the local inputs of attached jobs, so that the next start can continue them. A drain
+// does that too.
+func detachJobs(ctx context.Context, n *node.Node, stderr io.Writer) {
+	jobs, _ := n.Jobs(ctx) // a job that is left out says what happened when the node starts again
+	for _, st := range jobs {
+		if !st.Uncommitted {
+			continue
+		}
+		if err := n.Detach(ctx, st.Job); err != nil {
+			fmt.Fprintf(stderr, "meshnode: job %s cannot continue after a restart: %v\n", st.Job, err)
+		}
 	}
 }
 
@@ -90,9 +107,7 @@ func listRoots(roots []protocol.CID, all int) string {
 
 // warnLastNode reports the data of the last online node of a region. That data is unavailable until this
 // node, or another one with a copy, returns.
-func warnLastNode(n *node.Node, st node.Status, within time.Duration, stderr io.Writer) {
-	ctx, cancel := context.WithTimeout(context.Background(), within)
-	defer cancel()
+func warnLastNode(ctx context.Context, n *node.Node, st node.Status, stderr io.Writer) {
 	if roots, size, err := n.Holdings(ctx); err == nil && roots > 0 {
 		fmt.Fprintf(stderr, "meshnode: no other node in region %s is online to take over %s (%s) in %s; restart this node to make the data available\n",
 			st.Region, render.Roots(roots), quantity.FormatBytes(size), st.Dir)

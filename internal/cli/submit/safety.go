@@ -3,6 +3,7 @@ package submit
 import (
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/advice"
@@ -10,10 +11,15 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
+// warnAfter is how long a job is uncommitted before the user is told. Most have ended or been committed
+// by then.
+const warnAfter = time.Second
+
 // Safety follows whether an attached job would survive the loss of its submitter's node. The zero value
 // is a safe job. Observe must be called from one goroutine at a time.
 type Safety struct {
 	uncommitted atomic.Bool
+	since       time.Time // when the job was first seen to be uncommitted
 	warned      bool
 }
 
@@ -26,8 +32,11 @@ func (s *Safety) Observe(st api.JobStatus) string {
 	if !st.Job.Defined() || st.State.Ended() {
 		return ""
 	}
-	switch s.uncommitted.Store(st.Uncommitted); {
-	case st.Uncommitted && !s.warned && len(st.Stewards) > 1:
+	if !s.uncommitted.Swap(st.Uncommitted) {
+		s.since = time.Now()
+	}
+	switch {
+	case st.Uncommitted && !s.warned && len(st.Stewards) > 1 && time.Since(s.since) >= warnAfter:
 		s.warned = true
 		return "meshnode: note: the job depends on this node until its inputs are copied; --safe copies them first"
 	case !st.Uncommitted && s.warned:

@@ -142,9 +142,7 @@ func (o *Request) Run(ctx context.Context, home config.Home, c *localapi.Client,
 // collect waits for the job and writes its result. The user of an attached job has a copy of the result
 // then, and so need not wait for the mesh's copies, unless a final status is to be printed.
 func (o *Request) collect(ctx context.Context, c *localapi.Client, started api.JobStatus, stdout io.Writer, stderr *os.File) (api.JobStatus, error) {
-	if note := o.safety.Observe(started); note != "" {
-		fmt.Fprintln(stderr, note)
-	}
+	o.safety.Observe(started) // the first observation has nothing to say
 	early := o.Out.WriteEarly(ctx, c, started)
 	defer early.Close()
 	st, err := wait(ctx, c, o.Job, o.Spec.Attached && !o.JSON, &o.safety, stderr)

@@ -94,6 +94,9 @@ func (c *Client) Explain(ctx context.Context, job protocol.CID, k *protocol.Key)
 
 // addHistory adds what the job's coordinators remember.
 func (c *Client) addHistory(ctx context.Context, out *api.Explanation, s protocol.JobState, k *protocol.Key) {
+	if s.Early && !slices.Contains(s.Stewards, s.Submitter) && slices.Contains(c.cluster.Alive(), s.Submitter) { // it led the job until the end
+		s.Stewards = append([]peer.ID{s.Submitter}, s.Stewards...)
+	}
 	histories := c.histories(ctx, s.Stewards, s, k)
 	now, known := currentState(histories)
 	if !known { // the coordinators may be new, and other nodes may remember more

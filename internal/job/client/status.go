@@ -305,10 +305,11 @@ func (c *Client) Wait(ctx context.Context, job protocol.CID, report func(api.Job
 	}
 }
 
-// progressed reports whether a waiter is told of the change from one status to another.
+// progressed reports whether a waiter is told of the change from one status to another. It gets every
+// status of an uncommitted job, so that it can warn if that lasts.
 func progressed(a, b api.JobStatus) bool {
 	return a.State != b.State || a.Done != b.Done || a.Running != b.Running || a.Queued != b.Queued ||
-		a.Waiting != b.Waiting || a.Uncommitted != b.Uncommitted
+		a.Waiting != b.Waiting || a.Uncommitted || b.Uncommitted
 }
 
 // longPoll waits for the delay. It returns early if the first coordinator reports a result that is not

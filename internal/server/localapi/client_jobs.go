@@ -20,13 +20,13 @@ import (
 // Submit makes the node store a job's inputs and commit the job. Relative paths are resolved
 // against the caller's working directory. An input is treated as a CID if IsCID reports true.
 func (c *Client) Submit(ctx context.Context, spec node.JobSpec, report node.Progress) (protocol.CID, error) {
-	spec, err := absoluteSpec(spec)
-	if err != nil {
-		return "", err
-	}
 	route := "/v1/jobs"
 	if spec.Attached {
 		route += "?attached=true" // a node that ignores this commits the job first
+	}
+	spec, err := absoluteSpec(spec)
+	if err != nil {
+		return "", err
 	}
 	var reply submitReply
 	err = c.stream(ctx, http.MethodPost, route, spec, decodeProgress(report), &reply)
