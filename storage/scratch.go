@@ -4,12 +4,18 @@ import (
 	"context"
 	"errors"
 	"io"
+	"os"
+	"slices"
 	"sync"
 
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage/internal/extent"
 	"github.com/meshnode/meshnode/storage/internal/unixfs"
 )
+
+// maxScratchMemory is how much of a store's scratch files is kept in memory, so that a small shuffle
+// never touches the disk. It is as much as one task may use for sorting.
+const maxScratchMemory = 64 << 20
 
 // Scratch keeps the shuffles of one job in unlinked files, which are never synced and are freed by
 // Release. Only their leaves are there, as references. Inner nodes and documents are stored.
@@ -25,6 +31,7 @@ type Scratch struct {
 	mu       sync.Mutex
 	idle     []*scratchFile
 	bytes    int64          // its share of Store.scratchBytes
+	memory   int64          // its share of Store.scratchMemory
 	results  []protocol.CID // its keys in Store.scratchResults
 	released bool
 }
@@ -32,7 +39,8 @@ type Scratch struct {
 // scratchFile is a file that one writer at a time appends to.
 type scratchFile struct {
 	*extent.File
-	end int64
+	end      int64
+	inMemory bool
 }
 
 // Scratch returns an empty Scratch, which must be released.
@@ -88,22 +96,40 @@ func (s *Scratch) take(n int64) *scratchFile {
 	if s.released || s.store.scratchBytes.Load()+2*n > s.store.FreeDisk() {
 		return nil
 	}
-	if len(s.idle) == 0 {
-		spool, err := s.store.Spool()
-		if err != nil {
-			return nil
-		}
-		file := s.files.Adopt(spool, maxOpenFiles)
-		if file == nil {
-			_ = spool.Close() // it was never used
-			return nil
-		}
-		s.idle = append(s.idle, &scratchFile{File: file})
+	inMemory := s.store.scratchMemory.Load()+n <= maxScratchMemory
+	var f *scratchFile
+	if i := slices.IndexFunc(s.idle, func(f *scratchFile) bool { return f.inMemory == inMemory }); i >= 0 {
+		f = s.idle[i]
+		s.idle = slices.Delete(s.idle, i, i+1)
+	} else if f = s.create(inMemory); f == nil {
+		return nil
 	}
-	f := s.idle[len(s.idle)-1]
-	s.idle, s.bytes = s.idle[:len(s.idle)-1], s.bytes+n
+	s.bytes += n
 	s.store.scratchBytes.Add(n)
+	if inMemory {
+		s.memory += n
+		s.store.scratchMemory.Add(n)
+	}
 	return f
+}
+
+// create returns a new file, or nil. If the system has no files in memory, it uses the disk.
+func (s *Scratch) create(inMemory bool) *scratchFile {
+	f, err := (*os.File)(nil), errors.ErrUnsupported
+	if inMemory {
+		f, err = extent.MemoryFile()
+	}
+	if err != nil {
+		if f, err = s.store.Spool(); err != nil {
+			return nil
+		}
+	}
+	file := s.files.Adopt(f, maxOpenFiles)
+	if file == nil {
+		_ = f.Close() // it was never used
+		return nil
+	}
+	return &scratchFile{File: file, inMemory: inMemory}
 }
 
 // AddResult records the stored document of a shuffle that NewPartitions wrote. See HasResult.
@@ -157,5 +183,6 @@ func (s *Scratch) Release() {
 	}
 	s.files.Close()
 	s.store.scratchBytes.Add(-s.bytes)
-	s.released, s.bytes, s.results = true, 0, nil
+	s.store.scratchMemory.Add(-s.memory)
+	s.released, s.bytes, s.memory, s.results = true, 0, 0, nil
 }

@@ -41,12 +41,17 @@ func is(t *testing.T, check func(context.Context, protocol.CID) (bool, error), c
 func TestShuffleInScratch(t *testing.T) {
 	for _, sums := range []protocol.SumKind{protocol.SumWhole, protocol.SumChunked, protocol.SumBlake3} {
 		s := open(t, t.TempDir())
+		const others = maxScratchMemory - ChunkSize // so the shuffle is partly in memory
+		s.scratchMemory.Store(others)
 		scratch := s.Scratch()
 		want, _ := writeShuffle(t, nil, newMemory(), sums)
 		root, doc := writeShuffle(t, scratch, s, sums)
 		equal(t, "root", root, want)
 		blocks, _ := s.Stats()
 		equal(t, "stored blocks", blocks, 2)
+		if used := s.scratchMemory.Load(); used == others || used > maxScratchMemory {
+			t.Errorf("%d bytes are in memory", used)
+		}
 		equal(t, "has the result", is(t, s.HasResult, root), true)
 		equal(t, "has a copy", is(t, s.Complete, root), false)
 		equal(t, "has its file as a result", is(t, s.HasResult, doc.File), false)
@@ -67,6 +72,7 @@ func TestShuffleInScratch(t *testing.T) {
 		scratch.Release()
 		equal(t, "has the result after Release", is(t, s.HasResult, root), false)
 		equal(t, "bytes after Release", s.scratchBytes.Load(), 0)
+		equal(t, "memory after Release", s.scratchMemory.Load(), others)
 		writeShuffle(t, scratch, s, sums)
 		equal(t, "a late shuffle is stored", is(t, s.Complete, root), true)
 	}

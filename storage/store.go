@@ -58,6 +58,7 @@ type Store struct {
 
 	refs           references
 	scratchBytes   atomic.Int64 // they count against the quota
+	scratchMemory  atomic.Int64 // those of scratchBytes that are in memory
 	scratchResults sync.Map     // protocol.CID -> *Scratch
 
 	writing [stripes]sync.Mutex // indexed by the last byte of the CID
