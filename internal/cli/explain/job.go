@@ -220,10 +220,11 @@ func (t *writer) anomalies() {
 			if e.Kind != kind.kind && !failedCommand {
 				continue
 			}
+			routine := len(tasks) > 0 && (e.Kind == protocol.EventMoved || e.Kind == protocol.EventStayed) // one example is enough
 			for _, k := range e.Tasks {
 				tasks[k] = true
 			}
-			if len(telling) < maxEvents {
+			if len(telling) < maxEvents && !routine {
 				telling = append(telling, e)
 			}
 		}

@@ -81,7 +81,6 @@ func cloneSpec(spec node.JobSpec) (own node.JobSpec, err error) {
 	if err == nil {
 		err = json.Unmarshal(data, &own)
 	}
-	own.Attached = spec.Attached // it travels in the query
 	return own, err
 }
 

@@ -1,6 +1,7 @@
 package swim
 
 import (
+	"cmp"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -68,7 +69,10 @@ func (p *activity) rto() time.Duration {
 }
 
 // ackTimeout returns how long to wait for an ack, allowing for a retransmission.
-func (p *activity) ackTimeout() time.Duration { return min(lossTrips*p.rto(), maxAckTimeout) }
+// Until a round trip has been measured, the member may be on another continent.
+func (p *activity) ackTimeout() time.Duration {
+	return min(cmp.Or(lossTrips*p.rto(), initialAckTimeout), maxAckTimeout)
+}
 
 // Activities holds the activity of every admitted peer, so the roster bounds its size. The zero
 // value is ready for concurrent use.

@@ -38,6 +38,8 @@ const (
 	// maxAckTimeout caps the wait.
 	lossTrips     = 4
 	maxAckTimeout = 1500 * time.Millisecond
+	// initialAckTimeout is the wait for a member whose round trip is unknown.
+	initialAckTimeout = 600 * time.Millisecond
 	// maxIndirect bounds the pending requests for indirect probes.
 	maxIndirect = 256
 )
