@@ -32,8 +32,8 @@ func (r *Reader) Project(dst []byte, p Projection) []byte {
 		return dst
 	}
 	for len(r.run) > 0 {
-		r.ends = appendEnds(r.ends[:0], r.run, r.comma[0])
-		line := r.run[:r.ends[len(r.ends)-1]]
+		line := r.run[:bytes.IndexByte(r.run, '\n')]
+		r.ends = appendEnds(r.ends[:0], r.run, len(line), r.comma[0])
 		if len(r.ends) != len(p.Header.names) || !p.Header.isData(line[:r.ends[0]]) {
 			break
 		}
@@ -88,27 +88,23 @@ func plainLines(data []byte, comma byte) []byte {
 	return data[:bytes.LastIndexByte(data, '\n')+1]
 }
 
-// appendEnds appends the end of each field in the first line of data, which must have a newline. It
-// reads eight bytes at a time.
-func appendEnds(ends []int, data []byte, separator byte) []int {
+// appendEnds appends the end of each field in the first n bytes of data. It reads eight bytes at a
+// time, even past n.
+func appendEnds(ends []int, data []byte, n int, separator byte) []int {
 	at := 0
-	for ; at+8 <= len(data); at += 8 {
-		word := binary.LittleEndian.Uint64(data[at:])
-		newline := matches(word, '\n')
-		line := newline ^ (newline - 1) // the bits up to the first newline, or all
-		for found := (matches(word, separator) | newline) & line; found != 0; found &= found - 1 {
-			ends = append(ends, at+bits.TrailingZeros64(found)/8)
-		}
-		if newline != 0 {
-			return ends
+	for ; at < n && at+8 <= len(data); at += 8 {
+		for found := matches(binary.LittleEndian.Uint64(data[at:]), separator); found != 0; found &= found - 1 {
+			if end := at + bits.TrailingZeros64(found)/8; end < n {
+				ends = append(ends, end)
+			}
 		}
 	}
-	for ; data[at] != '\n'; at++ {
+	for ; at < n; at++ {
 		if data[at] == separator {
 			ends = append(ends, at)
 		}
 	}
-	return append(ends, at)
+	return append(ends, n)
 }
 
 // matches returns the top bit of each byte of word that equals c.
