@@ -18,7 +18,7 @@ import (
 // ErrChanged means that a file no longer has the bytes that were hashed.
 var ErrChanged = errors.New("input changed")
 
-// seed is random, so nobody can construct other content with the same checksum.
+// seed is random, so a writer cannot construct other content with the same checksum.
 var seed = maphash.MakeSeed()
 
 // pageSize is the unit of checksums, and so the least that a read costs.
