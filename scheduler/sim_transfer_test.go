@@ -85,6 +85,7 @@ type linkJob struct {
 	perMiB     time.Duration
 	partitions int
 	shrinks    bool // its results are small
+	noBackups  bool
 }
 
 // timeBehindLink returns how long it takes until the submitter has the result of a job.
@@ -98,7 +99,7 @@ func timeBehindLink(t *testing.T, j linkJob, nodes int, rate float64, measured b
 	if c.m.Early, c.m.Bytes = true, j.mib<<20; j.shrinks {
 		c.bytes = 100
 	}
-	if measured {
+	if c.m.Policy.NoBackups = j.noBackups; measured {
 		c.link.measured = time.Unix(1, 0)
 	}
 	s := newSim(c)
@@ -122,6 +123,7 @@ func TestMoreNodesAreNeverSlower(t *testing.T) {
 		{name: "copy", mib: 256, perMiB: 5 * time.Millisecond},
 		{name: "small sort", mib: 64, perMiB: 8 * time.Millisecond, partitions: 1},
 		{name: "sort", mib: 512, perMiB: 8 * time.Millisecond, partitions: 1},
+		{name: "commands", mib: 256, perMiB: 5 * time.Millisecond, shrinks: true, noBackups: true},
 		{name: "slow mapper", mib: 256, perMiB: 50 * time.Millisecond, shrinks: true},
 	}
 	for _, j := range jobs {

@@ -22,6 +22,10 @@ import (
 const (
 	// assumedRate is the speed of a link that has not been measured, in bytes per second: a gigabit.
 	assumedRate = 100e6
+	// cautiousRate, 20 Mbit/s, replaces it for a task that cannot be taken back, if the task has the
+	// measurableBytes with which it will measure the link.
+	cautiousRate    = 2.5e6
+	measurableBytes = 1 << 20
 	// negligibleTransfer is a time that is not worth avoiding, because an offer takes about as long.
 	negligibleTransfer = 5 * time.Millisecond
 )
@@ -150,8 +154,11 @@ func routesOf(s *Steward, k protocol.Key, nodes []Node) map[peer.ID]route {
 	for i := range nodes {
 		n := &nodes[i]
 		r, rate := route{measured: n.Rate > 0, slots: max(1, n.Slots/cores)}, min(n.rate(), cmp.Or(source, assumedRate))
-		if n.ID == s.self {
+		switch {
+		case n.ID == s.self:
 			r.measured, rate = true, slowestHolder(s, holds)
+		case !r.measured && !allowsBackups(m, k.Stage) && holds[s.self] >= measurableBytes:
+			rate = cautiousRate
 		}
 		r.in = travelTime(total-holds[n.ID], rate)
 		if m.Early && n.ID != m.Submitter && m.Stages[k.Stage].Kind != protocol.ConcatStage { // the user waits there

@@ -101,7 +101,7 @@ func (c *Custodian) Resume(ctx context.Context) {
 func (c *Custodian) Detach(ctx context.Context, id protocol.CID) error {
 	job := c.find(id)
 	if job == nil {
-		return nil
+		return replica.CheckCID(id)
 	}
 	defer job.hurry()
 	if use, _ := c.cfg.Engine.InputUse(ctx, id); use != scheduler.InputsNeeded {
