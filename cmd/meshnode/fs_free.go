@@ -60,7 +60,7 @@ collected automatically, or at once by meshnode gc --all.`,
 				return err
 			}
 			notes := ""
-			if unkept.JobBytes > 0 {
+			if unkept.JobBytes >= 1<<20 { // removed jobs leave their manifests until they expire
 				notes = fmt.Sprintf("\nthis node holds %s for jobs; remove ended ones with meshnode job rm JOB", quantity.FormatBytes(unkept.JobBytes))
 			}
 			if unkept.Bytes > 0 {

@@ -73,7 +73,7 @@ meshnode streaming -D stream.num.map.output.key.fields=2 \
 
 // runStreaming runs the job, writes its result in Hadoop's layout, and prints its counters.
 func runStreaming(cmd *cobra.Command, a *app, r *streaming.Request, stdout io.Writer, stderr *os.File) error {
-	o := &submit.Request{Out: result.Output{Path: r.Output, Parts: true}, PythonEnv: r.PythonEnv}
+	o := &submit.Request{Out: result.Output{Path: r.Output, Parts: true}, PythonEnv: r.PythonEnv, Safe: r.Safe}
 	name, inTree := o.Out.InTree()
 	if _, err := os.Lstat(r.Output); !inTree && errors.Is(err, os.ErrNotExist) {
 		if err := os.MkdirAll(filepath.Dir(r.Output), 0o777); err != nil { // as Hadoop does

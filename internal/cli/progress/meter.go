@@ -86,7 +86,7 @@ func jobText(st api.JobStatus, rate float64, eta time.Duration) string {
 	if rate >= 1 {
 		parts = append(parts, quantity.FormatBytes(int64(rate))+"/s")
 	}
-	if eta > 0 {
+	if eta > 0 && st.Waiting == "" {
 		parts = append(parts, "ETA "+max(eta.Round(time.Second), time.Second).String())
 	}
 	parts = append(parts, render.Count(workers(st), "worker"))

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ipfs/go-cid"
 
@@ -142,6 +143,12 @@ func TestLostBlocks(t *testing.T) {
 	_, err = a.Publish(t.Context(), protocol.NewCID(protocol.CodecRaw, []byte("another")))
 	fails(t, err, storage.ErrNotFound)
 	ok(t, first.Put(t.Context(), leaf, data)) // restore the block
+	// Bitswap withdraws a request in the background, and would withdraw a new one for the block with it.
+	for deadline := time.Now().Add(DefaultWait); len(a.bitswap.WantlistForPeer(b.host.ID())) > 0; time.Sleep(time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatal("the first request was never withdrawn")
+		}
+	}
 	ok(t, b.Fetch(t.Context(), leaf, second, 0, nil))
 	if first.opened > 4 {
 		t.Errorf("the DAG was looked for %d times", first.opened)

@@ -33,6 +33,7 @@ var options = []option{
 	{name: "outputformat", arg: "CLASS", text: "only TextOutputFormat is supported", parse: class("TextOutputFormat")},
 	{name: "io", arg: "NAME", text: "only text is supported", parse: class("text")},
 	{name: "verbose", text: "print the job before submitting it", parse: func(r *Request, _ string) error { r.Verbose = true; return nil }},
+	{name: "safe", text: "copy the inputs to other nodes first, as in meshnode run", parse: func(r *Request, _ string) error { r.Safe = true; return nil }},
 	{name: "network", text: "let the commands use the network on sandboxed nodes", parse: func(r *Request, _ string) error { r.network = true; return nil }},
 	{name: "python-env", arg: "ENV", text: "send Python packages, as in meshnode run", parse: set(func(r *Request) *string { return &r.PythonEnv })},
 	{name: "dir", arg: "DIR", text: "the node's directory, as in other meshnode commands", parse: set(func(r *Request) *string { return &r.Dir })},

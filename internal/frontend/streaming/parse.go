@@ -15,6 +15,7 @@ type Request struct {
 	Dir     string // the node's directory (--dir), which is not a Hadoop option
 	Help    bool
 	Verbose bool
+	Safe    bool
 	Output  string // the new directory for the result
 
 	// PythonEnv is the value of --python-env, which is not a Hadoop option.
