@@ -24,7 +24,7 @@ func InUse(dir string) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("opening the store's lock: %w", err)
 	}
-	defer f.Close() // releases the lock
+	defer unlockFile(f)
 	err = syscall.Flock(int(f.Fd()), syscall.LOCK_SH|syscall.LOCK_NB)
 	if errors.Is(err, syscall.EWOULDBLOCK) {
 		return true, nil
@@ -35,7 +35,7 @@ func InUse(dir string) (bool, error) {
 	return false, nil
 }
 
-// lockFile locks the file at path. The lock is released when the file is closed or the process
+// lockFile locks the file at path. The lock is released by unlockFile, or when the process
 // exits. The file is never removed, because two processes could then lock different files with the
 // same name.
 func lockFile(path string) (*os.File, error) {
@@ -52,4 +52,10 @@ func lockFile(path string) (*os.File, error) {
 		return nil, ErrInUse
 	}
 	return nil, fmt.Errorf("locking %s: %w", path, err)
+}
+
+// unlockFile releases the lock and closes the file. Closing alone is not enough: a child process shares
+// the lock from its fork to its exec, so a store that is reopened at once could appear to be in use.
+func unlockFile(f *os.File) error {
+	return errors.Join(syscall.Flock(int(f.Fd()), syscall.LOCK_UN), f.Close())
 }

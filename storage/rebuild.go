@@ -50,7 +50,7 @@ func Rebuild(dir string) (aside string, err error) {
 	if err != nil {
 		return "", err
 	}
-	defer lock.Close()
+	defer unlockFile(lock)
 	old, fresh := filepath.Join(dir, metaDir), filepath.Join(dir, rebuiltDir)
 	aside = filepath.Join(dir, damagedDir, fmt.Sprintf("%s-%d", metaDir, time.Now().Unix()))
 	err = errors.Join(os.RemoveAll(fresh), os.MkdirAll(filepath.Dir(aside), 0o700))

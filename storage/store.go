@@ -192,7 +192,7 @@ func (s *Store) close() error {
 		errs = append(errs, s.raw.data.Close())
 	}
 	if s.lock != nil {
-		errs = append(errs, s.lock.Close())
+		errs = append(errs, unlockFile(s.lock))
 	}
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("closing the store in %s: %w", s.dir, wrapFull(err))
