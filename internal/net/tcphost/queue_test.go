@@ -17,10 +17,14 @@ import (
 type slowConn struct {
 	net.Conn
 	carried atomic.Int64
+	done    <-chan struct{} // ends the delays
 }
 
 func (c *slowConn) Write(p []byte) (int, error) {
-	time.Sleep(time.Duration(len(p)) * time.Microsecond)
+	select {
+	case <-time.After(time.Duration(len(p)) * time.Microsecond):
+	case <-c.done:
+	}
 	c.carried.Add(int64(len(p)))
 	return c.Conn.Write(p)
 }
@@ -36,7 +40,8 @@ func TestMessageOvertakesBulkData(t *testing.T) {
 			}
 		}
 		near, far := net.Pipe()
-		slow := &slowConn{Conn: near}
+		done := make(chan struct{})
+		slow := &slowConn{Conn: near, done: done}
 		var wg sync.WaitGroup
 		defer wg.Wait()
 		sender, err := ShortQueue(slow, func(c net.Conn) (network.MuxedConn, error) { return yamux.DefaultTransport.NewConn(c, false, nil) })
@@ -45,6 +50,7 @@ func TestMessageOvertakesBulkData(t *testing.T) {
 		receiver, err := yamux.DefaultTransport.NewConn(far, true, nil)
 		check(err)
 		defer receiver.Close()
+		defer close(done) // yamux holds a mutex while it awaits its last write, which stops the fake clock
 		open := func() (out, in network.MuxedStream) {
 			out, err := sender.OpenStream(t.Context())
 			check(err)
