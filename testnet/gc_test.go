@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
@@ -86,45 +88,51 @@ func TestCollectionKeepsWhatIsPinned(t *testing.T) {
 }
 
 // TestCollectionKeepsResults checks that collection keeps a finished job's result and removes its
-// intermediate data.
+// intermediate data. The maps are slow, because only the costly shuffles of a long job are stored.
 func TestCollectionKeepsResults(t *testing.T) {
 	t.Parallel()
-	net, ctx := start(t, testnet.Config{Nodes: 5, Funcs: map[string]node.Func{"widen": widen, "copy": copyFunc}})
-	path, _, split := numbers(t, 8)
-	reduce := function("copy")
-	job, err := net.Node(0).Submit(ctx, node.JobSpec{Map: function("widen"), Reduce: &reduce, Inputs: []string{path}, Split: split}, nil)
-	if err != nil {
-		t.Fatal(err)
+	slow := func(ctx context.Context, in io.Reader, out, log io.Writer) error {
+		time.Sleep(15 * time.Second)
+		return widen(ctx, in, out, log)
 	}
-	if st, err := net.Node(0).Wait(ctx, job, nil); err != nil || st.State != protocol.StateFinal {
-		t.Fatalf("the job ended %+v, %v", st, err)
-	}
-	var want bytes.Buffer
-	if _, err := net.Node(1).Result(ctx, job, &want); err != nil || want.Len() == 0 {
-		t.Fatalf("the result: %d bytes, %v", want.Len(), err)
-	}
-	bytesStored := func() (n int64) {
-		for i := range 5 {
-			n += net.Node(i).Status().Bytes
+	simulate(t, testnet.Config{Nodes: 5, Funcs: map[string]node.Func{"widen": slow, "copy": copyFunc}}, func(t *testing.T, net *testnet.Net) {
+		ctx := t.Context()
+		path, _, split := numbers(t, 8)
+		reduce := function("copy")
+		job, err := net.Node(0).Submit(ctx, node.JobSpec{Map: function("widen"), Reduce: &reduce, Inputs: []string{path}, Split: split}, nil)
+		if err != nil {
+			t.Fatal(err)
 		}
-		return n
-	}
-	before := bytesStored()
-	for range 2 {
-		collectAll(t, ctx, net)
-		for i := range 5 {
-			var got bytes.Buffer
-			if _, err := net.Node(i).Result(ctx, job, &got); err != nil || !bytes.Equal(got.Bytes(), want.Bytes()) {
-				t.Fatalf("node %d reads %d bytes of the result after a collection, %v", i, got.Len(), err)
+		if st, err := net.Node(0).Wait(ctx, job, nil); err != nil || st.State != protocol.StateFinal {
+			t.Fatalf("the job ended %+v, %v", st, err)
+		}
+		var want bytes.Buffer
+		if _, err := net.Node(1).Result(ctx, job, &want); err != nil || want.Len() == 0 {
+			t.Fatalf("the result: %d bytes, %v", want.Len(), err)
+		}
+		bytesStored := func() (n int64) {
+			for i := range 5 {
+				n += net.Node(i).Status().Bytes
+			}
+			return n
+		}
+		before := bytesStored()
+		for range 2 {
+			collectAll(t, ctx, net)
+			for i := range 5 {
+				var got bytes.Buffer
+				if _, err := net.Node(i).Result(ctx, job, &got); err != nil || !bytes.Equal(got.Bytes(), want.Bytes()) {
+					t.Fatalf("node %d reads %d bytes of the result after a collection, %v", i, got.Len(), err)
+				}
 			}
 		}
-	}
-	t.Logf("%d bytes before, %d after; the result has %d", before, bytesStored(), want.Len())
-	// Each part is on three replicas, on the node that produced it, and, on a busy machine, on one
-	// more node that received a hedged request. The nodes also store manifests and logs.
-	if after := bytesStored(); after > 5*int64(want.Len())+1<<20 || after > before-int64(want.Len())/2 {
-		t.Errorf("%d bytes before collection, %d after: intermediate data was not removed", before, after)
-	}
+		t.Logf("%d bytes before, %d after; the result has %d", before, bytesStored(), want.Len())
+		// Each part is on three replicas, on the node that produced it, and, on a busy machine, on one
+		// more node that received a hedged request. The nodes also store manifests and logs.
+		if after := bytesStored(); after > 5*int64(want.Len())+1<<20 || after > before-int64(want.Len())/2 {
+			t.Errorf("%d bytes before collection, %d after: intermediate data was not removed", before, after)
+		}
+	})
 }
 
 // TestRepair checks that a pinned file soon has three copies again after its holders die.
