@@ -222,3 +222,17 @@ func TestAttachedJobIsCancelledElsewhere(t *testing.T) {
 		}
 	})
 }
+
+// TestDrainLeavesOutTheInputOfAFinishedJob overwrites the input, which the result no longer needs.
+func TestDrainLeavesOutTheInputOfAFinishedJob(t *testing.T) {
+	t.Parallel()
+	runAttached(t, thinLink, 20*time.Millisecond, func(t *testing.T, a *attached) {
+		a.await(0, "had a result", func(st node.JobStatus) bool { return st.Root.Defined() })
+		a.overwrite()
+		if st, err := a.net.Node(0).Drain(t.Context(), node.DrainOptions{}, nil); err != nil || st.Short > 0 {
+			t.Fatalf("the drain ended with %+v, %v", st, err)
+		}
+		a.net.Kill(0)
+		a.wantResult(1)
+	})
+}

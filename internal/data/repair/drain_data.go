@@ -158,16 +158,20 @@ func (l *Loop) Holdings(ctx context.Context) (roots int, size int64, err error) 
 	for _, s := range surveys {
 		for _, item := range s.Items {
 			if !seen[item.Root] {
-				seen[item.Root], size = true, size+l.sizeOf(ctx, item.Root)
+				seen[item.Root], size = true, size+l.sizeOf(ctx, item.Root, item.Kind)
 			}
 		}
 	}
 	return len(seen), size, cmp.Or(err, ctx.Err())
 }
 
-// sizeOf returns the size of the local blocks of a DAG, or 0 if it is unknown.
-func (l *Loop) sizeOf(ctx context.Context, root protocol.CID) int64 {
-	size, err := l.cfg.Store.Weigh(ctx, root)
+// sizeOf returns the size of the local blocks that a copy of an item has, or 0 if it is unknown.
+func (l *Loop) sizeOf(ctx context.Context, root protocol.CID, kind scheduler.ItemKind) int64 {
+	weigh := l.cfg.Store.Weigh
+	if kind == scheduler.ItemBlock {
+		weigh = l.cfg.Store.Size
+	}
+	size, err := weigh(ctx, root)
 	if err != nil {
 		l.cfg.Logger.Debug("failed to compute a size", "root", root, "error", err)
 		return 0
@@ -220,7 +224,7 @@ func (d *drain) plan(ctx context.Context, surveys []*scheduler.Survey) []replica
 		for _, p := range placements {
 			batches = append(batches, d.Loop.batches(ctx, p)...)
 			for _, c := range p.Roots {
-				d.addRoot(c, drainedRoot{size: d.Loop.sizeOf(ctx, c)})
+				d.addRoot(c, drainedRoot{size: d.Loop.sizeOf(ctx, c, p.Kind)})
 			}
 		}
 	}

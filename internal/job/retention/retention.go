@@ -150,6 +150,9 @@ func (j jobData) items() (needed []scheduler.Item, obsolete []protocol.CID) {
 		intermediate = 0
 	}
 	results(scheduler.Item{Job: j.id, Copies: intermediate}, func(int) bool { return true })
+	if j.uncommitted() { // only the commit copies the inputs, which may be local files that have changed since
+		add(scheduler.Item{}, m.Closure()...)
+	}
 	return needed, obsolete
 }
 
