@@ -62,7 +62,7 @@ func (p *Plan) coordinators(ranked []peer.ID, nodes []Node) []peer.ID {
 
 // awaitingSubmitter explains why another coordinator does not run an uncommitted job.
 func (p *Plan) awaitingSubmitter() string {
-	return fmt.Sprintf("its submitter, node %s, went offline before the job's inputs were copied, and some of its tasks may have run; "+
+	return fmt.Sprintf("its submitter, node %s, went offline before the job's inputs or result were copied, and some of its tasks may have run; "+
 		"the job continues if that node reconnects, and may fail if it was killed; you can also cancel the job and submit it again", p.Manifest.Submitter)
 }
 

@@ -51,7 +51,7 @@ func (s *Safety) Disconnected(err error, job protocol.CID, flags, more string) e
 	if !s.Uncommitted() {
 		return advice.Disconnected(err, job, flags, more)
 	}
-	err = fmt.Errorf("%w\nthe job's inputs were not yet copied to other nodes, and some of its tasks or commands may have run", err)
-	return clierr.WithRemoteHint(err, fmt.Sprintf("run the command again; or restart the node, which continues the job if it still can, "+
-		"and then run: meshnode job wait %s; meshnode job result %s%s", job, job, flags))
+	err = fmt.Errorf("%w\nwhen last seen, the job's inputs were not yet copied to other nodes; some of its tasks or commands may have run", err)
+	return clierr.WithRemoteHint(err, fmt.Sprintf("a node that is stopped or drained tries to hand its jobs over, so on another node, or on this one after a restart, "+
+		"run: meshnode job wait %s; meshnode job result %s%s\nif the job fails or waits for this node, run the command again", job, job, flags))
 }

@@ -125,13 +125,14 @@ func (o *Request) Run(ctx context.Context, home config.Home, c *localapi.Client,
 	case advice.IsDisconnected(err):
 		return o.safety.Disconnected(err, job, as, "")
 	case errors.As(err, &signal):
+		hint := fmt.Sprintf("the job is still running; get its result with: %[1]s job wait %[2]s && %[1]s job result %[2]s%[3]s", home.Command(), job, as)
 		if o.safety.Uncommitted() {
 			fmt.Fprintln(stderr, "meshnode: storing the job's inputs, so that it can continue; press Ctrl-C again to exit at once")
 			if failed := c.Detach(context.WithoutCancel(ctx), job); failed != nil {
-				return clierr.WithHint(err, fmt.Sprintf("the job still reads its input files, so leave them unchanged: %v", failed))
+				hint += fmt.Sprintf("\nit still reads its input files, so leave them unchanged: %v", failed)
 			}
 		}
-		return clierr.WithHint(err, "the job is still running; get its result with: "+home.Command()+" job result "+job.String()+as)
+		return clierr.WithHint(err, hint)
 	}
 	if !o.JSON || !st.Job.Defined() {
 		return err
