@@ -64,6 +64,9 @@ type JobStatus struct {
 	// Uncommitted reports that an attached job is open and would not survive the loss of its
 	// submitter's node.
 	Uncommitted bool `json:"uncommitted,omitempty"`
+	// CommitError says why the last attempt to copy the inputs of an uncommitted job failed. Only the
+	// submitter's node reports it.
+	CommitError string `json:"commit_error,omitempty"`
 }
 
 // Peer IDs need custom JSON encoding for two reasons. An empty ID can be encoded but not decoded.

@@ -426,6 +426,8 @@ type JobState struct {
 	// Early is Manifest.Early. Uncommitted means that such a job is open, and depends on its submitter.
 	Early       bool `cbor:"61,keyasint,omitempty"`
 	Uncommitted bool `cbor:"62,keyasint,omitempty"`
+	// CommitError says why the last attempt to commit such a job failed. Only its submitter knows it.
+	CommitError string `cbor:"63,keyasint,omitempty"`
 }
 
 // TaskRun describes one run of a task, for the job's log.

@@ -15,8 +15,8 @@ import (
 // process it. For each task, the nodes that need the least transfer are its home, and all others are
 // away. A task moves away only if it would finish sooner there than at the end of the queue at home.
 //
-// Until a task of the stage has finished, the time that the first ones have taken so far stands in for
-// their length. A task thus waits at home for about as long as its transfer would take, and then moves,
+// Until a task of the stage has finished, the time that the first ones have taken so far is the estimate
+// of their length. A task thus waits at home for about as long as its transfer would take, and then moves,
 // which costs at most twice the better choice (the ski rental problem).
 
 const (
@@ -181,7 +181,7 @@ func slowestHolder(s *Steward, holds map[peer.ID]float64) float64 {
 }
 
 // whereabouts returns the bytes that task k reads, and how many of them each node holds. Sources hold the
-// job's inputs, which are left out if there are none.
+// job's inputs. Without sources, the inputs are left out.
 func (p *Plan) whereabouts(k protocol.Key, sources []peer.ID) (total float64, holds map[peer.ID]float64) {
 	holds = map[peer.ID]float64{}
 	add := func(bytes float64, holders []peer.ID) {

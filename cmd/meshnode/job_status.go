@@ -118,6 +118,9 @@ func copiesText(st node.JobStatus) string {
 	if st.Uncommitted {
 		text += "; the job depends on its submitter until its inputs are copied"
 	}
+	if st.CommitError != "" {
+		text += ", which has failed so far: " + render.Printable(st.CommitError)
+	}
 	return text
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/advice"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -21,6 +22,7 @@ type Safety struct {
 	uncommitted atomic.Bool
 	since       time.Time // when the job was first seen to be uncommitted
 	warned      bool
+	explained   bool // the user knows that the commit fails
 }
 
 // Uncommitted reports whether the job depended on this node when it was last observed.
@@ -36,11 +38,16 @@ func (s *Safety) Observe(st api.JobStatus) string {
 		s.since = time.Now()
 	}
 	switch {
+	case st.CommitError != "" && !s.explained && len(st.Stewards) > 1:
+		s.warned, s.explained = true, true
+		return "meshnode: warning: the job depends on this node, because its inputs cannot be copied yet: " + render.Printable(st.CommitError)
 	case st.Uncommitted && !s.warned && len(st.Stewards) > 1 && time.Since(s.since) >= warnAfter:
 		s.warned = true
 		return "meshnode: note: the job depends on this node until its inputs are copied; --safe copies them first"
 	case !st.Uncommitted && s.warned:
-		s.warned = false
+		if s.warned = false; st.Copies < 2 {
+			return "meshnode: warning: the job has only one copy of its inputs, because no other node can store them"
+		}
 		return "meshnode: note: the job is now safe from the loss of this node"
 	}
 	return ""

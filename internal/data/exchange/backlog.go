@@ -34,6 +34,6 @@ func (b *backlog) significant(now time.Time) bool {
 	return b.empty.Sub(now) > minBacklog
 }
 
-// Congested reports whether this node has recently moved so much block data that an RPC may be queued
-// behind it.
+// Congested reports whether this node has recently moved so much block data that an RPC may have to
+// wait for it.
 func (x *Exchange) Congested() bool { return x.backlog.significant(time.Now()) }

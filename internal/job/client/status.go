@@ -257,7 +257,7 @@ func statusOf(s protocol.JobState) api.JobStatus {
 		Policy: s.Policy.WithDefaults(), Shards: 1, Ambiguous: s.Ambiguous, Distrusted: s.Distrusted,
 		CopiesWanted: s.Wanted, Mode: s.Mode, Require: s.Require, Region: s.Region,
 		Commands: s.Errands, RetryOf: s.RetryOf, CommandsFailed: s.Unwell, CommandsDone: s.CommandsDone,
-		Items: s.Items, ItemsDone: s.ItemsDone, Uncommitted: s.Uncommitted,
+		Items: s.Items, ItemsDone: s.ItemsDone, Uncommitted: s.Uncommitted, CommitError: s.CommitError,
 		Started: optional(s.Started), Finished: optional(s.Finished), RunUntil: optional(s.RunUntil),
 	}
 	if s.Errands && s.CommandsDone == 0 { // coordinators of earlier releases do not report it
@@ -305,7 +305,7 @@ func (c *Client) Wait(ctx context.Context, job protocol.CID, report func(api.Job
 	}
 }
 
-// progressed reports whether a waiter is told of the change from one status to another. It gets every
+// progressed reports whether a waiter receives the change from one status to another. It gets every
 // status of an uncommitted job, so that it can warn if that lasts.
 func progressed(a, b api.JobStatus) bool {
 	return a.State != b.State || a.Done != b.Done || a.Running != b.Running || a.Queued != b.Queued ||

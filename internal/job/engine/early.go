@@ -60,6 +60,11 @@ func (e *Engine) EndCustody(ctx context.Context, id protocol.CID) {
 	})
 }
 
+// CommitFailed records why an attempt to commit a job in custody failed, for the job's status.
+func (e *Engine) CommitFailed(ctx context.Context, id protocol.CID, why string) {
+	e.withJob(ctx, id, func(_ time.Time, j *job) { j.commitError = protocol.Cut(why, protocol.MaxText) })
+}
+
 // InputUse returns what a job's inputs are needed for, and a channel that is closed when that may
 // have changed.
 func (e *Engine) InputUse(ctx context.Context, id protocol.CID) (use scheduler.InputUse, changed <-chan struct{}) {

@@ -44,8 +44,9 @@ type job struct {
 	checking  map[protocol.Key]bool
 	scratch   *storage.Scratch // see scratchOf
 
-	inCustody bool // this node has started the job early, and its commit has not returned
-	milestone milestone
+	inCustody   bool   // this node has started the job early, and its commit has not returned
+	commitError string // why the last attempt to commit it failed
+	milestone   milestone
 
 	ended       bool
 	resendUntil time.Time
@@ -59,6 +60,9 @@ func (j *job) state(now time.Time) protocol.JobState {
 	st.Bytes, st.Policy, st.RunUntil = m.Bytes, m.Policy, m.RunUntil
 	st.Wanted, st.Mode, st.Require, st.Region = m.Copies, m.Mode, m.Require, j.home
 	st.Uncommitted = st.Uncommitted || j.inCustody && !j.ended
+	if st.Uncommitted {
+		st.CommitError = j.commitError
+	}
 	done, total := 0, 0
 	for i := range m.Stages {
 		if m.Stages[i].IsSource() {

@@ -24,6 +24,7 @@ type Engine interface {
 	StartEarly(ctx context.Context, doc []byte, sources []peer.ID) error
 	ResumeCustody(ctx context.Context) ([]protocol.CID, error)
 	EndCustody(ctx context.Context, job protocol.CID)
+	CommitFailed(ctx context.Context, job protocol.CID, why string)
 	InputUse(ctx context.Context, job protocol.CID) (use scheduler.InputUse, changed <-chan struct{})
 	Fail(ctx context.Context, job protocol.CID, why string)
 }

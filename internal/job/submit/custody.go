@@ -60,6 +60,7 @@ func (c *custody) run(ctx context.Context, delay time.Duration) {
 				return
 			case !errors.Is(err, errOvertaken):
 				c.Logger.Warn("failed to commit a running job", "job", c.id, "retry", backoff, "error", err)
+				c.Engine.CommitFailed(ctx, c.id, err.Error())
 				c.report(err, false)
 				timer.Reset(backoff)
 				due, backoff = false, min(2*backoff, maxCommitBackoff)
