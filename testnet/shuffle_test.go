@@ -73,3 +73,28 @@ func TestShuffleOfADepartingNode(t *testing.T) {
 		})
 	}
 }
+
+// TestDrainWhileAJobEnds drains the only node that has a job's result. The job becomes final and frees
+// its shuffles while the drain is still copying them.
+func TestDrainWhileAJobEnds(t *testing.T) {
+	t.Parallel()
+	const resultSize = 1 << 20
+	head := func(_ context.Context, in io.Reader, out, _ io.Writer) error {
+		_, err := io.CopyN(out, in, resultSize)
+		return err
+	}
+	funcs := map[string]node.Func{"copy": copyFunc, "head": head}
+	simulate(t, testnet.Config{Nodes: 2, Brisk: true, Link: thinLink, Funcs: funcs}, func(t *testing.T, net *testnet.Net) {
+		a := &attached{t: t, net: net}
+		a.path, a.want, _ = numbers(t, 600_000)
+		a.want = a.want[:resultSize]
+		spec := node.JobSpec{Map: function("copy"), Reduce: new(function("head")), Inputs: []string{a.path}, Attached: true}
+		a.job = mustSubmit(t, t.Context(), net.Node(0), spec)
+		a.await(0, "had a result", func(st node.JobStatus) bool { return st.Root.Defined() })
+		if st, err := net.Node(0).Drain(t.Context(), node.DrainOptions{}, nil); err != nil || st.Held != st.Roots {
+			t.Fatalf("the drain ended with %+v, %v", st, err)
+		}
+		net.Kill(0)
+		a.wantResult(1)
+	})
+}

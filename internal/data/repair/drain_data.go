@@ -31,8 +31,9 @@ const (
 
 // drainedRoot is a root that a drain has dealt with.
 type drainedRoot struct {
-	size int64
-	held bool // by enough other nodes
+	size    int64
+	held    bool  // by enough other nodes
+	failure error // why it is counted as short, if it is
 }
 
 // pinnedRoots returns the requested copies of pinned roots. A full drain asks the region, because
@@ -182,11 +183,7 @@ func (l *Loop) sizeOf(ctx context.Context, root protocol.CID, kind scheduler.Ite
 // moveData copies this node's data to others. A full drain repeats that until it finds nothing new.
 func (d *drain) moveData(ctx context.Context, pinned map[protocol.CID]int) error {
 	for {
-		jobs, err := d.jobs()
-		if err != nil {
-			return err
-		}
-		surveys, err := d.Loop.inventory(ctx, jobs, pinned, !d.options.Last)
+		surveys, err := d.inventory(ctx, pinned)
 		if err != nil {
 			return err
 		}
@@ -200,10 +197,49 @@ func (d *drain) moveData(ctx context.Context, pinned map[protocol.CID]int) error
 		for _, batch := range batches {
 			group.Go(func() error { return d.move(ctx, batch) })
 		}
-		if err := group.Wait(); err != nil || d.options.Last {
+		if err := group.Wait(); err != nil {
+			return err
+		}
+		if d.options.Last {
+			if d.status.Short > 0 { // some may be needed no more
+				_, err = d.inventory(ctx, pinned)
+			}
 			return err
 		}
 	}
+}
+
+// inventory returns what other nodes must hold now. It forgets the failed roots that are no longer
+// among that, such as the shuffles of a job that ended while they were being copied.
+func (d *drain) inventory(ctx context.Context, pinned map[protocol.CID]int) ([]*scheduler.Survey, error) {
+	jobs, err := d.jobs()
+	if err != nil {
+		return nil, err
+	}
+	surveys, err := d.Loop.inventory(ctx, jobs, pinned, !d.options.Last)
+	if err != nil || d.status.Short == 0 {
+		return surveys, err
+	}
+	needed := map[protocol.CID]bool{}
+	for _, s := range surveys {
+		for _, item := range s.Items {
+			needed[item.Root] = true
+		}
+	}
+	d.status.Why = ""
+	for c, root := range d.roots {
+		switch {
+		case root.failure == nil:
+		case needed[c]:
+			d.status.Why = max(d.status.Why, root.failure.Error()) // the same one in every pass
+		case root.held: // by another placement
+			root.failure, d.status.Short = nil, d.status.Short-1
+		default:
+			delete(d.roots, c)
+			d.status.Roots, d.status.Short, d.status.Bytes = d.status.Roots-1, d.status.Short-1, d.status.Bytes-root.size
+		}
+	}
+	return surveys, nil
 }
 
 // plan returns the placements for the roots that no earlier pass has seen, and adds them to the
@@ -263,7 +299,7 @@ func (d *drain) move(ctx context.Context, batch replica.Placement) error {
 	}
 	d.record(placed, slices.DeleteFunc(slices.Clone(batch.Roots), func(c protocol.CID) bool { return slices.Contains(failed, c) }))
 	for _, c := range failed {
-		if d.retryOrFail(len(batch.Roots) > 1, failure) {
+		if d.retryOrFail(c, len(batch.Roots) > 1, failure) {
 			alone := batch
 			alone.Roots = []protocol.CID{c}
 			if err := d.move(ctx, alone); err != nil {
@@ -275,14 +311,17 @@ func (d *drain) move(ctx context.Context, batch replica.Placement) error {
 }
 
 // retryOrFail reports whether a failed root should be tried alone, and otherwise counts it as short.
-func (d *drain) retryOrFail(mayRetry bool, failure error) bool {
+func (d *drain) retryOrFail(c protocol.CID, mayRetry bool, failure error) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if mayRetry && d.retries < maxRetries {
 		d.retries++
 		return true
 	}
-	d.status.Short, d.status.Why = d.status.Short+1, failure.Error()
+	if d.roots[c].failure == nil { // several jobs may have placed it
+		d.status.Short++
+	}
+	d.roots[c].failure, d.status.Why = failure, failure.Error()
 	d.report(d.status)
 	return false
 }
