@@ -71,8 +71,10 @@ func (s *DrainStatus) Undone() string {
 	switch {
 	case s.Short > 0:
 		return fmt.Sprintf("%d of the %d files and results here are not held by enough other nodes: %s", s.Short, s.Roots, s.Why)
+	case s.Uncommitted > 0 && s.Why != "":
+		return fmt.Sprintf("jobs whose inputs are only on this node: %d; %s", s.Uncommitted, s.Why)
 	case s.Uncommitted > 0:
-		return fmt.Sprintf("running jobs whose inputs are only on this node: %d; they continue when it starts again", s.Uncommitted)
+		return fmt.Sprintf("jobs whose inputs are only on this node: %d; they continue when it starts again", s.Uncommitted)
 	case s.Phase == DrainData:
 		return fmt.Sprintf("of the %d files and results here, %d are known to be held by enough other nodes", s.Roots, s.Held)
 	case s.Phase == DrainTasks:

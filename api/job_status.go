@@ -61,8 +61,8 @@ type JobStatus struct {
 	// In such a job, CommandsFailed counts the failed items.
 	Items     int `json:"items,omitempty"`
 	ItemsDone int `json:"items_done,omitempty"`
-	// Uncommitted reports that an attached job is open and would not survive the loss of its
-	// submitter's node.
+	// Uncommitted reports that an attached job would not survive the loss of its submitter's node. If
+	// the job has ended, its result is safe, but its failed commands could not be retried.
 	Uncommitted bool `json:"uncommitted,omitempty"`
 	// CommitError says why the last attempt to copy the inputs of an uncommitted job failed. Only the
 	// submitter's node reports it.

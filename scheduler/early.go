@@ -74,9 +74,14 @@ const (
 	InputsUnused InputUse = iota
 	// InputsSpare means that the job has succeeded, but a part of its result could still be lost.
 	InputsSpare
-	// InputsNeeded means that tasks remain, or that commands or items can be retried.
+	// InputsNeeded means that tasks remain, or that commands or items have failed so far.
 	InputsNeeded
+	// InputsForRetry means that the job has ended, and has commands or items to retry.
+	InputsForRetry
 )
+
+// NeedCopies reports whether the inputs are worth copying.
+func (u InputUse) NeedCopies() bool { return u == InputsNeeded || u == InputsForRetry }
 
 // InputUse returns the current use of the job's inputs. An early job is committed only while they are
 // needed, so one that succeeds quickly copies nothing but its result.
@@ -85,11 +90,11 @@ func (p *Plan) InputUse() InputUse {
 	switch retryable := p.Manifest.Items > 0 || runsCommands(p.Manifest); {
 	case p.Ledger.Fact(protocol.Removed) != nil:
 		return InputsUnused
-	case retryable && (p.failedCommands > 0 || end != nil && end.Kind != protocol.Final):
-		return InputsNeeded
+	case end != nil && retryable && (p.failedCommands > 0 || end.Kind != protocol.Final):
+		return InputsForRetry
 	case end != nil:
 		return InputsUnused
-	case p.complete():
+	case p.complete() && !(retryable && p.failedCommands > 0):
 		return InputsSpare
 	}
 	return InputsNeeded

@@ -27,7 +27,7 @@ func (n *simNode) startEarly(delay time.Duration) {
 func (n *simNode) keepCustody() {
 	switch {
 	case n.plan == nil:
-	case n.plan.InputUse() == InputsNeeded:
+	case n.plan.InputUse().NeedCopies():
 		n.submit()
 	case n.plan.InputUse() == InputsSpare:
 		n.later(100*time.Millisecond, n.keepCustody)

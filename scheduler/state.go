@@ -33,7 +33,7 @@ func (p *Plan) State() protocol.JobState {
 		st.Started = f.At
 	}
 	if st.Early = p.Manifest.Early; p.Uncommitted() {
-		st.Uncommitted, st.Copies = p.Ended() == nil, 1
+		st.Uncommitted, st.Copies = p.InputUse() != InputsUnused, 1
 	}
 	if st.Done > 0 {
 		st.State = protocol.StateRunning

@@ -25,6 +25,11 @@ type attached struct {
 // runAttached starts a job of 12 tasks on three nodes, and calls f. Each task takes the given time.
 func runAttached(t *testing.T, link testnet.Link, perTask time.Duration, f func(t *testing.T, a *attached)) {
 	t.Helper()
+	runAttachedOn(t, testnet.Config{Link: link}, perTask, f)
+}
+
+func runAttachedOn(t *testing.T, cfg testnet.Config, perTask time.Duration, f func(t *testing.T, a *attached)) {
+	t.Helper()
 	delayed := func(ctx context.Context, in io.Reader, out, _ io.Writer) error {
 		select {
 		case <-time.After(perTask):
@@ -34,7 +39,7 @@ func runAttached(t *testing.T, link testnet.Link, perTask time.Duration, f func(
 		_, err := io.Copy(out, in)
 		return err
 	}
-	cfg := testnet.Config{Nodes: 3, Brisk: true, Link: link, Funcs: map[string]node.Func{"copy": delayed}}
+	cfg.Nodes, cfg.Brisk, cfg.Funcs = 3, true, map[string]node.Func{"copy": delayed}
 	simulate(t, cfg, func(t *testing.T, net *testnet.Net) {
 		const lines, tasks = 600_000, 12
 		a := &attached{t: t, net: net}
@@ -207,6 +212,21 @@ func TestAttachedJobContinuesAfterAStop(t *testing.T) {
 		a.overwrite()
 		a.must(a.net.Restart(t.Context(), 0, testnet.KeepDisk))
 		a.wantResult(1)
+	})
+}
+
+func TestAttachedJobSaysWhyItsInputIsNotCopied(t *testing.T) {
+	t.Parallel()
+	runAttachedOn(t, testnet.Config{Quotas: map[int]int64{0: 2 << 20}}, time.Minute, func(t *testing.T, a *attached) {
+		const why = "storing the inputs of job"
+		st := a.await(0, "failed to commit", func(st node.JobStatus) bool { return st.CommitError != "" })
+		if !st.Uncommitted || !strings.Contains(st.CommitError, why) || !strings.Contains(st.CommitError, "quota") {
+			t.Errorf("the job is %+v", st)
+		}
+		drained, err := a.net.Node(0).Drain(t.Context(), node.DrainOptions{Now: true, Stay: true}, nil)
+		if drained.Uncommitted != 1 || err == nil || !strings.Contains(err.Error(), why) {
+			t.Errorf("the drain ended as %+v, %v", drained, err)
+		}
 	})
 }
 

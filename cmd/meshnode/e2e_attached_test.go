@@ -151,3 +151,23 @@ func TestAttachedJobContinuesOnALoneNodeAfterAStop(t *testing.T) {
 	write(t, input, "something else\n")
 	r.finishOn(m.start("a", "--allow-exec"))
 }
+
+// The result of a failed run is final at once, but a retry also needs the files.
+func TestFailedCommandsCanBeRetriedOnceTheirFilesAreCopied(t *testing.T) {
+	a, b := twoNodes(t)
+	input, text := largeInput(t)
+	gate := filepath.Join(t.TempDir(), "gate")
+	if _, stderr, status := a.run("each", "--name", "gated", "test -e "+gate+" && wc -c <{}", ":::", input); status != 1 {
+		t.Fatalf("the run ended with status %d:\n%s", status, stderr)
+	}
+	eventually(t, "the files are copied", func() bool {
+		st := a.must("job", "status", "gated", "--json")
+		return strings.Contains(st, `"final"`) && !strings.Contains(st, "uncommitted")
+	})
+	a.kill()
+	write(t, gate, "")
+	b.must("job", "retry", "--wait", "gated")
+	if got, want := b.must("job", "result", "gated-retry1"), fmt.Sprintln(len(text)); got != want {
+		t.Errorf("the retry gave %q, want %q", got, want)
+	}
+}

@@ -115,7 +115,9 @@ func copiesText(st node.JobStatus) string {
 	if st.Copies < st.CopiesWanted && st.State != protocol.StatePending {
 		text += " of " + strconv.Itoa(st.CopiesWanted)
 	}
-	if st.Uncommitted {
+	if st.Uncommitted && st.State.Ended() {
+		text += "; a retry depends on the job's submitter until its inputs are copied"
+	} else if st.Uncommitted {
 		text += "; the job depends on its submitter until its inputs are copied"
 	}
 	if st.CommitError != "" {

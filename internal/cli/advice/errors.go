@@ -195,7 +195,7 @@ func Drain(home config.Home, shown, err error) error {
 	if strings.Contains(err.Error(), "another command") || strings.Contains(err.Error(), "back into work") {
 		return clierr.WithHint(shown, "see its state with: "+home.Command()+" status")
 	}
-	return clierr.WithHint(shown, "free space on the other nodes or add a node, then drain again; or return it to service with: "+home.Command()+" drain --cancel; or leave anyway with: "+home.Command()+" drain --force")
+	return clierr.WithHint(shown, "free space on the node that lacks it, or add a node, then drain again; or return it to service with: "+home.Command()+" drain --cancel; or leave anyway with: "+home.Command()+" drain --force")
 }
 
 // lacksSubmitRole matches a node's refusal to write. The local API has no error code for it.

@@ -57,13 +57,20 @@ func Submit(ctx context.Context, home config.Home, c *localapi.Client, s Submiss
 
 // send packs the job's files and submits it.
 func send(ctx context.Context, home config.Home, c *localapi.Client, s Submission, stderr *os.File) (protocol.CID, *script.Job, error) {
-	set, err := c.NewFileSet(ctx)
+	packing := progress.New(stderr, "storing files")
+	set, err := c.NewFileSet(ctx, packing.Bytes)
 	if err != nil {
+		packing.Close()
 		return "", nil, err
 	}
 	defer set.Close()
 	defer context.AfterFunc(ctx, func() { set.Close() })() // interrupts the packing of large files
-	job, err := script.Build(s.Options, set, func(text string) { fmt.Fprintln(stderr, "meshnode: warning: "+text) })
+	var warnings []string
+	job, err := script.Build(s.Options, set, func(text string) { warnings = append(warnings, text) })
+	packing.Close()
+	for _, text := range warnings {
+		fmt.Fprintln(stderr, "meshnode: warning: "+text)
+	}
 	switch {
 	case ctx.Err() != nil:
 		return "", nil, clierr.WithHint(context.Cause(ctx), "nothing was submitted")

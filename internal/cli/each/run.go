@@ -69,7 +69,7 @@ func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.
 	if o.OnEveryNode() { // this process sends the files, without a job
 		set, err = fileset.NewSpool()
 	} else {
-		set, err = c.NewFileSet(ctx)
+		set, err = c.NewFileSet(ctx, nil)
 	}
 	if err != nil {
 		return err

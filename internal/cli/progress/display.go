@@ -151,9 +151,9 @@ func (b *bar) draw(_ time.Time, text, _ string, done, total int64) {
 	b.bar.SetCurrent(done)
 }
 
-// close removes the bar.
 func (b *bar) note(line string) { fmt.Fprintln(b.all, line) }
 
+// close removes the bar.
 func (b *bar) close() {
 	b.bar.Abort(true)
 	b.all.Wait()

@@ -58,8 +58,8 @@ type Entries interface {
 type Submitter interface {
 	// DetachAll copies their input files into the store, so that a restart can continue them.
 	DetachAll(ctx context.Context)
-	// CommitAll waits for an attempt to commit each of them, and returns the number that remain.
-	CommitAll(ctx context.Context) (uncommitted int)
+	// CommitAll waits for an attempt to commit each of them, and returns an error for each that remains.
+	CommitAll(ctx context.Context) (failures []error)
 }
 
 // DrainConfig holds the dependencies of a Drainer. Every field is required.
@@ -134,7 +134,10 @@ func (d *Drainer) Drain(ctx context.Context, o api.DrainOptions, report func(api
 	}
 	run := &drain{Drainer: d, options: o, report: report, status: api.DrainStatus{Phase: api.DrainTasks}, roots: map[protocol.CID]*drainedRoot{}}
 	err = run.run(ctx)
-	run.status.Uncommitted = d.Submitter.CommitAll(ctx) // after the data, which may have no other copy
+	failures := d.Submitter.CommitAll(ctx) // after the data, which may have no other copy
+	if run.status.Uncommitted = len(failures); len(failures) > 0 && run.status.Why == "" && ctx.Err() == nil {
+		run.status.Why = failures[0].Error()
+	}
 	run.finishHandover()
 	if err == nil && run.status.Undone() != "" {
 		err = fmt.Errorf("%w: %s", api.ErrNotDrained, run.status.Undone())

@@ -192,4 +192,4 @@ func (idle) ProtectLegacy(context.Context, func(context.Context, map[protocol.CI
 type noCustody struct{}
 
 func (noCustody) DetachAll(context.Context)     {}
-func (noCustody) CommitAll(context.Context) int { return 0 }
+func (noCustody) CommitAll(context.Context) []error { return nil }

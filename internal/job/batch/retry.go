@@ -28,6 +28,15 @@ func (s *Service) Retry(ctx context.Context, id protocol.CID, spec api.RetrySpec
 	if !j.state.State.Ended() {
 		return api.Retried{}, fmt.Errorf("%w: it is %s, and only a job that has ended can be retried", api.ErrNotFinished, j.state.State)
 	}
+	out, err := s.retry(ctx, j, spec)
+	if err != nil && j.state.Uncommitted && !slices.Contains(s.Cluster.Alive(), j.state.Submitter) {
+		err = fmt.Errorf("%w; the job's submitter, node %s, went offline before its files were copied: start that node, or run the commands again", err, j.state.Submitter)
+	}
+	return out, err
+}
+
+func (s *Service) retry(ctx context.Context, j *job, spec api.RetrySpec) (api.Retried, error) {
+	id := j.state.Job
 	all, err := s.commands(ctx, j)
 	if err != nil {
 		return api.Retried{}, err

@@ -36,14 +36,15 @@ func (e *Engine) StartEarly(ctx context.Context, doc []byte, sources []peer.ID) 
 	return nil
 }
 
-// ResumeCustody returns this node's open jobs that are uncommitted, once those on disk are loaded.
+// ResumeCustody returns this node's uncommitted jobs that may still need their inputs, once those on
+// disk are loaded.
 func (e *Engine) ResumeCustody(ctx context.Context) (jobs []protocol.CID, err error) {
 	if err := e.AwaitResumed(ctx); err != nil {
 		return nil, err
 	}
 	err = e.do(ctx, func(time.Time) {
-		for j := range e.loop.openJobs() {
-			if j.plan.Uncommitted() && j.plan.Manifest.Submitter == e.id {
+		for _, j := range e.loop.jobs {
+			if j.plan.Uncommitted() && j.plan.Manifest.Submitter == e.id && j.plan.InputUse() != scheduler.InputsUnused {
 				j.inCustody, jobs = true, append(jobs, j.plan.Job)
 			}
 		}

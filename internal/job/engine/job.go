@@ -59,7 +59,7 @@ func (j *job) state(now time.Time) protocol.JobState {
 	st, m := j.steward.State(now), j.plan.Manifest
 	st.Bytes, st.Policy, st.RunUntil = m.Bytes, m.Policy, m.RunUntil
 	st.Wanted, st.Mode, st.Require, st.Region = m.Copies, m.Mode, m.Require, j.home
-	st.Uncommitted = st.Uncommitted || j.inCustody && !j.ended
+	st.Uncommitted = st.Uncommitted || j.inCustody && j.plan.InputUse() != scheduler.InputsUnused
 	if st.Uncommitted {
 		st.CommitError = j.commitError
 	}

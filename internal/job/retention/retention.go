@@ -91,6 +91,18 @@ func (j jobData) uncommitted() bool {
 	return j.manifest.Early && !slices.ContainsFunc(j.records.Facts, func(f ledger.Fact) bool { return f.Body.Kind == protocol.Committed })
 }
 
+// hasAllParts reports whether every part of the job's result has been computed. The link is then better
+// spent on those than on the results that they were computed from.
+func (j jobData) hasAllParts() bool {
+	data, done := scheduler.DataStage(j.manifest), map[protocol.Key]bool{}
+	for _, r := range j.records.Receipts {
+		if r.Body.Task.Stage == data {
+			done[r.Body.Task] = true
+		}
+	}
+	return len(done) == j.manifest.Stages[data].Tasks
+}
+
 // items returns the job's desired state. If a root has several uses, the first one that is added
 // counts, so the most important go first.
 func (j jobData) items() (needed []scheduler.Item, obsolete []protocol.CID) {
@@ -146,7 +158,7 @@ func (j jobData) items() (needed []scheduler.Item, obsolete []protocol.CID) {
 	}
 	intermediate := min(protocol.IntermediateCopies, m.Copies)
 	add(scheduler.Item{Copies: intermediate, Until: m.KeepUntil}, j.records.Logs()...)
-	if j.summary != nil {
+	if j.summary != nil || j.hasAllParts() {
 		intermediate = 0
 	}
 	results(scheduler.Item{Job: j.id, Copies: intermediate}, func(int) bool { return true })

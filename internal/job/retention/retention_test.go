@@ -33,6 +33,7 @@ type scenario struct {
 	end                                   protocol.FactKind // zero while the job is open
 	released, expired, remote, noManifest bool
 	items                                 bool // the job has items, "content" and a "record"
+	allParts                              bool // the second of the two parts is done too
 }
 
 func (s scenario) setUp(t *testing.T) (p *Policy, job protocol.CID, names map[protocol.CID]string) {
@@ -57,11 +58,15 @@ func (s scenario) setUp(t *testing.T) (p *Policy, job protocol.CID, names map[pr
 		jobtest.Must(t, p.Store.Put(t.Context(), job, doc))
 	}
 	data := scheduler.DataStage(m)
-	signed, err := protocol.SignReceipts([]protocol.Receipt{
+	receipts := []protocol.Receipt{
 		{Job: job, Worker: node.ID, Result: block("shuffled"), Log: block("log")},
 		{Job: job, Worker: node.ID, Result: block("part"), Task: protocol.Key{Stage: data}},
 		{Job: job, Worker: node.ID, Result: block("join"), Task: protocol.Key{Stage: data + 1}},
-	}, node.Cluster.Key())
+	}
+	if s.allParts {
+		receipts = append(receipts, protocol.Receipt{Job: job, Worker: node.ID, Result: block("part"), Task: protocol.Key{Stage: data, Index: 1}})
+	}
+	signed, err := protocol.SignReceipts(receipts, node.Cluster.Key())
 	jobtest.Must(t, err)
 	b, err := ledger.Verify(&protocol.Done{Job: job, Receipts: signed})
 	jobtest.Must(t, err)
@@ -111,6 +116,10 @@ func TestItems(t *testing.T) {
 	}{
 		"open": {scenario{copies: 3}, items{
 			"part": "3 receipt", "join": "3 block receipt", "shuffled": "2 receipt",
+			"manifest": "3 block lease", "input": "3 lease", "splits": "3 lease", "log": "2 lease",
+		}},
+		"open, with all parts": {scenario{copies: 3, allParts: true}, items{
+			"part": "3 receipt", "join": "3 block receipt", "shuffled": "obsolete",
 			"manifest": "3 block lease", "input": "3 lease", "splits": "3 lease", "log": "2 lease",
 		}},
 		"open with one copy": {scenario{copies: 1}, items{

@@ -105,7 +105,7 @@ func (c *Custodian) Detach(ctx context.Context, id protocol.CID) error {
 		return replica.CheckCID(id)
 	}
 	defer job.hurry()
-	if use, _ := c.cfg.Engine.InputUse(ctx, id); use != scheduler.InputsNeeded {
+	if use, _ := c.cfg.Engine.InputUse(ctx, id); !use.NeedCopies() {
 		return nil
 	}
 	return job.snapshot(ctx)
@@ -122,13 +122,16 @@ func (c *Custodian) DetachAll(ctx context.Context) {
 
 // CommitAll implements repair.Submitter. A job that has its result needs no commit, because any
 // coordinator can make it final.
-func (c *Custodian) CommitAll(ctx context.Context) (uncommitted int) {
+func (c *Custodian) CommitAll(ctx context.Context) (failures []error) {
 	for _, job := range c.all() {
-		if use, _ := c.cfg.Engine.InputUse(context.WithoutCancel(ctx), job.id); use == scheduler.InputsNeeded && job.await(ctx) != nil {
-			uncommitted++
+		if use, _ := c.cfg.Engine.InputUse(context.WithoutCancel(ctx), job.id); !use.NeedCopies() {
+			continue
+		}
+		if err := job.await(ctx); err != nil {
+			failures = append(failures, err)
 		}
 	}
-	return uncommitted
+	return failures
 }
 
 func (c *Custodian) add(m *protocol.Manifest, doc []byte, hold *storage.Hold) *custody {

@@ -37,12 +37,13 @@ type attempt struct {
 	err  error
 }
 
-// run returns when the job is committed, or needs no commit. It makes the first attempt after the delay.
+// run returns when the job is committed, or needs no commit. It makes the first attempt after the delay,
+// or when the job has ended with something to retry, because no task competes for the link then.
 func (c *custody) run(ctx context.Context, delay time.Duration) {
 	timer := time.NewTimer(delay)
 	defer timer.Stop()
 	inputChanged := c.hold.Changed()
-	for due, backoff := false, retryDelay; ; {
+	for due, tried, backoff := false, false, retryDelay; ; {
 		use, changed := c.Engine.InputUse(ctx, c.id)
 		switch {
 		case use == scheduler.InputsUnused:
@@ -51,7 +52,7 @@ func (c *custody) run(ctx context.Context, delay time.Duration) {
 		case c.hold.Err() != nil:
 			c.Engine.Fail(ctx, c.id, c.hold.Err().Error())
 			return
-		case due:
+		case due || use == scheduler.InputsForRetry && !tried:
 			switch err := c.commit(ctx, changed); {
 			case err == nil:
 				return
@@ -63,7 +64,7 @@ func (c *custody) run(ctx context.Context, delay time.Duration) {
 				c.Engine.CommitFailed(ctx, c.id, err.Error())
 				c.report(err, false)
 				timer.Reset(backoff)
-				due, backoff = false, min(2*backoff, maxCommitBackoff)
+				due, tried, backoff = false, true, min(2*backoff, maxCommitBackoff)
 			}
 			continue
 		}
@@ -92,7 +93,7 @@ func (c *custody) commit(ctx context.Context, changed <-chan struct{}) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	watcher.Go(func() {
-		for use := scheduler.InputsNeeded; use == scheduler.InputsNeeded && lifetime.Await(ctx, changed); {
+		for use := scheduler.InputsNeeded; use.NeedCopies() && lifetime.Await(ctx, changed); {
 			use, changed = c.Engine.InputUse(ctx, c.id)
 		}
 		cancel(errOvertaken)

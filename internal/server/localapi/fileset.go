@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/fileset"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -38,7 +39,8 @@ func (s *Server) holdFileSet(w http.ResponseWriter, r *http.Request) {
 
 // NewFileSet starts a file set, whose members go straight into the node's store. The node keeps the
 // set until it is closed or ctx is done. A node of an earlier release gets a fileset.Spool instead.
-func (c *Client) NewFileSet(ctx context.Context) (fileset.Writer, error) {
+// Progress may be nil. It is called from the set's methods, with a total of 0.
+func (c *Client) NewFileSet(ctx context.Context, progress api.Progress) (fileset.Writer, error) {
 	const route = "/v1/filesets"
 	switch resp, err := c.head(ctx, route); {
 	case err != nil:
@@ -49,13 +51,28 @@ func (c *Client) NewFileSet(ctx context.Context) (fileset.Writer, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	body, w := io.Pipe()
 	context.AfterFunc(ctx, func() { body.CloseWithError(context.Cause(ctx)) }) // ends both a read and a write
-	s := &fileSet{Encoder: fileset.NewEncoder(w), body: w, cancel: cancel, stored: make(chan protocol.CID, 1), ended: make(chan struct{})}
+	s := &fileSet{Encoder: fileset.NewEncoder(&progressWriter{w: w, progress: progress}), body: w, cancel: cancel, stored: make(chan protocol.CID, 1), ended: make(chan struct{})}
 	go func() {
 		defer close(s.ended)
 		s.err = cmp.Or(c.stream(ctx, http.MethodPost, route, &upload{r: body}, s.receive, nil), ErrGone)
 		body.CloseWithError(s.err)
 	}()
 	return s, nil
+}
+
+// progressWriter reports the bytes that pass through it, unless progress is nil.
+type progressWriter struct {
+	w        io.Writer
+	progress api.Progress
+	written  int64
+}
+
+func (w *progressWriter) Write(p []byte) (int, error) {
+	n, err := w.w.Write(p)
+	if w.written += int64(n); w.progress != nil {
+		w.progress(w.written, 0)
+	}
+	return n, err
 }
 
 // fileSet is an open request to holdFileSet.

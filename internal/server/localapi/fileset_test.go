@@ -16,7 +16,7 @@ import (
 // fill adds two members to a new file set, and returns its name and its Close.
 func fill(t *testing.T, c *Client) (input string, release func() error) {
 	t.Helper()
-	set, err := c.NewFileSet(t.Context())
+	set, err := c.NewFileSet(t.Context(), nil)
 	ok(t, err)
 	for _, member := range []string{"one", "two"} {
 		_, err = set.Add(strings.NewReader(member))
@@ -46,6 +46,20 @@ func TestFileSetIsKeptUntilClosed(t *testing.T) {
 	}
 }
 
+func TestFileSetReportsProgress(t *testing.T) {
+	_, c := pair(t)
+	const size = 8 << 20
+	var sent int64
+	set, err := c.NewFileSet(t.Context(), func(done, _ int64) { sent = done })
+	ok(t, err)
+	defer set.Close()
+	_, err = set.Add(io.LimitReader(endless{}, size))
+	ok(t, err)
+	if sent < size/2 {
+		t.Errorf("%d of %d bytes were reported", sent, size)
+	}
+}
+
 func TestFileSetOfEarlierReleaseIsAFile(t *testing.T) {
 	input, release := fill(t, newClient("/home", firstReleaseNode{}))
 	got, err := os.ReadFile(input)
@@ -60,7 +74,7 @@ func TestFileSetOfEarlierReleaseIsAFile(t *testing.T) {
 func TestFileSetReportsTheNodesError(t *testing.T) {
 	n, c := pair(t)
 	n.Fail("StoreFileSet", node.ErrInput)
-	set, err := c.NewFileSet(t.Context())
+	set, err := c.NewFileSet(t.Context(), nil)
 	ok(t, err)
 	defer set.Close()
 	if _, err := set.Add(endless{}); !errors.Is(err, node.ErrInput) {
@@ -71,7 +85,7 @@ func TestFileSetReportsTheNodesError(t *testing.T) {
 func TestFileSetCanceled(t *testing.T) {
 	_, c := pair(t)
 	ctx, cancel := context.WithCancel(t.Context())
-	set, err := c.NewFileSet(ctx)
+	set, err := c.NewFileSet(ctx, nil)
 	cancel()
 	ok(t, err)
 	defer set.Close()
