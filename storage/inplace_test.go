@@ -44,7 +44,7 @@ func readsBack(ctx context.Context, g Getter, root protocol.CID) error {
 		return err
 	}
 	got, err := io.ReadAll(f)
-	if !bytes.HasPrefix(threeLeaves, got) {
+	if !bytes.HasPrefix(threeLeaves, got) || err == nil && len(got) != len(threeLeaves) {
 		return errors.New("wrong bytes were returned")
 	}
 	return err

@@ -40,15 +40,19 @@ func runAttachedOn(t *testing.T, cfg testnet.Config, perTask time.Duration, f fu
 		return err
 	}
 	cfg.Nodes, cfg.Brisk, cfg.Funcs = 3, true, map[string]node.Func{"copy": delayed}
-	simulate(t, cfg, func(t *testing.T, net *testnet.Net) {
-		const lines, tasks = 600_000, 12
-		a := &attached{t: t, net: net}
-		var lineSize int64
-		a.path, a.want, lineSize = numbers(t, lines)
-		spec := node.JobSpec{Map: function("copy"), Inputs: []string{a.path}, Split: lineSize * lines / tasks, Attached: true}
-		a.job = mustSubmit(t, t.Context(), net.Node(0), spec)
-		f(t, a)
-	})
+	simulate(t, cfg, func(t *testing.T, net *testnet.Net) { f(t, submitAttached(t, net)) })
+}
+
+// submitAttached submits the job, whose tasks call the function "copy".
+func submitAttached(t *testing.T, net *testnet.Net) *attached {
+	t.Helper()
+	const lines, tasks = 600_000, 12
+	a := &attached{t: t, net: net}
+	var lineSize int64
+	a.path, a.want, lineSize = numbers(t, lines)
+	spec := node.JobSpec{Map: function("copy"), Inputs: []string{a.path}, Split: lineSize * lines / tasks, Attached: true}
+	a.job = mustSubmit(t, t.Context(), net.Node(0), spec)
+	return a
 }
 
 // await returns the first status on node i that satisfies done. It gives up after ten minutes.
@@ -199,6 +203,28 @@ func TestAttachedJobIsCommittedOnDemand(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestAttachedJobOnSockets commits a job in real time, so that the race detector sees it.
+func TestAttachedJobOnSockets(t *testing.T) {
+	t.Parallel()
+	gate := make(chan struct{})
+	gated := func(ctx context.Context, in io.Reader, out, log io.Writer) error {
+		select {
+		case <-gate:
+			return copyFunc(ctx, in, out, log)
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	net, ctx := start(t, testnet.Config{Nodes: 3, Funcs: map[string]node.Func{"copy": gated}})
+	a := submitAttached(t, net)
+	a.must(net.Node(0).Detach(ctx, a.job))
+	a.overwrite()
+	a.await(0, "was committed", func(st node.JobStatus) bool { return !st.Uncommitted })
+	net.Kill(0)
+	close(gate)
+	a.wantResult(1)
 }
 
 // A stop keeps its time limit and names what is left, and the next start continues.

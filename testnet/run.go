@@ -24,7 +24,7 @@ func Run(t *testing.T, cfg Config, f func(t *testing.T, net *Net)) {
 //
 // Time advances only when all goroutines of the test and its nodes are blocked on each other, on
 // timers or on the network. So f must not wait for anything outside the test, and every goroutine
-// that it starts must exit with it. It must use the t that it is passed, which register to the
+// that it starts must exit with it. It must use the t that it is passed, which belongs to the
 // synctest bubble, and not the outer t or its Context.
 //
 // Go's race detector crashes the process in all but short simulations (golang/go#78156). Use Run

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"bytes"
-	"crypto/rand"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -11,6 +10,7 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"syscall"
 )
 
@@ -51,12 +51,13 @@ func CheckNamespaces() error {
 // processPrefix returns the prefix of all names that this process creates.
 func processPrefix() string { return "mk" + strconv.FormatInt(int64(os.Getpid()), 36) + "x" }
 
-// newPrefix returns a random prefix for one network's names. It is short because interface names
-// are limited to 15 bytes.
+// networks counts the networks of this process.
+var networks atomic.Uint32
+
+// newPrefix returns the prefix for one network's names, which recurs after 256 networks. It is short
+// because interface names are limited to 15 bytes.
 func newPrefix() string {
-	var id [1]byte
-	_, _ = rand.Read(id[:]) // never fails
-	return processPrefix() + hex.EncodeToString(id[:])
+	return processPrefix() + hex.EncodeToString([]byte{byte(networks.Add(1))})
 }
 
 func (n *namespaces) create() error {

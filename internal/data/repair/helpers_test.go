@@ -191,5 +191,5 @@ func (idle) ProtectLegacy(context.Context, func(context.Context, map[protocol.CI
 // noCustody is a Submitter without early jobs.
 type noCustody struct{}
 
-func (noCustody) DetachAll(context.Context)     {}
+func (noCustody) DetachAll(context.Context)         {}
 func (noCustody) CommitAll(context.Context) []error { return nil }

@@ -102,22 +102,26 @@ func (s *scanner) line() (string, error) {
 
 // next returns the next record without splitting it, or io.EOF.
 func (s *scanner) next() (string, error) {
-	pending := ""
+	var pending strings.Builder
 	for {
 		text, err := s.line()
 		switch {
-		case errors.Is(err, io.EOF) && pending != "":
-			return pending, nil
+		case errors.Is(err, io.EOF) && pending.Len() > 0:
+			return pending.String(), nil
 		case err != nil:
 			return "", err
 		case s.format.SkipBlank && strings.Trim(text, whitespace) == "":
 			continue
 		}
-		if pending += text; len(pending) > MaxValue {
+		if pending.Len()+len(text) > MaxValue {
 			return "", s.tooLong()
 		}
-		if !s.format.Continue || strings.TrimRight(pending, whitespace) == pending {
-			return pending, nil
+		if !s.format.Continue {
+			return text, nil
+		}
+		pending.WriteString(text)
+		if all := pending.String(); all == "" || !strings.Contains(whitespace, all[len(all)-1:]) {
+			return all, nil
 		}
 	}
 }

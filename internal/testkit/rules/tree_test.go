@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -155,9 +156,15 @@ func read(t *testing.T, name string) string {
 	return string(b)
 }
 
+// parsed is the result of sources. The tests run one at a time, and do not change it.
+var parsed []source
+
 // sources parses every Go file. It reports and skips those that do not parse.
 func sources(t *testing.T) []source {
 	t.Helper()
+	if parsed != nil {
+		return slices.Clone(parsed)
+	}
 	var out []source
 	for _, name := range files(t, ".go") {
 		s := source{name: name, text: read(t, name), fset: token.NewFileSet()}
@@ -172,5 +179,6 @@ func sources(t *testing.T) []source {
 	if len(out) == 0 {
 		t.Fatal("the tree has no Go files")
 	}
-	return out
+	parsed = out
+	return slices.Clone(out)
 }

@@ -101,13 +101,15 @@ func networkScenarios() []scenario {
 }
 
 // selectCases returns the named cases, always with the baseline first. Without names it returns all
-// cases that the network and the mesh size allow.
-func selectCases(names string, nodes int, net string) ([]scenario, error) {
+// cases that the network, the mesh size and the job allow.
+func selectCases(names string, nodes int, net string, sort bool) ([]scenario, error) {
 	all := scenarios()
 	unfit := func(s scenario) error {
 		switch {
 		case s.minNodes > nodes:
 			return fmt.Errorf("the case %s needs --nodes %d or more", s.name, s.minNodes)
+		case s.attached && sort:
+			return fmt.Errorf("the case %s runs a job of its own, and cannot be combined with --sort", s.name)
 		case s.fault.networked() && net != cluster.InNamespaces:
 			return fmt.Errorf("the case %s needs --net %s: connections on loopback cannot be cut", s.name, cluster.InNamespaces)
 		}

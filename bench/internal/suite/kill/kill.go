@@ -163,7 +163,7 @@ func (o *options) validate() error {
 		o.limit = limitBase + limitTimes*time.Duration(o.tasks)*o.length/time.Duration(o.nodes*o.slots)
 	}
 	var err error
-	if o.list, err = selectCases(o.cases, o.nodes, o.net); err != nil || o.net == cluster.OnLoopback {
+	if o.list, err = selectCases(o.cases, o.nodes, o.net, o.sort); err != nil || o.net == cluster.OnLoopback {
 		return err
 	}
 	return cluster.CheckNamespaces()

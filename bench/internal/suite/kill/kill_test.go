@@ -48,7 +48,7 @@ func TestVictims(t *testing.T) {
 		{"stewards", [][]int{{4}, {9}}}, {"third", [][]int{{9, 4, 1}}}, {"pause", [][]int{{9, 4, 1}}},
 		{"partition", [][]int{{9, 4, 1}}}, {"stewards-back", [][]int{{4}, {9}}}, {"all-stewards", [][]int{{4, 9, 1}}}, {"one-way", [][]int{{4}}},
 	} {
-		list, err := selectCases(c.name, r.nodes, cluster.InNamespaces)
+		list, err := selectCases(c.name, r.nodes, cluster.InNamespaces, false)
 		if err != nil {
 			t.Fatal(err)
 		}

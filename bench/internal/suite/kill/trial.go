@@ -92,7 +92,7 @@ func (t *trial) run(ctx context.Context, dir string) error {
 	if t.work, err = newWorkload(dir, "kill", t.tasks, t.length, t.copies); err != nil {
 		return err
 	}
-	if t.sort && !t.attached {
+	if t.sort {
 		if err := t.work.sort(t.nodes * t.slots); err != nil {
 			return err
 		}

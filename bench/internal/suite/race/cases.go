@@ -121,7 +121,8 @@ var races = []race{
 		mesh: mesh(wordsScript),
 		rivals: []entrant{
 			{name: "GNU parallel", target: 1.1,
-				script: `parallel --will-cite -j "$WORKERS" --pipepart -a "$IN" --block -1 "$BIN/map" | sort -s -t '	' -k 1,1 | "$BIN/reduce" >"$OUT"`},
+				script: `parallel --will-cite -j "$WORKERS" --pipepart -a "$IN" --block -1 '"$BIN/map" | sort -S 500M | "$BIN/reduce"' |
+					sort --parallel="$WORKERS" -S 1G | "$BIN/reduce" >"$OUT"`},
 			duckDB("words", 0),
 		},
 	},
