@@ -68,3 +68,23 @@ func TestOneNodeWithoutRoom(t *testing.T) {
 		t.Errorf("%d bytes of %d with %d copies: %v", out.Len(), len(want), st.Copies, err)
 	}
 }
+
+func TestFullNodeFollowsAJob(t *testing.T) {
+	t.Parallel()
+	cfg := testnet.Config{Nodes: 3, Brisk: true, Funcs: map[string]node.Func{"copy": copyFunc}, Quotas: map[int]int64{2: 100 << 10}}
+	simulate(t, cfg, func(t *testing.T, net *testnet.Net) {
+		const lines, tasks = 200_000, 4
+		ctx, full := t.Context(), net.Node(2)
+		path, want, lineSize := numbers(t, lines)
+		job := mustSubmit(t, ctx, net.Node(0), node.JobSpec{Map: function("copy"), Inputs: []string{path}, Split: lineSize * lines / tasks, Copies: 2})
+		parts := make([]strings.Builder, tasks)
+		_, err := full.Follow(ctx, job, "", func(d node.TaskDone) error { return full.Cat(ctx, d.Result, &parts[d.Index]) })
+		got := ""
+		for i := range parts {
+			got += parts[i].String()
+		}
+		if err != nil || got != want {
+			t.Errorf("the parts have %d bytes of %d: %v", len(got), len(want), err)
+		}
+	})
+}

@@ -140,3 +140,39 @@ func TestRemovalSparesWhatOthersNeed(t *testing.T) {
 		}
 	})
 }
+
+func TestRemovalEndsFollowers(t *testing.T) {
+	t.Parallel()
+	block := func(ctx context.Context, _ io.Reader, _, _ io.Writer) error {
+		<-ctx.Done()
+		return ctx.Err()
+	}
+	simulate(t, testnet.Config{Nodes: 2, Brisk: true, Funcs: map[string]node.Func{"block": block}}, func(t *testing.T, net *testnet.Net) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		n := net.Node(0)
+		path, _, _ := numbers(t, 1)
+		job := submitOn(t, n, "block", path)
+		ended := make(chan error, 2)
+		go func() {
+			_, err := n.Follow(ctx, job, "", func(node.TaskDone) error { return nil })
+			ended <- err
+		}()
+		go func() {
+			_, err := n.FollowLogs(ctx, job, func(node.LogPart) error { return nil })
+			ended <- err
+		}()
+		time.Sleep(2500 * time.Millisecond) // between two of their checks
+		if err := n.Cancel(ctx, job); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := n.RemoveJob(ctx, job); err != nil {
+			t.Fatal(err)
+		}
+		for range cap(ended) {
+			if err := <-ended; !errors.Is(err, node.ErrUnknownJob) {
+				t.Errorf("a follower ended with %v", err)
+			}
+		}
+	})
+}

@@ -28,9 +28,10 @@ func newFSFree(a *app) *cobra.Command {
 		Short: "Show used and free space on each node",
 		Long: `Show used and free space on each node.
 
-The table covers the live nodes of this region. It is followed by the space on this node
-that only jobs use, which meshnode job rm frees, and by the amount of garbage, which is
-collected automatically, or at once by meshnode gc --all.`,
+The table covers the live nodes of this region, as they reported in the last few seconds.
+It is followed by the space on this node that only jobs use, which meshnode job rm frees,
+and by the amount of garbage, which is collected automatically, or at once by
+meshnode gc --all.`,
 		Example: "meshnode fs df",
 		Args:    exactly(0, "no arguments"),
 		RunE: a.withNode(func(cmd *cobra.Command, _ []string, c *localapi.Client) error {

@@ -50,6 +50,7 @@ cannot be removed, the others still are, and the exit status is 1.`,
 			}
 			if len(all) > 0 {
 				fmt.Fprintf(os.Stderr, "removed %s\n", render.Count(len(all), "job"))
+				fmt.Fprintf(os.Stderr, "each node frees the space by itself, or at once with: %s gc --all\n", a.Command())
 			}
 			if unconfirmed > 0 {
 				fmt.Fprintf(os.Stderr, "%s did not confirm; a node that is offline or runs an older release frees its copies when it is back or updated\n", render.Count(unconfirmed, "node"))
@@ -68,6 +69,7 @@ func removeJob(ctx context.Context, a *app, c *localapi.Client, text string) (no
 	}
 	removed, err := c.RemoveJob(ctx, job)
 	if errors.Is(err, node.ErrNotFinished) {
+		err = clierr.Reword(err, fmt.Sprintf("job %s has not ended, so it cannot be removed", job))
 		err = clierr.WithHint(err, "cancel it first with: "+a.Command()+" job cancel "+job.String())
 	}
 	return removed, err

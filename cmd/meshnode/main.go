@@ -56,6 +56,9 @@ func run() int {
 	} else {
 		err = failed
 	}
+	if a.runsJob {
+		err = advice.NoNodeForJob(a.Home, err)
+	}
 	advice.PrintError(os.Stderr, a.Home, err)
 	if a.ownNode != nil {
 		if err := a.ownNode.Close(); err != nil {

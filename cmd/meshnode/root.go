@@ -20,6 +20,7 @@ import (
 // app holds the global flags.
 type app struct {
 	config.Home
+	runsJob bool              // the command has called ensureNode
 	ownNode *daemon.Temporary // set by ensureNode
 }
 

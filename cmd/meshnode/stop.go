@@ -8,6 +8,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/daemon"
+	"github.com/meshnode/meshnode/internal/server/localapi"
 )
 
 func newStop(a *app) *cobra.Command {
@@ -25,7 +26,9 @@ To move all data away first, use meshnode drain.`,
 		Args:    exactly(0, "no arguments"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			p, err := daemon.Stop(cmd.Context(), a.Home)
-			if err != nil {
+			if errors.As(err, new(*localapi.NotRunningError)) {
+				return clierr.WithHint(err, "there is nothing to stop; a node in another directory needs --dir")
+			} else if err != nil {
 				return err
 			}
 			fmt.Fprint(cmd.ErrOrStderr(), p.Report)

@@ -25,7 +25,7 @@ import (
 // the given slots, and lasts until the command has returned. If lasting is not empty, it names a part of
 // the command that makes no sense on such a node, and the command fails instead.
 func (a *app) ensureNode(cmd *cobra.Command, lasting string, slots int) error {
-	if !a.IsUnused() {
+	if a.runsJob = true; !a.IsUnused() {
 		return nil
 	}
 	if lasting != "" {

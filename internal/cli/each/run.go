@@ -260,8 +260,12 @@ func (r *runner) wave(ctx context.Context, jobs []*plan.Job) error {
 		return errors.Join(err, lost)
 	case ended < len(jobs) && !r.halted:
 		st.Error = r.names.Replace(st.Error)
-		return clierr.WithHint(fmt.Errorf("%d of %d commands did not finish: %w", len(jobs)-ended, len(jobs), advice.JobError(st)),
-			"with --joblog FILE, --resume runs only the unfinished commands")
+		if err := advice.JobError(st); err != nil {
+			return clierr.WithHint(fmt.Errorf("%d of %d commands did not finish: %w", len(jobs)-ended, len(jobs), err),
+				"with --joblog FILE, --resume runs only the unfinished commands")
+		}
+		return clierr.WithHint(fmt.Errorf("the results of %d of %d commands are out of reach", len(jobs)-ended, len(jobs)),
+			"try again with: meshnode job result "+job.String())
 	}
 	return nil
 }

@@ -31,6 +31,7 @@ const parallelQueries = 8
 type Jobs interface {
 	State(ctx context.Context, job protocol.CID) (protocol.JobState, error)
 	Lookup(ctx context.Context, job protocol.CID) (protocol.JobState, error)
+	Refresh(ctx context.Context, s *protocol.JobState) error
 	Runs(ctx context.Context, s protocol.JobState) []protocol.TaskRun
 	List(ctx context.Context, limit int) (list api.JobList, older int, err error)
 }

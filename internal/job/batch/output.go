@@ -52,8 +52,8 @@ func (s *Service) FollowOutput(ctx context.Context, id protocol.CID, each func(a
 		if !lifetime.Sleep(ctx, idlePoll) {
 			return context.Cause(ctx)
 		}
-		if now, err := s.Jobs.State(ctx, id); err == nil { // otherwise the next round will tell
-			st = now
+		if err := s.Jobs.Refresh(ctx, &st); err != nil {
+			return err
 		}
 	}
 	return nil

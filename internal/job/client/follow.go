@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
+	"github.com/meshnode/meshnode/storage"
 )
 
 const (
@@ -30,7 +32,7 @@ const (
 )
 
 // Follow calls each once for every task of a stage, as the tasks finish and their results arrive on
-// this node.
+// this node. If its store is full, the results stay where they are.
 func (c *Client) Follow(ctx context.Context, job protocol.CID, stage string, each func(api.TaskDone) error) (api.JobStatus, error) {
 	return c.follow(ctx, job, stage, true, each)
 }
@@ -60,8 +62,8 @@ func (c *Client) follow(ctx context.Context, job protocol.CID, stage string, fet
 		}
 		if askAll = false; time.Since(checked) >= stateEvery {
 			checked, askAll = time.Now(), time.Since(f.progressed) > stateEvery
-			if s, err := c.State(ctx, job); err == nil { // otherwise the next check will tell
-				f.state = s
+			if err := c.Refresh(ctx, &f.state); err != nil {
+				return statusOf(f.state), err
 			}
 		}
 	}
@@ -138,18 +140,21 @@ func (f *follower) deliver(ctx context.Context, runs []protocol.TaskRun, each fu
 		return r.Task.Stage != f.stage || r.Task.Index >= f.tasks || !r.Result.Defined() && r.Failed == "" ||
 			f.delivered[r.Task.Index/8]&(1<<(r.Task.Index%8)) != 0
 	})
-	var local []bool
+	var readable []bool
 	if f.fetch {
-		local = f.fetchResults(ctx, runs)
+		readable = f.fetchResults(ctx, runs)
 	}
 	for i, r := range runs {
-		if f.fetch && !local[i] {
+		if f.fetch && !readable[i] {
 			continue
 		}
 		d := api.TaskDone{Task: r.Task.String(), Index: r.Task.Index, Worker: r.Worker, Took: r.Took, Result: r.Result, Size: r.Size, Failed: r.Failed}
 		if f.fetch && r.Failed == "" && r.Size <= maxInlineContent && r.Result.Codec() == protocol.CodecRaw {
 			var err error
 			if d.Content, err = f.store.Get(ctx, r.Result); err != nil {
+				d.Content, err = f.replicas.Streamer(r.Worker).Get(ctx, r.Result)
+			}
+			if err != nil {
 				continue
 			}
 		}
@@ -163,7 +168,8 @@ func (f *follower) deliver(ctx context.Context, runs []protocol.TaskRun, each fu
 }
 
 // fetchResults stores the results of runs on this node, single blocks in one batch, and reports
-// which are then local. A run without a result counts as local.
+// which are then local. A run without a result counts as local, and so does a result that was found
+// but does not fit, because readers can stream it.
 func (c *Client) fetchResults(ctx context.Context, runs []protocol.TaskRun) []bool {
 	complete := func(root protocol.CID) bool {
 		ok, err := c.store.Complete(ctx, root)
@@ -194,7 +200,7 @@ func (c *Client) fetchResults(ctx context.Context, runs []protocol.TaskRun) []bo
 				return nil
 			}
 			err := c.replicas.FetchDAG(ctx, r.Result, r.Worker)
-			if local[i] = err == nil; err != nil {
+			if local[i] = err == nil || errors.Is(err, storage.ErrFull); err != nil {
 				c.log.Debug("failed to fetch a result", "task", r.Task, "error", err)
 			}
 			return nil

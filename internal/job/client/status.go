@@ -82,9 +82,25 @@ func (c *Client) Status(ctx context.Context, job protocol.CID) (api.JobStatus, e
 func (c *Client) State(ctx context.Context, job protocol.CID) (protocol.JobState, error) {
 	s, err := c.Lookup(ctx, job)
 	if s.Removal != nil {
-		return protocol.JobState{}, fmt.Errorf("%w: %s was removed", api.ErrUnknownJob, job)
+		return protocol.JobState{}, removedError(job)
 	}
 	return s, err
+}
+
+func removedError(job protocol.CID) error {
+	return fmt.Errorf("%w: %s was removed", api.ErrUnknownJob, job)
+}
+
+// Refresh updates the state of a job that the caller follows. It fails only if the job was removed.
+// If no node answers, it leaves the state as it is, because a later call may succeed.
+func (c *Client) Refresh(ctx context.Context, s *protocol.JobState) error {
+	switch now, err := c.Lookup(ctx, s.Job); {
+	case now.Removal != nil:
+		return removedError(s.Job)
+	case err == nil:
+		*s = now
+	}
+	return nil
 }
 
 // Lookup is like State, but also returns the state of a removed job.

@@ -88,8 +88,8 @@ func (t *tail) follow(ctx context.Context) error {
 		}
 		if time.Since(checked) >= stateEvery {
 			checked = time.Now()
-			if s, err := t.State(ctx, t.state.Job); err == nil {
-				t.state = s
+			if err := t.Refresh(ctx, &t.state); err != nil {
+				return err
 			}
 		}
 	}

@@ -139,13 +139,18 @@ func (o *outcome) setResult(out task.Output, log protocol.CID) {
 	}
 }
 
-// storeLog stores a task's log as a file. It returns the zero CID if the log is empty or does not
-// fit: losing a log must not fail the task.
+// storeLog stores a task's log as a file, or only its last lines if the store is too full. It returns
+// the zero CID if the log is empty or even those do not fit: losing a log must not fail the task.
 func (x *executor) storeLog(log []byte) protocol.CID {
 	if len(log) == 0 {
 		return ""
 	}
 	c, _, err := storage.Write(x.Group.Context(), x.Store, bytes.NewReader(log))
+	if last := tail(log); errors.Is(err, storage.ErrFull) && len(last) < len(log) {
+		cut := fmt.Appendf(nil, "meshnode: the first %d bytes of this log were left out, because the store of node %s is full\n%s",
+			len(log)-len(last), x.Cluster.Name(), last)
+		c, _, err = storage.Write(x.Group.Context(), x.Store, bytes.NewReader(cut))
+	}
 	if err != nil {
 		x.Logger.Warn("failed to store a task's log", "error", err)
 		return ""

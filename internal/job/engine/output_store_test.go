@@ -86,3 +86,16 @@ func TestOutputWaitEnds(t *testing.T) {
 		}
 	})
 }
+
+func TestLogThatDoesNotFitKeepsItsEnd(t *testing.T) {
+	withNode(t, func(t *testing.T, n *testNode) {
+		var x *executor
+		n.inLoop(t, func(_ time.Time, l *loop) { x = l.executor })
+		n.Store.SetQuota(256 << 10)
+		got, err := n.Store.Get(t.Context(), x.storeLog([]byte(strings.Repeat("a line\n", 100_000)+"the end\n")))
+		must(t, err)
+		if text := string(got); !strings.Contains(text, "were left out") || !strings.HasSuffix(text, "a line\nthe end\n") {
+			t.Errorf("the stored log is %q", text)
+		}
+	})
+}
