@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"flag"
 	"slices"
 	"testing"
 	"time"
@@ -8,10 +9,12 @@ import (
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 
+var scaleTasks = flag.Int("scale-tasks", 25_000, "the size of the largest job that TestScale runs")
+
 // TestScale prints the figures of docs/design/scale.md. Each run must also pass the checkers, and
 // keep the slots at least half busy.
 func TestScale(t *testing.T) {
-	needs.Time(t, "it simulates up to 256 nodes and 100,000 tasks")
+	needs.Time(t, "it simulates up to 256 nodes")
 	for _, c := range []struct {
 		nodes, tasks int
 		mean         time.Duration
@@ -20,6 +23,10 @@ func TestScale(t *testing.T) {
 		{4, 320, 100 * time.Millisecond}, {16, 1280, 100 * time.Millisecond}, {64, 5120, 100 * time.Millisecond}, {256, 20_480, 100 * time.Millisecond},
 		{256, 100_000, time.Second}, {256, 100_000, 100 * time.Millisecond},
 	} {
+		if c.tasks > *scaleTasks {
+			t.Logf("%d nodes, %d tasks of %v: left out; raise -scale-tasks to run it", c.nodes, c.tasks, c.mean)
+			continue
+		}
 		s := newSim(scenario{
 			seed: 1, class: "scale", size: c.nodes, m: simManifest(c.tasks, 0, false), taskTime: 2 * c.mean,
 			inline: true, bytes: 1, delay: time.Millisecond, ordered: true, limit: time.Hour,

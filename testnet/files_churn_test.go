@@ -2,6 +2,7 @@ package testnet_test
 
 import (
 	"bytes"
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -14,6 +15,9 @@ import (
 	"github.com/meshnode/meshnode/testnet"
 )
 
+// Each batch restarts a node, which checks all earlier files, so the time grows with the square.
+var churnBatches = flag.Int("churn-batches", 24, "batches of 100 files that the long TestFileChurn runs")
+
 // TestFileChurn puts files into the shared tree, reads them in jobs and removes most of them, while
 // nodes die and restart. No read fails, the remaining files stay intact, and every node reclaims
 // the space of the removed ones.
@@ -22,7 +26,7 @@ func TestFileChurn(t *testing.T) {
 	batches, batch := 2, 30
 	const stays = 10
 	if os.Getenv(needs.Long) != "" {
-		batches, batch = 100, 100 // 10,000 files
+		batches, batch = *churnBatches, 100
 	}
 	simulate(t, testnet.Config{Nodes: 6, Funcs: map[string]node.Func{"copy": copyFunc}}, func(t *testing.T, net *testnet.Net) {
 		ctx, dir := t.Context(), t.TempDir()

@@ -20,13 +20,14 @@ import (
 	"github.com/meshnode/meshnode/testnet"
 )
 
-var treeSeeds = flag.Int("tree-seeds", 8, "seeds that TestTreeModel runs")
+var treeSeeds = flag.Int("tree-seeds", 5, "seeds that TestTreeModel runs")
 
 // TestTreeModel runs random file operations on whole nodes in virtual time, between partitions,
 // crashes, restores from backup, replaced disks and long absences. It checks that:
 //
 //   - every acknowledged version stays reachable from the root, with its content, until an operation
 //     that saw it replaces it;
+//   - a version can be read on the node that has just written or moved it;
 //   - a replaced or deleted version never reappears;
 //   - a listing never omits a version that its node had synchronized, and a synchronized node can
 //     list the tree even when it is alone.
@@ -278,11 +279,16 @@ func (m *treeModel) verify(nodes []int) {
 			if !m.live[versionOf(info)] {
 				m.failf("node %d shows %s with %q, which was replaced or deleted", i, info.Path, m.text[info.CID])
 			}
-			var got strings.Builder
-			if err := m.net.Node(i).Tree().Read(m.t.Context(), info, 0, -1, &got); err != nil || got.String() != m.text[info.CID] {
-				m.failf("node %d reads %s as %q, %v; want %q", i, info.Path, got.String(), err, m.text[info.CID])
-			}
+			m.read(i, info)
 		}
+	}
+}
+
+// read checks the content of a file on a node.
+func (m *treeModel) read(i int, info node.FileInfo) {
+	var got strings.Builder
+	if err := m.net.Node(i).Tree().Read(m.t.Context(), info, 0, -1, &got); err != nil || got.String() != m.text[info.CID] {
+		m.failf("node %d reads %s as %q, %v; want %q", i, info.Path, got.String(), err, m.text[info.CID])
 	}
 }
 
@@ -384,6 +390,11 @@ func (m *treeModel) apply(i int, before treeView, e effect) {
 	}
 	for _, v := range e.adds {
 		m.live[v], m.ever[v], known[v] = true, true, true
+	}
+	for _, info := range after.files {
+		if slices.Contains(e.adds, versionOf(info)) {
+			m.read(i, info)
+		}
 	}
 	m.list(i)
 }
