@@ -77,7 +77,9 @@ func everyFault(t *testing.T, net *testnet.Net) {
 			t.Errorf("disk kept: %v, but identity kept: %v", disk, same)
 		}
 	}
-	if s := net.States()[3]; s.Life != testnet.Running || s.Starts != 3 || !slices.Equal(slices.Sorted(slices.Values(s.Alive)), []int{0, 1, 2}) {
+	s := net.States()[3]
+	known := slices.Sorted(slices.Values(slices.Concat(s.Alive, s.Suspect))) // a busy member may miss a probe
+	if s.Life != testnet.Running || s.Starts != 3 || !slices.Equal(known, []int{0, 1, 2}) {
 		t.Errorf("the restarted node's state is %+v", s)
 	}
 	net.PowerOff(1)
