@@ -18,6 +18,9 @@ import (
 // Until a task of the stage has finished, the time that the first ones have taken so far is the estimate
 // of their length. A task thus waits at home for about as long as its transfer would take, and then moves,
 // which costs at most twice the better choice (the ski rental problem).
+//
+// However fast the link is, a transfer also takes processor time. All data of an early job passes through
+// its submitter, so a task that needs less time than the handling of its data stays there.
 
 const (
 	// assumedRate is the speed of a link that has not been measured, in bytes per second: a gigabit.
@@ -26,6 +29,8 @@ const (
 	// measurableBytes with which it will measure the link.
 	cautiousRate    = 2.5e6
 	measurableBytes = 1 << 20
+	// handlingRate is the bytes that a second of processor time can encrypt, send, receive and hash.
+	handlingRate = 200e6
 	// negligibleTransfer is a time that is not worth avoiding, because an offer takes about as long.
 	negligibleTransfer = 5 * time.Millisecond
 )
@@ -71,6 +76,7 @@ func (t *traffic) finished(now time.Time, r *protocol.Receipt, moved bool) {
 // route is what it costs to run a task on one node.
 type route struct {
 	in, back time.Duration // to fetch its inputs, and to deliver its result to the node that reads it
+	handling time.Duration // the processor time of these transfers in an early job, as far as they are known
 	away     bool
 	measured bool // the link's rate is known
 	slots    int  // the tasks that the node runs at once
@@ -138,9 +144,10 @@ func survey(s *Steward, now time.Time, k protocol.Key, nodes []Node) *geography 
 func routesOf(s *Steward, k protocol.Key, nodes []Node) map[peer.ID]route {
 	m := s.plan.Manifest
 	total, holds := s.plan.whereabouts(k, s.sources)
-	output := total
+	output, knownOutput := total, 0.0
 	if n := s.took[k.Stage].n; n > 0 {
 		output = s.traffic.stages[k.Stage].output / float64(n)
+		knownOutput = output
 	}
 	source := 0.0 // the rate of the fastest other node that holds a part of the inputs
 	for i := range s.nodes {
@@ -163,6 +170,7 @@ func routesOf(s *Steward, k protocol.Key, nodes []Node) map[peer.ID]route {
 		r.in = travelTime(total-holds[n.ID], rate)
 		if m.Early && n.ID != m.Submitter && m.Stages[k.Stage].Kind != protocol.ConcatStage { // the user waits there
 			r.back = travelTime(output, n.rate())
+			r.handling = travelTime(total-holds[n.ID]+knownOutput, handlingRate)
 		}
 		routes[n.ID] = r
 	}
@@ -239,6 +247,8 @@ func (g *geography) admits(id peer.ID) bool {
 		return false // a task of unknown length is not queued, so that it can still go elsewhere
 	case !r.away:
 		return true
+	case g.isCheap(r):
+		return false
 	case r.measured:
 	case !probed:
 		return g.cost(id) < g.wait()
@@ -247,6 +257,9 @@ func (g *geography) admits(id peer.ID) bool {
 	}
 	return g.pays(r, g.cost(id))
 }
+
+// isCheap reports whether a task at home takes less time than the handling of its data on a route.
+func (g *geography) isCheap(r route) bool { return max(g.took, g.stalled) < r.handling }
 
 // pays reports whether a route that is away is worth a cost. The result of a shuffle travels only when the
 // next stage asks for it. All slots of the reader then wait, which must cost less than the task saves.
@@ -295,7 +308,7 @@ func (g *geography) explain(id peer.ID) protocol.Event {
 	}
 	e.Text = fmt.Sprintf("moving a task's data takes about %s, and the wait for a slot near it %s", transfer.Round(time.Millisecond), g.wait().Round(time.Millisecond))
 	if e.Kind == protocol.EventStayed && transfer < g.wait() {
-		e.Text = fmt.Sprintf("the links are busy, or a task's result would travel for longer than the task runs; moving its data takes about %s", transfer.Round(time.Millisecond))
+		e.Text = fmt.Sprintf("the links are busy, or a task runs too briefly to be worth its transfers; moving its data takes about %s", transfer.Round(time.Millisecond))
 	}
 	return e
 }

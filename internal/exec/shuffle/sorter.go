@@ -276,6 +276,9 @@ type heldSource struct {
 // scattered in memory, so reading them one by one would stall on each.
 const touchAhead = 32
 
+// cacheLine is the unit of prefetching. Three of them hold a record of about 128 bytes.
+const cacheLine = 64
+
 // take returns the next record, or nil.
 func (h *heldSource) take() []byte {
 	if len(h.list) == 0 {
@@ -284,7 +287,8 @@ func (h *heldSource) take() []byte {
 	if h.ahead == 0 {
 		h.ahead = min(touchAhead, len(h.list))
 		for _, e := range h.list[:h.ahead] {
-			h.sum += h.s.at(e)[0]
+			data := h.s.at(e)
+			h.sum += data[0] + data[min(cacheLine, len(data)-1)] + data[min(2*cacheLine, len(data)-1)]
 		}
 	}
 	data := h.s.data(h.list[0])

@@ -5,6 +5,8 @@ import (
 	"context"
 	"io"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage/internal/dag"
 )
@@ -58,25 +60,33 @@ func join(ctx context.Context, p dag.Adder, pieces []Subtree) (Subtree, error) {
 	return Subtree{Link: link, Size: n.Size}, err
 }
 
-// Write stores the content of r as a file and returns its root and size.
+// Write stores the content of r as a file and returns its root and size. It stores one block at a time,
+// and reads the next one meanwhile.
 func Write(ctx context.Context, p dag.Adder, r io.Reader) (root protocol.CID, size int64, err error) {
 	var leaves []Subtree
-	var buf bytes.Buffer // grows on demand, since most results are small
-	for {
+	store := func(data []byte) error {
+		leaf, err := PutLeaf(ctx, p, data)
+		leaves = append(leaves, leaf)
+		return err
+	}
+	var storing errgroup.Group
+	var buffers [2]bytes.Buffer // they grow on demand, since most results are small
+	for i, ended := 0, false; !ended; i++ {
+		buf := &buffers[i%2]
 		buf.Reset()
-		n, err := io.CopyN(&buf, r, ChunkSize)
-		if err != nil && err != io.EOF {
+		n, readErr := io.CopyN(buf, r, ChunkSize)
+		switch err = storing.Wait(); {
+		case err != nil:
+		case readErr == nil:
+			storing.Go(func() error { return store(buf.Bytes()) })
+		case readErr != io.EOF:
+			err = readErr
+		case n > 0:
+			err = store(buf.Bytes())
+		}
+		ended = readErr != nil
+		if err != nil {
 			return "", 0, err
-		}
-		if n > 0 {
-			leaf, err := PutLeaf(ctx, p, buf.Bytes())
-			if err != nil {
-				return "", 0, err
-			}
-			leaves = append(leaves, leaf)
-		}
-		if err == io.EOF {
-			break
 		}
 	}
 	file, err := Balance(ctx, p, leaves)
