@@ -164,3 +164,13 @@ func TestCostlyTasksMove(t *testing.T) {
 		t.Errorf("a cheap job sent %.0f bytes over a slow link; a stay is explained: %v", s.link.carried, told(s, protocol.EventStayed))
 	}
 }
+
+// TestCheapTasksStay checks that a link of 10 Gbit/s carries nothing for tasks that cost less than the
+// handling of their data.
+func TestCheapTasksStay(t *testing.T) {
+	t.Parallel()
+	_, s := timeBehindLink(t, linkJob{mib: 1024, perMiB: 2 * time.Millisecond}, 3, 1.25e9, true)
+	if s.link.carried > 0 {
+		t.Errorf("the link carried %.0f bytes", s.link.carried)
+	}
+}

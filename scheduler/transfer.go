@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -76,7 +77,7 @@ func (t *traffic) finished(now time.Time, r *protocol.Receipt, moved bool) {
 // route is what it costs to run a task on one node.
 type route struct {
 	in, back time.Duration // to fetch its inputs, and to deliver its result to the node that reads it
-	handling time.Duration // the processor time of these transfers in an early job, as far as they are known
+	handling time.Duration // the processor time of these transfers in an early job
 	away     bool
 	measured bool // the link's rate is known
 	slots    int  // the tasks that the node runs at once
@@ -91,6 +92,7 @@ type geography struct {
 	least     time.Duration // the transfer at home
 	homeIn    time.Duration // the part of that before the task runs
 	nearest   time.Duration // the least extra transfer of a node that is away, or 0 if none is
+	handling  time.Duration // the least of those nodes
 
 	now     time.Time
 	traffic *traffic
@@ -125,7 +127,7 @@ func survey(s *Steward, now time.Time, k protocol.Key, nodes []Node) *geography 
 		switch extra := r.in + r.back - g.least; {
 		case extra > negligibleTransfer && (strategy == protocol.ByLoad || strategy == protocol.ByLocality):
 			r.away, g.nearest = true, min(cmp.Or(g.nearest, extra), extra)
-			g.routes[n.ID] = r
+			g.routes[n.ID], g.handling = r, min(cmp.Or(g.handling, r.handling), r.handling)
 			for moved := range s.claims.by[n.ID] {
 				if moved.Stage == k.Stage {
 					g.left--
@@ -144,10 +146,9 @@ func survey(s *Steward, now time.Time, k protocol.Key, nodes []Node) *geography 
 func routesOf(s *Steward, k protocol.Key, nodes []Node) map[peer.ID]route {
 	m := s.plan.Manifest
 	total, holds := s.plan.whereabouts(k, s.sources)
-	output, knownOutput := total, 0.0
-	if n := s.took[k.Stage].n; n > 0 {
-		output = s.traffic.stages[k.Stage].output / float64(n)
-		knownOutput = output
+	output, finished := total, s.took[k.Stage].n
+	if finished > 0 {
+		output = s.traffic.stages[k.Stage].output / float64(finished)
 	}
 	source := 0.0 // the rate of the fastest other node that holds a part of the inputs
 	for i := range s.nodes {
@@ -170,11 +171,21 @@ func routesOf(s *Steward, k protocol.Key, nodes []Node) map[peer.ID]route {
 		r.in = travelTime(total-holds[n.ID], rate)
 		if m.Early && n.ID != m.Submitter && m.Stages[k.Stage].Kind != protocol.ConcatStage { // the user waits there
 			r.back = travelTime(output, n.rate())
-			r.handling = travelTime(total-holds[n.ID]+knownOutput, handlingRate)
+			handled := total - holds[n.ID] + output
+			if finished == 0 && !rearranges(&m.Stages[k.Stage]) {
+				// The output may be small, and a task that is still running is taken to be half done.
+				handled = (total - holds[n.ID]) / 2
+			}
+			r.handling = travelTime(handled, handlingRate)
 		}
 		routes[n.ID] = r
 	}
 	return routes
+}
+
+// rearranges reports whether a stage probably writes as much as it reads, as those of a sort or join do.
+func rearranges(s *protocol.Stage) bool {
+	return s.Combine == nil && !slices.ContainsFunc(s.Steps, func(p protocol.Program) bool { return p.Kind != protocol.Builtin })
 }
 
 // slowestHolder returns the lowest rate of the other nodes that hold a part of a task's inputs.
@@ -294,7 +305,7 @@ func (g *geography) claim(id peer.ID) claim {
 	if r := g.routes[id]; r.away {
 		return claim{by: id, moved: true, transfer: r.in + r.back}
 	}
-	return claim{by: id, transfer: g.nearest}
+	return claim{by: id, transfer: max(g.nearest, g.handling)} // it can be stolen after this time
 }
 
 // explain returns the event that says why the next task goes to a node, or no event if transfers play no
