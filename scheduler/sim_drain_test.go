@@ -23,7 +23,7 @@ func drains(s *sim) {
 			if s.rng.IntN(2) == 0 && len(stay) > 0 {
 				n = s.nodes[Stewards(s.job, 1, stay)[0]]
 			}
-			if n.up && !n.draining && len(stay) > 1 {
+			if n.up && !n.draining && len(stay) > s.fewestNodes() {
 				s.note("drain", n.id, running)
 				n.drain(running)
 			}

@@ -224,11 +224,23 @@ func crashes(s *sim) {
 						n = s.nodes[id]
 					}
 				}
+				if back == 0 && len(s.live()) <= s.fewestNodes() {
+					back = time.Second
+				}
 				s.crash(n, lose, back)
 			})
 		}
 		at += repairWindow + s.upTo(3*time.Second)
 	}
+}
+
+// fewestNodes returns how many nodes must remain for the job to end. A verified job rightly waits for a
+// quorum of honest ones.
+func (s *sim) fewestNodes() int {
+	if p := s.m.Policy; p.Verifies() {
+		return p.Quorum() + s.faulty
+	}
+	return 1
 }
 
 // restarts restarts the nodes of a small mesh with their disks.

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -19,12 +21,19 @@ type thinLink struct {
 	carried   float64       // bytes
 }
 
-// known returns the rate as the coordinators see it.
-func (l *thinLink) known(now time.Time) float64 {
-	if l == nil || l.measured.IsZero() || l.measured.After(now) {
+// knownRate returns the rate of links as the coordinators see it, or 0.
+//
+// A task leaves a stuck node only after it has waited for as long as its data would travel. Where tasks
+// get stuck, a result therefore travels within a second, whatever its size.
+func (s *sim) knownRate() float64 {
+	switch l := s.link; {
+	case l == nil && s.stuck > 0:
+		return max(assumedRate, float64(s.bytes))
+	case l == nil || l.measured.IsZero() || l.measured.After(s.now):
 		return 0
+	default:
+		return l.rate
 	}
-	return l.rate
 }
 
 // run calls done when a task has fetched and processed its inputs, or has been stopped.
@@ -172,5 +181,14 @@ func TestCheapTasksStay(t *testing.T) {
 	_, s := timeBehindLink(t, linkJob{mib: 1024, perMiB: 2 * time.Millisecond}, 3, 1.25e9, true)
 	if s.link.carried > 0 {
 		t.Errorf("the link carried %.0f bytes", s.link.carried)
+	}
+}
+
+// TestLastTaskDoesNotWaitForTransfersAtHome covers tasks that ran faster than their inputs were expected
+// to arrive.
+func TestLastTaskDoesNotWaitForTransfersAtHome(t *testing.T) {
+	g := geography{home: []peer.ID{"home"}, homeSlots: 2, left: 1, homeIn: time.Minute, took: time.Second}
+	if wait := g.wait(); wait != 0 {
+		t.Errorf("with a free slot at home, the wait is %s", wait)
 	}
 }

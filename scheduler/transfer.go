@@ -236,7 +236,7 @@ func (g *geography) wait() time.Duration {
 	fetching := float64(g.homeIn) * float64(max(1, g.homeSlots/max(1, len(g.home))))
 	wait := max(rounds, 1) * (float64(g.stalled) - fetching)
 	if g.took > 0 { // the running tasks are half done
-		wait = max((rounds-0.5)*(float64(g.took)-fetching), float64(g.stalled-g.took))
+		wait = max((rounds-0.5)*max(0, float64(g.took)-fetching), float64(g.stalled-g.took))
 	}
 	return time.Duration(min(max(0, wait), math.MaxInt64/2))
 }
