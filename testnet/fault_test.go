@@ -78,7 +78,9 @@ func everyFault(t *testing.T, net *testnet.Net) {
 		}
 	}
 	s := net.States()[3]
-	known := slices.Sorted(slices.Values(slices.Concat(s.Alive, s.Suspect))) // a busy member may miss a probe
+	// A busy member may miss a probe. The node may also still suspect its own former identity.
+	busy := slices.DeleteFunc(slices.Clone(s.Suspect), func(i int) bool { return i == 3 })
+	known := slices.Sorted(slices.Values(slices.Concat(s.Alive, busy)))
 	if s.Life != testnet.Running || s.Starts != 3 || !slices.Equal(known, []int{0, 1, 2}) {
 		t.Errorf("the restarted node's state is %+v", s)
 	}
