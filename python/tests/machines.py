@@ -77,5 +77,5 @@ def wait(ready: Callable[[], bool], homes: list[Path]) -> None:
     while not ready():
         if time.monotonic() > deadline:
             logs = "".join(log.read_text() for home in homes for log in home.glob("log"))
-            raise TimeoutError(f"the mesh did not start:\n{logs}")
+            raise TimeoutError(f"the condition did not hold within {LIMIT} s\n{logs}")
         time.sleep(0.05)

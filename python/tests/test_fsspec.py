@@ -14,6 +14,7 @@ import tempfile
 import threading
 import tracemalloc
 import unittest
+import weakref
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -94,16 +95,30 @@ class TestReading(FilesystemTest):
     def test_an_open_file_is_retained_until_it_is_closed(self) -> None:
         self.fs.pipe(self.file, b"retained")
         cid, sets, real = self.fs.ukey(self.file), [], tree.retain
+        retainer = retention._Retainer()
 
         def retain(holder: str, epoch: int, cids: list[str]) -> None:
             real(holder, epoch, cids)
-            sets.append(cids)
+            if holder.startswith(retainer._holder):  # the thread that served earlier tests may still run
+                sets.append(cids)
 
-        with mock.patch.multiple(retention, _TICK_SECONDS=0.01, _retainer=retention._Retainer()):
+        with mock.patch.multiple(retention, _TICK_SECONDS=0.01, _retainer=retainer):
             with mock.patch.object(tree, "retain", retain):
                 with self.fs.open(self.file):
                     machines.wait(lambda: [cid] in sets, [])
                 machines.wait(lambda: sets[-1] == [], [])
+
+    def test_a_dropped_file_is_released_without_the_cycle_collector(self) -> None:
+        self.fs.pipe(self.file, b"dropped")
+        gc.disable()
+        self.addCleanup(gc.enable)
+        for cache_type in None, "none", "readahead":
+            with self.subTest(cache_type):
+                file = self.fs.open(self.file, cache_type=cache_type)
+                claim = weakref.ref(file._claim)
+                self.assertEqual(file.read(4), b"drop")
+                del file
+                self.assertIsNone(claim())
 
 
 class TestWriting(FilesystemTest):

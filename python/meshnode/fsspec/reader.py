@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import io
 from typing import Any, Callable
 
@@ -17,6 +18,10 @@ _FIRST_WINDOW = 64 << 10
 
 # The step in which readline searches for a line's end.
 _LINE_STEP = 4 << 10
+
+
+def _read(entry: tree.Entry, start: int, end: int) -> bytes:
+    return b"".join(tree.pieces(entry, start, end))
 
 
 class _GrowingReadAhead(BaseCache):  # type: ignore[misc]
@@ -63,14 +68,14 @@ class Reader(AbstractBufferedFile):  # type: ignore[misc]
     ) -> None:
         self._entry = entry
         self._caching = cache_type, cache_options
+        # The cache keeps this function. A bound method would make a cycle, and a file that is dropped
+        # without being closed would retain its content until the cycle collector runs.
+        self._fetch_range = functools.partial(_read, entry)
         self.details = describe(entry, path)
         super().__init__(fs, path, "rb", block_size, cache_type=cache_type or "none", cache_options=cache_options)
         if cache_type is None:
             self.cache = _GrowingReadAhead(self.blocksize, self._fetch_range, self.size)
         self._claim: Claim | None = Claim(entry["cid"])
-
-    def _fetch_range(self, start: int, end: int) -> bytes:
-        return b"".join(tree.pieces(self._entry, start, end))
 
     def readline(self, size: int | None = -1) -> bytes:
         """Returns the next line. The inherited method copies a whole block for each one."""
