@@ -21,7 +21,7 @@ var (
 
 // partSource is the part of the socket API that an Early needs.
 type partSource interface {
-	Watch(ctx context.Context, job protocol.CID, stage string, each func(api.TaskDone) error) (api.JobStatus, error)
+	Follow(ctx context.Context, job protocol.CID, stage string, each func(api.TaskDone) error) (api.JobStatus, error)
 	Cat(ctx context.Context, id protocol.CID, w io.Writer) error
 }
 
@@ -110,10 +110,10 @@ type partWriter struct {
 }
 
 // watch writes parts until all are written, the job ends, or the context watching is canceled. Only
-// ctx interrupts a part.
+// ctx interrupts a part. The node fetches the parts ahead of this writer, and they count as copies.
 func (p *partWriter) watch(ctx, watching context.Context) {
 	// If the request fails, parts are missing, which check detects.
-	_, _ = p.source.Watch(watching, p.job, "", func(d api.TaskDone) error {
+	_, _ = p.source.Follow(watching, p.job, "", func(d api.TaskDone) error {
 		p.finished[d.Index] = d
 		for p.err == nil {
 			next, ok := p.finished[len(p.written)]

@@ -25,7 +25,7 @@ type fakeJob struct {
 	read    int
 }
 
-func (j *fakeJob) Watch(ctx context.Context, _ protocol.CID, _ string, each func(api.TaskDone) error) (api.JobStatus, error) {
+func (j *fakeJob) Follow(ctx context.Context, _ protocol.CID, _ string, each func(api.TaskDone) error) (api.JobStatus, error) {
 	first, order := !j.asked, j.running
 	if j.asked = true; !first {
 		order = []int{0, 1, 2}
