@@ -51,8 +51,8 @@ func newJoin(a *app) *cobra.Command {
 		Short: "Join two files on a common field, as join(1) does",
 		Long: `Join the lines of two files or directories that have an equal field. The inputs need not be
 sorted. The result is identical to that of GNU join with LC_ALL=C on the sorted inputs. Here
--o names the output file, and --form replaces the -o option of join(1). If you press Ctrl-C,
-the job continues; collect its result with meshnode job result.
+-o names the output file, and --form replaces the -o option of join(1). Ctrl-C leaves the job
+running, except on a temporary node; collect its result with meshnode job result.
 See docs/reference/programs.md for details.
 
 To add this machine to a mesh, use meshnode start --join TOKEN instead.`,

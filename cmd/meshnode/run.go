@@ -33,8 +33,8 @@ func newRun(a *app) *cobra.Command {
 The inputs are cut into splits, and --map runs on each. With --reduce, the maps print
 key<TAB>value lines, and each reducer reads its partition sorted by key. PROG is x.wasm,
 x.go, func:NAME or exec:COMMAND; it reads standard input and writes standard output.
-Ctrl-C leaves the job running. See docs/reference/programs.md and
-docs/reference/jobfile.md.
+Ctrl-C leaves the job running, except on a temporary node. See docs/reference/programs.md
+and docs/reference/jobfile.md.
 
 ` + execWarning,
 		Example: `# Preview a job file, then run it.

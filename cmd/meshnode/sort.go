@@ -52,8 +52,8 @@ func newSort(a *app) *cobra.Command {
 		Long: `Sort the lines of all files on the mesh. The result is identical to that of GNU sort with
 LC_ALL=C. A directory stands for all files under it, and compressed files are decompressed.
 With no file, or with -, sort reads standard input. The result goes to standard output or
---out. If you press Ctrl-C, the job continues; collect its result with meshnode job result.
-See docs/reference/programs.md for details.`,
+--out. Ctrl-C leaves the job running, except on a temporary node; collect its result with
+meshnode job result. See docs/reference/programs.md for details.`,
 		Example: `# by the second field, largest number first, then by the first field
 meshnode sort -t , -k 2,2nr -k 1,1 visits.csv -o sorted.csv
 # CSV with a header and quotes, by column names

@@ -28,8 +28,8 @@ func newStreaming(a *app) *cobra.Command {
 		Short: "Run a Hadoop Streaming job",
 		Long: `Run a Hadoop Streaming job with its scripts and options unchanged: replace
 "hadoop jar hadoop-streaming.jar" with "meshnode streaming". The result goes to the new
-directory -output. Both -input and -output accept mesh:/PATH. If you press Ctrl-C, the job
-continues; collect its result with meshnode job result JOB --parts --out DIR.
+directory -output. Both -input and -output accept mesh:/PATH. Ctrl-C leaves the job running,
+except on a temporary node; collect its result with meshnode job result JOB --parts --out DIR.
 
 Commands run only on nodes started with --sandbox, or --allow-exec (NOT a sandbox).
 See docs/reference/programs.md for the differences from Hadoop.`,
