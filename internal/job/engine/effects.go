@@ -131,10 +131,8 @@ func (l *loop) settle(e scheduler.Settle) {
 	last, more := j.plan.Results(e.Last)
 	maps.Copy(receipts, more)
 	s := scheduler.NewSettlement(e.Job, parts, last, j.plan.Manifest.Copies, l.Cluster.Alive(), l.Cluster.Storing())
-	// The submitter of an early job is reading the result now, and does not wait for its copies.
-	ask := l.Replicas.Asker(replica.Placement{Job: e.Job, Receipts: receipts, Background: j.plan.Manifest.Early})
 	l.background(func(ctx context.Context) func(time.Time) {
-		err := l.Cluster.Wire.Drive(ctx, s, ask)
+		err := l.Cluster.Wire.Drive(ctx, s, l.Replicas.Asker(replica.Placement{Job: e.Job, Receipts: receipts}))
 		return func(now time.Time) {
 			j.settling = false
 			switch {

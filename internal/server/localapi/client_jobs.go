@@ -187,11 +187,6 @@ func (c *Client) Follow(ctx context.Context, job protocol.CID, stage string, eac
 	return followStream(ctx, c, jobPath(job, "/done?stage="+url.QueryEscape(stage)), each)
 }
 
-// Watch is like Follow, but the node does not fetch the results.
-func (c *Client) Watch(ctx context.Context, job protocol.CID, stage string, each func(node.TaskDone) error) (node.JobStatus, error) {
-	return followStream(ctx, c, jobPath(job, "/done?fetch=false&stage="+url.QueryEscape(stage)), each)
-}
-
 // FollowLogs streams the tasks' standard error to each until the job ends. It stops at the first
 // error from each and returns it.
 func (c *Client) FollowLogs(ctx context.Context, job protocol.CID, each func(node.LogPart) error) (node.JobStatus, error) {
