@@ -5,7 +5,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/task"
-	"github.com/meshnode/meshnode/internal/job/mapfunc"
+	"github.com/meshnode/meshnode/internal/pool/mapfunc"
 )
 
 // Types of maps. Package api documents their fields.

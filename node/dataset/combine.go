@@ -3,7 +3,7 @@ package dataset
 import (
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/exec/record"
+	"github.com/meshnode/meshnode/internal/dataflow/record"
 )
 
 const (

@@ -3,7 +3,7 @@ package dataset
 import (
 	"iter"
 
-	"github.com/meshnode/meshnode/internal/exec/record"
+	"github.com/meshnode/meshnode/internal/dataflow/record"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -7,7 +7,7 @@ import (
 	"runtime"
 	"testing"
 
-	"github.com/meshnode/meshnode/internal/exec/record"
+	"github.com/meshnode/meshnode/internal/dataflow/record"
 	"github.com/meshnode/meshnode/node"
 )
 

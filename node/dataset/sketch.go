@@ -3,7 +3,7 @@ package dataset
 import (
 	"errors"
 
-	"github.com/meshnode/meshnode/internal/exec/ops"
+	"github.com/meshnode/meshnode/internal/dataflow/ops"
 )
 
 // sketch wraps a sketch so that it can be passed between tasks.

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/meshnode/meshnode/internal/exec/record"
+	"github.com/meshnode/meshnode/internal/dataflow/record"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -5,7 +5,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/meshnode/meshnode/internal/exec/record"
+	"github.com/meshnode/meshnode/internal/dataflow/record"
 )
 
 // spillBytes is the memory for the values of one key. Further values go to disk.

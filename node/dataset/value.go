@@ -6,7 +6,7 @@ import (
 	"io"
 	"iter"
 
-	"github.com/meshnode/meshnode/internal/exec/record"
+	"github.com/meshnode/meshnode/internal/dataflow/record"
 )
 
 // Value is a single computed value that can be passed to the functions of other sets, like a

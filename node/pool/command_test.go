@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/job/calls"
+	"github.com/meshnode/meshnode/internal/pool/calls"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/testnet"
 )

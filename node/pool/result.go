@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"github.com/meshnode/meshnode/internal/job/calls"
+	"github.com/meshnode/meshnode/internal/pool/calls"
 )
 
 // Result is the future value of an asynchronous call.

@@ -23,7 +23,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/plan"
-	"github.com/meshnode/meshnode/internal/job/direct"
+	"github.com/meshnode/meshnode/internal/pool/direct"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 )
 

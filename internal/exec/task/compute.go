@@ -7,9 +7,9 @@ import (
 	"io"
 	"iter"
 
-	"github.com/meshnode/meshnode/internal/exec/ops"
-	"github.com/meshnode/meshnode/internal/exec/record"
-	"github.com/meshnode/meshnode/internal/exec/shuffle"
+	"github.com/meshnode/meshnode/internal/dataflow/ops"
+	"github.com/meshnode/meshnode/internal/dataflow/record"
+	"github.com/meshnode/meshnode/internal/dataflow/shuffle"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )

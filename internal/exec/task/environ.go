@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/dataflow/shuffle"
 	"github.com/meshnode/meshnode/internal/exec/secret"
-	"github.com/meshnode/meshnode/internal/exec/shuffle"
 )
 
 // Environment variables that identify the task to its programs. Their values are the same in every

@@ -4,7 +4,7 @@ import (
 	"context"
 	"io"
 
-	"github.com/meshnode/meshnode/internal/exec/ops"
+	"github.com/meshnode/meshnode/internal/dataflow/ops"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -5,7 +5,7 @@ import (
 	"os"
 	"sync"
 
-	"github.com/meshnode/meshnode/internal/exec/shuffle"
+	"github.com/meshnode/meshnode/internal/dataflow/shuffle"
 )
 
 // page is the unit of memory in a spillBuffer.

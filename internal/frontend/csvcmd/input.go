@@ -8,9 +8,9 @@ import (
 	"strconv"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/exec/csvfile"
-	"github.com/meshnode/meshnode/internal/exec/ops"
-	"github.com/meshnode/meshnode/internal/exec/table"
+	"github.com/meshnode/meshnode/internal/dataflow/csvfile"
+	"github.com/meshnode/meshnode/internal/dataflow/ops"
+	"github.com/meshnode/meshnode/internal/dataflow/table"
 	"github.com/meshnode/meshnode/internal/frontend/flow"
 	"github.com/meshnode/meshnode/internal/frontend/schema"
 )

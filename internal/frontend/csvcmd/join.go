@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/exec/ops"
-	"github.com/meshnode/meshnode/internal/exec/table"
+	"github.com/meshnode/meshnode/internal/dataflow/ops"
+	"github.com/meshnode/meshnode/internal/dataflow/table"
 	"github.com/meshnode/meshnode/internal/frontend/flow"
 )
 

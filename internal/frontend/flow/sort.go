@@ -9,12 +9,12 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/exec/ops"
-	"github.com/meshnode/meshnode/internal/exec/sortkey"
+	"github.com/meshnode/meshnode/internal/dataflow/ops"
+	"github.com/meshnode/meshnode/internal/dataflow/sortkey"
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// Op returns the built-in operation with the given name (see internal/exec/ops). It panics if args
+// Op returns the built-in operation with the given name (see internal/dataflow/ops). It panics if args
 // cannot be encoded as JSON.
 func Op(name string, args any) api.ProgramSpec {
 	data, err := json.Marshal(args)

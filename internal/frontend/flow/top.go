@@ -2,7 +2,7 @@ package flow
 
 import (
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/exec/sortkey"
+	"github.com/meshnode/meshnode/internal/dataflow/sortkey"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/exec/ops"
-	"github.com/meshnode/meshnode/internal/exec/table"
+	"github.com/meshnode/meshnode/internal/dataflow/ops"
+	"github.com/meshnode/meshnode/internal/dataflow/table"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/exec/sortkey"
+	"github.com/meshnode/meshnode/internal/dataflow/sortkey"
 )
 
 // sortOptions returns options of sort(1) for the lines of p. If a built-in verb wrote those lines

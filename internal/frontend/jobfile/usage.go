@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/exec/csvfile"
-	"github.com/meshnode/meshnode/internal/exec/table"
+	"github.com/meshnode/meshnode/internal/dataflow/csvfile"
+	"github.com/meshnode/meshnode/internal/dataflow/table"
 )
 
 // usage describes what later steps do with a stream. It decides whether a source reads a table, and

@@ -18,9 +18,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/exec/ops"
-	"github.com/meshnode/meshnode/internal/exec/parquetfile"
-	"github.com/meshnode/meshnode/internal/exec/table"
+	"github.com/meshnode/meshnode/internal/dataflow/ops"
+	"github.com/meshnode/meshnode/internal/dataflow/parquetfile"
+	"github.com/meshnode/meshnode/internal/dataflow/table"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )

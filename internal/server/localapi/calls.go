@@ -10,7 +10,7 @@ import (
 	"net/http"
 	"sync"
 
-	"github.com/meshnode/meshnode/internal/job/calls"
+	"github.com/meshnode/meshnode/internal/pool/calls"
 	"github.com/meshnode/meshnode/node"
 )
 

@@ -11,7 +11,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/job/calls"
+	"github.com/meshnode/meshnode/internal/pool/calls"
 	"github.com/meshnode/meshnode/node"
 )
 

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/exec/tenant"
-	"github.com/meshnode/meshnode/internal/job/callhost"
+	"github.com/meshnode/meshnode/internal/pool/callhost"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )

@@ -95,7 +95,7 @@ func (s source) reexported(pkg string) []string {
 func TestLightPackagesStayLight(t *testing.T) {
 	light := []string{
 		"api", "internal/lifetime", "internal/net/rpc", "internal/net/mesh/auth", "internal/data/lease",
-		"internal/job/calls", "internal/server/treefs", "internal/frontend/flow", "internal/cli/render",
+		"internal/pool/calls", "internal/server/treefs", "internal/frontend/flow", "internal/cli/render",
 	}
 	list := exec.Command("go", "list", "-f", `{{.ImportPath}} {{join .Deps " "}}`)
 	for _, dir := range light {

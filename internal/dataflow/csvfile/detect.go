@@ -1,0 +1,187 @@
+package csvfile
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/meshnode/meshnode/internal/dataflow/record"
+)
+
+const (
+	// headBytes is how much of a file Detect reads, unless the first row is longer.
+	headBytes = 16 << 10
+	// sampleRows is the number of rows that Detect compares.
+	sampleRows = 20
+)
+
+// separators are the candidates for detection, in order of preference.
+var separators = []string{",", ";", "\t", "|"}
+
+// Format is what the user has specified about CSV files.
+type Format struct {
+	Comma  string   // the separator, or "" to detect it
+	Skip   int64    // lines to ignore at the start of each file
+	Trim   bool     // blanks around fields are ignored
+	Header bool     // the first row is a header
+	Names  []string // with Header, the columns that must exist; otherwise all columns, if known
+}
+
+// Layout describes one file.
+type Layout struct {
+	Comma string
+	Trim  bool
+	Skip  int64    // lines to ignore at the start, including a "sep=" line
+	Size  int64    // an upper bound for the size of those lines, in bytes
+	First []string // the first row, or nil if the file has no rows
+	Line  int64    // the line on which the first row starts
+}
+
+// Detect determines the layout of a file. The function head returns the first n bytes of the file,
+// or all of a shorter file. Every task that reads part of a file gets the same layout.
+func (f Format) Detect(head func(n int64) ([]byte, error)) (Layout, error) {
+	for n := int64(headBytes); ; n *= 4 {
+		data, err := head(n)
+		if err != nil {
+			return Layout{}, err
+		}
+		whole := int64(len(data)) < n || n >= record.Max
+		if !whole {
+			data = data[:bytes.LastIndexAny(data, "\r\n")+1]
+		}
+		layout, err := f.detect(data)
+		if whole || layout.First != nil || err != nil && !errors.Is(err, errUnclosed) {
+			return layout, err
+		}
+	}
+}
+
+func (f Format) detect(data []byte) (Layout, error) {
+	if comma, ok := declaredSeparator(data); ok {
+		f.Comma, f.Skip = cmp.Or(f.Comma, comma), max(1, f.Skip)
+	}
+	candidates := separators
+	if f.Comma != "" {
+		candidates = []string{f.Comma}
+	}
+	best := f.try(data, candidates[0])
+	rival := ""
+	for _, comma := range candidates[1:] {
+		if best.fit == fitsNames {
+			break
+		}
+		switch next := f.try(data, comma); {
+		case comma == "|" && next.fit < fitsNames && (best.fit > fitsNothing || !f.Header):
+			// A bar is common in data, so only a header can establish it as the separator.
+		case next.fit > best.fit:
+			best, rival = next, ""
+		case next.fit == best.fit && next.fit == fitsRows:
+			rival = comma
+		}
+	}
+	if rival != "" {
+		best.err = &LineError{Line: best.Line, Err: fmt.Errorf("the separator could be %q or %q: choose one with the option comma", best.Comma, rival)}
+	}
+	if f.Header && f.Names != nil && !f.Trim && isPadded(best.First) && !slices.ContainsFunc(f.Names, startsWithSpace) {
+		f.Trim = true // the names match only without their padding, so the data is padded too
+		return f.detect(data)
+	}
+	return best.Layout, best.err
+}
+
+// isPadded reports whether a space follows every separator of a row.
+func isPadded(row []string) bool {
+	return len(row) > 1 && !slices.ContainsFunc(row[1:], func(field string) bool { return !startsWithSpace(field) })
+}
+
+func startsWithSpace(field string) bool { return strings.HasPrefix(field, " ") }
+
+// declaredSeparator returns the separator of an initial line such as "sep=;", which Excel honors.
+func declaredSeparator(data []byte) (string, bool) {
+	data = bytes.TrimPrefix(data, []byte(byteOrderMark))
+	if end := bytes.IndexAny(data, "\r\n"); end >= 0 {
+		data = data[:end]
+	}
+	comma, ok := strings.CutPrefix(strings.Trim(string(data), `"`), "sep=")
+	return comma, ok && utf8.RuneCountInString(comma) == 1
+}
+
+// fit ranks how well a separator explains the start of a file.
+type fit int
+
+const (
+	fitsNothing fit = iota
+	fitsLoosely     // it divides the header, or every row, but into varying numbers of fields
+	fitsStrays      // all rows have the same width, but some quotes are in unusual places
+	fitsRows        // all rows have the same width
+	fitsNames       // the first row has the expected column names
+)
+
+// trial is the result of reading the start of a file with one separator.
+type trial struct {
+	Layout
+	fit fit
+	err error
+}
+
+func (f Format) try(data []byte, comma string) trial {
+	t := trial{Layout: Layout{Comma: comma, Trim: f.Trim, Skip: f.Skip}}
+	rows := NewReader(bytes.NewReader(data), comma, f.Trim)
+	var row [][]byte
+	err := rows.SkipLines(f.Skip)
+	if t.Size = rows.size; err == nil {
+		row, err = rows.Next()
+	}
+	if err != nil {
+		if err != io.EOF {
+			t.err = err
+		}
+		return t
+	}
+	t.First, t.Line = toStrings(row), rows.Line()
+	narrowest, widest, filled := len(row), len(row), 0
+	for range sampleRows {
+		if row, err = rows.Next(); err != nil { // the task that reads a bad row reports it
+			break
+		}
+		narrowest, widest = min(narrowest, len(row)), max(widest, len(row))
+		filled = max(filled, Named(toStrings(row)))
+	}
+	t.fit = f.rank(t.First, narrowest, widest, rows.strays)
+	if f.Header && f.Names == nil && Named(t.First) == 1 && t.First[0] != "" && filled > 1 {
+		t.err = &LineError{Line: t.Line, Err: fmt.Errorf("%.60q looks like a title, not a header: set skip to the number of lines above the header", t.First[0])}
+	}
+	return t
+}
+
+func (f Format) rank(first []string, narrowest, widest, strays int) fit {
+	if f.Names != nil {
+		if _, err := Select(first, f.Names); err == nil {
+			return fitsNames
+		}
+	}
+	switch {
+	case len(first) == 1, !f.Header && f.Names != nil && len(first) != len(f.Names):
+		return fitsNothing
+	case narrowest == widest && strays == 0:
+		return fitsRows
+	case narrowest == widest:
+		return fitsStrays
+	case f.Header || narrowest > 1:
+		return fitsLoosely
+	}
+	return fitsNothing
+}
+
+func toStrings(row [][]byte) []string {
+	out := slices.Grow([]string(nil), len(row))
+	for _, field := range row {
+		out = append(out, string(field))
+	}
+	return out
+}

@@ -1,0 +1,57 @@
+package csvfile_test
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/meshnode/meshnode/internal/dataflow/csvfile"
+)
+
+// TestProjectAgreesWithNext checks that the shortcut takes only ordinary rows, and that Next sees
+// all others on their own lines.
+func TestProjectAgreesWithNext(t *testing.T) {
+	header, fields := csvfile.NewHeader([]string{"id", "city", "amount"}), []int{2, 0}
+	odd := []string{"", ",,", " , ,", "id,city,amount", "ID ,City,AMOUNT", "city,id,amount", "1,2", "1,2,3,4", "\ufeff1,a,2", ",a,2",
+		"1,\"a\nb,c,d\ne\",2", "1,a\tb,2", "1\\,a,2", "1,a,2\r", "1,a,2\r3,b,4", "é,ü,ß", "it,x,", "1," + strings.Repeat("x", 20_000) + ",2"}
+	projected := 0
+	read := func(text, comma string, shortcut bool) (out []byte) {
+		rows := csvfile.NewReader(strings.NewReader(text), comma, false)
+		for {
+			if before := len(out); shortcut {
+				out = rows.Project(out, csvfile.Projection{Header: header, Fields: fields})
+				projected += bytes.Count(out[before:], []byte("\n"))
+			}
+			row, err := rows.Next()
+			if err != nil {
+				return fmt.Append(out, err)
+			}
+			repeats, err := header.Repeats(row)
+			if repeats || err != nil || len(row) != 3 || slices.ContainsFunc(row, func(f []byte) bool { return bytes.ContainsAny(f, "\t\n\\") }) {
+				out = fmt.Appendf(out, "line %d: %q\n", rows.Line(), row)
+			} else {
+				out = fmt.Appendf(out, "%s\t%s\n", row[2], row[0])
+			}
+		}
+	}
+	for seed := range uint64(100) {
+		rng := rand.New(rand.NewPCG(seed, 1))
+		lines, rarity := make([]string, rng.IntN(1500)), 1+rng.IntN(200)
+		for i := range lines {
+			if lines[i] = fmt.Sprintf("%d,city%d,%d", i, rng.IntN(1000), rng.IntN(100)); rng.IntN(rarity) == 0 {
+				lines[i] = odd[rng.IntN(len(odd))]
+			}
+		}
+		comma := []string{",", "\t"}[seed%2]
+		text := strings.ReplaceAll(strings.Join(lines, "\n"), ",", comma)
+		if !bytes.Equal(read(text, comma, true), read(text, comma, false)) {
+			t.Errorf("seed %d: the rows differ", seed)
+		}
+	}
+	if projected < 10_000 {
+		t.Errorf("the shortcut took only %d rows", projected)
+	}
+}

@@ -1,0 +1,220 @@
+package ops
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"unicode/utf8"
+
+	"github.com/meshnode/meshnode/internal/dataflow/csvfile"
+)
+
+// MaxSkip bounds the lines that the csv operation skips at the start of a file.
+const MaxSkip = 10_000
+
+// csvRows converts CSV to tab-separated lines or JSON objects.
+type csvRows struct {
+	Header  header   `json:"header"`
+	Columns []string `json:"columns"`
+	Comma   string   `json:"comma"`
+	To      string   `json:"to"`
+	Escape  bool     `json:"escape"`
+	Lossy   bool     `json:"lossy"`
+	Skip    int64    `json:"skip"`
+	Trim    bool     `json:"trim"`
+	Ragged  bool     `json:"ragged"`
+
+	scan *Scan // set by table-csv
+}
+
+// header specifies the column names: the first row, a list, or neither, which means numbers.
+type header struct {
+	first bool
+	names []string
+}
+
+// UnmarshalJSON reads true, false, or a list of names.
+func (h *header) UnmarshalJSON(text []byte) error {
+	if err := json.Unmarshal(text, &h.first); err == nil {
+		return nil
+	}
+	if err := json.Unmarshal(text, &h.names); err != nil || len(h.names) == 0 {
+		return errors.New("header must be true, false, or a list of column names")
+	}
+	return nil
+}
+
+func (c *csvRows) check() error {
+	if c.To == "" {
+		c.To = "json"
+	}
+	comma, size := utf8.DecodeRuneInString(c.Comma)
+	switch {
+	case c.To != "json" && c.To != "tsv":
+		return fmt.Errorf("to is %q: it must be json or tsv", c.To)
+	case c.Comma != "" && (size != len(c.Comma) || comma == utf8.RuneError || comma == '"' || comma == '\r' || comma == '\n'):
+		return fmt.Errorf("comma is %q: it must be one character other than a quote or newline", c.Comma)
+	case c.Escape && c.To == "json":
+		return errors.New("escape applies only to tsv output")
+	case c.Lossy && c.To == "tsv":
+		return errors.New("lossy applies only to json output")
+	case c.Skip < 0 || c.Skip > MaxSkip:
+		return fmt.Errorf("skip is %d: it must be from 0 to %d", c.Skip, MaxSkip)
+	case c.Header.names == nil:
+		return nil
+	}
+	if err := csvfile.Unique(c.Header.names); err != nil {
+		return err
+	}
+	_, err := csvfile.Select(c.Header.names, c.Columns)
+	return err
+}
+
+func (c *csvRows) format() csvfile.Format {
+	f := csvfile.Format{Comma: c.Comma, Skip: c.Skip, Trim: c.Trim, Header: c.Header.first, Names: c.Header.names}
+	if c.Header.first {
+		f.Names = c.Columns
+	}
+	return f
+}
+
+func (c *csvRows) run(t Task, out, log io.Writer) error {
+	w := &csvWriter{csvRows: c, out: out, names: c.Columns}
+	if w.names == nil {
+		w.names = c.Header.names
+	}
+	var err error
+	if t.Files == nil {
+		err = c.readStream(t, w)
+	} else {
+		err = c.readFiles(t, w)
+	}
+	if err == nil && c.scan != nil && w.skippedNulls {
+		err = addCounter(log, csvGroup, blankCounter, 1)
+	}
+	if err != nil {
+		return err
+	}
+	return w.flush()
+}
+
+// readFiles converts input files, each according to its own separator and header.
+func (c *csvRows) readFiles(t Task, w *csvWriter) error {
+	for _, f := range t.Files {
+		layout, err := c.format().Detect(f.head)
+		if err != nil {
+			return f.name(err)
+		}
+		if c.Header.first && w.names == nil && layout.First != nil {
+			// Without a list of columns, the first file of the stage determines their order.
+			first, err := c.firstHeader(t, layout)
+			if err != nil {
+				return err
+			}
+			w.names = first.First
+		}
+		if err := w.begin(layout); err != nil {
+			return f.name(err)
+		}
+		skip := layout.Skip
+		if f.Offset > 2*layout.Size+int64(len(byteOrderMark)) { // even if every line ended in CRLF
+			skip = -1
+		} else if before, err := f.linesBefore(); err == nil {
+			skip -= before
+		} else {
+			return err
+		}
+		// In a table of one column, such as a list of words, a value may equal the column's name.
+		if c.scan != nil && c.Header.first && len(layout.First) == 1 && layout.Line == layout.Skip+1 {
+			w.headerLine = cmp.Or(skip+1, -1)
+		}
+		r := f.Open()
+		if err := errors.Join(f.locate(w.copy(r, layout, skip)), r.Close()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readStream converts the output of another stage or step, which is treated as a single file.
+func (c *csvRows) readStream(t Task, w *csvWriter) error {
+	r, err := t.only()
+	if err != nil {
+		return err
+	}
+	format := c.format()
+	if t.Tasks > 1 && c.Skip > 0 {
+		return errors.New("skip requires input files: use in: with format: csv")
+	}
+	if !c.Header.first { // tasks could detect different separators in their parts of the stream
+		format.Comma = cmp.Or(c.Comma, ",")
+	}
+	stream := &rewindable{r: r}
+	layout := csvfile.Layout{Comma: format.Comma, Trim: c.Trim, Skip: c.Skip}
+	if c.Header.first {
+		if len(t.Beside) == 0 {
+			layout, err = format.Detect(stream.head)
+		}
+		if err == nil {
+			layout, err = c.firstHeader(t, layout)
+		}
+		if err != nil {
+			return err
+		}
+		if w.names == nil {
+			w.names = layout.First
+		}
+	}
+	if err := w.begin(layout); err != nil {
+		return err
+	}
+	if t.Index > 0 {
+		layout.Skip = 0
+	}
+	return w.copy(io.MultiReader(&stream.seen, r), layout, layout.Skip)
+}
+
+// firstHeader returns the layout of the start of the whole stage's input. A stage with one task
+// can use its own; other stages need the first lines as side data.
+func (c *csvRows) firstHeader(t Task, own csvfile.Layout) (csvfile.Layout, error) {
+	if len(t.Beside) == 0 {
+		if t.Tasks > 1 {
+			return own, errors.New("header is true, but only one task of the stage reads the first row: give a list of names, or the first row as side data")
+		}
+		return own, nil
+	}
+	r, err := t.Beside[0]()
+	if err != nil {
+		return own, fmt.Errorf("opening the header: %w", err)
+	}
+	first, err := c.format().Detect((&rewindable{r: r}).head)
+	if err == nil && first.First == nil {
+		err = errors.New("it is empty and has no header: remove it, or list the wanted columns in columns")
+	}
+	if err = errors.Join(err, r.Close()); err != nil {
+		return own, fmt.Errorf("the first input: %w", err)
+	}
+	return first, nil
+}
+
+// head returns the first n bytes of the file, or all of a shorter file.
+func (f File) head(n int64) ([]byte, error) {
+	r := f.Head(2*n + int64(len(byteOrderMark))) // dropping the CR of each CRLF can halve the size
+	data, err := io.ReadAll(io.LimitReader(r, n))
+	return data, errors.Join(err, r.Close())
+}
+
+// rewindable keeps the start of a stream so that it can be read again.
+type rewindable struct {
+	r    io.Reader
+	seen bytes.Buffer
+}
+
+// head returns the first n bytes of the stream, or all of a shorter stream.
+func (s *rewindable) head(n int64) ([]byte, error) {
+	_, err := s.seen.ReadFrom(io.LimitReader(s.r, n-int64(s.seen.Len())))
+	return s.seen.Bytes(), err
+}

@@ -1,0 +1,203 @@
+package ops
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+
+	"github.com/meshnode/meshnode/internal/dataflow/csvfile"
+	"github.com/meshnode/meshnode/internal/dataflow/record"
+)
+
+// csvWriter writes the selected columns of CSV rows as JSON objects or tab-separated lines.
+type csvWriter struct {
+	*csvRows
+	out   io.Writer
+	buf   []byte
+	names []string // of the output columns; nil for all columns of rows without a header
+
+	// The remaining fields describe the current file.
+	columns *csvfile.Header // nil if the columns are numbered
+	width   int             // the number of fields in a row
+	chosen  []int           // the field of each output column
+	keys    [][]byte        // the JSON key of each output column, with its colon
+	// headerLine, unless it is 0, is the only line that can be a header. It is negative if the
+	// header precedes the part that is read.
+	headerLine int64
+
+	skippedNulls bool // a row of the header's width was skipped for being blank
+}
+
+// begin prepares for the rows of a file.
+func (w *csvWriter) begin(layout csvfile.Layout) error {
+	w.columns, w.width, w.headerLine = nil, 0, 0
+	names := w.Header.names
+	if w.Header.first || names != nil && csvfile.SameNames(layout.First, names) {
+		names = layout.First
+	}
+	if names == nil {
+		return nil
+	}
+	w.columns = csvfile.NewHeader(names)
+	err := w.choose(names, w.names)
+	if w.Header.first && w.Columns == nil && (err != nil || csvfile.Named(names) != csvfile.Named(w.names)) && !slices.Equal(names, w.names) {
+		err = fmt.Errorf("the header %.200q differs from the first file's, %.200q: list the wanted columns in columns", names, w.names)
+	} else if w.scan != nil && w.scan.Complete && (err != nil || csvfile.Named(names) != csvfile.Named(w.names)) {
+		err = fmt.Errorf("the header %.200q differs from the first file's, %.200q: read only the columns that all files have", names, w.names)
+	} else if errors.Is(err, csvfile.ErrNoColumn) {
+		err = fmt.Errorf("%w; if this row is not the header, set skip to the number of lines above the header, or list the names in header", err)
+	}
+	if err != nil {
+		return &csvfile.LineError{Line: layout.Line, Err: err}
+	}
+	return nil
+}
+
+// choose finds the wanted columns among those of a file.
+func (w *csvWriter) choose(names, wanted []string) (err error) {
+	if wanted == nil {
+		wanted = names
+	}
+	w.width, w.keys = len(names), nil
+	if w.chosen, err = csvfile.Select(names, wanted); err != nil || w.To != "json" {
+		return err
+	}
+	if w.Columns == nil {
+		if err := csvfile.Unique(wanted); err != nil {
+			return fmt.Errorf("%w: list the wanted columns in columns", err)
+		}
+	}
+	for _, name := range wanted {
+		key, err := appendJSON(nil, []byte(name), w.Lossy)
+		if err != nil {
+			return err
+		}
+		w.keys = append(w.keys, append(key, ':'))
+	}
+	return nil
+}
+
+// copy converts all rows of r after the first skip lines.
+func (w *csvWriter) copy(r io.Reader, layout csvfile.Layout, skip int64) error {
+	rows := csvfile.NewReader(r, layout.Comma, layout.Trim)
+	err := rows.SkipLines(skip)
+	plain := csvfile.Projection{Header: w.columns, Fields: w.chosen}
+	if w.scan != nil {
+		plain.Keep = w.scan.Keep
+	}
+	for err == nil {
+		if w.To == "tsv" && w.columns != nil {
+			w.buf = rows.Project(w.buf, plain)
+		}
+		var row [][]byte
+		if row, err = rows.Next(); err != nil {
+			break
+		}
+		if err := w.write(row, rows.Line()); err != nil {
+			return &csvfile.LineError{Line: rows.Line(), Err: err}
+		}
+		if len(w.buf) >= pieceSize {
+			err = w.flush()
+		}
+	}
+	w.skippedNulls = w.skippedNulls || w.columns != nil && rows.Skipped(w.width)
+	if err == io.EOF {
+		return nil
+	}
+	return err
+}
+
+func (w *csvWriter) flush() error {
+	_, err := w.out.Write(w.buf)
+	w.buf = w.buf[:0]
+	return err
+}
+
+func (w *csvWriter) write(row [][]byte, line int64) (err error) {
+	if w.columns != nil && (w.headerLine == 0 || w.headerLine == line) {
+		if repeated, err := w.columns.Repeats(row); repeated || err != nil {
+			return err
+		}
+	}
+	if len(row) != w.width {
+		if row, err = w.fit(row); err != nil {
+			return err
+		}
+	}
+	start := len(w.buf)
+	if w.To == "json" {
+		err = w.object(row)
+	} else {
+		err = w.fields(row)
+	}
+	if err == nil && w.scan != nil {
+		if keep, err := w.scan.Keep(w.buf[start:]); !keep {
+			w.buf = w.buf[:start]
+			return err
+		}
+	}
+	w.buf = append(w.buf, '\n')
+	if err == nil && len(w.buf)-start > record.Max {
+		return record.ErrTooLong
+	}
+	return err
+}
+
+// fit handles a row whose width differs from that of the header, or of the previous row if there
+// is no header.
+func (w *csvWriter) fit(row [][]byte) ([][]byte, error) {
+	if w.columns == nil {
+		for _, name := range w.Columns {
+			if n, err := strconv.Atoi(name); err == nil && w.Ragged && n > len(row) && n <= maxColumns {
+				row = append(row, make([][]byte, n-len(row))...)
+			}
+		}
+		return row, w.choose(numbers(len(row)), w.names)
+	}
+	switch {
+	case len(row) < w.width && w.Ragged:
+		return append(row, make([][]byte, w.width-len(row))...), nil
+	case len(row) > w.width && (w.Ragged || !slices.ContainsFunc(row[w.width:], func(f []byte) bool { return len(f) > 0 })):
+		return row[:w.width], nil
+	}
+	return nil, fmt.Errorf("the row has %d fields and the header has %d: check the quoting and the options comma and skip, "+
+		"or set ragged: true to pad short rows and truncate long ones", len(row), w.width)
+}
+
+// numbers returns the names of n columns without a header.
+func numbers(n int) []string {
+	names := make([]string, n)
+	for i := range names {
+		names[i] = strconv.Itoa(i + 1)
+	}
+	return names
+}
+
+func (w *csvWriter) object(row [][]byte) (err error) {
+	w.buf = append(w.buf, '{')
+	for n, i := range w.chosen {
+		if n > 0 {
+			w.buf = append(w.buf, ',')
+		}
+		w.buf = append(w.buf, w.keys[n]...)
+		if w.buf, err = appendJSON(w.buf, row[i], w.Lossy); err != nil {
+			return fmt.Errorf("field %d: %w", i+1, err)
+		}
+	}
+	w.buf = append(w.buf, '}')
+	return nil
+}
+
+func (w *csvWriter) fields(row [][]byte) (err error) {
+	for n, i := range w.chosen {
+		if n > 0 {
+			w.buf = append(w.buf, '\t')
+		}
+		if w.buf, err = appendField(w.buf, row[i], w.Escape); err != nil {
+			return fmt.Errorf("field %d: %w", i+1, err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,104 @@
+package ops
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+
+	"github.com/meshnode/meshnode/internal/dataflow/record"
+	"github.com/meshnode/meshnode/internal/dataflow/sortkey"
+)
+
+// disorder finds the first line that is out of order, as sort -c does. It runs in two stages.
+//
+// Each task of the first stage writes a summary of its split: the first line, and then either the
+// first two adjacent lines that are out of order or the last line. Each is a pair whose key is
+// the distance in lines from the previous pair. With Merge, one task checks all summaries.
+type disorder struct {
+	Options RawStrings `json:"options"`
+	Zero    bool       `json:"zero"`
+	Merge   bool       `json:"merge"`
+
+	sort          *sortkey.Keys
+	key, previous []byte
+	started       bool
+}
+
+// errDisorder stops reading at the first line that is out of order.
+var errDisorder = errors.New("disorder")
+
+func (d *disorder) check() (err error) {
+	d.sort, err = sortkey.Parse(d.Options)
+	return err
+}
+
+// accept reports whether line may follow the line of the previous call.
+func (d *disorder) accept(line []byte) bool {
+	d.previous, d.key = d.key, d.sort.Append(d.previous[:0], line)
+	c, first := bytes.Compare(d.previous, d.key), !d.started
+	d.started = true
+	return first || c < 0 || c == 0 && !d.sort.Unique()
+}
+
+func (d *disorder) run(t Task, out, _ io.Writer) error {
+	if d.Merge {
+		return d.merge(t, out)
+	}
+	r, err := t.only()
+	if err != nil {
+		return err
+	}
+	w := record.NewWriter(record.Pairs, out)
+	write := func(distance int64, line []byte) error {
+		if distance == 0 { // the line has already been written
+			return nil
+		}
+		return w.Write(record.Record{Key: strconv.AppendInt(nil, distance, 10), Value: line})
+	}
+	var last []byte
+	distance := int64(0)
+	err = splitLines(r, terminator(d.Zero), func(line []byte) error {
+		first := !d.started
+		switch ok := d.accept(line); {
+		case first:
+			return write(1, line)
+		case !ok:
+			return cmp.Or(write(distance, last), write(1, line), errDisorder)
+		}
+		last, distance = append(last[:0], line...), distance+1
+		return nil
+	})
+	if err == nil {
+		err = write(distance, last)
+	}
+	if err != nil && !errors.Is(err, errDisorder) {
+		return err
+	}
+	return w.Flush()
+}
+
+// merge writes "LINE: disorder: TEXT" for the first line that is out of order, or nothing.
+func (d *disorder) merge(t Task, out io.Writer) error {
+	in, err := t.source(format(record.Pairs))
+	if err != nil {
+		return err
+	}
+	number := int64(0)
+	for r, err := range in.all() {
+		if err != nil {
+			return err
+		}
+		distance, err := strconv.ParseInt(string(r.Key), 10, 64)
+		if err != nil {
+			return in.fail(errors.New("the input is not a summary from the disorder operation"))
+		}
+		if number += distance; !d.accept(r.Value) {
+			_, err := fmt.Fprintf(out, "%d: disorder: %s\n", number, r.Value)
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,169 @@
+package ops
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/meshnode/meshnode/internal/dataflow/record"
+	"github.com/meshnode/meshnode/internal/dataflow/sortkey"
+)
+
+type keys struct {
+	Options   RawStrings `json:"options"`
+	Partition int        `json:"partition"`
+	Bare      bool       `json:"bare"`
+	Zero      bool       `json:"zero"`
+
+	sort *sortkey.Keys
+}
+
+func (k *keys) check() (err error) {
+	if k.sort, err = sortkey.Parse(k.Options); err != nil {
+		return err
+	}
+	if k.Partition < 0 || k.Partition > k.sort.Len() {
+		return fmt.Errorf("partition is %d: it must be a number of sort keys from 1 to %d, or 0 for the whole key", k.Partition, k.sort.Len())
+	}
+	return nil
+}
+
+func (k *keys) run(t Task, out, log io.Writer) error {
+	in, err := t.only()
+	if err != nil {
+		return err
+	}
+	w := record.NewWriter(record.Pairs, out)
+	var r record.Record
+	var value []byte
+	var quotes quoteDetector
+	if separator, given := k.sort.Separator(); given && k.sort.Len() > 0 {
+		quotes.watch(separator)
+	}
+	err = splitLines(in, terminator(k.Zero), func(line []byte) error {
+		quotes.scan(line)
+		if k.Partition > 0 {
+			r.Key, r.Order = k.sort.Split(k.Partition, r.Key[:0], r.Order[:0], line)
+		} else {
+			r.Key = k.sort.Append(r.Key[:0], line)
+		}
+		r.Value = line
+		if k.Bare {
+			value = bareValue(value[:0], line, k.sort.EndsInLine())
+			r.Value = value
+		}
+		return w.Write(r)
+	})
+	if err != nil {
+		return err
+	}
+	return errors.Join(w.Flush(), quotes.report(log))
+}
+
+// bareValue appends the compact value for a line. If the key or order ends with the line, the value
+// is the line's length plus one. Otherwise it is 0 followed by the line.
+func bareValue(dst, line []byte, ends bool) []byte {
+	if ends {
+		return binary.AppendUvarint(dst, uint64(len(line))+1)
+	}
+	return append(append(dst, 0), line...)
+}
+
+// bareLine recovers the line from a record with a compact value.
+func bareLine(r record.Record) ([]byte, error) {
+	n, size := binary.Uvarint(r.Value)
+	key := r.Key
+	if len(r.Order) > 0 {
+		key = r.Order
+	}
+	switch {
+	case size > 0 && n == 0:
+		return r.Value[size:], nil
+	case size <= 0 || n-1 > uint64(len(key)) || size != len(r.Value):
+		return nil, errors.New("the record was not written by the keys operation with bare")
+	}
+	return key[len(key)-int(n-1):], nil // n was checked against the key's length
+}
+
+type values struct {
+	Raw  bool `json:"raw"`
+	Zero bool `json:"zero"`
+	Bare bool `json:"bare"`
+}
+
+func (*values) check() error { return nil }
+
+func (v *values) run(t Task, out, _ io.Writer) error {
+	in, err := t.source(format(record.Pairs))
+	if err != nil {
+		return err
+	}
+	var buf []byte
+	for r, err := range in.all() {
+		if err != nil {
+			return err
+		}
+		value := r.Value
+		if v.Bare {
+			if value, err = bareLine(r); err != nil {
+				return in.fail(err)
+			}
+		}
+		buf = append(buf, value...)
+		if !v.Raw {
+			end := terminator(v.Zero)
+			if bytes.IndexByte(value, end) >= 0 {
+				return in.fail(fmt.Errorf("the value %.40q contains a line terminator: set raw to write it", value))
+			}
+			buf = append(buf, end)
+		}
+		if len(buf) >= pieceSize {
+			if _, err := out.Write(buf); err != nil {
+				return err
+			}
+			buf = buf[:0]
+		}
+	}
+	_, err = out.Write(buf)
+	return err
+}
+
+// pieceSize is the size of I/O buffers.
+const pieceSize = 64 << 10
+
+type fixed struct {
+	Size   int `json:"size"`
+	Offset int `json:"offset"`
+	Length int `json:"length"`
+}
+
+func (f *fixed) check() error { return sortkey.Fixed(*f).Check() }
+
+func (f *fixed) run(t Task, out, _ io.Writer) error {
+	r, err := t.only()
+	if err != nil {
+		return err
+	}
+	w := record.NewWriter(record.Pairs, out)
+	in := bufio.NewReaderSize(r, max(f.Size, pieceSize))
+	for n := int64(1); ; n++ {
+		one, err := in.Peek(f.Size)
+		switch {
+		case err == nil:
+			err = w.Write(record.Record{Key: sortkey.Fixed(*f).Key(one), Value: one})
+		case err == io.EOF && len(one) == 0: // readers return io.EOF unwrapped
+			return w.Flush()
+		case err == io.EOF:
+			err = fmt.Errorf("truncated to %d bytes, but the record size is %d", len(one), f.Size)
+		}
+		if err == nil {
+			_, err = in.Discard(f.Size)
+		}
+		if err != nil {
+			return fmt.Errorf("record %d: %w", n, err)
+		}
+	}
+}

@@ -1,0 +1,219 @@
+package ops
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/meshnode/meshnode/internal/dataflow/record"
+	"github.com/meshnode/meshnode/internal/dataflow/shuffle"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// ErrUnknown is returned for an operation that this node does not know. A newer node may have it.
+var ErrUnknown = errors.New("unknown operation")
+
+// Revision is part of the memoization key of every task that runs an operation. Raise it whenever
+// an operation produces a different result from the same input and arguments.
+const Revision = 1
+
+// Task describes the task that runs an operation, and its input.
+type Task struct {
+	Index, Tasks int         // the task's index, and the number of tasks in its stage
+	Seed         [32]byte    // a random seed that depends only on the input
+	Streams      []io.Reader // one per parent stage if they are read side by side; otherwise one
+	// Files holds the content of Streams file by file if the operation reads input files directly,
+	// and is nil otherwise. An operation reads either Files or Streams.
+	Files []File
+	// Beside opens the side data, which is the complete output of other stages. An operation closes
+	// what it opens.
+	Beside []func() (io.ReadCloser, error)
+	Memory int64  // approximate memory budget in bytes; 0 for shuffle.DefaultMemory
+	Dir    string // directory for unlinked scratch files; empty for the system default
+}
+
+// step is an operation with its arguments.
+type step interface {
+	check() error
+	run(t Task, out, log io.Writer) error
+}
+
+// operations maps names to constructors. It is never modified.
+var operations = map[string]func() step{
+	"cat":             func() step { return new(cat) },
+	"count":           func() step { return new(count) },
+	"csv":             func() step { return new(csvRows) },
+	"disorder":        func() step { return new(disorder) },
+	"distinct":        func() step { return new(distinct) },
+	"fixed":           func() step { return new(fixed) },
+	"hadoop":          func() step { return new(hadoop) },
+	"group":           func() step { return new(group) },
+	"head":            func() step { return new(head) },
+	"join":            func() step { return new(join) },
+	"joinkeys":        func() step { return new(joinkeys) },
+	"json":            func() step { return new(jsonLines) },
+	"keys":            func() step { return new(keys) },
+	"joinlookup":      func() step { return new(joinlookup) },
+	"lookup":          func() step { return new(lookup) },
+	"newlines":        func() step { return new(newlines) },
+	"number":          func() step { return new(number) },
+	"pick":            func() step { return new(pick) },
+	"sample":          func() step { return new(sample) },
+	"sketch":          func() step { return new(sketchKeys) },
+	"sketch-estimate": func() step { return new(sketchEstimate) },
+	"sketch-filter":   func() step { return new(sketchFilter) },
+	"sketch-merge":    func() step { return new(sketchMerge) },
+	"splitters":       func() step { return new(splitters) },
+	"sum":             func() step { return new(sum) },
+	"table-csv":       func() step { return new(csvScan) },
+	"table-group":     func() step { return new(groupRows) },
+	"table-keys":      func() step { return new(RowKeys) },
+	"table-merge":     func() step { return new(MergeGroups) },
+	"table-pack":      func() step { return new(packRows) },
+	ParquetOp:         func() step { return new(ParquetScan) },
+	"table-select":    func() step { return new(Select) },
+	"table-unpack":    func() step { return new(unpackRows) },
+	"table-where":     func() step { return new(Where) },
+	"table-write":     func() step { return new(WriteCSV) },
+	"total":           func() step { return new(grandTotal) },
+	"values":          func() step { return new(values) },
+}
+
+// Names returns the sorted names of all operations.
+func Names() []string { return slices.Sorted(maps.Keys(operations)) }
+
+// Check validates an operation's arguments, which must be a JSON object or empty. It returns
+// ErrUnknown for an unknown name.
+func Check(name string, args []byte) error {
+	_, err := parse(name, args)
+	if err == nil && len(args) > protocol.MaxArgs {
+		return fmt.Errorf("the arguments of operation %s have %d bytes, but the limit is %d: name fewer columns or values", name, len(args), protocol.MaxArgs)
+	}
+	return err
+}
+
+// Run runs an operation as one task. It writes the result to out, and messages for the user to log.
+// It returns an error if Check does, if I/O fails, if ctx is canceled, or if the input is invalid.
+// After an error the output is incomplete.
+func Run(ctx context.Context, name string, args []byte, t Task, out, log io.Writer) error {
+	s, err := parse(name, args)
+	if err != nil {
+		return err
+	}
+	if t.Memory <= 0 {
+		t.Memory = shuffle.DefaultMemory
+	}
+	if err := s.run(t.cancelable(ctx.Err), cancelWriter{ctx.Err, out}, log); err != nil {
+		return fmt.Errorf("%s: %w", name, err)
+	}
+	return nil
+}
+
+func parse(name string, args []byte) (step, error) {
+	create, ok := operations[name]
+	if !ok {
+		return nil, fmt.Errorf("%w %q: the operations are %s", ErrUnknown, name, strings.Join(Names(), ", "))
+	}
+	s := create()
+	err := decode(args, s)
+	if err == nil {
+		err = s.check()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("invalid arguments for operation %s: %w", name, err)
+	}
+	return s, nil
+}
+
+// decode parses args into s, and rejects unknown fields.
+func decode(args []byte, s step) error {
+	if len(args) > protocol.MaxManifest {
+		return fmt.Errorf("%d bytes exceed the limit of %d", len(args), protocol.MaxManifest)
+	}
+	if len(bytes.TrimSpace(args)) == 0 {
+		return nil
+	}
+	d := json.NewDecoder(bytes.NewReader(args))
+	d.DisallowUnknownFields()
+	if err := d.Decode(s); err != nil {
+		return err
+	}
+	if _, err := d.Token(); !errors.Is(err, io.EOF) {
+		return errors.New("unexpected data after the JSON object")
+	}
+	return nil
+}
+
+// cancelable returns t with streams that fail once ended returns an error.
+func (t Task) cancelable(ended func() error) Task {
+	t.Streams = slices.Clone(t.Streams)
+	for i, r := range t.Streams {
+		t.Streams[i] = cancelReader{ended, r}
+	}
+	t.Beside = slices.Clone(t.Beside)
+	for i, open := range t.Beside {
+		t.Beside[i] = func() (io.ReadCloser, error) {
+			r, err := open()
+			if err != nil {
+				return nil, err
+			}
+			return struct {
+				io.Reader
+				io.Closer
+			}{cancelReader{ended, r}, r}, nil
+		}
+	}
+	return t
+}
+
+// only returns the input of an operation that reads exactly one stream.
+func (t Task) only() (io.Reader, error) {
+	if len(t.Streams) != 1 {
+		return nil, fmt.Errorf("the operation reads one stream, but the stage has %d", len(t.Streams))
+	}
+	return t.Streams[0], nil
+}
+
+// source returns a record reader for the only stream.
+func (t Task) source(f format) (*source, error) {
+	r, err := t.only()
+	if err != nil {
+		return nil, err
+	}
+	return newSource("", f, r), nil
+}
+
+// readBeside calls do with a record reader for the side data.
+func (t Task) readBeside(f format, do func(*source) error) error {
+	if len(t.Beside) != 1 {
+		return fmt.Errorf("the operation needs exactly one stage in beside, but has %d", len(t.Beside))
+	}
+	r, err := t.Beside[0]()
+	if err != nil {
+		return fmt.Errorf("opening the side data: %w", err)
+	}
+	err = do(newSource("side data", f, r))
+	return errors.Join(err, r.Close())
+}
+
+// format is a record framing that is decoded from its name.
+type format record.Format
+
+// UnmarshalText reads "lines" or "pairs".
+func (f *format) UnmarshalText(text []byte) error {
+	switch string(text) {
+	case "", "lines":
+		*f = format(record.Lines)
+	case "pairs":
+		*f = format(record.Pairs)
+	default:
+		return fmt.Errorf("format is %q: it must be lines or pairs", text)
+	}
+	return nil
+}

@@ -1,0 +1,251 @@
+package ops
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spaolacci/murmur3"
+
+	"github.com/meshnode/meshnode/internal/dataflow/record"
+)
+
+// sketch summarizes a set of keys in little memory. Sketches of the same kind and size can be
+// merged in any order.
+//
+// The encoding is defined here instead of by a library, for two reasons. Task results are compared
+// between nodes, so it must never change. A reader must also know a sketch's size before allocating
+// it.
+type sketch interface {
+	add(hash hashes)
+	merge(other sketch) // other must have the same kind and size
+	append(dst []byte) []byte
+}
+
+// hashes holds two independent hashes of a key, from 128-bit MurmurHash3. Further hashes are
+// derived from them (https://doi.org/10.1002/rsa.20208).
+type hashes struct{ a, b uint64 }
+
+func hashOf(key []byte) hashes {
+	a, b := murmur3.Sum128(key)
+	return hashes{a, b | 1} // an odd step avoids short cycles of derived hashes
+}
+
+// at returns the ith derived hash, modulo n.
+func (h hashes) at(i int, n uint64) uint64 { return (h.a + uint64(i)*h.b) % n }
+
+const (
+	// maxSketch bounds the size of a sketch in bytes.
+	maxSketch = 32 << 20
+	// sketchVersion is the first byte of every encoded sketch.
+	sketchVersion = 1
+	sketchHeader  = 6 // the version, the kind, and a uint32 size parameter
+)
+
+// Kinds of sketches, as encoded in the header.
+const (
+	kindHLL = 1 + iota
+	kindBloom
+	kindCountMin
+)
+
+func appendHeader(dst []byte, kind byte, size uint32) []byte {
+	return binary.BigEndian.AppendUint32(append(dst, sketchVersion, kind), size)
+}
+
+var errSketch = errors.New("the input is not a sketch")
+
+// parseSketch decodes the output of a sketch's append method.
+func parseSketch(data []byte) (sketch, error) {
+	if len(data) < sketchHeader || len(data) > maxSketch+sketchHeader {
+		return nil, errSketch
+	}
+	if data[0] != sketchVersion {
+		return nil, fmt.Errorf("the sketch has version %d, but this node reads version %d", data[0], sketchVersion)
+	}
+	size, body := binary.BigEndian.Uint32(data[2:]), data[sketchHeader:]
+	switch data[1] {
+	case kindHLL:
+		return parseHLL(size, body)
+	case kindBloom:
+		return parseBloom(size, body)
+	case kindCountMin:
+		return parseCountMin(size, body)
+	}
+	return nil, errSketch
+}
+
+type sketchKeys struct {
+	Kind   string `json:"kind"`
+	Format format `json:"format"`
+
+	Precision int     `json:"precision"` // for hll
+	Capacity  int64   `json:"capacity"`  // for bloom
+	Rate      float64 `json:"rate"`
+	Width     int     `json:"width"` // for countmin
+	Depth     int     `json:"depth"`
+
+	empty func() sketch
+}
+
+func (s *sketchKeys) check() (err error) {
+	rejectUnless := func(given bool, fields, kind string) {
+		if given && s.Kind != kind && err == nil {
+			err = fmt.Errorf("%s applies only to the kind %s, but kind is %q", fields, kind, s.Kind)
+		}
+	}
+	rejectUnless(s.Precision != 0, "precision", "hll")
+	rejectUnless(s.Capacity != 0 || s.Rate != 0, "capacity or rate", "bloom")
+	rejectUnless(s.Width != 0 || s.Depth != 0, "width or depth", "countmin")
+	if err != nil {
+		return err
+	}
+	switch s.Kind {
+	case "hll":
+		s.empty, err = newHLL(s.Precision)
+	case "bloom":
+		s.empty, err = newBloom(s.Capacity, s.Rate)
+	case "countmin":
+		s.empty, err = newCountMin(s.Width, s.Depth)
+	default:
+		err = fmt.Errorf("kind is %q: it must be hll, bloom or countmin", s.Kind)
+	}
+	return err
+}
+
+func (s *sketchKeys) run(t Task, out, _ io.Writer) error {
+	in, err := t.source(s.Format)
+	if err != nil {
+		return err
+	}
+	all := s.empty()
+	for r, err := range in.all() {
+		if err != nil {
+			return err
+		}
+		all.add(hashOf(r.Key))
+	}
+	return writeSketch(out, s.Kind, all)
+}
+
+func writeSketch(out io.Writer, kind string, s sketch) error {
+	w := record.NewWriter(record.Pairs, out)
+	if err := w.Write(record.Record{Key: []byte(kind), Value: s.append(nil)}); err != nil {
+		return err
+	}
+	return w.Flush()
+}
+
+// mergeAll merges the sketches in a stream. It returns nil if there are none.
+func mergeAll(in *source) (merged sketch, kind string, err error) {
+	var header []byte
+	var size int
+	for r, err := range in.all() {
+		if err != nil {
+			return nil, "", err
+		}
+		s, err := parseSketch(r.Value)
+		switch {
+		case err != nil:
+			return nil, "", in.fail(err)
+		case merged == nil:
+			merged, kind = s, string(r.Key)
+			header, size = bytes.Clone(r.Value[:sketchHeader]), len(r.Value)
+		case !bytes.Equal(header, r.Value[:sketchHeader]) || size != len(r.Value):
+			return nil, "", in.fail(errors.New("the sketch has another kind or size than the previous ones: use the same arguments for all"))
+		default:
+			merged.merge(s)
+		}
+	}
+	return merged, kind, nil
+}
+
+type sketchMerge struct{}
+
+func (*sketchMerge) check() error { return nil }
+
+func (*sketchMerge) run(t Task, out, _ io.Writer) error {
+	in, err := t.source(format(record.Pairs))
+	if err != nil {
+		return err
+	}
+	merged, kind, err := mergeAll(in)
+	if merged == nil || err != nil {
+		return err
+	}
+	return writeSketch(out, kind, merged)
+}
+
+type sketchEstimate struct {
+	Keys []string `json:"keys"`
+}
+
+func (*sketchEstimate) check() error { return nil }
+
+func (e *sketchEstimate) run(t Task, out, _ io.Writer) error {
+	in, err := t.source(format(record.Pairs))
+	if err != nil {
+		return err
+	}
+	merged, kind, err := mergeAll(in)
+	if merged == nil || err != nil {
+		return err
+	}
+	if e.Keys == nil {
+		sized, ok := merged.(interface{ distinct() (uint64, error) })
+		if !ok {
+			return fmt.Errorf("a %s sketch estimates the frequency of keys: name them in keys", kind)
+		}
+		n, err := sized.distinct()
+		if err == nil {
+			_, err = fmt.Fprintln(out, n)
+		}
+		return err
+	}
+	var of func(hashes) string
+	switch s := merged.(type) {
+	case *bloom:
+		of = func(h hashes) string { return fmt.Sprint(s.has(h)) }
+	case *countMin:
+		of = func(h hashes) string { return fmt.Sprint(s.count(h)) }
+	default:
+		return fmt.Errorf("a %s sketch only counts distinct keys: leave keys out", kind)
+	}
+	w := record.NewWriter(record.Lines, out)
+	for _, key := range e.Keys {
+		if err := w.Write(record.Record{Key: []byte(key), Value: []byte(of(hashOf([]byte(key))))}); err != nil {
+			return err
+		}
+	}
+	return w.Flush()
+}
+
+type sketchFilter struct {
+	// KeepEmpty keeps records with an empty key, such as the headers of a join.
+	KeepEmpty bool   `json:"keep_empty"`
+	Format    format `json:"format"`
+}
+
+func (*sketchFilter) check() error { return nil }
+
+func (f *sketchFilter) run(t Task, out, _ io.Writer) error {
+	var set *bloom
+	if err := t.readBeside(format(record.Pairs), func(in *source) error {
+		merged, kind, err := mergeAll(in)
+		if err != nil {
+			return err
+		}
+		var ok bool
+		if set, ok = merged.(*bloom); !ok && merged != nil {
+			return fmt.Errorf("the side data is a %s sketch, but only bloom can filter keys", kind)
+		}
+		return nil
+	}); err != nil {
+		return err
+	}
+	return filter(t, f.Format, out, func(_ int64, r record.Record) (bool, bool, error) {
+		return f.KeepEmpty && len(r.Key) == 0 || set != nil && set.has(hashOf(r.Key)), true, nil
+	})
+}

@@ -1,0 +1,101 @@
+package ops
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/meshnode/meshnode/internal/dataflow/record"
+	"github.com/meshnode/meshnode/internal/dataflow/shuffle"
+)
+
+// spillBuffer stores values in arrival order. Values that exceed the memory budget go to a scratch
+// file. It must be closed.
+type spillBuffer struct {
+	dir    string
+	budget int64
+
+	memory  []byte   // values, framed as pairs
+	file    *os.File // the later values; nil until needed
+	to      *bufio.Writer
+	size    int64 // bytes in the file
+	frame   []byte
+	spilled int64 // total bytes written to the file, across resets
+}
+
+// reset discards the values.
+func (h *spillBuffer) reset() {
+	h.memory, h.size = h.memory[:0], 0
+	if h.file != nil {
+		h.to.Reset(io.NewOffsetWriter(h.file, 0))
+	}
+}
+
+// add stores a copy of value.
+func (h *spillBuffer) add(value []byte) error {
+	h.frame = record.Pairs.Append(h.frame[:0], record.Record{Value: value})
+	if h.size == 0 && int64(len(h.memory)+len(h.frame)) <= h.budget {
+		h.memory = append(h.memory, h.frame...)
+		return nil
+	}
+	if h.file == nil {
+		file, err := shuffle.Scratch(h.directory())
+		if err != nil {
+			return err
+		}
+		h.file, h.to = file, bufio.NewWriterSize(io.NewOffsetWriter(file, 0), pieceSize)
+	}
+	n, err := h.to.Write(h.frame)
+	h.size += int64(n)
+	h.spilled += int64(n)
+	if err != nil {
+		return fmt.Errorf("writing to scratch: %w", err)
+	}
+	return nil
+}
+
+func (h *spillBuffer) directory() string {
+	if h.dir == "" {
+		return os.TempDir()
+	}
+	return h.dir
+}
+
+// each calls do with every value. The value is valid only during the call.
+func (h *spillBuffer) each(do func(value []byte) error) error {
+	for rest := h.memory; len(rest) > 0; {
+		r, n, err := record.Pairs.Cut(rest, true)
+		if err != nil {
+			return err
+		}
+		if err := do(r.Value); err != nil {
+			return err
+		}
+		rest = rest[n:]
+	}
+	if h.size == 0 {
+		return nil
+	}
+	if err := h.to.Flush(); err != nil {
+		return fmt.Errorf("writing to scratch: %w", err)
+	}
+	in := newSource("scratch", format(record.Pairs), io.NewSectionReader(h.file, 0, h.size))
+	for r, err := range in.all() {
+		if err == nil {
+			err = do(r.Value)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// close releases the scratch file.
+func (h *spillBuffer) close() error {
+	if h.file == nil {
+		return nil
+	}
+	return h.file.Close()
+}

@@ -1,0 +1,175 @@
+package ops
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"math/bits"
+	"slices"
+	"strconv"
+
+	"github.com/meshnode/meshnode/internal/dataflow/record"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+const (
+	// maxPick bounds the keys that one task samples.
+	maxPick = 1 << 20
+	// maxSplitter bounds the length of a splitter. A truncated key divides the records just as
+	// well, unless many keys share their first 1 KiB.
+	maxSplitter = 1 << 10
+	// keyCost is the memory overhead of a key.
+	keyCost = 48
+)
+
+type pick struct {
+	Max    int    `json:"max"`
+	Format format `json:"format"`
+}
+
+func (p *pick) check() error {
+	if p.Max < 1 || p.Max > maxPick {
+		return fmt.Errorf("max is %d: it must be from 1 to %d", p.Max, maxPick)
+	}
+	return nil
+}
+
+// run samples keys uniformly with a reservoir (algorithm R of https://doi.org/10.1145/3147.3165).
+func (p *pick) run(t Task, out, _ io.Writer) error {
+	in, err := t.source(p.Format)
+	if err != nil {
+		return err
+	}
+	rng := t.rng("pick", 0)
+	var kept [][]byte
+	held := int64(0)
+	for r, err := range in.all() {
+		if err != nil {
+			return err
+		}
+		at := len(kept)
+		if at == p.Max {
+			if at = int(min(rng.at(in.n)%uint64(in.n), uint64(p.Max))); at == p.Max {
+				continue
+			}
+			held -= int64(len(kept[at])) + keyCost
+		} else {
+			kept = append(kept, nil)
+		}
+		kept[at] = bytes.Clone(r.Key[:min(len(r.Key), maxSplitter)])
+		if held += int64(len(kept[at])) + keyCost; held > t.Memory {
+			return in.fail(fmt.Errorf("%d sampled keys exceed the memory limit of %d bytes: lower max", len(kept), t.Memory))
+		}
+	}
+	slices.SortFunc(kept, bytes.Compare)
+	w := record.NewWriter(record.Format(p.Format), out)
+	for i, key := range kept {
+		// The weights differ by at most one and add up to the number of records.
+		weight := share(in.n, i+1, len(kept)) - share(in.n, i, len(kept))
+		if err := w.Write(record.Record{Key: key, Value: strconv.AppendInt(nil, weight, 10)}); err != nil {
+			return err
+		}
+	}
+	return w.Flush()
+}
+
+// share returns n*i/of without overflow, for i <= of.
+func share(n int64, i, of int) int64 {
+	hi, lo := bits.Mul64(uint64(n), uint64(i))
+	q, _ := bits.Div64(hi, lo, uint64(of)) // n*i/of is at most n, so it fits
+	return int64(q)
+}
+
+type splitters struct {
+	Partitions int    `json:"partitions"`
+	Format     format `json:"format"`
+}
+
+func (s *splitters) check() error {
+	if s.Partitions < 1 || s.Partitions > protocol.MaxPartitions {
+		return fmt.Errorf("partitions is %d: it must be from 1 to %d", s.Partitions, protocol.MaxPartitions)
+	}
+	return nil
+}
+
+// weighted is a sampled key and the number of records that it represents.
+type weighted struct {
+	key    []byte
+	weight int64
+}
+
+// run writes the weighted quantiles: splitter i of p is the smallest key whose cumulative weight
+// exceeds i/p of the total.
+func (s *splitters) run(t Task, out, _ io.Writer) error {
+	all, total, err := s.read(t)
+	if err != nil {
+		return err
+	}
+	slices.SortStableFunc(all, func(a, b weighted) int { return bytes.Compare(a.key, b.key) })
+	w := record.NewWriter(record.Pairs, out)
+	at, sum := -1, int64(0)
+	for i := 1; i < s.Partitions; i++ {
+		for at < len(all)-1 && (at < 0 || sum <= share(total, i, s.Partitions)) {
+			at++
+			sum += all[at].weight
+		}
+		var key []byte // without records, any key will do
+		if at >= 0 {
+			key = all[at].key
+		}
+		if err := w.Write(record.Record{Key: key}); err != nil {
+			return err
+		}
+	}
+	return w.Flush()
+}
+
+func (s *splitters) read(t Task) (all []weighted, total int64, err error) {
+	in, err := t.source(s.Format)
+	if err != nil {
+		return nil, 0, err
+	}
+	held := int64(0)
+	for r, err := range in.all() {
+		if err != nil {
+			return nil, 0, err
+		}
+		one := weighted{bytes.Clone(r.Key[:min(len(r.Key), maxSplitter)]), 1}
+		if len(r.Value) > 0 {
+			one.weight, err = strconv.ParseInt(string(r.Value), 10, 64)
+		}
+		if err != nil || one.weight < 0 || one.weight > protocol.MaxBytes-total {
+			return nil, 0, in.fail(fmt.Errorf("%.40q is not a weight: the input must come from the pick operation", r.Value))
+		}
+		all = append(all, one)
+		total += one.weight
+		if held += int64(len(one.key)) + keyCost; held > t.Memory {
+			return nil, 0, in.fail(fmt.Errorf("the sampled keys exceed the memory limit of %d bytes: pick fewer in each task", t.Memory))
+		}
+	}
+	return all, total, nil
+}
+
+// ReadSplitters reads the output of the splitters operation: fewer than protocol.MaxPartitions
+// sorted keys of at most 1 KiB. It returns an error for any other input.
+//
+// A record's partition is the number of splitters that are not greater than its key. A repeated
+// splitter marks a key with too many records for one partition. If their order does not matter,
+// those records may also go to earlier partitions, down to the number of smaller splitters.
+func ReadSplitters(r io.Reader) ([][]byte, error) {
+	var keys [][]byte
+	in := newSource("splitters", format(record.Pairs), r)
+	for r, err := range in.all() {
+		switch {
+		case err != nil:
+			return nil, err
+		case len(keys) == protocol.MaxPartitions-1 || len(r.Key) > maxSplitter || len(r.Order)+len(r.Value) > 0:
+			return nil, in.fail(errors.New("the input does not come from the splitters operation"))
+		case len(keys) > 0 && bytes.Compare(keys[len(keys)-1], r.Key) > 0:
+			return nil, in.fail(errors.New("splitters are not in order"))
+		}
+		keys = append(keys, bytes.Clone(r.Key))
+	}
+	return keys, nil
+}

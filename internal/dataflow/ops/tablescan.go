@@ -1,0 +1,96 @@
+package ops
+
+import (
+	"errors"
+	"io"
+
+	"github.com/meshnode/meshnode/internal/dataflow/parquetfile"
+	"github.com/meshnode/meshnode/internal/dataflow/table"
+)
+
+// ParquetOp is the operation that reads Parquet files. A stage that begins with it needs splits
+// that consist of whole row groups.
+const ParquetOp = "table-parquet"
+
+// Scan holds the arguments that the operations which read files into rows share.
+type Scan struct {
+	// Complete makes it an error if a file has columns that are not read. A job that reads all
+	// columns would otherwise lose those that its first file lacks.
+	Complete bool `json:"complete,omitempty"`
+	table.Filter
+}
+
+// ParquetScan holds the arguments of ParquetOp.
+type ParquetScan struct {
+	Columns []string `json:"columns"`
+	Scan
+}
+
+func (p *ParquetScan) check() error { return p.Prepare(len(p.Columns)) }
+
+func (p *ParquetScan) run(t Task, out, _ io.Writer) error {
+	if t.Files == nil {
+		return errors.New("the operation must be the first step of a stage that reads inputs")
+	}
+	w := &lineWriter{out: out}
+	for _, f := range t.Files {
+		if err := p.scan(f, w); err != nil {
+			return f.name(err)
+		}
+	}
+	return w.flush()
+}
+
+// scan reads the row groups that begin in a part of a file.
+func (p *ParquetScan) scan(f File, w *lineWriter) error {
+	file, err := parquetfile.Open(f.Name, f.Raw, f.Size)
+	if err != nil {
+		return err
+	}
+	rows, err := file.Select(p.Columns)
+	if err != nil {
+		return err
+	}
+	for _, g := range file.RowGroups() {
+		if g.Offset < f.Offset || g.Offset >= f.Offset+f.Length {
+			continue
+		}
+		err := rows.Scan(g, f.Range, func(line []byte) error {
+			if keep, err := p.Keep(line); !keep {
+				return err
+			}
+			return w.write(line)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// csvScan is the csv operation with rows as its output.
+type csvScan struct {
+	csvRows
+	Scan
+}
+
+func (c *csvScan) check() error {
+	if len(c.Columns) == 0 {
+		return errors.New("columns is required")
+	}
+	c.To, c.Escape, c.scan = "tsv", true, &c.Scan
+	return errors.Join(c.csvRows.check(), c.Prepare(len(c.Columns)))
+}
+
+// The counter of tasks that skipped a row which other tools read as nulls.
+const (
+	csvGroup     = "meshnode csv"
+	blankCounter = "tasks with a blank row"
+)
+
+func (c *csvScan) warnings(counted Counted) []string {
+	if counted(csvGroup, blankCounter) == 0 {
+		return nil
+	}
+	return []string{`CSV rows whose fields are all empty were skipped: to keep such a row, write its first field as ""`}
+}

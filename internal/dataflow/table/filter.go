@@ -1,0 +1,152 @@
+package table
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/meshnode/meshnode/internal/dataflow/decimal"
+)
+
+// Condition is a test of one field. As in SQL, null passes only the test "is null".
+type Condition struct {
+	Column string `json:"column"` // for messages
+	Field  int    `json:"field"`
+	Op     string `json:"op"` // one of operators
+	// Values holds one value for a comparison, and any number for "in" and "not in".
+	Values []Literal `json:"values,omitempty"`
+}
+
+// Literal is a value in a condition.
+type Literal struct {
+	Text   string `json:"text"`
+	Number bool   `json:"number,omitempty"` // compare by value, not bytewise
+	// In an untyped column, a point in time or a truth value has several spellings.
+	Instant bool `json:"instant,omitempty"`
+	Boolean bool `json:"boolean,omitempty"`
+
+	at   time.Time // of an instant
+	key  []byte    // of a number; see decimal.AppendKey
+	bare bool      // it was written without quotes
+}
+
+var operators = []string{"=", "!=", "<", "<=", ">", ">=", "in", "not in", "is null", "is not null"}
+
+// Numeric names a field whose values must be numbers or null.
+type Numeric struct {
+	Column string `json:"column"`
+	Field  int    `json:"field"`
+}
+
+// Filter selects rows, and checks those that it keeps.
+type Filter struct {
+	Where []Condition `json:"where,omitempty"`
+	// Numbers lets the reader of a file report a bad value before an aggregate does, because only
+	// the reader knows its place.
+	Numbers []Numeric `json:"numbers,omitempty"`
+
+	width    int
+	row      Row
+	buf, key []byte
+}
+
+// Prepare validates the filter for rows of the given width. It must precede Keep.
+func (f *Filter) Prepare(width int) error {
+	f.width = width
+	err := CheckFields(width)
+	for _, n := range f.Numbers {
+		err = errors.Join(err, CheckFields(width, n.Field))
+	}
+	for _, c := range f.Where {
+		err = errors.Join(err, CheckFields(width, c.Field))
+		if !slices.Contains(operators, c.Op) || strings.ContainsAny(c.Op, "<=>") && len(c.Values) != 1 {
+			return fmt.Errorf("%q with %d values is not a condition", c.Op, len(c.Values))
+		}
+		for i, v := range c.Values {
+			var ok bool
+			if c.Values[i].key, ok = decimal.AppendKey(nil, []byte(v.Text)); v.Number && !ok {
+				return fmt.Errorf("%.40q is not a number", v.Text)
+			}
+			if c.Values[i].at, ok = parseInstant([]byte(v.Text)); v.Instant && !ok {
+				return fmt.Errorf("%.40q is not a date or timestamp", v.Text)
+			}
+		}
+	}
+	return err
+}
+
+// Keep reports whether a line meets all conditions.
+func (f *Filter) Keep(line []byte) (bool, error) {
+	if len(f.Where)+len(f.Numbers) == 0 {
+		return true, nil
+	}
+	if err := f.row.Split(line, f.width); err != nil {
+		return false, err
+	}
+	for i := range f.Where {
+		if ok, err := f.test(&f.Where[i]); !ok {
+			return false, err
+		}
+	}
+	for _, n := range f.Numbers {
+		if field := f.row[n.Field]; len(field) > 0 && !decimal.Valid(field) {
+			return false, notNumber(n.Column, field)
+		}
+	}
+	return true, nil
+}
+
+func notNumber(column string, field []byte) error {
+	return fmt.Errorf("column %q: %.40q is not a number such as -1234.5: correct it, or drop such rows first with where", column, Unescape(new([]byte), field))
+}
+
+func (f *Filter) test(c *Condition) (bool, error) {
+	field := f.row[c.Field]
+	if len(field) == 0 || c.Op == "is null" {
+		return len(field) == 0 && c.Op == "is null", nil
+	}
+	text := Unescape(&f.buf, field)
+	switch c.Op {
+	case "is not null":
+		return true, nil
+	case "=", "in", "!=", "not in":
+		found := slices.ContainsFunc(c.Values, func(v Literal) bool {
+			order, ok := f.compare(text, v)
+			return ok && order == 0
+		})
+		return found == (c.Op == "=" || c.Op == "in"), nil
+	}
+	order, ok := f.compare(text, c.Values[0])
+	switch {
+	case !ok:
+		return false, notNumber(c.Column, field)
+	case isDate([]byte(c.Values[0].Text)) && !isDate(text):
+		if farDate.Match(text) {
+			return (text[0] == '-') == (c.Op[0] == '<'), nil
+		}
+		return false, fmt.Errorf("column %q: %.40q is not a date such as 2024-12-31, so it cannot be compared with one", c.Column, text)
+	case order == 0:
+		return strings.HasSuffix(c.Op, "="), nil
+	}
+	return order < 0 == (c.Op[0] == '<'), nil
+}
+
+// compare compares text with v. It returns false if only v is a number.
+func (f *Filter) compare(text []byte, v Literal) (order int, ok bool) {
+	if v.Instant && max(len(text), len(v.Text)) > len(DateLayout) { // two dates compare bytewise
+		if at, ok := parseInstant(text); ok {
+			return at.Compare(v.at), true
+		}
+	}
+	if v.Boolean && bytes.EqualFold(text, []byte(v.Text)) {
+		return 0, true
+	}
+	if !v.Number {
+		return bytes.Compare(text, []byte(v.Text)), true
+	}
+	f.key, ok = decimal.AppendKey(f.key[:0], text)
+	return bytes.Compare(f.key, v.key), ok
+}

@@ -1,0 +1,286 @@
+// Package callhost connects package calls to a node. It runs the workers of other nodes' sessions in
+// this node's slots, and opens this node's own sessions on the mesh.
+//
+// All methods are safe for concurrent use.
+package callhost
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"strconv"
+	"sync"
+	"sync/atomic"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/data/replica"
+	"github.com/meshnode/meshnode/internal/exec/secret"
+	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/exec/task"
+	"github.com/meshnode/meshnode/internal/exec/tenant"
+	"github.com/meshnode/meshnode/internal/job/engine"
+	"github.com/meshnode/meshnode/internal/job/submit"
+	"github.com/meshnode/meshnode/internal/lifetime"
+	"github.com/meshnode/meshnode/internal/net/cluster"
+	"github.com/meshnode/meshnode/internal/pool/calls"
+	"github.com/meshnode/meshnode/internal/pool/direct"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
+	"github.com/meshnode/meshnode/storage"
+)
+
+const (
+	// maxStreams bounds the call streams and sessions of a node. Each stream is a worker that is
+	// running or waiting for a slot.
+	maxStreams = 1024
+	// insideVar tells a worker the ID of its slot; see api.CallSpec.Inside.
+	insideVar = "MESHNODE_INSIDE"
+	// insideTask is the value of insideVar in a job's task, which cannot lend its slot.
+	insideTask = "task"
+)
+
+// Config holds the dependencies of a Host. Every field but Tenants is required.
+type Config struct {
+	Cluster  *cluster.Cluster
+	Store    *storage.Store
+	Replicas *replica.Service
+	Importer submit.FileImporter
+	Runner   *task.Runner
+	Secrets  *secret.Store
+	NewSlot  func(caller scheduler.Caller, immediate bool) *engine.Slot
+	Group    *lifetime.Group
+	Logger   *slog.Logger
+	Dir      string      // the node's directory, in which workers find its socket
+	WorkDir  string      // where workers get their folders
+	Tenants  *tenant.Set // confines workers
+}
+
+// Host runs and opens call sessions. It implements calls.Host.
+type Host struct {
+	cfg Config
+	// children is separate from the pool that runs tasks, because workers stay for a whole session.
+	children  *subprocess.Pool
+	processes atomic.Int64 // see Processes
+	pools     poolList
+
+	mu      sync.Mutex
+	streams int
+	slots   map[uint64]*engine.Slot // of running workers, by ID
+	engaged map[peer.ID]int         // this node's workers on each node, which load reports show late
+}
+
+// New returns a Host and registers its stream handler.
+func New(cfg Config) *Host {
+	h := &Host{
+		cfg: cfg, slots: map[uint64]*engine.Slot{}, engaged: map[peer.ID]int{},
+		children: subprocess.NewPool(subprocess.Config{Size: maxStreams, Dir: cfg.WorkDir, Logger: cfg.Logger, Confined: cfg.Tenants != nil}),
+	}
+	cfg.Cluster.Wire.Accept(protocol.PoolProtocol, h.serve)
+	return h
+}
+
+// Close stops the workers' processes.
+func (h *Host) Close() error { return h.children.Close() }
+
+func (h *Host) serve(s network.Stream) {
+	leave, ok := h.enter()
+	if !ok {
+		_ = s.Reset()
+		return
+	}
+	defer leave()
+	from := s.Conn().RemotePeer()
+	host := &streamHost{Host: h}
+	ctx, stop := h.whileAlive(h.cfg.Group.Context(), from, host.process.Load)
+	defer stop()
+	defer context.AfterFunc(ctx, func() { _ = s.Reset() })()
+	if err := calls.Serve(ctx, s, from, host); err != nil && ctx.Err() == nil {
+		h.cfg.Logger.Debug("a call stream failed", "peer", from, "error", err)
+	}
+	_ = s.Close() // a reset could overtake the last message
+}
+
+// enter counts a stream or a session. It fails if there are too many, or if the node is stopping.
+func (h *Host) enter() (leave func(), ok bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.streams >= maxStreams {
+		h.cfg.Cluster.Refuse(api.RefusedFlood)
+		return nil, false
+	}
+	leaveGroup, ok := h.cfg.Group.Enter()
+	if !ok {
+		return nil, false
+	}
+	h.streams++
+	return func() {
+		defer leaveGroup()
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.streams--
+	}, true
+}
+
+// spawn runs f in a goroutine, unless enter fails.
+func (h *Host) spawn(f func()) bool {
+	leave, ok := h.enter()
+	if ok {
+		go func() {
+			defer leave()
+			f()
+		}()
+	}
+	return ok
+}
+
+// Slot implements calls.Host.
+func (h *Host) Slot(c scheduler.Caller, immediate bool) calls.Slot {
+	return h.cfg.NewSlot(c, immediate)
+}
+
+// Lease implements calls.Host.
+func (h *Host) Lease(from peer.ID, e *protocol.Engage, slot calls.Slot) (calls.Lease, error) {
+	if !calls.NeedsLease(e.Reserve) && e.Memory <= 0 {
+		return nil, nil
+	}
+	if err := h.admit(from, e); err != nil {
+		return nil, err
+	}
+	needs := e.Reserve.Needs()
+	needs.Memory = max(needs.Memory, e.Memory)
+	return slot.(*engine.Slot).NewLease(needs), nil
+}
+
+// admit returns a *calls.RefusedError if this node will not run a worker for a peer.
+func (h *Host) admit(from peer.ID, e *protocol.Engage) error {
+	c := h.cfg.Cluster
+	self := scheduler.Node{ID: c.ID(), Has: c.Capabilities(), Draining: c.Leaving(), NoWork: !c.HasRole(c.ID(), protocol.RoleWork)}
+	if why := self.Can(withConfinement(needsOf(&e.Program, e.Reserve), e.Confinement)); why != "" {
+		return &calls.RefusedError{Text: why}
+	}
+	if !c.HasRole(from, protocol.RoleSubmit) {
+		return &calls.RefusedError{Text: "the caller's membership lacks the role submit"}
+	}
+	return nil
+}
+
+// Start implements calls.Host.
+func (h *Host) Start(ctx context.Context, from peer.ID, e *protocol.Engage, granted calls.Slot, to calls.Observer) (calls.Program, error) {
+	c := h.cfg.Cluster
+	if err := h.admit(from, e); err != nil {
+		return nil, err
+	}
+	slot := granted.(*engine.Slot)
+	grant := slot.Grant()
+	h.register(ctx, slot)
+	if e.Now {
+		h.countProcess(ctx)
+	}
+	if e.Program.Kind == protocol.Func {
+		return &funcWorker{runner: h.cfg.Runner, node: c.ID(), ctx: calls.WithLender(task.WithGPUs(ctx, grant.GPUs), slot.Lend), name: e.Program.Func, to: to}, nil
+	}
+	files, release, err := h.cfg.Runner.Files(ctx, h.cfg.Replicas.Getter(from), e.Program.Files)
+	if err != nil {
+		return nil, fmt.Errorf("fetching the program's files: %w", err)
+	}
+	run := h.cfg.Runner.Confine(subprocess.Run{
+		Program: subprocess.Program{Kind: protocol.Exec, Command: e.Program.Command, Files: files},
+		Limits:  protocol.Limits{Memory: c.Capabilities().Memory, Elastic: true}, Slots: e.Reserve.Cores,
+		Env: append(h.environment(slot, e), secret.Env(e.Secrets)...), Redact: secret.Values(e.Secrets),
+	}, grant)
+	runner := h.runnerFor(from, e)
+	if e.Program.Errands {
+		return direct.NewWorker(ctx, direct.Config{Runner: runner, Base: run, Release: release, JobSlots: h.cfg.Runner.JobSlots(), Observer: to}), nil
+	}
+	defer release() // each command gets its own copies
+	return calls.StartCommand(ctx, runner, run, to)
+}
+
+// register lets a worker's own sessions find its slot, until ctx is canceled.
+func (h *Host) register(ctx context.Context, slot *engine.Slot) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.slots[slot.ID()] = slot
+	context.AfterFunc(ctx, func() {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		delete(h.slots, slot.ID())
+	})
+}
+
+func (h *Host) environment(slot *engine.Slot, e *protocol.Engage) []string {
+	dir, err := filepath.Abs(h.cfg.Dir)
+	if err != nil {
+		dir = h.cfg.Dir
+	}
+	return task.WithHome([]string{
+		"MESHNODE_DIR=" + dir,
+		"MESHNODE_NODE=" + h.cfg.Cluster.Name(),
+		"MESHNODE_WORKER_MEMORY=" + strconv.FormatInt(h.memoryShare(e), 10),
+		insideVar + "=" + strconv.FormatUint(slot.ID(), 10),
+	})
+}
+
+// memoryShare returns the bytes that a worker can use even when all other slots are busy.
+func (h *Host) memoryShare(e *protocol.Engage) int64 {
+	if reserved := max(e.Reserve.Memory, e.Memory); reserved > 0 {
+		return reserved
+	}
+	has := h.cfg.Cluster.Capabilities()
+	return has.Memory / int64(max(1, has.Cores)) * int64(max(1, e.Reserve.Cores))
+}
+
+// needsOf returns what a node must offer to run a worker.
+func needsOf(p *protocol.Program, reserve protocol.Require) protocol.Needs {
+	needs := reserve.Needs()
+	needs.Kinds = []protocol.ProgramKind{p.Kind}
+	if p.Kind == protocol.Func {
+		needs.Funcs = []string{p.Func}
+	}
+	return needs
+}
+
+// funcWorker answers calls with a Go function of this program. It implements calls.Program.
+type funcWorker struct {
+	runner *task.Runner
+	node   peer.ID
+	ctx    context.Context // for the function, because the methods of a calls.Program take none
+	name   string
+	to     calls.Observer
+}
+
+// Call implements calls.Program. An error of the function is a reply.
+func (w *funcWorker) Call(call []byte) ([]byte, error) {
+	b := &calls.Batch{Node: w.node, Call: call}
+	var log bytes.Buffer
+	found, err := w.runner.Invoke(calls.WithBatch(w.ctx, b), w.name, &log)
+	if w.ctx.Err() != nil {
+		return nil, w.ctx.Err()
+	}
+	if log.Len() > 0 {
+		w.to.Logged(log.Bytes())
+	}
+	switch {
+	case !found:
+		return nil, fmt.Errorf("there is no function %q", w.name)
+	case err == nil && b.Reply == nil:
+		err = fmt.Errorf("the function %q cannot answer calls, because MapFunc did not make it", w.name)
+	case err == nil:
+		return b.Reply, nil
+	}
+	return calls.Marshal(calls.Values[int]{Error: err.Error()})
+}
+
+// Message implements calls.Program. Functions receive no messages.
+func (w *funcWorker) Message([]byte) {}
+
+// Ended implements calls.Program. A function never exits before its session ends.
+func (w *funcWorker) Ended() <-chan struct{} { return nil }
+
+// Close implements calls.Program.
+func (w *funcWorker) Close() error { return w.ctx.Err() }
