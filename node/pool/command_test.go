@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/frame"
 	"github.com/meshnode/meshnode/internal/pool/calls"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/testnet"
@@ -33,7 +34,7 @@ func answerIfAsked() {
 		return
 	}
 	out := bufio.NewWriter(os.Stdout)
-	say := func(kind calls.Kind, body string) {
+	say := func(kind frame.Kind, body string) {
 		_, _ = out.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(body)+1)), byte(kind)))
 		_, _ = out.WriteString(body)
 		_ = out.Flush()
@@ -96,7 +97,7 @@ func (s *socket) say(kind byte, parts ...string) {
 }
 
 // next returns the next frame, skipping logs and worker counts. The ID is 0 if the frame has none.
-func (s *socket) next() (kind calls.Kind, id uint64, text string) {
+func (s *socket) next() (kind frame.Kind, id uint64, text string) {
 	s.t.Helper()
 	for {
 		kind, body, err := calls.ReadFrame(s.in)
@@ -211,7 +212,7 @@ func TestCommands(t *testing.T) {
 		alone := map[string]any{"command": open["command"], "files": open["files"], "process": true, "here": true}
 		s := dial(t, dir, alone)
 		s.say('C', id(1), "die")
-		for _, want := range []calls.Kind{'G', 'D', 0} {
+		for _, want := range []frame.Kind{'G', 'D', 0} {
 			if kind, _, text := s.next(); kind != want {
 				t.Errorf("%c %s, want %c", kind, text, want)
 			}

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/frame"
 	"github.com/meshnode/meshnode/internal/pool/calls"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
@@ -21,7 +22,7 @@ var ErrLostEnd = errors.New("the other end of the pipe is lost")
 // Pipe is one end of a connection between two programs on any nodes of a mesh. Each end sends and
 // receives values of type T, which arrive in order.
 type Pipe[T any] struct {
-	out      *calls.Outbox
+	out      *frame.Outbox
 	values   chan []byte
 	finished chan struct{} // closed when no more values will arrive
 	err      error         // the reason; valid once finished is closed
@@ -30,8 +31,8 @@ type Pipe[T any] struct {
 
 // The frames of a pipe.
 const (
-	pipeValue calls.Kind = 'V'
-	pipeEnd   calls.Kind = 'E' // the sender has closed its end
+	pipeValue frame.Kind = 'V'
+	pipeEnd   frame.Kind = 'E' // the sender has closed its end
 	// welcome is the byte that the joining end receives before any frame.
 	welcome = 1
 )
@@ -92,7 +93,7 @@ func JoinPipe[T any](ctx context.Context, n *node.Node, name string) (*Pipe[T], 
 }
 
 func newEnd[T any]() *Pipe[T] {
-	return &Pipe[T]{out: calls.NewOutbox(), values: make(chan []byte, 1), finished: make(chan struct{})}
+	return &Pipe[T]{out: frame.NewOutbox(), values: make(chan []byte, 1), finished: make(chan struct{})}
 }
 
 func (p *Pipe[T]) end(why error) {

@@ -8,9 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/frame"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -46,13 +48,13 @@ func (c *Call) SideInput(i int) (io.Reader, error) {
 // client is the worker's side of the protocol.
 type client struct {
 	in  *bufio.Reader
-	out *bufio.Writer // its errors are sticky, and Flush reports them
+	out *frame.Writer // its errors are sticky, and Flush reports them
 }
 
 // Serve is a worker's side of the protocol. It calls handle for each task, until the connection to
 // the node fails. A *subprocess.Error of the kind FailTrap or FailLoad keeps its kind.
 func Serve(in io.Reader, out, stderr io.Writer, handle func(*Call) error) error {
-	c := &client{bufio.NewReader(in), bufio.NewWriterSize(out, 64<<10)}
+	c := &client{bufio.NewReader(in), frame.NewWriter(out)}
 	for {
 		payload, err := c.receive(frameTask, nil)
 		if err != nil {
@@ -96,32 +98,21 @@ func (c *client) end(err error) {
 }
 
 // send buffers a frame until the next call of receive.
-func (c *client) send(kind byte, payload []byte) {
-	_, _ = c.out.Write(append(binary.BigEndian.AppendUint32(c.out.AvailableBuffer(), uint32(len(payload)+1)), kind))
-	_, _ = c.out.Write(payload)
-}
+func (c *client) send(kind frame.Kind, payload []byte) { _ = c.out.Queue(kind, payload) }
 
 // receive returns the payload of the next frame, in buf if it fits.
-func (c *client) receive(kind byte, buf []byte) ([]byte, error) {
-	var header [headerSize]byte
-	err := c.out.Flush()
+func (c *client) receive(want frame.Kind, buf []byte) ([]byte, error) {
+	kind, err := want, c.out.Flush()
 	if err == nil {
-		_, err = io.ReadFull(c.in, header[:])
+		kind, buf, err = frame.Read(c.in, buf, math.MaxInt32)
 	}
-	size := int(binary.BigEndian.Uint32(header[:])) - 1
-	if err == nil && (header[headerSize-1] != kind || size < 0) {
-		err = fmt.Errorf("expected a frame of type %q, not %q", kind, header[headerSize-1])
-	}
-	if err == nil {
-		if size > cap(buf) {
-			buf = make([]byte, size)
-		}
-		_, err = io.ReadFull(c.in, buf[:size])
+	if err == nil && kind != want {
+		err = fmt.Errorf("expected a frame of type %q, not %q", want, kind)
 	}
 	if err != nil { // not wrapped, so that no reader mistakes it for the end of an input
 		return nil, fmt.Errorf("the connection to the node failed: %v", err)
 	}
-	return buf[:size], nil
+	return buf, nil
 }
 
 // clientInput reads one input of a task.
@@ -150,10 +141,9 @@ type clientOutput struct{ client *client }
 
 func (o clientOutput) Write(p []byte) (int, error) {
 	for chunk := range slices.Chunk(p, chunkSize) {
-		o.client.send(frameOutput, chunk)
-	}
-	if _, err := o.client.out.Write(nil); err != nil {
-		return 0, err
+		if err := o.client.out.Queue(frameOutput, chunk); err != nil {
+			return 0, err
+		}
 	}
 	return len(p), nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/frame"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -39,7 +41,7 @@ const (
 )
 
 // chunks holds buffers for frames. Most tasks are small, and would spend their time zeroing one.
-var chunks = sync.Pool{New: func() any { return new([headerSize + chunkSize]byte) }}
+var chunks = sync.Pool{New: func() any { return new([frame.HeaderSize + chunkSize]byte) }}
 
 // Task is the work for one worker. Run uses its streams only until it returns.
 type Task struct {
@@ -87,7 +89,7 @@ type session struct {
 
 // input reads one chunk ahead of the worker, so that fetching overlaps with its work.
 type input struct {
-	buffer *[headerSize + chunkSize]byte // nil before the first request
+	buffer *[frame.HeaderSize + chunkSize]byte // nil before the first request
 	size   int
 	ended  bool
 }
@@ -121,33 +123,36 @@ func (s *session) serve() error {
 	if err != nil {
 		return fmt.Errorf("encoding a task: %w", err)
 	}
-	if err := s.worker.send(frameTask, append(make([]byte, headerSize), header...)); err != nil {
+	if err := s.worker.send(frameTask, append(make([]byte, frame.HeaderSize), header...)); err != nil {
 		return err
 	}
-	buffer := chunks.Get().(*[headerSize + chunkSize]byte)
+	buffer := chunks.Get().(*[frame.HeaderSize + chunkSize]byte)
 	defer chunks.Put(buffer)
 	for err == nil {
-		var kind byte
+		var kind frame.Kind
 		var size int64
-		if kind, size, err = s.worker.receive(); err != nil {
+		if kind, size, err = frame.ReadHeader(s.worker.out); errors.Is(err, frame.ErrMalformed) {
+			s.Begun = true
+			return violation("a %v", err)
+		} else if err != nil {
 			break
 		}
 		s.Begun = true
-		payload := io.LimitReader(s.worker, size)
+		payload := io.LimitReader(s.worker.out, size)
 		switch {
 		case kind == frameRead && size == 4:
 			err = s.answer(payload)
-		case kind == frameOutput && size >= 0:
+		case kind == frameOutput:
 			if s.printed += size; s.MaxOutput > 0 && s.printed > s.MaxOutput {
 				return &subprocess.Error{Kind: protocol.FailOutput, Text: fmt.Sprintf("the program printed more than its limit of %d bytes", s.MaxOutput)}
 			}
 			_, err = io.CopyBuffer(s.Out, payload, buffer[:])
-		case kind == frameLog && size >= 0:
+		case kind == frameLog:
 			_, err = io.CopyBuffer(logFrames{&s.worker.stderr}, payload, buffer[:])
 		case (kind == frameDone || kind == frameLast) && size == 0:
 			s.reusable = kind == frameDone
 			return nil
-		case kind == frameFailed && size >= 0 && size <= maxReason:
+		case kind == frameFailed && size <= maxReason:
 			var reason []byte
 			if reason, err = io.ReadAll(payload); err == nil {
 				err = &subprocess.Error{Kind: protocol.FailExit, Code: 1, Text: string(reason)}
@@ -160,7 +165,7 @@ func (s *session) serve() error {
 }
 
 // optional handles the frames that a worker need not use.
-func (s *session) optional(kind byte, size int64, payload io.Reader) error {
+func (s *session) optional(kind frame.Kind, size int64, payload io.Reader) error {
 	switch {
 	case kind == frameBegin && size == 0:
 		return nil
@@ -171,7 +176,7 @@ func (s *session) optional(kind byte, size int64, payload io.Reader) error {
 		return nil
 	case kind == framePeak && size == 8:
 		return binary.Read(payload, binary.BigEndian, &s.PeakMemory)
-	case kind == frameFault && size >= 0 && size <= maxReason:
+	case kind == frameFault && size <= maxReason:
 		text, err := io.ReadAll(payload)
 		if err != nil {
 			return err
@@ -210,12 +215,12 @@ func (s *session) answer(request io.Reader) error {
 	}
 	in, from := &s.inputs[number], s.Inputs[number]
 	if in.buffer == nil {
-		in.buffer = chunks.Get().(*[headerSize + chunkSize]byte)
+		in.buffer = chunks.Get().(*[frame.HeaderSize + chunkSize]byte)
 		if err := in.fill(from); err != nil {
 			return err
 		}
 	}
-	if err := s.worker.send(frameData, in.buffer[:headerSize+in.size]); err != nil {
+	if err := s.worker.send(frameData, in.buffer[:frame.HeaderSize+in.size]); err != nil {
 		return err
 	}
 	return in.fill(from)
@@ -225,7 +230,7 @@ func (s *session) answer(request io.Reader) error {
 // io.ErrUnexpectedEOF for the end.
 func (in *input) fill(from io.Reader) error {
 	for in.size = 0; in.size < chunkSize && !in.ended; {
-		n, err := from.Read(in.buffer[headerSize+in.size:])
+		n, err := from.Read(in.buffer[frame.HeaderSize+in.size:])
 		in.size += n
 		if in.ended = err == io.EOF; err != nil && !in.ended { // readers return io.EOF unwrapped
 			return err

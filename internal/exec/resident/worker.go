@@ -3,16 +3,13 @@ package resident
 import (
 	"bufio"
 	"context"
-	"encoding/binary"
 	"io"
 	"time"
 
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/frame"
 	"github.com/meshnode/meshnode/protocol"
 )
-
-// headerSize is the size of a frame's length and type.
-const headerSize = 5
 
 // worker is one run of a resident command. It belongs to one task at a time, or to the idle list.
 type worker struct {
@@ -32,7 +29,8 @@ func newWorker(ctx context.Context, key string) (*worker, func(*subprocess.Pool,
 	ctx, cancel := context.WithCancel(ctx)
 	theirIn, in := io.Pipe()
 	out, theirOut := io.Pipe()
-	w := &worker{key: key, stop: cancel, in: in, out: bufio.NewReader(out), exited: make(chan struct{})}
+	w := &worker{key: key, stop: cancel, in: in, exited: make(chan struct{})}
+	w.out = bufio.NewReader(output{w, out})
 	w.stderr.synced = make(chan struct{}, 1)
 	hangUp := func() { // closing a pipe never fails
 		_ = in.Close()
@@ -51,33 +49,28 @@ func newWorker(ctx context.Context, key string) (*worker, func(*subprocess.Pool,
 type wholeFrames struct{ io.Reader }
 
 func (r wholeFrames) WriteTo(w io.Writer) (int64, error) {
-	return io.CopyBuffer(w, r.Reader, make([]byte, headerSize+chunkSize))
+	return io.CopyBuffer(w, r.Reader, make([]byte, frame.HeaderSize+chunkSize))
 }
 
-// send writes a frame. The first headerSize bytes of the buffer are free for its header.
-func (w *worker) send(kind byte, frame []byte) error {
-	binary.BigEndian.PutUint32(frame, uint32(len(frame)-headerSize+1)) // frames are far below 4 GiB
-	frame[headerSize-1] = kind
-	if _, err := w.in.Write(frame); err != nil {
+// send writes a frame. The first frame.HeaderSize bytes of the buffer are free for its header.
+func (w *worker) send(kind frame.Kind, b []byte) error {
+	frame.PutHeader(b, kind)
+	if _, err := w.in.Write(b); err != nil {
 		return w.failure()
 	}
 	return nil
 }
 
-// receive reads the header of a frame, and returns its type and the size of its payload.
-func (w *worker) receive() (kind byte, size int64, err error) {
-	var header [headerSize]byte
-	if _, err := io.ReadFull(w, header[:]); err != nil {
-		return 0, 0, err
-	}
-	return header[headerSize-1], int64(binary.BigEndian.Uint32(header[:])) - 1, nil
+// output reads a command's output. At its end, it returns the reason instead of io.EOF.
+type output struct {
+	w *worker
+	r io.Reader
 }
 
-// Read reads the command's output. At its end, it returns the reason instead of io.EOF.
-func (w *worker) Read(p []byte) (int, error) {
-	n, err := w.out.Read(p)
+func (o output) Read(p []byte) (int, error) {
+	n, err := o.r.Read(p)
 	if err != nil {
-		err = w.failure()
+		err = o.w.failure()
 	}
 	return n, err
 }

@@ -54,7 +54,7 @@ func (in *batchInput) Read(p []byte) (int, error) {
 	in.rest = in.rest[n:]
 	if len(in.rest) == 0 {
 		in.s.recycle(in.frame)
-		if in.s.send(frameCredit, nil) != nil {
+		if in.s.Send(frameCredit, nil) != nil {
 			in.s.shutdown()
 		}
 	}
@@ -64,15 +64,12 @@ func (in *batchInput) Read(p []byte) (int, error) {
 // outputWriter writes the task's output.
 type outputWriter struct{ s *server }
 
-func (f outputWriter) Write(b []byte) (int, error) { return len(b), f.s.send(frameOutput, b) }
+func (f outputWriter) Write(b []byte) (int, error) { return len(b), f.s.Send(frameOutput, b) }
 
 // queuedOutput writes output that the task's result follows at once.
 type queuedOutput struct{ s *server }
 
-func (q queuedOutput) Write(b []byte) (int, error) {
-	q.s.queue(frameOutput, b)
-	return len(b), nil
-}
+func (q queuedOutput) Write(b []byte) (int, error) { return len(b), q.s.Queue(frameOutput, b) }
 
 // runBatch runs the commands in a task's input one at a time, each in an empty directory.
 func (s *server) runBatch(t *childTask) taskResult {
@@ -84,7 +81,7 @@ func (s *server) runBatch(t *childTask) taskResult {
 		in.Reset(bytes.NewReader(t.spec.Batch))
 	} else {
 		in.Reset(&batchInput{s: s, t: t})
-		if s.send(frameStarted, nil) != nil {
+		if s.Send(frameStarted, nil) != nil {
 			s.shutdown()
 		}
 	}
@@ -136,7 +133,7 @@ func (s *server) runBatchCommand(t *childTask, e *shellcmd.Command, in *bufio.Re
 		before = takeSnapshot(root, dir, inputs)
 	}
 	end := shellcmd.Outcome{Seq: e.Seq, Slot: slot, Started: time.Now(), Command: shellcmd.Abbreviate(e.Command)}
-	log := &transcript{write: func(b []byte) error { return s.send(frameLog, b) }, command: e.Command}
+	log := &transcript{write: func(b []byte) error { return s.Send(frameLog, b) }, command: e.Command}
 	var r taskResult
 	if why := cannotRun(e, dir); why != "" {
 		end.Exit, end.Reason = 1, why

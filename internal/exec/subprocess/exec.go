@@ -77,12 +77,12 @@ func (s *server) runExec(t *childTask) taskResult {
 	defer runtime.UnlockOSThread()
 	c, err := s.startCommand(t, shell{
 		text: t.spec.Command, dir: t.spec.Folder, env: commandEnv(t.spec), input: (*command).holdInput, linger: t.spec.Linger,
-		out: func(b []byte) error { return s.send(frameOutput, b) }, err: func(b []byte) error { return s.send(frameLog, b) },
+		out: func(b []byte) error { return s.Send(frameOutput, b) }, err: func(b []byte) error { return s.Send(frameLog, b) },
 	})
 	if err != nil {
 		return failed(protocol.FailHost, "starting sh: %v", err)
 	}
-	if s.fds.sendFile(c.in) != nil || s.send(frameStarted, nil) != nil {
+	if s.fds.sendFile(c.in) != nil || s.Send(frameStarted, nil) != nil {
 		s.shutdown()
 	}
 	state, clean, err := s.finish(c)

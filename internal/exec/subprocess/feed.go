@@ -23,7 +23,7 @@ func (t *task) feed() bool {
 	case t.run.In != nil:
 		t.sendFrames(t.child.unsent)
 	}
-	return t.child.send(frameInputEnd, nil) == nil
+	return t.child.Send(frameInputEnd, nil) == nil
 }
 
 // fillPipe writes the input to a command. It receives the pipe even if the command has exited,
@@ -75,7 +75,7 @@ func (t *task) sendFrames(buf []byte) {
 			return
 		}
 		n, err := t.run.In.Read(buf)
-		if n > 0 && t.child.send(frameInput, buf[:n]) != nil {
+		if n > 0 && t.child.Send(frameInput, buf[:n]) != nil {
 			return // listen reports the reason
 		}
 		if n == 0 && err == nil {

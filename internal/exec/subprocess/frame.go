@@ -2,18 +2,15 @@ package subprocess
 
 import (
 	"bufio"
-	"encoding/binary"
-	"fmt"
 	"io"
-	"sync"
 	"time"
 
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
+	"github.com/meshnode/meshnode/internal/frame"
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// The parent and the child exchange frames over two pipes. A frame is a type byte, a four-byte
-// big-endian length and the content.
+// The parent and the child exchange frames over two pipes.
 //
 //	parent: task; after started, one input per credit and then inputEnd;
 //	        stop at any time between task and result
@@ -24,26 +21,23 @@ import (
 // Instead, before started, the child passes the command's standard input through the [fdSocket]. A
 // batch whose input is in its task frame counts as started once that is sent, and has no
 // started, input or inputEnd frames.
-type frameType byte
-
 const (
-	frameHello    frameType = 'h'
-	frameTask     frameType = 't' // taskSpec
-	frameInput    frameType = 'i'
-	frameInputEnd frameType = 'e'
-	frameStop     frameType = 'k'
-	frameStarted  frameType = 's'
-	frameOutput   frameType = 'o'
-	frameLog      frameType = 'l'
-	frameCredit   frameType = 'c'
-	frameResult   frameType = 'r' // taskResult
+	frameHello    frame.Kind = 'h'
+	frameTask     frame.Kind = 't' // taskSpec
+	frameInput    frame.Kind = 'i'
+	frameInputEnd frame.Kind = 'e'
+	frameStop     frame.Kind = 'k'
+	frameStarted  frame.Kind = 's'
+	frameOutput   frame.Kind = 'o'
+	frameLog      frame.Kind = 'l'
+	frameCredit   frame.Kind = 'c'
+	frameResult   frame.Kind = 'r' // taskResult
 )
 
 const (
 	// helloVersion is the content of the hello frame. It is checked because Config.Executable may
 	// be a different version.
-	helloVersion = "guest 8"
-	headerSize   = 5
+	helloVersion = "guest 9"
 	// chunkSize limits the content of input, output and log frames. It is large enough to amortize
 	// the cost of a frame, and small enough to keep a task's memory low.
 	chunkSize = 128 << 10
@@ -95,57 +89,11 @@ type taskResult struct {
 
 // conn sends and receives frames. Any goroutine may send, but only one may receive.
 type conn struct {
+	*frame.Writer
 	r *bufio.Reader
-
-	mu  sync.Mutex // guards the fields below
-	w   io.Writer
-	buf []byte // frames that are not written yet
 }
 
-func newConn(r io.Reader, w io.Writer) *conn {
-	return &conn{r: bufio.NewReaderSize(r, 4<<10), w: w}
-}
-
-// send writes any queued frames and then this one with a single Write. It does not retain content.
-func (c *conn) send(t frameType, content []byte) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	frames := appendFrame(c.buf, t, content)
-	c.buf = frames[:0]
-	if _, err := c.w.Write(frames); err != nil {
-		return fmt.Errorf("sending a %c frame: %w", t, err)
-	}
-	return nil
-}
-
-// queue keeps a frame for the next call of send, which saves waking the receiver.
-func (c *conn) queue(t frameType, content []byte) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.buf = appendFrame(c.buf, t, content)
-}
-
-func appendFrame(b []byte, t frameType, content []byte) []byte {
-	b = binary.BigEndian.AppendUint32(append(b, byte(t)), uint32(len(content)))
-	return append(b, content...)
-}
+func newConn(r io.Reader, w io.Writer) *conn { return &conn{frame.NewWriter(w), bufio.NewReader(r)} }
 
 // receive reads one frame into buf, or into a new buffer if buf is too small.
-func (c *conn) receive(buf []byte) (frameType, []byte, error) {
-	var header [headerSize]byte
-	if _, err := io.ReadFull(c.r, header[:]); err != nil {
-		return 0, nil, err
-	}
-	n := binary.BigEndian.Uint32(header[1:])
-	if n > maxFrame {
-		return 0, nil, fmt.Errorf("a frame of %d bytes, at most %d", n, maxFrame)
-	}
-	if int(n) > cap(buf) {
-		buf = make([]byte, n)
-	}
-	buf = buf[:n]
-	if _, err := io.ReadFull(c.r, buf); err != nil {
-		return 0, nil, fmt.Errorf("reading a frame: %w", err)
-	}
-	return frameType(header[0]), buf, nil
-}
+func (c *conn) receive(buf []byte) (frame.Kind, []byte, error) { return frame.Read(c.r, buf, maxFrame) }

@@ -5,52 +5,10 @@ import (
 	"io"
 	"testing"
 
-	"pgregory.net/rapid"
-
+	"github.com/meshnode/meshnode/internal/frame"
 	_ "github.com/meshnode/meshnode/internal/testkit/needs/needstest"
 	"github.com/meshnode/meshnode/protocol"
 )
-
-func TestFramesRoundTrip(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		sent := rapid.SliceOfN(rapid.SliceOfN(rapid.Byte(), 0, 300), 1, 8).Draw(t, "contents")
-		var wire bytes.Buffer
-		c := newConn(&wire, &wire)
-		for _, content := range sent {
-			if err := c.send(frameOutput, content); err != nil {
-				t.Fatal(err)
-			}
-		}
-		buf := make([]byte, 100)
-		for _, want := range sent {
-			kind, got, err := c.receive(buf)
-			if err != nil || kind != frameOutput || !bytes.Equal(got, want) {
-				t.Fatalf("got %c %x %v, want %x", kind, got, err, want)
-			}
-		}
-		if _, _, err := c.receive(buf); err != io.EOF {
-			t.Fatalf("after the last frame: %v", err)
-		}
-	})
-}
-
-// FuzzReceive checks that no input causes a panic or an allocation beyond the frame limit.
-func FuzzReceive(f *testing.F) {
-	f.Add([]byte("o\x00\x00\x00\x01x"))
-	f.Add([]byte("o\xff\xff\xff\xffx"))
-	f.Fuzz(func(t *testing.T, wire []byte) {
-		c := newConn(bytes.NewReader(wire), io.Discard)
-		for {
-			_, content, err := c.receive(nil)
-			if err != nil {
-				return
-			}
-			if len(content) > len(wire) {
-				t.Fatalf("%d bytes out of %d", len(content), len(wire))
-			}
-		}
-	})
-}
 
 // FuzzListen feeds the parent arbitrary frames during a task, as a program that escaped its sandbox
 // could.
@@ -84,7 +42,7 @@ func encodeFrames(parts ...any) []byte {
 	c := newConn(nil, &wire)
 	for i := 0; i < len(parts); i += 2 {
 		content, _ := parts[i+1].([]byte)
-		_ = c.send(parts[i].(frameType), content) // writing to a buffer cannot fail
+		_ = c.Send(parts[i].(frame.Kind), content) // writing to a buffer cannot fail
 	}
 	return wire.Bytes()
 }

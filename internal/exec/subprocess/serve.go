@@ -74,13 +74,13 @@ func serve(cache string) int {
 		<-signals
 		s.shutdown()
 	}()
-	if s.send(frameHello, []byte(helloVersion)) != nil {
+	if s.Send(frameHello, []byte(helloVersion)) != nil {
 		return 1
 	}
 	go s.listen()
 	for t := range s.tasks {
 		result := s.run(t)
-		if s.send(frameResult, protocol.Encode(result)) != nil {
+		if s.Send(frameResult, protocol.Encode(result)) != nil {
 			s.shutdown()
 		}
 	}

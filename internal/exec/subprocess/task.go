@@ -72,7 +72,7 @@ func (t *task) execute(ctx context.Context) (Report, error) {
 		others.Go(func() { fed <- t.feed() })
 	}
 
-	sendErr := t.child.send(frameTask, protocol.Encode(spec))
+	sendErr := t.child.Send(frameTask, protocol.Encode(spec))
 	stopWatching := func() {}
 	if sendErr == nil {
 		if small {
@@ -144,7 +144,7 @@ func (t *task) stop(cause error) {
 		}
 		t.grace = time.AfterFunc(endGrace, t.child.kill)
 		_ = t.child.in.SetWriteDeadline(time.Now().Add(endGrace))
-		if t.child.send(frameStop, nil) != nil {
+		if t.child.Send(frameStop, nil) != nil {
 			t.child.kill()
 		}
 	})

@@ -170,7 +170,7 @@ func (s *server) runWasm(t *childTask) (result taskResult) {
 
 	release := dieWithParent()
 	defer release()
-	if s.send(frameStarted, nil) != nil {
+	if s.Send(frameStarted, nil) != nil {
 		s.shutdown()
 	}
 	defer func() {

@@ -23,7 +23,7 @@ func (in *input) Read(p []byte) (int, error) {
 	in.rest = in.rest[n:]
 	if len(in.rest) == 0 {
 		in.s.recycle(in.frame)
-		if in.s.send(frameCredit, nil) != nil {
+		if in.s.Send(frameCredit, nil) != nil {
 			in.s.shutdown()
 		}
 	}
@@ -65,7 +65,7 @@ func (o *output) flush() {
 	if len(o.buf) == 0 {
 		return
 	}
-	if o.s.send(frameOutput, o.buf) != nil {
+	if o.s.Send(frameOutput, o.buf) != nil {
 		o.s.shutdown()
 	}
 	o.buf = o.buf[:0]
@@ -77,7 +77,7 @@ type logWriter struct{ s *server }
 func (l logWriter) Write(p []byte) (int, error) {
 	for rest := p; len(rest) > 0; {
 		n := min(len(rest), chunkSize)
-		if l.s.send(frameLog, rest[:n]) != nil {
+		if l.s.Send(frameLog, rest[:n]) != nil {
 			l.s.shutdown()
 		}
 		rest = rest[n:]

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/frame"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -24,7 +25,10 @@ type Runner interface {
 
 // kindHello is the first frame that a command writes to its standard output. After that, it writes
 // kindReply and kindMessage, and reads kindCall and kindMessage.
-const kindHello Kind = 'H'
+const kindHello frame.Kind = 'H'
+
+// lengthSize is the size of a frame's length.
+const lengthSize = frame.HeaderSize - 1
 
 // maxUnread limits the bytes of messages that a command has not read yet.
 const maxUnread = 64 << 20
@@ -136,7 +140,7 @@ func whyEnded(ctx context.Context, report subprocess.Report, err error) error {
 func (c *command) Call(call []byte) ([]byte, error) {
 	c.inCall.Store(true)
 	select {
-	case c.input <- AppendFrame(nil, kindCall, call):
+	case c.input <- frame.Append(nil, kindCall, call):
 	case <-c.ended:
 		return nil, c.err
 	}
@@ -184,7 +188,7 @@ func (c *command) pump() {
 		c.mu.Unlock()
 		for _, m := range all {
 			select {
-			case c.input <- AppendFrame(nil, kindMessage, m):
+			case c.input <- frame.Append(nil, kindMessage, m):
 			case <-c.ended:
 				return
 			}
@@ -251,7 +255,7 @@ func (out *output) Write(b []byte) (int, error) {
 		out.frame = append(out.frame, b[:take]...)
 		b = b[take:]
 		if len(out.frame) > lengthSize && len(out.frame)-lengthSize == int(binary.BigEndian.Uint32(out.frame)) {
-			if err := out.handleFrame(Kind(out.frame[lengthSize]), out.frame[lengthSize+1:]); err != nil {
+			if err := out.handleFrame(frame.Kind(out.frame[lengthSize]), out.frame[lengthSize+1:]); err != nil {
 				return 0, err
 			}
 			out.frame = nil
@@ -261,7 +265,7 @@ func (out *output) Write(b []byte) (int, error) {
 }
 
 // handleFrame handles one frame from the command.
-func (out *output) handleFrame(kind Kind, body []byte) error {
+func (out *output) handleFrame(kind frame.Kind, body []byte) error {
 	switch {
 	case kind == kindHello && !out.started:
 		out.started = true

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/internal/frame"
 )
 
 // This file assigns calls to workers. All of its methods require Session.mu.
@@ -104,7 +106,7 @@ func (s *Session) startWorkers(want int) {
 			return
 		}
 		s.lastWorkerID++
-		w := &worker{id: s.lastWorkerID, place: *place, created: time.Now(), out: NewOutbox(), borrows: borrow}
+		w := &worker{id: s.lastWorkerID, place: *place, created: time.Now(), out: frame.NewOutbox(), borrows: borrow}
 		borrow = false
 		s.workers = append(s.workers, w)
 		s.wg.Go(func() { s.runWorker(w) })

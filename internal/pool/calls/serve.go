@@ -10,6 +10,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/frame"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 )
@@ -95,7 +96,7 @@ func Serve(ctx context.Context, stream io.ReadWriter, from peer.ID, h Host) erro
 		return err
 	}
 	if kind != kindEngage {
-		return errFrame
+		return frame.ErrMalformed
 	}
 	e, err := protocol.DecodeEngage(body)
 	if err != nil {
@@ -103,7 +104,7 @@ func Serve(ctx context.Context, stream io.ReadWriter, from peer.ID, h Host) erro
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	p := &workerServer{out: NewOutbox(), wake: make(chan struct{}, 1)}
+	p := &workerServer{out: frame.NewOutbox(), wake: make(chan struct{}, 1)}
 	var others sync.WaitGroup
 	defer others.Wait()
 	defer p.out.Close()
@@ -146,7 +147,7 @@ func exitMessage(err error) protocol.Disengaged {
 
 // workerServer connects one stream to one worker.
 type workerServer struct {
-	out  *Outbox
+	out  *frame.Outbox
 	wake chan struct{} // signaled when calls arrive
 
 	mu    sync.Mutex // guards all below
@@ -178,7 +179,7 @@ func (p *workerServer) listen(in *bufio.Reader) error {
 		case kindReturnAck:
 			err = p.handleAck()
 		default:
-			err = errFrame
+			err = frame.ErrMalformed
 		}
 		if err != nil {
 			return err
@@ -217,7 +218,7 @@ func (p *workerServer) handleAck() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.unacked == 0 {
-		return errFrame
+		return frame.ErrMalformed
 	}
 	p.unacked--
 	return nil

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/frame"
 	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -17,7 +18,7 @@ type worker struct {
 	id      uint64
 	place   Node
 	created time.Time
-	out     *Outbox
+	out     *frame.Outbox
 	stop    context.CancelFunc // closes its stream
 	borrows bool               // see Options.Borrow
 
@@ -85,7 +86,7 @@ func (s *Session) readFrames(w *worker, in *bufio.Reader) error {
 	for {
 		kind, body, err := ReadFrame(in)
 		if err != nil {
-			if errors.Is(err, errFrame) {
+			if errors.Is(err, frame.ErrMalformed) {
 				return err
 			}
 			return errStream
@@ -116,7 +117,7 @@ func (s *Session) readFrames(w *worker, in *bufio.Reader) error {
 			}
 			return &EndedError{Text: d.Text, Log: d.Log, Status: d.Status, Preempted: d.Preempted, Memory: d.Memory}
 		default:
-			err = errFrame
+			err = frame.ErrMalformed
 		}
 		if err != nil {
 			return err
@@ -128,7 +129,7 @@ func (s *Session) replied(w *worker, reply []byte) error {
 	s.mu.Lock()
 	if len(w.assigned) == 0 {
 		s.mu.Unlock()
-		return fmt.Errorf("%w: unexpected reply", errFrame)
+		return fmt.Errorf("%w: unexpected reply", frame.ErrMalformed)
 	}
 	c, now := w.assigned[0], time.Now()
 	w.assigned[0] = nil
@@ -168,7 +169,7 @@ func (s *Session) returned(w *worker, body []byte) error {
 	defer s.mu.Unlock()
 	n := w.sent - b.begun
 	if b.begun > w.sent || n > uint64(len(w.assigned)) {
-		return fmt.Errorf("%w: the worker returned calls that it was not sent", errFrame)
+		return fmt.Errorf("%w: the worker returned calls that it was not sent", frame.ErrMalformed)
 	}
 	w.out.Post(kindReturnAck)
 	w.recalling, w.paused = false, b.paused
