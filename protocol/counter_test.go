@@ -30,3 +30,38 @@ func TestControlCountersAlwaysFit(t *testing.T) {
 		}
 	})
 }
+
+func TestOutcomeSurvivesASignedReceipt(t *testing.T) {
+	key, worker := testKey(t, 1)
+	rapid.Check(t, func(t *rapid.T) {
+		want := Outcome{
+			FailedItems: rapid.IntRange(0, MaxTasks).Draw(t, "failed"), Skipped: rapid.Bool().Draw(t, "skipped"),
+			Reused: rapid.Bool().Draw(t, "reused"), Read: rapid.Int64Min(0).Draw(t, "read"),
+		}
+		r := Receipt{Job: NewCID(CodecRaw, nil), Result: NewCID(CodecRaw, nil), Worker: worker}
+		for i := range rapid.IntRange(0, MaxCounters).Draw(t, "counters") {
+			r.Counters, _ = AddCounter(r.Counters, Counter{Group: string(rune('a' + i)), N: 1})
+		}
+		r.AddOutcome(want)
+		signed, err := SignReceipts([]Receipt{r}, key)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := signed[0].Open(); err != nil || got.Outcome() != want {
+			t.Fatalf("got %+v, %v; want the outcome %+v", got, err, want)
+		}
+	})
+}
+
+// TestOutcomeKeepsItsReleasedCounters holds the names that nodes of earlier releases look for.
+func TestOutcomeKeepsItsReleasedCounters(t *testing.T) {
+	var r Receipt
+	r.AddOutcome(Outcome{FailedItems: 2, Skipped: true, Reused: true, Read: 3})
+	want := []Counter{
+		{Group: "meshnode", Name: "bytes read", N: 3}, {Group: "meshnode", Name: "failed commands", N: 2},
+		{Group: "meshnode", Name: "failed tasks", N: 1}, {Group: "meshnode", Name: "reused tasks", N: 1},
+	}
+	if !slices.Equal(r.Counters, want) {
+		t.Errorf("got %v, want %v", r.Counters, want)
+	}
+}

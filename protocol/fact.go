@@ -96,7 +96,17 @@ type Failure struct {
 	// Memory, for FailHost, means that the run ended for lack of memory, and is the number of bytes
 	// that the next one should reserve.
 	Memory int64 `cbor:"9,keyasint,omitempty"`
+	// Item is the item on which the program failed, if it named one.
+	Item *FailedItem `cbor:"10,keyasint,omitempty"`
 }
+
+// FailedItem is an item that failed its whole run, as in a map without partial results.
+type FailedItem struct {
+	Index int    `cbor:"1,keyasint"` // among all items of the job
+	Text  string `cbor:"2,keyasint"` // the item's own error, on one line
+}
+
+func (f *FailedItem) bounded() bool { return f == nil || f.Index >= 0 && len(f.Text) <= MaxText }
 
 // MaxLostReceipts limits the receipts in a Loss. It is several times what a ledger keeps of a task.
 const MaxLostReceipts = 64
@@ -177,7 +187,8 @@ func (f *Fact) check() error {
 	if !f.Job.Defined() || len(f.Text) > MaxText || f.Copies < 0 || f.Copies > MaxCopies || !timeBounded(f.At) || (f.Kind == FailedRun) != (f.Run != nil) || (f.Kind == Final || f.Kind == Sampled) != f.Root.Defined() {
 		return fmt.Errorf("%w: a malformed %q", ErrReceipt, f.Kind)
 	}
-	if f.Run != nil && (len(f.Run.Tail) > MaxTail || len(f.Run.Text) > MaxText || !f.Run.Kind.known() || !f.Run.Task.valid() || f.Run.Memory < 0) {
+	if r := f.Run; r != nil && (len(r.Tail) > MaxTail || len(r.Text) > MaxText || !r.Kind.known() || !r.Task.valid() ||
+		r.Memory < 0 || !r.Item.bounded()) {
 		return fmt.Errorf("%w: a malformed failure", ErrReceipt)
 	}
 	if l := f.Loss; (f.Kind == Lost) != (l != nil) || l != nil && (!l.Task.valid() || l.Round < 1 || len(l.Receipts) > MaxLostReceipts) {

@@ -75,13 +75,12 @@ type Policy struct {
 	// is the task.
 	Once bool `cbor:"once,omitempty" json:"once,omitempty"`
 	// KeepGoing makes a task that reads inputs produce no output if its program fails, instead of
-	// failing the job. SkippedTasks counts such tasks, and each one's log gives the reason after
+	// failing the job. The run's Outcome is then Skipped, and its log gives the reason after
 	// SkippedMark.
 	KeepGoing bool `cbor:"keep_going,omitempty" json:"keep_going,omitempty"`
 	// Memo reuses results that earlier jobs computed from the same inputs and programs, if they are
 	// still stored, and memoizes this job's results. It is for programs whose output depends on
-	// nothing else (see Strict), so they are not told their job or task. ReusedTasks counts the
-	// reused results.
+	// nothing else (see Strict), so they are not told their job or task. See Outcome.Reused.
 	Memo bool `cbor:"memo,omitempty" json:"memo,omitempty"`
 	// Speculate allows backup runs of slow shell commands ("meshnode each"), which have none by
 	// default. Other programs may always have backup runs, unless Once or NoBackups is set.
@@ -116,44 +115,8 @@ func (p Policy) Quorum() int {
 	return max(1, p.Verify)
 }
 
-// ReusedTasks returns the counter of a task that reused an earlier job's result.
-func ReusedTasks() Counter { return Counter{Group: controlGroup, Name: "reused tasks", N: 1} }
-
-// IsReused reports whether a run with these counters reused an earlier job's result.
-func IsReused(counters []Counter) bool {
-	return slices.Contains(counters, ReusedTasks())
-}
-
 // SkippedMark starts the log line that explains why a task produced no output.
 const SkippedMark = "meshnode: gave nothing: "
-
-// SkippedTasks returns the counter of a task that produced no output because its program failed.
-func SkippedTasks() Counter { return Counter{Group: controlGroup, Name: "failed tasks", N: 1} }
-
-// FailedCommands returns a counter of n failed commands of "meshnode each". A failed command does
-// not fail its task, because its exit status is part of the task's result.
-func FailedCommands(n int) Counter {
-	return Counter{Group: controlGroup, Name: "failed commands", N: int64(n)}
-}
-
-// CountedFailed returns the number of failed commands in a run's counters.
-func CountedFailed(counters []Counter) int { return int(counted(counters, FailedCommands(0))) }
-
-// BytesRead returns a counter of n bytes read by a task.
-func BytesRead(n int64) Counter { return Counter{Group: controlGroup, Name: "bytes read", N: n} }
-
-// CountedRead returns the number of bytes read in a run's counters.
-func CountedRead(counters []Counter) int64 { return counted(counters, BytesRead(0)) }
-
-// counted returns the value of the counter with the group and name of like, or 0.
-func counted(counters []Counter, like Counter) int64 {
-	for _, c := range counters {
-		if c.Group == like.Group && c.Name == like.Name {
-			return c.N
-		}
-	}
-	return 0
-}
 
 // WithDefaults returns the policy with its defaults filled in.
 func (p Policy) WithDefaults() Policy {

@@ -47,7 +47,7 @@ type Receipt struct {
 	Log    CID           `cbor:"6,keyasint"` // the zero CID for an empty log
 	Worker peer.ID       `cbor:"7,keyasint"`
 	Took   time.Duration `cbor:"8,keyasint"`
-	// Counters holds the counters of the task's programs.
+	// Counters holds the counters of the task's programs, and those that encode its Outcome.
 	Counters []Counter `cbor:"9,keyasint,omitempty"`
 	// Block is the content of Result if that is a single small block. It is not signed, because
 	// Result is its hash.

@@ -23,7 +23,8 @@ func (s State) known() bool {
 func (h *Holders) bounded() bool { return len(h.Peers) <= MaxCopies && allNamed(h.Peers) }
 
 func (r *TaskRun) bounded() bool {
-	return r.Task.valid() && r.Worker != "" && len(r.Stage) <= MaxName && r.Took >= 0 && len(r.Failed) <= MaxText && len(r.Tail) <= MaxTail && r.Size >= 0 && countersBounded(r.Counters)
+	return r.Task.valid() && r.Worker != "" && len(r.Stage) <= MaxName && r.Took >= 0 && len(r.Failed) <= MaxText &&
+		len(r.Tail) <= MaxTail && r.Size >= 0 && countersBounded(r.Counters) && r.Item.bounded()
 }
 
 func (e *Event) bounded() bool {

@@ -444,4 +444,6 @@ type TaskRun struct {
 	Size     int64     `cbor:"9,keyasint,omitempty"`
 	Counters []Counter `cbor:"10,keyasint,omitempty"`
 	Counts   bool      `cbor:"11,keyasint,omitempty"` // this is the first run that produced the accepted result
+
+	Item *FailedItem `cbor:"12,keyasint,omitempty"` // see Failure.Item; coordinators of earlier releases omit it
 }

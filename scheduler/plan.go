@@ -148,7 +148,7 @@ func (p *Plan) derive(k protocol.Key) {
 func (p *Plan) countFailed(k protocol.Key, result protocol.CID) {
 	receipts, failed := p.Ledger.tasks.get(k).receipts, 0
 	if at := slices.IndexFunc(receipts, func(e entry) bool { return e.open.Result == result }); at >= 0 {
-		failed = protocol.CountedFailed(receipts[at].open.Counters)
+		failed = receipts[at].open.Outcome().FailedItems
 	}
 	if before := p.tasks.get(k).failed; before != failed {
 		p.failedCommands += failed - before

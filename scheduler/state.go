@@ -128,7 +128,9 @@ func (p *Plan) Runs() []protocol.TaskRun {
 	})
 	for _, k := range p.Ledger.facts.failedTasks() {
 		for _, f := range p.Ledger.Failures(k) {
-			out = append(out, protocol.TaskRun{Task: k, Stage: name(k), Worker: f.By, Failed: f.Run.Text, Log: f.Run.Log, Tail: f.Run.Tail})
+			out = append(out, protocol.TaskRun{
+				Task: k, Stage: name(k), Worker: f.By, Failed: f.Run.Text, Log: f.Run.Log, Tail: f.Run.Tail, Item: f.Run.Item,
+			})
 		}
 	}
 	slices.SortStableFunc(out, func(a, b protocol.TaskRun) int { return a.Task.Compare(b.Task) })

@@ -280,7 +280,7 @@ func (s *Steward) Received(now time.Time, r *protocol.Receipt) []Effect {
 			claims.drop(r.Task)
 		}
 	}
-	s.history.note(now, protocol.Event{Kind: protocol.EventDone, Tasks: []protocol.Key{r.Task}, Peer: r.Worker, Took: r.Took, CommandsFailed: protocol.CountedFailed(r.Counters)})
+	s.history.note(now, protocol.Event{Kind: protocol.EventDone, Tasks: []protocol.Key{r.Task}, Peer: r.Worker, Took: r.Took, CommandsFailed: r.Outcome().FailedItems})
 	s.took[r.Task.Stage].add(r.Took)
 	delete(s.askAfter, r.Worker)
 	delete(s.dropped, r.Worker)

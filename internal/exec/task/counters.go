@@ -3,7 +3,6 @@ package task
 import (
 	"bytes"
 	"io"
-	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -42,19 +41,6 @@ func (c *counters) writer(secrets ...string) io.Writer {
 	return &lineHeads{each: func(line []byte) { c.add(line, secrets) }}
 }
 
-// failedItem matches the start of the output line of a failed item in a durable Python job.
-var failedItem = regexp.MustCompile(`^\{"item":\d+,"error"`)
-
-// itemWriter returns a writer that counts the failed items in a program's output. Unlike standard
-// error, the output is closed to what the items print.
-func (c *counters) itemWriter() io.Writer {
-	return &lineHeads{each: func(line []byte) {
-		if failedItem.Match(line) {
-			c.addCounter(protocol.FailedCommands(1))
-		}
-	}}
-}
-
 func (c *counters) add(line []byte, secrets []string) {
 	c.noteUnavailable(line, secrets)
 	rest, is := bytes.CutPrefix(bytes.TrimSuffix(line, []byte("\r")), counterMark)
@@ -78,10 +64,6 @@ func (c *counters) add(line []byte, secrets []string) {
 			*name = protocol.Cut(redact.String(*name, secrets), protocol.MaxCounterName)
 		}
 	}
-	c.addCounter(one)
-}
-
-func (c *counters) addCounter(one protocol.Counter) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.list, _ = protocol.AddCounter(c.list, one)

@@ -35,7 +35,7 @@ func (g printingGuest) Run(_ context.Context, r subprocess.Run) (subprocess.Repo
 	return subprocess.Report{FailedCommands: g.failedCommands}, g.err
 }
 
-func TestProgramsCannotChangeControlCounters(t *testing.T) {
+func TestProgramsCannotChangeTheOutcome(t *testing.T) {
 	var crowd strings.Builder
 	for i := range protocol.MaxCounters {
 		fmt.Fprintf(&crowd, "reporter:counter:%c,n,1\n", 'a'+i)
@@ -55,13 +55,13 @@ func TestProgramsCannotChangeControlCounters(t *testing.T) {
 		name  string
 		guest printingGuest
 		items int
-		want  []protocol.Counter
+		want  protocol.Outcome
 	}{
 		{name: "success"},
 		{name: "output that resembles items", guest: printingGuest{stdout: items}},
-		{name: "failed commands", guest: printingGuest{failedCommands: 2}, want: []protocol.Counter{protocol.FailedCommands(2)}},
-		{name: "failed items", guest: printingGuest{stdout: items}, items: 3, want: []protocol.Counter{protocol.FailedCommands(2)}},
-		{name: "skipped input", guest: printingGuest{err: &subprocess.Error{Kind: protocol.FailExit, Code: 3}}, want: []protocol.Counter{protocol.SkippedTasks()}},
+		{name: "failed commands", guest: printingGuest{failedCommands: 2}, want: protocol.Outcome{FailedItems: 2}},
+		{name: "failed items", guest: printingGuest{stdout: items}, items: 3, want: protocol.Outcome{FailedItems: 2}},
+		{name: "skipped input", guest: printingGuest{err: &subprocess.Error{Kind: protocol.FailExit, Code: 3}}, want: protocol.Outcome{Skipped: true}},
 	}
 	for _, tt := range outcomes {
 		for noise, text := range noises {
@@ -74,9 +74,12 @@ func TestProgramsCannotChangeControlCounters(t *testing.T) {
 				if err != nil || len(out.Counters) > protocol.MaxCounters {
 					t.Fatalf("got %d counters, %v", len(out.Counters), err)
 				}
-				got := slices.DeleteFunc(out.Counters, func(c protocol.Counter) bool { return !c.IsControl() })
-				if !slices.Equal(got, tt.want) {
-					t.Errorf("the control counters are %v, want %v", got, tt.want)
+				receipt := protocol.Receipt{Counters: out.Counters}
+				receipt.AddOutcome(out.Outcome)
+				want := tt.want
+				want.Read = int64(len("x\n"))
+				if got := receipt.Outcome(); got != want {
+					t.Errorf("the outcome is %+v, want %+v", got, want)
 				}
 			})
 		}

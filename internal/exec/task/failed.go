@@ -21,6 +21,7 @@ type Failed struct {
 	Lost protocol.CID // the unreadable input, if Kind is FailInput
 	// Memory, if Kind is FailHost, asks for another run that reserves this many bytes.
 	Memory int64
+	Item   *protocol.FailedItem // see BlameItem
 
 	cause error
 }

@@ -75,7 +75,7 @@ func (t *running) program(ctx context.Context, role string, p *protocol.Program,
 		streams = []io.Reader{t.keyed(p, buffered)}
 	}
 	if t.w.Manifest.Items > 0 {
-		sink.w = io.MultiWriter(out, t.counters.itemWriter())
+		sink.w = io.MultiWriter(out, t.itemWriter())
 	}
 	log, err := t.startComparable(ctx, p, from, streams, sink)
 	_, _ = t.log.Write(log) // never fails
@@ -156,9 +156,7 @@ func (t *running) start(ctx context.Context, p *protocol.Program, from seedInput
 		RawErr:  t.counters.writer(secret.Values(t.secrets)...),
 	}, t.w.Grant))
 	t.peak.Store(max(t.peak.Load(), report.PeakMemory))
-	if report.FailedCommands > 0 {
-		t.counters.addCounter(protocol.FailedCommands(report.FailedCommands))
-	}
+	t.failedItems.Add(int64(report.FailedCommands))
 	return report.Log, t.orUnavailable(err)
 }
 

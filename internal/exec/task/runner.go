@@ -90,6 +90,8 @@ type Work struct {
 
 // Output is the outcome of a successful task.
 type Output struct {
+	protocol.Outcome // its Read is always set
+
 	Result protocol.CID
 	Size   int64 // size of the content of Result
 	// Block is the content of Result if that is a single block of at most protocol.MaxInline bytes
@@ -98,7 +100,6 @@ type Output struct {
 	Block      []byte
 	Log        []byte // the programs' logs, in order
 	Took       time.Duration
-	Read       int64 // stored size of the split, results or partitions that the task read
 	PeakMemory int64 // the most that one of its subprocesses used, in bytes
 	// Counters holds the programs' counters, sorted.
 	Counters []protocol.Counter
@@ -159,7 +160,8 @@ func (r *Runner) Run(ctx context.Context, w Work) (Output, error) {
 	}
 	out, err := t.runAndWait(WithGPUs(ctx, w.Grant.GPUs))
 	if err == nil {
-		out.Block, out.Read, out.PeakMemory = t.put.block(out.Result), t.bytesRead(), t.peak.Load()
+		out.Outcome = protocol.Outcome{FailedItems: int(t.failedItems.Load()), Skipped: t.skipped, Read: t.bytesRead()}
+		out.Block, out.PeakMemory = t.put.block(out.Result), t.peak.Load()
 		out.Log, out.Took, out.Counters = t.log.Bytes(), time.Since(begin), t.counters.all()
 		return out, nil
 	}
@@ -168,7 +170,7 @@ func (r *Runner) Run(ctx context.Context, w Work) (Output, error) {
 	}
 	failed := *failedIn("", err)
 	failed.Text = oneLine(fmt.Sprintf("%s: %s", t, t.redact(failed.Text)))
-	failed.Log = t.log.Bytes()
+	failed.Log, failed.Item = t.log.Bytes(), t.blamed.Load()
 	return Output{}, &failed
 }
 
@@ -224,6 +226,9 @@ type running struct {
 	split    storage.Split // empty unless the task reads a split
 	spooled  int64         // bytes of fetched partitions
 	skipped  bool          // the program failed, and the task produces empty output
+
+	failedItems atomic.Int64                        // see protocol.Outcome
+	blamed      atomic.Pointer[protocol.FailedItem] // see BlameItem
 
 	spans      []protocol.Span    // the tasks whose results are read
 	list       [][]protocol.Input // their results, by span

@@ -10,7 +10,6 @@ import (
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
-	"github.com/meshnode/meshnode/protocol"
 )
 
 // Checkpoints stores the checkpoints of scripts; see protocol.Policy.Script.
@@ -35,10 +34,11 @@ type Checkpointer interface {
 func (t *running) runTries(ctx context.Context) (Output, error) {
 	for t.attempt = 1; ; t.attempt++ {
 		out, err := t.runOrSkip(ctx)
-		if err != nil || t.lastAttempt() || protocol.CountedFailed(t.counters.all()) == 0 {
+		if err != nil || t.lastAttempt() || t.failedItems.Load() == 0 {
 			return out, err
 		}
 		t.counters.reset()
+		t.failedItems.Store(0)
 		t.note(fmt.Sprintf("the command failed; starting attempt %d of %d", t.attempt+1, t.w.Manifest.Policy.Tries))
 	}
 }

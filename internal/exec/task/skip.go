@@ -16,7 +16,7 @@ const (
 )
 
 // runOrSkip runs a task. With the KeepGoing policy, a source task whose program fails produces
-// empty output instead, and records the failure in its log and in a counter.
+// empty output instead, and records the failure in its log and in its outcome.
 func (t *running) runOrSkip(ctx context.Context) (Output, error) {
 	out, err := t.runWithTabs(ctx, t.compute)
 	if err == nil || ctx.Err() != nil || !t.w.Manifest.Policy.KeepGoing || !t.stage.IsSource() || !failedOnInput(err) {
@@ -25,7 +25,7 @@ func (t *running) runOrSkip(ctx context.Context) (Output, error) {
 	t.skipped = true
 	_, _ = t.log.Write([]byte("\n" + protocol.SkippedMark + oneLine(fmt.Sprintf("%s: %s", t, t.redact(failedIn("", err).Text))) + "\n")) // never fails
 	t.counters.reset()
-	t.counters.addCounter(protocol.SkippedTasks())
+	t.failedItems.Store(0)
 	return t.compute(ctx)
 }
 

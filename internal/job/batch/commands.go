@@ -62,7 +62,7 @@ func (s *Service) commands(ctx context.Context, j *job) ([]command, error) {
 			c.task, c.Task, c.Report, c.Size = next.Index, next.String(), r.Result, r.Size
 			if !finished {
 				c.State = api.CommandUnfinished
-			} else if protocol.CountedFailed(r.Counters) > 0 {
+			} else if r.Outcome().FailedItems > 0 {
 				c.State = api.CommandFailed
 			}
 			next.Index++

@@ -83,7 +83,7 @@ func (s *Service) dropSucceeded(ctx context.Context, job protocol.CID, st protoc
 	succeeded := map[protocol.Key]bool{}
 	for _, r := range s.cfg.Runs(ctx, st) {
 		if r.Counts && r.Task.Stage == 0 {
-			succeeded[r.Task] = protocol.CountedFailed(r.Counters) == 0
+			succeeded[r.Task] = r.Outcome().FailedItems == 0
 		}
 	}
 	if err := s.records.drop(job, func(k protocol.Key) bool { return succeeded[k] }); err != nil {

@@ -159,17 +159,17 @@ func shares(m *protocol.Manifest, runs []protocol.TaskRun) ([]api.StageShare, []
 		}
 		s, w := &stages[r.Task.Stage], byWorker[r.Worker]
 		w.Peer, w.Took, s.Runs, s.Took = r.Worker, w.Took+r.Took, s.Runs+1, s.Took+r.Took
-		if protocol.IsReused(r.Counters) {
+		if r.Outcome().Reused {
 			s.Reused++
 		} else {
-			w.Read += protocol.CountedRead(r.Counters)
+			w.Read += r.Outcome().Read
 		}
 		if r.Failed != "" {
 			s.Failed, w.Failed = s.Failed+1, w.Failed+1
 		} else {
 			w.Runs++
 			if r.Counts {
-				failed := protocol.CountedFailed(r.Counters)
+				failed := r.Outcome().FailedItems
 				s.CommandsFailed, w.CommandsFailed = s.CommandsFailed+failed, w.CommandsFailed+failed
 			}
 			if !done[r.Task] && (r.Counts || !m.Policy.Verifies()) {
@@ -190,7 +190,7 @@ func runsOf(k protocol.Key, runs []protocol.TaskRun) []api.RunShare {
 	out := []api.RunShare{}
 	for _, r := range runs {
 		if r.Task == k && validPeerID(r.Worker) {
-			out = append(out, api.RunShare{Peer: r.Worker, Took: r.Took, Failed: r.Failed, Reused: protocol.IsReused(r.Counters), CommandsFailed: protocol.CountedFailed(r.Counters)})
+			out = append(out, api.RunShare{Peer: r.Worker, Took: r.Took, Failed: r.Failed, Reused: r.Outcome().Reused, CommandsFailed: r.Outcome().FailedItems})
 		}
 	}
 	return out

@@ -24,7 +24,7 @@ func (c *Client) Failures(ctx context.Context, job protocol.CID) ([]api.CommandF
 		return nil, err
 	}
 	runs := slices.DeleteFunc(c.Runs(ctx, s), func(r protocol.TaskRun) bool {
-		return !r.Counts || protocol.CountedFailed(r.Counters) == 0 || !runsCommands(m, r.Task.Stage)
+		return !r.Counts || r.Outcome().FailedItems == 0 || !runsCommands(m, r.Task.Stage)
 	})
 	out, splits := []api.CommandFailure{}, storage.NewSplits()
 	for _, r := range runs[:min(len(runs), api.MaxCommandFailures)] {

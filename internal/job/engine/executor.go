@@ -134,9 +134,10 @@ func (o *outcome) setResult(out task.Output, log protocol.CID) {
 	r := &o.receipt
 	r.Result, r.Size, r.Block, r.Counters, r.Log = out.Result, out.Size, out.Block, out.Counters, log
 	// Without a shuffle the count says little, and it would make tiny receipts a third larger.
-	if out.Read > 0 && slices.ContainsFunc(o.manifest.Stages, func(s protocol.Stage) bool { return s.Partitions > 0 }) {
-		r.Counters, _ = protocol.AddCounter(r.Counters, protocol.BytesRead(out.Read))
+	if !slices.ContainsFunc(o.manifest.Stages, func(s protocol.Stage) bool { return s.Partitions > 0 }) {
+		out.Read = 0
 	}
+	r.AddOutcome(out.Outcome)
 }
 
 // storeLog stores a task's log as a file, or only its last lines if the store is too full. It returns
@@ -165,7 +166,7 @@ func (x *executor) failure(r *protocol.Receipt, err error) *protocol.Failure {
 		f = &task.Failed{Kind: protocol.FailHost, Text: err.Error()}
 	}
 	run := &protocol.Failure{
-		Task: r.Task, Inputs: r.Inputs, Kind: f.Kind, Code: f.Code, Lost: f.Lost, Memory: f.Memory,
+		Task: r.Task, Inputs: r.Inputs, Kind: f.Kind, Code: f.Code, Lost: f.Lost, Memory: f.Memory, Item: f.Item,
 		Text: protocol.Cut(f.Text, protocol.MaxText/2), Tail: tail(f.Log), Log: x.storeLog(f.Log),
 	}
 	if run.Kind == protocol.FailHost && errors.Is(err, storage.ErrFull) {

@@ -61,6 +61,9 @@ func (e *Engine) runs(ctx context.Context, _ peer.ID, q *protocol.JobRef) (*prot
 		}
 		size := 0
 		for _, r := range runs[min(max(q.From, 0), len(runs)):] {
+			if r.Item != nil {
+				size += len(r.Item.Text)
+			}
 			if size += 256 + len(r.Tail) + len(r.Failed) + len(r.Counters)*2*protocol.MaxCounterName; size > maxRunsBytes {
 				break
 			}

@@ -60,7 +60,7 @@ func (x *executor) lookUpMemo(ctx context.Context, key protocol.EntryName) (memo
 		return memoized{}, false
 	}
 	out := memoized{Output: task.Output{Result: memo.Result, Size: memo.Size, Block: memo.Block}, log: memo.Log}
-	out.Counters, _ = protocol.AddCounter(slices.Clone(memo.Counters), protocol.ReusedTasks())
+	out.Counters, out.Reused = slices.Clone(memo.Counters), true
 	var roots []protocol.CID
 	if memo.Block == nil {
 		roots = append(roots, memo.Result)
@@ -92,7 +92,7 @@ func (x *executor) memoize(ctx context.Context, results []outcome) {
 	var group errgroup.Group
 	group.SetLimit(parallelMemos)
 	for _, o := range results {
-		if o.memoKey == nil || slices.Contains(o.receipt.Counters, protocol.SkippedTasks()) {
+		if o.memoKey == nil || o.receipt.Outcome().Skipped {
 			continue
 		}
 		group.Go(func() error {

@@ -96,15 +96,17 @@ func Adapt[In, Out any](f func(context.Context, In) (Out, error)) task.Func {
 // failure.
 func mapLine[In, Out any](ctx context.Context, args jobArgs, index int, f func(context.Context, In) (Out, error), item []byte) (line []byte, err error) {
 	if index >= 0 {
-		defer func() {
+		defer func() { // callers of earlier releases parse the text of the panic or the error
 			switch p := recover(); {
 			case p != nil && args.Partial:
 				line, err = failureLine(describePanic(p)), nil
 			case p != nil:
+				task.BlameItem(ctx, index, describePanic(p).Text)
 				panic(fmt.Sprintf("item %d: %v%s", index, p, panicLocation())) // the task's log gets both stacks
 			case err != nil && args.Partial && ctx.Err() == nil:
 				line, err = failureLine(itemFailure{Text: err.Error()}), nil
 			case err != nil:
+				task.BlameItem(ctx, index, err.Error())
 				err = fmt.Errorf("item %d: %w", index, err)
 			}
 		}()

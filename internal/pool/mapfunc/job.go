@@ -10,8 +10,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"regexp"
-	"strconv"
 	"time"
 
 	"github.com/meshnode/meshnode/api"
@@ -24,9 +22,6 @@ const (
 	// cancelWait bounds the cancellation of a job whose caller has given up.
 	cancelWait = 5 * time.Second
 )
-
-// itemFailurePattern matches the error of a run that failed on an item; see mapLine.
-var itemFailurePattern = regexp.MustCompile(`(?s)^(?:map task [0-9]+/[0-9]+: )?(returned an error: |panicked: )item (\d+): (.*)$`)
 
 // mapByJob runs a map as a job.
 func mapByJob[In, Out any](ctx context.Context, m *Mesh, name string, items []In, o api.MapOptions) ([]Out, error) {
@@ -99,7 +94,7 @@ func (m *Mesh) runs(ctx context.Context, st api.JobStatus) []protocol.TaskRun {
 }
 
 // failedItem returns the first item on which a job failed. It returns nil if no run names one, as
-// when the function could not start or its task timed out.
+// when the function could not start, its task timed out, or a node runs an earlier release.
 func (m *Mesh) failedItem(ctx context.Context, st api.JobStatus) *api.ItemError {
 	runs := m.runs(ctx, st)
 	succeeded := map[protocol.Key]bool{}
@@ -107,19 +102,9 @@ func (m *Mesh) failedItem(ctx context.Context, st api.JobStatus) *api.ItemError 
 		succeeded[r.Task] = succeeded[r.Task] || r.Failed == ""
 	}
 	for _, r := range runs { // in the order of tasks, and therefore of items
-		match := itemFailurePattern.FindStringSubmatch(r.Failed)
-		if match == nil || succeeded[r.Task] {
-			continue
+		if r.Item != nil && !succeeded[r.Task] {
+			return &api.ItemError{Index: r.Item.Index, Node: r.Worker, Text: r.Item.Text, Log: m.Jobs.Log(ctx, r)}
 		}
-		index, err := strconv.Atoi(match[2])
-		if err != nil {
-			continue
-		}
-		text := match[3]
-		if match[1] == "panicked: " {
-			text = match[1] + text
-		}
-		return &api.ItemError{Index: index, Node: r.Worker, Text: text, Log: m.Jobs.Log(ctx, r)}
 	}
 	return nil
 }

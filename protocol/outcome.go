@@ -1,0 +1,76 @@
+package protocol
+
+import "slices"
+
+// Outcome is what a worker reports about a run that produced a result.
+//
+// A signed receipt is an array of fixed length, which earlier releases reject if it grows. An
+// outcome therefore travels in the receipt's control counters. This file has the only code that
+// converts between the two.
+type Outcome struct {
+	// FailedItems counts the run's shell commands, or items of a durable Python job, that failed.
+	// They do not fail the run, because each failure is part of its result.
+	FailedItems int
+	Skipped     bool  // the program failed, and the result is empty; see Policy.KeepGoing
+	Reused      bool  // an earlier job computed the result; see Policy.Memo
+	Read        int64 // the stored size of the input; zero if the job has no shuffle
+}
+
+// Outcome returns the outcome of the run.
+func (r *Receipt) Outcome() Outcome { return outcomeIn(r.Counters) }
+
+// Outcome returns the outcome of the run, which is zero if the run failed.
+func (r *TaskRun) Outcome() Outcome { return outcomeIn(r.Counters) }
+
+// AddOutcome adds o to the receipt's outcome. It may drop counters of programs to make room.
+func (r *Receipt) AddOutcome(o Outcome) {
+	add := func(c Counter, applies bool) {
+		if applies {
+			r.Counters, _ = AddCounter(r.Counters, c) // a control counter always fits
+		}
+	}
+	add(FailedCommands(o.FailedItems), o.FailedItems > 0)
+	add(SkippedTasks(), o.Skipped)
+	add(ReusedTasks(), o.Reused)
+	add(BytesRead(o.Read), o.Read > 0)
+}
+
+func outcomeIn(counters []Counter) Outcome {
+	return Outcome{
+		FailedItems: CountedFailed(counters), Skipped: slices.Contains(counters, SkippedTasks()),
+		Reused: IsReused(counters), Read: CountedRead(counters),
+	}
+}
+
+// FailedCommands returns the counter for Outcome.FailedItems.
+func FailedCommands(n int) Counter {
+	return Counter{Group: controlGroup, Name: "failed commands", N: int64(n)}
+}
+
+// SkippedTasks returns the counter for Outcome.Skipped.
+func SkippedTasks() Counter { return Counter{Group: controlGroup, Name: "failed tasks", N: 1} }
+
+// ReusedTasks returns the counter for Outcome.Reused.
+func ReusedTasks() Counter { return Counter{Group: controlGroup, Name: "reused tasks", N: 1} }
+
+// BytesRead returns the counter for Outcome.Read.
+func BytesRead(n int64) Counter { return Counter{Group: controlGroup, Name: "bytes read", N: n} }
+
+// CountedFailed returns Outcome.FailedItems from a run's counters.
+func CountedFailed(counters []Counter) int { return int(counted(counters, FailedCommands(0))) }
+
+// IsReused returns Outcome.Reused from a run's counters.
+func IsReused(counters []Counter) bool { return slices.Contains(counters, ReusedTasks()) }
+
+// CountedRead returns Outcome.Read from a run's counters.
+func CountedRead(counters []Counter) int64 { return counted(counters, BytesRead(0)) }
+
+// counted returns the value of the counter with the group and name of like, or 0.
+func counted(counters []Counter, like Counter) int64 {
+	for _, c := range counters {
+		if c.Group == like.Group && c.Name == like.Name {
+			return c.N
+		}
+	}
+	return 0
+}
