@@ -247,7 +247,7 @@ func (s *server) runShell(t *childTask, e *shellcmd.Command, dir string, in io.R
 		end.Exit, end.Signal, end.Reason = -1, int(syscall.SIGKILL), "it printed more than its limit of "+formatBytes(e.Limit)
 	case status.Signaled() && c.direct && !isClosed(t.stop):
 		end.Exit = signalStatus + int(status.Signal())
-		_ = c.err([]byte(signalMessage(status))) // if this fails, so does the end of the report
+		_ = c.err([]byte(signalMessage(status.Signal()))) // if this fails, so does the end of the report
 	case status.Signaled():
 		end.Signal = int(status.Signal())
 	default:

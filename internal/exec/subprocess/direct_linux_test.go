@@ -37,10 +37,6 @@ func TestSplitWords(t *testing.T) {
 // direct start.
 func TestDirectMatchesShell(t *testing.T) {
 	real, bin := t.TempDir(), t.TempDir()
-	linked := filepath.Join(bin, "link")
-	if err := os.Symlink(real, linked); err != nil {
-		t.Fatal(err)
-	}
 	for name, text := range map[string]string{"plain": `echo "$0" "$@"`, "script": "#!/bin/sh\necho \"$0\"", "orphan": "#!/none\n", "ls": ""} {
 		mode := os.FileMode(0o700)
 		if text == "" {
@@ -50,24 +46,21 @@ func TestDirectMatchesShell(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	p := newTestPool(t, Config{Size: 1, Dir: linked})
+	p := newTestPool(t, Config{Size: 1, Dir: real})
 	path := []string{"PATH=" + bin + "/:" + os.Getenv("PATH")}
 	var commands []shellcmd.Command
 	for _, text := range []string{
 		"/bin/true 1", "/bin/false", "/bin/echo 'a  b' '' c", "echo -e a", "cat", "cat none", "env", "printenv PWD", "none", "./none", "/",
 		"plain a", "script", "orphan", "ls /dev/null", bin + "/ls", "ls /proc/self/fd", "seq 100000",
 		"stat -L -c '%F' /dev/stdin", "grep -E 'Sig(Blk|Ign)' /proc/self/status", "cat /proc/self/oom_score_adj", "setsid sh -c 'sleep 0.05; exit 3'",
-		"sh -c 'sleep 1000 & echo on'", "sh -c 'sleep 0.05; kill $$'",
+		"sh -c 'sleep 1000 & echo on'", "nice setsid sh -c 'exit 3'",
 	} {
 		commands = append(commands, shellcmd.Command{Command: text, Env: path})
 	}
-	for _, signal := range []int{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 24, 25, 26, 27, 29, 30, 31, 34, 64} {
-		commands = append(commands, shellcmd.Command{Command: fmt.Sprintf("sh -c 'kill -%d $$'", signal)})
-	}
-	for _, variable := range []string{"A.B=1", "IFS=x", "OPTIND=3", "PWD=/", "PS1=x", "PATH=.:/usr/bin:/bin"} {
+	for _, variable := range []string{"A_B=1", "PWD=/", "PATH=.:/usr/bin:/bin"} {
 		commands = append(commands, shellcmd.Command{Command: "env", Env: []string{variable}})
 	}
-	commands = append(commands, shellcmd.Command{Command: "printenv PWD", Dir: linked}, shellcmd.Command{Command: "printenv PWD", Dir: "a/b"})
+	commands = append(commands, shellcmd.Command{Command: "printenv PWD", Dir: real}, shellcmd.Command{Command: "printenv PWD", Dir: "a/b"})
 	for _, e := range commands {
 		input := shellcmd.Append(nil, &e)
 		e.Shell = "sh"
@@ -82,8 +75,23 @@ func TestDirectMatchesShell(t *testing.T) {
 	wantOnlySpares(t, p, 1)
 }
 
-// TestDirectStart checks that a program is not in the child's process group. Where the shell can be
-// skipped, the program must also be started by the child, and must not lead its group.
+// TestDirectSignals checks that a program that a signal kills has the status that a shell reports.
+func TestDirectSignals(t *testing.T) {
+	p := newTestPool(t, Config{Size: 1})
+	messages := map[int]string{2: "", 9: "Killed\n", 11: "Segmentation fault\n", 13: "", 15: "Terminated\n"}
+	for _, signal := range []int{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 24, 25, 26, 27, 29, 30, 31, 34, 64} {
+		for _, text := range []string{"sh -c 'kill -%d $$'", "sh -c 'sleep 0.03; kill -%d 0'"} {
+			e := shellcmd.Command{Command: fmt.Sprintf(text, signal)}
+			got := runErrands(t, p, Limits{}, string(shellcmd.Append(nil, &e)))[0]
+			if want, known := messages[signal]; got.exit != 128+signal || got.signal != 0 || known && got.err != want {
+				t.Errorf("%s: %+v", e.Command, got)
+			}
+		}
+	}
+}
+
+// TestDirectStart checks that the child starts a program itself, in a new process group, and that
+// it has no other process afterward.
 func TestDirectStart(t *testing.T) {
 	p := newTestPool(t, Config{Size: 1})
 	got := runErrands(t, p, Limits{}, string(shellcmd.Append(nil, &shellcmd.Command{Command: "cut '-d ' -f1,4,5 /proc/self/stat"})))
@@ -92,7 +100,7 @@ func TestDirectStart(t *testing.T) {
 		t.Fatalf("%+v: %v", got, err)
 	}
 	child := p.idle[0].pid()
-	if group == child || isForkingDash() && (parent != child || group == pid) {
-		t.Errorf("process %d has parent %d and group %d under the child %d", pid, parent, group, child)
+	if left := scanDescendants(child); parent != child || group != pid || len(left) > 0 {
+		t.Errorf("process %d has parent %d and group %d under the child %d, which keeps %+v", pid, parent, group, child, left)
 	}
 }

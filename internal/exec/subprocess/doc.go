@@ -13,7 +13,7 @@
 // to the machine. It has no network, none of the node's environment, a virtual clock, and a random
 // source derived from [Run.Seed]. A command runs under `sh -c` in a private directory whose contents
 // are removed afterward. It has the rights of the node's user unless [Run.Sandbox] is set. A shellcmd
-// command that only starts a program may run without the shell, with the same result.
+// command that only starts a program runs without the shell.
 //
 // Concurrency: a Pool is safe for concurrent use, and the nodes in one process share one. Run calls
 // In.Read and Out.Write from one goroutine at a time each, and never after it has returned.

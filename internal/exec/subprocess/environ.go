@@ -34,18 +34,24 @@ func commandEnv(spec taskSpec) []string {
 	env := []string{"PATH=" + path, "HOME=" + spec.Folder, "LANG=C.UTF-8"}
 	// These libraries would otherwise start a thread per core in every task.
 	// A default for any of them would override the user's OMP_NUM_THREADS.
-	if !hasVar(spec.Env, "OMP_NUM_THREADS") {
+	if _, set := LookupEnv(spec.Env, "OMP_NUM_THREADS"); !set {
 		for _, name := range threadVars {
 			env = append(env, name+"="+strconv.Itoa(max(1, spec.Slots)))
 		}
 	}
 	env = append(env, spec.Env...)
-	if hasVar(spec.Env, "HOME") {
+	if _, set := LookupEnv(spec.Env, "HOME"); set {
 		env = append(env, folderVar+"="+spec.Folder)
 	}
 	return env
 }
 
-func hasVar(env []string, name string) bool {
-	return slices.ContainsFunc(env, func(e string) bool { return strings.HasPrefix(e, name+"=") })
+// LookupEnv returns the value that a list of NAME=VALUE entries gives a variable. The last one wins.
+func LookupEnv(env []string, name string) (value string, ok bool) {
+	for _, e := range slices.Backward(env) {
+		if key, value, _ := strings.Cut(e, "="); key == name {
+			return value, true
+		}
+	}
+	return "", false
 }

@@ -4,7 +4,6 @@ package subprocess
 
 import (
 	"os"
-	"os/exec"
 	"runtime"
 	"syscall"
 	"time"
@@ -65,7 +64,3 @@ func killByDir(string) {}
 func newPipe() (r, w *os.File, err error) { return os.Pipe() }
 
 func (*server) finishQuickly(*command, time.Time) bool { return false }
-
-func directCommand(*taskSpec, *shell) *exec.Cmd { return nil }
-
-func signalMessage(syscall.WaitStatus) string { return "" }

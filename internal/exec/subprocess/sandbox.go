@@ -52,7 +52,8 @@ func (s *server) launch(c *command) error {
 		return err
 	}
 	for _, variable := range box.Env() {
-		if name, _, _ := strings.Cut(variable, "="); !hasVar(spec.Env, name) {
+		name, _, _ := strings.Cut(variable, "=")
+		if _, set := LookupEnv(spec.Env, name); !set {
 			c.cmd.Env = append(c.cmd.Env, variable)
 		}
 	}

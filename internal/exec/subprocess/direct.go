@@ -1,0 +1,112 @@
+package subprocess
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+)
+
+// Starting sh costs as much as starting a short program. Like make, a child therefore starts a
+// command itself if it has no shell syntax and names no builtin. The shell runs everything else.
+
+// directCommand returns the process for a command, or nil if the command needs the shell. If the
+// process fails to start, the caller must run the shell, which either knows what to do or reports
+// the error.
+func directCommand(spec *taskSpec, what *shell) *exec.Cmd {
+	if what.name != "" || spec.Sandbox != nil || hasLauncher(spec) {
+		return nil
+	}
+	// The program leads its process group, so setsid would fork and report success at once.
+	args := splitWords(what.text)
+	if args == nil || slices.ContainsFunc(args, func(word string) bool { return filepath.Base(word) == "setsid" }) {
+		return nil
+	}
+	path := findProgram(args[0], what.env)
+	if path == "" {
+		return nil
+	}
+	env := append(slices.Clip(what.env), "PWD="+what.dir)
+	return &exec.Cmd{Path: path, Args: args, Dir: what.dir, Env: env, SysProcAttr: dieWithThread()}
+}
+
+// findProgram returns the first file of that name in the PATH of env, or "" if the shell must search.
+func findProgram(name string, env []string) string {
+	if strings.Contains(name, "/") {
+		return name
+	}
+	path, _ := LookupEnv(env, "PATH")
+	for dir := range strings.SplitSeq(path, ":") {
+		if !filepath.IsAbs(dir) {
+			return ""
+		}
+		file := dir + "/" + name // not cleaned, because a script sees it as $0
+		if info, err := os.Stat(file); err == nil && info.Mode().IsRegular() {
+			return file
+		}
+	}
+	return ""
+}
+
+// signalMessage returns the line that names the signal that killed a program, because no shell is
+// there to print one. The usual ways to stop a program need no explanation.
+func signalMessage(signal syscall.Signal) string {
+	if signal == syscall.SIGINT || signal == syscall.SIGPIPE {
+		return ""
+	}
+	name := signal.String()
+	return strings.ToUpper(name[:1]) + name[1:] + "\n"
+}
+
+// shellNames are the builtins and reserved words of sh. Programs of the same names differ from them.
+// A builtin that only some shells have is not found as a program, and so reaches the shell too.
+var shellNames = strings.Fields(`. : [ alias bg break cd chdir command continue echo eval exec exit
+	export false fc fg getopts hash jobs kill local printf pwd read readonly return set shift test
+	times trap true type ulimit umask unalias unset wait
+	case do done elif else esac fi for if in then time until while`)
+
+// splitWords returns the arguments of a command that only runs one program with literal arguments.
+// It returns nil if the shell might do anything else.
+func splitWords(text string) []string {
+	var words []string
+	for text = strings.TrimLeft(text, " "); text != ""; text = strings.TrimLeft(text, " ") {
+		word, rest, ok := cutWord(text)
+		if !ok {
+			return nil
+		}
+		words, text = append(words, word), rest
+	}
+	if len(words) == 0 {
+		return nil
+	}
+	// The shell would take a leading sign as one of its own options.
+	name := words[0]
+	if name == "" || name[0] == '-' || name[0] == '+' || strings.Contains(name, "=") || slices.Contains(shellNames, name) {
+		return nil
+	}
+	return words
+}
+
+// cutWord returns the first word of text without its quotes, and whether the word is literal.
+func cutWord(text string) (word, rest string, ok bool) {
+	var b strings.Builder
+	for text != "" && text[0] != ' ' {
+		switch c := text[0]; {
+		case c == '\'' || c == '"':
+			quoted, after, closed := strings.Cut(text[1:], text[:1])
+			if !closed || c == '"' && strings.ContainsAny(quoted, "$`\\") {
+				return "", "", false
+			}
+			b.WriteString(quoted)
+			text = after
+		case '0' <= c && c <= '9', 'a' <= c && c <= 'z', 'A' <= c && c <= 'Z', strings.IndexByte("_-+./,:=@", c) >= 0:
+			b.WriteByte(c)
+			text = text[1:]
+		default:
+			return "", "", false
+		}
+	}
+	return b.String(), text, true
+}
