@@ -2,8 +2,8 @@
 //
 //	go run ./bench SUITE [flags]
 //
-// Each suite is a package under internal/suite, and starts its nodes with internal/cluster. The Go
-// packages beside internal only keep released commands and import paths working. See
+// Package internal/suite is the harness, and each suite is a table of cases in a package below it. The
+// Go packages beside internal only keep released commands and import paths working. See
 // docs/benchmarks.md for results.
 package main
 
@@ -13,15 +13,9 @@ import (
 	"os"
 
 	"github.com/meshnode/meshnode/bench/internal/suite/assign"
-	"github.com/meshnode/meshnode/bench/internal/suite/calls"
-	"github.com/meshnode/meshnode/bench/internal/suite/durable"
-	"github.com/meshnode/meshnode/bench/internal/suite/flow"
-	"github.com/meshnode/meshnode/bench/internal/suite/iterate"
 	"github.com/meshnode/meshnode/bench/internal/suite/kill"
 	"github.com/meshnode/meshnode/bench/internal/suite/mesh"
-	"github.com/meshnode/meshnode/bench/internal/suite/move"
 	"github.com/meshnode/meshnode/bench/internal/suite/race"
-	"github.com/meshnode/meshnode/bench/internal/suite/sandbox"
 	"github.com/meshnode/meshnode/node"
 )
 
@@ -29,16 +23,10 @@ var suites = []struct {
 	name, summary string
 	main          func(args []string)
 }{
-	{"race", "commands, pools, sorts and files against the strongest rivals", race.Main},
+	{"race", "commands, pools, dataflows and transfers against the strongest rivals", race.Main},
 	{"kill", "what node failures cost a running job", kill.Main},
 	{"mesh", "mesh formation, idle cost and failure detection", mesh.Main},
 	{"assign", "scheduling efficiency and the overhead of tiny tasks", assign.Main},
-	{"flow", "word count and sort against GNU tools, Dask and Spark", flow.Main},
-	{"iterate", "PageRank and k-means against sequential programs", iterate.Main},
-	{"move", "data transfer against Bitswap, rsync and Kubo", move.Main},
-	{"calls", "latency and throughput of pool calls", calls.Main},
-	{"sandbox", "what the sandbox adds to a command and a pool call", sandbox.Main},
-	{"durable", "throughput of a durable Python job", durable.Main},
 }
 
 func main() {
@@ -54,6 +42,10 @@ func main() {
 			return
 		}
 	}
+	if main := race.Former(name); main != nil {
+		main(os.Args[2:])
+		return
+	}
 	switch name {
 	case "help", "-h", "-help", "--help":
 		usage(os.Stdout)
@@ -68,5 +60,6 @@ func usage(w io.Writer) {
 	for _, s := range suites {
 		fmt.Fprintf(w, "  %-8s %s\n", s.name, s.summary)
 	}
-	fmt.Fprint(w, "\nRun \"go run ./bench SUITE --help\" for a suite's cases and flags.\n")
+	fmt.Fprint(w, "\nThe suites calls, durable, flow, iterate, move and sandbox run some cases of race.\n")
+	fmt.Fprint(w, "Run \"go run ./bench SUITE --help\" for a suite's cases and flags.\n")
 }

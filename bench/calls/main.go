@@ -4,7 +4,7 @@ package main
 import (
 	"os"
 
-	"github.com/meshnode/meshnode/bench/internal/suite/calls"
+	"github.com/meshnode/meshnode/bench/internal/suite/race"
 )
 
-func main() { calls.Main(os.Args[1:]) }
+func main() { race.Former("calls")(os.Args[1:]) }

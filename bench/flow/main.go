@@ -4,7 +4,7 @@ package main
 import (
 	"os"
 
-	"github.com/meshnode/meshnode/bench/internal/suite/flow"
+	"github.com/meshnode/meshnode/bench/internal/suite/race"
 )
 
-func main() { flow.Main(os.Args[1:]) }
+func main() { race.Former("flow")(os.Args[1:]) }

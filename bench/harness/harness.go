@@ -34,7 +34,7 @@ func Parse(f *flag.FlagSet, usage string, args []string, stderr io.Writer) error
 
 // Folder creates a temporary directory, which done removes unless keep is set.
 func Folder(name string, keep bool, stderr io.Writer) (dir string, done func(), err error) {
-	return runner.TempDir(name, keep, stderr)
+	return runner.TempDir("", name, keep, stderr)
 }
 
 // PrintJSON prints v as indented JSON.

@@ -4,7 +4,7 @@ package main
 import (
 	"os"
 
-	"github.com/meshnode/meshnode/bench/internal/suite/iterate"
+	"github.com/meshnode/meshnode/bench/internal/suite/race"
 )
 
-func main() { iterate.Main(os.Args[1:]) }
+func main() { race.Former("iterate")(os.Args[1:]) }

@@ -4,7 +4,7 @@ package main
 import (
 	"os"
 
-	"github.com/meshnode/meshnode/bench/internal/suite/move"
+	"github.com/meshnode/meshnode/bench/internal/suite/race"
 )
 
-func main() { move.Main(os.Args[1:]) }
+func main() { race.Former("move")(os.Args[1:]) }

@@ -1,10 +1,7 @@
-"""Count words or sort records with Dask, on request.
+"""Runs one workload of the flow- cases of "bench race" in Dask, and prints the seconds that it took.
 
-    python3 dask_rival.py CASE INPUT OUT WORKERS
-
-Starts a cluster of WORKERS single-threaded processes on loopback and prints "ready".
-For each line of standard input, it runs the workload, writes the result to OUT and
-prints the seconds it took.
+Usage: dask_rival.py words|records. It starts $WORKERS single-threaded processes on loopback,
+and runs the workload $WARMUP times before the run that counts.
 """
 import collections
 import os
@@ -75,14 +72,13 @@ def records(path, out):
 
 
 def main():
-    case, path, out, workers = sys.argv[1:]
-    work = records if case in ("sort", "skew") else words
+    path, out, workers = os.environ["IN"], os.environ["OUT"], os.environ["WORKERS"]
+    work = {"words": words, "records": records}[sys.argv[1]]
     with LocalCluster(n_workers=int(workers), threads_per_worker=1, host="127.0.0.1", dashboard_address=None) as cluster, Client(cluster):
-        print("ready", flush=True)
-        for _ in sys.stdin:
+        for _ in range(int(os.environ["WARMUP"]) + 1):
             began = time.monotonic()
             work(path, out)
-            print(time.monotonic() - began, flush=True)
+        print(time.monotonic() - began)
 
 
 if __name__ == "__main__":

@@ -1,10 +1,7 @@
-"""Count words or sort records with Spark, on request.
+"""Runs one workload of the flow- cases of "bench race" in Spark, and prints the seconds that it took.
 
-    python3 spark_rival.py CASE INPUT OUT WORKERS
-
-Starts a standalone master and WORKERS single-core workers on loopback and prints "ready".
-For each line of standard input, it runs the workload, writes the result to OUT and
-prints the seconds it took. It uses data frames, so the work runs in the JVM, not in Python.
+Usage: spark_rival.py words|records. It starts a standalone master and $WORKERS single-core workers on loopback,
+and runs the workload $WARMUP times before the run that counts. Data frames keep the work in the JVM.
 """
 import glob
 import os
@@ -51,8 +48,8 @@ def run(spark, work, path, out):
 
 
 def main():
-    case, path, out, workers = sys.argv[1:]
-    work = records if case in ("sort", "skew") else words
+    path, out, workers = os.environ["IN"], os.environ["OUT"], os.environ["WORKERS"]
+    work = {"words": words, "records": records}[sys.argv[1]]
     log = out + ".spark"
     os.makedirs(log, exist_ok=True)
     master = f"spark://127.0.0.1:{PORT}"
@@ -68,11 +65,10 @@ def main():
         )
         spark.sparkContext.setLogLevel("ERROR")
         spark.range(1000).repartition(int(workers)).count()  # wait for the executors
-        print("ready", flush=True)
-        for _ in sys.stdin:
+        for _ in range(int(os.environ["WARMUP"]) + 1):
             began = time.monotonic()
             run(spark, work, path, out)
-            print(time.monotonic() - began, flush=True)
+        print(time.monotonic() - began)
         spark.stop()
     finally:
         for process in started:

@@ -3,7 +3,7 @@
 // A node runs in one of three ways:
 //   - as a process of a meshnode binary ([Config.Bin]), on loopback or in a network namespace;
 //   - as a copy of the benchmark program ([Config.Program]), if it needs Go functions;
-//   - inside this process ([StartTestnet], [Cluster.Embed], and the first node of a Program).
+//   - inside this process ([Config.Testnet], and the first node of a Program).
 //
 // A Cluster is not safe for concurrent use, but its members' clients are.
 package cluster
@@ -33,7 +33,7 @@ const (
 	startPerNode = time.Second
 )
 
-// Config describes a mesh of processes. It needs Nodes, Dir, and either Bin or Program.
+// Config describes a mesh. It needs Nodes, Dir, and one of Bin, Program and Testnet.
 type Config struct {
 	Nodes int    // initial number of nodes
 	Slots int    // slots per node; the default is 1
@@ -44,6 +44,10 @@ type Config struct {
 	// Program replaces Bin. The first node then runs in this process and the others in copies of
 	// it. The remaining fields do not apply.
 	Program *Program
+	// Testnet replaces Bin. All nodes then run in this process, and the remaining fields do not apply.
+	Testnet *testnet.Config
+	// Others are those of the Nodes that differ from the Testnet's, which are all alike.
+	Others []node.Config
 
 	Pinned  bool     // run node i on core i only, with taskset
 	Flags   []string // further flags of meshnode start
@@ -79,22 +83,33 @@ func (c Config) withDefaults() Config {
 type Cluster struct {
 	Network Network
 	Members []*Member    // the nodes in other processes, including killed ones
-	Testnet *testnet.Net // nil unless StartTestnet created the cluster
+	Testnet *testnet.Net // nil unless Config.Testnet is set
 
 	cfg      Config
 	embedded []*node.Node // in-process nodes outside the testnet
 	kills    int          // calls of KillNext
 }
 
+// Command is the import path of the meshnode command.
+const Command = "github.com/meshnode/meshnode/cmd/meshnode"
+
 // Build compiles this tree's meshnode binary into dir and returns its path.
 func Build(ctx context.Context, dir string) (string, error) {
 	bin := filepath.Join(dir, "meshnode")
-	cmd := exec.CommandContext(ctx, "go", "build", "-o", bin, "github.com/meshnode/meshnode/cmd/meshnode")
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("building meshnode (run this inside the repository, or pass --bin): %w\n%s", err, out)
+	if err := Compile(ctx, Command, bin); err != nil {
+		return "", err
 	}
 	return bin, nil
+}
+
+// Compile compiles a Go package or file to the program at path.
+func Compile(ctx context.Context, source, path string) error {
+	cmd := exec.CommandContext(ctx, "go", "build", "-o", path, source)
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("building %s (run this from the repository root): %w\n%s", source, err, out)
+	}
+	return nil
 }
 
 // Start starts the nodes and waits until each considers all others alive. The caller must close
@@ -118,6 +133,9 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 	if c.Network, err = newNetwork(c.cfg); err != nil {
 		return err
 	}
+	if c.cfg.Testnet != nil {
+		return c.startTestnet(ctx)
+	}
 	var founder *Member // nil if the founder runs in this process
 	if p := c.cfg.Program; p != nil {
 		err = c.Embed(ctx, p.config(filepath.Join(c.cfg.Dir, "local"), "", c.cfg.Slots))
@@ -137,6 +155,21 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 			continue
 		}
 		if err := m.Connect(ctx); err != nil {
+			return err
+		}
+	}
+	return c.AwaitMesh(ctx)
+}
+
+func (c *Cluster) startTestnet(ctx context.Context) (err error) {
+	cfg := *c.cfg.Testnet
+	cfg.Nodes, cfg.Slots, cfg.Dir = c.cfg.Nodes-len(c.cfg.Others), c.cfg.Slots, c.cfg.Dir
+	if c.Testnet, err = testnet.Start(ctx, cfg); err != nil || len(c.cfg.Others) == 0 {
+		return err
+	}
+	for _, other := range c.cfg.Others {
+		other.Dir, other.Testing = filepath.Join(c.cfg.Dir, other.Name), true
+		if err := c.Embed(ctx, other); err != nil {
 			return err
 		}
 	}
@@ -224,6 +257,18 @@ type JobClient interface {
 	Submit(ctx context.Context, spec node.JobSpec, report node.Progress) (protocol.CID, error)
 	Wait(ctx context.Context, job protocol.CID, report func(node.JobStatus)) (node.JobStatus, error)
 	Result(ctx context.Context, job protocol.CID, w io.Writer) (provisional bool, err error)
+}
+
+// AwaitFinal waits for a job to end, and fails unless it is final. report may be nil.
+func AwaitFinal(ctx context.Context, c JobClient, job protocol.CID, report func(node.JobStatus)) (node.JobStatus, error) {
+	st, err := c.Wait(ctx, job, report)
+	if err != nil {
+		return st, fmt.Errorf("waiting for job %s: %w", job, err)
+	}
+	if st.State != protocol.StateFinal {
+		return st, fmt.Errorf("job %s ended %s: %s", job, st.State, st.Error)
+	}
+	return st, nil
 }
 
 // Founder returns a client of the node that founded the mesh.

@@ -151,10 +151,21 @@ func Poll(ctx context.Context, try func() error) error {
 		if err == nil || errors.As(err, &ended) {
 			return err
 		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("%w: %w", context.Cause(ctx), err)
-		case <-time.After(PollInterval):
+		if cause := Sleep(ctx, PollInterval); cause != nil {
+			return fmt.Errorf("%w: %w", cause, err)
 		}
+	}
+}
+
+// Sleep waits for d, and fails if ctx is canceled first.
+func Sleep(ctx context.Context, d time.Duration) error {
+	if d <= 0 {
+		return context.Cause(ctx)
+	}
+	select {
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case <-time.After(d):
+		return nil
 	}
 }

@@ -3,6 +3,7 @@
 package runner
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -11,6 +12,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -94,10 +96,16 @@ func Select[C any](list string, all []C, name func(C) string) ([]C, error) {
 	return selected, nil
 }
 
-// TempDir creates a temporary directory, which cleanup removes. If keep is set, TempDir prints the
-// path and cleanup does nothing.
-func TempDir(name string, keep bool, stderr io.Writer) (dir string, cleanup func(), err error) {
-	if dir, err = os.MkdirTemp("", name+"-"); err != nil {
+// TempDir creates a directory in parent, or else in the temporary directory. cleanup removes it, unless
+// keep is set, in which case TempDir prints its path.
+func TempDir(parent, name string, keep bool, stderr io.Writer) (dir string, cleanup func(), err error) {
+	if parent, err = filepath.Abs(cmp.Or(parent, os.TempDir())); err == nil {
+		err = os.MkdirAll(parent, 0o700)
+	}
+	if err == nil {
+		dir, err = os.MkdirTemp(parent, name+"-")
+	}
+	if err != nil {
 		return "", nil, fmt.Errorf("creating a directory: %w", err)
 	}
 	if keep {

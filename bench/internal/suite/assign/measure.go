@@ -14,7 +14,7 @@ import (
 
 // measure runs all cases in turn, first for warm-up and then --repeats times.
 func measure(ctx context.Context, o options, stderr io.Writer) (results []result, err error) {
-	dir, cleanup, err := runner.TempDir("assign", false, stderr)
+	dir, cleanup, err := runner.TempDir("", "assign", false, stderr)
 	if err != nil {
 		return nil, err
 	}

@@ -171,7 +171,7 @@ func (o *options) validate() error {
 
 // measure runs the selected cases --repeats times.
 func measure(ctx context.Context, o options, stderr io.Writer) ([]result, error) {
-	dir, done, err := runner.TempDir("kill", o.keep, stderr)
+	dir, done, err := runner.TempDir("", "kill", o.keep, stderr)
 	if err != nil {
 		return nil, err
 	}

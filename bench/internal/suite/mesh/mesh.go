@@ -141,7 +141,7 @@ func (o *options) validate(stderr io.Writer) error {
 
 // measure runs the selected cases in turn, --repeats times.
 func measure(ctx context.Context, o options, stderr io.Writer) ([]result, error) {
-	dir, done, err := runner.TempDir("mesh", o.keep, stderr)
+	dir, done, err := runner.TempDir("", "mesh", o.keep, stderr)
 	if err != nil {
 		return nil, err
 	}

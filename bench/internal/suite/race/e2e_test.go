@@ -3,13 +3,49 @@
 package race
 
 import (
-	"io"
-	"os"
+	"maps"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/meshnode/meshnode/bench/internal/cluster"
+	"github.com/meshnode/meshnode/bench/internal/suite"
+	"github.com/meshnode/meshnode/bench/internal/suite/suitetest"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
+	"github.com/meshnode/meshnode/node"
 )
+
+func TestMain(m *testing.M) {
+	node.ServeChild()
+	program().Serve()
+	m.Run()
+}
+
+// TestFormerSuites runs small races under their former names, and checks the released fields of --json.
+func TestFormerSuites(t *testing.T) {
+	t.Chdir("../../../..")
+	for _, c := range []struct {
+		suite, flags, fields string
+		results              int
+	}{
+		{"calls", "--processes 2 --scale 0.01", "aim case met unit value", 4},
+		{"iterate", "--processes 2 --scale 0.001", "bytes case killed mesh off ratio runs sequential tasks", 2},
+		{"move", "--cases one,many --size 3MiB --nodes 2", "case figures trial", 2},
+		{"flow", "--cases skew --records 1000 --nodes 2" + suitetest.Bin(),
+			"by_hand bytes case held held_ratio peak_resident processor processor_by_hand ratio stored stored_ratio whole", 1},
+	} {
+		results := suitetest.JSON[[]object](t, formerSuite(c.suite), c.flags)
+		if len(results) != c.results {
+			t.Errorf("%s: %d results, want %d", c.suite, len(results), c.results)
+		}
+		for _, r := range results {
+			maps.DeleteFunc(r, func(_ string, value any) bool { return value == nil })
+			if got := strings.Join(slices.Sorted(maps.Keys(r)), " "); got != c.fields {
+				t.Errorf("%s: the fields are %s, want %s", c.suite, got, c.fields)
+			}
+		}
+	}
+}
 
 func TestLinkLimitsTheSubmitter(t *testing.T) {
 	needs.Tools(t, "tc")
@@ -18,19 +54,13 @@ func TestLinkLimitsTheSubmitter(t *testing.T) {
 	}
 	t.Chdir("../../../..")
 	const bytesPerSecond = 8e6 / 8
-	o, err := parse([]string{"--link", "8mbit", "--cases", "sort", "--scale", "0.1", "--warmup", "0", "--repeats", "1", "--bin", os.Getenv("MESHNODE_BIN")}, io.Discard)
-	if err != nil {
-		t.Fatal(err)
-	}
-	trials, err := measure(t.Context(), o, io.Discard)
-	if err != nil {
-		t.Fatal(err)
-	}
+	s, _ := newSuite("race", "", 0, 1)
+	results := suitetest.JSON[[]suite.Trial](t, s, "--link 8mbit --cases sort --scale 0.1"+suitetest.Bin())
 	// A final job has copies of its result on other nodes, and the result is as large as the input.
-	got := trials[0]
-	size := float64(got.InputBytes)
-	if got.Sent[meshName] < 0.9*size || got.Final[meshName] < 0.9*size/bytesPerSecond || got.Sent[oneNodeName] != 0 {
-		t.Errorf("the result did not cross a slow link: %+v", got)
+	got := &results[0]
+	seconds := got.Value(meshName, input) * mib / bytesPerSecond
+	if got.Value(meshName, sent) < 0.9 || got.Value(meshName, "Final") < 0.9*seconds || got.Value(oneNodeName, sent) != 0 {
+		t.Error("the result did not cross a slow link")
 	}
 	if left, err := cluster.Leftovers(); err != nil || len(left) > 0 {
 		t.Errorf("namespaces are left behind: %v, %v", left, err)

@@ -3,9 +3,12 @@ package race
 import (
 	"bufio"
 	"bytes"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"hash/maphash"
+	"io"
+	"io/fs"
 	"math"
 	"math/rand/v2"
 	"os"
@@ -18,17 +21,89 @@ import (
 // check returns an error unless the file or directory at path is the right answer.
 type check func(path string) error
 
-// writeFile creates a file of the chunks that next appends, until next returns nil.
-func writeFile(path string, next func(buf []byte) []byte) error {
+// stream returns the writer of an input file whose answer the entrants check themselves.
+func stream(write func(w io.Writer, size int, seed uint64) error) func(string, int, uint64) (check, error) {
+	return func(path string, size int, seed uint64) (check, error) {
+		return func(string) error { return nil }, create(path, func(w io.Writer) error { return write(w, size, seed) })
+	}
+}
+
+func create(path string, write func(io.Writer) error) error {
 	f, err := os.Create(path)
 	if err != nil {
 		return err
 	}
-	w := bufio.NewWriterSize(f, 1<<20)
-	for buf := next(nil); buf != nil; buf = next(buf[:0]) {
-		_, _ = w.Write(buf) // Flush reports the error
+	w := bufio.NewWriterSize(f, mib)
+	return errors.Join(write(w), w.Flush(), f.Close())
+}
+
+// writeFile creates a file of the chunks that next appends to an empty buffer. It ends after n chunks,
+// or when next returns nil.
+func writeFile(path string, n int, next func(buf []byte, i int) []byte) error {
+	return create(path, func(w io.Writer) (err error) {
+		buf := []byte{}
+		for i := 0; i < n && buf != nil && err == nil; i++ {
+			buf = next(buf[:0], i)
+			_, err = w.Write(buf)
+		}
+		return err
+	})
+}
+
+// writeNested writes a file and creates its directory.
+func writeNested(path string, data []byte) error {
+	return errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, data, 0o600))
+}
+
+// inputFile is a file of an input, and the number of bytes in the files before it.
+type inputFile struct {
+	path   string
+	offset int64
+}
+
+// listFiles returns the files at or below root, and their total size.
+func listFiles(root string) (files []inputFile, total int64, err error) {
+	err = filepath.Walk(root, func(path string, info fs.FileInfo, err error) error {
+		if err == nil && !info.IsDir() {
+			files, total = append(files, inputFile{path, total}), total+info.Size()
+		}
+		return err
+	})
+	return files, total, err
+}
+
+// sameAsFirst returns a check that every file equals the first one that it is given.
+func sameAsFirst() check {
+	var want []byte
+	return func(path string) error {
+		f, err := os.Open(path)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		hash := sha256.New()
+		if _, err = io.Copy(hash, f); want == nil {
+			want = hash.Sum(nil)
+		}
+		if err == nil && !bytes.Equal(hash.Sum(nil), want) {
+			err = errors.New("it differs from the expected bytes")
+		}
+		return err
 	}
-	return errors.Join(w.Flush(), f.Close())
+}
+
+func randomBytes(size int, seed uint64) io.Reader {
+	return io.LimitReader(rand.NewChaCha8(sha256.Sum256(strconv.AppendUint(nil, seed, 10))), int64(size))
+}
+
+// writeRandom writes random bytes. The answer is a copy.
+func writeRandom(path string, size int, seed uint64) (check, error) {
+	same := sameAsFirst()
+	err := create(path, func(w io.Writer) error {
+		_, err := io.Copy(w, randomBytes(size, seed))
+		return err
+	})
+	return same, errors.Join(err, same(path))
 }
 
 // eachLine calls do with each line of a file, without its newline.
@@ -69,13 +144,10 @@ func checkTotals(want map[string]int64, unit float64) check {
 	}
 }
 
-// writeWords writes lines of eight words, whose frequencies follow Zipf's law. The vocabulary is ten
-// times as large as the mapper's table.
-func writeWords(path string, mib int, seed uint64) (check, error) {
-	const distinct = 1_000_000
-	zipf := rand.NewZipf(rand.New(rand.NewPCG(seed, 1)), 1.1, 1, distinct-1)
-	counts, left := make([]int64, distinct), int64(mib)<<20
-	err := writeFile(path, func(line []byte) []byte {
+// writeZipfLines writes lines of eight words, whose frequencies follow Zipf's law. It returns their counts.
+func writeZipfLines(path string, left int64, distinct, seed uint64) ([]int64, error) {
+	zipf, counts := rand.NewZipf(rand.New(rand.NewPCG(seed, 1)), 1.1, 1, distinct-1), make([]int64, distinct)
+	return counts, writeFile(path, math.MaxInt, func(line []byte, _ int) []byte {
 		if left <= 0 {
 			return nil
 		}
@@ -88,6 +160,11 @@ func writeWords(path string, mib int, seed uint64) (check, error) {
 		left -= int64(len(line))
 		return line
 	})
+}
+
+// writeWords writes words from a vocabulary that is ten times as large as the mapper's table.
+func writeWords(path string, mib int, seed uint64) (check, error) {
+	counts, err := writeZipfLines(path, int64(mib)<<20, 1_000_000, seed)
 	want := map[string]int64{}
 	for word, n := range counts {
 		if n > 0 {
@@ -134,10 +211,7 @@ func writeCountedLines(path string, mib int, seed uint64) (check, error) {
 func writeLines(path string, n int, seed uint64, alphabet string) (check, error) {
 	rng, hashSeed := rand.NewPCG(seed, 2), maphash.MakeSeed()
 	var want uint64 // the sum of the lines' hashes, which does not depend on their order
-	err := writeFile(path, func(line []byte) []byte {
-		if n--; n < 0 {
-			return nil
-		}
+	err := writeFile(path, n, func(line []byte, _ int) []byte {
 		for bits := uint64(0); len(line) < lineBytes-1; bits >>= 8 {
 			if len(line)%8 == 0 {
 				bits = rng.Uint64()
@@ -166,17 +240,15 @@ func writeLines(path string, n int, seed uint64, alphabet string) (check, error)
 
 // writeSales writes a CSV file of five columns, with 10,000 cities and amounts in cents.
 func writeSales(path string, rows int, seed uint64) (check, error) {
-	rng, cents, row := rand.New(rand.NewPCG(seed, 3)), map[string]int64{}, -1
-	err := writeFile(path, func(line []byte) []byte {
-		switch row++; {
-		case row == 0:
+	rng, cents := rand.New(rand.NewPCG(seed, 3)), map[string]int64{}
+	err := writeFile(path, 1+rows, func(line []byte, row int) []byte {
+		if row == 0 {
 			return append(line, "id,day,city,product,amount\n"...)
-		case row > rows:
-			return nil
 		}
 		city, amount := "city"+strconv.Itoa(rng.IntN(10_000)), rng.Int64N(100_000)
 		cents[city] += amount
-		return fmt.Appendf(line, "%d,2024-%02d-%02d,%s,product%d,%d.%02d\n", row, 1+rng.IntN(12), 1+rng.IntN(28), city, rng.IntN(500), amount/100, amount%100)
+		return fmt.Appendf(line, "%d,2024-%02d-%02d,%s,product%d,%d.%02d\n",
+			row, 1+rng.IntN(12), 1+rng.IntN(28), city, rng.IntN(500), amount/100, amount%100)
 	})
 	return checkTotals(cents, 100), err
 }
@@ -185,12 +257,11 @@ func writeSales(path string, rows int, seed uint64) (check, error) {
 func writeFiles(root string, n int, seed uint64) (check, error) {
 	rng := rand.New(rand.NewPCG(seed, 4))
 	for i := range n {
-		dir := filepath.Join(root, strconv.Itoa(i/100))
 		data := make([]byte, 1+rng.IntN(8<<10))
 		for j := range data {
 			data[j] = byte('a' + rng.IntN(26))
 		}
-		if err := errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(filepath.Join(dir, strconv.Itoa(i)), data, 0o600)); err != nil {
+		if err := writeNested(filepath.Join(root, strconv.Itoa(i/100), strconv.Itoa(i)), data); err != nil {
 			return nil, err
 		}
 	}

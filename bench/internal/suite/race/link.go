@@ -23,20 +23,23 @@ func linkRaces(rate cluster.Rate) []race {
 	return []race{
 		{
 			name: "lines", workload: "wc -l of %d MiB", size: mib(32, 64, 256), input: writeCountedLines,
-			mesh: mesh(`"$MESHNODE" run --map 'exec:wc -l' --in "$IN" --out "$OUT"`),
+			ours: mesh(script(`"$MESHNODE" run --map 'exec:wc -l' --in "$IN" --out "$OUT"`)),
 		},
-		{name: "words", workload: "word count of %d MiB", size: mib(16, 64, 256), input: writeWords, mesh: mesh(wordsScript)},
+		{
+			name: "words", workload: "word count of %d MiB", size: mib(16, 64, 256), input: writeWords,
+			ours: mesh(script(wordsScript)),
+		},
 		{
 			name: "sort", workload: "sort of %d MiB of random bytes, in lines of 100", size: mib(16, 64, 256),
 			input: func(path string, mib int, seed uint64) (check, error) {
 				return writeLines(path, mib<<20/lineBytes, seed, anyBytes())
 			},
-			mesh: mesh(sortScript),
+			ours: mesh(script(sortScript)),
 		},
 		{
 			name: "mapper", workload: "a mapper that costs 50 ms of CPU per MiB, on %d MiB; always with --scaling",
 			size: mib(32, 64, 128), input: writeCountedLines, cpuBound: true,
-			mesh: mesh(`"$MESHNODE" run --file "$BIN/burn" --map exec:./burn --in "$IN" --out "$OUT"`),
+			ours: mesh(script(`"$MESHNODE" run --file "$BIN/burn" --map exec:./burn --in "$IN" --out "$OUT"`)),
 		},
 	}
 }

@@ -1,125 +1,179 @@
 // Package race times meshnode beside its strongest rivals, from the user's file to the user's file.
 //
-// The entrants of a race are shell scripts that take turns on the same input, in one goroutine.
+// Each workload is a row of a table. The entrants of a race take turns on the same input, in one
+// goroutine.
 package race
 
 import (
-	"context"
 	"errors"
-	"flag"
 	"fmt"
-	"io"
+	"log/slog"
+	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/meshnode/meshnode/bench/internal/cluster"
-	"github.com/meshnode/meshnode/bench/internal/runner"
+	"github.com/meshnode/meshnode/bench/internal/suite"
+	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/node/dataset"
 )
 
-const usageHead = `Time meshnode beside its strongest rivals, as a user times it.
+const usage = `Time meshnode beside its strongest rivals, as a user times it.
 
 Usage:
   go run ./bench race [flags]
 
 Run it from the repository root. --python must have the packages in bench/rivals/race.txt.
-Every trial gets a new input, and every answer is checked. Start-up is not timed.
-
-With --link, the submitter is behind a link of that rate, and the only rival is one node.
-This needs Linux, root, ip and tc.
+Every trial writes its input anew, and every answer is checked. Start-up is not timed.
+The cases after join run only if --cases names them.
 
 Columns:
-  Time        seconds until the command returns with its result on disk
-  Ratio       meshnode's time divided by this rival's in the same trial
-  Difference  meshnode's time minus this rival's
-  Final       seconds until the job is final; the next entrant starts only then
-  Sent        bytes that the submitter's node sends until then, per byte of input
-  Written     bytes that this node and the command write to disk, per byte of input
+  Time     seconds until the command returns with its result on disk
+  Ratio    meshnode's time divided by this rival's in the same trial
+  Excess   seconds by which meshnode exceeds the time that this rival's target allows
+  Held     the part of Time from the job's commit until its result is known
+  CPU      CPU seconds of the command, the nodes and their tasks; it depends less on other load
+  Final    seconds until the job is final; the next entrant starts only then
+  Sent     bytes that the submitter's node sends until then, per byte of input
+  Written  bytes that this node and the command write to disk, per byte of input
+  Peak     the largest resident set of a node since the case began
+
+With --link, the submitter is behind a link of that rate, and the only rival is one node.
+This needs Linux, root, ip and tc. Its cases are these, with smaller inputs below 1gbit:
 `
 
-// options holds the parsed flags.
+// options holds the flags beyond the common ones.
 type options struct {
-	races                  []race
-	bin, python, memory    string
-	nodes, warmup, repeats int
-	scale                  float64
-	link                   cluster.Rate
-	scaling, alone         bool
-	json, check, keep      bool
-}
-
-func usage() string {
-	var b strings.Builder
-	b.WriteString(usageHead)
-	list := func(title string, races []race) {
-		fmt.Fprintf(&b, "\n%s:\n", title)
-		for _, r := range races {
-			fmt.Fprintf(&b, "  %-9s %s\n", r.name, fmt.Sprintf(r.workload, r.size))
-		}
-	}
-	list("Cases", slices.Concat(races, daskRaces))
-	list("Cases of --link 1gbit (slower links get smaller inputs)", linkRaces(cluster.Gbit))
-	return b.String() + "\nFlags:\n"
-}
-
-func parse(args []string, stderr io.Writer) (o options, err error) {
-	f := flag.NewFlagSet("race", flag.ContinueOnError)
-	cases := f.String("cases", "", "comma-separated cases (default all)")
-	f.StringVar(&o.bin, "bin", "", "the meshnode binary (default: build it)")
-	f.StringVar(&o.python, "python", "python3", "the Python interpreter")
-	f.StringVar(&o.memory, "task-memory", "", "the --task-memory of each node")
-	f.IntVar(&o.nodes, "nodes", 0, "node processes of one slot, and workers of each rival (default 2, or 3 with --link unless pinned)")
-	f.Var(&o.link, "link", "put the submitter behind a link of this `rate`, such as 20mbit or 1gbit")
-	f.IntVar(&o.warmup, "warmup", 1, "trials to discard")
-	f.IntVar(&o.repeats, "repeats", 3, "trials of each case")
-	f.Float64Var(&o.scale, "scale", 1, "multiply the size of each input")
-	f.BoolVar(&o.scaling, "scaling", false, "pin each node to its own core, and make one pinned node the only rival (needs taskset)")
-	f.BoolVar(&o.alone, "alone", false, "run no rivals")
-	f.BoolVar(&o.json, "json", false, "print every trial as JSON")
-	f.BoolVar(&o.check, "check", false, "exit with status 1 if a target is missed")
-	f.BoolVar(&o.keep, "keep", false, "keep the nodes' directories and logs")
-	if err := runner.ParseFlags(f, usage(), args, stderr); err != nil {
-		return o, err
-	}
-	switch {
-	case o.nodes != 0 && o.nodes < 2 || o.repeats < 1 || o.warmup < 0 || o.scale <= 0:
-		return o, errors.New("--nodes must be at least 2, --repeats at least 1, --warmup at least 0, and --scale positive")
-	case o.scaling && o.alone:
-		return o, errors.New("--scaling and --alone cannot be combined")
-	}
-	all := slices.Concat(races, daskRaces)
-	if o.link > 0 {
-		all = linkRaces(o.link)
-	}
-	o.races, err = runner.Select(*cases, all, func(r race) string { return r.name })
-	return o, err
-}
-
-func measure(ctx context.Context, o options, stderr io.Writer) (all []trial, err error) {
-	if o.link > 0 {
-		if err := cluster.CheckNamespaces(); err != nil {
-			return nil, fmt.Errorf("--link needs network namespaces: %w", err)
-		}
-	}
-	dir, cleanup, err := runner.TempDir("race", o.keep, stderr)
-	if err != nil {
-		return nil, err
-	}
-	defer cleanup()
-	t, err := newTrack(ctx, o, dir)
-	if err != nil {
-		return nil, err
-	}
-	for _, r := range o.races {
-		trials, err := track{t.options.of(r), t.dir}.run(ctx, r, stderr)
-		if all = append(all, trials...); err != nil {
-			return all, fmt.Errorf("%s: %w", r.name, err)
-		}
-	}
-	return all, nil
+	python, source, taskMemory, sortMemory string
+	nodes, slots, copies, testnet          int
+	sizes                                  map[string]*int // by race, in place of its own
+	scale                                  float64
+	link                                   cluster.Rate
+	rivals                                 string
+	churn                                  time.Duration
+	scaling, alone, kill, combine          bool
 }
 
 // Main runs the suite with the given flags and exits.
 func Main(args []string) {
-	suite := runner.Suite[options, trial]{Name: "race", Parse: parse, Measure: measure, Report: report}
-	runner.Main(args, suite.Run)
+	program().Serve()
+	s, _ := newSuite("race", usage+suite.List((&options{link: cluster.Gbit}).cases(nil)), 1, 3)
+	s.Main(args)
+}
+
+// program returns the program of the nodes that run Go functions.
+func program() *cluster.Program {
+	funcs := dataset.Funcs()
+	funcs["identity"] = node.MapFunc(identity)
+	logger := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError}))
+	return &cluster.Program{Name: "race", Config: node.Config{Funcs: funcs, Logger: logger}}
+}
+
+func newSuite(name, usage string, warmup, repeats int) (*suite.Suite, *options) {
+	s, o := suite.New(name, usage, warmup, repeats), &options{sizes: map[string]*int{}}
+	s.Count(&o.nodes, "nodes", 0, 1, suite.Unlimited, "number of nodes (default: 2, 3 with --link, or as the case says)")
+	s.Count(&o.slots, "slots", 1, 1, suite.Unlimited, "slots of each node; a rival gets a worker for each slot of the mesh")
+	s.Float64Var(&o.scale, "scale", 1, "multiply the size of each input")
+	s.StringVar(&o.python, "python", "python3", "the Python interpreter")
+	s.StringVar(&o.source, "source", "python", "`directory` that contains the meshnode package; empty for the installed one")
+	s.StringVar(&o.taskMemory, "task-memory", "", "the --task-memory of each node")
+	s.Var(&o.link, "link", "put the submitter behind a link of this `rate`, such as 20mbit or 1gbit")
+	s.BoolVar(&o.scaling, "scaling", false, "pin each node to its own core, and make one pinned node the rival (needs taskset)")
+	s.BoolVar(&o.alone, "alone", false, "run no rivals, except those that compute the expected answer")
+	s.BoolVar(&o.kill, "kill", false, "kill a node when 40 % of the tasks are done, in the flow- and loop- cases")
+	s.StringVar(&o.rivals, "rivals", "", "further `rivals` of the flow- cases: "+strings.Join(flowRivals, ", "))
+	s.Count(&o.copies, "copies", 0, 0, suite.Unlimited, "copies of inputs and results in the flow- cases (default 3)")
+	s.BoolVar(&o.combine, "combine", true, "use the reducer as a combiner in the flow- cases; GNU parallel has none")
+	s.StringVar(&o.sortMemory, "memory", "512M", "buffer `size` of GNU sort in the flow- cases")
+	s.Count(&o.testnet, "testnet", 0, 0, suite.Unlimited, "run this many nodes in this process, in the loop- and go- cases")
+	s.Time(&o.churn, "churn", 0, 0, "`interval` at which a node of the testnet is killed and later restarted, in the loop- cases")
+	s.Plan, s.StopAtProblem, s.Validate, s.Document = suite.ByCase, true, o.validate, document
+	s.Cases = func() []suite.Case { return o.cases(&s.Options) }
+	return s, o
+}
+
+func (o *options) validate() error {
+	for _, name := range suite.Names(o.rivals) {
+		if !slices.Contains(flowRivals, name) {
+			return fmt.Errorf("unknown rival %q; the rivals are %s", name, strings.Join(flowRivals, ", "))
+		}
+	}
+	switch {
+	case o.scale <= 0:
+		return errors.New("--scale must be positive")
+	case o.scaling && o.alone:
+		return errors.New("--scaling and --alone cannot be combined")
+	case o.kill && (o.nodes == 1 || o.nodes == 2 || o.testnet > 0):
+		return errors.New("--kill needs at least 3 processes; with --testnet, use --churn instead")
+	case o.churn != 0 && (o.testnet < 8 || o.churn < time.Second):
+		return errors.New("--churn must be at least 1s and needs a --testnet of at least 8 nodes")
+	}
+	return nil
+}
+
+func allRaces() []race {
+	return slices.Concat(races, flowRaces(), loopRaces, partRaces, transferRaces())
+}
+
+// cases returns the races as cases of the harness.
+func (o *options) cases(common *suite.Options) (cases []suite.Case) {
+	all := allRaces()
+	if o.link > 0 {
+		all = linkRaces(o.link)
+	}
+	for i, r := range all {
+		if size := o.sizes[r.name]; size != nil {
+			r.size = *size
+		}
+		c := suite.Case{Name: r.name, About: fmt.Sprintf(r.workload, r.size), Optional: i >= len(races)}
+		if r.nodes > 0 {
+			c.About += fmt.Sprintf(" (--nodes %d)", r.nodes)
+		}
+		c.Unfit = func() error { return o.unfit(r, common.Bin) }
+		c.Run = func(t *suite.Trial) { newHeat(t, *o, r).run() }
+		cases = append(cases, c)
+	}
+	return cases
+}
+
+// unfit returns why a race cannot do what the flags ask.
+func (o *options) unfit(r race, bin string) error {
+	switch on := r.ours.on; {
+	case o.scaling && on != binary:
+		return errors.New("cannot run with --scaling")
+	case o.kill && !r.faults, o.churn > 0 && !r.faults:
+		return errors.New("cannot run with --kill or --churn")
+	case o.testnet > 0 && on != thisProgram:
+		return errors.New("cannot run with --testnet")
+	case bin != "" && on == thisProgram:
+		return errors.New("cannot run with --bin, because its tasks are Go functions")
+	}
+	return nil
+}
+
+// document returns the output of --json.
+func document(trials suite.Trials, _ []string) any {
+	type result struct {
+		Case    string             `json:"case"`
+		Seconds map[string]float64 `json:"seconds"`  // by entrant
+		PeakRSS int64              `json:"peak_rss"` // in bytes
+		Figures []*suite.Figure    `json:"figures"`
+	}
+	var results []result
+	for _, t := range trials {
+		r := result{t.Case, map[string]float64{}, inBytes(suite.Trials{t}, peak), t.Figures}
+		for _, f := range t.Figures {
+			if f.Name == elapsed {
+				r.Seconds[f.Of] = t.Value(f.Of, elapsed)
+			}
+		}
+		results = append(results, r)
+	}
+	return results
+}
+
+// inBytes returns the largest value of one of meshnode's figures in MiB.
+func inBytes(trials suite.Trials, name string) int64 {
+	return int64(trials.Largest(meshName, name) * mib)
 }

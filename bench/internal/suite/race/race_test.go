@@ -3,11 +3,15 @@ package race
 import (
 	"bytes"
 	"compress/flate"
-	"io"
+	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/meshnode/meshnode/bench/internal/suite"
+	"github.com/meshnode/meshnode/bench/internal/suite/suitetest"
 )
 
 func TestTargetsOfLinks(t *testing.T) {
@@ -24,22 +28,88 @@ func TestTargetsOfLinks(t *testing.T) {
 		{"1gbit", "mapper", 6, 10, false},
 		{"1Gbit", "mapper", 5.8, 10, true},
 	} {
-		o, err := parse([]string{"--link", c.link, "--cases", c.race, "--check"}, io.Discard)
-		if err != nil {
+		o := options{scale: 1}
+		if err := o.link.Set(c.link); err != nil {
 			t.Fatal(err)
 		}
-		var table strings.Builder
-		err = report(&table, o, []trial{{Case: c.race, Seconds: map[string]float64{meshName: c.mesh, oneNodeName: c.one}}})
-		if (err == nil) != c.met {
-			t.Errorf("%+v: %v\n%s", c, err, &table)
+		all := linkRaces(o.link)
+		h := newHeat(&suite.Trial{}, o, all[slices.IndexFunc(all, func(r race) bool { return r.name == c.race })])
+		h.AddOf(meshName, elapsed, "s", c.mesh)
+		h.AddOf(oneNodeName, elapsed, "s", c.one)
+		h.compare(h.entrants()[0])
+		if missed := suite.Missed(suite.Trials{h.Trial}); (len(missed) == 0) != c.met {
+			t.Errorf("%+v: missed %q", c, missed)
 		}
 	}
 }
 
-func TestBadRatesAreRefused(t *testing.T) {
+func TestUsageErrors(t *testing.T) {
 	for _, rate := range []string{"", "20", "0mbit", "-1gbit", "20mb", "99999999999gbit"} {
-		if _, err := parse([]string{"--link", rate}, io.Discard); err == nil {
-			t.Errorf("--link %q was accepted", rate)
+		s, _ := newSuite("race", "", 0, 1)
+		suitetest.Usage(t, s, "--link="+rate, 2, "is not a rate")
+	}
+	for _, c := range []struct{ suite, flags, want string }{
+		{"flow", "--cases frob", `unknown case "frob"`},
+		{"flow", "--rivals frob", `unknown rival "frob"`},
+		{"flow", "--kill --nodes 2", "at least 3"},
+		{"flow", "--records 0", "--records must be"},
+		{"iterate", "--churn 1s", "needs a --testnet"},
+		{"iterate", "--bin meshnode", "cannot run with --bin"},
+		{"calls", "--processes 0", "--processes must be"},
+		{"move", "--size 17GiB", "1 byte to 16 GiB"},
+		{"sandbox", "--kill", "cannot run with --kill"},
+	} {
+		suitetest.Usage(t, formerSuite(c.suite), c.flags, 2, c.want)
+	}
+}
+
+func TestReleasedFlagsExist(t *testing.T) {
+	for name, flags := range map[string]string{
+		"calls":   "processes slots calls items repeats json check",
+		"durable": "nodes slots items repeats bin python source json check",
+		"flow": "cases nodes slots warmup repeats records words memory kill rivals python copies held combine bin dir " +
+			"log-level keep json",
+		"iterate": "cases processes testnet slots pages points kill churn warmup repeats keep json",
+		"move":    "cases size nodes warmup repeats bin check keep json",
+		"sandbox": "bin python commands calls repeats json check",
+	} {
+		s := formerSuite(name)
+		for flag := range strings.FieldsSeq(flags) {
+			if s.Lookup(flag) == nil {
+				t.Errorf("%s has no --%s", name, flag)
+			}
+		}
+	}
+}
+
+// TestReferencesAlwaysRun checks that no flag removes the entrant on which a race's check depends.
+func TestReferencesAlwaysRun(t *testing.T) {
+	for _, r := range slices.Concat(flowRaces(), loopRaces) {
+		for _, o := range []options{{}, {alone: true}, {scaling: true}} {
+			if rivals := newHeat(&suite.Trial{}, o, r).entrants(); len(rivals) == 0 || !rivals[0].reference {
+				t.Errorf("%s has no reference with %+v", r.name, o)
+			}
+		}
+	}
+}
+
+// TestChecksRefuseWrongAnswers gives each check its race's input, with one byte more, as the answer.
+func TestChecksRefuseWrongAnswers(t *testing.T) {
+	for name, write := range map[string]func(string, int, uint64) (check, error){
+		"words": writeWords, "links": writeLinks, "sales": writeSales, "random": writeRandom, "records": records(40),
+	} {
+		path := filepath.Join(t.TempDir(), "in")
+		verify, err := write(path, 1, 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = verify(path) // the first answer may define the right one
+		data, err := os.ReadFile(path)
+		if err := errors.Join(err, os.WriteFile(path, append(data, 'x'), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		if verify(path) == nil {
+			t.Errorf("%s: a wrong answer passes", name)
 		}
 	}
 }

@@ -14,26 +14,12 @@ const (
 	rankShare  = 85 // percent
 )
 
-// rddRace returns a race of one PySpark program, in which only the imported module differs.
-func rddRace(program, workload string, size int, input func(string, int, uint64) (check, error)) race {
-	run := func(name, module string, target float64) entrant {
-		return entrant{name: name, script: `"$PYTHON" bench/rivals/rdd_race.py ` + module + " " + program, selfTimed: true, target: target}
-	}
-	return race{
-		name: "rdd-" + program, workload: workload, size: size, input: input,
-		mesh: run(meshName, "meshnode.spark", 0), rivals: []entrant{run("PySpark", "pyspark", 0.5)},
-	}
-}
-
 // writeLinks writes lines of two page numbers. A page has ten links on average, and low numbers are
 // the more common targets.
 func writeLinks(path string, n int, seed uint64) (check, error) {
 	rng, pages := rand.New(rand.NewPCG(seed, 5)), max(1, n/10)
 	links := map[int][]int{}
-	err := writeFile(path, func(line []byte) []byte {
-		if n--; n < 0 {
-			return nil
-		}
+	err := writeFile(path, n, func(line []byte, _ int) []byte {
 		from, to := rng.IntN(pages), rng.IntN(1+rng.IntN(pages))
 		links[from] = append(links[from], to)
 		return fmt.Appendf(line, "%d %d\n", from, to)

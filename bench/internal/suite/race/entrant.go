@@ -1,0 +1,141 @@
+package race
+
+import (
+	"bytes"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// race is a workload and the programs that compete on it.
+type race struct {
+	name     string
+	workload string // a description, with a verb for the size
+	size     int    // at --scale 1
+	nodes    int    // the default of --nodes, if it is not the usual one
+	// input writes a new input to a path, and returns the check of an answer. It is nil if the entrants
+	// make their own input and check their own answer.
+	input  func(path string, size int, seed uint64) (check, error)
+	ours   entrant
+	rivals []entrant
+
+	cpuBound bool // the race measures scaling, with or without --scaling
+	faults   bool // its jobs obey --kill and --churn
+}
+
+// entrant does a race's work.
+type entrant struct {
+	name string
+	// run reads l.in, writes l.out, and returns the seconds that count.
+	run   func(l *lap) float64
+	on    meshKind
+	nodes int // 0 means --nodes
+	// setup is a script that runs first. If it fails, the entrant is reported as not installed.
+	setup string
+
+	optional  bool // it runs only if --rivals names it
+	reference bool // its answer is the expected one
+
+	target  float64 // the largest acceptable ratio of meshnode's time to this rival's; 0 means none
+	slack   float64 // seconds by which meshnode may be slower than this rival, whatever the ratio
+	minRate float64 // items per second that the entrant must reach
+}
+
+// meshKind says which nodes an entrant needs.
+type meshKind int
+
+const (
+	noMesh      meshKind = iota
+	binary               // processes of the meshnode binary
+	sandboxed            // the same with --sandbox
+	thisProgram          // this process and copies of it
+)
+
+const (
+	meshName    = "meshnode"
+	oneNodeName = "one node"
+)
+
+// mesh returns meshnode's entrant, on processes of its binary.
+func mesh(run func(*lap) float64) entrant { return entrant{name: meshName, run: run, on: binary} }
+
+// script runs a shell script, whose environment is that of [lap.command].
+func script(text string) func(*lap) float64 {
+	return func(l *lap) float64 {
+		_, seconds := l.shell(text)
+		return seconds
+	}
+}
+
+// python runs a Python program that prints its own time in seconds, which excludes its start-up.
+func python(args ...string) func(*lap) float64 {
+	return func(l *lap) float64 {
+		out, _ := l.shell(`exec "$PYTHON" "$@"`, args...)
+		seconds, err := strconv.ParseFloat(out, 64)
+		l.Must(err)
+		return seconds
+	}
+}
+
+// tools maps the programs that scripts find in $BIN to their sources.
+var tools = map[string]string{
+	"map":    "examples/wordcount/map.go",
+	"reduce": "examples/wordcount/reduce.go",
+	"burn":   "bench/rivals/burn.go",
+}
+
+// command returns the command of a shell script. Its environment has:
+//
+//   - IN and OUT, the paths of the input and the answer;
+//   - SIZE, SEED, WORKERS, CORES, and the flags PYTHON, WARMUP and MEMORY;
+//   - BIN, a directory with the tools that the script mentions;
+//   - on a mesh, MESHNODE, the binary, and MESHNODE_DIR and OTHER_DIR, the directories of two nodes.
+func (l *lap) command(text string, args ...string) *exec.Cmd {
+	args = append([]string{"sh", "-c", text, "sh"}, args...)
+	if l.scaling { // the client must not gain a core that the nodes lack
+		args = append([]string{"taskset", "-c", "0-" + strconv.Itoa(l.nodeCount()-1)}, args...)
+	}
+	cmd := exec.CommandContext(l.Context(), args[0], args[1:]...)
+	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // a rival then stops its cluster
+	cmd.WaitDelay = 20 * time.Second
+	cmd.Env = append(os.Environ(), "IN="+l.in, "OUT="+l.out, "TMPDIR="+filepath.Dir(l.Dir), "LC_ALL=C",
+		"SIZE="+strconv.Itoa(l.size), "SEED="+strconv.FormatUint(l.seed, 10),
+		"WORKERS="+strconv.Itoa(l.nodeCount()*l.slots), "CORES="+strconv.Itoa(runtime.NumCPU()),
+		"PYTHON="+l.python, "WARMUP="+strconv.Itoa(l.Warmup), "MEMORY="+l.sortMemory)
+	for name, source := range tools {
+		if strings.Contains(text, "$BIN/"+name) {
+			cmd.Env = append(cmd.Env, "BIN="+filepath.Dir(l.Build(name, source)))
+		}
+	}
+	if l.source != "" {
+		source, err := filepath.Abs(l.source)
+		l.Must(err)
+		cmd.Env = append(cmd.Env, "PYTHONPATH="+source)
+	}
+	if m := l.submitter(); m != nil {
+		other := l.mesh.Members[len(l.mesh.Members)-1]
+		cmd.Env = append(cmd.Env, "MESHNODE="+l.Binary(), "MESHNODE_DIR="+m.Home, "OTHER_DIR="+other.Home)
+	}
+	return cmd
+}
+
+// shell runs a script, and returns its output and the seconds that it took.
+func (l *lap) shell(text string, args ...string) (output string, seconds float64) {
+	var stdout, stderr bytes.Buffer
+	var err error
+	cmd := l.command(text, args...)
+	cmd.Stdout, cmd.Stderr = &stdout, &stderr
+	syscall.Sync() // earlier writes, such as those of building a tool, must not slow the script
+	if seconds = timed(func() { err = cmd.Run() }); err != nil {
+		l.Fatalf("%s: %w\n%s", l.entrant.name, err, bytes.TrimSpace(stderr.Bytes()))
+	}
+	const blockBytes = 512 // Linux reports the write_bytes of /proc/PID/io in this unit
+	l.written += int64(cmd.ProcessState.SysUsage().(*syscall.Rusage).Oublock) * blockBytes
+	l.cpu += (cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds()
+	return strings.TrimSpace(stdout.String()), seconds
+}

@@ -1,0 +1,281 @@
+package race
+
+import (
+	"cmp"
+	"math"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strconv"
+	"syscall"
+	"time"
+
+	"github.com/meshnode/meshnode/bench/internal/cluster"
+	"github.com/meshnode/meshnode/bench/internal/suite"
+	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/testnet"
+)
+
+// Names of the figures that are read again after they are recorded.
+const (
+	elapsed   = "Time"
+	ratio     = "Ratio"
+	held      = "Held"
+	heldRatio = "Held ratio"
+	heldCPU   = "Held CPU"
+	cpu       = "CPU"
+	rate      = "Rate"
+	sent      = "Sent"
+	input     = "Input"
+	peak      = "Peak"
+)
+
+const (
+	mib = 1 << 20
+	// scalingEfficiency is the smallest acceptable speedup per node.
+	scalingEfficiency = 0.85
+)
+
+// heat is one trial of a race: all of its entrants on one input.
+type heat struct {
+	*suite.Trial
+	options // with the race's defaults
+	race    race
+	in      string // the input's path
+	size    int
+	seed    uint64
+	bytes   int64 // of the input; 0 if the entrants make their own
+	verify  check
+	want    vector   // the answer of a loop's sequential program
+	absent  []string // rivals that are not installed
+}
+
+// lap is one entrant's run in a heat.
+type lap struct {
+	*heat
+	entrant entrant
+	mesh    *cluster.Cluster // nil if the entrant needs none
+	out     string           // the answer's path
+	cpu     float64          // seconds that the entrant's scripts used
+	written int64            // bytes that they wrote to disk
+	victim  *cluster.Member  // the node that --kill killed
+}
+
+func newHeat(t *suite.Trial, o options, r race) *heat {
+	o.scaling = o.scaling || r.cpuBound
+	if o.link > 0 && !o.scaling {
+		r.nodes = 3
+	}
+	o.nodes = cmp.Or(o.testnet, o.nodes, r.nodes, 2)
+	h := &heat{Trial: t, options: o, race: r, in: filepath.Join(t.Dir, "in"), seed: rand.Uint64()}
+	h.size, h.verify = max(1, int(float64(r.size)*o.scale)), func(string) error { return nil }
+	return h
+}
+
+// entrants returns the entrants beside meshnode.
+func (h *heat) entrants() []entrant {
+	rivals := slices.DeleteFunc(slices.Clone(h.race.rivals), func(e entrant) bool {
+		dropped := h.alone || h.scaling || e.optional && !slices.Contains(suite.Names(h.rivals), e.name)
+		return dropped && !e.reference
+	})
+	one := h.race.ours
+	one.name, one.nodes = oneNodeName, 1
+	switch {
+	case h.alone:
+	case h.scaling && (h.link == 0 || h.race.cpuBound && h.link >= cluster.Gbit):
+		one.target = 1 / (scalingEfficiency * float64(h.nodes))
+		return append(rivals, one)
+	case h.link > 0:
+		one.target, one.slack = linkTarget, linkSlack
+		return append(rivals, one)
+	}
+	return rivals
+}
+
+// run writes the input and runs each entrant on it. A reference runs both first and last, and its
+// figures are the means, because a machine's speed can change within a minute.
+func (h *heat) run() {
+	if h.link > 0 {
+		h.Must(cluster.CheckNamespaces())
+	}
+	if h.race.input != nil {
+		var err error
+		h.verify, err = h.race.input(h.in, h.size, h.seed)
+		h.Must(err)
+		_, h.bytes, err = listFiles(h.in)
+		h.Must(err)
+	}
+	rivals := h.entrants()
+	references := slices.DeleteFunc(slices.Clone(rivals), func(e entrant) bool { return !e.reference })
+	others := slices.DeleteFunc(slices.Clone(rivals), func(e entrant) bool { return e.reference })
+	for i, e := range slices.Concat(references, []entrant{h.race.ours}, others, references) {
+		l := &lap{heat: h, entrant: e, out: filepath.Join(h.Dir, "out"+strconv.Itoa(i))}
+		l.run()
+	}
+	if h.bytes > 0 {
+		h.AddOf(meshName, input, "MiB", float64(h.bytes)/mib)
+	}
+	for _, rival := range rivals {
+		h.compare(rival)
+	}
+	h.Detail, h.verify, h.want = h, nil, nil // the report needs no answers
+}
+
+// compare records meshnode's time relative to a rival's, with the rival's target.
+func (h *heat) compare(rival entrant) {
+	ours, theirs := h.Value(meshName, elapsed), h.Value(rival.name, elapsed)
+	if math.IsNaN(theirs) {
+		return
+	}
+	if f := h.AddOf(rival.name, ratio, "", ours/theirs); rival.slack == 0 {
+		f.Limit(rival.target)
+	} else {
+		h.AddOf(rival.name, "Difference", "s", ours-theirs)
+		h.AddOf(rival.name, "Excess", "s", ours-max(rival.target*theirs, theirs+rival.slack)).AtMost(0)
+	}
+	if part := h.Value(meshName, held); !math.IsNaN(part) {
+		h.AddOf(rival.name, heldRatio, "", part/theirs)
+	}
+}
+
+// add records a figure of the lap's entrant.
+func (l *lap) add(name, unit string, value float64) *suite.Figure {
+	return l.AddOf(l.entrant.name, name, unit, value)
+}
+
+// run runs the entrant, records its figures and checks its answer.
+func (l *lap) run() {
+	e := l.entrant
+	if e.setup != "" && l.command(e.setup).Run() != nil {
+		l.absent = append(l.absent, e.name)
+		l.Note += e.name + " is not installed. "
+		return
+	}
+	l.mesh = l.startMesh()
+	before := l.counters()
+	runtime.GC()                            // the previous entrant's garbage must not slow this one,
+	syscall.Sync()                          // and neither must its writes
+	took := l.add(elapsed, "s", math.NaN()) // the first column
+	took.Value = e.run(l)
+	if e.minRate > 0 {
+		f := l.add(rate, "items/s", float64(l.size)/took.Value)
+		f.Least, f.Always = e.minRate, true
+	}
+	l.recordCosts(before, took.Value)
+	if l.victim != nil {
+		l.Must(l.mesh.Restart(l.Context(), l.victim))
+		l.Must(l.mesh.AwaitMesh(l.Context()))
+	}
+	if err := l.verify(l.out); err != nil {
+		l.Fatalf("the answer of %s is wrong: %w", e.name, err)
+	}
+	l.Must(os.RemoveAll(l.out))
+}
+
+// nodeCount returns the size of the entrant's mesh, or that of meshnode's if it has none.
+func (l *lap) nodeCount() int { return cmp.Or(l.entrant.nodes, l.nodes) }
+
+// startMesh returns the entrant's mesh, which lasts for all trials of the race.
+func (l *lap) startMesh() *cluster.Cluster {
+	cfg := cluster.Config{Nodes: l.nodeCount(), Slots: l.slots, Pinned: l.scaling, Sandbox: l.entrant.on == sandboxed}
+	switch {
+	case l.entrant.on == noMesh:
+		return nil
+	case l.testnet > 0:
+		cfg.Testnet = &testnet.Config{Funcs: program().Config.Funcs}
+	case l.entrant.on == thisProgram:
+		cfg.Program = program()
+	case l.link > 0:
+		cfg.Net, cfg.Link = cluster.InNamespaces, l.link
+	}
+	if l.taskMemory != "" {
+		cfg.Flags = []string{"--task-memory", l.taskMemory}
+	}
+	return l.Shared(l.entrant.name, cfg)
+}
+
+// submitter returns the first node of a mesh of meshnode binaries, or else nil.
+func (l *lap) submitter() *cluster.Member {
+	if l.mesh == nil || l.mesh.Local() != nil {
+		return nil
+	}
+	return l.mesh.Members[0]
+}
+
+// counters holds what a lap's scripts and nodes have used so far.
+type counters struct {
+	cpu           float64
+	sent, written int64 // by the submitter
+}
+
+func (l *lap) counters() counters {
+	c := counters{cpu: l.cpu, written: l.written}
+	if m := l.submitter(); m != nil {
+		st, err := m.Client.Status(l.Context())
+		l.Must(err)
+		for _, traffic := range st.Traffic {
+			c.sent += traffic.SentBytes
+		}
+		c.cpu, c.written = c.cpu+l.mesh.FamilyCPUSeconds(), c.written+m.Written()
+	}
+	return c
+}
+
+// recordCosts waits until the entrant's jobs are final, and records what they cost.
+func (l *lap) recordCosts(before counters, seconds float64) {
+	returned, m := time.Now(), l.submitter()
+	if used := l.counters().cpu - before.cpu; used > 0 && l.victim == nil { // a killed node's time is lost
+		l.add(cpu, "s", used)
+	}
+	if m != nil {
+		jobs, err := m.Client.Jobs(l.Context())
+		l.Must(err)
+		for _, job := range jobs {
+			if !job.State.Ended() {
+				job, err = m.Client.Wait(l.Context(), job.Job, nil)
+				l.Must(err)
+			}
+			if job.State == protocol.StateFailed {
+				l.Fatalf("%s succeeded, but job %s failed: %s", l.entrant.name, job.Job, job.Error)
+			}
+		}
+		if len(jobs) > 0 {
+			l.add("Final", "s", seconds+time.Since(returned).Seconds())
+		}
+		var most int64
+		for _, m := range l.mesh.Members {
+			most = max(most, cluster.PeakRSS(m.Pid()))
+		}
+		l.add(peak, "MiB", float64(most)/mib)
+	}
+	if after := l.counters(); l.bytes > 0 && after != before {
+		l.add(sent, "", float64(after.sent-before.sent)/float64(l.bytes))
+		l.add("Written", "", float64(after.written-before.written)/float64(l.bytes))
+	}
+}
+
+// await waits until a job is final, and calls watch with each status. With --kill, it kills a node
+// other than the submitter when 40 % of the tasks are done.
+func (l *lap) await(job protocol.CID, watch func(node.JobStatus)) node.JobStatus {
+	st, err := cluster.AwaitFinal(l.Context(), l.mesh.Founder(), job, func(st node.JobStatus) {
+		watch(st)
+		if l.kill && l.victim == nil && st.Total > 0 && !st.State.Ended() && 10*st.Done >= 4*st.Total {
+			l.victim = l.mesh.KillNext()
+		}
+	})
+	l.Must(err)
+	if l.kill && l.victim == nil {
+		l.Fatalf("the job ended before a process was killed; use a larger input")
+	}
+	return st
+}
+
+// timed calls f and returns the seconds that it took.
+func timed(f func()) float64 {
+	began := time.Now()
+	f()
+	return time.Since(began).Seconds()
+}
