@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -144,7 +143,7 @@ func writeSource(path string, n int, seed uint64) (check, error) {
 			return err
 		}
 		data, err := fs.ReadFile(source, name)
-		if err != nil || slices.Contains(data, 0) {
+		if err != nil || bytes.ContainsAny(data, "\x00\r") { // the mesh converts line ends, and cat does not
 			return err
 		}
 		n--
