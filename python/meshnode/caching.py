@@ -19,7 +19,7 @@ from ._cache.digests import Declared, Hasher, UnhashableError
 from ._client import node
 from ._client.connection import format_error
 from ._files import contents, project_files
-from ._system.output import report
+from ._system.output import report_once
 from .errors import MeshError, NotRunningError
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -33,8 +33,6 @@ _TIMEOUT = 120
 
 # It changes whenever keys or stored results do.
 _FORMAT = 1
-
-_warned: set[tuple[str, str]] = set()
 
 
 @overload
@@ -110,9 +108,8 @@ def _call(declared: Declared, args: Any, kwargs: Any) -> Any:
             raise ValueError(f"it is larger than {MAX_RESULT >> 20} MiB")
         _request("PUT", key, name, (hashlib.sha256(body).digest(), body))
     except Exception as e:
-        if (name, type(e).__name__) not in _warned:
-            _warned.add((name, type(e).__name__))
-            report(f"warning: a result of {declared.function.__qualname__} is not cached: {e}")
+        text = f"warning: a result of {declared.function.__qualname__} is not cached: {e}"
+        report_once(("not cached", name, type(e).__name__), text)
     return result
 
 

@@ -153,11 +153,7 @@ class Job:
     def cancel(self) -> None:
         """Stops the job if it is running. The results so far remain, and retry runs the other items."""
         self._attempts += lookup.later(self._attempts[-1])
-        try:
-            api.call(f"/v1/jobs/{self._attempts[-1].id}/cancel", {})
-        except api.NodeError as e:
-            if e.code != "job_ended":
-                raise
+        api.cancel(self._attempts[-1].id)
 
     def retry(self, function: Callable[[Any], Any], **options: Any) -> Job:
         """Waits for all items, and then runs those without a result again, with function. It returns this job.

@@ -125,7 +125,7 @@ class TestWrittenFiles(unittest.TestCase):
 @mock.patch.object(progress, "_DELAY_SECONDS", 0)
 class TestProgress(unittest.TestCase):
     def test_terminal(self) -> None:
-        with mock.patch.object(progress, "_is_terminal", return_value=True):
+        with mock.patch.object(progress, "is_terminal", return_value=True):
             with contextlib.redirect_stderr(io.StringIO()) as terminal:
                 line = progress.Progress("sweep", 2000)
                 line.update(1500, 2, "")

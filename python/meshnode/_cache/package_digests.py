@@ -19,14 +19,11 @@ from .._files import contents, transfer
 from .._packages import distributions, modules, package_choice
 from .._packages.distributions import EDITABLE, Distribution
 
-# Every worker has these in worker.pyz.
-_BUNDLED = ("meshnode", "cloudpickle")
-
 
 def is_installed(module: str) -> bool:
     """Reports whether a module belongs to Python or to an installed package, and not to the program."""
     top = module.partition(".")[0]
-    if top in _BUNDLED or top in sys.builtin_module_names:
+    if top in modules.BUNDLED or top in sys.builtin_module_names:
         return True
     places = _places(top) if top != "__main__" else None
     return places is not None and all(map(modules.installed, places))
@@ -35,7 +32,7 @@ def is_installed(module: str) -> bool:
 def of(names: Iterable[str]) -> bytes:
     """Returns the digest of the interpreter, and of the distributions that some installed modules need."""
     found = {f"{sys.implementation.name} {sys.version_info[:2]}"}
-    for top in {name.partition(".")[0] for name in names}.difference(_BUNDLED):
+    for top in {name.partition(".")[0] for name in names}.difference(modules.BUNDLED):
         found.update(_identify(top))
     return hashlib.sha256(repr(sorted(found)).encode()).digest()
 
@@ -73,13 +70,12 @@ def _identify(top: str) -> list[str]:
     library = os.path.dirname(os.__file__)
     if all(place.startswith(library) and "-packages" not in place.removeprefix(library) for place in places):
         return []  # the standard library
-    sites = [entry for entry in sys.path if isinstance(entry, str) and modules.installed(os.path.join(entry, "x"))]
-    installed = {name: distributions.read(info) for name, info in distributions.find(sites).items()}
+    installed = distributions.read_all(modules.sites())
     owners = [name for name, found in installed.items() if top in found.modules]
     if not owners:
         return [f"{top} {_loose(top, places)}"]
-    needed = package_choice.closure(owners, installed)
-    return [_describe(installed[name]) + _loaded_version(installed[name]) for name in needed if name not in _BUNDLED]
+    needed = [installed[name] for name in package_choice.closure(owners, installed) if name not in modules.BUNDLED]
+    return [_describe(found) + _loaded_version(found) for found in needed]
 
 
 def _loaded_version(found: Distribution) -> str:

@@ -11,6 +11,8 @@ import shlex
 import sys
 from collections.abc import Mapping
 
+from .._system.machine import interpreter_options
+
 VERSION = "%d.%d" % sys.version_info[:2]
 
 # A worker occupies one slot, so these libraries default to one thread.
@@ -49,7 +51,7 @@ def command(overrides: Mapping[str, str]) -> str:
         lines += [f'if [ -z "$MESHNODE_SANDBOX" ] && {same}; then', *local, "fi"]
     lines += _prefer(executable)
     pythons = f'"$own" python{VERSION} python3 python'
-    arguments = shlex.join([*_options(), "worker.pyz", VERSION])
+    arguments = shlex.join([*interpreter_options(), "worker.pyz", VERSION])
     lines.append(f'for p in {pythons}; do command -v "$p" >/dev/null 2>&1 && exec "$p" {arguments}; done')
     lines.append('echo "no Python is installed on $MESHNODE_NODE" >&2; exit 69')
     return "\n".join(lines)
@@ -90,12 +92,6 @@ def _local_environment() -> dict[str, str]:
         except FileNotFoundError:
             pass  # the working directory has been removed
     return local
-
-
-def _options() -> list[str]:
-    """Returns the interpreter options that change how a program behaves."""
-    options = ["-O"] * sys.flags.optimize + ["-B"] * bool(sys.dont_write_bytecode)
-    return options + [f"-W{option}" for option in sys.warnoptions]
 
 
 def _exports(variables: Mapping[str, str]) -> list[str]:

@@ -13,12 +13,10 @@ from .._files.contents import Contents
 from .._packages import package_source
 from .._packages.distributions import Distribution
 from .._packages.wheel_tags import Platform
-from .._system.output import report
+from .._system.output import report_once
 from .._wire.link import Link, Respond
 from . import uv_builds
 from .launch import VERSION
-
-_warned: set[str] = set()
 
 
 class Supplier:
@@ -48,9 +46,7 @@ class Supplier:
         self._left_out.add(node)
         text = f"{node} is left out: {reason}"
         session.note(text)
-        if node not in _warned:
-            _warned.add(node)
-            report(f"warning: {text}")
+        report_once(("left out", node), f"warning: {text}")
         return True
 
     def _package(self, name: str, worker: Platform) -> list[Distribution] | str:

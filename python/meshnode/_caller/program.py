@@ -24,7 +24,7 @@ from .._pickling.definitions import Definitions, Packed
 from .._sync import shares
 from .._sync.sync_hosts import Parties
 from .._system.machine import identity, machine, working_directory
-from .._system.output import Relay, report
+from .._system.output import Relay, report_once
 from .._wire.frames import INLINE, SECONDS, WARM_UP
 from .._wire.link import Link
 from .._wire.welcome import Local, Welcome
@@ -40,8 +40,6 @@ Done = Callable[[bool, Any], None]
 
 # Seconds for which a closed pool waits for another worker to start and run its initializer.
 _START_SECONDS = 3
-
-_warned: set[str] = set()
 
 
 class Settings(NamedTuple):
@@ -87,9 +85,7 @@ class Program:
         self._supplier = Supplier(self._packages, sender)
         self._files = project_files.Source(settings.files, sender)
         self._returned = Receiver(self._files)
-        self._imported: dict[str, list[str]] = {}
-        for module, name in imported.from_own_modules().values():
-            self._imported.setdefault(module, []).append(name)
+        self._imported = imported.names_by_module()
         self._grouper = Grouper()
         self._relays: dict[Link, dict[int, Relay]] = {}
         self._stray = stray_files.Report()
@@ -305,11 +301,11 @@ def load_reply(reply: bytes) -> tuple[bool, Any]:
 
 def _files(link: Link, name: str) -> list[tuple[str, int, bytes]]:
     sent, omitted = modules.files(name)
-    if omitted and name not in _warned:
-        _warned.add(name)
-        report(
+    if omitted:
+        report_once(
+            ("omitted files", name),
             f"warning: {len(omitted)} files of the package {name} are not sent to other machines, such as "
-            f"{omitted[-1]}: they cannot be read, or its data files exceed {modules.MAX_DATA >> 20} MiB"
+            f"{omitted[-1]}: they cannot be read, or its data files exceed {modules.MAX_DATA >> 20} MiB",
         )
     return sent
 

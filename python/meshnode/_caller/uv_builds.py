@@ -11,7 +11,6 @@ import glob
 import hashlib
 import importlib.util
 import os
-import re
 import shutil
 import subprocess
 import sys
@@ -21,10 +20,10 @@ import time
 from collections.abc import Mapping
 from typing import Callable
 
-from .._files import transfer
 from .._packages import distributions, wheel_tags
 from .._packages.distributions import WHEEL, Distribution
 from .._packages.wheel_tags import Platform
+from .._system.machine import cache_directory
 from .._system.output import report
 from .launch import VERSION
 
@@ -67,8 +66,8 @@ def package(wanted: Distribution, worker: Platform, installed: Mapping[str, Dist
     def own(directory: str) -> None:
         _uv([*install, "--target", directory, "--no-deps", "--", f"{wanted.name}=={wanted.version}"], environment)
 
-    found = _read(_download(str(wanted), worker, "", own))
-    missing = [line for d in found for line in _requirements(d, installed)]
+    found = list(distributions.read_all([_download(str(wanted), worker, "", own)]).values())
+    missing = [line for d in found for name, line in distributions.requirements(d.info) if name not in installed]
     pins = "".join(f"{d.name}=={d.version}\n" for d in installed.values() if d.kind == WHEEL)
 
     def dependencies(directory: str) -> None:
@@ -78,8 +77,8 @@ def package(wanted: Distribution, worker: Platform, installed: Mapping[str, Dist
             _uv([*install, "--target", directory, "--constraints", constraints.name, "--", *missing], environment)
 
     if missing:  # uv evaluates their markers for the target
-        extra = _read(_download(f"the dependencies of {wanted}", worker, pins, dependencies))
-        found += [d for d in extra if d.name not in installed]
+        extra = distributions.read_all([_download(f"the dependencies of {wanted}", worker, pins, dependencies)])
+        found += [d for d in extra.values() if d.name not in installed]
     if not found or not all(wheel_tags.supports(worker, worker, d.tags) for d in found):
         raise UnavailableError("uv found no build that the node can run")
     return found
@@ -117,23 +116,9 @@ def _wheel_target(worker: Platform) -> str:
     raise UnavailableError("uv does not know that platform")
 
 
-def _requirements(found: Distribution, installed: Mapping[str, Distribution]) -> list[str]:
-    """Returns the requirements of a distribution that name none of the installed ones."""
-    header = (distributions.read_text(found.info, "METADATA") or "").partition("\n\n")[0]
-    absent = found.requires.keys() - installed.keys()
-    lines = re.findall(r"(?m)^Requires-Dist: *(([\w.-]+).*)", header)
-    return [
-        line for line, name in lines if distributions.normalize(name) in absent and not re.search(r"\bextra\b", line)
-    ]
-
-
-def _read(directory: str) -> list[Distribution]:
-    return [distributions.read(info) for info in distributions.find([directory]).values()]
-
-
 def _download(what: str, worker: Platform, inputs: str, fill: Callable[[str], None]) -> str:
     """Returns the directory that fill has filled, in this run or an earlier one."""
-    root = os.path.join(os.path.dirname(transfer.memos()), "builds")
+    root = os.path.join(cache_directory(), "builds")
     directory = os.path.join(root, hashlib.sha256(f"{what}\0{worker}\0{inputs}".encode()).hexdigest()[:32])
     if not os.path.isdir(directory):
         with _lock:

@@ -14,7 +14,7 @@ import select
 import socket
 import time
 from collections.abc import Iterable, Iterator
-from typing import Any, Callable
+from typing import Any, Callable, TypeVar
 
 from .._system.output import report
 from ..errors import MeshError, NotRunningError
@@ -28,6 +28,14 @@ _IDLE_SECONDS = 0.2
 
 # Seconds after which a node that answers no request at all counts as frozen.
 _FROZEN_SECONDS = 60
+
+# The seconds between a task's attempts to reach its node. A node runs tasks before it serves its socket.
+STARTUP_DELAYS = (0.5, 2, 5)
+
+# A limit in a job's specification that is never reached.
+NO_LIMIT = 1 << 60
+
+T = TypeVar("T")
 
 # Called regularly while the node is silent. It may raise to abandon the request.
 Idle = Callable[[], None]
@@ -84,6 +92,29 @@ def finish(path: str, body: Any) -> Any:
     """Returns the result of a stream."""
     *_, last = stream(path, body)
     return last.get("result")
+
+
+def cancel(job: str) -> None:
+    """Stops a job, unless it has already ended."""
+    try:
+        call(f"/v1/jobs/{job}/cancel", {})
+    except NodeError as e:
+        if e.code != "job_ended":
+            raise
+
+
+def slots(peers: Iterable[dict[str, Any]]) -> int:
+    """Returns the slots of the live peers that run commands."""
+    return sum(peer["slots"] for peer in peers if peer["state"] == "alive" and "exec" in (peer["kinds"] or ()))
+
+
+def retried(attempt: Callable[[], T]) -> T:
+    """Returns the result of a task's request, which it repeats a few times if the node fails it."""
+    for delay in STARTUP_DELAYS:
+        with contextlib.suppress(MeshError):
+            return attempt()
+        time.sleep(delay)
+    return attempt()
 
 
 def with_names(text: str) -> str:

@@ -9,6 +9,7 @@ import sys
 import sysconfig
 from pathlib import Path
 
+from .._system.machine import cache_directory
 from ..errors import NotRunningError
 
 
@@ -43,7 +44,7 @@ def _build() -> str:
         raise NotRunningError(f"no node is running, and the meshnode binary was not found: {remedy}")
     if shutil.which("go") is None:
         raise NotRunningError(f"no node is running, and building the meshnode binary requires Go: {remedy}")
-    cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "meshnode"
+    cache = Path(cache_directory())
     target = cache / "meshnode"
     cache.mkdir(mode=0o700, parents=True, exist_ok=True)
     built = subprocess.run(

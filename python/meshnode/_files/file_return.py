@@ -12,6 +12,7 @@ import zlib
 from collections.abc import Iterator
 from typing import Any, Callable, NamedTuple
 
+from .._system.machine import node_name
 from .file_watch import Change, Stamp, Tree
 
 # What an update does to its path. SKIP reports a link or a special file.
@@ -83,13 +84,13 @@ class Sender:
                     batch.append(update)
                     size += len(update.data)
                     if size >= _MAX_BYTES or len(batch) >= _MAX_UPDATES:
-                        failures += self._ask("files_update", _node(), batch)
+                        failures += self._ask("files_update", node_name(), batch)
                         batch, size = [], 0
             except FileNotFoundError:
                 pass  # another thread has just removed it
             except OSError as e:
                 failures.append(f"{change.path}: {e.strerror}")
-        return failures + (self._ask("files_update", _node(), batch) if batch else [])
+        return failures + (self._ask("files_update", node_name(), batch) if batch else [])
 
     def _opened(self, path: str, flags: int) -> None:
         if flags & os.O_APPEND and not flags & os.O_TRUNC:
@@ -141,7 +142,3 @@ class Sender:
 def _end(descriptor: int, size: int) -> tuple[int, int]:
     """Returns a size, and the checksum of the bytes that precede that offset."""
     return size, zlib.crc32(os.pread(descriptor, min(size, _TAIL), max(0, size - _TAIL)))
-
-
-def _node() -> str:
-    return os.environ.get("MESHNODE_NODE", "another node")

@@ -9,12 +9,12 @@ import contextlib
 import errno
 import itertools
 import os
-import sys
 import zlib
 from collections.abc import Iterator, Mapping
 from typing import Any, Callable
 
-from .._system.output import report, show
+from .._system.machine import cache_directory, node_name
+from .._system.output import is_terminal, report, show
 from .._wire.link import Link
 from .contents import Contents, File, MismatchError
 
@@ -24,11 +24,7 @@ PIECE = 4 << 20
 
 def memos() -> str:
     """Returns the directory in which a program remembers digests."""
-    return os.path.join(os.path.expanduser(os.environ.get("XDG_CACHE_HOME") or "~/.cache"), "meshnode", "digests")
-
-
-def node_name() -> str:
-    return os.environ.get("MESHNODE_NODE", "this node")
+    return os.path.join(cache_directory(), "digests")
 
 
 class Sender:
@@ -61,7 +57,7 @@ class Sender:
 
     def _show_progress(self, link: Link, text: str, offset: int, size: int) -> None:
         """Rewrites one line on a terminal. Elsewhere, it prints one line for the first transfer."""
-        if not _is_terminal():
+        if not is_terminal():
             if not self._announced:
                 self._announced = True
                 report(f"{text}; nodes cache what they receive, so later runs send only changes")
@@ -94,13 +90,6 @@ def explained(what: object, alternative: str) -> Iterator[None]:
         else:
             why = f"{e}: correct that, or {alternative}"
         raise MeshError(f"cannot copy {what} to {node_name()}: {why}") from None
-
-
-def _is_terminal() -> bool:
-    try:
-        return sys.stderr.isatty() and os.environ.get("TERM") != "dumb"
-    except (AttributeError, ValueError):  # it is missing or closed
-        return False
 
 
 def _erase_progress() -> None:

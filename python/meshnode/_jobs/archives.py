@@ -18,6 +18,8 @@ from typing import Any, Callable
 from .._client import api
 from .._files import transfer
 from .._files.contents import File
+from .._system.machine import cache_directory
+from .._system.streams import Joined
 from .._wire import frames
 
 _LIST, _PIECE = b"L", b"P"
@@ -33,7 +35,7 @@ def store(
 
     piece returns the piece at an offset. check raises if the files no longer have the digest.
     """
-    memo = os.path.join(os.path.dirname(transfer.memos()), "archives", digest)
+    memo = os.path.join(cache_directory(), "archives", digest)
     with contextlib.suppress(OSError, api.NodeError), open(memo) as file:
         cid = file.read()
         api.finish("/v1/pin", {"cid": cid, "keep": _PIN_NS})  # fails unless the mesh has every block
@@ -55,21 +57,10 @@ def store(
 
 def read(cid: str) -> tuple[list[File], Iterator[bytes]]:
     """Returns an archive's files, and its compressed pieces as they arrive."""
-    stream: Any = io.BufferedReader(_Stream(api.read(f"/v1/files/{cid}")))
-    bodies = (frame[1] for frame in iter(lambda: frames.read(stream), None))
-    return [File(*fields) for fields in json.loads(next(bodies))], bodies
 
+    def begin() -> tuple[list[File], Iterator[bytes]]:
+        stream: Any = io.BufferedReader(Joined(api.read(f"/v1/files/{cid}")))
+        bodies = (frame[1] for frame in iter(lambda: frames.read(stream), None))
+        return [File(*fields) for fields in json.loads(next(bodies))], bodies
 
-class _Stream(io.RawIOBase):
-    def __init__(self, pieces: Iterator[bytes]) -> None:
-        self._pieces = pieces
-        self._rest = memoryview(b"")
-
-    def readable(self) -> bool:
-        return True
-
-    def readinto(self, buffer: Any) -> int:
-        self._rest = self._rest or memoryview(next(self._pieces, b""))
-        size = min(len(buffer), len(self._rest))
-        buffer[:size], self._rest = self._rest[:size], self._rest[size:]
-        return size
+    return api.retried(begin)

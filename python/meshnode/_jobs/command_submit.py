@@ -21,7 +21,7 @@ from .._files import transfer
 from .._packages import distributions, modules, wheel_tags
 from .._packages.distributions import EDITABLE, WHEEL, Distribution
 from .._packages.package_source import Catalog
-from .._system.output import report
+from .._system.output import first_few, report
 from .._wire.link import Link
 from ..errors import MeshError
 from . import archives, requirements
@@ -52,11 +52,8 @@ def main() -> None:
     """Writes the launcher and the file content, or the file error, into the directory in the first argument."""
     directory, source = Path(sys.argv[1]), sys.argv[2]
     try:
-        if source:
-            sites = [requirements.install(source, str(directory))]
-        else:
-            sites = [entry for entry in sys.path if modules.installed(os.path.join(entry, "x"))]
-        environment = _capture([distributions.read(info) for _, info in sorted(distributions.find(sites).items())])
+        sites = [requirements.install(source, str(directory))] if source else modules.sites()
+        environment = _capture(sorted(distributions.read_all(sites).values()))
         _write_launcher(directory / _LAUNCHER, environment)
         (directory / "content").write_text("\n".join(environment.content))
     except (MeshError, OSError) as e:
@@ -72,8 +69,7 @@ def _capture(found: list[Distribution]) -> Environment:
         ({distributions.CONDA, distributions.SYSTEM}, "come from conda or the system, so nodes use their own"),
     ):
         if names := [d.name for d in found if d.kind in kinds]:
-            more = f" and {len(names) - _MAX_NAMED} more" if len(names) > _MAX_NAMED else ""
-            report(f"warning: these packages {why} ({', '.join(names[:_MAX_NAMED])}{more})")
+            report(f"warning: these packages {why} ({first_few(names, _MAX_NAMED)})")
     wheels, sender = [d for d in found if d.kind == WHEEL], transfer.Sender()
     catalog = Catalog(wheel_tags.current(), {d.name: d._replace(info=os.path.basename(d.info)) for d in wheels})
     return Environment(catalog, {("package", d.name): _store(d, sender) for d in wheels}, {}, {})

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import functools
 import os
-import time
 from collections.abc import Iterable, Iterator
 from typing import Any, Callable, NamedTuple, NoReturn
 
@@ -26,9 +25,6 @@ _PACKAGE, _PROJECT = "package", "project"
 
 # The metadata that is sent for an editable installation, which has no archive.
 _METADATA = ("METADATA", "PKG-INFO", "entry_points.txt", "top_level.txt")
-
-# The seconds between attempts to read an archive. A node runs tasks before it serves its socket.
-_RETRY_SECONDS = (0.5, 2, 5)
 
 
 class Archive(NamedTuple):
@@ -152,15 +148,8 @@ class Provider:
         raise LookupError(f"a job cannot answer the request {request}")
 
     def _open(self, cid: str) -> list[File]:
-        from ..errors import MeshError
         from . import archives  # imported late, since most tasks find everything in the cache
 
-        for delay in _RETRY_SECONDS:
-            try:
-                files, self._pieces = archives.read(cid)
-                return files
-            except MeshError:
-                time.sleep(delay)
         files, self._pieces = archives.read(cid)
         return files
 

@@ -9,7 +9,6 @@ The file of answers holds their pickles, then a pickled index, and then the offs
 
 from __future__ import annotations
 
-import builtins
 import linecache
 import os
 import pickle
@@ -19,6 +18,7 @@ from typing import Any, Callable, NamedTuple, NoReturn
 
 from .._packages import modules, package_source
 from .._pickling import unpickling
+from .._system.streams import read_at
 from .._wire.frames import NUMBER
 from .._worker import importer
 from . import environment
@@ -94,9 +94,7 @@ def ship(
         answers["files", name] = sent
         if omitted:
             report(f"warning: {len(omitted)} files of the package {name} are not sent, such as {omitted[-1]}")
-    shared: dict[str, list[str]] = {}
-    for module, name in imported.from_own_modules().values():
-        shared.setdefault(module, []).append(name)
+    shared = imported.names_by_module()
     captured = environment.capture(names, files)
     own = list(selection.modules)
     answers["setup", None] = _Setup(packed.data, captured, own, left_out, shared, modules.describe_main(), sys.argv)
@@ -157,11 +155,7 @@ class Loaded:
     def value(self) -> Any:
         """Makes this process resemble the submitting program, and returns the shipped value."""
         setup = self._setup
-        sys.argv[:] = setup.argv
-        unpickling.received.ask = self._ask
-        sys.modules["meshnode._worker.main"] = sys.modules[unpickling.MAIN]  # keeps it from being collected
-        main = sys.modules[unpickling.MAIN] = unpickling.Main(unpickling.MAIN)
-        vars(main).update(setup.main, __builtins__=builtins)
+        unpickling.replace_main(self._ask, setup.main, setup.argv)
         self._explain = self._provider.install().explain
         sys.meta_path.insert(0, importer.Finder(setup.modules, self._mirror, setup.imported))
         importer.offer_filesystem()
@@ -202,10 +196,4 @@ class Loaded:
         raise FileNotFoundError(f"{key} was not sent with the job")
 
     def _read(self, start: int, end: int) -> Any:
-        parts = []
-        while start < end:  # pread, because forks share the file's offset
-            parts.append(os.pread(self._descriptor, end - start, start))
-            if not parts[-1]:
-                raise EOFError(f"{ANSWERS} has been truncated")
-            start += len(parts[-1])
-        return pickle.loads(b"".join(parts))
+        return pickle.loads(read_at(self._descriptor, start, end - start))

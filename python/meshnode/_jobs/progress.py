@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 import html
-import os
 import shutil
 import sys
 import time
 from typing import Any
 
-from .._system.output import report, show
+from .._system.output import is_terminal, report, show
 
 # A wait that is shorter shows nothing.
 _DELAY_SECONDS = 0.5
@@ -26,7 +25,7 @@ class Progress:
         self._unit = unit
         self._name = name
         self._total = total
-        self._terminal = _is_terminal()
+        self._terminal = is_terminal()
         self._display = _notebook_display()
         self._handle: Any = None
         self._due = time.monotonic() + _DELAY_SECONDS
@@ -81,13 +80,6 @@ class Progress:
             self._handle = self._display(bundle, raw=True, display_id=True)
         else:
             self._handle.update(bundle, raw=True)
-
-
-def _is_terminal() -> bool:
-    try:
-        return sys.stderr.isatty() and os.environ.get("TERM") != "dumb"
-    except (AttributeError, ValueError):  # it is missing or closed
-        return False
 
 
 def _notebook_display() -> Any:

@@ -32,7 +32,6 @@ MAX_ITEMS = 10_000_000
 _MAX_TASKS = 1 << 17
 _LIFE_DAYS, _KEEP_DAYS = 366, 7
 _DAY_NS = 24 * 3600 * 10**9
-_NO_LIMIT = 1 << 60
 
 # A task starts an interpreter, which takes about 0.1 s, and its results arrive together. A job has
 # a task for each item, up to the largest of these numbers.
@@ -184,8 +183,8 @@ def submit(function: Callable[[Any], Any], items: Input, options: Options, title
             "require": options.require,
             "secrets": options.secrets,
             "policy": {"wait_for_node": True},
-            "memory": _NO_LIMIT,  # see supervisor
-            "output": _NO_LIMIT,
+            "memory": api.NO_LIMIT,  # see supervisor
+            "output": api.NO_LIMIT,
             "timeout": (_LIFE_DAYS - _KEEP_DAYS) * _DAY_NS,
             "expire": (_LIFE_DAYS - _KEEP_DAYS) * _DAY_NS,
             "keep": _KEEP_DAYS * _DAY_NS,
@@ -214,10 +213,10 @@ def reuse(lines: Iterable[bytes], indexes: Iterable[int]) -> Input:
 def _slots() -> int:
     """Returns the slots that run commands. It fails if no node is running."""
     peers = api.call("/v1/peers")
-    alive = [peer for peer in peers if peer["state"] == "alive"]
-    if len(alive) == 1 and any(peer["state"] in ("suspect", "dead") for peer in peers):
+    states = [peer["state"] for peer in peers]
+    if states.count("alive") == 1 and ("suspect" in states or "dead" in states):
         report("warning: all other nodes are offline, so only this machine has the job until one returns")
-    return sum(peer["slots"] for peer in alive if "exec" in (peer["kinds"] or ()))
+    return api.slots(peers)
 
 
 def _bounds(count: int, slots: int, chunksize: int | None) -> list[int]:

@@ -14,6 +14,7 @@ from collections.abc import Iterator
 from typing import Any, BinaryIO, Callable, NoReturn
 
 from .._pickling import unpickling
+from .._system.streams import write_all
 from .._worker import forks
 from . import environment, program, records, redaction, supervisor, written
 from .records import Record
@@ -167,10 +168,8 @@ class Task:
         _log(f"item {index} failed: {fields.get('traceback') or fields['error']}".rstrip("\n") + "\n")
 
     def _append(self, data: bytes) -> None:
-        view = memoryview(data)
         try:
-            while view:
-                view = view[os.write(self._spool, view) :]
+            write_all(self._spool, data)
         except OSError as e:
             import errno
 

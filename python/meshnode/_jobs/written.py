@@ -14,7 +14,7 @@ from typing import BinaryIO, Callable
 from .._files.contents import is_inside
 from .._files.file_receiver import BACKUPS
 from .._files.file_watch import Stamp, settle, stamp
-from .._system.output import report
+from .._system.output import first_few, report
 from . import records
 
 # The bytes of a file in one line.
@@ -124,8 +124,7 @@ class Receiver:
         problems, self._problems = self._problems, {}
         for problem in sorted(set(problems.values())):
             paths = sorted(path for path in problems if problems[path] == problem)
-            more = f" and {len(paths) - _MAX_NAMED} more" if len(paths) > _MAX_NAMED else ""
-            report(f"warning: files that the job wrote {problem}: {', '.join(paths[:_MAX_NAMED])}{more}")
+            report(f"warning: files that the job wrote {problem}: {first_few(paths, _MAX_NAMED)}")
 
     def _finish(self, partial: str, target: str, record: records.Record, attempt: int) -> None:
         import filecmp

@@ -69,6 +69,11 @@ def find(directories: Iterable[str]) -> dict[str, str]:
     return found
 
 
+def read_all(directories: Iterable[str]) -> dict[str, Distribution]:
+    """Returns the distributions that find finds."""
+    return {name: read(info) for name, info in find(directories).items()}
+
+
 def read(info: str) -> Distribution:
     """Returns the distribution with the given metadata path."""
     try:
@@ -81,12 +86,8 @@ def read(info: str) -> Distribution:
 @functools.lru_cache(maxsize=4096)
 def _read(info: str, stamp: object) -> Distribution:
     """Parses a distribution's metadata. A reinstallation changes stamp, which invalidates the cache."""
-    metadata = read_text(info, "METADATA") or read_text(info, "PKG-INFO") or read_text(*os.path.split(info)) or ""
-    requires: dict[str, bool] = {}
-    for line in _headers(metadata, "Requires-Dist"):
-        # Other markers need no evaluation, because only installed dependencies are considered.
-        if (match := _REQUIREMENT.match(line)) and not re.search(r"\bextra\b", match[3]):
-            requires[normalize(match[1])] = bool(match[2].strip())
+    metadata = _metadata(info)
+    requires = {normalize(match[1]): bool(match[2].strip()) for match in _required(metadata)}
     name, paths = _name(os.path.basename(info)), recorded(info)
     kind = _kind(info, bool(paths))
     if paths and kind != EDITABLE:
@@ -96,6 +97,21 @@ def _read(info: str, stamp: object) -> Distribution:
     version = next(iter(_headers(metadata, "Version")), "unknown")
     tags = tuple(sorted(_headers(read_text(info, "WHEEL") or "", "Tag")))
     return Distribution(name, version, info, kind, tuple(sorted(filter(None, modules))), requires, tags)
+
+
+def requirements(info: str) -> list[tuple[str, str]]:
+    """Returns the name and the whole requirement of each dependency of a distribution."""
+    return [(normalize(match[1]), match[0]) for match in _required(_metadata(info))]
+
+
+def _metadata(info: str) -> str:
+    return read_text(info, "METADATA") or read_text(info, "PKG-INFO") or read_text(*os.path.split(info)) or ""
+
+
+def _required(metadata: str) -> list[re.Match[str]]:
+    """Leaves out extras. Other markers need no evaluation, because only installed dependencies are considered."""
+    matches = map(_REQUIREMENT.match, _headers(metadata, "Requires-Dist"))
+    return [match for match in matches if match and not re.search(r"\bextra\b", match[3])]
 
 
 def read_text(directory: str, name: str) -> str | None:

@@ -24,6 +24,9 @@ _MAX_ENTRIES = 10_000
 # The most bytes of data files that are sent with one package. Code is always sent.
 MAX_DATA = 64 << 20
 
+# Every worker has these packages in worker.pyz.
+BUNDLED = ("meshnode", "cloudpickle")
+
 # In a worker: the names of its program's modules, which its own workers can import too.
 inherited: tuple[list[str], list[str]] = ([], [])
 
@@ -46,6 +49,11 @@ class Location(NamedTuple):
 def installed(path: str) -> bool:
     """Reports whether a file belongs to the interpreter or to an installed package."""
     return _is_installed(path) or _is_installed(os.path.realpath(path))
+
+
+def sites() -> list[str]:
+    """Returns the directories on sys.path that hold installed packages. The others hold the program's modules."""
+    return [entry for entry in sys.path if isinstance(entry, str) and installed(os.path.join(entry, "x"))]
 
 
 def _is_installed(path: str) -> bool:
@@ -76,7 +84,7 @@ def own_names() -> tuple[list[str], list[str]]:
         path = getattr(module, "__file__", None)
         if "." not in name and isinstance(path, str) and os.path.isfile(path) and not installed(path):
             modules.add(name)  # includes those that only an import hook finds, such as editable installs
-    modules -= {"__main__", "__mp_main__", "meshnode", "cloudpickle"}
+    modules -= {"__main__", "__mp_main__", *BUNDLED}
     return sorted(modules), sorted(folders - modules)
 
 
@@ -120,7 +128,7 @@ def is_own(module: Any) -> bool:
     except AttributeError:
         return False
     path, package = attributes.get("__file__"), str(attributes.get("__name__")).partition(".")[0]
-    return isinstance(path, str) and package not in ("meshnode", "cloudpickle") and not installed(path)
+    return isinstance(path, str) and package not in BUNDLED and not installed(path)
 
 
 def locate(name: str) -> Location | None:

@@ -5,24 +5,18 @@ from __future__ import annotations
 import functools
 import importlib.machinery
 import os
-import sys
 import threading
 from typing import Any, Callable, NamedTuple
 
 from .._files import transfer
 from .._files.contents import Contents, is_inside
-from .._system.output import report
+from .._system.output import report_once
 from .._wire.link import Link
 from . import distributions, modules, wheel_tags
 from .distributions import Distribution
 
 # The values of the env argument.
 CALLER, NODE = "caller", "node"
-
-# Every worker has these in worker.pyz.
-_BUNDLED = ("meshnode", "cloudpickle")
-
-_warned: set[tuple[str, str]] = set()
 
 
 class Catalog(NamedTuple):
@@ -109,17 +103,16 @@ class Source:
 
 
 def _scan() -> dict[str, Distribution]:
-    """Returns the installed distributions. Other directories on sys.path hold the program's own modules."""
-    sites = [entry for entry in sys.path if isinstance(entry, str) and modules.installed(os.path.join(entry, "x"))]
+    """Returns the installed distributions."""
     library = os.path.dirname(os.__file__)
     standard = [library, os.path.join(library, "lib-dynload")]
     installed = {}
-    for name, info in distributions.find(sites).items():
-        if name not in _BUNDLED:
+    for name, info in distributions.find(modules.sites()).items():
+        if name not in modules.BUNDLED:
             found = distributions.read(info)
             # The standard library hides a backport of one of its modules.
             names = (m for m in found.modules if not importlib.machinery.PathFinder.find_spec(m, standard))
-            installed[name] = found._replace(modules=tuple(m for m in names if m not in _BUNDLED))
+            installed[name] = found._replace(modules=tuple(m for m in names if m not in modules.BUNDLED))
     return installed
 
 
@@ -128,6 +121,4 @@ def _forward(parent: Link, kind: str, link: Link, *args: Any) -> Any:
 
 
 def _warn(link: Link, name: str, version: str, text: str) -> None:
-    if (name, version) not in _warned:
-        _warned.add((name, version))
-        report(f"warning: {text}")
+    report_once(("package", name, version), f"warning: {text}")

@@ -17,6 +17,7 @@ from collections.abc import Iterable, Iterator
 from typing import Any, NamedTuple
 
 from .._system.machine import machine
+from .._system.streams import read_at
 from .._wire.link import MAX_PART, Answer, Link
 
 # The bytes in one piece of a transfer, which fits in one message, and the most pieces in flight.
@@ -111,23 +112,14 @@ class Blob:
             os.close(probe)
             if _can_keep(probe):
                 return memoryview(mmap.mmap(self._descriptor, self.size, access=mmap.ACCESS_COPY))
-        return memoryview(self._read(self.size))
-
-    def _read(self, count: int) -> bytearray:
-        data, have = bytearray(count), 0
-        while have < count:
-            got = os.preadv(self._descriptor, [memoryview(data)[have:]], have)
-            if not got:
-                raise EOFError(f"shared memory has {have} bytes instead of {count}")
-            have += got
-        return data
+        return memoryview(read_at(self._descriptor, 0, self.size))
 
     def _append(self, data: memoryview, written: int) -> None:
         while data and self._descriptor >= 0:
             try:
                 count = os.write(self._descriptor, data)
             except OSError:  # for example, the size of files is limited
-                self._memory, self._descriptor = self._read(written), -1
+                self._memory, self._descriptor = read_at(self._descriptor, 0, written), -1
                 self._close()
             else:
                 data, written = data[count:], written + count

@@ -82,6 +82,14 @@ def from_own_modules() -> dict[int, Home]:
     return homes
 
 
+def names_by_module() -> dict[str, list[str]]:
+    """Returns the homes of from_own_modules as the names in each module."""
+    names: dict[str, list[str]] = {}
+    for module, name in from_own_modules().values():
+        names.setdefault(module, []).append(name)
+    return names
+
+
 def is_generator(obj: Any) -> bool:
     """Reports whether an object is a random number generator."""
     return any(

@@ -6,11 +6,11 @@ the pickler passes a large one to its file in a write of its own, which a Writer
 
 from __future__ import annotations
 
-import collections
 import io
 import pickle
-from collections.abc import Iterable
 from typing import Any, Callable, NamedTuple
+
+from .._system.streams import Joined
 
 # Smaller parts stay in the pickle.
 LARGE = 1 << 20
@@ -45,7 +45,7 @@ class Parcel(NamedTuple):
         for offset, insert in self.inserts:
             parts += [stream[start:offset], insert]
             start = offset
-        return io.BufferedReader(_Joined([*parts, stream[start:]]))
+        return io.BufferedReader(Joined([*parts, stream[start:]]))
 
 
 class Writer:
@@ -91,23 +91,3 @@ class Call:
 
     def __reduce__(self) -> Any:
         return self._reduced
-
-
-class _Joined(io.RawIOBase):
-    """Reads several buffers as one file."""
-
-    def __init__(self, parts: Iterable[memoryview]) -> None:
-        self._parts = collections.deque(part for part in parts if part)
-
-    def readable(self) -> bool:
-        return True
-
-    def readinto(self, target: Any) -> int:
-        if not self._parts:
-            return 0
-        part = self._parts.popleft()
-        count = min(len(part), len(target))
-        target[:count] = part[:count]
-        if count < len(part):
-            self._parts.appendleft(part[count:])
-        return count

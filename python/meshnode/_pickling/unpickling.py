@@ -6,6 +6,7 @@ definitions). This module imports little, because every worker loads it.
 
 from __future__ import annotations
 
+import builtins
 import functools
 import importlib
 import io
@@ -193,6 +194,15 @@ class Main(types.ModuleType):
         if name in received.faults:
             raise AttributeError(received.explain(name))
         raise AttributeError(f"module '__main__' has no attribute {name!r}")
+
+
+def replace_main(ask: Callable[..., Any], attributes: dict[str, Any], argv: list[str]) -> None:
+    """Gives this process the program's arguments, and a main module that gets its definitions through ask."""
+    sys.argv[:] = argv
+    received.ask = ask
+    sys.modules["meshnode._worker.main"] = sys.modules[MAIN]  # keeps it from being collected
+    main = sys.modules[MAIN] = Main(MAIN)
+    vars(main).update(attributes, __builtins__=builtins)
 
 
 def unpack(data: bytes) -> Any:

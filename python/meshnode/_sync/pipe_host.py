@@ -11,6 +11,7 @@ import weakref
 from multiprocessing.connection import Connection, wait
 from typing import Any
 
+from .._system.streams import write_all
 from .hosted import WAIT, Hosted, Request, descends
 
 # Takes the place of the messages that a writer might still have sent when it was killed along with
@@ -158,8 +159,7 @@ class PipeHost(Hosted):
                     return
                 data = self._outbox[0]
             try:
-                while data:
-                    data = data[os.write(self._connection.fileno(), data) :]
+                write_all(self._connection.fileno(), data)
                 with self.lock:
                     self._outbox.popleft()
                     self._written += 1

@@ -1,1 +1,1 @@
-"""What any process of this package knows about its surroundings: its machine, sandbox and terminal."""
+"""What any process of this package knows about its surroundings: its machine, sandbox, terminal and files."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import functools
 import hashlib
 import os
+import sys
 
 from . import sandbox
 
@@ -41,3 +42,19 @@ def working_directory() -> str:
         return os.getcwd()
     except FileNotFoundError:
         return ""
+
+
+def node_name() -> str:
+    """Returns the name of the node that started this process, for messages."""
+    return os.environ.get("MESHNODE_NODE", "this node")
+
+
+def cache_directory() -> str:
+    """Returns this package's directory in the user's cache, which may not exist yet."""
+    return os.path.join(os.path.expanduser(os.environ.get("XDG_CACHE_HOME") or "~/.cache"), "meshnode")
+
+
+def interpreter_options() -> list[str]:
+    """Returns the options of this interpreter that change how a program behaves."""
+    options = ["-O"] * sys.flags.optimize + ["-B"] * bool(sys.dont_write_bytecode)
+    return options + [f"-W{option}" for option in sys.warnoptions]

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import codecs
 import io
+import os
 import sys
+from collections.abc import Hashable, Sequence
 
-_lost: set[str] = set()
+_reported: set[Hashable] = set()
 
 
 def show(name: str, text: str) -> None:
@@ -21,10 +23,8 @@ def show(name: str, text: str) -> None:
             stream.write(text.encode(e.encoding, "backslashreplace").decode(e.encoding))
         stream.flush()
     except (OSError, ValueError) as e:  # a full disk, a broken pipe or a closed file
-        if name not in _lost:
-            _lost.add(name)
-            if name == "stdout":
-                report(f"the output of workers is lost, because writing to standard output failed: {e}")
+        if name == "stdout":
+            report_once("stdout", f"the output of workers is lost, because writing to standard output failed: {e}")
 
 
 class Relay:
@@ -50,3 +50,23 @@ class Relay:
 def report(text: str) -> None:
     """Prints a warning or progress message to standard error."""
     show("stderr", f"meshnode: {text}\n")
+
+
+def report_once(subject: Hashable, text: str) -> None:
+    """Is like report, but prints only the first message of this process about a subject."""
+    if subject not in _reported:
+        _reported.add(subject)
+        report(text)
+
+
+def first_few(names: Sequence[str], most: int) -> str:
+    """Lists names for a message, and counts those beyond the first most."""
+    return ", ".join(names[:most]) + (f" and {len(names) - most} more" if len(names) > most else "")
+
+
+def is_terminal() -> bool:
+    """Reports whether standard error is a terminal on which a line can be rewritten."""
+    try:
+        return sys.stderr.isatty() and os.environ.get("TERM") != "dumb"
+    except (AttributeError, ValueError):  # it is missing or closed
+        return False

@@ -14,6 +14,7 @@ from typing import Any, NoReturn
 from .._files import transfer
 from .._files.package_cache import Cache, Label
 from .._packages import wheel_tags
+from .._system.machine import interpreter_options
 from .._wire import frames
 from .._wire.link import Answer, Link
 from ..errors import MeshError
@@ -47,10 +48,7 @@ def restart(version: str, problem: str) -> NoReturn:
                 )
             cache.keep_across_exec()
             os.environ["MESHNODE_WORKER"] = frames.RESTARTED
-            options = (
-                ["-O"] * sys.flags.optimize + ["-B"] * sys.dont_write_bytecode + [f"-W{w}" for w in sys.warnoptions]
-            )
-            os.execv(python, [python, *options, *sys.argv])
+            os.execv(python, [python, *interpreter_options(), *sys.argv])
     except (OSError, MeshError) as e:
         reason = str(e)
     sys.stderr.write(f"{problem} ({reason})\n")

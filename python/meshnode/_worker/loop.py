@@ -18,7 +18,8 @@ from .._pickling.parcels import Call
 from .._pickling.unpickling import Exit
 from .._sync import shares
 from .._system import sandbox
-from .._system.machine import machine
+from .._system.machine import machine, node_name
+from .._system.streams import write_all
 from .._wire import frames
 from .._wire.frames import GROUP, NUMBER, SECONDS, WARM_UP
 from .._wire.link import Link, LinkClosedError, Respond
@@ -70,10 +71,9 @@ class Parent:
     def _write(self, kind: bytes, *parts: bytes) -> None:
         if self._only not in (None, threading.get_ident()):
             return
-        data = memoryview(frames.frame(kind, *parts))
+        data = frames.frame(kind, *parts)
         with self._writing:
-            while data:
-                data = data[os.write(self._out, data) :]
+            write_all(self._out, data)
 
     def _read(self) -> None:
         while (got := frames.read(self._in)) is not None:
@@ -185,7 +185,7 @@ class Worker:
         from ..errors import MeshError
 
         more = f"; and {len(failures) - _MAX_NAMED} more" if len(failures) > _MAX_NAMED else ""
-        text = f"cannot bring back files that a task wrote on {_node()}: {'; '.join(failures[:_MAX_NAMED])}{more}"
+        text = f"cannot bring back files that a task wrote on {node_name()}: {'; '.join(failures[:_MAX_NAMED])}{more}"
         if not raises:
             print(f"meshnode: {text}", file=sys.stderr)
         return _failed(MeshError(f"{text}: correct that, or let the task return the data"))
@@ -195,7 +195,7 @@ class Worker:
         self._output.flush()
         changes = self._watcher.changes()
         if changes is not None:
-            self._link.post("stray", _node(), *([self._describe(path) for path in paths] for paths in changes))
+            self._link.post("stray", node_name(), *([self._describe(path) for path in paths] for paths in changes))
 
     def _describe(self, path: str) -> str:
         original = self._mirror.original(path)
@@ -206,7 +206,7 @@ class Worker:
             return
         if self._link.closed:  # only standard error may still reach the program
             if self._files is not None and (lost := self._files.pending()):
-                text = f"meshnode: warning: {lost[0]} was written on {_node()} after the last task, and is lost\n"
+                text = f"meshnode: warning: {lost[0]} was written on {node_name()} after the last task, and is lost\n"
                 os.write(2, os.fsencode(text))
             return
         self._output.flush_c_streams()
@@ -250,10 +250,6 @@ def _initialize(packed: bytes) -> bytes | None:
 def _initial(packed: bytes) -> None:
     initializer, args = unpickling.unpack(packed)
     initializer(*args)
-
-
-def _node() -> str:
-    return os.environ.get("MESHNODE_NODE", "this node")
 
 
 def _reply(call: Callable[[], Any], local: bool = False) -> tuple[bytes, bool]:
@@ -306,7 +302,7 @@ def _leave_if_unfit(error: BaseException | None) -> None:
             return
         if error.name and (reason := startup.packages.explain(error.name)):
             if shares.parent.ask(
-                "leave_out", _node(), f"{reason}. To use the node, install it there for {sys.executable}"
+                "leave_out", node_name(), f"{reason}. To use the node, install it there for {sys.executable}"
             ):
                 os._exit(frames.UNAVAILABLE)
             return
@@ -320,7 +316,7 @@ def _located(error: Exception) -> Exception:
         startup.add_file_hint(error)
     if not isinstance(error, ModuleNotFoundError) or error.name is None:
         return error
-    node = _node()
+    node = node_name()
     reason = startup.packages.explain(error.name) if startup.packages else ""
     where = f"{node} ({reason})" if reason else node
     remedy = f"{error} on {where}: install it there for {sys.executable}, or use only nodes that have it"

@@ -26,6 +26,7 @@ from .._packages import distributions, package_choice, wheel_tags
 from .._packages.distributions import Distribution
 from .._packages.package_choice import COPY, MISSING, NODE, SOURCE, Choice
 from .._packages.package_source import Catalog
+from .._system.machine import node_name
 
 _ALTERNATIVE = 'install the package there and pass env="node"'
 
@@ -41,7 +42,7 @@ class Finder:
         self._platforms = wheel_tags.current(), catalog.platform
         self._cache = cache
         self._ask = ask
-        self._node = transfer.node_name()
+        self._node = node_name()
         self._node_path = list(sys.path)
         self.editable = [m for d in self._installed.values() if d.kind == distributions.EDITABLE for m in d.modules]
         # This finder does not create these modules, so a namespace package among them lacks the copies.

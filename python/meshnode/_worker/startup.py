@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import builtins
 import os
 import sys
 from types import ModuleType
@@ -12,7 +11,7 @@ from .._packages import modules
 from .._pickling import unpickling
 from .._sync import shares
 from .._system import sandbox
-from .._system.machine import identity
+from .._system.machine import identity, node_name
 from .._wire.link import Link
 from .._wire.welcome import Local, Welcome
 from . import importer
@@ -40,11 +39,7 @@ def apply(link: Link, welcome: Welcome, mirror: importer.Mirror) -> None:
     if welcome.files and identity(os.curdir) != welcome.files_identity:  # the program has changed its directory
         os.chdir(temporary)
     home = temporary if os.getcwd() == temporary else None
-    sys.argv[:] = welcome.argv
-    unpickling.received.ask = link.ask
-    sys.modules["meshnode._worker.main"] = sys.modules[unpickling.MAIN]  # keeps it from being collected
-    main = sys.modules[unpickling.MAIN] = unpickling.Main(unpickling.MAIN)
-    vars(main).update(welcome.main, __builtins__=builtins)
+    unpickling.replace_main(link.ask, welcome.main, welcome.argv)
     own = welcome.modules[0] + (_use_packages(link, welcome.packages) if welcome.packages else [])
     modules.inherited = own, welcome.modules[1]
     sys.meta_path.insert(0, importer.Finder(own, mirror, welcome.imported))
@@ -80,7 +75,7 @@ def add_file_hint(error: OSError) -> None:
     if not missing or os.path.exists(missing):
         return
     if hint := shares.parent.ask("project_hint", missing.removeprefix(home + os.sep)):
-        place = "in the sandbox " * sandbox.active() + f"on {os.environ.get('MESHNODE_NODE', 'this node')}"
+        place = "in the sandbox " * sandbox.active() + f"on {node_name()}"
         note = f" (it is on the calling machine, but not {place}: {hint})"
         error.args = (*error.args[:-1], f"{error.args[-1]}{note}")  # pickling uses args
         if error.strerror is not None:

@@ -17,9 +17,9 @@ from typing import Any
 import dask.config
 from dask.sizeof import sizeof
 
-from .._files.transfer import node_name
 from .._pickling import unpickling
 from .._sync import shares
+from .._system.machine import node_name
 from .._wire import frames
 from .._wire.link import Link
 from .._worker import loop, startup

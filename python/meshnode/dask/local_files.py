@@ -17,9 +17,9 @@ from typing import Any
 from fsspec import AbstractFileSystem
 from fsspec.implementations.local import LocalFileSystem
 
-from .._files import transfer
 from .._pickling.blobs import PIECE, pipelined
 from .._pickling.parcels import Call
+from .._system.machine import node_name
 from .._wire.link import Link
 from ..errors import MeshError
 
@@ -75,14 +75,14 @@ def prepare_worker(program: Link | None) -> None:
 def check_shared(action: str, remedy: str) -> None:
     """Raises an error unless this worker shares the program's disk."""
     if _program is not None:
-        raise MeshError(f"cannot {action} on {transfer.node_name()}, which does not share the program's disk: {remedy}")
+        raise MeshError(f"cannot {action} on {node_name()}, which does not share the program's disk: {remedy}")
 
 
 def add_hint(error: FileNotFoundError) -> None:
     """Explains the failure of a task that opens a path itself."""
     if _program is not None and sys.version_info >= (3, 11):
         error.add_note(
-            f"{transfer.node_name()} does not share the program's disk. Unless Dask opens the file, "
+            f"{node_name()} does not share the program's disk. Unless Dask opens the file, "
             "use a mesh:// URL, or list the file under meshnode.files in Dask's configuration."
         )
 

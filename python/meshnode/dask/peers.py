@@ -16,8 +16,8 @@ from typing import Any, Callable, NoReturn
 
 from .._client import node
 from .._client.connection import Connection
-from .._files.transfer import node_name
 from .._pickling.parcels import Parcel
+from .._system.machine import node_name
 from .._wire import frames
 from .._wire.link import Link, Respond
 from ..errors import MeshError

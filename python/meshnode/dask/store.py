@@ -5,16 +5,15 @@ from __future__ import annotations
 import collections
 import functools
 import mmap
-import os
-import tempfile
 import threading
 import weakref
 from collections.abc import Iterable
 from typing import Any, Callable, NamedTuple
 
-from .._files.transfer import node_name
 from .._pickling import messages
 from .._pickling.parcels import Parcel
+from .._system.machine import node_name
+from .._system.streams import ScratchFile
 
 # The shares of a worker's memory that its results, and the whole process, may fill. The rest is for
 # the running task.
@@ -35,34 +34,8 @@ def encode(value: Any) -> Parcel:
     return Parcel(data, [], []) if isinstance(data, bytes) else data
 
 
-class _File:
-    """A file without a name, which disappears with its last result or with the process."""
-
-    def __init__(self, directory: str) -> None:
-        with tempfile.TemporaryFile(dir=directory) as file:
-            self._descriptor = os.dup(file.fileno())
-        weakref.finalize(self, os.close, self._descriptor).atexit = False
-        self.size = 0
-
-    def append(self, data: Any) -> tuple[int, int]:
-        start, rest = self.size, memoryview(data)
-        while rest:
-            count = os.pwrite(self._descriptor, rest, self.size)
-            self.size, rest = self.size + count, rest[count:]
-        return start, self.size - start
-
-    def read(self, extent: tuple[int, int]) -> memoryview:
-        data, have = memoryview(bytearray(extent[1])), 0
-        while have < len(data):
-            count = os.preadv(self._descriptor, [data[have:]], extent[0] + have)
-            if not count:
-                raise EOFError("a spill file is truncated")
-            have += count
-        return data
-
-
 class _Spilled(NamedTuple):
-    file: _File
+    file: ScratchFile
     extents: Parcel
 
     def read(self) -> Parcel:
@@ -81,8 +54,8 @@ class Store:
         self._spilled: dict[int, _Spilled] = {}
         self._bytes = 0  # in _values
         self._unmeasured = 0
-        self._files: weakref.WeakSet[_File] = weakref.WeakSet()
-        self._file: Callable[[], _File | None] = lambda: None
+        self._files: weakref.WeakSet[ScratchFile] = weakref.WeakSet()
+        self._file: Callable[[], ScratchFile | None] = lambda: None
 
     def add(self, number: int, value: Any, size: int) -> None:
         self.drop([number])
@@ -164,7 +137,7 @@ class Store:
         file = self._file()
         try:
             if file is None or file.size >= max(_FILE_BYTES, _FILE_SHARE * sum(other.size for other in self._files)):
-                file = _File(self._directory)
+                file = ScratchFile(self._directory)
                 self._files.add(file)
                 self._file = weakref.ref(file)
             return _Spilled(file, parcel._replace(stream=memoryview(parcel.stream)).map(file.append))

@@ -37,9 +37,6 @@ _NUMBERS = {
     "bad_input": errno.EINVAL,
 }
 
-# The seconds between a task's attempts to connect. A node runs tasks before it serves its socket.
-_RETRY_SECONDS = (0.5, 2, 5)
-
 
 class UnavailableError(MeshError, OSError):
     """The nodes that hold a name or its content cannot be reached. The path may well exist."""
@@ -140,7 +137,7 @@ def _request(route: str, **body: Any) -> Iterator[bytes]:
 
 
 def _connect() -> socket.socket:
-    for delay in _RETRY_SECONDS if "MESHNODE_NODE" in os.environ else ():
+    for delay in api.STARTUP_DELAYS if "MESHNODE_NODE" in os.environ else ():
         if (connection := node.connect_running()) is not None:
             return connection.socket
         time.sleep(delay)

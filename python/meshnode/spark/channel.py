@@ -11,6 +11,7 @@ import threading
 from collections.abc import Iterator
 from typing import Any
 
+from .._system.streams import write_all
 from .._wire import frames
 from . import batches
 
@@ -63,10 +64,9 @@ class Channel:
             self.send(kind, payload)
 
     def send(self, kind: bytes, payload: bytes) -> None:
-        view = memoryview(frames.frame(kind, payload))
+        data = frames.frame(kind, payload)
         with self._sending:
-            while view:
-                view = view[os.write(self._out, view) :]
+            write_all(self._out, data)
 
     def _chunks(self, number: int, task: int) -> Iterator[bytes]:
         while True:

@@ -6,8 +6,9 @@ import itertools
 from collections.abc import Iterable, Iterator
 from typing import Any, Callable, NamedTuple
 
+from .._system.streams import Extent
 from . import hashing
-from .memory import Extent, Gauge, Spill
+from .memory import Gauge, Spill
 
 # A spill divides the keys among this many buckets. A bucket that is too large is divided again.
 _BUCKETS = 64
@@ -85,7 +86,7 @@ class Buckets:
     def merged(self, combiner: Combiner) -> Iterator[Pairs]:
         """Yields the combined pairs of one bucket after another."""
         for extents in self._extents:
-            yield from _combined(combiner, self.spill.read(extents), self._depth + 1)
+            yield from _combined(combiner, self.spill.elements(extents), self._depth + 1)
 
 
 def _combined(combiner: Combiner, pairs: Pairs, depth: int) -> Iterator[Pairs]:

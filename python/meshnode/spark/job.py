@@ -55,11 +55,7 @@ class Job:
     def cancel(self) -> None:
         """Stops the job, unless it has already ended."""
         with api.at(self.folder):
-            try:
-                api.call(f"/v1/jobs/{self.id}/cancel", {})
-            except api.NodeError as e:
-                if e.code != "job_ended":
-                    raise
+            api.cancel(self.id)
 
     def wait(self) -> None:
         """Waits until the job has ended. It raises SparkException unless the job has succeeded."""

@@ -4,10 +4,8 @@ from __future__ import annotations
 
 import io
 import itertools
-import os
 import pickle
 import resource
-import tempfile
 import time
 import types
 from collections.abc import Iterable, Iterator
@@ -15,6 +13,7 @@ from typing import Any
 
 import cloudpickle
 
+from .._system.streams import Extent, ScratchFile
 from . import batches, taskcontext
 
 # A gauge checks the memory about this often, and at least once per _MAX_RUN elements.
@@ -24,7 +23,6 @@ _MAX_RUN = 1 << 14
 # After a spill, a process may exceed its size by this share of the limit.
 _SLACK = 8
 
-Extent = tuple[int, int]  # an offset and a length
 
 # Classes and functions that spilled data refers to, by their IDs.
 _definitions: dict[int, Any] = {}
@@ -74,38 +72,19 @@ class Gauge:
         self._ceiling = max(self._ceiling, resident() + self._task.memory // _SLACK)
 
 
-class Spill:
-    """A scratch file, which disappears when the last reference to it does."""
+class Spill(ScratchFile):
+    """Pickled batches in a scratch file of the running task."""
 
     def __init__(self) -> None:
-        self._descriptor, path = tempfile.mkstemp(dir=taskcontext.current().directory)
-        os.remove(path)
-        self._size = 0
-
-    def __del__(self) -> None:
-        if hasattr(self, "_descriptor"):
-            os.close(self._descriptor)
-
-    def append(self, data: bytes) -> Extent:
-        view, start = memoryview(data), self._size
-        while view:
-            view = view[os.write(self._descriptor, view) :]
-        self._size += len(data)
-        return start, len(data)
+        super().__init__(taskcontext.current().directory)
 
     def write(self, elements: Iterable[Any]) -> list[Extent]:
         return [self.append(data) for data in batches.pickled(elements, dumps)]
 
     def load(self, extent: Extent) -> Any:
-        (offset, length), parts = extent, []
-        while length:
-            parts.append(os.pread(self._descriptor, length, offset))
-            if not parts[-1]:
-                raise EOFError("a scratch file has been truncated")
-            offset, length = offset + len(parts[-1]), length - len(parts[-1])
-        return pickle.loads(b"".join(parts))
+        return pickle.loads(self.read(extent))
 
-    def read(self, extents: Iterable[Extent]) -> Iterator[Any]:
+    def elements(self, extents: Iterable[Extent]) -> Iterator[Any]:
         return itertools.chain.from_iterable(self.load(extent) for extent in extents)
 
 

@@ -26,7 +26,6 @@ from .shipment import Shipment
 
 _DAY = 24 * 3600
 _SECOND_NS = 10**9
-_NO_LIMIT = 1 << 60
 
 # The seconds for which a result is kept after its job's deadline.
 _KEEP_READ, _KEEP_CACHED, _KEEP_NAMED = 600, _DAY, 7 * _DAY
@@ -72,8 +71,7 @@ class Runner:
     def slots(self) -> int:
         """Returns the slots of the live nodes that run commands."""
         with api.at(self.folder):
-            peers = api.call("/v1/peers")
-        return sum(peer["slots"] for peer in peers if peer["state"] == "alive" and "exec" in (peer["kinds"] or ()))
+            return api.slots(api.call("/v1/peers"))
 
     def close(self) -> None:
         self.cancel_all()
@@ -178,7 +176,7 @@ class Runner:
             "require": self._require,
             "policy": {"wait_for_node": True, "no_backups": not self._speculates},
             "log_limit": program.LOG_LIMIT if described.accumulates else 0,
-            "output": _NO_LIMIT,
+            "output": api.NO_LIMIT,
             "timeout": self._life * _SECOND_NS,
             "expire": self._life * _SECOND_NS,
             "keep": keep * _SECOND_NS,

@@ -28,7 +28,7 @@ def sort(function: KeyFunction, ascending: bool, pairs: Iterable[Any]) -> Iterab
         if gauge.full():
             held.sort(key=rank, reverse=not ascending)
             spill = spill or Spill()
-            spilled.append(spill.read(spill.write(held)))
+            spilled.append(spill.elements(spill.write(held)))
             held.clear()
             gauge.emptied()
     held.sort(key=rank, reverse=not ascending)

@@ -9,7 +9,6 @@ import linecache
 import os
 import pickle
 import sys
-import time
 import traceback
 from collections.abc import Iterable
 from typing import Any, NoReturn
@@ -28,9 +27,6 @@ _MAX_MEMORY = 512 << 20
 
 # Tasks allocate many containers and few cycles, so the collector's default of 700 wastes most of its time.
 _GC_THRESHOLD = 200_000
-
-# The seconds between attempts to read content. A node runs tasks before it serves its socket.
-_RETRY_SECONDS = (0.5, 2, 5, 0)
 
 _MAX_REASON = 1000
 
@@ -109,13 +105,10 @@ class Worker:
         return self._broadcasts[key]
 
     def _fetch(self, cid: str) -> bytes:
-        for delay in _RETRY_SECONDS:
-            try:
-                return b"".join(api.read(f"/v1/files/{cid}"))
-            except MeshError as e:
-                reason = f"cannot read {cid}: {e}"
-                time.sleep(delay)
-        self._give_up(reason)
+        try:
+            return api.retried(lambda: b"".join(api.read(f"/v1/files/{cid}")))
+        except MeshError as e:
+            self._give_up(f"cannot read {cid}: {e}")
 
     def _report(self, task: taskcontext.TaskContext) -> None:
         data = batches.dumps(task.updates)

@@ -1,0 +1,72 @@
+"""Whole reads and writes on descriptors, and the files that are built on them."""
+
+from __future__ import annotations
+
+import io
+import os
+from collections.abc import Iterable
+from typing import Any
+
+# Some builds of Python for macOS lack preadv, so reads are copied. This many bytes stay in the processor's cache.
+_READ_SIZE = 256 << 10
+
+Extent = tuple[int, int]  # an offset and a length
+
+
+def write_all(descriptor: int, data: Any) -> None:
+    """Writes all bytes of data, which one system call need not do."""
+    rest = memoryview(data)
+    while rest:
+        rest = rest[os.write(descriptor, rest) :]
+
+
+def read_at(descriptor: int, offset: int, length: int) -> bytearray:
+    """Returns a range of a file, or raises EOFError. It does not use the file's position, which forks share."""
+    data, have = bytearray(length), 0
+    while have < length:
+        piece = os.pread(descriptor, min(length - have, _READ_SIZE), offset + have)
+        if not piece:
+            raise EOFError(f"a file was truncated at byte {offset + have:,} of {offset + length:,}")
+        data[have : have + len(piece)] = piece
+        have += len(piece)
+    return data
+
+
+class Joined(io.RawIOBase):
+    """Reads a sequence of buffers as one file."""
+
+    def __init__(self, parts: Iterable[bytes | memoryview]) -> None:
+        self._parts = filter(len, parts)
+        self._rest = memoryview(b"")
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, target: Any) -> int:
+        self._rest = self._rest or memoryview(next(self._parts, b""))
+        count = min(len(target), len(self._rest))
+        target[:count], self._rest = self._rest[:count], self._rest[count:]
+        return count
+
+
+class ScratchFile:
+    """A file without a name, which disappears with its last reference or with the process."""
+
+    def __init__(self, directory: str) -> None:
+        import tempfile  # imported late, since most workers spill nothing
+        import weakref
+
+        self._descriptor, path = tempfile.mkstemp(dir=directory)
+        weakref.finalize(self, os.close, self._descriptor).atexit = False
+        os.remove(path)
+        self.size = 0
+
+    def append(self, data: Any) -> Extent:
+        start, rest = self.size, memoryview(data)
+        while rest:
+            count = os.pwrite(self._descriptor, rest, self.size)
+            self.size, rest = self.size + count, rest[count:]
+        return start, self.size - start
+
+    def read(self, extent: Extent) -> memoryview:
+        return memoryview(read_at(self._descriptor, *extent))
