@@ -7,15 +7,15 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// Types that monitors show. Package api documents their fields.
+// Types that monitors show.
 type (
-	// Activity is what the live members of a region are doing besides jobs.
+	// Activity is what the live members of a region are doing besides jobs. See [api.Activity].
 	Activity = api.Activity
-	// Pool is an open call session.
+	// Pool is an open call session. See [api.Pool].
 	Pool = api.Pool
-	// Usage is the measured load of a member's machine.
+	// Usage is the measured load of a member's machine. See [api.Usage].
 	Usage = api.Usage
-	// CommandFailure describes a failed shell command of a job.
+	// CommandFailure describes a failed shell command of a job. See [api.CommandFailure].
 	CommandFailure = api.CommandFailure
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// InviteOptions restricts an invitation. The zero value selects the defaults.
+// InviteOptions restricts an invitation. The zero value selects the defaults. See [api.InviteOptions].
 type InviteOptions = api.InviteOptions
 
 // Invite creates a token that admits one node to the mesh, or o.Nodes of them. It fails with

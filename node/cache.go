@@ -3,7 +3,7 @@ package node
 import "github.com/meshnode/meshnode/internal/data/resultcache"
 
 // Cache holds results that programs have computed, for 30 days. Unlike a key's value, a result may
-// be large, and may be lost.
+// be large, and may be lost. See [resultcache.Cache].
 type Cache = resultcache.Cache
 
 // Cache returns the result cache of the same region.

@@ -10,11 +10,11 @@ import (
 
 // Types of call sessions, on which pools are built.
 type (
-	// CallSpec describes the workers of a CallSession. Package api documents its fields.
+	// CallSpec describes the workers of a CallSession. See [api.CallSpec].
 	CallSpec = api.CallSpec
-	// CallSession distributes calls to workers on many nodes.
+	// CallSession distributes calls to workers on many nodes. See [calls.Session].
 	CallSession = calls.Session
-	// CallListener receives the replies and events of a CallSession.
+	// CallListener receives the replies and events of a CallSession. See [calls.Listener].
 	CallListener = calls.Listener
 )
 

@@ -15,9 +15,10 @@ import (
 )
 
 // Finding is the result of one health check: its name, its severity, what was found, and the remedy.
+// See [checkup.Finding].
 type Finding = checkup.Finding
 
-// Level is the severity of a finding.
+// Level is the severity of a finding. See [checkup.Level].
 type Level = checkup.Level
 
 // The levels of findings.

@@ -12,17 +12,17 @@ import (
 	"github.com/meshnode/meshnode/storage"
 )
 
-// Types of content. Package api documents their fields.
+// Types of content.
 type (
-	// Added is the result of adding a file or folder.
+	// Added is the result of adding a file or folder. See [api.Added].
 	Added = api.Added
-	// Pin is a reason to keep a DAG.
+	// Pin is a reason to keep a DAG. See [api.Pin].
 	Pin = api.Pin
-	// Holder is a live node that has a file, a folder or a result.
+	// Holder is a live node that has a file, a folder or a result. See [api.Holder].
 	Holder = api.Holder
-	// Copying summarizes the files that were written on a node and are not yet replicated.
+	// Copying summarizes the files that were written on a node and are not yet replicated. See [api.Copying].
 	Copying = api.Copying
-	// ImportedCAR is the result of importing a CAR file.
+	// ImportedCAR is the result of importing a CAR file. See [api.ImportedCAR].
 	ImportedCAR = api.ImportedCAR
 )
 

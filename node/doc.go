@@ -5,6 +5,9 @@
 // [Map] applies a Go function to a slice on many nodes, and packages pool and dataset offer richer
 // models.
 //
+// Most types here are aliases, and the comment of each links to the type that has its fields. On the
+// command line, "go doc meshnode/api.JobSpec" shows those of [JobSpec].
+//
 // Once Ready is closed, all methods of a Node are safe for concurrent use. A Node only wires
 // services together and forwards to them; docs/design/architecture.md describes those.
 package node

@@ -31,13 +31,13 @@ var (
 )
 
 // FileError describes an unusable file in a node's directory, and the remedy. New fails with one if
-// the node needs the file.
+// the node needs the file. See [mesh.FileError].
 type FileError = mesh.FileError
 
 // TakenError is the error of New when the token is for another mesh than the directory's, and the
-// directory's mesh has members, files or jobs.
+// directory's mesh has members, files or jobs. See [mesh.TakenError].
 type TakenError = mesh.TakenError
 
 // RemovedError says which member was removed from the mesh, by whom and when. New, Run and Start
-// fail with one if it is this node. It wraps ErrRemoved.
+// fail with one if it is this node. It wraps ErrRemoved. See [mesh.RemovedError].
 type RemovedError = mesh.RemovedError

@@ -8,13 +8,13 @@ import (
 	"github.com/meshnode/meshnode/internal/pool/mapfunc"
 )
 
-// Types of maps. Package api documents their fields.
+// Types of maps.
 type (
-	// MapOptions configures MapWith.
+	// MapOptions configures MapWith. See [api.MapOptions].
 	MapOptions = api.MapOptions
-	// ItemError is the failure of one item of a map. It wraps ErrJobFailed.
+	// ItemError is the failure of one item of a map. It wraps ErrJobFailed. See [api.ItemError].
 	ItemError = api.ItemError
-	// ItemErrors lists the failed items of a partial map, in order.
+	// ItemErrors lists the failed items of a partial map, in order. See [api.ItemErrors].
 	ItemErrors = api.ItemErrors
 )
 
@@ -47,6 +47,7 @@ func MapWith[In, Out any](ctx context.Context, n *Node, name string, items []In,
 func Getenv(ctx context.Context, name string) string { return task.Getenv(ctx, name) }
 
 // Invocation describes a task to its Func: its arguments, its index, and its side inputs.
+// See [task.Invocation].
 type Invocation = task.Invocation
 
 // Of returns the invocation of the Func that received ctx, or nil outside a task.

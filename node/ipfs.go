@@ -28,13 +28,13 @@ var (
 
 // Types of a private IPFS network.
 type (
-	// Publication is a DAG that is served to IPFS nodes.
+	// Publication is a DAG that is served to IPFS nodes. See [ipfs.Publication].
 	Publication = ipfs.Publication
-	// IPFSStatus describes the node's host in the IPFS network.
+	// IPFSStatus describes the node's host in the IPFS network. See [api.IPFSStatus].
 	IPFSStatus = api.IPFSStatus
-	// IPFSFetch describes a DAG to fetch from IPFS nodes.
+	// IPFSFetch describes a DAG to fetch from IPFS nodes. See [api.IPFSFetch].
 	IPFSFetch = api.IPFSFetch
-	// IPFSFetched is the result of a fetch.
+	// IPFSFetched is the result of a fetch. See [api.IPFSFetched].
 	IPFSFetched = api.IPFSFetched
 )
 

@@ -2,52 +2,52 @@ package node
 
 import "github.com/meshnode/meshnode/api"
 
-// Types of jobs. Package api documents their fields.
+// Types of jobs.
 type (
-	// JobSpec describes a job to submit.
+	// JobSpec describes a job to submit. See [api.JobSpec].
 	JobSpec = api.JobSpec
-	// StageSpec describes one stage of a job.
+	// StageSpec describes one stage of a job. See [api.StageSpec].
 	StageSpec = api.StageSpec
-	// Piece is a byte range of an input: its offset and its length.
+	// Piece is a byte range of an input: its offset and its length. See [api.Piece].
 	Piece = api.Piece
-	// ProgramSpec describes a program as the user specifies it.
+	// ProgramSpec describes a program as the user specifies it. See [api.ProgramSpec].
 	ProgramSpec = api.ProgramSpec
-	// Args holds the bytes that are passed to a program.
+	// Args holds the bytes that are passed to a program. See [api.Args].
 	Args = api.Args
 
-	// Plan describes the job that a spec would create.
+	// Plan describes the job that a spec would create. See [api.Plan].
 	Plan = api.Plan
-	// PlannedStage is a stage in a Plan.
+	// PlannedStage is a stage in a Plan. See [api.PlannedStage].
 	PlannedStage = api.PlannedStage
-	// PlannedInput is an input in a Plan.
+	// PlannedInput is an input in a Plan. See [api.PlannedInput].
 	PlannedInput = api.PlannedInput
-	// Holding is the part of a job's inputs that one node holds.
+	// Holding is the part of a job's inputs that one node holds. See [api.Holding].
 	Holding = api.Holding
 
-	// JobStatus reports the progress of a job.
+	// JobStatus reports the progress of a job. See [api.JobStatus].
 	JobStatus = api.JobStatus
-	// TaskDone is a finished task and its result.
+	// TaskDone is a finished task and its result. See [api.TaskDone].
 	TaskDone = api.TaskDone
-	// RemovedJob describes the removal of a job.
+	// RemovedJob describes the removal of a job. See [api.RemovedJob].
 	RemovedJob = api.RemovedJob
-	// Counter is a number that the programs of a job have added to.
+	// Counter is a number that the programs of a job have added to. See [api.Counter].
 	Counter = api.Counter
-	// LogEntry is the log of one run of a task.
+	// LogEntry is the log of one run of a task. See [api.LogEntry].
 	LogEntry = api.LogEntry
-	// LogPart is a chunk of the live log of one run of a task.
+	// LogPart is a chunk of the live log of one run of a task. See [api.LogPart].
 	LogPart = api.LogPart
 
-	// Explanation is the history and the current state of a job or a task.
+	// Explanation is the history and the current state of a job or a task. See [api.Explanation].
 	Explanation = api.Explanation
-	// StageShare is the progress of a stage.
+	// StageShare is the progress of a stage. See [api.StageShare].
 	StageShare = api.StageShare
-	// WorkerShare is the work that one node did for a job.
+	// WorkerShare is the work that one node did for a job. See [api.WorkerShare].
 	WorkerShare = api.WorkerShare
-	// RunShare is one run of a task.
+	// RunShare is one run of a task. See [api.RunShare].
 	RunShare = api.RunShare
-	// StoryEvent is an event in a job's history.
+	// StoryEvent is an event in a job's history. See [api.StoryEvent].
 	StoryEvent = api.StoryEvent
-	// NowState is the current state of a task or a job.
+	// NowState is the current state of a task or a job. See [api.NowState].
 	NowState = api.NowState
 )
 

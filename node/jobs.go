@@ -37,7 +37,7 @@ func (n *Node) RecentJobs(ctx context.Context, limit int) ([]JobStatus, error) {
 	return list.Jobs, err
 }
 
-// JobList is a list of jobs, with the number of places that may hold others.
+// JobList is a list of jobs, with the number of places that may hold others. See [api.JobList].
 type JobList = api.JobList
 
 // ListJobs is like RecentJobs, but also reports how many members the list does not cover.

@@ -16,27 +16,28 @@ import (
 
 // Types of maintenance. Packages api and storage document their fields.
 type (
-	// DrainOptions configures a drain.
+	// DrainOptions configures a drain. See [api.DrainOptions].
 	DrainOptions = api.DrainOptions
-	// DrainPhase is the current step of a drain.
+	// DrainPhase is the current step of a drain. See [api.DrainPhase].
 	DrainPhase = api.DrainPhase
-	// DrainStatus reports the progress or the outcome of a drain.
+	// DrainStatus reports the progress or the outcome of a drain. See [api.DrainStatus].
 	DrainStatus = api.DrainStatus
-	// Handover records where a departing node's data went.
+	// Handover records where a departing node's data went. See [api.Handover].
 	Handover = api.Handover
-	// Handed is the data that one node copied from a departing node.
+	// Handed is the data that one node copied from a departing node. See [api.Handed].
 	Handed = api.Handed
-	// CollectOptions configures a garbage collection.
+	// CollectOptions configures a garbage collection. See [storage.CollectOptions].
 	CollectOptions = storage.CollectOptions
-	// Collected is the result of a garbage collection.
+	// Collected is the result of a garbage collection. See [storage.Collected].
 	Collected = storage.Collected
-	// Scrubbed is the result of verifying every block on a node.
+	// Scrubbed is the result of verifying every block on a node. See [api.Scrubbed].
 	Scrubbed = api.Scrubbed
 	// Checked is the result of verifying every block on a node and looking for missing ones.
+	// See [api.Checked].
 	Checked = api.Checked
-	// Lack is a DAG that has missing blocks.
+	// Lack is a DAG that has missing blocks. See [api.Lack].
 	Lack = api.Lack
-	// Short counts the content of a region that has fewer copies than requested.
+	// Short counts the content of a region that has fewer copies than requested. See [checkup.Short].
 	Short = checkup.Short
 )
 

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"math"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -108,7 +107,7 @@ func TestMapOfAnyFunction(t *testing.T) {
 			}
 			return i, nil
 		}),
-		"infinite": MapFunc(func(_ context.Context, i int) (float64, error) { return math.Inf(i), nil }),
+		"infinite": MapFunc(func(_ context.Context, i int) (float64, error) { return 1 / float64(i), nil }),
 	}})
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
@@ -123,7 +122,8 @@ func TestMapOfAnyFunction(t *testing.T) {
 		t.Errorf("a function that fails once: %v, %v", got, err)
 	}
 	var failed *ItemError
-	if _, err := Map[int, float64](ctx, n, "infinite", []int{1}); !errors.As(err, &failed) || !strings.Contains(failed.Text, "unsupported value") {
+	_, err := Map[int, float64](ctx, n, "infinite", []int{1, 2, 0, 4}) // only the job's failed run names the item
+	if !errors.As(err, &failed) || failed.Index != 2 || !strings.HasPrefix(failed.Text, "encoding a value: ") {
 		t.Errorf("a value that cannot be written: %v", err)
 	}
 }

@@ -14,11 +14,11 @@ import (
 	"github.com/meshnode/meshnode/internal/net/mesh"
 )
 
-// Types of the mesh's members. Package api documents their fields.
+// Types of the mesh's members.
 type (
-	// Peer is a member of the mesh as this node sees it.
+	// Peer is a member of the mesh as this node sees it. See [api.Peer].
 	Peer = api.Peer
-	// PeerState is the state of a member as one node sees it.
+	// PeerState is the state of a member as one node sees it. See [api.PeerState].
 	PeerState = api.PeerState
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/meshnode/meshnode/internal/job/pause"
 )
 
-// Pause describes why a node accepts no work.
+// Pause describes why a node accepts no work. See [api.Pause].
 type Pause = api.Pause
 
 // Pause gives the machine back to its owner for d, or until Resume if d is 0, even if the node

@@ -8,7 +8,7 @@ import (
 // secretsFile holds a node's secrets, in its directory.
 const secretsFile = "secrets.age"
 
-// SecretInfo describes a stored secret.
+// SecretInfo describes a stored secret. See [api.SecretInfo].
 type SecretInfo = api.SecretInfo
 
 // Secrets holds the values that this node's jobs and pools can name in JobSpec.Secrets and

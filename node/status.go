@@ -68,9 +68,10 @@ type Twin struct {
 }
 
 // Traffic counts the payload of one libp2p protocol, without encryption, multiplexing and TCP.
+// See [mesh.Traffic].
 type Traffic = mesh.Traffic
 
-// Refusal is the reason why a node rejected input from a peer.
+// Refusal is the reason why a node rejected input from a peer. See [api.Refusal].
 type Refusal = api.Refusal
 
 // The keys of Status.Refused. Package api documents those that are not described here.

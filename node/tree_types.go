@@ -2,21 +2,21 @@ package node
 
 import "github.com/meshnode/meshnode/api"
 
-// Types of the shared tree. Package api documents their fields.
+// Types of the shared tree.
 type (
-	// FileKind is the type of an entry in the shared tree.
+	// FileKind is the type of an entry in the shared tree. See [api.FileKind].
 	FileKind = api.FileKind
-	// FileInfo describes a file, folder or symbolic link in the shared tree.
+	// FileInfo describes a file, folder or symbolic link in the shared tree. See [api.FileInfo].
 	FileInfo = api.FileInfo
-	// Base identifies the version of a file that an edit began from.
+	// Base identifies the version of a file that an edit began from. See [api.Base].
 	Base = api.Base
-	// PutOptions configures Tree.Put.
+	// PutOptions configures Tree.Put. See [api.PutOptions].
 	PutOptions = api.PutOptions
-	// Transferred summarizes a transfer into or out of the shared tree.
+	// Transferred summarizes a transfer into or out of the shared tree. See [api.Transferred].
 	Transferred = api.Transferred
-	// TreeCheck is the result of checking the shared tree.
+	// TreeCheck is the result of checking the shared tree. See [api.TreeCheck].
 	TreeCheck = api.TreeCheck
-	// Progress reports the bytes transferred so far. Total is 0 while it is unknown.
+	// Progress reports the bytes transferred so far. Total is 0 while it is unknown. See [api.Progress].
 	Progress = api.Progress
 )
 

@@ -1,6 +1,9 @@
 // Package protocol defines what peers send each other: protocol IDs, messages, their encoding and
 // limits, and how they are signed and verified.
 //
+// The package is low-level. A program that embeds a node starts with package node, and needs only a
+// few types from here, such as [CID], [Policy] and [Require].
+//
 // A [Manifest] describes a job, and a [Receipt] a finished task. [Offer], [Bid] and [Award] assign
 // tasks to workers. [Encode] and [Decode] are the single codec for everything that is sent or has a
 // CID. Some names use "steward" for a job's coordinator, and "question" and "answer" for the

@@ -1,5 +1,8 @@
 // Package scheduler contains the decisions of a mesh as pure state machines.
 //
+// The package is low-level: a node and the simulator drive these machines. To run jobs, use package
+// node.
+//
 // These run a job:
 //
 //   - [Ledger] is the set of signed receipts and facts that a node knows about a job.

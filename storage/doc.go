@@ -2,6 +2,9 @@
 // top of blocks, it reads and writes files and directories (as UnixFS, with the same CIDs as IPFS
 // tools) and cuts inputs into the splits that tasks read.
 //
+// The package is low-level: a store is local to one node, and replicates nothing. To keep files in a
+// mesh, use package node.
+//
 // [Open] returns a [Store]. The functions that handle content need only the one-method interfaces
 // [Getter] and [Putter], which a Store implements. A Getter may also fetch from other nodes, so
 // these functions read only the blocks that they need.
