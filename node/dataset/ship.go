@@ -123,11 +123,8 @@ func (m *Mesh) ship(ctx context.Context, pipeline string, spec node.JobSpec) (pr
 		}
 	}
 	job, err := m.jobs.Submit(ctx, spec, nil)
-	switch {
-	case err == nil:
+	if err == nil {
 		m.warnOfPlatforms(ctx)
-	case strings.Contains(err.Error(), fmt.Sprintf("unknown kind of program %q", protocol.Binary)):
-		err = fmt.Errorf("%w; this machine's node runs an earlier release: update meshnode and restart it", err)
 	}
 	return job, err
 }
