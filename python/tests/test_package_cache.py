@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import errno
 import hashlib
+import itertools
 import os
 import signal
 import sys
@@ -15,6 +16,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from unittest import mock
 
+import packaging.tags
 from fake_packages import install
 
 from meshnode._files import contents
@@ -152,6 +154,19 @@ class TestTags(unittest.TestCase):
         }.items():
             with self.subTest(tags):
                 self.assertEqual([w for w in everywhere if wheel_tags.supports(w, linux, tags.split())], workers)
+
+    @unittest.skipUnless(sys.platform == "linux", "macOS has many more tags for universal builds")
+    def test_this_platform_agrees_with_packaging(self) -> None:
+        here, accepted = wheel_tags.current(), set(map(str, packaging.tags.sys_tags()))
+        systems = [f"manylinux_2_{minor}" for minor in range(17, 60)] + [
+            "manylinux2014",
+            "musllinux_1_2",
+            "macosx_11_0",
+        ]
+        others = itertools.product((here.abi, "abi3", "none", "cp27mu"), systems, ("x86_64", "aarch64", "s390x"))
+        for tag in accepted | {f"{here.interpreter}-{abi}-{system}_{arch}" for abi, system, arch in others}:
+            with self.subTest(tag):
+                self.assertEqual(wheel_tags.supports(here, here, [tag]), tag in accepted)
 
     def test_this_platform_supports_its_own_wheels(self) -> None:
         numpy, here = distributions.read(distributions.find(sys.path)["numpy"]), wheel_tags.current()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import importlib
+import itertools
 import os
 import subprocess
 import sys
@@ -14,6 +15,7 @@ from pathlib import Path
 import machines
 import uv
 from fake_packages import build_wheel, create_environment, install
+from packaging.specifiers import Specifier
 
 from meshnode import MeshError
 from meshnode._jobs import requirements
@@ -122,6 +124,15 @@ class TestScriptBlocks(unittest.TestCase):
             with self.subTest(python), self.assertRaisesRegex(MeshError, "^the script"):
                 requirements.dependencies(SCRIPT.format(python=python))
         self.assertRaisesRegex(MeshError, "no PEP 723 block", requirements.dependencies, "print()")
+
+    def test_clauses_agree_with_packaging(self) -> None:
+        bounds = ("3", "3.11", "3.11.0", "3.11.4", "3.9", "4")
+        clauses = [sign + bound for sign in ("==", "!=", "<", "<=", ">", ">=") for bound in bounds]
+        clauses += [f"{sign}{bound}.*" for sign in ("==", "!=") for bound in bounds] + ["~=3.11", "~=3.11.4", "~=3.9.0"]
+        for clause, version in itertools.product(clauses, itertools.product((3, 4), (0, 9, 11, 12), (0, 4, 5))):
+            with self.subTest(clause, version=version):
+                want = Specifier(clause).contains(".".join(map(str, version)))
+                self.assertEqual(requirements._allows(clause, version), want)
 
 
 if __name__ == "__main__":
