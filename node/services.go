@@ -21,7 +21,6 @@ import (
 	"github.com/meshnode/meshnode/internal/data/meshfs"
 	"github.com/meshnode/meshnode/internal/data/repair"
 	"github.com/meshnode/meshnode/internal/data/replica"
-	"github.com/meshnode/meshnode/internal/exec/resident"
 	"github.com/meshnode/meshnode/internal/exec/secret"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/task"
@@ -87,18 +86,17 @@ type services struct {
 	collector *repair.Collector
 	checker   *repair.Checker
 
-	secrets   *secret.Store
-	children  *subprocess.Pool
-	residents *resident.Pool
-	tenants   *tenant.Set // nil without a sandbox
-	runner    *task.Runner
-	ledgers   *ledger.Store
-	engine    *engine.Engine
-	jobs      *client.Client
-	submit    *submit.Service
-	calls     *callhost.Host
-	maps      *mapfunc.Mesh
-	activity  *activity.Service
+	secrets  *secret.Store
+	children *subprocess.Pool
+	tenants  *tenant.Set // nil without a sandbox
+	runner   *task.Runner
+	ledgers  *ledger.Store
+	engine   *engine.Engine
+	jobs     *client.Client
+	submit   *submit.Service
+	calls    *callhost.Host
+	maps     *mapfunc.Mesh
+	activity *activity.Service
 
 	pause *pause.Switch
 
@@ -239,10 +237,7 @@ func (n *Node) mayWrite(space protocol.Space) error {
 // openJobs creates the job services, and the repair services that depend on them.
 func (n *Node) openJobs() (err error) {
 	c, log := n.cfg, n.cfg.Logger
-	if n.children = c.Guests; n.children == nil {
-		n.children = subprocess.NewPool(subprocess.Config{Size: c.Slots, Dir: c.path(workersFolder), Logger: log, Confined: n.tenants != nil})
-	}
-	n.residents = resident.NewPool(subprocess.Config{Size: c.Slots, Dir: c.path(workersFolder), Logger: log, Confined: n.tenants != nil})
+	n.children = subprocess.NewPool(subprocess.Config{Size: c.Slots, Dir: c.path(workersFolder), Logger: log, Confined: n.tenants != nil})
 	n.secrets = secret.NewStore(c.path(secretsFile), n.cluster.Key())
 	funcs := map[string]task.Func{}
 	for name, id := range c.funcIDs() {
@@ -256,8 +251,8 @@ func (n *Node) openJobs() (err error) {
 		return err
 	}
 	n.runner = task.NewRunner(task.Config{
-		Checkpoints: n.checkpoints, Residents: n.residents,
-		Store: n.store, Guests: n.children, Tenants: n.tenants, Funcs: funcs, Dir: c.path(tasksFolder), Key: n.cluster.Key(),
+		Checkpoints: n.checkpoints, Residents: n.children,
+		Store: n.store, Guests: cmp.Or(c.Guests, n.children), Tenants: n.tenants, Funcs: funcs, Dir: c.path(tasksFolder), Key: n.cluster.Key(),
 		Inputs: engine.Inputs{Replicas: n.replicas, Logger: log}, SortMemory: c.sortMemory(),
 		Host:   task.Host{Dir: c.Dir, Name: n.cluster.Name(), Memory: c.Memory},
 		Memory: subprocess.NewBudget(c.Memory), Disk: c.TaskDisk,
@@ -297,7 +292,7 @@ func (n *Node) openJobs() (err error) {
 	n.batch = &batch.Service{Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Jobs: n.jobs, Coordinators: n.engine, Checkpoints: n.checkpoints, Submitter: n.submit, Logger: log}
 	n.calls = callhost.New(callhost.Config{
 		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Importer: n.content, Runner: n.runner, NewSlot: n.engine.NewSlot,
-		Group: n.group, Logger: log, Dir: c.Dir, WorkDir: c.path(workersFolder), Tenants: n.tenants, Secrets: n.secrets,
+		Group: n.group, Logger: log, Dir: c.Dir, Children: n.children, Tenants: n.tenants, Secrets: n.secrets,
 	})
 	n.activity = activity.New(n.cluster, n.calls.Pools)
 	n.maps = &mapfunc.Mesh{
@@ -345,11 +340,7 @@ func (n *Node) closeServices() error {
 	ipfsErr := n.ipfs.Close()
 	n.wire.Close()
 	n.exchange.Close()
-	if n.cfg.Guests == nil {
-		_ = n.children.Close()
-	}
-	_ = n.residents.Close()
-	_ = n.calls.Close()
+	_ = n.children.Close()
 	n.group.Wait()
 	var strayErr error
 	if names := n.runner.AbandonedFuncs(); len(names) > 0 {

@@ -11,6 +11,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/meshnode/meshnode/internal/exec/stream"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/frame"
 	"github.com/meshnode/meshnode/protocol"
@@ -69,7 +70,7 @@ func Serve(in io.Reader, out, stderr io.Writer, handle func(*Call) error) error 
 			return err
 		}
 		var log bytes.Buffer
-		call := &Call{Header: task.Header, Out: clientOutput{c}, Log: &log, client: c, sides: make([]*clientInput, task.Beside)}
+		call := &Call{Header: task.Header, Out: stream.Sink(c.output), Log: &log, client: c, sides: make([]*clientInput, task.Beside)}
 		for i := range task.Inputs - task.Beside {
 			call.Streams = append(call.Streams, &clientInput{client: c, number: i})
 		}
@@ -136,14 +137,12 @@ func (in *clientInput) Read(p []byte) (int, error) {
 	return n, in.err
 }
 
-// clientOutput writes the output of a task.
-type clientOutput struct{ client *client }
-
-func (o clientOutput) Write(p []byte) (int, error) {
+// output writes the output of a task.
+func (c *client) output(p []byte) error {
 	for chunk := range slices.Chunk(p, chunkSize) {
-		if err := o.client.out.Queue(frameOutput, chunk); err != nil {
-			return 0, err
+		if err := c.out.Queue(frameOutput, chunk); err != nil {
+			return err
 		}
 	}
-	return len(p), nil
+	return nil
 }

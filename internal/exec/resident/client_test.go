@@ -61,22 +61,21 @@ func caller(t *testing.T) func(name string, streams ...io.Reader) (string, error
 	if err != nil {
 		t.Fatal(err)
 	}
-	pool := NewPool(subprocess.Config{Dir: t.TempDir()})
+	pool := subprocess.NewPool(subprocess.Config{Dir: t.TempDir()})
 	t.Cleanup(func() {
 		if err := pool.Close(); err != nil {
 			t.Error(err)
 		}
 	})
-	start := func(ctx context.Context, children *subprocess.Pool, r subprocess.Run) error {
+	start := func(ctx context.Context, r subprocess.Run) (subprocess.Report, error) {
 		r.Program, r.Env = subprocess.Program{Kind: protocol.Exec, Command: `exec "$` + workerVar + `"`}, []string{workerVar + "=" + self}
-		_, err := children.Run(ctx, r)
-		return err
+		return pool.Run(ctx, r)
 	}
 	side := func(int) io.Reader { return strings.NewReader("side") }
 	return func(name string, streams ...io.Reader) (string, error) {
 		var out strings.Builder
 		task := &Task{Header: Header{Func: name, Beside: 1}, Inputs: append(streams, side(0)), Reopen: side, Out: &out, Log: io.Discard}
-		err := pool.Run(t.Context(), "key", start, task)
+		err := Run(t.Context(), pool, "key", start, task)
 		return out.String(), err
 	}
 }
@@ -122,9 +121,9 @@ func TestSyncMarkAtAnyBoundary(t *testing.T) {
 	const printed = "a\x00mesh\x00"
 	for cut := range len(printed + syncMark) {
 		var got bytes.Buffer
-		r := relay{synced: make(chan struct{}, 1), to: &got}
-		_, _ = io.WriteString(&r, (printed + syncMark)[:cut])
-		_, _ = io.WriteString(&r, (printed + syncMark)[cut:])
+		r := newRelay(&got)
+		_, _ = io.WriteString(r, (printed + syncMark)[:cut])
+		_, _ = io.WriteString(r, (printed + syncMark)[cut:])
 		if len(r.synced) != 1 {
 			t.Fatalf("cut at %d: the mark was missed", cut)
 		}

@@ -4,13 +4,15 @@ import (
 	"bytes"
 	"io"
 	"sync"
+
+	"github.com/meshnode/meshnode/internal/lifetime"
 )
 
 // syncMark separates the standard error of consecutive tasks. Standard error has its own pipe, so
 // its last lines may otherwise arrive after the frame that ends their task.
 const syncMark = "\x00meshnode: sync\x01"
 
-// relay passes a worker's log to its current task, and drops it between tasks.
+// relay passes a worker's log to one task.
 type relay struct {
 	synced chan struct{} // receives a token at each syncMark
 
@@ -20,11 +22,7 @@ type relay struct {
 	midLine bool
 }
 
-func (r *relay) redirect(to io.Writer) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.to, r.midLine = to, false
-}
+func newRelay(to io.Writer) *relay { return &relay{to: to, synced: make(chan struct{}, 1)} }
 
 // Write receives standard error, and never fails.
 func (r *relay) Write(p []byte) (int, error) {
@@ -37,10 +35,7 @@ func (r *relay) Write(p []byte) (int, error) {
 			break
 		}
 		r.forward(before)
-		select {
-		case r.synced <- struct{}{}:
-		default:
-		}
+		lifetime.Signal(r.synced)
 		rest = after
 	}
 	hold := bytes.LastIndexByte(rest, syncMark[0])
@@ -68,18 +63,16 @@ func (r *relay) sync(exited <-chan struct{}) {
 
 // forward writes to the task's log. The caller must hold mu.
 func (r *relay) forward(p []byte) {
-	if r.to != nil && len(p) > 0 {
+	if len(p) > 0 {
 		_, _ = r.to.Write(p) // a failing observer does not fail the task
 		r.midLine = p[len(p)-1] != '\n'
 	}
 }
 
-// logFrames receives the payloads of frameLog.
-type logFrames struct{ *relay }
-
-func (l logFrames) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.forward(p)
-	return len(p), nil
+// writeFrame receives the payload of frameLog.
+func (r *relay) writeFrame(p []byte) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.forward(p)
+	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/exec/stream"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/frame"
 	"github.com/meshnode/meshnode/protocol"
@@ -36,8 +37,8 @@ const (
 )
 
 const (
-	chunkSize = 256 << 10 // of frameData
-	maxReason = 64 << 10  // of frameFailed
+	chunkSize = subprocess.WorkerChunk // of frameData
+	maxReason = 64 << 10               // of frameFailed
 )
 
 // chunks holds buffers for frames. Most tasks are small, and would spend their time zeroing one.
@@ -79,7 +80,8 @@ type taskFrame struct {
 // session is one attempt to run a task in a worker.
 type session struct {
 	*Task
-	worker *worker
+	worker *subprocess.Worker
+	log    *relay
 	slots  int
 
 	inputs   []input
@@ -103,9 +105,8 @@ func (in *input) release() {
 }
 
 func (s *session) run(ctx context.Context) error {
-	defer s.worker.stderr.redirect(nil)
 	s.inputs = make([]input, len(s.Inputs))
-	keep := context.AfterFunc(ctx, s.worker.stop)
+	keep := context.AfterFunc(ctx, func() { s.worker.Stop(nil) })
 	err := s.serve()
 	for i := range s.inputs {
 		s.inputs[i].release()
@@ -123,7 +124,7 @@ func (s *session) serve() error {
 	if err != nil {
 		return fmt.Errorf("encoding a task: %w", err)
 	}
-	if err := s.worker.send(frameTask, append(make([]byte, frame.HeaderSize), header...)); err != nil {
+	if _, err := s.worker.Write(frame.Append(nil, frameTask, header)); err != nil {
 		return err
 	}
 	buffer := chunks.Get().(*[frame.HeaderSize + chunkSize]byte)
@@ -131,14 +132,14 @@ func (s *session) serve() error {
 	for err == nil {
 		var kind frame.Kind
 		var size int64
-		if kind, size, err = frame.ReadHeader(s.worker.out); errors.Is(err, frame.ErrMalformed) {
+		if kind, size, err = frame.ReadHeader(s.worker.Out); errors.Is(err, frame.ErrMalformed) {
 			s.Begun = true
 			return violation("a %v", err)
 		} else if err != nil {
 			break
 		}
 		s.Begun = true
-		payload := io.LimitReader(s.worker.out, size)
+		payload := io.LimitReader(s.worker.Out, size)
 		switch {
 		case kind == frameRead && size == 4:
 			err = s.answer(payload)
@@ -148,7 +149,7 @@ func (s *session) serve() error {
 			}
 			_, err = io.CopyBuffer(s.Out, payload, buffer[:])
 		case kind == frameLog:
-			_, err = io.CopyBuffer(logFrames{&s.worker.stderr}, payload, buffer[:])
+			_, err = io.CopyBuffer(stream.Sink(s.log.writeFrame), payload, buffer[:])
 		case (kind == frameDone || kind == frameLast) && size == 0:
 			s.reusable = kind == frameDone
 			return nil
@@ -172,7 +173,7 @@ func (s *session) optional(kind frame.Kind, size int64, payload io.Reader) error
 	case kind == frameReopen && size == 4:
 		return s.reopen(payload)
 	case kind == frameSync && size == 0:
-		s.worker.stderr.sync(s.worker.exited)
+		s.log.sync(s.worker.Exited())
 		return nil
 	case kind == framePeak && size == 8:
 		return binary.Read(payload, binary.BigEndian, &s.PeakMemory)
@@ -220,7 +221,9 @@ func (s *session) answer(request io.Reader) error {
 			return err
 		}
 	}
-	if err := s.worker.send(frameData, in.buffer[:frame.HeaderSize+in.size]); err != nil {
+	data := in.buffer[:frame.HeaderSize+in.size]
+	frame.PutHeader(data, frameData)
+	if _, err := s.worker.Write(data); err != nil {
 		return err
 	}
 	return in.fill(from)

@@ -51,7 +51,7 @@ func (d *Diagnosis) endLine() {
 	}
 }
 
-// Explain returns the failure of a task, given the error of resident.Pool.Run. An executable that
+// Explain returns the failure of a task, given the error of resident.Run. An executable that
 // exits before it has begun a task makes its node unavailable for the job.
 func (d *Diagnosis) Explain(err error, begun bool) error {
 	exit, ok := errors.AsType[*subprocess.Error](err)

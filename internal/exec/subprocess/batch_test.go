@@ -110,8 +110,8 @@ func TestBatch(t *testing.T) {
 		}
 	}
 	wantOnlySpares(t, p, 1)
-	if p.live != 1 {
-		t.Errorf("%d children live, want the one that served all of it", p.live)
+	if n := len(idleChildren(p)); n != 1 {
+		t.Errorf("%d children live, want the one that served all of it", n)
 	}
 }
 

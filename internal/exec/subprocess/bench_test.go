@@ -37,13 +37,8 @@ func BenchmarkTrue(b *testing.B) {
 func BenchmarkStartChild(b *testing.B) {
 	p := newTestPool(b, Config{Size: 1})
 	for b.Loop() {
-		p.mu.Lock()
-		idle := p.idle
-		p.idle = nil
-		p.mu.Unlock()
-		for _, c := range idle {
-			p.end(c)
-		}
+		p.children.trim(0)
+		p.group.Wait()
 		if _, err := p.Run(b.Context(), Run{Program: Program{Kind: protocol.Exec, Command: "true"}}); err != nil {
 			b.Fatal(err)
 		}

@@ -8,9 +8,9 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
+
+	"github.com/meshnode/meshnode/internal/exec/stream"
 )
 
 // childVar is the environment variable that makes the binary run as a child. Its value is the
@@ -43,56 +43,16 @@ type child struct {
 	in     *os.File // the parent's end of the child's input
 	out    *os.File
 	fds    fdSocket
-	stderr *headTail // the child's own; valid once done is closed
+	stderr *stream.HeadTail // the child's own; valid once done is closed
 	dirs   *poolDirs
 	done   chan struct{} // closed once the process is reaped
-	closed sync.Once
 
 	received, unsent []byte // buffers for the content of frames
 
-	modules []string    // the modules that it has compiled, most recently used last
-	timer   *time.Timer // the pool's idle timer
+	modules []string // the modules that it has compiled, most recently used last
 }
 
-// starter starts processes from one thread that lives as long as the pool, because the parent-death
-// signal is sent when the parent thread exits.
-type starter struct {
-	once   sync.Once
-	jobs   chan func()
-	ended  chan struct{}
-	closed atomic.Bool
-}
-
-func newStarter() *starter {
-	return &starter{jobs: make(chan func()), ended: make(chan struct{})}
-}
-
-func (s *starter) start(cmd *exec.Cmd) error {
-	s.once.Do(func() {
-		go func() {
-			defer close(s.ended)
-			runtime.LockOSThread()
-			defer runtime.UnlockOSThread()
-			for job := range s.jobs {
-				job()
-			}
-		}()
-	})
-	result := make(chan error, 1)
-	s.jobs <- func() { result <- cmd.Start() }
-	return <-result
-}
-
-// close stops the thread. No call of start may be in progress or follow.
-func (s *starter) close() {
-	s.once.Do(func() { close(s.ended) })
-	if s.closed.CompareAndSwap(false, true) {
-		close(s.jobs)
-	}
-	<-s.ended
-}
-
-func startChild(cfg Config, s *starter, dirs *poolDirs) (*child, error) {
+func startChild(cfg Config, dirs *poolDirs) (*child, error) {
 	if os.Getenv(childVar) != "" {
 		return nil, fmt.Errorf("this process was itself started as a subprocess and %w", errNoChild)
 	}
@@ -121,7 +81,7 @@ func startChild(cfg Config, s *starter, dirs *poolDirs) (*child, error) {
 	growPipe(in)
 	growPipe(out)
 	c := &child{conn: newConn(out, in), in: in, out: out, fds: fds, dirs: dirs,
-		stderr: newHeadTail(16 << 10), done: make(chan struct{}),
+		stderr: stream.NewHeadTail(16 << 10), done: make(chan struct{}),
 		received: make([]byte, chunkSize), unsent: make([]byte, chunkSize)}
 	c.cmd = exec.Command(exe)
 	c.cmd.Args = []string{name, "guest-process"} // what ps shows
@@ -130,7 +90,20 @@ func startChild(cfg Config, s *starter, dirs *poolDirs) (*child, error) {
 	c.cmd.ExtraFiles = []*os.File{theirIn, theirOut, theirFDs}
 	c.cmd.WaitDelay = endGrace
 	c.cmd.SysProcAttr = ownGroup()
-	err = s.start(c.cmd)
+	started := make(chan error)
+	go func() {
+		defer close(c.done)
+		// The parent-death signal is sent when the thread that started the child exits.
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
+		err := c.cmd.Start()
+		if started <- err; err == nil {
+			cfg.Logger.Debug("subprocess started", "pid", c.pid())
+			_ = c.cmd.Wait() // ProcessState has the outcome
+			cfg.Logger.Debug("subprocess exited", "pid", c.pid())
+		}
+	}()
+	err = <-started
 	// Close them now, because a reader sees EOF only once all write ends are closed.
 	closeAll(c.cmd.ExtraFiles)
 	if err != nil {
@@ -138,10 +111,6 @@ func startChild(cfg Config, s *starter, dirs *poolDirs) (*child, error) {
 		fds.Close()
 		return nil, err
 	}
-	go func() {
-		_ = c.cmd.Wait() // ProcessState has the outcome
-		close(c.done)
-	}()
 	if err := c.hello(); err != nil {
 		c.kill()
 		c.end()
@@ -184,15 +153,6 @@ func (c *child) hello() error {
 
 func (c *child) pid() int { return c.cmd.Process.Pid }
 
-func (c *child) alive() bool {
-	select {
-	case <-c.done:
-		return false
-	default:
-		return true
-	}
-}
-
 // kill kills the child immediately. The method end cleans up its descendants.
 func (c *child) kill() { _ = c.cmd.Process.Kill() }
 
@@ -200,7 +160,7 @@ func (c *child) kill() { _ = c.cmd.Process.Kill() }
 // end kills it. The wait is bounded because on an overloaded machine even a killed low-priority
 // process can take long to exit, though it runs no more code. end may be called twice.
 func (c *child) end() {
-	c.closed.Do(func() { c.in.Close() })
+	c.in.Close()
 	kill := time.AfterFunc(endGrace, c.kill)
 	defer kill.Stop()
 	late := time.NewTimer(endGrace + killWait)
@@ -213,9 +173,10 @@ func (c *child) end() {
 	c.fds.Close()
 }
 
-// hasModule reports whether the child has module compiled.
-func (c *child) hasModule(module string) bool {
-	return module != "" && slices.Contains(c.modules, module)
+// suits reports whether the child has module compiled. A command has no module, and should leave
+// such children to the tasks that need them.
+func (c *child) suits(module string) bool {
+	return module == "" && len(c.modules) == 0 || slices.Contains(c.modules, module)
 }
 
 // used records that the child has just used module.

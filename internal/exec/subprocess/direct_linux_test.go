@@ -99,7 +99,7 @@ func TestDirectStart(t *testing.T) {
 	if _, err := fmt.Sscan(got[0].out, &pid, &parent, &group); err != nil {
 		t.Fatalf("%+v: %v", got, err)
 	}
-	child := p.idle[0].pid()
+	child := idleChildren(p)[0].pid()
 	if left := scanDescendants(child); parent != child || group != pid || len(left) > 0 {
 		t.Errorf("process %d has parent %d and group %d under the child %d, which keeps %+v", pid, parent, group, child, left)
 	}

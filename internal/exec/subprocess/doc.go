@@ -3,7 +3,8 @@
 // Compiled WebAssembly cannot be preempted, so a long loop in the node's process would stall its
 // garbage collector and with it the replies to probes. Programs therefore never run in the node. A
 // [Pool] keeps a few children. Each runs one task at a time, either a WASI module or a native
-// command, and is killed if its task must stop and cannot be interrupted.
+// command, and is killed if its task must stop and cannot be interrupted. A [Worker] is a command
+// that stays running to serve many requests, and [Pool.Borrow] keeps it warm between them.
 //
 // [ServeIfChild] must be the first call in main and TestMain. After that, use [NewPool] and
 // [Pool.Run]. [CompileGo] and [CheckWasm] turn a submitted file into a runnable module.
@@ -15,6 +16,6 @@
 // are removed afterward. It has the rights of the node's user unless [Run.Sandbox] is set. A shellcmd
 // command that only starts a program runs without the shell.
 //
-// Concurrency: a Pool is safe for concurrent use, and the nodes in one process share one. Run calls
+// Concurrency: a Pool is safe for concurrent use, and the nodes in one process may share one. Run calls
 // In.Read and Out.Write from one goroutine at a time each, and never after it has returned.
 package subprocess

@@ -66,8 +66,8 @@ func TestCommand(t *testing.T) {
 		})
 	}
 	wantEmpty(t, p)
-	if p.live != 1 {
-		t.Errorf("%d children live, want the one that served all of it", p.live)
+	if n := len(idleChildren(p)); n != 1 {
+		t.Errorf("%d children live, want the one that served all of it", n)
 	}
 }
 
@@ -280,8 +280,8 @@ func TestManyAtOnce(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if most.Load() > runs || p.live > 2 {
-		t.Errorf("%d children, want at most 2", p.live)
+	if n := len(idleChildren(p)); most.Load() > runs || n > 2 {
+		t.Errorf("%d children, want at most 2", n)
 	}
 }
 

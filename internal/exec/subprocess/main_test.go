@@ -56,6 +56,15 @@ func newTestPool(t testing.TB, cfg Config) *Pool {
 	return p
 }
 
+// idleChildren returns the children that wait for a task.
+func idleChildren(p *Pool) (idle []*child) {
+	p.children.take(func(c *child) bool {
+		idle = append(idle, c)
+		return false
+	})
+	return idle
+}
+
 // result is the outcome of a run.
 type result struct {
 	Report

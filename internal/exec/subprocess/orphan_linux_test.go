@@ -90,10 +90,7 @@ func TestKilledChild(t *testing.T) {
 	wantKind(t, runShell(t, p, "true", ""), "")
 
 	// A child that was killed while idle is replaced silently.
-	p.mu.Lock()
-	pid := p.idle[0].pid()
-	p.mu.Unlock()
-	_ = syscall.Kill(pid, syscall.SIGKILL)
+	_ = syscall.Kill(idleChildren(p)[0].pid(), syscall.SIGKILL)
 	wantKind(t, runShell(t, p, "true", ""), "")
 }
 
@@ -111,11 +108,11 @@ func TestChildrenHaveLowPriority(t *testing.T) {
 func TestIdleChildEnds(t *testing.T) {
 	p := newTestPool(t, Config{Size: 1, Idle: time.Millisecond})
 	for range 3 {
-		wantKind(t, runShell(t, p, "true", ""), "")
+		r := runShell(t, p, "echo $PPID", "")
+		wantKind(t, r, "")
 		eventually(t, "the child ends", func() bool {
-			p.mu.Lock()
-			defer p.mu.Unlock()
-			return p.live == 0
+			_, err := os.Stat("/proc/" + strings.TrimSpace(r.out))
+			return err != nil
 		})
 	}
 }

@@ -2,29 +2,25 @@ package subprocess
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// maxWaiting limits the runs that wait for a child. Each is one of the caller's goroutines, so this
-// only guards against a caller that has no limit itself.
-const maxWaiting = 1 << 16
-
 // Config configures a pool. The zero value of a field selects its default.
 type Config struct {
-	Size       int           // maximum number of children; default: the number of cores
+	Size       int           // runs at a time, apart from immediate ones; default: the number of cores
 	Dir        string        // private scratch directory; default: under the user's cache directory
 	Executable string        // must call ServeIfChild first; default: os.Executable()
-	Idle       time.Duration // idle time after which a child exits; default: 30 s
+	Idle       time.Duration // idle time after which a child or worker exits; default: 30 s
 	Logger     *slog.Logger  // default: discard
 	Interpret  bool          // interpret modules even where wazero can compile them
 	Confined   bool          // refuse commands without Run.Sandbox
@@ -43,43 +39,41 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Pool runs programs in at most Config.Size children, which are started on
-// demand and kept warm.
+// Pool hosts a node's child processes. Each run has a child to itself. Children are started on demand
+// and kept warm, and so are the workers that run in them.
 type Pool struct {
-	cfg     Config
-	closing chan struct{}
-	starter *starter
+	cfg   Config
+	group *lifetime.Group // the runs, the workers, and the children that are exiting
+	turns chan struct{}   // holds a token for each run that is not immediate
 
-	mu       sync.Mutex // guards all below
-	closed   bool
-	live     int           // children that are starting, running or exiting
-	idle     []*child      // most recently used last
-	waiting  []chan *child // FIFO; receiving nil permits starting a child
-	dirs     *poolDirs     // created on first use
-	children sync.WaitGroup
+	children idleList[*child]
+	workers  idleList[*Worker]
+	borrowed atomic.Int64 // workers that are busy
+
+	mu   sync.Mutex
+	dirs *poolDirs // created on first use
 }
 
 // NewPool returns a pool. It starts no processes.
 func NewPool(cfg Config) *Pool {
-	return &Pool{cfg: cfg.withDefaults(), closing: make(chan struct{}), starter: newStarter()}
+	cfg = cfg.withDefaults()
+	p := &Pool{cfg: cfg, group: lifetime.NewGroup(), turns: make(chan struct{}, cfg.Size)}
+	p.children.timeout, p.children.stop = cfg.Idle, func(c *child) { p.group.Go(c.end) }
+	p.workers.timeout, p.workers.stop = cfg.Idle, func(w *Worker) { w.Stop(nil) }
+	return p
 }
 
-// Close fails all runs with ErrClosed, stops the children and waits for them. It may be called
-// twice.
+// Size returns Config.Size.
+func (p *Pool) Size() int { return p.cfg.Size }
+
+// Close fails all runs with ErrClosed, stops the workers and the children, and waits for them. It may
+// be called twice.
 func (p *Pool) Close() error {
-	p.mu.Lock()
-	if !p.closed {
-		p.closed = true
-		close(p.closing)
-		for _, c := range p.idle {
-			c.timer.Stop()
-			go p.end(c)
-		}
-		p.idle = nil
-	}
-	p.mu.Unlock()
-	p.children.Wait()
-	p.starter.close()
+	p.group.Stop()
+	p.group.Wait() // no child becomes idle after this
+	p.workers.trim(0)
+	p.children.trim(0)
+	p.group.Wait()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	f := p.dirs
@@ -87,8 +81,8 @@ func (p *Pool) Close() error {
 	return f.close()
 }
 
-// Run waits for a child and runs one program in it, with In as its standard input and Out as its
-// standard output. A program need not read all of its input. Run returns
+// Run waits for its turn and runs one program, with In as its standard input and Out as its standard
+// output. A program need not read all of its input. Run returns
 //
 //   - nil if the program exits with status 0;
 //   - ctx.Err() if ctx ends first, which kills the program;
@@ -108,152 +102,77 @@ func (p *Pool) Run(ctx context.Context, r Run) (Report, error) {
 	if len(r.Batch) > MaxBatch || len(r.Batch) > 0 && !r.Program.Errands {
 		return Report{}, failure(protocol.FailHost, "a batch must have at most %d bytes, and a program that runs commands", MaxBatch)
 	}
-	r.Limits = withDefaults(r.Limits)
+	if err := ctx.Err(); err != nil {
+		return Report{}, err
+	}
+	leave, ok := p.group.Enter()
+	if !ok {
+		return Report{}, ErrClosed
+	}
+	defer leave()
+	closing := p.group.Context().Done()
+	if !r.Immediate {
+		select {
+		case p.turns <- struct{}{}:
+			defer func() { <-p.turns }()
+		case <-ctx.Done():
+			return Report{}, ctx.Err()
+		case <-closing:
+			return Report{}, ErrClosed
+		}
+	}
+	r.Limits = WithDefaults(r.Limits)
 	for again := true; ; again = false {
-		c, err := p.acquire(ctx, r.Program.Module)
+		c, err := p.acquire(r.Program.Module)
 		if err != nil {
 			return Report{}, err
 		}
-		t := newTask(c, r, p.closing)
+		t := newTask(c, r, closing)
 		report, err := t.execute(ctx)
-		p.release(c, t.reusable)
+		if t.reusable {
+			p.children.put(c)
+		}
 		// An idle child may have been killed, for example by the OOM killer. Nothing has been read
 		// or written yet, so it is safe to retry with a new one.
-		if t.lost && again {
-			continue
+		if !t.lost || !again {
+			return report, err
 		}
-		return report, err
 	}
 }
 
-// acquire returns an idle child, preferably one that has compiled the module. Otherwise it starts a
-// child or waits for one.
-func (p *Pool) acquire(ctx context.Context, module string) (*child, error) {
-	if err := ctx.Err(); err != nil {
-		return nil, err
-	}
-	p.mu.Lock()
-	if p.closed {
-		p.mu.Unlock()
-		return nil, ErrClosed
-	}
-	if c := p.takeIdle(module); c != nil {
-		p.mu.Unlock()
-		return c, nil
-	}
-	if p.live < p.cfg.Size {
-		p.grow()
-		p.mu.Unlock()
-		return p.start()
-	}
-	if len(p.waiting) >= maxWaiting {
-		p.mu.Unlock()
-		return nil, failure(protocol.FailHost, "%d programs are already waiting for a subprocess", maxWaiting)
-	}
-	turn := make(chan *child, 1)
-	p.waiting = append(p.waiting, turn)
-	p.mu.Unlock()
-	select {
-	case c := <-turn:
-		return p.accept(c)
-	case <-ctx.Done():
-		p.giveUp(turn)
-		return nil, ctx.Err()
-	case <-p.closing:
-		p.giveUp(turn)
-		return nil, ErrClosed
-	}
-}
-
-// accept returns the child that a waiter was given, or starts one if c is nil.
-func (p *Pool) accept(c *child) (*child, error) {
-	if c != nil {
-		return c, nil
-	}
-	return p.start()
-}
-
-// giveUp removes a waiter from the queue. If it has already been served, giveUp passes that on.
-func (p *Pool) giveUp(turn chan *child) {
-	p.mu.Lock()
-	if i := slices.Index(p.waiting, turn); i >= 0 {
-		p.waiting = slices.Delete(p.waiting, i, i+1)
-		p.mu.Unlock()
-		return
-	}
-	p.mu.Unlock()
-	if c := <-turn; c != nil {
-		p.release(c, true)
-	} else {
-		p.shrink()
-	}
-}
-
-// takeIdle removes and returns an idle child, or nil. The caller must hold mu.
-func (p *Pool) takeIdle(module string) *child {
-	for len(p.idle) > 0 {
-		at := len(p.idle) - 1
-		for i, c := range slices.Backward(p.idle) {
-			if c.hasModule(module) {
-				at = i
-				break
-			}
+// acquire returns an idle child, preferably one that suits the module, or else starts one.
+func (p *Pool) acquire(module string) (*child, error) {
+	for p.group.Err() == nil {
+		c, ok := p.children.take(func(c *child) bool { return c.suits(module) })
+		if !ok {
+			c, ok = p.children.take(func(*child) bool { return true })
 		}
-		c := p.idle[at]
-		p.idle = slices.Delete(p.idle, at, at+1)
-		c.timer.Stop()
-		if c.alive() {
-			return c
-		}
-		go p.end(c)
-	}
-	return nil
-}
-
-// grow counts a child that is about to start. The caller must hold mu.
-func (p *Pool) grow() {
-	p.live++
-	p.children.Add(1)
-}
-
-// shrink uncounts a child that has exited, and lets the first waiter start another.
-func (p *Pool) shrink() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.children.Done()
-	p.live--
-	if len(p.waiting) > 0 && !p.closed {
-		turn := p.waiting[0]
-		p.waiting = slices.Delete(p.waiting, 0, 1)
-		p.grow()
-		turn <- nil
-	}
-}
-
-// start starts the child that grow has counted.
-func (p *Pool) start() (*child, error) {
-	dirs, err := p.prepare()
-	if err == nil {
-		var c *child
-		if c, err = startChild(p.cfg, p.starter, dirs); err == nil {
-			p.cfg.Logger.Debug("subprocess started", "pid", c.pid())
+		switch {
+		case !ok:
+			return p.start()
+		case !isClosed(c.done):
 			return c, nil
 		}
+		c.end()
 	}
-	p.shrink()
-	if errors.Is(err, ErrClosed) {
-		return nil, err
+	return nil, ErrClosed
+}
+
+func (p *Pool) start() (c *child, err error) {
+	dirs, err := p.prepare()
+	if err == nil {
+		c, err = startChild(p.cfg, dirs)
 	}
-	return nil, failure(protocol.FailHost, "starting a subprocess: %v", err)
+	if err != nil {
+		return nil, failure(protocol.FailHost, "starting a subprocess: %v", err)
+	}
+	return c, nil
 }
 
 // prepare creates the pool's directories on first use.
 func (p *Pool) prepare() (*poolDirs, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.closed {
-		return nil, ErrClosed
-	}
 	if p.dirs != nil {
 		return p.dirs, nil
 	}
@@ -268,42 +187,4 @@ func (p *Pool) prepare() (*poolDirs, error) {
 	f, err := openPoolDirs(dir)
 	p.dirs = f
 	return f, err
-}
-
-// release takes a child back after a task.
-func (p *Pool) release(c *child, reusable bool) {
-	p.mu.Lock()
-	if !reusable || p.closed || !c.alive() {
-		p.mu.Unlock()
-		p.end(c)
-		return
-	}
-	defer p.mu.Unlock()
-	if len(p.waiting) > 0 {
-		turn := p.waiting[0]
-		p.waiting = slices.Delete(p.waiting, 0, 1)
-		turn <- c
-		return
-	}
-	p.idle = append(p.idle, c)
-	c.timer = time.AfterFunc(p.cfg.Idle, func() { p.expire(c) })
-}
-
-// expire stops an idle child, unless a run has just taken it.
-func (p *Pool) expire(c *child) {
-	p.mu.Lock()
-	at := slices.Index(p.idle, c)
-	if at < 0 {
-		p.mu.Unlock()
-		return
-	}
-	p.idle = slices.Delete(p.idle, at, at+1)
-	p.mu.Unlock()
-	p.end(c)
-}
-
-func (p *Pool) end(c *child) {
-	c.end()
-	p.cfg.Logger.Debug("subprocess exited", "pid", c.pid())
-	p.shrink()
 }

@@ -1,6 +1,7 @@
 package subprocess
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -79,9 +80,15 @@ type Run struct {
 	// Ended, if set, is called when the program has exited. Run then waits for any Read of In that
 	// is in progress, so Ended must unblock a Read that depends on the program.
 	Ended func()
+	// Immediate starts the program without waiting for one of Config.Size turns. It is for long runs
+	// whose number the caller limits, such as workers.
+	Immediate bool
 	// Sandbox, if set, confines a command. If it cannot be applied, the command does not start.
 	Sandbox *sandbox.Policy
 }
+
+// Runner runs a program. It is [Pool.Run], or a function that adjusts r and then calls that.
+type Runner func(ctx context.Context, r Run) (Report, error)
 
 // Report describes a run, whether or not it succeeded.
 type Report struct {
@@ -111,7 +118,8 @@ func failure(kind protocol.FailKind, format string, args ...any) *Error {
 	return &Error{Kind: kind, Text: fmt.Sprintf(format, args...)}
 }
 
-func withDefaults(l Limits) Limits {
+// WithDefaults returns l with the defaults in place of its unset fields.
+func WithDefaults(l Limits) Limits {
 	set := func(field *int64, value int64) {
 		if *field <= 0 {
 			*field = value

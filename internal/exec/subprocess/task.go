@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/exec/redact"
+	"github.com/meshnode/meshnode/internal/exec/stream"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -32,7 +33,7 @@ type task struct {
 	cause    error         // why it was stopped; valid once stopped is closed
 	grace    *time.Timer
 
-	log      *headTail
+	log      *stream.HeadTail
 	stderr   *redact.Writer // writes to log and to run.Err
 	begun    time.Time
 	printed  int64
@@ -42,7 +43,7 @@ type task struct {
 }
 
 func newTask(c *child, r Run, closing <-chan struct{}) *task {
-	t := &task{run: r, child: c, memory: planMemory(&r), closing: closing, log: newHeadTail(r.Limits.Log),
+	t := &task{run: r, child: c, memory: planMemory(&r), closing: closing, log: stream.NewHeadTail(r.Limits.Log),
 		started: make(chan struct{}), done: make(chan struct{}), stopped: make(chan struct{}),
 		credits: make(chan struct{}, window)}
 	t.stderr = redact.NewWriter(t.logWriter(), r.Redact)

@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 
+	"github.com/meshnode/meshnode/internal/exec/resident"
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/internal/exec/shipped"
 	"github.com/meshnode/meshnode/protocol"
@@ -40,6 +41,6 @@ func (t *running) runBinary(ctx context.Context, p *protocol.Program, streams []
 	m := t.w.Manifest
 	env := shipped.Env(path, m.Limits, m.Require.Cores, WithHome(t.jobEnv()))
 	key, start := t.residentWorker(&protocol.Program{Kind: protocol.Exec, Command: shipped.Command}, env, path)
-	err = t.r.cfg.Residents.Run(ctx, key, start, task)
+	err = resident.Run(ctx, t.r.cfg.Residents, key, start, task)
 	return diagnosis.Explain(err, task.Begun)
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // runWatched calls run, and stops the program if it exceeds r.Limits.Idle.
-func runWatched(ctx context.Context, run func(context.Context, subprocess.Run) (subprocess.Report, error), r subprocess.Run) (subprocess.Report, error) {
+func runWatched(ctx context.Context, run subprocess.Runner, r subprocess.Run) (subprocess.Report, error) {
 	if r.Limits.Idle <= 0 {
 		return run(ctx, r)
 	}

@@ -13,7 +13,6 @@ import (
 
 	"github.com/meshnode/meshnode/internal/exec/secret"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
-	"github.com/meshnode/meshnode/internal/exec/tenant"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -171,17 +170,6 @@ func (t *running) smallBatch(p *protocol.Program, in io.Reader) ([]byte, io.Read
 		return nil, io.MultiReader(bytes.NewReader(head), in), err
 	}
 	return head, in, err
-}
-
-// runSubprocess runs a program, in its submitter's sandbox if the node has one.
-func (t *running) runSubprocess(ctx context.Context, r subprocess.Run) (subprocess.Report, error) {
-	m := t.w.Manifest
-	release, err := t.r.cfg.Tenants.Confine(&r, tenant.Of(m.Submitter, m.Require.Network))
-	if err != nil {
-		return subprocess.Report{}, &subprocess.Error{Kind: protocol.FailHost, Text: err.Error()}
-	}
-	defer release()
-	return t.r.cfg.Guests.Run(ctx, r)
 }
 
 // stderrWriter returns the writer that receives a function's log as it is written.

@@ -24,7 +24,7 @@ func (t *running) runResident(ctx context.Context, p *protocol.Program, streams 
 	task, end := t.residentTask(ctx, streams, out)
 	defer end()
 	key, start := t.residentWorker(p, t.jobEnv())
-	return t.orUnavailable(t.r.cfg.Residents.Run(ctx, key, start, task))
+	return t.orUnavailable(resident.Run(ctx, t.r.cfg.Residents, key, start, task))
 }
 
 // jobEnv returns the variables that all tasks of the job share.
@@ -60,7 +60,7 @@ func (t *running) residentTask(ctx context.Context, streams []io.Reader, out io.
 // residentWorker returns how to start a worker for the task, and the key of the workers that are
 // equivalent to that one. They may belong to other jobs of the same submitter. A sandbox lets the
 // worker read the given paths, which env must name.
-func (t *running) residentWorker(p *protocol.Program, env []string, readable ...string) (key string, start resident.Start) {
+func (t *running) residentWorker(p *protocol.Program, env []string, readable ...string) (key string, start subprocess.Runner) {
 	m, runner, grant, get := t.w.Manifest, t.r, t.w.Grant, t.get // the worker outlives the task
 	env = t.withHost(env)
 	owner := tenant.Of(m.Submitter, m.Require.Network)
@@ -68,24 +68,14 @@ func (t *running) residentWorker(p *protocol.Program, env []string, readable ...
 	if len(grant.GPUs) == 0 { // an idle worker must not keep the memory of a GPU
 		key = fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(protocol.Encode(p), "%q %v %v %v %d", env, owner, limits, grant, m.Require.Cores)))
 	}
-	return key, func(ctx context.Context, children *subprocess.Pool, r subprocess.Run) error {
+	return key, func(ctx context.Context, r subprocess.Run) (subprocess.Report, error) {
 		files, release, err := runner.fetchFiles(ctx, get, p.Files)
 		if err != nil {
-			return err
+			return subprocess.Report{}, err
 		}
 		defer release()
 		r.Program = subprocess.Program{Kind: p.Kind, Command: p.Command, Files: files}
 		r.Limits, r.Env, r.Slots = limits, env, m.Require.Cores
-		r = runner.Confine(r, grant)
-		leave, err := runner.cfg.Tenants.Confine(&r, owner)
-		if err != nil {
-			return &subprocess.Error{Kind: protocol.FailHost, Text: err.Error()}
-		}
-		defer leave()
-		if r.Sandbox != nil {
-			r.Sandbox.Read = append(r.Sandbox.Read, readable...)
-		}
-		_, err = children.Run(ctx, r)
-		return err
+		return runner.cfg.Tenants.Guard(runner.cfg.Residents.Run, owner, readable...)(ctx, runner.Confine(r, grant))
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/exec/resident"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -22,7 +21,7 @@ const residentShell = `next() {
 func residentJob(t *testing.T, script string) (*blocks, *Runner, *protocol.Manifest) {
 	t.Helper()
 	b := &blocks{data: map[protocol.CID][]byte{}}
-	pool := resident.NewPool(subprocess.Config{Size: 1, Dir: t.TempDir()})
+	pool := subprocess.NewPool(subprocess.Config{Size: 1, Dir: t.TempDir()})
 	t.Cleanup(func() { _ = pool.Close() })
 	program := &protocol.Program{Kind: protocol.Exec, Command: residentShell + script, Resident: true}
 	m := b.job(t, []string{"a\nb\nc\n"}, 2, protocol.Stage{Kind: protocol.MapStage, Steps: steps(program)},

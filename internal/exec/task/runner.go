@@ -14,7 +14,6 @@ import (
 
 	"github.com/meshnode/meshnode/internal/dataflow/shuffle"
 	"github.com/meshnode/meshnode/internal/exec/jobslot"
-	"github.com/meshnode/meshnode/internal/exec/resident"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/tenant"
 	"github.com/meshnode/meshnode/protocol"
@@ -29,8 +28,8 @@ type Config struct {
 	Funcs  map[string]Func // in-process functions, by their name in manifests
 	Dir    string          // for scratch and program files; used only by this Runner
 	Key    crypto.PrivKey  // decrypts the secrets of jobs; if nil, tasks with secrets fail
-	// Residents runs resident commands. If it is nil, they fail.
-	Residents *resident.Pool
+	// Residents hosts the workers of resident commands. If it is nil, they fail.
+	Residents *subprocess.Pool
 	// Checkpoints stores the checkpoints of scripts. If it is nil, scripts fail.
 	Checkpoints Checkpoints
 	// SortMemory is how many bytes a task may sort or merge before it spills to disk. Zero means

@@ -10,6 +10,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/exec/tenant"
 )
 
 // Checkpoints stores the checkpoints of scripts; see protocol.Policy.Script.
@@ -63,10 +64,13 @@ func (w *Work) Note(text string) {
 
 func noteLine(text string) string { return "meshnode: " + text + "\n" }
 
-// runGuest runs a program in a subprocess. For a script, it adds live output and checkpoints.
+// runGuest runs a program in a subprocess, in its submitter's sandbox if the node has one. For a
+// script, it adds live output and checkpoints.
 func (t *running) runGuest(ctx context.Context, r subprocess.Run) (subprocess.Report, error) {
-	if !t.w.Manifest.Policy.Script || !r.Program.Errands {
-		return t.runSubprocess(ctx, r)
+	m := t.w.Manifest
+	run := t.r.cfg.Tenants.Guard(t.r.cfg.Guests.Run, tenant.Of(m.Submitter, m.Require.Network))
+	if !m.Policy.Script || !r.Program.Errands {
+		return run(ctx, r)
 	}
 	if t.r.cfg.Checkpoints == nil {
 		return subprocess.Report{}, fmt.Errorf("this node cannot store the checkpoints of job %s", t.w.Job)
@@ -92,7 +96,7 @@ func (t *running) runGuest(ctx context.Context, r subprocess.Run) (subprocess.Re
 	watching, stop := context.WithCancel(ctx)
 	var watcher sync.WaitGroup
 	r.Started = func(dir string) { watcher.Go(func() { saver.Watch(watching, dir) }) }
-	report, err := t.runSubprocess(ctx, r)
+	report, err := run(ctx, r)
 	stop()
 	watcher.Wait()
 	if err == nil && report.FailedCommands > 0 { // for the next attempt, or for a retry of the job

@@ -1,6 +1,7 @@
 package tenant
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -129,6 +130,22 @@ func (s *Set) Confine(r *subprocess.Run, t Tenant) (release func(), err error) {
 	r.Env = slices.DeleteFunc(slices.Clone(r.Env), func(v string) bool { return v == "HOME="+home })
 	r.Env = append(r.Env, "MESHNODE_DIR="+dir)
 	return sync.OnceFunc(func() { s.leave(t) }), nil
+}
+
+// Guard returns a function that calls run with a command that is confined as one of t's. A sandbox
+// also lets the command read the given paths.
+func (s *Set) Guard(run subprocess.Runner, t Tenant, readable ...string) subprocess.Runner {
+	return func(ctx context.Context, r subprocess.Run) (subprocess.Report, error) {
+		release, err := s.Confine(&r, t)
+		if err != nil {
+			return subprocess.Report{}, err
+		}
+		defer release()
+		if r.Sandbox != nil {
+			r.Sandbox.Read = append(r.Sandbox.Read, readable...)
+		}
+		return run(ctx, r)
+	}
 }
 
 // enter counts a command, and prepares its tenant's directory and socket.

@@ -28,8 +28,7 @@ func startHosts(t *testing.T, members int) (hosts []*Host, mesh *clustertest.Mes
 		e, err := engine.New(engine.Config{Cluster: m.Cluster, Store: store, Ledgers: ledger.NewStore(store, m.Logger), Replicas: replicas, Runner: runner, Group: m.Group, Logger: m.Logger})
 		jobtest.Must(t, err)
 		m.Run(e.Run)
-		h := New(Config{Cluster: m.Cluster, Store: store, Replicas: replicas, Runner: runner, NewSlot: e.NewSlot, Group: m.Group, Logger: m.Logger, Dir: m.Dir, WorkDir: m.Dir})
-		m.OnStop(func() { _ = h.Close() })
+		h := New(Config{Cluster: m.Cluster, Store: store, Replicas: replicas, Runner: runner, NewSlot: e.NewSlot, Group: m.Group, Logger: m.Logger, Dir: m.Dir})
 		hosts = append(hosts, h)
 	}})
 	return hosts, mesh

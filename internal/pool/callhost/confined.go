@@ -9,7 +9,6 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/tenant"
-	"github.com/meshnode/meshnode/internal/pool/calls"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -55,22 +54,7 @@ func (h *Host) tenantOf(from peer.ID, c protocol.Confinement) tenant.Tenant {
 	return claimed.Via(from)
 }
 
-// commandRunner runs the commands of one session, in a sandbox if the node has one. It implements
-// calls.Runner.
-type commandRunner struct {
-	host   *Host
-	tenant tenant.Tenant
-}
-
-func (h *Host) runnerFor(from peer.ID, e *protocol.Engage) calls.Runner {
-	return commandRunner{h, h.tenantOf(from, e.Confinement)}
-}
-
-func (c commandRunner) Run(ctx context.Context, r subprocess.Run) (subprocess.Report, error) {
-	release, err := c.host.cfg.Tenants.Confine(&r, c.tenant)
-	if err != nil {
-		return subprocess.Report{}, err
-	}
-	defer release()
-	return c.host.children.Run(ctx, r)
+// runnerFor returns how to run the commands of one session, in a sandbox if the node has one.
+func (h *Host) runnerFor(from peer.ID, e *protocol.Engage) subprocess.Runner {
+	return h.cfg.Tenants.Guard(h.cfg.Children.Run, h.tenantOf(from, e.Confinement))
 }

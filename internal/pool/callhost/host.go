@@ -55,16 +55,14 @@ type Config struct {
 	NewSlot  func(caller scheduler.Caller, immediate bool) *engine.Slot
 	Group    *lifetime.Group
 	Logger   *slog.Logger
-	Dir      string      // the node's directory, in which workers find its socket
-	WorkDir  string      // where workers get their folders
-	Tenants  *tenant.Set // confines workers
+	Dir      string           // the node's directory, in which workers find its socket
+	Children *subprocess.Pool // runs workers
+	Tenants  *tenant.Set      // confines workers
 }
 
 // Host runs and opens call sessions. It implements calls.Host.
 type Host struct {
-	cfg Config
-	// children is separate from the pool that runs tasks, because workers stay for a whole session.
-	children  *subprocess.Pool
+	cfg       Config
 	processes atomic.Int64 // see Processes
 	pools     poolList
 
@@ -76,16 +74,10 @@ type Host struct {
 
 // New returns a Host and registers its stream handler.
 func New(cfg Config) *Host {
-	h := &Host{
-		cfg: cfg, slots: map[uint64]*engine.Slot{}, engaged: map[peer.ID]int{},
-		children: subprocess.NewPool(subprocess.Config{Size: maxStreams, Dir: cfg.WorkDir, Logger: cfg.Logger, Confined: cfg.Tenants != nil}),
-	}
+	h := &Host{cfg: cfg, slots: map[uint64]*engine.Slot{}, engaged: map[peer.ID]int{}}
 	cfg.Cluster.Wire.Accept(protocol.PoolProtocol, h.serve)
 	return h
 }
-
-// Close stops the workers' processes.
-func (h *Host) Close() error { return h.children.Close() }
 
 func (h *Host) serve(s network.Stream) {
 	leave, ok := h.enter()

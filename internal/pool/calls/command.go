@@ -3,32 +3,24 @@ package calls
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"math"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/exec/stream"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/frame"
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 )
-
-// Runner runs commands. It is implemented by subprocess.Pool.
-type Runner interface {
-	Run(ctx context.Context, r subprocess.Run) (subprocess.Report, error)
-}
 
 // kindHello is the first frame that a command writes to its standard output. After that, it writes
 // kindReply and kindMessage, and reads kindCall and kindMessage.
 const kindHello frame.Kind = 'H'
-
-// lengthSize is the size of a frame's length.
-const lengthSize = frame.HeaderSize - 1
 
 // maxUnread limits the bytes of messages that a command has not read yet.
 const maxUnread = 64 << 20
@@ -44,20 +36,15 @@ const exitGrace = time.Second
 
 // command is a worker that exchanges frames on its standard input and output.
 type command struct {
-	cancel   context.CancelCauseFunc
+	worker   *subprocess.Worker
 	stopOnce func() // stops the command; idempotent
 	to       Observer
-	input    chan []byte // frames
 	replies  chan []byte
 	ready    atomic.Bool // the command has sent kindHello
 	inCall   atomic.Bool // a reply is outstanding
-	reading  input
-	writing  output
 
-	over   chan struct{} // closed to end the command's input
-	exited chan struct{} // closed when the command has exited
-	ended  chan struct{} // closed when the command has been cleaned up
-	err    error         // the exit reason; valid once ended is closed
+	ended chan struct{} // closed when the command has been cleaned up and its frames are handled
+	err   error         // the exit reason; valid once ended is closed
 
 	mu       sync.Mutex // guards messages and unread
 	messages [][]byte
@@ -68,62 +55,49 @@ type command struct {
 // StartCommand starts a worker command and waits until it accepts calls. It returns an *EndedError
 // if the command exits first. The command is stopped when ctx ends. StartCommand overrides the
 // streams of r and its limits on time and output.
-func StartCommand(ctx context.Context, g Runner, r subprocess.Run, to Observer) (Program, error) {
-	run, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
-	c := &command{
-		over: make(chan struct{}), cancel: cancel, to: to, input: make(chan []byte), replies: make(chan []byte, 1), exited: make(chan struct{}), ended: make(chan struct{}),
-		wake: make(chan struct{}, 1),
+func StartCommand(ctx context.Context, run subprocess.Runner, r subprocess.Run, to Observer) (Program, error) {
+	r.Limits.Timeout, r.Limits.Output, r.Program.Stopped = forever, math.MaxInt64/2, maxStopped
+	start := func(ctx context.Context, w subprocess.Run) (subprocess.Report, error) {
+		r.In, r.Out, r.Err, r.Ended, r.Immediate = w.In, w.Out, w.Err, w.Ended, w.Immediate
+		return run(ctx, r)
 	}
-	c.reading.c, c.writing.c = c, c
-	r.In, r.Out, r.Err = &c.reading, &c.writing, logWriter{to}
-	r.Ended = sync.OnceFunc(func() { close(c.exited) })
-	r.Limits.Timeout, r.Limits.Output = forever, math.MaxInt64/2
-	r.Program.Stopped = maxStopped
+	c := &command{to: to, replies: make(chan []byte, 1), ended: make(chan struct{}), wake: make(chan struct{}, 1)}
+	c.worker = subprocess.StartWorker(context.WithoutCancel(ctx), start, stream.Sink(func(text []byte) error {
+		to.Logged(text)
+		return nil
+	}))
 	go func() {
 		defer close(c.ended)
-		report, err := g.Run(run, r)
-		c.err = whyEnded(run, report, err)
+		c.worker.Stop(c.listen())
+		c.err = whyEnded(c.worker.Wait())
 	}()
 	go c.pump()
 	c.stopOnce = sync.OnceFunc(c.end)
 	context.AfterFunc(ctx, c.stopOnce)
-	select {
-	case <-c.replies:
-		return c, nil
-	case <-c.ended:
-		c.cancel(nil)
-		return nil, c.err
+	if _, err := c.awaitReply(); err != nil {
+		return nil, err
 	}
+	return c, nil
 }
 
 // end stops the command because its caller is gone. An idle command gets a grace period.
 func (c *command) end() {
-	close(c.over)
-	if c.inCall.Load() || !c.ready.Load() {
-		c.cancel(nil)
-		return
+	if !c.inCall.Load() && c.ready.Load() {
+		c.worker.CloseInput()
+		select {
+		case <-c.ended:
+		case <-time.After(exitGrace):
+		}
 	}
-	late := time.AfterFunc(exitGrace, func() { c.cancel(nil) })
-	<-c.ended
-	late.Stop()
+	c.worker.Stop(nil)
 }
 
-// logWriter forwards a command's standard error.
-type logWriter struct{ to Observer }
-
-func (l logWriter) Write(b []byte) (int, error) {
-	l.to.Logged(b)
-	return len(b), nil
-}
-
-func whyEnded(ctx context.Context, report subprocess.Report, err error) error {
+func whyEnded(report subprocess.Report, err error) error {
 	end := &EndedError{Text: "the worker exited", Log: report.Log[max(0, len(report.Log)-protocol.MaxTail):]}
 	var failed *subprocess.Error
 	switch {
-	case errors.Is(context.Cause(ctx), errUnread):
-		end.Text, end.Status = errUnread.Error(), -int(syscall.SIGKILL)
-	case ctx.Err() != nil:
-		return ctx.Err()
+	case errors.Is(err, context.Canceled):
+		return err
 	case errors.As(err, &failed) && failed.Memory > 0:
 		end.Text, end.Status, end.Preempted, end.Memory = err.Error(), -int(syscall.SIGKILL), true, failed.Memory
 	case errors.As(err, &failed) && failed.Kind == protocol.FailExit:
@@ -139,11 +113,12 @@ func whyEnded(ctx context.Context, report subprocess.Report, err error) error {
 // Call implements Program.
 func (c *command) Call(call []byte) ([]byte, error) {
 	c.inCall.Store(true)
-	select {
-	case c.input <- frame.Append(nil, kindCall, call):
-	case <-c.ended:
-		return nil, c.err
-	}
+	_, _ = c.worker.Write(frame.Append(nil, kindCall, call)) // fails only if the command has exited
+	return c.awaitReply()
+}
+
+// awaitReply waits for kindHello or kindReply.
+func (c *command) awaitReply() ([]byte, error) {
 	select {
 	case reply := <-c.replies:
 		return reply, nil
@@ -164,14 +139,11 @@ func (c *command) Message(body []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.unread += len(body); c.unread > maxUnread {
-		c.cancel(errUnread)
+		c.worker.Stop(errUnread)
 		return
 	}
 	c.messages = append(c.messages, body)
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
+	lifetime.Signal(c.wake)
 }
 
 // pump forwards queued messages to the command's input.
@@ -187,9 +159,7 @@ func (c *command) pump() {
 		c.messages = nil
 		c.mu.Unlock()
 		for _, m := range all {
-			select {
-			case c.input <- frame.Append(nil, kindMessage, m):
-			case <-c.ended:
+			if _, err := c.worker.Write(frame.Append(nil, kindMessage, m)); err != nil {
 				return
 			}
 			c.mu.Lock()
@@ -206,77 +176,32 @@ func (c *command) Ended() <-chan struct{} { return c.ended }
 func (c *command) Close() error {
 	c.stopOnce()
 	<-c.ended
-	c.cancel(nil)
 	return c.err
 }
 
-// input is a command's standard input.
-type input struct {
-	c    *command
-	rest []byte // unread part of the current frame
-}
+var errUnexpectedOutput = errors.New("the worker wrote something other than a reply or message to standard output: " +
+	"use standard error for other output")
 
-func (in *input) Read(b []byte) (int, error) {
-	if len(in.rest) == 0 {
-		select {
-		case in.rest = <-in.c.input:
-		case <-in.c.over:
-			return 0, io.EOF
-		case <-in.c.exited:
-			return 0, io.EOF
+// listen handles the command's frames until it has exited or must be stopped, and returns the reason.
+func (c *command) listen() error {
+	for {
+		header, _ := c.worker.Out.Peek(frame.HeaderSize) // stays valid if Read rejects it
+		kind, body, err := frame.Read(c.worker.Out, nil, protocol.MaxCall)
+		switch {
+		case errors.Is(err, frame.ErrMalformed):
+			err = fmt.Errorf("%w (it begins with %q)", errUnexpectedOutput, bytes.ToValidUTF8(header, []byte("?")))
+		case err != nil:
+		case kind == kindHello && !c.ready.Swap(true):
+			c.replies <- nil
+		case kind == kindReply && c.inCall.Swap(false):
+			c.replies <- body // never blocks, because only one reply is outstanding
+		case kind == kindMessage && c.ready.Load():
+			err = c.to.Messaged(body)
+		default:
+			err = errUnexpectedOutput
+		}
+		if err != nil {
+			return err
 		}
 	}
-	n := copy(b, in.rest)
-	in.rest = in.rest[n:]
-	return n, nil
-}
-
-// output parses a command's standard output.
-type output struct {
-	c       *command
-	started bool
-	frame   []byte // the incomplete frame
-}
-
-var errUnexpectedOutput = errors.New("the worker wrote something other than a reply or message to standard output: use standard error for other output")
-
-func (out *output) Write(b []byte) (int, error) {
-	n := len(b)
-	for len(b) > 0 {
-		want := lengthSize + 1
-		if len(out.frame) >= want {
-			size := int64(binary.BigEndian.Uint32(out.frame))
-			if size < 1 || size > protocol.MaxCall+1 {
-				return 0, fmt.Errorf("%w (it begins with %q)", errUnexpectedOutput, bytes.ToValidUTF8(out.frame, []byte("?")))
-			}
-			want = lengthSize + int(size)
-		}
-		take := min(want-len(out.frame), len(b))
-		out.frame = append(out.frame, b[:take]...)
-		b = b[take:]
-		if len(out.frame) > lengthSize && len(out.frame)-lengthSize == int(binary.BigEndian.Uint32(out.frame)) {
-			if err := out.handleFrame(frame.Kind(out.frame[lengthSize]), out.frame[lengthSize+1:]); err != nil {
-				return 0, err
-			}
-			out.frame = nil
-		}
-	}
-	return n, nil
-}
-
-// handleFrame handles one frame from the command.
-func (out *output) handleFrame(kind frame.Kind, body []byte) error {
-	switch {
-	case kind == kindHello && !out.started:
-		out.started = true
-		out.c.ready.Store(true)
-		out.c.replies <- nil
-	case kind == kindReply && out.started && out.c.inCall.Swap(false):
-		out.c.replies <- body // never blocks, because only one reply is outstanding
-	case kind == kindMessage && out.started:
-		return out.c.to.Messaged(body)
-	default:
-		return errUnexpectedOutput
-	}
-	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/frame"
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 )
@@ -197,10 +198,7 @@ func (p *workerServer) add(call []byte) error {
 		return errors.New("too many pipelined calls")
 	}
 	p.queue = append(p.queue, call)
-	select {
-	case p.wake <- struct{}{}:
-	default:
-	}
+	lifetime.Signal(p.wake)
 	return nil
 }
 

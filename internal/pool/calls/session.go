@@ -14,6 +14,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -207,10 +208,7 @@ func (s *Session) Call(id uint64, body []byte) error {
 	s.queue.add(c)
 	if len(s.calls) == 1 {
 		s.mesh.Busy(true)
-		select {
-		case s.wake <- struct{}{}:
-		default:
-		}
+		lifetime.Signal(s.wake)
 	}
 	s.dispatch()
 	return nil

@@ -19,6 +19,7 @@ import (
 	"sync"
 
 	"github.com/meshnode/meshnode/internal/exec/jobslot"
+	"github.com/meshnode/meshnode/internal/exec/stream"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/pool/calls"
@@ -64,7 +65,7 @@ func Send(r io.Reader, o Options, call func([]byte) error) error {
 
 // Config holds the dependencies of a Worker. Every field is required.
 type Config struct {
-	Runner calls.Runner
+	Runner subprocess.Runner
 	// Base is the run that an ordinary worker of the session would get. Commands inherit its files,
 	// environment and restrictions.
 	Base     subprocess.Run
@@ -133,19 +134,16 @@ func (w *Worker) run(o Options, in *io.PipeReader) error {
 	run := w.cfg.Base
 	run.Program = task.CommandBatch(run.Program)
 	run.Env = slices.Concat(run.Env, o.Env, []string{slot})
-	run.In, run.Out, run.Ended = in, messageWriter{w.cfg.Observer}, func() { _ = in.Close() }
+	run.Immediate = true
+	// Sending the report blocks while the caller is not reading.
+	run.In, run.Out, run.Ended = in, stream.Sink(w.cfg.Observer.Messaged), func() { _ = in.Close() }
 	run.Limits.Output, run.Limits.Timeout = math.MaxInt64/2, protocol.MaxLife // the command has its own
 	if o.Memory > 0 {
 		run.Limits.Memory, run.Limits.Elastic = min(run.Limits.Memory, o.Memory), false
 	}
-	_, err = w.cfg.Runner.Run(w.ctx, run)
+	_, err = w.cfg.Runner(w.ctx, run)
 	return err
 }
-
-// messageWriter sends a report to the caller. It blocks while the caller is not reading.
-type messageWriter struct{ to calls.Observer }
-
-func (m messageWriter) Write(b []byte) (int, error) { return len(b), m.to.Messaged(b) }
 
 // Message implements calls.Program. Commands receive no messages.
 func (w *Worker) Message([]byte) {}

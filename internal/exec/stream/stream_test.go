@@ -1,18 +1,21 @@
-package subprocess
+package stream
 
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"testing"
 
 	"pgregory.net/rapid"
+
+	_ "github.com/meshnode/meshnode/internal/testkit/needs/needstest"
 )
 
 // TestHeadTail compares the ring buffer with a simple model.
 func TestHeadTail(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		limit := rapid.IntRange(0, 20).Draw(t, "limit")
-		l := newHeadTail(int64(limit))
+		l := NewHeadTail(int64(limit))
 		var all []byte
 		for i := range rapid.IntRange(0, 12).Draw(t, "writes") {
 			p := rapid.SliceOfN(rapid.Byte(), 0, 15).Draw(t, fmt.Sprint("write", i))
@@ -31,4 +34,17 @@ func TestHeadTail(t *testing.T) {
 			t.Fatalf("got %q, want %q", got, want)
 		}
 	})
+}
+
+func TestLinesAtAnyBoundary(t *testing.T) {
+	const text = "one\n\ntoo long\nrest"
+	for cut := range len(text) {
+		var got []string
+		l := &Lines{Limit: 4, Each: func(line []byte) { got = append(got, string(line)) }}
+		fmt.Fprint(l, text[:cut])
+		fmt.Fprint(l, text[cut:])
+		if !slices.Equal(got, []string{"one", "", "too "}) {
+			t.Errorf("cut at %d: %q", cut, got)
+		}
+	}
 }

@@ -1,9 +1,13 @@
-package subprocess
+package stream
 
-import "fmt"
+import (
+	"fmt"
+	"sync"
+)
 
-// headTail keeps the beginning and the end of a log, which are the parts that a reader needs most.
-type headTail struct {
+// HeadTail keeps the beginning and the end of a log, which are the parts that a reader needs most.
+type HeadTail struct {
+	mu    sync.Mutex
 	limit int // total for head and tail
 	head  []byte
 	tail  []byte // a ring buffer once it is full
@@ -11,11 +15,15 @@ type headTail struct {
 	total int64
 }
 
-func newHeadTail(limit int64) *headTail {
-	return &headTail{limit: int(min(limit, 1<<30))}
+// NewHeadTail returns a HeadTail that keeps limit bytes.
+func NewHeadTail(limit int64) *HeadTail {
+	return &HeadTail{limit: int(min(limit, 1<<30))}
 }
 
-func (l *headTail) Write(p []byte) (int, error) {
+// Write implements io.Writer and never fails.
+func (l *HeadTail) Write(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	n := len(p)
 	l.total += int64(n)
 	if room := (l.limit+1)/2 - len(l.head); room > 0 {
@@ -40,8 +48,10 @@ func (l *headTail) Write(p []byte) (int, error) {
 	return n, nil
 }
 
-// Bytes returns the retained log.
-func (l *headTail) Bytes() []byte {
+// Bytes returns the log. If bytes were dropped, a line between head and tail says how many.
+func (l *HeadTail) Bytes() []byte {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	out := append([]byte(nil), l.head...)
 	if gone := l.total - int64(len(l.head)+len(l.tail)); gone > 0 {
 		out = fmt.Appendf(out, "\n... %d bytes left out ...\n", gone)
