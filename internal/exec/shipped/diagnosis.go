@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
+	"fmt"
 	"strings"
 	"syscall"
 
+	"github.com/meshnode/meshnode/internal/exec/stream"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -25,30 +27,23 @@ func WhyUnavailable(failure string) (reason string, ok bool) {
 	return reason, ok
 }
 
-// Diagnosis reads a task's log to explain why its worker exited. The zero value is ready to use.
+// Diagnosis reads a task's log to explain why its worker exited.
 type Diagnosis struct {
-	line  []byte // the current line
+	stream.Lines
 	last  string // the last line that is not empty
 	crash string // the line in which the Go runtime reported a crash
 }
 
-// Write implements io.Writer and never fails.
-func (d *Diagnosis) Write(p []byte) (int, error) {
-	for piece := range bytes.Lines(p) {
-		d.line = append(d.line, piece[:min(len(piece), maxLine-len(d.line))]...)
-		if piece[len(piece)-1] == '\n' {
-			d.endLine()
+// NewDiagnosis returns a Diagnosis that has read nothing.
+func NewDiagnosis() *Diagnosis {
+	d := &Diagnosis{}
+	d.Limit, d.Each = maxLine, func(text []byte) {
+		line := string(bytes.TrimSpace(text))
+		if d.last = cmp.Or(line, d.last); strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ") {
+			d.crash = line
 		}
 	}
-	return len(p), nil
-}
-
-func (d *Diagnosis) endLine() {
-	line := string(bytes.TrimSpace(d.line))
-	d.line, d.last = d.line[:0], cmp.Or(line, d.last)
-	if strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ") {
-		d.crash = line
-	}
+	return d
 }
 
 // Explain returns the failure of a task, given the error of resident.Run. An executable that
@@ -58,7 +53,7 @@ func (d *Diagnosis) Explain(err error, begun bool) error {
 	if !ok || exit.Kind != protocol.FailExit && exit.Kind != protocol.FailTrap {
 		return err
 	}
-	d.endLine()
+	fmt.Fprintln(d) // ends the last line
 	failed := *exit
 	if rest, ofProcess := strings.CutPrefix(failed.Text, "the command "); ofProcess {
 		failed.Text = "the program " + rest

@@ -29,7 +29,7 @@ func TestDiagnosis(t *testing.T) {
 		{"fatal error: stack overflow\nstack\n", true, exit, subprocess.Error{Kind: protocol.FailTrap, Text: "the program crashed: fatal error: stack overflow"}},
 		{"panic: only printed\n", true, returned, returned},
 	} {
-		var d Diagnosis
+		d := NewDiagnosis()
 		for _, b := range []byte(c.log) {
 			_, _ = d.Write([]byte{b})
 		}

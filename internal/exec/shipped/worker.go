@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/exec/resident"
+	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -37,6 +38,9 @@ const (
 	// ballastSize raises the heap size at which the collector first runs. A new process would
 	// otherwise collect after every few megabytes. The ballast is never touched, so it takes no memory.
 	ballastSize = 16 << 20
+	// pipeSize holds a whole frame of input. With the default of 64 KiB, the node and the worker would
+	// wake each other several times for each frame.
+	pipeSize = 512 << 10
 	// trimAfter is how long a worker is idle before it returns its free memory to the system.
 	trimAfter = 500 * time.Millisecond
 )
@@ -62,14 +66,15 @@ func ServeIfWorker(handle func(*resident.Call) error) {
 	for _, fd := range []int{inFD, outFD, logFD} {
 		syscall.CloseOnExec(fd)
 	}
-	growPipe(inFD)
-	growPipe(outFD)
+	in, out := os.NewFile(inFD, "node"), os.NewFile(outFD, "node")
+	subprocess.GrowPipe(in, pipeSize)
+	subprocess.GrowPipe(out, pipeSize)
 	ballast := make([]byte, ballastSize)
 	if n, _ := strconv.ParseInt(limit, 10, 64); n > 0 && os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(n/4*3 + ballastSize) // garbage alone must not exceed the limit
 	}
 	trim := time.AfterFunc(trimAfter, debug.FreeOSMemory)
-	err := resident.Serve(os.NewFile(inFD, "node"), os.NewFile(outFD, "node"), os.NewFile(logFD, "log"), func(c *resident.Call) error {
+	err := resident.Serve(in, out, os.NewFile(logFD, "log"), func(c *resident.Call) error {
 		trim.Stop()
 		defer trim.Reset(trimAfter)
 		return run(handle, c)

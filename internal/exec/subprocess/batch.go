@@ -3,7 +3,6 @@ package subprocess
 import (
 	"bufio"
 	"bytes"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -17,6 +16,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/jobslot"
 	"github.com/meshnode/meshnode/internal/exec/redact"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/exec/stream"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -25,51 +25,6 @@ const seqVar = "PARALLEL_SEQ"
 
 // signalStatus plus the number of a signal is a shell's status for a child that the signal killed.
 const signalStatus = 128
-
-// errStopped is returned by reads of a task's input once the task is stopped.
-var errStopped = errors.New("the task was stopped")
-
-// batchInput reads a task's input frames, which may span several commands. Each consumed frame earns
-// the parent one credit.
-type batchInput struct {
-	s     *server
-	t     *childTask
-	frame []byte // the current frame
-	rest  []byte // its unread part
-}
-
-func (in *batchInput) Read(p []byte) (int, error) {
-	for len(in.rest) == 0 {
-		select {
-		case frame, ok := <-in.t.input:
-			if !ok {
-				return 0, io.EOF
-			}
-			in.frame, in.rest = frame, frame
-		case <-in.t.stop:
-			return 0, errStopped
-		}
-	}
-	n := copy(p, in.rest)
-	in.rest = in.rest[n:]
-	if len(in.rest) == 0 {
-		in.s.recycle(in.frame)
-		if in.s.Send(frameCredit, nil) != nil {
-			in.s.shutdown()
-		}
-	}
-	return n, nil
-}
-
-// outputWriter writes the task's output.
-type outputWriter struct{ s *server }
-
-func (f outputWriter) Write(b []byte) (int, error) { return len(b), f.s.Send(frameOutput, b) }
-
-// queuedOutput writes output that the task's result follows at once.
-type queuedOutput struct{ s *server }
-
-func (q queuedOutput) Write(b []byte) (int, error) { return len(b), q.s.Queue(frameOutput, b) }
 
 // runBatch runs the commands in a task's input one at a time, each in an empty directory.
 func (s *server) runBatch(t *childTask) taskResult {
@@ -80,12 +35,10 @@ func (s *server) runBatch(t *childTask) taskResult {
 	if len(t.spec.Batch) > 0 {
 		in.Reset(bytes.NewReader(t.spec.Batch))
 	} else {
-		in.Reset(&batchInput{s: s, t: t})
-		if s.Send(frameStarted, nil) != nil {
-			s.shutdown()
-		}
+		in.Reset(&input{s: s, t: t})
+		s.emit(frameStarted, nil)
 	}
-	w := shellcmd.NewReportWriter(outputWriter{s})
+	w := shellcmd.NewReportWriter(s.stdout)
 	var all taskResult
 	for {
 		if isClosed(t.stop) {
@@ -133,12 +86,13 @@ func (s *server) runBatchCommand(t *childTask, e *shellcmd.Command, in *bufio.Re
 		before = takeSnapshot(root, dir, inputs)
 	}
 	end := shellcmd.Outcome{Seq: e.Seq, Slot: slot, Started: time.Now(), Command: shellcmd.Abbreviate(e.Command)}
-	log := &transcript{write: func(b []byte) error { return s.Send(frameLog, b) }, command: e.Command}
+	log := &transcript{w: s.stderr, command: e.Command}
 	var r taskResult
 	if why := cannotRun(e, dir); why != "" {
 		end.Exit, end.Reason = 1, why
-		_, err := io.CopyN(io.Discard, in, e.Input)
-		r = hostFailure("reading the input: %v", err)
+		if _, err := io.CopyN(io.Discard, in, e.Input); err != nil {
+			r = failed(protocol.FailHost, "reading the input: %v", err)
+		}
 	} else {
 		r = s.runShell(t, e, dir, in, w, log, &end)
 	}
@@ -158,9 +112,9 @@ func (s *server) runBatchCommand(t *childTask, e *shellcmd.Command, in *bufio.Re
 		r.FailedCommands = 1
 	}
 	if len(t.spec.Batch) > 0 && in.Buffered() == 0 { // it fits into the buffer, so this is the last command
-		w = shellcmd.NewReportWriter(queuedOutput{s})
+		w = shellcmd.NewReportWriter(stream.Sink(func(b []byte) error { return s.Queue(frameOutput, b) })) // the result follows
 	}
-	if log.end(&end) != nil || w.End(&end) != nil {
+	if log.end(&end); w.End(&end) != nil {
 		s.shutdown()
 	}
 	return r
@@ -177,19 +131,12 @@ func cannotRun(e *shellcmd.Command, dir string) string {
 	return ""
 }
 
-func hostFailure(format string, err error) taskResult {
-	if err == nil {
-		return taskResult{}
-	}
-	return failed(protocol.FailHost, format, err)
-}
-
 // runShell runs a command and records in end how it exited.
 func (s *server) runShell(t *childTask, e *shellcmd.Command, dir string, in io.Reader, w *shellcmd.ReportWriter, log io.Writer, end *shellcmd.Outcome) taskResult {
 	var printed atomic.Int64
 	var over sync.Once
 	full := make(chan struct{})
-	write := func(to io.Writer) func([]byte) error {
+	write := func(to io.Writer) stream.Sink {
 		return func(b []byte) error {
 			if e.Limit > 0 && printed.Add(int64(len(b))) > e.Limit {
 				over.Do(func() { close(full) })
@@ -212,10 +159,10 @@ func (s *server) runShell(t *childTask, e *shellcmd.Command, dir string, in io.R
 		stdout, log = logged, errLines
 	}
 	stderr := redact.NewWriter(io.MultiWriter(w.Stderr(), log), t.spec.Redact)
-	defer stderr.Flush() // if this fails, so does the end of the report
-	var input func(*command)
+	defer stderr.Flush()
+	var feed func(*command)
 	if e.Input > 0 {
-		input = func(c *command) {
+		feed = func(c *command) {
 			stdin := io.LimitReader(in, e.Input)
 			_, _ = io.Copy(c.in, stdin) // the command may close its input early
 			c.in.Close()
@@ -225,7 +172,7 @@ func (s *server) runShell(t *childTask, e *shellcmd.Command, dir string, in io.R
 	c, err := s.startCommand(t, shell{
 		name: e.Shell, text: e.Command, dir: dir, limit: e.Timeout, full: full, linger: t.spec.Linger,
 		mayBeDirect: e.Timeout == 0, // the signal of a timeout goes to the shell
-		env:         batchEnv(t.spec, e), input: input, out: write(stdout), err: write(stderr),
+		env:         batchEnv(t.spec, e), input: feed, outputs: [2]io.Writer{write(stdout), write(stderr)},
 	})
 	if err != nil {
 		return failed(protocol.FailHost, "starting sh: %v", err)
@@ -237,21 +184,19 @@ func (s *server) runShell(t *childTask, e *shellcmd.Command, dir string, in io.R
 	}
 	status, _ := state.Sys().(syscall.WaitStatus)
 	switch {
-	case c.timedOut.Load():
-		end.Exit, end.Signal, end.Reason = -1, int(syscall.SIGTERM), fmt.Sprintf("it ran longer than its time limit of %v", e.Timeout)
-	case c.overMemory.Load():
-		end.Exit, end.Signal, end.Reason = -1, int(syscall.SIGKILL), c.tooLarge()
-	case c.overDisk != "":
-		end.Exit, end.Signal, end.Reason = -1, int(syscall.SIGKILL), c.overDisk
-	case c.isFull(): // even if it exited before it could be killed
+	case c.killed.Kind == protocol.FailTime:
+		end.Exit, end.Signal, end.Reason = -1, int(syscall.SIGTERM), c.killed.Text
+	case c.killed.Kind != "":
+		end.Exit, end.Signal, end.Reason = -1, int(syscall.SIGKILL), c.killed.Text
+	case isClosed(full): // even if it exited before it could be killed
 		end.Exit, end.Signal, end.Reason = -1, int(syscall.SIGKILL), "it printed more than its limit of "+formatBytes(e.Limit)
 	case status.Signaled() && c.direct && !isClosed(t.stop):
 		end.Exit = signalStatus + int(status.Signal())
-		_ = c.err([]byte(signalMessage(status.Signal()))) // if this fails, so does the end of the report
+		fmt.Fprint(c.outputs[1], signalMessage(status.Signal()))
 	case status.Signaled():
 		end.Signal = int(status.Signal())
 	default:
 		end.Exit = status.ExitStatus()
 	}
-	return taskResult{Peak: c.peak.Load(), Retire: !clean, OverMemory: c.overMemory.Load()}
+	return taskResult{Peak: c.peak, Retire: !clean, OverMemory: c.killed.Kind == protocol.FailMemory}
 }

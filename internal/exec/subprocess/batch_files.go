@@ -69,15 +69,34 @@ func unpack(f shellcmd.File, folder string, content io.Reader) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}
+	return createFile(path, f.Exec, content, f.Size)
+}
+
+// copyIn copies one of a program's files, because a link would let the program modify the original.
+func copyIn(f File, folder string) error {
+	src, err := os.Open(f.Path)
+	if err != nil {
+		return err
+	}
+	defer src.Close()
+	info, err := src.Stat()
+	if err != nil {
+		return err
+	}
+	return createFile(filepath.Join(folder, f.Name), f.Exec, src, info.Size())
+}
+
+// createFile writes a new file in a task's directory.
+func createFile(path string, executable bool, content io.Reader, size int64) error {
 	mode := os.FileMode(0o600)
-	if f.Exec {
+	if executable {
 		mode = 0o700
 	}
 	to, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, mode)
 	if err != nil {
 		return err
 	}
-	_, err = io.CopyN(to, content, f.Size)
+	_, err = io.CopyN(to, content, size)
 	return errors.Join(err, to.Close())
 }
 

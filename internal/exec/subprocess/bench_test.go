@@ -52,3 +52,12 @@ func BenchmarkStreamModule(b *testing.B) {
 func BenchmarkStreamCommand(b *testing.B) {
 	benchmarkRun(b, Program{Kind: protocol.Exec, Command: "cat"}, strings.Repeat("0123456789abcde\n", 1<<20))
 }
+
+func BenchmarkShortCommand(b *testing.B) {
+	p := newTestPool(b, Config{Size: 1})
+	for r := smallBatch("/bin/true 1"); b.Loop(); {
+		if _, err := p.Run(b.Context(), r); err != nil {
+			b.Fatal(err)
+		}
+	}
+}

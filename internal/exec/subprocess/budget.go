@@ -1,6 +1,7 @@
 package subprocess
 
 import (
+	"math"
 	"sync"
 	"time"
 )
@@ -73,9 +74,9 @@ func (b *Budget) check() {
 	}
 	b.mu.Unlock()
 
-	total := measure(used, false)
+	total := measure(used, math.MaxInt64)
 	if total > b.limit {
-		total = measure(used, true)
+		total = measure(used, 0)
 	}
 	headroom := b.limit - total
 	floor := int64(0)
@@ -98,14 +99,14 @@ func (b *Budget) check() {
 	b.timer.Reset(min(max(time.Duration(float64(headroom)/growthRate*float64(time.Second)), minBudgetInterval), maxBudgetInterval))
 }
 
-// measure updates the memory of each run and returns the total. With exact, it counts shared pages
-// only once, which is slower.
-func measure(used map[*budgetRun]int64, exact bool) (total int64) {
+// measure updates the memory of each run and returns the total. It counts the shared pages of a run
+// only once if the run appears to use more than exactAbove, which is slower.
+func measure(used map[*budgetRun]int64, exactAbove int64) (total int64) {
 	for r := range used {
 		if r.wasm {
 			used[r] = max(0, processMemory(r.child)-wasmOverhead)
 		} else {
-			used[r] = descendantMemory(r.child, exact)
+			used[r] = descendantMemory(r.child, exactAbove)
 		}
 		total += used[r]
 	}

@@ -4,6 +4,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 )
 
@@ -18,26 +19,61 @@ func processMemory(pid int) int64 {
 	return p.pages * int64(os.Getpagesize())
 }
 
-// descendantMemory returns the resident bytes of the descendants of a process. With exact, shared
-// pages are divided among their users.
-func descendantMemory(pid int, exact bool) int64 {
-	var pages int64
-	all := descendantsOf(pid)
+// descendantMemory returns the resident bytes of the descendants of a process; see totalMemory.
+func descendantMemory(pid int, exactAbove int64) int64 {
+	return totalMemory(pid, descendantsOf(pid), exactAbove)
+}
+
+// sample returns the resident bytes of all descendants of this process, and whether any is stopped
+// by a signal. It also reaps orphans.
+func sample(group int, limit int64) (used int64, stopped bool) {
+	all := descendants()
 	for _, p := range all {
-		pages += p.pages
+		if stopped = stopped || p.stopped; p.zombie {
+			reap(p, group)
+		}
 	}
-	used := pages * int64(os.Getpagesize())
-	if exact && hasPSS() {
-		return min(used, totalPSS(all), totalPSS(descendantsOf(pid))) // twice, as in sample
+	return totalMemory(os.Getpid(), all, limit), stopped
+}
+
+// totalMemory returns the resident bytes of all, which are the descendants of a process. Shared pages
+// are divided among their users only if the total appears to exceed exactAbove, because that makes
+// the kernel walk all of their memory.
+func totalMemory(pid int, all []process, exactAbove int64) (used int64) {
+	for _, p := range all {
+		used += p.pages * int64(os.Getpagesize())
+	}
+	if used > exactAbove && hasPSS() {
+		// Measure twice, because when a process exits mid-scan, its shared pages count toward those
+		// that are read later.
+		return min(used, totalPSS(all), totalPSS(descendantsOf(pid)))
 	}
 	return used
 }
 
+// totalPSS returns the total proportional set size (PSS) of processes; see proc_pid_smaps(5).
+func totalPSS(all []process) (sum int64) {
+	for _, p := range all {
+		pss, _ := readSize("/proc/"+strconv.Itoa(p.pid)+"/smaps_rollup", "Pss:") // 0 if it has exited
+		sum += pss
+	}
+	return sum
+}
+
+// hasPSS reports whether the kernel provides smaps_rollup, which Linux 4.14 added.
+var hasPSS = sync.OnceValue(func() bool {
+	_, err := os.Stat("/proc/self/smaps_rollup")
+	return err == nil
+})
+
 // availableMemory returns the bytes that the machine can provide without swapping.
-func availableMemory() (bytes int64, known bool) {
-	text, _ := os.ReadFile("/proc/meminfo")
+func availableMemory() (bytes int64, known bool) { return readSize("/proc/meminfo", "MemAvailable:") }
+
+// readSize returns the size in a line such as "Pss: 4 kB" of a file in /proc.
+func readSize(path, label string) (bytes int64, known bool) {
+	text, _ := os.ReadFile(path)
 	for line := range strings.Lines(string(text)) {
-		if fields := strings.Fields(line); len(fields) == 3 && fields[0] == "MemAvailable:" {
+		if fields := strings.Fields(line); len(fields) == 3 && fields[0] == label {
 			kB, err := strconv.ParseInt(fields[1], 10, 64)
 			return kB << 10, err == nil
 		}

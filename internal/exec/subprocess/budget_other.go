@@ -10,7 +10,7 @@ func preferOOMKill() {}
 
 func processMemory(int) int64 { return 0 }
 
-func descendantMemory(int, bool) int64 { return 0 }
+func descendantMemory(int, int64) int64 { return 0 }
 
 func availableMemory() (bytes int64, known bool) { return 0, false }
 

@@ -78,11 +78,11 @@ func startChild(cfg Config, dirs *poolDirs) (*child, error) {
 		closeAll([]*os.File{theirIn, in, out, theirOut})
 		return nil, err
 	}
-	growPipe(in)
-	growPipe(out)
+	GrowPipe(in, pipeSize)
+	GrowPipe(out, pipeSize)
 	c := &child{conn: newConn(out, in), in: in, out: out, fds: fds, dirs: dirs,
 		stderr: stream.NewHeadTail(16 << 10), done: make(chan struct{}),
-		received: make([]byte, chunkSize), unsent: make([]byte, chunkSize)}
+		received: make([]byte, maxOutputFrame), unsent: make([]byte, chunkSize)}
 	c.cmd = exec.Command(exe)
 	c.cmd.Args = []string{name, "guest-process"} // what ps shows
 	c.cmd.Env = childEnv(dirs.cache, cfg.Interpret)
@@ -163,11 +163,9 @@ func (c *child) end() {
 	c.in.Close()
 	kill := time.AfterFunc(endGrace, c.kill)
 	defer kill.Stop()
-	late := time.NewTimer(endGrace + killWait)
-	defer late.Stop()
 	select {
 	case <-c.done:
-	case <-late.C:
+	case <-time.After(endGrace + killWait):
 	}
 	c.out.Close()
 	c.fds.Close()

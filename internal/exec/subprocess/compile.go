@@ -1,7 +1,6 @@
 package subprocess
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/disk"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -128,20 +128,13 @@ func publish(module, source, out string) error {
 	if err != nil {
 		return fmt.Errorf("compiling %s gave no module: %w", source, err)
 	}
-	if err := checkWasm(bytes.NewReader(b), int64(len(b))); err != nil {
+	if err := checkWasm(b); err != nil {
 		return fmt.Errorf("compiling %s: the result %w", source, err)
 	}
-	tmp, err := os.CreateTemp(filepath.Dir(out), filepath.Base(out)+".*.tmp")
-	if err != nil {
-		return fmt.Errorf("writing the module of %s: %w", source, err)
-	}
-	_, err = tmp.Write(b)
-	err = errors.Join(err, tmp.Chmod(0o644), tmp.Close())
-	if err == nil {
-		err = os.Rename(tmp.Name(), out)
+	if err = disk.ReplaceFile(out, b, false); err == nil {
+		err = os.Chmod(out, 0o644)
 	}
 	if err != nil {
-		os.Remove(tmp.Name())
 		return fmt.Errorf("writing the module of %s: %w", source, err)
 	}
 	return nil

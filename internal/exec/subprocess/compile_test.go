@@ -140,6 +140,7 @@ func FuzzCheckWasm(f *testing.F) {
 	f.Add(assemble(assembly{imports: wasiModule}))
 	f.Add(assemble(assembly{})[:30])
 	f.Fuzz(func(t *testing.T, module []byte) {
-		_ = checkWasm(bytes.NewReader(module), int64(len(module)))
+		_ = checkWasm(module)
+		_ = joinSegments(module)
 	})
 }

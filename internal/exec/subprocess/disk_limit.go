@@ -61,10 +61,8 @@ func diskExcess(size, limit, free int64) string {
 func dirSize(dir string, done <-chan struct{}) (size int64) {
 	linked := map[uint64]bool{}
 	_ = filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
-		select {
-		case <-done:
+		if isClosed(done) {
 			return fs.SkipAll
-		default:
 		}
 		if err != nil {
 			return nil // the command is removing files

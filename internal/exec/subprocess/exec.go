@@ -1,14 +1,11 @@
 package subprocess
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"runtime"
-	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -35,8 +32,8 @@ type shell struct {
 	linger time.Duration
 	// input writes the command's standard input and closes it. It must return once the command and
 	// all of its descendants have exited. If it is nil, the input is empty.
-	input    func(c *command)
-	out, err func([]byte) error // receive its output
+	input   func(c *command)
+	outputs [2]io.Writer // receive its standard output and standard error
 }
 
 // command is a running command and its descendants.
@@ -53,12 +50,10 @@ type command struct {
 	direct  bool     // the program was started without the shell
 	denials *denials // nil without a sandbox
 
-	peak       atomic.Int64
-	overMemory atomic.Bool // it exceeded its memory limit
-	timedOut   atomic.Bool // it exceeded its timeout
-	stalled    atomic.Bool // one of its processes stayed stopped for too long
-	overDisk   string      // why its directory was too large, or ""; valid after finish
-	outputHeld bool        // a descendant still held its output after linger; valid after finish
+	// These are valid after finish.
+	peak       int64
+	killed     taskResult // the limit that it exceeded, if any
+	outputHeld bool       // a descendant still held its output after linger
 }
 
 // runExec runs sh -c COMMAND in a new directory.
@@ -77,41 +72,22 @@ func (s *server) runExec(t *childTask) taskResult {
 	defer runtime.UnlockOSThread()
 	c, err := s.startCommand(t, shell{
 		text: t.spec.Command, dir: t.spec.Folder, env: commandEnv(t.spec), input: (*command).holdInput, linger: t.spec.Linger,
-		out: func(b []byte) error { return s.Send(frameOutput, b) }, err: func(b []byte) error { return s.Send(frameLog, b) },
+		outputs: [2]io.Writer{s.stdout, s.stderr},
 	})
 	if err != nil {
 		return failed(protocol.FailHost, "starting sh: %v", err)
 	}
-	if s.fds.sendFile(c.in) != nil || s.Send(frameStarted, nil) != nil {
+	if s.fds.sendFile(c.in) != nil {
 		s.shutdown()
 	}
+	s.emit(frameStarted, nil)
 	state, clean, err := s.finish(c)
 	result := c.result(state, err)
 	if !clean && result.Kind == "" {
 		result = failed(protocol.FailHost, "processes that the command started could not be killed")
 	}
-	result.Peak = c.peak.Load()
-	result.Retire = !clean
+	result.Peak, result.Retire = c.peak, !clean
 	return result
-}
-
-// copyIn copies a file, because a link would let the program modify the original.
-func copyIn(f File, folder string) error {
-	src, err := os.Open(f.Path)
-	if err != nil {
-		return err
-	}
-	defer src.Close()
-	mode := os.FileMode(0o600)
-	if f.Exec {
-		mode = 0o700
-	}
-	dst, err := os.OpenFile(filepath.Join(folder, f.Name), os.O_CREATE|os.O_EXCL|os.O_WRONLY, mode)
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(dst, src)
-	return errors.Join(err, dst.Close())
 }
 
 // await waits up to linger for the end of standard output. That can come after the shell's exit,
@@ -120,11 +96,9 @@ func (c *command) await(silent <-chan struct{}) {
 	if c.linger <= 0 {
 		return
 	}
-	timer := time.NewTimer(c.linger)
-	defer timer.Stop()
 	select {
 	case <-silent:
-	case <-timer.C:
+	case <-time.After(c.linger):
 		c.outputHeld = true
 	}
 }
@@ -133,17 +107,10 @@ func (c *command) result(state *os.ProcessState, err error) taskResult {
 	if err != nil {
 		return failed(protocol.FailHost, "waiting for sh: %v", err)
 	}
-	if c.overMemory.Load() {
-		return failed(protocol.FailMemory, "%s", c.tooLarge())
-	}
 	status, _ := state.Sys().(syscall.WaitStatus)
 	switch {
-	case c.overDisk != "":
-		return failed(protocol.FailOutput, "%s", c.overDisk)
-	case c.stalled.Load():
-		r := failed(protocol.FailTrap, "the command was killed because one of its processes was stopped by a signal for %v", c.t.spec.Stopped)
-		r.Signal = int(syscall.SIGKILL)
-		return r
+	case c.killed.Kind != "":
+		return c.killed
 	case c.outputHeld:
 		return failed(protocol.FailTime, "the command ended, but a process that it started still held its standard output %v later: "+
 			"have the command wait for it, or start it with >/dev/null", c.linger)
@@ -157,10 +124,6 @@ func (c *command) result(state *os.ProcessState, err error) taskResult {
 		return r
 	}
 	return taskResult{}
-}
-
-func (c *command) tooLarge() string {
-	return "the command's processes need more memory than its limit of " + formatBytes(c.t.spec.Memory) + c.t.spec.MemoryHint
 }
 
 // explainStatus explains the shell's special exit statuses.
@@ -186,9 +149,6 @@ func (c *command) holdInput() {
 	}
 }
 
-// isFull reports whether the command has exceeded its output limit.
-func (c *command) isFull() bool { return isClosed(c.full) }
-
 func isClosed(c <-chan struct{}) bool {
 	select {
 	case <-c:
@@ -200,50 +160,55 @@ func isClosed(c <-chan struct{}) bool {
 
 // watch kills the command when the parent stops it or it exceeds a limit.
 func (c *command) watch() {
+	c.killed = c.awaitLimit()
+	if c.killed.Kind == protocol.FailTime {
+		c.terminate()
+	}
+	if !isClosed(c.over) { // otherwise supervise is about to do that
+		killAll(c.cmd.Process.Pid)
+	}
+}
+
+// awaitLimit returns the limit that the command has exceeded. The result is empty if the command is
+// over, or if whatever stops it knows the reason.
+func (c *command) awaitLimit() (killed taskResult) {
+	spec := &c.t.spec
 	timer := time.NewTimer(firstSample - time.Since(c.started))
 	defer timer.Stop()
 	var late <-chan time.Time
 	if c.limit > 0 {
-		limit := time.NewTimer(c.limit - time.Since(c.started))
-		defer limit.Stop()
-		late = limit.C
+		late = time.After(c.limit - time.Since(c.started))
 	}
-	overDisk := watchDisk(c.t.spec.Folder, c.t.spec.Disk, c.over)
+	overDisk := watchDisk(spec.Folder, spec.Disk, c.over)
 	var still time.Duration // counted in samples, because this process may have been stopped too
 	for {
 		select {
 		case <-c.over:
-			return
+			return killed
 		case <-c.t.stop:
-			killAll(c.cmd.Process.Pid)
-			return
+			return killed
 		case <-c.full:
-			killAll(c.cmd.Process.Pid)
-			return
-		case c.overDisk = <-overDisk:
-			killAll(c.cmd.Process.Pid)
-			return
+			return killed
+		case why := <-overDisk:
+			return failed(protocol.FailOutput, "%s", why)
 		case <-late:
-			c.timedOut.Store(true)
-			c.terminate()
-			return
+			return failed(protocol.FailTime, "it ran longer than its time limit of %v", c.limit)
 		case <-timer.C:
-			timer.Reset(sampleInterval)
-			used, stopped := sample(c.cmd.Process.Pid, c.t.spec.Memory)
-			c.peak.Store(max(c.peak.Load(), used))
-			if used > c.t.spec.Memory {
-				c.overMemory.Store(true)
-				killAll(c.cmd.Process.Pid)
-				return
-			}
-			if still += sampleInterval; !stopped {
-				still = 0
-			}
-			if c.t.spec.Stopped > 0 && still >= c.t.spec.Stopped {
-				c.stalled.Store(true)
-				killAll(c.cmd.Process.Pid)
-				return
-			}
+		}
+		timer.Reset(sampleInterval)
+		used, stopped := sample(c.cmd.Process.Pid, spec.Memory)
+		if c.peak = max(c.peak, used); used > spec.Memory {
+			return failed(protocol.FailMemory, "the command's processes need more memory than its limit of %s%s",
+				formatBytes(spec.Memory), spec.MemoryHint)
+		}
+		if still += sampleInterval; !stopped {
+			still = 0
+		}
+		if spec.Stopped > 0 && still >= spec.Stopped {
+			killed = failed(protocol.FailTrap,
+				"the command was killed because one of its processes was stopped by a signal for %v", spec.Stopped)
+			killed.Signal = int(syscall.SIGKILL)
+			return killed
 		}
 	}
 }
@@ -251,17 +216,14 @@ func (c *command) watch() {
 // termGrace is how long a command may take to exit after SIGTERM.
 const termGrace = 200 * time.Millisecond
 
-// terminate sends the shell SIGTERM, and then kills whatever remains.
+// terminate sends the shell SIGTERM, and gives it time to exit.
 func (c *command) terminate() {
 	_ = c.cmd.Process.Signal(syscall.SIGTERM) // it may have exited already
-	grace := time.NewTimer(termGrace)
-	defer grace.Stop()
 	select {
 	case <-c.done:
 	case <-c.t.stop:
-	case <-grace.C:
+	case <-time.After(termGrace):
 	}
-	killAll(c.cmd.Process.Pid)
 }
 
 // formatBytes formats a size for display.

@@ -6,6 +6,8 @@ import (
 	"os"
 	"syscall"
 
+	"github.com/meshnode/meshnode/internal/exec/stream"
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -45,24 +47,20 @@ func (t *task) fillPipe() {
 		}
 		pipe.Close()
 	}()
-	if _, err := io.Copy(stdin{pipe}, t.run.In); err != nil && !errors.Is(err, errInputClosed) {
+	stdin := stream.Func(func(p []byte) (int, error) {
+		n, err := pipe.Write(p)
+		if errors.Is(err, syscall.EPIPE) || errors.Is(err, os.ErrClosed) {
+			err = errInputClosed
+		}
+		return n, err
+	})
+	if _, err := io.Copy(stdin, t.run.In); err != nil && !errors.Is(err, errInputClosed) {
 		t.stop(err)
 	}
 }
 
 // errInputClosed means that a command has exited or closed its standard input, which is not a failure.
 var errInputClosed = errors.New("the command has closed its input")
-
-// stdin is the standard input of a command.
-type stdin struct{ pipe *os.File }
-
-func (s stdin) Write(p []byte) (int, error) {
-	n, err := s.pipe.Write(p)
-	if errors.Is(err, syscall.EPIPE) || errors.Is(err, os.ErrClosed) {
-		err = errInputClosed
-	}
-	return n, err
-}
 
 // sendFrames sends the input in frames, for tasks whose input the child reads itself.
 func (t *task) sendFrames(buf []byte) {
@@ -90,10 +88,5 @@ func (t *task) sendFrames(buf []byte) {
 	}
 }
 
-// credit allows one more input frame.
-func (t *task) credit() {
-	select {
-	case t.credits <- struct{}{}:
-	default: // ignore credits beyond the window
-	}
-}
+// credit allows one more input frame. It ignores credits beyond the window.
+func (t *task) credit() { lifetime.Signal(t.credits) }

@@ -49,6 +49,7 @@ func (f namedFile) Stat() (fs.FileInfo, error) {
 	return fileInfo{f.file, info.Size()}, nil
 }
 
+// fileInfo describes one of the files, or the root directory if its name is ".".
 type fileInfo struct {
 	File
 	size int64
@@ -57,10 +58,13 @@ type fileInfo struct {
 func (i fileInfo) Name() string       { return i.File.Name }
 func (i fileInfo) Size() int64        { return i.size }
 func (i fileInfo) ModTime() time.Time { return time.Unix(0, 0) }
-func (i fileInfo) IsDir() bool        { return false }
+func (i fileInfo) IsDir() bool        { return i.File.Name == "." }
 func (i fileInfo) Sys() any           { return nil }
 func (i fileInfo) Mode() fs.FileMode {
-	if i.Exec {
+	switch {
+	case i.IsDir():
+		return fs.ModeDir | 0o500
+	case i.Exec:
 		return 0o500
 	}
 	return 0o400
@@ -72,7 +76,7 @@ type rootDir struct {
 	next  int
 }
 
-func (r *rootDir) Stat() (fs.FileInfo, error) { return rootInfo{}, nil }
+func (r *rootDir) Stat() (fs.FileInfo, error) { return fileInfo{File: File{Name: "."}}, nil }
 func (r *rootDir) Close() error               { return nil }
 func (r *rootDir) Read([]byte) (int, error) {
 	return 0, &fs.PathError{Op: "read", Path: "/", Err: fs.ErrInvalid}
@@ -97,12 +101,3 @@ func (r *rootDir) ReadDir(n int) ([]fs.DirEntry, error) {
 	}
 	return entries, nil
 }
-
-type rootInfo struct{}
-
-func (rootInfo) Name() string       { return "." }
-func (rootInfo) Size() int64        { return 0 }
-func (rootInfo) ModTime() time.Time { return time.Unix(0, 0) }
-func (rootInfo) IsDir() bool        { return true }
-func (rootInfo) Sys() any           { return nil }
-func (rootInfo) Mode() fs.FileMode  { return fs.ModeDir | 0o500 }

@@ -41,6 +41,8 @@ const (
 	// chunkSize limits the content of input, output and log frames. It is large enough to amortize
 	// the cost of a frame, and small enough to keep a task's memory low.
 	chunkSize = 128 << 10
+	// maxOutputFrame has room for a chunk and the header that a report gives it.
+	maxOutputFrame = chunkSize + 16
 	// window is the number of input frames in flight. The child's reader has room for all of them,
 	// so it never blocks and always sees a stop frame.
 	window = 4

@@ -83,9 +83,10 @@ func dieWithParent() (release func()) {
 	}
 }
 
-func growPipe(f *os.File) {
+// GrowPipe enlarges a pipe if the user's quota allows it.
+func GrowPipe(f *os.File, size int) {
 	if raw, err := f.SyscallConn(); err == nil {
-		_ = raw.Control(func(fd uintptr) { _, _ = unix.FcntlInt(fd, unix.F_SETPIPE_SZ, pipeSize) })
+		_ = raw.Control(func(fd uintptr) { _, _ = unix.FcntlInt(fd, unix.F_SETPIPE_SZ, size) })
 	}
 }
 
@@ -143,60 +144,6 @@ func reap(p process, group int) {
 func hasChildren() bool {
 	err := unix.Waitid(unix.P_ALL, 0, nil, unix.WEXITED|unix.WNOHANG|unix.WNOWAIT, nil)
 	return !errors.Is(err, unix.ECHILD)
-}
-
-// sample returns the resident bytes of all descendants of this process, and whether any is stopped
-// by a signal. It also reaps orphans. Shared pages are counted once only if the total appears to
-// exceed the limit, because that makes the kernel walk all of their memory.
-func sample(group int, limit int64) (used int64, stopped bool) {
-	var pages int64
-	all := descendants()
-	for _, p := range all {
-		if p.zombie {
-			reap(p, group)
-			continue
-		}
-		pages += p.pages
-		stopped = stopped || p.stopped
-	}
-	used = pages * int64(os.Getpagesize())
-	if used > limit && hasPSS() {
-		// Measure twice, because when a process exits mid-scan, its shared pages count toward those
-		// that are read later.
-		used = min(used, totalPSS(all), totalPSS(descendants()))
-	}
-	return used, stopped
-}
-
-// totalPSS returns the total proportional set size (PSS) of processes.
-func totalPSS(all []process) int64 {
-	var sum int64
-	for _, p := range all {
-		sum += readPSS(p.pid)
-	}
-	return sum
-}
-
-// hasPSS reports whether the kernel provides smaps_rollup, which Linux 4.14 added.
-var hasPSS = sync.OnceValue(func() bool {
-	_, err := os.Stat("/proc/self/smaps_rollup")
-	return err == nil
-})
-
-// readPSS reads Pss from /proc/PID/smaps_rollup; see proc_pid_smaps(5). It returns 0 if the process
-// has exited.
-func readPSS(pid int) int64 {
-	text, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "smaps_rollup"))
-	if err != nil {
-		return 0
-	}
-	for line := range strings.Lines(string(text)) {
-		if fields := strings.Fields(line); len(fields) == 3 && fields[0] == "Pss:" {
-			kB, _ := strconv.ParseInt(fields[1], 10, 64) // the kernel writes numbers
-			return kB << 10
-		}
-	}
-	return 0
 }
 
 type process struct {

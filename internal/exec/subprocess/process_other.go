@@ -46,7 +46,8 @@ func dieWithParent() (release func()) {
 	return runtime.UnlockOSThread
 }
 
-func growPipe(*os.File) {}
+// GrowPipe does nothing, because only Linux can resize a pipe.
+func GrowPipe(*os.File, int) {}
 
 func maxResident(u *syscall.Rusage) int64 { return int64(u.Maxrss) }
 

@@ -32,7 +32,7 @@ func (s *server) finishQuickly(c *command, deadline time.Time) (ended bool) {
 		}
 		for slices.ContainsFunc(fds, func(fd unix.PollFd) bool { return fd.Fd != closed }) {
 			wait := time.Until(deadline).Milliseconds()
-			if wait <= 0 || c.isFull() {
+			if wait <= 0 || isClosed(c.full) {
 				return
 			}
 			if fds[exit].Fd == closed {
@@ -50,7 +50,7 @@ func (s *server) finishQuickly(c *command, deadline time.Time) (ended bool) {
 				}
 			}
 		}
-		ended = !c.isFull()
+		ended = !isClosed(c.full)
 	})
 	return ended
 }

@@ -3,6 +3,7 @@ package subprocess
 import (
 	"bytes"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 	"strings"
@@ -58,8 +59,8 @@ func (s *server) launch(c *command) error {
 		}
 	}
 	c.cmd.Env = append(c.cmd.Env, folderVar+"="+spec.Folder)
-	c.denials = &denials{box: box, to: c.err}
-	c.err = c.denials.write
+	c.denials = &denials{box: box, to: c.outputs[1]}
+	c.outputs[1] = c.denials
 	return box.Start(c.cmd)
 }
 
@@ -82,25 +83,25 @@ func (s *server) asCommand(t *childTask, f func() error) error {
 // kernel reports Landlock's denials only to the system's audit log.
 type denials struct {
 	box  *sandbox.Box
-	to   func([]byte) error
+	to   io.Writer
 	seen atomic.Bool
 }
 
-func (d *denials) write(b []byte) error {
+func (d *denials) Write(b []byte) (int, error) {
 	if !d.seen.Load() && slices.ContainsFunc(denialTexts, func(text []byte) bool { return bytes.Contains(b, text) }) {
 		d.seen.Store(true)
 	}
-	return d.to(b)
+	return d.to.Write(b)
 }
 
 // explain adds a hint if the command failed after a denial. A nil d does nothing.
 func (d *denials) explain(state *os.ProcessState) {
-	switch { // if a write fails, so does the command's result, which follows
+	switch {
 	case d == nil || state.Success():
 	case d.box.NetworkDenied():
-		_ = d.to([]byte(networkHint))
+		fmt.Fprint(d.to, networkHint)
 	case d.seen.Load():
-		_ = d.to([]byte(accessHint))
+		fmt.Fprint(d.to, accessHint)
 	}
 }
 

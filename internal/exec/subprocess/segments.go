@@ -10,13 +10,8 @@ import (
 // segments. The runtime copies them one by one at every start, which would dominate the startup
 // time. Segments that are separated by only a few zeros are therefore merged.
 
-const (
-	// segmentGap is the longest run of zeros that is filled in to merge two segments.
-	segmentGap = 64
-	// dataSection and dataCount are section IDs of the binary format.
-	dataSection = 11
-	dataCount   = 12
-)
+// segmentGap is the longest run of zeros that is filled in to merge two segments.
+const segmentGap = 64
 
 // segment is part of a module's initial memory.
 type segment struct {
@@ -27,20 +22,14 @@ type segment struct {
 // joinSegments returns the module with its data segments merged. A module that is not laid out like
 // Go's output is returned unchanged, because its behavior might depend on its segments.
 func joinSegments(module []byte) []byte {
-	const header = 8
-	if len(module) < header {
-		return module
-	}
-	for rest := module[header:]; len(rest) > 0; {
-		begin := len(module) - len(rest)
-		kind := rest[0]
-		size, n := binary.Uvarint(rest[1:])
-		if n <= 0 || size > uint64(len(rest)-1-n) || kind == dataCount {
+	d := &decoder{rest: module}
+	for d.bytes(uint64(len(wasmMagic + wasmVersion))); len(d.rest) > 0; {
+		begin := len(module) - len(d.rest)
+		id, content := d.byte(), d.vector()
+		if d.bad || id == dataCount {
 			return module
 		}
-		content := rest[1+n:][:size]
-		rest = rest[1+n+int(size):]
-		if kind != dataSection {
+		if id != dataSection {
 			continue
 		}
 		segments, ok := readSegments(content)
@@ -50,7 +39,7 @@ func joinSegments(module []byte) []byte {
 		joined := writeSegments(join(segments))
 		out := append(slices.Clip(module[:begin:begin]), dataSection)
 		out = binary.AppendUvarint(out, uint64(len(joined)))
-		return append(append(out, joined...), rest...)
+		return append(append(out, joined...), d.rest...)
 	}
 	return module
 }
@@ -58,34 +47,14 @@ func joinSegments(module []byte) []byte {
 // readSegments parses a data section. It fails unless every segment has a constant offset in the
 // only memory and none overlap.
 func readSegments(b []byte) (all []segment, ok bool) {
-	number := func() uint64 {
-		v, n := binary.Uvarint(b)
-		if n <= 0 {
-			ok = false
-			return 0
-		}
-		b = b[n:]
-		return v
-	}
-	ok = true
 	const constant, end = 0x41, 0x0b // the opcodes of an offset expression
-	count := number()
-	for range min(count, uint64(len(b))) {
-		if len(b) < 2 || b[0] != 0 || b[1] != constant {
+	d := &decoder{rest: b}
+	for n := d.number(); n > 0; n-- {
+		memory, first, at, last, data := d.byte(), d.byte(), d.signed(), d.byte(), d.vector()
+		if d.bad || memory != 0 || first != constant || last != end {
 			return nil, false
 		}
-		b = b[2:]
-		at, n := signed(b)
-		if n == 0 || len(b) <= n || b[n] != end {
-			return nil, false
-		}
-		b = b[n+1:]
-		size := number()
-		if !ok || size > uint64(len(b)) {
-			return nil, false
-		}
-		all = append(all, segment{uint32(at), b[:size]})
-		b = b[size:]
+		all = append(all, segment{uint32(at), data})
 	}
 	slices.SortStableFunc(all, func(a, b segment) int { return cmp.Compare(a.at, b.at) })
 	for i := 1; i < len(all); i++ {
@@ -93,7 +62,7 @@ func readSegments(b []byte) (all []segment, ok bool) {
 			return nil, false
 		}
 	}
-	return all, ok && len(b) == 0
+	return all, !d.bad && len(d.rest) == 0
 }
 
 // join merges nearby segments, which must be sorted.
@@ -120,23 +89,6 @@ func writeSegments(all []segment) []byte {
 		out = append(binary.AppendUvarint(out, uint64(len(s.data))), s.data...)
 	}
 	return out
-}
-
-// signed decodes a signed 32-bit LEB128 number. On failure, n is 0.
-func signed(b []byte) (v int32, n int) {
-	var value int64
-	for n < len(b) && n < binary.MaxVarintLen32 {
-		c := b[n]
-		value |= int64(c&0x7f) << (7 * n)
-		n++
-		if c&0x80 == 0 {
-			if c&0x40 != 0 {
-				value |= -1 << (7 * n)
-			}
-			return int32(value), n
-		}
-	}
-	return 0, 0
 }
 
 func appendSigned(b []byte, v int32) []byte {

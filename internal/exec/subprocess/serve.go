@@ -3,12 +3,14 @@ package subprocess
 import (
 	"bufio"
 	"fmt"
+	"io"
 	"os"
 	"os/signal"
 	"sync"
 	"syscall"
 
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
+	"github.com/meshnode/meshnode/internal/exec/stream"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -25,9 +27,11 @@ func ServeIfChild() {
 }
 
 // server is the child's side of the protocol. One goroutine reads from the parent, and another runs
-// tasks one at a time.
+// tasks one at a time. No write to the parent fails, because the child exits instead.
 type server struct {
 	*conn
+	stdout, stderr io.Writer // the output and the log of the current task
+
 	fds   fdSocket
 	cache string
 	tasks chan *childTask
@@ -39,11 +43,10 @@ type server struct {
 	batch    *bufio.Reader      // reads the input of a batch
 	outputs  [2][chunkSize]byte // buffers for a command's standard output and standard error
 
-	mu           sync.Mutex   // guards the fields below
-	shuttingDown bool         // the parent is gone, so no process may be started
-	folder       string       // the running command's directory, or the one kept for the next
-	group        int          // its process group
-	box          *sandbox.Box // its sandbox, if it has one
+	mu     sync.Mutex   // guards the fields below
+	folder string       // the running command's directory, or the one kept for the next
+	group  int          // its process group
+	box    *sandbox.Box // its sandbox, if it has one
 }
 
 // childTask is a task and its pending input.
@@ -66,23 +69,25 @@ func serve(cache string) int {
 		fmt.Fprintf(os.Stderr, "%s is set, but no pool started this process: unset it\n", childVar)
 		return 1
 	}
-	s := &server{conn: newConn(in, out), fds: fds, cache: cache, batch: bufio.NewReaderSize(nil, chunkSize),
+	s := &server{fds: fds, cache: cache, batch: bufio.NewReaderSize(nil, chunkSize),
 		tasks: make(chan *childTask, 1), free: make(chan []byte, window+1)}
+	s.conn = newConn(in, stream.Sink(func(frames []byte) error {
+		if _, err := out.Write(frames); err != nil {
+			s.shutdown()
+		}
+		return nil
+	}))
+	s.stdout, s.stderr = s.writer(frameOutput), s.writer(frameLog)
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP)
 	go func() {
 		<-signals
 		s.shutdown()
 	}()
-	if s.Send(frameHello, []byte(helloVersion)) != nil {
-		return 1
-	}
+	s.emit(frameHello, []byte(helloVersion))
 	go s.listen()
 	for t := range s.tasks {
-		result := s.run(t)
-		if s.Send(frameResult, protocol.Encode(result)) != nil {
-			s.shutdown()
-		}
+		s.emit(frameResult, protocol.Encode(s.run(t)))
 	}
 	return 0
 }
@@ -132,25 +137,6 @@ func (s *server) listen() {
 	}
 }
 
-func (s *server) buffer() []byte {
-	select {
-	case b := <-s.free:
-		return b
-	default:
-		return make([]byte, chunkSize)
-	}
-}
-
-func (s *server) recycle(b []byte) {
-	if cap(b) != chunkSize {
-		return
-	}
-	select {
-	case s.free <- b:
-	default:
-	}
-}
-
 func (s *server) run(t *childTask) taskResult {
 	switch {
 	case t.spec.Errands:
@@ -175,7 +161,6 @@ func failed(kind protocol.FailKind, format string, args ...any) taskResult {
 // shutdown kills the task's processes, removes its directory and exits.
 func (s *server) shutdown() {
 	s.mu.Lock() // never unlocked, so that nothing else can start
-	s.shuttingDown = true
 	killAll(s.group)
 	if s.folder != "" {
 		removeTaskDirs(s.folder)

@@ -47,7 +47,7 @@ func (c *command) pipes() (theirs [3]*os.File, err error) {
 			w.Close()
 		}
 	} else if theirs[0], c.in, err = os.Pipe(); err == nil { // closing it must interrupt a write
-		growPipe(c.in)
+		GrowPipe(c.in, pipeSize)
 	}
 	for i := 0; i < len(c.outs) && err == nil; i++ {
 		c.outs[i], theirs[i+1], err = newPipe()
@@ -85,14 +85,14 @@ func (s *server) finish(c *command) (state *os.ProcessState, clean bool, err err
 	}
 	c.denials.explain(state)
 	if usage, ok := state.SysUsage().(*syscall.Rusage); ok {
-		c.peak.Store(max(c.peak.Load(), maxResident(usage)))
+		c.peak = max(c.peak, maxResident(usage))
 	}
 	return state, clean, nil
 }
 
 // supervise copies a command's streams and enforces its limits until all of its processes are gone.
 func (s *server) supervise(c *command) (state *os.ProcessState, clean bool, err error) {
-	growPipe(c.outs[0])
+	GrowPipe(c.outs[0], pipeSize)
 	var streams, watcher sync.WaitGroup
 	silent := make(chan struct{}) // closed at the end of standard output
 	if c.input != nil {
@@ -125,13 +125,10 @@ func (s *server) copyOutput(c *command, i int) {
 
 // copyChunk copies what one read of c.outs[i] returns, and reports whether more may follow.
 func (s *server) copyChunk(c *command, i int) bool {
-	to, buf := c.out, s.outputs[i][:]
-	if i == 1 {
-		to = c.err
-	}
+	buf := s.outputs[i][:]
 	n, err := c.outs[i].Read(buf)
-	if n > 0 && to(buf[:n]) != nil {
-		s.shutdown()
+	if n > 0 {
+		_, _ = c.outputs[i].Write(buf[:n]) // see server
 	}
 	return err == nil
 }

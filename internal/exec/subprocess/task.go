@@ -243,10 +243,8 @@ func (t *task) listen() {
 
 // write forwards output, up to the limit.
 func (t *task) write(content []byte) {
-	select {
-	case <-t.stopped:
+	if isClosed(t.stopped) {
 		return
-	default:
 	}
 	limit := t.run.Limits.Output
 	over := t.printed+int64(len(content)) > limit
@@ -289,12 +287,9 @@ func (t *task) cleanUp(fed bool) {
 
 // err returns the error for Run.
 func (t *task) err() error {
-	select {
-	case <-t.stopped:
-		return t.cause
-	default:
-	}
 	switch {
+	case isClosed(t.stopped):
+		return t.cause
 	case t.result == nil:
 		t.lost = t.begun.IsZero()
 		return failure(protocol.FailHost, "the subprocess exited while running the program (%s)", t.child.exitDescription())

@@ -2,6 +2,7 @@ package subprocess
 
 import (
 	"fmt"
+	"io"
 	"strings"
 	"sync"
 
@@ -11,7 +12,7 @@ import (
 // transcript writes a command's entry in the task's log: its text, its standard error and how it
 // failed. A command that succeeds silently gets no entry.
 type transcript struct {
-	write   func([]byte) error
+	w       io.Writer
 	command string
 
 	mu      sync.Mutex
@@ -26,34 +27,27 @@ func (t *transcript) Write(b []byte) (int, error) {
 	if len(b) == 0 {
 		return 0, nil
 	}
-	if err := t.begin(); err != nil {
-		return 0, err
-	}
+	t.begin()
 	t.midLine = b[len(b)-1] != '\n'
-	return len(b), t.write(b)
+	return t.w.Write(b)
 }
 
-func (t *transcript) begin() error {
-	if t.begun {
-		return nil
+func (t *transcript) begin() {
+	if !t.begun {
+		t.begun = true
+		fmt.Fprintf(t.w, "$ %s\n", strings.TrimRight(t.command, "\n"))
 	}
-	t.begun = true
-	return t.write([]byte("$ " + strings.TrimRight(t.command, "\n") + "\n"))
 }
 
 // end logs the command's failure, if any.
-func (t *transcript) end(e *shellcmd.Outcome) error {
+func (t *transcript) end(e *shellcmd.Outcome) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !e.Failed() {
-		return nil
+		return
 	}
-	err := t.begin()
-	if err == nil && t.midLine {
-		err = t.write([]byte{'\n'})
+	if t.begin(); t.midLine {
+		fmt.Fprintln(t.w)
 	}
-	if err == nil {
-		err = t.write(fmt.Appendf(nil, "(%s)\n", e.Text()))
-	}
-	return err
+	fmt.Fprintf(t.w, "(%s)\n", e.Text())
 }

@@ -1,8 +1,8 @@
 package subprocess
 
 import (
+	"bufio"
 	"bytes"
-	"container/list"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -11,6 +11,7 @@ import (
 	"os"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"time"
 
@@ -38,8 +39,8 @@ type wasmRunner struct {
 	cache   string // directory of compiled modules
 	runtime wazero.Runtime
 	files   map[fileKey]moduleKey // the hashes of files read earlier
-	modules map[moduleKey]*list.Element
-	recent  *list.List // of *module, most recently used first
+	modules []module              // most recently used last
+	out     *bufio.Writer         // buffers standard output, because many modules print one line at a time
 }
 
 // maxFiles limits the remembered file hashes. Each node in a process has its own file for the same
@@ -81,7 +82,7 @@ func newWasmRunner(cache string, engine wazero.RuntimeConfig) (*wasmRunner, erro
 	if _, err := wasi_snapshot_preview1.Instantiate(context.Background(), r); err != nil {
 		return nil, err
 	}
-	return &wasmRunner{cache: cache, runtime: r, files: map[fileKey]moduleKey{}, modules: map[moduleKey]*list.Element{}, recent: list.New()}, nil
+	return &wasmRunner{cache: cache, runtime: r, files: map[fileKey]moduleKey{}, out: bufio.NewWriterSize(nil, chunkSize)}, nil
 }
 
 // load returns the compiled form of the module at path.
@@ -123,27 +124,23 @@ func (w *wasmRunner) load(ctx context.Context, path string) (wazero.CompiledModu
 	if time.Since(begun) > 200*time.Millisecond {
 		debug.FreeOSMemory() // compiling took hundreds of megabytes
 	}
-	w.keep(&module{key, compiled})
+	if len(w.modules) >= maxModules {
+		_ = w.modules[0].compiled.Close(ctx)
+		w.modules = slices.Delete(w.modules, 0, 1)
+	}
+	w.modules = append(w.modules, module{key, compiled})
 	return compiled, nil
 }
 
 // known returns a module from the cache, or nil.
 func (w *wasmRunner) known(key moduleKey) wazero.CompiledModule {
-	e := w.modules[key]
-	if e == nil {
+	i := slices.IndexFunc(w.modules, func(m module) bool { return m.key == key })
+	if i < 0 {
 		return nil
 	}
-	w.recent.MoveToFront(e)
-	return e.Value.(*module).compiled
-}
-
-func (w *wasmRunner) keep(m *module) {
-	if w.recent.Len() >= maxModules {
-		oldest := w.recent.Remove(w.recent.Back()).(*module)
-		delete(w.modules, oldest.key)
-		_ = oldest.compiled.Close(context.Background())
-	}
-	w.modules[m.key] = w.recent.PushFront(m)
+	m := w.modules[i]
+	w.modules = append(slices.Delete(w.modules, i, i+1), m)
+	return m.compiled
 }
 
 // runWasm runs a module on a thread that dies with the parent, because this process may not notice
@@ -158,9 +155,10 @@ func (s *server) runWasm(t *childTask) (result taskResult) {
 		return failed(protocol.FailLoad, "the module exports no _start: build it as a command for WASI preview 1 (Go: GOOS=wasip1 GOARCH=wasm)")
 	}
 	memory := &memoryLimit{limit: uint64(t.spec.Memory)}
-	out := &output{s: s}
+	out := s.wasm.out
+	out.Reset(s.stdout)
 	cfg := wazero.NewModuleConfig().WithName("").WithStartFunctions().WithArgs(programName).
-		WithStdin(&input{s: s, t: t, idle: out.flush}).WithStdout(out).WithStderr(logWriter{s}).
+		WithStdin(&input{s: s, t: t, idle: out.Flush}).WithStdout(out).WithStderr(s.stderr).
 		WithRandSource(rand.NewChaCha8(t.spec.Seed)).
 		WithFSConfig(wazero.NewFSConfig().WithFSMount(newFileSystem(t.spec.Files), "/"))
 	for _, e := range t.spec.Env {
@@ -170,9 +168,7 @@ func (s *server) runWasm(t *childTask) (result taskResult) {
 
 	release := dieWithParent()
 	defer release()
-	if s.Send(frameStarted, nil) != nil {
-		s.shutdown()
-	}
+	s.emit(frameStarted, nil)
 	defer func() {
 		// An initial memory over the limit can be refused only by a panic, which may leave the
 		// runtime in a bad state.
@@ -192,7 +188,7 @@ func (s *server) runWasm(t *childTask) (result taskResult) {
 	}
 	err = call(ctx, instance)
 	_ = instance.Close(ctx)
-	out.flush()
+	_ = out.Flush() // see server
 	if err != nil {
 		return memory.explain(trap(err))
 	}

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/exec/stream"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -57,7 +58,7 @@ func (s *abandonedFuncs) call(ctx context.Context, name string, f Func, in io.Re
 	go func() {
 		err := errors.New("the function exited its goroutine instead of returning")
 		defer func() { done <- err }()
-		err = callRecovering(ctx, f, gatedReader{&gate, in}, gatedWriter{&gate, out}, gatedWriter{&gate, log})
+		err = callRecovering(ctx, f, gate.guard(in.Read), gate.guard(out.Write), gate.guard(log.Write))
 	}()
 	select {
 	case err := <-done:
@@ -104,26 +105,14 @@ func (g *gate) close() {
 	g.closed = true
 }
 
-// pass performs one read or write, unless the gate is closed.
-func (g *gate) pass(call func([]byte) (int, error), p []byte) (int, error) {
-	g.mu.RLock()
-	defer g.mu.RUnlock()
-	if g.closed {
-		return 0, errAbandoned
+// guard makes a Read or Write method fail once the gate is closed.
+func (g *gate) guard(do stream.Func) stream.Func {
+	return func(p []byte) (int, error) {
+		g.mu.RLock()
+		defer g.mu.RUnlock()
+		if g.closed {
+			return 0, errAbandoned
+		}
+		return do(p)
 	}
-	return call(p)
 }
-
-type gatedReader struct {
-	gate *gate
-	r    io.Reader
-}
-
-func (g gatedReader) Read(p []byte) (int, error) { return g.gate.pass(g.r.Read, p) }
-
-type gatedWriter struct {
-	gate *gate
-	w    io.Writer
-}
-
-func (g gatedWriter) Write(p []byte) (int, error) { return g.gate.pass(g.w.Write, p) }

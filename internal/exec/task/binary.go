@@ -36,8 +36,8 @@ func (t *running) runBinary(ctx context.Context, p *protocol.Program, streams []
 	task, end := t.residentTask(ctx, streams, out)
 	defer end()
 	task.Func, task.Args = p.Func, p.Args
-	var diagnosis shipped.Diagnosis
-	task.Log = io.MultiWriter(task.Log, &diagnosis)
+	diagnosis := shipped.NewDiagnosis()
+	task.Log = io.MultiWriter(task.Log, diagnosis)
 	m := t.w.Manifest
 	env := shipped.Env(path, m.Limits, m.Require.Cores, WithHome(t.jobEnv()))
 	key, start := t.residentWorker(&protocol.Program{Kind: protocol.Exec, Command: shipped.Command}, env, path)

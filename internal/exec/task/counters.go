@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/meshnode/meshnode/internal/exec/redact"
+	"github.com/meshnode/meshnode/internal/exec/stream"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -38,7 +39,7 @@ func (c *counters) reset() {
 // writer returns a writer that parses the standard error of one program. It removes the secrets
 // from the names that it finds. Removing them first could damage a line's syntax or its amount.
 func (c *counters) writer(secrets ...string) io.Writer {
-	return &lineHeads{each: func(line []byte) { c.add(line, secrets) }}
+	return &stream.Lines{Limit: maxCounterLine, Each: func(line []byte) { c.add(line, secrets) }}
 }
 
 func (c *counters) add(line []byte, secrets []string) {
@@ -74,27 +75,3 @@ var counterMark = []byte("reporter:counter:")
 // maxCounterLine exceeds the length of any valid counter line, and leaves room for a reason after
 // unavailableMark.
 const maxCounterLine = 1024
-
-// lineHeads splits one stream into lines, and passes the start of each to a function.
-type lineHeads struct {
-	each func(line []byte)
-	line []byte // the current incomplete line, truncated to maxCounterLine
-}
-
-func (l *lineHeads) Write(p []byte) (int, error) {
-	n := len(p)
-	for len(p) > 0 {
-		end := bytes.IndexByte(p, '\n')
-		piece := p
-		if end >= 0 {
-			piece = p[:end]
-		}
-		l.line = append(l.line, piece[:min(len(piece), maxCounterLine-len(l.line))]...)
-		if end < 0 {
-			break
-		}
-		l.each(l.line)
-		l.line, p = l.line[:0], p[end+1:]
-	}
-	return n, nil
-}

@@ -5,11 +5,10 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
-	"strings"
 
 	"github.com/meshnode/meshnode/internal/dataflow/shuffle"
 	"github.com/meshnode/meshnode/internal/exec/secret"
+	"github.com/meshnode/meshnode/internal/exec/subprocess"
 )
 
 // Environment variables that identify the task to its programs. Their values are the same in every
@@ -85,10 +84,6 @@ func Getenv(ctx context.Context, name string) string {
 	if v := Of(ctx); v != nil && v.t != nil {
 		env = append(v.t.env(), env...)
 	}
-	for _, e := range slices.Backward(env) { // the last value wins, as it does for a command
-		if key, value, _ := strings.Cut(e, "="); key == name {
-			return value
-		}
-	}
-	return ""
+	value, _ := subprocess.LookupEnv(env, name)
+	return value
 }

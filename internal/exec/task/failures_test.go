@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/exec/stream"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -281,7 +282,7 @@ func TestLog(t *testing.T) {
 		{strings.Repeat("x", 100) + "12345", "xxxxx\n... 95 bytes left out ...\n12345"},
 	} {
 		for _, piece := range []int{1, 3, 1000} {
-			log := newLogBuffer(10)
+			log := stream.NewHeadTail(10)
 			for rest := c.in; rest != ""; {
 				n := min(piece, len(rest))
 				fmt.Fprint(log, rest[:n])

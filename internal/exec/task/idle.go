@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/exec/stream"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -49,14 +50,8 @@ func (w *watchdog) add(n int) {
 	}
 }
 
-// ioFunc adapts a function to io.Reader or io.Writer.
-type ioFunc func([]byte) (int, error)
-
-func (f ioFunc) Read(p []byte) (int, error)  { return f(p) }
-func (f ioFunc) Write(p []byte) (int, error) { return f(p) }
-
 // watch wraps a Read or Write method, so that its calls count as activity.
-func (w *watchdog) watch(do ioFunc) ioFunc {
+func (w *watchdog) watch(do stream.Func) stream.Func {
 	return func(p []byte) (int, error) {
 		w.add(1)
 		defer w.add(-1)

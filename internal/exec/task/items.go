@@ -5,6 +5,7 @@ import (
 	"io"
 	"regexp"
 
+	"github.com/meshnode/meshnode/internal/exec/stream"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -14,7 +15,7 @@ var failedItem = regexp.MustCompile(`^\{"item":\d+,"error"`)
 // itemWriter returns a writer that counts the failed items in a program's output. Unlike standard
 // error, the output is closed to what the items print.
 func (t *running) itemWriter() io.Writer {
-	return &lineHeads{each: func(line []byte) {
+	return &stream.Lines{Limit: maxCounterLine, Each: func(line []byte) {
 		if failedItem.Match(line) {
 			t.failedItems.Add(1)
 		}

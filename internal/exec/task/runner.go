@@ -14,6 +14,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/dataflow/shuffle"
 	"github.com/meshnode/meshnode/internal/exec/jobslot"
+	"github.com/meshnode/meshnode/internal/exec/stream"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/tenant"
 	"github.com/meshnode/meshnode/protocol"
@@ -155,7 +156,7 @@ func (r *Runner) Run(ctx context.Context, w Work) (Output, error) {
 		stage: &w.Manifest.Stages[w.Task.Stage],
 		get:   &tracker{Getter: r.cfg.Inputs.Getter(w.Inputs)},
 		put:   &inlinePutter{Putter: cmp.Or(w.Store, r.cfg.Store)},
-		log:   newLogBuffer(w.Manifest.Limits.Log),
+		log:   stream.NewHeadTail(subprocess.WithDefaults(w.Manifest.Limits).Log),
 	}
 	out, err := t.runAndWait(WithGPUs(ctx, w.Grant.GPUs))
 	if err == nil {
@@ -215,7 +216,7 @@ type running struct {
 	stage *protocol.Stage
 	get   *tracker
 	put   *inlinePutter
-	log   *logBuffer
+	log   *stream.HeadTail
 
 	secrets  []protocol.Secret
 	peak     atomic.Int64 // see Output.PeakMemory
