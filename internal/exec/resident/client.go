@@ -70,7 +70,8 @@ func Serve(in io.Reader, out, stderr io.Writer, handle func(*Call) error) error 
 			return err
 		}
 		var log bytes.Buffer
-		call := &Call{Header: task.Header, Out: stream.Sink(c.output), Log: &log, client: c, sides: make([]*clientInput, task.Beside)}
+		call := &Call{Header: task.Header, Out: stream.Sink(c.output), Log: &log, client: c}
+		call.sides = make([]*clientInput, task.Beside)
 		for i := range task.Inputs - task.Beside {
 			call.Streams = append(call.Streams, &clientInput{client: c, number: i})
 		}

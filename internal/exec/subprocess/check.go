@@ -76,7 +76,8 @@ func checkImports(d *decoder) error {
 	for n := d.number(); n > 0 && !d.bad; n-- {
 		module, name, kind := string(d.vector()), d.vector(), d.byte()
 		if !d.bad && module != wasiModule {
-			return fmt.Errorf("imports %.200q from %.200q, but nodes provide only %s: %s", name, module, wasiModule, importHint(module))
+			return fmt.Errorf("imports %.200q from %.200q, but nodes provide only %s: %s",
+				name, module, wasiModule, importHint(module))
 		}
 		skipType(d, kind)
 	}

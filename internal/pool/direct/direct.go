@@ -79,16 +79,13 @@ type Worker struct {
 	cfg     Config
 	ctx     context.Context // of the session, because the methods of a calls.Program take none
 	cancel  context.CancelFunc
-	running sync.WaitGroup
 	release func()
-
-	input  *io.PipeWriter // of the current command, or nil between commands
-	exited chan error
+	command *subprocess.Worker // nil between commands
 }
 
 // NewWorker returns a Worker whose commands are killed when ctx is done.
 func NewWorker(ctx context.Context, cfg Config) *Worker {
-	w := &Worker{cfg: cfg, release: sync.OnceFunc(cfg.Release), exited: make(chan error, 1)}
+	w := &Worker{cfg: cfg, release: sync.OnceFunc(cfg.Release)}
 	w.ctx, w.cancel = context.WithCancel(ctx)
 	return w
 }
@@ -100,49 +97,44 @@ func (w *Worker) Call(call []byte) ([]byte, error) {
 	if err := protocol.Decode(call, &c); err != nil {
 		return nil, fmt.Errorf("decoding a command: %w", err)
 	}
-	if w.input == nil {
-		in, out := io.Pipe()
-		w.input = out
-		w.running.Go(func() {
-			defer in.Close()
-			defer context.AfterFunc(w.ctx, func() { _ = in.Close() })()
-			w.exited <- w.run(c.Options, in)
-		})
+	if w.command == nil {
+		w.command = subprocess.StartWorker(w.ctx, func(ctx context.Context, r subprocess.Run) (subprocess.Report, error) {
+			return w.run(ctx, c.Options, r)
+		}, nil)
 	}
-	_, unread := w.input.Write(c.Data)
+	_, unread := w.command.Write(c.Data)
 	if unread == nil && !c.Last {
 		return nil, nil
 	}
-	_ = w.input.Close() // always returns nil
-	w.input = nil
-	if err := <-w.exited; err != nil || c.Last {
+	w.command.CloseInput()
+	_, err := w.command.Wait()
+	if w.command = nil; err != nil || c.Last {
 		return nil, err
 	}
 	return nil, errors.New("the command exited before all of its input had arrived")
 }
 
-func (w *Worker) run(o Options, in *io.PipeReader) error {
+// run runs one command with the input of r.
+func (w *Worker) run(ctx context.Context, o Options, r subprocess.Run) (subprocess.Report, error) {
 	request := jobslot.Request{Group: fmt.Sprintf("%p", w)}
 	if o.JobSlots {
 		request.Group = ""
 	}
-	slot, release, err := w.cfg.JobSlots.Take(w.ctx, request)
+	slot, release, err := w.cfg.JobSlots.Take(ctx, request)
 	if err != nil {
-		return err
+		return subprocess.Report{}, err
 	}
 	defer release()
 	run := w.cfg.Base
 	run.Program = task.CommandBatch(run.Program)
 	run.Env = slices.Concat(run.Env, o.Env, []string{slot})
-	run.Immediate = true
-	// Sending the report blocks while the caller is not reading.
-	run.In, run.Out, run.Ended = in, stream.Sink(w.cfg.Observer.Messaged), func() { _ = in.Close() }
+	run.In, run.Ended, run.Immediate = r.In, r.Ended, r.Immediate
+	run.Out = stream.Sink(w.cfg.Observer.Messaged)                            // blocks while the caller is not reading
 	run.Limits.Output, run.Limits.Timeout = math.MaxInt64/2, protocol.MaxLife // the command has its own
 	if o.Memory > 0 {
 		run.Limits.Memory, run.Limits.Elastic = min(run.Limits.Memory, o.Memory), false
 	}
-	_, err = w.cfg.Runner(w.ctx, run)
-	return err
+	return w.cfg.Runner(ctx, run)
 }
 
 // Message implements calls.Program. Commands receive no messages.
@@ -154,7 +146,9 @@ func (w *Worker) Ended() <-chan struct{} { return nil }
 // Close implements calls.Program.
 func (w *Worker) Close() error {
 	w.cancel()
-	w.running.Wait()
+	if w.command != nil {
+		<-w.command.Exited()
+	}
 	w.release()
 	return w.ctx.Err()
 }
