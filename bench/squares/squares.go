@@ -12,4 +12,10 @@ const (
 )
 
 // Write writes the input for the given number of tasks to path and returns the expected result.
-func Write(path string, tasks int) ([]byte, error) { return squares.Write(path, tasks) }
+func Write(path string, tasks int) ([]byte, error) {
+	job, err := squares.New(path, squares.Input{Tasks: tasks}, Command)
+	if err != nil {
+		return nil, err
+	}
+	return job.Want, nil
+}

@@ -138,7 +138,7 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 	}
 	var founder *Member // nil if the founder runs in this process
 	if p := c.cfg.Program; p != nil {
-		err = c.Embed(ctx, p.config(filepath.Join(c.cfg.Dir, "local"), "", c.cfg.Slots))
+		err = c.embed(ctx, p.config(filepath.Join(c.cfg.Dir, "local"), "", c.cfg.Slots))
 	} else if founder, err = c.Add(ctx, nil); err == nil {
 		err = founder.Connect(ctx)
 	}
@@ -169,25 +169,16 @@ func (c *Cluster) startTestnet(ctx context.Context) (err error) {
 	}
 	for _, other := range c.cfg.Others {
 		other.Dir, other.Testing = filepath.Join(c.cfg.Dir, other.Name), true
-		if err := c.Embed(ctx, other); err != nil {
+		if err := c.embed(ctx, other); err != nil {
 			return err
 		}
 	}
 	return c.AwaitMesh(ctx)
 }
 
-// StartTestnet starts a cluster whose nodes all run in this process. The caller must close it.
-func StartTestnet(ctx context.Context, cfg testnet.Config) (*Cluster, error) {
-	net, err := testnet.Start(ctx, cfg)
-	if err != nil {
-		return nil, err
-	}
-	return &Cluster{Network: loopback{}, Testnet: net}, nil
-}
-
-// Embed starts another node in this process, on loopback. The node joins through [Cluster.Local],
+// embed starts another node in this process, on loopback. The node joins through [Cluster.Local],
 // or founds a mesh if there is no such node. It runs until the cluster is closed.
-func (c *Cluster) Embed(ctx context.Context, cfg node.Config) (err error) {
+func (c *Cluster) embed(ctx context.Context, cfg node.Config) (err error) {
 	if cfg.Join, err = c.invite(ctx, nil); err != nil {
 		return err
 	}
@@ -363,6 +354,17 @@ func (c *Cluster) KillNext() *Member {
 	c.kills++
 	m.Kill()
 	return m
+}
+
+// CountEvents counts a testnet's events of one kind, from the event with the given number.
+func CountEvents(net *testnet.Net, from int, kind testnet.EventKind) (n float64) {
+	events, _ := net.Events(from)
+	for _, e := range events {
+		if e.Kind == kind {
+			n++
+		}
+	}
+	return n
 }
 
 // Restart starts a killed member again with its old directory, and waits until it responds.

@@ -41,12 +41,15 @@ const MaxHosts = 32
 
 const loopbackAddr = "/ip4/127.0.0.1/tcp/0"
 
-// CheckNet validates the value of a --net flag.
+// CheckNet returns an error unless the value of a --net flag names a network that can be created.
 func CheckNet(kind string) error {
-	if kind != OnLoopback && kind != InNamespaces {
-		return fmt.Errorf("--net must be %s or %s, not %q", OnLoopback, InNamespaces, kind)
+	switch kind {
+	case OnLoopback:
+		return nil
+	case InNamespaces:
+		return CheckNamespaces()
 	}
-	return nil
+	return fmt.Errorf("--net must be %s or %s, not %q", OnLoopback, InNamespaces, kind)
 }
 
 // newNetwork creates a network. The caller must remove it, even after an error.

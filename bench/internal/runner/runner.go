@@ -13,8 +13,6 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
-	"slices"
-	"strings"
 	"syscall"
 )
 
@@ -76,26 +74,6 @@ func ParseFlags(f *flag.FlagSet, usage string, args []string, stderr io.Writer) 
 	return err
 }
 
-// Select returns the cases named in a comma-separated list, in the list's order. An empty list
-// selects all cases.
-func Select[C any](list string, all []C, name func(C) string) ([]C, error) {
-	if list == "" {
-		return slices.Clone(all), nil
-	}
-	var selected []C
-	for _, want := range strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r == ' ' }) {
-		i := slices.IndexFunc(all, func(c C) bool { return name(c) == want })
-		if i < 0 {
-			return nil, fmt.Errorf("unknown case %q", want)
-		}
-		selected = append(selected, all[i])
-	}
-	if len(selected) == 0 {
-		return nil, fmt.Errorf("--cases %q names no case", list)
-	}
-	return selected, nil
-}
-
 // TempDir creates a directory in parent, or else in the temporary directory. cleanup removes it, unless
 // keep is set, in which case TempDir prints its path.
 func TempDir(parent, name string, keep bool, stderr io.Writer) (dir string, cleanup func(), err error) {
@@ -120,16 +98,6 @@ func PrintJSON(w io.Writer, v any) error {
 	e := json.NewEncoder(w)
 	e.SetIndent("", "  ")
 	return e.Encode(v)
-}
-
-// PrintMissed prints the list of missed targets that ends a report.
-func PrintMissed(w io.Writer, missed []string) error {
-	text := "No target was missed."
-	if len(missed) > 0 {
-		text = "Targets missed:\n- " + strings.Join(missed, "\n- ")
-	}
-	_, err := fmt.Fprintf(w, "\n%s\n", text)
-	return err
 }
 
 // Missed returns an error if check is set and n targets were missed.

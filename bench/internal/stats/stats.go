@@ -1,5 +1,4 @@
-// Package stats summarizes the results of trials and formats them as tables. Its functions are safe
-// for concurrent use.
+// Package stats summarizes measurements. Its functions are safe for concurrent use.
 package stats
 
 import "fmt"

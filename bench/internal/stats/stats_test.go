@@ -1,9 +1,6 @@
 package stats
 
-import (
-	"math"
-	"testing"
-)
+import "testing"
 
 func TestSpread(t *testing.T) {
 	for _, c := range []struct {
@@ -13,13 +10,5 @@ func TestSpread(t *testing.T) {
 		if got := Spread(c.values, "%.1f"); got != c.want {
 			t.Errorf("Spread(%v) = %s, want %s", c.values, got, c.want)
 		}
-	}
-}
-
-func TestTableOmitsUnknownValues(t *testing.T) {
-	table := Table[float64]{{Name: "x", Format: "%.0f", Get: func(v float64) float64 { return v }}}
-	got := Header(table.Names()) + "\n" + Row(table.Cells([]float64{5, Unknown, 1, math.NaN()}))
-	if want := "| x |\n|---|\n| 3 (1-5) |"; got != want {
-		t.Errorf("got %q, want %q", got, want)
 	}
 }

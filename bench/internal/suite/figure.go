@@ -115,9 +115,9 @@ func (trials Trials) Largest(of, name string) float64 {
 }
 
 // Details returns the Detail of each trial.
-func (trials Trials) Details() (details []any) {
+func Details[T any](trials Trials) (details []T) {
 	for _, t := range trials {
-		details = append(details, t.Detail)
+		details = append(details, t.Detail.(T))
 	}
 	return details
 }

@@ -8,6 +8,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/meshnode/meshnode/bench/internal/cluster"
 	"github.com/meshnode/meshnode/bench/internal/runner"
 )
 
@@ -20,8 +21,8 @@ type Options struct {
 	Warmup, Repeats int
 	Bin             string // empty unless --bin is given; see Trial.Binary
 
-	level, parent     string
-	json, check, keep bool
+	level, parent, profile string
+	json, check, keep      bool
 }
 
 // New returns a suite with the common flags. Its help is usage, followed by its cases and flags.
@@ -34,6 +35,7 @@ func New(name, usage string, warmup, repeats int) *Suite {
 	s.StringVar(&s.Bin, "bin", "", "meshnode `binary` to measure (default: this tree's code)")
 	s.StringVar(&s.level, "log-level", "warn", "`level` of the nodes' logs")
 	s.StringVar(&s.parent, "dir", "", "`directory` for inputs and nodes (default: the temporary one)")
+	s.StringVar(&s.profile, "cpuprofile", "", "write a CPU profile of this process to `file`")
 	s.BoolVar(&s.keep, "keep", false, "keep the inputs and the nodes' directories and logs, and print their location")
 	s.BoolVar(&s.json, "json", false, "print the results as JSON")
 	s.BoolVar(&s.check, "check", false, "exit with status 1 if a target is missed")
@@ -63,6 +65,11 @@ func (s *Suite) Time(p *time.Duration, name string, value, least time.Duration, 
 		}
 		return nil
 	}
+}
+
+// Net defines --net. See [cluster.CheckNet].
+func (s *Suite) Net(p *string) {
+	s.StringVar(p, "net", cluster.OnLoopback, "`network` of the processes: loopback, or namespaces (needs Linux and root)")
 }
 
 func (s *Suite) parse(args []string, stderr io.Writer) (Options, error) {

@@ -11,6 +11,8 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"os"
+	"runtime/pprof"
 	"slices"
 	"strings"
 
@@ -151,6 +153,17 @@ func (s *Suite) measure(ctx context.Context, _ Options, stderr io.Writer) (trial
 		return nil, err
 	}
 	defer cleanup()
+	if s.profile != "" {
+		f, err := os.Create(s.profile)
+		if err == nil {
+			defer f.Close()
+			err = pprof.StartCPUProfile(f)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("starting the CPU profile: %w", err)
+		}
+		defer pprof.StopCPUProfile()
+	}
 	for _, steps := range s.Plan(s.Options, s.cases) {
 		meshes := &shared{meshes: map[any]*cluster.Cluster{}}
 		for _, step := range steps {

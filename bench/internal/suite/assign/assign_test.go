@@ -1,14 +1,17 @@
 package assign
 
 import (
-	"bytes"
 	"context"
 	"errors"
+	"maps"
 	"math"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/meshnode/meshnode/bench/internal/cluster"
+	"github.com/meshnode/meshnode/bench/internal/suite"
+	"github.com/meshnode/meshnode/bench/internal/suite/suitetest"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -22,15 +25,9 @@ func TestUsageErrors(t *testing.T) {
 		{"now", "unexpected argument"},
 		{"--frob", "not defined"},
 	} {
-		var stdout, stderr bytes.Buffer
-		if status := suite.Run(t.Context(), strings.Fields(c.args), &stdout, &stderr); status != 2 || !strings.Contains(stderr.String(), c.wantText) {
-			t.Errorf("%s: status %d, stderr %q", c.args, status, stderr.String())
-		}
+		suitetest.Usage(t, newSuite(), c.args, 2, c.wantText)
 	}
-	var stdout, stderr bytes.Buffer
-	if status := suite.Run(t.Context(), []string{"--help"}, &stdout, &stderr); status != 0 || !strings.Contains(stderr.String(), "stutter") {
-		t.Errorf("--help: status %d, stderr %q", status, stderr.String())
-	}
+	suitetest.Usage(t, newSuite(), "--help", 0, "stutter")
 }
 
 // TestBound checks the lower bound of the makespan.
@@ -54,7 +51,8 @@ func TestBound(t *testing.T) {
 
 // TestSkewed checks that the task lengths are reproducible and have the documented distribution.
 func TestSkewed(t *testing.T) {
-	first, again := skewed(skewTasks), skewed(skewTasks)
+	const tasks = 500
+	first, again := skewed(tasks), skewed(tasks)
 	var logs float64
 	for i, l := range first {
 		if l != again[i] || l <= 0 || l > skewCap/skewDivisor {
@@ -62,7 +60,7 @@ func TestSkewed(t *testing.T) {
 		}
 		logs += math.Log(l.Seconds() * skewDivisor)
 	}
-	if mean := logs / skewTasks; math.Abs(mean-1) > 0.2 {
+	if mean := logs / tasks; math.Abs(mean-1) > 0.2 {
 		t.Errorf("the logarithms have mean %.2f, want about 1", mean)
 	}
 }
@@ -82,21 +80,21 @@ func TestStuttering(t *testing.T) {
 	}
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := stuttering(sleep)(ended, time.Hour); !errors.Is(err, context.Canceled) {
+	if err := stuttering(cluster.Sleep)(ended, time.Hour); !errors.Is(err, context.Canceled) {
 		t.Errorf("a canceled task returned %v", err)
 	}
 }
 
 // TestMissed checks that every target can be both met and missed.
 func TestMissed(t *testing.T) {
-	list := []experiment{{name: "x", target: target{ratio: 1.1, messages: 4}}}
 	for wantText, r := range map[string]result{
-		"":                        {Case: "x", Right: true, Makespan: 1.1, Bound: 1},
-		"makespan over its bound": {Case: "x", Right: true, Makespan: 1.2, Bound: 1},
-		"messages per task":       {Case: "x", Right: true, Makespan: 1, Bound: 1, Tasks: 2, Messages: map[string]int64{"offer": 9}},
-		"is wrong":                {Case: "x", Makespan: 1, Bound: 1, Problem: "the result is wrong"},
+		"":              {Makespan: 1.1, Bound: 1, Tasks: 2, Messages: map[string]int64{"offer": 7, "bid": 1}},
+		"ratio: 1.2":    {Makespan: 1.2, Bound: 1, Tasks: 2},
+		"messages: 4.5": {Makespan: 1, Bound: 1, Tasks: 2, Messages: map[string]int64{"offer": 8, "bid": 1}},
 	} {
-		got := strings.Join(missed(list, []result{r}), "\n")
+		trial := &suite.Trial{Case: "x"}
+		r.record(trial, experiment{ratio: 1.1, messages: 4})
+		got := strings.Join(suite.Missed(suite.Trials{trial}), "\n")
 		if (wantText == "") != (got == "") || !strings.Contains(got, wantText) {
 			t.Errorf("%q is missing in %q", wantText, got)
 		}
@@ -105,8 +103,8 @@ func TestMissed(t *testing.T) {
 
 // TestSince checks that only the messages sent during a trial count.
 func TestSince(t *testing.T) {
-	r := result{Tasks: 4, Messages: since(map[string]int64{"offer": 3, "ping": 5}, map[string]int64{"offer": 10, "ping": 5, "bid": 1})}
-	if len(r.Messages) != 2 || r.perTask() != 2 {
-		t.Errorf("%v, %.2f per task", r.Messages, r.perTask())
+	got := since(map[string]int64{"offer": 3, "ping": 5}, map[string]int64{"offer": 10, "ping": 5, "bid": 1})
+	if want := map[string]int64{"offer": 7, "bid": 1}; !maps.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }

@@ -2,61 +2,53 @@ package assign
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
+	"time"
 
 	"github.com/meshnode/meshnode/bench/internal/cluster"
+	"github.com/meshnode/meshnode/bench/internal/squares"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/testnet"
 )
 
-// nodeProgram returns the program of the nodes that run as separate processes without --bin.
-func nodeProgram() *cluster.Program {
-	return &cluster.Program{Name: "assign", Config: node.Config{Funcs: funcs(sleep)}}
+// program returns the program of the nodes that run as separate processes without --bin.
+func program() *cluster.Program {
+	return &cluster.Program{Name: "assign", Config: node.Config{Funcs: squares.Funcs(cluster.Sleep)}}
 }
 
-func funcs(delay delayFunc) map[string]node.Func {
-	return map[string]node.Func{workFunc: work(delay)}
-}
-
-// startMesh starts a mesh of the given shape in a new directory under dir. The caller must close it.
-func startMesh(ctx context.Context, o options, s shape, dir string) (*cluster.Cluster, error) {
-	dir, err := os.MkdirTemp(dir, "mesh-")
-	if err != nil {
-		return nil, fmt.Errorf("creating the nodes' directory: %w", err)
+// config returns the configuration of a mesh of this shape, whose tasks spend their time in delay.
+func (s shape) config(delay squares.Delay) cluster.Config {
+	if s.processes {
+		return cluster.Config{Nodes: s.nodes, Program: program()}
 	}
-	switch {
-	case o.bin != "":
-		return cluster.Start(ctx, cluster.Config{Nodes: s.nodes, Bin: o.bin, Dir: dir})
-	case s.processes:
-		return cluster.Start(ctx, cluster.Config{Nodes: s.nodes, Program: nodeProgram(), Dir: dir})
-	}
-	delay := sleep
-	if o.spin {
-		delay = spin
-	}
-	// A testnet's nodes are all alike, so the others join it afterward.
-	var others []node.Config
+	cfg := cluster.Config{Nodes: s.nodes, Testnet: &testnet.Config{Funcs: squares.Funcs(delay)}}
 	for i := range s.large {
-		others = append(others, node.Config{Name: fmt.Sprintf("large-%d", i), Slots: largeSlots, Funcs: funcs(delay)})
+		cfg.Others = append(cfg.Others, node.Config{Name: fmt.Sprint("large-", i), Slots: largeSlots, Funcs: squares.Funcs(delay)})
 	}
 	if s.stutter {
-		others = append(others, node.Config{Name: "stutter", Slots: 1, Funcs: funcs(stuttering(delay))})
+		cfg.Others = append(cfg.Others, node.Config{Name: "stutter", Slots: 1, Funcs: squares.Funcs(stuttering(delay))})
 	}
-	c, err := cluster.StartTestnet(ctx, testnet.Config{Nodes: s.nodes - len(others), Funcs: funcs(delay)})
-	if err != nil {
-		return nil, err
+	return cfg
+}
+
+// spin keeps one core busy.
+func spin(ctx context.Context, length time.Duration) error {
+	for began := time.Now(); time.Since(began) < length && ctx.Err() == nil; {
 	}
-	for _, cfg := range others {
-		cfg.Dir, cfg.Testing = filepath.Join(dir, cfg.Name), true
-		if err := c.Embed(ctx, cfg); err != nil {
-			return nil, errors.Join(err, c.Close())
+	return context.Cause(ctx)
+}
+
+// stuttering wraps a delay so that it makes progress only between stalls.
+func stuttering(delay squares.Delay) squares.Delay {
+	return func(ctx context.Context, length time.Duration) (err error) {
+		for err == nil && length > 0 {
+			if phase := time.Duration(time.Now().UnixNano()) % stallEvery; phase < stallFor {
+				err = cluster.Sleep(ctx, stallFor-phase)
+			} else {
+				part := min(length, stallEvery-phase)
+				err, length = delay(ctx, part), length-part
+			}
 		}
+		return err
 	}
-	if err := c.AwaitMesh(ctx); err != nil {
-		return nil, errors.Join(err, c.Close())
-	}
-	return c, nil
 }

@@ -1,15 +1,19 @@
 package assign
 
 import (
-	"bytes"
-	"context"
-	"errors"
-	"fmt"
+	"maps"
+	"math"
+	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshnode/meshnode/bench/internal/cluster"
-	"github.com/meshnode/meshnode/bench/internal/stats"
+	"github.com/meshnode/meshnode/bench/internal/squares"
+	"github.com/meshnode/meshnode/bench/internal/suite"
+	"github.com/meshnode/meshnode/internal/frontend/flow"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -33,89 +37,140 @@ type result struct {
 	Messages map[string]int64 `json:"messages"` // sent by all nodes, by kind
 }
 
-func (r result) ratio() float64 {
-	if r.Bound == 0 {
-		return stats.Unknown
-	}
-	return r.Makespan / r.Bound
+// job is a batch in a trial.
+type job struct {
+	*squares.Job
+	id        protocol.CID
+	submitted time.Time
+	end       node.JobStatus
 }
 
 // runTrial runs the jobs of an experiment and checks their results.
-func runTrial(ctx context.Context, m *cluster.Cluster, e experiment, jobs []job, run int) result {
-	res := result{Case: e.name, Run: run, Tasks: e.tasks(), Bound: e.bound().Seconds(), Turns: make([]float64, len(jobs))}
-	before, err := readCounters(ctx, m)
-	if err != nil {
-		res.Problem = err.Error()
-		return res
+func runTrial(t *suite.Trial, o options, e experiment) {
+	r := &result{Case: e.name, Run: t.Run, Bound: e.bound().Seconds(), Turns: make([]float64, len(e.jobs))}
+	t.Detail = r
+	cfg := e.mesh.config(cluster.Sleep)
+	if t.Bin != "" {
+		cfg = cluster.Config{Nodes: e.mesh.nodes}
+	} else if o.spin {
+		cfg = e.mesh.config(spin)
 	}
+	mesh := t.Shared(e.mesh, cfg)
+	var jobs []*job
+	for _, b := range e.jobs {
+		jobs, r.Tasks = append(jobs, newJob(t, b)), r.Tasks+len(b.lengths)
+	}
+	t.Timeout(o.limit)
+	sentBefore, cpuBefore := counters(t, mesh)
 	began := time.Now()
-	var wg sync.WaitGroup
-	errs := make([]error, len(jobs))
-	ends := make([]node.JobStatus, len(jobs))
-	ids := make([]protocol.CID, len(jobs))
-	for i, j := range jobs {
-		submitted := time.Now()
-		if ids[i], errs[i] = m.Founder().Submit(ctx, j.spec, nil); errs[i] != nil {
-			break
-		}
-		wg.Go(func() {
-			ends[i], errs[i] = m.Founder().Wait(ctx, ids[i], nil)
-			if errs[i] == nil && ends[i].Finished != nil {
-				res.Turns[i] = ends[i].Finished.Sub(submitted).Seconds()
-			}
+	var waiters sync.WaitGroup
+	defer waiters.Wait()
+	for _, j := range jobs {
+		var err error
+		j.submitted = time.Now()
+		j.id, err = mesh.Founder().Submit(t.Context(), j.Spec, nil)
+		t.Must(err)
+		waiters.Go(func() {
+			j.end, err = cluster.AwaitFinal(t.Context(), mesh.Founder(), j.id, nil)
+			t.Error(err)
 		})
 	}
-	res.Submit = time.Since(began).Seconds()
-	wg.Wait()
-	res.Waited = time.Since(began).Seconds()
-	after, err := readCounters(ctx, m)
-	if err = errors.Join(append(errs, err)...); err == nil {
-		res.record(began, ends, e.mesh.nodes)
-		res.CPU, res.Messages = after.cpu-before.cpu, since(before.sent, after.sent)
-		err = check(ctx, m, jobs, ids, ends)
+	r.Submit = time.Since(began).Seconds()
+	waiters.Wait()
+	r.Waited = time.Since(began).Seconds()
+	sent, cpu := counters(t, mesh)
+	r.Messages, r.CPU = since(sentBefore, sent), cpu-cpuBefore
+	r.summarize(began, jobs, e.mesh.nodes)
+	r.record(t, e)
+	for _, j := range jobs {
+		t.Must(j.Verify(t.Context(), mesh.Founder(), j.id))
 	}
-	if err != nil {
-		res.Problem = err.Error()
-	}
-	res.Right = err == nil
-	return res
 }
 
-// record copies figures from the jobs' final statuses. Their timestamps come from this machine's
+// newJob writes the input of a batch. Each run uses different numbers, so that no node has the input
+// or a result already.
+func newJob(t *suite.Trial, b batch) *job {
+	const firstRun = 100 // so that all runs have numbers of similar length
+	input := squares.Input{Lengths: b.lengths, Line: b.line, First: (firstRun + t.Warmup + t.Run) * len(b.lengths)}
+	j, err := squares.New(filepath.Join(t.Dir, b.name), input, "")
+	t.Must(err)
+	j.Spec.Policy, j.Spec.Require = b.policy, b.require
+	if t.Bin != "" { // every binary has this operation
+		j.Spec.Map, j.Want = flow.Op("cat", nil), j.Input
+	}
+	return &job{Job: j}
+}
+
+// counters returns the messages by kind and the CPU seconds of all nodes since they started.
+func counters(t *suite.Trial, mesh *cluster.Cluster) (map[string]int64, float64) {
+	statuses, err := mesh.Statuses(t.Context())
+	t.Must(err)
+	sent := map[string]int64{}
+	for _, st := range statuses {
+		for kind, n := range st.Sent {
+			sent[kind] += n
+		}
+	}
+	return sent, mesh.CPUSeconds()
+}
+
+// since reduces now to the counters that grew, and by how much.
+func since(before, now map[string]int64) map[string]int64 {
+	for kind := range now {
+		if now[kind] -= before[kind]; now[kind] <= 0 {
+			delete(now, kind)
+		}
+	}
+	return now
+}
+
+// summarize copies figures from the jobs' final statuses. Their timestamps come from this machine's
 // clock, so they are more precise than the time at which Wait returns.
-func (r *result) record(began time.Time, ends []node.JobStatus, nodes int) {
-	did := map[string]int{}
-	for _, st := range ends {
-		if st.Finished != nil {
-			r.Makespan = max(r.Makespan, st.Finished.Sub(began).Seconds())
+func (r *result) summarize(began time.Time, jobs []*job, nodes int) {
+	did := map[peer.ID]int{}
+	for i, j := range jobs {
+		if finished := j.end.Finished; finished != nil {
+			r.Makespan, r.Turns[i] = max(r.Makespan, finished.Sub(began).Seconds()), finished.Sub(j.submitted).Seconds()
 		}
-		r.Extra += st.Executions - st.Total
-		for id, n := range st.Workers {
-			did[string(id)] += n
+		r.Extra += j.end.Executions - j.end.Total
+		for id, n := range j.end.Workers {
+			did[id] += n
+			r.Most = max(r.Most, did[id])
 		}
 	}
-	r.Fewest = r.Tasks
-	for _, n := range did {
-		r.Fewest, r.Most = min(r.Fewest, n), max(r.Most, n)
-	}
-	if len(did) < nodes {
-		r.Fewest = 0
+	if len(did) >= nodes {
+		r.Fewest = slices.Min(slices.Collect(maps.Values(did)))
 	}
 }
 
-// check compares each job's result with the expected bytes.
-func check(ctx context.Context, m *cluster.Cluster, jobs []job, ids []protocol.CID, ends []node.JobStatus) error {
-	for i, j := range jobs {
-		if ends[i].State != protocol.StateFinal {
-			return fmt.Errorf("job %s ended %s: %s", j.spec.Name, ends[i].State, ends[i].Error)
-		}
-		var got bytes.Buffer
-		if _, err := m.Founder().Result(ctx, ids[i], &got); err != nil {
-			return fmt.Errorf("collecting the result of job %s: %w", j.spec.Name, err)
-		}
-		if !bytes.Equal(got.Bytes(), j.want) {
-			return fmt.Errorf("the result of job %s differs from the expected one (%d bytes, want %d)", j.spec.Name, got.Len(), len(j.want))
+// record adds the figures of the table. A case of several jobs has a row for each job's turnaround,
+// and a case with a target for its messages has a row for each kind.
+func (r *result) record(t *suite.Trial, e experiment) {
+	ratio, tasks, messages := math.NaN(), float64(r.Tasks), int64(0)
+	if r.Bound > 0 {
+		ratio = r.Makespan / r.Bound
+	}
+	for _, n := range r.Messages {
+		messages += n
+	}
+	t.Add("makespan", "s", r.Makespan)
+	t.Add("submit", "s", r.Submit)
+	t.Add("bound", "s", r.Bound)
+	t.Add("ratio", "", ratio).Limit(e.ratio)
+	t.Add("waited", "s", r.Waited)
+	t.Count("fewest", r.Fewest)
+	t.Count("most", r.Most)
+	t.Count("extra", r.Extra)
+	t.Add("messages", "", float64(messages)/tasks).Limit(e.messages)
+	t.Add("cpu", "ms", 1000*r.CPU/tasks)
+	if len(e.jobs) > 1 {
+		for i, b := range e.jobs {
+			t.AddOf(b.name, "makespan", "s", r.Turns[i])
 		}
 	}
-	return nil
+	if e.messages > 0 {
+		for _, kind := range slices.Sorted(maps.Keys(r.Messages)) {
+			t.AddOf(kind, "messages", "", float64(r.Messages[kind])/tasks)
+		}
+	}
 }

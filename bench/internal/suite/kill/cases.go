@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/meshnode/meshnode/bench/internal/cluster"
-	"github.com/meshnode/meshnode/bench/internal/runner"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -16,7 +14,7 @@ const (
 	noFault     fault = iota
 	killed            // SIGKILL
 	stopped           // SIGSTOP
-	cutOff            // the node's link is down
+	cutOff            // the node's link is down; this fault and the following need network namespaces
 	partitioned       // the victims can reach only each other
 	muted             // the node receives packets, but those it sends are lost
 )
@@ -24,21 +22,18 @@ const (
 // baselineCase is the name of the case without a fault.
 const baselineCase = "none"
 
-// networked reports whether the fault needs network namespaces.
-func (f fault) networked() bool { return f >= cutOff }
-
 // scenario is one case: which nodes fail, how and when.
 type scenario struct {
-	name, description string
-	copies            int // of the job; 0 means the default
-	minNodes          int // minimum mesh size
-	fault             fault
-	heals             bool // the fault is healed after --away
-	restart           bool // killed nodes restart before the next round
-	firstFaultAt      int  // percent of the tasks done at the first fault; 0 means --at
-	attached          bool // the job starts before its commit; see runAttached
-	mayLose           bool // the job may be lost, provided that its status explains why
-	target            target
+	name, about  string
+	copies       int // of the job; 0 means the default
+	minNodes     int // minimum mesh size
+	fault        fault
+	heals        bool // the fault is healed after --away
+	restart      bool // killed nodes restart before the next round
+	firstFaultAt int  // percent of the tasks done at the first fault; 0 means --at
+	attached     bool // the job starts before its commit; see submitAttached
+	mayLose      bool // the job may be lost, provided that its status explains why
+	target       target
 	// victims returns the nodes to fail, one slice per round. Each round after the first waits
 	// until the job has replaced its failed stewards.
 	victims func(roles) [][]int
@@ -52,86 +47,68 @@ type roles struct {
 	busy      []int // candidates for failure, ordered by completed tasks, most first
 }
 
-// Parameters of the cases that fail several nodes.
+// target holds upper limits for the median of a case's trials. Zero means no limit.
+type target struct {
+	capacity     float64 // makespan divided by the expected makespan on the remaining capacity
+	over         float64 // seconds beyond the baseline
+	overCapacity float64 // seconds beyond the expected makespan on the remaining capacity
+	noticed      float64 // seconds
+}
+
+// The targets. After a fault, a job should run as if the mesh had always been that small.
 const (
-	thirtyPercent = 30
-	manyCopies    = 7  // more than 30 % of 20 nodes
-	earlyAt       = 10 // percent; leaves time for two rounds and the recovery between them
+	workerKill    = 1.15
+	killCost      = 3.0 // seconds: the next steward's rank delay plus its takeover
+	hangCost      = 8.0 // seconds: killCost plus the time for claims to expire
+	killDetection = 0.5 // seconds: a killed node's connections close at once
+	hangDetection = 3.0 // seconds: claims expire after 2 s
+	acceptWithin  = 1.0 // seconds: what a user perceives as immediate
 )
 
+// manyCopies is more than 30 % of 20 nodes.
+const manyCopies = 7
+
 func scenarios() []scenario {
+	kill, hang := target{over: killCost, noticed: killDetection}, target{over: hangCost, noticed: hangDetection}
+	twoKills, manyHangs := target{over: 2 * killCost, noticed: killDetection}, target{overCapacity: hangCost, noticed: hangDetection}
 	all := []scenario{
-		{name: baselineCase, description: "no fault", victims: func(roles) [][]int { return nil }},
-		{name: "worker", description: "SIGKILL of a worker that has no other role", fault: killed, victims: oneWorker, target: target{capacity: workerKill, noticed: killDetection}},
-		{name: "stop-worker", description: "SIGSTOP of a worker", fault: stopped, victims: oneWorker, target: target{noticed: hangDetection}},
-		{name: "submitter", description: "SIGKILL of the submitter", fault: killed, victims: theSubmitter, target: target{over: killCost, noticed: killDetection}},
-		{name: "attached", description: "SIGKILL of the submitter of meshnode run on a local file, after it has said that the job is safe; ignores --sort",
-			fault: killed, attached: true, victims: theSubmitter, target: target{over: killCost, noticed: killDetection}},
-		{name: "stop-submitter", description: "SIGSTOP of the submitter", fault: stopped, victims: theSubmitter, target: target{over: hangCost, noticed: hangDetection}},
+		{name: baselineCase, about: "no fault", victims: func(roles) [][]int { return nil }},
+		{name: "worker", about: "SIGKILL of a worker that has no other role",
+			fault: killed, victims: oneWorker, target: target{capacity: workerKill, noticed: killDetection}},
+		{name: "stop-worker", about: "SIGSTOP of a worker", fault: stopped, victims: oneWorker, target: target{noticed: hangDetection}},
+		{name: "submitter", about: "SIGKILL of the submitter", fault: killed, victims: theSubmitter, target: kill},
+		{name: "attached", about: "SIGKILL of the submitter of meshnode run on a local file, once the job is safe",
+			fault: killed, attached: true, victims: theSubmitter, target: kill},
+		{name: "stop-submitter", about: "SIGSTOP of the submitter", fault: stopped, victims: theSubmitter, target: hang},
 	}
 	for rank := range protocol.DefaultCopies {
+		name, of := fmt.Sprint("steward", rank), fmt.Sprint(" of the steward of rank ", rank)
 		all = append(all,
-			scenario{name: fmt.Sprintf("steward%d", rank), description: fmt.Sprintf("SIGKILL of the steward of rank %d", rank), fault: killed, victims: steward(rank), target: target{over: killCost, noticed: killDetection}},
-			scenario{name: fmt.Sprintf("stop-steward%d", rank), description: fmt.Sprintf("SIGSTOP of the steward of rank %d", rank), fault: stopped, victims: steward(rank), target: target{over: hangCost, noticed: hangDetection}})
+			scenario{name: name, about: "SIGKILL" + of, fault: killed, victims: steward(rank), target: kill},
+			scenario{name: "stop-" + name, about: "SIGSTOP" + of, fault: stopped, victims: steward(rank), target: hang})
 	}
-	all = append(all,
-		scenario{name: "stewards", description: "SIGKILL of all but one of the original stewards, each after the previous one is replaced",
-			fault: killed, victims: inTurn, target: target{over: 2 * killCost, noticed: killDetection}},
-		scenario{name: "stewards-back", description: fmt.Sprintf("like stewards, from %d %% done, but each victim restarts with its data before the next is killed", earlyAt),
-			fault: killed, restart: true, firstFaultAt: earlyAt, victims: inTurn, target: target{over: 2 * killCost, noticed: killDetection}},
-		scenario{name: "all-stewards", description: "SIGKILL of all stewards at once; the job may be lost, but its status must say so",
+	return append(all, []scenario{
+		{name: "stewards", about: "SIGKILL of all but one of the original stewards, each after the previous one is replaced",
+			fault: killed, victims: inTurn, target: twoKills},
+		// An early start leaves time for two rounds and the recovery between them.
+		{name: "stewards-back", about: "like stewards, from 10 % done, but each victim restarts before the next is killed",
+			fault: killed, restart: true, firstFaultAt: 10, victims: inTurn, target: twoKills},
+		{name: "all-stewards", about: "SIGKILL of all stewards at once; the job may be lost, but its status must say so",
 			fault: killed, mayLose: true, victims: everySteward},
-		scenario{name: "third", description: fmt.Sprintf("SIGKILL of %d %% of the nodes at once, including the submitter and two stewards; %d copies", thirtyPercent, manyCopies),
-			fault: killed, victims: thirtyAtOnce, copies: manyCopies, minNodes: 10, target: target{overCapacity: killCost, noticed: killDetection}},
-		scenario{name: "pause", description: fmt.Sprintf("SIGSTOP of a third of the nodes, and SIGCONT after --away; %d copies", manyCopies),
-			fault: stopped, victims: aThird, copies: manyCopies, minNodes: 8, heals: true, target: target{overCapacity: hangCost, noticed: hangDetection}})
-	return append(all, networkScenarios()...)
-}
-
-// networkScenarios returns the cases that cut links.
-func networkScenarios() []scenario {
-	hang := target{over: hangCost, noticed: hangDetection}
-	return []scenario{
-		{name: "cut-submitter", description: "the submitter's link is down for --away", fault: cutOff, heals: true, victims: theSubmitter, target: hang},
-		{name: "cut-steward0", description: "the link of the steward of rank 0 is down for --away", fault: cutOff, heals: true, victims: steward(0), target: hang},
-		{name: "one-way", description: "the steward of rank 0 can receive but not send for --away", fault: muted, heals: true, victims: steward(0), target: hang},
-		{name: "partition", description: fmt.Sprintf("a third of the nodes is partitioned from the rest for --away; both sides keep working; %d copies", manyCopies),
-			fault: partitioned, victims: aThird, copies: manyCopies, minNodes: 8, heals: true, target: target{overCapacity: hangCost, noticed: hangDetection}},
-	}
-}
-
-// selectCases returns the named cases, always with the baseline first. Without names it returns all
-// cases that the network, the mesh size and the job allow.
-func selectCases(names string, nodes int, net string, sort bool) ([]scenario, error) {
-	all := scenarios()
-	unfit := func(s scenario) error {
-		switch {
-		case s.minNodes > nodes:
-			return fmt.Errorf("the case %s needs --nodes %d or more", s.name, s.minNodes)
-		case s.attached && sort:
-			return fmt.Errorf("the case %s runs a job of its own, and cannot be combined with --sort", s.name)
-		case s.fault.networked() && net != cluster.InNamespaces:
-			return fmt.Errorf("the case %s needs --net %s: connections on loopback cannot be cut", s.name, cluster.InNamespaces)
-		}
-		return nil
-	}
-	if names == "" {
-		return slices.DeleteFunc(all, func(s scenario) bool { return unfit(s) != nil }), nil
-	}
-	named, err := runner.Select(names, all, func(s scenario) string { return s.name })
-	if err != nil {
-		return nil, err
-	}
-	chosen := all[:1:1]
-	for _, s := range named {
-		if err := unfit(s); err != nil {
-			return nil, err
-		}
-		if s.name != baselineCase {
-			chosen = append(chosen, s)
-		}
-	}
-	return chosen, nil
+		{name: "third", about: "SIGKILL of 30 % of the nodes at once, including the submitter and two stewards; 7 copies",
+			fault: killed, victims: thirtyAtOnce, copies: manyCopies, minNodes: 10,
+			target: target{overCapacity: killCost, noticed: killDetection}},
+		{name: "pause", about: "SIGSTOP of a third of the nodes, and SIGCONT after --away; 7 copies",
+			fault: stopped, victims: aThird, copies: manyCopies, minNodes: 8, heals: true, target: manyHangs},
+		{name: "cut-submitter", about: "the submitter's link is down for --away",
+			fault: cutOff, heals: true, victims: theSubmitter, target: hang},
+		{name: "cut-steward0", about: "the link of the steward of rank 0 is down for --away",
+			fault: cutOff, heals: true, victims: steward(0), target: hang},
+		{name: "one-way", about: "the steward of rank 0 can receive but not send for --away",
+			fault: muted, heals: true, victims: steward(0), target: hang},
+		{name: "partition", about: "a third of the nodes is partitioned from the rest for --away, and keeps working; 7 copies",
+			fault: partitioned, victims: aThird, copies: manyCopies, minNodes: 8, heals: true, target: manyHangs},
+	}...)
 }
 
 // oneWorker picks the busiest node that has no other role.
@@ -160,7 +137,7 @@ func inTurn(r roles) [][]int {
 	return rounds
 }
 
-func thirtyAtOnce(r roles) [][]int { return atOnce(r, r.nodes*thirtyPercent/100) }
+func thirtyAtOnce(r roles) [][]int { return atOnce(r, r.nodes*30/100) }
 
 func aThird(r roles) [][]int { return atOnce(r, r.nodes/3) }
 

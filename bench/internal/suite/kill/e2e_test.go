@@ -4,24 +4,17 @@ package kill
 
 import (
 	"bytes"
-	"encoding/json"
-	"os"
 	"strings"
 	"testing"
 
 	"github.com/meshnode/meshnode/bench/internal/cluster"
+	"github.com/meshnode/meshnode/bench/internal/suite/suitetest"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 
 // TestSmoke runs small trials on real processes, and cuts a link if namespaces are available.
 func TestSmoke(t *testing.T) {
-	bin := os.Getenv("MESHNODE_BIN")
-	if bin == "" {
-		var err error
-		if bin, err = cluster.Build(t.Context(), t.TempDir()); err != nil {
-			t.Fatal(err)
-		}
-	}
+	bin := suitetest.Bin(t)
 	t.Run("loopback", func(t *testing.T) {
 		smoke(t, bin, []string{"none", "steward0", "none", "stop-submitter", "none"}, "--cases", "steward0,stop-submitter")
 	})
@@ -43,7 +36,7 @@ func TestSmoke(t *testing.T) {
 func checkNamespaceHint(t *testing.T) {
 	t.Helper()
 	var stdout, stderr bytes.Buffer
-	status := suite.Run(t.Context(), []string{"--net", cluster.InNamespaces}, &stdout, &stderr)
+	status := newSuite().Run(t.Context(), []string{"--net", cluster.InNamespaces}, &stdout, &stderr)
 	if said := stderr.String(); status != 2 || !strings.Contains(said, "omit") && !strings.Contains(said, "install") {
 		t.Errorf("status %d, stderr %q", status, said)
 	}
@@ -52,26 +45,19 @@ func checkNamespaceHint(t *testing.T) {
 // smoke runs small trials and checks that the expected cases ran and succeeded.
 func smoke(t *testing.T, bin string, cases []string, more ...string) {
 	t.Helper()
-	args := append([]string{"--bin", bin, "--nodes", "5", "--tasks", "60", "--limit", "60s", "--json"}, more...)
-	var stdout, stderr bytes.Buffer
-	status := suite.Run(t.Context(), args, &stdout, &stderr)
-	t.Log(stderr.String())
-	var got report
-	if err := json.Unmarshal(stdout.Bytes(), &got); err != nil {
-		t.Fatalf("--json prints %q: %v", stdout.String(), err)
-	}
-	if status != 0 || len(got.Results) != len(cases) {
-		t.Fatalf("status %d with %d trials, want 0 with %d", status, len(got.Results), len(cases))
+	got := suitetest.JSON[report](t, newSuite(), "--nodes 5 --tasks 60 --limit 60s "+strings.Join(more, " ")+bin)
+	if len(got.Results) != len(cases) {
+		t.Fatalf("%d trials, want %d", len(got.Results), len(cases))
 	}
 	for i, name := range cases {
 		r := got.Results[i]
 		if r.Case != name || r.Outcome != outcomeRight || r.Lost != 0 || r.Problem != "" {
-			t.Errorf("%s: %s", name, r.line())
+			t.Errorf("%s: %s", name, r.Outcome+" "+r.Problem)
 		}
 		if hits := len(r.Victims); (name == baselineCase) != (hits == 0) || hits > 1 {
 			t.Errorf("%s: victims %v", name, r.Victims)
 		}
-		if r.ratio() <= 0 {
+		if r.Free <= 0 {
 			t.Errorf("%s has no baseline", name)
 		}
 	}

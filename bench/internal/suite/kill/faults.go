@@ -1,78 +1,153 @@
 package kill
 
 import (
-	"context"
+	"cmp"
+	"errors"
 	"fmt"
+	"slices"
 	"syscall"
+	"time"
 
 	"github.com/meshnode/meshnode/bench/internal/cluster"
+	"github.com/meshnode/meshnode/protocol"
 )
 
-// faultyCluster tracks the faults injected into a cluster.
-type faultyCluster struct {
-	*cluster.Cluster
-	underFault map[int]bool // nodes with an active fault
-	restarted  map[int]bool // nodes that were killed and restarted
-}
-
-// startCluster starts the nodes of one trial. The caller must close the cluster.
-func startCluster(ctx context.Context, o options, dir string) (*faultyCluster, error) {
-	c, err := cluster.Start(ctx, cluster.Config{Nodes: o.nodes, Slots: o.slots, Bin: o.bin, Dir: dir, Level: o.level, Net: o.net})
-	if err != nil {
-		return nil, err
+// injectAll fails each round of victims when it is due. It returns false if the job ends first.
+func (t *trial) injectAll() bool {
+	r := t.res
+	if !t.watch(func() bool { return r.End.Done*100 >= cmp.Or(t.firstFaultAt, t.at)*r.End.Total }) {
+		return false
 	}
-	return &faultyCluster{c, map[int]bool{}, map[int]bool{}}, nil
+	rounds := t.victims(t.roles())
+	t.faultTime = time.Now()
+	r.FaultAt, r.DoneAt = t.faultTime.Sub(t.began).Seconds(), r.End.Done
+	switch {
+	case t.fault == noFault:
+		r.Noticed = 0
+	case len(rounds) == 0:
+		t.Fatalf("no node has the role that this case fails; use more --nodes")
+	default:
+		t.inject(rounds[0])
+	}
+	t.startProbes(slices.Concat(rounds...))
+	for i := 1; i < len(rounds); i++ {
+		if !t.watch(t.replaced) || t.restart && !t.restartVictims() {
+			return false
+		}
+		t.inject(rounds[i])
+	}
+	return true
 }
 
-// inject applies a fault to all victims without waiting for its effect.
-func (m *faultyCluster) inject(victims []int, what fault) error {
+// roles returns the nodes' roles. The observer is not listed as busy.
+func (t *trial) roles() roles {
+	r, st := roles{nodes: t.nodes, submitter: t.nodes - 1}, t.res.End
+	for _, id := range st.Stewards {
+		r.stewards = append(r.stewards, t.mesh.Index(id))
+	}
+	for _, m := range t.mesh.Members {
+		if m != t.observer {
+			r.busy = append(r.busy, m.Index)
+		}
+	}
+	slices.SortStableFunc(r.busy, func(a, b int) int {
+		return st.Workers[t.mesh.Members[b].ID] - st.Workers[t.mesh.Members[a].ID]
+	})
+	return r
+}
+
+// inject applies the case's fault to the victims without waiting for its effect.
+func (t *trial) inject(victims []int) {
+	if slices.Contains(victims, t.observer.Index) {
+		t.Fatalf("this case would fail the observer; use more --nodes")
+	}
 	for _, i := range victims {
-		m.underFault[i] = true
+		id, name := t.mesh.Members[i].ID, fmt.Sprint("n", i)
+		if rank := slices.Index(t.res.End.Stewards, id); rank >= 0 {
+			name += fmt.Sprint(" steward", rank)
+		}
+		if id == t.res.End.Submitter {
+			name += " submitter"
+		}
+		t.faulted, t.res.Victims = append(t.faulted, i), append(t.res.Victims, name)
 	}
-	switch what {
+	switch t.fault {
 	case killed:
-		return m.Signal(victims, syscall.SIGKILL)
+		t.Must(t.mesh.Signal(victims, syscall.SIGKILL))
 	case stopped:
-		return m.Signal(victims, syscall.SIGSTOP)
+		t.Must(t.mesh.Signal(victims, syscall.SIGSTOP))
 	case cutOff:
-		return m.Network.Cut(victims)
+		t.Must(t.mesh.Network.Cut(victims))
 	case partitioned:
-		return m.Network.Part(victims)
+		t.Must(t.mesh.Network.Part(victims))
 	case muted:
-		return m.Network.Mute(victims)
+		t.Must(t.mesh.Network.Mute(victims))
 	}
-	return fmt.Errorf("unknown fault %d", what)
 }
 
 // heal ends a temporary fault.
-func (m *faultyCluster) heal(victims []int, what fault) error {
-	for _, i := range victims {
-		m.underFault[i] = false
+func (t *trial) heal() {
+	t.returned, t.faulted = t.faulted, nil
+	if t.fault == stopped {
+		t.Must(t.mesh.Signal(t.returned, syscall.SIGCONT))
+	} else {
+		t.Must(t.mesh.Network.Heal(t.returned))
 	}
-	if what == stopped {
-		return m.Signal(victims, syscall.SIGCONT)
-	}
-	return m.Network.Heal(victims)
 }
 
-// faulted returns the indexes of the nodes with an active fault.
-func (m *faultyCluster) faulted() []int {
-	var list []int
-	for _, x := range m.Members {
-		if m.underFault[x.Index] {
-			list = append(list, x.Index)
+// startProbes starts a probe at each node that is not among the victims of any round.
+func (t *trial) startProbes(victims []int) {
+	t.accepted = make([]float64, t.nodes)
+	for i, m := range t.mesh.Members {
+		if !slices.Contains(victims, i) {
+			t.probes.Go(func() { t.accepted[i] = t.probe(m) })
 		}
 	}
-	return list
 }
 
-// unaffected returns the nodes that have no active fault and were not restarted.
-func (m *faultyCluster) unaffected() []*cluster.Member {
-	var list []*cluster.Member
-	for _, x := range m.Members {
-		if !m.underFault[x.Index] && !m.restarted[x.Index] {
-			list = append(list, x)
+// replaced reports whether the job has a full set of stewards again, none of them a victim.
+func (t *trial) replaced() bool {
+	stewards := t.roles().stewards
+	return !overlap(stewards, t.faulted) && len(stewards) >= protocol.DefaultCopies && t.res.End.Done > t.res.DoneAt
+}
+
+// restartVictims restarts the killed nodes with their data, and waits until the observer considers
+// every node alive. It returns false if the job ends first.
+func (t *trial) restartVictims() bool {
+	starting := t.faulted
+	t.faulted = nil
+	for _, i := range starting {
+		m := t.mesh.Members[i]
+		<-m.Exited()
+		m.Disconnect()
+		t.Must(t.mesh.Launch(m, ""))
+	}
+	return t.watch(func() bool {
+		for ; len(starting) > 0; starting = starting[1:] {
+			err := t.mesh.Members[starting[0]].Reach(t.Context())
+			if _, ended := errors.AsType[*cluster.EndedError](err); ended {
+				t.Must(err)
+			} else if err != nil {
+				return false
+			}
+			t.returned = append(t.returned, starting[0])
+		}
+		alive, _ := t.alive() // a failed request is repeated
+		return len(alive) >= t.nodes
+	})
+}
+
+// alive returns the nodes that the observer considers alive.
+func (t *trial) alive() (nodes []int, err error) {
+	peers, err := t.observer.Client.Peers(t.Context())
+	for _, p := range peers {
+		if p.Live() {
+			nodes = append(nodes, t.mesh.Index(p.ID))
 		}
 	}
-	return list
+	return nodes, err
+}
+
+func overlap(a, b []int) bool {
+	return slices.ContainsFunc(a, func(i int) bool { return slices.Contains(b, i) })
 }

@@ -3,12 +3,13 @@
 package mesh
 
 import (
-	"bytes"
-	"encoding/json"
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/meshnode/meshnode/bench/internal/cluster"
+	"github.com/meshnode/meshnode/bench/internal/suite"
+	"github.com/meshnode/meshnode/bench/internal/suite/suitetest"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 	"github.com/meshnode/meshnode/node"
 )
@@ -21,21 +22,10 @@ func TestMain(m *testing.M) {
 // smoke runs one small trial, checks that it succeeded and returns its result.
 func smoke(t *testing.T, name string, more ...string) result {
 	t.Helper()
-	args := append([]string{"--cases", name, "--settle", "500ms", "--pause", "500ms", "--json"}, more...)
-	if bin := os.Getenv("MESHNODE_BIN"); bin != "" {
-		args = append(args, "--bin", bin)
-	}
-	var stdout, stderr bytes.Buffer
-	status := suite.Run(t.Context(), args, &stdout, &stderr)
-	var got report
-	if err := json.Unmarshal(stdout.Bytes(), &got); err != nil {
-		t.Fatalf("--json prints %q and %q: %v", stdout.String(), stderr.String(), err)
-	}
-	if status != 0 || len(got.Results) != 1 || got.Results[0].Case != name {
-		t.Fatalf("status %d: %s", status, stderr.String())
-	}
-	for _, f := range got.Results[0].Figures {
-		t.Logf("%s: %s%s", f.Name, number(f.Value), unit(f.Unit))
+	flags := "--settle 500ms --pause 500ms --bin=" + os.Getenv("MESHNODE_BIN") + " --cases " + name + " " + strings.Join(more, " ")
+	got := suitetest.JSON[report](t, newSuite(cluster.CheckNamespaces), flags)
+	if len(got.Results) != 1 || got.Results[0].Case != name {
+		t.Fatalf("the results are %+v", got.Results)
 	}
 	return got.Results[0]
 }
@@ -43,8 +33,8 @@ func smoke(t *testing.T, name string, more ...string) result {
 // between checks that a figure was measured and is within a range.
 func between(t *testing.T, r result, name string, least, most float64) {
 	t.Helper()
-	if v, ok := r.get(name); !ok || v < least || v > most {
-		t.Errorf("%s: %s: %v (%v), want between %v and %v", r.Case, name, v, ok, least, most)
+	if v := (&suite.Trial{Figures: r.Figures}).Value("", name); !(v >= least && v <= most) {
+		t.Errorf("%s: %s: %v, want between %v and %v", r.Case, name, v, least, most)
 	}
 }
 

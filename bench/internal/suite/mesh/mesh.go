@@ -6,42 +6,16 @@
 package mesh
 
 import (
-	"context"
-	"errors"
-	"flag"
+	"cmp"
 	"fmt"
-	"io"
-	"strings"
+	"runtime"
+	"sync"
 	"time"
 
 	"github.com/meshnode/meshnode/bench/internal/cluster"
-	"github.com/meshnode/meshnode/bench/internal/runner"
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/bench/internal/suite"
+	"github.com/meshnode/meshnode/testnet"
 )
-
-// options holds the parsed flags.
-type options struct {
-	cases   string
-	nodes   int
-	victims int
-	repeats int
-	settle  time.Duration
-	pause   time.Duration
-	idle    time.Duration
-	busy    time.Duration
-	churn   time.Duration
-	// overload is measured in virtual time.
-	overload time.Duration
-	every    time.Duration
-	away     time.Duration
-	net      string
-	bin      string
-	level    string
-	keep     bool
-	json     bool
-	check    bool
-	list     []scenario
-}
 
 const usage = `Measure how a mesh forms, what it costs when idle and how it detects failures.
 
@@ -58,109 +32,125 @@ Examples:
   go build -o meshnode ./cmd/meshnode && go build -o meshbench ./bench
   sudo ./meshbench mesh --bin ./meshnode --net namespaces --cases idle,heal --check
 
-Cases:
-%s
 Namespaces need Linux, root and ip(8); cases that require them are skipped without
 these. With --net namespaces the other cases with processes use them too: idle uses
-one in all, to count the bytes on the wire, and the rest use one per node, up to %d.
+one in all, to count the bytes on the wire, and the rest use one per node, up to 32.
 
 The exit status is 1 if a trial could not be measured or, with --check, a target was
 missed.
-
-Flags:
 `
 
+// scenario is one case.
+type scenario struct {
+	name, about string
+	nodes       int     // default for --nodes
+	minNodes    int     // minimum mesh size
+	regions     int     // gossip groups of a mesh in this process; 0 means a mesh of processes
+	networked   bool    // needs namespaces
+	within      float64 // target for converging or joining, in seconds
+	measure     func(*trial)
+}
+
+func scenarios(victims int) []scenario {
+	return []scenario{
+		{name: "converge", about: "50 in-process nodes: time to converge, idle cost and leaked goroutines",
+			nodes: 50, minNodes: 2, regions: 1, within: 10, measure: converge},
+		{name: "converge200", about: "the same with 200 nodes in four regions",
+			nodes: 200, minNodes: 8, regions: 4, within: 40, measure: converge},
+		// The target allows for news of third regions, which spreads once a minute.
+		{name: "simulated", about: "1,000 nodes in 20 regions in virtual time, and a job that spills over to other regions",
+			nodes: 1000, minNodes: 8, regions: 20, within: 120, measure: simulated},
+		{name: "overloaded", about: "20 nodes for --overload, with input delayed by up to 100 ms: none may be declared dead",
+			nodes: 20, minNodes: 3, regions: 1, measure: overloaded},
+		{name: "detect", about: "50 processes: time to detect killed, stopped and resumed nodes",
+			nodes: 50, minNodes: victims + 3, measure: detect}, // some nodes must remain to detect the failures
+		{name: "idle", about: "50 idle processes: traffic by protocol, CPU and memory",
+			nodes: 50, minNodes: 2, measure: idle},
+		{name: "busy", about: "20 processes whose tasks saturate the CPUs for --busy: none may be declared dead",
+			nodes: 20, minNodes: 3, measure: busy},
+		{name: "churn", about: "50 processes for --churn: every 5 s one is killed and one started, while jobs run",
+			nodes: 50, minNodes: 5, measure: churn},
+		{name: "oneaddress", about: "24 processes behind one address join a node behind another address (namespaces)",
+			nodes: 25, minNodes: 2, networked: true, within: 40, measure: oneAddress},
+		{name: "heal", about: "20 processes behind two addresses, the link between them down for --away (namespaces)",
+			nodes: 20, minNodes: 4, networked: true, measure: heal},
+	}
+}
+
+// options holds the flags beyond the common ones.
+type options struct {
+	size, victims                                           int
+	settle, pause, idle, busy, churn, overload, every, away time.Duration
+	net                                                     string
+}
+
+// result is one trial in the output of --json. Programs identify a figure by its name.
+type result struct {
+	Case    string          `json:"case"`
+	Run     int             `json:"run"`
+	Nodes   int             `json:"nodes"`
+	Figures []*suite.Figure `json:"figures"`
+	Problem string          `json:"problem,omitempty"` // why the measurement failed or is incomplete
+}
+
+// report is the output of --json.
+type report struct {
+	Net     string   `json:"net"`
+	Cores   int      `json:"cores"`
+	Results []result `json:"results"`
+	Missed  []string `json:"missed"` // missed targets
+}
+
 // Main runs the suite with the given flags and exits.
-func Main(args []string) {
-	node.ServeChild()
-	runner.Main(args, suite.Run)
+func Main(args []string) { newSuite(cluster.CheckNamespaces).Main(args) }
+
+func newSuite(checkNamespaces func() error) *suite.Suite {
+	const positive = time.Nanosecond
+	s, o := suite.New("mesh", usage, 0, 1), &options{}
+	s.Count(&o.size, "nodes", 0, 0, suite.Unlimited, "number of nodes (default: depends on the case)")
+	s.Count(&o.victims, "victims", 3, 1, 100, "nodes that detect kills, and nodes that it stops, one at a time")
+	s.Time(&o.settle, "settle", 10*time.Second, 0, "wait between startup and measurement")
+	s.Time(&o.pause, "pause", 7*time.Second, 0, "wait after injecting or healing a fault before querying the nodes")
+	s.Time(&o.idle, "idle", 30*time.Second, positive, "how long an idle mesh is measured")
+	s.Time(&o.busy, "busy", 10*time.Minute, positive, "how long busy keeps its nodes busy")
+	s.Time(&o.churn, "churn", 10*time.Minute, positive, "how long churn lasts")
+	s.Time(&o.overload, "overload", time.Hour, positive, "how long overloaded lasts, in virtual time")
+	s.Time(&o.every, "every", 5*time.Second, positive, "how often churn kills a node and starts one")
+	s.Time(&o.away, "away", 15*time.Second, positive, "how long heal keeps the link down")
+	s.Net(&o.net)
+	s.Tall, s.Validate = true, func() error { return cluster.CheckNet(o.net) }
+	checkNamespaces = sync.OnceValue(checkNamespaces)
+	s.Cases = func() (cases []suite.Case) {
+		for _, c := range scenarios(o.victims) {
+			c.nodes = cmp.Or(o.size, c.nodes)
+			cases = append(cases, suite.Case{
+				Name: c.name, About: c.about,
+				Unfit: func() error { return c.unfit(checkNamespaces) }, Run: func(t *suite.Trial) { runTrial(t, *o, c) },
+			})
+		}
+		return cases
+	}
+	s.Document = func(trials suite.Trials, missed []string) any {
+		r := report{Net: o.net, Cores: runtime.NumCPU(), Missed: append([]string{}, missed...)}
+		for _, t := range trials {
+			r.Results = append(r.Results, result{t.Case, t.Run, t.Detail.(int), append([]*suite.Figure{}, t.Figures...), t.Problem})
+		}
+		return r
+	}
+	return s
 }
 
-var suite = runner.Suite[options, result]{Name: "mesh", Parse: parse, Measure: measure, Report: printResults}
-
-func parse(args []string, stderr io.Writer) (options, error) {
-	o := options{}
-	f := flag.NewFlagSet("mesh", flag.ContinueOnError)
-	f.StringVar(&o.cases, "cases", "", "comma-separated `names` of cases (default: all that this machine can run)")
-	f.IntVar(&o.nodes, "nodes", 0, "number of nodes (default: depends on the case)")
-	f.IntVar(&o.victims, "victims", 3, "nodes that detect kills, and nodes that it stops, one at a time")
-	f.IntVar(&o.repeats, "repeats", 1, "trials of each case")
-	f.DurationVar(&o.settle, "settle", 10*time.Second, "wait between startup and measurement")
-	f.DurationVar(&o.pause, "pause", 7*time.Second, "wait after injecting or healing a fault before querying the nodes")
-	f.DurationVar(&o.idle, "idle", 30*time.Second, "how long an idle mesh is measured")
-	f.DurationVar(&o.busy, "busy", 10*time.Minute, "how long busy keeps its nodes busy")
-	f.DurationVar(&o.churn, "churn", 10*time.Minute, "how long churn lasts")
-	f.DurationVar(&o.overload, "overload", time.Hour, "how long overloaded lasts, in virtual time")
-	f.DurationVar(&o.every, "every", 5*time.Second, "how often churn kills a node and starts one")
-	f.DurationVar(&o.away, "away", 15*time.Second, "how long heal keeps the link down")
-	f.StringVar(&o.net, "net", cluster.OnLoopback, "`network` of the processes: "+cluster.OnLoopback+", or "+cluster.InNamespaces+" (needs Linux and root)")
-	f.StringVar(&o.bin, "bin", "", "meshnode `binary` to measure (default: build this tree)")
-	f.StringVar(&o.level, "log-level", "warn", "`level` of the nodes' logs")
-	f.BoolVar(&o.keep, "keep", false, "keep the nodes' directories and logs, and print their location")
-	f.BoolVar(&o.json, "json", false, "print every trial as JSON")
-	f.BoolVar(&o.check, "check", false, "exit with status 1 if a target is missed")
-	var cases strings.Builder
-	for _, s := range scenarios() {
-		fmt.Fprintf(&cases, "  %-11s  %s\n", s.name, s.description)
-	}
-	if err := runner.ParseFlags(f, fmt.Sprintf(usage, cases.String(), cluster.MaxHosts), args, stderr); err != nil {
-		return o, err
-	}
-	return o, o.validate(stderr)
-}
-
-// maxRepeats limits --repeats and --victims.
-const maxRepeats = 100
-
-// validate checks the flags and selects the cases.
-func (o *options) validate(stderr io.Writer) error {
+func (s scenario) unfit(checkNamespaces func() error) error {
+	const maxProcesses = 128
 	switch {
-	case o.repeats < 1 || o.repeats > maxRepeats || o.victims < 1 || o.victims > maxRepeats:
-		return fmt.Errorf("--repeats and --victims must be 1 to %d", maxRepeats)
-	case o.settle < 0 || o.pause < 0 || o.idle <= 0 || o.busy <= 0 || o.churn <= 0 || o.overload <= 0 || o.every <= 0 || o.away <= 0:
-		return errors.New("--idle, --busy, --churn, --overload, --every and --away must be positive; --settle and --pause must not be negative")
+	case s.networked && checkNamespaces() != nil:
+		return fmt.Errorf("needs network namespaces: %w", checkNamespaces())
+	case s.regions > 0 && s.nodes > testnet.MaxNodes:
+		return fmt.Errorf("needs a testnet of %d nodes, and one process holds %d", s.nodes, testnet.MaxNodes)
+	case s.regions == 0 && s.nodes > maxProcesses:
+		return fmt.Errorf("supports at most %d processes, not %d", maxProcesses, s.nodes)
+	case s.nodes < s.minNodes:
+		return fmt.Errorf("needs %d nodes or more, not %d", s.minNodes, s.nodes)
 	}
-	if err := cluster.CheckNet(o.net); err != nil {
-		return err
-	}
-	// Checking creates a namespace, so do it only if the run may need one.
-	var namespaceErr error
-	if o.cases == "" || o.net == cluster.InNamespaces || namesNetworkedCase(o.cases) {
-		namespaceErr = cluster.CheckNamespaces()
-	}
-	if o.net == cluster.InNamespaces && namespaceErr != nil {
-		return namespaceErr
-	}
-	list, skipped, err := selectCases(o.cases, o.nodes, o.victims, namespaceErr)
-	for _, why := range skipped {
-		fmt.Fprintln(stderr, "skipped:", why)
-	}
-	o.list = list
-	return err
-}
-
-// measure runs the selected cases in turn, --repeats times.
-func measure(ctx context.Context, o options, stderr io.Writer) ([]result, error) {
-	dir, done, err := runner.TempDir("", "mesh", o.keep, stderr)
-	if err != nil {
-		return nil, err
-	}
-	defer done()
-	if o.bin == "" && needsProcesses(o.list) {
-		if o.bin, err = cluster.Build(ctx, dir); err != nil {
-			return nil, err
-		}
-	}
-	var results []result
-	for i := range o.repeats {
-		for _, s := range o.list {
-			r := runTrial(ctx, o, s, dir, i+1)
-			if ctx.Err() != nil {
-				return results, errors.New("interrupted")
-			}
-			fmt.Fprintln(stderr, r.line())
-			results = append(results, r)
-		}
-	}
-	return results, nil
+	return nil
 }

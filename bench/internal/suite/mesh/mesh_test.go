@@ -2,6 +2,7 @@ package mesh
 
 import (
 	"bytes"
+	"io"
 	"os"
 	"strings"
 	"testing"
@@ -10,6 +11,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/bench/internal/cluster"
+	"github.com/meshnode/meshnode/bench/internal/suite"
+	"github.com/meshnode/meshnode/bench/internal/suite/suitetest"
 	"github.com/meshnode/meshnode/node"
 )
 
@@ -25,67 +28,40 @@ func TestUsageErrors(t *testing.T) {
 		{"now", "unexpected argument"},
 		{"--frob", "not defined"},
 	} {
-		var stdout, stderr bytes.Buffer
-		if status := suite.Run(t.Context(), strings.Fields(c.args), &stdout, &stderr); status != 2 || !strings.Contains(stderr.String(), c.wantText) {
-			t.Errorf("%s: status %d, stderr %q", c.args, status, stderr.String())
-		}
+		suitetest.Usage(t, newSuite(cluster.CheckNamespaces), c.args, 2, c.wantText)
 	}
-	var stdout, stderr bytes.Buffer
-	if status := suite.Run(t.Context(), []string{"--help"}, &stdout, &stderr); status != 0 || !strings.Contains(stderr.String(), "oneaddress") {
-		t.Errorf("--help: status %d, stderr %q", status, stderr.String())
-	}
+	suitetest.Usage(t, newSuite(cluster.CheckNamespaces), "--help", 0, "oneaddress")
 }
 
 // TestSkippedCases checks that cases which cannot run are reported.
 func TestSkippedCases(t *testing.T) {
-	list, skipped, err := selectCases("", 0, 3, os.ErrPermission)
-	text := strings.Join(skipped, "\n")
-	if err != nil || !strings.Contains(text, "heal needs network namespaces") || !strings.Contains(text, "oneaddress needs") {
-		t.Errorf("skipped %q, %v", skipped, err)
+	denied := func() error { return os.ErrPermission }
+	s := newSuite(denied)
+	cases := s.Cases
+	s.Cases = func() []suite.Case {
+		all := cases()
+		for i := range all {
+			all[i].Run = func(*suite.Trial) {}
+		}
+		return all
 	}
-	for _, s := range list {
-		if s.networked {
-			t.Errorf("%s was not skipped", s.name)
+	var stderr bytes.Buffer
+	status := s.Run(t.Context(), nil, io.Discard, &stderr)
+	for name, want := range map[string]string{"heal": " needs network", "oneaddress": " needs network", "idle": ", run 1"} {
+		if status != 0 || !strings.Contains(stderr.String(), name+want) || strings.Count(stderr.String(), name) != 1 {
+			t.Errorf("status %d, want %q in:\n%s", status, name+want, &stderr)
 		}
 	}
-	if _, _, err := selectCases("heal", 0, 3, os.ErrPermission); err == nil {
-		t.Error("no error for a named case that cannot run")
-	}
-}
-
-// TestMissed checks that targets apply to medians, and that a missing figure misses its target.
-func TestMissed(t *testing.T) {
-	trial := func(values ...float64) (list []result) {
-		for _, v := range values {
-			r := result{Case: "c"}
-			r.addWithTarget("f", "s", v, 2)
-			list = append(list, r)
-		}
-		return list
-	}
-	for wantText, results := range map[string][]result{
-		"":                        trial(1, 2, 9),
-		"c: f: 9 s, at most 2":    trial(9, 1, 9),
-		"unknown in 1 of 2":       append(trial(1), result{Case: "c"}),
-		"c, run 0: could not run": append(trial(1), result{Case: "c", Problem: "could not run", Figures: trial(1)[0].Figures}),
-	} {
-		got := strings.Join(missed(results), "\n")
-		if (wantText == "") != (got == "") || !strings.Contains(got, wantText) {
-			t.Errorf("%q is missing in %q", wantText, got)
-		}
-	}
-	var out bytes.Buffer
-	if err := printTable(&out, trial(1, 3), nil); err != nil || !strings.Contains(out.String(), "| c | 0 | f | 2 (1-3) s | 2 |") {
-		t.Errorf("printed %q, %v", out.String(), err)
-	}
+	suitetest.Usage(t, newSuite(denied), "--cases heal", 2, "needs network namespaces")
 }
 
 // TestWatch checks when a node counts as missing from a view.
 func TestWatch(t *testing.T) {
 	at := func(second int) time.Time { return time.Unix(int64(second), 0) }
 	a, b := &cluster.Member{ID: "a"}, &cluster.Member{ID: "b"}
-	h, o := &rosterEntry{Member: a, ready: at(10)}, &rosterEntry{Member: b, ready: at(20)}
-	w := &watch{roster: &roster{list: []*rosterEntry{h, o}}, gone: map[pair]bool{}, since: map[pair]time.Time{}}
+	list := []rosterEntry{{Member: a, ready: at(10)}, {Member: b, ready: at(20)}}
+	h, o := &list[0], &list[1]
+	w := &watch{roster: &roster{list: list}, gone: map[pair]bool{}, since: map[pair]time.Time{}}
 	see := func(peers ...node.Peer) {
 		v := view{of: a, peers: map[peer.ID]node.Peer{}}
 		for _, p := range peers {

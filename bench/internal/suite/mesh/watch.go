@@ -3,6 +3,7 @@ package mesh
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/meshnode/meshnode/bench/internal/cluster"
@@ -37,14 +38,11 @@ func (w *watch) run(ctx context.Context, over <-chan struct{}) error {
 		}
 		list := w.roster.living()
 		h := list[i%len(list)]
-		v, err := readView(ctx, h.Member)
-		if err != nil {
-			if w.roster.lives(h.Member) && ctx.Err() == nil {
-				return fmt.Errorf("node %d is alive but does not respond: %w", h.Index, err)
-			}
-			continue
+		if v, err := readView(ctx, h.Member); err == nil {
+			w.compare(h, v)
+		} else if w.roster.lives(h.Member) && ctx.Err() == nil {
+			return fmt.Errorf("node %d is alive but does not respond: %w", h.Index, err)
 		}
-		w.compare(h, v)
 	}
 }
 
@@ -68,39 +66,24 @@ func (w *watch) compare(h rosterEntry, v view) {
 			delete(w.since, k)
 		case !v.alive(o.ID) && !was:
 			// A peer cannot be missing before both nodes have joined.
-			began := later(h.ready, o.ready)
-			if p.ID != "" {
-				began = later(began, p.Turned)
-			}
-			w.since[k] = began
+			w.since[k] = slices.MaxFunc([]time.Time{h.ready, o.ready, p.Turned}, time.Time.Compare)
 		}
 	}
 }
 
 // endMisses records the peers that are still missing.
 func (w *watch) endMisses(now time.Time) {
-	alive := map[*cluster.Member]bool{}
-	for _, h := range w.roster.living() {
-		alive[h.Member] = true
-	}
 	for k, began := range w.since {
-		if alive[k.of] && alive[k.other] {
+		if w.roster.lives(k.of) && w.roster.lives(k.other) {
 			w.missing.add(now.Sub(began))
 		}
 	}
 }
 
-func (w *watch) report(r *result) {
-	r.add("views read", "", float64(w.reads))
-	r.add("times that a live node was missing in a view", "", float64(len(w.missing)))
-	r.addWithTarget("a live node was missing, longest", "s", w.missing.percentile(100), missedFor)
-	r.add("a dead node was taken for alive, p50", "s", w.detection.percentile(50))
-	r.add("a dead node was taken for alive, p99", "s", w.detection.percentile(99))
-}
-
-func later(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
+func (w *watch) report(t *trial) {
+	t.Count("views read", w.reads)
+	t.Count("times that a live node was missing in a view", len(w.missing))
+	t.Add("a live node was missing, longest", "s", w.missing.percentile(100)).AtMost(missedFor)
+	t.Add("a dead node was taken for alive, p50", "s", w.detection.percentile(50))
+	t.Add("a dead node was taken for alive, p99", "s", w.detection.percentile(99))
 }

@@ -31,7 +31,7 @@ func TestFormerSuites(t *testing.T) {
 		{"calls", "--processes 2 --scale 0.01", "aim case met unit value", 4},
 		{"iterate", "--processes 2 --scale 0.001", "bytes case killed mesh off ratio runs sequential tasks", 2},
 		{"move", "--cases one,many --size 3MiB --nodes 2", "case figures trial", 2},
-		{"flow", "--cases skew --records 1000 --nodes 2" + suitetest.Bin(),
+		{"flow", "--cases skew --records 1000 --nodes 2" + suitetest.Bin(t),
 			"by_hand bytes case held held_ratio peak_resident processor processor_by_hand ratio stored stored_ratio whole", 1},
 	} {
 		results := suitetest.JSON[[]object](t, formerSuite(c.suite), c.flags)
@@ -55,7 +55,7 @@ func TestLinkLimitsTheSubmitter(t *testing.T) {
 	t.Chdir("../../../..")
 	const bytesPerSecond = 8e6 / 8
 	s, _ := newSuite("race", "", 0, 1)
-	results := suitetest.JSON[[]suite.Trial](t, s, "--link 8mbit --cases sort --scale 0.1"+suitetest.Bin())
+	results := suitetest.JSON[[]suite.Trial](t, s, "--link 8mbit --cases sort --scale 0.1"+suitetest.Bin(t))
 	// A final job has copies of its result on other nodes, and the result is as large as the input.
 	got := &results[0]
 	seconds := got.Value(meshName, input) * mib / bytesPerSecond

@@ -153,9 +153,7 @@ func (l *lap) startChurn() (stop func()) {
 		if err := <-done; !errors.Is(err, context.Canceled) {
 			l.Must(err)
 		}
-		events, _ := net.Events(from)
-		kills := slices.DeleteFunc(slices.Clone(events), func(e testnet.Event) bool { return e.Kind != testnet.Killed })
-		l.add(killed, "", float64(len(kills)))
+		l.add(killed, "", cluster.CountEvents(net, from, testnet.Killed))
 		for _, s := range net.States() {
 			if s.Life == testnet.Dead {
 				l.Must(net.Restart(l.Context(), s.Node, testnet.KeepDisk))

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/meshnode/meshnode/bench/internal/cluster"
 	"github.com/meshnode/meshnode/bench/internal/suite"
 )
 
@@ -33,5 +34,14 @@ func JSON[T any](t *testing.T, s *suite.Suite, flags string) (document T) {
 	return document
 }
 
-// Bin returns the flag that selects $MESHNODE_BIN. Without that variable, the suite builds its binary.
-func Bin() string { return " --bin=" + os.Getenv("MESHNODE_BIN") }
+// Bin returns a --bin flag with $MESHNODE_BIN, or else with a binary that it builds.
+func Bin(t *testing.T) string {
+	bin := os.Getenv("MESHNODE_BIN")
+	if bin == "" {
+		var err error
+		if bin, err = cluster.Build(t.Context(), t.TempDir()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return " --bin=" + bin
+}
