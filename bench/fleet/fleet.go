@@ -65,7 +65,8 @@ func Poll(ctx context.Context, ask func() error) error { return cluster.Poll(ctx
 // and may do so after an error too.
 func Start(ctx context.Context, cfg Config) (*Fleet, error) {
 	c, err := cluster.Start(ctx, cluster.Config{
-		Nodes: cfg.Nodes, Slots: cfg.Slots, Bin: cfg.Bin, Dir: cfg.Dir, Level: cfg.Level, Net: cfg.Net, Hosts: cfg.Hosts, Place: cfg.Place,
+		Nodes: cfg.Nodes, Slots: cfg.Slots, Bin: cfg.Bin, Dir: cfg.Dir, Level: cfg.Level,
+		Net: cfg.Net, Hosts: cfg.Hosts, Place: cfg.Place,
 	})
 	if err != nil {
 		return &Fleet{}, err

@@ -108,7 +108,8 @@ func (m *Member) Connect(ctx context.Context) error {
 func (m *Member) Reach(ctx context.Context) error {
 	select {
 	case <-m.exited:
-		return &EndedError{fmt.Errorf("node %d exited unexpectedly: %s; its log is %s.log", m.Index, m.cmd.ProcessState, m.Home)}
+		return &EndedError{fmt.Errorf("node %d exited unexpectedly: %s; its log is %s.log",
+			m.Index, m.cmd.ProcessState, m.Home)}
 	default:
 	}
 	c, err := localapi.Dial(m.Home)

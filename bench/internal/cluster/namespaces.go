@@ -35,7 +35,8 @@ func CheckNamespaces() error {
 	case runtime.GOOS != "linux":
 		return fmt.Errorf("--net %s needs Linux, not %s; omit it to use loopback", InNamespaces, runtime.GOOS)
 	case os.Geteuid() != 0:
-		return fmt.Errorf("--net %s needs root: build with go build and run with sudo, or omit the flag to use loopback", InNamespaces)
+		return fmt.Errorf("--net %s needs root: build with go build and run with sudo, or omit the flag to use loopback",
+			InNamespaces)
 	}
 	if _, err := exec.LookPath("ip"); err != nil {
 		return fmt.Errorf("--net %s needs the program ip; install iproute2: %w", InNamespaces, err)
@@ -126,7 +127,8 @@ func (n *namespaces) Mute(hosts []int) error {
 			if other == i {
 				return nil
 			}
-			return ip("-n", n.namespace(i), "neighbour", "replace", n.address(other), "lladdr", blackholeMAC, "dev", hostInterface, "nud", "permanent")
+			return ip("-n", n.namespace(i), "neighbour", "replace", n.address(other),
+				"lladdr", blackholeMAC, "dev", hostInterface, "nud", "permanent")
 		})
 	})
 }

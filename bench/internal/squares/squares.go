@@ -48,7 +48,9 @@ type Job struct {
 // command or, if that is empty, the function of [Funcs].
 func New(path string, in Input, command string) (*Job, error) {
 	line := cmp.Or(in.Line, LineBytes)
-	j := &Job{Spec: node.JobSpec{Name: filepath.Base(path), Inputs: []string{path}, Split: int64(line), Mode: protocol.Strict}}
+	j := &Job{Spec: node.JobSpec{
+		Name: filepath.Base(path), Inputs: []string{path}, Split: int64(line), Mode: protocol.Strict,
+	}}
 	j.Spec.Map = node.ProgramSpec{Kind: protocol.Exec, Command: command}
 	if command == "" {
 		j.Spec.Map = node.ProgramSpec{Kind: protocol.Func, Func: funcName}
@@ -76,7 +78,8 @@ func (j *Job) Verify(ctx context.Context, c cluster.JobClient, id protocol.CID) 
 		return nil
 	}
 	kept := filepath.Join(os.TempDir(), id.String()+".wrong")
-	return errors.Join(fmt.Errorf("the result of job %s is wrong; see %s", id, kept), os.WriteFile(kept, got.Bytes(), 0o600))
+	return errors.Join(fmt.Errorf("the result of job %s is wrong; see %s", id, kept),
+		os.WriteFile(kept, got.Bytes(), 0o600))
 }
 
 // Delay spends a task's time. It fails if ctx is canceled first.

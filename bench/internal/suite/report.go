@@ -31,7 +31,8 @@ func (s *Suite) report(w io.Writer, _ Options, trials []*Trial) (err error) {
 		if len(missed) > 0 {
 			verdict = "Targets missed:\n- " + strings.Join(missed, "\n- ")
 		}
-		_, err = fmt.Fprintf(w, "%d cores; median (range) of the trials\n%s\n%s\n", runtime.NumCPU(), s.table(trials), verdict)
+		_, err = fmt.Fprintf(w, "%d cores; median (range) of the trials\n%s\n%s\n",
+			runtime.NumCPU(), s.table(trials), verdict)
 	}
 	for _, t := range trials {
 		if t.Problem != "" {

@@ -28,8 +28,8 @@ type Trial struct {
 	Problem string // why the trial is wrong or incomplete; it fails the run
 	Detail  any    // for the suite's Finish and Document
 
-	ctx      context.Context
-	root     string // the directory of the whole run
+	ctx      context.Context // as in testing.T, so that every method obeys the timeout
+	root     string          // the directory of the whole run
 	shared   *shared
 	cleanups []func() error
 	mu       sync.Mutex // guards Problem

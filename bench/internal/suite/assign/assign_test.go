@@ -40,7 +40,8 @@ func TestBound(t *testing.T) {
 		{experiment{mesh: shape{nodes: 8}, jobs: []batch{{lengths: []time.Duration{time.Second, 9 * time.Second}}}}, 9 * time.Second},
 		{experiment{mesh: shape{nodes: 2, stutter: true}, jobs: []batch{{lengths: even(4, time.Second)}}}, 3 * time.Second},
 		{experiment{mesh: shape{nodes: 4, large: 2}, jobs: []batch{{lengths: even(8, time.Second)}}}, time.Second},
-		{experiment{mesh: shape{nodes: 4, large: 2}, jobs: []batch{{lengths: even(4, time.Second), require: protocol.Require{Cores: largeSlots}}}}, 2 * time.Second},
+		{experiment{mesh: shape{nodes: 4, large: 2}, jobs: []batch{{lengths: even(4, time.Second), require: protocol.Require{Cores: largeSlots}}}},
+			2 * time.Second},
 		{experiment{mesh: shape{nodes: 2}, jobs: []batch{{lengths: even(4, time.Second)}, {lengths: even(4, time.Second)}}}, 4 * time.Second},
 	} {
 		if got := c.e.bound(); (got - c.want).Abs() > time.Microsecond {

@@ -57,8 +57,10 @@ func experiments() []experiment {
 	}
 	all := []experiment{
 		{"even", "400 tasks of 50 ms on 8 nodes", eight, job(even(400, 50*ms), lineBytes), 1.1, 0},
-		{"skew", "500 tasks, lognormal(1, 1.3) seconds, at most 60 s, divided by 20", eight, job(skewed(500), lineBytes), 1.15, 0},
-		{"tiny", "10,000 no-op tasks that share one input of just under 1 MiB", eight, job(even(10_000, 0), tinyLine), 0, 4},
+		{"skew", "500 tasks, lognormal(1, 1.3) seconds, at most 60 s, divided by 20",
+			eight, job(skewed(500), lineBytes), 1.15, 0},
+		{"tiny", "10,000 no-op tasks that share one input of just under 1 MiB",
+			eight, job(even(10_000, 0), tinyLine), 0, 4},
 		{"few", "the same tasks on 3 processes", three, job(even(10_000, 0), tinyLine), 0, 0.1},
 		{"many", "ten times as many no-op tasks on 3 processes", three, job(even(100_000, 0), tinyLine), 0, 0.1},
 		{"stutter", "400 tasks of 50 ms on 10 nodes, of which one stalls for 1 s in every 1.5 s",
@@ -68,17 +70,20 @@ func experiments() []experiment {
 	// locality to matter.
 	for _, s := range protocol.Strategies() {
 		all = append(all, experiment{
-			name: "strategy-" + string(s), about: "200 skewed tasks that read 32 KiB each, on 8 nodes of which 2 have 3 slots",
-			mesh: unequal, jobs: []batch{{name: "mixed", lengths: skewed(200), line: 32 << 10, policy: protocol.Policy{Strategy: s}}},
+			name: "strategy-" + string(s), mesh: unequal,
+			about: "200 skewed tasks that read 32 KiB each, on 8 nodes of which 2 have 3 slots",
+			jobs:  []batch{{name: "mixed", lengths: skewed(200), line: 32 << 10, policy: protocol.Policy{Strategy: s}}},
 		}.thin(1, 0.25))
 	}
+	wide := protocol.Require{Cores: largeSlots}
 	all = append(all, experiment{
 		name: "require", about: "40 tasks of 50 ms that take 3 slots each, which only 2 nodes have", mesh: unequal,
-		jobs: []batch{{name: "wide", lengths: even(40, 50*ms), line: lineBytes, require: protocol.Require{Cores: largeSlots}}},
+		jobs: []batch{{name: "wide", lengths: even(40, 50*ms), line: lineBytes, require: wide}},
 	})
 	for _, q := range protocol.Queues() {
 		all = append(all, experiment{
-			name: "queue-" + string(q), about: "200 tasks of 50 ms, then a job of 50 of 10 ms with priority 10", mesh: eight,
+			name: "queue-" + string(q), mesh: eight,
+			about: "200 tasks of 50 ms, then a job of 50 of 10 ms with priority 10",
 			jobs: []batch{
 				{name: "long", lengths: even(200, 50*ms), line: lineBytes, policy: protocol.Policy{Queue: q}},
 				{name: "short", lengths: even(50, 10*ms), line: lineBytes, policy: protocol.Policy{Queue: q, Priority: 10}},

@@ -23,7 +23,8 @@ func (s shape) config(delay squares.Delay) cluster.Config {
 	}
 	cfg := cluster.Config{Nodes: s.nodes, Testnet: &testnet.Config{Funcs: squares.Funcs(delay)}}
 	for i := range s.large {
-		cfg.Others = append(cfg.Others, node.Config{Name: fmt.Sprint("large-", i), Slots: largeSlots, Funcs: squares.Funcs(delay)})
+		large := node.Config{Name: fmt.Sprint("large-", i), Slots: largeSlots, Funcs: squares.Funcs(delay)}
+		cfg.Others = append(cfg.Others, large)
 	}
 	if s.stutter {
 		cfg.Others = append(cfg.Others, node.Config{Name: "stutter", Slots: 1, Funcs: squares.Funcs(stuttering(delay))})

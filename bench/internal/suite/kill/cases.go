@@ -70,12 +70,14 @@ const manyCopies = 7
 
 func scenarios() []scenario {
 	kill, hang := target{over: killCost, noticed: killDetection}, target{over: hangCost, noticed: hangDetection}
-	twoKills, manyHangs := target{over: 2 * killCost, noticed: killDetection}, target{overCapacity: hangCost, noticed: hangDetection}
+	twoKills := target{over: 2 * killCost, noticed: killDetection}
+	manyHangs := target{overCapacity: hangCost, noticed: hangDetection}
 	all := []scenario{
 		{name: baselineCase, about: "no fault", victims: func(roles) [][]int { return nil }},
 		{name: "worker", about: "SIGKILL of a worker that has no other role",
 			fault: killed, victims: oneWorker, target: target{capacity: workerKill, noticed: killDetection}},
-		{name: "stop-worker", about: "SIGSTOP of a worker", fault: stopped, victims: oneWorker, target: target{noticed: hangDetection}},
+		{name: "stop-worker", about: "SIGSTOP of a worker",
+			fault: stopped, victims: oneWorker, target: target{noticed: hangDetection}},
 		{name: "submitter", about: "SIGKILL of the submitter", fault: killed, victims: theSubmitter, target: kill},
 		{name: "attached", about: "SIGKILL of the submitter of meshnode run on a local file, once the job is safe",
 			fault: killed, attached: true, victims: theSubmitter, target: kill},
@@ -88,7 +90,7 @@ func scenarios() []scenario {
 			scenario{name: "stop-" + name, about: "SIGSTOP" + of, fault: stopped, victims: steward(rank), target: hang})
 	}
 	return append(all, []scenario{
-		{name: "stewards", about: "SIGKILL of all but one of the original stewards, each after the previous one is replaced",
+		{name: "stewards", about: "SIGKILL of all but one of the original stewards, each once the last is replaced",
 			fault: killed, victims: inTurn, target: twoKills},
 		// An early start leaves time for two rounds and the recovery between them.
 		{name: "stewards-back", about: "like stewards, from 10 % done, but each victim restarts before the next is killed",
@@ -106,7 +108,7 @@ func scenarios() []scenario {
 			fault: cutOff, heals: true, victims: steward(0), target: hang},
 		{name: "one-way", about: "the steward of rank 0 can receive but not send for --away",
 			fault: muted, heals: true, victims: steward(0), target: hang},
-		{name: "partition", about: "a third of the nodes is partitioned from the rest for --away, and keeps working; 7 copies",
+		{name: "partition", about: "a third of the nodes works apart from the rest for --away; 7 copies",
 			fault: partitioned, victims: aThird, copies: manyCopies, minNodes: 8, heals: true, target: manyHangs},
 	}...)
 }

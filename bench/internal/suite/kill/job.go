@@ -57,7 +57,8 @@ func (t *trial) prepareJob() {
 	sorting := flow.Sorting{Name: "sort", Source: node.StageSpec{From: []string{first.Name}}, Partitions: t.nodes * t.slots}
 	descending, err := flow.SortLines(sorting, []string{"-k2,2nr"})
 	t.Must(err)
-	spec.Map, spec.Inputs, spec.Split, spec.Stages = node.ProgramSpec{}, nil, 0, append([]node.StageSpec{first}, descending...)
+	spec.Map, spec.Inputs, spec.Split = node.ProgramSpec{}, nil, 0
+	spec.Stages = append([]node.StageSpec{first}, descending...)
 	lines := bytes.SplitAfter(t.work.Want, []byte("\n"))
 	slices.Reverse(lines)
 	t.work.Want = bytes.Join(lines, nil)

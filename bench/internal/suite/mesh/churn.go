@@ -51,7 +51,8 @@ func churn(t *trial) {
 	}()
 	background.Go(func() { t.Error(w.run(ctx, over)) })
 	for i := range submitters {
-		job, err := squares.New(filepath.Join(t.Dir, fmt.Sprint("job-", i)), squares.Input{Tasks: jobTasks}, squares.Command)
+		path := filepath.Join(t.Dir, fmt.Sprint("job-", i))
+		job, err := squares.New(path, squares.Input{Tasks: jobTasks}, squares.Command)
 		t.Must(err)
 		background.Go(func() { j.run(ctx, over, job) })
 	}
@@ -61,7 +62,8 @@ func churn(t *trial) {
 		m, err := t.mesh.Add(ctx, nodes.inviter())
 		t.Must(err)
 		joining.Go(func() {
-			ctx, cancel := context.WithTimeoutCause(ctx, joinTimeout, fmt.Errorf("node %d did not join within %s", m.Index, joinTimeout))
+			late := fmt.Errorf("node %d did not join within %s", m.Index, joinTimeout)
+			ctx, cancel := context.WithTimeoutCause(ctx, joinTimeout, late)
 			defer cancel()
 			err := m.Connect(ctx)
 			if t.Error(err); err == nil {

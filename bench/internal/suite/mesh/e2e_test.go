@@ -22,7 +22,8 @@ func TestMain(m *testing.M) {
 // smoke runs one small trial, checks that it succeeded and returns its result.
 func smoke(t *testing.T, name string, more ...string) result {
 	t.Helper()
-	flags := "--settle 500ms --pause 500ms --bin=" + os.Getenv("MESHNODE_BIN") + " --cases " + name + " " + strings.Join(more, " ")
+	flags := "--settle 500ms --pause 500ms --bin=" + os.Getenv("MESHNODE_BIN") +
+		" --cases " + name + " " + strings.Join(more, " ")
 	got := suitetest.JSON[report](t, newSuite(cluster.CheckNamespaces), flags)
 	if len(got.Results) != 1 || got.Results[0].Case != name {
 		t.Fatalf("the results are %+v", got.Results)

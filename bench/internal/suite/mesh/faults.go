@@ -82,7 +82,9 @@ func (t *trial) inject(others []*cluster.Member, victim *cluster.Member, sig sys
 
 // awaitReturn records how long after a fault's end each member considered the peers that it expects
 // alive again.
-func (t *trial) awaitReturn(members []*cluster.Member, since time.Time, into *detections, expects func(*cluster.Member) []*cluster.Member) {
+func (t *trial) awaitReturn(
+	members []*cluster.Member, since time.Time, into *detections, expects func(*cluster.Member) []*cluster.Member,
+) {
 	for _, v := range t.awaitViews(members, func(v view) bool { return v.missing(expects(v.of)) > 0 }) {
 		for _, m := range expects(v.of) {
 			if took := v.peers[m.ID].Turned.Sub(since); !v.alive(m.ID) {

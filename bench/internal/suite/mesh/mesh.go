@@ -60,7 +60,7 @@ func scenarios(victims int) []scenario {
 		// The target allows for news of third regions, which spreads once a minute.
 		{name: "simulated", about: "1,000 nodes in 20 regions in virtual time, and a job that spills over to other regions",
 			nodes: 1000, minNodes: 8, regions: 20, within: 120, measure: simulated},
-		{name: "overloaded", about: "20 nodes for --overload, with input delayed by up to 100 ms: none may be declared dead",
+		{name: "overloaded", about: "20 nodes for --overload, with input up to 100 ms late: none may be declared dead",
 			nodes: 20, minNodes: 3, regions: 1, measure: overloaded},
 		{name: "detect", about: "50 processes: time to detect killed, stopped and resumed nodes",
 			nodes: 50, minNodes: victims + 3, measure: detect}, // some nodes must remain to detect the failures
@@ -133,7 +133,8 @@ func newSuite(checkNamespaces func() error) *suite.Suite {
 	s.Document = func(trials suite.Trials, missed []string) any {
 		r := report{Net: o.net, Cores: runtime.NumCPU(), Missed: append([]string{}, missed...)}
 		for _, t := range trials {
-			r.Results = append(r.Results, result{t.Case, t.Run, t.Detail.(int), append([]*suite.Figure{}, t.Figures...), t.Problem})
+			figures := append([]*suite.Figure{}, t.Figures...) // never null
+			r.Results = append(r.Results, result{t.Case, t.Run, t.Detail.(int), figures, t.Problem})
 		}
 		return r
 	}

@@ -43,7 +43,8 @@ var formers = map[string]former{
 	},
 	"iterate": {
 		1, 5, [][]string{{"pagerank", "loop-pagerank"}, {"kmeans", "loop-kmeans"}},
-		[]sizeFlag{{"pages", 10, []string{"loop-pagerank"}}, {"points", clusters, []string{"loop-kmeans"}}}, iterateDocument,
+		[]sizeFlag{{"pages", 10, []string{"loop-pagerank"}}, {"points", clusters, []string{"loop-kmeans"}}},
+		iterateDocument,
 	},
 	"move": {
 		1, 5, [][]string{{"one", "move-one"}, {"many", "move-many"}, {"files", "move-small", "move-medium", "move-large"}},
@@ -141,7 +142,8 @@ func callsDocument(trials suite.Trials) any {
 	for _, t := range trials {
 		add := func(name, figure, unit string, aim float64) {
 			f := find(t, figure)
-			results = append(results, object{"case": name, "value": f.Value, "unit": unit, "aim": aim, "met": f.Meets(f.Value)})
+			results = append(results, object{"case": name, "value": f.Value, "unit": unit,
+				"aim": aim, "met": f.Meets(f.Value)})
 		}
 		switch t.Case {
 		case "go-apply":
@@ -190,8 +192,9 @@ func flowDocument(trials suite.Trials) any {
 		whole, stored := trials.Of(name), trials.Of(name+storedSuffix)
 		both := slices.Concat(whole, stored)
 		r := object{
-			"case": strings.TrimPrefix(name, "flow-"), "bytes": inBytes(stored, input), "peak_resident": inBytes(both, peak),
-			"whole": whole.Values(meshName, elapsed), "ratio": whole.Values(shellName, ratio),
+			"case": strings.TrimPrefix(name, "flow-"), "bytes": inBytes(stored, input),
+			"peak_resident": inBytes(both, peak),
+			"whole":         whole.Values(meshName, elapsed), "ratio": whole.Values(shellName, ratio),
 			"stored": stored.Values(meshName, elapsed), "stored_ratio": stored.Values(shellName, ratio),
 			"held": stored.Values(meshName, held), "held_ratio": stored.Values(shellName, heldRatio),
 			"processor": stored.Values(meshName, heldCPU), "processor_by_hand": stored.Values(shellName, cpu),
@@ -260,7 +263,8 @@ func moveDocument(trials suite.Trials) any {
 	}
 	for _, t := range trials.Of("move-one") {
 		add(t, "one", figure{Name: meshName, Unit: "MB/s", Value: t.Value(meshName, rate)})
-		names := []string{"times as fast as bitswap", "part of the bare stream's rate", "part of the rate of a stream to a file"}
+		names := []string{"times as fast as bitswap", "part of the bare stream's rate",
+			"part of the rate of a stream to a file"}
 		for i, e := range exchangeRivals {
 			add(t, "one", figure{Name: e.name, Unit: "MB/s", Value: t.Value(e.name, rate)})
 			add(t, "one", figure{Name: names[i], Value: 1 / t.Value(e.name, ratio), AtLeast: 1 / e.target})
@@ -270,7 +274,8 @@ func moveDocument(trials suite.Trials) any {
 		to := fmt.Sprintf("to %d", heatOf(t).nodes)
 		add(t, "many", figure{Name: "to one", Unit: "s", Value: t.Value(oneReceiverName, elapsed)})
 		add(t, "many", figure{Name: to, Unit: "s", Value: t.Value(meshName, elapsed)})
-		add(t, "many", figure{Name: "the time " + to + " in times to one", Value: t.Value(oneReceiverName, ratio), AtMost: fanOutTarget})
+		add(t, "many", figure{Name: "the time " + to + " in times to one",
+			Value: t.Value(oneReceiverName, ratio), AtMost: fanOutTarget})
 		add(t, "many", figure{Name: "what the first sent, in files", Value: t.Value(meshName, sent)})
 	}
 	for _, size := range fileSizes {

@@ -129,7 +129,8 @@ func loop(compute func(*lap) vector, tolerance func(want float64) float64) entra
 			worst = max(worst, math.Abs(got[i]-want)/tolerance(want))
 		}
 		if len(got) != len(l.want) || !(worst <= 1) {
-			l.Fatalf("the answer is wrong: it has %d of %d values, with %g times the tolerated error", len(got), len(l.want), worst)
+			l.Fatalf("the answer is wrong: it has %d of %d values, with %g times the tolerated error",
+				len(got), len(l.want), worst)
 		}
 		l.add(deviation, "of the tolerance", worst)
 		return seconds

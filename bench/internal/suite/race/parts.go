@@ -66,7 +66,7 @@ func sandboxRace(name, workload string, size int, cost float64, run func(*lap) f
 func identity(_ context.Context, n int) (int, error) { return n, nil }
 
 // goPool returns an entrant that calls identity on the numbers below the race's size.
-func goPool(call func(l *lap, p *pool.Pool[int, int], items []int) (values []int, seconds float64), minRate float64) entrant {
+func goPool(call func(*lap, *pool.Pool[int, int], []int) (values []int, seconds float64), minRate float64) entrant {
 	return entrant{name: meshName, on: thisProgram, minRate: minRate, run: func(l *lap) float64 {
 		p, err := pool.New[int, int](l.mesh.Local(), "identity", pool.Options{Nodes: l.nodes})
 		l.Must(err)

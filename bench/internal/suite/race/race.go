@@ -25,7 +25,7 @@ Usage:
   go run ./bench race [flags]
 
 Run it from the repository root. --python must have the packages in bench/rivals/race.txt.
-Every trial writes its input anew, and every answer is checked. Start-up is not timed.
+Every trial writes its own input, and every answer is checked. Start-up is not timed.
 The cases after join run only if --cases names them.
 
 Columns:
@@ -76,10 +76,10 @@ func newSuite(name, usage string, warmup, repeats int) (*suite.Suite, *options) 
 	s.Count(&o.slots, "slots", 1, 1, suite.Unlimited, "slots of each node; a rival gets a worker for each slot of the mesh")
 	s.Float64Var(&o.scale, "scale", 1, "multiply the size of each input")
 	s.StringVar(&o.python, "python", "python3", "the Python interpreter")
-	s.StringVar(&o.source, "source", "python", "`directory` that contains the meshnode package; empty for the installed one")
+	s.StringVar(&o.source, "source", "python", "`directory` of the meshnode package; empty for the installed one")
 	s.StringVar(&o.taskMemory, "task-memory", "", "the --task-memory of each node")
 	s.Var(&o.link, "link", "put the submitter behind a link of this `rate`, such as 20mbit or 1gbit")
-	s.BoolVar(&o.scaling, "scaling", false, "pin each node to its own core, and make one pinned node the rival (needs taskset)")
+	s.BoolVar(&o.scaling, "scaling", false, "pin each node to its own core, and race one such node (needs taskset)")
 	s.BoolVar(&o.alone, "alone", false, "run no rivals, except those that compute the expected answer")
 	s.BoolVar(&o.kill, "kill", false, "kill a node when 40 % of the tasks are done, in the flow- and loop- cases")
 	s.StringVar(&o.rivals, "rivals", "", "further `rivals` of the flow- cases: "+strings.Join(flowRivals, ", "))
@@ -87,7 +87,7 @@ func newSuite(name, usage string, warmup, repeats int) (*suite.Suite, *options) 
 	s.BoolVar(&o.combine, "combine", true, "use the reducer as a combiner in the flow- cases; GNU parallel has none")
 	s.StringVar(&o.sortMemory, "memory", "512M", "buffer `size` of GNU sort in the flow- cases")
 	s.Count(&o.testnet, "testnet", 0, 0, suite.Unlimited, "run this many nodes in this process, in the loop- and go- cases")
-	s.Time(&o.churn, "churn", 0, 0, "`interval` at which a node of the testnet is killed and later restarted, in the loop- cases")
+	s.Time(&o.churn, "churn", 0, 0, "`interval` between kills of testnet nodes, which restart, in the loop- cases")
 	s.Plan, s.StopAtProblem, s.Validate, s.Document = suite.ByCase, true, o.validate, document
 	s.Cases = func() []suite.Case { return o.cases(&s.Options) }
 	return s, o
