@@ -59,7 +59,7 @@ func scenarios(victims int) []scenario {
 			nodes: 200, minNodes: 8, regions: 4, within: 40, measure: converge},
 		// The target allows for news of third regions, which spreads once a minute.
 		{name: "simulated", about: "1,000 nodes in 20 regions in virtual time, and a job that spills over to other regions",
-			nodes: 1000, minNodes: 8, regions: 20, within: 120, measure: simulated},
+			nodes: 1000, minNodes: 20, regions: 20, within: 120, measure: simulated},
 		{name: "overloaded", about: "20 nodes for --overload, with input up to 100 ms late: none may be declared dead",
 			nodes: 20, minNodes: 3, regions: 1, measure: overloaded},
 		{name: "detect", about: "50 processes: time to detect killed, stopped and resumed nodes",
