@@ -33,7 +33,7 @@ Columns:
   Ratio    meshnode's time divided by this rival's in the same trial
   Excess   seconds by which meshnode exceeds the time that this rival's target allows
   Held     the part of Time from the job's commit until its result is known
-  CPU      CPU seconds of the command, the nodes and their tasks; it depends less on other load
+  CPU      CPU seconds of the whole command, including its start-up, and of the nodes and tasks
   Final    seconds until the job is final; the next entrant starts only then
   Sent     bytes that the submitter's node sends until then, per byte of input
   Written  bytes that this node and the command write to disk, per byte of input
