@@ -3,6 +3,7 @@ package api
 import (
 	"errors"
 
+	"github.com/meshnode/meshnode/internal/disk"
 	"github.com/meshnode/meshnode/scheduler"
 )
 
@@ -12,6 +13,10 @@ var (
 	ErrInput = errors.New("bad input")
 	// ErrNotFound reports that no live node has the requested content.
 	ErrNotFound = errors.New("not found on any live node")
+	// ErrDiskFull reports that a node's disk is full or its quota is used up.
+	ErrDiskFull = disk.ErrFull
+	// ErrInUse reports that another process uses a node's directory.
+	ErrInUse = errors.New("another meshnode uses this directory")
 )
 
 // Errors of operations on files, keys and pins.

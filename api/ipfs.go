@@ -9,8 +9,28 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// ErrNoIPFS reports that the node was not configured to join an IPFS network.
-var ErrNoIPFS = errors.New("this node is in no IPFS network")
+// Errors of a private IPFS network.
+var (
+	// ErrNoIPFS reports that the node was not configured to join an IPFS network.
+	ErrNoIPFS = errors.New("this node is in no IPFS network")
+	// ErrNoIPFSPeer reports that no IPFS node is connected, or that one cannot be reached.
+	ErrNoIPFSPeer = errors.New("no connection to an IPFS node")
+	// ErrNotOnIPFS reports that no connected IPFS node sent a block in time.
+	ErrNotOnIPFS = errors.New("no connected IPFS node sent it")
+	// ErrForeign reports that a DAG contains a block that the mesh cannot store.
+	ErrForeign = errors.New("it contains unsupported blocks " +
+		"(a mesh stores only raw, dag-pb and dag-cbor blocks of up to 2 MiB, with CIDv1 and sha2-256)")
+	// ErrNotPublished reports that the DAG is not published.
+	ErrNotPublished = errors.New("not published")
+)
+
+// Publication is a DAG that is served to IPFS nodes.
+type Publication struct {
+	CID    protocol.CID `json:"cid"`
+	Blocks int          `json:"blocks"`
+	Bytes  int64        `json:"bytes"` // of the blocks
+	At     time.Time    `json:"at"`
+}
 
 // IPFSStatus describes a node's second host, which is part of a private IPFS network.
 type IPFSStatus struct {

@@ -29,15 +29,8 @@ func (n *Node) Invite(o InviteOptions) (string, error) {
 	return n.mesh.InviteSeveral(cmp.Or(o.Nodes, 1), o.Roles, o.For)
 }
 
-// Invitation describes a token that this node created and that is still valid.
-type Invitation struct {
-	ID     peer.ID   `json:"id"` // identifies the token, but cannot be used to join
-	Roles  []string  `json:"roles"`
-	Nodes  int       `json:"nodes"`  // how many it admits
-	Joined []peer.ID `json:"joined"` // the nodes that have used it
-	Made   time.Time `json:"made"`
-	Until  time.Time `json:"until"`
-}
+// Invitation describes a token that this node created and that is still valid. See [api.Invitation].
+type Invitation = api.Invitation
 
 // Invitations returns the valid tokens that this node created, oldest first.
 func (n *Node) Invitations() ([]Invitation, error) {
@@ -68,23 +61,11 @@ func TokenID(token string) (peer.ID, bool) {
 	return id, err == nil
 }
 
-// Admission describes a member's certificate, or its removal.
-type Admission struct {
-	ID        peer.ID   `json:"id"`
-	Roles     []string  `json:"roles"`                // sorted; empty after a removal
-	Until     time.Time `json:"until"`                // protocol.Never if the certificate renews itself
-	InvitedBy peer.ID   `json:"invited_by,omitempty"` // empty for the founder
-	Removed   *Removal  `json:"removed,omitempty"`
-}
+// Admission describes a member's certificate, or its removal. See [api.Admission].
+type Admission = api.Admission
 
-// Removal describes the removal of a member.
-type Removal struct {
-	Name        string    `json:"name"` // of the removed member
-	By          peer.ID   `json:"by"`
-	ByName      string    `json:"by_name"`
-	At          time.Time `json:"at"`
-	Compromised bool      `json:"compromised"`
-}
+// Removal describes the removal of a member. See [api.Removal].
+type Removal = api.Removal
 
 // Admitted returns all known members, online or not, and all removed ones, sorted by ID.
 func (n *Node) Admitted() []Admission {
@@ -100,21 +81,11 @@ func (n *Node) Admitted() []Admission {
 	return out
 }
 
-// RemoveOptions configures the removal of a member.
-type RemoveOptions struct {
-	// Compromised says that the member's key may have been stolen. Nodes then reject every result that
-	// it signed, at any time.
-	Compromised bool `json:"compromised,omitempty"`
-	// WithInvited also removes the members that it invited, directly or indirectly.
-	WithInvited bool `json:"with_invited,omitempty"`
-}
+// RemoveOptions configures the removal of a member. See [api.RemoveOptions].
+type RemoveOptions = api.RemoveOptions
 
-// Removed is the result of a removal or a revocation.
-type Removed struct {
-	Told  int       `json:"told"`   // the members that confirmed it; others learn of it when they return
-	Live  int       `json:"live"`   // the members that were asked
-	LetIn []peer.ID `json:"let_in"` // the members that it invited, which remain
-}
+// Removed is the result of a removal or a revocation. See [api.Removed].
+type Removed = api.Removed
 
 // RemoveMember permanently removes a member. Every other member disconnects from it and refuses it
 // from then on. RemoveMember fails with ErrNotAdmin, with ErrInput for this node or a non-member, and

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/doctor/checkup"
 	"github.com/meshnode/meshnode/internal/doctor/machine"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
@@ -15,11 +16,11 @@ import (
 )
 
 // Finding is the result of one health check: its name, its severity, what was found, and the remedy.
-// See [checkup.Finding].
-type Finding = checkup.Finding
+// See [api.Finding].
+type Finding = api.Finding
 
-// Level is the severity of a finding. See [checkup.Level].
-type Level = checkup.Level
+// Level is the severity of a finding. See [api.Level].
+type Level = api.Level
 
 // The levels of findings.
 const (

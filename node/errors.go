@@ -3,6 +3,7 @@ package node
 import (
 	"errors"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/net/mesh"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -19,7 +20,7 @@ var (
 	// ErrDiskFull reports that this node's disk is full or its quota is used up.
 	ErrDiskFull = storage.ErrFull
 	// ErrInUse reports that another process uses the node's directory.
-	ErrInUse = errors.New("another meshnode uses this directory")
+	ErrInUse = api.ErrInUse
 	// ErrRegionFull reports that the node's region has the maximum number of members.
 	ErrRegionFull = mesh.ErrFull
 	// ErrNoToken reports that the node was told to look for members but belongs to no mesh yet.

@@ -13,23 +13,23 @@ var (
 	// ErrNoIPFS reports that the node has no swarm key. Every IPFS method may fail with it.
 	ErrNoIPFS = api.ErrNoIPFS
 	// ErrNoIPFSPeer reports that no IPFS node is connected, or that one is unreachable.
-	ErrNoIPFSPeer = ipfs.ErrNoPeer
+	ErrNoIPFSPeer = api.ErrNoIPFSPeer
 	// ErrNotOnIPFS reports that no connected IPFS node sent a block in time.
-	ErrNotOnIPFS = ipfs.ErrAbsent
+	ErrNotOnIPFS = api.ErrNotOnIPFS
 	// ErrSwarmKey reports a malformed swarm key, and ErrSwarmKeyFile an unreadable one.
 	ErrSwarmKey, ErrSwarmKeyFile = ipfs.ErrSwarmKey, ipfs.ErrKeyFile
 	// ErrIPFSListen reports that the node cannot listen on Config.IPFSListen.
 	ErrIPFSListen = ipfs.ErrListen
 	// ErrForeign reports that a DAG uses a format that the mesh cannot store.
-	ErrForeign = ipfs.ErrForeign
+	ErrForeign = api.ErrForeign
 	// ErrNotPublished reports that a DAG is not published.
-	ErrNotPublished = ipfs.ErrNotPublished
+	ErrNotPublished = api.ErrNotPublished
 )
 
 // Types of a private IPFS network.
 type (
-	// Publication is a DAG that is served to IPFS nodes. See [ipfs.Publication].
-	Publication = ipfs.Publication
+	// Publication is a DAG that is served to IPFS nodes. See [api.Publication].
+	Publication = api.Publication
 	// IPFSStatus describes the node's host in the IPFS network. See [api.IPFSStatus].
 	IPFSStatus = api.IPFSStatus
 	// IPFSFetch describes a DAG to fetch from IPFS nodes. See [api.IPFSFetch].

@@ -9,20 +9,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/peer"
-
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// Value is a key with its value.
-type Value struct {
-	Key   string    `json:"key"`
-	Value []byte    `json:"value"`
-	At    time.Time `json:"at,omitzero"` // when it was written, by the writer's clock
-	By    peer.ID   `json:"by,omitempty"`
-	// Deleted is set in a watch if the key was deleted.
-	Deleted bool `json:"deleted,omitempty"`
-}
+// Value is a key with its value. See [api.Value].
+type Value = api.Value
 
 // KV is the key-value store of a node's region. Keys have 1 to protocol.MaxEntryKey bytes, and
 // values up to protocol.MaxEntryValue. Three nodes store each key, or all live ones if there are

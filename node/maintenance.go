@@ -10,7 +10,6 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/repair"
-	"github.com/meshnode/meshnode/internal/doctor/checkup"
 	"github.com/meshnode/meshnode/storage"
 )
 
@@ -37,8 +36,8 @@ type (
 	Checked = api.Checked
 	// Lack is a DAG that has missing blocks. See [api.Lack].
 	Lack = api.Lack
-	// Short counts the content of a region that has fewer copies than requested. See [checkup.Short].
-	Short = checkup.Short
+	// Short counts the content of a region that has fewer copies than requested. See [api.Short].
+	Short = api.Short
 )
 
 // The phases of a drain, in order.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/entries"
@@ -45,15 +44,8 @@ func (n *Node) AllPeers(ctx context.Context) (peers []Peer, silent []string) {
 // Slots returns the total slots of the peers that are alive and accept work.
 func Slots(peers []Peer) int { return cluster.Slots(peers) }
 
-// Region is a part of the mesh, as one node sees it.
-type Region struct {
-	Name    string     `json:"name"`
-	Own     bool       `json:"own"`     // this node belongs to it
-	Members int        `json:"members"` // that are alive
-	Slots   int        `json:"slots"`
-	Free    int        `json:"free"`  // slots with no running or queued task
-	Heard   *time.Time `json:"heard"` // when one of its members last reported on it; nil for never
-}
+// Region is a part of the mesh, as one node sees it. See [api.Region].
+type Region = api.Region
 
 // Regions returns the known regions of the mesh: this node's first, then the others by name.
 func (n *Node) Regions() []Region {
@@ -66,15 +58,6 @@ func (n *Node) Regions() []Region {
 		out = append(out, region)
 	}
 	return out
-}
-
-func remoteMembers(regions []Region) (count int) {
-	for _, r := range regions {
-		if !r.Own {
-			count += r.Members
-		}
-	}
-	return count
 }
 
 // Meet dials a member at an address that ends in /p2p/ID. It is needed when all members have moved

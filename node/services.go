@@ -13,6 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/pnet"
 
+	"github.com/meshnode/meshnode/internal/cause"
 	"github.com/meshnode/meshnode/internal/data/content"
 	"github.com/meshnode/meshnode/internal/data/entries"
 	"github.com/meshnode/meshnode/internal/data/exchange"
@@ -229,7 +230,11 @@ func (n *Node) entryStored(previous, record *protocol.Entry) {
 // mayWrite fails if this node lacks the role to write entries of a space.
 func (n *Node) mayWrite(space protocol.Space) error {
 	if role := space.Writer(); !n.cluster.HasRole(n.ID(), role) {
-		return fmt.Errorf("%w: this node may not write: its membership lacks the role %s", ErrInput, role)
+		err := fmt.Errorf("%w: this node may not write: its membership lacks the role %s", ErrInput, role)
+		if role == protocol.RoleSubmit {
+			return cause.Mark(err, cause.ErrNoSubmitRole)
+		}
+		return err
 	}
 	return nil
 }

@@ -149,7 +149,7 @@ func (b *Bridge) connectAny(ctx context.Context, addrs []string) error {
 	reached := false
 	for _, addr := range addrs {
 		err := b.Connect(ctx, addr)
-		if err != nil && !errors.Is(err, ipfs.ErrNoPeer) {
+		if err != nil && !errors.Is(err, api.ErrNoIPFSPeer) {
 			return err
 		}
 		reached, failed = reached || err == nil, errors.Join(failed, err)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cause"
 	"github.com/meshnode/meshnode/internal/data/pins"
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/lifetime"
@@ -115,7 +116,7 @@ func (s *Service) Cat(ctx context.Context, c protocol.CID, w io.Writer) error {
 		return err
 	}
 	if stat.Dir {
-		return fmt.Errorf("%w: %s is a folder; fetch it with get", api.ErrInput, c)
+		return cause.Mark(fmt.Errorf("%w: %s is a folder; fetch it with get", api.ErrInput, c), cause.ErrFolderCID)
 	}
 	file, err := storage.NewFile(ctx, get, c)
 	if err == nil {

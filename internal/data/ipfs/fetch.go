@@ -2,7 +2,6 @@ package ipfs
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -10,6 +9,7 @@ import (
 	blocks "github.com/ipfs/go-block-format"
 	"github.com/ipfs/go-cid"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -21,13 +21,6 @@ const (
 	window = 32
 	// maxFetched limits the blocks in a fetched DAG.
 	maxFetched = MaxBlocks
-)
-
-var (
-	// ErrAbsent means that no connected IPFS node sent a block in time.
-	ErrAbsent = errors.New("no connected IPFS node sent it")
-	// ErrForeign means that a DAG contains a block that the mesh cannot store.
-	ErrForeign = errors.New("it contains unsupported blocks (a mesh stores only raw, dag-pb and dag-cbor blocks of up to 2 MiB, with CIDv1 and sha2-256)")
 )
 
 // Sink stores fetched blocks.
@@ -44,11 +37,11 @@ type Fetched struct {
 }
 
 // Fetch downloads the DAG under root from the connected peers into a sink, verifying every block
-// against its CID. It waits at most wait, or DefaultWait, for each block. It may return ErrNoPeer,
-// ErrAbsent or ErrForeign.
+// against its CID. It waits at most wait, or DefaultWait, for each block. It may return api.ErrNoIPFSPeer,
+// api.ErrNotOnIPFS or api.ErrForeign.
 func (h *Host) Fetch(ctx context.Context, root protocol.CID, into Sink, wait time.Duration, report func(Fetched)) error {
 	if len(h.Peers()) == 0 {
-		return fmt.Errorf("fetching %s: %w", root, ErrNoPeer)
+		return fmt.Errorf("fetching %s: %w", root, api.ErrNoIPFSPeer)
 	}
 	if wait <= 0 {
 		wait = DefaultWait
@@ -155,11 +148,11 @@ func (f *fetch) next(ctx context.Context, coming <-chan blocks.Block) (blocks.Bl
 			return b, nil
 		}
 		if ctx.Err() == nil {
-			return nil, ErrAbsent
+			return nil, api.ErrNotOnIPFS
 		}
 		return nil, ctx.Err()
 	case <-late.C:
-		return nil, fmt.Errorf("%w within %v", ErrAbsent, f.wait)
+		return nil, fmt.Errorf("%w within %v", api.ErrNotOnIPFS, f.wait)
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
@@ -168,14 +161,14 @@ func (f *fetch) next(ctx context.Context, coming <-chan blocks.Block) (blocks.Bl
 // accept verifies and stores a block, and enqueues its links.
 func (f *fetch) accept(ctx context.Context, c protocol.CID, data []byte) error {
 	if len(data) > protocol.MaxBlock {
-		return fmt.Errorf("%w: block %s has %d bytes", ErrForeign, c, len(data))
+		return fmt.Errorf("%w: block %s has %d bytes", api.ErrForeign, c, len(data))
 	}
 	if !c.Verify(data) {
 		return fmt.Errorf("block %s: %w", c, storage.ErrMismatch)
 	}
 	links, err := storage.Links(c, data)
 	if err != nil {
-		return fmt.Errorf("%w: %w", ErrForeign, err)
+		return fmt.Errorf("%w: %w", api.ErrForeign, err)
 	}
 	if err := f.into.Put(ctx, c, data); err != nil {
 		return err

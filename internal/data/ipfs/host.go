@@ -18,6 +18,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/net/connmgr"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/net/tcphost"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -44,8 +45,6 @@ const (
 var (
 	// ErrAddress means that a string is not a valid peer address.
 	ErrAddress = errors.New("not the address of an IPFS node, like /ip4/192.0.2.7/tcp/4001/p2p/ID")
-	// ErrNoPeer means that no IPFS node is connected, or that one cannot be reached.
-	ErrNoPeer = errors.New("no connection to an IPFS node")
 	// ErrListen means that the host cannot listen on its configured address.
 	ErrListen = errors.New("listening for IPFS nodes")
 )
@@ -173,7 +172,7 @@ func parseAddress(text string) (*peer.AddrInfo, error) {
 	return info, nil
 }
 
-// Connect connects to the peer at addr. It may return ErrAddress or ErrNoPeer.
+// Connect connects to the peer at addr. It may return ErrAddress or api.ErrNoIPFSPeer.
 func (h *Host) Connect(ctx context.Context, addr string) error {
 	info, err := parseAddress(addr)
 	if err != nil {
@@ -191,7 +190,7 @@ func (h *Host) Connect(ctx context.Context, addr string) error {
 		return ctx.Err()
 	default: // libp2p's error has a line for each address and attempt
 		h.log.Debug("ipfs peer not reached", "addr", addr, "error", err)
-		return fmt.Errorf("%w at %s", ErrNoPeer, addr)
+		return fmt.Errorf("%w at %s", api.ErrNoIPFSPeer, addr)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ipfs/go-cid"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -52,19 +53,19 @@ func TestUnpublishedIsNotServed(t *testing.T) {
 	_, root := folder(t, first)
 	secret, err := first.Add(t.Context(), protocol.CodecRaw, []byte("nobody else's business"))
 	ok(t, err)
-	fails(t, b.Fetch(t.Context(), secret, second, brief, nil), ErrAbsent)
-	fails(t, b.Fetch(t.Context(), root, second, brief, nil), ErrAbsent)
+	fails(t, b.Fetch(t.Context(), secret, second, brief, nil), api.ErrNotOnIPFS)
+	fails(t, b.Fetch(t.Context(), root, second, brief, nil), api.ErrNotOnIPFS)
 	_, err = a.Publish(t.Context(), root)
 	ok(t, err)
 	ok(t, b.Fetch(t.Context(), root, second, 0, nil))
-	fails(t, b.Fetch(t.Context(), secret, second, brief, nil), ErrAbsent)
+	fails(t, b.Fetch(t.Context(), secret, second, brief, nil), api.ErrNotOnIPFS)
 
 	// Fetched content is not served, because it was not published on that host.
 	third := newMemory()
-	fails(t, a.Fetch(t.Context(), secret, third, brief, nil), ErrAbsent)
+	fails(t, a.Fetch(t.Context(), secret, third, brief, nil), api.ErrNotOnIPFS)
 	ok(t, a.Unpublish(root))
-	fails(t, a.Unpublish(root), ErrNotPublished)
-	fails(t, b.Fetch(t.Context(), root, third, brief, nil), ErrAbsent)
+	fails(t, a.Unpublish(root), api.ErrNotPublished)
+	fails(t, b.Fetch(t.Context(), root, third, brief, nil), api.ErrNotOnIPFS)
 	if len(first.values) != 0 {
 		t.Errorf("%d values are left behind", len(first.values))
 	}
@@ -82,7 +83,7 @@ func TestSharedBlocks(t *testing.T) {
 	}
 	ok(t, a.Unpublish(root))
 	ok(t, b.Fetch(t.Context(), file.Root, second, 0, nil))
-	fails(t, b.Fetch(t.Context(), root, second, brief, nil), ErrAbsent)
+	fails(t, b.Fetch(t.Context(), root, second, brief, nil), api.ErrNotOnIPFS)
 	if room := a.published.remaining(); room != MaxBlocks-5 {
 		t.Errorf("there is room for %d", room)
 	}
@@ -92,12 +93,12 @@ func TestSharedBlocks(t *testing.T) {
 func TestOtherKey(t *testing.T) {
 	a := start(t, newMemory(), swarmKey(t), t.TempDir())
 	b := start(t, newMemory(), swarmKey(t), t.TempDir())
-	fails(t, b.Connect(t.Context(), a.Addrs()[0]), ErrNoPeer)
-	fails(t, a.Connect(t.Context(), b.Addrs()[0]), ErrNoPeer)
+	fails(t, b.Connect(t.Context(), a.Addrs()[0]), api.ErrNoIPFSPeer)
+	fails(t, a.Connect(t.Context(), b.Addrs()[0]), api.ErrNoIPFSPeer)
 	if len(a.Peers())+len(b.Peers()) > 0 {
 		t.Error("they are connected")
 	}
-	fails(t, b.Fetch(t.Context(), protocol.NewCID(protocol.CodecRaw, nil), newMemory(), brief, nil), ErrNoPeer)
+	fails(t, b.Fetch(t.Context(), protocol.NewCID(protocol.CodecRaw, nil), newMemory(), brief, nil), api.ErrNoIPFSPeer)
 	for _, addr := range []string{"", "nonsense", "/p2p/" + a.ID().String(), "/ip4/127.0.0.1/udp/1/quic-v1/p2p/" + a.ID().String(), b.Addrs()[0]} {
 		fails(t, b.Connect(t.Context(), addr), ErrAddress)
 	}
@@ -139,7 +140,7 @@ func TestLostBlocks(t *testing.T) {
 	data := first.blocks[leaf]
 	delete(first.blocks, leaf)
 	first.mu.Unlock()
-	fails(t, b.Fetch(t.Context(), leaf, second, brief, nil), ErrAbsent)
+	fails(t, b.Fetch(t.Context(), leaf, second, brief, nil), api.ErrNotOnIPFS)
 	_, err = a.Publish(t.Context(), protocol.NewCID(protocol.CodecRaw, []byte("another")))
 	fails(t, err, storage.ErrNotFound)
 	ok(t, first.Put(t.Context(), leaf, data)) // restore the block
@@ -172,9 +173,9 @@ func TestForeignDAG(t *testing.T) {
 	if size != protocol.MaxBlock+1 {
 		t.Errorf("it has %d bytes", size)
 	}
-	fails(t, b.Fetch(t.Context(), big, second, 0, nil), ErrForeign)
+	fails(t, b.Fetch(t.Context(), big, second, 0, nil), api.ErrForeign)
 	a.published.insert(&dag{Publication: Publication{CID: node, Blocks: 1}, rows: string(node) + "\x00\x00\x00\x26"})
-	fails(t, b.Fetch(t.Context(), node, second, 0, nil), ErrForeign)
+	fails(t, b.Fetch(t.Context(), node, second, 0, nil), api.ErrForeign)
 	if len(second.blocks) > 0 {
 		t.Errorf("%d blocks were kept", len(second.blocks))
 	}

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -65,7 +66,7 @@ func TestWithKubo(t *testing.T) {
 	ok(t, h.Fetch(t.Context(), c, into, 0, nil))
 	sameFolder(t, into, c, theirs)
 	absent := protocol.NewCID(protocol.CodecRaw, []byte("nobody has this"))
-	fails(t, h.Fetch(t.Context(), absent, into, brief, nil), ErrAbsent)
+	fails(t, h.Fetch(t.Context(), absent, into, brief, nil), api.ErrNotOnIPFS)
 
 	// From the other side, with a host that connects.
 	second := newMemory()
@@ -74,7 +75,7 @@ func TestWithKubo(t *testing.T) {
 	ok(t, other.Fetch(t.Context(), root, second, 0, nil)) // Kubo has it now
 	sameFolder(t, second, root, dir)
 	stranger := start(t, newMemory(), swarmKey(t), t.TempDir())
-	fails(t, stranger.Connect(t.Context(), k.addr()), ErrNoPeer)
+	fails(t, stranger.Connect(t.Context(), k.addr()), api.ErrNoIPFSPeer)
 }
 
 // kuboNode is a Kubo daemon.

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -31,8 +32,6 @@ const (
 )
 
 var (
-	// ErrNotPublished means that the DAG is not published.
-	ErrNotPublished = errors.New("not published")
 	// ErrTooMany means that more than MaxBlocks blocks would be published.
 	ErrTooMany = fmt.Errorf("more than %d blocks would be published; unpublish something", MaxBlocks)
 )
@@ -45,13 +44,8 @@ type Meta interface {
 	ListMeta(prefix string, fn func(key string, value []byte) error) error
 }
 
-// Publication is a DAG that is served to IPFS nodes.
-type Publication struct {
-	CID    protocol.CID `json:"cid"`
-	Blocks int          `json:"blocks"`
-	Bytes  int64        `json:"bytes"` // of the blocks
-	At     time.Time    `json:"at"`
-}
+// Publication is a DAG that is served to IPFS nodes. See [api.Publication].
+type Publication = api.Publication
 
 // Key prefixes. A DAG is published if it has a key under dagKeys. The keys under setKeys hold its
 // block list, in parts.
@@ -267,7 +261,7 @@ func (p *published) remove(root protocol.CID) error {
 	d := p.dags[root]
 	p.mu.RUnlock()
 	if d == nil {
-		return fmt.Errorf("%w: %s", ErrNotPublished, root)
+		return fmt.Errorf("%w: %s", api.ErrNotPublished, root)
 	}
 	if err := p.meta.DeleteMeta(dagKeys + root.String()); err != nil {
 		return err
@@ -307,7 +301,7 @@ func (h *Host) Publish(ctx context.Context, root protocol.CID) (Publication, err
 	return h.published.add(d, time.Now())
 }
 
-// Unpublish stops serving a DAG, or returns ErrNotPublished.
+// Unpublish stops serving a DAG, or returns api.ErrNotPublished.
 func (h *Host) Unpublish(root protocol.CID) error { return h.published.remove(root) }
 
 // Published returns the published DAGs, sorted by CID.

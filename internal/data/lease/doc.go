@@ -16,6 +16,3 @@ type Service struct {
 	*Locks
 	*Retainer
 }
-
-// maxHolder limits the length of the name that a holder chooses for itself.
-const maxHolder = 64

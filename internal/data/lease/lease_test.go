@@ -19,35 +19,35 @@ func TestLockRules(t *testing.T) {
 	type step struct {
 		after  time.Duration
 		holder string
-		op     LockOp
+		op     api.LockOp
 		want   bool
 	}
 	for name, steps := range map[string][]step{
 		"one holder at a time": {
-			{0, "a", Acquire, true}, {0, "a", Acquire, true}, {0, "b", Acquire, false}, {0, "b", Test, false},
-			{0, "b", Release, true}, {0, "b", Acquire, false}, {0, "a", Release, true}, {0, "b", Test, true},
-			{0, "b", Acquire, true},
+			{0, "a", api.LockAcquire, true}, {0, "a", api.LockAcquire, true}, {0, "b", api.LockAcquire, false}, {0, "b", api.LockTest, false},
+			{0, "b", api.LockRelease, true}, {0, "b", api.LockAcquire, false}, {0, "a", api.LockRelease, true}, {0, "b", api.LockTest, true},
+			{0, "b", api.LockAcquire, true},
 		},
 		"a renewal extends the lock": {
-			{0, "a", Acquire, true}, {LockTTL - time.Second, "a", Renew, true}, {LockTTL - time.Second, "b", Acquire, false},
+			{0, "a", api.LockAcquire, true}, {LockTTL - time.Second, "a", api.LockRenew, true}, {LockTTL - time.Second, "b", api.LockAcquire, false},
 		},
 		"an expired lock is lost once it is taken": {
-			{0, "a", Acquire, true}, {LockTTL, "b", Acquire, true}, {0, "a", Renew, false},
-			{0, "b", Release, true}, {0, "a", Renew, false},
+			{0, "a", api.LockAcquire, true}, {LockTTL, "b", api.LockAcquire, true}, {0, "a", api.LockRenew, false},
+			{0, "b", api.LockRelease, true}, {0, "a", api.LockRenew, false},
 		},
 		"an expired lock that nobody took can be renewed": {
-			{0, "a", Acquire, true}, {time.Hour, "a", Renew, true}, {0, "b", Acquire, false},
+			{0, "a", api.LockAcquire, true}, {time.Hour, "a", api.LockRenew, true}, {0, "b", api.LockAcquire, false},
 		},
 		"the first waiter is next": {
-			{0, "a", Acquire, true}, {0, "b", Queue, false}, {0, "c", Queue, false}, {0, "a", Renew, true},
-			{0, "a", Release, true}, {0, "a", Queue, false}, {0, "c", Queue, false}, {0, "b", Queue, true},
+			{0, "a", api.LockAcquire, true}, {0, "b", api.LockQueue, false}, {0, "c", api.LockQueue, false}, {0, "a", api.LockRenew, true},
+			{0, "a", api.LockRelease, true}, {0, "a", api.LockQueue, false}, {0, "c", api.LockQueue, false}, {0, "b", api.LockQueue, true},
 		},
 		"a waiter that died loses its place": {
-			{0, "a", Acquire, true}, {0, "b", Queue, false}, {0, "a", Release, true}, {queueTTL, "a", Acquire, true},
+			{0, "a", api.LockAcquire, true}, {0, "b", api.LockQueue, false}, {0, "a", api.LockRelease, true}, {queueTTL, "a", api.LockAcquire, true},
 		},
 		"a waiter can withdraw": {
-			{0, "a", Acquire, true}, {0, "b", Queue, false}, {0, "b", Release, true}, {0, "a", Release, true},
-			{0, "c", Acquire, true},
+			{0, "a", api.LockAcquire, true}, {0, "b", api.LockQueue, false}, {0, "b", api.LockRelease, true}, {0, "a", api.LockRelease, true},
+			{0, "c", api.LockAcquire, true},
 		},
 	} {
 		state, now := lockState{}, time.Unix(1e9, 0)
@@ -55,7 +55,7 @@ func TestLockRules(t *testing.T) {
 		for i, s := range steps {
 			now = now.Add(s.after)
 			var got bool
-			state, got = locks.decide(state, LockRequest{Op: s.op, Holder: s.holder})
+			state, got = locks.decide(state, api.LockRequest{Op: s.op, Holder: s.holder})
 			if got != s.want {
 				t.Errorf("%s: step %d, %+v: got %v", name, i, s, got)
 			}
@@ -74,14 +74,14 @@ func TestLeaseOfAWrongClock(t *testing.T) {
 			other := &Locks{Now: time.Now, ClocksDiffer: func() bool { return c.differ }}
 			var state lockState
 			for range 5 {
-				state, _ = holder.decide(state, LockRequest{Op: Acquire, Holder: "a"})
-				if _, ok := other.decide(state, LockRequest{Op: Acquire, Holder: "b"}); ok {
+				state, _ = holder.decide(state, api.LockRequest{Op: api.LockAcquire, Holder: "a"})
+				if _, ok := other.decide(state, api.LockRequest{Op: api.LockAcquire, Holder: "b"}); ok {
 					t.Errorf("%s: a lock was taken from a holder that renews it", name)
 				}
 				time.Sleep(LockTTL / 2)
 			}
 			time.Sleep(LockTTL / 2)
-			if _, ok := other.decide(state, LockRequest{Op: Acquire, Holder: "b"}); !ok {
+			if _, ok := other.decide(state, api.LockRequest{Op: api.LockAcquire, Holder: "b"}); !ok {
 				t.Errorf("%s: the lock outlasted its lease", name)
 			}
 		})
@@ -90,12 +90,12 @@ func TestLeaseOfAWrongClock(t *testing.T) {
 
 func TestInvalidRequests(t *testing.T) {
 	long := strings.Repeat("x", 2000)
-	for _, q := range []LockRequest{{"steal", "/x", "a"}, {Acquire, "", "a"}, {Acquire, long, "a"}, {Acquire, "/x", ""}, {Acquire, "/x", long}} {
+	for _, q := range []api.LockRequest{{"steal", "/x", "a"}, {api.LockAcquire, "", "a"}, {api.LockAcquire, long, "a"}, {api.LockAcquire, "/x", ""}, {api.LockAcquire, "/x", long}} {
 		if _, err := new(Locks).Lock(t.Context(), q); !errors.Is(err, api.ErrInput) {
 			t.Errorf("%.40v: %v", q, err)
 		}
 	}
-	for _, q := range []Retention{{}, {Holder: long}, {Holder: "a", Roots: []protocol.CID{""}}} {
+	for _, q := range []api.Retention{{}, {Holder: long}, {Holder: "a", Roots: []protocol.CID{""}}} {
 		if err := new(Retainer).Retain(t.Context(), q); !errors.Is(err, api.ErrInput) {
 			t.Errorf("%.40v: %v", q.Holder, err)
 		}
@@ -158,15 +158,15 @@ func TestRetention(t *testing.T) {
 			store := &fakeStore{guards: map[*cids]bool{}, leases: map[string]cids{}, full: full}
 			r := &retained{store: store, holders: map[string]*additions{}}
 			for i, step := range []struct {
-				q    Retention
+				q    api.Retention
 				want cids
 			}{
-				{Retention{Epoch: 0, Roots: cids{"a"}}, cids{"a"}},
-				{Retention{Epoch: 0, Roots: cids{"b"}}, cids{"a", "b"}},
-				{Retention{Epoch: 1, Roots: cids{"c"}}, cids{"a", "b", "c"}}, // overtakes the next one
-				{Retention{Epoch: 1, Roots: cids{"b"}, Full: true}, cids{"b", "c"}},
-				{Retention{Epoch: 2, Full: true}, nil},
-				{Retention{Epoch: 2, Roots: cids{"d"}}, cids{"d"}},
+				{api.Retention{Epoch: 0, Roots: cids{"a"}}, cids{"a"}},
+				{api.Retention{Epoch: 0, Roots: cids{"b"}}, cids{"a", "b"}},
+				{api.Retention{Epoch: 1, Roots: cids{"c"}}, cids{"a", "b", "c"}}, // overtakes the next one
+				{api.Retention{Epoch: 1, Roots: cids{"b"}, Full: true}, cids{"b", "c"}},
+				{api.Retention{Epoch: 2, Full: true}, nil},
+				{api.Retention{Epoch: 2, Roots: cids{"d"}}, cids{"d"}},
 			} {
 				if _, err := r.answer(t.Context(), "peer", &step.q); err != nil {
 					t.Fatal(err)

@@ -24,33 +24,14 @@ const (
 	maxSightings = 4096
 )
 
-// LockOp is an operation on a lock.
-type LockOp string
-
-// The operations on a lock, and what a true result means for each.
-const (
-	Acquire LockOp = "acquire" // the caller holds the lock
-	Queue   LockOp = "queue"   // like Acquire, but a refused caller joins the queue if it is empty
-	Renew   LockOp = "renew"   // the caller still holds the lock, and no other holder has had it
-	Release LockOp = "release" // always true; also withdraws the caller from the queue
-	Test    LockOp = "test"    // no other holder has the lock
-)
-
-// LockRequest asks for an operation on the lock of a path. All operations are idempotent.
-type LockRequest struct {
-	Op     LockOp `json:"op"`
-	Path   string `json:"path"`
-	Holder string `json:"holder"` // a unique name that the caller chooses
-}
-
-func (q LockRequest) validate() error {
+func validate(q api.LockRequest) error {
 	switch {
-	case q.Op != Acquire && q.Op != Queue && q.Op != Renew && q.Op != Release && q.Op != Test:
+	case q.Op != api.LockAcquire && q.Op != api.LockQueue && q.Op != api.LockRenew && q.Op != api.LockRelease && q.Op != api.LockTest:
 		return fmt.Errorf("%w: unknown lock operation %.20q", api.ErrInput, q.Op)
 	case q.Path == "" || len(q.Path) > protocol.MaxEntryKey:
 		return fmt.Errorf("%w: the path must have 1 to %d bytes", api.ErrInput, protocol.MaxEntryKey)
-	case q.Holder == "" || len(q.Holder) > maxHolder:
-		return fmt.Errorf("%w: the holder must have 1 to %d bytes", api.ErrInput, maxHolder)
+	case q.Holder == "" || len(q.Holder) > api.MaxHolder:
+		return fmt.Errorf("%w: the holder must have 1 to %d bytes", api.ErrInput, api.MaxHolder)
 	}
 	return nil
 }
@@ -67,14 +48,14 @@ type lockState struct {
 
 // apply returns the state after a request, and the request's result.
 // Held and queued are the time that is left to Holder and to Next.
-func (s lockState) apply(q LockRequest, now time.Time, held, queued time.Duration) (lockState, bool) {
+func (s lockState) apply(q api.LockRequest, now time.Time, held, queued time.Duration) (lockState, bool) {
 	mine := s.Holder == q.Holder
 	taken := !mine && held > 0
 	reserved := s.Next != q.Holder && queued > 0
 	switch {
-	case q.Op == Test:
+	case q.Op == api.LockTest:
 		return s, !taken
-	case q.Op == Release:
+	case q.Op == api.LockRelease:
 		if mine {
 			s.Holder, s.Expires = "", 0
 		}
@@ -82,13 +63,13 @@ func (s lockState) apply(q LockRequest, now time.Time, held, queued time.Duratio
 			s.Next, s.NextExpires = "", 0
 		}
 		return s, true
-	case mine, q.Op != Renew && !taken && !reserved:
+	case mine, q.Op != api.LockRenew && !taken && !reserved:
 		s.Holder, s.Expires = q.Holder, now.Add(LockTTL).UnixMilli()
 		if !reserved {
 			s.Next, s.NextExpires = "", 0
 		}
 		return s, true
-	case q.Op == Queue && !reserved && queued < queueTTL/2:
+	case q.Op == api.LockQueue && !reserved && queued < queueTTL/2:
 		s.Next, s.NextExpires = q.Holder, now.Add(queueTTL).UnixMilli()
 	}
 	return s, false
@@ -145,7 +126,7 @@ func (l *Locks) left(g grant, now time.Time) time.Duration {
 }
 
 // decide applies a request to a state at the current time.
-func (l *Locks) decide(s lockState, q LockRequest) (lockState, bool) {
+func (l *Locks) decide(s lockState, q api.LockRequest) (lockState, bool) {
 	now := l.Now()
 	held, queued := grant{q.Path, s.Holder, s.Expires, LockTTL}, grant{q.Path, s.Next, s.NextExpires, queueTTL}
 	return s.apply(q, now, l.left(held, now), l.left(queued, now))
@@ -156,12 +137,12 @@ var errUnchanged = errors.New("the lock is unchanged")
 
 // Lock performs one operation without waiting for the lock, and returns its result; see LockOp. It
 // fails with api.ErrInput, api.ErrUnreachable and api.ErrMaybe.
-func (l *Locks) Lock(ctx context.Context, q LockRequest) (ok bool, err error) {
-	if err := q.validate(); err != nil {
+func (l *Locks) Lock(ctx context.Context, q api.LockRequest) (ok bool, err error) {
+	if err := validate(q); err != nil {
 		return false, err
 	}
 	name := protocol.EntryName{Space: protocol.SpaceLocks, Key: q.Path}
-	if q.Op != Renew && q.Op != Release {
+	if q.Op != api.LockRenew && q.Op != api.LockRelease {
 		// Read first, so that polling waiters do not compete with the holder's writes.
 		e, err := l.Registers.Read(ctx, name)
 		if err != nil {

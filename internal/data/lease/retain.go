@@ -18,24 +18,6 @@ import (
 // RetentionTTL is how long content is retained without a renewal.
 const RetentionTTL = 5 * time.Minute
 
-// Retention names content that a holder is reading.
-//
-// A holder adds a root when it opens a file. It renews its lease, and drops the roots of closed
-// files, by sending its full set with a higher epoch. A full set replaces only the additions of
-// earlier epochs, so it cannot undo an addition that overtook it.
-type Retention struct {
-	Holder string         `json:"holder" cbor:"1,keyasint"` // a unique name that the caller chooses
-	Epoch  uint64         `json:"epoch" cbor:"2,keyasint,omitempty"`
-	Roots  []protocol.CID `json:"roots" cbor:"3,keyasint,omitempty"`
-	Full   bool           `json:"full,omitempty" cbor:"4,keyasint,omitempty"` // Roots is the full set
-}
-
-// Bounded implements protocol.Question.
-func (r Retention) Bounded() bool {
-	return r.Holder != "" && len(r.Holder) <= maxHolder && len(r.Roots) <= protocol.MaxRoots &&
-		!slices.Contains(r.Roots, "")
-}
-
 type retainAnswer struct {
 	protocol.Answerer
 	Stored bool `cbor:"2,keyasint,omitempty"` // the node stores all of the added content
@@ -43,7 +25,7 @@ type retainAnswer struct {
 
 func (retainAnswer) Bounded() bool { return true }
 
-var retainCall = protocol.Call[Retention, retainAnswer]{Number: 40, Name: "retain"}
+var retainCall = protocol.Call[api.Retention, retainAnswer]{Number: 40, Name: "retain"}
 
 // RetainerConfig connects a Retainer to its node.
 type RetainerConfig struct {
@@ -66,9 +48,9 @@ func NewRetainer(cfg RetainerConfig) *Retainer {
 // Retain applies a Retention. An addition returns as soon as one node that stores the content has
 // confirmed it, and fails with api.ErrNotFound if none does. A full set goes to every live node; a
 // node that misses it gets the next one. Retain also fails with api.ErrInput.
-func (r *Retainer) Retain(ctx context.Context, q Retention) error {
+func (r *Retainer) Retain(ctx context.Context, q api.Retention) error {
 	if !q.Bounded() {
-		return fmt.Errorf("%w: a retention needs a holder of 1 to %d bytes and at most %d CIDs", api.ErrInput, maxHolder, protocol.MaxRoots)
+		return fmt.Errorf("%w: a retention needs a holder of 1 to %d bytes and at most %d CIDs", api.ErrInput, api.MaxHolder, protocol.MaxRoots)
 	}
 	members := r.cfg.Members()
 	if q.Full {
@@ -83,7 +65,7 @@ func (r *Retainer) Retain(ctx context.Context, q Retention) error {
 }
 
 // send calls nodes in parallel until one reports that it stores the added content.
-func (r *Retainer) send(ctx context.Context, to []peer.ID, q *Retention) bool {
+func (r *Retainer) send(ctx context.Context, to []peer.ID, q *api.Retention) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var stored atomic.Bool

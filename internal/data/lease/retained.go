@@ -10,6 +10,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -63,7 +64,7 @@ func (a *additions) dropIf(match func(guard) bool) {
 	})
 }
 
-func (r *retained) answer(ctx context.Context, from peer.ID, q *Retention) (*retainAnswer, error) {
+func (r *retained) answer(ctx context.Context, from peer.ID, q *api.Retention) (*retainAnswer, error) {
 	name := "open/" + from.String() + "/" + q.Holder
 	if q.Full {
 		return &retainAnswer{}, r.replace(name, q)
@@ -91,7 +92,7 @@ func (r *retained) protect(roots []protocol.CID) (release func()) {
 	return func() { _ = r.store.Unlease(name) } // if this fails, the lease expires
 }
 
-func (r *retained) add(name string, q *Retention) error {
+func (r *retained) add(name string, q *api.Retention) error {
 	release := r.protect(q.Roots)
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -111,7 +112,7 @@ func (r *retained) add(name string, q *Retention) error {
 }
 
 // replace stores a holder's full set, and then drops the additions that it supersedes.
-func (r *retained) replace(name string, q *Retention) (err error) {
+func (r *retained) replace(name string, q *api.Retention) (err error) {
 	if len(q.Roots) == 0 {
 		err = r.store.Unlease(name)
 	} else if r.store.Lease(name, q.Roots, nil, time.Now().Add(RetentionTTL)) != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cause"
 	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/protocol"
@@ -31,7 +32,8 @@ const (
 // The reasons why a drain is interrupted.
 var (
 	errDrainTimeout  = errors.New("its time is up")
-	errDrainCanceled = errors.New("it was taken back into work")
+	errDrainCanceled = cause.Mark(errors.New("it was taken back into work"), cause.ErrDrainInterrupted)
+	errDraining      = cause.Mark(errors.New("another command is draining it already"), cause.ErrDrainInterrupted)
 )
 
 // Worker is the part of a node that runs tasks and keeps ledgers. Its methods fail when the node
@@ -98,7 +100,7 @@ func (d *Drainer) begin(ctx context.Context) (_ context.Context, end func(), _ e
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.cancel != nil {
-		return nil, nil, fmt.Errorf("%w: another command is draining it already", api.ErrNotDrained)
+		return nil, nil, fmt.Errorf("%w: %w", api.ErrNotDrained, errDraining)
 	}
 	ctx, d.cancel = context.WithCancelCause(ctx)
 	d.done = make(chan struct{})
@@ -142,11 +144,11 @@ func (d *Drainer) Drain(ctx context.Context, o api.DrainOptions, report func(api
 	if err == nil && run.status.Undone() != "" {
 		err = fmt.Errorf("%w: %s", api.ErrNotDrained, run.status.Undone())
 	}
-	if cause := context.Cause(ctx); err != nil && cause != nil {
-		if !errors.Is(cause, errDrainTimeout) && !errors.Is(cause, errDrainCanceled) {
-			return run.status, cause
+	if why := context.Cause(ctx); err != nil && why != nil {
+		if !errors.Is(why, errDrainTimeout) && !errors.Is(why, errDrainCanceled) {
+			return run.status, why
 		}
-		err = fmt.Errorf("%w: %w; %s", api.ErrNotDrained, cause, run.status.Undone())
+		err = fmt.Errorf("%w: %w; %s", api.ErrNotDrained, why, run.status.Undone())
 	}
 	if errors.Is(err, errDrainCanceled) || err != nil && !o.Force {
 		return run.status, err

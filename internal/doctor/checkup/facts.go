@@ -38,7 +38,7 @@ type Facts struct {
 	Layers    []machine.Layer
 	Waiting   []Waiting
 	Refused   map[string]int64 // rejected messages, by cause
-	Short     Short
+	Short     api.Short
 	Pause     *api.Pause // of this node, or nil
 	Peers     []api.Peer
 }

@@ -6,24 +6,18 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/api"
 )
 
-// Level is the severity of a finding.
-type Level string
+// Level is the severity of a finding. See [api.Level].
+type Level = api.Level
 
-const (
-	OK   Level = "ok"
-	Warn Level = "warn" // the node works, but not as well as it should
-	Bad  Level = "bad"  // something does not work
-)
+// The levels of findings.
+const OK, Warn, Bad = api.LevelOK, api.LevelWarn, api.LevelBad
 
-// Finding is one result of a check.
-type Finding struct {
-	Check string `json:"check"` // peers, port, clock, ...
-	Level Level  `json:"level"`
-	Text  string `json:"text"` // what was found
-	Hint  string `json:"hint"` // the suggested fix, or ""
-}
+// Finding is one result of a check. See [api.Finding].
+type Finding = api.Finding
 
 func ok(check, format string, args ...any) Finding {
 	return Finding{Check: check, Level: OK, Text: fmt.Sprintf(format, args...)}
@@ -31,7 +25,7 @@ func ok(check, format string, args ...any) Finding {
 
 // problem returns a finding that is not OK.
 func problem(check string, level Level, text, hint string) Finding {
-	return Finding{check, level, text, hint}
+	return Finding{Check: check, Level: level, Text: text, Hint: hint}
 }
 
 // memberLabel identifies a member by its name and the end of its ID.

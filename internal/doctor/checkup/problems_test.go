@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/doctor/machine"
 	"github.com/meshnode/meshnode/internal/net/mesh"
 	"github.com/meshnode/meshnode/protocol"
@@ -27,7 +28,7 @@ func TestCommonProblems(t *testing.T) {
 		"another version":                {versions(mesh.Health{Contacts: []mesh.Contact{newer}}, "v1"), Warn, "kitchen (", "install the same"},
 		"two machines with one identity": {identities(mesh.Health{Twin: &mesh.Twin{Name: "copy"}}), Bad, "another node runs with this node's identity", "in a new folder"},
 		"a token of another mesh":        {peers(mesh.Health{Newcomer: true, Contacts: []mesh.Contact{dead("kitchen", otherMesh)}}, noon), Bad, "a member of another mesh", "--dir"},
-		"files with one copy":            {copies(Short{Roots: 3, Copies: 1, Keeping: 4}, 0), Warn, "3 files and folders have too few copies (lowest: 1)", "nodes are full"},
+		"files with one copy":            {copies(api.Short{Roots: 3, Copies: 1, Keeping: 4}, 0), Warn, "3 files and folders have too few copies (lowest: 1)", "nodes are full"},
 		"a job needs a missing label":    {jobs([]Waiting{{Job: job, Name: "train", Why: "no live node has the label gpu"}}), Warn, "no live node has the label gpu", "meshnode job explain"},
 	})
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cause"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -101,7 +102,8 @@ func find(all map[string]stored, name string) (protocol.Secret, error) {
 	}
 	found, ok := all[name]
 	if !ok {
-		return protocol.Secret{}, fmt.Errorf("%w: this node has no secret %s; see its secrets with: meshnode secret ls", api.ErrInput, name)
+		err := fmt.Errorf("%w: this node has no secret %s; see its secrets with: meshnode secret ls", api.ErrInput, name)
+		return protocol.Secret{}, cause.Mark(err, cause.ErrNoSecret)
 	}
 	return protocol.Secret{Name: name, Value: found.Value}, nil
 }

@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cause"
 	"github.com/meshnode/meshnode/internal/dataflow/ops"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/net/cluster"
@@ -249,12 +250,12 @@ func (b *builder) storeModule(ctx context.Context, module string) (protocol.CID,
 		compiled := filepath.Join(b.Scratch, rand.Text()+".wasm")
 		defer os.Remove(compiled)
 		if err := subprocess.CompileGo(ctx, module, compiled); err != nil {
-			return "", err
+			return "", cause.Mark(err, cause.ErrCompile)
 		}
 		module = compiled
 	}
 	if err := subprocess.CheckWasm(module); err != nil {
-		return "", fmt.Errorf("%w: %w", api.ErrInput, err)
+		return "", fmt.Errorf("%w: %w", api.ErrInput, cause.Mark(err, cause.ErrBadModule))
 	}
 	imported, err := b.Import(ctx, b.hold, module, nil)
 	return imported.Root, err

@@ -8,14 +8,12 @@ import (
 	"github.com/libp2p/go-libp2p/core/metrics"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
+
+	"github.com/meshnode/meshnode/api"
 )
 
-// Traffic counts the stream bytes exchanged with members over one libp2p protocol. It excludes the
-// overhead of encryption, the muxer and TCP.
-type Traffic struct {
-	ReceivedBytes int64 `json:"received_bytes"`
-	SentBytes     int64 `json:"sent_bytes"`
-}
+// Traffic counts the stream bytes exchanged with members over one libp2p protocol. See [api.Traffic].
+type Traffic = api.Traffic
 
 // traffic is the host's metrics.Reporter. libp2p's own counter also keeps averages, with a
 // goroutine that outlives its host. The map stays small, because it holds only protocols that this

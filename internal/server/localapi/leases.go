@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/lease"
 	"github.com/meshnode/meshnode/node"
 )
@@ -24,11 +25,11 @@ func (s *Server) leaseRoutes(mux *http.ServeMux) {
 	if !ok {
 		return
 	}
-	mux.HandleFunc("POST /v1/fs/lock", withBody(func(w http.ResponseWriter, r *http.Request, q lease.LockRequest) {
+	mux.HandleFunc("POST /v1/fs/lock", withBody(func(w http.ResponseWriter, r *http.Request, q api.LockRequest) {
 		ok, err := n.Leases().Lock(r.Context(), q)
 		reply(w, r, lockReply{ok}, err)
 	}))
-	mux.HandleFunc("POST /v1/fs/retain", withBody(func(w http.ResponseWriter, r *http.Request, q lease.Retention) {
+	mux.HandleFunc("POST /v1/fs/retain", withBody(func(w http.ResponseWriter, r *http.Request, q api.Retention) {
 		reply(w, r, struct{}{}, n.Leases().Retain(r.Context(), q))
 	}))
 }
@@ -40,13 +41,13 @@ type Leases struct{ c *Client }
 func (c *Client) Leases() *Leases { return &Leases{c} }
 
 // Lock performs one operation on the lock of a path.
-func (l *Leases) Lock(ctx context.Context, q lease.LockRequest) (bool, error) {
+func (l *Leases) Lock(ctx context.Context, q api.LockRequest) (bool, error) {
 	var out lockReply
 	err := l.c.call(ctx, http.MethodPost, "/v1/fs/lock", q, &out)
 	return out.OK, err
 }
 
 // Retain keeps content from being collected.
-func (l *Leases) Retain(ctx context.Context, q lease.Retention) error {
+func (l *Leases) Retain(ctx context.Context, q api.Retention) error {
 	return l.c.call(ctx, http.MethodPost, "/v1/fs/retain", q, &struct{}{})
 }

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/meshnode/meshnode/internal/data/lease"
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/tenant"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
@@ -27,7 +27,7 @@ func (s *Server) tenantTreeRoutes(mux *http.ServeMux, t tenant.Tenant) {
 		mux.Handle(route, s.requireRole(t, protocol.SpaceFiles.Writer(), tree))
 	}
 	if n, ok := s.node.(lessor); ok {
-		mux.Handle("POST /v1/fs/retain", s.unlessRemoved(t, withBody(func(w http.ResponseWriter, r *http.Request, q lease.Retention) {
+		mux.Handle("POST /v1/fs/retain", s.unlessRemoved(t, withBody(func(w http.ResponseWriter, r *http.Request, q api.Retention) {
 			// A tenant must not release what the owner or another tenant retains.
 			sum := sha256.Sum256([]byte(t.Name + "/" + q.Holder))
 			q.Holder = hex.EncodeToString(sum[:16])

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/data/lease"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -72,15 +71,15 @@ type Tree interface {
 
 // Leases locks paths and retains content for an FS. *lease.Service implements it.
 type Leases interface {
-	Lock(ctx context.Context, q lease.LockRequest) (ok bool, err error)
-	Retain(ctx context.Context, q lease.Retention) error
+	Lock(ctx context.Context, q api.LockRequest) (ok bool, err error)
+	Retain(ctx context.Context, q api.Retention) error
 }
 
 // noLeases grants every lock and retains nothing.
 type noLeases struct{}
 
-func (noLeases) Lock(context.Context, lease.LockRequest) (bool, error) { return true, nil }
-func (noLeases) Retain(context.Context, lease.Retention) error         { return nil }
+func (noLeases) Lock(context.Context, api.LockRequest) (bool, error) { return true, nil }
+func (noLeases) Retain(context.Context, api.Retention) error         { return nil }
 
 // Options configures an FS. The zero value of a field selects its default.
 type Options struct {

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/lease"
 )
 
@@ -26,13 +27,13 @@ type pathLease struct {
 }
 
 // call performs one operation. The caller holds l.mu.
-func (l *pathLease) call(ctx context.Context, op lease.LockOp, path string) (bool, error) {
+func (l *pathLease) call(ctx context.Context, op api.LockOp, path string) (bool, error) {
 	if l.holder == "" {
 		l.holder = rand.Text()
 	}
 	ctx, cancel := context.WithTimeout(ctx, leaseTimeout)
 	defer cancel()
-	return l.t.leases.Lock(ctx, lease.LockRequest{Op: op, Path: path, Holder: l.holder})
+	return l.t.leases.Lock(ctx, api.LockRequest{Op: op, Path: path, Holder: l.holder})
 }
 
 // acquire takes the lease unless it is held already. It fails with ErrLocked and ErrLockLost.
@@ -45,9 +46,9 @@ func (l *pathLease) acquire(path string, queue bool) error {
 	case l.held:
 		return nil
 	}
-	op := lease.Acquire
+	op := api.LockAcquire
 	if queue {
-		op = lease.Queue
+		op = api.LockQueue
 	}
 	ok, err := l.call(l.t.life, op, path)
 	if ok || queue || err != nil { // a failed call may have taken effect
@@ -88,7 +89,7 @@ func (l *pathLease) renew(ctx context.Context) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.held && !l.lost {
-		ok, err := l.call(ctx, lease.Renew, l.path)
+		ok, err := l.call(ctx, api.LockRenew, l.path)
 		if err != nil {
 			return err
 		}
@@ -106,7 +107,7 @@ func (l *pathLease) renew(ctx context.Context) error {
 func (l *pathLease) available(ctx context.Context, path string) (bool, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.call(ctx, lease.Test, path)
+	return l.call(ctx, api.LockTest, path)
 }
 
 // move exchanges a held lease for that of the file's new path. If that fails, the lease is lost.
@@ -116,7 +117,7 @@ func (l *pathLease) move(path string) {
 	if !l.held || l.lost || l.path == path {
 		return
 	}
-	if ok, err := l.call(l.t.life, lease.Acquire, path); !ok {
+	if ok, err := l.call(l.t.life, api.LockAcquire, path); !ok {
 		l.lost = true
 		l.t.log.Warn("a renamed file could not be locked at its new path", "path", path, "error", err)
 	}
@@ -139,7 +140,7 @@ func (l *pathLease) release(ctx context.Context) {
 
 // giveBack tells the region that l.path is free. The caller holds l.mu.
 func (l *pathLease) giveBack(ctx context.Context) {
-	if _, err := l.call(ctx, lease.Release, l.path); err != nil {
+	if _, err := l.call(ctx, api.LockRelease, l.path); err != nil {
 		l.t.log.Info("failed to release a file lock, which will expire", "path", l.path, "error", err)
 	}
 }

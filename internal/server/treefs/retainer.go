@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/data/lease"
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -69,7 +69,7 @@ func (r *retainer) announce(ctx context.Context, root protocol.CID) {
 	r.start.Do(func() { r.t.renewInBackground(r.run) })
 	r.mu.Lock()
 	r.used = true
-	q := lease.Retention{Holder: r.holder, Epoch: r.epoch, Roots: []protocol.CID{root}}
+	q := api.Retention{Holder: r.holder, Epoch: r.epoch, Roots: []protocol.CID{root}}
 	r.mu.Unlock()
 	r.send(ctx, q)
 }
@@ -93,14 +93,14 @@ func (r *retainer) run() {
 }
 
 // fullSet starts a new epoch and returns its set.
-func (r *retainer) fullSet() lease.Retention {
+func (r *retainer) fullSet() api.Retention {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.epoch++
-	return lease.Retention{Holder: r.holder, Epoch: r.epoch, Roots: slices.Sorted(maps.Keys(r.roots)), Full: true}
+	return api.Retention{Holder: r.holder, Epoch: r.epoch, Roots: slices.Sorted(maps.Keys(r.roots)), Full: true}
 }
 
-func (r *retainer) send(ctx context.Context, q lease.Retention) {
+func (r *retainer) send(ctx context.Context, q api.Retention) {
 	ctx, cancel := context.WithTimeout(ctx, leaseTimeout)
 	defer cancel()
 	if err := r.t.leases.Retain(ctx, q); err != nil {

@@ -24,7 +24,7 @@ type flakyLeases struct {
 	cut atomic.Bool
 }
 
-func (f *flakyLeases) Lock(ctx context.Context, q lease.LockRequest) (bool, error) {
+func (f *flakyLeases) Lock(ctx context.Context, q api.LockRequest) (bool, error) {
 	if f.cut.Load() {
 		return false, api.ErrUnreachable
 	}

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/lease"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -26,12 +27,12 @@ func NewLeases() *Leases {
 }
 
 // Lock performs one operation on the lock of a path.
-func (l *Leases) Lock(ctx context.Context, q lease.LockRequest) (bool, error) {
+func (l *Leases) Lock(ctx context.Context, q api.LockRequest) (bool, error) {
 	return l.locks.Lock(ctx, q)
 }
 
 // Retain records the content that a holder retains.
-func (l *Leases) Retain(_ context.Context, q lease.Retention) error {
+func (l *Leases) Retain(_ context.Context, q api.Retention) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if q.Full {

@@ -1,0 +1,51 @@
+package api
+
+import (
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+)
+
+// Invitation describes a token that this node created and that is still valid.
+type Invitation struct {
+	ID     peer.ID   `json:"id"` // identifies the token, but cannot be used to join
+	Roles  []string  `json:"roles"`
+	Nodes  int       `json:"nodes"`  // how many it admits
+	Joined []peer.ID `json:"joined"` // the nodes that have used it
+	Made   time.Time `json:"made"`
+	Until  time.Time `json:"until"`
+}
+
+// Admission describes a member's certificate, or its removal.
+type Admission struct {
+	ID        peer.ID   `json:"id"`
+	Roles     []string  `json:"roles"`                // sorted; empty after a removal
+	Until     time.Time `json:"until"`                // protocol.Never if the certificate renews itself
+	InvitedBy peer.ID   `json:"invited_by,omitempty"` // empty for the founder
+	Removed   *Removal  `json:"removed,omitempty"`
+}
+
+// Removal describes the removal of a member.
+type Removal struct {
+	Name        string    `json:"name"` // of the removed member
+	By          peer.ID   `json:"by"`
+	ByName      string    `json:"by_name"`
+	At          time.Time `json:"at"`
+	Compromised bool      `json:"compromised"`
+}
+
+// RemoveOptions configures the removal of a member.
+type RemoveOptions struct {
+	// Compromised says that the member's key may have been stolen. Nodes then reject every result that
+	// it signed, at any time.
+	Compromised bool `json:"compromised,omitempty"`
+	// WithInvited also removes the members that it invited, directly or indirectly.
+	WithInvited bool `json:"with_invited,omitempty"`
+}
+
+// Removed is the result of a removal or a revocation.
+type Removed struct {
+	Told  int       `json:"told"`   // the members that confirmed it; others learn of it when they return
+	Live  int       `json:"live"`   // the members that were asked
+	LetIn []peer.ID `json:"let_in"` // the members that it invited, which remain
+}
