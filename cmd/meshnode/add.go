@@ -13,6 +13,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/progress"
 	"github.com/meshnode/meshnode/internal/cli/render"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -50,7 +51,7 @@ meshnode run --map 'exec:tr a-z A-Z' --in $(meshnode add docs)`,
 			}
 			defer remove()
 			show := progress.New(os.Stderr, "adding")
-			added, err := c.AddFor(cmd.Context(), args[0], time.Duration(keep), show.Bytes)
+			added, err := route.Add.Call(cmd.Context(), c, route.Import{Path: args[0], Keep: time.Duration(keep)}, show.Bytes)
 			show.Close()
 			if err != nil {
 				return err

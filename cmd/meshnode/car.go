@@ -16,6 +16,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/resolve"
 	"github.com/meshnode/meshnode/internal/cli/result"
 	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
 )
 
@@ -64,12 +65,12 @@ produces the same bytes.`,
 			}
 			defer c.Close()
 			if out == input.Stdin {
-				return c.ExportCAR(cmd.Context(), id, cmd.OutOrStdout())
+				return route.ExportCAR.Call(cmd.Context(), c, id, cmd.OutOrStdout())
 			}
 			show := progress.New(os.Stderr, "exporting")
 			defer show.Close()
 			return result.WriteFile(out, func(w io.Writer) error {
-				return c.ExportCAR(cmd.Context(), id, &progressWriter{w: w, show: show})
+				return route.ExportCAR.Call(cmd.Context(), c, id, &progressWriter{w: w, show: show})
 			})
 		},
 	}
@@ -136,7 +137,7 @@ with SHA2-256, as produced by ipfs add --cid-version=1.`,
 func importCAR(cmd *cobra.Command, c *localapi.Client, file io.Reader, size int64) (node.ImportedCAR, error) {
 	show := progress.New(os.Stderr, "importing")
 	defer show.Close()
-	return c.ImportCAR(cmd.Context(), file, size, show.Bytes)
+	return route.ImportCAR.Call(cmd.Context(), c, route.Content{Upload: route.Upload{Body: file, Size: size}}, show.Bytes)
 }
 
 // openCAR opens the file named on the command line. It also returns the size, or 0 if that is

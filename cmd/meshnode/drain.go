@@ -16,6 +16,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/quantity"
 	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
 )
 
@@ -86,7 +87,7 @@ func (o *drainOptions) check(cmd *cobra.Command) error {
 }
 
 func undrain(cmd *cobra.Command, c *localapi.Client) error {
-	if err := c.Undrain(cmd.Context()); err != nil {
+	if err := route.Undrain.Call(cmd.Context(), c, route.None{}); err != nil {
 		return err
 	}
 	_, err := fmt.Fprintln(cmd.OutOrStdout(), "the node is back in service")
@@ -99,7 +100,7 @@ func (o *drainOptions) run(cmd *cobra.Command, a *app, c *localapi.Client) error
 	if peers, err := c.Peers(cmd.Context()); err == nil {
 		show.Names = render.NamesOf(peers)
 	}
-	st, err := c.Drain(cmd.Context(), o.DrainOptions, show.Drain)
+	st, err := route.Drain.Call(cmd.Context(), c, o.DrainOptions, show.Drain)
 	show.Close()
 	var signal *clierr.SignalError
 	switch {

@@ -72,7 +72,7 @@ func findConflicts(ctx context.Context, t *localapi.Tree, name string) ([]confli
 		return nil, err
 	}
 	found := []conflictFile{}
-	err = t.Walk(ctx, name, func(info node.FileInfo) error {
+	err = node.WalkTree(ctx, t, name, func(info node.FileInfo) error {
 		if f, ok := asConflict(info); ok {
 			found = append(found, f)
 		}

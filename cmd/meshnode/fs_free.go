@@ -8,7 +8,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/quantity"
 	"github.com/meshnode/meshnode/internal/server/localapi"
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 )
 
 // diskUsage is one row of df.
@@ -39,7 +39,7 @@ meshnode gc --all.`,
 			if err != nil {
 				return err
 			}
-			unkept, err := c.Collect(cmd.Context(), node.CollectOptions{All: true, DryRun: true})
+			unkept, err := route.Collect.Call(cmd.Context(), c, route.CollectOptions{All: true, DryRun: true}, nil)
 			if err != nil {
 				return err
 			}

@@ -9,6 +9,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/treeops"
 	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -33,7 +34,7 @@ later (see meshnode gc).`,
 			return eachPath(cmd, args, func(name string) error {
 				remove := func() error { return treeops.Remove(cmd.Context(), t, name, recursive) }
 				if id, err := protocol.ParseCID(name); err == nil { // paths start with /
-					remove = func() error { return c.Unpin(cmd.Context(), id) }
+					remove = func() error { return route.Unpin.Call(cmd.Context(), c, route.Pinning{CID: id}) }
 				}
 				err := remove()
 				if force && (errors.Is(err, fs.ErrNotExist) || errors.Is(err, node.ErrNotPinned)) {

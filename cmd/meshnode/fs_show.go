@@ -221,7 +221,7 @@ Each path counts once, regardless of how many copies the mesh stores.`,
 			rows := [][]string{{"SIZE", "FILES", "PATH"}}
 			err := eachPath(cmd, args, func(name string) error {
 				u := usage{Path: name}
-				err := t.Walk(cmd.Context(), name, func(i node.FileInfo) error {
+				err := node.WalkTree(cmd.Context(), t, name, func(i node.FileInfo) error {
 					if i.Kind == node.KindFile {
 						u.Bytes, u.Files = u.Bytes+i.Size, u.Files+1
 					}
@@ -258,7 +258,7 @@ func newFSFind(a *app) *cobra.Command {
 			if _, err := path.Match(name, ""); err != nil || !known {
 				return clierr.Usage(cmd, fmt.Errorf("--type must be f, d or l, and --name a valid pattern with *, ? and [...]"))
 			}
-			return t.Walk(cmd.Context(), firstOr(args, "/"), func(i node.FileInfo) error {
+			return node.WalkTree(cmd.Context(), t, firstOr(args, "/"), func(i node.FileInfo) error {
 				fits := true
 				if name != "" {
 					fits, _ = path.Match(name, path.Base(i.Path)) // the pattern was validated above

@@ -11,11 +11,11 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/quantity"
 	"github.com/meshnode/meshnode/internal/server/localapi"
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 )
 
 func newGC(a *app) *cobra.Command {
-	var o node.CollectOptions
+	var o route.CollectOptions
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "gc",
@@ -29,7 +29,7 @@ found it unreferenced.`,
 		Example: "meshnode gc --dry-run --all\nmeshnode gc --all",
 		Args:    exactly(0, "no arguments"),
 		RunE: a.withNode(func(cmd *cobra.Command, _ []string, c *localapi.Client) error {
-			done, err := c.Collect(cmd.Context(), o)
+			done, err := route.Collect.Call(cmd.Context(), c, o, nil)
 			if err != nil {
 				return err
 			}
@@ -78,7 +78,7 @@ The exit status is 1 if no live node could supply a damaged block.`,
 		Example: "meshnode scrub\nmeshnode scrub --rate 50MiB --json",
 		Args:    exactly(0, "no arguments"),
 		RunE: a.withNode(func(cmd *cobra.Command, _ []string, c *localapi.Client) error {
-			done, err := c.Scrub(cmd.Context(), int64(rate), nil)
+			done, err := route.Scrub.Call(cmd.Context(), c, route.Rate{Rate: int64(rate)}, nil)
 			if err != nil {
 				return err
 			}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/internal/cause"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/input"
 	"github.com/meshnode/meshnode/internal/cli/pathcheck"
@@ -16,6 +17,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/resolve"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
 
@@ -44,10 +46,10 @@ The data is fetched from any node and verified against its CID. Arguments that s
 			}
 			defer c.Close()
 			err = c.Cat(cmd.Context(), id, cmd.OutOrStdout())
-			if errors.Is(err, node.ErrInput) && strings.Contains(err.Error(), "is a folder") {
+			if errors.Is(err, cause.ErrFolderCID) {
 				return clierr.WithHint(fmt.Errorf("%s is a folder, not a file", id), "download it with: "+a.Command()+" get "+id.String()+" -o PATH")
 			}
-			if err != nil && strings.Contains(err.Error(), "neither a file nor a folder") {
+			if err != nil && id.Codec() == protocol.CodecDagCBOR {
 				return clierr.WithHint(err, "if it is a job, print its result with: "+a.Command()+" job result "+id.String())
 			}
 			return err

@@ -12,6 +12,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/cli/resolve"
 	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 )
 
 func newInviteList(a *app) *cobra.Command {
@@ -28,7 +29,7 @@ stored.`,
 		Example: "meshnode invite ls",
 		Args:    exactly(0, "no arguments"),
 		RunE: a.withNode(func(cmd *cobra.Command, _ []string, c *localapi.Client) error {
-			all, err := c.Invitations(cmd.Context())
+			all, err := route.Invitations.Call(cmd.Context(), c, route.None{})
 			switch {
 			case err != nil:
 				return err
@@ -60,7 +61,7 @@ token itself. Nodes that have already joined remain members (see meshnode member
 		Example: "meshnode invite ls\nmeshnode invite revoke Yh3kQz7A",
 		Args:    exactly(1, "a token, as invite ls shows it"),
 		RunE: a.withNode(func(cmd *cobra.Command, args []string, c *localapi.Client) error {
-			all, err := c.Invitations(cmd.Context())
+			all, err := route.Invitations.Call(cmd.Context(), c, route.None{})
 			if err != nil {
 				return err
 			}
@@ -68,7 +69,7 @@ token itself. Nodes that have already joined remain members (see meshnode member
 			if err != nil {
 				return clierr.WithHint(err, "list them with: "+a.Command()+" invite ls; only the node that created a token can revoke it")
 			}
-			got, err := c.Revoke(cmd.Context(), id)
+			got, err := route.Revoke.Call(cmd.Context(), c, route.Removal{ID: id})
 			if err != nil {
 				return err
 			}

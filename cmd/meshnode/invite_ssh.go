@@ -16,6 +16,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/provision"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -139,9 +140,9 @@ func revokeUnused(ctx context.Context, c *localapi.Client, token string) error {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), revokeTimeout)
 	defer cancel()
-	live, err := c.Invitations(ctx)
+	live, err := route.Invitations.Call(ctx, c, route.None{})
 	if slices.ContainsFunc(live, func(i node.Invitation) bool { return i.ID == id }) {
-		_, err = c.Revoke(ctx, id)
+		_, err = route.Revoke.Call(ctx, c, route.Removal{ID: id})
 	}
 	return err
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/resolve"
 	"github.com/meshnode/meshnode/internal/quantity"
 	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -56,7 +57,7 @@ if you set one with start --ipfs-listen.`,
 		Example: "meshnode ipfs id\nipfs swarm connect $(meshnode ipfs id --addrs)",
 		Args:    exactly(0, "no arguments"),
 		RunE: a.withNode(func(cmd *cobra.Command, _ []string, c *localapi.Client) error {
-			st, err := c.IPFS(cmd.Context())
+			st, err := route.IPFS.Call(cmd.Context(), c, route.None{})
 			switch {
 			case err != nil:
 				return err
@@ -96,7 +97,7 @@ it as idle.`,
 				return err
 			}
 			return a.withNode(func(cmd *cobra.Command, args []string, c *localapi.Client) error {
-				return eachArg(cmd, args, func(addr string) error { return c.ConnectIPFS(cmd.Context(), addr) })
+				return eachArg(cmd, args, func(addr string) error { return route.ConnectIPFS.Call(cmd.Context(), c, route.Address{Addr: addr}) })
 			})(cmd, args)
 		},
 	}
@@ -125,7 +126,7 @@ or give it a path to protect it from garbage collection.`,
 		Args:    atLeast(1, "CIDs"),
 		RunE: a.withNode(func(cmd *cobra.Command, args []string, c *localapi.Client) error {
 			return eachCID(cmd, args, func(id protocol.CID) error {
-				p, err := c.PublishIPFS(cmd.Context(), id)
+				p, err := route.PublishIPFS.Call(cmd.Context(), c, route.Root{CID: id}, nil)
 				switch {
 				case err != nil:
 					return err
@@ -151,7 +152,7 @@ Nothing is deleted. Blocks that are shared with other published content are stil
 		Example: "meshnode ipfs unpublish bafybei...",
 		Args:    atLeast(1, "CIDs"),
 		RunE: a.withNode(func(cmd *cobra.Command, args []string, c *localapi.Client) error {
-			return eachCID(cmd, args, func(id protocol.CID) error { return c.UnpublishIPFS(cmd.Context(), id) })
+			return eachCID(cmd, args, func(id protocol.CID) error { return route.UnpublishIPFS.Call(cmd.Context(), c, route.Root{CID: id}) })
 		}),
 	}
 }
@@ -164,7 +165,7 @@ func newIPFSList(a *app) *cobra.Command {
 		Example: "meshnode ipfs ls --json",
 		Args:    exactly(0, "no arguments"),
 		RunE: a.withNode(func(cmd *cobra.Command, _ []string, c *localapi.Client) error {
-			all, err := c.PublishedIPFS(cmd.Context())
+			all, err := route.PublishedIPFS.Call(cmd.Context(), c, route.None{})
 			switch {
 			case err != nil:
 				return err
@@ -228,7 +229,7 @@ SHA2-256, as produced by ipfs add --cid-version=1.`,
 func fetchIPFS(cmd *cobra.Command, c *localapi.Client, o node.IPFSFetch) (node.IPFSFetched, error) {
 	show := progress.New(os.Stderr, "fetching")
 	defer show.Close()
-	return c.FetchIPFS(cmd.Context(), o, show.Bytes)
+	return route.FetchIPFS.Call(cmd.Context(), c, o, show.Bytes)
 }
 
 // parseIPFS parses a CID that came from an IPFS node.

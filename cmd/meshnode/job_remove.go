@@ -13,6 +13,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/cli/resolve"
 	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
 )
 
@@ -67,7 +68,7 @@ func removeJob(ctx context.Context, a *app, c *localapi.Client, text string) (no
 	if err != nil {
 		return node.RemovedJob{}, clierr.WithHint(err, "list the jobs with: "+a.Command()+" job ls")
 	}
-	removed, err := c.RemoveJob(ctx, job)
+	removed, err := route.RemoveJob.Call(ctx, c, job)
 	if errors.Is(err, node.ErrNotFinished) {
 		err = clierr.Reword(err, fmt.Sprintf("job %s has not ended, so it cannot be removed", job))
 		err = clierr.WithHint(err, "cancel it first with: "+a.Command()+" job cancel "+job.String())

@@ -9,6 +9,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -40,7 +41,7 @@ followed by removed members. To see which nodes are online, use meshnode peer ls
 		Example: "meshnode member ls\nmeshnode member ls --json | jq -r '.[] | select(.roles | index(\"admin\")) | .id'",
 		Args:    exactly(0, "no arguments"),
 		RunE: a.withNode(func(cmd *cobra.Command, _ []string, c *localapi.Client) error {
-			all, err := c.Admitted(cmd.Context())
+			all, err := route.Members.Call(cmd.Context(), c, route.None{})
 			switch {
 			case err != nil:
 				return err

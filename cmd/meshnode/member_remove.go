@@ -10,6 +10,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/cli/resolve"
 	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
 )
 
@@ -35,7 +36,7 @@ meshnode member remove laptop --compromised --with-invited`,
 		Args: exactly(1, "the name or ID of a member, as member ls shows them"),
 		RunE: a.withNode(func(cmd *cobra.Command, args []string, c *localapi.Client) error {
 			known := render.FetchNames(cmd.Context(), c)
-			all, err := c.Admitted(cmd.Context())
+			all, err := route.Members.Call(cmd.Context(), c, route.None{})
 			if err != nil {
 				return err
 			}
@@ -43,7 +44,7 @@ meshnode member remove laptop --compromised --with-invited`,
 			if err != nil {
 				return clierr.WithHint(err, "list the members with: "+a.Command()+" member ls")
 			}
-			got, err := c.RemoveMember(cmd.Context(), id, o)
+			got, err := route.RemoveMember.Call(cmd.Context(), c, route.Removal{ID: id, RemoveOptions: o})
 			switch {
 			case err != nil:
 				return known.ReplaceInError(err)

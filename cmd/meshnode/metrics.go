@@ -4,6 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/internal/server/metrics"
 )
 
@@ -26,7 +27,7 @@ The output suits the textfile collector of node_exporter. A node started with --
 			if s.Peers, err = c.Peers(cmd.Context()); err != nil {
 				return err
 			}
-			if short, err := c.Short(cmd.Context()); err == nil { // older nodes lack this route
+			if short, err := route.Short.Call(cmd.Context(), c, route.None{}); err == nil { // older nodes lack this route
 				s.Short = &short
 			}
 			return metrics.WriteTextfile(cmd.OutOrStdout(), s)

@@ -12,6 +12,7 @@ import (
 	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/quantity"
 	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
 )
 
@@ -44,7 +45,7 @@ end.`,
 			}
 		}
 		return a.withNode(func(cmd *cobra.Command, _ []string, c *localapi.Client) error {
-			if err := c.Pause(cmd.Context(), length); err != nil {
+			if err := route.Pause.Call(cmd.Context(), c, route.Duration{For: length}); err != nil {
 				return err
 			}
 			st, err := awaitVacated(cmd.Context(), c)
@@ -82,7 +83,7 @@ A node that was started with --when-idle still waits until the machine is idle.`
 		Example: "meshnode resume",
 		Args:    exactly(0, "no arguments"),
 		RunE: a.withNode(func(cmd *cobra.Command, _ []string, c *localapi.Client) error {
-			if err := c.Resume(cmd.Context()); err != nil {
+			if err := route.Resume.Call(cmd.Context(), c, route.None{}); err != nil {
 				return err
 			}
 			st, err := c.Status(cmd.Context())

@@ -8,6 +8,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 )
 
 func newPeerAdd(a *app) *cobra.Command {
@@ -24,7 +25,7 @@ does not admit new nodes, which need a token (meshnode invite).`,
 		RunE: a.withNode(func(cmd *cobra.Command, addrs []string, c *localapi.Client) error {
 			var errs []error
 			for _, addr := range addrs {
-				if err := c.Meet(cmd.Context(), addr); err != nil {
+				if err := route.Meet.Call(cmd.Context(), c, route.Address{Addr: addr}); err != nil {
 					errs = append(errs, err)
 				}
 			}

@@ -12,6 +12,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/cli/resolve"
 	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -38,7 +39,7 @@ expires. Pinning again never shortens the time: unpin first to do that.`,
 			if err := checkKeep(cmd, keep); err != nil {
 				return err
 			}
-			p, err := c.Pin(cmd.Context(), id, copies, time.Duration(keep))
+			p, err := route.Pin.Call(cmd.Context(), c, route.Pinning{CID: id, Copies: copies, Keep: time.Duration(keep)}, nil)
 			if err == nil {
 				noteLongerPin(keep, p.Until)
 			}
@@ -77,7 +78,7 @@ still refers to it.`,
 		Example: "meshnode unpin bafybei...",
 		Args:    atLeast(1, "CIDs"),
 		RunE: a.withNode(func(cmd *cobra.Command, args []string, c *localapi.Client) error {
-			return eachCID(cmd, args, func(id protocol.CID) error { return c.Unpin(cmd.Context(), id) })
+			return eachCID(cmd, args, func(id protocol.CID) error { return route.Unpin.Call(cmd.Context(), c, route.Pinning{CID: id}) })
 		}),
 	}
 }
@@ -125,7 +126,7 @@ func printPins(cmd *cobra.Command, args []string, c *localapi.Client, asJSON boo
 			return err
 		}
 	}
-	all, err := c.Pins(cmd.Context(), id)
+	all, err := route.Pins.Call(cmd.Context(), c, route.Pinning{CID: id})
 	switch {
 	case err != nil:
 		return err

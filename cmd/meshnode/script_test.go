@@ -20,6 +20,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/meshnode/meshnode/internal/cause"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/localtest"
@@ -112,7 +113,7 @@ func startFake(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	n := scenario(ts, args[0])
 	ts.Value(sceneKey{}).(*scene).node = n
-	s, err := localapi.New(n, nil, nil, ts.Getenv("MESHNODE_DIR"), nil)
+	s, err := localapi.Listen(ts.Getenv("MESHNODE_DIR"), n.Handler(), nil)
 	ts.Check(err)
 	ran := make(chan error, 1)
 	go func() { ran <- s.Run(context.Background()) }()
@@ -171,7 +172,7 @@ func scenario(ts *testscript.TestScript, name string) *localtest.Node {
 		n.Stories = explanations(first, second, running, st)
 	case "ended":
 		n.Errs["Cancel"] = fmt.Errorf("%w: it is final, and stays so", node.ErrEnded)
-		n.Errs["Cat"] = fmt.Errorf("%w: %s is a folder; fetch it with get", node.ErrInput, localtest.Job())
+		n.Errs["Cat"] = cause.Mark(fmt.Errorf("%w: %s is a folder; fetch it with get", node.ErrInput, localtest.Job()), cause.ErrFolderCID)
 		n.Members[1].State, n.State.Away = node.Dead, 1
 	case "no admin":
 		n.Errs["Invite"] = fmt.Errorf("%w; no live member of its region default may", node.ErrNotAdmin)

@@ -12,6 +12,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/input"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -65,7 +66,7 @@ those. Jobs that were already submitted keep the old value.`,
 			if err != nil {
 				return err
 			}
-			return c.SetSecret(cmd.Context(), args[0], value)
+			return route.SetSecret.Call(cmd.Context(), c, route.Secret{Name: args[0], Value: value})
 		}),
 	}
 	cmd.Flags().StringVar(&file, "file", "", "read the value from this file")
@@ -84,7 +85,7 @@ No command prints their values.`,
 		Example: "meshnode secret ls",
 		Args:    exactly(0, "no arguments"),
 		RunE: a.withNode(func(cmd *cobra.Command, _ []string, c *localapi.Client) error {
-			all, err := c.Secrets(cmd.Context())
+			all, err := route.Secrets.Call(cmd.Context(), c, route.None{})
 			switch {
 			case err != nil:
 				return err
@@ -117,7 +118,7 @@ Jobs that were already submitted keep their encrypted copy until they expire.`,
 		RunE: a.withNode(func(cmd *cobra.Command, args []string, c *localapi.Client) error {
 			var errs []error
 			for _, name := range args {
-				errs = append(errs, c.RemoveSecret(cmd.Context(), name))
+				errs = append(errs, route.RemoveSecret.Call(cmd.Context(), c, route.Secret{Name: name}))
 			}
 			return errors.Join(errs...)
 		}),

@@ -16,6 +16,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/quantity"
 	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
 )
 
@@ -39,7 +40,7 @@ It also reports rejected messages, and any content in the region that has too fe
 				st.Addrs = []string{}
 			}
 			full := fullStatus{Status: st}
-			if short, err := c.Short(cmd.Context()); err == nil { // older nodes lack this route
+			if short, err := route.Short.Call(cmd.Context(), c, route.None{}); err == nil { // older nodes lack this route
 				full.Short = &short
 			}
 			if asJSON {

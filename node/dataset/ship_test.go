@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
-	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/server/nodeapi"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/testnet"
@@ -95,7 +95,7 @@ var (
 // connect serves a node's socket and connects to it.
 func connect(t *testing.T, n *node.Node) *Mesh {
 	t.Helper()
-	server, err := localapi.New(n, n.KV(), n.Tree(), n.Status().Dir, nil)
+	server, err := nodeapi.Listen(n, n.Status().Dir, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

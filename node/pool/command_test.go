@@ -20,7 +20,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/frame"
 	"github.com/meshnode/meshnode/internal/pool/calls"
-	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/server/nodeapi"
 	"github.com/meshnode/meshnode/testnet"
 )
 
@@ -124,7 +124,7 @@ func serve(t *testing.T, mesh *testnet.Net, i int) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
 	n := mesh.Node(i)
-	server, err := localapi.New(n, n.KV(), n.Tree(), dir, nil)
+	server, err := nodeapi.Listen(n, dir, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,7 +17,7 @@ import (
 	"fmt"
 	"log/slog"
 
-	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/server/nodeapi"
 	"github.com/meshnode/meshnode/node"
 )
 
@@ -27,7 +27,7 @@ func Serve(ctx context.Context, n *node.Node) error { return ServeLogging(ctx, n
 
 // ServeLogging is like Serve, and logs the errors of individual requests.
 func ServeLogging(ctx context.Context, n *node.Node, log *slog.Logger) error {
-	server, err := localapi.New(n, n.KV(), n.Tree(), n.Status().Dir, log)
+	server, err := nodeapi.Listen(n, n.Status().Dir, log)
 	if err != nil {
 		return fmt.Errorf("serving the command line: %w", err)
 	}

@@ -9,7 +9,7 @@ import (
 	"os/exec"
 	"strconv"
 
-	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/server/nodeapi"
 	"github.com/meshnode/meshnode/node"
 )
 
@@ -60,7 +60,7 @@ func (p *Program) serve(home, token, slots string) error {
 	if err != nil {
 		return err
 	}
-	server, err := localapi.New(n, n.KV(), n.Tree(), home, nil) // listens before other nodes see this one
+	server, err := nodeapi.Listen(n, home, nil) // listens before other nodes see this one
 	if err != nil {
 		return err
 	}

@@ -10,17 +10,19 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
+	"io/fs"
 	"slices"
 	"strconv"
 	"strings"
 	"syscall"
 
+	"github.com/meshnode/meshnode/internal/cause"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/config"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/quantity"
 	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -86,9 +88,9 @@ func nodeHint(home config.Home, err error) string {
 		return "run this command as the user who runs the node; if that is you, check the permissions with ls -ld DIRECTORY and fix them with chmod u+rwx DIRECTORY"
 	case errors.As(err, &silent):
 		return Unresponsive(silent)
-	case errors.Is(err, localapi.ErrStopping), errors.Is(err, localapi.ErrGone):
+	case errors.Is(err, route.ErrStopping), errors.Is(err, localapi.ErrGone):
 		return "accepted jobs continue; use any other node, or restart this one with: " + home.Command() + " start"
-	case errors.Is(err, localapi.ErrOldNode):
+	case errors.Is(err, route.ErrOldNode):
 		return "restart the node, so that it runs this release; accepted jobs continue: " + home.Command() + " stop, and then " + home.Command() + " start"
 	case errors.Is(err, node.ErrUnknownJob):
 		return "list the jobs with: " + home.Command() + " job ls"
@@ -122,15 +124,13 @@ func nodeHint(home config.Home, err error) string {
 		return "free some space and try again; no data in the mesh was lost"
 	case errors.Is(err, node.ErrJobFailed):
 		return "see what happened with: meshnode job status JOB, and: meshnode job logs JOB"
-	case strings.Contains(err.Error(), "the disk is full"): // the local API carries no system errors
-		return "free some space and try again; no data in the mesh was lost"
-	case strings.Contains(err.Error(), "permission denied"): // likewise
+	case errors.Is(err, fs.ErrPermission):
 		return "the node also reads and writes these files, so its user needs permission too"
-	case strings.Contains(err.Error(), "compiling "):
+	case errors.Is(err, cause.ErrCompile):
 		return "fix the program; it must compile as a single file with: GOOS=wasip1 GOARCH=wasm go build FILE"
-	case strings.Contains(err.Error(), "wasm"):
+	case errors.Is(err, cause.ErrBadModule):
 		return "programs must be WASI preview 1 modules; for Go, build with: GOOS=wasip1 GOARCH=wasm go build"
-	case strings.Contains(err.Error(), "this node has no secret "):
+	case errors.Is(err, cause.ErrNoSecret):
 		return "each node has its own secrets; store one here with: meshnode secret set NAME"
 	case errors.Is(err, node.ErrInput):
 		return "check the command's arguments; see its --help"
@@ -189,22 +189,19 @@ func Drain(home config.Home, shown, err error) error {
 	if !errors.Is(err, node.ErrNotDrained) {
 		return err
 	}
-	if strings.Contains(err.Error(), node.ErrNowhere.Error()) {
+	if errors.Is(err, node.ErrNowhere) {
 		return clierr.WithHint(shown, "start another node first; or stop this one anyway, which makes its data unavailable until it restarts: "+home.Command()+" drain --force")
 	}
-	if strings.Contains(err.Error(), "another command") || strings.Contains(err.Error(), "back into work") {
+	if errors.Is(err, cause.ErrDrainInterrupted) {
 		return clierr.WithHint(shown, "see its state with: "+home.Command()+" status")
 	}
 	return clierr.WithHint(shown, "free space on the node that lacks it, or add a node, then drain again; or return it to service with: "+home.Command()+" drain --cancel; or leave anyway with: "+home.Command()+" drain --force")
 }
 
-// lacksSubmitRole matches a node's refusal to write. The local API has no error code for it.
-var lacksSubmitRole = regexp.MustCompile(`lacks the (role submit|submit role)`)
-
 // MissingRole returns advice if the node refused a write because it lacks the submit role, and ""
 // for any other error.
 func MissingRole(err error) string {
-	if !errors.Is(err, node.ErrInput) || !lacksSubmitRole.MatchString(err.Error()) {
+	if !errors.Is(err, cause.ErrNoSubmitRole) {
 		return ""
 	}
 	return "run this command on a node with the submit role, or join as a new node with a token that grants it (meshnode invite --roles submit,work,store)"

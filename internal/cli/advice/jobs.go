@@ -10,6 +10,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -88,7 +89,7 @@ func CommandsError(st node.JobStatus) error {
 // IsDisconnected reports whether err means that the connection to the node is lost.
 func IsDisconnected(err error) bool {
 	var none *localapi.NotRunningError
-	return errors.As(err, &none) || errors.Is(err, localapi.ErrGone) || errors.Is(err, localapi.ErrStopping)
+	return errors.As(err, &none) || errors.Is(err, localapi.ErrGone) || errors.Is(err, route.ErrStopping)
 }
 
 // Disconnected adds a hint to the error for a lost submitting node. Other nodes continue the job and

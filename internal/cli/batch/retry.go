@@ -17,6 +17,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/cli/submit"
 	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -39,7 +40,7 @@ func Retry(ctx context.Context, c *localapi.Client, job protocol.CID, o RetryOpt
 	if err != nil {
 		return err
 	}
-	retried, err := c.Batch().Retry(ctx, job, spec)
+	retried, err := route.Retry.Call(ctx, c, route.RetryRequest{Job: job, RetrySpec: spec})
 	if errors.Is(err, api.ErrNotFinished) {
 		return clierr.WithHint(err, fmt.Sprintf("wait for it with: meshnode job wait %[1]s, or end it with: meshnode job cancel %[1]s", job))
 	} else if err != nil {

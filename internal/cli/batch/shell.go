@@ -21,6 +21,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -43,7 +44,7 @@ func Shell(ctx context.Context, c *localapi.Client, job protocol.CID, o ShellOpt
 	if err := checkCommands(ctx, c, job, "see what its tasks printed with: meshnode job logs --failed "+job.String()); err != nil {
 		return err
 	}
-	t, err := c.Batch().Task(ctx, job, o.Task)
+	t, err := route.CommandTask.Call(ctx, c, route.Task{Job: job, Name: o.Task})
 	if err != nil {
 		return err
 	}
@@ -91,7 +92,7 @@ func rebuild(ctx context.Context, c *localapi.Client, job protocol.CID, t api.Co
 		run.Program.Files = append(run.Program.Files, subprocess.File{Name: f.Name, Path: local, Exec: f.Exec})
 	}
 	r, w := io.Pipe()
-	go func() { _ = w.CloseWithError(c.Batch().TaskInput(ctx, job, t.Task, w)) }() // always returns nil
+	go func() { _ = w.CloseWithError(route.TaskInput.Call(ctx, c, route.Task{Job: job, Name: t.Task}, w)) }() // always returns nil
 	defer r.Close()
 	in := bufio.NewReader(r)
 	e, err := shellcmd.Read(in)

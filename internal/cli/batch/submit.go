@@ -13,6 +13,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/advice"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/config"
+	"github.com/meshnode/meshnode/internal/cli/input"
 	"github.com/meshnode/meshnode/internal/cli/progress"
 	"github.com/meshnode/meshnode/internal/cli/pythonenv"
 	"github.com/meshnode/meshnode/internal/cli/render"
@@ -58,7 +59,7 @@ func Submit(ctx context.Context, home config.Home, c *localapi.Client, s Submiss
 // send packs the job's files and submits it.
 func send(ctx context.Context, home config.Home, c *localapi.Client, s Submission, stderr *os.File) (protocol.CID, *script.Job, error) {
 	packing := progress.New(stderr, "storing files")
-	set, err := c.NewFileSet(ctx, packing.Bytes)
+	set, err := input.NewFileSet(ctx, c, packing.Bytes)
 	if err != nil {
 		packing.Close()
 		return "", nil, err

@@ -21,6 +21,7 @@ import (
 	"github.com/meshnode/meshnode/internal/frontend/script"
 	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -58,7 +59,7 @@ func wait(ctx context.Context, c *localapi.Client, id protocol.CID, job *script.
 	following, stop := context.WithCancel(ctx)
 	var helpers sync.WaitGroup
 	// The reports have all the output, and any lasting failure affects them too.
-	helpers.Go(func() { _ = c.Batch().FollowOutput(following, id, w.printLive) })
+	helpers.Go(func() { _, _ = route.Output.Call(following, c, id, w.printLive) })
 	helpers.Go(func() { w.noteWaiting(following, id) })
 	st, err := c.Follow(ctx, id, script.Stage, func(d api.TaskDone) error { return w.finish(ctx, d) })
 	stop()

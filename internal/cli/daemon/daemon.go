@@ -28,7 +28,7 @@ import (
 	"github.com/meshnode/meshnode/internal/doctor/checkup"
 	"github.com/meshnode/meshnode/internal/doctor/machine"
 	"github.com/meshnode/meshnode/internal/exec/gpu"
-	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/server/nodeapi"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -206,7 +206,7 @@ func serve(ctx context.Context, n *node.Node, o *Options, gate *gatewayPort, rep
 	case <-n.Ready():
 		late.Stop()
 	}
-	server, err := localapi.New(n, n.KV(), n.Tree(), cfg.Dir, cfg.Logger)
+	server, err := nodeapi.Listen(n, cfg.Dir, cfg.Logger)
 	if err != nil {
 		cancel()
 		return errors.Join(err, <-ran)

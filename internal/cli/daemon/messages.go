@@ -144,7 +144,7 @@ func startHint(home config.Home, o *Options, err error) error {
 		return clierr.WithHint(err, "pass the private network's swarm.key file, as in: --ipfs-swarm-key ~/.ipfs/swarm.key")
 	case errors.Is(err, node.ErrIPFSListen):
 		return clierr.WithHint(err, "choose another address with --ipfs-listen, or any free port of this machine with --ipfs-listen /ip4/127.0.0.1/tcp/0")
-	case errors.Is(err, syscall.EADDRINUSE), strings.Contains(err.Error(), "address already in use"):
+	case errors.Is(err, syscall.EADDRINUSE):
 		return clierr.WithHint(err, "choose another port, or any free one with --listen "+anyPort(o.Config.Listen))
 	case errors.Is(err, syscall.ENOTDIR):
 		return clierr.WithHint(err, "move the file that is in the way of the directory, or choose another directory with --dir")

@@ -15,6 +15,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/config"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
 )
 
@@ -28,7 +29,7 @@ func CheckStore(ctx context.Context, home config.Home, rate int64, progress node
 	c, err := localapi.Dial(dir)
 	if err == nil {
 		defer c.Close()
-		return c.Check(ctx, rate, progress)
+		return route.Check.Call(ctx, c, route.Rate{Rate: rate}, progress)
 	}
 	if none := new(localapi.NotRunningError); !errors.As(err, &none) {
 		return node.Checked{}, err

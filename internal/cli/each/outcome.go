@@ -22,6 +22,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/plan"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -169,7 +170,7 @@ func (r *runner) checkHalt(ctx context.Context, job protocol.CID) error {
 	if !job.Defined() { // the commands of --onall belong to no job
 		return nil
 	}
-	if err := r.client.Stop(ctx, job); err != nil && !errors.Is(err, api.ErrEnded) {
+	if err := route.Stop.Call(ctx, r.client, job); err != nil && !errors.Is(err, api.ErrEnded) {
 		return fmt.Errorf("halting: %w", err)
 	}
 	return nil

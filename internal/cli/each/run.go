@@ -21,6 +21,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/advice"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/config"
+	"github.com/meshnode/meshnode/internal/cli/input"
 	"github.com/meshnode/meshnode/internal/cli/progress"
 	"github.com/meshnode/meshnode/internal/cli/pythonenv"
 	"github.com/meshnode/meshnode/internal/cli/render"
@@ -69,7 +70,7 @@ func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.
 	if o.OnEveryNode() { // this process sends the files, without a job
 		set, err = fileset.NewSpool()
 	} else {
-		set, err = c.NewFileSet(ctx, nil)
+		set, err = input.NewFileSet(ctx, c, nil)
 	}
 	if err != nil {
 		return err

@@ -15,6 +15,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
 	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 )
 
 // reportReader reads the reports of a job of each: the commands' output, in the order of their
@@ -102,7 +103,11 @@ func (r *reportReader) all(ctx context.Context, c *localapi.Client, st api.JobSt
 
 // listed reads the reports that the job has now, including those that a retry has kept.
 func (r *reportReader) listed(ctx context.Context, c *localapi.Client, st api.JobStatus) error {
-	all, err := c.Batch().Commands(ctx, st.Job)
+	var all []api.CommandStatus
+	_, err := route.Commands.Call(ctx, c, st.Job, func(command api.CommandStatus) error {
+		all = append(all, command)
+		return nil
+	})
 	r.commands = len(all)
 	for i := 0; err == nil && i < len(all); i++ {
 		if report := all[i].Report; report.Defined() {

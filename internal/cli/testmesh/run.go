@@ -13,7 +13,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/cli/config"
 	"github.com/meshnode/meshnode/internal/cli/render"
-	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/server/nodeapi"
 	"github.com/meshnode/meshnode/testnet"
 )
 
@@ -44,7 +44,7 @@ func Run(ctx context.Context, home config.Home, o *Options, out io.Writer) (err 
 	}
 	defer func() { err = errors.Join(err, net.Close()) }()
 	n := net.Node(0)
-	server, err := localapi.New(n, n.KV(), n.Tree(), dir, slog.New(slog.DiscardHandler))
+	server, err := nodeapi.Listen(n, dir, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return err
 	}

@@ -180,7 +180,8 @@ func listen(h host.Host, cfg Config, dir datadir.Dir) error {
 func listenError(text string, err error) error {
 	// The swarm joins errors as text, so errors.Is cannot see through them.
 	if errors.Is(err, syscall.EADDRINUSE) || strings.Contains(err.Error(), syscall.EADDRINUSE.Error()) {
-		return fmt.Errorf("listening on %s: address already in use: another program, or another meshnode, has this port; choose another with --listen, or let the system choose with /tcp/0", text)
+		return fmt.Errorf("listening on %s: %w: another program, or another meshnode, has this port; "+
+			"choose another with --listen, or let the system choose with /tcp/0", text, syscall.EADDRINUSE)
 	}
 	return fmt.Errorf("listening on %s: %w; choose another address with --listen", text, err)
 }

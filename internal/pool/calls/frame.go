@@ -11,14 +11,6 @@ import (
 
 // Calls travel in frames, both between nodes and between a node and its client.
 
-// The local API's names for the contents of package frame.
-type (
-	Kind   = frame.Kind
-	Outbox = frame.Outbox
-)
-
-var NewOutbox, AppendFrame = frame.NewOutbox, frame.Append
-
 // The frames between the caller's node and a worker's node.
 const (
 	kindEngage    frame.Kind = 'O' // protocol.Engage; the first frame

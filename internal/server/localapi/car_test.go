@@ -4,16 +4,15 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"testing/iotest"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -32,24 +31,24 @@ func TestCARs(t *testing.T) {
 	n, to := pair(t)
 	c := addFile(t, from, "some text")
 	var file bytes.Buffer
-	ok(t, from.ExportCAR(t.Context(), c, &file))
+	ok(t, route.ExportCAR.Call(t.Context(), from, c, &file))
 	size := int64(file.Len())
 	for _, said := range []int64{size, 0} {
 		var done, total int64
-		got, err := to.ImportCAR(t.Context(), bytes.NewReader(file.Bytes()), said, func(d, all int64) { done, total = d, all })
+		got, err := importCAR(t.Context(), to, bytes.NewReader(file.Bytes()), said, func(d, all int64) { done, total = d, all })
 		ok(t, err)
-		equal(t, "imported", got, node.ImportedCAR{Roots: []protocol.CID{c}, Blocks: 1, Bytes: size, Copies: 1})
+		equal(t, "imported", got, api.ImportedCAR{Roots: []protocol.CID{c}, Blocks: 1, Bytes: size, Copies: 1})
 		equal(t, "progress", [2]int64{done, total}, [2]int64{size, said})
 	}
 	var out bytes.Buffer
 	ok(t, to.Cat(t.Context(), c, &out))
 	equal(t, "imported content", out.String(), "some text")
 
-	if err := to.ExportCAR(t.Context(), absent(), &out); !errors.Is(err, node.ErrNotFound) {
+	if err := route.ExportCAR.Call(t.Context(), to, absent(), &out); !errors.Is(err, api.ErrNotFound) {
 		t.Errorf("got %v", err)
 	}
-	n.Fail("ExportCAR", node.ErrNotFound)
-	if err := to.ExportCAR(t.Context(), c, &out); !errors.Is(err, node.ErrNotFound) {
+	n.Fail("ExportCAR", api.ErrNotFound)
+	if err := route.ExportCAR.Call(t.Context(), to, c, &out); !errors.Is(err, api.ErrNotFound) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -67,13 +66,13 @@ func (endless) Read(b []byte) (int, error) {
 func TestBadCARs(t *testing.T) {
 	_, c := pair(t)
 	for name, r := range map[string]io.Reader{"text": strings.NewReader("hello"), "nothing": strings.NewReader(""), "no end": endless{}} {
-		_, err := c.ImportCAR(t.Context(), r, 0, nil)
-		if !errors.Is(err, node.ErrInput) || !strings.Contains(err.Error(), "not a CAR file") {
+		_, err := importCAR(t.Context(), c, r, 0, nil)
+		if !errors.Is(err, api.ErrInput) || !strings.Contains(err.Error(), "not a CAR file") {
 			t.Errorf("%s: got %v", name, err)
 		}
 	}
 	broken := errors.New("the pipe is broken")
-	if _, err := c.ImportCAR(t.Context(), io.MultiReader(strings.NewReader("\x3a"), iotest.ErrReader(broken)), 0, nil); !errors.Is(err, broken) {
+	if _, err := importCAR(t.Context(), c, io.MultiReader(strings.NewReader("\x3a"), iotest.ErrReader(broken)), 0, nil); !errors.Is(err, broken) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -83,35 +82,11 @@ func TestImportCARCanceled(t *testing.T) {
 	n.Hangs["ImportCAR"] = true
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() { <-n.Entered; cancel() }()
-	if _, err := c.ImportCAR(ctx, strings.NewReader("x"), 1, nil); !errors.Is(err, context.Canceled) {
+	if _, err := importCAR(ctx, c, strings.NewReader("x"), 1, nil); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v", err)
 	}
 }
 
-// TestGateway checks that the socket also serves the IPFS gateway.
-func TestGateway(t *testing.T) {
-	_, c := pair(t)
-	id := addFile(t, c, "some text")
-	for _, want := range []struct {
-		method, path, text string
-		status             int
-	}{
-		{"GET", "/ipfs/" + id.String(), "some text", 200},
-		{"GET", "/ipfs/" + id.String() + "?format=raw", "some text", 200},
-		{"GET", "/ipfs/" + absent().String(), "no live node has it", 404},
-		{"GET", "/ipfs/nonsense", "not a content identifier", 400},
-		{"POST", "/ipfs/" + id.String(), "read only", 405},
-	} {
-		req, err := http.NewRequestWithContext(t.Context(), want.method, "http://meshnode"+want.path, nil)
-		ok(t, err)
-		resp, err := c.http.Do(req)
-		ok(t, err)
-		b, err := io.ReadAll(resp.Body)
-		ok(t, err)
-		ok(t, resp.Body.Close())
-		equal(t, fmt.Sprint(want.method, " ", want.path), resp.StatusCode, want.status)
-		if !strings.Contains(string(b), want.text) {
-			t.Errorf("%s: %q", want.path, b)
-		}
-	}
+func importCAR(ctx context.Context, c *Client, r io.Reader, size int64, report api.Progress) (api.ImportedCAR, error) {
+	return route.ImportCAR.Call(ctx, c, route.Content{Upload: route.Upload{Body: r, Size: size}}, report)
 }

@@ -1,9 +1,8 @@
 package localapi
 
 import (
-	"bytes"
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -12,15 +11,22 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
 
-	"github.com/meshnode/meshnode/node"
-	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 )
 
-// Client calls the node that serves a directory.
+const (
+	// quickTimeout limits calls that the node answers from memory.
+	quickTimeout = 15 * time.Second
+	// gonePollInterval is how often WaitGone checks the socket.
+	gonePollInterval = 20 * time.Millisecond
+)
+
+// Client calls the node that serves a directory. It implements route.Conn.
 type Client struct {
 	dir           string
 	http          *http.Client
@@ -53,7 +59,7 @@ func Dial(dir string) (*Client, error) {
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return connect(ctx, dir) },
 		// net/http requires a trailer to fit in this buffer. JSON escaping can grow the error text
 		// sixfold, and base64 by another third.
-		ReadBufferSize:     16 * maxErrorText,
+		ReadBufferSize:     16 * route.MaxErrorText,
 		DisableCompression: true,
 	}
 	return newClient(dir, transport), nil
@@ -69,181 +75,45 @@ func (c *Client) Close() error {
 	return nil
 }
 
-// Status returns the node's status.
-func (c *Client) Status(ctx context.Context) (node.Status, error) {
-	var st node.Status
-	err := c.quickCall(ctx, http.MethodGet, "/v1/status", nil, &st)
-	return st, err
-}
-
-// AllPeers returns the members of all regions, and the names of the regions that did not respond.
-// For a node of the first release, which has no regions, it returns Peers.
-func (c *Client) AllPeers(ctx context.Context) (peers []node.Peer, silent []string, err error) {
-	ctx, cancel := c.quick(ctx)
-	defer cancel()
-	var all peersReply
-	err = c.call(ctx, http.MethodGet, "/v1/regions/peers", nil, &all)
-	if errors.Is(err, ErrOldNode) {
-		all.Peers, err = c.Peers(ctx)
+// Do sends a request. It returns route.ErrOldNode if the node would ignore one of its fields.
+func (c *Client) Do(ctx context.Context, r *route.Request) (*http.Response, error) {
+	if err := c.checkFields(ctx, r); err != nil {
+		return nil, err
 	}
-	return all.Peers, all.Silent, err
-}
-
-// Peers returns the known members of the node's region.
-func (c *Client) Peers(ctx context.Context) ([]node.Peer, error) {
-	var peers []node.Peer
-	err := c.quickCall(ctx, http.MethodGet, "/v1/peers", nil, &peers)
-	return peers, err
-}
-
-// Meet makes the node dial the member at addr.
-func (c *Client) Meet(ctx context.Context, addr string) error {
-	return c.call(ctx, http.MethodPost, "/v1/peers", meetRequest{Addr: addr}, &struct{}{})
-}
-
-// Checkup runs the node's health checks.
-func (c *Client) Checkup(ctx context.Context) ([]node.Finding, error) {
-	var found []node.Finding
-	err := c.quickCall(ctx, http.MethodGet, "/v1/checkup", nil, &found)
-	return found, err
-}
-
-// Short returns a summary of the under-replicated content.
-func (c *Client) Short(ctx context.Context) (node.Short, error) {
-	var short node.Short
-	err := c.quickCall(ctx, http.MethodGet, "/v1/short", nil, &short)
-	return short, err
-}
-
-// Add imports the file or folder at path, which the node reads.
-func (c *Client) Add(ctx context.Context, path string, report node.Progress) (node.Added, error) {
-	return c.AddFor(ctx, path, 0, report)
-}
-
-// AddFor is like Add, but the content expires after keep. Zero means never.
-func (c *Client) AddFor(ctx context.Context, path string, keep time.Duration, report node.Progress) (node.Added, error) {
-	path, err := filepath.Abs(path)
-	if err != nil {
-		return node.Added{}, fmt.Errorf("finding %s: %w", path, err)
+	watch := c.watch
+	if r.Quick {
+		watch = c.quick
 	}
-	var added node.Added
-	err = c.stream(ctx, http.MethodPost, "/v1/add", addRequest{path, keep}, decodeProgress(report), &added)
-	return added, err
-}
-
-// Cat writes the file that id names to w.
-func (c *Client) Cat(ctx context.Context, id protocol.CID, w io.Writer) error {
-	_, err := c.raw(ctx, "/v1/files/"+id.String(), w)
-	return err
-}
-
-// Size returns the size of the file, or the total size of the folder, that id names.
-func (c *Client) Size(ctx context.Context, id protocol.CID) (int64, error) {
-	var reply sizeReply
-	err := c.call(ctx, http.MethodGet, "/v1/files/"+id.String()+"/size", nil, &reply)
-	return reply.Bytes, err
-}
-
-// Get makes the node write the file or folder that id names to path.
-func (c *Client) Get(ctx context.Context, id protocol.CID, path string, report node.Progress) error {
-	path, err := filepath.Abs(path)
-	if err != nil {
-		return fmt.Errorf("finding %s: %w", path, err)
-	}
-	return c.stream(ctx, http.MethodPost, "/v1/files/"+id.String()+"/get", pathRequest{path}, decodeProgress(report), nil)
-}
-
-// decodeProgress returns a function that decodes progress events and passes them to report.
-func decodeProgress(report node.Progress) func(json.RawMessage) error {
-	return func(b json.RawMessage) error {
-		var p progress
-		if err := json.Unmarshal(b, &p); err != nil {
-			return err
-		}
-		if report != nil {
-			report(p.Done, p.Total)
-		}
-		return nil
-	}
-}
-
-// do sends a request. The body is encoded as JSON unless it is an *upload. Any status other than
-// 200 is returned as an error.
-func (c *Client) do(ctx context.Context, method, path string, body any) (*http.Response, error) {
-	var content io.Reader
-	up, raw := body.(*upload)
-	switch {
-	case raw:
-		content = up
-	case body != nil:
-		if q, named := body.(nameRequest); named {
-			if err := checkUTF8(q.Path, q.To); err != nil {
-				return nil, err
-			}
-		}
-		b, err := json.Marshal(body)
-		if err != nil {
-			return nil, fmt.Errorf("encoding a request: %w", err)
-		}
-		if err := c.checkFields(ctx, path, b); err != nil {
-			return nil, err
-		}
-		content = bytes.NewReader(b)
-	}
-	ctx, end := c.watch(ctx)
-	req, err := http.NewRequestWithContext(ctx, method, "http://meshnode"+path, content)
+	ctx, end := watch(ctx)
+	req, err := http.NewRequestWithContext(ctx, r.Method, "http://meshnode"+r.URL, r.Body)
 	if err != nil {
 		end()
 		return nil, fmt.Errorf("making a request: %w", err)
 	}
-	req.Header.Set(headerStrict, "true")
-	if raw {
-		req.ContentLength = up.size
+	req.ContentLength = cmp.Or(r.Size, req.ContentLength)
+	req.Header.Set(route.HeaderStrict, "true")
+	if r.Upgrade != "" {
+		req.Header.Set("Connection", "Upgrade")
+		req.Header.Set("Upgrade", r.Upgrade)
 	}
 	resp, err := c.http.Do(req)
 	if err != nil {
 		defer end()
-		return nil, c.connError(ctx, err)
+		return nil, c.Lost(ctx, err)
 	}
-	resp.Body = &watchedBody{resp.Body, func() error { return context.Cause(ctx) }, end}
-	if resp.StatusCode == http.StatusOK {
-		return resp, nil
+	body := &watchedBody{resp.Body, func() error { return context.Cause(ctx) }, end}
+	if conn, upgraded := resp.Body.(io.ReadWriteCloser); upgraded {
+		context.AfterFunc(ctx, func() { _ = conn.Close() }) // net/http no longer watches it
+		resp.Body = watchedConn{body, conn}
+	} else {
+		resp.Body = body
 	}
-	defer resp.Body.Close()
-	var failed errorBody
-	if err := json.NewDecoder(io.LimitReader(resp.Body, maxReply)).Decode(&failed); err != nil {
-		return nil, fmt.Errorf("%w: it answered %s to %s %s", ErrOldNode, resp.Status, method, path)
-	}
-	return nil, failed.decode()
+	return resp, nil
 }
 
-// call is like do, for a response that is one JSON value.
-func (c *Client) call(ctx context.Context, method, path string, body, reply any) error {
-	resp, err := c.do(ctx, method, path, body)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	b, err := io.ReadAll(io.LimitReader(resp.Body, maxReply))
-	if err != nil {
-		return c.connError(ctx, err)
-	}
-	if err := json.Unmarshal(b, reply); err != nil {
-		return fmt.Errorf("decoding the node's reply to %s %s: %w", method, path, err)
-	}
-	return nil
-}
-
-// quickCall is like call, for requests that the node answers within seconds.
-func (c *Client) quickCall(ctx context.Context, method, path string, body, reply any) error {
-	ctx, cancel := c.quick(ctx)
-	defer cancel()
-	return c.call(ctx, method, path, body, reply)
-}
-
-// connError classifies a connection error: the caller canceled, the node is unresponsive, or the
+// Lost classifies a connection error: the caller canceled, the node is unresponsive, or the
 // node exited.
-func (c *Client) connError(ctx context.Context, err error) error {
+func (c *Client) Lost(ctx context.Context, err error) error {
 	cause := context.Cause(ctx)
 	if errors.Is(cause, errSilent) || errors.Is(err, errSilent) {
 		return c.silent()
@@ -259,4 +129,55 @@ func (c *Client) connError(ctx context.Context, err error) error {
 		return &NotRunningError{c.dir}
 	}
 	return fmt.Errorf("%w: %s: %w", ErrGone, c.dir, err)
+}
+
+// checkFields asks the node about its release only if the first release would ignore a field of r. It
+// asks every time, because the node may have been restarted.
+func (c *Client) checkFields(ctx context.Context, r *route.Request) error {
+	if r.IgnoredField(true) == "" {
+		return nil
+	}
+	resp, err := c.head(ctx, route.Resume.Route) // only the first release lacks this route
+	if err != nil || resp.Header.Get(route.HeaderStrict) != "" {
+		return err
+	}
+	if name := r.IgnoredField(resp.StatusCode == http.StatusNotFound); name != "" {
+		return fmt.Errorf("%w, and would ignore the field %q", route.ErrOldNode, name)
+	}
+	return nil
+}
+
+// Has reports whether the node has a route for POST whose path has no wildcard.
+func (c *Client) Has(ctx context.Context, r route.Route) (bool, error) {
+	resp, err := c.head(ctx, r)
+	return err == nil && resp.StatusCode != http.StatusNotFound, err
+}
+
+// head requests a route's path with the wrong method, which keeps the request from having an effect.
+func (c *Client) head(ctx context.Context, r route.Route) (*http.Response, error) {
+	_, path, _ := strings.Cut(r.Pattern, " ")
+	resp, err := c.Do(ctx, &route.Request{Method: http.MethodHead, URL: path, Quick: true})
+	if err == nil {
+		_ = resp.Body.Close()
+	}
+	return resp, err
+}
+
+// WaitGone waits until the node closes its socket, which it does when it exits. It returns false if
+// ctx is done first.
+func (c *Client) WaitGone(ctx context.Context) bool {
+	tick := time.NewTicker(gonePollInterval)
+	defer tick.Stop()
+	for {
+		conn, err := connect(ctx, c.dir)
+		if err != nil {
+			return ctx.Err() == nil
+		}
+		_ = conn.Close()
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return false
+		}
+	}
 }

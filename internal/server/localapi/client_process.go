@@ -8,19 +8,18 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/pool/calls"
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/frame"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 )
 
 // Process is a call session with a single worker. It is not safe for concurrent use.
 type Process struct {
 	in      *bufio.Reader
-	conn    io.Writer
+	conn    io.WriteCloser
 	lost    func(error) error // explains a failure of the connection
-	close   func()
 	calls   uint64
 	lastLog string // the latest line of the worker's standard error
 }
@@ -36,45 +35,22 @@ func (e *WorkerError) Error() string { return e.Text }
 
 // OpenProcess opens a session whose worker starts at once. The session lasts until ctx is done or
 // Close is called.
-func (c *Client) OpenProcess(ctx context.Context, spec node.CallSpec) (*Process, error) {
+func (c *Client) OpenProcess(ctx context.Context, spec api.CallSpec) (*Process, error) {
 	spec.Process, spec.Once = true, true
 	body, _ := json.Marshal(spec) // cannot fail for strings and numbers
-	if err := c.checkFields(ctx, "/v1/calls", body); err != nil {
+	conn, err := route.Calls.Call(ctx, c, route.None{}, body)
+	if err != nil {
 		return nil, err
 	}
-	ctx, end := c.watch(ctx)
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://meshnode/v1/calls", nil)
-	if err != nil {
-		end()
-		return nil, fmt.Errorf("making a request: %w", err)
-	}
-	req.Header.Set("Connection", "Upgrade")
-	req.Header.Set("Upgrade", callsUpgrade)
-	req.Header.Set(headerStrict, "true")
-	resp, err := c.http.Do(req)
-	if err != nil {
-		defer end()
-		return nil, c.connError(ctx, err)
-	}
-	stop := context.AfterFunc(ctx, func() { _ = resp.Body.Close() })
-	p := &Process{
-		in:    bufio.NewReader(resp.Body),
-		lost:  func(err error) error { return c.connError(ctx, err) },
-		close: func() { stop(); _ = resp.Body.Close(); end() },
-	}
-	var upgraded bool
-	if p.conn, upgraded = resp.Body.(io.Writer); !upgraded {
-		p.Close()
-		return nil, fmt.Errorf("%w: it answered %s to a call session", ErrOldNode, resp.Status)
-	}
-	p.send(frameOpen, body)
+	p := &Process{in: bufio.NewReader(conn), conn: conn, lost: func(err error) error { return c.Lost(ctx, err) }}
+	p.send(route.FrameOpen, body)
 	return p, nil
 }
 
 // send ignores errors. A node that refuses a session closes the connection, and the next read
 // returns its reason.
-func (p *Process) send(kind calls.Kind, parts ...[]byte) {
-	_, _ = p.conn.Write(calls.AppendFrame(nil, kind, parts...))
+func (p *Process) send(kind frame.Kind, parts ...[]byte) {
+	_, _ = p.conn.Write(frame.Append(nil, kind, parts...))
 }
 
 // Call sends a call and returns its reply. The worker's messages until then are written to w. If
@@ -84,7 +60,7 @@ func (p *Process) Call(call []byte, w io.Writer) ([]byte, error) {
 	sent := make(chan struct{})
 	go func() { // the node may not read until its messages have been read
 		defer close(sent)
-		p.send(frameCall, encodeID(p.calls), call)
+		p.send(route.FrameCall, route.EncodeID(p.calls), call)
 	}()
 	reply, err := p.awaitReply(w)
 	if err != nil {
@@ -96,36 +72,36 @@ func (p *Process) Call(call []byte, w io.Writer) ([]byte, error) {
 
 func (p *Process) awaitReply(w io.Writer) ([]byte, error) {
 	for {
-		kind, body, err := calls.ReadFrame(p.in)
+		kind, body, err := route.ReadFrame(p.in)
 		if err != nil {
 			return nil, p.lost(err)
 		}
-		rest := body[min(idSize, len(body)):]
+		rest := body[min(route.IDSize, len(body)):]
 		switch kind {
-		case frameReply:
+		case route.FrameReply:
 			return rest, nil
-		case frameMessage:
+		case route.FrameMessage:
 			if _, err := w.Write(rest); err != nil {
 				return nil, err
 			}
-		case frameLog:
-			var log logFrame
+		case route.FrameLog:
+			var log route.LogFrame
 			if json.Unmarshal(body, &log) == nil {
 				p.lastLog = strings.TrimSpace(log.Text)
 			}
-		case frameLeft, frameGaveUp:
-			var loss lossFrame
+		case route.FrameLeft, route.FrameGaveUp:
+			var loss route.LossFrame
 			if err := json.Unmarshal(rest, &loss); err != nil {
 				return nil, fmt.Errorf("decoding the exit of a worker: %w", err)
 			}
 			return nil, &WorkerError{loss.Message, loss.Status == nil}
-		case frameOver:
-			var failed errorBody
+		case route.FrameOver:
+			var failed route.ErrorBody
 			if err := json.Unmarshal(body, &failed); err != nil {
 				return nil, fmt.Errorf("decoding the end of a session: %w", err)
 			}
-			err := failed.decode()
-			if errors.Is(err, ErrStopping) || errors.Is(err, node.ErrInput) || errors.Is(err, ErrOldNode) {
+			err := failed.Decode()
+			if errors.Is(err, route.ErrStopping) || errors.Is(err, api.ErrInput) || errors.Is(err, route.ErrOldNode) {
 				return nil, err
 			}
 			return nil, &WorkerError{Text: cmp.Or(p.lastLog, err.Error())}
@@ -134,4 +110,4 @@ func (p *Process) awaitReply(w io.Writer) ([]byte, error) {
 }
 
 // Close ends the session and kills its worker. It may be called twice.
-func (p *Process) Close() { p.close() }
+func (p *Process) Close() { _ = p.conn.Close() }

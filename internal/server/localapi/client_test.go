@@ -3,7 +3,9 @@ package localapi
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
+	"net/http"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -14,8 +16,9 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"go.uber.org/goleak"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/server/localapi/localtest"
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -33,9 +36,9 @@ func fake(t *testing.T) *localtest.Node {
 }
 
 // serve serves n in dir until the test ends.
-func serve(t *testing.T, n Node, dir string) *Server {
+func serve(t *testing.T, n *localtest.Node, dir string) *Server {
 	t.Helper()
-	s, err := New(n, nil, nil, dir, nil)
+	s, err := Listen(dir, n.Handler(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -66,6 +69,22 @@ func pair(t *testing.T) (*localtest.Node, *Client) {
 	return n, dial(t, dir)
 }
 
+// post sends JSON as it is, and returns the error of the client or of the node.
+func post(t *testing.T, c *Client, path, body string) error {
+	t.Helper()
+	resp, err := c.Do(t.Context(), &route.Request{Method: http.MethodPost, URL: path, Body: strings.NewReader(body), JSON: []byte(body)})
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode == http.StatusOK {
+		return nil
+	}
+	var failed route.ErrorBody
+	ok(t, json.NewDecoder(resp.Body).Decode(&failed))
+	return failed.Decode()
+}
+
 func equal[T any](t *testing.T, what string, got, want T) {
 	t.Helper()
 	if !reflect.DeepEqual(got, want) {
@@ -82,22 +101,22 @@ func ok(t *testing.T, err error) {
 
 func TestObserve(t *testing.T) {
 	n, c := pair(t)
-	n.Members = append(n.Members, node.Peer{ID: n.State.ID, Name: "b", State: node.Suspect, Load: 1.5})
+	n.Members = append(n.Members, api.Peer{ID: n.State.ID, Name: "b", State: api.Suspect, Load: 1.5})
 	st, err := c.Status(t.Context())
 	ok(t, err)
 	equal(t, "status", st, n.State)
-	n.Found = []node.Finding{{Check: "port", Level: node.LevelBad, Text: "it is lost", Hint: "find it"}, {Check: "clock", Level: node.LevelOK, Text: "good"}}
+	n.Found = []api.Finding{{Check: "port", Level: api.LevelBad, Text: "it is lost", Hint: "find it"}, {Check: "clock", Level: api.LevelOK, Text: "good"}}
 	found, err := c.Checkup(t.Context())
 	ok(t, err)
 	equal(t, "findings", found, n.Found)
 	peers, err := c.Peers(t.Context())
 	ok(t, err)
 	equal(t, "peers", peers, n.Members)
-	o := node.InviteOptions{Roles: []string{"work"}, For: time.Hour}
+	o := api.InviteOptions{Roles: []string{"work"}, For: time.Hour}
 	token, err := c.Invite(t.Context(), o)
 	ok(t, err)
 	equal(t, "token", token, "token")
-	equal(t, "options", n.Invites(), []node.InviteOptions{o})
+	equal(t, "options", n.Invites(), []api.InviteOptions{o})
 }
 
 func TestFiles(t *testing.T) {
@@ -109,7 +128,7 @@ func TestFiles(t *testing.T) {
 	var done, total int64
 	added, err := c.Add(t.Context(), "in", func(d, all int64) { done, total = d, all })
 	ok(t, err)
-	equal(t, "added", added, node.Added{CID: protocol.NewCID(protocol.CodecRaw, []byte("some text")), Bytes: 9, Files: 1, Copies: 1})
+	equal(t, "added", added, api.Added{CID: protocol.NewCID(protocol.CodecRaw, []byte("some text")), Bytes: 9, Files: 1, Copies: 1})
 	equal(t, "progress", [2]int64{done, total}, [2]int64{9, 9})
 
 	var out bytes.Buffer
@@ -125,14 +144,14 @@ func TestFiles(t *testing.T) {
 func TestJobs(t *testing.T) {
 	n, c := pair(t)
 	now := time.Now().UTC().Round(0)
-	running := node.JobStatus{Job: localtest.Job(), State: protocol.StateRunning, Total: 2}
-	final := node.JobStatus{
+	running := api.JobStatus{Job: localtest.Job(), State: protocol.StateRunning, Total: 2}
+	final := api.JobStatus{
 		Job: localtest.Job(), Name: "n", State: protocol.StateFinal, Total: 2, Done: 2, Root: localtest.Job(), Started: &now,
 		Stewards: []peer.ID{n.State.ID}, Workers: map[peer.ID]int{n.State.ID: 2}, Submitter: n.State.ID,
 	}
-	n.Seen = []node.JobStatus{running, final}
-	var last node.JobStatus
-	st, err := c.Wait(t.Context(), localtest.Job(), func(st node.JobStatus) { last = st })
+	n.Seen = []api.JobStatus{running, final}
+	var last api.JobStatus
+	st, err := c.Wait(t.Context(), localtest.Job(), func(st api.JobStatus) { last = st })
 	ok(t, err)
 	equal(t, "wait", st, final)
 	equal(t, "last report", last, final)
@@ -141,10 +160,10 @@ func TestJobs(t *testing.T) {
 	equal(t, "status", st, final)
 	jobs, err := c.Jobs(t.Context())
 	ok(t, err)
-	equal(t, "jobs", jobs, []node.JobStatus{final})
+	equal(t, "jobs", jobs, []api.JobStatus{final})
 	ok(t, c.Cancel(t.Context(), localtest.Job()))
 
-	n.Seen = []node.JobStatus{running} // has no submitter
+	n.Seen = []api.JobStatus{running} // has no submitter
 	st, err = c.JobStatus(t.Context(), localtest.Job())
 	ok(t, err)
 	equal(t, "status", st, running)
@@ -182,18 +201,18 @@ func TestResult(t *testing.T) {
 
 func TestLogs(t *testing.T) {
 	n, c := pair(t)
-	n.Entries = []node.LogEntry{{Task: "0/0", Stage: "map", Worker: n.State.ID, Took: time.Second, Log: "x\n"}, {Task: "0/1", Failed: "exit 3"}}
-	var got []node.LogEntry
-	each := func(e node.LogEntry) error { got = append(got, e); return nil }
+	n.Entries = []api.LogEntry{{Task: "0/0", Stage: "map", Worker: n.State.ID, Took: time.Second, Log: "x\n"}, {Task: "0/1", Failed: "exit 3"}}
+	var got []api.LogEntry
+	each := func(e api.LogEntry) error { got = append(got, e); return nil }
 	ok(t, c.Logs(t.Context(), localtest.Job(), each))
 	equal(t, "entries", got, n.Entries)
 
 	enough := errors.New("enough")
-	if err := c.Logs(t.Context(), localtest.Job(), func(node.LogEntry) error { return enough }); !errors.Is(err, enough) {
+	if err := c.Logs(t.Context(), localtest.Job(), func(api.LogEntry) error { return enough }); !errors.Is(err, enough) {
 		t.Errorf("the callback's error: got %v", err)
 	}
-	n.Fail("Logs", node.ErrNotFound)
-	if err := c.Logs(t.Context(), localtest.Job(), each); !errors.Is(err, node.ErrNotFound) {
+	n.Fail("Logs", api.ErrNotFound)
+	if err := c.Logs(t.Context(), localtest.Job(), each); !errors.Is(err, api.ErrNotFound) {
 		t.Errorf("an error after entries: got %v", err)
 	}
 }
@@ -203,10 +222,10 @@ func TestSubmit(t *testing.T) {
 	t.Chdir(t.TempDir())
 	here, err := os.Getwd()
 	ok(t, err)
-	spec := node.JobSpec{
-		Name: "n", Map: node.ProgramSpec{Kind: protocol.Wasm, Path: "m.wasm"},
-		Reduce:  &node.ProgramSpec{Kind: protocol.Exec, Command: "cat"},
-		Combine: &node.ProgramSpec{Kind: protocol.Wasm, Path: "/c.wasm"},
+	spec := api.JobSpec{
+		Name: "n", Map: api.ProgramSpec{Kind: protocol.Wasm, Path: "m.wasm"},
+		Reduce:  &api.ProgramSpec{Kind: protocol.Exec, Command: "cat"},
+		Combine: &api.ProgramSpec{Kind: protocol.Wasm, Path: "/c.wasm"},
 		Inputs:  []string{"in", "/abs", localtest.Job().String()}, Files: []string{"f"},
 		Partitions: 3, Split: 4, Timeout: time.Second, Copies: 2, Mode: protocol.Strict,
 		Policy:  protocol.Policy{Strategy: protocol.ByLocality, Queue: protocol.ByPriority, Priority: -3, Retries: 7},
@@ -221,26 +240,26 @@ func TestSubmit(t *testing.T) {
 	want.Map.Path = filepath.Join(here, "m.wasm")
 	want.Inputs = []string{filepath.Join(here, "in"), "/abs", localtest.Job().String()}
 	want.Files = []string{filepath.Join(here, "f")}
-	equal(t, "spec", n.Specs(), []node.JobSpec{want})
+	equal(t, "spec", n.Specs(), []api.JobSpec{want})
 }
 
 func TestExplain(t *testing.T) {
 	n, c := pair(t)
 	at := time.Date(2026, 1, 2, 3, 4, 5, 6, time.UTC)
-	story := node.Explanation{
-		Job:    node.JobStatus{Job: localtest.Job(), Workers: map[peer.ID]int{n.State.ID: 1}, Stewards: []peer.ID{n.State.ID}},
+	story := api.Explanation{
+		Job:    api.JobStatus{Job: localtest.Job(), Workers: map[peer.ID]int{n.State.ID: 1}, Stewards: []peer.ID{n.State.ID}},
 		Task:   "1/2",
-		Stages: []node.StageShare{{Stage: 1, Name: "reduce", Kind: protocol.ReduceStage, Tasks: 3}},
-		Events: []node.StoryEvent{
+		Stages: []api.StageShare{{Stage: 1, Name: "reduce", Kind: protocol.ReduceStage, Tasks: 3}},
+		Events: []api.StoryEvent{
 			{At: at, Kind: protocol.EventOffered, Tasks: []string{"1/2"}, Peers: []peer.ID{n.State.ID}, By: n.State.ID},
 			{At: at, Kind: protocol.EventRefused, Peer: n.State.ID, Text: "no", Times: 2},
 		},
-		Runs: []node.RunShare{{Peer: n.State.ID, Took: time.Second}}, Workers: []node.WorkerShare{},
-		Now: node.NowState{State: "queued", Text: "on it"}, Told: []peer.ID{n.State.ID}, Silent: []peer.ID{},
+		Runs: []api.RunShare{{Peer: n.State.ID, Took: time.Second}}, Workers: []api.WorkerShare{},
+		Now: api.NowState{State: "queued", Text: "on it"}, Told: []peer.ID{n.State.ID}, Silent: []peer.ID{},
 	}
 	whole := story
 	whole.Task = ""
-	n.Stories = map[string]node.Explanation{"1/2": story, "": whole}
+	n.Stories = map[string]api.Explanation{"1/2": story, "": whole}
 	got, err := c.Explain(t.Context(), localtest.Job(), "1/2")
 	ok(t, err)
 	equal(t, "a task", got, story)
@@ -248,12 +267,12 @@ func TestExplain(t *testing.T) {
 	ok(t, err)
 	equal(t, "a job", got, whole)
 	for _, text := range []string{"1/3", "a b&c"} {
-		if _, err := c.Explain(t.Context(), localtest.Job(), text); !errors.Is(err, node.ErrUnknownTask) {
+		if _, err := c.Explain(t.Context(), localtest.Job(), text); !errors.Is(err, api.ErrUnknownTask) {
 			t.Errorf("the task %q: got %v", text, err)
 		}
 	}
 	other := protocol.NewCID(protocol.CodecDagCBOR, []byte("another"))
-	if _, err := c.Explain(t.Context(), other, ""); !errors.Is(err, node.ErrUnknownJob) {
+	if _, err := c.Explain(t.Context(), other, ""); !errors.Is(err, api.ErrUnknownJob) {
 		t.Errorf("another job: got %v", err)
 	}
 }
@@ -269,14 +288,15 @@ func TestInputThatLooksLikeACID(t *testing.T) {
 
 func TestRefusesRelativePaths(t *testing.T) {
 	_, c := pair(t)
-	for _, spec := range []node.JobSpec{
+	for _, spec := range []api.JobSpec{
 		{Inputs: []string{"in"}},
 		{Files: []string{"f"}},
-		{Map: node.ProgramSpec{Path: "m.wasm"}},
-		{Reduce: &node.ProgramSpec{Path: "r.wasm"}},
+		{Map: api.ProgramSpec{Path: "m.wasm"}},
+		{Reduce: &api.ProgramSpec{Path: "r.wasm"}},
 	} {
-		err := c.stream(t.Context(), "POST", "/v1/jobs", spec, decodeProgress(nil), nil)
-		if !errors.Is(err, node.ErrInput) || !strings.Contains(err.Error(), "not absolute") {
+		body, _ := json.Marshal(spec)
+		err := post(t, c, "/v1/jobs", string(body))
+		if !errors.Is(err, api.ErrInput) || !strings.Contains(err.Error(), "not absolute") {
 			t.Errorf("%+v: got %v", spec, err)
 		}
 	}

@@ -7,25 +7,26 @@ import (
 	"testing"
 	"time"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 )
 
 // TestDrain checks that options, progress and the final status cross the socket, even if the drain
 // fails.
 func TestDrain(t *testing.T) {
 	n, c := pair(t)
-	o := node.DrainOptions{Stay: true, Now: true, Force: true, Timeout: time.Minute}
-	var last node.DrainStatus
-	st, err := c.Drain(t.Context(), o, func(st node.DrainStatus) { last = st })
+	o := api.DrainOptions{Stay: true, Now: true, Force: true, Timeout: time.Minute}
+	var last api.DrainStatus
+	st, err := route.Drain.Call(t.Context(), c, o, func(st api.DrainStatus) { last = st })
 	ok(t, err)
-	equal(t, "the status", st, node.DrainStatus{Phase: node.DrainDone, Roots: 2, Held: 2, Bytes: 3 << 20, Moved: 3 << 20, Copies: 2})
-	equal(t, "the last report", last.Phase, node.DrainData)
-	equal(t, "the options", n.Drains(), []node.DrainOptions{o})
-	ok(t, c.Undrain(t.Context()))
+	equal(t, "the status", st, api.DrainStatus{Phase: api.DrainDone, Roots: 2, Held: 2, Bytes: 3 << 20, Moved: 3 << 20, Copies: 2})
+	equal(t, "the last report", last.Phase, api.DrainData)
+	equal(t, "the options", n.Drains(), []api.DrainOptions{o})
+	ok(t, route.Undrain.Call(t.Context(), c, route.None{}))
 
-	n.Fail("Drain", fmt.Errorf("%w: no room", node.ErrNotDrained))
-	st, err = c.Drain(t.Context(), o, nil)
-	if !errors.Is(err, node.ErrNotDrained) || st.Short != 1 {
+	n.Fail("Drain", fmt.Errorf("%w: no room", api.ErrNotDrained))
+	st, err = route.Drain.Call(t.Context(), c, o, nil)
+	if !errors.Is(err, api.ErrNotDrained) || st.Short != 1 {
 		t.Errorf("it failed with %v and %+v", err, st)
 	}
 }

@@ -10,8 +10,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cause"
 	"github.com/meshnode/meshnode/internal/server/localapi/localtest"
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -19,13 +21,13 @@ import (
 func methods(c *Client, dir string) map[string]func(context.Context) error {
 	job := localtest.Job()
 	return map[string]func(context.Context) error{
-		"Invite": func(ctx context.Context) error { _, err := c.Invite(ctx, node.InviteOptions{}); return err },
-		"Meet":   func(ctx context.Context) error { return c.Meet(ctx, "somewhere") },
+		"Invite": func(ctx context.Context) error { _, err := c.Invite(ctx, api.InviteOptions{}); return err },
+		"Meet":   func(ctx context.Context) error { return route.Meet.Call(ctx, c, route.Address{Addr: "somewhere"}) },
 		"Add":    func(ctx context.Context) error { _, err := c.Add(ctx, dir, nil); return err },
 		"Cat":    func(ctx context.Context) error { return c.Cat(ctx, job, io.Discard) },
 		"Get":    func(ctx context.Context) error { return c.Get(ctx, job, dir, nil) },
-		"Plan":   func(ctx context.Context) error { _, err := c.Plan(ctx, node.JobSpec{}, nil); return err },
-		"Submit": func(ctx context.Context) error { _, err := c.Submit(ctx, node.JobSpec{}, nil); return err },
+		"Plan":   func(ctx context.Context) error { _, err := c.Plan(ctx, api.JobSpec{}, nil); return err },
+		"Submit": func(ctx context.Context) error { _, err := c.Submit(ctx, api.JobSpec{}, nil); return err },
 		"Jobs":   func(ctx context.Context) error { _, err := c.Jobs(ctx); return err },
 		"JobStatus": func(ctx context.Context) error {
 			_, err := c.JobStatus(ctx, job)
@@ -41,20 +43,14 @@ func methods(c *Client, dir string) map[string]func(context.Context) error {
 	}
 }
 
-func TestEveryErrorThroughEveryMethod(t *testing.T) {
+func TestErrorsPassThroughEveryMethod(t *testing.T) {
 	n, c := pair(t)
-	n.Seen = []node.JobStatus{{Job: localtest.Job()}}
+	n.Seen = []api.JobStatus{{Job: localtest.Job()}}
 	for method, call := range methods(c, t.TempDir()) {
-		for _, k := range errorKinds() {
-			n.Errs = map[string]error{method: fmt.Errorf("task 0/1 on \"x\"\n  because: %w", k.sentinel)}
-			err := call(t.Context())
-			if !errors.Is(err, k.sentinel) || err.Error() != n.Errs[method].Error() {
-				t.Errorf("%s with %s: got %v", method, k.code, err)
-			}
-			for _, other := range errorKinds() {
-				if other.code != k.code && errors.Is(err, other.sentinel) {
-					t.Errorf("%s with %s is also %s", method, k.code, other.code)
-				}
+		for _, sentinel := range []error{api.ErrUnknownJob, api.ErrInput, api.ErrDiskFull, cause.ErrCompile} {
+			n.Errs = map[string]error{method: fmt.Errorf("task 0/1 on \"x\"\n  because: %w", sentinel)}
+			if err := call(t.Context()); !errors.Is(err, sentinel) || err.Error() != n.Errs[method].Error() {
+				t.Errorf("%s with %q: got %v", method, sentinel, err)
 			}
 		}
 		n.Errs = map[string]error{method: errors.New("plain")}
@@ -66,9 +62,6 @@ func TestEveryErrorThroughEveryMethod(t *testing.T) {
 
 func TestDisconnectCancelsCall(t *testing.T) {
 	for method := range methods(nil, "") {
-		if method == "Invite" {
-			continue // takes no context
-		}
 		t.Run(method, func(t *testing.T) {
 			n, dir := fake(t), t.TempDir()
 			n.Hangs[method] = true
@@ -98,7 +91,7 @@ func TestShutdownReturnsErrStopping(t *testing.T) {
 			go func() { ended <- methods(dial(t, dir), dir)[method](t.Context()) }()
 			<-n.Entered
 			ok(t, s.Close())
-			if err := <-ended; !errors.Is(err, ErrStopping) {
+			if err := <-ended; !errors.Is(err, route.ErrStopping) {
 				t.Errorf("got %v", err)
 			}
 		})
@@ -110,10 +103,10 @@ func TestBrokenResultIsAnError(t *testing.T) {
 	for _, size := range []int{1, 100_000} {
 		n.Output = bytes.Repeat([]byte("x"), size)
 		text := "lost block\r\n\x00\x7f\xff \u20ac " + strings.Repeat("\x01", 20_000)
-		n.Errs["Result"] = fmt.Errorf("%s: %w", text, node.ErrNotFound)
+		n.Errs["Result"] = fmt.Errorf("%s: %w", text, api.ErrNotFound)
 		var out bytes.Buffer
 		_, err := c.Result(t.Context(), localtest.Job(), &out)
-		if !errors.Is(err, node.ErrNotFound) || !strings.HasPrefix(err.Error(), "lost block\r\n") {
+		if !errors.Is(err, api.ErrNotFound) || !strings.HasPrefix(err.Error(), "lost block\r\n") {
 			t.Errorf("after %d bytes: got %.100v", size, err)
 		}
 		equal(t, "bytes before the error", out.Len(), size)
@@ -137,8 +130,8 @@ func (fullDisk) Write([]byte) (int, error) { return 0, errFull }
 
 func TestRequestsAreBounded(t *testing.T) {
 	_, c := pair(t)
-	spec := node.JobSpec{Inputs: []string{"/" + strings.Repeat("x", maxRequest)}}
-	if _, err := c.Submit(t.Context(), spec, nil); !errors.Is(err, node.ErrInput) {
+	spec := api.JobSpec{Inputs: []string{"/" + strings.Repeat("x", route.MaxRequest)}}
+	if _, err := c.Submit(t.Context(), spec, nil); !errors.Is(err, api.ErrInput) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -146,13 +139,13 @@ func TestRequestsAreBounded(t *testing.T) {
 func TestNotFoundErrors(t *testing.T) {
 	_, c := pair(t)
 	other := protocol.NewCID(protocol.CodecRaw, []byte("other"))
-	if _, err := c.Result(t.Context(), other, io.Discard); !errors.Is(err, node.ErrUnknownJob) {
+	if _, err := c.Result(t.Context(), other, io.Discard); !errors.Is(err, api.ErrUnknownJob) {
 		t.Errorf("an unknown job: got %v", err)
 	}
-	if err := c.Cat(t.Context(), other, io.Discard); !errors.Is(err, node.ErrNotFound) {
+	if err := c.Cat(t.Context(), other, io.Discard); !errors.Is(err, api.ErrNotFound) {
 		t.Errorf("an unknown file: got %v", err)
 	}
-	if _, err := c.Add(t.Context(), os.DevNull+"/none", nil); !errors.Is(err, node.ErrInput) {
+	if _, err := c.Add(t.Context(), os.DevNull+"/none", nil); !errors.Is(err, api.ErrInput) {
 		t.Errorf("a missing file: got %v", err)
 	}
 }

@@ -6,15 +6,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/server/localapi/localtest"
 	"github.com/meshnode/meshnode/internal/server/sse"
-	"github.com/meshnode/meshnode/node"
 )
 
 // TestEvents reads server-sent events with a plain HTTP client.
 func TestEvents(t *testing.T) {
 	n := fake(t)
-	n.Seen = []node.JobStatus{{Job: localtest.Job(), Total: 2}}
+	n.Seen = []api.JobStatus{{Job: localtest.Job(), Total: 2}}
 	dir := t.TempDir()
 	serve(t, n, dir)
 	c := dial(t, dir)

@@ -1,18 +1,14 @@
 package localapi
 
 import (
-	"encoding/json"
 	"errors"
-	"io/fs"
 	"net/http"
 	"net/http/httptest"
-	"os"
-	"regexp"
 	"strings"
 	"testing"
 
-	"github.com/meshnode/meshnode/node"
-	"github.com/meshnode/meshnode/python"
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 )
 
 // lenientNode accepts any request, like a node of a release that ignores unknown fields.
@@ -23,8 +19,8 @@ type lenientNode struct {
 
 func (n *lenientNode) RoundTrip(r *http.Request) (*http.Response, error) {
 	mux := http.NewServeMux()
-	for _, route := range []string{"POST /v1/jobs", "POST /v1/jobs/{cid}/retry", "POST /v1/calls", "POST /v1/fs/", "POST /v1/kv/"} {
-		mux.HandleFunc(route, func(w http.ResponseWriter, _ *http.Request) {
+	for _, pattern := range []string{"POST /v1/jobs", "POST /v1/jobs/{cid}/retry", "POST /v1/calls", "POST /v1/fs/", "POST /v1/kv/"} {
+		mux.HandleFunc(pattern, func(w http.ResponseWriter, _ *http.Request) {
 			n.served++
 			_, _ = w.Write([]byte("{}"))
 		})
@@ -60,11 +56,11 @@ func TestLenientNodesGetOnlyFieldsThatTheyKnow(t *testing.T) {
 	} {
 		for first, want := range map[bool]string{true: tt.first, false: tt.second} {
 			n := &lenientNode{first: first}
-			err := newClient("/home", n).call(t.Context(), http.MethodPost, tt.route, json.RawMessage(tt.body), &struct{}{})
+			err := post(t, newClient("/home", n), tt.route, tt.body)
 			switch {
 			case want == "" && (err != nil || n.served != 1):
 				t.Errorf("%s %s, first release %v: %d requests were served, %v", tt.route, tt.body, first, n.served, err)
-			case want != "" && (!errors.Is(err, ErrOldNode) || !strings.Contains(err.Error(), `"`+want+`"`) || n.served != 0):
+			case want != "" && (!errors.Is(err, route.ErrOldNode) || !strings.Contains(err.Error(), `"`+want+`"`) || n.served != 0):
 				t.Errorf("%s %s, first release %v: %d requests were served, %v; want a refusal of %s", tt.route, tt.body, first, n.served, err, want)
 			}
 		}
@@ -78,63 +74,18 @@ func TestNodeRefusesUnknownFieldsWhenAsked(t *testing.T) {
 	for body, want := range map[string]error{
 		`{"All": true}`: nil,
 		`{"MinAge": 9223372036854775807, "new": {"a": 0}}`: nil,
-		`{"new": true}`: ErrOldNode,
-		`{"All": 1}`:    node.ErrInput,
+		`{"new": true}`: route.ErrOldNode,
+		`{"All": 1}`:    api.ErrInput,
 	} {
-		resp, err := c.do(t.Context(), http.MethodPost, "/v1/collect", json.RawMessage(body))
-		if !errors.Is(err, want) {
+		if err := post(t, c, "/v1/collect", body); !errors.Is(err, want) {
 			t.Errorf("%s: got %v, want %v", body, err, want)
 		}
-		if err == nil {
-			_ = resp.Body.Close()
-		}
 	}
-	if err := c.checkFields(t.Context(), "/v1/jobs", []byte(`{"new": 1}`)); err != nil {
+	if err := c.checkFields(t.Context(), &route.Request{URL: "/v1/jobs", JSON: []byte(`{"new": 1}`)}); err != nil {
 		t.Errorf("the client did not leave a new field to the node: %v", err)
 	}
 	unasked := httptest.NewRequest(http.MethodPost, "/v1/jobs", nil)
-	if err := decodeRequest(unasked, []byte(`{"new": 1}`), new(node.JobSpec)); err != nil {
+	if err := route.DecodeJSON(unasked, []byte(`{"new": 1}`), new(api.JobSpec)); err != nil {
 		t.Errorf("without the header: %v", err)
-	}
-}
-
-// The baseline lists the request fields that were released. All of them are in lenientFields, for as
-// long as the baseline is that of a lenient release.
-func TestReleasedFieldsAreNotRefused(t *testing.T) {
-	baseline, err := os.ReadFile("../../../.ci/released/json.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
-	fields := regexp.MustCompile(`(?m)^route POST (/v1/\S+) request \$\.(\S+) `).FindAllStringSubmatch(string(baseline), -1)
-	if len(fields) == 0 {
-		t.Fatal("the baseline has no request fields")
-	}
-	for _, field := range fields {
-		route, names := field[1], strings.Split(strings.ReplaceAll(field[2], "[]", ""), ".")
-		if route == "/v1/calls" && (names[0] == "done" || names[0] == "total") { // not in the open frame
-			continue
-		}
-		var v any = true
-		for i := len(names) - 1; i >= 0; i-- {
-			v = map[string]any{names[i]: v}
-		}
-		if name := ignoredField(route, v, false); name != "" || fieldsOf(route) == nil {
-			t.Errorf("%s: the field %s is not listed", route, field[2])
-		}
-	}
-}
-
-func TestPythonListsTheSameFields(t *testing.T) {
-	found := false
-	err := fs.WalkDir(python.Sources, ".", func(name string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() {
-			return err
-		}
-		source, err := python.Sources.ReadFile(name)
-		found = found || strings.Contains(string(source), `"""`+lenientFields+`"""`)
-		return err
-	})
-	if err != nil || !found {
-		t.Errorf("the Python package has no exact copy of lenientFields (error: %v)", err)
 	}
 }

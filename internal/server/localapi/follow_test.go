@@ -5,8 +5,9 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/server/localapi/localtest"
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -15,10 +16,10 @@ import (
 func TestFollow(t *testing.T) {
 	n, c := pair(t)
 	worker := n.State.ID
-	want := []node.TaskDone{{Task: "0/1", Index: 1, Worker: worker, Size: 2, Content: []byte("a\x00")}, {Task: "0/0", Worker: worker, Failed: "lost"}}
-	n.Dones, n.Seen = want, []node.JobStatus{{Job: localtest.Job(), State: protocol.StateFinal, Submitter: worker}}
-	var got []node.TaskDone
-	st, err := c.Follow(t.Context(), localtest.Job(), "each", func(d node.TaskDone) error {
+	want := []api.TaskDone{{Task: "0/1", Index: 1, Worker: worker, Size: 2, Content: []byte("a\x00")}, {Task: "0/0", Worker: worker, Failed: "lost"}}
+	n.Dones, n.Seen = want, []api.JobStatus{{Job: localtest.Job(), State: protocol.StateFinal, Submitter: worker}}
+	var got []api.TaskDone
+	st, err := c.Follow(t.Context(), localtest.Job(), "each", func(d api.TaskDone) error {
 		got = append(got, d)
 		return nil
 	})
@@ -26,18 +27,18 @@ func TestFollow(t *testing.T) {
 		t.Errorf("got %+v, %+v, %v", got, st, err)
 	}
 	enough := errors.New("enough")
-	if _, err := c.Follow(t.Context(), localtest.Job(), "each", func(node.TaskDone) error { return enough }); !errors.Is(err, enough) {
+	if _, err := c.Follow(t.Context(), localtest.Job(), "each", func(api.TaskDone) error { return enough }); !errors.Is(err, enough) {
 		t.Errorf("an error of the caller became %v", err)
 	}
-	n.Fail("Follow", node.ErrInput)
-	if _, err := c.Follow(t.Context(), localtest.Job(), "each", func(node.TaskDone) error { return nil }); !errors.Is(err, node.ErrInput) {
+	n.Fail("Follow", api.ErrInput)
+	if _, err := c.Follow(t.Context(), localtest.Job(), "each", func(api.TaskDone) error { return nil }); !errors.Is(err, api.ErrInput) {
 		t.Errorf("an error of the node became %v", err)
 	}
-	if err := c.Stop(t.Context(), localtest.Job()); err != nil {
+	if err := route.Stop.Call(t.Context(), c, localtest.Job()); err != nil {
 		t.Error(err)
 	}
 	other := protocol.NewCID(protocol.CodecRaw, []byte("other"))
-	if err := c.Stop(t.Context(), other); !errors.Is(err, node.ErrUnknownJob) {
+	if err := route.Stop.Call(t.Context(), c, other); !errors.Is(err, api.ErrUnknownJob) {
 		t.Errorf("stopping an unknown job: %v", err)
 	}
 }

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 )
 
 // TestInvalidKeysAreRejected checks that keys that JSON would alter are never sent. The client has no
@@ -16,7 +16,7 @@ func TestInvalidKeysAreRejected(t *testing.T) {
 	_, swap := kv.CompareAndSwap(t.Context(), key, nil, nil)
 	_, list := kv.List(t.Context(), key)
 	for i, err := range []error{get, put, swap, list, kv.Delete(t.Context(), key), kv.Watch(t.Context(), key, nil)} {
-		if !errors.Is(err, node.ErrInput) {
+		if !errors.Is(err, api.ErrInput) {
 			t.Errorf("operation %d returned %v, want ErrInput", i, err)
 		}
 	}

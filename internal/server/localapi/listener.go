@@ -7,6 +7,9 @@ import (
 	"sync/atomic"
 )
 
+// maxConns limits the open connections.
+const maxConns = 256
+
 // guardedListener closes connections from untrusted users, and connections beyond maxConns.
 type guardedListener struct {
 	*net.UnixListener

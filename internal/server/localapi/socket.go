@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 )
 
 // socketName is the socket's name in a node's directory.
@@ -48,7 +48,7 @@ func isNotRunning(err error) bool {
 	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ENOENT) || errors.Is(err, syscall.ENOTDIR)
 }
 
-// bind creates the socket in dir, replacing a stale one. It returns node.ErrInUse if a node is
+// bind creates the socket in dir, replacing a stale one. It returns api.ErrInUse if a node is
 // listening on it.
 func bind(dir string) (*net.UnixListener, os.FileInfo, error) {
 	if err := clearStale(dir); err != nil {
@@ -92,10 +92,10 @@ func clearStale(dir string) error {
 	conn, err := connect(context.Background(), dir)
 	if err == nil {
 		_ = conn.Close()
-		return fmt.Errorf("%w: %s", node.ErrInUse, dir)
+		return fmt.Errorf("%w: %s", api.ErrInUse, dir)
 	}
 	if !isNotRunning(err) {
-		return fmt.Errorf("%w: %s: %w", node.ErrInUse, dir, err)
+		return fmt.Errorf("%w: %s: %w", api.ErrInUse, dir, err)
 	}
 	if err := os.Remove(full); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("removing a stale socket: %w", err)

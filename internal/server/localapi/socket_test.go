@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 )
 
 func TestLongDirectory(t *testing.T) {
@@ -71,7 +71,7 @@ func TestStaleSocketIsReplaced(t *testing.T) {
 func TestLiveSocketIsKept(t *testing.T) {
 	dir := t.TempDir()
 	serve(t, fake(t), dir)
-	if _, err := New(fake(t), nil, nil, dir, nil); !errors.Is(err, node.ErrInUse) {
+	if _, err := Listen(dir, nil, nil); !errors.Is(err, api.ErrInUse) {
 		t.Errorf("got %v", err)
 	}
 	_, err := dial(t, dir).Status(t.Context())
@@ -82,7 +82,7 @@ func TestFileAtSocketPath(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, socketName)
 	ok(t, os.WriteFile(path, []byte("precious"), 0o600))
-	if _, err := New(fake(t), nil, nil, dir, nil); err == nil || !strings.Contains(err.Error(), "not a socket") {
+	if _, err := Listen(dir, nil, nil); err == nil || !strings.Contains(err.Error(), "not a socket") {
 		t.Errorf("got %v", err)
 	}
 	data, err := os.ReadFile(path)
@@ -92,17 +92,17 @@ func TestFileAtSocketPath(t *testing.T) {
 
 func TestCloseWithoutRun(t *testing.T) {
 	dir := t.TempDir()
-	s, err := New(fake(t), nil, nil, dir, nil)
+	s, err := Listen(dir, nil, nil)
 	ok(t, err)
 	ok(t, errors.Join(s.Close(), s.Close()))
 	ok(t, s.Run(t.Context()))
-	again, err := New(fake(t), nil, nil, dir, nil)
+	again, err := Listen(dir, nil, nil)
 	ok(t, err)
 	ok(t, again.Close())
 }
 
 func TestRunEndsWithItsContext(t *testing.T) {
-	s, err := New(fake(t), nil, nil, t.TempDir(), nil)
+	s, err := Listen(t.TempDir(), nil, nil)
 	ok(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -121,7 +121,7 @@ func TestTrust(t *testing.T) {
 
 func TestOtherUserIsRejected(t *testing.T) {
 	dir := t.TempDir()
-	s, err := New(fake(t), nil, nil, dir, nil)
+	s, err := Listen(dir, nil, nil)
 	ok(t, err)
 	s.ln.check = func(c *net.UnixConn) error {
 		uid, err := peerUID(c)
@@ -169,7 +169,26 @@ func TestNodeDiesMidResponse(t *testing.T) {
 		}
 	}()
 	var got strings.Builder
-	if _, err := dial(t, dir).Result(t.Context(), node.JobStatus{}.Job, &got); !errors.Is(err, ErrGone) {
+	if _, err := dial(t, dir).Result(t.Context(), api.JobStatus{}.Job, &got); !errors.Is(err, ErrGone) {
 		t.Errorf("got %v after %q", err, got.String())
+	}
+}
+
+// TestListenAlso checks that another socket has its own handler, and ends with the server.
+func TestListenAlso(t *testing.T) {
+	s, other, dir := serve(t, fake(t), t.TempDir()), fake(t), t.TempDir()
+	other.State.Name = "other"
+	_, err := s.ListenAlso(dir, other.Handler())
+	ok(t, err)
+	c := dial(t, dir)
+	st, err := c.Status(t.Context())
+	ok(t, err)
+	equal(t, "the name", st.Name, "other")
+	ok(t, s.Close())
+	if !c.WaitGone(t.Context()) {
+		t.Error("the other socket outlives the server")
+	}
+	if late, err := s.ListenAlso(dir, other.Handler()); late != nil || err != nil {
+		t.Errorf("after Close: got %v, %v", late, err)
 	}
 }

@@ -50,11 +50,11 @@ func (c *Client) quick(ctx context.Context) (context.Context, context.CancelFunc
 // errSilent is the cancellation cause when the node does not respond.
 var errSilent = errors.New("the node does not answer")
 
-// watch returns a context that is canceled when the node stops responding. A context that already
-// has a deadline is returned unchanged.
+// watch returns a context that is canceled when the node stops responding. It does not probe
+// the node if ctx has a deadline.
 func (c *Client) watch(ctx context.Context) (context.Context, context.CancelFunc) {
 	if _, bounded := ctx.Deadline(); bounded {
-		return ctx, func() {}
+		return context.WithCancel(ctx)
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	go func() {
@@ -110,4 +110,10 @@ func (b *watchedBody) Read(p []byte) (int, error) {
 func (b *watchedBody) Close() error {
 	b.end()
 	return b.ReadCloser.Close()
+}
+
+// watchedConn is a watchedBody after a protocol upgrade.
+type watchedConn struct {
+	*watchedBody
+	io.Writer
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 )
 
 // hung returns a client for a suspended node: the kernel accepts connections, but nothing responds.
@@ -27,9 +27,9 @@ func TestHungNodeTimesOut(t *testing.T) {
 	for name, call := range map[string]func() error{
 		"status": func() error { _, err := c.Status(t.Context()); return err },
 		"jobs":   func() error { _, err := c.Jobs(t.Context()); return err },
-		"cat":    func() error { return c.Cat(t.Context(), node.JobStatus{}.Job, io.Discard) },
+		"cat":    func() error { return c.Cat(t.Context(), api.JobStatus{}.Job, io.Discard) },
 		"add":    func() error { _, err := c.Add(t.Context(), t.TempDir(), nil); return err },
-		"submit": func() error { _, err := c.Submit(t.Context(), node.JobSpec{}, nil); return err },
+		"submit": func() error { _, err := c.Submit(t.Context(), api.JobSpec{}, nil); return err },
 	} {
 		var silent *SilentError
 		if err := call(); !errors.As(err, &silent) || !errors.Is(err, ErrGone) {
@@ -58,7 +58,7 @@ func TestNodeHangsMidResponse(t *testing.T) {
 	c := dial(t, dir)
 	c.timeout, c.probeInterval = 50*time.Millisecond, 10*time.Millisecond
 	var silent *SilentError
-	if err := c.Cat(t.Context(), node.JobStatus{}.Job, io.Discard); !errors.As(err, &silent) {
+	if err := c.Cat(t.Context(), api.JobStatus{}.Job, io.Discard); !errors.As(err, &silent) {
 		t.Errorf("got %v", err)
 	}
 }

@@ -1,0 +1,119 @@
+package route
+
+import (
+	"time"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// The routes of content by CID.
+var (
+	// Add imports the local file or folder `{"path", "keep"}`. It reports `{"done", "total"}` bytes, and
+	// returns the added content. Without `keep`, the content stays until it is unpinned.
+	Add = transfer[Import, api.Added]("POST /v1/add")
+	// Cat returns the file.
+	Cat = raw[protocol.CID]("GET /v1/files/{cid}")
+	// Size returns the `{"bytes"}` of the file, or of all files in the folder.
+	Size = call[protocol.CID, SizeReply]("GET /v1/files/{cid}/size")
+	// Get writes the file or folder to the new local `{"path"}`, and reports `{"done", "total"}` bytes.
+	Get = transfer[Export, None]("POST /v1/files/{cid}/get")
+	// ExportCAR returns a CAR file with all blocks.
+	ExportCAR = raw[protocol.CID]("GET /v1/files/{cid}/car")
+	// ImportCAR takes a CAR file as the body. It reports `{"done", "total"}` bytes, and returns a summary
+	// of the import.
+	ImportCAR = transfer[Content, api.ImportedCAR]("POST /v1/car")
+	// FileSet takes files as the body, and reports `{"cid"}` once they are stored. It stays open.
+	FileSet = watch[Content, Root, None]("POST /v1/filesets")
+)
+
+// The routes of pins and of the store's maintenance.
+var (
+	// Pin takes `{"cid", "copies", "keep"}`, and returns the pin.
+	Pin = transfer[Pinning, api.Pin]("POST /v1/pin")
+	// Unpin removes the pin of `{"cid"}`.
+	Unpin = action[Pinning]("POST /v1/unpin")
+	// Pins returns the pins of `{"cid"}`, or all pins for `{}`.
+	Pins = call[Pinning, []api.Pin]("POST /v1/pins")
+	// Find returns the nodes that hold `{"cid"}`.
+	Find = call[Pinning, []api.Holder]("POST /v1/find")
+	// Collect takes `{"MinAge", "All", "DryRun"}`, and returns a summary of the removed blocks.
+	Collect = transfer[CollectOptions, Collected]("POST /v1/collect")
+	// Scrub verifies the node's blocks at `{"rate"}` bytes per second, where 0 is unlimited, and returns
+	// the damaged ones.
+	Scrub = transfer[Rate, api.Scrubbed]("POST /v1/scrub")
+	// Check takes the same `{"rate"}`, and returns the repaired and the lost content.
+	Check = transfer[Rate, api.Checked]("POST /v1/check")
+)
+
+// The routes of a private IPFS network.
+var (
+	// IPFS returns the node's identity and peers in the private IPFS network.
+	IPFS = call[None, api.IPFSStatus]("GET /v1/ipfs", quick)
+	// ConnectIPFS connects to the IPFS node at `{"addr"}`.
+	ConnectIPFS = action[Address]("POST /v1/ipfs/connect")
+	// PublishIPFS serves `{"cid"}` to IPFS nodes, and returns the publication.
+	PublishIPFS = transfer[Root, api.Publication]("POST /v1/ipfs/publish")
+	// UnpublishIPFS stops serving `{"cid"}`.
+	UnpublishIPFS = action[Root]("POST /v1/ipfs/unpublish")
+	// PublishedIPFS returns all publications.
+	PublishedIPFS = call[None, []api.Publication]("GET /v1/ipfs/published")
+	// FetchIPFS takes `{"cid", "from", "wait"}`, and returns a summary of the fetched content.
+	FetchIPFS = transfer[api.IPFSFetch, api.IPFSFetched]("POST /v1/ipfs/fetch")
+)
+
+// Block is the part of the [gateway] that returns one block, if Format is "raw".
+//
+// [gateway]: https://specs.ipfs.tech/http-gateways/path-gateway/
+var Block = raw[BlockRequest]("GET /ipfs/{cid}")
+
+type (
+	// Import names a local file or folder to store.
+	Import struct {
+		Path string        `json:"path"`
+		Keep time.Duration `json:"keep,omitempty"` // zero means forever
+	}
+	// Export names content or a job, and the local path to write it to.
+	Export struct {
+		CID  protocol.CID `url:"cid" json:"-"`
+		Path string       `json:"path"`
+	}
+	// Content is a request that has only a raw body.
+	Content struct{ Upload }
+	// Root names a DAG.
+	Root struct {
+		CID protocol.CID `json:"cid"`
+	}
+	// BlockRequest names a block.
+	BlockRequest struct {
+		CID    protocol.CID `url:"cid"`
+		Format string       `url:"format"`
+	}
+	// Pinning names a DAG and how to keep it. Zero values select the default copies, and forever.
+	Pinning struct {
+		CID    protocol.CID  `json:"cid"`
+		Copies int           `json:"copies,omitempty"`
+		Keep   time.Duration `json:"keep,omitempty"`
+	}
+	// Rate is a limit in bytes per second.
+	Rate struct {
+		Rate int64 `json:"rate"`
+	}
+	// SizeReply is a size.
+	SizeReply struct {
+		Bytes int64 `json:"bytes"`
+	}
+	// CollectOptions and Collected convert to the types of package storage, which would link its database
+	// into every client.
+	CollectOptions struct {
+		MinAge      time.Duration
+		All, DryRun bool
+	}
+	Collected struct {
+		Blocks, Bytes, Kept, Waiting int64
+		JobBytes                     int64 `json:",omitempty"`
+	}
+)
+
+func (q *Import) localPath() *string { return &q.Path }
+func (q *Export) localPath() *string { return &q.Path }

@@ -1,0 +1,142 @@
+package route
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// The routes of jobs.
+var (
+	// Submit takes a job specification. It reports `{"done", "total"}` input bytes stored, and returns
+	// the ID in `{"job"}`. With `?attached=true`, the job
+	// [may start and be returned before its commit](../manual/mapreduce.md#local-files-and-slow-links).
+	Submit = transfer[Submission, SubmitReply]("POST /v1/jobs")
+	// Plan takes a job specification. It reports the same progress, and returns the job's plan.
+	Plan = transfer[Submission, api.Plan]("POST /v1/plan")
+	// Jobs returns all jobs, newest first. With `?limit=N`, it returns only the newest N.
+	Jobs = call[Limit, []api.JobStatus]("GET /v1/jobs", watched)
+	// ListJobs returns `{"jobs", "offline", "silent", "silent_regions"}`: the same list, and the number
+	// of members and regions that it does not cover.
+	ListJobs = call[Limit, api.JobList]("GET /v1/regions/jobs")
+	// JobStatus returns the job.
+	JobStatus = call[protocol.CID, api.JobStatus]("GET /v1/jobs/{cid}", watched)
+	// Wait reports the job whenever it makes progress, until it ends.
+	Wait = watch[protocol.CID, api.JobStatus, api.JobStatus]("GET /v1/jobs/{cid}/wait")
+	// Result returns the job's result.
+	Result = raw[protocol.CID]("GET /v1/jobs/{cid}/result")
+	// Parts returns the CIDs of the files that the result concatenates, in order.
+	Parts = call[protocol.CID, []protocol.CID]("GET /v1/jobs/{cid}/parts")
+	// ResultParts writes each part of the result to a file in the new local folder `{"path"}`, and
+	// returns `{"provisional"}`.
+	ResultParts = call[Export, PartsReply]("POST /v1/jobs/{cid}/parts")
+	// Logs reports each task run with its standard error.
+	Logs = feed[protocol.CID, api.LogEntry, None]("GET /v1/jobs/{cid}/logs")
+	// FollowLogs reports standard error as the tasks write it, and then returns the job.
+	FollowLogs = feed[protocol.CID, api.LogPart, api.JobStatus]("GET /v1/jobs/{cid}/logs/follow")
+	// Follow reports each task of `?stage=NAME` as it completes, with `result` and `size`, and then
+	// returns the job. With `&fetch=false`, the node does not copy the results to itself.
+	Follow = feed[Stage, api.TaskDone, api.JobStatus]("GET /v1/jobs/{cid}/done")
+	// Record returns the file that the specification named as `record`.
+	Record = raw[protocol.CID]("GET /v1/jobs/{cid}/record")
+	// Counters returns the job's counters.
+	Counters = call[protocol.CID, []api.Counter]("GET /v1/jobs/{cid}/counters")
+	// Failures returns the job's first [failed commands](json.md#activity).
+	Failures = call[protocol.CID, []api.CommandFailure]("GET /v1/jobs/{cid}/failures")
+	// Explain returns the history of the job, or of `?task=STAGE/INDEX`.
+	Explain = call[Task, api.Explanation]("GET /v1/jobs/{cid}/story")
+	// Commands reports `{"index", "state", "task", "report", "size"}` for each command of a job of
+	// `submit` or `each`. `state` is `unfinished`, `succeeded` or `failed`.
+	Commands = feed[protocol.CID, api.CommandStatus, None]("GET /v1/jobs/{cid}/commands")
+	// Output reports `{"index", "worker", "run", "offset", "data"}`, the encoded output of running
+	// scripts, until the job ends.
+	Output = feed[protocol.CID, api.OutputChunk, None]("GET /v1/jobs/{cid}/output")
+	// CommandTask returns `{"task", "env", "files", "cores", "script"}` for `?task=STAGE/INDEX`, or for
+	// the number of a command.
+	CommandTask = call[Task, api.CommandTask]("GET /v1/jobs/{cid}/task")
+	// TaskInput returns the encoded command, files and standard input of the same task.
+	TaskInput = raw[Task]("GET /v1/jobs/{cid}/task/input")
+	// Retry takes an [`api.RetrySpec`](../../api/job_commands.go), which may be `{}`, and returns
+	// `{"job", "commands", "kept", "replaced", "checkpoints", "resumed"}`.
+	Retry = call[RetryRequest, api.Retried]("POST /v1/jobs/{cid}/retry")
+	// Detach returns once an attached job no longer reads its local input files. Its commit then begins.
+	Detach = action[protocol.CID]("POST /v1/jobs/{cid}/detach")
+	// Cancel ends the job without a result.
+	Cancel = action[protocol.CID]("POST /v1/jobs/{cid}/cancel")
+	// Stop returns once no further task will start. The job ends when its running tasks do.
+	Stop = action[protocol.CID]("POST /v1/jobs/{cid}/stop")
+	// RemoveJob deletes a job that has ended, and returns `{"job", "name", "unconfirmed"}` as in
+	// `job rm`. It fails with `not_finished` or `not_submitter`.
+	RemoveJob = call[protocol.CID, api.RemovedJob]("POST /v1/jobs/{cid}/remove")
+)
+
+type (
+	// Submission is a job specification.
+	Submission struct {
+		api.JobSpec
+		// Early carries JobSpec.Attached. A node that ignores it commits the job first.
+		Early bool `url:"attached" json:"-"`
+	}
+	// Limit selects the newest jobs, or all if it is 0. A node of an earlier release ignores it.
+	Limit struct {
+		N int `url:"limit"`
+	}
+	// Stage names a stage of a job.
+	Stage struct {
+		Job   protocol.CID `url:"cid"`
+		Name  string       `url:"stage"`
+		Fetch string       `url:"fetch"`
+	}
+	// Task names a task of a job.
+	Task struct {
+		Job  protocol.CID `url:"cid"`
+		Name string       `url:"task"`
+	}
+	// RetryRequest describes a retry of a job. Its paths must be absolute.
+	RetryRequest struct {
+		Job protocol.CID `url:"cid" json:"-"`
+		api.RetrySpec
+	}
+	// SubmitReply identifies a new job.
+	SubmitReply struct {
+		Job protocol.CID `json:"job"`
+	}
+	// PartsReply says whether a result does not have all its copies yet.
+	PartsReply struct {
+		Provisional bool `json:"provisional"`
+	}
+)
+
+// check rejects relative local paths. The node validates everything else.
+func (q *Submission) check() error {
+	paths, content := slices.Clone(q.Files), slices.Clone(q.Content)
+	if q.Record != "" {
+		content = append(content, q.Record)
+	}
+	for _, inputs := range append(q.AllInputs(), &content) {
+		for _, in := range *inputs {
+			if _, err := protocol.ParseCID(in); err != nil && !strings.HasPrefix(in, api.TreePrefix) {
+				paths = append(paths, in)
+			}
+		}
+	}
+	for _, p := range q.Programs() {
+		if p.Path != "" {
+			paths = append(paths, p.Path)
+		}
+	}
+	return Absolute(paths...)
+}
+
+func (q *RetryRequest) check() error {
+	var paths []string
+	for _, f := range q.Files {
+		paths = append(paths, f.Path)
+	}
+	if q.Script != nil {
+		paths = append(paths, q.Script.Path)
+	}
+	return Absolute(paths...)
+}

@@ -1,0 +1,264 @@
+package route
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/server/sse"
+)
+
+const (
+	// maxLine limits one line of a stream. A task's log has up to 1 MiB by default, but a job can
+	// raise that, and escaping can lengthen it.
+	maxLine = 64 << 20
+	// reportInterval is the minimum time between the reports of a Watch, which are meant for people.
+	reportInterval = 50 * time.Millisecond
+)
+
+// event is one line of a stream. Reports come first. The last line has Done set, which
+// distinguishes a complete stream from a truncated one, and has a result, an error, or both.
+type event struct {
+	Report json.RawMessage `json:"report,omitempty"`
+	Result json.RawMessage `json:"result,omitempty"`
+	Error  *ErrorBody      `json:"error,omitempty"`
+	Done   bool            `json:"done,omitempty"`
+}
+
+// Feed is a route that takes a Q, reports every P at the pace of its client, and ends with an A.
+type Feed[Q, P, A any] struct{ Route }
+
+func feed[Q, P, A any](pattern string, options ...option) Feed[Q, P, A] {
+	return Feed[Q, P, A](call[Q, A](pattern, options...))
+}
+
+// Handle serves the route with f. An error before the first item becomes an error response.
+func (s Feed[Q, P, A]) Handle(mux *http.ServeMux, f func(context.Context, Q, func(P) error) (A, error)) {
+	handle(mux, s.Route, func(w http.ResponseWriter, r *http.Request, q Q) {
+		lines := newLineWriter(w, r)
+		if s.options&endless != 0 && lines.flush() != nil {
+			return // the client disconnected
+		}
+		a, err := f(r.Context(), q, func(p P) error { return lines.report(p) })
+		if err != nil && !lines.began {
+			Fail(w, r, err)
+			return
+		}
+		lines.end(a, err)
+	})
+}
+
+// Call calls the route. It stops at the first error from each, and returns it. If the node fails, the
+// result is as much as the node had.
+func (s Feed[Q, P, A]) Call(ctx context.Context, conn Conn, q Q, each func(P) error) (a A, err error) {
+	err = s.exchange(ctx, conn, &q, func(resp *http.Response) error {
+		lines := bufio.NewScanner(resp.Body)
+		lines.Buffer(nil, maxLine)
+		for lines.Scan() {
+			var e event
+			if err := s.unmarshal(lines.Bytes(), &e); err != nil {
+				return err
+			}
+			if e.Done {
+				return s.unmarshalLast(e, &a)
+			}
+			var p P
+			if err := s.unmarshal(e.Report, &p); err != nil {
+				return err
+			}
+			if err := each(p); err != nil {
+				return err
+			}
+		}
+		return conn.Lost(ctx, cmp.Or(lines.Err(), io.ErrUnexpectedEOF))
+	})
+	return a, err
+}
+
+func (r Route) unmarshalLast(e event, result any) (err error) {
+	if e.Result != nil {
+		err = r.unmarshal(e.Result, result)
+	}
+	if e.Error != nil { // the result may then be absent or undecodable
+		return e.Error.Decode()
+	}
+	return err
+}
+
+// Watch is like Feed, but skips to the latest report, so that a slow client never blocks the node.
+type Watch[Q, P, A any] struct{ Route }
+
+func watch[Q, P, A any](pattern string) Watch[Q, P, A] {
+	return Watch[Q, P, A]{Route{Pattern: pattern}}
+}
+
+// Handle serves the route with f. It writes at most one report per reportInterval.
+func (s Watch[Q, P, A]) Handle(mux *http.ServeMux, f func(context.Context, Q, func(P)) (A, error)) {
+	handle(mux, s.Route, func(w http.ResponseWriter, r *http.Request, q Q) {
+		if _, ok := any(&q).(uploader); ok {
+			if err := http.NewResponseController(w).EnableFullDuplex(); err != nil {
+				Fail(w, r, fmt.Errorf("enabling full duplex: %w", err))
+				return
+			}
+			// If the server closed the connection while the client was still sending, the client would
+			// conclude that the node had exited. The client closes it once it has the response.
+			defer func() { _, _ = io.Copy(io.Discard, r.Body) }()
+		}
+		latest := &mailbox[P]{c: make(chan P, 1)}
+		done := make(chan struct{})
+		var a A
+		var err error
+		go func() {
+			defer close(done)
+			a, err = f(r.Context(), q, latest.put)
+		}()
+		lines := newLineWriter(w, r)
+		latest.relay(lines, done)
+		lines.end(a, err)
+	})
+}
+
+// Call calls the route. Report may be nil.
+func (s Watch[Q, P, A]) Call(ctx context.Context, conn Conn, q Q, report func(P)) (A, error) {
+	return Feed[Q, P, A](s).Call(ctx, conn, q, func(p P) error {
+		if report != nil {
+			report(p)
+		}
+		return nil
+	})
+}
+
+// Transfer is a Watch that reports how much of its work is done.
+type Transfer[Q, A any] struct{ Route }
+
+type progress struct {
+	Done  int64 `json:"done"`
+	Total int64 `json:"total"`
+}
+
+func transfer[Q, A any](pattern string) Transfer[Q, A] {
+	return Transfer[Q, A]{Route{Pattern: pattern}}
+}
+
+// Handle serves the route with f.
+func (t Transfer[Q, A]) Handle(mux *http.ServeMux, f func(context.Context, Q, api.Progress) (A, error)) {
+	Watch[Q, progress, A](t).Handle(mux, func(ctx context.Context, q Q, report func(progress)) (A, error) {
+		return f(ctx, q, func(done, total int64) { report(progress{done, total}) })
+	})
+}
+
+// Call calls the route. Report may be nil.
+func (t Transfer[Q, A]) Call(ctx context.Context, conn Conn, q Q, report api.Progress) (A, error) {
+	return Watch[Q, progress, A](t).Call(ctx, conn, q, func(p progress) {
+		if report != nil {
+			report(p.Done, p.Total)
+		}
+	})
+}
+
+// mailbox holds the latest unsent report.
+type mailbox[P any] struct {
+	mu sync.Mutex
+	c  chan P // has capacity 1
+}
+
+func (m *mailbox[P]) put(p P) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	select {
+	case <-m.c:
+	default:
+	}
+	m.c <- p
+}
+
+// relay writes reports until done is closed, and then the final one. It ignores write errors, because
+// a client that disconnects cancels the call.
+func (m *mailbox[P]) relay(lines *lineWriter, done <-chan struct{}) {
+	for running := true; running; {
+		select {
+		case <-done:
+			running = false
+		case p := <-m.c:
+			_ = lines.report(p)
+			select {
+			case <-done:
+			case <-time.After(reportInterval):
+			}
+		}
+	}
+	if len(m.c) > 0 {
+		_ = lines.report(<-m.c)
+	}
+}
+
+// lineWriter writes and flushes one event per line. It uses server-sent events if the client
+// accepts them.
+type lineWriter struct {
+	w      http.ResponseWriter
+	r      *http.Request
+	events *sse.Writer // nil for newline-delimited JSON
+	began  bool
+}
+
+func newLineWriter(w http.ResponseWriter, r *http.Request) *lineWriter {
+	w.Header().Set("Content-Type", "application/x-ndjson") // events and errors replace it
+	l := &lineWriter{w: w, r: r}
+	if sse.Wanted(r) {
+		l.events = sse.NewWriter(w)
+	}
+	return l
+}
+
+func (l *lineWriter) write(e event) error {
+	b, err := json.Marshal(e)
+	if err != nil {
+		return fmt.Errorf("encoding an event: %w", err)
+	}
+	if l.began = true; l.events != nil {
+		return l.events.Send(b)
+	}
+	if _, err := l.w.Write(append(b, '\n')); err != nil {
+		return err
+	}
+	return l.flush()
+}
+
+// flush sends the response header and what has been written.
+func (l *lineWriter) flush() error {
+	if l.began = true; l.events != nil {
+		return l.events.Begin()
+	}
+	return http.NewResponseController(l.w).Flush()
+}
+
+func (l *lineWriter) report(v any) error {
+	b, err := json.Marshal(v)
+	if err != nil {
+		return fmt.Errorf("encoding a report: %w", err)
+	}
+	return l.write(event{Report: b})
+}
+
+// end writes the last line. If it cannot, the client sees a truncated stream.
+func (l *lineWriter) end(result any, failed error) {
+	if _, none := result.(None); none {
+		result = nil
+	}
+	b, err := json.Marshal(result)
+	if err != nil {
+		failed = cmp.Or(failed, fmt.Errorf("encoding a result: %w", err))
+	}
+	last := event{Done: true, Result: b}
+	if failed != nil {
+		last.Error, _ = EncodeError(l.r.Context(), failed)
+	}
+	_ = l.write(last)
+}

@@ -1,0 +1,82 @@
+package nodeapi
+
+import (
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http/httptest"
+	"os"
+	"reflect"
+	"regexp"
+	"strings"
+	"testing"
+
+	"go.uber.org/goleak"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+func equal[T any](t *testing.T, what string, got, want T) {
+	t.Helper()
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("%s: got %+v, want %+v", what, got, want)
+	}
+}
+
+func ok(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestEveryRouteIsServed takes the routes from the reference, which another test compares with the table.
+func TestEveryRouteIsServed(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/reference/http-api.md")
+	ok(t, err)
+	routes := regexp.MustCompile("(?m)^\\| `(([A-Z]+) (/v1/\\S+))`").FindAllStringSubmatch(string(page), -1)
+	if len(routes) == 0 {
+		t.Fatal("the reference lists no routes")
+	}
+	mux := handler(runNode(t), slog.New(slog.DiscardHandler))
+	for _, r := range routes {
+		if _, found := mux.Handler(httptest.NewRequest(r[2], r[3], nil)); found != r[1] {
+			t.Errorf("%s is served by %q", r[1], found)
+		}
+	}
+}
+
+// TestGateway checks that the socket also serves the IPFS gateway.
+func TestGateway(t *testing.T) {
+	c, ctx := startNode(t)
+	file, err := c.Tree().Write(ctx, api.FileInfo{Path: "/x"}, strings.NewReader("some text"))
+	ok(t, err)
+	id, absent := file.CID, protocol.NewCID(protocol.CodecRaw, []byte("absent"))
+	block, err := c.Blocks().Get(ctx, id)
+	ok(t, err)
+	equal(t, "the block", string(block), "some text")
+	for _, want := range []struct {
+		method, path, text string
+		status             int
+	}{
+		{"GET", "/ipfs/" + id.String(), "some text", 200},
+		{"GET", "/ipfs/" + id.String() + "?format=raw", "some text", 200},
+		{"GET", "/ipfs/" + absent.String(), "no live node has it", 404},
+		{"GET", "/ipfs/nonsense", "not a content identifier", 400},
+		{"POST", "/ipfs/" + id.String(), "read only", 405},
+	} {
+		resp, err := c.Do(ctx, &route.Request{Method: want.method, URL: want.path})
+		ok(t, err)
+		b, err := io.ReadAll(resp.Body)
+		ok(t, err)
+		ok(t, resp.Body.Close())
+		equal(t, fmt.Sprint(want.method, " ", want.path), resp.StatusCode, want.status)
+		if !strings.Contains(string(b), want.text) {
+			t.Errorf("%s: %q", want.path, b)
+		}
+	}
+}

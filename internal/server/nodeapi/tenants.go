@@ -1,0 +1,157 @@
+package nodeapi
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/exec/tenant"
+	"github.com/meshnode/meshnode/internal/pool/callhost"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
+	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// tenants serves the confined commands of a node.
+type tenants struct {
+	node    *node.Node
+	dir     string                 // the node's directory
+	owner   http.Handler           // the whole API
+	members func() []api.Admission // the node's Admitted
+}
+
+// handler returns the API for the commands of t. A route belongs here only if it takes no path on this
+// machine, and does nothing that the commands' submitter could not do on its own node.
+func (h tenants) handler(t tenant.Tenant) http.Handler {
+	mux := http.NewServeMux()
+	// allow opens routes to t whenever refusal returns "".
+	allow := func(next http.Handler, refusal func() string, routes ...route.Route) {
+		for _, allowed := range routes {
+			mux.HandleFunc(allowed.Pattern, func(w http.ResponseWriter, r *http.Request) {
+				if why := refusal(); why != "" {
+					route.Fail(w, r, fmt.Errorf("%w: %s", route.ErrSandboxed, why))
+					return
+				}
+				next.ServeHTTP(w, r)
+			})
+		}
+	}
+	// A pipe leads only to a program that was given its random name.
+	allow(h.owner, func() string { return "" },
+		route.Cat.Route, route.Size.Route, route.GetCached.Route, route.OfferPipe.Route, route.JoinPipe.Route)
+	allow(h.owner, h.unlessRemoved(t), route.Stat.Route, route.List.Route, route.Read.Route)
+	allow(h.owner, h.requireRole(t, protocol.SpaceMemo.Writer()), route.PutCached.Route)
+	allow(h.owner, h.requireRole(t, protocol.SpaceFiles.Writer()),
+		route.Write.Route, route.Mkdir.Route, route.SetAttributes.Route, route.Remove.Route, route.Copy.Route, route.Rename.Route)
+
+	retain := http.NewServeMux()
+	route.Retain.Handle(retain, func(ctx context.Context, q api.Retention) error {
+		// A tenant must not release what the owner or another tenant retains.
+		sum := sha256.Sum256([]byte(t.Name + "/" + q.Holder))
+		q.Holder = hex.EncodeToString(sum[:16])
+		return h.node.Leases().Retain(ctx, q)
+	})
+	allow(retain, h.unlessRemoved(t), route.Retain.Route)
+
+	route.Status.Handle(mux, local(func() api.Status {
+		st := h.node.Status()
+		return api.Status{ID: st.ID, Name: st.Name, Version: st.Version}
+	}))
+	handleCalls(mux, h.node, h.decodeSpec)
+	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
+		route.Fail(w, r, fmt.Errorf("%w: %s %s", route.ErrSandboxed, r.Method, r.URL.Path))
+	})
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		mux.ServeHTTP(w, r.WithContext(callhost.WithTenant(r.Context(), t)))
+	})
+}
+
+// is reports whether t is a member that meets a condition.
+func (h tenants) is(t tenant.Tenant, meets func(api.Admission) bool) bool {
+	return slices.ContainsFunc(h.members(), func(a api.Admission) bool { return t == tenant.Of(a.ID, t.Network) && meets(a) })
+}
+
+// requireRole refuses requests unless t is a member with a role.
+func (h tenants) requireRole(t tenant.Tenant, role string) func() string {
+	return func() string {
+		if h.is(t, func(a api.Admission) bool { return slices.Contains(a.Roles, role) }) {
+			return ""
+		}
+		return "its submitter is not known to have the role " + role
+	}
+}
+
+// unlessRemoved refuses requests once the submitter of t has been removed from the mesh.
+func (h tenants) unlessRemoved(t tenant.Tenant) func() string {
+	return func() string {
+		if h.is(t, func(a api.Admission) bool { return a.Removed != nil }) {
+			return "its submitter was removed from the mesh"
+		}
+		return ""
+	}
+}
+
+// tenantSpec is the open frame of a confined command. It lists the permitted fields, so that a new
+// field of node.CallSpec is closed to confined commands until it is added here.
+type tenantSpec struct {
+	Name     string            `json:"name"`
+	Command  string            `json:"command"`
+	Contents map[string][]byte `json:"contents"` // replaces Files
+	Workers  int               `json:"workers"`
+	Once     bool              `json:"once"`
+	Process  bool              `json:"process"`
+	Require  []string          `json:"require"`
+	Node     string            `json:"node"`
+	Here     bool              `json:"here"`
+	Inside   string            `json:"inside"`
+	Reserve  protocol.Require  `json:"reserve"`
+
+	// These would be the owner's, so they are refused.
+	Files   map[string]string `json:"files"`
+	Secrets []string          `json:"secrets"`
+}
+
+// decodeSpec is the specDecoder for confined commands.
+func (h tenants) decodeSpec(_ *http.Request, body []byte) (spec node.CallSpec, cleanUp func(), err error) {
+	var t tenantSpec
+	switch err := json.Unmarshal(body, &t); {
+	case err != nil:
+		return spec, nil, fmt.Errorf("%w: decoding the open frame: %w", node.ErrInput, err)
+	case len(t.Files) > 0:
+		return spec, nil, fmt.Errorf("%w: it names files on the node; send their contents instead", route.ErrSandboxed)
+	case len(t.Secrets) > 0:
+		return spec, nil, fmt.Errorf("%w: it names secrets of the node's owner", route.ErrSandboxed)
+	case len(t.Contents) > protocol.MaxFiles:
+		return spec, nil, fmt.Errorf("%w: the worker has %d files, but the limit is %d", node.ErrInput, len(t.Contents), protocol.MaxFiles)
+	}
+	spec = node.CallSpec{
+		Name: t.Name, Command: t.Command, Files: map[string]string{}, Workers: t.Workers, Once: t.Once, Process: t.Process,
+		Require: t.Require, Node: t.Node, Here: t.Here, Inside: t.Inside, Reserve: t.Reserve,
+	}
+	cleanUp = func() {
+		for _, path := range spec.Files {
+			_ = os.Remove(path) // the node clears the directory when it starts
+		}
+	}
+	for name, content := range t.Contents {
+		f, err := os.CreateTemp(filepath.Join(h.dir, "tmp"), "worker-")
+		if err == nil {
+			spec.Files[name] = f.Name()
+			_, err = f.Write(content)
+			err = errors.Join(err, f.Close())
+		}
+		if err != nil {
+			cleanUp()
+			return spec, nil, fmt.Errorf("storing the worker's files: %w", err)
+		}
+	}
+	return spec, cleanUp, nil
+}

@@ -1,0 +1,67 @@
+package nodeapi
+
+import (
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/meshnode/meshnode/internal/exec/tenant"
+	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// members returns members with different rights.
+func members() []node.Admission {
+	return []node.Admission{
+		{ID: "submitter", Roles: []string{protocol.RoleSubmit}},
+		{ID: "worker", Roles: []string{protocol.RoleWork}},
+		{ID: "removed", Removed: &node.Removal{}},
+	}
+}
+
+// duplexRecorder accepts the full-duplex mode that uploads ask for.
+type duplexRecorder struct{ *httptest.ResponseRecorder }
+
+func (duplexRecorder) EnableFullDuplex() error { return nil }
+
+func TestTenantsHaveTheirSubmittersRightsInTheTree(t *testing.T) {
+	n := runNode(t)
+	s := tenants{node: n, owner: handler(n, slog.New(slog.DiscardHandler)), members: members}
+	writes := [][2]string{
+		{"mkdir", `{"path": "/d"}`},
+		{"write?info=" + url.QueryEscape(`{"path": "/d/a"}`), "text"},
+		{"set", `{"path": "/d/a", "mode": 384}`},
+		{"copy", `{"path": "/d/a", "to": "/d/b"}`},
+		{"rename", `{"path": "/d/b", "to": "/d/c"}`},
+		{"remove", `{"path": "/d/c"}`},
+	}
+	reads := [][2]string{{"stat", `{"path": "/d/a"}`}, {"list", `{"path": "/d"}`}, {"retain", `{"holder": "h", "full": true}`}}
+	local := [][2]string{{"put", `{"path": "/d/e", "to": "` + t.TempDir() + `"}`}, {"get", `{"path": "/d", "to": "` + t.TempDir() + `/d"}`}}
+	for _, c := range []struct {
+		name        string
+		tenant      tenant.Tenant
+		write, read bool
+	}{
+		{"a submitter", tenant.Of("submitter", false), true, true},
+		{"a member without the role", tenant.Of("worker", true), false, true},
+		{"a nested pool of another node", tenant.Of("submitter", false).Via("worker"), false, true},
+		{"a removed member", tenant.Of("removed", false), false, false},
+	} {
+		expect := func(requests [][2]string, allowed bool) {
+			for _, q := range requests {
+				w := duplexRecorder{httptest.NewRecorder()}
+				s.handler(c.tenant).ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/v1/fs/"+q[0], strings.NewReader(q[1])))
+				body := w.Body.String()
+				if allowed && strings.Contains(body, `"error"`) || !allowed && !strings.Contains(body, `"code":"sandboxed"`) {
+					t.Errorf("%s, %s: got %s; want allowed = %t", c.name, q[0], body, allowed)
+				}
+			}
+		}
+		expect(writes, c.write)
+		expect(reads, c.read)
+		expect(local, false)
+	}
+}
