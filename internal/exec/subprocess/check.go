@@ -1,13 +1,20 @@
 package subprocess
 
 import (
+	"bufio"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"strings"
 )
 
-const wasiModule = "wasi_snapshot_preview1"
+const (
+	wasiModule = "wasi_snapshot_preview1"
+	// maxSection limits the imports and the exports, which are all that the check holds in memory.
+	maxSection = 16 << 20
+)
 
 // CheckWasm quickly checks that the file at path is a WASI preview 1 command, which is a module
 // that imports only from wasi_snapshot_preview1 and exports _start. The error includes a remedy. A
@@ -28,20 +35,18 @@ func CheckWasm(path string) error {
 	if info.Size() > maxModule {
 		return fmt.Errorf("%s has %d bytes, and a wasm module may have %d", path, info.Size(), maxModule)
 	}
-	module, err := io.ReadAll(io.LimitReader(f, maxModule))
-	if err != nil {
-		return fmt.Errorf("reading a wasm module: %w", err)
-	}
-	if err := checkWasm(module); err != nil {
+	if err := checkWasm(io.LimitReader(f, maxModule)); err != nil {
 		return fmt.Errorf("%s %w", path, err)
 	}
 	return nil
 }
 
-func checkWasm(module []byte) error {
-	d := &decoder{rest: module}
-	switch magic, version := string(d.bytes(4)), string(d.bytes(4)); {
-	case d.bad || magic != wasmMagic:
+func checkWasm(module io.Reader) error {
+	r := bufio.NewReader(module)
+	var head [len(wasmMagic + wasmVersion)]byte
+	_, err := io.ReadFull(r, head[:])
+	switch version, isWasm := strings.CutPrefix(string(head[:]), wasmMagic); {
+	case err != nil || !isWasm:
 		return errors.New("is not a wasm module: pass a .wasm file, a .go file, or a command as exec:COMMAND")
 	case version == wasmComponent:
 		return errors.New("is a wasm component, not a core module: build it for WASI preview 1 (Rust: --target wasm32-wasip1)")
@@ -49,11 +54,11 @@ func checkWasm(module []byte) error {
 		return fmt.Errorf("is wasm of an unknown version %x, not 1", version)
 	}
 	starts := false
-	for len(d.rest) > 0 {
-		id, section := d.byte(), &decoder{rest: d.vector()}
+	for id, end := r.ReadByte(); end == nil; id, end = r.ReadByte() {
+		section, err := readSection(r, id == sectionImport || id == sectionExport)
 		switch {
-		case d.bad:
-			return errors.New("is a damaged wasm module: a section is truncated")
+		case err != nil:
+			return fmt.Errorf("is a damaged wasm module: %w", err)
 		case id == sectionImport:
 			if err := checkImports(section); err != nil {
 				return err
@@ -70,6 +75,26 @@ func checkWasm(module []byte) error {
 			"build it as a command for WASI preview 1 (Go: GOOS=wasip1 GOARCH=wasm, without -buildmode=c-shared)")
 	}
 	return nil
+}
+
+// readSection reads the section whose size comes next. Unless keep is set, it skips the content.
+func readSection(r *bufio.Reader, keep bool) (*decoder, error) {
+	var d decoder
+	size, err := binary.ReadUvarint(r)
+	switch {
+	case err != nil:
+	case !keep:
+		_, err = r.Discard(int(min(size, maxModule)))
+	case size > maxSection:
+		return nil, fmt.Errorf("a section of %d bytes, at most %d", size, maxSection)
+	default:
+		d.rest = make([]byte, size)
+		_, err = io.ReadFull(r, d.rest)
+	}
+	if err != nil {
+		return nil, errors.New("a section is truncated")
+	}
+	return &d, nil
 }
 
 func checkImports(d *decoder) error {

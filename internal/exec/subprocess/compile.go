@@ -1,6 +1,7 @@
 package subprocess
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -128,7 +129,7 @@ func publish(module, source, out string) error {
 	if err != nil {
 		return fmt.Errorf("compiling %s gave no module: %w", source, err)
 	}
-	if err := checkWasm(b); err != nil {
+	if err := checkWasm(bytes.NewReader(b)); err != nil {
 		return fmt.Errorf("compiling %s: the result %w", source, err)
 	}
 	if err = disk.ReplaceFile(out, b, false); err == nil {

@@ -116,6 +116,8 @@ func TestCheckWasm(t *testing.T) {
 		{"a component", []byte(wasmMagic + wasmComponent), "component"},
 		{"another version", []byte(wasmMagic + "\x02\x00\x00\x00"), "version"},
 		{"cut", assemble(assembly{imports: "env"})[:20], "damaged"},
+		{"huge imports", []byte(wasmMagic + wasmVersion + "\x02\x80\x80\x80\x10"), "at most"},
+		{"huge code", []byte(wasmMagic + wasmVersion + "\x0a\x80\x80\x80\x10"), "truncated"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			err := CheckWasm(moduleFile(t, c.module))
@@ -140,7 +142,7 @@ func FuzzCheckWasm(f *testing.F) {
 	f.Add(assemble(assembly{imports: wasiModule}))
 	f.Add(assemble(assembly{})[:30])
 	f.Fuzz(func(t *testing.T, module []byte) {
-		_ = checkWasm(module)
+		_ = checkWasm(bytes.NewReader(module))
 		_ = joinSegments(module)
 	})
 }

@@ -15,6 +15,10 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
+// maxWaiting limits the runs that wait for their turn. Each is one of the caller's goroutines, so
+// this only guards against a caller that has no limit itself.
+const maxWaiting = 1 << 16
+
 // Config configures a pool. The zero value of a field selects its default.
 type Config struct {
 	Size       int           // runs at a time, apart from immediate ones; default: the number of cores
@@ -42,9 +46,10 @@ func (c Config) withDefaults() Config {
 // Pool hosts a node's child processes. Each run has a child to itself. Children are started on demand
 // and kept warm, and so are the workers that run in them.
 type Pool struct {
-	cfg   Config
-	group *lifetime.Group // the runs, the workers, and the children that are exiting
-	turns chan struct{}   // holds a token for each run that is not immediate
+	cfg     Config
+	group   *lifetime.Group // the runs, the workers, and the children that are exiting
+	turns   chan struct{}   // holds a token for each run that is not immediate
+	waiting atomic.Int64    // runs that have no token yet
 
 	children idleList[*child]
 	workers  idleList[*Worker]
@@ -110,16 +115,11 @@ func (p *Pool) Run(ctx context.Context, r Run) (Report, error) {
 		return Report{}, ErrClosed
 	}
 	defer leave()
-	closing := p.group.Context().Done()
 	if !r.Immediate {
-		select {
-		case p.turns <- struct{}{}:
-			defer func() { <-p.turns }()
-		case <-ctx.Done():
-			return Report{}, ctx.Err()
-		case <-closing:
-			return Report{}, ErrClosed
+		if err := p.awaitTurn(ctx); err != nil {
+			return Report{}, err
 		}
+		defer func() { <-p.turns }()
 	}
 	r.Limits = WithDefaults(r.Limits)
 	for again := true; ; again = false {
@@ -127,7 +127,7 @@ func (p *Pool) Run(ctx context.Context, r Run) (Report, error) {
 		if err != nil {
 			return Report{}, err
 		}
-		t := newTask(c, r, closing)
+		t := newTask(c, r, p.group.Context().Done())
 		report, err := t.execute(ctx)
 		if t.reusable {
 			p.children.put(c)
@@ -137,6 +137,22 @@ func (p *Pool) Run(ctx context.Context, r Run) (Report, error) {
 		if !t.lost || !again {
 			return report, err
 		}
+	}
+}
+
+// awaitTurn adds a token to p.turns, in the order of its calls.
+func (p *Pool) awaitTurn(ctx context.Context) error {
+	defer p.waiting.Add(-1)
+	if p.waiting.Add(1) > maxWaiting {
+		return failure(protocol.FailHost, "%d programs are already waiting for a subprocess", maxWaiting)
+	}
+	select {
+	case p.turns <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-p.group.Context().Done():
+		return ErrClosed
 	}
 }
 

@@ -91,3 +91,11 @@ func TestBorrowedWorkers(t *testing.T) {
 		}
 	})
 }
+
+func TestWaitingRunsAreLimited(t *testing.T) {
+	p := newTestPool(t, Config{Size: 1})
+	p.waiting.Store(maxWaiting)
+	wantKind(t, runShell(t, p, "true", ""), protocol.FailHost)
+	p.waiting.Add(-1)
+	wantKind(t, runShell(t, p, "true", ""), "")
+}
