@@ -192,7 +192,7 @@ func (s *server) runShell(t *childTask, e *shellcmd.Command, dir string, in io.R
 		end.Exit, end.Signal, end.Reason = -1, int(syscall.SIGKILL), "it printed more than its limit of "+formatBytes(e.Limit)
 	case status.Signaled() && c.direct && !isClosed(t.stop):
 		end.Exit = signalStatus + int(status.Signal())
-		fmt.Fprint(c.outputs[1], signalMessage(status.Signal()))
+		fmt.Fprint(c.outputs[1], signalMessage(status))
 	case status.Signaled():
 		end.Signal = int(status.Signal())
 	default:

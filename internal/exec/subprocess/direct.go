@@ -1,6 +1,7 @@
 package subprocess
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,17 +20,18 @@ func directCommand(spec *taskSpec, what *shell) *exec.Cmd {
 	if what.name != "" || spec.Sandbox != nil || hasLauncher(spec) {
 		return nil
 	}
-	// The program leads its process group, so setsid would fork and report success at once.
 	args := splitWords(what.text)
-	if args == nil || slices.ContainsFunc(args, func(word string) bool { return filepath.Base(word) == "setsid" }) {
+	if args == nil || directGroup() == 0 {
 		return nil
 	}
 	path := findProgram(args[0], what.env)
-	if path == "" {
+	pwd, err := filepath.EvalSymlinks(what.dir) // as sh does
+	if path == "" || err != nil {
 		return nil
 	}
-	env := append(slices.Clip(what.env), "PWD="+what.dir)
-	return &exec.Cmd{Path: path, Args: args, Dir: what.dir, Env: env, SysProcAttr: dieWithThread()}
+	attr := dieWithThread()
+	attr.Pgid = directGroup()
+	return &exec.Cmd{Path: path, Args: args, Dir: what.dir, Env: append(slices.Clip(what.env), "PWD="+pwd), SysProcAttr: attr}
 }
 
 // findProgram returns the first file of that name in the PATH of env, or "" if the shell must search.
@@ -50,14 +52,22 @@ func findProgram(name string, env []string) string {
 	return ""
 }
 
-// signalMessage returns the line that names the signal that killed a program, because no shell is
-// there to print one. The usual ways to stop a program need no explanation.
-func signalMessage(signal syscall.Signal) string {
-	if signal == syscall.SIGINT || signal == syscall.SIGPIPE {
+// signalMessage returns the line that sh would print for a program that a signal killed.
+func signalMessage(status syscall.WaitStatus) string {
+	const firstRealTime = 34 // SIGRTMIN in glibc
+	text := status.Signal().String()
+	switch n := status.Signal(); {
+	case n == syscall.SIGINT || n == syscall.SIGPIPE:
 		return ""
+	case n >= firstRealTime:
+		text = fmt.Sprintf("real-time signal %d", n-firstRealTime)
+	case n > syscall.SIGSYS:
+		text = "unknown " + text
 	}
-	name := signal.String()
-	return strings.ToUpper(name[:1]) + name[1:] + "\n"
+	if status.CoreDump() {
+		text += " (core dumped)"
+	}
+	return strings.ToUpper(text[:1]) + text[1:] + "\n"
 }
 
 // shellNames are the builtins and reserved words of sh. Programs of the same names differ from them.

@@ -98,7 +98,7 @@ func killAll(group int) bool {
 	deadline := time.Now().Add(killDeadline)
 	for pause := 100 * time.Microsecond; hasChildren(); pause = min(2*pause, 10*time.Millisecond) {
 		all := descendants()
-		if onlyShellZombie(all, group) && onlyShellZombie(scanDescendants(os.Getpid()), group) {
+		if onlyShellZombie(all, group) && onlyShellZombie(withoutGroupLeader(scanDescendants(os.Getpid())), group) {
 			return true
 		}
 		killEach(all, group)
@@ -117,7 +117,7 @@ func onlyShellZombie(all []process, group int) bool {
 
 func killEach(all []process, group int) {
 	for _, p := range all {
-		if p.group == group {
+		if p.group == group || p.group > 0 && int64(p.group) == groupLeader.Load() {
 			// Kill the group atomically, so that not even a fork bomb escapes.
 			_ = unix.Kill(-p.group, unix.SIGKILL)
 			break
@@ -156,7 +156,7 @@ type process struct {
 // descendants returns the descendants of this process. If the kernel lists each thread's children,
 // it reads only those instead of every process on the machine. These lists can be incomplete while
 // processes exit.
-func descendants() []process { return descendantsOf(os.Getpid()) }
+func descendants() []process { return withoutGroupLeader(descendantsOf(os.Getpid())) }
 
 func descendantsOf(self int) []process {
 	if !listsChildren() {

@@ -65,3 +65,6 @@ func killByDir(string) {}
 func newPipe() (r, w *os.File, err error) { return os.Pipe() }
 
 func (*server) finishQuickly(*command, time.Time) bool { return false }
+
+// directGroup returns 0, so the shell starts every command.
+func directGroup() int { return 0 }
