@@ -77,8 +77,11 @@ func mapByCalls[In, Out any](ctx context.Context, m *Mesh, name string, items []
 			return c.values, c.failed
 		case done == len(items):
 			return c.values, nil
-		case retry != nil:
-			value, err := retryItem[In, Out](ctx, m, name, items[retry.Index], retry, o.Limit)
+		case retry != nil: // it may succeed on another node
+			value, err := mapByJob[In, Out](ctx, m, name, items[retry.Index:retry.Index+1], api.MapOptions{Limit: o.Limit})
+			if failed, ok := errors.AsType[*api.ItemError](err); ok {
+				failed.Index = retry.Index
+			}
 			if err != nil {
 				return nil, err
 			}
@@ -93,18 +96,6 @@ func mapByCalls[In, Out any](ctx context.Context, m *Mesh, name string, items []
 			return nil, fmt.Errorf("calling %q: %w", name, cmp.Or(ctx.Err(), m.Group.Err(), session.Err()))
 		}
 	}
-}
-
-// retryItem runs an item that failed in a call as a job, which may succeed on another node.
-func retryItem[In, Out any](ctx context.Context, m *Mesh, name string, item In, first *api.ItemError,
-	limit time.Duration) ([]Out, error) {
-	value, err := mapByJob[In, Out](ctx, m, name, []In{item}, api.MapOptions{Limit: limit})
-	if again, ok := errors.AsType[*api.ItemError](err); ok {
-		again.Index = first.Index
-	} else if errors.Is(err, api.ErrJobFailed) { // its runs do not name the item
-		err = first
-	}
-	return value, err
 }
 
 // send sends all items in batches.

@@ -10,6 +10,8 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
+	"strconv"
 	"time"
 
 	"github.com/meshnode/meshnode/api"
@@ -94,7 +96,7 @@ func (m *Mesh) runs(ctx context.Context, st api.JobStatus) []protocol.TaskRun {
 }
 
 // failedItem returns the first item on which a job failed. It returns nil if no run names one, as
-// when the function could not start, its task timed out, or a node runs an earlier release.
+// when the function could not start or its task timed out.
 func (m *Mesh) failedItem(ctx context.Context, st api.JobStatus) *api.ItemError {
 	runs := m.runs(ctx, st)
 	succeeded := map[protocol.Key]bool{}
@@ -102,11 +104,30 @@ func (m *Mesh) failedItem(ctx context.Context, st api.JobStatus) *api.ItemError 
 		succeeded[r.Task] = succeeded[r.Task] || r.Failed == ""
 	}
 	for _, r := range runs { // in the order of tasks, and therefore of items
-		if r.Item != nil && !succeeded[r.Task] {
-			return &api.ItemError{Index: r.Item.Index, Node: r.Worker, Text: r.Item.Text, Log: m.Jobs.Log(ctx, r)}
+		if item := itemOf(r); item != nil && !succeeded[r.Task] {
+			return &api.ItemError{Index: item.Index, Node: r.Worker, Text: item.Text, Log: m.Jobs.Log(ctx, r)}
 		}
 	}
 	return nil
+}
+
+// releasedItemError is the form in which releases before 0.2.0 send a run's failed item: as part of
+// its error. mapLine still writes it for them.
+var releasedItemError = regexp.MustCompile(
+	`(?s)^(?:map task \d+/\d+: )?(?:returned an error: |(panicked: ))item (\d{1,9}): (.*)$`)
+
+// itemOf returns the item on which a run failed, or nil. The run lacks that field if its worker, or
+// the coordinator that listed it, runs an earlier release.
+func itemOf(r protocol.TaskRun) *protocol.FailedItem {
+	if r.Item != nil {
+		return r.Item
+	}
+	match := releasedItemError.FindStringSubmatch(r.Failed)
+	if match == nil {
+		return nil
+	}
+	index, _ := strconv.Atoi(match[2]) // the pattern admits only small numbers
+	return &protocol.FailedItem{Index: index, Text: match[1] + match[3]}
 }
 
 // itemSplits assigns items to tasks. The map divides them itself, so that each task knows the

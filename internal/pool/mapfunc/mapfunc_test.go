@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -70,5 +71,23 @@ func TestPartialResultRecordsFailures(t *testing.T) {
 	}
 	if _, _, err := readValues[int](strings.NewReader("10\n"), true); err == nil {
 		t.Error("a plain value was accepted as a partial result")
+	}
+}
+
+func TestFailedItemOfEveryRelease(t *testing.T) {
+	typed := &protocol.FailedItem{Index: 4, Text: "typed"}
+	for _, tt := range []struct {
+		run  protocol.TaskRun
+		want *protocol.FailedItem
+	}{
+		{protocol.TaskRun{Failed: "map task 0/1: returned an error: item 7: x", Item: typed}, typed},
+		{protocol.TaskRun{Failed: "map task 0/1: returned an error: item 7: x"}, &protocol.FailedItem{Index: 7, Text: "x"}},
+		{protocol.TaskRun{Failed: "map task 0/1: panicked: item 7: x"}, &protocol.FailedItem{Index: 7, Text: "panicked: x"}},
+		{protocol.TaskRun{Failed: "map task 0/1: returned an error: no item 7: x"}, nil},
+		{protocol.TaskRun{}, nil},
+	} {
+		if got := itemOf(tt.run); !reflect.DeepEqual(got, tt.want) {
+			t.Errorf("%q: got %+v, want %+v", tt.run.Failed, got, tt.want)
+		}
 	}
 }
