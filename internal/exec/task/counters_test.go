@@ -2,6 +2,7 @@ package task
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -32,7 +33,7 @@ type printingGuest struct {
 func (g printingGuest) Run(_ context.Context, r subprocess.Run) (subprocess.Report, error) {
 	_, _ = io.WriteString(r.RawErr, g.stderr) // neither write fails
 	_, _ = io.WriteString(r.Out, g.stdout)
-	return subprocess.Report{FailedCommands: g.failedCommands}, g.err
+	return subprocess.Report{FailedCommands: g.failedCommands, Log: []byte(g.stderr)}, g.err
 }
 
 func TestProgramsCannotChangeTheOutcome(t *testing.T) {
@@ -82,6 +83,27 @@ func TestProgramsCannotChangeTheOutcome(t *testing.T) {
 					t.Errorf("the outcome is %+v, want %+v", got, want)
 				}
 			})
+		}
+	}
+}
+
+func TestUnavailableReasonIsGivenOnce(t *testing.T) {
+	for stderr, want := range map[string]string{
+		"\nreporter:unavailable:no Python\n":              "",
+		"starting\nreporter:unavailable:no Python\nbye\n": "starting\nbye\n",
+	} {
+		b := newBlocks()
+		program := &protocol.Program{Kind: protocol.Exec, Command: "program"}
+		m := b.flow(t, []string{"x\n"}, 10, protocol.Stage{Steps: steps(program)})
+		m.Content = []protocol.CID{protocol.NewCID(protocol.CodecRaw, nil)}
+		runner := NewRunner(Config{Store: b, Inputs: b, Dir: t.TempDir(), Guests: printingGuest{stderr: stderr}})
+		_, err := runner.Run(t.Context(), Work{Manifest: m})
+		failed, ok := errors.AsType[*Failed](err)
+		if !ok || failed.Code != protocol.Unavailable || !strings.HasSuffix(failed.Text, "no Python") {
+			t.Fatalf("%q: got %v, want an unavailable node", stderr, err)
+		}
+		if string(failed.Log) != want {
+			t.Errorf("%q: the log is %q, want %q", stderr, failed.Log, want)
 		}
 	}
 }

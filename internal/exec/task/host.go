@@ -55,3 +55,15 @@ func (t *running) orUnavailable(err error) error {
 	}
 	return &subprocess.Error{Kind: protocol.FailHost, Code: protocol.Unavailable, Text: t.counters.unavailable}
 }
+
+// withoutUnavailable removes the lines with unavailableMark from a log. The run's error already gives
+// their reason, and is often shown together with the log.
+func withoutUnavailable(log []byte) []byte {
+	var kept []byte
+	for line := range bytes.Lines(log) {
+		if !bytes.HasPrefix(line, unavailableMark) {
+			kept = append(kept, line...)
+		}
+	}
+	return bytes.TrimLeft(kept, "\n")
+}

@@ -171,6 +171,9 @@ func (r *Runner) Run(ctx context.Context, w Work) (Output, error) {
 	failed := *failedIn("", err)
 	failed.Text = oneLine(fmt.Sprintf("%s: %s", t, t.redact(failed.Text)))
 	failed.Log, failed.Item = t.log.Bytes(), t.blamed.Load()
+	if failed.Kind == protocol.FailHost && failed.Code == protocol.Unavailable {
+		failed.Log = withoutUnavailable(failed.Log)
+	}
 	return Output{}, &failed
 }
 

@@ -44,8 +44,6 @@ class Attempt:
 
     def status(self, idle: api.Idle | None = None) -> dict[str, Any]:
         status: dict[str, Any] = api.call(f"/v1/jobs/{self.id}", idle=idle)
-        if "reporter:unavailable:" in status["error"]:  # the log's tail only repeats the first line
-            status["error"] = status["error"].partition("\n")[0]
         status.update({key: api.with_names(status[key]) for key in ("error", "waiting")})
         return status
 

@@ -156,7 +156,6 @@ class Job:
         run = named[-1]
         where = f"partition {run['task'].partition('/')[2]} of the stage for {self._program.stages[run['stage']].site}"
         log = run["log"][max(0, run["log"].find(_TRACEBACK)) :].strip()
-        log = "" if "reporter:unavailable:" in log else log
         return SparkException(f"{where} failed: {reason}\n\n{log}".strip())
 
 
