@@ -7,8 +7,8 @@ import os
 from collections.abc import Iterable
 from typing import Any
 
-# Some builds of Python for macOS lack preadv, so reads are copied. This many bytes stay in the processor's cache.
-_READ_SIZE = 256 << 10
+# The most bytes in one system call. macOS refuses a read of 2 GiB.
+_MAX_READ = 64 << 20
 
 Extent = tuple[int, int]  # an offset and a length
 
@@ -24,12 +24,19 @@ def read_at(descriptor: int, offset: int, length: int) -> bytearray:
     """Returns a range of a file, or raises EOFError. It does not use the file's position, which forks share."""
     data, have = bytearray(length), 0
     while have < length:
-        piece = os.pread(descriptor, min(length - have, _READ_SIZE), offset + have)
-        if not piece:
+        count = _read_into(descriptor, memoryview(data)[have:], offset + have)
+        if not count:
             raise EOFError(f"a file was truncated at byte {offset + have:,} of {offset + length:,}")
-        data[have : have + len(piece)] = piece
-        have += len(piece)
+        have += count
     return data
+
+
+def _read_into(descriptor: int, target: memoryview, offset: int) -> int:
+    if hasattr(os, "preadv"):
+        return os.preadv(descriptor, [target[:_MAX_READ]], offset)
+    piece = os.pread(descriptor, min(len(target), _MAX_READ), offset)  # some builds for macOS lack preadv
+    target[: len(piece)] = piece
+    return len(piece)
 
 
 class Joined(io.RawIOBase):
