@@ -1,6 +1,7 @@
 package main
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -56,6 +57,28 @@ type Step = api.Step
 	"internal/exec/pool/pool.go": released["internal/pool/pool.go"],
 	"internal/server/server.go":  released["internal/server/server.go"],
 	"cmd/meshnode/main.go":       released["cmd/meshnode/main.go"],
+}
+
+// tabled is the same module after its routes have become a table.
+func tabled() map[string]string {
+	files := maps.Clone(moved)
+	files["internal/server/route/route.go"] = `package route
+type Call[Q, A any] struct{}
+func call[Q, A any](string) (c Call[Q, A]) { return c }
+func (Call[Q, A]) Handle() {}
+type Query struct{ Unit string "url:\"unit\" json:\"-\"" }
+type Answer struct{ Bytes int "json:\"bytes\"" }
+var Size = call[Query, Answer]("GET /v1/size")
+`
+	files["internal/server/server.go"] = `package server
+import "example.com/m/internal/server/route"
+type kind struct { code string; sentinel error; status int }
+var errGone error
+var kinds = []kind{{"gone", errGone, 404}}
+var _ = route.Size
+func routes() { route.Size.Handle() }
+`
+	return files
 }
 
 // loadFiles loads a module made of the given files, after replacing from with to in all of them.
@@ -115,6 +138,22 @@ func TestChanges(t *testing.T) {
 				t.Errorf("got %v, want a finding with %q", err, tc.want)
 			}
 		})
+	}
+}
+
+func TestRouteTable(t *testing.T) {
+	must(t, check(loadFiles(t, tabled(), "", ""), newBaseline(t, "")))
+
+	baseline := newBaseline(t, "")
+	must(t, record(loadFiles(t, tabled(), "", ""), baseline))
+	for _, tc := range []struct{ name, from, to, want string }{
+		{"no handler", "route.Size.Handle()", "", "route GET /v1/size: removed"},
+		{"parameter renamed", `url:\"unit`, `url:\"in`, "route GET /v1/size ?unit: removed"},
+		{"reply field retyped", "Bytes int", "Bytes string", "route GET /v1/size output $.bytes integer"},
+	} {
+		if err := check(loadFiles(t, tabled(), tc.from, tc.to), baseline); err == nil || !strings.Contains(err.Error(), tc.want) {
+			t.Errorf("%s: got %v, want a finding with %q", tc.name, err, tc.want)
+		}
 	}
 }
 

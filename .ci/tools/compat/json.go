@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/tools/go/packages"
 	"golang.org/x/tools/go/types/typeutil"
 )
 
@@ -27,22 +26,49 @@ func jsonFacts(m *module) facts {
 			}
 		}
 	}
-	for _, p := range m.under(serverDirs...) {
-		decls := index([]*packages.Package{p})
-		for route, call := range routes(p) {
-			decls.reach(call, func(c code) bool {
-				out.documents("route "+route, c, decls)
-				return true
-			})
-		}
+	servers := m.under(serverDirs...)
+	decls := index(servers)
+	for _, r := range routes(servers) {
+		out.route(r, decls)
 	}
-	decls := index(m.under(cliDirs...))
+	decls = index(m.under(cliDirs...))
 	for _, c := range decls {
 		if commandName(c) == "meshnode" {
 			out.command("command meshnode", c, decls)
 		}
 	}
 	return out
+}
+
+// route adds what a route receives and sends.
+func (f facts) route(r route, decls declarations) {
+	decls.reach(func(c code) bool {
+		f.documents(r.name(), c, decls)
+		for n := range ast.Preorder(c.node) { // one kind of route may be built on another, with a fixed report
+			if id, ok := n.(*ast.Ident); ok {
+				if report := typeArguments(c.info.Instances[id].Type)["P"]; report != nil {
+					f.value(r.name()+" report $", report, "", nil)
+				}
+			}
+		}
+		return true
+	}, r.calls...)
+	for _, t := range r.parameters {
+		if hasJSONTags(t) {
+			f.value(r.name()+" request $", t, optional, nil)
+		}
+	}
+	for parameter, t := range r.types {
+		switch parameter {
+		case "Q":
+			f.value(r.name()+" request $", t, optional, nil)
+		case "P":
+			f.value(r.name()+" report $", t, "", nil)
+			f.value(r.name()+" output $", t, "", nil)
+		case "A":
+			f.value(r.name()+" output $", t, "", nil)
+		}
+	}
 }
 
 // commandName returns the name of the cobra command that c constructs, or "".
@@ -57,7 +83,7 @@ func commandName(c code) string {
 
 // command adds what the command with the given constructor prints, and what its subcommands print.
 func (f facts) command(path string, constructor code, decls declarations) {
-	decls.reach(constructor, func(c code) bool {
+	decls.reach(func(c code) bool {
 		// A command may delegate to another of the same name, which is then no subcommand.
 		if name := commandName(c); name != "" && !strings.HasSuffix(path, " "+name) {
 			if name != "meshnode" {
@@ -67,7 +93,7 @@ func (f facts) command(path string, constructor code, decls declarations) {
 		}
 		f.documents(path, c, decls)
 		return true
-	})
+	}, constructor)
 }
 
 // documents adds the values that c hands to a JSON encoder or decoder. It recognizes:

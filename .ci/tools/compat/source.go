@@ -4,6 +4,7 @@ import (
 	"go/ast"
 	"go/constant"
 	"go/types"
+	"slices"
 
 	"golang.org/x/tools/go/packages"
 )
@@ -43,24 +44,49 @@ func index(pkgs []*packages.Package) declarations {
 	return all
 }
 
-// reach calls visit for start and for the declarations that it refers to, directly or not. It does
+// reach calls visit for each start and for the declarations that it refers to, directly or not. It does
 // not follow the references of code for which visit returns false.
-func (d declarations) reach(start code, visit func(code) bool) {
-	seen := map[ast.Node]bool{start.node: true}
-	for queue := []code{start}; len(queue) > 0; queue = queue[1:] {
+func (d declarations) reach(visit func(code) bool, start ...code) {
+	seen := map[ast.Node]bool{}
+	for _, c := range start {
+		seen[c.node] = true
+	}
+	for queue := slices.Clone(start); len(queue) > 0; queue = queue[1:] {
 		c := queue[0]
 		if !visit(c) {
 			continue
 		}
 		for n := range ast.Preorder(c.node) {
 			if id, ok := n.(*ast.Ident); ok {
-				if next, ok := d[origin(c.info.Uses[id])]; ok && !seen[next.node] {
-					seen[next.node] = true
-					queue = append(queue, next)
+				for _, next := range d.resolve(c.info.Uses[id]) {
+					if !seen[next.node] {
+						seen[next.node] = true
+						queue = append(queue, next)
+					}
 				}
 			}
 		}
 	}
+}
+
+// resolve returns the code that obj may stand for: its declaration, or all functions that a variable of a
+// private function type can hold.
+func (d declarations) resolve(obj types.Object) (all []code) {
+	if c, ok := d[origin(obj)]; ok {
+		return []code{c}
+	}
+	v, ok := obj.(*types.Var)
+	if !ok {
+		return nil
+	}
+	if t, ok := v.Type().(*types.Named); ok && !t.Obj().Exported() {
+		for f, c := range d {
+			if f.Pkg() == t.Obj().Pkg() && types.Identical(f.Type(), t.Underlying()) {
+				all = append(all, c)
+			}
+		}
+	}
+	return all
 }
 
 func origin(obj types.Object) types.Object {
