@@ -2,17 +2,33 @@ package advice
 
 import (
 	"errors"
+	"fmt"
+	"io/fs"
 	"strings"
+	"syscall"
 	"testing"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/config"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 )
 
 // TestPermissionHint checks that a permission error mentions the node's user.
 func TestPermissionHint(t *testing.T) {
-	err := errors.New("importing /data/notes: open /data/notes: permission denied") // as the local API reports it
+	body, _ := route.EncodeError(t.Context(), &fs.PathError{Op: "open", Path: "/data/notes", Err: syscall.EACCES})
+	err := body.Decode()
 	if hint := Hint(config.Home{}, err); !strings.Contains(hint, "its user needs permission") {
 		t.Errorf("%v: %q", err, hint)
+	}
+}
+
+// The name of a key or a file is a part of an error's text, and must not select a hint.
+func TestHintIgnoresText(t *testing.T) {
+	want := Hint(config.Home{}, api.ErrNoKey)
+	for _, key := range []string{"wasm", "permission denied", "no space left on device"} {
+		if got := Hint(config.Home{}, fmt.Errorf("getting %s: %w", key, api.ErrNoKey)); got != want {
+			t.Errorf("the key %q gets the hint %q, want %q", key, got, want)
+		}
 	}
 }
 
