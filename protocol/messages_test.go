@@ -145,7 +145,7 @@ func TestMessagesOutOfBoundsAreRefused(t *testing.T) {
 		"a return of no job":            &Return{Tasks: []Key{{}}},
 		"a return of no task":           &Return{Job: job, Tasks: []Key{bad}},
 		"too much returned":             &Return{Job: job, Tasks: make([]Key, MaxClaims+1)},
-		"a steward of no job":           &Ping{Jobs: []CID{""}},
+		"a coordinator of no job":       &Ping{Jobs: []CID{""}},
 		"too many facts":                &Announce{Job: job, Facts: make([]Digest, MaxFacts+1)},
 	} {
 		if got, err := DecodeMessage(EncodeMessage(m)); !errors.Is(err, ErrBounds) || got != nil {

@@ -29,7 +29,7 @@ func award(now time.Time, w *Worker, tasks int) []Effect {
 	for i := range tasks {
 		a.Tasks = append(a.Tasks, protocol.Awarded{Task: protocol.Key{Index: i}})
 	}
-	return w.Awarded(now, "steward", a, func(protocol.Key) protocol.Needs { return protocol.Needs{} })
+	return w.Awarded(now, "coordinator", a, func(protocol.Key) protocol.Needs { return protocol.Needs{} })
 }
 
 func ask(t *testing.T, w *Worker, now time.Time, id uint64, by string) []uint64 {
@@ -103,7 +103,7 @@ func TestWideTaskStarts(t *testing.T) {
 	ask(t, w, now, 1, "a")
 	ask(t, w, now, 2, "a")
 	a := &protocol.Award{Job: "j", Tasks: []protocol.Awarded{{}}, Turn: protocol.Turn{Cores: 2}}
-	w.Awarded(now, "steward", a, func(protocol.Key) protocol.Needs { return protocol.Needs{} })
+	w.Awarded(now, "coordinator", a, func(protocol.Key) protocol.Needs { return protocol.Needs{} })
 	for id := uint64(1); id <= 2; id++ {
 		now = now.Add(callTurn)
 		if !w.SlotWanted(now, id) {

@@ -90,7 +90,7 @@ func (j *journal) crowded(n *simNode, k protocol.Key) {
 	most := s.m.Policy.AtOnce
 	var acting []*simNode
 	s.each(up, func(x *simNode) {
-		if x.plan != nil && x.steward.Acting() {
+		if x.plan != nil && x.coordinator.Acting() {
 			acting = append(acting, x)
 		}
 	})
@@ -354,7 +354,7 @@ func (s *sim) checkPosts() error {
 			arrived = s.now
 		}
 		if arrived.Sub(sent) > postTime {
-			return fmt.Errorf("message %d from %s took more than %s to reach steward %s", p.number, p.from, postTime, p.to)
+			return fmt.Errorf("message %d from %s took more than %s to reach coordinator %s", p.number, p.from, postTime, p.to)
 		}
 	}
 	return nil

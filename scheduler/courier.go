@@ -37,14 +37,14 @@ type pendingMessage struct {
 func NewCourier(first uint64) *Courier { return &Courier{last: first} }
 
 // Post sends a message to the coordinators and keeps it until they acknowledge it.
-func (c *Courier) Post(now time.Time, d *protocol.Done, stewards []peer.ID) []Effect {
+func (c *Courier) Post(now time.Time, d *protocol.Done, coordinators []peer.ID) []Effect {
 	c.last++
 	d.Number = c.last
 	p := &pendingMessage{done: d, acked: map[peer.ID]bool{}, sent: map[peer.ID]time.Time{}}
 	if len(c.pending) < maxPending {
 		c.pending = append(c.pending, p)
 	}
-	return p.send(now, stewards)
+	return p.send(now, coordinators)
 }
 
 func (p *pendingMessage) send(now time.Time, to []peer.ID) []Effect {
@@ -70,10 +70,10 @@ func (c *Courier) Acked(from peer.ID, a *protocol.Ack) {
 
 // Tick drops the messages that all current coordinators have acknowledged or whose job has no
 // coordinators, and resends those that have timed out.
-func (c *Courier) Tick(now time.Time, stewards func(job protocol.CID) []peer.ID) []Effect {
+func (c *Courier) Tick(now time.Time, coordinators func(job protocol.CID) []peer.ID) []Effect {
 	var out []Effect
 	c.pending = slices.DeleteFunc(c.pending, func(p *pendingMessage) bool {
-		to := stewards(p.done.Job)
+		to := coordinators(p.done.Job)
 		if !slices.ContainsFunc(to, func(id peer.ID) bool { return !p.acked[id] }) {
 			return true
 		}

@@ -9,10 +9,10 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-func dependentSteward(after ...protocol.CID) (*Steward, time.Time) {
+func dependentCoordinator(after ...protocol.CID) (*Steward, time.Time) {
 	m := simManifest(1, 0, false)
 	m.After = after
-	return aloneSteward(3, m)
+	return aloneCoordinator(3, m)
 }
 
 func conclusion(effects []Effect) string {
@@ -43,7 +43,7 @@ func TestDependencies(t *testing.T) {
 		"succeeded":        {state: commands(4, 0)},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s, now := dependentSteward(first, second)
+			s, now := dependentCoordinator(first, second)
 			s.Begin(now)
 			s.plan.After.Observe(first, &protocol.JobState{State: protocol.StateFinal})
 			s.Tick(now)
@@ -68,7 +68,7 @@ func TestDependencies(t *testing.T) {
 
 // A new coordinator must not hold back a running job whose dependency has expired since.
 func TestClaimProvesDependencies(t *testing.T) {
-	s, now := dependentSteward(protocol.NewCID(protocol.CodecDagCBOR, []byte("expired")))
+	s, now := dependentCoordinator(protocol.NewCID(protocol.CodecDagCBOR, []byte("expired")))
 	s.Begin(now)
 	s.Pinged(now, "a", 1, []protocol.Key{{}}, 1)
 	s.Tick(now)
@@ -83,7 +83,7 @@ func TestLedgerKeepsEveryMetDependency(t *testing.T) {
 	for i := range protocol.MaxAfter {
 		after = append(after, protocol.NewCID(protocol.CodecDagCBOR, []byte{byte(i)}))
 	}
-	s, now := dependentSteward(after...)
+	s, now := dependentCoordinator(after...)
 	s.Begin(now)
 	for _, job := range after[1:] {
 		s.plan.After.Observe(job, &protocol.JobState{State: protocol.StateFinal})
@@ -106,7 +106,7 @@ func TestLedgerKeepsEveryMetDependency(t *testing.T) {
 func TestScriptRunsAgainOnlyIfItsNodeIsLost(t *testing.T) {
 	m := simManifest(1, 0, false)
 	m.Policy.Script = true
-	s, now := aloneSteward(3, m)
+	s, now := aloneCoordinator(3, m)
 	worker := s.nodes[slices.IndexFunc(s.nodes, func(n Node) bool { return n.ID != s.self })].ID
 	wait := func(d time.Duration, while string) {
 		for end := now.Add(d); now.Before(end); now = now.Add(100 * time.Millisecond) {
@@ -137,7 +137,7 @@ func TestScriptOutlastsAShortOutage(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			m := simManifest(1, 0, false)
 			m.Policy.Script = true
-			s, now := aloneSteward(3, m)
+			s, now := aloneCoordinator(3, m)
 			nodes := slices.Clone(s.nodes)
 			worker := &nodes[slices.IndexFunc(nodes, func(n Node) bool { return n.ID != s.self })]
 			offersWithin := func(d time.Duration) bool {

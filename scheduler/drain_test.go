@@ -91,7 +91,7 @@ func TestDrainedThief(t *testing.T) {
 
 // TestReturnedTasksAreOfferedAgain has a bidder return its awarded tasks.
 func TestReturnedTasksAreOfferedAgain(t *testing.T) {
-	s, now := aloneSteward(3, simManifest(2, 0, false))
+	s, now := aloneCoordinator(3, simManifest(2, 0, false))
 	s.Begin(now)
 	for id := range s.offers {
 		for _, who := range slices.Clone(s.offers[id].asked) {
@@ -117,7 +117,7 @@ func TestReturnedTasksAreOfferedAgain(t *testing.T) {
 // TestDrainingNodeIsGivenNothing checks that a draining node gets no tasks and is not a
 // coordinator.
 func TestDrainingNodeIsGivenNothing(t *testing.T) {
-	s, now := aloneSteward(3, simManifest(2, 0, false))
+	s, now := aloneCoordinator(3, simManifest(2, 0, false))
 	s.Begin(now)
 	nodes := slices.Clone(s.nodes)
 	for i := range nodes {
@@ -127,7 +127,7 @@ func TestDrainingNodeIsGivenNothing(t *testing.T) {
 		}
 	}
 	if s.SetNodes(now, nodes); slices.Contains(s.Stewards(), s.self) {
-		t.Errorf("the stewards are %v, %s among them", s.Stewards(), s.self)
+		t.Errorf("the coordinators are %v, %s among them", s.Stewards(), s.self)
 	}
 	if s.Tick(now); s.Acting() {
 		t.Error("it offers tasks although it drains")

@@ -46,14 +46,14 @@ func (c *crowd) perform(effects []Effect) {
 func (c *crowd) offer(by peer.ID, estimate time.Duration) {
 	c.asked++
 	turn := protocol.Turn{Submitter: by, Estimate: estimate}
-	job, steward := protocol.CID(by), by
+	job, coordinator := protocol.CID(by), by
 	o := &protocol.Offer{Job: job, Reservation: c.asked, Tasks: 10, Estimate: estimate, Turn: turn}
-	bid := c.w.Offered(c.now, steward, o, 0, "")[0].(Send).Message.(*protocol.Bid)
+	bid := c.w.Offered(c.now, coordinator, o, 0, "")[0].(Send).Message.(*protocol.Bid)
 	a := &protocol.Award{Job: job, Reservation: c.asked, Turn: turn}
 	for i := range bid.Tasks {
 		a.Tasks = append(a.Tasks, protocol.Awarded{Task: protocol.Key{Stage: int(c.asked), Index: i}})
 	}
-	c.perform(c.w.Awarded(c.now, steward, a, simNeeds))
+	c.perform(c.w.Awarded(c.now, coordinator, a, simNeeds))
 }
 
 // second advances time by a second. The greedy coordinator makes an offer as soon as a task ends,

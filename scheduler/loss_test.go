@@ -12,11 +12,11 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// provenanceSteward returns the coordinator of a job with one map task and two reduce tasks.
-func provenanceSteward() *Steward {
+// provenanceCoordinator returns the coordinator of a job with one map task and two reduce tasks.
+func provenanceCoordinator() *Steward {
 	m := simManifest(1, 2, false)
 	m.Mode = protocol.Provenance
-	s, _ := aloneSteward(1, m)
+	s, _ := aloneCoordinator(1, m)
 	return s
 }
 
@@ -47,7 +47,7 @@ func recordFacts(p *Plan, effects []Effect) (n int) {
 // must count each time, also if it repeats an earlier result, and so must the next run of its reader.
 func TestRerunReplacesLostResult(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s := provenanceSteward()
+		s := provenanceCoordinator()
 		p, follower := s.plan, NewPlan(s.plan.Job, s.plan.Manifest)
 		for _, f := range p.Ledger.facts.all() {
 			follower.AddFact(f.signed, f.open)
@@ -88,7 +88,7 @@ func TestRerunReplacesLostResult(t *testing.T) {
 func decoded[T any](body []byte) *T { return opened[T](&sim{opens: map[string]any{}}, body) }
 
 func TestLostResultCountsUntilItIsReplaced(t *testing.T) {
-	s := provenanceSteward()
+	s := provenanceCoordinator()
 	p, mapper, reader := s.plan, protocol.Key{}, protocol.Key{Stage: 1}
 	old := produce(p, mapper, "a", 1, "old", protocol.FailedCommands(1))
 	produce(p, reader, "a", 1, "read")

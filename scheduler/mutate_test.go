@@ -58,15 +58,15 @@ func (n *simNode) mutateTick() {
 	case forgetBegun:
 		clear(n.worker.begun)
 	case anyoneBegins:
-		st := n.steward
+		st := n.coordinator
 		for _, k := range sortedKeys(st.once.chosen) {
 			x := st.nodes[n.s.rng.IntN(len(st.nodes))]
 			st.once.chosen[k] = protocol.Chosen{ID: x.ID, Boot: x.Boot, Slots: 1}
 		}
 	case claimsForever:
-		for k, c := range n.steward.claims.of {
+		for k, c := range n.coordinator.claims.of {
 			c.until = n.now().Add(time.Hour)
-			n.steward.claims.set(k, c)
+			n.coordinator.claims.set(k, c)
 		}
 	}
 }

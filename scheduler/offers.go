@@ -377,7 +377,7 @@ func TurnOf(m *protocol.Manifest, stage int, estimate time.Duration) protocol.Tu
 
 // inputs returns the inputs of task k and their holders.
 func (s *Steward) inputs(k protocol.Key) []protocol.Input {
-	inputs := s.plan.Inputs(k, s.stewards)
+	inputs := s.plan.Inputs(k, s.coordinators)
 	if s.plan.Manifest.Stages[k.Stage].IsSource() {
 		inputs[0].Holders = s.sources
 	}

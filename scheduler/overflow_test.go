@@ -15,7 +15,7 @@ import (
 // TestHugeRunTimeKeepsEstimatesValid checks that a receipt with a huge run time does not push
 // estimates out of range. Workers could not decode such an offer, and the job would wait forever.
 func TestHugeRunTimeKeepsEstimatesValid(t *testing.T) {
-	s, now := aloneSteward(3, simManifest(8, 0, false))
+	s, now := aloneCoordinator(3, simManifest(8, 0, false))
 	s.Begin(now)
 	for i := range 2 {
 		receive(s, now, protocol.Key{Index: i}, "a", math.MaxInt64)
@@ -68,7 +68,7 @@ func TestHugeEstimatesInQueue(t *testing.T) {
 // TestMissingBytesDoNotOverflow checks that the bidder that lacks the most data does not appear to
 // start first.
 func TestMissingBytesDoNotOverflow(t *testing.T) {
-	s, _ := aloneSteward(2, simManifest(2, 0, false))
+	s, _ := aloneCoordinator(2, simManifest(2, 0, false))
 	o := &offer{keys: []protocol.Key{{}}, asked: []peer.ID{"a", "b"}, bids: map[peer.ID]*protocol.Bid{
 		"a": {Tasks: 1, Missing: math.MaxInt64}, "b": {Tasks: 1, Missing: 1},
 	}}
@@ -80,7 +80,7 @@ func TestMissingBytesDoNotOverflow(t *testing.T) {
 // TestContestedInputsAreNotAwarded checks that a task is not awarded if its input became contested
 // after the offer. The worker would reject the undefined input, and the stream with it.
 func TestContestedInputsAreNotAwarded(t *testing.T) {
-	s, now := aloneSteward(4, simManifest(2, 0, false))
+	s, now := aloneCoordinator(4, simManifest(2, 0, false))
 	s.Begin(now)
 	say(s.plan, protocol.Key{}, "a", "one")
 	say(s.plan, protocol.Key{Index: 1}, "a", "two")

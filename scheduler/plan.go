@@ -224,7 +224,7 @@ const maxHolders = 4
 
 // Holders returns the workers that produced the result that counts for task k. If a receipt carries
 // the result inline, it adds the given coordinators.
-func (p *Plan) Holders(k protocol.Key, stewards []peer.ID) []peer.ID {
+func (p *Plan) Holders(k protocol.Key, coordinators []peer.ID) []peer.ID {
 	var out []peer.ID
 	result := p.tasks.get(k).result
 	for _, e := range p.Ledger.tasks.get(k).receipts {
@@ -235,7 +235,7 @@ func (p *Plan) Holders(k protocol.Key, stewards []peer.ID) []peer.ID {
 			out = append(out, e.open.Worker)
 		}
 		if e.signed.Block != nil {
-			for _, s := range stewards {
+			for _, s := range coordinators {
 				if !slices.Contains(out, s) {
 					out = append(out, s)
 				}

@@ -13,7 +13,7 @@ import (
 // TestLostInputIsWaitedFor checks that a task with an unavailable input is retried with backoff,
 // never fails the job, and is retried at once when a node joins.
 func TestLostInputIsWaitedFor(t *testing.T) {
-	s, now := aloneSteward(3, simManifest(1, 0, false))
+	s, now := aloneCoordinator(3, simManifest(1, 0, false))
 	s.Begin(now)
 	k, tries := protocol.Key{}, 0
 	for range 4000 { // 100 s
@@ -47,7 +47,7 @@ func TestLostInputIsWaitedFor(t *testing.T) {
 // TestPartitionedCoordinatorDoesNotFailJob checks that a coordinator that sees too few nodes does
 // not fail a job that others may finish, unless the condition persists.
 func TestPartitionedCoordinatorDoesNotFailJob(t *testing.T) {
-	s, now := aloneSteward(1, simManifest(1, 0, false))
+	s, now := aloneCoordinator(1, simManifest(1, 0, false))
 	fact := &protocol.Fact{Job: s.plan.Job, Kind: protocol.Committed, At: now, Copies: 3, Root: ""}
 	s.plan.AddFact(protocol.Signed{Body: protocol.Encode(fact)}, fact)
 	s.plan.Ledger.facts.job[protocol.Committed] = s.plan.Ledger.facts.job[protocol.Committed][1:]
@@ -64,7 +64,7 @@ func TestPartitionedCoordinatorDoesNotFailJob(t *testing.T) {
 
 // TestRestartFreesClaims checks that the tasks of a restarted node are offered again at once.
 func TestRestartFreesClaims(t *testing.T) {
-	s, now := aloneSteward(3, simManifest(2, 0, false))
+	s, now := aloneCoordinator(3, simManifest(2, 0, false))
 	for i := range s.nodes {
 		s.nodes[i].Boot = 1
 	}
@@ -85,7 +85,7 @@ func TestRestartFreesClaims(t *testing.T) {
 // TestNodeThatStartsNothingBacksOff checks that a node that bids and then drops its tasks is not
 // asked for a while.
 func TestNodeThatStartsNothingBacksOff(t *testing.T) {
-	s, now := aloneSteward(3, simManifest(1, 0, false))
+	s, now := aloneCoordinator(3, simManifest(1, 0, false))
 	s.Begin(now)
 	for range dropThreshold {
 		s.claims.set(protocol.Key{}, claim{by: "a", awarded: now, until: now.Add(protocol.ClaimTTL)})

@@ -82,7 +82,7 @@ func (n *simNode) submit() {
 	}
 	l.tries++
 	again := func() { n.later(300*time.Millisecond, n.submit) }
-	toStewards := func() {
+	toCoordinators := func() {
 		h := NewHedge(1, Rank(string(n.s.job), n.view), len(n.view))
 		n.pursue(simTurns{h}, n.carrySubmit, func() {
 			l.given = len(h.Did()) > 0
@@ -90,7 +90,7 @@ func (n *simNode) submit() {
 		})
 	}
 	if l.small {
-		toStewards()
+		toCoordinators()
 		return
 	}
 	spread := NewPlacement(string(simSplits), l.closure, n.s.m.Copies, n.view, n.view)
@@ -99,7 +99,7 @@ func (n *simNode) submit() {
 			again()
 			return
 		}
-		toStewards()
+		toCoordinators()
 	})
 }
 
@@ -184,7 +184,7 @@ func (n *simNode) carrySubmit(x *simNode, a Ask, answer func(Reply)) {
 		x.know()
 		x.add(nil, []protocol.Signed{fact})
 		if !s.m.Early {
-			x.perform(x.steward.Begin(x.now()))
+			x.perform(x.coordinator.Begin(x.now()))
 		}
 		answer(Reply{})
 	})
@@ -234,7 +234,7 @@ func (n *simNode) sweep() {
 		if n.plan != nil {
 			n.perform(n.worker.Drop(n.s.job))
 		}
-		n.plan, n.steward, n.ended = nil, nil, false
+		n.plan, n.coordinator, n.ended = nil, nil, false
 		n.disk.receipts, n.disk.facts, n.disk.has, n.disk.forgot = nil, nil, map[string]bool{}, true
 		n.disk.results, n.disk.indexed = map[protocol.CID]bool{}, 0
 	}

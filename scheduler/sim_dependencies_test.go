@@ -48,7 +48,7 @@ func finishDependencies(s *sim) {
 			s.seen.object("a task starts before the last dependency has ended")
 		}
 		s.each(up, func(n *simNode) {
-			if n.plan == nil || !n.steward.Acting() {
+			if n.plan == nil || !n.coordinator.Acting() {
 				return
 			}
 			for i, job := range s.m.After {

@@ -17,9 +17,9 @@ import (
 func (n *simNode) startEarly(delay time.Duration) {
 	n.s.m.Submitter = n.id
 	n.know()
-	n.steward.SetSources([]peer.ID{n.id})
+	n.coordinator.SetSources([]peer.ID{n.id})
 	n.state(protocol.Fact{Kind: protocol.Started})
-	n.perform(n.steward.Begin(n.now()))
+	n.perform(n.coordinator.Begin(n.now()))
 	n.later(delay, n.keepCustody)
 }
 
@@ -115,7 +115,7 @@ func attemptEarly(c scenario) (*sim, error) {
 		return s, s.check()
 	}
 	known := slices.DeleteFunc(s.live(), func(id peer.ID) bool { return s.nodes[id].plan == nil })
-	if len(known) > 0 && !slices.ContainsFunc(known, func(id peer.ID) bool { return s.nodes[id].steward.Waiting() != "" }) {
+	if len(known) > 0 && !slices.ContainsFunc(known, func(id peer.ID) bool { return s.nodes[id].coordinator.Waiting() != "" }) {
 		return s, fmt.Errorf("no coordinator says that the job has lost its submitter: %s", s.describe())
 	}
 	return s, nil

@@ -70,14 +70,14 @@ var classes = []class{
 		c.joiners, c.faults = 1+rng.IntN(6), []func(*sim){join, crashes}
 	}},
 	{"one or two", func(c *scenario, rng *rand.Rand) { c.size, c.faults = 1+rng.IntN(2), []func(*sim){restarts} }},
-	{"stewards in turn", func(c *scenario, rng *rand.Rand) {
-		c.size, c.taskTime, c.faults = max(c.size, 6), 3*time.Second, []func(*sim){stewardsInTurn}
+	{"coordinators in turn", func(c *scenario, rng *rand.Rand) {
+		c.size, c.taskTime, c.faults = max(c.size, 6), 3*time.Second, []func(*sim){coordinatorsInTurn}
 	}},
-	{"all stewards at once", func(c *scenario, rng *rand.Rand) {
-		c.size, c.taskTime, c.faults = max(c.size, 8), 2*time.Second, []func(*sim){allStewards}
+	{"all coordinators at once", func(c *scenario, rng *rand.Rand) {
+		c.size, c.taskTime, c.faults = max(c.size, 8), 2*time.Second, []func(*sim){allCoordinators}
 		c.m = simManifest(40+rng.IntN(80), rng.IntN(4), rng.IntN(2) == 0)
 	}},
-	{"everyone is steward", func(c *scenario, rng *rand.Rand) {
+	{"everyone is coordinator", func(c *scenario, rng *rand.Rand) {
 		c.everyone, c.size, c.m = true, 2+rng.IntN(6), simManifest(1+rng.IntN(30), rng.IntN(3), rng.IntN(2) == 0)
 	}},
 	{"random views", func(c *scenario, rng *rand.Rand) {
@@ -252,9 +252,9 @@ func restarts(s *sim) {
 	}
 }
 
-// stewardsInTurn permanently removes the job's first coordinator with its disk, and repeats that
+// coordinatorsInTurn permanently removes the job's first coordinator with its disk, and repeats that
 // once for each original coordinator.
-func stewardsInTurn(s *sim) {
+func coordinatorsInTurn(s *sim) {
 	for i := range s.m.Copies + 1 {
 		d := time.Duration(1+i*4)*time.Second + s.upTo(2*time.Second)
 		s.healed(d)
@@ -262,9 +262,9 @@ func stewardsInTurn(s *sim) {
 	}
 }
 
-// allStewards permanently removes all of the job's coordinators at once, with their disks. The
+// allCoordinators permanently removes all of the job's coordinators at once, with their disks. The
 // state of the workers must suffice to continue.
-func allStewards(s *sim) {
+func allCoordinators(s *sim) {
 	d := time.Second + s.upTo(2*time.Second)
 	s.healed(d)
 	s.after(d, func() {
@@ -309,8 +309,8 @@ func hangs(s *sim) {
 			s.note("hang", n.id)
 			n.hangs = s.now.Add(lasts)
 			n.later(0, func() { // when it resumes
-				if n.steward != nil && lasts >= 5*time.Second {
-					n.perform(n.steward.Woke(n.now()))
+				if n.coordinator != nil && lasts >= 5*time.Second {
+					n.perform(n.coordinator.Woke(n.now()))
 				}
 			})
 		})

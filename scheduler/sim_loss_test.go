@@ -24,7 +24,7 @@ var lossClasses = []class{
 	{"parts of the result", func(c *scenario, rng *rand.Rand) { c.m, c.loseParts = simGraph(rng), 1+rng.IntN(3) }},
 	{"crashes", func(c *scenario, rng *rand.Rand) { c.faults = []func(*sim){crashes, loseUnread} }},
 	{"coordinators in turn", func(c *scenario, rng *rand.Rand) {
-		c.size, c.taskTime, c.faults = 6+rng.IntN(3), 2*time.Second, []func(*sim){stewardsInTurn, loseAgain(2)}
+		c.size, c.taskTime, c.faults = 6+rng.IntN(3), 2*time.Second, []func(*sim){coordinatorsInTurn, loseAgain(2)}
 	}},
 	{"holders return", func(c *scenario, rng *rand.Rand) {
 		c.keepDisks, c.faults = true, []func(*sim){crashes, partition, hangs}
@@ -62,7 +62,7 @@ func loseAgain(times int) func(*sim) {
 		var look func()
 		look = func() {
 			s.each(up, func(n *simNode) {
-				if n.plan == nil || !n.steward.Acting() || n.plan.done[1] == 0 || n.plan.done[1] == s.m.Stages[1].Tasks {
+				if n.plan == nil || !n.coordinator.Acting() || n.plan.done[1] == 0 || n.plan.done[1] == s.m.Stages[1].Tasks {
 					return
 				}
 				if c, _ := n.plan.Result(protocol.Key{}); !gone[c] {

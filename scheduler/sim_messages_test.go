@@ -22,12 +22,12 @@ func (n *simNode) ping() {
 		return pings[id]
 	}
 	for _, c := range n.worker.Claims(n.now()) {
-		for _, id := range n.steward.Stewards() {
+		for _, id := range n.coordinator.Stewards() {
 			to(id).Claims = []protocol.Claim{c}
 		}
 	}
-	if !n.ended && within(n.steward.Stewards(), n.id) && !n.steward.Waking(n.now()) {
-		for _, id := range n.steward.Stewards() {
+	if !n.ended && within(n.coordinator.Stewards(), n.id) && !n.coordinator.Waking(n.now()) {
+		for _, id := range n.coordinator.Stewards() {
 			to(id).Jobs = []protocol.CID{n.s.job}
 		}
 	}
@@ -43,9 +43,9 @@ func (n *simNode) announce() {
 	if n.plan == nil || n.ended {
 		return
 	}
-	for _, id := range n.steward.Stewards() {
+	for _, id := range n.coordinator.Stewards() {
 		if id != n.id {
-			n.s.send(n, id, n.plan.Ledger.Announce(within(n.steward.Stewards(), n.id), true))
+			n.s.send(n, id, n.plan.Ledger.Announce(within(n.coordinator.Stewards(), n.id), true))
 		}
 	}
 }
@@ -105,16 +105,16 @@ func (n *simNode) deliver(from peer.ID, m protocol.Message) {
 	switch m := m.(type) {
 	case *protocol.Bid:
 		if !n.ended {
-			n.perform(n.steward.Bid(now, from, m))
+			n.perform(n.coordinator.Bid(now, from, m))
 		}
 	case *protocol.Ping:
 		n.pinged(now, from, m)
 	case *protocol.Return:
 		if !n.ended {
-			n.perform(n.steward.Returned(now, from, m))
+			n.perform(n.coordinator.Returned(now, from, m))
 		}
 	case *protocol.Stolen:
-		n.steward.Stolen(now, from, m)
+		n.coordinator.Stolen(now, from, m)
 	case *protocol.Done:
 		n.add(m.Receipts, m.Facts)
 		s.seen.arrived(s, n, from, m)
@@ -138,7 +138,7 @@ func (n *simNode) begins() bool {
 
 func (n *simNode) pinged(now time.Time, from peer.ID, p *protocol.Ping) {
 	if len(p.Jobs) > 0 {
-		n.steward.Fellow(now, from)
+		n.coordinator.Fellow(now, from)
 	}
 	if n.ended {
 		return
@@ -147,5 +147,5 @@ func (n *simNode) pinged(now time.Time, from peer.ID, p *protocol.Ping) {
 	if len(p.Claims) > 0 {
 		held = p.Claims[0]
 	}
-	n.perform(n.steward.Pinged(now, from, p.Boot, held.Tasks, held.Running))
+	n.perform(n.coordinator.Pinged(now, from, p.Boot, held.Tasks, held.Running))
 }

@@ -29,17 +29,17 @@ type simNode struct {
 	nodes                    []Node // of the view
 	received                 int    // messages from other nodes
 
-	plan     *Plan // nil until the node knows the job
-	steward  *Steward
-	worker   *Worker
-	courier  *Courier
-	clock    *Clock
-	lies     time.Duration // the error in the times that it reports
-	ended    bool
-	settling bool
-	checking map[protocol.Key]bool
-	running  map[protocol.Key]bool // false once it was told to stop
-	spans    map[protocol.Key]*simSpan
+	plan        *Plan // nil until the node knows the job
+	coordinator *Steward
+	worker      *Worker
+	courier     *Courier
+	clock       *Clock
+	lies        time.Duration // the error in the times that it reports
+	ended       bool
+	settling    bool
+	checking    map[protocol.Key]bool
+	running     map[protocol.Key]bool // false once it was told to stop
+	spans       map[protocol.Key]*simSpan
 }
 
 // simHas is the capability of every node, and simNeeds the requirement of every task.
@@ -98,7 +98,7 @@ func (n *simNode) every(d time.Duration, do func()) {
 func (n *simNode) boot() {
 	n.starts++
 	n.up, n.hangs, n.draining, n.moving, n.paused = true, time.Time{}, false, false, false
-	n.plan, n.steward, n.ended, n.settling = nil, nil, false, false
+	n.plan, n.coordinator, n.ended, n.settling = nil, nil, false, false
 	n.worker, n.courier = NewWorkerWith(n.has(), rand.New(rand.NewPCG(n.s.seed, uint64(n.index)+100*n.starts+50))), NewCourier(1000*n.starts)
 	n.checking, n.running = map[protocol.Key]bool{}, map[protocol.Key]bool{}
 	n.clock, n.spans = NewClock(), map[protocol.Key]*simSpan{}
@@ -128,8 +128,8 @@ func (n *simNode) know() {
 	if n.s.mutation == keepLowest {
 		n.plan.Ledger.preference = nil
 	}
-	n.steward = NewSteward(n.plan, n.id, rand.New(rand.NewPCG(n.s.seed, uint64(n.index)+100*n.starts)))
-	n.steward.SetClock(n.clock)
+	n.coordinator = NewSteward(n.plan, n.id, rand.New(rand.NewPCG(n.s.seed, uint64(n.index)+100*n.starts)))
+	n.coordinator.SetClock(n.clock)
 	n.look()
 	n.add(n.s.byStage(n.disk.receipts), n.disk.facts)
 	n.announce()
@@ -138,10 +138,10 @@ func (n *simNode) know() {
 // inform tells the coordinator which nodes are live. In some scenarios, every node believes that it
 // ranks first.
 func (n *simNode) inform() {
-	n.perform(n.steward.SetNodes(n.now(), n.nodes))
+	n.perform(n.coordinator.SetNodes(n.now(), n.nodes))
 	if n.s.everyone {
 		others := slices.DeleteFunc(Stewards(n.s.job, len(n.view), n.view), func(id peer.ID) bool { return id == n.id })
-		n.steward.stewards = append([]peer.ID{n.id}, first(n.s.m.Copies-1, others)...)
+		n.coordinator.coordinators = append([]peer.ID{n.id}, first(n.s.m.Copies-1, others)...)
 	}
 }
 
@@ -167,8 +167,8 @@ func (n *simNode) look() {
 		running, queued := s.nodes[id].worker.Load()
 		n.nodes = append(n.nodes, Node{Boot: s.nodes[id].starts, Load: running + queued, ID: id, Slots: 2, Has: s.nodes[id].has(), Draining: s.nodes[id].draining, Paused: s.nodes[id].paused, Rate: s.knownRate()})
 	}
-	before := n.steward.Stewards()
-	if n.inform(); !slices.Equal(before, n.steward.Stewards()) {
+	before := n.coordinator.Stewards()
+	if n.inform(); !slices.Equal(before, n.coordinator.Stewards()) {
 		n.announce()
 	}
 }
@@ -183,11 +183,11 @@ func (n *simNode) tick() {
 	if !n.ended {
 		n.mutateTick()
 		n.perform(n.worker.SetRoom(n.whyFull()))
-		n.perform(n.steward.Tick(n.now()))
+		n.perform(n.coordinator.Tick(n.now()))
 		n.perform(n.worker.Tick(n.now(), n.id, n.nodes, n.has()))
 	}
 	if n.s.mutation != neverResend {
-		n.perform(n.courier.Tick(n.now(), func(protocol.CID) []peer.ID { return n.steward.Stewards() }))
+		n.perform(n.courier.Tick(n.now(), func(protocol.CID) []peer.ID { return n.coordinator.Stewards() }))
 	}
 }
 
@@ -204,7 +204,7 @@ func (n *simNode) add(receipts []protocol.SignedReceipt, facts []protocol.Signed
 			if open.Run == nil {
 				continue
 			}
-			n.steward.FailedRun(n.now(), open.By, open.Run)
+			n.coordinator.FailedRun(n.now(), open.By, open.Run)
 		}
 	}
 	for _, r := range receipts {
@@ -217,7 +217,7 @@ func (n *simNode) add(receipts []protocol.SignedReceipt, facts []protocol.Signed
 		if n.plan.AddReceipt(r, open) {
 			n.disk.receipt(r)
 			n.lifeGrows()
-			n.perform(n.steward.Received(n.now(), open))
+			n.perform(n.coordinator.Received(n.now(), open))
 		}
 		n.mutateAdd(open, before)
 		n.s.seen.verified(n, open.Task)
@@ -229,12 +229,12 @@ func (n *simNode) add(receipts []protocol.SignedReceipt, facts []protocol.Signed
 		n.end()
 		return
 	}
-	n.perform(n.steward.Tick(n.now()))
+	n.perform(n.coordinator.Tick(n.now()))
 }
 
 // end handles the job's end, and tells the nodes that work on it.
 func (n *simNode) end() {
-	n.perform(n.steward.Tick(n.now()))
+	n.perform(n.coordinator.Tick(n.now()))
 	n.ended = true
 	n.perform(n.worker.Drop(n.s.job))
 	n.spread(n.plan.Ended().Kind)
@@ -243,7 +243,7 @@ func (n *simNode) end() {
 // spread sends the facts of one kind to the nodes that work on the job.
 func (n *simNode) spread(kind protocol.FactKind) {
 	ends := n.plan.Ledger.Stated(kind)
-	for _, id := range n.steward.Involved() {
+	for _, id := range n.coordinator.Involved() {
 		if id != n.id {
 			n.s.send(n, id, &protocol.Done{Job: n.s.job, Facts: ends})
 		}
@@ -285,7 +285,7 @@ func (n *simNode) tell(receipts []protocol.SignedReceipt, facts []protocol.Signe
 	}
 	n.add(receipts, facts)
 	for _, d := range Batches(n.s.job, receipts, facts) {
-		others := slices.DeleteFunc(slices.Clone(n.steward.Stewards()), func(id peer.ID) bool { return id == n.id })
+		others := slices.DeleteFunc(slices.Clone(n.coordinator.Stewards()), func(id peer.ID) bool { return id == n.id })
 		n.perform(n.courier.Post(n.now(), d, others))
 	}
 }

@@ -101,7 +101,7 @@ func (s *sim) commit() {
 		n := s.nodes[id]
 		n.know()
 		n.add(nil, []protocol.Signed{signed})
-		n.perform(n.steward.Begin(n.now()))
+		n.perform(n.coordinator.Begin(n.now()))
 	}
 }
 
@@ -198,7 +198,7 @@ func (s *sim) describe() string {
 		if n.plan == nil {
 			return
 		}
-		st := n.steward
+		st := n.coordinator
 		text += fmt.Sprintf("\n  %x done=%d/%d committed=%v ended=%v acting=%v claims=%d offers=%d waiting=%q", n.id[2:], n.plan.Done(), s.m.Tasks(), n.plan.Ledger.Fact(protocol.Committed) != nil, n.plan.Ended() != nil,
 			st.Acting(), len(st.claims.of), len(st.offers), st.Waiting())
 	})

@@ -157,7 +157,7 @@ func TestCostlyTasksMove(t *testing.T) {
 	t.Parallel()
 	j := linkJob{mib: 1024, perMiB: 50 * time.Millisecond, shrinks: true}
 	told := func(s *sim, kind protocol.EventKind) bool {
-		return slices.ContainsFunc(s.life.submitter.steward.History(), func(e protocol.Event) bool { return e.Kind == kind && e.Text != "" })
+		return slices.ContainsFunc(s.life.submitter.coordinator.History(), func(e protocol.Event) bool { return e.Kind == kind && e.Text != "" })
 	}
 	one, _ := timeBehindLink(t, j, 1, 125e6, true)
 	two, s := timeBehindLink(t, j, 2, 125e6, true)

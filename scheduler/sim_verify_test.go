@@ -17,7 +17,7 @@ const noQuorum mutation = "a verified job accepts the first result"
 
 // verifiedClasses lists the scenarios in which verified jobs run.
 var verifiedClasses = []string{
-	"quiet", "lossy", "crashes", "partition", "hangs", "stewards in turn", "all stewards at once", "everyone is steward",
+	"quiet", "lossy", "crashes", "partition", "hangs", "coordinators in turn", "all coordinators at once", "everyone is coordinator",
 	"lost blocks", "lost thefts", "stuck tasks", "short tasks",
 }
 

@@ -67,11 +67,11 @@ func (n *simNode) perform(effects []Effect) {
 			}
 		case Stole:
 			n.s.seen.thefts++
-			for _, id := range n.steward.Stewards() {
+			for _, id := range n.coordinator.Stewards() {
 				n.s.send(n, id, &protocol.Stolen{Job: e.Job, From: e.From, Tasks: e.Tasks})
 			}
 		case GaveBack:
-			for _, id := range n.steward.Stewards() {
+			for _, id := range n.coordinator.Stewards() {
 				n.s.send(n, id, &protocol.Return{Job: e.Job, Tasks: e.Tasks})
 			}
 		case Check:
@@ -291,7 +291,7 @@ func (n *simNode) check(e Check) {
 			n.perform(n.plan.Checked(d, c, held))
 		}
 		if !n.ended {
-			n.perform(n.steward.Tick(n.now()))
+			n.perform(n.coordinator.Tick(n.now()))
 		}
 	})
 }

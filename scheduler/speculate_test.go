@@ -28,7 +28,7 @@ func TestBackupRuns(t *testing.T) {
 			m := simManifest(c.finished+1, 0, false)
 			m.Stages[0].Steps[0].Errands, m.Policy.Speculate = c.commands, c.speculate
 			m.Policy.NoBackups = c.ruledOut
-			s, now := aloneSteward(3, m)
+			s, now := aloneCoordinator(3, m)
 			s.Begin(now)
 			for i := range c.finished {
 				receive(s, now, protocol.Key{Index: i}, "fast", 100*time.Millisecond)

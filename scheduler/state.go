@@ -78,7 +78,7 @@ func (p *Plan) itemsDone() int {
 // State returns the job's state as the coordinator sees it.
 func (s *Steward) State(now time.Time) protocol.JobState {
 	st := s.plan.State()
-	st.Stewards = s.stewards
+	st.Stewards = s.coordinators
 	if st.State.Ended() {
 		return st
 	}

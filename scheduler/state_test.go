@@ -9,7 +9,7 @@ import (
 )
 
 func TestTasksRunBetweenPings(t *testing.T) {
-	s, now := aloneSteward(3, simManifest(4, 0, false))
+	s, now := aloneCoordinator(3, simManifest(4, 0, false))
 	keys := []protocol.Key{{Index: 0}, {Index: 1}, {Index: 2}}
 	s.Pinged(now, "a", 1, keys, 1)
 	for i, want := range [][2]int{{1, 1}, {1, 0}, {0, 0}} {
@@ -21,7 +21,7 @@ func TestTasksRunBetweenPings(t *testing.T) {
 }
 
 func TestJobNamesTheNodeThatItWaitsFor(t *testing.T) {
-	s, now := aloneSteward(3, simManifest(1, 0, false))
+	s, now := aloneCoordinator(3, simManifest(1, 0, false))
 	nodes := slices.Clone(s.nodes)
 	nodes[0].Has.Kinds, nodes[1].Has.Kinds = nil, nil
 	missed := "node " + nodes[2].ID.String() + " could"
@@ -44,7 +44,7 @@ func TestJobNamesTheNodeThatItWaitsFor(t *testing.T) {
 func TestStateCountsItems(t *testing.T) {
 	m := simManifest(3, 0, false)
 	m.Items = 8
-	s, now := aloneSteward(1, m)
+	s, now := aloneCoordinator(1, m)
 	for i, want := range []int{2, 5, 8} {
 		gave(s, now, "a", protocol.Key{Index: 2 - i})
 		if st := s.State(now); st.Items != 8 || st.ItemsDone != want {

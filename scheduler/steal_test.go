@@ -68,7 +68,7 @@ func TestThiefTakesHalf(t *testing.T) {
 	got := thief.Looted(now, "busy", loot, simNeeds)
 	stole, ok := got[0].(Stole)
 	if !ok || len(stole.Tasks) != 5 || stole.From != "busy" {
-		t.Fatalf("told the stewards %v", got)
+		t.Fatalf("told the coordinators %v", got)
 	}
 	if running, queued := thief.Load(); running != 1 || queued != 4 {
 		t.Fatalf("the thief runs %d and queues %d", running, queued)
@@ -133,7 +133,7 @@ func TestThiefBacksOff(t *testing.T) {
 // TestCoordinatorFollowsTheft checks that a coordinator moves the claim to the thief, and ignores
 // the victim's last heartbeats.
 func TestCoordinatorFollowsTheft(t *testing.T) {
-	s, now := aloneSteward(3, simManifest(1, 0, false))
+	s, now := aloneCoordinator(3, simManifest(1, 0, false))
 	s.Begin(now)
 	k := protocol.Key{}
 	s.Pinged(now, "victim", 1, []protocol.Key{k}, 0)
@@ -155,7 +155,7 @@ func TestCoordinatorFollowsTheft(t *testing.T) {
 // TestSlowTaskRunsTwice checks that a straggler is offered to another node, and that the slower of
 // the two runs is stopped.
 func TestSlowTaskRunsTwice(t *testing.T) {
-	s, now := aloneSteward(3, simManifest(30, 0, false))
+	s, now := aloneCoordinator(3, simManifest(30, 0, false))
 	s.Begin(now)
 	slow := protocol.Key{Index: 29}
 	for i := range 29 {

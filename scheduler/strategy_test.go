@@ -15,7 +15,7 @@ import (
 func bidders(strategy protocol.Strategy) (*Steward, time.Time) {
 	m := simManifest(1, 0, false)
 	m.Policy.Strategy, m.Bytes = strategy, 100<<20
-	s, now := aloneSteward(20, m)
+	s, now := aloneCoordinator(20, m)
 	s.SetSources([]peer.ID{s.nodes[18].ID, s.nodes[19].ID})
 	s.nodes[3].Has.Cores, s.nodes[3].Slots = 64, 64
 	for i := range s.nodes {
@@ -66,7 +66,7 @@ func TestStrategiesChooseWhoIsGivenTheTask(t *testing.T) {
 	for strategy, want := range map[protocol.Strategy]int{protocol.ByLoad: 0, protocol.ByResource: 1, protocol.ByLocality: 0} {
 		m := simManifest(1, 0, false)
 		m.Policy.Strategy = strategy
-		s, _ := aloneSteward(3, m)
+		s, _ := aloneCoordinator(3, m)
 		o := &offer{keys: []protocol.Key{{}}, bids: map[peer.ID]*protocol.Bid{}}
 		for i, b := range bids {
 			o.asked = append(o.asked, s.nodes[i].ID)
@@ -82,7 +82,7 @@ func TestStrategiesChooseWhoIsGivenTheTask(t *testing.T) {
 func TestRandomStrategyIsUniform(t *testing.T) {
 	m := simManifest(1, 0, false)
 	m.Policy.Strategy = protocol.AtRandom
-	s, _ := aloneSteward(4, m)
+	s, _ := aloneCoordinator(4, m)
 	got := map[peer.ID]int{}
 	for range 4000 {
 		o := &offer{keys: []protocol.Key{{}}, bids: map[peer.ID]*protocol.Bid{}}
@@ -102,7 +102,7 @@ func TestRandomStrategyIsUniform(t *testing.T) {
 // TestSlowNodesGetFewerTasks checks that a node that takes far longer than predicted gets fewer
 // tasks.
 func TestSlowNodesGetFewerTasks(t *testing.T) {
-	s, _ := aloneSteward(2, simManifest(1, 0, false))
+	s, _ := aloneCoordinator(2, simManifest(1, 0, false))
 	a, b := s.nodes[0].ID, s.nodes[1].ID
 	for range 20 {
 		s.pace.note(a, time.Second, 5*time.Second)
@@ -115,7 +115,7 @@ func TestSlowNodesGetFewerTasks(t *testing.T) {
 }
 
 func TestHistoryExplainsTask(t *testing.T) {
-	s, now := aloneSteward(2, simManifest(2, 0, false))
+	s, now := aloneCoordinator(2, simManifest(2, 0, false))
 	s.Begin(now)
 	k := protocol.Key{Index: 1}
 	for id, o := range s.offers {
@@ -145,7 +145,7 @@ func TestHistoryExplainsTask(t *testing.T) {
 }
 
 func TestNowExplainsWaitingTask(t *testing.T) {
-	s, now := aloneSteward(2, simManifest(2, 0, false))
+	s, now := aloneCoordinator(2, simManifest(2, 0, false))
 	k, last := protocol.Key{}, protocol.Key{Stage: 1}
 	expect := func(k protocol.Key, state, text string) {
 		t.Helper()
@@ -173,7 +173,7 @@ func TestIdleNodesEachGetOne(t *testing.T) {
 	m := simManifest(2, 0, false)
 	m.Bytes = 512 << 10
 	for range 20 { // the choice has a random component
-		s, now := aloneSteward(2, m)
+		s, now := aloneCoordinator(2, m)
 		s.SetSources([]peer.ID{s.nodes[0].ID})
 		s.pace[s.nodes[1].ID] = paceBound
 		o := &offer{keys: []protocol.Key{{Index: 0}, {Index: 1}}, bids: map[peer.ID]*protocol.Bid{}}

@@ -11,7 +11,7 @@ import (
 // they reconnect. The coordinator therefore stays passive for a moment, and then takes over like a
 // new one, by first asking what it has missed.
 func (s *Steward) Woke(now time.Time) []Effect {
-	if len(s.stewards) < 2 {
+	if len(s.coordinators) < 2 {
 		return nil // no other node has coordinated the job
 	}
 	s.awake = now.Add(protocol.RankWait)

@@ -18,7 +18,7 @@ func sends[M protocol.Message](effects []Effect) bool {
 }
 
 func TestCoordinatorSyncsAfterSuspend(t *testing.T) {
-	s, now := aloneSteward(3, simManifest(8, 0, false))
+	s, now := aloneCoordinator(3, simManifest(8, 0, false))
 	s.Begin(now)
 	woke := now.Add(time.Minute)
 	s.Woke(woke)
@@ -39,7 +39,7 @@ func TestCoordinatorSyncsAfterSuspend(t *testing.T) {
 }
 
 func TestLoneCoordinatorContinuesAfterSuspend(t *testing.T) {
-	s, now := aloneSteward(1, simManifest(8, 0, false))
+	s, now := aloneCoordinator(1, simManifest(8, 0, false))
 	s.Begin(now)
 	now = now.Add(time.Minute)
 	s.Woke(now)

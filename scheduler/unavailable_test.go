@@ -39,7 +39,7 @@ func TestJobFailsOnlyIfNoNodeIsAvailable(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			m := simManifest(2, 0, false)
 			m.Content = []protocol.CID{"content"}
-			s, now := aloneSteward(3, m)
+			s, now := aloneCoordinator(3, m)
 			s.Begin(now)
 			nodes := slices.Clone(s.nodes)
 			if i := slices.IndexFunc(nodes, func(n Node) bool { return n.ID == s.self }); i > 0 {

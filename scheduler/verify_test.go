@@ -12,17 +12,17 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-func verifiedSteward(nodes, splits int, policy protocol.Policy) (*Steward, time.Time) {
+func verifiedCoordinator(nodes, splits int, policy protocol.Policy) (*Steward, time.Time) {
 	m := simManifest(splits, 0, false)
 	m.Policy = policy
-	s, now := aloneSteward(nodes, m)
+	s, now := aloneCoordinator(nodes, m)
 	s.Begin(now)
 	s.offers = map[uint64]*offer{}
 	return s, now.Add(time.Second)
 }
 
 func TestOneNodeHasOneVote(t *testing.T) {
-	s, now := verifiedSteward(3, 1, protocol.Policy{Verify: 2})
+	s, now := verifiedCoordinator(3, 1, protocol.Policy{Verify: 2})
 	p, k := s.plan, protocol.Key{}
 	say(p, k, "a", "x")
 	again := *p.Ledger.tasks.get(k).receipts[0].open
@@ -50,15 +50,15 @@ func TestOneNodeHasOneVote(t *testing.T) {
 func TestVerifiedJobExplainsWhyItCannotFinish(t *testing.T) {
 	k, other := protocol.Key{}, protocol.Key{Index: 1}
 	t.Run("waits for a node", func(t *testing.T) {
-		s, now := verifiedSteward(1, 1, protocol.Policy{Verify: 2})
+		s, now := verifiedCoordinator(1, 1, protocol.Policy{Verify: 2})
 		say(s.plan, k, "a", "x")
 		if text := concluded(s.Tick(now)); text != "" || !strings.Contains(s.Waiting(), "needs 2 nodes to agree") {
 			t.Fatalf("concluded %q, waiting %q", text, s.Waiting())
 		}
 	})
 	t.Run("waits for an offline node to break a tie", func(t *testing.T) {
-		s, now := verifiedSteward(3, 1, protocol.Policy{Verify: 2})
-		s.SetNodes(now, slices.DeleteFunc(slices.Clone(s.nodes), func(n Node) bool { return n.ID == s.stewards[2] }))
+		s, now := verifiedCoordinator(3, 1, protocol.Policy{Verify: 2})
+		s.SetNodes(now, slices.DeleteFunc(slices.Clone(s.nodes), func(n Node) bool { return n.ID == s.coordinators[2] }))
 		say(s.plan, k, s.nodes[0].ID, "x")
 		say(s.plan, k, s.nodes[1].ID, "y")
 		if text := concluded(s.Tick(now)); text != "" || !strings.Contains(s.Waiting(), "different results") {
@@ -66,7 +66,7 @@ func TestVerifiedJobExplainsWhyItCannotFinish(t *testing.T) {
 		}
 	})
 	t.Run("does not try every node", func(t *testing.T) {
-		s, now := verifiedSteward(20, 1, protocol.Policy{Verify: 2})
+		s, now := verifiedCoordinator(20, 1, protocol.Policy{Verify: 2})
 		for _, by := range []peer.ID{"a", "b", "c", "d", "e"} {
 			say(s.plan, k, by, string(by))
 		}
@@ -75,7 +75,7 @@ func TestVerifiedJobExplainsWhyItCannotFinish(t *testing.T) {
 		}
 	})
 	t.Run("nodes outvote each other", func(t *testing.T) {
-		s, now := verifiedSteward(3, 2, protocol.Policy{Verify: 2})
+		s, now := verifiedCoordinator(3, 2, protocol.Policy{Verify: 2})
 		for i, by := range []peer.ID{"a", "b", "c"} {
 			say(s.plan, k, by, "yxx"[i:i+1])
 			say(s.plan, other, by, "xyx"[i:i+1])
@@ -88,7 +88,7 @@ func TestVerifiedJobExplainsWhyItCannotFinish(t *testing.T) {
 
 // TestSpotCheck follows a job in which node a returns only wrong results.
 func TestSpotCheck(t *testing.T) {
-	s, now := verifiedSteward(3, 3, protocol.Policy{SpotCheck: 0.25})
+	s, now := verifiedCoordinator(3, 3, protocol.Policy{SpotCheck: 0.25})
 	p, root := s.plan, protocol.Key{Stage: 1}
 	all := []protocol.Key{{}, {Index: 1}, {Index: 2}, root}
 	draw := func() protocol.Key {

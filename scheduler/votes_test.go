@@ -24,7 +24,7 @@ func say(p *Plan, k protocol.Key, by peer.ID, result string) {
 func result(text string) protocol.CID { return protocol.NewCID(protocol.CodecRaw, []byte(text)) }
 
 func TestMajorityDecides(t *testing.T) {
-	s, now := aloneSteward(4, simManifest(2, 0, false))
+	s, now := aloneCoordinator(4, simManifest(2, 0, false))
 	k, other := protocol.Key{}, protocol.Key{Index: 1}
 	s.Begin(now)
 	say(s.plan, other, "a", "from the liar")
@@ -70,7 +70,7 @@ func TestMajorityDecides(t *testing.T) {
 }
 
 func TestUndecidableVoteFailsJob(t *testing.T) {
-	s, now := aloneSteward(2, simManifest(1, 0, false))
+	s, now := aloneCoordinator(2, simManifest(1, 0, false))
 	s.Begin(now)
 	say(s.plan, protocol.Key{}, "a", "this")
 	say(s.plan, protocol.Key{}, "b", "that")
@@ -85,7 +85,7 @@ func TestUndecidableVoteFailsJob(t *testing.T) {
 func TestProvenanceJobReportsAmbiguity(t *testing.T) {
 	m := simManifest(1, 0, false)
 	m.Mode = protocol.Provenance
-	s, _ := aloneSteward(3, m)
+	s, _ := aloneCoordinator(3, m)
 	for _, by := range []peer.ID{"a", "b", "c"} {
 		say(s.plan, protocol.Key{}, by, "given by "+string(by))
 	}

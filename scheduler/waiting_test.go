@@ -11,7 +11,7 @@ import (
 // TestWhyNothingRuns has one node refuse while the others are full. No reason is reported until
 // that has lasted a while.
 func TestWhyNothingRuns(t *testing.T) {
-	s, now := aloneSteward(3, simManifest(1, 0, false))
+	s, now := aloneCoordinator(3, simManifest(1, 0, false))
 	s.Begin(now)
 	for range 100 { // 2.5 s
 		for _, id := range s.offerIDs() {

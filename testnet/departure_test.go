@@ -90,7 +90,7 @@ func TestLastNodeHasAll(t *testing.T) {
 
 // TestRestartMovesNothing takes each holder of a file offline for two minutes. That triggers no
 // replication requests and no transfer of the file's blocks. Only the job's manifest, about half a
-// KiB, is sent to its new stewards.
+// KiB, is sent to its new coordinators.
 func TestRestartMovesNothing(t *testing.T) {
 	t.Parallel()
 	simulate(t, testnet.Config{Nodes: 5, Funcs: map[string]node.Func{"copy": copyFunc}}, func(t *testing.T, net *testnet.Net) {

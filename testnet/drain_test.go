@@ -97,7 +97,7 @@ func eventually(t *testing.T, what string, yes func() bool) {
 	}
 }
 
-// TestDrainInJob drains the job's first steward and then a worker while the job runs. No completed
+// TestDrainInJob drains the job's first coordinator and then a worker while the job runs. No completed
 // work is lost or repeated, no node is considered dead, and the result is correct.
 func TestDrainInJob(t *testing.T) {
 	t.Parallel()
@@ -144,7 +144,7 @@ func TestDrainInJob(t *testing.T) {
 	if _, err := net.Node(rest[1]).Result(ctx, job, &got); err != nil || got.String() != want {
 		t.Errorf("the result has %d bytes, want %d: %v", got.Len(), len(want), err)
 	}
-	// On a machine so busy that pings miss their 250 ms deadline, two stewards can act at once and
+	// On a machine so busy that pings miss their 250 ms deadline, two coordinators can act at once and
 	// assign a task twice, with or without a drain.
 	if len(r.again) > 6 {
 		t.Errorf("completed tasks ran again: %v", r.again)
@@ -308,7 +308,7 @@ func TestDrainKeepsResults(t *testing.T) {
 		t.Fatalf("the job ended %+v, %v", st, err)
 	}
 	left := []int{0, 1, 2, 3, 4, 5}
-	for len(left) > 1 { // stewards first, so that their state must be handed over
+	for len(left) > 1 { // coordinators first, so that their state must be handed over
 		which := slices.MaxFunc(left, func(a, b int) int {
 			return rankOf(st, net, b) - rankOf(st, net, a)
 		})

@@ -21,7 +21,7 @@ import (
 	"github.com/meshnode/meshnode/testnet"
 )
 
-// TestDeaths kills a running job's submitter, its first steward and a worker in turn. The job must
+// TestDeaths kills a running job's submitter, its first coordinator and a worker in turn. The job must
 // survive the loss of two of three copies at any time.
 func TestDeaths(t *testing.T) {
 	t.Parallel()
@@ -72,7 +72,7 @@ func TestDeaths(t *testing.T) {
 	}
 }
 
-// worker returns a live node that is not one of the job's stewards.
+// worker returns a live node that is not one of the job's coordinators.
 func worker(st node.JobStatus, net *testnet.Net) peer.ID {
 	for _, i := range net.Alive() {
 		if id := net.Node(i).ID(); !slices.Contains(st.Stewards, id) {
@@ -401,7 +401,7 @@ func TestRoles(t *testing.T) {
 	_, st := finish(t, ctx, net.Node(0), job)
 	only := net.Node(1).ID()
 	if slices.Contains(st.Stewards, only) || st.Workers[only] > 0 {
-		t.Fatalf("a submit-only node is a steward or worker: %+v", st)
+		t.Fatalf("a submit-only node is a coordinator or worker: %+v", st)
 	}
 	if _, err := net.Node(1).Invite(node.InviteOptions{}); err == nil {
 		t.Fatal("a node without the admin role issued an invitation")

@@ -99,7 +99,7 @@ func finishWithKill(t *testing.T, ctx context.Context, net *testnet.Net, job pro
 	return finish(t, ctx, net.Node(reader), job)
 }
 
-// TestLargeMap kills a steward during a job with more tasks than fit in one ledger page or one
+// TestLargeMap kills a coordinator during a job with more tasks than fit in one ledger page or one
 // response. The result matches a sequential run, and the status and logs cover all tasks.
 func TestLargeMap(t *testing.T) {
 	t.Parallel()

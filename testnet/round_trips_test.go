@@ -55,7 +55,7 @@ func TestRoundTrips(t *testing.T) {
 			trips := func(d time.Duration) float64 { return float64(d) / float64(trip) }
 			took := time.Since(began)
 			t.Logf("round trips: %.1f; submitted after %.1f, provisional %.1f, final %.1f", trips(took), trips(submitted), trips(provisional), trips(ended))
-			if i >= 10 { // by now, every node has been a steward and knows the others' capabilities
+			if i >= 10 { // by now, every node has been a coordinator and knows the others' capabilities
 				all = append(all, trips(took))
 			}
 		}

@@ -15,7 +15,7 @@ import (
 )
 
 // TestEveryNodeReportsWaitReason checks that every node reports why a job is not running, although
-// only its stewards know the reason and most nodes are not stewards.
+// only its coordinators know the reason and most nodes are not coordinators.
 func TestEveryNodeReportsWaitReason(t *testing.T) {
 	t.Parallel()
 	const special = 5 // the only node with the label

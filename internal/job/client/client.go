@@ -136,14 +136,14 @@ func (c *Client) manifest(ctx context.Context, s protocol.JobState) (*protocol.M
 	return protocol.OpenManifest(doc)
 }
 
-// stewards returns the nodes that should be a job's coordinators.
-func (c *Client) stewards(region string, job protocol.CID) []peer.ID {
+// coordinators returns the nodes that should coordinate a job.
+func (c *Client) coordinators(region string, job protocol.CID) []peer.ID {
 	return scheduler.Stewards(job, protocol.DefaultCopies, c.cluster.StoringIn(region))
 }
 
-// stewardsOf is like stewards, but puts the live submitter of an early job first.
-func (c *Client) stewardsOf(s protocol.JobState) []peer.ID {
-	ranked := c.stewards(s.Region, s.Job)
+// coordinatorsOf is like coordinators, but puts the live submitter of an early job first.
+func (c *Client) coordinatorsOf(s protocol.JobState) []peer.ID {
+	ranked := c.coordinators(s.Region, s.Job)
 	switch {
 	case c.leads(&s):
 		return []peer.ID{s.Submitter}

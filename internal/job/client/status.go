@@ -20,9 +20,9 @@ import (
 )
 
 const (
-	// stewardsWait bounds the query to a job's coordinators. With cluster.BroadcastWait for the query
+	// coordinatorsWait bounds the query to a job's coordinators. With cluster.BroadcastWait for the query
 	// to all members, a status arrives within two seconds.
-	stewardsWait = 600 * time.Millisecond
+	coordinatorsWait = 600 * time.Millisecond
 	// maxRemoteJobs bounds the remote jobs whose region is remembered.
 	maxRemoteJobs = 4096
 
@@ -112,7 +112,7 @@ func (c *Client) Lookup(ctx context.Context, job protocol.CID) (protocol.JobStat
 		return protocol.JobState{}, err
 	}
 	region := c.regionOf(job)
-	if s := c.askStewards(ctx, region, job); s != nil {
+	if s := c.askCoordinators(ctx, region, job); s != nil {
 		c.rememberIfFinal(*s)
 		return *s, nil
 	}
@@ -152,18 +152,18 @@ func (c *Client) regionOf(job protocol.CID) string {
 	return c.regions[job]
 }
 
-// askStewards returns nil if the job's coordinators in a region do not know it.
-func (c *Client) askStewards(ctx context.Context, region string, job protocol.CID) *protocol.JobState {
+// askCoordinators returns nil if the job's coordinators in a region do not know it.
+func (c *Client) askCoordinators(ctx context.Context, region string, job protocol.CID) *protocol.JobState {
 	if err := c.cluster.LearnRegion(ctx, region); err != nil {
 		return nil
 	}
-	local, asked := c.local.State(ctx, job), c.stewards(region, job)
+	local, asked := c.local.State(ctx, job), c.coordinators(region, job)
 	if c.leads(local) {
 		return local
 	}
-	s, _ := c.ask(ctx, asked, job, stewardsWait)
+	s, _ := c.ask(ctx, asked, job, coordinatorsWait)
 	if s != nil && s.Early && !slices.Contains(asked, s.Submitter) && slices.Contains(c.cluster.Alive(), s.Submitter) {
-		if first, _ := c.ask(ctx, []peer.ID{s.Submitter}, job, stewardsWait); first != nil {
+		if first, _ := c.ask(ctx, []peer.ID{s.Submitter}, job, coordinatorsWait); first != nil {
 			s = merge(first, s)
 		}
 	}
@@ -215,7 +215,7 @@ func (c *Client) serveStatus(ctx context.Context, _ peer.ID, q *protocol.JobRef)
 	if !q.Wide {
 		return &protocol.StatusAnswer{Status: c.local.State(ctx, q.Job)}, nil
 	}
-	s := c.askStewards(ctx, "", q.Job)
+	s := c.askCoordinators(ctx, "", q.Job)
 	if s == nil {
 		s, _ = c.ask(ctx, c.cluster.Alive(), q.Job, cluster.BroadcastWait)
 	}

@@ -23,7 +23,7 @@ func (x *executor) prepareScript(w *task.Work) (release func()) {
 func (e *Engine) Dependencies(ctx context.Context) (jobs []protocol.CID) {
 	e.loop.do(ctx, func(time.Time) {
 		for _, j := range e.loop.open {
-			if j.steward.Acting() {
+			if j.coordinator.Acting() {
 				jobs = append(jobs, j.plan.After.Pending()...)
 			}
 		}
@@ -46,7 +46,7 @@ func (e *Engine) Scripts(ctx context.Context) map[protocol.CID]*protocol.Manifes
 	jobs := map[protocol.CID]*protocol.Manifest{}
 	e.loop.do(ctx, func(time.Time) {
 		for id, j := range e.loop.open {
-			if j.steward.Acting() && j.plan.Manifest.Policy.Script {
+			if j.coordinator.Acting() && j.plan.Manifest.Policy.Script {
 				jobs[id] = j.plan.Manifest
 			}
 		}

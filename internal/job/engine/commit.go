@@ -133,13 +133,13 @@ func (c *commit) ask(ctx context.Context, a scheduler.Ask) (scheduler.Reply, err
 func (e *Engine) begin(ctx context.Context, fact ledger.Fact, sources []peer.ID) error {
 	return e.record(ctx, fact.Body.Job, fact.Body.Kind, func(now time.Time, j *job) {
 		j.located = now
-		j.steward.SetSources(sources)
+		j.coordinator.SetSources(sources)
 		// Another coordinator may have sent this very fact back already.
 		known := cmp.Or(j.plan.Ledger.Fact(protocol.Started), j.plan.Ledger.Fact(protocol.Committed))
 		first := known == nil || known.Kind == fact.Body.Kind && known.By == e.id && known.At.Unix() == fact.Body.At.Unix()
 		e.loop.add(now, j, ledger.Batch{Facts: []ledger.Fact{fact}})
 		if first {
-			e.loop.perform(now, j.steward.Begin(now))
+			e.loop.perform(now, j.coordinator.Begin(now))
 		}
 	})
 }

@@ -45,11 +45,11 @@ func (l *loop) perform(now time.Time, effects []scheduler.Effect) {
 				close(granted)
 			}
 		case scheduler.Stole:
-			for _, id := range l.stewardsOf(e.Job) {
+			for _, id := range l.coordinatorsOf(e.Job) {
 				l.send(id, &protocol.Stolen{Job: e.Job, From: e.From, Tasks: e.Tasks})
 			}
 		case scheduler.GaveBack:
-			for _, id := range l.stewardsOf(e.Job) {
+			for _, id := range l.coordinatorsOf(e.Job) {
 				l.send(id, &protocol.Return{Job: e.Job, Tasks: e.Tasks})
 			}
 		case scheduler.Check:
@@ -115,7 +115,7 @@ func (l *loop) forward(now time.Time, j *job, b ledger.Batch) {
 		facts[i] = f.Signed
 	}
 	for _, d := range scheduler.Batches(j.plan.Job, receipts, facts) {
-		l.perform(now, l.courier.Post(now, d, l.Cluster.Others(j.steward.Stewards())))
+		l.perform(now, l.courier.Post(now, d, l.Cluster.Others(j.coordinator.Stewards())))
 	}
 }
 
@@ -177,7 +177,7 @@ func (l *loop) checkResults(e scheduler.Check) {
 				l.perform(now, j.plan.Checked(k, results[i], len(holders[results[i]]) > 0))
 			}
 			if !j.ended {
-				l.perform(now, j.steward.Tick(now))
+				l.perform(now, j.coordinator.Tick(now))
 			}
 			j.noteMilestone()
 		}

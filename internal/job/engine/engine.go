@@ -1,4 +1,4 @@
-// Package engine runs jobs on a node. It drives the state machines of package scheduler: a steward
+// Package engine runs jobs on a node. It drives the state machines of package scheduler: a coordinator
 // (coordinator) for each job that the node knows, and the node's one worker.
 //
 // A single goroutine, the loop, owns those machines. Other goroutines verify signatures, read the
@@ -177,7 +177,7 @@ func (e *Engine) SendLedger(ctx context.Context, id protocol.CID) error {
 		e.loop.reassign(now, j)
 		j.resendUntil = now.Add(resendFor)
 		for _, d := range j.plan.Ledger.LackedBy(&protocol.Announce{Job: id, Want: true}) {
-			e.loop.perform(now, e.loop.courier.Post(now, d, e.Cluster.Others(j.steward.Stewards())))
+			e.loop.perform(now, e.loop.courier.Post(now, d, e.Cluster.Others(j.coordinator.Stewards())))
 		}
 	})
 	return cmp.Or(ctx.Err(), e.Group.Err())
@@ -187,7 +187,7 @@ func (e *Engine) SendLedger(ctx context.Context, id protocol.CID) error {
 func (e *Engine) SyncLedger(ctx context.Context, id protocol.CID) {
 	e.withJob(ctx, id, func(now time.Time, j *job) {
 		e.loop.refreshIfStale(now)
-		e.loop.perform(now, j.steward.SetNodes(now, e.loop.candidates(j)))
+		e.loop.perform(now, j.coordinator.SetNodes(now, e.loop.candidates(j)))
 		e.loop.announce(j)
 	})
 }

@@ -68,12 +68,12 @@ func (l *loop) sendHeartbeats(now time.Time) {
 	out := heartbeats{}
 	claims := l.worker.Claims(now)
 	for _, c := range claims { // running tasks of all jobs go before queued ones
-		for _, id := range l.stewardsOf(c.Job) {
+		for _, id := range l.coordinatorsOf(c.Job) {
 			out.to(id).claim(protocol.Claim{Job: c.Job, Tasks: slices.Clone(c.Tasks[:c.Running]), Running: c.Running})
 		}
 	}
 	for _, c := range claims {
-		for _, id := range l.stewardsOf(c.Job) {
+		for _, id := range l.coordinatorsOf(c.Job) {
 			out.to(id).claim(protocol.Claim{Job: c.Job, Tasks: c.Tasks[c.Running:]})
 		}
 	}
@@ -92,11 +92,11 @@ func (l *loop) addCoordinated(now time.Time, out heartbeats) {
 	l.pingFrom = 0
 	for i := range jobs {
 		at := (first + i) % len(jobs)
-		stewards := jobs[at].steward.Stewards()
-		if !slices.Contains(stewards, l.id) || jobs[at].steward.Waking(now) {
+		coordinators := jobs[at].coordinator.Stewards()
+		if !slices.Contains(coordinators, l.id) || jobs[at].coordinator.Waking(now) {
 			continue
 		}
-		for _, id := range stewards {
+		for _, id := range coordinators {
 			if !out.to(id).coordinates(jobs[at].plan.Job) && !overflowed {
 				l.pingFrom, overflowed = at, true
 			}
@@ -117,12 +117,12 @@ func (l *loop) onHeartbeat(now time.Time, from peer.ID, p *protocol.Ping) {
 	}
 	for _, id := range p.Jobs {
 		if j := l.jobs[id]; j != nil {
-			j.steward.Fellow(now, from)
+			j.coordinator.Fellow(now, from)
 		}
 	}
 	for j := range l.openJobs() {
 		c := claims[j.plan.Job]
-		l.perform(now, j.steward.Pinged(now, from, p.Boot, c.Tasks, c.Running))
+		l.perform(now, j.coordinator.Pinged(now, from, p.Boot, c.Tasks, c.Running))
 	}
 }
 

@@ -44,7 +44,7 @@ func TestHeartbeatsRotateThroughJobs(t *testing.T) {
 			l.fill(now, job)
 			fellow := scheduler.Node{ID: "fellow"}
 			for _, j := range l.jobs {
-				j.steward.SetNodes(now, append([]scheduler.Node{fellow}, l.nodes...))
+				j.coordinator.SetNodes(now, append([]scheduler.Node{fellow}, l.nodes...))
 			}
 			for range rounds {
 				out := heartbeats{}
@@ -70,7 +70,7 @@ func TestSuspendedNodeDoesNotCoordinateAtOnce(t *testing.T) {
 				l.addCoordinated(now, before)
 				l.stepped = l.stepped.Add(-suspendedAfter)
 				l.addCoordinated(l.now(), after)
-				acting = l.jobs[job].steward.Acting()
+				acting = l.jobs[job].coordinator.Acting()
 			})
 			if len(before) != 2 || len(after) != 0 || acting {
 				t.Errorf("%d heartbeats before the suspend and %d after it, acting=%v; want 2, 0 and false", len(before), len(after), acting)

@@ -30,9 +30,9 @@ const (
 
 // job is the loop's state of one job.
 type job struct {
-	plan    *scheduler.Plan
-	steward *scheduler.Steward
-	home    string // its region
+	plan        *scheduler.Plan
+	coordinator *scheduler.Steward
+	home        string // its region
 
 	// unwritten holds the records that a full disk refused. Until they are written, this node
 	// acknowledges nothing of the job and claims no copy by its receipts.
@@ -56,7 +56,7 @@ type job struct {
 
 // state returns the job's status as this node sees it.
 func (j *job) state(now time.Time) protocol.JobState {
-	st, m := j.steward.State(now), j.plan.Manifest
+	st, m := j.coordinator.State(now), j.plan.Manifest
 	st.Bytes, st.Policy, st.RunUntil = m.Bytes, m.Policy, m.RunUntil
 	st.Wanted, st.Mode, st.Require, st.Region = m.Copies, m.Mode, m.Require, j.home
 	st.Uncommitted = st.Uncommitted || j.inCustody && j.plan.InputUse() != scheduler.InputsUnused
@@ -78,7 +78,7 @@ func (j *job) summary() *ledger.Summary {
 	m := j.plan.Manifest
 	return &ledger.Summary{
 		State: j.state(time.Now()), End: j.plan.Ended().Kind, Outcome: j.outcome(),
-		Created: m.Created, KeepUntil: m.KeepUntil, Version: j.steward.Ending().Version(),
+		Created: m.Created, KeepUntil: m.KeepUntil, Version: j.coordinator.Ending().Version(),
 	}
 }
 
@@ -116,14 +116,14 @@ func (l *loop) newJob(now time.Time, id protocol.CID, m *protocol.Manifest) *job
 		home: l.Cluster.Home(m), plan: scheduler.NewPlan(id, m),
 		checking: map[protocol.Key]bool{}, milestone: milestone{next: make(chan struct{})}, used: now,
 	}
-	j.steward = scheduler.NewSteward(j.plan, l.id, newRand())
-	j.steward.SetClock(l.clock)
+	j.coordinator = scheduler.NewSteward(j.plan, l.id, newRand())
+	j.coordinator.SetClock(l.clock)
 	l.jobs[id], l.open[id] = j, j
 	l.manifests.Store(id, m)
 	if !l.Cluster.IsLocal(j.home) && l.remote[j.home] == nil {
 		l.refreshRemote()
 	}
-	l.perform(now, j.steward.SetNodes(now, l.candidates(j)))
+	l.perform(now, j.coordinator.SetNodes(now, l.candidates(j)))
 	return j
 }
 
@@ -146,7 +146,7 @@ func (l *loop) loadJob(now time.Time, id protocol.CID, m *protocol.Manifest, sto
 	l.merge(now, j, stored, true)
 	switch {
 	case j.ended && len(history) > 0:
-		j.steward.SetHistory(history)
+		j.coordinator.SetHistory(history)
 	case !j.ended:
 		l.unarchive(j) // in case the record of its end was lost
 		l.Cluster.DiscoverLater(l.nodes)
@@ -168,9 +168,9 @@ func (l *loop) candidates(j *job) []scheduler.Node {
 
 // reassign updates a job's view of the nodes, and announces the job if its coordinators change.
 func (l *loop) reassign(now time.Time, j *job) {
-	before := j.steward.Stewards()
-	l.perform(now, j.steward.SetNodes(now, l.candidates(j)))
-	if !slices.Equal(before, j.steward.Stewards()) {
+	before := j.coordinator.Stewards()
+	l.perform(now, j.coordinator.SetNodes(now, l.candidates(j)))
+	if !slices.Equal(before, j.coordinator.Stewards()) {
 		l.announce(j)
 	}
 }
@@ -178,19 +178,19 @@ func (l *loop) reassign(now time.Time, j *job) {
 // announce sends a digest of a job's ledger to its coordinators. Those that do not know the job
 // load it.
 func (l *loop) announce(j *job) {
-	stewards := j.steward.Stewards()
-	for _, id := range l.Cluster.Others(stewards) {
-		l.send(id, j.plan.Ledger.Announce(slices.Contains(stewards, l.id), true))
+	coordinators := j.coordinator.Stewards()
+	for _, id := range l.Cluster.Others(coordinators) {
+		l.send(id, j.plan.Ledger.Announce(slices.Contains(coordinators, l.id), true))
 	}
 }
 
-// stewardsOf returns the nodes that should get a job's records, in rank order.
-func (l *loop) stewardsOf(id protocol.CID) []peer.ID {
+// coordinatorsOf returns the nodes that should get a job's records, in rank order.
+func (l *loop) coordinatorsOf(id protocol.CID) []peer.ID {
 	j := l.jobs[id]
 	if j == nil || j.ended && time.Now().After(j.resendUntil) {
 		return nil
 	}
-	return j.steward.Stewards()
+	return j.coordinator.Stewards()
 }
 
 // add merges verified records into a job's ledger, in memory and on disk, and acts on them.
@@ -208,18 +208,18 @@ func (l *loop) merge(now time.Time, j *job, b ledger.Batch, fromDisk bool) {
 		added.Facts = append(added.Facts, f)
 		stopped = stopped || f.Body.Kind == protocol.Stopped
 		if f.Body.Run != nil {
-			j.steward.FailedRun(now, f.Body.By, f.Body.Run)
+			j.coordinator.FailedRun(now, f.Body.By, f.Body.Run)
 		}
 	}
 	for _, r := range b.Receipts {
 		if check.hasTask(j.plan.Manifest, r.Body.Task) && j.plan.AddReceipt(r.Signed, r.Body) {
 			added.Receipts = append(added.Receipts, r)
-			effects = append(effects, j.steward.Received(now, r.Body)...)
+			effects = append(effects, j.coordinator.Received(now, r.Body)...)
 		}
 	}
 	j.used, j.hasLogs = now, j.hasLogs || len(added.Logs()) > 0
 	if fromDisk {
-		j.steward.Resumed()
+		j.coordinator.Resumed()
 	} else {
 		l.write(j, added)
 	}
@@ -232,7 +232,7 @@ func (l *loop) merge(now time.Time, j *job, b ledger.Batch, fromDisk bool) {
 		l.end(now, j)
 	}
 	if !j.ended {
-		l.perform(now, j.steward.Tick(now))
+		l.perform(now, j.coordinator.Tick(now))
 	} else if len(added.Receipts)+len(added.Facts) > 0 {
 		if l.uphold(now, j); was != nil {
 			l.amend(j, was)
@@ -265,7 +265,7 @@ func (l *loop) durable(j *job, kind protocol.FactKind) bool {
 // end stops a job's local tasks, tells its workers, and hands its data over to repair.
 func (l *loop) end(now time.Time, j *job) {
 	id, m, fact := j.plan.Job, j.plan.Manifest, j.plan.Ended()
-	l.perform(now, j.steward.Tick(now)) // frees reservations
+	l.perform(now, j.coordinator.Tick(now)) // frees reservations
 	j.ended, j.resendUntil = true, now.Add(resendFor)
 	delete(l.open, id)
 	l.perform(now, l.worker.Drop(id))
@@ -300,7 +300,7 @@ func (d *deps) endedGroup(id protocol.CID, home string, want, copies int, since 
 // broadcast sends the facts of one kind to every node that works on a job.
 func (l *loop) broadcast(j *job, kind protocol.FactKind) {
 	facts := j.plan.Ledger.Stated(kind)
-	for _, to := range l.Cluster.Others(j.steward.Involved()) {
+	for _, to := range l.Cluster.Others(j.coordinator.Involved()) {
 		l.send(to, &protocol.Done{Job: j.plan.Job, Facts: facts})
 	}
 }
@@ -331,7 +331,7 @@ func (l *loop) archiveJob(j *job) bool {
 	if j.archived || len(j.unwritten) > 0 {
 		return j.archived
 	}
-	err := l.archive.Put(j.summary(), j.steward.History())
+	err := l.archive.Put(j.summary(), j.coordinator.History())
 	if err != nil && !errors.Is(err, storage.ErrFull) {
 		l.Logger.Warn("failed to archive an ended job", "error", err)
 	}

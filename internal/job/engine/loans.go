@@ -89,7 +89,7 @@ func (s *loans) borrow(now time.Time) {
 		if !l.Cluster.IsLocal(j.home) {
 			continue
 		}
-		if needs, slots := j.steward.Lacks(now); slots > 0 && q.Slots == 0 { // every steward must be called to start its timer
+		if needs, slots := j.coordinator.Lacks(now); slots > 0 && q.Slots == 0 { // every coordinator must be called to start its timer
 			q = protocol.Lend{Needs: needs, Slots: slots}
 		}
 	}

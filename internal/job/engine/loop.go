@@ -195,7 +195,7 @@ func (l *loop) now() time.Time {
 	l.stepped = now.Round(0) // the monotonic clock stops during a suspend
 	if !before.IsZero() && l.stepped.Sub(before) >= suspendedAfter {
 		for j := range l.openJobs() {
-			l.perform(now, j.steward.Woke(now))
+			l.perform(now, j.coordinator.Woke(now))
 		}
 	}
 	return now
@@ -213,12 +213,12 @@ func (l *loop) tick(now time.Time) {
 	active := len(l.open) > 0
 	var unlocated []*job
 	for j := range l.openJobs() {
-		l.perform(now, j.steward.Tick(now))
+		l.perform(now, j.coordinator.Tick(now))
 		if now.Sub(j.announced) >= protocol.DigestEvery {
 			j.announced = now
 			l.announce(j)
 		}
-		if j.steward.Acting() && !j.inCustody && now.Sub(j.located) >= locateEvery {
+		if j.coordinator.Acting() && !j.inCustody && now.Sub(j.located) >= locateEvery {
 			unlocated = append(unlocated, j)
 		}
 	}
@@ -245,7 +245,7 @@ func (l *loop) tick(now time.Time) {
 // the records.
 func (l *loop) resend(now time.Time) {
 	l.perform(now, l.courier.Tick(now, func(id protocol.CID) []peer.ID {
-		to := l.Cluster.Others(l.stewardsOf(id))
+		to := l.Cluster.Others(l.coordinatorsOf(id))
 		if len(to) > 0 {
 			l.jobs[id].used = now
 		}
@@ -291,7 +291,7 @@ func (l *loop) locateInputs(now time.Time, jobs []*job) {
 		holders := l.Replicas.Find(ctx, replica.Query{Roots: roots})
 		return func(time.Time) {
 			for i, j := range jobs {
-				j.steward.SetSources(holders.OfAll(inputs[i]))
+				j.coordinator.SetSources(holders.OfAll(inputs[i]))
 			}
 		}
 	})

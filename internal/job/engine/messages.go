@@ -88,7 +88,7 @@ func (l *loop) handle(now time.Time, from peer.ID, m protocol.Message) {
 		} else if j := l.jobs[m.Job]; j == nil {
 			l.Cluster.Refuse(api.RefusedJob)
 		} else if !j.ended {
-			l.perform(now, j.steward.Bid(now, from, m))
+			l.perform(now, j.coordinator.Bid(now, from, m))
 		}
 	case *protocol.Award:
 		if needs, ok := l.acceptTasks(m.Job, &m.Tasks, &m.Turn); ok {
@@ -108,15 +108,15 @@ func (l *loop) handle(now time.Time, from peer.ID, m protocol.Message) {
 		l.perform(now, l.worker.Asked(now, from, m))
 	case *protocol.Stolen:
 		if j := l.open[m.Job]; j != nil {
-			j.steward.Stolen(now, from, m)
+			j.coordinator.Stolen(now, from, m)
 		}
 	case *protocol.Return:
 		if j := l.open[m.Job]; j != nil {
-			l.perform(now, j.steward.Returned(now, from, m))
-			l.perform(now, j.steward.Tick(now))
+			l.perform(now, j.coordinator.Returned(now, from, m))
+			l.perform(now, j.coordinator.Tick(now))
 		}
 	case *protocol.Release: // only a coordinator may cancel tasks
-		if j := l.jobs[m.Job]; j != nil && slices.Contains(j.steward.Stewards(), from) {
+		if j := l.jobs[m.Job]; j != nil && slices.Contains(j.coordinator.Stewards(), from) {
 			l.perform(now, l.worker.Released(m))
 		}
 	}
@@ -184,9 +184,9 @@ func (l *loop) onAnnounce(now time.Time, from peer.ID, a *protocol.Announce) {
 	}
 	switch {
 	case !a.Reply:
-	case allowed && j.steward.Ending().Diverged():
+	case allowed && j.coordinator.Ending().Diverged():
 		l.replies.record(now, to)
-		l.perform(now, j.steward.Ending().Announce(from, true, false))
+		l.perform(now, j.coordinator.Ending().Announce(from, true, false))
 	case j.plan.Ledger.Lacks(a):
 		l.send(from, j.plan.Ledger.Announce(true, false))
 	}

@@ -42,7 +42,7 @@ func (l *loop) stateOf(now time.Time, id protocol.CID) *protocol.JobState {
 	} else {
 		return nil
 	}
-	if st.State.Ended() && l.Cluster.IsLocal(st.Region) { // its steward no longer follows the members
+	if st.State.Ended() && l.Cluster.IsLocal(st.Region) { // its coordinator no longer follows the members
 		st.Stewards = scheduler.Stewards(id, st.Wanted, l.Cluster.Storing())
 	}
 	return &st
@@ -112,7 +112,7 @@ func (e *Engine) List(ctx context.Context, skip, limit int) (page []protocol.Job
 func (e *Engine) Stalled(ctx context.Context) (out []protocol.JobState) {
 	e.loop.do(ctx, func(now time.Time) {
 		for j := range e.loop.openJobs() {
-			if j.steward.Acting() && j.steward.Waiting() != "" {
+			if j.coordinator.Acting() && j.coordinator.Waiting() != "" {
 				out = append(out, j.state(now))
 			}
 		}

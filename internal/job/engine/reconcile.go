@@ -65,9 +65,9 @@ func (e *Engine) compareWith(ctx context.Context, id peer.ID, versions []protoco
 // exchange starts to merge the ledger of an ended job with a coordinator's.
 func (l *loop) exchange(now time.Time, j *job, with peer.ID) {
 	l.refreshIfStale(now)
-	l.perform(now, j.steward.SetNodes(now, l.candidates(j)))
+	l.perform(now, j.coordinator.SetNodes(now, l.candidates(j)))
 	l.noteVersion(j)
-	l.perform(now, j.steward.Ending().Announce(with, slices.Contains(j.steward.Stewards(), l.id), true))
+	l.perform(now, j.coordinator.Ending().Announce(with, slices.Contains(j.coordinator.Stewards(), l.id), true))
 }
 
 // Compare compares a peer's versions of ended jobs with this node's. It loads no job.
@@ -92,7 +92,7 @@ func (l *loop) noteVersion(j *job) {
 	if !j.ended || !l.Cluster.IsLocal(j.home) {
 		return
 	}
-	version := j.steward.Ending().Version()
+	version := j.coordinator.Ending().Version()
 	if entry, _ := l.archive.Lookup(j.plan.Job); entry.Version != version {
 		l.unarchive(j)
 	}

@@ -18,15 +18,15 @@ func TestMoves(t *testing.T) {
 	tasks := []string{"0/1", "0/2", "0/3"}
 	all := map[edge]int{}
 	countMoves(all, []node.StoryEvent{
-		{At: now.Add(-time.Minute), Kind: protocol.EventAwarded, By: "steward", Peer: "b", Tasks: tasks},
-		{At: now.Add(-3 * time.Second), Kind: protocol.EventAwarded, By: "steward", Peer: "b", Tasks: tasks[:1]},
+		{At: now.Add(-time.Minute), Kind: protocol.EventAwarded, By: "coordinator", Peer: "b", Tasks: tasks},
+		{At: now.Add(-3 * time.Second), Kind: protocol.EventAwarded, By: "coordinator", Peer: "b", Tasks: tasks[:1]},
 		{At: now.Add(-2 * time.Second), Kind: protocol.EventAwarded, By: "b", Peer: "b", Tasks: tasks},
-		{At: now.Add(-2 * time.Second), Kind: protocol.EventStarted, By: "steward", Peer: "b", Tasks: tasks},
-		{At: now.Add(-2 * time.Second), Kind: protocol.EventStolen, By: "steward", Peer: "c"},
-		{At: now.Add(-time.Second), Kind: protocol.EventStolen, By: "steward", Peer: "c", Tasks: tasks[1:], Peers: []peer.ID{"b"}},
+		{At: now.Add(-2 * time.Second), Kind: protocol.EventStarted, By: "coordinator", Peer: "b", Tasks: tasks},
+		{At: now.Add(-2 * time.Second), Kind: protocol.EventStolen, By: "coordinator", Peer: "c"},
+		{At: now.Add(-time.Second), Kind: protocol.EventStolen, By: "coordinator", Peer: "c", Tasks: tasks[1:], Peers: []peer.ID{"b"}},
 	}, now.Add(-moveWindow))
-	countMoves(all, []node.StoryEvent{{At: now, Kind: protocol.EventAwarded, By: "steward", Peer: "b", Tasks: tasks[:2]}}, now.Add(-moveWindow))
-	want := []Move{{"steward", "b", 3}, {"b", "c", 2}}
+	countMoves(all, []node.StoryEvent{{At: now, Kind: protocol.EventAwarded, By: "coordinator", Peer: "b", Tasks: tasks[:2]}}, now.Add(-moveWindow))
+	want := []Move{{"coordinator", "b", 3}, {"b", "c", 2}}
 	if got := sortedMoves(all); !slices.Equal(got, want) {
 		t.Errorf("moves are %v, want %v", got, want)
 	}

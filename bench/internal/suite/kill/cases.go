@@ -35,16 +35,16 @@ type scenario struct {
 	mayLose      bool // the job may be lost, provided that its status explains why
 	target       target
 	// victims returns the nodes to fail, one slice per round. Each round after the first waits
-	// until the job has replaced its failed stewards.
+	// until the job has replaced its failed coordinators.
 	victims func(roles) [][]int
 }
 
 // roles holds the indexes of the nodes that have a role in a job.
 type roles struct {
-	nodes     int
-	submitter int
-	stewards  []int // in rank order
-	busy      []int // candidates for failure, ordered by completed tasks, most first
+	nodes        int
+	submitter    int
+	coordinators []int // in rank order
+	busy         []int // candidates for failure, ordered by completed tasks, most first
 }
 
 // target holds upper limits for the median of a case's trials. Zero means no limit.
@@ -58,7 +58,7 @@ type target struct {
 // The targets. After a fault, a job should run as if the mesh had always been that small.
 const (
 	workerKill    = 1.15
-	killCost      = 3.0 // seconds: the next steward's rank delay plus its takeover
+	killCost      = 3.0 // seconds: the next coordinator's rank delay plus its takeover
 	hangCost      = 8.0 // seconds: killCost plus the time for claims to expire
 	killDetection = 0.5 // seconds: a killed node's connections close at once
 	hangDetection = 3.0 // seconds: claims expire after 2 s
@@ -86,8 +86,8 @@ func scenarios() []scenario {
 	for rank := range protocol.DefaultCopies {
 		name, of := fmt.Sprint("steward", rank), fmt.Sprint(" of the steward of rank ", rank)
 		all = append(all,
-			scenario{name: name, about: "SIGKILL" + of, fault: killed, victims: steward(rank), target: kill},
-			scenario{name: "stop-" + name, about: "SIGSTOP" + of, fault: stopped, victims: steward(rank), target: hang})
+			scenario{name: name, about: "SIGKILL" + of, fault: killed, victims: coordinator(rank), target: kill},
+			scenario{name: "stop-" + name, about: "SIGSTOP" + of, fault: stopped, victims: coordinator(rank), target: hang})
 	}
 	return append(all, []scenario{
 		{name: "stewards", about: "SIGKILL of all but one of the original stewards, each once the last is replaced",
@@ -96,7 +96,7 @@ func scenarios() []scenario {
 		{name: "stewards-back", about: "like stewards, from 10 % done, but each victim restarts before the next is killed",
 			fault: killed, restart: true, firstFaultAt: 10, victims: inTurn, target: twoKills},
 		{name: "all-stewards", about: "SIGKILL of all stewards at once; the job may be lost, but its status must say so",
-			fault: killed, mayLose: true, victims: everySteward},
+			fault: killed, mayLose: true, victims: everyCoordinator},
 		{name: "third", about: "SIGKILL of 30 % of the nodes at once, including the submitter and two stewards; 7 copies",
 			fault: killed, victims: thirtyAtOnce, copies: manyCopies, minNodes: 10,
 			target: target{overCapacity: killCost, noticed: killDetection}},
@@ -105,9 +105,9 @@ func scenarios() []scenario {
 		{name: "cut-submitter", about: "the submitter's link is down for --away",
 			fault: cutOff, heals: true, victims: theSubmitter, target: hang},
 		{name: "cut-steward0", about: "the link of the steward of rank 0 is down for --away",
-			fault: cutOff, heals: true, victims: steward(0), target: hang},
+			fault: cutOff, heals: true, victims: coordinator(0), target: hang},
 		{name: "one-way", about: "the steward of rank 0 can receive but not send for --away",
-			fault: muted, heals: true, victims: steward(0), target: hang},
+			fault: muted, heals: true, victims: coordinator(0), target: hang},
 		{name: "partition", about: "a third of the nodes works apart from the rest for --away; 7 copies",
 			fault: partitioned, victims: aThird, copies: manyCopies, minNodes: 8, heals: true, target: manyHangs},
 	}...)
@@ -116,7 +116,7 @@ func scenarios() []scenario {
 // oneWorker picks the busiest node that has no other role.
 func oneWorker(r roles) [][]int {
 	for _, i := range r.busy {
-		if i != r.submitter && !slices.Contains(r.stewards, i) {
+		if i != r.submitter && !slices.Contains(r.coordinators, i) {
 			return [][]int{{i}}
 		}
 	}
@@ -125,15 +125,15 @@ func oneWorker(r roles) [][]int {
 
 func theSubmitter(r roles) [][]int { return [][]int{{r.submitter}} }
 
-func steward(rank int) func(roles) [][]int {
-	return func(r roles) [][]int { return [][]int{{r.stewards[rank]}} }
+func coordinator(rank int) func(roles) [][]int {
+	return func(r roles) [][]int { return [][]int{{r.coordinators[rank]}} }
 }
 
-func everySteward(r roles) [][]int { return [][]int{slices.Clone(r.stewards)} }
+func everyCoordinator(r roles) [][]int { return [][]int{slices.Clone(r.coordinators)} }
 
 func inTurn(r roles) [][]int {
 	var rounds [][]int
-	for _, i := range r.stewards[:len(r.stewards)-1] {
+	for _, i := range r.coordinators[:len(r.coordinators)-1] {
 		rounds = append(rounds, []int{i})
 	}
 	return rounds
@@ -143,12 +143,12 @@ func thirtyAtOnce(r roles) [][]int { return atOnce(r, r.nodes*30/100) }
 
 func aThird(r roles) [][]int { return atOnce(r, r.nodes/3) }
 
-// atOnce picks n nodes, but fewer than there are copies: the submitter, the first two stewards and
+// atOnce picks n nodes, but fewer than there are copies: the submitter, the first two coordinators and
 // then the busiest of the others.
 func atOnce(r roles, n int) [][]int {
 	n = min(max(1, n), manyCopies-1)
 	var victims []int
-	for _, i := range slices.Concat([]int{r.submitter}, r.stewards[:2], r.busy) {
+	for _, i := range slices.Concat([]int{r.submitter}, r.coordinators[:2], r.busy) {
 		if len(victims) < n && !slices.Contains(victims, i) {
 			victims = append(victims, i)
 		}

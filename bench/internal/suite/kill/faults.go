@@ -43,7 +43,7 @@ func (t *trial) injectAll() bool {
 func (t *trial) roles() roles {
 	r, st := roles{nodes: t.nodes, submitter: t.nodes - 1}, t.res.End
 	for _, id := range st.Stewards {
-		r.stewards = append(r.stewards, t.mesh.Index(id))
+		r.coordinators = append(r.coordinators, t.mesh.Index(id))
 	}
 	for _, m := range t.mesh.Members {
 		if m != t.observer {
@@ -105,10 +105,10 @@ func (t *trial) startProbes(victims []int) {
 	}
 }
 
-// replaced reports whether the job has a full set of stewards again, none of them a victim.
+// replaced reports whether the job has a full set of coordinators again, none of them a victim.
 func (t *trial) replaced() bool {
-	stewards := t.roles().stewards
-	return !overlap(stewards, t.faulted) && len(stewards) >= protocol.DefaultCopies && t.res.End.Done > t.res.DoneAt
+	coordinators := t.roles().coordinators
+	return !overlap(coordinators, t.faulted) && len(coordinators) >= protocol.DefaultCopies && t.res.End.Done > t.res.DoneAt
 }
 
 // restartVictims restarts the killed nodes with their data, and waits until the observer considers

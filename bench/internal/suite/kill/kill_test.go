@@ -33,7 +33,7 @@ func TestUsageErrors(t *testing.T) {
 
 // TestVictims checks which nodes each case fails.
 func TestVictims(t *testing.T) {
-	r := roles{nodes: 10, submitter: 9, stewards: []int{4, 9, 1}, busy: []int{1, 9, 3, 2, 4, 5}}
+	r := roles{nodes: 10, submitter: 9, coordinators: []int{4, 9, 1}, busy: []int{1, 9, 3, 2, 4, 5}}
 	for _, c := range []struct {
 		name string
 		want [][]int

@@ -79,7 +79,7 @@ func runTrial(common *suite.Trial, o options, s scenario) {
 }
 
 // submit submits the job at the last node and chooses the observer, which is neither the submitter
-// nor a steward.
+// nor a coordinator.
 func (t *trial) submit() {
 	submitter, began := t.mesh.Members[t.nodes-1], time.Now()
 	var err error

@@ -17,7 +17,7 @@ import (
 
 // ProtocolVersion counts the protocol changes after which nodes cannot work with earlier ones:
 //
-//  1. All tasks of a job have the same stewards.
+//  1. All tasks of a job have the same coordinators.
 //  2. Paths carry version vectors, which earlier nodes would strip when they repair an entry.
 const ProtocolVersion = 2
 

@@ -11,7 +11,7 @@ import (
 	"github.com/meshnode/meshnode/testnet"
 )
 
-// TestSmallJobOutlivesAllItsCopies kills the submitter and all stewards of a job whose input is so
+// TestSmallJobOutlivesAllItsCopies kills the submitter and all coordinators of a job whose input is so
 // small that only they store it. Surviving this is not guaranteed, but it works because the workers
 // have cached the input and prefetched the remaining pages of splits.
 func TestSmallJobOutlivesAllItsCopies(t *testing.T) {

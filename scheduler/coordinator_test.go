@@ -23,9 +23,9 @@ func testKey(t *testing.T) crypto.PrivKey {
 	return key
 }
 
-// aloneSteward returns the active coordinator of a job in a mesh whose nodes reply only when the
+// aloneCoordinator returns the active coordinator of a job in a mesh whose nodes reply only when the
 // test does.
-func aloneSteward(nodes int, m *protocol.Manifest) (*Steward, time.Time) {
+func aloneCoordinator(nodes int, m *protocol.Manifest) (*Steward, time.Time) {
 	job := protocol.NewCID(protocol.CodecDagCBOR, []byte("job"))
 	plan := NewPlan(job, m)
 	var ids []peer.ID
@@ -58,7 +58,7 @@ func awards(effects []Effect) map[peer.ID]int {
 }
 
 func TestOfferBidAward(t *testing.T) {
-	s, now := aloneSteward(3, simManifest(2, 0, false))
+	s, now := aloneCoordinator(3, simManifest(2, 0, false))
 	asked := 0
 	var out []Effect
 	for _, e := range s.Begin(now) {
@@ -84,7 +84,7 @@ func TestOfferBidAward(t *testing.T) {
 }
 
 func TestSilentClaimIsOfferedAgain(t *testing.T) {
-	s, now := aloneSteward(3, simManifest(1, 0, false))
+	s, now := aloneCoordinator(3, simManifest(1, 0, false))
 	s.Begin(now)
 	k := protocol.Key{}
 	s.offers = map[uint64]*offer{}
@@ -99,7 +99,7 @@ func TestSilentClaimIsOfferedAgain(t *testing.T) {
 }
 
 func TestRestartedWorkerLosesItsClaims(t *testing.T) {
-	s, now := aloneSteward(3, simManifest(1, 0, false))
+	s, now := aloneCoordinator(3, simManifest(1, 0, false))
 	s.Begin(now)
 	s.Pinged(now, "a", 1, []protocol.Key{{}}, 1)
 	s.Pinged(now, "a", 2, nil, 0)
@@ -125,7 +125,7 @@ func concluded(effects []Effect) string {
 }
 
 func TestFailureOnTwoNodesFailsJob(t *testing.T) {
-	s, now := aloneSteward(3, simManifest(1, 0, false))
+	s, now := aloneCoordinator(3, simManifest(1, 0, false))
 	s.Begin(now)
 	failedRun(s, "a", protocol.FailExit, 3)
 	if text := concluded(s.Tick(now)); text != "" {
@@ -146,7 +146,7 @@ func TestHostFailuresAreAttempts(t *testing.T) {
 	for retries, want := range map[int]int{0: protocol.DefaultRetries, 1: 1, protocol.MaxRetries: protocol.MaxRetries} {
 		m := simManifest(1, 0, false)
 		m.Policy.Retries = retries
-		s, now := aloneSteward(1, m)
+		s, now := aloneCoordinator(1, m)
 		s.Begin(now)
 		for i := range want {
 			if text := concluded(s.Tick(now)); text != "" {
@@ -164,7 +164,7 @@ func TestHostFailuresAreAttempts(t *testing.T) {
 // the job while another node may have space.
 func TestFullDisksDoNotUseUpRetries(t *testing.T) {
 	m := simManifest(1, 0, false)
-	s, now := aloneSteward(5, m)
+	s, now := aloneCoordinator(5, m)
 	s.Begin(now)
 	for i, n := range s.nodes {
 		if text := concluded(s.Tick(now)); text != "" {
@@ -177,8 +177,8 @@ func TestFullDisksDoNotUseUpRetries(t *testing.T) {
 	}
 }
 
-func TestSecondSteward(t *testing.T) {
-	s, now := aloneSteward(3, simManifest(1, 0, false))
+func TestSecondCoordinator(t *testing.T) {
+	s, now := aloneCoordinator(3, simManifest(1, 0, false))
 	second := NewSteward(s.plan, s.Stewards()[1], mathrand.New(mathrand.NewPCG(1, 1)))
 	second.SetNodes(now, s.nodes)
 	second.Tick(now)
@@ -281,7 +281,7 @@ func TestDistantWorkerQueuesMore(t *testing.T) {
 // TestLostPartOfTheRootRunsAgain checks that a job recovers if a part of its result is lost after
 // the root is known but before it is copied.
 func TestLostPartOfTheRootRunsAgain(t *testing.T) {
-	s, now := aloneSteward(3, simManifest(2, 0, false))
+	s, now := aloneCoordinator(3, simManifest(2, 0, false))
 	s.Begin(now)
 	for _, k := range []protocol.Key{{Index: 0}, {Index: 1}, {Stage: 1}} {
 		digest, _ := s.plan.InputsDigest(k)
@@ -299,7 +299,7 @@ func TestLostPartOfTheRootRunsAgain(t *testing.T) {
 // TestAwardOmitsFinishedTasks checks that a receipt or claim that arrives between the offer and the
 // award keeps its task from running again.
 func TestAwardOmitsFinishedTasks(t *testing.T) {
-	s, now := aloneSteward(1, simManifest(3, 0, false))
+	s, now := aloneCoordinator(1, simManifest(3, 0, false))
 	s.nodes[0].Slots = 3
 	var o *protocol.Offer
 	for _, e := range s.Begin(now) {
@@ -341,7 +341,7 @@ func offeredStages(s *Steward, now time.Time) (stages []int) {
 // TestServedClaimsTakeNoRoom checks that a node gets more tasks while it still claims finished
 // ones, and that its claim counts when it recomputes a lost result.
 func TestServedClaimsTakeNoRoom(t *testing.T) {
-	s, now := aloneSteward(1, simManifest(3, 1, false))
+	s, now := aloneCoordinator(1, simManifest(3, 1, false))
 	done := []protocol.Key{{Index: 0}, {Index: 1}, {Index: 2}}
 	for _, k := range done {
 		gave(s, now, s.self, k)
@@ -359,7 +359,7 @@ func TestServedClaimsTakeNoRoom(t *testing.T) {
 // TestConcatIsOfferedToBusyNode checks that the concatenation of short tasks' results is offered to
 // a node that still has some of them queued.
 func TestConcatIsOfferedToBusyNode(t *testing.T) {
-	s, now := aloneSteward(1, simManifest(3000, 0, false))
+	s, now := aloneCoordinator(1, simManifest(3000, 0, false))
 	for i := range 2000 {
 		gave(s, now, s.self, protocol.Key{Index: i})
 	}
@@ -372,7 +372,7 @@ func TestConcatIsOfferedToBusyNode(t *testing.T) {
 // TestResultOfOtherInputsDoesNotCount checks rule R9 for a neighbor in a span, and for another
 // table of splits.
 func TestResultOfOtherInputsDoesNotCount(t *testing.T) {
-	s, now := aloneSteward(1, simManifest(2, 0, false))
+	s, now := aloneCoordinator(1, simManifest(2, 0, false))
 	k, other := protocol.Key{}, protocol.NewCID(protocol.CodecRaw, []byte("other"))
 	for _, digest := range []protocol.Digest{protocol.InputsDigest(1, []protocol.CID{simSplits}), protocol.InputsDigest(0, []protocol.CID{other})} {
 		r := &protocol.Receipt{Job: s.plan.Job, Task: k, Inputs: digest, Result: other, Worker: "z"}

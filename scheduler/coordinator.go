@@ -45,17 +45,17 @@ type Steward struct {
 	self peer.ID
 	rng  *rand.Rand
 
-	nodes    []Node    // the live nodes, sorted by ID
-	gone     []Node    // the last known state of departed nodes, most recent first
-	members  []peer.ID // the live nodes that may be coordinators
-	byRank   []peer.ID // the first members in the job's rank order
-	stewards []peer.ID
-	ranked   time.Time // when stewards last changed
-	awake    time.Time // this node stays passive until then; see Woke
-	heard    map[peer.ID]time.Time
-	boots    map[peer.ID]uint64
-	runs     map[peer.ID]int  // the running tasks in each node's last heartbeat
-	silent   map[peer.ID]bool // offline nodes that keep their claims; see silentHolders
+	nodes        []Node    // the live nodes, sorted by ID
+	gone         []Node    // the last known state of departed nodes, most recent first
+	members      []peer.ID // the live nodes that may be coordinators
+	byRank       []peer.ID // the first members in the job's rank order
+	coordinators []peer.ID
+	ranked       time.Time // when coordinators last changed
+	awake        time.Time // this node stays passive until then; see Woke
+	heard        map[peer.ID]time.Time
+	boots        map[peer.ID]uint64
+	runs         map[peer.ID]int  // the running tasks in each node's last heartbeat
+	silent       map[peer.ID]bool // offline nodes that keep their claims; see silentHolders
 
 	acting    bool
 	since     time.Time // when this node became active, plus takeoverWait
@@ -100,7 +100,7 @@ func NewSteward(plan *Plan, self peer.ID, rng *rand.Rand) *Steward {
 }
 
 // Stewards returns the job's current coordinators, in rank order.
-func (s *Steward) Stewards() []peer.ID { return s.stewards }
+func (s *Steward) Stewards() []peer.ID { return s.coordinators }
 
 // SetSources sets the nodes that hold all inputs of the first stage. Awards pass them on as a hint.
 func (s *Steward) SetSources(ids []peer.ID) { s.sources = first(maxHolders, ids) }
@@ -135,8 +135,8 @@ func (s *Steward) SetNodes(now time.Time, nodes []Node) []Effect {
 	if !slices.Equal(ids, s.members) { // ranking hashes every member, and SetNodes is called every second
 		s.members, s.byRank = ids, Stewards(s.plan.Job, s.plan.Manifest.Copies, ids)
 	}
-	if ranks := s.plan.coordinators(s.byRank, s.nodes); !slices.Equal(ranks, s.stewards) {
-		s.stewards, s.ranked = ranks, now
+	if ranks := s.plan.coordinators(s.byRank, s.nodes); !slices.Equal(ranks, s.coordinators) {
+		s.coordinators, s.ranked = ranks, now
 	}
 	if joined {
 		clear(s.inputRetries) // the new node may have a missing input
@@ -351,9 +351,9 @@ func (s *Steward) Tick(now time.Time) []Effect {
 // updateRole makes this node active if every higher-ranked coordinator has been silent for
 // protocol.RankWait, and passive otherwise.
 func (s *Steward) updateRole(now time.Time) []Effect {
-	me := slices.Index(s.stewards, s.self)
+	me := slices.Index(s.coordinators, s.self)
 	turn := me >= 0 && !s.Waking(now)
-	for _, before := range first(max(me, 0), s.stewards) {
+	for _, before := range first(max(me, 0), s.coordinators) {
 		last := s.heard[before]
 		if last.Before(s.ranked) {
 			last = s.ranked
@@ -370,7 +370,7 @@ func (s *Steward) updateRole(now time.Time) []Effect {
 	s.history.note(now, protocol.Event{Kind: protocol.EventSteward, Peer: s.self, Text: "offers the tasks from now on"})
 	s.since = now.Add(timeoutsOf(s.plan.Manifest).takeover)
 	out := []Effect{Noted{Job: s.plan.Job, What: "stewardship taken up", Peer: s.self}}
-	for _, id := range s.stewards {
+	for _, id := range s.coordinators {
 		if id != s.self {
 			out = append(out, Send{To: id, Message: s.plan.Ledger.Announce(true, true)})
 		}
