@@ -15,7 +15,7 @@ STRICT = "X-Meshnode-Strict: true"
 _PROBE = b"HEAD /v1/resume HTTP/1.1\r\nHost: meshnode\r\n\r\n"
 
 # The fields of the two releases that predate that header. It is a copy of lenientFields in
-# internal/server/localapi, which describes the format. A new field must not be added.
+# internal/server/localapi/route, which describes the format. A new field must not be added.
 _LENIENT = """
 /v1/jobs /v1/plan: name stages map reduce combine inputs files as_they_are whole csv partitions split timeout memory
 /v1/jobs /v1/plan: log_limit output copies mode policy require env expire keep
