@@ -19,6 +19,9 @@ import (
 // PollInterval is the time between two queries of another process.
 const PollInterval = 20 * time.Millisecond
 
+// MaxProcesses limits the flags that set the number of nodes in separate processes.
+const MaxProcesses = 128
+
 // Member is a node that runs in its own process.
 type Member struct {
 	Index  int

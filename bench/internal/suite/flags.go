@@ -15,6 +15,12 @@ import (
 // Unlimited is the upper limit of a flag that has none.
 const Unlimited = math.MaxInt
 
+// Limits of --warmup and --repeats. The plan of a run lists all of its trials before the first starts.
+const (
+	MaxTrials     = 100_000
+	MaxSlowTrials = 100 // for trials that take many seconds each
+)
+
 // Options holds the flags that all suites have.
 type Options struct {
 	Selection       string // the value of --cases
@@ -26,12 +32,12 @@ type Options struct {
 }
 
 // New returns a suite with the common flags. Its help is usage, followed by its cases and flags.
-func New(name, usage string, warmup, repeats int) *Suite {
+func New(name, usage string, warmup, repeats, maxTrials int) *Suite {
 	s := &Suite{FlagSet: flag.NewFlagSet(name, flag.ContinueOnError), Plan: InTurn, usage: usage}
 	s.limits = map[string]func() error{}
 	s.StringVar(&s.Selection, "cases", "", "comma-separated `names` of cases (default: all that can run)")
-	s.Count(&s.Warmup, "warmup", warmup, 0, Unlimited, "trials to run first and discard")
-	s.Count(&s.Repeats, "repeats", repeats, 1, Unlimited, "trials of each case")
+	s.Count(&s.Warmup, "warmup", warmup, 0, maxTrials, "trials to run first and discard")
+	s.Count(&s.Repeats, "repeats", repeats, 1, maxTrials, "trials of each case")
 	s.StringVar(&s.Bin, "bin", "", "meshnode `binary` to measure (default: this tree's code)")
 	s.StringVar(&s.level, "log-level", "warn", "`level` of the nodes' logs")
 	s.StringVar(&s.parent, "dir", "", "`directory` for inputs and nodes (default: the temporary one)")

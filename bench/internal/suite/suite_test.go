@@ -31,13 +31,15 @@ func TestSelectionAndOrder(t *testing.T) {
 		{"--cases a,c", InTurn, 2, "", "the case c needs root"},
 		{"--cases frob", InTurn, 2, "", `unknown case "frob"`},
 		{"--cases ,", InTurn, 2, "", "no case is selected"},
-		{"--repeats 0", InTurn, 2, "", "--repeats must be at least 1"},
-		{"--warmup -1", InTurn, 2, "", "--warmup must be at least 0"},
+		{"--repeats 0", InTurn, 2, "", "--repeats must be 1 to 100"},
+		{"--repeats 101", InTurn, 2, "", "--repeats must be 1 to 100"},
+		{"--warmup -1", InTurn, 2, "", "--warmup must be 0 to 100"},
+		{"--warmup 101", InTurn, 2, "", "--warmup must be 0 to 100"},
 		{"now", InTurn, 2, "", "unexpected argument"},
 		{"--frob", InTurn, 2, "", "not defined"},
 		{"--help", InTurn, 0, "", "the first"},
 	} {
-		s, ran := New("test", "", 0, 1), ""
+		s, ran := New("test", "", 0, 1, MaxSlowTrials), ""
 		s.Plan = c.plan
 		body := func(t *Trial) { ran += t.Case }
 		status, output := run(t, s, c.flags,
@@ -55,7 +57,7 @@ func TestProblemsFailTheRun(t *testing.T) {
 		stop   bool
 		trials int
 	}{{"--repeats 3", false, 3}, {"--repeats 3", true, 1}, {"--warmup 1", false, 1}} {
-		s, trials, dir := New("test", "", 0, 1), 0, ""
+		s, trials, dir := New("test", "", 0, 1, MaxSlowTrials), 0, ""
 		s.StopAtProblem = c.stop
 		status, output := run(t, s, c.flags, Case{Name: "a", Run: func(t *Trial) {
 			trials, dir = trials+1, t.Dir
@@ -70,6 +72,19 @@ func TestProblemsFailTheRun(t *testing.T) {
 		if _, err := os.Stat(dir); !errors.Is(err, os.ErrNotExist) {
 			t.Errorf("%s is left behind: %v", dir, err)
 		}
+	}
+}
+
+// A suite's report relies on the Detail that each trial sets first.
+func TestATrialThatCannotStartIsNotReported(t *testing.T) {
+	s := New("test", "", 0, 2, MaxSlowTrials)
+	s.Finish = func(trials Trials) { Details[int](trials) }
+	status, output := run(t, s, "", Case{Name: "a", Run: func(t *Trial) {
+		t.Detail = 1
+		t.Must(os.RemoveAll(t.root))
+	}})
+	if status != 1 || !strings.Contains(output, "creating the directory of a trial") {
+		t.Errorf("status %d:\n%s", status, output)
 	}
 }
 
@@ -89,10 +104,10 @@ func TestTargets(t *testing.T) {
 		{[]float64{5, math.NaN(), 1}, func(f *Figure) { f.Limit(0) }, 0, "| a | 3 (1-5) |"},
 	} {
 		a := Case{Name: "a", Run: func(t *Trial) { c.target(t.Add("f", "s", c.values[t.Run-1])) }}
-		if status, output := run(t, New("test", "", 0, 3), "--check", a); status != c.status || !strings.Contains(output, c.output) {
+		if status, output := run(t, New("test", "", 0, 3, MaxSlowTrials), "--check", a); status != c.status || !strings.Contains(output, c.output) {
 			t.Errorf("%v: status %d, want %d and %q in:\n%s", c.values, status, c.status, c.output, output)
 		}
-		if status, _ := run(t, New("test", "", 0, 3), "", a); status != 0 {
+		if status, _ := run(t, New("test", "", 0, 3, MaxSlowTrials), "", a); status != 0 {
 			t.Errorf("%v: status %d without --check", c.values, status)
 		}
 	}
@@ -103,7 +118,7 @@ func TestTables(t *testing.T) {
 		false: "| Case | x (s) | y | Notes |\n|---|---|---|---|\n| a | 2 |  | note |\n| a: part |  | 4 |  |\n",
 		true:  "| Case | Figure | Measured |\n|---|---|---|\n| a, note | x (s) | 2 |\n",
 	} {
-		s := New("test", "", 0, 1)
+		s := New("test", "", 0, 1, MaxSlowTrials)
 		s.Tall = tall
 		_, output := run(t, s, "", Case{Name: "a", Run: func(t *Trial) {
 			t.Note = "note"

@@ -35,22 +35,23 @@ type Trial struct {
 	mu       sync.Mutex // guards Problem
 }
 
-// run calls body in a goroutine of its own, which Must can end, and then cleans up.
-func (t *Trial) run(body func(*Trial)) {
+// run calls body in a goroutine of its own, which Must can end, and then cleans up. It fails only if
+// it could not call body.
+func (t *Trial) run(body func(*Trial)) (err error) {
+	if t.Dir, err = os.MkdirTemp(t.root, fmt.Sprintf("%s-%d-", t.Case, t.Run)); err != nil {
+		return fmt.Errorf("creating the directory of a trial: %w", err)
+	}
+	if !t.keep {
+		t.Cleanup(func() error { return os.RemoveAll(t.Dir) })
+	}
 	var wg sync.WaitGroup
-	wg.Go(func() {
-		dir, err := os.MkdirTemp(t.root, fmt.Sprintf("%s-%d-", t.Case, t.Run))
-		t.Must(err)
-		if t.Dir = dir; !t.keep {
-			t.Cleanup(func() error { return os.RemoveAll(dir) })
-		}
-		body(t)
-	})
+	wg.Go(func() { body(t) })
 	wg.Wait()
 	for _, cleanup := range slices.Backward(t.cleanups) {
 		t.Error(cleanup())
 	}
 	t.cleanups = nil // the report keeps the trial, but must not keep its meshes in memory
+	return nil
 }
 
 // Error adds err to the trial's problem, unless it is nil.

@@ -80,13 +80,13 @@ func Main(args []string) {
 
 func newSuite() *suite.Suite {
 	const maxScale = 100
-	s, o := suite.New("assign", usage, 1, 5), &options{}
+	s, o := suite.New("assign", usage, 1, 5, suite.MaxSlowTrials), &options{}
 	s.Float64Var(&o.scale, "scale", 1, "`factor` by which to scale all task lengths")
 	s.Count(&o.thin, "thin", 1, 1, suite.Unlimited, "keep only every `n`th task")
 	s.BoolVar(&o.spin, "spin", false, "busy-wait instead of sleeping; needs a core for each node")
 	s.Time(&o.limit, "limit", 5*time.Minute, time.Millisecond, "timeout of one trial")
 	s.Validate = func() error {
-		if o.scale <= 0 || o.scale > maxScale {
+		if !(o.scale > 0 && o.scale <= maxScale) {
 			return fmt.Errorf("--scale must be above 0 and at most %d", maxScale)
 		}
 		return nil

@@ -106,7 +106,7 @@ func Main(args []string) { newSuite(cluster.CheckNamespaces).Main(args) }
 
 func newSuite(checkNamespaces func() error) *suite.Suite {
 	const positive = time.Nanosecond
-	s, o := suite.New("mesh", usage, 0, 1), &options{}
+	s, o := suite.New("mesh", usage, 0, 1, suite.MaxSlowTrials), &options{}
 	s.Count(&o.size, "nodes", 0, 0, suite.Unlimited, "number of nodes (default: depends on the case)")
 	s.Count(&o.victims, "victims", 3, 1, 100, "nodes that detect kills, and nodes that it stops, one at a time")
 	s.Time(&o.settle, "settle", 10*time.Second, 0, "wait between startup and measurement")
@@ -142,14 +142,13 @@ func newSuite(checkNamespaces func() error) *suite.Suite {
 }
 
 func (s scenario) unfit(checkNamespaces func() error) error {
-	const maxProcesses = 128
 	switch {
 	case s.networked && checkNamespaces() != nil:
 		return fmt.Errorf("needs network namespaces: %w", checkNamespaces())
 	case s.regions > 0 && s.nodes > testnet.MaxNodes:
 		return fmt.Errorf("needs a testnet of %d nodes, and one process holds %d", s.nodes, testnet.MaxNodes)
-	case s.regions == 0 && s.nodes > maxProcesses:
-		return fmt.Errorf("supports at most %d processes, not %d", maxProcesses, s.nodes)
+	case s.regions == 0 && s.nodes > cluster.MaxProcesses:
+		return fmt.Errorf("supports at most %d processes, not %d", cluster.MaxProcesses, s.nodes)
 	case s.nodes < s.minNodes:
 		return fmt.Errorf("needs %d nodes or more, not %d", s.minNodes, s.nodes)
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/meshnode/meshnode/bench/internal/cluster"
 	"github.com/meshnode/meshnode/bench/internal/suite"
 	"github.com/meshnode/meshnode/internal/quantity"
 )
@@ -93,7 +94,7 @@ func formerSuite(name string) *suite.Suite {
 	storedOnly := false
 	switch name {
 	case "calls", "iterate":
-		s.Count(&o.nodes, "processes", 0, 1, suite.Unlimited, "the same as --nodes")
+		s.Count(&o.nodes, "processes", 0, 1, cluster.MaxProcesses, "the same as --nodes")
 	case "flow":
 		s.BoolVar(&storedOnly, "held", false, "measure only stored inputs")
 	case "move":

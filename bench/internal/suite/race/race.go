@@ -17,6 +17,7 @@ import (
 	"github.com/meshnode/meshnode/bench/internal/suite"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/node/dataset"
+	"github.com/meshnode/meshnode/testnet"
 )
 
 const usage = `Time meshnode beside its strongest rivals, as a user times it.
@@ -71,8 +72,8 @@ func program() *cluster.Program {
 }
 
 func newSuite(name, usage string, warmup, repeats int) (*suite.Suite, *options) {
-	s, o := suite.New(name, usage, warmup, repeats), &options{sizes: map[string]*int{}}
-	s.Count(&o.nodes, "nodes", 0, 1, suite.Unlimited, "number of nodes (default: 2, 3 with --link, or as the case says)")
+	s, o := suite.New(name, usage, warmup, repeats, suite.MaxTrials), &options{sizes: map[string]*int{}}
+	s.Count(&o.nodes, "nodes", 0, 1, cluster.MaxProcesses, "number of nodes (default: 2, 3 with --link, or as the case says)")
 	s.Count(&o.slots, "slots", 1, 1, suite.Unlimited, "slots of each node; a rival gets a worker for each slot of the mesh")
 	s.Float64Var(&o.scale, "scale", 1, "multiply the size of each input")
 	s.StringVar(&o.python, "python", "python3", "the Python interpreter")
@@ -86,7 +87,7 @@ func newSuite(name, usage string, warmup, repeats int) (*suite.Suite, *options) 
 	s.Count(&o.copies, "copies", 0, 0, suite.Unlimited, "copies of inputs and results in the flow- cases (default 3)")
 	s.BoolVar(&o.combine, "combine", true, "use the reducer as a combiner in the flow- cases; GNU parallel has none")
 	s.StringVar(&o.sortMemory, "memory", "512M", "buffer `size` of GNU sort in the flow- cases")
-	s.Count(&o.testnet, "testnet", 0, 0, suite.Unlimited, "run this many nodes in this process, in the loop- and go- cases")
+	s.Count(&o.testnet, "testnet", 0, 0, testnet.MaxNodes, "run this many nodes in this process, in the loop- and go- cases")
 	s.Time(&o.churn, "churn", 0, 0, "`interval` between kills of testnet nodes, which restart, in the loop- cases")
 	s.Plan, s.StopAtProblem, s.Validate, s.Document = suite.ByCase, true, o.validate, document
 	s.Cases = func() []suite.Case { return o.cases(&s.Options) }
@@ -100,7 +101,7 @@ func (o *options) validate() error {
 		}
 	}
 	switch {
-	case o.scale <= 0:
+	case !(o.scale > 0):
 		return errors.New("--scale must be positive")
 	case o.scaling && o.alone:
 		return errors.New("--scaling and --alone cannot be combined")
@@ -140,6 +141,8 @@ func (o *options) cases(common *suite.Options) (cases []suite.Case) {
 // unfit returns why a race cannot do what the flags ask.
 func (o *options) unfit(r race, bin string) error {
 	switch on := r.ours.on; {
+	case r.name == "move-many" && o.nodes > maxReceivers:
+		return fmt.Errorf("supports at most %d --nodes, not %d", maxReceivers, o.nodes)
 	case o.scaling && on != binary:
 		return errors.New("cannot run with --scaling")
 	case o.kill && !r.faults, o.churn > 0 && !r.faults:

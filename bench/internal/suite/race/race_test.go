@@ -56,6 +56,12 @@ func TestUsageErrors(t *testing.T) {
 		{"iterate", "--churn 1s", "needs a --testnet"},
 		{"iterate", "--bin meshnode", "cannot run with --bin"},
 		{"calls", "--processes 0", "--processes must be"},
+		{"calls", "--processes 129", "--processes must be 1 to 128"},
+		{"calls", "--repeats 1000000000", "--repeats must be 1 to"},
+		{"flow", "--nodes 129", "--nodes must be 1 to 128"},
+		{"flow", "--scale NaN", "--scale must be positive"},
+		{"iterate", "--testnet 100000", "--testnet must be 0 to"},
+		{"move", "--nodes 33", "at most 32 --nodes"},
 		{"move", "--size 17GiB", "1 byte to 16 GiB"},
 		{"sandbox", "--kill", "cannot run with --kill"},
 	} {

@@ -47,6 +47,8 @@ const (
 	oneReceiverName = "one receiver"
 	// fanOutTarget is how many times as long as one receiver all receivers may take.
 	fanOutTarget = 2.5
+	// maxReceivers limits the copies of the file on disk.
+	maxReceivers = 32
 )
 
 // transferRaces returns the races that move data. The first two use only the block exchange, between
