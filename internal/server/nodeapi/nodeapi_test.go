@@ -34,18 +34,26 @@ func ok(t *testing.T, err error) {
 	}
 }
 
-// TestEveryRouteIsServed takes the routes from the reference, which another test compares with the table.
-func TestEveryRouteIsServed(t *testing.T) {
+// declaredPatterns takes the routes from the reference, which another test compares with the table.
+func declaredPatterns(t *testing.T) []string {
 	page, err := os.ReadFile("../../../docs/reference/http-api.md")
 	ok(t, err)
-	routes := regexp.MustCompile("(?m)^\\| `(([A-Z]+) (/v1/\\S+))`").FindAllStringSubmatch(string(page), -1)
-	if len(routes) == 0 {
+	var all []string
+	for _, row := range regexp.MustCompile("(?m)^\\| `([A-Z]+ /v1/\\S+)`").FindAllStringSubmatch(string(page), -1) {
+		all = append(all, row[1])
+	}
+	if len(all) == 0 {
 		t.Fatal("the reference lists no routes")
 	}
+	return all
+}
+
+func TestEveryRouteIsServed(t *testing.T) {
 	mux := handler(runNode(t), slog.New(slog.DiscardHandler))
-	for _, r := range routes {
-		if _, found := mux.Handler(httptest.NewRequest(r[2], r[3], nil)); found != r[1] {
-			t.Errorf("%s is served by %q", r[1], found)
+	for _, pattern := range declaredPatterns(t) {
+		method, path, _ := strings.Cut(pattern, " ")
+		if _, found := mux.Handler(httptest.NewRequest(method, path, nil)); found != pattern {
+			t.Errorf("%s is served by %q", pattern, found)
 		}
 	}
 }

@@ -24,7 +24,7 @@ import (
 type tenants struct {
 	node    *node.Node
 	dir     string                 // the node's directory
-	owner   http.Handler           // the whole API
+	owner   *http.ServeMux         // the whole API
 	members func() []api.Admission // the node's Admitted
 }
 
@@ -33,10 +33,14 @@ type tenants struct {
 func (h tenants) handler(t tenant.Tenant) http.Handler {
 	mux := http.NewServeMux()
 	// allow opens routes to t whenever refusal returns "".
-	allow := func(next http.Handler, refusal func() string, routes ...route.Route) {
+	allow := func(next *http.ServeMux, refusal func() string, routes ...route.Route) {
 		for _, allowed := range routes {
 			mux.HandleFunc(allowed.Pattern, func(w http.ResponseWriter, r *http.Request) {
-				if why := refusal(); why != "" {
+				why := refusal()
+				if _, pattern := next.Handler(r); pattern != allowed.Pattern { // a wildcard must not open a more specific route
+					why = r.Method + " " + r.URL.Path
+				}
+				if why != "" {
 					route.Fail(w, r, fmt.Errorf("%w: %s", route.ErrSandboxed, why))
 					return
 				}

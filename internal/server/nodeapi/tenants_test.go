@@ -5,10 +5,12 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/meshnode/meshnode/internal/exec/tenant"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -63,5 +65,30 @@ func TestTenantsHaveTheirSubmittersRightsInTheTree(t *testing.T) {
 		expect(writes, c.write)
 		expect(reads, c.read)
 		expect(local, false)
+	}
+}
+
+// TestTenantsReachOnlyTheirRoutes requests every route of the table. A new route is closed to confined
+// commands until it is listed here.
+func TestTenantsReachOnlyTheirRoutes(t *testing.T) {
+	open := []route.Route{
+		route.Status.Route, route.Cat.Route, route.Size.Route, route.GetCached.Route, route.PutCached.Route,
+		route.Calls.Route, route.OfferPipe.Route, route.JoinPipe.Route, route.Retain.Route,
+		route.Stat.Route, route.List.Route, route.Read.Route, route.Write.Route, route.Mkdir.Route,
+		route.SetAttributes.Route, route.Remove.Route, route.Copy.Route, route.Rename.Route,
+	}
+	n := runNode(t)
+	owner := handler(n, slog.New(slog.DiscardHandler))
+	const shadowing = "GET /v1/cache/private" // the wildcard of route.GetCached matches it too
+	owner.HandleFunc(shadowing, func(http.ResponseWriter, *http.Request) {})
+	confined := tenants{node: n, owner: owner, members: n.Admitted}.handler(tenant.Of(n.ID(), false))
+	for _, pattern := range append(declaredPatterns(t), shadowing) {
+		method, path, _ := strings.Cut(pattern, " ")
+		w := duplexRecorder{httptest.NewRecorder()}
+		confined.ServeHTTP(w, httptest.NewRequest(method, strings.NewReplacer("{", "", "}", "").Replace(path), nil))
+		want := slices.ContainsFunc(open, func(r route.Route) bool { return r.Pattern == pattern })
+		if got := !strings.Contains(w.Body.String(), `"code":"sandboxed"`); got != want {
+			t.Errorf("%s: got %s; want allowed = %t", pattern, w.Body, want)
+		}
 	}
 }
