@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/exec/stream"
+	"github.com/meshnode/meshnode/internal/stream"
 )
 
 // childVar is the environment variable that makes the binary run as a child. Its value is the

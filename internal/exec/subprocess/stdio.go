@@ -5,8 +5,8 @@ import (
 	"io"
 	"slices"
 
-	"github.com/meshnode/meshnode/internal/exec/stream"
 	"github.com/meshnode/meshnode/internal/frame"
+	"github.com/meshnode/meshnode/internal/stream"
 )
 
 // emit sends a frame to the parent.

@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/meshnode/meshnode/internal/exec/redact"
-	"github.com/meshnode/meshnode/internal/exec/stream"
+	"github.com/meshnode/meshnode/internal/stream"
 	"github.com/meshnode/meshnode/protocol"
 )
 
