@@ -1,9 +1,13 @@
 // Package stream adapts and observes the standard streams of programs.
 //
-// A [HeadTail] is safe for concurrent use, and [Lines] is not.
+// A [HeadTail] is safe for concurrent use, and the other types are not.
 package stream
 
-import "bytes"
+import (
+	"bytes"
+	"context"
+	"io"
+)
 
 // Func adapts a function to io.Reader or io.Writer.
 type Func func([]byte) (int, error)
@@ -15,6 +19,51 @@ func (f Func) Write(p []byte) (int, error) { return f(p) }
 type Sink func([]byte) error
 
 func (s Sink) Write(p []byte) (int, error) { return len(p), s(p) }
+
+// Fail returns a stream whose calls fail with err.
+func Fail(err error) Func { return func([]byte) (int, error) { return 0, err } }
+
+// UntilDone makes a Read or Write method fail once ctx is done, which stops code that only reads and
+// writes.
+func UntilDone(ctx context.Context, do Func) Func {
+	return func(p []byte) (int, error) {
+		if err := ctx.Err(); err != nil {
+			return 0, err
+		}
+		return do(p)
+	}
+}
+
+// MapError passes the errors of a Read or Write method, other than io.EOF, through convert.
+func MapError(do Func, convert func(error) error) Func {
+	return func(p []byte) (int, error) {
+		n, err := do(p)
+		if err != nil && err != io.EOF { // readers return io.EOF unwrapped
+			err = convert(err)
+		}
+		return n, err
+	}
+}
+
+// WithCloser returns a stream that reads from r and closes c.
+func WithCloser(r io.Reader, c io.Closer) io.ReadCloser {
+	return struct {
+		io.Reader
+		io.Closer
+	}{r, c}
+}
+
+// Counter counts the bytes that are written to W.
+type Counter struct {
+	W io.Writer
+	N int64
+}
+
+func (c *Counter) Write(p []byte) (int, error) {
+	n, err := c.W.Write(p)
+	c.N += int64(n)
+	return n, err
+}
 
 // Lines splits a stream into lines, and passes the start of each to a function.
 type Lines struct {

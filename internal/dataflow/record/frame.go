@@ -10,7 +10,7 @@ import (
 // an earlier call already searched, so that a long line is scanned only once. Span returns
 // ErrTooLong for an oversized record.
 //
-// Span and [Format.Rank] are cheaper than [Format.Cut], for callers that move records without
+// Span and [Format.Rank] are cheaper than [Format.Decode], for callers that move records without
 // decoding them.
 func (f Format) Span(data []byte, seen int) (int, error) {
 	if f == Lines {
@@ -71,4 +71,12 @@ func pairAt(data []byte) (pair, error) {
 		return pair{}, ErrTooLong
 	}
 	return p, nil
+}
+
+// Terminate completes the unterminated end of a stream, which is valid only if it is a line.
+func (f Format) Terminate(rest []byte) (framed []byte, err error) {
+	if f != Lines {
+		return nil, ErrMalformed
+	}
+	return append(rest, '\n'), nil
 }

@@ -11,7 +11,7 @@
 // varints (https://protobuf.dev/programming-guides/encoding/#varints), followed by those three
 // parts.
 //
-// [Reader] and [Writer] work on streams, and [Format.Cut] and [Format.Append] work in memory. The
+// [Reader] and [Writer] work on streams, and [Format.Decode] and [Format.Append] work in memory. The
 // package starts no goroutines. A Reader or Writer must be used by one goroutine at a time.
 package record
 
@@ -79,46 +79,24 @@ func (f Format) Append(dst []byte, r Record) []byte {
 	return append(append(append(dst, r.Key...), r.Order...), r.Value...)
 }
 
-// Cut decodes the first record of data and returns its framed size. If data ends inside the record,
-// the size is 0. If whole is set, no more data follows: a last line then needs no newline, and a
-// truncated pair is ErrMalformed.
-func (f Format) Cut(data []byte, whole bool) (Record, int, error) {
+// Decode returns the parts of a framed record, whose size [Format.Span] has returned. They alias framed.
+func (f Format) Decode(framed []byte) Record {
 	if f == Lines {
-		return cutLine(data, whole)
+		return Line(framed[:len(framed)-1])
 	}
-	p, err := pairAt(data)
-	if err != nil {
-		return Record{}, 0, err
-	}
-	if p.end == 0 || p.end > len(data) {
-		if whole && len(data) > 0 {
-			return Record{}, 0, ErrMalformed
-		}
-		return Record{}, 0, nil
-	}
-	return Record{
-		Key:   data[p.key:p.order:p.order],
-		Order: data[p.order:p.value:p.value],
-		Value: data[p.value:p.end:p.end],
-	}, p.end, nil
+	p, _ := pairAt(framed) // Span has validated the record
+	return Record{Key: framed[p.key:p.order:p.order], Order: framed[p.order:p.value:p.value], Value: framed[p.value:p.end:p.end]}
 }
 
-func cutLine(data []byte, whole bool) (Record, int, error) {
-	i, n := bytes.IndexByte(data, '\n'), 0
-	switch {
-	case i >= 0:
-		n = i + 1
-	case len(data) > Max:
-		return Record{}, 0, ErrTooLong
-	case whole && len(data) > 0:
-		i, n = len(data), len(data)
-	default:
-		return Record{}, 0, nil
+// Check returns an error for a record that is too long, or that would be read back differently.
+func (f Format) Check(r Record) error {
+	if len(r.Key)+len(r.Order)+len(r.Value) > Max-32 {
+		return ErrTooLong
 	}
-	if n > Max {
-		return Record{}, 0, ErrTooLong
+	if f == Lines && (!IsField(r.Key) || bytes.IndexByte(r.Value, '\n') >= 0) {
+		return fmt.Errorf("a line's key must not contain a tab or newline, nor its value a newline: %.40q", r.Key)
 	}
-	return Line(data[:i]), n, nil
+	return nil
 }
 
 // Line returns the record for a line without its newline. The value is nil if the line has no tab.
@@ -142,89 +120,6 @@ func IsField(text []byte) bool {
 	return true
 }
 
-// Reader reads records from a stream.
-type Reader struct {
-	f   Format
-	r   io.Reader
-	buf []byte
-	at  int   // buf[at:] has been read but not yet returned
-	err error // the last error from r
-}
-
-// readSize is the initial size of a Reader's buffer.
-const readSize = 64 << 10
-
-// NewReader returns a Reader for records in format f.
-func NewReader(f Format, r io.Reader) *Reader { return &Reader{f: f, r: r} }
-
-// Next returns the next record, which is valid until the next call. It returns io.EOF at the end,
-// and otherwise ErrTooLong, ErrMalformed or the stream's error.
-func (r *Reader) Next() (Record, error) {
-	var rec Record
-	err := r.Scan(&rec)
-	return rec, err
-}
-
-// Scan is like Next, but stores the record in rec. That saves a copy, which matters for records of
-// a few bytes.
-func (r *Reader) Scan(rec *Record) (err error) {
-	data := r.buf[r.at:]
-	if r.f == Pairs && len(data) >= 3 && data[0]|data[1]|data[2] < 0x80 { // each length takes one byte
-		order := 3 + int(data[0])
-		value := order + int(data[1])
-		if end := value + int(data[2]); end <= len(data) {
-			rec.Key, rec.Order, rec.Value = data[3:order:order], data[order:value:value], data[value:end:end]
-			r.at += end
-			return nil
-		}
-	}
-	*rec, err = r.cut()
-	return err
-}
-
-// cut decodes the next record of any size, and reads more data if necessary.
-func (r *Reader) cut() (Record, error) {
-	for {
-		rec, n, err := r.f.Cut(r.buf[r.at:], r.err != nil && errors.Is(r.err, io.EOF))
-		if err != nil {
-			return Record{}, err
-		}
-		if n > 0 {
-			r.at += n
-			return rec, nil
-		}
-		if r.err != nil {
-			return Record{}, r.err
-		}
-		r.fill()
-	}
-}
-
-// fill makes room in the buffer and reads more data.
-func (r *Reader) fill() {
-	if r.at > 0 {
-		r.buf = r.buf[:copy(r.buf, r.buf[r.at:])]
-		r.at = 0
-	}
-	if len(r.buf) == cap(r.buf) {
-		grown := make([]byte, len(r.buf), max(readSize, 2*cap(r.buf)))
-		copy(grown, r.buf)
-		r.buf = grown
-	}
-	for tries := 0; ; tries++ {
-		n, err := r.r.Read(r.buf[len(r.buf):cap(r.buf)])
-		r.buf = r.buf[:len(r.buf)+n]
-		r.err = err
-		if n > 0 || err != nil {
-			return
-		}
-		if tries == 100 {
-			r.err = io.ErrNoProgress
-			return
-		}
-	}
-}
-
 // Writer writes records to a stream through a buffer.
 type Writer struct {
 	f   Format
@@ -238,14 +133,10 @@ const writeSize = 64 << 10
 // NewWriter returns a Writer for records in format f. The caller must call Flush at the end.
 func NewWriter(f Format, w io.Writer) *Writer { return &Writer{f: f, w: w} }
 
-// Write writes one record. It returns ErrTooLong or the stream's error. For Lines, it also rejects
-// a key with a tab or newline and a value with a newline, which would be read back differently.
+// Write writes one record. It returns the error of [Format.Check] or of the stream.
 func (w *Writer) Write(r Record) error {
-	if len(r.Key)+len(r.Order)+len(r.Value) > Max-32 {
-		return ErrTooLong
-	}
-	if w.f == Lines && (!IsField(r.Key) || bytes.IndexByte(r.Value, '\n') >= 0) {
-		return fmt.Errorf("a line's key must not contain a tab or newline, nor its value a newline: %.40q", r.Key)
+	if err := w.f.Check(r); err != nil {
+		return err
 	}
 	w.buf = w.f.Append(w.buf, r)
 	if len(w.buf) < writeSize {

@@ -97,32 +97,29 @@ type endless struct{}
 
 func (endless) Read(p []byte) (int, error) { return len(p), nil }
 
-func FuzzCut(f *testing.F) {
-	f.Add([]byte("a\tb\n\x01\x01\x01abc"), true)
-	f.Fuzz(func(t *testing.T, data []byte, whole bool) {
+// FuzzReader checks that a stream's frames make up the stream, and agree with their decoded records.
+func FuzzReader(f *testing.F) {
+	f.Add([]byte("a\tb\n\x01\x01\x01abc"))
+	f.Add([]byte("\x01\x01\x01abc\x80\x00\x00\x00"))
+	f.Fuzz(func(t *testing.T, data []byte) {
 		for _, format := range []Format{Lines, Pairs} {
-			r, n, err := format.Cut(data, whole)
-			if n < 0 || n > len(data) || err != nil && n != 0 {
-				t.Fatalf("%d bytes of %d, %v", n, len(data), err)
-			}
-			span, spanErr := format.Span(data, 0)
-			if n > 0 && data[n-1] != '\n' && format == Lines { // the line has no newline
-				n = 0
-			}
-			if (spanErr == nil) != (err == nil || errors.Is(err, ErrMalformed)) || n > 0 && span != n || n == 0 && span > 0 && span <= len(data) {
-				t.Fatalf("Span gives %d, %v, Cut %d, %v", span, spanErr, n, err)
-			}
-			if n == 0 {
-				continue
-			}
-			if key, order := format.Rank(data[:n]); !bytes.Equal(key, r.Key) || !bytes.Equal(order, r.Order) {
-				t.Fatalf("Rank gives %q and %q, Cut %q", key, order, r)
-			}
-			if format == Lines {
-				continue
-			}
-			if again, m, err := format.Cut(format.Append(nil, r), true); err != nil || m > n || !same(again, r) {
-				t.Fatalf("%q came back as %q, %v", r, again, err)
+			frames := NewReaderBuffer(format, iotest.OneByteReader(bytes.NewReader(data)), make([]byte, 4))
+			records := NewReader(format, bytes.NewReader(data))
+			for rest := append(bytes.Clone(data), '\n'); ; {
+				framed, err := frames.Frame()
+				r, nextErr := records.Next()
+				if err != nextErr || !bytes.HasPrefix(rest, framed) || err == io.EOF && len(rest) > 1 {
+					t.Fatalf("of %q, Frame gives %q, %v, and Next %v", rest, framed, err, nextErr)
+				}
+				if rest = rest[len(framed):]; err != nil {
+					break
+				}
+				if key, order := format.Rank(framed); !bytes.Equal(key, r.Key) || !bytes.Equal(order, r.Order) {
+					t.Fatalf("Rank gives %q and %q, Next %q", key, order, r)
+				}
+				if again := format.Decode(format.Append(nil, r)); !same(again, r) {
+					t.Fatalf("%q came back as %q", r, again)
+				}
 			}
 		}
 	})

@@ -117,7 +117,7 @@ func benchmarkMerge(b *testing.B, f record.Format, k int, sample func(n int, see
 		for _, t := range texts {
 			sources = append(sources, bytes.NewReader(t))
 		}
-		if err := Merge(io.Discard, f, sources); err != nil {
+		if err := merge(io.Discard, f, sources); err != nil {
 			b.Fatal(err)
 		}
 	}

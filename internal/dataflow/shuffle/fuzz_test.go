@@ -94,7 +94,7 @@ func FuzzMerge(f *testing.F) {
 			list = append(list, own...)
 		}
 		var out bytes.Buffer
-		err := Merge(&out, format, sources)
+		err := merge(&out, format, sources)
 		joint, joinErr := io.ReadAll(Concat(format, asTheyAre))
 		if (err == nil) != (want == nil) || (joinErr == nil) != (want == nil) {
 			t.Fatalf("%v and %v, want %v", err, joinErr, want)

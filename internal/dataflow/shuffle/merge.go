@@ -70,7 +70,7 @@ func closeAll(files []io.Closer) error {
 func cutAll(f record.Format, sources []io.Reader) []source {
 	out := make([]source, len(sources))
 	for i, r := range sources {
-		out[i] = &reader{f: f, r: r}
+		out[i] = record.NewReaderBuffer(f, r, make([]byte, readBuffer))
 	}
 	return out
 }
@@ -106,7 +106,7 @@ func (m *Merger) next() ([]byte, error) {
 		return nil, io.EOF
 	}
 	if len(m.sources) == 1 {
-		return m.sources[0].next()
+		return m.sources[0].Frame()
 	}
 	if !m.started {
 		m.started = true
@@ -149,7 +149,7 @@ func (m *Merger) start() error {
 func (m *Merger) load(i int) (entry, error) {
 	e := entry{at: uint64(i)}
 	h := &m.heads[i]
-	data, err := m.sources[i].next()
+	data, err := m.sources[i].Frame()
 	if err == io.EOF { // sources return io.EOF unwrapped
 		*h = head{}
 		e.setExhausted()
@@ -202,16 +202,6 @@ func (m *Merger) lessRank(i, j int) bool {
 	return c < 0
 }
 
-// Merge merges sorted sources into dst, as a Merger does. If there are more than MaxFanIn, it uses
-// the system's temporary directory.
-func Merge(dst io.Writer, f record.Format, sources []io.Reader) error {
-	m, err := NewMerger(os.TempDir(), f, sources)
-	if err != nil {
-		return err
-	}
-	return errors.Join(mergeTo(dst, m), m.Close())
-}
-
 // mergePass merges groups of MaxFanIn sources into scratch and returns a reader
 // of each group's records.
 func mergePass(scratch *os.File, f record.Format, sources []io.Reader) ([]io.Reader, error) {
@@ -220,7 +210,7 @@ func mergePass(scratch *os.File, f record.Format, sources []io.Reader) ([]io.Rea
 	for len(sources) > 0 {
 		n := min(MaxFanIn, len(sources))
 		to := io.NewOffsetWriter(scratch, at)
-		if err := mergeTo(to, newMerger(f, cutAll(f, sources[:n]))); err != nil {
+		if _, err := io.CopyBuffer(to, newMerger(f, cutAll(f, sources[:n])), make([]byte, writeBuffer)); err != nil {
 			return nil, err
 		}
 		end, err := to.Seek(0, io.SeekCurrent)
@@ -234,30 +224,25 @@ func mergePass(scratch *os.File, f record.Format, sources []io.Reader) ([]io.Rea
 	return out, nil
 }
 
-func mergeTo(dst io.Writer, m *Merger) error {
-	_, err := io.CopyBuffer(struct{ io.Writer }{dst}, m, make([]byte, writeBuffer))
-	return err
-}
-
 // Concat concatenates the records of all sources, such as the pieces of an Unsorted partition in
 // task order. Read returns the same errors as a Merger's.
 func Concat(f record.Format, sources []io.Reader) io.Reader {
-	return newMerger(f, []source{&chain{reader: reader{f: f, err: io.EOF}, sources: sources}})
+	return newMerger(f, []source{&chain{reader: record.NewReader(f, bytes.NewReader(nil)), sources: sources}})
 }
 
 // chain is a source that reads several streams in sequence.
 type chain struct {
-	reader  reader
+	reader  *record.Reader
 	sources []io.Reader // not yet started
 }
 
-func (c *chain) next() ([]byte, error) {
+func (c *chain) Frame() ([]byte, error) {
 	for {
-		data, err := c.reader.next()
+		data, err := c.reader.Frame()
 		if err != io.EOF || len(c.sources) == 0 { // streams return io.EOF unwrapped
 			return data, err
 		}
-		c.reader.reset(c.sources[0])
+		c.reader.Reset(c.sources[0])
 		c.sources = c.sources[1:]
 	}
 }

@@ -72,18 +72,18 @@ func TestErrorsOfSourcesAndSinks(t *testing.T) {
 	broken := errors.New("broken")
 	good := func() io.Reader { return strings.NewReader("a\nb\n") }
 	bad := func() io.Reader { return io.MultiReader(strings.NewReader("a\n"), iotest.ErrReader(broken)) }
-	if err := Merge(io.Discard, record.Lines, []io.Reader{good(), bad()}); !errors.Is(err, broken) {
+	if err := merge(io.Discard, record.Lines, []io.Reader{good(), bad()}); !errors.Is(err, broken) {
 		t.Errorf("a broken source: %v", err)
 	}
 	if _, err := io.ReadAll(Concat(record.Lines, []io.Reader{good(), bad(), good()})); !errors.Is(err, broken) {
 		t.Errorf("a broken source to join: %v", err)
 	}
-	if err := Merge(brokenWriter{broken}, record.Lines, []io.Reader{good(), good()}); !errors.Is(err, broken) {
+	if err := merge(brokenWriter{broken}, record.Lines, []io.Reader{good(), good()}); !errors.Is(err, broken) {
 		t.Errorf("a broken sink: %v", err)
 	}
 	pair := record.Pairs.Append(nil, record.Record{Key: []byte("key")})
 	cut := func() []io.Reader { return []io.Reader{bytes.NewReader(pair), bytes.NewReader(pair[:4])} }
-	if err := Merge(io.Discard, record.Pairs, cut()); !errors.Is(err, record.ErrMalformed) {
+	if err := merge(io.Discard, record.Pairs, cut()); !errors.Is(err, record.ErrMalformed) {
 		t.Errorf("a cut pair: %v", err)
 	}
 	if _, err := io.ReadAll(Concat(record.Pairs, cut())); !errors.Is(err, record.ErrMalformed) {

@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"io"
 	"os"
+
+	"github.com/meshnode/meshnode/internal/dataflow/record"
+	"github.com/meshnode/meshnode/internal/stream"
 )
 
 // runs holds a Sorter's sorted runs in one scratch file, in arrival order. When a level has as many
@@ -16,7 +19,7 @@ type runs struct {
 	file    *os.File // nil until the first run
 	end     int64
 	list    []run
-	readers []reader // for the last runs; their buffers are reused for each partition
+	readers []*record.Reader // for the last runs; their buffers are reused for each partition
 	w       *bufio.Writer
 }
 
@@ -103,11 +106,11 @@ func (r *runs) write(to *run, file *os.File, at int64, write func(p int, w *bufi
 	if r.w == nil {
 		r.w = bufio.NewWriterSize(nil, writeBuffer)
 	}
-	out := &counter{w: io.NewOffsetWriter(file, at)}
+	out := &stream.Counter{W: io.NewOffsetWriter(file, at)}
 	r.w.Reset(out)
 	to.bounds = make([]int64, r.cfg.Partitions+1)
 	for p := range r.cfg.Partitions {
-		to.bounds[p] = at + out.n + int64(r.w.Buffered())
+		to.bounds[p] = at + out.N + int64(r.w.Buffered())
 		if err := write(p, r.w); err != nil {
 			return 0, fmt.Errorf("writing a sorted run: %w", err)
 		}
@@ -115,18 +118,18 @@ func (r *runs) write(to *run, file *os.File, at int64, write func(p int, w *bufi
 	if err := r.w.Flush(); err != nil {
 		return 0, fmt.Errorf("writing a sorted run: %w", err)
 	}
-	to.bounds[r.cfg.Partitions] = at + out.n
-	return at + out.n, nil
+	to.bounds[r.cfg.Partitions] = at + out.N
+	return at + out.N, nil
 }
 
 // lend creates readers for the last n runs, with memory from buffer.
 func (r *runs) lend(n int, buffer func(size int) []byte) {
-	r.readers = make([]reader, n)
+	r.readers = make([]*record.Reader, n)
 	if r.cfg.Unsorted {
 		return
 	}
 	for i := range r.readers {
-		r.readers[i] = reader{f: r.cfg.Format, buf: buffer(r.list[len(r.list)-n+i].buffer())}
+		r.readers[i] = record.NewReaderBuffer(r.cfg.Format, nil, buffer(r.list[len(r.list)-n+i].buffer()))
 	}
 }
 
@@ -146,8 +149,8 @@ func (r *runs) sources(p int) []source {
 	var out []source
 	for i, s := range r.sections(p) {
 		if s.Size() > 0 {
-			r.readers[i].reset(s)
-			out = append(out, &r.readers[i])
+			r.readers[i].Reset(s)
+			out = append(out, r.readers[i])
 		}
 	}
 	return out
@@ -209,16 +212,4 @@ func (r *runs) close() error {
 		return fmt.Errorf("closing a scratch file: %w", err)
 	}
 	return nil
-}
-
-// counter counts the bytes written.
-type counter struct {
-	w io.Writer
-	n int64
-}
-
-func (c *counter) Write(p []byte) (int, error) {
-	n, err := c.w.Write(p)
-	c.n += int64(n)
-	return n, err
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"math"
+	"os"
 	"slices"
 	"testing/iotest"
 
@@ -25,15 +26,18 @@ type framed struct {
 func cutUp(f record.Format, data []byte) ([]framed, error) {
 	var out []framed
 	for len(data) > 0 {
-		r, n, err := f.Cut(data, true)
+		n, err := f.Span(data, 0)
 		if err != nil {
 			return out, err
 		}
-		whole := bytes.Clone(data[:n])
-		if f == record.Lines && whole[n-1] != '\n' {
-			whole = append(whole, '\n')
+		if n == 0 && f == record.Lines {
+			data = append(bytes.Clone(data), '\n')
+			continue
 		}
-		out = append(out, framed{r.Clone(), whole})
+		if n == 0 || n > len(data) {
+			return out, record.ErrMalformed
+		}
+		out = append(out, framed{f.Decode(data[:n]).Clone(), bytes.Clone(data[:n])})
 		data = data[n:]
 	}
 	return out, nil
@@ -184,4 +188,14 @@ func (letters) Read(p []byte) (int, error) {
 		p[i] = 'x'
 	}
 	return len(p), nil
+}
+
+// merge copies the output of a Merger to dst.
+func merge(dst io.Writer, f record.Format, sources []io.Reader) error {
+	m, err := NewMerger(os.TempDir(), f, sources)
+	if err != nil {
+		return err
+	}
+	_, err = io.CopyBuffer(struct{ io.Writer }{dst}, m, make([]byte, writeBuffer))
+	return errors.Join(err, m.Close())
 }

@@ -297,7 +297,7 @@ func (h *heldSource) take() []byte {
 	return data
 }
 
-func (h *heldSource) next() ([]byte, error) {
+func (h *heldSource) Frame() ([]byte, error) {
 	if data := h.take(); data != nil {
 		return data, nil
 	}

@@ -257,7 +257,7 @@ func TestLongestRecord(t *testing.T) {
 			t.Errorf("sorting %s: %v, want %v", c.name, err, c.want)
 		}
 		s.Close()
-		if err := Merge(io.Discard, c.f, []io.Reader{c.data()}); !errors.Is(err, c.want) {
+		if err := merge(io.Discard, c.f, []io.Reader{c.data()}); !errors.Is(err, c.want) {
 			t.Errorf("merging %s: %v, want %v", c.name, err, c.want)
 		}
 		if _, err := io.Copy(io.Discard, Concat(c.f, []io.Reader{c.data()})); !errors.Is(err, c.want) {
