@@ -28,7 +28,7 @@ func NewAbsorber(combiner string, args []byte, f record.Format, memory int64) sh
 			return &partialSums{keyTable: newKeyTable(memory)}
 		}
 	case *distinct:
-		if f == record.Format(s.Format) {
+		if f == s.Format {
 			return &seenKeys{keyTable: newKeyTable(memory), format: f}
 		}
 	}

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -24,12 +25,7 @@ const (
 // newBloom returns a constructor for filters whose false-positive rate is rate when they hold
 // capacity keys.
 func newBloom(capacity int64, rate float64) (func() sketch, error) {
-	if capacity == 0 {
-		capacity = defaultCapacity
-	}
-	if rate == 0 {
-		rate = defaultRate
-	}
+	capacity, rate = cmp.Or(capacity, defaultCapacity), cmp.Or(rate, defaultRate)
 	if capacity < 1 || rate < 1e-9 || rate > 0.5 {
 		return nil, fmt.Errorf("capacity is %d and rate is %g: capacity must be at least 1, and rate must be from 1e-9 to 0.5", capacity, rate)
 	}

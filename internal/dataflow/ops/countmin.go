@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 )
@@ -22,12 +23,7 @@ const (
 )
 
 func newCountMin(width, depth int) (func() sketch, error) {
-	if width == 0 {
-		width = defaultWidth
-	}
-	if depth == 0 {
-		depth = defaultDepth
-	}
+	width, depth = cmp.Or(width, defaultWidth), cmp.Or(depth, defaultDepth)
 	if width < 1 || depth < 1 || depth > maxDepth || width > maxSketch/8/depth {
 		return nil, fmt.Errorf("width is %d and depth is %d: both must be positive, depth must be at most %d, and width*depth 8-byte counters must fit in %d MiB", width, depth, maxDepth, maxSketch>>20)
 	}

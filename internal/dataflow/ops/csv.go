@@ -81,8 +81,8 @@ func (c *csvRows) format() csvfile.Format {
 	return f
 }
 
-func (c *csvRows) run(t Task, out, log io.Writer) error {
-	w := &csvWriter{csvRows: c, out: out, names: c.Columns}
+func (c *csvRows) run(t Task, out *output, log io.Writer) error {
+	w := &csvWriter{csvRows: c, output: out, names: c.Columns}
 	if w.names == nil {
 		w.names = c.Header.names
 	}
@@ -95,10 +95,7 @@ func (c *csvRows) run(t Task, out, log io.Writer) error {
 	if err == nil && c.scan != nil && w.skippedNulls {
 		err = addCounter(log, csvGroup, blankCounter, 1)
 	}
-	if err != nil {
-		return err
-	}
-	return w.flush()
+	return err
 }
 
 // readFiles converts input files, each according to its own separator and header.

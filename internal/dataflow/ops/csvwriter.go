@@ -14,8 +14,7 @@ import (
 // csvWriter writes the selected columns of CSV rows as JSON objects or tab-separated lines.
 type csvWriter struct {
 	*csvRows
-	out   io.Writer
-	buf   []byte
+	*output
 	names []string // of the output columns; nil for all columns of rows without a header
 
 	// The remaining fields describe the current file.
@@ -98,20 +97,12 @@ func (w *csvWriter) copy(r io.Reader, layout csvfile.Layout, skip int64) error {
 		if err := w.write(row, rows.Line()); err != nil {
 			return &csvfile.LineError{Line: rows.Line(), Err: err}
 		}
-		if len(w.buf) >= pieceSize {
-			err = w.flush()
-		}
+		err = w.drain()
 	}
 	w.skippedNulls = w.skippedNulls || w.columns != nil && rows.Skipped(w.width)
 	if err == io.EOF {
 		return nil
 	}
-	return err
-}
-
-func (w *csvWriter) flush() error {
-	_, err := w.out.Write(w.buf)
-	w.buf = w.buf[:0]
 	return err
 }
 

@@ -27,9 +27,6 @@ type disorder struct {
 	started       bool
 }
 
-// errDisorder stops reading at the first line that is out of order.
-var errDisorder = errors.New("disorder")
-
 func (d *disorder) check() (err error) {
 	d.sort, err = sortkey.Parse(d.Options)
 	return err
@@ -43,7 +40,7 @@ func (d *disorder) accept(line []byte) bool {
 	return first || c < 0 || c == 0 && !d.sort.Unique()
 }
 
-func (d *disorder) run(t Task, out, _ io.Writer) error {
+func (d *disorder) run(t Task, out *output, _ io.Writer) error {
 	if d.Merge {
 		return d.merge(t, out)
 	}
@@ -51,12 +48,11 @@ func (d *disorder) run(t Task, out, _ io.Writer) error {
 	if err != nil {
 		return err
 	}
-	w := record.NewWriter(record.Pairs, out)
 	write := func(distance int64, line []byte) error {
 		if distance == 0 { // the line has already been written
 			return nil
 		}
-		return w.Write(record.Record{Key: strconv.AppendInt(nil, distance, 10), Value: line})
+		return out.record(record.Pairs, record.Record{Key: strconv.AppendInt(nil, distance, 10), Value: line})
 	}
 	var last []byte
 	distance := int64(0)
@@ -66,39 +62,31 @@ func (d *disorder) run(t Task, out, _ io.Writer) error {
 		case first:
 			return write(1, line)
 		case !ok:
-			return cmp.Or(write(distance, last), write(1, line), errDisorder)
+			err := cmp.Or(write(distance, last), write(1, line), errEnough)
+			distance = 0
+			return err
 		}
 		last, distance = append(last[:0], line...), distance+1
 		return nil
 	})
-	if err == nil {
-		err = write(distance, last)
-	}
-	if err != nil && !errors.Is(err, errDisorder) {
-		return err
-	}
-	return w.Flush()
-}
-
-// merge writes "LINE: disorder: TEXT" for the first line that is out of order, or nothing.
-func (d *disorder) merge(t Task, out io.Writer) error {
-	in, err := t.source(format(record.Pairs))
 	if err != nil {
 		return err
 	}
+	return write(distance, last)
+}
+
+// merge writes "LINE: disorder: TEXT" for the first line that is out of order, or nothing.
+func (d *disorder) merge(t Task, out *output) error {
 	number := int64(0)
-	for r, err := range in.all() {
-		if err != nil {
-			return err
-		}
+	return t.eachRecord(record.Pairs, func(r record.Record) error {
 		distance, err := strconv.ParseInt(string(r.Key), 10, 64)
 		if err != nil {
-			return in.fail(errors.New("the input is not a summary from the disorder operation"))
+			return errors.New("the input is not a summary from the disorder operation")
 		}
-		if number += distance; !d.accept(r.Value) {
-			_, err := fmt.Fprintf(out, "%d: disorder: %s\n", number, r.Value)
-			return err
+		if number += distance; d.accept(r.Value) {
+			return nil
 		}
-	}
-	return nil
+		_, err = fmt.Fprintf(out, "%d: disorder: %s\n", number, r.Value)
+		return cmp.Or(err, errEnough)
+	})
 }

@@ -7,7 +7,7 @@ import (
 	"io"
 
 	"github.com/meshnode/meshnode/internal/dataflow/csvfile"
-	"github.com/meshnode/meshnode/internal/dataflow/record"
+	"github.com/meshnode/meshnode/internal/stream"
 )
 
 const byteOrderMark = "\ufeff"
@@ -46,16 +46,12 @@ func (f File) linesBefore() (int64, error) {
 		return 0, nil
 	}
 	r := f.Before()
-	var lines lineCounter
-	_, err := io.Copy(&lines, r)
-	return int64(lines), errors.Join(err, r.Close())
-}
-
-type lineCounter int64
-
-func (c *lineCounter) Write(p []byte) (int, error) {
-	*c += lineCounter(bytes.Count(p, []byte("\n")))
-	return len(p), nil
+	lines := int64(0)
+	_, err := io.Copy(stream.Sink(func(p []byte) error {
+		lines += int64(bytes.Count(p, []byte("\n")))
+		return nil
+	}), r)
+	return lines, errors.Join(err, r.Close())
 }
 
 // locate adds the file's name to an error. If the error has a line number relative to the part,
@@ -88,28 +84,17 @@ func (t Task) eachLine(do func(line []byte) error) error {
 		return err
 	}
 	for _, f := range files {
-		r := f.Open()
-		if err := errors.Join(f.locate(scanLines(r, do)), r.Close()); err != nil {
+		r, n := f.Open(), int64(0)
+		_, err := scanLines(r, '\n', func(line []byte) error {
+			n++
+			if err := do(line); err != nil {
+				return &csvfile.LineError{Line: n, Err: err}
+			}
+			return nil
+		})
+		if err := errors.Join(f.locate(err), r.Close()); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-func scanLines(r io.Reader, do func(line []byte) error) error {
-	in := record.NewReader(record.Lines, r)
-	var line []byte
-	for n := int64(1); ; n++ {
-		rec, err := in.Next()
-		if err == io.EOF {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		line = joinLine(line[:0], rec)
-		if err := do(line); err != nil {
-			return &csvfile.LineError{Line: n, Err: err}
-		}
-	}
 }

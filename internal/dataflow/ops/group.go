@@ -22,56 +22,39 @@ func (g *group) check() error {
 }
 
 // run streams the values, because those of one key may not fit in memory.
-func (g *group) run(t Task, out, _ io.Writer) error {
-	in, err := t.source(format(record.Lines))
-	if err != nil {
-		return err
-	}
+func (g *group) run(t Task, out *output, _ io.Writer) error {
 	begin, between, end := "[", ",", "]\n"
 	if g.Separator != nil {
 		begin, between, end = "", *g.Separator, "\n"
 	}
 	var keys runs
-	var buf []byte
 	size := 0 // bytes in the current output line
-	for r, err := range in.all() {
-		if err != nil {
-			return err
+	err := t.eachRecord(record.Lines, func(r record.Record) error {
+		if keys.endsBefore(r.Key) {
+			out.buf, size = append(out.buf, end...), 0
 		}
-		first := !keys.started
 		begins, err := keys.next(r.Key)
-		if err != nil {
-			return in.fail(err)
-		}
-		from := len(buf)
+		from := len(out.buf)
 		switch {
-		case !begins:
-			buf = append(buf, between...)
-		case !first:
-			buf = append(buf, end...)
-			size, from = 0, len(buf)
-			fallthrough
+		case err != nil:
+			return err
+		case begins:
+			out.buf = append(append(append(out.buf, r.Key...), '\t'), begin...)
 		default:
-			buf = append(append(append(buf, r.Key...), '\t'), begin...)
+			out.buf = append(out.buf, between...)
 		}
 		if g.Separator != nil {
-			buf = append(buf, r.Value...)
-		} else if buf, err = appendJSON(buf, r.Value, g.Lossy); err != nil {
-			return in.fail(fmt.Errorf("%w, or set a separator, which leaves values unchanged", err))
+			out.buf = append(out.buf, r.Value...)
+		} else if out.buf, err = appendJSON(out.buf, r.Value, g.Lossy); err != nil {
+			return fmt.Errorf("%w, or set a separator, which leaves values unchanged", err)
 		}
-		if size += len(buf) - from; size > record.Max-len(end) {
-			return in.fail(fmt.Errorf("the values of the key %.40q exceed the line limit of %d MiB", r.Key, record.Max>>20))
+		if size += len(out.buf) - from; size > record.Max-len(end) {
+			return fmt.Errorf("the values of the key %.40q exceed the line limit of %d MiB", r.Key, record.Max>>20)
 		}
-		if len(buf) >= pieceSize {
-			if _, err := out.Write(buf); err != nil {
-				return err
-			}
-			buf = buf[:0]
-		}
-	}
+		return out.drain()
+	})
 	if keys.started {
-		buf = append(buf, end...)
+		out.buf = append(out.buf, end...)
 	}
-	_, err = out.Write(buf)
 	return err
 }

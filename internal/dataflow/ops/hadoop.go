@@ -2,6 +2,7 @@ package ops
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -11,7 +12,6 @@ import (
 	"github.com/meshnode/meshnode/internal/dataflow/record"
 	"github.com/meshnode/meshnode/internal/dataflow/shuffle"
 	"github.com/meshnode/meshnode/internal/dataflow/sortkey"
-	"github.com/meshnode/meshnode/protocol"
 )
 
 // hadoop partitions and sorts a Hadoop Streaming mapper's output by fields of its keys.
@@ -29,17 +29,10 @@ type hadoop struct {
 }
 
 func (h *hadoop) check() (err error) {
-	tab := func(s *string) {
-		if *s == "" {
-			*s = "\t"
-		}
-	}
-	tab(&h.Separator)
-	tab(&h.Between)
-	tab(&h.Within)
+	h.Separator, h.Between, h.Within = cmp.Or(h.Separator, "\t"), cmp.Or(h.Between, "\t"), cmp.Or(h.Within, "\t")
 	h.Fields = max(1, h.Fields)
-	if h.Partitions < 1 || h.Partitions > protocol.MaxPartitions {
-		return fmt.Errorf("partitions is %d: it must be from 1 to %d", h.Partitions, protocol.MaxPartitions)
+	if err := checkPartitions(h.Partitions); err != nil {
+		return err
 	}
 	for _, option := range strings.Fields(h.Partition) {
 		if !strings.HasPrefix(option, "-k") {
@@ -60,20 +53,11 @@ func (h *hadoop) check() (err error) {
 	return nil
 }
 
-func (h *hadoop) run(t Task, out, _ io.Writer) error {
-	in, err := t.source(format(record.Lines))
-	if err != nil {
-		return err
-	}
-	w := record.NewWriter(record.Pairs, out)
+func (h *hadoop) run(t Task, out *output, _ io.Writer) error {
 	routes := routesTo(h.Partitions)
 	var r record.Record
-	var line, text []byte
-	for l, err := range in.all() {
-		if err != nil {
-			return err
-		}
-		line = joinLine(line[:0], l)
+	var text []byte
+	return t.eachRow(func(line []byte) error {
 		key, value, whole := h.cut(line)
 		r.Key = routes[h.partitionOf(key, &text)]
 		r.Order = append(r.Order[:0], key...)
@@ -84,11 +68,8 @@ func (h *hadoop) run(t Task, out, _ io.Writer) error {
 		if !whole {
 			r.Value = append(append(r.Value, h.Between...), value...)
 		}
-		if err := w.Write(r); err != nil {
-			return in.fail(err)
-		}
-	}
-	return w.Flush()
+		return out.record(record.Pairs, r)
+	})
 }
 
 // cut splits a line into its key, which is the first h.Fields fields, and its value. If there are

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"math/bits"
@@ -22,9 +23,7 @@ const (
 )
 
 func newHLL(precision int) (func() sketch, error) {
-	if precision == 0 {
-		precision = defaultPrecision
-	}
+	precision = cmp.Or(precision, defaultPrecision)
 	if precision < minPrecision || precision > maxPrecision {
 		return nil, fmt.Errorf("precision is %d: it must be from %d to %d", precision, minPrecision, maxPrecision)
 	}

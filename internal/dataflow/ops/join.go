@@ -1,7 +1,6 @@
 package ops
 
 import (
-	"bufio"
 	"bytes"
 	"errors"
 	"fmt"
@@ -50,20 +49,20 @@ func checkAbsent(text string) error {
 	return nil
 }
 
-func (j *join) run(t Task, out, log io.Writer) error {
+func (j *join) run(t Task, out *output, log io.Writer) error {
 	switch n := len(t.Streams); {
 	case n < 2:
 		return fmt.Errorf("a join needs two streams or more, but the stage has %d", n)
 	case n > 2 && (j.How != inner || j.Rows):
 		return fmt.Errorf("a %s join needs two streams, but the stage has %d: only inner joins accept more", j.How, n)
 	}
-	m := &mergeJoin{join: j, out: record.NewWriter(record.Lines, out), rows: bufio.NewWriterSize(out, pieceSize)}
+	m := &mergeJoin{join: j, out: out}
 	from := record.Lines
 	if j.Rows {
 		from = record.Pairs
 	}
 	for i, r := range t.Streams {
-		m.sides = append(m.sides, &side{source: newSource(fmt.Sprintf("stream %d", i+1), format(from), r)})
+		m.sides = append(m.sides, &side{source: newSource(fmt.Sprintf("stream %d", i+1), from, r)})
 		m.groups = append(m.groups, &spillBuffer{dir: t.Dir, budget: t.Memory / 2 / int64(len(t.Streams)-1)})
 	}
 	err := m.run()
@@ -84,8 +83,7 @@ type mergeJoin struct {
 	key    []byte         // the current key
 	row    []byte
 	form   row // used instead of row for a custom output format
-	out    *record.Writer
-	rows   *bufio.Writer // used instead of out for the format of join(1)
+	out    *output
 }
 
 // side is one input stream and its next record.
@@ -98,16 +96,14 @@ type side struct {
 
 // advance reads the next record.
 func (s *side) advance() error {
-	r, err := s.next()
-	if err == io.EOF {
-		s.done = true
+	err := s.in.Scan(&s.current)
+	if s.done = err == io.EOF; s.done { // readers return io.EOF unwrapped
 		return nil
 	}
-	if err != nil {
-		return err
+	if s.n++; err == nil {
+		_, err = s.keys.next(s.current.Key)
 	}
-	s.current = r
-	if _, err := s.keys.next(r.Key); err != nil {
+	if err != nil {
 		return s.fail(err)
 	}
 	return nil
@@ -116,8 +112,8 @@ func (s *side) advance() error {
 // has reports whether the next record has the key.
 func (s *side) has(key []byte) bool { return !s.done && bytes.Equal(s.current.Key, key) }
 
-// each calls do with the value of each record that has the key, and advances past those records.
-func (s *side) each(key []byte, do func(value []byte) error) error {
+// take calls do with the value of each record that has the key, and advances past those records.
+func (s *side) take(key []byte, do func(value []byte) error) error {
 	for s.has(key) {
 		if err := do(s.current.Value); err != nil {
 			return s.fail(err)
@@ -138,11 +134,11 @@ func (m *mergeJoin) run() error {
 	if m.Header {
 		var header row
 		for i, s := range m.sides {
-			if err := s.each(nil, func(value []byte) error { return header.addHeader(i, value) }); err != nil {
+			if err := s.take(nil, func(value []byte) error { return header.addHeader(i, value) }); err != nil {
 				return err
 			}
 		}
-		if err := m.writeHeader(m.rows, header); err != nil {
+		if err := m.writeHeader(m.out, header); err != nil {
 			return err
 		}
 	}
@@ -151,7 +147,7 @@ func (m *mergeJoin) run() error {
 			return err
 		}
 	}
-	return errors.Join(m.out.Flush(), m.rows.Flush())
+	return nil
 }
 
 // nextKey selects the smallest remaining key, and reports whether any more rows are possible.
@@ -182,7 +178,7 @@ func (m *mergeJoin) group() error {
 	}
 	if m.Only {
 		for _, s := range m.sides {
-			if err := s.each(m.key, func([]byte) error { return nil }); err != nil {
+			if err := s.take(m.key, func([]byte) error { return nil }); err != nil {
 				return err
 			}
 		}
@@ -191,11 +187,11 @@ func (m *mergeJoin) group() error {
 	m.form.present = [2]bool{true, true}
 	for i, s := range m.sides[1:] {
 		m.groups[i+1].reset()
-		if err := s.each(m.key, m.groups[i+1].add); err != nil {
+		if err := s.take(m.key, m.groups[i+1].add); err != nil {
 			return err
 		}
 	}
-	return m.sides[0].each(m.key, func(value []byte) error {
+	return m.sides[0].take(m.key, func(value []byte) error {
 		m.row, m.form.values[0] = append(m.row[:0], value...), value
 		return m.combine(1)
 	})
@@ -226,21 +222,20 @@ func (m *mergeJoin) between() string {
 func (m *mergeJoin) write() error {
 	if m.Rows && !m.plain() {
 		m.form.key = m.key
-		return m.rowForm.write(m.rows, m.form)
+		return m.rowForm.write(m.out, m.form)
 	}
 	if m.Rows {
-		_, err1 := m.rows.Write(m.key)
-		_, err2 := m.rows.Write(m.row)
-		return errors.Join(err1, err2, m.rows.WriteByte('\n'))
+		m.out.buf = append(append(append(m.out.buf, m.key...), m.row...), '\n')
+		return m.out.drain()
 	}
-	return m.out.Write(record.Record{Key: m.key, Value: m.row})
+	return m.out.record(record.Lines, record.Record{Key: m.key, Value: m.row})
 }
 
 // unmatched writes the rows of a key that is missing from some side.
 func (m *mergeJoin) unmatched() error {
 	for i, s := range m.sides {
 		wanted := m.How == outer || m.How == left && i == 0 || m.How == right && i == 1
-		err := s.each(m.key, func(value []byte) error {
+		err := s.take(m.key, func(value []byte) error {
 			if !wanted {
 				return nil
 			}

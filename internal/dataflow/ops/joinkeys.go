@@ -55,15 +55,11 @@ func (j *joinkeys) check() error {
 	return nil
 }
 
-// errHeaderRead stops reading a file after its header.
-var errHeaderRead = errors.New("header read")
-
-func (j *joinkeys) run(t Task, out, log io.Writer) error {
+func (j *joinkeys) run(t Task, out *output, log io.Writer) error {
 	files, err := t.files()
 	if err != nil {
 		return err
 	}
-	w := record.NewWriter(record.Pairs, out)
 	var quotes quoteDetector
 	quotes.watch(outputSeparator(j.Separator))
 	for _, f := range files {
@@ -71,21 +67,18 @@ func (j *joinkeys) run(t Task, out, log io.Writer) error {
 		r := f.Open()
 		err := splitLines(r, terminator(j.Zero), func(line []byte) error {
 			if j.OnlyHeader && !header {
-				return errHeaderRead
+				return errEnough
 			}
 			quotes.scan(line)
 			j.convert(line, header)
 			header = false
-			return w.Write(j.pair)
+			return out.record(record.Pairs, j.pair)
 		})
-		if errors.Is(err, errHeaderRead) {
-			err = nil
-		}
 		if err := errors.Join(f.name(err), r.Close()); err != nil {
 			return err
 		}
 	}
-	return errors.Join(w.Flush(), quotes.report(log))
+	return quotes.report(log)
 }
 
 // convert stores the pair for line in j.pair.

@@ -1,7 +1,6 @@
 package ops
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"io"
@@ -23,42 +22,33 @@ func (j *joinlookup) check() error {
 	return j.rowForm.check()
 }
 
-func (j *joinlookup) run(t Task, out, _ io.Writer) error {
+func (j *joinlookup) run(t Task, out *output, _ io.Writer) error {
 	var headers Task
 	if j.Header && len(t.Beside) > 1 {
 		headers.Beside, t.Beside = t.Beside[1:], t.Beside[:1]
 	}
-	partners := lookupTable{last: map[string]int{}}
-	err := t.readBeside(format(record.Pairs), func(s *source) error { return partners.read(s, t.Memory) })
+	partners, err := t.loadBeside(record.Pairs)
 	if errors.Is(err, errTableFull) {
 		return fmt.Errorf("file %d exceeds the task's limit of %d MiB: join without --broadcast", j.Beside, t.Memory>>20)
 	}
 	if err != nil {
 		return err
 	}
-	in, err := t.source(format(record.Pairs))
-	if err != nil {
-		return err
-	}
-	w := bufio.NewWriterSize(out, pieceSize)
 	if j.Header && t.Index == 0 {
-		if err := j.header(w, headers, &partners); err != nil {
+		if err := j.header(out, headers, partners); err != nil {
 			return err
 		}
 	}
-	for line, err := range in.all() {
-		if err == nil && (!j.Header || len(line.Key) > 0) {
-			err = j.rows(w, line, &partners)
+	return t.eachRecord(record.Pairs, func(line record.Record) error {
+		if j.Header && len(line.Key) == 0 {
+			return nil
 		}
-		if err != nil {
-			return err
-		}
-	}
-	return w.Flush()
+		return j.rows(out, line, partners)
+	})
 }
 
 // rows writes the rows for one line.
-func (j *joinlookup) rows(w *bufio.Writer, line record.Record, partners *lookupTable) error {
+func (j *joinlookup) rows(out *output, line record.Record, partners *lookupTable) error {
 	own, other := 2-j.Beside, j.Beside-1
 	r := row{key: line.Key}
 	r.values[own], r.present[own] = line.Value, true
@@ -67,37 +57,27 @@ func (j *joinlookup) rows(w *bufio.Writer, line record.Record, partners *lookupT
 			return nil
 		}
 		r.values[other], r.present[other] = value, true
-		if err := j.write(w, r); err != nil {
+		if err := j.write(out, r); err != nil {
 			return err
 		}
 	}
 	if j.Unpaired && !r.present[other] {
-		return j.write(w, r)
+		return j.write(out, r)
 	}
 	return nil
 }
 
 // header writes the header row. The side data of headers holds the headers of the streamed input.
-func (j *joinlookup) header(w *bufio.Writer, headers Task, partners *lookupTable) error {
+func (j *joinlookup) header(out *output, headers Task, partners *lookupTable) error {
 	var r row
 	for value := range partners.of(nil) {
 		if err := r.addHeader(j.Beside-1, value); err != nil {
 			return err
 		}
 	}
-	err := headers.readBeside(format(record.Pairs), func(s *source) error {
-		for line, err := range s.all() {
-			if err == nil {
-				err = r.addHeader(2-j.Beside, line.Value)
-			}
-			if err != nil {
-				return err
-			}
-		}
-		return nil
-	})
+	err := headers.eachBeside(record.Pairs, func(line record.Record) error { return unplaced(r.addHeader(2-j.Beside, line.Value)) })
 	if err != nil {
 		return err
 	}
-	return j.writeHeader(w, r)
+	return j.writeHeader(out, r)
 }

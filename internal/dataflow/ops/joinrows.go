@@ -1,7 +1,6 @@
 package ops
 
 import (
-	"bufio"
 	"bytes"
 	"encoding/binary"
 	"errors"
@@ -86,7 +85,7 @@ type row struct {
 }
 
 // write writes one output row.
-func (f *rowForm) write(w *bufio.Writer, r row) error {
+func (f *rowForm) write(out *output, r row) error {
 	r.fields = [2][]byte{r.key, r.key}
 	for i := 1; f.fieldInValue() && i >= 0; i-- { // the first file's spelling takes precedence
 		if !r.present[i] {
@@ -100,18 +99,11 @@ func (f *rowForm) write(w *bufio.Writer, r row) error {
 		r.key = r.fields[i]
 	}
 	between := outputSeparator(f.Separator)
-	var err error
-	first := true
 	put := func(field []byte) {
-		if !first {
-			err = errors.Join(err, w.WriteByte(between))
-		}
-		first = false
-		_, e := w.Write(field)
 		if len(field) == 0 {
-			_, e = w.WriteString(string(f.Empty))
+			out.buf = append(out.buf, f.Empty...)
 		}
-		err = errors.Join(err, e)
+		out.buf = append(append(out.buf, field...), between)
 	}
 	if f.Form == "" {
 		put(r.key)
@@ -126,7 +118,8 @@ func (f *rowForm) write(w *bufio.Writer, r row) error {
 	for _, c := range f.columns {
 		put(f.field(&r, c, between))
 	}
-	return errors.Join(err, w.WriteByte(terminator(f.Zero)))
+	out.buf[len(out.buf)-1] = terminator(f.Zero) // instead of the last separator
+	return out.drain()
 }
 
 // addHeader records the header of one input. An input with several files has several headers,
@@ -140,11 +133,11 @@ func (r *row) addHeader(side int, value []byte) error {
 }
 
 // writeHeader writes the joined headers, unless both inputs are empty.
-func (f *rowForm) writeHeader(w *bufio.Writer, r row) error {
+func (f *rowForm) writeHeader(out *output, r row) error {
 	if !r.present[0] && !r.present[1] {
 		return nil
 	}
-	return f.write(w, r)
+	return f.write(out, r)
 }
 
 // field returns one output field, or nil if it is missing.

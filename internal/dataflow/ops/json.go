@@ -30,8 +30,7 @@ func (j *jsonLines) check() error {
 	return nil
 }
 
-func (j *jsonLines) run(t Task, out, log io.Writer) error {
-	w := record.NewWriter(record.Lines, out)
+func (j *jsonLines) run(t Task, out *output, log io.Writer) error {
 	j.found = make([]bool, len(j.Fields))
 	var row []byte
 	records := int64(0)
@@ -44,12 +43,12 @@ func (j *jsonLines) run(t Task, out, log io.Writer) error {
 		if row, err = j.row(row[:0], line); err != nil {
 			return err
 		}
-		return w.Write(record.Line(row))
+		return out.record(record.Lines, record.Line(row))
 	})
 	if err != nil {
 		return err
 	}
-	return errors.Join(w.Flush(), j.reportMissing(log, records))
+	return j.reportMissing(log, records)
 }
 
 // row appends the selected fields of the JSON object in line.

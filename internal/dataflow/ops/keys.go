@@ -31,12 +31,11 @@ func (k *keys) check() (err error) {
 	return nil
 }
 
-func (k *keys) run(t Task, out, log io.Writer) error {
+func (k *keys) run(t Task, out *output, log io.Writer) error {
 	in, err := t.only()
 	if err != nil {
 		return err
 	}
-	w := record.NewWriter(record.Pairs, out)
 	var r record.Record
 	var value []byte
 	var quotes quoteDetector
@@ -55,12 +54,12 @@ func (k *keys) run(t Task, out, log io.Writer) error {
 			value = bareValue(value[:0], line, k.sort.EndsInLine())
 			r.Value = value
 		}
-		return w.Write(r)
+		return out.record(record.Pairs, r)
 	})
 	if err != nil {
 		return err
 	}
-	return errors.Join(w.Flush(), quotes.report(log))
+	return quotes.report(log)
 }
 
 // bareValue appends the compact value for a line. If the key or order ends with the line, the value
@@ -94,45 +93,23 @@ type values struct {
 	Bare bool `json:"bare"`
 }
 
-func (*values) check() error { return nil }
-
-func (v *values) run(t Task, out, _ io.Writer) error {
-	in, err := t.source(format(record.Pairs))
-	if err != nil {
-		return err
-	}
-	var buf []byte
-	for r, err := range in.all() {
-		if err != nil {
-			return err
-		}
-		value := r.Value
+func (v *values) run(t Task, out *output, _ io.Writer) error {
+	end := terminator(v.Zero)
+	return t.eachRecord(record.Pairs, func(r record.Record) (err error) {
 		if v.Bare {
-			if value, err = bareLine(r); err != nil {
-				return in.fail(err)
-			}
-		}
-		buf = append(buf, value...)
-		if !v.Raw {
-			end := terminator(v.Zero)
-			if bytes.IndexByte(value, end) >= 0 {
-				return in.fail(fmt.Errorf("the value %.40q contains a line terminator: set raw to write it", value))
-			}
-			buf = append(buf, end)
-		}
-		if len(buf) >= pieceSize {
-			if _, err := out.Write(buf); err != nil {
+			if r.Value, err = bareLine(r); err != nil {
 				return err
 			}
-			buf = buf[:0]
 		}
-	}
-	_, err = out.Write(buf)
-	return err
+		if out.buf = append(out.buf, r.Value...); !v.Raw {
+			if bytes.IndexByte(r.Value, end) >= 0 {
+				return fmt.Errorf("the value %.40q contains a line terminator: set raw to write it", r.Value)
+			}
+			out.buf = append(out.buf, end)
+		}
+		return out.drain()
+	})
 }
-
-// pieceSize is the size of I/O buffers.
-const pieceSize = 64 << 10
 
 type fixed struct {
 	Size   int `json:"size"`
@@ -142,20 +119,19 @@ type fixed struct {
 
 func (f *fixed) check() error { return sortkey.Fixed(*f).Check() }
 
-func (f *fixed) run(t Task, out, _ io.Writer) error {
+func (f *fixed) run(t Task, out *output, _ io.Writer) error {
 	r, err := t.only()
 	if err != nil {
 		return err
 	}
-	w := record.NewWriter(record.Pairs, out)
 	in := bufio.NewReaderSize(r, max(f.Size, pieceSize))
 	for n := int64(1); ; n++ {
 		one, err := in.Peek(f.Size)
 		switch {
 		case err == nil:
-			err = w.Write(record.Record{Key: sortkey.Fixed(*f).Key(one), Value: one})
+			err = out.record(record.Pairs, record.Record{Key: sortkey.Fixed(*f).Key(one), Value: one})
 		case err == io.EOF && len(one) == 0: // readers return io.EOF unwrapped
-			return w.Flush()
+			return nil
 		case err == io.EOF:
 			err = fmt.Errorf("truncated to %d bytes, but the record size is %d", len(one), f.Size)
 		}

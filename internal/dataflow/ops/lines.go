@@ -18,9 +18,17 @@ func terminator(zero bool) byte {
 	return '\n'
 }
 
-// splitLines calls do with each line of r, without its terminator. The line is valid only during
-// the call. Errors include the line's position in r.
+// splitLines is like scanLines, but adds the line's position in r to errors.
 func splitLines(r io.Reader, end byte, do func(line []byte) error) error {
+	if n, err := scanLines(r, end, do); err != nil && !errors.Is(err, errEnough) {
+		return fmt.Errorf("record %d: %w", n, err)
+	}
+	return nil
+}
+
+// scanLines calls do with each line of r, without its terminator. The line is valid only during
+// the call. It returns the first error with the number of its line.
+func scanLines(r io.Reader, end byte, do func(line []byte) error) (int64, error) {
 	in := bufio.NewReaderSize(r, pieceSize)
 	var long []byte
 	for n := int64(1); ; n++ {
@@ -40,15 +48,12 @@ func splitLines(r io.Reader, end byte, do func(line []byte) error) error {
 		case err == nil:
 			err = do(line[:len(line)-1])
 		case last && len(line) == 0:
-			return nil
+			return n, nil
 		case last:
 			err = do(line)
 		}
-		if err != nil {
-			return fmt.Errorf("record %d: %w", n, err)
-		}
-		if last {
-			return nil
+		if err != nil || last {
+			return n, err
 		}
 	}
 }
@@ -57,14 +62,11 @@ func splitLines(r io.Reader, end byte, do func(line []byte) error) error {
 // output of programs this way.
 type newlines struct{}
 
-func (*newlines) check() error { return nil }
-
-func (*newlines) run(t Task, out, _ io.Writer) error {
+func (*newlines) run(t Task, out *output, _ io.Writer) error {
 	r, err := t.only()
 	if err != nil {
 		return err
 	}
-	w := bufio.NewWriterSize(out, pieceSize)
 	buf, previous := make([]byte, pieceSize), byte('\n')
 	for err == nil {
 		var n int
@@ -82,7 +84,7 @@ func (*newlines) run(t Task, out, _ io.Writer) error {
 			if previous == '\r' {
 				piece[len(piece)-1] = '\n'
 			}
-			if _, err := w.Write(piece); err != nil {
+			if _, err := out.Write(piece); err != nil {
 				return err
 			}
 		}
@@ -91,7 +93,7 @@ func (*newlines) run(t Task, out, _ io.Writer) error {
 		return err
 	}
 	if previous != '\n' && previous != '\r' {
-		return errors.Join(w.WriteByte('\n'), w.Flush())
+		return out.line(nil)
 	}
-	return w.Flush()
+	return nil
 }

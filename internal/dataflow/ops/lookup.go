@@ -26,40 +26,27 @@ func (l *lookup) check() error {
 	return checkAbsent(l.Absent)
 }
 
-func (l *lookup) run(t Task, out, _ io.Writer) error {
-	rows := lookupTable{last: map[string]int{}}
-	if err := t.readBeside(format(record.Lines), func(s *source) error { return rows.read(s, t.Memory) }); err != nil {
-		return err
-	}
-	in, err := t.source(format(record.Lines))
+func (l *lookup) run(t Task, out *output, _ io.Writer) error {
+	rows, err := t.loadBeside(record.Lines)
 	if err != nil {
 		return err
 	}
-	w := record.NewWriter(record.Lines, out)
 	var row []byte
-	for r, err := range in.all() {
-		if err != nil {
-			return err
-		}
+	return t.eachRecord(record.Lines, func(r record.Record) error {
 		row = append(append(row[:0], r.Value...), '\t')
-		n := len(row)
-		found := false
+		n, found := len(row), false
 		for value := range rows.of(r.Key) {
-			found = true
-			row = append(row[:n], value...)
-			if err := w.Write(record.Record{Key: r.Key, Value: row}); err != nil {
-				return in.fail(err)
+			row, found = append(row[:n], value...), true
+			if err := out.record(record.Lines, record.Record{Key: r.Key, Value: row}); err != nil {
+				return err
 			}
 		}
 		if found || l.How == inner {
-			continue
+			return nil
 		}
 		row = append(row, l.Absent...)
-		if err := w.Write(record.Record{Key: r.Key, Value: row}); err != nil {
-			return in.fail(err)
-		}
-	}
-	return w.Flush()
+		return out.record(record.Lines, record.Record{Key: r.Key, Value: row})
+	})
 }
 
 // lookupTable is a multimap that keeps the values of each key in insertion order.
@@ -79,19 +66,17 @@ const entryCost = 128
 
 var errTableFull = errors.New("sort both sides and use join")
 
-// read loads all records. It returns errTableFull if they do not fit in memory.
-func (t *lookupTable) read(s *source, memory int64) error {
-	held := int64(0)
-	for r, err := range s.all() {
-		if err != nil {
-			return err
+// loadBeside loads the side data. It returns errTableFull if that does not fit in memory.
+func (t Task) loadBeside(f record.Format) (*lookupTable, error) {
+	rows, held := &lookupTable{last: map[string]int{}}, int64(0)
+	return rows, t.eachBeside(f, func(r record.Record) error {
+		if held += int64(len(r.Key)+len(r.Value)) + entryCost; held > t.Memory {
+			return unplaced(fmt.Errorf("the side data exceeds the memory limit of %d bytes at line %d: %w",
+				t.Memory, len(rows.all)+1, errTableFull))
 		}
-		if held += int64(len(r.Key)+len(r.Value)) + entryCost; held > memory {
-			return fmt.Errorf("the side data exceeds the memory limit of %d bytes at line %d: %w", memory, s.n, errTableFull)
-		}
-		t.add(r)
-	}
-	return nil
+		rows.add(r)
+		return nil
+	})
 }
 
 func (t *lookupTable) add(r record.Record) {

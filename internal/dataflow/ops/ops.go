@@ -13,6 +13,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/dataflow/record"
 	"github.com/meshnode/meshnode/internal/dataflow/shuffle"
+	"github.com/meshnode/meshnode/internal/stream"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -40,8 +41,12 @@ type Task struct {
 
 // step is an operation with its arguments.
 type step interface {
+	run(t Task, out *output, log io.Writer) error
+}
+
+// checker is a step whose arguments can be invalid.
+type checker interface {
 	check() error
-	run(t Task, out, log io.Writer) error
 }
 
 // operations maps names to constructors. It is never modified.
@@ -109,7 +114,11 @@ func Run(ctx context.Context, name string, args []byte, t Task, out, log io.Writ
 	if t.Memory <= 0 {
 		t.Memory = shuffle.DefaultMemory
 	}
-	if err := s.run(t.cancelable(ctx.Err), cancelWriter{ctx.Err, out}, log); err != nil {
+	buffered := &output{w: stream.UntilDone(ctx, out.Write)}
+	if err = s.run(t.cancelable(ctx), buffered, log); err == nil {
+		err = buffered.flush()
+	}
+	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	return nil
@@ -122,8 +131,8 @@ func parse(name string, args []byte) (step, error) {
 	}
 	s := create()
 	err := decode(args, s)
-	if err == nil {
-		err = s.check()
+	if c, ok := s.(checker); ok && err == nil {
+		err = c.check()
 	}
 	if err != nil {
 		return nil, fmt.Errorf("invalid arguments for operation %s: %w", name, err)
@@ -150,11 +159,11 @@ func decode(args []byte, s step) error {
 	return nil
 }
 
-// cancelable returns t with streams that fail once ended returns an error.
-func (t Task) cancelable(ended func() error) Task {
+// cancelable returns t with streams that fail once ctx is done.
+func (t Task) cancelable(ctx context.Context) Task {
 	t.Streams = slices.Clone(t.Streams)
 	for i, r := range t.Streams {
-		t.Streams[i] = cancelReader{ended, r}
+		t.Streams[i] = stream.UntilDone(ctx, r.Read)
 	}
 	t.Beside = slices.Clone(t.Beside)
 	for i, open := range t.Beside {
@@ -163,10 +172,7 @@ func (t Task) cancelable(ended func() error) Task {
 			if err != nil {
 				return nil, err
 			}
-			return struct {
-				io.Reader
-				io.Closer
-			}{cancelReader{ended, r}, r}, nil
+			return stream.WithCloser(stream.UntilDone(ctx, r.Read), r), nil
 		}
 	}
 	return t
@@ -180,17 +186,17 @@ func (t Task) only() (io.Reader, error) {
 	return t.Streams[0], nil
 }
 
-// source returns a record reader for the only stream.
-func (t Task) source(f format) (*source, error) {
+// eachRecord calls do with each record of the only stream; see source.each.
+func (t Task) eachRecord(f record.Format, do func(record.Record) error) error {
 	r, err := t.only()
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return newSource("", f, r), nil
+	return newSource("", f, r).each(do)
 }
 
-// readBeside calls do with a record reader for the side data.
-func (t Task) readBeside(f format, do func(*source) error) error {
+// eachBeside is like eachRecord for the side data.
+func (t Task) eachBeside(f record.Format, do func(record.Record) error) error {
 	if len(t.Beside) != 1 {
 		return fmt.Errorf("the operation needs exactly one stage in beside, but has %d", len(t.Beside))
 	}
@@ -198,22 +204,6 @@ func (t Task) readBeside(f format, do func(*source) error) error {
 	if err != nil {
 		return fmt.Errorf("opening the side data: %w", err)
 	}
-	err = do(newSource("side data", f, r))
+	err = newSource("side data", f, r).each(do)
 	return errors.Join(err, r.Close())
-}
-
-// format is a record framing that is decoded from its name.
-type format record.Format
-
-// UnmarshalText reads "lines" or "pairs".
-func (f *format) UnmarshalText(text []byte) error {
-	switch string(text) {
-	case "", "lines":
-		*f = format(record.Lines)
-	case "pairs":
-		*f = format(record.Pairs)
-	default:
-		return fmt.Errorf("format is %q: it must be lines or pairs", text)
-	}
-	return nil
 }

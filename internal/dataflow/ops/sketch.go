@@ -78,8 +78,8 @@ func parseSketch(data []byte) (sketch, error) {
 }
 
 type sketchKeys struct {
-	Kind   string `json:"kind"`
-	Format format `json:"format"`
+	Kind   string        `json:"kind"`
+	Format record.Format `json:"format"`
 
 	Precision int     `json:"precision"` // for hll
 	Capacity  int64   `json:"capacity"`  // for bloom
@@ -115,81 +115,56 @@ func (s *sketchKeys) check() (err error) {
 	return err
 }
 
-func (s *sketchKeys) run(t Task, out, _ io.Writer) error {
-	in, err := t.source(s.Format)
+func (s *sketchKeys) run(t Task, out *output, _ io.Writer) error {
+	all := s.empty()
+	err := t.eachRecord(s.Format, func(r record.Record) error {
+		all.add(hashOf(r.Key))
+		return nil
+	})
 	if err != nil {
 		return err
 	}
-	all := s.empty()
-	for r, err := range in.all() {
-		if err != nil {
-			return err
-		}
-		all.add(hashOf(r.Key))
-	}
-	return writeSketch(out, s.Kind, all)
+	return out.record(record.Pairs, record.Record{Key: []byte(s.Kind), Value: all.append(nil)})
 }
 
-func writeSketch(out io.Writer, kind string, s sketch) error {
-	w := record.NewWriter(record.Pairs, out)
-	if err := w.Write(record.Record{Key: []byte(kind), Value: s.append(nil)}); err != nil {
-		return err
-	}
-	return w.Flush()
-}
-
-// mergeAll merges the sketches in a stream. It returns nil if there are none.
-func mergeAll(in *source) (merged sketch, kind string, err error) {
+// mergeAll merges the sketches that each delivers. It returns nil if there are none.
+func mergeAll(each func(record.Format, func(record.Record) error) error) (merged sketch, kind string, err error) {
 	var header []byte
 	var size int
-	for r, err := range in.all() {
-		if err != nil {
-			return nil, "", err
-		}
+	err = each(record.Pairs, func(r record.Record) error {
 		s, err := parseSketch(r.Value)
 		switch {
 		case err != nil:
-			return nil, "", in.fail(err)
+			return err
 		case merged == nil:
 			merged, kind = s, string(r.Key)
 			header, size = bytes.Clone(r.Value[:sketchHeader]), len(r.Value)
 		case !bytes.Equal(header, r.Value[:sketchHeader]) || size != len(r.Value):
-			return nil, "", in.fail(errors.New("the sketch has another kind or size than the previous ones: use the same arguments for all"))
+			return errors.New("the sketch has another kind or size than the previous ones: use the same arguments for all")
 		default:
 			merged.merge(s)
 		}
-	}
-	return merged, kind, nil
+		return nil
+	})
+	return merged, kind, err
 }
 
 type sketchMerge struct{}
 
-func (*sketchMerge) check() error { return nil }
-
-func (*sketchMerge) run(t Task, out, _ io.Writer) error {
-	in, err := t.source(format(record.Pairs))
-	if err != nil {
-		return err
-	}
-	merged, kind, err := mergeAll(in)
+func (*sketchMerge) run(t Task, out *output, _ io.Writer) error {
+	merged, kind, err := mergeAll(t.eachRecord)
 	if merged == nil || err != nil {
 		return err
 	}
-	return writeSketch(out, kind, merged)
+	return out.record(record.Pairs, record.Record{Key: []byte(kind), Value: merged.append(nil)})
 }
 
 type sketchEstimate struct {
 	Keys []string `json:"keys"`
 }
 
-func (*sketchEstimate) check() error { return nil }
-
-func (e *sketchEstimate) run(t Task, out, _ io.Writer) error {
-	in, err := t.source(format(record.Pairs))
-	if err != nil {
-		return err
-	}
-	merged, kind, err := mergeAll(in)
+func (e *sketchEstimate) run(t Task, out *output, _ io.Writer) error {
+	merged, kind, err := mergeAll(t.eachRecord)
 	if merged == nil || err != nil {
 		return err
 	}
@@ -199,9 +174,7 @@ func (e *sketchEstimate) run(t Task, out, _ io.Writer) error {
 			return fmt.Errorf("a %s sketch estimates the frequency of keys: name them in keys", kind)
 		}
 		n, err := sized.distinct()
-		if err == nil {
-			_, err = fmt.Fprintln(out, n)
-		}
+		out.buf = fmt.Appendln(out.buf, n)
 		return err
 	}
 	var of func(hashes) string
@@ -213,39 +186,30 @@ func (e *sketchEstimate) run(t Task, out, _ io.Writer) error {
 	default:
 		return fmt.Errorf("a %s sketch only counts distinct keys: leave keys out", kind)
 	}
-	w := record.NewWriter(record.Lines, out)
 	for _, key := range e.Keys {
-		if err := w.Write(record.Record{Key: []byte(key), Value: []byte(of(hashOf([]byte(key))))}); err != nil {
+		if err := out.record(record.Lines, record.Record{Key: []byte(key), Value: []byte(of(hashOf([]byte(key))))}); err != nil {
 			return err
 		}
 	}
-	return w.Flush()
+	return nil
 }
 
 type sketchFilter struct {
 	// KeepEmpty keeps records with an empty key, such as the headers of a join.
-	KeepEmpty bool   `json:"keep_empty"`
-	Format    format `json:"format"`
+	KeepEmpty bool          `json:"keep_empty"`
+	Format    record.Format `json:"format"`
 }
 
-func (*sketchFilter) check() error { return nil }
-
-func (f *sketchFilter) run(t Task, out, _ io.Writer) error {
-	var set *bloom
-	if err := t.readBeside(format(record.Pairs), func(in *source) error {
-		merged, kind, err := mergeAll(in)
-		if err != nil {
-			return err
-		}
-		var ok bool
-		if set, ok = merged.(*bloom); !ok && merged != nil {
-			return fmt.Errorf("the side data is a %s sketch, but only bloom can filter keys", kind)
-		}
-		return nil
-	}); err != nil {
+func (f *sketchFilter) run(t Task, out *output, _ io.Writer) error {
+	merged, kind, err := mergeAll(t.eachBeside)
+	if err != nil {
 		return err
 	}
-	return filter(t, f.Format, out, func(_ int64, r record.Record) (bool, bool, error) {
-		return f.KeepEmpty && len(r.Key) == 0 || set != nil && set.has(hashOf(r.Key)), true, nil
+	set, ok := merged.(*bloom)
+	if !ok && merged != nil {
+		return fmt.Errorf("the side data is a %s sketch, but only bloom can filter keys", kind)
+	}
+	return t.filter(f.Format, out, func(key []byte) (bool, error) {
+		return f.KeepEmpty && len(key) == 0 || set != nil && set.has(hashOf(key)), nil
 	})
 }

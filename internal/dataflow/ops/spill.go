@@ -2,6 +2,7 @@ package ops
 
 import (
 	"bufio"
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -40,7 +41,7 @@ func (h *spillBuffer) add(value []byte) error {
 		return nil
 	}
 	if h.file == nil {
-		file, err := shuffle.Scratch(h.directory())
+		file, err := shuffle.Scratch(cmp.Or(h.dir, os.TempDir()))
 		if err != nil {
 			return err
 		}
@@ -55,21 +56,11 @@ func (h *spillBuffer) add(value []byte) error {
 	return nil
 }
 
-func (h *spillBuffer) directory() string {
-	if h.dir == "" {
-		return os.TempDir()
-	}
-	return h.dir
-}
-
 // each calls do with every value. The value is valid only during the call.
 func (h *spillBuffer) each(do func(value []byte) error) error {
 	for rest := h.memory; len(rest) > 0; {
-		r, n, err := record.Pairs.Cut(rest, true)
-		if err != nil {
-			return err
-		}
-		if err := do(r.Value); err != nil {
+		n, _ := record.Pairs.Span(rest, 0) // add has framed it
+		if err := do(record.Pairs.Decode(rest[:n]).Value); err != nil {
 			return err
 		}
 		rest = rest[n:]
@@ -80,16 +71,8 @@ func (h *spillBuffer) each(do func(value []byte) error) error {
 	if err := h.to.Flush(); err != nil {
 		return fmt.Errorf("writing to scratch: %w", err)
 	}
-	in := newSource("scratch", format(record.Pairs), io.NewSectionReader(h.file, 0, h.size))
-	for r, err := range in.all() {
-		if err == nil {
-			err = do(r.Value)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	in := newSource("scratch", record.Pairs, io.NewSectionReader(h.file, 0, h.size))
+	return in.each(func(r record.Record) error { return unplaced(do(r.Value)) })
 }
 
 // close releases the scratch file.

@@ -24,8 +24,8 @@ const (
 )
 
 type pick struct {
-	Max    int    `json:"max"`
-	Format format `json:"format"`
+	Max    int           `json:"max"`
+	Format record.Format `json:"format"`
 }
 
 func (p *pick) check() error {
@@ -36,22 +36,16 @@ func (p *pick) check() error {
 }
 
 // run samples keys uniformly with a reservoir (algorithm R of https://doi.org/10.1145/3147.3165).
-func (p *pick) run(t Task, out, _ io.Writer) error {
-	in, err := t.source(p.Format)
-	if err != nil {
-		return err
-	}
+func (p *pick) run(t Task, out *output, _ io.Writer) error {
 	rng := t.rng("pick", 0)
 	var kept [][]byte
-	held := int64(0)
-	for r, err := range in.all() {
-		if err != nil {
-			return err
-		}
+	var n, held int64
+	err := t.eachRecord(p.Format, func(r record.Record) error {
+		n++
 		at := len(kept)
 		if at == p.Max {
-			if at = int(min(rng.at(in.n)%uint64(in.n), uint64(p.Max))); at == p.Max {
-				continue
+			if at = int(min(rng.at(n)%uint64(n), uint64(p.Max))); at == p.Max {
+				return nil
 			}
 			held -= int64(len(kept[at])) + keyCost
 		} else {
@@ -59,19 +53,22 @@ func (p *pick) run(t Task, out, _ io.Writer) error {
 		}
 		kept[at] = bytes.Clone(r.Key[:min(len(r.Key), maxSplitter)])
 		if held += int64(len(kept[at])) + keyCost; held > t.Memory {
-			return in.fail(fmt.Errorf("%d sampled keys exceed the memory limit of %d bytes: lower max", len(kept), t.Memory))
+			return fmt.Errorf("%d sampled keys exceed the memory limit of %d bytes: lower max", len(kept), t.Memory)
 		}
+		return nil
+	})
+	if err != nil {
+		return err
 	}
 	slices.SortFunc(kept, bytes.Compare)
-	w := record.NewWriter(record.Format(p.Format), out)
 	for i, key := range kept {
 		// The weights differ by at most one and add up to the number of records.
-		weight := share(in.n, i+1, len(kept)) - share(in.n, i, len(kept))
-		if err := w.Write(record.Record{Key: key, Value: strconv.AppendInt(nil, weight, 10)}); err != nil {
+		weight := share(n, i+1, len(kept)) - share(n, i, len(kept))
+		if err := out.record(p.Format, record.Record{Key: key, Value: strconv.AppendInt(nil, weight, 10)}); err != nil {
 			return err
 		}
 	}
-	return w.Flush()
+	return nil
 }
 
 // share returns n*i/of without overflow, for i <= of.
@@ -82,13 +79,15 @@ func share(n int64, i, of int) int64 {
 }
 
 type splitters struct {
-	Partitions int    `json:"partitions"`
-	Format     format `json:"format"`
+	Partitions int           `json:"partitions"`
+	Format     record.Format `json:"format"`
 }
 
-func (s *splitters) check() error {
-	if s.Partitions < 1 || s.Partitions > protocol.MaxPartitions {
-		return fmt.Errorf("partitions is %d: it must be from 1 to %d", s.Partitions, protocol.MaxPartitions)
+func (s *splitters) check() error { return checkPartitions(s.Partitions) }
+
+func checkPartitions(n int) error {
+	if n < 1 || n > protocol.MaxPartitions {
+		return fmt.Errorf("partitions is %d: it must be from 1 to %d", n, protocol.MaxPartitions)
 	}
 	return nil
 }
@@ -101,13 +100,12 @@ type weighted struct {
 
 // run writes the weighted quantiles: splitter i of p is the smallest key whose cumulative weight
 // exceeds i/p of the total.
-func (s *splitters) run(t Task, out, _ io.Writer) error {
+func (s *splitters) run(t Task, out *output, _ io.Writer) error {
 	all, total, err := s.read(t)
 	if err != nil {
 		return err
 	}
 	slices.SortStableFunc(all, func(a, b weighted) int { return bytes.Compare(a.key, b.key) })
-	w := record.NewWriter(record.Pairs, out)
 	at, sum := -1, int64(0)
 	for i := 1; i < s.Partitions; i++ {
 		for at < len(all)-1 && (at < 0 || sum <= share(total, i, s.Partitions)) {
@@ -118,37 +116,30 @@ func (s *splitters) run(t Task, out, _ io.Writer) error {
 		if at >= 0 {
 			key = all[at].key
 		}
-		if err := w.Write(record.Record{Key: key}); err != nil {
+		if err := out.record(record.Pairs, record.Record{Key: key}); err != nil {
 			return err
 		}
 	}
-	return w.Flush()
+	return nil
 }
 
 func (s *splitters) read(t Task) (all []weighted, total int64, err error) {
-	in, err := t.source(s.Format)
-	if err != nil {
-		return nil, 0, err
-	}
 	held := int64(0)
-	for r, err := range in.all() {
-		if err != nil {
-			return nil, 0, err
-		}
+	err = t.eachRecord(s.Format, func(r record.Record) (err error) {
 		one := weighted{bytes.Clone(r.Key[:min(len(r.Key), maxSplitter)]), 1}
 		if len(r.Value) > 0 {
 			one.weight, err = strconv.ParseInt(string(r.Value), 10, 64)
 		}
 		if err != nil || one.weight < 0 || one.weight > protocol.MaxBytes-total {
-			return nil, 0, in.fail(fmt.Errorf("%.40q is not a weight: the input must come from the pick operation", r.Value))
+			return fmt.Errorf("%.40q is not a weight: the input must come from the pick operation", r.Value)
 		}
-		all = append(all, one)
-		total += one.weight
+		all, total = append(all, one), total+one.weight
 		if held += int64(len(one.key)) + keyCost; held > t.Memory {
-			return nil, 0, in.fail(fmt.Errorf("the sampled keys exceed the memory limit of %d bytes: pick fewer in each task", t.Memory))
+			return fmt.Errorf("the sampled keys exceed the memory limit of %d bytes: pick fewer in each task", t.Memory)
 		}
-	}
-	return all, total, nil
+		return nil
+	})
+	return all, total, err
 }
 
 // ReadSplitters reads the output of the splitters operation: fewer than protocol.MaxPartitions
@@ -157,19 +148,16 @@ func (s *splitters) read(t Task) (all []weighted, total int64, err error) {
 // A record's partition is the number of splitters that are not greater than its key. A repeated
 // splitter marks a key with too many records for one partition. If their order does not matter,
 // those records may also go to earlier partitions, down to the number of smaller splitters.
-func ReadSplitters(r io.Reader) ([][]byte, error) {
-	var keys [][]byte
-	in := newSource("splitters", format(record.Pairs), r)
-	for r, err := range in.all() {
+func ReadSplitters(r io.Reader) (keys [][]byte, err error) {
+	err = newSource("splitters", record.Pairs, r).each(func(r record.Record) error {
 		switch {
-		case err != nil:
-			return nil, err
 		case len(keys) == protocol.MaxPartitions-1 || len(r.Key) > maxSplitter || len(r.Order)+len(r.Value) > 0:
-			return nil, in.fail(errors.New("the input does not come from the splitters operation"))
+			return errors.New("the input does not come from the splitters operation")
 		case len(keys) > 0 && bytes.Compare(keys[len(keys)-1], r.Key) > 0:
-			return nil, in.fail(errors.New("splitters are not in order"))
+			return errors.New("splitters are not in order")
 		}
 		keys = append(keys, bytes.Clone(r.Key))
-	}
-	return keys, nil
+		return nil
+	})
+	return keys, err
 }

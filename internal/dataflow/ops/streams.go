@@ -2,38 +2,73 @@ package ops
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
-	"iter"
 
 	"github.com/meshnode/meshnode/internal/dataflow/record"
 )
 
-// cancelReader fails once ended returns an error.
-type cancelReader struct {
-	ended func() error
-	r     io.Reader
+// pieceSize is the size of I/O buffers.
+const pieceSize = 64 << 10
+
+// output buffers what an operation writes. Run flushes it once the operation has succeeded.
+type output struct {
+	w   io.Writer
+	buf []byte // an operation may append to it, and then calls drain
 }
 
-func (u cancelReader) Read(p []byte) (int, error) {
-	if err := u.ended(); err != nil {
-		return 0, err
+// drain flushes the buffer if it is full.
+func (o *output) drain() error {
+	if len(o.buf) < pieceSize {
+		return nil
 	}
-	return u.r.Read(p)
+	return o.flush()
 }
 
-// cancelWriter fails once ended returns an error.
-type cancelWriter struct {
-	ended func() error
-	w     io.Writer
-}
-
-func (u cancelWriter) Write(p []byte) (int, error) {
-	if err := u.ended(); err != nil {
-		return 0, err
+func (o *output) flush() (err error) {
+	if len(o.buf) > 0 {
+		_, err = o.w.Write(o.buf)
 	}
-	return u.w.Write(p)
+	o.buf = o.buf[:0]
+	return err
 }
+
+func (o *output) Write(p []byte) (int, error) {
+	o.buf = append(o.buf, p...)
+	return len(p), o.drain()
+}
+
+// record writes a record.
+func (o *output) record(f record.Format, r record.Record) error {
+	if err := f.Check(r); err != nil {
+		return err
+	}
+	o.buf = f.Append(o.buf, r)
+	return o.drain()
+}
+
+// line writes a line, which must not have its newline.
+func (o *output) line(text []byte) error {
+	if len(text) >= record.Max {
+		return record.ErrTooLong
+	}
+	o.buf = append(append(o.buf, text...), '\n')
+	return o.drain()
+}
+
+// errEnough ends a loop over the input without a failure.
+var errEnough = errors.New("the rest of the input is not needed")
+
+// unplaced marks an error, which may be nil, so that source.each does not add a record's position.
+func unplaced(err error) error {
+	if err == nil {
+		return nil
+	}
+	return unplacedError{err}
+}
+
+type unplacedError struct{ error }
 
 // source reads the records of a stream and counts them.
 type source struct {
@@ -42,41 +77,32 @@ type source struct {
 	n    int64 // records read
 }
 
-func newSource(name string, f format, r io.Reader) *source {
-	return &source{name: name, in: record.NewReader(record.Format(f), r)}
+func newSource(name string, f record.Format, r io.Reader) *source {
+	return &source{name: name, in: record.NewReader(f, r)}
 }
 
-// next returns the next record, valid until the next call, or io.EOF.
-func (s *source) next() (record.Record, error) {
-	r, err := s.in.Next()
-	if err == io.EOF { // readers return io.EOF unwrapped
-		return r, err
-	}
-	s.n++
-	if err != nil {
-		return r, s.fail(err)
-	}
-	return r, nil
-}
-
-// all yields the remaining records, followed by the error if there is one. Each record is valid
-// until the next.
-func (s *source) all() iter.Seq2[record.Record, error] {
-	return func(yield func(record.Record, error) bool) {
-		var r record.Record
-		for {
-			err := s.in.Scan(&r)
-			if err == io.EOF { // readers return io.EOF unwrapped
-				return
-			}
-			if s.n++; err != nil {
-				yield(r, s.fail(err))
-				return
-			}
-			if !yield(r, nil) {
-				return
-			}
+// each calls do with each remaining record, until it returns an error or errEnough. A record is valid
+// only during the call. Errors get the record's position.
+func (s *source) each(do func(record.Record) error) error {
+	var r record.Record
+	for {
+		err := s.in.Scan(&r)
+		if err == io.EOF { // readers return io.EOF unwrapped
+			return nil
 		}
+		if s.n++; err == nil {
+			err = do(r)
+		}
+		if err == nil {
+			continue
+		}
+		if general, ok := errors.AsType[unplacedError](err); ok {
+			return general.error
+		}
+		if errors.Is(err, errEnough) {
+			return nil
+		}
+		return s.fail(err)
 	}
 }
 
@@ -94,8 +120,8 @@ type runs struct {
 	started bool
 }
 
-// same reports whether key is the key of the current run.
-func (r *runs) same(key []byte) bool { return bytes.Equal(r.key, key) }
+// endsBefore reports whether a run is in progress that key does not continue.
+func (r *runs) endsBefore(key []byte) bool { return r.started && !bytes.Equal(r.key, key) }
 
 // next reports whether key begins a new run. It returns an error if the keys are not ascending.
 func (r *runs) next(key []byte) (begins bool, err error) {
@@ -110,4 +136,15 @@ func (r *runs) next(key []byte) (begins bool, err error) {
 	r.started = true
 	r.key = append(r.key[:0], key...)
 	return true, nil
+}
+
+// advance is like next, but first calls end if key ends the current run.
+func (r *runs) advance(key []byte, end func() error) (err error) {
+	if r.endsBefore(key) {
+		err = end()
+	}
+	if err == nil {
+		_, err = r.next(key)
+	}
+	return err
 }

@@ -11,52 +11,34 @@ import (
 
 type sum struct{}
 
-func (*sum) check() error { return nil }
-
-func (*sum) run(t Task, out, _ io.Writer) error {
-	in, err := t.source(format(record.Lines))
-	if err != nil {
-		return err
-	}
-	w := record.NewWriter(record.Lines, out)
+func (*sum) run(t Task, out *output, _ io.Writer) error {
 	var keys runs
 	var of decimal.Sum
 	var text []byte
 	write := func() error {
 		text = of.Append(text[:0])
-		return w.Write(record.Record{Key: keys.key, Value: text})
+		of = decimal.Sum{}
+		return out.record(record.Lines, record.Record{Key: keys.key, Value: text})
 	}
-	for r, err := range in.all() {
-		if err != nil {
+	err := t.eachRecord(record.Lines, func(r record.Record) error {
+		if err := keys.advance(r.Key, write); err != nil {
 			return err
-		}
-		if keys.started && !keys.same(r.Key) {
-			if err := write(); err != nil {
-				return err
-			}
-			of = decimal.Sum{}
-		}
-		if _, err = keys.next(r.Key); err != nil {
-			return in.fail(err)
 		}
 		if err := of.Add(r.Value); err != nil {
-			return in.fail(fmt.Errorf("key %.40q: %w; each line must be a key, a tab and a number", r.Key, err))
+			return fmt.Errorf("key %.40q: %w; each line must be a key, a tab and a number", r.Key, err)
 		}
+		return nil
+	})
+	if err != nil || !keys.started {
+		return err
 	}
-	if keys.started {
-		if err := write(); err != nil {
-			return err
-		}
-	}
-	return w.Flush()
+	return write()
 }
 
 // grandTotal adds up lines that each hold one number.
 type grandTotal struct{}
 
-func (*grandTotal) check() error { return nil }
-
-func (*grandTotal) run(t Task, out, _ io.Writer) error {
+func (*grandTotal) run(t Task, out *output, _ io.Writer) error {
 	var sum decimal.Sum
 	empty := true
 	err := t.eachLine(func(line []byte) error {
@@ -73,6 +55,5 @@ func (*grandTotal) run(t Task, out, _ io.Writer) error {
 	if err != nil || empty {
 		return err
 	}
-	_, err = out.Write(append(sum.Append(nil), '\n'))
-	return err
+	return out.line(sum.Append(nil))
 }

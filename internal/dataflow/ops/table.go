@@ -11,28 +11,6 @@ import (
 	"github.com/meshnode/meshnode/internal/dataflow/table"
 )
 
-// lineWriter writes lines through a buffer. The caller must call flush at the end.
-type lineWriter struct {
-	out io.Writer
-	buf []byte
-}
-
-func (w *lineWriter) write(line []byte) error {
-	if len(line) >= record.Max {
-		return record.ErrTooLong
-	}
-	if w.buf = append(append(w.buf, line...), '\n'); len(w.buf) >= pieceSize {
-		return w.flush()
-	}
-	return nil
-}
-
-func (w *lineWriter) flush() error {
-	_, err := w.out.Write(w.buf)
-	w.buf = w.buf[:0]
-	return err
-}
-
 // eachRow calls do with each line of the task's only stream.
 func (t Task) eachRow(do func(line []byte) error) error {
 	in, err := t.only()
@@ -42,21 +20,15 @@ func (t Task) eachRow(do func(line []byte) error) error {
 	return splitLines(in, '\n', do)
 }
 
-// mapRows writes the line that convert appends for each input line, unless convert drops it.
-func (t Task) mapRows(out io.Writer, convert func(dst, line []byte) (converted []byte, keep bool, err error)) error {
-	w := &lineWriter{out: out}
-	var buf []byte
-	err := t.eachRow(func(line []byte) (err error) {
-		var keep bool
-		if buf, keep, err = convert(buf[:0], line); err != nil || !keep {
+// eachFields is like eachRow, but also passes the fields of each line, of which there must be width.
+func (t Task) eachFields(width int, do func(row table.Row, line []byte) error) error {
+	var row table.Row
+	return t.eachRow(func(line []byte) error {
+		if err := row.Split(line, width); err != nil {
 			return err
 		}
-		return w.write(buf)
+		return do(row, line)
 	})
-	if err != nil {
-		return err
-	}
-	return w.flush()
 }
 
 // Where holds the arguments of table-where.
@@ -67,10 +39,12 @@ type Where struct {
 
 func (w *Where) check() error { return w.Prepare(w.Width) }
 
-func (w *Where) run(t Task, out, _ io.Writer) error {
-	return t.mapRows(out, func(dst, line []byte) ([]byte, bool, error) {
-		keep, err := w.Keep(line)
-		return append(dst, line...), keep, err
+func (w *Where) run(t Task, out *output, _ io.Writer) error {
+	return t.eachRow(func(line []byte) error {
+		if keep, err := w.Keep(line); !keep {
+			return err
+		}
+		return out.line(line)
 	})
 }
 
@@ -82,13 +56,11 @@ type Select struct {
 
 func (s *Select) check() error { return table.CheckFields(s.Width, s.Fields...) }
 
-func (s *Select) run(t Task, out, _ io.Writer) error {
-	var row table.Row
-	return t.mapRows(out, func(dst, line []byte) ([]byte, bool, error) {
-		if err := row.Split(line, s.Width); err != nil {
-			return dst, false, err
-		}
-		return row.Append(dst, s.Fields), true, nil
+func (s *Select) run(t Task, out *output, _ io.Writer) error {
+	var line []byte
+	return t.eachFields(s.Width, func(row table.Row, _ []byte) error {
+		line = row.Append(line[:0], s.Fields)
+		return out.line(line)
 	})
 }
 
@@ -111,22 +83,17 @@ func (k *RowKeys) check() (err error) {
 	return err
 }
 
-func (k *RowKeys) run(t Task, out, log io.Writer) error {
-	w := record.NewWriter(record.Pairs, out)
-	var row table.Row
+func (k *RowKeys) run(t Task, out *output, log io.Writer) error {
 	var key []byte
-	err := t.eachRow(func(line []byte) error {
-		if err := row.Split(line, k.Width); err != nil {
-			return err
-		}
+	err := t.eachFields(k.Width, func(row table.Row, line []byte) error {
 		k.see(row)
 		key = k.order.AppendKey(key[:0], row)
-		return w.Write(record.Record{Key: key, Value: line})
+		return out.record(record.Pairs, record.Record{Key: key, Value: line})
 	})
 	if err != nil {
 		return err
 	}
-	return errors.Join(w.Flush(), k.report(log))
+	return k.report(log)
 }
 
 // WriteCSV holds the arguments of table-write.
@@ -146,27 +113,23 @@ func (c *WriteCSV) check() error {
 	return nil
 }
 
-func (c *WriteCSV) run(t Task, out, _ io.Writer) error {
-	var row table.Row
+func (c *WriteCSV) run(t Task, out *output, _ io.Writer) error {
 	if t.Index == 0 {
+		var header table.Row
 		for _, name := range c.Names {
-			row = append(row, table.AppendEscaped(nil, []byte(name)))
+			header = append(header, table.AppendEscaped(nil, []byte(name)))
 		}
-		if _, err := out.Write(row.AppendCSV(nil, c.Comma)); err != nil {
-			return err
-		}
+		out.buf = header.AppendCSV(out.buf, c.Comma)
 	}
 	null := table.AppendEscaped(nil, []byte(c.Null))
-	return t.mapRows(out, func(dst, line []byte) ([]byte, bool, error) {
-		if err := row.Split(line, len(c.Names)); err != nil {
-			return dst, false, err
-		}
+	var line []byte
+	return t.eachFields(len(c.Names), func(row table.Row, _ []byte) error {
 		for i := range row {
 			if len(row[i]) == 0 {
 				row[i] = null
 			}
 		}
-		dst = row.AppendCSV(dst, c.Comma)
-		return dst[:len(dst)-1], true, nil
+		line = row.AppendCSV(line[:0], c.Comma)
+		return out.line(line[:len(line)-1])
 	})
 }

@@ -1,7 +1,6 @@
 package ops
 
 import (
-	"errors"
 	"io"
 
 	"github.com/meshnode/meshnode/internal/dataflow/record"
@@ -27,8 +26,8 @@ func (g *groupRows) check() error {
 	return g.Check()
 }
 
-func (g *groupRows) run(t Task, out, log io.Writer) error {
-	groups, w := table.NewGrouper(&g.Grouping), &lineWriter{out: out}
+func (g *groupRows) run(t Task, out *output, log io.Writer) error {
+	groups := table.NewGrouper(&g.Grouping)
 	err := t.eachRow(func(line []byte) error {
 		if err := groups.Add(line); err != nil {
 			return err
@@ -36,15 +35,15 @@ func (g *groupRows) run(t Task, out, log io.Writer) error {
 		if g.see(groups.Last()); groups.Size() < t.Memory/groupShare {
 			return nil
 		}
-		return groups.Drain(w.write)
+		return groups.Drain(out.line)
 	})
 	if err == nil {
-		err = groups.Drain(w.write)
+		err = groups.Drain(out.line)
 	}
 	if err != nil {
 		return err
 	}
-	return errors.Join(w.flush(), g.report(log))
+	return g.report(log)
 }
 
 // MergeGroups holds the arguments of table-merge.
@@ -55,12 +54,8 @@ type MergeGroups struct {
 
 func (m *MergeGroups) check() error { return m.Check() }
 
-func (m *MergeGroups) run(t Task, out, _ io.Writer) error {
-	in, err := t.source(format(record.Lines))
-	if err != nil {
-		return err
-	}
-	group, w := table.NewMerger(&m.Grouping), &lineWriter{out: out}
+func (m *MergeGroups) run(t Task, out *output, _ io.Writer) error {
+	group := table.NewMerger(&m.Grouping)
 	var keys runs
 	var line []byte
 	write := func() (err error) {
@@ -70,26 +65,16 @@ func (m *MergeGroups) run(t Task, out, _ io.Writer) error {
 		} else if line, err = group.AppendRow(line[:0], keys.key); err != nil {
 			return err
 		}
-		return w.write(line)
+		return out.line(line)
 	}
-	for r, err := range in.all() {
-		if err == nil && keys.started && !keys.same(r.Key) {
-			err = write()
+	err := t.eachRecord(record.Lines, func(r record.Record) error {
+		if err := keys.advance(r.Key, write); err != nil {
+			return unplaced(err)
 		}
-		if err == nil {
-			_, err = keys.next(r.Key)
-		}
-		if err == nil {
-			err = group.Add(r.Key, r.Value)
-		}
-		if err != nil {
-			return err
-		}
+		return unplaced(group.Add(r.Key, r.Value))
+	})
+	if err == nil && (keys.started || m.Final && len(m.By) == 0) { // without a key, even an empty table has one row
+		return write()
 	}
-	if keys.started || m.Final && len(m.By) == 0 { // without a key, even an empty table has one row
-		if err := write(); err != nil {
-			return err
-		}
-	}
-	return w.flush()
+	return err
 }

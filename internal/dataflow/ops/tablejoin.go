@@ -32,18 +32,18 @@ type packRows struct{ table.JoinSide }
 
 func (p *packRows) check() error { return p.Check() }
 
-func (p *packRows) run(t Task, out, log io.Writer) error {
-	var row table.Row
+func (p *packRows) run(t Task, out *output, log io.Writer) error {
+	var line []byte
 	spellings := make([]spelling, min(len(p.Keys), len(p.Labels), maxSpellings))
-	err := t.mapRows(out, func(dst, line []byte) ([]byte, bool, error) {
-		if err := row.Split(line, p.Width); err != nil {
-			return dst, false, err
-		}
+	err := t.eachFields(p.Width, func(row table.Row, _ []byte) error {
 		for i := range spellings {
 			spellings[i].see(row[p.Keys[i]])
 		}
-		dst, keep := p.Pack(dst, row)
-		return dst, keep, nil
+		var keep bool
+		if line, keep = p.Pack(line[:0], row); !keep {
+			return nil
+		}
+		return out.line(line)
 	})
 	for i, s := range spellings {
 		if err == nil && s.bare {
@@ -78,9 +78,12 @@ type unpackRows struct{ table.Joined }
 
 func (u *unpackRows) check() error { return u.Check() }
 
-func (u *unpackRows) run(t Task, out, _ io.Writer) error {
-	return t.mapRows(out, func(dst, line []byte) ([]byte, bool, error) {
-		dst, err := u.Unpack(dst, line)
-		return dst, true, err
+func (u *unpackRows) run(t Task, out *output, _ io.Writer) error {
+	var row []byte
+	return t.eachRow(func(line []byte) (err error) {
+		if row, err = u.Unpack(row[:0], line); err != nil {
+			return err
+		}
+		return out.line(row)
 	})
 }

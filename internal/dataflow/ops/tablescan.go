@@ -28,21 +28,20 @@ type ParquetScan struct {
 
 func (p *ParquetScan) check() error { return p.Prepare(len(p.Columns)) }
 
-func (p *ParquetScan) run(t Task, out, _ io.Writer) error {
+func (p *ParquetScan) run(t Task, out *output, _ io.Writer) error {
 	if t.Files == nil {
 		return errors.New("the operation must be the first step of a stage that reads inputs")
 	}
-	w := &lineWriter{out: out}
 	for _, f := range t.Files {
-		if err := p.scan(f, w); err != nil {
+		if err := p.scan(f, out); err != nil {
 			return f.name(err)
 		}
 	}
-	return w.flush()
+	return nil
 }
 
 // scan reads the row groups that begin in a part of a file.
-func (p *ParquetScan) scan(f File, w *lineWriter) error {
+func (p *ParquetScan) scan(f File, out *output) error {
 	file, err := parquetfile.Open(f.Name, f.Raw, f.Size)
 	if err != nil {
 		return err
@@ -59,7 +58,7 @@ func (p *ParquetScan) scan(f File, w *lineWriter) error {
 			if keep, err := p.Keep(line); !keep {
 				return err
 			}
-			return w.write(line)
+			return out.line(line)
 		})
 		if err != nil {
 			return err

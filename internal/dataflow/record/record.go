@@ -154,3 +154,16 @@ func (w *Writer) Flush() error {
 	w.buf = w.buf[:0]
 	return err
 }
+
+// UnmarshalText reads "lines" or "pairs".
+func (f *Format) UnmarshalText(text []byte) error {
+	switch string(text) {
+	case "", "lines":
+		*f = Lines
+	case "pairs":
+		*f = Pairs
+	default:
+		return fmt.Errorf("format is %q: it must be lines or pairs", text)
+	}
+	return nil
+}
