@@ -159,6 +159,11 @@ func reflected[T any]() (codec[T], error) {
 	if err != nil {
 		return codec[T]{}, fmt.Errorf("values of type %s cannot be passed between tasks: %w", t, err)
 	}
+	return typed[T](c), nil
+}
+
+// typed converts a coder for T to a codec.
+func typed[T any](c coder) codec[T] {
 	return codec[T]{
 		func(dst []byte, v T) ([]byte, error) { return c.append(dst, reflect.ValueOf(&v).Elem()) },
 		func(src []byte) (T, error) {
@@ -169,7 +174,7 @@ func reflected[T any]() (codec[T], error) {
 			}
 			return v, err
 		},
-	}, nil
+	}
 }
 
 // both returns the codec for two values. The first is prefixed with its length.

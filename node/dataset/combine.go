@@ -50,7 +50,7 @@ func writeCombined[K, V, A any](s Set[Pair[K, V]], o *op, k keyCodec[K], a codec
 			c.clear()
 			return nil
 		}
-		err := s.run(r, func(p Pair[K, V]) error {
+		err := s.each(r, func(p Pair[K, V]) error {
 			if r.at = o; c.off {
 				return write(p.Key, first(p.Value))
 			}

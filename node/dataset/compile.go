@@ -1,6 +1,7 @@
 package dataset
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"regexp"
@@ -44,7 +45,7 @@ type compiler struct {
 	stages []*stage
 	stored map[*op]*stage
 	shared map[*op]bool // stored once, because several stages read them
-	errs   []error
+	err    error        // the first
 }
 
 // compile returns the stages that compute last. It depends only on the operations, so every node
@@ -57,10 +58,7 @@ func compile(last *op) ([]*stage, error) {
 	if err := last.flow.err(); err != nil {
 		return nil, err
 	}
-	for _, err := range c.errs {
-		return nil, err
-	}
-	return c.stages, nil
+	return c.stages, c.err
 }
 
 // withHeader starts each part of a result with a header record.
@@ -80,9 +78,7 @@ func (c *compiler) store(o *op) *stage {
 	}
 	s := c.begin(o, true)
 	s.body = o.write
-	if err := o.needCode(); err != nil {
-		c.errs = append(c.errs, err)
-	}
+	c.err = cmp.Or(c.err, o.needCode())
 	c.stored[o] = s
 	c.add(s, o.short())
 	return s

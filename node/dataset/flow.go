@@ -87,7 +87,7 @@ type input struct {
 // by partition and then by position within the partition.
 type Set[T any] struct {
 	op   *op
-	each func(r *run, emit func(T) error) error
+	each func(r *run, emit func(T) error) error // passes all elements of the task's partition to emit
 }
 
 // Option configures an operation.
@@ -152,7 +152,7 @@ func (f *Flow) opOf(name string, kind opKind, o options, parents ...*op) *op {
 	made := &op{id: len(f.ops), flow: f, name: name, label: o.label, at: callSite(), kind: kind, parents: parents, uses: 1}
 	f.ops = append(f.ops, made)
 	if kind == narrow {
-		made.parts, made.hashed = parents[0].parts, false
+		made.parts = parents[0].parts
 	}
 	for _, p := range parents {
 		if p.flow != f {
@@ -224,7 +224,7 @@ func setOf[T any](o *op, each func(r *run, emit func(T) error) error) Set[T] {
 	}
 	o.write = func(r *run) error {
 		var to record.Record
-		return s.run(r, func(v T) error {
+		return s.each(r, func(v T) error {
 			if err := records.append(&to, v); err != nil {
 				return fmt.Errorf("encoding the output of %s: %w", o, err)
 			}
@@ -235,13 +235,10 @@ func setOf[T any](o *op, each func(r *run, emit func(T) error) error) Set[T] {
 		if r.stage.reads != o {
 			return each(r, emit)
 		}
-		return eachRecord(r, records, emit)
+		return records.each(r, emit)
 	}
 	return s
 }
-
-// run passes all elements of the task's partition to emit.
-func (s Set[T]) run(r *run, emit func(T) error) error { return s.each(r, emit) }
 
 // Counter counts events in the functions of a pipeline. Each task's count is added to the job when
 // the task finishes.

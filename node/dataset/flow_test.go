@@ -205,7 +205,7 @@ func TestSpill(t *testing.T) {
 			}
 			for range 2 {
 				var got []string
-				if err := s.each(func(v string) error { got = append(got, v); return nil }); err != nil || !slices.Equal(got, list) {
+				if err := s.each(in.r, func(v string) error { got = append(got, v); return nil }); err != nil || !slices.Equal(got, list) {
 					t.Fatalf("kept %q as %q, %v", list, got, err)
 				}
 			}

@@ -2,6 +2,7 @@ package dataset
 
 import (
 	"iter"
+	"slices"
 
 	"github.com/meshnode/meshnode/internal/dataflow/record"
 	"github.com/meshnode/meshnode/protocol"
@@ -15,30 +16,22 @@ func shuffle(f *Flow, name string, opt options, parents ...*op) *op {
 	return o
 }
 
-// pairCodecs returns the codecs for the keys and values that o reads.
-func pairCodecs[K, V any](o *op) (k keyCodec[K], v codec[V]) {
+// codecFor returns the codec for the values that o reads. The pipeline fails if there is none.
+func codecFor[T any](o *op) codec[T] {
+	c, err := codecOf[T]()
+	if err != nil {
+		o.flow.fail("%s: %w", o, err)
+	}
+	return c
+}
+
+// pairCodecs is like codecFor, for keys and values.
+func pairCodecs[K, V any](o *op) (keyCodec[K], codec[V]) {
 	k, err := keyCodecOf[K]()
 	if err != nil {
 		o.flow.fail("%s: %w", o, err)
 	}
-	if v, err = codecOf[V](); err != nil {
-		o.flow.fail("%s: %w", o, err)
-	}
-	return k, v
-}
-
-// writePairs returns a shuffle writer for unmodified pairs.
-func writePairs[K, V any](s Set[Pair[K, V]], k keyCodec[K], v codec[V]) func(r *run) error {
-	records := pairRecords(k, v)
-	return func(r *run) error {
-		var to record.Record
-		return s.run(r, func(p Pair[K, V]) error {
-			if err := records.append(&to, p); err != nil {
-				return err
-			}
-			return r.out.Write(to)
-		})
-	}
+	return k, codecFor[V](o)
 }
 
 // PartitionByKey partitions pairs by a hash of their keys, and sorts each partition by key. Such
@@ -49,12 +42,10 @@ func PartitionByKey[K, V any](s Set[Pair[K, V]], opts ...Option) Set[Pair[K, V]]
 }
 
 func partitionByKey[K, V any](o *op, s Set[Pair[K, V]]) Set[Pair[K, V]] {
-	k, v := pairCodecs[K, V](o)
+	records := pairRecords(pairCodecs[K, V](o))
 	o.hashed = true
-	o.exchange.write = []func(*run) error{writePairs(s, k, v)}
-	return setOf(o, func(r *run, emit func(Pair[K, V]) error) error {
-		return eachRecord(r, pairRecords(k, v), emit)
-	})
+	o.exchange.write = []func(*run) error{writer(s, o, records.append)}
+	return setOf(o, records.each)
 }
 
 // byKey returns s partitioned by key, and shuffles it only if necessary.
@@ -119,7 +110,7 @@ func aggregateHere[K, V, A any](s Set[Pair[K, V]], name string, first func(V) A,
 		var group Pair[K, A]
 		var key, next []byte
 		begun := false
-		err := s.run(r, func(p Pair[K, V]) error {
+		err := s.each(r, func(p Pair[K, V]) error {
 			next = k.append(next[:0], p.Key)
 			if r.at = o; begun && string(next) == string(key) {
 				group.Value = add(group.Value, p.Value)
@@ -168,11 +159,7 @@ func GroupByKey[K, V any](s Set[Pair[K, V]], opts ...Option) Set[Pair[K, []V]] {
 		return aggregateHere(s, "GroupByKey", func(v V) []V { return []V{v} }, func(all []V, v V) []V { return append(all, v) }, opt)
 	}
 	out := mapGroups(s, "GroupByKey", nil, func(k K, in iter.Seq[V], emit func(Pair[K, []V])) {
-		var all []V
-		for v := range in {
-			all = append(all, v)
-		}
-		emit(Pair[K, []V]{k, all})
+		emit(PairOf(k, slices.Collect(in)))
 	}, opts)
 	out.op.hashed = true
 	return out
@@ -187,17 +174,8 @@ func MapGroups[K, V, U any](s Set[Pair[K, V]], f func(k K, values iter.Seq[V], e
 // MapSortedGroups is like [MapGroups], but the shuffle sorts the values of each key by the result
 // of order.
 func MapSortedGroups[K, V, O, U any](s Set[Pair[K, V]], order func(V) O, f func(k K, values iter.Seq[V], emit func(U)), opts ...Option) Set[U] {
-	opt := optionsOf(opts)
-	orders, err := keyCodecOf[O]()
-	if err != nil {
-		flowOf(s.op).fail("MapSortedGroups: %w", err)
-	}
-	return mapGroups(s, "MapSortedGroups", func(dst []byte, v V) []byte {
-		if opt.descending {
-			return orders.inverted(dst, order(v))
-		}
-		return orders.append(dst, order(v))
-	}, f, opts)
+	const name = "MapSortedGroups"
+	return mapGroups(s, name, sortKey(flowOf(s.op), name, order, optionsOf(opts)), f, opts)
 }
 
 func mapGroups[K, V, U any](s Set[Pair[K, V]], name string, order func([]byte, V) []byte, f func(K, iter.Seq[V], func(U)), opts []Option) Set[U] {
@@ -228,10 +206,13 @@ func toGroup[K, V any](s Set[Pair[K, V]], name string, order func([]byte, V) []b
 	}
 	o := shuffle(f, name, opt, s.op)
 	k, v := pairCodecs[K, V](o)
-	o.exchange.write = []func(*run) error{writePairs(s, k, v)}
-	if order != nil {
-		o.exchange.write[0] = writeOrdered(s, o, k, v, order)
-	}
+	records := pairRecords(k, v)
+	o.exchange.write = []func(*run) error{writer(s, o, func(to *record.Record, p Pair[K, V]) error {
+		if order != nil {
+			to.Order = order(to.Order[:0], p.Value)
+		}
+		return records.append(to, p)
+	})}
 	return o, k, v
 }
 
@@ -240,34 +221,15 @@ func (o *op) partitionedFor(opt options) bool {
 	return o.hashed && (opt.partitions == 0 || opt.partitions == o.parts)
 }
 
-// writeOrdered returns a shuffle writer for pairs with a secondary sort order.
-func writeOrdered[K, V any](s Set[Pair[K, V]], o *op, k keyCodec[K], v codec[V], order func([]byte, V) []byte) func(r *run) error {
-	records := pairRecords(k, v)
-	return func(r *run) error {
-		var to record.Record
-		return s.run(r, func(p Pair[K, V]) error {
-			r.at = o
-			to.Order = order(to.Order[:0], p.Value)
-			if err := records.append(&to, p); err != nil {
-				return err
-			}
-			return r.out.Write(to)
-		})
-	}
-}
-
 // Distinct returns each element once. It does not preserve the order. Two elements are equal if
 // their encodings are.
 func Distinct[T any](s Set[T], opts ...Option) Set[T] {
 	o := shuffle(flowOf(s.op), "Distinct", optionsOf(opts), s.op)
-	c, err := codecOf[T]()
-	if err != nil {
-		o.flow.fail("%s: %w", o, err)
-	}
+	c := codecFor[T](o)
 	o.exchange.write = []func(*run) error{func(r *run) error {
 		var to record.Record
 		seen := seenKeys{}
-		return s.run(r, func(v T) (err error) {
+		return s.each(r, func(v T) (err error) {
 			if to.Key, err = c.append(to.Key[:0], v); err != nil || seen.again(to.Key) {
 				return err
 			}
@@ -288,23 +250,12 @@ func Distinct[T any](s Set[T], opts ...Option) Set[T] {
 // Repartition distributes the elements round-robin, so that the partitions have nearly equal
 // lengths.
 func Repartition[T any](s Set[T], opts ...Option) Set[T] {
-	return repartition(shuffle(flowOf(s.op), "Repartition", optionsOf(opts), s.op), s)
-}
-
-func repartition[T any](o *op, s Set[T]) Set[T] {
-	o.exchange.by = protocol.ByTurns
-	out := setOf(o, func(r *run, emit func(T) error) error {
-		c, err := recordsOf[T]()
-		if err != nil {
-			return err
-		}
-		return eachRecord(r, c, emit)
-	})
+	o := shuffle(flowOf(s.op), "Repartition", optionsOf(opts), s.op)
 	if err := s.op.needCode(); err != nil {
 		o.flow.fail("%s: %w", o, err)
 	}
-	o.exchange.write = []func(*run) error{s.op.write}
-	return out
+	o.exchange.by, o.exchange.write = protocol.ByTurns, []func(*run) error{s.op.write}
+	return setOf(o, eachStored[T])
 }
 
 // Coalesce merges adjacent partitions into at most the given number, and preserves the order.
@@ -328,13 +279,7 @@ func gather[T any](f *Flow, name string, opt options, s Set[T], partitions int) 
 		width := (s.op.parts + partitions - 1) / partitions
 		o.parts = (s.op.parts + width - 1) / width
 	}
-	return setOf(o, func(r *run, emit func(T) error) error {
-		c, err := recordsOf[T]()
-		if err != nil {
-			return err
-		}
-		return eachRecord(r, c, emit)
-	})
+	return setOf(o, eachStored[T])
 }
 
 // Union concatenates sets. It keeps duplicates.
@@ -354,11 +299,5 @@ func Union[T any](s Set[T], others ...Set[T]) Set[T] {
 	if !unknown {
 		o.parts = parts
 	}
-	return setOf(o, func(r *run, emit func(T) error) error {
-		c, err := recordsOf[T]()
-		if err != nil {
-			return err
-		}
-		return eachRecord(r, c, emit)
-	})
+	return setOf(o, eachStored[T])
 }

@@ -3,6 +3,7 @@ package dataset
 import (
 	"errors"
 	"iter"
+	"slices"
 )
 
 // pairing is an operation that reads matching partitions of two sets of pairs.
@@ -31,7 +32,9 @@ func pairUp[K, V, W any](name string, a Set[Pair[K, V]], b Set[Pair[K, W]], opts
 	default:
 		o := shuffle(f, name, opt, a.op, b.op)
 		out.take(o)
-		o.exchange.write = []func(*run) error{writePairs(a, out.k, out.v), writePairs(b, out.k, out.w)}
+		o.exchange.write = []func(*run) error{
+			writer(a, o, pairRecords(out.k, out.v).append), writer(b, o, pairRecords(out.k, out.w).append),
+		}
 		return out
 	}
 	o := f.opOf(name, zipped, opt, a.op, b.op)
@@ -81,14 +84,7 @@ func (p *pairing[K, V, W]) groups(r *run, each func(k K, key []byte, a, b *curso
 // values of one key in memory; [CoGroupMap] does not.
 func CoGroup[K, V, W any](a Set[Pair[K, V]], b Set[Pair[K, W]], opts ...Option) Set[Pair[K, Groups[V, W]]] {
 	out := coGroup("CoGroup", a, b, func(k K, vs iter.Seq[V], ws iter.Seq[W], emit func(Pair[K, Groups[V, W]])) {
-		var g Groups[V, W]
-		for v := range vs {
-			g.Left = append(g.Left, v)
-		}
-		for w := range ws {
-			g.Right = append(g.Right, w)
-		}
-		emit(Pair[K, Groups[V, W]]{k, g})
+		emit(PairOf(k, Groups[V, W]{slices.Collect(vs), slices.Collect(ws)}))
 	}, opts)
 	out.op.hashed = true
 	return out
@@ -186,7 +182,7 @@ func (p *pairing[K, V, W]) product(key []byte, a, b *cursor, kept *spill[W], giv
 	if err := kept.fill(b, key); err != nil {
 		return err
 	}
-	each := func(v V) error { return kept.each(func(w W) error { return give(v, w) }) }
+	each := func(v V) error { return kept.each(a.r, func(w W) error { return give(v, w) }) }
 	if err := each(first); err != nil {
 		return err
 	}
@@ -206,29 +202,21 @@ func BroadcastJoin[K, V, W any](a Set[Pair[K, V]], small Set[Pair[K, W]], opts .
 	if err != nil {
 		f.fail("BroadcastJoin: %w", err)
 	}
-	table := valueOf(small, func(elements iter.Seq2[Pair[K, W], error]) (map[string][]W, error) {
+	table := valueOf(small, func(elements iter.Seq[Pair[K, W]]) (map[string][]W, error) {
 		all := map[string][]W{}
-		for p, err := range elements {
-			if err != nil {
-				return nil, err
-			}
+		for p := range elements {
 			key := string(k.append(nil, p.Key))
 			all[key] = append(all[key], p.Value)
 		}
 		return all, nil
 	})
-	out := with(a, table, "BroadcastJoin", opts, func(table map[string][]W, r *run, _ *op, emit func(Pair[K, Joined[V, W]]) error) error {
-		var key []byte
-		return a.run(r, func(p Pair[K, V]) error {
-			key = k.append(key[:0], p.Key)
-			for _, w := range table[string(key)] {
-				if err := emit(Pair[K, Joined[V, W]]{p.Key, Joined[V, W]{p.Value, w}}); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
-	})
-	out.op.hashed = a.op.hashed
-	return out
+	return keepingKeys(with(a, table, "BroadcastJoin", opts, func(table map[string][]W) step[Pair[K, Joined[V, W]]] {
+		return func(r *run, _ *op, emit func(Pair[K, Joined[V, W]]) error) error {
+			var key []byte
+			return a.each(r, func(p Pair[K, V]) error {
+				key = k.append(key[:0], p.Key)
+				return emitAll(table[string(key)], func(w W) error { return emit(PairOf(p.Key, Joined[V, W]{p.Value, w})) })
+			})
+		}
+	}))
 }

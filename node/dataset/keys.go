@@ -25,7 +25,7 @@ func keyCodecOf[K any]() (keyCodec[K], error) {
 	if err != nil {
 		return keyCodec[K]{}, fmt.Errorf("%s cannot be a key: %w; keys are strings, []byte, bools, numbers, and arrays, pairs and structs of those", t, err)
 	}
-	c := keyCodec[K]{prefix: func(dst []byte, k K) []byte { return within.append(dst, reflect.ValueOf(&k).Elem()) }}
+	c := keyCodec[K]{prefix: appendKey[K](within)}
 	if plain, ok := plainKeyCodec(c).(keyCodec[K]); ok {
 		return plain, nil
 	}
@@ -33,16 +33,15 @@ func keyCodecOf[K any]() (keyCodec[K], error) {
 	if t.Kind() == reflect.String || t.Kind() == reflect.Slice {
 		whole = bareTextCoder(t)
 	}
-	c.append = func(dst []byte, k K) []byte { return whole.append(dst, reflect.ValueOf(&k).Elem()) }
-	c.decode = func(src []byte) (K, error) {
-		var k K
-		rest, err := whole.decode(src, reflect.ValueOf(&k).Elem())
-		if err == nil && len(rest) > 0 {
-			err = errEncoding
-		}
-		return k, err
-	}
+	c.append, c.decode = appendKey[K](whole), typed[K](whole).decode
 	return c, nil
+}
+
+func appendKey[K any](c coder) func([]byte, K) []byte {
+	return func(dst []byte, k K) []byte {
+		dst, _ = c.append(dst, reflect.ValueOf(&k).Elem()) // see keyCoderOf
+		return dst
+	}
 }
 
 // plainKeyCodec completes c if its type needs no reflection. Otherwise it returns nil.
@@ -93,13 +92,8 @@ func wideKey[K int | int64](c keyCodec[K]) keyCodec[K] {
 	return c
 }
 
-// keyCoder is a reflection-based keyCodec whose encodings are prefix-free.
-type keyCoder struct {
-	append func(dst []byte, v reflect.Value) []byte
-	decode func(src []byte, v reflect.Value) (rest []byte, err error)
-}
-
-func keyCoderOf(t reflect.Type) (keyCoder, error) {
+// keyCoderOf returns an order-preserving coder whose encodings are prefix-free. Its append never fails.
+func keyCoderOf(t reflect.Type) (coder, error) {
 	bits := func() int { return int(8 * t.Size()) }
 	switch t.Kind() {
 	case reflect.Bool:
@@ -127,58 +121,39 @@ func keyCoderOf(t reflect.Type) (keyCoder, error) {
 		}
 	case reflect.Array:
 		elem, err := keyCoderOf(t.Elem())
-		return keyParts(t.Len(), func(int) keyCoder { return elem }, reflect.Value.Index), err
+		return partsCoder(t.Len(), func(int) coder { return elem }, reflect.Value.Index), err
 	case reflect.Struct:
 		return structKey(t)
 	}
-	return keyCoder{}, fmt.Errorf("%s has no order", t)
+	return coder{}, fmt.Errorf("%s has no order", t)
 }
 
-func structKey(t reflect.Type) (keyCoder, error) {
-	var fields []keyCoder
+func structKey(t reflect.Type) (coder, error) {
+	var fields []coder
 	for i := range t.NumField() {
 		f := t.Field(i)
 		if !f.IsExported() {
-			return keyCoder{}, fmt.Errorf("the field %s of %s is not exported", f.Name, t)
+			return coder{}, fmt.Errorf("the field %s of %s is not exported", f.Name, t)
 		}
 		c, err := keyCoderOf(f.Type)
 		if err != nil {
-			return keyCoder{}, err
+			return coder{}, err
 		}
 		fields = append(fields, c)
 	}
-	return keyParts(len(fields), func(i int) keyCoder { return fields[i] }, reflect.Value.Field), nil
-}
-
-func keyParts(n int, coder func(i int) keyCoder, part func(v reflect.Value, i int) reflect.Value) keyCoder {
-	return keyCoder{
-		func(dst []byte, v reflect.Value) []byte {
-			for i := range n {
-				dst = coder(i).append(dst, part(v, i))
-			}
-			return dst
-		},
-		func(src []byte, v reflect.Value) (_ []byte, err error) {
-			for i := range n {
-				if src, err = coder(i).decode(src, part(v, i)); err != nil {
-					return nil, err
-				}
-			}
-			return src, nil
-		},
-	}
+	return partsCoder(len(fields), func(i int) coder { return fields[i] }, reflect.Value.Field), nil
 }
 
 // fixedCoder returns the big-endian coder for numbers of the given width.
-func fixedCoder(bits int, get func(reflect.Value) uint64, set func(reflect.Value, uint64)) keyCoder {
+func fixedCoder(bits int, get func(reflect.Value) uint64, set func(reflect.Value, uint64)) coder {
 	n := bits / 8
-	return keyCoder{
-		func(dst []byte, v reflect.Value) []byte {
+	return coder{
+		func(dst []byte, v reflect.Value) ([]byte, error) {
 			x := get(v)
 			for i := n - 1; i >= 0; i-- {
 				dst = append(dst, byte(x>>(8*i)))
 			}
-			return dst
+			return dst, nil
 		},
 		func(src []byte, v reflect.Value) ([]byte, error) {
 			if len(src) < n {
@@ -227,16 +202,16 @@ const (
 	textNUL = "\x00\xff"
 )
 
-func textCoder(get func(reflect.Value) string, set func(reflect.Value, string)) keyCoder {
-	return keyCoder{
-		func(dst []byte, v reflect.Value) []byte {
+func textCoder(get func(reflect.Value) string, set func(reflect.Value, string)) coder {
+	return coder{
+		func(dst []byte, v reflect.Value) ([]byte, error) {
 			text := get(v)
 			for i := range len(text) {
 				if dst = append(dst, text[i]); text[i] == 0 {
 					dst = append(dst, textNUL[1])
 				}
 			}
-			return append(dst, textEnd...)
+			return append(dst, textEnd...), nil
 		},
 		func(src []byte, v reflect.Value) ([]byte, error) {
 			var text []byte
@@ -263,15 +238,15 @@ func textCoder(get func(reflect.Value) string, set func(reflect.Value, string)) 
 }
 
 // bareTextCoder returns the coder for a string that is the whole key and needs no terminator.
-func bareTextCoder(t reflect.Type) keyCoder {
+func bareTextCoder(t reflect.Type) coder {
 	get := reflect.Value.Bytes
 	set := func(v reflect.Value, text []byte) { v.SetBytes(bytes.Clone(text)) }
 	if t.Kind() == reflect.String {
 		get = func(v reflect.Value) []byte { return []byte(v.String()) }
 		set = func(v reflect.Value, text []byte) { v.SetString(string(text)) }
 	}
-	return keyCoder{
-		func(dst []byte, v reflect.Value) []byte { return append(dst, get(v)...) },
+	return coder{
+		func(dst []byte, v reflect.Value) ([]byte, error) { return append(dst, get(v)...), nil },
 		func(src []byte, v reflect.Value) ([]byte, error) { set(v, src); return nil, nil },
 	}
 }

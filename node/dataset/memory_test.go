@@ -49,7 +49,7 @@ func TestGiantKeys(t *testing.T) {
 	}
 	held := watch(t)
 	total := 0
-	if err := grouped.run(reading(endless(values, size)), func(n int) error { held(); total += n; return nil }); err != nil || total != values {
+	if err := grouped.each(reading(endless(values, size)), func(n int) error { held(); total += n; return nil }); err != nil || total != values {
 		t.Fatalf("%d of %d values, %v", total, values, err)
 	}
 	n := 0
@@ -59,11 +59,11 @@ func TestGiantKeys(t *testing.T) {
 		}
 		return nil
 	}
-	if err := joined.run(reading(endless(1, size), endless(values, size)), count); err != nil || n != values {
+	if err := joined.each(reading(endless(1, size), endless(values, size)), count); err != nil || n != values {
 		t.Fatalf("one value joined with %d gave %d, %v", values, n, err)
 	}
 	n = 0
-	if err := joined.run(reading(endless(3, size), endless(values, size)), count); err != nil || n != 3*values {
+	if err := joined.each(reading(endless(3, size), endless(values, size)), count); err != nil || n != 3*values {
 		t.Fatalf("three values joined with %d gave %d, %v", values, n, err)
 	}
 	if got := held(); got > most {

@@ -99,6 +99,11 @@ func recordsOf[T any]() (recordCodec[T], error) {
 		}
 	}
 	c, err := codecOf[T]()
+	return valueRecords(c), err
+}
+
+// valueRecords returns the codec for records without a key.
+func valueRecords[T any](c codec[T]) recordCodec[T] {
 	return recordCodec[T]{
 		func(r *record.Record, v T) (err error) {
 			r.Key = r.Key[:0]
@@ -106,7 +111,7 @@ func recordsOf[T any]() (recordCodec[T], error) {
 			return err
 		},
 		func(r record.Record) (T, error) { return c.decode(r.Value) },
-	}, err
+	}
 }
 
 func (Pair[K, V]) records() any {
@@ -128,14 +133,11 @@ func pairRecords[K, V any](k keyCodec[K], v codec[V]) recordCodec[Pair[K, V]] {
 			r.Value, err = v.append(r.Value[:0], p.Value)
 			return err
 		},
-		func(r record.Record) (Pair[K, V], error) { return decodePair(k, v, r) },
+		func(r record.Record) (p Pair[K, V], err error) {
+			if p.Key, err = k.decode(r.Key); err == nil {
+				p.Value, err = v.decode(r.Value)
+			}
+			return p, err
+		},
 	}
-}
-
-func decodePair[K, V any](k keyCodec[K], v codec[V], r record.Record) (p Pair[K, V], err error) {
-	if p.Key, err = k.decode(r.Key); err != nil {
-		return p, err
-	}
-	p.Value, err = v.decode(r.Value)
-	return p, err
 }

@@ -8,6 +8,7 @@ import (
 	"iter"
 	"os"
 	"runtime/debug"
+	"slices"
 
 	"github.com/meshnode/meshnode/internal/dataflow/record"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
@@ -85,21 +86,28 @@ func (f *Flow) reportCounters(log io.Writer) {
 
 const counterGroup = "dataset"
 
-// stream returns the task's input stream i.
-func (r *run) stream(i int) (io.Reader, error) {
-	if i >= len(r.inv.Streams) {
-		return nil, fmt.Errorf("the task has %d streams, but its pipeline needs at least %d", len(r.inv.Streams), i+1)
+// stream returns the task's input stream i. If the task lacks it, the first read fails.
+func (r *run) stream(i int) io.Reader {
+	if i < len(r.inv.Streams) {
+		return r.inv.Streams[i]
 	}
-	return r.inv.Streams[i], nil
+	in, out := io.Pipe()
+	out.CloseWithError(fmt.Errorf("the task has %d streams, but its pipeline needs at least %d", len(r.inv.Streams), i+1))
+	return in
 }
 
-// eachRecord passes all elements of the task's only stream to emit.
-func eachRecord[T any](r *run, c recordCodec[T], emit func(T) error) error {
-	in, err := r.stream(0)
+// each passes all elements of the task's only stream to emit.
+func (c recordCodec[T]) each(r *run, emit func(T) error) error {
+	return decodeEach(r, record.NewReader(record.Pairs, r.stream(0)), c, emit)
+}
+
+// eachStored is [recordCodec.each] for the stored output of other stages.
+func eachStored[T any](r *run, emit func(T) error) error {
+	c, err := recordsOf[T]()
 	if err != nil {
 		return err
 	}
-	return decodeEach(r, record.NewReader(record.Pairs, in), c, emit)
+	return c.each(r, emit)
 }
 
 // decodeEach decodes all records of a stream and passes them to emit.
@@ -125,19 +133,45 @@ func decodeEach[T any](r *run, in *record.Reader, c recordCodec[T], emit func(T)
 	}
 }
 
-// besideRecords calls each with the side data that holds an operation's output.
-func (r *run) besideRecords(o *op, each func(*record.Reader) error) error {
-	for i, b := range r.stage.besideOps {
-		if b != o {
-			continue
-		}
-		in, err := r.beside(r.ctx, i)
-		if err != nil {
+// eachBeside passes the elements of the side data that holds an operation's output to emit.
+func eachBeside[T any](r *run, o *op, emit func(T) error) error {
+	c, err := recordsOf[T]()
+	if err != nil {
+		return err
+	}
+	i := slices.Index(r.stage.besideOps, o)
+	if i < 0 {
+		return fmt.Errorf("the output of %s is not side data of the stage %s", o, r.stage.name)
+	}
+	in, err := r.beside(r.ctx, i)
+	if err != nil {
+		return err
+	}
+	return errors.Join(decodeEach(r, record.NewReader(record.Pairs, in), c, emit), in.Close())
+}
+
+// emitAll passes the elements of a slice to emit.
+func emitAll[T any](all []T, emit func(T) error) error {
+	for _, v := range all {
+		if err := emit(v); err != nil {
 			return err
 		}
-		return errors.Join(each(record.NewReader(record.Pairs, in)), in.Close())
 	}
-	return fmt.Errorf("the output of %s is not side data of the stage %s", o, r.stage.name)
+	return nil
+}
+
+// writer returns a function that writes each element of s as a record for the operation o.
+func writer[T any](s Set[T], o *op, encode func(to *record.Record, v T) error) func(r *run) error {
+	return func(r *run) error {
+		var to record.Record
+		return s.each(r, func(v T) error {
+			r.at = o
+			if err := encode(&to, v); err != nil {
+				return err
+			}
+			return r.out.Write(to)
+		})
+	}
 }
 
 // cursor reads sorted records, one key at a time.
@@ -151,11 +185,7 @@ type cursor struct {
 
 // cursor returns a cursor for stream i.
 func (r *run) cursor(i int) (*cursor, error) {
-	in, err := r.stream(i)
-	if err != nil {
-		return nil, err
-	}
-	c := &cursor{r: r, in: record.NewReader(record.Pairs, in)}
+	c := &cursor{r: r, in: record.NewReader(record.Pairs, r.stream(i))}
 	c.next()
 	return c, c.err
 }
@@ -219,7 +249,7 @@ func (e *emitter[T]) send(v T) {
 // error in *err.
 func from[T any](r *run, s Set[T], o *op, err *error) iter.Seq[T] {
 	return func(yield func(T) bool) {
-		*err = s.run(r, func(v T) error {
+		*err = s.each(r, func(v T) error {
 			r.at = o
 			if !yield(v) {
 				return errStop

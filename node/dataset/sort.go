@@ -26,37 +26,20 @@ func SortBy[T, K any](s Set[T], key func(T) K, opts ...Option) Set[T] {
 	opt, f := optionsOf(opts), flowOf(s.op)
 	o := shuffle(f, "SortBy", opt, s.op)
 	ranks := sortKey(f, "SortBy", key, opt)
-	c, err := codecOf[T]()
-	if err != nil {
-		f.fail("%s: %w", o, err)
+	c := codecFor[T](o)
+	rank := func(to *record.Record, v T) error {
+		to.Key = ranks(to.Key[:0], v)
+		return nil
 	}
-	deal := func(values bool) func(r *run) error {
-		return func(r *run) error {
-			var to record.Record
-			return s.run(r, func(v T) (err error) {
-				r.at = o
-				to.Key = ranks(to.Key[:0], v)
-				if values {
-					if to.Value, err = c.append(to.Value[:0], v); err != nil {
-						return err
-					}
-				}
-				return r.out.Write(to)
-			})
-		}
-	}
-	o.exchange.write = []func(*run) error{deal(true)}
+	o.exchange.write = []func(*run) error{writer(s, o, func(to *record.Record, v T) (err error) {
+		to.Key = ranks(to.Key[:0], v)
+		to.Value, err = c.append(to.Value[:0], v)
+		return err
+	})}
 	if o.parts > 1 {
-		o.exchange.by, o.exchange.sample, o.uses = protocol.BySpread, deal(false), 2
+		o.exchange.by, o.exchange.sample, o.uses = protocol.BySpread, writer(s, o, rank), 2
 	}
-	return setOf(o, func(r *run, emit func(T) error) error {
-		return eachValue(r, c, emit)
-	})
-}
-
-// eachValue passes the values of all records of the task's only stream to emit.
-func eachValue[T any](r *run, c codec[T], emit func(T) error) error {
-	return eachRecord(r, recordCodec[T]{decode: func(rec record.Record) (T, error) { return c.decode(rec.Value) }}, emit)
+	return setOf(o, valueRecords(c).each)
 }
 
 // TopK returns the n elements with the greatest keys, greatest first, in one partition. With
@@ -70,13 +53,10 @@ func TopK[T, K any](s Set[T], n int, key func(T) K, opts ...Option) Set[T] {
 		f.fail("%s: n is %d, but must be from 0 to %d; use SortBy for more", o, n, maxTop)
 	}
 	ranks := sortKey(f, "TopK", key, opt)
-	c, err := codecOf[T]()
-	if err != nil {
-		f.fail("%s: %w", o, err)
-	}
+	c := codecFor[T](o)
 	o.exchange.write = []func(*run) error{func(r *run) error {
 		best := best[T]{n: n}
-		err := s.run(r, func(v T) error {
+		err := s.each(r, func(v T) error {
 			r.at = o
 			best.add(ranks(nil, v), v)
 			return nil
@@ -86,9 +66,7 @@ func TopK[T, K any](s Set[T], n int, key func(T) K, opts ...Option) Set[T] {
 		}
 		return best.write(r, c)
 	}}
-	o.exchange.combine = func(r *run) error {
-		return r.firstRecords(n, func(rec record.Record) error { return r.out.Write(rec) })
-	}
+	o.exchange.combine = func(r *run) error { return r.firstRecords(n, r.out.Write) }
 	return setOf(o, func(r *run, emit func(T) error) error {
 		return r.firstRecords(n, func(rec record.Record) error {
 			v, err := c.decode(rec.Value)
@@ -153,12 +131,8 @@ func (b *best[T]) write(r *run, c codec[T]) error {
 
 // firstRecords passes the first n records of the task's only stream to each.
 func (r *run) firstRecords(n int, each func(record.Record) error) error {
-	in, err := r.stream(0)
-	if err != nil {
-		return err
-	}
 	same := recordCodec[record.Record]{decode: func(rec record.Record) (record.Record, error) { return rec, nil }}
-	return decodeEach(r, record.NewReader(record.Pairs, in), same, func(rec record.Record) error {
+	return same.each(r, func(rec record.Record) error {
 		if n--; n < 0 {
 			return nil // keep reading, because a stream is verified only at its end
 		}
@@ -170,12 +144,7 @@ func (r *run) firstRecords(n int, each func(record.Record) error) error {
 func Take[T any](s Set[T], n int, opts ...Option) Set[T] {
 	f := flowOf(s.op)
 	first := func(name string, s Set[T]) Set[T] {
-		o := f.opOf(name, narrow, optionsOf(opts), s.op)
-		o.hashed = s.op.hashed
-		if n < 0 {
-			f.fail("%s: n is %d, but must not be negative", o, n)
-		}
-		return setOf(o, func(r *run, emit func(T) error) error {
+		out := derive(s, name, opts, func(r *run, o *op, emit func(T) error) error {
 			left := n
 			var failed error
 			for v := range from(r, s, o, &failed) {
@@ -191,6 +160,10 @@ func Take[T any](s Set[T], n int, opts ...Option) Set[T] {
 			}
 			return failed
 		})
+		if n < 0 {
+			f.fail("%s: n is %d, but must not be negative", out.op, n)
+		}
+		return keepingKeys(out)
 	}
 	if n == 0 {
 		return first("Take", s)
@@ -202,23 +175,14 @@ func Take[T any](s Set[T], n int, opts ...Option) Set[T] {
 // It counts the partitions first, so it computes the elements twice unless they come from a shuffle
 // or are cached.
 func ZipWithIndex[T any](s Set[T], opts ...Option) Set[Pair[int64, T]] {
-	f := flowOf(s.op)
-	count := f.opOf("Lengths", narrow, options{}, s.op)
-	lengths := setOf(count, func(r *run, emit func(int64) error) error {
-		n := int64(0)
-		if err := s.run(r, func(T) error { n++; return nil }); err != nil {
-			return err
+	lengths := derive(s, "Lengths", nil, counting(s))
+	return with(s, Collect(lengths), "ZipWithIndex", opts, func(lengths []int64) step[Pair[int64, T]] {
+		return func(r *run, _ *op, emit func(Pair[int64, T]) error) error {
+			next, _ := reduce(slices.Values(lengths[:r.inv.Index]), plus)
+			return s.each(r, func(v T) error {
+				next++
+				return emit(PairOf(next-1, v))
+			})
 		}
-		return emit(n)
-	})
-	return with(s, Collect(lengths), "ZipWithIndex", opts, func(lengths []int64, r *run, _ *op, emit func(Pair[int64, T]) error) error {
-		at := int64(0)
-		for _, n := range lengths[:r.inv.Index] {
-			at += n
-		}
-		return s.run(r, func(v T) error {
-			at++
-			return emit(Pair[int64, T]{at - 1, v})
-		})
 	})
 }

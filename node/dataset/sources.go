@@ -24,13 +24,7 @@ import (
 // number of partitions depends only on the input and on [Split].
 func Text(f *Flow, path string, opts ...Option) Set[string] {
 	o := sourceOf(f, "Text", optionsOf(opts), input{paths: []string{path}, text: true})
-	return setOf(o, func(r *run, emit func(string) error) error {
-		in, err := r.stream(0)
-		if err != nil {
-			return err
-		}
-		return lines(r, in, emit)
-	})
+	return setOf(o, func(r *run, emit func(string) error) error { return lines(r, r.stream(0), emit) })
 }
 
 // lineBlock is the approximate size of a block of lines that share memory. A retained line keeps
@@ -86,11 +80,7 @@ func Records(f *Flow, path string, size int, opts ...Option) Set[[]byte] {
 		f.fail("%s: the record size must be 1 to %d bytes, not %d", o, record.Max/2, size)
 	}
 	return setOf(o, func(r *run, emit func([]byte) error) error {
-		in, err := r.stream(0)
-		if err != nil {
-			return err
-		}
-		buffered := bufio.NewReaderSize(in, 64<<10)
+		buffered := bufio.NewReaderSize(r.stream(0), 64<<10)
 		for {
 			one := make([]byte, size)
 			if _, err := io.ReadFull(buffered, one); err == io.EOF { // ReadFull returns io.EOF unwrapped
@@ -114,11 +104,7 @@ func Records(f *Flow, path string, size int, opts ...Option) Set[[]byte] {
 func Files(f *Flow, path string, opts ...Option) Set[[]byte] {
 	o := sourceOf(f, "Files", optionsOf(opts), input{paths: []string{path}, record: protocol.WholeFiles, split: 1})
 	return setOf(o, func(r *run, emit func([]byte) error) error {
-		in, err := r.stream(0)
-		if err != nil {
-			return err
-		}
-		content, err := io.ReadAll(in)
+		content, err := io.ReadAll(r.stream(0))
 		if err != nil || len(content) == 0 { // an input without files has one empty split
 			return err
 		}
@@ -149,12 +135,7 @@ func Of[T any](f *Flow, values []T, opts ...Option) Set[T] {
 	o := generated(f, "Of", n, opt)
 	return setOf(o, func(r *run, emit func(T) error) error {
 		i := r.inv.Index
-		for _, v := range values[len(values)*i/n : len(values)*(i+1)/n] {
-			if err := emit(v); err != nil {
-				return err
-			}
-		}
-		return nil
+		return emitAll(values[len(values)*i/n:len(values)*(i+1)/n], emit)
 	})
 }
 
@@ -174,11 +155,7 @@ func From[T any](f *Flow, h Handle[T], opts ...Option) Set[T] {
 		if err != nil {
 			return err
 		}
-		in, err := r.stream(0)
-		if err != nil {
-			return err
-		}
-		reader := record.NewReader(record.Pairs, in)
+		reader := record.NewReader(record.Pairs, r.stream(0))
 		if err := checkHeader(reader, headerOf(o)); err != nil {
 			return fmt.Errorf("%s: %w", o, err)
 		}

@@ -1,6 +1,7 @@
 package dataset
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -26,10 +27,7 @@ type spill[W any] struct {
 func (s *spill[W]) fill(c *cursor, key []byte) error {
 	clear(s.held)
 	s.held, s.size = s.held[:0], 0
-	limit, bytes := s.limit, 0
-	if limit == 0 {
-		limit = spillBytes
-	}
+	limit, bytes := cmp.Or(s.limit, spillBytes), 0
 	for c.at(key) && bytes <= limit {
 		w, err := s.codec.decode(c.rec.Value)
 		if err != nil {
@@ -73,32 +71,11 @@ func (s *spill[W]) overflow(c *cursor, key []byte) (err error) {
 }
 
 // each calls f with every buffered value.
-func (s *spill[W]) each(f func(W) error) error {
-	for _, w := range s.held {
-		if err := f(w); err != nil {
-			return err
-		}
+func (s *spill[W]) each(r *run, f func(W) error) error {
+	if err := emitAll(s.held, f); err != nil || s.size == 0 {
+		return err
 	}
-	if s.size == 0 {
-		return nil
-	}
-	in := record.NewReader(record.Pairs, io.NewSectionReader(s.file, 0, s.size))
-	for {
-		rec, err := in.Next()
-		if err == io.EOF { // readers return io.EOF unwrapped
-			return nil
-		}
-		if err != nil {
-			return fmt.Errorf("reading the values of a key: %w", err)
-		}
-		w, err := s.codec.decode(rec.Value)
-		if err != nil {
-			return err
-		}
-		if err := f(w); err != nil {
-			return err
-		}
-	}
+	return decodeEach(r, record.NewReader(record.Pairs, io.NewSectionReader(s.file, 0, s.size)), valueRecords(s.codec), f)
 }
 
 func (s *spill[W]) close() {

@@ -1,12 +1,11 @@
 package dataset
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"iter"
-
-	"github.com/meshnode/meshnode/internal/dataflow/record"
+	"slices"
 )
 
 // Value is a single computed value that can be passed to the functions of other sets, like a
@@ -19,35 +18,16 @@ type Value[T any] struct {
 }
 
 // valueOf returns the Value that load computes from all elements of a set.
-func valueOf[S, T any](s Set[S], load func(elements iter.Seq2[S, error]) (T, error)) Value[T] {
+func valueOf[S, T any](s Set[S], load func(elements iter.Seq[S]) (T, error)) Value[T] {
 	f := flowOf(s.op)
 	if s.op.parts == 0 || s.op.parts > maxScattered {
 		s = gather(f, "Gather", options{}, s, 1)
 	}
-	return Value[T]{f, []*op{s.op}, func(r *run) (out T, err error) {
-		records, err := recordsOf[S]()
-		if err != nil {
-			return out, err
-		}
-		err = r.besideRecords(s.op, func(in *record.Reader) error {
-			out, err = load(func(yield func(S, error) bool) {
-				for {
-					rec, err := in.Next()
-					if err == io.EOF { // readers return io.EOF unwrapped
-						return
-					}
-					var v S
-					if err == nil {
-						v, err = records.decode(rec)
-					}
-					if !yield(v, err) || err != nil {
-						return
-					}
-				}
-			})
-			return err
-		})
-		return out, err
+	side := Set[S]{s.op, func(r *run, emit func(S) error) error { return eachBeside(r, s.op, emit) }}
+	return Value[T]{f, []*op{s.op}, func(r *run) (T, error) {
+		var failed error
+		out, err := load(from(r, side, r.at, &failed))
+		return out, cmp.Or(failed, err)
 	}}
 }
 
@@ -57,25 +37,14 @@ const maxScattered = 8
 
 // Collect returns all elements as a slice.
 func Collect[T any](s Set[T]) Value[[]T] {
-	return valueOf(s, func(elements iter.Seq2[T, error]) (all []T, err error) {
-		for v, err := range elements {
-			if err != nil {
-				return nil, err
-			}
-			all = append(all, v)
-		}
-		return all, nil
-	})
+	return valueOf(s, func(elements iter.Seq[T]) ([]T, error) { return slices.Collect(elements), nil })
 }
 
 // CollectMap returns all pairs as a map. If a key occurs more than once, the last pair wins.
 func CollectMap[K comparable, V any](s Set[Pair[K, V]]) Value[map[K]V] {
-	return valueOf(s, func(elements iter.Seq2[Pair[K, V], error]) (map[K]V, error) {
+	return valueOf(s, func(elements iter.Seq[Pair[K, V]]) (map[K]V, error) {
 		all := map[K]V{}
-		for p, err := range elements {
-			if err != nil {
-				return nil, err
-			}
+		for p := range elements {
 			all[p.Key] = p.Value
 		}
 		return all, nil
@@ -88,11 +57,11 @@ var errNone = errors.New("the value's set is empty")
 // Only returns the first element of a set, which typically has just one. Reading the value of an
 // empty set fails the job.
 func Only[T any](s Set[T]) Value[T] {
-	return valueOf(s, func(elements iter.Seq2[T, error]) (v T, err error) {
-		for v, err := range elements {
-			return v, err
+	return valueOf(s, func(elements iter.Seq[T]) (none T, err error) {
+		for v := range elements {
+			return v, nil
 		}
-		return v, errNone
+		return none, errNone
 	})
 }
 
@@ -108,16 +77,19 @@ func AggregateSet[T, A any](s Set[T], zero func() A, add func(A, T) A, merge fun
 	return summary[T, A]{s, "Aggregate", aggregating(s, zero, add), merge}.set(opts)
 }
 
-func aggregating[T, A any](s Set[T], zero func() A, add func(A, T) A) func(r *run, o *op) (Maybe[A], error) {
-	return func(r *run, o *op) (Maybe[A], error) {
+func aggregating[T, A any](s Set[T], zero func() A, add func(A, T) A) step[A] {
+	return func(r *run, o *op, emit func(A) error) error {
 		r.at = o
 		all := zero()
-		err := s.run(r, func(v T) error {
+		err := s.each(r, func(v T) error {
 			r.at = o
 			all = add(all, v)
 			return nil
 		})
-		return Maybe[A]{all, true}, err
+		if err != nil {
+			return err
+		}
+		return emit(all)
 	}
 }
 
@@ -132,17 +104,26 @@ func ReduceSet[T any](s Set[T], f func(T, T) T, opts ...Option) Set[T] {
 	return summary[T, T]{s, "Reduce", reducing(s, f), f}.set(opts)
 }
 
-func reducing[T any](s Set[T], f func(T, T) T) func(r *run, o *op) (Maybe[T], error) {
-	return func(r *run, o *op) (all Maybe[T], err error) {
-		err = s.run(r, func(v T) error {
-			if r.at = o; all.OK {
-				v = f(all.Value, v)
-			}
-			all = Maybe[T]{v, true}
-			return nil
-		})
-		return all, err
+func reducing[T any](s Set[T], f func(T, T) T) step[T] {
+	return func(r *run, o *op, emit func(T) error) error {
+		var failed error
+		all, ok := reduce(from(r, s, o, &failed), f)
+		if failed != nil || !ok {
+			return failed
+		}
+		return emit(all)
 	}
+}
+
+// reduce combines elements in order, and reports whether there were any.
+func reduce[T any](elements iter.Seq[T], f func(T, T) T) (all T, ok bool) {
+	for v := range elements {
+		if ok {
+			v = f(all, v)
+		}
+		all, ok = v, true
+	}
+	return all, ok
 }
 
 // Count returns the number of elements.
@@ -157,12 +138,8 @@ func CountSet[T any](s Set[T], opts ...Option) Set[int64] {
 
 func plus(a, b int64) int64 { return a + b }
 
-func counting[T any](s Set[T]) func(r *run, o *op) (Maybe[int64], error) {
-	return func(r *run, _ *op) (Maybe[int64], error) {
-		n := int64(0)
-		err := s.run(r, func(T) error { n++; return nil })
-		return Maybe[int64]{n, true}, err
-	}
+func counting[T any](s Set[T]) step[int64] {
+	return aggregating(s, func() int64 { return 0 }, func(n int64, _ T) int64 { return n + 1 })
 }
 
 // summary reduces each partition with local, and combines the results with merge in partition
@@ -170,7 +147,7 @@ func counting[T any](s Set[T]) func(r *run, o *op) (Maybe[int64], error) {
 type summary[T, A any] struct {
 	of    Set[T]
 	name  string
-	local func(r *run, o *op) (Maybe[A], error)
+	local step[A] // emits at most one element
 	merge func(A, A) A
 }
 
@@ -180,29 +157,12 @@ func (s summary[T, A]) value(opts []Option) Value[A] {
 	if n := s.of.op.parts; n == 0 || n > maxScattered {
 		return Only(s.set(opts))
 	}
-	o := flowOf(s.of.op).opOf(s.name, narrow, optionsOf(opts), s.of.op)
-	partials := setOf(o, func(r *run, emit func(A) error) error {
-		all, err := s.local(r, o)
-		if err != nil || !all.OK {
-			return err
+	return valueOf(derive(s.of, s.name, opts, s.local), func(elements iter.Seq[A]) (A, error) {
+		all, ok := reduce(elements, s.merge)
+		if !ok {
+			return all, errNone
 		}
-		return emit(all.Value)
-	})
-	return valueOf(partials, func(elements iter.Seq2[A, error]) (A, error) {
-		var all Maybe[A]
-		for v, err := range elements {
-			if err != nil {
-				return all.Value, err
-			}
-			if all.OK {
-				v = s.merge(all.Value, v)
-			}
-			all = Maybe[A]{v, true}
-		}
-		if !all.OK {
-			return all.Value, errNone
-		}
-		return all.Value, nil
+		return all, nil
 	})
 }
 
@@ -211,47 +171,13 @@ func (s summary[T, A]) set(opts []Option) Set[A] {
 	opt := optionsOf(opts)
 	opt.partitions = 1
 	o := shuffle(flowOf(s.of.op), s.name, opt, s.of.op)
-	c, err := codecOf[A]()
-	if err != nil {
-		o.flow.fail("%s: %w", o, err)
-	}
-	write := func(r *run, all Maybe[A], err error) error {
-		if err != nil || !all.OK {
-			return err
-		}
-		value, err := c.append(nil, all.Value)
-		if err != nil {
-			return err
-		}
-		return r.out.Write(record.Record{Value: value})
-	}
-	mergeAll := func(r *run) (all Maybe[A], err error) {
-		err = r.groups(0, func(in *cursor, key []byte) error {
-			for v := range values(in, key, c) {
-				if r.at = o; all.OK {
-					v = s.merge(all.Value, v)
-				}
-				all = Maybe[A]{v, true}
-			}
-			return in.err
-		})
-		return all, err
-	}
-	o.exchange.write = []func(*run) error{func(r *run) error {
-		all, err := s.local(r, o)
-		return write(r, all, err)
-	}}
-	o.exchange.combine = func(r *run) error {
-		all, err := mergeAll(r)
-		return write(r, all, err)
-	}
-	return setOf(o, func(r *run, emit func(A) error) error {
-		all, err := mergeAll(r)
-		if err != nil || !all.OK {
-			return err
-		}
-		return emit(all.Value)
-	})
+	records := valueRecords(codecFor[A](o))
+	mergeAll := reducing(Set[A]{o, records.each}, s.merge)
+	merged := setOf(o, func(r *run, emit func(A) error) error { return mergeAll(r, o, emit) })
+	local := Set[A]{o, func(r *run, emit func(A) error) error { return s.local(r, o, emit) }}
+	o.exchange.write = []func(*run) error{writer(local, o, records.append)}
+	o.exchange.combine = writer(merged, o, records.append)
+	return merged
 }
 
 // MapValue applies f to a value. Every task that reads the result calls f again. For an expensive
@@ -268,8 +194,7 @@ func MapValue[T, U any](v Value[T], f func(T) U) Value[U] {
 
 // Together combines two values into one.
 func Together[V, W any](v Value[V], w Value[W]) Value[Joined[V, W]] {
-	read := append(append([]*op{}, v.read...), w.read...)
-	return Value[Joined[V, W]]{v.flow, read, func(r *run) (out Joined[V, W], err error) {
+	return Value[Joined[V, W]]{v.flow, slices.Concat(v.read, w.read), func(r *run) (out Joined[V, W], err error) {
 		if out.Left, err = v.load(r); err != nil {
 			return out, err
 		}
@@ -283,78 +208,54 @@ func (v Value[T]) Set() Set[T] {
 	return MapWith(Of(v.flow, []struct{}{{}}), v, func(_ struct{}, value T) T { return value })
 }
 
-// with creates a narrow operation that receives a value.
-func with[T, V, U any](s Set[T], v Value[V], name string, opts []Option, each func(value V, r *run, o *op, emit func(U) error) error) Set[U] {
-	f := flowOf(s.op)
-	o := f.opOf(name, narrow, optionsOf(opts), s.op)
-	o.beside = v.read
-	if v.flow != f {
-		f.fail("%s reads a value of another pipeline", o)
-	}
-	return setOf(o, func(r *run, emit func(U) error) error {
+// with creates a narrow operation whose step depends on a value.
+func with[T, V, U any](s Set[T], v Value[V], name string, opts []Option, stepFor func(value V) step[U]) Set[U] {
+	out := derive(s, name, opts, func(r *run, o *op, emit func(U) error) error {
 		r.at = o
 		value, err := v.load(r)
 		if err != nil {
 			return fmt.Errorf("the value for %s: %w", o, err)
 		}
-		return each(value, r, o, emit)
+		return stepFor(value)(r, o, emit)
 	})
+	out.op.beside = v.read
+	if f := out.op.flow; v.flow != f {
+		f.fail("%s reads a value of another pipeline", out.op)
+	}
+	return out
 }
 
 // MapWith is like [Map], but also passes the value of v to f.
 func MapWith[T, V, U any](s Set[T], v Value[V], f func(T, V) U, opts ...Option) Set[U] {
-	return with(s, v, "MapWith", opts, func(value V, r *run, o *op, emit func(U) error) error {
-		return s.run(r, func(t T) error {
-			r.at = o
-			return emit(f(t, value))
-		})
+	return with(s, v, "MapWith", opts, func(value V) step[U] {
+		return mapping(s, func(t T) U { return f(t, value) })
 	})
 }
 
 // MapValuesWith is like [MapValues], but also passes the value of v to f.
 func MapValuesWith[K, T, V, U any](s Set[Pair[K, T]], v Value[V], f func(T, V) U, opts ...Option) Set[Pair[K, U]] {
-	out := with(s, v, "MapValuesWith", opts, func(value V, r *run, o *op, emit func(Pair[K, U]) error) error {
-		return s.run(r, func(p Pair[K, T]) error {
-			r.at = o
-			return emit(Pair[K, U]{p.Key, f(p.Value, value)})
-		})
-	})
-	out.op.hashed = s.op.hashed
-	return out
+	return keepingKeys(with(s, v, "MapValuesWith", opts, func(value V) step[Pair[K, U]] {
+		return mapping(s, func(p Pair[K, T]) Pair[K, U] { return PairOf(p.Key, f(p.Value, value)) })
+	}))
 }
 
 // FlatMapWith is like [FlatMap], but also passes the value of v to f.
 func FlatMapWith[T, V, U any](s Set[T], v Value[V], f func(T, V) []U, opts ...Option) Set[U] {
-	return with(s, v, "FlatMapWith", opts, func(value V, r *run, o *op, emit func(U) error) error {
-		return s.run(r, func(t T) error {
-			r.at = o
-			for _, u := range f(t, value) {
-				if err := emit(u); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
+	return with(s, v, "FlatMapWith", opts, func(value V) step[U] {
+		return flatMapping(s, func(t T) []U { return f(t, value) })
 	})
 }
 
 // FilterWith is like [Filter], but also passes the value of v to keep.
 func FilterWith[T, V any](s Set[T], v Value[V], keep func(T, V) bool, opts ...Option) Set[T] {
-	out := with(s, v, "FilterWith", opts, func(value V, r *run, o *op, emit func(T) error) error {
-		return s.run(r, func(t T) error {
-			if r.at = o; keep(t, value) {
-				return emit(t)
-			}
-			return nil
-		})
-	})
-	out.op.hashed = s.op.hashed
-	return out
+	return keepingKeys(with(s, v, "FilterWith", opts, func(value V) step[T] {
+		return filtering(s, func(t T) bool { return keep(t, value) })
+	}))
 }
 
 // PartitionsWith is like [MapPartitions], but also passes the value of v to f.
 func PartitionsWith[T, V, U any](s Set[T], v Value[V], f func(partition int, in iter.Seq[T], value V, emit func(U)) error, opts ...Option) Set[U] {
-	return with(s, v, "PartitionsWith", opts, func(value V, r *run, o *op, emit func(U) error) error {
-		return partition(r, s, o, emit, func(in iter.Seq[T], send func(U)) error { return f(r.inv.Index, in, value, send) })
+	return with(s, v, "PartitionsWith", opts, func(value V) step[U] {
+		return mappingPartition(s, func(i int, in iter.Seq[T], emit func(U)) error { return f(i, in, value, emit) })
 	})
 }
