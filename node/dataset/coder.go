@@ -214,7 +214,8 @@ func structCoder(t reflect.Type, around []reflect.Type) (coder, error) {
 			continue
 		}
 		if !f.IsExported() {
-			return coder{}, fmt.Errorf("the field %s of %s is not exported, and would be lost; export it, or give the type MarshalBinary and UnmarshalBinary", f.Name, t)
+			return coder{}, fmt.Errorf("the field %s of %s is not exported, and would be lost; "+
+				"export it, or give the type MarshalBinary and UnmarshalBinary", f.Name, t)
 		}
 		c, err := coderOf(f.Type, around)
 		if err != nil {
@@ -348,7 +349,9 @@ var general = func() (out struct {
 }) {
 	var err, err2 error
 	out.encode, err = cbor.EncOptions{Sort: cbor.SortBytewiseLexical, Time: cbor.TimeRFC3339NanoUTC, TimeTag: cbor.EncTagNone}.EncMode()
-	out.decode, err2 = cbor.DecOptions{UTF8: cbor.UTF8DecodeInvalid, MaxArrayElements: math.MaxInt32, MaxMapPairs: math.MaxInt32, MaxNestedLevels: 1000}.DecMode()
+	out.decode, err2 = cbor.DecOptions{
+		UTF8: cbor.UTF8DecodeInvalid, MaxArrayElements: math.MaxInt32, MaxMapPairs: math.MaxInt32, MaxNestedLevels: 1000,
+	}.DecMode()
 	if err := errors.Join(err, err2); err != nil {
 		panic(err) // the options are constants
 	}

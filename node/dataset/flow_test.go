@@ -154,7 +154,8 @@ func TestCombining(t *testing.T) {
 				}
 			})
 			counts := ReduceByKey(pairs, plus, Partitions(2))
-			return Union(CountSet(counts), AggregateSet(counts, func() int64 { return 0 }, func(a int64, p Pair[int, int64]) int64 { return a + p.Value }, plus))
+			add := func(a int64, p Pair[int, int64]) int64 { return a + p.Value }
+			return Union(CountSet(counts), AggregateSet(counts, func() int64 { return 0 }, add, plus))
 		}).all
 		if !slices.Equal(got, []int64{int64(min(keys, n)), n}) {
 			t.Errorf("%s: keys and sum are %v", name, got)
@@ -247,7 +248,8 @@ func TestPlan(t *testing.T) {
 	p := &Pipeline[string, Pair[string, int]]{name: "top", build: func(f *Flow, path string) Set[Pair[string, int]] {
 		words := FlatMap(Text(f, path), strings.Fields, Named("cut <words>"))
 		counts := ReduceByKey(Map(words, func(w string) Pair[string, int] { return PairOf(w, 1) }), func(a, b int) int { return a + b }, Partitions(2))
-		return SortBy(FilterWith(counts, Count(counts), func(p Pair[string, int], n int64) bool { return int64(p.Value) < n }), func(p Pair[string, int]) int { return p.Value }, Partitions(3), Descending())
+		return SortBy(FilterWith(counts, Count(counts), func(p Pair[string, int], n int64) bool { return int64(p.Value) < n }),
+			func(p Pair[string, int]) int { return p.Value }, Partitions(3), Descending())
 	}}
 	plan, err := p.Plan("docs")
 	if err != nil {

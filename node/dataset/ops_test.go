@@ -207,7 +207,8 @@ func TestOrder(t *testing.T) {
 		same("TopK of the least", try(t, nil, func(f *Flow) Set[Pair[string, int]] { return TopK(set(f), n, key, Descending()) }).all, first(byKey))
 		same("Take", try(t, nil, func(f *Flow) Set[Pair[string, int]] { return Take(set(f), n) }).all, first(pairs))
 		same("Coalesce", try(t, nil, func(f *Flow) Set[Pair[string, int]] { return Coalesce(set(f), parts) }).all, pairs)
-		same("Union", try(t, nil, func(f *Flow) Set[Pair[string, int]] { return Union(set(f), SortBy(set(f), key), set(f)) }).all, slices.Concat(pairs, byKey, pairs))
+		same("Union", try(t, nil, func(f *Flow) Set[Pair[string, int]] { return Union(set(f), SortBy(set(f), key), set(f)) }).all,
+			slices.Concat(pairs, byKey, pairs))
 		for i, p := range try(t, nil, func(f *Flow) Set[Pair[int64, Pair[string, int]]] {
 			return ZipWithIndex(SortBy(set(f), key, Partitions(parts)))
 		}).all {

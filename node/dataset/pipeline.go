@@ -104,7 +104,8 @@ func (p *Pipeline[A, T]) make(arg A) (m compiled, err error) {
 		return m, fmt.Errorf("the pipeline %q: %w", p.name, err)
 	}
 	if len(m.stages)+2 > protocol.MaxStages {
-		return m, fmt.Errorf("the pipeline %q has %d stages, but a job's limit is %d: run its iterations as separate jobs, linked by Handles", p.name, len(m.stages), protocol.MaxStages)
+		return m, fmt.Errorf("the pipeline %q has %d stages, but a job's limit is %d: "+
+			"run its iterations as separate jobs, linked by Handles", p.name, len(m.stages), protocol.MaxStages)
 	}
 	return m, nil
 }
@@ -137,7 +138,8 @@ func (p *Pipeline[A, T]) runTask(r *run, out io.Writer) error {
 		return loadError("%v", err)
 	}
 	if !bytes.Equal(fingerprint(m.stages), given.Fingerprint) || given.Stage < 0 || given.Stage >= len(m.stages) {
-		return loadError("the pipeline %q has other stages here than where it was submitted: it must not depend on the time, the machine or map iteration order", p.name)
+		return loadError("the pipeline %q has other stages here than where it was submitted: "+
+			"it must not depend on the time, the machine or map iteration order", p.name)
 	}
 	return r.runStage(m.stages[given.Stage], given.Combine, out)
 }
@@ -165,7 +167,9 @@ func (p *Pipeline[A, T]) spec(arg A, parts func(protocol.CID) ([]protocol.CID, e
 		return spec, m, fmt.Errorf("%w: %w", node.ErrInput, err)
 	}
 	if n := len(given.Arg) + 64; n > protocol.MaxArgs || n*len(m.stages) > maxArgsBytes {
-		return spec, m, fmt.Errorf("%w: the argument of the pipeline %q takes %d bytes in each of %d stages, but the limits are %d per stage and %d in total: pass a path or a Handle instead", node.ErrInput, p.name, len(given.Arg), len(m.stages), protocol.MaxArgs-64, maxArgsBytes)
+		return spec, m, fmt.Errorf("%w: the argument of the pipeline %q takes %d bytes in each of %d stages, "+
+			"but the limits are %d per stage and %d in total: pass a path or a Handle instead",
+			node.ErrInput, p.name, len(given.Arg), len(m.stages), protocol.MaxArgs-64, maxArgsBytes)
 	}
 	given.Fingerprint = fingerprint(m.stages)
 	spec.Name = p.name
