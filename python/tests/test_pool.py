@@ -318,8 +318,8 @@ class TestLife(PoolTest):
                 result.get(LIMIT)
 
     def test_node_that_hangs(self) -> None:
-        patience = mock.patch.multiple("meshnode._client.connection", WARN_SECONDS=0.05, _LIMIT=0.2)
-        with patience, mock.patch("meshnode._client.session.WARN_SECONDS", 0.05), Pool(1) as pool:
+        timeouts = mock.patch.multiple("meshnode._client.connection", WARN_SECONDS=0.05, _LIMIT=0.2)
+        with timeouts, mock.patch("meshnode._client.session.WARN_SECONDS", 0.05), Pool(1) as pool:
             with contextlib.redirect_stderr(io.StringIO()) as printed:
                 with mock.patch.object(self.node, "deaf", True):
                     result = pool.apply_async(tasks.sleep, (LIMIT,))

@@ -48,7 +48,7 @@ class _Executor:
         self._changed = threading.Condition()  # guards all below
         self._queue: collections.deque[Order] = collections.deque()
         self._blocked_since: float | None = None  # when the task started, or the wait for a shift
-        self._patience = _STALL_SECONDS
+        self._stall_limit = _STALL_SECONDS
         self._on_shift = False
         link.handle(
             {
@@ -92,7 +92,7 @@ class _Executor:
 
     def _next(self, end: float) -> Order | None:
         with self._changed:
-            self._on_shift, self._blocked_since, self._patience = True, None, _STALL_SECONDS
+            self._on_shift, self._blocked_since, self._stall_limit = True, None, _STALL_SECONDS
             if monotonic() < end and self._changed.wait_for(lambda: self._queue, _IDLE_SECONDS):
                 self._blocked_since = monotonic()
                 return self._queue.popleft()
@@ -140,9 +140,9 @@ class _Executor:
             sleep(_STALL_SECONDS / 2)
             with self._changed:
                 seconds = 0.0 if self._blocked_since is None else monotonic() - self._blocked_since
-                if seconds < self._patience:
+                if seconds < self._stall_limit:
                     continue
-                self._patience = 2 * seconds
+                self._stall_limit = 2 * seconds
             try:
                 self._recall(self._link, seconds)
             except OSError:
