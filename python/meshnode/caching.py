@@ -5,9 +5,9 @@ from __future__ import annotations
 import contextlib
 import functools
 import hashlib
-import http.client
 import inspect
 import json
+import math
 import os
 import pickle
 import urllib.parse
@@ -16,11 +16,10 @@ from typing import Any, Callable, TypeVar, Union, cast, overload
 
 from ._cache import file_reads, package_digests
 from ._cache.digests import Declared, Hasher, UnhashableError
-from ._client import node
-from ._client.connection import format_error
+from ._client import api, node
 from ._files import contents, project_files
 from ._system.output import report_once
-from .errors import MeshError, NotRunningError
+from .errors import NotRunningError
 
 F = TypeVar("F", bound=Callable[..., Any])
 Files = Union[project_files.Paths, Callable[..., project_files.Paths]]
@@ -82,8 +81,8 @@ def clear_cache(function: Callable[..., Any] | None = None) -> int:
     if function is not None and not hasattr(function, "_meshnode_cache"):
         raise TypeError(f"{function!r} is not decorated with meshnode.cache")
     try:
-        return int(json.loads(_request("DELETE", "", _name(function) if function else "", timeout=None))["removed"])
-    except (OSError, http.client.HTTPException) as e:
+        return int(json.loads(_request("DELETE", "", _name(function) if function else "", timeout=math.inf))["removed"])
+    except OSError as e:
         raise NotRunningError(f"cannot clear the cache: {e}") from None
 
 
@@ -162,24 +161,10 @@ def _name(function: Any) -> str:
     return f"{function.__module__}.{function.__qualname__}"
 
 
-def _request(
-    method: str, key: str, function: str, body: tuple[bytes, ...] = (), timeout: float | None = _TIMEOUT
-) -> bytes:
+def _request(method: str, key: str, function: str, body: tuple[bytes, ...] = (), timeout: float = _TIMEOUT) -> bytes:
     connection = node.connect_running()
     if connection is None:
         raise NotRunningError("no node is running: start one with meshnode start")
-    with contextlib.closing(http.client.HTTPConnection("meshnode")) as client:
-        client.sock = connection.socket
-        client.sock.settimeout(timeout)
-        route = f"/v1/cache{key and '/' + key}?{urllib.parse.urlencode({'function': function})}"
-        with contextlib.suppress(BrokenPipeError):  # a node that refuses does not read the body
-            client.request(method, route, body, {"Content-Length": str(sum(map(len, body)))})
-        response = http.client.HTTPResponse(connection.socket, method=method)
-        with response:
-            response.begin()
-            data = response.read()
-    if response.status == 200:
-        return data
-    if response.getheader("Content-Type") != "application/json":
-        raise MeshError("the local node is too old to cache results: update and restart it")
-    raise MeshError(format_error(json.loads(data)))
+    path = f"/v1/cache{key and '/' + key}?{urllib.parse.urlencode({'function': function})}"
+    with connection.socket:
+        return b"".join(api.Exchange(connection.socket, timeout=timeout).request(method, path, body))

@@ -36,13 +36,41 @@ class TestRecords(unittest.TestCase):
         self.assertEqual(list(api.lines([b"a", b"b\n\nc", b"", b"\nd"])), [b"ab", b"", b"c", b"d"])
 
 
-class TestFrozenNode(unittest.TestCase):
+class TestSlowNode(unittest.TestCase):
     @mock.patch.multiple(api, WARN_SECONDS=0, _IDLE_SECONDS=0.001, _FROZEN_SECONDS=0.05)
     def test_a_request_ends(self) -> None:
         ours, theirs = socket.socketpair()
         with ours, theirs, mock.patch.object(api, "answers", return_value=False):
             with contextlib.redirect_stderr(io.StringIO()), self.assertRaisesRegex(NotRunningError, "restart it"):
-                api._Response(ours, None).line()
+                list(api.request(ours, "/v1/status"))
+
+    @mock.patch.object(api, "_IDLE_SECONDS", 0.001)
+    def test_a_slow_node_gets_all_of_a_large_request(self) -> None:
+        ours, theirs = socket.socketpair()
+        received = bytearray()
+
+        def read_a_little() -> None:  # only after a send has timed out
+            with contextlib.suppress(BlockingIOError):
+                received.extend(theirs.recv(1 << 20, socket.MSG_DONTWAIT))
+            if received.endswith(b'x"}'):
+                theirs.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}")
+
+        with theirs:
+            self.assertEqual(list(api.request(ours, "/v1/jobs", {"name": "x" * (4 << 20)}, read_a_little)), [b"{}"])
+        self.assertGreater(len(received), 4 << 20)
+
+    @mock.patch.object(api, "_IDLE_SECONDS", 0.001)
+    def test_a_timeout_ends_a_request(self) -> None:
+        ours, theirs = socket.socketpair()
+        with ours, theirs, self.assertRaisesRegex(TimeoutError, "/v1/cache/key"):
+            list(api.Exchange(ours, timeout=0.01).request("GET", "/v1/cache/key?function=f", ()))
+
+    def test_a_refusal_arrives_although_the_body_is_not_read(self) -> None:
+        ours, theirs = socket.socketpair()
+        with theirs:
+            theirs.sendall(b'HTTP/1.1 403 Forbidden\r\nContent-Length: 14\r\n\r\n{"error":"no"}')
+        with ours, self.assertRaisesRegex(api.NodeError, "^no$"):
+            list(api.Exchange(ours).request("PUT", "/v1/cache/key", [bytes(4 << 20)]))
 
 
 class TestGrouping(unittest.TestCase):

@@ -13,7 +13,7 @@ import json
 import select
 import socket
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Callable, TypeVar
 
 from .._system.output import report
@@ -90,7 +90,11 @@ def messages(pieces: Iterable[bytes]) -> Iterator[dict[str, Any]]:
 
 def finish(path: str, body: Any) -> Any:
     """Returns the result of a stream."""
-    *_, last = stream(path, body)
+    return _result(read(path, body))
+
+
+def _result(pieces: Iterable[bytes]) -> Any:
+    *_, last = messages(pieces)
     return last.get("result")
 
 
@@ -137,15 +141,9 @@ def read(path: str, body: Any = None, idle: Idle | None = None) -> Iterator[byte
 
 def request(connection: socket.socket, path: str, body: Any = None, idle: Idle | None = None) -> Iterator[bytes]:
     """Is like read, on a new connection to the node, which it closes."""
+    parts = () if body is None else (json.dumps(body).encode(),)
     with connection:
-        data = b"" if body is None else json.dumps(body).encode()
-        head = _head("GET" if body is None else "POST", path, f"Content-Length: {len(data)}")
-        try:
-            request_fields.check(path.partition("?")[0], body, _Response(connection, idle).ask)
-            connection.sendall(head + data)
-        except OSError as e:
-            raise _gone() from e
-        yield from _receive(connection, path, idle)
+        yield from Exchange(connection, idle).request("POST" if parts else "GET", path, parts, body)
 
 
 class Upload:
@@ -154,68 +152,31 @@ class Upload:
     def __init__(self, connection: socket.socket, path: str, fields: Any = None) -> None:
         """fields is the JSON value in the path's query, if it has one."""
         self._socket = connection
-        self._path = path
+        self._exchange = Exchange(connection)
         try:
-            request_fields.check(path.partition("?")[0], fields, _Response(connection, None).ask)
+            self._exchange.begin("POST", path, "Transfer-Encoding: chunked", fields)
         except BaseException:
             connection.close()
             raise
-        connection.settimeout(WARN_SECONDS)
-        self._send(_head("POST", path, "Transfer-Encoding: chunked"))
 
     def send(self, data: bytes | bytearray | memoryview) -> None:
         """Sends the next piece. It fails if the node has refused the request in the meantime."""
         if data:
-            for part in (b"%x\r\n" % len(data), data, b"\r\n"):
-                self._send(part)
+            self._exchange.send(b"%x\r\n" % len(data), data, b"\r\n")
         poll = select.poll()
         poll.register(self._socket, select.POLLIN)
         if poll.poll(0):
-            self._result()
+            _result(self._exchange.response())
             raise NodeError("the local node answered before the end of an upload")
 
     def finish(self) -> Any:
         """Ends the body, and returns the result."""
-        self._send(b"0\r\n\r\n")
-        return self._result()
+        self._exchange.send(b"0\r\n\r\n")
+        return _result(self._exchange.response())
 
     def close(self) -> None:
         """Closes the connection. The node discards a body that has not been finished."""
         self._socket.close()
-
-    def _send(self, data: bytes | bytearray | memoryview) -> None:
-        view = memoryview(data)
-        alive = probed = time.monotonic()
-        while view:
-            try:
-                view = view[self._socket.send(view) :]
-                alive = probed = time.monotonic()
-            except socket.timeout:
-                alive, probed = _probe(alive, warn=alive == probed)
-            except OSError as e:
-                self._result()  # the node may have sent its reason before it closed the connection
-                raise _gone() from e
-
-    def _result(self) -> Any:
-        *_, last = messages(_receive(self._socket, self._path.partition("?")[0], None))
-        return last.get("result")
-
-
-def _head(method: str, path: str, framing: str) -> bytes:
-    lines = f"{method} {path} HTTP/1.1", "Host: meshnode", "Connection: close", request_fields.STRICT, framing
-    return "\r\n".join([*lines, "", ""]).encode()
-
-
-def _receive(connection: socket.socket, path: str, idle: Idle | None) -> Iterator[bytes]:
-    response = _Response(connection, idle)
-    status = response.line().split()[1]
-    pieces = response.body(response.headers())
-    if status != b"200":
-        text = b"".join(pieces).decode(errors="replace")
-        if text.startswith("{"):
-            raise _error(json.loads(text))
-        raise NodeError(f"the local node answered {path} with {text.strip()!r}: update and restart it")
-    yield from pieces
 
 
 def lines(pieces: Iterable[bytes]) -> Iterator[bytes]:
@@ -231,35 +192,71 @@ def lines(pieces: Iterable[bytes]) -> Iterator[bytes]:
         yield b"".join(parts)
 
 
-class _Response:
-    def __init__(self, connection: socket.socket, idle: Idle | None) -> None:
+class Exchange:
+    """One request and its response. A wait for the node raises TimeoutError after timeout seconds."""
+
+    def __init__(self, connection: socket.socket, idle: Idle | None = None, timeout: float = float("inf")) -> None:
         self._socket = connection
         self._idle = idle
+        self._timeout = timeout
+        self._route = ""
         self._buffer = bytearray()
         connection.settimeout(_IDLE_SECONDS)
 
-    def ask(self, request: bytes) -> bytes:
-        """Sends a request whose response has no body, and returns the response."""
-        self._socket.sendall(request)
-        return b"\n".join(iter(self.line, b""))
+    def request(self, method: str, path: str, body: Sequence[bytes], fields: Any = None) -> Iterator[bytes]:
+        """Sends a request whose body is in parts, and returns the pieces of the response."""
+        self.begin(method, path, f"Content-Length: {sum(map(len, body))}", fields)
+        self.send(*body)
+        return self.response()
 
-    def line(self) -> bytes:
+    def begin(self, method: str, path: str, framing: str, fields: Any) -> None:
+        """Sends the header, unless the node would ignore a part of fields, the request's JSON value."""
+        self._route = path.partition("?")[0]
+        request_fields.check(self._route, fields, self._ask)
+        lines = f"{method} {path} HTTP/1.1", "Host: meshnode", "Connection: close", request_fields.STRICT, framing
+        self.send("\r\n".join([*lines, "", ""]).encode())
+
+    def send(self, *parts: bytes | bytearray | memoryview) -> None:
+        """Stops early if the node has closed the connection. The response then raises with the reason."""
+        for part in parts:
+            view = memoryview(part)
+            while view:
+                if (count := self._wait(self._socket.send, view)) is None:
+                    return
+                view = view[count:]
+
+    def response(self) -> Iterator[bytes]:
+        status = self._line().split()[1]
+        pieces = self._body(self._headers())
+        if status != b"200":
+            text = b"".join(pieces).decode(errors="replace")
+            if text.startswith("{"):
+                raise _error(json.loads(text))
+            raise NodeError(f"the local node answered {self._route} with {text.strip()!r}: update and restart it")
+        yield from pieces
+
+    def _ask(self, request: bytes) -> bytes:
+        """Sends a request whose response has no body, and returns the response."""
+        self.send(request)
+        return b"\n".join(iter(self._line, b""))
+
+    def _line(self) -> bytes:
         while (end := self._buffer.find(b"\r\n")) < 0:
             self._fill()
         return self._take(end + 2)[:-2]
 
-    def headers(self) -> dict[bytes, bytes]:
-        fields = (line.partition(b":") for line in iter(self.line, b""))
+    def _headers(self) -> dict[bytes, bytes]:
+        fields = (line.partition(b":") for line in iter(self._line, b""))
         return {name.lower(): value.strip() for name, _, value in fields}
 
-    def body(self, headers: dict[bytes, bytes]) -> Iterator[bytes]:
+    def _body(self, headers: dict[bytes, bytes]) -> Iterator[bytes]:
         if headers.get(b"transfer-encoding") != b"chunked":
             yield from self._exactly(int(headers[b"content-length"]))
             return
-        while size := int(self.line(), 16):
+        while size := int(self._line(), 16):
             yield from self._exactly(size)
-            self.line()
-        if error := self.headers().get(b"x-meshnode-error"):
+            self._line()
+        if error := self._headers().get(b"x-meshnode-error"):
             raise _error(json.loads(base64.b64decode(error)))
 
     def _exactly(self, size: int) -> Iterator[bytes]:
@@ -276,22 +273,25 @@ class _Response:
         return piece
 
     def _fill(self) -> None:
-        alive = probed = time.monotonic()
-        while True:
+        if not (data := self._wait(self._socket.recv, _READ_SIZE)):
+            raise _gone()
+        self._buffer += data
+
+    def _wait(self, operation: Callable[[Any], T], argument: Any) -> T | None:
+        """Returns the result of a send or recv once the node is ready for it, or None if the connection is broken."""
+        start = alive = probed = time.monotonic()
+        while time.monotonic() < start + self._timeout:
             try:
-                data = self._socket.recv(_READ_SIZE)
-                break
+                return operation(argument)
             except socket.timeout:
                 pass
-            except OSError as e:
-                raise _gone() from e
+            except OSError:
+                return None
             if self._idle is not None:
                 self._idle()
             if time.monotonic() > probed + WARN_SECONDS:
                 alive, probed = _probe(alive, warn=alive == probed)
-        if not data:
-            raise _gone()
-        self._buffer += data
+        raise TimeoutError(f"the local node has not answered {self._route} for {self._timeout} seconds")
 
 
 def _probe(alive: float, warn: bool) -> tuple[float, float]:
