@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import collections
 import concurrent.futures
-import functools
 import itertools
 import multiprocessing.pool
 import operator
@@ -20,6 +19,7 @@ from ._caller.worker_group import WorkerGroup
 from ._client import placement
 from ._client.session import MAX_CALLS
 from ._files.project_files import Paths
+from ._pickling import unpickling
 from .pool import Pool
 from .process import interrupted
 
@@ -120,24 +120,8 @@ class Executor(concurrent.futures.Executor):
     ) -> None:
         if max_workers is not None and operator.index(max_workers) <= 0:
             raise ValueError("max_workers must be greater than 0")
-        self._pool = _FuturePool(
-            self._settings,
-            max_workers,
-            initializer,
-            initargs,
-            max_tasks_per_child,
-            env=env,
-            files=files,
-            cpus=cpus,
-            memory=memory,
-            require=require,
-            nodes=nodes,
-            gpus=gpus,
-            gpu_memory=gpu_memory,
-            resources=resources,
-            network=network,
-            secrets=secrets,
-        )
+        options = placement.options_in(locals())
+        self._pool = _FuturePool(self._settings, max_workers, initializer, initargs, max_tasks_per_child, **options)
         _finish_at_exit(self._pool)
         self._lock = threading.Lock()
         self._futures: set[Future[Any]] = set()
@@ -166,10 +150,9 @@ class Executor(concurrent.futures.Executor):
             raise ValueError("chunksize must be >= 1.")
         if chunksize == 1:
             return super().map(fn, *iterables, timeout=timeout, **more)
-        chunks = super().map(
-            functools.partial(_chunk, fn), _chunks(zip(*iterables), chunksize), timeout=timeout, **more
-        )
-        return itertools.chain.from_iterable(chunks)
+        items = zip(*iterables)
+        tasks = ((fn, chunk) for chunk in iter(lambda: list(itertools.islice(items, chunksize)), []))
+        return itertools.chain.from_iterable(super().map(unpickling.star_mapped, tasks, timeout=timeout, **more))
 
     @property
     def workers(self) -> int:
@@ -230,15 +213,3 @@ def _finish() -> None:
 _finishing = threading.Lock()
 _finisher: threading.Thread | None = None
 _pools: weakref.WeakSet[Pool] = weakref.WeakSet()
-
-
-def _chunk(fn: Callable[..., T], items: list[tuple[Any, ...]]) -> list[T]:
-    return [fn(*args) for args in items]
-
-
-def _chunks(items: Iterator[tuple[Any, ...]], size: int) -> Iterator[list[tuple[Any, ...]]]:
-    while True:
-        chunk = list(itertools.islice(items, size))
-        if not chunk:
-            return
-        yield chunk

@@ -30,7 +30,7 @@ class _Workers(Executor):
     def __init__(self, count: int, threads: int | None, options: dict[str, Any]) -> None:
         limits = {} if threads is None else dict.fromkeys(THREAD_LIMITS, str(threads))
         self._settings = self._settings._replace(environment=limits, reducer=memmaps.reduce)
-        extras = {name: options[name] for name in ("env", "files", "secrets", *placement.KEYWORDS) if name in options}
+        extras = placement.options_in(options)
         extras["require"] = options.get("labels", ())  # joblib has its own keyword named require
         super().__init__(count, options.get("initializer"), options.get("initargs", ()), **extras)
 

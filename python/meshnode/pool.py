@@ -16,12 +16,11 @@ import traceback
 from collections.abc import Iterable, Mapping
 from typing import Any, Callable
 
-from ._caller.program import Program, Settings
+from ._caller.program import Program, Settings, check_options
 from ._caller.worker_group import WorkerGroup
 from ._client import placement
 from ._client.progress import Counts, counts, expect
 from ._files import project_files
-from ._packages.package_source import check_env
 from ._pickling import unpickling
 
 _stdlib: Any = multiprocessing.pool  # untyped, for access to its private names
@@ -135,18 +134,7 @@ class Pool(multiprocessing.pool.Pool):
             raise ValueError("maxtasksperchild must be a positive int or None")
         if initializer is not None and not callable(initializer):
             raise TypeError("initializer must be a callable")
-        reserve = placement.check(
-            cpus=cpus,
-            memory=memory,
-            require=require,
-            nodes=nodes,
-            gpus=gpus,
-            gpu_memory=gpu_memory,
-            resources=resources,
-            network=network,
-        )
-        settings = self._settings._replace(env=check_env(env), files=project_files.check(files), reserve=reserve)
-        settings = settings._replace(secrets=placement.check_secrets(secrets))
+        settings = self._settings._replace(**check_options(**placement.options_in(locals())))
         self._cache = _Results()
         self._taskqueue: queue.SimpleQueue[Any] = queue.SimpleQueue()
         self._group = WorkerGroup(Program(initializer, initargs, maxtasksperchild, settings), processes)

@@ -42,10 +42,7 @@ class Process(multiprocessing.process.BaseProcess):
     """
 
     _start_method = None
-    _mesh_env = "caller"  # subclasses often have an attribute named env or _env
-    _mesh_files: tuple[str, ...] = ()
-    _mesh_reserve: Mapping[str, Any] = {}
-    _mesh_secrets: tuple[str, ...] = ()
+    _mesh_options: Mapping[str, Any] = {}  # fields of Settings; the prefix avoids the attributes of subclasses
 
     def __init__(
         self,
@@ -68,23 +65,10 @@ class Process(multiprocessing.process.BaseProcess):
         network: bool = False,
         secrets: placement.Names = (),
     ) -> None:
-        from ._files import project_files
-        from ._packages import package_source  # most workers do not need these modules
+        from ._caller.program import check_options  # most workers do not need this module
 
         super().__init__(group, target, name, args, kwargs or {}, daemon=daemon)
-        self._mesh_env = package_source.check_env(env)
-        self._mesh_files = project_files.check(files)
-        self._mesh_secrets = placement.check_secrets(secrets)
-        self._mesh_reserve = placement.check(
-            cpus=cpus,
-            memory=memory,
-            require=require,
-            nodes=nodes,
-            gpus=gpus,
-            gpu_memory=gpu_memory,
-            resources=resources,
-            network=network,
-        )
+        self._mesh_options = check_options(**placement.options_in(locals()))
 
     @staticmethod
     def _Popen(process: Process) -> _Handle:
@@ -105,15 +89,7 @@ class _Handle:
         self._started = threading.Event()
         self._exited = threading.Event()
         self._ending = threading.Lock()
-        settings = Settings(
-            process=True,
-            env=process._mesh_env,
-            files=process._mesh_files,
-            reserve=process._mesh_reserve,
-            secrets=process._mesh_secrets,
-            on_start=self._on_start,
-        )
-        self._program = Program(settings=settings)
+        self._program = Program(settings=Settings(process=True, on_start=self._on_start, **process._mesh_options))
         packed = self._program.pack(_bootstrap, (process,), {})
         self.sentinel, self._end = os.pipe()
         try:

@@ -13,7 +13,7 @@ import time
 from collections.abc import Hashable, Mapping
 from typing import Any, Callable, NamedTuple
 
-from .._client import node
+from .._client import node, placement
 from .._client.session import Options, Session
 from .._files import project_files, stray_files, transfer
 from .._files.file_receiver import Receiver
@@ -57,6 +57,18 @@ class Settings(NamedTuple):
     on_start: Callable[[Link, int], None] | None = None  # receives each new worker's link and process ID
     requests: Mapping[str, Callable[..., Any]] = {}  # further handlers of the workers' messages; see link
     inline: Mapping[str, Callable[..., None]] = {}
+
+
+def check_options(
+    env: str = package_source.CALLER, files: project_files.Paths = (), secrets: placement.Names = (), **needs: Any
+) -> dict[str, Any]:
+    """Validates the keywords in placement.OPTIONS, and returns them as fields of Settings."""
+    return {
+        "env": package_source.check_env(env),
+        "files": project_files.check(files),
+        "secrets": placement.check_secrets(secrets),
+        "reserve": placement.check(**needs),
+    }
 
 
 class Program:

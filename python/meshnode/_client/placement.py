@@ -12,6 +12,9 @@ Names = Union[str, Iterable[str]]
 
 KEYWORDS = ("cpus", "memory", "require", "nodes", "gpus", "gpu_memory", "resources", "network")
 
+# With these, they are all the keywords that pools, executors and processes have in common.
+OPTIONS = ("env", "files", "secrets", *KEYWORDS)
+
 # These limits are those of the Go package protocol.
 _MAX_CORES = 4096
 _MAX_NAMES = 64
@@ -22,6 +25,11 @@ _WHOLE_GPU = 1000
 _MIN_SIZE = 1 << 20
 
 _SIZE = re.compile(r"(\d+\.?\d*|\.\d+) ?(?:([kmgt])(i?b?)|b?)", re.IGNORECASE)
+
+
+def options_in(arguments: Mapping[str, Any]) -> dict[str, Any]:
+    """Selects the OPTIONS among a function's arguments."""
+    return {name: arguments[name] for name in OPTIONS if name in arguments}
 
 
 def check(

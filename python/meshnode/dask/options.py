@@ -9,13 +9,11 @@ from typing import Any, NamedTuple
 
 import dask.config
 
-from .._caller.program import Settings
+from .._caller.program import Settings, check_options
 from .._client import placement
-from .._files import project_files
-from .._packages.package_source import CALLER, check_env
 from .._system.machine import working_directory
 
-_NAMES = ("workers", "env", "files", "secrets", *placement.KEYWORDS)
+_NAMES = ("workers", *placement.OPTIONS)
 
 # The sections of Dask's configuration that affect running tasks. Others may hold credentials.
 _SHARED_SECTIONS = ("array", "dataframe", "tokenize")
@@ -43,10 +41,7 @@ def current(num_workers: int | None) -> Options:
         title="MeshDaskWorker",
         # Tasks that partition by hash must agree on the hash of a string.
         environment={} if os.environ.get("PYTHONHASHSEED", "").isdigit() else {"PYTHONHASHSEED": "1"},
-        env=check_env(given.pop("env", CALLER)),
-        files=project_files.check(given.pop("files", ())),
-        secrets=placement.check_secrets(given.pop("secrets", ())),
-        reserve=placement.check(**given),
+        **check_options(**given),
     )
     return Options(workers or 0, settings, working_directory())
 
