@@ -111,19 +111,19 @@ __all__ = [
 
 # Names are imported on first use, which halves the time that a worker takes to start.
 _EXPORTS = {
-    ".caching": ("cache clear_cache"),
-    ".errors": ("ClosedError HolderDiedError JobError MeshError NotRunningError UnknownJobError WorkerDiedError"),
-    ".context": ("cpu_count get_context"),
-    ".executor": ("Executor"),
-    ".handles": ("put"),
-    ".jobs": ("Job attach submit"),
-    ".managers": ("Manager"),
-    ".pipes": ("Pipe"),
-    ".pool": ("Pool"),
-    ".process": ("Process"),
-    ".queues": ("JoinableQueue Queue SimpleQueue"),
-    ".sharedctypes": ("Array RawArray RawValue Value"),
-    ".synchronize": ("Barrier BoundedSemaphore Condition Event Lock RLock Semaphore"),
+    ".caching": "cache clear_cache",
+    ".errors": "ClosedError HolderDiedError JobError MeshError NotRunningError UnknownJobError WorkerDiedError",
+    ".context": "cpu_count get_context",
+    ".executor": "Executor",
+    ".handles": "put",
+    ".jobs": "Job attach submit",
+    ".managers": "Manager",
+    ".pipes": "Pipe",
+    ".pool": "Pool",
+    ".process": "Process",
+    ".queues": "JoinableQueue Queue SimpleQueue",
+    ".sharedctypes": "Array RawArray RawValue Value",
+    ".synchronize": "Barrier BoundedSemaphore Condition Event Lock RLock Semaphore",
     "multiprocessing": (
         "AuthenticationError BufferTooShort ProcessError TimeoutError active_children "
         "current_process freeze_support get_all_start_methods get_logger get_start_method "

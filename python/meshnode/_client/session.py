@@ -131,10 +131,7 @@ class Session:
             self._calls[number] = answered, len(data), blob_bytes
             self._bytes += len(data)
             self._blob_bytes += blob_bytes
-        try:
-            self._send(frames.CALL, frames.NUMBER.pack(number), data)
-        except OSError:
-            pass  # the reader thread fails all calls with the reason
+        self._try_send(frames.CALL, frames.NUMBER.pack(number), data)
 
     def exclusive(self) -> AbstractContextManager[Any]:
         """Returns a context manager in which no other thread sends, so no new worker is welcomed."""
@@ -178,7 +175,7 @@ class Session:
         try:
             self._send(kind, *parts)
         except OSError:
-            pass  # the reader thread reports why the session has ended
+            pass  # the reader thread fails all calls with the reason
 
     def _take(self, number: int) -> Answered | None:
         with self._room:

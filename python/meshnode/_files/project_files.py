@@ -175,9 +175,8 @@ class Source:
         return f"use the relative path {path!r}" if os.path.isabs(missing) else "use a new pool to send it"
 
 
-def place(paths: Iterable[str], home: str, ask: Callable[..., Any]) -> list[str]:
-    """Copies the program's paths into a worker's directory, and returns the files that it created."""
-    placed = []
+def place(paths: Iterable[str], home: str, ask: Callable[..., Any]) -> None:
+    """Copies the program's paths into a worker's directory."""
     for path in paths:
         cache = Cache.of_node()
         with transfer.explained(path, "leave it out of the files argument"):
@@ -189,10 +188,10 @@ def place(paths: Iterable[str], home: str, ask: Callable[..., Any]) -> list[str]
                 for directory, _, names in os.walk(cached):
                     target = os.path.normpath(os.path.join(home, os.path.relpath(directory, cached)))
                     os.makedirs(target, exist_ok=True)
-                    placed += [shutil.copy(os.path.join(directory, name), target) for name in names]
+                    for name in names:
+                        shutil.copy(os.path.join(directory, name), target)
             finally:
                 cache.close()
-    return placed
 
 
 def list_entries(root: str, path: str) -> list[str]:

@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from typing import Any, BinaryIO, Callable, NoReturn
 
 from .._pickling import unpickling
-from .._system.streams import write_all
+from .._system.streams import take_standard_streams, write_all
 from .._worker import forks
 from . import environment, program, records, redaction, supervisor, written
 from .records import Record
@@ -186,10 +186,8 @@ class Task:
 def work() -> None:
     """Runs the task."""
     lines = sys.stdin.buffer.read().split(b"\n")
-    output = os.dup(1)
-    os.dup2(2, 1)
-    with open(os.devnull) as nothing:
-        os.dup2(nothing.fileno(), 0)
+    incoming, output = take_standard_streams()
+    os.close(incoming)
     Task(lines, output).run()
 
 

@@ -7,9 +7,8 @@ longer to import. The output is always readable by pickle.loads.
 from __future__ import annotations
 
 import functools
-import io
 import pickle
-from typing import Any, Callable
+from typing import Any, Callable, cast
 
 from .._sync import shares
 from .carrying import Carrier, Carrying
@@ -35,8 +34,8 @@ def carrier_of(kind: type) -> Carrier | None:
 
 
 class _Plain(pickle.Pickler, Carrying):
-    def __init__(self, file: Any, buffer_callback: Callable[[Any], bool] | None = None) -> None:
-        pickle.Pickler.__init__(self, file, pickle.HIGHEST_PROTOCOL, buffer_callback=buffer_callback)
+    def __init__(self, writer: Writer) -> None:
+        pickle.Pickler.__init__(self, writer, pickle.HIGHEST_PROTOCOL, buffer_callback=writer.buffer)
         Carrying.__init__(self, single_use=True)
 
     def reducer_override(self, obj: Any) -> Any:
@@ -51,40 +50,15 @@ class _Plain(pickle.Pickler, Carrying):
         return NotImplemented
 
 
-def pack(value: Any) -> tuple[bytes, list[Any]]:
-    """Returns the pickle of a value and the objects that must stay alive until it is loaded."""
-    file = io.BytesIO()
-    plain = _Plain(file)
-    try:
-        plain.dump(value)
-        return file.getvalue(), plain.held
-    except Exception:
-        del plain
-    from . import values
-
-    return values.pack_message(value, carrier_of)
-
-
-def pin(held: list[Any]) -> None:
-    """Keeps what a message refers to available to its receiver."""
-    for item in held:
-        if isinstance(item, shares.Ref):
-            _pinned[item.address] = item
-        elif hasattr(item, "detach"):
-            item.detach()
-
-
 def dumps(value: Any) -> bytes:
     """Returns the pickle of a value for any process of this program."""
-    data, held = pack(value)
-    pin(held)
-    return data
+    return cast(bytes, dumps_apart(value, None))
 
 
-def dumps_apart(value: Any) -> bytes | Parcel:
-    """Like dumps, but returns a parcel of views of the value's memory if it has large parts."""
-    writer = Writer(memoryview)
-    plain = _Plain(writer, writer.buffer)
+def dumps_apart(value: Any, keep: Callable[[memoryview], Any] | None = memoryview) -> bytes | Parcel:
+    """Like dumps, but returns a parcel of views of the value's memory if it has large parts. See Writer for keep."""
+    writer = Writer(keep)
+    plain = _Plain(writer)
     try:
         plain.dump(value)
         held = plain.held
@@ -95,7 +69,11 @@ def dumps_apart(value: Any) -> bytes | Parcel:
         from . import values
 
         data, held = values.pack_message(value, carrier_of)
-        writer = Writer(memoryview)
+        writer = Writer(keep)
         writer.write(data)
-    pin(held)
+    for item in held:  # what the message refers to must stay available to its receiver
+        if isinstance(item, shares.Ref):
+            _pinned[item.address] = item
+        elif hasattr(item, "detach"):
+            item.detach()
     return writer.finish()

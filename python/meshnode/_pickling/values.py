@@ -184,7 +184,7 @@ generation = _Generation()
 
 
 def pack_message(value: Any, carrier_of: CarrierOf) -> tuple[bytes, list[Any]]:
-    """Pickles a value whose receiver requests the globals that it lacks. See messages.pack."""
+    """Pickles a value whose receiver requests the globals that it lacks. See messages.dumps."""
     file = io.BytesIO()
     in_worker = received.ask is not None
     packer = Packer(file, carrier_of, single_use=True, known=received.versions if in_worker else None)

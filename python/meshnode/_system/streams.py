@@ -5,7 +5,7 @@ from __future__ import annotations
 import io
 import os
 from collections.abc import Iterable
-from typing import Any
+from typing import Any, Callable
 
 # The most bytes in one system call. macOS refuses a read of 2 GiB.
 _MAX_READ = 64 << 20
@@ -77,3 +77,34 @@ class ScratchFile:
 
     def read(self, extent: Extent) -> memoryview:
         return memoryview(read_at(self._descriptor, *extent))
+
+
+def text_stream(descriptor: int, write: Callable[[bytes], object]) -> io.TextIOWrapper:
+    """Returns a replacement for the standard stream with a descriptor, which passes each line to write."""
+    buffered = io.BufferedWriter(_Sink(descriptor, write))
+    return io.TextIOWrapper(buffered, "utf-8", "backslashreplace", line_buffering=True)
+
+
+class _Sink(io.RawIOBase):
+    def __init__(self, descriptor: int, write: Callable[[bytes], object]) -> None:
+        self._descriptor = descriptor
+        self._write = write
+
+    def writable(self) -> bool:
+        return True
+
+    def fileno(self) -> int:
+        return self._descriptor
+
+    def write(self, data: Any) -> int:
+        self._write(data := bytes(data))
+        return len(data)
+
+
+def take_standard_streams() -> tuple[int, int]:
+    """Returns duplicates of standard input and output. User code then reads nothing, and writes to standard error."""
+    taken = os.dup(0), os.dup(1)
+    os.dup2(2, 1)
+    with open(os.devnull) as nothing:
+        os.dup2(nothing.fileno(), 0)
+    return taken

@@ -19,7 +19,7 @@ from .._pickling.unpickling import Exit
 from .._sync import shares
 from .._system import sandbox
 from .._system.machine import machine, node_name
-from .._system.streams import write_all
+from .._system.streams import take_standard_streams, write_all
 from .._wire import frames
 from .._wire.frames import GROUP, NUMBER, SECONDS, WARM_UP
 from .._wire.link import Link, LinkClosedError, Respond
@@ -220,11 +220,8 @@ class Worker:
 def work() -> NoReturn:
     """Serves standard input and output until the calls end."""
     global current
-    incoming, outgoing = os.dup(0), os.dup(1)
-    with open(os.devnull) as nothing:
-        os.dup2(nothing.fileno(), 0)
     try:
-        current = Worker(Parent(incoming, outgoing))
+        current = Worker(Parent(*take_standard_streams()))
         current.run()
     except Exit as e:
         sys.exit(e.args[0])

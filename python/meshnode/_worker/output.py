@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import io
+import functools
 import os
 import select
 import sys
 import threading
-from typing import Any
 
+from .._system.streams import text_stream
 from .._wire.link import Link
 
 _READ_SIZE = 1 << 16
@@ -32,9 +32,7 @@ class Output:
         os.dup2(writer, 1)
         os.close(writer)
         threading.Thread(target=self._pump, name="meshnode-output", daemon=True).start()
-        for number, name in ((1, "stdout"), (2, "stderr")):
-            buffered = io.BufferedWriter(_Stream(self, number))
-            setattr(sys, name, io.TextIOWrapper(buffered, "utf-8", "backslashreplace", line_buffering=True))
+        sys.stdout, sys.stderr = (text_stream(number, functools.partial(self.write, number)) for number in (1, 2))
 
     def write(self, number: int, data: bytes) -> None:
         self._drain()  # what a subprocess printed earlier comes first
@@ -82,20 +80,3 @@ class Output:
                     return False
                 self._link.post("print", 1, data)
         return True
-
-
-class _Stream(io.RawIOBase):
-    def __init__(self, output: Output, number: int) -> None:
-        self._output = output
-        self._number = number
-
-    def writable(self) -> bool:
-        return True
-
-    def fileno(self) -> int:
-        return self._number
-
-    def write(self, data: Any) -> int:
-        data = bytes(data)
-        self._output.write(self._number, data)
-        return len(data)

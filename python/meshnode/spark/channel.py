@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import io
 import json
 import os
 import struct
@@ -11,7 +10,7 @@ import threading
 from collections.abc import Iterator
 from typing import Any
 
-from .._system.streams import write_all
+from .._system.streams import take_standard_streams, text_stream, write_all
 from .._wire import frames
 from . import batches
 
@@ -30,15 +29,12 @@ class Channel:
     """
 
     def __init__(self) -> None:
-        self._in = frames.Unbuffered(os.dup(0))
-        self._out = os.dup(1)
+        incoming, self._out = take_standard_streams()
+        self._in = frames.Unbuffered(incoming)
         self._sending, self._reading = threading.Lock(), threading.Lock()
         self._task = 0
-        os.dup2(2, 1)
-        with open(os.devnull) as nothing:
-            os.dup2(nothing.fileno(), 0)
-        self.log = io.TextIOWrapper(io.BufferedWriter(_Log(self)), "utf-8", "backslashreplace", line_buffering=True)
-        sys.stdout = sys.stderr = self.log
+        self._pid = os.getpid()
+        self.log = sys.stdout = sys.stderr = text_stream(2, self._log)
 
     def next_task(self) -> dict[str, Any] | None:
         """Returns the header of the next task, or None if the node has no more."""
@@ -68,6 +64,13 @@ class Channel:
         with self._sending:
             write_all(self._out, data)
 
+    def _log(self, data: bytes) -> None:
+        """Sends printed text in a frame. Unlike standard error, frames arrive before the end of their task."""
+        if os.getpid() == self._pid:
+            self.send(LOG, data)
+        else:  # a fork does not share the channel's lock
+            write_all(2, data)
+
     def _chunks(self, number: int, task: int) -> Iterator[bytes]:
         while True:
             with self._reading:
@@ -90,23 +93,3 @@ class Input:
 
     def __iter__(self) -> Iterator[Any]:
         return batches.elements(self.chunks)
-
-
-class _Log(io.RawIOBase):
-    """Sends printed text in frames. Unlike standard error, they arrive before the end of their task."""
-
-    def __init__(self, channel: Channel) -> None:
-        self._channel = channel
-        self._pid = os.getpid()
-
-    def writable(self) -> bool:
-        return True
-
-    def fileno(self) -> int:
-        return 2
-
-    def write(self, data: Any) -> int:
-        if os.getpid() != self._pid:  # a fork does not share the channel's lock
-            return os.write(2, data)
-        self._channel.send(LOG, bytes(data))
-        return len(data)
