@@ -19,39 +19,35 @@ import (
 
 func newAdd(a *app) *cobra.Command {
 	var keep flagvalue.Duration
-	var asJSON bool
-	cmd := &cobra.Command{
-		Use:   "add PATH",
-		Short: "Store a file or folder and print its CID",
-		Long: `Store a file or folder and print its CID.
-
-Any node can read the content by its CID. The command returns once three nodes hold every
+	cmd := a.define(command{
+		use:   "add PATH",
+		short: "Store a file or folder and print its CID",
+		details: `Any node can read the content by its CID. The command returns once three nodes hold every
 block, and warns if too few nodes have room. The content is kept until you run meshnode
 unpin CID, or for the time given by --keep. To store a file under a path instead, use
 meshnode put.`,
-		Example: `meshnode add docs
+		example: `meshnode add docs
 meshnode add docs --keep 2w
 meshnode run --map 'exec:tr a-z A-Z' --in $(meshnode add docs)`,
-		Args: exactly(1, "one file or folder"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := pathcheck.Exists(args[0]); err != nil {
+		args: exactly(1, "one file or folder"),
+		json: true,
+		run: func(x *invocation) error {
+			if err := pathcheck.Exists(x.args[0]); err != nil {
 				return err
 			}
-			if err := checkKeep(cmd, keep); err != nil {
+			if err := checkKeep(x, keep); err != nil {
 				return err
 			}
-			c, err := a.Dial()
-			if err != nil {
+			if err := x.connect(); err != nil {
 				return err
 			}
-			defer c.Close()
-			remove, err := input.Stage(cmd.Context(), cmd.InOrStdin(), args)
+			remove, err := input.Stage(x.ctx, x.in, &x.args)
 			if err != nil {
 				return err
 			}
 			defer remove()
 			show := progress.New(os.Stderr, "adding")
-			added, err := route.Add.Call(cmd.Context(), c, route.Import{Path: args[0], Keep: time.Duration(keep)}, show.Bytes)
+			added, err := route.Add.Call(x.ctx, x.node, route.Import{Path: x.args[0], Keep: time.Duration(keep)}, show.Bytes)
 			show.Close()
 			if err != nil {
 				return err
@@ -61,15 +57,13 @@ meshnode run --map 'exec:tr a-z A-Z' --in $(meshnode add docs)`,
 			}
 			noteLongerPin(keep, added.Until)
 			warnFewCopies(added.Copies, added.CopiesWanted, protocol.DefaultCopies, os.Stderr)
-			if asJSON {
-				return render.JSON(cmd.OutOrStdout(), added)
+			if x.json {
+				return render.JSON(x.out, added)
 			}
-			_, err = fmt.Fprintln(cmd.OutOrStdout(), added.CID)
-			return err
+			return x.println(added.CID)
 		},
-	}
+	})
 	keepFlag(cmd, &keep)
-	jsonFlag(cmd, &asJSON)
 	return cmd
 }
 

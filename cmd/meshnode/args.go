@@ -18,10 +18,7 @@ import (
 // exactly requires n arguments. The argument what describes them in the error.
 func exactly(n int, what string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
-		if len(args) == n {
-			return nil
-		}
-		err := fmt.Errorf("%s takes %s, not %s", cmd.CommandPath(), what, render.Count(len(args), "argument"))
+		err := between(n, n, what)(cmd, args)
 		if len(args) > n && (slices.Contains(args, "true") || slices.Contains(args, "false")) {
 			return fmt.Errorf("%w: a boolean flag takes its value after =, as in --json=false", err)
 		}
@@ -56,27 +53,37 @@ func firstOr(args []string, otherwise string) string {
 	return otherwise
 }
 
+// checkEach returns the first error of check for any of the values.
+func checkEach(values []string, check func(string) error) error {
+	for _, v := range values {
+		if err := check(v); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // eachArg calls do for each argument, prints each failure and continues. With a single argument, it
 // returns that call's error.
-func eachArg(cmd *cobra.Command, args []string, do func(string) error) error {
+func eachArg(x *invocation, args []string, do func(string) error) error {
 	failed, hint := 0, ""
 	for _, arg := range args {
 		err := do(arg)
 		if err == nil {
 			continue
 		}
-		if len(args) == 1 || cmd.Context().Err() != nil {
+		if len(args) == 1 || x.ctx.Err() != nil {
 			return err
 		}
 		failed++
-		fmt.Fprintf(cmd.ErrOrStderr(), "%s: %s\n", cmd.CommandPath(), render.Printable(err.Error()))
+		fmt.Fprintf(x.stderr, "%s: %s\n", x.cmd.CommandPath(), render.Printable(err.Error()))
 		next := advice.MissingRole(err)
 		if given := (*clierr.HintError)(nil); errors.As(err, &given) {
 			next = given.Hint
 		}
 		if next != "" && next != hint { // print a repeated hint only once
 			hint = next
-			fmt.Fprintln(cmd.ErrOrStderr(), "hint: "+hint)
+			fmt.Fprintln(x.stderr, "hint: "+hint)
 		}
 	}
 	if failed > 0 {
@@ -86,13 +93,13 @@ func eachArg(cmd *cobra.Command, args []string, do func(string) error) error {
 }
 
 // eachPath calls do for each path and continues after failures.
-func eachPath(cmd *cobra.Command, args []string, do func(string) error) error {
-	return eachArg(cmd, args, func(name string) error { return pathcheck.Simplify(do(name)) })
+func eachPath(x *invocation, args []string, do func(string) error) error {
+	return eachArg(x, args, func(name string) error { return pathcheck.Simplify(do(name)) })
 }
 
 // eachCID is like eachArg for arguments that are CIDs.
-func eachCID(cmd *cobra.Command, args []string, do func(protocol.CID) error) error {
-	return eachArg(cmd, args, func(arg string) error {
+func eachCID(x *invocation, args []string, do func(protocol.CID) error) error {
+	return eachArg(x, args, func(arg string) error {
 		id, err := resolve.CID(arg)
 		if err != nil {
 			return err

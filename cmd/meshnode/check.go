@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -18,39 +19,27 @@ import (
 
 func newCheck(a *app) *cobra.Command {
 	var rate flagvalue.Size
-	var asJSON bool
-	cmd := &cobra.Command{
-		Use:   "check",
-		Short: "Verify and repair this node's data and the shared tree",
-		Long: `Verify and repair this node's data and the shared tree.
-
-Every block on this node is verified, and damaged or missing ones are fetched from other
+	cmd := a.define(command{
+		use:   "check",
+		short: "Verify and repair this node's data and the shared tree",
+		details: `Every block on this node is verified, and damaged or missing ones are fetched from other
 nodes. A running node also repairs the shared tree. On a stopped node, check removes
 damaged blocks and rebuilds a database that does not open.
 
 The exit status is 1 if something is still damaged or missing, or could not be checked.`,
-		Example: "meshnode check\nmeshnode --dir /mnt/old/.meshnode check --json",
-		Args:    exactly(0, "no arguments"),
-		RunE: func(cmd *cobra.Command, _ []string) error {
+		example: "meshnode check\nmeshnode --dir /mnt/old/.meshnode check --json",
+		json:    true,
+		run: func(x *invocation) error {
 			show := progress.New(os.Stderr, "checking")
-			done, err := diagnose.CheckStore(cmd.Context(), a.Home, int64(rate), show.Bytes)
+			done, err := diagnose.CheckStore(x.ctx, x.Home, int64(rate), show.Bytes)
 			show.Close()
-			if err != nil {
-				return err
+			if err == nil && !x.json {
+				err = printChecked(x.out, done)
 			}
-			if asJSON {
-				err = render.JSON(cmd.OutOrStdout(), done)
-			} else {
-				err = printChecked(cmd.OutOrStdout(), done)
-			}
-			if err != nil {
-				return err
-			}
-			return diagnose.RemainingDamage(a.Home, done)
+			return cmp.Or(x.printJSON(done, err), diagnose.RemainingDamage(x.Home, done))
 		},
-	}
+	})
 	cmd.Flags().Var(&rate, "rate", "maximum bytes to read per second (default: no limit)")
-	jsonFlag(cmd, &asJSON)
 	return cmd
 }
 

@@ -15,40 +15,35 @@ import (
 )
 
 func newDoctor(a *app) *cobra.Command {
-	var asJSON bool
-	cmd := &cobra.Command{
-		Use:   "doctor",
-		Short: "Diagnose this node and suggest fixes",
-		Long: `Diagnose this node and suggest fixes.
-
-Doctor checks peers, ports, the clock, the certificate, versions, disk, limits and waiting
+	return a.define(command{
+		use:   "doctor",
+		short: "Diagnose this node and suggest fixes",
+		details: `Doctor checks peers, ports, the clock, the certificate, versions, disk, limits and waiting
 jobs. If the node is stopped, it reports the last error and tries to connect to the
 members that the node knew; it contacts no other host.
 
 Each finding is ok, warn or bad. The exit status is 1 if any finding is bad.`,
-		Example: "meshnode doctor\nmeshnode doctor --json | jq -r '.[] | select(.level != \"ok\") | .text'",
-		Args:    exactly(0, "no arguments"),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			found, err := diagnose.Findings(cmd.Context(), a.Home)
+		example: "meshnode doctor\nmeshnode doctor --json | jq -r '.[] | select(.level != \"ok\") | .text'",
+		json:    true,
+		run: func(x *invocation) error {
+			found, err := diagnose.Findings(x.ctx, x.Home)
 			if err != nil {
 				return err
 			}
 			for i := range found {
-				found[i].Hint = a.Localize(found[i].Hint)
+				found[i].Hint = x.Localize(found[i].Hint)
 			}
-			if asJSON {
-				err = render.JSON(cmd.OutOrStdout(), found)
+			if x.json {
+				err = render.JSON(x.out, found)
 			} else {
-				err = printFindings(cmd.OutOrStdout(), found)
+				err = printFindings(x.out, found)
 			}
 			if err == nil && countLevel(found, node.LevelBad) > 0 {
 				return clierr.Printed(errors.New("doctor found problems"))
 			}
 			return err
 		},
-	}
-	jsonFlag(cmd, &asJSON)
-	return cmd
+	})
 }
 
 // printFindings prints each finding with its hint, followed by a summary.
@@ -65,10 +60,9 @@ func printFindings(w io.Writer, found []node.Finding) error {
 		}
 	}
 	bad, warn := countLevel(found, node.LevelBad), countLevel(found, node.LevelWarn)
-	switch {
-	case bad+warn == 0:
+	if bad+warn == 0 {
 		b.WriteString("\nno problems found\n")
-	default:
+	} else {
 		fmt.Fprintf(&b, "\n%d bad, %s\n", bad, render.Count(warn, "warning"))
 	}
 	_, err := io.WriteString(w, b.String())

@@ -15,39 +15,31 @@ import (
 )
 
 func newEnv(a *app) *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "env",
-		Short: "Manage this node's cache of Python packages",
-		Long: `Manage this node's cache of Python packages.
-
-Python programs send their installed packages to the nodes that lack them. Each node keeps
+	return a.define(command{
+		use:   "env",
+		short: "Manage this node's cache of Python packages",
+		details: `Python programs send their installed packages to the nodes that lack them. Each node keeps
 them for later runs, and removes the least recently used ones when the cache is full. These
 commands do not need a running node.`,
-		Example: "meshnode env ls\nmeshnode env rm --all",
-	}
-	cmd.AddCommand(newEnvList(a), newEnvRemove(a))
-	group(cmd)
-	return cmd
+		example:     "meshnode env ls\nmeshnode env rm --all",
+		subcommands: []*cobra.Command{newEnvList(a), newEnvRemove(a)},
+	})
 }
 
 func newEnvList(a *app) *cobra.Command {
-	var asJSON bool
-	cmd := &cobra.Command{
-		Use:     "ls",
-		Short:   "List the cached Python packages",
-		Example: "meshnode env ls\nmeshnode env ls --json",
-		Args:    exactly(0, "no arguments"),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			dir, err := a.Path()
+	return a.define(command{
+		use:     "ls",
+		short:   "List the cached Python packages",
+		example: "meshnode env ls\nmeshnode env ls --json",
+		json:    true,
+		run: func(x *invocation) error {
+			dir, err := x.Path()
 			if err != nil {
 				return err
 			}
 			packages, err := envcache.In(dir).List()
-			if err != nil {
-				return err
-			}
-			if asJSON {
-				return render.JSON(cmd.OutOrStdout(), packages)
+			if err != nil || x.json {
+				return x.printJSON(packages, err)
 			}
 			rows := [][]string{{"PACKAGE", "VERSION", "DIGEST", "SIZE", "LAST USED"}}
 			sandboxed := slices.ContainsFunc(packages, func(p envcache.Package) bool { return p.Sandbox != "" })
@@ -65,50 +57,46 @@ func newEnvList(a *app) *cobra.Command {
 				}
 				rows = append(rows, row)
 			}
-			return render.Table(cmd.OutOrStdout(), rows)
+			return x.table(rows)
 		},
-	}
-	jsonFlag(cmd, &asJSON)
-	return cmd
+	})
 }
 
 func newEnvRemove(a *app) *cobra.Command {
-	var all, asJSON bool
-	cmd := &cobra.Command{
-		Use:   "rm [PACKAGE...]",
-		Short: "Remove cached Python packages",
-		Long: `Remove cached Python packages.
-
-PACKAGE is a name, which selects all versions, or a digest from meshnode env ls. A program
+	var all bool
+	cmd := a.define(command{
+		use:   "rm [PACKAGE...]",
+		short: "Remove cached Python packages",
+		details: `PACKAGE is a name, which selects all versions, or a digest from meshnode env ls. A program
 that needs a removed package sends it again. A package that a worker is using is kept, and
 the exit status is then 1.`,
-		Example: "meshnode env rm numpy pandas\nmeshnode env rm --all",
-		Args: func(cmd *cobra.Command, args []string) error {
+		example: "meshnode env rm numpy pandas\nmeshnode env rm --all",
+		args: func(cmd *cobra.Command, args []string) error {
 			if all == (len(args) > 0) {
 				return fmt.Errorf("%s takes either packages or --all", cmd.CommandPath())
 			}
 			return nil
 		},
-		RunE: func(cmd *cobra.Command, args []string) error {
-			dir, err := a.Path()
+		json: true,
+		run: func(x *invocation) error {
+			dir, err := x.Path()
 			if err != nil {
 				return err
 			}
 			cache := envcache.In(dir)
-			packages, err := selectPackages(cache, args)
+			packages, err := selectPackages(cache, x.args)
 			if err != nil {
 				return err
 			}
 			done, err := removePackages(cache, packages)
-			if asJSON {
-				return errors.Join(err, render.JSON(cmd.OutOrStdout(), done))
+			if x.json {
+				return errors.Join(err, render.JSON(x.out, done))
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "removed %s, %s\n", render.Count(len(done.Removed), "package"), quantity.FormatBytes(done.Bytes))
+			fmt.Fprintf(x.out, "removed %s, %s\n", render.Count(len(done.Removed), "package"), quantity.FormatBytes(done.Bytes))
 			return err
 		},
-	}
+	})
 	cmd.Flags().BoolVar(&all, "all", false, "remove all packages")
-	jsonFlag(cmd, &asJSON)
 	return cmd
 }
 

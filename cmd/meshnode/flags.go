@@ -1,12 +1,10 @@
 package main
 
 import (
-	"errors"
 	"strconv"
 
 	"github.com/spf13/cobra"
 
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/flagvalue"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -27,9 +25,9 @@ func keepFlag(cmd *cobra.Command, keep *flagvalue.Duration) {
 	cmd.Flags().Var(keep, "keep", "how long to keep it, such as 12h or 2w (default: until unpinned)")
 }
 
-func checkKeep(cmd *cobra.Command, keep flagvalue.Duration) error {
-	if cmd.Flags().Changed("keep") && keep <= 0 {
-		return clierr.Usage(cmd, errors.New("--keep must be positive, such as 48h"))
+func checkKeep(x *invocation, keep flagvalue.Duration) error {
+	if x.changed("keep") && keep <= 0 {
+		return x.usagef("--keep must be positive, such as 48h")
 	}
 	return nil
 }

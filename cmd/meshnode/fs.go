@@ -18,58 +18,52 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/cli/resolve"
 	"github.com/meshnode/meshnode/internal/cli/treeops"
-	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/node"
 )
 
 func newFS(a *app) *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "fs",
-		Short: "Work with the shared file tree",
-		Long: `Work with the shared file tree.
-
-Every node of the region sees the same tree of paths, such as /data/logs/a.log. Each file
+	return a.define(command{
+		use:   "fs",
+		short: "Work with the shared file tree",
+		details: `Every node of the region sees the same tree of paths, such as /data/logs/a.log. Each file
 is stored on three nodes until it is removed. Jobs read it as mesh:/PATH. A node can keep
 working while it is offline; if two nodes change the same file, both versions are kept
 (see meshnode fs conflicts).
 
 PATH may be a pattern with *, ? and [...]. Quote it so that your shell does not expand it.
 For rm and mv, [...] is a pattern only in a name that also has * or ?.`,
-		Example: `meshnode fs mkdir -p /data/logs
+		example: `meshnode fs mkdir -p /data/logs
 meshnode fs put *.log /data/logs/
 meshnode fs ls -l /data/logs
 meshnode run --map count.wasm --in 'mesh:/data/logs/*.log'
 meshnode fs get /data/logs copy`,
-	}
-	cmd.AddCommand(
-		newFSPut(a), newFSGet(a), markVerbatim(newFSCat(a)), newFSList(a), newFSTree(a), newFSStat(a), newFSFind(a), newFSUsage(a),
-		newFSMkdir(a), newFSMove(a), newFSCopy(a), newFSRemove(a), newFSLink(a), newFSFree(a), newFSConflicts(a),
-	)
-	group(cmd)
-	return cmd
+		subcommands: []*cobra.Command{
+			newFSPut(a), newFSGet(a), newFSCat(a), newFSList(a), newFSTree(a), newFSStat(a),
+			newFSFind(a), newFSUsage(a), newFSMkdir(a), newFSMove(a), newFSCopy(a), newFSRemove(a),
+			newFSLink(a), newFSFree(a), newFSConflicts(a),
+		},
+	})
 }
 
-// onTree runs call with the running node's tree.
-func (a *app) onTree(call func(cmd *cobra.Command, args []string, t *localapi.Tree) error) func(*cobra.Command, []string) error {
-	return a.withNode(func(cmd *cobra.Command, args []string, c *localapi.Client) error {
-		return pathcheck.Simplify(call(cmd, args, c.Tree()))
-	})
+// onTree simplifies the path errors of a command that works on the shared tree.
+func onTree(run func(*invocation) error) func(*invocation) error {
+	return func(x *invocation) error { return pathcheck.Simplify(run(x)) }
 }
 
 // forEachSource calls do with each source in args and its destination. The last argument is the
 // target, which must be a folder if there are several sources.
-func forEachSource(cmd *cobra.Command, t *localapi.Tree, args []string, do func(src, dst string) error) error {
+func forEachSource(x *invocation, args []string, do func(src, dst string) error) error {
 	sources, dst := args[:len(args)-1], args[len(args)-1]
 	if len(sources) > 1 && !strings.HasSuffix(dst, "/") {
-		switch info, err := t.Stat(cmd.Context(), dst); {
+		switch info, err := x.tree.Stat(x.ctx, dst); {
 		case err != nil && !errors.Is(err, fs.ErrNotExist):
 			return err
 		case info.Kind != node.KindFolder:
 			return clierr.WithHint(fmt.Errorf("%s is not a folder, so it cannot take several sources", dst), "create it first: meshnode fs mkdir -p "+render.ShellQuote(dst))
 		}
 	}
-	return eachPath(cmd, sources, func(src string) error {
-		to, err := treeops.Destination(cmd.Context(), t, dst, path.Base(filepath.ToSlash(filepath.Clean(src))))
+	return eachPath(x, sources, func(src string) error {
+		to, err := treeops.Destination(x.ctx, x.tree, dst, path.Base(filepath.ToSlash(filepath.Clean(src))))
 		if err != nil {
 			return err
 		}
@@ -79,94 +73,86 @@ func forEachSource(cmd *cobra.Command, t *localapi.Tree, args []string, do func(
 
 func newFSMkdir(a *app) *cobra.Command {
 	var parents bool
-	cmd := &cobra.Command{
-		Use:     "mkdir PATH...",
-		Short:   "Create folders",
-		Example: "meshnode fs mkdir -p /data/logs/2026",
-		Args:    atLeast(1, "paths"),
-		RunE: a.onTree(func(cmd *cobra.Command, args []string, t *localapi.Tree) error {
-			return eachPath(cmd, args, func(name string) error {
-				return pathcheck.HintMissingParent(t.Mkdir(cmd.Context(), name, 0o755, parents), name)
+	cmd := a.define(command{
+		use:     "mkdir PATH...",
+		short:   "Create folders",
+		example: "meshnode fs mkdir -p /data/logs/2026",
+		args:    atLeast(1, "paths"),
+		onNode: onTree(func(x *invocation) error {
+			return eachPath(x, x.args, func(name string) error {
+				return pathcheck.HintMissingParent(x.tree.Mkdir(x.ctx, name, 0o755, parents), name)
 			})
 		}),
-	}
+	})
 	cmd.Flags().BoolVarP(&parents, "parents", "p", false, "create missing parent folders, and accept existing ones")
 	return cmd
 }
 
 func newFSMove(a *app) *cobra.Command {
 	var force bool
-	cmd := &cobra.Command{
-		Use:   "mv SOURCE... TARGET",
-		Short: "Move or rename files and folders",
-		Long: `Move or rename files and folders.
-
-No data is transferred. Moving a folder is not atomic: other nodes can see it partly
+	cmd := a.define(command{
+		use:   "mv SOURCE... TARGET",
+		short: "Move or rename files and folders",
+		details: `No data is transferred. Moving a folder is not atomic: other nodes can see it partly
 moved. A source of the form PATH/. merges the folder's contents into TARGET.`,
-		Example: "meshnode fs mv /data/logs /archive/\nmeshnode fs mv -f new.csv /data/current.csv",
-		Args:    atLeast(2, "one or more sources and a target"),
-		RunE: a.onTree(func(cmd *cobra.Command, args []string, t *localapi.Tree) error {
-			last := len(args) - 1
-			sources, err := treeops.ExpandForRemoval(cmd.Context(), t, args[:last])
+		example: "meshnode fs mv /data/logs /archive/\nmeshnode fs mv -f new.csv /data/current.csv",
+		args:    atLeast(2, "one or more sources and a target"),
+		onNode: onTree(func(x *invocation) error {
+			last := len(x.args) - 1
+			sources, err := treeops.ExpandForRemoval(x.ctx, x.tree, x.args[:last])
+			if err == nil && force {
+				err = treeops.CheckConflictTarget(x.ctx, x.tree, sources, x.args[last])
+			}
 			if err != nil {
 				return err
 			}
-			args = append(sources, args[last])
-			if force {
-				if err := treeops.CheckConflictTarget(cmd.Context(), t, sources, args[len(args)-1]); err != nil {
-					return err
-				}
-			}
-			return placeIn(cmd, t, args, "mv", func(src, dst string) error {
-				if err := treeops.CheckAbsent(cmd.Context(), t, dst, force); err != nil {
+			return placeIn(x, append(sources, x.args[last]), "mv", func(src, dst string) error {
+				if err := treeops.CheckAbsent(x.ctx, x.tree, dst, force); err != nil {
 					return err
 				}
 				if !force {
-					return t.CopyNew(cmd.Context(), src, dst, true)
+					return x.tree.CopyNew(x.ctx, src, dst, true)
 				}
-				return t.Rename(cmd.Context(), src, dst)
-			}, func(folder string) error { return t.Remove(cmd.Context(), folder, false) })
+				return x.tree.Rename(x.ctx, src, dst)
+			}, func(folder string) error { return x.tree.Remove(x.ctx, folder, false) })
 		}),
-	}
+	})
 	cmd.Flags().BoolVarP(&force, "force", "f", false, "replace existing files")
 	return cmd
 }
 
 func newFSCopy(a *app) *cobra.Command {
 	var force, recursive bool
-	cmd := &cobra.Command{
-		Use:   "cp SOURCE... TARGET",
-		Short: "Copy files and folders within the tree",
-		Long: `Copy files and folders within the tree.
-
-The copy shares its content with the original, so no data is transferred.`,
-		Example: "meshnode fs cp -r /data /backup",
-		Args:    atLeast(2, "one or more sources and a target"),
-		RunE: a.onTree(func(cmd *cobra.Command, args []string, t *localapi.Tree) error {
-			last := len(args) - 1
-			sources, err := treeops.Expand(cmd.Context(), t, args[:last])
+	cmd := a.define(command{
+		use:     "cp SOURCE... TARGET",
+		short:   "Copy files and folders within the tree",
+		details: `The copy shares its content with the original, so no data is transferred.`,
+		example: "meshnode fs cp -r /data /backup",
+		args:    atLeast(2, "one or more sources and a target"),
+		onNode: onTree(func(x *invocation) error {
+			last := len(x.args) - 1
+			sources, err := treeops.Expand(x.ctx, x.tree, x.args[:last])
 			if err != nil {
 				return err
 			}
-			args = append(sources, args[last])
-			return placeIn(cmd, t, args, "cp -r", func(src, dst string) error {
-				info, err := t.Stat(cmd.Context(), src)
+			return placeIn(x, append(sources, x.args[last]), "cp -r", func(src, dst string) error {
+				info, err := x.tree.Stat(x.ctx, src)
 				switch {
 				case err != nil:
 					return err
 				case info.Kind == node.KindFolder && !recursive:
 					return clierr.WithHint(fmt.Errorf("%s is a folder", src), "add -r to copy folders")
 				}
-				if err := treeops.CheckAbsent(cmd.Context(), t, dst, force); err != nil {
+				if err := treeops.CheckAbsent(x.ctx, x.tree, dst, force); err != nil {
 					return err
 				}
 				if !force {
-					return t.CopyNew(cmd.Context(), src, dst, false)
+					return x.tree.CopyNew(x.ctx, src, dst, false)
 				}
-				return t.Copy(cmd.Context(), src, dst)
+				return x.tree.Copy(x.ctx, src, dst)
 			}, func(string) error { return nil })
 		}),
-	}
+	})
 	cmd.Flags().BoolVarP(&force, "force", "f", false, "replace existing files")
 	cmd.Flags().BoolVarP(&recursive, "recursive", "r", false, "copy folders and their contents")
 	return cmd
@@ -174,59 +160,56 @@ The copy shares its content with the original, so no data is transferred.`,
 
 func newFSLink(a *app) *cobra.Command {
 	var copies int
-	cmd := &cobra.Command{
-		Use:   "ln CID|JOB PATH",
-		Short: "Give a CID or a job's result a path",
-		Long: `Give a CID or a job's result a path.
-
-The file is then kept like any other file in the tree. JOB is a job's ID, a prefix of the
+	cmd := a.define(command{
+		use:   "ln CID|JOB PATH",
+		short: "Give a CID or a job's result a path",
+		details: `The file is then kept like any other file in the tree. JOB is a job's ID, a prefix of the
 ID, or its name. The CID of a folder is not accepted.`,
-		Example: "meshnode fs ln bafybei... /data/words\nmeshnode fs ln JOB /results/2026-01",
-		Args:    exactly(2, "a CID or a job, and a path"),
-		RunE: a.withNode(func(cmd *cobra.Command, args []string, c *localapi.Client) error {
-			id, err := resolve.File(cmd.Context(), c, args[0])
+		example: "meshnode fs ln bafybei... /data/words\nmeshnode fs ln JOB /results/2026-01",
+		args:    exactly(2, "a CID or a job, and a path"),
+		onNode: func(x *invocation) error {
+			id, err := resolve.File(x.ctx, x.node, x.args[0])
 			if err != nil {
 				return err
 			}
-			name, err := treeops.Destination(cmd.Context(), c.Tree(), args[1], id.String())
+			name, err := treeops.Destination(x.ctx, x.tree, x.args[1], id.String())
 			if err != nil {
 				return pathcheck.Simplify(err)
 			}
-			size, err := c.Size(cmd.Context(), id)
+			size, err := x.node.Size(x.ctx, id)
 			if err != nil {
 				return err
 			}
-			return pathcheck.Simplify(pathcheck.HintMissingParent(c.Tree().Link(cmd.Context(), node.FileInfo{Path: name, CID: id, Size: size, Mode: 0o644, ModTime: time.Now(), Copies: copies}), name))
-		}),
-	}
+			return pathcheck.Simplify(pathcheck.HintMissingParent(x.tree.Link(x.ctx, node.FileInfo{Path: name, CID: id, Size: size, Mode: 0o644, ModTime: time.Now(), Copies: copies}), name))
+		},
+	})
 	copiesFlag(cmd, &copies, "number of nodes that store it")
 	return cmd
 }
 
 // onMatches is like onTree, but expands the patterns in the arguments first.
-func (a *app) onMatches(call func(cmd *cobra.Command, args []string, t *localapi.Tree) error) func(*cobra.Command, []string) error {
-	return a.onTree(func(cmd *cobra.Command, args []string, t *localapi.Tree) error {
-		args, err := treeops.Expand(cmd.Context(), t, args)
-		if err != nil {
+func onMatches(run func(*invocation) error) func(*invocation) error {
+	return onTree(func(x *invocation) (err error) {
+		if x.args, err = treeops.Expand(x.ctx, x.tree, x.args); err != nil {
 			return err
 		}
-		return call(cmd, args, t)
+		return run(x)
 	})
 }
 
 // placeIn calls place for each source in args. A source that ends in "/." is merged into the
 // target. If a folder fails partway, placeIn prints how to resume.
-func placeIn(cmd *cobra.Command, t *localapi.Tree, args []string, command string, place treeops.PlaceFunc, done func(folder string) error) error {
+func placeIn(x *invocation, args []string, command string, place treeops.PlaceFunc, done func(folder string) error) error {
 	target := args[len(args)-1]
-	if err := treeops.CheckCollisions(args[:len(args)-1], treeops.ListTree(cmd.Context(), t)); err != nil {
+	if err := treeops.CheckCollisions(args[:len(args)-1], treeops.ListTree(x.ctx, x.tree)); err != nil {
 		return err
 	}
-	return forEachSource(cmd, t, args, func(src, dst string) error {
+	return forEachSource(x, args, func(src, dst string) error {
 		if folder, contents := strings.CutSuffix(src, "/."); contents {
-			return treeops.Merge(cmd.Context(), t, folder, target, place, done)
+			return treeops.Merge(x.ctx, x.tree, folder, target, place, done)
 		}
 		err := place(src, dst)
-		if err != nil && !errors.Is(err, os.ErrExist) && !errors.Is(err, node.ErrInput) && treeops.IsFolder(cmd.Context(), t, src) && treeops.IsFolder(cmd.Context(), t, dst) {
+		if err != nil && !errors.Is(err, os.ErrExist) && !errors.Is(err, node.ErrInput) && treeops.IsFolder(x.ctx, x.tree, src) && treeops.IsFolder(x.ctx, x.tree, dst) {
 			treeops.PrintResumeHint(command, src+"/.", dst)
 		}
 		return err

@@ -10,8 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/meshnode/meshnode/internal/cli/pathcheck"
-	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/node"
 )
@@ -30,38 +28,34 @@ func asConflict(info node.FileInfo) (conflictFile, bool) {
 }
 
 func newFSConflicts(a *app) *cobra.Command {
-	var asJSON bool
-	cmd := &cobra.Command{
-		Use:   "conflicts [PATH]",
-		Short: "List conflict files",
-		Long: `List the conflict files of PATH and of everything below it (default: the whole tree).
+	return a.define(command{
+		use:   "conflicts [PATH]",
+		short: "List conflict files",
+		long: `List the conflict files of PATH and of everything below it (default: the whole tree).
 
 When two nodes change a file without seeing each other's change, the later version keeps
 the name and the other is kept next to it as NAME.conflict-TIME-WRITER.EXT. To resolve a
 conflict, remove that file, or move it over the original with mv --force.`,
-		Example: "meshnode fs conflicts\nmeshnode fs conflicts /docs --json",
-		Args:    between(0, 1, "at most one path"),
-		RunE: a.withNode(func(cmd *cobra.Command, args []string, c *localapi.Client) error {
-			found, err := findConflicts(cmd.Context(), c.Tree(), firstOr(args, "/"))
-			switch {
-			case err != nil:
-				return pathcheck.Simplify(err)
-			case asJSON:
-				return render.JSON(cmd.OutOrStdout(), found)
-			case len(found) == 0:
-				fmt.Fprintln(cmd.ErrOrStderr(), "no conflict files")
+		example: "meshnode fs conflicts\nmeshnode fs conflicts /docs --json",
+		args:    between(0, 1, "at most one path"),
+		json:    true,
+		onNode: onTree(func(x *invocation) error {
+			found, err := findConflicts(x.ctx, x.tree, firstOr(x.args, "/"))
+			if err != nil || x.json {
+				return x.printJSON(found, err)
+			}
+			if len(found) == 0 {
+				fmt.Fprintln(x.stderr, "no conflict files")
 				return nil
 			}
-			names := render.FetchNames(cmd.Context(), c)
+			names := x.names()
 			rows := [][]string{{"CONFLICT FILE", "BYTES", "MODIFIED", "WRITER", "ORIGINAL"}}
 			for _, f := range found {
 				rows = append(rows, []string{f.Path, strconv.FormatInt(f.Size, 10), f.ModTime.Local().Format(time.DateTime), names.Of(f.By), cmp.Or(f.Original, "unknown")})
 			}
-			return render.Table(cmd.OutOrStdout(), rows)
+			return x.table(rows)
 		}),
-	}
-	jsonFlag(cmd, &asJSON)
-	return cmd
+	})
 }
 
 // findConflicts returns the conflict files at or below name, followed by those of name itself, which

@@ -7,7 +7,6 @@ import (
 
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/quantity"
-	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 )
 
@@ -22,24 +21,21 @@ type diskUsage struct {
 }
 
 func newFSFree(a *app) *cobra.Command {
-	var asJSON bool
-	cmd := &cobra.Command{
-		Use:   "df",
-		Short: "Show used and free space on each node",
-		Long: `Show used and free space on each node.
-
-The table covers the live nodes of this region, as they reported in the last few seconds.
+	cmd := a.define(command{
+		use:   "df",
+		short: "Show used and free space on each node",
+		details: `The table covers the live nodes of this region, as they reported in the last few seconds.
 It is followed by the space on this node that only jobs use, which meshnode job rm frees,
 and by the amount of garbage, which is collected automatically, or at once by
 meshnode gc --all.`,
-		Example: "meshnode fs df",
-		Args:    exactly(0, "no arguments"),
-		RunE: a.withNode(func(cmd *cobra.Command, _ []string, c *localapi.Client) error {
-			peers, err := c.Peers(cmd.Context())
+		example: "meshnode fs df",
+		json:    true,
+		onNode: func(x *invocation) error {
+			peers, err := x.node.Peers(x.ctx)
 			if err != nil {
 				return err
 			}
-			unkept, err := route.Collect.Call(cmd.Context(), c, route.CollectOptions{All: true, DryRun: true}, nil)
+			unkept, err := route.Collect.Call(x.ctx, x.node, route.CollectOptions{All: true, DryRun: true}, nil)
 			if err != nil {
 				return err
 			}
@@ -54,10 +50,10 @@ meshnode gc --all.`,
 				}
 				all = append(all, r)
 			}
-			if asJSON {
-				return render.JSON(cmd.OutOrStdout(), all)
+			if x.json {
+				return render.JSON(x.out, all)
 			}
-			if err := render.Table(cmd.OutOrStdout(), roomRows(all)); err != nil {
+			if err := x.table(roomRows(all)); err != nil {
 				return err
 			}
 			notes := ""
@@ -68,12 +64,11 @@ meshnode gc --all.`,
 				notes += fmt.Sprintf("\nthis node holds %s of garbage; it is collected automatically, or now with meshnode gc --all", quantity.FormatBytes(unkept.Bytes))
 			}
 			if notes != "" {
-				_, err = fmt.Fprintln(cmd.OutOrStdout(), notes)
+				_, err = fmt.Fprintln(x.out, notes)
 			}
 			return err
-		}),
-	}
-	jsonFlag(cmd, &asJSON)
+		},
+	})
 	acceptUnixFlags(cmd, "human-readable")
 	return cmd
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	iofs "io/fs"
 	"path"
 	"slices"
@@ -14,13 +13,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/flagvalue"
-	"github.com/meshnode/meshnode/internal/cli/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/render"
-	"github.com/meshnode/meshnode/internal/cli/treeops"
 	"github.com/meshnode/meshnode/internal/quantity"
-	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/node"
 )
 
@@ -35,11 +30,11 @@ func acceptUnixFlags(cmd *cobra.Command, options ...string) {
 }
 
 // printRows prints a table with a heading. If err left no other rows, it prints nothing.
-func printRows(cmd *cobra.Command, rows [][]string, err error) error {
+func printRows(x *invocation, rows [][]string, err error) error {
 	if err != nil && len(rows) == 1 {
 		return err
 	}
-	return errors.Join(render.Table(cmd.OutOrStdout(), rows), err)
+	return errors.Join(x.table(rows), err)
 }
 
 // shownName returns name with a suffix that marks folders and links.
@@ -104,25 +99,18 @@ func holdersOf(i node.FileInfo, known render.Names) string {
 }
 
 func newFSStat(a *app) *cobra.Command {
-	var asJSON bool
-	cmd := &cobra.Command{
-		Use:     "stat PATH...",
-		Short:   "Show a file's details and the nodes that hold it",
-		Example: "meshnode fs stat /data/logs/a.log --json",
-		Args:    atLeast(1, "paths"),
-		RunE: a.withNode(func(cmd *cobra.Command, args []string, c *localapi.Client) error {
-			known := render.FetchNames(cmd.Context(), c)
-			args, err := treeops.Expand(cmd.Context(), c.Tree(), args)
-			if err != nil {
-				return pathcheck.Simplify(err)
-			}
-			return eachPath(cmd, args, func(name string) error {
-				i, err := c.Tree().StatHolders(cmd.Context(), name)
-				switch {
-				case err != nil:
-					return err
-				case asJSON:
-					return render.JSON(cmd.OutOrStdout(), i)
+	return a.define(command{
+		use:     "stat PATH...",
+		short:   "Show a file's details and the nodes that hold it",
+		example: "meshnode fs stat /data/logs/a.log --json",
+		args:    atLeast(1, "paths"),
+		json:    true,
+		onNode: onMatches(func(x *invocation) error {
+			known := x.names()
+			return eachPath(x, x.args, func(name string) error {
+				i, err := x.tree.StatHolders(x.ctx, name)
+				if err != nil || x.json {
+					return x.printJSON(i, err)
 				}
 				rows := [][]string{{"path", i.Path}, {"kind", string(i.Kind)}}
 				switch i.Kind {
@@ -134,49 +122,45 @@ func newFSStat(a *app) *cobra.Command {
 				if i.By != "" {
 					rows = append(rows, []string{"mode", modeOf(i)}, []string{"changed", i.ModTime.Local().Format(time.DateTime)}, []string{"written by", known.Of(i.By)})
 				}
-				return render.Table(cmd.OutOrStdout(), rows)
+				return x.table(rows)
 			})
 		}),
-	}
-	jsonFlag(cmd, &asJSON)
-	return cmd
+	})
 }
 
 func newFSTree(a *app) *cobra.Command {
-	return &cobra.Command{
-		Use:     "tree [PATH]",
-		Short:   "Print a folder as a tree",
-		Example: "meshnode fs tree /data",
-		Args:    between(0, 1, "at most one path"),
-		RunE: a.onTree(func(cmd *cobra.Command, args []string, t *localapi.Tree) error {
-			name := firstOr(args, "/")
-			info, err := t.Stat(cmd.Context(), name)
+	return a.define(command{
+		use:     "tree [PATH]",
+		short:   "Print a folder as a tree",
+		example: "meshnode fs tree /data",
+		args:    between(0, 1, "at most one path"),
+		onNode: onTree(func(x *invocation) error {
+			name := firstOr(x.args, "/")
+			info, err := x.tree.Stat(x.ctx, name)
 			if err != nil {
 				return err
 			}
-			d := treePrinter{t: t, out: cmd.OutOrStdout()}
-			fmt.Fprintln(d.out, shownName(info.Path, info))
+			d := treePrinter{invocation: x}
+			fmt.Fprintln(x.out, shownName(info.Path, info))
 			if info.Kind == node.KindFolder {
-				if err := d.draw(cmd, info.Path, ""); err != nil {
+				if err := d.draw(info.Path, ""); err != nil {
 					return err
 				}
 			}
-			_, err = fmt.Fprintf(d.out, "\n%s, %s, %s\n", render.Count(d.folders, "folder"), render.Count(d.files, "file"), quantity.FormatBytes(d.bytes))
-			return err
+			return x.printf("\n%s, %s, %s\n", render.Count(d.folders, "folder"), render.Count(d.files, "file"), quantity.FormatBytes(d.bytes))
 		}),
-	}
+	})
 }
 
 // treePrinter prints a folder recursively and totals its contents.
 type treePrinter struct {
-	t              *localapi.Tree
-	out            io.Writer
+	*invocation
 	folders, files int
 	bytes          int64
 }
 
-func (d *treePrinter) draw(cmd *cobra.Command, folder, margin string) error {
-	in, err := d.t.List(cmd.Context(), folder)
+func (d *treePrinter) draw(folder, margin string) error {
+	in, err := d.tree.List(d.ctx, folder)
 	if err != nil {
 		return err
 	}
@@ -192,7 +176,7 @@ func (d *treePrinter) draw(cmd *cobra.Command, folder, margin string) error {
 			continue
 		}
 		d.folders++
-		if err := d.draw(cmd, i.Path, margin+below); err != nil {
+		if err := d.draw(i.Path, margin+below); err != nil {
 			return err
 		}
 	}
@@ -200,17 +184,15 @@ func (d *treePrinter) draw(cmd *cobra.Command, folder, margin string) error {
 }
 
 func newFSUsage(a *app) *cobra.Command {
-	var asJSON bool
-	cmd := &cobra.Command{
-		Use:   "du [PATH...]",
-		Short: "Show the total size of files",
-		Long: `Show the total size of files.
-
-Each path counts once, regardless of how many copies the mesh stores.`,
-		Example: "meshnode fs du '/data/*'",
-		RunE: a.onMatches(func(cmd *cobra.Command, args []string, t *localapi.Tree) error {
-			if len(args) == 0 {
-				args = []string{"/"}
+	cmd := a.define(command{
+		use:     "du [PATH...]",
+		short:   "Show the total size of files",
+		details: `Each path counts once, regardless of how many copies the mesh stores.`,
+		example: "meshnode fs du '/data/*'",
+		json:    true,
+		onNode: onMatches(func(x *invocation) error {
+			if len(x.args) == 0 {
+				x.args = []string{"/"}
 			}
 			type usage struct {
 				Path  string `json:"path"`
@@ -219,9 +201,9 @@ Each path counts once, regardless of how many copies the mesh stores.`,
 			}
 			all := []usage{}
 			rows := [][]string{{"SIZE", "FILES", "PATH"}}
-			err := eachPath(cmd, args, func(name string) error {
+			err := eachPath(x, x.args, func(name string) error {
 				u := usage{Path: name}
-				err := node.WalkTree(cmd.Context(), t, name, func(i node.FileInfo) error {
+				err := node.WalkTree(x.ctx, x.tree, name, func(i node.FileInfo) error {
 					if i.Kind == node.KindFile {
 						u.Bytes, u.Files = u.Bytes+i.Size, u.Files+1
 					}
@@ -233,13 +215,12 @@ Each path counts once, regardless of how many copies the mesh stores.`,
 				}
 				return err
 			})
-			if asJSON {
-				return errors.Join(render.JSON(cmd.OutOrStdout(), all), err)
+			if x.json {
+				return errors.Join(render.JSON(x.out, all), err)
 			}
-			return printRows(cmd, rows, err)
+			return printRows(x, rows, err)
 		}),
-	}
-	jsonFlag(cmd, &asJSON)
+	})
 	acceptUnixFlags(cmd, "human-readable", "summarize")
 	return cmd
 }
@@ -247,30 +228,29 @@ Each path counts once, regardless of how many copies the mesh stores.`,
 func newFSFind(a *app) *cobra.Command {
 	var name, kind string
 	var larger flagvalue.Size
-	cmd := &cobra.Command{
-		Use:     "find [PATH]",
-		Short:   "Find paths by name, type or size",
-		Example: "meshnode fs find /data --name '*.log' --type f\nmeshnode fs find / --larger 100MiB",
-		Args:    between(0, 1, "at most one path"),
-		RunE: a.onTree(func(cmd *cobra.Command, args []string, t *localapi.Tree) error {
+	cmd := a.define(command{
+		use:     "find [PATH]",
+		short:   "Find paths by name, type or size",
+		example: "meshnode fs find /data --name '*.log' --type f\nmeshnode fs find / --larger 100MiB",
+		args:    between(0, 1, "at most one path"),
+		onNode: onTree(func(x *invocation) error {
 			kinds := map[string]node.FileKind{"f": node.KindFile, "d": node.KindFolder, "l": node.KindLink, "": ""}
 			want, known := kinds[kind]
 			if _, err := path.Match(name, ""); err != nil || !known {
-				return clierr.Usage(cmd, fmt.Errorf("--type must be f, d or l, and --name a valid pattern with *, ? and [...]"))
+				return x.usagef("--type must be f, d or l, and --name a valid pattern with *, ? and [...]")
 			}
-			return node.WalkTree(cmd.Context(), t, firstOr(args, "/"), func(i node.FileInfo) error {
+			return node.WalkTree(x.ctx, x.tree, firstOr(x.args, "/"), func(i node.FileInfo) error {
 				fits := true
 				if name != "" {
 					fits, _ = path.Match(name, path.Base(i.Path)) // the pattern was validated above
 				}
 				if fits && (want == "" || i.Kind == want) && i.Size >= int64(larger) {
-					_, err := fmt.Fprintln(cmd.OutOrStdout(), render.Printable(i.Path))
-					return err
+					return x.println(render.Printable(i.Path))
 				}
 				return nil
 			})
 		}),
-	}
+	})
 	cmd.Flags().StringVar(&name, "name", "", "pattern that the file name must match")
 	cmd.Flags().StringVar(&kind, "type", "", "f for files, d for folders, l for symbolic links")
 	cmd.Flags().Var(&larger, "larger", "minimum file size")

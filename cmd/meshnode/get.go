@@ -23,107 +23,100 @@ import (
 
 func newCat(a *app) *cobra.Command {
 	tree := newFSCat(a)
-	return &cobra.Command{
-		Use:   "cat CID|PATH...",
-		Short: "Print a file by CID or path",
-		Long: `Print a file by CID or path.
-
-The data is fetched from any node and verified against its CID. Arguments that start with
+	return a.define(command{
+		use:   "cat CID|PATH...",
+		short: "Print a file by CID or path",
+		details: `The data is fetched from any node and verified against its CID. Arguments that start with
 / are paths in the shared tree. To print part of a file, use meshnode fs cat.`,
-		Example: "meshnode cat bafybei...\nmeshnode cat /data/logs/a.log | head",
-		Args:    cidOr(tree.Args),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if inTree(args) {
-				return tree.RunE(cmd, args)
+		example:  "meshnode cat bafybei...\nmeshnode cat /data/logs/a.log | head",
+		args:     cidOr(tree.Args),
+		verbatim: true,
+		run: func(x *invocation) error {
+			if inTree(x.args) {
+				return tree.RunE(x.cmd, x.args)
 			}
-			id, err := resolve.CID(args[0])
+			id, err := resolve.CID(x.args[0])
 			if err != nil {
 				return err
 			}
-			c, err := a.Dial()
-			if err != nil {
+			if err := x.connect(); err != nil {
 				return err
 			}
-			defer c.Close()
-			err = c.Cat(cmd.Context(), id, cmd.OutOrStdout())
+			err = x.node.Cat(x.ctx, id, x.out)
 			if errors.Is(err, cause.ErrFolderCID) {
-				return clierr.WithHint(fmt.Errorf("%s is a folder, not a file", id), "download it with: "+a.Command()+" get "+id.String()+" -o PATH")
+				return clierr.WithHint(fmt.Errorf("%s is a folder, not a file", id), "download it with: "+x.Command()+" get "+id.String()+" -o PATH")
 			}
 			if err != nil && id.Codec() == protocol.CodecDagCBOR {
-				return clierr.WithHint(err, "if it is a job, print its result with: "+a.Command()+" job result "+id.String())
+				return clierr.WithHint(err, "if it is a job, print its result with: "+x.Command()+" job result "+id.String())
 			}
 			return err
 		},
-	}
+	})
 }
 
 func newGet(a *app) *cobra.Command {
 	var out string
 	tree, cat := newFSGet(a), newCat(a)
-	cmd := &cobra.Command{
-		Use:   "get CID -o PATH | get PATH [LOCAL]",
-		Short: "Download a file or folder by CID or path",
-		Long: `Download a file or folder by CID or path.
-
-With a CID, the output path must not exist. An argument that starts with / is a path in
+	cmd := a.define(command{
+		use:   "get CID -o PATH | get PATH [LOCAL]",
+		short: "Download a file or folder by CID or path",
+		details: `With a CID, the output path must not exist. An argument that starts with / is a path in
 the shared tree and works as in meshnode fs get; --force and --json apply only to such
 paths. The node writes the files, as its own user.`,
-		Example: "meshnode get bafybei... -o copy\nmeshnode get /data/logs",
-		Args:    cidOr(tree.Args),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if inTree(args) {
-				return getNamed(cmd, tree, cat, args, out)
+		example: "meshnode get bafybei... -o copy\nmeshnode get /data/logs",
+		args:    cidOr(tree.Args),
+		run: func(x *invocation) error {
+			if inTree(x.args) {
+				return getNamed(x, tree, cat, out)
 			}
-			if cmd.Flags().Changed("force") || cmd.Flags().Changed("json") {
-				return clierr.Usage(cmd, errors.New("--force and --json apply only to paths of the shared tree"))
+			if x.changed("force") || x.changed("json") {
+				return x.usagef("--force and --json apply only to paths of the shared tree")
 			}
-			id, err := resolve.CID(args[0])
+			id, err := resolve.CID(x.args[0])
 			if err != nil {
 				return err
 			}
 			switch out {
 			case "":
-				return clierr.Usage(cmd, errors.New("no destination: name a new file or folder with -o PATH"))
+				return x.usagef("no destination: name a new file or folder with -o PATH")
 			case input.Stdout:
-				return cat.RunE(cmd, args)
+				return cat.RunE(x.cmd, x.args)
 			}
 			if err := pathcheck.IsNew(out); err != nil {
 				return err
 			}
-			c, err := a.Dial()
-			if err != nil {
+			if err := x.connect(); err != nil {
 				return err
 			}
-			defer c.Close()
 			show := progress.New(os.Stderr, "getting")
 			defer show.Close()
-			err = c.Get(cmd.Context(), id, out, show.Bytes)
+			err = x.node.Get(x.ctx, id, out, show.Bytes)
 			if errors.Is(err, localapi.ErrGone) { // the node stopped partway
 				storage.RemoveAbandoned(out)
 			}
 			return err
 		},
-	}
+	})
 	cmd.Flags().StringVarP(&out, "output", "o", "", "new file or folder to create, or - for standard output")
 	cmd.Flags().AddFlagSet(tree.Flags())
 	return cmd
 }
 
 // getNamed runs get for a path in the shared tree. It accepts -o, as get does for a CID.
-func getNamed(cmd, tree, cat *cobra.Command, args []string, out string) error {
+func getNamed(x *invocation, tree, cat *cobra.Command, out string) error {
 	if out == "" {
-		return tree.RunE(cmd, args)
+		return tree.RunE(x.cmd, x.args)
 	}
-	if out == input.Stdout && len(args) == 1 {
-		return cat.RunE(cmd, args)
+	if out == input.Stdout && len(x.args) == 1 {
+		return cat.RunE(x.cmd, x.args)
 	}
-	if len(args) > 1 {
-		return clierr.Usage(cmd, fmt.Errorf("two destinations, %s and %s: name only one", render.Printable(args[1]), render.Printable(out)))
+	if len(x.args) > 1 {
+		return x.usagef("two destinations, %s and %s: name only one", render.Printable(x.args[1]), render.Printable(out))
 	}
 	if err := pathcheck.IsNew(out); err != nil {
 		return err
 	}
-	return tree.RunE(cmd, append(args, out))
+	return tree.RunE(x.cmd, append(x.args, out))
 }
 
 // inTree reports whether args start with a path in the shared tree rather than a CID or /ipfs/CID.

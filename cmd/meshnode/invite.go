@@ -1,15 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/flagvalue"
-	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -17,13 +16,10 @@ import (
 func newInvite(a *app) *cobra.Command {
 	var o node.InviteOptions
 	var remote sshOptions
-	var asJSON bool
-	cmd := &cobra.Command{
-		Use:   "invite [--ssh USER@HOST [-- START_FLAG...]]",
-		Short: "Create a token that lets a node join",
-		Long: `Create a token that lets a node join.
-
-The token is the last line of the output. Anyone who has it can join the mesh until it
+	cmd := a.define(command{
+		use:   "invite [--ssh USER@HOST [-- START_FLAG...]]",
+		short: "Create a token that lets a node join",
+		details: `The token is the last line of the output. Anyone who has it can join the mesh until it
 expires or is used up, so treat it like a password.
 
 Roles: submit (submit jobs and write data), work (run tasks), store (hold blocks) and
@@ -32,7 +28,7 @@ voids roles: any member that may submit can use that node's keys. --sandbox prev
 
 With --ssh, the command copies this program to another machine and starts a node there.
 That node runs native commands only if you pass the flag for it after --.`,
-		Example: `meshnode invite
+		example: `meshnode invite
 # A node that may run tasks and store blocks, but not submit.
 meshnode invite --roles work,store --for 1h
 # One token for a whole rack.
@@ -41,56 +37,40 @@ meshnode invite --nodes 20
 meshnode start --join TOKEN
 # Or set that machine up from here.
 meshnode invite --ssh ada@kitchen -- --sandbox --when-idle`,
-		Args: remote.checkArgs,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := remote.check(cmd, args); err != nil {
-				return clierr.Usage(cmd, err)
-			}
-			if err := checkInvite(cmd, o); err != nil {
-				return err
-			}
-			c, err := a.Dial()
-			if err != nil {
-				return err
-			}
-			defer c.Close()
+		args:  remote.checkArgs,
+		json:  true,
+		check: func(x *invocation) error { return cmp.Or(remote.check(x), checkInvite(o)) },
+		onNode: func(x *invocation) error {
 			if remote.Destination != "" {
-				return remote.run(cmd, c, o, asJSON)
+				return remote.run(x, o)
 			}
-			token, err := c.Invite(cmd.Context(), o)
-			if err != nil {
-				return err
+			token, err := x.node.Invite(x.ctx, o)
+			if err != nil || x.json {
+				return x.printJSON(map[string]string{"token": token}, err)
 			}
-			if asJSON {
-				return render.JSON(cmd.OutOrStdout(), struct {
-					Token string `json:"token"`
-				}{token})
-			}
-			_, err = fmt.Fprintln(cmd.OutOrStdout(), token)
-			return err
+			return x.println(token)
 		},
-	}
+	})
 	cmd.Flags().StringSliceVar(&o.Roles, "roles", nil, "roles of the new node: submit, work, store, admin (default: all)")
 	o.For = 24 * time.Hour
 	cmd.Flags().Var((*flagvalue.Duration)(&o.For), "for", "how long the token is valid, at most 90d")
 	cmd.Flags().IntVar(&o.Nodes, "nodes", 1, "number of nodes that may join with the token")
 	remote.addFlags(cmd)
-	jsonFlag(cmd, &asJSON)
 	cmd.SetFlagErrorFunc(explainInviteFlag)
 	cmd.AddCommand(newInviteList(a), newInviteRevoke(a))
 	return cmd
 }
 
-func checkInvite(cmd *cobra.Command, o node.InviteOptions) error {
+func checkInvite(o node.InviteOptions) error {
 	if o.For <= 0 || o.For > protocol.MaxInviteValidity {
-		return clierr.Usage(cmd, fmt.Errorf("--for must be positive and at most %v, such as 24h", protocol.MaxInviteValidity))
+		return fmt.Errorf("--for must be positive and at most %v, such as 24h", protocol.MaxInviteValidity)
 	}
 	if o.Nodes < 1 || o.Nodes > protocol.MaxInvited {
-		return clierr.Usage(cmd, fmt.Errorf("--nodes must be from 1 to %d, not %d", protocol.MaxInvited, o.Nodes))
+		return fmt.Errorf("--nodes must be from 1 to %d, not %d", protocol.MaxInvited, o.Nodes)
 	}
 	for _, role := range o.Roles {
 		if !slices.Contains([]string{"submit", "work", "store", "admin"}, role) {
-			return clierr.Usage(cmd, fmt.Errorf("unknown role %q: the roles are submit, work, store and admin", role))
+			return fmt.Errorf("unknown role %q: the roles are submit, work, store and admin", role)
 		}
 	}
 	return nil

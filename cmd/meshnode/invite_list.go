@@ -1,7 +1,6 @@
 package main
 
 import (
-	"fmt"
 	"strconv"
 	"strings"
 	"time"
@@ -11,30 +10,23 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/cli/resolve"
-	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 )
 
 func newInviteList(a *app) *cobra.Command {
-	var asJSON bool
-	cmd := &cobra.Command{
-		Use:     "ls",
-		Aliases: []string{"list"},
-		Short:   "List this node's valid tokens",
-		Long: `List this node's valid tokens.
-
-The list shows the end of each token's ID, its roles, the number of nodes that have
+	return a.define(command{
+		use:     "ls",
+		aliases: []string{"list"},
+		short:   "List this node's valid tokens",
+		details: `The list shows the end of each token's ID, its roles, the number of nodes that have
 joined, and its expiry. An ID cannot be used to join, and the tokens themselves are not
 stored.`,
-		Example: "meshnode invite ls",
-		Args:    exactly(0, "no arguments"),
-		RunE: a.withNode(func(cmd *cobra.Command, _ []string, c *localapi.Client) error {
-			all, err := route.Invitations.Call(cmd.Context(), c, route.None{})
-			switch {
-			case err != nil:
-				return err
-			case asJSON:
-				return render.JSON(cmd.OutOrStdout(), all)
+		example: "meshnode invite ls",
+		json:    true,
+		onNode: func(x *invocation) error {
+			all, err := route.Invitations.Call(x.ctx, x.node, route.None{})
+			if err != nil || x.json {
+				return x.printJSON(all, err)
 			}
 			rows := [][]string{{"TOKEN", "ROLES", "JOINED", "MADE", "UNTIL"}}
 			for _, i := range all {
@@ -43,38 +35,33 @@ stored.`,
 					i.Made.Local().Format(time.DateTime), i.Until.Local().Format(time.DateTime),
 				})
 			}
-			return render.Table(cmd.OutOrStdout(), rows)
-		}),
-	}
-	jsonFlag(cmd, &asJSON)
-	return cmd
+			return x.table(rows)
+		},
+	})
 }
 
 func newInviteRevoke(a *app) *cobra.Command {
-	return &cobra.Command{
-		Use:   "revoke TOKEN",
-		Short: "Revoke a token",
-		Long: `Revoke a token.
-
-Run this on the node that created the token. TOKEN is the ID that invite ls shows, or the
+	return a.define(command{
+		use:   "revoke TOKEN",
+		short: "Revoke a token",
+		details: `Run this on the node that created the token. TOKEN is the ID that invite ls shows, or the
 token itself. Nodes that have already joined remain members (see meshnode member remove).`,
-		Example: "meshnode invite ls\nmeshnode invite revoke Yh3kQz7A",
-		Args:    exactly(1, "a token, as invite ls shows it"),
-		RunE: a.withNode(func(cmd *cobra.Command, args []string, c *localapi.Client) error {
-			all, err := route.Invitations.Call(cmd.Context(), c, route.None{})
+		example: "meshnode invite ls\nmeshnode invite revoke Yh3kQz7A",
+		args:    exactly(1, "a token, as invite ls shows it"),
+		onNode: func(x *invocation) error {
+			all, err := route.Invitations.Call(x.ctx, x.node, route.None{})
 			if err != nil {
 				return err
 			}
-			id, err := resolve.Invitation(args[0], all)
+			id, err := resolve.Invitation(x.args[0], all)
 			if err != nil {
-				return clierr.WithHint(err, "list them with: "+a.Command()+" invite ls; only the node that created a token can revoke it")
+				return clierr.WithHint(err, "list them with: "+x.Command()+" invite ls; only the node that created a token can revoke it")
 			}
-			got, err := route.Revoke.Call(cmd.Context(), c, route.Removal{ID: id})
+			got, err := route.Revoke.Call(x.ctx, x.node, route.Removal{ID: id})
 			if err != nil {
 				return err
 			}
-			_, err = fmt.Fprint(cmd.OutOrStdout(), "revoked: "+notifiedText(got))
-			return err
-		}),
-	}
+			return x.printf("revoked: %s", notifiedText(got))
+		},
+	})
 }

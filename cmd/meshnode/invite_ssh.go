@@ -62,22 +62,21 @@ func (o *sshOptions) checkArgs(cmd *cobra.Command, args []string) error {
 	return exactly(0, "no arguments")(cmd, args)
 }
 
-// check validates the flags, including those for the remote node in args.
-func (o *sshOptions) check(cmd *cobra.Command, args []string) error {
-	changed := cmd.Flags().Changed
+// check validates the flags, including those for the remote node.
+func (o *sshOptions) check(x *invocation) error {
 	switch {
-	case !changed("ssh") && (changed("binary") || changed("remote-dir")):
+	case !x.changed("ssh") && (x.changed("binary") || x.changed("remote-dir")):
 		return errors.New("--binary and --remote-dir require --ssh")
-	case !changed("ssh"):
+	case !x.changed("ssh"):
 		return nil
-	case changed("nodes"):
+	case x.changed("nodes"):
 		return errors.New("--nodes and --ssh cannot be combined")
 	}
 	if err := provision.CheckDestination(o.Destination); err != nil {
 		return fmt.Errorf("--ssh: %w", err)
 	}
 	start := remoteStart()
-	given, err := config.ParseArguments(start.Flags(), args) // the remote node checks the values
+	given, err := config.ParseArguments(start.Flags(), x.args) // the remote node checks the values
 	switch {
 	case err != nil:
 		return fmt.Errorf("after --: %w", flagvalue.Explain(start, err))
@@ -91,28 +90,28 @@ func (o *sshOptions) check(cmd *cobra.Command, args []string) error {
 }
 
 // run sets up the remote node.
-func (o *sshOptions) run(cmd *cobra.Command, c *localapi.Client, invite node.InviteOptions, asJSON bool) error {
-	st, err := c.Status(cmd.Context())
+func (o *sshOptions) run(x *invocation, invite node.InviteOptions) error {
+	st, err := x.node.Status(x.ctx)
 	if err != nil {
 		return err
 	}
 	if !slices.Contains(st.Roles, protocol.RoleAdmin) { // fail before anything is copied
 		return node.ErrNotAdmin
 	}
-	if !cmd.Flags().Changed("for") {
+	if !x.changed("for") {
 		invite.For = sshTokenLife
 	}
-	o.Mesh, o.Progress = st.Mesh, cmd.ErrOrStderr()
+	o.Mesh, o.Progress = st.Mesh, x.stderr
 	if render.IsTerminal(o.Progress) {
 		o.Progress = &render.TerminalWriter{W: o.Progress}
 	}
 	var token string
 	o.Token = func(ctx context.Context) (_ string, err error) {
-		token, err = c.Invite(ctx, invite)
+		token, err = x.node.Invite(ctx, invite)
 		return token, err
 	}
-	remote, err := provision.Run(cmd.Context(), o.Options)
-	if err := revokeUnused(cmd.Context(), c, token); err != nil {
+	remote, err := provision.Run(x.ctx, o.Options)
+	if err := revokeUnused(x.ctx, x.node, token); err != nil {
 		fmt.Fprintf(o.Progress, "warning: the token that was sent to %s may still be valid: %v; revoke it with meshnode invite ls and meshnode invite revoke\n", o.Destination, err)
 	}
 	switch {
@@ -120,15 +119,14 @@ func (o *sshOptions) run(cmd *cobra.Command, c *localapi.Client, invite node.Inv
 		return err
 	case remote.ID == st.ID.String():
 		return clierr.WithHint(fmt.Errorf("the node on %s is this one", o.Destination), "name another machine, or start a second node with --remote-dir DIR")
-	case asJSON:
-		return render.JSON(cmd.OutOrStdout(), remote)
+	case x.json:
+		return render.JSON(x.out, remote)
 	}
 	text := "has joined, and runs in the background until its machine restarts"
 	if !remote.Started {
 		text = "is already running in this mesh; to change its flags or upgrade it, stop it and repeat this command"
 	}
-	_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s %s\nits program is ~/%s on %s\n", render.Printable(remote.Name), text, provision.InstallPath, o.Destination)
-	return err
+	return x.printf("%s %s\nits program is ~/%s on %s\n", render.Printable(remote.Name), text, provision.InstallPath, o.Destination)
 }
 
 // revokeUnused revokes a token unless a node has joined with it. It stays unused if the start fails,

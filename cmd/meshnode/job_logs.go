@@ -9,7 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/node"
@@ -18,38 +17,40 @@ import (
 
 func newJobLogs(a *app) *cobra.Command {
 	var task string
-	var follow, failed, asJSON bool
-	cmd := &cobra.Command{
-		Use:   "logs JOB",
-		Short: "Print the standard error of a job's tasks",
-		Long: `Print the standard error of a job's tasks.
-
-Each finished run is printed in task order, including failed runs. With --follow, the logs
+	var follow, failed bool
+	cmd := a.define(command{
+		use:   "logs JOB",
+		short: "Print the standard error of a job's tasks",
+		details: `Each finished run is printed in task order, including failed runs. With --follow, the logs
 of running tasks are streamed until the job ends. With --json, each entry is one line.
 The log of a job of meshnode submit also has its standard output.`,
-		Example: "meshnode job logs JOB\nmeshnode job logs JOB --task 0/12\nmeshnode job logs JOB --failed\nmeshnode job logs -f JOB                # Ctrl-C leaves the job running.",
-		Args:    exactly(1, "one job"),
-	}
-	print := withJob(a, func(ctx context.Context, c *localapi.Client, job protocol.CID) error {
-		p := logPrinter{w: cmd.OutOrStdout(), note: cmd.ErrOrStderr(), task: task, failed: failed, json: asJSON}
-		if follow {
-			return followLogs(ctx, c, job, p)
-		}
-		return printLogs(ctx, c, job, p)
+		example: "meshnode job logs JOB\nmeshnode job logs JOB --task 0/12\nmeshnode job logs JOB --failed\nmeshnode job logs -f JOB                # Ctrl-C leaves the job running.",
+		args:    exactly(1, "one job"),
+		json:    true,
+		check: func(*invocation) error {
+			switch {
+			case task != "" && !taskPattern.MatchString(task):
+				return fmt.Errorf("--task must be STAGE/INDEX, such as 0/12, not %q", task)
+			case failed && follow:
+				return errors.New("--failed shows finished runs, so it cannot be combined with --follow")
+			}
+			return nil
+		},
+		onNode: onJob(func(x *invocation, job protocol.CID) error {
+			peers, _, err := x.node.AllPeers(x.ctx)
+			if err != nil {
+				return err
+			}
+			p := logPrinter{w: x.out, note: x.stderr, task: task, failed: failed, json: x.json, names: render.NamesOf(peers)}
+			if follow {
+				return followLogs(x.ctx, x.node, job, p)
+			}
+			return printLogs(x.ctx, x.node, job, p)
+		}),
 	})
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if task != "" && !taskPattern.MatchString(task) {
-			return clierr.Usage(cmd, fmt.Errorf("--task must be STAGE/INDEX, such as 0/12, not %q", task))
-		}
-		if failed && follow {
-			return clierr.Usage(cmd, errors.New("--failed shows finished runs, so it cannot be combined with --follow"))
-		}
-		return print(cmd, args)
-	}
 	cmd.Flags().StringVar(&task, "task", "", "show only this task: STAGE/INDEX, such as 0/12")
 	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "stream logs until the job ends")
 	cmd.Flags().BoolVar(&failed, "failed", false, "show only the runs and commands that failed")
-	jsonFlag(cmd, &asJSON)
 	return cmd
 }
 
@@ -64,13 +65,8 @@ type logPrinter struct {
 }
 
 func printLogs(ctx context.Context, c *localapi.Client, job protocol.CID, p logPrinter) error {
-	peers, _, err := c.AllPeers(ctx)
-	if err != nil {
-		return err
-	}
-	p.names = render.NamesOf(peers)
 	printed := 0
-	err = c.Logs(ctx, job, func(e node.LogEntry) error {
+	err := c.Logs(ctx, job, func(e node.LogEntry) error {
 		if !p.wants(e.Task, e.Stage) || p.failed && !hasFailed(e) {
 			return nil
 		}

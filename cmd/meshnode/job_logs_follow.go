@@ -15,11 +15,6 @@ import (
 // followLogs streams the standard error of a job's tasks until the job ends. It prints a heading
 // whenever the task changes.
 func followLogs(ctx context.Context, c *localapi.Client, job protocol.CID, p logPrinter) error {
-	peers, _, err := c.AllPeers(ctx)
-	if err != nil {
-		return err
-	}
-	p.names = render.NamesOf(peers)
 	last := ""
 	st, err := c.FollowLogs(ctx, job, func(part node.LogPart) error {
 		switch {

@@ -2,8 +2,8 @@ package main
 
 import (
 	"cmp"
-	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,66 +14,42 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/flagvalue"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/quantity"
-	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 func newJobStatus(a *app) *cobra.Command {
-	var asJSON bool
-	cmd := &cobra.Command{
-		Use:   "status JOB",
-		Short: "Show a job's progress",
-		Long: `Show a job's progress.
-
-The output covers the job's tasks, workers and coordinators (stewards), and why it failed
+	return a.define(command{
+		use:   "status JOB",
+		short: "Show a job's progress",
+		details: `The output covers the job's tasks, workers and coordinators (stewards), and why it failed
 or is waiting. A job is pending, running, provisional (finished but not fully replicated),
 final, failed or cancelled. For its history, use meshnode job explain.`,
-		Example: "meshnode job status JOB\nmeshnode job status JOB --json | jq .workers",
-		Args:    exactly(1, "one job"),
-	}
-	cmd.RunE = withJob(a, func(ctx context.Context, c *localapi.Client, job protocol.CID) error {
-		st, err := c.JobStatus(ctx, job)
-		if err != nil {
-			return err
-		}
-		if asJSON {
-			return render.JSON(cmd.OutOrStdout(), st)
-		}
-		peers, _, err := c.AllPeers(ctx)
-		if err != nil {
-			return err
-		}
-		return printStatus(cmd, st, whereRunning(ctx, c, st), render.NamesOf(peers))
+		example: "meshnode job status JOB\nmeshnode job status JOB --json | jq .workers",
+		args:    exactly(1, "one job"),
+		json:    true,
+		onNode: onJob(func(x *invocation, job protocol.CID) error {
+			st, err := x.node.JobStatus(x.ctx, job)
+			if err != nil || x.json {
+				return x.printJSON(st, err)
+			}
+			peers, _, err := x.node.AllPeers(x.ctx)
+			if err != nil {
+				return err
+			}
+			known := render.NamesOf(peers)
+			rows := jobFacts(st, known)
+			if st.Commands && st.Parts == 1 && st.Running > 0 { // say where its only command runs
+				if e, err := x.node.Explain(x.ctx, st.Job, "0/0"); err == nil && e.Now.State == "running" && e.Now.Text != "" {
+					rows = append(rows, []string{"now", known.Replace(e.Now.Text)})
+				}
+			}
+			if err := x.table(rows); err != nil || st.Error == "" {
+				return err
+			}
+			return x.printf("\n%s\n", strings.TrimRight(known.Replace(st.Error), "\n"))
+		}),
 	})
-	jsonFlag(cmd, &asJSON)
-	return cmd
-}
-
-// whereRunning says where a job's only command runs, or returns "".
-func whereRunning(ctx context.Context, c *localapi.Client, st node.JobStatus) string {
-	if !st.Commands || st.Parts != 1 || st.Running == 0 {
-		return ""
-	}
-	if e, err := c.Explain(ctx, st.Job, "0/0"); err == nil && e.Now.State == "running" {
-		return e.Now.Text
-	}
-	return ""
-}
-
-func printStatus(cmd *cobra.Command, st node.JobStatus, running string, known render.Names) error {
-	w, rows := cmd.OutOrStdout(), jobFacts(st, known)
-	if running != "" {
-		rows = append(rows, []string{"now", known.Replace(running)})
-	}
-	if err := render.Table(w, rows); err != nil {
-		return err
-	}
-	if st.Error != "" {
-		_, err := fmt.Fprintf(w, "\n%s\n", strings.TrimRight(known.Replace(st.Error), "\n"))
-		return err
-	}
-	return nil
 }
 
 func jobFacts(st node.JobStatus, known render.Names) [][]string {
@@ -167,12 +143,7 @@ func policyFacts(st node.JobStatus, known render.Names) [][]string {
 
 // byTasks sorts workers by their number of tasks, highest first.
 func byTasks(workers map[peer.ID]int) []peer.ID {
-	ids := make([]peer.ID, 0, len(workers))
-	for id := range workers {
-		ids = append(ids, id)
-	}
-	slices.SortFunc(ids, func(a, b peer.ID) int {
+	return slices.SortedFunc(maps.Keys(workers), func(a, b peer.ID) int {
 		return cmp.Or(cmp.Compare(workers[b], workers[a]), cmp.Compare(a.String(), b.String()))
 	})
-	return ids
 }

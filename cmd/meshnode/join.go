@@ -27,36 +27,33 @@ import (
 
 // joinOptions are the flags of join.
 type joinOptions struct {
-	submission
-	inputs     []string // two
-	fields     [2]int   // the number of each file's join field
-	both       int
-	by         string
-	keys       [2]string // with csv, the join columns of each file
-	csv        bool
-	separator  string
-	unpaired   []int
-	only       []int
-	form       string
-	empty      string
-	partitions int
-	broadcast  bool
-	mode       ops.JoinMode
+	filterOptions
+	fields    [2]int // the number of each file's join field
+	both      int
+	by        string
+	keys      [2]string // with csv, the join columns of each file
+	separator string
+	unpaired  []int
+	only      []int
+	form      string
+	empty     string
+	broadcast bool
+	mode      ops.JoinMode
 }
 
 func newJoin(a *app) *cobra.Command {
 	o := &joinOptions{}
-	cmd := &cobra.Command{
-		Use:   "join [options] FILE|CID|- FILE|CID|-",
-		Short: "Join two files on a common field, as join(1) does",
-		Long: `Join the lines of two files or directories that have an equal field. The inputs need not be
+	cmd := a.define(command{
+		use:   "join [options] FILE|CID|- FILE|CID|-",
+		short: "Join two files on a common field, as join(1) does",
+		long: `Join the lines of two files or directories that have an equal field. The inputs need not be
 sorted. The result is identical to that of GNU join with LC_ALL=C on the sorted inputs. Here
 -o names the output file, and --form replaces the -o option of join(1). Ctrl-C leaves the job
 running, except on a temporary node; collect its result with meshnode job result.
 See docs/reference/programs.md for details.
 
 To add this machine to a mesh, use meshnode start --join TOKEN instead.`,
-		Example: `# both files start with a user ID
+		example: `# both files start with a user ID
 meshnode join visits users
 # by field 2 of visits and field 1 of users, keeping users without visits
 meshnode join -t , --header -1 2 -2 1 -a 2 visits.csv users.csv -o named.csv
@@ -64,18 +61,11 @@ meshnode join -t , --header -1 2 -2 1 -a 2 visits.csv users.csv -o named.csv
 meshnode join --csv --by user_id=id visits.csv users.csv
 # the third field of the users without visits
 meshnode join -t , -1 2 -v 2 --form 2.3 visits.csv users.csv`,
-		Args: cobra.ArbitraryArgs,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			o.inputs = args
-			if err := o.parse(cmd); err != nil {
-				return err
-			}
-			if err := o.check(); err != nil {
-				return err
-			}
-			return o.runOver(cmd, a, &o.inputs, o.plan)
-		},
-	}
+		args:     cobra.ArbitraryArgs,
+		verbatim: true,
+		check:    o.parse,
+		run:      func(x *invocation) error { return o.runOver(x, !o.csv, o.plan) },
+	})
 	o.addFlags(cmd)
 	return cmd
 }
@@ -100,104 +90,79 @@ func (o *joinOptions) addFlags(cmd *cobra.Command) {
 	f.StringVarP(&o.Out.Path, "out", "o", "", "output file, local or mesh:/PATH; a new directory of parts with --partitions or a trailing /")
 	f.IntVar(&o.partitions, "partitions", 0, "number of parts that are joined in parallel (default: by input size)")
 	f.BoolVar(&o.broadcast, "broadcast", false, "send the smaller file to every task, and keep the order of the other")
-	o.limitFlags(cmd)
-	o.policy.flags(cmd)
-	for _, name := range []string{"mode", "env"} { // these apply only to programs
-		_ = f.MarkHidden(name)
-	}
-	o.endFlags(cmd)
+	o.commonFlags(cmd)
 }
 
 // rowForm matches the argument of -o in join(1).
 var rowForm = regexp.MustCompile(`^(auto|(0|[12]\.[0-9]+)([, ](0|[12]\.[0-9]+))*)$`)
 
 // parse validates the flags. Its errors are usage errors.
-func (o *joinOptions) parse(cmd *cobra.Command) error {
-	changed := cmd.Flags().Changed
-	if len(o.inputs) != 2 {
-		err := clierr.Usage(cmd, fmt.Errorf("join reads two files, not %d", len(o.inputs)))
+func (o *joinOptions) parse(x *invocation) error {
+	if o.inputs = x.args; len(o.inputs) != 2 {
+		err := fmt.Errorf("join reads two files, not %d", len(o.inputs))
 		return clierr.WithHint(err, "to add this machine to a mesh: meshnode start --join TOKEN")
 	}
-	if changed("field") {
-		if changed("first-field") || changed("second-field") {
-			return clierr.Usage(cmd, errors.New("-j sets the field of both files: leave out -1 and -2, or -j"))
+	if x.changed("field") {
+		if x.changed("first-field") || x.changed("second-field") {
+			return errors.New("-j sets the field of both files: leave out -1 and -2, or -j")
 		}
 		o.fields = [2]int{o.both, o.both}
 	}
 	if o.separator == `\0` {
 		o.separator = "\x00"
 	}
-	if err := o.parseKeys(cmd); err != nil {
-		return clierr.Usage(cmd, err)
+	if err := o.parseKeys(x); err != nil {
+		return err
 	}
 	switch {
 	case len(o.separator) > 1 && !o.csv:
-		return clierr.Usage(cmd, fmt.Errorf("-t must be one byte, not %q; in a shell, a TAB is $'\\t'", o.separator))
+		return fmt.Errorf("-t must be one byte, not %q; in a shell, a TAB is $'\\t'", o.separator)
 	case slices.ContainsFunc(slices.Concat(o.unpaired, o.only), func(n int) bool { return n != 1 && n != 2 }):
-		return clierr.Usage(cmd, errors.New("-a and -v take 1 or 2, the file whose unmatched lines to print"))
+		return errors.New("-a and -v take 1 or 2, the file whose unmatched lines to print")
 	case o.broadcast && o.how() == "outer":
-		return clierr.Usage(cmd, errors.New("--broadcast can find the unmatched lines of one file only: omit it to get those of both"))
-	case o.broadcast && changed("partitions"):
-		return clierr.Usage(cmd, errors.New("--broadcast makes no partitions: omit it or --partitions"))
+		return errors.New("--broadcast can find the unmatched lines of one file only: omit it to get those of both")
+	case o.broadcast && x.changed("partitions"):
+		return errors.New("--broadcast makes no partitions: omit it or --partitions")
 	case strings.Contains(o.empty, "\n"):
-		return clierr.Usage(cmd, errors.New("the argument of -e must not contain a newline"))
+		return errors.New("the argument of -e must not contain a newline")
 	case rowForm.MatchString(o.Out.Path):
-		return clierr.WithHint(clierr.Usage(cmd, fmt.Errorf("-o names the output file here, but %q looks like a list of fields", o.Out.Path)), "to select fields: --form "+render.ShellQuote(o.Out.Path)+"; for a file of that name: -o "+render.ShellQuote("./"+o.Out.Path))
+		return clierr.WithHint(fmt.Errorf("-o names the output file here, but %q looks like a list of fields", o.Out.Path),
+			"to select fields: --form "+render.ShellQuote(o.Out.Path)+"; for a file of that name: -o "+render.ShellQuote("./"+o.Out.Path))
 	case o.inputs[0] == input.Stdin && o.inputs[1] == input.Stdin:
-		return clierr.Usage(cmd, errors.New("standard input is named twice, but can be read only once"))
+		return errors.New("standard input is named twice, but can be read only once")
 	}
-	if changed("form") && !o.csv {
+	if x.changed("form") && !o.csv {
 		if err := ops.CheckRowForm(o.form); err != nil {
-			return clierr.Usage(cmd, fmt.Errorf("--form: %w", err))
+			return fmt.Errorf("--form: %w", err)
 		}
 	}
-	if err := o.checkPartitions(cmd, o.partitions); err != nil {
-		return clierr.Usage(cmd, err)
+	if err := o.checkPartitions(x, o.partitions); err != nil {
+		return err
 	}
 	o.Out.PartsIfSlash()
-	if err := o.fill(cmd); err != nil {
-		return clierr.Usage(cmd, err)
-	}
-	return nil
+	return o.fill(x)
 }
 
 // parseKeys validates the join fields. Columns are checked once the headers are known.
-func (o *joinOptions) parseKeys(cmd *cobra.Command) error {
-	changed := cmd.Flags().Changed
+func (o *joinOptions) parseKeys(x *invocation) error {
 	switch {
 	case min(o.fields[0], o.fields[1]) < 1:
 		return errors.New("fields are counted from 1")
-	case changed("by") && !o.csv:
+	case x.changed("by") && !o.csv:
 		return errors.New("--by names columns: add --csv")
-	case changed("by") && slices.ContainsFunc([]string{"first-field", "second-field", "field"}, changed):
+	case x.changed("by") && slices.ContainsFunc([]string{"first-field", "second-field", "field"}, x.changed):
 		return errors.New("--by sets the columns of both files: leave out -1, -2 and -j, or --by")
 	case !o.csv:
 		return nil
 	}
 	o.keys = [2]string{strconv.Itoa(o.fields[0]), strconv.Itoa(o.fields[1])}
-	if changed("by") {
+	if x.changed("by") {
 		first, second, differ := strings.Cut(o.by, "=")
 		if o.keys = [2]string{first, second}; !differ {
 			o.keys[1] = first
 		}
 	}
-	return checkCSVFlags(cmd, o.separator, "zero-terminated")
-}
-
-// check verifies the inputs and the output before anything is sent.
-func (o *joinOptions) check() error {
-	for _, in := range o.inputs {
-		if in == input.Stdin {
-			continue
-		}
-		if err := input.Check(in); err != nil {
-			return err
-		}
-	}
-	if err := input.CheckEncoding(o.inputs); err != nil && !o.csv {
-		return err
-	}
-	return o.Out.Check()
+	return checkCSVFlags(x, o.separator, "zero-terminated")
 }
 
 // how returns the kind of join that -a and -v select.
@@ -216,14 +181,14 @@ func (o *joinOptions) how() string {
 }
 
 // plan chooses the number of partitions and builds the stages.
-func (o *joinOptions) plan(ctx context.Context, c *localapi.Client, note io.Writer) error {
+func (o *joinOptions) plan(x *invocation) error {
 	if !o.csv {
-		input.WarnWindowsText(note, o.inputs)
+		input.WarnWindowsText(x.stderr, o.inputs)
 	}
-	j := flow.Joining{Name: "join", Separator: o.separator, How: o.how(), Partitions: o.partitions, Memory: o.Spec.Memory, Only: len(o.only) > 0, Form: o.form, Empty: o.empty, JoinMode: o.mode}
+	j := flow.Joining{Name: "join", Separator: o.separator, How: o.how(), Memory: o.Spec.Memory, Only: len(o.only) > 0, Form: o.form, Empty: o.empty, JoinMode: o.mode}
 	all := int64(0)
 	for i, in := range o.inputs {
-		bytes, err := sizeOf(ctx, c, []string{in})
+		bytes, err := sizeOf(x.ctx, x.node, []string{in})
 		if err != nil {
 			return err
 		}
@@ -233,23 +198,16 @@ func (o *joinOptions) plan(ctx context.Context, c *localapi.Client, note io.Writ
 		all += bytes
 		j.Sides[i] = flow.Side{Inputs: []string{in}, Bytes: bytes, Field: o.fields[i]}
 	}
-	if o.Spec.Name == "" {
-		o.Spec.Name = "join"
-	}
 	if o.broadcast {
-		if err := checkBroadcast(j, note); err != nil {
+		if err := checkBroadcast(j, x.stderr); err != nil {
 			return err
 		}
-	} else if j.Partitions == 0 {
-		peers, _, err := c.AllPeers(ctx)
-		if err != nil {
-			return err
-		}
-		j.Partitions = flow.Partitions(all, node.Slots(peers))
-		fmt.Fprintf(note, "joining %s in %s\n", quantity.FormatBytes(all), render.Count(j.Partitions, "part"))
+	} else if err := o.choosePartitions(x, "joining", all); err != nil {
+		return err
 	}
+	j.Partitions = o.partitions
 	var err error
-	o.Spec.Stages, err = o.stages(ctx, c, j)
+	o.Spec.Stages, err = o.stages(x.ctx, x.node, j)
 	return err
 }
 

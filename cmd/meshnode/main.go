@@ -50,10 +50,8 @@ func run() int {
 	root := newRoot(a)
 	var failed error
 	guard(root, &failed)
-	err := execute(ctx, root)
-	if err != nil { // cobra rejected the command line
-		err = clierr.Usage(root, err)
-	} else {
+	err := clierr.Usage(root, execute(ctx, root)) // cobra only rejects command lines
+	if err == nil {
 		err = failed
 	}
 	if a.runsJob {

@@ -8,51 +8,38 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meshnode/meshnode/internal/cli/render"
-	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 func newMember(a *app) *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "member",
-		Short: "List and remove members",
-		Long: `List and remove members.
-
-A member is a node that has been admitted to the mesh, whether or not it is online.`,
-		Example: "meshnode member ls\nmeshnode member remove laptop",
-	}
-	cmd.AddCommand(newMemberList(a), newMemberRemove(a))
-	group(cmd)
-	return cmd
+	return a.define(command{
+		use:         "member",
+		short:       "List and remove members",
+		details:     `A member is a node that has been admitted to the mesh, whether or not it is online.`,
+		example:     "meshnode member ls\nmeshnode member remove laptop",
+		subcommands: []*cobra.Command{newMemberList(a), newMemberRemove(a)},
+	})
 }
 
 func newMemberList(a *app) *cobra.Command {
-	var asJSON bool
-	cmd := &cobra.Command{
-		Use:     "ls",
-		Aliases: []string{"list"},
-		Short:   "List members and their roles",
-		Long: `List members and their roles.
-
-The list shows each member's roles, certificate expiry and inviter, as known to this node,
+	return a.define(command{
+		use:     "ls",
+		aliases: []string{"list"},
+		short:   "List members and their roles",
+		details: `The list shows each member's roles, certificate expiry and inviter, as known to this node,
 followed by removed members. To see which nodes are online, use meshnode peer ls.`,
-		Example: "meshnode member ls\nmeshnode member ls --json | jq -r '.[] | select(.roles | index(\"admin\")) | .id'",
-		Args:    exactly(0, "no arguments"),
-		RunE: a.withNode(func(cmd *cobra.Command, _ []string, c *localapi.Client) error {
-			all, err := route.Members.Call(cmd.Context(), c, route.None{})
-			switch {
-			case err != nil:
-				return err
-			case asJSON:
-				return render.JSON(cmd.OutOrStdout(), all)
+		example: "meshnode member ls\nmeshnode member ls --json | jq -r '.[] | select(.roles | index(\"admin\")) | .id'",
+		json:    true,
+		onNode: func(x *invocation) error {
+			all, err := route.Members.Call(x.ctx, x.node, route.None{})
+			if err != nil || x.json {
+				return x.printJSON(all, err)
 			}
-			return render.Table(cmd.OutOrStdout(), memberRows(all, render.FetchNames(cmd.Context(), c)))
-		}),
-	}
-	jsonFlag(cmd, &asJSON)
-	return cmd
+			return x.table(memberRows(all, x.names()))
+		},
+	})
 }
 
 func memberRows(all []node.Admission, known render.Names) [][]string {

@@ -9,55 +9,47 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/cli/resolve"
-	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
 )
 
 func newMemberRemove(a *app) *cobra.Command {
 	var o node.RemoveOptions
-	var asJSON bool
-	cmd := &cobra.Command{
-		Use:     "remove NAME|ID",
-		Aliases: []string{"rm"},
-		Short:   "Remove a member permanently",
-		Long: `Remove a member permanently.
-
-Use this for a machine that was lost or given away; it need not be online. Other nodes
+	cmd := a.define(command{
+		use:     "remove NAME|ID",
+		aliases: []string{"rm"},
+		short:   "Remove a member permanently",
+		details: `Use this for a machine that was lost or given away; it need not be online. Other nodes
 disconnect it within seconds and never admit it again, and its tokens become invalid. Its
 files, its results and the members that it invited remain. Removal requires the admin
 role.
 
 To retire a working machine, run meshnode drain on it first.`,
-		Example: `meshnode member ls
+		example: `meshnode member ls
 meshnode member remove laptop
 # The laptop was stolen: also remove the members that it invited.
 meshnode member remove laptop --compromised --with-invited`,
-		Args: exactly(1, "the name or ID of a member, as member ls shows them"),
-		RunE: a.withNode(func(cmd *cobra.Command, args []string, c *localapi.Client) error {
-			known := render.FetchNames(cmd.Context(), c)
-			all, err := route.Members.Call(cmd.Context(), c, route.None{})
+		args: exactly(1, "the name or ID of a member, as member ls shows them"),
+		json: true,
+		onNode: func(x *invocation) error {
+			known := x.names()
+			all, err := route.Members.Call(x.ctx, x.node, route.None{})
 			if err != nil {
 				return err
 			}
-			id, err := resolve.Member(args[0], all, known)
+			id, err := resolve.Member(x.args[0], all, known)
 			if err != nil {
-				return clierr.WithHint(err, "list the members with: "+a.Command()+" member ls")
+				return clierr.WithHint(err, "list the members with: "+x.Command()+" member ls")
 			}
-			got, err := route.RemoveMember.Call(cmd.Context(), c, route.Removal{ID: id, RemoveOptions: o})
-			switch {
-			case err != nil:
-				return known.ReplaceInError(err)
-			case asJSON:
-				return render.JSON(cmd.OutOrStdout(), got)
+			got, err := route.RemoveMember.Call(x.ctx, x.node, route.Removal{ID: id, RemoveOptions: o})
+			if err != nil || x.json {
+				return x.printJSON(got, known.ReplaceInError(err))
 			}
-			_, err = fmt.Fprint(cmd.OutOrStdout(), removedText(known.Of(id), got, known))
-			return err
-		}),
-	}
+			return x.printf("%s", removedText(known.Of(id), got, known))
+		},
+	})
 	cmd.Flags().BoolVar(&o.Compromised, "compromised", false, "its key may be stolen: stop accepting results that it signed")
 	cmd.Flags().BoolVar(&o.WithInvited, "with-invited", false, "also remove the members that it invited, recursively")
-	jsonFlag(cmd, &asJSON)
 	return cmd
 }
 

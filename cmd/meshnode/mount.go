@@ -1,10 +1,8 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"os"
 
@@ -13,7 +11,6 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/flagvalue"
 	"github.com/meshnode/meshnode/internal/cli/render"
-	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/mount"
 	"github.com/meshnode/meshnode/internal/server/treefs"
 	"github.com/meshnode/meshnode/node"
@@ -33,68 +30,50 @@ func (o *filesOptions) addFlags(cmd *cobra.Command) {
 	f.Var(&o.level, "log-level", "log level: debug, info, warn or error (default warn)")
 }
 
-// withFiles runs serve on the node's tree until ctx is done or the terminal closes.
-func (a *app) withFiles(ctx context.Context, o *filesOptions, serve func(context.Context, *treefs.FS) error) error {
-	c, err := a.Dial()
-	if err != nil {
-		return err
+// serve returns a command that serves the node's tree until it is interrupted or the terminal closes.
+func (o *filesOptions) serve(run func(*invocation, *treefs.FS) error) func(*invocation) error {
+	return func(x *invocation) error {
+		var end func()
+		x.ctx, end = untilHangup(x.ctx)
+		defer end()
+		if info, err := x.tree.Stat(x.ctx, o.files.Root); err != nil {
+			return err
+		} else if info.Kind != node.KindFolder {
+			return fmt.Errorf("%s: %w", o.files.Root, node.ErrNotFolder)
+		}
+		o.files.Log = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.Level(o.level)}))
+		o.files.Leases = x.node.Leases()
+		files, err := treefs.New(x.tree, o.files)
+		if err != nil {
+			return err
+		}
+		return errors.Join(run(x, files), files.Close())
 	}
-	defer c.Close()
-	ctx, end := untilHangup(ctx)
-	defer end()
-	return serveFiles(ctx, c, o, serve)
-}
-
-func serveFiles(ctx context.Context, c *localapi.Client, o *filesOptions, serve func(context.Context, *treefs.FS) error) error {
-	tree := c.Tree()
-	if err := mustBeFolderOf(ctx, tree, o.files.Root); err != nil {
-		return err
-	}
-	o.files.Leases = c.Leases()
-	files, err := treefs.New(tree, o.files)
-	if err != nil {
-		return err
-	}
-	return errors.Join(serve(ctx, files), files.Close())
-}
-
-func mustBeFolderOf(ctx context.Context, tree treefs.Names, name string) error {
-	info, err := tree.Stat(ctx, name)
-	if err == nil && info.Kind != node.KindFolder {
-		err = fmt.Errorf("%s: %w", name, node.ErrNotFolder)
-	}
-	return err
 }
 
 func newMount(a *app) *cobra.Command {
 	o := &filesOptions{}
-	cmd := &cobra.Command{
-		Use:   "mount DIR",
-		Short: "Mount the shared tree as a local directory",
-		Long: `Mount the shared tree as a local directory.
-
-DIR must be empty. The mount lasts until Ctrl-C or umount DIR. An open file is a snapshot,
+	cmd := a.define(command{
+		use:   "mount DIR",
+		short: "Mount the shared tree as a local directory",
+		details: `DIR must be empty. The mount lasts until Ctrl-C or umount DIR. An open file is a snapshot,
 and other machines see a write after close, fsync or unlock. Concurrent saves keep both
 versions. docs/reference/mount.md describes locking and the unsupported operations.
 
 This needs Linux, and fusermount3 unless you are root. Elsewhere, use meshnode webdav.`,
-		Example: `mkdir mesh && meshnode mount mesh
+		example: `mkdir mesh && meshnode mount mesh
 meshnode mount /mnt/results --path /jobs/results --read-only`,
-		Args: exactly(1, "one directory"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			o.files.Log = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.Level(o.level)}))
-			return a.withFiles(cmd.Context(), o, func(ctx context.Context, files *treefs.FS) error {
-				return runMount(ctx, files, args[0], o, cmd.OutOrStdout())
-			})
-		},
-	}
+		args:   exactly(1, "one directory"),
+		onNode: o.serve(func(x *invocation, files *treefs.FS) error { return runMount(x, files, o) }),
+	})
 	o.addFlags(cmd)
 	return cmd
 }
 
-func runMount(ctx context.Context, files *treefs.FS, dir string, o *filesOptions, out io.Writer) error {
-	err := mount.Run(ctx, mount.Config{Files: files, Dir: dir, Log: o.files.Log, Ready: func() {
-		fmt.Fprintf(out, "%s is at %s until Ctrl-C, or: umount %s\n", o.files.Root, dir, render.ShellQuote(dir))
+func runMount(x *invocation, files *treefs.FS, o *filesOptions) error {
+	dir := x.args[0]
+	err := mount.Run(x.ctx, mount.Config{Files: files, Dir: dir, Log: o.files.Log, Ready: func() {
+		fmt.Fprintf(x.out, "%s is at %s until Ctrl-C, or: umount %s\n", o.files.Root, dir, render.ShellQuote(dir))
 	}})
 	switch {
 	case errors.Is(err, mount.ErrUnsupported):

@@ -43,7 +43,7 @@ func ready(t *testing.T, run func(context.Context, *treefs.FS, *filesOptions, io
 func TestMountCommand(t *testing.T) {
 	dir := t.TempDir()
 	run := func(ctx context.Context, files *treefs.FS, o *filesOptions, out io.Writer) error {
-		return runMount(ctx, files, dir, o, out)
+		return runMount(&invocation{ctx: ctx, args: []string{dir}, out: out}, files, o)
 	}
 	err := ready(t, run, func(line string) {
 		if !strings.HasPrefix(line, "/ is at "+dir) {
@@ -73,7 +73,7 @@ func TestMountCommand(t *testing.T) {
 
 func TestWebDAVCommand(t *testing.T) {
 	run := func(ctx context.Context, files *treefs.FS, o *filesOptions, out io.Writer) error {
-		return runWebDAV(ctx, files, "127.0.0.1:0", o, out)
+		return runWebDAV(&invocation{ctx: ctx, out: out}, files, "127.0.0.1:0", o)
 	}
 	err := ready(t, run, func(line string) {
 		_, url, _ := strings.Cut(strings.TrimSuffix(line, " until Ctrl-C\n"), " at ")

@@ -7,7 +7,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/quantity"
@@ -23,44 +22,41 @@ const (
 )
 
 func newPause(a *app) *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "pause [TIME]",
-		Short: "Stop running tasks on this machine for a while",
-		Long: `Stop running tasks on this machine for a while.
-
-The node accepts no new work for TIME, or until meshnode resume, even if it restarts. It
+	var length time.Duration
+	return a.define(command{
+		use:   "pause [TIME]",
+		short: "Stop running tasks on this machine for a while",
+		details: `The node accepts no new work for TIME, or until meshnode resume, even if it restarts. It
 stays in the mesh and keeps its data. A job that only this node can run waits.
 
 Running tasks and pool calls start again on other nodes, as if this node were lost.
 Commands run with --once and Python processes cannot be repeated, so they run to their
 end.`,
-		Example: "meshnode pause\nmeshnode pause 2h",
-		Args:    cobra.MaximumNArgs(1),
-	}
-	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		var length time.Duration
-		if len(args) > 0 {
-			if length, err = quantity.Period(args[0]); err != nil || length <= 0 {
-				return clierr.Usage(cmd, fmt.Errorf("TIME must be a positive duration such as 30m, 2h or 1d, not %q", args[0]))
+		example: "meshnode pause\nmeshnode pause 2h",
+		args:    cobra.MaximumNArgs(1),
+		check: func(x *invocation) (err error) {
+			if len(x.args) > 0 {
+				if length, err = quantity.Period(x.args[0]); err != nil || length <= 0 {
+					return fmt.Errorf("TIME must be a positive duration such as 30m, 2h or 1d, not %q", x.args[0])
+				}
 			}
-		}
-		return a.withNode(func(cmd *cobra.Command, _ []string, c *localapi.Client) error {
-			if err := route.Pause.Call(cmd.Context(), c, route.Duration{For: length}); err != nil {
+			return nil
+		},
+		onNode: func(x *invocation) error {
+			if err := route.Pause.Call(x.ctx, x.node, route.Duration{For: length}); err != nil {
 				return err
 			}
-			st, err := awaitVacated(cmd.Context(), c)
+			st, err := awaitVacated(x.ctx, x.node)
 			if err != nil {
 				return err
 			}
 			text := pauseText(st)
 			if st.Paused != nil && st.Running > 0 {
-				text += fmt.Sprintf("\nstill running: %s, such as --once commands or Python processes; to end them, run: %s stop", render.Count(st.Running, "task"), a.Command())
+				text += fmt.Sprintf("\nstill running: %s, such as --once commands or Python processes; to end them, run: %s stop", render.Count(st.Running, "task"), x.Command())
 			}
-			_, err = fmt.Fprintln(cmd.OutOrStdout(), text)
-			return err
-		})(cmd, args)
-	}
-	return cmd
+			return x.println(text)
+		},
+	})
 }
 
 // awaitVacated returns the node's status once it runs nothing, or after vacateWithin.
@@ -74,26 +70,22 @@ func awaitVacated(ctx context.Context, c *localapi.Client) (node.Status, error) 
 }
 
 func newResume(a *app) *cobra.Command {
-	return &cobra.Command{
-		Use:   "resume",
-		Short: "Let a paused node run tasks again",
-		Long: `Let a paused node run tasks again.
-
-A node that was started with --when-idle still waits until the machine is idle.`,
-		Example: "meshnode resume",
-		Args:    exactly(0, "no arguments"),
-		RunE: a.withNode(func(cmd *cobra.Command, _ []string, c *localapi.Client) error {
-			if err := route.Resume.Call(cmd.Context(), c, route.None{}); err != nil {
+	return a.define(command{
+		use:     "resume",
+		short:   "Let a paused node run tasks again",
+		details: `A node that was started with --when-idle still waits until the machine is idle.`,
+		example: "meshnode resume",
+		onNode: func(x *invocation) error {
+			if err := route.Resume.Call(x.ctx, x.node, route.None{}); err != nil {
 				return err
 			}
-			st, err := c.Status(cmd.Context())
+			st, err := x.node.Status(x.ctx)
 			if err != nil {
 				return err
 			}
-			_, err = fmt.Fprintln(cmd.OutOrStdout(), pauseText(st))
-			return err
-		}),
-	}
+			return x.println(pauseText(st))
+		},
+	})
 }
 
 // pauseText says whether a node accepts work.

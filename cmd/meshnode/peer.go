@@ -9,58 +9,52 @@ import (
 
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/quantity"
-	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/node"
 )
 
 func newPeer(a *app) *cobra.Command {
-	cmd := &cobra.Command{
-		Use:     "peer",
-		Short:   "List nodes, or connect to one that has moved",
-		Example: "meshnode peer ls\nmeshnode peer add /ip4/192.0.2.7/tcp/4001/p2p/12D3KooWMember",
-	}
-	cmd.AddCommand(newPeerList(a), newPeerAdd(a))
-	group(cmd)
-	return cmd
+	return a.define(command{
+		use:         "peer",
+		short:       "List nodes, or connect to one that has moved",
+		example:     "meshnode peer ls\nmeshnode peer add /ip4/192.0.2.7/tcp/4001/p2p/12D3KooWMember",
+		subcommands: []*cobra.Command{newPeerList(a), newPeerAdd(a)},
+	})
 }
 
 func newPeerList(a *app) *cobra.Command {
-	var asJSON, wide bool
-	cmd := &cobra.Command{
-		Use:     "ls",
-		Aliases: []string{"list"},
-		Short:   "List nodes and their load",
-		Long: `List nodes and their load.
-
-The local node is marked with *. STATE is alive, suspect, dead, left, or away (offline for
+	var wide bool
+	cmd := a.define(command{
+		use:     "ls",
+		aliases: []string{"list"},
+		short:   "List nodes and their load",
+		details: `The local node is marked with *. STATE is alive, suspect, dead, left, or away (offline for
 more than ten minutes). LOAD shows running and queued tasks over slots, as in 3+5/4.
 EXEC shows how native commands run: sandbox, sandbox+net (with the network on request),
 full (--allow-exec) or no. REGION and LABELS appear only when they are in use.`,
-		Example: "meshnode peer ls\nmeshnode peer ls --wide\nmeshnode peer ls --json | jq -r '.[] | select(.state == \"alive\") | .name'",
-		Args:    exactly(0, "no arguments"),
-		RunE: a.withNode(func(cmd *cobra.Command, _ []string, c *localapi.Client) error {
-			peers, silent, err := c.AllPeers(cmd.Context())
+		example: "meshnode peer ls\nmeshnode peer ls --wide\nmeshnode peer ls --json | jq -r '.[] | select(.state == \"alive\") | .name'",
+		json:    true,
+		onNode: func(x *invocation) error {
+			peers, silent, err := x.node.AllPeers(x.ctx)
 			if err != nil {
 				return err
 			}
 			if len(silent) > 0 {
-				fmt.Fprintf(cmd.ErrOrStderr(), "these regions did not answer and are not listed: %s\n", strings.Join(silent, ", "))
+				fmt.Fprintf(x.stderr, "these regions did not answer and are not listed: %s\n", strings.Join(silent, ", "))
 			}
-			if asJSON {
-				return render.JSON(cmd.OutOrStdout(), render.PeersForJSON(peers))
+			if x.json {
+				return render.JSON(x.out, render.PeersForJSON(peers))
 			}
-			if err := render.Table(cmd.OutOrStdout(), peerRows(peers, wide)); err != nil {
+			if err := x.table(peerRows(peers, wide)); err != nil {
 				return err
 			}
 			if who := reconnectHint(peers); who != "" {
-				fmt.Fprintln(cmd.ErrOrStderr(), "hint: "+who+", or they have moved; to reconnect one, "+
-					"take an address from meshnode status on that machine and run here: "+a.Command()+" peer add ADDRESS")
+				fmt.Fprintln(x.stderr, "hint: "+who+", or they have moved; to reconnect one, "+
+					"take an address from meshnode status on that machine and run here: "+x.Command()+" peer add ADDRESS")
 			}
 			return nil
-		}),
-	}
+		},
+	})
 	cmd.Flags().BoolVar(&wide, "wide", false, "also show program kinds, free memory and disk, and addresses")
-	jsonFlag(cmd, &asJSON)
 	return cmd
 }
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -14,7 +15,6 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/daemon"
 	"github.com/meshnode/meshnode/internal/cli/flagvalue"
 	"github.com/meshnode/meshnode/internal/cli/render"
-	"github.com/meshnode/meshnode/internal/server/localapi"
 )
 
 // app holds the global flags.
@@ -22,18 +22,6 @@ type app struct {
 	config.Home
 	runsJob bool              // the command has called ensureNode
 	ownNode *daemon.Temporary // set by ensureNode
-}
-
-// withNode runs call with the running node.
-func (a *app) withNode(call func(cmd *cobra.Command, args []string, c *localapi.Client) error) func(*cobra.Command, []string) error {
-	return func(cmd *cobra.Command, args []string) error {
-		c, err := a.Dial()
-		if err != nil {
-			return err
-		}
-		defer c.Close()
-		return call(cmd, args, c)
-	}
 }
 
 func newRoot(a *app) *cobra.Command {
@@ -68,15 +56,15 @@ meshnode submit --wait --return model.pt train.py`,
 		}
 	}
 	section("Set up a mesh", newStart(a), newStop(a), newService(a), newInvite(a), newMember(a), newPeer(a), newPause(a), newResume(a), newDrain(a))
-	section("Run jobs", newJob(a), markVerbatim(newSubmit(a)), markVerbatim(newEach(a)), markVerbatim(newRun(a)),
-		markVerbatim(newSort(a)), markVerbatim(newJoin(a)), markVerbatim(newStreaming(a)))
+	section("Run jobs", newJob(a), newSubmit(a), newEach(a), newRun(a),
+		newSort(a), newJoin(a), newStreaming(a))
 	section("Share files and keys", append(shortForms(a),
-		markVerbatim(newCat(a)), newGet(a), newFS(a), newMount(a), newWebDAV(a), newKV(a), newSecret(a))...)
+		newCat(a), newGet(a), newFS(a), newMount(a), newWebDAV(a), newKV(a), newSecret(a))...)
 	section("Store content by CID", newAdd(a), newPin(a), newUnpin(a), newPins(a), newFind(a), newCAR(a), newIPFS(a))
 	section("Monitor and repair", newStatus(a), newTop(a), newUI(a), newMetrics(a), newDoctor(a), newCheck(a), newScrub(a), newGC(a), newEnv(a))
 	section("Try it on one machine", newDemo(a), newTestnet(a))
 	const other = "Other commands"
-	section(other, newVersion())
+	section(other, newVersion(a))
 	root.SetHelpCommandGroupID(other)
 	root.SetCompletionCommandGroupID(other)
 	group(root)
@@ -154,17 +142,7 @@ func emptyArgument(cmd *cobra.Command, args []string) error {
 func guard(cmd *cobra.Command, failed *error) {
 	if args := cmd.Args; args != nil {
 		cmd.Args = func(cmd *cobra.Command, given []string) error {
-			err := args(cmd, given)
-			if err == nil {
-				err = emptyFlag(cmd)
-			}
-			if err == nil {
-				err = emptyArgument(cmd, given)
-			}
-			if err != nil {
-				return clierr.Usage(cmd, err)
-			}
-			return nil
+			return clierr.Usage(cmd, cmp.Or(args(cmd, given), emptyFlag(cmd), emptyArgument(cmd, given)))
 		}
 	}
 	if run := cmd.RunE; run != nil {
@@ -184,12 +162,6 @@ func guard(cmd *cobra.Command, failed *error) {
 // be exact. Untrusted files can be viewed with less(1). Logs, errors and meshnode's own output are
 // still escaped.
 const verbatim = "verbatim"
-
-// markVerbatim marks cmd as verbatim.
-func markVerbatim(cmd *cobra.Command) *cobra.Command {
-	cmd.Annotations = map[string]string{verbatim: "yes"}
-	return cmd
-}
 
 // escapeOutput makes cmd escape its output on a terminal. Command groups are exempt, because they
 // print only their help, which is colored.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -25,19 +26,17 @@ type runOptions struct {
 
 func newRun(a *app) *cobra.Command {
 	o := &runOptions{}
-	cmd := &cobra.Command{
-		Use:   "run JOB.yaml | --map PROG --in PATH|CID",
-		Short: "Run a map-reduce job or a job file",
-		Long: `Run a map-reduce job or a job file.
-
-The inputs are cut into splits, and --map runs on each. With --reduce, the maps print
+	cmd := a.define(command{
+		use:   "run JOB.yaml | --map PROG --in PATH|CID",
+		short: "Run a map-reduce job or a job file",
+		details: `The inputs are cut into splits, and --map runs on each. With --reduce, the maps print
 key<TAB>value lines, and each reducer reads its partition sorted by key. PROG is x.wasm,
 x.go, func:NAME or exec:COMMAND; it reads standard input and writes standard output.
 Ctrl-C leaves the job running, except on a temporary node. See docs/reference/programs.md
 and docs/reference/jobfile.md.
 
 ` + execWarning,
-		Example: `# Preview a job file, then run it.
+		example: `# Preview a job file, then run it.
 meshnode run job.yaml --dry-run
 meshnode run job.yaml --out result.txt
 # Count words with two scripts, on nodes with --sandbox or --allow-exec.
@@ -50,32 +49,10 @@ meshnode run --map m.wasm --in bafybei... --detach
 meshnode run --map 'exec:python3 fit.py' --file fit.py --in sets --require cpu=2,mem=8G,label=gpu --priority 5
 # Run near the data, pass two variables, and give up after an hour.
 meshnode run --map 'exec:sed "s/$FROM/mesh/"' --env FROM=grid --env USER --in logs --strategy locality --expire 1h`,
-		Args: oneJobFile,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := o.describe(cmd, a, args); err != nil {
-				return err
-			}
-			if err := o.check(); err != nil {
-				return err
-			}
-			c, err := a.dialFor(cmd, &o.Request)
-			if err != nil {
-				return err
-			}
-			defer c.Close()
-			input.NoteLinks(cmd.Context(), c.Tree(), os.Stderr, o.Spec.AllInputs())
-			remove, err := o.present(cmd)
-			if err != nil {
-				return err
-			}
-			defer remove()
-			o.OnSent = remove
-			if o.dryRun {
-				return o.showPlan(cmd.Context(), c, cmd.OutOrStdout(), os.Stderr)
-			}
-			return o.Run(cmd.Context(), a.Home, c, cmd.OutOrStdout(), os.Stderr)
-		},
-	}
+		args:     oneJobFile,
+		verbatim: true,
+		run:      o.run,
+	})
 	o.flags(cmd)
 	return cmd
 }
@@ -106,55 +83,33 @@ func (o *runOptions) flags(cmd *cobra.Command) {
 }
 
 // describe builds the job's specification from a job file or from flags.
-func (o *runOptions) describe(cmd *cobra.Command, a *app, args []string) error {
-	if err := o.dryRunFlags.check(cmd); err != nil {
-		return clierr.Usage(cmd, err)
+func (o *runOptions) describe(x *invocation) error {
+	if err := o.dryRunFlags.check(x); err != nil {
+		return x.usage(err)
 	}
-	args = o.in.join(args)
+	args := o.in.join(x.args)
 	if o.jobFile != "" {
 		args = append(args, o.jobFile)
 	}
 	var err error
 	switch {
 	case len(args) > 0 && o.mapText != "" && len(o.Spec.Inputs) == 0 && !isJobFile(args[0]):
-		return clierr.Usage(cmd, fmt.Errorf("inputs must follow --in, as in: --in %s", render.ShellQuote(args[0])))
+		return x.usagef("inputs must follow --in, as in: --in %s", render.ShellQuote(args[0]))
 	case len(args) > 1:
-		return clierr.Usage(cmd, fmt.Errorf("%s takes one job file, not %s", cmd.CommandPath(), render.Count(len(args), "argument")))
+		return x.usagef("%s takes one job file, not %s", x.cmd.CommandPath(), render.Count(len(args), "argument"))
 	case len(args) > 0:
-		err = o.fromFile(cmd, a, args[0])
+		err = o.fromFile(x, args[0])
 	default:
-		err = o.parse(cmd)
+		err = o.parse(x)
 	}
 	o.Out.PartsIfSlash()
 	return err
 }
 
-// present stages the inputs of all stages for the node, until the caller calls remove.
-func (o *runOptions) present(cmd *cobra.Command) (remove func(), err error) {
-	var removes []func()
-	remove = func() {
-		for _, r := range removes {
-			r()
-		}
-	}
-	for _, inputs := range o.Spec.AllInputs() {
-		r, err := input.Stage(cmd.Context(), cmd.InOrStdin(), *inputs)
-		if err != nil {
-			remove()
-			return nil, err
-		}
-		removes = append(removes, r)
-	}
-	return remove, nil
-}
-
 // parse builds the specification from flags. Its errors are usage errors.
-func (o *runOptions) parse(cmd *cobra.Command) error {
-	if err := o.checkFlags(cmd); err != nil {
-		return clierr.Usage(cmd, err)
-	}
-	if err := o.fill(cmd); err != nil {
-		return clierr.Usage(cmd, err)
+func (o *runOptions) parse(x *invocation) error {
+	if err := cmp.Or(o.checkFlags(x), o.fill(x)); err != nil {
+		return x.usage(err)
 	}
 	for _, p := range []struct {
 		flag, text string
@@ -169,15 +124,14 @@ func (o *runOptions) parse(cmd *cobra.Command) error {
 		}
 		spec, err := input.ParseProgram(p.text)
 		if err != nil {
-			return clierr.WithHint(clierr.Usage(cmd, fmt.Errorf("%s: %w", p.flag, err)), input.ProgramForms)
+			return clierr.WithHint(x.usage(fmt.Errorf("%s: %w", p.flag, err)), input.ProgramForms)
 		}
 		p.set(spec)
 	}
 	return nil
 }
 
-func (o *runOptions) checkFlags(cmd *cobra.Command) error {
-	changed := cmd.Flags().Changed
+func (o *runOptions) checkFlags(x *invocation) error {
 	switch s := o.Spec; {
 	case o.mapText == "":
 		return errors.New("nothing to run: name a job file, or a program with --map PROG")
@@ -185,20 +139,31 @@ func (o *runOptions) checkFlags(cmd *cobra.Command) error {
 		return errors.New("no input: name a file, a folder or a CID with --in")
 	case s.Whole && s.CSV:
 		return errors.New("--whole and --csv cannot be combined")
-	case o.reduceText == "" && (o.combine != "" || changed("partitions")):
+	case o.reduceText == "" && (o.combine != "" || x.changed("partitions")):
 		return errors.New("--combine and --partitions require --reduce")
-	case changed("reduce") && o.reduceText == "", changed("combine") && o.combine == "":
+	case x.changed("reduce") && o.reduceText == "", x.changed("combine") && o.combine == "":
 		return errors.New("--reduce and --combine must not be empty")
 	}
-	return o.checkPartitions(cmd, o.Spec.Partitions)
+	return o.checkPartitions(x, o.Spec.Partitions)
 }
 
-// check verifies the programs, files and destination before anything is sent.
-func (o *runOptions) check() error {
+// run verifies the programs, files and destination before anything is sent.
+func (o *runOptions) run(x *invocation) error {
+	if err := o.describe(x); err != nil {
+		return err
+	}
 	for _, p := range o.Spec.Programs() {
 		if err := input.CheckProgram(p); err != nil {
 			return err
 		}
 	}
-	return o.submission.Check()
+	if err := o.Check(); err != nil {
+		return err
+	}
+	return o.withInputs(x, o.Spec.AllInputs(), func() error {
+		if o.dryRun {
+			return o.showPlan(x.ctx, x.node, x.out, os.Stderr)
+		}
+		return o.Run(x.ctx, x.Home, x.node, x.out, os.Stderr)
+	})
 }

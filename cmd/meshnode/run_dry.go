@@ -37,11 +37,11 @@ func (p *dryRunFlags) flags(cmd *cobra.Command) {
 	f.Lookup("graph").NoOptDefVal = string(dotGraph)
 }
 
-func (p *dryRunFlags) check(cmd *cobra.Command) error {
+func (p *dryRunFlags) check(x *invocation) error {
 	switch {
 	case p.graph.Value != "" && !p.dryRun:
 		return errors.New("--graph requires --dry-run")
-	case p.graph.Value != "" && cmd.Flags().Changed("json"):
+	case p.graph.Value != "" && x.changed("json"):
 		return errors.New("--graph and --json cannot be combined")
 	}
 	return nil

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -38,23 +39,20 @@ func isJobFile(name string) bool {
 }
 
 // fromFile builds the specification from a job file. Mistakes in the file are usage errors.
-func (o *runOptions) fromFile(cmd *cobra.Command, a *app, name string) error {
+func (o *runOptions) fromFile(x *invocation, name string) error {
 	for flag, text := range map[string]string{"--map": o.mapText, "--reduce": o.reduceText, "--combine": o.combine} {
 		if text != "" {
-			return clierr.Usage(cmd, fmt.Errorf("a job file cannot be combined with %s", flag))
+			return x.usagef("a job file cannot be combined with %s", flag)
 		}
 	}
 	if o.Spec.Whole || o.Spec.CSV {
-		return clierr.Usage(cmd, errors.New("--whole and --csv apply only to --map; in a job file, use format: whole or format: csv"))
+		return x.usagef("--whole and --csv apply only to --map; in a job file, use format: whole or format: csv")
 	}
 	if o.Spec.AsTheyAre {
-		return clierr.Usage(cmd, errors.New("--no-unpack applies only to --map; in a job file, use format: whole"))
+		return x.usagef("--no-unpack applies only to --map; in a job file, use format: whole")
 	}
-	if err := o.checkPartitions(cmd, o.Spec.Partitions); err != nil {
-		return clierr.Usage(cmd, err)
-	}
-	if err := o.fill(cmd); err != nil {
-		return clierr.Usage(cmd, err)
+	if err := cmp.Or(o.checkPartitions(x, o.Spec.Partitions), o.fill(x)); err != nil {
+		return x.usage(err)
 	}
 	if err := pathcheck.IsFile(name); err != nil {
 		return err
@@ -63,26 +61,22 @@ func (o *runOptions) fromFile(cmd *cobra.Command, a *app, name string) error {
 	if err != nil {
 		return err
 	}
-	var c *localapi.Client // only for the columns of inputs that are stored in the mesh
 	var dialErr error
-	files := input.Lister(cmd.Context(), func() (*localapi.Client, error) {
-		if c == nil && dialErr == nil {
-			c, dialErr = a.Dial()
+	files := input.Lister(x.ctx, func() (*localapi.Client, error) { // only for the columns of inputs in the mesh
+		if dialErr == nil {
+			dialErr = x.connect()
 		}
-		return c, dialErr
+		return x.node, dialErr
 	})
 	spec, err := jobfile.Parse(name, text, jobfile.Options{Inputs: o.Spec.Inputs, Partitions: o.Spec.Partitions, Files: files})
-	if c != nil {
-		defer c.Close()
-	}
 	var wrong *jobfile.Mistakes
 	switch {
 	case dialErr != nil:
 		return dialErr
 	case errors.As(err, &wrong) && len(wrong.All) > 1:
-		return clierr.WithHint(clierr.Usage(cmd, fmt.Errorf("%s has %s\n%w", name, render.Count(len(wrong.All), "mistake"), err)), fileHint)
+		return clierr.WithHint(x.usage(fmt.Errorf("%s has %s\n%w", name, render.Count(len(wrong.All), "mistake"), err)), fileHint)
 	case err != nil:
-		return clierr.WithHint(clierr.Usage(cmd, err), fileHint)
+		return clierr.WithHint(x.usage(err), fileHint)
 	}
 	o.Spec = submit.Override(spec, o.Spec)
 	return nil

@@ -54,20 +54,19 @@ func (o *policyOptions) flags(cmd *cobra.Command) {
 }
 
 // fill validates the flags and copies them into spec.
-func (o *policyOptions) fill(cmd *cobra.Command, spec *node.JobSpec) error {
-	changed := cmd.Flags().Changed
+func (o *policyOptions) fill(x *invocation, spec *node.JobSpec) error {
 	switch {
 	case o.priority < -protocol.MaxPriority || o.priority > protocol.MaxPriority:
 		return fmt.Errorf("--priority must be from %d to %d, not %d", -protocol.MaxPriority, protocol.MaxPriority, o.priority)
-	case changed("priority") && o.queue.Value != "" && o.queue.Value != protocol.ByPriority:
+	case x.changed("priority") && o.queue.Value != "" && o.queue.Value != protocol.ByPriority:
 		return fmt.Errorf("--priority has no effect with --policy %s: remove one of them, or use --policy priority", o.queue.Value)
-	case changed("retries") && (o.retries < 1 || o.retries > protocol.MaxRetries):
+	case x.changed("retries") && (o.retries < 1 || o.retries > protocol.MaxRetries):
 		return fmt.Errorf("--retries must be from 1 to %d, not %d", protocol.MaxRetries, o.retries)
-	case changed("expire") && o.expire <= 0:
+	case x.changed("expire") && o.expire <= 0:
 		return errors.New("--expire must be positive, such as 90m")
-	case changed("keep") && o.keep <= 0:
+	case x.changed("keep") && o.keep <= 0:
 		return errors.New("--keep must be positive, such as 48h")
-	case changed("verify") && o.verify == 0:
+	case x.changed("verify") && o.verify == 0:
 		return fmt.Errorf("--verify must be from 2 to %d, not 0", protocol.MaxVerify)
 	case o.strict && o.mode.Value == protocol.Provenance:
 		return errors.New("--strict and --mode provenance cannot be combined")
@@ -75,7 +74,7 @@ func (o *policyOptions) fill(cmd *cobra.Command, spec *node.JobSpec) error {
 	if o.strict {
 		o.mode.Value = protocol.Strict
 	}
-	if changed("priority") && o.queue.Value == "" {
+	if x.changed("priority") && o.queue.Value == "" {
 		o.queue.Value = protocol.ByPriority
 	}
 	env, err := jobenv.Parse(o.env, os.LookupEnv)

@@ -8,10 +8,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/input"
 	"github.com/meshnode/meshnode/internal/cli/render"
-	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -23,75 +21,61 @@ func secretFlag(f *pflag.FlagSet, names *[]string) {
 }
 
 func newSecret(a *app) *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "secret",
-		Short: "Store passwords and tokens for jobs",
-		Long: `Store passwords and tokens for jobs.
-
-A secret is stored encrypted, and only on this node. A job that is submitted here with
+	return a.define(command{
+		use:   "secret",
+		short: "Store passwords and tokens for jobs",
+		details: `A secret is stored encrypted, and only on this node. A job that is submitted here with
 --secret NAME gets it as the environment variable NAME. It is encrypted to the nodes that
 can run that job, and is redacted from the job's logs. A node that can run the job can read
 the secret, so choose the nodes with --require. See docs/reference/secrets.md.`,
-		Example: `meshnode secret set API_TOKEN
+		example: `meshnode secret set API_TOKEN
 meshnode each --secret API_TOKEN './fetch.sh {}' ::: a b c
 meshnode secret ls`,
-	}
-	cmd.AddCommand(newSecretSet(a), newSecretList(a), newSecretRemove(a))
-	group(cmd)
-	return cmd
+		subcommands: []*cobra.Command{newSecretSet(a), newSecretList(a), newSecretRemove(a)},
+	})
 }
 
 func newSecretSet(a *app) *cobra.Command {
 	var file string
-	cmd := &cobra.Command{
-		Use:   "set NAME",
-		Short: "Store or replace a secret",
-		Long: `Store or replace a secret.
-
-The value comes from a prompt that does not echo, from standard input without its final
+	cmd := a.define(command{
+		use:   "set NAME",
+		short: "Store or replace a secret",
+		details: `The value comes from a prompt that does not echo, from standard input without its final
 newline, or unchanged from --file. It is never an argument, because other users can see
 those. Jobs that were already submitted keep the old value.`,
-		Example: "meshnode secret set API_TOKEN\ngh auth token | meshnode secret set GH_TOKEN\nmeshnode secret set SSH_KEY --file deploy_key",
-		Args: func(cmd *cobra.Command, args []string) error {
+		example: "meshnode secret set API_TOKEN\ngh auth token | meshnode secret set GH_TOKEN\nmeshnode secret set SSH_KEY --file deploy_key",
+		args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return clierr.Usage(cmd, errors.New("secret set takes one name; type the value at the prompt, pipe it in, or use --file"))
+				return errors.New("secret set takes one name; type the value at the prompt, pipe it in, or use --file")
 			}
-			if err := protocol.CheckSecretName(args[0]); err != nil {
-				return clierr.Usage(cmd, err)
-			}
-			return nil
+			return protocol.CheckSecretName(args[0])
 		},
-		RunE: a.withNode(func(cmd *cobra.Command, args []string, c *localapi.Client) error {
-			value, err := input.Secret(cmd.Context(), cmd.InOrStdin(), os.Stderr, args[0], file)
+		onNode: func(x *invocation) error {
+			value, err := input.Secret(x.ctx, x.in, os.Stderr, x.args[0], file)
 			if err != nil {
 				return err
 			}
-			return route.SetSecret.Call(cmd.Context(), c, route.Secret{Name: args[0], Value: value})
-		}),
-	}
+			return route.SetSecret.Call(x.ctx, x.node, route.Secret{Name: x.args[0], Value: value})
+		},
+	})
 	cmd.Flags().StringVar(&file, "file", "", "read the value from this file")
 	return cmd
 }
 
 func newSecretList(a *app) *cobra.Command {
-	var asJSON bool
-	cmd := &cobra.Command{
-		Use:     "ls",
-		Aliases: []string{"list"},
-		Short:   "List the names of this node's secrets",
-		Long: `List the names of this node's secrets.
-
-No command prints their values.`,
-		Example: "meshnode secret ls",
-		Args:    exactly(0, "no arguments"),
-		RunE: a.withNode(func(cmd *cobra.Command, _ []string, c *localapi.Client) error {
-			all, err := route.Secrets.Call(cmd.Context(), c, route.None{})
-			switch {
-			case err != nil:
-				return err
-			case asJSON:
-				return render.JSON(cmd.OutOrStdout(), all)
-			case len(all) == 0:
+	return a.define(command{
+		use:     "ls",
+		aliases: []string{"list"},
+		short:   "List the names of this node's secrets",
+		details: `No command prints their values.`,
+		example: "meshnode secret ls",
+		json:    true,
+		onNode: func(x *invocation) error {
+			all, err := route.Secrets.Call(x.ctx, x.node, route.None{})
+			if err != nil || x.json {
+				return x.printJSON(all, err)
+			}
+			if len(all) == 0 {
 				fmt.Fprintln(os.Stderr, "This node has no secrets. Add one with: meshnode secret set NAME")
 				return nil
 			}
@@ -99,28 +83,24 @@ No command prints their values.`,
 			for _, s := range all {
 				rows = append(rows, []string{s.Name, render.Time(&s.Updated)})
 			}
-			return render.Table(cmd.OutOrStdout(), rows)
-		}),
-	}
-	jsonFlag(cmd, &asJSON)
-	return cmd
+			return x.table(rows)
+		},
+	})
 }
 
 func newSecretRemove(a *app) *cobra.Command {
-	return &cobra.Command{
-		Use:   "rm NAME...",
-		Short: "Remove secrets from this node",
-		Long: `Remove secrets from this node.
-
-Jobs that were already submitted keep their encrypted copy until they expire.`,
-		Example: "meshnode secret rm API_TOKEN",
-		Args:    atLeast(1, "names"),
-		RunE: a.withNode(func(cmd *cobra.Command, args []string, c *localapi.Client) error {
+	return a.define(command{
+		use:     "rm NAME...",
+		short:   "Remove secrets from this node",
+		details: `Jobs that were already submitted keep their encrypted copy until they expire.`,
+		example: "meshnode secret rm API_TOKEN",
+		args:    atLeast(1, "names"),
+		onNode: func(x *invocation) error {
 			var errs []error
-			for _, name := range args {
-				errs = append(errs, route.RemoveSecret.Call(cmd.Context(), c, route.Secret{Name: name}))
+			for _, name := range x.args {
+				errs = append(errs, route.RemoveSecret.Call(x.ctx, x.node, route.Secret{Name: name}))
 			}
 			return errors.Join(errs...)
-		}),
-	}
+		},
+	})
 }

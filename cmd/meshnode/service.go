@@ -16,17 +16,13 @@ import (
 )
 
 func newService(a *app) *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "service",
-		Short: "Start this node at boot or login",
-		Long: `Start this node at boot or login.
-
-The service uses systemd on Linux and launchd on macOS. It restarts the node after a crash.`,
-		Example: "meshnode service install --sandbox\nmeshnode service status\nmeshnode service uninstall",
-	}
-	cmd.AddCommand(newServiceInstall(a), newServiceStatus(a), newServiceUninstall(a))
-	group(cmd)
-	return cmd
+	return a.define(command{
+		use:         "service",
+		short:       "Start this node at boot or login",
+		details:     `The service uses systemd on Linux and launchd on macOS. It restarts the node after a crash.`,
+		example:     "meshnode service install --sandbox\nmeshnode service status\nmeshnode service uninstall",
+		subcommands: []*cobra.Command{newServiceInstall(a), newServiceStatus(a), newServiceUninstall(a)},
+	})
 }
 
 // installOptions are the flags of service install.
@@ -37,22 +33,19 @@ type installOptions struct {
 
 func newServiceInstall(a *app) *cobra.Command {
 	o := &installOptions{}
-	cmd := &cobra.Command{
-		Use:   "install",
-		Short: "Install the service and start it",
-		Long: `Install the service and start it.
-
-The service runs this program as you, with your current PATH and the flags of meshnode
+	cmd := a.define(command{
+		use:   "install",
+		short: "Install the service and start it",
+		details: `The service runs this program as you, with your current PATH and the flags of meshnode
 start that you pass here. It allows native commands only if you ask for that. A token is
 used once and is not stored. Installing again replaces the flags and restarts the node.`,
-		Example: `meshnode service install --sandbox --when-idle
+		example: `meshnode service install --sandbox --when-idle
 # Join a mesh, and start at boot. The command calls sudo itself.
 meshnode service install --system --join TOKEN
 # Show the unit without installing it.
 meshnode service install --print`,
-		Args: exactly(0, "no arguments"),
-		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd, a) },
-	}
+		run: o.run,
+	})
 	o.addFlags(cmd)
 	f := cmd.Flags()
 	f.BoolVar(&o.system, "system", false, "install a system service, which does not depend on your login")
@@ -62,25 +55,25 @@ meshnode service install --print`,
 	return cmd
 }
 
-func (o *installOptions) run(cmd *cobra.Command, a *app) error {
-	if os.Getuid() == 0 && os.Getenv("SUDO_USER") != "" && a.Dir == "" {
+func (o *installOptions) run(x *invocation) error {
+	if os.Getuid() == 0 && os.Getenv("SUDO_USER") != "" && x.Dir == "" {
 		return clierr.WithHint(errors.New("under sudo, the node would run as root and with root's PATH"),
 			"repeat the command without sudo, which --system calls when it needs to; to run the node as root, pass --dir")
 	}
-	given, err := givenFlags(cmd)
+	given, err := givenFlags(x.cmd)
 	if err == nil {
 		given, err = given.Without("system", "print").Absolute()
 	}
 	if err == nil {
-		err = o.check(cmd)
+		err = x.usage(o.check(x))
 	}
 	if err == nil {
-		err = o.readSettings(a, cmd)
+		err = o.readSettings(x)
 	}
 	if err != nil {
 		return err
 	}
-	host, dir, err := serviceHost(a)
+	host, dir, err := serviceHost(x.app)
 	if err != nil {
 		return err
 	}
@@ -95,64 +88,59 @@ func (o *installOptions) run(cmd *cobra.Command, a *app) error {
 	if o.print {
 		text, err := s.Definition(command)
 		if err == nil {
-			_, err = cmd.OutOrStdout().Write(text)
+			_, err = x.out.Write(text)
 		}
 		return err
 	}
 	var join func() error
 	if given.Has("join", "join-file") {
-		if err := o.readToken(cmd); err != nil {
+		if err := o.readToken(x); err != nil {
 			return err
 		}
-		join = func() error { return o.joinOnce(cmd, a, given) }
+		join = func() error { return o.joinOnce(x, given) }
 	}
-	if err := s.Install(cmd.Context(), command, o.startTimeout, join); err != nil {
+	if err := s.Install(x.ctx, command, o.startTimeout, join); err != nil {
 		return err
 	}
-	fmt.Fprintf(cmd.OutOrStdout(), "installed %s; %s\n", s, daemon.CommandsText(&o.Config))
-	return printServiceStatus(cmd, s, false)
+	fmt.Fprintf(x.out, "installed %s; %s\n", s, daemon.CommandsText(&o.Config))
+	return printServiceStatus(x, s)
 }
 
 // joinOnce runs the node until it has joined, so that the service needs no token.
-func (o *installOptions) joinOnce(cmd *cobra.Command, a *app, given config.Arguments) error {
-	if err := o.startDetached(cmd.Context(), a, given, nil); err != nil {
+func (o *installOptions) joinOnce(x *invocation, given config.Arguments) error {
+	if err := o.startDetached(x.ctx, x.Home, given, nil); err != nil {
 		return err
 	}
-	_, err := daemon.Stop(cmd.Context(), a.Home)
+	_, err := daemon.Stop(x.ctx, x.Home)
 	return err
 }
 
 func newServiceStatus(a *app) *cobra.Command {
-	var asJSON bool
-	cmd := &cobra.Command{
-		Use:   "status",
-		Short: "Show whether the service is running",
-		Long: `Show whether the service is running.
-
-The exit status is 1 if it is not installed or not running.`,
-		Example: "meshnode service status\nmeshnode service status --json",
-		Args:    exactly(0, "no arguments"),
-		RunE: func(cmd *cobra.Command, _ []string) error {
+	return a.define(command{
+		use:     "status",
+		short:   "Show whether the service is running",
+		details: `The exit status is 1 if it is not installed or not running.`,
+		example: "meshnode service status\nmeshnode service status --json",
+		json:    true,
+		run: func(x *invocation) error {
 			s, err := installedService(a)
 			if err != nil {
 				return err
 			}
-			return printServiceStatus(cmd, s, asJSON)
+			return printServiceStatus(x, s)
 		},
-	}
-	jsonFlag(cmd, &asJSON)
-	return cmd
+	})
 }
 
 // printServiceStatus prints the state of a service, and fails if it is not running.
-func printServiceStatus(cmd *cobra.Command, s *service.Service, asJSON bool) error {
-	st, err := s.Status(cmd.Context())
+func printServiceStatus(x *invocation, s *service.Service) error {
+	st, err := s.Status(x.ctx)
 	switch {
 	case err != nil:
-	case asJSON:
-		err = render.JSON(cmd.OutOrStdout(), st)
+	case x.json:
+		err = render.JSON(x.out, st)
 	default:
-		err = serviceTable(cmd.OutOrStdout(), s, st)
+		err = serviceTable(x.out, s, st)
 	}
 	if err == nil && !st.Running {
 		return clierr.WithHint(errors.New("the service is not running"), "start it with: "+s.StartCommand())
@@ -172,25 +160,22 @@ func serviceTable(w io.Writer, s *service.Service, st service.Status) error {
 }
 
 func newServiceUninstall(a *app) *cobra.Command {
-	return &cobra.Command{
-		Use:   "uninstall",
-		Short: "Stop the service and remove it",
-		Long: `Stop the service and remove it.
-
-The node keeps its data and its membership, so you can start it again.`,
-		Example: "meshnode service uninstall",
-		Args:    exactly(0, "no arguments"),
-		RunE: func(cmd *cobra.Command, _ []string) error {
+	return a.define(command{
+		use:     "uninstall",
+		short:   "Stop the service and remove it",
+		details: `The node keeps its data and its membership, so you can start it again.`,
+		example: "meshnode service uninstall",
+		run: func(x *invocation) error {
 			s, err := installedService(a)
 			if err == nil {
-				err = s.Uninstall(cmd.Context())
+				err = s.Uninstall(x.ctx)
 			}
 			if err == nil {
-				_, err = fmt.Fprintln(cmd.OutOrStdout(), "removed", s)
+				_, err = fmt.Fprintln(x.out, "removed", s)
 			}
 			return err
 		},
-	}
+	})
 }
 
 // serviceHost returns this machine and the node's directory.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -29,32 +28,29 @@ import (
 
 // sortOptions are the flags of sort.
 type sortOptions struct {
-	submission
-	inputs     []string
+	filterOptions
 	options    []string // the ordering options, as sort(1) arguments
 	keys       []string
 	separators []string
 	flags      map[byte]*bool // the options without an argument, by letter
 	record     flagvalue.Size
 	fixed      sortkey.Fixed // set with --record-size
-	partitions int
 	zero       bool
-	csv        bool
 	checkMode  string // the argument of --check, or "" to sort
 	checkQuiet bool
 }
 
 func newSort(a *app) *cobra.Command {
 	o := &sortOptions{}
-	cmd := &cobra.Command{
-		Use:   "sort [options] [FILE|CID|-]...",
-		Short: "Sort files on the mesh, as sort(1) does",
-		Long: `Sort the lines of all files on the mesh. The result is identical to that of GNU sort with
+	cmd := a.define(command{
+		use:   "sort [options] [FILE|CID|-]...",
+		short: "Sort files on the mesh, as sort(1) does",
+		long: `Sort the lines of all files on the mesh. The result is identical to that of GNU sort with
 LC_ALL=C. A directory stands for all files under it, and compressed files are decompressed.
 With no file, or with -, sort reads standard input. The result goes to standard output or
 --out. Ctrl-C leaves the job running, except on a temporary node; collect its result with
 meshnode job result. See docs/reference/programs.md for details.`,
-		Example: `# by the second field, largest number first, then by the first field
+		example: `# by the second field, largest number first, then by the first field
 meshnode sort -t , -k 2,2nr -k 1,1 visits.csv -o sorted.csv
 # CSV with a header and quotes, by column names
 meshnode sort --csv -k amount:r -k city sales.csv
@@ -66,36 +62,29 @@ du -h | meshnode sort -h
 meshnode sort --partitions 20 -o sorted big.txt
 # 100-byte records by their first 10 bytes
 meshnode sort --record-size 100 --key 0:10 records -o sorted`,
-		Args: cobra.ArbitraryArgs,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			o.inputs = args
-			if len(args) == 0 && !render.IsTerminal(cmd.InOrStdin()) {
-				o.inputs = []string{input.Stdin}
-			}
-			if err := o.parse(cmd); err != nil {
-				return clierr.Usage(cmd, err)
-			}
-			if err := o.check(); err != nil {
-				return err
-			}
-			if o.checkMode == "" {
-				return o.runOver(cmd, a, &o.inputs, o.plan)
-			}
-			name := o.inputs[0] // runOver replaces "-" with a temporary file
-			var disorder strings.Builder
-			cmd.SetOut(&disorder)
-			if err := o.runOver(cmd, a, &o.inputs, o.plan); err != nil || disorder.Len() == 0 {
-				return err
-			}
-			err := fmt.Errorf("%s:%s", name, strings.TrimSuffix(disorder.String(), "\n"))
-			if o.checkMode != diagnoseFirst {
-				return clierr.Printed(err)
-			}
-			return err
-		},
-	}
+		args:     cobra.ArbitraryArgs,
+		verbatim: true,
+		check:    o.parse,
+		run:      o.run,
+	})
 	o.addFlags(cmd)
 	return cmd
+}
+
+func (o *sortOptions) run(x *invocation) error {
+	name := o.inputs[0] // runOver replaces "-" with a temporary file
+	var disorder strings.Builder
+	if o.checkMode != "" {
+		x.out = &disorder
+	}
+	if err := o.runOver(x, o.record == 0 && !o.csv, o.plan); err != nil || disorder.Len() == 0 {
+		return err
+	}
+	err := fmt.Errorf("%s:%s", name, strings.TrimSuffix(disorder.String(), "\n"))
+	if o.checkMode != diagnoseFirst {
+		return clierr.Printed(err)
+	}
+	return err
 }
 
 // sortFlags lists the ordering options of sort(1) that take no argument.
@@ -144,12 +133,7 @@ func (o *sortOptions) addFlags(cmd *cobra.Command) {
 	f.StringArrayP("temporary-directory", "T", nil, "ignored; tasks spill to their node's directory")
 	f.Int("parallel", 0, "ignored; see --partitions")
 	f.Bool("help", false, "help for sort") // -h is an option of sort(1)
-	o.limitFlags(cmd)
-	o.policy.flags(cmd)
-	for _, name := range []string{"mode", "env"} { // these apply only to programs
-		_ = f.MarkHidden(name)
-	}
-	o.endFlags(cmd)
+	o.commonFlags(cmd)
 	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		return clierr.Usage(cmd, flagvalue.Explain(cmd, sortFlagError(err)))
 	})
@@ -180,26 +164,29 @@ func sortFlagError(err error) error {
 }
 
 // parse validates the flags. Its errors are usage errors.
-func (o *sortOptions) parse(cmd *cobra.Command) error {
+func (o *sortOptions) parse(x *invocation) error {
 
+	if o.inputs = x.args; len(o.inputs) == 0 && !render.IsTerminal(x.in) {
+		o.inputs = []string{input.Stdin}
+	}
 	if len(o.inputs) == 0 {
 		return errors.New("no input: name files, directories or CIDs, or pipe data to standard input")
 	}
 	if at := slices.Index(o.inputs, input.Stdin); at >= 0 && slices.Contains(o.inputs[at+1:], input.Stdin) {
 		return errors.New("standard input is named more than once, but can be read only once")
 	}
-	if err := o.parseCheck(cmd); err != nil {
+	if err := o.parseCheck(x); err != nil {
 		return err
 	}
-	if err := o.checkPartitions(cmd, o.partitions); err != nil {
+	if err := o.checkPartitions(x, o.partitions); err != nil {
 		return err
 	}
 	o.Out.PartsIfSlash()
-	if err := o.fill(cmd); err != nil {
+	if err := o.fill(x); err != nil {
 		return err
 	}
 	if o.csv {
-		return o.parseCSV(cmd)
+		return o.parseCSV(x)
 	}
 	if o.record > 0 {
 		return o.parseRecord()
@@ -220,12 +207,12 @@ func (o *sortOptions) parse(cmd *cobra.Command) error {
 }
 
 // parseCheck validates -c and -C.
-func (o *sortOptions) parseCheck(cmd *cobra.Command) error {
+func (o *sortOptions) parseCheck(x *invocation) error {
 	if o.checkQuiet {
 		o.checkMode = "quiet"
 	}
 	switch {
-	case o.checkMode == "" && !cmd.Flags().Changed("check"):
+	case o.checkMode == "" && !x.changed("check"):
 		return nil
 	case !slices.Contains([]string{diagnoseFirst, "quiet", "silent"}, o.checkMode):
 		return fmt.Errorf("--check must be %s, quiet or silent, not %q", diagnoseFirst, o.checkMode)
@@ -233,7 +220,7 @@ func (o *sortOptions) parseCheck(cmd *cobra.Command) error {
 		return fmt.Errorf("-c checks one input, not %d", len(o.inputs))
 	}
 	for _, name := range []string{"out", "partitions", "record-size", "detach", "json"} {
-		if cmd.Flags().Changed(name) {
+		if x.changed(name) {
 			return fmt.Errorf("-c cannot be combined with --%s", name)
 		}
 	}
@@ -263,52 +250,27 @@ func (o *sortOptions) parseRecord() error {
 	return o.fixed.Check()
 }
 
-// check verifies the inputs and the output before anything is sent.
-func (o *sortOptions) check() error {
-	for _, in := range o.inputs {
-		if in == input.Stdin {
-			continue
-		}
-		if err := input.Check(in); err != nil {
-			return err
-		}
-	}
-	if o.record == 0 && !o.csv {
-		if err := input.CheckEncoding(o.inputs); err != nil {
-			return err
-		}
-	}
-	return o.Out.Check()
-}
-
 // plan chooses the number of partitions and builds the stages.
-func (o *sortOptions) plan(ctx context.Context, c *localapi.Client, note io.Writer) error {
-	bytes, err := sizeOf(ctx, c, o.inputs)
+func (o *sortOptions) plan(x *invocation) error {
+	bytes, err := sizeOf(x.ctx, x.node, o.inputs)
 	if err != nil {
 		return err
 	}
-	parts := o.partitions
-	if parts == 0 && o.checkMode == "" {
-		peers, _, err := c.AllPeers(ctx)
-		if err != nil {
+	if o.checkMode == "" {
+		if err := o.choosePartitions(x, "sorting", bytes); err != nil {
 			return err
 		}
-		parts = flow.Partitions(bytes, node.Slots(peers))
-		fmt.Fprintf(note, "sorting %s in %s\n", quantity.FormatBytes(bytes), render.Count(parts, "part"))
 	}
-	if o.split > 0 && parts > 1 && bytes/int64(o.split) > protocol.MaxInputs {
+	if o.split > 0 && o.partitions > 1 && bytes/int64(o.split) > protocol.MaxInputs {
 		return clierr.WithHint(fmt.Errorf("--split %d would create about %d splits of %s, but a sort allows at most %d", int64(o.split), bytes/int64(o.split), quantity.FormatBytes(bytes), protocol.MaxInputs),
 			"omit --split to choose a size automatically")
 	}
-	if o.Spec.Name == "" {
-		o.Spec.Name = "sort"
-	}
 	s := flow.Sorting{
-		Name: "sort", Source: node.StageSpec{Inputs: o.inputs, ZeroTerminated: o.zero}, Partitions: parts, Bytes: bytes, Memory: o.Spec.Memory,
+		Name: "sort", Source: node.StageSpec{Inputs: o.inputs, ZeroTerminated: o.zero}, Partitions: o.partitions, Bytes: bytes, Memory: o.Spec.Memory,
 	}
 	switch {
 	case o.csv:
-		o.Spec.Stages, err = o.csvStages(ctx, c, s)
+		o.Spec.Stages, err = o.csvStages(x.ctx, x.node, s)
 	case o.checkMode != "":
 		o.Spec.Stages = flow.CheckSorted(s, o.options)
 	case o.record > 0:

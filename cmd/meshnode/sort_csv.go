@@ -7,8 +7,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/spf13/cobra"
-
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/input"
 	"github.com/meshnode/meshnode/internal/dataflow/csvfile"
@@ -19,9 +17,9 @@ import (
 )
 
 // checkCSVFlags rejects a separator that CSV cannot have, and the given flags.
-func checkCSVFlags(cmd *cobra.Command, separator string, refused ...string) error {
+func checkCSVFlags(x *invocation, separator string, refused ...string) error {
 	for _, name := range refused {
-		if cmd.Flags().Changed(name) {
+		if x.changed(name) {
 			return fmt.Errorf("--csv cannot be combined with --%s", name)
 		}
 	}
@@ -41,11 +39,11 @@ func openTable(ctx context.Context, c *localapi.Client, inputs []string, separat
 }
 
 // parseCSV validates the flags of sort --csv. The keys are checked once the header is known.
-func (o *sortOptions) parseCSV(cmd *cobra.Command) error {
+func (o *sortOptions) parseCSV(x *invocation) error {
 	if len(o.separators) > 1 {
 		return errors.New("-t is given more than once")
 	}
-	return checkCSVFlags(cmd, strings.Join(o.separators, ""), "check", "check-quiet", "zero-terminated", "record-size")
+	return checkCSVFlags(x, strings.Join(o.separators, ""), "check", "check-quiet", "zero-terminated", "record-size")
 }
 
 // csvStages returns the stages of sort --csv.

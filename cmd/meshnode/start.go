@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -36,10 +37,10 @@ type startOptions struct {
 
 func newStart(a *app) *cobra.Command {
 	o := &startOptions{}
-	cmd := &cobra.Command{
-		Use:   "start",
-		Short: "Run a node",
-		Long: `Run a node, in the foreground unless you pass --detach.
+	cmd := a.define(command{
+		use:   "start",
+		short: "Run a node",
+		long: `Run a node, in the foreground unless you pass --detach.
 
 The first start creates a private mesh, or joins one with --join; later starts return to
 it. Ctrl-C or meshnode stop hands the node's work and data to others and stops it. Flags
@@ -47,7 +48,7 @@ that describe the node are saved in config.yaml, but flags that grant access, su
 --sandbox, apply to one start only. See docs/reference/configuration.md.
 
 ` + execWarning,
-		Example: `# Create a mesh, or return to it.
+		example: `# Create a mesh, or return to it.
 meshnode start
 # Run the node in the background.
 meshnode start --detach
@@ -62,32 +63,29 @@ meshnode start --label zone=attic --task-memory 24GiB --resource license=2
 # Run two nodes on one machine.
 meshnode --dir /tmp/a start --listen /ip4/127.0.0.1/tcp/0
 meshnode --dir /tmp/b start --listen /ip4/127.0.0.1/tcp/0 --join TOKEN`,
-		Args: exactly(0, "no arguments"),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := o.check(cmd); err != nil {
-				return err
-			}
+		check: o.check,
+		run: func(x *invocation) error {
 			o.Ready = daemon.ReadyPipe()
-			err := o.readSettings(a, cmd)
+			err := o.readSettings(x)
 			if err == nil {
-				err = o.readToken(cmd)
+				err = o.readToken(x)
 			}
-			ctx, end := untilHangup(cmd.Context())
+			ctx, end := untilHangup(x.ctx)
 			defer end()
 			if err == nil && o.detach {
-				given, err := givenFlags(cmd)
+				given, err := givenFlags(x.cmd)
 				if err != nil {
 					return err
 				}
-				return o.startDetached(ctx, a, given, os.Stdout) // the node records its own exit
+				return o.startDetached(ctx, x.Home, given, os.Stdout) // the node records its own exit
 			}
 			if err == nil {
-				err = daemon.Run(ctx, a.Home, &o.Options, cmd.OutOrStdout())
+				err = daemon.Run(ctx, x.Home, &o.Options, x.out)
 			}
-			daemon.RecordExit(a.Home, err)
+			daemon.RecordExit(x.Home, err)
 			return err
 		},
-	}
+	})
 	o.addFlags(cmd)
 	cmd.Flags().BoolVar(&o.detach, "detach", false, "run in the background, and return when the node is ready")
 	config.MarkCommandLineOnly(cmd.Flags(), "detach") // a service manager needs the node in the foreground
@@ -140,64 +138,51 @@ const execWarning = `Native (exec) commands run only on nodes with --sandbox, wh
 --allow-exec, which is NOT a sandbox: it gives them all rights of the node's user.`
 
 // check validates the flags.
-func (o *startOptions) check(cmd *cobra.Command) error {
-	if cmd.Flags().Changed("slots") && o.Config.Slots < 1 {
-		return clierr.Usage(cmd, fmt.Errorf("--slots must be positive, not %d", o.Config.Slots))
-	}
-	if o.Config.Slots > protocol.MaxCores {
-		return clierr.Usage(cmd, fmt.Errorf("--slots must be at most %d, not %d", protocol.MaxCores, o.Config.Slots))
-	}
-	if cmd.Flags().Changed("join") && strings.TrimSpace(o.Config.Join) == "" {
-		return clierr.Usage(cmd, errors.New("--join must not be empty"))
-	}
-	if len(o.Config.Name) > maxNodeName {
-		return clierr.Usage(cmd, fmt.Errorf("--name must have at most %d bytes, not %d", maxNodeName, len(o.Config.Name)))
-	}
-	if cmd.Flags().Changed("region") {
-		if err := protocol.CheckRegion(o.Config.Region); err != nil {
-			return clierr.Usage(cmd, fmt.Errorf("--region: %w", err))
+func (o *startOptions) check(x *invocation) error {
+	c := &o.Config
+	given := func(flag string, err error) error {
+		if err == nil || !x.changed(flag) {
+			return nil
 		}
+		return fmt.Errorf("--%s: %w", flag, err)
 	}
-	if o.StopTimeout < 0 || o.StopTimeout > daemon.MaxStopTimeout {
-		return clierr.Usage(cmd, fmt.Errorf("--stop-timeout must be from 0 to %v, not %v", daemon.MaxStopTimeout, o.StopTimeout))
+	switch {
+	case x.changed("slots") && c.Slots < 1:
+		return fmt.Errorf("--slots must be positive, not %d", c.Slots)
+	case c.Slots > protocol.MaxCores:
+		return fmt.Errorf("--slots must be at most %d, not %d", protocol.MaxCores, c.Slots)
+	case x.changed("join") && strings.TrimSpace(c.Join) == "":
+		return errors.New("--join must not be empty")
+	case len(c.Name) > maxNodeName:
+		return fmt.Errorf("--name must have at most %d bytes, not %d", maxNodeName, len(c.Name))
+	case o.StopTimeout < 0 || o.StopTimeout > daemon.MaxStopTimeout:
+		return fmt.Errorf("--stop-timeout must be from 0 to %v, not %v", daemon.MaxStopTimeout, o.StopTimeout)
+	case o.startTimeout <= 0:
+		return fmt.Errorf("--start-timeout must be positive, not %v", o.startTimeout)
+	case len(c.Labels) > protocol.MaxLabels:
+		return fmt.Errorf("--label is given %d times, and the limit is %d", len(c.Labels), protocol.MaxLabels)
+	case x.changed("ipfs-swarm-key") && c.SwarmKey == "":
+		return errors.New("--ipfs-swarm-key must not be empty")
+	case x.changed("ipfs-listen") && c.SwarmKey == "":
+		return errors.New("--ipfs-listen requires --ipfs-swarm-key FILE")
 	}
-	if o.startTimeout <= 0 {
-		return clierr.Usage(cmd, fmt.Errorf("--start-timeout must be positive, not %v", o.startTimeout))
-	}
-	for _, label := range o.Config.Labels {
-		if err := node.CheckLabel(label); err != nil {
-			return clierr.Usage(cmd, fmt.Errorf("--label: %w", err))
-		}
-	}
-	if len(o.Config.Labels) > protocol.MaxLabels {
-		return clierr.Usage(cmd, fmt.Errorf("--label is given %d times, and the limit is %d", len(o.Config.Labels), protocol.MaxLabels))
-	}
-	for _, addr := range o.Config.Bootstrap {
-		if _, err := peer.AddrInfoFromString(addr); err != nil || strings.HasPrefix(addr, "/p2p/") {
-			return clierr.Usage(cmd, fmt.Errorf("--bootstrap must be a member's address as meshnode status prints it, such as /ip4/192.0.2.7/tcp/4001/p2p/12D3KooW..., not %q", addr))
-		}
-	}
-	if cmd.Flags().Changed("gateway") {
-		if err := gateway.CheckAddress(o.Gateway); err != nil {
-			return clierr.Usage(cmd, fmt.Errorf("--gateway: %w", err))
-		}
-	}
-	if err := o.checkIPFS(cmd); err != nil {
-		return err
-	}
-	return o.checkListen(cmd)
+	return cmp.Or(
+		given("region", protocol.CheckRegion(c.Region)),
+		given("label", checkEach(c.Labels, node.CheckLabel)),
+		checkEach(c.Bootstrap, checkBootstrap),
+		given("gateway", gateway.CheckAddress(o.Gateway)),
+		given("ipfs-listen", node.CheckListen(c.IPFSListen)),
+		given("announce", checkEach(c.Announce, node.CheckAnnounce)),
+		clierr.WithHint(given("listen", checkEach(c.Listen, node.CheckListen)),
+			"--listen takes a local address and a TCP port: --listen /ip4/0.0.0.0/tcp/4001 for all interfaces, "+
+				"/ip4/127.0.0.1/tcp/0 for loopback on any free port, or /ip6/::/tcp/4001"),
+	)
 }
 
-func (o *startOptions) checkListen(cmd *cobra.Command) error {
-	for _, addr := range o.Config.Announce {
-		if err := node.CheckAnnounce(addr); err != nil {
-			return clierr.Usage(cmd, fmt.Errorf("--announce: %w", err))
-		}
-	}
-	for _, addr := range o.Config.Listen {
-		if err := node.CheckListen(addr); err != nil {
-			return clierr.WithHint(clierr.Usage(cmd, fmt.Errorf("--listen: %w", err)), "--listen takes a local address and a TCP port: --listen /ip4/0.0.0.0/tcp/4001 for all interfaces, /ip4/127.0.0.1/tcp/0 for loopback on any free port, or /ip6/::/tcp/4001")
-		}
+func checkBootstrap(addr string) error {
+	if _, err := peer.AddrInfoFromString(addr); err != nil || strings.HasPrefix(addr, "/p2p/") {
+		return fmt.Errorf("--bootstrap must be a member's address as meshnode status prints it, "+
+			"such as /ip4/192.0.2.7/tcp/4001/p2p/12D3KooW..., not %q", addr)
 	}
 	return nil
 }
@@ -206,60 +191,36 @@ func (o *startOptions) checkListen(cmd *cobra.Command) error {
 const maxNodeName = 64
 
 // readSettings fills in the flags that were not given from the node's configuration file.
-func (o *startOptions) readSettings(a *app, cmd *cobra.Command) error {
-	dir, err := a.Path()
+func (o *startOptions) readSettings(x *invocation) error {
+	dir, err := x.Path()
 	if err != nil {
 		return err
 	}
-	o.Settings, err = config.LoadSettings(dir, cmd.LocalNonPersistentFlags(), func() error { return o.check(cmd) })
+	o.Settings, err = config.LoadSettings(dir, x.cmd.LocalNonPersistentFlags(), func() error { return o.check(x) })
 	if wrong := new(nodefile.Error); errors.As(err, &wrong) {
 		// A usage error keeps a service manager from restarting the node in a loop.
-		return clierr.WithHint(clierr.Usage(cmd, err), "fix that line, or remove it to use the default; the keys are the flags in: meshnode start --help")
+		return clierr.WithHint(x.usage(err), "fix that line, or remove it to use the default; the keys are the flags in: meshnode start --help")
 	} else if err != nil {
 		return err
 	}
-	if err := o.sandbox.apply(&o.Config); err != nil {
-		return clierr.Usage(cmd, err)
-	}
-	return nil
+	return x.usage(o.sandbox.apply(&o.Config))
 }
 
 // readToken reads the token from standard input or a file, if the flags ask for that.
-func (o *startOptions) readToken(cmd *cobra.Command) error {
+func (o *startOptions) readToken(x *invocation) error {
 	var err error
 	switch {
 	case o.joinFile != "" && o.Config.Join != "":
-		return clierr.Usage(cmd, errors.New("--join and --join-file cannot be combined"))
+		return x.usagef("--join and --join-file cannot be combined")
 	case o.joinFile != "":
-		o.Config.Join, err = daemon.ReadTokenFile(o.joinFile, cmd.ErrOrStderr())
+		o.Config.Join, err = daemon.ReadTokenFile(o.joinFile, x.stderr)
 	case strings.TrimSpace(o.Config.Join) == input.Stdin:
-		in := cmd.InOrStdin()
-		if render.IsTerminal(in) {
-			fmt.Fprintln(cmd.ErrOrStderr(), "paste the token and press Enter:")
+		if render.IsTerminal(x.in) {
+			fmt.Fprintln(x.stderr, "paste the token and press Enter:")
 		}
-		if o.Config.Join, err = daemon.ReadToken(cmd.Context(), in); err != nil {
+		if o.Config.Join, err = daemon.ReadToken(x.ctx, x.in); err != nil {
 			err = fmt.Errorf("reading the token from standard input: %w", err)
 		}
 	}
-	if err != nil {
-		return clierr.WithHint(err, "create a token on a member with: meshnode invite")
-	}
-	return nil
-}
-
-// checkIPFS validates the IPFS flags of start.
-func (o *startOptions) checkIPFS(cmd *cobra.Command) error {
-	if cmd.Flags().Changed("ipfs-swarm-key") && o.Config.SwarmKey == "" {
-		return clierr.Usage(cmd, errors.New("--ipfs-swarm-key must not be empty"))
-	}
-	if !cmd.Flags().Changed("ipfs-listen") {
-		return nil
-	}
-	if o.Config.SwarmKey == "" {
-		return clierr.Usage(cmd, errors.New("--ipfs-listen requires --ipfs-swarm-key FILE"))
-	}
-	if err := node.CheckListen(o.Config.IPFSListen); err != nil {
-		return clierr.Usage(cmd, fmt.Errorf("--ipfs-listen: %w", err))
-	}
-	return nil
+	return clierr.WithHint(err, "create a token on a member with: meshnode invite")
 }

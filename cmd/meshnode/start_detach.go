@@ -20,8 +20,8 @@ func (o *startOptions) backgroundFlags(cmd *cobra.Command) {
 
 // startDetached starts the node in the background with the given flags of start. The token travels
 // through a pipe, so it is not in the process list for as long as the node runs.
-func (o *startOptions) startDetached(ctx context.Context, a *app, given config.Arguments, banner *os.File) error {
-	dir, err := a.Path()
+func (o *startOptions) startDetached(ctx context.Context, home config.Home, given config.Arguments, banner *os.File) error {
+	dir, err := home.Path()
 	if err != nil {
 		return err
 	}

@@ -15,24 +15,20 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/daemon"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/quantity"
-	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
 )
 
 func newStatus(a *app) *cobra.Command {
-	var asJSON bool
-	cmd := &cobra.Command{
-		Use:   "status",
-		Short: "Show this node's state",
-		Long: `Show this node's state.
-
-The output covers the node's identity, addresses, reachability, peers, tasks and storage.
+	return a.define(command{
+		use:   "status",
+		short: "Show this node's state",
+		details: `The output covers the node's identity, addresses, reachability, peers, tasks and storage.
 It also reports rejected messages, and any content in the region that has too few copies.`,
-		Example: "meshnode status\nmeshnode status --json | jq -r .id",
-		Args:    exactly(0, "no arguments"),
-		RunE: a.withNode(func(cmd *cobra.Command, _ []string, c *localapi.Client) error {
-			st, err := c.Status(cmd.Context())
+		example: "meshnode status\nmeshnode status --json | jq -r .id",
+		json:    true,
+		onNode: func(x *invocation) error {
+			st, err := x.node.Status(x.ctx)
 			if err != nil {
 				return err
 			}
@@ -40,17 +36,15 @@ It also reports rejected messages, and any content in the region that has too fe
 				st.Addrs = []string{}
 			}
 			full := fullStatus{Status: st}
-			if short, err := route.Short.Call(cmd.Context(), c, route.None{}); err == nil { // older nodes lack this route
+			if short, err := route.Short.Call(x.ctx, x.node, route.None{}); err == nil { // older nodes lack this route
 				full.Short = &short
 			}
-			if asJSON {
-				return render.JSON(cmd.OutOrStdout(), full)
+			if x.json {
+				return render.JSON(x.out, full)
 			}
-			return render.Table(cmd.OutOrStdout(), full.rows())
-		}),
-	}
-	jsonFlag(cmd, &asJSON)
-	return cmd
+			return x.table(full.rows())
+		},
+	})
 }
 
 // fullStatus is a node's own status plus the replication summary of its region.

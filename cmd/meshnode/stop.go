@@ -12,33 +12,29 @@ import (
 )
 
 func newStop(a *app) *cobra.Command {
-	return &cobra.Command{
-		Use:   "stop",
-		Short: "Stop this node",
-		Long: `Stop this node.
-
-As after Ctrl-C, the node hands back its tasks and briefly copies the data that no other
+	return a.define(command{
+		use:   "stop",
+		short: "Stop this node",
+		details: `As after Ctrl-C, the node hands back its tasks and briefly copies the data that no other
 node has. The command returns when the node's process has exited. It fails if no node is
 running.
 
 To move all data away first, use meshnode drain.`,
-		Example: "meshnode stop\nmeshnode --dir /tmp/b stop",
-		Args:    exactly(0, "no arguments"),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			p, err := daemon.Stop(cmd.Context(), a.Home)
+		example: "meshnode stop\nmeshnode --dir /tmp/b stop",
+		run: func(x *invocation) error {
+			p, err := daemon.Stop(x.ctx, x.Home)
 			if errors.As(err, new(*localapi.NotRunningError)) {
 				return clierr.WithHint(err, "there is nothing to stop; a node in another directory needs --dir")
 			} else if err != nil {
 				return err
 			}
-			fmt.Fprint(cmd.ErrOrStderr(), p.Report)
+			fmt.Fprint(x.stderr, p.Report)
 			if p.Error != "" {
 				return clierr.WithHint(errors.New("the node exited with an error: "+p.Error), "see what is wrong with: meshnode doctor")
 			}
-			_, err = fmt.Fprintln(cmd.OutOrStdout(), "the node has stopped"+restartText(a, p.Supervisor))
-			return err
+			return x.println("the node has stopped" + restartText(x.app, p.Supervisor))
 		},
-	}
+	})
 }
 
 // restartText explains when a service manager will start a stopped node again.

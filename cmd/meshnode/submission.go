@@ -1,18 +1,20 @@
 package main
 
 import (
-	"context"
+	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 
 	"github.com/spf13/cobra"
 
 	"github.com/meshnode/meshnode/internal/cli/flagvalue"
 	"github.com/meshnode/meshnode/internal/cli/input"
+	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/cli/submit"
-	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/frontend/flow"
+	"github.com/meshnode/meshnode/internal/quantity"
+	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -44,24 +46,23 @@ func (o *submission) endFlags(cmd *cobra.Command) {
 }
 
 // fill validates the flags and copies them into the specification.
-func (o *submission) fill(cmd *cobra.Command) error {
-	changed := cmd.Flags().Changed
+func (o *submission) fill(x *invocation) error {
 	s := &o.Spec
 	s.Split, s.Memory, s.LogLimit, s.Output = int64(o.split), int64(o.memory), int64(o.log), int64(o.output)
 	switch {
-	case changed("copies") && (s.Copies < 1 || s.Copies > protocol.MaxCopies):
+	case x.changed("copies") && (s.Copies < 1 || s.Copies > protocol.MaxCopies):
 		return fmt.Errorf("--copies must be from 1 to %d, not %d", protocol.MaxCopies, s.Copies)
-	case changed("timeout") && s.Timeout <= 0:
+	case x.changed("timeout") && s.Timeout <= 0:
 		return errors.New("--timeout must be positive, such as 10m")
 	case o.Detach && o.Out.Path != "":
 		return errors.New("--detach and --out cannot be combined; get the result later with: meshnode job result JOB --out PATH")
 	}
-	return o.policy.fill(cmd, s)
+	return o.policy.fill(x, s)
 }
 
 // checkPartitions validates --partitions. If the flag is set, --out names a folder.
-func (o *submission) checkPartitions(cmd *cobra.Command, n int) error {
-	if !cmd.Flags().Changed("partitions") {
+func (o *submission) checkPartitions(x *invocation, n int) error {
+	if !x.changed("partitions") {
 		return nil
 	}
 	o.Out.Parts = o.Out.Path != ""
@@ -71,22 +72,67 @@ func (o *submission) checkPartitions(cmd *cobra.Command, n int) error {
 	return nil
 }
 
-// runOver stages the inputs, calls plan to build the job, and runs it.
-func (o *submission) runOver(cmd *cobra.Command, a *app, inputs *[]string, plan func(ctx context.Context, c *localapi.Client, note io.Writer) error) error {
-	c, err := a.dialFor(cmd, &o.Request, *inputs...)
+// withInputs connects to the node that will run the job, and stages the inputs for it while run runs.
+func (o *submission) withInputs(x *invocation, inputs []*[]string, run func() error) error {
+	if err := x.connectFor(&o.Request, inputs); err != nil {
+		return err
+	}
+	input.NoteLinks(x.ctx, x.tree, os.Stderr, inputs)
+	remove, err := input.Stage(x.ctx, x.in, inputs...)
 	if err != nil {
 		return err
 	}
-	defer c.Close()
-	input.NoteLinks(cmd.Context(), c.Tree(), os.Stderr, []*[]string{inputs})
-	remove, err := input.Stage(cmd.Context(), cmd.InOrStdin(), *inputs)
-	if err != nil {
-		return err
-	}
-	o.OnSent, o.PrintReads = remove, true
 	defer remove()
-	if err := plan(cmd.Context(), c, os.Stderr); err != nil {
+	o.OnSent = remove
+	return run()
+}
+
+// filterOptions holds what sort and join share.
+type filterOptions struct {
+	submission
+	inputs     []string
+	partitions int
+	csv        bool
+}
+
+// commonFlags adds the last flags of sort and join.
+func (o *filterOptions) commonFlags(cmd *cobra.Command) {
+	o.limitFlags(cmd)
+	o.policy.flags(cmd)
+	for _, name := range []string{"mode", "env"} { // these apply only to programs
+		_ = cmd.Flags().MarkHidden(name)
+	}
+	o.endFlags(cmd)
+}
+
+// runOver verifies the inputs and the output, calls plan to build the job, and runs it. With lines, the
+// inputs are compared as bytes.
+func (o *filterOptions) runOver(x *invocation, lines bool, plan func(*invocation) error) error {
+	err := checkEach(o.inputs, input.Check)
+	if err == nil && lines {
+		err = input.CheckEncoding(o.inputs)
+	}
+	if err = cmp.Or(err, o.Out.Check()); err != nil {
 		return err
 	}
-	return o.Run(cmd.Context(), a.Home, c, cmd.OutOrStdout(), os.Stderr)
+	o.Spec.Name, o.PrintReads = cmp.Or(o.Spec.Name, x.cmd.Name()), true
+	return o.withInputs(x, []*[]string{&o.inputs}, func() error {
+		if err := plan(x); err != nil {
+			return err
+		}
+		return o.Run(x.ctx, x.Home, x.node, x.out, os.Stderr)
+	})
+}
+
+// choosePartitions sets and announces the number of partitions, unless --partitions has set it.
+func (o *filterOptions) choosePartitions(x *invocation, doing string, bytes int64) error {
+	if o.partitions > 0 {
+		return nil
+	}
+	peers, _, err := x.node.AllPeers(x.ctx)
+	if err == nil {
+		o.partitions = flow.Partitions(bytes, node.Slots(peers))
+		fmt.Fprintf(x.stderr, "%s %s in %s\n", doing, quantity.FormatBytes(bytes), render.Count(o.partitions, "part"))
+	}
+	return err
 }

@@ -10,24 +10,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meshnode/meshnode/internal/cli/batch"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/flagvalue"
 	"github.com/meshnode/meshnode/internal/cli/pythonenv"
 	"github.com/meshnode/meshnode/internal/frontend/jobenv"
 	"github.com/meshnode/meshnode/internal/frontend/script"
-	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
 )
-
-const submitHelp = `Run a script on a node that has room for it.
-
-Submit prints the job's ID and returns. The job does not need this machine, and runs again
-only if its node is lost; it then finds what it last wrote to $MESHNODE_CHECKPOINT.
-
-The script runs in a temporary directory on a node with --sandbox or --allow-exec. It gets
---file and the arguments that are relative paths of files, and only --return files come
-back. Options go before the script. After --, the words are a command that is installed on
-the nodes.`
 
 // oftenMisplaced are the flags of submit that deserve a warning if they appear only after the
 // script. Scripts often have flags of their own with the other names, such as --name or --file.
@@ -42,30 +30,28 @@ type submitFlags struct {
 
 func newSubmit(a *app) *cobra.Command {
 	o := &submitFlags{}
-	cmd := &cobra.Command{
-		Use:   "submit [OPTIONS] {SCRIPT [ARGS] | -- COMMAND}",
-		Short: "Run a script on a node that has room for it",
-		Long:  submitHelp,
-		Example: `# Train on a free GPU with your Python packages, and follow the output.
+	cmd := a.define(command{
+		use:   "submit [OPTIONS] {SCRIPT [ARGS] | -- COMMAND}",
+		short: "Run a script on a node that has room for it",
+		details: `Submit prints the job's ID and returns. The job does not need this machine, and runs again
+only if its node is lost; it then finds what it last wrote to $MESHNODE_CHECKPOINT.
+
+The script runs in a temporary directory on a node with --sandbox or --allow-exec. It gets
+--file and the arguments that are relative paths of files, and only --return files come
+back. Options go before the script. After --, the words are a command that is installed on
+the nodes.`,
+		example: `# Train on a free GPU with your Python packages, and follow the output.
 meshnode submit --name train --gpus 1 --python-env active --file data --return model.pt train.py
 meshnode job logs -f train
 # Wait for a command, and exit with its status.
 meshnode submit --wait --file src -- make -C src test
 # Run 100 tasks, 8 at a time, each with its $MESHNODE_ARRAY_INDEX, after another job.
 meshnode submit --after train --array 1-100%8 --return 'score-{}.txt' evaluate.sh`,
-		Args: atLeast(1, "a script, or -- and a command"),
-	}
-	submit := a.withNode(func(cmd *cobra.Command, _ []string, c *localapi.Client) error {
-		return batch.Submit(cmd.Context(), a.Home, c, o.Submission, cmd.OutOrStdout(), os.Stderr)
+		args:     atLeast(1, "a script, or -- and a command"),
+		verbatim: true,
+		check:    o.check,
+		onNode:   func(x *invocation) error { return batch.Submit(x.ctx, x.Home, x.node, o.Submission, x.out, os.Stderr) },
 	})
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		o.Words, o.IsCommand = args, cmd.ArgsLenAtDash() == 0
-		if err := o.check(cmd); err != nil {
-			return clierr.Usage(cmd, err)
-		}
-		o.warnMisplaced(cmd)
-		return submit(cmd, args)
-	}
 	o.register(cmd)
 	cmd.Flags().SetInterspersed(false) // flags after the script belong to the script
 	return cmd
@@ -94,27 +80,28 @@ func (o *submitFlags) register(cmd *cobra.Command) {
 }
 
 // warnMisplaced warns about arguments of the script that were probably meant for submit.
-func (o *submitFlags) warnMisplaced(cmd *cobra.Command) {
+func (o *submitFlags) warnMisplaced(x *invocation) {
 	if o.IsCommand {
 		return
 	}
 	for _, word := range o.Words[1:] {
 		flag, _, _ := strings.Cut(word, "=")
 		name, isFlag := strings.CutPrefix(flag, "--")
-		if isFlag && slices.Contains(oftenMisplaced, name) && !cmd.Flags().Changed(name) {
+		if isFlag && slices.Contains(oftenMisplaced, name) && !x.changed(name) {
 			fmt.Fprintf(os.Stderr, "meshnode: warning: %s is passed to the script; if you meant submit's option, put it before the script\n", flag)
 		}
 	}
 }
 
 // check validates the flags, and parses those that are kept as text.
-func (o *submitFlags) check(cmd *cobra.Command) (err error) {
+func (o *submitFlags) check(x *invocation) (err error) {
+	o.Words, o.IsCommand = x.args, x.cmd.ArgsLenAtDash() == 0
 	switch p := o.Spec.Policy; {
 	case p.Tries < 1 || p.Tries > protocol.MaxRetries:
 		return fmt.Errorf("--retries is the number of tries and must be from 1 to %d", protocol.MaxRetries)
 	case p.Priority < -protocol.MaxPriority || p.Priority > protocol.MaxPriority:
 		return fmt.Errorf("--priority must be from %d to %d", -protocol.MaxPriority, protocol.MaxPriority)
-	case cmd.Flags().Changed("expire") && (o.Spec.Expire <= 0 || o.Spec.Expire > script.MaxRunTime):
+	case x.changed("expire") && (o.Spec.Expire <= 0 || o.Spec.Expire > script.MaxRunTime):
 		return errors.New("--expire must be positive and at most 359d")
 	case o.Wait && o.JSON:
 		return errors.New("--wait prints the script's output, so it cannot be combined with --json")
@@ -124,6 +111,8 @@ func (o *submitFlags) check(cmd *cobra.Command) (err error) {
 			return fmt.Errorf("--array: %w", err)
 		}
 	}
-	o.Spec.Env, err = jobenv.Parse(o.env, os.LookupEnv)
+	if o.Spec.Env, err = jobenv.Parse(o.env, os.LookupEnv); err == nil {
+		o.warnMisplaced(x)
+	}
 	return err
 }

@@ -6,62 +6,54 @@ import (
 	"os"
 	"runtime"
 	"slices"
-	"strings"
-
-	"github.com/spf13/cobra"
 
 	"github.com/meshnode/meshnode/internal/cli/advice"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/daemon"
+	"github.com/meshnode/meshnode/internal/cli/input"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/cli/submit"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/plan"
-	"github.com/meshnode/meshnode/internal/server/localapi"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 // ensureNode starts a temporary node if the default directory has never held one. The node has at least
 // the given slots, and lasts until the command has returned. If lasting is not empty, it names a part of
 // the command that makes no sense on such a node, and the command fails instead.
-func (a *app) ensureNode(cmd *cobra.Command, lasting string, slots int) error {
-	if a.runsJob = true; !a.IsUnused() {
+func (x *invocation) ensureNode(lasting string, slots int) error {
+	if x.runsJob = true; !x.IsUnused() {
 		return nil
 	}
 	if lasting != "" {
 		return clierr.WithHint(fmt.Errorf("no node is running, and %s cannot be used with a temporary one", lasting),
 			"start one with: "+advice.StartNode)
 	}
-	t, err := daemon.StartTemporary(cmd.Context(), min(max(slots, runtime.NumCPU()), protocol.MaxCores))
+	t, err := daemon.StartTemporary(x.ctx, min(max(slots, runtime.NumCPU()), protocol.MaxCores))
 	if errors.As(err, new(*clierr.SignalError)) {
 		return err
 	} else if err != nil {
 		return clierr.WithHint(err, "set TMPDIR to a writable directory with free space, or start a node with: "+advice.StartNode)
 	}
-	a.ownNode, a.Temporary = t, t.Dir()
-	cmd.SetContext(t.UntilFull(cmd.Context()))
-	fmt.Fprintf(cmd.ErrOrStderr(), "meshnode: note: no node was started, so this runs on a temporary one in %s\n", render.Printable(t.Root()))
+	x.ownNode, x.Temporary = t, t.Dir()
+	x.ctx = t.UntilFull(x.ctx)
+	fmt.Fprintf(x.stderr, "meshnode: note: no node was started, so this runs on a temporary one in %s\n", render.Printable(t.Root()))
 	return os.Setenv("TMPDIR", t.Scratch()) // staged inputs then go with the node, even if this process is killed
 }
 
-// dialFor connects to the node that will run a job, which may be a temporary one. Inputs are those that
-// the job's specification does not list yet.
-func (a *app) dialFor(cmd *cobra.Command, r *submit.Request, inputs ...string) (*localapi.Client, error) {
-	if err := a.ensureNode(cmd, lastingInJob(r, inputs), 0); err != nil {
-		return nil, err
+// connectFor connects to the node that will run a job, which may be a temporary one.
+func (x *invocation) connectFor(r *submit.Request, inputs []*[]string) error {
+	if err := x.ensureNode(lastingInJob(r, inputs), 0); err != nil {
+		return err
 	}
-	return a.Dial()
+	return x.connect()
 }
 
 // lastingInJob returns a part of a job that needs a lasting node or a mesh, or "".
-func lastingInJob(r *submit.Request, inputs []string) string {
+func lastingInJob(r *submit.Request, inputs []*[]string) string {
 	s := &r.Spec
-	for _, more := range s.AllInputs() {
-		inputs = slices.Concat(inputs, *more)
-	}
-	for _, in := range inputs {
-		if localapi.IsCID(in) || strings.HasPrefix(in, node.TreePrefix) {
-			return "the input " + render.Printable(in)
+	for _, list := range inputs {
+		if at := slices.IndexFunc(*list, input.IsStored); at >= 0 {
+			return "the input " + render.Printable((*list)[at])
 		}
 	}
 	switch _, inTree := r.Out.InTree(); {

@@ -17,18 +17,16 @@ type testnetFlags struct{ testmesh.Options }
 
 func newTestnet(a *app) *cobra.Command {
 	o := &testnetFlags{}
-	cmd := &cobra.Command{
-		Use:   "testnet",
-		Short: "Run a mesh of many nodes in one process",
-		Long: `Run a mesh of many nodes in one process.
-
-The nodes run on loopback until Ctrl-C, in a temporary directory. Other commands reach the
+	cmd := a.define(command{
+		use:   "testnet",
+		short: "Run a mesh of many nodes in one process",
+		details: `The nodes run on loopback until Ctrl-C, in a temporary directory. Other commands reach the
 first node through --dir. --faults injects failures, which --seed makes repeatable.
 --simulate uses virtual time and runs no jobs; its exit status is 1 if the nodes do not
 agree on membership within a minute of the end.
 
 ` + execWarning,
-		Example: `meshnode --dir /tmp/try testnet --nodes 50 --regions 2
+		example: `meshnode --dir /tmp/try testnet --nodes 50 --regions 2
 # Then, in another terminal:
 meshnode --dir /tmp/try peer ls
 meshnode --dir /tmp/try run --map filter.go --in docs
@@ -38,24 +36,15 @@ meshnode --dir /tmp/try testnet --nodes 10 --faults kill,hang --seed 7
 
 # Simulate an hour with all kinds of faults.
 meshnode testnet --nodes 10 --faults all --simulate --for 1h`,
-		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := o.checkUnused(cmd); err != nil {
-				return err
-			}
-			if err := o.Check(); err != nil {
-				return clierr.Usage(cmd, err)
-			}
-			if len(o.Faults) > 0 && len(o.Plan()) == 0 {
-				return clierr.WithHint(clierr.Usage(cmd, errors.New("--faults: the run is too short or has too few nodes for any fault")),
-					"increase --for or --nodes, or decrease --every; the first node is spared, and about the last half minute is left for recovery")
-			}
+		args:  cobra.NoArgs,
+		check: o.check,
+		run: func(x *invocation) error {
 			if o.Simulate {
-				return testmesh.Simulate(cmd.Context(), &o.Options, cmd.OutOrStdout())
+				return testmesh.Simulate(x.ctx, &o.Options, x.out)
 			}
-			return testmesh.Run(cmd.Context(), a.Home, &o.Options, cmd.OutOrStdout())
+			return testmesh.Run(x.ctx, x.Home, &o.Options, x.out)
 		},
-	}
+	})
 	o.flags(cmd)
 	return cmd
 }
@@ -75,13 +64,12 @@ func (o *testnetFlags) flags(cmd *cobra.Command) {
 	jsonFlag(cmd, &o.JSON)
 }
 
-// checkUnused rejects flags that would have no effect.
-func (o *testnetFlags) checkUnused(cmd *cobra.Command) error {
-	changed := cmd.Flags().Changed
+// check validates the flags, and rejects those that would have no effect.
+func (o *testnetFlags) check(x *invocation) error {
 	for _, f := range []struct {
-		flag        string
-		checkUnused bool
-		what, hint  string
+		flag       string
+		unused     bool
+		what, hint string
 	}{
 		{"regions", o.Regions == 0, "a mesh has at least one region", "omit --regions to use as few as possible, or give a positive number"},
 		{"faults", len(o.Faults) == 0, "the list is empty", "use a comma-separated list of: " + testmesh.FaultNames() + "; or all"},
@@ -92,9 +80,13 @@ func (o *testnetFlags) checkUnused(cmd *cobra.Command) error {
 		{"slots", o.Simulate, "a simulated mesh runs no jobs", "omit --slots or --simulate"},
 		{"dir", o.Simulate, "a simulated mesh accepts no commands and stores nothing", "omit --dir or --simulate"},
 	} {
-		if changed(f.flag) && f.checkUnused {
-			return clierr.WithHint(clierr.Usage(cmd, fmt.Errorf("--%s has no effect here: %s", f.flag, f.what)), f.hint)
+		if x.changed(f.flag) && f.unused {
+			return clierr.WithHint(fmt.Errorf("--%s has no effect here: %s", f.flag, f.what), f.hint)
 		}
 	}
-	return nil
+	if err := o.Check(); err != nil || len(o.Faults) == 0 || len(o.Plan()) > 0 {
+		return err
+	}
+	return clierr.WithHint(errors.New("--faults: the run is too short or has too few nodes for any fault"),
+		"increase --for or --nodes, or decrease --every; the first node is spared, and about the last half minute is left for recovery")
 }

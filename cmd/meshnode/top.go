@@ -7,35 +7,25 @@ import (
 
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/cli/top"
-	"github.com/meshnode/meshnode/internal/server/localapi"
 )
 
 func newTop(a *app) *cobra.Command {
-	var asJSON bool
-	cmd := &cobra.Command{
-		Use:   "top",
-		Short: "Monitor jobs, pools and nodes in the terminal",
-		Long: `Monitor jobs, pools and nodes in the terminal.
-
-Keys: s changes the sort column, r reverses the order, / filters, a shows ended jobs, the
+	return a.define(command{
+		use:   "top",
+		short: "Monitor jobs, pools and nodes in the terminal",
+		details: `Keys: s changes the sort column, r reverses the order, / filters, a shows ended jobs, the
 arrow keys scroll, and q quits. If the output is not a terminal, top prints one snapshot.`,
-		Example: "meshnode top\nmeshnode top --json | jq '.nodes[].running'",
-		Args:    exactly(0, "no arguments"),
-		RunE: a.withNode(func(cmd *cobra.Command, _ []string, c *localapi.Client) error {
-			ctx := cmd.Context()
-			if !asJSON && render.IsInteractive(os.Stdout) {
-				return top.Run(ctx, c)
+		example: "meshnode top\nmeshnode top --json | jq '.nodes[].running'",
+		json:    true,
+		onNode: func(x *invocation) error {
+			if !x.json && render.IsInteractive(os.Stdout) {
+				return top.Run(x.ctx, x.node)
 			}
-			s, err := top.Measure(ctx, c)
-			switch {
-			case err != nil:
-				return err
-			case asJSON:
-				return render.JSON(cmd.OutOrStdout(), s)
+			s, err := top.Measure(x.ctx, x.node)
+			if err != nil || x.json {
+				return x.printJSON(s, err)
 			}
-			return top.Print(cmd.OutOrStdout(), s)
-		}),
-	}
-	jsonFlag(cmd, &asJSON)
-	return cmd
+			return top.Print(x.out, s)
+		},
+	})
 }

@@ -64,26 +64,20 @@ func buildOf(info *debug.BuildInfo) build {
 	return b
 }
 
-func newVersion() *cobra.Command {
-	var asJSON bool
-	cmd := &cobra.Command{
-		Use:   "version",
-		Short: "Print the version",
-		Long: `Print the version.
-
-The output includes the Go version, the platform and the commit, if the binary was built
+func newVersion(a *app) *cobra.Command {
+	return a.define(command{
+		use:   "version",
+		short: "Print the version",
+		details: `The output includes the Go version, the platform and the commit, if the binary was built
 in a Git clone. No running node is needed.`,
-		Example: "meshnode version\nmeshnode version --json",
-		Args:    exactly(0, "no arguments"),
-		RunE: func(cmd *cobra.Command, _ []string) error {
+		example: "meshnode version\nmeshnode version --json",
+		json:    true,
+		run: func(x *invocation) error {
 			b := readBuild()
-			if asJSON {
-				return render.JSON(cmd.OutOrStdout(), b)
+			if x.json {
+				return render.JSON(x.out, b)
 			}
-			_, err := fmt.Fprintln(cmd.OutOrStdout(), b)
-			return err
+			return x.println(b)
 		},
-	}
-	jsonFlag(cmd, &asJSON)
-	return cmd
+	})
 }

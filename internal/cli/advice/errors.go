@@ -140,6 +140,18 @@ func nodeHint(home config.Home, err error) string {
 	return ""
 }
 
+// Listen adds a hint to the error of listening on the address of a flag. The argument anyPort says how to
+// get a free port.
+func Listen(err error, flag, anyPort string) error {
+	switch {
+	case errors.Is(err, syscall.EADDRINUSE):
+		return clierr.WithHint(err, "choose another port with "+flag+", "+anyPort)
+	case errors.Is(err, syscall.EACCES):
+		return clierr.WithHint(err, "choose a port above 1023 with "+flag)
+	}
+	return err
+}
+
 // Unresponsive returns advice for a node whose process does not respond.
 func Unresponsive(e *localapi.SilentError) string {
 	pid := "PID"

@@ -29,10 +29,9 @@ type UsageError struct {
 func (e *UsageError) Error() string { return e.err.Error() }
 func (e *UsageError) Unwrap() error { return e.err }
 
-// Usage marks err as a usage error of cmd.
+// Usage marks err as a usage error of cmd. It returns nil if err is nil.
 func Usage(cmd *cobra.Command, err error) error {
-	var marked *UsageError
-	if errors.As(err, &marked) {
+	if err == nil || errors.As(err, new(*UsageError)) {
 		return err
 	}
 	return &UsageError{err, cmd.CommandPath()}
@@ -60,10 +59,15 @@ type HintError struct {
 
 func (e *HintError) Unwrap() error { return e.error }
 
-// WithHint attaches advice to err.
-func WithHint(err error, hint string) error { return &HintError{error: err, Hint: hint} }
+// WithHint attaches advice to err. It returns nil if err is nil.
+func WithHint(err error, hint string) error {
+	if err == nil {
+		return nil
+	}
+	return &HintError{error: err, Hint: hint}
+}
 
-// WithRemoteHint is like hinted, for advice whose commands are meant for another node.
+// WithRemoteHint is like WithHint, for advice whose commands are meant for another node.
 func WithRemoteHint(err error, hint string) error {
 	return &HintError{error: err, Hint: hint, Remote: true}
 }

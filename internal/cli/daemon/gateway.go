@@ -2,15 +2,13 @@ package daemon
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"net"
 	"net/http"
-	"syscall"
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/advice"
 	"github.com/meshnode/meshnode/internal/server/gateway"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/metrics"
@@ -27,13 +25,8 @@ func (o *Options) openGateway() (*gatewayPort, error) {
 		return &gatewayPort{}, nil
 	}
 	ln, err := gateway.Listen(o.Gateway)
-	switch {
-	case errors.Is(err, syscall.EADDRINUSE):
-		return nil, clierr.WithHint(err, "choose another port with --gateway, or any free one with --gateway 127.0.0.1:0")
-	case errors.Is(err, syscall.EACCES):
-		return nil, clierr.WithHint(err, "choose a port above 1023 with --gateway")
-	case err != nil:
-		return nil, err
+	if err != nil {
+		return nil, advice.Listen(err, "--gateway", "or any free one with --gateway 127.0.0.1:0")
 	}
 	o.Config.Gateway = ln.Addr().String()
 	return &gatewayPort{ln}, nil

@@ -18,10 +18,13 @@ import (
 	"github.com/meshnode/meshnode/node"
 )
 
+// IsStored reports whether an input is a CID or a path in the shared tree.
+func IsStored(in string) bool { return localapi.IsCID(in) || strings.HasPrefix(in, node.TreePrefix) }
+
 // Check returns an error if in names a local path that does not exist. The node resolves CIDs
 // and paths in the shared tree.
 func Check(in string) error {
-	if in == Stdin || localapi.IsCID(in) || strings.HasPrefix(in, node.TreePrefix) {
+	if in == Stdin || IsStored(in) {
 		return nil
 	}
 	err := pathcheck.Exists(in)
@@ -38,7 +41,7 @@ func Check(in string) error {
 // namesakes, sort and join work on bytes and would split such lines within a character.
 func CheckEncoding(inputs []string) error {
 	for _, in := range inputs {
-		if in == Stdin || localapi.IsCID(in) || strings.HasPrefix(in, node.TreePrefix) {
+		if in == Stdin || IsStored(in) {
 			continue
 		}
 		if real, err := filepath.EvalSymlinks(in); err == nil {

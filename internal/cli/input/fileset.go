@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cli/progress"
 	"github.com/meshnode/meshnode/internal/data/fileset"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
@@ -14,8 +15,8 @@ import (
 
 // NewFileSet starts a file set, whose members go straight into the node's store. The node keeps the
 // set until it is closed or ctx is done. A node of an earlier release gets a fileset.Spool instead.
-// Progress may be nil. It is called from the set's methods, with a total of 0.
-func NewFileSet(ctx context.Context, c *localapi.Client, progress api.Progress) (fileset.Writer, error) {
+// Report may be nil. It is called from the set's methods, with a total of 0.
+func NewFileSet(ctx context.Context, c *localapi.Client, report api.Progress) (fileset.Writer, error) {
 	switch has, err := c.Has(ctx, route.FileSet.Route); {
 	case err != nil:
 		return nil, err
@@ -26,7 +27,7 @@ func NewFileSet(ctx context.Context, c *localapi.Client, progress api.Progress) 
 	body, w := io.Pipe()
 	context.AfterFunc(ctx, func() { body.CloseWithError(context.Cause(ctx)) }) // ends both a read and a write
 	s := &fileSet{
-		Encoder: fileset.NewEncoder(&progressWriter{w: w, progress: progress}),
+		Encoder: fileset.NewEncoder(progress.Writer(w, report)),
 		body:    w, cancel: cancel, stored: make(chan protocol.CID, 1), ended: make(chan struct{}),
 	}
 	go func() {
@@ -37,21 +38,6 @@ func NewFileSet(ctx context.Context, c *localapi.Client, progress api.Progress) 
 		body.CloseWithError(s.err)
 	}()
 	return s, nil
-}
-
-// progressWriter reports the bytes that pass through it, unless progress is nil.
-type progressWriter struct {
-	w        io.Writer
-	progress api.Progress
-	written  int64
-}
-
-func (w *progressWriter) Write(p []byte) (int, error) {
-	n, err := w.w.Write(p)
-	if w.written += int64(n); w.progress != nil {
-		w.progress(w.written, 0)
-	}
-	return n, err
 }
 
 // fileSet is an open request to route.FileSet.

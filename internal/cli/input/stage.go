@@ -26,30 +26,34 @@ const (
 
 // Stage replaces the inputs that the node cannot open by name with temporary files: standard
 // input, pipes, and names that are not UTF-8. The caller calls remove once the job is submitted.
-func Stage(ctx context.Context, stdin io.Reader, inputs []string) (remove func(), err error) {
+func Stage(ctx context.Context, stdin io.Reader, lists ...*[]string) (remove func(), err error) {
 	dir := ""
 	remove = func() {
 		if dir != "" {
 			_ = os.RemoveAll(dir)
 		}
 	}
-	for i, in := range inputs {
-		from, link, err := streamOf(stdin, in)
-		if err != nil {
-			remove()
-			return nil, err
-		}
-		if from == nil && !link {
-			continue
-		}
-		if dir == "" {
-			if dir, err = os.MkdirTemp("", "meshnode-"); err != nil {
-				return nil, fmt.Errorf("creating a temporary directory for %q: %w", in, err)
+	staged := 0
+	for _, inputs := range lists {
+		for i, in := range *inputs {
+			from, link, err := streamOf(stdin, in)
+			if err != nil {
+				remove()
+				return nil, err
 			}
-		}
-		if inputs[i], err = stageFile(ctx, filepath.Join(dir, strconv.Itoa(i)), from, in); err != nil {
-			remove()
-			return nil, fmt.Errorf("reading %q: %w", in, err)
+			if from == nil && !link {
+				continue
+			}
+			if dir == "" {
+				if dir, err = os.MkdirTemp("", "meshnode-"); err != nil {
+					return nil, fmt.Errorf("creating a temporary directory for %q: %w", in, err)
+				}
+			}
+			staged++
+			if (*inputs)[i], err = stageFile(ctx, filepath.Join(dir, strconv.Itoa(staged)), from, in); err != nil {
+				remove()
+				return nil, fmt.Errorf("reading %q: %w", in, err)
+			}
 		}
 	}
 	return remove, nil

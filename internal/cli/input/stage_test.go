@@ -19,7 +19,7 @@ func TestPipeWithoutWriter(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() {
-		_, err := Stage(ctx, strings.NewReader(""), []string{pipe})
+		_, err := Stage(ctx, strings.NewReader(""), &[]string{pipe})
 		ended <- err
 	}()
 	cancel()

@@ -2,6 +2,7 @@ package progress
 
 import (
 	"fmt"
+	"io"
 	"strings"
 	"time"
 
@@ -128,4 +129,25 @@ func Summary(st api.JobStatus, took time.Duration) string {
 		text += fmt.Sprintf(", %d run again", again)
 	}
 	return text
+}
+
+// Writer returns a writer that reports the bytes written to w, with a total of 0. Report may be nil.
+func Writer(w io.Writer, report api.Progress) io.Writer {
+	if report == nil {
+		return w
+	}
+	return &writer{w: w, report: report}
+}
+
+type writer struct {
+	w       io.Writer
+	report  api.Progress
+	written int64
+}
+
+func (w *writer) Write(p []byte) (int, error) {
+	n, err := w.w.Write(p)
+	w.written += int64(n)
+	w.report(w.written, 0)
+	return n, err
 }
