@@ -8,7 +8,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/meshnode/meshnode/internal/cli/flagvalue"
 	"github.com/meshnode/meshnode/internal/cli/input"
 	"github.com/meshnode/meshnode/internal/cli/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/progress"
@@ -18,7 +17,7 @@ import (
 )
 
 func newAdd(a *app) *cobra.Command {
-	var keep flagvalue.Duration
+	var keep time.Duration
 	cmd := a.define(command{
 		use:   "add PATH",
 		short: "Store a file or folder and print its CID",
@@ -47,7 +46,7 @@ meshnode run --map 'exec:tr a-z A-Z' --in $(meshnode add docs)`,
 			}
 			defer remove()
 			show := progress.New(os.Stderr, "adding")
-			added, err := route.Add.Call(x.ctx, x.node, route.Import{Path: x.args[0], Keep: time.Duration(keep)}, show.Bytes)
+			added, err := route.Add.Call(x.ctx, x.node, route.Import{Path: x.args[0], Keep: keep}, show.Bytes)
 			show.Close()
 			if err != nil {
 				return err

@@ -18,7 +18,7 @@ import (
 )
 
 func newCheck(a *app) *cobra.Command {
-	var rate flagvalue.Size
+	var rate int64
 	cmd := a.define(command{
 		use:   "check",
 		short: "Verify and repair this node's data and the shared tree",
@@ -31,7 +31,7 @@ The exit status is 1 if something is still damaged or missing, or could not be c
 		json:    true,
 		run: func(x *invocation) error {
 			show := progress.New(os.Stderr, "checking")
-			done, err := diagnose.CheckStore(x.ctx, x.Home, int64(rate), show.Bytes)
+			done, err := diagnose.CheckStore(x.ctx, x.Home, rate, show.Bytes)
 			show.Close()
 			if err == nil && !x.json {
 				err = printChecked(x.out, done)
@@ -39,7 +39,7 @@ The exit status is 1 if something is still damaged or missing, or could not be c
 			return cmp.Or(x.printJSON(done, err), diagnose.RemainingDamage(x.Home, done))
 		},
 	})
-	cmd.Flags().Var(&rate, "rate", "maximum bytes to read per second (default: no limit)")
+	cmd.Flags().Var(flagvalue.Size(&rate), "rate", "maximum bytes to read per second (default: no limit)")
 	return cmd
 }
 

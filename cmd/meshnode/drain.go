@@ -25,8 +25,7 @@ const endWithin = 15 * time.Second
 // drainOptions are the flags of drain.
 type drainOptions struct {
 	node.DrainOptions
-	timeout flagvalue.Duration
-	cancel  bool
+	cancel bool
 }
 
 func newDrain(a *app) *cobra.Command {
@@ -63,7 +62,7 @@ meshnode drain --cancel`,
 	f.BoolVar(&o.Stay, "stay", false, "keep the drained node in the mesh until --cancel or a restart")
 	f.BoolVar(&o.Now, "now", false, "reschedule running tasks instead of letting them finish")
 	f.BoolVar(&o.Force, "force", false, "leave even if some data could not be moved")
-	f.Var(&o.timeout, "timeout", "give up after this time, such as 90s or 10m; with --force, leave then (default: no limit)")
+	f.Var(flagvalue.Duration(&o.Timeout), "timeout", "give up after this time, such as 90s or 10m; with --force, leave then (default: no limit)")
 	f.BoolVar(&o.cancel, "cancel", false, "stop any drain in progress and return the node to service")
 	return cmd
 }
@@ -72,10 +71,9 @@ func (o *drainOptions) check(x *invocation) error {
 	switch {
 	case o.cancel && (o.Stay || o.Now || o.Force || x.json || x.changed("timeout")):
 		return errors.New("--cancel cannot be combined with other flags")
-	case x.changed("timeout") && o.timeout <= 0:
+	case x.changed("timeout") && o.Timeout <= 0:
 		return errors.New("--timeout must be positive, such as 10m")
 	}
-	o.Timeout = time.Duration(o.timeout)
 	return nil
 }
 

@@ -3,11 +3,11 @@ package main
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/flagvalue"
 )
 
 // unsupportedOptions lists options of GNU parallel that each lacks, with what to do instead. The
@@ -47,21 +47,12 @@ var unsupportedOptions = []struct{ options, instead string }{
 	{"profile J gnu tollef citation bibtex tmpdir compress compress-program decompress-program ctrlc sh minversion unsafe max-line-length-allowed show-limits", ""},
 }
 
-var unknownFlag = regexp.MustCompile(`^unknown (?:shorthand )?flag: '?-*([A-Za-z0-9-]+)'?`)
-
 // eachFlagError adds advice to the error for an option that only GNU parallel has.
 func eachFlagError(err error) error {
-	m := unknownFlag.FindStringSubmatch(err.Error())
-	if m == nil {
-		return err
-	}
-	name := "--" + m[1]
-	if len(m[1]) == 1 {
-		name = "-" + m[1]
-	}
+	flag := flagvalue.Unknown(err)
 	for _, u := range unsupportedOptions {
-		if slices.Contains(strings.Fields(u.options), m[1]) {
-			return clierr.WithHint(fmt.Errorf("%s of GNU parallel is not supported", name), cmp.Or(u.instead, "leave it out"))
+		if slices.Contains(strings.Fields(u.options), strings.TrimLeft(flag, "-")) {
+			return clierr.WithHint(fmt.Errorf("%s of GNU parallel is not supported", flag), cmp.Or(u.instead, "leave it out"))
 		}
 	}
 	return err

@@ -2,6 +2,7 @@ package main
 
 import (
 	"strconv"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -17,15 +18,15 @@ func jsonFlag(cmd *cobra.Command, v *bool) {
 // copiesFlag adds --copies to cmd.
 func copiesFlag(cmd *cobra.Command, copies *int, usage string) {
 	*copies = protocol.DefaultCopies
-	cmd.Flags().Var((*flagvalue.Copies)(copies), "copies", usage+", at most "+strconv.Itoa(protocol.MaxCopies))
+	cmd.Flags().Var(flagvalue.Copies(copies), "copies", usage+", at most "+strconv.Itoa(protocol.MaxCopies))
 }
 
 // keepFlag adds --keep to cmd.
-func keepFlag(cmd *cobra.Command, keep *flagvalue.Duration) {
-	cmd.Flags().Var(keep, "keep", "how long to keep it, such as 12h or 2w (default: until unpinned)")
+func keepFlag(cmd *cobra.Command, keep *time.Duration) {
+	cmd.Flags().Var(flagvalue.Duration(keep), "keep", "how long to keep it, such as 12h or 2w (default: until unpinned)")
 }
 
-func checkKeep(x *invocation, keep flagvalue.Duration) error {
+func checkKeep(x *invocation, keep time.Duration) error {
 	if x.changed("keep") && keep <= 0 {
 		return x.usagef("--keep must be positive, such as 48h")
 	}

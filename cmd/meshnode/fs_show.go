@@ -227,7 +227,7 @@ func newFSUsage(a *app) *cobra.Command {
 
 func newFSFind(a *app) *cobra.Command {
 	var name, kind string
-	var larger flagvalue.Size
+	var larger int64
 	cmd := a.define(command{
 		use:     "find [PATH]",
 		short:   "Find paths by name, type or size",
@@ -244,7 +244,7 @@ func newFSFind(a *app) *cobra.Command {
 				if name != "" {
 					fits, _ = path.Match(name, path.Base(i.Path)) // the pattern was validated above
 				}
-				if fits && (want == "" || i.Kind == want) && i.Size >= int64(larger) {
+				if fits && (want == "" || i.Kind == want) && i.Size >= larger {
 					return x.println(render.Printable(i.Path))
 				}
 				return nil
@@ -253,6 +253,6 @@ func newFSFind(a *app) *cobra.Command {
 	})
 	cmd.Flags().StringVar(&name, "name", "", "pattern that the file name must match")
 	cmd.Flags().StringVar(&kind, "type", "", "f for files, d for folders, l for symbolic links")
-	cmd.Flags().Var(&larger, "larger", "minimum file size")
+	cmd.Flags().Var(flagvalue.Size(&larger), "larger", "minimum file size")
 	return cmd
 }

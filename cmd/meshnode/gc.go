@@ -56,7 +56,7 @@ type gcResult struct {
 }
 
 func newScrub(a *app) *cobra.Command {
-	var rate flagvalue.Size
+	var rate int64
 	cmd := a.define(command{
 		use:   "scrub",
 		short: "Verify this node's blocks and repair damaged ones",
@@ -67,7 +67,7 @@ The exit status is 1 if no live node could supply a damaged block.`,
 		example: "meshnode scrub\nmeshnode scrub --rate 50MiB --json",
 		json:    true,
 		onNode: func(x *invocation) error {
-			done, err := route.Scrub.Call(x.ctx, x.node, route.Rate{Rate: int64(rate)}, nil)
+			done, err := route.Scrub.Call(x.ctx, x.node, route.Rate{Rate: rate}, nil)
 			if err != nil {
 				return err
 			}
@@ -85,6 +85,6 @@ The exit status is 1 if no live node could supply a damaged block.`,
 			return err
 		},
 	})
-	cmd.Flags().Var(&rate, "rate", "maximum bytes to read per second (default: no limit)")
+	cmd.Flags().Var(flagvalue.Size(&rate), "rate", "maximum bytes to read per second (default: no limit)")
 	return cmd
 }

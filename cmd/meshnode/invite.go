@@ -53,7 +53,7 @@ meshnode invite --ssh ada@kitchen -- --sandbox --when-idle`,
 	})
 	cmd.Flags().StringSliceVar(&o.Roles, "roles", nil, "roles of the new node: submit, work, store, admin (default: all)")
 	o.For = 24 * time.Hour
-	cmd.Flags().Var((*flagvalue.Duration)(&o.For), "for", "how long the token is valid, at most 90d")
+	cmd.Flags().Var(flagvalue.Duration(&o.For), "for", "how long the token is valid, at most 90d")
 	cmd.Flags().IntVar(&o.Nodes, "nodes", 1, "number of nodes that may join with the token")
 	remote.addFlags(cmd)
 	cmd.SetFlagErrorFunc(explainInviteFlag)

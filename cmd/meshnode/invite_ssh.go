@@ -47,7 +47,7 @@ func remoteStart() *cobra.Command {
 
 // explainInviteFlag explains a flag error, and where a flag of start belongs.
 func explainInviteFlag(cmd *cobra.Command, err error) error {
-	name, unknown := strings.CutPrefix(err.Error(), "unknown flag: --")
+	name, unknown := strings.CutPrefix(flagvalue.Unknown(err), "--")
 	if unknown && cmd.Flags().Lookup("ssh") != nil && remoteStart().Flags().Lookup(name) != nil {
 		return clierr.WithHint(clierr.Usage(cmd, err), "flags for the new node go after --, as in: meshnode invite --ssh USER@HOST -- --"+name)
 	}

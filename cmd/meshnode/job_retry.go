@@ -38,8 +38,8 @@ meshnode job retry JOB --file config.yaml --timeout 2h`,
 	f := cmd.Flags()
 	f.StringArrayVar(&o.Files, "file", nil, "send the current version of this file of the job; may be repeated")
 	f.StringArrayVar(&o.After, "after", nil, "wait for this job instead of the original dependencies; may be repeated")
-	f.Var((*flagvalue.Seconds)(&o.Spec.Timeout), "timeout", "new time limit of one command")
-	f.Var((*flagvalue.Size)(&o.Spec.Memory), "memory", "new memory reservation and limit of one command")
+	f.Var(flagvalue.Seconds(&o.Spec.Timeout), "timeout", "new time limit of one command")
+	f.Var(flagvalue.Size(&o.Spec.Memory), "memory", "new memory reservation and limit of one command")
 	f.BoolVar(&resume, "resume", false, "continue from the checkpoints even if a file is replaced; =false starts over")
 	f.BoolVar(&o.Wait, "wait", false, "wait for the new job, as job wait does")
 	return cmd

@@ -192,8 +192,8 @@ func (o *joinOptions) plan(x *invocation) error {
 		if err != nil {
 			return err
 		}
-		if o.split > 0 && bytes/int64(o.split) > protocol.MaxInputs/2 {
-			return clierr.WithHint(fmt.Errorf("--split %d makes too many splits of %s", int64(o.split), quantity.FormatBytes(bytes)), "omit --split to choose a size automatically")
+		if o.Spec.Split > 0 && bytes/o.Spec.Split > protocol.MaxInputs/2 {
+			return clierr.WithHint(fmt.Errorf("--split %d makes too many splits of %s", o.Spec.Split, quantity.FormatBytes(bytes)), "omit --split to choose a size automatically")
 		}
 		all += bytes
 		j.Sides[i] = flow.Side{Inputs: []string{in}, Bytes: bytes, Field: o.fields[i]}

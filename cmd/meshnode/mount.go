@@ -19,15 +19,15 @@ import (
 // filesOptions holds the flags that mount and webdav share.
 type filesOptions struct {
 	files treefs.Options
-	level flagvalue.LogLevel
+	level slog.Level
 }
 
 func (o *filesOptions) addFlags(cmd *cobra.Command) {
-	o.level = flagvalue.LogLevel(slog.LevelWarn)
+	o.level = slog.LevelWarn
 	f := cmd.Flags()
 	f.StringVar(&o.files.Root, "path", "/", "folder of the tree to expose")
 	f.BoolVar(&o.files.ReadOnly, "read-only", false, "reject all changes")
-	f.Var(&o.level, "log-level", "log level: debug, info, warn or error (default warn)")
+	f.Var(flagvalue.LogLevel(&o.level), "log-level", "log level: debug, info, warn or error (default warn)")
 }
 
 // serve returns a command that serves the node's tree until it is interrupted or the terminal closes.
@@ -41,7 +41,7 @@ func (o *filesOptions) serve(run func(*invocation, *treefs.FS) error) func(*invo
 		} else if info.Kind != node.KindFolder {
 			return fmt.Errorf("%s: %w", o.files.Root, node.ErrNotFolder)
 		}
-		o.files.Log = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.Level(o.level)}))
+		o.files.Log = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: o.level}))
 		o.files.Leases = x.node.Leases()
 		files, err := treefs.New(x.tree, o.files)
 		if err != nil {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/meshnode/meshnode/internal/cli/flagvalue"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/cli/resolve"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
@@ -18,7 +17,7 @@ import (
 
 func newPin(a *app) *cobra.Command {
 	var copies int
-	var keep flagvalue.Duration
+	var keep time.Duration
 	cmd := a.define(command{
 		use:   "pin CID",
 		short: "Protect content from garbage collection",
@@ -36,7 +35,7 @@ expires. Pinning again never shortens the time: unpin first to do that.`,
 			if err := checkKeep(x, keep); err != nil {
 				return err
 			}
-			p, err := route.Pin.Call(x.ctx, x.node, route.Pinning{CID: id, Copies: copies, Keep: time.Duration(keep)}, nil)
+			p, err := route.Pin.Call(x.ctx, x.node, route.Pinning{CID: id, Copies: copies, Keep: keep}, nil)
 			if err == nil {
 				noteLongerPin(keep, p.Until)
 			}
@@ -49,13 +48,13 @@ expires. Pinning again never shortens the time: unpin first to do that.`,
 }
 
 // noteLongerPin prints a note if an existing pin keeps the content longer than requested.
-func noteLongerPin(keep flagvalue.Duration, until time.Time) {
+func noteLongerPin(keep time.Duration, until time.Time) {
 	const slack = time.Minute // for clock skew and the round trip
 	switch {
 	case keep == 0:
 	case until.IsZero():
 		fmt.Fprintln(os.Stderr, "meshnode: note: it was already pinned without an expiry, so it is kept until it is unpinned")
-	case time.Until(until) > time.Duration(keep)+slack:
+	case time.Until(until) > keep+slack:
 		fmt.Fprintf(os.Stderr, "meshnode: note: it was already pinned for longer, and is kept until %s\n", until.Local().Format(time.DateTime))
 	}
 }

@@ -18,7 +18,7 @@ import (
 // dryRunFlags holds the flags that preview a job.
 type dryRunFlags struct {
 	dryRun bool
-	graph  flagvalue.Choice[graphFormat]
+	graph  graphFormat
 }
 
 // graphFormat is an output format of --graph.
@@ -30,18 +30,17 @@ const (
 )
 
 func (p *dryRunFlags) flags(cmd *cobra.Command) {
-	p.graph.Allowed = []graphFormat{dotGraph, mermaidGraph}
 	f := cmd.Flags()
 	f.BoolVar(&p.dryRun, "dry-run", false, "print the job's stages and where its inputs are, without submitting it")
-	f.Var(&p.graph, "graph", "with --dry-run: print the stages as a graph, in dot or mermaid format")
+	f.Var(flagvalue.Choice(&p.graph, dotGraph, mermaidGraph), "graph", "with --dry-run: print the stages as a graph, in dot or mermaid format")
 	f.Lookup("graph").NoOptDefVal = string(dotGraph)
 }
 
 func (p *dryRunFlags) check(x *invocation) error {
 	switch {
-	case p.graph.Value != "" && !p.dryRun:
+	case p.graph != "" && !p.dryRun:
 		return errors.New("--graph requires --dry-run")
-	case p.graph.Value != "" && x.changed("json"):
+	case p.graph != "" && x.changed("json"):
 		return errors.New("--graph and --json cannot be combined")
 	}
 	return nil
@@ -59,9 +58,9 @@ func (o *runOptions) showPlan(ctx context.Context, c *localapi.Client, stdout io
 	switch {
 	case o.JSON:
 		return render.JSON(stdout, p)
-	case o.dryRunFlags.graph.Value == mermaidGraph:
+	case o.graph == mermaidGraph:
 		return explain.Mermaid(stdout, p)
-	case o.dryRunFlags.graph.Value == dotGraph:
+	case o.graph == dotGraph:
 		return explain.Dot(stdout, p)
 	}
 	return explain.Plan(stdout, p, known)

@@ -33,7 +33,7 @@ type sortOptions struct {
 	keys       []string
 	separators []string
 	flags      map[byte]*bool // the options without an argument, by letter
-	record     flagvalue.Size
+	record     int64
 	fixed      sortkey.Fixed // set with --record-size
 	zero       bool
 	checkMode  string // the argument of --check, or "" to sort
@@ -128,7 +128,7 @@ func (o *sortOptions) addFlags(cmd *cobra.Command) {
 	f.BoolVarP(&o.checkQuiet, "check-quiet", "C", false, "like -c, but do not report the line")
 	f.StringVarP(&o.Out.Path, "out", "o", "", "output file, local or mesh:/PATH; a new directory of parts with --partitions or a trailing /")
 	f.IntVar(&o.partitions, "partitions", 0, "number of parts that are sorted in parallel (default: by input size)")
-	f.Var(&o.record, "record-size", "sort binary records of this size by --key OFFSET:LENGTH")
+	f.Var(flagvalue.Size(&o.record), "record-size", "sort binary records of this size by --key OFFSET:LENGTH")
 	f.StringP("buffer-size", "S", "", "ignored; see --memory")
 	f.StringArrayP("temporary-directory", "T", nil, "ignored; tasks spill to their node's directory")
 	f.Int("parallel", 0, "ignored; see --partitions")
@@ -144,13 +144,7 @@ const diagnoseFirst = "diagnose-first"
 
 // sortFlagError explains why an option of sort(1) is not supported.
 func sortFlagError(err error) error {
-	_, after, found := strings.Cut(err.Error(), "unknown shorthand flag: ")
-	option := ""
-	if found && len(after) > 2 {
-		option = "-" + after[1:2]
-	} else if _, name, found := strings.Cut(err.Error(), "unknown flag: "); found {
-		option = name
-	}
+	option := flagvalue.Unknown(err)
 	switch option {
 	case "":
 		return err
@@ -246,7 +240,7 @@ func (o *sortOptions) parseRecord() error {
 	if errors.Join(err, err2) != nil {
 		return fmt.Errorf("with --record-size, --key must be OFFSET:LENGTH, such as 0:10, not %q", o.keys[0])
 	}
-	o.fixed = sortkey.Fixed{Size: int(min(int64(o.record), sortkey.MaxSize+1)), Offset: at, Length: n}
+	o.fixed = sortkey.Fixed{Size: int(min(o.record, sortkey.MaxSize+1)), Offset: at, Length: n}
 	return o.fixed.Check()
 }
 
@@ -261,8 +255,8 @@ func (o *sortOptions) plan(x *invocation) error {
 			return err
 		}
 	}
-	if o.split > 0 && o.partitions > 1 && bytes/int64(o.split) > protocol.MaxInputs {
-		return clierr.WithHint(fmt.Errorf("--split %d would create about %d splits of %s, but a sort allows at most %d", int64(o.split), bytes/int64(o.split), quantity.FormatBytes(bytes), protocol.MaxInputs),
+	if o.Spec.Split > 0 && o.partitions > 1 && bytes/o.Spec.Split > protocol.MaxInputs {
+		return clierr.WithHint(fmt.Errorf("--split %d would create about %d splits of %s, but a sort allows at most %d", o.Spec.Split, bytes/o.Spec.Split, quantity.FormatBytes(bytes), protocol.MaxInputs),
 			"omit --split to choose a size automatically")
 	}
 	s := flow.Sorting{

@@ -21,18 +21,18 @@ import (
 // submission holds the flags that run, sort, join and streaming share.
 type submission struct {
 	submit.Request
-	split, memory, log, output flagvalue.Size
-	policy                     policyOptions
+	strict bool // the former spelling of --mode strict
+	env    []string
 }
 
 // limitFlags adds the flags that limit a job's tasks.
 func (o *submission) limitFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.Var(&o.split, "split", "maximum input of one map task, such as 64MiB (default: 8MiB to 32MiB, by input size and slots)")
-	f.Var((*flagvalue.Duration)(&o.Spec.Timeout), "timeout", "time limit of one task (default 1h)")
-	f.Var(&o.memory, "memory", "memory limit of one task (default: what its node has)")
-	f.Var(&o.log, "log-limit", "log size kept for one task (default 1MiB)")
-	f.Var(&o.output, "output-limit", "output limit of one task (default 4GiB)")
+	f.Var(flagvalue.Size(&o.Spec.Split), "split", "maximum input of one map task, such as 64MiB (default: 8MiB to 32MiB, by input size and slots)")
+	f.Var(flagvalue.Duration(&o.Spec.Timeout), "timeout", "time limit of one task (default 1h)")
+	f.Var(flagvalue.Size(&o.Spec.Memory), "memory", "memory limit of one task (default: what its node has)")
+	f.Var(flagvalue.Size(&o.Spec.LogLimit), "log-limit", "log size kept for one task (default 1MiB)")
+	f.Var(flagvalue.Size(&o.Spec.Output), "output-limit", "output limit of one task (default 4GiB)")
 	f.IntVar(&o.Spec.Copies, "copies", 0, "number of nodes that store the job and its result (default 3)")
 }
 
@@ -45,10 +45,9 @@ func (o *submission) endFlags(cmd *cobra.Command) {
 	jsonFlag(cmd, &o.JSON)
 }
 
-// fill validates the flags and copies them into the specification.
+// fill validates the flags and completes the specification.
 func (o *submission) fill(x *invocation) error {
 	s := &o.Spec
-	s.Split, s.Memory, s.LogLimit, s.Output = int64(o.split), int64(o.memory), int64(o.log), int64(o.output)
 	switch {
 	case x.changed("copies") && (s.Copies < 1 || s.Copies > protocol.MaxCopies):
 		return fmt.Errorf("--copies must be from 1 to %d, not %d", protocol.MaxCopies, s.Copies)
@@ -57,7 +56,7 @@ func (o *submission) fill(x *invocation) error {
 	case o.Detach && o.Out.Path != "":
 		return errors.New("--detach and --out cannot be combined; get the result later with: meshnode job result JOB --out PATH")
 	}
-	return o.policy.fill(x, s)
+	return o.fillPolicy(x)
 }
 
 // checkPartitions validates --partitions. If the flag is set, --out names a folder.
@@ -98,7 +97,7 @@ type filterOptions struct {
 // commonFlags adds the last flags of sort and join.
 func (o *filterOptions) commonFlags(cmd *cobra.Command) {
 	o.limitFlags(cmd)
-	o.policy.flags(cmd)
+	o.policyFlags(cmd)
 	for _, name := range []string{"mode", "env"} { // these apply only to programs
 		_ = cmd.Flags().MarkHidden(name)
 	}

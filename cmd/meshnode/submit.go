@@ -69,13 +69,13 @@ func (o *submitFlags) register(cmd *cobra.Command) {
 	f.StringArrayVar(&o.env, "env", nil, "pass NAME=VALUE, or the variable NAME; may be repeated")
 	pythonenv.Flag(f, &o.PythonEnv)
 	secretFlag(f, &spec.Secrets)
-	f.Var((*flagvalue.Size)(&spec.Memory), "memory", "memory that each task reserves, and its limit")
+	f.Var(flagvalue.Size(&spec.Memory), "memory", "memory that each task reserves, and its limit")
 	resourceFlags(f, &spec.Require)
-	f.Var((*flagvalue.Seconds)(&o.Timeout), "timeout", "kill a task after this time, in seconds or as in 90s or 5m (default: no limit)")
+	f.Var(flagvalue.Seconds(&o.Timeout), "timeout", "kill a task after this time, in seconds or as in 90s or 5m (default: no limit)")
 	f.IntVar(&spec.Policy.Tries, "retries", 1, "try a failing task up to this many times")
-	f.Var((*flagvalue.Size)(&o.Output), "output-limit", "kill a task that prints more than this (default: no limit)")
+	f.Var(flagvalue.Size(&o.Output), "output-limit", "kill a task that prints more than this (default: no limit)")
 	f.IntVar(&spec.Policy.Priority, "priority", 0, "priority of the tasks, from -100 to 100")
-	f.Var((*flagvalue.Duration)(&spec.Expire), "expire", "fail the job if it is unfinished after this time; its result is kept 7 days longer (default 359d)")
+	f.Var(flagvalue.Duration(&spec.Expire), "expire", "fail the job if it is unfinished after this time; its result is kept 7 days longer (default 359d)")
 	jsonFlag(cmd, &o.JSON)
 }
 

@@ -11,7 +11,6 @@ import (
 
 	"github.com/meshnode/meshnode/internal/cli/flagvalue"
 	"github.com/meshnode/meshnode/internal/cli/nodefile"
-	"github.com/meshnode/meshnode/internal/quantity"
 )
 
 // settingsFile is the file in the node's directory that stores flags of start.
@@ -74,16 +73,10 @@ func apply(file *nodefile.File, flags *pflag.FlagSet, check func() error) error 
 
 // settingOf converts a flag to a setting, in the form that a user would write.
 func settingOf(f *pflag.Flag) nodefile.Setting {
-	s := nodefile.Setting{Name: f.Name}
-	switch v := f.Value.(type) {
-	case pflag.SliceValue:
-		s.Values, s.List = v.GetSlice(), true
-	case *flagvalue.Size:
-		s.Values = []string{quantity.ExactBytes(int64(*v))}
-	default:
-		s.Values = []string{v.String()}
+	if list, ok := f.Value.(pflag.SliceValue); ok {
+		return nodefile.Setting{Name: f.Name, Values: list.GetSlice(), List: true}
 	}
-	return s
+	return nodefile.Setting{Name: f.Name, Values: []string{f.Value.String()}}
 }
 
 // Save saves the flags of this start. A failure is only a warning, because the node is already

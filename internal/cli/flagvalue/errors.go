@@ -1,9 +1,11 @@
 package flagvalue
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -14,7 +16,7 @@ import (
 
 // Explain rewords a flag parsing error, and suggests a similar flag for an unknown one.
 func Explain(cmd *cobra.Command, err error) error {
-	if near := similarFlag(cmd, err.Error()); near != "" {
+	if near := similarFlag(cmd, err); near != "" {
 		return fmt.Errorf("%w; did you mean --%s?", err, near)
 	}
 	return Simplify(err)
@@ -22,27 +24,42 @@ func Explain(cmd *cobra.Command, err error) error {
 
 // Simplify replaces a strconv error with the kind of value that the flag expects.
 func Simplify(err error) error {
-	text := err.Error()
-	before, _, found := strings.Cut(text, "strconv.")
-	if !found {
+	bad, ok := errors.AsType[*strconv.NumError](err)
+	if !ok {
 		return err
 	}
-	if strings.Contains(text, "strconv.ParseBool") {
+	before := strings.TrimSuffix(err.Error(), bad.Error())
+	if bad.Func == "ParseBool" {
 		return errors.New(before + "must be true or false")
 	}
 	return errors.New(before + "must be a whole number")
 }
 
-// unknownFlag matches pflag's error for an unknown --NAME, or for -NAME with a missing dash.
-var unknownFlag = regexp.MustCompile(`^unknown (?:flag: --|shorthand flag: '.' in -)([A-Za-z][A-Za-z0-9_-]+)`)
+// Unknown returns the flag that a parsing error reports as unknown, as --NAME or -N, or else "".
+func Unknown(err error) string {
+	unknown, ok := errors.AsType[*pflag.NotExistError](err)
+	switch {
+	case !ok:
+		return ""
+	case unknown.GetSpecifiedShortnames() != "":
+		return "-" + unknown.GetSpecifiedName()
+	}
+	return "--" + unknown.GetSpecifiedName()
+}
 
-// similarFlag returns the flag of cmd that is most like the unknown one in an error text, or "".
-func similarFlag(cmd *cobra.Command, text string) string {
-	found := unknownFlag.FindStringSubmatch(text)
-	if found == nil {
+// flagName matches the start of a word that could be a long flag.
+var flagName = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_-]+`)
+
+// similarFlag returns the flag of cmd that is most like the unknown one in err, or "". That may be
+// --NAME, or -NAME with a missing dash.
+func similarFlag(cmd *cobra.Command, err error) string {
+	word := ""
+	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
+		word = strings.ToLower(flagName.FindString(cmp.Or(unknown.GetSpecifiedShortnames(), unknown.GetSpecifiedName())))
+	}
+	if word == "" {
 		return ""
 	}
-	word := strings.ToLower(found[1])
 	near, least := "", 0
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		away, begin := spelling.Distance(word, f.Name), commonPrefix(word, f.Name)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/quantity"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -38,37 +39,22 @@ func (r *Requirement) add(key, value string) error {
 		if err != nil || n < 1 || n > protocol.MaxCores {
 			return fmt.Errorf("cpu must be a number of slots from 1 to %d, not %q", protocol.MaxCores, value)
 		}
-		if r.Cores != 0 {
-			return errors.New("cpu is given twice")
-		}
-		r.Cores = n
-	case "mem":
+		return setOnce(&r.Cores, n, key)
+	case "mem", "gpu-mem":
 		n, err := quantity.Bytes(value)
 		if err != nil {
-			return fmt.Errorf("mem: %w", err)
+			return fmt.Errorf("%s: %w", key, err)
 		}
-		if r.Memory != 0 {
-			return errors.New("mem is given twice")
+		if key == "mem" {
+			return setOnce(&r.Memory, n, key)
 		}
-		r.Memory = n
+		return setOnce(&r.GPUMemory, n, key)
 	case "gpu":
 		n, err := quantity.GPUs(value)
 		if err != nil {
 			return fmt.Errorf("gpu %w", err)
 		}
-		if r.MilliGPUs != 0 {
-			return errors.New("gpu is given twice")
-		}
-		r.MilliGPUs = n
-	case "gpu-mem":
-		n, err := quantity.Bytes(value)
-		if err != nil {
-			return fmt.Errorf("gpu-mem: %w", err)
-		}
-		if r.GPUMemory != 0 {
-			return errors.New("gpu-mem is given twice")
-		}
-		r.GPUMemory = n
+		return setOnce(&r.MilliGPUs, n, key)
 	case "resource":
 		return (*Amounts)(&r.Resources).Set(value)
 	case "node":
@@ -90,6 +76,14 @@ func (r *Requirement) add(key, value string) error {
 	default:
 		return errors.New(requirementSyntax)
 	}
+	return nil
+}
+
+func setOnce[T int | int64](to *T, n T, key string) error {
+	if *to != 0 {
+		return errors.New(key + " is given twice")
+	}
+	*to = n
 	return nil
 }
 
@@ -166,9 +160,5 @@ func (a *Amounts) Replace(texts []string) error {
 }
 
 func (a *Amounts) GetSlice() []string {
-	var texts []string
-	for _, amount := range *a {
-		texts = append(texts, fmt.Sprintf("%s=%d", amount.Name, amount.N))
-	}
-	return texts
+	return render.Map(*a, func(x protocol.Amount) string { return fmt.Sprintf("%s=%d", x.Name, x.N) })
 }

@@ -3,6 +3,7 @@ package render
 import (
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -61,4 +62,18 @@ func Roots(n int) string {
 		return "1 file or result"
 	}
 	return fmt.Sprintf("%d files and results", n)
+}
+
+// Join is like strings.Join, for any type of string.
+func Join[T ~string](words []T, separator string) string {
+	return strings.Join(Map(words, func(w T) string { return string(w) }), separator)
+}
+
+// Map formats each element of a list.
+func Map[T any](list []T, format func(T) string) []string {
+	texts := make([]string, len(list))
+	for i, v := range list {
+		texts[i] = format(v)
+	}
+	return texts
 }

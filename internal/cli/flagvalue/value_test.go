@@ -10,9 +10,9 @@ import (
 
 func TestSizeRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		b := Size(rapid.Int64Range(1, 1<<62).Draw(t, "size"))
-		var again Size
-		if err := again.Set(b.String()); err != nil || again != b {
+		b := rapid.Int64Range(1, 1<<62).Draw(t, "size")
+		var again int64
+		if err := Size(&again).Set(Size(&b).String()); err != nil || again != b {
 			t.Errorf("%d became %d, %v", b, again, err)
 		}
 	})
