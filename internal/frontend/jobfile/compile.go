@@ -138,15 +138,20 @@ func (c *compiler) addSteps(d *decl, p *pipe, steps []step, wides int) {
 			p.by = s.name
 		}
 		c.after = s.after
-		if err := s.verb.compile(c, p, name); err != nil {
+		var stages []api.StageSpec
+		var err error
+		if !is {
+			err = s.verb.(narrow).compile(c, p)
+		} else if stages, err = w.stages(c, p, name); err == nil {
+			c.take(p, stages)
+			p.by, p.alone, p.bytes = s.name, false, 0
+		}
+		if err != nil {
 			c.r.fail(s.node, "%s: %v", s.name, err)
 			p.broken = true
 			return
 		}
 		p.tabs, p.columns = writesTabs(s, p.tabs), columnsAfter(s, p.columns)
-		if is {
-			p.by, p.alone, p.bytes = s.name, false, 0
-		}
 	}
 }
 
@@ -223,20 +228,15 @@ func recordOf(in *input) int64 {
 func (c *compiler) reopen(name string, v verb) (pipe, bool) {
 	w, is := v.(wide)
 	p := c.compiled[name]
+	_, samples := v.(*sortVerb) // its first of two passes reads only a sample of input files
 	_, filters := v.(*whereVerb)
-	continues := is && (!w.twice() || len(p.spec.Inputs) > 0 && samples(v)) || filters && p.endsInScan()
+	continues := is && (!w.twice() || len(p.spec.Inputs) > 0 && samples) || filters && p.endsInScan()
 	at := slices.IndexFunc(c.out, func(s api.StageSpec) bool { return s.Name == name })
 	if !continues || c.readers[name] != 1 || at < 0 {
 		return pipe{}, false
 	}
 	c.out = slices.Delete(c.out, at, at+1)
 	return p, true
-}
-
-// samples reports whether a verb's first of two passes reads only a sample of input files.
-func samples(v verb) bool {
-	_, is := v.(*sortVerb)
-	return is
 }
 
 // source prepares p as the source of a wide verb. It names the stage if it does any work, and ends
@@ -289,11 +289,11 @@ func (c *compiler) emit(s api.StageSpec) {
 }
 
 // take emits all stages but the last, with which the pipe continues.
-func (c *compiler) take(p *pipe, stages []api.StageSpec, gives form) {
+func (c *compiler) take(p *pipe, stages []api.StageSpec) {
 	for _, s := range stages[:len(stages)-1] {
 		c.emit(s)
 	}
-	p.spec, p.form = stages[len(stages)-1], gives
+	p.spec = stages[len(stages)-1]
 }
 
 // addProgram adds a program, and gives it the stage's side data.

@@ -33,8 +33,10 @@ func writesTabs(s step, before bool) bool {
 		return v.args.To == "tsv"
 	case *opVerb:
 		return operationWritesTabs(v.op, before)
-	case *jsonVerb, *parquetVerb, *groupByVerb, *groupVerb, *sumVerb, *indexVerb, *sketchVerb, countVerb, totalVerb:
+	case *jsonVerb, *parquetVerb, *groupByVerb, *indexVerb, *sketchVerb:
 		return true
+	case shuffleVerb:
+		return before || s.name != "head" && s.name != "repartition"
 	}
 	return before // the remaining verbs only select or reorder lines
 }

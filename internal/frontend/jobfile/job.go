@@ -6,7 +6,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 
 	"go.yaml.in/yaml/v3"
 
@@ -38,15 +37,14 @@ func (r *reader) job(root *yaml.Node, o Options) (spec api.JobSpec) {
 		{"require", func(n *yaml.Node) { spec.Require = r.require(n) }},
 		{"mode", func(n *yaml.Node) { spec.Mode = choose(r, n, "mode", protocol.Strict, protocol.Provenance) }},
 		{"copies", func(n *yaml.Node) { spec.Copies = int(r.number(n, "copies", 1, protocol.MaxCopies)) }},
+		{"expire", func(n *yaml.Node) { spec.Expire = r.period(n, "expire") }},
+		{"keep", func(n *yaml.Node) { spec.Keep = r.period(n, "keep") }},
+		{"log_limit", func(n *yaml.Node) { spec.LogLimit = r.size(n, "log_limit") }},
+		{"memory", func(n *yaml.Node) { spec.Memory = r.size(n, "memory") }},
+		{"output_limit", func(n *yaml.Node) { spec.Output = r.size(n, "output_limit") }},
+		{"split", func(n *yaml.Node) { spec.Split = r.size(n, "split") }},
+		{"timeout", func(n *yaml.Node) { spec.Timeout = r.period(n, "timeout") }},
 	}
-	fixed := len(fields)
-	for name, to := range map[string]*int64{"split": &spec.Split, "memory": &spec.Memory, "log_limit": &spec.LogLimit, "output_limit": &spec.Output} {
-		fields = append(fields, field{name, func(n *yaml.Node) { *to = r.size(n, name) }})
-	}
-	for name, to := range map[string]*time.Duration{"timeout": &spec.Timeout, "expire": &spec.Expire, "keep": &spec.Keep} {
-		fields = append(fields, field{name, func(n *yaml.Node) { *to = r.period(n, name) }})
-	}
-	slices.SortFunc(fields[fixed:], func(a, b field) int { return strings.Compare(a.name, b.name) }) // these came from maps, in random order
 	r.mapping(root, "a job", fields, jobAdvice)
 	if r.parts == 0 {
 		r.parts = max(1, parts)

@@ -1,6 +1,8 @@
 package jobfile
 
 import (
+	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -79,13 +81,10 @@ func (r *reader) document(text []byte) *yaml.Node {
 		}
 		return at(1, 1, "the file is empty: a job needs stages")
 	}
-	switch err := d.Decode(&more); {
-	case err == nil:
+	if err := d.Decode(&more); err == nil {
 		return at(more.Line, more.Column, "a second document begins here: a file describes one job")
-	default:
-		if line, column, why := syntax(text, err); why != "" {
-			return at(line, column, "%s", why)
-		}
+	} else if line, column, why := syntax(text, err); why != "" {
+		return at(line, column, "%s", why)
 	}
 	return doc.Content[0]
 }
@@ -94,7 +93,7 @@ var syntaxError = regexp.MustCompile(`^yaml: (?:line (\d+): )?(.*)`)
 
 // syntax locates and explains a YAML error. It returns an empty explanation for nil and io.EOF.
 func syntax(text []byte, err error) (line, column int, why string) {
-	if err == nil || err.Error() == "EOF" {
+	if err == nil || errors.Is(err, io.EOF) {
 		return 0, 0, ""
 	}
 	line, why = 1, err.Error()

@@ -1,8 +1,10 @@
 package jobfile
 
 import (
+	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -87,7 +89,9 @@ func (r *reader) mapping(n *yaml.Node, what string, fields []field, advice func(
 			continue
 		}
 		seen[name] = key
-		if !set(fields, name, value) && !strings.HasPrefix(name, "x-") {
+		if at := slices.IndexFunc(fields, func(f field) bool { return f.name == name }); at >= 0 {
+			fields[at].set(value)
+		} else if !strings.HasPrefix(name, "x-") {
 			more := ""
 			switch {
 			case endedByComma(m, key, value):
@@ -95,23 +99,10 @@ func (r *reader) mapping(n *yaml.Node, what string, fields []field, advice func(
 			case advice != nil:
 				more = advice(name)
 			}
-			if more == "" {
-				more = suggest(name, names(fields))
-			}
-			r.fail(key, "%s has no field %.60q: %s", what, name, more)
+			r.fail(key, "%s has no field %.60q: %s", what, name, cmp.Or(more, suggest(name, names(fields))))
 		}
 	}
 	return seen
-}
-
-func set(fields []field, name string, value *yaml.Node) bool {
-	for _, f := range fields {
-		if f.name == name {
-			f.set(value)
-			return true
-		}
-	}
-	return false
 }
 
 func names(fields []field) (out []string) {
@@ -225,11 +216,8 @@ func (r *reader) flag(n *yaml.Node, what string) bool {
 // size parses a number of bytes.
 func (r *reader) size(n *yaml.Node, what string) int64 {
 	text, ok := r.text(n, what)
-	if !ok {
-		return 0
-	}
 	v, err := quantity.Bytes(text)
-	if err != nil {
+	if ok && err != nil {
 		r.fail(n, "%s: %v, not %.60q", what, err, text)
 	}
 	return v
@@ -238,13 +226,9 @@ func (r *reader) size(n *yaml.Node, what string) int64 {
 // period parses a positive duration.
 func (r *reader) period(n *yaml.Node, what string) time.Duration {
 	text, ok := r.text(n, what)
-	if !ok {
-		return 0
-	}
 	v, err := quantity.Period(text)
-	if err != nil || v <= 0 {
+	if ok && (err != nil || v <= 0) {
 		r.fail(n, "%s: %v; it must be positive, not %.60q", what, quantity.ErrPeriod, text)
-		return 0
 	}
 	return v
 }
@@ -271,11 +255,8 @@ func (r *reader) options(n *yaml.Node, what string) []string {
 		return texts(r.list(n, what))
 	}
 	text, ok := r.text(n, what)
-	if !ok {
-		return nil
-	}
 	words, err := splitWords(text)
-	if err != nil {
+	if ok && err != nil {
 		r.fail(n, "%s: %v", what, err)
 	}
 	return words

@@ -12,11 +12,8 @@ import (
 // gpus parses a number of GPUs or a fraction of one, and returns it in thousandths.
 func (r *reader) gpus(n *yaml.Node) int {
 	text, ok := r.text(n, "gpu")
-	if !ok {
-		return 0
-	}
 	milli, err := quantity.GPUs(text)
-	if err != nil {
+	if ok && err != nil {
 		r.fail(n, "gpu %v", err)
 	}
 	return milli

@@ -109,7 +109,7 @@ func stageAdvice(name string) string {
 	lower := strings.ReplaceAll(name, "-", "_")
 	var of []string
 	for _, v := range verbNames {
-		if slices.Contains(optionNames(v), lower) {
+		if slices.Contains(verbOptions[v], lower) {
 			of = append(of, v)
 		}
 	}

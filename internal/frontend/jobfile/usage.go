@@ -77,22 +77,18 @@ func usageBefore(s step, after usage) usage {
 		return ordered(v.columns)
 	case *distinctVerb:
 		return ordered(v.columns)
-	case countVerb:
+	}
+	switch s.name {
+	case "count":
 		return usage{named: after.named, parsed: true} // so that it counts rows, not lines
-	case *headVerb:
+	case "head", "sample":
 		return after.and(usage{parsed: true})
-	case *coalesceVerb, unionVerb:
+	case "coalesce", "union":
 		return after
-	case *sumVerb, *indexVerb, *repartitionVerb:
+	case "sum", "index", "repartition":
 		return whole
-	case *programVerb:
-		if s.name == "filter" {
-			return usage{named: after.named, all: true, raw: !after.named}
-		}
-	case *opVerb:
-		if s.name == "sample" {
-			return after.and(usage{parsed: true})
-		}
+	case "filter":
+		return usage{named: after.named, all: true, raw: !after.named}
 	}
 	return usage{all: true, raw: true}
 }
@@ -130,23 +126,23 @@ func traceUsage(decls []*decl, result usage) {
 // columnsAfter returns the columns of a step's output, or nil if they have no names. The argument
 // holds those of its input, or those that the verb has set.
 func columnsAfter(s step, columns table.Schema) table.Schema {
-	switch s.verb.(type) {
-	case *whereVerb, *selectVerb, *groupByVerb, *csvVerb, *parquetVerb, *jsonVerb,
-		*sortVerb, *topVerb, *distinctVerb, *headVerb, *coalesceVerb, unionVerb, *repartitionVerb:
+	if _, runsProgram := s.verb.(*reduceVerb); runsProgram { // reduce, or aggregate with a program
+		return nil
+	}
+	switch s.name {
+	case "where", "select", "aggregate", "csv", "parquet", "json",
+		"sort", "top", "distinct", "head", "coalesce", "union", "repartition", "filter", "sample":
 		return columns
-	case countVerb:
+	case "count":
 		return table.Schema{{Name: "count", Type: table.Number}}
-	case *sumVerb:
+	case "sum":
 		if len(columns) == 2 {
 			return table.Schema{columns[0], {Name: columns[1].Name, Type: table.Number}}
 		}
-	case *indexVerb:
+	case "index":
 		if columns != nil {
 			return slices.Concat(table.Schema{{Name: "index", Type: table.Number}}, columns)
 		}
-	}
-	if s.name == "filter" || s.name == "sample" {
-		return columns
 	}
 	return nil
 }

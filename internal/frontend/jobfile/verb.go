@@ -9,19 +9,44 @@ import (
 	"github.com/meshnode/meshnode/api"
 )
 
-// verb is an operation of a stage, with its options.
+// verb is an operation of a stage, with its options. It is either narrow or wide.
 type verb interface {
 	// takes returns the forms of records that the verb accepts.
 	takes() []form
-	// compile adds the verb to p. If the verb creates stages, the last one gets the given name.
-	compile(c *compiler, p *pipe, name string) error
+}
+
+// narrow is a verb that adds steps to the current stage.
+type narrow interface {
+	compile(c *compiler, p *pipe) error
 }
 
 // wide is a verb that ends the current stage and creates stages of its own.
 type wide interface {
-	verb
 	// twice reports whether the verb reads its source twice.
 	twice() bool
+	// stages returns the stages that replace p's. The last one has the given name.
+	stages(c *compiler, p *pipe, name string) ([]api.StageSpec, error)
+}
+
+// onLines is embedded by verbs that read lines once.
+type onLines struct{}
+
+func (onLines) takes() []form { return []form{lines} }
+func (onLines) twice() bool   { return false }
+
+// shuffleVerb is a wide verb whose stages depend only on their name and source.
+type shuffleVerb struct {
+	onLines
+	build func(name string, source api.StageSpec) []api.StageSpec
+}
+
+func (v shuffleVerb) stages(_ *compiler, p *pipe, name string) ([]api.StageSpec, error) {
+	return v.build(name, p.spec), nil
+}
+
+// shuffleWith returns a shuffleVerb with one argument.
+func shuffleWith[T any](build func(string, api.StageSpec, T) []api.StageSpec, arg T) verb {
+	return shuffleVerb{build: func(name string, source api.StageSpec) []api.StageSpec { return build(name, source, arg) }}
 }
 
 // verbs maps each verb to the parser of its options.
@@ -67,8 +92,6 @@ var verbOptions = map[string][]string{
 	"op":          {""},
 }
 
-func optionNames(verb string) []string { return verbOptions[verb] }
-
 // step parses a verb and its options. At is the verb's position.
 func (r *reader) step(at *yaml.Node, name string, options *yaml.Node) step {
 	s := step{name: name, node: at, verb: invalidVerb{}}
@@ -83,20 +106,19 @@ func (r *reader) step(at *yaml.Node, name string, options *yaml.Node) step {
 // invalidVerb is the placeholder for a verb that could not be parsed.
 type invalidVerb struct{}
 
-func (invalidVerb) takes() []form                          { return nil }
-func (invalidVerb) compile(*compiler, *pipe, string) error { return nil }
+func (invalidVerb) takes() []form { return nil }
 
 // verbFields parses a verb's options: nothing, the main option's value, or a mapping. Set holds a
 // parser for each name in verbOptions. The result maps the given options to their nodes.
 func (r *reader) verbFields(n *yaml.Node, verb string, set ...func(n *yaml.Node)) map[string]*yaml.Node {
 	var fields []field
-	for i, name := range optionNames(verb) {
+	for i, name := range verbOptions[verb] {
 		if name != "" {
 			fields = append(fields, field{name, set[i]})
 		}
 	}
 	v := follow(n)
-	main := optionNames(verb)[0]
+	main := verbOptions[verb][0]
 	switch {
 	case isNull(v):
 		return nil
@@ -136,7 +158,7 @@ func readProgramVerb(r *reader, n *yaml.Node, name string) verb {
 
 func (*programVerb) takes() []form { return []form{lines, fixed, whole} }
 
-func (v *programVerb) compile(c *compiler, p *pipe, _ string) error {
+func (v *programVerb) compile(c *compiler, p *pipe) error {
 	c.addProgram(p, v.program)
 	p.form = lines
 	return nil

@@ -7,6 +7,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/dataflow/csvfile"
 	"github.com/meshnode/meshnode/internal/dataflow/table"
 	"github.com/meshnode/meshnode/internal/frontend/flow"
@@ -74,17 +75,17 @@ func (v *groupByVerb) columns() []string {
 	return names
 }
 
-func (v *groupByVerb) compile(c *compiler, p *pipe, name string) error {
+func (v *groupByVerb) stages(_ *compiler, p *pipe, name string) ([]api.StageSpec, error) {
 	by, columns, err := p.choose(v.by)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	g := table.Grouping{Width: p.columns.Width(), By: by}
 	var numbers []table.Numeric
 	for _, f := range v.functions {
 		a, column, err := f.bind(p.columns)
 		if err != nil {
-			return fmt.Errorf("%s: %w", f.Func, err)
+			return nil, fmt.Errorf("%s: %w", f.Func, err)
 		}
 		g.Aggregates, columns = append(g.Aggregates, a), append(columns, column)
 		if n := (table.Numeric{Column: a.Column, Field: a.Field}); a.Adds() && !slices.Contains(numbers, n) {
@@ -92,12 +93,11 @@ func (v *groupByVerb) compile(c *compiler, p *pipe, name string) error {
 		}
 	}
 	if err := csvfile.Unique(columns.Names()); err != nil {
-		return fmt.Errorf("%w: rename one, as in sum: {total: amount}", err)
+		return nil, fmt.Errorf("%w: rename one, as in sum: {total: amount}", err)
 	}
 	p.checkInScan(table.Filter{Numbers: numbers})
-	c.take(p, flow.Aggregate(name, p.spec, g, v.partitions), lines)
 	p.columns = columns
-	return nil
+	return flow.Aggregate(name, p.spec, g, v.partitions), nil
 }
 
 // bind returns the aggregate for rows of a schema, and the column of its result.

@@ -64,7 +64,7 @@ func readCSV(r *reader, n *yaml.Node, name string) verb {
 
 func (*csvVerb) takes() []form { return []form{lines} }
 
-func (v *csvVerb) compile(c *compiler, p *pipe, _ string) error {
+func (v *csvVerb) compile(c *compiler, p *pipe) error {
 	c.readFilesDirectly(p)
 	s := &p.spec
 	direct := len(s.Inputs) > 0 && len(s.Steps) == 0

@@ -43,9 +43,9 @@ func readJoin(r *reader, n *yaml.Node, name string) verb {
 	return v
 }
 
-// compile rejects a join that is not the first step of a stage with from.
-func (v *joinVerb) compile(*compiler, *pipe, string) error {
-	return errors.New("it must be the first step of a stage whose from: names two stages")
+// stages rejects a join that is not the first step of a stage with from.
+func (v *joinVerb) stages(*compiler, *pipe, string) ([]api.StageSpec, error) {
+	return nil, errors.New("it must be the first step of a stage whose from: names two stages")
 }
 
 // joinStage compiles a stage that begins with a join.
@@ -78,9 +78,9 @@ func (c *compiler) joinStage(d *decl, v *joinVerb) {
 	}
 	p := pipe{by: "join", tabs: true, columns: plan.Schema, alone: v.broadcast}
 	if v.broadcast {
-		c.take(&p, v.lookup(c, d.from, plan), lines)
+		c.take(&p, v.lookup(c, d.from, plan))
 	} else {
-		c.take(&p, v.shuffle(c, d, plan), lines)
+		c.take(&p, v.shuffle(c, d, plan))
 	}
 	c.finish(d, &p, d.steps[1:])
 }

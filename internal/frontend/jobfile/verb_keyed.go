@@ -12,12 +12,6 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// onLines is embedded by wide verbs that read lines once.
-type onLines struct{}
-
-func (onLines) takes() []form { return []form{lines} }
-func (onLines) twice() bool   { return false }
-
 // reduceVerb runs a program on the sorted lines of each partition.
 type reduceVerb struct {
 	onLines
@@ -101,7 +95,7 @@ func separatedBy(separator string) []string {
 	return []string{"-t", separator}
 }
 
-func (v *reduceVerb) compile(c *compiler, p *pipe, name string) error {
+func (v *reduceVerb) stages(c *compiler, p *pipe, name string) ([]api.StageSpec, error) {
 	reducing := v.Reducing
 	reducing.Options = p.sortOptions(v.Options)
 	stages := flow.Reduce(name, p.spec, reducing)
@@ -109,19 +103,12 @@ func (v *reduceVerb) compile(c *compiler, p *pipe, name string) error {
 	for _, b := range c.current.beside {
 		last.Beside = append(last.Beside, b.text)
 	}
-	c.take(p, stages, lines)
-	return nil
+	return stages, nil
 }
 
-// groupVerb writes one line for each key.
-type groupVerb struct {
-	onLines
-	flow.Grouping
-}
-
+// readGroup parses the verb that writes one line for each key.
 func readGroup(r *reader, n *yaml.Node, name string) verb {
-	v := &groupVerb{}
-	v.Partitions = r.parts
+	v := flow.Grouping{Partitions: r.parts}
 	seen := r.verbFields(n, name,
 		func(n *yaml.Node) {
 			if text, ok := r.text(n, "separator"); ok {
@@ -135,12 +122,7 @@ func readGroup(r *reader, n *yaml.Node, name string) verb {
 	if v.Separator != nil && v.Lossy {
 		r.fail(seen["lossy"], "lossy applies only to JSON output, not with a separator")
 	}
-	return v
-}
-
-func (v *groupVerb) compile(c *compiler, p *pipe, name string) error {
-	c.take(p, flow.Group(name, p.spec, v.Grouping), lines)
-	return nil
+	return shuffleWith(flow.Group, v)
 }
 
 // distinctVerb removes duplicate lines.
@@ -169,37 +151,24 @@ func readDistinct(r *reader, n *yaml.Node, name string) verb {
 	return v
 }
 
-func (v *distinctVerb) compile(c *compiler, p *pipe, name string) error {
+func (v *distinctVerb) stages(_ *compiler, p *pipe, name string) ([]api.StageSpec, error) {
 	if v.columns != nil {
 		keys, err := p.rowKeys(v.columns)
-		if err == nil {
-			c.take(p, flow.DistinctRows(name, p.spec, keys, v.partitions), lines)
-		}
-		return err
+		return flow.DistinctRows(name, p.spec, keys, v.partitions), err
 	}
-	c.take(p, flow.Distinct(name, p.spec, p.sortOptions(v.by), v.partitions), lines)
-	return nil
+	return flow.Distinct(name, p.spec, p.sortOptions(v.by), v.partitions), nil
 }
 
-// repartitionVerb redistributes lines.
-type repartitionVerb struct {
-	onLines
-	partitions int
-	byKey      bool
-}
-
+// readRepartition parses the verb that redistributes lines.
 func readRepartition(r *reader, n *yaml.Node, name string) verb {
-	v := &repartitionVerb{}
+	partitions, byKey := 0, false
 	seen := r.verbFields(n, name,
-		func(n *yaml.Node) { v.partitions = r.partitions(n) },
-		func(n *yaml.Node) { v.byKey = r.flag(n, "by_key") })
+		func(n *yaml.Node) { partitions = r.partitions(n) },
+		func(n *yaml.Node) { byKey = r.flag(n, "by_key") })
 	r.needs(n, seen, name, "partitions", "repartition: 8")
-	return v
-}
-
-func (v *repartitionVerb) compile(c *compiler, p *pipe, name string) error {
-	c.take(p, flow.Repartition(name, p.spec, v.partitions, v.byKey), lines)
-	return nil
+	return shuffleVerb{build: func(name string, source api.StageSpec) []api.StageSpec {
+		return flow.Repartition(name, source, partitions, byKey)
+	}}
 }
 
 // coalesceVerb merges adjacent partitions.
@@ -214,7 +183,7 @@ func readCoalesce(r *reader, n *yaml.Node, name string) verb {
 
 func (*coalesceVerb) takes() []form { return []form{lines} }
 
-func (v *coalesceVerb) compile(c *compiler, p *pipe, _ string) error {
+func (v *coalesceVerb) compile(c *compiler, p *pipe) error {
 	if s := &p.spec; len(s.Steps) > 0 || len(s.Inputs) > 0 || s.Kind == protocol.ReduceStage || s.Width != 0 {
 		c.cut(p)
 	}
@@ -232,7 +201,7 @@ func readUnion(r *reader, n *yaml.Node, name string) verb {
 
 func (unionVerb) takes() []form { return []form{lines, pairs} }
 
-func (unionVerb) compile(c *compiler, p *pipe, _ string) error {
+func (unionVerb) compile(c *compiler, p *pipe) error {
 	if len(c.current.from) < 2 {
 		return errors.New("from: must name two or more stages")
 	}

@@ -23,7 +23,7 @@ type opVerb struct {
 
 func (v *opVerb) takes() []form { return []form{v.in} }
 
-func (v *opVerb) compile(c *compiler, p *pipe, _ string) error {
+func (v *opVerb) compile(c *compiler, p *pipe) error {
 	if v.beside {
 		if len(c.current.beside) != 1 {
 			return fmt.Errorf("the operation needs side data: name exactly one stage in beside: of the stage %s", c.current.name)
@@ -78,7 +78,7 @@ func readOp(r *reader, n *yaml.Node, _ string) verb {
 		return invalidVerb{}
 	}
 	if name.Value == "join" {
-		r.fail(n, "op: join: %v", errStreams)
+		r.fail(n, "op: join: it reads several streams: use the verb join: instead")
 		return invalidVerb{}
 	}
 	if strings.HasPrefix(name.Value, "table-") {

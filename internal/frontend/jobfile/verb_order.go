@@ -1,12 +1,12 @@
 package jobfile
 
 import (
-	"errors"
 	"math"
 	"slices"
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/dataflow/sortkey"
 	"github.com/meshnode/meshnode/internal/frontend/flow"
 )
@@ -52,27 +52,16 @@ func (v *sortVerb) takes() []form {
 
 func (v *sortVerb) twice() bool { return v.partitions > 1 }
 
-func (v *sortVerb) compile(c *compiler, p *pipe, name string) error {
+func (v *sortVerb) stages(_ *compiler, p *pipe, name string) ([]api.StageSpec, error) {
 	s := flow.Sorting{Name: name, Source: p.spec, Partitions: v.partitions, Bytes: p.bytes, Memory: v.memory}
 	if v.length > 0 {
-		stages, err := flow.SortFixed(s, sortkey.Fixed{Size: int(p.record), Offset: int(v.offset), Length: int(v.length)})
-		if err == nil {
-			c.take(p, stages, fixed)
-		}
-		return err
+		return flow.SortFixed(s, sortkey.Fixed{Size: int(p.record), Offset: int(v.offset), Length: int(v.length)})
 	}
 	if v.columns != nil {
 		keys, err := p.rowKeys(v.columns)
-		if err == nil {
-			c.take(p, flow.SortRows(s, keys, false), lines)
-		}
-		return err
+		return flow.SortRows(s, keys, false), err
 	}
-	stages, err := flow.SortLines(s, p.sortOptions(v.by))
-	if err == nil {
-		c.take(p, stages, lines)
-	}
-	return err
+	return flow.SortLines(s, p.sortOptions(v.by))
 }
 
 // topVerb selects the first lines in a sort order.
@@ -99,79 +88,39 @@ func readTop(r *reader, n *yaml.Node, name string) verb {
 	return v
 }
 
-func (v *topVerb) compile(c *compiler, p *pipe, name string) error {
+func (v *topVerb) stages(_ *compiler, p *pipe, name string) ([]api.StageSpec, error) {
 	if v.columns != nil {
 		keys, err := p.rowKeys(v.columns)
-		if err == nil {
-			c.take(p, flow.TopRows(name, p.spec, keys, v.n), lines)
-		}
-		return err
+		return flow.TopRows(name, p.spec, keys, v.n), err
 	}
-	stages, err := flow.Top(name, p.spec, p.sortOptions(v.by), v.n)
-	if err == nil {
-		c.take(p, stages, lines)
-	}
-	return err
+	return flow.Top(name, p.spec, p.sortOptions(v.by), v.n)
 }
 
-// headVerb selects the first lines in input order.
-type headVerb struct {
-	onLines
-	n int64
-}
-
+// readHead parses the verb that selects the first lines in input order.
 func readHead(r *reader, n *yaml.Node, name string) verb {
-	v := &headVerb{}
-	seen := r.verbFields(n, name, func(n *yaml.Node) { v.n = r.positive(n, "n") })
+	var count int64
+	seen := r.verbFields(n, name, func(n *yaml.Node) { count = r.positive(n, "n") })
 	r.needs(n, seen, name, "n", "head: 10")
-	return v
+	return shuffleWith(flow.Head, count)
 }
 
-func (v *headVerb) compile(c *compiler, p *pipe, name string) error {
-	c.take(p, flow.Head(name, p.spec, v.n), lines)
-	return nil
-}
-
-// counts counts lines, totals adds up lines of one number, and sums adds up the numbers of each
-// key.
-type (
-	countVerb struct{ onLines }
-	totalVerb struct{ onLines }
-	sumVerb   struct {
-		onLines
-		partitions int
-	}
-)
-
+// readCount parses the verb that counts lines.
 func readCount(r *reader, n *yaml.Node, name string) verb {
 	r.verbFields(n, name, nil)
-	return countVerb{}
+	return shuffleVerb{build: flow.Count}
 }
 
-func (countVerb) compile(c *compiler, p *pipe, name string) error {
-	c.take(p, flow.Count(name, p.spec), lines)
-	return nil
-}
-
+// readTotal parses the verb that adds up lines of one number.
 func readTotal(r *reader, n *yaml.Node, name string) verb {
 	r.verbFields(n, name, nil)
-	return totalVerb{}
+	return shuffleVerb{build: flow.Total}
 }
 
-func (totalVerb) compile(c *compiler, p *pipe, name string) error {
-	c.take(p, flow.Total(name, p.spec), lines)
-	return nil
-}
-
+// readSum parses the verb that adds up the numbers of each key.
 func readSum(r *reader, n *yaml.Node, name string) verb {
-	v := &sumVerb{partitions: r.parts}
-	r.verbFields(n, name, nil, func(n *yaml.Node) { v.partitions = r.partitions(n) })
-	return v
-}
-
-func (v *sumVerb) compile(c *compiler, p *pipe, name string) error {
-	c.take(p, flow.Sum(name, p.spec, v.partitions), lines)
-	return nil
+	partitions := r.parts
+	r.verbFields(n, name, nil, func(n *yaml.Node) { partitions = r.partitions(n) })
+	return shuffleWith(flow.Sum, partitions)
 }
 
 // indexVerb numbers lines.
@@ -186,12 +135,11 @@ func readIndex(r *reader, n *yaml.Node, name string) verb {
 func (*indexVerb) takes() []form { return []form{lines} }
 func (*indexVerb) twice() bool   { return true }
 
-func (v *indexVerb) compile(c *compiler, p *pipe, name string) error {
+func (v *indexVerb) stages(c *compiler, p *pipe, name string) ([]api.StageSpec, error) {
 	if len(p.spec.Steps) > 0 { // programs may not be deterministic
 		c.cut(p)
 	}
-	c.take(p, flow.Number(name, p.spec, v.first), lines)
-	return nil
+	return flow.Number(name, p.spec, v.first), nil
 }
 
 // sketchVerb summarizes keys in little memory.
@@ -236,14 +184,9 @@ func readSketch(r *reader, n *yaml.Node, name string) verb {
 	return v
 }
 
-func (v *sketchVerb) compile(c *compiler, p *pipe, name string) error {
-	gives := lines
+func (v *sketchVerb) stages(_ *compiler, p *pipe, name string) ([]api.StageSpec, error) {
 	if !v.estimate {
-		gives = pairs
+		p.form = pairs
 	}
-	c.take(p, flow.Sketch(name, p.spec, v.args, v.estimate, v.keys), gives)
-	return nil
+	return flow.Sketch(name, p.spec, v.args, v.estimate, v.keys), nil
 }
-
-// errStreams rejects operations that read several stages side by side.
-var errStreams = errors.New("it reads several streams: use the verb join: instead")

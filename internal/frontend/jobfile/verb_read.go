@@ -50,7 +50,7 @@ func (r *reader) parquet(at, options *yaml.Node, given bool) step {
 
 func (*parquetVerb) takes() []form { return []form{lines} }
 
-func (v *parquetVerb) compile(c *compiler, p *pipe, _ string) error {
+func (v *parquetVerb) compile(c *compiler, p *pipe) error {
 	all, err := c.r.lister.Parquet(p.spec.Inputs)
 	if err != nil {
 		return err
@@ -125,7 +125,7 @@ func readJSON(r *reader, n *yaml.Node, name string) verb {
 
 func (*jsonVerb) takes() []form { return []form{lines} }
 
-func (v *jsonVerb) compile(c *compiler, p *pipe, _ string) error {
+func (v *jsonVerb) compile(c *compiler, p *pipe) error {
 	args := *v
 	if p.columns = nil; c.after.named {
 		args.Escape, p.columns = true, table.NewSchema(v.Fields...)

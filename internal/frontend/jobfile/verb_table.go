@@ -145,7 +145,7 @@ func (v *whereVerb) columns() (names []string) {
 	return names
 }
 
-func (v *whereVerb) compile(c *compiler, p *pipe, _ string) error {
+func (v *whereVerb) compile(c *compiler, p *pipe) error {
 	if p.columns == nil {
 		return errNoNames
 	}
@@ -172,7 +172,7 @@ func readSelect(r *reader, n *yaml.Node, name string) verb {
 
 func (*selectVerb) takes() []form { return []form{lines} }
 
-func (v *selectVerb) compile(c *compiler, p *pipe, _ string) error {
+func (v *selectVerb) compile(c *compiler, p *pipe) error {
 	fields, columns, err := p.choose(v.columns)
 	if err == nil {
 		err = csvfile.Unique(columns.Names())
