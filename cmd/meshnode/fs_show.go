@@ -87,10 +87,7 @@ func copiesOf(i node.FileInfo) string {
 
 // holdersOf is like copiesOf, followed by the names of the holders.
 func holdersOf(i node.FileInfo, known render.Names) string {
-	on := make([]string, len(i.Holders))
-	for n, id := range i.Holders {
-		on[n] = known.Of(id)
-	}
+	on := render.Map(i.Holders, known.Of)
 	if len(on) == 0 {
 		return copiesOf(i)
 	}

@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -56,11 +55,7 @@ meshnode member remove laptop --compromised --with-invited`,
 func removedText(who string, got node.Removed, known render.Names) string {
 	text := "removed " + who + ": " + notifiedText(got)
 	if len(got.LetIn) > 0 {
-		var in []string
-		for _, id := range got.LetIn {
-			in = append(in, known.Of(id))
-		}
-		text += "it invited " + strings.Join(in, ", ") + ", who remain members; remove any that you do not recognize\n"
+		text += "it invited " + known.List(got.LetIn) + ", who remain members; remove any that you do not recognize\n"
 	}
 	return text
 }

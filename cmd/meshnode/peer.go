@@ -90,7 +90,7 @@ func peerColumns(labelled, wide bool) []peerColumn {
 	}
 	if wide {
 		columns = append(columns,
-			peerColumn{"RUNS", render.IfOnline(programs)},
+			peerColumn{"RUNS", render.IfOnline(func(p node.Peer) string { return render.OrDash(render.Join(p.Kinds, ",")) })},
 			peerColumn{"FREE MEMORY", render.IfOnline(freeMemory)},
 			peerColumn{"FREE DISK", render.IfOnline(render.FreeDisk)},
 			peerColumn{"ADDRESS", address})
@@ -137,14 +137,6 @@ func stores(p node.Peer) string {
 	return render.Count(int(p.Blocks), "block") + ", " + quantity.FormatBytes(p.Bytes)
 }
 
-func programs(p node.Peer) string {
-	var kinds []string
-	for _, k := range p.Kinds {
-		kinds = append(kinds, string(k))
-	}
-	return render.OrDash(strings.Join(kinds, ","))
-}
-
 func address(p node.Peer) string {
 	if len(p.Addrs) == 0 {
 		return "-"
@@ -156,13 +148,7 @@ func address(p node.Peer) string {
 func resourceUse(p node.Peer) string {
 	var parts []string
 	if len(p.GPUs) > 0 {
-		busy := 0
-		for _, g := range p.GPUs {
-			if g.Busy() {
-				busy++
-			}
-		}
-		parts = append(parts, fmt.Sprintf("gpu=%d/%d", busy, len(p.GPUs)))
+		parts = append(parts, "gpu="+render.GPUs(p))
 	}
 	for _, r := range p.Resources {
 		parts = append(parts, fmt.Sprintf("%s=%d/%d", render.Printable(r.Name), r.Used, r.Total))

@@ -1,11 +1,8 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
-	"maps"
 	"math"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -166,9 +163,7 @@ func otherRegion(r node.Region, now time.Time) string {
 
 // refusals formats the counts of rejected messages, most frequent cause first.
 func refusals(counts map[string]int64) string {
-	causes := slices.SortedFunc(maps.Keys(counts), func(a, b string) int {
-		return cmp.Or(cmp.Compare(counts[b], counts[a]), cmp.Compare(a, b))
-	})
+	causes := render.ByCount(counts)
 	for i, cause := range causes {
 		causes[i] = fmt.Sprintf("%d %s", counts[cause], strings.ReplaceAll(cause, "_", " "))
 	}

@@ -6,6 +6,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -22,10 +23,7 @@ func main() {
 	k := flag.Int("k", 3, "number of clusters")
 	rounds := flag.Int("rounds", 10, "number of iterations")
 	flag.Parse()
-	path := flag.Arg(0)
-	if path == "" {
-		path = "examples/kmeans/points.csv"
-	}
+	path := cmp.Or(flag.Arg(0), "examples/kmeans/points.csv")
 	err := where.Run(context.Background(), func(mesh *ds.Mesh) error {
 		result, err := cluster.Centres.RunOn(context.Background(), mesh, cluster.Args{Points: path, K: *k, Rounds: *rounds})
 		if err != nil {

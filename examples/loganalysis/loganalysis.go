@@ -7,6 +7,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -85,10 +86,7 @@ func main() {
 	where := nodes.Flags()
 	top := flag.Int("top", 10, "number of URLs to report")
 	flag.Parse()
-	path := flag.Arg(0)
-	if path == "" {
-		path = "examples/loganalysis/access.log"
-	}
+	path := cmp.Or(flag.Arg(0), "examples/loganalysis/access.log")
 	if err := run(context.Background(), where, Args{Logs: path, Top: *top}); err != nil {
 		log.Fatal(err)
 	}

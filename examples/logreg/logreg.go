@@ -7,6 +7,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -111,10 +112,7 @@ func main() {
 	where := nodes.Flags()
 	rounds := flag.Int("rounds", 20, "number of iterations")
 	flag.Parse()
-	path := flag.Arg(0)
-	if path == "" {
-		path = "examples/logreg/samples.csv"
-	}
+	path := cmp.Or(flag.Arg(0), "examples/logreg/samples.csv")
 	err := where.Run(context.Background(), func(mesh *ds.Mesh) error {
 		result, err := logReg.RunOn(context.Background(), mesh, Args{Samples: path, Width: 2, Rounds: *rounds, Rate: 0.5})
 		if err != nil {

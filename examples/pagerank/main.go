@@ -7,6 +7,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -22,10 +23,7 @@ func main() {
 	where := nodes.Flags()
 	rounds := flag.Int("rounds", 10, "number of iterations")
 	flag.Parse()
-	path := flag.Arg(0)
-	if path == "" {
-		path = "examples/pagerank/links.txt"
-	}
+	path := cmp.Or(flag.Arg(0), "examples/pagerank/links.txt")
 	if err := run(context.Background(), where, rank.Args{Links: path, Rounds: *rounds, Partitions: 4}); err != nil {
 		log.Fatal(err)
 	}

@@ -95,14 +95,7 @@ func handoverText(h *node.Handover, known render.Names) string {
 
 // listRoots formats roots, which are the first few out of all.
 func listRoots(roots []protocol.CID, all int) string {
-	var names []string
-	for _, c := range slices.Compact(slices.Clone(roots)) {
-		names = append(names, c.String())
-	}
-	if more := all - len(names); more > 0 {
-		names = append(names, fmt.Sprintf("and %d more", more))
-	}
-	return strings.Join(names, ", ")
+	return render.List(slices.Compact(render.Map(roots, protocol.CID.String)), all)
 }
 
 // warnLastNode reports the data of the last online node of a region. That data is unavailable until this

@@ -72,11 +72,7 @@ func (f *faultCounter) WithAttrs([]slog.Attr) slog.Handler { return f }
 func (f *faultCounter) WithGroup(string) slog.Handler      { return f }
 
 func (d *demo) names(ids []peer.ID) string {
-	var out []string
-	for _, id := range ids {
-		out = append(out, d.name(d.net.Index(id)))
-	}
-	return strings.Join(out, ", ")
+	return strings.Join(render.Map(ids, func(id peer.ID) string { return d.name(d.net.Index(id)) }), ", ")
 }
 
 // report prints the most frequent words, the tasks of each worker, and the recovery statistics.

@@ -73,10 +73,7 @@ func selectNodes(ctx context.Context, home config.Home, p *plan.Plan, stderr io.
 	for _, text := range problems {
 		fmt.Fprintf(stderr, "meshnode: warning: %s; %s\n", text, outlook)
 	}
-	o.Require.Nodes = nil
-	for _, n := range s.nodes {
-		o.Require.Nodes = append(o.Require.Nodes, n.ID.String())
-	}
+	o.Require.Nodes = render.Map(s.nodes, func(n api.Peer) string { return n.ID.String() })
 	return s, nil
 }
 
@@ -134,15 +131,8 @@ func findNodes(peers []api.Peer, name string) ([]api.Peer, error) {
 }
 
 func listNames(peers []api.Peer) string {
-	var names []string
-	for _, p := range peers {
-		names = append(names, nodeName(p))
-	}
-	slices.Sort(names)
-	if names = slices.Compact(names); len(names) > maxListedNodes {
-		names = append(names[:maxListedNodes], fmt.Sprintf("and %d more", len(names)-maxListedNodes))
-	}
-	return strings.Join(names, ", ")
+	names := slices.Compact(slices.Sorted(slices.Values(render.Map(peers, nodeName))))
+	return render.List(names[:min(len(names), maxListedNodes)], len(names))
 }
 
 func nodeName(p api.Peer) string { return render.Printable(cmp.Or(p.Name, render.ShortID(p.ID))) }

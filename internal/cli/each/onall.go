@@ -1,6 +1,7 @@
 package each
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -19,7 +20,6 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
-	"github.com/meshnode/meshnode/internal/cli/progress"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/plan"
@@ -46,7 +46,6 @@ type broadcast struct {
 
 // onEveryNode runs each of the commands on each selected node.
 func (r *runner) onEveryNode(ctx context.Context, s *selection, jobs []*plan.Job) error {
-	o := r.plan.Options
 	switch {
 	case len(s.nodes) > 1 && (len(r.plan.Rules.Returns) > 0 || r.plan.Results != nil):
 		return clierr.WithHint(errors.New("the nodes would overwrite each other's files of --return or --results"), "select one node at a time with --on NAME")
@@ -65,10 +64,6 @@ func (r *runner) onEveryNode(ctx context.Context, s *selection, jobs []*plan.Job
 	}
 	defer os.RemoveAll(b.dir)
 	r.fetch = b.fetch
-	if o.Progress || o.ETA || o.Bar {
-		r.show = progress.New(r.errout, "each")
-		defer r.show.Close()
-	}
 	pipe := make(chan os.Signal, 1) // see wave
 	signal.Notify(pipe, syscall.SIGPIPE)
 	defer signal.Stop(pipe)
@@ -83,10 +78,8 @@ func (r *runner) onEveryNode(ctx context.Context, s *selection, jobs []*plan.Job
 	case err != nil && !errors.Is(err, errHalted):
 		return err
 	}
-	for _, x := range r.order.rest() { // these were waiting for a command that did not run
-		if err := r.finish(ctx, x); err != nil {
-			return err
-		}
+	if err := r.finishHeld(ctx); err != nil {
+		return err
 	}
 	return b.status()
 }
@@ -249,10 +242,7 @@ func (b *broadcast) ended(ctx context.Context, j *plan.Job, d api.TaskDone) (aga
 func (b *broadcast) miss(n api.Peer, why string, left []*plan.Job) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	name := render.Printable(b.runner.names[n.ID])
-	if name == "" {
-		name = nodeName(n)
-	}
+	name := cmp.Or(render.Printable(b.runner.names[n.ID]), nodeName(n))
 	b.missed, b.skipped = append(b.missed, name), b.skipped+len(left)
 	fmt.Fprintf(b.runner.errout, "meshnode: %s %s\n", name, why)
 }

@@ -99,14 +99,14 @@ func (o *order) ready(x *outcome) []*outcome {
 	return out
 }
 
-// rest returns the held outcomes, in order.
-func (o *order) rest() []*outcome {
-	var out []*outcome
-	for _, at := range slices.Sorted(maps.Keys(o.held)) {
-		out = append(out, o.held[at])
+// finishHeld prints the outcomes that still wait for a command that did not run, in order.
+func (r *runner) finishHeld(ctx context.Context) error {
+	for _, at := range slices.Sorted(maps.Keys(r.order.held)) {
+		if err := r.finish(ctx, r.order.held[at]); err != nil {
+			return err
+		}
 	}
-	o.held = nil
-	return out
+	return nil
 }
 
 // ended handles the result of a command.

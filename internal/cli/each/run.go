@@ -108,6 +108,10 @@ func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.
 	if o.LineBuffer || o.Ungroup {
 		fmt.Fprintln(r.errout, "meshnode: note: -u and --line-buffer have no effect; a command's output appears when it ends")
 	}
+	if o.Progress || o.ETA || o.Bar {
+		r.show = progress.New(r.errout, "each")
+		defer r.show.Close()
+	}
 	switch {
 	case o.OnEveryNode():
 		return r.onEveryNode(ctx, selected, ready.Jobs)
@@ -200,10 +204,6 @@ func (r *runner) all(ctx context.Context) error {
 	for i, j := range r.todo {
 		r.order.place(j, i)
 	}
-	if o := r.plan.Options; o.Progress || o.ETA || o.Bar {
-		r.show = progress.New(r.errout, "each")
-		defer r.show.Close()
-	}
 	for len(r.todo) > 0 && !r.halted {
 		wave := r.todo[:min(len(r.todo), r.plan.MaxPerJob())]
 		r.todo = r.todo[len(wave):]
@@ -214,10 +214,8 @@ func (r *runner) all(ctx context.Context) error {
 			r.todo, r.retry = r.retry, nil
 		}
 	}
-	for _, x := range r.order.rest() { // these were waiting for a command that did not run
-		if err := r.finish(ctx, x); err != nil {
-			return err
-		}
+	if err := r.finishHeld(ctx); err != nil {
+		return err
 	}
 	return r.status()
 }
@@ -310,17 +308,9 @@ func (r *runner) submit(ctx context.Context, jobs []*plan.Job) (protocol.CID, er
 	for i, j := range jobs {
 		pieces[i] = j.Packed.Pieces
 	}
-	o, text := r.plan.Options, strings.Join(r.plan.Words, " ")
-	if text == "" {
-		text = "commands"
-	}
-	text = protocol.Cut(text, submit.MaxTitle)
-	name := o.Name
-	if name == "" {
-		name = "each " + text
-	}
+	o, text := r.plan.Options, protocol.Cut(cmp.Or(strings.Join(r.plan.Words, " "), "commands"), submit.MaxTitle)
 	spec := api.JobSpec{
-		Name: protocol.Cut(name, protocol.MaxName),
+		Name: protocol.Cut(cmp.Or(o.Name, "each "+text), protocol.MaxName),
 		Stages: []api.StageSpec{{
 			Name: stageName, Inputs: []string{r.input}, Pieces: pieces,
 			Steps: []api.ProgramSpec{{Kind: protocol.Exec, Command: text, Errands: true}},
@@ -428,14 +418,11 @@ func noteTransfers(stderr io.Writer, p *plan.Plan, jobs []*plan.Job) {
 			}
 		}
 	}
-	switch more := len(seen) - len(named); {
-	case len(seen) == 0 || !p.Options.DryRun && (total < largeTransfer || p.Rules.Args == bundle.SendAll):
+	if len(seen) == 0 || !p.Options.DryRun && (total < largeTransfer || p.Rules.Args == bundle.SendAll) {
 		return
-	case more > 0:
-		named = append(named, fmt.Sprintf("and %d more", more))
 	}
 	fmt.Fprintf(stderr, "meshnode: note: sending %s (%s) as files, unless you pass --transfer=false: %s\n",
-		render.Count(len(seen), "argument"), quantity.FormatBytes(total), strings.Join(named, ", "))
+		render.Count(len(seen), "argument"), quantity.FormatBytes(total), render.List(named, len(seen)))
 }
 
 // errorStatus is the exit status of each for errors other than failed commands.

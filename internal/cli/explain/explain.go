@@ -9,8 +9,6 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/libp2p/go-libp2p/core/peer"
-
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/render"
 )
@@ -28,29 +26,26 @@ func (t *writer) line(format string, args ...any) {
 	t.out.WriteString(render.Printable(fmt.Sprintf(format, args...)) + "\n")
 }
 
-// gap writes an empty line.
-func (t *writer) gap() { t.out.WriteString("\n") }
+// paragraph writes one line after an empty one.
+func (t *writer) paragraph(format string, args ...any) {
+	t.out.WriteString("\n")
+	t.line(format, args...)
+}
+
+// block writes a table after an empty line.
+func (t *writer) block(rows [][]string) {
+	t.out.WriteString("\n")
+	t.table(rows)
+}
 
 // table writes aligned rows.
 func (t *writer) table(rows [][]string) {
 	_ = render.Table(&t.out, rows) // a strings.Builder takes everything
 }
 
-// all returns the names of the nodes.
-func (t *writer) all(ids []peer.ID) string {
-	texts := make([]string, len(ids))
-	for i, id := range ids {
-		texts[i] = t.names.Of(id)
-	}
-	return strings.Join(texts, ", ")
-}
-
-// named replaces the peer IDs in text with names.
-func (t *writer) named(text string) string { return t.names.Replace(text) }
-
 // now writes the current state and its reason.
 func (t *writer) now() {
-	state, text := t.e.Now.State, t.named(strings.TrimSpace(t.e.Now.Text))
+	state, text := t.e.Now.State, t.names.Replace(strings.TrimSpace(t.e.Now.Text))
 	place := regexp.MustCompile(`^(on|to|by) `).MatchString(text)
 	switch {
 	case state == "" && text == "":
@@ -69,11 +64,9 @@ func (t *writer) now() {
 		}
 	}
 	if len(t.e.Silent) > 0 {
-		t.gap()
-		t.line("no answer from: %s, so the history may be incomplete", t.all(t.e.Silent))
+		t.paragraph("no answer from: %s, so the history may be incomplete", t.names.List(t.e.Silent))
 	}
-	t.gap()
-	t.line("Now: %s", state)
+	t.paragraph("Now: %s", state)
 }
 
 // Text describes the history and state of a job or task. The argument self is the

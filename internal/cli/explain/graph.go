@@ -59,16 +59,17 @@ func graphOf(p api.Plan) (boxes [][2]string, lines []edge) {
 	return boxes, lines
 }
 
+// label escapes each line of text, and joins the lines with newline.
+func label(text string, escaper *strings.Replacer, newline string) string {
+	escape := func(line string) string { return escaper.Replace(render.Printable(line)) }
+	return strings.Join(render.Map(strings.Split(text, "\n"), escape), newline)
+}
+
 // Dot writes a plan as a Graphviz graph.
 func Dot(w io.Writer, p api.Plan) error {
 	var b strings.Builder
-	quote := func(text string) string { // escapes each line and joins them with \n
-		parts := strings.Split(text, "\n")
-		for i := range parts {
-			parts[i] = strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(render.Printable(parts[i]))
-		}
-		return `"` + strings.Join(parts, `\n`) + `"`
-	}
+	escaper := strings.NewReplacer(`\`, `\\`, `"`, `\"`)
+	quote := func(text string) string { return `"` + label(text, escaper, `\n`) + `"` }
 	fmt.Fprintf(&b, "digraph %s {\n  rankdir=LR;\n  node [shape=box, fontname=\"sans-serif\"];\n", quote(p.Name))
 	boxes, lines := graphOf(p)
 	for _, box := range boxes {
@@ -100,14 +101,9 @@ func Dot(w io.Writer, p api.Plan) error {
 // Mermaid writes a plan as a Mermaid flowchart.
 func Mermaid(w io.Writer, p api.Plan) error {
 	var b strings.Builder
-	escaped := func(text string) string {
-		parts := strings.Split(text, "\n")
-		for i := range parts {
-			// Mermaid's escapes start with #, and it interprets HTML and Markdown.
-			parts[i] = strings.NewReplacer("#", "#35;", `"`, "#quot;", "<", "#lt;", ">", "#gt;", "`", "#96;").Replace(render.Printable(parts[i]))
-		}
-		return strings.Join(parts, "<br/>")
-	}
+	// Mermaid's escapes start with #, and it interprets HTML and Markdown.
+	escaper := strings.NewReplacer("#", "#35;", `"`, "#quot;", "<", "#lt;", ">", "#gt;", "`", "#96;")
+	escaped := func(text string) string { return label(text, escaper, "<br/>") }
 	b.WriteString("flowchart LR\n")
 	boxes, lines := graphOf(p)
 	for _, box := range boxes {

@@ -45,8 +45,7 @@ func (t *writer) job() {
 			}
 			rows = append(rows, row)
 		}
-		t.gap()
-		t.table(rows)
+		t.block(rows)
 	}
 	if len(t.e.Workers) > 0 {
 		rows := [][]string{{"WORKER", "RESULTS", "FAILED", "TIME"}}
@@ -61,19 +60,15 @@ func (t *writer) job() {
 			}
 			rows = append(rows, row)
 		}
-		t.gap()
-		t.table(rows)
+		t.block(rows)
 	}
 	if text := render.Verification(j.Policy); text != "" {
-		t.gap()
-		t.line("verification: %s", text)
+		t.paragraph("verification: %s", text)
 	} else if n := repeats(t.e.Stages); n > 0 {
-		t.gap()
-		t.line("%s repeated a task whose result was lost with a node, or that was slow", render.Count(n, "run"))
+		t.paragraph("%s repeated a task whose result was lost with a node, or that was slow", render.Count(n, "run"))
 	}
 	for _, id := range j.Distrusted {
-		t.gap()
-		t.line("%s was outvoted: other nodes agreed on a different result, so none of its results count and its tasks run elsewhere", t.names.Of(id))
+		t.paragraph("%s was outvoted: other nodes agreed on a different result, so none of its results count and its tasks run elsewhere", t.names.Of(id))
 	}
 	t.reused()
 	t.truncated()
@@ -93,8 +88,7 @@ func (t *writer) truncated() {
 		}
 	}
 	if 0 < len(done) && len(done) < t.e.Job.Done {
-		t.gap()
-		t.line("offers, steals and losses are known only for the period of the last %s", render.Count(len(done), "task"))
+		t.paragraph("offers, steals and losses are known only for the period of the last %s", render.Count(len(done), "task"))
 	}
 }
 
@@ -110,12 +104,11 @@ func (t *writer) reused() {
 			computed += s.Runs - s.Reused
 		}
 	}
-	t.gap()
 	if computed == 0 && reused > 0 {
-		t.line("no program ran: %s reused results of earlier jobs", render.Count(reused, "task"))
+		t.paragraph("no program ran: %s reused results of earlier jobs", render.Count(reused, "task"))
 		return
 	}
-	t.line("%s reused results of earlier jobs, and programs ran %s", render.Count(reused, "task"), times(computed))
+	t.paragraph("%s reused results of earlier jobs, and programs ran %s", render.Count(reused, "task"), times(computed))
 }
 
 // repeats returns the number of successful runs beyond one per task.
@@ -129,17 +122,12 @@ func repeats(stages []api.StageShare) int {
 
 // refusals lists the nodes that declined tasks, grouped by reason.
 func (t *writer) refusals() {
-	type group struct {
-		why   string
-		who   []peer.ID
-		times int
-	}
-	groups := map[string]*group{}
+	nodes, counts := map[string][]peer.ID{}, map[string]int{} // by reason
 	for _, e := range t.e.Events {
 		why := ""
 		switch e.Kind {
 		case protocol.EventRefused:
-			why = t.named(e.Text)
+			why = t.names.Replace(e.Text)
 		case protocol.EventFull:
 			why = "no free capacity"
 		case protocol.EventSilent:
@@ -147,37 +135,26 @@ func (t *writer) refusals() {
 		default:
 			continue
 		}
-		g := groups[why]
-		if g == nil {
-			g = &group{why: why}
-			groups[why] = g
-		}
-		g.times += max(1, e.Times)
-		if !slices.Contains(g.who, e.Peer) {
-			g.who = append(g.who, e.Peer)
+		counts[why] += max(1, e.Times)
+		if !slices.Contains(nodes[why], e.Peer) {
+			nodes[why] = append(nodes[why], e.Peer)
 		}
 	}
-	var sorted []*group
-	for _, g := range groups {
-		sorted = append(sorted, g)
+	if len(counts) > 0 {
+		t.paragraph("declined offers:")
 	}
-	slices.SortFunc(sorted, func(a, b *group) int { return cmp.Or(cmp.Compare(b.times, a.times), cmp.Compare(a.why, b.why)) })
-	for i, g := range sorted {
-		if i == 0 {
-			t.gap()
-			t.line("declined offers:")
-		}
-		slices.SortFunc(g.who, func(a, b peer.ID) int { return cmp.Compare(t.names.Of(a), t.names.Of(b)) })
-		t.line("  %s: %s (%s)", g.why, t.some(g.who), times(g.times))
+	for _, why := range render.ByCount(counts) {
+		slices.SortFunc(nodes[why], func(a, b peer.ID) int { return cmp.Compare(t.names.Of(a), t.names.Of(b)) })
+		t.line("  %s: %s (%s)", why, some(render.Map(nodes[why], t.names.Of), ", "), times(counts[why]))
 	}
 }
 
-// some names the first few of ids.
-func (t *writer) some(ids []peer.ID) string {
-	if len(ids) <= maxNamed {
-		return t.all(ids)
+// some joins the first few of texts.
+func some(texts []string, separator string) string {
+	if len(texts) <= maxNamed {
+		return strings.Join(texts, separator)
 	}
-	return fmt.Sprintf("%s and %d more", t.all(ids[:maxNamed]), len(ids)-maxNamed)
+	return fmt.Sprintf("%s and %d more", strings.Join(texts[:maxNamed], separator), len(texts)-maxNamed)
 }
 
 func times(n int) string {
@@ -233,20 +210,18 @@ func (t *writer) anomalies() {
 		}
 	}
 	if len(counted) > 0 {
-		t.gap()
-		t.table(counted)
+		t.block(counted)
 	}
 	if len(telling) == 0 {
 		return
 	}
 	began, what := t.origin()
-	t.gap()
-	t.line("notable events, timed from %s, %s:", render.Time(&began), what)
+	t.paragraph("notable events, timed from %s, %s:", render.Time(&began), what)
 	t.dropped()
 	slices.SortStableFunc(telling, func(a, b api.StoryEvent) int { return a.At.Compare(b.At) })
 	var rows [][]string
 	for _, e := range telling {
-		rows = append(rows, []string{since(began, e.At), taskList(e.Tasks), t.event(e)})
+		rows = append(rows, []string{since(began, e.At), render.OrDash(some(e.Tasks, " ")), t.event(e)})
 	}
 	t.table(rows)
 	for _, e := range telling {
@@ -282,15 +257,4 @@ func mergeSteals(events []api.StoryEvent) []api.StoryEvent {
 		}
 	}
 	return out
-}
-
-// taskList names the first few of tasks.
-func taskList(tasks []string) string {
-	if len(tasks) == 0 {
-		return "-"
-	}
-	if len(tasks) > maxNamed {
-		return strings.Join(tasks[:maxNamed], " ") + fmt.Sprintf(" and %d more", len(tasks)-maxNamed)
-	}
-	return strings.Join(tasks, " ")
 }

@@ -36,11 +36,7 @@ func Plan(w io.Writer, p api.Plan, known render.Names) error {
 	if len(p.Inputs) > 0 {
 		rows = [][]string{{"INPUT", "FILES", "BYTES", "CID", "HELD BY"}}
 		for _, in := range p.Inputs {
-			var by []string
-			for _, id := range in.Holders {
-				by = append(by, known.Of(id))
-			}
-			rows = append(rows, []string{shortPath(in.Name), strconv.Itoa(in.Files), quantity.FormatBytes(in.Bytes), in.CID.String(), render.OrDash(strings.Join(by, ", "))})
+			rows = append(rows, []string{shortPath(in.Name), strconv.Itoa(in.Files), quantity.FormatBytes(in.Bytes), in.CID.String(), render.OrDash(known.List(in.Holders))})
 		}
 		fmt.Fprintln(w)
 		err = errors.Join(err, render.Table(w, rows))
@@ -117,13 +113,8 @@ func truncate(text string) string {
 // readsText describes the input of a stage's tasks.
 func readsText(p api.Plan, i int) string {
 	s := &p.Stages[i]
-	var from, beside []string
-	for _, j := range s.From {
-		from = append(from, p.Stages[j].Name)
-	}
-	for _, j := range s.Beside {
-		beside = append(beside, p.Stages[j].Name)
-	}
+	name := func(j int) string { return p.Stages[j].Name }
+	from, beside := render.Map(s.From, name), render.Map(s.Beside, name)
 	text := strings.Join(from, ", ")
 	switch {
 	case len(s.Inputs) > 0 && s.Tasks > 1:

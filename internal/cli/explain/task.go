@@ -85,10 +85,10 @@ func (t *writer) event(e api.StoryEvent) string {
 }
 
 func (t *writer) describe(e api.StoryEvent) string {
-	who, why := t.names.Of(e.Peer), t.named(e.Text)
+	who, why := t.names.Of(e.Peer), t.names.Replace(e.Text)
 	switch e.Kind {
 	case protocol.EventOffered:
-		return "offered to " + t.all(e.Peers)
+		return "offered to " + t.names.List(e.Peers)
 	case protocol.EventBid:
 		return t.bid(who, e)
 	case protocol.EventRefused:
@@ -108,7 +108,7 @@ func (t *writer) describe(e api.StoryEvent) string {
 	case protocol.EventStarted:
 		return "started on " + who
 	case protocol.EventStolen:
-		return "stolen by " + who + " from " + t.all(e.Peers)
+		return "stolen by " + who + " from " + t.names.List(e.Peers)
 	case protocol.EventLost:
 		return "lost on " + who + because(why)
 	case protocol.EventSpeculate:

@@ -1,7 +1,10 @@
 package render
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -76,4 +79,17 @@ func Map[T any](list []T, format func(T) string) []string {
 		texts[i] = format(v)
 	}
 	return texts
+}
+
+// List joins texts, which are the first of total items, and says how many are left out.
+func List(texts []string, total int) string {
+	if more := total - len(texts); more > 0 {
+		texts = append(slices.Clip(texts), fmt.Sprintf("and %d more", more))
+	}
+	return strings.Join(texts, ", ")
+}
+
+// ByCount returns the keys of counts, with the highest count first.
+func ByCount[N int | int64](counts map[string]N) []string {
+	return slices.SortedFunc(maps.Keys(counts), func(a, b string) int { return cmp.Or(cmp.Compare(counts[b], counts[a]), cmp.Compare(a, b)) })
 }

@@ -3,6 +3,7 @@ package render
 import (
 	"context"
 	"regexp"
+	"strings"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -79,3 +80,6 @@ func FetchNames(ctx context.Context, c PeerLister) Names {
 	}
 	return NamesOf(peers)
 }
+
+// List returns the names of peers, separated by commas.
+func (n Names) List(ids []peer.ID) string { return strings.Join(Map(ids, n.Of), ", ") }

@@ -106,3 +106,17 @@ func ExecMode(p api.Peer) string {
 	}
 	return "sandbox"
 }
+
+// GPUs formats how many of a node's GPUs are wholly or partly reserved.
+func GPUs(p api.Peer) string {
+	if len(p.GPUs) == 0 {
+		return "-"
+	}
+	busy := 0
+	for _, g := range p.GPUs {
+		if g.Busy() {
+			busy++
+		}
+	}
+	return fmt.Sprintf("%d/%d", busy, len(p.GPUs))
+}

@@ -33,11 +33,7 @@ func Member(text string, all []node.Admission, known render.Names) (peer.ID, err
 	case 1:
 		return found[0], nil
 	}
-	var which []string
-	for _, id := range found {
-		which = append(which, id.String())
-	}
-	return "", errors.New("several members are named " + text + "; use one of these IDs: " + strings.Join(which, ", "))
+	return "", errors.New("several members are named " + text + "; use one of these IDs: " + strings.Join(render.Map(found, peer.ID.String), ", "))
 }
 
 // Invitation resolves a token, its ID or the end of its ID to the full ID.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -41,10 +40,7 @@ func printReads(ctx context.Context, c *localapi.Client, job protocol.CID, w io.
 	for _, r := range readers[:min(len(readers), maxReaders)] {
 		parts = append(parts, names.Of(r.Peer)+" "+quantity.FormatBytes(r.Read))
 	}
-	if more := len(readers) - len(parts); more > 0 {
-		parts = append(parts, fmt.Sprintf("and %d more", more))
-	}
-	fmt.Fprintf(w, "bytes read by each node: %s\n", render.Printable(strings.Join(parts, ", ")))
+	fmt.Fprintf(w, "bytes read by each node: %s\n", render.Printable(render.List(parts, len(readers))))
 }
 
 // printWarnings prints the warnings of a finished job's built-in operations.

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/testnet"
 )
@@ -84,13 +85,7 @@ func (o *Options) Plan() testnet.Plan {
 const defaultSimulation = 10 * time.Minute
 
 // FaultNames lists the kinds of faults.
-func FaultNames() string {
-	var names []string
-	for _, k := range testnet.FaultKinds() {
-		names = append(names, string(k))
-	}
-	return strings.Join(names, ", ")
-}
+func FaultNames() string { return render.Join(testnet.FaultKinds(), ", ") }
 
 // faultHorizon bounds the fault schedule of a testnet without a time limit.
 const faultHorizon = 24 * time.Hour

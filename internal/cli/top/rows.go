@@ -102,23 +102,9 @@ func (m *model) nodeRows() []row {
 			if u, known := usage[p.ID]; known {
 				cpu, memory = fmt.Sprintf("%.0f%%", 100*u.CPU), quantity.FormatBytes(u.MemoryUsed)+"/"+quantity.FormatBytes(u.Memory)
 			}
-			copy(r.cells[2:], []string{fmt.Sprintf("%d/%d", p.Running, p.Slots), fmt.Sprint(p.Queued), cpu, memory, gpus(p), render.FreeDisk(p), render.Latency(p)})
+			copy(r.cells[2:], []string{fmt.Sprintf("%d/%d", p.Running, p.Slots), fmt.Sprint(p.Queued), cpu, memory, render.GPUs(p), render.FreeDisk(p), render.Latency(p)})
 		}
 		rows = append(rows, r)
 	}
 	return rows
-}
-
-// gpus formats how many of a node's GPUs are wholly or partly reserved.
-func gpus(p api.Peer) string {
-	if len(p.GPUs) == 0 {
-		return "-"
-	}
-	busy := 0
-	for _, g := range p.GPUs {
-		if g.Busy() {
-			busy++
-		}
-	}
-	return fmt.Sprintf("%d/%d", busy, len(p.GPUs))
 }

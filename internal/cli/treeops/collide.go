@@ -26,11 +26,7 @@ func ListTree(ctx context.Context, t *localapi.Tree) ListFunc {
 			return nil, false, err
 		}
 		in, err := t.List(ctx, name)
-		entries := make([]string, len(in))
-		for i, e := range in {
-			entries[i] = e.Path
-		}
-		return entries, true, err
+		return render.Map(in, func(e node.FileInfo) string { return e.Path }), true, err
 	}
 }
 
@@ -41,11 +37,7 @@ func ListLocal(name string) ([]string, bool, error) {
 		return nil, false, err
 	}
 	in, err := os.ReadDir(name)
-	entries := make([]string, len(in))
-	for i, e := range in {
-		entries[i] = filepath.Join(name, e.Name())
-	}
-	return entries, true, err
+	return render.Map(in, func(e fs.DirEntry) string { return filepath.Join(name, e.Name()) }), true, err
 }
 
 // CheckCollisions returns an error if one source would overwrite another when all are placed in the

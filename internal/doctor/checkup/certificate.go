@@ -1,6 +1,7 @@
 package checkup
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -63,9 +64,9 @@ func versions(h mesh.Health, own string) []Finding {
 	for _, c := range h.Contacts {
 		switch {
 		case c.Foreign:
-			foreign = append(foreign, fmt.Sprintf("%s has %s", memberLabel(c.Name, c.ID), orUnknown(c.Version)))
+			foreign = append(foreign, fmt.Sprintf("%s has %s", memberLabel(c.Name, c.ID), cmp.Or(c.Version, "an unknown version")))
 		case c.State == mesh.StateAlive && c.Version != own:
-			other = append(other, fmt.Sprintf("%s has %s", memberLabel(c.Name, c.ID), orUnknown(c.Version)))
+			other = append(other, fmt.Sprintf("%s has %s", memberLabel(c.Name, c.ID), cmp.Or(c.Version, "an unknown version")))
 		}
 	}
 	var out []Finding
@@ -79,11 +80,4 @@ func versions(h mesh.Health, own string) []Finding {
 		out = append(out, ok("version", "%s; no live member runs a different version", own))
 	}
 	return out
-}
-
-func orUnknown(s string) string {
-	if s == "" {
-		return "an unknown version"
-	}
-	return s
 }

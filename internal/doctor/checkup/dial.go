@@ -4,8 +4,9 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/meshnode/meshnode/internal/net/mesh"
 )
@@ -33,16 +34,12 @@ func dialMembers(ctx context.Context, known []mesh.KnownPeer) []dialResult {
 	ctx, cancel := context.WithTimeout(ctx, dialTotalTimeout)
 	defer cancel()
 	out := make([]dialResult, min(len(known), maxDialed))
-	semaphore := make(chan struct{}, dialConcurrency)
-	var wg sync.WaitGroup
+	var g errgroup.Group
+	g.SetLimit(dialConcurrency)
 	for i := range out {
-		wg.Go(func() {
-			semaphore <- struct{}{}
-			defer func() { <-semaphore }()
-			out[i] = dialMember(ctx, known[i])
-		})
+		g.Go(func() error { out[i] = dialMember(ctx, known[i]); return nil })
 	}
-	wg.Wait()
+	_ = g.Wait() // no dial fails the group
 	return out
 }
 
@@ -82,8 +79,5 @@ func knownPeers(answers []dialResult, all int) []Finding {
 	if found == 0 {
 		return append([]Finding{problem("peers", Warn, text, "start one of them; until then, this node would be alone")}, out...)
 	}
-	if len(out) > maxNamed {
-		out = out[:maxNamed]
-	}
-	return append([]Finding{ok("peers", "%s", text)}, out...)
+	return append([]Finding{ok("peers", "%s", text)}, out[:min(len(out), maxNamed)]...)
 }

@@ -5,7 +5,6 @@ import "github.com/meshnode/meshnode/api"
 // pauses reports whether this node or other members are paused. Only a pause without an end is a
 // problem, because it is easy to forget.
 func pauses(own *api.Pause, peers []api.Peer) []Finding {
-	const maxNamed = 8
 	var out []Finding
 	switch {
 	case own == nil:

@@ -19,12 +19,12 @@ const failureWindow = 10 * time.Second
 
 // peerGroups classifies the other members by reachability.
 type peerGroups struct {
-	alive, left, unseen int
-	lost                []mesh.Contact // dead or suspect
-	unreachable         []mesh.Contact // alive according to others, but unreachable from here
-	oneWay              []mesh.Contact // can dial this node, but cannot be dialed from here
-	rejecting           []mesh.Contact // reject this node
-	waiting             []mesh.Contact // not seen since this node started
+	alive, left int
+	lost        []mesh.Contact // dead or suspect
+	unreachable []mesh.Contact // alive according to others, but unreachable from here
+	oneWay      []mesh.Contact // can dial this node, but cannot be dialed from here
+	rejecting   []mesh.Contact // reject this node
+	waiting     []mesh.Contact // not seen since this node started
 }
 
 func groupPeers(h mesh.Health) (m peerGroups) {
@@ -37,7 +37,6 @@ func groupPeers(h mesh.Health) (m peerGroups) {
 			m.left++
 		case c.Expired:
 		case c.State == "":
-			m.unseen++
 			m.waiting = append(m.waiting, c)
 		case c.State != mesh.StateAlive:
 			if failed && c.Failure.At.Before(c.Since.Add(-failureWindow)) {
@@ -89,9 +88,9 @@ func peers(h mesh.Health, now time.Time) []Finding {
 
 // summary returns the one-line summary of all members.
 func (m peerGroups) summary(h mesh.Health) Finding {
-	gone := len(m.lost) + len(m.rejecting) + m.unseen
+	gone := len(m.lost) + len(m.rejecting) + len(m.waiting)
 	unseen := "not seen since this node started"
-	if m.alive > 0 && m.unseen <= maxNamed { // otherwise they are listed individually, or there are too many
+	if m.alive > 0 && len(m.waiting) <= maxNamed { // otherwise they are listed individually, or there are too many
 		var names []string
 		for _, c := range m.waiting {
 			names = append(names, memberLabel(c.Name, c.ID))
@@ -102,7 +101,7 @@ func (m peerGroups) summary(h mesh.Health) Finding {
 	for _, p := range []struct {
 		n    int
 		what string
-	}{{m.left, "left"}, {m.unseen, unseen}, {len(m.lost), "suspected or dead"}} {
+	}{{m.left, "left"}, {len(m.waiting), unseen}, {len(m.lost), "suspected or dead"}} {
 		if p.n > 0 {
 			parts = append(parts, fmt.Sprintf("; %d %s", p.n, p.what))
 		}

@@ -1,6 +1,7 @@
 package checkup
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"strings"
@@ -12,7 +13,7 @@ import (
 func port(h mesh.Health, reach Reach) []Finding {
 	at := strings.Join(h.Listen, ", ")
 	if len(h.Listen) < len(h.Wanted) {
-		return []Finding{problem("port", Bad, fmt.Sprintf("listens on only %d of %d addresses: %s", len(h.Listen), len(h.Wanted), orNone(at)),
+		return []Finding{problem("port", Bad, fmt.Sprintf("listens on only %d of %d addresses: %s", len(h.Listen), len(h.Wanted), cmp.Or(at, "none")),
 			"another program may be using the port; restart this node with another --listen")}
 	}
 	if onlyLoopback(h.Listen) {
@@ -55,11 +56,4 @@ func onlyLoopback(listen []string) bool {
 		}
 	}
 	return len(listen) > 0
-}
-
-func orNone(s string) string {
-	if s == "" {
-		return "none"
-	}
-	return s
 }

@@ -1,12 +1,14 @@
 package checkup
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/doctor/machine"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/quantity"
 )
 
 // Resources describes what the node offers to tasks and what the machine has. Zero means unknown or
@@ -40,12 +42,12 @@ func memory(p Resources) []Finding {
 	}
 	switch {
 	case have == 0:
-		return []Finding{ok("memory", "tasks may reserve %s; the machine's total memory is unknown", formatSize(p.Promised))}
+		return []Finding{ok("memory", "tasks may reserve %s; the machine's total memory is unknown", quantity.FormatBytes(p.Promised))}
 	case p.Promised > have:
-		return []Finding{problem("memory", Warn, fmt.Sprintf("tasks may reserve %s, but %s %s: the system may kill the node if they use it all", formatSize(p.Promised), what, formatSize(have)),
+		return []Finding{problem("memory", Warn, fmt.Sprintf("tasks may reserve %s, but %s %s: the system may kill the node if they use it all", quantity.FormatBytes(p.Promised), what, quantity.FormatBytes(have)),
 			fmt.Sprintf("restart this node with --task-memory %dMiB", have>>20))}
 	}
-	return []Finding{ok("memory", "tasks may reserve %s; %s %s", formatSize(p.Promised), what, formatSize(have))}
+	return []Finding{ok("memory", "tasks may reserve %s; %s %s", quantity.FormatBytes(p.Promised), what, quantity.FormatBytes(have))}
 }
 
 // sandbox reports how programs are isolated, and which kernel features are available for that.
@@ -82,7 +84,7 @@ func kernel(layers []machine.Layer) Finding {
 	if len(spaces) > 0 {
 		works = append([]string{"namespaces (" + strings.Join(spaces, ", ") + ")"}, works...)
 	}
-	text := "isolation features available: " + orNone(strings.Join(works, ", "))
+	text := "isolation features available: " + cmp.Or(strings.Join(works, ", "), "none")
 	if len(lacks) > 0 {
 		text += "; unavailable: " + strings.Join(lacks, ", ")
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/meshnode/meshnode/internal/doctor/machine"
+	"github.com/meshnode/meshnode/internal/quantity"
 	"github.com/meshnode/meshnode/storage"
 )
 
@@ -30,7 +31,7 @@ func disk(s Store) []Finding {
 	const free = "free some space, or start a node with --dir on another disk; the stored data is intact"
 	holds := ""
 	if s.Blocks > 0 || s.Bytes > 0 {
-		holds = fmt.Sprintf("; the store holds %s in %s", formatSize(s.Bytes), count(int(s.Blocks), "block"))
+		holds = fmt.Sprintf("; the store holds %s in %s", quantity.FormatBytes(s.Bytes), count(int(s.Blocks), "block"))
 		if s.Disk.Total > 0 {
 			holds += fmt.Sprintf(", %.1f %% of the disk", 100*float64(s.Bytes)/float64(s.Disk.Total))
 		}
@@ -45,11 +46,11 @@ func disk(s Store) []Finding {
 	case s.Err != nil:
 		return []Finding{problem("disk", Bad, s.Err.Error(), "make "+s.Dir+" writable for the user who runs the node, or choose another --dir")}
 	case s.Disk.Total > 0 && s.Disk.Free < lowSpace:
-		return []Finding{problem("disk", Warn, fmt.Sprintf("%s of %s free in %s%s", formatSize(s.Disk.Free), formatSize(s.Disk.Total), s.Dir, holds), free)}
+		return []Finding{problem("disk", Warn, fmt.Sprintf("%s of %s free in %s%s", quantity.FormatBytes(s.Disk.Free), quantity.FormatBytes(s.Disk.Total), s.Dir, holds), free)}
 	case s.Disk.Total == 0:
 		return []Finding{ok("disk", "%s is writable%s", s.Dir, holds)}
 	}
-	return []Finding{ok("disk", "%s of %s free%s", formatSize(s.Disk.Free), formatSize(s.Disk.Total), holds)}
+	return []Finding{ok("disk", "%s of %s free%s", quantity.FormatBytes(s.Disk.Free), quantity.FormatBytes(s.Disk.Total), holds)}
 }
 
 // files checks the open file limit against the node's needs.

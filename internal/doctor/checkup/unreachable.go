@@ -1,6 +1,7 @@
 package checkup
 
 import (
+	"cmp"
 	"errors"
 	"net"
 	"strings"
@@ -14,10 +15,7 @@ func Why(f *mesh.DialFailure) (text, hint string) {
 	if f == nil {
 		return "no dial has failed yet", "it may be hung, suspended or asleep; check that machine (meshnode doctor)"
 	}
-	at := f.Addr
-	if at == "" {
-		at = "its address"
-	}
+	at := cmp.Or(f.Addr, "its address")
 	switch f.Cause {
 	case mesh.CauseRefused:
 		return "nothing listens at " + at + " (connection refused)", "is meshnode running there? (meshnode start)"
