@@ -85,9 +85,8 @@ func (o *drainOptions) run(x *invocation) error {
 	}
 	st, err := route.Drain.Call(x.ctx, x.node, o.DrainOptions, show.Drain)
 	show.Close()
-	var signal *clierr.SignalError
 	switch {
-	case errors.As(err, &signal):
+	case errors.As(err, new(*clierr.SignalError)):
 		return clierr.WithHint(err, "the node is still in the mesh but accepts no work; continue with: "+x.Command()+" drain; or return it to service with: "+x.Command()+" drain --cancel")
 	case err != nil && x.json && st.Phase != "":
 		if e := render.JSON(x.out, st); e != nil {

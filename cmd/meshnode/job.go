@@ -68,8 +68,7 @@ or each failed. Ctrl-C stops waiting and leaves the job running.`,
 			if err == nil {
 				err = advice.CommandsError(st)
 			}
-			var signal *clierr.SignalError
-			if errors.As(err, &signal) {
+			if errors.As(err, new(*clierr.SignalError)) {
 				return clierr.WithHint(err, "the job is still running; wait again with: "+x.Command()+" job wait "+job.String())
 			}
 			if x.json && st.Job.Defined() {

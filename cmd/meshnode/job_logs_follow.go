@@ -36,8 +36,7 @@ func followLogs(ctx context.Context, c *localapi.Client, job protocol.CID, p log
 		}
 		return p.text(part.Text)
 	})
-	var signal *clierr.SignalError
-	if errors.As(err, &signal) || errors.As(context.Cause(ctx), &signal) {
+	if errors.As(err, new(*clierr.SignalError)) || errors.As(context.Cause(ctx), new(*clierr.SignalError)) {
 		return clierr.WithHint(err, "the job is still running; cancel it with: meshnode job cancel "+job.String())
 	}
 	if err == nil {

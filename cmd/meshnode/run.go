@@ -12,6 +12,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/input"
 	"github.com/meshnode/meshnode/internal/cli/pythonenv"
 	"github.com/meshnode/meshnode/internal/cli/render"
+	"github.com/meshnode/meshnode/internal/frontend/jobfile"
 	"github.com/meshnode/meshnode/node"
 )
 
@@ -122,9 +123,9 @@ func (o *runOptions) parse(x *invocation) error {
 		if p.text == "" {
 			continue
 		}
-		spec, err := input.ParseProgram(p.text)
+		spec, err := jobfile.Program(p.text)
 		if err != nil {
-			return clierr.WithHint(x.usage(fmt.Errorf("%s: %w", p.flag, err)), input.ProgramForms)
+			return clierr.WithHint(x.usage(fmt.Errorf("%s: %w", p.flag, err)), jobfile.ProgramForms)
 		}
 		p.set(spec)
 	}

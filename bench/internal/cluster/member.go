@@ -151,8 +151,7 @@ func (e *EndedError) Unwrap() error { return e.error }
 func Poll(ctx context.Context, try func() error) error {
 	for {
 		err := try()
-		var ended *EndedError
-		if err == nil || errors.As(err, &ended) {
+		if err == nil || errors.As(err, new(*EndedError)) {
 			return err
 		}
 		if cause := Sleep(ctx, PollInterval); cause != nil {

@@ -29,8 +29,7 @@ import (
 
 // PrintError prints err and its hint.
 func PrintError(w io.Writer, home config.Home, err error) {
-	var shown *clierr.PrintedError
-	if err == nil || errors.As(err, &shown) {
+	if err == nil || errors.As(err, new(*clierr.PrintedError)) {
 		return
 	}
 	text, hint := err.Error(), Hint(home, err)

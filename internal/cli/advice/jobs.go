@@ -88,8 +88,7 @@ func CommandsError(st node.JobStatus) error {
 
 // IsDisconnected reports whether err means that the connection to the node is lost.
 func IsDisconnected(err error) bool {
-	var none *localapi.NotRunningError
-	return errors.As(err, &none) || errors.Is(err, localapi.ErrGone) || errors.Is(err, route.ErrStopping)
+	return errors.As(err, new(*localapi.NotRunningError)) || errors.Is(err, localapi.ErrGone) || errors.Is(err, route.ErrStopping)
 }
 
 // Disconnected adds a hint to the error for a lost submitting node. Other nodes continue the job and

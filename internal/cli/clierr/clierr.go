@@ -105,7 +105,6 @@ func Reword(err error, text string) error { return &rewordedError{text, err} }
 
 // ExitStatus returns the exit status of a command that returned err.
 func ExitStatus(err error) int {
-	var wrong *UsageError
 	var signal *SignalError
 	var own *StatusError
 	switch {
@@ -115,7 +114,7 @@ func ExitStatus(err error) int {
 		return own.status
 	case errors.As(err, &signal):
 		return StatusSignal + int(signal.Signal)
-	case errors.As(err, &wrong):
+	case errors.As(err, new(*UsageError)):
 		return statusUsage
 	}
 	return statusFailure

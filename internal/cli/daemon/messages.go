@@ -115,7 +115,6 @@ and on the other machine:           %s
 func startHint(home config.Home, o *Options, err error) error {
 	var removed *node.RemovedError
 	var file *node.FileError
-	var taken *node.TakenError
 	switch {
 	case errors.As(err, &file):
 		return clierr.WithHint(err, file.Hint)
@@ -123,7 +122,7 @@ func startHint(home config.Home, o *Options, err error) error {
 		return clierr.WithHint(err, "without --sandbox, the node runs WebAssembly and built-in jobs only; if you trust every member with your account, use --allow-exec instead")
 	case errors.Is(err, node.ErrSandboxPath):
 		return clierr.WithHint(err, "give --sandbox-read and --sandbox-write existing paths outside "+o.Config.Dir)
-	case errors.As(err, &taken):
+	case errors.As(err, new(*node.TakenError)):
 		return clierr.WithHint(err, fmt.Sprintf("keep that node and join with a second one in its own directory (meshnode --dir %s-2 start --join TOKEN); or, if you no longer need anything in %s, move it away and repeat this command", o.Config.Dir, o.Config.Dir))
 	case errors.As(err, &removed) && removed.Subject == removed.Node:
 		return clierr.WithStatus(clierr.WithHint(err, advice.Rejoin(o.Config.Dir)), clierr.StatusRemoved)

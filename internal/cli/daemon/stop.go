@@ -26,12 +26,10 @@ const (
 
 // awaitExit waits for a stopping node to exit.
 func awaitExit(ended <-chan error, stop time.Duration) error {
-	late := time.NewTimer(stop + shutdownTimeout)
-	defer late.Stop()
 	select {
 	case err := <-ended:
 		return err
-	case <-late.C:
+	case <-time.After(stop + shutdownTimeout):
 		return fmt.Errorf("the node did not stop within %v", stop+shutdownTimeout)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/cli/input"
 	"github.com/meshnode/meshnode/internal/cli/render"
 )
 
@@ -38,21 +39,7 @@ func ReadTokenFile(path string, stderr io.Writer) (string, error) {
 
 // ReadToken reads a token, or returns when ctx is done.
 func ReadToken(ctx context.Context, in io.Reader) (string, error) {
-	type line struct {
-		token string
-		err   error
-	}
-	read := make(chan line, 1)
-	go func() {
-		token, err := tokenLine(in)
-		read <- line{token, err}
-	}()
-	select {
-	case l := <-read:
-		return l.token, l.err
-	case <-ctx.Done(): // the read is abandoned to the process's exit
-		return "", context.Cause(ctx)
-	}
+	return input.Abandon(ctx, func() (string, error) { return tokenLine(in) })
 }
 
 // tokenLine returns the first line that is not blank.

@@ -5,6 +5,8 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
+
+	"github.com/meshnode/meshnode/internal/lifetime"
 )
 
 const (
@@ -54,14 +56,7 @@ func (t *trimmer) step() {
 // trimWhenIdle runs a trimmer until ctx is done.
 func trimWhenIdle(ctx context.Context) {
 	t := trimmer{read: readHeapUsage, release: debug.FreeOSMemory}
-	ticker := time.NewTicker(trimInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ticker.C:
-			t.step()
-		case <-ctx.Done():
-			return
-		}
+	for lifetime.Sleep(ctx, trimInterval) {
+		t.step()
 	}
 }

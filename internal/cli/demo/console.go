@@ -1,10 +1,13 @@
 package demo
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"sync"
 	"time"
+
+	"github.com/meshnode/meshnode/internal/lifetime"
 )
 
 // maxSilence is the longest time that the demo goes without printing.
@@ -48,27 +51,20 @@ func (v *console) Write(b []byte) (int, error) {
 // whileIdle prints the result of how whenever the output has been idle for a while, until the
 // caller calls end.
 func (v *console) whileIdle(how func() string) (end func()) {
-	over, gone := make(chan struct{}), make(chan struct{})
-	go func() {
-		defer close(gone)
-		tick := time.NewTicker(maxSilence / 4)
-		defer tick.Stop()
-		for {
-			select {
-			case <-tick.C:
-				text := how()
-				v.mu.Lock()
-				if time.Since(v.last) >= maxSilence-maxSilence/4 {
-					v.line(text)
-				}
-				v.mu.Unlock()
-			case <-over:
-				return
+	ctx, cancel := context.WithCancel(context.Background())
+	var printer sync.WaitGroup
+	printer.Go(func() {
+		for lifetime.Sleep(ctx, maxSilence/4) {
+			text := how()
+			v.mu.Lock()
+			if time.Since(v.last) >= maxSilence-maxSilence/4 {
+				v.line(text)
 			}
+			v.mu.Unlock()
 		}
-	}()
+	})
 	return func() {
-		close(over)
-		<-gone
+		cancel()
+		printer.Wait()
 	}
 }

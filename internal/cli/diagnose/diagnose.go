@@ -87,11 +87,10 @@ func Findings(ctx context.Context, home config.Home) ([]node.Finding, error) {
 			return found, nil
 		}
 	}
-	var none *localapi.NotRunningError
 	switch {
 	case ctx.Err() != nil:
 		return nil, context.Cause(ctx)
-	case errors.As(err, &none), errors.Is(err, localapi.ErrGone):
+	case errors.As(err, new(*localapi.NotRunningError)), errors.Is(err, localapi.ErrGone):
 		found := node.CheckupDir(ctx, dir)
 		var silent *localapi.SilentError
 		if errors.As(err, &silent) && len(found) > 0 { // the first finding describes the process

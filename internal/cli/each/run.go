@@ -252,8 +252,7 @@ func (r *runner) wave(ctx context.Context, jobs []*plan.Job) error {
 		return r.disconnected(err, job)
 	case err != nil:
 		lost := r.cancel(ctx, job)
-		var interrupt *clierr.SignalError
-		if errors.As(err, &interrupt) || errors.As(context.Cause(ctx), &interrupt) {
+		if errors.As(err, new(*clierr.SignalError)) || errors.As(context.Cause(ctx), new(*clierr.SignalError)) {
 			fmt.Fprintf(r.errout, "meshnode: cancelled: %d of %d commands had finished\n", r.tally.Failed+r.tally.Succeeded, r.tally.Total)
 		}
 		return errors.Join(err, lost)
@@ -430,9 +429,7 @@ const errorStatus = 255
 
 // WithErrorStatus gives err the exit status that distinguishes it from failed commands.
 func WithErrorStatus(err error) error {
-	var has *clierr.StatusError
-	var signal *clierr.SignalError
-	if err == nil || errors.As(err, &has) || errors.As(err, &signal) {
+	if err == nil || errors.As(err, new(*clierr.StatusError)) || errors.As(err, new(*clierr.SignalError)) {
 		return err
 	}
 	return clierr.WithStatus(err, errorStatus)

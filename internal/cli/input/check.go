@@ -13,7 +13,6 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/cli/resolve"
-	"github.com/meshnode/meshnode/internal/frontend/jobfile"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/node"
 )
@@ -63,22 +62,9 @@ func CheckEncoding(inputs []string) error {
 
 // isWide reports whether a file begins with a byte-order mark of UTF-16 or UTF-32.
 func isWide(path string) bool {
-	f, err := os.Open(path)
-	if err != nil {
-		return false
-	}
-	defer f.Close()
-	head := make([]byte, 4)
-	n, _ := io.ReadFull(f, head)
-	mark := string(head[:n])
+	mark := string(readHead(path, 4))
 	return strings.HasPrefix(mark, "\xff\xfe") || strings.HasPrefix(mark, "\xfe\xff") || mark == "\x00\x00\xfe\xff"
 }
-
-// ProgramForms describes the syntax of a program.
-const ProgramForms = jobfile.ProgramForms
-
-// ParseProgram parses the value of --map, --reduce or --combine. Job files use the same syntax.
-func ParseProgram(text string) (node.ProgramSpec, error) { return jobfile.Program(text) }
 
 // wasmMagic begins every WebAssembly module.
 const wasmMagic = "\x00asm"

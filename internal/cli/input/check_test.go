@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/meshnode/meshnode/internal/frontend/jobfile"
 	"github.com/meshnode/meshnode/internal/quantity"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
@@ -21,12 +22,12 @@ func TestParseProgram(t *testing.T) {
 		"exec: cat a:b.go ": {Kind: protocol.Exec, Command: "cat a:b.go"},
 		"func:sum":          {Kind: protocol.Func, Func: "sum"},
 	} {
-		if got, err := ParseProgram(text); err != nil || !reflect.DeepEqual(got, want) {
+		if got, err := jobfile.Program(text); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%q: got %+v, %v", text, got, err)
 		}
 	}
 	for _, text := range []string{"", "x", "x.py", "exec:", "exec: ", "func:", "Exec:cat", "http://x", "exec", "wasm:x"} {
-		if got, err := ParseProgram(text); err == nil {
+		if got, err := jobfile.Program(text); err == nil {
 			t.Errorf("%q: got %+v", text, got)
 		}
 	}
@@ -61,7 +62,7 @@ func FuzzArguments(f *testing.F) {
 		if n, err := quantity.Bytes(text); err == nil && n < 1 {
 			t.Fatalf("%q is %d bytes", text, n)
 		}
-		p, err := ParseProgram(text)
+		p, err := jobfile.Program(text)
 		if err != nil {
 			return
 		}

@@ -48,18 +48,10 @@ func readHidden(ctx context.Context, tty *os.File, w io.Writer, prompt string) (
 	}
 	fmt.Fprint(w, prompt)
 	defer fmt.Fprintln(w)
-	var value []byte
-	done := make(chan error, 1)
-	go func() { // a read from a terminal cannot be canceled, so it may last until the process exits
-		var err error
-		value, err = term.ReadPassword(fd)
-		done <- err
-	}()
-	select {
-	case <-ctx.Done():
+	value, err := Abandon(ctx, func() ([]byte, error) { return term.ReadPassword(fd) })
+	if ctx.Err() != nil {
 		_ = term.Restore(fd, state)
 		return nil, ctx.Err()
-	case err = <-done:
 	}
 	if len(value) >= maxTyped {
 		return nil, fmt.Errorf("the terminal may have truncated a value of %d bytes; pipe it in, or use --file", len(value))

@@ -115,22 +115,33 @@ func stageFile(ctx context.Context, dir string, from io.Reader, in string) (stri
 	return path, copyTo(ctx, path, from)
 }
 
-// copyTo copies in to a new file. A read from a terminal or pipe cannot be interrupted, so it is
-// abandoned when ctx is done.
+// copyTo copies in to a new file.
 func copyTo(ctx context.Context, path string, in io.Reader) error {
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
 	}
+	_, err = Abandon(ctx, func() (int64, error) {
+		n, err := io.Copy(file, in)
+		return n, errors.Join(err, file.Close())
+	})
+	return err
+}
+
+// Abandon returns the result of read, or the cause of ctx if that is done first. A read from a terminal or
+// a pipe cannot be interrupted, so it may then last until the process exits.
+func Abandon[T any](ctx context.Context, read func() (T, error)) (T, error) {
+	var v, zero T
 	done := make(chan error, 1)
 	go func() {
-		_, err := io.Copy(file, in)
-		done <- errors.Join(err, file.Close())
+		var err error
+		v, err = read()
+		done <- err
 	}()
 	select {
 	case err := <-done:
-		return err
+		return v, err
 	case <-ctx.Done():
-		return context.Cause(ctx)
+		return zero, context.Cause(ctx)
 	}
 }

@@ -12,7 +12,7 @@ import (
 // look equal do not match.
 func WarnWindowsText(w io.Writer, inputs []string) {
 	for _, in := range inputs {
-		head := readHead(in)
+		head := readHead(in, 64<<10)
 		if bytes.HasPrefix(head, []byte("\xef\xbb\xbf")) {
 			fmt.Fprintf(w, "warning: %q begins with a byte-order mark, which is part of its first field; dos2unix removes it\n", in)
 		}
@@ -22,9 +22,9 @@ func WarnWindowsText(w io.Writer, inputs []string) {
 	}
 }
 
-// readHead returns the start of a regular file. It returns nil for any other input, which reading
+// readHead returns the first n bytes of a regular file. It returns nil for any other input, which reading
 // might consume.
-func readHead(path string) []byte {
+func readHead(path string, n int64) []byte {
 	if info, err := os.Stat(path); path == Stdin || err != nil || !info.Mode().IsRegular() {
 		return nil
 	}
@@ -33,6 +33,6 @@ func readHead(path string) []byte {
 		return nil // the import reports unreadable files
 	}
 	defer f.Close()
-	head, _ := io.ReadAll(io.LimitReader(f, 64<<10))
+	head, _ := io.ReadAll(io.LimitReader(f, n))
 	return head
 }

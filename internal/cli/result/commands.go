@@ -3,7 +3,6 @@ package result
 import (
 	"bufio"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -21,8 +20,8 @@ import (
 // reportReader reads the reports of a job of each: the commands' output, in the order of their
 // arguments, and the files that they returned.
 type reportReader struct {
-	open  func(index int) (io.Writer, error) // returns the writer for a command's output
-	files string                             // directory for returned files; "" discards them
+	open  openFunc
+	files string // directory for returned files; "" discards them
 
 	force bool // replace existing files
 
@@ -42,44 +41,14 @@ func (o Output) collectCommands(ctx context.Context, c *localapi.Client, st api.
 		}
 	}
 	r := &reportReader{files: o.Files, force: o.Force, commands: st.Parts}
-	var err error
-	if o.Parts {
-		err = makeFolder(o.Path, func(dir string) error {
-			parts := &partFiles{dir: dir}
-			r.open = parts.next
-			return errors.Join(r.all(ctx, c, st, stderr), parts.close())
-		})
-	} else {
-		err = o.fill(stdout, func(w io.Writer) error {
-			r.open = func(int) (io.Writer, error) { return w, nil }
-			return r.all(ctx, c, st, stderr)
-		})
-	}
+	err := o.writePieces(stdout, func(open openFunc) error {
+		r.open = open
+		return r.all(ctx, c, st, stderr)
+	})
 	if err != nil {
 		return err
 	}
 	return r.summarize(st, stderr)
-}
-
-// partFiles writes the files of a folder of parts one after another.
-type partFiles struct {
-	dir  string
-	last *os.File
-}
-
-func (p *partFiles) next(index int) (io.Writer, error) {
-	err := p.close()
-	if err == nil {
-		p.last, err = os.Create(partPath(p.dir, index))
-	}
-	return p.last, err
-}
-
-func (p *partFiles) close() error {
-	if p.last == nil {
-		return nil
-	}
-	return p.last.Close()
 }
 
 // all reads all reports, from the result or, if the job has none, from its finished tasks.

@@ -38,24 +38,13 @@ func (o Output) collectPartial(ctx context.Context, c *localapi.Client, st api.J
 		return err
 	}
 	fmt.Fprintf(stderr, "meshnode: warning: the job %s; this output comes from %d of its %s\n", endedText(st), len(done), render.Count(st.Parts, "task"))
-	if o.Parts {
-		return makeFolder(o.Path, func(dir string) error {
-			parts := &partFiles{dir: dir}
-			for _, d := range done {
-				w, err := parts.next(d.Index)
-				if err == nil {
-					err = c.Cat(ctx, d.Result, w)
-				}
-				if err != nil {
-					return errors.Join(err, parts.close())
-				}
-			}
-			return parts.close()
-		})
-	}
-	return o.fill(stdout, func(w io.Writer) error {
+	return o.writePieces(stdout, func(open openFunc) error {
 		for _, d := range done {
-			if err := c.Cat(ctx, d.Result, w); err != nil {
+			w, err := open(d.Index)
+			if err == nil {
+				err = c.Cat(ctx, d.Result, w)
+			}
+			if err != nil {
 				return err
 			}
 		}
@@ -71,16 +60,35 @@ func endedText(st api.JobStatus) string {
 	return "failed"
 }
 
-// fill calls write with standard output or the destination file.
-func (o Output) fill(stdout io.Writer, write func(io.Writer) error) error {
-	if o.Path == "" {
-		return write(stdout)
-	}
-	return WriteFile(o.Path, write)
-}
+// openFunc returns the writer for the output of a task or command. It ends the previous one.
+type openFunc func(index int) (io.Writer, error)
 
-func partPath(dir string, index int) string {
-	return filepath.Join(dir, fmt.Sprintf("part-%05d", index))
+// writePieces calls write to fill the destination: with one file for each piece if it is a folder of parts,
+// and otherwise with one piece after another.
+func (o Output) writePieces(stdout io.Writer, write func(openFunc) error) error {
+	concat := func(w io.Writer) error { return write(func(int) (io.Writer, error) { return w, nil }) }
+	switch {
+	case o.Path == "":
+		return concat(stdout)
+	case !o.Parts:
+		return WriteFile(o.Path, concat)
+	}
+	return makeFolder(o.Path, func(dir string) error {
+		var last *os.File
+		closeLast := func() error {
+			if last == nil {
+				return nil
+			}
+			return last.Close()
+		}
+		err := write(func(index int) (_ io.Writer, err error) {
+			if err = closeLast(); err == nil {
+				last, err = os.Create(filepath.Join(dir, fmt.Sprintf("part-%05d", index)))
+			}
+			return last, err
+		})
+		return errors.Join(err, closeLast())
+	})
 }
 
 // makeFolder creates a directory atomically with the contents that fill writes.

@@ -120,11 +120,10 @@ func (o *Request) Run(ctx context.Context, home config.Home, c *localapi.Client,
 	if o.Out.Parts {
 		as = " --parts --out " + render.ShellQuote(o.Out.Path)
 	}
-	var signal *clierr.SignalError
 	switch {
 	case advice.IsDisconnected(err):
 		return o.safety.Disconnected(err, job, as, "")
-	case errors.As(err, &signal):
+	case errors.As(err, new(*clierr.SignalError)):
 		hint := fmt.Sprintf("the job is still running; get its result with: %[1]s job wait %[2]s && %[1]s job result %[2]s%[3]s", home.Command(), job, as)
 		if o.safety.Uncommitted() {
 			fmt.Fprintln(stderr, "meshnode: storing the job's inputs, so that it can continue; press Ctrl-C again to exit at once")

@@ -198,12 +198,9 @@ func (m *model) tables(height int) []string {
 
 // nodes returns the nodes that match the filter, sorted.
 func (m *model) nodes() []api.Peer {
-	var out []api.Peer
-	for _, p := range m.shown.Nodes {
-		if m.matches(p.Name, p.ID.String(), string(p.State), strings.Join(p.Labels, " ")) {
-			out = append(out, p)
-		}
-	}
+	out := slices.DeleteFunc(slices.Clone(m.shown.Nodes), func(p api.Peer) bool {
+		return !m.matches(p.Name, p.ID.String(), string(p.State), strings.Join(p.Labels, " "))
+	})
 	slices.SortStableFunc(out, func(p, q api.Peer) int {
 		if render.Offline(p) != render.Offline(q) { // online nodes come first
 			if render.Offline(p) {
@@ -224,13 +221,9 @@ func (m *model) jobs() []api.JobStatus {
 	if m.shown == nil {
 		return nil
 	}
-	var out []api.JobStatus
-	for _, j := range m.shown.Jobs {
-		if (m.ended || current(j, m.shown.At)) && m.matches(j.Job.String(), j.Name, string(j.State)) {
-			out = append(out, j)
-		}
-	}
-	return out
+	return slices.DeleteFunc(slices.Clone(m.shown.Jobs), func(j api.JobStatus) bool {
+		return !m.ended && !current(j, m.shown.At) || !m.matches(j.Job.String(), j.Name, string(j.State))
+	})
 }
 
 func (m *model) pools() []api.Pool {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/render"
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 )
 
@@ -42,9 +43,7 @@ func Measure(ctx context.Context, c *localapi.Client) (*Snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	select {
-	case <-time.After(refreshInterval):
-	case <-ctx.Done():
+	if !lifetime.Sleep(ctx, refreshInterval) {
 		return nil, context.Cause(ctx)
 	}
 	return takeSnapshot(ctx, c, before)

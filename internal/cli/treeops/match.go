@@ -36,28 +36,24 @@ func escapeBrackets(pattern string) string {
 // in a shell, a pattern without matches is kept, and the command then reports it as missing.
 // Brackets in a path element without * or ? are a pattern only if no entry has the literal name.
 func Expand(ctx context.Context, t *localapi.Tree, args []string) ([]string, error) {
-	var out []string
-	for _, arg := range args {
-		found, _, err := expand(ctx, t, arg)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, found...)
-	}
-	return out, nil
+	return expandAll(ctx, t, args, true)
 }
 
 // ExpandForRemoval is like Expand, for paths that will be removed or moved. It fails if brackets
 // alone would select other names: browsers name files "photo [1].jpg", and removing that must
 // never remove "photo 1.jpg". The error is not fs.ErrNotExist, so rm --force reports it too.
 func ExpandForRemoval(ctx context.Context, t *localapi.Tree, args []string) ([]string, error) {
+	return expandAll(ctx, t, args, false)
+}
+
+func expandAll(ctx context.Context, t *localapi.Tree, args []string, allowBrackets bool) ([]string, error) {
 	var out []string
 	for _, arg := range args {
 		found, byBrackets, err := expand(ctx, t, arg)
 		if err != nil {
 			return nil, err
 		}
-		if byBrackets {
+		if byBrackets && !allowBrackets {
 			matches := found[0]
 			if len(found) > 1 {
 				matches += fmt.Sprintf(" and %d more", len(found)-1)

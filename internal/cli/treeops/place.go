@@ -82,11 +82,11 @@ func Merge(ctx context.Context, t *localapi.Tree, folder, target string, place P
 // Remove removes a file, or with recursive also a folder.
 func Remove(ctx context.Context, t *localapi.Tree, name string, recursive bool) error {
 	info, err := t.Stat(ctx, name)
-	if err == nil && info.Kind == node.KindFolder && !recursive {
-		return clierr.WithHint(fmt.Errorf("%s is a folder", name), "add -r to remove folders")
-	}
-	if err != nil {
+	switch {
+	case err != nil:
 		return err
+	case info.Kind == node.KindFolder && !recursive:
+		return clierr.WithHint(fmt.Errorf("%s is a folder", name), "add -r to remove folders")
 	}
 	return t.Remove(ctx, name, recursive)
 }

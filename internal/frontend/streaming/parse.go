@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -37,12 +38,7 @@ type shipped struct{ path, name string }
 
 // ships reports whether a shipped file has the name.
 func (r *Request) ships(name string) bool {
-	for _, f := range r.files {
-		if f.name == name {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(r.files, func(f shipped) bool { return f.name == name })
 }
 
 // Parse parses the arguments of a command line.
