@@ -1,6 +1,10 @@
 package checkup
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/meshnode/meshnode/api"
+)
 
 func TestCopies(t *testing.T) {
 	check(t, map[string]expect{
