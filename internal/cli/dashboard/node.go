@@ -9,10 +9,10 @@ import (
 	"io"
 	"time"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/config"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/webui"
-	"github.com/meshnode/meshnode/node"
 )
 
 // NewNode adapts a client of the local API to the web page. Unless readOnly is set, the page can
@@ -32,7 +32,7 @@ type readOnlyNode struct {
 	home config.Home
 }
 
-func (s *readOnlyNode) Checkup(ctx context.Context) ([]node.Finding, error) {
+func (s *readOnlyNode) Checkup(ctx context.Context) ([]api.Finding, error) {
 	found, err := s.Client.Checkup(ctx)
 	for i := range found {
 		found[i].Hint = s.home.Localize(found[i].Hint)
@@ -43,19 +43,19 @@ func (s *readOnlyNode) Checkup(ctx context.Context) ([]node.Finding, error) {
 // writableNode also lets the page make changes.
 type writableNode struct{ readOnlyNode }
 
-func (d *writableNode) Files(ctx context.Context, folder string) ([]node.FileInfo, error) {
+func (d *writableNode) Files(ctx context.Context, folder string) ([]api.FileInfo, error) {
 	return d.Tree().ListHolders(ctx, folder)
 }
 
-func (d *writableNode) Find(ctx context.Context, file string) (node.FileInfo, error) {
+func (d *writableNode) Find(ctx context.Context, file string) (api.FileInfo, error) {
 	return d.Tree().Stat(ctx, file)
 }
 
-func (d *writableNode) Fetch(ctx context.Context, file node.FileInfo, w io.Writer) error {
+func (d *writableNode) Fetch(ctx context.Context, file api.FileInfo, w io.Writer) error {
 	return d.Tree().Read(ctx, file, 0, file.Size, w)
 }
 
 func (d *writableNode) Store(ctx context.Context, file string, r io.Reader) error {
-	_, err := d.Tree().Write(ctx, node.FileInfo{Path: file, Mode: 0o644, ModTime: time.Now()}, r)
+	_, err := d.Tree().Write(ctx, api.FileInfo{Path: file, Mode: 0o644, ModTime: time.Now()}, r)
 	return err
 }

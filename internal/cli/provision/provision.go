@@ -11,9 +11,9 @@ import (
 	"io"
 	"strings"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/quantity"
-	"github.com/meshnode/meshnode/node"
 )
 
 // Options describe the machine and the node to start on it.
@@ -90,7 +90,7 @@ func Run(ctx context.Context, o Options) (Result, error) {
 
 // result interprets the output of meshnode status --json.
 func (o *Options) result(status string, started bool) (Result, error) {
-	var st node.Status
+	var st api.Status
 	if err := json.Unmarshal([]byte(status), &st); err != nil {
 		err = fmt.Errorf("the node on %s did not report its status: %w", o.Destination, err)
 		return Result{}, clierr.WithRemoteHint(err, "run this there: ~/"+InstallPath+" doctor")

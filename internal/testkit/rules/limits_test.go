@@ -109,7 +109,7 @@ var limitConstants = map[string]string{
 	"Files and directories under one path in `files`": "-",
 
 	"Connections to a node's socket":            "localapi.maxConns",
-	"A JSON request on the socket":              "localapi.maxRequest",
+	"A JSON request on the socket":              "route.MaxRequest",
 	"Concurrent gateway requests":               "gateway.maxRequests",
 	"Entries shown in a gateway folder listing": "gateway.maxListed",
 	"Entries shown in a folder on the web page": "webui.maxFiles",
