@@ -27,7 +27,7 @@ func NewAbsorber(combiner string, args []byte, f record.Format, memory int64) sh
 		if f == record.Lines {
 			return &partialSums{keyTable: newKeyTable(memory)}
 		}
-	case *distinct:
+	case *Distinct:
 		if f == s.Format {
 			return &seenKeys{keyTable: newKeyTable(memory), format: f}
 		}

@@ -9,12 +9,13 @@ import (
 	"github.com/meshnode/meshnode/internal/dataflow/record"
 )
 
-type group struct {
+// Group writes one line for each key.
+type Group struct {
 	Separator *string `json:"separator"`
 	Lossy     bool    `json:"lossy"`
 }
 
-func (g *group) check() error {
+func (g *Group) check() error {
 	if g.Separator != nil && strings.Contains(*g.Separator, "\n") {
 		return errors.New("separator must not contain a newline")
 	}
@@ -22,7 +23,7 @@ func (g *group) check() error {
 }
 
 // run streams the values, because those of one key may not fit in memory.
-func (g *group) run(t Task, out *output, _ io.Writer) error {
+func (g *Group) run(t Task, out *output, _ io.Writer) error {
 	begin, between, end := "[", ",", "]\n"
 	if g.Separator != nil {
 		begin, between, end = "", *g.Separator, "\n"

@@ -14,8 +14,8 @@ import (
 	"github.com/meshnode/meshnode/internal/dataflow/sortkey"
 )
 
-// hadoop partitions and sorts a Hadoop Streaming mapper's output by fields of its keys.
-type hadoop struct {
+// Hadoop partitions and sorts a Hadoop Streaming mapper's output by fields of its keys.
+type Hadoop struct {
 	Separator  string `json:"separator"`
 	Fields     int    `json:"fields"`
 	Between    string `json:"between"`
@@ -28,7 +28,7 @@ type hadoop struct {
 	sort  *sortkey.Keys   // nil to sort keys bytewise
 }
 
-func (h *hadoop) check() (err error) {
+func (h *Hadoop) check() (err error) {
 	h.Separator, h.Between, h.Within = cmp.Or(h.Separator, "\t"), cmp.Or(h.Between, "\t"), cmp.Or(h.Within, "\t")
 	h.Fields = max(1, h.Fields)
 	if err := checkPartitions(h.Partitions); err != nil {
@@ -53,7 +53,7 @@ func (h *hadoop) check() (err error) {
 	return nil
 }
 
-func (h *hadoop) run(t Task, out *output, _ io.Writer) error {
+func (h *Hadoop) run(t Task, out *output, _ io.Writer) error {
 	routes := routesTo(h.Partitions)
 	var r record.Record
 	var text []byte
@@ -74,7 +74,7 @@ func (h *hadoop) run(t Task, out *output, _ io.Writer) error {
 
 // cut splits a line into its key, which is the first h.Fields fields, and its value. If there are
 // no further fields, the whole line is the key.
-func (h *hadoop) cut(line []byte) (key, value []byte, whole bool) {
+func (h *Hadoop) cut(line []byte) (key, value []byte, whole bool) {
 	at := 0
 	for n := 1; ; n++ {
 		i := bytes.Index(line[at:], []byte(h.Separator))
@@ -90,7 +90,7 @@ func (h *hadoop) cut(line []byte) (key, value []byte, whole bool) {
 
 // partitionOf returns the partition that Hadoop's KeyFieldBasedPartitioner chooses for a key. It
 // applies Java's string hash to the bytes of the fields.
-func (h *hadoop) partitionOf(key []byte, buf *[]byte) int {
+func (h *Hadoop) partitionOf(key []byte, buf *[]byte) int {
 	hash := int32(0)
 	add := func(text []byte) {
 		for _, b := range text {

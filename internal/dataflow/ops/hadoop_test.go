@@ -104,7 +104,7 @@ func TestHadoopHash(t *testing.T) {
 		n    int
 		want int
 	}{{"", 7, 0}, {"a", 1000, 97}, {"hello", 1000, 99162322 % 1000}, {"polygenelubricants", 1000, 0}} {
-		h := hadoop{Partitions: c.n}
+		h := Hadoop{Partitions: c.n}
 		if got := h.partitionOf([]byte(c.key), &buf); got != c.want {
 			t.Errorf("%q goes to partition %d of %d, want %d", c.key, got, c.n, c.want)
 		}

@@ -10,11 +10,12 @@ import (
 	"github.com/meshnode/meshnode/internal/dataflow/record"
 )
 
-type join struct {
+// Join joins sorted streams by key.
+type Join struct {
 	How    string `json:"how"`
-	Absent string `json:"absent"`
+	Absent string `json:"absent,omitempty"`
 	Rows   bool   `json:"rows"` // read the output of joinkeys and write rows as join(1) does
-	rowForm
+	RowForm
 }
 
 // Values of the argument how.
@@ -25,7 +26,7 @@ const (
 	outer = "outer"
 )
 
-func (j *join) check() error {
+func (j *Join) check() error {
 	switch j.How {
 	case "":
 		j.How = inner
@@ -36,7 +37,7 @@ func (j *join) check() error {
 	if !j.Rows && j.JoinMode != (JoinMode{}) {
 		return errors.New("header, ignore_case and zero require rows")
 	}
-	if err := j.rowForm.check(); err != nil {
+	if err := j.RowForm.check(); err != nil {
 		return err
 	}
 	return checkAbsent(j.Absent)
@@ -49,14 +50,14 @@ func checkAbsent(text string) error {
 	return nil
 }
 
-func (j *join) run(t Task, out *output, log io.Writer) error {
+func (j *Join) run(t Task, out *output, log io.Writer) error {
 	switch n := len(t.Streams); {
 	case n < 2:
 		return fmt.Errorf("a join needs two streams or more, but the stage has %d", n)
 	case n > 2 && (j.How != inner || j.Rows):
 		return fmt.Errorf("a %s join needs two streams, but the stage has %d: only inner joins accept more", j.How, n)
 	}
-	m := &mergeJoin{join: j, out: out}
+	m := &mergeJoin{Join: j, out: out}
 	from := record.Lines
 	if j.Rows {
 		from = record.Pairs
@@ -77,7 +78,7 @@ func (j *join) run(t Task, out *output, log io.Writer) error {
 
 // mergeJoin is the state of one run of join.
 type mergeJoin struct {
-	*join
+	*Join
 	sides  []*side
 	groups []*spillBuffer // the records with the current key, for every side except the first
 	key    []byte         // the current key
@@ -222,7 +223,7 @@ func (m *mergeJoin) between() string {
 func (m *mergeJoin) write() error {
 	if m.Rows && !m.plain() {
 		m.form.key = m.key
-		return m.rowForm.write(m.out, m.form)
+		return m.RowForm.write(m.out, m.form)
 	}
 	if m.Rows {
 		m.out.buf = append(append(append(m.out.buf, m.key...), m.row...), '\n')

@@ -10,17 +10,17 @@ import (
 	"github.com/meshnode/meshnode/internal/dataflow/record"
 )
 
-// joinkeys converts a line to a pair. The key is the join field. The value holds the other fields,
+// JoinKeys converts a line to a pair. The key is the join field. The value holds the other fields,
 // each preceded by the separator, so an output row is a key followed by such values.
 //
 // With IgnoreCase or Header the key differs from the join field, so the value starts with that
 // field and its length. With Header, the first line of each file gets the empty key, and all other
 // keys get a prefix, which makes headers sort first.
-type joinkeys struct {
+type JoinKeys struct {
 	Field     int       `json:"field"`
 	Separator RawString `json:"separator"`
 	// OnlyHeader drops all lines except the headers.
-	OnlyHeader bool `json:"only_header"`
+	OnlyHeader bool `json:"only_header,omitempty"`
 	JoinMode
 
 	fields [][]byte
@@ -45,7 +45,7 @@ func outputSeparator(separator RawString) byte {
 	return separator[0]
 }
 
-func (j *joinkeys) check() error {
+func (j *JoinKeys) check() error {
 	if j.Field < 1 {
 		return fmt.Errorf("field is %d: fields are counted from 1", j.Field)
 	}
@@ -55,7 +55,7 @@ func (j *joinkeys) check() error {
 	return nil
 }
 
-func (j *joinkeys) run(t Task, out *output, log io.Writer) error {
+func (j *JoinKeys) run(t Task, out *output, log io.Writer) error {
 	files, err := t.files()
 	if err != nil {
 		return err
@@ -82,7 +82,7 @@ func (j *joinkeys) run(t Task, out *output, log io.Writer) error {
 }
 
 // convert stores the pair for line in j.pair.
-func (j *joinkeys) convert(line []byte, header bool) {
+func (j *JoinKeys) convert(line []byte, header bool) {
 	separator := outputSeparator(j.Separator)
 	if j.Separator == "" {
 		j.fields = splitAtBlanks(j.fields[:0], line)

@@ -8,21 +8,21 @@ import (
 	"github.com/meshnode/meshnode/internal/dataflow/record"
 )
 
-// joinlookup is a hash join for the output of joinkeys. It formats rows as join does.
-type joinlookup struct {
+// JoinLookup is a hash join for the output of joinkeys. It formats rows as join does.
+type JoinLookup struct {
 	Beside   int  `json:"beside"`   // the file that is in the side data, 1 or 2
 	Unpaired bool `json:"unpaired"` // also write unmatched lines of the other file
-	rowForm
+	RowForm
 }
 
-func (j *joinlookup) check() error {
+func (j *JoinLookup) check() error {
 	if j.Beside != 1 && j.Beside != 2 {
 		return fmt.Errorf("beside is %d: it must be 1 or 2", j.Beside)
 	}
-	return j.rowForm.check()
+	return j.RowForm.check()
 }
 
-func (j *joinlookup) run(t Task, out *output, _ io.Writer) error {
+func (j *JoinLookup) run(t Task, out *output, _ io.Writer) error {
 	var headers Task
 	if j.Header && len(t.Beside) > 1 {
 		headers.Beside, t.Beside = t.Beside[1:], t.Beside[:1]
@@ -48,7 +48,7 @@ func (j *joinlookup) run(t Task, out *output, _ io.Writer) error {
 }
 
 // rows writes the rows for one line.
-func (j *joinlookup) rows(out *output, line record.Record, partners *lookupTable) error {
+func (j *JoinLookup) rows(out *output, line record.Record, partners *lookupTable) error {
 	own, other := 2-j.Beside, j.Beside-1
 	r := row{key: line.Key}
 	r.values[own], r.present[own] = line.Value, true
@@ -68,7 +68,7 @@ func (j *joinlookup) rows(out *output, line record.Record, partners *lookupTable
 }
 
 // header writes the header row. The side data of headers holds the headers of the streamed input.
-func (j *joinlookup) header(out *output, headers Task, partners *lookupTable) error {
+func (j *JoinLookup) header(out *output, headers Task, partners *lookupTable) error {
 	var r row
 	for value := range partners.of(nil) {
 		if err := r.addHeader(j.Beside-1, value); err != nil {

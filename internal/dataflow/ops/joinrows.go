@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// rowForm holds the options of join(1) that control the output.
-type rowForm struct {
+// RowForm holds the options of join(1) that control the output.
+type RowForm struct {
 	Only   bool      `json:"only,omitempty"`   // omit matched rows
 	Empty  RawString `json:"empty,omitempty"`  // replaces an empty or missing field
 	Form   string    `json:"form,omitempty"`   // the output fields, such as 0,1.2,2.3; empty for all
@@ -28,9 +28,9 @@ type column struct{ side, field int }
 // maxColumns bounds the fields of a row.
 const maxColumns = 1000
 
-func (f *rowForm) plain() bool { return f.Form == "" && f.Empty == "" && f.JoinMode == JoinMode{} }
+func (f *RowForm) plain() bool { return f.Form == "" && f.Empty == "" && f.JoinMode == JoinMode{} }
 
-func (f *rowForm) check() error {
+func (f *RowForm) check() error {
 	if strings.Contains(string(f.Empty), "\n") {
 		return errors.New("empty must not contain a newline")
 	}
@@ -85,7 +85,7 @@ type row struct {
 }
 
 // write writes one output row.
-func (f *rowForm) write(out *output, r row) error {
+func (f *RowForm) write(out *output, r row) error {
 	r.fields = [2][]byte{r.key, r.key}
 	for i := 1; f.fieldInValue() && i >= 0; i-- { // the first file's spelling takes precedence
 		if !r.present[i] {
@@ -133,7 +133,7 @@ func (r *row) addHeader(side int, value []byte) error {
 }
 
 // writeHeader writes the joined headers, unless both inputs are empty.
-func (f *rowForm) writeHeader(out *output, r row) error {
+func (f *RowForm) writeHeader(out *output, r row) error {
 	if !r.present[0] && !r.present[1] {
 		return nil
 	}
@@ -141,7 +141,7 @@ func (f *rowForm) writeHeader(out *output, r row) error {
 }
 
 // field returns one output field, or nil if it is missing.
-func (f *rowForm) field(r *row, c column, between byte) []byte {
+func (f *RowForm) field(r *row, c column, between byte) []byte {
 	switch {
 	case c.side == 0:
 		return r.key

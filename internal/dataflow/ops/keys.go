@@ -12,16 +12,17 @@ import (
 	"github.com/meshnode/meshnode/internal/dataflow/sortkey"
 )
 
-type keys struct {
+// Keys converts lines to pairs that sort as sort(1) does with Options.
+type Keys struct {
 	Options   RawStrings `json:"options"`
-	Partition int        `json:"partition"`
+	Partition int        `json:"partition,omitempty"`
+	Zero      bool       `json:"zero,omitempty"`
 	Bare      bool       `json:"bare"`
-	Zero      bool       `json:"zero"`
 
 	sort *sortkey.Keys
 }
 
-func (k *keys) check() (err error) {
+func (k *Keys) check() (err error) {
 	if k.sort, err = sortkey.Parse(k.Options); err != nil {
 		return err
 	}
@@ -31,7 +32,7 @@ func (k *keys) check() (err error) {
 	return nil
 }
 
-func (k *keys) run(t Task, out *output, log io.Writer) error {
+func (k *Keys) run(t Task, out *output, log io.Writer) error {
 	in, err := t.only()
 	if err != nil {
 		return err
@@ -87,13 +88,14 @@ func bareLine(r record.Record) ([]byte, error) {
 	return key[len(key)-int(n-1):], nil // n was checked against the key's length
 }
 
-type values struct {
+// Values writes the values of pairs.
+type Values struct {
 	Raw  bool `json:"raw"`
-	Zero bool `json:"zero"`
+	Zero bool `json:"zero,omitempty"`
 	Bare bool `json:"bare"`
 }
 
-func (v *values) run(t Task, out *output, _ io.Writer) error {
+func (v *Values) run(t Task, out *output, _ io.Writer) error {
 	end := terminator(v.Zero)
 	return t.eachRecord(record.Pairs, func(r record.Record) (err error) {
 		if v.Bare {
@@ -111,15 +113,16 @@ func (v *values) run(t Task, out *output, _ io.Writer) error {
 	})
 }
 
-type fixed struct {
+// Fixed converts records of a fixed size to pairs.
+type Fixed struct {
 	Size   int `json:"size"`
 	Offset int `json:"offset"`
 	Length int `json:"length"`
 }
 
-func (f *fixed) check() error { return sortkey.Fixed(*f).Check() }
+func (f *Fixed) check() error { return sortkey.Fixed(*f).Check() }
 
-func (f *fixed) run(t Task, out *output, _ io.Writer) error {
+func (f *Fixed) run(t Task, out *output, _ io.Writer) error {
 	r, err := t.only()
 	if err != nil {
 		return err

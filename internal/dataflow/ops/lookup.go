@@ -10,12 +10,13 @@ import (
 	"github.com/meshnode/meshnode/internal/dataflow/record"
 )
 
-type lookup struct {
+// Lookup joins lines with side data, which it holds in memory.
+type Lookup struct {
 	How    string `json:"how"`
 	Absent string `json:"absent"`
 }
 
-func (l *lookup) check() error {
+func (l *Lookup) check() error {
 	switch l.How {
 	case "":
 		l.How = inner
@@ -26,7 +27,7 @@ func (l *lookup) check() error {
 	return checkAbsent(l.Absent)
 }
 
-func (l *lookup) run(t Task, out *output, _ io.Writer) error {
+func (l *Lookup) run(t Task, out *output, _ io.Writer) error {
 	rows, err := t.loadBeside(record.Lines)
 	if err != nil {
 		return err

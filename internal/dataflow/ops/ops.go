@@ -39,7 +39,9 @@ type Task struct {
 	Dir    string // directory for unlinked scratch files; empty for the system default
 }
 
-// step is an operation with its arguments.
+// step is an operation with its arguments. Front ends encode the exported steps as JSON. Memoization
+// keys include that encoding, and a node rejects a field that it does not know, so fields keep their
+// order and a new one is omitted when it is empty.
 type step interface {
 	run(t Task, out *output, log io.Writer) error
 }
@@ -55,26 +57,26 @@ var operations = map[string]func() step{
 	"count":           func() step { return new(count) },
 	"csv":             func() step { return new(csvRows) },
 	"disorder":        func() step { return new(disorder) },
-	"distinct":        func() step { return new(distinct) },
-	"fixed":           func() step { return new(fixed) },
-	"hadoop":          func() step { return new(hadoop) },
-	"group":           func() step { return new(group) },
-	"head":            func() step { return new(head) },
-	"join":            func() step { return new(join) },
-	"joinkeys":        func() step { return new(joinkeys) },
+	"distinct":        func() step { return new(Distinct) },
+	"fixed":           func() step { return new(Fixed) },
+	"hadoop":          func() step { return new(Hadoop) },
+	"group":           func() step { return new(Group) },
+	"head":            func() step { return new(Head) },
+	"join":            func() step { return new(Join) },
+	"joinkeys":        func() step { return new(JoinKeys) },
 	"json":            func() step { return new(jsonLines) },
-	"keys":            func() step { return new(keys) },
-	"joinlookup":      func() step { return new(joinlookup) },
-	"lookup":          func() step { return new(lookup) },
+	"keys":            func() step { return new(Keys) },
+	"joinlookup":      func() step { return new(JoinLookup) },
+	"lookup":          func() step { return new(Lookup) },
 	"newlines":        func() step { return new(newlines) },
-	"number":          func() step { return new(number) },
-	"pick":            func() step { return new(pick) },
+	"number":          func() step { return new(Number) },
+	"pick":            func() step { return new(Pick) },
 	"sample":          func() step { return new(sample) },
 	"sketch":          func() step { return new(sketchKeys) },
-	"sketch-estimate": func() step { return new(sketchEstimate) },
-	"sketch-filter":   func() step { return new(sketchFilter) },
+	"sketch-estimate": func() step { return new(SketchEstimate) },
+	"sketch-filter":   func() step { return new(SketchFilter) },
 	"sketch-merge":    func() step { return new(sketchMerge) },
-	"splitters":       func() step { return new(splitters) },
+	"splitters":       func() step { return new(Splitters) },
 	"sum":             func() step { return new(sum) },
 	"table-csv":       func() step { return new(csvScan) },
 	"table-group":     func() step { return new(groupRows) },
@@ -87,7 +89,7 @@ var operations = map[string]func() step{
 	"table-where":     func() step { return new(Where) },
 	"table-write":     func() step { return new(WriteCSV) },
 	"total":           func() step { return new(grandTotal) },
-	"values":          func() step { return new(values) },
+	"values":          func() step { return new(Values) },
 }
 
 // Names returns the sorted names of all operations.

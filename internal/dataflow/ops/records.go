@@ -20,19 +20,20 @@ func (*cat) run(t Task, out *output, _ io.Writer) error {
 	return nil
 }
 
-type head struct {
+// Head keeps the first N records.
+type Head struct {
 	N      int64         `json:"n"`
-	Format record.Format `json:"format"`
+	Format record.Format `json:"format,omitempty"`
 }
 
-func (h *head) check() error {
+func (h *Head) check() error {
 	if h.N < 1 {
 		return fmt.Errorf("n is %d: it must be at least 1", h.N)
 	}
 	return nil
 }
 
-func (h *head) run(t Task, out *output, _ io.Writer) error {
+func (h *Head) run(t Task, out *output, _ io.Writer) error {
 	left := h.N
 	return t.eachRecord(h.Format, func(r record.Record) error {
 		err := out.record(h.Format, r)
@@ -67,11 +68,12 @@ func (c *count) run(t Task, out *output, _ io.Writer) error {
 	return err
 }
 
-type distinct struct {
+// Distinct keeps the first record of each key.
+type Distinct struct {
 	Format record.Format `json:"format"`
 }
 
-func (d *distinct) run(t Task, out *output, _ io.Writer) error {
+func (d *Distinct) run(t Task, out *output, _ io.Writer) error {
 	var keys runs
 	return t.filter(d.Format, out, keys.next)
 }
@@ -99,11 +101,12 @@ func (s *sample) run(t Task, out *output, _ io.Writer) error {
 	})
 }
 
-type number struct {
+// Number prefixes each line with its position.
+type Number struct {
 	From int64 `json:"from"`
 }
 
-func (z *number) run(t Task, out *output, _ io.Writer) error {
+func (z *Number) run(t Task, out *output, _ io.Writer) error {
 	before, own, err := t.counts()
 	if err != nil {
 		return err

@@ -159,11 +159,12 @@ func (*sketchMerge) run(t Task, out *output, _ io.Writer) error {
 	return out.record(record.Pairs, record.Record{Key: []byte(kind), Value: merged.append(nil)})
 }
 
-type sketchEstimate struct {
+// SketchEstimate writes the estimates of a sketch.
+type SketchEstimate struct {
 	Keys []string `json:"keys"`
 }
 
-func (e *sketchEstimate) run(t Task, out *output, _ io.Writer) error {
+func (e *SketchEstimate) run(t Task, out *output, _ io.Writer) error {
 	merged, kind, err := mergeAll(t.eachRecord)
 	if merged == nil || err != nil {
 		return err
@@ -194,13 +195,14 @@ func (e *sketchEstimate) run(t Task, out *output, _ io.Writer) error {
 	return nil
 }
 
-type sketchFilter struct {
+// SketchFilter drops the records whose keys a Bloom filter lacks.
+type SketchFilter struct {
+	Format record.Format `json:"format"`
 	// KeepEmpty keeps records with an empty key, such as the headers of a join.
-	KeepEmpty bool          `json:"keep_empty"`
-	Format    record.Format `json:"format"`
+	KeepEmpty bool `json:"keep_empty,omitempty"`
 }
 
-func (f *sketchFilter) run(t Task, out *output, _ io.Writer) error {
+func (f *SketchFilter) run(t Task, out *output, _ io.Writer) error {
 	merged, kind, err := mergeAll(t.eachBeside)
 	if err != nil {
 		return err

@@ -112,7 +112,7 @@ func TestCountMin(t *testing.T) {
 	}
 	s := run(t, "sketch", fmt.Sprintf(`{"kind": "countmin", "width": %d}`, width), task(in.String()))
 	high := 0
-	for i, r := range parsed(t, record.Lines, run(t, "sketch-estimate", sketchEstimate{Keys: names}, task(s))) {
+	for i, r := range parsed(t, record.Lines, run(t, "sketch-estimate", SketchEstimate{Keys: names}, task(s))) {
 		got, err := strconv.Atoi(string(r.Value))
 		if err != nil || string(r.Key) != names[i] || got < i%10+1 {
 			t.Fatalf("%q, %v: it occurs %d times", r, err, i%10+1)

@@ -173,7 +173,7 @@ func TestJoin(t *testing.T) {
 			given.Streams = append(given.Streams, strings.NewReader(framed(record.Lines, side...)))
 		}
 		absent := rapid.SampledFrom([]string{"", "NULL", "a\tb"}).Draw(t, "absent")
-		got := run(t, "join", join{How: how, Absent: absent}, given)
+		got := run(t, "join", Join{How: how, Absent: absent}, given)
 		if want := joined(how, absent, sides); got != want {
 			t.Fatalf("%s: %q, want %q", how, got, want)
 		}
@@ -239,7 +239,7 @@ func TestLookup(t *testing.T) {
 				fmt.Fprintf(&want, "%s\t%s\t%s\n", l.Key, l.Value, v)
 			}
 		}
-		got := run(t, "lookup", lookup{How: how, Absent: "-"}, task(framed(record.Lines, lines...)).beside(framed(record.Lines, rows...)))
+		got := run(t, "lookup", Lookup{How: how, Absent: "-"}, task(framed(record.Lines, lines...)).beside(framed(record.Lines, rows...)))
 		if got != want.String() {
 			t.Fatalf("%q, want %q", got, want.String())
 		}

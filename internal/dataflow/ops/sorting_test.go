@@ -34,7 +34,7 @@ func TestSortMatchesGNU(t *testing.T) {
 		}
 		bare := rapid.Bool().Draw(t, "bare")
 		dividing := rapid.IntRange(0, countKeys(options)).Draw(t, "partition")
-		all := parsed(t, record.Pairs, run(t, "keys", keys{Options: options, Partition: dividing, Bare: bare}, task(lines)))
+		all := parsed(t, record.Pairs, run(t, "keys", Keys{Options: options, Partition: dividing, Bare: bare}, task(lines)))
 		for i, r := range all {
 			if !bare && string(r.Value) != linesOf(lines)[i] {
 				t.Fatalf("the value of line %d is %q", i, r.Value)
@@ -48,7 +48,7 @@ func TestSortMatchesGNU(t *testing.T) {
 			}
 			sorted = run(t, "distinct", `{"format": "pairs"}`, task(sorted))
 		}
-		if got := run(t, "values", values{Bare: bare}, task(sorted)); got != string(want) {
+		if got := run(t, "values", Values{Bare: bare}, task(sorted)); got != string(want) {
 			t.Fatalf("sort %q of %q: %q, want %q", options, lines, got, want)
 		}
 	})
@@ -93,7 +93,7 @@ func TestBareOmitsTheLine(t *testing.T) {
 
 func TestFixedRecords(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		f := fixed{Size: rapid.IntRange(1, 20).Draw(t, "size")}
+		f := Fixed{Size: rapid.IntRange(1, 20).Draw(t, "size")}
 		f.Offset = rapid.IntRange(0, f.Size-1).Draw(t, "offset")
 		f.Length = rapid.IntRange(1, f.Size-f.Offset).Draw(t, "length")
 		data := rapid.SliceOfN(rapid.Byte(), 0, 200).Draw(t, "data")

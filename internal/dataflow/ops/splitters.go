@@ -23,12 +23,13 @@ const (
 	keyCost = 48
 )
 
-type pick struct {
+// Pick samples keys for Splitters.
+type Pick struct {
 	Max    int           `json:"max"`
 	Format record.Format `json:"format"`
 }
 
-func (p *pick) check() error {
+func (p *Pick) check() error {
 	if p.Max < 1 || p.Max > maxPick {
 		return fmt.Errorf("max is %d: it must be from 1 to %d", p.Max, maxPick)
 	}
@@ -36,7 +37,7 @@ func (p *pick) check() error {
 }
 
 // run samples keys uniformly with a reservoir (algorithm R of https://doi.org/10.1145/3147.3165).
-func (p *pick) run(t Task, out *output, _ io.Writer) error {
+func (p *Pick) run(t Task, out *output, _ io.Writer) error {
 	rng := t.rng("pick", 0)
 	var kept [][]byte
 	var n, held int64
@@ -78,12 +79,13 @@ func share(n int64, i, of int) int64 {
 	return int64(q)
 }
 
-type splitters struct {
+// Splitters divides the sampled keys into ranges.
+type Splitters struct {
 	Partitions int           `json:"partitions"`
 	Format     record.Format `json:"format"`
 }
 
-func (s *splitters) check() error { return checkPartitions(s.Partitions) }
+func (s *Splitters) check() error { return checkPartitions(s.Partitions) }
 
 func checkPartitions(n int) error {
 	if n < 1 || n > protocol.MaxPartitions {
@@ -100,7 +102,7 @@ type weighted struct {
 
 // run writes the weighted quantiles: splitter i of p is the smallest key whose cumulative weight
 // exceeds i/p of the total.
-func (s *splitters) run(t Task, out *output, _ io.Writer) error {
+func (s *Splitters) run(t Task, out *output, _ io.Writer) error {
 	all, total, err := s.read(t)
 	if err != nil {
 		return err
@@ -123,7 +125,7 @@ func (s *splitters) run(t Task, out *output, _ io.Writer) error {
 	return nil
 }
 
-func (s *splitters) read(t Task) (all []weighted, total int64, err error) {
+func (s *Splitters) read(t Task) (all []weighted, total int64, err error) {
 	held := int64(0)
 	err = t.eachRecord(s.Format, func(r record.Record) (err error) {
 		one := weighted{bytes.Clone(r.Key[:min(len(r.Key), maxSplitter)]), 1}

@@ -134,11 +134,11 @@ func quoteWarnings(separator byte, counted Counted) []string {
 		"to read CSV with quotes, add --csv to the command, or use format: csv in a job file", separator)}
 }
 
-func (k *keys) warnings(counted Counted) []string {
+func (k *Keys) warnings(counted Counted) []string {
 	separator, _ := k.sort.Separator()
 	return quoteWarnings(separator, counted)
 }
 
-func (j *joinkeys) warnings(counted Counted) []string {
+func (j *JoinKeys) warnings(counted Counted) []string {
 	return quoteWarnings(outputSeparator(j.Separator), counted)
 }

@@ -155,6 +155,14 @@ func (w *Writer) Flush() error {
 	return err
 }
 
+// MarshalText returns "lines" or "pairs".
+func (f Format) MarshalText() ([]byte, error) {
+	if f == Pairs {
+		return []byte("pairs"), nil
+	}
+	return []byte("lines"), nil
+}
+
 // UnmarshalText reads "lines" or "pairs".
 func (f *Format) UnmarshalText(text []byte) error {
 	switch string(text) {

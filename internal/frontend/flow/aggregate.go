@@ -2,6 +2,7 @@ package flow
 
 import (
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/dataflow/ops"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -12,31 +13,26 @@ func Count(name string, source api.StageSpec) []api.StageSpec {
 
 // Total adds up lines that each hold one number, and writes the sum as one line.
 func Total(name string, source api.StageSpec) []api.StageSpec {
-	adds := mapSide(source, name, 1, Op("total", none{}))
-	adds.Combine = op("total", none{})
-	return []api.StageSpec{adds, reduceSide(name, []api.StageSpec{adds}, Op("total", none{}))}
+	total := Op("total", none{})
+	return combine(name, mapSide(source, name, 1, total), total)
 }
 
 // Sum adds up lines of a key, a tab and a number, and writes one line for each key.
 func Sum(name string, source api.StageSpec, partitions int) []api.StageSpec {
-	adds := mapSide(source, name, partitions)
-	adds.Combine = op("sum", none{})
-	return []api.StageSpec{adds, reduceSide(name, []api.StageSpec{adds}, Op("sum", none{}))}
+	return combine(name, mapSide(source, name, partitions), Op("sum", none{}))
 }
 
 // Sketch builds a sketch of the keys of lines, with args for the sketch operation. Each task builds
 // its own, and a tree merges them. If estimated is set, the result is the estimate for the keys in
 // of, or the number of distinct keys. Otherwise it is the sketch, as one pair.
 func Sketch(name string, source api.StageSpec, args any, estimated bool, of []string) []api.StageSpec {
-	made := mapSide(source, name, 1, Op("sketch", args))
-	made.Pairs, made.Combine = true, op("sketch-merge", none{})
-	last := reduceSide(name, []api.StageSpec{made}, Op("sketch-merge", none{}))
-	if estimated {
-		last.Steps = []api.ProgramSpec{Op("sketch-estimate", estimate{of})}
+	stages := combine(name, pairSide(source, name, 1, Op("sketch", args)), Op("sketch-merge", none{}))
+	if last := &stages[1]; estimated {
+		last.Steps = []api.ProgramSpec{Op("sketch-estimate", ops.SketchEstimate{Keys: of})}
 	} else {
 		last.Pairs = true
 	}
-	return []api.StageSpec{made, last}
+	return stages
 }
 
 // Number prefixes each line with its position, counted from first, and a tab. It reads source
@@ -44,7 +40,7 @@ func Sketch(name string, source api.StageSpec, args any, estimated bool, of []st
 func Number(name string, source api.StageSpec, first int64) []api.StageSpec {
 	source.Name = ""
 	counts := read(source, name, "-counts", Op("count", none{}))
-	last := read(source, name, "", Op("number", number{first}))
+	last := read(source, name, "", Op("number", ops.Number{From: first}))
 	last.Beside = []string{counts.Name}
 	return []api.StageSpec{counts, last}
 }
@@ -57,7 +53,7 @@ const headerLines = 256
 // column names from it as side data. Skip is the number of lines that precede the header.
 func Header(name string, source api.StageSpec, skip int64) api.StageSpec {
 	first := api.StageSpec{Name: name, Inputs: source.Inputs, From: source.From, Kind: source.Kind, Text: source.Text}
-	first.Steps = []api.ProgramSpec{Op("head", head{N: skip + headerLines})}
+	first.Steps = []api.ProgramSpec{Op("head", ops.Head{N: skip + headerLines})}
 	if len(first.Inputs) > 0 {
 		first.Sample, first.Split = 1, minSample
 	} else {

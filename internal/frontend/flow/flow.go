@@ -5,6 +5,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/dataflow/ops"
+	"github.com/meshnode/meshnode/internal/dataflow/record"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -38,39 +39,31 @@ func reduceSide(name string, from []api.StageSpec, steps ...api.ProgramSpec) api
 	return s
 }
 
-// pairs is the format argument for length-prefixed records; see package ops.
-const pairs = "pairs"
+// shuffle returns mapStage and the stage that runs steps on each of its partitions.
+func shuffle(name string, mapStage api.StageSpec, steps ...api.ProgramSpec) []api.StageSpec {
+	return []api.StageSpec{mapStage, reduceSide(name, []api.StageSpec{mapStage}, steps...)}
+}
 
-// Arguments of the operations in package ops.
-type (
-	none struct{}
-	keys struct {
-		Options   ops.RawStrings `json:"options"`
-		Partition int            `json:"partition"`
-		Bare      bool           `json:"bare"`
-	}
-	head struct {
-		N      int64  `json:"n"`
-		Format string `json:"format,omitempty"`
-	}
-	join struct {
-		How    string `json:"how"`
-		Absent string `json:"absent"`
-	}
-	group struct {
-		Separator *string `json:"separator"`
-		Lossy     bool    `json:"lossy"`
-	}
-	number struct {
-		From int64 `json:"from"`
-	}
-	estimate struct {
-		Keys []string `json:"keys"`
-	}
+// combine is like shuffle, but also runs the first step as the combiner.
+func combine(name string, mapStage api.StageSpec, first api.ProgramSpec, rest ...api.ProgramSpec) []api.StageSpec {
+	mapStage.Combine = &first
+	return Then(shuffle(name, mapStage, first), rest...)
+}
+
+// pairSide is like mapSide, for a step that converts lines to pairs.
+func pairSide(source api.StageSpec, name string, partitions int, keys api.ProgramSpec) api.StageSpec {
+	source.Pairs = true
+	return mapSide(source, name, partitions, keys)
+}
+
+// none is the arguments of an operation that has none.
+type none struct{}
+
+// Steps that read pairs.
+var (
+	distinctPairs = Op("distinct", ops.Distinct{Format: record.Pairs})
+	bareValues    = Op("values", ops.Values{Bare: true})
+	rowValues     = Op("values", ops.Values{})
 )
 
-// op returns an operation as a pointer, for use as a combiner.
-func op(name string, args any) *api.ProgramSpec {
-	p := Op(name, args)
-	return &p
-}
+func headPairs(n int64) api.ProgramSpec { return Op("head", ops.Head{N: n, Format: record.Pairs}) }

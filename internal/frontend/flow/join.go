@@ -6,6 +6,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/dataflow/ops"
+	"github.com/meshnode/meshnode/internal/dataflow/record"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -41,8 +42,8 @@ func (j *Joining) source(side int) api.StageSpec {
 }
 
 // keys returns the arguments of the joinkeys operation for one side.
-func (j *Joining) keys(side int) joinkeys {
-	return joinkeys{Field: j.Sides[side].Field, Separator: ops.RawString(j.Separator), JoinMode: j.JoinMode}
+func (j *Joining) keys(side int) ops.JoinKeys {
+	return ops.JoinKeys{Field: j.Sides[side].Field, Separator: ops.RawString(j.Separator), JoinMode: j.JoinMode}
 }
 
 const (
@@ -71,7 +72,7 @@ func (j *Joining) filter(side int) []api.StageSpec {
 	}
 	keys := j.source(1 - side)
 	keys.Split, keys.Steps = splitFor(other.Bytes), append(slices.Clip(keys.Steps), Op("joinkeys", j.keys(1-side)))
-	args := map[string]any{"kind": "bloom", "format": pairs, "capacity": min(max(other.Bytes/keyBytes, 1<<10), maxFilterKeys)}
+	args := map[string]any{"kind": "bloom", "format": record.Pairs, "capacity": min(max(other.Bytes/keyBytes, 1<<10), maxFilterKeys)}
 	return Sketch(fmt.Sprintf("%s-keys%d", j.Name, 2-side), keys, args, false, nil)
 }
 
@@ -87,7 +88,7 @@ func JoinLines(j Joining) []api.StageSpec {
 		if filter := j.filter(i); filter != nil {
 			filters = append(filters, filter...)
 			s.Source.Beside = []string{filter[len(filter)-1].Name}
-			s.Keys = append(s.Keys, Op("sketch-filter", filterArgs{pairs, j.Header}))
+			s.Keys = append(s.Keys, Op("sketch-filter", ops.SketchFilter{Format: record.Pairs, KeepEmpty: j.Header}))
 		}
 		stages := Sort(s) // the join replaces the splitter and reduce stages
 		mapStages = append(mapStages, stages[len(stages)-2])
@@ -99,15 +100,12 @@ func JoinLines(j Joining) []api.StageSpec {
 	if len(samples) == 0 {
 		return slices.Concat(filters, mapStages, []api.StageSpec{last})
 	}
-	divide := api.StageSpec{
-		Name: j.Name + "-splitters", From: []string{samples[0].Name, samples[1].Name}, Width: -1, Pairs: true,
-		Steps: []api.ProgramSpec{Splitters(j.Partitions)},
-	}
+	splitters := divide(j.Name, j.Partitions, samples[0].Name, samples[1].Name)
 	for i := range mapStages {
 		last := len(mapStages[i].Beside) - 1 // replace the splitters that Sort added
-		mapStages[i].Beside, mapStages[i].By = append(mapStages[i].Beside[:last:last], divide.Name), protocol.ByRange
+		mapStages[i].Beside, mapStages[i].By = append(mapStages[i].Beside[:last:last], splitters.Name), protocol.ByRange
 	}
-	return slices.Concat(filters, samples, []api.StageSpec{divide}, mapStages, []api.StageSpec{last})
+	return slices.Concat(filters, samples, []api.StageSpec{splitters}, mapStages, []api.StageSpec{last})
 }
 
 // Table returns the side that BroadcastLines sends to all tasks. It is the smaller side, unless
@@ -123,7 +121,7 @@ func (j *Joining) Table() int {
 // holds the whole Table side, and the rows keep the order of the other side. Outer joins are not
 // supported.
 func BroadcastLines(j Joining) []api.StageSpec {
-	keyed := func(suffix string, side int, keys joinkeys) api.StageSpec {
+	keyed := func(suffix string, side int, keys ops.JoinKeys) api.StageSpec {
 		return read(j.source(side), j.Name, suffix, Op("joinkeys", keys))
 	}
 	small, large := j.Table(), 1-j.Table()
@@ -138,55 +136,22 @@ func BroadcastLines(j Joining) []api.StageSpec {
 		stages[i].Pairs = true
 		last.Beside = append(last.Beside, stages[i].Name)
 	}
-	last.Steps = append(last.Steps, Op("joinlookup", lookupArgs{small + 1, j.unpaired(large), j.format()}))
-	return append(stages, last)
+	lookup := ops.JoinLookup{Beside: small + 1, Unpaired: j.unpaired(large), RowForm: j.format()}
+	return Then(append(stages, last), Op("joinlookup", lookup))
 }
 
-// Arguments of the operations in package ops. Arguments that earlier releases do not know are
-// omitted when they have their default value.
-type (
-	joinkeys struct {
-		Field      int           `json:"field"`
-		Separator  ops.RawString `json:"separator"`
-		OnlyHeader bool          `json:"only_header,omitempty"`
-		ops.JoinMode
-	}
-	filterArgs struct {
-		Format    string `json:"format"`
-		KeepEmpty bool   `json:"keep_empty,omitempty"`
-	}
-	rowFormat struct {
-		Only      bool          `json:"only,omitempty"`
-		Empty     ops.RawString `json:"empty,omitempty"`
-		Form      string        `json:"form,omitempty"`
-		Fields    []int         `json:"fields,omitempty"`
-		Separator ops.RawString `json:"separator,omitempty"`
-		ops.JoinMode
-	}
-	mergeJoinArgs struct {
-		How  string `json:"how"`
-		Rows bool   `json:"rows"`
-		rowFormat
-	}
-	lookupArgs struct {
-		Beside   int  `json:"beside"`
-		Unpaired bool `json:"unpaired"`
-		rowFormat
-	}
-)
-
-func (j *Joining) format() rowFormat {
-	return rowFormat{
+func (j *Joining) format() ops.RowForm {
+	return ops.RowForm{
 		Only: j.Only, Empty: ops.RawString(j.Empty), Form: j.Form, JoinMode: j.JoinMode,
 		Fields: []int{j.Sides[0].Field, j.Sides[1].Field}, Separator: ops.RawString(j.Separator),
 	}
 }
 
 // rows returns the arguments of the join operation.
-func (j *Joining) rows() mergeJoinArgs {
-	args := mergeJoinArgs{How: j.How, Rows: true, rowFormat: rowFormat{Only: j.Only}}
+func (j *Joining) rows() ops.Join {
+	args := ops.Join{How: j.How, Rows: true, RowForm: ops.RowForm{Only: j.Only}}
 	if j.Form != "" || j.Empty != "" || j.JoinMode != (ops.JoinMode{}) {
-		args.rowFormat = j.format()
+		args.RowForm = j.format()
 	}
 	return args
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/dataflow/ops"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -25,17 +26,10 @@ func Reduce(name string, source api.StageSpec, r Reducing) []api.StageSpec {
 	if len(r.Options) == 0 {
 		mapStage := mapSide(source, name, r.Partitions)
 		mapStage.Combine = r.Combine
-		return []api.StageSpec{mapStage, reduceSide(name, []api.StageSpec{mapStage}, r.Program)}
+		return shuffle(name, mapStage, r.Program)
 	}
-	mapStage := secondarySort(source, name, r.Partitions, r.Options, r.Keys)
-	return []api.StageSpec{mapStage, reduceSide(name, []api.StageSpec{mapStage}, Op("values", values{Bare: true}), r.Program)}
-}
-
-// secondarySort is like mapSide, but groups records by the first -k options and sorts them by all.
-func secondarySort(source api.StageSpec, name string, partitions int, options []string, first int) api.StageSpec {
-	mapStage := mapSide(source, name, partitions, Op("keys", keys{Options: options, Partition: first, Bare: true}))
-	mapStage.Pairs = true
-	return mapStage
+	keys := Op("keys", ops.Keys{Options: r.Options, Partition: r.Keys, Bare: true})
+	return shuffle(name, pairSide(source, name, r.Partitions, keys), bareValues, r.Program)
 }
 
 // Grouping describes a group operation. The values of a key are joined by Separator, or form a JSON
@@ -50,13 +44,11 @@ type Grouping struct {
 
 // Group writes one line for each key.
 func Group(name string, source api.StageSpec, g Grouping) []api.StageSpec {
-	gather := Op("group", group{g.Separator, g.Lossy})
-	if len(g.Order) == 0 {
-		mapStage := mapSide(source, name, g.Partitions)
-		return []api.StageSpec{mapStage, reduceSide(name, []api.StageSpec{mapStage}, gather)}
+	r := Reducing{Program: Op("group", ops.Group{Separator: g.Separator, Lossy: g.Lossy}), Partitions: g.Partitions}
+	if len(g.Order) > 0 {
+		r.Options, r.Keys = KeyThen(g.Order), 1
 	}
-	mapStage := secondarySort(source, name, g.Partitions, KeyThen(g.Order), 1)
-	return []api.StageSpec{mapStage, reduceSide(name, []api.StageSpec{mapStage}, Op("values", values{Bare: true}), gather)}
+	return Reduce(name, source, r)
 }
 
 // KeyThen returns sort(1) options that sort by the text before the first tab, and then by order.
@@ -69,10 +61,8 @@ func Distinct(name string, source api.StageSpec, options []string, partitions in
 	if len(options) > 0 {
 		options = slices.Concat(options, []string{"-u"})
 	}
-	mapStage := mapSide(source, name, partitions, Op("keys", lineKeys{Options: options, Bare: true}))
-	mapStage.Pairs, mapStage.Combine = true, op("distinct", framed{pairs})
-	return []api.StageSpec{mapStage, reduceSide(name, []api.StageSpec{mapStage},
-		Op("distinct", framed{pairs}), Op("values", values{Bare: true}))}
+	keys := Op("keys", ops.Keys{Options: options, Bare: true})
+	return combine(name, pairSide(source, name, partitions, keys), distinctPairs, bareValues)
 }
 
 // Join joins the lines of two sources by key. An inner join may have more sources.
@@ -84,13 +74,14 @@ func Join(name string, sources []api.StageSpec, how, absent string, partitions i
 		}
 		out = append(out, mapSide(source, name, partitions))
 	}
-	return append(out, reduceSide(name, out, Op("join", join{how, absent})))
+	// Without the options for rows, join has the arguments of lookup.
+	return append(out, reduceSide(name, out, Op("join", ops.Lookup{How: how, Absent: absent})))
 }
 
 // Lookup joins source with the output of the stage table, which each task holds in memory. It needs
 // no shuffle and no sorting.
 func Lookup(name string, source api.StageSpec, table, how, absent string) []api.StageSpec {
-	s := read(source, name, "", Op("lookup", join{how, absent}))
+	s := read(source, name, "", Op("lookup", ops.Lookup{How: how, Absent: absent}))
 	s.Name, s.Beside = name, []string{table}
 	return []api.StageSpec{s}
 }
@@ -101,5 +92,5 @@ func Repartition(name string, source api.StageSpec, partitions int, byKey bool) 
 	if !byKey {
 		mapStage.By = protocol.ByTurns
 	}
-	return []api.StageSpec{mapStage, reduceSide(name, []api.StageSpec{mapStage})}
+	return shuffle(name, mapStage)
 }

@@ -68,26 +68,22 @@ func Sort(s Sorting) []api.StageSpec {
 		mapStage.Name = s.Source.Name
 	}
 	mapStage.Partitions, mapStage.Pairs, mapStage.Packed = s.Partitions, true, s.Packed
-	last := api.StageSpec{Name: s.Name, Kind: protocol.ReduceStage, From: []string{mapStage.Name}, Steps: s.Values}
 	if s.Partitions <= 1 {
 		mapStage.Partitions = 1
-		return []api.StageSpec{mapStage, last}
+		return shuffle(s.Name, mapStage, s.Values...)
 	}
 	sample := out("-sample", s.Source)
 	if len(sample.Inputs) > 0 {
 		sample.Sample, sample.Split = max(minSample, s.Bytes/sampleShare), sampleSplit
 	}
 	sample.Pairs = true
-	sample.Steps = append(sample.Steps, Op("pick", pick{Max: s.perTask(&sample), Format: "pairs"}))
-	divide := api.StageSpec{
-		Name: s.Name + "-splitters", From: []string{sample.Name}, Width: -1, Pairs: true,
-		Steps: []api.ProgramSpec{Op("splitters", splitters{Partitions: s.Partitions, Format: "pairs"})},
-	}
-	mapStage.Beside, mapStage.By = append(slices.Clone(mapStage.Beside), divide.Name), protocol.BySpread
+	sample.Steps = append(sample.Steps, pick(s.perTask(&sample)))
+	splitters := divide(s.Name, s.Partitions, sample.Name)
+	mapStage.Beside, mapStage.By = append(slices.Clone(mapStage.Beside), splitters.Name), protocol.BySpread
 	if s.Together {
 		mapStage.By = protocol.ByRange
 	}
-	return []api.StageSpec{sample, divide, mapStage, last}
+	return append([]api.StageSpec{sample, splitters}, shuffle(s.Name, mapStage, s.Values...)...)
 }
 
 // splitFor returns the split size for an input size, or 0 for the job's default. More than
@@ -127,10 +123,10 @@ func SortLines(s Sorting, options []string) ([]api.StageSpec, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.Keys = []api.ProgramSpec{Op("keys", lineKeys{Options: options, Bare: true, Zero: s.Source.ZeroTerminated})}
-	s.Values = []api.ProgramSpec{Op("values", values{Bare: true, Zero: s.Source.ZeroTerminated})}
+	s.Keys = []api.ProgramSpec{Op("keys", ops.Keys{Options: options, Bare: true, Zero: s.Source.ZeroTerminated})}
+	s.Values = []api.ProgramSpec{Op("values", ops.Values{Bare: true, Zero: s.Source.ZeroTerminated})}
 	if keys.Unique() {
-		s.Values = slices.Insert(s.Values, 0, Op("distinct", framed{Format: "pairs"}))
+		s.Values = slices.Insert(s.Values, 0, distinctPairs)
 		s.Together = true
 	}
 	return Sort(s), nil
@@ -153,8 +149,8 @@ func SortFixed(s Sorting, record sortkey.Fixed) ([]api.StageSpec, error) {
 		return nil, err
 	}
 	s.Source.Record = int64(record.Size)
-	s.Keys = []api.ProgramSpec{Op("fixed", fixed{record.Size, record.Offset, record.Length})}
-	s.Values = []api.ProgramSpec{Op("values", values{Raw: true})}
+	s.Keys = []api.ProgramSpec{Op("fixed", ops.Fixed(record))}
+	s.Values = []api.ProgramSpec{Op("values", ops.Values{Raw: true})}
 	return Sort(s), nil
 }
 
@@ -179,33 +175,3 @@ func Partitions(bytes int64, slots int) int {
 	n = max(n, min(all, bytes/largeShare))
 	return int(min(max(n, 1), maxParts))
 }
-
-// Arguments of the operations in package ops.
-type (
-	pick struct {
-		Max    int    `json:"max"`
-		Format string `json:"format"`
-	}
-	splitters struct {
-		Partitions int    `json:"partitions"`
-		Format     string `json:"format"`
-	}
-	lineKeys struct {
-		Options ops.RawStrings `json:"options"`
-		Zero    bool           `json:"zero,omitempty"`
-		Bare    bool           `json:"bare"`
-	}
-	values struct {
-		Raw  bool `json:"raw"`
-		Zero bool `json:"zero,omitempty"`
-		Bare bool `json:"bare"`
-	}
-	framed struct {
-		Format string `json:"format"`
-	}
-	fixed struct {
-		Size   int `json:"size"`
-		Offset int `json:"offset"`
-		Length int `json:"length"`
-	}
-)

@@ -22,10 +22,10 @@ func ReadParquet(source api.StageSpec, columns table.Schema, complete bool) api.
 // SortRows returns the stages of a stable sort of rows. With unique, it keeps the first row of each
 // key. It sets s.Keys and s.Values itself.
 func SortRows(s Sorting, keys ops.RowKeys, unique bool) []api.StageSpec {
-	s.Values = []api.ProgramSpec{Op("values", values{})}
+	s.Values = []api.ProgramSpec{rowValues}
 	if unique {
 		keys.By = table.Exact(keys.By)
-		s.Values, s.Together = slices.Insert(s.Values, 0, Op("distinct", framed{pairs})), true
+		s.Values, s.Together = slices.Insert(s.Values, 0, distinctPairs), true
 	}
 	s.Keys = []api.ProgramSpec{Op("table-keys", keys)}
 	return Sort(s)
@@ -33,20 +33,13 @@ func SortRows(s Sorting, keys ops.RowKeys, unique bool) []api.StageSpec {
 
 // TopRows returns the first n rows in the order of keys.
 func TopRows(name string, source api.StageSpec, keys ops.RowKeys, n int64) []api.StageSpec {
-	return combineRows(name, source, keys, 1, Op("head", head{N: n, Format: pairs}))
+	return combine(name, pairSide(source, name, 1, Op("table-keys", keys)), headPairs(n), rowValues)
 }
 
 // DistinctRows keeps the first row of each key.
 func DistinctRows(name string, source api.StageSpec, keys ops.RowKeys, partitions int) []api.StageSpec {
 	keys.By = table.Exact(keys.By)
-	return combineRows(name, source, keys, partitions, Op("distinct", framed{pairs}))
-}
-
-// combineRows sorts rows by keys, and runs a step both before and after the shuffle.
-func combineRows(name string, source api.StageSpec, keys ops.RowKeys, partitions int, step api.ProgramSpec) []api.StageSpec {
-	mapStage := mapSide(source, name, partitions, Op("table-keys", keys))
-	mapStage.Pairs, mapStage.Combine = true, &step
-	return []api.StageSpec{mapStage, reduceSide(name, []api.StageSpec{mapStage}, step, Op("values", values{}))}
+	return combine(name, pairSide(source, name, partitions, Op("table-keys", keys)), distinctPairs, rowValues)
 }
 
 // Aggregate writes one row for each key. Each task sends one partial result per key.
@@ -55,8 +48,8 @@ func Aggregate(name string, source api.StageSpec, g table.Grouping, partitions i
 		partitions = 1 // each partition would write a row
 	}
 	mapStage := mapSide(source, name, partitions, Op("table-group", g))
-	mapStage.Combine = op("table-merge", ops.MergeGroups{Grouping: g})
-	return []api.StageSpec{mapStage, reduceSide(name, []api.StageSpec{mapStage}, Op("table-merge", ops.MergeGroups{Grouping: g, Final: true}))}
+	mapStage.Combine = new(Op("table-merge", ops.MergeGroups{Grouping: g}))
+	return shuffle(name, mapStage, Op("table-merge", ops.MergeGroups{Grouping: g, Final: true}))
 }
 
 // JoinRows joins two tables through a hash shuffle.

@@ -2,6 +2,7 @@ package flow
 
 import (
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/dataflow/ops"
 	"github.com/meshnode/meshnode/internal/dataflow/sortkey"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -13,19 +14,16 @@ func Top(name string, source api.StageSpec, options []string, n int64) ([]api.St
 	if err != nil {
 		return nil, err
 	}
-	mapStage := mapSide(source, name, 1, Op("keys", lineKeys{Options: options, Bare: true}))
-	mapStage.Pairs, mapStage.Combine = true, op("head", head{N: n, Format: pairs})
-	steps := []api.ProgramSpec{Op("head", head{N: n, Format: pairs}), Op("values", values{Bare: true})}
+	mapStage := pairSide(source, name, 1, Op("keys", ops.Keys{Options: options, Bare: true}))
 	if order.Unique() { // the first n records could all be duplicates
-		mapStage.Combine = op("distinct", framed{pairs})
-		steps = append([]api.ProgramSpec{Op("distinct", framed{pairs})}, steps...)
+		return combine(name, mapStage, distinctPairs, headPairs(n), bareValues), nil
 	}
-	return []api.StageSpec{mapStage, reduceSide(name, []api.StageSpec{mapStage}, steps...)}, nil
+	return combine(name, mapStage, headPairs(n), bareValues), nil
 }
 
 // Head returns the first n lines in input order.
 func Head(name string, source api.StageSpec, n int64) []api.StageSpec {
-	mapStage := mapSide(source, name, 1, Op("head", head{N: n}))
-	mapStage.By = protocol.ByTurns
-	return []api.StageSpec{mapStage, reduceSide(name, []api.StageSpec{mapStage}, Op("head", head{N: n}))}
+	head := Op("head", ops.Head{N: n})
+	source.By = protocol.ByTurns
+	return shuffle(name, mapSide(source, name, 1, head), head)
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/dataflow/ops"
 	"github.com/meshnode/meshnode/internal/frontend/flow"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -71,15 +72,10 @@ func (c *conf) byFields() bool {
 // byFields adds the hadoop operation, which partitions and sorts by key fields.
 func (r *Request) byFields(read, reduce *api.StageSpec) {
 	c := &r.conf
-	args := struct {
-		Separator  string `json:"separator"`
-		Fields     int    `json:"fields"`
-		Between    string `json:"between"`
-		Within     string `json:"within"`
-		Partition  string `json:"partition"`
-		Sort       string `json:"sort"`
-		Partitions int    `json:"partitions"`
-	}{c.mapSeparator, c.mapKeyFields, c.reduceSeparator, c.keySeparator, c.partitionOptions, c.comparatorOptions, c.reduces}
+	args := ops.Hadoop{
+		Separator: c.mapSeparator, Fields: c.mapKeyFields, Between: c.reduceSeparator, Within: c.keySeparator,
+		Partition: c.partitionOptions, Sort: c.comparatorOptions, Partitions: c.reduces,
+	}
 	read.Pairs = true
 	read.Steps = append(read.Steps, flow.Op("hadoop", args))
 	reduce.Steps = slices.Insert(reduce.Steps, 0, flow.Op("values", struct{}{}))
@@ -92,8 +88,7 @@ func (r *Request) byFields(read, reduce *api.StageSpec) {
 func (r *Request) combine(read *api.StageSpec) error {
 	switch {
 	case r.reducer == "aggregate" && (r.combiner == "" || r.combiner == "aggregate"):
-		sum := flow.Op("sum", struct{}{})
-		read.Combine = &sum
+		read.Combine = new(flow.Op("sum", struct{}{}))
 	case r.combiner != "":
 		steps, err := r.steps(r.combiner, phaseCombine)
 		if err != nil {
