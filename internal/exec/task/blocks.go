@@ -6,6 +6,7 @@ import (
 	"io"
 	"sync"
 
+	"github.com/meshnode/meshnode/internal/stream"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -68,6 +69,11 @@ func (t *tracker) failure(root protocol.CID, err error) error {
 		return &Failed{Kind: protocol.FailRecord, Text: err.Error(), cause: err}
 	}
 	return lost(root, err)
+}
+
+// reader converts the errors from reading root through r into task failures.
+func (t *tracker) reader(root protocol.CID, r io.Reader) io.Reader {
+	return stream.MapError(r.Read, func(err error) error { return t.failure(root, err) })
 }
 
 // leafStreamer is a tracker's Getter that reads raw blocks from another source.
@@ -162,19 +168,5 @@ func (f *faultWriter) Write(p []byte) (int, error) {
 	}
 	n, err := f.w.Write(p)
 	f.err = err
-	return n, err
-}
-
-// inputReader converts read errors on a task's input into task failures.
-type inputReader struct {
-	r       io.Reader
-	failure func(error) error
-}
-
-func (i inputReader) Read(p []byte) (int, error) {
-	n, err := i.r.Read(p)
-	if err != nil && err != io.EOF { // io.EOF is never wrapped
-		err = i.failure(err)
-	}
 	return n, err
 }

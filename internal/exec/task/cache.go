@@ -114,15 +114,15 @@ func (k *cache) load(ctx context.Context, g *tracker, c protocol.CID, path strin
 		return &Failed{Kind: protocol.FailLoad, Text: fmt.Sprintf("the program's file %s has %d bytes; the limit is %d", c, f.Size(), k.limit)}
 	}
 	temp, err := os.CreateTemp(k.dir, "new-*")
+	if err == nil {
+		defer os.Remove(temp.Name()) // fails harmlessly after the rename
+		_, err = io.Copy(temp, g.reader(c, f))
+		err = errors.Join(err, temp.Close())
+	}
+	if err == nil {
+		err = os.Rename(temp.Name(), path)
+	}
 	if err != nil {
-		return fmt.Errorf("writing a program's file: %w", err)
-	}
-	defer os.Remove(temp.Name()) // fails harmlessly after the rename
-	_, err = io.Copy(temp, inputReader{r: f, failure: func(err error) error { return g.failure(c, err) }})
-	if err := errors.Join(err, temp.Close()); err != nil {
-		return fmt.Errorf("writing a program's file: %w", err)
-	}
-	if err := os.Rename(temp.Name(), path); err != nil {
 		return fmt.Errorf("writing a program's file: %w", err)
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 	"github.com/meshnode/meshnode/internal/dataflow/ops"
 	"github.com/meshnode/meshnode/internal/dataflow/record"
 	"github.com/meshnode/meshnode/internal/dataflow/shuffle"
+	"github.com/meshnode/meshnode/internal/stream"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -64,7 +65,7 @@ func formatOf(s *protocol.Stage) record.Format {
 
 // store runs the steps and stores their output as a file.
 func (t *running) store(ctx context.Context, in *taskInput) (Output, error) {
-	up := t.newUpload(ctx)
+	up := &upload{ctx: ctx, put: t.put}
 	defer up.abort()
 	to := &lastLine{w: up}
 	if err := t.steps(ctx, in, to); err != nil {
@@ -89,10 +90,10 @@ func (t *running) shuffle(ctx context.Context, from seedInputs, parts iter.Seq2[
 		if err := ctx.Err(); err != nil {
 			return Output{}, err
 		}
-		raw := &countingWriter{w: pack.begin(storeWriter{file})}
+		raw := &stream.Counter{W: pack.begin(stream.MapError(file.Write, wrapStoreError))}
 		from.Partition = p
 		err := t.partition(ctx, from, records, raw)
-		if err := errors.Join(err, pack.end(raw.n > 0)); err != nil {
+		if err := errors.Join(err, pack.end(raw.N > 0)); err != nil {
 			return Output{}, err
 		}
 		file.End()
@@ -157,13 +158,13 @@ func (t *running) merge(ctx context.Context) (Output, error) {
 		return Output{}, err
 	}
 	defer s.Close() // scratch files are unlinked, so an error leaks nothing
-	from := seedInputs{Inputs: cidsOf(t.list)}
+	from := seedInputs{Inputs: cidsOf(t.list...)}
 	return t.shuffle(ctx, from, func(yield func(int, io.Reader) bool) {
 		n := len(docs)
 		for p := range t.stage.Partitions {
 			m, err := t.merger(s.readers(p*n, (p+1)*n))
 			if err != nil {
-				yield(p, errReader{err})
+				yield(p, stream.Fail(err))
 				return
 			}
 			more := yield(p, m)
@@ -173,16 +174,4 @@ func (t *running) merge(ctx context.Context) (Output, error) {
 			}
 		}
 	})
-}
-
-// countingWriter counts the bytes written.
-type countingWriter struct {
-	w io.Writer
-	n int64
-}
-
-func (c *countingWriter) Write(p []byte) (int, error) {
-	n, err := c.w.Write(p)
-	c.n += int64(n)
-	return n, err
 }

@@ -26,7 +26,7 @@ func runFunc(ctx context.Context, strays *abandonedFuncs, name string, f Func, l
 		}
 		return out.Write(p)
 	}
-	err := strays.call(timed, name, f, untilDone(timed, in.Read), untilDone(timed, limited), io.MultiWriter(log, listener))
+	err := strays.call(timed, name, f, stream.UntilDone(timed, in.Read), stream.UntilDone(timed, limited), io.MultiWriter(log, listener))
 	switch {
 	case printed > limits.Output:
 		err = &subprocess.Error{Kind: protocol.FailOutput, Text: fmt.Sprintf("printed more than its limit of %d bytes", limits.Output)}
@@ -41,15 +41,4 @@ func runFunc(ctx context.Context, strays *abandonedFuncs, name string, f Func, l
 		}
 	}
 	return log.Bytes(), err
-}
-
-// untilDone makes a Read or Write method fail once ctx is done, which stops a function that only
-// reads and writes.
-func untilDone(ctx context.Context, do stream.Func) stream.Func {
-	return func(p []byte) (int, error) {
-		if err := ctx.Err(); err != nil {
-			return 0, err
-		}
-		return do(p)
-	}
 }

@@ -36,7 +36,7 @@ func (t *running) open(ctx context.Context) (*taskInput, error) {
 	case t.stage.Kind == protocol.ReduceStage:
 		err = t.openPartition(ctx, in)
 	default:
-		in.from.Inputs = cidsOf(t.list)
+		in.from.Inputs = cidsOf(t.list...)
 		for i, list := range t.list {
 			in.streams = append(in.streams, t.files(ctx, t.spans[i].Stage, list))
 		}
@@ -44,7 +44,7 @@ func (t *running) open(ctx context.Context) (*taskInput, error) {
 			in.streams = []io.Reader{io.MultiReader(in.streams...)}
 		}
 	}
-	in.from.Inputs = append(in.from.Inputs, cidsOf(t.sideInputs)...)
+	in.from.Inputs = append(in.from.Inputs, cidsOf(t.sideInputs...)...)
 	if err != nil {
 		in.close()
 		return nil, err
@@ -69,7 +69,7 @@ func (t *running) openSplit(ctx context.Context, in *taskInput) error {
 	t.split = split
 	r := t.readSplit(ctx, split)
 	in.closers = append(in.closers, r)
-	in.streams = []io.Reader{inputReader{r: r, failure: func(err error) error { return t.get.failure(root, err) }}}
+	in.streams = []io.Reader{t.get.reader(root, r)}
 	return nil
 }
 
@@ -101,7 +101,7 @@ func smallFiles(ranges []protocol.Range) []protocol.CID {
 // several streams, each input stage is merged separately.
 func (t *running) openPartition(ctx context.Context, in *taskInput) error {
 	p := t.w.Task.Index
-	in.from.Inputs, in.from.Partition = cidsOf(t.list), p
+	in.from.Inputs, in.from.Partition = cidsOf(t.list...), p
 	var pieces []piece
 	var ends []int // end index of each stage's pieces
 	for _, list := range t.list {
@@ -145,7 +145,7 @@ func (t *running) merger(sources []io.Reader) (io.ReadCloser, error) {
 
 // files returns a reader that concatenates results of a stage, opening each on demand.
 func (t *running) files(ctx context.Context, stage int, list []protocol.Input) io.Reader {
-	t.r.cfg.Inputs.Prefetch(ctx, cidsOf([][]protocol.Input{list}), list)
+	t.r.cfg.Inputs.Prefetch(ctx, cidsOf(list), list)
 	return &fileReader{ctx: ctx, t: t, todo: list, lines: !t.w.Manifest.Stages[stage].Pairs}
 }
 
@@ -202,28 +202,6 @@ func (t *running) openSideInput(ctx context.Context, i int) (io.ReadCloser, erro
 	return io.NopCloser(t.files(ctx, t.stage.Beside[i], t.sideInputs[i])), nil
 }
 
-// sideInputPath writes the i-th side input to one local file, which stays until release is called.
-func (t *running) sideInputPath(ctx context.Context, i int) (path string, release func(), err error) {
-	root, err := t.concatenated(ctx, t.sideInputs[i])
-	if err != nil {
-		return "", nil, err
-	}
-	return t.r.files.fetch(ctx, t.get, root)
-}
-
-// concatenated returns the CID of the concatenation of several files.
-func (t *running) concatenated(ctx context.Context, list []protocol.Input) (protocol.CID, error) {
-	parts, err := t.parts(ctx, list)
-	if err != nil {
-		return "", err
-	}
-	root, _, err := storage.Concat(ctx, t.put, parts)
-	if err != nil {
-		return "", fmt.Errorf("joining %d files: %w", len(parts), err)
-	}
-	return root, nil
-}
-
 // partitioner returns the partitioner for the task's output.
 func (t *running) partitioner(ctx context.Context) (shuffle.Partitioner, error) {
 	switch t.stage.By {
@@ -252,7 +230,7 @@ func (t *running) partitioner(ctx context.Context) (shuffle.Partitioner, error) 
 // errSplitters reports invalid splitters, which are a bug in the job's own stages.
 var errSplitters = errors.New("the side input does not hold valid splitters for the partitions")
 
-func cidsOf(lists [][]protocol.Input) []protocol.CID {
+func cidsOf(lists ...[]protocol.Input) []protocol.CID {
 	var out []protocol.CID
 	for _, list := range lists {
 		for _, in := range list {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/dataflow/ops"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/stream"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -46,10 +47,7 @@ func (f *inputFiles) list(ctx context.Context, p *protocol.Program) []ops.File {
 
 func (f *inputFiles) open(ctx context.Context, part storage.Split) io.ReadCloser {
 	r := f.t.readSplit(ctx, part)
-	return struct {
-		io.Reader
-		io.Closer
-	}{inputReader{r: r, failure: func(err error) error { return f.failure(part.Ranges[0].File, err) }}, r}
+	return stream.WithCloser(stream.MapError(r.Read, func(err error) error { return f.failure(part.Ranges[0].File, err) }), r)
 }
 
 // failure converts an error from reading a file to a task failure, and records it.

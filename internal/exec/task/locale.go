@@ -4,6 +4,7 @@ import (
 	"io"
 	"unicode/utf8"
 
+	"github.com/meshnode/meshnode/internal/stream"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -35,7 +36,7 @@ func (t *running) chooseLocale(p *protocol.Program, env []string, in io.Reader) 
 		}
 	}
 	if err != nil {
-		in = errReader{err}
+		in = stream.Fail(err)
 	}
 	return env, io.MultiReader(again, in), kept.close, nil
 }

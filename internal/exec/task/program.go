@@ -182,43 +182,26 @@ func (t *running) stderrWriter() io.Writer {
 
 // prepare fetches the program's module and files to the local disk. They stay until release is
 // called.
-func (t *running) prepare(ctx context.Context, p *protocol.Program) (subprocess.Program, func(), error) {
-	out := subprocess.Program{Kind: p.Kind, Command: p.Command, Errands: p.Errands}
-	var releases []func()
-	release := func() {
-		for _, r := range releases {
-			r()
+func (t *running) prepare(ctx context.Context, p *protocol.Program) (out subprocess.Program, release func(), err error) {
+	out = subprocess.Program{Kind: p.Kind, Command: p.Command, Errands: p.Errands}
+	files := make([]protocol.File, len(t.sideInputs))
+	for i, list := range t.sideInputs {
+		files[i].Name = t.w.Manifest.Stages[t.stage.Beside[i]].Name
+		if files[i].CID, _, err = t.join(ctx, list); err != nil {
+			return out, nil, err
 		}
 	}
-	fetch := func(c *cache, name protocol.CID) (string, error) {
-		path, done, err := c.fetch(ctx, t.get, name)
-		if err == nil {
-			releases = append(releases, done)
-		}
-		return path, err
-	}
-	var err error
+	releaseModule := func() {}
 	if p.Kind == protocol.Wasm {
-		if out.Module, err = fetch(t.r.modules, p.Module); err != nil {
-			release()
+		if out.Module, releaseModule, err = t.r.modules.fetch(ctx, t.get, p.Module); err != nil {
 			return out, nil, err
 		}
 	}
-	for i := range t.sideInputs {
-		path, done, err := t.sideInputPath(ctx, i)
-		if err != nil {
-			release()
-			return out, nil, err
-		}
-		releases = append(releases, done)
-		out.Files = append(out.Files, subprocess.File{Name: t.w.Manifest.Stages[t.stage.Beside[i]].Name, Path: path})
-	}
-	files, done, err := t.r.fetchFiles(ctx, t.get, p.Files)
+	local, releaseFiles, err := t.r.fetchFiles(ctx, t.get, append(files, p.Files...))
 	if err != nil {
-		release()
+		releaseModule()
 		return out, nil, err
 	}
-	releases = append(releases, done)
-	out.Files = append(out.Files, files...)
-	return out, release, nil
+	out.Files = local
+	return out, func() { releaseModule(); releaseFiles() }, nil
 }

@@ -45,9 +45,4 @@ func (t *running) redacted(f Func) Func {
 
 // redact removes the task's secrets from text that did not pass through a program's log writer, such
 // as a function's error.
-func (t *running) redact(text string) string {
-	if len(t.secrets) == 0 {
-		return text
-	}
-	return redact.String(text, secret.Values(t.secrets))
-}
+func (t *running) redact(text string) string { return redact.String(text, secret.Values(t.secrets)) }

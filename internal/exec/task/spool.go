@@ -5,9 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"sync"
 
 	"github.com/meshnode/meshnode/internal/dataflow/shuffle"
+	"github.com/meshnode/meshnode/internal/fanout"
+	"github.com/meshnode/meshnode/internal/stream"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -34,13 +35,7 @@ func pieceOf(in protocol.Input, doc protocol.Shuffle, p int) piece {
 
 // documents reads the shuffle documents of the inputs.
 func (t *running) documents(ctx context.Context, list []protocol.Input) ([]protocol.Shuffle, error) {
-	docs := make([]protocol.Shuffle, len(list))
-	err := forEach(ctx, len(list), func(ctx context.Context, i int) error {
-		var err error
-		docs[i], err = t.document(ctx, list[i])
-		return err
-	})
-	return docs, err
+	return fanout.Map(ctx, fetchers, list, t.document)
 }
 
 // document reads and validates the shuffle document of an input.
@@ -83,22 +78,23 @@ type spool struct {
 // spool fetches the pieces into memory if they fit, and otherwise into a scratch file.
 func (t *running) spool(ctx context.Context, pieces []piece) (*spool, error) {
 	s := &spool{pieces: make([]io.Reader, len(pieces)), packed: t.w.Manifest.Stages[t.stage.From[0]].Packed}
-	at := make([]int64, len(pieces)+1) // the start of each fetched piece, then the end of the last
+	var remote []int                                 // the pieces to fetch
+	at, size := make([]int64, len(pieces)), int64(0) // their offsets in s.data
 	t.spooled = 0
 	for i, p := range pieces {
 		if t.spooled += p.part.Length; t.spooled > maxSpool {
 			return nil, fmt.Errorf("%d inputs are too large to merge: more than %d bytes", len(pieces), int64(maxSpool))
 		}
-		if at[i+1] = at[i]; p.part.Length == 0 {
+		if p.part.Length == 0 {
 			continue
 		}
 		if r, local := t.w.Scratch.Section(ctx, p.file, p.part.Offset, p.part.Length); local {
-			s.pieces[i] = inputReader{r, func(err error) error { return lost(p.in.CID, err) }}
+			s.pieces[i] = stream.MapError(r.Read, func(err error) error { return lost(p.in.CID, err) })
 		} else {
-			at[i+1] += p.part.Length
+			remote, at[i], size = append(remote, i), size, size+p.part.Length
 		}
 	}
-	if size := at[len(pieces)]; size <= t.sortMemory() {
+	if size <= t.sortMemory() {
 		s.data = shuffle.NewMemoryFile(size)
 	} else {
 		f, err := shuffle.Scratch(t.r.scratch)
@@ -107,12 +103,9 @@ func (t *running) spool(ctx context.Context, pieces []piece) (*spool, error) {
 		}
 		s.data = f
 	}
-	err := forEach(ctx, len(pieces), func(ctx context.Context, i int) error {
-		if at[i] == at[i+1] {
-			return nil
-		}
-		s.pieces[i] = io.NewSectionReader(s.data, at[i], at[i+1]-at[i])
-		return t.fetch(ctx, pieces[i], io.NewOffsetWriter(s.data, at[i]))
+	_, err := fanout.Map(ctx, fetchers, remote, func(ctx context.Context, i int) (struct{}, error) {
+		s.pieces[i] = io.NewSectionReader(s.data, at[i], pieces[i].part.Length)
+		return struct{}{}, t.fetch(ctx, pieces[i], io.NewOffsetWriter(s.data, at[i]))
 	})
 	if err != nil {
 		_ = s.Close() // the file is unlinked, so an error leaks nothing
@@ -145,7 +138,7 @@ func (s *spool) readers(i, j int) []io.Reader {
 		if s.packed {
 			u, err := decompress(r)
 			if err != nil {
-				u = io.NopCloser(errReader{err})
+				u = io.NopCloser(stream.Fail(err))
 			}
 			s.decoders = append(s.decoders, u)
 			r = u
@@ -180,38 +173,4 @@ func (e *boundedWriter) WriteAt(p []byte, offset int64) (int, error) {
 	n, err := e.w.WriteAt(p, offset)
 	e.err = err
 	return n, err
-}
-
-// errReader is a reader that always fails.
-type errReader struct{ err error }
-
-func (f errReader) Read([]byte) (int, error) { return 0, f.err }
-
-// forEach calls do for 0 through n-1, with at most fetchers calls at a time. The first error
-// cancels the other calls and is returned.
-func forEach(ctx context.Context, n int, do func(ctx context.Context, i int) error) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	next := make(chan int)
-	var workers sync.WaitGroup
-	for range min(n, fetchers) {
-		workers.Go(func() {
-			for i := range next {
-				if err := do(ctx, i); err != nil {
-					cancel(err) // only the first cause is kept
-				}
-			}
-		})
-	}
-	for i := range n {
-		select {
-		case next <- i:
-			continue
-		case <-ctx.Done():
-		}
-		break
-	}
-	close(next)
-	workers.Wait()
-	return context.Cause(ctx)
 }

@@ -97,17 +97,9 @@ func (t *tabReader) Read(p []byte) (int, error) {
 // each calls give for every line of data. The first and last lines may continue in other chunks.
 // Bare is true for a line that ends in this chunk and has no tab.
 func (t *tabReader) each(data []byte, give func(text []byte, bare bool)) {
-	for len(data) > 0 {
-		end := bytes.IndexByte(data, '\n') + 1
-		text := data
-		if end > 0 {
-			text = data[:end]
-		}
-		t.tab = t.tab || bytes.IndexByte(text, '\t') >= 0
-		give(text, end > 0 && !t.tab)
-		if end > 0 {
-			t.tab = false
-		}
-		data = data[len(text):]
+	for text := range bytes.Lines(data) {
+		ended, tab := text[len(text)-1] == '\n', t.tab || bytes.IndexByte(text, '\t') >= 0
+		give(text, ended && !tab)
+		t.tab = tab && !ended
 	}
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // upload writes a new file to the store. A small file is buffered and becomes one block at the end.
-// A larger one is streamed to the store.
+// A larger one is streamed to the store. The caller must call result or abort.
 type upload struct {
 	ctx  context.Context // the task's context, stored because Write takes none
 	put  *inlinePutter
@@ -23,9 +23,6 @@ type upload struct {
 	size int64
 	err  error
 }
-
-// newUpload returns an upload. The caller must call finish or abort.
-func (t *running) newUpload(ctx context.Context) *upload { return &upload{ctx: ctx, put: t.put} }
 
 func (u *upload) Write(p []byte) (int, error) {
 	if u.pipe == nil && len(u.held)+len(p) <= protocol.MaxInline {
@@ -49,31 +46,15 @@ func (u *upload) begin() {
 	}()
 }
 
-// finish completes the file and returns its CID and size.
-func (u *upload) finish() (protocol.CID, int64, error) {
-	if u.pipe == nil {
-		root, err := storage.AddBlock(u.ctx, u.put, protocol.CodecRaw, u.held)
-		return root, int64(len(u.held)), wrapStoreError(err)
-	}
-	_ = u.pipe.Close() // always returns nil
-	<-u.done
-	return u.root, u.size, u.err
-}
-
-// result is like finish, but leaves a small file for the caller of Run to store. See Output.Block.
+// result completes the file and returns its CID and size. It leaves a small file for the caller of
+// Run to store; see Output.Block.
 func (u *upload) result() (protocol.CID, int64, error) {
 	if u.pipe == nil {
 		return u.put.inline(u.held), int64(len(u.held)), nil
 	}
-	return u.finish()
-}
-
-// storeWriter labels write errors as storage errors.
-type storeWriter struct{ io.Writer }
-
-func (s storeWriter) Write(p []byte) (int, error) {
-	n, err := s.Writer.Write(p)
-	return n, wrapStoreError(err)
+	_ = u.pipe.Close() // always returns nil
+	<-u.done
+	return u.root, u.size, u.err
 }
 
 func wrapStoreError(err error) error {

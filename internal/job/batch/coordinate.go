@@ -5,10 +5,9 @@ import (
 	"errors"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/replica"
+	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -27,19 +26,13 @@ const (
 func (s *Service) pollDependencies(ctx context.Context) {
 	for pause := dependencyPoll; lifetime.Sleep(ctx, pause); {
 		began := time.Now()
-		var group errgroup.Group
-		group.SetLimit(parallelQueries)
-		for _, job := range s.Coordinators.Dependencies(ctx) {
-			group.Go(func() error {
-				if st, err := s.Jobs.Lookup(ctx, job); err == nil { // a removed job still tells how it ended
-					s.Coordinators.ObserveDependency(ctx, job, &st)
-				} else if errors.Is(err, api.ErrUnknownJob) {
-					s.Coordinators.ObserveDependency(ctx, job, nil)
-				}
-				return nil
-			})
-		}
-		_ = group.Wait() // the functions never fail
+		fanout.Each(parallelQueries, s.Coordinators.Dependencies(ctx), func(_ int, job protocol.CID) {
+			if st, err := s.Jobs.Lookup(ctx, job); err == nil { // a removed job still tells how it ended
+				s.Coordinators.ObserveDependency(ctx, job, &st)
+			} else if errors.Is(err, api.ErrUnknownJob) {
+				s.Coordinators.ObserveDependency(ctx, job, nil)
+			}
+		})
 		pause = max(dependencyPoll, dependencyRest*time.Since(began))
 	}
 }

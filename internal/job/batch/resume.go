@@ -5,11 +5,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -63,20 +61,13 @@ func (s *Service) withCheckpoints(ctx context.Context, j *job, tasks []int) (sav
 	if !j.manifest.Policy.Script {
 		return nil, nil
 	}
-	var mu sync.Mutex // guards saved
-	group, asking := errgroup.WithContext(ctx)
-	group.SetLimit(parallelQueries)
-	for i, index := range tasks {
-		group.Go(func() error {
-			has, err := s.Checkpoints.Has(asking, j.state.Job, j.manifest, protocol.Key{Index: index})
-			if has {
-				mu.Lock()
-				defer mu.Unlock()
-				saved = append(saved, i)
-			}
-			return err
-		})
+	has, err := fanout.Map(ctx, parallelQueries, tasks, func(ctx context.Context, index int) (bool, error) {
+		return s.Checkpoints.Has(ctx, j.state.Job, j.manifest, protocol.Key{Index: index})
+	})
+	for i := range tasks {
+		if has[i] {
+			saved = append(saved, i)
+		}
 	}
-	err = group.Wait()
 	return saved, err
 }

@@ -7,9 +7,8 @@ import (
 	"slices"
 	"strconv"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
@@ -101,24 +100,19 @@ func (s *Service) selectFailed(ctx context.Context, j *job, all []command) (repo
 	if final && slices.ContainsFunc(all, func(c command) bool { return c.State == api.CommandUnfinished }) {
 		return nil, nil, fmt.Errorf("%w: no live node knows how all commands of job %s ended", api.ErrNotFound, j.state.Job)
 	}
-	reports = make([]storage.Part, len(all))
-	group, fetching := errgroup.WithContext(ctx)
-	group.SetLimit(parallelQueries)
-	for i, c := range all {
+	reports, err = fanout.Map(ctx, parallelQueries, all, func(ctx context.Context, c command) (none storage.Part, _ error) {
 		if c.State != api.CommandSucceeded {
-			continue
+			return none, nil
 		}
-		group.Go(func() error {
-			err := s.Replicas.FetchDAG(fetching, c.Report, j.state.Stewards...)
-			if err == nil {
-				reports[i] = storage.Part{CID: c.Report, Size: c.Size}
-			} else if final || c.task < 0 || ctx.Err() != nil {
-				return fmt.Errorf("%w: the result of command %d: %w", api.ErrNotFound, i+1, err)
-			}
-			return nil
-		})
-	}
-	if err := group.Wait(); err != nil {
+		switch err := s.Replicas.FetchDAG(ctx, c.Report, j.state.Stewards...); {
+		case err == nil:
+			return storage.Part{CID: c.Report, Size: c.Size}, nil
+		case final || c.task < 0:
+			return none, fmt.Errorf("%w: the result of command %d: %w", api.ErrNotFound, c.Index+1, err)
+		}
+		return none, nil // it runs again
+	})
+	if err != nil {
 		return nil, nil, err
 	}
 	for i, c := range all {

@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/data/replica"
+	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/internal/job/ledger"
 	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/net/cluster"
@@ -145,11 +145,9 @@ func (s *Service) keep(ctx context.Context, from peer.ID, q *keepRequest) error 
 func (s *Service) replicate(ctx context.Context, r record, witnesses []peer.ID, copies int) error {
 	send := func(to []peer.ID, content bool, wait time.Duration) (accepted int, err error) {
 		errs := make([]error, len(to))
-		var wg sync.WaitGroup
-		for i, id := range to {
-			wg.Go(func() { _, errs[i] = rpc.Ask(ctx, s.cfg.Cluster.Wire, id, keepCall, &keepRequest{r, content}, wait) })
-		}
-		wg.Wait()
+		fanout.Each(len(to), to, func(i int, id peer.ID) {
+			_, errs[i] = rpc.Ask(ctx, s.cfg.Cluster.Wire, id, keepCall, &keepRequest{r, content}, wait)
+		})
 		errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil })
 		return len(to) - len(errs), errors.Join(errs...)
 	}
@@ -181,11 +179,7 @@ func (s *Service) find(ctx context.Context, m *protocol.Manifest, q *findRequest
 	for pause := time.Duration(0); lifetime.Sleep(ctx, pause); pause = findRetry {
 		ask := slices.DeleteFunc(s.witnesses(q.Job, m.Region, m.Copies), func(id peer.ID) bool { return answered[id] })
 		answers, errs := make([]*findResponse, len(ask)), make([]error, len(ask))
-		var wg sync.WaitGroup
-		for i, id := range ask {
-			wg.Go(func() { answers[i], errs[i] = rpc.Ask(ctx, c.Wire, id, findCall, q, rpc.CallWait) })
-		}
-		wg.Wait()
+		fanout.Each(len(ask), ask, func(i int, id peer.ID) { answers[i], errs[i] = rpc.Ask(ctx, c.Wire, id, findCall, q, rpc.CallWait) })
 		complete := true
 		for i, id := range ask {
 			var refused rpc.RemoteError // a node of an earlier release has no checkpoints

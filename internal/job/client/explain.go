@@ -8,11 +8,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/internal/job/ledger"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
@@ -123,25 +123,21 @@ func (c *Client) addHistory(ctx context.Context, out *api.Explanation, s protoco
 // histories reads the histories of several nodes in parallel.
 func (c *Client) histories(ctx context.Context, nodes []peer.ID, s protocol.JobState, k *protocol.Key) []history {
 	all := make([]history, len(nodes))
-	var wg sync.WaitGroup
-	for i, id := range nodes {
-		wg.Go(func() {
-			h := &all[i]
-			h.by = id
-			for range maxHistoryPages {
-				a, err := rpc.Ask(ctx, c.cluster.Wire, id, protocol.ExplainCall, &protocol.Explain{Job: s.Job, Task: k, From: len(h.events)}, detailWait(s))
-				if err != nil {
-					c.log.Debug("failed to read a job's history", "peer", id, "job", s.Job, "error", err)
-					return
-				}
-				if h.now = cmp.Or(h.now, a.Now); len(a.Story) == 0 {
-					return
-				}
-				h.events = append(h.events, a.Story[:min(len(a.Story), protocol.MaxStoryPage)]...)
+	fanout.Each(len(nodes), nodes, func(i int, id peer.ID) {
+		h := &all[i]
+		h.by = id
+		for range maxHistoryPages {
+			a, err := rpc.Ask(ctx, c.cluster.Wire, id, protocol.ExplainCall, &protocol.Explain{Job: s.Job, Task: k, From: len(h.events)}, detailWait(s))
+			if err != nil {
+				c.log.Debug("failed to read a job's history", "peer", id, "job", s.Job, "error", err)
+				return
 			}
-		})
-	}
-	wg.Wait()
+			if h.now = cmp.Or(h.now, a.Now); len(a.Story) == 0 {
+				return
+			}
+			h.events = append(h.events, a.Story[:min(len(a.Story), protocol.MaxStoryPage)]...)
+		}
+	})
 	return all
 }
 

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -189,23 +189,14 @@ func (c *Client) fetchResults(ctx context.Context, runs []protocol.TaskRun) []bo
 			c.log.Debug("failed to fetch a batch of results", "error", err)
 		}
 	}
-	var group errgroup.Group
-	group.SetLimit(parallelFetches)
-	for i, r := range runs {
-		if local[i] {
-			continue
+	fanout.Each(parallelFetches, runs, func(i int, r protocol.TaskRun) {
+		if local[i] = local[i] || complete(r.Result); local[i] {
+			return
 		}
-		group.Go(func() error {
-			if local[i] = complete(r.Result); local[i] {
-				return nil
-			}
-			err := c.replicas.FetchDAG(ctx, r.Result, r.Worker)
-			if local[i] = err == nil || errors.Is(err, storage.ErrFull); err != nil {
-				c.log.Debug("failed to fetch a result", "task", r.Task, "error", err)
-			}
-			return nil
-		})
-	}
-	_ = group.Wait() // the functions never fail
+		err := c.replicas.FetchDAG(ctx, r.Result, r.Worker)
+		if local[i] = err == nil || errors.Is(err, storage.ErrFull); err != nil {
+			c.log.Debug("failed to fetch a result", "task", r.Task, "error", err)
+		}
+	})
 	return local
 }

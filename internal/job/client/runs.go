@@ -7,12 +7,12 @@ import (
 	"io"
 	"regexp"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -36,14 +36,10 @@ func (c *Client) Runs(ctx context.Context, s protocol.JobState) []protocol.TaskR
 
 func (c *Client) longestRuns(ctx context.Context, nodes []peer.ID, s protocol.JobState) []protocol.TaskRun {
 	lists := make([][]protocol.TaskRun, len(nodes))
-	var wg sync.WaitGroup
-	for i, id := range nodes {
-		wg.Go(func() {
-			runs, _ := c.runsAt(ctx, id, protocol.JobRef{Job: s.Job}, detailWait(s))
-			lists[i] = distinctRuns(runs)
-		})
-	}
-	wg.Wait()
+	fanout.Each(len(nodes), nodes, func(i int, id peer.ID) {
+		runs, _ := c.runsAt(ctx, id, protocol.JobRef{Job: s.Job}, detailWait(s))
+		lists[i] = distinctRuns(runs)
+	})
 	return slices.MaxFunc(append(lists, nil), func(a, b []protocol.TaskRun) int { return cmp.Compare(len(a), len(b)) })
 }
 

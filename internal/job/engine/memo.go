@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/meshnode/meshnode/internal/exec/task"
+	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -89,21 +89,15 @@ func (x *executor) lookUpMemo(ctx context.Context, key protocol.EntryName) (memo
 func (x *executor) memoize(ctx context.Context, results []outcome) {
 	ctx, cancel := context.WithTimeout(ctx, memoWriteWait)
 	defer cancel()
-	var group errgroup.Group
-	group.SetLimit(parallelMemos)
-	for _, o := range results {
+	fanout.Each(parallelMemos, results, func(_ int, o outcome) {
 		if o.memoKey == nil || o.receipt.Outcome().Skipped {
-			continue
+			return
 		}
-		group.Go(func() error {
-			r := &o.receipt
-			value := protocol.Encode(protocol.Memo{Result: r.Result, Size: r.Size, Log: r.Log, Counters: r.Counters, Block: r.Block})
-			_, err := x.Memos.Change(ctx, *o.memoKey, func(*protocol.Entry) (*protocol.Entry, error) { return &protocol.Entry{Value: value}, nil })
-			if err != nil && !errors.Is(err, context.Canceled) {
-				x.Logger.Info("failed to memoize a result", "job", r.Job, "task", r.Task, "error", err)
-			}
-			return nil
-		})
-	}
-	_ = group.Wait() // the functions never fail
+		r := &o.receipt
+		value := protocol.Encode(protocol.Memo{Result: r.Result, Size: r.Size, Log: r.Log, Counters: r.Counters, Block: r.Block})
+		_, err := x.Memos.Change(ctx, *o.memoKey, func(*protocol.Entry) (*protocol.Entry, error) { return &protocol.Entry{Value: value}, nil })
+		if err != nil && !errors.Is(err, context.Canceled) {
+			x.Logger.Info("failed to memoize a result", "job", r.Job, "task", r.Task, "error", err)
+		}
+	})
 }

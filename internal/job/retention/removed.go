@@ -6,8 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
+	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -28,31 +27,27 @@ func (p *Policy) applyRemovals(ctx context.Context) {
 	slices.Sort(leasing)
 	jobs = slices.Compact(slices.Sorted(slices.Values(append(jobs, leasing...))))
 	rand.Shuffle(len(jobs), func(i, j int) { jobs[i], jobs[j] = jobs[j], jobs[i] })
-	asking, cancel := context.WithTimeout(ctx, lookupsWait)
-	defer cancel()
 	apply := func(job protocol.CID, fact protocol.Signed) {
 		if err := p.ApplyRemoval(ctx, job, fact); err != nil && ctx.Err() == nil {
 			p.Logger.Warn("failed to free the data of a removed job", "job", job, "error", err)
 		}
 	}
-	var group errgroup.Group
-	group.SetLimit(parallelLookups)
-	lookups := 0
+	var unknown []protocol.CID
 	for _, job := range jobs {
 		_, leased := slices.BinarySearch(leasing, job)
 		s := p.Summary(ctx, job)
 		switch unreconciled := s == nil && leased || s != nil && !p.Cluster.IsLocal(s.State.Region); {
 		case s.Removed() && leased:
 			apply(job, *s.State.Removal)
-		case !s.Removed() && unreconciled && lookups < maxLookups:
-			lookups++
-			group.Go(func() error {
-				if st, err := p.Lookup(asking, job); err == nil && st.Removal != nil {
-					apply(job, *st.Removal)
-				}
-				return nil
-			})
+		case !s.Removed() && unreconciled && len(unknown) < maxLookups:
+			unknown = append(unknown, job)
 		}
 	}
-	_ = group.Wait() // the functions never fail
+	asking, cancel := context.WithTimeout(ctx, lookupsWait)
+	defer cancel()
+	fanout.Each(parallelLookups, unknown, func(_ int, job protocol.CID) {
+		if st, err := p.Lookup(asking, job); err == nil && st.Removal != nil {
+			apply(job, *st.Removal)
+		}
+	})
 }

@@ -15,12 +15,11 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/dataflow/ops"
 	"github.com/meshnode/meshnode/internal/dataflow/parquetfile"
 	"github.com/meshnode/meshnode/internal/dataflow/table"
+	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -100,16 +99,8 @@ func rowGroups(ctx context.Context, g storage.Getter, inputs []storage.Source, s
 	if err != nil {
 		return nil, 0, err
 	}
-	var reading errgroup.Group
-	reading.SetLimit(concurrentFooters)
-	for i := range files {
-		reading.Go(func() error {
-			files[i].err = files[i].read(ctx, g, scan)
-			return nil
-		})
-	}
-	_ = reading.Wait() // the errors are reported in the order of the files
-
+	// The errors are reported in the order of the files.
+	fanout.Each(concurrentFooters, files, func(i int, _ file) { files[i].err = files[i].read(ctx, g, scan) })
 	typedBy := make([]*file, len(scan.Columns)) // the first file that knows each column's type
 	for i := range files {
 		f := &files[i]

@@ -14,6 +14,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
@@ -82,19 +83,16 @@ func (s *Service) serve(ctx context.Context, _ peer.ID, _ *request) (*response, 
 func (s *Service) Collect(ctx context.Context) api.Activity {
 	all := api.Activity{Pools: []api.Pool{}, Usage: []api.Usage{}}
 	var mu sync.Mutex
-	var wg sync.WaitGroup
-	for _, id := range s.cluster.Alive() {
-		wg.Go(func() {
-			r, err := rpc.Ask(ctx, s.cluster.Wire, id, activityCall, &request{}, cluster.BroadcastWait)
-			if err != nil {
-				return // it is slow, or runs an earlier release
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			r.addTo(&all, id)
-		})
-	}
-	wg.Wait()
+	alive := s.cluster.Alive()
+	fanout.Each(len(alive), alive, func(_ int, id peer.ID) {
+		r, err := rpc.Ask(ctx, s.cluster.Wire, id, activityCall, &request{}, cluster.BroadcastWait)
+		if err != nil {
+			return // it is slow, or runs an earlier release
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		r.addTo(&all, id)
+	})
 	slices.SortFunc(all.Pools, func(a, b api.Pool) int { return cmp.Or(b.Started.Compare(a.Started), cmp.Compare(a.ID, b.ID)) })
 	slices.SortFunc(all.Usage, func(a, b api.Usage) int { return cmp.Compare(a.Node, b.Node) })
 	return all

@@ -11,7 +11,7 @@ import (
 var layers = [][]string{
 	{"protocol", "python", "internal/disk"},
 	{"storage", "scheduler"},
-	{"api", "internal/frame", "internal/cause", "internal/lifetime", "internal/quantity", "internal/spelling", "internal/stream", "internal/testkit"},
+	{"api", "internal/fanout", "internal/frame", "internal/cause", "internal/lifetime", "internal/quantity", "internal/spelling", "internal/stream", "internal/testkit"},
 	{"internal/net", "internal/dataflow"},
 	{"internal/data", "internal/exec"},
 	{"internal/job", "internal/doctor"},
