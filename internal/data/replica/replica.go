@@ -83,18 +83,21 @@ func (s *Service) FetchRange(ctx context.Context, file protocol.CID, offset, len
 	return s.exchange.FetchRange(ctx, file, offset, length, sum, s.cluster.Sources(preferred), w)
 }
 
-// Manifest returns a job's signed manifest from the local store, or else from one of the given
+// Manifest returns a job's verified manifest from the local store, or else from one of the given
 // nodes.
-func (s *Service) Manifest(ctx context.Context, job protocol.CID, from []peer.ID) ([]byte, error) {
-	if doc, err := s.store.Get(ctx, job); err == nil {
-		return doc, nil
+func (s *Service) Manifest(ctx context.Context, job protocol.CID, from []peer.ID) (*protocol.Manifest, error) {
+	doc, err := s.store.Get(ctx, job)
+	if err != nil {
+		fetch, cancel := context.WithTimeout(ctx, rpc.CallWait)
+		defer cancel()
+		if err := s.exchange.FetchBlocks(fetch, []protocol.CID{job}, from); err != nil {
+			return nil, fmt.Errorf("fetching the manifest of job %s: %w", job, err)
+		}
+		if doc, err = s.store.Get(ctx, job); err != nil {
+			return nil, err
+		}
 	}
-	fetch, cancel := context.WithTimeout(ctx, rpc.CallWait)
-	defer cancel()
-	if err := s.exchange.FetchBlocks(fetch, []protocol.CID{job}, from); err != nil {
-		return nil, fmt.Errorf("fetching the manifest of job %s: %w", job, err)
-	}
-	return s.store.Get(ctx, job)
+	return protocol.OpenManifest(doc)
 }
 
 // NotFound converts the various errors for a missing block below root to api.ErrNotFound. It returns

@@ -87,13 +87,9 @@ func (s *Service) open(ctx context.Context, id protocol.CID) (*job, error) {
 	if err != nil {
 		return nil, err
 	}
-	doc, err := s.Replicas.Manifest(ctx, id, s.Cluster.Sources(st.Stewards))
+	m, err := s.Replicas.Manifest(ctx, id, s.Cluster.Sources(st.Stewards))
 	if err != nil {
 		return nil, replica.NotFound(id, err)
-	}
-	m, err := protocol.OpenManifest(doc)
-	if err != nil {
-		return nil, err
 	}
 	stage := &m.Stages[0]
 	if scheduler.DataStage(m) != 0 || len(stage.Steps) != 1 || !stage.Steps[0].Errands {

@@ -110,11 +110,7 @@ func (s *Service) keep(ctx context.Context, from peer.ID, q *keepRequest) error 
 	if !c.HasRole(from, protocol.RoleWork) && !c.HasRole(from, protocol.RoleStore) {
 		return errors.New("only members with the role work or store may save checkpoints")
 	}
-	doc, err := s.cfg.Replicas.Manifest(ctx, r.Job, c.Sources([]peer.ID{from}))
-	if err != nil {
-		return err
-	}
-	m, err := protocol.OpenManifest(doc)
+	m, err := s.cfg.Replicas.Manifest(ctx, r.Job, c.Sources([]peer.ID{from}))
 	if err != nil {
 		return err
 	}

@@ -129,11 +129,8 @@ func (c *Client) Inputs(ctx context.Context, job protocol.CID) ([]protocol.CID, 
 
 // manifest returns a job's manifest from this node or another, preferably a coordinator.
 func (c *Client) manifest(ctx context.Context, s protocol.JobState) (*protocol.Manifest, error) {
-	doc, err := c.replicas.Manifest(ctx, s.Job, c.cluster.Sources(s.Stewards))
-	if err != nil {
-		return nil, replica.NotFound(s.Job, err)
-	}
-	return protocol.OpenManifest(doc)
+	m, err := c.replicas.Manifest(ctx, s.Job, c.cluster.Sources(s.Stewards))
+	return m, replica.NotFound(s.Job, err)
 }
 
 // coordinators returns the nodes that should coordinate a job.

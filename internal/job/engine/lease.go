@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"context"
 	"errors"
 	"time"
 
@@ -24,22 +23,9 @@ func (s *Slot) NewLease(needs protocol.Needs) *Lease { return &Lease{s, needs} }
 
 // Ask implements calls.Lease.
 func (e *Lease) Ask() (<-chan struct{}, error) {
-	s := e.slot
-	l, granted, accepted := s.loop, make(chan struct{}), false
-	ran := l.do(l.Group.Context(), func(now time.Time) {
-		var effects []scheduler.Effect
-		if effects, accepted = l.worker.AskLease(now, s.id, s.caller, e.needs); accepted {
-			l.granted[s.id] = granted
-		}
-		l.perform(now, effects)
+	return e.slot.ask(errNoLease, func(w *scheduler.Worker, now time.Time) ([]scheduler.Effect, bool) {
+		return w.AskLease(now, e.slot.id, e.slot.caller, e.needs)
 	})
-	switch {
-	case !ran:
-		return nil, context.Canceled
-	case !accepted:
-		return nil, errNoLease
-	}
-	return granted, nil
 }
 
 // Wanted implements calls.Lease. A process is never asked to exit.
@@ -50,13 +36,7 @@ func (e *Lease) Wanted(idle bool) (wanted bool) {
 }
 
 // Give implements calls.Lease.
-func (e *Lease) Give() {
-	l, id := e.slot.loop, e.slot.id
-	l.post(l.Group.Context(), func(now time.Time) {
-		delete(l.granted, id)
-		l.perform(now, l.worker.EndLease(now, id))
-	})
-}
+func (e *Lease) Give() { e.slot.give((*scheduler.Worker).EndLease) }
 
 // Grant returns what the slot's lease holds, if it has one.
 func (s *Slot) Grant() (g task.Grant) {

@@ -36,11 +36,7 @@ func (e *Engine) ensureJob(ctx context.Context, id protocol.CID, from peer.ID) e
 	if m := e.manifest(id); m != nil {
 		return e.verify.checkLife(id, m)
 	}
-	doc, err := e.Replicas.Manifest(ctx, id, e.Cluster.Others([]peer.ID{from}))
-	if err != nil {
-		return err
-	}
-	m, err := protocol.OpenManifest(doc)
+	m, err := e.Replicas.Manifest(ctx, id, e.Cluster.Others([]peer.ID{from}))
 	if err != nil {
 		return err
 	}
@@ -140,7 +136,8 @@ func (e *Engine) loadStrays(ctx context.Context, fetches int) {
 		doc, err := e.Store.Get(ctx, id)
 		if err != nil && fetches > 0 {
 			fetches--
-			doc, err = e.Replicas.Manifest(ctx, id, e.Cluster.Sources(nil))
+			_, _ = e.Replicas.Manifest(ctx, id, e.Cluster.Sources(nil)) // stores it, if any node has it
+			doc, err = e.Store.Get(ctx, id)
 		}
 		if err != nil {
 			continue // its expiry is unknown

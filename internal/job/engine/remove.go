@@ -25,11 +25,7 @@ func (e *Engine) endLeases(ctx context.Context, removal *protocol.Fact) error {
 	if err != nil || !slices.Contains(jobs, removal.Job) {
 		return err
 	}
-	doc, err := e.Replicas.Manifest(ctx, removal.Job, e.Cluster.Sources(nil))
-	if err != nil {
-		return err
-	}
-	m, err := protocol.OpenManifest(doc)
+	m, err := e.Replicas.Manifest(ctx, removal.Job, e.Cluster.Sources(nil))
 	if err != nil {
 		return err
 	}

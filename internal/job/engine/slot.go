@@ -31,25 +31,27 @@ func (s *Slot) ID() uint64 { return s.id }
 
 // Ask implements calls.Slot.
 func (s *Slot) Ask() (<-chan struct{}, error) {
-	l, granted, accepted := s.loop, make(chan struct{}), false
-	ran := l.do(l.Group.Context(), func(now time.Time) {
-		ask := l.worker.AskSlot
+	return s.ask(errBusy, func(w *scheduler.Worker, now time.Time) ([]scheduler.Effect, bool) {
 		if s.immediate {
-			ask = l.worker.TakeSlot
+			return w.TakeSlot(now, s.id, s.caller)
 		}
-		var effects []scheduler.Effect
-		if effects, accepted = ask(now, s.id, s.caller); accepted {
-			l.granted[s.id] = granted
+		return w.AskSlot(now, s.id, s.caller)
+	})
+}
+
+// ask makes a request for the slot or its lease, and returns refused unless the worker accepts it.
+func (s *Slot) ask(refused error, request func(*scheduler.Worker, time.Time) ([]scheduler.Effect, bool)) (<-chan struct{}, error) {
+	l, granted, err := s.loop, make(chan struct{}), refused
+	if !l.do(l.Group.Context(), func(now time.Time) {
+		effects, accepted := request(l.worker, now)
+		if accepted {
+			l.granted[s.id], err = granted, nil
 		}
 		l.perform(now, effects)
-	})
-	switch {
-	case !ran:
+	}) {
 		return nil, context.Canceled
-	case !accepted:
-		return nil, errBusy
 	}
-	return granted, nil
+	return granted, err
 }
 
 // Wanted implements calls.Slot.
@@ -59,11 +61,14 @@ func (s *Slot) Wanted() (wanted bool) {
 }
 
 // Give implements calls.Slot.
-func (s *Slot) Give() {
+func (s *Slot) Give() { s.give((*scheduler.Worker).GiveSlot) }
+
+// give releases the slot or its lease, or withdraws the request.
+func (s *Slot) give(release func(*scheduler.Worker, time.Time, uint64) []scheduler.Effect) {
 	l := s.loop
 	l.post(l.Group.Context(), func(now time.Time) {
 		delete(l.granted, s.id)
-		l.perform(now, l.worker.GiveSlot(now, s.id))
+		l.perform(now, release(l.worker, now, s.id))
 	})
 }
 

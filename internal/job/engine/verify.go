@@ -40,11 +40,7 @@ func checkRole(id peer.ID, role string, rolesOf func(peer.ID) []string) error {
 
 // open verifies the records of a message, and stores the results that are inlined in its receipts.
 func (v verifier) open(ctx context.Context, d *protocol.Done) (ledger.Batch, error) {
-	b, err := ledger.Verify(d)
-	if err != nil {
-		return ledger.Batch{}, err
-	}
-	return b, v.accept(ctx, b)
+	return v.openFrom(ctx, v.id, d)
 }
 
 // openFrom is like open for a peer's message. The signers may be members of another region or long

@@ -6,10 +6,8 @@
 package livelog
 
 import (
-	"bytes"
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -54,6 +52,15 @@ type Cursor struct {
 // Bounded implements protocol.Question.
 func (q Request) Bounded() bool { return q.Job.Defined() && len(q.Cursors) <= MaxRuns }
 
+// offsets returns the cursors by their runs.
+func (q Request) offsets() map[int64]int64 {
+	offsets := make(map[int64]int64, len(q.Cursors))
+	for _, c := range q.Cursors {
+		offsets[c.Run] = c.Offset
+	}
+	return offsets
+}
+
 // Response is the response of Call.
 type Response struct {
 	protocol.Answerer
@@ -81,90 +88,11 @@ type Chunk struct {
 	Took   time.Duration `cbor:"7,keyasint,omitempty"`
 }
 
-// Buffer holds the tail of one run's output.
-type Buffer struct {
-	run   int64
-	job   protocol.CID
-	task  protocol.Key
-	began time.Time
-
-	mu      sync.Mutex
-	tail    []byte
-	dropped int64     // bytes before the tail
-	ended   time.Time // zero while the run is in progress
-	failed  string
-}
-
-// Write implements io.Writer. It never fails.
-func (b *Buffer) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.tail = append(b.tail, p...)
-	if excess := len(b.tail) - maxTail; excess > maxTail { // amortizes the copy
-		b.dropped += int64(excess)
-		b.tail = append(b.tail[:0], b.tail[excess:]...)
-	}
-	return len(p), nil
-}
-
-// from returns the output after offset. While the run is in progress, it holds back an unfinished
-// line unless that is long.
-func (b *Buffer) from(offset int64) Chunk {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	start := min(max(offset-b.dropped, int64(len(b.tail)-maxTail), 0), int64(len(b.tail)))
-	text := b.tail[start:]
-	if lines := bytes.LastIndexByte(text, '\n') + 1; b.ended.IsZero() && len(text)-lines < longLine {
-		text = text[:lines]
-	}
-	c := Chunk{Run: b.run, Task: b.task, Offset: b.dropped + start, Text: slices.Clone(text), Ended: !b.ended.IsZero(), Failed: b.failed}
-	if c.Ended {
-		c.Took = b.ended.Sub(b.began)
-	}
-	return c
-}
-
-// end records the end of the run, and reports whether it has nothing to show.
-func (b *Buffer) end(now time.Time, err error) (empty bool) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.ended = now
-	if err != nil {
-		b.failed = protocol.Cut(err.Error(), protocol.MaxText/2)
-	}
-	if excess := len(b.tail) - maxTail; excess > 0 {
-		b.dropped += int64(excess)
-		b.tail = slices.Clone(b.tail[excess:])
-	}
-	return len(b.tail) == 0 && err == nil
-}
-
-func (b *Buffer) state() (ended time.Time, size int) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.ended, len(b.tail)
-}
-
 // Buffers holds the output of the runs on one node. The zero value is ready to use.
-type Buffers struct {
-	mu      sync.Mutex
-	lastRun int64
-	all     []*Buffer // oldest first
-}
+type Buffers struct{ runs }
 
 // Begin returns the buffer of a new run.
-func (s *Buffers) Begin(job protocol.CID, k protocol.Key) *Buffer {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	now := time.Now()
-	s.lastRun = s.nextRun(now)
-	b := &Buffer{run: s.lastRun, job: job, task: k, began: now}
-	s.all = append(s.all, b)
-	return b
-}
-
-// nextRun returns a run number that was not used before a restart either.
-func (s *Buffers) nextRun(now time.Time) int64 { return max(s.lastRun+1, now.UnixNano()) }
+func (s *Buffers) Begin(job protocol.CID, k protocol.Key) *Buffer { return s.begin(job, k, maxTail) }
 
 // End records how a run ended. It drops the run if it has nothing to show, and the oldest ended runs.
 func (s *Buffers) End(run *Buffer, err error) {
@@ -186,27 +114,9 @@ func (s *Buffers) End(run *Buffer, err error) {
 	}
 }
 
-// of returns the buffers of a job's runs, and the lowest number of any run.
-func (s *Buffers) of(job protocol.CID) (out []*Buffer, oldest int64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if oldest = s.nextRun(time.Now()); len(s.all) > 0 {
-		oldest = s.all[0].run
-	}
-	for _, b := range s.all {
-		if b.job == job {
-			out = append(out, b)
-		}
-	}
-	return out, oldest
-}
-
 // Serve is the handler of Call.
 func (s *Buffers) Serve(_ context.Context, _ peer.ID, q *Request) (*Response, error) {
-	offsets := make(map[int64]int64, len(q.Cursors))
-	for _, c := range q.Cursors {
-		offsets[c.Run] = c.Offset
-	}
+	offsets := q.offsets()
 	buffers, oldest := s.of(q.Job)
 	a, size := &Response{Oldest: oldest}, 0
 	for _, b := range buffers {

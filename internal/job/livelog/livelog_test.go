@@ -89,3 +89,22 @@ func TestServeFollowsCursors(t *testing.T) {
 		t.Errorf("got %+v, %v", a, err)
 	}
 }
+
+// A script's follower gets exact bytes in pieces, and nothing of a run that has ended.
+func TestOutputs(t *testing.T) {
+	var all Outputs
+	b := all.Begin("job", protocol.Key{})
+	fmt.Fprint(b, strings.Repeat("x", maxTail), "half")
+	a, _ := all.Serve(t.Context(), "", &Request{Job: "job"})
+	if len(a.Chunks) != 1 || len(a.Chunks[0].Text) != maxTail || !a.More {
+		t.Fatalf("the first response has %d chunks, and More is %v", len(a.Chunks), a.More)
+	}
+	q := &Request{Job: "job", Cursors: []Cursor{{a.Chunks[0].Run, maxTail}}}
+	if a, _ = all.Serve(t.Context(), "", q); string(a.Chunks[0].Text) != "half" || a.More {
+		t.Errorf("the second response is %+v", a)
+	}
+	all.End(b)
+	if a, _ = all.Serve(t.Context(), "", q); len(a.Chunks) > 0 {
+		t.Errorf("after the end, the response is %+v", a)
+	}
+}

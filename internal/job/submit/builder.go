@@ -88,15 +88,8 @@ func (b *builder) build(ctx context.Context) (m *protocol.Manifest, doc []byte, 
 	if m.NeedsResidents() { // in the manifest, so that coordinators of earlier releases apply it too
 		m.Require.Labels = slices.Concat(m.Require.Labels, []string{protocol.LabelResident})
 	}
-	if len(secrets) > 0 {
-		if err := b.seal(ctx, b.hold, m, secrets); err != nil {
-			return nil, nil, err
-		}
-	}
-	if m.Policy.Once {
-		if err := b.chooseWorkers(ctx, m); err != nil {
-			return nil, nil, err
-		}
+	if err := b.bind(ctx, b.hold, m, secrets); err != nil {
+		return nil, nil, err
 	}
 	if b.early {
 		_, inline := b.Replicas.Inline(ctx, m.Closure())

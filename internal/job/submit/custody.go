@@ -116,12 +116,7 @@ func (c *custody) snapshot(ctx context.Context) error {
 }
 
 // hurry asks for the commit without further delay.
-func (c *custody) hurry() {
-	select {
-	case c.urgent <- struct{}{}:
-	default:
-	}
-}
+func (c *custody) hurry() { lifetime.Signal(c.urgent) }
 
 // await hurries the commit, and returns when an attempt has failed or the custody has ended.
 func (c *custody) await(ctx context.Context) error {

@@ -31,17 +31,10 @@ func (s *Service) Resubmit(ctx context.Context, m protocol.Manifest) (protocol.C
 	m.Created, m.Version, m.Nonce = now, manifestVersion(), make([]byte, 16)
 	_, _ = rand.Read(m.Nonce) // never fails
 	m.Submitter, m.Region, m.Chosen, m.Early = s.Cluster.ID(), s.Cluster.Region(), nil, false
-	if len(secrets) > 0 {
-		hold := s.Store.Hold() // until other nodes have the envelope
-		defer hold.Release()
-		if err := s.seal(ctx, hold, &m, secrets); err != nil {
-			return "", err
-		}
-	}
-	if m.Policy.Once {
-		if err := s.chooseWorkers(ctx, &m); err != nil {
-			return "", err
-		}
+	hold := s.Store.Hold() // until other nodes have the envelope
+	defer hold.Release()
+	if err := s.bind(ctx, hold, &m, secrets); err != nil {
+		return "", err
 	}
 	doc, err := protocol.SignManifest(m, s.Cluster.Key())
 	if err != nil {

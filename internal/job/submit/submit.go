@@ -164,6 +164,18 @@ func placementKey(m *protocol.Manifest) string {
 	return string(m.Closure()[0])
 }
 
+// bind names the nodes of a job that only some may run: those that can read its secrets, and those
+// that may start its tasks if these run at most once.
+func (s *Service) bind(ctx context.Context, hold *storage.Hold, m *protocol.Manifest, secrets []protocol.Secret) (err error) {
+	if len(secrets) > 0 {
+		err = s.seal(ctx, hold, m, secrets)
+	}
+	if err == nil && m.Policy.Once {
+		err = s.chooseWorkers(ctx, m)
+	}
+	return err
+}
+
 // chooseWorkers names the nodes, and their current boots, that may run the tasks of a job whose
 // tasks start at most once. It fails with api.ErrNoCapableNode.
 func (s *Service) chooseWorkers(ctx context.Context, m *protocol.Manifest) error {

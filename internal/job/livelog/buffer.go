@@ -1,0 +1,123 @@
+package livelog
+
+import (
+	"bytes"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// Buffer holds the tail of one run's output.
+type Buffer struct {
+	run   int64
+	job   protocol.CID
+	task  protocol.Key
+	began time.Time
+	limit int // the bytes that are kept at least
+
+	mu      sync.Mutex
+	tail    []byte
+	dropped int64     // bytes before the tail
+	ended   time.Time // zero while the run is in progress
+	failed  string
+}
+
+// Write implements io.Writer. It never fails.
+func (b *Buffer) Write(p []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.tail = append(b.tail, p...)
+	if excess := len(b.tail) - b.limit; excess > b.limit { // amortizes the copy
+		b.dropped += int64(excess)
+		b.tail = append(b.tail[:0], b.tail[excess:]...)
+	}
+	return len(p), nil
+}
+
+// from returns the output after offset. While the run is in progress, it holds back an unfinished
+// line unless that is long.
+func (b *Buffer) from(offset int64) Chunk {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	c := b.chunk(max(offset, b.dropped+int64(len(b.tail)-b.limit)), b.limit)
+	if lines := bytes.LastIndexByte(c.Text, '\n') + 1; !b.ended.IsZero() {
+		c.Ended, c.Failed, c.Took = true, b.failed, b.ended.Sub(b.began)
+	} else if len(c.Text)-lines < longLine {
+		c.Text = c.Text[:lines]
+	}
+	return c
+}
+
+// exact returns up to size bytes after offset, and reports whether more follow.
+func (b *Buffer) exact(offset int64, size int) (c Chunk, more bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	c = b.chunk(offset, size)
+	return c, c.Offset+int64(len(c.Text)) < b.dropped+int64(len(b.tail))
+}
+
+// chunk copies up to size of the kept bytes after offset. The caller must hold mu.
+func (b *Buffer) chunk(offset int64, size int) Chunk {
+	start := min(max(offset-b.dropped, 0), int64(len(b.tail)))
+	rest := b.tail[start:]
+	return Chunk{Run: b.run, Task: b.task, Offset: b.dropped + start, Text: slices.Clone(rest[:min(size, len(rest))])}
+}
+
+// end records the end of the run, and reports whether it has nothing to show.
+func (b *Buffer) end(now time.Time, err error) (empty bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.ended = now
+	if err != nil {
+		b.failed = protocol.Cut(err.Error(), protocol.MaxText/2)
+	}
+	if excess := len(b.tail) - b.limit; excess > 0 {
+		b.dropped += int64(excess)
+		b.tail = slices.Clone(b.tail[excess:])
+	}
+	return len(b.tail) == 0 && err == nil
+}
+
+func (b *Buffer) state() (ended time.Time, size int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.ended, len(b.tail)
+}
+
+// runs lists the buffers of one kind on a node.
+type runs struct {
+	mu   sync.Mutex
+	last int64     // the number of the latest run
+	all  []*Buffer // oldest first
+}
+
+// begin returns the buffer of a new run.
+func (s *runs) begin(job protocol.CID, k protocol.Key, limit int) *Buffer {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := time.Now()
+	s.last = s.next(now)
+	b := &Buffer{run: s.last, job: job, task: k, began: now, limit: limit}
+	s.all = append(s.all, b)
+	return b
+}
+
+// next returns a run number that was not used before a restart either.
+func (s *runs) next(now time.Time) int64 { return max(s.last+1, now.UnixNano()) }
+
+// of returns the buffers of a job's runs, and the lowest number of any run.
+func (s *runs) of(job protocol.CID) (out []*Buffer, oldest int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if oldest = s.next(time.Now()); len(s.all) > 0 {
+		oldest = s.all[0].run
+	}
+	for _, b := range s.all {
+		if b.job == job {
+			out = append(out, b)
+		}
+	}
+	return out, oldest
+}
