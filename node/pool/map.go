@@ -23,7 +23,7 @@ func (p *Pool[In, Out]) chunk(items int) int {
 	if p.o.Chunk > 0 {
 		return p.o.Chunk
 	}
-	workers, _ := p.c.capacity()
+	workers, _ := p.c.Capacity()
 	return min(maxChunk, max(1, items/(chunksPerWorker*max(1, workers))))
 }
 
@@ -109,7 +109,7 @@ func next[Out any](ctx context.Context, parts <-chan chan part[Out]) (got part[O
 // feed submits the items in chunks. For each chunk, it sends the channel on which a part will
 // arrive. If ordered is set, each chunk has its own channel; otherwise they all share one.
 func (p *Pool[In, Out]) feed(ctx context.Context, items iter.Seq[In], ordered bool) <-chan chan part[Out] {
-	workers, _ := p.c.capacity()
+	workers, _ := p.c.Capacity()
 	window := callsPerWorker * max(1, workers)
 	parts, place := make(chan chan part[Out], window), make(chan part[Out], window+2) // plus one being sent and one being received
 	first, size := 0, max(1, p.o.Chunk)

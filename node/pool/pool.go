@@ -42,7 +42,7 @@ var ErrClosed = errors.New("the pool is closed")
 type Pool[In, Out any] struct {
 	name string
 	o    Options
-	c    *client
+	c    *calls.Client
 }
 
 // New returns a pool for the function registered under name, which must have been made by
@@ -52,27 +52,16 @@ func New[In, Out any](n *node.Node, name string, o Options) (*Pool[In, Out], err
 	if n == nil || name == "" || o.Nodes < 0 || o.Chunk < 0 || o.Limit < 0 {
 		return nil, fmt.Errorf("%w: a pool needs a node, a function name and options that are not negative", node.ErrInput)
 	}
-	c := &client{waits: map[uint64]func(answer){}, ready: make(chan struct{})}
 	spec := node.CallSpec{Func: name, Workers: o.Workers, Once: o.Once}
 	if o.Reserve != nil {
 		spec.Reserve = *o.Reserve
 	}
-	session, err := n.Calls(context.Background(), spec, c)
+	c, err := calls.Connect(func(to calls.Listener) (*calls.Session, error) { return n.Calls(context.Background(), spec, to) }, ErrClosed)
 	if err != nil {
 		return nil, fmt.Errorf("creating a pool for %q: %w", name, err)
 	}
-	c.session = session
-	go func() {
-		<-session.Ended()
-		c.end(translateError(session.Err()))
-	}()
-	select {
-	case <-c.ready:
-	case <-session.Ended():
-		return nil, fmt.Errorf("creating a pool for %q: %w", name, translateError(session.Err()))
-	}
-	if _, nodes := c.capacity(); len(nodes) < o.Nodes {
-		session.Close()
+	if _, nodes := c.Capacity(); len(nodes) < o.Nodes {
+		c.Close()
 		return nil, fmt.Errorf("%w: %d of %d nodes have the function %q of this program (%v): start the same program, with the same Config.Funcs, on the others too",
 			node.ErrNoCapableNode, len(nodes), o.Nodes, name, nodes)
 	}
@@ -80,7 +69,7 @@ func New[In, Out any](n *node.Node, name string, o Options) (*Pool[In, Out], err
 }
 
 // Staff returns the number of items that can currently run at once, and the nodes that run them.
-func (p *Pool[In, Out]) Staff() (workers int, nodes []string) { return p.c.capacity() }
+func (p *Pool[In, Out]) Staff() (workers int, nodes []string) { return p.c.Capacity() }
 
 // Apply calls the function with one item. If the function fails, the error is a *node.ItemError.
 func (p *Pool[In, Out]) Apply(ctx context.Context, item In) (Out, error) {
@@ -118,16 +107,12 @@ func (p *Pool[In, Out]) IMapUnordered(ctx context.Context, items iter.Seq[In]) i
 
 // Join rejects new calls, waits for the pending ones and closes the pool.
 func (p *Pool[In, Out]) Join() {
-	p.c.session.Finish()
-	<-p.c.session.Ended()
+	p.c.Finish()
 	p.Close()
 }
 
 // Close closes the pool and cancels its calls. It may be called twice.
-func (p *Pool[In, Out]) Close() {
-	p.c.session.Close()
-	p.c.end(ErrClosed)
-}
+func (p *Pool[In, Out]) Close() { p.c.Close() }
 
 // send submits items as one call, and passes done either all values or the first error. The
 // argument first is the index of the first item.
@@ -146,13 +131,16 @@ func (p *Pool[In, Out]) sendAll(ctx context.Context, first int, items []In, done
 		done(nil, nil, fmt.Errorf("%w: encoding items %d to %d: %w", node.ErrInput, first, first+len(items)-1, err))
 		return
 	}
-	p.c.call(ctx, body, func(a answer) {
-		if a.err != nil {
-			done(nil, nil, a.err)
+	p.c.Call(ctx, body, func(reply []byte, err error) {
+		if lost, ok := errors.AsType[*calls.LostError](err); ok {
+			err = fmt.Errorf("%w: %v", ErrLost, lost)
+		}
+		if err != nil {
+			done(nil, nil, err)
 			return
 		}
 		var v calls.Values[Out]
-		err := calls.Unmarshal(a.reply, &v)
+		err = calls.Unmarshal(reply, &v)
 		switch {
 		case err != nil:
 			err = fmt.Errorf("decoding values of %q: %w; it must be made by MapFunc, from the same types", p.name, err)
@@ -161,6 +149,6 @@ func (p *Pool[In, Out]) sendAll(ctx context.Context, first int, items []In, done
 		case len(v.Values) != len(items):
 			err = fmt.Errorf("%d values of %q for %d items", len(v.Values), p.name, len(items))
 		}
-		done(v.Values, failuresOf(v.Failed, first), err)
+		done(v.Values, v.Errors(first), err)
 	})
 }

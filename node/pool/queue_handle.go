@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/pool/calls"
 	"github.com/meshnode/meshnode/node"
 )
 
@@ -104,11 +103,9 @@ func (h *handle) put(ctx context.Context, body []byte) error {
 
 // wait waits for a change, for at most pollInterval.
 func wait(ctx context.Context, changed <-chan struct{}) error {
-	again := time.NewTimer(pollInterval)
-	defer again.Stop()
 	select {
 	case <-changed:
-	case <-again.C:
+	case <-time.After(pollInterval):
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
@@ -321,12 +318,9 @@ func (h *handle) done(ctx context.Context, m claimedMessage) error {
 func (h *handle) pages(ctx context.Context, f func(n uint64, p *page) error) error {
 	s, err := h.store.readRange(ctx)
 	for n := s.First; n <= s.Last && err == nil; n++ {
-		var is []byte
-		if is, err = h.store.read(ctx, h.store.pageKey(n)); err != nil || is == nil {
-			continue
-		}
 		var p page
-		if err = calls.Unmarshal(is, &p); err == nil {
+		var found bool
+		if p, found, err = load[page](ctx, h.store, h.store.pageKey(n)); err == nil && found {
 			err = f(n, &p)
 		}
 	}

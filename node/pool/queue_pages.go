@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/pool/calls"
 	"github.com/meshnode/meshnode/node"
 )
@@ -152,44 +153,39 @@ func (b *pageStore) read(ctx context.Context, key string) ([]byte, error) {
 	return append([]byte{}, v.Value...), err
 }
 
-func (b *pageStore) readRange(ctx context.Context) (s pageRange, err error) {
-	is, err := b.read(ctx, b.key)
+// load returns the decoded value of a key, which is zero if the key is absent.
+func load[T any](ctx context.Context, b *pageStore, key string) (v T, found bool, err error) {
+	is, err := b.read(ctx, key)
 	if err == nil && is != nil {
-		err = calls.Unmarshal(is, &s)
+		err = calls.Unmarshal(is, &v)
 	}
+	return v, is != nil, err
+}
+
+func (b *pageStore) readRange(ctx context.Context) (pageRange, error) {
+	s, _, err := load[pageRange](ctx, b, b.key)
 	return s, err
 }
 
-// updateRange updates the range of pages.
-func (b *pageStore) updateRange(ctx context.Context, f func(*pageRange) error) error {
-	return b.update(ctx, b.key, func(is []byte) ([]byte, error) {
-		var s pageRange
+// modify is like pageStore.update for the decoded value, which is zero if it is new.
+func modify[T any](ctx context.Context, b *pageStore, key string, f func(v *T, isNew bool) error) error {
+	return b.update(ctx, key, func(is []byte) ([]byte, error) {
+		var v T
 		if is != nil {
-			if err := calls.Unmarshal(is, &s); err != nil {
+			if err := calls.Unmarshal(is, &v); err != nil {
 				return nil, err
 			}
 		}
-		if err := f(&s); err != nil {
+		if err := f(&v, is == nil); err != nil {
 			return nil, err
 		}
-		return calls.Marshal(s)
+		return calls.Marshal(v)
 	})
 }
 
 // updatePage updates a page, and creates it if it is absent.
 func (b *pageStore) updatePage(ctx context.Context, n uint64, f func(p *page, isNew bool) error) error {
-	return b.update(ctx, b.pageKey(n), func(is []byte) ([]byte, error) {
-		var p page
-		if is != nil {
-			if err := calls.Unmarshal(is, &p); err != nil {
-				return nil, err
-			}
-		}
-		if err := f(&p, is == nil); err != nil {
-			return nil, err
-		}
-		return calls.Marshal(p)
-	})
+	return modify(ctx, b, b.pageKey(n), f)
 }
 
 // write appends as many messages as fit to the last page, and starts a new page if that one is
@@ -234,7 +230,7 @@ func (b *pageStore) write(ctx context.Context, last uint64, messages []entry) (r
 	if !full {
 		return rest, last, nil
 	}
-	err = b.updateRange(ctx, func(s *pageRange) error {
+	err = modify(ctx, b, b.key, func(s *pageRange, _ bool) error {
 		next = max(s.Last, last+1)
 		if next-s.First >= maxPages {
 			return errQueueFull
@@ -258,17 +254,11 @@ func (b *pageStore) trim(ctx context.Context) error {
 		if err != nil || s.First == s.Last {
 			return err
 		}
-		is, err := b.read(ctx, b.pageKey(s.First))
-		if err != nil {
+		p, found, err := load[page](ctx, b, b.pageKey(s.First))
+		if err != nil || found && !p.empty() {
 			return err
 		}
-		var p page
-		if is != nil {
-			if err := calls.Unmarshal(is, &p); err != nil || !p.empty() {
-				return err
-			}
-		}
-		err = b.updateRange(ctx, func(now *pageRange) error {
+		err = modify(ctx, b, b.key, func(now *pageRange, _ bool) error {
 			if now.First != s.First {
 				return errNoChange
 			}
@@ -291,9 +281,6 @@ func (b *pageStore) watch(ctx context.Context, changed func()) {
 			changed()
 			return nil
 		})
-		select {
-		case <-ctx.Done():
-		case <-time.After(time.Second):
-		}
+		lifetime.Sleep(ctx, time.Second)
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -196,9 +197,7 @@ func lock(ctx context.Context, path string, how int) (*os.File, error) {
 			_ = f.Close()
 			return nil, fmt.Errorf("locking %s: %w", path, err)
 		}
-		select {
-		case <-time.After(lockRetryInterval):
-		case <-ctx.Done():
+		if !lifetime.Sleep(ctx, lockRetryInterval) {
 			_ = f.Close()
 			return nil, context.Cause(ctx)
 		}

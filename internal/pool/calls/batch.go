@@ -9,6 +9,8 @@ import (
 
 	"github.com/fxamacker/cbor/v2"
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/api"
 )
 
 // The registered functions of a Go program can be workers too. A call then carries a batch of
@@ -48,6 +50,14 @@ type Values[Out any] struct {
 	Values []Out
 	Failed []Failure
 	Error  string // set if the whole batch failed
+}
+
+// Errors returns the failures of a batch whose first item has the index first.
+func (v *Values[Out]) Errors(first int) (failed api.ItemErrors) {
+	for _, f := range v.Failed {
+		failed = append(failed, &api.ItemError{Index: first + f.Index, Node: peer.ID(f.Node), Text: f.Text, Log: f.Log})
+	}
+	return failed
 }
 
 // Failure describes the error of one item.

@@ -138,7 +138,7 @@ var errUnread = fmt.Errorf("the worker has more than %d MiB of unread messages",
 func (c *command) Message(body []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.unread += len(body); c.unread > maxUnread {
+	if c.unread += frame.HeaderSize + len(body); c.unread > maxUnread {
 		c.worker.Stop(errUnread)
 		return
 	}
@@ -163,7 +163,7 @@ func (c *command) pump() {
 				return
 			}
 			c.mu.Lock()
-			c.unread -= len(m)
+			c.unread -= frame.HeaderSize + len(m)
 			c.mu.Unlock()
 		}
 	}

@@ -61,7 +61,7 @@ func (s *Session) dispatch() {
 	if s.queue.bytes <= s.maxQueued {
 		s.change.Broadcast()
 	}
-	if waiting := s.queue.length(); waiting > 0 {
+	if waiting := s.queue.calls.Len(); waiting > 0 {
 		soon := 0 // workers that are starting
 		for _, w := range s.workers {
 			if !w.ready && !w.paused {

@@ -4,7 +4,7 @@
 // replies. The session opens one stream per worker to the worker's node, where [Serve] handles it.
 // It sends each worker one call, or pipelines a few short ones, retries the calls of a worker that
 // dies, and delivers each reply once. Nothing is signed, replicated or stored, and all work ends
-// when the caller goes away.
+// when the caller goes away. A [Client] is a Listener that passes each reply to its own callback.
 //
 // A worker holds one of its node's slots while it runs calls (see [Host]). When idle, it releases
 // the slot but stays alive until the session ends, so that the next call starts quickly.

@@ -10,8 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/peer"
-
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/pool/calls"
@@ -28,44 +26,40 @@ const (
 
 var errNeedsJob = errors.New("the map cannot use calls")
 
-// collector collects the values of a map. It implements calls.Listener.
+// collector collects the values of a map.
 type collector[Out any] struct {
+	client  *calls.Client
 	partial bool
-	staffed chan struct{} // closed when workers is known
-	once    sync.Once
-	changed chan struct{} // signaled when the fields below change
+	changed chan struct{}         // signaled when the fields below change
+	ended   func(why error) error // explains why the session has ended
 
-	mu      sync.Mutex
-	workers int
-	pending map[uint64]int // the first item of each unanswered call
-	values  []Out
-	done    int            // items that have a value or have finally failed
-	failed  api.ItemErrors // to be retried, unless partial
-	err     error          // ends the map
+	mu     sync.Mutex
+	values []Out
+	done   int            // items that have a value or have finally failed
+	failed api.ItemErrors // to be retried, unless partial
+	err    error          // ends the map
 }
 
 // mapByCalls fails with errNeedsJob if a node's function was not made by Adapt, or if an item or a
 // value does not fit in a call.
 func mapByCalls[In, Out any](ctx context.Context, m *Mesh, name string, items []In, o api.MapOptions) ([]Out, error) {
-	c := &collector[Out]{
-		partial: o.Partial, staffed: make(chan struct{}), changed: make(chan struct{}, 1),
-		pending: map[uint64]int{}, values: make([]Out, len(items)),
+	client, err := calls.Connect(func(to calls.Listener) (*calls.Session, error) {
+		return m.Open(ctx, api.CallSpec{Func: name}, to)
+	}, calls.ErrEnded)
+	ended := func(why error) error {
+		return fmt.Errorf("calling %q: %w", name, cmp.Or(ctx.Err(), m.Group.Err(), why))
 	}
-	session, err := m.Open(ctx, api.CallSpec{Func: name}, c)
-	if err != nil {
+	if errors.Is(err, calls.ErrEnded) {
+		return nil, ended(err)
+	} else if err != nil {
 		return nil, err
 	}
+	c := &collector[Out]{client: client, partial: o.Partial, changed: make(chan struct{}, 1), ended: ended, values: make([]Out, len(items))}
 	var sender sync.WaitGroup
 	defer sender.Wait()
-	defer session.Close()
+	defer client.Close()
 	defer calls.Lend(ctx)()
-	sender.Go(func() {
-		select {
-		case <-c.staffed:
-			c.fail(send(c, session, items, o.Limit))
-		case <-session.Ended():
-		}
-	})
+	sender.Go(func() { c.wake(send(c, items, o.Limit)) })
 	for {
 		done, retry, err := c.poll()
 		o.Progress(done, len(items))
@@ -88,21 +82,16 @@ func mapByCalls[In, Out any](ctx context.Context, m *Mesh, name string, items []
 			c.set(retry.Index, value)
 			continue
 		}
-		select {
-		case <-c.changed:
-		case <-ctx.Done():
-			return nil, fmt.Errorf("calling %q: %w", name, ctx.Err())
-		case <-session.Ended():
-			return nil, fmt.Errorf("calling %q: %w", name, cmp.Or(ctx.Err(), m.Group.Err(), session.Err()))
+		if !lifetime.Await(ctx, c.changed) {
+			return nil, ended(nil)
 		}
 	}
 }
 
 // send sends all items in batches.
-func send[In, Out any](c *collector[Out], session *calls.Session, items []In, limit time.Duration) error {
-	c.mu.Lock()
-	batchSize := min(maxCallItems, max(1, len(items)/(callsPerWorker*max(1, c.workers))))
-	c.mu.Unlock()
+func send[In, Out any](c *collector[Out], items []In, limit time.Duration) error {
+	workers, _ := c.client.Capacity()
+	batchSize := min(maxCallItems, max(1, len(items)/(callsPerWorker*max(1, workers))))
 	var body []byte
 	first := 0
 	for i, item := range items {
@@ -111,9 +100,7 @@ func send[In, Out any](c *collector[Out], session *calls.Session, items []In, li
 			return fmt.Errorf("%w: encoding item %d: %w", api.ErrInput, i, err)
 		}
 		if i > first && (i-first == batchSize || len(body)+len(text) > maxCallBytes) {
-			if err := c.call(session, first, body); err != nil {
-				return err
-			}
+			c.call(first, body)
 			first, body = i, nil
 		}
 		if i == first {
@@ -123,19 +110,25 @@ func send[In, Out any](c *collector[Out], session *calls.Session, items []In, li
 		}
 		body = append(body, text...)
 	}
-	return c.call(session, first, body)
+	c.call(first, body)
+	return nil
 }
 
 // call sends the batch that begins with the item first.
-func (c *collector[Out]) call(session *calls.Session, first int, body []byte) error {
-	id := uint64(first) + 1
-	c.mu.Lock()
-	c.pending[id] = first
-	c.mu.Unlock()
-	if err := session.Call(id, calls.EndJSON(body)); errors.Is(err, calls.ErrInvalidCall) {
-		return errNeedsJob // an item is too large
-	}
-	return nil // any other error ends the session, which mapByCalls sees
+func (c *collector[Out]) call(first int, body []byte) {
+	c.client.Call(context.Background(), calls.EndJSON(body), func(reply []byte, err error) {
+		switch lost, isLost := errors.AsType[*calls.LostError](err); {
+		case isLost:
+			err = fmt.Errorf("%w: every node that got the batch starting at item %d was lost; %v", api.ErrJobFailed, first, lost)
+		case errors.Is(err, calls.ErrInvalidCall): // an item is too large
+			err = errNeedsJob
+		case err != nil:
+			err = c.ended(err)
+		default:
+			err = c.add(first, reply)
+		}
+		c.wake(err)
+	})
 }
 
 // poll returns the number of finished items, an item to retry, and the error that ends the map.
@@ -154,59 +147,25 @@ func (c *collector[Out]) set(first int, values []Out) {
 	c.done += copy(c.values[first:], values)
 }
 
-// fail ends the map, unless err is nil.
-func (c *collector[Out]) fail(err error) {
+// wake makes the map look at its state, and ends it unless err is nil.
+func (c *collector[Out]) wake(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.err = cmp.Or(c.err, err)
 	lifetime.Signal(c.changed)
 }
 
-// Replied implements calls.Listener.
-func (c *collector[Out]) Replied(call uint64, reply []byte) {
+// add adds the reply to the batch that begins with the item first.
+func (c *collector[Out]) add(first int, reply []byte) error {
 	var v calls.Values[Out]
-	if !calls.IsJSON(reply) || json.Unmarshal(reply, &v) != nil {
-		c.fail(errNeedsJob)
-		return
+	if !calls.IsJSON(reply) || json.Unmarshal(reply, &v) != nil || len(v.Values) > len(c.values)-first {
+		return errNeedsJob
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	defer lifetime.Signal(c.changed)
-	first, pending := c.pending[call]
-	delete(c.pending, call)
-	switch {
-	case !pending:
-	case len(v.Values) > len(c.values)-first:
-		c.err = cmp.Or(c.err, errNeedsJob)
-	default:
-		c.done += copy(c.values[first:], v.Values)
-		for _, f := range v.Failed {
-			c.failed = append(c.failed, &api.ItemError{Index: first + f.Index, Node: peer.ID(f.Node), Text: f.Text, Log: f.Log})
-		}
-		if !c.partial {
-			c.done -= len(v.Failed)
-		}
+	c.done += copy(c.values[first:], v.Values)
+	if c.failed = append(c.failed, v.Errors(first)...); !c.partial {
+		c.done -= len(v.Failed)
 	}
+	return nil
 }
-
-// GaveUp implements calls.Listener.
-func (c *collector[Out]) GaveUp(call uint64, why calls.Loss) {
-	c.fail(fmt.Errorf("%w: every node that got the batch starting at item %d was lost; the last was %s: %s", api.ErrJobFailed, call-1, why.Node, why.Text))
-}
-
-// Staffed implements calls.Listener.
-func (c *collector[Out]) Staffed(workers int, _ []string) {
-	c.mu.Lock()
-	c.workers = workers
-	c.mu.Unlock()
-	c.once.Do(func() { close(c.staffed) })
-}
-
-// Messaged implements calls.Listener. Functions send no messages.
-func (c *collector[Out]) Messaged(uint64, []byte) {}
-
-// Left implements calls.Listener.
-func (c *collector[Out]) Left(uint64, calls.Loss) {}
-
-// Logged implements calls.Listener. The stack of a panic arrives with its item instead.
-func (c *collector[Out]) Logged(string, []byte) {}
