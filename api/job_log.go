@@ -18,6 +18,8 @@ type LogEntry struct {
 	// CommandsFailed counts the run's failed commands in a job of "meshnode each". Log has the
 	// details.
 	CommandsFailed int `json:"commands_failed"`
+	// Unavailable means that the run failed because its node cannot run the job at all.
+	Unavailable bool `json:"unavailable,omitempty"`
 }
 
 // LogPart is a chunk of the live log of one run of a task.

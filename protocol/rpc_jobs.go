@@ -123,6 +123,8 @@ func (s Submit) Bounded() bool { return len(s.Manifest) <= MaxManifest && s.Sent
 type SubmitAnswer struct {
 	Answerer
 	Copies int `cbor:"4,keyasint,omitempty"`
+	// NoCapableNode means that the job was refused because no node can run it. Earlier releases omit it.
+	NoCapableNode bool `cbor:"5,keyasint,omitempty"`
 }
 
 // Bounded implements Answer.
@@ -446,4 +448,6 @@ type TaskRun struct {
 	Counts   bool      `cbor:"11,keyasint,omitempty"` // this is the first run that produced the accepted result
 
 	Item *FailedItem `cbor:"12,keyasint,omitempty"` // see Failure.Item; coordinators of earlier releases omit it
+	// Unavailable means that the failure has the code [Unavailable]. Those coordinators omit it too.
+	Unavailable bool `cbor:"13,keyasint,omitempty"`
 }

@@ -130,6 +130,7 @@ func (p *Plan) Runs() []protocol.TaskRun {
 		for _, f := range p.Ledger.Failures(k) {
 			out = append(out, protocol.TaskRun{
 				Task: k, Stage: name(k), Worker: f.By, Failed: f.Run.Text, Log: f.Run.Log, Tail: f.Run.Tail, Item: f.Run.Item,
+				Unavailable: isUnavailable(f.Run),
 			})
 		}
 	}

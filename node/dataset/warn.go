@@ -54,7 +54,7 @@ func (m *Mesh) warnOfFailedStarts(ctx context.Context, job protocol.CID) {
 	}
 	peers, _ := m.peers(ctx)
 	_ = m.jobs.Logs(ctx, job, func(e node.LogEntry) error {
-		if why, is := shipped.WhyUnavailable(e.Failed); is && isNew(e.Worker) {
+		if why, is := shipped.WhyUnavailable(e); is && isNew(e.Worker) {
 			name := e.Worker.String()
 			if i := slices.IndexFunc(peers, func(p node.Peer) bool { return p.ID == e.Worker }); i >= 0 {
 				name = peers[i].Name

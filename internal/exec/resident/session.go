@@ -156,7 +156,7 @@ func (s *session) serve() error {
 		case kind == frameFailed && size <= maxReason:
 			var reason []byte
 			if reason, err = io.ReadAll(payload); err == nil {
-				err = &subprocess.Error{Kind: protocol.FailExit, Code: 1, Text: string(reason)}
+				err = &subprocess.Error{Kind: protocol.FailExit, Code: 1, Text: string(reason), Reported: true}
 			}
 		default:
 			err = s.optional(kind, size, payload)
@@ -184,7 +184,7 @@ func (s *session) optional(kind frame.Kind, size int64, payload io.Reader) error
 		}
 		// Only the node may blame a host, an input or a limit.
 		if how, reason, _ := strings.Cut(string(text), " "); how == string(protocol.FailTrap) || how == string(protocol.FailLoad) {
-			return &subprocess.Error{Kind: protocol.FailKind(how), Text: reason}
+			return &subprocess.Error{Kind: protocol.FailKind(how), Text: reason, Reported: true}
 		}
 	}
 	return violation("a frame of type %q and %d bytes", kind, size)

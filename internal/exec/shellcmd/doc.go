@@ -6,5 +6,5 @@
 // A task reads a sequence of commands and prints a sequence of reports. [Append] and [Read] handle
 // commands, and [ReportWriter] and [ReadReport] handle reports.
 //
-// Nothing is safe for concurrent use, except a ReportWriter's Stdout and Stderr.
+// Nothing is safe for concurrent use, except a [Transcript] and a ReportWriter's Stdout and Stderr.
 package shellcmd

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/stream"
 	"github.com/meshnode/meshnode/protocol"
@@ -20,11 +21,11 @@ const cannotStart = "the program cannot start on this node: "
 // that of a secret, so that no secret is cut before the message is redacted.
 const maxLine = 2 * protocol.MaxSecret
 
-// WhyUnavailable extracts the reason from the failure of a task whose node could not start the
-// executable. It reports false for any other failure.
-func WhyUnavailable(failure string) (reason string, ok bool) {
-	_, reason, ok = strings.Cut(failure, cannotStart)
-	return reason, ok
+// WhyUnavailable returns the reason why a run's node could not start the executable. It reports false
+// for any other run. Nodes of earlier releases say so only in the text of the failure.
+func WhyUnavailable(run api.LogEntry) (reason string, ok bool) {
+	_, reason, worded := strings.Cut(run.Failed, cannotStart)
+	return cmp.Or(reason, run.Failed), run.Unavailable || worded
 }
 
 // Diagnosis reads a task's log to explain why its worker exited.
@@ -50,16 +51,12 @@ func NewDiagnosis() *Diagnosis {
 // exits before it has begun a task makes its node unavailable for the job.
 func (d *Diagnosis) Explain(err error, begun bool) error {
 	exit, ok := errors.AsType[*subprocess.Error](err)
-	if !ok || exit.Kind != protocol.FailExit && exit.Kind != protocol.FailTrap {
+	if !ok || exit.Reported || exit.Kind != protocol.FailExit && exit.Kind != protocol.FailTrap {
 		return err
 	}
 	fmt.Fprintln(d) // ends the last line
 	failed := *exit
-	if rest, ofProcess := strings.CutPrefix(failed.Text, "the command "); ofProcess {
-		failed.Text = "the program " + rest
-	} else {
-		return err // the function reported it
-	}
+	failed.Text = strings.Replace(failed.Text, "the command ", "the program ", 1)
 	switch {
 	case failed.Signal == int(syscall.SIGKILL) || failed.Signal == int(syscall.SIGTERM):
 		failed.Kind = protocol.FailHost // a user or the kernel did that, so another run may succeed

@@ -86,7 +86,7 @@ func (s *server) runBatchCommand(t *childTask, e *shellcmd.Command, in *bufio.Re
 		before = takeSnapshot(root, dir, inputs)
 	}
 	end := shellcmd.Outcome{Seq: e.Seq, Slot: slot, Started: time.Now(), Command: shellcmd.Abbreviate(e.Command)}
-	log := &transcript{w: s.stderr, command: e.Command}
+	log := &shellcmd.Transcript{W: s.stderr, Command: e.Command}
 	var r taskResult
 	if why := cannotRun(e, dir); why != "" {
 		end.Exit, end.Reason = 1, why
@@ -114,7 +114,7 @@ func (s *server) runBatchCommand(t *childTask, e *shellcmd.Command, in *bufio.Re
 	if len(t.spec.Batch) > 0 && in.Buffered() == 0 { // it fits into the buffer, so this is the last command
 		w = shellcmd.NewReportWriter(stream.Sink(func(b []byte) error { return s.Queue(frameOutput, b) })) // the result follows
 	}
-	if log.end(&end); w.End(&end) != nil {
+	if log.End(&end); w.End(&end) != nil {
 		s.shutdown()
 	}
 	return r

@@ -111,6 +111,8 @@ type Error struct {
 	Text   string // a one-line message
 	// Memory, if Kind is FailHost, asks for another run that reserves this many bytes.
 	Memory int64
+	// Reported means that a worker sent the failure, so it says nothing about how its process exited.
+	Reported bool
 }
 
 func (e *Error) Error() string { return e.Text }

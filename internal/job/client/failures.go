@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
@@ -33,7 +32,7 @@ func (c *Client) Failures(ctx context.Context, job protocol.CID) ([]api.CommandF
 		if cmd, err := c.commandOf(ctx, splits, m, r); err == nil { // otherwise the task's name must do
 			full, f.Args, f.Command = cmd.Command, shellcmd.Abbreviate(cmd.Label), shellcmd.Abbreviate(cmd.Command)
 		}
-		f.Reason, f.Stderr = failureIn(c.Log(ctx, r), full)
+		f.Reason, f.Stderr = shellcmd.Excerpt(c.Log(ctx, r), full)
 		out = append(out, f)
 	}
 	if err := ctx.Err(); err != nil {
@@ -59,22 +58,4 @@ func (c *Client) commandOf(ctx context.Context, splits *storage.Splits, m *proto
 	in := splits.Open(ctx, get, split)
 	defer in.Close()
 	return shellcmd.Read(bufio.NewReader(in))
-}
-
-// failureIn returns how a command failed and the last line of its standard error. The log of a
-// failed command is "$ COMMAND", its standard error, and the reason in parentheses.
-func failureIn(log, command string) (reason, stderr string) {
-	lines := strings.Split(strings.TrimRight(log, "\n"), "\n")
-	last := len(lines) - 1
-	if last == 0 || !strings.HasPrefix(lines[last], "(") || !strings.HasSuffix(lines[last], ")") {
-		return "", ""
-	}
-	reason = shellcmd.Abbreviate(lines[last][1 : len(lines[last])-1])
-	first := min(last, 1+strings.Count(strings.TrimRight(command, "\n"), "\n"))
-	for _, line := range slices.Backward(lines[first:last]) {
-		if line = strings.TrimSpace(line); line != "" {
-			return reason, shellcmd.Abbreviate(line)
-		}
-	}
-	return reason, ""
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/job/ledger"
 	"github.com/meshnode/meshnode/internal/job/livelog"
@@ -31,7 +32,7 @@ func (e *Engine) register(w *rpc.Wire) {
 		if err == nil {
 			copies, err = e.commit(ctx, q.Manifest)
 		}
-		return &protocol.SubmitAnswer{Answerer: e.Replicas.Room(), Copies: copies}, err
+		return &protocol.SubmitAnswer{Answerer: e.Replicas.Room(), Copies: copies, NoCapableNode: errors.Is(err, api.ErrNoCapableNode)}, err
 	})
 	rpc.Handle(w, protocol.CommitCall, func(ctx context.Context, _ peer.ID, q *protocol.Commit) (*protocol.PlainAnswer, error) {
 		err := replica.ErrDraining

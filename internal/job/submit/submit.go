@@ -139,10 +139,8 @@ func commit(ctx context.Context, c *cluster.Cluster, replicas *replica.Service, 
 	h := scheduler.NewHedge(1, scheduler.Stewards(protocol.JobID(doc), candidates, c.Storing()), candidates)
 	err := c.Wire.Drive(ctx, rpc.Hedged{Hedge: h}, func(ctx context.Context, a scheduler.Ask) (scheduler.Reply, error) {
 		answer, err := rpc.Ask(ctx, c.Wire, a.To, protocol.SubmitCall, q, rpc.HoldWait)
-		if err != nil {
-			if why, ok := strings.CutPrefix(err.Error(), api.ErrNoCapableNode.Error()); ok { // the others would say the same
-				cancel(fmt.Errorf("%w%s", api.ErrNoCapableNode, why))
-			}
+		if refusal := noCapableNode(answer); refusal != nil { // the others would say the same
+			cancel(refusal)
 		}
 		return rpc.ReplyOf(answer), err
 	})
@@ -153,6 +151,19 @@ func commit(ctx context.Context, c *cluster.Cluster, replicas *replica.Service, 
 		return context.Cause(ctx)
 	}
 	return fmt.Errorf("no steward accepted the job: %s", h.Why())
+}
+
+// noCapableNode returns an api.ErrNoCapableNode if a coordinator refused a job because no node can run
+// it. Coordinators of earlier releases say so only in the text of their error. The answer may be nil.
+func noCapableNode(a *protocol.SubmitAnswer) error {
+	if a == nil {
+		return nil
+	}
+	why, worded := strings.CutPrefix(a.Error, api.ErrNoCapableNode.Error()+": ")
+	if !a.NoCapableNode && !worded {
+		return nil
+	}
+	return fmt.Errorf("%w: %s", api.ErrNoCapableNode, why)
 }
 
 // placementKey returns the key that ranks the nodes for a job's inputs. The same input goes to the same

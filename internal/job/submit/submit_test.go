@@ -58,3 +58,13 @@ func TestSubmitRetries(t *testing.T) {
 		})
 	}
 }
+
+func TestRefusalIsRecognizedWhateverItsText(t *testing.T) {
+	a := &protocol.SubmitAnswer{Answerer: protocol.Answerer{Error: "other words"}}
+	if err := noCapableNode(a); err != nil {
+		t.Errorf("an ordinary refusal gave %v", err)
+	}
+	if a.NoCapableNode = true; !errors.Is(noCapableNode(a), api.ErrNoCapableNode) {
+		t.Errorf("got %v, want ErrNoCapableNode", noCapableNode(a))
+	}
+}
