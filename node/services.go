@@ -257,7 +257,7 @@ func (n *Node) openJobs() (err error) {
 	}
 	n.runner = task.NewRunner(task.Config{
 		Checkpoints: n.checkpoints, Residents: n.children,
-		Store: n.store, Guests: cmp.Or(c.Guests, n.children), Tenants: n.tenants, Funcs: funcs, Dir: c.path(tasksFolder), Key: n.cluster.Key(),
+		Store: n.store, Subprocesses: cmp.Or(c.Guests, n.children), Tenants: n.tenants, Funcs: funcs, Dir: c.path(tasksFolder), Key: n.cluster.Key(),
 		Inputs: engine.Inputs{Replicas: n.replicas, Logger: log}, SortMemory: c.sortMemory(),
 		Host:   task.Host{Dir: c.Dir, Name: n.cluster.Name(), Memory: c.Memory},
 		Memory: subprocess.NewBudget(c.Memory), Disk: c.TaskDisk,

@@ -173,13 +173,13 @@ func TestCommands(t *testing.T) {
 				}
 				continue
 			}
-			said := strings.Fields(text)
-			if kind != 'R' || answered[call] || len(said) != 3 || said[0] != fmt.Sprint("call", call) {
+			fields := strings.Fields(text)
+			if kind != 'R' || answered[call] || len(fields) != 3 || fields[0] != fmt.Sprint("call", call) {
 				t.Fatalf("%c %d %q", kind, call, text)
 			}
 			answered[call] = true
-			nodes[said[1]]++
-			if pid, _ := strconv.Atoi(said[2]); !killed && len(nodes) == 3 {
+			nodes[fields[1]]++
+			if pid, _ := strconv.Atoi(fields[2]); !killed && len(nodes) == 3 {
 				killed = true
 				if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
 					t.Error(err)
@@ -204,7 +204,7 @@ func TestCommands(t *testing.T) {
 		for _, want := range []string{`"status":7`, `"status":7`, `"status":7`, "last words"} {
 			_, _, text := s.next()
 			if !strings.Contains(text, want) {
-				t.Errorf("told %q, want %s", text, want)
+				t.Errorf("got %q, want %s", text, want)
 			}
 		}
 	})

@@ -115,11 +115,11 @@ func wait(ctx context.Context, changed <-chan struct{}) error {
 // flushPuts writes all pending messages.
 func (h *handle) flushPuts() {
 	h.mu.Lock()
-	letters, last := h.puts, h.last
+	puts, last := h.puts, h.last
 	h.puts = nil
 	h.mu.Unlock()
-	rest := make([]entry, len(letters))
-	for i, l := range letters {
+	rest := make([]entry, len(puts))
+	for i, l := range puts {
 		rest[i] = l.entry
 	}
 	ctx, cancel := context.WithTimeout(h.ctx, batchTimeout)
@@ -136,8 +136,8 @@ func (h *handle) flushPuts() {
 	h.mu.Lock()
 	h.last = last
 	h.mu.Unlock()
-	for i, l := range letters {
-		if i < len(letters)-len(rest) {
+	for i, l := range puts {
+		if i < len(puts)-len(rest) {
 			l.done <- nil
 		} else {
 			l.done <- err

@@ -32,9 +32,9 @@ func (k *kept) Close() error {
 	return nil
 }
 
-func runErrands(t *testing.T, p *Pool, limits Limits, input string) []outcome {
+func runCommands(t *testing.T, p *Pool, limits Limits, input string) []outcome {
 	t.Helper()
-	r := runWith(t, p, Run{Program: Program{Kind: protocol.Exec, Command: "errands", Errands: true}, Limits: limits, Env: []string{"A=1"}}, input)
+	r := runWith(t, p, Run{Program: Program{Kind: protocol.Exec, Command: "batch", Commands: true}, Limits: limits, Env: []string{"A=1"}}, input)
 	if r.err != nil {
 		t.Fatalf("the task failed: %v", r.err)
 	}
@@ -93,7 +93,7 @@ func TestBatch(t *testing.T) {
 	add(shellcmd.Command{Command: "printf abc; yes", Limit: 1 << 20}, "", outcome{out: "?", exit: -1, signal: 9, why: "printed more than its limit of 1 MiB"})
 	add(shellcmd.Command{Command: "printf abcd", Limit: 3}, "", outcome{exit: -1, signal: 9, why: "printed more than its limit of 3 bytes"})
 	add(shellcmd.Command{Command: "cat"}, "", outcome{})
-	got := runErrands(t, p, Limits{Memory: 64 << 20}, string(input))
+	got := runCommands(t, p, Limits{Memory: 64 << 20}, string(input))
 	if len(got) != len(want) {
 		t.Fatalf("%d reports, want %d", len(got), len(want))
 	}
@@ -121,17 +121,17 @@ func TestMalformedBatch(t *testing.T) {
 		"not a command",
 		string(shellcmd.Append(nil, &shellcmd.Command{Command: "true", Files: []shellcmd.File{{Name: "../x"}}})),
 	} {
-		r := runWith(t, p, Run{Program: Program{Kind: protocol.Exec, Command: "errands", Errands: true}}, input)
+		r := runWith(t, p, Run{Program: Program{Kind: protocol.Exec, Command: "batch", Commands: true}}, input)
 		wantKind(t, r, protocol.FailLoad)
 	}
 	e := shellcmd.Command{Command: "true", Files: []shellcmd.File{{Name: "x", Size: 9}}}
-	wantKind(t, runWith(t, p, Run{Program: Program{Kind: protocol.Exec, Command: "errands", Errands: true}}, string(shellcmd.Append(nil, &e))+"short"), protocol.FailHost)
+	wantKind(t, runWith(t, p, Run{Program: Program{Kind: protocol.Exec, Command: "batch", Commands: true}}, string(shellcmd.Append(nil, &e))+"short"), protocol.FailHost)
 	wantEmpty(t, p)
 }
 
 func TestBatchRedactsNamesOfFiles(t *testing.T) {
 	input := shellcmd.Append(nil, &shellcmd.Command{Command: `touch "page?key=$TOKEN"`})
-	run := Run{Program: Program{Kind: protocol.Exec, Command: "batch", Errands: true}, Env: []string{"TOKEN=hunter2"}, Redact: []string{"hunter2"}}
+	run := Run{Program: Program{Kind: protocol.Exec, Command: "batch", Commands: true}, Env: []string{"TOKEN=hunter2"}, Redact: []string{"hunter2"}}
 	if r := runWith(t, newTestPool(t, Config{Size: 1}), run, string(input)); !strings.Contains(r.out, "page?key=***") {
 		t.Errorf("the report is %q, %v", r.out, r.err)
 	}

@@ -47,12 +47,12 @@ func CompileGo(ctx context.Context, source, out string) error {
 	cmd := exec.CommandContext(ctx, goTool, "build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w -buildid=", "-o", "main.wasm", "main.go")
 	cmd.Dir = dir
 	cmd.Env = buildEnv(dir)
-	complaint, err := cmd.CombinedOutput()
+	output, err := cmd.CombinedOutput()
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
 	if err != nil {
-		return compileError(source, complaint, err)
+		return compileError(source, output, err)
 	}
 	return publish(filepath.Join(dir, "main.wasm"), source, out)
 }
@@ -93,14 +93,14 @@ func buildEnv(dir string) []string {
 }
 
 // compileError returns the compiler's errors with the user's file name substituted.
-func compileError(source string, complaint []byte, err error) error {
+func compileError(source string, output []byte, err error) error {
 	var exit *exec.ExitError
 	if !errors.As(err, &exit) {
 		return fmt.Errorf("compiling %s: %w", source, err)
 	}
 	var lines []string
 	hint := ""
-	for line := range strings.Lines(string(complaint)) {
+	for line := range strings.Lines(string(output)) {
 		line = strings.TrimRight(line, "\n")
 		if strings.HasPrefix(line, "#") {
 			continue // the header names the synthetic package

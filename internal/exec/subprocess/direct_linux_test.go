@@ -70,7 +70,7 @@ func TestDirectMatchesShell(t *testing.T) {
 	for _, e := range commands {
 		input := shellcmd.Append(nil, &e)
 		e.Shell = "sh"
-		got := runErrands(t, p, Limits{}, string(shellcmd.Append(input, &e)))
+		got := runCommands(t, p, Limits{}, string(shellcmd.Append(input, &e)))
 		for i := range got { // the order of variables is unspecified
 			got[i].out = strings.Join(slices.Sorted(strings.Lines(got[i].out)), "")
 		}
@@ -88,7 +88,7 @@ func TestDirectSignals(t *testing.T) {
 	for _, signal := range []int{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 24, 25, 26, 27, 29, 30, 31, 34, 64} {
 		for _, text := range []string{"sh -c 'kill -%d $$'", "sh -c 'sleep 0.03; kill -%d 0'"} {
 			e := shellcmd.Command{Command: fmt.Sprintf(text, signal)}
-			got := runErrands(t, p, Limits{}, string(shellcmd.Append(nil, &e)))[0]
+			got := runCommands(t, p, Limits{}, string(shellcmd.Append(nil, &e)))[0]
 			if want, known := messages[signal]; got.exit != 128+signal || got.signal != 0 || known && strings.Replace(got.err, " (core dumped)", "", 1) != want {
 				t.Errorf("%s: %+v", e.Command, got)
 			}
@@ -100,7 +100,7 @@ func TestDirectSignals(t *testing.T) {
 // of them leads.
 func TestDirectStart(t *testing.T) {
 	p := newTestPool(t, Config{Size: 1})
-	got := runErrands(t, p, Limits{}, string(shellcmd.Append(nil, &shellcmd.Command{Command: "cut '-d ' -f1,4,5 /proc/self/stat"})))
+	got := runCommands(t, p, Limits{}, string(shellcmd.Append(nil, &shellcmd.Command{Command: "cut '-d ' -f1,4,5 /proc/self/stat"})))
 	var pid, parent, group int
 	if _, err := fmt.Sscan(got[0].out, &pid, &parent, &group); err != nil {
 		t.Fatalf("%+v: %v", got, err)
@@ -121,7 +121,7 @@ func TestDirectSetsid(t *testing.T) {
 	p := newTestPool(t, Config{Size: 1})
 	for _, prefix := range []string{"setsid", "nice setsid", script} {
 		e := shellcmd.Command{Command: prefix + " sh -c 'echo ran; exit 3'"}
-		if got := runErrands(t, p, Limits{}, string(shellcmd.Append(nil, &e)))[0]; got.exit != 3 || got.out != "ran\n" {
+		if got := runCommands(t, p, Limits{}, string(shellcmd.Append(nil, &e)))[0]; got.exit != 3 || got.out != "ran\n" {
 			t.Errorf("%s: %+v", e.Command, got)
 		}
 	}

@@ -63,7 +63,7 @@ type taskSpec struct {
 	Seed       [32]byte             `cbor:"6,keyasint"`
 	Folder     string               `cbor:"7,keyasint"` // Exec: the directory to create and later remove
 	Env        []string             `cbor:"8,keyasint"`
-	Errands    bool                 `cbor:"9,keyasint,omitempty"`
+	Commands   bool                 `cbor:"9,keyasint,omitempty"`
 	Linger     time.Duration        `cbor:"10,keyasint,omitempty"`
 	InPath     bool                 `cbor:"11,keyasint,omitempty"`
 	Stopped    time.Duration        `cbor:"12,keyasint,omitempty"`

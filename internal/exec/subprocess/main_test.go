@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 
 // sharedDir is the pool directory of all tests that use the Go program, so that it is compiled only
 // once. That takes ten seconds under the race detector.
-var sharedDir = sync.OnceValues(func() (string, error) { return os.MkdirTemp("", "guest-test-") })
+var sharedDir = sync.OnceValues(func() (string, error) { return os.MkdirTemp("", "subprocess-test-") })
 
 // newGoPool is a test pool for goProgram.
 func newGoPool(t testing.TB, size int) *Pool {
@@ -100,24 +100,24 @@ func wantKind(t testing.TB, r result, kind protocol.FailKind) {
 	}
 }
 
-// goProgram returns the module for testdata/guest.go, which is compiled once for all tests.
+// goProgram returns the module for testdata/program.go, which is compiled once for all tests.
 func goProgram(t testing.TB) string {
 	t.Helper()
-	module, err := compiledGuest()
+	module, err := compiledProgram()
 	if err != nil {
 		t.Fatal(err)
 	}
 	return moduleFile(t, module)
 }
 
-var compiledGuest = sync.OnceValues(func() ([]byte, error) {
-	dir, err := os.MkdirTemp("", "guest-test-")
+var compiledProgram = sync.OnceValues(func() ([]byte, error) {
+	dir, err := os.MkdirTemp("", "subprocess-test-")
 	if err != nil {
 		return nil, err
 	}
 	defer os.RemoveAll(dir)
-	path := filepath.Join(dir, "guest.wasm")
-	if err := CompileGo(context.Background(), "testdata/guest.go", path); err != nil {
+	path := filepath.Join(dir, "program.wasm")
+	if err := CompileGo(context.Background(), "testdata/program.go", path); err != nil {
 		return nil, err
 	}
 	return os.ReadFile(path)

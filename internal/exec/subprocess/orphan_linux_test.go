@@ -52,7 +52,7 @@ func TestKilledNodeLeavesNoProcess(t *testing.T) {
 			}
 			if c.module == "" {
 				if line, err := bufio.NewReader(out).ReadString('\n'); line != "started\n" {
-					t.Fatalf("the command said %q, %v", line, err)
+					t.Fatalf("the command printed %q, %v", line, err)
 				}
 			} else {
 				eventually(t, "the module is looping", func() bool { return spinning(cmd.Process.Pid) })

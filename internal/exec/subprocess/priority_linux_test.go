@@ -13,11 +13,11 @@ import (
 // TestProgramsHaveLowPriority checks that commands, and all threads of the child that runs modules,
 // have a lower priority than the node.
 func TestProgramsHaveLowPriority(t *testing.T) {
-	said, err := unix.Getpriority(unix.PRIO_PROCESS, 0)
+	priority, err := unix.Getpriority(unix.PRIO_PROCESS, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := strconv.Itoa(min(priorityBase-said+niceness, 19))
+	want := strconv.Itoa(min(priorityBase-priority+niceness, 19))
 	p := newTestPool(t, Config{Size: 1})
 	for range 2 { // the second time the child has more threads
 		r := runWith(t, p, Run{Program: Program{Kind: protocol.Exec, Command: "nice; cut -d ' ' -f 19 /proc/$PPID/task/*/stat"}}, "")

@@ -31,8 +31,8 @@ const (
 // lowerPriority lowers a new child's priority and disables core dumps. On Linux, priority is per
 // thread, so it is set for the process group, which contains all of this process's threads.
 func lowerPriority() {
-	if said, err := unix.Getpriority(unix.PRIO_PROCESS, 0); err == nil {
-		_ = unix.Setpriority(unix.PRIO_PGRP, 0, priorityBase-said+niceness) // the system caps it
+	if priority, err := unix.Getpriority(unix.PRIO_PROCESS, 0); err == nil {
+		_ = unix.Setpriority(unix.PRIO_PGRP, 0, priorityBase-priority+niceness) // the system caps it
 	}
 	_ = unix.Setrlimit(unix.RLIMIT_CORE, &unix.Rlimit{})
 }

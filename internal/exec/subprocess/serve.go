@@ -139,7 +139,7 @@ func (s *server) listen() {
 
 func (s *server) run(t *childTask) taskResult {
 	switch {
-	case t.spec.Errands:
+	case t.spec.Commands:
 		return s.runBatch(t)
 	case t.spec.Kind == protocol.Exec:
 		return s.runExec(t)

@@ -11,13 +11,13 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-func TestGoGuest(t *testing.T) { testGoGuest(t, newGoPool(t, 1)) }
+func TestGoModule(t *testing.T) { testGoModule(t, newGoPool(t, 1)) }
 
 // TestInterpreter repeats the tests with the interpreter.
 func TestInterpreter(t *testing.T) {
 	t.Parallel()
 	p := newTestPool(t, Config{Size: 1, Interpret: true})
-	testGoGuest(t, p)
+	testGoModule(t, p)
 	testModules(t, p)
 }
 
@@ -33,7 +33,7 @@ func TestDefaultEngine(t *testing.T) {
 	}
 }
 
-func testGoGuest(t *testing.T, p *Pool) {
+func testGoModule(t *testing.T, p *Pool) {
 	t.Helper()
 	program := Program{Kind: protocol.Wasm, Module: goProgram(t)}
 	big := strings.Repeat("0123456789abcde\n", 1<<18) // 4 MiB
@@ -81,7 +81,7 @@ func testGoGuest(t *testing.T, p *Pool) {
 	}
 }
 
-func TestGoGuestIsDeterministic(t *testing.T) {
+func TestGoModuleIsDeterministic(t *testing.T) {
 	p := newGoPool(t, 2)
 	program := Program{Kind: protocol.Wasm, Module: goProgram(t)}
 	runSeed := func(seed byte) string {
@@ -101,7 +101,7 @@ func TestGoGuestIsDeterministic(t *testing.T) {
 	}
 }
 
-func TestGoGuestSeesItsEnvironment(t *testing.T) {
+func TestGoModuleSeesItsEnvironment(t *testing.T) {
 	p := newGoPool(t, 1)
 	env := []string{"A=1 2", "B=x=y", "C="}
 	r := runWith(t, p, Run{Program: Program{Kind: protocol.Wasm, Module: goProgram(t)}, Env: env}, "random\n")
@@ -111,7 +111,7 @@ func TestGoGuestSeesItsEnvironment(t *testing.T) {
 	}
 }
 
-func TestGoGuestSeesItsFilesOnly(t *testing.T) {
+func TestGoModuleSeesItsFilesOnly(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "stored-under-another-name")
 	if err := os.WriteFile(path, []byte("content"), 0o600); err != nil {
@@ -147,7 +147,7 @@ func TestLogKeepsBothEnds(t *testing.T) {
 	}
 }
 
-func TestCancelKillsGuest(t *testing.T) {
+func TestCancelKillsModule(t *testing.T) {
 	p := newGoPool(t, 1)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()

@@ -20,7 +20,7 @@ const keepBinaries = 4
 // directly.
 func (t *running) runBinary(ctx context.Context, p *protocol.Program, streams []io.Reader, out io.Writer) error {
 	if t.r.cfg.Residents == nil {
-		return errNoGuests
+		return errNoSubprocesses
 	}
 	path, release, err := t.r.binaries.fetch(ctx, t.get, p.Module)
 	if err != nil {

@@ -23,14 +23,14 @@ func TestSecretsLeaveCountersIntact(t *testing.T) {
 	}
 }
 
-// printingGuest is a program that prints fixed text and then ends as its fields say.
-type printingGuest struct {
+// printingPool is a program that prints fixed text and then ends as its fields say.
+type printingPool struct {
 	stdout, stderr string
 	failedCommands int
 	err            error
 }
 
-func (g printingGuest) Run(_ context.Context, r subprocess.Run) (subprocess.Report, error) {
+func (g printingPool) Run(_ context.Context, r subprocess.Run) (subprocess.Report, error) {
 	_, _ = io.WriteString(r.RawErr, g.stderr) // neither write fails
 	_, _ = io.WriteString(r.Out, g.stdout)
 	return subprocess.Report{FailedCommands: g.failedCommands, Log: []byte(g.stderr)}, g.err
@@ -54,24 +54,24 @@ func TestProgramsCannotChangeTheOutcome(t *testing.T) {
 `
 	outcomes := []struct {
 		name  string
-		guest printingGuest
+		pool  printingPool
 		items int
 		want  protocol.Outcome
 	}{
 		{name: "success"},
-		{name: "output that resembles items", guest: printingGuest{stdout: items}},
-		{name: "failed commands", guest: printingGuest{failedCommands: 2}, want: protocol.Outcome{FailedItems: 2}},
-		{name: "failed items", guest: printingGuest{stdout: items}, items: 3, want: protocol.Outcome{FailedItems: 2}},
-		{name: "skipped input", guest: printingGuest{err: &subprocess.Error{Kind: protocol.FailExit, Code: 3}}, want: protocol.Outcome{Skipped: true}},
+		{name: "output that resembles items", pool: printingPool{stdout: items}},
+		{name: "failed commands", pool: printingPool{failedCommands: 2}, want: protocol.Outcome{FailedItems: 2}},
+		{name: "failed items", pool: printingPool{stdout: items}, items: 3, want: protocol.Outcome{FailedItems: 2}},
+		{name: "skipped input", pool: printingPool{err: &subprocess.Error{Kind: protocol.FailExit, Code: 3}}, want: protocol.Outcome{Skipped: true}},
 	}
 	for _, tt := range outcomes {
 		for noise, text := range noises {
 			t.Run(tt.name+" after "+noise, func(t *testing.T) {
 				b := newBlocks()
-				tt.guest.stderr = text
+				tt.pool.stderr = text
 				m := b.flow(t, []string{"x\n"}, 10, protocol.Stage{Steps: steps(&protocol.Program{Kind: protocol.Exec, Command: "program"})})
 				m.Items, m.Policy.KeepGoing = tt.items, true
-				out, err := NewRunner(Config{Store: b, Inputs: b, Dir: t.TempDir(), Guests: tt.guest}).Run(t.Context(), Work{Manifest: m})
+				out, err := NewRunner(Config{Store: b, Inputs: b, Dir: t.TempDir(), Subprocesses: tt.pool}).Run(t.Context(), Work{Manifest: m})
 				if err != nil || len(out.Counters) > protocol.MaxCounters {
 					t.Fatalf("got %d counters, %v", len(out.Counters), err)
 				}
@@ -96,7 +96,7 @@ func TestUnavailableReasonIsGivenOnce(t *testing.T) {
 		program := &protocol.Program{Kind: protocol.Exec, Command: "program"}
 		m := b.flow(t, []string{"x\n"}, 10, protocol.Stage{Steps: steps(program)})
 		m.Content = []protocol.CID{protocol.NewCID(protocol.CodecRaw, nil)}
-		runner := NewRunner(Config{Store: b, Inputs: b, Dir: t.TempDir(), Guests: printingGuest{stderr: stderr}})
+		runner := NewRunner(Config{Store: b, Inputs: b, Dir: t.TempDir(), Subprocesses: printingPool{stderr: stderr}})
 		_, err := runner.Run(t.Context(), Work{Manifest: m})
 		failed, ok := errors.AsType[*Failed](err)
 		if !ok || failed.Code != protocol.Unavailable || !strings.HasSuffix(failed.Text, "no Python") {

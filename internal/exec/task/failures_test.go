@@ -22,13 +22,13 @@ func pass(_ context.Context, in io.Reader, out, _ io.Writer) error {
 	return err
 }
 
-// fakeGuests copies the input to the output and returns a fixed error.
-type fakeGuests struct {
+// fakePool copies the input to the output and returns a fixed error.
+type fakePool struct {
 	err  error
 	runs []subprocess.Run
 }
 
-func (f *fakeGuests) Run(_ context.Context, r subprocess.Run) (subprocess.Report, error) {
+func (f *fakePool) Run(_ context.Context, r subprocess.Run) (subprocess.Report, error) {
 	f.runs = append(f.runs, r)
 	_, err := io.Copy(r.Out, r.In)
 	if f.err != nil {
@@ -61,7 +61,7 @@ func TestFailuresOfPrograms(t *testing.T) {
 		name    string
 		program *protocol.Program
 		combine string
-		guest   error
+		runErr  error
 		kind    protocol.FailKind
 		code    int
 		text    string
@@ -75,9 +75,9 @@ func TestFailuresOfPrograms(t *testing.T) {
 		{name: "time", program: funcProgram("sleeps"), kind: protocol.FailTime, text: "map task 0/0: ran longer than its limit of 50ms"},
 		{name: "combiner error", program: funcProgram("pass"), combine: "fails", kind: protocol.FailExit, code: 1, text: "map task 0/0: the combiner: returned an error: no luck ?"},
 		{name: "combiner partition", program: funcProgram("pass"), combine: "renames", kind: protocol.FailRecord, text: "the combiner: a record has the key of another partition"},
-		{name: "guest exit", program: wasm, guest: &subprocess.Error{Kind: protocol.FailExit, Code: 3, Text: "exited with status 3"}, kind: protocol.FailExit, code: 3, text: "map task 0/0: exited with status 3", log: "its log"},
-		{name: "guest memory", program: wasm, guest: fmt.Errorf("wrapped: %w", &subprocess.Error{Kind: protocol.FailMemory, Text: "too large"}), kind: protocol.FailMemory, text: "map task 0/0: too large"},
-		{name: "guest closed", program: wasm, guest: subprocess.ErrClosed, kind: protocol.FailHost, text: subprocess.ErrClosed.Error()},
+		{name: "subprocess exit", program: wasm, runErr: &subprocess.Error{Kind: protocol.FailExit, Code: 3, Text: "exited with status 3"}, kind: protocol.FailExit, code: 3, text: "map task 0/0: exited with status 3", log: "its log"},
+		{name: "subprocess memory", program: wasm, runErr: fmt.Errorf("wrapped: %w", &subprocess.Error{Kind: protocol.FailMemory, Text: "too large"}), kind: protocol.FailMemory, text: "map task 0/0: too large"},
+		{name: "pool closed", program: wasm, runErr: subprocess.ErrClosed, kind: protocol.FailHost, text: subprocess.ErrClosed.Error()},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			b := newBlocks()
@@ -88,7 +88,7 @@ func TestFailuresOfPrograms(t *testing.T) {
 			m := b.job(t, []string{"some\ninput\n"}, 100, stage)
 			m.Limits.Output, m.Limits.Timeout = 1000, 50*time.Millisecond
 			dir := t.TempDir()
-			r := NewRunner(Config{Store: b, Inputs: b, Funcs: funcs, Guests: &fakeGuests{err: c.guest}, Dir: dir})
+			r := NewRunner(Config{Store: b, Inputs: b, Funcs: funcs, Subprocesses: &fakePool{err: c.runErr}, Dir: dir})
 			_, err := r.Run(t.Context(), Work{Manifest: m})
 			var failed *Failed
 			if !errors.As(err, &failed) {
@@ -126,7 +126,7 @@ func runErr(t *testing.T, r *Runner, w Work, kind protocol.FailKind) *Failed {
 
 func TestLostInputs(t *testing.T) {
 	b, dir := newBlocks(), t.TempDir()
-	r := NewRunner(Config{Store: b, Inputs: b, Funcs: wordFuncs(), Guests: &fakeGuests{}, Dir: dir})
+	r := NewRunner(Config{Store: b, Inputs: b, Funcs: wordFuncs(), Subprocesses: &fakePool{}, Dir: dir})
 	m := wordJob(t, b, []string{"a b c\n", "d e f\n"}, 6, 2, false)
 	var maps []protocol.Input
 	for i := range 2 {

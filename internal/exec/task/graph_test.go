@@ -161,8 +161,8 @@ func TestStepPipeline(t *testing.T) {
 		},
 		"fails": func(context.Context, io.Reader, io.Writer, io.Writer) error { return fmt.Errorf("no luck") },
 	}
-	guests := &countingGuests{}
-	r := NewRunner(Config{Store: b, Inputs: b, Dir: dir, Funcs: funcs, Guests: guests})
+	pool := &countingPool{}
+	r := NewRunner(Config{Store: b, Inputs: b, Dir: dir, Funcs: funcs, Subprocesses: pool})
 	run := func(programs ...*protocol.Program) (string, error) {
 		m := b.flow(t, []string{"x\n"}, 10, protocol.Stage{Steps: steps(programs...)})
 		out, err := r.Run(t.Context(), Work{Manifest: m})
@@ -184,17 +184,17 @@ func TestStepPipeline(t *testing.T) {
 			t.Errorf("steps of which one fails: %v", err)
 		}
 	}
-	guest := &protocol.Program{Kind: protocol.Exec, Command: "any"}
-	if got, err := run(guest, op("cat", "{}"), guest, guest); got != "x...\n" || err != nil || guests.most != 1 {
-		t.Errorf("three guests: %q, %v, %d at once", got, err, guests.most)
+	command := &protocol.Program{Kind: protocol.Exec, Command: "any"}
+	if got, err := run(command, op("cat", "{}"), command, command); got != "x...\n" || err != nil || pool.most != 1 {
+		t.Errorf("three subprocesses: %q, %v, %d at once", got, err, pool.most)
 	}
 	noScratch(t, dir)
 }
 
-// countingGuests appends a period to each line and records its peak concurrency.
-type countingGuests struct{ running, most int }
+// countingPool appends a period to each line and records its peak concurrency.
+type countingPool struct{ running, most int }
 
-func (g *countingGuests) Run(_ context.Context, r subprocess.Run) (subprocess.Report, error) {
+func (g *countingPool) Run(_ context.Context, r subprocess.Run) (subprocess.Report, error) {
 	g.running++
 	g.most = max(g.most, g.running)
 	defer func() { g.running-- }()
@@ -209,7 +209,7 @@ func (g *countingGuests) Run(_ context.Context, r subprocess.Run) (subprocess.Re
 func TestSideInputIsAFile(t *testing.T) {
 	b := newBlocks()
 	seen := ""
-	r := NewRunner(Config{Store: b, Inputs: b, Dir: t.TempDir(), Guests: guestFunc(func(r subprocess.Run) error {
+	r := NewRunner(Config{Store: b, Inputs: b, Dir: t.TempDir(), Subprocesses: poolFunc(func(r subprocess.Run) error {
 		f := r.Program.Files[0]
 		text, err := os.ReadFile(f.Path)
 		seen = f.Name + ": " + string(text)
@@ -223,9 +223,9 @@ func TestSideInputIsAFile(t *testing.T) {
 	}
 }
 
-type guestFunc func(subprocess.Run) error
+type poolFunc func(subprocess.Run) error
 
-func (f guestFunc) Run(_ context.Context, r subprocess.Run) (subprocess.Report, error) {
+func (f poolFunc) Run(_ context.Context, r subprocess.Run) (subprocess.Report, error) {
 	return subprocess.Report{}, f(r)
 }
 

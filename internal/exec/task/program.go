@@ -36,8 +36,8 @@ func (t *running) inputBuffer() int {
 	return int(min(max(size, minBuffer), programBuffer))
 }
 
-// errNoGuests is returned if the node has no subprocess pool.
-var errNoGuests = errors.New("this node runs neither wasm modules nor commands")
+// errNoSubprocesses is returned if the node has no subprocess pool.
+var errNoSubprocesses = errors.New("this node runs neither wasm modules nor commands")
 
 // seedInputs identifies the input of a program run. Runs of the same program on the same input get
 // the same seed, in any job.
@@ -115,8 +115,8 @@ func (t *running) start(ctx context.Context, p *protocol.Program, from seedInput
 	if p.Resident {
 		return nil, t.runResident(ctx, p, streams, out)
 	}
-	if t.r.cfg.Guests == nil {
-		return nil, errNoGuests
+	if t.r.cfg.Subprocesses == nil {
+		return nil, errNoSubprocesses
 	}
 	program, release, err := t.prepare(ctx, p)
 	if err != nil {
@@ -141,7 +141,7 @@ func (t *running) start(ctx context.Context, p *protocol.Program, from seedInput
 	if err != nil {
 		return nil, err
 	}
-	report, err := runWatched(ctx, t.runGuest, t.r.Confine(subprocess.Run{
+	report, err := runWatched(ctx, t.runSubprocess, t.r.Confine(subprocess.Run{
 		Program: program,
 		Limits:  t.w.Manifest.Limits,
 		Seed:    seed(p, from),
@@ -183,7 +183,7 @@ func (t *running) stderrWriter() io.Writer {
 // prepare fetches the program's module and files to the local disk. They stay until release is
 // called.
 func (t *running) prepare(ctx context.Context, p *protocol.Program) (out subprocess.Program, release func(), err error) {
-	out = subprocess.Program{Kind: p.Kind, Command: p.Command, Errands: p.Errands}
+	out = subprocess.Program{Kind: p.Kind, Command: p.Command, Commands: p.Errands}
 	files := make([]protocol.File, len(t.sideInputs))
 	for i, list := range t.sideInputs {
 		files[i].Name = t.w.Manifest.Stages[t.stage.Beside[i]].Name

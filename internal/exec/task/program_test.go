@@ -21,7 +21,7 @@ func TestCommands(t *testing.T) {
 	pool := subprocess.NewPool(subprocess.Config{Size: 1, Dir: t.TempDir()})
 	t.Cleanup(func() { _ = pool.Close() })
 	b, dir := newBlocks(), t.TempDir()
-	r := NewRunner(Config{Store: b, Inputs: b, Guests: pool, Dir: dir})
+	r := NewRunner(Config{Store: b, Inputs: b, Subprocesses: pool, Dir: dir})
 	command := func(c string) *protocol.Program { return &protocol.Program{Kind: protocol.Exec, Command: c} }
 
 	script := protocol.File{Name: "words.sh", CID: b.add(t, "#!/bin/sh\ntr ' ' '\\n'\n"), Exec: true}
@@ -55,8 +55,8 @@ func TestCommands(t *testing.T) {
 // TestModule checks that a program's module and files reach the subprocess as local files.
 func TestModule(t *testing.T) {
 	b := newBlocks()
-	guests := &fakeGuests{}
-	r := NewRunner(Config{Store: b, Inputs: b, Guests: guests, Dir: t.TempDir()})
+	pool := &fakePool{}
+	r := NewRunner(Config{Store: b, Inputs: b, Subprocesses: pool, Dir: t.TempDir()})
 	m := b.job(t, []string{"a\n"}, 100, protocol.Stage{Kind: protocol.MapStage, Steps: steps(&protocol.Program{
 		Kind: protocol.Wasm, Module: b.add(t, "a module"),
 		Files: []protocol.File{{Name: "data", CID: b.add(t, "some data"), Exec: true}},
@@ -64,7 +64,7 @@ func TestModule(t *testing.T) {
 	if _, err := r.Run(t.Context(), Work{Manifest: m}); err != nil {
 		t.Fatal(err)
 	}
-	got := guests.runs[0].Program
+	got := pool.runs[0].Program
 	module, err := os.ReadFile(got.Module)
 	if err != nil || string(module) != "a module" || filepath.Ext(got.Module) != ".wasm" {
 		t.Errorf("the module %s holds %q, %v", got.Module, module, err)
@@ -80,15 +80,15 @@ func TestModule(t *testing.T) {
 // TestSeeds checks that the seed depends on the program and the input, but not on the job.
 func TestSeeds(t *testing.T) {
 	b := newBlocks()
-	guests := &fakeGuests{}
-	r := NewRunner(Config{Store: b, Inputs: b, Guests: guests, Dir: t.TempDir()})
+	pool := &fakePool{}
+	r := NewRunner(Config{Store: b, Inputs: b, Subprocesses: pool, Dir: t.TempDir()})
 	run := func(file, command string) [32]byte {
 		m := b.job(t, []string{file}, 100, protocol.Stage{Kind: protocol.MapStage, Steps: steps(&protocol.Program{Kind: protocol.Exec, Command: command})})
-		m.Name = fmt.Sprint(len(guests.runs))
+		m.Name = fmt.Sprint(len(pool.runs))
 		if _, err := r.Run(t.Context(), Work{Manifest: m, Job: b.add(t, m.Name)}); err != nil {
 			t.Fatal(err)
 		}
-		return guests.runs[len(guests.runs)-1].Seed
+		return pool.runs[len(pool.runs)-1].Seed
 	}
 	first := run("a\n", "x")
 	if run("a\n", "x") != first {
@@ -103,7 +103,7 @@ func TestSeeds(t *testing.T) {
 // program, and that a job cannot override the identity.
 func TestEnvironment(t *testing.T) {
 	b := newBlocks()
-	guests := &fakeGuests{}
+	pool := &fakePool{}
 	var seen []string
 	look := func(ctx context.Context, _ io.Reader, _, _ io.Writer) error {
 		for _, name := range []string{"A", jobVar, stageVar, taskVar, "B"} {
@@ -111,7 +111,7 @@ func TestEnvironment(t *testing.T) {
 		}
 		return nil
 	}
-	r := NewRunner(Config{Store: b, Inputs: b, Guests: guests, Funcs: map[string]Func{"look": look}, Dir: t.TempDir()})
+	r := NewRunner(Config{Store: b, Inputs: b, Subprocesses: pool, Funcs: map[string]Func{"look": look}, Dir: t.TempDir()})
 	job := b.add(t, "a job")
 	for _, p := range []*protocol.Program{{Kind: protocol.Exec, Command: "x"}, funcProgram("look")} {
 		m := b.job(t, []string{"a\nb\n"}, 2, protocol.Stage{Name: "map", Kind: protocol.MapStage, Steps: steps(p)})
@@ -120,8 +120,8 @@ func TestEnvironment(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if want := []string{"A=1=2", "MESHNODE_TASK=9/9", "MESHNODE_JOB=" + job.String(), "MESHNODE_STAGE=map", "MESHNODE_TASK=0/1"}; !slices.Equal(guests.runs[0].Env, want) {
-		t.Errorf("a command sees %q, want %q", guests.runs[0].Env, want)
+	if want := []string{"A=1=2", "MESHNODE_TASK=9/9", "MESHNODE_JOB=" + job.String(), "MESHNODE_STAGE=map", "MESHNODE_TASK=0/1"}; !slices.Equal(pool.runs[0].Env, want) {
+		t.Errorf("a command sees %q, want %q", pool.runs[0].Env, want)
 	}
 	if want := []string{"1=2", job.String(), "map", "0/1", ""}; !slices.Equal(seen, want) {
 		t.Errorf("a function sees %q, want %q", seen, want)

@@ -19,7 +19,7 @@ import (
 // runResident runs the task in a worker of a resident command. It writes the log directly.
 func (t *running) runResident(ctx context.Context, p *protocol.Program, streams []io.Reader, out io.Writer) error {
 	if t.r.cfg.Residents == nil {
-		return errNoGuests
+		return errNoSubprocesses
 	}
 	task, end := t.residentTask(ctx, streams, out)
 	defer end()

@@ -23,12 +23,12 @@ import (
 
 // Config configures a Runner.
 type Config struct {
-	Store  storage.Putter  // stores results
-	Inputs Inputs          // reads inputs and the results of other tasks
-	Guests Guests          // runs wasm and exec programs; if nil, they fail
-	Funcs  map[string]Func // in-process functions, by their name in manifests
-	Dir    string          // for scratch and program files; used only by this Runner
-	Key    crypto.PrivKey  // decrypts the secrets of jobs; if nil, tasks with secrets fail
+	Store        storage.Putter  // stores results
+	Inputs       Inputs          // reads inputs and the results of other tasks
+	Subprocesses Subprocesses    // runs wasm and exec programs; if nil, they fail
+	Funcs        map[string]Func // in-process functions, by their name in manifests
+	Dir          string          // for scratch and program files; used only by this Runner
+	Key          crypto.PrivKey  // decrypts the secrets of jobs; if nil, tasks with secrets fail
 	// Residents hosts the workers of resident commands. If it is nil, they fail.
 	Residents *subprocess.Pool
 	// Checkpoints stores the checkpoints of scripts. If it is nil, scripts fail.
@@ -60,8 +60,8 @@ type Inputs interface {
 	Prefetch(ctx context.Context, blocks []protocol.CID, in []protocol.Input)
 }
 
-// Guests runs programs in subprocesses. subprocess.Pool implements it.
-type Guests interface {
+// Subprocesses runs programs in subprocesses. subprocess.Pool implements it.
+type Subprocesses interface {
 	Run(ctx context.Context, r subprocess.Run) (subprocess.Report, error)
 }
 

@@ -64,12 +64,12 @@ func (w *Work) Note(text string) {
 
 func noteLine(text string) string { return "meshnode: " + text + "\n" }
 
-// runGuest runs a program in a subprocess, in its submitter's sandbox if the node has one. For a
+// runSubprocess runs a program in a subprocess, in its submitter's sandbox if the node has one. For a
 // script, it adds live output and checkpoints.
-func (t *running) runGuest(ctx context.Context, r subprocess.Run) (subprocess.Report, error) {
+func (t *running) runSubprocess(ctx context.Context, r subprocess.Run) (subprocess.Report, error) {
 	m := t.w.Manifest
-	run := t.r.cfg.Tenants.Guard(t.r.cfg.Guests.Run, tenant.Of(m.Submitter, m.Require.Network))
-	if !m.Policy.Script || !r.Program.Errands {
+	run := t.r.cfg.Tenants.Guard(t.r.cfg.Subprocesses.Run, tenant.Of(m.Submitter, m.Require.Network))
+	if !m.Policy.Script || !r.Program.Commands {
 		return run(ctx, r)
 	}
 	if t.r.cfg.Checkpoints == nil {

@@ -56,10 +56,10 @@ func (t *running) steps(ctx context.Context, in *taskInput, out io.Writer) error
 // concurrentSteps returns how many of the leading steps can run concurrently. They include at most
 // one subprocess: if every task held one and waited for a second, the node would deadlock.
 func concurrentSteps(steps []protocol.Program) int {
-	guests := 0
+	subprocesses := 0
 	for i := range steps {
 		if isSubprocess(&steps[i]) {
-			if guests++; guests > 1 {
+			if subprocesses++; subprocesses > 1 {
 				return i
 			}
 		}

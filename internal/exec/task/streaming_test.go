@@ -22,7 +22,7 @@ func newCommands(t *testing.T) *commands {
 	t.Cleanup(func() { _ = pool.Close() })
 	b, dir := newBlocks(), t.TempDir()
 	t.Cleanup(func() { noScratch(t, dir) })
-	return &commands{t, b, NewRunner(Config{Store: b, Inputs: b, Guests: pool, Dir: dir})}
+	return &commands{t, b, NewRunner(Config{Store: b, Inputs: b, Subprocesses: pool, Dir: dir})}
 }
 
 func run(command string) *protocol.Program {

@@ -24,9 +24,9 @@ const (
 
 // upkeep is what Run remembers about a job that has records.
 type upkeep struct {
-	state protocol.JobState
-	asked time.Time // when state was requested
-	told  []peer.ID // the witnesses that were last sent the records
+	state  protocol.JobState
+	asked  time.Time // when state was requested
+	sentTo []peer.ID // the witnesses that were last sent the records
 	// settled means that the job has ended, and that the records of its successful tasks are gone.
 	settled bool
 }
@@ -69,9 +69,9 @@ func (s *Service) maintain(ctx context.Context, job protocol.CID, until time.Tim
 			return err
 		}
 	}
-	if now := s.witnesses(job, u.state.Region, u.state.Wanted); !slices.Equal(now, u.told) {
+	if now := s.witnesses(job, u.state.Region, u.state.Wanted); !slices.Equal(now, u.sentTo) {
 		if err = s.replicateAll(ctx, job, now, u.state.Wanted); err == nil {
-			u.told = now
+			u.sentTo = now
 		}
 	}
 	return err

@@ -37,10 +37,10 @@ func TestSwitch(t *testing.T) {
 			if err != nil || worker.Load() != paused || members.Load() != paused || (s.State() != nil) != paused {
 				t.Fatalf("%s: error %v, worker %v, members %v, state %v; want paused = %v", when, err, worker.Load(), members.Load(), s.State(), paused)
 			}
-			restarted, told := cfg, &fakeMembers{}
-			restarted.Members = told
-			if New(restarted); told.Load() != afterRestart {
-				t.Fatalf("%s: paused after a restart = %v", when, told.Load())
+			restarted, restartedMembers := cfg, &fakeMembers{}
+			restarted.Members = restartedMembers
+			if New(restarted); restartedMembers.Load() != afterRestart {
+				t.Fatalf("%s: paused after a restart = %v", when, restartedMembers.Load())
 			}
 		}
 		expect("at first", nil, false, false)

@@ -27,9 +27,9 @@ func FuzzServe(f *testing.F) {
 	f.Add(frame.Append(frame.Append(nil, kindEngage, engage), kindRecall))
 	f.Add(frame.Append(frame.Append(nil, kindEngage, engage), kindReturnAck))
 	f.Add(frame.Append(nil, kindEngage, []byte("\xa1\x01")))
-	f.Fuzz(func(t *testing.T, said []byte) {
+	f.Fuzz(func(t *testing.T, input []byte) {
 		m := newMesh(1, echo)
-		_ = Serve(t.Context(), duplex{bytes.NewReader(said), io.Discard}, "caller", m.hosts[0])
+		_ = Serve(t.Context(), duplex{bytes.NewReader(input), io.Discard}, "caller", m.hosts[0])
 	})
 }
 

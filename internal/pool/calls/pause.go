@@ -51,8 +51,8 @@ func (s *Session) leavePaused(paused []Node) {
 func (s *Session) reportPaused(places, paused []Node) {
 	s.mu.Lock()
 	waiting := len(places) == 0 && len(paused) > 0 && (!s.o.Now || len(s.workers) == 0)
-	report := waiting && !s.toldPaused && len(s.calls) > 0
-	s.toldPaused = waiting && (s.toldPaused || report)
+	report := waiting && !s.pauseReported && len(s.calls) > 0
+	s.pauseReported = waiting && (s.pauseReported || report)
 	s.mu.Unlock()
 	if report {
 		s.listener.Logged(paused[0].Name, []byte("meshnode: this node is paused and no other can run the calls, so they wait until it resumes\n"))

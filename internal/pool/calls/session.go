@@ -103,23 +103,23 @@ type Session struct {
 	ended  chan struct{} // closed when all of the session's goroutines have exited
 	wake   chan struct{} // signaled when an idle session gets a call
 
-	mu           sync.Mutex // guards all below
-	change       *sync.Cond // signaled when the queue shrinks or the session ends
-	calls        map[uint64]*call
-	removed      int64 // calls that are no longer pending
-	counts       callerCounts
-	queue        callQueue
-	workers      []*worker
-	lastWorkerID uint64 // number of workers ever started
-	memory       int64  // bytes that new workers reserve, because a node ran out of memory
-	places       []Node
-	failed       map[peer.ID]*nodeFailures
-	noNodesSince time.Time // since when no node has been available
-	nodesPaused  bool      // a paused node could run workers
-	toldPaused   bool      // the listener knows that the calls wait for it
-	finishing    bool      // Finish was called
-	over         bool
-	err          error // why the session ended
+	mu            sync.Mutex // guards all below
+	change        *sync.Cond // signaled when the queue shrinks or the session ends
+	calls         map[uint64]*call
+	removed       int64 // calls that are no longer pending
+	counts        callerCounts
+	queue         callQueue
+	workers       []*worker
+	lastWorkerID  uint64 // number of workers ever started
+	memory        int64  // bytes that new workers reserve, because a node ran out of memory
+	places        []Node
+	failed        map[peer.ID]*nodeFailures
+	noNodesSince  time.Time // since when no node has been available
+	nodesPaused   bool      // a paused node could run workers
+	pauseReported bool      // the listener knows that the calls wait for it
+	finishing     bool      // Finish was called
+	over          bool
+	err           error // why the session ended
 }
 
 // call is a pending call.

@@ -329,7 +329,7 @@ func TestCloseStopsWorkers(t *testing.T) {
 			t.Errorf("a call of a session that is over: %v", err)
 		}
 		if len(h.replies)+len(h.lost) > 0 {
-			t.Errorf("it still told %v, %v", h.replies, h.lost)
+			t.Errorf("it still reported %v, %v", h.replies, h.lost)
 		}
 		synctest.Wait()
 		for _, host := range m.hosts {

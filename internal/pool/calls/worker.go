@@ -295,7 +295,7 @@ func (s *Session) recordStartFailure(w *worker, why error) {
 
 // monitor tracks the available nodes and the slow calls until the session ends.
 func (s *Session) monitor() {
-	var told []Node
+	var reported []Node
 	for s.ctx.Err() == nil {
 		changed := s.mesh.Changed()
 		places, paused, why := findPlaces(s.mesh)
@@ -313,8 +313,8 @@ func (s *Session) monitor() {
 		}
 		room := s.capacity()
 		s.mu.Unlock()
-		if !slices.EqualFunc(told, places, func(a, b Node) bool { return a.ID == b.ID && a.Slots == b.Slots }) || told == nil {
-			told = places
+		if !slices.EqualFunc(reported, places, func(a, b Node) bool { return a.ID == b.ID && a.Slots == b.Slots }) || reported == nil {
+			reported = places
 			names := make([]string, len(places))
 			for i, p := range places {
 				names[i] = p.Name
