@@ -62,7 +62,8 @@ func New[In, Out any](n *node.Node, name string, o Options) (*Pool[In, Out], err
 	}
 	if _, nodes := c.Capacity(); len(nodes) < o.Nodes {
 		c.Close()
-		return nil, fmt.Errorf("%w: %d of %d nodes have the function %q of this program (%v): start the same program, with the same Config.Funcs, on the others too",
+		return nil, fmt.Errorf("%w: %d of %d nodes have the function %q of this program (%v): "+
+			"start the same program, with the same Config.Funcs, on the others too",
 			node.ErrNoCapableNode, len(nodes), o.Nodes, name, nodes)
 	}
 	return &Pool[In, Out]{name, o, c}, nil

@@ -111,7 +111,8 @@ func TestPool(t *testing.T) {
 		p := newPool[order, order](t, n, "same", pool.Options{})
 		in := order{"a\xff", map[string][]byte{"x": {0, 1}}, time.Date(2020, 1, 2, 3, 4, 5, 6789, time.FixedZone("", 3600)), &order{Name: "b"}, 1.5}
 		got, err := p.Apply(ctx, in)
-		if err != nil || got.Name != in.Name || !got.At.Equal(in.At) || got.Next.Name != "b" || fmt.Sprint(got.Parts, got.Score) != fmt.Sprint(in.Parts, in.Score) {
+		if err != nil || got.Name != in.Name || !got.At.Equal(in.At) || got.Next.Name != "b" ||
+			fmt.Sprint(got.Parts, got.Score) != fmt.Sprint(in.Parts, in.Score) {
 			t.Errorf("%+v, %v", got, err)
 		}
 	})
@@ -119,7 +120,8 @@ func TestPool(t *testing.T) {
 		p := newPool[int, int](t, n, "panic", pool.Options{})
 		var failed *node.ItemError
 		_, err := p.Apply(ctx, 5)
-		if !errors.As(err, &failed) || !strings.Contains(failed.Text, "index out of range [5]") || !strings.Contains(failed.Text, "pool_test.go:") || !strings.Contains(failed.Log, "goroutine") {
+		if !errors.As(err, &failed) || !strings.Contains(failed.Text, "index out of range [5]") ||
+			!strings.Contains(failed.Text, "pool_test.go:") || !strings.Contains(failed.Log, "goroutine") {
 			t.Errorf("it failed with %v", err)
 		}
 		if calls.Load() != 1 {
@@ -159,7 +161,8 @@ func TestPool(t *testing.T) {
 		if _, err := pool.New[int, int](n, "none", pool.Options{}); !errors.Is(err, node.ErrNoCapableNode) {
 			t.Errorf("an unknown function: %v", err)
 		}
-		if _, err := pool.New[int, int](n, "square", pool.Options{Nodes: 4}); !errors.Is(err, node.ErrNoCapableNode) || !strings.Contains(err.Error(), "start the same program") {
+		if _, err := pool.New[int, int](n, "square", pool.Options{Nodes: 4}); !errors.Is(err, node.ErrNoCapableNode) ||
+			!strings.Contains(err.Error(), "start the same program") {
 			t.Errorf("too few nodes: %v", err)
 		}
 		p := newPool[int, int](t, n, "raw", pool.Options{})

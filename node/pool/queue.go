@@ -53,7 +53,8 @@ func (q *Queue[T]) Put(ctx context.Context, value T) error {
 		return fmt.Errorf("%w: encoding a message: %w", node.ErrInput, err)
 	}
 	if len(body) > MaxMessage {
-		return fmt.Errorf("%w: a message of %d bytes, at most %d: put it into a file (Node.Tree), and its path into the queue", node.ErrInput, len(body), MaxMessage)
+		return fmt.Errorf("%w: a message of %d bytes, at most %d: put it into a file (Node.Tree), and its path into the queue",
+			node.ErrInput, len(body), MaxMessage)
 	}
 	if err := q.h.put(ctx, body); err != nil {
 		return fmt.Errorf("putting into the queue %s: %w", q.name, err)

@@ -59,7 +59,8 @@ type claimedMessage struct {
 }
 
 func newHandle(n *node.Node, name string) *handle {
-	h := &handle{n: n, store: newPageStore(n, name), writing: make(chan struct{}, 1), reading: make(chan struct{}, 1), claimed: map[string]bool{}, changed: make(chan struct{})}
+	h := &handle{n: n, store: newPageStore(n, name), writing: make(chan struct{}, 1), reading: make(chan struct{}, 1),
+		claimed: map[string]bool{}, changed: make(chan struct{})}
 	for _, p := range n.Peers() {
 		if p.Self {
 			h.reader = readerOf(p) + rand.Text()

@@ -154,7 +154,8 @@ func (f Format) try(data []byte, comma string) trial {
 	}
 	t.fit = f.rank(t.First, narrowest, widest, rows.strays)
 	if f.Header && f.Names == nil && Named(t.First) == 1 && t.First[0] != "" && filled > 1 {
-		t.err = &LineError{Line: t.Line, Err: fmt.Errorf("%.60q looks like a title, not a header: set skip to the number of lines above the header", t.First[0])}
+		t.err = &LineError{Line: t.Line, Err: fmt.Errorf("%.60q looks like a title, not a header: "+
+			"set skip to the number of lines above the header", t.First[0])}
 	}
 	return t
 }

@@ -39,7 +39,8 @@ func Select(header, wanted []string) ([]int, error) {
 			return nil, fmt.Errorf("%w %q among %.200q", ErrNoColumn, name, header)
 		}
 		if len(matches) > 1 {
-			return nil, fmt.Errorf("columns %d and %d both match the name %q: rename one, or select columns by number without header", matches[0]+1, matches[1]+1, name)
+			return nil, fmt.Errorf("columns %d and %d both match the name %q: "+
+				"rename one, or select columns by number without header", matches[0]+1, matches[1]+1, name)
 		}
 		if other, taken := owner[matches[0]]; taken && other != name {
 			return nil, fmt.Errorf("column %d matches both %q and %q: add the missing column", matches[0]+1, other, name)

@@ -22,9 +22,11 @@ func BenchmarkRun(b *testing.B) {
 	}
 	asPairs := framed(record.Pairs, records...)
 	for _, c := range []struct{ name, args, in string }{
-		{"cat", "", lines.String()}, {"count", "", lines.String()}, {"keys", `{"options": ["-k2,2n"]}`, lines.String()}, {"keys", `{"bare": true}`, lines.String()},
+		{"cat", "", lines.String()}, {"count", "", lines.String()}, {"keys", `{"options": ["-k2,2n"]}`, lines.String()},
+		{"keys", `{"bare": true}`, lines.String()},
 		{"values", "", asPairs}, {"pick", `{"max": 1000}`, lines.String()}, {"sum", "", lines.String()}, {"group", "", lines.String()},
-		{"join", "", lines.String()}, {"csv", "", rows.String()}, {"json", `{"fields": ["id", "in.x"]}`, objects.String()}, {"sketch", `{"kind": "hll"}`, lines.String()},
+		{"join", "", lines.String()}, {"csv", "", rows.String()}, {"json", `{"fields": ["id", "in.x"]}`, objects.String()},
+		{"sketch", `{"kind": "hll"}`, lines.String()},
 	} {
 		b.Run(c.name+" "+c.args, func(b *testing.B) {
 			b.SetBytes(int64(len(c.in)))

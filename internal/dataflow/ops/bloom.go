@@ -31,7 +31,8 @@ func newBloom(capacity int64, rate float64) (func() sketch, error) {
 	}
 	each := -math.Log2(rate) / math.Ln2 // bits per key
 	if each*float64(capacity) > 8*maxSketch {
-		return nil, fmt.Errorf("a Bloom filter of %d keys with a rate of %g takes more than %d MiB: lower the capacity, or allow a higher rate", capacity, rate, maxSketch>>20)
+		return nil, fmt.Errorf("a Bloom filter of %d keys with a rate of %g takes more than %d MiB: "+
+			"lower the capacity, or allow a higher rate", capacity, rate, maxSketch>>20)
 	}
 	words := int(math.Ceil(each * float64(capacity) / 64))
 	probes := max(1, int(math.Round(each*math.Ln2)))

@@ -25,7 +25,9 @@ const (
 func newCountMin(width, depth int) (func() sketch, error) {
 	width, depth = cmp.Or(width, defaultWidth), cmp.Or(depth, defaultDepth)
 	if width < 1 || depth < 1 || depth > maxDepth || width > maxSketch/8/depth {
-		return nil, fmt.Errorf("width is %d and depth is %d: both must be positive, depth must be at most %d, and width*depth 8-byte counters must fit in %d MiB", width, depth, maxDepth, maxSketch>>20)
+		return nil, fmt.Errorf("width is %d and depth is %d: "+
+			"both must be positive, depth must be at most %d, and width*depth 8-byte counters must fit in %d MiB",
+			width, depth, maxDepth, maxSketch>>20)
 	}
 	return func() sketch { return &countMin{depth, make([]uint64, width*depth)} }, nil
 }

@@ -88,7 +88,8 @@ func TestHadoopKeys(t *testing.T) {
 			t.Errorf("%s: %q, want %q", c.name, got, c.want)
 		}
 	}
-	for _, bad := range []string{`{}`, `{"partitions":5000}`, `{"partitions":1,"partition":"1,1"}`, `{"partitions":1,"sort":"-k0"}`, `{"partitions":1,"partition":"-k0"}`} {
+	for _, bad := range []string{`{}`, `{"partitions":5000}`, `{"partitions":1,"partition":"1,1"}`,
+		`{"partitions":1,"sort":"-k0"}`, `{"partitions":1,"partition":"-k0"}`} {
 		if Check("hadoop", []byte(bad)) == nil {
 			t.Errorf("%s was accepted", bad)
 		}

@@ -80,7 +80,8 @@ func objectOf(text []byte) (map[string]json.RawMessage, error) {
 		err = errors.New("it is null")
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%.60q is not a JSON object (%w): each line must hold one object; jq -c converts indented JSON, and jq -c '.[]' an array", text, err)
+		return nil, fmt.Errorf("%.60q is not a JSON object (%w): each line must hold one object; "+
+			"jq -c converts indented JSON, and jq -c '.[]' an array", text, err)
 	}
 	return object, nil
 }

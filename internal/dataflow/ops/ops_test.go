@@ -151,7 +151,9 @@ var (
 	pairs    = framed(record.Pairs, pair("k", "v"))
 	examples = map[string]example{
 		"cat": {in: line}, "count": {in: line}, "csv": {in: "a,b\n"}, "distinct": {in: line}, "fixed": {args: `{"size": 4, "length": 2}`, in: "abcd"},
-		"group": {args: `{"separator": ""}`, in: "k\n"}, "hadoop": {args: `{"partitions": 3}`, in: line}, "head": {args: `{"n": 1000000000}`, in: line}, "join": {in: line, two: true}, "joinkeys": {args: `{"field": 1}`, in: line}, "json": {args: `{"fields": ["a"]}`, in: `{"a": 1}` + "\n"},
+		"group":  {args: `{"separator": ""}`, in: "k\n"},
+		"hadoop": {args: `{"partitions": 3}`, in: line}, "head": {args: `{"n": 1000000000}`, in: line}, "join": {in: line, two: true},
+		"joinkeys": {args: `{"field": 1}`, in: line}, "json": {args: `{"fields": ["a"]}`, in: `{"a": 1}` + "\n"},
 		"keys": {args: `{"options": ["-n"]}`, in: line}, "lookup": {in: line, beside: line}, "number": {in: line, beside: "1000000000\n"},
 		"disorder": {in: line}, "newlines": {in: line},
 		"joinlookup": {args: `{"beside": 2}`, in: pairs, beside: pairs},
@@ -362,21 +364,29 @@ func TestBadArguments(t *testing.T) {
 		{"sample", `{}`, "fraction"}, {"sample", `{"fraction": 1.5}`, "fraction"}, {"sample", `{"fraction": 1, "seed": "x"}`, "seed"},
 		{"keys", `{"options": ["-M"]}`, "-M"}, {"keys", `{"options": ["-k1,1"], "partition": 2}`, "partition is 2"}, {"keys", `{"partition": 1}`, "partition"},
 		{"fixed", `{}`, "size"}, {"fixed", `{"size": 4}`, "length"}, {"fixed", `{"size": 4, "offset": 3, "length": 2}`, "from 1 to 1"},
-		{"pick", `{}`, "max is 0"}, {"pick", `{"max": 100000000}`, "from 1 to"}, {"splitters", `{}`, "partitions is 0"}, {"splitters", `{"partitions": 100000}`, "to 4096"},
+		{"pick", `{}`, "max is 0"}, {"pick", `{"max": 100000000}`, "from 1 to"}, {"splitters", `{}`, "partitions is 0"},
+		{"splitters", `{"partitions": 100000}`, "to 4096"},
 		{"group", `{"separator": "\n"}`, "newline"}, {"join", `{"how": "full"}`, "inner, left, right or outer"}, {"join", `{"absent": "\n"}`, "newline"},
 		{"joinkeys", `{}`, "counted from 1"}, {"joinkeys", `{"field": 1, "separator": "ab"}`, "one byte"},
-		{"lookup", `{"how": "right"}`, "inner or left"}, {"csv", `{"to": "xml"}`, "json or tsv"}, {"csv", `{"comma": ";;"}`, "one character"}, {"csv", `{"comma": "\""}`, "quote"},
-		{"csv", `{"header": ["a", "a"]}`, "two columns"}, {"csv", `{"header": ["a"], "columns": ["b"]}`, `no column "b"`}, {"csv", `{"header": "a"}`, "a list"}, {"csv", `{"header": []}`, "a list"},
-		{"csv", `{"escape": true}`, "tsv"}, {"csv", `{"lossy": true, "to": "tsv"}`, "json"}, {"json", `{}`, "fields"}, {"json", `{"fields": ["a"], "absent": "\t"}`, "TAB"},
-		{"sketch", `{}`, "hll, bloom or countmin"}, {"sketch", `{"kind": "hll", "width": 3}`, "countmin"}, {"sketch", `{"kind": "hll", "precision": 30}`, "precision is 30"},
-		{"sketch", `{"kind": "bloom", "rate": 2}`, "rate"}, {"sketch", `{"kind": "bloom", "capacity": 1000000000000}`, "MiB"}, {"sketch", `{"kind": "bloom", "precision": 5}`, "precision"},
-		{"sketch", `{"kind": "countmin", "width": 1000000000}`, "width"}, {"sketch", `{"kind": "countmin", "depth": 65}`, "depth"}, {"sketch", `{"kind": "countmin", "width": -1}`, "width"},
+		{"lookup", `{"how": "right"}`, "inner or left"}, {"csv", `{"to": "xml"}`, "json or tsv"},
+		{"csv", `{"comma": ";;"}`, "one character"}, {"csv", `{"comma": "\""}`, "quote"},
+		{"csv", `{"header": ["a", "a"]}`, "two columns"}, {"csv", `{"header": ["a"], "columns": ["b"]}`, `no column "b"`},
+		{"csv", `{"header": "a"}`, "a list"}, {"csv", `{"header": []}`, "a list"},
+		{"csv", `{"escape": true}`, "tsv"}, {"csv", `{"lossy": true, "to": "tsv"}`, "json"},
+		{"json", `{}`, "fields"}, {"json", `{"fields": ["a"], "absent": "\t"}`, "TAB"},
+		{"sketch", `{}`, "hll, bloom or countmin"}, {"sketch", `{"kind": "hll", "width": 3}`, "countmin"},
+		{"sketch", `{"kind": "hll", "precision": 30}`, "precision is 30"},
+		{"sketch", `{"kind": "bloom", "rate": 2}`, "rate"}, {"sketch", `{"kind": "bloom", "capacity": 1000000000000}`, "MiB"},
+		{"sketch", `{"kind": "bloom", "precision": 5}`, "precision"},
+		{"sketch", `{"kind": "countmin", "width": 1000000000}`, "width"},
+		{"sketch", `{"kind": "countmin", "depth": 65}`, "depth"}, {"sketch", `{"kind": "countmin", "width": -1}`, "width"},
 	} {
 		err := Check(c.name, []byte(c.args))
 		if err == nil || !strings.Contains(err.Error(), c.want) || !strings.Contains(err.Error(), c.name) {
 			t.Errorf("%s %.80s: %v, want %q", c.name, c.args, err, c.want)
 		}
-		if again := Run(context.Background(), c.name, []byte(c.args), task(""), io.Discard, io.Discard); err != nil && (again == nil || again.Error() != err.Error()) {
+		if again := Run(context.Background(), c.name, []byte(c.args), task(""), io.Discard, io.Discard); err != nil &&
+			(again == nil || again.Error() != err.Error()) {
 			t.Errorf("%s %.80s: Run returned %v, but Check returned %v", c.name, c.args, again, err)
 		}
 	}

@@ -144,7 +144,8 @@ func TestNumber(t *testing.T) {
 
 func TestUnsorted(t *testing.T) {
 	for _, name := range []string{"distinct", "sum", "group"} {
-		if _, err := try(name, nil, task("b\t1\na\t2\n")); err == nil || !strings.Contains(err.Error(), "record 2") || !strings.Contains(err.Error(), "sorted by key") {
+		if _, err := try(name, nil, task("b\t1\na\t2\n")); err == nil || !strings.Contains(err.Error(), "record 2") ||
+			!strings.Contains(err.Error(), "sorted by key") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

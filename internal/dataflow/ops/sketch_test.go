@@ -58,7 +58,8 @@ func TestDistinctKeys(t *testing.T) {
 			fmt.Fprintf(&b, "user-%d\tx\nuser-%d\n", i, i)
 		}
 		for args, within := range map[string]float64{
-			`{"kind": "hll"}`: 5 * 1.04 / math.Sqrt(1<<14), `{"kind": "hll", "precision": 10}`: 5 * 1.04 / math.Sqrt(1<<10), `{"kind": "bloom", "capacity": 200000}`: 0.01,
+			`{"kind": "hll"}`: 5 * 1.04 / math.Sqrt(1<<14), `{"kind": "hll", "precision": 10}`: 5 * 1.04 / math.Sqrt(1<<10),
+			`{"kind": "bloom", "capacity": 200000}`: 0.01,
 		} {
 			text := run(t, "sketch-estimate", nil, task(run(t, "sketch", args, task(b.String()))))
 			got, err := strconv.ParseFloat(strings.TrimSpace(text), 64)

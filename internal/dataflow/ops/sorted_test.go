@@ -60,7 +60,8 @@ func TestSumOfIntegers(t *testing.T) {
 
 func TestSumOfFractions(t *testing.T) {
 	for _, c := range []struct{ values, want string }{
-		{"1.5 1.5", "3"}, {"0.1 0.2", "0.3"}, {"1e3 1", "1001"}, {"1e21 1", "1000000000000000000001"}, {".5 5. -1", "4.5"}, {"9007199254740993 0.0", "9007199254740993"},
+		{"1.5 1.5", "3"}, {"0.1 0.2", "0.3"}, {"1e3 1", "1001"}, {"1e21 1", "1000000000000000000001"},
+		{".5 5. -1", "4.5"}, {"9007199254740993 0.0", "9007199254740993"},
 		{"1E2 +1", "101"}, {"-0.0", "0"}, {"1000000.5 0.5", "1000001"}, {"0.0000001 0", "0.0000001"},
 		{"-0.05 0.01", "-0.04"}, {"10.50 9.50", "20"}, {"0.1 -0.10", "0"}, {"1e-999 2", "2"}, {"1.5e-3 0.1234567890123456789012", "0.1249567890123456789012"},
 		{strings.Repeat("9.99999999999999999 ", 10) + "0", "99.9999999999999999"},
@@ -69,7 +70,8 @@ func TestSumOfFractions(t *testing.T) {
 			t.Errorf("%s: %q, want %q", c.values, got, c.want)
 		}
 	}
-	for _, bad := range []string{"", "\tx", "\t1 ", "\t0x10", "\tinf", "\tnan", "\t1_000", "\t1e", "\t.", "\t1e400", "\t--1", "\t" + strings.Repeat("1", decimal.MaxDigits+1)} {
+	for _, bad := range []string{"", "\tx", "\t1 ", "\t0x10", "\tinf", "\tnan", "\t1_000", "\t1e", "\t.",
+		"\t1e400", "\t--1", "\t" + strings.Repeat("1", decimal.MaxDigits+1)} {
 		if out, err := try("sum", nil, task("a\t1\nb"+bad+"\n")); err == nil || !strings.Contains(err.Error(), "record 2") {
 			t.Errorf("%.20q: %q, %v", bad, out, err)
 		}

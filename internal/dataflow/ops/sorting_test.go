@@ -229,7 +229,8 @@ func TestSplitters(t *testing.T) {
 			want string
 		}{
 			{framed(record.Pairs, pair("b", ""), pair("a", "")), "order"}, {framed(record.Pairs, pair("a", "v")), "does not come from"},
-			{framed(record.Pairs, pair(strings.Repeat("x", 2000), "")), "does not come from"}, {strings.Repeat("\x00\x00\x00", 4096), "does not come from"}, {"\x05", "length-prefixed"},
+			{framed(record.Pairs, pair(strings.Repeat("x", 2000), "")), "does not come from"},
+			{strings.Repeat("\x00\x00\x00", 4096), "does not come from"}, {"\x05", "length-prefixed"},
 		} {
 			if _, err := ReadSplitters(strings.NewReader(c.in)); err == nil || !strings.Contains(err.Error(), c.want) {
 				t.Errorf("%.20q: %v, want %q", c.in, err, c.want)

@@ -67,7 +67,8 @@ func spellingCounter(label string, right bool, example string) string {
 func (p *packRows) warnings(counted Counted) (out []string) {
 	for _, label := range p.Labels {
 		if counted(spellingGroup, spellingCounter(label, p.Right, "1.0")) > 0 && counted(spellingGroup, spellingCounter(label, !p.Right, "1")) > 0 {
-			out = append(out, fmt.Sprintf("the join on %s has keys such as 1.0 on one side and 1 on the other, which do not match because keys compare as text: "+
+			out = append(out, fmt.Sprintf("the join on %s has keys such as 1.0 on one side and 1 on the other, "+
+				"which do not match because keys compare as text: "+
 				"write both columns in the same way", label))
 		}
 	}

@@ -190,7 +190,8 @@ func (f *File) findRowGroups() error {
 			}
 			offset, length := chunkRange(&c.MetaData)
 			if offset < 0 || length < 0 || length > f.file.Size()-offset {
-				return fmt.Errorf("the Parquet file is truncated or corrupt: row group %d needs bytes %d to %d, but the file has %d", i+1, offset, offset+length, f.file.Size())
+				return fmt.Errorf("the Parquet file is truncated or corrupt: row group %d needs bytes %d to %d, but the file has %d",
+					i+1, offset, offset+length, f.file.Size())
 			}
 			start, end = min(start, offset), max(end, offset+length)
 		}

@@ -66,9 +66,11 @@ func (f *File) checkChunks(c *column) error {
 	for _, g := range f.groups {
 		switch codec := all[g.index].Columns[c.leaf].MetaData.Codec; {
 		case !slices.Contains(codecs, codec):
-			return fmt.Errorf("column %q is compressed with %v, which is not supported: write the file with snappy, zstd, gzip, brotli or lz4_raw", c.Name, codec)
+			return fmt.Errorf("column %q is compressed with %v, which is not supported: "+
+				"write the file with snappy, zstd, gzip, brotli or lz4_raw", c.Name, codec)
 		case codec != all[0].Columns[c.leaf].MetaData.Codec: // the library uses the first for all
-			return fmt.Errorf("column %q changes its compression in row group %d, which is not supported: write the file again with one codec", c.Name, g.index+1)
+			return fmt.Errorf("column %q changes its compression in row group %d, which is not supported: "+
+				"write the file again with one codec", c.Name, g.index+1)
 		}
 	}
 	return nil

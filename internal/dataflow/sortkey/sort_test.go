@@ -76,9 +76,11 @@ var (
 		"0", "1", "7", "25", "-1", "+2", "-0", "0.1", ".5", "5.", "-.5", "1e2", "1E+2", "1e-2", "1e", "2e400", "1e4932", "1.2e4932", "1e5000",
 		"-1e5000", "1e-4950", "1e-4951", "1.8e-4951", "1.9e-4951", "1e-4940", "-1e-5000", "1e99999999999999999999", "inf", "-Inf", "infinity",
 		"0x", "0x1", "0xfp-2", "-0x.8p1", "0x1p-16445", "0x1p-16446", "0x1.8p-16446", "0x1p16383", "0x1p16384", "0xffffffffffffffffp0",
-		"0xffffffffffffffff8p-4", "0xffffffffffffffff7p-4", "0x10000000000000000", "18446744073709551615", "18446744073709551616", "18446744073709551616.5", "36893488147419103233",
+		"0xffffffffffffffff8p-4", "0xffffffffffffffff7p-4", "0x10000000000000000", "18446744073709551615",
+		"18446744073709551616", "18446744073709551616.5", "36893488147419103233",
 		"36893488147419103231", "9223372036854775807.49999999999999999999", "9223372036854775807.5", "x", "", "e1", ".", "-", "--1", "+-1", " 3", "\v4",
-		"0." + strings.Repeat("0", 5000) + "1e5000", strings.Repeat("1234567890", 1500), strings.Repeat("1234567890", 1500) + "e-15000", "1" + strings.Repeat("0", 13000) + "1e-13000",
+		"0." + strings.Repeat("0", 5000) + "1e5000", strings.Repeat("1234567890", 1500),
+		strings.Repeat("1234567890", 1500) + "e-15000", "1" + strings.Repeat("0", 13000) + "1e-13000",
 	})
 )
 
@@ -203,7 +205,8 @@ func compareSplit(t *rapid.T, k *Keys, lines []string) {
 func TestSpellings(t *testing.T) {
 	line := []byte("b,-2,c\x00")
 	for _, same := range [][][]string{
-		{{"-k2,2nr", "-t,"}, {"-k", "2,2nr", "-t", ","}, {"--key=2,2nr", "--field-separator=,"}, {"--key", "2,2nr", "--field-separator", ","}, {"-t,", "-t", ",", "-k2n,2r"}},
+		{{"-k2,2nr", "-t,"}, {"-k", "2,2nr", "-t", ","}, {"--key=2,2nr", "--field-separator=,"},
+			{"--key", "2,2nr", "--field-separator", ","}, {"-t,", "-t", ",", "-k2n,2r"}},
 		{{"-nrk2", "-t,"}, {"-n", "-r", "-k2", "-t,"}, {"--numeric-sort", "--reverse", "-t,", "-k2"}},
 		{{"-bdfisu"}, {"--ignore-leading-blanks", "--dictionary-order", "--ignore-case", "--ignore-nonprinting", "--stable", "--unique"}},
 		{{"-k1,99999999999999999999.99999999999999999999"}, {"-k1"}},
@@ -236,12 +239,16 @@ func TestSpellings(t *testing.T) {
 
 func TestBadOptions(t *testing.T) {
 	for _, c := range []struct{ options, want string }{
-		{"-M", "-M is not supported"}, {"-hn", "two orders"}, {"-k1Vg", "two orders"}, {"-R", "-R"}, {"-z", "newline"}, {"-c", "does not affect how lines compare"},
-		{"-m", "-m"}, {"-o x", "-o"}, {"--merge", "--merge"}, {"--parallel=2", "--parallel"}, {"--sort=month", "use -n, -g"}, {"-x", "-x is not a sort option"}, {"--key", "requires an argument"}, {"-k", "requires an argument"},
-		{"--numeric", "--numeric"}, {"--reverse=1", "takes no argument"}, {"file", "files are not named"}, {"--", "not a sort option"}, {"-", "not a sort option"},
+		{"-M", "-M is not supported"}, {"-hn", "two orders"}, {"-k1Vg", "two orders"}, {"-R", "-R"},
+		{"-z", "newline"}, {"-c", "does not affect how lines compare"},
+		{"-m", "-m"}, {"-o x", "-o"}, {"--merge", "--merge"}, {"--parallel=2", "--parallel"}, {"--sort=month", "use -n, -g"},
+		{"-x", "-x is not a sort option"}, {"--key", "requires an argument"}, {"-k", "requires an argument"},
+		{"--numeric", "--numeric"}, {"--reverse=1", "takes no argument"}, {"file", "files are not named"},
+		{"--", "not a sort option"}, {"-", "not a sort option"},
 		{"-t ab", "2 bytes"}, {"-t, -t;", "two separators"}, {"-n -d", "two orders"}, {"-k1ng", "two orders"}, {"-k1n,1i", "two orders"},
 		{"-k0", "field 0"}, {"-k1.0", "byte 0"}, {"-k1,0", "field 0"}, {"-k1,", "no field number"}, {"-k,2", "no field number"}, {"-k1.", "after the dot"},
-		{"-k1,1.", "after the dot"}, {"-k1,1x", `option 'x'`}, {"-k1.2.3", `option '.'`}, {"-k1,1M", "option M"}, {"-k1 1", "not a sort option"}, {"-k-1", "no field number"},
+		{"-k1,1.", "after the dot"}, {"-k1,1x", `option 'x'`}, {"-k1.2.3", `option '.'`}, {"-k1,1M", "option M"},
+		{"-k1 1", "not a sort option"}, {"-k-1", "no field number"},
 	} {
 		_, err := Parse(strings.Fields(c.options))
 		if err == nil || !strings.Contains(err.Error(), c.want) {
@@ -273,7 +280,8 @@ func TestFixed(t *testing.T) {
 	if key := (Fixed{Size: 6, Offset: 2, Length: 3}).Key([]byte("abcdef")); string(key) != "cde" {
 		t.Errorf("%q", key)
 	}
-	for _, bad := range []Fixed{{}, {Size: 10, Offset: 10, Length: 1}, {Size: 10, Offset: 5, Length: 6}, {Size: 10}, {Size: 10, Offset: -1, Length: 1}, {Size: MaxSize + 1, Length: 1}} {
+	for _, bad := range []Fixed{{}, {Size: 10, Offset: 10, Length: 1}, {Size: 10, Offset: 5, Length: 6},
+		{Size: 10}, {Size: 10, Offset: -1, Length: 1}, {Size: MaxSize + 1, Length: 1}} {
 		if bad.Check() == nil {
 			t.Errorf("%+v was accepted", bad)
 		}

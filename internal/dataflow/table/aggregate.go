@@ -115,7 +115,8 @@ func (c *accumulator) offer(a *Aggregate, s *state, field []byte) error {
 	}
 	if len(s.best) > 0 {
 		if (c.key[0] == textKey) != (s.best[0] == textKey) {
-			return fmt.Errorf("column %q has both numbers and text, such as %.40q and %.40q: drop the wrong rows first with where, or compare all as text with %s: %s text",
+			return fmt.Errorf("column %q has both numbers and text, such as %.40q and %.40q: "+
+				"drop the wrong rows first with where, or compare all as text with %s: %s text",
 				a.Column, s.best[s.field:], field, a.Func, a.Column)
 		}
 		if bytes.Compare(c.key, s.best) < 0 != (a.Func == Min) {

@@ -64,7 +64,8 @@ func (c Condition) Bind(s Schema) (Condition, error) {
 		if v.bare && !v.Number && slices.Contains(s.Names(), v.Text) {
 			return c, fmt.Errorf("%s is a column, but a condition compares with a value: if you mean the text, write '%[1]s'", v.Text)
 		}
-		if text := []byte(v.Text); column.Type == Untyped && strings.ContainsAny(c.Op, "<>") && v.bare && !v.Number && localNumber.Match(text) && !sortsAsText.Match(text) {
+		if text := []byte(v.Text); column.Type == Untyped && strings.ContainsAny(c.Op, "<>") && v.bare &&
+			!v.Number && localNumber.Match(text) && !sortsAsText.Match(text) {
 			return c, fmt.Errorf("%s is neither a number such as -1234.5 nor a date such as 2024-12-31: to compare it as text, write '%[1]s'", v.Text)
 		}
 		if c.Values[i], err = v.as(column.Type); err != nil {

@@ -118,7 +118,8 @@ func matchKeys(inputs [2]JoinInput) (labels []string, err error) {
 			names[i], types[i] = in.Name+"."+c.Name, c.Type
 		}
 		if types[0] != types[1] && !slices.Contains(types[:], Untyped) && !slices.Contains(types[:], Text) {
-			return nil, fmt.Errorf("%s is a %s and %s is a %s, so no keys would match: write both columns with one type", names[0], types[0], names[1], types[1])
+			return nil, fmt.Errorf("%s is a %s and %s is a %s, so no keys would match: write both columns with one type",
+				names[0], types[0], names[1], types[1])
 		}
 		labels = append(labels, names[0]+" = "+names[1])
 	}

@@ -243,5 +243,6 @@ func (in *input) fill(from io.Reader) error {
 }
 
 func violation(format string, args ...any) error {
-	return &subprocess.Error{Kind: protocol.FailRecord, Text: "the resident command sent " + fmt.Sprintf(format, args...) + "; its standard output must consist of frames"}
+	return &subprocess.Error{Kind: protocol.FailRecord,
+		Text: "the resident command sent " + fmt.Sprintf(format, args...) + "; its standard output must consist of frames"}
 }

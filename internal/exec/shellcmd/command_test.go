@@ -15,7 +15,8 @@ import (
 func TestCommandRoundTrip(t *testing.T) {
 	list := []*Command{
 		{Command: "true", Seq: 1},
-		{Command: "cat 'a b'\ntac", Seq: 2, Dir: "/tmp", Files: []File{{Name: "a b", Size: 3}, {Name: "x/y", Size: 0, Exec: true}}, Returns: []string{"out/z"}, Input: 7, Timeout: time.Second},
+		{Command: "cat 'a b'\ntac", Seq: 2, Dir: "/tmp", Files: []File{{Name: "a b", Size: 3}, {Name: "x/y", Size: 0, Exec: true}},
+			Returns: []string{"out/z"}, Input: 7, Timeout: time.Second},
 	}
 	var b []byte
 	for _, e := range list {

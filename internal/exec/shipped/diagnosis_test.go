@@ -27,7 +27,8 @@ func TestDiagnosis(t *testing.T) {
 		{"", false, exit, unavailable("the program ended with exit status 2")},
 		{"", false, memory, memory},
 		{"", false, killed, subprocess.Error{Kind: protocol.FailHost, Signal: 9, Text: "the program was killed"}},
-		{"fatal error: stack overflow\nstack\n", true, exit, subprocess.Error{Kind: protocol.FailTrap, Text: "the program crashed: fatal error: stack overflow"}},
+		{"fatal error: stack overflow\nstack\n", true, exit,
+			subprocess.Error{Kind: protocol.FailTrap, Text: "the program crashed: fatal error: stack overflow"}},
 		{"panic: only printed\n", true, returned, returned},
 	} {
 		d := NewDiagnosis()

@@ -132,7 +132,8 @@ func cannotRun(e *shellcmd.Command, dir string) string {
 }
 
 // runShell runs a command and records in end how it exited.
-func (s *server) runShell(t *childTask, e *shellcmd.Command, dir string, in io.Reader, w *shellcmd.ReportWriter, log io.Writer, end *shellcmd.Outcome) taskResult {
+func (s *server) runShell(t *childTask, e *shellcmd.Command, dir string, in io.Reader, w *shellcmd.ReportWriter,
+	log io.Writer, end *shellcmd.Outcome) taskResult {
 	var printed atomic.Int64
 	var over sync.Once
 	full := make(chan struct{})

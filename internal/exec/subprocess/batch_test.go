@@ -84,10 +84,12 @@ func TestBatch(t *testing.T) {
 		outcome{files: map[string]string{"a/b": "made\n", "empty": "", "a": ""}, missing: []string{"none"}}) // a directory is returned with its contents
 	add(shellcmd.Command{Command: "[[ a == a* ]] && echo yes", Shell: "bash"}, "", outcome{out: "yes\n"})
 	add(shellcmd.Command{Command: "true", Shell: "nosuchshell", Input: 2}, "xx", outcome{exit: 1, why: "the shell nosuchshell is not installed on this node"})
-	add(shellcmd.Command{Command: "ls -A caf*; cat d/e/f", Files: []shellcmd.File{{Name: "caf\xe9"}, {Name: "d/e", Folder: true}, {Name: "d/e/f", Size: 1}}}, "1", outcome{out: "caf\xe9\n1"})
+	add(shellcmd.Command{Command: "ls -A caf*; cat d/e/f",
+		Files: []shellcmd.File{{Name: "caf\xe9"}, {Name: "d/e", Folder: true}, {Name: "d/e/f", Size: 1}}}, "1", outcome{out: "caf\xe9\n1"})
 	add(shellcmd.Command{Command: "pwd", Dir: "/"}, "", outcome{out: "/\n"})
 	add(shellcmd.Command{Command: "pwd", Dir: "/none/such", Input: 2}, "xx", outcome{exit: 1, why: "the directory /none/such does not exist"})
-	add(shellcmd.Command{Command: "echo begun; sleep 1000 & sleep 1000", Timeout: time.Second}, "", outcome{out: "begun\n", exit: -1, signal: 15, why: "longer than its time limit of 1s"})
+	add(shellcmd.Command{Command: "echo begun; sleep 1000 & sleep 1000", Timeout: time.Second}, "",
+		outcome{out: "begun\n", exit: -1, signal: 15, why: "longer than its time limit of 1s"})
 	add(shellcmd.Command{Command: "sleep 1000 & setsid sleep 1000 & echo on"}, "", outcome{out: "on\n"})
 	add(shellcmd.Command{Command: "head -c 200000000 /dev/zero | tail -c 199999999 | sleep 1000"}, "", outcome{exit: -1, signal: 9, why: "more memory"})
 	add(shellcmd.Command{Command: "printf abc; yes", Limit: 1 << 20}, "", outcome{out: "?", exit: -1, signal: 9, why: "printed more than its limit of 1 MiB"})
@@ -99,7 +101,9 @@ func TestBatch(t *testing.T) {
 	}
 	for i, w := range want {
 		g := got[i]
-		same := (g.out == w.out || w.out == "?" && strings.HasPrefix(g.out, "abc") && len(g.out) <= 1<<20) && strings.Contains(g.err, w.err) && g.exit == w.exit && g.signal == w.signal && strings.Contains(g.why, w.why) && (w.why != "") == (g.why != "")
+		same := (g.out == w.out || w.out == "?" &&
+			strings.HasPrefix(g.out, "abc") && len(g.out) <= 1<<20) && strings.Contains(g.err, w.err) &&
+			g.exit == w.exit && g.signal == w.signal && strings.Contains(g.why, w.why) && (w.why != "") == (g.why != "")
 		if !same || len(g.files) != len(w.files) || len(g.missing) != len(w.missing) {
 			t.Errorf("command %d: %.300s, want %.300s", i+1, fmt.Sprintf("%+v", g), fmt.Sprintf("%+v", w))
 		}
@@ -125,7 +129,8 @@ func TestMalformedBatch(t *testing.T) {
 		wantKind(t, r, protocol.FailLoad)
 	}
 	e := shellcmd.Command{Command: "true", Files: []shellcmd.File{{Name: "x", Size: 9}}}
-	wantKind(t, runWith(t, p, Run{Program: Program{Kind: protocol.Exec, Command: "batch", Commands: true}}, string(shellcmd.Append(nil, &e))+"short"), protocol.FailHost)
+	wantKind(t, runWith(t, p, Run{Program: Program{Kind: protocol.Exec, Command: "batch", Commands: true}},
+		string(shellcmd.Append(nil, &e))+"short"), protocol.FailHost)
 	wantEmpty(t, p)
 }
 

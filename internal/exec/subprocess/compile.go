@@ -28,7 +28,9 @@ const (
 func CompileGo(ctx context.Context, source, out string) error {
 	goTool, err := exec.LookPath("go")
 	if err != nil {
-		return fmt.Errorf("compiling %s needs the go tool, which is not in PATH: install Go, or compile it elsewhere (GOOS=wasip1 GOARCH=wasm go build -o x.wasm %s) and pass the .wasm", source, filepath.Base(source))
+		return fmt.Errorf("compiling %s needs the go tool, which is not in PATH: "+
+			"install Go, or compile it elsewhere (GOOS=wasip1 GOARCH=wasm go build -o x.wasm %s) and pass the .wasm",
+			source, filepath.Base(source))
 	}
 	text, err := readSource(source)
 	if err != nil {

@@ -89,7 +89,8 @@ func TestDirectSignals(t *testing.T) {
 		for _, text := range []string{"sh -c 'kill -%d $$'", "sh -c 'sleep 0.03; kill -%d 0'"} {
 			e := shellcmd.Command{Command: fmt.Sprintf(text, signal)}
 			got := runCommands(t, p, Limits{}, string(shellcmd.Append(nil, &e)))[0]
-			if want, known := messages[signal]; got.exit != 128+signal || got.signal != 0 || known && strings.Replace(got.err, " (core dumped)", "", 1) != want {
+			if want, known := messages[signal]; got.exit != 128+signal || got.signal != 0 ||
+				known && strings.Replace(got.err, " (core dumped)", "", 1) != want {
 				t.Errorf("%s: %+v", e.Command, got)
 			}
 		}

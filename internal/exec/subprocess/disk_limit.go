@@ -51,7 +51,8 @@ func diskExcess(size, limit, free int64) string {
 	case limit > 0 && size > limit:
 		return "the files in the task's directory exceed this node's limit of " + formatBytes(limit) + "; start the node with more --task-disk"
 	case limit == 0 && free >= 0 && size > max(free, minDefaultDisk):
-		return "the files in the task's directory take " + formatBytes(size) + ", over half of this node's free disk space; to allow that, start the node with --task-disk SIZE"
+		return "the files in the task's directory take " + formatBytes(size) + ", over half of this node's free disk space; " +
+			"to allow that, start the node with --task-disk SIZE"
 	}
 	return ""
 }

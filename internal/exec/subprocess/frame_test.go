@@ -13,7 +13,8 @@ import (
 // FuzzListen feeds the parent arbitrary frames during a task, as a program that escaped its sandbox
 // could.
 func FuzzListen(f *testing.F) {
-	f.Add(encodeFrames(frameStarted, nil, frameOutput, []byte("a\t1\n"), frameLog, []byte("log"), frameCredit, nil, frameResult, protocol.Encode(taskResult{Peak: 1})))
+	f.Add(encodeFrames(frameStarted, nil, frameOutput, []byte("a\t1\n"), frameLog, []byte("log"), frameCredit,
+		nil, frameResult, protocol.Encode(taskResult{Peak: 1})))
 	f.Add(encodeFrames(frameStarted, nil, frameStarted, nil))
 	f.Add(encodeFrames(frameResult, protocol.Encode(taskResult{Kind: protocol.FailExit, Code: 3, Text: "status 3"})))
 	f.Add(encodeFrames(frameOutput, bytes.Repeat([]byte("x"), 300)))

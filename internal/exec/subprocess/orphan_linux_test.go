@@ -82,7 +82,8 @@ func TestKilledChild(t *testing.T) {
 		return len(b), nil
 	})
 	for _, env := range [][]string{nil, {"HOME=/elsewhere"}} { // its processes are found even if HOME is overridden
-		_, err := p.Run(t.Context(), Run{Program: Program{Kind: protocol.Exec, Command: "setsid sleep 1000 & echo started; sleep 1000"}, Out: started, Env: env})
+		_, err := p.Run(t.Context(), Run{Program: Program{Kind: protocol.Exec, Command: "setsid sleep 1000 & echo started; sleep 1000"},
+			Out: started, Env: env})
 		wantKind(t, result{err: err}, protocol.FailHost)
 		eventually(t, "nothing is left", func() bool { return len(processesOf(p.dirs.own)) == 0 })
 		wantEmpty(t, p)

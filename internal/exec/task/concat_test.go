@@ -22,7 +22,8 @@ func TestConcatIgnoresClaimedSizes(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			want := Output{}
 			for _, lie := range []int64{0, 1, -1, 1 << 40} {
-				m := &protocol.Manifest{Stages: []protocol.Stage{{Kind: protocol.MapStage, Tasks: len(contents)}, {Kind: protocol.ConcatStage, From: []int{0}, Tasks: 1}}}
+				m := &protocol.Manifest{Stages: []protocol.Stage{{Kind: protocol.MapStage, Tasks: len(contents)},
+					{Kind: protocol.ConcatStage, From: []int{0}, Tasks: 1}}}
 				w := Work{Manifest: m, Task: protocol.Key{Stage: 1}}
 				for _, c := range contents {
 					w.Inputs = append(w.Inputs, protocol.Input{CID: b.add(t, c), Size: int64(len(c)) + lie})

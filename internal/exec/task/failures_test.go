@@ -67,16 +67,22 @@ func TestFailuresOfPrograms(t *testing.T) {
 		text    string
 		log     string
 	}{
-		{name: "unknown function", program: funcProgram("none"), kind: protocol.FailLoad, text: `map task 0/0: the function "none" is not registered on this node`},
-		{name: "error", program: funcProgram("fails"), kind: protocol.FailExit, code: 1, text: "map task 0/0: returned an error: no luck ?", log: "about to fail"},
+		{name: "unknown function", program: funcProgram("none"), kind: protocol.FailLoad,
+			text: `map task 0/0: the function "none" is not registered on this node`},
+		{name: "error", program: funcProgram("fails"), kind: protocol.FailExit, code: 1,
+			text: "map task 0/0: returned an error: no luck ?", log: "about to fail"},
 		{name: "panic", program: funcProgram("panics"), kind: protocol.FailTrap, text: "map task 0/0: panicked: oh", log: "failures_test.go"},
 		{name: "output", program: funcProgram("prints"), kind: protocol.FailOutput, text: "map task 0/0: printed more than its limit of 1000 bytes"},
 		{name: "output, error ignored", program: funcProgram("ignores"), kind: protocol.FailOutput, text: "more than its limit"},
 		{name: "time", program: funcProgram("sleeps"), kind: protocol.FailTime, text: "map task 0/0: ran longer than its limit of 50ms"},
-		{name: "combiner error", program: funcProgram("pass"), combine: "fails", kind: protocol.FailExit, code: 1, text: "map task 0/0: the combiner: returned an error: no luck ?"},
-		{name: "combiner partition", program: funcProgram("pass"), combine: "renames", kind: protocol.FailRecord, text: "the combiner: a record has the key of another partition"},
-		{name: "subprocess exit", program: wasm, runErr: &subprocess.Error{Kind: protocol.FailExit, Code: 3, Text: "exited with status 3"}, kind: protocol.FailExit, code: 3, text: "map task 0/0: exited with status 3", log: "its log"},
-		{name: "subprocess memory", program: wasm, runErr: fmt.Errorf("wrapped: %w", &subprocess.Error{Kind: protocol.FailMemory, Text: "too large"}), kind: protocol.FailMemory, text: "map task 0/0: too large"},
+		{name: "combiner error", program: funcProgram("pass"), combine: "fails", kind: protocol.FailExit,
+			code: 1, text: "map task 0/0: the combiner: returned an error: no luck ?"},
+		{name: "combiner partition", program: funcProgram("pass"), combine: "renames", kind: protocol.FailRecord,
+			text: "the combiner: a record has the key of another partition"},
+		{name: "subprocess exit", program: wasm, runErr: &subprocess.Error{Kind: protocol.FailExit, Code: 3,
+			Text: "exited with status 3"}, kind: protocol.FailExit, code: 3, text: "map task 0/0: exited with status 3", log: "its log"},
+		{name: "subprocess memory", program: wasm, runErr: fmt.Errorf("wrapped: %w",
+			&subprocess.Error{Kind: protocol.FailMemory, Text: "too large"}), kind: protocol.FailMemory, text: "map task 0/0: too large"},
 		{name: "pool closed", program: wasm, runErr: subprocess.ErrClosed, kind: protocol.FailHost, text: subprocess.ErrClosed.Error()},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -15,7 +15,8 @@ var errOutput = errors.New("output limit")
 
 // runFunc runs an in-process function as a program and returns its log. It reports failures in the
 // same form as a subprocess.
-func runFunc(ctx context.Context, strays *abandonedFuncs, name string, f Func, limits protocol.Limits, listener io.Writer, in io.Reader, out io.Writer) ([]byte, error) {
+func runFunc(ctx context.Context, strays *abandonedFuncs, name string, f Func, limits protocol.Limits,
+	listener io.Writer, in io.Reader, out io.Writer) ([]byte, error) {
 	limits = subprocess.WithDefaults(limits)
 	timed, cancel := context.WithTimeout(ctx, limits.Timeout)
 	defer cancel()

@@ -69,7 +69,8 @@ func TestTotalSort(t *testing.T) {
 		keys := op("keys", `{"options": ["-s", "-k1.1,1.2"]}`)
 		m := b.flow(t, []string{strings.Join(lines, "\n")}, rapid.Int64Range(5, 500).Draw(t, "split"),
 			protocol.Stage{Pairs: true, Steps: steps(keys, op("pick", `{"max": 10, "format": "pairs"}`))},
-			protocol.Stage{Pairs: true, From: []int{0}, Width: protocol.MaxInputs, Steps: steps(op("splitters", fmt.Sprintf(`{"partitions": %d, "format": "pairs"}`, parts)))},
+			protocol.Stage{Pairs: true, From: []int{0}, Width: protocol.MaxInputs,
+				Steps: steps(op("splitters", fmt.Sprintf(`{"partitions": %d, "format": "pairs"}`, parts)))},
 			protocol.Stage{Pairs: true, Packed: packed, Beside: []int{1}, Partitions: parts, By: by, Steps: steps(keys)},
 			protocol.Stage{Kind: protocol.ReduceStage, From: []int{2}, Steps: steps(op("values", `{}`))})
 		got := b.read(t, runAll(t, r, m).Result)
@@ -115,7 +116,8 @@ func TestSideBySide(t *testing.T) {
 	r := NewRunner(Config{Store: b, Inputs: b, Dir: dir, Funcs: map[string]Func{"both": both}})
 	m := b.flow(t, []string{"b\t1\na\t2\n", "a\t3\nc\t4"}, 8,
 		protocol.Stage{},
-		protocol.Stage{Kind: protocol.ZipStage, From: []int{0, 0}, Beside: []int{0}, Steps: steps(&protocol.Program{Kind: protocol.Func, Func: "both", Args: []byte("zip")})})
+		protocol.Stage{Kind: protocol.ZipStage, From: []int{0, 0}, Beside: []int{0},
+			Steps: steps(&protocol.Program{Kind: protocol.Func, Func: "both", Args: []byte("zip")})})
 	want := `zip 0 of 2, stream 0: "b\t1\na\t2\n"
 zip 0 of 2, stream 1: "b\t1\na\t2\n"
 beside: "b\t1\na\t2\na\t3\nc\t4\n"

@@ -120,7 +120,8 @@ func TestEnvironment(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if want := []string{"A=1=2", "MESHNODE_TASK=9/9", "MESHNODE_JOB=" + job.String(), "MESHNODE_STAGE=map", "MESHNODE_TASK=0/1"}; !slices.Equal(pool.runs[0].Env, want) {
+	if want := []string{"A=1=2", "MESHNODE_TASK=9/9", "MESHNODE_JOB=" + job.String(), "MESHNODE_STAGE=map",
+		"MESHNODE_TASK=0/1"}; !slices.Equal(pool.runs[0].Env, want) {
 		t.Errorf("a command sees %q, want %q", pool.runs[0].Env, want)
 	}
 	if want := []string{"1=2", job.String(), "map", "0/1", ""}; !slices.Equal(seen, want) {

@@ -47,7 +47,8 @@ func (r *Runner) Recipe(ctx context.Context, w Work) (protocol.Digest, bool) {
 	if t.stage.Kind == protocol.ConcatStage || t.assignInputs() != nil {
 		return protocol.Digest{}, false
 	}
-	out := recipe{Version: recipeVersion, Manifest: w.Manifest.Version, Stage: *t.stage, Env: w.Manifest.Env, Inputs: cidsOf(slices.Concat(t.list, t.sideInputs)...)}
+	out := recipe{Version: recipeVersion, Manifest: w.Manifest.Version, Stage: *t.stage, Env: w.Manifest.Env,
+		Inputs: cidsOf(slices.Concat(t.list, t.sideInputs)...)}
 	out.Inputs = append(out.Inputs, w.Manifest.Content...)
 	out.Stage.Tasks, out.Stage.Splits, out.Stage.From, out.Stage.Beside, out.Stage.Width = 0, "", nil, nil, 0
 	out.Followed = t.stage.Partitions == 0 && t.isFollowed()

@@ -70,9 +70,11 @@ func FuzzDecodeKept(f *testing.F) {
 // command and across two ranges.
 func TestEditReplacesFile(t *testing.T) {
 	ctx, store := t.Context(), openStore(t)
-	command := &shellcmd.Command{Command: "sh b", Dir: "work", Input: 5, Files: []shellcmd.File{{Name: "work/a", Size: 2}, {Name: "work/b", Size: 3}, {Name: "work/c", Size: 1}}}
+	command := &shellcmd.Command{Command: "sh b", Dir: "work", Input: 5,
+		Files: []shellcmd.File{{Name: "work/a", Size: 2}, {Name: "work/b", Size: 3}, {Name: "work/c", Size: 1}}}
 	old := write(t, store, shellcmd.Append([]byte("aab---bbcinput"), command))
-	table, _, err := storage.PlanPieces(ctx, store, store, old.CID, [][]storage.Piece{{{Offset: 14, Length: old.Size - 14}, {Length: 3}, {Offset: 6, Length: 8}}})
+	table, _, err := storage.PlanPieces(ctx, store, store, old.CID,
+		[][]storage.Piece{{{Offset: 14, Length: old.Size - 14}, {Length: 3}, {Offset: 6, Length: 8}}})
 	jobtest.Must(t, err)
 	j := &job{stage: &protocol.Stage{Splits: table, Tasks: 1, Steps: []protocol.Program{{}}}, get: store, splits: storage.NewSplits()}
 	fixed := &replacement{Part: write(t, store, []byte("FIXED"))}

@@ -29,7 +29,8 @@ func (s *Service) Retry(ctx context.Context, id protocol.CID, spec api.RetrySpec
 	}
 	out, err := s.retry(ctx, j, spec)
 	if err != nil && j.state.Uncommitted && !slices.Contains(s.Cluster.Alive(), j.state.Submitter) {
-		err = fmt.Errorf("%w; the job's submitter, node %s, went offline before its files were copied: start that node, or run the commands again", err, j.state.Submitter)
+		err = fmt.Errorf("%w; the job's submitter, node %s, went offline before its files were copied: "+
+			"start that node, or run the commands again", err, j.state.Submitter)
 	}
 	return out, err
 }

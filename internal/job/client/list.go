@@ -138,7 +138,8 @@ func (c *Client) listRegion(ctx context.Context, limit int) *jobSet {
 func (c *Client) Stalled(ctx context.Context) []protocol.JobState {
 	ctx = network.WithNoDial(ctx, "listing stalled jobs")
 	set := &jobSet{states: map[protocol.CID]protocol.JobState{}}
-	for _, a := range cluster.AskAll(ctx, c.cluster, c.cluster.Alive(), protocol.JobsCall, &protocol.JobList{Idle: true}, rpc.CallWait, func(*protocol.JobsAnswer) bool { return false }) {
+	for _, a := range cluster.AskAll(ctx, c.cluster, c.cluster.Alive(), protocol.JobsCall,
+		&protocol.JobList{Idle: true}, rpc.CallWait, func(*protocol.JobsAnswer) bool { return false }) {
 		for _, st := range a.Jobs {
 			set.add(st)
 		}

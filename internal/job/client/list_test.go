@@ -98,7 +98,8 @@ func TestListWithLimitReturnsNewestJobs(t *testing.T) {
 	}{
 		"interleaved":                  {nil, []fakeLocal{final(0, jobs, 2), final(1, jobs, 2)}},
 		"the other node has the newer": {nil, []fakeLocal{final(0, jobs-5, 1), final(jobs-5, jobs, 1)}},
-		"two regions":                  {func(i int) string { return []string{"a", "b", "b"}[i] }, []fakeLocal{final(0, jobs, 7), final(0, jobs, 2), final(1, jobs, 2)}},
+		"two regions": {func(i int) string { return []string{"a", "b", "b"}[i] },
+			[]fakeLocal{final(0, jobs, 7), final(0, jobs, 2), final(1, jobs, 2)}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			clustertest.Run(t, func(t *testing.T) {

@@ -20,7 +20,8 @@ func TestSumCounters(t *testing.T) {
 		{Failed: "exit status 1", Counters: []protocol.Counter{one("lines", "bad", 100)}},
 		{Counts: true, Counters: []protocol.Counter{one("a", "z", -1), one("lines", "bad", 1)}},
 	})
-	if want := []api.Counter{{Group: "a", Name: "z", Value: -1}, {Group: "lines", Name: "bad", Value: 3}, {Group: "lines", Name: "good", Value: 5}}; !slices.Equal(got, want) {
+	if want := []api.Counter{{Group: "a", Name: "z", Value: -1}, {Group: "lines", Name: "bad", Value: 3},
+		{Group: "lines", Name: "good", Value: 5}}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 	if got := sumCounters(nil); got == nil || len(got) != 0 {

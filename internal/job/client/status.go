@@ -256,7 +256,8 @@ func compareProgress(a, b *protocol.JobState) int {
 		}
 		return 0
 	}
-	return cmp.Or(cmp.Compare(ended(a), ended(b)), cmp.Compare(a.Done, b.Done), cmp.Compare(a.Executions, b.Executions), cmp.Compare(a.Running+a.Queued, b.Running+b.Queued))
+	return cmp.Or(cmp.Compare(ended(a), ended(b)), cmp.Compare(a.Done, b.Done), cmp.Compare(a.Executions, b.Executions),
+		cmp.Compare(a.Running+a.Queued, b.Running+b.Queued))
 }
 
 func statusOf(s protocol.JobState) api.JobStatus {

@@ -156,7 +156,8 @@ func (t *tail) advance(worker peer.ID, a *livelog.Response) []api.LogPart {
 				continue
 			}
 		}
-		p := api.LogPart{Task: c.Task.String(), Stage: t.m.Stages[c.Task.Stage].Name, Worker: worker, Text: withoutOwnCounter(string(c.Text)), Ended: c.Ended, Took: c.Took, Failed: c.Failed}
+		p := api.LogPart{Task: c.Task.String(), Stage: t.m.Stages[c.Task.Stage].Name, Worker: worker,
+			Text: withoutOwnCounter(string(c.Text)), Ended: c.Ended, Took: c.Took, Failed: c.Failed}
 		if c.Offset > offset {
 			p.Text = fmt.Sprintf("... %d bytes left out ...\n", c.Offset-offset) + p.Text
 		}

@@ -270,7 +270,8 @@ func TestExpiredJobIsForgotten(t *testing.T) {
 				}
 
 				n.Cluster.Clock.SetOffset(life + 11*time.Minute)
-				if err := n.hold(t, &protocol.Hold{Job: job, Sources: []peer.ID{n.id}, Receipts: []protocol.SignedReceipt{old.Receipts[0].Signed}}); err == nil || !strings.Contains(err.Error(), "expired") {
+				if err := n.hold(t, &protocol.Hold{Job: job, Sources: []peer.ID{n.id},
+					Receipts: []protocol.SignedReceipt{old.Receipts[0].Signed}}); err == nil || !strings.Contains(err.Error(), "expired") {
 					t.Errorf("a late copy: got %v", err)
 				}
 				n.Receive(ctx, n.id, &protocol.Done{Job: job, Facts: []protocol.Signed{old.Facts[0].Signed}})

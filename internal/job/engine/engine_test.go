@@ -96,7 +96,8 @@ func TestFullNodeRefusesJobs(t *testing.T) {
 				t.Errorf("got the error %q", got)
 			}
 		})
-		_, err := n.cancel(t.Context(), n.id, &protocol.Cancel{Job: job, Fact: jobtest.Fact(t, n.Cluster.Key(), protocol.Fact{Job: job, Kind: protocol.Cancelled})})
+		_, err := n.cancel(t.Context(), n.id,
+			&protocol.Cancel{Job: job, Fact: jobtest.Fact(t, n.Cluster.Key(), protocol.Fact{Job: job, Kind: protocol.Cancelled})})
 		must(t, err)
 		if got := call(t, p, protocol.CommitCall, q); got != "" {
 			t.Errorf("after a job has ended: got the error %q", got)
@@ -146,7 +147,8 @@ func TestFailedWritesAreNotAcknowledged(t *testing.T) {
 		if n.hold(t, &protocol.Hold{Job: job, Receipts: receipts}) == nil {
 			t.Error("the receipt of a copy was acknowledged")
 		}
-		if _, err := n.cancel(t.Context(), n.id, &protocol.Cancel{Job: job, Fact: jobtest.Fact(t, key, protocol.Fact{Job: job, Kind: protocol.Cancelled})}); err == nil {
+		if _, err := n.cancel(t.Context(), n.id,
+			&protocol.Cancel{Job: job, Fact: jobtest.Fact(t, key, protocol.Fact{Job: job, Kind: protocol.Cancelled})}); err == nil {
 			t.Error("a cancellation was acknowledged")
 		}
 	})

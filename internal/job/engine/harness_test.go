@@ -105,8 +105,9 @@ func newTestNode(t *testing.T, tm *testMesh, m *clustertest.Member) *testNode {
 	m.Run(e.Run)
 	return &testNode{
 		Engine: e, mesh: tm, member: m, repair: repair,
-		jobs:   client.New(client.Config{Cluster: m.Cluster, Store: store, Replicas: replicas, Local: e, Group: m.Group, Logger: m.Logger}),
-		submit: &submit.Service{Cluster: m.Cluster, Store: store, Replicas: replicas, Importer: jobtest.Importer{}, Runnable: e.Runnable, Scratch: m.Dir, Logger: m.Logger},
+		jobs: client.New(client.Config{Cluster: m.Cluster, Store: store, Replicas: replicas, Local: e, Group: m.Group, Logger: m.Logger}),
+		submit: &submit.Service{Cluster: m.Cluster, Store: store, Replicas: replicas, Importer: jobtest.Importer{},
+			Runnable: e.Runnable, Scratch: m.Dir, Logger: m.Logger},
 	}
 }
 
@@ -201,7 +202,8 @@ func (n *testNode) checkRefused(t *testing.T, name string, job protocol.CID, cau
 	count, before := n.refused(cause), n.State(t.Context(), job)
 	send()
 	await(t, fmt.Sprintf("%s to be counted as %q", name, cause), func() bool { return n.refused(cause) > count })
-	if after := n.State(t.Context(), job); after.State != before.State || after.Done != before.Done || after.Executions != before.Executions || after.Root != before.Root {
+	if after := n.State(t.Context(), job); after.State != before.State || after.Done != before.Done ||
+		after.Executions != before.Executions || after.Root != before.Root {
 		t.Fatalf("%s changed the job from %+v to %+v", name, before, after)
 	}
 }

@@ -72,7 +72,9 @@ func (e *Engine) load(id protocol.CID, m *protocol.Manifest) error {
 		return fmt.Errorf("loading job %s: %w", id, err)
 	}
 	if !loaded {
-		return cluster.WithCause(api.RefusedFull, fmt.Errorf("job %s was not accepted: this node already has %d unfinished jobs; use another node, or wait until some of them end", id, maxJobs))
+		return cluster.WithCause(api.RefusedFull,
+			fmt.Errorf("job %s was not accepted: this node already has %d unfinished jobs; "+
+				"use another node, or wait until some of them end", id, maxJobs))
 	}
 	return nil
 }

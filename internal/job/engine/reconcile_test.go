@@ -96,7 +96,8 @@ func TestEndedJobsConverge(t *testing.T) {
 		before := n.Cluster.Wire.Sent()["status"]
 		time.Sleep(10 * time.Minute)
 		if idle := n.Cluster.Wire.Sent()["status"] - before; before == 0 || idle > 0 || n.loaded(t) > 0 || !converged() {
-			t.Errorf("after a restart, a node made %d comparisons at once and %d while idle, and loaded %d jobs; converged: %v", before, idle, n.loaded(t), converged())
+			t.Errorf("after a restart, a node made %d comparisons at once and %d while idle, and loaded %d jobs; converged: %v",
+				before, idle, n.loaded(t), converged())
 		}
 	})
 }

@@ -149,7 +149,8 @@ func (v verifier) checkLife(id protocol.CID, m *protocol.Manifest) error {
 	case v.life(m) >= scheduler.Expired:
 		return cluster.WithCause(api.RefusedExpired, fmt.Errorf("%w: job %s, at %s", errExpired, id, m.KeepUntil.Format(time.RFC3339)))
 	case m.KeepUntil.Sub(v.Cluster.Clock.Now()) > protocol.MaxLife+maxClockLead:
-		return cluster.WithCause(api.RefusedBounds, fmt.Errorf("job %s would be kept until %s, which is beyond the limit; check the clock of the node that submitted it", id, m.KeepUntil.Format(time.RFC3339)))
+		return cluster.WithCause(api.RefusedBounds, fmt.Errorf("job %s would be kept until %s, which is beyond the limit; "+
+			"check the clock of the node that submitted it", id, m.KeepUntil.Format(time.RFC3339)))
 	}
 	return nil
 }

@@ -38,11 +38,12 @@ func TestInvalidMessagesAreRefused(t *testing.T) {
 			cause api.Refusal
 			bytes []byte
 		}{
-			"noise":                          {api.RefusedMalformed, []byte("\x05hello")},
-			"a frame of a terabyte":          {api.RefusedBounds, []byte{255, 255, 255, 255, 255, 31}},
-			"an unknown kind":                {api.RefusedMalformed, []byte{1, 200}},
-			"an offer of a billion tasks":    {api.RefusedBounds, frames(&protocol.Offer{Job: job, Tasks: 1 << 30})},
-			"claims of negative tasks":       {api.RefusedBounds, frames(&protocol.Ping{Claims: []protocol.Claim{{Job: job, Tasks: []protocol.Key{{Index: -1}}}}})},
+			"noise":                       {api.RefusedMalformed, []byte("\x05hello")},
+			"a frame of a terabyte":       {api.RefusedBounds, []byte{255, 255, 255, 255, 255, 31}},
+			"an unknown kind":             {api.RefusedMalformed, []byte{1, 200}},
+			"an offer of a billion tasks": {api.RefusedBounds, frames(&protocol.Offer{Job: job, Tasks: 1 << 30})},
+			"claims of negative tasks": {api.RefusedBounds,
+				frames(&protocol.Ping{Claims: []protocol.Claim{{Job: job, Tasks: []protocol.Key{{Index: -1}}}}})},
 			"an oversized bitmap":            {api.RefusedBounds, frames(&protocol.Announce{Job: job, Have: [][]byte{make([]byte, protocol.MaxTasks/8+1)}})},
 			"bitmaps of an unknown job":      {api.RefusedJob, frames(&protocol.Announce{Job: unknown, Have: full[:8], Reply: true})},
 			"a bid for an unknown job":       {api.RefusedJob, frames(&protocol.Bid{Job: unknown, Tasks: 1})},
@@ -57,13 +58,15 @@ func TestInvalidMessagesAreRefused(t *testing.T) {
 			"a receipt of an unknown task":   {api.RefusedTask, frames(p.done(t, job, noTask))},
 			"a receipt by a non-member":      {api.RefusedSigner, frames(byStranger)},
 			"a receipt with a bad signature": {api.RefusedSignature, frames(badSignature)},
-			"a failure of an unknown task":   {api.RefusedTask, frames(fact(protocol.Fact{Kind: protocol.FailedRun, Run: &protocol.Failure{Task: noStage, Kind: protocol.FailExit}}))},
-			"a final root":                   {api.RefusedFinal, frames(fact(protocol.Fact{Kind: protocol.Final, Root: unknown}))},
-			"a failed job":                   {api.RefusedFinal, frames(fact(protocol.Fact{Kind: protocol.Failed, Text: "give up"}))},
-			"a commit":                       {api.RefusedSigner, frames(fact(protocol.Fact{Kind: protocol.Committed}))},
-			"a removal":                      {api.RefusedCancel, frames(fact(protocol.Fact{Kind: protocol.Removed}))},
-			"a cancellation":                 {api.RefusedCancel, frames(fact(protocol.Fact{Kind: protocol.Cancelled}))},
-			"a forgery after valid messages": {api.RefusedFinal, frames(&protocol.Ping{}, &protocol.Ack{Job: unknown}, fact(protocol.Fact{Kind: protocol.Final, Root: unknown}))},
+			"a failure of an unknown task": {api.RefusedTask,
+				frames(fact(protocol.Fact{Kind: protocol.FailedRun, Run: &protocol.Failure{Task: noStage, Kind: protocol.FailExit}}))},
+			"a final root":   {api.RefusedFinal, frames(fact(protocol.Fact{Kind: protocol.Final, Root: unknown}))},
+			"a failed job":   {api.RefusedFinal, frames(fact(protocol.Fact{Kind: protocol.Failed, Text: "give up"}))},
+			"a commit":       {api.RefusedSigner, frames(fact(protocol.Fact{Kind: protocol.Committed}))},
+			"a removal":      {api.RefusedCancel, frames(fact(protocol.Fact{Kind: protocol.Removed}))},
+			"a cancellation": {api.RefusedCancel, frames(fact(protocol.Fact{Kind: protocol.Cancelled}))},
+			"a forgery after valid messages": {api.RefusedFinal,
+				frames(&protocol.Ping{}, &protocol.Ack{Job: unknown}, fact(protocol.Fact{Kind: protocol.Final, Root: unknown}))},
 		} {
 			n.checkRefused(t, name, job, c.cause, func() { p.write(t, c.bytes) })
 		}
@@ -125,18 +128,21 @@ func TestInvalidCallsAreRefused(t *testing.T) {
 			cause api.Refusal
 			call  func() (failure string)
 		}{
-			"an empty request":                {api.RefusedBounds, func() string { return p.rawCall(t, raw{}) }},
-			"two calls in one request":        {api.RefusedBounds, func() string { return p.rawCall(t, raw{5: protocol.JobRef{Job: job}, 6: protocol.JobList{}}) }},
-			"an unknown call":                 {api.RefusedBounds, func() string { return p.rawCall(t, raw{1000: protocol.JobList{}}) }},
-			"noise":                           {api.RefusedMalformed, func() string { return p.rawCall(t, "hello") }},
-			"an empty root":                   {api.RefusedBounds, func() string { return call(t, p, protocol.HeldCall, &protocol.Held{Roots: []protocol.CID{""}}) }},
-			"a submitter without the role":    {api.RefusedSubmitter, func() string { return submit(byPeer) }},
-			"an expired job":                  {api.RefusedExpired, func() string { return submit(expired) }},
-			"a damaged manifest":              {api.RefusedMalformed, func() string { return submit(damaged) }},
-			"a cancellation of another's job": {api.RefusedCancel, func() string { return cancel(p.fact(t, protocol.Fact{Job: job, Kind: protocol.Cancelled})) }},
-			"a final fact as a cancellation":  {api.RefusedFinal, func() string { return cancel(final) }},
-			"a final fact as a commit":        {api.RefusedFinal, func() string { return commit(doc, final) }},
-			"a commit of an expired job":      {api.RefusedExpired, func() string { return commit(expired) }},
+			"an empty request": {api.RefusedBounds, func() string { return p.rawCall(t, raw{}) }},
+			"two calls in one request": {api.RefusedBounds,
+				func() string { return p.rawCall(t, raw{5: protocol.JobRef{Job: job}, 6: protocol.JobList{}}) }},
+			"an unknown call": {api.RefusedBounds, func() string { return p.rawCall(t, raw{1000: protocol.JobList{}}) }},
+			"noise":           {api.RefusedMalformed, func() string { return p.rawCall(t, "hello") }},
+			"an empty root": {api.RefusedBounds,
+				func() string { return call(t, p, protocol.HeldCall, &protocol.Held{Roots: []protocol.CID{""}}) }},
+			"a submitter without the role": {api.RefusedSubmitter, func() string { return submit(byPeer) }},
+			"an expired job":               {api.RefusedExpired, func() string { return submit(expired) }},
+			"a damaged manifest":           {api.RefusedMalformed, func() string { return submit(damaged) }},
+			"a cancellation of another's job": {api.RefusedCancel,
+				func() string { return cancel(p.fact(t, protocol.Fact{Job: job, Kind: protocol.Cancelled})) }},
+			"a final fact as a cancellation": {api.RefusedFinal, func() string { return cancel(final) }},
+			"a final fact as a commit":       {api.RefusedFinal, func() string { return commit(doc, final) }},
+			"a commit of an expired job":     {api.RefusedExpired, func() string { return commit(expired) }},
 		} {
 			n.checkRefused(t, name, job, c.cause, func() {
 				if c.call() == "" {
@@ -151,7 +157,8 @@ func TestJobFromFarFutureIsRefused(t *testing.T) {
 	withNode(t, func(t *testing.T, n *testNode) {
 		job, p := n.hangingJob(t), n.addPeer(protocol.RoleWork)
 		n.checkRefused(t, "the commit", job, api.RefusedBounds, func() {
-			if got := call(t, p, protocol.CommitCall, &protocol.Commit{Manifest: n.cloneManifest(t, job, 10*protocol.MaxLife)}); !strings.Contains(got, "clock") {
+			if got := call(t, p, protocol.CommitCall,
+				&protocol.Commit{Manifest: n.cloneManifest(t, job, 10*protocol.MaxLife)}); !strings.Contains(got, "clock") {
 				t.Errorf("got the error %q, want a hint about the clock", got)
 			}
 		})

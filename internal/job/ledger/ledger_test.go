@@ -57,7 +57,8 @@ func TestSubsetsOfOneReportAreAllKept(t *testing.T) {
 	receipts := make([]protocol.Receipt, protocol.MaxReceiptBatch)
 	for i := range receipts {
 		block := fmt.Append(nil, "result ", i)
-		receipts[i] = protocol.Receipt{Job: job, Task: protocol.Key{Index: i}, Result: protocol.NewCID(protocol.CodecRaw, block), Size: int64(len(block)), Worker: worker, Block: block}
+		receipts[i] = protocol.Receipt{Job: job, Task: protocol.Key{Index: i},
+			Result: protocol.NewCID(protocol.CodecRaw, block), Size: int64(len(block)), Worker: worker, Block: block}
 	}
 	signed, err := protocol.SignReceipts(receipts, key)
 	jobtest.Must(t, err)
@@ -105,12 +106,14 @@ func TestArchiveSurvivesReopening(t *testing.T) {
 		jobtest.Must(t, err)
 		return a
 	}
-	summary := &Summary{State: protocol.JobState{Job: job, State: protocol.StateCancelled, Wanted: 3, Region: "a"}, End: protocol.Cancelled, Created: created, KeepUntil: created.Add(time.Hour)}
+	summary := &Summary{State: protocol.JobState{Job: job, State: protocol.StateCancelled, Wanted: 3, Region: "a"},
+		End: protocol.Cancelled, Created: created, KeepUntil: created.Add(time.Hour)}
 	jobtest.Must(t, reopen().Put(summary, []protocol.Event{{Kind: protocol.EventLost, Text: "why"}}))
 	jobtest.Must(t, store.PutMeta(summaryPrefix+jobtest.JobID(2).String(), []byte("damaged")))
 
 	a := reopen()
-	if all := a.Entries(); len(all) != 1 || all[0].Job != job || !all[0].Started.Equal(created) || !all[0].KeepUntil.Equal(summary.KeepUntil) || all[0].Copies != 3 || all[0].Region != "a" {
+	if all := a.Entries(); len(all) != 1 || all[0].Job != job || !all[0].Started.Equal(created) ||
+		!all[0].KeepUntil.Equal(summary.KeepUntil) || all[0].Copies != 3 || all[0].Region != "a" {
 		t.Errorf("got the entries %+v", all)
 	}
 	if s, history := a.Summary(job), a.History(job); s == nil || s.End != protocol.Cancelled || len(history) != 1 || history[0].Text != "why" {

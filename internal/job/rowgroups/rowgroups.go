@@ -145,7 +145,8 @@ func (f *file) read(ctx context.Context, g storage.Getter, scan *ops.ParquetScan
 // compare checks the file's schema against those of the earlier files, and updates typedBy.
 func (f *file) compare(first *file, typedBy []*file) error {
 	if len(f.others) > 0 {
-		return fmt.Errorf("its schema differs from that of %s, which lacks %s: list the columns that all files have in select", first.name, table.ListNames(f.others))
+		return fmt.Errorf("its schema differs from that of %s, which lacks %s: list the columns that all files have in select",
+			first.name, table.ListNames(f.others))
 	}
 	for i, c := range f.selected {
 		switch other := typedBy[i]; {
@@ -153,7 +154,8 @@ func (f *file) compare(first *file, typedBy []*file) error {
 		case other == nil:
 			typedBy[i] = f
 		case other.selected[i].Type != c.Type:
-			return fmt.Errorf("its schema differs from that of %s: column %q has the type %s here and %s there", other.name, c.Name, c.Type, other.selected[i].Type)
+			return fmt.Errorf("its schema differs from that of %s: column %q has the type %s here and %s there",
+				other.name, c.Name, c.Type, other.selected[i].Type)
 		}
 	}
 	return nil

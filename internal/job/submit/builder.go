@@ -79,7 +79,8 @@ func (b *builder) build(ctx context.Context) (m *protocol.Manifest, doc []byte, 
 	}
 	m = newManifest(b.Cluster.Clock.Local(), b.spec, stages)
 	if m.Policy.Memo && m.Mode != protocol.Strict {
-		return nil, nil, fmt.Errorf("%w: results can be reused only if the job's commands and functions are deterministic; if they are, use the mode strict (--mode strict)", api.ErrInput)
+		return nil, nil, fmt.Errorf("%w: results can be reused only if the job's commands and functions are deterministic; "+
+			"if they are, use the mode strict (--mode strict)", api.ErrInput)
 	}
 	m.Inputs, m.Bytes, m.Submitter, m.Region = b.roots, b.bytes, b.Cluster.ID(), b.Cluster.Region()
 	if err := b.storeContent(ctx, m); err != nil {

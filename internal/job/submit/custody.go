@@ -57,7 +57,8 @@ func (c *custody) run(ctx context.Context, delay time.Duration) {
 			case err == nil:
 				return
 			case c.resumed && errors.Is(err, api.ErrNotFound):
-				c.Engine.Fail(ctx, c.id, "its submitter restarted before the job's inputs were copied; some of its tasks or commands may have run; submit it again")
+				c.Engine.Fail(ctx, c.id, "its submitter restarted before the job's inputs were copied; "+
+					"some of its tasks or commands may have run; submit it again")
 				return
 			case !errors.Is(err, errOvertaken):
 				c.Logger.Warn("failed to commit a running job", "job", c.id, "retry", backoff, "error", err)

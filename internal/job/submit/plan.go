@@ -63,7 +63,8 @@ func (b *builder) plannedInputs(ctx context.Context) ([]api.PlannedInput, error)
 			if err != nil {
 				return nil, replica.NotFound(root, err)
 			}
-			inputs = append(inputs, api.PlannedInput{Name: name, CID: root, Bytes: info.Size, Files: info.Files, Holders: append([]peer.ID{}, holders[root]...)})
+			inputs = append(inputs, api.PlannedInput{Name: name, CID: root, Bytes: info.Size, Files: info.Files,
+				Holders: append([]peer.ID{}, holders[root]...)})
 		}
 	}
 	return inputs, nil

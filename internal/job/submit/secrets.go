@@ -23,7 +23,8 @@ func (b *builder) lookUpSecrets() ([]protocol.Secret, error) {
 		return nil, nil
 	}
 	if spec.Policy.Memo {
-		return nil, fmt.Errorf("%w: --secret cannot be combined with --memo, because other members' jobs could reuse results that depend on the secret", api.ErrInput)
+		return nil, fmt.Errorf("%w: --secret cannot be combined with --memo, because other members' jobs could reuse results that depend on the secret",
+			api.ErrInput)
 	}
 	if !slices.ContainsFunc(spec.Programs(), func(p *api.ProgramSpec) bool { return p.Kind != protocol.Builtin }) {
 		return nil, fmt.Errorf("%w: the job runs only built-in operations, which read no secrets", api.ErrInput)

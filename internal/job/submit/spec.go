@@ -39,7 +39,8 @@ func checkSpec(s *api.JobSpec) error {
 	}
 	run, keep := orDefault(s.Expire, protocol.RunFor), orDefault(s.Keep, protocol.KeepFor)
 	if run > protocol.MaxLife || keep > protocol.MaxLife-run {
-		return fmt.Errorf("%w: the times to run a job and to keep its result may add up to %d days, not %v and %v; fetch the result earlier, or store it as a file", api.ErrInput, protocol.MaxLife/(24*time.Hour), run, keep)
+		return fmt.Errorf("%w: the times to run a job and to keep its result may add up to %d days, not %v and %v; "+
+			"fetch the result earlier, or store it as a file", api.ErrInput, protocol.MaxLife/(24*time.Hour), run, keep)
 	}
 	for _, e := range s.Env {
 		if name, _, _ := strings.Cut(e, "="); strings.HasPrefix(name, reservedEnv) {
@@ -94,7 +95,8 @@ func stagesOf(s *api.JobSpec) ([]api.StageSpec, error) {
 	case s.Reduce == nil && (s.Combine != nil || s.Partitions > 0):
 		return nil, fmt.Errorf("%w: a combiner and partitions need a reduce program", api.ErrInput)
 	}
-	read := api.StageSpec{Name: "map", Kind: protocol.MapStage, Inputs: s.Inputs, AsTheyAre: s.AsTheyAre, Text: true, CSV: s.CSV, Steps: []api.ProgramSpec{s.Map}}
+	read := api.StageSpec{Name: "map", Kind: protocol.MapStage, Inputs: s.Inputs, AsTheyAre: s.AsTheyAre,
+		Text: true, CSV: s.CSV, Steps: []api.ProgramSpec{s.Map}}
 	if s.Whole {
 		read.Text, read.Record, read.Apart = false, protocol.WholeFiles, true
 	}

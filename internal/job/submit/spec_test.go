@@ -24,7 +24,8 @@ func TestCheckSpec(t *testing.T) {
 		want string // part of the error, or "" for success
 	}{
 		{"all defaults", api.JobSpec{}, ""},
-		{"everything", api.JobSpec{Mode: protocol.Provenance, Env: []string{"A=b", "MESHNODEX=1"}, Expire: 1, Keep: 1, Require: protocol.Require{Labels: []string{"gpu=a100"}}}, ""},
+		{"everything", api.JobSpec{Mode: protocol.Provenance, Env: []string{"A=b", "MESHNODEX=1"}, Expire: 1,
+			Keep: 1, Require: protocol.Require{Labels: []string{"gpu=a100"}}}, ""},
 		{"an invalid mode", api.JobSpec{Mode: "loose"}, `"loose" is neither strict nor provenance`},
 		{"a negative time", api.JobSpec{Expire: -time.Second}, "must be positive"},
 		{"a reserved variable", api.JobSpec{Env: []string{"MESHNODE_TASK=0/0"}}, "MESHNODE_TASK belongs to the mesh"},
@@ -56,7 +57,8 @@ func TestLifetimeIsBounded(t *testing.T) {
 		if err := checkSpec(&spec); (err == nil) != c.ok || err != nil && !errors.Is(err, api.ErrInput) {
 			t.Errorf("%v and %v: %v", c.expire, c.keep, err)
 		}
-		m := newManifest(time.Now(), &spec, scheduler.Stages(scheduler.Chain{Table: rpc.EmptyBlock, Splits: 1, Map: protocol.Program{Kind: protocol.Func, Func: "f"}}))
+		m := newManifest(time.Now(), &spec, scheduler.Stages(scheduler.Chain{Table: rpc.EmptyBlock, Splits: 1,
+			Map: protocol.Program{Kind: protocol.Func, Func: "f"}}))
 		key, _, err := crypto.GenerateEd25519Key(rand.Reader)
 		jobtest.Must(t, err)
 		doc, err := protocol.SignManifest(*m, key)
@@ -87,7 +89,8 @@ func TestManifestMatchesSpec(t *testing.T) {
 		t.Errorf("the job runs for %v and is kept for %v", run, keep)
 	}
 	m = newManifest(time.Now(), &api.JobSpec{}, scheduler.Stages(chain))
-	if m.Mode != protocol.Strict || m.Limits.Memory != defaultMemory || m.RunUntil.Sub(m.Created) != protocol.RunFor || m.KeepUntil.Sub(m.RunUntil) != protocol.KeepFor {
+	if m.Mode != protocol.Strict || m.Limits.Memory != defaultMemory || m.RunUntil.Sub(m.Created) != protocol.RunFor ||
+		m.KeepUntil.Sub(m.RunUntil) != protocol.KeepFor {
 		t.Errorf("the defaults are %+v", m)
 	}
 	chain.Reduce = &protocol.Program{Kind: protocol.Exec}

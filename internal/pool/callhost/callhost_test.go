@@ -25,7 +25,8 @@ func startHosts(t *testing.T, members int) (hosts []*Host, mesh *clustertest.Mes
 		store, replicas := jobtest.Storage(t, m)
 		where := mapfunc.Adapt(func(context.Context, int) (string, error) { return m.Cluster.Name(), nil })
 		runner := task.NewRunner(task.Config{Store: store, Funcs: map[string]task.Func{"where@1": where}, Dir: m.Dir})
-		e, err := engine.New(engine.Config{Cluster: m.Cluster, Store: store, Ledgers: ledger.NewStore(store, m.Logger), Replicas: replicas, Runner: runner, Group: m.Group, Logger: m.Logger})
+		e, err := engine.New(engine.Config{Cluster: m.Cluster, Store: store, Ledgers: ledger.NewStore(store, m.Logger),
+			Replicas: replicas, Runner: runner, Group: m.Group, Logger: m.Logger})
 		jobtest.Must(t, err)
 		m.Run(e.Run)
 		h := New(Config{Cluster: m.Cluster, Store: store, Replicas: replicas, Runner: runner, NewSlot: e.NewSlot, Group: m.Group, Logger: m.Logger, Dir: m.Dir})

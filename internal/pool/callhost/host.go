@@ -174,7 +174,8 @@ func (h *Host) Start(ctx context.Context, from peer.ID, e *protocol.Engage, gran
 		h.countProcess(ctx)
 	}
 	if e.Program.Kind == protocol.Func {
-		return &funcWorker{runner: h.cfg.Runner, node: c.ID(), ctx: calls.WithLender(task.WithGPUs(ctx, grant.GPUs), slot.Lend), name: e.Program.Func, to: to}, nil
+		return &funcWorker{runner: h.cfg.Runner, node: c.ID(),
+			ctx: calls.WithLender(task.WithGPUs(ctx, grant.GPUs), slot.Lend), name: e.Program.Func, to: to}, nil
 	}
 	files, release, err := h.cfg.Runner.Files(ctx, h.cfg.Replicas.Getter(from), e.Program.Files)
 	if err != nil {

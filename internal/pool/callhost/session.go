@@ -82,14 +82,16 @@ func (h *Host) open(ctx context.Context, hold *storage.Hold, spec api.CallSpec, 
 	if err != nil {
 		return nil, err
 	}
-	m := &sessionMesh{host: h, cluster: h.cfg.Cluster, only: spec.Node, needs: needsOf(program, spec.Reserve), leases: calls.NeedsLease(spec.Reserve), inside: inside, process: spec.Process}
+	m := &sessionMesh{host: h, cluster: h.cfg.Cluster, only: spec.Node, needs: needsOf(program, spec.Reserve),
+		leases: calls.NeedsLease(spec.Reserve), inside: inside, process: spec.Process}
 	m.needs.Labels = slices.Concat(m.needs.Labels, spec.Require)
 	m.needs = withConfinement(m.needs, confinement)
 	h.cfg.Cluster.Discover(ctx)
 	if m.leases {
 		h.cfg.Cluster.RefreshUsage(ctx)
 	}
-	s, err := calls.Open(ctx, calls.Options{Program: *program, Confinement: confinement, Reserve: spec.Reserve, Workers: spec.Workers, Now: spec.Process, Borrow: spec.Inside == insideTask, Once: spec.Once, Secrets: secrets, Logger: h.cfg.Logger}, m, to)
+	s, err := calls.Open(ctx, calls.Options{Program: *program, Confinement: confinement, Reserve: spec.Reserve, Workers: spec.Workers,
+		Now: spec.Process, Borrow: spec.Inside == insideTask, Once: spec.Once, Secrets: secrets, Logger: h.cfg.Logger}, m, to)
 	if errors.Is(err, calls.ErrNoNodes) {
 		err = h.cfg.Cluster.ExplainBuilds(err, m.needs.Funcs)
 	}

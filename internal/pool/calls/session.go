@@ -143,7 +143,8 @@ func Open(ctx context.Context, o Options, mesh Mesh, to Listener) (*Session, err
 		return nil, fmt.Errorf("%w: %w", ErrNoNodes, err)
 	}
 	s := &Session{
-		o: o, mesh: mesh, listener: to, id: rand.Uint64(), maxQueued: maxQueuedBytes, calls: map[uint64]*call{}, places: places, failed: map[peer.ID]*nodeFailures{},
+		o: o, mesh: mesh, listener: to, id: rand.Uint64(), maxQueued: maxQueuedBytes, calls: map[uint64]*call{},
+		places: places, failed: map[peer.ID]*nodeFailures{},
 		ended: make(chan struct{}), wake: make(chan struct{}, 1),
 	}
 	s.change = sync.NewCond(&s.mu)

@@ -56,7 +56,8 @@ func (s *Session) runWorker(w *worker) {
 	defer stop()
 	s.mu.Lock()
 	w.stop = stop
-	engage := protocol.Engage{Session: s.id, Program: s.o.Program, Now: s.o.Now || w.borrows, Reserve: s.o.Reserve, Memory: s.memory, Confinement: s.o.Confinement, Secrets: s.o.Secrets}
+	engage := protocol.Engage{Session: s.id, Program: s.o.Program, Now: s.o.Now || w.borrows, Reserve: s.o.Reserve,
+		Memory: s.memory, Confinement: s.o.Confinement, Secrets: s.o.Secrets}
 	s.mu.Unlock()
 	stream, err := s.mesh.Dial(ctx, w.place.ID)
 	if err != nil {
