@@ -1,4 +1,5 @@
-// Package lifetime ties the goroutines of a node's services to the life of the node.
+// Package lifetime ties the goroutines of a node's services to the life of the node, and paces
+// their loops.
 //
 // All methods are safe for concurrent use.
 package lifetime
@@ -6,6 +7,7 @@ package lifetime
 import (
 	"context"
 	"fmt"
+	"iter"
 	"sync"
 	"time"
 
@@ -113,4 +115,48 @@ func Signal(ch chan<- struct{}) {
 	case ch <- struct{}{}:
 	default:
 	}
+}
+
+// Ticks yields the time once in every period, until ctx is canceled. Like a time.Ticker, it drops the
+// ticks that a slow loop misses.
+func Ticks(ctx context.Context, period time.Duration) iter.Seq[time.Time] {
+	return func(yield func(time.Time) bool) {
+		tick := time.NewTicker(period)
+		defer tick.Stop()
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case now := <-tick.C:
+				if !yield(now) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// Poll calls done at once and then in every period, until it returns true. Poll returns false if ctx is
+// canceled first.
+func Poll(ctx context.Context, period time.Duration, done func() bool) bool {
+	if done() {
+		return true
+	}
+	for range Ticks(ctx, period) {
+		if done() {
+			return true
+		}
+	}
+	return false
+}
+
+// Rest is like Sleep, but also ends when wake is ready.
+func Rest(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
+	select {
+	case <-time.After(d):
+	case <-wake:
+	case <-ctx.Done():
+		return false
+	}
+	return true
 }

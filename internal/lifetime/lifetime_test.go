@@ -60,3 +60,43 @@ func TestWaitsEndWithContext(t *testing.T) {
 		}
 	})
 }
+
+// TestPacing gives each wait a context that ends after 10.5 seconds.
+func TestPacing(t *testing.T) {
+	const limit = 10500 * time.Millisecond
+	poll := func(calls int) func(context.Context) bool {
+		return func(ctx context.Context) bool {
+			return Poll(ctx, time.Second, func() bool { calls--; return calls == 0 })
+		}
+	}
+	rest := func(d time.Duration, woken bool) func(context.Context) bool {
+		return func(ctx context.Context) bool {
+			wake := make(chan struct{}, 1)
+			if woken {
+				Signal(wake)
+			}
+			return Rest(ctx, d, wake)
+		}
+	}
+	for name, c := range map[string]struct {
+		wait func(context.Context) bool
+		want bool
+		took time.Duration
+	}{
+		"Poll, done at once": {poll(1), true, 0},
+		"Poll, done later":   {poll(4), true, 3 * time.Second},
+		"Poll, canceled":     {poll(100), false, limit},
+		"Rest, elapsed":      {rest(time.Second, false), true, time.Second},
+		"Rest, woken":        {rest(time.Second, true), true, 0},
+		"Rest, canceled":     {rest(time.Hour, false), false, limit},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), limit)
+			defer cancel()
+			began := time.Now()
+			if got := c.wait(ctx); got != c.want || time.Since(began) != c.took {
+				t.Errorf("%s: got %t after %v, want %t after %v", name, got, time.Since(began), c.want, c.took)
+			}
+		})
+	}
+}

@@ -1,6 +1,7 @@
 package exchange
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -122,9 +123,7 @@ func New(cfg Config) *Exchange {
 		uplink:    newUplink(),
 		codec:     newCodec(),
 	}
-	if x.log == nil {
-		x.log = slog.New(slog.DiscardHandler)
-	}
+	x.log = cmp.Or(x.log, slog.New(slog.DiscardHandler))
 	if x.allow == nil {
 		x.allow = func(peer.ID) bool { return true }
 	}

@@ -3,6 +3,8 @@ package exchange
 import (
 	"sync"
 	"time"
+
+	"github.com/meshnode/meshnode/internal/lifetime"
 )
 
 const (
@@ -51,10 +53,7 @@ func (u *uplink) sent(n int) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	for u.bytes += n; u.bytes >= turnBytes; u.bytes -= turnBytes {
-		select {
-		case u.turns <- struct{}{}:
-		default:
-		}
+		lifetime.Signal(u.turns)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/meshnode/meshnode/internal/data/meshfs/namespace"
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -37,10 +38,7 @@ func (s *suspects) add(folder string) {
 	} else {
 		s.overflow = true
 	}
-	select {
-	case s.added <- struct{}{}:
-	default:
-	}
+	lifetime.Signal(s.added)
 }
 
 func (s *suspects) take() (folders map[string]bool, overflow bool) {

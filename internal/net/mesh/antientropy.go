@@ -5,8 +5,9 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/internal/lifetime"
 )
 
 const (
@@ -25,27 +26,22 @@ const (
 // and twice soon after the start, because nodes that join together have few connections over which
 // to learn of each other.
 func (m *Mesh) antiEntropy(ctx context.Context) {
-	tick := time.NewTicker(antiEntropyInterval)
-	defer tick.Stop()
-	for n := 1; ; n++ { // n counts the rounds since a neighbor appeared
-		select {
-		case <-ctx.Done():
-			return
-		case now := <-tick.C:
-			by := m.randomNeighbor()
-			if by == "" {
-				n = 0
-				continue
+	n := 0 // the rounds since a neighbor appeared
+	for now := range lifetime.Ticks(ctx, antiEntropyInterval) {
+		n++
+		by := m.randomNeighbor()
+		if by == "" {
+			n = 0
+			continue
+		}
+		if n == syncFirst || n == syncAgain || m.detector.Overdue(now) {
+			if err := m.detector.PushPull(by); err != nil {
+				m.log.Debug("push/pull failed", "peer", by, "err", err)
 			}
-			if n == syncFirst || n == syncAgain || m.detector.Overdue(now) {
-				if err := m.detector.PushPull(by); err != nil {
-					m.log.Debug("push/pull failed", "peer", by, "err", err)
-				}
-			}
-			if ids := m.view.Unverified(now.Add(-chainRequestWindow), now.Add(-antiEntropyInterval)); len(ids) > 0 {
-				if err := m.FetchChains(ctx, by, ids); err != nil {
-					m.log.Debug("failed to fetch certificates", "by", by, "err", err)
-				}
+		}
+		if ids := m.view.Unverified(now.Add(-chainRequestWindow), now.Add(-antiEntropyInterval)); len(ids) > 0 {
+			if err := m.FetchChains(ctx, by, ids); err != nil {
+				m.log.Debug("failed to fetch certificates", "by", by, "err", err)
 			}
 		}
 	}
@@ -56,7 +52,7 @@ func (m *Mesh) randomNeighbor() peer.ID {
 	live := m.view.Live()
 	rand.Shuffle(len(live), func(i, j int) { live[i], live[j] = live[j], live[i] })
 	for _, p := range live {
-		if p != m.id.ID && m.host.Network().Connectedness(p) == network.Connected {
+		if p != m.id.ID && m.Connected(p) {
 			return p
 		}
 	}

@@ -1,11 +1,11 @@
 package mesh
 
 import (
-	"crypto/rand"
-	"encoding/binary"
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"os"
 	"runtime"
 	"slices"
@@ -115,27 +115,15 @@ func (c Config) withDefaults() Config {
 	if len(c.Listen) == 0 {
 		c.Listen = []string{"/ip4/0.0.0.0/tcp/0"}
 	}
-	if c.Slots == 0 {
-		c.Slots = runtime.NumCPU()
-	}
-	if c.RegionLimit == 0 {
-		c.RegionLimit = protocol.MaxRegionMembers
-	}
+	c.Slots = cmp.Or(c.Slots, runtime.NumCPU())
+	c.RegionLimit = cmp.Or(c.RegionLimit, protocol.MaxRegionMembers)
+	c.Seen = cmp.Or(c.Seen, &protocol.Seen{})
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
+	c.Boot = cmp.Or(c.Boot, rand.Uint64()|1)
 	if c.Clock == nil {
 		c.Clock = time.Now
 	}
-	if c.Seen == nil {
-		c.Seen = &protocol.Seen{}
-	}
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
 	c.external = c.onLoopback || c.Transport == nil && listensExternally(c.Listen)
-	for c.Boot == 0 {
-		var b [8]byte
-		_, _ = rand.Read(b[:]) // never fails
-		c.Boot = binary.BigEndian.Uint64(b[:])
-	}
 	return c
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/net/mesh/dial"
 	"github.com/meshnode/meshnode/internal/net/mesh/nat"
 	"github.com/meshnode/meshnode/protocol"
@@ -192,16 +193,9 @@ func (m *Mesh) save(last bool) error {
 
 // maintain does the periodic housekeeping until ctx is done.
 func (m *Mesh) maintain(ctx context.Context) {
-	tick := time.NewTicker(maintainInterval)
-	defer tick.Stop()
 	told, saved, last := m.addrs(), time.Now(), time.Now()
 	var late time.Time // when this node was last too slow to judge others
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for range lifetime.Ticks(ctx, maintainInterval) {
 		now := time.Now()
 		if now.Sub(last) > maintainInterval+maxTickDelay {
 			late = now

@@ -3,13 +3,12 @@ package rpc
 import (
 	"bufio"
 	"context"
-	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/meshnode/meshnode/internal/net/mesh/link"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -162,13 +161,7 @@ func (w *Wire) serveMessages(s network.Stream) {
 // bypassed reports whether c runs through a relay although its peer is now connected directly. A
 // busy message stream never idles, so it has to move for the relayed connection to close.
 func (w *Wire) bypassed(c network.Conn) bool {
-	return isRelayed(c) && slices.ContainsFunc(w.cfg.Host.Network().ConnsToPeer(c.RemotePeer()), func(other network.Conn) bool {
-		return !isRelayed(other) && !other.IsClosed()
-	})
-}
-
-func isRelayed(c network.Conn) bool {
-	return slices.ContainsFunc(c.RemoteMultiaddr(), func(part ma.Component) bool { return part.Code() == ma.P_CIRCUIT })
+	return link.IsRelayed(c.RemoteMultiaddr()) && link.DirectConn(w.cfg.Host.Network(), c.RemotePeer()) != nil
 }
 
 // drain ends a message stream and waits until the peer has handled its messages, so that the

@@ -1,6 +1,9 @@
 package rpc
 
-import "sync"
+import (
+	"maps"
+	"sync"
+)
 
 // Tally is a set of named counters. Names must be program constants, never peer input, so that the
 // set stays small. The zero value is ready for concurrent use.
@@ -26,9 +29,7 @@ func (t *Tally) Add(name string) {
 func (t *Tally) All() map[string]int64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	out := make(map[string]int64, len(t.counts))
-	for name, n := range t.counts {
-		out[name] = n
-	}
+	out := map[string]int64{}
+	maps.Copy(out, t.counts)
 	return out
 }

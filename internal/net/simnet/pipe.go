@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/meshnode/meshnode/internal/lifetime"
 )
 
 // window is how many bytes may be in flight in one direction before a writer blocks. libp2p's muxer
@@ -48,10 +50,7 @@ func newPipe(n *Net, from, to int) *pipe {
 
 // signal wakes a waiter without blocking.
 func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
+	lifetime.Signal(c)
 }
 
 // wait blocks until a channel is ready or the earliest of the times has come. It ignores zero

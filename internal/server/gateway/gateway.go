@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,9 +36,7 @@ type Source interface {
 
 // New returns a handler for paths that begin with Prefix.
 func New(source Source, log *slog.Logger) http.Handler {
-	if log == nil {
-		log = slog.New(slog.DiscardHandler)
-	}
+	log = cmp.Or(log, slog.New(slog.DiscardHandler))
 	return &handler{source: source, log: log, semaphore: make(chan struct{}, maxRequests)}
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 )
 
@@ -166,18 +167,11 @@ func (c *Client) head(ctx context.Context, r route.Route) (*http.Response, error
 // WaitGone waits until the node closes its socket, which it does when it exits. It returns false if
 // ctx is done first.
 func (c *Client) WaitGone(ctx context.Context) bool {
-	tick := time.NewTicker(gonePollInterval)
-	defer tick.Stop()
-	for {
+	return lifetime.Poll(ctx, gonePollInterval, func() bool {
 		conn, err := connect(ctx, c.dir)
-		if err != nil {
-			return ctx.Err() == nil
+		if err == nil {
+			_ = conn.Close()
 		}
-		_ = conn.Close()
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return false
-		}
-	}
+		return err != nil && ctx.Err() == nil
+	})
 }

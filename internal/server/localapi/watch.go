@@ -7,6 +7,8 @@ import (
 	"io"
 	"net/http"
 	"time"
+
+	"github.com/meshnode/meshnode/internal/lifetime"
 )
 
 // probeInterval is how often a call without a deadline probes the node. The call fails if a probe
@@ -58,14 +60,7 @@ func (c *Client) watch(ctx context.Context) (context.Context, context.CancelFunc
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	go func() {
-		tick := time.NewTicker(c.probeInterval)
-		defer tick.Stop()
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case <-tick.C:
-			}
+		for range lifetime.Ticks(ctx, c.probeInterval) {
 			if !c.probe(ctx) {
 				cancel(errSilent)
 				return

@@ -1,6 +1,7 @@
 package loopback
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -46,9 +47,7 @@ func ServeReadOnly(ctx context.Context, ln net.Listener, h http.Handler, log *sl
 }
 
 func serve(ctx context.Context, ln net.Listener, h http.Handler, grace time.Duration, log *slog.Logger) error {
-	if log == nil {
-		log = slog.New(slog.DiscardHandler)
-	}
+	log = cmp.Or(log, slog.New(slog.DiscardHandler))
 	requestCtx, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
 	server := &http.Server{

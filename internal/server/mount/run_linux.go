@@ -1,6 +1,7 @@
 package mount
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,10 +12,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sys/unix"
 
 	"github.com/meshnode/meshnode/internal/server/treefs"
 )
@@ -39,9 +39,7 @@ const (
 // the files that are still open. It fails with ErrUnsupported, ErrNoFUSE, ErrNoHelper and
 // ErrMountpoint.
 func Run(ctx context.Context, c Config) error {
-	if c.Log == nil {
-		c.Log = slog.New(slog.DiscardHandler)
-	}
+	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	dir, err := mountpoint(c.Dir)
 	if err != nil {
 		return err

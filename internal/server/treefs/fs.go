@@ -1,6 +1,7 @@
 package treefs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -115,9 +116,7 @@ type FS struct {
 
 // New returns a file system. The caller must call Close.
 func New(tree Tree, o Options) (*FS, error) {
-	if o.Log == nil {
-		o.Log = slog.New(slog.DiscardHandler)
-	}
+	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	if o.Leases == nil {
 		o.Leases = noLeases{}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -53,10 +54,7 @@ func (r *retainer) remove(root protocol.CID) {
 	}
 	if r.roots[root]--; r.roots[root] == 0 {
 		delete(r.roots, root)
-		select {
-		case r.removed <- struct{}{}:
-		default:
-		}
+		lifetime.Signal(r.removed)
 	}
 }
 

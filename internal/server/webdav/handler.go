@@ -1,6 +1,7 @@
 package webdav
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -26,9 +27,7 @@ const contentPolicy = "sandbox"
 
 // New returns a handler that serves a file system.
 func New(tree *treefs.FS, log *slog.Logger) http.Handler {
-	if log == nil {
-		log = slog.New(slog.DiscardHandler)
-	}
+	log = cmp.Or(log, slog.New(slog.DiscardHandler))
 	return &handler{tree: tree, log: log, locks: newLockTable(), slots: make(chan struct{}, maxRequests)}
 }
 

@@ -1,6 +1,7 @@
 package webdav
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,9 +27,7 @@ func Listen(addr string) (net.Listener, error) {
 
 // Serve serves a file system until ctx is canceled, and closes ln.
 func Serve(ctx context.Context, ln net.Listener, tree *treefs.FS, log *slog.Logger) error {
-	if log == nil {
-		log = slog.New(slog.DiscardHandler)
-	}
+	log = cmp.Or(log, slog.New(slog.DiscardHandler))
 	if err := loopback.Serve(ctx, ln, New(tree, log), log); err != nil {
 		return fmt.Errorf("serving WebDAV: %w", err)
 	}

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -133,9 +134,7 @@ func (id *Identity) chooseRegion(h datadir.Dir, region string, token *protocol.T
 	if id.Region == "" && token != nil {
 		id.Region = token.Region
 	}
-	if id.Region == "" {
-		id.Region = protocol.DefaultRegion
-	}
+	id.Region = cmp.Or(id.Region, protocol.DefaultRegion)
 	if id.Region == last || id.Abandoned { // after abandoning a mesh, CommitJoin writes it
 		return nil
 	}

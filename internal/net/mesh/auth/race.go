@@ -1,10 +1,13 @@
 package auth
 
 import (
+	"context"
 	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/internal/lifetime"
 )
 
 // Two nodes that learn of each other often dial at the same moment, and both dials would succeed.
@@ -134,17 +137,10 @@ func (c *dialRaces) established(p peer.ID) {
 
 // awaitOtherDial waits for the winning connection to p, and returns ErrConnected.
 func (g *Gate) awaitOtherDial(p peer.ID, limit time.Duration) error {
-	tick := time.NewTicker(racePoll)
-	defer tick.Stop()
-	end := time.After(limit)
-	for !g.Connected(p, false) {
-		select {
-		case <-tick.C:
-		case <-end:
-			return ErrConnected // if it failed after all, the caller dials again
-		}
-	}
-	return ErrConnected
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	defer cancel()
+	lifetime.Poll(ctx, racePoll, func() bool { return g.Connected(p, false) })
+	return ErrConnected // if the other dial failed after all, the caller dials again
 }
 
 // Established must be called when the host has finished setting up a connection to p.

@@ -13,11 +13,7 @@ import (
 
 // restore recovers a lost certificate from the roster file, which includes the node's own chain.
 func (id *Identity) restore(h datadir.Dir, now time.Time) error {
-	b, err := h.Read(datadir.RosterFile)
-	var entries []RosterEntry
-	if err != nil || protocol.Decode(b, &entries) != nil {
-		return nil // loading the roster reports this error
-	}
+	entries, _ := datadir.ReadList[RosterEntry](h, datadir.RosterFile, "members") // loading the roster reports an error
 	for _, e := range entries {
 		if e.Peer != id.ID {
 			continue

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -132,14 +133,9 @@ func (r *removals) evaluate() {
 }
 
 func (r *removals) sorted() []*removal {
-	all := make([]*removal, 0, len(r.records))
-	for _, rec := range r.records {
-		all = append(all, rec)
-	}
-	slices.SortFunc(all, func(a, b *removal) int {
+	return slices.SortedFunc(maps.Values(r.records), func(a, b *removal) int {
 		return cmp.Or(cmp.Compare(a.open.At, b.open.At), bytes.Compare(a.sum[:], b.sum[:]))
 	})
-	return all
 }
 
 // revocationOf returns the revocation that excludes p, whose chain has these grants, or nil.

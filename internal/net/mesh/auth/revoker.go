@@ -9,12 +9,16 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"golang.org/x/sync/errgroup"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
+	"github.com/meshnode/meshnode/internal/net/mesh/link"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -98,64 +102,44 @@ func (r *Revoker) take(now time.Time) []peer.ID {
 
 // Run exchanges revocations with each peer that is due, until ctx is done.
 func (r *Revoker) Run(ctx context.Context) {
-	tick := time.NewTicker(exchangePoll)
-	defer tick.Stop()
 	compared := time.Now()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case now := <-tick.C:
-			if now.Sub(compared) > exchangeInterval {
-				compared = now
-				if by := r.Neighbor(); by != "" && r.Roster.hasRemovals() {
-					r.schedule(now, by)
-				}
+	for now := range lifetime.Ticks(ctx, exchangePoll) {
+		if now.Sub(compared) > exchangeInterval {
+			compared = now
+			if by := r.Neighbor(); by != "" && r.Roster.hasRemovals() {
+				r.schedule(now, by)
 			}
-			r.Broadcast(ctx, r.take(now))
 		}
+		r.Broadcast(ctx, r.take(now))
 	}
 }
 
 // Broadcast exchanges revocations with the peers and returns how many exchanges succeeded. Failed
 // ones are retried while the peer stays connected.
 func (r *Revoker) Broadcast(ctx context.Context, peers []peer.ID) int {
-	var wg sync.WaitGroup
-	var mu sync.Mutex
-	succeeded, slots := 0, make(chan struct{}, maxExchanges)
+	var exchanges errgroup.Group
+	exchanges.SetLimit(maxExchanges)
+	var succeeded atomic.Int64
 	for _, p := range peers {
 		if r.Host.Network().Connectedness(p) != network.Connected || !r.Roster.IsMember(p) {
 			continue
 		}
-		slots <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-slots }()
-			err := r.exchangeRemovals(ctx, p)
-			if err != nil {
+		exchanges.Go(func() error {
+			if err := link.Exchange(ctx, r.Host, p, protocol.RemovalProtocol, exchangeTimeout, r.exchangeRemovals); err != nil {
 				r.Logger.Debug("failed to exchange revocations", "peer", p, "err", err)
 				r.schedule(time.Now().Add(exchangeRetry), p)
-				return
+			} else {
+				succeeded.Add(1)
 			}
-			mu.Lock()
-			defer mu.Unlock()
-			succeeded++
+			return nil
 		})
 	}
-	wg.Wait()
-	return succeeded
+	_ = exchanges.Wait() // never fails
+	return int(succeeded.Load())
 }
 
-// exchangeRemovals sends p the records that it lacks, and receives those that this node lacks.
-func (r *Revoker) exchangeRemovals(ctx context.Context, p peer.ID) error {
-	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
-	defer cancel()
-	s, err := r.Host.NewStream(network.WithNoDial(ctx, "removals"), p, protocol.RemovalProtocol)
-	if err != nil {
-		return fmt.Errorf("sending revocations to %s: %w", p, err)
-	}
-	defer func() { _ = s.Reset() }() // a no-op after Close
-	stop := context.AfterFunc(ctx, func() { _ = s.Reset() })
-	defer stop()
+// exchangeRemovals sends a peer the records that it lacks, and receives those that this node lacks.
+func (r *Revoker) exchangeRemovals(s network.Stream) error {
 	in := bufio.NewReader(s)
 	if err := writeRemovalMessage(s, removalMessage{Have: r.Roster.removalSums()}); err != nil {
 		return err

@@ -14,10 +14,8 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-const (
-	// MaxRoster bounds the certificate chains in the roster. Each is under 2 KiB.
-	MaxRoster = 4096
-)
+// MaxRoster bounds the certificate chains in the roster. Each is under 2 KiB.
+const MaxRoster = 4096
 
 // ErrSpent is returned to a node whose token has been used up by others.
 var ErrSpent = errors.New("the token was already used by its maximum number of nodes; ask for a new one (meshnode invite)")
@@ -257,16 +255,9 @@ func (r *Roster) Load(h datadir.Dir, now time.Time, except ...peer.ID) error {
 // loadRemovals adds the saved revocations to r. Those of an abandoned mesh fail verification and
 // are skipped. Their dates were checked on arrival, and a slow clock must not undo them.
 func (r *Roster) loadRemovals(h datadir.Dir) error {
-	b, err := h.Read(datadir.RemovedFile)
-	if b == nil || err != nil {
-		return err
-	}
-	var all []protocol.Signed
-	if err := protocol.Decode(b, &all); err != nil {
-		return h.Damaged(datadir.RemovedFile, err, "its %d bytes are not a list of removed members", len(b))
-	}
+	all, err := datadir.ReadList[protocol.Signed](h, datadir.RemovedFile, "removed members")
 	for _, s := range all {
 		_, _ = r.Remove(s, protocol.Never())
 	}
-	return nil
+	return err
 }

@@ -55,16 +55,9 @@ func (l *TokenLog) Active() (all []Invitation, used map[peer.ID][]peer.ID, err e
 
 // load returns the saved tokens that have not expired. The caller holds l.mu.
 func (l *TokenLog) load() ([]Invitation, error) {
-	b, err := l.Dir.Read(datadir.InvitesFile)
-	if b == nil || err != nil {
-		return nil, err
-	}
-	var all []Invitation
-	if err := protocol.Decode(b, &all); err != nil {
-		return nil, l.Dir.Damaged(datadir.InvitesFile, err, "its %d bytes are not a list of tokens", len(b))
-	}
+	all, err := datadir.ReadList[Invitation](l.Dir, datadir.InvitesFile, "tokens")
 	now := l.Roster.Clock().Unix()
-	return slices.DeleteFunc(all, func(i Invitation) bool { return i.Until < now }), nil
+	return slices.DeleteFunc(all, func(i Invitation) bool { return i.Until < now }), err
 }
 
 // Add records a new token, so that it can be listed and revoked.

@@ -157,3 +157,16 @@ func (h Dir) LastWritten() time.Time {
 	}
 	return last
 }
+
+// ReadList decodes a file that holds a list of what. A missing file is an empty list.
+func ReadList[T any](h Dir, name, what string) ([]T, error) {
+	b, err := h.Read(name)
+	if b == nil || err != nil {
+		return nil, err
+	}
+	var all []T
+	if err := protocol.Decode(b, &all); err != nil {
+		return nil, h.Damaged(name, err, "its %d bytes are not a list of %s", len(b), what)
+	}
+	return all, nil
+}

@@ -2,6 +2,7 @@ package dial
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -14,10 +15,8 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-const (
-	// MaxBook bounds the peers in the address book.
-	MaxBook = 512
-)
+// MaxBook bounds the peers in the address book.
+const MaxBook = 512
 
 // Book is the address book. It persists across restarts, so that a node that has lost all its
 // connections knows which peers to dial.
@@ -70,7 +69,7 @@ func (k *Book) Add(p peer.ID, addrs []ma.Multiaddr, now time.Time) {
 	defer k.mu.Unlock()
 	old := k.entries[p]
 	if old == nil && len(k.entries) >= MaxBook {
-		k.forgetOldest()
+		forgetOldest(k.entries, func(e *bookEntry) int64 { return e.Seen })
 	}
 	fresh := &bookEntry{Peer: p, Addrs: encoded, Seen: now.Unix()}
 	if old != nil {
@@ -131,16 +130,6 @@ func (k *Book) drop(p peer.ID) {
 	k.dirty = true
 }
 
-func (k *Book) forgetOldest() {
-	var oldest *bookEntry
-	for _, p := range k.entries {
-		if oldest == nil || p.Seen < oldest.Seen {
-			oldest = p
-		}
-	}
-	delete(k.entries, oldest.Peer)
-}
-
 // Addrs returns the stored addresses of p.
 func (k *Book) Addrs(p peer.ID) []ma.Multiaddr {
 	k.mu.Lock()
@@ -155,11 +144,7 @@ func (k *Book) Addrs(p peer.ID) []ma.Multiaddr {
 func (k *Book) Peers() []peer.ID {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	out := make([]peer.ID, 0, len(k.entries))
-	for p := range k.entries {
-		out = append(out, p)
-	}
-	return out
+	return slices.Collect(maps.Keys(k.entries))
 }
 
 // Save writes the book to its file if it has changed.
@@ -194,4 +179,9 @@ func LoadBook(h datadir.Dir, self peer.ID) (*Book, error) {
 		err = h.Damaged(datadir.BookFile, nil, "its %d bytes are not a list of addresses", len(b))
 	}
 	return k, err
+}
+
+// forgetOldest makes room in a full map, by deleting the entry with the earliest time.
+func forgetOldest[V any](all map[peer.ID]V, at func(V) int64) {
+	delete(all, slices.MinFunc(slices.Sorted(maps.Keys(all)), func(a, b peer.ID) int { return cmp.Compare(at(all[a]), at(all[b])) }))
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/net/mesh/view"
 )
 
@@ -176,43 +177,26 @@ func (k *Dialer) Check(p peer.ID) {
 		c.next, c.wait = time.Time{}, 0
 	}
 	k.mu.Unlock()
-	k.wakeUp()
-}
-
-func (k *Dialer) wakeUp() {
-	select {
-	case k.wake <- struct{}{}:
-	default:
-	}
+	lifetime.Signal(k.wake)
 }
 
 // Run dials peers until ctx is done, and returns when all its dials have ended.
 func (k *Dialer) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-k.wake:
-		case <-timer.C:
-		}
+	var due []peer.ID
+	for next := time.Now(); lifetime.Rest(ctx, time.Until(next), k.wake); {
 		began := time.Now()
-		due, next := k.plan(began)
+		due, next = k.plan(began)
 		for _, p := range due {
 			wg.Go(func() {
 				k.attempt(ctx, p)
-				k.wakeUp()
+				lifetime.Signal(k.wake)
 			})
 		}
-		select {
-		case <-ctx.Done():
+		if !lifetime.Sleep(ctx, time.Until(began.Add(planInterval))) {
 			return
-		case <-time.After(time.Until(began.Add(planInterval))):
 		}
-		timer.Reset(time.Until(next))
 	}
 }
 
@@ -232,7 +216,7 @@ func (k *Dialer) plan(now time.Time) (due []peer.ID, next time.Time) {
 	next = now.Add(farRetryDelay)
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.forget(peers)
+	maps.DeleteFunc(k.targets, func(p peer.ID, c *target) bool { return !peers[p] && !c.busy })
 	for _, p := range k.order(peers) {
 		other := peers[p]
 		state, _ := k.view.State(p)
@@ -296,15 +280,6 @@ func (k *Dialer) end(c *target, now time.Time) {
 		k.nextGreeting = now.Add(max(k.greetGap, min(maxGreetGap, greetGapFactor*now.Sub(c.began))))
 	}
 	c.busy, c.greeting, c.known, c.yielding = false, false, true, time.Time{}
-}
-
-// forget drops the targets that are no longer among peers.
-func (k *Dialer) forget(peers map[peer.ID]bool) {
-	for p, c := range k.targets {
-		if !peers[p] && !c.busy {
-			delete(k.targets, p)
-		}
-	}
 }
 
 // headStart returns how long this node leaves a new target to the peer or to gossip. A lone node

@@ -59,31 +59,17 @@ func newFailure(err error, now time.Time) *Failure {
 	}
 	for _, e := range dial.DialErrors {
 		cause := CauseOf(e.Cause)
-		if outside && manet.IsIPLoopback(e.Address) || weight(cause) <= best {
+		if outside && manet.IsIPLoopback(e.Address) || weight[cause] <= best {
 			continue
 		}
-		best, f.Cause, f.Addr = weight(cause), cause, link.HostPort(e.Address)
+		best, f.Cause, f.Addr = weight[cause], cause, link.HostPort(e.Address)
 	}
 	return f
 }
 
-// weight ranks causes by how informative they are.
-func weight(c Cause) int {
-	switch c {
-	case CauseTurnedAway, CauseOutOfDate:
-		return 6
-	case CauseOtherNode:
-		return 5
-	case CauseStranger:
-		return 4
-	case CauseRefused:
-		return 3
-	case CauseNoRoute:
-		return 2
-	case CauseSilent:
-		return 1
-	}
-	return 0
+// weight ranks causes by how informative they are. Any other has 0.
+var weight = map[Cause]int{
+	CauseTurnedAway: 6, CauseOutOfDate: 6, CauseOtherNode: 5, CauseStranger: 4, CauseRefused: 3, CauseNoRoute: 2, CauseSilent: 1,
 }
 
 // CauseOf classifies the error of one dial. The TLS upgrade returns no distinguishable errors, so
@@ -133,20 +119,9 @@ func (d *dialLog) note(p peer.ID, err error, now time.Time) {
 		d.failed = map[peer.ID]*Failure{}
 	}
 	if _, known := d.failed[p]; !known && len(d.failed) >= MaxBook {
-		d.forgetOldest()
+		forgetOldest(d.failed, func(f *Failure) int64 { return f.At.UnixNano() })
 	}
 	d.failed[p] = newFailure(err, now)
-}
-
-// forgetOldest drops the oldest failure. The caller holds d.mu.
-func (d *dialLog) forgetOldest() {
-	var oldest peer.ID
-	for p, f := range d.failed {
-		if oldest == "" || f.At.Before(d.failed[oldest].At) {
-			oldest = p
-		}
-	}
-	delete(d.failed, oldest)
 }
 
 // last returns the failure of the last dial to p, or nil.
@@ -154,8 +129,7 @@ func (d *dialLog) last(p peer.ID) *Failure {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if f := d.failed[p]; f != nil {
-		out := *f
-		return &out
+		return new(*f)
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package dial
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -13,11 +14,9 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-const (
-	// LastSeenSaveInterval is how often the times of live members are saved. New members are saved
-	// at once. After a crash, the others appear to have been seen up to this much earlier.
-	LastSeenSaveInterval = 10 * time.Minute
-)
+// LastSeenSaveInterval is how often the times of live members are saved. New members are saved
+// at once. After a crash, the others appear to have been seen up to this much earlier.
+const LastSeenSaveInterval = 10 * time.Minute
 
 // LastSeen records each member's name and when it was last seen, across restarts. It is for
 // display, and otherwise affects only the order of the first dials.
@@ -40,19 +39,12 @@ type sighting struct {
 // LoadLastSeen reads the records of the previous run. The result is usable even on error.
 func LoadLastSeen(h datadir.Dir) (*LastSeen, error) {
 	m := &LastSeen{known: map[peer.ID]sighting{}}
-	b, err := h.Read(datadir.LastSeenFile)
-	if b == nil || err != nil {
-		return m, err
-	}
-	var all []sighting
-	if protocol.Decode(b, &all) != nil {
-		return m, h.Damaged(datadir.LastSeenFile, nil, "its %d bytes are not a list of members", len(b))
-	}
+	all, err := datadir.ReadList[sighting](h, datadir.LastSeenFile, "members")
 	for _, t := range all[:min(len(all), MaxBook)] {
 		t.Name, t.Version = protocol.Cut(t.Name, view.MaxName), protocol.Cut(t.Version, view.MaxVersion)
 		m.known[t.Peer] = t
 	}
-	return m, nil
+	return m, err
 }
 
 // update merges new sightings into the records.
@@ -62,27 +54,18 @@ func (m *LastSeen) update(now []sighting) {
 	for _, t := range now {
 		old, known := m.known[t.Peer]
 		if t.Seen = max(t.Seen, old.Seen); !known && len(m.known) >= MaxBook {
-			m.forgetOldest()
+			forgetOldest(m.known, func(s sighting) int64 { return s.Seen })
 		}
 		m.dirty = m.dirty || old.Name != t.Name || !known
 		m.known[t.Peer] = t
 	}
 }
 
-// forgetOldest drops the least recently seen member. The caller holds m.mu.
-func (m *LastSeen) forgetOldest() {
-	oldest := slices.MinFunc(m.sorted(), func(a, b sighting) int { return cmp.Compare(a.Seen, b.Seen) })
-	delete(m.known, oldest.Peer)
-}
-
 // sorted returns all records, most recently seen first. The caller holds m.mu.
 func (m *LastSeen) sorted() []sighting {
-	all := make([]sighting, 0, len(m.known))
-	for _, t := range m.known {
-		all = append(all, t)
-	}
-	slices.SortFunc(all, func(a, b sighting) int { return cmp.Or(cmp.Compare(b.Seen, a.Seen), cmp.Compare(a.Peer, b.Peer)) })
-	return all
+	return slices.SortedFunc(maps.Values(m.known), func(a, b sighting) int {
+		return cmp.Or(cmp.Compare(b.Seen, a.Seen), cmp.Compare(a.Peer, b.Peer))
+	})
 }
 
 // All returns the records, most recently seen first.

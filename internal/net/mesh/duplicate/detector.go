@@ -15,6 +15,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/net/mesh/link"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -64,15 +65,8 @@ func (d *Detector) Twin() *Twin {
 
 // Run reports this node's presence and learns of duplicates, until ctx is done.
 func (d *Detector) Run(ctx context.Context) {
-	timer := time.NewTimer(fastPresenceInterval)
-	defer timer.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-timer.C:
-		}
-		wait := presenceInterval * time.Duration(1+d.Calm)
+	for wait := fastPresenceInterval; lifetime.Sleep(ctx, wait); {
+		wait = presenceInterval * time.Duration(1+d.Calm)
 		for _, p := range d.registrars() {
 			answer, err := d.sendPresence(ctx, p)
 			if err != nil {
@@ -86,7 +80,6 @@ func (d *Detector) Run(ctx context.Context) {
 				d.noteDuplicate(answer.Others[0])
 			}
 		}
-		timer.Reset(wait)
 	}
 }
 
@@ -103,19 +96,10 @@ func (d *Detector) registrars() []peer.ID {
 
 // sendPresence reports this run to p.
 func (d *Detector) sendPresence(ctx context.Context, p peer.ID) (*presenceReply, error) {
-	ctx, cancel := context.WithTimeout(network.WithNoDial(ctx, "roll"), presenceTimeout)
-	defer cancel()
-	s, err := d.Host.NewStream(ctx, p, protocol.RollProtocol)
-	if err != nil {
-		return nil, err
-	}
-	stop := context.AfterFunc(ctx, func() { _ = s.Reset() })
-	defer stop()
-	defer func() { _ = s.Reset() }() // nothing follows the reply
 	var answer presenceReply
-	if err = link.WriteMessage(s, d.presence()); err == nil {
-		err = link.ReadMessage(s, &answer)
-	}
+	err := link.Exchange(ctx, d.Host, p, protocol.RollProtocol, presenceTimeout, func(s network.Stream) error {
+		return link.Ask(s, d.presence(), &answer)
+	})
 	if err == nil && (len(answer.Others) > maxBoots || slices.ContainsFunc(answer.Others, func(o presence) bool { return !o.bounded() })) {
 		err = errors.New("the answer is out of bounds")
 	}

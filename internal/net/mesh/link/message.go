@@ -1,17 +1,22 @@
 package link
 
 import (
+	"context"
 	"encoding/binary"
 	"fmt"
 	"io"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	libp2p "github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/meshnode/meshnode/protocol"
 )
 
-const (
-	// MaxMessageBytes bounds a message of WriteMessage, which holds a few addresses.
-	MaxMessageBytes = 2 << 10
-)
+// MaxMessageBytes bounds a message of WriteMessage, which holds a few addresses.
+const MaxMessageBytes = 2 << 10
 
 // WriteMessage writes v as CBOR with a two-byte length prefix.
 func WriteMessage(w io.Writer, v any) error {
@@ -35,4 +40,26 @@ func ReadMessage(r io.Reader, v any) error {
 		return err
 	}
 	return protocol.Decode(b, v)
+}
+
+// Exchange opens a stream to a peer that is already connected, and passes it to talk. It resets the stream
+// when talk returns, the timeout passes or ctx is done.
+func Exchange(ctx context.Context, h host.Host, p peer.ID, id libp2p.ID, timeout time.Duration, talk func(network.Stream) error) error {
+	ctx, cancel := context.WithTimeout(network.WithNoDial(ctx, string(id)), timeout)
+	defer cancel()
+	s, err := h.NewStream(ctx, p, id)
+	if err != nil {
+		return err
+	}
+	defer s.Reset()
+	defer context.AfterFunc(ctx, func() { _ = s.Reset() })()
+	return talk(s)
+}
+
+// Ask sends one message on s and reads the response.
+func Ask(s network.Stream, request, response any) error {
+	if err := WriteMessage(s, request); err != nil {
+		return err
+	}
+	return ReadMessage(s, response)
 }

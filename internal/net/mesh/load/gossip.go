@@ -17,6 +17,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -172,10 +173,7 @@ func (g *Gossip) Announce(l Load) {
 	if same {
 		return
 	}
-	select {
-	case g.wake <- struct{}{}:
-	default:
-	}
+	lifetime.Signal(g.wake)
 }
 
 // ReceivedBytes returns the bytes received, including control messages.

@@ -12,6 +12,7 @@ import (
 	libp2pproto "github.com/libp2p/go-libp2p/core/protocol"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/net/mesh/link"
 )
 
@@ -87,17 +88,10 @@ func (g *Gossip) hold(s network.Stream) bool {
 	}
 	g.held[p] = s
 	g.heldMu.Unlock()
-	tick := time.NewTicker(holdPoll)
-	defer tick.Stop()
-	for g.holds(p, s) && g.validator.reputation.ignored(p, time.Now()) && !s.Conn().IsClosed() {
-		select {
-		case <-tick.C:
-		case <-g.ctx.Done():
-			g.release(p, s)
-			return false
-		}
-	}
-	return g.release(p, s)
+	over := lifetime.Poll(g.ctx, holdPoll, func() bool {
+		return !g.holds(p, s) || !g.validator.reputation.ignored(p, time.Now()) || s.Conn().IsClosed()
+	})
+	return g.release(p, s) && over
 }
 
 func (g *Gossip) holds(p peer.ID, s network.Stream) bool {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
+	"maps"
 	"sync"
 	"time"
 
@@ -14,6 +14,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/net/mesh/auth"
 	"github.com/meshnode/meshnode/internal/net/mesh/link"
 	"github.com/meshnode/meshnode/protocol"
@@ -51,80 +52,64 @@ type dialBack struct {
 	member   func(peer.ID) bool
 	dialable func(ma.Multiaddr) bool // reports whether an address may be dialed on request
 
-	mu     sync.Mutex
-	closed bool
-	busy   int
-	asked  map[peer.ID]time.Time
-	wg     sync.WaitGroup
+	serving *lifetime.Group
+
+	mu    sync.Mutex
+	busy  int
+	asked map[peer.ID]time.Time
 }
 
 func newDialBack(h host.Host, member func(peer.ID) bool, may func(ma.Multiaddr) bool) *dialBack {
-	d := &dialBack{host: h, member: member, dialable: may, asked: map[peer.ID]time.Time{}}
+	d := &dialBack{host: h, member: member, dialable: may, serving: lifetime.NewGroup(), asked: map[peer.ID]time.Time{}}
 	h.SetStreamHandler(protocol.ReachProtocol, d.serve)
 	return d
 }
 
 func (d *dialBack) close() {
 	d.host.RemoveStreamHandler(protocol.ReachProtocol)
-	d.mu.Lock()
-	d.closed = true
-	d.mu.Unlock()
-	d.wg.Wait()
+	d.serving.Stop()
+	d.serving.Wait()
 }
 
-// admit takes a slot for a request from p. closed means that the request must be ignored.
-func (d *dialBack) admit(p peer.ID, now time.Time) (busy, closed bool) {
+// admit takes a slot for a request from p, or returns false.
+func (d *dialBack) admit(p peer.ID, now time.Time) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for q, at := range d.asked {
-		if now.Sub(at) > dialBackGap {
-			delete(d.asked, q)
-		}
-	}
-	_, rests := d.asked[p]
-	switch {
-	case d.closed:
-		return false, true
-	case rests || d.busy >= maxDialBacks:
-		return true, false
+	maps.DeleteFunc(d.asked, func(_ peer.ID, at time.Time) bool { return now.Sub(at) > dialBackGap })
+	if _, recent := d.asked[p]; recent || d.busy >= maxDialBacks {
+		return false
 	}
 	d.asked[p] = now
 	d.busy++
-	d.wg.Add(1)
-	return false, false
+	return true
 }
 
 func (d *dialBack) release() {
 	d.mu.Lock()
+	defer d.mu.Unlock()
 	d.busy--
-	d.mu.Unlock()
-	d.wg.Done()
 }
 
 func (d *dialBack) serve(s network.Stream) {
+	leave, ok := d.serving.Enter()
+	if ok {
+		defer leave()
+	}
 	p := s.Conn().RemotePeer()
-	busy, closed := d.admit(p, time.Now())
-	if closed || !d.member(p) {
+	if !ok || !d.member(p) {
 		_ = s.Reset()
 		return
 	}
-	answer := dialBackResponse{Busy: busy}
-	if !busy {
+	answer := dialBackResponse{Busy: !d.admit(p, time.Now())}
+	if !answer.Busy {
 		defer d.release()
 	}
 	var ask dialBackRequest
-	err := s.SetDeadline(time.Now().Add(reachTimeout))
-	if err == nil {
-		err = link.ReadMessage(s, &ask)
-	}
-	if err == nil && len(ask.Addrs) > link.MaxAddrs {
-		err = fmt.Errorf("%d addresses, at most %d", len(ask.Addrs), link.MaxAddrs)
-	}
-	if err != nil {
+	if s.SetDeadline(time.Now().Add(reachTimeout)) != nil || link.ReadMessage(s, &ask) != nil || len(ask.Addrs) > link.MaxAddrs {
 		_ = s.Reset()
 		return
 	}
-	if !busy {
+	if !answer.Busy {
 		answer.Open, answer.Seen = d.dialAll(p, ask.Addrs), s.Conn().RemoteMultiaddr().Bytes()
 	}
 	if err := link.WriteMessage(s, answer); err != nil {
@@ -175,20 +160,11 @@ func ProbeAddr(ctx context.Context, h host.Host, a ma.Multiaddr, p peer.ID) erro
 // requestDialBack asks a connected member which of addrs reach this node. It also returns this
 // node's address as the member sees it, and the local end of that connection.
 func requestDialBack(ctx context.Context, h host.Host, p peer.ID, addrs []ma.Multiaddr) (open []bool, seen, local ma.Multiaddr, err error) {
-	ctx, cancel := context.WithTimeout(network.WithNoDial(ctx, "reach"), reachTimeout)
-	defer cancel()
-	s, err := h.NewStream(ctx, p, protocol.ReachProtocol)
-	if err != nil {
-		return nil, nil, nil, fmt.Errorf("asking %s to dial back: %w", p, err)
-	}
-	stop := context.AfterFunc(ctx, func() { _ = s.Reset() })
-	defer stop()
-	defer func() { _ = s.Reset() }() // nothing follows the response
 	var d dialBackResponse
-	err = link.WriteMessage(s, dialBackRequest{Addrs: link.EncodeAddrs(addrs)})
-	if err == nil {
-		err = link.ReadMessage(s, &d)
-	}
+	err = link.Exchange(ctx, h, p, protocol.ReachProtocol, reachTimeout, func(s network.Stream) error {
+		local = s.Conn().LocalMultiaddr()
+		return link.Ask(s, dialBackRequest{Addrs: link.EncodeAddrs(addrs)}, &d)
+	})
 	switch {
 	case err != nil:
 	case d.Busy:
@@ -201,5 +177,5 @@ func requestDialBack(ctx context.Context, h host.Host, p peer.ID, addrs []ma.Mul
 	if err != nil {
 		return nil, nil, nil, fmt.Errorf("asking %s to dial back: %w", p, err)
 	}
-	return slices.Clone(d.Open), seen, s.Conn().LocalMultiaddr(), nil
+	return d.Open, seen, local, nil
 }

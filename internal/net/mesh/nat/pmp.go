@@ -16,6 +16,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/net/mesh/link"
 )
 
@@ -49,17 +50,10 @@ type pmpMapper struct {
 
 // run maintains the mappings until ctx is done, and then removes them.
 func (p *pmpMapper) run(ctx context.Context) {
-	for {
-		timer := time.NewTimer(p.renew())
-		select {
-		case <-ctx.Done():
-			timer.Stop()
-			if len(p.addrs()) > 0 {
-				_, _, _ = p.request(0) // if this fails, the mappings expire
-			}
-			return
-		case <-timer.C:
-		}
+	for lifetime.Sleep(ctx, p.renew()) {
+	}
+	if len(p.addrs()) > 0 {
+		_, _, _ = p.request(0) // if this fails, the mappings expire
 	}
 }
 

@@ -53,12 +53,7 @@ func (n *Service) probe(ctx context.Context, addrs []ma.Multiaddr) bool {
 
 // chooseProbers picks one member for each network, and also returns this machine's own networks.
 func (n *Service) chooseProbers() (map[netip.Prefix]peer.ID, map[netip.Prefix]bool) {
-	own := map[netip.Prefix]bool{}
-	if addrs, err := manet.InterfaceMultiaddrs(); err == nil {
-		for _, a := range addrs {
-			own[networkOf(a)] = true
-		}
-	}
+	own := ownNetworks()
 	var near, far []netip.Prefix
 	of := map[netip.Prefix][]peer.ID{}
 	for _, p := range n.view.Live() {

@@ -71,18 +71,18 @@ func TestDialBackIsBounded(t *testing.T) {
 	d := &dialBack{asked: map[peer.ID]time.Time{}}
 	now := time.Now()
 	for i := range maxDialBacks {
-		if busy, closed := d.admit(peer.ID(rune('a'+i)), now); busy || closed {
+		if !d.admit(peer.ID(rune('a'+i)), now) {
 			t.Fatalf("question %d is refused", i)
 		}
 	}
-	if busy, _ := d.admit("x", now); !busy {
+	if d.admit("x", now) {
 		t.Error("one too many at once")
 	}
 	d.release()
-	if busy, _ := d.admit("a", now); !busy {
+	if d.admit("a", now) {
 		t.Error("a repeated request was not rate limited")
 	}
-	if busy, _ := d.admit("a", now.Add(2*dialBackGap)); busy {
+	if !d.admit("a", now.Add(2*dialBackGap)) {
 		t.Error("a request after the gap was refused")
 	}
 	for _, text := range []string{"/ip4/127.0.0.1/tcp/1", "/ip4/0.0.0.0/tcp/1", "/ip4/224.0.0.1/tcp/1", "/ip4/10.0.0.1/udp/1", "/dns4/example.org/tcp/1", "/ip6/::1/tcp/1", "/ip4/10.0.0.1/tcp/1/p2p-circuit", "/ip6/fe80::1/tcp/1"} {

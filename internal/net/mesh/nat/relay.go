@@ -150,12 +150,7 @@ func (r *relays) serves(p peer.ID) bool {
 // It prefers relays on public or other networks to those on this node's own network, which others
 // may not reach either. The order among equals differs from node to node.
 func (r *relays) choose(now time.Time) []peer.ID {
-	own := map[string]bool{}
-	if addrs, err := manet.InterfaceMultiaddrs(); err == nil {
-		for _, a := range addrs {
-			own[networkOf(a).String()] = true
-		}
-	}
+	own := ownNetworks()
 	classes := make([][]peer.ID, 3)
 	for _, p := range r.view.Live() {
 		c := link.DirectConn(r.host.Network(), p)
@@ -165,7 +160,7 @@ func (r *relays) choose(now time.Time) []peer.ID {
 		class := 1
 		if manet.IsPublicAddr(c.RemoteMultiaddr()) {
 			class = 0
-		} else if own[networkOf(c.RemoteMultiaddr()).String()] {
+		} else if own[networkOf(c.RemoteMultiaddr())] {
 			class = 2
 		}
 		classes[class] = append(classes[class], p)
@@ -258,7 +253,7 @@ func (r *relays) addrs() []ma.Multiaddr {
 	defer r.mu.Unlock()
 	var out []ma.Multiaddr
 	for i := range relayAddrs {
-		for _, p := range sortedKeys(r.used) {
+		for _, p := range slices.Sorted(maps.Keys(r.used)) {
 			if addrs := r.used[p].addrs; i < len(addrs) && len(out) < maxRelays {
 				out = append(out, addrs[i])
 			}
@@ -267,19 +262,10 @@ func (r *relays) addrs() []ma.Multiaddr {
 	return out
 }
 
-func sortedKeys(used map[peer.ID]*reservation) []peer.ID {
-	var out []peer.ID
-	for p := range used {
-		out = append(out, p)
-	}
-	slices.Sort(out)
-	return out
-}
-
 func (r *relays) state() (used []peer.ID, serving bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return sortedKeys(r.used), r.service != nil
+	return slices.Sorted(maps.Keys(r.used)), r.service != nil
 }
 
 func (r *relays) close() {

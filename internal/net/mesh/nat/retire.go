@@ -10,6 +10,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/net/mesh/link"
 )
 
@@ -63,10 +64,8 @@ func (r *retirer) retire(ctx context.Context, c network.Conn) {
 			return
 		}
 		// Each side sees the other's flush as work. The jitter keeps them from colliding forever.
-		select {
-		case <-ctx.Done():
+		if !lifetime.Sleep(ctx, retirePoll/2+rand.N(retirePoll)) {
 			return
-		case <-time.After(retirePoll/2 + rand.N(retirePoll)):
 		}
 	}
 }

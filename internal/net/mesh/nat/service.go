@@ -16,6 +16,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/net/mesh/link"
 )
 
@@ -161,16 +162,9 @@ func (n *Service) Run(ctx context.Context) {
 		start(n.pmp.run)
 		start(n.upnp.run)
 	}
-	tick := time.NewTicker(pollInterval)
-	defer tick.Stop()
 	var ask, next = minProbeInterval, time.Now()
 	var lastAddrs []ma.Multiaddr
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for range lifetime.Ticks(ctx, pollInterval) {
 		now := time.Now()
 		if own := n.candidates(); !slices.EqualFunc(own, lastAddrs, ma.Multiaddr.Equal) {
 			lastAddrs, ask, next = own, minProbeInterval, now
@@ -225,7 +219,7 @@ func (n *Service) candidates() []ma.Multiaddr {
 	if err != nil {
 		own = n.host.Network().ListenAddresses()
 	}
-	out := n.mapped()
+	out := n.Mappings()
 	for _, a := range slices.Concat(n.cfg.Announced, link.BestFirst(own)) {
 		if n.dialable(a) {
 			out = link.AppendNew(out, a)
@@ -234,11 +228,9 @@ func (n *Service) candidates() []ma.Multiaddr {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, a := range n.external {
-		if !slices.ContainsFunc(out, a.Equal) {
-			out = append(out, a)
-		}
+		out = link.AppendNew(out, a)
 	}
-	return out[:min(len(out), link.MaxAddrs)]
+	return out
 }
 
 // dialable reports whether a is plain TCP. In tests it accepts loopback too.
@@ -246,9 +238,9 @@ func (n *Service) dialable(a ma.Multiaddr) bool {
 	return link.PlainTCP(a) || (n.cfg.Loopback && manet.IsIPLoopback(a) && !link.IsRelayed(a))
 }
 
-// mapped returns the addresses that a router maps to this node's ports.
-func (n *Service) mapped() []ma.Multiaddr {
-	if n.pmp == nil {
+// Mappings returns the addresses that a router maps to this node's ports.
+func (n *Service) Mappings() []ma.Multiaddr {
+	if n == nil || n.pmp == nil {
 		return nil
 	}
 	var out []ma.Multiaddr
@@ -258,14 +250,6 @@ func (n *Service) mapped() []ma.Multiaddr {
 		}
 	}
 	return out
-}
-
-// Mappings returns the addresses that a router maps to this node, or nil if n is nil.
-func (n *Service) Mappings() []ma.Multiaddr {
-	if n == nil {
-		return nil
-	}
-	return n.mapped()
 }
 
 // ExtraAddrs returns the node's addresses besides those of its interfaces: the verified ones and
@@ -284,7 +268,7 @@ func (n *Service) Reachability() Reachability {
 	if n == nil {
 		return Reachability{State: ReachUnknown}
 	}
-	r := Reachability{Outside: true, NAT: n.cfg.Traversal, Relay: n.cfg.Relay, Mapped: addrStrings(n.mapped())}
+	r := Reachability{Outside: true, NAT: n.cfg.Traversal, Relay: n.cfg.Relay, Mapped: addrStrings(n.Mappings())}
 	r.Relays, r.Serving = n.relays.state()
 	for _, p := range n.host.Network().Peers() {
 		if link.DirectConn(n.host.Network(), p) == nil {
@@ -316,14 +300,19 @@ func networkOf(a ma.Multiaddr) netip.Prefix {
 	if err != nil || !ok {
 		return netip.Prefix{}
 	}
-	addr = addr.Unmap()
 	bits := bits6
-	if addr.Is4() {
+	if addr = addr.Unmap(); addr.Is4() {
 		bits = bits4
 	}
-	prefix, err := addr.Prefix(bits)
-	if err != nil {
-		return netip.Prefix{}
+	return netip.PrefixFrom(addr, bits).Masked()
+}
+
+// ownNetworks returns the networks of this machine's interfaces.
+func ownNetworks() map[netip.Prefix]bool {
+	own := map[netip.Prefix]bool{}
+	addrs, _ := manet.InterfaceMultiaddrs() // without them, every network counts as another's
+	for _, a := range addrs {
+		own[networkOf(a)] = true
 	}
-	return prefix
+	return own
 }

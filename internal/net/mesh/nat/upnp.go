@@ -10,6 +10,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/net/mesh/link"
 )
 
@@ -55,15 +56,8 @@ func (u *upnpMapper) run(ctx context.Context) {
 // watch returns when the machine has moved to other addresses, when there has been no mapping for
 // retry, or when ctx is done.
 func (u *upnpMapper) watch(ctx context.Context, retry time.Duration) (moved bool) {
-	tick := time.NewTicker(upnpPoll)
-	defer tick.Stop()
 	before, _ := u.net.InterfaceListenAddresses()
-	for lastMapped := time.Now(); time.Since(lastMapped) < retry; {
-		select {
-		case <-ctx.Done():
-			return false
-		case <-tick.C:
-		}
+	for lastMapped := time.Now(); time.Since(lastMapped) < retry && lifetime.Sleep(ctx, upnpPoll); {
 		if now, err := u.net.InterfaceListenAddresses(); err == nil && !slices.Equal(privateIPv4(now), privateIPv4(before)) {
 			return true
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/net/mesh/auth"
 	"github.com/meshnode/meshnode/internal/net/mesh/load"
 	"github.com/meshnode/meshnode/internal/net/mesh/view"
@@ -71,6 +72,7 @@ type Bridge struct {
 	local          *localRegion
 	onLocalContact func(peer.ID, []ma.Multiaddr)
 	wake           chan struct{}
+	serving        *lifetime.Group // inbound requests
 
 	mu         sync.Mutex
 	contactFor map[string]peer.ID    // the contact in use for each region
@@ -80,8 +82,6 @@ type Bridge struct {
 	forwarded  map[peer.ID]time.Time // when each peer was last sent summaries of third regions
 	contacted  bool                  // a member of another region has answered
 	watched    map[string]*watchedRegion
-	closed     bool
-	serving    sync.WaitGroup // inbound requests; incremented only before closed is set
 }
 
 // AddressBook stores the addresses and regions of peers across restarts.
@@ -116,7 +116,7 @@ func NewBridge(cfg Config) *Bridge {
 			name: cfg.Directory.own, host: cfg.Host, view: cfg.View, roster: cfg.Roster,
 			self: cfg.Self, members: cfg.Members, log: cfg.Logger,
 		},
-		onLocalContact: cfg.OnLocalContact, wake: make(chan struct{}, 1),
+		onLocalContact: cfg.OnLocalContact, wake: make(chan struct{}, 1), serving: lifetime.NewGroup(),
 		contactFor: map[string]peer.ID{}, forwarded: map[peer.ID]time.Time{}, watched: map[string]*watchedRegion{},
 		backoffs: map[string]backoff{}, clients: map[peer.ID]time.Time{},
 	}
@@ -132,13 +132,6 @@ type backoff struct {
 func (r backoff) next(now time.Time) backoff {
 	long := min(max(2*r.delay, minBackoff), maxBackoff)
 	return backoff{until: now.Add(long/2 + rand.N(long/2)), delay: long}
-}
-
-func (b *Bridge) wakeUp() {
-	select {
-	case b.wake <- struct{}{}:
-	default:
-	}
 }
 
 // Run exchanges updates until ctx is done, and returns when its requests have ended.

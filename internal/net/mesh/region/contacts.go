@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/peerstore"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/net/mesh/link"
 )
 
@@ -27,11 +29,7 @@ func (b *Bridge) admitClient(p peer.ID, now time.Time) bool {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for q, at := range b.clients {
-		if now.Sub(at) > clientTTL {
-			delete(b.clients, q)
-		}
-	}
+	maps.DeleteFunc(b.clients, func(_ peer.ID, at time.Time) bool { return now.Sub(at) > clientTTL })
 	if _, has := b.clients[p]; !has && len(b.clients) >= maxClients {
 		return false
 	}
@@ -162,7 +160,7 @@ func (b *Bridge) PeerConnected(p peer.ID) {
 	has := b.contactFor[b.dir.RegionOf(p)] != ""
 	b.mu.Unlock()
 	if !has {
-		b.wakeUp()
+		lifetime.Signal(b.wake)
 	}
 }
 
@@ -173,7 +171,7 @@ func (b *Bridge) PeerDisconnected(p peer.ID) {
 	delete(b.forwarded, p)
 	for _, at := range b.contactFor {
 		if at == p {
-			b.wakeUp()
+			lifetime.Signal(b.wake)
 		}
 	}
 }

@@ -109,20 +109,13 @@ func digestOf(infos []memberInfo) uint64 {
 
 // request sends q to p and returns the response.
 func (b *Bridge) request(ctx context.Context, p peer.ID, q regionRequest) (*regionResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	s, err := b.host.NewStream(network.WithNoDial(ctx, "the bridge dials"), p, protocol.RegionProtocol)
-	if err != nil {
-		return nil, fmt.Errorf("sending a region request to %s: %w", p, err)
-	}
-	defer func() { _ = s.Reset() }()
-	stop := context.AfterFunc(ctx, func() { _ = s.Reset() })
-	defer stop()
 	var resp regionResponse
-	err = protocol.WriteFrame(s, protocol.Encode(q))
-	if err == nil {
-		err = readRegionMessage(s, &resp)
-	}
+	err := link.Exchange(ctx, b.host, p, protocol.RegionProtocol, requestTimeout, func(s network.Stream) error {
+		if err := protocol.WriteFrame(s, protocol.Encode(q)); err != nil {
+			return err
+		}
+		return readRegionMessage(s, &resp)
+	})
 	if err != nil {
 		return nil, fmt.Errorf("sending a region request to %s: %w", p, err)
 	}
@@ -236,24 +229,19 @@ func (b *Bridge) applyUpdate(n *regionUpdate) {
 
 // Accept is the stream handler for protocol.RegionProtocol.
 func (b *Bridge) Accept(s network.Stream) {
-	b.mu.Lock()
-	if b.closed {
-		b.mu.Unlock()
+	leave, ok := b.serving.Enter()
+	if !ok {
 		_ = s.Reset()
 		return
 	}
-	b.serving.Add(1)
-	b.mu.Unlock()
-	defer b.serving.Done()
+	defer leave()
 	b.serve(s)
 }
 
 // Close stops serving and waits for requests in progress. Their streams have deadlines.
 func (b *Bridge) Close() {
 	b.host.RemoveStreamHandler(protocol.RegionProtocol)
-	b.mu.Lock()
-	b.closed = true
-	b.mu.Unlock()
+	b.serving.Stop()
 	b.serving.Wait()
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/net/mesh/view"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -71,7 +72,7 @@ func (b *Bridge) watch(region string) (infos []memberInfo, known bool) {
 	infos, known = w.members, w.got
 	b.mu.Unlock()
 	if !known {
-		b.wakeUp()
+		lifetime.Signal(b.wake)
 	}
 	return infos, known
 }

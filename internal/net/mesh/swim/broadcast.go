@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/net/mesh/auth"
 	"github.com/meshnode/meshnode/internal/net/mesh/view"
 	"github.com/meshnode/meshnode/protocol"
@@ -136,10 +137,7 @@ func (n *broadcasts) receive(b []byte) {
 	fresh := false
 	switch {
 	case item.Poke:
-		select {
-		case n.poked <- struct{}{}:
-		default:
-		}
+		lifetime.Signal(n.poked)
 	case item.Farewell != nil:
 		fresh = n.receiveFarewell(item.Farewell)
 	case item.Admitted != nil:

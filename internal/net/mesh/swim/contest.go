@@ -6,6 +6,8 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/internal/lifetime"
 )
 
 // The failure detector declares a member dead if its refutation is late, for example behind a file
@@ -35,18 +37,10 @@ func (d *Detector) activeUntil(p peer.ID, now time.Time) time.Time {
 
 // Run ends each contest when it expires, until ctx is done.
 func (d *Detector) Run(ctx context.Context) {
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-d.contests:
-		case <-timer.C:
-		}
-		now := time.Now()
-		if next := d.expireContests(now); !next.IsZero() {
-			timer.Reset(next.Sub(now) + time.Millisecond)
+	for wait := time.Duration(0); lifetime.Rest(ctx, wait, d.contests); {
+		wait = time.Hour // a new contest wakes the loop
+		if next := d.expireContests(time.Now()); !next.IsZero() {
+			wait = time.Until(next) + time.Millisecond
 		}
 	}
 }

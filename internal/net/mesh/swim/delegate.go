@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/memberlist"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/net/mesh/auth"
 	"github.com/meshnode/meshnode/internal/net/mesh/view"
 	"github.com/meshnode/meshnode/protocol"
@@ -94,10 +95,7 @@ func (d *delegate) NotifyLeave(n *memberlist.Node) {
 	now := time.Now()
 	if now.Before(d.activeUntil(p, now)) && d.cfg.View.Contest(p) {
 		d.cfg.Logger.Debug("contesting the death of a member that is still sending", "peer", p)
-		select {
-		case d.contests <- struct{}{}:
-		default:
-		}
+		lifetime.Signal(d.contests)
 	} else {
 		d.cfg.Logger.Debug("member down", "peer", p)
 		d.cfg.View.MarkDown(p, now)

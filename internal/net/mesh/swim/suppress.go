@@ -1,6 +1,7 @@
 package swim
 
 import (
+	"maps"
 	"sync"
 	"time"
 
@@ -163,11 +164,7 @@ func (e *suppressor) noteIndirect(name string, now time.Time) {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	for id, at := range e.requested {
-		if now.Sub(at) >= probeWAN {
-			delete(e.requested, id)
-		}
-	}
+	maps.DeleteFunc(e.requested, func(_ peer.ID, at time.Time) bool { return now.Sub(at) >= probeWAN })
 	if len(e.requested) < maxIndirect {
 		e.requested[p] = now
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/net/mesh/auth"
 	"github.com/meshnode/meshnode/internal/net/mesh/link"
 	"github.com/meshnode/meshnode/protocol"
@@ -239,18 +240,9 @@ func (w *streamTransport) awaitPeerDial(ctx context.Context, p peer.ID) {
 	if w.host.ID() < p {
 		return
 	}
-	tick := time.NewTicker(dialPoll)
-	defer tick.Stop()
-	end := time.After(w.dialDelay)
-	for w.host.Network().Connectedness(p) != network.Connected {
-		select {
-		case <-tick.C:
-		case <-end:
-			return
-		case <-ctx.Done():
-			return
-		}
-	}
+	ctx, cancel := context.WithTimeout(ctx, w.dialDelay)
+	defer cancel()
+	lifetime.Poll(ctx, dialPoll, func() bool { return w.host.Network().Connectedness(p) == network.Connected })
 }
 
 // accept handles an inbound stream.
@@ -367,14 +359,8 @@ func (w *streamTransport) closeIdle(now time.Time) {
 // flush sends the queued packets, refuses further ones, and waits until the peers have read them or
 // ctx is done. Data that has arrived but is unread is lost when the connection closes.
 func (w *streamTransport) flush(ctx context.Context) {
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for !w.idle() {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		}
+	if !lifetime.Poll(ctx, 5*time.Millisecond, w.idle) {
+		return
 	}
 	w.mu.Lock()
 	w.flushing = true

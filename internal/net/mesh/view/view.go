@@ -21,10 +21,8 @@ const (
 	StateAway = "away"
 )
 
-const (
-	// DeadRetention is how long a member stays in the view after it died or left.
-	DeadRetention = 10 * time.Minute
-)
+// DeadRetention is how long a member stays in the view after it died or left.
+const DeadRetention = 10 * time.Minute
 
 // States of a member.
 const (

@@ -5,6 +5,8 @@ import (
 	"errors"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/internal/lifetime"
 )
 
 // ErrGone is the cause of a context from While that ended because the member is suspected, dead or
@@ -28,9 +30,7 @@ func (v *View) While(ctx context.Context, gone func() bool) (context.Context, co
 				cancel(ErrGone)
 				return
 			}
-			select {
-			case <-changed:
-			case <-ctx.Done():
+			if !lifetime.Await(ctx, changed) {
 				return
 			}
 		}
