@@ -19,4 +19,6 @@ const (
 	RefusedSubmitter Refusal = "may_not_submit"    // the submitter lacks the submit role
 	RefusedExpired   Refusal = "expired_job"       // the job has expired
 	RefusedFull      Refusal = "too_many_jobs"     // the node has reached its limit of unfinished jobs
+	RefusedReplay    Refusal = "replayed"          // a load report that its author replaced long ago
+	RefusedIgnored   Refusal = "ignored"           // a load report from a peer that has relayed too many invalid ones
 )

@@ -68,18 +68,7 @@ type Admission = api.Admission
 type Removal = api.Removal
 
 // Admitted returns all known members, online or not, and all removed ones, sorted by ID.
-func (n *Node) Admitted() []Admission {
-	all := n.mesh.Admitted()
-	out := make([]Admission, len(all))
-	for i, a := range all {
-		out[i] = Admission{ID: a.ID, Roles: a.Roles, Until: a.Until.UTC(), InvitedBy: a.Inviter}
-		if o := a.Out; o != nil {
-			out[i].Roles = []string{}
-			out[i].Removed = &Removal{Name: o.Name, By: o.By, ByName: o.ByName, At: o.At.UTC(), Compromised: o.Compromised}
-		}
-	}
-	return out
-}
+func (n *Node) Admitted() []Admission { return n.mesh.Admitted() }
 
 // RemoveOptions configures the removal of a member. See [api.RemoveOptions].
 type RemoveOptions = api.RemoveOptions
@@ -94,12 +83,13 @@ func (n *Node) RemoveMember(ctx context.Context, id peer.ID, o RemoveOptions) (R
 	return removalResult(n.mesh.Remove(ctx, id, o.Compromised, o.WithInvited))
 }
 
-func removalResult(r mesh.Removal, err error) (Removed, error) {
+func removalResult(r Removed, err error) (Removed, error) {
 	if errors.Is(err, mesh.ErrUnknownMember) || errors.Is(err, mesh.ErrRemoveSelf) || errors.Is(err, mesh.ErrNoInvitation) {
 		err = fmt.Errorf("%w: %w", ErrInput, err)
 	}
 	if err != nil {
 		return Removed{}, err
 	}
-	return Removed{Told: r.Told, Live: r.Live, LetIn: nonNil(r.LetIn)}, nil
+	r.LetIn = nonNil(r.LetIn)
+	return r, nil
 }

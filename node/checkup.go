@@ -13,6 +13,7 @@ import (
 	"github.com/meshnode/meshnode/internal/doctor/machine"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/net/mesh"
+	"github.com/meshnode/meshnode/internal/net/mesh/nat"
 )
 
 // Finding is the result of one health check: its name, its severity, what was found, and the remedy.
@@ -55,9 +56,9 @@ func (n *Node) Checkup(ctx context.Context) []Finding {
 
 	f.Now, f.Mesh, f.Refused, f.Reach = time.Now(), n.mesh.Health(), n.refused.All(), checkup.ReachUnknown
 	switch n.mesh.Reachability().State {
-	case mesh.ReachPublic:
+	case nat.ReachPublic:
 		f.Reach = checkup.ReachPublic
-	case mesh.ReachPrivate:
+	case nat.ReachPrivate:
 		f.Reach = checkup.ReachPrivate
 	}
 	f.Pause, f.Peers = n.pause.State(), n.Peers()

@@ -4,7 +4,8 @@ import (
 	"errors"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/net/mesh"
+	"github.com/meshnode/meshnode/internal/net/mesh/auth"
+	"github.com/meshnode/meshnode/internal/net/mesh/datadir"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -22,9 +23,9 @@ var (
 	// ErrInUse reports that another process uses the node's directory.
 	ErrInUse = api.ErrInUse
 	// ErrRegionFull reports that the node's region has the maximum number of members.
-	ErrRegionFull = mesh.ErrFull
+	ErrRegionFull = auth.ErrFull
 	// ErrNoToken reports that the node was told to look for members but belongs to no mesh yet.
-	ErrNoToken = mesh.ErrNoToken
+	ErrNoToken = auth.ErrNoToken
 	// ErrNotAdmin reports that the node lacks the admin role.
 	ErrNotAdmin = protocol.ErrNotAdmin
 	// ErrRemoved reports that the node, or the member that invited it, was removed from the mesh.
@@ -32,13 +33,13 @@ var (
 )
 
 // FileError describes an unusable file in a node's directory, and the remedy. New fails with one if
-// the node needs the file. See [mesh.FileError].
-type FileError = mesh.FileError
+// the node needs the file. See [datadir.FileError].
+type FileError = datadir.FileError
 
 // TakenError is the error of New when the token is for another mesh than the directory's, and the
-// directory's mesh has members, files or jobs. See [mesh.TakenError].
-type TakenError = mesh.TakenError
+// directory's mesh has members, files or jobs. See [auth.TakenError].
+type TakenError = auth.TakenError
 
 // RemovedError says which member was removed from the mesh, by whom and when. New, Run and Start
-// fail with one if it is this node. It wraps ErrRemoved. See [mesh.RemovedError].
-type RemovedError = mesh.RemovedError
+// fail with one if it is this node. It wraps ErrRemoved. See [auth.RemovedError].
+type RemovedError = auth.RemovedError

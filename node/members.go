@@ -11,6 +11,7 @@ import (
 	"github.com/meshnode/meshnode/internal/doctor/checkup"
 	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/internal/net/mesh"
+	"github.com/meshnode/meshnode/internal/net/mesh/dial"
 )
 
 // Types of the mesh's members.
@@ -67,7 +68,7 @@ func (n *Node) Meet(ctx context.Context, addr string) error {
 		return fmt.Errorf("%w: %w", ErrInput, err)
 	}
 	err := n.mesh.Connect(ctx, addr)
-	if unreached := (*mesh.UnreachedError)(nil); errors.As(err, &unreached) {
+	if unreached := (*dial.UnreachedError)(nil); errors.As(err, &unreached) {
 		text, hint := checkup.Why(unreached.Failure)
 		return fmt.Errorf("that member cannot be reached: %s; %s", text, hint)
 	}

@@ -4,14 +4,14 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/meshnode/meshnode/internal/net/mesh"
+	"github.com/meshnode/meshnode/internal/net/mesh/view"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 )
 
 // TestPeerLive checks that package api understands the doubts that package mesh reports.
 func TestPeerLive(t *testing.T) {
-	for doubt, want := range map[string]bool{mesh.DoubtProbes: true, mesh.DoubtConnection: false} {
+	for doubt, want := range map[string]bool{view.DoubtProbes: true, view.DoubtConnection: false} {
 		if got := (Peer{State: Suspect, Doubt: doubt}).Live(); got != want {
 			t.Errorf("with doubt %q, Live returned %t, want %t", doubt, got, want)
 		}

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/net/mesh"
+	"github.com/meshnode/meshnode/internal/net/mesh/region"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -26,7 +26,7 @@ func twoRegions(t *testing.T, home, attic int) (atHome, inAttic []*Node) {
 			waitFor(t, "each node knows its region and the other one", func() bool {
 				regions := n.mesh.Regions()
 				return n.Status().Neighbours() == len(side)-1 && n.Status().Peers == home+attic-1 && len(n.cluster.Nodes()) == len(side) && len(n.mesh.RegionContacts()) == 1 &&
-					!slices.ContainsFunc(regions, func(r mesh.RegionInfo) bool { return r.Members == 0 })
+					!slices.ContainsFunc(regions, func(r region.Info) bool { return r.Members == 0 })
 			})
 		}
 	}

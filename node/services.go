@@ -155,7 +155,7 @@ func (n *Node) openNetwork() (err error) {
 	n.mesh, err = mesh.New(mesh.Config{
 		Dir: c.path(meshFolder), Name: c.Name, Version: c.Version, Listen: c.Listen, Announce: c.Announce, Join: c.Join, Region: c.Region,
 		Holds: n.describeData, Bootstrap: c.Bootstrap, NoNAT: c.NoNAT, NoRelay: c.NoRelay, MDNS: c.MDNS,
-		Refused: n.refused.Add, Boot: boot, Slots: c.Slots, NoDHTRefresh: c.Testing, Volatile: c.Testing, Calm: c.detectorSlowdown(),
+		Refused: n.refused.Refuse, Boot: boot, Slots: c.Slots, NoDHTRefresh: c.Testing, Volatile: c.Testing, Calm: c.detectorSlowdown(),
 		GreetGap: faults.GreetRest, Seen: faults.Seen, Clock: n.clock.Local, Transport: faults.Transport, Watch: faults.watch(), Logger: c.Logger,
 	})
 	if err != nil {
@@ -164,7 +164,7 @@ func (n *Node) openNetwork() (err error) {
 	m := n.mesh
 	n.exchange = exchange.New(exchange.Config{Host: m.Host(), Store: n.store, Logger: c.Logger, Allow: m.IsMember, While: m.While})
 	n.wire = rpc.New(rpc.Config{
-		Host: m.Host(), Logger: c.Logger, Allow: m.IsMember, Refused: n.refused.Add,
+		Host: m.Host(), Logger: c.Logger, Allow: m.IsMember, Refused: n.refused.Refuse,
 		Alive: m.Alive, Changed: m.Changed, While: m.While, RoundTrip: m.RoundTrip,
 		HeardFrom: m.HeardFrom, Congested: n.exchange.Congested, Progress: n.exchange.LastReceived,
 		Receive: func(ctx context.Context, from peer.ID, message protocol.Message) {
@@ -193,7 +193,7 @@ func (n *Node) openData() (err error) {
 	n.replicas = replica.New(replica.Config{Cluster: n.cluster, Store: n.store, Exchange: n.exchange, Index: n.mesh, Group: n.group, Logger: log})
 	n.entries, err = entries.New(entries.Config{
 		ID: n.ID(), Boot: n.mesh.Boot(), Mesh: n.mesh, Region: n.mesh, Wire: n.wire, Store: n.store.Entries(), Logger: log,
-		Keepers: n.cluster.Storing, Clock: n.clock.Now, Over: n.group.Err, MayWrite: n.mayWrite, Refused: n.refused.Add,
+		Keepers: n.cluster.Storing, Clock: n.clock.Now, Over: n.group.Err, MayWrite: n.mayWrite, Refused: n.refused.Refuse,
 		Stored: n.entryStored, HandedOver: func(e *protocol.Entry) { n.content.HandedOver(e) },
 	})
 	if err != nil {

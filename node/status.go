@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/net/mesh"
 )
 
 // Status describes a node. See [api.Status].
@@ -22,7 +21,7 @@ type Traffic = api.Traffic
 // Refusal is the reason why a node rejected input from a peer. See [api.Refusal].
 type Refusal = api.Refusal
 
-// The keys of Status.Refused. Package api documents those that are not described here.
+// The keys of Status.Refused. Package api documents them.
 const (
 	RefusedMalformed = api.RefusedMalformed
 	RefusedBounds    = api.RefusedBounds
@@ -37,9 +36,8 @@ const (
 	RefusedSubmitter = api.RefusedSubmitter
 	RefusedExpired   = api.RefusedExpired
 	RefusedFull      = api.RefusedFull
-
-	RefusedReplay  Refusal = mesh.RefusedReplay  // a load report that its author replaced long ago
-	RefusedIgnored Refusal = mesh.RefusedIgnored // a load report from a peer that has relayed too many invalid ones
+	RefusedReplay    = api.RefusedReplay
+	RefusedIgnored   = api.RefusedIgnored
 )
 
 // Status returns the current status of the node.
@@ -50,7 +48,7 @@ func (n *Node) Status() Status {
 		Addrs: m.Addrs(), Mesh: m.MeshID(), Region: m.Region(), Regions: regions, Roles: m.Roles(n.ID()),
 		Peers: len(n.cluster.Others(m.Alive())), Draining: n.Draining(), Paused: n.pause.State(),
 		Copying: n.pending.Count(), RSSBytes: residentMemory(), ClockOffset: n.clock.Offset().Seconds(),
-		Health: m.HealthScore(), GossipBytes: m.GossipBytes(), Reachability: n.Reachability(), Traffic: m.Traffic(),
+		Health: m.HealthScore(), GossipBytes: m.GossipBytes(), Reachability: n.Reachability(), Traffic: m.Traffic(), Twin: m.Twin(),
 		Refused: n.refused.All(), Sent: n.wire.Sent(), Received: n.wire.Received(),
 	}
 	for _, r := range regions {
@@ -63,9 +61,6 @@ func (n *Node) Status() Status {
 		if _, running := older[member.ID]; !running {
 			st.Away++
 		}
-	}
-	if t := m.Twin(); t != nil {
-		st.Twin = &Twin{Name: t.Name, Addrs: t.Addrs}
 	}
 	if err := n.store.Room(); err != nil {
 		st.Full = err.Error()
@@ -92,10 +87,9 @@ type Reachability = api.Reachability
 // Reachability reports whether other members can dial this node.
 func (n *Node) Reachability() Reachability {
 	r := n.mesh.Reachability()
-	return Reachability{
-		State: r.State, Outside: r.Outside, NAT: r.NAT, Relay: r.Relay, Serving: r.Serving, Direct: r.Direct,
-		Open: nonNil(r.Open), Mapped: nonNil(r.Mapped), Observed: nonNil(r.Observed), Relays: nonNil(r.Relays), Relayed: nonNil(r.Relayed),
-	}
+	r.Open, r.Mapped, r.Observed = nonNil(r.Open), nonNil(r.Mapped), nonNil(r.Observed)
+	r.Relays, r.Relayed = nonNil(r.Relays), nonNil(r.Relayed)
+	return r
 }
 
 // nonNil makes a list encode as [] instead of null.

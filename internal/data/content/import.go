@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/net/mesh"
+	"github.com/meshnode/meshnode/internal/net/mesh/datadir"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -41,7 +41,7 @@ func (s *Service) ImportInPlace(ctx context.Context, hold *storage.Hold, path st
 
 // refuseKeys fails if path is or contains a node's key.
 func refuseKeys(ctx context.Context, path string) error {
-	key, err := mesh.FindKey(ctx, path)
+	key, err := datadir.FindKey(ctx, path)
 	if err == nil && key != "" {
 		return keyError(key)
 	}

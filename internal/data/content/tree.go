@@ -7,7 +7,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/data/pins"
 	"github.com/meshnode/meshnode/internal/data/replica"
-	"github.com/meshnode/meshnode/internal/net/mesh"
+	"github.com/meshnode/meshnode/internal/net/mesh/datadir"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -39,7 +39,7 @@ func (t TreeStorage) Import(ctx context.Context, hold *storage.Hold, path string
 
 // CheckImport implements meshfs.Content.
 func (TreeStorage) CheckImport(path string) error {
-	if mesh.IsKey(path) {
+	if datadir.IsKey(path) {
 		return keyError(path)
 	}
 	return nil

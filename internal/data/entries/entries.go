@@ -11,6 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -65,7 +66,7 @@ type Config struct {
 	// MayWrite fails if this node lacks the role to write to a space.
 	MayWrite func(protocol.Space) error
 	// Refused counts a message from a peer that was rejected.
-	Refused func(cause string)
+	Refused func(cause api.Refusal)
 	// Stored is called after a record has been stored here, with the name's previous value or nil.
 	// It must not block.
 	Stored func(previous, record *protocol.Entry)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -79,7 +80,7 @@ func (e *Entries) syncShard(ctx context.Context, id peer.ID, s shard, pull bool)
 		}
 		theirs, more := answer.Told.Versions, answer.Told.More && len(answer.Told.Versions) > 0
 		if err := checkPage(s, q.After, theirs); err != nil {
-			return false, rpc.WithCause(rpc.RefusedBounds, err)
+			return false, rpc.WithCause(api.RefusedBounds, err)
 		}
 		complete = complete && len(answer.Told.Incomplete) == 0
 		wanted, err := e.pushPage(ctx, id, s, q.After, theirs, more)
@@ -96,7 +97,7 @@ func (e *Entries) syncShard(ctx context.Context, id peer.ID, s shard, pull bool)
 		}
 		q.After = theirs[len(theirs)-1].Name
 	}
-	return false, rpc.WithCause(rpc.RefusedBounds, fmt.Errorf("bucket %d has more than %d names", s.bucket, maxShard))
+	return false, rpc.WithCause(api.RefusedBounds, fmt.Errorf("bucket %d has more than %d names", s.bucket, maxShard))
 }
 
 // checkPage verifies that a page of versions is sorted, follows after, and belongs to s.

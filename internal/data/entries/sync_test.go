@@ -17,6 +17,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -74,7 +75,7 @@ func newReplica(t *testing.T, h host.Host, region *fixedRegion, handle func(*Ent
 	e, err := New(Config{
 		ID: h.ID(), Boot: 1, Mesh: fixedMesh{h}, Region: region, Wire: w, Store: store.Entries(), Logger: slog.New(slog.DiscardHandler),
 		Keepers: region.Alive, Clock: time.Now, Over: func() error { return nil }, MayWrite: func(protocol.Space) error { return nil },
-		Refused: func(string) {}, Stored: func(_, _ *protocol.Entry) {}, HandedOver: func(*protocol.Entry) {},
+		Refused: func(api.Refusal) {}, Stored: func(_, _ *protocol.Entry) {}, HandedOver: func(*protocol.Entry) {},
 	})
 	must(t, err)
 	handle(e, w)

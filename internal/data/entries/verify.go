@@ -10,6 +10,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -65,7 +66,7 @@ func (e *Entries) openKnown(ctx context.Context, from peer.ID, signed []protocol
 	for _, s := range signed {
 		entry, err := e.verified.open(s, known)
 		if err != nil {
-			return nil, rpc.WithCause(rpc.RefusedSignature, err)
+			return nil, rpc.WithCause(api.RefusedSignature, err)
 		}
 		if err := e.checkStamp(entry.Stamp); err != nil {
 			return nil, err
@@ -85,7 +86,7 @@ func (e *Entries) openKnown(ctx context.Context, from peer.ID, signed []protocol
 	}
 	for _, m := range out {
 		if !e.authorized(m.Signed, m.Entry) {
-			return nil, rpc.WithCause(rpc.RefusedSigner, fmt.Errorf("the entry was written by %s, which is not a known member with the role %s", m.Entry.Stamp.By, m.Entry.Space.Writer()))
+			return nil, rpc.WithCause(api.RefusedSigner, fmt.Errorf("the entry was written by %s, which is not a known member with the role %s", m.Entry.Stamp.By, m.Entry.Space.Writer()))
 		}
 	}
 	return out, nil
@@ -100,7 +101,7 @@ func (e *Entries) authorized(s protocol.Signed, entry *protocol.Entry) bool {
 
 func (e *Entries) checkStamp(s protocol.Stamp) error {
 	if at := time.UnixMicro(s.At); e.ahead(s) > maxStampAhead {
-		return rpc.WithCause(rpc.RefusedBounds, fmt.Errorf("the entry is stamped in the future (%s): check the clock of the node that wrote it", at.Format(time.RFC3339)))
+		return rpc.WithCause(api.RefusedBounds, fmt.Errorf("the entry is stamped in the future (%s): check the clock of the node that wrote it", at.Format(time.RFC3339)))
 	}
 	return nil
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/pnet"
 
-	"github.com/meshnode/meshnode/internal/net/mesh"
+	"github.com/meshnode/meshnode/internal/net/mesh/datadir"
 )
 
 var (
@@ -43,5 +43,5 @@ func ReadSwarmKey(path string) (pnet.PSK, error) {
 
 // identity loads the host's key from dir, or creates it.
 func identity(dir string) (crypto.PrivKey, error) {
-	return mesh.Key(dir, identityFile, "restore it from a backup, or remove it: the IPFS host then has another peer ID")
+	return datadir.Key(dir, identityFile, "restore it from a backup, or remove it: the IPFS host then has another peer ID")
 }

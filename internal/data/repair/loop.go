@@ -22,7 +22,7 @@ import (
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/net/cluster"
-	"github.com/meshnode/meshnode/internal/net/mesh"
+	"github.com/meshnode/meshnode/internal/net/mesh/view"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
@@ -167,8 +167,8 @@ func (l *Loop) Run(ctx context.Context) {
 
 // warmUp waits for the members to come online, and starts the grace period of those that do not.
 func (l *Loop) warmUp(ctx context.Context) bool {
-	offline := func() []mesh.Member {
-		return slices.DeleteFunc(l.cfg.Cluster.Offline(), func(m mesh.Member) bool { return !l.cfg.Cluster.HasRole(m.ID, protocol.RoleStore) })
+	offline := func() []view.Member {
+		return slices.DeleteFunc(l.cfg.Cluster.Offline(), func(m view.Member) bool { return !l.cfg.Cluster.HasRole(m.ID, protocol.RoleStore) })
 	}
 	deadline := time.Now().Add(l.cfg.Scale(maxWarmUp))
 	for lifetime.Sleep(ctx, minWarmUp) {

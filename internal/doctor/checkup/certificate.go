@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/net/mesh"
+	"github.com/meshnode/meshnode/internal/net/mesh/view"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -65,7 +66,7 @@ func versions(h mesh.Health, own string) []Finding {
 		switch {
 		case c.Foreign:
 			foreign = append(foreign, fmt.Sprintf("%s has %s", memberLabel(c.Name, c.ID), cmp.Or(c.Version, "an unknown version")))
-		case c.State == mesh.StateAlive && c.Version != own:
+		case c.State == view.StateAlive && c.Version != own:
 			other = append(other, fmt.Sprintf("%s has %s", memberLabel(c.Name, c.ID), cmp.Or(c.Version, "an unknown version")))
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/meshnode/meshnode/internal/net/mesh"
+	"github.com/meshnode/meshnode/internal/net/mesh/dial"
 )
 
 // Limits on the members that are dialed while the node is not running.
@@ -26,7 +27,7 @@ const (
 type dialResult struct {
 	member mesh.KnownPeer
 	addr   string // the address that accepted a connection, or ""
-	failed *mesh.DialFailure
+	failed *dial.Failure
 }
 
 // dialMembers opens and closes a TCP connection to each member.
@@ -44,7 +45,7 @@ func dialMembers(ctx context.Context, known []mesh.KnownPeer) []dialResult {
 }
 
 func dialMember(ctx context.Context, member mesh.KnownPeer) dialResult {
-	a := dialResult{member: member, failed: &mesh.DialFailure{Cause: mesh.CauseNoAddress}}
+	a := dialResult{member: member, failed: &dial.Failure{Cause: dial.CauseNoAddress}}
 	dialer := net.Dialer{Timeout: dialTimeout}
 	for _, addr := range member.Addrs[:min(len(member.Addrs), maxDialAddrs)] {
 		conn, err := dialer.DialContext(ctx, "tcp", addr)
@@ -52,7 +53,7 @@ func dialMember(ctx context.Context, member mesh.KnownPeer) dialResult {
 			_ = conn.Close()
 			return dialResult{member: member, addr: addr}
 		}
-		a.failed = &mesh.DialFailure{Cause: mesh.CauseOf(err), Addr: addr, Err: err}
+		a.failed = &dial.Failure{Cause: dial.CauseOf(err), Addr: addr, Err: err}
 	}
 	return a
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/net/mesh"
 )
 
@@ -26,7 +27,7 @@ func identities(h mesh.Health) (out []Finding) {
 }
 
 // describeTwin returns the name and address of a node with a duplicate identity.
-func describeTwin(t mesh.Twin) string {
+func describeTwin(t api.Twin) string {
 	if len(t.Addrs) == 0 {
 		return fmt.Sprintf("%q", t.Name)
 	}

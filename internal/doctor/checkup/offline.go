@@ -15,6 +15,7 @@ import (
 	"github.com/meshnode/meshnode/internal/doctor/machine"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/net/mesh"
+	"github.com/meshnode/meshnode/internal/net/mesh/datadir"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -68,7 +69,7 @@ func checkProcess(h Home, now time.Time) (f Finding, runs bool) {
 
 // identity checks that the node's key can be read.
 func identity(r mesh.DirState) []Finding {
-	var file *mesh.FileError
+	var file *datadir.FileError
 	switch {
 	case errors.As(r.KeyErr, &file):
 		return []Finding{unusable("identity", file)}
@@ -79,7 +80,7 @@ func identity(r mesh.DirState) []Finding {
 }
 
 // unusable returns the finding for a damaged file.
-func unusable(check string, e *mesh.FileError) Finding {
+func unusable(check string, e *datadir.FileError) Finding {
 	level := Warn
 	if e.Stops {
 		level = Bad
@@ -99,7 +100,7 @@ func damaged(r mesh.DirState) []Finding {
 // membership checks the node's certificate and reports its mesh.
 func membership(r mesh.DirState, now time.Time) []Finding {
 	const again = "ask an admin for a token (meshnode invite), and join with it in a new --dir"
-	var file *mesh.FileError
+	var file *datadir.FileError
 	switch {
 	case errors.As(r.CertErr, &file):
 		return []Finding{unusable("certificate", file)}

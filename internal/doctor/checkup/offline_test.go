@@ -15,6 +15,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/net/mesh"
+	"github.com/meshnode/meshnode/internal/net/mesh/datadir"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -221,7 +222,7 @@ func TestOfflineDamage(t *testing.T) {
 				}
 				wantFinding(t, found, c.level, fmt.Sprintf("%q cannot be used: %s", path, says), hint)
 				err := start()
-				var file *mesh.FileError
+				var file *datadir.FileError
 				if c.level == Bad && (!errors.As(err, &file) || file.Path != path || file.Hint == "") || c.level == Warn && err != nil {
 					t.Errorf("starting the node: %v", err)
 				}

@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/net/mesh"
+	"github.com/meshnode/meshnode/internal/net/mesh/dial"
+	"github.com/meshnode/meshnode/internal/net/mesh/region"
+	"github.com/meshnode/meshnode/internal/net/mesh/view"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -31,14 +34,14 @@ func groupPeers(h mesh.Health) (m peerGroups) {
 	for _, c := range h.Contacts {
 		failed := c.Failure != nil
 		switch {
-		case failed && c.Failure.Cause == mesh.CauseTurnedAway && !c.Connected:
+		case failed && c.Failure.Cause == dial.CauseTurnedAway && !c.Connected:
 			m.rejecting = append(m.rejecting, c)
-		case c.State == mesh.StateLeft:
+		case c.State == view.StateLeft:
 			m.left++
 		case c.Expired:
 		case c.State == "":
 			m.waiting = append(m.waiting, c)
-		case c.State != mesh.StateAlive:
+		case c.State != view.StateAlive:
 			if failed && c.Failure.At.Before(c.Since.Add(-failureWindow)) {
 				c.Failure = nil // left over from an earlier outage
 			}
@@ -129,7 +132,7 @@ func (m peerGroups) summary(h mesh.Health) Finding {
 }
 
 // otherRegions describes the live members of other regions. Without any, it returns "".
-func otherRegions(regions []mesh.RegionInfo) string {
+func otherRegions(regions []region.Info) string {
 	n, names := 0, []string{}
 	for _, r := range regions {
 		if r.Members > 0 {

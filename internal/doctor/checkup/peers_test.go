@@ -11,6 +11,9 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/net/mesh"
+	"github.com/meshnode/meshnode/internal/net/mesh/auth"
+	"github.com/meshnode/meshnode/internal/net/mesh/dial"
+	"github.com/meshnode/meshnode/internal/net/mesh/view"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -53,23 +56,23 @@ func list(all []Finding) string {
 	return b.String()
 }
 
-func failed(cause mesh.Cause, addr string, err error) *mesh.DialFailure {
-	return &mesh.DialFailure{Cause: cause, Addr: addr, At: noon, Err: err}
+func failed(cause dial.Cause, addr string, err error) *dial.Failure {
+	return &dial.Failure{Cause: cause, Addr: addr, At: noon, Err: err}
 }
 
 func alive(name string) mesh.Contact {
-	return mesh.Contact{ID: peer.ID(name), Name: name, State: mesh.StateAlive, Since: noon.Add(-time.Hour), Connected: true, Version: "v1"}
+	return mesh.Contact{ID: peer.ID(name), Name: name, State: view.StateAlive, Since: noon.Add(-time.Hour), Connected: true, Version: "v1"}
 }
 
-func dead(name string, f *mesh.DialFailure) mesh.Contact {
-	return mesh.Contact{ID: peer.ID(name), Name: name, State: mesh.StateDead, Since: noon.Add(-3 * time.Minute), Failure: f}
+func dead(name string, f *dial.Failure) mesh.Contact {
+	return mesh.Contact{ID: peer.ID(name), Name: name, State: view.StateDead, Since: noon.Add(-3 * time.Minute), Failure: f}
 }
 
 func TestPeers(t *testing.T) {
-	refusal := failed(mesh.CauseRefused, "10.0.0.1:5", syscall.ECONNREFUSED)
-	silent := failed(mesh.CauseSilent, "10.0.0.1:5", nil)
+	refusal := failed(dial.CauseRefused, "10.0.0.1:5", syscall.ECONNREFUSED)
+	silent := failed(dial.CauseSilent, "10.0.0.1:5", nil)
 	suspect := dead("s", silent)
-	suspect.State = mesh.StateSuspect
+	suspect.State = view.StateSuspect
 	apart := alive("far")
 	apart.Connected, apart.Failure = false, silent
 	oneWay := alive("behind")
@@ -77,7 +80,7 @@ func TestPeers(t *testing.T) {
 	back := alive("back") // was dead, and dialed this node on its return
 	back.Failure, back.Since = refusal, noon.Add(time.Second)
 	left := dead("l", refusal)
-	left.State = mesh.StateLeft
+	left.State = view.StateLeft
 	unseen := mesh.Contact{ID: "unseen", Failure: refusal}
 	for name, c := range map[string]struct {
 		contacts          []mesh.Contact
@@ -125,25 +128,25 @@ func TestManyDeadAreNotListed(t *testing.T) {
 }
 
 func TestWhy(t *testing.T) {
-	away := func(reason error) *mesh.DialFailure {
-		return failed(mesh.CauseTurnedAway, "", fmt.Errorf("dial: %w", &mesh.RefusedError{By: "x", Reason: reason, Text: "its reason"}))
+	away := func(reason error) *dial.Failure {
+		return failed(dial.CauseTurnedAway, "", fmt.Errorf("dial: %w", &auth.RefusedError{By: "x", Reason: reason, Text: "its reason"}))
 	}
 	for name, c := range map[string]struct {
-		f          *mesh.DialFailure
+		f          *dial.Failure
 		text, hint string
 	}{
 		"none":         {nil, "no dial has failed yet", "meshnode doctor"},
-		"refused":      {failed(mesh.CauseRefused, "h:1", nil), "nothing listens at h:1", "meshnode start"},
-		"silent":       {failed(mesh.CauseSilent, "h:1", nil), "h:1 does not answer", "firewall"},
-		"no route":     {failed(mesh.CauseNoRoute, "h:1", nil), "no route to h:1", "network"},
-		"out of date":  {failed(mesh.CauseOutOfDate, "h:1", nil), "this machine's clock", "compare the clocks"},
-		"other node":   {failed(mesh.CauseOtherNode, "h:1", nil), "another node answers at h:1", "new address"},
-		"stranger":     {failed(mesh.CauseStranger, "h:1", nil), "other than meshnode answers at h:1", "--listen"},
-		"no address":   {failed(mesh.CauseNoAddress, "", nil), "its address is unknown", "--join"},
-		"other":        {failed(mesh.CauseOther, "", errors.New("odd\nand more")), "odd", ""},
-		"spent":        {away(mesh.ErrSpent), "refuses this node: its reason", "a token admits one node"},
-		"full":         {away(mesh.ErrFull), "its reason", "second mesh"},
-		"older":        {away(mesh.ErrOlder), "earlier release", "update meshnode there"},
+		"refused":      {failed(dial.CauseRefused, "h:1", nil), "nothing listens at h:1", "meshnode start"},
+		"silent":       {failed(dial.CauseSilent, "h:1", nil), "h:1 does not answer", "firewall"},
+		"no route":     {failed(dial.CauseNoRoute, "h:1", nil), "no route to h:1", "network"},
+		"out of date":  {failed(dial.CauseOutOfDate, "h:1", nil), "this machine's clock", "compare the clocks"},
+		"other node":   {failed(dial.CauseOtherNode, "h:1", nil), "another node answers at h:1", "new address"},
+		"stranger":     {failed(dial.CauseStranger, "h:1", nil), "other than meshnode answers at h:1", "--listen"},
+		"no address":   {failed(dial.CauseNoAddress, "", nil), "its address is unknown", "--join"},
+		"other":        {failed(dial.CauseOther, "", errors.New("odd\nand more")), "odd", ""},
+		"spent":        {away(auth.ErrSpent), "refuses this node: its reason", "a token admits one node"},
+		"full":         {away(auth.ErrFull), "its reason", "second mesh"},
+		"older":        {away(auth.ErrOlder), "earlier release", "update meshnode there"},
 		"expired":      {away(protocol.ErrExpired), "its reason", "clocks"},
 		"other mesh":   {away(protocol.ErrWrongMesh), "its reason", "--dir"},
 		"not a member": {away(protocol.ErrNotMember), "its reason", "does not accept"},
@@ -153,17 +156,17 @@ func TestWhy(t *testing.T) {
 			t.Errorf("%s: %q -> %q", name, text, hint)
 		}
 	}
-	got := peers(mesh.Health{Contacts: []mesh.Contact{{ID: "x", Name: "x", State: mesh.StateDead, Failure: away(mesh.ErrSpent)}}}, noon)
+	got := peers(mesh.Health{Contacts: []mesh.Contact{{ID: "x", Name: "x", State: view.StateDead, Failure: away(auth.ErrSpent)}}}, noon)
 	wantFinding(t, got, Bad, "cannot be joined: it refuses this node", "new token")
-	old := failed(mesh.CauseRefused, "h:1", nil)
+	old := failed(dial.CauseRefused, "h:1", nil)
 	old.At = noon.Add(-time.Hour)
-	got = peers(mesh.Health{Contacts: []mesh.Contact{{ID: "x", Name: "x", State: mesh.StateDead, Since: noon.Add(-time.Minute), Failure: old}}}, noon)
+	got = peers(mesh.Health{Contacts: []mesh.Contact{{ID: "x", Name: "x", State: view.StateDead, Since: noon.Add(-time.Minute), Failure: old}}}, noon)
 	wantFinding(t, got, Warn, "no dial has failed yet", "it may be hung")
 }
 
 func TestPort(t *testing.T) {
 	apart := alive("far")
-	apart.Connected, apart.Failure = false, failed(mesh.CauseSilent, "10.0.0.1:5", nil)
+	apart.Connected, apart.Failure = false, failed(dial.CauseSilent, "10.0.0.1:5", nil)
 	any := []string{"0.0.0.0:4001"}
 	for name, c := range map[string]struct {
 		h          mesh.Health
@@ -191,8 +194,8 @@ func TestPort(t *testing.T) {
 
 func TestAdmissionAndTiming(t *testing.T) {
 	h := mesh.Health{Strays: []mesh.RejectedPeer{
-		{ID: "old", At: noon.Add(-2 * rejectionWindow), Err: mesh.ErrSpent},
-		{ID: "new", At: noon.Add(-5 * time.Minute), Err: mesh.ErrSpent},
+		{ID: "old", At: noon.Add(-2 * rejectionWindow), Err: auth.ErrSpent},
+		{ID: "new", At: noon.Add(-5 * time.Minute), Err: auth.ErrSpent},
 	}}
 	got := admission(h, noon)
 	if len(got) != 1 {

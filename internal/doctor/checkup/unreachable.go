@@ -6,32 +6,33 @@ import (
 	"net"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/net/mesh"
+	"github.com/meshnode/meshnode/internal/net/mesh/auth"
+	"github.com/meshnode/meshnode/internal/net/mesh/dial"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 // Why explains why a member is unreachable, and suggests a fix.
-func Why(f *mesh.DialFailure) (text, hint string) {
+func Why(f *dial.Failure) (text, hint string) {
 	if f == nil {
 		return "no dial has failed yet", "it may be hung, suspended or asleep; check that machine (meshnode doctor)"
 	}
 	at := cmp.Or(f.Addr, "its address")
 	switch f.Cause {
-	case mesh.CauseRefused:
+	case dial.CauseRefused:
 		return "nothing listens at " + at + " (connection refused)", "is meshnode running there? (meshnode start)"
-	case mesh.CauseSilent:
+	case dial.CauseSilent:
 		return at + " does not answer (timed out)", "check that the machine is on and still has that address, and that firewalls allow tcp port " + portOf(f.Addr)
-	case mesh.CauseNoRoute:
+	case dial.CauseNoRoute:
 		return "this machine has no route to " + at, "check this machine's network: cable, Wi-Fi, VPN"
-	case mesh.CauseTurnedAway:
+	case dial.CauseTurnedAway:
 		return explainRejection(f.Err)
-	case mesh.CauseOutOfDate:
+	case dial.CauseOutOfDate:
 		return "its certificate is not valid by this machine's clock", compareClocksHint
-	case mesh.CauseOtherNode:
+	case dial.CauseOtherNode:
 		return "another node answers at " + at, "its address now belongs to another node; it will announce its new address when it restarts and reaches any member"
-	case mesh.CauseStranger:
+	case dial.CauseStranger:
 		return "a program other than meshnode answers at " + at, "stop that program, or start the node on another port (meshnode start --listen)"
-	case mesh.CauseNoAddress:
+	case dial.CauseNoAddress:
 		return "its address is unknown", "check that it is running; it announces its address to the first member that it reaches (meshnode start, with --join TOKEN if it knows none)"
 	}
 	text, _, _ = strings.Cut(f.Err.Error(), "\n")
@@ -50,16 +51,16 @@ func portOf(addr string) string {
 func explainRejection(err error) (text, hint string) {
 	const again = "join again in a new --dir, with a new token (meshnode invite on a member)"
 	text = "it refuses this node: " + err.Error()
-	var refused *mesh.RefusedError
+	var refused *auth.RefusedError
 	if errors.As(err, &refused) {
 		text = "it refuses this node: " + refused.Text
 	}
 	switch {
-	case errors.Is(err, mesh.ErrSpent):
+	case errors.Is(err, auth.ErrSpent):
 		return text, "a token admits one node: " + again
-	case errors.Is(err, mesh.ErrOlder):
+	case errors.Is(err, auth.ErrOlder):
 		return "it runs an earlier release of meshnode, which is incompatible with this one", "update meshnode there; the node rejoins automatically"
-	case errors.Is(err, mesh.ErrFull):
+	case errors.Is(err, auth.ErrFull):
 		return text, "remove some members, or create a second mesh"
 	case errors.Is(err, protocol.ErrExpired):
 		return text, "compare the clocks of both machines; if they are right, " + again

@@ -15,7 +15,6 @@ import (
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/job/ledger"
 	"github.com/meshnode/meshnode/internal/lifetime"
-	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -34,7 +33,7 @@ func (e *Engine) admit(ctx context.Context, doc []byte) (protocol.CID, *protocol
 	id := protocol.JobID(doc)
 	if e.life(m) != scheduler.Running {
 		err := fmt.Errorf("job %s had to finish by %s; submit the work again as a new job", id, m.RunUntil.Format(time.RFC3339))
-		return "", nil, cluster.WithCause(api.RefusedExpired, err)
+		return "", nil, rpc.WithCause(api.RefusedExpired, err)
 	}
 	if err := e.Cluster.MaySubmit(m.Submitter); err != nil {
 		return "", nil, err

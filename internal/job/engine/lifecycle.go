@@ -12,7 +12,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/lifetime"
-	"github.com/meshnode/meshnode/internal/net/cluster"
+	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 )
@@ -72,7 +72,7 @@ func (e *Engine) load(id protocol.CID, m *protocol.Manifest) error {
 		return fmt.Errorf("loading job %s: %w", id, err)
 	}
 	if !loaded {
-		return cluster.WithCause(api.RefusedFull,
+		return rpc.WithCause(api.RefusedFull,
 			fmt.Errorf("job %s was not accepted: this node already has %d unfinished jobs; "+
 				"use another node, or wait until some of them end", id, maxJobs))
 	}

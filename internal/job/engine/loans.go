@@ -9,7 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/net/cluster"
-	"github.com/meshnode/meshnode/internal/net/mesh"
+	"github.com/meshnode/meshnode/internal/net/mesh/region"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -119,7 +119,7 @@ func (s *loans) accept(now time.Time, lent []protocol.Lent) {
 // requestLoans asks regions for workers, those with the most free slots first, until it has enough.
 func (d *deps) requestLoans(ctx context.Context, q protocol.Lend) []protocol.Lent {
 	regions, contacts := d.Cluster.Regions(), d.Cluster.RegionContacts()
-	slices.SortStableFunc(regions, func(a, b mesh.RegionInfo) int { return cmp.Compare(b.Free, a.Free) })
+	slices.SortStableFunc(regions, func(a, b region.Info) int { return cmp.Compare(b.Free, a.Free) })
 	var out []protocol.Lent
 	for _, r := range regions {
 		if r.Own || q.Slots <= 0 || len(out) >= maxBorrowed {

@@ -10,7 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/data/replica"
-	"github.com/meshnode/meshnode/internal/net/mesh"
+	"github.com/meshnode/meshnode/internal/net/mesh/load"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 )
@@ -347,7 +347,7 @@ func (l *loop) announceLoad() {
 	running, queued := l.load()
 	blocks, size := l.Store.Stats()
 	l.Cluster.SetUsage(l.worker.Usage())
-	l.Cluster.Announce(mesh.Load{
+	l.Cluster.Announce(load.Load{
 		Running: running, Queued: queued, Has: l.Cluster.Capabilities(),
 		FreeMemory: bounded(l.worker.Free().Memory), FreeDisk: bounded(l.Store.FreeDisk()),
 		Blocks: bounded(blocks), Bytes: bounded(size),

@@ -12,7 +12,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/job/ledger"
-	"github.com/meshnode/meshnode/internal/net/cluster"
+	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 )
@@ -24,7 +24,7 @@ func (e *Engine) Receive(ctx context.Context, from peer.ID, m protocol.Message) 
 	known := func(job protocol.CID) bool {
 		err := e.ensureJob(ctx, job, from)
 		if err != nil && ctx.Err() == nil {
-			e.Cluster.RefuseErr(cluster.WithCause(api.RefusedJob, err))
+			e.Cluster.RefuseErr(rpc.WithCause(api.RefusedJob, err))
 		}
 		return err == nil
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/job/ledger"
-	"github.com/meshnode/meshnode/internal/net/cluster"
+	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
@@ -62,7 +62,7 @@ func (v verifier) openFrom(ctx context.Context, from peer.ID, d *protocol.Done) 
 func (v verifier) accept(ctx context.Context, b ledger.Batch) error {
 	for _, r := range b.Receipts {
 		if err := checkRole(r.Body.Worker, protocol.RoleWork, v.Cluster.SignedRoles); err != nil {
-			return cluster.WithCause(api.RefusedSigner, err)
+			return rpc.WithCause(api.RefusedSigner, err)
 		}
 	}
 	for _, f := range b.Facts {
@@ -74,7 +74,7 @@ func (v verifier) accept(ctx context.Context, b ledger.Batch) error {
 			cause = api.RefusedFinal
 		}
 		if err := checkRole(f.Body.By, role, v.Cluster.SignedRoles); err != nil {
-			return cluster.WithCause(cause, err)
+			return rpc.WithCause(cause, err)
 		}
 	}
 	return v.storeInlined(ctx, b)
@@ -147,9 +147,9 @@ const maxClockLead = 24 * time.Hour
 func (v verifier) checkLife(id protocol.CID, m *protocol.Manifest) error {
 	switch {
 	case v.life(m) >= scheduler.Expired:
-		return cluster.WithCause(api.RefusedExpired, fmt.Errorf("%w: job %s, at %s", errExpired, id, m.KeepUntil.Format(time.RFC3339)))
+		return rpc.WithCause(api.RefusedExpired, fmt.Errorf("%w: job %s, at %s", errExpired, id, m.KeepUntil.Format(time.RFC3339)))
 	case m.KeepUntil.Sub(v.Cluster.Clock.Now()) > protocol.MaxLife+maxClockLead:
-		return cluster.WithCause(api.RefusedBounds, fmt.Errorf("job %s would be kept until %s, which is beyond the limit; "+
+		return rpc.WithCause(api.RefusedBounds, fmt.Errorf("job %s would be kept until %s, which is beyond the limit; "+
 			"check the clock of the node that submitted it", id, m.KeepUntil.Format(time.RFC3339)))
 	}
 	return nil

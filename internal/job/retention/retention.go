@@ -14,7 +14,7 @@ import (
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/job/ledger"
 	"github.com/meshnode/meshnode/internal/net/cluster"
-	"github.com/meshnode/meshnode/internal/net/mesh"
+	"github.com/meshnode/meshnode/internal/net/mesh/view"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
@@ -255,7 +255,7 @@ func (p *Policy) mayRelease(ctx context.Context, m *protocol.Manifest, s *ledger
 	var members []scheduler.Member
 	for _, member := range p.Cluster.Members() {
 		members = append(members, scheduler.Member{
-			ID: member.ID, Alive: slices.Contains(alive, member.ID), Seen: member.LastSeen, Left: member.State == mesh.StateLeft,
+			ID: member.ID, Alive: slices.Contains(alive, member.ID), Seen: member.LastSeen, Left: member.State == view.StateLeft,
 			NoStore: !p.Cluster.HasRole(member.ID, protocol.RoleStore),
 		})
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/net/mesh"
+	"github.com/meshnode/meshnode/internal/net/mesh/view"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -55,7 +55,7 @@ func (c *Cluster) Reported(id peer.ID, boot uint64) (has protocol.Needs, ok bool
 }
 
 // capabilitiesOf falls back to the member's last load report, which may be partial.
-func (c *Cluster) capabilitiesOf(m mesh.Member) (has protocol.Needs, partial bool) {
+func (c *Cluster) capabilitiesOf(m view.Member) (has protocol.Needs, partial bool) {
 	if m.ID == c.ID() {
 		return c.Capabilities(), false
 	}
@@ -140,7 +140,7 @@ func (c *Cluster) Nodes() []scheduler.Node {
 }
 
 // Node returns a member as the scheduler sees it.
-func (c *Cluster) Node(m mesh.Member) scheduler.Node {
+func (c *Cluster) Node(m view.Member) scheduler.Node {
 	has, partial := c.capabilitiesOf(m)
 	has.Name = m.Name // load reports leave it out
 	if partial {

@@ -22,7 +22,9 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/lifetime"
-	"github.com/meshnode/meshnode/internal/net/mesh"
+	"github.com/meshnode/meshnode/internal/net/mesh/load"
+	"github.com/meshnode/meshnode/internal/net/mesh/region"
+	"github.com/meshnode/meshnode/internal/net/mesh/view"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -36,15 +38,15 @@ type Membership interface {
 	Ready() <-chan struct{}
 
 	Alive() []peer.ID
-	Members() []mesh.Member
-	Away() []mesh.Member
+	Members() []view.Member
+	Away() []view.Member
 	LegacyMembers() map[peer.ID]time.Time
 	Changed() <-chan struct{}
 	Connected(peer.ID) bool
 	RoundTrip(peer.ID) time.Duration
 	While(context.Context, peer.ID) (context.Context, context.CancelFunc)
 
-	Announce(mesh.Load)
+	Announce(load.Load)
 	Draining(peer.ID) bool
 	SetDraining(on bool) (broadcast func())
 
@@ -54,9 +56,9 @@ type Membership interface {
 
 	Region() string
 	RegionOf(peer.ID) string
-	Regions() []mesh.RegionInfo
-	WatchRegion(region string) (members []mesh.Member, known bool)
-	FetchRegion(ctx context.Context, region string) ([]mesh.Member, error)
+	Regions() []region.Info
+	WatchRegion(region string) (members []view.Member, known bool)
+	FetchRegion(ctx context.Context, region string) ([]view.Member, error)
 	RegionContacts() map[string][]peer.ID
 }
 
@@ -157,25 +159,22 @@ func (c *Cluster) Neighbors() []peer.ID {
 }
 
 // Offline returns the members of this region that are dead, have left or are away.
-func (c *Cluster) Offline() []mesh.Member {
-	return slices.DeleteFunc(slices.Concat(c.Members(), c.Away()), func(m mesh.Member) bool {
-		return m.State != mesh.StateDead && m.State != mesh.StateLeft && m.State != mesh.StateAway
+func (c *Cluster) Offline() []view.Member {
+	return slices.DeleteFunc(slices.Concat(c.Members(), c.Away()), func(m view.Member) bool {
+		return m.State != view.StateDead && m.State != view.StateLeft && m.State != view.StateAway
 	})
 }
 
 // Refuse counts rejected input from a peer.
-func (c *Cluster) Refuse(cause api.Refusal) { c.cfg.Refused.Add(string(cause)) }
+func (c *Cluster) Refuse(cause api.Refusal) { c.cfg.Refused.Refuse(cause) }
 
-// RefuseErr counts rejected input under the cause that WithCause attached to err.
-func (c *Cluster) RefuseErr(err error) { c.cfg.Refused.Add(rpc.CauseOf(err)) }
-
-// WithCause attaches a cause to a non-nil error. The innermost cause wins.
-func WithCause(cause api.Refusal, err error) error { return rpc.WithCause(string(cause), err) }
+// RefuseErr counts rejected input under the cause that rpc.WithCause attached to err.
+func (c *Cluster) RefuseErr(err error) { c.cfg.Refused.Refuse(rpc.CauseOf(err)) }
 
 // MaySubmit fails if a member lacks the role to submit jobs.
 func (c *Cluster) MaySubmit(id peer.ID) error {
 	if !slices.Contains(c.SignedRoles(id), protocol.RoleSubmit) {
-		return WithCause(api.RefusedSubmitter, fmt.Errorf("node %s may not submit jobs: its membership lacks the role submit", id))
+		return rpc.WithCause(api.RefusedSubmitter, fmt.Errorf("node %s may not submit jobs: its membership lacks the role submit", id))
 	}
 	return nil
 }

@@ -19,7 +19,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/lifetime"
-	"github.com/meshnode/meshnode/internal/net/mesh"
+	"github.com/meshnode/meshnode/internal/net/mesh/view"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 )
 
@@ -101,14 +101,14 @@ func versionHint(id string) string {
 // mismatch is a function that a member has from another build.
 type mismatch struct {
 	ours, theirs string
-	member       mesh.Member
+	member       view.Member
 }
 
 // mismatches compares functions with those of live members. Two explicit versions differ on
 // purpose, so they are not a mismatch.
 func (c *Cluster) mismatches(funcs []string) (out []mismatch) {
 	for _, m := range c.Members() {
-		if m.Self || m.State != mesh.StateAlive {
+		if m.Self || m.State != view.StateAlive {
 			continue
 		}
 		has, _ := c.capabilitiesOf(m)

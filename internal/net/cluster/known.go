@@ -10,8 +10,8 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/net/mesh"
 	"github.com/meshnode/meshnode/internal/net/mesh/datadir"
+	"github.com/meshnode/meshnode/internal/net/mesh/view"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 )
@@ -58,7 +58,7 @@ func (k *known) set(entries []knownEntry) {
 }
 
 // lastCapabilities returns what a member offers, or what it last offered if it is offline.
-func (c *Cluster) lastCapabilities(m mesh.Member) (protocol.Needs, bool) {
+func (c *Cluster) lastCapabilities(m view.Member) (protocol.Needs, bool) {
 	has, partial := c.capabilitiesOf(m)
 	if has.Cores > 0 && !partial {
 		return has, true
@@ -82,7 +82,7 @@ func (c *Cluster) Absent() []scheduler.Node {
 			has.Name = m.Name
 			out = append(out, scheduler.Node{
 				ID: m.ID, Slots: has.Cores, Has: has, NoWork: !c.HasRole(m.ID, protocol.RoleWork),
-				Offline: true, Silent: m.State == mesh.StateDead && c.Connected(m.ID),
+				Offline: true, Silent: m.State == view.StateDead && c.Connected(m.ID),
 			})
 		}
 	}
@@ -145,7 +145,7 @@ func (c *Cluster) unknownMembers() []peer.ID {
 	var ids []peer.ID
 	for _, m := range members {
 		has, partial := c.capabilitiesOf(m)
-		if m.State == mesh.StateAlive && (partial || has.Cores == 0 && len(members) <= smallRegion) {
+		if m.State == view.StateAlive && (partial || has.Cores == 0 && len(members) <= smallRegion) {
 			ids = append(ids, m.ID)
 		}
 	}

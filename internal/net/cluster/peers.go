@@ -10,7 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/net/mesh"
+	"github.com/meshnode/meshnode/internal/net/mesh/view"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -106,7 +106,7 @@ func dedupe(peers []api.Peer) []api.Peer {
 	})
 }
 
-func (c *Cluster) peer(m mesh.Member) api.Peer {
+func (c *Cluster) peer(m view.Member) api.Peer {
 	has, _ := c.capabilitiesOf(m)
 	p := api.Peer{
 		ID: m.ID, Name: m.Name, State: api.PeerState(m.State), Doubt: m.Doubt, Self: m.Self, Addrs: m.Addrs, Version: m.Version,
@@ -117,10 +117,10 @@ func (c *Cluster) peer(m mesh.Member) api.Peer {
 		Sandbox: has.Sandbox, SandboxNetwork: has.Network,
 		Kinds: has.Kinds, Funcs: has.Funcs, Region: m.Region, Conns: len(c.Host().Network().ConnsToPeer(m.ID)),
 		Since: m.Since, Turned: m.Turned, Suspected: m.Suspected, Died: m.Died,
-		Draining: m.Draining && m.State != mesh.StateLeft && m.State != mesh.StateDead,
+		Draining: m.Draining && m.State != view.StateLeft && m.State != view.StateDead,
 	}
 	if m.Paused {
-		p.Slots, p.Paused = has.Cores, m.State != mesh.StateLeft && m.State != mesh.StateDead
+		p.Slots, p.Paused = has.Cores, m.State != view.StateLeft && m.State != view.StateDead
 	}
 	if p.Live() {
 		describeResources(&p, has, c.UsageOf(m))

@@ -9,7 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/net/mesh"
+	"github.com/meshnode/meshnode/internal/net/mesh/view"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -34,7 +34,7 @@ func (c *Cluster) SetUsage(u protocol.Usage) { c.usage.Store(c.ID(), usage{Usage
 
 // Usage returns what this node has reserved, or nil if that is nothing worth sending.
 func (c *Cluster) Usage() *protocol.Usage {
-	u := c.UsageOf(mesh.Member{ID: c.ID()})
+	u := c.UsageOf(view.Member{ID: c.ID()})
 	if len(u.GPUs)+len(u.Resources) == 0 && u.Memory == 0 {
 		return nil
 	}
@@ -42,7 +42,7 @@ func (c *Cluster) Usage() *protocol.Usage {
 }
 
 // UsageOf returns what a member last reported as reserved during its current boot.
-func (c *Cluster) UsageOf(m mesh.Member) protocol.Usage {
+func (c *Cluster) UsageOf(m view.Member) protocol.Usage {
 	if u, ok := c.usage.Load(m.ID); ok && (m.ID == c.ID() || u.(usage).boot == m.Boot) {
 		return u.(usage).Usage
 	}
@@ -70,7 +70,7 @@ func (c *Cluster) staleUsage() []peer.ID {
 	var ids []peer.ID
 	for _, m := range c.Members() {
 		has, partial := c.capabilitiesOf(m)
-		if m.Self || m.State != mesh.StateAlive || !partial && len(has.GPUs)+len(has.Resources) == 0 {
+		if m.Self || m.State != view.StateAlive || !partial && len(has.GPUs)+len(has.Resources) == 0 {
 			continue
 		}
 		if u, ok := c.usage.Load(m.ID); !ok || time.Since(u.(usage).at) > usageTTL {

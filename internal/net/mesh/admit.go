@@ -11,8 +11,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peerstore"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/net/mesh/auth"
-	"github.com/meshnode/meshnode/internal/net/mesh/duplicate"
 	"github.com/meshnode/meshnode/internal/net/mesh/view"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -70,13 +70,13 @@ func (m *Mesh) memberUp(p peer.ID, addrs []ma.Multiaddr) {
 
 // Admitted returns all known current and removed members, sorted by ID. It includes members that
 // this node has never met.
-func (m *Mesh) Admitted() []auth.Admitted { return m.roster.List() }
+func (m *Mesh) Admitted() []api.Admission { return m.roster.List() }
 
 // LegacyMembers returns the members that run an incompatible earlier release, and when each was last seen.
 func (m *Mesh) LegacyMembers() map[peer.ID]time.Time { return m.gate.LegacyPeers() }
 
 // Twin returns another node that runs with this node's identity, or nil.
-func (m *Mesh) Twin() *duplicate.Twin { return m.duplicates.Twin() }
+func (m *Mesh) Twin() *api.Twin { return m.duplicates.Twin() }
 
 // connected is the host's callback for every new connection, which has passed admission.
 func (m *Mesh) connected(_ network.Network, c network.Conn) {

@@ -17,6 +17,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/net/mesh/link"
 	"github.com/meshnode/meshnode/internal/net/mesh/view"
 	"github.com/meshnode/meshnode/protocol"
@@ -80,7 +81,7 @@ type Config struct {
 	Clock func() time.Time
 	// Refused is called with the cause, such as RefusedReplay, whenever a gossip message is
 	// rejected. It must not block.
-	Refused func(cause string)
+	Refused func(cause api.Refusal)
 	// Transport replaces TCP in a testnet. It must accept /ip4/A/tcp/P addresses.
 	Transport Transport
 	// Watch is called for every change of a member's state, for the testnet. It runs with a lock

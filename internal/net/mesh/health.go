@@ -10,9 +10,10 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	libp2pproto "github.com/libp2p/go-libp2p/core/protocol"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/net/mesh/dial"
-	"github.com/meshnode/meshnode/internal/net/mesh/duplicate"
 	"github.com/meshnode/meshnode/internal/net/mesh/link"
+	"github.com/meshnode/meshnode/internal/net/mesh/region"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -27,14 +28,14 @@ type Health struct {
 	Roles    []string      // sorted
 	Newcomer bool          // no member has admitted this node yet
 	Region   string        // this node's region
-	Others   []RegionInfo  // the other regions of the mesh
+	Others   []region.Info // the other regions of the mesh
 	// Score is the failure detector's awareness score. Zero is healthy, and each probe for which
 	// this node was too slow adds one.
 	Score    int
-	Contacts []Contact                    // all other known members of the region, sorted by ID
-	Strays   []RejectedPeer               // recently refused peers, oldest first
-	Twin     *duplicate.Twin              // another node that runs with this node's identity, or nil
-	Twins    map[peer.ID][]duplicate.Twin // members known to run more than once
+	Contacts []Contact              // all other known members of the region, sorted by ID
+	Strays   []RejectedPeer         // recently refused peers, oldest first
+	Twin     *api.Twin              // another node that runs with this node's identity, or nil
+	Twins    map[peer.ID][]api.Twin // members known to run more than once
 }
 
 // Contact describes this node's connection to another member.

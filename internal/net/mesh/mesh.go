@@ -14,6 +14,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/net/mesh/auth"
 	"github.com/meshnode/meshnode/internal/net/mesh/datadir"
 	"github.com/meshnode/meshnode/internal/net/mesh/dial"
@@ -244,7 +245,7 @@ func (m *Mesh) isConnected(p peer.ID, relayed bool) bool {
 }
 
 // Reachability reports whether others can dial this node, and the state of NAT traversal.
-func (m *Mesh) Reachability() nat.Reachability { return m.nat.Load().Reachability() }
+func (m *Mesh) Reachability() api.Reachability { return m.nat.Load().Reachability() }
 
 // meta returns the metadata that this node publishes through the failure detector.
 func (m *Mesh) meta() view.Meta {

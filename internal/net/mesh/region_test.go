@@ -33,11 +33,11 @@ func growIn(t *testing.T, inviter *testNode, region string, n int) []*testNode {
 }
 
 // awaitRegion waits until each node knows that the region has n members.
-func awaitRegion(t *testing.T, region string, n int, nodes ...*testNode) {
+func awaitRegion(t *testing.T, name string, n int, nodes ...*testNode) {
 	t.Helper()
 	for _, r := range nodes {
-		meshtest.Await(t, r.Region()+" hears of "+region, func() bool {
-			return slices.ContainsFunc(r.Regions(), func(i RegionInfo) bool { return i.Name == region && i.Members == n })
+		meshtest.Await(t, r.Region()+" hears of "+name, func() bool {
+			return slices.ContainsFunc(r.Regions(), func(i region.Info) bool { return i.Name == name && i.Members == n })
 		})
 	}
 }

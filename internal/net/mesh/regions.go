@@ -9,6 +9,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/meshnode/meshnode/internal/net/mesh/dial"
+	"github.com/meshnode/meshnode/internal/net/mesh/region"
 	"github.com/meshnode/meshnode/internal/net/mesh/view"
 )
 
@@ -41,7 +42,7 @@ func (m *Mesh) RegionOf(p peer.ID) string {
 }
 
 // Regions returns the known regions: this node's own, and then the others by name.
-func (m *Mesh) Regions() []RegionInfo { return m.bridge.Regions() }
+func (m *Mesh) Regions() []region.Info { return m.bridge.Regions() }
 
 // WatchRegion returns the last known live members of another region. known is false until the region
 // has answered. The call keeps the region watched for a minute, during which Changed signals

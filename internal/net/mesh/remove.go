@@ -11,16 +11,10 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/net/mesh/auth"
 	"github.com/meshnode/meshnode/protocol"
 )
-
-// Removal is the result of removing a member or revoking a token.
-type Removal struct {
-	Told  int       // connected members that received the revocation
-	Live  int       // all connected members
-	LetIn []peer.ID // nodes that the subject had admitted and that remain members
-}
 
 var (
 	// ErrUnknownMember is returned when the node to remove is not known to have been a member.
@@ -50,26 +44,26 @@ func (m *Mesh) mayRemove() error {
 // Remove removes p from the mesh permanently. The nodes that p invited remain members unless
 // withInvited is set. compromised means that someone else may have p's key. Remove fails with
 // ErrUnknownMember, ErrRemoveSelf, protocol.ErrNotAdmin or protocol.ErrRemoved.
-func (m *Mesh) Remove(ctx context.Context, p peer.ID, compromised, withInvited bool) (Removal, error) {
+func (m *Mesh) Remove(ctx context.Context, p peer.ID, compromised, withInvited bool) (api.Removed, error) {
 	if err := m.mayRemove(); err != nil {
-		return Removal{}, err
+		return api.Removed{}, err
 	}
 	if p == m.id.ID {
-		return Removal{}, ErrRemoveSelf
+		return api.Removed{}, ErrRemoveSelf
 	}
 	m.fetchAllRegions(ctx)
 	invited, founder, known := m.roster.InvitedBy(p, m.id.Mesh)
 	if !known {
-		return Removal{}, fmt.Errorf("%w: %s", ErrUnknownMember, p)
+		return api.Removed{}, fmt.Errorf("%w: %s", ErrUnknownMember, p)
 	}
 	if out := m.roster.RemovalOf(p); out != nil && !compromised && !withInvited {
-		return Removal{}, out
+		return api.Removed{}, out
 	}
 	stay := invited
 	if withInvited {
 		stay = nil
 		if m.invitedThrough(p) {
-			return Removal{}, fmt.Errorf("%s invited this node or one of its inviters: remove it without the nodes that it invited", p)
+			return api.Removed{}, fmt.Errorf("%s invited this node or one of its inviters: remove it without the nodes that it invited", p)
 		}
 	}
 	r := protocol.Removal{Subject: p, Name: m.nameOf(p), Compromised: compromised, At: m.cfg.Clock().Unix(), Stay: stay}
@@ -79,7 +73,7 @@ func (m *Mesh) Remove(ctx context.Context, p peer.ID, compromised, withInvited b
 		all = append(all, r)
 	}
 	told, live, err := m.publish(ctx, all)
-	return Removal{Told: told, Live: live, LetIn: stay}, err
+	return api.Removed{Told: told, Live: live, LetIn: stay}, err
 }
 
 // invitedThrough reports whether p is among the inviters in this node's chain.
@@ -89,21 +83,21 @@ func (m *Mesh) invitedThrough(p peer.ID) bool {
 
 // RevokeToken revokes the token with the given key. Nodes that have already used it remain members. It
 // fails with ErrNoInvitation unless this node issued the token.
-func (m *Mesh) RevokeToken(ctx context.Context, key peer.ID) (Removal, error) {
+func (m *Mesh) RevokeToken(ctx context.Context, key peer.ID) (api.Removed, error) {
 	if err := m.mayRemove(); err != nil {
-		return Removal{}, err
+		return api.Removed{}, err
 	}
 	made, _, err := m.Invitations()
 	if err != nil {
-		return Removal{}, err
+		return api.Removed{}, err
 	}
 	if !slices.ContainsFunc(made, func(i auth.Invitation) bool { return i.Key == key }) {
-		return Removal{}, fmt.Errorf("%w: %s", ErrNoInvitation, key)
+		return api.Removed{}, fmt.Errorf("%w: %s", ErrNoInvitation, key)
 	}
 	m.fetchAllRegions(ctx)
 	stay := m.roster.UsersOf(key)
 	told, live, err := m.publish(ctx, []protocol.Removal{{Subject: key, Key: true, At: m.cfg.Clock().Unix(), Stay: stay}})
-	return Removal{Told: told, Live: live, LetIn: stay}, err
+	return api.Removed{Told: told, Live: live, LetIn: stay}, err
 }
 
 // publish signs revocations, enforces them locally and sends them to all connected members.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/net/mesh/auth"
 	"github.com/meshnode/meshnode/internal/net/mesh/datadir"
 	"github.com/meshnode/meshnode/internal/net/mesh/meshtest"
@@ -17,7 +18,7 @@ import (
 )
 
 // mustRemove makes r remove p, and returns the result.
-func mustRemove(t *testing.T, r *testNode, p peer.ID, compromised, withInvited bool) Removal {
+func mustRemove(t *testing.T, r *testNode, p peer.ID, compromised, withInvited bool) api.Removed {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), meshtest.Timeout)
 	defer cancel()

@@ -12,9 +12,6 @@ import (
 	"github.com/meshnode/meshnode/api"
 )
 
-// Traffic counts the stream bytes exchanged with members over one libp2p protocol. See [api.Traffic].
-type Traffic = api.Traffic
-
 // traffic is the host's metrics.Reporter. libp2p's own counter also keeps averages, with a
 // goroutine that outlives its host. The map stays small, because it holds only protocols that this
 // node supports.
@@ -31,11 +28,11 @@ func (t *traffic) of(id protocol.ID) *byteCount {
 }
 
 // all returns the current counts. Bytes sent before protocol negotiation are under "".
-func (t *traffic) all() map[string]Traffic {
-	out := map[string]Traffic{}
+func (t *traffic) all() map[string]api.Traffic {
+	out := map[string]api.Traffic{}
 	t.protocols.Range(func(id, c any) bool {
 		n := c.(*byteCount)
-		out[string(id.(protocol.ID))] = Traffic{n.received.Load(), n.sent.Load()}
+		out[string(id.(protocol.ID))] = api.Traffic{ReceivedBytes: n.received.Load(), SentBytes: n.sent.Load()}
 		return true
 	})
 	return out
@@ -64,4 +61,4 @@ func (t *traffic) Reset()                                                {}
 func (t *traffic) TrimIdle(time.Time)                                    {}
 
 // Traffic returns the bytes exchanged with members since the start, by libp2p protocol.
-func (m *Mesh) Traffic() map[string]Traffic { return m.traffic.all() }
+func (m *Mesh) Traffic() map[string]api.Traffic { return m.traffic.all() }

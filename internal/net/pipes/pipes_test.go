@@ -8,7 +8,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/net/cluster/clustertest"
-	"github.com/meshnode/meshnode/internal/net/mesh"
+	"github.com/meshnode/meshnode/internal/net/mesh/view"
 )
 
 func start(t *testing.T) (services []*Service, c *clustertest.Mesh) {
@@ -60,7 +60,7 @@ func TestPipeFailsWhenPeerIsGone(t *testing.T) {
 	clustertest.Run(t, func(t *testing.T) {
 		s, c := start(t)
 		_, near, _ := connect(t, s[0], s[1])
-		c.SetState(1, mesh.StateDead)
+		c.SetState(1, view.StateDead)
 		if _, err := io.ReadAll(near); err == nil {
 			t.Error("the pipe ended without an error")
 		}

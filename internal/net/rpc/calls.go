@@ -11,6 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/disk"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -164,7 +165,7 @@ func (w *Wire) serveCall(s network.Stream) {
 	case w.calls <- struct{}{}:
 		defer func() { <-w.calls }()
 	default:
-		w.cfg.Refused(RefusedFlood)
+		w.cfg.Refused(api.RefusedFlood)
 		w.refuse(s, "busy: too many calls at once")
 		return
 	}

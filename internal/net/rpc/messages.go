@@ -8,6 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/net/mesh/link"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -130,7 +131,7 @@ func (w *Wire) release(from peer.ID) {
 func (w *Wire) serveMessages(s network.Stream) {
 	from := s.Conn().RemotePeer()
 	if !w.admit(from) {
-		w.cfg.Refused(RefusedFlood)
+		w.cfg.Refused(api.RefusedFlood)
 		_ = s.Reset()
 		return
 	}

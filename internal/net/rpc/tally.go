@@ -3,6 +3,8 @@ package rpc
 import (
 	"maps"
 	"sync"
+
+	"github.com/meshnode/meshnode/api"
 )
 
 // Tally is a set of named counters. Names must be program constants, never peer input, so that the
@@ -33,3 +35,6 @@ func (t *Tally) All() map[string]int64 {
 	maps.Copy(out, t.counts)
 	return out
 }
+
+// Refuse counts a rejection under its cause.
+func (t *Tally) Refuse(cause api.Refusal) { t.Add(string(cause)) }

@@ -21,6 +21,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	libp2p "github.com/libp2p/go-libp2p/core/protocol"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -46,7 +47,7 @@ type Config struct {
 	Allow func(p peer.ID) bool
 	// Refused is called with the cause when a peer's input is rejected. The cause is "" if the peer
 	// is not at fault.
-	Refused func(cause string)
+	Refused func(cause api.Refusal)
 	// Alive returns the live nodes of this region. Changed returns a channel that is closed when
 	// they change.
 	Alive   func() []peer.ID
@@ -74,7 +75,7 @@ func (c Config) withDefaults() Config {
 		c.Allow = func(peer.ID) bool { return true }
 	}
 	if c.Refused == nil {
-		c.Refused = func(string) {}
+		c.Refused = func(api.Refusal) {}
 	}
 	if c.Alive == nil {
 		c.Alive = func() []peer.ID { return nil }
@@ -176,6 +177,6 @@ func (w *Wire) allows(p peer.ID) bool {
 	if w.cfg.Allow(p) {
 		return true
 	}
-	w.cfg.Refused(RefusedStranger)
+	w.cfg.Refused(api.RefusedStranger)
 	return false
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"go.uber.org/goleak"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/disk"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -200,9 +201,9 @@ func TestFullStoreIsReported(t *testing.T) {
 // TestNonMembersAreRefused checks that Allow applies to calls and messages on an open connection.
 func TestNonMembersAreRefused(t *testing.T) {
 	a, b := twoHosts(t)
-	refused := make(chan string, 3)
+	refused := make(chan api.Refusal, 3)
 	server := New(Config{
-		Host: b, Allow: func(p peer.ID) bool { return p != a.ID() }, Refused: func(cause string) { refused <- cause },
+		Host: b, Allow: func(p peer.ID) bool { return p != a.ID() }, Refused: func(cause api.Refusal) { refused <- cause },
 		Receive: func(context.Context, peer.ID, protocol.Message) { t.Error("a stranger's message was received") },
 	})
 	Handle(server, protocol.JobsCall, func(context.Context, peer.ID, *protocol.JobList) (*protocol.JobsAnswer, error) {
@@ -220,7 +221,7 @@ func TestNonMembersAreRefused(t *testing.T) {
 	for range 2 {
 		select {
 		case cause := <-refused:
-			if cause != RefusedStranger {
+			if cause != api.RefusedStranger {
 				t.Errorf("refused: %s", cause)
 			}
 		case <-time.After(testTimeout):
@@ -255,13 +256,13 @@ func TestCauses(t *testing.T) {
 	wrapped := fmt.Errorf("doing something: %w", WithCause("final", protocol.ErrReceipt))
 	for _, c := range []struct {
 		err  error
-		want string
+		want api.Refusal
 	}{
 		{wrapped, "final"},
 		{WithCause("job", wrapped), "final"},
-		{protocol.ErrReceipt, RefusedSignature},
-		{protocol.ErrBounds, RefusedBounds},
-		{protocol.ErrTooLarge, RefusedBounds},
+		{protocol.ErrReceipt, api.RefusedSignature},
+		{protocol.ErrBounds, api.RefusedBounds},
+		{protocol.ErrTooLarge, api.RefusedBounds},
 		{errors.New("the disk is full"), ""},
 		{nil, ""},
 	} {

@@ -9,7 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/lifetime"
-	"github.com/meshnode/meshnode/internal/net/mesh"
+	"github.com/meshnode/meshnode/internal/net/mesh/view"
 	"github.com/meshnode/meshnode/internal/pool/calls"
 	"github.com/meshnode/meshnode/scheduler"
 )
@@ -57,7 +57,7 @@ func (h *Host) awaitReturn(ctx context.Context, id peer.ID) bool {
 	ctx, cancel := context.WithTimeout(ctx, processGrace)
 	defer cancel()
 	for lifetime.Sleep(ctx, gracePoll) {
-		if slices.ContainsFunc(h.cfg.Cluster.Members(), func(m mesh.Member) bool { return m.ID == id && m.State == mesh.StateAlive }) {
+		if slices.ContainsFunc(h.cfg.Cluster.Members(), func(m view.Member) bool { return m.ID == id && m.State == view.StateAlive }) {
 			return true
 		}
 	}

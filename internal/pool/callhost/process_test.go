@@ -8,7 +8,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/job/jobtest"
 	"github.com/meshnode/meshnode/internal/net/cluster/clustertest"
-	"github.com/meshnode/meshnode/internal/net/mesh"
+	"github.com/meshnode/meshnode/internal/net/mesh/view"
 	"github.com/meshnode/meshnode/internal/pool/calls"
 )
 
@@ -37,12 +37,12 @@ func TestProcessSurvivesSuspectedCaller(t *testing.T) {
 				t.Fatalf("after the caller was %s for %v, %d processes run, want %d", state, d, got, want)
 			}
 		}
-		after(mesh.StateAlive, time.Second, 1)
+		after(view.StateAlive, time.Second, 1)
 		for range 2 {
-			after(mesh.StateSuspect, processGrace-time.Second, 1)
-			after(mesh.StateAlive, time.Minute, 1)
+			after(view.StateSuspect, processGrace-time.Second, 1)
+			after(view.StateAlive, time.Minute, 1)
 		}
-		after(mesh.StateDead, processGrace+time.Second, 0)
+		after(view.StateDead, processGrace+time.Second, 0)
 	})
 }
 
@@ -56,7 +56,7 @@ func TestOnlyProcessesWaitForSuspectedNode(t *testing.T) {
 			stream, err := (&sessionMesh{host: hosts[0], cluster: hosts[0].cfg.Cluster, process: process}).Dial(ctx, nodes.ID(1))
 			jobtest.Must(t, err)
 			began := time.Now()
-			nodes.SetState(1, mesh.StateSuspect)
+			nodes.SetState(1, view.StateSuspect)
 			_, err = stream.Read(make([]byte, 1))
 			if waited := time.Since(began); err == nil || (waited >= processGrace) != process {
 				t.Errorf("process=%v: Read returned %v after %v", process, err, waited)

@@ -20,7 +20,7 @@ import (
 	"github.com/meshnode/meshnode/internal/job/submit"
 	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/net/cluster"
-	"github.com/meshnode/meshnode/internal/net/mesh"
+	"github.com/meshnode/meshnode/internal/net/mesh/view"
 	"github.com/meshnode/meshnode/internal/pool/calls"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -158,7 +158,7 @@ type sessionMesh struct {
 // Places implements calls.Mesh. This node comes first.
 func (m *sessionMesh) Places() ([]calls.Node, error) {
 	alive, members := m.cluster.Alive(), m.cluster.Members()
-	slices.SortFunc(members, func(a, b mesh.Member) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(members, func(a, b view.Member) int { return strings.Compare(a.Name, b.Name) })
 	if m.leases {
 		m.cluster.RefreshUsageLater()
 	}

@@ -35,8 +35,9 @@ import (
 
 	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/net/cluster"
-	"github.com/meshnode/meshnode/internal/net/mesh"
+	"github.com/meshnode/meshnode/internal/net/mesh/load"
 	"github.com/meshnode/meshnode/internal/net/mesh/meshtest"
+	"github.com/meshnode/meshnode/internal/net/mesh/view"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/internal/net/simnet"
 	"github.com/meshnode/meshnode/internal/net/tcphost"
@@ -82,7 +83,7 @@ type Mesh struct {
 
 // record is what outlives a member's boots. Mesh.mu guards it.
 type record struct {
-	mesh.Member
+	view.Member
 	key     crypto.PrivKey
 	dir     string
 	roles   []string
@@ -189,9 +190,9 @@ func (c *Mesh) Add() *Member {
 	c.t.Helper()
 	i := len(c.records)
 	key, id := meshtest.NewKey(c.t)
-	r := &record{key: key, dir: c.t.TempDir(), roles: protocol.AllRoles(), Member: mesh.Member{
-		ID: id, Name: fmt.Sprint("node", i), State: mesh.StateDead, Slots: c.cfg.Capabilities.Cores,
-		Region: protocol.DefaultRegion, Load: mesh.Load{Has: c.cfg.Capabilities},
+	r := &record{key: key, dir: c.t.TempDir(), roles: protocol.AllRoles(), Member: view.Member{
+		ID: id, Name: fmt.Sprint("node", i), State: view.StateDead, Slots: c.cfg.Capabilities.Cores,
+		Region: protocol.DefaultRegion, Load: load.Load{Has: c.cfg.Capabilities},
 	}}
 	if c.cfg.Region != nil {
 		r.Region = c.cfg.Region(i)
@@ -205,7 +206,7 @@ func (c *Mesh) Add() *Member {
 // Kill stops member i, and the others see it as dead at once.
 func (c *Mesh) Kill(i int) {
 	c.Member(i).stop()
-	c.SetState(i, mesh.StateDead)
+	c.SetState(i, view.StateDead)
 }
 
 // Restart kills member i if it is running, and starts a new boot with the same key and directory.
@@ -247,9 +248,9 @@ func (c *Mesh) boot(i int) *Member {
 		Index: i, ID: r.ID, Dir: r.dir, Host: h, Group: lifetime.NewGroup(), Logger: c.cfg.Logger.With("node", r.Name), mesh: c,
 		Receive: func(context.Context, peer.ID, protocol.Message) {},
 	}
-	v := &view{mesh: c, member: m, self: r, boot: r.Boot + 1, ready: make(chan struct{})}
+	v := &memberView{mesh: c, member: m, self: r, boot: r.Boot + 1, ready: make(chan struct{})}
 	m.Wire = rpc.New(rpc.Config{
-		Host: h, Logger: m.Logger, Refused: m.Refused.Add, Alive: v.Alive, Changed: v.Changed, While: v.While,
+		Host: h, Logger: m.Logger, Refused: m.Refused.Refuse, Alive: v.Alive, Changed: v.Changed, While: v.While,
 		Receive: func(ctx context.Context, from peer.ID, message protocol.Message) { m.Receive(ctx, from, message) },
 		About: func() protocol.Answerer {
 			return protocol.Answerer{Boot: v.boot, Clock: m.Clock.Local(), Draining: v.Draining(m.ID)}
@@ -270,7 +271,7 @@ func (c *Mesh) boot(i int) *Member {
 		c.t.Fatal(err)
 	}
 	c.connect(m)
-	c.SetState(i, mesh.StateAlive)
+	c.SetState(i, view.StateAlive)
 	close(v.ready)
 	for _, service := range m.services {
 		m.Group.Run(service)

@@ -12,11 +12,13 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/net/mesh"
+	"github.com/meshnode/meshnode/internal/net/mesh/load"
+	"github.com/meshnode/meshnode/internal/net/mesh/region"
+	"github.com/meshnode/meshnode/internal/net/mesh/view"
 )
 
-// view implements cluster.Membership for one boot of a member.
-type view struct {
+// memberView implements cluster.Membership for one boot of a member.
+type memberView struct {
 	mesh   *Mesh
 	member *Member
 	self   *record
@@ -24,25 +26,25 @@ type view struct {
 	ready  chan struct{}
 }
 
-func (v *view) ID() peer.ID                                           { return v.member.ID }
-func (v *view) Boot() uint64                                          { return v.boot }
-func (v *view) Key() crypto.PrivKey                                   { return v.self.key }
-func (v *view) Host() host.Host                                       { return v.member.Host }
-func (v *view) Ready() <-chan struct{}                                { return v.ready }
-func (v *view) Away() []mesh.Member                                   { return nil }
-func (v *view) LegacyMembers() map[peer.ID]time.Time                  { return nil }
-func (v *view) RoundTrip(peer.ID) time.Duration                       { return 0 }
-func (v *view) Draining(id peer.ID) bool                              { return v.lookup(id).Draining }
-func (v *view) Roles(id peer.ID) []string                             { return v.lookup(id).roles }
-func (v *view) SignedRoles(id peer.ID) []string                       { return v.Roles(id) }
-func (v *view) FetchChains(context.Context, peer.ID, []peer.ID) error { return nil }
-func (v *view) Region() string                                        { return v.self.Region }
-func (v *view) RegionOf(id peer.ID) string                            { return v.lookup(id).Region }
-func (v *view) Members() []mesh.Member                                { return v.byRegion()[v.Region()] }
-func (v *view) Alive() []peer.ID                                      { return ids(live(v.Members())) }
+func (v *memberView) ID() peer.ID                                           { return v.member.ID }
+func (v *memberView) Boot() uint64                                          { return v.boot }
+func (v *memberView) Key() crypto.PrivKey                                   { return v.self.key }
+func (v *memberView) Host() host.Host                                       { return v.member.Host }
+func (v *memberView) Ready() <-chan struct{}                                { return v.ready }
+func (v *memberView) Away() []view.Member                                   { return nil }
+func (v *memberView) LegacyMembers() map[peer.ID]time.Time                  { return nil }
+func (v *memberView) RoundTrip(peer.ID) time.Duration                       { return 0 }
+func (v *memberView) Draining(id peer.ID) bool                              { return v.lookup(id).Draining }
+func (v *memberView) Roles(id peer.ID) []string                             { return v.lookup(id).roles }
+func (v *memberView) SignedRoles(id peer.ID) []string                       { return v.Roles(id) }
+func (v *memberView) FetchChains(context.Context, peer.ID, []peer.ID) error { return nil }
+func (v *memberView) Region() string                                        { return v.self.Region }
+func (v *memberView) RegionOf(id peer.ID) string                            { return v.lookup(id).Region }
+func (v *memberView) Members() []view.Member                                { return v.byRegion()[v.Region()] }
+func (v *memberView) Alive() []peer.ID                                      { return ids(live(v.Members())) }
 
 // lookup returns a copy of a member's record, or the zero value.
-func (v *view) lookup(id peer.ID) record {
+func (v *memberView) lookup(id peer.ID) record {
 	v.mesh.mu.Lock()
 	defer v.mesh.mu.Unlock()
 	for _, r := range v.mesh.records {
@@ -54,54 +56,54 @@ func (v *view) lookup(id peer.ID) record {
 }
 
 // byRegion returns the members of each region, sorted by ID. A member always sees itself as alive.
-func (v *view) byRegion() map[string][]mesh.Member {
+func (v *memberView) byRegion() map[string][]view.Member {
 	v.mesh.mu.Lock()
 	defer v.mesh.mu.Unlock()
-	out := map[string][]mesh.Member{}
+	out := map[string][]view.Member{}
 	for _, r := range v.mesh.records {
 		m := r.Member
 		if m.Self = r == v.self; m.Self {
-			m.State = mesh.StateAlive
+			m.State = view.StateAlive
 		}
-		if m.LastSeen = m.Since; m.State == mesh.StateAlive {
+		if m.LastSeen = m.Since; m.State == view.StateAlive {
 			m.LastSeen = time.Now()
 		}
 		out[m.Region] = append(out[m.Region], m)
 	}
 	for _, members := range out {
-		slices.SortFunc(members, func(a, b mesh.Member) int { return cmp.Compare(a.ID, b.ID) })
+		slices.SortFunc(members, func(a, b view.Member) int { return cmp.Compare(a.ID, b.ID) })
 	}
 	return out
 }
 
-func live(members []mesh.Member) []mesh.Member {
-	return slices.DeleteFunc(members, func(m mesh.Member) bool { return m.State != mesh.StateAlive })
+func live(members []view.Member) []view.Member {
+	return slices.DeleteFunc(members, func(m view.Member) bool { return m.State != view.StateAlive })
 }
 
-func ids(members []mesh.Member) (out []peer.ID) {
+func ids(members []view.Member) (out []peer.ID) {
 	for _, m := range members {
 		out = append(out, m.ID)
 	}
 	return out
 }
 
-func (v *view) Changed() <-chan struct{} {
+func (v *memberView) Changed() <-chan struct{} {
 	v.mesh.mu.Lock()
 	defer v.mesh.mu.Unlock()
 	return v.mesh.changed
 }
 
-func (v *view) Connected(id peer.ID) bool {
+func (v *memberView) Connected(id peer.ID) bool {
 	return v.Host().Network().Connectedness(id) == network.Connected
 }
 
-func (v *view) While(ctx context.Context, id peer.ID) (context.Context, context.CancelFunc) {
+func (v *memberView) While(ctx context.Context, id peer.ID) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	go func() {
 		for ctx.Err() == nil {
 			changed := v.Changed()
-			if state := v.lookup(id).State; id != v.ID() && state != "" && state != mesh.StateAlive {
-				cancel(mesh.ErrGone)
+			if state := v.lookup(id).State; id != v.ID() && state != "" && state != view.StateAlive {
+				cancel(view.ErrGone)
 			}
 			select {
 			case <-changed:
@@ -112,22 +114,22 @@ func (v *view) While(ctx context.Context, id peer.ID) (context.Context, context.
 	return ctx, func() { cancel(context.Canceled) }
 }
 
-func (v *view) Announce(l mesh.Load) {
+func (v *memberView) Announce(l load.Load) {
 	v.mesh.mu.Lock()
 	defer v.mesh.mu.Unlock()
 	v.self.Load = l
 }
 
-func (v *view) SetDraining(on bool) (broadcast func()) {
+func (v *memberView) SetDraining(on bool) (broadcast func()) {
 	v.mesh.Drain(v.member.Index, on)
 	return func() {}
 }
 
-func (v *view) Regions() []mesh.RegionInfo {
-	var out []mesh.RegionInfo
+func (v *memberView) Regions() []region.Info {
+	var out []region.Info
 	all := v.byRegion()
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		info := mesh.RegionInfo{Name: name, Own: name == v.Region(), Heard: time.Now()}
+		info := region.Info{Name: name, Own: name == v.Region(), Heard: time.Now()}
 		for _, m := range live(all[name]) {
 			info.Members++
 			info.Slots += m.Slots
@@ -142,19 +144,19 @@ func (v *view) Regions() []mesh.RegionInfo {
 	return out
 }
 
-func (v *view) WatchRegion(region string) ([]mesh.Member, bool) {
+func (v *memberView) WatchRegion(region string) ([]view.Member, bool) {
 	members, known := v.byRegion()[region]
 	return live(members), known
 }
 
-func (v *view) FetchRegion(_ context.Context, region string) ([]mesh.Member, error) {
-	if members := v.byRegion()[region]; len(live(slices.Clone(members))) > 0 {
+func (v *memberView) FetchRegion(_ context.Context, name string) ([]view.Member, error) {
+	if members := v.byRegion()[name]; len(live(slices.Clone(members))) > 0 {
 		return members, nil
 	}
-	return nil, mesh.ErrNoRegion
+	return nil, region.ErrNoRegion
 }
 
-func (v *view) RegionContacts() map[string][]peer.ID {
+func (v *memberView) RegionContacts() map[string][]peer.ID {
 	out := map[string][]peer.ID{}
 	for name, members := range v.byRegion() {
 		if name != v.Region() {

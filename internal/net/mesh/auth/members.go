@@ -7,41 +7,24 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// Admitted describes a member according to its certificates.
-type Admitted struct {
-	ID      peer.ID
-	Roles   []string // sorted
-	Until   time.Time
-	Inviter peer.ID // empty for the founder, or if unknown
-	Out     *Out    // nil unless the member was removed, in which case it has no roles
-}
-
-// Out describes a member's removal.
-type Out struct {
-	Name        string // the member's name at the time
-	By          peer.ID
-	ByName      string
-	At          time.Time
-	Compromised bool
-}
-
 // List returns all known current and removed members, sorted by ID. It includes members that
 // this node has never met.
-func (r *Roster) List() []Admitted {
+func (r *Roster) List() []api.Admission {
 	now := r.Clock()
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	var out []Admitted
+	out := []api.Admission{}
 	for p, e := range r.members {
 		if !now.Before(e.until) || e.out != nil && r.removed.out[p] == nil {
 			continue
 		}
-		a := Admitted{ID: p, Roles: slices.Clone(e.roles), Until: e.until}
+		a := api.Admission{ID: p, Roles: slices.Clone(e.roles), Until: e.until.UTC()}
 		if chain, err := protocol.DecodeChain(e.chain); err == nil { // the chain was verified on arrival
-			a.Inviter = chain.Inviter()
+			a.InvitedBy = chain.Inviter()
 		}
 		out = append(out, a)
 	}
@@ -50,14 +33,14 @@ func (r *Roster) List() []Admitted {
 		if rec.Key {
 			continue
 		}
-		i := slices.IndexFunc(out, func(a Admitted) bool { return a.ID == p })
+		i := slices.IndexFunc(out, func(a api.Admission) bool { return a.ID == p })
 		if i < 0 {
-			i, out = len(out), append(out, Admitted{ID: p})
+			i, out = len(out), append(out, api.Admission{ID: p})
 		}
-		out[i].Roles, out[i].Until = nil, time.Unix(o.at, 0)
-		out[i].Out = &Out{Name: rec.Name, By: rec.By, ByName: rec.ByName, At: out[i].Until, Compromised: o.compromised}
+		out[i].Roles, out[i].Until = []string{}, time.Unix(o.at, 0).UTC()
+		out[i].Removed = &api.Removal{Name: rec.Name, By: rec.By, ByName: rec.ByName, At: out[i].Until, Compromised: o.compromised}
 	}
-	slices.SortFunc(out, func(a, b Admitted) int { return strings.Compare(a.ID.String(), b.ID.String()) })
+	slices.SortFunc(out, func(a, b api.Admission) int { return strings.Compare(a.ID.String(), b.ID.String()) })
 	return out
 }
 

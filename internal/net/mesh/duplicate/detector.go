@@ -15,16 +15,11 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/net/mesh/link"
 	"github.com/meshnode/meshnode/protocol"
 )
-
-// Twin describes a node that runs with the same identity as another.
-type Twin struct {
-	Name  string
-	Addrs []string // its advertised addresses, each ending in /p2p/ID
-}
 
 // Detector reports this node's presence to other members and records theirs.
 // The exported fields must be set before use.
@@ -43,7 +38,7 @@ type Detector struct {
 	registry registry
 
 	mu   sync.Mutex
-	twin Twin
+	twin api.Twin
 	at   time.Time // when twin was last reported; zero if never
 }
 
@@ -52,7 +47,7 @@ type Detector struct {
 const maxRegistrars = 3
 
 // Twin returns another node that runs with this node's identity, or nil.
-func (d *Detector) Twin() *Twin {
+func (d *Detector) Twin() *api.Twin {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.at.IsZero() || time.Since(d.at) > duplicateTTL {
@@ -140,7 +135,7 @@ func (d *Detector) Serve(s network.Stream) {
 }
 
 // Others returns the runs of each other member that is known to run more than once.
-func (d *Detector) Others() map[peer.ID][]Twin { return d.registry.duplicates(time.Now()) }
+func (d *Detector) Others() map[peer.ID][]api.Twin { return d.registry.duplicates(time.Now()) }
 
 func (d *Detector) presence() presence {
 	addrs := d.Addrs()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/net/mesh/link"
 	"github.com/meshnode/meshnode/internal/net/mesh/view"
 )
@@ -95,13 +96,13 @@ func (r *registry) forget(now time.Time) {
 }
 
 // duplicates returns the concurrent runs of each member that has more than one.
-func (r *registry) duplicates(now time.Time) map[peer.ID][]Twin {
+func (r *registry) duplicates(now time.Time) map[peer.ID][]api.Twin {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.forget(now)
-	out := map[peer.ID][]Twin{}
+	out := map[peer.ID][]api.Twin{}
 	for p, all := range r.boots {
-		var both []Twin
+		var both []api.Twin
 		for _, s := range all {
 			if now.Sub(s.overlapped) <= duplicateTTL {
 				both = append(both, s.twin(p))
@@ -121,6 +122,6 @@ func (p *presence) bounded() bool {
 // maxPresenceAddrs bounds the addresses in a presence. They are only for display.
 const maxPresenceAddrs = 2
 
-func (p *presence) twin(id peer.ID) Twin {
-	return Twin{Name: p.Name, Addrs: link.WithID(link.DecodeAddrs(p.Addrs), id)}
+func (p *presence) twin(id peer.ID) api.Twin {
+	return api.Twin{Name: p.Name, Addrs: link.WithID(link.DecodeAddrs(p.Addrs), id)}
 }

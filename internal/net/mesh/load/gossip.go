@@ -17,6 +17,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -62,7 +63,7 @@ type Config struct {
 	// IsMember reports whether a peer has a valid certificate.
 	IsMember func(peer.ID) bool
 	// Refused is called with the cause of each rejected message. It must not block.
-	Refused func(cause string)
+	Refused func(cause api.Refusal)
 	Logger  *slog.Logger
 }
 

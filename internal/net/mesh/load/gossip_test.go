@@ -13,6 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/net/mesh/meshtest"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -116,7 +117,7 @@ func loadAt(g *Gossip, p peer.ID) Load {
 
 // gossipers starts n nodes that only exchange load reports. The hosts in extra are members too,
 // but run no gossip.
-func gossipers(t *testing.T, sim *meshtest.Net, n int, refused func(string), extra ...host.Host) []*Gossip {
+func gossipers(t *testing.T, sim *meshtest.Net, n int, refused func(api.Refusal), extra ...host.Host) []*Gossip {
 	t.Helper()
 	var hosts []host.Host
 	for range n {

@@ -12,6 +12,7 @@ import (
 	libp2pproto "github.com/libp2p/go-libp2p/core/protocol"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/net/mesh/link"
 )
@@ -29,11 +30,11 @@ func (g *Gossip) inspect(from peer.ID, rpc *pubsub.RPC) error {
 	now := time.Now()
 	g.bytes.Add(int64(proto.Size(&rpc.RPC)) + frameOverhead)
 	if g.validator.reputation.ignored(from, now) {
-		g.validator.count(RefusedIgnored)
+		g.validator.count(api.RefusedIgnored)
 		return fmt.Errorf("%s is ignored because of invalid gossip", from)
 	}
 	if g.validator.reputation.frame(from, now) {
-		g.validator.count(RefusedFlood)
+		g.validator.count(api.RefusedFlood)
 		g.penalize(from, "too many frames")
 		return fmt.Errorf("%s sends too many frames", from)
 	}
@@ -122,10 +123,10 @@ type rejectionTracer struct {
 func (t rejectionTracer) RejectMessage(msg *pubsub.Message, reason string) {
 	switch reason {
 	case pubsub.RejectMissingSignature, pubsub.RejectInvalidSignature, pubsub.RejectUnexpectedAuthInfo, pubsub.RejectSelfOrigin:
-		t.g.validator.count(RefusedSignature)
+		t.g.validator.count(api.RefusedSignature)
 	case pubsub.RejectValidationFailed:
 	case pubsub.RejectValidationQueueFull:
-		t.g.validator.count(RefusedFlood)
+		t.g.validator.count(api.RefusedFlood)
 		return // all neighbors filled the queue, so the last one is not to blame
 	default:
 		return

@@ -8,18 +8,8 @@ import (
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
-)
-
-// Causes for rejecting a gossip message, as passed to the Refused callback.
-const (
-	RefusedMalformed = "malformed"
-	RefusedBounds    = "out_of_bounds"
-	RefusedFlood     = "too_much_at_once"
-	RefusedStranger  = "not_a_member"
-	RefusedSignature = "bad_signature"
-	RefusedReplay    = "replayed" // the author replaced this report long ago
-	RefusedIgnored   = "ignored"  // the peer is ignored because of too many of the above
 )
 
 // replayAfter is how long a newer report must have been stored before an older one counts as a
@@ -33,14 +23,14 @@ type validator struct {
 	view        Members
 	isMember    func(peer.ID) bool
 	reputation  *reputation
-	count       func(cause string)
+	count       func(cause api.Refusal)
 	replayAfter time.Duration // the constant of that name, except in tests
 }
 
 func newValidator(cfg Config) *validator {
 	count := cfg.Refused
 	if count == nil {
-		count = func(string) {}
+		count = func(api.Refusal) {}
 	}
 	return &validator{self: cfg.Self, view: cfg.Members, isMember: cfg.IsMember, reputation: newReputation(), count: count, replayAfter: replayAfter}
 }
@@ -67,18 +57,18 @@ func (j *validator) validate(_ context.Context, from peer.ID, msg *pubsub.Messag
 
 // precheck returns the cause for refusing a report without decoding it, if any, and whether the
 // forwarding peer is penalized.
-func (j *validator) precheck(from, author peer.ID, data []byte, now time.Time) (cause string, penalize bool) {
+func (j *validator) precheck(from, author peer.ID, data []byte, now time.Time) (cause api.Refusal, penalize bool) {
 	if len(data) > maxReport {
-		return RefusedBounds, true
+		return api.RefusedBounds, true
 	}
 	if !j.isMember(author) {
 		// The author may be a former member, or may have just joined elsewhere.
 		was, _ := j.view.State(author)
-		return RefusedStranger, was == "" && j.reputation.unknownAuthor(from, now)
+		return api.RefusedStranger, was == "" && j.reputation.unknownAuthor(from, now)
 	}
 	excess, flood := j.reputation.report(author, now)
 	if excess {
-		return RefusedFlood, flood && from == author
+		return api.RefusedFlood, flood && from == author
 	}
 	return "", false
 }
@@ -87,9 +77,9 @@ func (j *validator) precheck(from, author peer.ID, data []byte, now time.Time) (
 func (j *validator) apply(from, author peer.ID, data []byte) pubsub.ValidationResult {
 	r, err := decodeReport(data)
 	if err != nil {
-		cause := RefusedMalformed
+		cause := api.RefusedMalformed
 		if errors.Is(err, protocol.ErrBounds) {
-			cause = RefusedBounds
+			cause = api.RefusedBounds
 		}
 		j.count(cause)
 		return pubsub.ValidationReject
@@ -102,7 +92,7 @@ func (j *validator) apply(from, author peer.ID, data []byte) pubsub.ValidationRe
 	case since.IsZero() || now.Sub(since) < j.replayAfter:
 		return pubsub.ValidationIgnore // the author is not in the view yet, or the report was overtaken
 	}
-	j.count(RefusedReplay)
+	j.count(api.RefusedReplay)
 	// A peer that joined after the newer report cannot know that this one is old.
 	if _, joined := j.view.State(from); joined.IsZero() || since.Sub(joined) < j.replayAfter {
 		return pubsub.ValidationIgnore

@@ -14,6 +14,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/net/mesh/meshtest"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -21,19 +22,19 @@ import (
 // counts tallies rejections by cause.
 type counts struct {
 	mu sync.Mutex
-	by map[string]int
+	by map[api.Refusal]int
 }
 
-func (c *counts) add(cause string) {
+func (c *counts) add(cause api.Refusal) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.by == nil {
-		c.by = map[string]int{}
+		c.by = map[api.Refusal]int{}
 	}
 	c.by[cause]++
 }
 
-func (c *counts) of(cause string) int {
+func (c *counts) of(cause api.Refusal) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.by[cause]
@@ -109,31 +110,31 @@ func encodedReport(seq, running int) []byte {
 // that its sender is ignored, and that honest members still hear each other and are not penalized.
 func TestInvalidGossipPenalizesSender(t *testing.T) {
 	for name, c := range map[string]struct {
-		cause string
+		cause api.Refusal
 		times int
 		make  func(s *rawSender, i int) *pb.Message
 	}{
-		"forged author": {RefusedSignature, 20, func(s *rawSender, i int) *pb.Message {
+		"forged author": {api.RefusedSignature, 20, func(s *rawSender, i int) *pb.Message {
 			return s.sign(keyOf(s.host), s.honest[0].self, encodedReport(1000+i, 66))
 		}},
-		"bad signature": {RefusedSignature, 20, func(s *rawSender, i int) *pb.Message {
+		"bad signature": {api.RefusedSignature, 20, func(s *rawSender, i int) *pb.Message {
 			m := s.own(encodedReport(i+1, 66))
 			m.Signature[0] ^= 1
 			return m
 		}},
-		"no signature": {RefusedSignature, 20, func(s *rawSender, i int) *pb.Message {
+		"no signature": {api.RefusedSignature, 20, func(s *rawSender, i int) *pb.Message {
 			m := s.own(encodedReport(i+1, 66))
 			m.Signature = nil
 			return m
 		}},
-		"malformed":     {RefusedMalformed, 20, func(s *rawSender, _ int) *pb.Message { return s.own([]byte("not CBOR")) }},
-		"oversized":     {RefusedBounds, 20, func(s *rawSender, _ int) *pb.Message { return s.own(make([]byte, maxReport+1)) }},
-		"out of bounds": {RefusedBounds, 20, func(s *rawSender, _ int) *pb.Message { return s.own(encodedReport(1, -1)) }},
-		"replay": {RefusedReplay, 20, func(s *rawSender, _ int) *pb.Message {
+		"malformed":     {api.RefusedMalformed, 20, func(s *rawSender, _ int) *pb.Message { return s.own([]byte("not CBOR")) }},
+		"oversized":     {api.RefusedBounds, 20, func(s *rawSender, _ int) *pb.Message { return s.own(make([]byte, maxReport+1)) }},
+		"out of bounds": {api.RefusedBounds, 20, func(s *rawSender, _ int) *pb.Message { return s.own(encodedReport(1, -1)) }},
+		"replay": {api.RefusedReplay, 20, func(s *rawSender, _ int) *pb.Message {
 			return s.sign(keyOf(s.honest[0].host), s.honest[0].self, encodedReport(1, 66))
 		}},
-		"flood": {RefusedFlood, reportBurst + reportFlood + 100, func(s *rawSender, i int) *pb.Message { return s.own(encodedReport(i+1, 66)) }},
-		"not a member": {RefusedStranger, 2 * unknownBurst, func(s *rawSender, _ int) *pb.Message {
+		"flood": {api.RefusedFlood, reportBurst + reportFlood + 100, func(s *rawSender, i int) *pb.Message { return s.own(encodedReport(i+1, 66)) }},
+		"not a member": {api.RefusedStranger, 2 * unknownBurst, func(s *rawSender, _ int) *pb.Message {
 			key, id := meshtest.NewKey(s.t)
 			return s.sign(key, id, encodedReport(1, 66))
 		}},

@@ -16,6 +16,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/net/mesh/link"
 )
@@ -26,21 +27,6 @@ const (
 	ReachPublic  = "public"  // members on other networks can dial this node, or all members can
 	ReachPrivate = "private" // they cannot, so the node needs relays
 )
-
-// Reachability reports whether others can dial this node, and the state of NAT traversal.
-type Reachability struct {
-	State string // ReachUnknown, ReachPublic, ReachPrivate
-	// Outside is false if every listen address is loopback, which disables all traversal. NAT and
-	// Relay report whether those features are enabled.
-	Outside, NAT, Relay bool
-	Open                []string  // addresses at which a member reached this node
-	Mapped              []string  // addresses that a router maps to this node
-	Observed            []string  // this node's addresses as others see them
-	Relays              []peer.ID // members that relay for this node
-	Serving             bool      // this node offers to relay
-	Relayed             []peer.ID // members connected only through a relay
-	Direct              int       // the number of directly connected members
-}
 
 const (
 	// pollInterval is how often the state is reviewed. Probes are rarer: their interval doubles
@@ -264,11 +250,11 @@ func (n *Service) ExtraAddrs() (open, relayed []ma.Multiaddr) {
 }
 
 // Reachability returns a snapshot of the state.
-func (n *Service) Reachability() Reachability {
+func (n *Service) Reachability() api.Reachability {
 	if n == nil {
-		return Reachability{State: ReachUnknown}
+		return api.Reachability{State: ReachUnknown}
 	}
-	r := Reachability{Outside: true, NAT: n.cfg.Traversal, Relay: n.cfg.Relay, Mapped: addrStrings(n.Mappings())}
+	r := api.Reachability{Outside: true, NAT: n.cfg.Traversal, Relay: n.cfg.Relay, Mapped: addrStrings(n.Mappings())}
 	r.Relays, r.Serving = n.relays.state()
 	for _, p := range n.host.Network().Peers() {
 		if link.DirectConn(n.host.Network(), p) == nil {
