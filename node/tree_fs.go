@@ -6,8 +6,8 @@ import (
 	"io"
 	"io/fs"
 	"path"
-	"time"
 
+	"github.com/meshnode/meshnode/internal/iofs"
 	"github.com/meshnode/meshnode/storage"
 )
 
@@ -27,22 +27,23 @@ type TreeFS struct {
 }
 
 var (
-	_ fs.ReadDirFS   = (*TreeFS)(nil)
-	_ fs.ReadFileFS  = (*TreeFS)(nil)
-	_ fs.StatFS      = (*TreeFS)(nil)
-	_ fs.ReadLinkFS  = (*TreeFS)(nil)
-	_ fs.ReadDirFile = (*openFolder)(nil)
-	_ io.ReadSeeker  = (*openFile)(nil)
-	_ io.ReaderAt    = (*openFile)(nil)
+	_ fs.ReadDirFS  = (*TreeFS)(nil)
+	_ fs.ReadFileFS = (*TreeFS)(nil)
+	_ fs.StatFS     = (*TreeFS)(nil)
+	_ fs.ReadLinkFS = (*TreeFS)(nil)
+	_ io.ReadSeeker = (*openFile)(nil)
+	_ io.ReaderAt   = (*openFile)(nil)
 )
 
 // FS returns the tree as a file system that works until ctx is canceled.
 func (t *Tree) FS(ctx context.Context) *TreeFS { return &TreeFS{ctx: ctx, tree: t} }
 
-// fsError returns err as a *fs.PathError for the name that the caller used.
+// fsError returns err as a *fs.PathError for the name that the caller used, or nil if err is nil.
 func fsError(op, name string, err error) error {
-	var at *fs.PathError
-	if errors.As(err, &at) && at.Path == treePath(name) {
+	if err == nil {
+		return nil
+	}
+	if at, ok := errors.AsType[*fs.PathError](err); ok && at.Path == treePath(name) {
 		err = at.Err
 	}
 	return &fs.PathError{Op: op, Path: name, Err: err}
@@ -51,15 +52,12 @@ func fsError(op, name string, err error) error {
 func treePath(name string) string { return path.Join("/", name) }
 
 // find resolves a name, following symbolic links.
-func (f *TreeFS) find(op, name string) (fsInfo, error) {
+func (f *TreeFS) find(op, name string) (FileInfo, error) {
 	if !fs.ValidPath(name) {
-		return fsInfo{}, fsError(op, name, fs.ErrInvalid)
+		return FileInfo{}, fsError(op, name, fs.ErrInvalid)
 	}
 	info, err := ResolveTree(f.ctx, f.tree, treePath(name))
-	if err != nil {
-		return fsInfo{}, fsError(op, name, err)
-	}
-	return fsInfo{path.Base(name), info}, nil
+	return info, fsError(op, name, err)
 }
 
 // Open implements fs.FS.
@@ -68,16 +66,16 @@ func (f *TreeFS) Open(name string) (fs.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	if info.IsDir() {
-		return &openFolder{fsys: f, name: name, info: info}, nil
+	if info.Kind == KindFolder {
+		return f.openFolder(name, info), nil
 	}
 	ctx, cancel := context.WithCancel(f.ctx)
-	file, err := f.tree.n.files.Open(ctx, info.is)
+	file, err := f.tree.n.files.Open(ctx, info)
 	if err != nil {
 		cancel()
 		return nil, fsError("open", name, err)
 	}
-	return &openFile{File: file, info: info, cancel: cancel}, nil
+	return &openFile{File: file, info: fsInfo(name, info), cancel: cancel}, nil
 }
 
 // Stat implements fs.StatFS.
@@ -86,7 +84,7 @@ func (f *TreeFS) Stat(name string) (fs.FileInfo, error) {
 	if err != nil {
 		return nil, err
 	}
-	return info, nil
+	return fsInfo(name, info), nil
 }
 
 // ReadDir implements fs.ReadDirFS.
@@ -95,7 +93,7 @@ func (f *TreeFS) ReadDir(name string) ([]fs.DirEntry, error) {
 	if err != nil {
 		return nil, err
 	}
-	return (&openFolder{fsys: f, name: name, info: info}).ReadDir(-1)
+	return f.openFolder(name, info).ReadDir(-1)
 }
 
 // ReadFile implements fs.ReadFileFS. It grows its buffer as data arrives, because the recorded size
@@ -107,10 +105,7 @@ func (f *TreeFS) ReadFile(name string) ([]byte, error) {
 	}
 	defer file.Close()
 	data, err := io.ReadAll(file)
-	if err != nil {
-		return data, fsError("read", name, err)
-	}
-	return data, nil
+	return data, fsError("read", name, err)
 }
 
 // Lstat implements fs.ReadLinkFS.
@@ -119,64 +114,46 @@ func (f *TreeFS) Lstat(name string) (fs.FileInfo, error) {
 	if err != nil {
 		return nil, err
 	}
-	return info, nil
+	return fsInfo(name, info), nil
 }
 
 // ReadLink implements fs.ReadLinkFS.
 func (f *TreeFS) ReadLink(name string) (string, error) {
 	info, err := f.linkAt("readlink", name)
-	if err == nil && info.is.Kind != KindLink {
+	if err == nil && info.Kind != KindLink {
 		err = fsError("readlink", name, fs.ErrInvalid)
 	}
-	return info.is.Target, err
+	return info.Target, err
 }
 
 // linkAt is like find, but does not follow a link in the last element.
-func (f *TreeFS) linkAt(op, name string) (fsInfo, error) {
+func (f *TreeFS) linkAt(op, name string) (FileInfo, error) {
 	if name == "." || !fs.ValidPath(name) {
 		return f.find(op, name)
 	}
 	info, err := f.find(op, path.Dir(name))
 	if err == nil {
-		info.is, err = f.tree.Stat(f.ctx, path.Join(info.is.Path, path.Base(name)))
+		info, err = f.tree.Stat(f.ctx, path.Join(info.Path, path.Base(name)))
 	}
-	if err != nil {
-		return fsInfo{}, fsError(op, name, err)
-	}
-	info.name = path.Base(name)
-	return info, nil
+	return info, fsError(op, name, err)
 }
 
-// fsInfo adapts a FileInfo to fs.FileInfo and fs.DirEntry.
-type fsInfo struct {
-	name string // as requested, even if it is a link
-	is   FileInfo
-}
-
-func (i fsInfo) Name() string               { return i.name }
-func (i fsInfo) Size() int64                { return i.is.Size }
-func (i fsInfo) ModTime() time.Time         { return i.is.ModTime }
-func (i fsInfo) IsDir() bool                { return i.is.Kind == KindFolder }
-func (i fsInfo) Sys() any                   { return i.is }
-func (i fsInfo) Type() fs.FileMode          { return i.Mode().Type() }
-func (i fsInfo) Info() (fs.FileInfo, error) { return i, nil }
-func (i fsInfo) String() string             { return fs.FormatDirEntry(i) }
-
-func (i fsInfo) Mode() fs.FileMode {
-	mode := fs.FileMode(i.is.Mode)
-	switch i.is.Kind {
+// fsInfo describes an entry under the name that was requested, which may be that of a link.
+func fsInfo(name string, info FileInfo) iofs.Info {
+	mode := fs.FileMode(info.Mode)
+	switch info.Kind {
 	case KindFolder:
 		mode |= fs.ModeDir
 	case KindLink:
 		mode |= fs.ModeSymlink
 	}
-	return mode
+	return iofs.Info{Base: path.Base(name), Bytes: info.Size, Bits: mode, Modified: info.ModTime, Source: info}
 }
 
 // openFile is a file of a TreeFS.
 type openFile struct {
 	*storage.File
-	info   fsInfo
+	info   iofs.Info
 	cancel context.CancelFunc
 }
 
@@ -188,42 +165,16 @@ func (f *openFile) Close() error {
 	return nil
 }
 
-// openFolder is a folder of a TreeFS.
-type openFolder struct {
-	fsys   *TreeFS
-	name   string
-	info   fsInfo
-	listed bool
-	rest   []FileInfo // the entries that ReadDir has not returned yet
-}
-
-func (d *openFolder) Stat() (fs.FileInfo, error) { return d.info, nil }
-func (d *openFolder) Close() error               { return nil }
-
-func (d *openFolder) Read([]byte) (int, error) { return 0, fsError("read", d.name, ErrIsFolder) }
-
-// ReadDir implements fs.ReadDirFile.
-func (d *openFolder) ReadDir(count int) ([]fs.DirEntry, error) {
-	if !d.listed {
-		in, err := d.fsys.tree.List(d.fsys.ctx, d.info.is.Path)
-		if err != nil {
-			return nil, fsError("readdir", d.name, err)
-		}
-		d.listed, d.rest = true, in
+// openFolder opens the folder to which a name resolves.
+func (f *TreeFS) openFolder(name string, info FileInfo) fs.ReadDirFile {
+	return &iofs.Dir[FileInfo]{
+		Self: fsInfo(name, info), ReadErr: fsError("read", name, ErrIsFolder),
+		List: func() ([]FileInfo, error) {
+			all, err := f.tree.List(f.ctx, info.Path)
+			return all, fsError("readdir", name, err)
+		},
+		Describe: func(entry FileInfo) (iofs.Info, error) { return fsInfo(entry.Path, entry), nil },
 	}
-	n := len(d.rest)
-	if count > 0 && n == 0 {
-		return nil, io.EOF
-	}
-	if count > 0 {
-		n = min(n, count)
-	}
-	out := make([]fs.DirEntry, n)
-	for i, info := range d.rest[:n] {
-		out[i] = fsInfo{path.Base(info.Path), info}
-	}
-	d.rest = d.rest[n:]
-	return out, nil
 }
 
 // Create returns a writer that creates or replaces a file. The file is in the tree, with its

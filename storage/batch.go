@@ -20,32 +20,21 @@ type Pair struct {
 // PutMetas is like PutMeta for many pairs, at little more than the cost of one. It stores all of
 // them or none.
 func (s *Store) PutMetas(pairs []Pair) error {
+	what := fmt.Sprintf("storing %d values", len(pairs))
 	if len(pairs) == 1 {
-		return s.PutMeta(pairs[0].Key, pairs[0].Value)
+		what = fmt.Sprintf("storing %.100q", pairs[0].Key)
 	}
-	release, err := s.use()
-	if err != nil {
-		return err
-	}
-	defer release()
-	batch := s.meta.NewBatch()
-	defer batch.Close()
-	for _, p := range pairs {
-		if err := checkPair(p.Key, p.Value); err != nil {
-			return err
+	return s.update(what, func(batch *pebble.Batch) error {
+		for _, p := range pairs {
+			if len(p.Key) > maxKey || len(p.Value) > maxValue {
+				return fmt.Errorf("a key of %d bytes and a value of %d, at most %d and %d", len(p.Key), len(p.Value), maxKey, maxValue)
+			}
+			if err := batch.Set(spaceKey(userSpace, p.Key), p.Value, nil); err != nil {
+				return err
+			}
 		}
-		if err := batch.Set(spaceKey(userSpace, p.Key), p.Value, nil); err != nil {
-			return fmt.Errorf("storing %q: %w", p.Key, err)
-		}
-	}
-	if err := s.checkSpace(metaReserve); err != nil {
-		return fmt.Errorf("storing %d values: %w", len(pairs), err)
-	}
-	if err := batch.Commit(pebble.Sync); err != nil {
-		return fmt.Errorf("storing %d values: %w", len(pairs), wrapFull(err))
-	}
-	s.flush.touch()
-	return nil
+		return s.checkSpace(metaReserve)
+	})
 }
 
 // Block is a block's CID and content.
@@ -148,12 +137,11 @@ func (s *Store) commitSmall(batch *pebble.Batch, count, bytes int64) error {
 	if err := s.reserve(bytes); err != nil {
 		return err
 	}
-	if err := batch.Commit(pebble.Sync); err != nil {
+	if err := s.commit(batch); err != nil {
 		s.bytes.Add(-bytes)
 		return err
 	}
 	s.blocks.Add(count)
-	s.flush.touch()
 	return nil
 }
 

@@ -67,9 +67,6 @@ func (s *Store) sizeOf(ctx context.Context, c protocol.CID) (int64, error) {
 		return 0, ErrNotFound
 	}
 	size, err := s.raw.size(ctx, c)
-	if errors.Is(err, datastore.ErrNotFound) {
-		err = ErrNotFound
-	}
 	if err != nil {
 		return 0, fmt.Errorf("looking up block %s: %w", c, err)
 	}
@@ -209,7 +206,7 @@ func (s *Store) write(ctx context.Context, c protocol.CID, data []byte) (isNew b
 	lock.Lock()
 	defer lock.Unlock()
 	size, err := s.raw.size(ctx, c)
-	absent := errors.Is(err, datastore.ErrNotFound)
+	absent := errors.Is(err, ErrNotFound)
 	switch {
 	case absent:
 		size = 0
@@ -248,22 +245,11 @@ func (s *Store) Delete(ctx context.Context, c protocol.CID) error {
 		return err
 	}
 	defer release()
-	if !c.Defined() {
+	if _, err = s.sizeOf(ctx, c); errors.Is(err, ErrNotFound) {
 		return nil
+	} else if err == nil {
+		_, err = s.removeIf(ctx, c, nil)
 	}
-	return s.remove(ctx, c)
-}
-
-// remove deletes a block and clears all completeness marks, since any DAG may contain it.
-func (s *Store) remove(ctx context.Context, c protocol.CID) error {
-	_, err := s.raw.size(ctx, c)
-	if errors.Is(err, datastore.ErrNotFound) {
-		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("removing block %s: %w", c, err)
-	}
-	_, err = s.removeIf(ctx, c, nil)
 	return err
 }
 
@@ -285,7 +271,8 @@ func (s *Store) removeDamaged(ctx context.Context, c protocol.CID) (gone bool, e
 	return gone, err
 }
 
-// removeIf is like remove but deletes the block only if condition is nil or returns true.
+// removeIf deletes a block if condition is nil or returns true. It clears all completeness marks, since
+// any DAG may contain the block.
 func (s *Store) removeIf(ctx context.Context, c protocol.CID, condition func() (bool, error)) (gone bool, err error) {
 	if err := s.marks.beginRemoval(nil); err != nil {
 		return false, fmt.Errorf("removing block %s: %w", c, err)
@@ -304,7 +291,7 @@ func (s *Store) drop(ctx context.Context, c protocol.CID, condition func() (bool
 	lock.Lock()
 	defer lock.Unlock()
 	size, err = s.raw.size(ctx, c)
-	if errors.Is(err, datastore.ErrNotFound) {
+	if errors.Is(err, ErrNotFound) {
 		return 0, false, nil
 	}
 	remove := true

@@ -8,8 +8,6 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/cockroachdb/pebble/v2"
-
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -96,19 +94,9 @@ func isDamaged(path string, c protocol.CID) bool {
 
 // countSmall adds the small blocks to the counts.
 func (s *Store) countSmall() error {
-	lower := []byte{smallSpace}
-	it, err := s.meta.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: prefixEnd(lower)})
-	if err != nil {
-		return fmt.Errorf("counting small blocks: %w", err)
-	}
-	defer it.Close()
-	for ok := it.First(); ok; ok = it.Next() {
-		value, err := it.ValueAndErr()
-		if err != nil {
-			return fmt.Errorf("counting small blocks: %w", err)
-		}
+	return s.meta.scan([]byte{smallSpace}, nil, func(_, value []byte) (bool, error) {
 		s.blocks.Add(1)
 		s.bytes.Add(int64(len(value)))
-	}
-	return it.Error()
+		return true, nil
+	})
 }

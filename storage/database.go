@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -176,11 +177,7 @@ func (f *lazyFile) Close() error {
 	f.fs.mu.Lock()
 	delete(f.fs.open, f)
 	f.fs.mu.Unlock()
-	err := f.File.SyncData()
-	if cerr := f.File.Close(); err == nil {
-		err = cerr
-	}
-	return err
+	return cmp.Or(f.File.SyncData(), f.File.Close())
 }
 
 var _ vfs.FS = (*lazyFS)(nil)

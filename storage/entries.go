@@ -191,11 +191,7 @@ func (e *Entries) commit(batch *pebble.Batch) error {
 	if full := e.store.checkSpace(metaReserve); full != nil && !e.store.ballast.allowSmall(batch.Len()) {
 		return full
 	}
-	if err := batch.Commit(pebble.Sync); err != nil {
-		return wrapFull(err)
-	}
-	e.store.flush.touch()
-	return nil
+	return e.store.commit(batch)
 }
 
 // Drop removes a name if its records still match v.
@@ -230,16 +226,15 @@ func (e *Entries) replace(v protocol.Version, with protocol.Records) error {
 		err = errors.Join(err, batch.Set(entryKey(v.Name), encodeRecords(with), nil), batch.Set(bucketKey(v.Name), protocol.Encode(VersionOf(with)), nil))
 	}
 	if err == nil {
-		err = batch.Commit(pebble.Sync)
+		err = e.store.commit(batch)
 	}
 	if err != nil {
-		return fmt.Errorf("updating %q: %w", v.Name.Key, wrapFull(err))
+		return fmt.Errorf("updating %q: %w", v.Name.Key, err)
 	}
 	e.checksumOf(v.Name).toggle(v.Sum, -1)
 	if len(with) > 0 {
 		e.checksumOf(v.Name).toggle(VersionOf(with).Sum, 1)
 	}
-	e.store.flush.touch()
 	return nil
 }
 

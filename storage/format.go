@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -124,22 +123,15 @@ func (s *Store) Tops(ctx context.Context) (Tops, error) {
 	}
 	defer release()
 	out := Tops{Shuffled: map[protocol.CID]bool{}}
-	linked := map[protocol.CID]bool{}
-	err = s.raw.eachBlock(ctx, func(c protocol.CID) error {
+	out.All, err = s.unlinked(ctx, func(c protocol.CID) (bool, error) {
 		if c.Codec() == protocol.CodecDagCBOR { // a job document
-			return s.noteShuffle(ctx, c, out.Shuffled)
+			return false, s.noteShuffle(ctx, c, out.Shuffled)
 		}
-		out.All = append(out.All, c)
-		links, err := s.linksOf(ctx, c)
-		for _, l := range links {
-			linked[l] = true
-		}
-		return err
+		return true, nil
 	})
 	if err != nil {
 		return Tops{}, fmt.Errorf("looking for files and folders: %w", err)
 	}
-	out.All = slices.DeleteFunc(out.All, func(c protocol.CID) bool { return linked[c] })
 	return out, nil
 }
 

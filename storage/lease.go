@@ -2,10 +2,12 @@ package storage
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -52,16 +54,13 @@ func (s *Store) LeaseAll(leases []Lease) error {
 			return err
 		}
 	}
-	release, err := s.use()
+	s.leasing.Lock()
+	err := s.update("storing the lease "+strconv.Quote(leases[0].Name), func(batch *pebble.Batch) error {
+		return cmp.Or(s.checkSpace(metaReserve), putLeases(s.meta, batch, leases))
+	})
+	s.leasing.Unlock()
 	if err != nil {
 		return err
-	}
-	defer release()
-	if err = s.checkSpace(metaReserve); err == nil {
-		err = wrapFull(s.putLeases(leases))
-	}
-	if err != nil {
-		return fmt.Errorf("storing the lease %q: %w", leases[0].Name, err)
 	}
 	var roots []protocol.CID
 	for _, l := range leases {
@@ -80,24 +79,17 @@ func (l Lease) check() error {
 		return fmt.Errorf("the lease %.40q: its name has %d bytes, but must have 1 to %d", l.Name, len(l.Name), maxLeaseName)
 	case n > protocol.MaxRoots:
 		return fmt.Errorf("the lease %q: %w: %d roots and blocks, at most %d", l.Name, protocol.ErrTooLarge, n, protocol.MaxRoots)
-	}
-	for _, c := range append(l.Roots[:len(l.Roots):len(l.Roots)], l.Alone...) {
-		if !c.Defined() {
-			return fmt.Errorf("the lease %q: a root or block has an empty CID", l.Name)
-		}
+	case slices.Contains(l.Roots, "") || slices.Contains(l.Alone, ""):
+		return fmt.Errorf("the lease %q: a root or block has an empty CID", l.Name)
 	}
 	return nil
 }
 
-// putLeases writes leases, replacing those with the same names.
-func (s *Store) putLeases(leases []Lease) error {
-	s.leasing.Lock()
-	defer s.leasing.Unlock()
-	batch := s.meta.NewBatch()
-	defer batch.Close()
+// putLeases adds leases to a batch. They replace those with the same names.
+func putLeases(db *database, batch *pebble.Batch, leases []Lease) error {
 	for _, l := range leases {
 		key, value := spaceKey(leaseSpace, l.Name), l.encode()
-		old, err := s.meta.read(key)
+		old, err := db.read(key)
 		switch {
 		case errors.Is(err, ErrNotFound):
 		case err != nil:
@@ -109,45 +101,27 @@ func (s *Store) putLeases(leases []Lease) error {
 			return err
 		}
 	}
-	if batch.Empty() {
-		return nil
-	}
-	defer s.flush.touch()
-	return batch.Commit(pebble.Sync)
+	return nil
 }
 
 // Unlease removes a lease. An unknown name is not an error. A running collection may still
 // honor the lease.
 func (s *Store) Unlease(name string) error {
-	release, err := s.use()
-	if err != nil {
-		return err
-	}
-	defer release()
 	s.leasing.Lock()
 	defer s.leasing.Unlock()
-	if err := s.meta.Delete(spaceKey(leaseSpace, name), pebble.Sync); err != nil {
-		return fmt.Errorf("ending the lease %q: %w", name, wrapFull(err))
-	}
-	s.flush.touch()
-	return nil
+	return s.update("ending the lease "+strconv.Quote(name), func(batch *pebble.Batch) error {
+		return batch.Delete(spaceKey(leaseSpace, name), nil)
+	})
 }
 
 // UnleasePrefix is like Unlease for all leases whose names start with prefix.
 func (s *Store) UnleasePrefix(prefix string) error {
-	release, err := s.use()
-	if err != nil {
-		return err
-	}
-	defer release()
+	first := spaceKey(leaseSpace, prefix)
 	s.leasing.Lock()
 	defer s.leasing.Unlock()
-	first := spaceKey(leaseSpace, prefix)
-	if err := s.meta.DeleteRange(first, prefixEnd(first), pebble.Sync); err != nil {
-		return fmt.Errorf("ending the leases under %q: %w", prefix, wrapFull(err))
-	}
-	s.flush.touch()
-	return nil
+	return s.update("ending the leases under "+strconv.Quote(prefix), func(batch *pebble.Batch) error {
+		return batch.DeleteRange(first, prefixEnd(first), nil)
+	})
 }
 
 // Leases calls fn for each lease in a snapshot, in order of name. Expired leases are included until
@@ -158,29 +132,13 @@ func (s *Store) Leases(fn func(Lease) error) error {
 		return err
 	}
 	defer release()
-	lower := []byte{leaseSpace}
-	it, err := s.meta.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: prefixEnd(lower)})
-	if err != nil {
-		return fmt.Errorf("listing the leases: %w", err)
-	}
-	defer it.Close()
-	for ok := it.First(); ok; ok = it.Next() {
-		value, err := it.ValueAndErr()
+	return s.meta.scan([]byte{leaseSpace}, nil, func(key, value []byte) (bool, error) {
+		l, err := decodeLease(string(key[1:]), value)
 		if err != nil {
-			return fmt.Errorf("listing the leases: %w", err)
+			return false, err
 		}
-		l, err := decodeLease(string(it.Key()[1:]), value)
-		if err != nil {
-			return err
-		}
-		if err := fn(l); err != nil {
-			return err
-		}
-	}
-	if err := it.Error(); err != nil {
-		return fmt.Errorf("listing the leases: %w", err)
-	}
-	return nil
+		return true, fn(l)
+	})
 }
 
 // leased returns what the unexpired leases protect, except for those whose names have one of the
@@ -211,10 +169,7 @@ func (l Lease) encode() []byte {
 	until := l.Until.Add(time.Millisecond - 1).UnixMilli() // round up
 	b = binary.BigEndian.AppendUint64(b, uint64(max(until, 0)))
 	b = binary.BigEndian.AppendUint32(b, uint32(len(l.Roots)))
-	for _, c := range l.Roots {
-		b = append(b, c...)
-	}
-	for _, c := range l.Alone {
+	for _, c := range slices.Concat(l.Roots, l.Alone) {
 		b = append(b, c...)
 	}
 	return b

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"strconv"
 
 	"github.com/cockroachdb/pebble/v2"
 )
@@ -32,29 +33,32 @@ func spaceKey(space byte, key string) []byte { return append([]byte{space}, key.
 // PutMeta stores value under key. Once it has returned, a crash of the process cannot lose the
 // value. A power failure within a second can, unless SyncMeta was called. It returns ErrFull if
 // there is no space.
-func (s *Store) PutMeta(key string, value []byte) error {
-	if err := checkPair(key, value); err != nil {
-		return err
-	}
+func (s *Store) PutMeta(key string, value []byte) error { return s.PutMetas([]Pair{{key, value}}) }
+
+// update stores the changes that fill adds to a batch, all of them or none. It describes an error with what.
+func (s *Store) update(what string, fill func(*pebble.Batch) error) error {
 	release, err := s.use()
 	if err != nil {
 		return err
 	}
 	defer release()
-	if err := s.checkSpace(metaReserve); err != nil {
-		return fmt.Errorf("storing %q: %w", key, err)
+	batch := s.meta.NewBatch()
+	defer batch.Close()
+	if err = fill(batch); err == nil && !batch.Empty() {
+		err = s.commit(batch)
 	}
-	if err := s.meta.Set(spaceKey(userSpace, key), value, pebble.Sync); err != nil {
-		return fmt.Errorf("storing %q: %w", key, wrapFull(err))
+	if err != nil {
+		return fmt.Errorf("%s: %w", what, err)
 	}
-	s.flush.touch()
 	return nil
 }
 
-func checkPair(key string, value []byte) error {
-	if len(key) > maxKey || len(value) > maxValue {
-		return fmt.Errorf("storing %.40q: a key of %d bytes and a value of %d, at most %d and %d", key, len(key), len(value), maxKey, maxValue)
+// commit writes a batch to the log, and schedules the flush that makes it survive a power failure.
+func (s *Store) commit(batch *pebble.Batch) error {
+	if err := batch.Commit(pebble.Sync); err != nil {
+		return wrapFull(err)
 	}
+	s.flush.touch()
 	return nil
 }
 
@@ -80,16 +84,7 @@ func (s *Store) GetMeta(key string) ([]byte, error) {
 
 // DeleteMeta removes key. It is not an error if the key does not exist.
 func (s *Store) DeleteMeta(key string) error {
-	release, err := s.use()
-	if err != nil {
-		return err
-	}
-	defer release()
-	if err := s.meta.Delete(spaceKey(userSpace, key), pebble.Sync); err != nil {
-		return fmt.Errorf("deleting %q: %w", key, wrapFull(err))
-	}
-	s.flush.touch()
-	return nil
+	return s.update("deleting "+strconv.Quote(key), func(b *pebble.Batch) error { return b.Delete(spaceKey(userSpace, key), nil) })
 }
 
 // ListMeta calls fn for each key that begins with prefix, in byte order. It iterates over a
@@ -101,25 +96,9 @@ func (s *Store) ListMeta(prefix string, fn func(key string, value []byte) error)
 		return err
 	}
 	defer release()
-	lower := spaceKey(userSpace, prefix)
-	it, err := s.meta.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: prefixEnd(lower)})
-	if err != nil {
-		return fmt.Errorf("listing %q: %w", prefix, err)
-	}
-	defer it.Close()
-	for ok := it.First(); ok; ok = it.Next() {
-		value, err := it.ValueAndErr()
-		if err != nil {
-			return fmt.Errorf("listing %q: %w", prefix, err)
-		}
-		if err := fn(string(it.Key()[1:]), bytes.Clone(value)); err != nil {
-			return err
-		}
-	}
-	if err := it.Error(); err != nil {
-		return fmt.Errorf("listing %q: %w", prefix, err)
-	}
-	return nil
+	return s.meta.scan(spaceKey(userSpace, prefix), nil, func(key, value []byte) (bool, error) {
+		return true, fn(string(key[1:]), bytes.Clone(value))
+	})
 }
 
 // prefixEnd returns the smallest key that sorts after all keys with the prefix. One exists because
@@ -176,13 +155,13 @@ func (db *database) scan(prefix, from []byte, fn func(key, value []byte) (bool, 
 	}
 	it, err := db.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: prefixEnd(prefix)})
 	if err != nil {
-		return fmt.Errorf("listing entries: %w", err)
+		return fmt.Errorf("listing %q: %w", prefix, err)
 	}
 	defer it.Close()
 	for ok := it.First(); ok; ok = it.Next() {
 		value, err := it.ValueAndErr()
 		if err != nil {
-			return fmt.Errorf("listing entries: %w", err)
+			return fmt.Errorf("listing %q: %w", prefix, err)
 		}
 		if more, err := fn(it.Key(), value); err != nil || !more {
 			return err

@@ -37,16 +37,21 @@ func (r *rawBlocks) path(c protocol.CID) string {
 	return filepath.Join(r.dir, "blocks", blockLayout.Func()(name), name+".data")
 }
 
-// size returns the size of a block in the database or in a file, or datastore.ErrNotFound.
+// size returns the size of a block in the database or in a file, or ErrNotFound.
 func (r *rawBlocks) size(ctx context.Context, c protocol.CID) (int, error) {
-	data, err := r.small(c)
-	if err == nil {
-		return len(data), nil
+	if data, err := r.small(c); !errors.Is(err, ErrNotFound) {
+		return len(data), err
 	}
-	if !errors.Is(err, datastore.ErrNotFound) {
-		return 0, err
+	size, err := r.data.GetSize(ctx, blockKey(c))
+	return size, fileError(err)
+}
+
+// fileError translates the error of flatfs for a block that has no file.
+func fileError(err error) error {
+	if errors.Is(err, datastore.ErrNotFound) {
+		return ErrNotFound
 	}
-	return r.data.GetSize(ctx, blockKey(c))
+	return err
 }
 
 // smallSizes returns the stored size of each small block, or -1 if it is absent. Blocks sorted by
@@ -73,10 +78,10 @@ func (r *rawBlocks) smallSizes(blocks []Block) ([]int, error) {
 // load returns a block's bytes without verifying them, or ErrNotFound.
 func (r *rawBlocks) load(ctx context.Context, c protocol.CID) ([]byte, error) {
 	data, err := r.small(c)
-	if errors.Is(err, datastore.ErrNotFound) {
+	if errors.Is(err, ErrNotFound) {
 		data, err = r.data.Get(ctx, blockKey(c))
 	}
-	if errors.Is(err, datastore.ErrNotFound) {
+	if errors.Is(fileError(err), ErrNotFound) {
 		return nil, fmt.Errorf("block %s: %w", c, ErrNotFound)
 	}
 	if err != nil {
@@ -90,13 +95,9 @@ func (r *rawBlocks) small(c protocol.CID) ([]byte, error) {
 		return data, nil
 	}
 	if r.large(c) {
-		return nil, datastore.ErrNotFound
+		return nil, ErrNotFound
 	}
-	data, err := r.meta.read(smallKey(c))
-	if errors.Is(err, ErrNotFound) {
-		return nil, datastore.ErrNotFound
-	}
-	return data, err
+	return r.meta.read(smallKey(c))
 }
 
 func (r *rawBlocks) save(ctx context.Context, c protocol.CID, data []byte) error {
@@ -112,7 +113,7 @@ func (r *rawBlocks) erase(ctx context.Context, c protocol.CID) error {
 	if err == nil {
 		err = r.meta.Delete(smallKey(c), pebble.Sync)
 	}
-	if err != nil && !errors.Is(err, datastore.ErrNotFound) {
+	if err != nil && !errors.Is(err, ErrNotFound) {
 		return err
 	}
 	err = r.unsynced.Change(r.path(c), func() error { return r.data.Delete(ctx, blockKey(c)) })

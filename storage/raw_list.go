@@ -9,8 +9,6 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/cockroachdb/pebble/v2"
-
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage/internal/dag"
 )
@@ -31,7 +29,11 @@ func (r *rawBlocks) eachBlock(ctx context.Context, fn func(c protocol.CID) error
 func (r *rawBlocks) eachSmallBlock(ctx context.Context, fn func(c protocol.CID) error) error {
 	next := []byte{smallSpace}
 	for next != nil {
-		page, err := r.smallPage(next)
+		var page []protocol.CID
+		err := r.meta.scan([]byte{smallSpace}, next, func(key, _ []byte) (bool, error) {
+			page = append(page, protocol.CID(key[1:]))
+			return len(page) < listPageSize, nil
+		})
 		if err != nil {
 			return fmt.Errorf("listing small blocks: %w", err)
 		}
@@ -49,19 +51,6 @@ func (r *rawBlocks) eachSmallBlock(ctx context.Context, fn func(c protocol.CID) 
 		}
 	}
 	return nil
-}
-
-// smallPage returns a page of CIDs, starting at the key from.
-func (r *rawBlocks) smallPage(from []byte) (page []protocol.CID, err error) {
-	it, err := r.meta.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: prefixEnd([]byte{smallSpace})})
-	if err != nil {
-		return nil, err
-	}
-	defer it.Close()
-	for ok := it.First(); ok && len(page) < listPageSize; ok = it.Next() {
-		page = append(page, protocol.CID(it.Key()[1:]))
-	}
-	return page, it.Error()
 }
 
 // eachBlockFile calls block for each block file, and other for each stray file among them.

@@ -4,8 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-
-	"github.com/ipfs/go-datastore"
+	"slices"
 
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -29,30 +28,17 @@ func (s *Store) Roots(ctx context.Context, apart func(protocol.CID) bool) (Roots
 		return Roots{}, err
 	}
 	defer release()
-	var all []protocol.CID
-	linked := map[protocol.CID]bool{}
-	err = s.raw.eachBlock(ctx, func(c protocol.CID) error {
-		all = append(all, c)
-		links, err := s.linksOf(ctx, c)
-		for _, l := range links {
-			linked[l] = true
-		}
-		return err
-	})
+	tops, err := s.unlinked(ctx, func(protocol.CID) (bool, error) { return true, nil })
 	if err != nil {
 		return Roots{}, fmt.Errorf("listing stored roots: %w", err)
 	}
 	var out Roots
 	seen := map[protocol.CID]bool{}
-	for _, c := range all {
-		switch {
-		case linked[c]:
-		case c.Codec() == protocol.CodecRaw: // a raw block is a complete DAG, and there may be very many
+	for _, c := range tops {
+		if c.Codec() == protocol.CodecRaw { // a raw block is a complete DAG, and there may be very many
 			out.Whole = append(out.Whole, c)
-		default:
-			if err := s.classify(ctx, c, apart, seen, &out); err != nil {
-				return Roots{}, fmt.Errorf("listing stored roots: %w", err)
-			}
+		} else if err := s.classify(ctx, c, apart, seen, &out); err != nil {
+			return Roots{}, fmt.Errorf("listing stored roots: %w", err)
 		}
 	}
 	return out, nil
@@ -128,7 +114,7 @@ func (s *Store) Weigh(ctx context.Context, root protocol.CID) (int64, error) {
 		c := todo[len(todo)-1]
 		todo = todo[:len(todo)-1]
 		n, err := s.raw.size(ctx, c)
-		if errors.Is(err, datastore.ErrNotFound) {
+		if errors.Is(err, ErrNotFound) {
 			continue
 		}
 		if err != nil {
@@ -146,4 +132,22 @@ func (s *Store) Weigh(ctx context.Context, root protocol.CID) (int64, error) {
 		}
 	}
 	return total, ctx.Err()
+}
+
+// unlinked returns the stored blocks that include selects and that no other such block links to.
+func (s *Store) unlinked(ctx context.Context, include func(protocol.CID) (bool, error)) ([]protocol.CID, error) {
+	var all []protocol.CID
+	linked := map[protocol.CID]bool{}
+	err := s.raw.eachBlock(ctx, func(c protocol.CID) error {
+		if ok, err := include(c); !ok || err != nil {
+			return err
+		}
+		all = append(all, c)
+		links, err := s.linksOf(ctx, c)
+		for _, l := range links {
+			linked[l] = true
+		}
+		return err
+	})
+	return slices.DeleteFunc(all, func(c protocol.CID) bool { return linked[c] }), err
 }

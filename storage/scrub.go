@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -104,10 +105,7 @@ type rateLimiter struct {
 }
 
 func newRateLimiter(rate int64) rateLimiter {
-	if rate == 0 {
-		rate = DefaultScrubRate
-	}
-	return rateLimiter{rate: rate, next: time.Now()}
+	return rateLimiter{rate: cmp.Or(rate, DefaultScrubRate), next: time.Now()}
 }
 
 // rateSlack is how far a reader may run ahead of the rate. Sleeping for each small block would cost
@@ -125,10 +123,8 @@ func (p *rateLimiter) wait(ctx context.Context, n int) error {
 	if ahead < rateSlack {
 		return ctx.Err()
 	}
-	timer := time.NewTimer(ahead)
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(ahead):
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()

@@ -3,7 +3,6 @@
 package storage
 
 import (
-	"errors"
 	"fmt"
 	"math"
 	"syscall"
@@ -87,7 +86,7 @@ func (s *Store) Room() error {
 
 // wrapFull wraps err in ErrFull if it reports a full disk or an exhausted disk quota.
 func wrapFull(err error) error {
-	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+	if isNoSpace(err) {
 		return fmt.Errorf("%w (%w)", ErrFull, err)
 	}
 	return err

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/ipfs/go-datastore"
-
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -54,7 +52,7 @@ func (r *collection) countDryRun(ctx context.Context, c protocol.CID, d digest) 
 		return nil
 	}
 	size, err := r.store.raw.size(ctx, c)
-	if errors.Is(err, datastore.ErrNotFound) {
+	if errors.Is(err, ErrNotFound) {
 		return nil
 	}
 	if err != nil {

@@ -7,8 +7,8 @@ import (
 	"io/fs"
 	"path"
 	"strings"
-	"time"
 
+	"github.com/meshnode/meshnode/internal/iofs"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage/internal/dag"
 )
@@ -32,11 +32,10 @@ type FS struct {
 }
 
 var (
-	_ fs.ReadDirFS   = (*FS)(nil)
-	_ fs.StatFS      = (*FS)(nil)
-	_ fs.ReadDirFile = (*openFolder)(nil)
-	_ io.ReadSeeker  = (*openFile)(nil)
-	_ io.ReaderAt    = (*openFile)(nil)
+	_ fs.ReadDirFS  = (*FS)(nil)
+	_ fs.StatFS     = (*FS)(nil)
+	_ io.ReadSeeker = (*openFile)(nil)
+	_ io.ReaderAt   = (*openFile)(nil)
 )
 
 // NewFS returns the file system under root. See storage.NewFS for details.
@@ -51,7 +50,7 @@ func (f *FS) Open(name string) (fs.File, error) {
 	case err != nil:
 		return nil, err
 	case n.isDir():
-		return &openFolder{fsys: f, info: info, node: n, path: name}, nil
+		return f.openFolder(name, info, n), nil
 	case !n.isFile():
 		return nil, &fs.PathError{Op: "open", Path: name, Err: errSymlink}
 	}
@@ -74,24 +73,23 @@ func (f *FS) ReadDir(name string) ([]fs.DirEntry, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &openFolder{fsys: f, info: info, node: n, path: name}
-	return d.ReadDir(-1)
+	return f.openFolder(name, info, n).ReadDir(-1)
 }
 
 // find resolves name and wraps any error in an fs.PathError.
-func (f *FS) find(op, name string) (fsInfo, *Node, error) {
-	info, n, err := fsInfo{}, (*Node)(nil), fs.ErrInvalid
+func (f *FS) find(op, name string) (iofs.Info, *Node, error) {
+	info, n, err := iofs.Info{}, (*Node)(nil), fs.ErrInvalid
 	if fs.ValidPath(name) {
 		info, n, err = f.descend(name)
 	}
 	if err != nil {
-		return fsInfo{}, nil, &fs.PathError{Op: op, Path: name, Err: err}
+		return iofs.Info{}, nil, &fs.PathError{Op: op, Path: name, Err: err}
 	}
 	return info, n, nil
 }
 
 // descend walks down from the root along a valid path.
-func (f *FS) descend(name string) (fsInfo, *Node, error) {
+func (f *FS) descend(name string) (iofs.Info, *Node, error) {
 	c := f.root
 	n, err := GetNode(f.ctx, f.get, c)
 	if err != nil || name == "." {
@@ -99,15 +97,15 @@ func (f *FS) descend(name string) (fsInfo, *Node, error) {
 	}
 	for part := range strings.SplitSeq(name, "/") {
 		if !n.isDir() {
-			return fsInfo{}, nil, fs.ErrNotExist
+			return iofs.Info{}, nil, fs.ErrNotExist
 		}
 		l, err := n.lookup(f.ctx, f.get, part)
 		if err != nil {
-			return fsInfo{}, nil, err
+			return iofs.Info{}, nil, err
 		}
 		c = l.CID
 		if n, err = GetNode(f.ctx, f.get, c); err != nil {
-			return fsInfo{}, nil, err
+			return iofs.Info{}, nil, err
 		}
 	}
 	return infoOf(path.Base(name), c, n), n, nil
@@ -115,9 +113,9 @@ func (f *FS) descend(name string) (fsInfo, *Node, error) {
 
 // entryInfo describes a directory entry. A raw block is a file whose size is in the link, so it is
 // not fetched.
-func (f *FS) entryInfo(l dag.Link) (fsInfo, error) {
+func (f *FS) entryInfo(l dag.Link) (iofs.Info, error) {
 	if l.CID.Codec() == protocol.CodecRaw && l.Total > 0 && l.Total <= protocol.MaxBlock {
-		return fsInfo{name: l.Name, cid: l.CID, mode: fileMode, size: int64(l.Total)}, nil
+		return iofs.Info{Base: l.Name, Source: l.CID, Bits: fileMode, Bytes: int64(l.Total)}, nil
 	}
 	n, err := GetNode(f.ctx, f.get, l.CID)
 	return infoOf(l.Name, l.CID, n), err
@@ -130,43 +128,25 @@ const (
 	linkMode               = fs.ModeSymlink | 0o777
 )
 
-// fsInfo implements fs.FileInfo and fs.DirEntry.
-type fsInfo struct {
-	name string
-	cid  protocol.CID
-	mode fs.FileMode
-	size int64
-}
-
 // infoOf describes a node, which may be nil.
-func infoOf(name string, c protocol.CID, n *Node) fsInfo {
-	info := fsInfo{name: name, cid: c}
+func infoOf(name string, c protocol.CID, n *Node) iofs.Info {
+	info := iofs.Info{Base: name, Source: c}
 	switch {
 	case n == nil:
 	case n.isDir():
-		info.mode = folderMode
+		info.Bits = folderMode
 	case n.isFile():
-		info.mode, info.size = fileMode, n.Size
+		info.Bits, info.Bytes = fileMode, n.Size
 	default:
-		info.mode = linkMode
+		info.Bits = linkMode
 	}
 	return info
 }
 
-func (i fsInfo) Name() string               { return i.name }
-func (i fsInfo) Size() int64                { return i.size }
-func (i fsInfo) Mode() fs.FileMode          { return i.mode }
-func (i fsInfo) ModTime() time.Time         { return time.Time{} }
-func (i fsInfo) IsDir() bool                { return i.mode.IsDir() }
-func (i fsInfo) Sys() any                   { return i.cid }
-func (i fsInfo) Type() fs.FileMode          { return i.mode.Type() }
-func (i fsInfo) Info() (fs.FileInfo, error) { return i, nil }
-func (i fsInfo) String() string             { return fs.FormatDirEntry(i) }
-
 // openFile is an open regular file of an FS.
 type openFile struct {
 	*File
-	info   fsInfo
+	info   iofs.Info
 	cancel context.CancelFunc
 }
 
@@ -178,53 +158,23 @@ func (f *openFile) Close() error {
 	return nil
 }
 
-// openFolder is an open directory of an FS.
-type openFolder struct {
-	fsys   *FS
-	path   string
-	info   fsInfo
-	node   *Node
-	listed bool
-	rest   []dag.Link // entries that ReadDir has not returned yet
-}
-
-func (d *openFolder) Stat() (fs.FileInfo, error) { return d.info, nil }
-func (d *openFolder) Close() error               { return nil }
-
-func (d *openFolder) Read([]byte) (int, error) {
-	return 0, &fs.PathError{Op: "read", Path: d.path, Err: errFolder}
-}
-
-// ReadDir implements fs.ReadDirFile. It examines only the entries that it returns.
-func (d *openFolder) ReadDir(count int) ([]fs.DirEntry, error) {
-	if err := d.list(); err != nil {
-		return nil, &fs.PathError{Op: "readdir", Path: d.path, Err: err}
-	}
-	n := len(d.rest)
-	if count > 0 {
-		if n == 0 {
-			return nil, io.EOF
+// openFolder opens the directory n.
+func (f *FS) openFolder(name string, info iofs.Info, n *Node) fs.ReadDirFile {
+	failed := func(name string, err error) error {
+		if err == nil {
+			return nil
 		}
-		n = min(n, count)
+		return &fs.PathError{Op: "readdir", Path: name, Err: err}
 	}
-	out := make([]fs.DirEntry, 0, n)
-	for _, l := range d.rest[:n] {
-		info, err := d.fsys.entryInfo(l)
-		if err != nil {
-			return out, &fs.PathError{Op: "readdir", Path: path.Join(d.path, l.Name), Err: err}
-		}
-		d.rest = d.rest[1:]
-		out = append(out, info)
+	return &iofs.Dir[dag.Link]{
+		Self: info, ReadErr: &fs.PathError{Op: "read", Path: name, Err: errFolder},
+		List: func() ([]dag.Link, error) {
+			links, err := n.entries(f.ctx, f.get, new(maxFolder))
+			return links, failed(name, err)
+		},
+		Describe: func(l dag.Link) (iofs.Info, error) {
+			info, err := f.entryInfo(l)
+			return info, failed(path.Join(name, l.Name), err)
+		},
 	}
-	return out, nil
-}
-
-func (d *openFolder) list() error {
-	if d.listed {
-		return nil
-	}
-	budget := maxFolder
-	links, err := d.node.entries(d.fsys.ctx, d.fsys.get, &budget)
-	d.listed, d.rest = err == nil, links
-	return err
 }
