@@ -14,7 +14,7 @@ var ErrBounds = errors.New("out of bounds")
 
 func (m *Offer) bounded() bool {
 	return m.Job.Defined() && m.Tasks > 0 && m.Tasks <= MaxOfferBatch && m.Estimate >= 0 && m.Estimate <= MaxEstimate && m.Wait >= 0 && m.Stage >= 0 && m.Stage < MaxStages &&
-		len(m.Inputs) <= MaxOfferInputs && allSized(m.Inputs) && m.Needs.bounded() && m.Turn.bounded()
+		len(m.Inputs) <= MaxOfferInputs && allSized(m.Inputs) && m.Needs.Bounded() && m.Turn.bounded()
 }
 
 func (t *Turn) bounded() bool {
@@ -23,15 +23,9 @@ func (t *Turn) bounded() bool {
 }
 
 // Bounded reports whether n is within the protocol's limits.
-func (n Needs) Bounded() bool { return n.bounded() }
-
-func (n Needs) bounded() bool {
-	for _, f := range n.Funcs {
-		if len(f) > MaxName {
-			return false
-		}
-	}
-	return len(n.Funcs) <= MaxFuncs && len(n.Kinds) <= MaxFuncs && n.Cores >= 0 && n.Cores <= MaxCores && n.Memory >= 0 && labelsBounded(n.Labels) &&
+func (n Needs) Bounded() bool {
+	return len(n.Funcs) <= MaxFuncs && all(n.Funcs, func(f *string) bool { return len(*f) <= MaxName }) &&
+		len(n.Kinds) <= MaxFuncs && n.Cores >= 0 && n.Cores <= MaxCores && n.Memory >= 0 && labelsBounded(n.Labels) &&
 		amountsBounded(n.Resources) && milliGPUsBounded(n.MilliGPUs) && n.GPUMemory >= 0 && labelsBounded(n.Nodes) && len(n.Name) <= MaxName && gpusBounded(n.GPUs)
 }
 
@@ -40,7 +34,7 @@ func labelsBounded(labels []string) bool {
 }
 
 func (m *Bid) bounded() bool {
-	return m.Job.Defined() && m.Tasks >= 0 && m.Tasks <= MaxOfferBatch && m.Start >= 0 && m.Start <= MaxEstimate && m.Missing >= 0 && len(m.Refusal) <= MaxText && m.Free.bounded()
+	return m.Job.Defined() && m.Tasks >= 0 && m.Tasks <= MaxOfferBatch && m.Start >= 0 && m.Start <= MaxEstimate && m.Missing >= 0 && len(m.Refusal) <= MaxText && m.Free.Bounded()
 }
 
 func (m *Award) bounded() bool {
@@ -68,13 +62,8 @@ func (m *Ping) bounded() bool {
 	n := 0
 	for _, c := range m.Claims {
 		n += 1 + len(c.Tasks)
-		if !c.Job.Defined() || c.Running < 0 || c.Running > len(c.Tasks) {
+		if !c.Job.Defined() || c.Running < 0 || c.Running > len(c.Tasks) || !keysBounded(c.Tasks) {
 			return false
-		}
-		for _, k := range c.Tasks {
-			if !k.valid() {
-				return false
-			}
 		}
 	}
 	return n <= MaxClaims && len(m.Jobs) <= MaxInputs && allDefined(m.Jobs)
@@ -87,15 +76,11 @@ func (m *Done) bounded() bool {
 func (m *Ack) bounded() bool { return m.Job.Defined() && len(m.Numbers) <= MaxAcks }
 
 func (m *Announce) bounded() bool {
-	for _, have := range m.Have {
-		if len(have) > MaxTasks/8 {
-			return false
-		}
-	}
-	return m.Job.Defined() && len(m.Have) <= MaxStages && len(m.Facts)+len(m.Extensions) <= MaxFacts
+	return m.Job.Defined() && len(m.Have) <= MaxStages && all(m.Have, func(b *[]byte) bool { return len(*b) <= MaxTasks/8 }) &&
+		len(m.Facts)+len(m.Extensions) <= MaxFacts
 }
 
-func (m *Steal) bounded() bool { return m.Slots >= 0 && m.Slots <= MaxCores && m.Has.bounded() }
+func (m *Steal) bounded() bool { return m.Slots >= 0 && m.Slots <= MaxCores && m.Has.Bounded() }
 
 func (m *Loot) bounded() bool {
 	return (m.Job.Defined() || len(m.Tasks) == 0) && len(m.Tasks) <= MaxClaims && awardedBounded(m.Tasks, m.Common) && m.Turn.bounded()

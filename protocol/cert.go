@@ -197,9 +197,7 @@ func (c *Chain) extend(key crypto.PrivKey, cert Cert) (*Chain, error) {
 		return nil, fmt.Errorf("signing a certificate: %w", err)
 	}
 	var serial [8]byte
-	if _, err := rand.Read(serial[:]); err != nil {
-		return nil, fmt.Errorf("signing a certificate: %w", err)
-	}
+	rand.Read(serial[:]) // never fails
 	cert.Issuer, cert.Serial = issuer, binary.BigEndian.Uint64(serial[:])
 	if err := cert.check(); err != nil {
 		return nil, fmt.Errorf("signing a certificate: %w", err)
@@ -388,10 +386,7 @@ func (c *Chain) Inviter() peer.ID {
 // refuse a second user of a key, and every node that this user invited.
 func (c *Chain) OneTimeKeys() map[peer.ID]peer.ID {
 	out := map[peer.ID]peer.ID{}
-	certs, err := c.certs()
-	if err != nil {
-		return out
-	}
+	certs, _ := c.certs() // an invalid chain has none
 	for i := 1; i < len(certs); i++ {
 		if certs[i-1].Invite {
 			out[certs[i-1].Subject] = certs[i].Subject

@@ -120,9 +120,10 @@ func messageOptions() cbor.DecOptions {
 	return o
 }
 
-// decodeMessage is like Decode for data received directly from a peer. It counts the items first,
-// because the decoder allocates a whole list before any element can be validated.
-func decodeMessage(b []byte, v any) error {
+// DecodeMessageInto decodes data received from a peer into v, with the same limits as DecodeMessage.
+// The caller must check the bounds of v's fields.
+func DecodeMessageInto(b []byte, v any) error {
+	// The decoder allocates a whole list before any element can be validated, so count first.
 	if n := countItems(b); n > MaxItems {
 		return fmt.Errorf("decoding a %T: %w: more than %d items", v, ErrBounds, MaxItems)
 	}
@@ -131,10 +132,6 @@ func decodeMessage(b []byte, v any) error {
 	}
 	return nil
 }
-
-// DecodeMessageInto decodes data received from a peer into v, with the same limits as
-// DecodeMessage. The caller must check the bounds of v's fields.
-func DecodeMessageInto(b []byte, v any) error { return decodeMessage(b, v) }
 
 // countItems counts the CBOR items in b, including nested ones, by reading heads and skipping the
 // content of strings (RFC 8949, section 3). It stops after MaxItems, or at malformed input, which

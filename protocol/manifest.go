@@ -1,6 +1,7 @@
 package protocol
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -138,7 +139,7 @@ func SignManifest(m Manifest, key crypto.PrivKey) ([]byte, error) {
 		return nil, err
 	}
 	if err := m.check(); err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%w: %w", ErrManifest, err)
 	}
 	doc := Encode(signed)
 	if len(doc) > MaxManifest {
@@ -176,14 +177,14 @@ func OpenManifest(doc []byte) (*Manifest, error) {
 		return nil, fmt.Errorf("%w: %w", ErrManifest, err)
 	}
 	m, err := readManifest(signed.Body)
+	if err == nil {
+		err = verify(domainManifest, signed, m.Submitter)
+	}
+	if err == nil {
+		err = m.check()
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrManifest, err)
-	}
-	if err := verify(domainManifest, signed, m.Submitter); err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrManifest, err)
-	}
-	if err := m.check(); err != nil {
-		return nil, err
 	}
 	return &m, nil
 }
@@ -213,61 +214,46 @@ func readManifest(body []byte) (Manifest, error) {
 }
 
 func (m *Manifest) check() error {
-	bad := func(format string, args ...any) error {
-		return fmt.Errorf("%w: %s", ErrManifest, fmt.Sprintf(format, args...))
+	if err := cmp.Or(m.Policy.check(), m.Require.Check(), checkEnv(m.Env), m.Secrets.check()); err != nil {
+		return err
 	}
-	switch {
-	case m.Policy.check() != nil:
-		return bad("%v", m.Policy.check())
-	case m.Require.check() != nil:
-		return bad("%v", m.Require.check())
-	case checkEnv(m.Env) != nil:
-		return bad("%v", checkEnv(m.Env))
-	case m.Secrets.check() != nil:
-		return bad("%v", m.Secrets.check())
+	switch parts := cmp.Or(m.checkChosen(), m.checkContent(), m.checkBatch()); {
 	case m.Secrets != nil && m.Policy.Memo:
-		return bad("results that depend on secrets cannot be reused")
+		return errors.New("results that depend on secrets cannot be reused")
 	case m.Policy.Verifies() && m.Mode != Strict:
-		return bad("only a job in the mode %s can be verified", Strict)
+		return fmt.Errorf("only a job in the mode %s can be verified", Strict)
 	case m.Region != "" && CheckRegion(m.Region) != nil:
-		return bad("%v", CheckRegion(m.Region))
-	case m.checkChosen() != nil:
-		return bad("%v", m.checkChosen())
-	case m.checkContent() != nil:
-		return bad("%v", m.checkContent())
-	case m.checkBatch() != nil:
-		return bad("%v", m.checkBatch())
+		return CheckRegion(m.Region)
+	case parts != nil:
+		return parts
 	case len(m.Nonce) != 16:
-		return bad("a nonce of %d bytes", len(m.Nonce))
+		return fmt.Errorf("a nonce of %d bytes", len(m.Nonce))
 	case len(m.Name) > MaxName:
-		return bad("a name of %d bytes", len(m.Name))
+		return fmt.Errorf("a name of %d bytes", len(m.Name))
 	case len(m.Inputs) > MaxInputs:
-		return bad("%d inputs, at most %d", len(m.Inputs), MaxInputs)
+		return fmt.Errorf("%d inputs, at most %d", len(m.Inputs), MaxInputs)
 	case len(m.Stages) == 0 || len(m.Stages) > MaxStages:
-		return bad("%d stages", len(m.Stages))
+		return fmt.Errorf("%d stages", len(m.Stages))
 	case m.Copies < 1 || m.Copies > MaxCopies:
-		return bad("%d copies, 1 to %d", m.Copies, MaxCopies)
+		return fmt.Errorf("%d copies, 1 to %d", m.Copies, MaxCopies)
 	case m.Mode != Strict && m.Mode != Provenance:
-		return bad("mode %q", m.Mode)
+		return fmt.Errorf("mode %q", m.Mode)
 	case m.Limits.Memory < 1 || m.Limits.Log < 0 || m.Limits.Output < 0 || m.Limits.Timeout < 1:
-		return bad("limits %+v", m.Limits)
+		return fmt.Errorf("limits %+v", m.Limits)
 	case (m.Limits.Idle > 0 || m.Policy.Memo) && slices.ContainsFunc(m.Stages, func(s Stage) bool { return s.hasResident() }):
-		return bad("a resident command cannot have an idle timeout or memoized results")
+		return errors.New("a resident command cannot have an idle timeout or memoized results")
 	case m.KeepUntil.Before(m.RunUntil) || m.RunUntil.Before(m.Created):
-		return bad("its times are out of order")
+		return errors.New("its times are out of order")
 	case !timeBounded(m.Created) || !timeBounded(m.KeepUntil):
-		return bad("its times are out of bounds")
+		return errors.New("its times are out of bounds")
 	case m.KeepUntil.Sub(m.Created) > MaxLife+time.Second: // encoding rounds the times
-		return bad("it is kept for %v after its creation, at most %v", m.KeepUntil.Sub(m.Created), MaxLife)
+		return fmt.Errorf("it is kept for %v after its creation, at most %v", m.KeepUntil.Sub(m.Created), MaxLife)
 	case m.Bytes < 0 || m.Bytes > MaxBytes:
-		return bad("%d bytes of input", m.Bytes)
+		return fmt.Errorf("%d bytes of input", m.Bytes)
 	case slices.Contains(m.Inputs, ""):
-		return bad("an input without a CID")
+		return errors.New("an input without a CID")
 	}
-	if err := checkStages(m.Stages); err != nil {
-		return bad("%v", err)
-	}
-	return nil
+	return checkStages(m.Stages)
 }
 
 // checkChosen checks that an at-most-once job has nodes to run on, and that one coordinator can

@@ -272,7 +272,7 @@ func DecodeMessage(b []byte) (Message, error) {
 	if m == nil {
 		return nil, fmt.Errorf("decoding a message: unknown kind %d", b[0])
 	}
-	if err := decodeMessage(b[1:], m); err != nil {
+	if err := DecodeMessageInto(b[1:], m); err != nil {
 		return nil, err
 	}
 	if unfold(m) != nil || !m.bounded() {

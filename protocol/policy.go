@@ -1,6 +1,7 @@
 package protocol
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -120,15 +121,9 @@ const SkippedMark = "meshnode: gave nothing: "
 
 // WithDefaults returns the policy with its defaults filled in.
 func (p Policy) WithDefaults() Policy {
-	if p.Strategy == "" {
-		p.Strategy = ByLoad
-	}
-	if p.Queue == "" {
-		p.Queue = FirstCome
-	}
-	if p.Retries == 0 {
-		p.Retries = DefaultRetries
-	}
+	p.Strategy = cmp.Or(p.Strategy, ByLoad)
+	p.Queue = cmp.Or(p.Queue, FirstCome)
+	p.Retries = cmp.Or(p.Retries, DefaultRetries)
 	return p
 }
 

@@ -41,13 +41,13 @@ type Confinement struct {
 // DecodeEngage decodes and validates an Engage from a peer.
 func DecodeEngage(b []byte) (*Engage, error) {
 	var e Engage
-	if err := decodeMessage(b, &e); err != nil {
+	if err := DecodeMessageInto(b, &e); err != nil {
 		return nil, err
 	}
 	if e.Program.Kind != Exec && e.Program.Kind != Func {
 		return nil, fmt.Errorf("%w: calls are answered by commands and functions, not by programs of kind %q", ErrBounds, e.Program.Kind)
 	}
-	if err := cmp.Or(e.Program.check(), e.Reserve.check()); err != nil {
+	if err := cmp.Or(e.Program.check(), e.Reserve.Check()); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrBounds, err)
 	}
 	if err := CheckSecrets(e.Secrets); err != nil {
@@ -75,7 +75,7 @@ type Disengaged struct {
 // DecodeDisengaged decodes and validates a Disengaged from a peer.
 func DecodeDisengaged(b []byte) (*Disengaged, error) {
 	var d Disengaged
-	if err := decodeMessage(b, &d); err != nil {
+	if err := DecodeMessageInto(b, &d); err != nil {
 		return nil, err
 	}
 	if len(d.Text) > MaxText || len(d.Log) > MaxTail {

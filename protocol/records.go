@@ -2,6 +2,7 @@ package protocol
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"time"
 )
@@ -31,10 +32,7 @@ type Records []Record
 func (rs Records) Merge(more ...Record) Records {
 	all := slices.Concat(rs, more)
 	slices.SortFunc(all, func(a, b Record) int {
-		if c := b.Entry.Stamp.Compare(a.Entry.Stamp); c != 0 {
-			return c
-		}
-		return bytes.Compare(b.Signed.Body, a.Signed.Body)
+		return cmp.Or(b.Entry.Stamp.Compare(a.Entry.Stamp), bytes.Compare(b.Signed.Body, a.Signed.Body))
 	})
 	all = slices.CompactFunc(all, sameRecord)
 	if len(all) < 2 || all[0].Entry.Space != SpaceFiles {

@@ -128,10 +128,7 @@ type Grant struct {
 
 // Grants returns the steps of a chain, starting with the founder.
 func (c *Chain) Grants() []Grant {
-	certs, err := c.certs()
-	if err != nil {
-		return nil
-	}
+	certs, _ := c.certs() // an invalid chain has none
 	var out []Grant
 	for i, cert := range certs {
 		switch {

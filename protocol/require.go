@@ -53,9 +53,7 @@ func (r Require) Needs() Needs {
 }
 
 // Check returns an error if r is malformed or exceeds a limit.
-func (r Require) Check() error { return r.check() }
-
-func (r Require) check() error {
+func (r Require) Check() error {
 	switch {
 	case r.Cores < 0 || r.Cores > MaxCores || r.Memory < 0 || !labelsBounded(r.Labels):
 		return errors.New("a requirement out of bounds")

@@ -63,7 +63,7 @@ func (c Call[Q, A]) EncodeQuestion(q *Q) []byte { return Encode(map[int]*Q{c.Num
 // DecodeQuestion.
 func DecodeCall(b []byte) (number int, question []byte, err error) {
 	var q map[int]cbor.RawMessage
-	if err := decodeMessage(b, &q); err != nil {
+	if err := DecodeMessageInto(b, &q); err != nil {
 		return 0, nil, err
 	}
 	if len(q) != 1 {
@@ -81,7 +81,7 @@ const cborSimple = 7
 // request.
 func (c Call[Q, A]) DecodeQuestion(b []byte) (*Q, error) {
 	q := new(Q)
-	if err := decodeMessage(b, q); err != nil {
+	if err := DecodeMessageInto(b, q); err != nil {
 		return nil, err
 	}
 	if b[0]>>5 == cborSimple || !(*q).Bounded() {
@@ -93,7 +93,7 @@ func (c Call[Q, A]) DecodeQuestion(b []byte) (*Q, error) {
 // DecodeAnswer decodes a response and checks its bounds.
 func (c Call[Q, A]) DecodeAnswer(b []byte) (*A, error) {
 	a := new(A)
-	if err := decodeMessage(b, a); err != nil {
+	if err := DecodeMessageInto(b, a); err != nil {
 		return nil, err
 	}
 	if len(By(a).Error) > MaxText || !(*a).Bounded() {

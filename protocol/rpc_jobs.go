@@ -106,7 +106,7 @@ type HeldAnswer struct {
 
 // Bounded implements Answer.
 func (a HeldAnswer) Bounded() bool {
-	return len(a.Held) <= MaxRoots && (a.Can == nil || a.Can.bounded()) && (a.InUse == nil || a.InUse.bounded()) &&
+	return len(a.Held) <= MaxRoots && (a.Can == nil || a.Can.Bounded()) && (a.InUse == nil || a.InUse.bounded()) &&
 		(a.Short == nil || noneNegative(a.Short.Roots, a.Short.Copies, a.Short.Results))
 }
 
@@ -230,7 +230,7 @@ type Lend struct {
 
 // Bounded implements Question.
 func (l Lend) Bounded() bool {
-	return l.Slots > 0 && l.Slots <= MaxTasks && l.Needs.bounded()
+	return l.Slots > 0 && l.Slots <= MaxTasks && l.Needs.Bounded()
 }
 
 // LendAnswer is the response to Lend.
@@ -252,7 +252,7 @@ type Lent struct {
 }
 
 func (l *Lent) bounded() bool {
-	return l.Peer != "" && l.Slots >= 0 && l.Slots <= MaxCores && l.Load >= 0 && l.Has.bounded()
+	return l.Peer != "" && l.Slots >= 0 && l.Slots <= MaxCores && l.Load >= 0 && l.Has.Bounded()
 }
 
 // Explain asks for the receiver's history of a job or one of its tasks, and for what it is
