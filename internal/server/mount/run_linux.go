@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -108,7 +107,7 @@ func (m *mounted) options() *fs.Options {
 			DisableXAttrs: true,
 			EnableLocks:   true,
 			DirectMount:   os.Geteuid() == 0,
-			Logger:        log.New(logWriter{m.log}, "", 0),
+			Logger:        slog.NewLogLogger(m.log.With("from", "fuse").Handler(), slog.LevelDebug),
 		},
 	}
 	if m.files.ReadOnly() {
@@ -119,14 +118,6 @@ func (m *mounted) options() *fs.Options {
 		}
 	}
 	return o
-}
-
-// logWriter forwards the log output of go-fuse.
-type logWriter struct{ log *slog.Logger }
-
-func (w logWriter) Write(p []byte) (int, error) {
-	w.log.Debug("fuse", "message", string(p))
-	return len(p), nil
 }
 
 func (m *mounted) save(ctx context.Context) error {
@@ -152,12 +143,10 @@ func (m *mounted) stop(dir string, device uint64, stop func(), served <-chan str
 }
 
 func closedWithin(done <-chan struct{}, d time.Duration) bool {
-	late := time.NewTimer(d)
-	defer late.Stop()
 	select {
 	case <-done:
 		return true
-	case <-late.C:
+	case <-time.After(d):
 		return false
 	}
 }

@@ -2,13 +2,14 @@ package treefs
 
 import (
 	"bytes"
-	"container/list"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"sync"
 	"time"
+
+	"github.com/hashicorp/golang-lru/v2/simplelru"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
@@ -37,8 +38,7 @@ type blockCache struct {
 	slots chan struct{}
 
 	mu      sync.Mutex
-	cached  map[blockKey]*list.Element
-	recent  list.List // of *block, most recently used first
+	cached  *simplelru.LRU[blockKey, *block] // readers that wait for an evicted block keep their pointer to it
 	fetches sync.WaitGroup
 }
 
@@ -56,7 +56,8 @@ type block struct {
 
 func newBlockCache(tree Contents) *blockCache {
 	life, end := context.WithCancelCause(context.Background())
-	return &blockCache{tree: tree, life: life, end: end, slots: make(chan struct{}, maxFetches), cached: map[blockKey]*list.Element{}}
+	cached, _ := simplelru.NewLRU[blockKey, *block](maxBlocks, nil) // fails only for a size below one
+	return &blockCache{tree: tree, life: life, end: end, slots: make(chan struct{}, maxFetches), cached: cached}
 }
 
 func (b *blockCache) close() {
@@ -105,9 +106,8 @@ func (b *blockCache) want(info api.FileInfo, index int64) *block {
 	key := blockKey{info.CID, index}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if e := b.cached[key]; e != nil {
-		b.recent.MoveToFront(e)
-		return e.Value.(*block)
+	if one, known := b.cached.Get(key); known {
+		return one
 	}
 	one := &block{key: key, ready: make(chan struct{})}
 	if b.life.Err() != nil {
@@ -115,20 +115,9 @@ func (b *blockCache) want(info api.FileInfo, index int64) *block {
 		close(one.ready)
 		return one
 	}
-	b.cached[key] = b.recent.PushFront(one)
-	for b.recent.Len() > maxBlocks { // readers that wait for an evicted block keep their pointer to it
-		b.remove(b.recent.Back().Value.(*block))
-	}
+	b.cached.Add(key, one)
 	b.fetches.Go(func() { b.fetch(one, info) })
 	return one
-}
-
-// remove evicts a block. The caller holds b.mu.
-func (b *blockCache) remove(one *block) {
-	if e := b.cached[one.key]; e != nil && e.Value == one {
-		delete(b.cached, one.key)
-		b.recent.Remove(e)
-	}
 }
 
 func (b *blockCache) fetch(one *block, info api.FileInfo) {
@@ -136,8 +125,10 @@ func (b *blockCache) fetch(one *block, info api.FileInfo) {
 	one.data, one.err = b.read(info, one.key.index*blockSize)
 	if one.err != nil { // the next reader retries
 		b.mu.Lock()
-		b.remove(one)
-		b.mu.Unlock()
+		defer b.mu.Unlock()
+		if current, _ := b.cached.Peek(one.key); current == one {
+			b.cached.Remove(one.key)
+		}
 	}
 }
 

@@ -1,7 +1,6 @@
 package webdav
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,7 +26,6 @@ func Listen(addr string) (net.Listener, error) {
 
 // Serve serves a file system until ctx is canceled, and closes ln.
 func Serve(ctx context.Context, ln net.Listener, tree *treefs.FS, log *slog.Logger) error {
-	log = cmp.Or(log, slog.New(slog.DiscardHandler))
 	if err := loopback.Serve(ctx, ln, New(tree, log), log); err != nil {
 		return fmt.Errorf("serving WebDAV: %w", err)
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"net/http"
 	"path"
 	"slices"
@@ -49,22 +48,7 @@ func (s *server) actionRoutes(mux *http.ServeMux) {
 		}))
 		return
 	}
-	does := func(pattern string, do func(r *http.Request) (any, error)) {
-		mux.Handle(pattern, s.authenticated(func(w http.ResponseWriter, r *http.Request) {
-			v, err := do(r)
-			switch {
-			case errors.Is(err, errBadRequest) || errors.Is(err, node.ErrInput):
-				writeError(w, http.StatusBadRequest, err.Error())
-			case errors.Is(err, fs.ErrNotExist):
-				writeError(w, http.StatusNotFound, err.Error())
-			case err != nil:
-				writeNodeError(w, err)
-			default:
-				writeJSON(w, v)
-			}
-		}))
-	}
-	does("POST /api/jobs", func(r *http.Request) (any, error) {
+	s.handle(mux, "POST /api/jobs", func(r *http.Request) (any, error) {
 		spec, err := readSpec(r)
 		if err != nil {
 			return nil, err
@@ -72,23 +56,19 @@ func (s *server) actionRoutes(mux *http.ServeMux) {
 		id, err := d.Submit(r.Context(), spec, func(int64, int64) {})
 		return map[string]string{"job": id.String()}, err
 	})
-	does("POST /api/jobs/{job}/cancel", func(r *http.Request) (any, error) {
-		id, err := protocol.ParseCID(r.PathValue("job"))
-		if err != nil {
-			return nil, fmt.Errorf("%w: %w", errBadRequest, err)
-		}
+	s.handle(mux, "POST /api/jobs/{job}/cancel", withJob(func(r *http.Request, id protocol.CID) (any, error) {
 		return struct{}{}, d.Cancel(r.Context(), id)
-	})
-	does("GET /api/files", func(r *http.Request) (any, error) {
+	}))
+	s.handle(mux, "GET /api/files", func(r *http.Request) (any, error) {
 		all, err := d.Files(r.Context(), r.URL.Query().Get("path"))
 		more := max(0, len(all)-maxFiles)
 		return map[string]any{"files": append([]node.FileInfo{}, all[:len(all)-more]...), "more": more}, err
 	})
-	does("GET /api/file", func(r *http.Request) (any, error) {
+	s.handle(mux, "GET /api/file", func(r *http.Request) (any, error) {
 		return d.Find(r.Context(), r.URL.Query().Get("path"))
 	})
 	links := downloads{all: map[string]download{}}
-	does("POST /api/files/link", func(r *http.Request) (any, error) {
+	s.handle(mux, "POST /api/files/link", func(r *http.Request) (any, error) {
 		f, err := d.Find(r.Context(), r.URL.Query().Get("path"))
 		if err == nil && f.Kind != node.KindFile {
 			err = fmt.Errorf("%w: %q is not a file", errBadRequest, f.Path)
@@ -106,7 +86,7 @@ func (s *server) actionRoutes(mux *http.ServeMux) {
 		}
 		f.send(r.Context(), d, w)
 	})
-	does("PUT /api/files", func(r *http.Request) (any, error) {
+	s.handle(mux, "PUT /api/files", func(r *http.Request) (any, error) {
 		file := r.URL.Query().Get("path")
 		if !path.IsAbs(file) || strings.HasSuffix(file, "/") {
 			return nil, fmt.Errorf("%w: %q is not an absolute file path", errBadRequest, file)

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/meshnode/meshnode/internal/lifetime"
 )
 
 const (
@@ -20,31 +22,23 @@ const (
 // querier runs queries in the background. A query may outlive the request that started it.
 type querier struct {
 	maxWait time.Duration
-	stop    chan struct{} // closed to cancel all queries
-	all     sync.WaitGroup
+	all     *lifetime.Group
 }
 
-func newQuerier() *querier { return &querier{maxWait: maxWait, stop: make(chan struct{})} }
+func newQuerier() *querier { return &querier{maxWait: maxWait, all: lifetime.NewGroup()} }
 
 // start runs f in a goroutine. Its context is canceled on timeout or when the querier is closed.
-func (a *querier) start(ctx context.Context, f func(context.Context)) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), queryTimeout)
-	a.all.Go(func() {
+func (a *querier) start(f func(context.Context)) {
+	a.all.Run(func(ctx context.Context) {
+		ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 		defer cancel()
 		f(ctx)
-	})
-	a.all.Go(func() {
-		select {
-		case <-a.stop:
-			cancel()
-		case <-ctx.Done():
-		}
 	})
 }
 
 // close cancels all queries and waits for them.
 func (a *querier) close() {
-	close(a.stop)
+	a.all.Stop()
 	a.all.Wait()
 }
 
@@ -70,18 +64,12 @@ func (w *cached[T]) latest(ctx context.Context, a *querier) (value T, known bool
 	w.mu.Lock()
 	if w.busy == nil && !time.Now().Before(w.next) {
 		w.busy, w.began = make(chan struct{}), time.Now()
-		a.start(ctx, w.refresh)
+		a.start(w.refresh)
 	}
 	busy := w.busy
 	w.mu.Unlock()
 	if busy != nil {
-		late := time.NewTimer(a.maxWait)
-		defer late.Stop()
-		select {
-		case <-busy:
-		case <-late.C:
-		case <-ctx.Done():
-		}
+		lifetime.Rest(ctx, a.maxWait, busy)
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -2,7 +2,6 @@ package webui
 
 import (
 	"context"
-	"encoding/json"
 	"net/http/httptest"
 	"strings"
 	"testing"
@@ -35,12 +34,11 @@ func TestHanging(t *testing.T) {
 		n := &hanging{fakeNode: newFakeNode(t)}
 		s := newServer(n, NewPass())
 		defer s.querier.close()
-		look := func() (v meshView) {
+		look := func() meshView {
 			t.Helper()
-			w := httptest.NewRecorder()
-			s.mesh(w, httptest.NewRequest("GET", "/api/mesh", nil))
-			ok(t, json.Unmarshal(w.Body.Bytes(), &v))
-			return v
+			v, err := s.mesh(httptest.NewRequest("GET", "/api/mesh", nil))
+			ok(t, err)
+			return v.(meshView)
 		}
 		equal(t, "at first", look().Silent, "")
 		n.hold = make(chan struct{})

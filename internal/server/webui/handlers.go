@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/http"
 	"strconv"
 	"time"
@@ -57,7 +58,7 @@ type meshView struct {
 	Failures map[string][]node.CommandFailure `json:"failures"` // by job
 }
 
-func (s *server) mesh(w http.ResponseWriter, r *http.Request) {
+func (s *server) mesh(r *http.Request) (any, error) {
 	ctx := r.Context()
 	v := meshView{Left: map[string]string{}, At: time.Now().UnixMilli()}
 	_, v.Able = s.node.(Doer)
@@ -80,11 +81,9 @@ func (s *server) mesh(w http.ResponseWriter, r *http.Request) {
 		s.addActivity(ctx, &v)
 	}
 	s.addRunningJobs(ctx, &v)
-	if v.More = len(v.Jobs) - maxJobs; v.More > 0 {
-		v.Jobs = v.Jobs[:maxJobs]
-	}
-	v.More = max(0, v.More)
-	writeJSON(w, v)
+	v.More = max(0, len(v.Jobs)-maxJobs)
+	v.Jobs = v.Jobs[:len(v.Jobs)-v.More]
+	return v, nil
 }
 
 // addRunningJobs refreshes the records of a few running jobs, and adds their time estimates and
@@ -112,41 +111,22 @@ func (s *server) addRunningJobs(ctx context.Context, v *meshView) {
 	}
 }
 
-func (s *server) job(w http.ResponseWriter, r *http.Request) {
-	id, err := protocol.ParseCID(r.PathValue("job"))
+func (s *server) job(r *http.Request, id protocol.CID) (any, error) {
 	since, _ := strconv.Atoi(r.URL.Query().Get("since")) // a missing value means all runs
-	if err != nil {
-		writeError(w, http.StatusBadRequest, err.Error())
-		return
-	}
 	rec := s.records.of(id)
 	a, known, err := rec.latest(r.Context(), s.querier)
-	switch {
-	case known:
-		v := rec.view(a, since)
-		if v.Job.Items == 0 { // a Python job has failed items instead
-			v.Failures = rec.failedCommands(r.Context(), s.querier, v.Job.CommandsFailed)
-		}
-		writeJSON(w, v)
-	case err != nil:
-		writeNodeError(w, err)
-	default:
-		writeJSON(w, struct{}{}) // not known yet; the browser polls again
+	if !known {
+		return struct{}{}, err // without an error, the browser polls again
 	}
+	v := rec.view(a, since)
+	if v.Job.Items == 0 { // a Python job has failed items instead
+		v.Failures = rec.failedCommands(r.Context(), s.querier, v.Job.CommandsFailed)
+	}
+	return v, nil
 }
 
-func (s *server) task(w http.ResponseWriter, r *http.Request) {
-	id, err := protocol.ParseCID(r.PathValue("job"))
-	if err != nil {
-		writeError(w, http.StatusBadRequest, err.Error())
-		return
-	}
-	e, err := s.node.Explain(r.Context(), id, r.URL.Query().Get("name"))
-	if err != nil {
-		writeNodeError(w, err)
-		return
-	}
-	writeJSON(w, e)
+func (s *server) task(r *http.Request, id protocol.CID) (any, error) {
+	return s.node.Explain(r.Context(), id, r.URL.Query().Get("name"))
 }
 
 // logsView holds the first logs of a job.
@@ -159,15 +139,10 @@ type logsView struct {
 var errEnough = errors.New("enough")
 
 // logs returns the non-empty logs of all runs, or the logs of failed runs only.
-func (s *server) logs(w http.ResponseWriter, r *http.Request) {
-	id, err := protocol.ParseCID(r.PathValue("job"))
-	if err != nil {
-		writeError(w, http.StatusBadRequest, err.Error())
-		return
-	}
+func (s *server) logs(r *http.Request, id protocol.CID) (any, error) {
 	v, size := logsView{Logs: []node.LogEntry{}}, 0
 	failed := r.URL.Query().Get("failed") != ""
-	err = s.node.Logs(r.Context(), id, func(e node.LogEntry) error {
+	err := s.node.Logs(r.Context(), id, func(e node.LogEntry) error {
 		if e.Failed == "" && (failed && e.CommandsFailed == 0 || e.Log == "") {
 			return nil
 		}
@@ -180,11 +155,10 @@ func (s *server) logs(w http.ResponseWriter, r *http.Request) {
 		v.Logs = append(v.Logs, e)
 		return nil
 	})
-	if err != nil && !errors.Is(err, errEnough) {
-		writeNodeError(w, err)
-		return
+	if errors.Is(err, errEnough) {
+		err = nil
 	}
-	writeJSON(w, v)
+	return v, err
 }
 
 func writeJSON(w http.ResponseWriter, v any) {
@@ -192,10 +166,13 @@ func writeJSON(w http.ResponseWriter, v any) {
 	_ = json.NewEncoder(w).Encode(v) // fails only if the browser disconnected
 }
 
-// writeNodeError responds with an error returned by the node.
-func writeNodeError(w http.ResponseWriter, err error) {
+// fail responds with the error of a request. Any error that is not the browser's comes from the node.
+func fail(w http.ResponseWriter, err error) {
 	status := http.StatusBadGateway
-	if errors.Is(err, node.ErrUnknownJob) || errors.Is(err, node.ErrUnknownTask) {
+	switch {
+	case errors.Is(err, errBadRequest) || errors.Is(err, node.ErrInput):
+		status = http.StatusBadRequest
+	case errors.Is(err, fs.ErrNotExist) || errors.Is(err, node.ErrUnknownJob) || errors.Is(err, node.ErrUnknownTask):
 		status = http.StatusNotFound
 	}
 	writeError(w, status, err.Error())

@@ -20,13 +20,7 @@ func (s *server) followLogs(w http.ResponseWriter, r *http.Request) {
 	}
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
-	go func() {
-		select {
-		case <-s.ending:
-			cancel()
-		case <-ctx.Done():
-		}
-	}()
+	defer context.AfterFunc(s.life, cancel)()
 	events, began := sse.NewWriter(w), false
 	_, err = s.node.FollowLogs(ctx, id, func(part node.LogPart) error {
 		began = true
@@ -37,7 +31,7 @@ func (s *server) followLogs(w http.ResponseWriter, r *http.Request) {
 		return events.Send(b)
 	})
 	if err != nil && !began {
-		writeNodeError(w, err)
+		fail(w, err)
 		return
 	}
 	_ = events.Begin() // sends the header if the job logged nothing

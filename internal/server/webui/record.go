@@ -1,10 +1,13 @@
 package webui
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
 	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
@@ -25,8 +28,7 @@ const (
 // record holds the collected state of one job.
 type record struct {
 	cached[jobSnapshot]
-	job  protocol.CID
-	used time.Time // guarded by records.mu
+	job protocol.CID
 
 	failures cached[[]node.CommandFailure]
 
@@ -43,35 +45,26 @@ type jobSnapshot struct {
 // records holds the records of the most recently viewed jobs.
 type records struct {
 	node Node
+	all  *lru.Cache[protocol.CID, *record]
+}
 
-	mu  sync.Mutex
-	all map[protocol.CID]*record
+func newRecords(n Node) *records {
+	all, _ := lru.New[protocol.CID, *record](maxRecords) // fails only for a size below one
+	return &records{n, all}
 }
 
 // of returns the record of a job. A new record evicts the least recently used one.
 func (s *records) of(job protocol.CID) *record {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	r, known := s.all[job]
-	if !known {
-		if len(s.all) >= maxRecords {
-			var oldest *record
-			for _, other := range s.all {
-				if oldest == nil || other.used.Before(oldest.used) {
-					oldest = other
-				}
-			}
-			delete(s.all, oldest.job)
-		}
-		r = &record{job: job, runs: newRuns()}
-		r.cached = cached[jobSnapshot]{interval: explainInterval, expensive: true, query: func(ctx context.Context) (jobSnapshot, error) { return r.explain(ctx, s.node) }}
-		r.failures = cached[[]node.CommandFailure]{interval: failuresInterval, expensive: true, query: func(ctx context.Context) ([]node.CommandFailure, error) {
-			return monitorOf(s.node).Failures(ctx, job)
-		}}
-		s.all[job] = r
+	if r, known := s.all.Get(job); known {
+		return r
 	}
-	r.used = time.Now()
-	return r
+	r := &record{job: job, runs: newRuns()}
+	r.interval, r.failures.interval = explainInterval, failuresInterval
+	r.expensive, r.failures.expensive = true, true
+	r.query = func(ctx context.Context) (jobSnapshot, error) { return r.explain(ctx, s.node) }
+	r.failures.query = func(ctx context.Context) ([]node.CommandFailure, error) { return monitorOf(s.node).Failures(ctx, job) }
+	other, _, _ := s.all.PeekOrAdd(job, r) // a concurrent request may have added one
+	return cmp.Or(other, r)
 }
 
 func (r *record) explain(ctx context.Context, n Node) (jobSnapshot, error) {

@@ -50,7 +50,7 @@ func Serve(ctx context.Context, ln net.Listener, n Node, pass *Pass, log *slog.L
 
 func (s *server) serve(ctx context.Context, ln net.Listener, log *slog.Logger) error {
 	defer s.querier.close()
-	s.ending = ctx.Done()
+	s.life = ctx
 	if err := loopback.Serve(ctx, ln, s.routes(), log); err != nil {
 		return fmt.Errorf("serving the page: %w", err)
 	}
@@ -62,7 +62,7 @@ type server struct {
 	pass    *Pass
 	querier *querier
 	records *records
-	ending  <-chan struct{} // closed at shutdown, to end streaming responses
+	life    context.Context // canceled at shutdown, to end streaming responses
 
 	status   cached[node.Status]
 	peers    cached[[]node.Peer]
@@ -73,8 +73,8 @@ type server struct {
 
 func newServer(n Node, pass *Pass) *server {
 	return &server{
-		node: n, pass: pass, querier: newQuerier(),
-		records:  &records{node: n, all: map[protocol.CID]*record{}},
+		node: n, pass: pass, life: context.Background(), querier: newQuerier(),
+		records:  newRecords(n),
 		status:   cached[node.Status]{interval: membersInterval, query: n.Status},
 		peers:    cached[[]node.Peer]{interval: membersInterval, query: n.Peers},
 		checkup:  cached[[]node.Finding]{interval: checkupInterval, expensive: true, query: n.Checkup},
@@ -91,10 +91,10 @@ func (s *server) routes() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /", http.FileServerFS(files))
 	mux.HandleFunc("POST /api/enter", s.enter)
-	mux.Handle("GET /api/mesh", s.authenticated(s.mesh))
-	mux.Handle("GET /api/jobs/{job}", s.authenticated(s.job))
-	mux.Handle("GET /api/jobs/{job}/task", s.authenticated(s.task))
-	mux.Handle("GET /api/jobs/{job}/logs", s.authenticated(s.logs))
+	s.handle(mux, "GET /api/mesh", s.mesh)
+	s.handle(mux, "GET /api/jobs/{job}", withJob(s.job))
+	s.handle(mux, "GET /api/jobs/{job}/task", withJob(s.task))
+	s.handle(mux, "GET /api/jobs/{job}/logs", withJob(s.logs))
 	mux.Handle("GET /api/jobs/{job}/logs/follow", s.authenticated(s.followLogs))
 	s.actionRoutes(mux)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -135,4 +135,26 @@ func (s *server) authenticated(h http.HandlerFunc) http.Handler {
 		}
 		h(w, r)
 	})
+}
+
+// handle serves a route whose response is the result of f, as JSON, to holders of the token.
+func (s *server) handle(mux *http.ServeMux, pattern string, f func(*http.Request) (any, error)) {
+	mux.Handle(pattern, s.authenticated(func(w http.ResponseWriter, r *http.Request) {
+		if v, err := f(r); err != nil {
+			fail(w, err)
+		} else {
+			writeJSON(w, v)
+		}
+	}))
+}
+
+// withJob adapts f for a route with the wildcard {job}.
+func withJob(f func(*http.Request, protocol.CID) (any, error)) func(*http.Request) (any, error) {
+	return func(r *http.Request) (any, error) {
+		id, err := protocol.ParseCID(r.PathValue("job"))
+		if err != nil {
+			return nil, fmt.Errorf("%w: %w", errBadRequest, err)
+		}
+		return f(r, id)
+	}
 }

@@ -1,10 +1,7 @@
 package swim
 
 import (
-	"context"
 	"fmt"
-	"log/slog"
-	"strings"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -112,15 +109,4 @@ func (d *delegate) NotifyPingComplete(n *memberlist.Node, rtt time.Duration, pay
 	if p, err := peer.Decode(n.Name); err == nil {
 		d.cfg.View.RecordRTT(p, rtt, time.Now())
 	}
-}
-
-// logWriter turns memberlist's log lines into debug records. Everything important also arrives as
-// an event.
-type logWriter struct{ log *slog.Logger }
-
-func (l logWriter) Write(line []byte) (int, error) {
-	if l.log.Enabled(context.Background(), slog.LevelDebug) {
-		l.log.Debug("failure detector", "line", strings.TrimSpace(string(line)))
-	}
-	return len(line), nil
 }

@@ -3,7 +3,6 @@ package swim
 import (
 	"context"
 	"fmt"
-	"log"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -119,7 +118,8 @@ func (d *Detector) Start(ctx context.Context, h host.Host) error {
 	c.UDPBufferSize = packetSize
 	c.EnableCompression = false // packets fit without it
 	c.DisableTcpPings = true    // packets already travel over TCP
-	c.Logger = log.New(logWriter{d.cfg.Logger}, "", 0)
+	// Everything important in memberlist's log also arrives as an event.
+	c.Logger = slog.NewLogLogger(d.cfg.Logger.With("from", "failure detector").Handler(), slog.LevelDebug)
 	callbacks := &delegate{d}
 	c.Delegate, c.Events, c.Alive, c.Ping = callbacks, callbacks, callbacks, callbacks
 	w.observe = observeStates(d.cfg.View, c)
