@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/node"
 )
 
@@ -25,19 +25,15 @@ func (t *Net) Region(i int) string {
 // Converge waits until every running node knows all other running nodes of its region, considers no
 // stopped node alive, and has heard of all other regions.
 func (t *Net) Converge(ctx context.Context) error {
-	tick := time.NewTicker(convergeInterval)
-	defer tick.Stop()
-	for {
-		why := t.divergence()
-		if why == "" {
-			return nil
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return fmt.Errorf("%s: %w", why, ctx.Err())
-		}
+	var why string
+	converged := func() bool {
+		why = t.divergence()
+		return why == ""
 	}
+	if !lifetime.Poll(ctx, convergeInterval, converged) {
+		return fmt.Errorf("%s: %w", why, ctx.Err())
+	}
+	return nil
 }
 
 // divergence describes a node whose view of the mesh is out of date, or returns "" if there is

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/meshnode/meshnode/internal/lifetime"
 )
 
 // Play executes a plan and returns when its last fault has ended. It returns an error if ctx is
@@ -22,7 +24,7 @@ func (t *Net) Play(ctx context.Context, p Plan) error {
 	errs := make([]error, len(p)+1)
 	var wg sync.WaitGroup
 	for i, f := range p {
-		if !sleep(ctx, time.Until(began.Add(f.At))) {
+		if !lifetime.Sleep(ctx, time.Until(began.Add(f.At))) {
 			errs[len(p)] = ctx.Err()
 			break
 		}
@@ -51,7 +53,7 @@ func (f Fault) validate(nodes int) error {
 // runFault injects f now and reverts it after f.For.
 func (t *Net) runFault(ctx context.Context, f Fault) error {
 	t.inject(f)
-	if !sleep(ctx, f.For) {
+	if !lifetime.Sleep(ctx, f.For) {
 		return ctx.Err()
 	}
 	if err := t.revert(ctx, f); err != nil {
@@ -113,16 +115,4 @@ func (t *Net) others(nodes []int) []int {
 		}
 	}
 	return out
-}
-
-// sleep waits for d. It returns false if ctx is done first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -86,8 +87,8 @@ func (e *Entries) retry(ctx context.Context, try func() error) error {
 		if waited := time.Since(began); waited > retryFor || waited > retryOfflineFor && len(offline) > 0 && errors.Is(err, scheduler.ErrIncomplete) {
 			return e.nameOffline(err, offline)
 		}
-		if err := sleep(ctx, retryEvery); err != nil {
-			return err
+		if !lifetime.Sleep(ctx, retryEvery) {
+			return ctx.Err()
 		}
 	}
 }

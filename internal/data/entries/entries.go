@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -211,20 +212,8 @@ func (l *nameLocks) hold(ctx context.Context, name protocol.EntryName) (release 
 			}, nil
 		}
 		l.mu.Unlock()
-		select {
-		case <-released:
-		case <-ctx.Done():
+		if !lifetime.Await(ctx, released) {
 			return nil, ctx.Err()
 		}
-	}
-}
-
-// sleep waits for d. It returns early with an error if ctx is canceled.
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -73,10 +74,7 @@ func (f *follower) follow(ctx context.Context, id peer.ID) {
 		switch {
 		case err != nil:
 			w.Boot = 0 // the node may have restarted
-			select {
-			case <-time.After(followRetry):
-			case <-ctx.Done():
-			}
+			lifetime.Sleep(ctx, followRetry)
 		case answer.Told.Gap:
 			w.Boot, w.Mark = answer.Boot, answer.Told.Mark
 			for _, entry := range f.e.gather(ctx, protocol.List{Space: f.space, Prefix: f.prefix}, []peer.ID{id}).sorted() {

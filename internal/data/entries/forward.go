@@ -49,7 +49,7 @@ func (o *outbox) add(to peer.ID, r protocol.Record) bool {
 		next.add(records)
 		o.pages[to] = append(pages, next)
 	}
-	signal(o.ready)
+	lifetime.Signal(o.ready)
 	return true
 }
 
@@ -59,10 +59,6 @@ func (o *outbox) take() map[peer.ID][]*page {
 	pages := o.pages
 	o.pages = nil
 	return pages
-}
-
-func signal(c chan<- struct{}) {
-	lifetime.Signal(c)
 }
 
 // forward distributes a record that the first of ranked have accepted. It stores the record here at
@@ -88,15 +84,7 @@ func (e *Entries) forward(r protocol.Record, ranked []peer.ID) {
 }
 
 func (e *Entries) runOutbox(ctx context.Context) {
-	for {
-		select {
-		case <-e.outbox.ready:
-		case <-ctx.Done():
-			return
-		}
-		if sleep(ctx, forwardDelay) != nil {
-			return
-		}
+	for lifetime.Await(ctx, e.outbox.ready) && lifetime.Sleep(ctx, forwardDelay) {
 		var wg sync.WaitGroup
 		for to, pages := range e.outbox.take() {
 			wg.Go(func() {

@@ -11,6 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 )
@@ -43,7 +44,7 @@ func newRounds() rounds {
 	return rounds{soon: make(chan struct{}, 1), requested: make(chan chan bool), ranking: scheduler.NewKeeping(), leaving: map[shard]time.Time{}}
 }
 
-func (r *rounds) wake() { signal(r.soon) }
+func (r *rounds) wake() { lifetime.Signal(r.soon) }
 
 func (e *Entries) runRounds(ctx context.Context) {
 	timer := time.NewTimer(roundEvery)
@@ -78,7 +79,7 @@ func (e *Entries) runRounds(ctx context.Context) {
 		case <-e.rounds.soon:
 		case <-timer.C:
 		}
-		if sleep(ctx, roundDelay) != nil {
+		if !lifetime.Sleep(ctx, roundDelay) {
 			return
 		}
 		next := e.round(ctx)
@@ -109,8 +110,8 @@ func (e *Entries) HandAll(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		if err := sleep(ctx, roundDelay); err != nil {
-			return err
+		if !lifetime.Sleep(ctx, roundDelay) {
+			return ctx.Err()
 		}
 	}
 }

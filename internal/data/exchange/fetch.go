@@ -9,6 +9,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -224,9 +225,7 @@ func (x *Exchange) retryBusy(ctx context.Context, try func(failed *failures) (do
 			return failed.error()
 		}
 		since = time.Now()
-		select {
-		case <-time.After(busyWait << min(round, busyRounds)):
-		case <-ctx.Done():
+		if !lifetime.Sleep(ctx, busyWait<<min(round, busyRounds)) {
 			return ctx.Err()
 		}
 	}

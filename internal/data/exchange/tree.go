@@ -11,6 +11,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -241,14 +242,7 @@ func (x *Exchange) getOrWait(ctx context.Context, from storage.Getter, c protoco
 			failed = true
 			waits()
 		}
-		timer := time.NewTimer(timeout)
-		select {
-		case <-changed:
-		case <-timer.C:
-		case <-ctx.Done():
-		}
-		timer.Stop()
-		if ctx.Err() != nil {
+		if !lifetime.Rest(ctx, timeout, changed) {
 			return nil, ctx.Err()
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/meshfs/namespace"
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -115,12 +116,7 @@ func (t *Tree) forget(ctx context.Context, e namespace.Entry, exact bool) error 
 		if try > 1 {
 			err = ignore(err, fs.ErrNotExist) // the earlier try took effect
 		}
-		if !errors.Is(err, api.ErrMaybe) || try == forgetTries {
-			return err
-		}
-		select {
-		case <-time.After(forgetWait):
-		case <-ctx.Done():
+		if !errors.Is(err, api.ErrMaybe) || try == forgetTries || !lifetime.Sleep(ctx, forgetWait) {
 			return err
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -41,7 +42,7 @@ func (t *Tree) Run(ctx context.Context) {
 			changed = t.cfg.Changed()
 			sweepSoon()
 		case <-t.suspects.added:
-			pause(ctx, repairDelay)
+			lifetime.Sleep(ctx, repairDelay)
 			folders, overflow := t.suspects.take()
 			if overflow {
 				sweepSoon()
@@ -71,7 +72,7 @@ func (t *Tree) repair(ctx context.Context, folders map[string]bool) {
 		return
 	}
 	t.cfg.Logger.Debug("failed to check folders for orphans", "error", err)
-	pause(ctx, repairRetry)
+	lifetime.Sleep(ctx, repairRetry)
 	for _, folder := range failed {
 		t.suspects.add(folder)
 	}
@@ -100,12 +101,5 @@ func (t *Tree) reconcilePins(ctx context.Context) error {
 func (t *Tree) logFailure(ctx context.Context, message string, err error) {
 	if err != nil && ctx.Err() == nil {
 		t.cfg.Logger.Info(message, "error", err)
-	}
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
 	}
 }

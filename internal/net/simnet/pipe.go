@@ -48,11 +48,6 @@ func newPipe(n *Net, from, to int) *pipe {
 	return &pipe{net: n, from: from, to: to, carried: n.counter(from, to), wake: make(chan struct{}, 1), room: make(chan struct{}, 1)}
 }
 
-// signal wakes a waiter without blocking.
-func signal(c chan struct{}) {
-	lifetime.Signal(c)
-}
-
 // wait blocks until a channel is ready or the earliest of the times has come. It ignores zero
 // times.
 func wait(poked, changed <-chan struct{}, times ...time.Time) {
@@ -87,7 +82,7 @@ func (p *pipe) write(b []byte) (int, error) {
 		p.mu.Unlock()
 		sent += n
 		if n > 0 {
-			signal(p.wake)
+			lifetime.Signal(p.wake)
 		}
 		if err != nil || !full {
 			return sent, err
@@ -134,9 +129,9 @@ func (p *pipe) read(b []byte) (int, error) {
 		by, more := p.readDeadline, len(p.queue) > 0 || p.readClosed
 		p.mu.Unlock()
 		if n > 0 || err != nil || len(b) == 0 {
-			signal(p.room)
+			lifetime.Signal(p.room)
 			if more {
-				signal(p.wake) // for another reader
+				lifetime.Signal(p.wake) // for another reader
 			}
 			return n, err
 		}
@@ -192,8 +187,8 @@ func (p *pipe) closeWrite() {
 		}
 	}
 	p.mu.Unlock()
-	signal(p.wake)
-	signal(p.room)
+	lifetime.Signal(p.wake)
+	lifetime.Signal(p.room)
 }
 
 // closeRead ends reading and discards the data in flight.
@@ -201,8 +196,8 @@ func (p *pipe) closeRead() {
 	p.mu.Lock()
 	p.readClosed, p.queue, p.size = true, nil, 0
 	p.mu.Unlock()
-	signal(p.wake)
-	signal(p.room)
+	lifetime.Signal(p.wake)
+	lifetime.Signal(p.room)
 }
 
 // hasEnded reports whether the reader has reached EOF.
@@ -216,12 +211,12 @@ func (p *pipe) setReadDeadline(t time.Time) {
 	p.mu.Lock()
 	p.readDeadline = t
 	p.mu.Unlock()
-	signal(p.wake)
+	lifetime.Signal(p.wake)
 }
 
 func (p *pipe) setWriteDeadline(t time.Time) {
 	p.mu.Lock()
 	p.writeDeadline = t
 	p.mu.Unlock()
-	signal(p.room)
+	lifetime.Signal(p.room)
 }

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"net/http"
 	"time"
+
+	"github.com/meshnode/meshnode/internal/lifetime"
 )
 
 // backoffFactor is the minimum pause between polls, as a multiple of the last poll's duration. Some
@@ -33,10 +35,7 @@ func Repeat(every time.Duration, h http.HandlerFunc) http.HandlerFunc {
 				return
 			}
 			last = one.body.Bytes()
-			select {
-			case <-r.Context().Done():
-			case <-time.After(max(every, backoffFactor*time.Since(began))):
-			}
+			lifetime.Sleep(r.Context(), max(every, backoffFactor*time.Since(began)))
 		}
 	}
 }

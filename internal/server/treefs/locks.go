@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/lifetime"
 )
 
 const (
@@ -42,10 +43,7 @@ func (h *Handle) Lock(ctx context.Context, l Lock, wait bool) (revalidated bool,
 		if !wait && (time.Since(began) > releaseGrace || !l.Flock && locks.count() > 0) {
 			return false, err
 		}
-		select {
-		case <-changed:
-		case <-time.After(delay):
-		case <-ctx.Done():
+		if !lifetime.Rest(ctx, delay, changed) {
 			if !wait {
 				return false, err
 			}

@@ -5,10 +5,10 @@ import (
 	"crypto/rand"
 	"errors"
 	"sync"
-	"time"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/lease"
+	"github.com/meshnode/meshnode/internal/lifetime"
 )
 
 // renewLockEvery leaves time for several failed renewals before a lock expires.
@@ -67,14 +67,7 @@ func (l *pathLease) acquire(path string, queue bool) error {
 }
 
 func (l *pathLease) renewUntil(ctx context.Context) {
-	tick := time.NewTicker(renewLockEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for range lifetime.Ticks(ctx, renewLockEvery) {
 		switch err := l.renew(ctx); {
 		case errors.Is(err, ErrLockLost):
 			return
