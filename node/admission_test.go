@@ -10,19 +10,19 @@ import (
 // inviter.
 func TestAdmitted(t *testing.T) {
 	nodes := startMesh(t, 2)
-	var founder, guest Admission
+	var founder, newcomer Admission
 	for _, a := range nodes[1].Admitted() {
 		switch a.ID {
 		case nodes[0].ID():
 			founder = a
 		case nodes[1].ID():
-			guest = a
+			newcomer = a
 		}
 	}
 	if founder.ID == "" || founder.InvitedBy != "" || !slices.Contains(founder.Roles, "admin") {
 		t.Errorf("founder: %+v", founder)
 	}
-	if guest.InvitedBy != founder.ID || len(guest.Roles) == 0 || !guest.Until.After(time.Now()) {
-		t.Errorf("invited node: %+v", guest)
+	if newcomer.InvitedBy != founder.ID || len(newcomer.Roles) == 0 || !newcomer.Until.After(time.Now()) {
+		t.Errorf("invited node: %+v", newcomer)
 	}
 }

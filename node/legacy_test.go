@@ -116,10 +116,10 @@ func checkOldJob(t *testing.T, n *Node, name string, job protocol.CID) {
 			t.Errorf("job %s: no log %q among %q", name, want, logs)
 		}
 	}
-	story, err := n.Explain(t.Context(), job, nil)
+	history, err := n.Explain(t.Context(), job, nil)
 	must(t, err)
-	if story.Job.Name != name {
-		t.Errorf("explained as %q, not %q", story.Job.Name, name)
+	if history.Job.Name != name {
+		t.Errorf("explained as %q, not %q", history.Job.Name, name)
 	}
 }
 

@@ -52,8 +52,8 @@ func TestSpaceIsFreedAfterDrain(t *testing.T) {
 	must(t, drained.Undrain(ctx))
 	must(t, tree.Remove(ctx, "/data", true))
 	for i, n := range nodes {
-		// A keeper may get a tombstone a moment after Remove returns. The limit is well below the time
-		// for which a former keeper retains its pins.
+		// A replica may get a tombstone a moment after Remove returns. The limit is well below the time
+		// for which a former replica retains its pins.
 		began := time.Now()
 		waitFor(t, fmt.Sprint("node ", i, " is empty"), func() bool {
 			_, err := n.Collect(ctx, CollectOptions{All: true})

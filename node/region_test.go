@@ -124,10 +124,10 @@ func TestQueriesCrossRegions(t *testing.T) {
 	}
 	runs := 0
 	must(t, from.Logs(t.Context(), job, func(LogEntry) error { runs++; return nil }))
-	story, err := from.Explain(t.Context(), job, nil)
+	history, err := from.Explain(t.Context(), job, nil)
 	must(t, err)
-	if runs != st.Total || story.Now.State != string(protocol.StateFinal) {
-		t.Errorf("%d runs of %d tasks, %+v", runs, st.Total, story.Now)
+	if runs != st.Total || history.Now.State != string(protocol.StateFinal) {
+		t.Errorf("%d runs of %d tasks, %+v", runs, st.Total, history.Now)
 	}
 	list, err := from.Jobs(t.Context())
 	must(t, err)

@@ -286,8 +286,8 @@ func TestOnlyAFullTermRenews(t *testing.T) {
 	now := time.Unix(1_800_000_000, 0)
 	later := now.Add(3 * MemberValidity)
 	mesh, founder, founders := founded(t, now)
-	admin, guest, worker := newParty(t), newParty(t), newParty(t)
-	admins, guests := invited(t, founders, founder, admin, AllRoles(), now), forADay(t, founders, founder, guest, now)
+	admin, newcomer, worker := newParty(t), newParty(t), newParty(t)
+	admins, newcomers := invited(t, founders, founder, admin, AllRoles(), now), forADay(t, founders, founder, newcomer, now)
 	work, tomorrow := []string{RoleWork}, now.Add(24*time.Hour)
 	for name, c := range map[string]struct {
 		chain   *Chain
@@ -298,8 +298,8 @@ func TestOnlyAFullTermRenews(t *testing.T) {
 		"the founder":             {founders, founder, AllRoles(), Never()},
 		"invited early":           {invited(t, admins, admin, worker, work, now), worker, work, Never()},
 		"invited after the term":  {invited(t, admins, admin, worker, work, later), worker, work, Never()},
-		"a short term":            {guests, guest, nil, tomorrow},
-		"invited by a short term": {invited(t, guests, guest, worker, work, now), worker, nil, tomorrow},
+		"a short term":            {newcomers, newcomer, nil, tomorrow},
+		"invited by a short term": {invited(t, newcomers, newcomer, worker, work, now), worker, nil, tomorrow},
 	} {
 		roles, err := c.chain.Verify(mesh.id, c.subject.id, later)
 		if !slices.Equal(roles, c.roles) || errors.Is(err, ErrExpired) != (c.roles == nil) || !c.chain.Until().Equal(c.until) {

@@ -93,8 +93,8 @@ func TestLostRoundsLeaveNoSibling(t *testing.T) {
 		later     time.Duration
 		want      int
 	}{
-		"same keepers":             {true, 7, time.Second, 1},
-		"other keepers":            {true, 8, time.Second, 2},
+		"same replicas":            {true, 7, time.Second, 1},
+		"other replicas":           {true, 8, time.Second, 2},
 		"long before":              {true, 7, time.Minute, 2},
 		"carries another's writes": {false, 7, time.Second, 2},
 	} {

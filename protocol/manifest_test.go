@@ -124,7 +124,7 @@ func TestBadManifestsAreRefused(t *testing.T) {
 		"a concat with partitions":     func(m *Manifest) { m.Stages[3].Partitions = 1 },
 		"a reduce with a combiner":     func(m *Manifest) { m.Stages[2].Combine = m.Stages[0].Combine },
 		"wasm without a module":        func(m *Manifest) { m.Stages[0].Steps[0] = Program{Kind: Wasm} },
-		"errands of a module":          func(m *Manifest) { m.Stages[0].Steps[0] = Program{Kind: Wasm, Module: link("m"), Errands: true} },
+		"commands of a module":         func(m *Manifest) { m.Stages[0].Steps[0] = Program{Kind: Wasm, Module: link("m"), Errands: true} },
 		"at most once, nowhere":        func(m *Manifest) { m.Policy.Once = true },
 		"chosen for nothing":           func(m *Manifest) { m.Chosen = []Chosen{{ID: submitter, Boot: 1, Slots: 1}} },
 		"chosen twice": func(m *Manifest) {

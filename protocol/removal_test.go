@@ -14,15 +14,15 @@ import (
 
 // removing is a mesh with a founder, an admin that it invited, and one member invited by each.
 type removing struct {
-	now                    time.Time
-	mesh, founder          party
-	admin, victim, guest   party
-	founders, admins, ours *Chain // ours is the victim's, which may not remove
+	now                     time.Time
+	mesh, founder           party
+	admin, victim, newcomer party
+	founders, admins, ours  *Chain // ours is the victim's, which may not remove
 }
 
 func newRemoving(t testing.TB) *removing {
 	t.Helper()
-	r := &removing{now: time.Unix(1_800_000_000, 0), admin: newParty(t), victim: newParty(t), guest: newParty(t)}
+	r := &removing{now: time.Unix(1_800_000_000, 0), admin: newParty(t), victim: newParty(t), newcomer: newParty(t)}
 	r.mesh, r.founder, r.founders = founded(t, r.now)
 	r.admins = invited(t, r.founders, r.founder, r.admin, AllRoles(), r.now)
 	r.ours = invited(t, r.admins, r.admin, r.victim, []string{RoleStore, RoleWork}, r.now)
@@ -31,7 +31,7 @@ func newRemoving(t testing.TB) *removing {
 
 // removal returns the admin's removal of the victim.
 func (r *removing) removal() Removal {
-	return Removal{Subject: r.victim.id, Name: "lost laptop", Compromised: true, At: r.now.Unix(), Stay: []peer.ID{r.guest.id}, ByName: "desk"}
+	return Removal{Subject: r.victim.id, Name: "lost laptop", Compromised: true, At: r.now.Unix(), Stay: []peer.ID{r.newcomer.id}, ByName: "desk"}
 }
 
 // forced signs a removal without validating it.
@@ -87,9 +87,9 @@ func TestWrongRemovalsAreRefused(t *testing.T) {
 		change func(*Removal)
 		want   error
 	}{
-		"by no admin":            {r.victim, r.ours, func(m *Removal) { m.Subject = r.guest.id }, ErrNotAdmin},
+		"by no admin":            {r.victim, r.ours, func(m *Removal) { m.Subject = r.newcomer.id }, ErrNotAdmin},
 		"of another mesh":        {stranger, strangers, nil, ErrWrongMesh},
-		"with another's chain":   {r.victim, r.admins, func(m *Removal) { m.Subject = r.guest.id }, ErrNotMember},
+		"with another's chain":   {r.victim, r.admins, func(m *Removal) { m.Subject = r.newcomer.id }, ErrNotMember},
 		"of oneself":             {r.admin, r.admins, func(m *Removal) { m.Subject = r.admin.id }, ErrNotMember},
 		"of nobody":              {r.admin, r.admins, func(m *Removal) { m.Subject = "" }, ErrNotMember},
 		"of no peer":             {r.admin, r.admins, func(m *Removal) { m.Subject = "no peer" }, ErrNotMember},

@@ -52,7 +52,7 @@ func TestAnswersOutOfBoundsAreRefused(t *testing.T) {
 		"a run with a whole log":     run(TaskRun{Tail: make([]byte, MaxTail+1)}),
 		"an ability without bounds":  read[HeldAnswer](HeldAnswer{Can: &Needs{Cores: -1}}),
 		"less than nothing short":    read[HeldAnswer](HeldAnswer{Short: &Short{Roots: -1}}),
-		"a long story":               read[ExplainAnswer](ExplainAnswer{Story: make([]Event, MaxStoryPage+1)}),
+		"a long history":             read[ExplainAnswer](ExplainAnswer{Story: make([]Event, MaxStoryPage+1)}),
 		"an event of no task":        event(Event{Tasks: []Key{bad}}),
 		"an event of everybody":      event(Event{Peers: many}),
 		"an event of a long kind":    event(Event{Kind: EventKind(long)}),
@@ -89,20 +89,20 @@ func TestAnswersOutOfBoundsAreRefused(t *testing.T) {
 // decoding.
 func TestFullAnswersFit(t *testing.T) {
 	_, worker := testKey(t, 1)
-	jobs, runs, story := make([]JobState, MaxJobsListed), make([]TaskRun, MaxRuns), make([]Event, MaxStoryPage)
+	jobs, runs, history := make([]JobState, MaxJobsListed), make([]TaskRun, MaxRuns), make([]Event, MaxStoryPage)
 	for i := range jobs {
 		jobs[i] = JobState{Job: link("job"), Stewards: []peer.ID{worker, worker, worker}, Workers: map[peer.ID]int{worker: 1}}
 	}
 	for i := range runs {
 		runs[i] = TaskRun{Task: Key{Index: i}, Worker: worker, Log: link("log")}
 	}
-	for i := range story {
-		story[i] = Event{Tasks: []Key{{Index: i}}, Peer: worker, Peers: []peer.ID{worker, worker, worker, worker}}
+	for i := range history {
+		history[i] = Event{Tasks: []Key{{Index: i}}, Peer: worker, Peers: []peer.ID{worker, worker, worker, worker}}
 	}
 	for _, s := range []sample{
 		sampleOf(JobsCall, JobList{}, JobsAnswer{Jobs: jobs}),
 		sampleOf(RunsCall, JobRef{}, RunsAnswer{Runs: runs}),
-		sampleOf(ExplainCall, Explain{}, ExplainAnswer{Story: story}),
+		sampleOf(ExplainCall, Explain{}, ExplainAnswer{Story: history}),
 	} {
 		if got, err := s.toAnswer(s.answer); err != nil || !reflect.DeepEqual(got, s.a) {
 			t.Errorf("%s: %d bytes of %d items do not arrive: %v", s.name, len(s.answer), countItems(s.answer), err)

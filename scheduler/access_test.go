@@ -20,7 +20,7 @@ func TestAccessWithAYoungReplica(t *testing.T) {
 	}, nil, func() time.Time { return now }, rand.New(rand.NewPCG(1, 1)))
 	asked := a.Tick(now)
 	if len(asked) != 3 {
-		t.Fatalf("%d keepers were asked", len(asked))
+		t.Fatalf("%d replicas were asked", len(asked))
 	}
 	for i, e := range asked {
 		ask := e.(Ask)

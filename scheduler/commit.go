@@ -29,20 +29,20 @@ type Commit struct {
 }
 
 // NewCommit returns the commit of a job on node self, which must have the manifest. The roots are
-// the job's closure, and want is the number of copies that the manifest requests. The keepers are
+// the job's closure, and want is the number of copies that the manifest requests. The storing nodes are
 // those of the alive nodes that store blocks and ledgers for others.
-func NewCommit(job protocol.CID, roots []protocol.CID, want int, self peer.ID, alive, keepers []peer.ID) *Commit {
+func NewCommit(job protocol.CID, roots []protocol.CID, want int, self peer.ID, alive, storing []peer.ID) *Commit {
 	return &Commit{
-		job: job, self: self, full: map[peer.ID]bool{}, place: NewPlacement(string(job), roots, want, alive, keepers),
-		ranked: slices.DeleteFunc(Rank(string(job), keepers), func(id peer.ID) bool { return id == self }),
+		job: job, self: self, full: map[peer.ID]bool{}, place: NewPlacement(string(job), roots, want, alive, storing),
+		ranked: slices.DeleteFunc(Rank(string(job), storing), func(id peer.ID) bool { return id == self }),
 	}
 }
 
 // NewSmallCommit is like NewCommit for a closure that node self holds in full and that is small
 // enough to be sent inline with the requests. The manifest is sent with it, so one placement
 // verifies both.
-func NewSmallCommit(job protocol.CID, roots []protocol.CID, want int, self peer.ID, alive, keepers []peer.ID) *Commit {
-	c := NewCommit(job, append(slices.Clone(roots), job), want, self, alive, keepers)
+func NewSmallCommit(job protocol.CID, roots []protocol.CID, want int, self peer.ID, alive, storing []peer.ID) *Commit {
+	c := NewCommit(job, append(slices.Clone(roots), job), want, self, alive, storing)
 	c.small = true
 	c.place.SendFrom(self)
 	return c

@@ -48,6 +48,6 @@ func CopiesOf(job protocol.CID, m *protocol.Manifest, k protocol.Key, size int64
 }
 
 // Targets returns, in order, the nodes that self should ask to store copies.
-func (c Copies) Targets(self peer.ID, keepers []peer.ID) []peer.ID {
-	return slices.DeleteFunc(Rank(c.Key, keepers), func(id peer.ID) bool { return id == self })
+func (c Copies) Targets(self peer.ID, storing []peer.ID) []peer.ID {
+	return slices.DeleteFunc(Rank(c.Key, storing), func(id peer.ID) bool { return id == self })
 }

@@ -74,29 +74,29 @@ type placementNode struct {
 	retry    time.Time    // when to ask it again although it is gone, or zero
 }
 
-// NewPlacement returns a placement of roots on want nodes. Only copies on keepers count. Any node
-// in alive, which must include the keepers, may serve as a source.
-func NewPlacement(key string, roots []protocol.CID, want int, alive, keepers []peer.ID) *Placement {
+// NewPlacement returns a placement of roots on want nodes. Only copies on storing nodes count. Any node
+// in alive, which must include the storing nodes, may serve as a source.
+func NewPlacement(key string, roots []protocol.CID, want int, alive, storing []peer.ID) *Placement {
 	p := &Placement{roots: roots, key: key, want: want, nodes: map[peer.ID]*placementNode{}}
 	p.order = Rank(key, alive)
 	for _, id := range p.order {
-		p.nodes[id] = &placementNode{counts: slices.Contains(keepers, id)}
+		p.nodes[id] = &placementNode{counts: slices.Contains(storing, id)}
 	}
 	return p
 }
 
 // NewJoining returns a placement of single blocks, without their descendants. Any node in alive may
 // have them.
-func NewJoining(key string, blocks []protocol.CID, want int, alive, keepers []peer.ID) *Placement {
-	p := NewGathering(key, blocks, want, alive, keepers)
+func NewJoining(key string, blocks []protocol.CID, want int, alive, storing []peer.ID) *Placement {
+	p := NewGathering(key, blocks, want, alive, storing)
 	p.shallow = true
 	return p
 }
 
 // NewGathering returns a placement of DAGs whose blocks may be spread over several nodes. It lists
 // all nodes in alive as sources.
-func NewGathering(key string, roots []protocol.CID, want int, alive, keepers []peer.ID) *Placement {
-	p := NewPlacement(key, roots, want, alive, keepers)
+func NewGathering(key string, roots []protocol.CID, want int, alive, storing []peer.ID) *Placement {
+	p := NewPlacement(key, roots, want, alive, storing)
 	p.scattered = true
 	return p
 }
@@ -136,15 +136,15 @@ func (n *placementNode) holdsAll() bool { return len(n.holds) > 0 && !slices.Con
 
 // whyNoCopies returns the reason that no copy can be made.
 func (p *Placement) whyNoCopies() string {
-	keepers := false
+	storing := false
 	for _, id := range p.order {
 		n := p.nodes[id]
 		if n.counts && !n.gone && n.full {
 			return cmp.Or(p.why, fmt.Sprintf("node %s: its disk is full, or its quota is used up", id))
 		}
-		keepers = keepers || n.counts
+		storing = storing || n.counts
 	}
-	if keepers {
+	if storing {
 		return cmp.Or(p.why, "no storing node responds")
 	}
 	return "no storing node is online"

@@ -12,15 +12,15 @@ func (p *Placement) current(n *placementNode, i int) bool { return n.open == 0 &
 // reaches reports whether every root has at least copies holders. It runs after each reply, so it
 // stops at the first root that falls short, instead of counting them all.
 func (p *Placement) reaches(copies int, holds func(*placementNode, int) bool) bool {
-	var keepers []*placementNode
+	var storing []*placementNode
 	for _, id := range p.order {
 		if n := p.nodes[id]; n.counts && !n.gone {
-			keepers = append(keepers, n)
+			storing = append(storing, n)
 		}
 	}
 	for i := range p.roots {
 		missing := copies
-		for _, n := range keepers {
+		for _, n := range storing {
 			if holds(n, i) {
 				if missing--; missing == 0 {
 					break

@@ -28,14 +28,14 @@ type Settlement struct {
 }
 
 // NewSettlement returns the settlement of a job's parts, and of the blocks in last that link them,
-// on want nodes. Existing holders count first, followed by the keepers in the job's rank order.
-func NewSettlement(job protocol.CID, parts, last []protocol.CID, want int, alive, keepers []peer.ID) *Settlement {
-	s := &Settlement{last: last, want: want, alive: alive, keeps: keepers, key: string(job)}
+// on want nodes. Existing holders count first, followed by the storing nodes in the job's rank order.
+func NewSettlement(job protocol.CID, parts, last []protocol.CID, want int, alive, storing []peer.ID) *Settlement {
+	s := &Settlement{last: last, want: want, alive: alive, keeps: storing, key: string(job)}
 	if slices.Equal(parts, last) { // the concatenation of one file is that file
-		s.place = NewGathering(s.key, last, want, alive, keepers)
+		s.place = NewGathering(s.key, last, want, alive, storing)
 		s.place.last = true
 	} else {
-		s.place = NewPlacement(s.key, parts, want, alive, keepers)
+		s.place = NewPlacement(s.key, parts, want, alive, storing)
 	}
 	return s
 }

@@ -19,7 +19,7 @@ func drains(s *sim) {
 		s.healed(d)
 		s.after(d, func() {
 			n := s.anyNode()
-			stay := s.keepers(s.live())
+			stay := s.storing(s.live())
 			if s.rng.IntN(2) == 0 && len(stay) > 0 {
 				n = s.nodes[Stewards(s.job, 1, stay)[0]]
 			}
@@ -31,8 +31,8 @@ func drains(s *sim) {
 	}
 }
 
-// keepers returns the nodes in a view that are not draining.
-func (s *sim) keepers(view []peer.ID) []peer.ID {
+// storing returns the nodes in a view that are not draining.
+func (s *sim) storing(view []peer.ID) []peer.ID {
 	return slices.DeleteFunc(slices.Clone(view), func(id peer.ID) bool { return s.nodes[id].draining })
 }
 
@@ -79,7 +79,7 @@ func (n *simNode) moveOff(failed func()) {
 		return
 	}
 	n.moving = true
-	p := NewPlacement(string(n.s.job), roots, n.s.m.Copies, n.view, n.s.keepers(n.view))
+	p := NewPlacement(string(n.s.job), roots, n.s.m.Copies, n.view, n.s.storing(n.view))
 	n.pursue(p, n.carryBlocks(vouchers), func() {
 		n.moving = false
 		if r := p.Result(); !r.Enough() {

@@ -189,7 +189,7 @@ func (s *sim) anyNode() *simNode { return s.nodes[s.ids[s.rng.IntN(s.size)]] }
 
 // crash kills a node, optionally with its disk, and restarts it later or never.
 func (s *sim) crash(n *simNode, loseDisk bool, back time.Duration) {
-	if !n.up || back == 0 && len(s.keepers(s.live())) == 1 && !n.draining {
+	if !n.up || back == 0 && len(s.storing(s.live())) == 1 && !n.draining {
 		return // it is the only node that is not leaving
 	}
 	s.note("crash", n.id, loseDisk)
@@ -220,7 +220,7 @@ func crashes(s *sim) {
 			s.after(d, func() {
 				n := s.anyNode()
 				if s.rng.IntN(2) == 0 { // coordinators have the most state to lose
-					for _, id := range Stewards(s.job, 1, s.keepers(s.live())) {
+					for _, id := range Stewards(s.job, 1, s.storing(s.live())) {
 						n = s.nodes[id]
 					}
 				}
@@ -258,7 +258,7 @@ func coordinatorsInTurn(s *sim) {
 	for i := range s.m.Copies + 1 {
 		d := time.Duration(1+i*4)*time.Second + s.upTo(2*time.Second)
 		s.healed(d)
-		s.after(d, func() { s.crash(s.nodes[Stewards(s.job, 1, s.keepers(s.live()))[0]], true, 0) })
+		s.after(d, func() { s.crash(s.nodes[Stewards(s.job, 1, s.storing(s.live()))[0]], true, 0) })
 	}
 }
 
@@ -268,7 +268,7 @@ func allCoordinators(s *sim) {
 	d := time.Second + s.upTo(2*time.Second)
 	s.healed(d)
 	s.after(d, func() {
-		for _, id := range Stewards(s.job, s.m.Copies, s.keepers(s.live())) {
+		for _, id := range Stewards(s.job, s.m.Copies, s.storing(s.live())) {
 			s.crash(s.nodes[id], true, 0)
 		}
 	})
@@ -350,7 +350,7 @@ func loseUnread(s *sim) {
 		d := s.upTo(2 * s.span())
 		s.healed(d)
 		s.after(d, func() {
-			first := s.nodes[Stewards(s.job, 1, s.keepers(s.live()))[0]]
+			first := s.nodes[Stewards(s.job, 1, s.storing(s.live()))[0]]
 			for stage := len(s.m.Stages) - 2; stage >= 0 && first.plan != nil; stage-- {
 				if first.plan.done[stage] > 0 && first.plan.done[stage+1] == 0 {
 					c, _ := first.plan.Result(protocol.Key{Stage: stage, Index: s.rng.IntN(s.m.Stages[stage].Tasks)})
@@ -376,7 +376,7 @@ func cancel(s *sim) {
 	d := s.upTo(s.span())
 	s.healed(d)
 	s.after(d, func() {
-		n := s.nodes[Stewards(s.job, s.m.Copies, s.keepers(s.live()))[0]]
+		n := s.nodes[Stewards(s.job, s.m.Copies, s.storing(s.live()))[0]]
 		if n.plan != nil {
 			s.seen.cancelled = true
 			n.state(protocol.Fact{Kind: protocol.Cancelled})
@@ -389,7 +389,7 @@ func stop(s *sim) {
 	d := s.upTo(s.span())
 	s.healed(d)
 	s.after(d, func() {
-		n := s.nodes[Stewards(s.job, s.m.Copies, s.keepers(s.live()))[0]]
+		n := s.nodes[Stewards(s.job, s.m.Copies, s.storing(s.live()))[0]]
 		if n.plan != nil && n.plan.Ended() == nil {
 			n.state(protocol.Fact{Kind: protocol.Stopped})
 		}

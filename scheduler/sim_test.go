@@ -172,7 +172,7 @@ func (s *sim) run() error {
 // only if it asks.
 func (s *sim) over() bool {
 	kinds := map[protocol.FactKind]bool{}
-	for _, id := range Stewards(s.job, s.m.Copies, s.keepers(s.live())) {
+	for _, id := range Stewards(s.job, s.m.Copies, s.storing(s.live())) {
 		n := s.nodes[id]
 		if n.hung() || n.plan != nil && n.plan.Ended() == nil {
 			return false

@@ -317,7 +317,7 @@ func (n *simNode) settle(e Settle) {
 	last, more := n.plan.Results(e.Last)
 	maps.Copy(vouchers, more)
 	n.s.parts[e.Root], n.s.joins[e.Root] = parts, append(last, e.Root)
-	m, plan := NewSettlement(e.Job, parts, last, n.s.m.Copies, n.view, n.s.keepers(n.view)), n.plan
+	m, plan := NewSettlement(e.Job, parts, last, n.s.m.Copies, n.view, n.s.storing(n.view)), n.plan
 	n.pursue(m, n.carryBlocks(vouchers), func() {
 		n.settling = false
 		switch {

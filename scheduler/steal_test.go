@@ -52,9 +52,9 @@ func TestThiefTakesHalf(t *testing.T) {
 	if again := thief.Tick(now, "me", victims, wasmHas); again != nil {
 		t.Fatalf("asks twice at once: %v", again)
 	}
-	loot := sent[*protocol.Loot](t, victim.Asked(now, "me", ask))
-	if len(loot.Tasks) != 5 || !loot.Last {
-		t.Fatalf("loot of %d tasks, want the larger half of the 9 that wait", len(loot.Tasks))
+	batch := sent[*protocol.Loot](t, victim.Asked(now, "me", ask))
+	if len(batch.Tasks) != 5 || !batch.Last {
+		t.Fatalf("a batch of %d tasks, want the larger half of the 9 that wait", len(batch.Tasks))
 	}
 	if claims := victim.Claims(now); len(claims[0].Tasks) != 10 {
 		t.Fatal("the victim no longer claims tasks that the thief has not reported yet")
@@ -62,10 +62,10 @@ func TestThiefTakesHalf(t *testing.T) {
 	if claims := victim.Claims(now.Add(stolenClaimTTL)); len(claims[0].Tasks) != 5 {
 		t.Fatalf("the victim claims %d tasks forever", len(claims[0].Tasks))
 	}
-	if got := thief.Looted(now, "quiet", loot, simNeeds); got != nil {
-		t.Fatalf("loot from another: %v", got)
+	if got := thief.Looted(now, "quiet", batch, simNeeds); got != nil {
+		t.Fatalf("tasks from another: %v", got)
 	}
-	got := thief.Looted(now, "busy", loot, simNeeds)
+	got := thief.Looted(now, "busy", batch, simNeeds)
 	stole, ok := got[0].(Stole)
 	if !ok || len(stole.Tasks) != 5 || stole.From != "busy" {
 		t.Fatalf("told the coordinators %v", got)
@@ -73,16 +73,16 @@ func TestThiefTakesHalf(t *testing.T) {
 	if running, queued := thief.Load(); running != 1 || queued != 4 {
 		t.Fatalf("the thief runs %d and queues %d", running, queued)
 	}
-	if got := thief.Looted(now, "busy", loot, simNeeds); got != nil {
-		t.Fatalf("repeated loot: %v", got)
+	if got := thief.Looted(now, "busy", batch, simNeeds); got != nil {
+		t.Fatalf("a repeated batch: %v", got)
 	}
 }
 
 func TestThiefIsGivenWhatItCanRun(t *testing.T) {
 	now := time.Unix(1e9, 0)
 	victim := loadedWorker(now, 4, protocol.Needs{Kinds: []protocol.ProgramKind{protocol.Exec}})
-	if loot := sent[*protocol.Loot](t, victim.Asked(now, "me", &protocol.Steal{Number: 1, Slots: 1, Has: wasmHas})); len(loot.Tasks) != 0 || !loot.Last {
-		t.Fatalf("given %v", loot.Tasks)
+	if batch := sent[*protocol.Loot](t, victim.Asked(now, "me", &protocol.Steal{Number: 1, Slots: 1, Has: wasmHas})); len(batch.Tasks) != 0 || !batch.Last {
+		t.Fatalf("given %v", batch.Tasks)
 	}
 }
 
@@ -101,8 +101,8 @@ func TestLifeline(t *testing.T) {
 		thief.Looted(now, "busy", sent[*protocol.Loot](t, victim.Asked(now, "me", ask)), simNeeds)
 	}
 	a := &protocol.Award{Job: "k", Tasks: []protocol.Awarded{{Task: protocol.Key{Index: 7}}}}
-	loot := sent[*protocol.Loot](t, victim.Awarded(now, "s", a, simNeeds))
-	if got := thief.Looted(now.Add(time.Second), "busy", loot, simNeeds); len(starts(got)) != 1 {
+	batch := sent[*protocol.Loot](t, victim.Awarded(now, "s", a, simNeeds))
+	if got := thief.Looted(now.Add(time.Second), "busy", batch, simNeeds); len(starts(got)) != 1 {
 		t.Fatalf("pushed work: %v", got)
 	}
 	now = now.Add(lifelineTTL)
@@ -148,7 +148,7 @@ func TestCoordinatorFollowsTheft(t *testing.T) {
 	}
 	s.Pinged(now.Add(awardGrace+1), "thief", 1, nil, 0)
 	if _, held := s.claims.of[k]; held {
-		t.Fatal("a thief that dropped its loot keeps the claim")
+		t.Fatal("a thief that dropped its stolen tasks keeps the claim")
 	}
 }
 

@@ -131,13 +131,13 @@ func TestHistoryExplainsTask(t *testing.T) {
 		}
 	}
 	if got := strings.Join(kinds, ","); !strings.HasPrefix(got, "steward,offered,refused") {
-		t.Errorf("the story of %s: %s", k, got)
+		t.Errorf("the history of %s: %s", k, got)
 	}
 	for range 3 * protocol.MaxStory {
 		s.history.note(now, protocol.Event{Kind: protocol.EventLost, Tasks: []protocol.Key{{Index: s.rng.IntN(1000)}}})
 	}
 	if n := len(s.history.events); n > protocol.MaxStory {
-		t.Errorf("the story has %d events", n)
+		t.Errorf("the history has %d events", n)
 	}
 	if n := len(s.Story(nil, 0)); n > protocol.MaxStoryPage {
 		t.Errorf("a page has %d events", n)

@@ -320,11 +320,11 @@ func (w *Worker) Ended(now time.Time, job protocol.CID, k protocol.Key, took tim
 
 // Told records that the ends of tasks have been sent to the coordinators, or need not be sent.
 func (w *Worker) Told(job protocol.CID, tasks ...protocol.Key) {
-	told := make(map[protocol.Key]bool, len(tasks))
+	sent := make(map[protocol.Key]bool, len(tasks))
 	for _, k := range tasks {
-		told[k] = true
+		sent[k] = true
 	}
-	w.ending = slices.DeleteFunc(w.ending, func(x workItem) bool { return x.job == job && told[x.task] })
+	w.ending = slices.DeleteFunc(w.ending, func(x workItem) bool { return x.job == job && sent[x.task] })
 }
 
 // Drop removes the queued tasks of an ended job and stops its running ones.

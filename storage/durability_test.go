@@ -40,7 +40,7 @@ func TestHoleInTheLog(t *testing.T) {
 	}
 	ok(t, s.PutMeta("later", nil))
 	s = reopen(t, s, func(*Store) error { return nil })
-	equal(t, "mended again", len(s.Mended()), 0)
+	equal(t, "repaired again", len(s.Mended()), 0)
 }
 
 // TestTornBlocksAreMissed simulates a power failure that keeps the lengths of files but not their

@@ -29,7 +29,7 @@ var outages = flag.Int("outages", 8, "how many stores TestPowerCuts has lose the
 // earlier, and never report a missing block as present.
 func TestPowerCuts(t *testing.T) {
 	t.Parallel()
-	mended, kept, torn := 0, 0, 0
+	repaired, kept, torn := 0, 0, 0
 	for seed := range uint64(*outages) {
 		home := t.TempDir()
 		synctest.Test(t, func(t *testing.T) {
@@ -41,14 +41,14 @@ func TestPowerCuts(t *testing.T) {
 				o.check()
 			}
 			ok(t, o.store.Close())
-			mended, kept, torn = mended+o.mended, kept+len(o.acked), torn+o.torn
+			repaired, kept, torn = repaired+o.repaired, kept+len(o.acked), torn+o.torn
 		})
 		if t.Failed() {
 			t.Fatalf("go test ./storage -run TestPowerCuts -outages %d: the last of them", seed+1)
 		}
 	}
-	t.Logf("%d DAGs kept; %d logs were repaired, and %d files of blocks damaged", kept, mended, torn)
-	if *outages >= 8 && (torn == 0 || kept < *outages) || *outages >= 50 && mended == 0 {
+	t.Logf("%d DAGs kept; %d logs were repaired, and %d files of blocks damaged", kept, repaired, torn)
+	if *outages >= 8 && (torn == 0 || kept < *outages) || *outages >= 50 && repaired == 0 {
 		t.Error("these cuts did little harm: this tests nothing")
 	}
 }
@@ -71,7 +71,7 @@ type outage struct {
 	mu   sync.Mutex
 	safe map[string]bool // block files that have been synced
 
-	mended, torn int
+	repaired, torn int
 }
 
 func (o *outage) dir() string { return filepath.Join(o.home, fmt.Sprint(o.starts)) }
@@ -81,7 +81,7 @@ func (o *outage) start() {
 	var err error
 	o.store, err = openOn(o.disk, Config{Dir: o.dir()})
 	ok(o.t, err)
-	o.mended += len(o.store.Mended())
+	o.repaired += len(o.store.Mended())
 	for at := filepath.Join(o.dir(), "meta"); at != "/"; { // the parent directories predate the store
 		at = filepath.Dir(at)
 		ok(o.t, syncVFSDir(o.disk, at))

@@ -115,8 +115,8 @@ func (e *Entries) accessOnce(ctx context.Context, name protocol.EntryName, chang
 	if evidence {
 		a.RequireEvidence()
 	}
-	// Including a record that the keepers lack makes a read repair them, which needs the right to
-	// write. A sole keeper's reply is the local copy anyway.
+	// Including a record that the replicas lack makes a read repair them, which needs the right to
+	// write. A sole replica's reply is the local copy anyway.
 	if name.Space.IsNamespace() && len(ranked) > 1 && e.cfg.MayWrite(name.Space) == nil {
 		complete := e.coverage.has(bucket)
 		local, err := e.store.Records(name)
@@ -174,8 +174,8 @@ func (e *Entries) sendUnbatched(ctx context.Context, a scheduler.Ask) (scheduler
 	return r, err
 }
 
-// keepersOf returns the keepers of a bucket among members.
-func keepersOf(bucket int, members []peer.ID) []peer.ID {
+// replicasOf returns the replicas of a bucket among members.
+func replicasOf(bucket int, members []peer.ID) []peer.ID {
 	ranked := scheduler.Keepers(bucket, members)
 	return ranked[:min(entryCopies, len(ranked))]
 }

@@ -27,10 +27,10 @@ func TestBatching(t *testing.T) {
 		most   int64 // RPCs allowed per name
 	}{{"current release", (*Entries).Handle, 0}, {"earlier release", older, 4}} {
 		t.Run(c.name, func(t *testing.T) {
-			var keeper peer.ID
-			here, a := withKeeper(t, &keeper)
-			there, b := withKeeperAndRPCs(t, &keeper, c.handle)
-			keeper = b.ID()
+			var replica peer.ID
+			here, a := withReplica(t, &replica)
+			there, b := withReplicaAndRPCs(t, &replica, c.handle)
+			replica = b.ID()
 			if err := a.Connect(t.Context(), peer.AddrInfo{ID: b.ID(), Addrs: b.Addrs()}); err != nil {
 				t.Fatal(err)
 			}

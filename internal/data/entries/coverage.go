@@ -46,10 +46,10 @@ func openCoverage(cfg Config, hasEntries bool) (*coverage, error) {
 	record = coverageRecord{Scope: scope}
 	storing, known := cfg.Region.Storing()
 	if upgraded || known && len(storing) == 1 {
-		// Store formats 2 and 3 kept no record. A node that ranks among the keepers of all members
-		// was a keeper whichever of them were online, so it received every write that it could.
+		// Store formats 2 and 3 kept no record. A node that ranks among the replicas of all members
+		// was a replica whichever of them were online, so it received every write that it could.
 		for bucket := range record.Complete {
-			record.Complete[bucket] = slices.Contains(keepersOf(bucket, storing), cfg.ID)
+			record.Complete[bucket] = slices.Contains(replicasOf(bucket, storing), cfg.ID)
 		}
 	}
 	c.state.Store(&record)

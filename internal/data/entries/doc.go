@@ -1,9 +1,9 @@
 // Package entries replicates the mutable state of a region: keys, paths of the shared tree, pins,
 // memos and locks. Each name is a signed entry in one of 256 buckets.
 //
-// The three live storing nodes that rank first for a bucket are its keepers. Reads and writes run
+// The three live storing nodes that rank first for a bucket are its replicas. Reads and writes run
 // CASPaxos among them (access.go), so a name is linearizable while nodes agree on who is alive. Each
-// side of a partition has its own keepers, and anti-entropy merges the sides afterwards (rounds.go,
+// side of a partition has its own replicas, and anti-entropy merges the sides afterwards (rounds.go,
 // sync.go). A wrong clock affects only which of two concurrent writes wins (clocks.go).
 //
 // Files and keys, together the namespace, get two more guarantees:

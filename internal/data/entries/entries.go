@@ -22,7 +22,7 @@ import (
 const (
 	// SmallRegion is the number of live storing nodes up to which each holds the whole namespace.
 	SmallRegion = 16
-	// entryCopies is the number of keepers of a bucket.
+	// entryCopies is the number of replicas of a bucket.
 	entryCopies = protocol.DefaultCopies
 	// entryPage bounds the bytes of entries in one message.
 	entryPage = protocol.MaxMessage / 2
@@ -79,7 +79,7 @@ type Config struct {
 type Entries struct {
 	cfg      Config
 	store    *storage.Entries
-	buckets  [protocol.EntryBuckets]keeper
+	buckets  [protocol.EntryBuckets]acceptor
 	coverage *coverage
 	started  time.Time
 	writing  nameLocks // serializes this node's writes to a name, which Access requires
@@ -91,8 +91,8 @@ type Entries struct {
 	outbox   outbox
 }
 
-// keeper is this node's Paxos state for a bucket.
-type keeper struct {
+// acceptor is this node's Paxos state for a bucket.
+type acceptor struct {
 	mu               sync.Mutex // orders promises and stores
 	promises         *scheduler.Promises
 	namespace, other freshness
@@ -140,7 +140,7 @@ func (e *Entries) Run(ctx context.Context) {
 }
 
 // young reports whether this node may lack recent entries of a shard or may have forgotten its
-// promises. A young keeper counts toward a quorum only if all keepers respond.
+// promises. A young replica counts toward a quorum only if all replicas respond.
 func (e *Entries) young(s shard) bool {
 	if !e.freshness(s).settled.Load() {
 		e.want(s)

@@ -14,7 +14,7 @@ import (
 	"github.com/meshnode/meshnode/storage"
 )
 
-// In a small region, the writer of a name forwards it to the storing nodes that are not its keepers.
+// In a small region, the writer of a name forwards it to the storing nodes that are not its replicas.
 // Forwarding is best effort and no write waits for it; anti-entropy repairs what it misses.
 
 const (
@@ -67,13 +67,13 @@ func (e *Entries) forward(r protocol.Record, ranked []peer.ID) {
 	if !r.Entry.Space.IsNamespace() || len(ranked) > SmallRegion {
 		return
 	}
-	keepers := ranked[:min(entryCopies, len(ranked))]
+	replicas := ranked[:min(entryCopies, len(ranked))]
 	ok := true
-	if !slices.Contains(keepers, e.cfg.ID) && e.stores(e.cfg.ID) {
+	if !slices.Contains(replicas, e.cfg.ID) && e.stores(e.cfg.ID) {
 		_, err := e.mergeAll([]storage.Merging{storage.Merging(r)}, false)
 		ok = err == nil
 	}
-	for _, id := range ranked[len(keepers):] {
+	for _, id := range ranked[len(replicas):] {
 		if id != e.cfg.ID {
 			ok = e.outbox.add(id, r) && ok
 		}

@@ -78,12 +78,12 @@ func (l *listing) entries() map[string]*protocol.Entry {
 	return out
 }
 
-// covers returns an error unless a quorum of the shard's keepers has answered, and some node that
+// covers returns an error unless a quorum of the shard's replicas has answered, and some node that
 // answered has a complete copy.
 func (l *listing) covers(s shard, members []peer.ID) error {
-	keepers := keepersOf(s.bucket, members)
+	replicas := replicasOf(s.bucket, members)
 	all, old := 0, 0
-	for _, id := range keepers {
+	for _, id := range replicas {
 		if gaps, answered := l.answered[id]; answered {
 			all++
 			if !slices.Contains(gaps.young, s.bucket) {
@@ -91,8 +91,8 @@ func (l *listing) covers(s shard, members []peer.ID) error {
 			}
 		}
 	}
-	if len(keepers) == 0 || all < len(keepers) && old <= len(keepers)/2 {
-		return fmt.Errorf("%w: %d of %d replicas responded", scheduler.ErrNotReached, all, len(keepers))
+	if len(replicas) == 0 || all < len(replicas) && old <= len(replicas)/2 {
+		return fmt.Errorf("%w: %d of %d replicas responded", scheduler.ErrNotReached, all, len(replicas))
 	}
 	for _, gaps := range l.answered {
 		if !slices.Contains(gaps.incomplete, s.bucket) {
@@ -135,14 +135,14 @@ func (e *Entries) List(ctx context.Context, space protocol.Space, prefix string)
 // Folder is like List for the paths directly inside a folder, which must end in "/".
 func (e *Entries) Folder(ctx context.Context, path string) (map[string]*protocol.Entry, error) {
 	q := protocol.List{Space: protocol.SpaceFiles, Prefix: path, InFolder: true}
-	return e.listAll(ctx, q, func(members []peer.ID) []peer.ID { return keepersOf(shardsOf(q)[0].bucket, members) })
+	return e.listAll(ctx, q, func(members []peer.ID) []peer.ID { return replicasOf(shardsOf(q)[0].bucket, members) })
 }
 
 // HoldsNamespace reports whether this node has a complete copy of the whole namespace.
 func (e *Entries) HoldsNamespace() bool { return e.coverage.hasAll() }
 
 // Survey returns the value of a name merged from every live node that may hold it, not only from a
-// quorum of its keepers. It sees writes that a rejoining node has not yet passed on, so repairs use
+// quorum of its replicas. It sees writes that a rejoining node has not yet passed on, so repairs use
 // it to confirm what they are about to do. It fails with scheduler.ErrNotReached unless all respond.
 func (e *Entries) Survey(ctx context.Context, name protocol.EntryName) (*protocol.Entry, error) {
 	nodes := scheduler.Keepers(name.Bucket(), e.cfg.Keepers())

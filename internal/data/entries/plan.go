@@ -6,8 +6,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// formerRanks is how many nodes in a bucket's rank order a new keeper asks: the ones after the
-// keepers probably held the bucket before.
+// formerRanks is how many nodes in a bucket's rank order a new replica asks: the ones after the
+// replicas probably held the bucket before.
 const formerRanks = 2 * entryCopies
 
 // membership is the view of the region on which a round of anti-entropy is based.

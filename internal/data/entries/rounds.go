@@ -124,7 +124,7 @@ func (e *Entries) membership() membership {
 	return m
 }
 
-// unsettle notes the shards for which this node is no longer a keeper, because it misses their
+// unsettle notes the shards for which this node is no longer a replica, because it misses their
 // latest writes from now on.
 func (e *Entries) unsettle() {
 	settled := false
@@ -134,8 +134,8 @@ func (e *Entries) unsettle() {
 	if !settled {
 		return
 	}
-	for bucket, keepers := range e.rounds.ranking.Of(e.cfg.Keepers(), entryCopies) {
-		if !slices.Contains(keepers, e.cfg.ID) {
+	for bucket, replicas := range e.rounds.ranking.Of(e.cfg.Keepers(), entryCopies) {
+		if !slices.Contains(replicas, e.cfg.ID) {
 			e.buckets[bucket].namespace.settled.Store(false)
 			e.buckets[bucket].other.settled.Store(false)
 		}
@@ -145,11 +145,11 @@ func (e *Entries) unsettle() {
 // outcome is what a round learned about one shard.
 type outcome struct {
 	*task
-	keeper   bool
-	had      []protocol.Version // of a shard that is handed over: its names when the round began
-	failed   bool
-	differed bool
-	sources  []peer.ID // peers with a complete copy that were synchronized successfully
+	isReplica bool
+	had       []protocol.Version // of a shard that is handed over: its names when the round began
+	failed    bool
+	differed  bool
+	sources   []peer.ID // peers with a complete copy that were synchronized successfully
 }
 
 // round synchronizes every shard with its other holders, and returns the delay until the next round.
@@ -194,7 +194,7 @@ func (e *Entries) planRound(m membership, everything bool) (shards []*outcome) {
 				delete(e.rounds.leaving, s)
 				continue
 			}
-			o := &outcome{task: t, keeper: slices.Contains(ranked[:min(entryCopies, len(ranked))], m.self)}
+			o := &outcome{task: t, isReplica: slices.Contains(ranked[:min(entryCopies, len(ranked))], m.self)}
 			if !t.holder && !t.retain {
 				o.failed = e.eachVersion(s, protocol.EntryName{}, func(v protocol.Version) bool {
 					o.had = append(o.had, v)
@@ -269,7 +269,7 @@ func (e *Entries) conclude(m membership, shards []*outcome, stable bool) time.Du
 		case o.failed || !stable || o.namespace && !m.known:
 			next = min(next, roundRetry)
 		case o.holder:
-			if o.keeper && !o.idle {
+			if o.isReplica && !o.idle {
 				f.settled.Store(true)
 				f.wanted.Store(false)
 			}

@@ -27,8 +27,8 @@ func (e *Entries) Handle(w *rpc.Wire) {
 // answering adapts a handler to the answer type that the RPCs share.
 func answering[Q protocol.Question](f func(context.Context, peer.ID, *Q) (*protocol.Told, error)) func(context.Context, peer.ID, *Q) (*protocol.EntryAnswer, error) {
 	return func(ctx context.Context, from peer.ID, q *Q) (*protocol.EntryAnswer, error) {
-		told, err := f(ctx, from, q)
-		return &protocol.EntryAnswer{Told: told}, err
+		payload, err := f(ctx, from, q)
+		return &protocol.EntryAnswer{Told: payload}, err
 	}
 }
 
@@ -54,13 +54,13 @@ func (p *page) add(records protocol.Records) bool {
 	return true
 }
 
-// reportCoverage runs read and lists in told the shards that were not complete throughout. It checks
+// reportCoverage runs read and lists in payload the shards that were not complete throughout. It checks
 // twice because a bucket is marked after its entries arrive and unmarked before they are dropped.
-func (e *Entries) reportCoverage(told *protocol.Told, shards []shard, read func() error) error {
+func (e *Entries) reportCoverage(payload *protocol.Told, shards []shard, read func() error) error {
 	note := func() {
 		for _, s := range shards {
-			if e.incomplete(s) && !slices.Contains(told.Incomplete, s.bucket) {
-				told.Incomplete = append(told.Incomplete, s.bucket)
+			if e.incomplete(s) && !slices.Contains(payload.Incomplete, s.bucket) {
+				payload.Incomplete = append(payload.Incomplete, s.bucket)
 			}
 		}
 	}
@@ -71,26 +71,26 @@ func (e *Entries) reportCoverage(told *protocol.Told, shards []shard, read func(
 
 // look returns the records of as many of the names as fit in a page.
 func (e *Entries) look(_ context.Context, _ peer.ID, l *protocol.Look) (*protocol.Told, error) {
-	told, shards := &protocol.Told{}, make([]shard, len(l.Names))
+	payload, shards := &protocol.Told{}, make([]shard, len(l.Names))
 	for i, name := range l.Names {
 		shards[i] = shardOf(name)
-		told.Young = e.young(shards[i]) || told.Young
+		payload.Young = e.young(shards[i]) || payload.Young
 	}
 	var p page
-	err := e.reportCoverage(told, shards, func() error {
+	err := e.reportCoverage(payload, shards, func() error {
 		for _, name := range l.Names {
 			records, err := e.store.Records(name)
 			if err != nil {
 				return err
 			}
-			if told.More = !p.add(records); told.More {
+			if payload.More = !p.add(records); payload.More {
 				break
 			}
 		}
 		return nil
 	})
-	told.Entries = p.entries
-	return told, err
+	payload.Entries = p.entries
+	return payload, err
 }
 
 // promise serves the first phase of Paxos, or releases a promise.
@@ -109,14 +109,14 @@ func (e *Entries) promise(_ context.Context, from peer.ID, p *protocol.Promise) 
 		k.promises.Free(p.Name, p.Ballot)
 		return &protocol.Told{}, nil
 	}
-	told := &protocol.Told{Young: e.young(s)}
+	payload := &protocol.Told{Young: e.young(s)}
 	var current protocol.Stamp
-	err := e.reportCoverage(told, []shard{s}, func() error {
+	err := e.reportCoverage(payload, []shard{s}, func() error {
 		records, err := e.store.Records(p.Name)
 		if len(records) > 0 {
 			var all page
 			all.add(records)
-			current, told.Entries = records[0].Entry.Stamp, all.entries
+			current, payload.Entries = records[0].Entry.Stamp, all.entries
 		}
 		return err
 	})
@@ -127,8 +127,8 @@ func (e *Entries) promise(_ context.Context, from peer.ID, p *protocol.Promise) 
 	if held.IsZero() {
 		return nil, errors.New("too many entries are being written at once")
 	}
-	told.Promised = &held
-	return told, nil
+	payload.Promised = &held
+	return payload, nil
 }
 
 func (e *Entries) mayKeep() error {
@@ -160,7 +160,7 @@ func (e *Entries) keep(ctx context.Context, from peer.ID, k *protocol.Keep) (*pr
 // acceptReply tells the writer of an entry that it was stored, or which promise prevented that.
 func (e *Entries) acceptReply(entry *protocol.Entry, kept bool) *protocol.Told {
 	s := shardOf(entry.EntryName)
-	told, held := &protocol.Told{Young: e.young(s), Deferred: !kept}, entry.Stamp
+	payload, held := &protocol.Told{Young: e.young(s), Deferred: !kept}, entry.Stamp
 	if !kept {
 		k := &e.buckets[s.bucket]
 		k.mu.Lock()
@@ -168,9 +168,9 @@ func (e *Entries) acceptReply(entry *protocol.Entry, kept bool) *protocol.Told {
 		k.mu.Unlock()
 	}
 	if !held.IsZero() {
-		told.Promised = &held
+		payload.Promised = &held
 	}
-	return told
+	return payload
 }
 
 // shardsOf returns the shards that a listing reads.
@@ -187,37 +187,37 @@ func shardsOf(q protocol.List) []shard {
 
 // list returns one page of a listing.
 func (e *Entries) list(_ context.Context, _ peer.ID, q *protocol.List) (*protocol.Told, error) {
-	told, shards := &protocol.Told{}, shardsOf(*q)
+	payload, shards := &protocol.Told{}, shardsOf(*q)
 	for _, s := range shards {
 		if e.young(s) {
-			told.Buckets = append(told.Buckets, s.bucket)
+			payload.Buckets = append(payload.Buckets, s.bucket)
 		}
 	}
 	var p page
-	err := e.reportCoverage(told, shards, func() error {
+	err := e.reportCoverage(payload, shards, func() error {
 		return e.store.Scan(*q, func(records protocol.Records) (bool, error) {
-			told.More = !p.add(records)
-			return !told.More, nil
+			payload.More = !p.add(records)
+			return !payload.More, nil
 		})
 	})
-	told.Entries = p.entries
-	return told, err
+	payload.Entries = p.entries
+	return payload, err
 }
 
 // compare reports which shards differ from a peer's, and records those that the peer has made
 // complete here.
 func (e *Entries) compare(_ context.Context, from peer.ID, c *protocol.Compare) (*protocol.Told, error) {
-	told, completed := &protocol.Told{}, slices.Clone(c.Delivered)
+	payload, completed := &protocol.Told{}, slices.Clone(c.Delivered)
 	before := e.coverage.state.Load()
 	for _, s := range c.Sums {
 		if sum, _ := e.store.PartSum(s.Bucket, c.Namespace); sum != s.Sum {
-			told.Buckets = append(told.Buckets, s.Bucket)
+			payload.Buckets = append(payload.Buckets, s.Bucket)
 		} else if slices.Contains(c.Complete, s.Bucket) {
 			completed = append(completed, s.Bucket)
 		}
 	}
 	if !c.Namespace {
-		return told, nil
+		return payload, nil
 	}
 	if e.stores(from) && e.stores(e.cfg.ID) {
 		if err := errors.Join(e.coverage.set(completed, true), e.coverage.advance(min(c.Horizon, e.latestHorizon()))); err != nil {
@@ -228,21 +228,21 @@ func (e *Entries) compare(_ context.Context, from peer.ID, c *protocol.Compare) 
 	}
 	for _, s := range c.Sums {
 		if !before.Complete[s.Bucket] && !slices.Contains(completed, s.Bucket) {
-			told.Incomplete = append(told.Incomplete, s.Bucket)
+			payload.Incomplete = append(payload.Incomplete, s.Bucket)
 		}
 	}
-	return told, nil
+	return payload, nil
 }
 
 // versions returns one page of the versions in a shard.
 func (e *Entries) versions(_ context.Context, _ peer.ID, q *protocol.Versions) (*protocol.Told, error) {
-	told, s := &protocol.Told{}, shard{q.Bucket, q.Namespace}
-	return told, e.reportCoverage(told, []shard{s}, func() error {
+	payload, s := &protocol.Told{}, shard{q.Bucket, q.Namespace}
+	return payload, e.reportCoverage(payload, []shard{s}, func() error {
 		return e.eachVersion(s, q.After, func(v protocol.Version) bool {
-			if told.More = len(told.Versions) == protocol.MaxVersions; !told.More {
-				told.Versions = append(told.Versions, v)
+			if payload.More = len(payload.Versions) == protocol.MaxVersions; !payload.More {
+				payload.Versions = append(payload.Versions, v)
 			}
-			return !told.More
+			return !payload.More
 		})
 	})
 }

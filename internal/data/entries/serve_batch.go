@@ -13,13 +13,13 @@ import (
 // serveBatch answers a batch of requests. It stores the accepted entries in one disk write.
 func (e *Entries) serveBatch(ctx context.Context, from peer.ID, q *protocol.Several) (*protocol.SeveralAnswer, error) {
 	a, size := &protocol.SeveralAnswer{}, 0
-	add := func(told *protocol.Told, err error) {
-		part := protocol.Part{Told: told}
+	add := func(payload *protocol.Told, err error) {
+		part := protocol.Part{Told: payload}
 		if err != nil {
 			part = protocol.Part{Error: protocol.Cut(err.Error(), protocol.MaxText), Full: errors.Is(err, storage.ErrFull)}
-			told = &protocol.Told{}
+			payload = &protocol.Told{}
 		}
-		for _, s := range told.Entries {
+		for _, s := range payload.Entries {
 			if size += len(s.Body); size > entryPage {
 				part = protocol.Part{Later: true}
 			}

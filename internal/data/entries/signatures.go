@@ -9,7 +9,7 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// maxVerified bounds the cache of signatures. Every keeper of an entry returns it to its readers
+// maxVerified bounds the cache of signatures. Every replica of an entry returns it to its readers
 // and writers, and verifying the signature is the most expensive part of handling it.
 const maxVerified = 1 << 13
 

@@ -44,18 +44,18 @@ func (r *fixedRegion) Storing() ([]peer.ID, bool) { return slices.Clone(r.storin
 func (r *fixedRegion) Alive() []peer.ID           { return slices.Clone(r.alive) }
 func (*fixedRegion) NameOf(id peer.ID) string     { return "name of " + id.String() }
 
-// withKeeper returns a node whose only keeper is the one that keeper points to.
-func withKeeper(t *testing.T, keeper *peer.ID) (*Entries, host.Host) {
+// withReplica returns a node whose only replica is the one that replica points to.
+func withReplica(t *testing.T, replica *peer.ID) (*Entries, host.Host) {
 	t.Helper()
-	return withKeeperAndRPCs(t, keeper, (*Entries).Handle)
+	return withReplicaAndRPCs(t, replica, (*Entries).Handle)
 }
 
-// withKeeperAndRPCs is like withKeeper, with the RPCs that handle registers.
-func withKeeperAndRPCs(t *testing.T, keeper *peer.ID, handle func(*Entries, *rpc.Wire)) (*Entries, host.Host) {
+// withReplicaAndRPCs is like withReplica, with the RPCs that handle registers.
+func withReplicaAndRPCs(t *testing.T, replica *peer.ID, handle func(*Entries, *rpc.Wire)) (*Entries, host.Host) {
 	t.Helper()
 	h := newHost(t)
 	e := newReplica(t, h, &fixedRegion{storing: []peer.ID{h.ID()}}, handle)
-	e.cfg.Keepers = func() []peer.ID { return []peer.ID{*keeper} }
+	e.cfg.Keepers = func() []peer.ID { return []peer.ID{*replica} }
 	return e, h
 }
 
@@ -230,7 +230,7 @@ func TestUpgradedCoverage(t *testing.T) {
 	e, err := New(cfg)
 	must(t, err)
 	for bucket := range protocol.EntryBuckets {
-		if want := slices.Contains(keepersOf(bucket, region.storing), cfg.ID); e.coverage.has(bucket) != want {
+		if want := slices.Contains(replicasOf(bucket, region.storing), cfg.ID); e.coverage.has(bucket) != want {
 			t.Fatalf("bucket %d: complete is %v, want %v", bucket, !want, want)
 		}
 	}

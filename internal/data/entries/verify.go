@@ -30,14 +30,14 @@ func askEntries[Q protocol.Question](ctx context.Context, e *Entries, to peer.ID
 }
 
 // verifyAnswer verifies the entries in an answer.
-func (e *Entries) verifyAnswer(ctx context.Context, by peer.ID, told *protocol.Told) error {
-	if told == nil {
+func (e *Entries) verifyAnswer(ctx context.Context, by peer.ID, payload *protocol.Told) error {
+	if payload == nil {
 		return errors.New("the answer is empty")
 	}
 	if by == e.cfg.ID {
 		return nil
 	}
-	_, err := e.openKnown(ctx, by, told.Entries, e.isStored)
+	_, err := e.openKnown(ctx, by, payload.Entries, e.isStored)
 	if err != nil {
 		e.cfg.Refused(rpc.CauseOf(err))
 	}

@@ -97,11 +97,11 @@ func (e *Entries) watch(ctx context.Context, from peer.ID, w *protocol.Watch) (*
 		case w.Boot != e.cfg.Boot || !known:
 			return &protocol.Told{Gap: true, Mark: upTo}, nil
 		case len(names) > 0:
-			told, err := e.look(ctx, from, &protocol.Look{Names: names})
+			payload, err := e.look(ctx, from, &protocol.Look{Names: names})
 			if err != nil {
 				return nil, err
 			}
-			return &protocol.Told{Entries: told.Entries, Gap: told.More, Mark: upTo}, nil
+			return &protocol.Told{Entries: payload.Entries, Gap: payload.More, Mark: upTo}, nil
 		}
 		mark = upTo
 		select {

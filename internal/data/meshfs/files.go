@@ -178,11 +178,11 @@ func (t *Tree) FindCopies(ctx context.Context, all []api.FileInfo) error {
 	if len(roots) == 0 {
 		return nil
 	}
-	keepers, found := len(t.cfg.Replicas.Keepers()), t.cfg.Replicas.Holders(ctx, roots, nil)
+	storing, found := len(t.cfg.Replicas.Keepers()), t.cfg.Replicas.Holders(ctx, roots, nil)
 	for i := range all {
 		if all[i].Kind == api.KindFile {
 			all[i].Holders = append([]peer.ID{}, found[all[i].CID]...) // never nil
-			all[i].CopiesWanted = min(all[i].Copies, keepers)
+			all[i].CopiesWanted = min(all[i].Copies, storing)
 		}
 	}
 	return ctx.Err()

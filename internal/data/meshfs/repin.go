@@ -16,7 +16,7 @@ import (
 // pinGrace is how long a pin may precede its name.
 const pinGrace = 10 * time.Minute
 
-// owned returns a function that reports whether this node is the first keeper of a bucket, which
+// owned returns a function that reports whether this node is the first replica of a bucket, which
 // makes it responsible for the bucket's periodic repairs.
 func (t *Tree) owned() func(bucket int) bool {
 	first := scheduler.NewKeeping().Of(t.cfg.Replicas.Keepers(), 1)
@@ -60,7 +60,7 @@ func (t *Tree) restorePins(ctx context.Context, scan scanFunc) (restored []strin
 }
 
 func (t *Tree) pinnedLocally(pin pins.Pin) bool {
-	records, _ := t.cfg.Store.Entries().Records(pin.Name()) // on an error, the keepers are asked
+	records, _ := t.cfg.Store.Entries().Records(pin.Name()) // on an error, the replicas are asked
 	_, live := pins.Decode(records.Entry())
 	return live
 }

@@ -14,7 +14,7 @@ import (
 // Retained returns the local content that garbage collection must keep because a name stored here
 // refers to it, apart from content that is pinned here anyway.
 //
-// A node that is not one of the content's keepers may drop its copy once all of them confirm that
+// A node that is not one of the content's replicas may drop its copy once all of them confirm that
 // they have it. They rank before this node in an order that all nodes share, so two nodes never
 // drop their copies on each other's word.
 func (t *Tree) Retained(ctx context.Context) ([]protocol.CID, error) {
@@ -45,10 +45,10 @@ func (t *Tree) Retained(ctx context.Context) ([]protocol.CID, error) {
 	live := t.cfg.Replicas.Keepers()
 	var kept []protocol.CID
 	for g, roots := range groups {
-		keepers := scheduler.Keepers(g.bucket, live)
-		if keepers = keepers[:min(g.copies, len(keepers))]; len(keepers) > 0 && !slices.Contains(keepers, t.cfg.ID) {
-			found := t.cfg.Replicas.Holders(ctx, roots, keepers)
-			roots = slices.DeleteFunc(roots, func(root protocol.CID) bool { return len(found[root]) == len(keepers) })
+		replicas := scheduler.Keepers(g.bucket, live)
+		if replicas = replicas[:min(g.copies, len(replicas))]; len(replicas) > 0 && !slices.Contains(replicas, t.cfg.ID) {
+			found := t.cfg.Replicas.Holders(ctx, roots, replicas)
+			roots = slices.DeleteFunc(roots, func(root protocol.CID) bool { return len(found[root]) == len(replicas) })
 		}
 		kept = append(kept, roots...)
 	}

@@ -15,7 +15,7 @@ const (
 	// repairRetry is the delay after a repair has failed.
 	repairRetry = 5 * time.Second
 	// sweepEvery is how often all local entries are checked for orphans. In a large region, the
-	// keepers of an orphan do not see the removal of its folder.
+	// replicas of an orphan do not see the removal of its folder.
 	sweepEvery = 10 * time.Minute
 	// sweepAfterChange is the delay from a change of membership to a sweep.
 	sweepAfterChange = 5 * time.Second

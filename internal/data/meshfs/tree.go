@@ -66,7 +66,7 @@ type Replicas interface {
 	// Holders returns, for each root, the nodes that have all of it: of among, or of all live nodes
 	// if among is nil.
 	Holders(ctx context.Context, roots []protocol.CID, among []peer.ID) map[protocol.CID][]peer.ID
-	// Place copies content to its keepers and returns the lowest number of copies of any root. It
+	// Place copies content to its replicas and returns the lowest number of copies of any root. It
 	// fails with api.ErrNotFound if no live node has a root.
 	Place(ctx context.Context, roots []protocol.CID, copies int) (int, error)
 	// PlaceLater protects the local content of a pin, and copies it in the background until it has

@@ -14,7 +14,7 @@ import (
 const (
 	// maxHops bounds the symbolic links followed to reach one file, as in Linux.
 	maxHops = 40
-	// parallelListings bounds the folders that are listed at once. Each takes an RPC to every keeper.
+	// parallelListings bounds the folders that are listed at once. Each takes an RPC to every replica.
 	parallelListings = 8
 )
 

@@ -1,7 +1,7 @@
 // Package pins defines the entries that keep content from being collected.
 //
 // Each reason to keep a DAG is an entry of its own: a user's pin, or a version of a file in the
-// shared tree. Its key begins with the CID, so all pins of a DAG share a bucket, and the keepers of
+// shared tree. Its key begins with the CID, so all pins of a DAG share a bucket, and the replicas of
 // that bucket also hold the content. The package has no state.
 package pins
 

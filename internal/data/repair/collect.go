@@ -168,18 +168,18 @@ func (c *Collector) Collect(ctx context.Context, o storage.CollectOptions) (stor
 	return done, err
 }
 
-// isKeeper reports whether this node is one of the members that store the pins of root, and so
+// isPinReplica reports whether this node is one of the members that store the pins of root, and so
 // receives their changes.
-func (c *Collector) isKeeper(root protocol.CID, members []peer.ID) bool {
+func (c *Collector) isPinReplica(root protocol.CID, members []peer.ID) bool {
 	ranked := scheduler.Keepers(pins.Bucket(root), members)
 	return slices.Contains(ranked[:min(protocol.DefaultCopies, len(ranked))], c.cfg.Cluster.ID())
 }
 
-// dropStalePins removes the roots whose pins the region has deleted. A former keeper, such as the
+// dropStalePins removes the roots whose pins the region has deleted. A former replica, such as the
 // stand-in for a drained node, retains its pins for a while and does not see their deletion.
 func (c *Collector) dropStalePins(ctx context.Context, pinned map[protocol.CID]int) {
 	members := c.cfg.Cluster.Storing()
-	roots := slices.DeleteFunc(slices.Collect(maps.Keys(pinned)), func(root protocol.CID) bool { return c.isKeeper(root, members) })
+	roots := slices.DeleteFunc(slices.Collect(maps.Keys(pinned)), func(root protocol.CID) bool { return c.isPinReplica(root, members) })
 	remote, err := c.remotePins(ctx, roots)
 	if err != nil {
 		c.cfg.Logger.Debug("failed to list pins; keeping their content", "error", err)
@@ -227,7 +227,7 @@ func (c *Collector) reviewLeases(ctx context.Context, pinnedHere map[protocol.CI
 		case o.DryRun:
 		case keep:
 			err = c.cfg.Replicas.LeaseForPin(root)
-		case !found, wanted == 0 && state.ended.Before(began[root]) && c.isKeeper(root, members):
+		case !found, wanted == 0 && state.ended.Before(began[root]) && c.isPinReplica(root, members):
 			// The pin may still be on its way, so the lease runs its course. That includes content that
 			// was placed here again after its earlier pins had ended.
 		default:

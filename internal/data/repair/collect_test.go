@@ -112,7 +112,7 @@ func TestDryRunKeepsLease(t *testing.T) {
 	})
 }
 
-// TestStalePinKeepsNothing leaves a pin on a former keeper, which does not see its deletion.
+// TestStalePinKeepsNothing leaves a pin on a former replica, which does not see its deletion.
 func TestStalePinKeepsNothing(t *testing.T) {
 	clustertest.Run(t, func(t *testing.T) {
 		r := start(t, 4)

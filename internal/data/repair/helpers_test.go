@@ -91,7 +91,7 @@ func (r *region) ranked(root protocol.CID) (out []*node) {
 }
 
 // pin writes a pin that the given nodes store, or its tombstone if copies is 0.
-func (r *region) pin(root protocol.CID, copies int, keepers ...*node) {
+func (r *region) pin(root protocol.CID, copies int, storing ...*node) {
 	r.t.Helper()
 	pin, writer := pins.Pin{CID: root, Copies: copies}, r.nodes[0]
 	e := &protocol.Entry{EntryName: pin.Name(), Deleted: copies == 0, Stamp: protocol.Stamp{At: time.Now().UnixMicro(), By: writer.ID}}
@@ -100,7 +100,7 @@ func (r *region) pin(root protocol.CID, copies int, keepers ...*node) {
 	}
 	signed, err := protocol.SignEntry(e, writer.Cluster.Key())
 	must(r.t, err)
-	for _, n := range keepers {
+	for _, n := range storing {
 		_, err := n.Store.Entries().Merge(signed, e)
 		must(r.t, err)
 		n.loop.PinsChanged(e.Bucket())

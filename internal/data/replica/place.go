@@ -119,17 +119,17 @@ func (s *Service) Place(ctx context.Context, p Placement) (copies int, err error
 // copies of any root. The holders keep them for PinLease while the pins are being written.
 func (s *Service) PlacePinned(ctx context.Context, roots []protocol.CID, copies int) (int, error) {
 	storing := s.cluster.Storing()
-	byKeepers := map[string][]protocol.CID{}
+	byHolders := map[string][]protocol.CID{}
 	for _, c := range roots {
-		keepers := scheduler.Keepers(pins.Bucket(c), storing)
-		key := fmt.Sprint(slices.Sorted(slices.Values(keepers[:min(copies, len(keepers))])))
-		byKeepers[key] = append(byKeepers[key], c)
+		ranked := scheduler.Keepers(pins.Bucket(c), storing)
+		key := fmt.Sprint(slices.Sorted(slices.Values(ranked[:min(copies, len(ranked))])))
+		byHolders[key] = append(byHolders[key], c)
 	}
 	var mu sync.Mutex
 	fewest := protocol.MaxCopies
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(parallelPlacements)
-	for _, roots := range byKeepers {
+	for _, roots := range byHolders {
 		group.Go(func() error {
 			held, err := s.Place(ctx, Placement{Key: PinKey(roots[0]), Roots: roots, Copies: copies, Ranked: true, Until: s.PinLeaseEnd()})
 			mu.Lock()

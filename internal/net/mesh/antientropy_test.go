@@ -26,18 +26,18 @@ func TestMissingCertificateIsRequested(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			guest, now := meshtest.NewID(t), time.Now()
-			chain, err := token.Redeem(guest, now)
+			newcomer, now := meshtest.NewID(t), time.Now()
+			chain, err := token.Redeem(newcomer, now)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if _, err := a.roster.Admit(guest, chain.Encode(), now); err != nil {
+			if _, err := a.roster.Admit(newcomer, chain.Encode(), now); err != nil {
 				t.Fatal(err)
 			}
-			b.view.MarkUp(guest, view.Meta{Name: "guest", Boot: 1}, now)
-			meshtest.Await(t, "the guest to be verified", func() bool { return b.IsMember(guest) })
-			if stateOf(b, guest) == "" {
-				t.Error("the verified guest is not listed")
+			b.view.MarkUp(newcomer, view.Meta{Name: "guest", Boot: 1}, now)
+			meshtest.Await(t, "the newcomer to be verified", func() bool { return b.IsMember(newcomer) })
+			if stateOf(b, newcomer) == "" {
+				t.Error("the verified newcomer is not listed")
 			}
 		}
 	})

@@ -20,12 +20,12 @@ func TestCopiedFolder(t *testing.T) {
 		c := launch(t, cfg)
 		for r, other := range map[*testNode]string{b: "copy", c: "test"} {
 			meshtest.Await(t, "the node to detect its duplicate", func() bool { return r.Twin() != nil })
-			if twin := r.Twin(); twin.Name != other || len(twin.Addrs) == 0 {
-				t.Errorf("the other is %+v", twin)
+			if clone := r.Twin(); clone.Name != other || len(clone.Addrs) == 0 {
+				t.Errorf("the other is %+v", clone)
 			}
 		}
-		if twins := a.Health().Twins; len(twins[b.ID()]) != 2 || a.Twin() != nil {
-			t.Errorf("a third one knows of %v", twins)
+		if duplicates := a.Health().Twins; len(duplicates[b.ID()]) != 2 || a.Twin() != nil {
+			t.Errorf("a third one knows of %v", duplicates)
 		}
 	})
 }

@@ -24,7 +24,7 @@ const (
 
 // muxer is libp2p's yamux with a short send queue, and adjusted intervals for round-trip measurement.
 type muxer struct {
-	calm bool // no connection measures often, because many nodes share this process
+	sharedProcess bool // no connection measures often, because many nodes share this process
 
 	mu       sync.Mutex
 	frequent []network.MuxedConn
@@ -40,7 +40,7 @@ func (m *muxer) newYamux(c net.Conn, server bool, scope network.PeerScope) (netw
 	defer m.mu.Unlock() // yamux has no handshake, so nothing here waits for the peer
 	m.frequent = slices.DeleteFunc(m.frequent, network.MuxedConn.IsClosed)
 	t := *yamux.DefaultTransport
-	if m.calm || len(m.frequent) == frequentRTTConns {
+	if m.sharedProcess || len(m.frequent) == frequentRTTConns {
 		t.MeasureRTTInterval = rareRTTInterval
 		return t.NewConn(c, server, scope)
 	}

@@ -72,8 +72,8 @@ func (m *Mesh) Remove(ctx context.Context, p peer.ID, compromised, withInvited b
 		r.Subject, r.Key, r.Stay = m.id.Mesh, true, []peer.ID{p}
 		all = append(all, r)
 	}
-	told, live, err := m.publish(ctx, all)
-	return api.Removed{Told: told, Live: live, LetIn: stay}, err
+	confirmed, live, err := m.publish(ctx, all)
+	return api.Removed{Told: confirmed, Live: live, LetIn: stay}, err
 }
 
 // invitedThrough reports whether p is among the inviters in this node's chain.
@@ -96,12 +96,12 @@ func (m *Mesh) RevokeToken(ctx context.Context, key peer.ID) (api.Removed, error
 	}
 	m.fetchAllRegions(ctx)
 	stay := m.roster.UsersOf(key)
-	told, live, err := m.publish(ctx, []protocol.Removal{{Subject: key, Key: true, At: m.cfg.Clock().Unix(), Stay: stay}})
-	return api.Removed{Told: told, Live: live, LetIn: stay}, err
+	confirmed, live, err := m.publish(ctx, []protocol.Removal{{Subject: key, Key: true, At: m.cfg.Clock().Unix(), Stay: stay}})
+	return api.Removed{Told: confirmed, Live: live, LetIn: stay}, err
 }
 
 // publish signs revocations, enforces them locally and sends them to all connected members.
-func (m *Mesh) publish(ctx context.Context, all []protocol.Removal) (told, live int, err error) {
+func (m *Mesh) publish(ctx context.Context, all []protocol.Removal) (confirmed, live int, err error) {
 	for _, r := range all {
 		r.ByName = strings.ToValidUTF8(m.cfg.Name, "")
 		signed, err := m.id.Chain.Remove(m.id.Key, r)

@@ -59,18 +59,18 @@ func restartUnaware(t *testing.T, r *testNode) *testNode {
 func TestRemovedMember(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		nodes := grow(t, 4)
-		founder, admin, victim, guest := nodes[0], nodes[1], nodes[2], start(t, joining(t, nodes[2]))
-		awaitAlive(t, 5, append(nodes, guest)...)
+		founder, admin, victim, newcomer := nodes[0], nodes[1], nodes[2], start(t, joining(t, nodes[2]))
+		awaitAlive(t, 5, append(nodes, newcomer)...)
 		unused := joining(t, victim)
 		got := mustRemove(t, admin, victim.ID(), false, false)
-		if got.Told != got.Live || got.Live < 2 || !slices.Equal(got.LetIn, []peer.ID{guest.ID()}) {
+		if got.Told != got.Live || got.Live < 2 || !slices.Equal(got.LetIn, []peer.ID{newcomer.ID()}) {
 			t.Errorf("removed with %+v", got)
 		}
 		var out *auth.RemovedError
 		if err := awaitExit(t, victim); !errors.As(err, &out) || out.By != admin.ID() || out.Subject != victim.ID() {
 			t.Errorf("the removed node ended with %v", err)
 		}
-		rest := []*testNode{founder, admin, nodes[3], guest}
+		rest := []*testNode{founder, admin, nodes[3], newcomer}
 		assertDisconnected(t, victim.ID(), rest...)
 		if err := awaitExit(t, launch(t, unused)); !errors.Is(err, protocol.ErrRemoved) {
 			t.Errorf("a token of the removed node: %v", err)
@@ -81,10 +81,10 @@ func TestRemovedMember(t *testing.T) {
 		if err := awaitExit(t, restartUnaware(t, victim)); !errors.Is(err, protocol.ErrRemoved) {
 			t.Errorf("the removed node came back: %v", err)
 		}
-		rest = []*testNode{founder, nodes[3], guest}
+		rest = []*testNode{founder, nodes[3], newcomer}
 		awaitAlive(t, 3, rest...)
 		assertDisconnected(t, victim.ID(), rest...)
-		if _, err := guest.Remove(t.Context(), victim.ID(), false, false); !errors.Is(err, protocol.ErrRemoved) {
+		if _, err := newcomer.Remove(t.Context(), victim.ID(), false, false); !errors.Is(err, protocol.ErrRemoved) {
 			t.Errorf("removed twice: %v", err)
 		}
 	})

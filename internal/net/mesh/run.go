@@ -193,7 +193,7 @@ func (m *Mesh) save(last bool) error {
 
 // maintain does the periodic housekeeping until ctx is done.
 func (m *Mesh) maintain(ctx context.Context) {
-	told, saved, last := m.addrs(), time.Now(), time.Now()
+	announced, saved, last := m.addrs(), time.Now(), time.Now()
 	var late time.Time // when this node was last too slow to judge others
 	for range lifetime.Ticks(ctx, maintainInterval) {
 		now := time.Now()
@@ -212,8 +212,8 @@ func (m *Mesh) maintain(ctx context.Context) {
 				m.log.Warn("failed to save the membership state", "err", err)
 			}
 		}
-		if at := m.addrs(); m.detector.Poked() || !slices.EqualFunc(at, told, ma.Multiaddr.Equal) {
-			told = at
+		if at := m.addrs(); m.detector.Poked() || !slices.EqualFunc(at, announced, ma.Multiaddr.Equal) {
+			announced = at
 			if err := m.detector.Announce(announceTimeout); err != nil {
 				m.log.Debug("failed to announce this node", "err", err)
 			}

@@ -246,7 +246,7 @@ func TestSubmit(t *testing.T) {
 func TestExplain(t *testing.T) {
 	n, c := pair(t)
 	at := time.Date(2026, 1, 2, 3, 4, 5, 6, time.UTC)
-	story := api.Explanation{
+	history := api.Explanation{
 		Job:    api.JobStatus{Job: localtest.Job(), Workers: map[peer.ID]int{n.State.ID: 1}, Stewards: []peer.ID{n.State.ID}},
 		Task:   "1/2",
 		Stages: []api.StageShare{{Stage: 1, Name: "reduce", Kind: protocol.ReduceStage, Tasks: 3}},
@@ -257,12 +257,12 @@ func TestExplain(t *testing.T) {
 		Runs: []api.RunShare{{Peer: n.State.ID, Took: time.Second}}, Workers: []api.WorkerShare{},
 		Now: api.NowState{State: "queued", Text: "on it"}, Told: []peer.ID{n.State.ID}, Silent: []peer.ID{},
 	}
-	whole := story
+	whole := history
 	whole.Task = ""
-	n.Stories = map[string]api.Explanation{"1/2": story, "": whole}
+	n.Stories = map[string]api.Explanation{"1/2": history, "": whole}
 	got, err := c.Explain(t.Context(), localtest.Job(), "1/2")
 	ok(t, err)
-	equal(t, "a task", got, story)
+	equal(t, "a task", got, history)
 	got, err = c.Explain(t.Context(), localtest.Job(), "")
 	ok(t, err)
 	equal(t, "a job", got, whole)

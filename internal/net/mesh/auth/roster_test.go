@@ -58,7 +58,7 @@ func TestFirstUserOfATokenKeepsIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := other.Admit(third, grandchild.Encode(), now); !errors.Is(err, ErrSpent) {
-		t.Errorf("a guest of the loser: %v", err)
+		t.Errorf("a newcomer of the loser: %v", err)
 	}
 	merged := NewRoster(mesh, nil)
 	if added, err := merged.Merge(protocol.Encode(r.Sample(MaxRoster)), now); err != nil || !slices.Equal(added, []peer.ID{first}) {

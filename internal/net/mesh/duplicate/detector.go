@@ -37,9 +37,9 @@ type Detector struct {
 
 	registry registry
 
-	mu   sync.Mutex
-	twin api.Twin
-	at   time.Time // when twin was last reported; zero if never
+	mu        sync.Mutex
+	duplicate api.Twin
+	at        time.Time // when duplicate was last reported; zero if never
 }
 
 // maxRegistrars is how many members receive a node's presence. Duplicates must choose the same
@@ -53,9 +53,9 @@ func (d *Detector) Twin() *api.Twin {
 	if d.at.IsZero() || time.Since(d.at) > duplicateTTL {
 		return nil
 	}
-	twin := d.twin
-	twin.Addrs = slices.Clone(twin.Addrs)
-	return &twin
+	duplicate := d.duplicate
+	duplicate.Addrs = slices.Clone(duplicate.Addrs)
+	return &duplicate
 }
 
 // Run reports this node's presence and learns of duplicates, until ctx is done.
@@ -111,7 +111,7 @@ func (d *Detector) noteDuplicate(other presence) {
 			"on the machine with the copy, stop the node and join as a new one, in a new folder: meshnode --dir NEW start --join TOKEN",
 			"other_name", other.Name, "other_addresses", link.WithID(link.DecodeAddrs(other.Addrs), d.Host.ID()))
 	}
-	d.at, d.twin = now, other.twin(d.Host.ID())
+	d.at, d.duplicate = now, other.duplicate(d.Host.ID())
 }
 
 // Serve is the stream handler for protocol.RollProtocol.

@@ -105,7 +105,7 @@ func (r *registry) duplicates(now time.Time) map[peer.ID][]api.Twin {
 		var both []api.Twin
 		for _, s := range all {
 			if now.Sub(s.overlapped) <= duplicateTTL {
-				both = append(both, s.twin(p))
+				both = append(both, s.duplicate(p))
 			}
 		}
 		if len(both) > 1 {
@@ -122,6 +122,6 @@ func (p *presence) bounded() bool {
 // maxPresenceAddrs bounds the addresses in a presence. They are only for display.
 const maxPresenceAddrs = 2
 
-func (p *presence) twin(id peer.ID) api.Twin {
+func (p *presence) duplicate(id peer.ID) api.Twin {
 	return api.Twin{Name: p.Name, Addrs: link.WithID(link.DecodeAddrs(p.Addrs), id)}
 }

@@ -26,8 +26,8 @@ func TestRegistry(t *testing.T) {
 			t.Errorf("step %d: %d other runs, want %d", i, got, want)
 		}
 	}
-	if twins := r.duplicates(now); len(twins) != 1 || len(twins["twins"]) != 2 {
-		t.Errorf("twins are %v", twins)
+	if duplicates := r.duplicates(now); len(duplicates) != 1 || len(duplicates["twins"]) != 2 {
+		t.Errorf("duplicates are %v", duplicates)
 	}
 	if got := says("twins", 3); got != 0 {
 		t.Errorf("a new run was told of %d duplicates", got)

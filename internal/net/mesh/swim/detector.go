@@ -107,10 +107,10 @@ func (d *Detector) Start(ctx context.Context, h host.Host) error {
 	w.label = c.Label
 	c.ProbeInterval, c.ProbeTimeout, c.GossipInterval = probeLAN, probeTimeoutLAN, gossipInterval
 	c.SuspicionMult = suspicionLAN
-	if calm := time.Duration(d.cfg.Calm); calm > 0 {
-		c.ProbeInterval, c.ProbeTimeout, c.SuspicionMult = calm*probeWAN, calm*probeTimeoutWAN, suspicionWAN
-		c.GossipInterval = calm * gossipInterval
-		w.dialDelay = dialDelayCalm
+	if slowdown := time.Duration(d.cfg.Calm); slowdown > 0 {
+		c.ProbeInterval, c.ProbeTimeout, c.SuspicionMult = slowdown*probeWAN, slowdown*probeTimeoutWAN, suspicionWAN
+		c.GossipInterval = slowdown * gossipInterval
+		w.dialDelay = slowDialDelay
 	}
 	c.IndirectChecks, c.SuspicionMaxTimeoutMult = indirectChecks, maxSuspicion
 	c.PushPullInterval, c.TCPTimeout = pushPullInterval, pushPullTimeout

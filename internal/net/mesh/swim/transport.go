@@ -34,10 +34,10 @@ const (
 	// more often than that. In a large one, idle streams would cost more than reopening them.
 	idleTimeout = 15 * time.Second
 	// dialDelay is how long the peer with the higher ID waits before it dials to send a packet. It
-	// is short because a new member must be probed before most have connected to it. dialDelayCalm
+	// is short because a new member must be probed before most have connected to it. slowDialDelay
 	// applies when probes are rare.
 	dialDelay     = 500 * time.Millisecond
-	dialDelayCalm = 6 * time.Second
+	slowDialDelay = 6 * time.Second
 	// dialPoll is how often the connection is checked during that wait.
 	dialPoll = 25 * time.Millisecond
 	// maxPacket bounds a packet. The 1,400 bytes of a UDP datagram do not fit the certificate chain
