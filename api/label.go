@@ -16,7 +16,8 @@ func CheckLabel(label string) error {
 		return fmt.Errorf("%w: the label %.32q... has %d bytes; the limit is %d", ErrInput, label, len(label), protocol.MaxName)
 	}
 	if !labelPattern.MatchString(label) {
-		return fmt.Errorf("%w: %q is not a valid label; use NAME or NAME=VALUE, with only letters, digits and . _ / - in the name, and no commas or spaces in the value", ErrInput, label)
+		return fmt.Errorf("%w: %q is not a valid label; use NAME or NAME=VALUE, "+
+			"with only letters, digits and . _ / - in the name, and no commas or spaces in the value", ErrInput, label)
 	}
 	return nil
 }

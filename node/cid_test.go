@@ -41,7 +41,8 @@ func TestUnparsedCIDIsRejected(t *testing.T) {
 		called++
 		out := value.Call(args)
 		err, fails := out[len(out)-1].Interface().(error)
-		if last := kind.Out(kind.NumOut() - 1); last == reflect.TypeFor[error]() && (!fails || !errors.Is(err, ErrInput) || !strings.Contains(err.Error(), "ParseCID")) {
+		if last := kind.Out(kind.NumOut() - 1); last == reflect.TypeFor[error]() &&
+			(!fails || !errors.Is(err, ErrInput) || !strings.Contains(err.Error(), "ParseCID")) {
 			t.Errorf("%s: %v", method.Name, err)
 		}
 	}

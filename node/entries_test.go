@@ -12,7 +12,9 @@ import (
 // entry returns an entry in the name of the member, signed with the given key.
 func (h *bareMember) entry(t *testing.T, key string, at time.Time, signer crypto.PrivKey) protocol.Signed {
 	t.Helper()
-	e := &protocol.Entry{EntryName: protocol.EntryName{Space: protocol.SpaceValues, Key: key}, Value: []byte("hostile"), Stamp: protocol.Stamp{At: at.UnixMicro(), By: h.ID()}}
+	e := &protocol.Entry{
+		EntryName: protocol.EntryName{Space: protocol.SpaceValues, Key: key}, Value: []byte("hostile"), Stamp: protocol.Stamp{At: at.UnixMicro(), By: h.ID()},
+	}
 	signed, err := protocol.SignEntry(e, signer)
 	if err != nil {
 		t.Fatal(err)
@@ -52,11 +54,14 @@ func TestInvalidEntriesAreRefused(t *testing.T) {
 		}
 	}
 	ahead := protocol.Stamp{At: now.AddDate(200, 0, 0).UnixMicro(), By: writer.ID()}
-	if a := ask(t, writer, protocol.PromiseCall, &protocol.Promise{Name: protocol.EntryName{Space: protocol.SpaceValues, Key: "k"}, Ballot: ahead}); a.Error == "" {
+	if a := ask(t, writer, protocol.PromiseCall,
+		&protocol.Promise{Name: protocol.EntryName{Space: protocol.SpaceValues, Key: "k"}, Ballot: ahead}); a.Error == "" {
 		t.Error("a ballot from the future is promised")
 	}
 	for _, over := range []bool{false, true} {
-		theirs := protocol.Promise{Name: protocol.EntryName{Space: protocol.SpaceValues, Key: "k"}, Ballot: protocol.Stamp{At: now.UnixMicro(), By: n.ID()}, Over: over}
+		theirs := protocol.Promise{
+			Name: protocol.EntryName{Space: protocol.SpaceValues, Key: "k"}, Ballot: protocol.Stamp{At: now.UnixMicro(), By: n.ID()}, Over: over,
+		}
 		if a := ask(t, writer, protocol.PromiseCall, &theirs); a.Error == "" {
 			t.Errorf("a ballot of another member is promised, or freed (%v)", over)
 		}

@@ -54,7 +54,8 @@ func valueName(key string) (protocol.EntryName, error) {
 
 func valueBounded(value []byte) error {
 	if len(value) > protocol.MaxEntryValue {
-		return fmt.Errorf("%w: a value of %d bytes or more, at most %d: put it into a file (meshnode fs put) and keep its path or CID here", ErrInput, len(value), protocol.MaxEntryValue)
+		return fmt.Errorf("%w: a value of %d bytes or more, at most %d: put it into a file (meshnode fs put) and keep its path or CID here",
+			ErrInput, len(value), protocol.MaxEntryValue)
 	}
 	return nil
 }

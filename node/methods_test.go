@@ -25,10 +25,12 @@ import (
 var documented = map[string]error{
 	"ErrUnknownJob": ErrUnknownJob, "ErrUnknownTask": ErrUnknownTask, "ErrNotFound": ErrNotFound, "ErrNotFinished": ErrNotFinished,
 	"ErrJobFailed": ErrJobFailed, "ErrEnded": ErrEnded, "ErrNoCapableNode": ErrNoCapableNode, "ErrInUse": ErrInUse, "ErrNowhere": ErrNowhere,
-	"ErrNotDrained": ErrNotDrained, "ErrRegionFull": ErrRegionFull, "ErrNotAdmin": ErrNotAdmin, "ErrRemoved": ErrRemoved, "ErrInput": ErrInput, "ErrClosed": ErrClosed,
+	"ErrNotDrained": ErrNotDrained, "ErrRegionFull": ErrRegionFull, "ErrNotAdmin": ErrNotAdmin,
+	"ErrRemoved": ErrRemoved, "ErrInput": ErrInput, "ErrClosed": ErrClosed,
 	"ErrNoKey": ErrNoKey, "ErrChanged": ErrChanged, "ErrMaybe": ErrMaybe, "ErrUnreachable": ErrUnreachable, "ErrNotFolder": ErrNotFolder,
 	"ErrIsFolder": ErrIsFolder, "ErrNotEmpty": ErrNotEmpty, "ErrNotPinned": ErrNotPinned, "ErrNoIPFS": ErrNoIPFS, "ErrNoIPFSPeer": ErrNoIPFSPeer,
-	"ErrNotSubmitter": ErrNotSubmitter, "ErrNotOnIPFS": ErrNotOnIPFS, "ErrForeign": ErrForeign, "ErrNotPublished": ErrNotPublished, "fs.ErrNotExist": fs.ErrNotExist, "fs.ErrExist": fs.ErrExist,
+	"ErrNotSubmitter": ErrNotSubmitter, "ErrNotOnIPFS": ErrNotOnIPFS, "ErrForeign": ErrForeign,
+	"ErrNotPublished": ErrNotPublished, "fs.ErrNotExist": fs.ErrNotExist, "fs.ErrExist": fs.ErrExist,
 }
 
 // docComments returns the doc comments of this package, keyed by "Type" and "Type.Method".

@@ -25,7 +25,8 @@ func twoRegions(t *testing.T, home, attic int) (atHome, inAttic []*Node) {
 		for _, n := range side {
 			waitFor(t, "each node knows its region and the other one", func() bool {
 				regions := n.mesh.Regions()
-				return n.Status().Neighbours() == len(side)-1 && n.Status().Peers == home+attic-1 && len(n.cluster.Nodes()) == len(side) && len(n.mesh.RegionContacts()) == 1 &&
+				return n.Status().Neighbours() == len(side)-1 && n.Status().Peers == home+attic-1 &&
+					len(n.cluster.Nodes()) == len(side) && len(n.mesh.RegionContacts()) == 1 &&
 					!slices.ContainsFunc(regions, func(r region.Info) bool { return r.Members == 0 })
 			})
 		}

@@ -23,7 +23,8 @@ func (c Config) validateResources() error {
 	case !(protocol.Needs{GPUs: c.GPUs}).Bounded():
 		return fmt.Errorf("%w: a node may have %d GPUs, and each needs an ID", ErrInput, protocol.MaxGPUs)
 	case !(protocol.Needs{Resources: c.Resources}).Bounded():
-		return fmt.Errorf("%w: a node may have %d named resources, with distinct names and amounts from 1 to %d", ErrInput, protocol.MaxResources, protocol.MaxAmount)
+		return fmt.Errorf("%w: a node may have %d named resources, with distinct names and amounts from 1 to %d",
+			ErrInput, protocol.MaxResources, protocol.MaxAmount)
 	}
 	return nil
 }

@@ -137,7 +137,8 @@ func (n *Node) openStore() (err error) {
 		return err
 	}
 	for _, m := range n.store.Mended() {
-		n.cfg.Logger.Warn("part of the store's log was damaged, probably by a power failure, and the last writes are lost; run meshnode scrub to fetch missing blocks from other nodes",
+		n.cfg.Logger.Warn("part of the store's log was damaged, probably by a power failure, and the last writes are lost; "+
+			"run meshnode scrub to fetch missing blocks from other nodes",
 			"bytes", m.Bytes, "kept_aside", m.Aside)
 	}
 	for _, dir := range []string{n.cfg.path(scratchFolder), n.cfg.path(tasksFolder)} { // left by an earlier run
@@ -201,7 +202,9 @@ func (n *Node) openData() (err error) {
 	}
 	n.entries.Handle(n.wire)
 	n.pending = repair.NewPending()
-	n.content = content.New(content.Config{Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Entries: n.entries, Pending: n.pending, Group: n.group, Logger: log})
+	n.content = content.New(content.Config{
+		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Entries: n.entries, Pending: n.pending, Group: n.group, Logger: log,
+	})
 	n.ipfs = content.NewBridge(n.content)
 	n.files = meshfs.New(meshfs.Config{
 		ID: n.ID(), Entries: n.entries, Region: n.entries, Content: n.content.TreeStorage(), Replicas: n.content.TreeStorage(), Store: n.store, Logger: log,
@@ -265,7 +268,9 @@ func (n *Node) openJobs() (err error) {
 
 	// Repair reads the state of jobs, and the engine tells repair when that changes.
 	policy := &retention.Policy{Cluster: n.cluster, Store: n.store, Ledgers: n.ledgers, Replicas: n.replicas, Lookup: lookup, Logger: log}
-	shared := repair.Config{Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Jobs: policy, Pending: n.pending, Group: n.group, Logger: log, Scale: c.scale}
+	shared := repair.Config{
+		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Jobs: policy, Pending: n.pending, Group: n.group, Logger: log, Scale: c.scale,
+	}
 	n.repair = repair.NewLoop(shared)
 	n.checker = repair.NewChecker(shared, n.files.Check)
 	n.collector = repair.NewCollector(repair.CollectorConfig{Config: shared, Retention: policy, Pins: n.content, Entries: n.entries, Named: n.files.Retained})
@@ -278,7 +283,9 @@ func (n *Node) openJobs() (err error) {
 	}
 	policy.Engine = n.engine
 	server := replica.NewServer(n.replicas, n.engine, n.repair.LocalShortage)
-	custodian := submit.NewCustodian(submit.CustodianConfig{Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Engine: n.engine, Group: n.group, Logger: log})
+	custodian := submit.NewCustodian(submit.CustodianConfig{
+		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Engine: n.engine, Group: n.group, Logger: log,
+	})
 	n.drainer = repair.NewDrainer(repair.DrainConfig{
 		Loop: n.repair, Worker: n.engine, Submitter: custodian, Entries: n.entries, Leave: n.stop,
 		Processes: func() int { return n.calls.Processes() }, // n.calls is set below
@@ -294,7 +301,10 @@ func (n *Node) openJobs() (err error) {
 			return files, err
 		},
 	}
-	n.batch = &batch.Service{Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Jobs: n.jobs, Coordinators: n.engine, Checkpoints: n.checkpoints, Submitter: n.submit, Logger: log}
+	n.batch = &batch.Service{
+		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Jobs: n.jobs, Coordinators: n.engine,
+		Checkpoints: n.checkpoints, Submitter: n.submit, Logger: log,
+	}
 	n.calls = callhost.New(callhost.Config{
 		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Importer: n.content, Runner: n.runner, NewSlot: n.engine.NewSlot,
 		Group: n.group, Logger: log, Dir: c.Dir, Children: n.children, Tenants: n.tenants, Secrets: n.secrets,

@@ -223,7 +223,9 @@ func TestInvalidCopies(t *testing.T) {
 		_, here := tree.WriteHere(ctx, info, strings.NewReader("y"))
 		_, pinned := n.Pin(ctx, info.CID, copies)
 		_, submitted := n.Submit(ctx, node.JobSpec{Map: node.ProgramSpec{Kind: "exec", Command: "cat"}, Inputs: []string{file}, Copies: copies}, nil)
-		for what, err := range map[string]error{"put": put, "write": written, "write here": here, "link": tree.Link(ctx, info), "pin": pinned, "submit": submitted} {
+		for what, err := range map[string]error{
+			"put": put, "write": written, "write here": here, "link": tree.Link(ctx, info), "pin": pinned, "submit": submitted,
+		} {
 			if !errors.Is(err, node.ErrInput) {
 				t.Errorf("%s with %d copies: %v", what, copies, err)
 			}

@@ -13,7 +13,8 @@ import (
 var ErrBounds = errors.New("out of bounds")
 
 func (m *Offer) bounded() bool {
-	return m.Job.Defined() && m.Tasks > 0 && m.Tasks <= MaxOfferBatch && m.Estimate >= 0 && m.Estimate <= MaxEstimate && m.Wait >= 0 && m.Stage >= 0 && m.Stage < MaxStages &&
+	return m.Job.Defined() && m.Tasks > 0 && m.Tasks <= MaxOfferBatch && m.Estimate >= 0 &&
+		m.Estimate <= MaxEstimate && m.Wait >= 0 && m.Stage >= 0 && m.Stage < MaxStages &&
 		len(m.Inputs) <= MaxOfferInputs && allSized(m.Inputs) && m.Needs.Bounded() && m.Turn.bounded()
 }
 
@@ -26,7 +27,8 @@ func (t *Turn) bounded() bool {
 func (n Needs) Bounded() bool {
 	return len(n.Funcs) <= MaxFuncs && all(n.Funcs, func(f *string) bool { return len(*f) <= MaxName }) &&
 		len(n.Kinds) <= MaxFuncs && n.Cores >= 0 && n.Cores <= MaxCores && n.Memory >= 0 && labelsBounded(n.Labels) &&
-		amountsBounded(n.Resources) && milliGPUsBounded(n.MilliGPUs) && n.GPUMemory >= 0 && labelsBounded(n.Nodes) && len(n.Name) <= MaxName && gpusBounded(n.GPUs)
+		amountsBounded(n.Resources) && milliGPUsBounded(n.MilliGPUs) && n.GPUMemory >= 0 && labelsBounded(n.Nodes) &&
+		len(n.Name) <= MaxName && gpusBounded(n.GPUs)
 }
 
 func labelsBounded(labels []string) bool {
@@ -34,7 +36,8 @@ func labelsBounded(labels []string) bool {
 }
 
 func (m *Bid) bounded() bool {
-	return m.Job.Defined() && m.Tasks >= 0 && m.Tasks <= MaxOfferBatch && m.Start >= 0 && m.Start <= MaxEstimate && m.Missing >= 0 && len(m.Refusal) <= MaxText && m.Free.Bounded()
+	return m.Job.Defined() && m.Tasks >= 0 && m.Tasks <= MaxOfferBatch && m.Start >= 0 && m.Start <= MaxEstimate &&
+		m.Missing >= 0 && len(m.Refusal) <= MaxText && m.Free.Bounded()
 }
 
 func (m *Award) bounded() bool {

@@ -96,7 +96,9 @@ func TestChainRefusals(t *testing.T) {
 	worker, other := newParty(t), newParty(t)
 	member := invited(t, chain, founder, worker, []string{RoleWork}, now)
 	otherMesh, _, _ := founded(t, now)
-	noAdmin, err := member.extend(worker.key, Cert{Mesh: mesh.id, Subject: other.id, Roles: []string{RoleWork}, NotBefore: now.Unix(), NotAfter: now.Unix() + 9})
+	noAdmin, err := member.extend(worker.key, Cert{
+		Mesh: mesh.id, Subject: other.id, Roles: []string{RoleWork}, NotBefore: now.Unix(), NotAfter: now.Unix() + 9,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -210,7 +212,9 @@ func TestRolesNeverWiden(t *testing.T) {
 		for _, m := range members {
 			give := rapid.SliceOfNDistinct(rapid.SampledFrom(AllRoles()), 1, 4, rapid.ID).Draw(t, "roles")
 			// Signed without checking the signer's permissions.
-			next, err := chain.extend(signer.key, Cert{Mesh: mesh.id, Subject: m.id, Roles: sortedRoles(give), NotBefore: now.Unix(), NotAfter: now.Unix() + 60})
+			next, err := chain.extend(signer.key, Cert{
+				Mesh: mesh.id, Subject: m.id, Roles: sortedRoles(give), NotBefore: now.Unix(), NotAfter: now.Unix() + 60,
+			})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -224,7 +224,8 @@ func (e *Entry) check() error {
 		return fmt.Errorf("%w: the name needs a known space and a key of 1 to %d bytes", ErrEntry, MaxEntryKey)
 	case len(e.Value) > MaxEntryValue:
 		return fmt.Errorf("%w: a value of %d bytes, at most %d", ErrEntry, len(e.Value), MaxEntryValue)
-	case e.Deleted && len(e.Value) > 0, e.Stamp.By == "", e.Stamp.At <= 0, len(e.Saw) > MaxSaw, slices.ContainsFunc(e.Saw, func(s Stamp) bool { return s.By == "" || s.At > e.Stamp.At }):
+	case e.Deleted && len(e.Value) > 0, e.Stamp.By == "", e.Stamp.At <= 0, len(e.Saw) > MaxSaw,
+		slices.ContainsFunc(e.Saw, func(s Stamp) bool { return s.By == "" || s.At > e.Stamp.At }):
 		return fmt.Errorf("%w: malformed", ErrEntry)
 	case e.File != nil && (e.Space != SpaceFiles || len(e.Value) > 0 || e.Deleted != (len(e.File.Versions) == 0) || !e.File.wellFormed()):
 		return fmt.Errorf("%w: malformed file state", ErrEntry)

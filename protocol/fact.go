@@ -184,7 +184,8 @@ func (f *Fact) check() error {
 	if !f.Kind.known() {
 		return fmt.Errorf("%w: a fact of an unknown kind", ErrReceipt)
 	}
-	if !f.Job.Defined() || len(f.Text) > MaxText || f.Copies < 0 || f.Copies > MaxCopies || !timeBounded(f.At) || (f.Kind == FailedRun) != (f.Run != nil) || (f.Kind == Final || f.Kind == Sampled) != f.Root.Defined() {
+	if !f.Job.Defined() || len(f.Text) > MaxText || f.Copies < 0 || f.Copies > MaxCopies || !timeBounded(f.At) ||
+		(f.Kind == FailedRun) != (f.Run != nil) || (f.Kind == Final || f.Kind == Sampled) != f.Root.Defined() {
 		return fmt.Errorf("%w: a malformed %q", ErrReceipt, f.Kind)
 	}
 	if r := f.Run; r != nil && (len(r.Tail) > MaxTail || len(r.Text) > MaxText || !r.Kind.known() || !r.Task.valid() ||

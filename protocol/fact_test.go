@@ -12,7 +12,9 @@ func testFacts() []Fact {
 	at := time.Unix(1_800_000_000, 0)
 	return []Fact{
 		{Job: link("job"), Kind: Committed, At: at, Copies: 3},
-		{Job: link("job"), Kind: FailedRun, At: at, Run: &Failure{Task: Key{Index: 7}, Kind: FailExit, Code: 3, Text: "exit status 3", Tail: []byte("because\n"), Log: link("log")}},
+		{Job: link("job"), Kind: FailedRun, At: at, Run: &Failure{
+			Task: Key{Index: 7}, Kind: FailExit, Code: 3, Text: "exit status 3", Tail: []byte("because\n"), Log: link("log"),
+		}},
 		{Job: link("job"), Kind: Final, At: at, Root: link("root"), Copies: 2},
 		{Job: link("job"), Kind: Failed, At: at, Text: "task 0/7 failed"},
 		{Job: link("job"), Kind: Cancelled, At: at, Text: "by its submitter"},

@@ -116,7 +116,8 @@ func TestReceiptsShareTheirReport(t *testing.T) {
 	more[1].Result, more[1].Block = NewCID(CodecRaw, nil), []byte{} // an empty result is inline too
 	all = append(all, signReceipts(t, more, key)...)
 	rapid.Check(t, func(t *rapid.T) {
-		some := Receipts(rapid.SliceOfDistinct(rapid.SampledFrom(all), func(s SignedReceipt) string { return fmt.Sprint(len(s.Body), s.Index) }).Draw(t, "some"))
+		some := Receipts(rapid.SliceOfDistinct(rapid.SampledFrom(all),
+			func(s SignedReceipt) string { return fmt.Sprint(len(s.Body), s.Index) }).Draw(t, "some"))
 		var got Receipts
 		if err := Decode(Encode(some), &got); err != nil {
 			t.Fatal(err)
@@ -213,7 +214,9 @@ func TestOneBadReceiptSpoilsTheBatch(t *testing.T) {
 	altered[1].Size++
 	borrowed := signReceipts(t, altered, key)[1]
 	borrowed.Sig = honest[0].Sig
-	for name, bad := range map[string]SignedReceipt{"another's signature": forged[1], "a borrowed signature": borrowed, "no signature": {Body: honest[0].Body, Of: 1}} {
+	for name, bad := range map[string]SignedReceipt{
+		"another's signature": forged[1], "a borrowed signature": borrowed, "no signature": {Body: honest[0].Body, Of: 1},
+	} {
 		for at := range honest {
 			all := append([]SignedReceipt(nil), honest...)
 			all[at] = bad

@@ -193,7 +193,8 @@ func FuzzOpenRemoval(f *testing.F) {
 		for _, s := range []Signed{{Body: body, Sig: sig}, own} {
 			got, err := OpenRemoval(seen, s, r.mesh.id, r.now)
 			switch {
-			case err == nil && (got.By != r.admin.id || got.Mesh != r.mesh.id || got.Subject == got.By || got.Subject.Validate() != nil || len(got.Stay) > MaxStay):
+			case err == nil && (got.By != r.admin.id || got.Mesh != r.mesh.id || got.Subject == got.By ||
+				got.Subject.Validate() != nil || len(got.Stay) > MaxStay):
 				t.Fatalf("opens to %+v", got)
 			case err != nil && !errors.Is(err, ErrNotMember) && !errors.Is(err, ErrNotAdmin) && !errors.Is(err, ErrExpired) && !errors.Is(err, ErrWrongMesh):
 				t.Fatalf("untyped error %v", err)

@@ -11,7 +11,8 @@ func (s *JobState) bounded() bool {
 		noneNegative(s.Total, s.Done, s.Running, s.Queued, s.Executions, s.Parts, s.CommandsDone) && s.Bytes >= 0 && s.BytesDone >= 0 &&
 		timeBounded(s.Started) && timeBounded(s.Finished) && timeBounded(s.RunUntil) && noneNegative(s.Items, s.ItemsDone) &&
 		s.Copies >= 0 && s.Copies <= MaxCopies && s.Wanted >= 0 && s.Wanted <= MaxCopies && len(s.Mode) <= MaxName && s.Require.Check() == nil &&
-		len(s.Region) <= MaxRegion && len(s.Stewards) <= MaxSources && allNamed(s.Stewards) && len(s.Distrusted) <= MaxSources && allNamed(s.Distrusted) && countsBounded(s.Workers) &&
+		len(s.Region) <= MaxRegion && len(s.Stewards) <= MaxSources && allNamed(s.Stewards) &&
+		len(s.Distrusted) <= MaxSources && allNamed(s.Distrusted) && countsBounded(s.Workers) &&
 		(s.Removal == nil || len(s.Removal.Body)+len(s.Removal.Sig) <= 4*MaxText)
 }
 

@@ -73,7 +73,8 @@ func (s Sent) Bounded() bool {
 
 // Bounded implements Question.
 func (h Hold) Bounded() bool {
-	return h.Sent.Bounded() && len(h.Roots)+len(h.Blocks) <= MaxRoots && allDefined(h.Roots) && allDefined(h.Blocks) && len(h.Sources) <= MaxSources && allNamed(h.Sources) && len(h.Receipts) <= 4*MaxReceiptBatch && h.Until >= 0
+	return h.Sent.Bounded() && len(h.Roots)+len(h.Blocks) <= MaxRoots && allDefined(h.Roots) &&
+		allDefined(h.Blocks) && len(h.Sources) <= MaxSources && allNamed(h.Sources) && len(h.Receipts) <= 4*MaxReceiptBatch && h.Until >= 0
 }
 
 // Held asks which of the Roots the receiver stores completely, and which of the Blocks it stores,

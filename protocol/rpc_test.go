@@ -48,13 +48,16 @@ func samples(t testing.TB) []sample {
 	}
 	by := Answerer{Boot: 7, Clock: at}
 	entries := EntryAnswer{by, &Told{
-		Entries: []Signed{signed}, Young: true, Promised: &stamp, More: true, Buckets: []int{3}, Versions: []Version{{Name: name, Stamp: stamp, Sum: Digest{1}}}, Mark: 5, Gap: true,
+		Entries: []Signed{signed}, Young: true, Promised: &stamp, More: true, Buckets: []int{3},
+		Versions: []Version{{Name: name, Stamp: stamp, Sum: Digest{1}}}, Mark: 5, Gap: true,
 	}}
 	return []sample{
 		sampleOf(HoldCall, Hold{
-			Roots: []CID{link("a")}, Sources: []peer.ID{worker}, Job: link("job"), Receipts: []SignedReceipt{{Body: []byte("r"), Sig: []byte("s")}}, Blocks: []CID{link("b")}, Until: 9,
+			Roots: []CID{link("a")}, Sources: []peer.ID{worker}, Job: link("job"),
+			Receipts: []SignedReceipt{{Body: []byte("r"), Sig: []byte("s")}}, Blocks: []CID{link("b")}, Until: 9,
 		}, PlainAnswer{Answerer{Boot: 7, Clock: at, Draining: true, Full: true, Error: "no"}}),
-		sampleOf(HeldCall, Held{Roots: []CID{link("a"), link("b")}, Job: link("job"), Until: 9}, HeldAnswer{Answerer: by, Held: []bool{true, false}, Can: &needs}),
+		sampleOf(HeldCall, Held{Roots: []CID{link("a"), link("b")}, Job: link("job"), Until: 9},
+			HeldAnswer{Answerer: by, Held: []bool{true, false}, Can: &needs}),
 		sampleOf(SubmitCall, Submit{Manifest: []byte("m")}, SubmitAnswer{by, 2}),
 		sampleOf(CommitCall, Commit{Manifest: []byte("m"), Facts: []Signed{signed}}, PlainAnswer{by}),
 		sampleOf(StatusCall, JobRef{Job: link("job"), Wide: true}, StatusAnswer{Answerer: by, Status: &state}),
@@ -135,18 +138,20 @@ func TestQuestionsOutOfBoundsAreRefused(t *testing.T) {
 	type raw = map[int]any
 	all := samples(t)
 	for name, b := range map[string][]byte{
-		"nothing":              Encode(raw{}),
-		"null":                 Encode(raw{6: nil}),
-		"an unknown call":      Encode(raw{99: JobList{}}),
-		"two at once":          Encode(raw{5: JobRef{Job: link("job")}, 6: JobList{}}),
-		"too many roots":       HeldCall.EncodeQuestion(&Held{Roots: make([]CID, MaxRoots+1)}),
-		"a root without CID":   HoldCall.EncodeQuestion(&Hold{Roots: []CID{""}}),
-		"too many sources":     HoldCall.EncodeQuestion(&Hold{Sources: slices.Repeat([]peer.ID{worker}, MaxSources+1)}),
-		"too large a job":      SubmitCall.EncodeQuestion(&Submit{Manifest: make([]byte, MaxManifest+1)}),
-		"too many facts":       CommitCall.EncodeQuestion(&Commit{Facts: make([]Signed, MaxFacts+1)}),
-		"runs of no stage":     RunsCall.EncodeQuestion(&JobRef{Job: link("job"), New: &NewRuns{Stage: -1}}),
-		"too many runs known":  RunsCall.EncodeQuestion(&JobRef{Job: link("job"), New: &NewRuns{Have: make([]byte, MaxTasks/8+1)}}),
-		"too many versions":    StatusCall.EncodeQuestion(&JobRef{Job: link("job"), Ended: &EndedJobs{Jobs: slices.Repeat([]JobVersion{{Job: link("job")}}, MaxEndedJobs+1)}}),
+		"nothing":             Encode(raw{}),
+		"null":                Encode(raw{6: nil}),
+		"an unknown call":     Encode(raw{99: JobList{}}),
+		"two at once":         Encode(raw{5: JobRef{Job: link("job")}, 6: JobList{}}),
+		"too many roots":      HeldCall.EncodeQuestion(&Held{Roots: make([]CID, MaxRoots+1)}),
+		"a root without CID":  HoldCall.EncodeQuestion(&Hold{Roots: []CID{""}}),
+		"too many sources":    HoldCall.EncodeQuestion(&Hold{Sources: slices.Repeat([]peer.ID{worker}, MaxSources+1)}),
+		"too large a job":     SubmitCall.EncodeQuestion(&Submit{Manifest: make([]byte, MaxManifest+1)}),
+		"too many facts":      CommitCall.EncodeQuestion(&Commit{Facts: make([]Signed, MaxFacts+1)}),
+		"runs of no stage":    RunsCall.EncodeQuestion(&JobRef{Job: link("job"), New: &NewRuns{Stage: -1}}),
+		"too many runs known": RunsCall.EncodeQuestion(&JobRef{Job: link("job"), New: &NewRuns{Have: make([]byte, MaxTasks/8+1)}}),
+		"too many versions": StatusCall.EncodeQuestion(&JobRef{
+			Job: link("job"), Ended: &EndedJobs{Jobs: slices.Repeat([]JobVersion{{Job: link("job")}}, MaxEndedJobs+1)},
+		}),
 		"no job":               StatusCall.EncodeQuestion(&JobRef{}),
 		"less than no jobs":    JobsCall.EncodeQuestion(&JobList{Limit: -1}),
 		"before the first job": JobsCall.EncodeQuestion(&JobList{From: -1}),

@@ -97,7 +97,10 @@ type entryReply struct {
 // NewAccess returns an access by node self to the named entry. The entry's replicas are the first
 // copies nodes of ranked, which must be in the order of [Keepers]. For a read, change is nil. A new
 // entry is stamped with the time from clock and signed with sign.
-func NewAccess(name protocol.EntryName, copies int, self peer.ID, ranked []peer.ID, change Change, sign func(*protocol.Entry) (protocol.Signed, error), clock func() time.Time, rnd *rand.Rand) *Access {
+func NewAccess(
+	name protocol.EntryName, copies int, self peer.ID, ranked []peer.ID, change Change,
+	sign func(*protocol.Entry) (protocol.Signed, error), clock func() time.Time, rnd *rand.Rand,
+) *Access {
 	return &Access{name: name, self: self, copies: copies, ranked: slices.Clone(ranked), change: change, sign: sign, clock: clock, rnd: rnd}
 }
 

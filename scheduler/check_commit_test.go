@@ -29,7 +29,8 @@ func (j *journal) commits(n *simNode, c *Commit, verified time.Time) {
 			}
 		})
 		if held+excused < c.Copies() {
-			j.object("I2: node %s commits with %d copies, %d live nodes hold %s and %d have failed since they were asked", n.id, c.Copies(), held, root, excused)
+			j.object("I2: node %s commits with %d copies, %d live nodes hold %s and %d have failed since they were asked",
+				n.id, c.Copies(), held, root, excused)
 		}
 	}
 	if most := min(s.m.Copies, len(s.live())); c.Copies() < 1 || s.class == "quiet submission" && c.Copies() < most {

@@ -62,7 +62,10 @@ type post struct {
 }
 
 func newJournal() journal {
-	return journal{lineage: newLineage(), wrong: map[protocol.CID]bool{}, unheard: map[run]bool{}, begun: map[protocol.Key]int{}, ran: map[string]bool{}, awarder: map[protocol.Key]string{}, posts: map[post]time.Time{}, arrivals: map[post]time.Time{}}
+	return journal{
+		lineage: newLineage(), wrong: map[protocol.CID]bool{}, unheard: map[run]bool{}, begun: map[protocol.Key]int{},
+		ran: map[string]bool{}, awarder: map[protocol.Key]string{}, posts: map[post]time.Time{}, arrivals: map[post]time.Time{},
+	}
 }
 
 func (j *journal) object(format string, args ...any) {
@@ -206,7 +209,8 @@ func (s *sim) checkLedgers() error {
 		}
 		again := s.derive(receipts, facts)
 		if again.Done() != n.plan.Done() || !reflect.DeepEqual(results(again), results(n.plan)) {
-			broken = fmt.Errorf("R8: node %s believes in %d done tasks and root %s, its ledger says %d and %s", n.id, n.plan.Done(), n.plan.Root(), again.Done(), again.Root())
+			broken = fmt.Errorf("R8: node %s believes in %d done tasks and root %s, its ledger says %d and %s",
+				n.id, n.plan.Done(), n.plan.Root(), again.Done(), again.Root())
 		}
 	})
 	return broken

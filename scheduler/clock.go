@@ -66,7 +66,9 @@ func (c *Clock) Heard(now time.Time, from peer.ID, claimed time.Time) []Effect {
 		return nil
 	}
 	c.logged = true
-	return []Effect{Noted{What: "this node's clock is wrong; using its peers' time for expiry", Peer: from, Why: "offset " + c.offset.Round(time.Second).String()}}
+	return []Effect{Noted{
+		What: "this node's clock is wrong; using its peers' time for expiry", Peer: from, Why: "offset " + c.offset.Round(time.Second).String(),
+	}}
 }
 
 // median returns the median offset of the recent readings and the local clock. With an even count,

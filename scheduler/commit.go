@@ -169,7 +169,8 @@ func (c *Commit) discountFull() {
 func (c *Commit) factStored() {
 	c.discountFull()
 	if did := len(c.hedge.Did()); did < c.copies-1 {
-		c.fail(fmt.Sprintf("only %d of %d nodes could record the job's commit: %s; submit it again, which will not create a second job", did+1, c.copies, c.hedge.Why()))
+		c.fail(fmt.Sprintf("only %d of %d nodes could record the job's commit: %s; submit it again, which will not create a second job",
+			did+1, c.copies, c.hedge.Why()))
 		return
 	}
 	c.ended = true

@@ -95,7 +95,8 @@ func NewSteward(plan *Plan, self peer.ID, rng *rand.Rand) *Steward {
 		heard: map[peer.ID]time.Time{}, boots: map[peer.ID]uint64{}, runs: map[peer.ID]int{},
 		claims: newClaims(), offers: map[uint64]*offer{},
 		askAfter: map[peer.ID]time.Time{}, refused: map[peer.ID]string{}, unchecked: map[protocol.Key]bool{},
-		took: make([]durations, len(plan.Manifest.Stages)), pace: pace{}, backups: newClaims(), inputRetries: map[protocol.Key]inputBackoff{}, failedAt: map[protocol.Key]time.Time{}, dropped: map[peer.ID]int{},
+		took: make([]durations, len(plan.Manifest.Stages)), pace: pace{}, backups: newClaims(),
+		inputRetries: map[protocol.Key]inputBackoff{}, failedAt: map[protocol.Key]time.Time{}, dropped: map[peer.ID]int{},
 	}
 }
 
@@ -280,7 +281,9 @@ func (s *Steward) Received(now time.Time, r *protocol.Receipt) []Effect {
 			claims.drop(r.Task)
 		}
 	}
-	s.history.note(now, protocol.Event{Kind: protocol.EventDone, Tasks: []protocol.Key{r.Task}, Peer: r.Worker, Took: r.Took, CommandsFailed: r.Outcome().FailedItems})
+	s.history.note(now, protocol.Event{
+		Kind: protocol.EventDone, Tasks: []protocol.Key{r.Task}, Peer: r.Worker, Took: r.Took, CommandsFailed: r.Outcome().FailedItems,
+	})
 	s.took[r.Task.Stage].add(r.Took)
 	delete(s.askAfter, r.Worker)
 	delete(s.dropped, r.Worker)

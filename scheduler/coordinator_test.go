@@ -110,7 +110,10 @@ func TestRestartedWorkerLosesItsClaims(t *testing.T) {
 
 func failedRun(s *Steward, by peer.ID, kind protocol.FailKind, code int) {
 	digest, _ := s.plan.InputsDigest(protocol.Key{})
-	f := &protocol.Fact{Job: s.plan.Job, Kind: protocol.FailedRun, By: by, At: time.Unix(int64(s.plan.Ledger.size()), 0), Run: &protocol.Failure{Inputs: digest, Kind: kind, Code: code, Text: "exited", Tail: []byte("because\n")}}
+	f := &protocol.Fact{
+		Job: s.plan.Job, Kind: protocol.FailedRun, By: by, At: time.Unix(int64(s.plan.Ledger.size()), 0),
+		Run: &protocol.Failure{Inputs: digest, Kind: kind, Code: code, Text: "exited", Tail: []byte("because\n")},
+	}
 	s.plan.AddFact(protocol.Signed{Body: protocol.Encode(f)}, f)
 	s.FailedRun(time.Time{}, by, f.Run)
 }
@@ -324,7 +327,9 @@ func TestAwardOmitsFinishedTasks(t *testing.T) {
 // gave delivers the receipt of a short task to a coordinator.
 func gave(s *Steward, now time.Time, by peer.ID, k protocol.Key) {
 	digest, _ := s.plan.InputsDigest(k)
-	r := &protocol.Receipt{Job: s.plan.Job, Task: k, Inputs: digest, Result: protocol.NewCID(protocol.CodecRaw, []byte(k.String())), Worker: by, Took: shortTask / 10}
+	r := &protocol.Receipt{
+		Job: s.plan.Job, Task: k, Inputs: digest, Result: protocol.NewCID(protocol.CodecRaw, []byte(k.String())), Worker: by, Took: shortTask / 10,
+	}
 	s.plan.AddReceipt(protocol.SignedReceipt{Body: protocol.Encode(r)}, r)
 	s.Received(now, r)
 }

@@ -4,9 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"pgregory.net/rapid"
-
 	"github.com/libp2p/go-libp2p/core/peer"
+	"pgregory.net/rapid"
 
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -45,7 +44,8 @@ func TestTooManyFacts(t *testing.T) {
 			t.Fatal("two orders of the same facts differ")
 		}
 		if l.facts.failed != maxFailures || len(l.Failures(protocol.Key{Index: 64})) != maxFailuresPerTask || len(l.Stated(protocol.Failed)) != maxFactsOfKind {
-			t.Fatalf("kept %d failed runs, %d of one task, %d facts of a kind", l.facts.failed, len(l.Failures(protocol.Key{Index: 64})), len(l.Stated(protocol.Failed)))
+			t.Fatalf("kept %d failed runs, %d of one task, %d facts of a kind", l.facts.failed,
+				len(l.Failures(protocol.Key{Index: 64})), len(l.Stated(protocol.Failed)))
 		}
 		if at := l.Fact(protocol.Failed).At; !at.Equal(time.Unix(0, 0)) {
 			t.Fatalf("the first fact is of %s", at)

@@ -85,7 +85,8 @@ func checkConvergence(t rapid.TB, m *protocol.Manifest, sides, salt, rounds int,
 		}
 	}
 	for i, s := range nodes {
-		if _, _, known := s.plan.Outcome(); !known || s.Ending().Version() != winner.Ending().Version() || !slices.EqualFunc(results(s.plan), want, slices.Equal) {
+		if _, _, known := s.plan.Outcome(); !known || s.Ending().Version() != winner.Ending().Version() ||
+			!slices.EqualFunc(results(s.plan), want, slices.Equal) {
 			t.Fatalf("node %d has %d of %d tasks and root %s, want the results of root %s", i, s.plan.Done(), m.Tasks(), s.plan.Root(), winner.plan.Root())
 		}
 		again := (&sim{scenario: scenario{m: m}, job: s.plan.Job, opens: map[string]any{}}).derive(s.plan.Ledger.Everything())

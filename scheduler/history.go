@@ -92,12 +92,16 @@ func (s *Steward) Now(now time.Time, task *protocol.Key) protocol.Now {
 	case st.State.Ended():
 		return protocol.Now{State: string(st.State), Text: st.Error}
 	case st.State == protocol.StateProvisional:
-		return protocol.Now{State: string(st.State), Text: fmt.Sprintf("the result is known; its copies are being made on %d nodes", min(s.plan.Manifest.Copies, len(s.nodes)))}
+		return protocol.Now{
+			State: string(st.State), Text: fmt.Sprintf("the result is known; its copies are being made on %d nodes", min(s.plan.Manifest.Copies, len(s.nodes))),
+		}
 	case st.Waiting != "":
 		return protocol.Now{State: "waiting", Text: st.Waiting}
 	}
 	if st.Errands {
-		return protocol.Now{State: string(st.State), Text: fmt.Sprintf("%d of %d commands done, %d running, %d queued", st.CommandsDone, st.Parts, st.Running, st.Queued)}
+		return protocol.Now{
+			State: string(st.State), Text: fmt.Sprintf("%d of %d commands done, %d running, %d queued", st.CommandsDone, st.Parts, st.Running, st.Queued),
+		}
 	}
 	return protocol.Now{State: string(st.State), Text: fmt.Sprintf("%d of %d tasks done, %d running, %d queued", st.Done, st.Total, st.Running, st.Queued)}
 }

@@ -50,7 +50,9 @@ type entry struct {
 
 // newLedger returns an empty ledger for a job with the given number of tasks in each stage.
 func newLedger(job protocol.CID, tasks []int) *Ledger {
-	return &Ledger{job: job, tasks: newTable[record](tasks), facts: newFacts(), refs: map[protocol.CID]resultRefs{}, done: map[peer.ID]int{}, signed: map[peer.ID]int{}}
+	return &Ledger{
+		job: job, tasks: newTable[record](tasks), facts: newFacts(), refs: map[protocol.CID]resultRefs{}, done: map[peer.ID]int{}, signed: map[peer.ID]int{},
+	}
 }
 
 // AddReceipt adds a verified receipt and reports whether it is new and was kept. It ignores a

@@ -19,7 +19,10 @@ func TestTooManyReceipts(t *testing.T) {
 	m := simManifest(1, 0, false)
 	job := protocol.NewCID(protocol.CodecDagCBOR, []byte("job"))
 	receipt := func(took int) (protocol.SignedReceipt, *protocol.Receipt) {
-		r := &protocol.Receipt{Job: job, Inputs: protocol.InputsDigest(0, []protocol.CID{simSplits}), Result: protocol.NewCID(protocol.CodecRaw, nil), Took: time.Duration(took), Worker: peer.ID(fmt.Sprintf("%03d", took))}
+		r := &protocol.Receipt{
+			Job: job, Inputs: protocol.InputsDigest(0, []protocol.CID{simSplits}),
+			Result: protocol.NewCID(protocol.CodecRaw, nil), Took: time.Duration(took), Worker: peer.ID(fmt.Sprintf("%03d", took)),
+		}
 		return protocol.SignedReceipt{Body: protocol.Encode(r)}, r
 	}
 	up, down := NewPlan(job, m), NewPlan(job, m)

@@ -29,7 +29,9 @@ const (
 	neverRecall   mutation = "a span that overruns is not recalled (R10)"
 )
 
-var mutations = []mutation{countTwice, arrivalOrder, claimsAreKept, claimsForever, finalAtOnce, noDigests, ignoreLoss, neverResend, leaveWithAll, hideFull, neverRecall}
+var mutations = []mutation{
+	countTwice, arrivalOrder, claimsAreKept, claimsForever, finalAtOnce, noDigests, ignoreLoss, neverResend, leaveWithAll, hideFull, neverRecall,
+}
 
 // mutateAdd corrupts the plan after a receipt was added. The argument before is the result that
 // counted until then.
@@ -78,7 +80,9 @@ func (n *simNode) mutateSend(m protocol.Message) bool {
 }
 
 // shownBy holds seeds that expose mutations which few seeds do. They are tried first.
-var shownBy = map[mutation]uint64{noDigests: 6, ignoreLoss: 13, neverResend: 59, arrivalOrder: 81, leaveWithAll: 169, hideFull: 55, neverRecall: 27, oneLook: 262, onItsWord: 68}
+var shownBy = map[mutation]uint64{
+	noDigests: 6, ignoreLoss: 13, neverResend: 59, arrivalOrder: 81, leaveWithAll: 169, hideFull: 55, neverRecall: 27, oneLook: 262, onItsWord: 68,
+}
 
 // seedsFor returns the seeds to try for a mutation.
 func seedsFor(m mutation, most uint64) iter.Seq[uint64] {

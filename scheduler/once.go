@@ -155,7 +155,10 @@ func (s *Steward) judgeOnce(now time.Time) []Effect {
 	case len(lost.Tasks) > 0:
 		return []Effect{lost}
 	case closed > 0 && open == 0 && s.idleOnce():
-		return []Effect{Conclude{Job: s.plan.Job, Text: fmt.Sprintf("%d of the at-most-once tasks have no result, and all other tasks that could run have finished: %s", closed, why)}}
+		return []Effect{Conclude{
+			Job: s.plan.Job, Text: fmt.Sprintf("%d of the at-most-once tasks have no result, and all other tasks that could run have finished: %s",
+				closed, why),
+		}}
 	}
 	return nil
 }

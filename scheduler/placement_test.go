@@ -157,7 +157,8 @@ func TestInlineCopiesWaitOnce(t *testing.T) {
 func TestDoubtedNodeIsNotAwaited(t *testing.T) {
 	job := protocol.NewCID(protocol.CodecDagCBOR, []byte("job"))
 	ids := Rank(string(job), peers(6))
-	for name, begin := range map[string]func(protocol.CID, []protocol.CID, int, peer.ID, []peer.ID, []peer.ID) *Commit{"small": NewSmallCommit, "large": NewCommit} {
+	for name, begin := range map[string]func(protocol.CID, []protocol.CID, int, peer.ID, []peer.ID,
+		[]peer.ID) *Commit{"small": NewSmallCommit, "large": NewCommit} {
 		c := begin(job, []protocol.CID{someRoot}, 3, ids[1], ids, ids)
 		c.Doubt(ids[:1])
 		holds := map[peer.ID]bool{ids[1]: true}

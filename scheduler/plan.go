@@ -49,7 +49,8 @@ type task struct {
 func NewPlan(job protocol.CID, m *protocol.Manifest) *Plan {
 	tasks := tasksOf(m)
 	p := &Plan{
-		Job: job, Manifest: m, After: newDependencies(m), Ledger: newLedger(job, tasks), graph: protocol.GraphOf(m), tasks: newTable[task](tasks), done: make([]int, len(tasks)), low: make([][]int, len(tasks)),
+		Job: job, Manifest: m, After: newDependencies(m), Ledger: newLedger(job, tasks), graph: protocol.GraphOf(m),
+		tasks: newTable[task](tasks), done: make([]int, len(tasks)), low: make([][]int, len(tasks)),
 		disputed: map[protocol.Key]bool{}, contested: map[protocol.Key]bool{}, distrusted: map[peer.ID]bool{},
 		quorums: quorums{policy: &m.Policy, tasks: tasks}, voters: map[protocol.Key][]peer.ID{},
 	}

@@ -93,8 +93,10 @@ func TestQueuePolicies(t *testing.T) {
 // arriving.
 func TestNoTaskStarves(t *testing.T) {
 	for name, turns := range map[string][2]protocol.Turn{
-		"priority": {{Submitter: "s", Queue: protocol.ByPriority, Priority: -3, Estimate: time.Second}, {Submitter: "s", Queue: protocol.ByPriority, Priority: 3, Estimate: time.Second}},
-		"length":   {{Submitter: "s", Queue: protocol.ShortestFirst, Estimate: 10 * time.Second}, {Submitter: "s", Queue: protocol.ShortestFirst, Estimate: time.Second}},
+		"priority": {{Submitter: "s", Queue: protocol.ByPriority, Priority: -3, Estimate: time.Second},
+			{Submitter: "s", Queue: protocol.ByPriority, Priority: 3, Estimate: time.Second}},
+		"length": {{Submitter: "s", Queue: protocol.ShortestFirst, Estimate: 10 * time.Second},
+			{Submitter: "s", Queue: protocol.ShortestFirst, Estimate: time.Second}},
 	} {
 		b := newBench()
 		b.enqueue("quick 0", 1, turns[1])

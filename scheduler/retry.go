@@ -38,7 +38,8 @@ func (s *Steward) missingInput() string {
 		if s.plan.isDone(k) {
 			delete(s.inputRetries, k)
 		} else if b.times > 1 {
-			return fmt.Sprintf("task %s of stage %q cannot read %s: none of the %d live nodes has a complete copy; the task is being retried, and the job continues when a node that holds it returns",
+			return fmt.Sprintf("task %s of stage %q cannot read %s: none of the %d live nodes has a complete copy; "+
+				"the task is being retried, and the job continues when a node that holds it returns",
 				k, s.plan.Manifest.Stages[k.Stage].Name, b.lost, len(s.nodes))
 		}
 	}

@@ -57,7 +57,9 @@ func TestLostResult(t *testing.T) {
 		if !known {
 			t.Fatalf("task %s is not ready", k)
 		}
-		r := &protocol.Receipt{Job: p.Job, Task: k, Inputs: digest, Result: protocol.NewCID(protocol.CodecRaw, []byte(k.String())), Took: time.Duration(p.Ledger.size())}
+		r := &protocol.Receipt{
+			Job: p.Job, Task: k, Inputs: digest, Result: protocol.NewCID(protocol.CodecRaw, []byte(k.String())), Took: time.Duration(p.Ledger.size()),
+		}
 		p.AddReceipt(protocol.SignedReceipt{Body: protocol.Encode(r)}, r)
 	}
 	never := func(protocol.Key) bool { return false }

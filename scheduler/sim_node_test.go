@@ -165,7 +165,10 @@ func (n *simNode) look() {
 	n.nodes = nil
 	for _, id := range n.view {
 		running, queued := s.nodes[id].worker.Load()
-		n.nodes = append(n.nodes, Node{Boot: s.nodes[id].starts, Load: running + queued, ID: id, Slots: 2, Has: s.nodes[id].has(), Draining: s.nodes[id].draining, Paused: s.nodes[id].paused, Rate: s.knownRate()})
+		n.nodes = append(n.nodes, Node{
+			Boot: s.nodes[id].starts, Load: running + queued, ID: id, Slots: 2, Has: s.nodes[id].has(),
+			Draining: s.nodes[id].draining, Paused: s.nodes[id].paused, Rate: s.knownRate(),
+		})
 	}
 	before := n.coordinator.Stewards()
 	if n.inform(); !slices.Equal(before, n.coordinator.Stewards()) {

@@ -62,7 +62,8 @@ func (e *events) Pop() any {
 func newSim(c scenario) *sim {
 	s := &sim{
 		scenario: c, rng: rand.New(rand.NewPCG(c.seed, 1)), start: time.Unix(1e9, 0), nodes: map[peer.ID]*simNode{},
-		job: protocol.NewCID(protocol.CodecDagCBOR, []byte(fmt.Sprint(c.seed))), opens: map[string]any{}, parts: map[protocol.CID][]protocol.CID{}, joins: map[protocol.CID][]protocol.CID{},
+		job: protocol.NewCID(protocol.CodecDagCBOR, []byte(fmt.Sprint(c.seed))), opens: map[string]any{},
+		parts: map[protocol.CID][]protocol.CID{}, joins: map[protocol.CID][]protocol.CID{},
 		net: network{side: map[peer.ID]int{}, cut: map[[2]peer.ID]bool{}}, seen: newJournal(),
 	}
 	s.now, s.lastFault = s.start, s.start
@@ -199,7 +200,8 @@ func (s *sim) describe() string {
 			return
 		}
 		st := n.coordinator
-		text += fmt.Sprintf("\n  %x done=%d/%d committed=%v ended=%v acting=%v claims=%d offers=%d waiting=%q", n.id[2:], n.plan.Done(), s.m.Tasks(), n.plan.Ledger.Fact(protocol.Committed) != nil, n.plan.Ended() != nil,
+		text += fmt.Sprintf("\n  %x done=%d/%d committed=%v ended=%v acting=%v claims=%d offers=%d waiting=%q",
+			n.id[2:], n.plan.Done(), s.m.Tasks(), n.plan.Ledger.Fact(protocol.Committed) != nil, n.plan.Ended() != nil,
 			st.Acting(), len(st.claims.of), len(st.offers), st.Waiting())
 	})
 	return text

@@ -226,7 +226,8 @@ func (n *simNode) finish(e Start, took time.Duration) {
 		told()
 		return
 	}
-	if s.m.Stages[e.Task.Stage].Kind == protocol.ConcatStage || n.plan != nil && n.plan.Uncommitted() { // it is copied during settlement, with its parts and their receipts
+	// it is copied during settlement, with its parts and their receipts
+	if s.m.Stages[e.Task.Stage].Kind == protocol.ConcatStage || n.plan != nil && n.plan.Uncommitted() {
 		told()
 		return
 	}

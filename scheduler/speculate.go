@@ -47,7 +47,9 @@ func (s *Steward) speculate(now time.Time) []Effect {
 			break
 		}
 		c := s.claims.of[k]
-		ask := s.candidates(now, k, slices.DeleteFunc(s.plan.eligible(k, s.capable(k.Stage)), func(n Node) bool { return n.ID == c.by || slices.Contains(c.from, n.ID) }))
+		ask := s.candidates(now, k, slices.DeleteFunc(s.plan.eligible(k, s.capable(k.Stage)), func(n Node) bool {
+			return n.ID == c.by || slices.Contains(c.from, n.ID)
+		}))
 		if len(ask) == 0 {
 			continue
 		}

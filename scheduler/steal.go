@@ -81,7 +81,10 @@ func (w *Worker) Tick(now time.Time, self peer.ID, nodes []Node, has protocol.Ne
 	if victim == nil {
 		return out
 	}
-	*t = stealState{number: w.rng.Uint64(), victim: victim.ID, until: now.Add(stealWait + min(victim.Trip, maxTrip)), open: true, failures: t.failures, lifelines: t.lifelines}
+	*t = stealState{
+		number: w.rng.Uint64(), victim: victim.ID, until: now.Add(stealWait + min(victim.Trip, maxTrip)),
+		open: true, failures: t.failures, lifelines: t.lifelines,
+	}
 	m := &protocol.Steal{Number: t.number, Slots: w.slots - w.usedSlots(), Has: has, Lifeline: t.failures >= lifelineAfter}
 	if m.Lifeline {
 		w.addLifeline(now, t.number)

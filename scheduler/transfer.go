@@ -317,9 +317,11 @@ func (g *geography) explain(id peer.ID) protocol.Event {
 	} else if transfer == 0 || g.anyAdmitted() {
 		return protocol.Event{}
 	}
-	e.Text = fmt.Sprintf("moving a task's data takes about %s, and the wait for a slot near it %s", transfer.Round(time.Millisecond), g.wait().Round(time.Millisecond))
+	e.Text = fmt.Sprintf("moving a task's data takes about %s, and the wait for a slot near it %s",
+		transfer.Round(time.Millisecond), g.wait().Round(time.Millisecond))
 	if e.Kind == protocol.EventStayed && transfer < g.wait() {
-		e.Text = fmt.Sprintf("the links are busy, or a task runs too briefly to be worth its transfers; moving its data takes about %s", transfer.Round(time.Millisecond))
+		e.Text = fmt.Sprintf("the links are busy, or a task runs too briefly to be worth its transfers; moving its data takes about %s",
+			transfer.Round(time.Millisecond))
 	}
 	return e
 }

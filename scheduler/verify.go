@@ -99,7 +99,9 @@ func (q *quorums) sample(seed protocol.Digest) []protocol.Key {
 // drawSample returns the effect that starts the spot check of the current root.
 func (p *Plan) drawSample() Effect {
 	if len(p.Ledger.facts.job[protocol.Sampled]) >= maxFactsOfKind { // the ledger might not keep another
-		return Conclude{Job: p.Job, Text: fmt.Sprintf("the result changed after each of %d spot checks, so the job's programs are not deterministic", maxFactsOfKind)}
+		return Conclude{
+			Job: p.Job, Text: fmt.Sprintf("the result changed after each of %d spot checks, so the job's programs are not deterministic", maxFactsOfKind),
+		}
 	}
 	return Sample{Job: p.Job, Root: p.lastResult()}
 }

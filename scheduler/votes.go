@@ -224,7 +224,8 @@ func (p *Plan) trustedInDisputes() int {
 }
 
 func (p *Plan) describeDispute(k protocol.Key, why string) string {
-	text := fmt.Sprintf("task %s of stage %q is not deterministic although the job declares it to be, or a node is broken, and %s:", k, p.Manifest.Stages[k.Stage].Name, why)
+	text := fmt.Sprintf("task %s of stage %q is not deterministic although the job declares it to be, or a node is broken, and %s:",
+		k, p.Manifest.Stages[k.Stage].Name, why)
 	for _, e := range p.Ledger.tasks.get(k).receipts {
 		text += fmt.Sprintf(" node %s gave %s;", e.open.Worker, e.open.Result)
 	}

@@ -130,7 +130,9 @@ func (w *Worker) admit(now time.Time, from peer.ID, o *protocol.Offer, d demand,
 	if !large && len(w.waitlist) == 0 {
 		return room, false
 	}
-	t := &ticket{demand: d, due: now.Add(policyOffset(&o.Turn)), of: jobStage{o.Job, o.Stage}, coordinator: from, offer: o.Reservation, until: now.Add(ticketTTL)}
+	t := &ticket{
+		demand: d, due: now.Add(policyOffset(&o.Turn)), of: jobStage{o.Job, o.Stage}, coordinator: from, offer: o.Reservation, until: now.Add(ticketTTL),
+	}
 	at := slices.IndexFunc(w.waitlist, func(x *ticket) bool { return x.lease == nil && x.of == t.of })
 	if at >= 0 {
 		t.due = w.waitlist[at].due

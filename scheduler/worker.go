@@ -121,7 +121,9 @@ func (w *Worker) Offered(now time.Time, from peer.ID, o *protocol.Offer, missing
 		}
 	}
 	if bid.Tasks > 0 {
-		w.reserved[reservation{from, o.Reservation}] = room{o.Turn.Submitter, bid.Tasks * d.cores, bid.Tasks, d.Request, now.Add(max(bidTTL, min(o.Wait, bidTTL+maxTrip)))}
+		w.reserved[reservation{from, o.Reservation}] = room{
+			o.Turn.Submitter, bid.Tasks * d.cores, bid.Tasks, d.Request, now.Add(max(bidTTL, min(o.Wait, bidTTL+maxTrip))),
+		}
 	}
 	return []Effect{Send{To: from, Message: bid}}
 }
@@ -214,7 +216,9 @@ func (w *Worker) Awarded(now time.Time, from peer.ID, a *protocol.Award, needs f
 	return w.take(now, a.Job, a.Tasks, a.Common, a.Turn, needs)
 }
 
-func (w *Worker) take(now time.Time, job protocol.CID, tasks []protocol.Awarded, common []protocol.Input, turn protocol.Turn, needs func(protocol.Key) protocol.Needs) []Effect {
+func (w *Worker) take(
+	now time.Time, job protocol.CID, tasks []protocol.Awarded, common []protocol.Input, turn protocol.Turn, needs func(protocol.Key) protocol.Needs,
+) []Effect {
 	here, fresh := w.tasksOf(job), make(map[protocol.Key]bool, len(tasks))
 	w.queue = slices.Grow(w.queue, min(len(tasks), maxQueue))
 	for _, t := range tasks {

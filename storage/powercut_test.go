@@ -33,7 +33,10 @@ func TestPowerCuts(t *testing.T) {
 	for seed := range uint64(*outages) {
 		home := t.TempDir()
 		synctest.Test(t, func(t *testing.T) {
-			o := &outage{t: t, home: home, rnd: rand.New(rand.NewPCG(seed, 0)), disk: vfs.NewCrashableMem(), writer: newWriter(t, seed), acked: map[int]time.Time{}, safe: map[string]bool{}}
+			o := &outage{
+				t: t, home: home, rnd: rand.New(rand.NewPCG(seed, 0)), disk: vfs.NewCrashableMem(),
+				writer: newWriter(t, seed), acked: map[int]time.Time{}, safe: map[string]bool{},
+			}
 			o.start()
 			for range 3 {
 				o.work()

@@ -7,7 +7,8 @@ import "fmt"
 type quotaError struct{ quota int64 }
 
 func (e quotaError) Error() string {
-	return fmt.Sprintf("the store's quota of %d bytes is used up: raise --store-limit, or remove files (meshnode rm) or jobs (meshnode job rm) and run meshnode gc --all", e.quota)
+	return fmt.Sprintf("the store's quota of %d bytes is used up: raise --store-limit, "+
+		"or remove files (meshnode rm) or jobs (meshnode job rm) and run meshnode gc --all", e.quota)
 }
 
 // Is makes a quotaError match ErrFull.

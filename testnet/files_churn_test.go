@@ -54,7 +54,9 @@ func TestFileChurn(t *testing.T) {
 			if _, err := user.Tree().Put(ctx, from, folder, node.PutOptions{}, nil); err != nil {
 				t.Fatalf("batch %d: %v", b, err)
 			}
-			job, err := reader.Submit(ctx, node.JobSpec{Map: function("copy"), Inputs: []string{node.TreePrefix + folder}, Keep: time.Minute, Expire: 5 * time.Minute}, nil)
+			job, err := reader.Submit(ctx, node.JobSpec{
+				Map: function("copy"), Inputs: []string{node.TreePrefix + folder}, Keep: time.Minute, Expire: 5 * time.Minute,
+			}, nil)
 			if err != nil {
 				t.Fatalf("batch %d: %v", b, err)
 			}

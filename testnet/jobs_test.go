@@ -28,8 +28,10 @@ func TestDeaths(t *testing.T) {
 	net, ctx := start(t, testnet.Config{Nodes: 9, AllowExec: true})
 	input := text(t, t.TempDir(), "in", 40000)
 	spec := node.JobSpec{
-		Map:    node.ProgramSpec{Kind: protocol.Exec, Command: `sleep 0.05; tr -s ' \t' '\n\n' | sed 's/$/\t1/'`},
-		Reduce: &node.ProgramSpec{Kind: protocol.Exec, Command: `awk -F '\t' '$1 != k { if (NR > 1) print k "\t" n; k = $1; n = 0 } { n += $2 } END { print k "\t" n }'`},
+		Map: node.ProgramSpec{Kind: protocol.Exec, Command: `sleep 0.05; tr -s ' \t' '\n\n' | sed 's/$/\t1/'`},
+		Reduce: &node.ProgramSpec{
+			Kind: protocol.Exec, Command: `awk -F '\t' '$1 != k { if (NR > 1) print k "\t" n; k = $1; n = 0 } { n += $2 } END { print k "\t" n }'`,
+		},
 		Inputs: []string{input}, Split: 8 << 10,
 	}
 	job, err := net.Node(4).Submit(ctx, spec, nil)

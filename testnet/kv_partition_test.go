@@ -38,7 +38,9 @@ func history(t *testing.T, net *testnet.Net, nodes []int, phase string, each int
 			last := map[string]string{}
 			for n := range each {
 				time.Sleep(time.Duration(rnd.IntN(20)) * time.Millisecond)
-				op := valueOp{key: fmt.Sprint("k", rnd.IntN(sharedKeys)), value: fmt.Sprintf("%s %d.%d", phase, client, n), get: rnd.IntN(3) == 0, swap: rnd.IntN(2) == 0}
+				op := valueOp{
+					key: fmt.Sprint("k", rnd.IntN(sharedKeys)), value: fmt.Sprintf("%s %d.%d", phase, client, n), get: rnd.IntN(3) == 0, swap: rnd.IntN(2) == 0,
+				}
 				op.old = last[op.key]
 				call := time.Since(begun)
 				got := access(t.Context(), net.Node(client).KV(), op)

@@ -25,7 +25,8 @@ func TestValues(t *testing.T) {
 			t.Fatal(err)
 		}
 		for j := range 5 {
-			if v, err := net.Node(j).KV().Get(ctx, fmt.Sprintf("a/%d", i)); err != nil || string(v.Value) != fmt.Sprint("value ", i) || v.By != net.Node(i).ID() {
+			if v, err := net.Node(j).KV().Get(ctx, fmt.Sprintf("a/%d", i)); err != nil ||
+				string(v.Value) != fmt.Sprint("value ", i) || v.By != net.Node(i).ID() {
 				t.Fatalf("node %d reads %+v, %v", j, v, err)
 			}
 		}

@@ -93,7 +93,8 @@ func TestManyTasksFarApart(t *testing.T) {
 				t.Fatal(err)
 			}
 			began := time.Now()
-			job, err := net.Node(0).Submit(t.Context(), node.JobSpec{Map: function("nap"), Inputs: []string{added.CID.String()}, Split: int64(text.Len() / tasks)}, nil)
+			job, err := net.Node(0).Submit(t.Context(),
+				node.JobSpec{Map: function("nap"), Inputs: []string{added.CID.String()}, Split: int64(text.Len() / tasks)}, nil)
 			if err != nil {
 				t.Fatal(err)
 			}

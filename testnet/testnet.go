@@ -124,7 +124,8 @@ func (c Config) validate() error {
 		return fmt.Errorf("a testnet of %d nodes: the number of nodes must be between 1 and %d", c.Nodes, MaxNodes)
 	}
 	if c.Regions < 1 || c.Regions > min(c.Nodes, protocol.MaxRegions) || ceilDiv(c.Nodes, c.Regions) > MaxRegionNodes {
-		return fmt.Errorf("a testnet of %d nodes in %d regions: a region must have 1 to %d nodes, and a mesh at most %d regions", c.Nodes, c.Regions, MaxRegionNodes, protocol.MaxRegions)
+		return fmt.Errorf("a testnet of %d nodes in %d regions: a region must have 1 to %d nodes, and a mesh at most %d regions",
+			c.Nodes, c.Regions, MaxRegionNodes, protocol.MaxRegions)
 	}
 	if c.Bad < 0 || c.Bad > c.Nodes {
 		return fmt.Errorf("a testnet of %d nodes cannot have %d bad nodes", c.Nodes, c.Bad)

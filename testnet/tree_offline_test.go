@@ -118,7 +118,8 @@ func TestContentOutOfReach(t *testing.T) {
 		}
 		m.runOnly([]int{1})
 		local := filepath.Join(t.TempDir(), "d")
-		if done, err := m.tree(1).Get(ctx, "/d", local, false, nil); !errors.Is(err, node.ErrNotFound) || !strings.Contains(err.Error(), "/d/far") || done.Files != 1 {
+		if done, err := m.tree(1).Get(ctx, "/d", local, false, nil); !errors.Is(err, node.ErrNotFound) ||
+			!strings.Contains(err.Error(), "/d/far") || done.Files != 1 {
 			t.Errorf("Get returned %+v, %v", done, err)
 		}
 		if err := m.tree(1).Rename(ctx, "/d", "/e"); !errors.Is(err, node.ErrNotFound) {

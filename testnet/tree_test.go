@@ -103,7 +103,9 @@ func TestTree(t *testing.T) {
 	if _, err := b.List(ctx, "/old"); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("listing a removed folder: %v", err)
 	}
-	for _, wrong := range []string{"", "x", "a/b", "/data/../data", "/..", "/" + strings.Repeat("n", 256), "/a\x00b", "/\xff", "/" + strings.Repeat("n/", 600)} {
+	for _, wrong := range []string{
+		"", "x", "a/b", "/data/../data", "/..", "/" + strings.Repeat("n", 256), "/a\x00b", "/\xff", "/" + strings.Repeat("n/", 600),
+	} {
 		if _, err := a.Stat(ctx, wrong); !errors.Is(err, node.ErrInput) {
 			t.Errorf("the path %.20q: %v", wrong, err)
 		}
@@ -119,7 +121,8 @@ func TestPutAndGetFolder(t *testing.T) {
 	var want []string
 	for i := range 40 {
 		at := filepath.Join(dir, "in", fmt.Sprint("folder ", i%4), fmt.Sprintf("%0*d", 255-i, i)) // names may have 255 bytes
-		if err := errors.Join(os.MkdirAll(filepath.Dir(at), 0o755), os.WriteFile(at, bytes.Repeat([]byte(fmt.Sprintln(i)), 1+i*300), fs.FileMode(0o444+i%2*0o200))); err != nil {
+		if err := errors.Join(os.MkdirAll(filepath.Dir(at), 0o755),
+			os.WriteFile(at, bytes.Repeat([]byte(fmt.Sprintln(i)), 1+i*300), fs.FileMode(0o444+i%2*0o200))); err != nil {
 			t.Fatal(err)
 		}
 		want = append(want, at)
@@ -143,7 +146,8 @@ func TestPutAndGetFolder(t *testing.T) {
 	if _, err := net.Node(0).Tree().Put(ctx, filepath.Join(dir, "in"), "/in", node.PutOptions{}, nil); !errors.Is(err, fs.ErrExist) {
 		t.Errorf("put again: %v", err)
 	}
-	if again, err := net.Node(1).Tree().Put(ctx, filepath.Join(dir, "in"), "/in", node.PutOptions{Force: true}, nil); err != nil || again.Skipped != 40 || again.Files != 0 {
+	if again, err := net.Node(1).Tree().Put(ctx, filepath.Join(dir, "in"), "/in", node.PutOptions{Force: true}, nil); err != nil ||
+		again.Skipped != 40 || again.Files != 0 {
 		t.Errorf("put again with force: %+v, %v", again, err)
 	}
 	net.Kill(0)

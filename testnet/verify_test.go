@@ -112,7 +112,9 @@ func TestUnverifiableJobs(t *testing.T) {
 		submit := func(policy protocol.Policy) (protocol.CID, error) {
 			return net.Node(0).Submit(t.Context(), node.JobSpec{Map: function("random"), Inputs: []string{path}, Split: split, Policy: policy}, nil)
 		}
-		for _, p := range []protocol.Policy{{Verify: 1}, {Verify: 6}, {SpotCheck: 2}, {Verify: 2, SpotCheck: 0.1}, {Verify: 2, Once: true}, {SpotCheck: 0.1, Memo: true}} {
+		for _, p := range []protocol.Policy{
+			{Verify: 1}, {Verify: 6}, {SpotCheck: 2}, {Verify: 2, SpotCheck: 0.1}, {Verify: 2, Once: true}, {SpotCheck: 0.1, Memo: true},
+		} {
 			if _, err := submit(p); !errors.Is(err, node.ErrInput) {
 				t.Errorf("the policy %+v: %v", p, err)
 			}

@@ -71,7 +71,8 @@ func (s *Service) checkComplete(ctx context.Context, roots []protocol.CID) error
 			return err
 		}
 		if len(missing) > 0 {
-			return fmt.Errorf("%w: the CAR file is incomplete: it lacks block %s of its root %s, and this node does not have it either; export the whole DAG", api.ErrInput, missing[0], root)
+			return fmt.Errorf("%w: the CAR file is incomplete: it lacks block %s of its root %s, and this node does not have it either; export the whole DAG",
+				api.ErrInput, missing[0], root)
 		}
 	}
 	return nil

@@ -70,7 +70,8 @@ func keyError(key string) error {
 	if filepath.Base(home) == KeyFolder {
 		home = filepath.Dir(home)
 	}
-	return fmt.Errorf("%w: %s is the home of a node, and anyone who reads %s in it can impersonate that node; nothing was stored; leave that folder out, or move it elsewhere",
+	return fmt.Errorf("%w: %s is the home of a node, and anyone who reads %s in it can impersonate that node; "+
+		"nothing was stored; leave that folder out, or move it elsewhere",
 		api.ErrInput, home, filepath.Base(key))
 }
 

@@ -121,7 +121,9 @@ func (e *Entries) freshness(s shard) *freshness {
 
 // New loads the state of the replica. It sends and serves nothing before Handle and Run.
 func New(cfg Config) (*Entries, error) {
-	e := &Entries{cfg: cfg, store: cfg.Store, started: time.Now(), batcher: newBatcher(), verified: newSignatureCache(), rounds: newRounds(), outbox: newOutbox()}
+	e := &Entries{
+		cfg: cfg, store: cfg.Store, started: time.Now(), batcher: newBatcher(), verified: newSignatureCache(), rounds: newRounds(), outbox: newOutbox(),
+	}
 	for i := range e.buckets {
 		e.buckets[i].promises = scheduler.NewPromises()
 	}

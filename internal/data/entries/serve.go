@@ -25,7 +25,9 @@ func (e *Entries) Handle(w *rpc.Wire) {
 }
 
 // answering adapts a handler to the answer type that the RPCs share.
-func answering[Q protocol.Question](f func(context.Context, peer.ID, *Q) (*protocol.Told, error)) func(context.Context, peer.ID, *Q) (*protocol.EntryAnswer, error) {
+func answering[Q protocol.Question](
+	f func(context.Context, peer.ID, *Q) (*protocol.Told, error),
+) func(context.Context, peer.ID, *Q) (*protocol.EntryAnswer, error) {
 	return func(ctx context.Context, from peer.ID, q *Q) (*protocol.EntryAnswer, error) {
 		payload, err := f(ctx, from, q)
 		return &protocol.EntryAnswer{Told: payload}, err

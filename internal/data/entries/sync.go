@@ -119,7 +119,9 @@ func supersedes(a, b protocol.Version) bool {
 
 // pushPage compares a page of a peer's versions with the same range of the local shard. It sends
 // what the peer needs and returns the names that this node needs.
-func (e *Entries) pushPage(ctx context.Context, id peer.ID, s shard, after protocol.EntryName, theirs []protocol.Version, more bool) (wanted []protocol.EntryName, err error) {
+func (e *Entries) pushPage(
+	ctx context.Context, id peer.ID, s shard, after protocol.EntryName, theirs []protocol.Version, more bool,
+) (wanted []protocol.EntryName, err error) {
 	out := &page{}
 	var failed, deferred error
 	flush := func() {

@@ -17,7 +17,9 @@ import (
 )
 
 // askEntries calls a node and verifies the entries in its answer.
-func askEntries[Q protocol.Question](ctx context.Context, e *Entries, to peer.ID, c protocol.Call[Q, protocol.EntryAnswer], q *Q, wait time.Duration) (*protocol.EntryAnswer, error) {
+func askEntries[Q protocol.Question](
+	ctx context.Context, e *Entries, to peer.ID, c protocol.Call[Q, protocol.EntryAnswer], q *Q, wait time.Duration,
+) (*protocol.EntryAnswer, error) {
 	answer, err := rpc.Ask(ctx, e.cfg.Wire, to, c, q, wait)
 	if err != nil {
 		return answer, err // the answer may give the reason
@@ -86,7 +88,8 @@ func (e *Entries) openKnown(ctx context.Context, from peer.ID, signed []protocol
 	}
 	for _, m := range out {
 		if !e.authorized(m.Signed, m.Entry) {
-			return nil, rpc.WithCause(api.RefusedSigner, fmt.Errorf("the entry was written by %s, which is not a known member with the role %s", m.Entry.Stamp.By, m.Entry.Space.Writer()))
+			return nil, rpc.WithCause(api.RefusedSigner,
+				fmt.Errorf("the entry was written by %s, which is not a known member with the role %s", m.Entry.Stamp.By, m.Entry.Space.Writer()))
 		}
 	}
 	return out, nil
@@ -101,7 +104,8 @@ func (e *Entries) authorized(s protocol.Signed, entry *protocol.Entry) bool {
 
 func (e *Entries) checkStamp(s protocol.Stamp) error {
 	if at := time.UnixMicro(s.At); e.ahead(s) > maxStampAhead {
-		return rpc.WithCause(api.RefusedBounds, fmt.Errorf("the entry is stamped in the future (%s): check the clock of the node that wrote it", at.Format(time.RFC3339)))
+		return rpc.WithCause(api.RefusedBounds,
+			fmt.Errorf("the entry is stamped in the future (%s): check the clock of the node that wrote it", at.Format(time.RFC3339)))
 	}
 	return nil
 }

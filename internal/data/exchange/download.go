@@ -79,7 +79,10 @@ func (x *Exchange) download(ctx context.Context, source peer.ID, req request, si
 	defer cancel()
 	storing, storeCtx := errgroup.WithContext(ctx)
 	storing.SetLimit(min(maxStoring, runtime.GOMAXPROCS(0)))
-	d := &download{x: x, source: source, sink: sink, deep: req.Kind == reqDAG, wanted: map[protocol.CID]bool{}, storing: storing, awaited: map[protocol.CID]bool{}, lastProgress: time.Now()}
+	d := &download{
+		x: x, source: source, sink: sink, deep: req.Kind == reqDAG, wanted: map[protocol.CID]bool{},
+		storing: storing, awaited: map[protocol.CID]bool{}, lastProgress: time.Now(),
+	}
 	d.background = req.Purpose == forBackground
 	d.batches = req.Shared && len(req.CIDs) > 1
 	d.want(req.CIDs)

@@ -228,7 +228,9 @@ func TestEmptyBlock(t *testing.T) {
 }
 
 func TestSwarmKeys(t *testing.T) {
-	for _, text := range []string{"", "/key/swarm/psk/1.0.0/\n/base16/\nabcd\n", "/key/swarm/psk/2.0.0/\n/base16/\n" + strings.Repeat("ab", 32), strings.Repeat("ab", 32)} {
+	for _, text := range []string{
+		"", "/key/swarm/psk/1.0.0/\n/base16/\nabcd\n", "/key/swarm/psk/2.0.0/\n/base16/\n" + strings.Repeat("ab", 32), strings.Repeat("ab", 32),
+	} {
 		path := filepath.Join(t.TempDir(), "swarm.key")
 		ok(t, os.WriteFile(path, []byte(text), 0o600))
 		_, err := ReadSwarmKey(path)
@@ -239,7 +241,8 @@ func TestSwarmKeys(t *testing.T) {
 	_, err = Start(Config{Dir: t.TempDir(), Meta: newMemory()})
 	fails(t, err, ErrSwarmKey)
 	taken := start(t, newMemory(), swarmKey(t), t.TempDir()).host.Addrs()[0].String()
-	if _, err := Start(Config{Dir: t.TempDir(), SwarmKey: make([]byte, 32), Listen: taken, Meta: newMemory()}); err == nil || !strings.Contains(err.Error(), taken) {
+	if _, err := Start(Config{Dir: t.TempDir(), SwarmKey: make([]byte, 32), Listen: taken, Meta: newMemory()}); err == nil ||
+		!strings.Contains(err.Error(), taken) {
 		t.Errorf("got %v", err)
 	}
 	dir := t.TempDir()

@@ -90,7 +90,9 @@ func TestLeaseOfAWrongClock(t *testing.T) {
 
 func TestInvalidRequests(t *testing.T) {
 	long := strings.Repeat("x", 2000)
-	for _, q := range []api.LockRequest{{"steal", "/x", "a"}, {api.LockAcquire, "", "a"}, {api.LockAcquire, long, "a"}, {api.LockAcquire, "/x", ""}, {api.LockAcquire, "/x", long}} {
+	for _, q := range []api.LockRequest{
+		{"steal", "/x", "a"}, {api.LockAcquire, "", "a"}, {api.LockAcquire, long, "a"}, {api.LockAcquire, "/x", ""}, {api.LockAcquire, "/x", long},
+	} {
 		if _, err := new(Locks).Lock(t.Context(), q); !errors.Is(err, api.ErrInput) {
 			t.Errorf("%.40v: %v", q, err)
 		}

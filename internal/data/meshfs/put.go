@@ -97,7 +97,8 @@ func (p *upload) describe(at string, d fs.DirEntry, to string) (api.FileInfo, er
 	case err != nil:
 		return api.FileInfo{}, err
 	case len(to) > protocol.MaxEntryKey:
-		return api.FileInfo{}, fmt.Errorf("%w: %s is nested too deeply: paths in the shared tree have at most %d bytes", api.ErrInput, storage.ShortPath(at), protocol.MaxEntryKey)
+		return api.FileInfo{}, fmt.Errorf("%w: %s is nested too deeply: paths in the shared tree have at most %d bytes",
+			api.ErrInput, storage.ShortPath(at), protocol.MaxEntryKey)
 	case !utf8.ValidString(to):
 		return api.FileInfo{}, fmt.Errorf("%w: the name of %q is not text (UTF-8); rename it", api.ErrInput, at)
 	}
@@ -115,7 +116,8 @@ func (p *upload) describe(at string, d fs.DirEntry, to string) (api.FileInfo, er
 		info := api.FileInfo{Path: to, Kind: api.KindFile, Mode: uint32(stat.Mode().Perm()), ModTime: stat.ModTime(), Copies: p.o.Copies, New: !p.o.Force}
 		return info, errors.Join(p.t.cfg.Content.CheckImport(at), pathError("put", at, checkTime(info.ModTime)))
 	default:
-		return api.FileInfo{}, fmt.Errorf("%w: %s is %s; only files, folders and symbolic links can be put, so remove it or copy its data to a file", api.ErrInput, at, storage.KindOf(kind))
+		return api.FileInfo{}, fmt.Errorf("%w: %s is %s; only files, folders and symbolic links can be put, so remove it or copy its data to a file",
+			api.ErrInput, at, storage.KindOf(kind))
 	}
 }
 

@@ -76,7 +76,8 @@ func TestResolve(t *testing.T) {
 		}
 	}
 	for name, want := range map[string]error{
-		"/out": api.ErrInput, "/above": api.ErrInput, "/round": api.ErrInput, "/gone": fs.ErrNotExist, "/a/none": fs.ErrNotExist, "/link/none": fs.ErrNotExist, "/a/x/none": fs.ErrNotExist,
+		"/out": api.ErrInput, "/above": api.ErrInput, "/round": api.ErrInput, "/gone": fs.ErrNotExist,
+		"/a/none": fs.ErrNotExist, "/link/none": fs.ErrNotExist, "/a/x/none": fs.ErrNotExist,
 	} {
 		if info, err := Resolve(t.Context(), sampleTree(), name); !errors.Is(err, want) {
 			t.Errorf("%s leads to %q, %v; want %v", name, info.Path, err, want)

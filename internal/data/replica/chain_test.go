@@ -74,7 +74,8 @@ func TestCopiesAreChained(t *testing.T) {
 					}
 				}
 				before, began := sentBy(mesh, 0, nodes), time.Now()
-				copies, err := nodes[0].Replicas.Place(t.Context(), replica.Placement{Key: "key", Roots: roots, Copies: test.copies, Background: test.background})
+				copies, err := nodes[0].Replicas.Place(t.Context(),
+					replica.Placement{Key: "key", Roots: roots, Copies: test.copies, Background: test.background})
 				if err != nil || copies != test.copies {
 					t.Fatalf("made %d copies: %v", copies, err)
 				}
@@ -125,7 +126,8 @@ func TestBackgroundYields(t *testing.T) {
 		done := make(chan error)
 		go func() { done <- nodes[1].Replicas.FetchDAG(t.Context(), read[0], nodes[0].ID) }()
 		go func() {
-			_, err := nodes[0].Replicas.Hold(context.Background(), nodes[2].ID, &protocol.Hold{Roots: copied, Sources: nodes[0].Cluster.Alive(), Background: true})
+			_, err := nodes[0].Replicas.Hold(context.Background(), nodes[2].ID,
+				&protocol.Hold{Roots: copied, Sources: nodes[0].Cluster.Alive(), Background: true})
 			done <- err
 		}()
 		must(t, <-done)

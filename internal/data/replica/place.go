@@ -179,7 +179,9 @@ func (s *Service) Asker(p Placement) rpc.RequestFunc {
 }
 
 // askInParts sends a question in as many RPCs as it needs, and merges the responses.
-func askInParts(ctx context.Context, a scheduler.Ask, parallel int, ask func(ctx context.Context, a scheduler.Ask, roots, blocks []protocol.CID) (scheduler.Reply, error)) (scheduler.Reply, error) {
+func askInParts(
+	ctx context.Context, a scheduler.Ask, parallel int, ask func(ctx context.Context, a scheduler.Ask, roots, blocks []protocol.CID) (scheduler.Reply, error),
+) (scheduler.Reply, error) {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(parallel)
 	var replies []*scheduler.Reply

@@ -25,7 +25,9 @@ const (
 
 // AskAll sends an RPC to several nodes in parallel. It returns all responses, or those that arrive
 // within StragglerWait of the first useful one.
-func AskAll[Q protocol.Question, A protocol.Answer](ctx context.Context, c *Cluster, to []peer.ID, call protocol.Call[Q, A], q *Q, wait time.Duration, useful func(*A) bool) []*A {
+func AskAll[Q protocol.Question, A protocol.Answer](
+	ctx context.Context, c *Cluster, to []peer.ID, call protocol.Call[Q, A], q *Q, wait time.Duration, useful func(*A) bool,
+) []*A {
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	responses := make(chan *A, len(to))
@@ -76,7 +78,9 @@ func AskRegions[Q protocol.Question, A protocol.Answer](ctx context.Context, c *
 }
 
 // AskAny asks the contact peers of a region in turn until one responds or the wait is over.
-func AskAny[Q protocol.Question, A protocol.Answer](ctx context.Context, c *Cluster, contacts []peer.ID, call protocol.Call[Q, A], q *Q, wait time.Duration) (*A, error) {
+func AskAny[Q protocol.Question, A protocol.Answer](
+	ctx context.Context, c *Cluster, contacts []peer.ID, call protocol.Call[Q, A], q *Q, wait time.Duration,
+) (*A, error) {
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	err := errors.New("the region has no contact peer")

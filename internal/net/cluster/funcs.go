@@ -83,11 +83,13 @@ func (c *Cluster) ResolveFunc(name string) (string, error) {
 	}
 	switch len(found) {
 	case 0:
-		return "", fmt.Errorf("%w: no live node has a function %q registered; a program that embeds a node registers it in Config.Funcs", api.ErrNoCapableNode, name)
+		return "", fmt.Errorf("%w: no live node has a function %q registered; a program that embeds a node registers it in Config.Funcs",
+			api.ErrNoCapableNode, name)
 	case 1:
 		return found[0], nil
 	}
-	return "", fmt.Errorf("%w: function %q is registered in several versions; name one of %s, or %s", api.ErrInput, name, strings.Join(found, ", "), versionHint(name))
+	return "", fmt.Errorf("%w: function %q is registered in several versions; name one of %s, or %s",
+		api.ErrInput, name, strings.Join(found, ", "), versionHint(name))
 }
 
 func nameOf(id string) string    { name, _, _ := strings.Cut(id, "@"); return name }

@@ -56,7 +56,8 @@ func (m *Mesh) checkRoom(p peer.ID) error {
 	if state, _ := m.view.State(p); state == view.StateAlive || state == view.StateSuspect || m.view.NumUp() < m.cfg.RegionLimit {
 		return nil
 	}
-	return fmt.Errorf("%w: the region %s has %d members already; start with another --region to join the same mesh", auth.ErrFull, m.id.Region, m.cfg.RegionLimit)
+	return fmt.Errorf("%w: the region %s has %d members already; start with another --region to join the same mesh",
+		auth.ErrFull, m.id.Region, m.cfg.RegionLimit)
 }
 
 // memberUp records the addresses and region of a member that the failure detector reports as up.

@@ -46,7 +46,8 @@ func TestMeetAfterBothChangeAddress(t *testing.T) {
 			t.Errorf("away are %+v", got)
 		}
 		unreached := new(dial.UnreachedError)
-		if err := nodes[0].Connect(ctx, "/ip4/127.0.0.1/tcp/1/p2p/"+start(t, testConfig(t)).ID().String()); !errors.As(err, &unreached) || unreached.Failure.Cause != dial.CauseRefused {
+		if err := nodes[0].Connect(ctx, "/ip4/127.0.0.1/tcp/1/p2p/"+start(t, testConfig(t)).ID().String()); !errors.As(err, &unreached) ||
+			unreached.Failure.Cause != dial.CauseRefused {
 			t.Errorf("address without a listener: %v", err)
 		}
 		if err := nodes[0].Connect(ctx, nodes[0].Addrs()[0]); !errors.Is(err, ErrSelf) {

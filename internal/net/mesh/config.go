@@ -171,7 +171,8 @@ func (c Config) validate() error {
 func ParseBootstrap(text string) (peer.AddrInfo, error) {
 	info, err := peer.AddrInfoFromString(text)
 	if err != nil || len(info.Addrs) == 0 {
-		return peer.AddrInfo{}, fmt.Errorf("member address %q: it should look like /ip4/192.0.2.7/tcp/4001/p2p/12D3KooW..., as status prints it on the other node", text)
+		return peer.AddrInfo{}, fmt.Errorf("member address %q: it should look like /ip4/192.0.2.7/tcp/4001/p2p/12D3KooW..., "+
+			"as status prints it on the other node", text)
 	}
 	return *info, nil
 }

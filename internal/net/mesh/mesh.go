@@ -249,7 +249,9 @@ func (m *Mesh) Reachability() api.Reachability { return m.nat.Load().Reachabilit
 
 // meta returns the metadata that this node publishes through the failure detector.
 func (m *Mesh) meta() view.Meta {
-	return view.Meta{Name: m.cfg.Name, Version: m.cfg.Version, Boot: m.cfg.Boot, Slots: m.slots(), Addrs: link.EncodeAddrs(m.addrs()), Draining: m.Draining(m.id.ID)}
+	return view.Meta{
+		Name: m.cfg.Name, Version: m.cfg.Version, Boot: m.cfg.Boot, Slots: m.slots(), Addrs: link.EncodeAddrs(m.addrs()), Draining: m.Draining(m.id.ID),
+	}
 }
 
 // Alive returns the sorted members of this region that may be given work, including this node.

@@ -421,7 +421,8 @@ func TestPortInUse(t *testing.T) {
 	addr, _, _ := strings.Cut(a.Addrs()[0], "/p2p/")
 	cfg.Listen = []string{addr}
 	err := awaitExit(t, launch(t, cfg))
-	if err == nil || !strings.Contains(err.Error(), "address already in use") || !strings.Contains(err.Error(), addr) || !strings.Contains(err.Error(), "--listen") {
+	if err == nil || !strings.Contains(err.Error(), "address already in use") || !strings.Contains(err.Error(), addr) ||
+		!strings.Contains(err.Error(), "--listen") {
 		t.Errorf("a port in use: %v", err)
 	}
 }

@@ -36,7 +36,8 @@ func TestNoTraversalOnLoopback(t *testing.T) {
 	t.Parallel()
 	a := start(t, testConfig(t))
 	for _, p := range a.Host().Mux().Protocols() {
-		if strings.Contains(string(p), "relay") || strings.Contains(string(p), "dcutr") || strings.Contains(string(p), "autonat") || p == protocol.ReachProtocol {
+		if strings.Contains(string(p), "relay") || strings.Contains(string(p), "dcutr") ||
+			strings.Contains(string(p), "autonat") || p == protocol.ReachProtocol {
 			t.Errorf("a node on loopback speaks %s", p)
 		}
 	}
@@ -188,7 +189,8 @@ func TestPrivateNodeIsReachedThroughRelay(t *testing.T) {
 func openHost(t *testing.T, id *auth.Identity) host.Host {
 	t.Helper()
 	anybody := &auth.Gate{
-		Self: auth.Hello{Mesh: id.Mesh, Chain: id.Chain.Encode(), Region: protocol.DefaultRegion, Version: auth.ProtocolVersion}, Admit: func(peer.ID, *auth.Hello) error { return nil },
+		Self:      auth.Hello{Mesh: id.Mesh, Chain: id.Chain.Encode(), Region: protocol.DefaultRegion, Version: auth.ProtocolVersion},
+		Admit:     func(peer.ID, *auth.Hello) error { return nil },
 		Connected: func(peer.ID, bool) bool { return false }, Refused: func(peer.ID, error) {},
 	}
 	h, err := newHost(outsideConfig(testConfig(t)).withDefaults(), id, &traffic{}, anybody, &nat.SparePorts{}, func() []ma.Multiaddr { return nil })

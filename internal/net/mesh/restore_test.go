@@ -44,7 +44,8 @@ func TestLostCertificate(t *testing.T) {
 		lose(datadir.CertFile, datadir.RosterFile)
 		later.Holds = func() (string, error) { return "3 files", nil }
 		var file *datadir.FileError
-		if _, err := New(later); !errors.As(err, &file) || !file.Stops || !strings.Contains(file.What, "3 files") || !strings.Contains(file.Hint, "--join TOKEN") {
+		if _, err := New(later); !errors.As(err, &file) || !file.Stops || !strings.Contains(file.What, "3 files") ||
+			!strings.Contains(file.Hint, "--join TOKEN") {
 			t.Fatalf("without both it starts, or fails with %v", err)
 		}
 		back := joinFrom(t, later.Dir, a)

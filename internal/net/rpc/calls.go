@@ -36,7 +36,8 @@ const (
 func Handle[Q protocol.Question, A protocol.Answer](w *Wire, c protocol.Call[Q, A], f func(ctx context.Context, from peer.ID, q *Q) (*A, error)) {
 	for number, other := range w.handlers {
 		if number == c.Number || other.name() == c.Name {
-			panic(fmt.Sprintf("the calls %s and %s have the numbers %d and %d: each needs a name and a number of its own", other.name(), c.Name, number, c.Number))
+			panic(fmt.Sprintf("the calls %s and %s have the numbers %d and %d: each needs a name and a number of its own",
+				other.name(), c.Name, number, c.Number))
 		}
 	}
 	w.handlers[c.Number] = &handler[Q, A]{w, c, f}

@@ -121,8 +121,13 @@ type Wire struct {
 
 // New returns a Wire that accepts nothing from peers until Start.
 func New(cfg Config) *Wire {
-	w := &Wire{cfg: cfg.withDefaults(), calls: make(chan struct{}, maxCalls), handlers: map[int]callHandler{}, outboxes: map[peer.ID]chan []byte{}, inbound: map[peer.ID]int{}}
-	w.streams = map[libp2p.ID]network.StreamHandler{protocol.CallProtocol: w.serveCall, protocol.JobProtocol: w.serveMessages, protocol.JobProtocol2: w.serveMessages}
+	w := &Wire{
+		cfg: cfg.withDefaults(), calls: make(chan struct{}, maxCalls), handlers: map[int]callHandler{},
+		outboxes: map[peer.ID]chan []byte{}, inbound: map[peer.ID]int{},
+	}
+	w.streams = map[libp2p.ID]network.StreamHandler{
+		protocol.CallProtocol: w.serveCall, protocol.JobProtocol: w.serveMessages, protocol.JobProtocol2: w.serveMessages,
+	}
 	w.stall = stallTimeout
 	w.ctx, w.cancel = context.WithCancel(context.Background())
 	return w

@@ -156,12 +156,14 @@ func TestCalls(t *testing.T) {
 	if err != nil || answer.Boot != 7 || len(answer.Held) != 1 || !answer.Held[0] {
 		t.Fatalf("answer %+v, %v", answer, err)
 	}
-	if answer, err = Ask(t.Context(), server, b.ID(), protocol.HeldCall, held, testTimeout); err != nil || answer.Boot != 7 || len(answer.Held) != 1 || answer.Held[0] {
+	if answer, err = Ask(t.Context(), server, b.ID(), protocol.HeldCall, held, testTimeout); err != nil ||
+		answer.Boot != 7 || len(answer.Held) != 1 || answer.Held[0] {
 		t.Fatalf("of its own node: answer %+v, %v", answer, err)
 	}
 	ref := &protocol.JobRef{Job: held.Roots[0]}
 	var remote RemoteError
-	if known, err := Ask(t.Context(), client, b.ID(), protocol.StatusCall, ref, testTimeout); !errors.As(err, &remote) || remote != "no such thing" || known == nil || known.Boot != 7 {
+	if known, err := Ask(t.Context(), client, b.ID(), protocol.StatusCall, ref, testTimeout); !errors.As(err, &remote) ||
+		remote != "no such thing" || known == nil || known.Boot != 7 {
 		t.Fatalf("answer %+v, %v", known, err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -214,7 +216,8 @@ func TestNonMembersAreRefused(t *testing.T) {
 	defer server.Close()
 	client := New(Config{Host: a})
 	defer client.Close()
-	if _, err := Ask(t.Context(), client, b.ID(), protocol.JobsCall, &protocol.JobList{}, testTimeout); err == nil || err.Error() != "not a member of this mesh" {
+	if _, err := Ask(t.Context(), client, b.ID(), protocol.JobsCall, &protocol.JobList{}, testTimeout); err == nil ||
+		err.Error() != "not a member of this mesh" {
 		t.Errorf("a stranger's call: %v", err)
 	}
 	client.Send(b.ID(), &protocol.Ping{})

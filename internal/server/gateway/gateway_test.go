@@ -139,7 +139,8 @@ func TestFiles(t *testing.T) {
 	for path, want := range map[string]struct{ content, kind string }{
 		"a.txt": {"some text", "text/plain; charset=utf-8"}, "plain": {"<html>sniffed", "text/html; charset=utf-8"},
 		"page/": {"<p>hello", "text/html; charset=utf-8"}, "page/x.css": {"p{}", "text/css; charset=utf-8"},
-		"large.bin": {large, "application/octet-stream"}, "odd/per%25cent%3F": {"y", "text/plain; charset=utf-8"}, "deep/er/file": {"z", "text/plain; charset=utf-8"},
+		"large.bin": {large, "application/octet-stream"}, "odd/per%25cent%3F": {"y", "text/plain; charset=utf-8"},
+		"deep/er/file": {"z", "text/plain; charset=utf-8"},
 	} {
 		for _, method := range []string{"GET", "HEAD"} {
 			r := request(t, h, method, "/ipfs/"+root.String()+"/"+path)
@@ -219,8 +220,12 @@ func TestManyEntries(t *testing.T) {
 func TestBlocks(t *testing.T) {
 	s, h, root := site(t)
 	c := s.cid(t, root, "a.txt")
-	for target, want := range map[string]protocol.CID{root.String(): root, c.String(): c, root.String() + "/a.txt": c, root.String() + "/deep": s.cid(t, root, "deep")} {
-		for _, headers := range [][]string{{"Accept", "text/html"}, {"Accept", "application/vnd.ipld.raw"}, {"Accept", "*/*", "Accept", "application/vnd.ipld.raw;q=0.5"}} {
+	for target, want := range map[string]protocol.CID{
+		root.String(): root, c.String(): c, root.String() + "/a.txt": c, root.String() + "/deep": s.cid(t, root, "deep"),
+	} {
+		for _, headers := range [][]string{
+			{"Accept", "text/html"}, {"Accept", "application/vnd.ipld.raw"}, {"Accept", "*/*", "Accept", "application/vnd.ipld.raw;q=0.5"},
+		} {
 			at := "/ipfs/" + target
 			if headers[1] == "text/html" {
 				at += "?format=raw" // the query overrides the Accept header

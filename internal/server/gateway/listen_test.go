@@ -13,7 +13,10 @@ func TestAddresses(t *testing.T) {
 	for _, addr := range []string{"127.0.0.1:0", "127.0.0.1:8080", "127.9.9.9:80", "[::1]:8080", "localhost:8080", "[::ffff:127.0.0.1]:80"} {
 		ok(t, CheckAddress(addr))
 	}
-	for _, addr := range []string{"", ":8080", "8080", "0.0.0.0:8080", "[::]:8080", "192.0.2.7:8080", "example.com:80", "127.0.0.1", "127.0.0.1:http", "127.0.0.1:70000", "127.0.0.1:-1", "/ip4/127.0.0.1/tcp/8080"} {
+	for _, addr := range []string{
+		"", ":8080", "8080", "0.0.0.0:8080", "[::]:8080", "192.0.2.7:8080", "example.com:80", "127.0.0.1",
+		"127.0.0.1:http", "127.0.0.1:70000", "127.0.0.1:-1", "/ip4/127.0.0.1/tcp/8080",
+	} {
 		if err := CheckAddress(addr); !errors.Is(err, ErrAddress) {
 			t.Errorf("%q: %v", addr, err)
 		}

@@ -23,7 +23,8 @@ func FuzzReply(f *testing.F) {
 	for _, reply := range []string{
 		`{"id": "` + testPeer + `", "peers": 2}`, `[{"id": "` + testPeer + `", "self": true}]`,
 		`{"report": {"done": 1, "total": 2}}` + "\n" + `{"result": {"cid": ""}, "done": true}`,
-		`{"report": {"job": "", "workers": {"` + testPeer + `": 1}, "stewards": ["` + testPeer + `"]}}` + "\n" + `{"error": {"code": "unknown_job"}, "done": true}`,
+		`{"report": {"job": "", "workers": {"` + testPeer + `": 1}, "stewards": ["` + testPeer + `"]}}` +
+			"\n" + `{"error": {"code": "unknown_job"}, "done": true}`,
 		`{"report": {"task": "0/1", "worker": "x"}}`, `{"done": true}`, `eyJlcnJvciI6ICJ4In0=`, "\n\n",
 	} {
 		f.Add([]byte(reply))

@@ -23,7 +23,9 @@ func TestAddresses(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	for _, addr := range []string{"", ":8080", "8080", "0.0.0.0:8080", "[::]:8080", "192.0.2.7:80", "example.com:80", "127.0.0.1", "127.0.0.1:http", "127.0.0.1:70000", "127.0.0.1:-1"} {
+	for _, addr := range []string{
+		"", ":8080", "8080", "0.0.0.0:8080", "[::]:8080", "192.0.2.7:80", "example.com:80", "127.0.0.1", "127.0.0.1:http", "127.0.0.1:70000", "127.0.0.1:-1",
+	} {
 		if _, err := Listen(addr); !errors.Is(err, ErrAddress) {
 			t.Errorf("%q: %v", addr, err)
 		}

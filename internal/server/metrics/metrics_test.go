@@ -15,9 +15,12 @@ import (
 func TestOutputParses(t *testing.T) {
 	name := "a \"b\"\n\\{<script>\u202e"
 	s := Snapshot{
-		Status: node.Status{Name: name, Running: 2, Full: "the disk is full", Sent: map[string]int64{"offer": 7}, Traffic: map[string]node.Traffic{"/x/1": {ReceivedBytes: 3, SentBytes: 4}}},
-		Peers:  []node.Peer{{Self: true, State: node.Alive, FreeDisk: 1 << 40}, {State: node.Alive}, {State: node.Dead}},
-		Short:  &node.Short{Roots: 5},
+		Status: node.Status{
+			Name: name, Running: 2, Full: "the disk is full", Sent: map[string]int64{"offer": 7},
+			Traffic: map[string]node.Traffic{"/x/1": {ReceivedBytes: 3, SentBytes: 4}},
+		},
+		Peers: []node.Peer{{Self: true, State: node.Alive, FreeDisk: 1 << 40}, {State: node.Alive}, {State: node.Dead}},
+		Short: &node.Short{Roots: 5},
 	}
 	var text bytes.Buffer
 	if err := Write(&text, s); err != nil {
@@ -43,8 +46,10 @@ func TestOutputParses(t *testing.T) {
 		}
 	}
 	for key, want := range map[string]float64{
-		"meshnode_info": 1, "meshnode_tasks_running": 2, "meshnode_disk_full": 1, "meshnode_disk_free_bytes": 1 << 40, "meshnode_members alive": 2, "meshnode_members dead": 1,
-		"meshnode_messages_sent_total offer": 7, "meshnode_stream_bytes_total /x/1 received": 3, "meshnode_stream_bytes_total /x/1 sent": 4, "meshnode_too_few_copies files": 5, "meshnode_too_few_copies results": 0,
+		"meshnode_info": 1, "meshnode_tasks_running": 2, "meshnode_disk_full": 1, "meshnode_disk_free_bytes": 1 << 40,
+		"meshnode_members alive": 2, "meshnode_members dead": 1,
+		"meshnode_messages_sent_total offer": 7, "meshnode_stream_bytes_total /x/1 received": 3,
+		"meshnode_stream_bytes_total /x/1 sent": 4, "meshnode_too_few_copies files": 5, "meshnode_too_few_copies results": 0,
 	} {
 		if v, there := got[key]; !there || v != want {
 			t.Errorf("%s is %v (%v), want %v", key, v, there, want)

@@ -52,7 +52,8 @@ func TestRepeat(t *testing.T) {
 	for lines := bufio.NewScanner(strings.NewReader(body)); lines.Scan(); {
 		events = append(events, lines.Text())
 	}
-	want := "data: answer 0|data: in two lines||data: answer 1|data: in two lines||data: answer 2|data: in two lines||data: answer 3|data: in two lines||data: gone|"
+	want := "data: answer 0|data: in two lines||data: answer 1|data: in two lines||data: answer 2|data: in two lines||" +
+		"data: answer 3|data: in two lines||data: gone|"
 	if got := strings.Join(events, "|"); got != want {
 		t.Errorf("got the events %q, want %q", got, want)
 	}

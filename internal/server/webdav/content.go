@@ -23,7 +23,8 @@ const (
 )
 
 // folderText is shown when a browser opens the address of a folder.
-const folderText = "This is a folder, which browsers cannot show. Open its address as a network folder in a file manager, or with rclone. For a browser, run: meshnode ui"
+const folderText = "This is a folder, which browsers cannot show. Open its address as a network folder in a file manager, or with rclone. " +
+	"For a browser, run: meshnode ui"
 
 func (h *handler) get(w http.ResponseWriter, r *request) error {
 	switch {

@@ -136,7 +136,8 @@ func TestBrowserAccessibility(t *testing.T) {
 		check := func(view string) {
 			t.Helper()
 			b.shot(fmt.Sprint(view, "-", look.scheme, "-", look.width))
-			for _, fault := range eval[[]string](b, `axe.run().then((r) => r.violations.map((v) => v.impact + ': ' + v.help + ': ' + v.nodes.map((n) => n.html).join(' ')))`) {
+			for _, fault := range eval[[]string](b,
+				`axe.run().then((r) => r.violations.map((v) => v.impact + ': ' + v.help + ': ' + v.nodes.map((n) => n.html).join(' ')))`) {
 				t.Errorf("%s, %s, %d wide: %s", view, look.scheme, look.width, fault)
 			}
 			if wide := eval[int](b, "document.documentElement.scrollWidth"); wide > look.width {

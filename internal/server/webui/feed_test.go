@@ -100,7 +100,9 @@ func recordFeed(t *testing.T, net *testnet.Net, tasks, others int) []sample {
 			fmt.Fprintf(&text, "%s %07d\n", name, i)
 		}
 		ok(t, os.WriteFile(path, []byte(text.String()), 0o600))
-		id, err := n.Submit(ctx, node.JobSpec{Name: name, Map: node.ProgramSpec{Kind: protocol.Func, Func: "render"}, Inputs: []string{path}, Split: int64(text.Len() / tasks)}, nil)
+		id, err := n.Submit(ctx, node.JobSpec{
+			Name: name, Map: node.ProgramSpec{Kind: protocol.Func, Func: "render"}, Inputs: []string{path}, Split: int64(text.Len() / tasks),
+		}, nil)
 		ok(t, err)
 		return id
 	}

@@ -41,7 +41,9 @@ func equal[T comparable](t *testing.T, what string, got, want T) {
 }
 
 // hostile holds names that contain markup or change the direction of the surrounding text.
-var hostile = []string{`<script>document.title='taken'</script>`, `"'><img src=x onerror="document.title='taken'">`, "\u202egpj.exe", "שלום עולם", `</textarea>&lt;`}
+var hostile = []string{
+	`<script>document.title='taken'</script>`, `"'><img src=x onerror="document.title='taken'">`, "\u202egpj.exe", "שלום עולם", `</textarea>&lt;`,
+}
 
 var job = protocol.NewCID(protocol.CodecDagCBOR, []byte("job"))
 
@@ -95,8 +97,11 @@ func (a *fakeNode) Explain(_ context.Context, id protocol.CID, task string) (nod
 	}
 	began := time.Now().Add(-time.Minute)
 	return node.Explanation{
-		Task:   task,
-		Job:    node.JobStatus{Job: job, Name: hostile[1], State: protocol.StateRunning, Total: 4, Done: 1, CommandsFailed: 1, Started: &began, Submitter: a.self, Stewards: []peer.ID{a.self}},
+		Task: task,
+		Job: node.JobStatus{
+			Job: job, Name: hostile[1], State: protocol.StateRunning, Total: 4, Done: 1, CommandsFailed: 1,
+			Started: &began, Submitter: a.self, Stewards: []peer.ID{a.self},
+		},
 		Stages: []node.StageShare{{Name: hostile[0], Tasks: 4, Done: 1, Runs: 1, Took: time.Second}},
 		Events: []node.StoryEvent{{At: began, Kind: protocol.EventFailed, Tasks: []string{"0/1"}, Peer: a.self, Text: hostile[0]}},
 		Runs:   []node.RunShare{}, Workers: []node.WorkerShare{},

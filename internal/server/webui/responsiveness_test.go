@@ -35,15 +35,18 @@ func TestBrowserResponsiveness(t *testing.T) {
 		{"open the job", "document.querySelector('.jobs a').click()", "document.querySelector('.head h1')"},
 		{"point at a run", onRun("pointermove", 500, 200), "!document.querySelector('.tip').hidden"},
 		{"point at another", onRun("pointermove", 700, 290), "!document.querySelector('.tip').hidden"},
-		{"drag to zoom in", onRun("pointerdown", 400, 200) + "," + onRun("pointermove", 600, 200) + "," + onRun("pointerup", 600, 200), "document.querySelector('.zoomed')"},
+		{"drag to zoom in", onRun("pointerdown", 400, 200) + "," + onRun("pointermove", 600, 200) + "," +
+			onRun("pointerup", 600, 200), "document.querySelector('.zoomed')"},
 		{"reset the zoom", "key('Escape')", "!document.querySelector('.zoomed')"},
 		{"go to a run by key", "key('ArrowRight')", "!document.querySelector('.tip').hidden"},
 		{"zoom in by key", "key('+')", "document.querySelector('.zoomed')"},
 		{"reset the zoom again", "key('Escape')", "!document.querySelector('.zoomed')"},
 		{"open its history", "key('Enter')", "document.querySelector('dialog[open] h2')"},
 		{"close the history", "document.querySelector('dialog button').click()", "!document.querySelector('dialog[open]')"},
-		{"ask for logs", "document.querySelector('section[aria-labelledby=logs] button').click()", "document.querySelector('#logs ~ p button').disabled || document.querySelector('#logs ~ details')"},
-		{"open one", "document.querySelector('#logs ~ details:nth-of-type(9) summary').click()", "document.querySelector('#logs ~ details:nth-of-type(9) pre')"},
+		{"ask for logs", "document.querySelector('section[aria-labelledby=logs] button').click()",
+			"document.querySelector('#logs ~ p button').disabled || document.querySelector('#logs ~ details')"},
+		{"open one", "document.querySelector('#logs ~ details:nth-of-type(9) summary').click()",
+			"document.querySelector('#logs ~ details:nth-of-type(9) pre')"},
 		{"go back", "document.querySelector('.back a').click()", "document.querySelector('.nodes').checkVisibility()"},
 	}
 	best, waited := make([]float64, len(steps)), make([]float64, len(steps))

@@ -47,12 +47,13 @@ func TestRunsAreGathered(t *testing.T) {
 		heard      []node.Explanation
 		ended, now string
 	}{
-		"runs":                         {[]node.Explanation{running(start)}, "", "a running 1s-"},
-		"done":                         {[]node.Explanation{running(start), running(start, done), running(start, done)}, "a done 2s-5s", ""},
-		"done at once":                 {[]node.Explanation{running(done)}, "a done 2s-5s", ""},
-		"start forgotten":              {[]node.Explanation{running(start), running()}, "", "a running 1s-"},
-		"all events forgotten":         {[]node.Explanation{running(start, done), running()}, "a done 2s-5s", ""},
-		"reported by two coordinators": {[]node.Explanation{running(start, done), running(start, event(7, protocol.EventDone, "a", 3*time.Second))}, "a done 2s-5s", ""},
+		"runs":                 {[]node.Explanation{running(start)}, "", "a running 1s-"},
+		"done":                 {[]node.Explanation{running(start), running(start, done), running(start, done)}, "a done 2s-5s", ""},
+		"done at once":         {[]node.Explanation{running(done)}, "a done 2s-5s", ""},
+		"start forgotten":      {[]node.Explanation{running(start), running()}, "", "a running 1s-"},
+		"all events forgotten": {[]node.Explanation{running(start, done), running()}, "a done 2s-5s", ""},
+		"reported by two coordinators": {[]node.Explanation{running(start, done), running(start, event(7, protocol.EventDone, "a", 3*time.Second))},
+			"a done 2s-5s", ""},
 		"its node died": {
 			[]node.Explanation{running(start, event(4, protocol.EventLost, "a", 0), event(6, protocol.EventStarted, "b", 0))},
 			"a lost 1s-4s", "b running 6s-",
@@ -110,9 +111,10 @@ func TestEstimateRemaining(t *testing.T) {
 		want   string
 	}{
 		// 100 tasks of 10 s in 100 s means ten at a time, so 100 more take as long.
-		"half of it":                   {[]node.StageShare{stage("map", 200, 100, 10*time.Second)}, 100 * time.Second, "about 2 min"},
-		"the last one":                 {[]node.StageShare{stage("map", 101, 100, 10*time.Second)}, 100 * time.Second, "about 10 s"},
-		"a stage has not started":      {[]node.StageShare{stage("map", 200, 100, 10*time.Second), stage("reduce", 5, 0, 0)}, 100 * time.Second, "more than 2 min: reduce has not started"},
+		"half of it":   {[]node.StageShare{stage("map", 200, 100, 10*time.Second)}, 100 * time.Second, "about 2 min"},
+		"the last one": {[]node.StageShare{stage("map", 101, 100, 10*time.Second)}, 100 * time.Second, "about 10 s"},
+		"a stage has not started": {[]node.StageShare{stage("map", 200, 100, 10*time.Second), stage("reduce", 5, 0, 0)},
+			100 * time.Second, "more than 2 min: reduce has not started"},
 		"nothing is done":              {[]node.StageShare{stage("map", 200, 0, 0)}, time.Hour, ""},
 		"all of a stage is done":       {[]node.StageShare{stage("map", 2, 2, time.Second), stage("reduce", 5, 0, 0)}, time.Minute, ""},
 		"hours":                        {[]node.StageShare{stage("map", 1000, 100, time.Minute)}, 100 * time.Minute, "about 15.0 h"},

@@ -29,12 +29,13 @@ func TestDeviceChoice(t *testing.T) {
 		requests []Request
 		want     []string // the devices of each request, or "-" if it must wait
 	}{
-		"whole devices":               {[]int64{8, 8}, []Request{whole, whole, whole}, []string{"0", "1", "-"}},
-		"the smallest device":         {[]int64{24, 8}, []Request{whole, {MilliGPUs: 1000, GPUMemory: 20 * gib}}, []string{"1", "0"}},
-		"too little memory":           {[]int64{8, 16}, []Request{{GPUMemory: 20 * gib}}, []string{"-"}},
-		"fractions are packed":        {[]int64{8, 8}, []Request{half, half, whole}, []string{"0", "0", "1"}},
-		"a fraction has one device":   {[]int64{8, 8}, []Request{{MilliGPUs: 600}, {MilliGPUs: 600}, {MilliGPUs: 600}}, []string{"0", "1", "-"}},
-		"sharing by memory":           {[]int64{24}, []Request{{GPUMemory: 10 * gib}, whole, {GPUMemory: 10 * gib}, {GPUMemory: 10 * gib}}, []string{"0", "-", "0", "-"}},
+		"whole devices":             {[]int64{8, 8}, []Request{whole, whole, whole}, []string{"0", "1", "-"}},
+		"the smallest device":       {[]int64{24, 8}, []Request{whole, {MilliGPUs: 1000, GPUMemory: 20 * gib}}, []string{"1", "0"}},
+		"too little memory":         {[]int64{8, 16}, []Request{{GPUMemory: 20 * gib}}, []string{"-"}},
+		"fractions are packed":      {[]int64{8, 8}, []Request{half, half, whole}, []string{"0", "0", "1"}},
+		"a fraction has one device": {[]int64{8, 8}, []Request{{MilliGPUs: 600}, {MilliGPUs: 600}, {MilliGPUs: 600}}, []string{"0", "1", "-"}},
+		"sharing by memory": {[]int64{24}, []Request{{GPUMemory: 10 * gib}, whole, {GPUMemory: 10 * gib}, {GPUMemory: 10 * gib}},
+			[]string{"0", "-", "0", "-"}},
 		"a fraction takes its memory": {[]int64{24}, []Request{half, {GPUMemory: 20 * gib}}, []string{"0", "-"}},
 		"several devices":             {[]int64{24, 8, 24}, []Request{{MilliGPUs: 2000, GPUMemory: 9 * gib}, {MilliGPUs: 2000}}, []string{"02", "-"}},
 		"unknown memory":              {[]int64{0}, []Request{{GPUMemory: 1}, half, whole, half}, []string{"-", "0", "-", "0"}},

@@ -205,7 +205,8 @@ func TestRecordsAndCompressedFiles(t *testing.T) {
 	ok(t, err)
 	equal(t, "splits", doc.Count, 11)
 	equal(t, "records", string(m.records(t, table, doc.Count)), string(ten)+string(dagtest.Noise(2, 20)))
-	if _, _, err := CutInputs(t.Context(), m, m, sources(m.add(t, dagtest.Noise(1, 15))), Cut{Size: 100, Record: 10}); err == nil || !strings.Contains(err.Error(), "multiple of the 10") {
+	if _, _, err := CutInputs(t.Context(), m, m, sources(m.add(t, dagtest.Noise(1, 15))), Cut{Size: 100, Record: 10}); err == nil ||
+		!strings.Contains(err.Error(), "multiple of the 10") {
 		t.Errorf("half a record: %v", err)
 	}
 

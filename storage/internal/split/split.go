@@ -30,7 +30,8 @@ type Split struct {
 var ErrBinary = errors.New("it is binary data (or UTF-16 without a byte-order mark), not lines of text")
 
 func binaryError(name string) error {
-	return fmt.Errorf("%s: %w: convert it to CSV or JSON lines, set format: parquet if it is Parquet, or set format: lines to read its bytes as lines", name, ErrBinary)
+	return fmt.Errorf("%s: %w: convert it to CSV or JSON lines, set format: parquet if it is Parquet, or set format: lines to read its bytes as lines",
+		name, ErrBinary)
 }
 
 // nameBudget bounds the total length of the file names stored with one split. A page of 64 splits

@@ -100,7 +100,9 @@ func TestBinaryFilesAreUnchanged(t *testing.T) {
 		if strings.HasSuffix(name, ".gz") {
 			want = png
 		}
-		in := []Source{{Root: m.add(t, []byte("a\r\n")), Name: "a"}, {Root: chunked(t, m, []byte(data), 7), Name: name}, {Root: m.add(t, []byte("b")), Name: "b"}}
+		in := []Source{
+			{Root: m.add(t, []byte("a\r\n")), Name: "a"}, {Root: chunked(t, m, []byte(data), 7), Name: name}, {Root: m.add(t, []byte("b")), Name: "b"},
+		}
 		for _, size := range []int64{20, 1 << 20} {
 			if got := m.tasks(t, in, Cut{Size: size, Text: true}); len(got) != 3 || got[0] != "a\n" || got[1] != want || got[2] != "b\n" {
 				t.Errorf("%s in splits of %d: %q", name, size, got)
@@ -171,7 +173,9 @@ func TestTextCutAnywhere(t *testing.T) {
 		parts := rapid.SliceOfN(rapid.SampledFrom([]string{"a", "\r", "\n", "\r\n", "é", "\xe9", ",", "\"", "bcdef"}), 0, 40).Draw(r, "parts")
 		text := "\n" + strings.Join(parts, "") // so that a lone CR does not end a line
 		m := newMemory()
-		in := []Source{{Root: chunked(t, m, []byte(text), rapid.IntRange(1, 20).Draw(r, "chunk")), Name: rapid.SampledFrom([]string{"x", "x.csv"}).Draw(r, "name")}}
+		in := []Source{{
+			Root: chunked(t, m, []byte(text), rapid.IntRange(1, 20).Draw(r, "chunk")), Name: rapid.SampledFrom([]string{"x", "x.csv"}).Draw(r, "name"),
+		}}
 		got := strings.Join(m.tasks(t, in, Cut{Size: rapid.Int64Range(1, 50).Draw(r, "size"), Text: true}), "")
 		want := strings.ReplaceAll(text, "\r\n", "\n")
 		if !strings.HasSuffix(want, "\n") {
@@ -185,7 +189,8 @@ func TestTextCutAnywhere(t *testing.T) {
 
 func TestSplitsOfOtherVersionsAreRefused(t *testing.T) {
 	m := newMemory()
-	page, _, err := dag.PutDoc(t.Context(), m, protocol.SplitPage{Splits: [][]protocol.Range{{{File: m.add(t, []byte("a")), Length: 1, Size: 1, Pack: protocol.Bzip2 + 1}}}})
+	page, _, err := dag.PutDoc(t.Context(), m,
+		protocol.SplitPage{Splits: [][]protocol.Range{{{File: m.add(t, []byte("a")), Length: 1, Size: 1, Pack: protocol.Bzip2 + 1}}}})
 	ok(t, err)
 	table, _, err := dag.PutDoc(t.Context(), m, protocol.SplitTable{Count: 1, Pages: []protocol.CID{page}})
 	ok(t, err)

@@ -40,7 +40,9 @@ func tree(t *testing.T, m *memory) (root protocol.CID, files map[string]string) 
 func TestFS(t *testing.T) {
 	m := newMemory()
 	dir := t.TempDir()
-	files := map[string]string{"empty": "", "one.txt": "x", "large": string(dagtest.Noise(4, ChunkSize+17)), "a/b/c/deep": "deep", "a/b.txt": "b", "a/é ü.txt": "e"}
+	files := map[string]string{
+		"empty": "", "one.txt": "x", "large": string(dagtest.Noise(4, ChunkSize+17)), "a/b/c/deep": "deep", "a/b.txt": "b", "a/é ü.txt": "e",
+	}
 	write(t, dir, files)
 	im, err := Import(t.Context(), m, dir, nil)
 	ok(t, err)

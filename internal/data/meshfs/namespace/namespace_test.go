@@ -24,7 +24,9 @@ type writer struct {
 }
 
 func newWriter(t *testing.T, name string) *writer {
-	return &writer{t, Author{ID: peer.ID("\x00\x08" + fmt.Sprintf("%8s", name)), Now: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), Fresh: uint64(name[0]) << 32}}
+	return &writer{t, Author{
+		ID: peer.ID("\x00\x08" + fmt.Sprintf("%8s", name)), Now: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), Fresh: uint64(name[0]) << 32,
+	}}
 }
 
 var texts = map[protocol.CID]string{}
@@ -188,7 +190,9 @@ func TestConflictPath(t *testing.T) {
 			t.Errorf("%s becomes %s and then %s, want %s", name, got, original, want)
 		}
 	}
-	for _, name := range []string{"/" + strings.Repeat("ä", 126) + ".gz", "/a." + strings.Repeat("x", 250), strings.Repeat("/dddddddd", 108) + "/" + strings.Repeat("n", 50)} {
+	for _, name := range []string{
+		"/" + strings.Repeat("ä", 126) + ".gz", "/a." + strings.Repeat("x", 250), strings.Repeat("/dddddddd", 108) + "/" + strings.Repeat("n", 50),
+	} {
 		got := ConflictPath(name, a.Now, a.ID)
 		_, recognized := ConflictOf(got)
 		if clean, err := Clean(got); err != nil || clean != got || path.Dir(got) != path.Dir(name) || !recognized {

@@ -22,7 +22,8 @@ func TestMembersFollowTheTest(t *testing.T) {
 			t.Helper()
 			got := view.Probe(t.Context(), []peer.ID{c.ID(1), c.ID(2)}, rpc.CallWait)
 			if len(got) != answers || len(view.Alive()) != alive || len(view.Storing()) != storing {
-				t.Fatalf("%s: %d answers, %d alive, %d storing; want %d, %d, %d", when, len(got), len(view.Alive()), len(view.Storing()), answers, alive, storing)
+				t.Fatalf("%s: %d answers, %d alive, %d storing; want %d, %d, %d", when, len(got),
+					len(view.Alive()), len(view.Storing()), answers, alive, storing)
 			}
 			return got
 		}

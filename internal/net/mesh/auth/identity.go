@@ -83,7 +83,8 @@ func LoadIdentity(h datadir.Dir, cfg IdentityConfig, now time.Time) (*Identity, 
 	case token != nil:
 		err = id.redeem(token, now)
 	case cfg.HasBootstrap:
-		err = fmt.Errorf("looking for members at the bootstrap addresses: the node in %s belongs to no mesh yet, and only a token lets it in: %w", h, ErrNoToken)
+		err = fmt.Errorf("looking for members at the bootstrap addresses: the node in %s belongs to no mesh yet, and only a token lets it in: %w",
+			h, ErrNoToken)
 	default:
 		if err = id.checkMayFound(h, made, cfg.Holds); err == nil {
 			err = id.found(h, now)

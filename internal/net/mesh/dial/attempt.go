@@ -134,7 +134,8 @@ func (k *Dialer) warnIsolated(p peer.ID, err error) {
 		return
 	}
 	k.lastWarning = time.Now()
-	k.log.Warn("no member can be reached, still trying; check that one is running and that no firewall blocks its port; if all have moved, run: meshnode peer add ADDRESS", "peer", p, "err", err)
+	k.log.Warn("no member can be reached, still trying; check that one is running and that no firewall blocks its port; "+
+		"if all have moved, run: meshnode peer add ADDRESS", "peer", p, "err", err)
 }
 
 // Isolated reports whether every known peer of the region has been tried without success.

@@ -38,12 +38,17 @@ func TestDialFailurePicksTheMostSpecificCause(t *testing.T) {
 		"loopback is ignored": {&swarm.DialError{DialErrors: []swarm.TransportError{at(near, refused), at(far, silent)}}, CauseSilent, "10.0.0.1:5"},
 		"the nearest":         {&swarm.DialError{DialErrors: []swarm.TransportError{at(far, silent), at(farther, refused)}}, CauseRefused, "10.0.0.2:5"},
 		"not admitted":        {&swarm.DialError{DialErrors: []swarm.TransportError{at(far, refused), at(near, away)}}, CauseTurnedAway, ""},
-		"another key":         {&swarm.DialError{DialErrors: []swarm.TransportError{at(far, fmt.Errorf("tls: %w", sec.ErrPeerIDMismatch{}))}}, CauseOtherNode, "10.0.0.1:5"},
-		"no meshnode":         {&swarm.DialError{DialErrors: []swarm.TransportError{at(far, fmt.Errorf("failed to negotiate security protocol: %w", io.EOF))}}, CauseStranger, "10.0.0.1:5"},
-		"out of date":         {&swarm.DialError{DialErrors: []swarm.TransportError{at(far, fmt.Errorf("failed to negotiate security protocol: %w", protocol.ErrExpired))}}, CauseOutOfDate, "10.0.0.1:5"},
-		"no route":            {&swarm.DialError{DialErrors: []swarm.TransportError{at(far, syscall.EHOSTUNREACH)}}, CauseNoRoute, "10.0.0.1:5"},
-		"no address":          {fmt.Errorf("looking: %w", ErrNoAddress), CauseNoAddress, ""},
-		"other":               {errors.New("who knows"), CauseOther, ""},
+		"another key": {&swarm.DialError{DialErrors: []swarm.TransportError{at(far, fmt.Errorf("tls: %w", sec.ErrPeerIDMismatch{}))}},
+			CauseOtherNode, "10.0.0.1:5"},
+		"no meshnode": {&swarm.DialError{DialErrors: []swarm.TransportError{
+			at(far, fmt.Errorf("failed to negotiate security protocol: %w", io.EOF)),
+		}}, CauseStranger, "10.0.0.1:5"},
+		"out of date": {&swarm.DialError{DialErrors: []swarm.TransportError{
+			at(far, fmt.Errorf("failed to negotiate security protocol: %w", protocol.ErrExpired)),
+		}}, CauseOutOfDate, "10.0.0.1:5"},
+		"no route":   {&swarm.DialError{DialErrors: []swarm.TransportError{at(far, syscall.EHOSTUNREACH)}}, CauseNoRoute, "10.0.0.1:5"},
+		"no address": {fmt.Errorf("looking: %w", ErrNoAddress), CauseNoAddress, ""},
+		"other":      {errors.New("who knows"), CauseOther, ""},
 	} {
 		f := newFailure(c.err, time.Now())
 		if f.Cause != c.cause || f.Addr != c.addr {

@@ -116,7 +116,8 @@ func (r *registry) duplicates(now time.Time) map[peer.ID][]api.Twin {
 }
 
 func (p *presence) bounded() bool {
-	return len(p.Name) <= view.MaxName && len(p.Addrs) <= maxPresenceAddrs && !slices.ContainsFunc(p.Addrs, func(b []byte) bool { return len(b) > link.MaxAddrBytes })
+	return len(p.Name) <= view.MaxName && len(p.Addrs) <= maxPresenceAddrs &&
+		!slices.ContainsFunc(p.Addrs, func(b []byte) bool { return len(b) > link.MaxAddrBytes })
 }
 
 // maxPresenceAddrs bounds the addresses in a presence. They are only for display.

@@ -36,7 +36,9 @@ func testLoadBudget(t *testing.T, sim *meshtest.Net) {
 			for _, g := range all {
 				g.Announce(Load{
 					Running: rand.IntN(5), Queued: rand.IntN(200), FreeMemory: rand.Int64N(64 << 30), FreeDisk: 1 << 40, Blocks: 100_000, Bytes: 1 << 36,
-					Has: protocol.Needs{Cores: 4, Memory: 64 << 30, Kinds: []protocol.ProgramKind{protocol.Wasm, protocol.Exec}, Labels: []string{"gpu", "zone=a"}},
+					Has: protocol.Needs{
+						Cores: 4, Memory: 64 << 30, Kinds: []protocol.ProgramKind{protocol.Wasm, protocol.Exec}, Labels: []string{"gpu", "zone=a"},
+					},
 				})
 			}
 		}

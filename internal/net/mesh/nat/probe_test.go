@@ -42,7 +42,8 @@ func TestReachabilityConclusions(t *testing.T) {
 		{"not reachable remotely", ReachUnknown, []dialBackResult{says(true, false, false)}, ReachPrivate, 0},
 		{"reachable locally but not remotely", ReachUnknown, []dialBackResult{says(false, false, true), says(true, false, false)}, ReachPrivate, 0},
 		{"a port is forwarded", ReachPrivate, []dialBackResult{says(true, true, false)}, ReachPublic, 1},
-		{"one of three probers fails", ReachUnknown, []dialBackResult{says(true, true, false), says(true, true, false), says(true, false, false)}, ReachPublic, 1},
+		{"one of three probers fails", ReachUnknown, []dialBackResult{says(true, true, false), says(true, true, false), says(true, false, false)},
+			ReachPublic, 1},
 		{"one failure is no proof", ReachPublic, []dialBackResult{says(true, false, false)}, ReachPublic, 0},
 	} {
 
@@ -85,7 +86,10 @@ func TestDialBackIsBounded(t *testing.T) {
 	if !d.admit("a", now.Add(2*dialBackGap)) {
 		t.Error("a request after the gap was refused")
 	}
-	for _, text := range []string{"/ip4/127.0.0.1/tcp/1", "/ip4/0.0.0.0/tcp/1", "/ip4/224.0.0.1/tcp/1", "/ip4/10.0.0.1/udp/1", "/dns4/example.org/tcp/1", "/ip6/::1/tcp/1", "/ip4/10.0.0.1/tcp/1/p2p-circuit", "/ip6/fe80::1/tcp/1"} {
+	for _, text := range []string{
+		"/ip4/127.0.0.1/tcp/1", "/ip4/0.0.0.0/tcp/1", "/ip4/224.0.0.1/tcp/1", "/ip4/10.0.0.1/udp/1",
+		"/dns4/example.org/tcp/1", "/ip6/::1/tcp/1", "/ip4/10.0.0.1/tcp/1/p2p-circuit", "/ip6/fe80::1/tcp/1",
+	} {
 		if link.PlainTCP(ma.StringCast(text)) {
 			t.Errorf("%s may be dialed for others", text)
 		}

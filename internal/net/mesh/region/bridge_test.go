@@ -62,7 +62,10 @@ func TestMemberCountIsAnnouncedOnceStable(t *testing.T) {
 		count int
 		after time.Duration
 		want  bool
-	}{{1, 0, false}, {1, countSettleTime, true}, {1, countSettleTime, false}, {2, countSettleTime, false}, {3, countSettleTime, false}, {3, countSettleTime, true}, {3, time.Hour, false}} {
+	}{
+		{1, 0, false}, {1, countSettleTime, true}, {1, countSettleTime, false}, {2, countSettleTime, false},
+		{3, countSettleTime, false}, {3, countSettleTime, true}, {3, time.Hour, false},
+	} {
 		now = now.Add(c.after)
 		if got := p.settled(c.count, now); got != c.want {
 			t.Errorf("step %d with a count of %d: settled is %t", i, c.count, got)

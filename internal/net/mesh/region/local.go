@@ -77,7 +77,9 @@ func (l *localRegion) infos() []memberInfo {
 	for _, x := range members {
 		i := memberInfo{
 			Peer: x.ID, State: x.State, Load: x.Load, Has: x.Load.Has,
-			Meta: view.Meta{Name: x.Name, Version: x.Version, Boot: x.Boot, Slots: x.Slots, Addrs: link.EncodeAddrs(l.view.AddrsOf(x.ID)), Draining: x.Draining},
+			Meta: view.Meta{
+				Name: x.Name, Version: x.Version, Boot: x.Boot, Slots: x.Slots, Addrs: link.EncodeAddrs(l.view.AddrsOf(x.ID)), Draining: x.Draining,
+			},
 		}
 		if x.Self {
 			i.Meta, _ = l.self()

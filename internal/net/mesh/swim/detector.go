@@ -128,7 +128,8 @@ func (d *Detector) Start(ctx context.Context, h host.Host) error {
 			return h.Network().Connectedness(p) == network.Connected
 		})
 		w.confirmer = &confirmer{
-			self: c.Name, label: c.Label, activity: d.cfg.Activity.of, members: d.cfg.View.NumUp, overloaded: w.suppressor.overloaded, silentSince: w.suppressor.silentSince,
+			self: c.Name, label: c.Label, activity: d.cfg.Activity.of, members: d.cfg.View.NumUp,
+			overloaded: w.suppressor.overloaded, silentSince: w.suppressor.silentSince,
 			send: func(p peer.ID, b []byte) {
 				_, _ = w.WriteToAddress(b, memberlist.Address{Addr: dummyAddr, Name: p.String()}) // packets may be lost anyway
 			},
