@@ -170,7 +170,7 @@ func readDAG(meta Meta, text string, value []byte) (*dag, error) {
 	if rows.Len() != r.Blocks*rowBytes {
 		return nil, fmt.Errorf("%d bytes for %d blocks", rows.Len(), r.Blocks)
 	}
-	return &dag{Publication: Publication{root, r.Blocks, r.Bytes, time.UnixMicro(r.At)}, rows: rows.String()}, nil
+	return &dag{Publication: Publication{CID: root, Blocks: r.Blocks, Bytes: r.Bytes, At: time.UnixMicro(r.At)}, rows: rows.String()}, nil
 }
 
 // insert starts serving a DAG.

@@ -91,7 +91,11 @@ func TestLeaseOfAWrongClock(t *testing.T) {
 func TestInvalidRequests(t *testing.T) {
 	long := strings.Repeat("x", 2000)
 	for _, q := range []api.LockRequest{
-		{"steal", "/x", "a"}, {api.LockAcquire, "", "a"}, {api.LockAcquire, long, "a"}, {api.LockAcquire, "/x", ""}, {api.LockAcquire, "/x", long},
+		{Op: "steal", Path: "/x", Holder: "a"},
+		{Op: api.LockAcquire, Holder: "a"},
+		{Op: api.LockAcquire, Path: long, Holder: "a"},
+		{Op: api.LockAcquire, Path: "/x"},
+		{Op: api.LockAcquire, Path: "/x", Holder: long},
 	} {
 		if _, err := new(Locks).Lock(t.Context(), q); !errors.Is(err, api.ErrInput) {
 			t.Errorf("%.40v: %v", q, err)
