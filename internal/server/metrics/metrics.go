@@ -14,7 +14,7 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 )
 
 // ContentType is the media type of the output.
@@ -22,9 +22,9 @@ const ContentType = string(expfmt.FmtText)
 
 // Snapshot is the node state that the metrics are derived from.
 type Snapshot struct {
-	Status node.Status
-	Peers  []node.Peer // as seen by the node
-	Short  *node.Short // nil if the node does not report it
+	Status api.Status
+	Peers  []api.Peer // as seen by the node
+	Short  *api.Short // nil if the node does not report it
 }
 
 // Write writes a node's metrics for a Prometheus server that scrapes the node directly.
@@ -115,7 +115,7 @@ func samplesOf(label string, values map[string]int64) []sample {
 	return out
 }
 
-func streams(all map[string]node.Traffic) []sample {
+func streams(all map[string]api.Traffic) []sample {
 	var out []sample
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		out = append(out,

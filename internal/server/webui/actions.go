@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/frontend/jobfile"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -22,15 +22,15 @@ import (
 
 // Doer performs the page's actions. The page is read-only unless its Node is also a Doer.
 type Doer interface {
-	Submit(ctx context.Context, spec node.JobSpec, report node.Progress) (protocol.CID, error)
+	Submit(ctx context.Context, spec api.JobSpec, report api.Progress) (protocol.CID, error)
 	Cancel(ctx context.Context, job protocol.CID) error
 	// Files lists a folder of the shared tree, including the holders of each file.
-	Files(ctx context.Context, folder string) ([]node.FileInfo, error)
+	Files(ctx context.Context, folder string) ([]api.FileInfo, error)
 	// Store writes a file to the shared tree.
 	Store(ctx context.Context, file string, r io.Reader) error
 	// Find looks up a file in the shared tree, and Fetch writes its content to w.
-	Find(ctx context.Context, file string) (node.FileInfo, error)
-	Fetch(ctx context.Context, file node.FileInfo, w io.Writer) error
+	Find(ctx context.Context, file string) (api.FileInfo, error)
+	Fetch(ctx context.Context, file api.FileInfo, w io.Writer) error
 }
 
 const (
@@ -62,7 +62,7 @@ func (s *server) actionRoutes(mux *http.ServeMux) {
 	s.handle(mux, "GET /api/files", func(r *http.Request) (any, error) {
 		all, err := d.Files(r.Context(), r.URL.Query().Get("path"))
 		more := max(0, len(all)-maxFiles)
-		return map[string]any{"files": append([]node.FileInfo{}, all[:len(all)-more]...), "more": more}, err
+		return map[string]any{"files": append([]api.FileInfo{}, all[:len(all)-more]...), "more": more}, err
 	})
 	s.handle(mux, "GET /api/file", func(r *http.Request) (any, error) {
 		return d.Find(r.Context(), r.URL.Query().Get("path"))
@@ -70,7 +70,7 @@ func (s *server) actionRoutes(mux *http.ServeMux) {
 	links := downloads{all: map[string]download{}}
 	s.handle(mux, "POST /api/files/link", func(r *http.Request) (any, error) {
 		f, err := d.Find(r.Context(), r.URL.Query().Get("path"))
-		if err == nil && f.Kind != node.KindFile {
+		if err == nil && f.Kind != api.KindFile {
 			err = fmt.Errorf("%w: %q is not a file", errBadRequest, f.Path)
 		}
 		if err != nil {
@@ -98,7 +98,7 @@ func (s *server) actionRoutes(mux *http.ServeMux) {
 var errBadRequest = errors.New("invalid request")
 
 // readSpec decodes a job of one or two programs whose inputs are shared tree paths or CIDs.
-func readSpec(r *http.Request) (spec node.JobSpec, err error) {
+func readSpec(r *http.Request) (spec api.JobSpec, err error) {
 	var q struct {
 		Name   string   `json:"name"`
 		Map    string   `json:"map"` // same syntax as in meshnode run
@@ -122,11 +122,11 @@ func readSpec(r *http.Request) (spec node.JobSpec, err error) {
 	// Local paths are reserved for the CLI. The page may read only content that all members can.
 	local := func(in string) bool {
 		_, err := protocol.ParseCID(in)
-		return err != nil && !strings.HasPrefix(in, node.TreePrefix)
+		return err != nil && !strings.HasPrefix(in, api.TreePrefix)
 	}
 	switch {
 	case len(q.Inputs) == 0 || slices.ContainsFunc(q.Inputs, local):
-		return spec, fmt.Errorf("%w: inputs must be shared tree paths, such as %s/data, or CIDs", errBadRequest, node.TreePrefix)
+		return spec, fmt.Errorf("%w: inputs must be shared tree paths, such as %s/data, or CIDs", errBadRequest, api.TreePrefix)
 	case spec.Map.Path != "" || spec.Reduce != nil && spec.Reduce.Path != "":
 		return spec, fmt.Errorf("%w: use exec:COMMAND or func:NAME; to run a program file, use: meshnode run", errBadRequest)
 	}

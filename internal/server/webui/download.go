@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 )
 
 const (
@@ -29,12 +29,12 @@ type downloads struct {
 
 // download is a file requested by an authenticated user.
 type download struct {
-	file  node.FileInfo
+	file  api.FileInfo
 	until time.Time
 }
 
 // add returns the code of a new link. It evicts the oldest link if there are too many.
-func (l *downloads) add(f node.FileInfo, now time.Time) (code string) {
+func (l *downloads) add(f api.FileInfo, now time.Time) (code string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.all) >= maxLinks {

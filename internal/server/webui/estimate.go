@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -14,7 +14,7 @@ const paceWindow = 30 * time.Second
 // estimateRemaining estimates a job's remaining time. Completed tasks predict the duration of the
 // others in their stage, and recent runs give the concurrency. The text mentions a stage that has
 // not started, because its duration is unknown. The result is "" if there is no data yet.
-func estimateRemaining(e node.Explanation, r *runs, now time.Time) string {
+func estimateRemaining(e api.Explanation, r *runs, now time.Time) string {
 	if e.Job.State != protocol.StateRunning || e.Job.Started == nil {
 		return ""
 	}

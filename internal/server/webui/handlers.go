@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -43,10 +43,10 @@ func (s *server) enter(w http.ResponseWriter, r *http.Request) {
 
 // meshView is the response of /api/mesh.
 type meshView struct {
-	Status   node.Status       `json:"status"`
-	Peers    []node.Peer       `json:"peers"`
-	Findings []node.Finding    `json:"findings"` // null until known
-	Jobs     []node.JobStatus  `json:"jobs"`     // null until known
+	Status   api.Status        `json:"status"`
+	Peers    []api.Peer        `json:"peers"`
+	Findings []api.Finding     `json:"findings"` // null until known
+	Jobs     []api.JobStatus   `json:"jobs"`     // null until known
 	More     int               `json:"more"`     // number of older jobs omitted
 	Left     map[string]string `json:"left"`     // estimated time remaining, by job
 	Moves    []Move            `json:"moves"`    // recent task transfers between nodes
@@ -54,8 +54,8 @@ type meshView struct {
 	Able     bool              `json:"able"`     // the page is not read-only
 	At       int64             `json:"at"`
 
-	node.Activity
-	Failures map[string][]node.CommandFailure `json:"failures"` // by job
+	api.Activity
+	Failures map[string][]api.CommandFailure `json:"failures"` // by job
 }
 
 func (s *server) mesh(r *http.Request) (any, error) {
@@ -131,8 +131,8 @@ func (s *server) task(r *http.Request, id protocol.CID) (any, error) {
 
 // logsView holds the first logs of a job.
 type logsView struct {
-	Logs []node.LogEntry `json:"logs"`
-	More bool            `json:"more"` // more logs exist
+	Logs []api.LogEntry `json:"logs"`
+	More bool           `json:"more"` // more logs exist
 }
 
 // errEnough stops the iteration over logs.
@@ -140,9 +140,9 @@ var errEnough = errors.New("enough")
 
 // logs returns the non-empty logs of all runs, or the logs of failed runs only.
 func (s *server) logs(r *http.Request, id protocol.CID) (any, error) {
-	v, size := logsView{Logs: []node.LogEntry{}}, 0
+	v, size := logsView{Logs: []api.LogEntry{}}, 0
 	failed := r.URL.Query().Get("failed") != ""
-	err := s.node.Logs(r.Context(), id, func(e node.LogEntry) error {
+	err := s.node.Logs(r.Context(), id, func(e api.LogEntry) error {
 		if e.Failed == "" && (failed && e.CommandsFailed == 0 || e.Log == "") {
 			return nil
 		}
@@ -170,9 +170,9 @@ func writeJSON(w http.ResponseWriter, v any) {
 func fail(w http.ResponseWriter, err error) {
 	status := http.StatusBadGateway
 	switch {
-	case errors.Is(err, errBadRequest) || errors.Is(err, node.ErrInput):
+	case errors.Is(err, errBadRequest) || errors.Is(err, api.ErrInput):
 		status = http.StatusBadRequest
-	case errors.Is(err, fs.ErrNotExist) || errors.Is(err, node.ErrUnknownJob) || errors.Is(err, node.ErrUnknownTask):
+	case errors.Is(err, fs.ErrNotExist) || errors.Is(err, api.ErrUnknownJob) || errors.Is(err, api.ErrUnknownTask):
 		status = http.StatusNotFound
 	}
 	writeError(w, status, err.Error())

@@ -5,8 +5,8 @@ import (
 	"encoding/json"
 	"net/http"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/server/sse"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -22,7 +22,7 @@ func (s *server) followLogs(w http.ResponseWriter, r *http.Request) {
 	defer cancel()
 	defer context.AfterFunc(s.life, cancel)()
 	events, began := sse.NewWriter(w), false
-	_, err = s.node.FollowLogs(ctx, id, func(part node.LogPart) error {
+	_, err = s.node.FollowLogs(ctx, id, func(part api.LogPart) error {
 		began = true
 		b, err := json.Marshal(part)
 		if err != nil {

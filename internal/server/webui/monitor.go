@@ -5,14 +5,13 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 // Monitor is a Node that also reports pools, the load of machines and failed commands.
 type Monitor interface {
-	Activity(ctx context.Context) (node.Activity, error)
-	Failures(ctx context.Context, job protocol.CID) ([]node.CommandFailure, error)
+	Activity(ctx context.Context) (api.Activity, error)
+	Failures(ctx context.Context, job protocol.CID) ([]api.CommandFailure, error)
 }
 
 const (
@@ -27,9 +26,9 @@ const (
 // noMonitor stands in for a Node that is not a Monitor.
 type noMonitor struct{}
 
-func (noMonitor) Activity(context.Context) (node.Activity, error) { return node.Activity{}, nil }
+func (noMonitor) Activity(context.Context) (api.Activity, error) { return api.Activity{}, nil }
 
-func (noMonitor) Failures(context.Context, protocol.CID) ([]node.CommandFailure, error) {
+func (noMonitor) Failures(context.Context, protocol.CID) ([]api.CommandFailure, error) {
 	return nil, nil
 }
 
@@ -43,7 +42,7 @@ func monitorOf(n Node) Monitor {
 // addActivity adds pools, the load of machines and the newest failed commands to v.
 func (s *server) addActivity(ctx context.Context, v *meshView) {
 	v.Activity = s.activity.recent(ctx, s.querier)
-	v.Failures = map[string][]node.CommandFailure{}
+	v.Failures = map[string][]api.CommandFailure{}
 	for _, j := range v.Jobs {
 		if j.CommandsFailed > 0 && j.Items == 0 && len(v.Failures) < maxFailedJobs {
 			v.Failures[j.Job.String()] = s.records.of(j.Job).failedCommands(ctx, s.querier, j.CommandsFailed)
@@ -53,7 +52,7 @@ func (s *server) addActivity(ctx context.Context, v *meshView) {
 
 // failedCommands describes the first of a job's count failed commands. It queries the node only
 // while some are missing.
-func (r *record) failedCommands(ctx context.Context, a *querier, count int) []node.CommandFailure {
+func (r *record) failedCommands(ctx context.Context, a *querier, count int) []api.CommandFailure {
 	if known := r.failures.peek(); len(known) >= min(count, api.MaxCommandFailures) {
 		return known
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -29,7 +29,7 @@ type Move struct {
 type edge struct{ from, to peer.ID }
 
 // countMoves adds the transfers in events since the given time to all.
-func countMoves(all map[edge]int, events []node.StoryEvent, since time.Time) {
+func countMoves(all map[edge]int, events []api.StoryEvent, since time.Time) {
 	for _, e := range slices.Backward(events) { // events are sorted by time
 		if e.At.Before(since) {
 			return

@@ -9,7 +9,7 @@ import (
 
 	lru "github.com/hashicorp/golang-lru/v2"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -30,7 +30,7 @@ type record struct {
 	cached[jobSnapshot]
 	job protocol.CID
 
-	failures cached[[]node.CommandFailure]
+	failures cached[[]api.CommandFailure]
 
 	mu   sync.Mutex // guards runs; not held while querying the node
 	runs *runs
@@ -38,7 +38,7 @@ type record struct {
 
 // jobSnapshot is the latest explanation of a job, with the time estimate derived from it.
 type jobSnapshot struct {
-	node.Explanation
+	api.Explanation
 	left string
 }
 
@@ -62,7 +62,7 @@ func (s *records) of(job protocol.CID) *record {
 	r.interval, r.failures.interval = explainInterval, failuresInterval
 	r.expensive, r.failures.expensive = true, true
 	r.query = func(ctx context.Context) (jobSnapshot, error) { return r.explain(ctx, s.node) }
-	r.failures.query = func(ctx context.Context) ([]node.CommandFailure, error) { return monitorOf(s.node).Failures(ctx, job) }
+	r.failures.query = func(ctx context.Context) ([]api.CommandFailure, error) { return monitorOf(s.node).Failures(ctx, job) }
 	other, _, _ := s.all.PeekOrAdd(job, r) // a concurrent request may have added one
 	return cmp.Or(other, r)
 }
@@ -80,15 +80,15 @@ func (r *record) explain(ctx context.Context, n Node) (jobSnapshot, error) {
 
 // jobView is the response of /api/jobs/{job}.
 type jobView struct {
-	Job     node.JobStatus     `json:"job"`
-	Stages  []node.StageShare  `json:"stages"`
-	Workers []node.WorkerShare `json:"workers"`
-	Now     node.NowState      `json:"now"`
-	Left    string             `json:"left"`   // estimated time remaining, or ""
-	Notes   []node.StoryEvent  `json:"notes"`  // problem events, latest first
-	Silent  int                `json:"silent"` // number of coordinators that did not respond
+	Job     api.JobStatus     `json:"job"`
+	Stages  []api.StageShare  `json:"stages"`
+	Workers []api.WorkerShare `json:"workers"`
+	Now     api.NowState      `json:"now"`
+	Left    string            `json:"left"`   // estimated time remaining, or ""
+	Notes   []api.StoryEvent  `json:"notes"`  // problem events, latest first
+	Silent  int               `json:"silent"` // number of coordinators that did not respond
 
-	Failures []node.CommandFailure `json:"failures"` // the first failed commands
+	Failures []api.CommandFailure `json:"failures"` // the first failed commands
 
 	Ended   []Run `json:"ended"` // finished runs that the browser has not seen
 	Heard   int   `json:"heard"` // total finished runs; the next value of "since"
@@ -109,8 +109,8 @@ func (r *record) view(a jobSnapshot, since int) jobView {
 }
 
 // notes returns the events that help to explain a slow or failed job.
-func notes(events []node.StoryEvent) []node.StoryEvent {
-	out := []node.StoryEvent{}
+func notes(events []api.StoryEvent) []api.StoryEvent {
+	out := []api.StoryEvent{}
 	for _, e := range slices.Backward(events) {
 		switch e.Kind {
 		case protocol.EventFailed, protocol.EventLost, protocol.EventResult, protocol.EventSpeculate, protocol.EventSteward:

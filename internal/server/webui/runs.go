@@ -6,7 +6,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -73,7 +73,7 @@ func newRuns() *runs {
 }
 
 // update merges an explanation, whose events must be sorted by time.
-func (r *runs) update(e node.Explanation) {
+func (r *runs) update(e api.Explanation) {
 	started := map[assignment]int64{} // start times of the active runs
 	for _, run := range r.active {
 		started[assignment{run.Task, run.Node}] = run.From // the coordinators may have forgotten the start
@@ -102,7 +102,7 @@ func (r *runs) update(e node.Explanation) {
 }
 
 // event applies one event to one task.
-func (r *runs) event(started map[assignment]int64, v node.StoryEvent, task string) {
+func (r *runs) event(started map[assignment]int64, v api.StoryEvent, task string) {
 	at, who := v.At.UnixMilli(), assignment{task, v.Peer}
 	switch v.Kind {
 	case protocol.EventStarted:

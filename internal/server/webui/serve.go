@@ -10,20 +10,20 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/server/loopback"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 // Node provides the data that the page shows. *localapi.Client implements it.
 type Node interface {
-	Status(ctx context.Context) (node.Status, error)
-	Peers(ctx context.Context) ([]node.Peer, error)
-	Checkup(ctx context.Context) ([]node.Finding, error)
-	Jobs(ctx context.Context) ([]node.JobStatus, error)
-	Explain(ctx context.Context, job protocol.CID, task string) (node.Explanation, error)
-	Logs(ctx context.Context, job protocol.CID, each func(node.LogEntry) error) error
-	FollowLogs(ctx context.Context, job protocol.CID, each func(node.LogPart) error) (node.JobStatus, error)
+	Status(ctx context.Context) (api.Status, error)
+	Peers(ctx context.Context) ([]api.Peer, error)
+	Checkup(ctx context.Context) ([]api.Finding, error)
+	Jobs(ctx context.Context) ([]api.JobStatus, error)
+	Explain(ctx context.Context, job protocol.CID, task string) (api.Explanation, error)
+	Logs(ctx context.Context, job protocol.CID, each func(api.LogEntry) error) error
+	FollowLogs(ctx context.Context, job protocol.CID, each func(api.LogPart) error) (api.JobStatus, error)
 }
 
 // Minimum intervals between queries to the node. The browser polls once per second, and a killed
@@ -64,22 +64,22 @@ type server struct {
 	records *records
 	life    context.Context // canceled at shutdown, to end streaming responses
 
-	status   cached[node.Status]
-	peers    cached[[]node.Peer]
-	checkup  cached[[]node.Finding]
-	jobs     cached[[]node.JobStatus]
-	activity cached[node.Activity]
+	status   cached[api.Status]
+	peers    cached[[]api.Peer]
+	checkup  cached[[]api.Finding]
+	jobs     cached[[]api.JobStatus]
+	activity cached[api.Activity]
 }
 
 func newServer(n Node, pass *Pass) *server {
 	return &server{
 		node: n, pass: pass, life: context.Background(), querier: newQuerier(),
 		records:  newRecords(n),
-		status:   cached[node.Status]{interval: membersInterval, query: n.Status},
-		peers:    cached[[]node.Peer]{interval: membersInterval, query: n.Peers},
-		checkup:  cached[[]node.Finding]{interval: checkupInterval, expensive: true, query: n.Checkup},
-		jobs:     cached[[]node.JobStatus]{interval: jobsInterval, expensive: true, query: n.Jobs},
-		activity: cached[node.Activity]{interval: activityInterval, query: monitorOf(n).Activity},
+		status:   cached[api.Status]{interval: membersInterval, query: n.Status},
+		peers:    cached[[]api.Peer]{interval: membersInterval, query: n.Peers},
+		checkup:  cached[[]api.Finding]{interval: checkupInterval, expensive: true, query: n.Checkup},
+		jobs:     cached[[]api.JobStatus]{interval: jobsInterval, expensive: true, query: n.Jobs},
+		activity: cached[api.Activity]{interval: activityInterval, query: monitorOf(n).Activity},
 	}
 }
 
