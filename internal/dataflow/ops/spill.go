@@ -59,7 +59,10 @@ func (h *spillBuffer) add(value []byte) error {
 // each calls do with every value. The value is valid only during the call.
 func (h *spillBuffer) each(do func(value []byte) error) error {
 	for rest := h.memory; len(rest) > 0; {
-		n, _ := record.Pairs.Span(rest, 0) // add has framed it
+		n, err := record.Pairs.Span(rest, 0)
+		if err != nil { // framing has made the value too long
+			return err
+		}
 		if err := do(record.Pairs.Decode(rest[:n]).Value); err != nil {
 			return err
 		}

@@ -43,16 +43,18 @@ type collector[Out any] struct {
 // mapByCalls fails with errNeedsJob if a node's function was not made by Adapt, or if an item or a
 // value does not fit in a call.
 func mapByCalls[In, Out any](ctx context.Context, m *Mesh, name string, items []In, o api.MapOptions) ([]Out, error) {
-	client, err := calls.Connect(func(to calls.Listener) (*calls.Session, error) {
-		return m.Open(ctx, api.CallSpec{Func: name}, to)
+	var refused error
+	client, err := calls.Connect(func(to calls.Listener) (s *calls.Session, _ error) {
+		s, refused = m.Open(ctx, api.CallSpec{Func: name}, to)
+		return s, refused
 	}, calls.ErrEnded)
 	ended := func(why error) error {
 		return fmt.Errorf("calling %q: %w", name, cmp.Or(ctx.Err(), m.Group.Err(), why))
 	}
-	if errors.Is(err, calls.ErrEnded) {
-		return nil, ended(err)
+	if refused != nil {
+		return nil, refused
 	} else if err != nil {
-		return nil, err
+		return nil, ended(err)
 	}
 	c := &collector[Out]{client: client, partial: o.Partial, changed: make(chan struct{}, 1), ended: ended, values: make([]Out, len(items))}
 	var sender sync.WaitGroup
@@ -100,7 +102,9 @@ func send[In, Out any](c *collector[Out], items []In, limit time.Duration) error
 			return fmt.Errorf("%w: encoding item %d: %w", api.ErrInput, i, err)
 		}
 		if i > first && (i-first == batchSize || len(body)+len(text) > maxCallBytes) {
-			c.call(first, body)
+			if err := c.call(first, body); err != nil {
+				return err
+			}
 			first, body = i, nil
 		}
 		if i == first {
@@ -110,12 +114,12 @@ func send[In, Out any](c *collector[Out], items []In, limit time.Duration) error
 		}
 		body = append(body, text...)
 	}
-	c.call(first, body)
-	return nil
+	return c.call(first, body)
 }
 
-// call sends the batch that begins with the item first.
-func (c *collector[Out]) call(first int, body []byte) {
+// call sends the batch that begins with the item first. It returns the error that ends the map, if there
+// is one by now.
+func (c *collector[Out]) call(first int, body []byte) error {
 	c.client.Call(context.Background(), calls.EndJSON(body), func(reply []byte, err error) {
 		switch lost, isLost := errors.AsType[*calls.LostError](err); {
 		case isLost:
@@ -129,6 +133,9 @@ func (c *collector[Out]) call(first int, body []byte) {
 		}
 		c.wake(err)
 	})
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.err
 }
 
 // poll returns the number of finished items, an item to retry, and the error that ends the map.
