@@ -5,22 +5,44 @@ package fanout
 
 import (
 	"context"
-	"sync"
 	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
 )
 
 // Each calls do with each item and its index.
 func Each[T any](limit int, items []T, do func(i int, item T)) {
+	_ = run(context.Background(), limit, len(items), func(_ context.Context, i int) error {
+		do(i, items[i])
+		return nil
+	})
+}
+
+// Do calls do with each item. The first error cancels the other calls and is returned. Unlike Map, Do
+// leaves the end of ctx to the calls, so it succeeds if they all do.
+func Do[T any](ctx context.Context, limit int, items []T, do func(context.Context, T) error) error {
+	return run(ctx, limit, len(items), func(ctx context.Context, i int) error { return do(ctx, items[i]) })
+}
+
+// run calls do with the numbers below n. It reuses its goroutines, because growing a new stack for each
+// call costs as much as a signature.
+func run(ctx context.Context, limit, n int, do func(context.Context, int) error) error {
+	if n == 1 {
+		return do(ctx, 0)
+	}
+	group, ctx := errgroup.WithContext(ctx)
 	var next atomic.Int64
-	var workers sync.WaitGroup
-	for range min(limit, len(items)) {
-		workers.Go(func() {
-			for i := int(next.Add(1)) - 1; i < len(items); i = int(next.Add(1)) - 1 {
-				do(i, items[i])
+	for range min(limit, n) {
+		group.Go(func() error {
+			for i := int(next.Add(1)) - 1; i < n; i = int(next.Add(1)) - 1 {
+				if err := do(ctx, i); err != nil {
+					return err
+				}
 			}
+			return nil
 		})
 	}
-	workers.Wait()
+	return group.Wait()
 }
 
 // Map returns the result of do for each item. The first error, or the end of ctx, cancels the other

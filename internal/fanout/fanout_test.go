@@ -51,3 +51,27 @@ func TestMapStopsAtTheFirstError(t *testing.T) {
 		t.Errorf("got %v, %v", got, err)
 	}
 }
+
+func TestDoFailsOnlyIfACallDoes(t *testing.T) {
+	broken := errors.New("broken")
+	err := Do(t.Context(), 2, []error{nil, broken}, func(ctx context.Context, err error) error {
+		if err == nil {
+			<-ctx.Done()
+			return ctx.Err()
+		}
+		return err
+	})
+	if err != broken {
+		t.Errorf("got %v, want %v", err, broken)
+	}
+	canceled, cancel := context.WithCancel(t.Context())
+	cancel()
+	var sum atomic.Int64
+	err = Do(canceled, 2, []int64{1, 2, 4}, func(_ context.Context, n int64) error {
+		sum.Add(n)
+		return nil
+	})
+	if err != nil || sum.Load() != 7 {
+		t.Errorf("with a canceled context: the sum is %d, %v; want 7", sum.Load(), err)
+	}
+}
