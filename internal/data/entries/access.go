@@ -147,12 +147,10 @@ func (e *Entries) sign(entry *protocol.Entry) (protocol.Signed, error) {
 
 // sendUnbatched sends one request of an access in an RPC of its own.
 func (e *Entries) sendUnbatched(ctx context.Context, a scheduler.Ask) (scheduler.Reply, error) {
-	select {
-	case e.batcher.unbatched <- struct{}{}:
-		defer func() { <-e.batcher.unbatched }()
-	case <-ctx.Done():
-		return scheduler.Reply{}, ctx.Err()
+	if err := e.batcher.unbatched.Acquire(ctx, 1); err != nil {
+		return scheduler.Reply{}, err
 	}
+	defer e.batcher.unbatched.Release(1)
 	var answer *protocol.EntryAnswer
 	var err error
 	switch a.Question {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
@@ -37,8 +38,8 @@ const (
 
 // batcher collects requests into batches, one for each node.
 type batcher struct {
-	accesses  chan struct{} // semaphore for accesses
-	unbatched chan struct{} // semaphore for unbatched requests
+	accesses  chan struct{}       // semaphore for accesses
+	unbatched *semaphore.Weighted // for unbatched requests
 
 	mu        sync.Mutex
 	pending   map[peer.ID]*batch
@@ -48,7 +49,7 @@ type batcher struct {
 
 func newBatcher() batcher {
 	return batcher{
-		accesses: make(chan struct{}, maxAccesses), unbatched: make(chan struct{}, maxUnbatched),
+		accesses: make(chan struct{}, maxAccesses), unbatched: semaphore.NewWeighted(maxUnbatched),
 		pending: map[peer.ID]*batch{}, inFlight: map[peer.ID]int{}, noBatches: map[peer.ID]time.Time{},
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/lifetime"
@@ -86,6 +87,7 @@ type Entries struct {
 	batcher  batcher
 	verified signatureCache
 	changes  changeLog
+	watches  *semaphore.Weighted
 	clocks   clocks
 	rounds   rounds
 	outbox   outbox
@@ -122,7 +124,8 @@ func (e *Entries) freshness(s shard) *freshness {
 // New loads the state of the replica. It sends and serves nothing before Handle and Run.
 func New(cfg Config) (*Entries, error) {
 	e := &Entries{
-		cfg: cfg, store: cfg.Store, started: time.Now(), batcher: newBatcher(), verified: newSignatureCache(), rounds: newRounds(), outbox: newOutbox(),
+		cfg: cfg, store: cfg.Store, started: time.Now(), batcher: newBatcher(), verified: newSignatureCache(),
+		watches: semaphore.NewWeighted(maxWatches), rounds: newRounds(), outbox: newOutbox(),
 	}
 	for i := range e.buckets {
 		e.buckets[i].promises = scheduler.NewPromises()

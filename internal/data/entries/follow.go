@@ -2,6 +2,7 @@ package entries
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -77,8 +78,9 @@ func (f *follower) follow(ctx context.Context, id peer.ID) {
 			lifetime.Sleep(ctx, followRetry)
 		case answer.Told.Gap:
 			w.Boot, w.Mark = answer.Boot, answer.Told.Mark
-			for _, entry := range f.e.gather(ctx, protocol.List{Space: f.space, Prefix: f.prefix}, []peer.ID{id}).sorted() {
-				f.deliver(entry)
+			all := f.e.gather(ctx, protocol.List{Space: f.space, Prefix: f.prefix}, []peer.ID{id}).entries()
+			for _, key := range slices.Sorted(maps.Keys(all)) {
+				f.deliver(all[key])
 			}
 		default:
 			w.Mark = answer.Told.Mark
@@ -89,15 +91,6 @@ func (f *follower) follow(ctx context.Context, id peer.ID) {
 			}
 		}
 	}
-}
-
-func (l *listing) sorted() []*protocol.Entry {
-	var out []*protocol.Entry
-	for _, e := range l.entries() {
-		out = append(out, e)
-	}
-	slices.SortFunc(out, func(a, b *protocol.Entry) int { return strings.Compare(a.Key, b.Key) })
-	return out
 }
 
 // deliver passes an entry to the caller, unless the caller has seen that version or a newer one.

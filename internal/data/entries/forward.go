@@ -2,12 +2,14 @@ package entries
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
@@ -85,18 +87,15 @@ func (e *Entries) forward(r protocol.Record, ranked []peer.ID) {
 
 func (e *Entries) runOutbox(ctx context.Context) {
 	for lifetime.Await(ctx, e.outbox.ready) && lifetime.Sleep(ctx, forwardDelay) {
-		var wg sync.WaitGroup
-		for to, pages := range e.outbox.take() {
-			wg.Go(func() {
-				for _, p := range pages {
-					if e.send(ctx, to, p) != nil {
-						e.rounds.wake()
-						return
-					}
+		pages := e.outbox.take()
+		fanout.Each(len(pages), slices.Collect(maps.Keys(pages)), func(_ int, to peer.ID) {
+			for _, p := range pages[to] {
+				if e.send(ctx, to, p) != nil {
+					e.rounds.wake()
+					return
 				}
-			})
-		}
-		wg.Wait()
+			}
+		})
 	}
 }
 

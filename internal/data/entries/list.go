@@ -8,8 +8,8 @@ import (
 	"sync"
 
 	"github.com/libp2p/go-libp2p/core/peer"
-	"golang.org/x/sync/errgroup"
 
+	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -28,28 +28,24 @@ type listed struct{ young, incomplete []int }
 // gather asks nodes for the entries that q selects.
 func (e *Entries) gather(ctx context.Context, q protocol.List, ask []peer.ID) *listing {
 	l := &listing{records: map[string]protocol.Records{}, answered: map[peer.ID]listed{}}
-	var wg sync.WaitGroup
-	for _, id := range ask {
-		wg.Go(func() {
-			var gaps listed
-			for q := q; ; {
-				answer, err := askEntries(ctx, e, id, protocol.ListCall, &q, rpc.CallWait)
-				if err != nil {
-					return
-				}
-				gaps = listed{union(gaps.young, answer.Told.Buckets), union(gaps.incomplete, answer.Told.Incomplete)}
-				last := l.add(q, answer.Told.Entries)
-				if !answer.Told.More || last <= q.After {
-					break
-				}
-				q.After = last
+	fanout.Each(len(ask), ask, func(_ int, id peer.ID) {
+		var gaps listed
+		for q := q; ; {
+			answer, err := askEntries(ctx, e, id, protocol.ListCall, &q, rpc.CallWait)
+			if err != nil {
+				return
 			}
-			l.mu.Lock()
-			defer l.mu.Unlock()
-			l.answered[id] = gaps
-		})
-	}
-	wg.Wait()
+			gaps = listed{union(gaps.young, answer.Told.Buckets), union(gaps.incomplete, answer.Told.Incomplete)}
+			last := l.add(q, answer.Told.Entries)
+			if !answer.Told.More || last <= q.After {
+				break
+			}
+			q.After = last
+		}
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.answered[id] = gaps
+	})
 	return l
 }
 
@@ -162,25 +158,19 @@ func (e *Entries) Survey(ctx context.Context, name protocol.EntryName) (*protoco
 // lookAt merges the records that nodes have of a name, and reports whether any has a complete copy of
 // its bucket. It fails with scheduler.ErrNotReached unless all respond.
 func (e *Entries) lookAt(ctx context.Context, name protocol.EntryName, nodes []peer.ID) (records protocol.Records, complete bool, err error) {
-	var mu sync.Mutex
-	group, ctx := errgroup.WithContext(ctx)
-	for _, id := range nodes {
-		group.Go(func() error {
-			r, err := e.ask(ctx, scheduler.Ask{To: id, Question: scheduler.AskLook, Name: name})
-			if err != nil {
-				return fmt.Errorf("%w: %w", scheduler.ErrNotReached, err)
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			complete = complete || len(r.Told.Incomplete) == 0
-			for _, signed := range r.Told.Entries {
-				if entry, err := protocol.ReadEntry(signed); err == nil && entry.EntryName == name {
-					records = records.Merge(protocol.Record{Signed: signed, Entry: entry})
-				}
-			}
-			return nil
-		})
+	replies, err := fanout.Map(ctx, len(nodes), nodes, func(ctx context.Context, id peer.ID) (scheduler.Reply, error) {
+		return e.ask(ctx, scheduler.Ask{To: id, Question: scheduler.AskLook, Name: name})
+	})
+	if err != nil {
+		return nil, false, fmt.Errorf("%w: %w", scheduler.ErrNotReached, err)
 	}
-	err = group.Wait()
-	return records, complete, err
+	for _, r := range replies {
+		complete = complete || len(r.Told.Incomplete) == 0
+		for _, signed := range r.Told.Entries {
+			if entry, err := protocol.ReadEntry(signed); err == nil && entry.EntryName == name {
+				records = records.Merge(protocol.Record{Signed: signed, Entry: entry})
+			}
+		}
+	}
+	return records, complete, nil
 }

@@ -3,14 +3,15 @@ package entries
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"golang.org/x/sync/errgroup"
 
+	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -220,34 +221,29 @@ func (e *Entries) syncAll(ctx context.Context, shards []*outcome) {
 		}
 	}
 	var mu sync.Mutex
-	var group errgroup.Group
-	group.SetLimit(roundPeers)
-	for to, some := range byPeer {
-		group.Go(func() error {
-			ctx, tasks := ctx, make([]*task, len(some))
-			for i, o := range some {
-				tasks[i] = o.task
+	fanout.Each(roundPeers, slices.Collect(maps.Keys(byPeer)), func(_ int, to target) {
+		some := byPeer[to]
+		ctx, tasks := ctx, make([]*task, len(some))
+		for i, o := range some {
+			tasks[i] = o.task
+		}
+		if !slices.ContainsFunc(tasks, func(t *task) bool { return !t.idle }) {
+			ctx = network.WithNoDial(ctx, "an empty shard is not worth a relayed connection")
+		}
+		results := e.syncPeer(ctx, to.id, tasks)
+		mu.Lock()
+		defer mu.Unlock()
+		for i, x := range results {
+			o := some[i]
+			o.failed, o.differed = o.failed || x.err != nil, o.differed || x.differed
+			if x.err == nil && x.complete {
+				o.sources = append(o.sources, to.id)
 			}
-			if !slices.ContainsFunc(tasks, func(t *task) bool { return !t.idle }) {
-				ctx = network.WithNoDial(ctx, "an empty shard is not worth a relayed connection")
+			if x.err != nil && x.differed {
+				e.cfg.Logger.Debug("failed to synchronize a bucket", "bucket", o.bucket, "peer", to.id, "error", x.err)
 			}
-			results := e.syncPeer(ctx, to.id, tasks)
-			mu.Lock()
-			defer mu.Unlock()
-			for i, x := range results {
-				o := some[i]
-				o.failed, o.differed = o.failed || x.err != nil, o.differed || x.differed
-				if x.err == nil && x.complete {
-					o.sources = append(o.sources, to.id)
-				}
-				if x.err != nil && x.differed {
-					e.cfg.Logger.Debug("failed to synchronize a bucket", "bucket", o.bucket, "peer", to.id, "error", x.err)
-				}
-			}
-			return nil
-		})
-	}
-	_ = group.Wait() // the goroutines return no error
+		}
+	})
 }
 
 // conclude applies the outcomes of a round and returns the delay until the next one. Stable

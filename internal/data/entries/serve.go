@@ -10,6 +10,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage"
 )
 
 // Handle registers the RPCs of this package.
@@ -133,23 +134,20 @@ func (e *Entries) promise(_ context.Context, from peer.ID, p *protocol.Promise) 
 	return payload, nil
 }
 
-func (e *Entries) mayKeep() error {
+// storeFrom verifies and stores entries from a peer. Kept and accept are as for mergeAll.
+func (e *Entries) storeFrom(ctx context.Context, from peer.ID, signed []protocol.Signed, accept bool) (opened []storage.Merging, kept []bool, err error) {
 	if !e.stores(e.cfg.ID) {
-		return errors.New("this node does not have the store role")
+		return nil, nil, errors.New("this node does not have the store role")
 	}
-	return nil
+	if opened, err = e.open(ctx, from, signed, nil); err == nil {
+		kept, err = e.mergeAll(opened, accept)
+	}
+	return opened, kept, err
 }
 
 // keep serves the second phase of Paxos, or stores entries that another replica has.
 func (e *Entries) keep(ctx context.Context, from peer.ID, k *protocol.Keep) (*protocol.Told, error) {
-	if err := e.mayKeep(); err != nil {
-		return nil, err
-	}
-	opened, err := e.open(ctx, from, k.Entries)
-	if err != nil {
-		return nil, err
-	}
-	kept, err := e.mergeAll(opened, k.Accept)
+	opened, kept, err := e.storeFrom(ctx, from, k.Entries, k.Accept)
 	if err != nil {
 		return nil, err
 	}

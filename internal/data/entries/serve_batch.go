@@ -32,31 +32,16 @@ func (e *Entries) serveBatch(ctx context.Context, from peer.ID, q *protocol.Seve
 	for i := range q.Promises {
 		add(e.promise(ctx, from, &q.Promises[i]))
 	}
-	if len(q.Accepts) > 0 && !e.acceptAll(ctx, from, q.Accepts, add) {
-		for i := range q.Accepts {
+	if len(q.Accepts) == 0 {
+		return a, nil
+	}
+	opened, kept, err := e.storeFrom(ctx, from, q.Accepts, true)
+	for i := range q.Accepts {
+		if err == nil {
+			add(e.acceptReply(opened[i].Entry, kept[i]), nil)
+		} else { // try them one by one, so that each gets its own error
 			add(e.keep(ctx, from, &protocol.Keep{Entries: q.Accepts[i : i+1], Accept: true}))
 		}
 	}
 	return a, nil
-}
-
-// acceptAll stores the entries whose ballots were promised, and calls add with the result for each.
-// It returns false on any error. The caller then retries the entries one by one, so that each gets
-// its own error.
-func (e *Entries) acceptAll(ctx context.Context, from peer.ID, signed []protocol.Signed, add func(*protocol.Told, error)) bool {
-	if e.mayKeep() != nil {
-		return false
-	}
-	opened, err := e.open(ctx, from, signed)
-	if err != nil {
-		return false
-	}
-	kept, err := e.mergeAll(opened, true)
-	if err != nil {
-		return false
-	}
-	for i, m := range opened {
-		add(e.acceptReply(m.Entry, kept[i]), nil)
-	}
-	return true
 }

@@ -39,7 +39,7 @@ func (e *Entries) verifyAnswer(ctx context.Context, by peer.ID, payload *protoco
 	if by == e.cfg.ID {
 		return nil
 	}
-	_, err := e.openKnown(ctx, by, payload.Entries, e.isStored)
+	_, err := e.open(ctx, by, payload.Entries, e.isStored)
 	if err != nil {
 		e.cfg.Refused(rpc.CauseOf(err))
 	}
@@ -56,13 +56,9 @@ func (e *Entries) isStored(name protocol.EntryName, s protocol.Signed) bool {
 }
 
 // open verifies and decodes entries from a peer. It asks that peer for any certificate it lacks,
-// because the peer has verified the same entries.
-func (e *Entries) open(ctx context.Context, from peer.ID, signed []protocol.Signed) ([]storage.Merging, error) {
-	return e.openKnown(ctx, from, signed, nil)
-}
-
-// openKnown is like open, but trusts the signatures that known accepts, unless that is nil.
-func (e *Entries) openKnown(ctx context.Context, from peer.ID, signed []protocol.Signed, known knownFunc) ([]storage.Merging, error) {
+// because the peer has verified the same entries. It trusts the signatures that known accepts, unless
+// that is nil.
+func (e *Entries) open(ctx context.Context, from peer.ID, signed []protocol.Signed, known knownFunc) ([]storage.Merging, error) {
 	var out []storage.Merging
 	var unknown []peer.ID
 	for _, s := range signed {

@@ -25,11 +25,10 @@ var errTooManyWatches = errors.New("too many watches are open on this node")
 
 // changeLog is a numbered log of the names that changed recently on this node.
 type changeLog struct {
-	mu       sync.Mutex
-	names    []protocol.EntryName // oldest first
-	upTo     uint64               // sequence number of the last change
-	wake     chan struct{}        // closed by the next change
-	watching int
+	mu    sync.Mutex
+	names []protocol.EntryName // oldest first
+	upTo  uint64               // sequence number of the last change
+	wake  chan struct{}        // closed by the next change
 }
 
 func (c *changeLog) add(name protocol.EntryName) {
@@ -66,28 +65,12 @@ func (c *changeLog) since(space protocol.Space, prefix string, mark uint64) (nam
 	return names, c.upTo, c.wake, true
 }
 
-// enter admits a watcher, unless the limit is reached.
-func (c *changeLog) enter() (leave func(), ok bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.watching == maxWatches {
-		return nil, false
-	}
-	c.watching++
-	return func() {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.watching--
-	}, true
-}
-
 // watch waits for changes under a prefix, and returns the changed entries.
 func (e *Entries) watch(ctx context.Context, from peer.ID, w *protocol.Watch) (*protocol.Told, error) {
-	leave, ok := e.changes.enter()
-	if !ok {
+	if !e.watches.TryAcquire(1) {
 		return nil, errTooManyWatches
 	}
-	defer leave()
+	defer e.watches.Release(1)
 	timer := time.NewTimer(watchWait)
 	defer timer.Stop()
 	mark := w.Mark

@@ -4,13 +4,13 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -69,15 +69,11 @@ func (r *Retainer) send(ctx context.Context, to []peer.ID, q *api.Retention) boo
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var stored atomic.Bool
-	var wg sync.WaitGroup
-	for _, id := range to {
-		wg.Go(func() {
-			if a, err := rpc.Ask(ctx, r.cfg.Wire, id, retainCall, q, rpc.CallWait); err == nil && a.Stored {
-				stored.Store(true)
-				cancel()
-			}
-		})
-	}
-	wg.Wait()
+	fanout.Each(len(to), to, func(_ int, id peer.ID) {
+		if a, err := rpc.Ask(ctx, r.cfg.Wire, id, retainCall, q, rpc.CallWait); err == nil && a.Stored {
+			stored.Store(true)
+			cancel()
+		}
+	})
 	return stored.Load()
 }

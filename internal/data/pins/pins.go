@@ -19,6 +19,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
 )
 
@@ -67,6 +68,11 @@ func IsUserPin(name protocol.EntryName) bool {
 
 // Bucket returns the bucket of all pins of a DAG.
 func Bucket(root protocol.CID) int { return Pin{CID: root}.Name().Bucket() }
+
+// Replicas returns the members that should hold the given number of copies of a pinned DAG, in rank order.
+func Replicas(root protocol.CID, copies int, members []peer.ID) []peer.ID {
+	return scheduler.Keepers(Bucket(root), members)[:min(copies, len(members))]
+}
 
 // Encode returns the value of the pin's entry.
 func (p Pin) Encode() []byte {

@@ -196,8 +196,7 @@ func (c *Checker) incomplete(ctx context.Context) (incomplete []api.Lack, absent
 func (c *Checker) underReplicated(ctx context.Context, absent []pins.Pin) []api.Lack {
 	members := c.cfg.Cluster.Storing()
 	absent = slices.DeleteFunc(absent, func(p pins.Pin) bool {
-		ranked := scheduler.Keepers(pins.Bucket(p.CID), members)
-		return !slices.Contains(ranked[:min(p.Copies, len(ranked))], c.cfg.Cluster.ID())
+		return !slices.Contains(pins.Replicas(p.CID, p.Copies, members), c.cfg.Cluster.ID())
 	})
 	if len(absent) == 0 {
 		return nil

@@ -171,8 +171,7 @@ func (c *Collector) Collect(ctx context.Context, o storage.CollectOptions) (stor
 // isPinReplica reports whether this node is one of the members that store the pins of root, and so
 // receives their changes.
 func (c *Collector) isPinReplica(root protocol.CID, members []peer.ID) bool {
-	ranked := scheduler.Keepers(pins.Bucket(root), members)
-	return slices.Contains(ranked[:min(protocol.DefaultCopies, len(ranked))], c.cfg.Cluster.ID())
+	return slices.Contains(pins.Replicas(root, protocol.DefaultCopies, members), c.cfg.Cluster.ID())
 }
 
 // dropStalePins removes the roots whose pins the region has deleted. A former replica, such as the

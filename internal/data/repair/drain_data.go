@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/pins"
 	"github.com/meshnode/meshnode/internal/data/replica"
+	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
@@ -192,12 +192,7 @@ func (d *drain) moveData(ctx context.Context, pinned map[protocol.CID]int) error
 			return ctx.Err()
 		}
 		d.report(d.status)
-		var group errgroup.Group
-		group.SetLimit(parallelBatches)
-		for _, batch := range batches {
-			group.Go(func() error { return d.move(ctx, batch) })
-		}
-		if err := group.Wait(); err != nil {
+		if err := fanout.Do(ctx, parallelBatches, batches, d.move); err != nil {
 			return err
 		}
 		if d.options.Last {

@@ -11,6 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/data/pins"
+	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
@@ -134,26 +135,23 @@ func (l *Loop) survey(ctx context.Context, surveys []*scheduler.Survey, nodes []
 			}
 		}
 		var mu sync.Mutex
-		var wg sync.WaitGroup
-		for id, positions := range questions {
-			wg.Go(func() {
-				items := make([]scheduler.Item, len(positions))
-				for i, p := range positions {
-					items[i] = p.survey.Items[p.index]
+		fanout.Each(len(questions), slices.Collect(maps.Keys(questions)), func(_ int, id peer.ID) {
+			positions := questions[id]
+			items := make([]scheduler.Item, len(positions))
+			for i, p := range positions {
+				items[i] = p.survey.Items[p.index]
+			}
+			held, err := l.cfg.Replicas.Inventory(ctx, id, items)
+			mu.Lock()
+			defer mu.Unlock()
+			for i, p := range positions {
+				if err != nil {
+					p.survey.Incomplete = true
+				} else if held[i] {
+					p.survey.Holders[p.index] = append(p.survey.Holders[p.index], id)
 				}
-				held, err := l.cfg.Replicas.Inventory(ctx, id, items)
-				mu.Lock()
-				defer mu.Unlock()
-				for i, p := range positions {
-					if err != nil {
-						p.survey.Incomplete = true
-					} else if held[i] {
-						p.survey.Holders[p.index] = append(p.survey.Holders[p.index], id)
-					}
-				}
-			})
-		}
-		wg.Wait()
+			}
+		})
 	}
 }
 

@@ -4,16 +4,15 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"iter"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/pins"
+	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
@@ -59,32 +58,28 @@ func (s *Service) Find(ctx context.Context, q Query) Holders {
 	if q.Among == nil {
 		q.Among = s.cluster.Alive()
 	}
-	found := Holders{}
-	var mu sync.Mutex
-	var wg sync.WaitGroup
-	for _, id := range q.Among {
+	held := make([][]protocol.CID, len(q.Among))
+	fanout.Each(len(q.Among), q.Among, func(n int, id peer.ID) {
 		wait := s.waitFor(id, cmp.Or(q.Wait, rpc.CallWait))
-		wg.Go(func() {
-			for roots, blocks := range inCalls(q.Roots, q.Blocks) {
-				asked := slices.Concat(roots, blocks)
-				a, err := rpc.Ask(ctx, s.cluster.Wire, id, protocol.HeldCall, &protocol.Held{Roots: roots, Blocks: blocks}, wait)
-				if err != nil || len(a.Held) != len(asked) {
-					return
-				}
-				s.cluster.Observe(ctx, id, a)
-				mu.Lock()
-				for i, held := range a.Held {
-					if held {
-						found[asked[i]] = append(found[asked[i]], id)
-					}
-				}
-				mu.Unlock()
+		for _, part := range inCalls(q.Roots, q.Blocks) {
+			asked := slices.Concat(part.roots, part.blocks)
+			a, err := rpc.Ask(ctx, s.cluster.Wire, id, protocol.HeldCall, &protocol.Held{Roots: part.roots, Blocks: part.blocks}, wait)
+			if err != nil || len(a.Held) != len(asked) {
+				return
 			}
-		})
-	}
-	wg.Wait()
-	for _, ids := range found {
-		slices.SortFunc(ids, func(a, b peer.ID) int { return slices.Index(q.Among, a) - slices.Index(q.Among, b) })
+			s.cluster.Observe(ctx, id, a)
+			for i, c := range asked {
+				if a.Held[i] {
+					held[n] = append(held[n], c)
+				}
+			}
+		}
+	})
+	found := Holders{}
+	for n, id := range q.Among {
+		for _, c := range held[n] {
+			found[c] = append(found[c], id)
+		}
 	}
 	return found
 }
@@ -98,24 +93,21 @@ func (s *Service) waitFor(id peer.ID, usual time.Duration) time.Duration {
 	return usual
 }
 
-// inCalls divides roots and blocks into groups that each fit one RPC.
-func inCalls(roots, blocks []protocol.CID) iter.Seq2[[]protocol.CID, []protocol.CID] {
-	return func(yield func(roots, blocks []protocol.CID) bool) {
-		if len(roots)+len(blocks) <= MaxRoots {
-			yield(roots, blocks)
-			return
-		}
-		for some := range slices.Chunk(roots, MaxRoots) {
-			if !yield(some, nil) {
-				return
-			}
-		}
-		for some := range slices.Chunk(blocks, MaxRoots) {
-			if !yield(nil, some) {
-				return
-			}
-		}
+// callPart is the roots and blocks of one RPC.
+type callPart struct{ roots, blocks []protocol.CID }
+
+// inCalls divides roots and blocks into parts that each fit one RPC.
+func inCalls(roots, blocks []protocol.CID) (parts []callPart) {
+	if len(roots)+len(blocks) <= MaxRoots {
+		return []callPart{{roots, blocks}}
 	}
+	for some := range slices.Chunk(roots, MaxRoots) {
+		parts = append(parts, callPart{roots: some})
+	}
+	for some := range slices.Chunk(blocks, MaxRoots) {
+		parts = append(parts, callPart{blocks: some})
+	}
+	return parts
 }
 
 // HoldersOf returns the live nodes of this region that hold the whole DAG below root.
@@ -133,11 +125,7 @@ func (s *Service) Lookup(ctx context.Context, roots []protocol.CID, wait time.Du
 		return s.Find(ctx, Query{Roots: roots, Wait: wait})
 	}
 	named := make([][]peer.ID, len(roots))
-	var wg sync.WaitGroup
-	for i, c := range roots {
-		wg.Go(func() { named[i] = s.index.Holders(ctx, c) })
-	}
-	wg.Wait()
+	fanout.Each(len(roots), roots, func(i int, c protocol.CID) { named[i] = s.index.Holders(ctx, c) })
 	found := Holders{}
 	if ask := slices.Compact(slices.Sorted(slices.Values(slices.Concat(named...)))); len(ask) > 0 {
 		found = s.Find(ctx, Query{Roots: roots, Among: ask, Wait: min(wait, rpc.CallWait)})

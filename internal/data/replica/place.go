@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/pins"
+	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -121,24 +121,19 @@ func (s *Service) PlacePinned(ctx context.Context, roots []protocol.CID, copies 
 	storing := s.cluster.Storing()
 	byHolders := map[string][]protocol.CID{}
 	for _, c := range roots {
-		ranked := scheduler.Keepers(pins.Bucket(c), storing)
-		key := fmt.Sprint(slices.Sorted(slices.Values(ranked[:min(copies, len(ranked))])))
+		key := fmt.Sprint(slices.Sorted(slices.Values(pins.Replicas(c, copies, storing))))
 		byHolders[key] = append(byHolders[key], c)
 	}
 	var mu sync.Mutex
 	fewest := protocol.MaxCopies
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(parallelPlacements)
-	for _, roots := range byHolders {
-		group.Go(func() error {
-			held, err := s.Place(ctx, Placement{Key: PinKey(roots[0]), Roots: roots, Copies: copies, Ranked: true, Until: s.PinLeaseEnd()})
-			mu.Lock()
-			defer mu.Unlock()
-			fewest = min(fewest, held)
-			return err
-		})
-	}
-	if err := group.Wait(); err != nil {
+	err := fanout.Do(ctx, parallelPlacements, slices.Collect(maps.Values(byHolders)), func(ctx context.Context, roots []protocol.CID) error {
+		held, err := s.Place(ctx, Placement{Key: PinKey(roots[0]), Roots: roots, Copies: copies, Ranked: true, Until: s.PinLeaseEnd()})
+		mu.Lock()
+		defer mu.Unlock()
+		fewest = min(fewest, held)
+		return err
+	})
+	if err != nil {
 		return 0, err
 	}
 	return fewest, nil
@@ -182,20 +177,9 @@ func (s *Service) Asker(p Placement) rpc.RequestFunc {
 func askInParts(
 	ctx context.Context, a scheduler.Ask, parallel int, ask func(ctx context.Context, a scheduler.Ask, roots, blocks []protocol.CID) (scheduler.Reply, error),
 ) (scheduler.Reply, error) {
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(parallel)
-	var replies []*scheduler.Reply
-	for roots, blocks := range inCalls(a.Roots, a.Blocks) {
-		r := new(scheduler.Reply)
-		replies = append(replies, r)
-		group.Go(func() (err error) {
-			if err = ctx.Err(); err == nil {
-				*r, err = ask(ctx, a, roots, blocks)
-			}
-			return err
-		})
-	}
-	err := group.Wait()
+	replies, err := fanout.Map(ctx, parallel, inCalls(a.Roots, a.Blocks), func(ctx context.Context, part callPart) (scheduler.Reply, error) {
+		return ask(ctx, a, part.roots, part.blocks)
+	})
 	all := scheduler.Reply{Boot: replies[0].Boot}
 	for _, r := range replies {
 		all.Draining, all.Full, all.Held = all.Draining || r.Draining, all.Full || r.Full, append(all.Held, r.Held...)

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/internal/net/rpc"
@@ -36,13 +37,13 @@ type Ledgers interface {
 type Server struct {
 	service *Service
 	ledgers Ledgers
-	holds   chan struct{} // a semaphore
+	holds   *semaphore.Weighted
 }
 
 // NewServer returns a Server and registers its RPC handlers. Shortage returns the count that goes
 // with each response to a probe.
 func NewServer(service *Service, ledgers Ledgers, shortage func() *protocol.Short) *Server {
-	s := &Server{service: service, ledgers: ledgers, holds: make(chan struct{}, maxHolds)}
+	s := &Server{service: service, ledgers: ledgers, holds: semaphore.NewWeighted(maxHolds)}
 	w := service.cluster.Wire
 	rpc.Handle(w, protocol.HoldCall, func(ctx context.Context, _ peer.ID, q *protocol.Hold) (*protocol.PlainAnswer, error) {
 		err := s.hold(ctx, q)
@@ -63,14 +64,10 @@ func (s *Service) Room() protocol.Answerer { return protocol.Answerer{Full: s.st
 
 // Quiesce waits for the fetches that are in progress. A draining node starts no new ones.
 func (s *Server) Quiesce(ctx context.Context) error {
-	for range maxHolds {
-		select {
-		case s.holds <- struct{}{}:
-			defer func() { <-s.holds }()
-		case <-ctx.Done():
-			return ctx.Err()
-		}
+	if err := s.holds.Acquire(ctx, maxHolds); err != nil {
+		return err
 	}
+	s.holds.Release(maxHolds)
 	return nil
 }
 
@@ -83,12 +80,10 @@ func (s *Server) hold(ctx context.Context, q *protocol.Hold) error {
 	if slices.Contains(q.Roots, "") {
 		return errors.New("a root must not be empty")
 	}
-	select {
-	case s.holds <- struct{}{}:
-		defer func() { <-s.holds }()
-	case <-ctx.Done():
-		return ctx.Err()
+	if err := s.holds.Acquire(ctx, 1); err != nil {
+		return err
 	}
+	defer s.holds.Release(1)
 	if s.service.cluster.Leaving() { // checked inside the semaphore, for Quiesce
 		return ErrDraining
 	}

@@ -57,14 +57,13 @@ func (l *loop) perform(now time.Time, effects []scheduler.Effect) {
 		case scheduler.Settle:
 			l.settle(e)
 		case scheduler.Sample:
-			f := protocol.Fact{Job: e.Job, Kind: protocol.Sampled, At: now, Root: e.Root}
+			f := protocol.Fact{Job: e.Job, Kind: protocol.Sampled, Root: e.Root}
 			_, _ = rand.Read(f.Seed[:]) // never fails
 			l.publish(now, f)
 		case scheduler.Record:
-			e.Fact.At = now
 			l.publish(now, e.Fact)
 		case scheduler.Conclude:
-			l.publish(now, protocol.Fact{Job: e.Job, Kind: protocol.Failed, At: now, Text: e.Text})
+			l.publish(now, protocol.Fact{Job: e.Job, Kind: protocol.Failed, Text: e.Text})
 		case scheduler.Unknown:
 			l.publishLost(now, e)
 		case scheduler.Noted:
@@ -74,20 +73,30 @@ func (l *loop) perform(now time.Time, effects []scheduler.Effect) {
 	}
 }
 
-// publish signs a fact, adds it to the ledger and sends it to the job's coordinators.
+// publish dates and signs a fact, adds it to the ledger and sends it to the job's coordinators.
 func (l *loop) publish(now time.Time, f protocol.Fact) {
 	j := l.jobs[f.Job]
 	if j == nil {
 		return
 	}
-	fact, err := ledger.SignFact(f, l.Cluster.Key())
-	if err != nil {
-		l.Logger.Error("failed to sign a fact", "job", f.Job, "error", err)
-		return
+	if b, ok := l.sign(now, f); ok {
+		l.add(now, j, b)
+		l.forward(now, j, b)
 	}
-	b := ledger.Batch{Facts: []ledger.Fact{fact}}
-	l.add(now, j, b)
-	l.forward(now, j, b)
+}
+
+// sign dates and signs facts. It logs a failure.
+func (l *loop) sign(now time.Time, facts ...protocol.Fact) (b ledger.Batch, ok bool) {
+	for _, f := range facts {
+		f.At = now
+		fact, err := ledger.SignFact(f, l.Cluster.Key())
+		if err != nil {
+			l.Logger.Error("failed to sign a fact", "job", f.Job, "error", err)
+			return b, false
+		}
+		b.Facts = append(b.Facts, fact)
+	}
+	return b, true
 }
 
 // publishLost records that tasks were lost with the only node that was allowed to run them.
@@ -99,7 +108,7 @@ func (l *loop) publishLost(now time.Time, e scheduler.Unknown) {
 	for _, k := range e.Tasks {
 		inputs, _ := j.plan.InputsDigest(k)
 		chosen := scheduler.ChosenFor(e.Job, j.plan.Manifest, k)
-		l.publish(now, protocol.Fact{Job: e.Job, Kind: protocol.FailedRun, At: now, Run: &protocol.Failure{
+		l.publish(now, protocol.Fact{Job: e.Job, Kind: protocol.FailedRun, Run: &protocol.Failure{
 			Task: k, Inputs: inputs, Kind: protocol.FailUnknown, Text: scheduler.LostText(chosen.ID),
 		}})
 	}
@@ -144,7 +153,7 @@ func (l *loop) settle(e scheduler.Settle) {
 					l.checkResults(scheduler.Check{Job: e.Job, Task: e.Last[0], Deps: e.Last})
 				}
 			case j.plan.Root() == e.Root: // otherwise the new root gets its own settlement
-				l.publish(now, protocol.Fact{Job: e.Job, Kind: protocol.Final, At: now, Root: e.Root, Copies: s.Copies()})
+				l.publish(now, protocol.Fact{Job: e.Job, Kind: protocol.Final, Root: e.Root, Copies: s.Copies()})
 			}
 		}
 	})

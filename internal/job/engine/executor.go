@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/exec/task"
@@ -36,11 +37,11 @@ type executor struct {
 	logs       livelog.Buffers
 	outputs    livelog.Outputs
 	finished   chan []outcome
-	prefetches chan struct{} // a semaphore
+	prefetches *semaphore.Weighted
 }
 
 func newExecutor(l *loop) *executor {
-	return &executor{deps: l.deps, loop: l, finished: make(chan []outcome, maxUnreported), prefetches: make(chan struct{}, maxPrefetches)}
+	return &executor{deps: l.deps, loop: l, finished: make(chan []outcome, maxUnreported), prefetches: semaphore.NewWeighted(maxPrefetches)}
 }
 
 // outcome is a finished run of a task.
@@ -66,13 +67,11 @@ type outcome struct {
 // prefetch fetches the inputs of queued tasks in the background, unless too many prefetches are
 // running. A task fetches whatever it still lacks.
 func (x *executor) prefetch(m *protocol.Manifest, e scheduler.Fetch) {
-	select {
-	case x.prefetches <- struct{}{}:
-	default:
+	if !x.prefetches.TryAcquire(1) {
 		return
 	}
 	x.Group.Run(func(ctx context.Context) {
-		defer func() { <-x.prefetches }()
+		defer x.prefetches.Release(1)
 		ctx, cancel := context.WithTimeout(ctx, prefetchWait)
 		defer cancel()
 		x.Runner.Prefetch(ctx, m, e.Tasks)

@@ -2,13 +2,13 @@ package engine
 
 import (
 	"context"
+	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/job/ledger"
+	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
@@ -25,11 +25,7 @@ func (e *Engine) reconcile(ctx context.Context) {
 			e.loop.reconciler.SetMembers(e.Cluster.Storing())
 			due = e.loop.reconciler.Due(now)
 		})
-		var wg sync.WaitGroup
-		for id, versions := range due {
-			wg.Go(func() { e.compareWith(ctx, id, versions) })
-		}
-		wg.Wait()
+		fanout.Each(len(due), slices.Collect(maps.Keys(due)), func(_ int, id peer.ID) { e.compareWith(ctx, id, due[id]) })
 	}
 }
 
@@ -127,15 +123,7 @@ func (l *loop) uphold(now time.Time, j *job) {
 	if len(facts) == 0 || !l.Cluster.HasRole(l.id, protocol.RoleStore) { // other nodes would refuse them
 		return
 	}
-	var b ledger.Batch
-	for _, f := range facts {
-		f.At = now
-		fact, err := ledger.SignFact(f, l.Cluster.Key())
-		if err != nil {
-			l.Logger.Error("failed to sign a fact", "job", f.Job, "error", err)
-			return
-		}
-		b.Facts = append(b.Facts, fact)
+	if b, ok := l.sign(now, facts...); ok {
+		l.add(now, j, b)
 	}
-	l.add(now, j, b)
 }

@@ -129,7 +129,7 @@ func (l *loop) collectSpan(now time.Time, s *span) {
 
 func (l *loop) publishFailure(now time.Time, job protocol.CID, run *protocol.Failure) {
 	l.Logger.Info("task failed", "job", job, "task", run.Task, "kind", run.Kind, "error", run.Text)
-	l.publish(now, protocol.Fact{Job: job, Kind: protocol.FailedRun, At: now, Run: run})
+	l.publish(now, protocol.Fact{Job: job, Kind: protocol.FailedRun, Run: run})
 	l.worker.Told(job, run.Task)
 }
 
