@@ -16,6 +16,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/meshnode/meshnode/internal/stream"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -60,12 +61,12 @@ func (x *Exchange) exchange(s network.Stream, req request, receive func(r *bufio
 	if err := s.Scope().SetService(protocol.BlockProtocol); err != nil {
 		return err
 	}
-	stream := &idleStream{Stream: s, idle: x.idle, backlog: &x.backlog}
+	conn := &idleStream{Stream: s, idle: x.idle, backlog: &x.backlog}
 	req.Chunked = true
-	if err := protocol.WriteFrame(stream, protocol.Encode(req)); err != nil {
+	if err := protocol.WriteFrame(conn, protocol.Encode(req)); err != nil {
 		return fmt.Errorf("sending the request: %w", err)
 	}
-	response, err := x.openResponse(stream, x.link(s.Conn().RemotePeer()))
+	response, err := x.openResponse(conn, x.link(s.Conn().RemotePeer()))
 	if err != nil {
 		return err
 	}
@@ -260,7 +261,11 @@ func (d *download) block(ctx context.Context, r io.Reader, h header) error {
 	buf := d.x.buffers.Get().(*[]byte)
 	*buf = slices.Grow((*buf)[:0], int(h.Size))[:h.Size]
 	d.noteProgress()
-	if _, err := io.ReadFull(&progressReader{r, d}, *buf); err != nil {
+	observed := stream.Func(func(p []byte) (int, error) {
+		defer d.noteProgress()
+		return r.Read(p)
+	})
+	if _, err := io.ReadFull(observed, *buf); err != nil {
 		d.x.buffers.Put(buf)
 		return fmt.Errorf("reading block %s: %w", h.CID, err)
 	}
@@ -292,18 +297,6 @@ func (d *download) block(ctx context.Context, r io.Reader, h header) error {
 		return &localError{fmt.Errorf("block %s: more than %d blocks are pending", h.CID, maxPending)}
 	}
 	return nil
-}
-
-// progressReader records the progress of a download.
-type progressReader struct {
-	io.Reader
-	d *download
-}
-
-func (w *progressReader) Read(p []byte) (int, error) {
-	n, err := w.Reader.Read(p)
-	w.d.noteProgress()
-	return n, err
 }
 
 // store passes a block to the sink, which verifies it.

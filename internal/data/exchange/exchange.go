@@ -13,6 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -86,16 +87,14 @@ type Exchange struct {
 	received atomic.Pointer[time.Time] // see LastReceived
 	links    sync.Map                  // by member, its *link
 	backlog  backlog
+	group    *lifetime.Group // of the handlers and flights
 
 	mu      sync.Mutex
-	closed  bool
-	stop    context.CancelFunc // stops serving; nil before Start
-	queued  int                // streams, waiting or served
+	queued  int // streams, waiting or served
 	peers   map[peer.ID]*client
 	flights map[string]*flight
 	// downloads holds the active downloads, whose blocks others may wait for.
 	downloads map[*download]bool
-	tasks     sync.WaitGroup // handlers and flights; grows only under mu, before closed is set
 }
 
 // client is the serving state for one peer.
@@ -122,6 +121,7 @@ func New(cfg Config) *Exchange {
 		chains:    trees{by: map[protocol.CID]*tree{}, chain: true},
 		uplink:    newUplink(),
 		codec:     newCodec(),
+		group:     lifetime.NewGroup(),
 	}
 	x.log = cmp.Or(x.log, slog.New(slog.DiscardHandler))
 	if x.allow == nil {
@@ -138,14 +138,9 @@ func New(cfg Config) *Exchange {
 
 // Start begins serving. Fetching works without it.
 func (x *Exchange) Start() {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if x.closed || x.stop != nil {
-		return
+	if x.group.Err() == nil {
+		x.host.SetStreamHandler(protocol.BlockProtocol, func(s network.Stream) { x.handle(x.group.Context(), s) })
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	x.stop = cancel
-	x.host.SetStreamHandler(protocol.BlockProtocol, func(s network.Stream) { x.handle(ctx, s) })
 }
 
 // LastReceived returns when block data last arrived from any peer.
@@ -159,15 +154,7 @@ func (x *Exchange) LastReceived() time.Time {
 // Close stops serving, cancels shared fetches and waits for them. It may be called more than once.
 // It does not close the store or the host.
 func (x *Exchange) Close() {
-	x.mu.Lock()
-	x.closed = true
-	if x.stop != nil {
-		x.host.RemoveStreamHandler(protocol.BlockProtocol)
-		x.stop()
-	}
-	for _, f := range x.flights {
-		f.cancel()
-	}
-	x.mu.Unlock()
-	x.tasks.Wait()
+	x.group.Stop()
+	x.host.RemoveStreamHandler(protocol.BlockProtocol)
+	x.group.Wait()
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/cause"
 	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -299,12 +300,5 @@ func (a *failures) error() error {
 	if a.more > 0 {
 		text += fmt.Sprintf("; and %d more", a.more)
 	}
-	return &unavailable{fmt.Sprintf("%s: %v (%s)", a.about, ErrUnavailable, text)}
-}
-
-type unavailable struct{ text string }
-
-func (e *unavailable) Error() string { return e.text }
-func (e *unavailable) Is(target error) bool {
-	return target == ErrUnavailable || target == storage.ErrNotFound
+	return cause.Mark(fmt.Errorf("%s: %w (%s)", a.about, ErrUnavailable, text), storage.ErrNotFound)
 }

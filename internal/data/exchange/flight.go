@@ -51,19 +51,21 @@ func (x *Exchange) share(ctx context.Context, key string, fetch func(context.Con
 func (x *Exchange) join(ctx context.Context, key string, fetch func(context.Context) error) (f *flight, mine bool, err error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if x.closed {
+	leave, open := x.group.Enter()
+	if !open {
 		return nil, false, ErrClosed
 	}
 	if f := x.flights[key]; f != nil {
+		leave()
 		f.waiters++
 		return f, false, nil
 	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	f = &flight{done: make(chan struct{}), waiters: 1, cancel: cancel}
 	x.flights[key] = f
-	x.tasks.Add(1)
 	go func() {
-		defer x.tasks.Done()
+		defer leave()
+		defer context.AfterFunc(x.group.Context(), cancel)()
 		f.err = fetch(ctx)
 		cancel()
 		x.mu.Lock()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/stream"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -112,30 +113,15 @@ func (r *rangeFetch) remote(ctx context.Context, source peer.ID) error {
 
 // writeVerified lets write produce the range, and verifies its checksum.
 func (r *rangeFetch) writeVerified(write func(w io.Writer) error) error {
-	l := hashingWriter{w: io.NewOffsetWriter(r.w, 0), hash: protocol.NewHasher(r.req.Length, r.sum.Kind)}
-	if err := write(l); err != nil {
+	hash := protocol.NewHasher(r.req.Length, r.sum.Kind)
+	out := stream.MapError(io.NewOffsetWriter(r.w, 0).Write, func(err error) error { return &localError{storage.DiskError(err)} })
+	if err := write(io.MultiWriter(out, hash)); err != nil {
 		return err
 	}
-	if l.hash.Sum() != r.sum {
+	if hash.Sum() != r.sum {
 		return errSum
 	}
 	return nil
-}
-
-// hashingWriter hashes the bytes that it writes.
-type hashingWriter struct {
-	w    io.Writer
-	hash *protocol.Hasher
-}
-
-// Write implements io.Writer. Its errors are of type *localError.
-func (l hashingWriter) Write(p []byte) (int, error) {
-	n, err := l.w.Write(p)
-	_, _ = l.hash.Write(p[:n]) // it never fails
-	if err != nil {
-		return n, &localError{storage.DiskError(err)}
-	}
-	return n, nil
 }
 
 func receiveRange(r *bufio.Reader, req request, w io.Writer) error {

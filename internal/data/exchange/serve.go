@@ -28,14 +28,14 @@ func (x *Exchange) handle(ctx context.Context, s network.Stream) {
 		_ = s.Reset()
 		return
 	}
-	c := x.enter(from)
+	c, leave := x.enter(from)
 	if c == nil {
 		_ = s.SetWriteDeadline(time.Now().Add(x.idle))
 		_ = writeHeader(s, header{Kind: respBusy})
 		_ = s.Close()
 		return
 	}
-	defer x.leave(from, c)
+	defer leave()
 	defer context.AfterFunc(ctx, func() { _ = s.Reset() })()
 	if err := x.serve(ctx, c, s); err != nil {
 		_ = s.Reset()
@@ -47,12 +47,15 @@ func (x *Exchange) handle(ctx context.Context, s network.Stream) {
 
 // enter admits a stream from p. It returns nil if there are too many streams or the exchange is
 // closed.
-func (x *Exchange) enter(p peer.ID) *client {
+func (x *Exchange) enter(p peer.ID) (c *client, leave func()) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	c := x.peers[p]
-	if x.closed || x.queued >= maxQueued+maxServed || c != nil && c.queued >= maxQueuedPeer+maxServedPeer {
-		return nil
+	if c = x.peers[p]; x.queued >= maxQueued+maxServed || c != nil && c.queued >= maxQueuedPeer+maxServedPeer {
+		return nil, nil
+	}
+	leaveGroup, open := x.group.Enter()
+	if !open {
+		return nil, nil
 	}
 	if c == nil {
 		c = &client{slots: make(chan struct{}, maxServedPeer), background: make(chan struct{}, maxBackgroundPeer)}
@@ -60,18 +63,15 @@ func (x *Exchange) enter(p peer.ID) *client {
 	}
 	c.queued++
 	x.queued++
-	x.tasks.Add(1)
-	return c
-}
-
-func (x *Exchange) leave(p peer.ID, c *client) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	x.queued--
-	if c.queued--; c.queued == 0 {
-		delete(x.peers, p)
+	return c, func() {
+		defer leaveGroup()
+		x.mu.Lock()
+		defer x.mu.Unlock()
+		x.queued--
+		if c.queued--; c.queued == 0 {
+			delete(x.peers, p)
+		}
 	}
-	x.tasks.Done()
 }
 
 // serve reads a request and responds to it.

@@ -69,11 +69,7 @@ type Host struct {
 	host      host.Host
 	bitswap   *bitswap.Bitswap
 	published *published
-
-	ctx     context.Context // canceled by Close, which stops bitswap's workers
-	cancel  context.CancelFunc
-	closing sync.Once
-	err     error // the result of Close
+	stop      func() error // runs once
 }
 
 // Start creates the host, listens and serves the published DAGs.
@@ -111,10 +107,14 @@ func Start(cfg Config) (*Host, error) {
 		return nil, errors.Join(err, node.Close())
 	}
 	h := &Host{cfg: cfg, log: cfg.Logger, host: node, published: published}
-	h.ctx, h.cancel = context.WithCancel(context.Background())
-	h.bitswap = bitswap.New(h.ctx, bsnet.NewFromIpfsHost(node), nil, blockstore{h},
+	ctx, cancel := context.WithCancel(context.Background())
+	h.bitswap = bitswap.New(ctx, bsnet.NewFromIpfsHost(node), nil, blockstore{h},
 		bitswap.EngineBlockstoreWorkerCount(readers), bitswap.WithoutDuplicatedBlockStats(),
 		bitswap.RebroadcastDelay(rebroadcastDelay), bitswap.ProviderSearchDelay(rebroadcastDelay))
+	h.stop = sync.OnceValue(func() error {
+		cancel() // stops bitswap's workers
+		return errors.Join(h.bitswap.Close(), node.Close())
+	})
 	return h, nil
 }
 
@@ -131,20 +131,19 @@ func listen(node host.Host, text string) error {
 }
 
 // Close stops the host and waits for it. It may be called more than once.
-func (h *Host) Close() error {
-	h.closing.Do(func() {
-		h.cancel()
-		h.err = errors.Join(h.bitswap.Close(), h.host.Close())
-	})
-	return h.err
-}
+func (h *Host) Close() error { return h.stop() }
 
 // ID returns the host's peer ID, which differs from the node's ID in the mesh.
 func (h *Host) ID() peer.ID { return h.host.ID() }
 
 // Addrs returns the host's addresses, each ending in /p2p/ID.
 func (h *Host) Addrs() []string {
-	return addrTexts(peer.AddrInfo{ID: h.host.ID(), Addrs: h.host.Addrs()})
+	full, _ := peer.AddrInfoToP2pAddrs(host.InfoFromHost(h.host)) // fails only for an empty ID
+	out := make([]string, len(full))
+	for i, a := range full {
+		out[i] = a.String()
+	}
+	return out
 }
 
 // Peers returns the connected peers, sorted by ID.
@@ -191,16 +190,4 @@ func (h *Host) Connect(ctx context.Context, addr string) error {
 		h.log.Debug("ipfs peer not reached", "addr", addr, "error", err)
 		return fmt.Errorf("%w at %s", api.ErrNoIPFSPeer, addr)
 	}
-}
-
-func addrTexts(info peer.AddrInfo) []string {
-	full, err := peer.AddrInfoToP2pAddrs(&info)
-	if err != nil {
-		return nil // the ID is empty
-	}
-	out := make([]string, len(full))
-	for i, a := range full {
-		out[i] = a.String()
-	}
-	return out
 }
