@@ -207,8 +207,8 @@ func (n *Node) openData() (err error) {
 	})
 	n.ipfs = content.NewBridge(n.content)
 	n.files = meshfs.New(meshfs.Config{
-		ID: n.ID(), Entries: n.entries, Region: n.entries, Content: n.content.TreeStorage(), Replicas: n.content.TreeStorage(), Store: n.store, Logger: log,
-		Clock: n.clock.Now, Changed: n.mesh.Changed, MayWrite: func() error { return n.mayWrite(protocol.SpaceFiles) },
+		ID: n.ID(), Entries: n.entries, Content: n.content, Replicas: n.replicas, Store: n.store, Logger: log,
+		Storing: n.cluster.Storing, Clock: n.clock.Now, Changed: n.mesh.Changed, MayWrite: func() error { return n.mayWrite(protocol.SpaceFiles) },
 	})
 	n.leases = &lease.Service{
 		Locks:    &lease.Locks{Registers: n.entries, Now: n.clock.Now, ClocksDiffer: n.entries.ClocksDiffer},

@@ -134,8 +134,7 @@ func (b *Bridge) Fetch(ctx context.Context, o api.IPFSFetch, progress api.Progre
 		}
 	})
 	if err != nil {
-		staged.rollBack(ctx)
-		return api.IPFSFetched{}, err
+		return api.IPFSFetched{}, staged.rollBackOn(ctx, err)
 	}
 	if out.Copies, _, err = b.s.keep(ctx, o.CID, time.Time{}); err != nil {
 		return api.IPFSFetched{}, err

@@ -57,10 +57,7 @@ func (s *Service) readCAR(ctx context.Context, staged *staging, r io.Reader, siz
 	if err == nil {
 		err = s.checkComplete(ctx, out.Roots)
 	}
-	if err != nil {
-		staged.rollBack(ctx)
-	}
-	return out, err
+	return out, staged.rollBackOn(ctx, err)
 }
 
 // checkComplete fails unless this node has the whole DAG of each root of a CAR file.

@@ -19,6 +19,7 @@ import (
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/net/cluster"
+	"github.com/meshnode/meshnode/internal/stream"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
@@ -164,28 +165,17 @@ func (s *Service) Lend(ctx context.Context, r io.Reader) (c protocol.CID, releas
 		return "", nil, err
 	}
 	hold := s.store.Hold()
-	in := &errorTracker{r: r}
-	c, _, err = storage.Write(ctx, hold, in)
+	var readErr error // to tell it apart from the errors of the store
+	c, _, err = storage.Write(ctx, hold, stream.MapError(r.Read, func(err error) error {
+		readErr = err
+		return err
+	}))
 	switch {
 	case err == nil:
 		return c, hold.Release, nil
-	case in.err != nil:
-		err = fmt.Errorf("%w: reading the data to lend: %w", api.ErrInput, in.err)
+	case readErr != nil:
+		err = fmt.Errorf("%w: reading the data to lend: %w", api.ErrInput, readErr)
 	}
 	hold.Release()
 	return "", nil, err
-}
-
-// errorTracker is a reader that remembers its error, to tell it apart from those of the store.
-type errorTracker struct {
-	r   io.Reader
-	err error
-}
-
-func (t *errorTracker) Read(p []byte) (int, error) {
-	n, err := t.r.Read(p)
-	if err != nil && !errors.Is(err, io.EOF) {
-		t.err = err
-	}
-	return n, err
 }

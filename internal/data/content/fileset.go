@@ -24,7 +24,7 @@ func (s *Service) StoreFileSet(ctx context.Context, r io.Reader) (root protocol.
 	}
 	// If only the client gave up, its blocks are left to the collector: another set may share them.
 	if !errors.Is(err, api.ErrInput) && ctx.Err() == nil {
-		staged.rollBack(ctx)
+		err = staged.rollBackOn(ctx, err)
 	}
 	hold.Release()
 	return "", nil, fmt.Errorf("storing the job's files: %w", err)

@@ -22,7 +22,7 @@ func (s *Service) Import(ctx context.Context, hold *storage.Hold, path string, p
 	if err := refuseKeys(ctx, path); err != nil {
 		return storage.Imported{}, err
 	}
-	return s.importAny(ctx, hold, path, withoutTotal(progress))
+	return s.ImportChecked(ctx, hold, path, withoutTotal(progress))
 }
 
 // ImportInPlace is like Import, but leaves the content of large files where it is. See
@@ -33,10 +33,7 @@ func (s *Service) ImportInPlace(ctx context.Context, hold *storage.Hold, path st
 	}
 	staged := s.stage(hold)
 	imported, err := storage.ImportInPlace(ctx, staged, hold, path, withoutTotal(progress))
-	if err != nil {
-		staged.rollBack(ctx)
-	}
-	return imported, err
+	return imported, staged.rollBackOn(ctx, err)
 }
 
 // refuseKeys fails if path is or contains a node's key.
@@ -56,13 +53,19 @@ func withoutTotal(progress api.Progress) func(int64) {
 	return func(done int64) { progress(done, 0) }
 }
 
-func (s *Service) importAny(ctx context.Context, hold *storage.Hold, path string, progress func(int64)) (storage.Imported, error) {
+// ImportChecked is like Import for a file that has passed CheckImport.
+func (s *Service) ImportChecked(ctx context.Context, hold *storage.Hold, path string, progress func(bytes int64)) (storage.Imported, error) {
 	staged := s.stage(hold)
 	imported, err := storage.Import(ctx, staged, path, progress)
-	if err != nil {
-		staged.rollBack(ctx)
+	return imported, staged.rollBackOn(ctx, err)
+}
+
+// CheckImport fails with api.ErrInput if a local file is a node's key.
+func CheckImport(path string) error {
+	if datadir.IsKey(path) {
+		return keyError(path)
 	}
-	return imported, err
+	return nil
 }
 
 func keyError(key string) error {
@@ -118,8 +121,11 @@ func (s *staging) record(c protocol.CID) {
 	s.added = append(s.added, c)
 }
 
-// rollBack removes the new blocks, even if ctx is canceled.
-func (s *staging) rollBack(ctx context.Context) {
+// rollBackOn returns err. Unless that is nil, it first removes the new blocks, even if ctx is canceled.
+func (s *staging) rollBackOn(ctx context.Context, err error) error {
+	if err == nil {
+		return nil
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, c := range s.added {
@@ -127,4 +133,5 @@ func (s *staging) rollBack(ctx context.Context) {
 			s.service.log.Warn("failed to remove a block of a failed import", "cid", c, "error", err)
 		}
 	}
+	return err
 }

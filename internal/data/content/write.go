@@ -20,8 +20,7 @@ func (s *Service) Write(ctx context.Context, r io.Reader, keep time.Duration) (p
 	staged := s.stage(hold)
 	root, _, err := storage.Write(ctx, staged, r)
 	if err != nil {
-		staged.rollBack(ctx)
-		return "", err
+		return "", staged.rollBackOn(ctx, err)
 	}
 	_, _, err = s.keep(ctx, root, until)
 	return root, err

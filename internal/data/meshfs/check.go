@@ -34,13 +34,13 @@ func (t *Tree) Check(ctx context.Context) (api.TreeCheck, error) {
 
 // scanAll returns a scanFunc for every path in the tree.
 func (t *Tree) scanAll(ctx context.Context) (scanFunc, error) {
-	if t.cfg.Region.HoldsNamespace() {
+	if t.cfg.Entries.HoldsNamespace() {
 		return t.scanLocal, nil
 	}
-	all, err := t.cfg.Region.List(ctx, protocol.SpaceFiles, "")
+	all, err := t.cfg.Entries.List(ctx, protocol.SpaceFiles, "")
 	return func(_ context.Context, fn func(string, protocol.FileState) error) error {
 		for _, key := range slices.Sorted(maps.Keys(all)) {
-			if clean, err := namespace.Clean(key); err != nil || clean != key || all[key].Deleted {
+			if !namespace.IsClean(key) || all[key].Deleted {
 				continue
 			}
 			if err := fn(key, all[key].FileState()); err != nil {
@@ -110,13 +110,13 @@ func (t *Tree) checkPins(ctx context.Context, scan scanFunc, report *api.TreeChe
 // recoverEdits looks for pins from store formats 2 and 3 that no name needs. Those releases dropped
 // an edit that was concurrent with the removal of its folder, and left only its pin.
 func (t *Tree) recoverEdits(ctx context.Context, _ scanFunc, report *api.TreeCheck) error {
-	stored, err := t.cfg.Region.List(ctx, protocol.SpacePins, "")
+	stored, err := t.cfg.Entries.List(ctx, protocol.SpacePins, "")
 	if err != nil {
 		return err
 	}
 	for _, key := range slices.Sorted(maps.Keys(stored)) {
 		pin, ok := pins.Decode(stored[key])
-		if clean, err := namespace.Clean(pin.Path); !ok || pin.ID != 0 || err != nil || clean != pin.Path {
+		if !ok || pin.ID != 0 || !namespace.IsClean(pin.Path) {
 			continue
 		}
 		stale, err := t.unneeded(ctx, pin)
@@ -152,11 +152,11 @@ func (t *Tree) recoverEdit(ctx context.Context, pin pins.Pin) (name string, err 
 		of, _ := namespace.ConflictOf(e.Info.Path)
 		return e.Info.CID == pin.CID && original != "" && (e.Info.Path == original || cmp.Or(e.Info.ConflictOf, of) == original)
 	}) {
-		return "", t.cfg.Replicas.Unpin(ctx, pin)
+		return "", t.cfg.Content.UnpinFile(ctx, pin)
 	}
 	probe, cancel := context.WithCancel(ctx)
 	defer cancel()
-	f, err := t.cfg.Content.Open(probe, pin.CID)
+	f, err := t.cfg.Replicas.Open(probe, pin.CID)
 	if err != nil {
 		return "", err
 	}
@@ -168,5 +168,5 @@ func (t *Tree) recoverEdit(ctx context.Context, pin pins.Pin) (name string, err 
 	if err := t.Link(ctx, info); err != nil {
 		return "", err
 	}
-	return name, t.cfg.Replicas.Unpin(ctx, pin)
+	return name, t.cfg.Content.UnpinFile(ctx, pin)
 }

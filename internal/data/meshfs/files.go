@@ -14,6 +14,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/meshfs/namespace"
 	"github.com/meshnode/meshnode/internal/data/pins"
+	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -29,7 +30,7 @@ func (t *Tree) Open(ctx context.Context, info api.FileInfo) (*storage.File, erro
 	if err := info.CID.Check(); err != nil {
 		return nil, fmt.Errorf("%w: %w", api.ErrInput, err)
 	}
-	return t.cfg.Content.Open(ctx, info.CID)
+	return t.cfg.Replicas.Open(ctx, info.CID)
 }
 
 // Read writes a range of the content that info describes to w. The range is cut off at the end of
@@ -53,7 +54,7 @@ func (t *Tree) Read(ctx context.Context, info api.FileInfo, offset, length int64
 	}
 	f.ReadAheadUntil(offset + length)
 	_, err = io.CopyN(w, f, length)
-	return pathError("read", info.Path, t.cfg.Content.Explain(info.CID, err))
+	return pathError("read", info.Path, replica.NotFound(info.CID, err))
 }
 
 // fileInfo validates and completes the description of a file that is about to be written.
@@ -133,7 +134,7 @@ func (t *Tree) Write(ctx context.Context, info api.FileInfo, r io.Reader, wait b
 
 // saveLocal writes the name of content that only this node has so far.
 func (t *Tree) saveLocal(ctx context.Context, s *save) error {
-	if err := t.cfg.Replicas.PlaceLater(s.pin(), s.Info.Size); err != nil {
+	if err := t.cfg.Content.PlaceLater(s.pin(), s.Info.Size); err != nil {
 		return pathError("write", s.Info.Path, err)
 	}
 	return t.saveAll(ctx, []*save{s}, nil)
@@ -178,7 +179,7 @@ func (t *Tree) FindCopies(ctx context.Context, all []api.FileInfo) error {
 	if len(roots) == 0 {
 		return nil
 	}
-	storing, found := len(t.cfg.Replicas.Keepers()), t.cfg.Replicas.Holders(ctx, roots, nil)
+	storing, found := len(t.cfg.Storing()), t.cfg.Replicas.Find(ctx, replica.Query{Roots: roots})
 	for i := range all {
 		if all[i].Kind == api.KindFile {
 			all[i].Holders = append([]peer.ID{}, found[all[i].CID]...) // never nil
@@ -208,7 +209,7 @@ func (t *Tree) withoutHolder(ctx context.Context, all []api.FileInfo) ([]api.Fil
 		if len(roots) == 0 {
 			continue
 		}
-		found := t.cfg.Replicas.Holders(ctx, roots, nil)
+		found := t.cfg.Replicas.Find(ctx, replica.Query{Roots: roots})
 		for _, info := range some {
 			if info.Kind == api.KindFile && len(found[info.CID]) == 0 {
 				missing = append(missing, info)

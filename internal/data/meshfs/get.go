@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -15,6 +14,9 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/data/replica"
+	"github.com/meshnode/meshnode/internal/fanout"
+	"github.com/meshnode/meshnode/internal/stream"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -91,7 +93,7 @@ func (d *download) run(ctx context.Context) error {
 	if err := d.each(ctx, folders, nil); err != nil {
 		return err
 	}
-	if err := forEachLimit(ctx, parallelBatches, slices.Collect(slices.Chunk(small, batchSize)), d.batch); err != nil {
+	if err := fanout.Do(ctx, parallelBatches, slices.Collect(slices.Chunk(small, batchSize)), d.batch); err != nil {
 		return err
 	}
 	if err := d.each(ctx, others, d.t.Open); err != nil {
@@ -116,7 +118,7 @@ func (d *download) batch(ctx context.Context, files []api.FileInfo) error {
 		for i, info := range files {
 			roots[i], sizes[i] = info.CID, info.Size
 		}
-		return d.t.cfg.Content.Reader(ctx, roots, sizes)
+		return d.t.cfg.Replicas.FilesReader(ctx, roots, sizes)
 	})
 	return d.each(ctx, files, func(ctx context.Context, info api.FileInfo) (*storage.File, error) {
 		f, err := storage.NewFile(ctx, reader(), info.CID)
@@ -211,7 +213,7 @@ func (d *download) file(ctx context.Context, info api.FileInfo, to string, open 
 	temp := filepath.Join(filepath.Dir(to), fmt.Sprintf(".meshnode-%x.part", sum[:8]))
 	if err := d.writeFile(temp, f, fs.FileMode(info.Mode)); err != nil {
 		_ = os.Remove(temp)
-		return d.t.cfg.Content.Explain(info.CID, err)
+		return replica.NotFound(info.CID, err)
 	}
 	d.locked(func() { d.done.Files, d.done.Bytes = d.done.Files+1, d.done.Bytes+info.Size })
 	_ = os.Chtimes(temp, info.ModTime, info.ModTime)
@@ -229,22 +231,14 @@ func (d *download) writeFile(at string, f *storage.File, mode fs.FileMode) (err 
 		return err
 	}
 	defer func() { err = errors.Join(err, out.Close()) }()
-	_, err = f.WriteTo(progressWriter{out, d})
+	_, err = f.WriteTo(stream.Func(func(b []byte) (int, error) {
+		n, err := out.Write(b)
+		d.locked(func() {
+			if d.written += int64(n); d.progress != nil {
+				d.progress(d.written, d.total)
+			}
+		})
+		return n, err
+	}))
 	return err
-}
-
-// progressWriter reports the bytes that pass through it.
-type progressWriter struct {
-	io.Writer
-	d *download
-}
-
-func (w progressWriter) Write(b []byte) (int, error) {
-	n, err := w.Writer.Write(b)
-	w.d.locked(func() {
-		if w.d.written += int64(n); w.d.progress != nil {
-			w.d.progress(w.d.written, w.d.total)
-		}
-	})
-	return n, err
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/meshfs/namespace"
+	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -66,7 +67,7 @@ func (t *Tree) checkCopy(ctx context.Context, folder api.FileInfo, dst string) e
 		_, err := namespace.Clean(dst + info.Path[len(folder.Path):])
 		return pathError("copy", info.Path, err)
 	})
-	if err != nil || len(t.cfg.Region.Offline()) == 0 {
+	if err != nil || len(t.cfg.Entries.Offline()) == 0 {
 		return err
 	}
 	missing, err := t.withoutHolder(ctx, all)
@@ -139,7 +140,7 @@ func (c copier) contents(ctx context.Context, src, dst string, merge bool) (int,
 			return 0, err
 		}
 	}
-	return len(children), forEach(ctx, folders, func(ctx context.Context, e namespace.Entry) error {
+	return len(children), fanout.Do(ctx, parallelNames, folders, func(ctx context.Context, e namespace.Entry) error {
 		return c.ignoreVanished(c.folder(ctx, e, path.Join(dst, path.Base(e.Info.Path)), merge))
 	})
 }
@@ -159,14 +160,14 @@ func (c copier) batch(ctx context.Context, sources []namespace.Entry, folder str
 		sourceOf[saves[i]] = e
 	}
 	for copies, files := range byCopies {
-		if _, err := c.t.cfg.Replicas.Place(ctx, rootsOf(files), copies); err != nil {
+		if _, err := c.t.cfg.Replicas.PlacePinned(ctx, rootsOf(files), copies); err != nil {
 			return pathError("copy", folder, err)
 		}
 	}
 	if err := c.t.saveAll(ctx, saves, func(string) bool { return true }); err != nil {
 		return err
 	}
-	return forEach(ctx, saves, func(ctx context.Context, s *save) error {
+	return fanout.Do(ctx, parallelNames, saves, func(ctx context.Context, s *save) error {
 		return c.ignoreVanished(c.leave(ctx, sourceOf[s], s))
 	})
 }

@@ -66,11 +66,8 @@ type scanFunc func(ctx context.Context, fn func(key string, s protocol.FileState
 // scanLocal is the scanFunc for the paths that this node stores.
 func (t *Tree) scanLocal(ctx context.Context, fn func(key string, s protocol.FileState) error) error {
 	return t.cfg.Store.Entries().List(protocol.SpaceFiles, "", "", func(_ protocol.Signed, e *protocol.Entry) (bool, error) {
-		if e.Deleted || ctx.Err() != nil {
+		if e.Deleted || !namespace.IsClean(e.Key) || ctx.Err() != nil {
 			return true, ctx.Err()
-		}
-		if clean, err := namespace.Clean(e.Key); err != nil || clean != e.Key {
-			return true, nil // no listing shows it
 		}
 		return true, fn(e.Key, e.FileState())
 	})
@@ -103,7 +100,7 @@ func (t *Tree) adoptOrphans(ctx context.Context, folder string) (restored []stri
 	}
 	// A rejoining node may so far have passed on the removal of a folder, but not of its contents.
 	for _, child := range children {
-		stored, err := t.cfg.Region.Survey(ctx, entryName(child.Key))
+		stored, err := t.cfg.Entries.Survey(ctx, entryName(child.Key))
 		if err != nil {
 			return nil, err
 		}
@@ -146,7 +143,7 @@ func (t *Tree) revive(ctx context.Context, folder string) (restored []string, er
 func (t *Tree) repairFolders(ctx context.Context, folders map[string]bool) (restored, failed []string, err error) {
 	var suspect []string
 	for folder := range folders {
-		if clean, err := namespace.Clean(folder); err == nil && clean == folder && folder != "/" && !namespace.IsFolder(t.localState(folder)) {
+		if namespace.IsClean(folder) && folder != "/" && !namespace.IsFolder(t.localState(folder)) {
 			suspect = append(suspect, folder)
 		}
 	}

@@ -13,8 +13,10 @@ import (
 	"unicode/utf8"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/data/content"
 	"github.com/meshnode/meshnode/internal/data/meshfs/namespace"
 	"github.com/meshnode/meshnode/internal/data/pins"
+	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -114,7 +116,7 @@ func (p *upload) describe(at string, d fs.DirEntry, to string) (api.FileInfo, er
 	case 0:
 		p.total += stat.Size()
 		info := api.FileInfo{Path: to, Kind: api.KindFile, Mode: uint32(stat.Mode().Perm()), ModTime: stat.ModTime(), Copies: p.o.Copies, New: !p.o.Force}
-		return info, errors.Join(p.t.cfg.Content.CheckImport(at), pathError("put", at, checkTime(info.ModTime)))
+		return info, errors.Join(content.CheckImport(at), pathError("put", at, checkTime(info.ModTime)))
 	default:
 		return api.FileInfo{}, fmt.Errorf("%w: %s is %s; only files, folders and symbolic links can be put, so remove it or copy its data to a file",
 			api.ErrInput, at, storage.KindOf(kind))
@@ -145,7 +147,7 @@ func (p *upload) run(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := forEach(ctx, links, func(ctx context.Context, info api.FileInfo) error {
+	if err := fanout.Do(ctx, parallelNames, links, func(ctx context.Context, info api.FileInfo) error {
 		return pathError("put", info.Path, p.link(ctx, info))
 	}); err != nil {
 		return err
@@ -158,7 +160,7 @@ func (p *upload) run(ctx context.Context) error {
 func (p *upload) createFolders(ctx context.Context, folders []api.FileInfo) error {
 	var mu sync.Mutex
 	var created []string
-	err := forEach(ctx, folders, func(ctx context.Context, info api.FileInfo) error {
+	err := fanout.Do(ctx, parallelNames, folders, func(ctx context.Context, info api.FileInfo) error {
 		err := p.t.create(ctx, info, p.isCreated)
 		if errors.Is(err, fs.ErrExist) {
 			err = p.t.checkFolder(ctx, info.Path)

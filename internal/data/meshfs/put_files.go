@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/storage"
 )
 
@@ -35,7 +36,7 @@ func (p *upload) saveFiles(ctx context.Context, sources []source) error {
 	var read []*pendingFile
 	if p.o.Force { // it replaces only the versions that existed when it began, so it reads them all first
 		read = newPending(sources)
-		if err := forEach(ctx, read, func(ctx context.Context, f *pendingFile) (err error) {
+		if err := fanout.Do(ctx, parallelNames, read, func(ctx context.Context, f *pendingFile) (err error) {
 			f.before, err = p.t.beginSave(ctx, f.save)
 			return pathError("put", f.Info.Path, err)
 		}); err != nil {
@@ -85,7 +86,7 @@ func (p *upload) place(ctx context.Context, files []*pendingFile) (placedBatch, 
 	}
 	roots := rootsOf(infos)
 	release := p.t.cfg.Store.Guard(roots)
-	copies, err := p.t.cfg.Replicas.Place(ctx, roots, p.o.Copies)
+	copies, err := p.t.cfg.Replicas.PlacePinned(ctx, roots, p.o.Copies)
 	if err != nil {
 		release()
 		return placedBatch{}, err
@@ -111,7 +112,7 @@ func (p *upload) importFiles(ctx context.Context, hold *storage.Hold, files []*p
 		if f.Info.CID.Defined() {
 			continue
 		}
-		imported, err := p.t.cfg.Content.Import(ctx, hold, f.local, p.report)
+		imported, err := p.t.cfg.Content.ImportChecked(ctx, hold, f.local, p.report)
 		if err != nil {
 			return err
 		}
@@ -141,7 +142,7 @@ func (p *upload) name(ctx context.Context, batch placedBatch) error {
 	if p.done.Skipped += len(batch.files) - len(saves); err != nil || len(saves) == 0 {
 		return err
 	}
-	if wanted := min(p.o.Copies, len(p.t.cfg.Replicas.Keepers())); p.done.CopiesWanted == 0 || batch.copies-wanted < p.done.Copies-p.done.CopiesWanted {
+	if wanted := min(p.o.Copies, len(p.t.cfg.Storing())); p.done.CopiesWanted == 0 || batch.copies-wanted < p.done.Copies-p.done.CopiesWanted {
 		p.done.Copies, p.done.CopiesWanted = batch.copies, wanted
 	}
 	for _, s := range saves {

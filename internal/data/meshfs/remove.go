@@ -11,6 +11,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/meshfs/namespace"
+	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -93,7 +94,7 @@ func (t *Tree) empty(ctx context.Context, folder string, all bool) error {
 	if len(children) > 0 && !all {
 		return api.ErrNotEmpty
 	}
-	return forEach(ctx, children, func(ctx context.Context, e namespace.Entry) error {
+	return fanout.Do(ctx, parallelNames, children, func(ctx context.Context, e namespace.Entry) error {
 		return pathError("remove", e.Info.Path, ignore(t.remove(ctx, e, true), fs.ErrNotExist))
 	})
 }

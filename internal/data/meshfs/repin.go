@@ -9,6 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/data/pins"
+	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 )
@@ -19,7 +20,7 @@ const pinGrace = 10 * time.Minute
 // owned returns a function that reports whether this node is the first replica of a bucket, which
 // makes it responsible for the bucket's periodic repairs.
 func (t *Tree) owned() func(bucket int) bool {
-	first := scheduler.NewKeeping().Of(t.cfg.Replicas.Keepers(), 1)
+	first := scheduler.NewKeeping().Of(t.cfg.Storing(), 1)
 	return func(bucket int) bool { return slices.Equal(first[bucket], []peer.ID{t.cfg.ID}) }
 }
 
@@ -28,10 +29,10 @@ func (t *Tree) owned() func(bucket int) bool {
 func (t *Tree) restorePins(ctx context.Context, scan scanFunc) (restored []string, err error) {
 	var mu sync.Mutex
 	var batch []pins.Pin
-	whole := len(t.cfg.Region.Offline()) == 0
+	whole := len(t.cfg.Entries.Offline()) == 0
 	flush := func() error {
 		defer func() { batch = nil }()
-		return forEach(ctx, batch, func(ctx context.Context, pin pins.Pin) error {
+		return fanout.Do(ctx, parallelNames, batch, func(ctx context.Context, pin pins.Pin) error {
 			did, err := t.restorePin(ctx, pin, whole)
 			if did {
 				mu.Lock()
@@ -73,11 +74,11 @@ func (t *Tree) restorePin(ctx context.Context, pin pins.Pin, whole bool) (restor
 		return false, err
 	}
 	// A name is removed before its pin, so the name must be read after the pin.
-	name, err := t.cfg.Region.Survey(ctx, entryName(pin.Path))
+	name, err := t.cfg.Entries.Survey(ctx, entryName(pin.Path))
 	if err != nil || !needs(name.FileState(), pin) {
 		return false, err
 	}
-	err = t.cfg.Replicas.Pin(ctx, pin)
+	err = t.cfg.Content.PinFile(ctx, pin)
 	return err == nil, err
 }
 
@@ -85,11 +86,11 @@ func (t *Tree) restorePin(ctx context.Context, pin pins.Pin, whole bool) (restor
 // because that member may have the version, and while the pin's name may still be on its way.
 func (t *Tree) unneeded(ctx context.Context, pin pins.Pin) (bool, error) {
 	recent := pin.ID != 0 && pin.At.After(t.cfg.Clock().Add(-pinGrace))
-	if pin.Path == "" || recent || needs(t.localState(pin.Path), pin) || len(t.cfg.Region.Offline()) > 0 {
+	if pin.Path == "" || recent || needs(t.localState(pin.Path), pin) || len(t.cfg.Entries.Offline()) > 0 {
 		return false, nil
 	}
-	name, err := t.cfg.Region.Survey(ctx, entryName(pin.Path))
-	return err == nil && !needs(name.FileState(), pin) && len(t.cfg.Region.Offline()) == 0, err
+	name, err := t.cfg.Entries.Survey(ctx, entryName(pin.Path))
+	return err == nil && !needs(name.FileState(), pin) && len(t.cfg.Entries.Offline()) == 0, err
 }
 
 // releasePins removes the pins that a crash between two writes has left without a version. It leaves

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/internal/data/pins"
+	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
 )
 
@@ -42,12 +42,11 @@ func (t *Tree) Retained(ctx context.Context) ([]protocol.CID, error) {
 		g := group{pins.Bucket(root), n}
 		groups[g] = append(groups[g], root)
 	}
-	live := t.cfg.Replicas.Keepers()
+	live := t.cfg.Storing()
 	var kept []protocol.CID
 	for g, roots := range groups {
-		replicas := scheduler.Keepers(g.bucket, live)
-		if replicas = replicas[:min(g.copies, len(replicas))]; len(replicas) > 0 && !slices.Contains(replicas, t.cfg.ID) {
-			found := t.cfg.Replicas.Holders(ctx, roots, replicas)
+		if replicas := pins.Replicas(roots[0], g.copies, live); len(replicas) > 0 && !slices.Contains(replicas, t.cfg.ID) {
+			found := t.cfg.Replicas.Find(ctx, replica.Query{Roots: roots, Among: replicas})
 			roots = slices.DeleteFunc(roots, func(root protocol.CID) bool { return len(found[root]) == len(replicas) })
 		}
 		kept = append(kept, roots...)

@@ -14,6 +14,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/meshfs/namespace"
 	"github.com/meshnode/meshnode/internal/data/pins"
+	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -64,7 +65,7 @@ func (t *Tree) saveAll(ctx context.Context, saves []*save, created func(folder s
 		byFolder[path.Dir(s.Info.Path)] = append(byFolder[path.Dir(s.Info.Path)], s)
 	}
 	folders := slices.Sorted(maps.Keys(byFolder))
-	if err := forEach(ctx, folders, func(ctx context.Context, folder string) error {
+	if err := fanout.Do(ctx, parallelNames, folders, func(ctx context.Context, folder string) error {
 		if !slices.ContainsFunc(byFolder[folder], func(s *save) bool { return !s.Edit }) {
 			return nil // confirmFolder restores the folder of an edit
 		}
@@ -74,13 +75,13 @@ func (t *Tree) saveAll(ctx context.Context, saves []*save, created func(folder s
 	}
 	finishing, cancel := withGrace(ctx)
 	defer cancel()
-	failed := forEach(ctx, saves, func(ctx context.Context, s *save) error {
+	failed := fanout.Do(ctx, parallelNames, saves, func(ctx context.Context, s *save) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
 		return pathError("write", s.Info.Path, t.saveOne(finishing, s))
 	})
-	return cmp.Or(failed, forEach(finishing, folders, func(_ context.Context, folder string) error {
+	return cmp.Or(failed, fanout.Do(finishing, parallelNames, folders, func(_ context.Context, folder string) error {
 		return t.confirmFolder(finishing, folder, byFolder[folder], created != nil && created(folder))
 	}))
 }
@@ -99,7 +100,7 @@ func (t *Tree) saveOne(ctx context.Context, s *save) (err error) {
 		return err
 	}
 	if isFile {
-		if err := t.cfg.Replicas.Pin(ctx, s.pin()); err != nil {
+		if err := t.cfg.Content.PinFile(ctx, s.pin()); err != nil {
 			return err
 		}
 	}
@@ -192,7 +193,7 @@ func (t *Tree) link(ctx context.Context, info api.FileInfo) (*save, error) {
 // placeAndSave is like link, for a save that the caller has prepared.
 func (t *Tree) placeAndSave(ctx context.Context, s *save) error {
 	if info := s.Info; info.Kind == api.KindFile {
-		if _, err := t.cfg.Replicas.Place(ctx, []protocol.CID{info.CID}, info.Copies); err != nil {
+		if _, err := t.cfg.Replicas.PlacePinned(ctx, []protocol.CID{info.CID}, info.Copies); err != nil {
 			return pathError("write", info.Path, err)
 		}
 	}

@@ -60,7 +60,7 @@ func (t *Tree) unpinGone(ctx context.Context, key string, versions []protocol.Fi
 
 // unpin removes a pin. A failure only wastes space until releasePins finds the pin.
 func (t *Tree) unpin(ctx context.Context, pin pins.Pin) {
-	if err := t.cfg.Replicas.Unpin(ctx, pin); err != nil {
+	if err := t.cfg.Content.UnpinFile(ctx, pin); err != nil {
 		t.cfg.Logger.Info("failed to unpin the old content of a file", "path", pin.Path, "cid", pin.CID, "error", err)
 	}
 }

@@ -6,9 +6,12 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"slices"
 	"strings"
+	"sync"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/fanout"
 )
 
 const (
@@ -51,41 +54,31 @@ func walkFrom(ctx context.Context, t Lister, info api.FileInfo, fn func(api.File
 
 // listTree returns what Walk visits, in the same order. It lists several folders at once.
 func listTree(ctx context.Context, t Lister, name string) ([]api.FileInfo, error) {
-	type node struct {
-		info     api.FileInfo
-		children []node
-	}
-	info, err := t.Stat(ctx, name)
+	root, err := t.Stat(ctx, name)
 	if err != nil {
 		return nil, err
 	}
-	root := &node{info: info}
-	for level := []*node{root}; len(level) > 0 && info.Kind == api.KindFolder; {
-		if err := forEachLimit(ctx, parallelListings, level, func(ctx context.Context, folder *node) error {
-			children, err := t.List(ctx, folder.info.Path)
-			for _, child := range children {
-				folder.children = append(folder.children, node{info: child})
-			}
+	var mu sync.Mutex
+	children := map[string][]api.FileInfo{}
+	for level := []api.FileInfo{root}; len(level) > 0; {
+		folders := slices.DeleteFunc(level, func(info api.FileInfo) bool { return info.Kind != api.KindFolder })
+		level = nil
+		if err := fanout.Do(ctx, parallelListings, folders, func(ctx context.Context, folder api.FileInfo) error {
+			list, err := t.List(ctx, folder.Path)
+			mu.Lock()
+			defer mu.Unlock()
+			children[folder.Path], level = list, append(level, list...)
 			return ignore(err, fs.ErrNotExist) // it was removed during the walk
 		}); err != nil {
 			return nil, err
 		}
-		var next []*node
-		for _, folder := range level {
-			for i := range folder.children {
-				if child := &folder.children[i]; child.info.Kind == api.KindFolder {
-					next = append(next, child)
-				}
-			}
-		}
-		level = next
 	}
 	var all []api.FileInfo
-	var flatten func(*node)
-	flatten = func(n *node) {
-		all = append(all, n.info)
-		for i := range n.children {
-			flatten(&n.children[i])
+	var flatten func(api.FileInfo)
+	flatten = func(info api.FileInfo) {
+		all = append(all, info)
+		for _, child := range children[info.Path] {
+			flatten(child)
 		}
 	}
 	flatten(root)

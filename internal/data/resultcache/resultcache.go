@@ -12,16 +12,18 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/content"
 	"github.com/meshnode/meshnode/internal/data/entries"
+	"github.com/meshnode/meshnode/internal/data/replica"
+	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -50,12 +52,13 @@ type record struct {
 // Cache is the result cache of a node's region. A result belongs to a function, which is any name,
 // and has a key, which is a SHA-256 digest in hexadecimal.
 type Cache struct {
-	entries *entries.Entries
-	content *content.Service
+	entries  *entries.Entries
+	content  *content.Service
+	replicas *replica.Service
 }
 
 // New returns a Cache.
-func New(e *entries.Entries, c *content.Service) *Cache { return &Cache{e, c} }
+func New(e *entries.Entries, c *content.Service, r *replica.Service) *Cache { return &Cache{e, c, r} }
 
 func functionPrefix(function string) string {
 	return fmt.Sprintf("%s%x/", prefix, sha256.Sum256([]byte(function)))
@@ -88,7 +91,7 @@ func (c *Cache) Get(ctx context.Context, function, key string, w io.Writer) erro
 		if err == nil {
 			_, err = io.Copy(w, file)
 		}
-		return c.content.TreeStorage().Explain(r.File, err)
+		return replica.NotFound(r.File, err)
 	}
 	_, err = w.Write(r.Data)
 	return err
@@ -131,20 +134,16 @@ func (c *Cache) Clear(ctx context.Context, function string) (int, error) {
 		return 0, fmt.Errorf("listing the cached results: %w", err)
 	}
 	var removed atomic.Int64
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(parallelRemovals)
-	for _, e := range all {
-		if !e.Deleted {
-			group.Go(func() error {
-				if err := c.remove(ctx, e); err != nil {
-					return fmt.Errorf("removing a cached result: %w", err)
-				}
-				removed.Add(1)
-				return nil
-			})
+	err = fanout.Do(ctx, parallelRemovals, slices.Collect(maps.Values(all)), func(ctx context.Context, e *protocol.Entry) error {
+		if e.Deleted {
+			return nil
 		}
-	}
-	err = group.Wait()
+		if err := c.remove(ctx, e); err != nil {
+			return fmt.Errorf("removing a cached result: %w", err)
+		}
+		removed.Add(1)
+		return nil
+	})
 	return int(removed.Load()), err
 }
 
@@ -168,7 +167,7 @@ func (c *Cache) remove(ctx context.Context, e *protocol.Entry) error {
 
 // open returns the result in the file of the entry with the given key.
 func (c *Cache) open(ctx context.Context, root protocol.CID, key string) (io.Reader, error) {
-	file, err := c.content.TreeStorage().Open(ctx, root)
+	file, err := c.replicas.Open(ctx, root)
 	if err != nil {
 		return nil, err
 	}

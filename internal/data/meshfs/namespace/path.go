@@ -45,6 +45,13 @@ func Clean(name string) (string, error) {
 	return clean, nil
 }
 
+// IsClean reports whether a key, which any member may have written, is a path in canonical form. No
+// listing shows other keys.
+func IsClean(key string) bool {
+	clean, err := Clean(key)
+	return err == nil && clean == key
+}
+
 // ConflictPath returns the path of the conflict file for a version of name: "a.txt" becomes
 // "a.conflict-20260102T030405-7kPZ3jQ2.txt", with the time of the write in UTC and the end of the
 // writer's ID. A long name is shortened to fit.

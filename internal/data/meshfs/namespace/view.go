@@ -91,7 +91,7 @@ func Folder(states map[string]protocol.FileState) []Entry {
 	var all, conflicts []Entry
 	taken := map[string]bool{}
 	for _, key := range slices.Sorted(maps.Keys(states)) {
-		if clean, err := Clean(key); err != nil || clean != key {
+		if !IsClean(key) {
 			continue
 		}
 		current, more := View(key, states[key])
