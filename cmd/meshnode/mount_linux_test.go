@@ -21,7 +21,7 @@ import (
 // stops it.
 func ready(t *testing.T, run func(context.Context, *treefs.FS, *filesOptions, io.Writer) error, use func(line string)) error {
 	t.Helper()
-	files, err := treefs.New(treefstest.New(), treefs.Options{})
+	files, err := treefs.New(treefstest.New(t), treefs.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -302,7 +302,7 @@ func (m twoMounts) takeTurns(t *testing.T, lock locker, u update, reopen bool) {
 
 // TestAlternatingSaves has two mounts overwrite one file while both also read it.
 func TestAlternatingSaves(t *testing.T) {
-	tree := treefstest.New()
+	tree := treefstest.New(t)
 	versions := []string{strings.Repeat("a", 5000), strings.Repeat("b", 9000)}
 	var wg sync.WaitGroup
 	for _, version := range versions {
@@ -325,7 +325,7 @@ func TestAlternatingSaves(t *testing.T) {
 // TestAtomicReplace checks that readers on both mounts always find one whole version of a file
 // that is replaced by renames.
 func TestAtomicReplace(t *testing.T) {
-	tree := treefstest.New()
+	tree := treefstest.New(t)
 	dirs := []string{mounted(t, tree, treefs.Options{}), mounted(t, tree, treefs.Options{})}
 	version := func(b byte) []byte { return bytes.Repeat([]byte{b}, 1000+100*int(b)) }
 	replace := func(b byte) error {
@@ -353,7 +353,7 @@ func TestAtomicReplace(t *testing.T) {
 }
 
 func TestOutageIsAnIOError(t *testing.T) {
-	tree := treefstest.New()
+	tree := treefstest.New(t)
 	dir := mounted(t, tree, treefs.Options{})
 	known := filepath.Join(dir, "known")
 	must(t, os.WriteFile(known, []byte("x"), 0o644))
@@ -372,7 +372,7 @@ func TestOutageIsAnIOError(t *testing.T) {
 }
 
 func TestTimesAreExact(t *testing.T) {
-	tree := treefstest.New()
+	tree := treefstest.New(t)
 	dir := mounted(t, tree, treefs.Options{})
 	check := func(name string, want time.Time) {
 		t.Helper()
@@ -388,10 +388,14 @@ func TestTimesAreExact(t *testing.T) {
 	must(t, os.Mkdir(folder, 0o755))
 	check("d", time.Time{})
 	f := openFile(t, file, os.O_WRONLY|os.O_CREATE)
-	must(t, errors.Join(second(f.WriteString("x")), second(os.Stat(folder))))
-	// A tree updates the folder's time when the new file is saved.
-	must(t, errors.Join(tree.SetAttributes(t.Context(), "/d", nil, new(time.Unix(2e9, 1))), f.Close()))
-	check("d", time.Unix(2e9, 1))
+	old := time.Unix(1e9, 1)
+	must(t, errors.Join(second(f.WriteString("x")), os.Chtimes(folder, old, old)))
+	check("d", old)
+	must(t, f.Close()) // the tree updates the folder's time when the new file is saved
+	check("d", time.Time{})
+	if saved, err := tree.Stat(t.Context(), "/d"); err != nil || !saved.ModTime.After(old) {
+		t.Errorf("after the save, the folder has the time %v (%v)", saved.ModTime, err)
+	}
 	check("d/f", time.Time{})
 	for _, at := range []time.Time{time.Unix(1e9, 123456789), time.Unix(0, 0), time.Unix(-1e8, 999999999)} {
 		must(t, errors.Join(os.Chtimes(file, at, at), os.Chtimes(folder, at, at)))
@@ -402,7 +406,7 @@ func TestTimesAreExact(t *testing.T) {
 
 // TestRemovedFileKeepsItsAttributes checks that fchmod of a removed file affects only that file.
 func TestRemovedFileKeepsItsAttributes(t *testing.T) {
-	tree := treefstest.New()
+	tree := treefstest.New(t)
 	name := filepath.Join(mounted(t, tree, treefs.Options{}), "x")
 	f := openFile(t, name, os.O_WRONLY|os.O_CREATE)
 	must(t, errors.Join(os.Remove(name), f.Chmod(0o600)))

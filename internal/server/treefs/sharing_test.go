@@ -33,7 +33,7 @@ func (f *flakyLeases) Lock(ctx context.Context, q api.LockRequest) (bool, error)
 
 // pair is two file systems over one tree.
 type pair struct {
-	tree    *treefstest.Memory
+	tree    *treefstest.Tree
 	a, b    *treefs.FS
 	aLeases *flakyLeases
 }
@@ -42,7 +42,7 @@ type pair struct {
 func withPair(t *testing.T, test func(*testing.T, pair)) {
 	synctest.Test(t, func(t *testing.T) {
 		leases := treefstest.NewLeases()
-		p := pair{tree: treefstest.New(), aLeases: &flakyLeases{Leases: leases}}
+		p := pair{tree: treefstest.New(t), aLeases: &flakyLeases{Leases: leases}}
 		p.a, p.b = newFS(t, p.tree, treefs.Options{Leases: p.aLeases}), newFS(t, p.tree, treefs.Options{Leases: leases})
 		test(t, p)
 	})

@@ -13,7 +13,7 @@ import (
 
 // copyRecorder records the content whose copies were waited for.
 type copyRecorder struct {
-	*treefstest.Memory
+	*treefstest.Tree
 	waited []protocol.CID
 }
 
@@ -25,7 +25,7 @@ func (c *copyRecorder) Copied(_ context.Context, root protocol.CID) error {
 // TestSyncReader syncs through a read-only handle, as sync(1) does: first a closed file, then one
 // that another handle is writing.
 func TestSyncReader(t *testing.T) {
-	tree := &copyRecorder{Memory: treefstest.New()}
+	tree := &copyRecorder{Tree: treefstest.New(t)}
 	f := newFS(t, tree, treefs.Options{})
 	put(t, f, "/x", "closed")
 	r := open(t, f, "/x", os.O_RDONLY)

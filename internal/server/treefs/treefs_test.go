@@ -76,7 +76,7 @@ func read(t *testing.T, h *treefs.Handle) string {
 // TestSharedSpool opens one file with two writers and a reader, and checks what the reader and the
 // tree see before and after each save.
 func TestSharedSpool(t *testing.T) {
-	tree := treefstest.New()
+	tree := treefstest.New(t)
 	f := newFS(t, tree, treefs.Options{})
 	a, b, r := open(t, f, "/x", newFile), open(t, f, "/x", os.O_RDWR), open(t, f, "/x", os.O_RDONLY)
 	write(t, a, "hello world", 0)
@@ -117,7 +117,7 @@ func TestSharedSpool(t *testing.T) {
 // TestRandomWrites applies random writes and truncations to a file and to a byte slice, and
 // compares them.
 func TestRandomWrites(t *testing.T) {
-	tree := treefstest.New()
+	tree := treefstest.New(t)
 	f := newFS(t, tree, treefs.Options{})
 	random := rand.New(rand.NewPCG(1, 2))
 	var want []byte
@@ -152,7 +152,7 @@ func TestRandomWrites(t *testing.T) {
 
 // TestReadAhead checks that a sequential read fetches each block once.
 func TestReadAhead(t *testing.T) {
-	tree := treefstest.New()
+	tree := treefstest.New(t)
 	f := newFS(t, tree, treefs.Options{})
 	want := make([]byte, 5<<20+12345)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(want)
@@ -182,7 +182,7 @@ func TestReadAhead(t *testing.T) {
 }
 
 func TestNames(t *testing.T) {
-	tree := treefstest.New()
+	tree := treefstest.New(t)
 	f := newFS(t, tree, treefs.Options{})
 	ctx := t.Context()
 	for _, name := range []string{"/a", "/a/b", "/empty", "/full"} {
@@ -228,7 +228,7 @@ func TestNames(t *testing.T) {
 
 // TestMovedWhileOpen moves, replaces and removes files that are being written.
 func TestMovedWhileOpen(t *testing.T) {
-	tree := treefstest.New()
+	tree := treefstest.New(t)
 	f := newFS(t, tree, treefs.Options{})
 	ctx := t.Context()
 	if err := f.Mkdir(ctx, "/d", 0o755); err != nil {
@@ -269,7 +269,7 @@ func TestMovedWhileOpen(t *testing.T) {
 
 // TestAttributes checks that a mode and a time set on an unsaved file are saved with it.
 func TestAttributes(t *testing.T) {
-	tree := treefstest.New()
+	tree := treefstest.New(t)
 	f := newFS(t, tree, treefs.Options{})
 	h := open(t, f, "/x", newFile)
 	write(t, h, "x", 0)
@@ -289,7 +289,7 @@ func TestAttributes(t *testing.T) {
 // TestFailedSave checks that Flush and Close report a failed save, and that the old version
 // remains.
 func TestFailedSave(t *testing.T) {
-	tree := treefstest.New()
+	tree := treefstest.New(t)
 	f := newFS(t, tree, treefs.Options{})
 	put(t, f, "/x", "before")
 	h := open(t, f, "/x", newFile)
@@ -309,7 +309,7 @@ func TestFailedSave(t *testing.T) {
 }
 
 func TestReadOnlyAndRoot(t *testing.T) {
-	tree := treefstest.New()
+	tree := treefstest.New(t)
 	f := newFS(t, tree, treefs.Options{})
 	if err := f.Mkdir(t.Context(), "/sub", 0o755); err != nil {
 		t.Fatal(err)
@@ -331,7 +331,7 @@ func TestReadOnlyAndRoot(t *testing.T) {
 
 // TestConcurrentOperations writes, moves, lists and removes files from many goroutines.
 func TestConcurrentOperations(t *testing.T) {
-	tree := treefstest.New()
+	tree := treefstest.New(t)
 	f := newFS(t, tree, treefs.Options{})
 	ctx := t.Context()
 	var all sync.WaitGroup

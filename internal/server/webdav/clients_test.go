@@ -18,12 +18,12 @@ const exclusiveLock = `<?xml version="1.0" encoding="utf-8" ?><D:lockinfo xmlns:
 // client sends a sequence of requests and stops the test at the first unexpected status.
 type client struct {
 	t    *testing.T
-	tree *treefstest.Memory
+	tree *treefstest.Tree
 	url  string
 }
 
 func newClient(t *testing.T) client {
-	tree := treefstest.New()
+	tree := treefstest.New(t)
 	return client{t, tree, serve(t, tree, treefs.Options{})}
 }
 

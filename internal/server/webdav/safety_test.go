@@ -15,7 +15,7 @@ import (
 )
 
 // store writes a file directly to the tree, as another node would, and returns its entity tag.
-func store(t *testing.T, tree *treefstest.Memory, name, content string) string {
+func store(t *testing.T, tree *treefstest.Tree, name, content string) string {
 	t.Helper()
 	info, err := tree.Write(t.Context(), api.FileInfo{Path: name, Mode: 0o750}, strings.NewReader(content))
 	if err != nil {
@@ -24,7 +24,7 @@ func store(t *testing.T, tree *treefstest.Memory, name, content string) string {
 	return `"` + info.CID.String() + `"`
 }
 
-func wantFile(t *testing.T, tree *treefstest.Memory, name, content string, mode uint32) {
+func wantFile(t *testing.T, tree *treefstest.Tree, name, content string, mode uint32) {
 	t.Helper()
 	info, err := tree.Stat(t.Context(), name)
 	if got := tree.Content(name); err != nil || got != content || info.Mode != mode {
@@ -38,7 +38,7 @@ func propertyUpdate(props string) string {
 }
 
 func TestProppatchKeepsContentAndMode(t *testing.T) {
-	tree := treefstest.New()
+	tree := treefstest.New(t)
 	at := serve(t, tree, treefs.Options{})
 	store(t, tree, "/x", "precious")
 	for _, prop := range []string{`<Z:Win32FileAttributes>00000020</Z:Win32FileAttributes>`, `<Z:color>red</Z:color>`} {
@@ -54,7 +54,7 @@ func TestProppatchKeepsContentAndMode(t *testing.T) {
 func TestFailedListingIsUnavailable(t *testing.T) {
 	for _, failing := range []string{"list", "stat"} {
 		for _, cause := range []error{api.ErrUnreachable, errors.New("connection reset")} {
-			tree := treefstest.New()
+			tree := treefstest.New(t)
 			at := serve(t, tree, treefs.Options{})
 			store(t, tree, "/x", "x")
 			tree.FailLookups(func(op, _ string) error {
@@ -71,7 +71,7 @@ func TestFailedListingIsUnavailable(t *testing.T) {
 }
 
 func TestConditionalPut(t *testing.T) {
-	tree := treefstest.New()
+	tree := treefstest.New(t)
 	at := serve(t, tree, treefs.Options{})
 	stale := store(t, tree, "/x", "first")
 	ask(t, "GET", at+"/x", "") // fills the attribute cache
@@ -102,17 +102,17 @@ func TestConditionalPut(t *testing.T) {
 }
 
 // racingTree lets another writer win between the evaluation of a precondition and the write.
-type racingTree struct{ *treefstest.Memory }
+type racingTree struct{ *treefstest.Tree }
 
 func (r racingTree) Write(ctx context.Context, info api.FileInfo, body io.Reader) (api.FileInfo, error) {
-	if _, err := r.Memory.Write(ctx, api.FileInfo{Path: info.Path}, strings.NewReader("winner")); err != nil {
+	if _, err := r.Tree.Write(ctx, api.FileInfo{Path: info.Path}, strings.NewReader("winner")); err != nil {
 		return info, err
 	}
-	return r.Memory.Write(ctx, info, body)
+	return r.Tree.Write(ctx, info, body)
 }
 
 func TestConditionalPutIsAtomic(t *testing.T) {
-	tree := treefstest.New()
+	tree := treefstest.New(t)
 	at := serve(t, racingTree{tree}, treefs.Options{})
 	tag := store(t, tree, "/old", "first")
 	for name, header := range map[string][]string{"/old": {"If-Match", tag}, "/new": {"If-None-Match", "*"}} {
@@ -124,7 +124,7 @@ func TestConditionalPutIsAtomic(t *testing.T) {
 
 func TestPutKeepsASaveMadeDuringTheUpload(t *testing.T) {
 	for _, name := range []string{"/old", "/new"} {
-		tree := treefstest.New()
+		tree := treefstest.New(t)
 		store(t, tree, "/old", "first")
 		status, _, _ := ask(t, "PUT", serve(t, racingTree{tree}, treefs.Options{})+name, "upload")
 		if kept := tree.Conflicts(); status != 201 || tree.Content(name) != "upload" || len(kept) != 1 || kept[0] != "winner" {
@@ -135,7 +135,7 @@ func TestPutKeepsASaveMadeDuringTheUpload(t *testing.T) {
 
 // failingTree fails the nth of the operations that a COPY or MOVE consists of.
 type failingTree struct {
-	*treefstest.Memory
+	*treefstest.Tree
 	n atomic.Int32
 }
 
@@ -147,15 +147,15 @@ func (f *failingTree) unlessNth(do func() error) error {
 }
 
 func (f *failingTree) Rename(ctx context.Context, from, to string) error {
-	return f.unlessNth(func() error { return f.Memory.Rename(ctx, from, to) })
+	return f.unlessNth(func() error { return f.Tree.Rename(ctx, from, to) })
 }
 
 func (f *failingTree) CopyNew(ctx context.Context, from, to string, move bool) error {
-	return f.unlessNth(func() error { return f.Memory.CopyNew(ctx, from, to, move) })
+	return f.unlessNth(func() error { return f.Tree.CopyNew(ctx, from, to, move) })
 }
 
 func (f *failingTree) Read(ctx context.Context, info api.FileInfo, offset, length int64, w io.Writer) error {
-	return f.unlessNth(func() error { return f.Memory.Read(ctx, info, offset, length, w) })
+	return f.unlessNth(func() error { return f.Tree.Read(ctx, info, offset, length, w) })
 }
 
 // TestFailedTransferKeepsTheDestination fails each step of replacing a folder in turn.
@@ -163,11 +163,11 @@ func TestFailedTransferKeepsTheDestination(t *testing.T) {
 	const steps = 3
 	for _, method := range []string{"COPY", "MOVE"} {
 		for n := range int32(steps + 1) {
-			tree := &failingTree{Memory: treefstest.New()}
+			tree := &failingTree{Tree: treefstest.New(t)}
 			at := serve(t, tree, treefs.Options{})
 			for _, folder := range []string{"/src", "/dst"} {
 				ask(t, "MKCOL", at+folder, "")
-				store(t, tree.Memory, folder+"/f", folder)
+				store(t, tree.Tree, folder+"/f", folder)
 			}
 			tree.n.Store(n + 1)
 			wantStatus, want, names := 503, "/dst", 2
@@ -179,9 +179,9 @@ func TestFailedTransferKeepsTheDestination(t *testing.T) {
 			if _, err := tree.Stat(t.Context(), "/src/f"); errors.Is(err, fs.ErrNotExist) && method == "MOVE" && n == steps {
 				names = 1
 			} else {
-				wantFile(t, tree.Memory, "/src/f", "/src", 0o750)
+				wantFile(t, tree.Tree, "/src/f", "/src", 0o750)
 			}
-			wantFile(t, tree.Memory, "/dst/f", want, 0o750)
+			wantFile(t, tree.Tree, "/dst/f", want, 0o750)
 			if root, _ := tree.List(t.Context(), "/"); status != wantStatus || len(root) != names {
 				t.Errorf("%s, step %d fails: %d %s, and the root has %v", method, n+1, status, text, root)
 			}

@@ -69,7 +69,7 @@ func ask(t *testing.T, method, url, body string, header ...string) (int, http.He
 }
 
 func TestMethods(t *testing.T) {
-	tree := treefstest.New()
+	tree := treefstest.New(t)
 	at := serve(t, tree, treefs.Options{})
 	for _, c := range []struct {
 		method, path, body string
@@ -120,7 +120,7 @@ func TestMethods(t *testing.T) {
 }
 
 func TestLock(t *testing.T) {
-	tree := treefstest.New()
+	tree := treefstest.New(t)
 	at := serve(t, tree, treefs.Options{})
 	const lock = `<?xml version="1.0"?><D:lockinfo xmlns:D="DAV:"><D:lockscope><D:exclusive/></D:lockscope><D:locktype><D:write/></D:locktype></D:lockinfo>`
 	status, header, text := ask(t, "LOCK", at+"/x", lock)
@@ -144,7 +144,7 @@ func TestLock(t *testing.T) {
 
 // TestInterruptedUpload checks that an incomplete upload leaves the old content in place.
 func TestInterruptedUpload(t *testing.T) {
-	tree := treefstest.New()
+	tree := treefstest.New(t)
 	at := serve(t, tree, treefs.Options{})
 	if status, _, _ := ask(t, "PUT", at+"/x", "before"); status != 201 {
 		t.Fatal(status)
@@ -168,7 +168,7 @@ func TestInterruptedUpload(t *testing.T) {
 
 // TestLinks checks that symbolic links are hidden and cannot be replaced.
 func TestLinks(t *testing.T) {
-	tree := treefstest.New()
+	tree := treefstest.New(t)
 	at := serve(t, tree, treefs.Options{})
 	if err := tree.Symlink(t.Context(), "x", "/link"); err != nil {
 		t.Fatal(err)
@@ -189,7 +189,7 @@ func TestLinks(t *testing.T) {
 // TestForeignOriginsAreRefused checks that the server refuses requests from other websites, and
 // addresses that other machines can reach.
 func TestForeignOriginsAreRefused(t *testing.T) {
-	at := serve(t, treefstest.New(), treefs.Options{})
+	at := serve(t, treefstest.New(t), treefs.Options{})
 	for _, header := range [][]string{
 		{"Host", "evil.example"},
 		{"Origin", "http://evil.example"},
@@ -211,7 +211,7 @@ func TestForeignOriginsAreRefused(t *testing.T) {
 }
 
 func TestReadOnly(t *testing.T) {
-	tree := treefstest.New()
+	tree := treefstest.New(t)
 	if _, err := tree.Write(t.Context(), api.FileInfo{Path: "/x"}, strings.NewReader("x")); err != nil {
 		t.Fatal(err)
 	}
@@ -231,7 +231,7 @@ func TestCurl(t *testing.T) {
 	if err != nil {
 		needs.NotRun(t, "curl is not installed")
 	}
-	at := serve(t, treefstest.New(), treefs.Options{})
+	at := serve(t, treefstest.New(t), treefs.Options{})
 	run := func(want string, args ...string) {
 		t.Helper()
 		out, err := exec.CommandContext(t.Context(), curl, append([]string{"-sS", "--noproxy", "*"}, args...)...).CombinedOutput()
