@@ -15,8 +15,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/data/exchange"
 	"github.com/meshnode/meshnode/internal/data/replica"
+	"github.com/meshnode/meshnode/internal/data/replica/replicatest"
 	"github.com/meshnode/meshnode/internal/net/cluster/clustertest"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
@@ -35,13 +35,8 @@ func Must(t testing.TB, err error) {
 // Storage opens a member's store and connects it to the other members. Call it from Setup.
 func Storage(t testing.TB, m *clustertest.Member) (*storage.Store, *replica.Service) {
 	t.Helper()
-	store, err := storage.OpenConfig(storage.Config{Dir: filepath.Join(m.Dir, "store"), Volatile: true})
-	Must(t, err)
-	m.AfterStop(func() { _ = store.Close() })
-	x := exchange.New(exchange.Config{Host: m.Host, Store: store, Logger: m.Logger, Allow: func(peer.ID) bool { return true }, While: m.Cluster.While})
-	x.Start()
-	m.OnStop(x.Close)
-	return store, replica.New(replica.Config{Cluster: m.Cluster, Store: store, Exchange: x, Index: m, Group: m.Group, Logger: m.Logger})
+	n := replicatest.Open(t, m)
+	return n.Store, n.Replicas
 }
 
 // Importer implements submit.Importer.

@@ -37,7 +37,7 @@ type builder struct {
 	programs map[string]*protocol.Program
 	binaries map[string]protocol.CID // by path
 	inputs   map[string]protocol.CID
-	tables   map[string]splitTable
+	tables   map[string]SplitTable
 	roots    []protocol.CID // of all inputs, in order
 	bytes    int64          // in all splits
 	imported int64          // the bytes of all local files
@@ -46,7 +46,7 @@ type builder struct {
 func (s *Service) newBuilder(hold *storage.Hold, spec *api.JobSpec, progress api.Progress) *builder {
 	return &builder{
 		Service: s, hold: hold, spec: spec, progress: progress, slots: cluster.Slots(s.Cluster.Peers()), early: s.mayStartEarly(spec),
-		programs: map[string]*protocol.Program{}, inputs: map[string]protocol.CID{}, tables: map[string]splitTable{},
+		programs: map[string]*protocol.Program{}, inputs: map[string]protocol.CID{}, tables: map[string]SplitTable{},
 		binaries: map[string]protocol.CID{},
 	}
 }
@@ -73,11 +73,11 @@ func (b *builder) build(ctx context.Context) (m *protocol.Manifest, doc []byte, 
 	if err := b.storeFiles(ctx); err != nil {
 		return nil, nil, err
 	}
-	stages, err := b.stages(ctx, specs)
+	stages, err := Lay(ctx, specs, b.program, b.split)
 	if err != nil {
 		return nil, nil, err
 	}
-	m = newManifest(b.Cluster.Clock.Local(), b.spec, stages)
+	m = NewManifest(b.Cluster.Clock.Local(), b.spec, stages)
 	if m.Policy.Memo && m.Mode != protocol.Strict {
 		return nil, nil, fmt.Errorf("%w: results can be reused only if the job's commands and functions are deterministic; "+
 			"if they are, use the mode strict (--mode strict)", api.ErrInput)
@@ -102,8 +102,13 @@ func (b *builder) build(ctx context.Context) (m *protocol.Manifest, doc []byte, 
 	return m, doc, nil
 }
 
-// stages stores what the stages refer to, and adds the stages that merge and concatenate results.
-func (b *builder) stages(ctx context.Context, specs []api.StageSpec) ([]protocol.Stage, error) {
+// Lay returns the stages of a manifest, including those that merge and concatenate results. It calls
+// program for each program, and split for each stage that reads no other.
+func Lay(
+	ctx context.Context, specs []api.StageSpec,
+	program func(context.Context, *api.ProgramSpec) (*protocol.Program, error),
+	split func(context.Context, *api.StageSpec) (SplitTable, error),
+) ([]protocol.Stage, error) {
 	indexes := map[string]int{}
 	var stages []protocol.Stage
 	for i := range specs {
@@ -113,23 +118,23 @@ func (b *builder) stages(ctx context.Context, specs []api.StageSpec) ([]protocol
 			return nil, fmt.Errorf("%w: stage %q: %w", api.ErrInput, s.Name, err)
 		}
 		for i := range s.Steps {
-			p, err := b.program(ctx, &s.Steps[i])
+			p, err := program(ctx, &s.Steps[i])
 			if err != nil {
 				return nil, err
 			}
 			stage.Steps = append(stage.Steps, *p)
 		}
 		if s.Combine != nil {
-			if stage.Combine, err = b.program(ctx, s.Combine); err != nil {
+			if stage.Combine, err = program(ctx, s.Combine); err != nil {
 				return nil, err
 			}
 		}
 		if len(s.From) == 0 {
-			t, err := b.split(ctx, s)
+			t, err := split(ctx, s)
 			if err != nil {
 				return nil, err
 			}
-			stage.Splits, stage.Tasks = t.cid, t.count
+			stage.Splits, stage.Tasks = t.CID, t.Count
 		}
 		indexes[s.Name], stages = len(stages), append(stages, stage)
 	}

@@ -19,34 +19,34 @@ import (
 // it changes the results of seeded samples.
 const portableSlots = 16
 
-// splitTable is the stored list of a stage's splits.
-type splitTable struct {
-	cid    protocol.CID
-	count  int
+// SplitTable is the stored list of a stage's splits.
+type SplitTable struct {
+	CID    protocol.CID
+	Count  int
 	bytes  int64    // in all splits
 	inputs []string // their names
 }
 
 // split stores a stage's inputs and divides them into splits.
-func (b *builder) split(ctx context.Context, s *api.StageSpec) (splitTable, error) {
+func (b *builder) split(ctx context.Context, s *api.StageSpec) (SplitTable, error) {
 	if s.Tasks > 0 {
 		cid, err := storage.EmptySplits(ctx, b.Store, s.Tasks)
 		if err != nil {
-			return splitTable{}, fmt.Errorf("%w: stage %q: %w", api.ErrInput, s.Name, err)
+			return SplitTable{}, fmt.Errorf("%w: stage %q: %w", api.ErrInput, s.Name, err)
 		}
-		return splitTable{cid: cid, count: s.Tasks}, nil
+		return SplitTable{CID: cid, Count: s.Tasks}, nil
 	}
 	if len(s.Pieces) > 0 {
 		return b.splitPieces(ctx, s)
 	}
 	inputs, err := b.inputsOf(ctx, s)
 	if err != nil {
-		return splitTable{}, err
+		return SplitTable{}, err
 	}
 	if len(inputs) > protocol.MaxInputs {
-		return splitTable{}, fmt.Errorf("%w: stage %q has %d inputs, at most %d", api.ErrInput, s.Name, len(inputs), protocol.MaxInputs)
+		return SplitTable{}, fmt.Errorf("%w: stage %q has %d inputs, at most %d", api.ErrInput, s.Name, len(inputs), protocol.MaxInputs)
 	}
-	cut := b.cutOf(s)
+	cut := CutOf(b.spec, s, b.slots)
 	cutInputs, format := rowgroups.Cutter(s)
 	key := fmt.Sprintf("%q %v %s", inputs, cut, format)
 	if t, done := b.tables[key]; done {
@@ -57,31 +57,31 @@ func (b *builder) split(ctx context.Context, s *api.StageSpec) (splitTable, erro
 	for _, name := range inputs {
 		root, err := b.input(ctx, name)
 		if err != nil {
-			return splitTable{}, err
+			return SplitTable{}, err
 		}
 		sources, roots = append(sources, storage.Source{Root: root, Name: name}), append(roots, root)
 	}
 	cid, t, err := cutInputs(ctx, b.Replicas.Reader(ctx, roots...), b.Store, sources, cut)
 	if err != nil {
-		return splitTable{}, fmt.Errorf("planning the splits of stage %q: %w", s.Name, err)
+		return SplitTable{}, fmt.Errorf("planning the splits of stage %q: %w", s.Name, err)
 	}
 	b.bytes += t.Bytes
-	b.tables[key] = splitTable{cid, t.Count, t.Bytes, inputs}
+	b.tables[key] = SplitTable{cid, t.Count, t.Bytes, inputs}
 	return b.tables[key], nil
 }
 
 // splitPieces stores a stage's only input, with the splits that the spec lists.
-func (b *builder) splitPieces(ctx context.Context, s *api.StageSpec) (splitTable, error) {
+func (b *builder) splitPieces(ctx context.Context, s *api.StageSpec) (SplitTable, error) {
 	inputs, err := b.expand(ctx, s.Inputs)
 	if err != nil {
-		return splitTable{}, err
+		return SplitTable{}, err
 	}
 	if len(inputs) != 1 {
-		return splitTable{}, fmt.Errorf("%w: stage %q lists pieces, so it must read one file, not %d", api.ErrInput, s.Name, len(inputs))
+		return SplitTable{}, fmt.Errorf("%w: stage %q lists pieces, so it must read one file, not %d", api.ErrInput, s.Name, len(inputs))
 	}
 	file, err := b.input(ctx, inputs[0])
 	if err != nil {
-		return splitTable{}, err
+		return SplitTable{}, err
 	}
 	splits := make([][]storage.Piece, len(s.Pieces))
 	for i, pieces := range s.Pieces {
@@ -91,17 +91,17 @@ func (b *builder) splitPieces(ctx context.Context, s *api.StageSpec) (splitTable
 	}
 	cid, t, err := storage.PlanPieces(ctx, b.Replicas.Reader(ctx, file), b.Store, file, splits)
 	if err != nil {
-		return splitTable{}, fmt.Errorf("%w: planning the splits of stage %q: %w", api.ErrInput, s.Name, err)
+		return SplitTable{}, fmt.Errorf("%w: planning the splits of stage %q: %w", api.ErrInput, s.Name, err)
 	}
 	b.bytes += t.Bytes
-	return splitTable{cid, t.Count, t.Bytes, inputs}, nil
+	return SplitTable{cid, t.Count, t.Bytes, inputs}, nil
 }
 
-// cutOf returns how the inputs of a stage are divided into splits.
-func (b *builder) cutOf(s *api.StageSpec) storage.Cut {
+// CutOf returns how the inputs of a stage are divided into splits, on a mesh with the given slots.
+func CutOf(job *api.JobSpec, s *api.StageSpec, slots int) storage.Cut {
 	cut := storage.Cut{
-		Size: orDefault(s.Split, max(0, b.spec.Split)), Slots: b.slots, Record: s.Record, Sample: s.Sample,
-		Packed: s.AsTheyAre, Apart: s.Apart, Steady: b.spec.Policy.Memo, SkipHidden: s.SkipHidden,
+		Size: orDefault(s.Split, max(0, job.Split)), Slots: slots, Record: s.Record, Sample: s.Sample,
+		Packed: s.AsTheyAre, Apart: s.Apart, Steady: job.Policy.Memo, SkipHidden: s.SkipHidden,
 		Text: s.Text, TextOnly: s.TextOnly, Quoted: s.CSV, ZeroTerminated: s.ZeroTerminated,
 	}
 	if s.PortableSplits {

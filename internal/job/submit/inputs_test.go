@@ -28,11 +28,11 @@ func TestHiddenBelow(t *testing.T) {
 }
 
 func TestPortableSplitsIgnoreSlots(t *testing.T) {
-	small, large := &builder{spec: &api.JobSpec{}, slots: 1}, &builder{spec: &api.JobSpec{}, slots: 4}
-	if s := (&api.StageSpec{PortableSplits: true}); small.cutOf(s) != large.cutOf(s) {
-		t.Errorf("the cuts differ: %+v and %+v", small.cutOf(s), large.cutOf(s))
+	job := &api.JobSpec{}
+	if s := (&api.StageSpec{PortableSplits: true}); CutOf(job, s, 1) != CutOf(job, s, 4) {
+		t.Errorf("the cuts differ: %+v and %+v", CutOf(job, s, 1), CutOf(job, s, 4))
 	}
-	if s := (&api.StageSpec{}); small.cutOf(s) == large.cutOf(s) {
+	if s := (&api.StageSpec{}); CutOf(job, s, 1) == CutOf(job, s, 4) {
 		t.Error("the default cut ignores the number of slots")
 	}
 }

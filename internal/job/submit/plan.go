@@ -92,7 +92,7 @@ func (b *builder) plannedStages(stages []protocol.Stage, inputs []api.PlannedInp
 			Width: s.Width, Inputs: []int{}, Steps: []string{}, Partitions: s.Partitions, By: s.By, Combine: b.describe(s.Combine),
 		}
 		for _, t := range b.tables {
-			if t.cid == s.Splits {
+			if t.CID == s.Splits {
 				out[i].Bytes, out[i].Inputs = t.bytes, indexesOf(t.inputs, inputs)
 			}
 		}

@@ -128,8 +128,8 @@ func modeOf(s *api.JobSpec, stages []protocol.Stage) protocol.Mode {
 	return protocol.Strict
 }
 
-// newManifest returns the manifest of a job that is created at the given time, without its inputs.
-func newManifest(now time.Time, spec *api.JobSpec, stages []protocol.Stage) *protocol.Manifest {
+// NewManifest returns the manifest of a job that is created at the given time, without its inputs.
+func NewManifest(now time.Time, spec *api.JobSpec, stages []protocol.Stage) *protocol.Manifest {
 	runUntil := now.Add(orDefault(spec.Expire, protocol.RunFor))
 	m := &protocol.Manifest{
 		Version: manifestVersion(), Nonce: make([]byte, 16), Name: spec.Name,

@@ -57,7 +57,7 @@ func TestLifetimeIsBounded(t *testing.T) {
 		if err := checkSpec(&spec); (err == nil) != c.ok || err != nil && !errors.Is(err, api.ErrInput) {
 			t.Errorf("%v and %v: %v", c.expire, c.keep, err)
 		}
-		m := newManifest(time.Now(), &spec, scheduler.Stages(scheduler.Chain{Table: rpc.EmptyBlock, Splits: 1,
+		m := NewManifest(time.Now(), &spec, scheduler.Stages(scheduler.Chain{Table: rpc.EmptyBlock, Splits: 1,
 			Map: protocol.Program{Kind: protocol.Func, Func: "f"}}))
 		key, _, err := crypto.GenerateEd25519Key(rand.Reader)
 		jobtest.Must(t, err)
@@ -78,7 +78,7 @@ func TestManifestMatchesSpec(t *testing.T) {
 		Mode: protocol.Provenance, Policy: protocol.Policy{Strategy: protocol.AtRandom, Queue: protocol.ShortestFirst, Priority: 3, Retries: 9},
 		Require: protocol.Require{Cores: 2, Memory: 3 << 30, Labels: []string{"gpu"}}, Env: []string{"A=b"}, Expire: time.Hour, Keep: time.Minute,
 	}
-	m := newManifest(time.Now(), &spec, scheduler.Stages(chain))
+	m := NewManifest(time.Now(), &spec, scheduler.Stages(chain))
 	if m.Mode != spec.Mode || m.Policy != spec.Policy || m.Require.Cores != 2 || m.Require.Labels[0] != "gpu" || m.Env[0] != "A=b" {
 		t.Errorf("the manifest does not match the spec: %+v", m)
 	}
@@ -88,13 +88,13 @@ func TestManifestMatchesSpec(t *testing.T) {
 	if run, keep := m.RunUntil.Sub(m.Created), m.KeepUntil.Sub(m.RunUntil); run != time.Hour || keep != time.Minute {
 		t.Errorf("the job runs for %v and is kept for %v", run, keep)
 	}
-	m = newManifest(time.Now(), &api.JobSpec{}, scheduler.Stages(chain))
+	m = NewManifest(time.Now(), &api.JobSpec{}, scheduler.Stages(chain))
 	if m.Mode != protocol.Strict || m.Limits.Memory != defaultMemory || m.RunUntil.Sub(m.Created) != protocol.RunFor ||
 		m.KeepUntil.Sub(m.RunUntil) != protocol.KeepFor {
 		t.Errorf("the defaults are %+v", m)
 	}
 	chain.Reduce = &protocol.Program{Kind: protocol.Exec}
-	if m = newManifest(time.Now(), &api.JobSpec{}, scheduler.Stages(chain)); m.Mode != protocol.Provenance {
+	if m = NewManifest(time.Now(), &api.JobSpec{}, scheduler.Stages(chain)); m.Mode != protocol.Provenance {
 		t.Errorf("a job with a native command has the mode %s", m.Mode)
 	}
 }

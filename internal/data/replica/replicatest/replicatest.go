@@ -4,6 +4,7 @@ package replicatest
 
 import (
 	"context"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -27,7 +28,7 @@ type Node struct {
 // The node does not respond to replica RPCs until Serve is called.
 func Open(t testing.TB, m *clustertest.Member) *Node {
 	t.Helper()
-	store, err := storage.OpenConfig(storage.Config{Dir: m.Dir, Volatile: true})
+	store, err := storage.OpenConfig(storage.Config{Dir: filepath.Join(m.Dir, "store"), Volatile: true})
 	if err != nil {
 		t.Fatal(err)
 	}

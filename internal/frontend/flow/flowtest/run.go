@@ -7,8 +7,8 @@ package flowtest
 
 import (
 	"bytes"
+	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -24,6 +24,7 @@ import (
 	"github.com/meshnode/meshnode/internal/dataflow/ops"
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/job/rowgroups"
+	"github.com/meshnode/meshnode/internal/job/submit"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
@@ -64,93 +65,35 @@ func Run(job api.JobSpec, inputs map[string]string, funcs map[string]task.Func) 
 	return out, err
 }
 
-// layout builds the parts of a manifest that tasks use, and validates it like a submitted one.
+// layout builds the job's manifest, and validates it like a submitted one.
 func layout(b *blocks, job api.JobSpec, inputs map[string]string) (*protocol.Manifest, error) {
-	at := map[string]int{}
-	var flow []protocol.Stage
-	for i := range job.Stages {
-		s := &job.Stages[i]
-		made := protocol.Stage{
-			Name: s.Name, Kind: s.Kind, Partitions: s.Partitions, By: s.By, Pairs: s.Pairs, Packed: s.Packed, Width: s.Width,
-		}
-		if _, taken := at[s.Name]; taken {
-			return nil, fmt.Errorf("two stages are named %s", s.Name)
-		}
-		if err := errors.Join(refer(at, s.From, &made.From), refer(at, s.Beside, &made.Beside)); err != nil {
-			return nil, fmt.Errorf("stage %s: %w", s.Name, err)
-		}
-		if err := programs(s, &made); err != nil {
-			return nil, fmt.Errorf("stage %s: %w", s.Name, err)
-		}
-		if len(s.From) == 0 {
-			if err := b.split(job, s, &made, inputs); err != nil {
-				return nil, err
-			}
-		}
-		at[s.Name] = len(flow)
-		flow = append(flow, made)
+	job.Split = cmp.Or(job.Split, 1<<20)
+	split := func(ctx context.Context, s *api.StageSpec) (submit.SplitTable, error) {
+		return b.split(ctx, s, submit.CutOf(&job, s, 1), inputs)
 	}
-	stages, err := scheduler.Lay(flow)
+	stages, err := submit.Lay(context.Background(), job.Stages, program, split)
 	if err != nil {
 		return nil, err
 	}
-	return manifest(stages)
-}
-
-// manifest returns a valid manifest for the stages.
-func manifest(stages []protocol.Stage) (*protocol.Manifest, error) {
-	key, _, err := crypto.GenerateEd25519Key(rand.Reader)
+	key, _, err := crypto.GenerateEd25519Key(nil)
 	if err != nil {
 		return nil, err
 	}
-	id, err := peer.IDFromPrivateKey(key)
-	if err != nil {
-		return nil, err
+	m := submit.NewManifest(time.Now(), &job, stages)
+	if m.Submitter, err = peer.IDFromPrivateKey(key); err == nil {
+		_, err = protocol.SignManifest(*m, key)
 	}
-	now := time.Now()
-	m := &protocol.Manifest{
-		Version: protocol.ManifestVersion, Nonce: make([]byte, 16), Submitter: id, Stages: stages, Copies: 1, Mode: protocol.Strict,
-		Limits:  protocol.Limits{Memory: 1 << 30, Log: 1 << 16, Output: 1 << 30, Timeout: time.Minute},
-		Created: now, RunUntil: now.Add(time.Hour), KeepUntil: now.Add(time.Hour),
-	}
-	_, err = protocol.SignManifest(*m, key)
 	return m, err
 }
 
-func refer(at map[string]int, names []string, to *[]int) error {
-	for _, name := range names {
-		i, known := at[name]
-		if !known {
-			return fmt.Errorf("it reads %q, which is not an earlier stage", name)
-		}
-		*to = append(*to, i)
+func program(_ context.Context, spec *api.ProgramSpec) (*protocol.Program, error) {
+	switch p := (&protocol.Program{Kind: spec.Kind, Func: spec.Func, Args: []byte(spec.Args)}); p.Kind {
+	case protocol.Builtin:
+		return p, ops.Check(p.Func, p.Args)
+	case protocol.Func:
+		return p, nil
 	}
-	return nil
-}
-
-func programs(s *api.StageSpec, made *protocol.Stage) error {
-	convert := func(p *api.ProgramSpec) (protocol.Program, error) {
-		switch p.Kind {
-		case protocol.Builtin:
-			return protocol.Program{Kind: p.Kind, Func: p.Func, Args: []byte(p.Args)}, ops.Check(p.Func, []byte(p.Args))
-		case protocol.Func:
-			return protocol.Program{Kind: p.Kind, Func: p.Func, Args: []byte(p.Args)}, nil
-		}
-		return protocol.Program{}, fmt.Errorf("programs of kind %s do not run here", p.Kind)
-	}
-	for i := range s.Steps {
-		p, err := convert(&s.Steps[i])
-		if err != nil {
-			return err
-		}
-		made.Steps = append(made.Steps, p)
-	}
-	if s.Combine == nil {
-		return nil
-	}
-	p, err := convert(s.Combine)
-	made.Combine = &p
-	return err
+	return nil, fmt.Errorf("programs of kind %s do not run here", spec.Kind)
 }
 
 // runAll runs every task in order, and returns the outputs by stage.
@@ -240,32 +183,24 @@ func (b *blocks) read(root protocol.CID) (string, error) {
 }
 
 // split divides the inputs of a stage into splits.
-func (b *blocks) split(job api.JobSpec, s *api.StageSpec, made *protocol.Stage, inputs map[string]string) error {
+func (b *blocks) split(ctx context.Context, s *api.StageSpec, cut storage.Cut, inputs map[string]string) (none submit.SplitTable, _ error) {
 	if s.Tasks > 0 {
-		table, err := storage.EmptySplits(context.Background(), b, s.Tasks)
-		made.Splits, made.Tasks = table, s.Tasks
-		return err
+		table, err := storage.EmptySplits(ctx, b, s.Tasks)
+		return submit.SplitTable{CID: table, Count: s.Tasks}, err
 	}
 	var sources []storage.Source
 	for _, name := range s.Inputs {
 		text, ok := inputs[name]
 		if !ok {
-			return fmt.Errorf("stage %s reads %s, which the test does not provide", s.Name, name)
+			return none, fmt.Errorf("stage %s reads %s, which the test does not provide", s.Name, name)
 		}
-		root, _, err := storage.Write(context.Background(), b, strings.NewReader(text))
+		root, _, err := storage.Write(ctx, b, strings.NewReader(text))
 		if err != nil {
-			return err
+			return none, err
 		}
 		sources = append(sources, storage.Source{Root: root, Name: name})
 	}
-	cut := storage.Cut{Size: 1 << 20, Record: s.Record, Sample: s.Sample, Text: s.Text, TextOnly: s.TextOnly, Quoted: s.CSV, ZeroTerminated: s.ZeroTerminated}
-	for _, size := range []int64{job.Split, s.Split} {
-		if size > 0 {
-			cut.Size = size
-		}
-	}
 	cutInputs, _ := rowgroups.Cutter(s)
-	table, t, err := cutInputs(context.Background(), b, b, sources, cut)
-	made.Splits, made.Tasks = table, t.Count
-	return err
+	table, t, err := cutInputs(ctx, b, b, sources, cut)
+	return submit.SplitTable{CID: table, Count: t.Count}, err
 }
