@@ -4,10 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -39,50 +37,65 @@ type conf struct {
 
 // property is a supported property, with its current and deprecated names.
 type property struct {
-	names []string
+	names string // separated by spaces
 	text  string
-	parse func(c *conf, value string) error
+	parse parser
 }
 
 // spacedKey matches the start of a key option that is written as "-k 1,1".
 var spacedKey = regexp.MustCompile(`-k\s+`)
 
-var properties = []property{
-	{[]string{"mapreduce.job.name", "mapred.job.name"}, "name of the job", func(c *conf, v string) error { c.name = v; return nil }},
-	{[]string{"mapreduce.job.reduces", "mapred.reduce.tasks"}, "same as -numReduceTasks", number(func(c *conf, n int) { c.reduces = n }, 0)},
-	{[]string{"stream.map.output.field.separator"}, "separator of the fields in mapper output (default: tab)", text(func(c *conf) *string { return &c.mapSeparator })},
-	{[]string{"stream.num.map.output.key.fields"}, "number of leading fields that form the key (default 1)", number(func(c *conf, n int) { c.mapKeyFields = n }, 1)},
-	{[]string{"stream.reduce.input.field.separator"}, "separator of key and value in reducer input (default: tab)", text(func(c *conf) *string { return &c.reduceSeparator })},
-	{[]string{"mapreduce.map.output.key.field.separator", "map.output.key.field.separator"}, "separator of the fields within a key, for the two classes below (default: tab)", text(func(c *conf) *string { return &c.keySeparator })},
-	{[]string{"mapreduce.job.partitioner.class", "mapred.partitioner.class"}, "same as -partitioner", func(c *conf, v string) error {
-		known, err := oneOf(v, "KeyFieldBasedPartitioner", "HashPartitioner")
-		c.fieldPartitioner = known == "KeyFieldBasedPartitioner"
-		return err
-	}},
-	{[]string{"mapreduce.partition.keypartitioner.options", "mapred.text.key.partitioner.options"}, "fields that KeyFieldBasedPartitioner uses, such as -k1,2", func(c *conf, v string) error { c.partitionOptions = spacedKey.ReplaceAllString(v, "-k"); return nil }},
-	{[]string{"num.key.fields.for.partition"}, "number of leading key fields that KeyFieldBasedPartitioner uses; overrides its options", number(func(c *conf, n int) { c.partitionFields = &n }, 0)},
-	{[]string{"mapreduce.job.output.key.comparator.class", "mapred.output.key.comparator.class"}, "KeyFieldBasedComparator, to sort by the options below", func(c *conf, v string) error {
-		_, err := oneOf(v, "KeyFieldBasedComparator")
-		c.fieldComparator = err == nil
-		return err
-	}},
-	{[]string{"mapreduce.partition.keycomparator.options", "mapred.text.key.comparator.options"}, "sort options for KeyFieldBasedComparator, such as -k1,1 -k2,2nr", func(c *conf, v string) error { c.comparatorOptions = v; return nil }},
-	{[]string{"mapreduce.task.timeout", "mapred.task.timeout"}, "milliseconds that a program may go without reading or writing; 0 for no limit", number(func(c *conf, n int) {
-		c.idle, c.timeout = time.Duration(n)*time.Millisecond, protocol.RunFor
-	}, 0)},
-	{[]string{"mapreduce.map.memory.mb", "mapred.job.map.memory.mb"}, "memory limit of a task in MiB; the larger of this and mapreduce.reduce.memory.mb applies (default 1024)", number(func(c *conf, n int) { c.memory = max(c.memory, int64(n)<<20) }, 1)},
-	{[]string{"mapreduce.reduce.memory.mb", "mapred.job.reduce.memory.mb"}, "", number(func(c *conf, n int) { c.memory = max(c.memory, int64(n)<<20) }, 1)},
-	{[]string{"mapreduce.input.fileinputformat.split.maxsize", "mapred.max.split.size"}, "maximum size of a split in bytes (default: by input size and slots)", number(func(c *conf, n int) { c.split = int64(n) }, 1)},
-	{[]string{"mapreduce.input.fileinputformat.input.dir.recursive", "mapred.input.dir.recursive"}, "true to read subdirectories of input directories", boolean(func(c *conf, b bool) { c.recursive = b })},
-	{[]string{"stream.non.zero.exit.is.failure"}, "false to ignore the exit status of programs", boolean(func(c *conf, b bool) { c.mayFail = !b })},
-	// These properties are accepted only with the value that matches meshnode's behavior.
-	{[]string{"stream.reduce.output.field.separator"}, "", only("\t")},
-	{[]string{"stream.map.input.field.separator"}, "", only("\t")},
-	{[]string{"mapreduce.output.textoutputformat.separator", "mapred.textoutputformat.separator"}, "", only("\t")},
-	{[]string{"stream.map.input.ignoreKey"}, "", only("true")},
-	{[]string{"stream.map.input"}, "", only("text")}, {[]string{"stream.map.output"}, "", only("text")},
-	{[]string{"stream.reduce.input"}, "", only("text")}, {[]string{"stream.reduce.output"}, "", only("text")},
-	{[]string{"mapreduce.output.fileoutputformat.compress", "mapred.output.compress"}, "", only("false")},
+// properties returns the supported properties, whose parsers set c.
+func (c *conf) properties() []property {
+	memory := number(1, func(n int) { c.memory = max(c.memory, int64(n)<<20) })
+	return []property{
+		{"mapreduce.job.name mapred.job.name", "name of the job", each(func(v string) { c.name = v })},
+		{"mapreduce.job.reduces mapred.reduce.tasks", "same as -numReduceTasks", number(0, func(n int) { c.reduces = n })},
+		{"stream.map.output.field.separator", "separator of the fields in mapper output (default: tab)", separator(&c.mapSeparator)},
+		{"stream.num.map.output.key.fields", "number of leading fields that form the key (default 1)",
+			number(1, func(n int) { c.mapKeyFields = n })},
+		{"stream.reduce.input.field.separator", "separator of key and value in reducer input (default: tab)", separator(&c.reduceSeparator)},
+		{"mapreduce.map.output.key.field.separator map.output.key.field.separator",
+			"separator of the fields within a key, for the two classes below (default: tab)", separator(&c.keySeparator)},
+		{"mapreduce.job.partitioner.class mapred.partitioner.class", "same as -partitioner",
+			class(&c.fieldPartitioner, "KeyFieldBasedPartitioner", "HashPartitioner")},
+		{"mapreduce.partition.keypartitioner.options mapred.text.key.partitioner.options",
+			"fields that KeyFieldBasedPartitioner uses, such as -k1,2",
+			each(func(v string) { c.partitionOptions = spacedKey.ReplaceAllString(v, "-k") })},
+		{"num.key.fields.for.partition", "number of leading key fields that KeyFieldBasedPartitioner uses; overrides its options",
+			number(0, func(n int) { c.partitionFields = &n })},
+		{"mapreduce.job.output.key.comparator.class mapred.output.key.comparator.class",
+			"KeyFieldBasedComparator, to sort by the options below", class(&c.fieldComparator, "KeyFieldBasedComparator")},
+		{"mapreduce.partition.keycomparator.options mapred.text.key.comparator.options",
+			"sort options for KeyFieldBasedComparator, such as -k1,1 -k2,2nr", each(func(v string) { c.comparatorOptions = v })},
+		{"mapreduce.task.timeout mapred.task.timeout", "milliseconds that a program may go without reading or writing; 0 for no limit",
+			number(0, func(n int) { c.idle, c.timeout = time.Duration(n)*time.Millisecond, protocol.RunFor })},
+		{"mapreduce.map.memory.mb mapred.job.map.memory.mb",
+			"memory limit of a task in MiB; the larger of this and mapreduce.reduce.memory.mb applies (default 1024)", memory},
+		{"mapreduce.reduce.memory.mb mapred.job.reduce.memory.mb", "", memory},
+		{"mapreduce.input.fileinputformat.split.maxsize mapred.max.split.size",
+			"maximum size of a split in bytes (default: by input size and slots)", number(1, func(n int) { c.split = int64(n) })},
+		{"mapreduce.input.fileinputformat.input.dir.recursive mapred.input.dir.recursive",
+			"true to read subdirectories of input directories", boolean(func(b bool) { c.recursive = b })},
+		{"stream.non.zero.exit.is.failure", "false to ignore the exit status of programs", boolean(func(b bool) { c.mayFail = !b })},
+
+		// These properties are accepted only with the value that matches meshnode's behavior.
+		{"stream.reduce.output.field.separator stream.map.input.field.separator", "", only("\t")},
+		{"mapreduce.output.textoutputformat.separator mapred.textoutputformat.separator", "", only("\t")},
+		{"stream.map.input.ignoreKey", "", only("true")},
+		{"stream.map.input stream.map.output stream.reduce.input stream.reduce.output", "", only("text")},
+		{"mapreduce.output.fileoutputformat.compress mapred.output.compress", "", only("false")},
+	}
+}
+
+// parserOf returns the parser of a property, or nil if it is not supported.
+func (c *conf) parserOf(name string) parser {
+	for _, p := range c.properties() {
+		if slices.Contains(strings.Fields(p.names), name) {
+			return p.parse
+		}
+	}
+	return nil
 }
 
 // hadoopPrefixes are the prefixes of properties that may have an effect in Hadoop.
@@ -95,11 +108,9 @@ func (c *conf) define(text string) error {
 		return fmt.Errorf("-D takes KEY=VALUE, not %q", text)
 	}
 	c.set[name] = value
-	for _, p := range properties {
-		if slices.Contains(p.names, name) {
-			if err := p.parse(c, value); err != nil {
-				return fmt.Errorf("-D %s: %w", text, err)
-			}
+	if parse := c.parserOf(name); parse != nil {
+		if err := parse(value); err != nil {
+			return fmt.Errorf("-D %s: %w", text, err)
 		}
 	}
 	return nil
@@ -114,13 +125,13 @@ func (c *conf) check(r *Request) error {
 		return errors.New("the memory limit must be at least 1 MiB")
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.set)) {
-		supported := slices.ContainsFunc(properties, func(p property) bool { return slices.Contains(p.names, name) })
-		if !supported && slices.ContainsFunc(hadoopPrefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {
+		if c.parserOf(name) == nil && slices.ContainsFunc(hadoopPrefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {
 			r.note("-D %s is ignored, except that programs see it as %s", name, variable(name))
 		}
 	}
 	if c.comparatorOptions != "" && !c.fieldComparator {
-		r.note("the comparator's options are ignored without -D mapreduce.job.output.key.comparator.class=org.apache.hadoop.mapreduce.lib.partition.KeyFieldBasedComparator, as in Hadoop")
+		r.note("the comparator's options are ignored without " +
+			"-D mapreduce.job.output.key.comparator.class=org.apache.hadoop.mapreduce.lib.partition.KeyFieldBasedComparator, as in Hadoop")
 		c.comparatorOptions = ""
 	}
 	if n := c.partitionFields; n != nil {
@@ -130,7 +141,8 @@ func (c *conf) check(r *Request) error {
 		}
 	}
 	if c.partitionOptions != "" && !c.fieldPartitioner {
-		r.note("the partitioner's options and num.key.fields.for.partition are ignored without -partitioner org.apache.hadoop.mapred.lib.KeyFieldBasedPartitioner, as in Hadoop")
+		r.note("the partitioner's options and num.key.fields.for.partition are ignored without " +
+			"-partitioner org.apache.hadoop.mapred.lib.KeyFieldBasedPartitioner, as in Hadoop")
 		c.partitionOptions = ""
 	}
 	return nil
@@ -148,55 +160,4 @@ func variable(name string) string {
 		}
 		return '_'
 	}, name)
-}
-
-// maxNumber exceeds any useful property value, and fits in an int on every platform.
-const maxNumber = min(1<<40, math.MaxInt)
-
-func number(to func(c *conf, n int), least int) func(*conf, string) error {
-	return func(c *conf, value string) error {
-		n, err := strconv.Atoi(strings.TrimSpace(value))
-		if err != nil || n < least || n > maxNumber {
-			return fmt.Errorf("the value must be an integer of at least %d", least)
-		}
-		to(c, n)
-		return nil
-	}
-}
-
-func boolean(to func(c *conf, b bool)) func(*conf, string) error {
-	return func(c *conf, value string) error {
-		b, err := strconv.ParseBool(strings.TrimSpace(value))
-		if err != nil {
-			return errors.New("the value must be true or false")
-		}
-		to(c, b)
-		return nil
-	}
-}
-
-func text(to func(c *conf) *string) func(*conf, string) error {
-	return func(c *conf, value string) error {
-		if value == "" || strings.Contains(value, "\n") {
-			return errors.New("the value must not be empty or contain a newline")
-		}
-		*to(c) = value
-		return nil
-	}
-}
-
-func only(want string) func(*conf, string) error {
-	return func(_ *conf, value string) error {
-		if value != want {
-			return fmt.Errorf("this value is not supported: it must be %q", want)
-		}
-		return nil
-	}
-}
-
-func oneOf(value string, known ...string) (string, error) {
-	if name := simpleName(value); slices.Contains(known, name) {
-		return name, nil
-	}
-	return "", fmt.Errorf("only %s can be used", strings.Join(known, " and "))
 }

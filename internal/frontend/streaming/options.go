@@ -9,55 +9,64 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// options lists the options of Hadoop Streaming, including the generic ones.
-var options = []option{
-	{name: "input", arg: "PATH...", list: true, text: "files, directories, patterns (*, ?, [a-c], {a,b}) or CIDs to read; repeatable", parse: func(r *Request, v string) error {
-		r.inputs = append(r.inputs, v)
-		return nil
-	}},
-	{name: "output", arg: "DIR", text: "new directory for part-00000, part-00001, ... and _SUCCESS", parse: set(func(r *Request) *string { return &r.Output })},
-	{name: "mapper", arg: "COMMAND", text: "command that reads the lines of a split (default: IdentityMapper)", parse: set(func(r *Request) *string { return &r.mapper })},
-	{name: "combiner", arg: "COMMAND", text: "command that shrinks a map task's sorted output", parse: set(func(r *Request) *string { return &r.combiner })},
-	{name: "reducer", arg: "COMMAND", text: "command that reads the sorted lines of a partition; NONE for a map-only job; aggregate to sum LongValueSum:KEY<TAB>NUMBER lines", parse: set(func(r *Request) *string { return &r.reducer })},
-	{name: "numReduceTasks", arg: "N", text: "number of reduce tasks and output parts (default 1); 0 means -reducer NONE", parse: (*Request).setReduces},
-	{name: "file", arg: "PATH...", list: true, text: "files to ship to every task's directory; repeatable", parse: func(r *Request, v string) error { return r.addFiles(v) }},
-	{name: "files", arg: "PATH,...", text: "files to ship; PATH#NAME renames one", parse: func(r *Request, v string) error { return r.addFiles(strings.Split(v, ",")...) }},
-	{name: "cacheFile", arg: "PATH#NAME", text: "file to ship under another name", parse: func(r *Request, v string) error { return r.addFiles(v) }},
-	{name: "partitioner", arg: "CLASS", text: "HashPartitioner (the default) or KeyFieldBasedPartitioner", parse: func(r *Request, v string) error {
-		return r.conf.define("mapreduce.job.partitioner.class=" + v)
-	}},
-	{name: "cmdenv", arg: "NAME=VALUE", text: "environment variable for all programs; repeatable", parse: (*Request).addEnv},
-	{name: "D", arg: "KEY=VALUE", text: "job property, see below; repeatable", parse: func(r *Request, v string) error { return r.conf.define(v) }},
-	{name: "jobconf", arg: "KEY=VALUE", text: "deprecated form of -D", parse: func(r *Request, v string) error { return r.conf.define(v) }},
-	{name: "inputformat", arg: "CLASS", text: "only TextInputFormat is supported", parse: class("TextInputFormat")},
-	{name: "outputformat", arg: "CLASS", text: "only TextOutputFormat is supported", parse: class("TextOutputFormat")},
-	{name: "io", arg: "NAME", text: "only text is supported", parse: class("text")},
-	{name: "verbose", text: "print the job before submitting it", parse: func(r *Request, _ string) error { r.Verbose = true; return nil }},
-	{name: "safe", text: "copy the inputs to other nodes first, as in meshnode run", parse: func(r *Request, _ string) error { r.Safe = true; return nil }},
-	{name: "network", text: "let the commands use the network on sandboxed nodes", parse: func(r *Request, _ string) error { r.network = true; return nil }},
-	{name: "python-env", arg: "ENV", text: "send Python packages, as in meshnode run", parse: set(func(r *Request) *string { return &r.PythonEnv })},
-	{name: "dir", arg: "DIR", text: "the node's directory, as in other meshnode commands", parse: set(func(r *Request) *string { return &r.Dir })},
-	{name: "secret", arg: "NAME", text: "secret to pass to all programs, as in meshnode run; repeatable", parse: func(r *Request, v string) error {
-		r.secrets = append(r.secrets, v)
-		return nil
-	}},
-	{name: "verify", arg: "N", text: "accept a task's result only if N nodes agree on it", parse: (*Request).setVerify},
-	{name: "spot-check", arg: "PERCENT", text: "rerun a random share of the tasks, such as 5%, on other nodes", parse: func(r *Request, v string) (err error) {
-		if r.policy.SpotCheck, err = quantity.ParsePercent(v); err != nil {
-			return err
-		}
-		return r.policy.CheckVerification()
-	}},
-	{name: "help", text: "print this help", parse: help}, {name: "h", parse: help}, {name: "info", parse: help},
-	{name: "lazyOutput", parse: func(*Request, string) error { return nil }}, // empty parts are written regardless
-	{name: "debug", parse: func(*Request, string) error { return nil }},
-	{name: "background", refused: "-output is written when the job ends; for background jobs, use meshnode run --detach"},
-	{name: "archives", refused: noArchives}, {name: "cacheArchive", refused: noArchives},
-	{name: "libjars", refused: "programs must be commands, not Java classes"},
-	{name: "inputreader", refused: "records must be lines"},
-	{name: "mapdebug", refused: noDebug}, {name: "reducedebug", refused: noDebug},
-	{name: "conf", refused: "name each property with -D"},
-	{name: "fs", refused: noCluster}, {name: "jt", refused: noCluster}, {name: "dfs", refused: noCluster}, {name: "cluster", refused: noCluster},
+// option describes one option.
+type option struct {
+	name  string
+	arg   string // the argument's name in the help; empty for a flag
+	text  string
+	parse parser
+}
+
+// paths is the argument of an option that takes all arguments up to the next option.
+const paths = "PATH..."
+
+// options returns the options of Hadoop Streaming, including the generic ones. Their parsers set r.
+func (r *Request) options() []option {
+	ignored := new(bool)
+	return []option{
+		{"input", paths, "files, directories, patterns (*, ?, [a-c], {a,b}) or CIDs to read; repeatable", list(&r.inputs)},
+		{"output", "DIR", "new directory for part-00000, part-00001, ... and _SUCCESS", nonEmpty(&r.Output)},
+		{"mapper", "COMMAND", "command that reads the lines of a split (default: IdentityMapper)", nonEmpty(&r.mapper)},
+		{"combiner", "COMMAND", "command that shrinks a map task's sorted output", nonEmpty(&r.combiner)},
+		{"reducer", "COMMAND", "command that reads the sorted lines of a partition; NONE for a map-only job; " +
+			"aggregate to sum LongValueSum:KEY<TAB>NUMBER lines", nonEmpty(&r.reducer)},
+		{"numReduceTasks", "N", "number of reduce tasks and output parts (default 1); 0 means -reducer NONE", r.setReduces},
+		{"file", paths, "files to ship to every task's directory; repeatable", r.addFile},
+		{"files", "PATH,...", "files to ship; PATH#NAME renames one", r.addFiles},
+		{"cacheFile", "PATH#NAME", "file to ship under another name", r.addFile},
+		{"partitioner", "CLASS", "HashPartitioner (the default) or KeyFieldBasedPartitioner",
+			func(v string) error { return r.conf.define("mapreduce.job.partitioner.class=" + v) }},
+		{"cmdenv", "NAME=VALUE", "environment variable for all programs; repeatable", r.addEnv},
+		{"D", "KEY=VALUE", "job property, see below; repeatable", r.conf.define},
+		{"jobconf", "KEY=VALUE", "deprecated form of -D", r.conf.define},
+		{"inputformat", "CLASS", "only TextInputFormat is supported", class(ignored, "TextInputFormat")},
+		{"outputformat", "CLASS", "only TextOutputFormat is supported", class(ignored, "TextOutputFormat")},
+		{"io", "NAME", "only text is supported", class(ignored, "text")},
+		{"verbose", "", "print the job before submitting it", flag(&r.Verbose)},
+		{"safe", "", "copy the inputs to other nodes first, as in meshnode run", flag(&r.Safe)},
+		{"network", "", "let the commands use the network on sandboxed nodes", flag(&r.network)},
+		{"python-env", "ENV", "send Python packages, as in meshnode run", nonEmpty(&r.PythonEnv)},
+		{"dir", "DIR", "the node's directory, as in other meshnode commands", nonEmpty(&r.Dir)},
+		{"secret", "NAME", "secret to pass to all programs, as in meshnode run; repeatable", list(&r.secrets)},
+		{"verify", "N", "accept a task's result only if N nodes agree on it", r.setVerify},
+		{"spot-check", "PERCENT", "rerun a random share of the tasks, such as 5%, on other nodes", r.setSpotCheck},
+		{"help", "", "print this help", flag(&r.Help)},
+		{"h", "", "", flag(&r.Help)},
+		{"info", "", "", flag(&r.Help)},
+		{"lazyOutput", "", "", flag(ignored)}, // empty parts are written regardless
+		{"debug", "", "", flag(ignored)},
+	}
+}
+
+// refused gives the reason why an option is not supported.
+var refused = map[string]string{
+	"background":  "-output is written when the job ends; for background jobs, use meshnode run --detach",
+	"libjars":     "programs must be commands, not Java classes",
+	"inputreader": "records must be lines",
+	"conf":        "name each property with -D",
+
+	"archives": noArchives, "cacheArchive": noArchives, "mapdebug": noDebug, "reducedebug": noDebug,
+	"fs": noCluster, "jt": noCluster, "dfs": noCluster, "cluster": noCluster,
 }
 
 const (
@@ -73,15 +82,17 @@ func (r *Request) setVerify(text string) (err error) {
 	return r.policy.CheckVerification()
 }
 
-func help(r *Request, _ string) error {
-	r.Help = true
-	return nil
+func (r *Request) setSpotCheck(text string) (err error) {
+	if r.policy.SpotCheck, err = quantity.ParsePercent(text); err != nil {
+		return err
+	}
+	return r.policy.CheckVerification()
 }
 
 // Options returns the help text for the supported options.
 func Options() string {
 	var b strings.Builder
-	for _, o := range options {
+	for _, o := range new(Request).options() {
 		if o.text != "" {
 			for i, line := range wrapped(o.text, 58) {
 				name := ""
@@ -115,9 +126,9 @@ func wrapped(text string, width int) []string {
 // Properties returns the help text for the supported properties.
 func Properties() string {
 	var b strings.Builder
-	for _, p := range properties {
+	for _, p := range new(conf).properties() {
 		if p.text != "" {
-			fmt.Fprintf(&b, "  %s\n      %s\n", p.names[0], p.text)
+			fmt.Fprintf(&b, "  %s\n      %s\n", strings.Fields(p.names)[0], p.text)
 		}
 	}
 	return b.String()

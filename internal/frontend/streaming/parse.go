@@ -45,8 +45,7 @@ func (r *Request) ships(name string) bool {
 func Parse(args []string) (*Request, error) {
 	r := &Request{conf: conf{reduces: 1, mapKeyFields: 1, set: map[string]string{}}}
 	for len(args) > 0 {
-		name, value, inside := strings.Cut(args[0], "=")
-		rest, err := r.option(name, value, inside, args)
+		rest, err := r.option(args)
 		if err != nil {
 			return nil, err
 		}
@@ -59,34 +58,38 @@ func Parse(args []string) (*Request, error) {
 }
 
 // option parses one option with its arguments, and returns the remaining arguments.
-func (r *Request) option(name, value string, inside bool, args []string) ([]string, error) {
+func (r *Request) option(args []string) ([]string, error) {
 	text := args[0]
-	switch {
-	case name == "--dir" && inside:
-		r.Dir = value
+	switch dir, isDir := strings.CutPrefix(text, "--dir="); {
+	case isDir:
+		r.Dir = dir
 		return args[1:], nil
 	case strings.HasPrefix(text, "-D") && len(text) > 2:
 		return args[1:], r.conf.define(text[2:])
 	}
-	o := find(text)
+	name, options := strings.TrimPrefix(strings.TrimPrefix(text, "-"), "-"), r.options()
+	i := slices.IndexFunc(options, func(o option) bool { return o.name == name })
 	switch {
-	case o == nil && !strings.HasPrefix(text, "-"):
+	case name == text:
 		return nil, fmt.Errorf("expected an option, not %s: quote a command of several words, as in -mapper 'awk -f m.awk'", text)
-	case o == nil:
+	case refused[name] != "":
+		return nil, fmt.Errorf("the option %s is not supported: %s", text, refused[name])
+	case i < 0:
 		return nil, fmt.Errorf("unknown option %s", text)
-	case o.refused != "":
-		return nil, fmt.Errorf("the option %s is not supported: %s", text, o.refused)
+	}
+	o := options[i]
+	switch {
 	case o.arg == "":
-		return args[1:], o.parse(r, "")
+		return args[1:], o.parse("")
 	case len(args) < 2:
 		return nil, fmt.Errorf("the option %s requires an argument, %s", text, o.arg)
 	}
 	end := 2
-	for o.list && end < len(args) && !strings.HasPrefix(args[end], "-") {
+	for o.arg == paths && end < len(args) && !strings.HasPrefix(args[end], "-") {
 		end++
 	}
 	for _, arg := range args[1:end] {
-		if err := o.parse(r, arg); err != nil {
+		if err := o.parse(arg); err != nil {
 			return nil, fmt.Errorf("%s %s: %w", text, arg, err)
 		}
 	}
@@ -108,59 +111,24 @@ func (r *Request) check() error {
 	return r.conf.check(r)
 }
 
-// option describes one option.
-type option struct {
-	name    string
-	arg     string // the argument's name in the help; empty for a flag
-	text    string
-	list    bool   // it takes all arguments up to the next option
-	refused string // why it is not supported
-	parse   func(r *Request, value string) error
-}
-
-func find(text string) *option {
-	for i := range options {
-		if o := &options[i]; "-"+o.name == text || "--"+o.name == text {
-			return o
-		}
+// addFile adds a file to ship, given as PATH or PATH#NAME.
+func (r *Request) addFile(text string) error {
+	path, name, err := filePath(text)
+	if err != nil {
+		return err
 	}
+	if r.ships(name) {
+		return fmt.Errorf("two files are named %s, but all files share the task's directory", name)
+	}
+	r.files = append(r.files, shipped{path, name})
 	return nil
 }
 
-func set(to func(r *Request) *string) func(*Request, string) error {
-	return func(r *Request, value string) error {
-		if value == "" {
-			return errors.New("the value must not be empty")
-		}
-		*to(r) = value
-		return nil
-	}
-}
-
-// class returns a parser that accepts only the given class name.
-func class(known string) func(*Request, string) error {
-	return func(_ *Request, value string) error {
-		_, err := oneOf(value, known)
-		return err
-	}
-}
-
-// simpleName returns a class name without its package.
-func simpleName(class string) string {
-	return class[strings.LastIndexByte(class, '.')+1:]
-}
-
-// addFiles adds files to ship, each given as PATH or PATH#NAME.
-func (r *Request) addFiles(list ...string) error {
-	for _, text := range list {
-		path, name, err := filePath(text)
-		if err != nil {
+func (r *Request) addFiles(list string) error {
+	for text := range strings.SplitSeq(list, ",") {
+		if err := r.addFile(text); err != nil {
 			return err
 		}
-		if r.ships(name) {
-			return fmt.Errorf("two files are named %s, but all files share the task's directory", name)
-		}
-		r.files = append(r.files, shipped{path, name})
 	}
 	return nil
 }
