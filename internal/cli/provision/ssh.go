@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/stream"
 )
 
 const (
@@ -41,13 +42,13 @@ func (o *Options) ssh(ctx context.Context, step string, stdin io.Reader, script 
 	}
 	// Without -T, a RequestTTY in the configuration would corrupt the program and echo the token.
 	cmd := exec.CommandContext(ctx, "ssh", "-T", "--", o.Destination, remote)
-	var out cappedBuffer
-	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = stdin, &out, o.Progress, outputGrace
+	out := stream.NewHeadTail(maxOutput)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = stdin, out, o.Progress, outputGrace
 	err := cmd.Run()
 	var exit *exec.ExitError
 	switch {
 	case err == nil, errors.Is(err, exec.ErrWaitDelay):
-		return reported(out.text.String()), nil
+		return reported(string(out.Bytes())), nil
 	case ctx.Err() != nil:
 		return nil, context.Cause(ctx)
 	case !errors.As(err, &exit):
@@ -69,12 +70,4 @@ func reported(output string) map[string]string {
 		}
 	}
 	return values
-}
-
-// cappedBuffer keeps the first maxOutput bytes that are written to it.
-type cappedBuffer struct{ text strings.Builder }
-
-func (b *cappedBuffer) Write(p []byte) (int, error) {
-	b.text.Write(p[:min(len(p), maxOutput-b.text.Len())])
-	return len(p), nil
 }
