@@ -30,7 +30,7 @@ type number struct {
 }
 
 func parse(text []byte) (n number, ok bool) {
-	n.negative, text = cutSign(text)
+	n.negative, text = CutSign(text)
 	point, end := -1, 0
 	for ; end < len(text); end++ {
 		if text[end] == '.' && point < 0 {
@@ -66,7 +66,7 @@ func parse(text []byte) (n number, ok bool) {
 
 // parseExponent parses text such as "e-7".
 func parseExponent(text []byte) (exponent int, ok bool) {
-	minus, digits := cutSign(text[1:])
+	minus, digits := CutSign(text[1:])
 	if text[0]|0x20 != 'e' || len(digits) == 0 || len(digits) > maxExponentDigits {
 		return 0, false
 	}

@@ -49,7 +49,7 @@ func (d *Sum) Add(text []byte) error {
 
 // ParseSmall parses a number of at most 18 digits without an exponent, as n * 10^-scale.
 func ParseSmall(text []byte) (n int64, scale int, ok bool) {
-	negative, text := cutSign(text)
+	negative, text := CutSign(text)
 	digits, point := 0, false
 	for _, c := range text {
 		switch {
@@ -70,7 +70,8 @@ func ParseSmall(text []byte) (n int64, scale int, ok bool) {
 	return n, scale, digits > 0
 }
 
-func cutSign(text []byte) (negative bool, rest []byte) {
+// CutSign removes an initial + or - from text.
+func CutSign(text []byte) (negative bool, rest []byte) {
 	if len(text) > 0 && (text[0] == '-' || text[0] == '+') {
 		return text[0] == '-', text[1:]
 	}
@@ -82,7 +83,7 @@ func (d *Sum) addLong(text []byte) error {
 	if len(text) > MaxDigits {
 		return fmt.Errorf("a number has %d digits, and the limit is %d", len(text), MaxDigits)
 	}
-	negative, mantissa := cutSign(text)
+	negative, mantissa := CutSign(text)
 	exponent := 0
 	var err error
 	if at := bytes.IndexAny(mantissa, "eE"); at >= 0 {

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/binary"
 	"math/big"
+
+	"github.com/meshnode/meshnode/internal/dataflow/decimal"
 )
 
 // The first byte of a -g component, in sort order.
@@ -31,11 +33,7 @@ const (
 // appendGeneral encodes the number at the start of text, as strtold(3) parses it: blanks, a sign,
 // and then a decimal number, a hexadecimal number, an infinity or a NaN.
 func appendGeneral(dst, text []byte) []byte {
-	text = bytes.TrimLeft(text, " \t\n\v\f\r")
-	minus := false
-	if len(text) > 0 && (text[0] == '-' || text[0] == '+') {
-		minus, text = text[0] == '-', text[1:]
-	}
+	minus, text := decimal.CutSign(bytes.TrimLeft(text, " \t\n\v\f\r"))
 	signed := func(without, with byte) byte {
 		if minus {
 			return with
@@ -138,10 +136,7 @@ func (n *numeral) add(c byte, digitWeight int) {
 
 // exponentOf parses the text after an e or p. It returns 0 if there are no digits.
 func exponentOf(text []byte) int {
-	minus := false
-	if len(text) > 0 && (text[0] == '-' || text[0] == '+') {
-		minus, text = text[0] == '-', text[1:]
-	}
+	minus, text := decimal.CutSign(text)
 	n := int64(0)
 	ds, _ := digits(text)
 	for _, c := range ds {
