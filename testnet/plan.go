@@ -1,6 +1,7 @@
 package testnet
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -31,6 +32,14 @@ func FaultKinds() []FaultKind {
 // takesDown reports whether a fault of this kind makes its node unavailable.
 func (k FaultKind) takesDown() bool {
 	return k == FaultKill || k == FaultWipe || k == FaultPower || k == FaultHang
+}
+
+// nodes returns the least number of nodes that a fault of this kind names.
+func (k FaultKind) nodes() int {
+	if k == FaultSlowLink {
+		return 2
+	}
+	return 1
 }
 
 // Fault is one fault of a plan.
@@ -78,20 +87,10 @@ type Faults struct {
 }
 
 func (f Faults) withDefaults() Faults {
-	if f.For == 0 {
-		f.For = time.Minute
-	}
-	if f.Every == 0 {
-		f.Every = 5 * time.Second
-	}
+	f.For, f.Every = cmp.Or(f.For, time.Minute), cmp.Or(f.Every, 5*time.Second)
+	f.Down, f.Last = cmp.Or(f.Down, 2), cmp.Or(f.Last, 30*time.Second)
 	if f.Kinds == nil {
 		f.Kinds = FaultKinds()
-	}
-	if f.Down == 0 {
-		f.Down = 2
-	}
-	if f.Last == 0 {
-		f.Last = 30 * time.Second
 	}
 	return f
 }
@@ -102,11 +101,11 @@ func (f Faults) Settled() time.Duration { return f.withDefaults().Last + settleT
 
 // The maximum Amount of each kind of fault: a link across the world, the run queue of a busy
 // machine, and a clock that was never set. The minimum is half of the maximum.
-const (
-	maxLinkDelay = 400 * time.Millisecond
-	maxCPUDelay  = 800 * time.Millisecond
-	maxSkew      = 2 * time.Hour
-)
+var maxAmount = map[FaultKind]time.Duration{
+	FaultSlowLink: 400 * time.Millisecond,
+	FaultSlowCPU:  800 * time.Millisecond,
+	FaultSkew:     2 * time.Hour,
+}
 
 // RandomFaults generates a plan. The same arguments always produce the same plan. A node has at
 // most one fault at a time, not counting partitions, and there is at most one partition at a time.
@@ -148,11 +147,7 @@ func (d *planner) fault(at time.Duration) (Fault, bool) {
 	case f.Kind.takesDown() && len(d.downs) >= d.Down:
 		return f, false
 	}
-	count := 1
-	if f.Kind == FaultSlowLink {
-		count = 2
-	}
-	if f.Nodes = d.free(at, count); len(f.Nodes) < count {
+	if f.Nodes = d.free(at, f.Kind.nodes()); len(f.Nodes) < f.Kind.nodes() {
 		return f, false
 	}
 	until := at + f.For + settleTime
@@ -162,13 +157,8 @@ func (d *planner) fault(at time.Duration) (Fault, bool) {
 	if f.Kind.takesDown() {
 		d.downs = append(d.downs, until)
 	}
-	switch f.Kind {
-	case FaultSlowLink:
-		f.Amount = d.between(maxLinkDelay/2, maxLinkDelay)
-	case FaultSlowCPU:
-		f.Amount = d.between(maxCPUDelay/2, maxCPUDelay)
-	case FaultSkew:
-		f.Amount = d.between(maxSkew/2, maxSkew)
+	if most := maxAmount[f.Kind]; most > 0 {
+		f.Amount = d.between(most/2, most)
 	}
 	return f, true
 }

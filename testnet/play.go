@@ -36,11 +36,7 @@ func (t *Net) Play(ctx context.Context, p Plan) error {
 
 // validate returns an error if f is impossible in a testnet of the given size.
 func (f Fault) validate(nodes int) error {
-	want := 1
-	if f.Kind == FaultSlowLink {
-		want = 2
-	}
-	ok := slices.Contains(FaultKinds(), f.Kind) && len(f.Nodes) >= want
+	ok := slices.Contains(FaultKinds(), f.Kind) && len(f.Nodes) >= f.Kind.nodes()
 	for _, i := range f.Nodes {
 		ok = ok && i >= 0 && i < nodes
 	}

@@ -22,6 +22,7 @@
 package testnet
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -104,15 +105,7 @@ type Config struct {
 type Link = simnet.Link
 
 func (c Config) withDefaults() Config {
-	if c.Nodes == 0 {
-		c.Nodes = 5
-	}
-	if c.Regions == 0 {
-		c.Regions = 1
-	}
-	if c.Slots == 0 {
-		c.Slots = 1
-	}
+	c.Nodes, c.Regions, c.Slots = cmp.Or(c.Nodes, 5), cmp.Or(c.Regions, 1), cmp.Or(c.Slots, 1)
 	if c.Simulated && c.Link == (Link{}) {
 		c.Link = Link{Latency: 500 * time.Microsecond, Jitter: 200 * time.Microsecond}
 	}

@@ -9,6 +9,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -64,15 +65,7 @@ type Config struct {
 }
 
 func (c Config) withDefaults() Config {
-	if c.Slots == 0 {
-		c.Slots = 1
-	}
-	if c.Level == "" {
-		c.Level = "warn"
-	}
-	if c.Hosts == 0 {
-		c.Hosts = c.Nodes
-	}
+	c.Slots, c.Level, c.Hosts = cmp.Or(c.Slots, 1), cmp.Or(c.Level, "warn"), cmp.Or(c.Hosts, c.Nodes)
 	if c.Place == nil {
 		c.Place = func(i int) int { return i % c.Hosts }
 	}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -173,7 +174,7 @@ func (n *namespaces) remove() error {
 	if err != nil {
 		return err
 	}
-	spaces, err := ipOut("netns", "list")
+	spaces, err := Leftovers()
 	if err != nil {
 		return err
 	}
@@ -182,7 +183,7 @@ func (n *namespaces) remove() error {
 		if bytes.Contains(left, []byte(" "+n.veth(i)+"@")) { // deleting one end deletes the pair
 			err = ip("link", "delete", n.veth(i))
 		}
-		if hasLine(spaces, n.namespace(i)) {
+		if slices.Contains(spaces, n.namespace(i)) {
 			err = errors.Join(err, ip("netns", "delete", n.namespace(i)))
 		}
 		return err
@@ -196,16 +197,6 @@ func (n *namespaces) remove() error {
 		return fmt.Errorf("removing the network (leftovers are named %s*): %w", n.prefix, err)
 	}
 	return nil
-}
-
-// hasLine reports whether some line of text begins with the given word.
-func hasLine(text []byte, word string) bool {
-	for line := range strings.Lines(string(text)) {
-		if first, _, _ := strings.Cut(strings.TrimSpace(line), " "); first == word {
-			return true
-		}
-	}
-	return false
 }
 
 // each calls do for every host, even if some calls fail.

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/dataflow/sortkey"
 	"github.com/meshnode/meshnode/internal/frontend/flow"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
@@ -109,12 +110,12 @@ func wordsSpec(l *lap, input string) node.JobSpec {
 
 // sortSpec returns the job that "meshnode sort --record-size 100 --key 0:10" submits.
 func sortSpec(l *lap, input string) node.JobSpec {
-	return node.JobSpec{Name: "sort", Stages: flow.Sort(flow.Sorting{
-		Name: "sort", Source: node.StageSpec{Inputs: []string{input}, Record: lineBytes},
+	stages, err := flow.SortFixed(flow.Sorting{
+		Name: "sort", Source: node.StageSpec{Inputs: []string{input}},
 		Bytes: l.bytes, Partitions: flow.Partitions(l.bytes, l.nodeCount()*l.slots),
-		Keys:   []node.ProgramSpec{flow.Op("fixed", map[string]int{"size": lineBytes, "offset": 0, "length": keyBytes})},
-		Values: []node.ProgramSpec{flow.Op("values", map[string]bool{"raw": true})},
-	})}
+	}, sortkey.Fixed{Size: lineBytes, Length: keyBytes})
+	l.Must(err)
+	return node.JobSpec{Name: "sort", Stages: stages}
 }
 
 // countHalves counts the words of both halves of the input's files at once, and merges the counts.
