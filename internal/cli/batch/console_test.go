@@ -55,7 +55,8 @@ func TestConsole(t *testing.T) {
 			live:  []api.OutputChunk{{Run: 1, Data: report("x\n")}, {Run: 2, Data: whole[:first]}, {Run: 1, Offset: int64(first), Data: report("y\n")}},
 			early: "x\na\n", stdout: "x\na\nb\xffc\n", stderr: "e\n", notes: 1,
 		},
-		"a second attempt": {live: []api.OutputChunk{{Data: report("x\n", ".", "#again", "a\n")}}, early: "x\na\n", stdout: "x\na\nb\xffc\n", stderr: "e\n", notes: 1},
+		"a second attempt": {live: []api.OutputChunk{{Data: report("x\n", ".", "#again", "a\n")}}, early: "x\na\n", stdout: "x\na\nb\xffc\n",
+			stderr: "e\n", notes: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var stdout, stderr strings.Builder

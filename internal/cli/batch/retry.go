@@ -33,7 +33,8 @@ type RetryOptions struct {
 
 // Retry reruns the failed commands of a job as a new job, and prints that job's ID.
 func Retry(ctx context.Context, c *localapi.Client, job protocol.CID, o RetryOptions, stdout io.Writer, stderr *os.File) error {
-	if err := checkCommands(ctx, c, job, "for a durable Python job, call retry() on the job that meshnode.attach returns; submit any other job again"); err != nil {
+	const hint = "for a durable Python job, call retry() on the job that meshnode.attach returns; submit any other job again"
+	if err := checkCommands(ctx, c, job, hint); err != nil {
 		return err
 	}
 	spec, err := o.spec(ctx, c)

@@ -76,7 +76,8 @@ func send(ctx context.Context, home config.Home, c *localapi.Client, s Submissio
 	case ctx.Err() != nil:
 		return "", nil, clierr.WithHint(context.Cause(ctx), "nothing was submitted")
 	case errors.Is(err, script.ErrNoScript):
-		return "", nil, clierr.WithHint(err, "to run a program that is installed on the nodes, put -- before it: meshnode submit -- "+render.ShellQuote(s.Words[0]))
+		return "", nil, clierr.WithHint(err, "to run a program that is installed on the nodes, put -- before it: "+
+			"meshnode submit -- "+render.ShellQuote(s.Words[0]))
 	case err != nil:
 		return "", nil, err
 	}

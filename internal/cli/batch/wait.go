@@ -190,14 +190,16 @@ func (w *waiter) summarize(st api.JobStatus) error {
 		if err := advice.JobError(st); err != nil {
 			return err
 		}
-		return clierr.WithHint(fmt.Errorf("the results of %s are out of reach", render.Count(missing, "task")), "try again with: meshnode job result "+st.Job.String())
+		return clierr.WithHint(fmt.Errorf("the results of %s are out of reach", render.Count(missing, "task")),
+			"try again with: meshnode job result "+st.Job.String())
 	}
 	if w.first == nil {
 		return nil
 	}
 	err := errors.New("the script failed: " + render.Printable(w.first.Text()))
 	if len(w.indexes) > 0 {
-		err = fmt.Errorf("%d of %s failed; the first is index %d: %s", w.failed, render.Count(len(w.indexes), "task"), w.first.Seq, render.Printable(w.first.Text()))
+		err = fmt.Errorf("%d of %s failed; the first is index %d: %s",
+			w.failed, render.Count(len(w.indexes), "task"), w.first.Seq, render.Printable(w.first.Text()))
 	}
 	hint := failureHint(st.Job.String(), w.first.Status(), w.stderr.failed && !w.hasEnv)
 	return clierr.WithStatus(clierr.WithHint(err, hint), w.first.Status())

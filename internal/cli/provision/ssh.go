@@ -54,7 +54,8 @@ func (o *Options) ssh(ctx context.Context, step string, stdin io.Reader, script 
 	case !errors.As(err, &exit):
 		return nil, clierr.WithHint(fmt.Errorf("running ssh: %w", err), "install an SSH client, or create a token with: meshnode invite")
 	case exit.ExitCode() == sshFailed:
-		return nil, clierr.WithHint(fmt.Errorf("ssh failed to reach %s", o.Destination), "check that this works: ssh "+o.Destination+"; set a port or a key in ~/.ssh/config")
+		return nil, clierr.WithHint(fmt.Errorf("ssh failed to reach %s", o.Destination),
+			"check that this works: ssh "+o.Destination+"; set a port or a key in ~/.ssh/config")
 	}
 	return nil, clierr.WithHint(fmt.Errorf("%s failed on %s: %w", step, o.Destination, err),
 		"fix the problem reported above and repeat this command; if the machines share a home directory, give each node its own with --remote-dir")

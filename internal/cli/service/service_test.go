@@ -62,7 +62,8 @@ func TestSystemdAcceptsUnits(t *testing.T) {
 			t.Errorf("%s: %s", scope, out)
 		}
 		dump := verify("debug")
-		for _, want := range []string{"Environment: PATH=/" + awkward + "\n", `--dir "/a b %h \$\$HOME \$\${HOME} <x>&; é" start "--name=\"'\\\nUser=x `, "TimeoutStopSec: 2min"} {
+		for _, want := range []string{"Environment: PATH=/" + awkward + "\n",
+			`--dir "/a b %h \$\$HOME \$\${HOME} <x>&; é" start "--name=\"'\\\nUser=x `, "TimeoutStopSec: 2min"} {
 			if !strings.Contains(dump, want) {
 				t.Errorf("%s: systemd's view of the unit lacks %s", scope, want)
 			}
@@ -81,7 +82,8 @@ func TestPropertyListKeepsText(t *testing.T) {
 	if err := xml.Unmarshal(must(s.Definition(Command{Program: "/p", Flags: []string{"--allow-exec=true"}, Env: []string{"PATH=" + dir}})), &got); err != nil {
 		t.Fatal(err)
 	}
-	if want := []string{"/p", "--dir", dir, "start", "--allow-exec=true", "--log-file=" + dir + "/meshnode.log"}; !slices.Equal(got.Args, want) || !slices.Contains(got.Env, dir) {
+	want := []string{"/p", "--dir", dir, "start", "--allow-exec=true", "--log-file=" + dir + "/meshnode.log"}
+	if !slices.Equal(got.Args, want) || !slices.Contains(got.Env, dir) {
 		t.Errorf("got %q, want the arguments %q and the same PATH", got, want)
 	}
 	if _, err := s.Definition(Command{Program: "/\x01"}); err == nil {
@@ -109,7 +111,8 @@ func TestManagerCommands(t *testing.T) {
 		if err := s.Install(t.Context(), Command{Program: "/p"}, 0, nil); err == nil || !strings.Contains(err.Error(), "not ready") {
 			t.Errorf("%s: got %v, want a timeout", s, err)
 		}
-		got := strings.NewReplacer(s.File, "FILE", s.Name, "NAME", s.Domain()+"/", "DOMAIN/", "bootstrap "+s.Domain(), "bootstrap DOMAIN").Replace(strings.Join(*ran, "; "))
+		got := strings.NewReplacer(s.File, "FILE", s.Name, "NAME", s.Domain()+"/", "DOMAIN/", "bootstrap "+s.Domain(),
+			"bootstrap DOMAIN").Replace(strings.Join(*ran, "; "))
 		if !strings.HasSuffix(got, c.want) || c.system != strings.HasPrefix(got, "sudo install -m 644 ") {
 			t.Errorf("%s ran\n%s\nwant\n%s", s, got, c.want)
 		}

@@ -34,7 +34,8 @@ WantedBy=%s
 
 func (systemd) definition(s *Service, c Command) ([]byte, error) {
 	if strings.ContainsAny(c.Program, `"'\`) || strings.ContainsFunc(c.Program, unicode.IsControl) {
-		return nil, clierr.WithHint(fmt.Errorf("systemd cannot run a program with quotes, backslashes or control characters in its path: %q", c.Program), "move meshnode to a directory such as /usr/local/bin")
+		err := fmt.Errorf("systemd cannot run a program with quotes, backslashes or control characters in its path: %q", c.Program)
+		return nil, clierr.WithHint(err, "move meshnode to a directory such as /usr/local/bin")
 	}
 	var run strings.Builder
 	run.WriteString("ExecStart=" + unitQuote(c.Program))

@@ -21,7 +21,8 @@ func TestSortReportsBytesRead(t *testing.T) {
 	if err := os.WriteFile(path, data, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	stages, err := flow.SortFixed(flow.Sorting{Name: "sort", Source: api.StageSpec{Inputs: []string{path}}, Partitions: 1}, sortkey.Fixed{Size: 100, Length: 10})
+	stages, err := flow.SortFixed(flow.Sorting{Name: "sort", Source: api.StageSpec{Inputs: []string{path}}, Partitions: 1},
+		sortkey.Fixed{Size: 100, Length: 10})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -167,7 +167,8 @@ func TestPartitions(t *testing.T) {
 		slots int
 		want  int
 	}{
-		{0, 8, 1}, {1, 8, 1}, {20 * mib, 8, 2}, {64 * mib, 8, 8}, {200 * mib, 2, 6}, {1000 * mib, 8, 32}, {1 << 50, 8, 512}, {1 << 50, 0, 512}, {10 * mib, 10000, 1},
+		{0, 8, 1}, {1, 8, 1}, {20 * mib, 8, 2}, {64 * mib, 8, 8}, {200 * mib, 2, 6}, {1000 * mib, 8, 32}, {1 << 50, 8, 512}, {1 << 50, 0, 512},
+		{10 * mib, 10000, 1},
 	} {
 		if got := flow.Partitions(c.bytes, c.slots); got != c.want {
 			t.Errorf("%d bytes on %d slots: %d partitions, want %d", c.bytes, c.slots, got, c.want)

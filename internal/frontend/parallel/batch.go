@@ -96,7 +96,8 @@ func ParseConcurrency(text string) (Concurrency, error) {
 			return Concurrency{fixed: n}, nil
 		}
 	}
-	return Concurrency{}, fmt.Errorf("-j takes a number of commands up to %d, 0 for one per slot, or N%%, +N or -N relative to the mesh's slots; not %q", MaxJobs, text)
+	return Concurrency{}, fmt.Errorf("-j takes a number of commands up to %d, 0 for one per slot, or N%%, "+
+		"+N or -N relative to the mesh's slots; not %q", MaxJobs, text)
 }
 
 // Fixed returns the number of commands if it does not depend on the mesh, and otherwise 0.

@@ -66,7 +66,8 @@ func (c *Command) Render(j *Job) (string, error) {
 		j = &Job{Seq: j.Seq, Slot: j.Slot, Args: []string{""}}
 	}
 	if len(j.Args) > 1 && c.repeatsBreak() {
-		return "", errors.New("-N, -L and -X repeat the word around " + cmp.Or(c.syntax.Whole, "{}") + ", and only a space ends that word; put a space between it and the tab or newline")
+		return "", errors.New("-N, -L and -X repeat the word around " +
+			cmp.Or(c.syntax.Whole, "{}") + ", and only a space ends that word; put a space between it and the tab or newline")
 	}
 	if c.syntax.Quoted {
 		return c.quoteFields(j), nil
@@ -76,7 +77,8 @@ func (c *Command) Render(j *Job) (string, error) {
 	}
 	text := c.text(j, Quote)
 	if c.naming == argInName && text != c.text(j, verbatim) {
-		return "", fmt.Errorf("command %d has a replacement string in its first word, where GNU parallel would run an argument as shell code; use -q, or start the command with \"env \": %q", j.Seq, text)
+		return "", fmt.Errorf("command %d has a replacement string in its first word, "+
+			"where GNU parallel would run an argument as shell code; use -q, or start the command with \"env \": %q", j.Seq, text)
 	}
 	return text, nil
 }

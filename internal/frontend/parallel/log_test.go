@@ -29,7 +29,8 @@ func writeLog(t *testing.T, path string, resume bool, entries ...Entry) {
 // TestLogColumns checks that a log has GNU parallel's columns and one more.
 func TestLogColumns(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log")
-	writeLog(t, path, false, Entry{Seq: 3, Host: "beta", Started: time.Unix(1795727699, 529_000_000), Took: 6 * time.Millisecond, Send: 1, Receive: 10, Exit: 2, Signal: 0, Command: "echo 'a\tb\nc'", Identity: id("a")})
+	writeLog(t, path, false, Entry{Seq: 3, Host: "beta", Started: time.Unix(1795727699, 529_000_000), Took: 6 * time.Millisecond, Send: 1,
+		Receive: 10, Exit: 2, Signal: 0, Command: "echo 'a\tb\nc'", Identity: id("a")})
 	got, err := os.ReadFile(path)
 	want := heading + "\n3\tbeta\t1795727699.529\t     0.006\t1\t10\t2\t0\techo 'a\tb\x00c'\teach:" + id("a") + "\n"
 	if err != nil || string(got) != want {

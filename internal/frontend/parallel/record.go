@@ -75,7 +75,8 @@ func newScanner(r io.Reader, f Format) *scanner {
 }
 
 func (s *scanner) tooLong() error {
-	return fmt.Errorf("record %d is longer than %d bytes, which is the most that fits into a command; use --pipe to pass it on standard input", s.count, MaxValue)
+	return fmt.Errorf("record %d is longer than %d bytes, which is the most that fits into a command; use --pipe to pass it on standard input",
+		s.count, MaxValue)
 }
 
 // line returns the text up to the next terminator, or io.EOF.

@@ -31,7 +31,9 @@ func (c *Command) Warnings(plainSh bool) []string {
 	code, quoted := separateQuoted(c.masked(marker))
 	var warnings []string
 	if strings.Contains(quoted, marker) {
-		warnings = append(warnings, fmt.Sprintf("a replacement string such as %s is inside quotes, where an argument can run as shell code; remove the quotes, because arguments are quoted automatically", cmp.Or(c.syntax.Whole, "{}")))
+		warnings = append(warnings, fmt.Sprintf("a replacement string such as %s is inside quotes, "+
+			"where an argument can run as shell code; remove the quotes, because arguments are quoted automatically",
+			cmp.Or(c.syntax.Whole, "{}")))
 	}
 	for _, b := range bashOnly {
 		if plainSh && b.pattern.MatchString(code) {

@@ -80,7 +80,8 @@ func TestBadCommands(t *testing.T) {
 // went into it.
 func TestQuoting(t *testing.T) {
 	needs.Tools(t, "sh")
-	letters := rapid.SampledFrom([]string{"a", "'", `"`, "\\", " ", "\n", "\t", "$", "`", "*", "?", "~", "#", "!", "=", "{}", "{1}", "-", "%", "é", "\x7f", "\xff", "&", "|", ";", "(", "<"})
+	letters := rapid.SampledFrom([]string{"a", "'", `"`, "\\", " ", "\n", "\t", "$", "`", "*", "?", "~", "#", "!", "=", "{}", "{1}", "-", "%",
+		"é", "\x7f", "\xff", "&", "|", ";", "(", "<"})
 	argument := rapid.Custom(func(r *rapid.T) string {
 		return strings.Join(rapid.SliceOfN(letters, 0, 6).Draw(r, "letters"), "")
 	})

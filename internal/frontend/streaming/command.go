@@ -81,7 +81,9 @@ export mapreduce_task_id="task_${MESHNODE_JOB}_` + letter + `_$(printf %06d "$i"
 export mapred_job_id="$mapreduce_job_id" mapred_task_partition="$i" mapred_task_is_map=` + isMap + ` mapred_tip_id="$mapreduce_task_id"
 `
 	if phase == phaseMap {
-		text += `[ -z "${MESHNODE_INPUT+x}" ] || export mapreduce_map_input_file="$MESHNODE_INPUT" mapreduce_map_input_start="$MESHNODE_INPUT_START" mapreduce_map_input_length="$MESHNODE_INPUT_LENGTH" map_input_file="$MESHNODE_INPUT" map_input_start="$MESHNODE_INPUT_START" map_input_length="$MESHNODE_INPUT_LENGTH"
+		text += `[ -z "${MESHNODE_INPUT+x}" ] || export mapreduce_map_input_file="$MESHNODE_INPUT" ` +
+			`mapreduce_map_input_start="$MESHNODE_INPUT_START" mapreduce_map_input_length="$MESHNODE_INPUT_LENGTH" ` +
+			`map_input_file="$MESHNODE_INPUT" map_input_start="$MESHNODE_INPUT_START" map_input_length="$MESHNODE_INPUT_LENGTH"
 `
 	}
 	return text

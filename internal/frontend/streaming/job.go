@@ -102,7 +102,8 @@ func (r *Request) combine(read *api.StageSpec) error {
 }
 
 // onlyLongs strips the key prefix of Hadoop's aggregate package.
-const onlyLongs = `awk '!sub(/^LongValueSum:/, "") { print "the aggregate reducer supports only LongValueSum:KEY<TAB>NUMBER, not: " $0 > "/dev/stderr"; exit 3 } { print }'`
+const onlyLongs = `awk '!sub(/^LongValueSum:/, "") { print "the aggregate reducer supports only LongValueSum:KEY<TAB>NUMBER, ` +
+	`not: " $0 > "/dev/stderr"; exit 3 } { print }'`
 
 // steps returns the steps for a command or class.
 func (r *Request) steps(command, phase string) ([]api.ProgramSpec, error) {

@@ -61,7 +61,8 @@ func TestInputs(t *testing.T) {
 		}
 	}
 	for input, want := range map[string]string{
-		"none": "no file", "in/*.csv": "no file", "hdfs://host/x": "not on this machine", "deep": "recursive=true", "empty": "all files are hidden", "in/[": "pattern",
+		"none": "no file", "in/*.csv": "no file", "hdfs://host/x": "not on this machine", "deep": "recursive=true",
+		"empty": "all files are hidden", "in/[": "pattern",
 	} {
 		r := &Request{inputs: []string{input}}
 		if _, err := r.expand(); err == nil || !strings.Contains(err.Error(), want) {
@@ -113,19 +114,27 @@ func TestJob(t *testing.T) {
 		want []string
 		not  string
 	}{
-		{io + "-mapper m.py -file m.py", []string{`"inputs":["in"]`, `"apart":true`, `"partitions":1`, `chmod +x './m.py'`, `PATH=.:$PATH 'm.py'`, `/m.py"]`}, "combine"},
+		{io + "-mapper m.py -file m.py",
+			[]string{`"inputs":["in"]`, `"apart":true`, `"partitions":1`, `chmod +x './m.py'`, `PATH=.:$PATH 'm.py'`, `/m.py"]`},
+			"combine"},
 		{io + "-file m.py r.py -input m.py r.py", []string{`/m.py","`, `/r.py"]`, `"inputs":["in","m.py","r.py"]`, `"skip_hidden":true`}, ""},
-		{io + "-D num.key.fields.for.partition=2 -D mapred.text.key.partitioner.options=-k3 -partitioner KeyFieldBasedPartitioner", []string{`"partition":"-k1,2"`}, ""},
+		{io + "-D num.key.fields.for.partition=2 -D mapred.text.key.partitioner.options=-k3 -partitioner KeyFieldBasedPartitioner",
+			[]string{`"partition":"-k1,2"`}, ""},
 		{io + "-mapper cat -reducer NONE", []string{`'cat'`}, "partitions"},
 		{io + "-numReduceTasks 0", []string{`"name":"map"`}, "partitions"},
-		{io + "-mapper org.apache.hadoop.mapred.lib.IdentityMapper -reducer org.apache.hadoop.mapred.lib.IdentityReducer -combiner r.py", []string{`"partitions":1`, `"combine":{"kind":"exec"`, "'r.py'"}, `"steps"`},
+		{io + "-mapper org.apache.hadoop.mapred.lib.IdentityMapper -reducer org.apache.hadoop.mapred.lib.IdentityReducer -combiner r.py",
+			[]string{`"partitions":1`, `"combine":{"kind":"exec"`, "'r.py'"}, `"steps"`},
 		{io + "-reducer aggregate -jobconf mapred.reduce.tasks=3", []string{`"partitions":3`, `"combine":{"kind":"op","func":"sum"`, "LongValueSum"}, ""},
-		{io + "-D mapreduce.job.name=n -D mapreduce.task.timeout=5000 -Dmapreduce.map.memory.mb=64 -D mapreduce.reduce.memory.mb=32 -D mapred.max.split.size=7 -D a.b-c=d",
-			[]string{`"name":"n"`, `"idle_timeout":5000000000`, `"timeout":86400000000000`, `"memory":67108864`, `"split":7`, `"mapreduce_job_name=n"`, `"a_b_c=d"`, `"mapreduce_map_memory_mb=64"`}, ""},
+		{io + "-D mapreduce.job.name=n -D mapreduce.task.timeout=5000 -Dmapreduce.map.memory.mb=64 " +
+			"-D mapreduce.reduce.memory.mb=32 -D mapred.max.split.size=7 -D a.b-c=d",
+			[]string{`"name":"n"`, `"idle_timeout":5000000000`, `"timeout":86400000000000`, `"memory":67108864`, `"split":7`,
+				`"mapreduce_job_name=n"`, `"a_b_c=d"`, `"mapreduce_map_memory_mb=64"`}, ""},
 		{io + "-files m.py#mapper,r.py -mapper mapper -cmdenv A=b=c -D A=x", []string{`/mapper"`, `"A=b=c"`, `chmod +x './mapper'`}, `A=x`},
-		{io + "-D stream.map.output.field.separator=. -D stream.num.map.output.key.fields=4 -D mapreduce.map.output.key.field.separator=. -D mapreduce.partition.keypartitioner.options=-k1,2 " +
+		{io + "-D stream.map.output.field.separator=. -D stream.num.map.output.key.fields=4 " +
+			"-D mapreduce.map.output.key.field.separator=. -D mapreduce.partition.keypartitioner.options=-k1,2 " +
 			"-partitioner org.apache.hadoop.mapred.lib.KeyFieldBasedPartitioner -numReduceTasks 12 -combiner cat",
-			[]string{`"pairs":true`, `hadoop{"separator":".","fields":4,"between":"","within":".","partition":"-k1,2","sort":"","partitions":12}`, "values{}"}, "combine"},
+			[]string{`"pairs":true`,
+				`hadoop{"separator":".","fields":4,"between":"","within":".","partition":"-k1,2","sort":"","partitions":12}`, "values{}"}, "combine"},
 	} {
 		text, _ := job(t, c.line)
 		for _, want := range c.want {
@@ -138,7 +147,8 @@ func TestJob(t *testing.T) {
 		}
 	}
 	_, r := job(t, io+"-D mapred.foo=1 -D mine.foo=2 -D mapreduce.partition.keypartitioner.options=-k1 -D mapreduce.partition.keycomparator.options=-n")
-	if notes := strings.Join(r.Notes(), "\n"); len(r.Notes()) != 3 || !strings.Contains(notes, "mapred.foo is ignored, except that programs see it as mapred_foo") ||
+	if notes := strings.Join(r.Notes(), "\n"); len(r.Notes()) != 3 ||
+		!strings.Contains(notes, "mapred.foo is ignored, except that programs see it as mapred_foo") ||
 		!strings.Contains(notes, "without -partitioner") || !strings.Contains(notes, "without -D mapreduce.job.output.key.comparator.class") {
 		t.Errorf("notes: %s", notes)
 	}
@@ -147,7 +157,8 @@ func TestJob(t *testing.T) {
 		t.Fatal(err)
 	}
 	spec, err := r.Job(t.TempDir())
-	if notes := strings.Join(r.Notes(), "\n"); err != nil || !strings.Contains(notes, "the mapper gets | as an argument") || !strings.HasPrefix(spec.Name, "streaming sort | uniq -c") {
+	if notes := strings.Join(r.Notes(), "\n"); err != nil || !strings.Contains(notes, "the mapper gets | as an argument") ||
+		!strings.HasPrefix(spec.Name, "streaming sort | uniq -c") {
 		t.Errorf("of a pipe: %q, %v, notes: %s", spec.Name, err, notes)
 	}
 }

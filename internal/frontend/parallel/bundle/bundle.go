@@ -131,7 +131,8 @@ func (b *Bundle) ProgramFiles() []string {
 // read. The node checks the files that it imports, but it gets the members of a set without names.
 func open(local string) (*os.File, error) {
 	if datadir.IsKey(local) {
-		return nil, fmt.Errorf("%s is a key, and anyone who reads it can impersonate its node: send only the files and directories that the command needs", local)
+		return nil, fmt.Errorf("%s is a key, and anyone who reads it can impersonate its node: "+
+			"send only the files and directories that the command needs", local)
 	}
 	return os.Open(local)
 }

@@ -143,7 +143,8 @@ func remotePath(text string, marked bool) (string, error) {
 	case ok && (marked || path.IsAbs(text)):
 		return rest, nil
 	case path.IsAbs(text):
-		return "", fmt.Errorf("%q is an absolute path, and commands run in a temporary directory; use a relative path, or write /DIR/./NAME for a file that the command calls NAME", text)
+		return "", fmt.Errorf("%q is an absolute path, and commands run in a temporary directory; use a relative path, "+
+			"or write /DIR/./NAME for a file that the command calls NAME", text)
 	case text == "":
 		return "", errors.New("the path must not be empty")
 	}

@@ -63,7 +63,8 @@ func (l *listing) addDetours(remote string) {
 // is sent as that file, and other links and special files are skipped.
 func (l *listing) addTree(name, local string, info fs.FileInfo) error {
 	if old := l.entries[name]; old.info != nil && !os.SameFile(old.info, info) {
-		return fmt.Errorf("%q and %q are different files, and the command would see both under one name; name both by relative paths without symbolic links", old.local, local)
+		return fmt.Errorf("%q and %q are different files, and the command would see both under one name; "+
+			"name both by relative paths without symbolic links", old.local, local)
 	}
 	if l.entries[name] = (entry{local, info}); len(l.entries) > shellcmd.MaxFiles {
 		return fmt.Errorf("with %q, the command has more than %d files; put them into an archive", local, shellcmd.MaxFiles)

@@ -45,7 +45,8 @@ func (o *Options) resolveNodeFlags(words []string, sources []parallel.Source, st
 	case o.PythonEnv != "":
 		return errors.New("--python-env needs a job, and commands for every node start at once without one; select nodes with --on NAME and pass an argument")
 	case queued >= 0:
-		return fmt.Errorf("--%s needs a job, and commands for every node start at once without one; to queue a command, use: meshnode submit --require node=NAME", queueFlags[queued])
+		return fmt.Errorf("--%s needs a job, and commands for every node start at once without one; to queue a command, use: "+
+			"meshnode submit --require node=NAME", queueFlags[queued])
 	case r.Cores > 0 || r.Memory > 0 || r.MilliGPUs > 0 || r.GPUMemory > 0 || len(r.Resources) > 0:
 		return errors.New("commands for every node start at once and reserve nothing; select nodes with --on NAME or --require label=NAME")
 	}
