@@ -59,21 +59,21 @@ func TestDone(t *testing.T) {
 		want  string
 		once  bool
 	}{
-		"nothing":                      {nil, "ab", false, "nn", false},
-		"one of two":                   {[]Entry{entry(2, "b", 0)}, "ab", false, "ny", false},
-		"a failed one is done":         {[]Entry{entry(1, "a", 3)}, "a", false, "y", false},
-		"a failed one runs again":      {[]Entry{entry(1, "a", 3), entry(2, "b", 0)}, "ab", true, "ny", false},
-		"it went well later":           {[]Entry{entry(1, "a", 3), entry(1, "a", 0)}, "a", true, "y", false},
-		"it failed later":              {[]Entry{entry(1, "a", 0), entry(1, "a", 3)}, "a", true, "n", false},
-		"another command":              {[]Entry{entry(1, "a", 0)}, "b", false, "n", false},
-		"in another order":             {[]Entry{entry(1, "a", 0), entry(2, "b", 0)}, "cba", false, "nyy", false},
-		"twins, one done":              {[]Entry{entry(1, "a", 0)}, "aa", false, "yn", false},
-		"twins, the second done":       {[]Entry{entry(2, "a", 0)}, "aa", false, "ny", false},
-		"twins, one done twice":        {[]Entry{entry(1, "a", 3), entry(1, "a", 0)}, "aa", false, "yn", false},
-		"twins elsewhere":              {[]Entry{entry(7, "a", 0), entry(8, "a", 0)}, "aaa", false, "yyn", false},
-		"nobody knows":                 {[]Entry{entry(1, "a", -1)}, "a", true, "n", false},
-		"nobody knows, at most once":   {[]Entry{entry(1, "a", -1)}, "a", true, "y", true},
-		"a failed one is not its twin": {[]Entry{entry(1, "a", 3)}, "ba", true, "nn", false},
+		"nothing":                           {nil, "ab", false, "nn", false},
+		"one of two":                        {[]Entry{entry(2, "b", 0)}, "ab", false, "ny", false},
+		"a failed one is done":              {[]Entry{entry(1, "a", 3)}, "a", false, "y", false},
+		"a failed one runs again":           {[]Entry{entry(1, "a", 3), entry(2, "b", 0)}, "ab", true, "ny", false},
+		"it went well later":                {[]Entry{entry(1, "a", 3), entry(1, "a", 0)}, "a", true, "y", false},
+		"it failed later":                   {[]Entry{entry(1, "a", 0), entry(1, "a", 3)}, "a", true, "n", false},
+		"another command":                   {[]Entry{entry(1, "a", 0)}, "b", false, "n", false},
+		"in another order":                  {[]Entry{entry(1, "a", 0), entry(2, "b", 0)}, "cba", false, "nyy", false},
+		"duplicates, one done":              {[]Entry{entry(1, "a", 0)}, "aa", false, "yn", false},
+		"duplicates, the second done":       {[]Entry{entry(2, "a", 0)}, "aa", false, "ny", false},
+		"duplicates, one done twice":        {[]Entry{entry(1, "a", 3), entry(1, "a", 0)}, "aa", false, "yn", false},
+		"duplicates elsewhere":              {[]Entry{entry(7, "a", 0), entry(8, "a", 0)}, "aaa", false, "yyn", false},
+		"nobody knows":                      {[]Entry{entry(1, "a", -1)}, "a", true, "n", false},
+		"nobody knows, at most once":        {[]Entry{entry(1, "a", -1)}, "a", true, "y", true},
+		"a failed one is not its duplicate": {[]Entry{entry(1, "a", 3)}, "ba", true, "nn", false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "log")

@@ -84,29 +84,29 @@ func scenarios() []scenario {
 		{name: "stop-submitter", about: "SIGSTOP of the submitter", fault: stopped, victims: theSubmitter, target: hang},
 	}
 	for rank := range protocol.DefaultCopies {
-		name, of := fmt.Sprint("steward", rank), fmt.Sprint(" of the steward of rank ", rank)
+		name, of := fmt.Sprint("steward", rank), fmt.Sprint(" of the coordinator of rank ", rank)
 		all = append(all,
 			scenario{name: name, about: "SIGKILL" + of, fault: killed, victims: coordinator(rank), target: kill},
 			scenario{name: "stop-" + name, about: "SIGSTOP" + of, fault: stopped, victims: coordinator(rank), target: hang})
 	}
 	return append(all, []scenario{
-		{name: "stewards", about: "SIGKILL of all but one of the original stewards, each once the last is replaced",
+		{name: "stewards", about: "SIGKILL of all but one of the original coordinators, each once the last is replaced",
 			fault: killed, victims: inTurn, target: twoKills},
 		// An early start leaves time for two rounds and the recovery between them.
 		{name: "stewards-back", about: "like stewards, from 10 % done, but each victim restarts before the next is killed",
 			fault: killed, restart: true, firstFaultAt: 10, victims: inTurn, target: twoKills},
-		{name: "all-stewards", about: "SIGKILL of all stewards at once; the job may be lost, but its status must say so",
+		{name: "all-stewards", about: "SIGKILL of all coordinators at once; the job may be lost, but its status must say so",
 			fault: killed, mayLose: true, victims: everyCoordinator},
-		{name: "third", about: "SIGKILL of 30 % of the nodes at once, including the submitter and two stewards; 7 copies",
+		{name: "third", about: "SIGKILL of 30 % of the nodes at once, including the submitter and two coordinators; 7 copies",
 			fault: killed, victims: thirtyAtOnce, copies: manyCopies, minNodes: 10,
 			target: target{overCapacity: killCost, noticed: killDetection}},
 		{name: "pause", about: "SIGSTOP of a third of the nodes, and SIGCONT after --away; 7 copies",
 			fault: stopped, victims: aThird, copies: manyCopies, minNodes: 8, heals: true, target: manyHangs},
 		{name: "cut-submitter", about: "the submitter's link is down for --away",
 			fault: cutOff, heals: true, victims: theSubmitter, target: hang},
-		{name: "cut-steward0", about: "the link of the steward of rank 0 is down for --away",
+		{name: "cut-steward0", about: "the link of the coordinator of rank 0 is down for --away",
 			fault: cutOff, heals: true, victims: coordinator(0), target: hang},
-		{name: "one-way", about: "the steward of rank 0 can receive but not send for --away",
+		{name: "one-way", about: "the coordinator of rank 0 can receive but not send for --away",
 			fault: muted, heals: true, victims: coordinator(0), target: hang},
 		{name: "partition", about: "a third of the nodes works apart from the rest for --away; 7 copies",
 			fault: partitioned, victims: aThird, copies: manyCopies, minNodes: 8, heals: true, target: manyHangs},

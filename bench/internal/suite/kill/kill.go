@@ -94,7 +94,7 @@ func Main(args []string) { newSuite().Main(args) }
 
 func newSuite() *suite.Suite {
 	s, o := suite.New("kill", usage, 0, 1, suite.MaxSlowTrials), &options{}
-	s.Count(&o.nodes, "nodes", 8, 5, 64, "number of nodes; three stewards, a worker and an observer each need one")
+	s.Count(&o.nodes, "nodes", 8, 5, 64, "number of nodes; three coordinators, a worker and an observer each need one")
 	s.Count(&o.slots, "slots", 1, 1, suite.Unlimited, "tasks that a node runs at once")
 	s.Count(&o.tasks, "tasks", 400, 10, 10_000, "number of tasks")
 	s.Time(&o.length, "length", 50*time.Millisecond, time.Nanosecond, "how long a task sleeps")
