@@ -9,11 +9,11 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/lease"
+	"github.com/meshnode/meshnode/internal/net/cluster/clustertest"
 	"github.com/meshnode/meshnode/internal/server/treefs"
 	"github.com/meshnode/meshnode/internal/server/treefs/treefstest"
 )
@@ -40,7 +40,7 @@ type pair struct {
 
 // withPair runs a test in virtual time.
 func withPair(t *testing.T, test func(*testing.T, pair)) {
-	synctest.Test(t, func(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
 		leases := treefstest.NewLeases()
 		p := pair{tree: treefstest.New(t), aLeases: &flakyLeases{Leases: leases}}
 		p.a, p.b = newFS(t, p.tree, treefs.Options{Leases: p.aLeases}), newFS(t, p.tree, treefs.Options{Leases: leases})

@@ -1,71 +1,53 @@
 package treefstest
 
 import (
-	"context"
-	"path"
-	"sync"
+	"testing"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/data/content"
+	"github.com/meshnode/meshnode/internal/data/entries"
 	"github.com/meshnode/meshnode/internal/data/meshfs"
-	"github.com/meshnode/meshnode/internal/data/pins"
+	"github.com/meshnode/meshnode/internal/data/repair"
+	"github.com/meshnode/meshnode/internal/data/replica/replicatest"
+	"github.com/meshnode/meshnode/internal/net/cluster"
+	"github.com/meshnode/meshnode/internal/net/cluster/clustertest"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/scheduler"
-	"github.com/meshnode/meshnode/storage"
 )
 
-// alone is a node that has all content and needs no copies. It lacks the methods that only repairs
-// and transfers of local files call.
-type alone struct {
-	meshfs.Region
-	meshfs.Content
-	meshfs.Replicas
-	store *storage.Store
-}
-
-func (a alone) Open(ctx context.Context, root protocol.CID) (*storage.File, error) {
-	return storage.NewFile(ctx, a.store, root)
-}
-
-func (alone) Explain(_ protocol.CID, err error) error                 { return err }
-func (alone) Offline() []peer.ID                                      { return nil }
-func (alone) Place(context.Context, []protocol.CID, int) (int, error) { return 1, nil }
-func (alone) PlaceLater(pins.Pin, int64) error                        { return nil }
-func (alone) Pin(context.Context, pins.Pin) error                     { return nil }
-func (alone) Unpin(context.Context, pins.Pin) error                   { return nil }
-
-// registers holds entries in memory.
-type registers struct {
-	mu      sync.Mutex
-	entries map[protocol.EntryName]*protocol.Entry
-}
-
-func newRegisters() *registers { return &registers{entries: map[protocol.EntryName]*protocol.Entry{}} }
-
-func (r *registers) Read(_ context.Context, name protocol.EntryName) (*protocol.Entry, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.entries[name], nil
-}
-
-func (r *registers) Change(_ context.Context, name protocol.EntryName, change scheduler.Change) (*protocol.Entry, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	e, err := change(r.entries[name])
-	if err == nil {
-		r.entries[name] = e
-	}
-	return e, err
-}
-
-func (r *registers) Folder(_ context.Context, prefix string) (map[string]*protocol.Entry, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	children := map[string]*protocol.Entry{}
-	for name, e := range r.entries {
-		if dir, base := path.Split(name.Key); dir == prefix && base != "" {
-			children[name.Key] = e
+// startAlone returns the tree of a node that is alone in its mesh.
+func startAlone(t testing.TB) (tree *meshfs.Tree) {
+	clustertest.New(t, clustertest.Config{Setup: func(m *clustertest.Member) {
+		n, mesh := replicatest.Open(t, m), alone{m.Cluster}
+		n.Serve()
+		names, err := entries.New(entries.Config{
+			ID: m.ID, Boot: mesh.Boot(), Mesh: mesh, Region: mesh, Wire: m.Wire, Store: n.Store.Entries(), Logger: m.Logger,
+			Keepers: m.Cluster.Storing, Clock: time.Now, Over: m.Group.Err, Refused: m.Refused.Refuse,
+			MayWrite: func(protocol.Space) error { return nil },
+			Stored:   func(_, _ *protocol.Entry) {}, HandedOver: func(*protocol.Entry) {},
+		})
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	return children, nil
+		names.Handle(m.Wire)
+		m.Run(names.Run)
+		files := content.New(content.Config{
+			Cluster: m.Cluster, Store: n.Store, Replicas: n.Replicas, Entries: names, Pending: repair.NewPending(),
+			Group: m.Group, Logger: m.Logger,
+		})
+		tree = meshfs.New(meshfs.Config{
+			ID: m.ID, Entries: names, Content: files, Replicas: n.Replicas, Store: n.Store, Logger: m.Logger,
+			Storing: m.Cluster.Storing, Clock: time.Now, Changed: mesh.Changed, MayWrite: func() error { return nil },
+		})
+	}})
+	return tree
 }
+
+// alone adds what package entries needs to the membership of a single node.
+type alone struct{ *cluster.Cluster }
+
+func (alone) MeshID() string                             { return "test" }
+func (alone) NameOf(peer.ID) string                      { return "test" }
+func (a alone) RolesAt(id peer.ID, _ time.Time) []string { return a.Roles(id) }
+func (a alone) Storing() ([]peer.ID, bool)               { return a.Alive(), true }

@@ -9,6 +9,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/lease"
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
 )
 
 // Leases is a lease service in memory, for several file systems over one Tree.
@@ -21,7 +22,8 @@ type Leases struct {
 
 // NewLeases returns a lease service with the real locking rules.
 func NewLeases() *Leases {
-	return &Leases{locks: lease.Locks{Registers: newRegisters(), Now: time.Now}, retained: map[string][]protocol.CID{}}
+	store := &registers{entries: map[protocol.EntryName]*protocol.Entry{}}
+	return &Leases{locks: lease.Locks{Registers: store, Now: time.Now}, retained: map[string][]protocol.CID{}}
 }
 
 // Lock performs one operation on the lock of a path.
@@ -50,4 +52,25 @@ func (l *Leases) Retained(root protocol.CID) bool {
 		}
 	}
 	return false
+}
+
+type registers struct {
+	mu      sync.Mutex
+	entries map[protocol.EntryName]*protocol.Entry
+}
+
+func (r *registers) Read(_ context.Context, name protocol.EntryName) (*protocol.Entry, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.entries[name], nil
+}
+
+func (r *registers) Change(_ context.Context, name protocol.EntryName, change scheduler.Change) (*protocol.Entry, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	e, err := change(r.entries[name])
+	if err == nil {
+		r.entries[name] = e
+	}
+	return e, err
 }

@@ -1,23 +1,19 @@
 // Package treefstest provides the shared tree and the lease service of a single node, for tests. They
-// run the real rules on entries in memory, without a network. All methods are safe for concurrent use.
+// follow the real rules. All methods are safe for concurrent use.
 package treefstest
 
 import (
 	"context"
 	"io"
 	"io/fs"
-	"log/slog"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/meshfs"
-	"github.com/meshnode/meshnode/internal/net/mesh/meshtest"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage"
 )
 
 // Tree is a shared tree that counts calls and fails on request. It has no cache, so it shows what
@@ -31,19 +27,10 @@ type Tree struct {
 	failLookup    atomic.Pointer[func(op, name string) error]
 }
 
-// New returns an empty tree, which lasts until the test ends.
+// New returns an empty tree, which lasts until the test ends. For virtual time, use clustertest.Run.
 func New(t testing.TB) *Tree {
 	t.Helper()
-	store, err := storage.OpenConfig(storage.Config{Dir: t.TempDir(), Volatile: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = store.Close() })
-	node := alone{store: store}
-	tree := &Tree{t: t, Tree: meshfs.New(meshfs.Config{
-		ID: meshtest.NewID(t), Entries: newRegisters(), Region: node, Content: node, Replicas: node, Store: store,
-		Logger: slog.New(slog.DiscardHandler), Clock: time.Now,
-	})}
+	tree := &Tree{Tree: startAlone(t), t: t}
 	tree.Fail(nil)
 	tree.FailLookups(nil)
 	return tree
