@@ -2,7 +2,6 @@ package storage
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -54,11 +53,16 @@ func (s *Store) LeaseAll(leases []Lease) error {
 			return err
 		}
 	}
-	s.leasing.Lock()
+	unlock := func() {}
 	err := s.update("storing the lease "+strconv.Quote(leases[0].Name), func(batch *pebble.Batch) error {
-		return cmp.Or(s.checkSpace(metaReserve), putLeases(s.meta, batch, leases))
+		if err := s.checkSpace(metaReserve); err != nil { // it may write, so it runs before the lock is taken
+			return err
+		}
+		s.leasing.Lock()
+		unlock = s.leasing.Unlock // once the batch is committed
+		return putLeases(s.meta, batch, leases)
 	})
-	s.leasing.Unlock()
+	unlock()
 	if err != nil {
 		return err
 	}

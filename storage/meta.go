@@ -167,5 +167,8 @@ func (db *database) scan(prefix, from []byte, fn func(key, value []byte) (bool, 
 			return err
 		}
 	}
-	return it.Error()
+	if err := it.Error(); err != nil {
+		return fmt.Errorf("listing %q: %w", prefix, err)
+	}
+	return nil
 }

@@ -3,6 +3,7 @@
 package storage
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"syscall"
@@ -86,7 +87,7 @@ func (s *Store) Room() error {
 
 // wrapFull wraps err in ErrFull if it reports a full disk or an exhausted disk quota.
 func wrapFull(err error) error {
-	if isNoSpace(err) {
+	if isNoSpace(err) && !errors.Is(err, ErrFull) {
 		return fmt.Errorf("%w (%w)", ErrFull, err)
 	}
 	return err
