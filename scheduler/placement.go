@@ -35,7 +35,7 @@ type Placement struct {
 	shallow bool   // the roots are single blocks, without their descendants
 	key     string // determines the rendezvous order in which nodes get copies
 	want    int
-	order   []peer.ID // all nodes, in that order
+	order   []*placementNode // all nodes, in that order
 	nodes   map[peer.ID]*placementNode
 	// scattered reports whether a root's blocks may be spread over several nodes, with no complete
 	// copy on any of them. If it is set, copy requests list every node as a source.
@@ -55,6 +55,7 @@ type Placement struct {
 
 // placementNode is what a placement knows about a node.
 type placementNode struct {
+	id       peer.ID
 	counts   bool // it stores blocks for others
 	offline  bool // it has left the live view
 	gone     bool // it is offline, is unreachable or has timed out, so its copies do not count
@@ -78,9 +79,11 @@ type placementNode struct {
 // in alive, which must include the storing nodes, may serve as a source.
 func NewPlacement(key string, roots []protocol.CID, want int, alive, storing []peer.ID) *Placement {
 	p := &Placement{roots: roots, key: key, want: want, nodes: map[peer.ID]*placementNode{}}
-	p.order = Rank(key, alive)
-	for _, id := range p.order {
-		p.nodes[id] = &placementNode{counts: slices.Contains(storing, id)}
+	for _, id := range alive {
+		p.nodes[id] = &placementNode{id: id, counts: slices.Contains(storing, id)}
+	}
+	for _, id := range Rank(key, alive) {
+		p.order = append(p.order, p.nodes[id])
 	}
 	return p
 }
@@ -122,25 +125,33 @@ func (p *Placement) Ended() bool { return p.ended }
 // node is discounted only if it is offline or reports a full disk. One that is silent, unreachable
 // or refuses for another reason may just be slow, which must not cost a copy (rule R17).
 func (p *Placement) Copies() int {
-	n := 0
-	for _, id := range p.order {
-		if pl := p.nodes[id]; pl.counts && !pl.offline && (!pl.full || pl.holdsAll()) {
-			n++
+	able := 0
+	for _, n := range p.order {
+		if n.counts && !n.offline && (!n.full || n.holdsAll()) {
+			able++
 		}
 	}
-	return min(p.want, n)
+	return min(p.want, able)
 }
 
 // holdsAll reports whether the node has reported holding every root.
 func (n *placementNode) holdsAll() bool { return len(n.holds) > 0 && !slices.Contains(n.holds, false) }
 
+// usable reports whether the node's copies count.
+func (n *placementNode) usable() bool { return n.counts && !n.gone }
+
+// busy reports whether the node has an unanswered request.
+func (n *placementNode) busy() bool { return n.open > 0 || len(n.copying) > 0 }
+
+// late reports whether the node's copies are overdue.
+func (n *placementNode) late(now time.Time) bool { return len(n.copying) > 0 && !n.until.After(now) }
+
 // whyNoCopies returns the reason that no copy can be made.
 func (p *Placement) whyNoCopies() string {
 	storing := false
-	for _, id := range p.order {
-		n := p.nodes[id]
-		if n.counts && !n.gone && n.full {
-			return cmp.Or(p.why, fmt.Sprintf("node %s: its disk is full, or its quota is used up", id))
+	for _, n := range p.order {
+		if n.usable() && n.full {
+			return cmp.Or(p.why, fmt.Sprintf("node %s: its disk is full, or its quota is used up", n.id))
 		}
 		storing = storing || n.counts
 	}
@@ -192,9 +203,8 @@ func (p *Placement) Tick(now time.Time) []Effect {
 func (p *Placement) sendInline(now time.Time, copies int) []Effect {
 	p.opening, p.some, p.round = true, true, 1
 	var out []Effect
-	for _, id := range p.order {
-		n := p.nodes[id]
-		if !n.counts || n.gone || copies == 0 {
+	for _, n := range p.order {
+		if !n.usable() || copies == 0 {
 			continue
 		}
 		if !n.doubted {
@@ -205,7 +215,7 @@ func (p *Placement) sendInline(now time.Time, copies int) []Effect {
 			n.copying[i] = true
 		}
 		n.holds = make([]bool, len(p.roots))
-		out = append(out, p.withRoots(Ask{To: id, Question: AskHold, Round: p.round, Last: p.last, Sources: []peer.ID{p.from}}, p.roots))
+		out = append(out, p.request(n, AskHold, p.roots, []peer.ID{p.from}))
 	}
 	return out
 }
@@ -217,8 +227,8 @@ func (p *Placement) afterInline(now time.Time, copies int) []Effect {
 		p.opening = false
 		return p.ask(now)
 	}
-	for _, id := range p.order {
-		if n := p.nodes[id]; n.refused || len(n.copying) > 0 && !n.until.After(now) {
+	for _, n := range p.order {
+		if n.refused || n.late(now) {
 			p.waited = !n.refused
 			return p.askAll(now)
 		}
@@ -244,8 +254,7 @@ func (p *Placement) ask(now time.Time) []Effect {
 	}
 	p.round++
 	var out []Effect
-	for _, id := range p.order {
-		n := p.nodes[id]
+	for _, n := range p.order {
 		n.verified = nil
 		if n.gone || p.round > 1 && !slices.Contains(n.holds, true) {
 			continue
@@ -254,7 +263,7 @@ func (p *Placement) ask(now time.Time) []Effect {
 			n.asked = now
 		}
 		n.open = p.round
-		out = append(out, p.withRoots(Ask{To: id, Question: AskHeld, Round: p.round, Last: p.last}, p.roots))
+		out = append(out, p.request(n, AskHeld, p.roots, nil))
 	}
 	return out
 }
@@ -265,8 +274,8 @@ func (p *Placement) awaits(now time.Time) bool {
 	if p.waited && p.round == 1 {
 		timeout = shortHedgeDelay
 	}
-	for _, id := range p.order {
-		if n := p.nodes[id]; n.open > 0 && !n.doubted && !n.gone && now.Sub(n.asked) < timeout {
+	for _, n := range p.order {
+		if n.open > 0 && !n.doubted && !n.gone && now.Sub(n.asked) < timeout {
 			return true
 		}
 	}
@@ -276,13 +285,11 @@ func (p *Placement) awaits(now time.Time) bool {
 // silent reports whether a node is overdue or gone.
 func (p *Placement) silent(now time.Time, id peer.ID) bool {
 	n := p.nodes[id]
-	return n.gone || n.doubted || n.open > 0 && now.Sub(n.asked) >= hedgeDelay || len(n.copying) > 0 && !n.until.After(now)
+	return n.gone || n.doubted || n.open > 0 && now.Sub(n.asked) >= hedgeDelay || n.late(now)
 }
 
 // outstanding reports whether any request is unanswered.
-func (p *Placement) outstanding() bool {
-	return slices.ContainsFunc(p.order, func(id peer.ID) bool { return p.nodes[id].open > 0 || len(p.nodes[id].copying) > 0 })
-}
+func (p *Placement) outstanding() bool { return slices.ContainsFunc(p.order, (*placementNode).busy) }
 
 // copy requests the missing copies from nodes in rank order. It does not rely on copies whose
 // requests are overdue.
@@ -291,16 +298,15 @@ func (p *Placement) copy(now time.Time) []Effect {
 	coming := p.count(func(n *placementNode, i int) bool { return p.reported(n, i) || n.copying[i] && n.until.After(now) })
 	var out []Effect
 	copies := p.Copies()
-	for _, id := range p.order {
-		n := p.nodes[id]
-		if !n.counts || n.gone || n.refused || n.full || n.seen == 0 || n.open > 0 || len(n.copying) > 0 {
+	for _, n := range p.order {
+		if !n.usable() || n.refused || n.full || n.seen == 0 || n.busy() {
 			continue
 		}
-		ask := Ask{To: id, Question: AskHold, Round: p.round, Last: p.last}
+		var sources []peer.ID
 		var roots []protocol.CID
 		copying := map[int]bool{}
 		for i, c := range p.roots {
-			if coming[i] < copies && !p.reported(n, i) && p.addSource(&ask, i) {
+			if coming[i] < copies && !p.reported(n, i) && p.addSource(&sources, i) {
 				coming[i]++
 				copying[i] = true
 				roots = append(roots, c)
@@ -308,14 +314,15 @@ func (p *Placement) copy(now time.Time) []Effect {
 		}
 		if len(copying) > 0 {
 			n.copying, n.asked, n.until = copying, now, now.Add(hedgeDelay)
-			out = append(out, p.withRoots(ask, roots))
+			out = append(out, p.request(n, AskHold, roots, sources))
 		}
 	}
 	return out
 }
 
-// withRoots adds roots to a request, as DAGs or as single blocks.
-func (p *Placement) withRoots(a Ask, roots []protocol.CID) Ask {
+// request returns a request of this round about some roots, as DAGs or as single blocks.
+func (p *Placement) request(n *placementNode, q Question, roots []protocol.CID, sources []peer.ID) Ask {
+	a := Ask{To: n.id, Question: q, Round: p.round, Last: p.last, Sources: sources}
 	if p.shallow {
 		a.Blocks = roots
 	} else {
@@ -324,25 +331,35 @@ func (p *Placement) withRoots(a Ask, roots []protocol.CID) Ask {
 	return a
 }
 
-// addSource makes sure that the request lists a holder of root i. It returns false if there is no
+// addSource makes sure that sources lists a holder of root i. It returns false if there is no
 // holder or the list is full.
-func (p *Placement) addSource(ask *Ask, i int) bool {
+func (p *Placement) addSource(sources *[]peer.ID, i int) bool {
 	if p.scattered {
-		ask.Sources = first(protocol.MaxSources, slices.DeleteFunc(slices.Clone(p.order), func(id peer.ID) bool { return p.nodes[id].gone }))
+		*sources = first(protocol.MaxSources, p.ids(func(n *placementNode) bool { return !n.gone }))
 		return true
 	}
 	for from := range p.order {
-		id := p.order[(from+p.sources)%len(p.order)]
-		if n := p.nodes[id]; n.gone || !p.reported(n, i) || slices.Contains(ask.Sources, id) {
+		n := p.order[(from+p.sources)%len(p.order)]
+		if n.gone || !p.reported(n, i) || slices.Contains(*sources, n.id) {
 			continue
 		}
-		if len(ask.Sources) < maxSourcesNamed {
-			ask.Sources = append(ask.Sources, id)
+		if len(*sources) < maxSourcesNamed {
+			*sources = append(*sources, n.id)
 			p.sources++
 		}
 		break
 	}
-	return slices.ContainsFunc(ask.Sources, func(id peer.ID) bool { return p.reported(p.nodes[id], i) })
+	return slices.ContainsFunc(*sources, func(id peer.ID) bool { return p.reported(p.nodes[id], i) })
+}
+
+// ids returns the matching nodes, in rank order.
+func (p *Placement) ids(match func(*placementNode) bool) (out []peer.ID) {
+	for _, n := range p.order {
+		if match(n) {
+			out = append(out, n.id)
+		}
+	}
+	return out
 }
 
 // Answered handles the reply to an Ask.
@@ -354,7 +371,7 @@ func (p *Placement) Answered(now time.Time, r Reply) []Effect {
 	n.doubted = false
 	switch {
 	case r.Gone != "":
-		p.unreachable(now, r.Ask.To, r.Gone)
+		p.unreachable(now, n, r.Gone)
 	case r.Ask.Question == AskHeld:
 		n.heard = now
 		n.counts, n.full = n.counts && !r.Draining, r.Full

@@ -1,5 +1,7 @@
 package scheduler
 
+import "slices"
+
 // reported reports whether a node has listed root i in this round, and verified whether it had also
 // listed it before under the same boot ID.
 func (p *Placement) reported(n *placementNode, i int) bool { return n.seen == p.round && n.holds[i] }
@@ -12,12 +14,7 @@ func (p *Placement) current(n *placementNode, i int) bool { return n.open == 0 &
 // reaches reports whether every root has at least copies holders. It runs after each reply, so it
 // stops at the first root that falls short, instead of counting them all.
 func (p *Placement) reaches(copies int, holds func(*placementNode, int) bool) bool {
-	var storing []*placementNode
-	for _, id := range p.order {
-		if n := p.nodes[id]; n.counts && !n.gone {
-			storing = append(storing, n)
-		}
-	}
+	storing := p.usable()
 	for i := range p.roots {
 		missing := copies
 		for _, n := range storing {
@@ -37,11 +34,7 @@ func (p *Placement) reaches(copies int, holds func(*placementNode, int) bool) bo
 // count counts, for each root, the nodes that hold it.
 func (p *Placement) count(holds func(*placementNode, int) bool) []int {
 	counts := make([]int, len(p.roots))
-	for _, id := range p.order {
-		n := p.nodes[id]
-		if !n.counts || n.gone {
-			continue
-		}
+	for _, n := range p.usable() {
 		for i := range counts {
 			if holds(n, i) {
 				counts[i]++
@@ -51,11 +44,7 @@ func (p *Placement) count(holds func(*placementNode, int) bool) []int {
 	return counts
 }
 
-// least returns the lowest number of copies of any root.
-func (p *Placement) least(holds func(*placementNode, int) bool) int {
-	least := len(p.order)
-	for _, copies := range p.count(holds) {
-		least = min(least, copies)
-	}
-	return least
+// usable returns the nodes whose copies count.
+func (p *Placement) usable() []*placementNode {
+	return slices.DeleteFunc(slices.Clone(p.order), func(n *placementNode) bool { return !n.usable() })
 }

@@ -24,15 +24,15 @@ const (
 // SetNodes sets the live nodes. A node that is offline no longer counts, unless it returns. New
 // nodes are left to the next placement.
 func (p *Placement) SetNodes(now time.Time, alive []peer.ID) []Effect {
-	for _, id := range p.order {
-		switch n, live := p.nodes[id], slices.Contains(alive, id); {
+	for _, n := range p.order {
+		switch live := slices.Contains(alive, n.id); {
 		case p.ended: // the result must not change
 		case !live && !n.offline:
 			n.offline = true
-			p.drop(id, "it is offline")
+			p.drop(n, "it is offline")
 		case live && n.offline:
 			n.offline = false
-			p.unreachable(now, id, "it was offline")
+			p.unreachable(now, n, "it was offline")
 		}
 	}
 	return p.Tick(now)
@@ -53,17 +53,16 @@ func (p *Placement) Alive(now time.Time, id peer.ID) {
 }
 
 // drop stops relying on a node. If it replies later, it must confirm its copies twice again.
-func (p *Placement) drop(id peer.ID, why string) {
-	n := p.nodes[id]
+func (p *Placement) drop(n *placementNode, why string) {
 	n.gone, n.open, n.copying, n.retry = true, 0, nil, time.Time{}
 	n.boot, n.verified = 0, nil
-	p.why = fmt.Sprintf("node %s: %s", id, why)
+	p.why = fmt.Sprintf("node %s: %s", n.id, why)
 }
 
 // unreachable drops a live node, and plans to ask it again.
-func (p *Placement) unreachable(now time.Time, id peer.ID, why string) {
-	p.drop(id, why)
-	if n := p.nodes[id]; n.drops < maxPlacementRetries {
+func (p *Placement) unreachable(now time.Time, n *placementNode, why string) {
+	p.drop(n, why)
+	if n.drops < maxPlacementRetries {
 		n.retry = now.Add(firstRetryDelay << n.drops)
 		n.drops++
 	}
@@ -71,10 +70,9 @@ func (p *Placement) unreachable(now time.Time, id peer.ID, why string) {
 
 // dropUnresponsive gives up on nodes that have been silent for silenceTimeout.
 func (p *Placement) dropUnresponsive(now time.Time) {
-	for _, id := range p.order {
-		n := p.nodes[id]
-		if (n.open > 0 || len(n.copying) > 0) && min(now.Sub(n.asked), now.Sub(n.heard)) >= silenceTimeout {
-			p.drop(id, "it is online but does not respond")
+	for _, n := range p.order {
+		if n.busy() && min(now.Sub(n.asked), now.Sub(n.heard)) >= silenceTimeout {
+			p.drop(n, "it is online but does not respond")
 		}
 	}
 }
@@ -82,10 +80,10 @@ func (p *Placement) dropUnresponsive(now time.Time) {
 // retryDue asks unreachable nodes again what they hold.
 func (p *Placement) retryDue(now time.Time) []Effect {
 	var out []Effect
-	for _, id := range p.order {
-		if n := p.nodes[id]; !n.retry.IsZero() && !n.retry.After(now) {
+	for _, n := range p.order {
+		if !n.retry.IsZero() && !n.retry.After(now) {
 			n.retry, n.asked, n.open = time.Time{}, now, p.round
-			out = append(out, p.withRoots(Ask{To: id, Question: AskHeld, Round: p.round, Last: p.last}, p.roots))
+			out = append(out, p.request(n, AskHeld, p.roots, nil))
 		}
 	}
 	return out
@@ -93,5 +91,5 @@ func (p *Placement) retryDue(now time.Time) []Effect {
 
 // willRetry reports whether an unreachable node is still to be asked again.
 func (p *Placement) willRetry() bool {
-	return slices.ContainsFunc(p.order, func(id peer.ID) bool { return !p.nodes[id].retry.IsZero() })
+	return slices.ContainsFunc(p.order, func(n *placementNode) bool { return !n.retry.IsZero() })
 }

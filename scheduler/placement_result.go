@@ -32,18 +32,17 @@ func (r *Placed) Enough() bool { return r.Want > 0 && r.Copies >= r.Want }
 
 // Result returns the outcome of the placement.
 func (p *Placement) Result() Placed {
-	out := Placed{Copies: p.least(p.verified), Want: p.Copies(), Why: p.why, Made: p.made}
-	for _, id := range p.order {
-		if n := p.nodes[id]; !n.gone && len(n.verified) > 0 && !slices.Contains(n.verified, false) {
-			out.All = append(out.All, id)
-		}
-	}
+	out := Placed{Copies: len(p.order), Want: p.Copies(), Why: p.why, Made: p.made}
+	out.All = p.ids(func(n *placementNode) bool {
+		return !n.gone && len(n.verified) > 0 && !slices.Contains(n.verified, false)
+	})
 	sure := p.count(p.verified)
 	for i, c := range p.roots {
+		out.Copies = min(out.Copies, sure[i])
 		if sure[i] < out.Want {
 			out.Lacks, out.Short = cmp.Or(out.Lacks, c), append(out.Short, c)
 		}
-		if p.round > 0 && !slices.ContainsFunc(p.order, func(id peer.ID) bool { n := p.nodes[id]; return n.seen > 0 && n.holds[i] }) {
+		if p.round > 0 && !slices.ContainsFunc(p.order, func(n *placementNode) bool { return n.seen > 0 && n.holds[i] }) {
 			out.Lost = append(out.Lost, c)
 		}
 	}

@@ -157,8 +157,8 @@ func (n *simNode) mutateCommit(c *Commit) {
 	if n.s.mutation != oneLook {
 		return
 	}
-	for _, id := range c.place.order {
-		if p := c.place.nodes[id]; p.holds != nil {
+	for _, p := range c.place.order {
+		if p.holds != nil {
 			p.verified = p.holds
 		}
 	}
