@@ -270,33 +270,24 @@ func (a *Access) observe(s protocol.Stamp) {
 // quorum returns the size of a majority of the replicas.
 func (a *Access) quorum() int { return len(a.replicas)/2 + 1 }
 
-// answered counts the replicas that did not refuse, and reports whether they form a quorum.
-func (a *Access) answered() (enough bool, count int) {
-	old := 0
-	for _, r := range a.replies {
-		if !r.refused {
-			count++
-			if !r.young {
-				old++
-			}
-		}
-	}
-	return len(a.replicas) > 0 && (old >= a.quorum() || count == len(a.replicas)), count
+// tally counts the replies of a round.
+type tally struct {
+	old, young int // the replicas that did not refuse
+	refused    int
 }
 
-// quorumImpossible reports whether refusals have ruled out a quorum. After a refusal, young
-// replicas do not count.
-func (a *Access) quorumImpossible() bool {
-	refused, young := 0, 0
+func (a *Access) tally() (t tally) {
 	for _, r := range a.replies {
 		switch {
 		case r.refused:
-			refused++
+			t.refused++
 		case r.young:
-			young++
+			t.young++
+		default:
+			t.old++
 		}
 	}
-	return refused > 0 && len(a.replicas)-refused-young < a.quorum()
+	return t
 }
 
 // step advances the access if the replies so far allow it.
@@ -304,11 +295,14 @@ func (a *Access) step(now time.Time) []Effect {
 	if !a.retryAt.IsZero() {
 		return nil
 	}
-	if a.quorumImpossible() {
+	t := a.tally()
+	// Refusals may have ruled out a quorum. After a refusal, young replicas do not count.
+	if t.refused > 0 && len(a.replicas)-t.refused-t.young < a.quorum() {
 		a.retry(now)
 		return nil
 	}
-	enough, count := a.answered()
+	count := t.old + t.young
+	enough := len(a.replicas) > 0 && (t.old >= a.quorum() || count == len(a.replicas))
 	switch a.phase {
 	case AskLook:
 		if !enough || a.lacksEvidence() {

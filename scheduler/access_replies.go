@@ -48,12 +48,7 @@ func (a *Access) lacksEvidence() bool {
 // earlier round, so a quorum that needs one is also identified by the replicas' boot numbers. All
 // replicas have replied in that case.
 func (a *Access) epoch() uint64 {
-	old := 0
-	for _, r := range a.replies {
-		if !r.refused && !r.young {
-			old++
-		}
-	}
+	old := a.tally().old
 	h := fnv.New64a()
 	for _, id := range a.replicas {
 		h.Write([]byte(id))
