@@ -34,7 +34,7 @@ type Commit struct {
 func NewCommit(job protocol.CID, roots []protocol.CID, want int, self peer.ID, alive, storing []peer.ID) *Commit {
 	return &Commit{
 		job: job, self: self, full: map[peer.ID]bool{}, place: NewPlacement(string(job), roots, want, alive, storing),
-		ranked: slices.DeleteFunc(Rank(string(job), storing), func(id peer.ID) bool { return id == self }),
+		ranked: without(Rank(string(job), storing), self),
 	}
 }
 
@@ -54,10 +54,8 @@ func (c *Commit) Doubt(ids []peer.ID) { c.place.Doubt(ids) }
 // SetNodes sets the live nodes.
 func (c *Commit) SetNodes(now time.Time, alive []peer.ID) []Effect {
 	if c.hedge != nil {
-		for _, id := range c.ranked {
-			if !slices.Contains(alive, id) {
-				c.hedge.Answered(id, "it is offline")
-			}
+		for _, id := range without(c.ranked, alive...) {
+			c.hedge.Answered(id, "it is offline")
 		}
 		return c.Tick(now)
 	}
@@ -120,17 +118,10 @@ func (c *Commit) closurePlaced(now time.Time) {
 		return
 	}
 	c.copies = p.Want
-	var late []peer.ID
-	c.ranked = slices.DeleteFunc(c.ranked, func(id peer.ID) bool {
-		silent := c.place.silent(now, id)
-		if silent {
-			late = append(late, id)
-		}
-		return silent
-	})
-	c.ranked = append(c.ranked, late...)
+	prompt := slices.DeleteFunc(slices.Clone(c.ranked), func(id peer.ID) bool { return c.place.silent(now, id) })
+	c.ranked = appendNew(prompt, c.ranked...)
 	if c.small {
-		c.keep = slices.DeleteFunc(slices.Clone(c.ranked), func(id peer.ID) bool { return !slices.Contains(p.All, id) })
+		c.keep = among(c.ranked, p.All)
 		c.sendFact()
 		return
 	}
@@ -150,8 +141,7 @@ func (c *Commit) manifestStored() {
 
 // sendFact starts storing the fact, first on the nodes that have the manifest.
 func (c *Commit) sendFact() {
-	rest := slices.DeleteFunc(slices.Clone(c.ranked), func(id peer.ID) bool { return slices.Contains(c.keep, id) })
-	c.step, c.hedge = AskCommit, NewHedge(c.copies-1, append(slices.Clone(c.keep), rest...), len(c.ranked))
+	c.step, c.hedge = AskCommit, NewHedge(c.copies-1, appendNew(slices.Clone(c.keep), c.ranked...), len(c.ranked))
 }
 
 // discountFull lowers the number of copies if too few nodes remain that have not reported a full

@@ -171,21 +171,10 @@ func (s *Steward) Involved() []peer.ID {
 	out := slices.Sorted(maps.Keys(s.plan.Ledger.workers()))
 	for _, claims := range []*claims{s.claims, s.backups} {
 		for _, k := range sortedKeys(claims.of) {
-			if by := claims.of[k].by; !slices.Contains(out, by) {
-				out = append(out, by)
-			}
+			out = appendNew(out, claims.of[k].by)
 		}
 	}
 	return out
-}
-
-func sortedKeys[V any](m map[protocol.Key]V) []protocol.Key {
-	keys := make([]protocol.Key, 0, len(m))
-	for k := range m {
-		keys = append(keys, k)
-	}
-	slices.SortFunc(keys, protocol.Key.Compare)
-	return keys
 }
 
 // Fellow records a heartbeat from another coordinator that knows the job.

@@ -2,7 +2,6 @@ package scheduler
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -49,5 +48,5 @@ func CopiesOf(job protocol.CID, m *protocol.Manifest, k protocol.Key, size int64
 
 // Targets returns, in order, the nodes that self should ask to store copies.
 func (c Copies) Targets(self peer.ID, storing []peer.ID) []peer.ID {
-	return slices.DeleteFunc(Rank(c.Key, storing), func(id peer.ID) bool { return id == self })
+	return without(Rank(c.Key, storing), self)
 }

@@ -76,8 +76,7 @@ func metBy(f *protocol.Fact) []int {
 func (d *Dependencies) apply(f *protocol.Fact) {
 	for _, i := range metBy(f) {
 		if i >= 0 && i < len(d.all) {
-			met := func(job protocol.CID) bool { return job == d.all[i] }
-			d.pending, d.unrecorded = slices.DeleteFunc(d.pending, met), slices.DeleteFunc(d.unrecorded, met)
+			d.pending, d.unrecorded = without(d.pending, d.all[i]), without(d.unrecorded, d.all[i])
 		}
 	}
 }

@@ -57,7 +57,7 @@ func (p *Plan) coordinators(ranked []peer.ID, nodes []Node) []peer.ID {
 	if !p.Manifest.Early || !slices.ContainsFunc(nodes, leads) {
 		return ranked
 	}
-	return append([]peer.ID{submitter}, slices.DeleteFunc(slices.Clone(ranked), func(id peer.ID) bool { return id == submitter })...)
+	return append([]peer.ID{submitter}, without(ranked, submitter)...)
 }
 
 // awaitingSubmitter explains why another coordinator does not run an uncommitted job.

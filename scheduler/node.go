@@ -114,11 +114,9 @@ func NeedsOf(m *protocol.Manifest, stage int) protocol.Needs {
 		if kind == protocol.Binary {
 			kind, n.Labels = protocol.Exec, slices.Concat(n.Labels, p.PlatformLabels())
 		}
-		if !slices.Contains(n.Kinds, kind) {
-			n.Kinds = append(n.Kinds, kind)
-		}
-		if p.Kind == protocol.Func && !slices.Contains(n.Funcs, p.Func) {
-			n.Funcs = append(n.Funcs, p.Func)
+		n.Kinds = appendNew(n.Kinds, kind)
+		if p.Kind == protocol.Func {
+			n.Funcs = appendNew(n.Funcs, p.Func)
 		}
 	}
 	if m.Secrets != nil && len(n.Kinds) > 0 {

@@ -2,6 +2,7 @@ package scheduler
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -149,7 +150,7 @@ func isolate(keys, failed []protocol.Key) []protocol.Key {
 	if slices.Contains(failed, keys[0]) {
 		return keys[:1]
 	}
-	return slices.DeleteFunc(keys, func(k protocol.Key) bool { return slices.Contains(failed, k) })
+	return without(keys, failed...)
 }
 
 func (s *Steward) open(now time.Time, keys []protocol.Key, ask []Node, backupFor peer.ID) []Effect {
@@ -249,14 +250,7 @@ func (s *Steward) closeOffers(now time.Time) []Effect {
 	return out
 }
 
-func (s *Steward) offerIDs() []uint64 {
-	ids := make([]uint64, 0, len(s.offers))
-	for id := range s.offers {
-		ids = append(ids, id)
-	}
-	slices.Sort(ids)
-	return ids
-}
+func (s *Steward) offerIDs() []uint64 { return slices.Sorted(maps.Keys(s.offers)) }
 
 func (s *Steward) dropOffers() []Effect {
 	var out []Effect

@@ -232,15 +232,9 @@ func (p *Plan) Holders(k protocol.Key, coordinators []peer.ID) []peer.ID {
 		if e.open.Result != result {
 			continue
 		}
-		if !slices.Contains(out, e.open.Worker) {
-			out = append(out, e.open.Worker)
-		}
+		out = appendNew(out, e.open.Worker)
 		if e.signed.Block != nil {
-			for _, s := range coordinators {
-				if !slices.Contains(out, s) {
-					out = append(out, s)
-				}
-			}
+			out = appendNew(out, coordinators...)
 		}
 	}
 	return first(maxHolders, out)

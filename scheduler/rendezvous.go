@@ -2,6 +2,7 @@ package scheduler
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"slices"
 
@@ -23,10 +24,7 @@ func Rank(key string, members []peer.ID) []peer.ID {
 		all[i] = ranked{id, sha256.Sum256([]byte(key + "\x00" + string(id)))}
 	}
 	slices.SortFunc(all, func(a, b ranked) int {
-		if c := bytes.Compare(b.weight[:], a.weight[:]); c != 0 {
-			return c
-		}
-		return bytes.Compare([]byte(a.id), []byte(b.id))
+		return cmp.Or(bytes.Compare(b.weight[:], a.weight[:]), cmp.Compare(a.id, b.id))
 	})
 	out := make([]peer.ID, len(all))
 	for i, r := range all {
@@ -34,9 +32,6 @@ func Rank(key string, members []peer.ID) []peer.ID {
 	}
 	return out
 }
-
-// first returns the first n elements of list, or all of them if there are fewer.
-func first[T any](n int, list []T) []T { return list[:min(n, len(list))] }
 
 // Stewards returns the coordinators of a job, in rank order.
 func Stewards(job protocol.CID, copies int, members []peer.ID) []peer.ID {

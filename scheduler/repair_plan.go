@@ -90,7 +90,7 @@ func (r *Repair) summarize(s Survey) []replicaSet {
 	for i, item := range s.Items {
 		ids := r.membersOf(s.Holders[i])
 		if item.Ranked && len(ids) > item.Copies {
-			ids = first(item.Copies, order.among(len(r.members), ids))
+			ids = first(item.Copies, among(order.top(len(r.members)), ids))
 		}
 		slices.Sort(ids)
 		var joined strings.Builder
@@ -141,11 +141,6 @@ func (o *ranking) top(n int) []peer.ID {
 	return first(n, o.order)
 }
 
-// among returns those of ids that are among the first n nodes, in rank order.
-func (o *ranking) among(n int, ids []peer.ID) []peer.ID {
-	return slices.DeleteFunc(slices.Clone(o.top(n)), func(id peer.ID) bool { return !slices.Contains(ids, id) })
-}
-
 func (o *ranking) leads(id peer.ID) bool { return slices.Contains(o.top(1), id) }
 
 // Coordinates reports whether this node is the coordinator of a group. A coordinator surveys all
@@ -183,7 +178,7 @@ func (r *Repair) target(order *ranking, item Item, holders []peer.ID, awaited in
 	target := min(max(item.Copies-awaited, safe), len(r.members))
 	have := len(holders)
 	if item.Ranked {
-		have = len(order.among(target, holders))
+		have = len(among(order.top(target), holders))
 	}
 	if have < target {
 		return target, RepairRoutine
@@ -197,12 +192,8 @@ func (r *Repair) responsible(order *ranking, item Item, holders []peer.ID) bool 
 	if item.Kind != ItemLedger {
 		return order.leads(r.cfg.Self)
 	}
-	for _, id := range order.top(len(r.members)) {
-		if slices.Contains(holders, id) {
-			return id == r.cfg.Self
-		}
-	}
-	return true
+	ranked := among(order.top(len(r.members)), holders)
+	return len(ranked) == 0 || ranked[0] == r.cfg.Self
 }
 
 // Plan returns the placements that a survey calls for, fewest copies first.
@@ -270,6 +261,5 @@ func MayDrop(key string, copies int, self peer.ID, members, confirmed []peer.ID)
 	if at := slices.Index(before, self); at >= 0 {
 		before = before[:at]
 	}
-	before = slices.DeleteFunc(before, func(id peer.ID) bool { return !slices.Contains(confirmed, id) })
-	return len(before) >= max(1, min(copies, len(members)))
+	return len(among(before, confirmed)) >= max(1, min(copies, len(members)))
 }

@@ -2,6 +2,7 @@ package scheduler
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -166,12 +167,7 @@ func (s *Steward) near(k protocol.Key) []peer.ID {
 			holds[id] += 1 + size
 		}
 	}
-	out := make([]peer.ID, 0, len(holds))
-	for id := range holds {
-		out = append(out, id)
-	}
-	slices.SortFunc(out, func(a, b peer.ID) int { return cmp.Or(cmp.Compare(holds[b], holds[a]), cmp.Compare(a, b)) })
-	return out
+	return slices.SortedFunc(maps.Keys(holds), func(a, b peer.ID) int { return cmp.Or(cmp.Compare(holds[b], holds[a]), cmp.Compare(a, b)) })
 }
 
 // bidder is the state of one bid while tasks are being distributed.

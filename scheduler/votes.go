@@ -1,7 +1,6 @@
 package scheduler
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -32,11 +31,7 @@ func voteOf(r *protocol.Receipt) vote { return vote{r.Result, r.Size} }
 // ballot records which workers produced which results for a task from the same inputs.
 type ballot map[peer.ID][]vote
 
-func (b ballot) cast(r *protocol.Receipt) {
-	if v := voteOf(r); !slices.Contains(b[r.Worker], v) {
-		b[r.Worker] = append(b[r.Worker], v)
-	}
-}
+func (b ballot) cast(r *protocol.Receipt) { b[r.Worker] = appendNew(b[r.Worker], voteOf(r)) }
 
 // ballots returns a task's ballots by the digest of their inputs.
 func (r *record) ballots() map[protocol.Digest]ballot {
@@ -153,11 +148,8 @@ func (p *Plan) updateDistrust(k protocol.Key) {
 
 // Distrusted returns the outvoted nodes, sorted.
 func (p *Plan) Distrusted() []peer.ID {
-	out := make([]peer.ID, 0, len(p.distrusted))
-	for id := range p.distrusted {
-		out = append(out, id)
-	}
-	slices.SortFunc(out, func(a, b peer.ID) int { return cmp.Compare(a, b) })
+	out := slices.AppendSeq([]peer.ID{}, maps.Keys(p.distrusted))
+	slices.Sort(out)
 	return out
 }
 
