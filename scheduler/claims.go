@@ -134,7 +134,7 @@ func (s *Steward) free(now time.Time, of peer.ID, match func(protocol.Key, claim
 			if !c.running && !c.awarded.IsZero() {
 				never[c.by] = true
 			}
-			if s.plan.isDone(k) && !s.plan.tasks.get(k).lost {
+			if s.plan.available(k) {
 				continue
 			}
 			s.history.note(now, protocol.Event{Kind: protocol.EventLost, Tasks: []protocol.Key{k}, Peer: c.by, Text: why})
@@ -144,7 +144,7 @@ func (s *Steward) free(now time.Time, of peer.ID, match func(protocol.Key, claim
 	for id := range never {
 		s.dropped[id]++
 		if n := s.dropped[id]; n >= dropThreshold {
-			s.askAfter[id] = now.Add(min(minDropBackoff<<min(n, 8), maxDropBackoff))
+			s.askAfter[id] = now.Add(backoff(minDropBackoff, n, maxDropBackoff))
 		}
 	}
 	s.promote()

@@ -1,7 +1,7 @@
 package scheduler
 
 import (
-	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -75,18 +75,12 @@ func (c *Clock) Heard(now time.Time, from peer.ID, claimed time.Time) []Effect {
 // it picks the middle value that is closer to zero: the local clock is right unless a majority
 // disagrees.
 func (c *Clock) median(now time.Time) time.Duration {
-	all := []time.Duration{0}
-	for id, r := range c.ahead {
-		if now.Sub(r.at) > readingTTL {
-			delete(c.ahead, id)
-			continue
-		}
-		all = append(all, r.by)
-	}
+	maps.DeleteFunc(c.ahead, func(_ peer.ID, r reading) bool { return now.Sub(r.at) > readingTTL })
+	all := append(c.Readings(now), 0)
 	for len(all) <= min(c.peers, maxReadings) {
 		all = append(all, 0)
 	}
-	slices.SortFunc(all, cmp.Compare[time.Duration])
+	slices.Sort(all)
 	low, high := all[(len(all)-1)/2], all[len(all)/2]
 	if low.Abs() <= high.Abs() {
 		return low

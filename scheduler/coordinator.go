@@ -202,8 +202,7 @@ func (s *Steward) Pinged(now time.Time, from peer.ID, boot uint64, held []protoc
 // served reports whether a node has already delivered task k. It keeps claiming the task until all
 // coordinators have acknowledged the receipt, but has room for other tasks in the meantime.
 func (s *Steward) served(k protocol.Key, by peer.ID) bool {
-	settled := s.plan.isDone(k) && !s.plan.tasks.get(k).lost
-	return (settled || s.plan.distrusted[by]) && s.plan.voted(k, by) || slices.Contains(s.plan.voters[k], by)
+	return (s.plan.available(k) || s.plan.distrusted[by]) && s.plan.voted(k, by) || slices.Contains(s.plan.voters[k], by)
 }
 
 // claimedBy records that a node holds task k, as the primary run or, if another node has that, as

@@ -19,13 +19,12 @@ const whyGivenBack = "the node returned them: it is being stopped, drained or pa
 // stops and returns the running tasks. Finished tasks stay claimed until they are reported to Told.
 func (w *Worker) Drain(running bool) []Effect {
 	w.draining = true
-	back := w.emptyQueue()
-	stops := w.preempt(back, func(*workItem) bool { return running })
-	return append(stops, back.effects()...)
+	return w.vacate(func(*workItem) bool { return running })
 }
 
-// preempt stops the matching tasks that have started, and adds them to back.
-func (w *Worker) preempt(back *returns, match func(*workItem) bool) []Effect {
+// vacate returns the queued tasks, and stops and returns the matching ones that have started.
+func (w *Worker) vacate(match func(*workItem) bool) []Effect {
+	back := w.emptyQueue()
 	var out []Effect
 	w.eachStarted(func(x *workItem) {
 		if match(x) && !x.returned {
@@ -34,7 +33,7 @@ func (w *Worker) preempt(back *returns, match func(*workItem) bool) []Effect {
 			out = append(out, Stop{Job: x.job, Task: x.task})
 		}
 	})
-	return out
+	return append(out, back.effects()...)
 }
 
 // emptyQueue gives up all queued tasks and reservations.

@@ -45,7 +45,7 @@ func (s *history) note(now time.Time, e protocol.Event) {
 
 // noteStart records that a node runs task k, unless the task's receipt has overtaken the heartbeat.
 func (s *Steward) noteStart(now time.Time, k protocol.Key, by peer.ID) {
-	if !s.plan.isDone(k) || s.plan.at(k).lost {
+	if !s.plan.available(k) {
 		s.history.note(now, protocol.Event{Kind: protocol.EventStarted, Tasks: []protocol.Key{k}, Peer: by})
 	}
 }
@@ -112,7 +112,7 @@ func (s *Steward) taskNow(now time.Time, k protocol.Key) protocol.Now {
 	}
 	c, claimed := s.claims.of[k]
 	switch {
-	case s.plan.isDone(k) && !s.plan.at(k).lost:
+	case s.plan.available(k):
 		return protocol.Now{State: "done", Text: fmt.Sprintf("by %s", strings.Join(idStrings(s.plan.Holders(k, nil)), ", "))}
 	case claimed && c.running:
 		text := fmt.Sprintf("on %s for %s", c.by, now.Sub(c.began).Round(time.Millisecond))
@@ -140,19 +140,11 @@ func (s *Steward) taskNow(now time.Time, k protocol.Key) protocol.Now {
 	return protocol.Now{State: "ready", Text: "about to be offered"}
 }
 
-// describeMissing describes the unfinished dependencies of task k.
+// describeMissing describes the unfinished dependencies of task k, which must not be ready.
 func (p *Plan) describeMissing(k protocol.Key) string {
 	deps := p.dependencies(k)
-	lacks := 0
-	example := protocol.Key{}
-	for _, dep := range deps {
-		if !p.isDone(dep) || p.at(dep).lost {
-			if lacks++; lacks == 1 {
-				example = dep
-			}
-		}
-	}
-	return fmt.Sprintf("%d of its %d input tasks are not done, such as %s", lacks, len(deps), example)
+	missing := slices.DeleteFunc(slices.Clone(deps), p.available)
+	return fmt.Sprintf("%d of its %d input tasks are not done, such as %s", len(missing), len(deps), missing[0])
 }
 
 // whyNotOffered returns the reason that a ready task is not being offered, or "".

@@ -67,7 +67,7 @@ func (l *Ledger) AddReceipt(signed protocol.SignedReceipt, open *protocol.Receip
 		return false
 	}
 	if len(rec.receipts) > 0 {
-		l.undo(rec.receipts[0].open)
+		addCount(l.done, rec.receipts[0].open.Worker, -1)
 	}
 	rec.receipts = slices.Insert(rec.receipts, at, entry{signed, open})
 	l.count(rec.receipts[at], 1)
@@ -81,18 +81,17 @@ func (l *Ledger) AddReceipt(signed protocol.SignedReceipt, open *protocol.Receip
 	return dropped != at
 }
 
-func (l *Ledger) undo(r *protocol.Receipt) {
-	if l.done[r.Worker]--; l.done[r.Worker] == 0 {
-		delete(l.done, r.Worker)
+// addCount changes a worker's count, and keeps no entry for zero.
+func addCount(counts map[peer.ID]int, worker peer.ID, by int) {
+	if counts[worker] += by; counts[worker] == 0 {
+		delete(counts, worker)
 	}
 }
 
 // count updates the totals for a receipt that was added (1) or removed (-1).
 func (l *Ledger) count(e entry, by int32) {
 	l.receipts += int(by)
-	if l.signed[e.open.Worker] += int(by); l.signed[e.open.Worker] == 0 {
-		delete(l.signed, e.open.Worker)
-	}
+	addCount(l.signed, e.open.Worker, int(by))
 	v := l.refs[e.open.Result]
 	v.receipts += by
 	if e.signed.Block != nil {
@@ -216,8 +215,11 @@ func (l *Ledger) wants(k protocol.Key) bool {
 
 // announced reports whether the announcer has a receipt for task k.
 func announced(a *protocol.Announce, k protocol.Key) bool {
-	return k.Stage < len(a.Have) && k.Index/8 < len(a.Have[k.Stage]) && a.Have[k.Stage][k.Index/8]&(1<<(k.Index%8)) != 0
+	return k.Stage < len(a.Have) && hasBit(a.Have[k.Stage], k.Index)
 }
+
+// hasBit reports whether a bitmap of a stage's tasks lists task i.
+func hasBit(bits []byte, i int) bool { return i/8 < len(bits) && bits[i/8]&(1<<(i%8)) != 0 }
 
 // maxCatchUp bounds the receipts sent in reply to one announcement. The next one fetches more.
 const maxCatchUp = 64 * protocol.MaxReceiptBatch
@@ -271,7 +273,7 @@ func (l *Ledger) LackedBy(a *protocol.Announce) []*protocol.Done {
 func (l *Ledger) Lacks(a *protocol.Announce) bool {
 	for s, bits := range first(len(l.tasks.tasks), a.Have) {
 		for i := range min(l.tasks.tasks[s], 8*len(bits)) {
-			if bits[i/8]&(1<<(i%8)) != 0 && l.wants(protocol.Key{Stage: s, Index: i}) {
+			if hasBit(bits, i) && l.wants(protocol.Key{Stage: s, Index: i}) {
 				return true
 			}
 		}

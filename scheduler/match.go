@@ -15,7 +15,7 @@ func (n *Node) lacks(needs *protocol.Needs) string {
 	if !n.isAmong(needs.Nodes) {
 		return "it is not among the required nodes (" + protocol.Cut(strings.Join(needs.Nodes, ", "), protocol.MaxName) + ")"
 	}
-	switch want := gpusNeeded(needs); {
+	switch want := alloc.RequestOf(needs).GPUs(); {
 	case len(n.Has.GPUs) < want:
 		return fmt.Sprintf("it has %s, the task needs %d", countGPUs(len(n.Has.GPUs)), want)
 	case want > 0 && n.gpuMemory(want) < needs.GPUMemory:
@@ -32,13 +32,6 @@ func (n *Node) lacks(needs *protocol.Needs) string {
 // isAmong reports whether a list of names and IDs is empty or includes the node.
 func (n *Node) isAmong(nodes []string) bool {
 	return len(nodes) == 0 || slices.Contains(nodes, n.Has.Name) || slices.Contains(nodes, n.ID.String())
-}
-
-func gpusNeeded(needs *protocol.Needs) int {
-	if needs.MilliGPUs == 0 && needs.GPUMemory == 0 {
-		return 0
-	}
-	return max(1, needs.MilliGPUs/protocol.WholeGPU)
 }
 
 // gpuMemory returns the memory that each of the node's count largest devices has, or 0.
@@ -85,7 +78,7 @@ func LargestOffer(nodes []Node, needs protocol.Needs) string {
 	mebibytes := func(name string) func(int64) string {
 		return func(n int64) string { return fmt.Sprint(n>>20, " MiB ", name) }
 	}
-	gpus := gpusNeeded(&needs)
+	gpus := alloc.RequestOf(&needs).GPUs()
 	measures := []measure{
 		{int64(gpus), func(n *Node) int64 { return int64(len(n.Has.GPUs)) }, func(n int64) string { return countGPUs(int(n)) }},
 		{needs.GPUMemory, func(n *Node) int64 { return n.gpuMemory(gpus) }, mebibytes("of GPU memory")},

@@ -42,6 +42,14 @@ type Node struct {
 	Rate float64
 }
 
+// findNode returns the node with the given ID, or the zero Node.
+func findNode(nodes []Node, id peer.ID) (Node, bool) {
+	if at := slices.IndexFunc(nodes, func(n Node) bool { return n.ID == id }); at >= 0 {
+		return nodes[at], true
+	}
+	return Node{}, false
+}
+
 // Can returns the reason that the node cannot run a task with these needs, or "" if it can.
 func (n *Node) Can(needs protocol.Needs) string {
 	if n.Draining {

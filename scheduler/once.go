@@ -81,12 +81,8 @@ func (s *Steward) chosen(k protocol.Key) protocol.Chosen {
 
 // isLive reports whether a chosen node is live and has not restarted.
 func (s *Steward) isLive(c protocol.Chosen) bool {
-	for i := range s.nodes {
-		if n := &s.nodes[i]; n.ID == c.ID {
-			return n.Boot == c.Boot
-		}
-	}
-	return false
+	n, live := findNode(s.nodes, c.ID)
+	return live && n.Boot == c.Boot
 }
 
 // closed reports whether the at-most-once task k must not be offered again: it failed, it was
@@ -111,10 +107,8 @@ func (s *Steward) narrowToChosen(keys []protocol.Key, capable []Node) ([]protoco
 			own = append(own, k)
 		}
 	}
-	for _, n := range capable {
-		if n.ID == c.ID && n.Boot == c.Boot {
-			return own, []Node{n}
-		}
+	if n, live := findNode(capable, c.ID); live && n.Boot == c.Boot {
+		return own, []Node{n}
 	}
 	return own, nil
 }

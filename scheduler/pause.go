@@ -18,9 +18,7 @@ const PauseRefusal = "it is paused"
 // running ones. At-most-once tasks keep running, because no node may start them again.
 func (w *Worker) Pause() []Effect {
 	w.paused = true
-	back := w.emptyQueue()
-	stops := w.preempt(back, func(x *workItem) bool { return !x.needs.Pinned })
-	return append(stops, back.effects()...)
+	return w.vacate(func(x *workItem) bool { return !x.needs.Pinned })
 }
 
 // Resume makes a paused worker accept tasks and calls again.

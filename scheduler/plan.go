@@ -107,6 +107,12 @@ func (p *Plan) AddFact(signed protocol.Signed, open *protocol.Fact) bool {
 // isDone reports whether task k has a result that counts.
 func (p *Plan) isDone(k protocol.Key) bool { return p.tasks.get(k).result != "" }
 
+// available reports whether task k is done and its result is not lost.
+func (p *Plan) available(k protocol.Key) bool {
+	t := p.tasks.get(k)
+	return t.result != "" && !t.lost
+}
+
 func (p *Plan) at(k protocol.Key) *task { return p.tasks.at(k) }
 
 // reopen makes Ready consider task k again.

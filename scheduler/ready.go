@@ -8,15 +8,7 @@ import (
 
 // needed reports whether task k must run. That is so if it has no result, or if its result is lost
 // and is either part of the job's result or the input of another needed task.
-func (p *Plan) needed(k protocol.Key) bool {
-	switch t := p.tasks.get(k); {
-	case t.result == "":
-		return true
-	case !t.lost:
-		return false
-	}
-	return p.neededBeyond(k, map[protocol.Key]bool{})
-}
+func (p *Plan) needed(k protocol.Key) bool { return p.neededBeyond(k, nil) }
 
 // neededBeyond is the recursive part of needed. It skips the tasks in seen, because the search
 // would have ended if one of them were needed.
@@ -31,6 +23,9 @@ func (p *Plan) neededBeyond(k protocol.Key, seen map[protocol.Key]bool) bool {
 		return false
 	case k.Stage >= DataStage(p.Manifest):
 		return true
+	}
+	if seen == nil { // most calls do not get this far
+		seen = map[protocol.Key]bool{}
 	}
 	seen[k] = true
 	for _, readers := range p.graph.Dependents(k) {
@@ -58,7 +53,7 @@ func (p *Plan) ready(k protocol.Key) bool {
 			return false // cheaper than checking each task
 		}
 		for i := range deps.Count {
-			if t := p.tasks.get(protocol.Key{Stage: deps.Stage, Index: deps.From + i}); t.result == "" || t.lost {
+			if !p.available(protocol.Key{Stage: deps.Stage, Index: deps.From + i}) {
 				return false
 			}
 		}
@@ -123,7 +118,7 @@ func (p *Plan) readyIn(out []protocol.Key, stage, page, limit int, skip func(pro
 	low := &p.low[stage][page]
 	for i := *low; i < pageTasks && page*pageTasks+i < p.Manifest.Stages[stage].Tasks && len(out) < limit; i++ {
 		k := protocol.Key{Stage: stage, Index: page*pageTasks + i}
-		if t := p.tasks.get(k); t.result != "" && !t.lost {
+		if p.available(k) {
 			if i == *low {
 				*low++
 			}

@@ -386,7 +386,7 @@ func (r *Repair) Done(now time.Time, s Survey) {
 		return
 	}
 	g.assumed, g.Copies, g.Since = g.Growing, min(safeCopies, len(r.members)), now
-	delay := min(r.cfg.Retry<<min(g.failures, 8), r.cfg.MaxRetry)
+	delay := backoff(r.cfg.Retry, g.failures, r.cfg.MaxRetry)
 	if s.Incomplete {
 		if g.silent++; g.silent <= silentTries {
 			delay = silentPause

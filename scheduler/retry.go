@@ -27,7 +27,7 @@ type inputBackoff struct {
 
 func (s *Steward) backOff(now time.Time, run *protocol.Failure) {
 	b := s.inputRetries[run.Task]
-	wait := min(minInputBackoff<<min(b.times, 16), maxInputBackoff)
+	wait := backoff(minInputBackoff, b.times, maxInputBackoff)
 	s.inputRetries[run.Task] = inputBackoff{b.times + 1, now.Add(wait), run.Lost}
 }
 

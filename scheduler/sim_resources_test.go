@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/alloc"
 )
 
 const gib = 1 << 30
@@ -61,7 +62,7 @@ func (n *simNode) checkResources() {
 		for _, a := range needs.Resources {
 			licenses += a.N
 		}
-		if len(span.start.GPUs) != gpusNeeded(&needs) {
+		if len(span.start.GPUs) != alloc.RequestOf(&needs).GPUs() {
 			n.s.seen.object("on node %s, task %s has the GPUs %v", n.id, span.start.Task, span.start.GPUs)
 		}
 		for _, g := range span.start.GPUs {

@@ -113,29 +113,33 @@ func (s *Steward) held() (running, queued int) {
 // counts, the first has Counts set.
 func (p *Plan) Runs() []protocol.TaskRun {
 	var out []protocol.TaskRun
-	name := func(k protocol.Key) string { return p.Manifest.Stages[k.Stage].Name }
 	p.Ledger.tasks.each(func(k protocol.Key, t *record) {
 		result, counted := p.tasks.get(k).result, false
 		for _, e := range t.receipts {
 			r := e.open
 			counts := !counted && result != "" && r.Result == result && p.trusts(r)
 			counted = counted || counts
-			out = append(out, protocol.TaskRun{
-				Task: k, Stage: name(k), Worker: r.Worker, Took: r.Took, Log: r.Log,
-				Result: r.Result, Size: r.Size, Counters: r.Counters, Counts: counts,
-			})
+			out = append(out, p.runOf(r, counts))
 		}
 	})
 	for _, k := range p.Ledger.facts.failedTasks() {
 		for _, f := range p.Ledger.Failures(k) {
 			out = append(out, protocol.TaskRun{
-				Task: k, Stage: name(k), Worker: f.By, Failed: f.Run.Text, Log: f.Run.Log, Tail: f.Run.Tail, Item: f.Run.Item,
-				Unavailable: isUnavailable(f.Run),
+				Task: k, Stage: p.Manifest.Stages[k.Stage].Name, Worker: f.By, Failed: f.Run.Text, Log: f.Run.Log, Tail: f.Run.Tail,
+				Item: f.Run.Item, Unavailable: isUnavailable(f.Run),
 			})
 		}
 	}
 	slices.SortStableFunc(out, func(a, b protocol.TaskRun) int { return a.Task.Compare(b.Task) })
 	return out
+}
+
+// runOf describes the run that a receipt records.
+func (p *Plan) runOf(r *protocol.Receipt, counts bool) protocol.TaskRun {
+	return protocol.TaskRun{
+		Task: r.Task, Stage: p.Manifest.Stages[r.Task.Stage].Name, Worker: r.Worker, Took: r.Took, Log: r.Log,
+		Result: r.Result, Size: r.Size, Counters: r.Counters, Counts: counts,
+	}
 }
 
 // NewRuns lists the run that counts for each finished task of a stage that is not in the bitmap
@@ -146,27 +150,21 @@ func (p *Plan) NewRuns(stage int, have []byte) []protocol.TaskRun {
 		return nil
 	}
 	name := p.Manifest.Stages[stage].Name
-	lacks := func(i int) bool { return i/8 >= len(have) || have[i/8]&(1<<(i%8)) == 0 }
 	var out []protocol.TaskRun
 	for page, tasks := range p.tasks.pages[stage] { // an unallocated page has no finished tasks
 		for i := range tasks {
 			k := protocol.Key{Stage: stage, Index: page*pageTasks + i}
-			if !lacks(k.Index) || tasks[i].result == "" {
+			if hasBit(have, k.Index) || tasks[i].result == "" {
 				continue
 			}
-			at := slices.IndexFunc(p.Ledger.tasks.get(k).receipts, func(e entry) bool { return e.open.Result == tasks[i].result && p.trusts(e.open) })
-			if at < 0 {
-				continue
+			receipts := p.Ledger.tasks.get(k).receipts
+			if at := slices.IndexFunc(receipts, func(e entry) bool { return e.open.Result == tasks[i].result && p.trusts(e.open) }); at >= 0 {
+				out = append(out, p.runOf(receipts[at].open, true))
 			}
-			r := p.Ledger.tasks.get(k).receipts[at].open
-			out = append(out, protocol.TaskRun{
-				Task: k, Stage: name, Worker: r.Worker, Took: r.Took, Log: r.Log,
-				Result: r.Result, Size: r.Size, Counters: r.Counters, Counts: true,
-			})
 		}
 	}
 	for _, k := range p.Ledger.facts.failedTasks() {
-		if k.Stage != stage || !lacks(k.Index) || p.isDone(k) || !p.closed(k) {
+		if k.Stage != stage || hasBit(have, k.Index) || p.isDone(k) || !p.closed(k) {
 			continue
 		}
 		f := p.Ledger.Failures(k)[0].Run

@@ -127,7 +127,7 @@ func (w *Worker) victim(self peer.ID, nodes []Node) *Node {
 func (w *Worker) stealFailed(now time.Time) {
 	t := &w.steal
 	t.open = false
-	t.retryAt = now.Add(min(minStealBackoff<<min(t.failures, 8), maxStealBackoff))
+	t.retryAt = now.Add(backoff(minStealBackoff, t.failures, maxStealBackoff))
 	t.failures++
 }
 

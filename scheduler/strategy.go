@@ -204,10 +204,7 @@ func (s *Steward) bidders(o *offer) []*bidder {
 		if k := o.keys[0]; s.plan.Manifest.Stages[k.Stage].IsSource() && len(s.sources) > 0 && !slices.Contains(s.sources, who) {
 			missing += s.plan.splitSize()
 		}
-		link := Node{}
-		if at := slices.IndexFunc(s.nodes, func(n Node) bool { return n.ID == who }); at >= 0 {
-			link = s.nodes[at]
-		}
+		link, _ := findNode(s.nodes, who)
 		h := &bidder{id: who, bid: b, start: b.Start + travelTime(missing, link.rate()), room: b.Tasks}
 		if s.plan.Manifest.Policy.Strategy == protocol.ByLocality {
 			h.score = missing * float64(time.Hour) // bytes first, then time

@@ -26,6 +26,12 @@ func timeoutsOf(m *protocol.Manifest) timeouts {
 	return timeouts{claim: protocol.ClaimTTL, award: awardGrace, takeover: takeoverWait}
 }
 
+// backoff returns the first delay doubled n times, up to a limit. It stops doubling after eight
+// times, so that it cannot overflow.
+func backoff(first time.Duration, n int, limit time.Duration) time.Duration {
+	return min(first<<min(n, 8), limit)
+}
+
 // silentHolders returns the offline nodes that keep their claims on scripts until the claims expire.
 // The failure detector gives up on a silent node within seconds, and so short a stall or outage must
 // not restart a script. A node stays in the set even if its connection is closed later, because this

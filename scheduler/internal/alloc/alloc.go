@@ -25,7 +25,7 @@ func RequestOf(n *protocol.Needs) Request {
 }
 
 // Exclusive reports whether r needs a GPU or a named resource.
-func (r Request) Exclusive() bool { return r.devices() > 0 || len(r.Resources) > 0 }
+func (r Request) Exclusive() bool { return r.GPUs() > 0 || len(r.Resources) > 0 }
 
 // Grant is what a request was given. The zero value holds nothing.
 type Grant struct {
@@ -150,7 +150,7 @@ func (p *Pool) Covers(g Grant, r Request) bool {
 			suitable++
 		}
 	}
-	return g.Memory >= r.Memory && suitable >= r.devices() &&
+	return g.Memory >= r.Memory && suitable >= r.GPUs() &&
 		!slices.ContainsFunc(r.Resources, func(a protocol.Amount) bool { return AmountOf(g.resources, a.Name) < a.N })
 }
 

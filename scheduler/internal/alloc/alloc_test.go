@@ -97,7 +97,7 @@ func checkHolders(t *rapid.T, p *Pool, holders []holder) {
 	for _, h := range holders {
 		memory, licenses = memory+h.Memory, licenses+AmountOf(h.Resources, "license")
 		devices := p.Devices(h.grant)
-		if len(devices) != h.devices() {
+		if len(devices) != h.GPUs() {
 			t.Fatalf("%+v got the devices %v", h.Request, devices)
 		}
 		for _, d := range devices {

@@ -13,8 +13,8 @@ type share struct {
 	protocol.GPUUsage
 }
 
-// devices returns the number of devices that r needs.
-func (r Request) devices() int {
+// GPUs returns the number of devices that r needs.
+func (r Request) GPUs() int {
 	if r.MilliGPUs == 0 && r.GPUMemory == 0 {
 		return 0
 	}
@@ -58,7 +58,7 @@ func (p *Pool) suitable(r Request) []share {
 // findShares chooses devices by best fit: the fullest that have room, and among those the smallest.
 // That keeps whole devices and large ones free for the requests that need them.
 func (p *Pool) findShares(r Request) ([]share, bool) {
-	n := r.devices()
+	n := r.GPUs()
 	if n == 0 {
 		return nil, true
 	}
@@ -81,7 +81,7 @@ func (p *Pool) findShares(r Request) ([]share, bool) {
 func (p *Pool) closeDevices(r Request) {
 	shares := p.suitable(r)
 	slices.SortStableFunc(shares, p.compareUse)
-	for _, s := range shares[:min(len(shares), r.devices())] {
+	for _, s := range shares[:min(len(shares), r.GPUs())] {
 		p.used.GPUs[s.device] = protocol.GPUUsage{Milli: protocol.WholeGPU, Memory: p.has.GPUs[s.device].Memory}
 	}
 }
