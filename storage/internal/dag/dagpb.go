@@ -30,6 +30,16 @@ type Link struct {
 	Total uint64
 }
 
+// contentSize returns the size of the link's encoded fields.
+func (l Link) contentSize() int {
+	return protowire.SizeTag(1) + protowire.SizeBytes(len(l.CID)) +
+		protowire.SizeTag(2) + protowire.SizeBytes(len(l.Name)) +
+		protowire.SizeTag(3) + protowire.SizeVarint(l.Total)
+}
+
+// EncodedSize returns the bytes that the link adds to a node.
+func (l Link) EncodedSize() int { return protowire.SizeTag(2) + protowire.SizeBytes(l.contentSize()) }
+
 // PBNode is a decoded dag-pb block.
 type PBNode struct {
 	Links []Link
@@ -40,20 +50,13 @@ type PBNode struct {
 func (n *PBNode) Encode() []byte {
 	var b []byte
 	for _, l := range n.Links {
-		size := protowire.SizeTag(1) + protowire.SizeBytes(len(l.CID)) +
-			protowire.SizeTag(2) + protowire.SizeBytes(len(l.Name)) +
-			protowire.SizeTag(3) + protowire.SizeVarint(l.Total)
 		b = protowire.AppendTag(b, 2, protowire.BytesType)
-		b = protowire.AppendVarint(b, uint64(size))
-		b = protowire.AppendTag(b, 1, protowire.BytesType)
-		b = protowire.AppendString(b, string(l.CID))
-		b = protowire.AppendTag(b, 2, protowire.BytesType)
-		b = protowire.AppendString(b, l.Name)
-		b = protowire.AppendTag(b, 3, protowire.VarintType)
-		b = protowire.AppendVarint(b, l.Total)
+		b = protowire.AppendVarint(b, uint64(l.contentSize()))
+		b = AppendBytesField(b, 1, []byte(l.CID))
+		b = AppendBytesField(b, 2, []byte(l.Name))
+		b = AppendVarintField(b, 3, l.Total)
 	}
-	b = protowire.AppendTag(b, 1, protowire.BytesType)
-	return protowire.AppendBytes(b, n.Data)
+	return AppendBytesField(b, 1, n.Data)
 }
 
 // TotalSize returns the size of the node's encoding b plus that of all its descendants.
@@ -149,6 +152,16 @@ func PBField(b []byte) (num protowire.Number, typ protowire.Type, value, rest []
 func PBVarint(value []byte) uint64 {
 	v, _ := protowire.ConsumeVarint(value)
 	return v
+}
+
+// AppendBytesField appends a byte string to a protobuf message.
+func AppendBytesField(b []byte, num protowire.Number, v []byte) []byte {
+	return protowire.AppendBytes(protowire.AppendTag(b, num, protowire.BytesType), v)
+}
+
+// AppendVarintField appends a number to a protobuf message.
+func AppendVarintField(b []byte, num protowire.Number, v uint64) []byte {
+	return protowire.AppendVarint(protowire.AppendTag(b, num, protowire.VarintType), v)
 }
 
 // CastCID parses a binary CID of a type that the mesh can store.

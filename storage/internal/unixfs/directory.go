@@ -1,6 +1,7 @@
 package unixfs
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io/fs"
@@ -9,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/spaolacci/murmur3"
-	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/meshnode/meshnode/storage/internal/dag"
 )
@@ -32,10 +32,7 @@ func PutDirectory(ctx context.Context, p dag.Adder, entries []dag.Link) (dag.Lin
 func directorySize(entries []dag.Link) int {
 	size := 4 // the size of an empty directory
 	for _, e := range entries {
-		link := protowire.SizeTag(1) + protowire.SizeBytes(len(e.CID)) +
-			protowire.SizeTag(2) + protowire.SizeBytes(len(e.Name)) +
-			protowire.SizeTag(3) + protowire.SizeVarint(e.Total)
-		size += protowire.SizeTag(2) + protowire.SizeBytes(link)
+		size += e.EncodedSize()
 	}
 	return size
 }
@@ -82,15 +79,8 @@ func putShard(ctx context.Context, p dag.Adder, entries []dag.Link, hashes []uin
 		link.Name = name
 		n.Links = append(n.Links, link)
 	}
-	n.Data = trimZeros(used[:])
+	n.Data = bytes.TrimLeft(used[:], "\x00")
 	return PutNode(ctx, p, &n)
-}
-
-func trimZeros(b []byte) []byte {
-	for len(b) > 0 && b[0] == 0 {
-		b = b[1:]
-	}
-	return b
 }
 
 // entries returns the entries of directory n, sorted by name. It checks that the names are valid
@@ -143,18 +133,24 @@ func (n *Node) shardEntries(ctx context.Context, g dag.Getter, out []dag.Link, d
 			out = append(out, l)
 			continue
 		}
-		inner, err := GetNode(ctx, g, l.CID)
+		inner, err := getShard(ctx, g, l)
 		if err != nil {
 			return nil, err
-		}
-		if inner.Kind != KindHAMT {
-			return nil, dag.Malformed("a child of a sharded folder is not a shard")
 		}
 		if out, err = inner.shardEntries(ctx, g, out, depth+1, budget); err != nil {
 			return nil, err
 		}
 	}
 	return out, nil
+}
+
+// getShard fetches the HAMT node that a slot links to.
+func getShard(ctx context.Context, g dag.Getter, slot dag.Link) (*Node, error) {
+	n, err := GetNode(ctx, g, slot.CID)
+	if err == nil && n.Kind != KindHAMT {
+		return nil, dag.Malformed("a child of a sharded folder is not a shard")
+	}
+	return n, err
 }
 
 // MaxEntries limits the files and directories in one traversal. A few blocks that link to each
@@ -188,14 +184,10 @@ func (n *Node) lookup(ctx context.Context, g dag.Getter, name string) (dag.Link,
 		if !found {
 			return dag.Link{}, fs.ErrNotExist
 		}
-		inner, err := GetNode(ctx, g, l.CID)
-		if err != nil {
+		var err error
+		if n, err = getShard(ctx, g, l); err != nil {
 			return dag.Link{}, err
 		}
-		if inner.Kind != KindHAMT {
-			return dag.Link{}, dag.Malformed("a child of a sharded folder is not a shard")
-		}
-		n = inner
 	}
 	l, found := n.link(name)
 	if n.Kind != KindDirectory || !found {

@@ -67,7 +67,7 @@ func (ex *exporter) write(ctx context.Context, c protocol.CID, path, name string
 	}
 	switch {
 	case n.isFile():
-		return ex.writeFile(&File{ctx: ctx, get: ex.get, root: span{node: n}, until: n.Size}, path)
+		return ex.writeFile(fileOf(ctx, ex.get, span{node: n}), path)
 	case n.Kind == KindSymlink && depth > 0 && staysInside(string(n.Data), depth-1):
 		return os.Symlink(string(n.Data), path)
 	case !n.isDir():

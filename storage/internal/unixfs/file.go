@@ -87,13 +87,8 @@ func (f *File) Read(p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
 	}
-	l, err := f.next()
-	if err != nil {
-		return 0, err
-	}
-	n := copy(p, l.data[f.offset-l.start:])
-	f.offset += int64(n)
-	return n, nil
+	data, _, err := f.ReadBlock(int64(len(p)))
+	return copy(p, data), err
 }
 
 // WriteTo implements io.WriterTo.

@@ -55,7 +55,7 @@ func (f *FS) Open(name string) (fs.File, error) {
 		return nil, &fs.PathError{Op: "open", Path: name, Err: errSymlink}
 	}
 	ctx, cancel := context.WithCancel(f.ctx)
-	return &openFile{File: &File{ctx: ctx, get: f.get, root: span{node: n}, until: n.Size}, info: info, cancel: cancel}, nil
+	return &openFile{File: fileOf(ctx, f.get, span{node: n}), info: info, cancel: cancel}, nil
 }
 
 // Stat implements fs.StatFS.

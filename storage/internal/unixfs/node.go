@@ -49,30 +49,23 @@ type Node struct {
 
 // encode returns the block of n.
 func (n *Node) encode() (block []byte, total uint64) {
-	b := appendVarintField(nil, 1, n.Kind)
-	if n.Kind == KindSymlink {
-		b = protowire.AppendTag(b, 2, protowire.BytesType)
-		b = protowire.AppendBytes(b, n.Data)
-	}
-	if n.Kind == KindHAMT {
-		b = protowire.AppendTag(b, 2, protowire.BytesType)
-		b = protowire.AppendBytes(b, n.Data)
-		b = appendVarintField(b, 5, n.hash)
-		b = appendVarintField(b, 6, n.fanout)
-	}
-	if n.Kind == KindFile {
-		b = appendVarintField(b, 3, uint64(n.Size))
+	b := dag.AppendVarintField(nil, 1, n.Kind)
+	switch n.Kind {
+	case KindSymlink:
+		b = dag.AppendBytesField(b, 2, n.Data)
+	case KindHAMT:
+		b = dag.AppendBytesField(b, 2, n.Data)
+		b = dag.AppendVarintField(b, 5, n.hash)
+		b = dag.AppendVarintField(b, 6, n.fanout)
+	case KindFile:
+		b = dag.AppendVarintField(b, 3, uint64(n.Size))
 		for _, s := range n.Sizes {
-			b = appendVarintField(b, 4, uint64(s))
+			b = dag.AppendVarintField(b, 4, uint64(s))
 		}
 	}
 	node := dag.PBNode{Links: n.Links, Data: b}
 	block = node.Encode()
 	return block, node.TotalSize(block)
-}
-
-func appendVarintField(b []byte, num protowire.Number, v uint64) []byte {
-	return protowire.AppendVarint(protowire.AppendTag(b, num, protowire.VarintType), v)
 }
 
 // decodeNode decodes a dag-pb block as UnixFS.
