@@ -40,15 +40,8 @@ func PlanRanges(ctx context.Context, p dag.Adder, ranges []NamedRange, size int6
 		}
 		pl.split, pl.names, nameBytes = append(pl.split, r.Range), append(pl.names, r.Name), nameBytes+len(r.Name)
 	}
-	if err := pl.finish(ctx); err != nil {
-		return "", t, err
-	}
-	table, _, err = dag.PutDoc(ctx, p, pl.table)
-	return table, pl.table, err
+	return pl.store(ctx)
 }
-
-// DefaultSize returns the split size for an input size and a number of slots.
-func DefaultSize(bytes int64, slots int) int64 { return splitSize(bytes, slots) }
 
 // OpenText returns the lines of a file as a task reads them. See storage.OpenText for details.
 func OpenText(name string, r io.Reader) (io.ReadCloser, error) {

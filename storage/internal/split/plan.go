@@ -35,8 +35,8 @@ const (
 	oneSplit      = 16 << 20
 )
 
-// splitSize returns the default split size for an input size and a number of slots.
-func splitSize(bytes int64, slots int) int64 {
+// DefaultSize returns the default split size for an input size and a number of slots.
+func DefaultSize(bytes int64, slots int) int64 {
 	if bytes <= oneSplit {
 		return oneSplit
 	}
@@ -93,7 +93,7 @@ func cutInputs(ctx context.Context, g dag.Getter, p dag.Adder, inputs []Source, 
 	pl := planner{get: g, put: p, size: cut.Size, record: cut.Record, apart: cut.Apart || cut.Steady, even: even, text: cut.Text}
 	pl.table = protocol.SplitTable{Record: cut.Record, Text: cut.Text, TextOnly: cut.Text && cut.TextOnly, ZeroTerminated: cut.ZeroTerminated}
 	if pl.size == 0 {
-		pl.size = splitSize(total, cut.Slots)
+		pl.size = DefaultSize(total, cut.Slots)
 	}
 	if cut.Record > 0 {
 		pl.size = max(1, pl.size/cut.Record) * cut.Record
@@ -111,11 +111,7 @@ func cutInputs(ctx context.Context, g dag.Getter, p dag.Adder, inputs []Source, 
 	if err != nil {
 		return "", t, err
 	}
-	if err := pl.finish(ctx); err != nil {
-		return "", t, err
-	}
-	table, _, err = dag.PutDoc(ctx, p, pl.table)
-	return table, pl.table, err
+	return pl.store(ctx)
 }
 
 // inputFile is a file to cut.
@@ -179,7 +175,6 @@ func PlanPieces(ctx context.Context, g dag.Getter, p dag.Adder, file protocol.CI
 		if len(pieces) > rangesPerSplit {
 			return "", t, fmt.Errorf("split %d has %d pieces, at most %d", i, len(pieces), rangesPerSplit)
 		}
-		pl.split = []protocol.Range{}
 		for _, piece := range pieces {
 			if piece.Offset < 0 || piece.Length < 0 || piece.Length > f.Size()-piece.Offset {
 				return "", t, fmt.Errorf("split %d reads bytes %d+%d of a file of %d", i, piece.Offset, piece.Length, f.Size())
@@ -191,15 +186,10 @@ func PlanPieces(ctx context.Context, g dag.Getter, p dag.Adder, file protocol.CI
 			return "", t, err
 		}
 	}
-	pl.split = nil
 	if pl.full || pl.table.Count == 0 || pl.table.Bytes < 0 {
 		return "", t, fmt.Errorf("%d splits of given bounds: a stage has 1 to %d", len(splits), protocol.MaxTasks)
 	}
-	if err := pl.finish(ctx); err != nil {
-		return "", t, err
-	}
-	table, _, err = dag.PutDoc(ctx, p, pl.table)
-	return table, pl.table, err
+	return pl.store(ctx)
 }
 
 // EmptySplits stores a table of n empty splits, for tasks that generate their output.
@@ -209,15 +199,11 @@ func EmptySplits(ctx context.Context, p dag.Adder, n int) (table protocol.CID, e
 	}
 	pl := planner{put: p, size: 1}
 	for range n {
-		pl.split = []protocol.Range{}
 		if err := pl.closeSplit(ctx); err != nil {
 			return "", err
 		}
 	}
-	if err := pl.finish(ctx); err != nil {
-		return "", err
-	}
-	table, _, err = dag.PutDoc(ctx, p, pl.table)
+	table, _, err = pl.store(ctx)
 	return table, err
 }
 

@@ -334,7 +334,7 @@ func TestPieces(t *testing.T) {
 // program such as wc prints a single total.
 func TestSmallInputsAreOneSplit(t *testing.T) {
 	for bytes, want := range map[int64]int64{0: 1, 1: 1, 16 << 20: 1, 17 << 20: 3, 64 << 20: 8} {
-		size := splitSize(bytes, 100)
+		size := DefaultSize(bytes, 100)
 		if got := max(1, (bytes+size-1)/size); got != want {
 			t.Errorf("%d bytes are %d splits, want %d", bytes, got, want)
 		}

@@ -31,17 +31,6 @@ type planner struct {
 	keepNames bool // the name of every range is stored unshortened
 }
 
-// begin starts a file with the given name.
-func (pl *planner) begin(ctx context.Context, name string) error {
-	if pl.apart && len(pl.split) > 0 {
-		if err := pl.closeSplit(ctx); err != nil {
-			return err
-		}
-	}
-	pl.file = storedName(name)
-	return nil
-}
-
 // storedName returns a file name as a split table holds it, or "" if the name is too long.
 func storedName(name string) string {
 	if name = strings.ToValidUTF8(name, "\ufffd"); len(name) > protocol.MaxFileName {
@@ -53,9 +42,12 @@ func storedName(name string) string {
 // files cuts all files.
 func (pl *planner) files(ctx context.Context, files []inputFile) error {
 	for _, f := range files {
-		if err := pl.begin(ctx, f.path); err != nil {
-			return err
+		if pl.apart {
+			if err := pl.flush(ctx); err != nil {
+				return err
+			}
 		}
+		pl.file = storedName(f.path)
 		if err := pl.cut(ctx, f); err != nil {
 			return err
 		}
@@ -143,8 +135,8 @@ func (pl *planner) sample(ctx context.Context, files []inputFile, total, bytes i
 }
 
 func (pl *planner) add(ctx context.Context, r protocol.Range) error {
-	if len(pl.split) > 0 && (pl.bytes+r.Length > pl.size || len(pl.split) == rangesPerSplit) {
-		if err := pl.closeSplit(ctx); err != nil {
+	if pl.bytes+r.Length > pl.size || len(pl.split) == rangesPerSplit {
+		if err := pl.flush(ctx); err != nil {
 			return err
 		}
 	}
@@ -163,10 +155,8 @@ func (pl *planner) add(ctx context.Context, r protocol.Range) error {
 
 // addAlone adds a split that contains only r.
 func (pl *planner) addAlone(ctx context.Context, r protocol.Range) error {
-	if len(pl.split) > 0 {
-		if err := pl.closeSplit(ctx); err != nil {
-			return err
-		}
+	if err := pl.flush(ctx); err != nil {
+		return err
 	}
 	if err := pl.add(ctx, r); err != nil || pl.full {
 		return err
@@ -174,12 +164,24 @@ func (pl *planner) addAlone(ctx context.Context, r protocol.Range) error {
 	return pl.closeSplit(ctx)
 }
 
+// flush ends the current split, unless it is empty.
+func (pl *planner) flush(ctx context.Context) error {
+	if len(pl.split) == 0 {
+		return nil
+	}
+	return pl.closeSplit(ctx)
+}
+
+// closeSplit ends the current split, even if it is empty.
 func (pl *planner) closeSplit(ctx context.Context) error {
 	if pl.table.Count == protocol.MaxTasks {
 		pl.full = true
 		return nil
 	}
 	pl.table.Count++
+	if pl.split == nil {
+		pl.split = []protocol.Range{} // stored as an empty list, not as null
+	}
 	pl.page.Splits = append(pl.page.Splits, pl.split)
 	if pl.apart || pl.text {
 		pl.page.Names = append(pl.page.Names, pl.name)
@@ -207,6 +209,15 @@ func (pl *planner) closePage(ctx context.Context) error {
 	return err
 }
 
+// store stores what is left of the splits, and then their table.
+func (pl *planner) store(ctx context.Context) (protocol.CID, protocol.SplitTable, error) {
+	if err := pl.finish(ctx); err != nil {
+		return "", protocol.SplitTable{}, err
+	}
+	table, _, err := dag.PutDoc(ctx, pl.put, pl.table)
+	return table, pl.table, err
+}
+
 func (pl *planner) finish(ctx context.Context) error {
 	if !pl.full && len(pl.split) > 0 && pl.table.Count == protocol.MaxTasks {
 		pl.full = true
@@ -216,9 +227,6 @@ func (pl *planner) finish(ctx context.Context) error {
 			pl.table.Bytes, max(protocol.MaxTasks+1, (pl.table.Bytes-1)/pl.size+1), pl.size, protocol.MaxTasks, 2*(pl.table.Bytes/protocol.MaxTasks+1))
 	}
 	if len(pl.split) > 0 || pl.table.Count == 0 {
-		if pl.split == nil {
-			pl.split = []protocol.Range{}
-		}
 		if err := pl.closeSplit(ctx); err != nil {
 			return err
 		}
