@@ -1,6 +1,7 @@
 package unixfs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -155,58 +156,72 @@ func (im *importer) scanFile(ctx context.Context, e *entry, path string) error {
 	if im.refer != nil && size > ChunkSize {
 		return im.scanInPlace(ctx, e, path)
 	}
-	chunks := max(1, (size+ChunkSize-1)/ChunkSize)
-	e.leaves = make([]Subtree, chunks)
-	file := &sharedFile{path: path}
-	file.users.Store(chunks)
-	for i := range chunks {
-		offset := i * ChunkSize
-		length := min(ChunkSize, size-offset)
-		im.group.Go(func() error {
-			defer file.release()
-			leaf, err := im.chunk(ctx, file, offset, length)
-			if err != nil {
-				return fmt.Errorf("importing %s: %w", path, err)
-			}
-			e.leaves[i] = leaf
-			return nil
-		})
-		if err := ctx.Err(); err != nil {
-			return err
+	open := sync.OnceValues(func() (*os.File, error) { return os.Open(path) }) // by the first worker
+	return im.eachChunk(ctx, e, size, func(offset int64, buf []byte) (Subtree, error) {
+		leaf, err := im.storeChunk(ctx, open, offset, buf)
+		if err != nil {
+			return Subtree{}, fmt.Errorf("importing %s: %w", path, err)
 		}
-	}
-	return nil
+		return leaf, nil
+	}, func(bool) error {
+		if f, err := open(); err == nil {
+			_ = f.Close() // it was only read
+		}
+		return nil
+	})
 }
 
 // chunkBuffers saves clearing and faulting in new memory for each chunk, which costs more than
 // reading it.
 var chunkBuffers = sync.Pool{New: func() any { return new([ChunkSize]byte) }}
 
-// chunk stores length bytes of a file.
-func (im *importer) chunk(ctx context.Context, file *sharedFile, offset, length int64) (Subtree, error) {
-	if err := ctx.Err(); err != nil {
-		return Subtree{}, err
+// eachChunk has the workers compute the leaves of a file. The function leaf gets a chunk's offset and
+// a buffer of its size. The worker of the last chunk calls done, even if some chunks have failed.
+func (im *importer) eachChunk(
+	ctx context.Context, e *entry, size int64, leaf func(offset int64, buf []byte) (Subtree, error), done func(failed bool) error,
+) error {
+	chunks := chunksOf(size)
+	e.leaves = make([]Subtree, chunks)
+	var finished atomic.Int64
+	var failed atomic.Bool
+	for i := range chunks {
+		im.group.Go(func() error {
+			buf := chunkBuffers.Get().(*[ChunkSize]byte)
+			err := ctx.Err()
+			if offset := i * ChunkSize; err == nil {
+				e.leaves[i], err = leaf(offset, buf[:min(ChunkSize, size-offset)])
+			}
+			chunkBuffers.Put(buf)
+			if err == nil {
+				im.advance(e.leaves[i].Size)
+			} else {
+				failed.Store(true)
+			}
+			if finished.Add(1) < chunks {
+				return err
+			}
+			return cmp.Or(err, done(failed.Load()))
+		})
 	}
-	f, err := file.open()
+	return ctx.Err()
+}
+
+// chunksOf returns the number of leaves of a file. An empty file has one.
+func chunksOf(size int64) int64 { return max(1, (size+ChunkSize-1)/ChunkSize) }
+
+// storeChunk reads a chunk into buf and stores it.
+func (im *importer) storeChunk(ctx context.Context, open func() (*os.File, error), offset int64, buf []byte) (Subtree, error) {
+	f, err := open()
 	if err != nil {
 		return Subtree{}, err
 	}
-	chunk := chunkBuffers.Get().(*[ChunkSize]byte)
-	defer chunkBuffers.Put(chunk)
-	buf := chunk[:length]
-	n, err := f.ReadAt(buf, offset)
-	if err != nil && !errors.Is(err, io.EOF) {
-		return Subtree{}, err
-	}
-	if int64(n) != length {
+	switch _, err := f.ReadAt(buf, offset); {
+	case errors.Is(err, io.EOF):
 		return Subtree{}, errors.New("the file became shorter while it was read; try again when nothing writes to it")
-	}
-	leaf, err := PutLeaf(ctx, im.put, buf[:n])
-	if err != nil {
+	case err != nil:
 		return Subtree{}, err
 	}
-	im.advance(length)
-	return leaf, nil
+	return PutLeaf(ctx, im.put, buf)
 }
 
 // advance reports that n more bytes have been imported.
@@ -244,28 +259,4 @@ func (im *importer) build(ctx context.Context, e *entry) (dag.Link, error) {
 	folder, err := PutDirectory(ctx, im.put, links)
 	folder.Name = e.name
 	return folder, err
-}
-
-// sharedFile is opened by the first worker that reads it and closed by the
-// last.
-type sharedFile struct {
-	path  string
-	users atomic.Int64
-	once  sync.Once
-	file  *os.File
-	err   error
-}
-
-func (s *sharedFile) open() (*os.File, error) {
-	s.once.Do(func() { s.file, s.err = os.Open(s.path) })
-	return s.file, s.err
-}
-
-func (s *sharedFile) release() {
-	if s.users.Add(-1) == 0 {
-		s.once.Do(func() { s.err = fs.ErrClosed })
-		if s.file != nil {
-			_ = s.file.Close()
-		}
-	}
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -44,11 +43,9 @@ func stampOf(f *os.File) (stamp, error) {
 // hashedFile is a file whose chunks are being hashed by several workers.
 type hashedFile struct {
 	*os.File
-	before  stamp
-	recent  bool // it was written so recently that its stamp may hide the next write
-	leaves  []extent.Extent
-	pending atomic.Int64 // chunks; the worker of the last one passes the file on or closes it
-	failed  atomic.Bool
+	before stamp
+	recent bool // it was written so recently that its stamp may hide the next write
+	leaves []extent.Extent
 }
 
 // scanInPlace hashes the chunks of a file. Its length is read once, as in scanFile.
@@ -62,50 +59,29 @@ func (im *importer) scanInPlace(ctx context.Context, e *entry, path string) erro
 		return errors.Join(fmt.Errorf("importing %s: %w", path, err), file.Close())
 	}
 	f.recent = time.Since(time.Unix(f.before.ctime.Unix())) < stampGrain
-	chunks := max(1, (f.before.size+ChunkSize-1)/ChunkSize)
-	e.leaves, f.leaves = make([]Subtree, chunks), make([]extent.Extent, chunks)
-	f.pending.Store(chunks)
-	for i := range chunks {
-		im.group.Go(func() error {
-			err := f.hash(ctx, i)
-			if leaf := f.leaves[i]; err == nil {
-				e.leaves[i] = Subtree{Link: dag.Link{CID: leaf.CID, Total: uint64(leaf.Size)}, Size: int64(leaf.Size)}
-				im.advance(int64(leaf.Size))
-			} else {
-				f.failed.Store(true)
+	f.leaves = make([]extent.Extent, chunksOf(f.before.size))
+	return im.eachChunk(ctx, e, f.before.size, f.hash, func(failed bool) (err error) {
+		if !failed {
+			if err = f.confirm(ctx); err == nil {
+				return im.refer(ctx, file, f.leaves)
 			}
-			switch {
-			case f.pending.Add(-1) > 0:
-				return err
-			case !f.failed.Load():
-				if err = f.confirm(ctx); err == nil {
-					return im.refer(ctx, file, f.leaves)
-				}
-			}
-			_ = file.Close() // it was only read
-			return err
-		})
-	}
-	return ctx.Err()
+		}
+		_ = file.Close() // it was only read
+		return err
+	})
 }
 
-// hash computes the extent of chunk i.
-func (f *hashedFile) hash(ctx context.Context, i int64) error {
-	if err := ctx.Err(); err != nil {
-		return err
-	}
-	chunk := chunkBuffers.Get().(*[ChunkSize]byte)
-	defer chunkBuffers.Put(chunk)
-	offset := i * ChunkSize
-	data := chunk[:min(ChunkSize, f.before.size-offset)]
-	switch _, err := f.ReadAt(data, offset); {
+// hash reads a chunk into buf and computes its extent.
+func (f *hashedFile) hash(offset int64, buf []byte) (Subtree, error) {
+	switch _, err := f.ReadAt(buf, offset); {
 	case errors.Is(err, io.EOF):
-		return extent.Changed(f.File, "was truncated")
+		return Subtree{}, extent.Changed(f.File, "was truncated")
 	case err != nil:
-		return err
+		return Subtree{}, err
 	}
-	f.leaves[i] = extent.New(protocol.NewCID(protocol.CodecRaw, data), offset, data)
-	return nil
+	c := protocol.NewCID(protocol.CodecRaw, buf)
+	f.leaves[offset/ChunkSize] = extent.New(c, offset, buf)
+	return leafOf(c, buf), nil
 }
 
 // confirm fails if the leaves may be from different versions of the file. If the file was written

@@ -25,7 +25,12 @@ func PutLeaf(ctx context.Context, p dag.Adder, data []byte) (Subtree, error) {
 // putLeafAs is like PutLeaf with a choice of raw codec. See protocol.NewCID.
 func putLeafAs(ctx context.Context, p dag.Adder, codec uint64, data []byte) (Subtree, error) {
 	c, err := p.Add(ctx, codec, data)
-	return Subtree{Link: dag.Link{CID: c, Total: uint64(len(data))}, Size: int64(len(data))}, err
+	return leafOf(c, data), err
+}
+
+// leafOf returns the leaf c, whose content is data.
+func leafOf(c protocol.CID, data []byte) Subtree {
+	return Subtree{Link: dag.Link{CID: c, Total: uint64(len(data))}, Size: int64(len(data))}
 }
 
 // Balance stores a balanced tree over a file's leaves and returns its root.
