@@ -6,19 +6,14 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
-var (
-	// exitText matches the exit status in a task's failure message.
-	exitText = regexp.MustCompile(`ended with exit status (\d+)`)
-	// WordSeparator splits a shell command into words, well enough to find file names.
-	WordSeparator = regexp.MustCompile("[\\s;|&()<>'\"`]+")
-)
+// WordSeparator splits a shell command into words, well enough to find file names.
+var WordSeparator = regexp.MustCompile("[\\s;|&()<>'\"`]+")
 
 // Exit statuses of shell commands.
 const (
@@ -27,19 +22,28 @@ const (
 	ExitNoCommand     = 127
 )
 
-// FailedCommand returns the likely cause of a failure in a job's native commands, or "" if it finds
-// none. The argument failed is the job's error message.
-func FailedCommand(spec node.JobSpec, failed string) string {
-	found := exitText.FindStringSubmatch(failed)
-	if found == nil {
+// FailedTask returns the hint for a job that failed with the given error. It extends the general hint if it
+// finds a likely cause.
+func FailedTask(spec node.JobSpec, failed, general string) string {
+	if lacksOperation(failed) {
+		return "that node runs an older release: update meshnode there and restart it; meshnode peer ls shows each node's version"
+	}
+	if text := failedCommand(spec, failed); text != "" {
+		return text + "; " + general
+	}
+	return general
+}
+
+// failedCommand returns the likely cause of a failure in a job's native commands, or "" if it finds none.
+func failedCommand(spec node.JobSpec, failed string) string {
+	status, log, ok := exitOf(failed)
+	if !ok {
 		return ""
 	}
-	status, _ := strconv.Atoi(found[1]) // the pattern matches only digits
 	for _, word := range commandWords(spec) {
 		name := strings.TrimPrefix(word, "./")
 		shipped := slices.ContainsFunc(spec.Files, func(path string) bool { return filepath.Base(path) == name })
-		_, missed, _ := strings.Cut(failed, found[0]) // the task's log follows
-		missing := Mentions(missed, name)
+		missing := Mentions(log, name)
 		switch {
 		case shipped && status == ExitNoCommand && word == name && missing:
 			return fmt.Sprintf("the shell does not search the task's directory for commands: write ./%s instead of %s", name, name)

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/meshnode/meshnode/internal/dataflow/ops"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -35,8 +36,21 @@ func TestCommandAdvice(t *testing.T) {
 		if c.shipped != "" {
 			spec.Files = []string{c.shipped}
 		}
-		if got := FailedCommand(spec, c.failed); c.want == "" && got != "" || !strings.Contains(got, c.want) {
+		if got := failedCommand(spec, c.failed); c.want == "" && got != "" || !strings.Contains(got, c.want) {
 			t.Errorf("%q fails with %q: %q, want %q", c.command, c.failed, got, c.want)
+		}
+	}
+}
+
+func TestFailedTask(t *testing.T) {
+	spec := node.JobSpec{Map: node.ProgramSpec{Kind: protocol.Exec, Command: "grep x"}}
+	for failed, want := range map[string]string{
+		ops.Check("frob", nil).Error(): "shows each node's version",
+		"ended with exit status 1":     "[ $? = 1 ]; general",
+		"took too long":                "general",
+	} {
+		if got := FailedTask(spec, failed, "general"); !strings.HasSuffix(got, want) {
+			t.Errorf("%q: %q, want it to end with %q", failed, got, want)
 		}
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/render"
@@ -13,7 +12,6 @@ import (
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/scheduler"
 )
 
 // Submit adds a hint to the error for a job that was not accepted.
@@ -27,34 +25,6 @@ func Submit(ctx context.Context, err error) error {
 	return err
 }
 
-// NoCapableNode returns advice for an error text that explains why no node can run a job.
-func NoCapableNode(text string) string {
-	var hints []string
-	for _, h := range [][2]string{
-		{"exec", "native commands run on nodes started with --sandbox or --allow-exec; or use a .wasm or .go program"},
-		{"no network access", "omit --network, or ask the owner of a node to start it with --sandbox-network"},
-		{"function", "functions run on programs that register them"},
-		{"the label", "a label must match in full, as given to meshnode start --label (label=zone does not match zone=attic); list the labels with: meshnode peer ls"},
-		{"slots", "ask for less with --cpus or --require cpu=, or start a node with more --slots"},
-		{"of memory", "ask for less with --memory or --require mem=, or start a node with more --task-memory"},
-		{"GPU", "ask for less with --gpus or --gpu-memory; list the GPUs with: meshnode peer ls"},
-		{"the resource", "ask for less with --resource, or start a node with --resource NAME=N"},
-		{"the required nodes", "a node is named by its name or its full ID; list them with: meshnode peer ls"},
-		{"the role work", "invite a node with the work role: meshnode invite --roles work,store"},
-	} {
-		if strings.Contains(text, h[0]) {
-			hints = append(hints, h[1])
-		}
-	}
-	if len(hints) > 1 && strings.Contains(text, "exec") {
-		hints = hints[1:] // other nodes allow commands, and lack something else
-	}
-	if len(hints) == 0 {
-		return "list the live nodes with: meshnode peer ls"
-	}
-	return strings.Join(hints, "; ")
-}
-
 // JobError returns the error of a failed or cancelled job, and nil for any other.
 func JobError(st node.JobStatus) error {
 	what := "job " + st.Job.String()
@@ -63,13 +33,14 @@ func JobError(st node.JobStatus) error {
 	}
 	switch st.State {
 	case protocol.StateFailed:
-		if strings.HasPrefix(st.Error, scheduler.DependencyFailed) {
-			return clierr.WithHint(fmt.Errorf("%s failed\n%s", what, st.Error), "retry the dependency, and then this job with: meshnode job retry "+st.Job.String()+" --after NEW")
+		err := fmt.Errorf("%s failed\n%s", what, st.Error)
+		if dependencyFailed(st) {
+			return clierr.WithHint(err, "retry the dependency, and then this job with: meshnode job retry "+st.Job.String()+" --after NEW")
 		}
 		if st.RunUntil != nil && st.Finished != nil && !st.Finished.Before(*st.RunUntil) {
-			return clierr.WithHint(fmt.Errorf("%s failed\n%s", what, st.Error), "submit it again with a longer --expire (default 24h)")
+			return clierr.WithHint(err, "submit it again with a longer --expire (default 24h)")
 		}
-		return clierr.WithHint(fmt.Errorf("%s failed\n%s", what, st.Error), "read every task's log with: meshnode job logs "+st.Job.String())
+		return clierr.WithHint(err, "read every task's log with: meshnode job logs "+st.Job.String())
 	case protocol.StateCancelled:
 		return clierr.WithHint(fmt.Errorf("%s was cancelled", what), "run it again to get a result")
 	}

@@ -3,14 +3,13 @@ package each
 import (
 	"context"
 	"fmt"
-	"strings"
 	"sync"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/cli/advice"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/scheduler"
 )
 
 const (
@@ -36,7 +35,7 @@ func (r *runner) watch(ctx context.Context, job protocol.CID) (stop func()) {
 			if delay = pendingPoll; r.safety.Uncommitted() {
 				delay = commitPoll
 			}
-			if err == nil && time.Since(began) >= pendingPoll && st.Running+st.Queued == 0 && st.Waiting != noted && isStuck(st.Waiting) {
+			if err == nil && time.Since(began) >= pendingPoll && st.Running+st.Queued == 0 && st.Waiting != noted && advice.IsStuck(st) {
 				noted = st.Waiting
 				fmt.Fprintln(r.errout, "meshnode: the commands are pending: "+render.Printable(r.names.Replace(noted)))
 			}
@@ -46,9 +45,4 @@ func (r *runner) watch(ctx context.Context, job protocol.CID) (stop func()) {
 		cancel()
 		poller.Wait()
 	}
-}
-
-// isStuck reports whether a job's reason to wait needs someone to act.
-func isStuck(waiting string) bool {
-	return strings.Contains(waiting, scheduler.PauseRefusal) || strings.HasPrefix(waiting, "no live node")
 }

@@ -25,7 +25,6 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/pythonenv"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/cli/result"
-	"github.com/meshnode/meshnode/internal/dataflow/ops"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -200,13 +199,7 @@ func (o *Request) advise(err error, st api.JobStatus) error {
 	if st.State != protocol.StateFailed || !errors.As(err, &given) {
 		return err
 	}
-	if strings.Contains(st.Error, ops.ErrUnknown.Error()) {
-		return clierr.WithHint(err, "that node runs an older release: update meshnode there and restart it; meshnode peer ls shows each node's version")
-	}
-	if text := advice.FailedCommand(o.Spec, st.Error); text != "" {
-		return clierr.WithHint(err, text+"; "+given.Hint)
-	}
-	return err
+	return clierr.WithHint(err, advice.FailedTask(o.Spec, st.Error, given.Hint))
 }
 
 // MaxTitle bounds the length of a command in job names and messages.
