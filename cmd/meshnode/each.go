@@ -3,6 +3,8 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -65,4 +67,52 @@ func (o *eachFlags) run(x *invocation) error {
 		}
 	}
 	return each.Run(x.ctx, x.Home, p, x.out, x.stderr)
+}
+
+// unsupportedOptions lists options of GNU parallel that each lacks, with what to do instead. The
+// advice is empty for options that can simply be left out.
+var unsupportedOptions = []struct{ options, instead string }{
+	{"max-chars s x exit", "limit the arguments of a command with -n N; a command line holds at most 128 KiB"},
+	{"l", "use -L N"},
+	{"i", "use -I STRING"},
+	{"E eof e skip-first-line", "filter the input first, for example with sed"},
+	{"S sshlogin sshloginfile slf ssh filter-hosts controlmaster M wait",
+		"commands run on the nodes of the mesh that were started with --sandbox or --allow-exec (see: meshnode peer ls); choose among them with --on NAME or --require label=NAME"},
+	{"hostgroups hgrp", "give nodes labels (meshnode start --label), and choose among them with --require label=NAME"},
+	{"latest-line ll files files0", "output appears when a command ends; --results DIR saves it in files"},
+	{"load noswap limit nice", "a node runs one command per slot (meshnode start --slots); -j N limits the whole mesh"},
+	{"memfree memsuspend", "reserve memory with --require mem=SIZE"},
+	{"process-slot-var", "{%} and PARALLEL_JOBSLOT are the number of the job slot, counted from 1"},
+	{"round-robin roundrobin round shard bin tee group-by", "each block goes to a new command, on whichever node is free"},
+	{"cat fifo", "with --pipe a command reads standard input, which it can save first: cat > x; COMMAND x"},
+	{"regexp recend-regexp", "--recstart and --recend take fixed strings"},
+	{"rrs remove-rec-sep", "record separators stay in the blocks; remove them in the command"},
+	{"csv", "--colsep splits at every separator, even inside quotes; convert the file to tab-separated values first"},
+	{"plus rpl U extensionreplace er basenamereplace bnr dirnamereplace dnr basenameextensionreplace bner seqreplace slotreplace parens",
+		"the replacement strings are {} {.} {/} {//} {/.} {#} {%} {1} and so on; compute others in the command, as in: x={}; echo \"${x%%.*}\""},
+	{"shuf", "shuffle first: shuf FILE | meshnode each ..."},
+	{"arg-sep arg-file-sep", "the separators are ::: and ::::"},
+	{"semaphore sem fg bg id semaphore-name semaphoretimeout st", "a semaphore belongs to one machine: use sem or flock there"},
+	{"shebang shebang-wrap hashbang embed", "write a script that calls meshnode each"},
+	{"sqlmaster sqlworker sqlandworker sql", "--joblog writes a table"},
+	{"tmux tmuxpane", "see what runs with: meshnode job ls"},
+	{"termseq", "a command is stopped with SIGTERM and, 200 ms later, SIGKILL"},
+	{"ctag ctagstring color color-failed cf", "--tag identifies the command of each line, and --joblog lists the failures"},
+	{"interactive p", "review the commands with --dry-run"},
+	{"H", "use --halt"},
+	{"retry-failed", "repeat the command line with --resume-failed"},
+	{"record-env env_", "name each variable with --env NAME"},
+	{"joblog-append", "use --joblog +FILE"},
+	{"profile J gnu tollef citation bibtex tmpdir compress compress-program decompress-program ctrlc sh minversion unsafe max-line-length-allowed show-limits", ""},
+}
+
+// eachFlagError adds advice to the error for an option that only GNU parallel has.
+func eachFlagError(err error) error {
+	flag := flagvalue.Unknown(err)
+	for _, u := range unsupportedOptions {
+		if slices.Contains(strings.Fields(u.options), strings.TrimLeft(flag, "-")) {
+			return clierr.WithHint(fmt.Errorf("%s of GNU parallel is not supported", flag), cmp.Or(u.instead, "leave it out"))
+		}
+	}
+	return err
 }

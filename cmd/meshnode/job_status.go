@@ -2,8 +2,11 @@ package main
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"io"
 	"maps"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,6 +14,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/explain"
 	"github.com/meshnode/meshnode/internal/cli/flagvalue"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/quantity"
@@ -146,4 +151,79 @@ func byTasks(workers map[peer.ID]int) []peer.ID {
 	return slices.SortedFunc(maps.Keys(workers), func(a, b peer.ID) int {
 		return cmp.Or(cmp.Compare(workers[b], workers[a]), cmp.Compare(a.String(), b.String()))
 	})
+}
+
+func newJobCounters(a *app) *cobra.Command {
+	return a.define(command{
+		use:   "counters JOB",
+		short: "Print a job's counters",
+		details: `Counters are summed over the finished tasks, and a task that ran twice counts once. As in
+Hadoop Streaming, a program increments one by writing this line to standard error:
+
+  reporter:counter:GROUP,NAME,AMOUNT`,
+		example: "meshnode job counters JOB\nmeshnode job counters JOB --json",
+		args:    exactly(1, "one job"),
+		json:    true,
+		onNode: onJob(func(x *invocation, job protocol.CID) error {
+			all, err := x.node.Counters(x.ctx, job)
+			if err != nil || x.json {
+				return x.printJSON(all, err)
+			}
+			return printCounters(x.out, all)
+		}),
+	})
+}
+
+// printCounters prints counters in Hadoop's format.
+func printCounters(w io.Writer, all []node.Counter) error {
+	if _, err := fmt.Fprintf(w, "Counters: %d\n", len(all)); err != nil {
+		return err
+	}
+	for i, c := range all {
+		if i == 0 || all[i-1].Group != c.Group {
+			fmt.Fprintf(w, "\t%s\n", render.Printable(c.Group))
+		}
+		if _, err := fmt.Fprintf(w, "\t\t%s=%d\n", render.Printable(c.Name), c.Value); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func newJobExplain(a *app) *cobra.Command {
+	return a.define(command{
+		use:   "explain JOB [TASK]",
+		short: "Explain what happened to a job or task",
+		details: `For a job, explain shows its stages, its workers, the nodes that declined its tasks, and
+notable events. For a task, it shows every offer, bid and run. The last line gives the
+current state and the reason for any wait. TASK is STAGE/INDEX, such as 0/17 or map/17.`,
+		example: "meshnode job explain JOB\nmeshnode job explain JOB 0/17\nmeshnode job explain JOB reduce/3 --json | jq .now",
+		args:    jobAndTask,
+		json:    true,
+		onNode: onJob(func(x *invocation, job protocol.CID) error {
+			e, err := x.node.Explain(x.ctx, job, firstOr(x.args[1:], ""))
+			if errors.Is(err, node.ErrUnknownTask) {
+				return clierr.WithHint(err, "see the job's stages with: "+x.Command()+" job explain "+job.String())
+			}
+			if err != nil || x.json {
+				return x.printJSON(e, err)
+			}
+			peers, _, err := x.node.AllPeers(x.ctx)
+			if err != nil {
+				return err
+			}
+			return x.printf("%s", explain.Text(e, render.NamesOf(peers), x.Command()))
+		}),
+	})
+}
+
+// taskPattern matches a task name.
+var taskPattern = regexp.MustCompile(`^[\w-]+/[0-9]+$`)
+
+// jobAndTask accepts a job and an optional task.
+func jobAndTask(cmd *cobra.Command, args []string) error {
+	if len(args) == 2 && !taskPattern.MatchString(args[1]) {
+		return fmt.Errorf("a task must be STAGE/INDEX, such as 0/17 or map/17, not %q", args[1])
+	}
+	return between(1, 2, "a job and an optional task")(cmd, args)
 }

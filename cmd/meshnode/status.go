@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"math"
+	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -11,8 +12,10 @@ import (
 
 	"github.com/meshnode/meshnode/internal/cli/daemon"
 	"github.com/meshnode/meshnode/internal/cli/render"
+	"github.com/meshnode/meshnode/internal/cli/top"
 	"github.com/meshnode/meshnode/internal/quantity"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
+	"github.com/meshnode/meshnode/internal/server/metrics"
 	"github.com/meshnode/meshnode/node"
 )
 
@@ -178,4 +181,49 @@ func clockText(seconds float64) string {
 	}
 	off := time.Duration(math.Abs(seconds) * float64(time.Second)).Round(time.Second)
 	return fmt.Sprintf("%s %s the mesh's clock, which is used for expiry; correct this machine's clock", off, way)
+}
+
+func newMetrics(a *app) *cobra.Command {
+	return a.define(command{
+		use:   "metrics",
+		short: "Print this node's metrics in Prometheus format",
+		details: `The output suits the textfile collector of node_exporter. A node started with --gateway
+127.0.0.1:8080 also serves it at http://127.0.0.1:8080/metrics.`,
+		example: "meshnode metrics\nmeshnode metrics > /var/lib/node_exporter/meshnode.prom",
+		onNode: func(x *invocation) error {
+			var s metrics.Snapshot
+			var err error
+			if s.Status, err = x.node.Status(x.ctx); err != nil {
+				return err
+			}
+			if s.Peers, err = x.node.Peers(x.ctx); err != nil {
+				return err
+			}
+			if short, err := route.Short.Call(x.ctx, x.node, route.None{}); err == nil { // older nodes lack this route
+				s.Short = &short
+			}
+			return metrics.WriteTextfile(x.out, s)
+		},
+	})
+}
+
+func newTop(a *app) *cobra.Command {
+	return a.define(command{
+		use:   "top",
+		short: "Monitor jobs, pools and nodes in the terminal",
+		details: `Keys: s changes the sort column, r reverses the order, / filters, a shows ended jobs, the
+arrow keys scroll, and q quits. If the output is not a terminal, top prints one snapshot.`,
+		example: "meshnode top\nmeshnode top --json | jq '.nodes[].running'",
+		json:    true,
+		onNode: func(x *invocation) error {
+			if !x.json && render.IsInteractive(os.Stdout) {
+				return top.Run(x.ctx, x.node)
+			}
+			s, err := top.Measure(x.ctx, x.node)
+			if err != nil || x.json {
+				return x.printJSON(s, err)
+			}
+			return top.Print(x.out, s)
+		},
+	})
 }

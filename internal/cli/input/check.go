@@ -1,6 +1,8 @@
 package input
 
 import (
+	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -91,4 +93,68 @@ func CheckProgram(p *node.ProgramSpec) error {
 			"build one with: GOOS=wasip1 GOARCH=wasm go build -o x.wasm; or pass the .go file itself")
 	}
 	return nil
+}
+
+// WarnWindowsText warns about local files that begin with a UTF-8 byte-order mark or whose first
+// line ends with CRLF. A join compares those bytes as part of the first or last field, so keys that
+// look equal do not match.
+func WarnWindowsText(w io.Writer, inputs []string) {
+	for _, in := range inputs {
+		head := readHead(in, 64<<10)
+		if bytes.HasPrefix(head, []byte("\xef\xbb\xbf")) {
+			fmt.Fprintf(w, "warning: %q begins with a byte-order mark, which is part of its first field; dos2unix removes it\n", in)
+		}
+		if line, _, found := bytes.Cut(head, []byte("\n")); found && bytes.HasSuffix(line, []byte("\r")) {
+			fmt.Fprintf(w, "warning: %q has CRLF line ends, and the CR is part of each line's last field; dos2unix removes it\n", in)
+		}
+	}
+}
+
+// readHead returns the first n bytes of a regular file. It returns nil for any other input, which reading
+// might consume.
+func readHead(path string, n int64) []byte {
+	if info, err := os.Stat(path); path == Stdin || err != nil || !info.Mode().IsRegular() {
+		return nil
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return nil // the import reports unreadable files
+	}
+	defer f.Close()
+	head, _ := io.ReadAll(io.LimitReader(f, n))
+	return head
+}
+
+// countLinks counts the symbolic links in local and shared input folders. Jobs skip them: a link's
+// target is either read under its own name or is outside the input.
+func countLinks(ctx context.Context, tree node.Lister, inputs []string) int {
+	n := 0
+	for _, in := range inputs {
+		if name, shared := strings.CutPrefix(in, node.TreePrefix); shared {
+			_, links, _ := node.GlobTree(ctx, tree, name) // the node reports errors on submission
+			n += links
+			continue
+		}
+		if info, err := os.Stat(in); err != nil || !info.IsDir() || localapi.IsCID(in) {
+			continue
+		}
+		_ = filepath.WalkDir(in+string(filepath.Separator), func(_ string, e fs.DirEntry, err error) error {
+			if err == nil && e.Type() == fs.ModeSymlink {
+				n++
+			}
+			return nil // the import reports errors
+		})
+	}
+	return n
+}
+
+// NoteLinks prints the number of skipped symbolic links.
+func NoteLinks(ctx context.Context, tree node.Lister, stderr io.Writer, inputs []*[]string) {
+	n := 0
+	for _, list := range inputs {
+		n += countLinks(ctx, tree, *list)
+	}
+	if n > 0 {
+		fmt.Fprintf(stderr, "meshnode: note: skipped %s in the inputs; each file is read once, under its own name\n", render.Count(n, "symbolic link"))
+	}
 }

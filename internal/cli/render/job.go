@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/quantity"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // JobProgress returns a job's progress in the unit that its user thinks in. A job of each counts
@@ -39,4 +41,15 @@ func JobState(st api.JobStatus) string {
 		return fmt.Sprintf("%s (%s failed)", st.State, Count(st.CommandsFailed, FailureUnit(st)))
 	}
 	return string(st.State)
+}
+
+// Verification describes how a job's results are verified, or returns "" if they are not.
+func Verification(p protocol.Policy) string {
+	switch {
+	case p.Verify > 0:
+		return fmt.Sprintf("%d nodes must agree on each task", p.Verify)
+	case p.SpotCheck > 0:
+		return fmt.Sprintf("a second node must confirm a random %s of the tasks", quantity.FormatPercent(p.SpotCheck))
+	}
+	return ""
 }

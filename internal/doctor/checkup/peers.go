@@ -3,9 +3,14 @@ package checkup
 import (
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/net/mesh"
 	"github.com/meshnode/meshnode/internal/net/mesh/dial"
 	"github.com/meshnode/meshnode/internal/net/mesh/region"
@@ -177,4 +182,50 @@ func timing(h mesh.Health) []Finding {
 	}
 	return []Finding{problem("timing", Warn, fmt.Sprintf("this node is slow to send and answer probes: its health score is %d (0 is best, 7 is worst)", score),
 		"the machine is overloaded: stop other programs, or restart the node with fewer --slots")}
+}
+
+// duplicateHint is the fix for a duplicate identity. Only the user knows which node is the copy.
+const duplicateHint = "stop the node that runs from the copied folder, get a token from a member (meshnode invite), and join in a new folder (meshnode --dir NEW start --join TOKEN)"
+
+// identities reports duplicates of this node's identity and of other members' identities.
+func identities(h mesh.Health) (out []Finding) {
+	if h.Twin != nil {
+		out = append(out, problem("identity", Bad, "another node runs with this node's identity, "+describeTwin(*h.Twin)+", or did until a few seconds ago: members cannot tell them apart, so each receives tasks and data meant for the other", duplicateHint))
+	}
+	for _, p := range slices.SortedFunc(maps.Keys(h.Twins), func(a, b peer.ID) int { return slices.Compare([]byte(a), []byte(b)) }) {
+		twins := h.Twins[p]
+		out = append(out, problem("identity", Warn, fmt.Sprintf("two nodes run with the identity of one member, %s: %s and %s", memberLabel("", p), describeTwin(twins[0]), describeTwin(twins[1])), duplicateHint))
+	}
+	return out
+}
+
+// describeTwin returns the name and address of a node with a duplicate identity.
+func describeTwin(t api.Twin) string {
+	if len(t.Addrs) == 0 {
+		return fmt.Sprintf("%q", t.Name)
+	}
+	return fmt.Sprintf("%q at %s", t.Name, t.Addrs[0])
+}
+
+// pauses reports whether this node or other members are paused. Only a pause without an end is a
+// problem, because it is easy to forget.
+func pauses(own *api.Pause, peers []api.Peer) []Finding {
+	var out []Finding
+	switch {
+	case own == nil:
+	case own.Requested && own.Until == nil:
+		out = append(out, problem("pause", Warn, "this node is paused "+own.String(), "let it run tasks again with: meshnode resume"))
+	default:
+		out = append(out, ok("pause", "this node is paused %s", own))
+	}
+	var names []string
+	for _, p := range peers {
+		if p.Paused && !p.Self {
+			names = append(names, memberLabel(p.Name, p.ID))
+		}
+	}
+	if len(names) > 0 {
+		out = append(out, ok("pause", "%s paused: %s", count(len(names), "other member"), joinUpTo(names, maxNamed)))
+	}
+	return out
 }
