@@ -107,7 +107,7 @@ func (p *process) leaves(others ...*process) {
 	p.t.Helper()
 	select {
 	case <-p.exited:
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		p.t.Fatalf("node %s did not exit after the drain", p.name)
 	}
 	if code := p.cmd.ProcessState.ExitCode(); code != 0 {

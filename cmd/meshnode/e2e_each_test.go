@@ -197,7 +197,7 @@ func eachSubmitterDies(t *testing.T, a, b *process) {
 		want += strconv.Itoa(i) + "\n"
 	}
 	go func() {
-		for began := time.Now(); time.Since(began) < patience; time.Sleep(20 * time.Millisecond) {
+		for began := time.Now(); time.Since(began) < waitTimeout; time.Sleep(20 * time.Millisecond) {
 			var jobs []jobStatus
 			if out, _, status := a.run("job", "ls", "--json"); status == 0 && decode(out, &jobs) == nil && jobs[0].State == "running" && jobs[0].Done >= 2 {
 				break
@@ -327,7 +327,7 @@ func eachWorkerDies(t *testing.T, a, victim *process) {
 	id, killed := victim.id(), make(chan int)
 	go func() {
 		defer close(killed)
-		for began := time.Now(); time.Since(began) < patience; time.Sleep(20 * time.Millisecond) {
+		for began := time.Now(); time.Since(began) < waitTimeout; time.Sleep(20 * time.Millisecond) {
 			var jobs []jobStatus
 			if out, _, status := a.run("job", "ls", "--json"); status != 0 || decode(out, &jobs) != nil || len(jobs) == 0 {
 				continue
@@ -370,7 +370,7 @@ func TestEachOnce(t *testing.T) {
 		args = append(args, strconv.Itoa(i))
 	}
 	go func() {
-		for began := time.Now(); time.Since(began) < patience; time.Sleep(20 * time.Millisecond) {
+		for began := time.Now(); time.Since(began) < waitTimeout; time.Sleep(20 * time.Millisecond) {
 			if b, err := os.ReadFile(trace); err == nil && bytes.Count(b, []byte("\n")) >= 6 {
 				break
 			}

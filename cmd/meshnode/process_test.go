@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// patience bounds every wait in these tests, allowing for a busy machine.
-	patience = 3 * time.Minute
+	// waitTimeout bounds every wait in these tests, allowing for a busy machine.
+	waitTimeout = 3 * time.Minute
 	// longest bounds one command.
 	longest = 3 * time.Minute
 )
@@ -169,7 +169,7 @@ func (p *process) interrupt() {
 	}
 	select {
 	case <-p.exited:
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		p.t.Fatalf("node %s did not exit after Ctrl-C", p.name)
 	}
 	if code := p.cmd.ProcessState.ExitCode(); code != 0 {
@@ -276,10 +276,10 @@ func onLinux() bool { return runtime.GOOS == "linux" }
 // eventually polls until yes returns true.
 func eventually(t *testing.T, what string, yes func() bool) {
 	t.Helper()
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(waitTimeout)
 	for !yes() {
 		if time.Now().After(deadline) {
-			t.Fatalf("timed out after %s waiting until: %s", patience, what)
+			t.Fatalf("timed out after %s waiting until: %s", waitTimeout, what)
 		}
 		time.Sleep(20 * time.Millisecond) // polling interval
 	}

@@ -90,7 +90,7 @@ func TestHangupStopsCleanly(t *testing.T) {
 	}
 	select {
 	case <-b.exited:
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		t.Fatal("the node did not exit")
 	}
 	if !b.cmd.ProcessState.Success() {

@@ -33,7 +33,7 @@ func TestRemovedNodeExitStatus(t *testing.T) {
 		t.Helper()
 		select {
 		case <-p.exited:
-		case <-time.After(patience):
+		case <-time.After(waitTimeout):
 			t.Fatal("the removed node did not exit")
 		}
 		if status := p.cmd.ProcessState.ExitCode(); status != 3 || !slices.Contains(final, strconv.Itoa(status)) {

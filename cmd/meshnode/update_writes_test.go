@@ -190,7 +190,7 @@ func (w writer) race(other writer, name string) {
 // await waits until every node has every acknowledged write.
 func (l *ledger) await(nodes []*process) {
 	l.t.Helper()
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(waitTimeout)
 	for _, p := range nodes {
 		for ticks := time.Tick(time.Second); ; <-ticks {
 			problems := append(l.checkFiles(p), l.checkKeys(p)...)

@@ -74,11 +74,11 @@ func TestCertificate(t *testing.T) {
 }
 
 func TestIdentities(t *testing.T) {
-	twin := api.Twin{Name: "copy", Addrs: []string{"/ip4/10.0.0.7/tcp/4001/p2p/x"}}
+	duplicate := api.Twin{Name: "copy", Addrs: []string{"/ip4/10.0.0.7/tcp/4001/p2p/x"}}
 	check(t, map[string]expect{
-		"own":       {identities(mesh.Health{Twin: &twin}), Bad, `identity, "copy" at /ip4/10.0.0.7/tcp/4001`, "in a new folder"},
-		"its peers": {peers(mesh.Health{Twin: &twin, Contacts: []mesh.Contact{dead("b", nil)}}, noon), Warn, "go to the other node", "stop the duplicate"},
-		"a member":  {identities(mesh.Health{Twins: map[peer.ID][]api.Twin{"a": {twin, {Name: "b"}}}}), Warn, `and "b"`, "in a new folder"},
+		"own":       {identities(mesh.Health{Twin: &duplicate}), Bad, `identity, "copy" at /ip4/10.0.0.7/tcp/4001`, "in a new folder"},
+		"its peers": {peers(mesh.Health{Twin: &duplicate, Contacts: []mesh.Contact{dead("b", nil)}}, noon), Warn, "go to the other node", "stop the duplicate"},
+		"a member":  {identities(mesh.Health{Twins: map[peer.ID][]api.Twin{"a": {duplicate, {Name: "b"}}}}), Warn, `and "b"`, "in a new folder"},
 	})
 	if got := identities(mesh.Health{}); got != nil {
 		t.Errorf("%s", list(got))

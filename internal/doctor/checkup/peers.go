@@ -190,17 +190,17 @@ const duplicateHint = "stop the node that runs from the copied folder, get a tok
 // identities reports duplicates of this node's identity and of other members' identities.
 func identities(h mesh.Health) (out []Finding) {
 	if h.Twin != nil {
-		out = append(out, problem("identity", Bad, "another node runs with this node's identity, "+describeTwin(*h.Twin)+", or did until a few seconds ago: members cannot tell them apart, so each receives tasks and data meant for the other", duplicateHint))
+		out = append(out, problem("identity", Bad, "another node runs with this node's identity, "+describeDuplicate(*h.Twin)+", or did until a few seconds ago: members cannot tell them apart, so each receives tasks and data meant for the other", duplicateHint))
 	}
 	for _, p := range slices.SortedFunc(maps.Keys(h.Twins), func(a, b peer.ID) int { return slices.Compare([]byte(a), []byte(b)) }) {
-		twins := h.Twins[p]
-		out = append(out, problem("identity", Warn, fmt.Sprintf("two nodes run with the identity of one member, %s: %s and %s", memberLabel("", p), describeTwin(twins[0]), describeTwin(twins[1])), duplicateHint))
+		both := h.Twins[p]
+		out = append(out, problem("identity", Warn, fmt.Sprintf("two nodes run with the identity of one member, %s: %s and %s", memberLabel("", p), describeDuplicate(both[0]), describeDuplicate(both[1])), duplicateHint))
 	}
 	return out
 }
 
-// describeTwin returns the name and address of a node with a duplicate identity.
-func describeTwin(t api.Twin) string {
+// describeDuplicate returns the name and address of a node with a duplicate identity.
+func describeDuplicate(t api.Twin) string {
 	if len(t.Addrs) == 0 {
 		return fmt.Sprintf("%q", t.Name)
 	}
