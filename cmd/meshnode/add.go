@@ -71,7 +71,8 @@ meshnode run --map 'exec:tr a-z A-Z' --in $(meshnode add docs)`,
 func warnFewCopies(made, wanted, asked int, stderr io.Writer) {
 	switch {
 	case made < wanted:
-		fmt.Fprintf(stderr, "meshnode: warning: %s instead of %d: other nodes are full; more copies are made when they have room (see: meshnode peer ls --wide)\n",
+		fmt.Fprintf(stderr, "meshnode: warning: %s instead of %d: other nodes are full; "+
+			"more copies are made when they have room (see: meshnode peer ls --wide)\n",
 			render.Copies(made), wanted)
 	case made == 1 && asked > 1:
 		fmt.Fprintf(stderr, "meshnode: 1 copy instead of %d: too few nodes are online, so this is the only copy; more copies are made when nodes join\n", asked)

@@ -122,7 +122,8 @@ func openCAR(stdin io.Reader, path string) (io.ReadCloser, int64, error) {
 	case err != nil:
 		return nil, 0, errors.Join(err, file.Close())
 	case info.IsDir():
-		return nil, 0, errors.Join(clierr.WithHint(fmt.Errorf("%s is a folder, not a CAR file", path), "store a folder with: meshnode add "+render.ShellQuote(path)), file.Close())
+		return nil, 0, errors.Join(clierr.WithHint(fmt.Errorf("%s is a folder, not a CAR file", path),
+			"store a folder with: meshnode add "+render.ShellQuote(path)), file.Close())
 	case !info.Mode().IsRegular():
 		return file, 0, nil
 	}

@@ -14,7 +14,8 @@ func TestPrintCheckedFetchedFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := out.String()
-	if !strings.Contains(got, "none damaged\nfetched missing blocks from other nodes: ") || !strings.Contains(got, "(/data/a)") || strings.Contains(got, "repaired") {
+	if !strings.Contains(got, "none damaged\nfetched missing blocks from other nodes: ") ||
+		!strings.Contains(got, "(/data/a)") || strings.Contains(got, "repaired") {
 		t.Errorf("check printed %q", got)
 	}
 }

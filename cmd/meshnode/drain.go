@@ -87,7 +87,8 @@ func (o *drainOptions) run(x *invocation) error {
 	show.Close()
 	switch {
 	case errors.As(err, new(*clierr.SignalError)):
-		return clierr.WithHint(err, "the node is still in the mesh but accepts no work; continue with: "+x.Command()+" drain; or return it to service with: "+x.Command()+" drain --cancel")
+		return clierr.WithHint(err, "the node is still in the mesh but accepts no work; continue with: "+
+			x.Command()+" drain; or return it to service with: "+x.Command()+" drain --cancel")
 	case err != nil && x.json && st.Phase != "":
 		if e := render.JSON(x.out, st); e != nil {
 			return e

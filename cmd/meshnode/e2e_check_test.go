@@ -47,7 +47,8 @@ func TestCheck(t *testing.T) {
 	}
 	b = m.start("b")
 	m.meets(a, b)
-	if out := b.must("check"); !strings.Contains(out, "all content on this node is complete") && !strings.Contains(out, "fetched missing blocks from other nodes: "+cid+" (pinned)") {
+	if out := b.must("check"); !strings.Contains(out, "all content on this node is complete") &&
+		!strings.Contains(out, "fetched missing blocks from other nodes: "+cid+" (pinned)") {
 		t.Errorf("after rejoining, check printed %s", out)
 	}
 
@@ -59,7 +60,8 @@ func TestCheck(t *testing.T) {
 		t.Fatal(err)
 	}
 	out, errout, status = b.run("check")
-	if status != 1 || !strings.Contains(out, "incomplete: "+cid+" (pinned), missing 1 block") || !strings.Contains(errout, "no live node has the missing blocks") {
+	if status != 1 || !strings.Contains(out, "incomplete: "+cid+" (pinned), missing 1 block") ||
+		!strings.Contains(errout, "no live node has the missing blocks") {
 		t.Errorf("without another node a check exited with %d: %s%s", status, out, errout)
 	}
 }

@@ -64,7 +64,8 @@ func TestDrain(t *testing.T) {
 	began := time.Now()
 	d.interrupt()
 	t.Logf("the last node ended %v after Ctrl-C", time.Since(began))
-	if log, err := os.ReadFile(d.log); err != nil || strings.Contains(string(log), "left behind") || strings.Count(string(log), "no other node in region default is online to take over ") != 1 {
+	if log, err := os.ReadFile(d.log); err != nil || strings.Contains(string(log), "left behind") ||
+		strings.Count(string(log), "no other node in region default is online to take over ") != 1 {
 		t.Errorf("the last node did not warn that its data becomes unavailable: %v\n%s", err, log)
 	}
 }

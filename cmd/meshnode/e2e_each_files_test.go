@@ -59,7 +59,8 @@ func eachSendsOnlyChanges(t *testing.T, a, worker *process) {
 	write(t, filepath.Join(dir, "large"), string(large))
 	write(t, filepath.Join(dir, "added"), "five\n")
 	storedAfter := func(want string, files ...string) int {
-		if out, errout, status := a.work(dir, "", append([]string{"-k", "--require", "node=" + worker.name, "wc -c <", ":::"}, files...)...); status != 0 || out != want {
+		if out, errout, status := a.work(dir, "",
+			append([]string{"-k", "--require", "node=" + worker.name, "wc -c <", ":::"}, files...)...); status != 0 || out != want {
 			t.Fatalf("each %s: status %d, printed %q and %q", files, status, out, errout)
 		}
 		var st struct{ Bytes int }

@@ -171,7 +171,8 @@ func eachDetached(t *testing.T, a, b *process) {
 	if out != "0\tout 0\n3\tout 3\n0\tout 0\n" || status != 1 || !strings.Contains(errout, "1 of 3 commands failed; the first: 2 (exit status 3)") {
 		t.Errorf("collected: status %d, %q and %q", status, out, errout)
 	}
-	if out, errout, _ := b.run("job", "ls", "--limit", "1"); strings.Count(out, "\n") != 2 || !strings.Contains(errout, " older job") || !strings.Contains(errout, "job ls --all") {
+	if out, errout, _ := b.run("job", "ls", "--limit", "1"); strings.Count(out, "\n") != 2 ||
+		!strings.Contains(errout, " older job") || !strings.Contains(errout, "job ls --all") {
 		t.Errorf("one job of several is listed as %q and %q", out, errout)
 	}
 	if log := b.must("job", "logs", job, "--task", "each/1"); !strings.Contains(log, "$ echo out 3; echo err 3 >&2; exit 3\nerr 3\n(exit status 3)\n") {
@@ -287,7 +288,8 @@ func eachResumes(t *testing.T, a *process) {
 	if err != nil || len(lines) != 6 || !strings.HasPrefix(lines[0], "Seq\tHost\tStarttime\tJobRuntime\tSend\tReceive\tExitval\tSignal\tCommand\t") {
 		t.Errorf("the log is %q, %v", log, err)
 	}
-	write(t, filepath.Join(dir, "log"), "Seq\tHost\tStarttime\tJobRuntime\tSend\tReceive\tExitval\tSignal\tCommand\n1\t:\t1.000\t     0.006\t0\t10\t0\t0\techo x\n")
+	write(t, filepath.Join(dir, "log"),
+		"Seq\tHost\tStarttime\tJobRuntime\tSend\tReceive\tExitval\tSignal\tCommand\n1\t:\t1.000\t     0.006\t0\t10\t0\t0\techo x\n")
 	run("", 255, "--resume", "--joblog", "log", "echo", ":::", "x")
 }
 

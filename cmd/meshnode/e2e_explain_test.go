@@ -22,7 +22,8 @@ func TestRequirements(t *testing.T) {
 	}
 	program := []string{"run", "--map", `exec:cat >/dev/null; echo "$MESHNODE_STAGE $MESHNODE_TASK $A $LANG"`, "--in", input, "--split", "10"}
 
-	got := b.must(append(program, "--require", "label=gpu=small,label=attic", "--env", "A=1 2", "--name", "labelled", "--strategy", "resource", "--priority", "3")...)
+	got := b.must(append(program, "--require", "label=gpu=small,label=attic", "--env",
+		"A=1 2", "--name", "labelled", "--strategy", "resource", "--priority", "3")...)
 	want := "map 0/0 1 2 C.UTF-8\nmap 0/1 1 2 C.UTF-8\nmap 0/2 1 2 C.UTF-8\nmap 0/3 1 2 C.UTF-8\n"
 	if got != want {
 		t.Errorf("the programs saw %q, want %q", got, want)

@@ -39,7 +39,8 @@ func TestSharedFiles(t *testing.T) {
 	added := strings.TrimSpace(c.must("add", filepath.Join(in, "folder 2", "8")))
 	a.kill()
 
-	write(t, filepath.Join(m.dir, "job.yaml"), "stages: [{name: once, in: [mesh:/copy/8, 'mesh:/copy/1?'], steps: [distinct, {filter: \"exec:grep -e 8 -e 11\"}, {coalesce: 1}, {sort: -k3n}]}]")
+	write(t, filepath.Join(m.dir, "job.yaml"), "stages: [{name: once, in: [mesh:/copy/8, 'mesh:/copy/1?'], "+
+		"steps: [distinct, {filter: \"exec:grep -e 8 -e 11\"}, {coalesce: 1}, {sort: -k3n}]}]")
 	out := filepath.Join(m.dir, "out")
 	d.must("fs", "get", "/data/sets/in", out)
 	for i := range 20 {
@@ -62,7 +63,9 @@ func TestSharedFiles(t *testing.T) {
 		{c, "fs ls /data/sets/in", "folder 0/\nfolder 1/\nfolder 2/\nlink@\n"},
 		{b, "fs cat --offset 5 --length 4 /data/sets/in/folder 1/1", "of 1"},
 		{b, "fs cat --length 9 /data/sets/in/link/3", "line of 3"},
-		{b, "fs find /data --name 1? --type f", "/data/sets/in/folder 0/12\n/data/sets/in/folder 0/15\n/data/sets/in/folder 0/18\n/data/sets/in/folder 1/10\n/data/sets/in/folder 1/13\n/data/sets/in/folder 1/16\n/data/sets/in/folder 1/19\n/data/sets/in/folder 2/11\n/data/sets/in/folder 2/14\n/data/sets/in/folder 2/17\n"},
+		{b, "fs find /data --name 1? --type f", "/data/sets/in/folder 0/12\n/data/sets/in/folder 0/15\n/data/sets/in/folder 0/18\n" +
+			"/data/sets/in/folder 1/10\n/data/sets/in/folder 1/13\n/data/sets/in/folder 1/16\n/data/sets/in/folder 1/19\n" +
+			"/data/sets/in/folder 2/11\n/data/sets/in/folder 2/14\n/data/sets/in/folder 2/17\n"},
 		{d, "kv cas config/x --old a?value --new other", ""},
 		{b, "kv get config/x", "other"},
 		{d, "mv /data/sets/in /moved", ""},
@@ -105,7 +108,8 @@ func TestSharedFiles(t *testing.T) {
 		{c, "run --job " + m.dir + "/job.yaml --dry-run", "*"},
 		{c, "sort -r --partitions 2 -o mesh:/parts mesh:/copy/8", ""},
 		{b, "ls /parts", "part-00000\npart-00001\n"},
-		{b, "run --map exec:cat --in mesh:/copy/1?", strings.Repeat("line of 11\n", 11000) + strings.Repeat("line of 14\n", 14000) + strings.Repeat("line of 17\n", 17000)},
+		{b, "run --map exec:cat --in mesh:/copy/1?", strings.Repeat("line of 11\n",
+			11000) + strings.Repeat("line of 14\n", 14000) + strings.Repeat("line of 17\n", 17000)},
 	} {
 		if got := c.of.must(words(c.args)...); got != c.want && c.want != "*" {
 			t.Errorf("%s prints %.300q, want %.300q", c.args, got, c.want)

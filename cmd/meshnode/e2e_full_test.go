@@ -121,7 +121,8 @@ func TestDiskFillsInJob(t *testing.T) {
 	m.meets(a, b)
 	for range runs(20) {
 		free, want := func() {}, lines(t, m, 20_000)
-		got := a.during(func() { free = b.fill() }, "run", "--map", "exec:sleep 0.05; cat", "--reduce", "exec:cat", "--split", "2KiB", "--in", filepath.Join(m.dir, "lines"))
+		got := a.during(func() { free = b.fill() }, "run", "--map", "exec:sleep 0.05; cat",
+			"--reduce", "exec:cat", "--split", "2KiB", "--in", filepath.Join(m.dir, "lines"))
 		if got != want {
 			t.Errorf("the result has %d bytes, want %d", len(got), len(want))
 		}

@@ -36,7 +36,8 @@ func TestHTTPGateway(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 	for from, text := range map[string]string{"the gateway": fetch(t, "http://"+st.Gateway+"/metrics"), "the command": a.must("metrics")} {
-		if !strings.Contains(text, "# TYPE meshnode_tasks_running gauge\nmeshnode_tasks_running 0\n") || !strings.Contains(text, `meshnode_members{state="alive"} 1`) {
+		if !strings.Contains(text, "# TYPE meshnode_tasks_running gauge\nmeshnode_tasks_running 0\n") ||
+			!strings.Contains(text, `meshnode_members{state="alive"} 1`) {
 			t.Errorf("%s counts\n%s", from, text)
 		}
 	}

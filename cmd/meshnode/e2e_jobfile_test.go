@@ -75,7 +75,9 @@ func TestJobFile(t *testing.T) {
 // planOfShop checks the output of --dry-run, and that it submits no job.
 func planOfShop(t *testing.T, p *process, file string) {
 	text := p.must("run", file, "--dry-run")
-	for _, part := range []string{"job shop: ", "STAGE", `csv columns=["id" "name"] header`, "ranked-splitters", "4 partitions by key", "INPUT", "orders-1.tsv", "NODE", "3 of 3"} {
+	for _, part := range []string{
+		"job shop: ", "STAGE", `csv columns=["id" "name"] header`, "ranked-splitters", "4 partitions by key", "INPUT", "orders-1.tsv", "NODE", "3 of 3",
+	} {
 		if !strings.Contains(text, part) {
 			t.Errorf("the plan lacks %q:\n%s", part, text)
 		}

@@ -89,7 +89,8 @@ func checkFailures(a *workspace, in string) {
 		a.t.Errorf("keeping going: status %d, %q and %q", status, out, errout)
 	}
 	const long = 4 << 20
-	job = strings.TrimSpace(a.must("run", "--detach", "--log-limit", "8MiB", "--in", in, "--map", fmt.Sprintf("exec:head -c %d /dev/zero | tr '\\0' x >&2", long)))
+	job = strings.TrimSpace(a.must("run", "--detach", "--log-limit", "8MiB", "--in",
+		in, "--map", fmt.Sprintf("exec:head -c %d /dev/zero | tr '\\0' x >&2", long)))
 	a.must("job", "wait", job)
 	if log := a.must("job", "logs", job); strings.Count(log, "x") < long {
 		a.t.Errorf("a log of %d bytes was cut to %d", long, len(log))

@@ -105,7 +105,8 @@ func TestSandboxedFeatures(t *testing.T) {
 	if out, errout, _ := a.work(dir, "", "--python-env", prefix, "python -c 'import joblib; print({})'", ":::", "7"); out != "7\n" {
 		t.Errorf("--python-env printed %q and %q", out, errout)
 	}
-	if out, errout, _ := a.work(dir, "", "--nonall", "echo $MESHNODE_SANDBOX; cat "+key); !strings.HasSuffix(out, "1\n") || !strings.Contains(errout, "denied") {
+	if out, errout, _ := a.work(dir, "", "--nonall", "echo $MESHNODE_SANDBOX; cat "+key); !strings.HasSuffix(out, "1\n") ||
+		!strings.Contains(errout, "denied") {
 		t.Errorf("--nonall printed %q and %q", out, errout)
 	}
 	script := `if [ -e $MESHNODE_CHECKPOINT ]; then cat $MESHNODE_CHECKPOINT; else echo resumed >$MESHNODE_CHECKPOINT; exit 1; fi`

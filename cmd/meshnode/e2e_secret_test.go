@@ -65,7 +65,8 @@ func TestSecrets(t *testing.T) {
 	expect(a, 0, "token *** end", "each", "--secret", "TOKEN", leak+"; : {}", ":::", "x")
 	expect(a, 1, "token *** end", "run", "--secret", "TOKEN", "--map", "exec:"+leak+"; exit 3", "--in", input)
 	expect(a, 0, "28\n", "run", file("job.yaml", "secrets: [TOKEN]\nin: input\nstages:\n  - name: length\n    map: 'exec:echo ${#TOKEN}'\n"))
-	expect(a, 0, "output directory", "streaming", "--secret", "TOKEN", "-input", input, "-output", filepath.Join(dir, "out"), "-mapper", "sh -c 'printenv TOKEN >&2'", "-reducer", "NONE")
+	expect(a, 0, "output directory", "streaming", "--secret", "TOKEN", "-input", input, "-output",
+		filepath.Join(dir, "out"), "-mapper", "sh -c 'printenv TOKEN >&2'", "-reducer", "NONE")
 	script := expect(a, 0, "", "submit", "--secret", "TOKEN", "--", "sh", "-c", "printenv TOKEN; exit 3")
 	a.run("job", "wait", script)
 	expect(a, 0, "***", "job", "logs", script)

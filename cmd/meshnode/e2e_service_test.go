@@ -50,12 +50,14 @@ func TestService(t *testing.T) {
 	if unit() != "" {
 		t.Error("a service that cannot start stays installed")
 	}
-	if out := b.must("service", "install", "--print", "--resource", "license=2", "--sandbox", "--sandbox-read", "data"); !strings.Contains(out, `"--resource=license=2" "--sandbox=true" "--sandbox-read=/`) {
+	if out := b.must("service", "install", "--print", "--resource", "license=2", "--sandbox", "--sandbox-read",
+		"data"); !strings.Contains(out, `"--resource=license=2" "--sandbox=true" "--sandbox-read=/`) {
 		t.Errorf("the unit must have the flags, with an absolute path:\n%s", out)
 	}
 
 	token := a.invite()
-	if out := b.must("service", "install", onLoopback, "--join", token); !strings.Contains(out, "commands are refused") || !strings.Contains(out, "enable-linger") {
+	if out := b.must("service", "install", onLoopback, "--join", token); !strings.Contains(out,
+		"commands are refused") || !strings.Contains(out, "enable-linger") {
 		t.Errorf("install printed:\n%s", out)
 	}
 	if text := unit(); text == "" || strings.Contains(text, token) || strings.Contains(text, "allow-exec") {

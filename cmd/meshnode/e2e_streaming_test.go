@@ -155,7 +155,8 @@ func sorted(text string) string {
 
 func (s *streamer) wordCount(t *testing.T) {
 	want := s.pipe(t, "cat books/*.txt | python3 $S/wc_mapper.py 2>/dev/null | sort | python3 $S/wc_reducer.py")
-	program := "-files " + scripts + "wc_mapper.py," + scripts + "wc_reducer.py -mapper wc_mapper.py -reducer wc_reducer.py -input " + filepath.Join(s.dir, "books")
+	program := "-files " + scripts + "wc_mapper.py," + scripts +
+		"wc_reducer.py -mapper wc_mapper.py -reducer wc_reducer.py -input " + filepath.Join(s.dir, "books")
 	parts, said := s.run(t, program)
 	if len(parts) != 1 || parts[0] != want {
 		t.Errorf("%d parts, or different from the pipeline: %s", len(parts), firstDifference(parts[0], want))
@@ -230,9 +231,11 @@ func (s *streamer) aggregate(t *testing.T) {
 
 func (s *streamer) mapsAlone(t *testing.T) {
 	s.write("env.sh", "cat >/dev/null; env | grep -E '^(mapreduce_|CMD)' | grep -v _job_id= | sed 's/task_[^=]*_m_/task_m_/; s|=/.*/|=|' | sort\n")
-	parts, said := s.run(t, "-D mapreduce.job.reduces=0 -D mapreduce.some.thing=x -cmdenv CMD=set -mapper", "sh env.sh", "-file", filepath.Join(s.dir, "env.sh"), "-input", filepath.Join(s.dir, "books"))
+	parts, said := s.run(t, "-D mapreduce.job.reduces=0 -D mapreduce.some.thing=x -cmdenv CMD=set -mapper",
+		"sh env.sh", "-file", filepath.Join(s.dir, "env.sh"), "-input", filepath.Join(s.dir, "books"))
 	want := func(i int) string {
-		return fmt.Sprintf("CMD=set\nmapreduce_job_reduces=0\nmapreduce_map_input_file=book%d.txt\nmapreduce_map_input_length=%s\nmapreduce_map_input_start=0\n"+
+		return fmt.Sprintf("CMD=set\nmapreduce_job_reduces=0\nmapreduce_map_input_file=book%d.txt\n"+
+			"mapreduce_map_input_length=%s\nmapreduce_map_input_start=0\n"+
 			"mapreduce_some_thing=x\nmapreduce_task_id=task_m_%06d\nmapreduce_task_ismap=true\nmapreduce_task_partition=%d\n",
 			i, strings.TrimSpace(s.pipe(t, fmt.Sprintf("wc -c <books/book%d.txt", i))), i, i)
 	}

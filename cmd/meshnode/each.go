@@ -77,7 +77,8 @@ var unsupportedOptions = []struct{ options, instead string }{
 	{"i", "use -I STRING"},
 	{"E eof e skip-first-line", "filter the input first, for example with sed"},
 	{"S sshlogin sshloginfile slf ssh filter-hosts controlmaster M wait",
-		"commands run on the nodes of the mesh that were started with --sandbox or --allow-exec (see: meshnode peer ls); choose among them with --on NAME or --require label=NAME"},
+		"commands run on the nodes of the mesh that were started with --sandbox or --allow-exec (see: meshnode peer ls); " +
+			"choose among them with --on NAME or --require label=NAME"},
 	{"hostgroups hgrp", "give nodes labels (meshnode start --label), and choose among them with --require label=NAME"},
 	{"latest-line ll files files0", "output appears when a command ends; --results DIR saves it in files"},
 	{"load noswap limit nice", "a node runs one command per slot (meshnode start --slots); -j N limits the whole mesh"},
@@ -103,7 +104,8 @@ var unsupportedOptions = []struct{ options, instead string }{
 	{"retry-failed", "repeat the command line with --resume-failed"},
 	{"record-env env_", "name each variable with --env NAME"},
 	{"joblog-append", "use --joblog +FILE"},
-	{"profile J gnu tollef citation bibtex tmpdir compress compress-program decompress-program ctrlc sh minversion unsafe max-line-length-allowed show-limits", ""},
+	{"profile J gnu tollef citation bibtex tmpdir compress compress-program " +
+		"decompress-program ctrlc sh minversion unsafe max-line-length-allowed show-limits", ""},
 }
 
 // eachFlagError adds advice to the error for an option that only GNU parallel has.

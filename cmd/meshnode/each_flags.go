@@ -136,7 +136,8 @@ func (o *eachFlags) runFlags(f *pflag.FlagSet) {
 func (o *eachFlags) checkDetach() error {
 	switch {
 	case o.Detach && o.Results != "":
-		return clierr.WithHint(errors.New("--detach returns before there is output for --results"), "collect one file for each command with: meshnode job result JOB --parts --out DIR")
+		return clierr.WithHint(errors.New("--detach returns before there is output for --results"),
+			"collect one file for each command with: meshnode job result JOB --parts --out DIR")
 	case o.Detach && (o.Progress || o.ETA || o.Bar):
 		return clierr.WithHint(errors.New("--detach returns before there is progress to show"), "see it with: meshnode job wait JOB")
 	}

@@ -61,7 +61,8 @@ func forEachSource(x *invocation, args []string, do func(src, dst string) error)
 		case err != nil && !errors.Is(err, fs.ErrNotExist):
 			return err
 		case info.Kind != node.KindFolder:
-			return clierr.WithHint(fmt.Errorf("%s is not a folder, so it cannot take several sources", dst), "create it first: meshnode fs mkdir -p "+render.ShellQuote(dst))
+			return clierr.WithHint(fmt.Errorf("%s is not a folder, so it cannot take several sources", dst),
+				"create it first: meshnode fs mkdir -p "+render.ShellQuote(dst))
 		}
 	}
 	return eachPath(x, sources, func(src string) error {
@@ -182,7 +183,8 @@ ID, or its name. The CID of a folder is not accepted.`,
 			if err != nil {
 				return err
 			}
-			return pathcheck.Simplify(pathcheck.HintMissingParent(x.tree.Link(x.ctx, node.FileInfo{Path: name, CID: id, Size: size, Mode: 0o644, ModTime: time.Now(), Copies: copies}), name))
+			err = x.tree.Link(x.ctx, node.FileInfo{Path: name, CID: id, Size: size, Mode: 0o644, ModTime: time.Now(), Copies: copies})
+			return pathcheck.Simplify(pathcheck.HintMissingParent(err, name))
 		},
 	})
 	copiesFlag(cmd, &copies, "number of nodes that store it")
@@ -211,7 +213,8 @@ func placeIn(x *invocation, args []string, command string, place treeops.PlaceFu
 			return treeops.Merge(x.ctx, x.tree, folder, target, place, done)
 		}
 		err := place(src, dst)
-		if err != nil && !errors.Is(err, os.ErrExist) && !errors.Is(err, node.ErrInput) && treeops.IsFolder(x.ctx, x.tree, src) && treeops.IsFolder(x.ctx, x.tree, dst) {
+		if err != nil && !errors.Is(err, os.ErrExist) && !errors.Is(err, node.ErrInput) &&
+			treeops.IsFolder(x.ctx, x.tree, src) && treeops.IsFolder(x.ctx, x.tree, dst) {
 			treeops.PrintResumeHint(command, src+"/.", dst)
 		}
 		return err

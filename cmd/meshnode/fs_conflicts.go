@@ -51,7 +51,9 @@ conflict, remove that file, or move it over the original with mv --force.`,
 			names := x.names()
 			rows := [][]string{{"CONFLICT FILE", "BYTES", "MODIFIED", "WRITER", "ORIGINAL"}}
 			for _, f := range found {
-				rows = append(rows, []string{f.Path, strconv.FormatInt(f.Size, 10), f.ModTime.Local().Format(time.DateTime), names.Of(f.By), cmp.Or(f.Original, "unknown")})
+				rows = append(rows, []string{
+					f.Path, strconv.FormatInt(f.Size, 10), f.ModTime.Local().Format(time.DateTime), names.Of(f.By), cmp.Or(f.Original, "unknown"),
+				})
 			}
 			return x.table(rows)
 		}),

@@ -61,7 +61,8 @@ meshnode gc --all.`,
 				notes = fmt.Sprintf("\nthis node holds %s for jobs; remove ended ones with meshnode job rm JOB", quantity.FormatBytes(unkept.JobBytes))
 			}
 			if unkept.Bytes > 0 {
-				notes += fmt.Sprintf("\nthis node holds %s of garbage; it is collected automatically, or now with meshnode gc --all", quantity.FormatBytes(unkept.Bytes))
+				notes += fmt.Sprintf("\nthis node holds %s of garbage; it is collected automatically, or now with meshnode gc --all",
+					quantity.FormatBytes(unkept.Bytes))
 			}
 			if notes != "" {
 				_, err = fmt.Fprintln(x.out, notes)

@@ -112,12 +112,14 @@ func newFSStat(a *app) *cobra.Command {
 				rows := [][]string{{"path", i.Path}, {"kind", string(i.Kind)}}
 				switch i.Kind {
 				case node.KindFile:
-					rows = append(rows, []string{"CID", i.CID.String()}, []string{"size", fmt.Sprintf("%s (%d bytes)", quantity.FormatBytes(i.Size), i.Size)}, []string{"copies", holdersOf(i, known)})
+					size := fmt.Sprintf("%s (%d bytes)", quantity.FormatBytes(i.Size), i.Size)
+					rows = append(rows, []string{"CID", i.CID.String()}, []string{"size", size}, []string{"copies", holdersOf(i, known)})
 				case node.KindLink:
 					rows = append(rows, []string{"target", i.Target})
 				}
 				if i.By != "" {
-					rows = append(rows, []string{"mode", modeOf(i)}, []string{"changed", i.ModTime.Local().Format(time.DateTime)}, []string{"written by", known.Of(i.By)})
+					rows = append(rows, []string{"mode", modeOf(i)},
+						[]string{"changed", i.ModTime.Local().Format(time.DateTime)}, []string{"written by", known.Of(i.By)})
 				}
 				return x.table(rows)
 			})

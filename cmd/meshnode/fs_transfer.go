@@ -51,7 +51,8 @@ interrupted upload.`,
 			show := progress.New(os.Stderr, "putting")
 			err = forEachSource(x, args, func(src, dst string) error {
 				if !utf8.ValidString(src) {
-					return clierr.WithHint(fmt.Errorf("the name %q is not valid UTF-8, which the tree requires", src), "rename it, or store it with meshnode add, which accepts any name")
+					return clierr.WithHint(fmt.Errorf("the name %q is not valid UTF-8, which the tree requires", src),
+						"rename it, or store it with meshnode add, which accepts any name")
 				}
 				before, o := moved, o
 				o.KeepLink = inside[src]
@@ -72,7 +73,8 @@ interrupted upload.`,
 				if errors.Is(err, fs.ErrExist) {
 					return clierr.WithHint(pathcheck.Simplify(err), "nothing was changed; --force replaces files and resumes an interrupted put")
 				}
-				if info, gone := os.Stat(src); err != nil && !errors.Is(err, node.ErrInput) && gone == nil && info.IsDir() && treeops.IsFolder(x.ctx, x.tree, dst) {
+				if info, gone := os.Stat(src); err != nil && !errors.Is(err, node.ErrInput) &&
+					gone == nil && info.IsDir() && treeops.IsFolder(x.ctx, x.tree, dst) {
 					treeops.PrintResumeHint("put", src+"/.", dst)
 				}
 				return err
@@ -121,7 +123,8 @@ size and time, so it also resumes an interrupted download.`,
 			}
 			to := firstOr(x.args[1:], ".")
 			if info, err := os.Stat(to); len(found) > 1 && (err != nil || !info.IsDir()) {
-				return clierr.WithHint(fmt.Errorf("%s is not a directory, so it cannot take %d matches", to, len(found)), "create it first: mkdir -p "+render.ShellQuote(to))
+				return clierr.WithHint(fmt.Errorf("%s is not a directory, so it cannot take %d matches", to, len(found)),
+					"create it first: mkdir -p "+render.ShellQuote(to))
 			}
 			if err := treeops.CheckCollisions(found, treeops.ListTree(x.ctx, x.tree)); err != nil {
 				return err

@@ -74,13 +74,15 @@ The exit status is 1 if no live node could supply a damaged block.`,
 			if x.json {
 				err = render.JSON(x.out, done)
 			} else {
-				_, err = fmt.Fprintf(x.out, "read %s, %s: %d damaged, %d repaired\n", render.Count(int(done.Blocks), "block"), quantity.FormatBytes(done.Bytes), len(done.Damaged), len(done.Repaired))
+				_, err = fmt.Fprintf(x.out, "read %s, %s: %d damaged, %d repaired\n", render.Count(int(done.Blocks), "block"),
+					quantity.FormatBytes(done.Bytes), len(done.Damaged), len(done.Repaired))
 			}
 			if lost := len(done.Damaged) - len(done.Repaired); err == nil && lost > 0 {
 				for _, id := range done.Damaged {
 					fmt.Fprintln(os.Stderr, "damaged:", id)
 				}
-				return clierr.WithHint(fmt.Errorf("%s could not be fetched from another node", render.Count(lost, "damaged block")), "check whether the nodes that hold them are offline, and check this machine's disk")
+				return clierr.WithHint(fmt.Errorf("%s could not be fetched from another node", render.Count(lost, "damaged block")),
+					"check whether the nodes that hold them are offline, and check this machine's disk")
 			}
 			return err
 		},

@@ -112,7 +112,8 @@ func (o *sshOptions) run(x *invocation, invite node.InviteOptions) error {
 	}
 	remote, err := provision.Run(x.ctx, o.Options)
 	if err := revokeUnused(x.ctx, x.node, token); err != nil {
-		fmt.Fprintf(o.Progress, "warning: the token that was sent to %s may still be valid: %v; revoke it with meshnode invite ls and meshnode invite revoke\n", o.Destination, err)
+		fmt.Fprintf(o.Progress, "warning: the token that was sent to %s may still be valid: "+
+			"%v; revoke it with meshnode invite ls and meshnode invite revoke\n", o.Destination, err)
 	}
 	switch {
 	case err != nil:

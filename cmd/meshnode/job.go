@@ -175,7 +175,8 @@ cannot be removed, the others still are, and the exit status is 1.`,
 				fmt.Fprintf(os.Stderr, "each node frees the space by itself, or at once with: %s gc --all\n", x.Command())
 			}
 			if unconfirmed > 0 {
-				fmt.Fprintf(os.Stderr, "%s did not confirm; a node that is offline or runs an older release frees its copies when it is back or updated\n", render.Count(unconfirmed, "node"))
+				fmt.Fprintf(os.Stderr, "%s did not confirm; a node that is offline or runs an older "+
+					"release frees its copies when it is back or updated\n", render.Count(unconfirmed, "node"))
 			}
 			return failed
 		},

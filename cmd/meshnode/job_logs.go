@@ -25,9 +25,10 @@ func newJobLogs(a *app) *cobra.Command {
 		details: `Each finished run is printed in task order, including failed runs. With --follow, the logs
 of running tasks are streamed until the job ends. With --json, each entry is one line.
 The log of a job of meshnode submit also has its standard output.`,
-		example: "meshnode job logs JOB\nmeshnode job logs JOB --task 0/12\nmeshnode job logs JOB --failed\nmeshnode job logs -f JOB                # Ctrl-C leaves the job running.",
-		args:    exactly(1, "one job"),
-		json:    true,
+		example: "meshnode job logs JOB\nmeshnode job logs JOB --task 0/12\nmeshnode job logs JOB --failed\n" +
+			"meshnode job logs -f JOB                # Ctrl-C leaves the job running.",
+		args: exactly(1, "one job"),
+		json: true,
 		check: func(*invocation) error {
 			switch {
 			case task != "" && !taskPattern.MatchString(task):

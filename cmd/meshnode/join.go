@@ -185,7 +185,9 @@ func (o *joinOptions) plan(x *invocation) error {
 	if !o.csv {
 		input.WarnWindowsText(x.stderr, o.inputs)
 	}
-	j := flow.Joining{Name: "join", Separator: o.separator, How: o.how(), Memory: o.Spec.Memory, Only: len(o.only) > 0, Form: o.form, Empty: o.empty, JoinMode: o.mode}
+	j := flow.Joining{
+		Name: "join", Separator: o.separator, How: o.how(), Memory: o.Spec.Memory, Only: len(o.only) > 0, Form: o.form, Empty: o.empty, JoinMode: o.mode,
+	}
 	all := int64(0)
 	for i, in := range o.inputs {
 		bytes, err := sizeOf(x.ctx, x.node, []string{in})
@@ -193,7 +195,8 @@ func (o *joinOptions) plan(x *invocation) error {
 			return err
 		}
 		if o.Spec.Split > 0 && bytes/o.Spec.Split > protocol.MaxInputs/2 {
-			return clierr.WithHint(fmt.Errorf("--split %d makes too many splits of %s", o.Spec.Split, quantity.FormatBytes(bytes)), "omit --split to choose a size automatically")
+			return clierr.WithHint(fmt.Errorf("--split %d makes too many splits of %s", o.Spec.Split, quantity.FormatBytes(bytes)),
+				"omit --split to choose a size automatically")
 		}
 		all += bytes
 		j.Sides[i] = flow.Side{Inputs: []string{in}, Bytes: bytes, Field: o.fields[i]}
@@ -232,7 +235,8 @@ func (o *joinOptions) stages(ctx context.Context, c *localapi.Client, j flow.Joi
 func checkBroadcast(j flow.Joining, note io.Writer) error {
 	file, bytes := j.Table()+1, j.Sides[j.Table()].Bytes
 	if bytes > shuffle.DefaultMemory {
-		return clierr.WithHint(fmt.Errorf("--broadcast would send file %d to every task, but it has %s and the limit is %s", file, quantity.FormatBytes(bytes), quantity.FormatBytes(shuffle.DefaultMemory)),
+		return clierr.WithHint(fmt.Errorf("--broadcast would send file %d to every task, but it has %s and the limit is %s",
+			file, quantity.FormatBytes(bytes), quantity.FormatBytes(shuffle.DefaultMemory)),
 			"omit --broadcast")
 	}
 	fmt.Fprintf(note, "joining with file %d, of %s, sent to every task\n", file, quantity.FormatBytes(bytes))

@@ -62,8 +62,10 @@ func TestJoinAfterFounding(t *testing.T) {
 		t.Errorf("the value of the mesh that was joined is %q", got)
 	}
 	said := m.fails(c, "--join", a.invite())
-	mentions(t, said, "belongs to another mesh already", "2 names of files, keys and pins", "1 block of files", "meshnode --dir "+c.home+"-2 start --join TOKEN", "move it away")
-	c.says(1, "no node is running in "+c.home+"; the last one ended with an error", "belongs to another mesh already", "-> keep that node and join with a second one")
+	mentions(t, said, "belongs to another mesh already", "2 names of files, keys and pins",
+		"1 block of files", "meshnode --dir "+c.home+"-2 start --join TOKEN", "move it away")
+	c.says(1, "no node is running in "+c.home+"; the last one ended with an error",
+		"belongs to another mesh already", "-> keep that node and join with a second one")
 	if c = m.start("c"); strings.TrimSpace(c.must("kv", "get", "colour")) != "blue" {
 		t.Error("the refused node lost its data")
 	}

@@ -175,9 +175,10 @@ func newKVCas(a *app) *cobra.Command {
 		short: "Compare and swap a value",
 		details: `The key changes only if it has the expected value. Otherwise the exit status is 1, and the
 error shows the current value.`,
-		example: "meshnode kv cas lock --old-absent --new \"$(hostname)\"\nmeshnode kv cas counter --old 7 --new 8\nmeshnode kv cas lock --old \"$(hostname)\" --delete",
-		args:    exactly(1, "one key"),
-		json:    true,
+		example: "meshnode kv cas lock --old-absent --new \"$(hostname)\"\n" +
+			"meshnode kv cas counter --old 7 --new 8\nmeshnode kv cas lock --old \"$(hostname)\" --delete",
+		args: exactly(1, "one key"),
+		json: true,
 		check: func(x *invocation) error {
 			if x.changed("old") == absent || x.changed("new") == remove {
 				return errors.New("specify either --old VALUE or --old-absent, and either --new VALUE or --delete")

@@ -54,7 +54,9 @@ func memberRows(all []node.Admission, known render.Names) [][]string {
 			if r.Compromised {
 				what = "compromised"
 			}
-			out = append(out, []string{render.Names{m.ID: r.Name}.Of(m.ID), what, r.At.Local().Format(time.DateOnly), "removed by " + render.Names{r.By: r.ByName}.Of(r.By)})
+			out = append(out, []string{
+				render.Names{m.ID: r.Name}.Of(m.ID), what, r.At.Local().Format(time.DateOnly), "removed by " + render.Names{r.By: r.ByName}.Of(r.By),
+			})
 			continue
 		}
 		until := m.Until.Local().Format(time.DateOnly)

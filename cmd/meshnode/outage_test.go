@@ -141,7 +141,8 @@ func (s *crashTest) run(times int) {
 		if s.cut == nil {
 			s.b.kill()
 		} else {
-			if info, err := os.Stat(filepath.Join(s.b.home, "store", "synced")); err == nil && info.ModTime().Unix() > 0 { // otherwise nothing has been synced yet
+			if info, err := os.Stat(filepath.Join(s.b.home, "store", "synced")); err == nil &&
+				info.ModTime().Unix() > 0 { // otherwise nothing has been synced yet
 				safe = info.ModTime()
 				most = max(most, time.Since(safe))
 			} else {

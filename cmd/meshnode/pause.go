@@ -52,7 +52,8 @@ end.`,
 			}
 			text := pauseText(st)
 			if st.Paused != nil && st.Running > 0 {
-				text += fmt.Sprintf("\nstill running: %s, such as --once commands or Python processes; to end them, run: %s stop", render.Count(st.Running, "task"), x.Command())
+				text += fmt.Sprintf("\nstill running: %s, such as --once commands or Python processes; to end them, run: %s stop",
+					render.Count(st.Running, "task"), x.Command())
 			}
 			return x.println(text)
 		},

@@ -128,7 +128,8 @@ func scenario(ts *testscript.TestScript, name string) *localtest.Node {
 	ts.Check(err)
 	n := localtest.New(first)
 	n.State.Peers, n.State.Bytes, n.State.Blocks = 1, 3<<20, 3
-	n.Members = append(n.Members, node.Peer{ID: second, Name: "b\x1b[31m", State: node.Suspect, Doubt: "probes", Load: 1.5, Running: 4, Queued: 2, Slots: 4, Version: "v1", Addrs: []string{"/ip4/127.0.0.1/tcp/2"},
+	n.Members = append(n.Members, node.Peer{ID: second, Name: "b\x1b[31m", State: node.Suspect, Doubt: "probes",
+		Load: 1.5, Running: 4, Queued: 2, Slots: 4, Version: "v1", Addrs: []string{"/ip4/127.0.0.1/tcp/2"},
 		Kinds: []protocol.ProgramKind{protocol.Wasm}, Memory: 1 << 30, FreeMemory: 1 << 29, FreeDisk: 2 << 30, Blocks: 3, Bytes: 3 << 20, Latency: 0.0012})
 	n.Entries = []node.LogEntry{
 		{Task: "0/0", Stage: "map", Worker: first, Took: time.Second, Log: "hello"},
@@ -150,7 +151,9 @@ func scenario(ts *testscript.TestScript, name string) *localtest.Node {
 	case "planned":
 		n.Planned = plannedJob(first, second)
 	case "well":
-		n.Found = []node.Finding{{Check: "peers", Level: node.LevelOK, Text: "2 other members alive and reached"}, {Check: "port", Level: node.LevelWarn, Text: "odd\x1b[31m", Hint: "restart it with: meshnode start"}}
+		n.Found = []node.Finding{{Check: "peers", Level: node.LevelOK, Text: "2 other members alive and reached"}, {
+			Check: "port", Level: node.LevelWarn, Text: "odd\x1b[31m", Hint: "restart it with: meshnode start",
+		}}
 	case "ill":
 		n.Found = []node.Finding{
 			{Check: "peers", Level: node.LevelBad, Text: "nobody can be reached", Hint: "start one of them (meshnode start), or invite with: meshnode invite"},
@@ -181,11 +184,14 @@ func scenario(ts *testscript.TestScript, name string) *localtest.Node {
 	case "hangs at submit":
 		n.Hangs["Submit"] = true
 	case "undrained":
-		n.Errs["Drain"] = fmt.Errorf("%w: 1 of the 2 files and results here are not held by enough other nodes: node %s: the disk is full", node.ErrNotDrained, first)
+		n.Errs["Drain"] = fmt.Errorf("%w: 1 of the 2 files and results here are not held by enough other nodes: node %s: the disk is full",
+			node.ErrNotDrained, first)
 	case "hangs at drain":
 		n.Hangs["Drain"] = true
 	case "chores":
-		n.Dones = []node.TaskDone{{Index: 1, Worker: second, Content: commandReport(1, "clean\n", 0)}, {Index: 0, Worker: first, Content: commandReport(2, "broken\n", 3)}}
+		n.Dones = []node.TaskDone{{Index: 1, Worker: second, Content: commandReport(1, "clean\n", 0)}, {
+			Index: 0, Worker: first, Content: commandReport(2, "broken\n", 3),
+		}}
 		st.Commands, n.Output = true, slices.Concat(commandReport(1, "broken\n", 3, "made/x"), commandReport(2, "clean\n", 0, "made/y"))
 	case "hangs at chores":
 		n.Hangs["Follow"] = true

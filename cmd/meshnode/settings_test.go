@@ -40,7 +40,8 @@ func TestFlagsAreSaved(t *testing.T) {
 		"--allow-exec", "--gateway", "127.0.0.1:0", "--mdns", "--join", other.invite())
 	p.interrupt()
 	text := p.settings()
-	mentions(t, text, "name: n\n", "slots: 2\n", "label: [gpu, zone=attic]\n", "task-memory: 3GiB\n", "announce: ['127.0.0.1:1']\n", "listen: [/ip4/127.0.0.1/tcp/0]\n")
+	mentions(t, text, "name: n\n", "slots: 2\n", "label: [gpu, zone=attic]\n",
+		"task-memory: 3GiB\n", "announce: ['127.0.0.1:1']\n", "listen: [/ip4/127.0.0.1/tcp/0]\n")
 	for _, right := range []string{"allow-exec", "gateway", "join", "mdns"} {
 		if strings.Contains(text, right+":") {
 			t.Errorf("%s is remembered in:\n%s", right, text)

@@ -149,7 +149,8 @@ func sortFlagError(err error) error {
 	case "":
 		return err
 	case "--header":
-		return errors.New("--header is not a sort option: --csv keeps the header on top, and lets -k name a column, as in: meshnode sort --csv -k amount sales.csv")
+		return errors.New("--header is not a sort option: --csv keeps the header on top, " +
+			"and lets -k name a column, as in: meshnode sort --csv -k amount sales.csv")
 	}
 	if _, parsed := sortkey.Parse([]string{option}); parsed != nil {
 		return parsed
@@ -256,7 +257,8 @@ func (o *sortOptions) plan(x *invocation) error {
 		}
 	}
 	if o.Spec.Split > 0 && o.partitions > 1 && bytes/o.Spec.Split > protocol.MaxInputs {
-		return clierr.WithHint(fmt.Errorf("--split %d would create about %d splits of %s, but a sort allows at most %d", o.Spec.Split, bytes/o.Spec.Split, quantity.FormatBytes(bytes), protocol.MaxInputs),
+		return clierr.WithHint(fmt.Errorf("--split %d would create about %d splits of %s, but a sort allows at most %d",
+			o.Spec.Split, bytes/o.Spec.Split, quantity.FormatBytes(bytes), protocol.MaxInputs),
 			"omit --split to choose a size automatically")
 	}
 	s := flow.Sorting{

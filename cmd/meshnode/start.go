@@ -106,7 +106,8 @@ func (o *startOptions) addFlags(cmd *cobra.Command) {
 	f.StringVar(&o.Config.Join, "join", "", "token from meshnode invite, or - to read it from standard input")
 	f.StringVar(&o.joinFile, "join-file", "", "file that contains the token; keep it private (chmod 600)")
 	f.StringVar(&o.Config.Name, "name", "", "display name of this node (default: the host name)")
-	f.StringVar(&o.Config.Region, "region", "", "region to join, with at most "+strconv.Itoa(protocol.MaxRegionMembers)+" nodes (default: the previous one, or the inviter's)")
+	f.StringVar(&o.Config.Region, "region", "",
+		"region to join, with at most "+strconv.Itoa(protocol.MaxRegionMembers)+" nodes (default: the previous one, or the inviter's)")
 	f.StringArrayVar(&o.Config.Listen, "listen", nil, "multiaddr to listen on; may be repeated (default /ip4/0.0.0.0/tcp/0)")
 	f.StringArrayVar(&o.Config.Announce, "announce", nil, "public address of this node, such as 203.0.113.7:4001, if it is not a local one; may be repeated")
 	f.IntVar(&o.Config.Slots, "slots", 0, "number of tasks to run at once (default: the number of cores)")
@@ -120,7 +121,8 @@ func (o *startOptions) addFlags(cmd *cobra.Command) {
 	f.BoolVar(&o.Config.NoNAT, "no-nat", false, "disable reachability probes, port mapping and hole punching")
 	f.BoolVar(&o.Config.NoRelay, "no-relay", false, "do not act as a relay or use one")
 	f.BoolVar(&o.Config.MDNS, "mdns", false, "discover members on the local network")
-	f.DurationVar(&o.StopTimeout, "stop-timeout", daemon.DefaultStopTimeout, "time allowed for handing over data after Ctrl-C or meshnode stop; 0 stops at once")
+	f.DurationVar(&o.StopTimeout, "stop-timeout", daemon.DefaultStopTimeout,
+		"time allowed for handing over data after Ctrl-C or meshnode stop; 0 stops at once")
 	f.Var(flagvalue.Size(&o.Config.Quota), "store-quota", "maximum size of the block store; alias --store-limit (default: the free disk space)")
 	f.StringVar(&o.Gateway, "gateway", "", "serve content and metrics over HTTP on this loopback address, such as 127.0.0.1:8080")
 	f.StringVar(&o.Config.SwarmKey, "ipfs-swarm-key", "", "swarm.key file of a private IPFS network to join")

@@ -67,7 +67,8 @@ func statusRows(st node.Status) [][]string {
 		rows = append(rows, []string{"address", addr})
 	}
 	if st.Twin != nil {
-		rows = append(rows, []string{"identity", fmt.Sprintf("also used by the node %q at %s, because the directory was copied; see: meshnode doctor", st.Twin.Name, strings.Join(st.Twin.Addrs, ", "))})
+		rows = append(rows, []string{"identity", fmt.Sprintf("also used by the node %q at %s, "+
+			"because the directory was copied; see: meshnode doctor", st.Twin.Name, strings.Join(st.Twin.Addrs, ", "))})
 	}
 	if reach := reachability(st.Reachability); reach != "" {
 		rows = append(rows, []string{"reachability", reach})
@@ -76,7 +77,8 @@ func statusRows(st node.Status) [][]string {
 		rows = append(rows, []string{"refused", refusals(st.Refused)})
 	}
 	if st.Health > 0 && st.Twin == nil { // with a duplicate identity, probe replies go to the other node
-		rows = append(rows, []string{"health", fmt.Sprintf("%d of 7: this node sends or receives probe replies late; the machine may be overloaded", st.Health)})
+		rows = append(rows, []string{"health",
+			fmt.Sprintf("%d of 7: this node sends or receives probe replies late; the machine may be overloaded", st.Health)})
 	}
 	if st.ClockOffset != 0 {
 		rows = append(rows, []string{"clock", clockText(st.ClockOffset)})
@@ -88,7 +90,8 @@ func statusRows(st node.Status) [][]string {
 		rows = append(rows, []string{"paused", "accepts no work " + st.Paused.String()})
 	}
 	if c := st.Copying; c != nil {
-		rows = append(rows, []string{"copying", fmt.Sprintf("%s (%s) written here, still being replicated", render.Count(c.Files, "file"), quantity.FormatBytes(c.Bytes))})
+		rows = append(rows, []string{"copying",
+			fmt.Sprintf("%s (%s) written here, still being replicated", render.Count(c.Files, "file"), quantity.FormatBytes(c.Bytes))})
 	}
 	if st.Full != "" {
 		rows = append(rows, []string{"disk", st.Full + "; until then this node accepts no work or copies"})

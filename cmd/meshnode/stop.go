@@ -49,5 +49,6 @@ func restartText(a *app, s *daemon.Supervisor) string {
 	if s.System {
 		when = "boot"
 	}
-	return fmt.Sprintf(", but %s starts it again at the next %s\nto start it now, run: %s\nto keep it stopped, run: %s service uninstall", s.Manager, when, s.StartCommand(), a.Command())
+	return fmt.Sprintf(", but %s starts it again at the next %s\nto start it now, run: %s\nto keep it stopped, run: %s service uninstall",
+		s.Manager, when, s.StartCommand(), a.Command())
 }

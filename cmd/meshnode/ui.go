@@ -26,7 +26,8 @@ func newUI(a *app) *cobra.Command {
 run and cancel jobs and upload files, unless you pass --read-only. It is served on
 loopback and opens only with the printed link; anyone who has the link has the same access
 as you.`,
-		example: "meshnode ui\n# From another machine, forward the port and open the printed link.\nssh -L 8082:127.0.0.1:8082 MACHINE meshnode ui --no-browser --listen 127.0.0.1:8082",
+		example: "meshnode ui\n# From another machine, forward the port and open the printed link.\n" +
+			"ssh -L 8082:127.0.0.1:8082 MACHINE meshnode ui --no-browser --listen 127.0.0.1:8082",
 		run: func(x *invocation) error {
 			ln, err := loopback.Listen(listen)
 			if errors.Is(err, loopback.ErrAddress) {

@@ -45,5 +45,7 @@ func run(ctx context.Context) error {
 }
 
 func start(ctx context.Context, dir, join string) (*node.Node, error) {
-	return node.Start(ctx, node.Config{Dir: dir, Join: join, Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Funcs: map[string]node.Func{"shout": node.MapFunc(shout)}})
+	return node.Start(ctx, node.Config{
+		Dir: dir, Join: join, Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Funcs: map[string]node.Func{"shout": node.MapFunc(shout)},
+	})
 }

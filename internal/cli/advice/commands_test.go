@@ -20,7 +20,8 @@ func TestCommandAdvice(t *testing.T) {
 	for _, c := range []struct {
 		command, shipped, failed, want string
 	}{
-		{"upper", "dir/upper", "the command ended with exit status 127 (a command was not found on this node)\nsh: 1: upper: not found", "write ./upper instead"},
+		{"upper", "dir/upper", "the command ended with exit status 127 (a command was not found on this node)\nsh: 1: upper: not found",
+			"write ./upper instead"},
 		{"upper -x", "", "ended with exit status 127\nsh: 1: upper: not found", "add --file upper, and call it ./upper"},
 		{"cat | ./upper", "", "ended with exit status 127\nsh: 1: ./upper: not found", "add --file upper, and call it ./upper"},
 		{"./upper", "upper", "ended with exit status 126 (found, but it cannot be executed)\nsh: 1: ./upper: Permission denied", "chmod +x"},

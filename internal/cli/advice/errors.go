@@ -84,7 +84,8 @@ func nodeHint(home config.Home, err error) string {
 	case errors.Is(err, localapi.ErrForbidden):
 		return "run this command as the user who runs the node, or choose another node with --dir"
 	case errors.Is(err, localapi.ErrNoEntry):
-		return "run this command as the user who runs the node; if that is you, check the permissions with ls -ld DIRECTORY and fix them with chmod u+rwx DIRECTORY"
+		return "run this command as the user who runs the node; if that is you, " +
+			"check the permissions with ls -ld DIRECTORY and fix them with chmod u+rwx DIRECTORY"
 	case errors.As(err, &silent):
 		return Unresponsive(silent)
 	case errors.Is(err, route.ErrStopping), errors.Is(err, localapi.ErrGone):
@@ -94,7 +95,8 @@ func nodeHint(home config.Home, err error) string {
 	case errors.Is(err, node.ErrUnknownJob):
 		return "list the jobs with: " + home.Command() + " job ls"
 	case errors.Is(err, node.ErrNotAdmin):
-		return "run meshnode invite on a node with the admin role; a node has the roles of the token that it joined with (meshnode invite --roles submit,work,store,admin)"
+		return "run meshnode invite on a node with the admin role; " +
+			"a node has the roles of the token that it joined with (meshnode invite --roles submit,work,store,admin)"
 	case errors.Is(err, node.ErrNotSubmitter):
 		return "run this command on the node that submitted the job, or on one with the admin role"
 	case MissingRole(err) != "":
@@ -106,7 +108,8 @@ func nodeHint(home config.Home, err error) string {
 	case errors.Is(err, node.ErrNoIPFS):
 		return "start the node with --ipfs-swarm-key and the private IPFS network's swarm.key file"
 	case errors.Is(err, node.ErrNoIPFSPeer):
-		return "connect to a running IPFS node with --from ADDRESS or: meshnode ipfs connect ADDRESS; ipfs id prints its addresses, and it needs the same swarm key"
+		return "connect to a running IPFS node with --from ADDRESS or: meshnode ipfs connect ADDRESS; " +
+			"ipfs id prints its addresses, and it needs the same swarm key"
 	case errors.Is(err, node.ErrNotOnIPFS):
 		return "name an IPFS node that has all the blocks with --from ADDRESS (ipfs id prints its addresses), or increase --wait"
 	case errors.Is(err, node.ErrForeign):
@@ -114,7 +117,8 @@ func nodeHint(home config.Home, err error) string {
 	case errors.Is(err, node.ErrNotPublished):
 		return "list the published content with: meshnode ipfs ls"
 	case errors.Is(err, node.ErrUnreachable):
-		return "start or reconnect the offline nodes (see: " + home.Command() + " peer ls); if one is lost permanently, remove it with: " + home.Command() + " member remove NAME"
+		return "start or reconnect the offline nodes (see: " + home.Command() +
+			" peer ls); if one is lost permanently, remove it with: " + home.Command() + " member remove NAME"
 	case errors.Is(err, node.ErrMaybe):
 		return "look at the current value before you repeat the command; to find the nodes that are slow or offline, run: " + home.Command() + " peer ls"
 	case errors.Is(err, node.ErrNotFound):
@@ -157,7 +161,8 @@ func Unresponsive(e *localapi.SilentError) string {
 	if e.PID != 0 {
 		pid = strconv.Itoa(e.PID)
 	}
-	return fmt.Sprintf("if it was suspended (Ctrl-Z), resume it with: kill -CONT %s; if it hangs, run kill -9 %s, which loses no data, and restart it. Accepted jobs continue on the other nodes", pid, pid)
+	return fmt.Sprintf("if it was suspended (Ctrl-Z), resume it with: kill -CONT %s; if it hangs, "+
+		"run kill -9 %s, which loses no data, and restart it. Accepted jobs continue on the other nodes", pid, pid)
 }
 
 // nodesWithRoom returns the end of a hint, which names the nodes with the most free disk space.
@@ -191,7 +196,8 @@ const ForeignContent = "add it again on the IPFS node with: ipfs add -r --cid-ve
 
 // Rejoin returns the hint for a node that was removed from its mesh.
 func Rejoin(dir string) string {
-	return fmt.Sprintf("ask an admin for a new token (meshnode invite), and join as a new node in its own directory (meshnode --dir %s-2 start --join TOKEN)", dir)
+	return fmt.Sprintf("ask an admin for a new token (meshnode invite), "+
+		"and join as a new node in its own directory (meshnode --dir %s-2 start --join TOKEN)", dir)
 }
 
 // Drain adds a hint to the error of an incomplete drain. The user sees shown, which is err with
@@ -201,12 +207,14 @@ func Drain(home config.Home, shown, err error) error {
 		return err
 	}
 	if errors.Is(err, node.ErrNowhere) {
-		return clierr.WithHint(shown, "start another node first; or stop this one anyway, which makes its data unavailable until it restarts: "+home.Command()+" drain --force")
+		return clierr.WithHint(shown, "start another node first; or stop this one anyway, "+
+			"which makes its data unavailable until it restarts: "+home.Command()+" drain --force")
 	}
 	if errors.Is(err, cause.ErrDrainInterrupted) {
 		return clierr.WithHint(shown, "see its state with: "+home.Command()+" status")
 	}
-	return clierr.WithHint(shown, "free space on the node that lacks it, or add a node, then drain again; or return it to service with: "+home.Command()+" drain --cancel; or leave anyway with: "+home.Command()+" drain --force")
+	return clierr.WithHint(shown, "free space on the node that lacks it, or add a node, then drain again; "+
+		"or return it to service with: "+home.Command()+" drain --cancel; or leave anyway with: "+home.Command()+" drain --force")
 }
 
 // MissingRole returns advice if the node refused a write because it lacks the submit role, and ""

@@ -66,7 +66,8 @@ func IsDisconnected(err error) bool {
 // can return its result. The argument flags is appended to "job result", and more is optional
 // further advice.
 func Disconnected(err error, job protocol.CID, flags, more string) error {
-	hint := fmt.Sprintf("the job continues on the other nodes, or when this one restarts if it was alone; on any other node, run: meshnode job wait %s; meshnode job result %s%s", job, job, flags)
+	hint := fmt.Sprintf("the job continues on the other nodes, or when this one restarts if it was alone; "+
+		"on any other node, run: meshnode job wait %s; meshnode job result %s%s", job, job, flags)
 	if more != "" {
 		hint += "\n" + more
 	}

@@ -46,7 +46,8 @@ func NoCapableNode(text string) string {
 		{"exec", "native commands run on nodes started with --sandbox or --allow-exec; or use a .wasm or .go program"},
 		{"no network access", "omit --network, or ask the owner of a node to start it with --sandbox-network"},
 		{"function", "functions run on programs that register them"},
-		{"the label", "a label must match in full, as given to meshnode start --label (label=zone does not match zone=attic); list the labels with: meshnode peer ls"},
+		{"the label", "a label must match in full, " +
+			"as given to meshnode start --label (label=zone does not match zone=attic); list the labels with: meshnode peer ls"},
 		{"slots", "ask for less with --cpus or --require cpu=, or start a node with more --slots"},
 		{"of memory", "ask for less with --memory or --require mem=, or start a node with more --task-memory"},
 		{"GPU", "ask for less with --gpus or --gpu-memory; list the GPUs with: meshnode peer ls"},

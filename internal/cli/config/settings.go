@@ -19,7 +19,9 @@ const settingsFile = "config.yaml"
 // SavedFlags returns the flags that are saved automatically. It must never include a flag that grants a
 // right or opens another way in.
 func SavedFlags() []string {
-	return []string{"name", "region", "listen", "announce", "slots", "task-memory", "task-disk", "label", "resource", "store-quota", "no-nat", "no-relay", "when-idle"}
+	return []string{
+		"name", "region", "listen", "announce", "slots", "task-memory", "task-disk", "label", "resource", "store-quota", "no-nat", "no-relay", "when-idle",
+	}
 }
 
 // Settings is a node's configuration file, with the flags to save once the node is up.

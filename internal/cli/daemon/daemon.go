@@ -148,7 +148,8 @@ func (o *Options) leaveTerminal(ctx context.Context, log *logFile) error {
 		if err := log.redirect(); err != nil {
 			return err
 		}
-		fmt.Fprintf(os.Stderr, "%s: %s is up as process %d, version %s\n", time.Now().Format(time.RFC3339), render.Printable(o.Config.Name), os.Getpid(), api.Version)
+		fmt.Fprintf(os.Stderr, "%s: %s is up as process %d, version %s\n",
+			time.Now().Format(time.RFC3339), render.Printable(o.Config.Name), os.Getpid(), api.Version)
 		go log.run(ctx)
 	}
 	if o.Ready != nil {

@@ -119,20 +119,24 @@ func startHint(home config.Home, o *Options, err error) error {
 	case errors.As(err, &file):
 		return clierr.WithHint(err, file.Hint)
 	case errors.Is(err, node.ErrNoSandbox):
-		return clierr.WithHint(err, "without --sandbox, the node runs WebAssembly and built-in jobs only; if you trust every member with your account, use --allow-exec instead")
+		return clierr.WithHint(err, "without --sandbox, the node runs WebAssembly and built-in jobs only; "+
+			"if you trust every member with your account, use --allow-exec instead")
 	case errors.Is(err, node.ErrSandboxPath):
 		return clierr.WithHint(err, "give --sandbox-read and --sandbox-write existing paths outside "+o.Config.Dir)
 	case errors.As(err, new(*node.TakenError)):
-		return clierr.WithHint(err, fmt.Sprintf("keep that node and join with a second one in its own directory (meshnode --dir %s-2 start --join TOKEN); or, if you no longer need anything in %s, move it away and repeat this command", o.Config.Dir, o.Config.Dir))
+		return clierr.WithHint(err, fmt.Sprintf("keep that node and join with a second one in its own directory (meshnode --dir %s-2 "+
+			"start --join TOKEN); or, if you no longer need anything in %s, move it away and repeat this command", o.Config.Dir, o.Config.Dir))
 	case errors.As(err, &removed) && removed.Subject == removed.Node:
 		return clierr.WithStatus(clierr.WithHint(err, advice.Rejoin(o.Config.Dir)), clierr.StatusRemoved)
 	case errors.Is(err, node.ErrRemoved):
 		hint := "ask another admin for a new token (meshnode invite), and start again with --join TOKEN"
 		return clierr.WithStatus(clierr.WithHint(err, hint), clierr.StatusRemoved)
 	case errors.Is(err, node.ErrInUse) && o.Config.AllowExec:
-		return clierr.WithHint(err, "if that node refuses native commands, stop it ("+home.Command()+" stop) and start it again with --allow-exec; or start a second node with another --dir")
+		return clierr.WithHint(err, "if that node refuses native commands, stop it ("+home.Command()+
+			" stop) and start it again with --allow-exec; or start a second node with another --dir")
 	case errors.Is(err, node.ErrInUse) && o.Config.Join != "":
-		return clierr.WithHint(err, "to make that node join, stop it ("+home.Command()+" stop) and repeat this command; or join with a second node in another --dir")
+		return clierr.WithHint(err, "to make that node join, stop it ("+home.Command()+
+			" stop) and repeat this command; or join with a second node in another --dir")
 	case errors.Is(err, node.ErrInUse):
 		return clierr.WithHint(err, "talk to it with: "+home.Command()+" status; or start a second node with another --dir")
 	case errors.Is(err, storage.ErrDamaged):
@@ -154,7 +158,8 @@ func startHint(home config.Home, o *Options, err error) error {
 	case errors.Is(err, node.ErrRegionFull):
 		return clierr.WithHint(err, "choose another region, such as --region "+o.Config.Region+"2")
 	case o.Config.Join != "" && errors.Is(err, protocol.ErrExpired):
-		return clierr.WithHint(err, "compare the clocks of this machine and the one that created the token; if both are right, create a new token there (meshnode invite)")
+		return clierr.WithHint(err, "compare the clocks of this machine and the one that created the token; "+
+			"if both are right, create a new token there (meshnode invite)")
 	case o.Config.Join != "":
 		return clierr.WithHint(err, "ask a member of the mesh for a fresh token (meshnode invite)")
 	}

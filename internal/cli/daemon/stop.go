@@ -61,7 +61,8 @@ func handOver(n *node.Node, within time.Duration, stderr io.Writer) {
 		}
 	}
 	if undone != "" {
-		fmt.Fprintf(stderr, "meshnode: not handed over: %s\nhint: it is still in the node's directory; start the node again and run: meshnode drain\n", known.Replace(undone))
+		fmt.Fprintf(stderr, "meshnode: not handed over: %s\nhint: it is still in the node's directory; "+
+			"start the node again and run: meshnode drain\n", known.Replace(undone))
 	}
 }
 
@@ -83,10 +84,12 @@ func detachJobs(ctx context.Context, n *node.Node, stderr io.Writer) {
 func handoverText(h *node.Handover, known render.Names) string {
 	var text strings.Builder
 	for _, to := range h.To {
-		fmt.Fprintf(&text, "meshnode: handed over to %s: %s, %s: %s\n", known.Replace("node "+to.ID.String()), render.Roots(to.Count), quantity.FormatBytes(to.Bytes), listRoots(to.Roots, to.Count))
+		fmt.Fprintf(&text, "meshnode: handed over to %s: %s, %s: %s\n", known.Replace("node "+to.ID.String()),
+			render.Roots(to.Count), quantity.FormatBytes(to.Bytes), listRoots(to.Roots, to.Count))
 	}
 	if h.Count > 0 {
-		fmt.Fprintf(&text, "meshnode: unavailable until this node restarts: %s, %s: %s\n", render.Roots(h.Count), quantity.FormatBytes(h.Bytes), listRoots(h.Only, h.Count))
+		fmt.Fprintf(&text, "meshnode: unavailable until this node restarts: %s, %s: %s\n",
+			render.Roots(h.Count), quantity.FormatBytes(h.Bytes), listRoots(h.Only, h.Count))
 	}
 	return text.String()
 }

@@ -99,5 +99,6 @@ func whyNoProcess(home config.Home, dir string, err error) error {
 	if err != nil {
 		return err
 	}
-	return clierr.WithHint(fmt.Errorf("the node in %s is part of another program, or was started by an earlier release", dir), "stop its process with Ctrl-C or SIGTERM")
+	return clierr.WithHint(fmt.Errorf("the node in %s is part of another program, or was started by an earlier release", dir),
+		"stop its process with Ctrl-C or SIGTERM")
 }

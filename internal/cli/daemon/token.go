@@ -28,7 +28,8 @@ func ReadTokenFile(path string, stderr io.Writer) (string, error) {
 	defer f.Close()
 	const others = 0o077
 	if info, err := f.Stat(); err == nil && info.Mode().IsRegular() && info.Mode().Perm()&others != 0 {
-		fmt.Fprintf(stderr, "meshnode: warning: other users can read the token in %s; protect it with: chmod 600 %s\n", render.Printable(path), render.ShellQuote(path))
+		fmt.Fprintf(stderr, "meshnode: warning: other users can read the token in %s; protect it with: chmod 600 %s\n",
+			render.Printable(path), render.ShellQuote(path))
 	}
 	token, err := tokenLine(f)
 	if err != nil {

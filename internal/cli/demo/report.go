@@ -99,7 +99,8 @@ func (d *demo) report(st node.JobStatus, result []byte) {
 		fmt.Fprintf(d, "  %s %2d%s", s.name, s.tasks, end)
 	}
 	claims, results := d.faults.lost()
-	fmt.Fprintf(d, "\nKilled %d of %d nodes. %s rescheduled after a worker failed, and %s had to be\nrecomputed. The %d tasks took %d runs. A new coordinator took over %s.\n",
+	fmt.Fprintf(d, "\nKilled %d of %d nodes. %s rescheduled after a worker failed, "+
+		"and %s had to be\nrecomputed. The %d tasks took %d runs. A new coordinator took over %s.\n",
 		len(d.killed), d.net.Len(), wereTasks(claims), render.Count(results, "finished result"), st.Total, st.Executions,
 		render.Count(int(d.faults.takeovers.Load())-1, "time"))
 }
@@ -140,7 +141,8 @@ func (d *demo) compare(result []byte) error {
 	if err := wordcount.Count(&want, wordcount.Files(d.in.files)); err != nil {
 		return err
 	}
-	d.printf("the sequential count took %s; the nodes share this machine's cores, so the demo shows fault tolerance, not speed", render.Duration(time.Since(began)))
+	d.printf("the sequential count took %s; the nodes share this machine's cores, so the demo shows fault tolerance, not speed",
+		render.Duration(time.Since(began)))
 	if !bytes.Equal(result, want.Bytes()) {
 		return fmt.Errorf("the mesh's count (%d bytes) differs from the sequential count (%d bytes)", len(result), want.Len())
 	}

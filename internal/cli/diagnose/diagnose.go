@@ -50,10 +50,12 @@ func treeProblem(home config.Home, tree *node.TreeCheck) error {
 	case tree == nil:
 		return nil
 	case tree.Error != "":
-		return clierr.WithHint(errors.New("the check of the shared tree did not finish: "+tree.Error), "start the offline nodes (see: "+home.Command()+" peer ls) and check again, on a node with the submit role")
+		return clierr.WithHint(errors.New("the check of the shared tree did not finish: "+tree.Error),
+			"start the offline nodes (see: "+home.Command()+" peer ls) and check again, on a node with the submit role")
 	case len(tree.Missing) > 0:
 		return clierr.WithHint(fmt.Errorf("no live node has the content of %s", render.Count(len(tree.Missing), "file")),
-			"start the offline nodes (see: "+home.Command()+" peer ls) and check again; or store a file again with: "+home.Command()+" put --force FILE PATH; or remove it")
+			"start the offline nodes (see: "+home.Command()+" peer ls) and check again; or store a file again with: "+
+				home.Command()+" put --force FILE PATH; or remove it")
 	}
 	return nil
 }
@@ -65,12 +67,15 @@ func RemainingDamage(home config.Home, done node.Checked) error {
 	case len(done.Lost)+lost == 0:
 		return treeProblem(home, done.Tree)
 	case done.Stopped:
-		return clierr.WithHint(errors.New("this node has damaged or missing blocks"), "start the node so that it fetches them from other nodes, then run: "+home.Command()+" check")
+		return clierr.WithHint(errors.New("this node has damaged or missing blocks"),
+			"start the node so that it fetches them from other nodes, then run: "+home.Command()+" check")
 	case len(done.Lost) == 0:
-		return clierr.WithHint(fmt.Errorf("%s could not be fetched from another node; no content on this node needs them", render.Count(lost, "damaged block")), "check this machine's disk")
+		return clierr.WithHint(fmt.Errorf("%s could not be fetched from another node; no content on this node needs them",
+			render.Count(lost, "damaged block")), "check this machine's disk")
 	}
 	return clierr.WithHint(fmt.Errorf("no live node has the missing blocks of %s", render.Roots(len(done.Lost))),
-		"start the offline nodes ("+home.Command()+" peer ls) and check again; or add the original file again, which writes only the missing blocks; or remove it with: "+home.Command()+" unpin CID, or fs rm PATH")
+		"start the offline nodes ("+home.Command()+" peer ls) and check again; or add the original file again, "+
+			"which writes only the missing blocks; or remove it with: "+home.Command()+" unpin CID, or fs rm PATH")
 }
 
 // Findings asks the node for its findings, or inspects its directory if it does not respond.

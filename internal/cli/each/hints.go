@@ -31,7 +31,8 @@ func (t *tail) Write(b []byte) (int, error) {
 }
 
 // bashSyntaxError matches the errors that a POSIX sh prints for bash syntax.
-var bashSyntaxError = regexp.MustCompile(`(?m)^(sh|/bin/sh): .*(\[\[: not found|Syntax error: (redirection unexpected|"\(" unexpected)|Bad substitution|shopt: not found|declare: not found|source: not found|let: not found)`)
+var bashSyntaxError = regexp.MustCompile(`(?m)^(sh|/bin/sh): .*(\[\[: not found|Syntax error: ` +
+	`(redirection unexpected|"\(" unexpected)|Bad substitution|shopt: not found|declare: not found|source: not found|let: not found)`)
 
 // missingFile returns a hint for a failed command that needed a local file or bash, or "" if its
 // standard error suggests neither.
@@ -55,7 +56,8 @@ func missingFile(p *plan.Plan, x *outcome) string {
 			if x.end.Exit == advice.ExitNoCommand && word == name && !strings.Contains(name, "/") {
 				call = ", and call it ./" + name
 			}
-			return fmt.Sprintf("%s is a local file, and commands see only the files sent with them: before the command, add --basefile %s%s", name, render.ShellQuote(name), call)
+			return fmt.Sprintf("%s is a local file, and commands see only the files sent with them: "+
+				"before the command, add --basefile %s%s", name, render.ShellQuote(name), call)
 		case x.end.Exit == advice.ExitNoCommand && word == name && !strings.Contains(name, "/"):
 			return fmt.Sprintf("the shell does not search the working directory for %s: write ./%s", name, name)
 		case x.end.Exit == advice.ExitNotExecutable:
@@ -71,14 +73,16 @@ func unsentArgument(p *plan.Plan, j *plan.Job, stderr string) string {
 	stderr = plainQuotes.Replace(stderr)
 	for _, arg := range j.Args {
 		if inTree, is := strings.CutPrefix(arg, "mesh:/"); is && advice.Mentions(stderr, arg) {
-			return render.Printable(arg) + " is passed as a plain string; to use files of the shared tree, run meshnode mount ~/mesh and pass ::: ~/mesh/" + render.ShellQuote(inTree)
+			return render.Printable(arg) + " is passed as a plain string; to use files of the shared tree, " +
+				"run meshnode mount ~/mesh and pass ::: ~/mesh/" + render.ShellQuote(inTree)
 		}
 		info, err := os.Stat(arg)
 		if p.Rules.Args == bundle.SendNone || err != nil || info.Mode().IsRegular() || !advice.Mentions(stderr, strings.TrimRight(arg, "/")) {
 			continue
 		}
 		if !info.IsDir() {
-			return fmt.Sprintf("%s is %s, and only regular files are sent as arguments: use --pipe to pass its contents", render.Printable(arg), storage.KindOf(info.Mode()))
+			return fmt.Sprintf("%s is %s, and only regular files are sent as arguments: use --pipe to pass its contents",
+				render.Printable(arg), storage.KindOf(info.Mode()))
 		}
 		if p.Rules.Args == bundle.SendFiles {
 			return render.Printable(arg) + " is a local directory: add --transfer to send directories"

@@ -258,7 +258,8 @@ func (b *broadcast) status() error {
 	}
 	if len(b.missed) > 0 {
 		slices.Sort(b.missed)
-		fmt.Fprintf(r.errout, "meshnode: the run is incomplete on %d of %s: %s\n", len(b.missed), render.Count(len(b.selection.nodes), "node"), strings.Join(b.missed, ", "))
+		fmt.Fprintf(r.errout, "meshnode: the run is incomplete on %d of %s: %s\n", len(b.missed),
+			render.Count(len(b.selection.nodes), "node"), strings.Join(b.missed, ", "))
 		fmt.Fprintln(r.errout, "hint: select nodes with --on NAME or --require label=NAME; with --joblog FILE, --resume catches up later")
 	}
 	if b.skipped == 0 || r.halted && err != nil {

@@ -139,7 +139,8 @@ func (r *runner) detach(ctx context.Context) error {
 	case len(r.todo) == 0:
 		return errors.New("there are no arguments, so there are no commands to run")
 	case len(r.todo) > most:
-		return clierr.WithHint(fmt.Errorf("%d commands exceed the limit of %d for one job, and --detach submits only one job", len(r.todo), most), "submit the arguments in several batches")
+		return clierr.WithHint(fmt.Errorf("%d commands exceed the limit of %d for one job, and --detach submits only one job",
+			len(r.todo), most), "submit the arguments in several batches")
 	}
 	r.names = render.FetchNames(ctx, r.client)
 	job, err := r.submit(ctx, r.todo)
@@ -289,7 +290,8 @@ func (r *runner) disconnected(err error, job protocol.CID) error {
 	if len(r.plan.Rules.Returns) > 0 {
 		flags = " --files DIR"
 	}
-	return r.safety.Disconnected(fmt.Errorf("%d of %d commands had finished: %w", r.tally.Failed+r.tally.Succeeded, r.tally.Total, err), job, flags, strings.Join(more, "; "))
+	return r.safety.Disconnected(fmt.Errorf("%d of %d commands had finished: %w",
+		r.tally.Failed+r.tally.Succeeded, r.tally.Total, err), job, flags, strings.Join(more, "; "))
 }
 
 // cancel cancels the rest of a job, even if ctx is already done.

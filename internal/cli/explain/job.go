@@ -39,7 +39,10 @@ func (t *writer) job() {
 			rows[0] = append(rows[0], "REUSED")
 		}
 		for _, s := range t.e.Stages {
-			row := []string{fmt.Sprintf("%d %s", s.Stage, s.Name), strconv.Itoa(s.Tasks), strconv.Itoa(s.Done), strconv.Itoa(s.Runs - s.Reused), strconv.Itoa(s.Failed + s.CommandsFailed)}
+			row := []string{
+				fmt.Sprintf("%d %s", s.Stage, s.Name), strconv.Itoa(s.Tasks), strconv.Itoa(s.Done),
+				strconv.Itoa(s.Runs - s.Reused), strconv.Itoa(s.Failed + s.CommandsFailed),
+			}
 			if j.Policy.Memo {
 				row = append(row, strconv.Itoa(s.Reused))
 			}

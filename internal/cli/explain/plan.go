@@ -36,7 +36,9 @@ func Plan(w io.Writer, p api.Plan, known render.Names) error {
 	if len(p.Inputs) > 0 {
 		rows = [][]string{{"INPUT", "FILES", "BYTES", "CID", "HELD BY"}}
 		for _, in := range p.Inputs {
-			rows = append(rows, []string{shortPath(in.Name), strconv.Itoa(in.Files), quantity.FormatBytes(in.Bytes), in.CID.String(), render.OrDash(known.List(in.Holders))})
+			rows = append(rows, []string{
+				shortPath(in.Name), strconv.Itoa(in.Files), quantity.FormatBytes(in.Bytes), in.CID.String(), render.OrDash(known.List(in.Holders)),
+			})
 		}
 		fmt.Fprintln(w)
 		err = errors.Join(err, render.Table(w, rows))
@@ -137,7 +139,8 @@ func outputText(s *api.PlannedStage) string {
 	if s.Partitions == 0 {
 		return "-"
 	}
-	by := map[protocol.Partitioner]string{protocol.ByHash: "by key", protocol.ByTurns: "in turn", protocol.ByRange: "by range", protocol.BySpread: "by range", protocol.ByIndex: "by index"}[s.By]
+	by := map[protocol.Partitioner]string{protocol.ByHash: "by key", protocol.ByTurns: "in turn",
+		protocol.ByRange: "by range", protocol.BySpread: "by range", protocol.ByIndex: "by index"}[s.By]
 	text := render.Count(s.Partitions, "partition") + " " + by
 	if s.Combine != "" {
 		text += ", combined by " + stepsText([]string{s.Combine})

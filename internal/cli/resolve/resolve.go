@@ -69,7 +69,8 @@ func File(ctx context.Context, c *localapi.Client, text string) (protocol.CID, e
 	case !result.Available(st):
 		return "", clierr.WithHint(fmt.Errorf("job %s is %s and has no result", job, st.State), "wait for it with: meshnode job wait "+job.String())
 	case st.Commands:
-		return "", clierr.WithHint(fmt.Errorf("job %s was run by each, so its result is not a single file", job), "store its output with: meshnode job result "+job.String()+" | meshnode fs put - PATH")
+		return "", clierr.WithHint(fmt.Errorf("job %s was run by each, so its result is not a single file", job),
+			"store its output with: meshnode job result "+job.String()+" | meshnode fs put - PATH")
 	default:
 		return st.Root, nil
 	}

@@ -160,6 +160,7 @@ func (r *reportReader) summarize(st api.JobStatus, stderr io.Writer) error {
 	if r.failed == 0 {
 		return nil
 	}
-	return clierr.WithHint(fmt.Errorf("%d of %d commands failed; the first: %d (%s): %s", r.failed, r.total, r.first.Seq, r.first.Text(), render.Printable(r.first.Command)),
+	return clierr.WithHint(fmt.Errorf("%d of %d commands failed; the first: %d (%s): %s",
+		r.failed, r.total, r.first.Seq, r.first.Text(), render.Printable(r.first.Command)),
 		"see their standard error with: meshnode job logs "+st.Job.String()+" --failed, and run them again with: meshnode job retry "+st.Job.String())
 }

@@ -13,7 +13,9 @@ import (
 func TestReturnedFolder(t *testing.T) {
 	r := &reportReader{files: t.TempDir()}
 	long := "out/" + strings.Repeat("n", 255) // the maximum name length
-	for _, f := range []shellcmd.File{{Name: "out", Folder: true}, {Name: "out/empty", Folder: true}, {Name: "out/run", Size: 2, Exec: true}, {Name: long, Size: 2}} {
+	for _, f := range []shellcmd.File{
+		{Name: "out", Folder: true}, {Name: "out/empty", Folder: true}, {Name: "out/run", Size: 2, Exec: true}, {Name: long, Size: 2},
+	} {
 		w, err := r.receive(f)
 		if err != nil {
 			t.Fatalf("%s: %v", f.Name, err)

@@ -141,7 +141,8 @@ func (o Output) FetchPlain(ctx context.Context, c *localapi.Client, job protocol
 	case errors.Is(err, api.ErrNotFinished):
 		return clierr.WithHint(err, "wait for it with: meshnode job wait "+job.String())
 	case errors.Is(err, api.ErrJobFailed):
-		return clierr.WithHint(render.FetchNames(ctx, c).ReplaceInError(err), "see what happened with: meshnode job logs "+job.String()+", and get the output of the finished tasks with: meshnode job result "+job.String()+" --partial")
+		return clierr.WithHint(render.FetchNames(ctx, c).ReplaceInError(err), "see what happened with: meshnode job logs "+
+			job.String()+", and get the output of the finished tasks with: meshnode job result "+job.String()+" --partial")
 	case err != nil:
 		return err
 	}
@@ -177,7 +178,8 @@ func (o Output) write(ctx context.Context, c *localapi.Client, job protocol.CID,
 func CheckLocal(path string) error {
 	o := Output{Path: path}
 	if name, inTree := o.InTree(); inTree {
-		return clierr.WithHint(fmt.Errorf("%s: the output must be a local file", path), "to store it in the shared tree, use a pipe: ... | meshnode put - "+render.ShellQuote(name))
+		return clierr.WithHint(fmt.Errorf("%s: the output must be a local file", path),
+			"to store it in the shared tree, use a pipe: ... | meshnode put - "+render.ShellQuote(name))
 	}
 	return o.Check()
 }

@@ -47,9 +47,10 @@ func TestProvisionalResultSurvivesALostPart(t *testing.T) {
 				o.Path = filepath.Join(t.TempDir(), "out")
 			}
 			var stdout strings.Builder
-			err := o.FetchProvisional(t.Context(), &lossySource{}, api.JobStatus{State: protocol.StateProvisional, Root: first}, &stdout, func() (api.JobStatus, error) {
-				return api.JobStatus{State: protocol.StateFinal, Root: c.final}, nil
-			})
+			err := o.FetchProvisional(t.Context(), &lossySource{},
+				api.JobStatus{State: protocol.StateProvisional, Root: first}, &stdout, func() (api.JobStatus, error) {
+					return api.JobStatus{State: protocol.StateFinal, Root: c.final}, nil
+				})
 			got := []byte(stdout.String())
 			if c.toFile {
 				got, _ = os.ReadFile(o.Path)

@@ -12,7 +12,8 @@ import (
 
 func TestWriteFileFollowsLinkToNewFile(t *testing.T) {
 	t.Chdir(t.TempDir())
-	if err := errors.Join(os.MkdirAll("a/b", 0o700), os.Symlink("a/b", "short"), os.Symlink("../new", "a/b/link"), WriteFile("short/link", text("one"))); err != nil {
+	if err := errors.Join(os.MkdirAll("a/b", 0o700), os.Symlink("a/b", "short"),
+		os.Symlink("../new", "a/b/link"), WriteFile("short/link", text("one"))); err != nil {
 		t.Fatal(err)
 	}
 	wantFile(t, "a/new", "one")

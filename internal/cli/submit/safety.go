@@ -59,6 +59,7 @@ func (s *Safety) Disconnected(err error, job protocol.CID, flags, more string) e
 		return advice.Disconnected(err, job, flags, more)
 	}
 	err = fmt.Errorf("%w\nwhen last seen, the job's inputs were not yet copied to other nodes; some of its tasks or commands may have run", err)
-	return clierr.WithRemoteHint(err, fmt.Sprintf("a node that is stopped or drained tries to hand its jobs over, so on another node, or on this one after a restart, "+
-		"run: meshnode job wait %s; meshnode job result %s%s\nif the job fails or waits for this node, run the command again", job, job, flags))
+	return clierr.WithRemoteHint(err,
+		fmt.Sprintf("a node that is stopped or drained tries to hand its jobs over, so on another node, or on this one after a restart, "+
+			"run: meshnode job wait %s; meshnode job result %s%s\nif the job fails or waits for this node, run the command again", job, job, flags))
 }

@@ -162,7 +162,8 @@ func warnFewCopies(st api.JobStatus, stderr io.Writer) {
 	if st.Uncommitted || st.Copies < 1 || st.Copies >= st.CopiesWanted {
 		return
 	}
-	fmt.Fprintf(stderr, "meshnode: warning: the job runs with %s instead of %d: its region%s has too few live storage nodes\n", render.Copies(st.Copies), st.CopiesWanted, regionSuffix(st.Region))
+	fmt.Fprintf(stderr, "meshnode: warning: the job runs with %s instead of %d: its region%s has too few live storage nodes\n",
+		render.Copies(st.Copies), st.CopiesWanted, regionSuffix(st.Region))
 }
 
 // WarnOnlyCopy warns if a job that the user is about to leave is stored on a single node.

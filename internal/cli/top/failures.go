@@ -26,7 +26,9 @@ func current(j api.JobStatus, now time.Time) bool {
 
 // fetchFailures describes the failed commands of the newest jobs that have any. It asks only about
 // jobs whose list in known is incomplete.
-func fetchFailures(ctx context.Context, ask func(context.Context, protocol.CID) ([]api.CommandFailure, error), jobs []api.JobStatus, known map[string][]api.CommandFailure) map[string][]api.CommandFailure {
+func fetchFailures(
+	ctx context.Context, ask func(context.Context, protocol.CID) ([]api.CommandFailure, error), jobs []api.JobStatus, known map[string][]api.CommandFailure,
+) map[string][]api.CommandFailure {
 	ctx, cancel := context.WithTimeout(ctx, failuresTimeout)
 	defer cancel()
 	all := map[string][]api.CommandFailure{}

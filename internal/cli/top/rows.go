@@ -102,7 +102,9 @@ func (m *model) nodeRows() []row {
 			if u, known := usage[p.ID]; known {
 				cpu, memory = fmt.Sprintf("%.0f%%", 100*u.CPU), quantity.FormatBytes(u.MemoryUsed)+"/"+quantity.FormatBytes(u.Memory)
 			}
-			copy(r.cells[2:], []string{fmt.Sprintf("%d/%d", p.Running, p.Slots), fmt.Sprint(p.Queued), cpu, memory, render.GPUs(p), render.FreeDisk(p), render.Latency(p)})
+			copy(r.cells[2:], []string{
+				fmt.Sprintf("%d/%d", p.Running, p.Slots), fmt.Sprint(p.Queued), cpu, memory, render.GPUs(p), render.FreeDisk(p), render.Latency(p),
+			})
 		}
 		rows = append(rows, r)
 	}

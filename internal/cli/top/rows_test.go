@@ -14,7 +14,9 @@ func TestPoolsFailuresAndUsage(t *testing.T) {
 	now := time.Now()
 	recently, longAgo := now.Add(-time.Minute), now.Add(-2*failureShown)
 	job := func(name string, finished *time.Time) api.JobStatus {
-		return api.JobStatus{Job: protocol.NewCID(protocol.CodecRaw, []byte(name)), Name: name, State: protocol.StateFinal, CommandsFailed: 1, Finished: finished}
+		return api.JobStatus{
+			Job: protocol.NewCID(protocol.CodecRaw, []byte(name)), Name: name, State: protocol.StateFinal, CommandsFailed: 1, Finished: finished,
+		}
 	}
 	s := &Snapshot{
 		At: now, Jobs: []api.JobStatus{job("recent", &recently), job("old", &longAgo)},
@@ -36,7 +38,9 @@ func TestPoolsFailuresAndUsage(t *testing.T) {
 	const failure = `  failed: a\u001b[2J.png (exit status 3 on box): oops`
 	text := strings.Join((&model{shown: s, width: plainWidth, color: true}).tables(-1), "\n")
 	rest := text
-	for _, want := range []string{"train.py from box", "running (70 pending)", "30/100", "###.......", "recent", "\x1b[31m" + failure, "NODE", "42%", "2.0 GiB/8.0 GiB", "1/3"} {
+	for _, want := range []string{
+		"train.py from box", "running (70 pending)", "30/100", "###.......", "recent", "\x1b[31m" + failure, "NODE", "42%", "2.0 GiB/8.0 GiB", "1/3",
+	} {
 		var found bool
 		if _, rest, found = strings.Cut(rest, want); !found {
 			t.Fatalf("%q is missing or out of order in\n%s", want, text)

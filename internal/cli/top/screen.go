@@ -182,7 +182,8 @@ func (m *model) tables(height int) []string {
 		}
 	}
 	lines := []string{fit(fmt.Sprintf("%s up, %d of %s busy, %d queued; this node receives %s/s and sends %s/s",
-		render.Count(up, "node"), running, render.Count(slots, "slot"), queued, quantity.FormatBytes(int64(s.ReceivedRate)), quantity.FormatBytes(int64(s.SentRate))), m.width), ""}
+		render.Count(up, "node"), running, render.Count(slots, "slot"), queued,
+		quantity.FormatBytes(int64(s.ReceivedRate)), quantity.FormatBytes(int64(s.SentRate))), m.width), ""}
 	jobRows, nodeRows := m.jobRows(), m.nodeRows()
 	if len(jobRows) == 1 {
 		jobRows = []row{cells("no running jobs; press a to show ended jobs")}

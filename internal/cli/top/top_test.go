@@ -31,8 +31,13 @@ func TestTop(t *testing.T) {
 	began := time.Now().Add(-time.Minute)
 	shot := &Snapshot{At: began.Add(90 * time.Second), ReceivedRate: 3 << 20}
 	for i := range 40 {
-		shot.Nodes = append(shot.Nodes, api.Peer{Name: fmt.Sprintf("node-%02d", i), State: api.Alive, Slots: 4, Running: i % 5, Load: float64(i), FreeDisk: 1 << 40})
-		shot.Jobs = append(shot.Jobs, api.JobStatus{Job: protocol.NewCID(protocol.CodecRaw, []byte{byte(i)}), Name: fmt.Sprintf("job-%02d", i), State: protocol.StateRunning, Done: i, Total: 40, Started: &began})
+		shot.Nodes = append(shot.Nodes, api.Peer{
+			Name: fmt.Sprintf("node-%02d", i), State: api.Alive, Slots: 4, Running: i % 5, Load: float64(i), FreeDisk: 1 << 40,
+		})
+		shot.Jobs = append(shot.Jobs, api.JobStatus{
+			Job: protocol.NewCID(protocol.CodecRaw, []byte{byte(i)}), Name: fmt.Sprintf("job-%02d", i),
+			State: protocol.StateRunning, Done: i, Total: 40, Started: &began,
+		})
 	}
 	shot.Nodes[3].State, shot.Nodes[3].Load = api.Dead, 1000
 	shot.Nodes[7].Name = "seven\x1b[2J\n"

@@ -134,7 +134,8 @@ func CheckConflictTarget(ctx context.Context, t *localapi.Tree, sources []string
 		original, _ := node.ConflictOf(from.Path)
 		if to, err := t.Stat(ctx, target); err == nil && to.Kind == node.KindFolder && to.Path == original {
 			return clierr.WithHint(fmt.Errorf("%s is a folder, so the conflict file cannot replace it", render.Printable(target)),
-				fmt.Sprintf("nothing was changed; move the file to another name, or into the folder with the target %s, or move the folder away first", render.ShellQuote(target+"/")))
+				fmt.Sprintf("nothing was changed; move the file to another name, "+
+					"or into the folder with the target %s, or move the folder away first", render.ShellQuote(target+"/")))
 		}
 	}
 	return nil

@@ -73,5 +73,6 @@ func Download(ctx context.Context, t *localapi.Tree, name, to string, force bool
 // PrintResumeHint prints the command that completes a partly transferred folder. Repeating the
 // original command would nest the source inside the folder, which now exists.
 func PrintResumeHint(command, from, to string) {
-	fmt.Fprintf(os.Stderr, "meshnode: the files transferred so far are in %s; resume with: meshnode fs %s --force %s %s\n", render.Printable(to), command, render.ShellQuote(from), render.ShellQuote(to))
+	fmt.Fprintf(os.Stderr, "meshnode: the files transferred so far are in %s; resume with: meshnode fs %s --force %s %s\n",
+		render.Printable(to), command, render.ShellQuote(from), render.ShellQuote(to))
 }

@@ -28,7 +28,8 @@ func certificate(until time.Time, roles []string, now time.Time) []Finding {
 	}
 	var lacks []string
 	for _, r := range []struct{ role, means string }{
-		{protocol.RoleSubmit, "submit jobs"}, {protocol.RoleWork, "run tasks"}, {protocol.RoleStore, "store blocks for others"}, {protocol.RoleAdmin, "invite others"},
+		{protocol.RoleSubmit, "submit jobs"}, {protocol.RoleWork, "run tasks"},
+		{protocol.RoleStore, "store blocks for others"}, {protocol.RoleAdmin, "invite others"},
 	} {
 		if !slices.Contains(roles, r.role) {
 			lacks = append(lacks, r.means)
@@ -55,7 +56,8 @@ func members(h mesh.Health) []Finding {
 	if len(ended) == 0 {
 		return nil
 	}
-	return []Finding{problem("certificate", Warn, fmt.Sprintf("the certificate has expired on %s: %s", count(len(ended), "other member"), joinUpTo(ended, maxNamed)),
+	return []Finding{problem("certificate", Warn,
+		fmt.Sprintf("the certificate has expired on %s: %s", count(len(ended), "other member"), joinUpTo(ended, maxNamed)),
 		"they must rejoin in a new --dir; create their tokens with: meshnode invite")}
 }
 
@@ -72,10 +74,12 @@ func versions(h mesh.Health, own string) []Finding {
 	}
 	var out []Finding
 	if len(foreign) > 0 {
-		out = append(out, problem("version", Bad, "incompatible major version: "+joinUpTo(foreign, maxNamed)+"; this node has "+own, "install the same version on all machines"))
+		out = append(out, problem("version", Bad, "incompatible major version: "+joinUpTo(foreign,
+			maxNamed)+"; this node has "+own, "install the same version on all machines"))
 	}
 	if len(other) > 0 {
-		out = append(out, problem("version", Warn, joinUpTo(other, maxNamed)+"; this node has "+own, "nodes with the same major version are compatible; install the same version when convenient"))
+		out = append(out, problem("version", Warn, joinUpTo(other, maxNamed)+"; this node has "+own,
+			"nodes with the same major version are compatible; install the same version when convenient"))
 	}
 	if len(out) == 0 {
 		out = append(out, ok("version", "%s; no live member runs a different version", own))

@@ -58,16 +58,20 @@ func TestClock(t *testing.T) {
 func TestCertificate(t *testing.T) {
 	all := protocol.AllRoles()
 	check(t, map[string]expect{
-		"good":         {certificate(noon.Add(expiryWarning), all, noon), OK, "valid until 2026-01-16, for all roles", ""},
-		"renews":       {certificate(protocol.Never(), all, noon), OK, "renews itself, for all roles", ""},
-		"ends soon":    {certificate(noon.Add(expiryWarning-time.Second), all, noon), Warn, "expires in 13 days", "meshnode invite"},
-		"ends today":   {certificate(noon.Add(90*time.Minute), all, noon), Warn, "expires in 90 minutes", "new --dir"},
-		"ended":        {certificate(noon, nil, noon), Bad, "expired on 2026-01-02", "new --dir"},
-		"lacks a role": {certificate(noon.Add(2*expiryWarning), []string{protocol.RoleStore, protocol.RoleWork}, noon), OK, "may not submit jobs or invite others", ""},
+		"good":       {certificate(noon.Add(expiryWarning), all, noon), OK, "valid until 2026-01-16, for all roles", ""},
+		"renews":     {certificate(protocol.Never(), all, noon), OK, "renews itself, for all roles", ""},
+		"ends soon":  {certificate(noon.Add(expiryWarning-time.Second), all, noon), Warn, "expires in 13 days", "meshnode invite"},
+		"ends today": {certificate(noon.Add(90*time.Minute), all, noon), Warn, "expires in 90 minutes", "new --dir"},
+		"ended":      {certificate(noon, nil, noon), Bad, "expired on 2026-01-02", "new --dir"},
+		"lacks a role": {
+			certificate(noon.Add(2*expiryWarning), []string{protocol.RoleStore, protocol.RoleWork}, noon), OK, "may not submit jobs or invite others", "",
+		},
 	})
 	expired := alive("old")
 	expired.Expired = true
-	check(t, map[string]expect{"a member's": {members(mesh.Health{Contacts: []mesh.Contact{expired, alive("a")}}), Warn, "the certificate has expired on 1 other member: old", "meshnode invite"}})
+	check(t, map[string]expect{"a member's": {
+		members(mesh.Health{Contacts: []mesh.Contact{expired, alive("a")}}), Warn, "the certificate has expired on 1 other member: old", "meshnode invite",
+	}})
 	if got := members(mesh.Health{Contacts: []mesh.Contact{alive("a")}}); got != nil {
 		t.Errorf("%s", list(got))
 	}
@@ -99,10 +103,15 @@ func TestVersions(t *testing.T) {
 func TestDiskAndFiles(t *testing.T) {
 	roomy := machine.Disk{Free: 50 << 30, Total: 100 << 30}
 	check(t, map[string]expect{
-		"good":      {disk(Store{Dir: "d", Disk: roomy, Blocks: 3, Bytes: 1 << 30}), OK, "50.0 GiB of 100.0 GiB free; the store holds 1.0 GiB in 3 blocks, 1.0 % of the disk", ""},
-		"low":       {disk(Store{Dir: "d", Disk: machine.Disk{Free: lowSpace - 1, Total: 1 << 40}}), Warn, "of 1.0 TiB free in d", "free some space"},
-		"full":      {disk(Store{Dir: "d", Disk: roomy, Full: errors.New("the disk is full")}), Bad, "the disk is full", "free some space"},
-		"no space":  {disk(Store{Dir: "d", Disk: roomy, Err: &os.PathError{Op: "write", Path: "d/x", Err: syscall.ENOSPC}}), Bad, "the disk is full", "free some space"},
+		"good": {
+			disk(Store{Dir: "d", Disk: roomy, Blocks: 3, Bytes: 1 << 30}), OK,
+			"50.0 GiB of 100.0 GiB free; the store holds 1.0 GiB in 3 blocks, 1.0 % of the disk", "",
+		},
+		"low":  {disk(Store{Dir: "d", Disk: machine.Disk{Free: lowSpace - 1, Total: 1 << 40}}), Warn, "of 1.0 TiB free in d", "free some space"},
+		"full": {disk(Store{Dir: "d", Disk: roomy, Full: errors.New("the disk is full")}), Bad, "the disk is full", "free some space"},
+		"no space": {
+			disk(Store{Dir: "d", Disk: roomy, Err: &os.PathError{Op: "write", Path: "d/x", Err: syscall.ENOSPC}}), Bad, "the disk is full", "free some space",
+		},
 		"read-only": {disk(Store{Dir: "d", Disk: roomy, Err: errors.New("read-only file system")}), Bad, "read-only", "make d writable"},
 		"unknown":   {disk(Store{Dir: "d"}), OK, "d is writable", ""},
 		"files":     {files(Store{Files: 1024, Need: 896}), OK, "limit is 1024", ""},
@@ -122,13 +131,19 @@ func TestResources(t *testing.T) {
 		"a tiny quota":     {slots(Resources{Slots: 2, Cores: 4, Group: machine.Group{Cores: 0.2}}), Warn, "0.2 cores", "--slots 1"},
 		"memory":           {memory(Resources{Promised: 1 << 30, Memory: 1 << 30}), OK, "reserve 1.0 GiB; the machine has 1.0 GiB", ""},
 		"too much":         {memory(Resources{Promised: 2 << 30, Memory: 1 << 30}), Warn, "the machine has 1.0 GiB", "--task-memory 1024MiB"},
-		"cgroup limit":     {memory(Resources{Promised: 1 << 30, Memory: 1 << 30, Group: machine.Group{Memory: 1 << 29}}), Warn, "its cgroup allows 512.0 MiB", "--task-memory 512MiB"},
-		"unknown memory":   {memory(Resources{Promised: 1 << 30}), OK, "is unknown", ""},
+		"cgroup limit": {
+			memory(Resources{Promised: 1 << 30, Memory: 1 << 30, Group: machine.Group{Memory: 1 << 29}}),
+			Warn, "its cgroup allows 512.0 MiB", "--task-memory 512MiB",
+		},
+		"unknown memory": {memory(Resources{Promised: 1 << 30}), OK, "is unknown", ""},
 	})
 }
 
 func TestSandbox(t *testing.T) {
-	layers := []machine.Layer{{Name: "user namespaces", Works: true}, {Name: "mount namespaces", Works: true}, {Name: "Landlock", Works: true, Text: "version 7"}, {Name: "seccomp", Text: "forbidden"}}
+	layers := []machine.Layer{
+		{Name: "user namespaces", Works: true}, {Name: "mount namespaces", Works: true},
+		{Name: "Landlock", Works: true, Text: "version 7"}, {Name: "seccomp", Text: "forbidden"},
+	}
 	held := subprocess.Guards{Nice: 10, DieWithNode: true}
 	check(t, map[string]expect{
 		"wasm":      {sandbox(false, held, layers), OK, "(nice 10); it exits with the node", ""},
@@ -148,11 +163,17 @@ func TestJobsAndRejections(t *testing.T) {
 		"no job waiting": {jobs(nil), OK, "no job is waiting", ""},
 		"one waiting":    {jobs(many[:1]), Warn, "is waiting: no live node has the label gpu", "with: meshnode job explain " + many[0].Job.String()},
 		"many waiting":   {jobs(many), Warn, "and 3 more jobs", "job ls"},
-		"a flood":        {refused(map[string]int64{"malformed": 60, "bad_signature": 40}), Warn, "100 messages from other members were rejected since this node started: 60 malformed, 40 bad signature", "log"},
-		"worst first":    {refused(map[string]int64{"malformed": 1, "bad_signature": 400}), Warn, "400 bad signature, 1 malformed", ""},
+		"a flood": {
+			refused(map[string]int64{"malformed": 60, "bad_signature": 40}), Warn,
+			"100 messages from other members were rejected since this node started: 60 malformed, 40 bad signature", "log",
+		},
+		"worst first": {refused(map[string]int64{"malformed": 1, "bad_signature": 400}), Warn, "400 bad signature, 1 malformed", ""},
 	})
 	me, a := peer.ID("me"), alive("a")
-	f := Facts{Self: me, Mesh: mesh.Health{Contacts: []mesh.Contact{a}}, Waiting: []Waiting{{Why: "node " + me.String() + ": too small; node " + a.ID.String() + ": it lacks x"}}}
+	f := Facts{
+		Self: me, Mesh: mesh.Health{Contacts: []mesh.Contact{a}},
+		Waiting: []Waiting{{Why: "node " + me.String() + ": too small; node " + a.ID.String() + ": it lacks x"}},
+	}
 	if got := f.waitingWithNames()[0].Why; got != "this node: too small; node "+memberLabel("a", a.ID)+": it lacks x" {
 		t.Error(got)
 	}

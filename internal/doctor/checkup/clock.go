@@ -45,7 +45,8 @@ func clock(now time.Time, ahead []time.Duration) []Finding {
 	}
 	text := fmt.Sprintf("this machine's clock is %s %s that of most members", off.Abs().Round(time.Second), way)
 	if len(ahead) == 1 {
-		return []Finding{problem("clock", level, fmt.Sprintf("this machine's clock is %s %s that of the only other member: one of the two is wrong", off.Abs().Round(time.Second), way),
+		return []Finding{problem("clock", level,
+			fmt.Sprintf("this machine's clock is %s %s that of the only other member: one of the two is wrong", off.Abs().Round(time.Second), way),
 			"check which clock is right; if this one is wrong, "+setClockHint)}
 	}
 	return []Finding{problem("clock", level, text, setClockHint)}
@@ -61,8 +62,10 @@ func future(f Future) []Finding {
 	if f.Names == 0 {
 		return nil
 	}
-	text := fmt.Sprintf("%s of files, keys, pins or locks dated up to %s in the future: a clock is or was wrong", count(f.Names, "record"), formatDuration(f.Ahead))
-	return []Finding{problem("clock", Warn, text, "check the clocks of all members; the data stays readable and writable, but until that time such a key wins over a write made offline, and nodes of earlier releases cannot read it")}
+	text := fmt.Sprintf("%s of files, keys, pins or locks dated up to %s in the future: a clock is or was wrong",
+		count(f.Names, "record"), formatDuration(f.Ahead))
+	return []Finding{problem("clock", Warn, text, "check the clocks of all members; the data stays readable and writable, "+
+		"but until that time such a key wins over a write made offline, and nodes of earlier releases cannot read it")}
 }
 
 // median returns the median of a sorted list. Of two middle values it picks the one closer to zero.

@@ -41,7 +41,8 @@ func jobs(waiting []Waiting) (out []Finding) {
 		if i == maxWaiting {
 			return append(out, problem("jobs", Warn, fmt.Sprintf("and %s", count(len(waiting)-i, "more job")), "list them with: meshnode job ls"))
 		}
-		out = append(out, problem("jobs", Warn, fmt.Sprintf("job %s %s is waiting: %s", w.Name, w.Job, w.Why), "see the details with: meshnode job explain "+w.Job.String()))
+		out = append(out, problem("jobs", Warn, fmt.Sprintf("job %s %s is waiting: %s", w.Name, w.Job, w.Why),
+			"see the details with: meshnode job explain "+w.Job.String()))
 	}
 	if len(out) == 0 {
 		out = append(out, ok("jobs", "no job is waiting"))
@@ -70,6 +71,7 @@ func refused(counts map[string]int64) []Finding {
 	for i, cause := range causes {
 		causes[i] = fmt.Sprintf("%d %s", counts[cause], strings.ReplaceAll(cause, "_", " "))
 	}
-	return []Finding{problem("refused", Warn, fmt.Sprintf("%d messages from other members were rejected since this node started: %s", total, joinUpTo(causes, maxNamed)),
+	return []Finding{problem("refused", Warn,
+		fmt.Sprintf("%d messages from other members were rejected since this node started: %s", total, joinUpTo(causes, maxNamed)),
 		"a member is faulty, runs another version, or lacks a role; the node's log (standard error) identifies it")}
 }

@@ -53,7 +53,8 @@ func checkProcess(h Home, now time.Time) (f Finding, runs bool) {
 	used, err := storage.InUse(h.Store)
 	switch {
 	case errors.Is(err, syscall.ENOTDIR):
-		return problem("node", Bad, fmt.Sprintf("%q should be the node's block store, but is not a folder", h.Store), "move it away, or choose another --dir"), false
+		return problem("node", Bad, fmt.Sprintf("%q should be the node's block store, but is not a folder", h.Store),
+			"move it away, or choose another --dir"), false
 	case err != nil:
 		return problem("node", Bad, err.Error(), "run this as the user who runs the node, or choose another --dir"), false
 	case used:
@@ -74,7 +75,8 @@ func identity(r mesh.DirState) []Finding {
 	case errors.As(r.KeyErr, &file):
 		return []Finding{unusable("identity", file)}
 	case r.KeyErr != nil:
-		return []Finding{problem("identity", Bad, "the node's key cannot be used: "+r.KeyErr.Error(), "restore mesh/identity.key from a backup, or join with a new token in a new --dir")}
+		return []Finding{problem("identity", Bad, "the node's key cannot be used: "+r.KeyErr.Error(),
+			"restore mesh/identity.key from a backup, or join with a new token in a new --dir")}
 	}
 	return []Finding{ok("identity", "node %s", r.ID)}
 }
@@ -109,11 +111,13 @@ func membership(r mesh.DirState, now time.Time) []Finding {
 	case r.CertErr != nil && errors.Is(r.CertErr, protocol.ErrExpired) && !r.Until.After(now):
 		return certificate(r.Until, r.Roles, now)
 	case errors.Is(r.CertErr, protocol.ErrExpired): // not valid yet, or an invitation in its chain had expired
-		return []Finding{problem("certificate", Bad, "the node's certificate is not valid at this time: "+r.CertErr.Error(), "if the time is wrong, "+setClockHint+"; otherwise, "+again)}
+		return []Finding{problem("certificate", Bad, "the node's certificate is not valid at this time: "+r.CertErr.Error(),
+			"if the time is wrong, "+setClockHint+"; otherwise, "+again)}
 	case r.CertErr != nil:
 		return []Finding{problem("certificate", Bad, "the node's certificate cannot be used: "+r.CertErr.Error(), again)}
 	case r.Mesh == "":
-		return []Finding{problem("certificate", Warn, "this node has not been admitted to a mesh yet", "restart it with the same token or a new one: meshnode start --join TOKEN")}
+		return []Finding{problem("certificate", Warn, "this node has not been admitted to a mesh yet",
+			"restart it with the same token or a new one: meshnode start --join TOKEN")}
 	}
 	return append([]Finding{ok("mesh", "a member of %s", r.Mesh)}, certificate(r.Until, r.Roles, now)...)
 }
@@ -124,7 +128,8 @@ func clockBack(r mesh.DirState, now time.Time) []Finding {
 	if back < warnSkew {
 		return nil
 	}
-	return []Finding{problem("clock", Bad, fmt.Sprintf("this machine's clock was set back: the node's files are dated %s in the future", formatDuration(back)), setClockHint)}
+	return []Finding{problem("clock", Bad,
+		fmt.Sprintf("this machine's clock was set back: the node's files are dated %s in the future", formatDuration(back)), setClockHint)}
 }
 
 // lastPort checks that the node's previous port is free, because other members will dial it.
@@ -139,9 +144,11 @@ func lastPort(port string) []Finding {
 		return []Finding{ok("port", "tcp port %s, which the node last used, is free", port)}
 	}
 	if !errors.Is(err, syscall.EADDRINUSE) {
-		return []Finding{problem("port", Warn, "tcp port "+port+", which the node last used, is unavailable: "+err.Error(), "choose another one with: meshnode start --listen /ip4/0.0.0.0/tcp/0")}
+		return []Finding{problem("port", Warn, "tcp port "+port+", which the node last used, is unavailable: "+err.Error(),
+			"choose another one with: meshnode start --listen /ip4/0.0.0.0/tcp/0")}
 	}
-	return []Finding{problem("port", Warn, "another program is using tcp port "+port+", which the node last used: members that dial this node will reach that program",
+	return []Finding{problem("port", Warn, "another program is using tcp port "+port+
+		", which the node last used: members that dial this node will reach that program",
 		"stop that program before starting this node; otherwise the node picks another port and announces it to the first member that it reaches")}
 }
 

@@ -106,7 +106,8 @@ func TestOfflineBeforeAdmission(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	token, err := protocol.NewToken(chain, key, []string{"/ip4/127.0.0.1/tcp/1/p2p/" + self.String()}, protocol.AllRoles(), time.Now(), time.Now().Add(time.Hour))
+	token, err := protocol.NewToken(chain, key, []string{"/ip4/127.0.0.1/tcp/1/p2p/" + self.String()},
+		protocol.AllRoles(), time.Now(), time.Now().Add(time.Hour))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -67,7 +67,8 @@ func groupPeers(h mesh.Health) (m peerGroups) {
 func peers(h mesh.Health, now time.Time) []Finding {
 	m := groupPeers(h)
 	if h.Twin != nil && len(m.lost) > 0 {
-		return []Finding{problem("peers", Warn, "members appear to be down, possibly because their replies go to the other node with this identity", "stop the duplicate node, then check again")}
+		return []Finding{problem("peers", Warn, "members appear to be down, "+
+			"possibly because their replies go to the other node with this identity", "stop the duplicate node, then check again")}
 	}
 	out := []Finding{m.summary(h)}
 	each := func(all []mesh.Contact, level Level, what func(mesh.Contact) string) {
@@ -117,7 +118,8 @@ func (m peerGroups) summary(h mesh.Health) Finding {
 	rest := strings.Join(parts, "")
 	switch {
 	case h.Newcomer && m.alive == 0:
-		return problem("peers", Bad, "this node has not been admitted to a mesh yet", "check that a node named in the token is running and that no firewall blocks its port")
+		return problem("peers", Bad, "this node has not been admitted to a mesh yet",
+			"check that a node named in the token is running and that no firewall blocks its port")
 	case m.alive+len(m.unreachable) > 0:
 		return ok("peers", "%s alive and reachable%s", count(m.alive, "other member"), rest)
 	case gone > 0:
@@ -126,9 +128,11 @@ func (m peerGroups) summary(h mesh.Health) Finding {
 			text = fmt.Sprintf("none of the %d other members can be reached%s", gone, rest)
 		}
 		return problem("peers", Bad, text,
-			"start one of them (meshnode start): it rejoins automatically, and this node keeps dialing; if one is running at a new address, take the address from its status and add it with: meshnode peer add ADDRESS")
+			"start one of them (meshnode start): it rejoins automatically, and this node keeps dialing; "+
+				"if one is running at a new address, take the address from its status and add it with: meshnode peer add ADDRESS")
 	case m.left > 0:
-		return problem("peers", Warn, fmt.Sprintf("this node is alone: %s left", count(m.left, "other member")), "members rejoin when they restart; add another machine with: meshnode invite")
+		return problem("peers", Warn, fmt.Sprintf("this node is alone: %s left", count(m.left, "other member")),
+			"members rejoin when they restart; add another machine with: meshnode invite")
 	}
 	if far := otherRegions(h.Others); far != "" {
 		return ok("peers", "this node is the only member of the region %s; %s", h.Region, far)
@@ -163,7 +167,8 @@ func admission(h mesh.Health, now time.Time) (out []Finding) {
 		if errors.Is(s.Err, protocol.ErrExpired) {
 			hint = compareClocksHint + "; if both are right, create a new token with: meshnode invite"
 		}
-		out = append(out, problem("admission", Warn, fmt.Sprintf("a node was denied admission %s ago: %s: %v", formatDuration(now.Sub(s.At)), memberLabel("", s.ID), s.Err), hint))
+		out = append(out, problem("admission", Warn, fmt.Sprintf("a node was denied admission %s ago: %s: %v",
+			formatDuration(now.Sub(s.At)), memberLabel("", s.ID), s.Err), hint))
 	}
 	return out
 }
@@ -185,16 +190,19 @@ func timing(h mesh.Health) []Finding {
 }
 
 // duplicateHint is the fix for a duplicate identity. Only the user knows which node is the copy.
-const duplicateHint = "stop the node that runs from the copied folder, get a token from a member (meshnode invite), and join in a new folder (meshnode --dir NEW start --join TOKEN)"
+const duplicateHint = "stop the node that runs from the copied folder, " +
+	"get a token from a member (meshnode invite), and join in a new folder (meshnode --dir NEW start --join TOKEN)"
 
 // identities reports duplicates of this node's identity and of other members' identities.
 func identities(h mesh.Health) (out []Finding) {
 	if h.Twin != nil {
-		out = append(out, problem("identity", Bad, "another node runs with this node's identity, "+describeDuplicate(*h.Twin)+", or did until a few seconds ago: members cannot tell them apart, so each receives tasks and data meant for the other", duplicateHint))
+		out = append(out, problem("identity", Bad, "another node runs with this node's identity, "+describeDuplicate(*h.Twin)+
+			", or did until a few seconds ago: members cannot tell them apart, so each receives tasks and data meant for the other", duplicateHint))
 	}
 	for _, p := range slices.SortedFunc(maps.Keys(h.Twins), func(a, b peer.ID) int { return slices.Compare([]byte(a), []byte(b)) }) {
 		both := h.Twins[p]
-		out = append(out, problem("identity", Warn, fmt.Sprintf("two nodes run with the identity of one member, %s: %s and %s", memberLabel("", p), describeDuplicate(both[0]), describeDuplicate(both[1])), duplicateHint))
+		out = append(out, problem("identity", Warn, fmt.Sprintf("two nodes run with the identity of one member, %s: %s and %s",
+			memberLabel("", p), describeDuplicate(both[0]), describeDuplicate(both[1])), duplicateHint))
 	}
 	return out
 }

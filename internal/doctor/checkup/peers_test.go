@@ -90,19 +90,34 @@ func TestPeers(t *testing.T) {
 		text, hint        string
 		forbidden, second string
 	}{
-		"healthy":                       {contacts: []mesh.Contact{alive("a"), alive("b")}, worst: OK, level: OK, text: "2 other members alive and reachable"},
-		"no members":                    {worst: Warn, level: Warn, text: "alone in its mesh", hint: "with: meshnode invite"},
-		"newcomer":                      {contacts: []mesh.Contact{unseen}, newcomer: true, worst: Bad, level: Bad, text: "has not been admitted", second: "nothing listens at 10.0.0.1:5"},
-		"the only one":                  {contacts: []mesh.Contact{dead("kitchen", refusal)}, worst: Bad, level: Warn, text: "kitchen (" + peer.ID("kitchen").String()[2:] + ") has been dead for 3 minutes: nothing listens at 10.0.0.1:5", hint: "(meshnode start)", second: "the only other member cannot"},
-		"some dead":                     {contacts: []mesh.Contact{alive("a"), dead("d", silent)}, worst: Warn, level: Warn, text: "10.0.0.1:5 does not answer", hint: "tcp port 5"},
-		"suspect":                       {contacts: []mesh.Contact{alive("a"), suspect}, worst: Warn, level: Warn, text: "has been suspect"},
-		"apart":                         {contacts: []mesh.Contact{alive("a"), apart}, worst: Warn, level: Warn, text: "is alive, but cannot be reached from this node"},
-		"one way":                       {contacts: []mesh.Contact{oneWay}, worst: Warn, level: Warn, text: "can reach this node, but cannot be reached"},
-		"came back":                     {contacts: []mesh.Contact{back}, worst: OK, level: OK, text: "1 other member alive"},
-		"left":                          {contacts: []mesh.Contact{alive("a"), left}, worst: OK, level: OK, text: "; 1 left"},
-		"all left":                      {contacts: []mesh.Contact{left}, worst: Warn, level: Warn, text: "1 other member left"},
-		"not seen, with another member": {contacts: []mesh.Contact{alive("a"), unseen}, worst: OK, level: OK, text: "1 not seen since this node started: " + memberLabel(unseen.Name, unseen.ID)},
-		"not seen, alone":               {contacts: []mesh.Contact{unseen, dead("d", nil)}, worst: Bad, level: Warn, text: "has not been seen since this node started: nothing listens", second: "none of the 2"},
+		"healthy":    {contacts: []mesh.Contact{alive("a"), alive("b")}, worst: OK, level: OK, text: "2 other members alive and reachable"},
+		"no members": {worst: Warn, level: Warn, text: "alone in its mesh", hint: "with: meshnode invite"},
+		"newcomer": {
+			contacts: []mesh.Contact{unseen}, newcomer: true, worst: Bad, level: Bad, text: "has not been admitted", second: "nothing listens at 10.0.0.1:5",
+		},
+		"the only one": {
+			contacts: []mesh.Contact{dead("kitchen", refusal)}, worst: Bad, level: Warn, text: "kitchen (" + peer.ID("kitchen").String()[2:] +
+				") has been dead for 3 minutes: nothing listens at 10.0.0.1:5", hint: "(meshnode start)", second: "the only other member cannot",
+		},
+		"some dead": {
+			contacts: []mesh.Contact{alive("a"), dead("d", silent)}, worst: Warn, level: Warn, text: "10.0.0.1:5 does not answer", hint: "tcp port 5",
+		},
+		"suspect": {contacts: []mesh.Contact{alive("a"), suspect}, worst: Warn, level: Warn, text: "has been suspect"},
+		"apart": {
+			contacts: []mesh.Contact{alive("a"), apart}, worst: Warn, level: Warn, text: "is alive, but cannot be reached from this node",
+		},
+		"one way":   {contacts: []mesh.Contact{oneWay}, worst: Warn, level: Warn, text: "can reach this node, but cannot be reached"},
+		"came back": {contacts: []mesh.Contact{back}, worst: OK, level: OK, text: "1 other member alive"},
+		"left":      {contacts: []mesh.Contact{alive("a"), left}, worst: OK, level: OK, text: "; 1 left"},
+		"all left":  {contacts: []mesh.Contact{left}, worst: Warn, level: Warn, text: "1 other member left"},
+		"not seen, with another member": {
+			contacts: []mesh.Contact{alive("a"), unseen}, worst: OK, level: OK,
+			text: "1 not seen since this node started: " + memberLabel(unseen.Name, unseen.ID),
+		},
+		"not seen, alone": {
+			contacts: []mesh.Contact{unseen, dead("d", nil)}, worst: Bad, level: Warn,
+			text: "has not been seen since this node started: nothing listens", second: "none of the 2",
+		},
 	} {
 		got := peers(mesh.Health{Contacts: c.contacts, Newcomer: c.newcomer}, noon)
 		t.Run(name, func(t *testing.T) {
@@ -179,10 +194,12 @@ func TestPort(t *testing.T) {
 		"loopback":      {mesh.Health{Listen: []string{"127.0.0.1:4001", "[::1]:4001"}}, ReachUnknown, Warn, "only on loopback", "/ip4/0.0.0.0/tcp/4001"},
 		"reached":       {mesh.Health{Listen: any, Accepted: 3}, ReachUnknown, OK, "3 connections accepted", ""},
 		"joined others": {mesh.Health{Listen: any, Contacts: []mesh.Contact{alive("a")}}, ReachUnknown, OK, "the firewall is untested", ""},
-		"blocked":       {mesh.Health{Listen: any, Contacts: []mesh.Contact{alive("a"), apart}}, ReachUnknown, Warn, "a firewall may block its port", "tcp port 4001"},
-		"alone":         {mesh.Health{Listen: any}, ReachUnknown, OK, "listens on 0.0.0.0:4001", ""},
-		"public":        {mesh.Health{Listen: any}, ReachPublic, OK, "others can reach it", ""},
-		"private":       {mesh.Health{Listen: any, Accepted: 1}, ReachPrivate, Warn, "other members cannot connect", "forward"},
+		"blocked": {
+			mesh.Health{Listen: any, Contacts: []mesh.Contact{alive("a"), apart}}, ReachUnknown, Warn, "a firewall may block its port", "tcp port 4001",
+		},
+		"alone":   {mesh.Health{Listen: any}, ReachUnknown, OK, "listens on 0.0.0.0:4001", ""},
+		"public":  {mesh.Health{Listen: any}, ReachPublic, OK, "others can reach it", ""},
+		"private": {mesh.Health{Listen: any, Accepted: 1}, ReachPrivate, Warn, "other members cannot connect", "forward"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := port(c.h, c.reach)

@@ -37,7 +37,8 @@ func neverReached(h mesh.Health, at string) Finding {
 	m := groupPeers(h)
 	switch {
 	case len(m.unreachable) > 0:
-		return problem("port", Warn, "no member has connected to this node, and it cannot reach "+count(len(m.unreachable), "live member")+": a firewall may block its port; it listens on "+at, firewallHint(h.Listen))
+		return problem("port", Warn, "no member has connected to this node, and it cannot reach "+count(len(m.unreachable),
+			"live member")+": a firewall may block its port; it listens on "+at, firewallHint(h.Listen))
 	case m.alive > 0:
 		return ok("port", "listens on %s; no member has needed to connect yet, so the firewall is untested", at)
 	}
@@ -45,7 +46,8 @@ func neverReached(h mesh.Health, at string) Finding {
 }
 
 func firewallHint(listen []string) string {
-	return "allow tcp port " + portOf(listen[0]) + " through this machine's firewall; behind a router, forward the port and start this node with --announce set to the router's address and port"
+	return "allow tcp port " + portOf(listen[0]) + " through this machine's firewall; behind a router, " +
+		"forward the port and start this node with --announce set to the router's address and port"
 }
 
 func onlyLoopback(listen []string) bool {

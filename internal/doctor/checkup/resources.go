@@ -45,7 +45,8 @@ func memory(p Resources) []Finding {
 	case have == 0:
 		return []Finding{ok("memory", "tasks may reserve %s; the machine's total memory is unknown", quantity.FormatBytes(p.Promised))}
 	case p.Promised > have:
-		return []Finding{problem("memory", Warn, fmt.Sprintf("tasks may reserve %s, but %s %s: the system may kill the node if they use it all", quantity.FormatBytes(p.Promised), what, quantity.FormatBytes(have)),
+		return []Finding{problem("memory", Warn, fmt.Sprintf("tasks may reserve %s, but %s %s: the system may kill the node if they use it all",
+			quantity.FormatBytes(p.Promised), what, quantity.FormatBytes(have)),
 			fmt.Sprintf("restart this node with --task-memory %dMiB", have>>20))}
 	}
 	return []Finding{ok("memory", "tasks may reserve %s; %s %s", quantity.FormatBytes(p.Promised), what, quantity.FormatBytes(have))}
@@ -59,7 +60,8 @@ func sandbox(exec bool, g subprocess.Guards, layers []machine.Layer) []Finding {
 	}
 	out := []Finding{ok("sandbox", "wasm runs in wazero's sandbox, in a separate process at lower priority (nice %d); %s", g.Nice, end)}
 	if exec {
-		out = append(out, problem("sandbox", Warn, "commands are not sandboxed: they run with all rights of the user who runs the node, so any member that may submit has all roles of this node",
+		out = append(out, problem("sandbox", Warn, "commands are not sandboxed: "+
+			"they run with all rights of the user who runs the node, so any member that may submit has all roles of this node",
 			"use --allow-exec only if you trust every member to run commands as you; otherwise restart this node with --sandbox instead"))
 	}
 	return append(out, kernel(layers))

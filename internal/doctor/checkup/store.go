@@ -48,7 +48,8 @@ func disk(s Store) []Finding {
 	case s.Err != nil:
 		return []Finding{problem("disk", Bad, s.Err.Error(), "make "+s.Dir+" writable for the user who runs the node, or choose another --dir")}
 	case s.Disk.Total > 0 && s.Disk.Free < lowSpace:
-		return []Finding{problem("disk", Warn, fmt.Sprintf("%s of %s free in %s%s", quantity.FormatBytes(s.Disk.Free), quantity.FormatBytes(s.Disk.Total), s.Dir, holds), free)}
+		return []Finding{problem("disk", Warn, fmt.Sprintf("%s of %s free in %s%s",
+			quantity.FormatBytes(s.Disk.Free), quantity.FormatBytes(s.Disk.Total), s.Dir, holds), free)}
 	case s.Disk.Total == 0:
 		return []Finding{ok("disk", "%s is writable%s", s.Dir, holds)}
 	}

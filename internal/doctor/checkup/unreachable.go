@@ -21,7 +21,8 @@ func Why(f *dial.Failure) (text, hint string) {
 	case dial.CauseRefused:
 		return "nothing listens at " + at + " (connection refused)", "is meshnode running there? (meshnode start)"
 	case dial.CauseSilent:
-		return at + " does not answer (timed out)", "check that the machine is on and still has that address, and that firewalls allow tcp port " + portOf(f.Addr)
+		return at + " does not answer (timed out)", "check that the machine is on and still has that address, " +
+			"and that firewalls allow tcp port " + portOf(f.Addr)
 	case dial.CauseNoRoute:
 		return "this machine has no route to " + at, "check this machine's network: cable, Wi-Fi, VPN"
 	case dial.CauseTurnedAway:
@@ -29,11 +30,13 @@ func Why(f *dial.Failure) (text, hint string) {
 	case dial.CauseOutOfDate:
 		return "its certificate is not valid by this machine's clock", compareClocksHint
 	case dial.CauseOtherNode:
-		return "another node answers at " + at, "its address now belongs to another node; it will announce its new address when it restarts and reaches any member"
+		return "another node answers at " + at, "its address now belongs to another node; " +
+			"it will announce its new address when it restarts and reaches any member"
 	case dial.CauseStranger:
 		return "a program other than meshnode answers at " + at, "stop that program, or start the node on another port (meshnode start --listen)"
 	case dial.CauseNoAddress:
-		return "its address is unknown", "check that it is running; it announces its address to the first member that it reaches (meshnode start, with --join TOKEN if it knows none)"
+		return "its address is unknown", "check that it is running; " +
+			"it announces its address to the first member that it reaches (meshnode start, with --join TOKEN if it knows none)"
 	}
 	text, _, _ = strings.Cut(f.Err.Error(), "\n")
 	return text, "compare the address with what meshnode status prints there"

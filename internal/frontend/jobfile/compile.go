@@ -282,7 +282,8 @@ func (c *compiler) emit(s api.StageSpec) {
 	_, done := c.compiled[s.Name]
 	clash := c.named[s.Name] && !done && s.Name != c.current.name
 	if clash || slices.ContainsFunc(c.out, func(o api.StageSpec) bool { return o.Name == s.Name }) {
-		c.r.fail(c.current.node, "the stage %s needs an intermediate stage named %s, but another stage has that name: rename one of the two", c.current.name, s.Name)
+		c.r.fail(c.current.node, "the stage %s needs an intermediate stage named %s, "+
+			"but another stage has that name: rename one of the two", c.current.name, s.Name)
 		return
 	}
 	c.out = append(c.out, s)

@@ -159,7 +159,8 @@ func (r *reader) env(n *yaml.Node) (out []string) {
 		}
 	}
 	if len(out) > protocol.MaxEnv || size > protocol.MaxEnvBytes {
-		r.fail(n, "env has %d variables of %d bytes, but the limits are %d and %d bytes: ship the rest in a file, under files:", len(out), size, protocol.MaxEnv, protocol.MaxEnvBytes)
+		r.fail(n, "env has %d variables of %d bytes, but the limits are %d and %d bytes: ship the rest in a file, under files:",
+			len(out), size, protocol.MaxEnv, protocol.MaxEnvBytes)
 	}
 	return out
 }

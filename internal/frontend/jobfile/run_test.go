@@ -344,7 +344,8 @@ func TestFormats(t *testing.T) {
 		{`[{name: s, in: {paths: [empty.csv, u.csv, v.csv], format: {csv: {header: true, columns: [name, id]}}}}]`, "a, b\t1\n\xff\t2\nc\t3\n"},
 		{`[{name: s, in: {paths: v.csv, format: {csv: {header: true, to: json}}}}]`, "{\"id\":\"3\",\"name\":\"c\"}\n"},
 		{`[{name: s, in: {paths: v.csv, format: csv}}]`, "id\tname\n3\tc\n"},
-		{`[{name: a, in: [u.csv, v.csv]}, {name: s, from: a, steps: [{csv: {header: true}}, {csv: {header: [x, y], comma: "\t", columns: [y]}}]}]`, "a, b\n\xff\nc\n"},
+		{`[{name: a, in: [u.csv, v.csv]}, {name: s, from: a, steps: [{csv: {header: ` +
+			`true}}, {csv: {header: [x, y], comma: "\t", columns: [y]}}]}]`, "a, b\n\xff\nc\n"},
 		{`[{name: s, in: {paths: l.jsonl, format: {jsonl: {fields: [u.id, t], absent: none}}}}]`, "5\tx\nnone\tnone\n"},
 		{`[{name: s, in: {paths: r, format: fixed 2}, sort: {length: 1, partitions: 2}}]`, "a1a0b2c3"},
 		{`[{name: s, in: {paths: r, format: {fixed: 2}}, sort: {offset: 1, length: 1}}]`, "a0a1b2c3"},

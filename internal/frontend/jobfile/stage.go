@@ -211,7 +211,8 @@ func (r *reader) references(decls []*decl) {
 	}
 	for i, d := range decls[:len(decls)-1] {
 		if !read[i] && d.name != "" && at[d.name] == i {
-			r.fail(d.node, "no stage reads %s, and only the last stage produces the result: name it in from: or beside: of a later stage, move it to the end, or remove it", d.name)
+			r.fail(d.node, "no stage reads %s, and only the last stage produces the result: "+
+				"name it in from: or beside: of a later stage, move it to the end, or remove it", d.name)
 		}
 	}
 }

@@ -58,7 +58,9 @@ func parquetOf[T any](t *testing.T, groupRows int64, rows ...T) string {
 }
 
 func tableFiles(t *testing.T) map[string]string {
-	sales := parquetOf(t, 2, sale{new("9"), new(int64(1)), 0}, sale{new("10"), nil, 1}, sale{new(""), new(int64(3)), 2}, sale{nil, new(int64(4)), 3}, sale{new("9"), new(int64(6)), 4})
+	sales := parquetOf(t, 2, sale{new("9"), new(int64(1)), 0}, sale{new("10"), nil, 1}, sale{new(""), new(int64(3)), 2}, sale{nil, new(int64(4)), 3}, sale{
+		new("9"), new(int64(6)), 4,
+	})
 	return map[string]string{
 		"s.csv":              "id,city,amount\n1,Oslo,10\n2,\"A,\n\"\"B\"\"\",9.5\n3,Oslo,\n4,,-2\n5,Oslo,0.25\n",
 		"c.csv":              "name;id\nOslo;NO\nRome;IT\n;XX\n",
@@ -86,12 +88,14 @@ func TestTables(t *testing.T) {
 	const quoted = "\"A,\n\"\"B\"\"\""
 	one := func(in, steps string) string { return fmt.Sprintf("[{name: s, in: %s, steps: [%s]}]", in, steps) }
 	join := func(options string) string {
-		return "[{name: s, in: s.csv}, {name: c, in: c.csv}, {name: j, from: [s, c], steps: [join: {on: {city: name}, " + options + "}, select: [id, c.id], sort: [id, c.id]]}]"
+		return "[{name: s, in: s.csv}, {name: c, in: c.csv}, {name: j, from: [s, c], steps: " +
+			"[join: {on: {city: name}, " + options + "}, select: [id, c.id], sort: [id, c.id]]}]"
 	}
 	in := tableFiles(t)
 	for _, c := range []struct{ stages, want, fails string }{
 		{stages: one("s.csv", "aggregate: {by: city, mean: amount}"), want: "city,mean_amount\n,-2\n" + quoted + ",9.5\nOslo,5.125\n"},
-		{stages: one("s.csv", "aggregate: {count: ['*', amount], sum: {total: amount}, min: amount, max: city}"), want: "count,count_amount,total,min_amount,max_city\n5,4,17.75,-2,Oslo\n"},
+		{stages: one("s.csv", "aggregate: {count: ['*', amount], sum: {total: amount}, min: amount, max: city}"),
+			want: "count,count_amount,total,min_amount,max_city\n5,4,17.75,-2,Oslo\n"},
 		{stages: one("s.csv", "where: id > 9, aggregate: {count, sum: amount, partitions: 3}"), want: "count,sum_amount\n0,\n"},
 		{stages: one("s.csv", "aggregate: {by: CITY, count}, where: count > 1"), want: "city,count\nOslo,3\n"},
 		{stages: one("s.csv", "sort: {by: amount desc, partitions: 3}, select: id"), want: "id\n1\n2\n5\n4\n3\n"},
@@ -107,7 +111,8 @@ func TestTables(t *testing.T) {
 		{stages: join("how: inner, partitions: 2"), want: "id,c.id\n1,NO\n3,NO\n5,NO\n"},
 		{stages: join("how: left, broadcast: true"), want: "id,c.id\n1,NO\n2,\n3,NO\n4,\n5,NO\n"},
 		{stages: join("how: outer"), want: "id,c.id\n1,NO\n2,\n3,NO\n4,\n5,NO\n,IT\n,XX\n"},
-		{stages: "[{name: s, in: s.csv}, {name: a, from: s, where: id = 1}, {name: b, from: s, where: id = 4}, {name: u, from: [a, b], select: amount}]", want: "amount\n10\n-2\n"},
+		{stages: "[{name: s, in: s.csv}, {name: a, from: s, where: id = 1}, {name: b, from: s, " +
+			"where: id = 4}, {name: u, from: [a, b], select: amount}]", want: "amount\n10\n-2\n"},
 		{stages: one("p.parquet", "aggregate: {by: city, count, sum: amount}, sort: city"), want: "city,count,sum_amount\n\"\",1,3\n10,1,\n9,2,7\n,1,4\n"},
 		{stages: one("p.parquet", "count"), want: "count\n5\n"},
 		{stages: one("p.parquet", "where: day >= 1970-01-04, sort: {by: day desc, partitions: 2}"), want: "city,amount,day\n9,6,1970-01-05\n,4,1970-01-04\n"},
@@ -125,8 +130,10 @@ func TestTables(t *testing.T) {
 
 		{stages: one("s.csv", "where: amount > 1_000"), fails: "1_000 is neither a number"},
 		{stages: one("twice.parquet", "count"), fails: "twice.parquet: it consists of several Parquet files"},
-		{stages: "[{name: a, in: p.parquet}, {name: b, in: p.parquet}, {name: j, from: [a, b], join: {on: {day: amount}}}]", fails: "a.day is a date and b.amount is a number"},
-		{stages: one("s.csv", "aggregate: {by: town, sum: amount}"), fails: `job.yaml:2:39: aggregate: there is no column "town": the columns are id, city, amount`},
+		{stages: "[{name: a, in: p.parquet}, {name: b, in: p.parquet}, {name: j, from: [a, b], join: {on: {day: amount}}}]",
+			fails: "a.day is a date and b.amount is a number"},
+		{stages: one("s.csv", "aggregate: {by: town, sum: amount}"),
+			fails: `job.yaml:2:39: aggregate: there is no column "town": the columns are id, city, amount`},
 		{stages: one("s.csv", "select: id, sort: city"), fails: `there is no column "city": the columns are id`},
 		{stages: one("s.csv", "map: func:upper, sort: city"), fails: "its input has no column names"},
 		{stages: one("s.csv", "map: func:upper"), fails: "output: csv needs a header"},
@@ -140,7 +147,8 @@ func TestTables(t *testing.T) {
 		{stages: one("p.parquet", "where: day > yesterday"), fails: `"yesterday" is not a date`},
 		{stages: one("p.parquet", "aggregate: {sum: city}"), fails: `p.parquet: row 3: column "city": "" is not a number`},
 		{stages: one("[p.parquet, cut.parquet]", "count"), fails: "cut.parquet: the Parquet file is truncated"},
-		{stages: one("[p.parquet, other-type.parquet]", "select: city"), fails: `other-type.parquet: its schema differs from that of p.parquet: column "City" has the type number here and text there`},
+		{stages: one("[p.parquet, other-type.parquet]", "select: city"),
+			fails: `other-type.parquet: its schema differs from that of p.parquet: column "City" has the type number here and text there`},
 		{stages: one("[p.parquet, wider.parquet]", "head: 1"), fails: "wider.parquet: its schema differs from that of p.parquet, which lacks Note"},
 	} {
 		for _, split := range []int64{1 << 20, 7} {
