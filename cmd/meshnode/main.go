@@ -1,7 +1,7 @@
 // Command meshnode runs and controls a node of a leaderless compute mesh. "meshnode start" runs a
 // node, and the other commands call the node that runs in the same directory.
 //
-// This package defines the commands, their flags and their output. Their logic is in the
+// This package declares the commands (see [command]), their flags and output. Their logic is in the
 // packages under internal/cli. Results go to standard output, and progress and errors to standard
 // error. The exit status is 0 for success, 1 for failure, 2 for a usage error, 3 for a node that
 // was removed from its mesh, and 128 plus the signal's number after a signal.
