@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -25,6 +26,11 @@ func (n *Node) Invite(o InviteOptions) (string, error) {
 	}
 	if o.Nodes < 0 || o.Nodes > protocol.MaxInvited || o.For < 0 || o.For > protocol.MaxInviteValidity {
 		return "", fmt.Errorf("%w: a token for %d nodes and %s: at most %d and %s", ErrInput, o.Nodes, o.For, protocol.MaxInvited, protocol.MaxInviteValidity)
+	}
+	for _, role := range o.Roles {
+		if !slices.Contains(protocol.AllRoles(), role) {
+			return "", fmt.Errorf("%w: there is no role %q; the roles are %s", ErrInput, role, protocol.AllRoles())
+		}
 	}
 	return n.mesh.InviteSeveral(cmp.Or(o.Nodes, 1), o.Roles, o.For)
 }

@@ -24,9 +24,12 @@ _STATUS_SECONDS = 2
 
 
 class Status(NamedTuple):
-    """The progress of a job. The counts are of items, and include all retries."""
+    """The progress of a job. The counts are of items, and include all retries.
 
-    state: str  # pending, running, finished, cancelled or failed; items can fail in a finished job
+    The state is pending, running, finished, cancelled or failed. Items can fail in a finished job.
+    """
+
+    state: str
     total: int
     succeeded: int
     failed: int
@@ -75,7 +78,7 @@ def attach(name_or_id: str) -> Job:
 
 
 class Job:
-    """A durable job and its retries. Get one from submit or attach.
+    """A durable job and its retries. Get one from submit or attach, which accepts its id or its name.
 
     An item is identified by its index in the submitted list, and fails without affecting the others:
 

@@ -1,6 +1,7 @@
 package nodeapi
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -86,5 +87,12 @@ func TestGateway(t *testing.T) {
 		if !strings.Contains(string(b), want.text) {
 			t.Errorf("%s: %q", want.path, b)
 		}
+	}
+}
+
+func TestInviteUnknownRole(t *testing.T) {
+	c, ctx := startNode(t)
+	if _, err := c.Invite(ctx, api.InviteOptions{Roles: []string{"zz"}}); !errors.Is(err, api.ErrInput) {
+		t.Errorf("got %v, want %v", err, api.ErrInput)
 	}
 }

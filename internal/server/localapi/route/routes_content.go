@@ -37,7 +37,8 @@ var (
 	Pins = call[Pinning, []api.Pin]("POST /v1/pins")
 	// Find returns the nodes that hold `{"cid"}`.
 	Find = call[Pinning, []api.Holder]("POST /v1/find")
-	// Collect takes `{"MinAge", "All", "DryRun"}`, and returns a summary of the removed blocks.
+	// Collect takes `{"MinAge", "All", "DryRun"}`, and returns the summary
+	// `{"Blocks", "Bytes", "Kept", "Waiting"}`.
 	Collect = transfer[CollectOptions, Collected]("POST /v1/collect")
 	// Scrub verifies the node's blocks at `{"rate"}` bytes per second, where 0 is unlimited, and returns
 	// the damaged ones.
