@@ -24,6 +24,7 @@ from collections.abc import Iterable
 from typing import Any, TypeVar
 
 from .._aliases import first_path
+from .._pickling import usage
 from . import array_digests, package_digests, references
 
 # marshal's version 2 encodes these types by value alone.
@@ -232,7 +233,7 @@ class Hasher:
     def _imports(self, f: types.FunctionType) -> list[tuple[str, Any]]:
         """Returns what a function imports when it runs. Only the program's own modules are imported here."""
         found: list[tuple[str, Any]] = []
-        for relative, names in references.of(f.__code__).imports:
+        for relative, names in usage.of(f.__code__).imports:
             try:
                 name = importlib.util.resolve_name(relative, f.__globals__.get("__package__"))
                 if name in self._ignore or self._is_library(name):

@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 import contextlib
-import dis
-import functools
 import sys
 import types
 from collections.abc import Container, Iterator
-from typing import Any, NamedTuple
+from typing import Any
 
 from .._pickling import usage
 from . import package_digests
@@ -19,36 +17,6 @@ _DYNAMIC_NAMES = frozenset({"import_module", "__globals__", "f_globals", "__subc
 
 # Methods such as DataFrame.query look up the globals that a string names.
 _EVALUATING = frozenset({"query", "eval", "evaluate", "from_formula", "dmatrices", "get_type_hints"})
-
-
-class References(NamedTuple):
-    """What a code object and the code nested in it refer to."""
-
-    paths: tuple[tuple[str, ...], ...]  # each global, followed by the attributes that are read from it
-    imports: tuple[tuple[str, tuple[str, ...]], ...]  # each module, and the names that are imported from it
-
-
-@functools.lru_cache(maxsize=4096)
-def of(code: types.CodeType) -> References:
-    paths: list[tuple[str, ...]] = []
-    imports: list[tuple[str, tuple[str, ...]]] = []
-    instructions = [i for i in dis.get_instructions(code) if i.opname != "EXTENDED_ARG"]
-    extends = False
-    for n, i in enumerate(instructions):
-        if i.opname in ("LOAD_GLOBAL", "LOAD_NAME", "LOAD_FROM_DICT_OR_GLOBALS"):
-            paths.append((i.argval,))
-            extends = True
-        elif extends and i.opname in ("LOAD_ATTR", "LOAD_METHOD"):
-            paths[-1] += (i.argval,)
-        else:
-            extends = False
-            if i.opname == "IMPORT_NAME":
-                imports.append(("." * instructions[n - 2].argval + i.argval, instructions[n - 1].argval or ()))
-    for constant in code.co_consts:
-        if isinstance(constant, types.CodeType):
-            paths += of(constant).paths
-            imports += of(constant).imports
-    return References(tuple(dict.fromkeys(paths)), tuple(dict.fromkeys(imports)))
 
 
 def essence(code: types.CodeType) -> tuple[Any, ...]:
@@ -75,7 +43,7 @@ def globals_of(f: types.FunctionType, ignore: Container[str]) -> Iterator[tuple[
     """Yields the globals that a function uses. Of the program's modules, it yields only the attributes used."""
     used = usage.of(f.__code__)
     words = sorted(used.words) if used.names & _EVALUATING else ()
-    for path in (*of(f.__code__).paths, *((word,) for word in words)):
+    for path in (*used.paths, *((word,) for word in words)):
         if path[0] not in f.__globals__:
             continue  # a builtin
         value, length = f.__globals__[path[0]], 1

@@ -7,7 +7,6 @@ that an import statement names in the code that is sent.
 from __future__ import annotations
 
 import contextlib
-import dis
 import sys
 import types
 from collections.abc import Iterable, Iterator
@@ -15,7 +14,7 @@ from typing import NamedTuple
 
 from .._packages import distributions, modules, package_choice
 from .._packages.distributions import Distribution
-from .._pickling import values
+from .._pickling import usage, values
 
 # A notebook's kernel imports these and their dependencies, which say nothing about the job.
 _INTERACTIVE = ("ipykernel", "ipython")
@@ -46,7 +45,11 @@ def select(installed: dict[str, Distribution], required: Iterable[str], optional
             raise ValueError(f"packages names {name!r}, which is neither installed nor a module of this program")
     named = [*required, *optional]
     chosen = {name for name in map(distributions.normalize, named) if name in installed}
-    waiting = {*named, *_loaded(installed), *(name for code in list(values.sent_code) for name in named_by(code))}
+    waiting = {
+        *named,
+        *_loaded(installed),
+        *(name for code in list(values.sent_code) for name in usage.of(code).packages),
+    }
     seen: set[str] = set()
     sent = {}
     while waiting:
@@ -81,16 +84,6 @@ def _loaded(installed: dict[str, Distribution]) -> set[str]:
             home = getattr(value if issubclass(kind, (type, types.FunctionType, types.ModuleType)) else kind, attribute)
             loaded.add(str(home).partition(".")[0])
     return loaded
-
-
-def named_by(code: types.CodeType) -> Iterator[str]:
-    """Yields the top-level names in the import statements of code and the code nested in it."""
-    for instruction in dis.get_instructions(code):
-        if instruction.opname == "IMPORT_NAME" and instruction.argval:
-            yield instruction.argval.partition(".")[0]
-    for constant in code.co_consts:
-        if isinstance(constant, types.CodeType):
-            yield from named_by(constant)
 
 
 def _imported_by_files(files: Files) -> Iterator[str]:

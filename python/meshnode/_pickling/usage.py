@@ -1,4 +1,4 @@
-"""Finds out which globals a piece of code may use."""
+"""Finds out which globals and modules a piece of code may use."""
 
 from __future__ import annotations
 
@@ -7,7 +7,11 @@ import functools
 import re
 import sys
 import types
-from typing import NamedTuple
+from typing import NamedTuple, TypeVar
+
+T = TypeVar("T")
+
+_LOADS = ("LOAD_GLOBAL", "LOAD_NAME", "LOAD_FROM_DICT_OR_GLOBALS")
 
 # Code that uses one of these can look up any global by a string.
 _DYNAMIC_GLOBALS = {"eval", "exec", "globals", "get_type_hints"}
@@ -22,6 +26,13 @@ class Usage(NamedTuple):
     globals: tuple[str, ...]
     names: frozenset[str]  # globals and attributes
     words: frozenset[str]  # identifiers in string constants
+    paths: tuple[tuple[str, ...], ...]  # each global that is read, followed by the attributes that are read from it
+    imports: tuple[tuple[str, tuple[str, ...]], ...]  # each module, and the names that are imported from it
+
+    @property
+    def packages(self) -> set[str]:
+        """The first name of each module in an import statement."""
+        return {module.lstrip(".").partition(".")[0] for module, _ in self.imports} - {""}
 
     @property
     def dynamic(self) -> bool:
@@ -35,8 +46,21 @@ class Usage(NamedTuple):
 
 @functools.lru_cache(maxsize=1024)
 def of(code: types.CodeType) -> Usage:
-    loads = ("LOAD_GLOBAL", "DELETE_GLOBAL", "LOAD_NAME", "LOAD_FROM_DICT_OR_GLOBALS")
-    used = [i.argval for i in dis.get_instructions(code) if i.opname in loads]
+    instructions = [i for i in dis.get_instructions(code) if i.opname != "EXTENDED_ARG"]
+    used = [i.argval for i in instructions if i.opname in (*_LOADS, "DELETE_GLOBAL")]
+    paths: list[tuple[str, ...]] = []
+    imports: list[tuple[str, tuple[str, ...]]] = []
+    extends = False
+    for n, i in enumerate(instructions):
+        if i.opname in _LOADS:
+            paths.append((i.argval,))
+            extends = True
+        elif extends and i.opname in ("LOAD_ATTR", "LOAD_METHOD"):
+            paths[-1] += (i.argval,)
+        else:
+            extends = False
+            if i.opname == "IMPORT_NAME":
+                imports.append(("." * instructions[n - 2].argval + i.argval, instructions[n - 1].argval or ()))
     names = set(code.co_names)
     words: set[str] = set()
     for const in code.co_consts:
@@ -45,9 +69,15 @@ def of(code: types.CodeType) -> Usage:
             used += inner.globals
             names |= inner.names
             words |= inner.words
+            paths += inner.paths
+            imports += inner.imports
         elif isinstance(const, str):
             words.update(re.findall(r"[^\W\d]\w*", const))
-    return Usage(tuple(dict.fromkeys(used)), frozenset(names), frozenset(words))
+    return Usage(_distinct(used), frozenset(names), frozenset(words), _distinct(paths), _distinct(imports))
+
+
+def _distinct(items: list[T]) -> tuple[T, ...]:
+    return tuple(dict.fromkeys(items))
 
 
 def submodules(f: types.FunctionType) -> list[str]:

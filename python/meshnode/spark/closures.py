@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 
 import cloudpickle
 
-from .._jobs import imports
+from .._pickling import usage
 from .accumulators import Accumulator
 from .broadcast import Broadcast
 
@@ -93,7 +93,7 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
                 obj = obj.replace(co_filename="meshnode/spark/" + os.path.basename(obj.co_filename))
             else:
                 self._needs.sources.add(obj.co_filename)
-                self._needs.modules.update(imports.named_by(obj))
+                self._needs.modules.update(usage.of(obj).packages)
             return marshal.loads, (marshal.dumps(obj),)  # cloudpickle would drop the file name
         if kind is Broadcast and obj.path is not None:
             self._needs.broadcasts[obj.key] = obj
