@@ -41,34 +41,20 @@ def dumps(value: Any) -> bytes:
     return bytes(cloudpickle.dumps(value, pickle.HIGHEST_PROTOCOL))
 
 
-class Batcher:
-    """Cuts elements into lists. The consumer reports each list's encoded size, which steers the next one's length."""
-
-    def __init__(self, elements: Iterable[Any], target: int = BATCH_BYTES) -> None:
-        self._elements = iter(elements)
-        self._target = target
-        self._length = 1
-
-    def __iter__(self) -> Iterator[list[Any]]:
-        while batch := list(itertools.islice(self._elements, self._length)):
-            yield batch
-
-    def took(self, size: int) -> None:
-        self._length = max(1, min(self._length * self._target // max(1, size), 16 * self._length, _MAX_ELEMENTS))
-
-
-def pickled(elements: Iterable[Any], dumps: Dumps = dumps) -> Iterator[bytes]:
-    """Yields the pickles of lists of consecutive elements."""
-    batcher = Batcher(elements)
-    for batch in batcher:
-        data = dumps(batch)
-        batcher.took(len(data))
+def in_batches(
+    convert: Callable[[list[Any]], bytes], elements: Iterable[Any], target: int = BATCH_BYTES
+) -> Iterator[bytes]:
+    """Converts lists of consecutive elements. The size of each result steers the next one's toward target."""
+    elements, length = iter(elements), 1
+    while batch := list(itertools.islice(elements, length)):
+        data = convert(batch)
+        length = max(1, min(length * target // max(1, len(data)), 16 * length, _MAX_ELEMENTS))
         yield data
 
 
 def encode(elements: Iterable[Any], dumps: Dumps = dumps) -> Iterator[bytes]:
     """Yields the records of a stored partition."""
-    for data in pickled(elements, dumps):
+    for data in in_batches(dumps, elements):
         yield record(ROWS, data)
     yield record(_END, b"")
 

@@ -49,12 +49,11 @@ def read_records(length: int, source: Input) -> Iterator[bytes]:
 
 
 def write_lines(elements: Iterable[Any]) -> Iterator[bytes]:
-    batcher = batches.Batcher(elements)
-    for batch in batcher:
+    def join(batch: list[Any]) -> bytes:
         lines = [x.decode(errors="replace") if isinstance(x, bytes) else str(x) for x in batch]
-        data = "\n".join((*lines, "")).encode()
-        batcher.took(len(data))
-        yield data
+        return "\n".join((*lines, "")).encode()
+
+    return batches.in_batches(join, elements)
 
 
 def write_gzip(elements: Iterable[Any]) -> Iterator[bytes]:

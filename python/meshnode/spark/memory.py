@@ -79,7 +79,7 @@ class Spill(ScratchFile):
         super().__init__(taskcontext.current().directory)
 
     def write(self, elements: Iterable[Any]) -> list[Extent]:
-        return [self.append(data) for data in batches.pickled(elements, dumps)]
+        return [self.append(data) for data in batches.in_batches(dumps, elements)]
 
     def load(self, extent: Extent) -> Any:
         return pickle.loads(self.read(extent))

@@ -19,27 +19,27 @@ _ROUND_BYTES = 4 << 20
 
 def by_key(site: str, count: int, function: Callable[[Any], int], pairs: Pairs) -> Iterator[bytes]:
     """Sends each pair to the partition that a function of its key selects."""
-    batcher = batches.Batcher(pairs, _ROUND_BYTES)
-    for batch in batcher:
+
+    def divide(batch: list[Any]) -> bytes:
         try:
             keys, values = [key for key, _ in batch], [value for _, value in batch]
         except (TypeError, ValueError):
             for pair in batch:
                 hashing.check_pair(pair, site)
             raise
-        data = _divide(site, count, function, keys, values)
-        batcher.took(len(data))
-        yield data
+        return _divide(site, count, function, keys, values)
+
+    return batches.in_batches(divide, pairs, _ROUND_BYTES)
 
 
 def combined(combiner: Combiner, count: int, function: Callable[[Any], int], pairs: Pairs) -> Iterator[bytes]:
     """Is like by_key, but sends aggregates."""
+
+    def divide(values: Iterator[Any], keys: list[Any]) -> bytes:
+        return _divide(combiner.site, count, function, keys, list(itertools.islice(values, len(keys))))
+
     for table in combining.tables(combiner, pairs):
-        batcher, rest = batches.Batcher(table, _ROUND_BYTES), iter(table.values())
-        for keys in batcher:
-            data = _divide(combiner.site, count, function, keys, list(itertools.islice(rest, len(keys))))
-            batcher.took(len(data))
-            yield data
+        yield from batches.in_batches(functools.partial(divide, iter(table.values())), table, _ROUND_BYTES)
 
 
 def by_range(
@@ -58,22 +58,25 @@ def by_range(
 def in_turn(count: int, elements: Iterable[Any]) -> Iterator[bytes]:
     """Deals elements to the partitions in turn."""
     task = taskcontext.current()
-    turn, batcher = task.index * max(1, count // task.tasks), batches.Batcher(elements, _ROUND_BYTES)
-    for batch in batcher:
+    turn = task.index * max(1, count // task.tasks)
+
+    def deal(batch: list[Any]) -> bytes:
+        nonlocal turn
         data = b"".join(
             batches.record(batches.ROWS, batches.dumps(batch[i::count]), (turn + i) % count)
             for i in range(min(count, len(batch)))
         )
         turn += len(batch)
-        batcher.took(len(data))
-        yield data
+        return data
+
+    return batches.in_batches(deal, elements, _ROUND_BYTES)
 
 
 def in_order(count: int, elements: Iterable[Any]) -> Iterator[bytes]:
     """Sends all elements to one partition, which neighboring tasks share."""
     task = taskcontext.current()
     partition = ((task.index + 1) * count - 1) // task.tasks
-    return (batches.record(batches.ROWS, data, partition) for data in batches.pickled(elements))
+    return (batches.record(batches.ROWS, data, partition) for data in batches.in_batches(batches.dumps, elements))
 
 
 def _divide(site: str, count: int, function: Callable[[Any], int], keys: list[Any], values: list[Any]) -> bytes:
