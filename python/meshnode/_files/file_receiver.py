@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import errno
+import filecmp
 import itertools
 import os
 import shutil
@@ -185,7 +186,7 @@ class Receiver:
     def _back_up(self, worker: _Worker, node: str, path: str, target: str, successor: str) -> None:
         """Keeps the current version of a file, unless the worker has seen it or its successor is equal."""
         current = stamp(target, follow=True)
-        if self._has_seen(worker, path, current) or (successor and _equal(target, successor)):
+        if self._has_seen(worker, path, current) or (successor and filecmp.cmp(target, successor, shallow=False)):
             return
         names = (os.path.join(self._backups, path + f".{n}" * (n > 1)) for n in itertools.count(1))
         name = next(name for name in names if not os.path.lexists(os.path.join(self._root, name)))
@@ -209,8 +210,3 @@ def _read(path: str) -> Iterator[bytes]:
     with open(path, "rb") as file:
         while piece := file.read(1 << 20):
             yield piece
-
-
-def _equal(first: str, second: str) -> bool:
-    same_size = os.path.getsize(first) == os.path.getsize(second)
-    return same_size and all(a == b for a, b in zip(_read(first), _read(second)))

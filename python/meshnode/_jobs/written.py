@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import contextlib
 import errno
+import filecmp
 import os
 import stat
 import time
@@ -127,8 +128,6 @@ class Receiver:
             report(f"warning: files that the job wrote {problem}: {first_few(paths, _MAX_NAMED)}")
 
     def _finish(self, partial: str, target: str, record: records.Record, attempt: int) -> None:
-        import filecmp
-
         path, modified = record["file"], record["modified_ns"]
         present = os.stat(target).st_mtime_ns if os.path.isfile(target) else None
         source, saved = self._saved.get(path, (None, None))
