@@ -285,8 +285,10 @@ class Exchange:
                 return operation(argument)
             except socket.timeout:
                 pass
-            except OSError:
+            except ConnectionError:
                 return None
+            except OSError as e:  # the connection may be open, but the request is incomplete
+                raise _gone() from e
             if self._idle is not None:
                 self._idle()
             if time.monotonic() > probed + WARN_SECONDS:
