@@ -110,10 +110,7 @@ func (m *Mesh) disconnected(n network.Network, c network.Conn) {
 // refused handles a member's refusal of this node. A joining node gives up, and an established one
 // continues with the other members.
 func (m *Mesh) refused(err error) {
-	m.mu.Lock()
-	fatal := m.id.Newcomer && !m.isReady && !m.isWrongBootstrap(err)
-	m.mu.Unlock()
-	if fatal {
+	if m.id.Newcomer && !m.joined.Load() && !m.isWrongBootstrap(err) {
 		m.fail(fmt.Errorf("joining the mesh %s: %w", m.id.Mesh, err))
 		return
 	}

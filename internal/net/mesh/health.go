@@ -68,16 +68,12 @@ func (m *Mesh) Health() Health {
 		Wanted: slices.Clone(m.cfg.Listen), Listen: m.listening(), Accepted: max(m.accepted.Load(), m.inbound()),
 		Until: m.id.Chain.Until(), Roles: m.Roles(m.id.ID), Contacts: m.contacts(time.Now()),
 		Region: m.id.Region, Others: m.regions.Infos(time.Now()), Twin: m.Twin(), Twins: m.duplicates.Others(),
+		Newcomer: m.id.Newcomer && !m.joined.Load(),
 	}
-	select {
-	case <-m.ready:
-	default:
-		h.Newcomer = m.id.Newcomer
+	if began := m.began.Load(); began != nil {
+		h.Score, h.Up = m.detector.HealthScore(), time.Since(*began)
 	}
 	m.mu.Lock()
-	if !m.began.IsZero() {
-		h.Score, h.Up = m.detector.HealthScore(), time.Since(m.began)
-	}
 	h.Strays = slices.Clone(m.rejected)
 	m.mu.Unlock()
 	return h
@@ -142,7 +138,7 @@ func (m *Mesh) contacts(now time.Time) []Contact {
 		}
 		c.Failure = m.dialer.LastFailure(p)
 		_, c.Since = m.view.State(p)
-		c.Connected = m.host.Network().Connectedness(p) == network.Connected
+		c.Connected = m.Connected(p)
 		c.Foreign = c.Connected && m.incompatible(p)
 		out = append(out, *c)
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -73,9 +74,7 @@ func (m *Mesh) Away() []view.Member {
 // whether they are online or not, sorted. Known is false while a node that joined someone else's
 // mesh may not have learned the roster yet.
 func (m *Mesh) Storing() (ids []peer.ID, known bool) {
-	m.mu.Lock()
-	known = m.isReady
-	m.mu.Unlock()
+	known = m.joined.Load()
 	// A member's region is learned when it or its region is contacted. In a mesh of one region,
 	// members that were never contacted must be in that region.
 	single := len(m.regions.Names()) == 0
@@ -113,20 +112,14 @@ func (m *Mesh) SetPaused(on bool) (tell func()) { return m.setFlag(&m.paused, on
 
 // slots returns the number of slots that this node offers now.
 func (m *Mesh) slots() int {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.paused {
+	if m.paused.Load() {
 		return 0
 	}
 	return m.cfg.Slots
 }
 
-func (m *Mesh) setFlag(flag *bool, on bool) (tell func()) {
-	m.mu.Lock()
-	changed := *flag != on
-	*flag = on
-	m.mu.Unlock()
-	if !changed {
+func (m *Mesh) setFlag(flag *atomic.Bool, on bool) (tell func()) {
+	if flag.Swap(on) == on {
 		return func() {}
 	}
 	return func() {
@@ -141,9 +134,7 @@ func (m *Mesh) Draining(p peer.ID) bool {
 	if p != m.id.ID {
 		return m.view.Draining(p)
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.draining
+	return m.draining.Load()
 }
 
 // While returns a child of ctx that is canceled with the cause ErrGone once p is no longer in

@@ -63,17 +63,18 @@ type Mesh struct {
 	ready chan struct{}
 	done  chan struct{} // closed when Run has returned
 
+	began    atomic.Pointer[time.Time] // when the node began to listen
+	joined   atomic.Bool               // the node has found its mesh; set just before ready is closed
+	draining atomic.Bool               // see SetDraining
+	paused   atomic.Bool               // see SetPaused
+	killed   atomic.Bool               // see Kill
+
 	mu sync.Mutex
 
 	stop     context.CancelFunc // ends Run; nil before Run
 	failure  error              // the error that stopped Run
 	closed   bool
-	killed   bool
-	isReady  bool
-	began    time.Time      // when the node began to listen
 	rejected []RejectedPeer // recently refused peers
-	draining bool           // see SetDraining
-	paused   bool           // see SetPaused
 }
 
 // New loads or creates the node's identity in cfg.Dir. The node resumes its previous membership,

@@ -3,17 +3,16 @@ package mesh
 import (
 	"context"
 	"errors"
-	"io"
 	"slices"
 	"sync"
 	"time"
 
-	dht "github.com/libp2p/go-libp2p-kad-dht"
 	"github.com/libp2p/go-libp2p/core/network"
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/net/mesh/dial"
+	"github.com/meshnode/meshnode/internal/net/mesh/link"
 	"github.com/meshnode/meshnode/internal/net/mesh/nat"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -37,17 +36,6 @@ const (
 	protectTag = "member"
 )
 
-// services holds the components that exist only while Run is active.
-type services struct {
-	dht     *dht.IpfsDHT
-	records *providerRecords
-
-	detector io.Closer
-	mdns     io.Closer
-	nat      *nat.Service
-	notifiee *network.NotifyBundle
-}
-
 // Run listens, joins the mesh and serves until ctx is done. It then announces its departure, closes
 // everything including the host, and returns nil. It fails if it cannot listen, and with a
 // *RefusedError if a member refuses a joining node. It can be called only once.
@@ -69,64 +57,42 @@ func (m *Mesh) Run(ctx context.Context) error {
 	return errors.Join(m.failure, err)
 }
 
-// serve runs all components. Some outlive ctx briefly, so that the node can leave.
+// serve starts the components in dependency order, runs them, and stops them in reverse order. Some
+// outlive ctx briefly, so that the node can leave.
 func (m *Mesh) serve(ctx context.Context) error {
 	life, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
 	if err := listen(m.host, m.cfg, m.dir); err != nil {
 		return err
 	}
-	var p services
-	defer p.close(m)
-	if err := m.start(life, &p); err != nil {
+	table, err := newDHT(m.host, m.isLocal, !m.cfg.NoDHTRefresh)
+	if err != nil {
 		return err
 	}
-	var wg sync.WaitGroup
+	defer table.Close()
+	records := &providerRecords{dht: table}
+	defer records.close()
+	m.records.Store(records)
+
+	if err := m.gossip.Start(life, m.host, m.id.Mesh, m.id.Region, m.isLocal); err != nil {
+		return err
+	}
+	defer link.Handle(m.host, protocol.RegionProtocol, m.bridge.Serve)()
+	m.host.SetStreamHandler(protocol.RollProtocol, m.duplicates.Serve)
+	m.host.SetStreamHandler(protocol.RemovalProtocol, m.revoker.Serve)
+	if err := m.detector.Start(m.host); err != nil {
+		return err
+	}
+	defer m.detector.Close()
+	m.began.Store(new(time.Now()))
+	defer m.watchConns()()
 
 	children := []func(context.Context){
 		m.dialer.Run, m.bridge.Run, m.gossip.Run, m.duplicates.Run, m.revoker.Run, m.detector.Run,
 		m.awaitReady, m.antiEntropy, m.maintain,
 	}
-	if p.nat != nil {
-		children = append(children, p.nat.Run)
-	}
-	for _, child := range children {
-		wg.Go(func() { child(ctx) })
-	}
-	wg.Wait()
-	return m.leave()
-}
-
-// start starts the services in dependency order.
-func (m *Mesh) start(life context.Context, p *services) (err error) {
-	if p.dht, err = newDHT(m.host, m.isLocal, !m.cfg.NoDHTRefresh); err != nil {
-		return err
-	}
-	p.records = &providerRecords{dht: p.dht}
-	m.records.Store(p.records)
-
-	if err := m.gossip.Start(life, m.host, m.id.Mesh, m.id.Region, m.isLocal); err != nil {
-		return err
-	}
-	m.host.SetStreamHandler(protocol.RegionProtocol, m.bridge.Accept)
-	m.host.SetStreamHandler(protocol.RollProtocol, m.duplicates.Serve)
-	m.host.SetStreamHandler(protocol.RemovalProtocol, m.revoker.Serve)
-	if err := m.detector.Start(life, m.host); err != nil {
-		return err
-	}
-	p.detector = m.detector
-	m.mu.Lock()
-	m.began = time.Now()
-	m.mu.Unlock()
-	p.notifiee = &network.NotifyBundle{ConnectedF: m.connected, DisconnectedF: m.disconnected}
-	m.host.Network().Notify(p.notifiee)
-	for _, id := range m.host.Network().Peers() {
-		if !m.regions.IsForeign(id) {
-			m.dialer.Check(id) // it connected before the notifiee was registered
-		}
-	}
 	if m.cfg.external {
-		p.nat, err = nat.New(nat.Config{
+		traversal, err := nat.New(nat.Config{
 			Host: m.host, Members: m.view, IsMember: m.roster.IsMember, HasUnreachable: m.dialer.HasUnreachable,
 			Announced: m.cfg.announced(), Spares: &m.spares, Logger: m.log,
 			Traversal: m.cfg.natOn(), Relay: m.cfg.relayOn(), Loopback: m.cfg.onLoopback,
@@ -134,47 +100,42 @@ func (m *Mesh) start(life context.Context, p *services) (err error) {
 		if err != nil {
 			return err
 		}
-		m.nat.Store(p.nat)
+		defer traversal.Close()
+		m.nat.Store(traversal)
+		children = append(children, traversal.Run)
 	}
 	if m.cfg.MDNS {
-		s, err := newMDNS(m)
+		discovery, err := newMDNS(m)
 		if err != nil {
 			return err
 		}
-		if s != nil {
-			p.mdns = s
+		if discovery != nil {
+			defer discovery.Close()
 		}
 	}
-	return nil
+	var wg sync.WaitGroup
+	for _, child := range children {
+		wg.Go(func() { child(ctx) })
+	}
+	wg.Wait()
+	return m.leave()
 }
 
-// close stops the services in reverse order.
-func (p *services) close(m *Mesh) {
-	if p.mdns != nil {
-		_ = p.mdns.Close()
+// watchConns reports the host's connections to the components until stop is called.
+func (m *Mesh) watchConns() (stop func()) {
+	notifiee := &network.NotifyBundle{ConnectedF: m.connected, DisconnectedF: m.disconnected}
+	m.host.Network().Notify(notifiee)
+	for _, id := range m.host.Network().Peers() {
+		if !m.regions.IsForeign(id) {
+			m.dialer.Check(id) // it connected before the notifiee was registered
+		}
 	}
-	if p.nat != nil {
-		p.nat.Close()
-	}
-	if p.notifiee != nil {
-		m.host.Network().StopNotify(p.notifiee)
-	}
-	m.bridge.Close()
-	if p.detector != nil {
-		_ = p.detector.Close()
-	}
-	if p.dht != nil {
-		_ = p.records.close()
-		_ = p.dht.Close()
-	}
+	return func() { m.host.Network().StopNotify(notifiee) }
 }
 
 // leave announces this node's departure and saves its state.
 func (m *Mesh) leave() error {
-	m.mu.Lock()
-	killed := m.killed
-	m.mu.Unlock()
-	if killed {
+	if m.killed.Load() {
 		return nil
 	}
 	m.lastSeen.Observe(m.view.Members(), time.Now()) // record the others while they are still in the view
@@ -227,7 +188,7 @@ func (m *Mesh) awaitReady(ctx context.Context) {
 	tick := time.NewTicker(readyPoll)
 	defer tick.Stop()
 	late := time.After(readyTimeout)
-	for !m.hasNeighbor() {
+	for m.randomNeighbor() == "" {
 		// The first node of a region meets only members of other regions.
 		alone := (!m.id.Newcomer || m.bridge.HasContact()) && m.dialer.Isolated()
 		select {
@@ -247,23 +208,12 @@ func (m *Mesh) awaitReady(ctx context.Context) {
 			return
 		}
 	}
-	m.becomeReady()
-}
-
-// hasNeighbor reports whether a live member is connected.
-func (m *Mesh) hasNeighbor() bool { return m.randomNeighbor() != "" }
-
-func (m *Mesh) becomeReady() {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if !m.isReady {
-		m.isReady = true
-		if err := m.save(false); err != nil { // otherwise a new node that is killed early would know no members
-			m.log.Warn("failed to save the membership state", "err", err)
-		}
-		m.dialer.Settle()
-		close(m.ready)
+	m.joined.Store(true)
+	if err := m.save(false); err != nil { // otherwise a new node that is killed early would know no members
+		m.log.Warn("failed to save the membership state", "err", err)
 	}
+	m.dialer.Settle()
+	close(m.ready)
 }
 
 // fail stops Run with err.
@@ -297,9 +247,7 @@ func (m *Mesh) Close() error {
 
 // Kill stops the node without a farewell and without saving, like a crash. It is for fault tests.
 func (m *Mesh) Kill() {
-	m.mu.Lock()
-	m.killed = true
-	m.mu.Unlock()
+	m.killed.Store(true)
 	_ = m.host.Network().Close()
 	_ = m.Close()
 }

@@ -110,10 +110,9 @@ func Ask[Q protocol.Question, A protocol.Answer](ctx context.Context, w *Wire, t
 
 // Tell calls a node in the background and discards the answer.
 func Tell[Q protocol.Question, A protocol.Answer](w *Wire, to peer.ID, c protocol.Call[Q, A], q *Q) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if !w.closed {
-		w.wg.Go(func() { _, _ = Ask(w.ctx, w, to, c, q, CallWait) })
+	if leave, ok := w.group.Enter(); ok {
+		defer leave()
+		w.group.Run(func(ctx context.Context) { _, _ = Ask(ctx, w, to, c, q, CallWait) })
 	}
 }
 
@@ -152,15 +151,12 @@ func checkAnswer[A protocol.Answer](a *A) (*A, error) {
 }
 
 func (w *Wire) serveCall(s network.Stream) {
-	w.mu.Lock()
-	if w.closed {
-		w.mu.Unlock()
+	leave, ok := w.group.Enter()
+	if !ok {
 		_ = s.Reset()
 		return
 	}
-	w.wg.Add(1)
-	w.mu.Unlock()
-	defer w.wg.Done()
+	defer leave()
 	defer s.Close() // a reset could overtake the answer
 	select {
 	case w.calls <- struct{}{}:
@@ -190,9 +186,9 @@ func (w *Wire) serveCall(s network.Stream) {
 		w.refuse(s, "not a member of this mesh")
 		return
 	}
-	ctx, cancel := context.WithCancel(w.ctx)
+	ctx, cancel := context.WithCancel(w.group.Context())
 	defer cancel()
-	w.wg.Go(func() { // cancel the handler when the caller goes away
+	w.group.Go(func() { // cancel the handler when the caller goes away
 		_ = s.SetReadDeadline(time.Time{})
 		_, _ = in.ReadByte()
 		cancel()

@@ -26,17 +26,19 @@ const (
 
 // Send queues a message and never blocks.
 func (w *Wire) Send(to peer.ID, m protocol.Message) {
+	leave, ok := w.group.Enter()
+	if !ok {
+		return
+	}
+	defer leave()
 	frame := protocol.EncodeMessage(m)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.closed {
-		return
-	}
 	box := w.outboxes[to]
 	if box == nil {
 		box = make(chan []byte, maxOutbox)
 		w.outboxes[to] = box
-		w.wg.Go(func() { w.deliver(to, box) })
+		w.group.Run(func(ctx context.Context) { w.deliver(ctx, to, box) })
 	}
 	select {
 	case box <- frame:
@@ -46,11 +48,11 @@ func (w *Wire) Send(to peer.ID, m protocol.Message) {
 }
 
 // deliver sends one peer's messages until its queue has been empty for a while.
-func (w *Wire) deliver(to peer.ID, box chan []byte) {
+func (w *Wire) deliver(ctx context.Context, to peer.ID, box chan []byte) {
 	for {
-		w.stream(to, box)
+		w.stream(ctx, to, box)
 		w.mu.Lock()
-		if len(box) == 0 || w.closed {
+		if len(box) == 0 || ctx.Err() != nil {
 			delete(w.outboxes, to)
 			w.mu.Unlock()
 			return
@@ -61,8 +63,8 @@ func (w *Wire) deliver(to peer.ID, box chan []byte) {
 
 // stream opens a stream and writes to it until it breaks, idles or is bypassed by a direct
 // connection. If the peer is unreachable, the queued messages are dropped.
-func (w *Wire) stream(to peer.ID, box chan []byte) {
-	s, err := w.Open(w.ctx, to, protocol.JobProtocol, protocol.JobProtocol2)
+func (w *Wire) stream(ctx context.Context, to peer.ID, box chan []byte) {
+	s, err := w.Open(ctx, to, protocol.JobProtocol, protocol.JobProtocol2)
 	if err != nil {
 		for range len(box) {
 			<-box
@@ -85,14 +87,14 @@ func (w *Wire) stream(to peer.ID, box chan []byte) {
 			}
 			w.sent.Add(protocol.MessageName(frame[0]))
 			if w.bypassed(s.Conn()) {
-				drain(w.ctx, s, out)
+				drain(ctx, s, out)
 				return
 			}
 			idle.Reset(outboxIdle)
 		case <-idle.C:
 			_ = s.CloseWrite()
 			return
-		case <-w.ctx.Done():
+		case <-ctx.Done():
 			return
 		}
 	}
@@ -111,33 +113,35 @@ func withoutSpans(frame []byte) []byte {
 func (w *Wire) admit(from peer.ID) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.closed || w.inbound[from] >= MaxStreams {
+	if w.inbound[from] >= MaxStreams {
 		return false
 	}
 	w.inbound[from]++
-	w.wg.Add(1)
 	return true
 }
 
 func (w *Wire) release(from peer.ID) {
 	w.mu.Lock()
+	defer w.mu.Unlock()
 	if w.inbound[from]--; w.inbound[from] == 0 {
 		delete(w.inbound, from)
 	}
-	w.mu.Unlock()
-	w.wg.Done()
 }
 
 func (w *Wire) serveMessages(s network.Stream) {
+	leave, ok := w.group.Enter()
+	if ok {
+		defer leave()
+	}
 	from := s.Conn().RemotePeer()
-	if !w.admit(from) {
+	if !ok || !w.admit(from) {
 		w.cfg.Refused(api.RefusedFlood)
 		_ = s.Reset()
 		return
 	}
 	defer w.release(from)
 	defer s.Reset()
-	stop := context.AfterFunc(w.ctx, func() { _ = s.Reset() })
+	stop := context.AfterFunc(w.group.Context(), func() { _ = s.Reset() })
 	defer stop()
 	in := bufio.NewReader(s)
 	for {
@@ -154,7 +158,7 @@ func (w *Wire) serveMessages(s network.Stream) {
 		}
 		w.received.Add(protocol.MessageName(frame[0]))
 		if w.allows(from) {
-			w.cfg.Receive(w.ctx, from, m)
+			w.cfg.Receive(w.group.Context(), from, m)
 		}
 	}
 }

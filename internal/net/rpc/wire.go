@@ -22,6 +22,7 @@ import (
 	libp2p "github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -108,28 +109,23 @@ type Wire struct {
 	calls          chan struct{}       // a semaphore for the calls being served
 	handlers       map[int]callHandler // by call number; read-only after Start
 	streams        map[libp2p.ID]network.StreamHandler
-	stall          time.Duration // stallTimeout
+	stall          time.Duration   // stallTimeout
+	group          *lifetime.Group // stopped by Close; the parent of all streams, dials and handlers
 
 	mu       sync.Mutex
 	outboxes map[peer.ID]chan []byte
 	inbound  map[peer.ID]int // message streams
-	closed   bool
-	ctx      context.Context // canceled by Close; the parent of all streams, dials and handlers
-	cancel   context.CancelFunc
-	wg       sync.WaitGroup
 }
 
 // New returns a Wire that accepts nothing from peers until Start.
 func New(cfg Config) *Wire {
 	w := &Wire{
 		cfg: cfg.withDefaults(), calls: make(chan struct{}, maxCalls), handlers: map[int]callHandler{},
-		outboxes: map[peer.ID]chan []byte{}, inbound: map[peer.ID]int{},
+		outboxes: map[peer.ID]chan []byte{}, inbound: map[peer.ID]int{}, stall: stallTimeout, group: lifetime.NewGroup(),
 	}
 	w.streams = map[libp2p.ID]network.StreamHandler{
 		protocol.CallProtocol: w.serveCall, protocol.JobProtocol: w.serveMessages, protocol.JobProtocol2: w.serveMessages,
 	}
-	w.stall = stallTimeout
-	w.ctx, w.cancel = context.WithCancel(context.Background())
 	return w
 }
 
@@ -157,11 +153,8 @@ func (w *Wire) Close() {
 	for id := range w.streams {
 		w.cfg.Host.RemoveStreamHandler(id)
 	}
-	w.mu.Lock()
-	w.closed = true
-	w.mu.Unlock()
-	w.cancel()
-	w.wg.Wait()
+	w.group.Stop()
+	w.group.Wait()
 }
 
 // Sent returns the number of messages and calls sent, by kind.

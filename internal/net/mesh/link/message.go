@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	libp2p "github.com/libp2p/go-libp2p/core/protocol"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -54,6 +55,25 @@ func Exchange(ctx context.Context, h host.Host, p peer.ID, id libp2p.ID, timeout
 	defer s.Reset()
 	defer context.AfterFunc(ctx, func() { _ = s.Reset() })()
 	return talk(s)
+}
+
+// Handle serves the streams of a protocol with f until stop is called, which waits for f to return.
+func Handle(h host.Host, id libp2p.ID, f network.StreamHandler) (stop func()) {
+	serving := lifetime.NewGroup()
+	h.SetStreamHandler(id, func(s network.Stream) {
+		leave, ok := serving.Enter()
+		if !ok {
+			_ = s.Reset()
+			return
+		}
+		defer leave()
+		f(s)
+	})
+	return func() {
+		h.RemoveStreamHandler(id)
+		serving.Stop()
+		serving.Wait()
+	}
 }
 
 // Ask sends one message on s and reads the response.

@@ -14,7 +14,6 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
 
-	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/net/mesh/auth"
 	"github.com/meshnode/meshnode/internal/net/mesh/link"
 	"github.com/meshnode/meshnode/protocol"
@@ -51,8 +50,7 @@ type dialBack struct {
 	host     host.Host
 	member   func(peer.ID) bool
 	dialable func(ma.Multiaddr) bool // reports whether an address may be dialed on request
-
-	serving *lifetime.Group
+	close    func()                  // stops serving, and waits for the requests in progress
 
 	mu    sync.Mutex
 	busy  int
@@ -60,15 +58,9 @@ type dialBack struct {
 }
 
 func newDialBack(h host.Host, member func(peer.ID) bool, may func(ma.Multiaddr) bool) *dialBack {
-	d := &dialBack{host: h, member: member, dialable: may, serving: lifetime.NewGroup(), asked: map[peer.ID]time.Time{}}
-	h.SetStreamHandler(protocol.ReachProtocol, d.serve)
+	d := &dialBack{host: h, member: member, dialable: may, asked: map[peer.ID]time.Time{}}
+	d.close = link.Handle(h, protocol.ReachProtocol, d.serve)
 	return d
-}
-
-func (d *dialBack) close() {
-	d.host.RemoveStreamHandler(protocol.ReachProtocol)
-	d.serving.Stop()
-	d.serving.Wait()
 }
 
 // admit takes a slot for a request from p, or returns false.
@@ -91,12 +83,8 @@ func (d *dialBack) release() {
 }
 
 func (d *dialBack) serve(s network.Stream) {
-	leave, ok := d.serving.Enter()
-	if ok {
-		defer leave()
-	}
 	p := s.Conn().RemotePeer()
-	if !ok || !d.member(p) {
+	if !d.member(p) {
 		_ = s.Reset()
 		return
 	}

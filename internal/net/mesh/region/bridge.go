@@ -15,7 +15,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 
-	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/net/mesh/auth"
 	"github.com/meshnode/meshnode/internal/net/mesh/load"
 	"github.com/meshnode/meshnode/internal/net/mesh/view"
@@ -68,11 +67,9 @@ type Bridge struct {
 	dir            *Directory
 	book           AddressBook
 	log            *slog.Logger
-	dial           func(ctx context.Context, info peer.AddrInfo) error
 	local          *localRegion
 	onLocalContact func(peer.ID, []ma.Multiaddr)
 	wake           chan struct{}
-	serving        *lifetime.Group // inbound requests
 
 	mu         sync.Mutex
 	contactFor map[string]peer.ID    // the contact in use for each region
@@ -111,12 +108,12 @@ type Config struct {
 // NewBridge returns a Bridge that does nothing until Run.
 func NewBridge(cfg Config) *Bridge {
 	return &Bridge{
-		self: cfg.Host.ID(), host: cfg.Host, dial: cfg.Host.Connect, dir: cfg.Directory, book: cfg.Book, log: cfg.Logger,
+		self: cfg.Host.ID(), host: cfg.Host, dir: cfg.Directory, book: cfg.Book, log: cfg.Logger,
 		local: &localRegion{
 			name: cfg.Directory.own, host: cfg.Host, view: cfg.View, roster: cfg.Roster,
 			self: cfg.Self, members: cfg.Members, log: cfg.Logger,
 		},
-		onLocalContact: cfg.OnLocalContact, wake: make(chan struct{}, 1), serving: lifetime.NewGroup(),
+		onLocalContact: cfg.OnLocalContact, wake: make(chan struct{}, 1),
 		contactFor: map[string]peer.ID{}, forwarded: map[peer.ID]time.Time{}, watched: map[string]*watchedRegion{},
 		backoffs: map[string]backoff{}, clients: map[peer.ID]time.Time{},
 	}

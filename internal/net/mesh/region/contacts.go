@@ -71,7 +71,7 @@ func (b *Bridge) connect(ctx context.Context, region string, p peer.ID) error {
 	if !b.connected(p) {
 		ctx, cancel := context.WithTimeout(ctx, bridgeDialTimeout)
 		defer cancel()
-		err := b.dial(ctx, peer.AddrInfo{ID: p, Addrs: append(b.host.Peerstore().Addrs(p), b.book.Addrs(p)...)})
+		err := b.host.Connect(ctx, peer.AddrInfo{ID: p, Addrs: append(b.host.Peerstore().Addrs(p), b.book.Addrs(p)...)})
 		if !b.connected(p) {
 			b.dir.dropContact(region, p)
 			return fmt.Errorf("reaching %s: %w", p, cmp.Or(err, network.ErrNoConn))

@@ -227,26 +227,8 @@ func (b *Bridge) applyUpdate(n *regionUpdate) {
 	}
 }
 
-// Accept is the stream handler for protocol.RegionProtocol.
-func (b *Bridge) Accept(s network.Stream) {
-	leave, ok := b.serving.Enter()
-	if !ok {
-		_ = s.Reset()
-		return
-	}
-	defer leave()
-	b.serve(s)
-}
-
-// Close stops serving and waits for requests in progress. Their streams have deadlines.
-func (b *Bridge) Close() {
-	b.host.RemoveStreamHandler(protocol.RegionProtocol)
-	b.serving.Stop()
-	b.serving.Wait()
-}
-
-// serve answers one request.
-func (b *Bridge) serve(s network.Stream) {
+// Serve is the stream handler for protocol.RegionProtocol. It answers one request, under a deadline.
+func (b *Bridge) Serve(s network.Stream) {
 	_ = s.SetDeadline(time.Now().Add(requestTimeout))
 	var q regionRequest
 	resp, err := regionResponse{}, readRegionMessage(s, &q)

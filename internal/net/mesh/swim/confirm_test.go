@@ -109,7 +109,7 @@ func startDetector(t *testing.T, h host.Host) *Detector {
 		OnUp: func(peer.ID, []ma.Multiaddr) {}, OnDown: func(peer.ID) {}, Logger: slog.New(slog.DiscardHandler),
 	})
 	// The simulated hosts do not track their connections, so count packets as activity instead.
-	if err := d.Start(t.Context(), trackingHost{h, d.cfg.Activity}); err != nil {
+	if err := d.Start(trackingHost{h, d.cfg.Activity}); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = d.Close() })

@@ -96,9 +96,9 @@ func New(cfg Config) *Detector {
 	}
 }
 
-// Start starts memberlist. Its streams stay open until ctx is done or Close is called.
-func (d *Detector) Start(ctx context.Context, h host.Host) error {
-	w := newTransport(ctx, h, d.cfg.IsLocal, d.cfg.View.MarkHeard, d.cfg.Logger)
+// Start starts memberlist. Its streams stay open until Close.
+func (d *Detector) Start(h host.Host) error {
+	w := newTransport(h, d.cfg.IsLocal, d.cfg.View.MarkHeard, d.cfg.Logger)
 	d.transport = w
 	c := memberlist.DefaultLANConfig()
 	c.Name = d.cfg.Self.String()

@@ -86,12 +86,10 @@ type streamTransport struct {
 	packets chan *memberlist.Packet
 	streams chan net.Conn
 
-	ctx    context.Context // the transport's lifetime, canceled by Shutdown
-	cancel context.CancelFunc
-	wg     sync.WaitGroup
+	group       *lifetime.Group // stopped by Shutdown, under mu
+	stopServing func()
 
 	mu       sync.Mutex
-	closed   bool
 	flushing bool // no more packets are queued; see flush
 	outs     map[peer.ID]*outbound
 }
@@ -104,27 +102,16 @@ type outbound struct {
 	used    time.Time
 }
 
-// newTransport returns a transport that stops when ctx is done or Shutdown is called.
-func newTransport(ctx context.Context, h host.Host, member func(peer.ID) bool, heard func(peer.ID), log *slog.Logger) *streamTransport {
+// newTransport returns a transport that runs until Shutdown.
+func newTransport(h host.Host, member func(peer.ID) bool, heard func(peer.ID), log *slog.Logger) *streamTransport {
 	w := &streamTransport{
-		host: h, isMember: member, onPacket: heard, log: log, dialDelay: dialDelay,
+		host: h, isMember: member, onPacket: heard, log: log, dialDelay: dialDelay, group: lifetime.NewGroup(),
 		packets: make(chan *memberlist.Packet, inboxSize),
 		streams: make(chan net.Conn),
 		outs:    map[peer.ID]*outbound{},
 	}
-	w.ctx, w.cancel = context.WithCancel(ctx)
-	h.SetStreamHandler(protocol.GossipProtocol, w.accept)
+	w.stopServing = link.Handle(h, protocol.GossipProtocol, w.accept)
 	return w
-}
-
-// begin adds a goroutine to w.wg, unless the transport is shut down.
-func (w *streamTransport) begin() bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if !w.closed {
-		w.wg.Add(1)
-	}
-	return !w.closed
 }
 
 // WriteToAddress queues a packet. It never fails before Shutdown, because memberlist treats an
@@ -156,14 +143,13 @@ func (w *streamTransport) WriteToAddress(b []byte, addr memberlist.Address) (tim
 		out = &outbound{}
 		w.outs[p] = out
 	}
-	if w.closed || w.flushing || len(out.queue) >= packetQueue {
+	if w.group.Err() != nil || w.flushing || len(out.queue) >= packetQueue {
 		return now, nil
 	}
 	out.queue = append(out.queue, b)
 	if !out.sending {
 		out.sending = true
-		w.wg.Add(1)
-		go w.send(p, out)
+		w.group.Go(func() { w.send(p, out) })
 	}
 	return now, nil
 }
@@ -181,14 +167,13 @@ func (w *streamTransport) substitute(p peer.ID) peer.ID {
 
 // send writes the packets queued for p, and returns when the queue is empty.
 func (w *streamTransport) send(p peer.ID, out *outbound) {
-	defer w.wg.Done()
 	for {
 		w.mu.Lock()
 		batch := out.queue
 		out.queue = nil
-		if len(batch) == 0 || w.closed {
+		if closed := w.group.Err() != nil; len(batch) == 0 || closed {
 			out.sending, out.used = false, time.Now()
-			if out.stream == nil || w.closed {
+			if out.stream == nil || closed {
 				delete(w.outs, p)
 			}
 			w.mu.Unlock()
@@ -210,7 +195,7 @@ func (w *streamTransport) send(p peer.ID, out *outbound) {
 func (w *streamTransport) write(p peer.ID, out *outbound, batch [][]byte) error {
 	var frames []byte
 	if out.stream == nil {
-		ctx, cancel := context.WithTimeout(w.ctx, link.DialTimeout)
+		ctx, cancel := context.WithTimeout(w.group.Context(), link.DialTimeout)
 		w.awaitPeerDial(ctx, p)
 		s, err := w.host.NewStream(ctx, p, protocol.GossipProtocol)
 		cancel()
@@ -247,11 +232,6 @@ func (w *streamTransport) awaitPeerDial(ctx context.Context, p peer.ID) {
 
 // accept handles an inbound stream.
 func (w *streamTransport) accept(s network.Stream) {
-	if !w.begin() {
-		_ = s.Reset()
-		return
-	}
-	defer w.wg.Done()
 	var kind [1]byte
 	err := s.SetReadDeadline(time.Now().Add(writeTimeout))
 	if err == nil {
@@ -269,7 +249,7 @@ func (w *streamTransport) accept(s network.Stream) {
 	case kind[0] == streamFollows:
 		select {
 		case w.streams <- streamConn{s}:
-		case <-w.ctx.Done():
+		case <-w.group.Context().Done():
 			_ = s.Reset()
 		}
 	default:
@@ -279,7 +259,7 @@ func (w *streamTransport) accept(s network.Stream) {
 
 // receive hands the packets of one stream to memberlist, until it ends.
 func (w *streamTransport) receive(s network.Stream, p peer.ID) {
-	stop := context.AfterFunc(w.ctx, func() { _ = s.Reset() })
+	stop := context.AfterFunc(w.group.Context(), func() { _ = s.Reset() })
 	defer stop()
 	defer func() { _ = s.Reset() }()
 	for {
@@ -319,7 +299,7 @@ func (w *streamTransport) DialAddressTimeout(addr memberlist.Address, timeout ti
 	if err != nil {
 		return nil, fmt.Errorf("opening a stream to member %q: %w", addr.Name, err)
 	}
-	ctx, cancel := context.WithTimeout(w.ctx, timeout)
+	ctx, cancel := context.WithTimeout(w.group.Context(), timeout)
 	defer cancel()
 	s, err := w.host.NewStream(ctx, p, protocol.GossipProtocol)
 	if err != nil {
@@ -346,12 +326,8 @@ func (w *streamTransport) closeIdle(now time.Time) {
 			continue
 		}
 		delete(w.outs, p)
-		if !w.closed {
-			w.wg.Add(1)
-			go func() {
-				defer w.wg.Done()
-				_ = out.stream.Reset()
-			}()
+		if w.group.Err() == nil {
+			w.group.Go(func() { _ = out.stream.Reset() })
 		}
 	}
 }
@@ -399,11 +375,10 @@ var errShutdown = errors.New("the transport is shut down")
 func (w *streamTransport) Shutdown() error {
 	defer w.ackPending()
 	w.mu.Lock()
-	w.closed = true
+	w.group.Stop()
 	w.mu.Unlock()
-	w.host.RemoveStreamHandler(protocol.GossipProtocol)
-	w.cancel()
-	w.wg.Wait()
+	w.stopServing()
+	w.group.Wait()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for p, out := range w.outs {
