@@ -8,6 +8,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/internal/net/mesh/view"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
@@ -80,17 +81,13 @@ func (c *Cluster) Probe(ctx context.Context, ids []peer.ID, wait time.Duration) 
 
 // ProbeEach is like Probe, but calls f concurrently as soon as each response arrives.
 func (c *Cluster) ProbeEach(ctx context.Context, ids []peer.ID, wait time.Duration, f func(peer.ID, *protocol.HeldAnswer)) {
-	var wg sync.WaitGroup
-	for _, id := range ids {
-		wg.Go(func() {
-			q := &protocol.Held{Roots: []protocol.CID{rpc.EmptyBlock}}
-			if a, err := rpc.Ask(ctx, c.Wire, id, protocol.HeldCall, q, wait); err == nil {
-				c.Observe(ctx, id, a)
-				f(id, a)
-			}
-		})
-	}
-	wg.Wait()
+	fanout.Each(len(ids), ids, func(_ int, id peer.ID) {
+		q := &protocol.Held{Roots: []protocol.CID{rpc.EmptyBlock}}
+		if a, err := rpc.Ask(ctx, c.Wire, id, protocol.HeldCall, q, wait); err == nil {
+			c.Observe(ctx, id, a)
+			f(id, a)
+		}
+	})
 }
 
 // DiscoverLater probes, in the background, the nodes whose capabilities are unknown.

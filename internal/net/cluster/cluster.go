@@ -17,7 +17,6 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
-	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
@@ -153,9 +152,7 @@ func (c *Cluster) Sources(preferred []peer.ID) []peer.ID {
 
 // Neighbors returns the members of this region that have a connection to this node, shuffled.
 func (c *Cluster) Neighbors() []peer.ID {
-	return slices.DeleteFunc(c.Sources(nil), func(id peer.ID) bool {
-		return c.Host().Network().Connectedness(id) != network.Connected
-	})
+	return slices.DeleteFunc(c.Sources(nil), func(id peer.ID) bool { return !c.Connected(id) })
 }
 
 // Offline returns the members of this region that are dead, have left or are away.

@@ -3,7 +3,6 @@ package mesh
 import (
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/libp2p/go-libp2p/core/metrics"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -15,7 +14,10 @@ import (
 // traffic is the host's metrics.Reporter. libp2p's own counter also keeps averages, with a
 // goroutine that outlives its host. The map stays small, because it holds only protocols that this
 // node supports.
-type traffic struct{ protocols sync.Map } // protocol.ID -> *byteCount
+type traffic struct {
+	metrics.BandwidthCounter          // only completes the interface
+	protocols                sync.Map // protocol.ID -> *byteCount
+}
 
 type byteCount struct{ received, sent atomic.Int64 }
 
@@ -44,21 +46,9 @@ func (t *traffic) LogSentMessageStream(n int64, id protocol.ID, _ peer.ID) { t.o
 // LogRecvMessageStream counts what was received on a stream.
 func (t *traffic) LogRecvMessageStream(n int64, id protocol.ID, _ peer.ID) { t.of(id).received.Add(n) }
 
-// The remaining methods only complete metrics.Reporter.
-
+// LogSentMessage and LogRecvMessage do nothing, so that the embedded counter stays idle.
 func (t *traffic) LogSentMessage(int64) {}
 func (t *traffic) LogRecvMessage(int64) {}
-
-func (t *traffic) GetBandwidthForPeer(peer.ID) metrics.Stats { return metrics.Stats{} }
-func (t *traffic) GetBandwidthForProtocol(id protocol.ID) metrics.Stats {
-	n := t.of(id)
-	return metrics.Stats{TotalIn: n.received.Load(), TotalOut: n.sent.Load()}
-}
-func (t *traffic) GetBandwidthTotals() metrics.Stats                     { return metrics.Stats{} }
-func (t *traffic) GetBandwidthByPeer() map[peer.ID]metrics.Stats         { return nil }
-func (t *traffic) GetBandwidthByProtocol() map[protocol.ID]metrics.Stats { return nil }
-func (t *traffic) Reset()                                                {}
-func (t *traffic) TrimIdle(time.Time)                                    {}
 
 // Traffic returns the bytes exchanged with members since the start, by libp2p protocol.
 func (m *Mesh) Traffic() map[string]api.Traffic { return m.traffic.all() }

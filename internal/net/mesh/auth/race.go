@@ -2,6 +2,7 @@ package auth
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -34,30 +35,12 @@ type dialRaces struct {
 	outbound, inbound, upgrading, recent attempts
 }
 
-// attempts holds the attempts in progress for each peer. An attempt is identified by its address.
-type attempts map[peer.ID]map[*attempt]struct{}
+// attempts holds the attempts in progress. Each points to its peer, and is identified by that pointer.
+type attempts []*peer.ID
 
-type attempt struct{ _ byte }
-
-func (u *attempts) begin(p peer.ID) *attempt {
-	if *u == nil {
-		*u = attempts{}
-	}
-	if (*u)[p] == nil {
-		(*u)[p] = map[*attempt]struct{}{}
-	}
-	one := new(attempt)
-	(*u)[p][one] = struct{}{}
-	return one
+func (u attempts) has(p peer.ID) bool {
+	return slices.ContainsFunc(u, func(to *peer.ID) bool { return *to == p })
 }
-
-func (u attempts) end(p peer.ID, one *attempt) {
-	if delete(u[p], one); len(u[p]) == 0 {
-		delete(u, p)
-	}
-}
-
-func (u attempts) has(p peer.ID) bool { return len(u[p]) > 0 }
 
 // beginOutbound records an outbound handshake with p until end is called.
 func (c *dialRaces) beginOutbound(p peer.ID) (end func()) {
@@ -68,11 +51,12 @@ func (c *dialRaces) beginOutbound(p peer.ID) (end func()) {
 
 // track adds an attempt to u and returns a function that removes it. The caller holds c.mu.
 func (c *dialRaces) track(u *attempts, p peer.ID) (end func()) {
-	one := u.begin(p)
+	one := new(p)
+	*u = append(*u, one)
 	return func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		u.end(p, one)
+		*u = slices.DeleteFunc(*u, func(other *peer.ID) bool { return other == one })
 	}
 }
 
@@ -132,7 +116,7 @@ func (c *dialRaces) isUpgrading(p peer.ID) bool {
 func (c *dialRaces) established(p peer.ID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	delete(c.upgrading, p)
+	c.upgrading = slices.DeleteFunc(c.upgrading, func(to *peer.ID) bool { return *to == p })
 }
 
 // awaitOtherDial waits for the winning connection to p, and returns ErrConnected.

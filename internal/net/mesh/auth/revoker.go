@@ -15,8 +15,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"golang.org/x/sync/errgroup"
 
+	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/net/mesh/link"
 	"github.com/meshnode/meshnode/protocol"
@@ -37,8 +37,8 @@ const (
 	exchangePoll = 250 * time.Millisecond
 	// maxExchanges bounds the concurrent outbound exchanges.
 	maxExchanges = 16
-	// fanout is the number of neighbors to which a new revocation is forwarded.
-	fanout = 4
+	// forwardTo is the number of neighbors to which a new revocation is forwarded.
+	forwardTo = 4
 	// maxRecordBytes bounds the records in one message, leaving room for the hashes. Records that
 	// do not fit are sent in the next exchange.
 	maxRecordBytes = protocol.MaxMessage - maxRemovals*(sha256.Size+2) - 1<<10
@@ -117,24 +117,18 @@ func (r *Revoker) Run(ctx context.Context) {
 // Broadcast exchanges revocations with the peers and returns how many exchanges succeeded. Failed
 // ones are retried while the peer stays connected.
 func (r *Revoker) Broadcast(ctx context.Context, peers []peer.ID) int {
-	var exchanges errgroup.Group
-	exchanges.SetLimit(maxExchanges)
 	var succeeded atomic.Int64
-	for _, p := range peers {
+	fanout.Each(maxExchanges, peers, func(_ int, p peer.ID) {
 		if r.Host.Network().Connectedness(p) != network.Connected || !r.Roster.IsMember(p) {
-			continue
+			return
 		}
-		exchanges.Go(func() error {
-			if err := link.Exchange(ctx, r.Host, p, protocol.RemovalProtocol, exchangeTimeout, r.exchangeRemovals); err != nil {
-				r.Logger.Debug("failed to exchange revocations", "peer", p, "err", err)
-				r.schedule(time.Now().Add(exchangeRetry), p)
-			} else {
-				succeeded.Add(1)
-			}
-			return nil
-		})
-	}
-	_ = exchanges.Wait() // never fails
+		if err := link.Exchange(ctx, r.Host, p, protocol.RemovalProtocol, exchangeTimeout, r.exchangeRemovals); err != nil {
+			r.Logger.Debug("failed to exchange revocations", "peer", p, "err", err)
+			r.schedule(time.Now().Add(exchangeRetry), p)
+		} else {
+			succeeded.Add(1)
+		}
+	})
 	return int(succeeded.Load())
 }
 
@@ -216,5 +210,5 @@ func (r *Revoker) Apply(list []protocol.Signed) {
 		}
 	}
 	rand.Shuffle(len(local), func(i, j int) { local[i], local[j] = local[j], local[i] })
-	r.schedule(time.Now(), append(targets, local[:min(len(local), fanout)]...)...)
+	r.schedule(time.Now(), append(targets, local[:min(len(local), forwardTo)]...)...)
 }

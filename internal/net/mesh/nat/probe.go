@@ -56,7 +56,7 @@ func (n *Service) chooseProbers() (map[netip.Prefix]peer.ID, map[netip.Prefix]bo
 	own := ownNetworks()
 	var near, far []netip.Prefix
 	of := map[netip.Prefix][]peer.ID{}
-	for _, p := range n.view.Live() {
+	for _, p := range n.cfg.Members.Live() {
 		c := link.DirectConn(n.host.Network(), p)
 		if p == n.host.ID() || c == nil {
 			continue

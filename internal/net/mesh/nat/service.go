@@ -48,19 +48,16 @@ const (
 // and punches holes. A node that listens only on loopback has a nil *nat, which supports the
 // methods that report state.
 type Service struct {
-	cfg            Config
-	host           host.Host
-	view           Members
-	isMember       func(peer.ID) bool
-	hasUnreachable func() bool // reports whether some live member cannot be dialed
-	log            *slog.Logger
-	upnp           *upnpMapper        // nil if disabled
-	pmp            *pmpMapper         // nil if disabled
-	dialBack       *dialBack          // nil if disabled
-	punch          *holepunch.Service // nil unless both traversal and relays are enabled
-	relays         *relays
-	upgrader       *connUpgrader
-	retirer        *retirer
+	cfg      Config
+	host     host.Host
+	log      *slog.Logger
+	upnp     *upnpMapper        // nil if disabled
+	pmp      *pmpMapper         // nil if disabled
+	dialBack *dialBack          // nil if disabled
+	punch    *holepunch.Service // nil unless both traversal and relays are enabled
+	relays   *relays
+	upgrader *connUpgrader
+	retirer  *retirer
 
 	mu         sync.Mutex
 	state      string
@@ -101,18 +98,16 @@ type Config struct {
 
 // New registers the stream handlers for dial-back and hole punching. The caller must call Close.
 func New(cfg Config) (*Service, error) {
-	n := &Service{
-		cfg: cfg, host: cfg.Host, view: cfg.Members, isMember: cfg.IsMember, hasUnreachable: cfg.HasUnreachable, log: cfg.Logger, state: ReachUnknown,
-	}
+	n := &Service{cfg: cfg, host: cfg.Host, log: cfg.Logger, state: ReachUnknown}
 	if cfg.Traversal {
 		if !cfg.Loopback {
 			n.upnp = &upnpMapper{net: cfg.Host.Network(), search: func() basichost.NATManager { return basichost.NewNATManager(cfg.Host.Network()) }}
 			n.pmp = &pmpMapper{net: cfg.Host.Network(), connect: connectGateway, log: cfg.Logger}
 		}
-		n.dialBack = newDialBack(cfg.Host, n.isMember, n.dialable)
+		n.dialBack = newDialBack(cfg.Host, cfg.IsMember, n.dialable)
 	}
 	n.relays = &relays{
-		host: cfg.Host, view: cfg.Members, member: n.isMember, dialable: n.dialable, log: cfg.Logger,
+		host: cfg.Host, view: cfg.Members, member: cfg.IsMember, dialable: n.dialable, log: cfg.Logger,
 		used: map[peer.ID]*reservation{}, next: map[peer.ID]time.Time{},
 	}
 	n.upgrader = newConnUpgrader(cfg.Host, cfg.Members, cfg.Logger)
@@ -183,13 +178,13 @@ func (n *Service) is(state string) bool {
 
 // shouldServeRelay reports whether others can reach this node, as far as it knows.
 func (n *Service) shouldServeRelay() bool {
-	return n.is(ReachPublic) || (!n.cfg.Traversal && !n.hasUnreachable())
+	return n.is(ReachPublic) || (!n.cfg.Traversal && !n.cfg.HasUnreachable())
 }
 
 // needsRelay reports whether this node must be reachable through relays. That includes the case
 // where only some members cannot dial it, as between two networks that a third one joins.
 func (n *Service) needsRelay(now time.Time) bool {
-	needy := n.hasUnreachable()
+	needy := n.cfg.HasUnreachable()
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if needy {

@@ -62,14 +62,13 @@ const (
 // Bridge connects this node to the other regions. It keeps a connection to one contact in each,
 // exchanges summaries with it, and fetches the region's members while they are needed here.
 type Bridge struct {
-	self           peer.ID
-	host           host.Host
-	dir            *Directory
-	book           AddressBook
-	log            *slog.Logger
-	local          *localRegion
-	onLocalContact func(peer.ID, []ma.Multiaddr)
-	wake           chan struct{}
+	self  peer.ID
+	host  host.Host
+	dir   *Directory
+	book  AddressBook
+	log   *slog.Logger
+	local *localRegion
+	wake  chan struct{}
 
 	mu         sync.Mutex
 	contactFor map[string]peer.ID    // the contact in use for each region
@@ -109,11 +108,7 @@ type Config struct {
 func NewBridge(cfg Config) *Bridge {
 	return &Bridge{
 		self: cfg.Host.ID(), host: cfg.Host, dir: cfg.Directory, book: cfg.Book, log: cfg.Logger,
-		local: &localRegion{
-			name: cfg.Directory.own, host: cfg.Host, view: cfg.View, roster: cfg.Roster,
-			self: cfg.Self, members: cfg.Members, log: cfg.Logger,
-		},
-		onLocalContact: cfg.OnLocalContact, wake: make(chan struct{}, 1),
+		local: &localRegion{cfg}, wake: make(chan struct{}, 1),
 		contactFor: map[string]peer.ID{}, forwarded: map[peer.ID]time.Time{}, watched: map[string]*watchedRegion{},
 		backoffs: map[string]backoff{}, clients: map[peer.ID]time.Time{},
 	}
@@ -159,7 +154,7 @@ func (b *Bridge) Run(ctx context.Context) {
 			round.Go(func() { b.syncLocal(ctx) })
 			b.trim()
 		}
-		if pop.settled(len(b.local.view.Live()), now) {
+		if pop.settled(len(b.local.View.Live()), now) {
 			round.Go(func() { b.push(ctx) })
 		}
 		for _, region := range b.watchedRegions(now) {
@@ -243,7 +238,7 @@ func (b *Bridge) syncLocal(ctx context.Context) {
 	if len(b.dir.Names()) == 0 && !b.isStarting() {
 		return
 	}
-	peers := slices.DeleteFunc(b.local.view.Live(), func(p peer.ID) bool { return p == b.self || !b.connected(p) })
+	peers := slices.DeleteFunc(b.local.View.Live(), func(p peer.ID) bool { return p == b.self || !b.connected(p) })
 	if len(peers) == 0 {
 		return
 	}

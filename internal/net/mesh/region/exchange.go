@@ -217,7 +217,7 @@ func (b *Bridge) applyUpdate(n *regionUpdate) {
 	for _, s := range append([]summary{n.Own}, n.Others...) {
 		if s.Region == b.dir.own {
 			for _, c := range s.Contacts {
-				b.onLocalContact(c.Peer, link.DecodeAddrs(c.Addrs))
+				b.local.OnLocalContact(c.Peer, link.DecodeAddrs(c.Addrs))
 			}
 			continue
 		}
@@ -242,7 +242,7 @@ func (b *Bridge) Serve(s network.Stream) {
 	case q.Members != nil:
 		resp.Members = b.membersReply(q.Members.Have)
 	case len(q.Chains) > 0 && len(q.Chains) <= maxChainsPerRequest:
-		resp.Chains = b.local.roster.Entries(q.Chains)
+		resp.Chains = b.local.Roster.Entries(q.Chains)
 	default:
 		err = errors.New("malformed")
 	}

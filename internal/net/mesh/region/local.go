@@ -3,15 +3,12 @@ package region
 import (
 	"cmp"
 	"context"
-	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/net/mesh/auth"
 	"github.com/meshnode/meshnode/internal/net/mesh/link"
 	"github.com/meshnode/meshnode/internal/net/mesh/load"
 	"github.com/meshnode/meshnode/internal/net/mesh/view"
@@ -24,26 +21,18 @@ const foreignAddrTTL = 24 * time.Hour
 
 // localRegion describes this node's region to the others, and stores what they report about their
 // own members.
-type localRegion struct {
-	name    string
-	host    host.Host
-	view    *view.View
-	roster  *auth.Roster
-	self    func() (view.Meta, load.Load)
-	members func() []view.Member
-	log     *slog.Logger
-}
+type localRegion struct{ Config }
 
 // summary returns this node's summary of its region.
 func (l *localRegion) summary() summary {
-	own, _ := l.self()
-	s := summary{Region: l.name, Contacts: []regionContact{{Peer: l.host.ID(), Addrs: own.Addrs}}}
+	own, _ := l.Self()
+	s := summary{Region: l.Directory.own, Contacts: []regionContact{{Peer: l.Host.ID(), Addrs: own.Addrs}}}
 	l.census(&s)
-	others := l.view.Live()
+	others := l.View.Live()
 	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] }) // spread clients over the region's members
 	for _, p := range others {
-		if p != l.host.ID() && len(s.Contacts) < contactsPerSummary {
-			s.Contacts = append(s.Contacts, regionContact{Peer: p, Addrs: link.EncodeAddrs(l.view.AddrsOf(p))})
+		if p != l.Host.ID() && len(s.Contacts) < contactsPerSummary {
+			s.Contacts = append(s.Contacts, regionContact{Peer: p, Addrs: link.EncodeAddrs(l.View.AddrsOf(p))})
 		}
 	}
 	return s
@@ -57,19 +46,19 @@ func (l *localRegion) census(s *summary) {
 			s.Slots, s.Free = s.Slots+m.Slots, s.Free+max(0, m.Slots-current.Running-current.Queued)
 		}
 	}
-	count(l.self())
-	l.view.EachLivePeer(count)
+	count(l.Self())
+	l.View.EachLivePeer(count)
 }
 
 // infos returns the members of this region in the form sent to other regions.
 func (l *localRegion) infos() []memberInfo {
-	members := l.members()
+	members := l.Members()
 	ids := make([]peer.ID, len(members))
 	for i, x := range members {
 		ids[i] = x.ID
 	}
 	chains := map[peer.ID][]byte{}
-	for _, e := range l.roster.Entries(ids) {
+	for _, e := range l.Roster.Entries(ids) {
 		chains[e.Peer] = e.Chain
 	}
 	var out []memberInfo
@@ -78,11 +67,11 @@ func (l *localRegion) infos() []memberInfo {
 		i := memberInfo{
 			Peer: x.ID, State: x.State, Load: x.Load, Has: x.Load.Has,
 			Meta: view.Meta{
-				Name: x.Name, Version: x.Version, Boot: x.Boot, Slots: x.Slots, Addrs: link.EncodeAddrs(l.view.AddrsOf(x.ID)), Draining: x.Draining,
+				Name: x.Name, Version: x.Version, Boot: x.Boot, Slots: x.Slots, Addrs: link.EncodeAddrs(l.View.AddrsOf(x.ID)), Draining: x.Draining,
 			},
 		}
 		if x.Self {
-			i.Meta, _ = l.self()
+			i.Meta, _ = l.Self()
 		}
 		if x.Doubt == view.DoubtProbes {
 			i.State = view.StateAlive // unconfirmed suspicions stay within the region
@@ -101,16 +90,16 @@ func (l *localRegion) infos() []memberInfo {
 func (l *localRegion) learnMembers(infos []memberInfo) {
 	now := time.Now()
 	for _, i := range infos {
-		if i.Peer == l.host.ID() {
+		if i.Peer == l.Host.ID() {
 			continue
 		}
 		if len(i.Chain) > 0 {
-			if _, err := l.roster.Admit(i.Peer, i.Chain, now); err != nil {
-				l.log.Debug("ignoring an invalid certificate from another region", "peer", i.Peer, "err", err)
+			if _, err := l.Roster.Admit(i.Peer, i.Chain, now); err != nil {
+				l.Logger.Debug("ignoring an invalid certificate from another region", "peer", i.Peer, "err", err)
 				continue
 			}
 		}
-		l.host.Peerstore().AddAddrs(i.Peer, i.Meta.Multiaddrs(), foreignAddrTTL)
+		l.Host.Peerstore().AddAddrs(i.Peer, i.Meta.Multiaddrs(), foreignAddrTTL)
 	}
 }
 
@@ -118,7 +107,7 @@ func (l *localRegion) learnMembers(infos []memberInfo) {
 func (l *localRegion) membersOf(region string, infos []memberInfo, live bool) []view.Member {
 	out := make([]view.Member, 0, len(infos))
 	for _, i := range infos {
-		if !l.roster.IsMember(i.Peer) || live && i.State != view.StateAlive {
+		if !l.Roster.IsMember(i.Peer) || live && i.State != view.StateAlive {
 			continue
 		}
 		current := i.Load
@@ -147,10 +136,10 @@ func (b *Bridge) FetchChains(ctx context.Context, by peer.ID, ids []peer.ID) err
 		return err
 	}
 	for _, e := range resp.Chains[:min(len(resp.Chains), maxChainsPerRequest)] {
-		if _, err := b.local.roster.Admit(e.Peer, e.Chain, b.local.roster.Clock()); err != nil {
+		if _, err := b.local.Roster.Admit(e.Peer, e.Chain, b.local.Roster.Clock()); err != nil {
 			b.log.Debug("ignoring an invalid certificate", "peer", e.Peer, "by", by, "err", err)
 		}
 	}
-	b.local.view.Refresh(time.Now())
+	b.local.View.Refresh(time.Now())
 	return nil
 }

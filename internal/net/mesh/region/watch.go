@@ -109,7 +109,7 @@ func (b *Bridge) cache(region string, resp *membersResponse) {
 	}
 	b.mu.Unlock()
 	if fresh {
-		b.local.view.Notify()
+		b.local.View.Notify()
 	}
 }
 

@@ -2,7 +2,6 @@ package swim
 
 import (
 	"fmt"
-	"hash/maphash"
 	"log/slog"
 	"slices"
 	"sync"
@@ -21,8 +20,6 @@ import (
 const (
 	// maxBroadcasts bounds the broadcast queue.
 	maxBroadcasts = 256
-	// maxSeen bounds the hashes kept of forwarded broadcasts.
-	maxSeen = 4096
 	// overdueAfter is how soon after its admission a member should appear in the failure detector.
 	// overdueFor is how long it is expected.
 	overdueAfter = 5 * time.Second
@@ -48,10 +45,9 @@ type broadcasts struct {
 	log    *slog.Logger
 	queue  *memberlist.TransmitLimitedQueue
 	poked  chan struct{} // signaled when a peer asks this node to announce itself
-	seed   maphash.Seed
+	seen   dedupSet      // the forwarded items, each of which arrives several times
 
 	mu       sync.Mutex
-	seen     map[uint64]struct{}   // hashes of forwarded items, each of which arrives several times
 	expected map[peer.ID]time.Time // when each member's admission was reported
 	left     []savedFarewell       // recent farewells, oldest first
 }
@@ -86,8 +82,8 @@ type farewell struct {
 func newBroadcasts(self peer.ID, r *auth.Roster, v *view.View, log *slog.Logger) *broadcasts {
 	return &broadcasts{
 		self: self, roster: r, view: v, log: log, poked: make(chan struct{}, 1),
-		queue: &memberlist.TransmitLimitedQueue{NumNodes: v.NumUp, RetransmitMult: retransmitMult},
-		seed:  maphash.MakeSeed(), seen: map[uint64]struct{}{}, expected: map[peer.ID]time.Time{},
+		queue:    &memberlist.TransmitLimitedQueue{NumNodes: v.NumUp, RetransmitMult: retransmitMult},
+		expected: map[peer.ID]time.Time{},
 	}
 }
 
@@ -131,7 +127,7 @@ func (n *broadcasts) announceLeave(key crypto.PrivKey, boot uint64) ([]byte, err
 // receive handles a broadcast from another member.
 func (n *broadcasts) receive(b []byte) {
 	var item broadcastItem
-	if len(b) > maxBroadcastBytes || n.known(b) || protocol.Decode(b, &item) != nil {
+	if len(b) > maxBroadcastBytes || n.seen.has(b) || protocol.Decode(b, &item) != nil {
 		return
 	}
 	fresh := false
@@ -153,7 +149,7 @@ func (n *broadcasts) receive(b []byte) {
 		}
 	}
 	if fresh {
-		n.note(b)
+		n.seen.add(b)
 		n.enqueue(item)
 		if item.Farewell != nil {
 			n.keep(item)
@@ -179,25 +175,6 @@ func (n *broadcasts) repeat(now time.Time) {
 	for _, p := range again {
 		n.enqueue(p.item)
 	}
-}
-
-// known reports whether b has already been accepted and forwarded.
-func (n *broadcasts) known(b []byte) bool {
-	h := maphash.Bytes(n.seed, b)
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	_, ok := n.seen[h]
-	return ok
-}
-
-func (n *broadcasts) note(b []byte) {
-	h := maphash.Bytes(n.seed, b)
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if len(n.seen) >= maxSeen {
-		clear(n.seen)
-	}
-	n.seen[h] = struct{}{}
 }
 
 // expect records that p should soon appear in the failure detector.

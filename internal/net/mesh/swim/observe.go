@@ -40,7 +40,6 @@ func scanStates(list [][]byte, heard *dedupSet, onSuspect, onAlive func(stateBod
 // full. It is safe for concurrent use.
 type dedupSet struct {
 	mu           sync.Mutex
-	seed         maphash.Seed
 	fresh, older map[uint64]bool
 }
 
@@ -48,19 +47,26 @@ type dedupSet struct {
 // retransmitting a message.
 const dedupSize = 1 << 10
 
+var dedupSeed = maphash.MakeSeed()
+
+// has reports whether a message is recorded.
+func (r *dedupSet) has(m []byte) bool {
+	sum := maphash.Bytes(dedupSeed, m)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.fresh[sum] || r.older[sum]
+}
+
 // add records a message and reports whether it is new.
 func (r *dedupSet) add(m []byte) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.fresh == nil {
-		r.seed, r.fresh = maphash.MakeSeed(), map[uint64]bool{}
-	}
-	sum := maphash.Bytes(r.seed, m)
+	sum := maphash.Bytes(dedupSeed, m)
 	if r.fresh[sum] || r.older[sum] {
 		return false
 	}
-	if len(r.fresh) == dedupSize {
-		r.older, r.fresh = r.fresh, make(map[uint64]bool, dedupSize)
+	if r.fresh == nil || len(r.fresh) == dedupSize {
+		r.older, r.fresh = r.fresh, map[uint64]bool{}
 	}
 	r.fresh[sum] = true
 	return true

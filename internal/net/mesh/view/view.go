@@ -14,13 +14,6 @@ import (
 	"github.com/meshnode/meshnode/internal/net/mesh/load"
 )
 
-const (
-
-	// StateAway is the state of an offline member that the view does not know, because it went offline
-	// before this node started or longer ago than the view remembers.
-	StateAway = "away"
-)
-
 // DeadRetention is how long a member stays in the view after it died or left.
 const DeadRetention = 10 * time.Minute
 
@@ -30,6 +23,9 @@ const (
 	StateSuspect = "suspect" // see Member.Doubt
 	StateDead    = "dead"    // the failure detector declared it dead
 	StateLeft    = "left"    // it announced its departure
+	// StateAway is the state of an offline member that the view does not know, because it went offline
+	// before this node started or longer ago than the view remembers.
+	StateAway = "away"
 )
 
 // Member describes a node, possibly this one, as this node sees it.
@@ -85,7 +81,6 @@ type memberState struct {
 	addrs     []string // meta's addresses, formatted for display
 	hints     memberHints
 	history   history
-	notified  string // the state last passed to watch
 }
 
 // New returns an empty view for the node self. isMember must not call the view.
@@ -197,13 +192,12 @@ func (v *View) update() {
 	alive, now := []peer.ID{v.self}, time.Now()
 	for p, s := range v.known {
 		state := s.state()
+		if v.Watch != nil && s.history.state != state {
+			v.Watch(p, state)
+		}
 		s.history.observe(state, now)
 		if state == StateAlive && p != v.self && v.isMember(p) {
 			alive = append(alive, p)
-		}
-		if v.Watch != nil && s.notified != state {
-			s.notified = state
-			v.Watch(p, state)
 		}
 	}
 	slices.Sort(alive)
