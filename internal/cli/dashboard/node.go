@@ -24,8 +24,6 @@ func NewNode(c *localapi.Client, home config.Home, readOnly bool) webui.Node {
 	return &writableNode{readOnlyNode{c, home}}
 }
 
-var _ webui.Monitor = (*readOnlyNode)(nil)
-
 // readOnlyNode is the page's read-only view of a node. It adds this invocation's --dir to hints.
 type readOnlyNode struct {
 	*localapi.Client

@@ -9,7 +9,7 @@ import (
 // checkPeer returns ErrForbidden unless the kernel reports a trusted user at the other end of c.
 // Own is the caller's user ID.
 func checkPeer(c *net.UnixConn, own int) error {
-	uid, err := peerUID(c)
+	uid, _, err := peerCredentials(c)
 	if err != nil {
 		return fmt.Errorf("%w: cannot determine its owner: %w", ErrForbidden, err)
 	}

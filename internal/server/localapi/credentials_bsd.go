@@ -8,16 +8,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// peerUID returns the user ID of the peer process (LOCAL_PEERCRED).
-func peerUID(c *net.UnixConn) (int, error) {
+// peerCredentials returns the user ID of the peer. Its process ID is 0, because LOCAL_PEERCRED does
+// not include it.
+func peerCredentials(c *net.UnixConn) (uid, pid int, err error) {
 	cred, err := onSocket(c, func(fd int) (*unix.Xucred, error) {
 		return unix.GetsockoptXucred(fd, unix.SOL_LOCAL, unix.LOCAL_PEERCRED)
 	})
 	if err != nil {
-		return 0, err
+		return 0, 0, err
 	}
-	return int(cred.Uid), nil
+	return int(cred.Uid), 0, nil
 }
-
-// peerPID returns 0, because LOCAL_PEERCRED does not include the process ID.
-func peerPID(*net.UnixConn) int { return 0 }

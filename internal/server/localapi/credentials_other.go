@@ -7,7 +7,5 @@ import (
 	"net"
 )
 
-// peerUID always fails, so that no peer is trusted without credentials from the kernel.
-func peerUID(*net.UnixConn) (int, error) { return 0, errors.ErrUnsupported }
-
-func peerPID(*net.UnixConn) int { return 0 }
+// peerCredentials always fails, so that no peer is trusted without credentials from the kernel.
+func peerCredentials(*net.UnixConn) (uid, pid int, err error) { return 0, 0, errors.ErrUnsupported }

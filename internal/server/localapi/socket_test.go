@@ -124,7 +124,7 @@ func TestOtherUserIsRejected(t *testing.T) {
 	s, err := Listen(dir, nil, nil)
 	ok(t, err)
 	s.ln.check = func(c *net.UnixConn) error {
-		uid, err := peerUID(c)
+		uid, _, err := peerCredentials(c)
 		if err != nil || uid != os.Getuid() {
 			t.Errorf("the kernel says user %d, %v", uid, err)
 		}

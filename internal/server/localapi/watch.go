@@ -38,7 +38,7 @@ func (e *SilentError) Is(target error) bool { return target == ErrGone }
 func (c *Client) silent() *SilentError {
 	e := &SilentError{Dir: c.dir, For: c.timeout}
 	if conn, err := connect(context.Background(), c.dir); err == nil {
-		e.PID = peerPID(conn)
+		_, e.PID, _ = peerCredentials(conn) // 0 after an error
 		_ = conn.Close()
 	}
 	return e

@@ -86,23 +86,21 @@ func (noLeases) Retain(context.Context, api.Retention) error         { return ni
 type Options struct {
 	Root     string // folder of the tree that appears as "/"; default "/"
 	ReadOnly bool
-	Spool    string // folder for spool files; default a temporary one, which Close removes
 	Leases   Leases // without it, locks are local to the FS and content is not retained
 	Log      *slog.Logger
 }
 
 // FS is a file system over a tree. Its paths are absolute.
 type FS struct {
-	tree      Tree
-	leases    Leases
-	root      string
-	readOnly  bool
-	spool     string
-	ownsSpool bool
-	log       *slog.Logger
-	attrs     attributeCache
-	blocks    *blockCache
-	retainer  *retainer
+	tree     Tree
+	leases   Leases
+	root     string
+	readOnly bool
+	spool    string // a temporary folder, which Close removes
+	log      *slog.Logger
+	attrs    attributeCache
+	blocks   *blockCache
+	retainer *retainer
 
 	life     context.Context // ends with Close; lease operations outlive the request that began them
 	end      context.CancelFunc
@@ -120,16 +118,13 @@ func New(tree Tree, o Options) (*FS, error) {
 	if o.Leases == nil {
 		o.Leases = noLeases{}
 	}
-	t := &FS{
-		tree: tree, leases: o.Leases, root: path.Join("/", o.Root), readOnly: o.ReadOnly, spool: o.Spool, log: o.Log,
-		open: map[string]*openPath{},
+	spool, err := os.MkdirTemp("", "meshnode-spool-")
+	if err != nil {
+		return nil, fmt.Errorf("creating a folder for files that are being written: %w", err)
 	}
-	if t.spool == "" {
-		dir, err := os.MkdirTemp("", "meshnode-spool-")
-		if err != nil {
-			return nil, fmt.Errorf("creating a folder for files that are being written: %w", err)
-		}
-		t.spool, t.ownsSpool = dir, true
+	t := &FS{
+		tree: tree, leases: o.Leases, root: path.Join("/", o.Root), readOnly: o.ReadOnly, spool: spool, log: o.Log,
+		open: map[string]*openPath{},
 	}
 	t.life, t.end = context.WithCancel(context.Background())
 	t.blocks, t.retainer = newBlockCache(tree), newRetainer(t)
@@ -165,9 +160,6 @@ func (t *FS) Close() error {
 		f.at.lease.release(ctx)
 	}
 	t.retainer.close(ctx)
-	if !t.ownsSpool {
-		return nil
-	}
 	return os.RemoveAll(t.spool)
 }
 
@@ -197,8 +189,8 @@ func (t *FS) changing(name string) (string, error) {
 	return t.full(name)
 }
 
-// within reports whether name is the path at, or is below it.
-func within(at, name string) bool {
+// Within reports whether name is the path at, or is below it.
+func Within(at, name string) bool {
 	return name == at || at == "/" || strings.HasPrefix(name, at+"/")
 }
 

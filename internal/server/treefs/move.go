@@ -92,7 +92,7 @@ func (t *FS) Rename(ctx context.Context, from, to string, replace bool) error {
 		return pathError("rename", to, fs.ErrExist)
 	case src == dst:
 		return nil
-	case within(src, dst):
+	case Within(src, dst):
 		return pathError("rename", to, api.ErrInput)
 	case exists:
 		err = replaceable(info, old)
@@ -129,7 +129,7 @@ func (t *FS) move(ctx context.Context, src, dst string, kind api.FileKind, repla
 	open := t.filesBelow(src, dst)
 	defer holdFiles(open)()
 	for _, f := range open { // the tree can move only what it has
-		if info, _ := f.state(); within(src, info.Path) && f.isCurrent() {
+		if info, _ := f.state(); Within(src, info.Path) && f.isCurrent() {
 			if err := f.saveHeld(ctx); err != nil {
 				return nil, err
 			}

@@ -102,7 +102,7 @@ func (t *FS) filesBelow(paths ...string) []*file {
 	defer t.mu.Unlock()
 	var out []*file
 	for name, p := range t.open {
-		if slices.ContainsFunc(paths, func(at string) bool { return within(at, name) }) {
+		if slices.ContainsFunc(paths, func(at string) bool { return Within(at, name) }) {
 			out = append(out, p.files...)
 		}
 	}
@@ -115,7 +115,7 @@ func (t *FS) filesBelow(paths ...string) []*file {
 func (t *FS) detachBelow(at string) []*openPath {
 	var out []*openPath
 	for name, p := range t.open {
-		if within(at, name) {
+		if Within(at, name) {
 			delete(t.open, name)
 			p.detached = true
 			for _, f := range p.files {
@@ -131,7 +131,7 @@ func (t *FS) detachBelow(at string) []*openPath {
 func (t *FS) moveBelow(src, dst string) []*openPath {
 	var out []*openPath
 	for name, p := range t.open {
-		if within(src, name) {
+		if Within(src, name) {
 			delete(t.open, name)
 			out = append(out, p)
 		}

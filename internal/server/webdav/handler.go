@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/url"
 	"path"
-	"strings"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/server/treefs"
@@ -137,11 +136,6 @@ func (h *handler) options(w http.ResponseWriter, r *request) error {
 	w.Header().Set("DAV", "1, 2")
 	w.Header().Set("MS-Author-Via", "DAV") // Microsoft Office opens files read-only without it
 	return nil
-}
-
-// within reports whether name is the given folder or is below it.
-func within(folder, name string) bool {
-	return name == folder || folder == "/" || strings.HasPrefix(name, folder+"/")
 }
 
 // sameOrigin reports whether a request comes from a program or from a page of this server.

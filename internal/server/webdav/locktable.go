@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/server/treefs"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -29,7 +30,9 @@ type davLock struct {
 	base    protocol.CID // latest content of root that the lock's holder is known to have seen
 }
 
-func (l *davLock) covers(name string) bool { return name == l.root || l.deep && within(l.root, name) }
+func (l *davLock) covers(name string) bool {
+	return name == l.root || l.deep && treefs.Within(l.root, name)
+}
 
 // lockTable holds the locks of one server in memory. They do not bind other servers or mounts.
 type lockTable struct {
@@ -101,7 +104,7 @@ func (t *lockTable) release(name, token string) bool {
 func (t *lockTable) removed(name string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	maps.DeleteFunc(t.locks, func(_ string, l *davLock) bool { return within(name, l.root) })
+	maps.DeleteFunc(t.locks, func(_ string, l *davLock) bool { return treefs.Within(name, l.root) })
 }
 
 // matching returns copies of the live locks that satisfy a predicate.
@@ -140,7 +143,7 @@ func (t *lockTable) mayWrite(name string, exists bool, tokens []string) error {
 
 // mayRemove fails with errLocked unless the tokens permit removing a resource and its members.
 func (t *lockTable) mayRemove(name string, tokens []string) error {
-	for _, l := range t.matching(func(l *davLock) bool { return within(name, l.root) }) {
+	for _, l := range t.matching(func(l *davLock) bool { return treefs.Within(name, l.root) }) {
 		if !t.permits(l.root, tokens) {
 			return errLocked
 		}

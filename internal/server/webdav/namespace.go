@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/server/treefs"
 )
 
 func (h *handler) mkcol(w http.ResponseWriter, r *request) error {
@@ -66,7 +67,7 @@ func (h *handler) prepareTarget(r *request) (target, error) {
 	switch {
 	case err != nil:
 		return target{}, err
-	case within(r.name, name) || within(name, r.name):
+	case treefs.Within(r.name, name) || treefs.Within(name, r.name):
 		return target{}, refuse(http.StatusForbidden, "source and destination are in each other")
 	case !visible(r.info):
 		return target{}, errNotFound

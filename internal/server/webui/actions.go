@@ -67,7 +67,7 @@ func (s *server) actionRoutes(mux *http.ServeMux) {
 	s.handle(mux, "GET /api/file", func(r *http.Request) (any, error) {
 		return d.Find(r.Context(), r.URL.Query().Get("path"))
 	})
-	links := downloads{all: map[string]download{}}
+	links := newDownloads()
 	s.handle(mux, "POST /api/files/link", func(r *http.Request) (any, error) {
 		f, err := d.Find(r.Context(), r.URL.Query().Get("path"))
 		if err == nil && f.Kind != api.KindFile {

@@ -91,6 +91,9 @@ type direct struct{ *node.Node }
 func (d direct) Status(context.Context) (node.Status, error)         { return d.Node.Status(), nil }
 func (d direct) Peers(context.Context) ([]node.Peer, error)          { return d.Node.Peers(), nil }
 func (d direct) Checkup(ctx context.Context) ([]node.Finding, error) { return d.Node.Checkup(ctx), nil }
+func (d direct) Activity(ctx context.Context) (node.Activity, error) {
+	return d.Node.Activity(ctx), nil
+}
 func (d direct) Explain(ctx context.Context, job protocol.CID, _ string) (node.Explanation, error) {
 	return d.Node.Explain(ctx, job, nil)
 }

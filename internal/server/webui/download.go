@@ -7,8 +7,9 @@ import (
 	"net/http"
 	"path"
 	"strconv"
-	"sync"
 	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/meshnode/meshnode/api"
 )
@@ -22,9 +23,11 @@ const (
 
 // downloads holds one-time links to files of the shared tree. A browser streams a file to disk only
 // when it follows a link, and it cannot send the token when it does.
-type downloads struct {
-	mu  sync.Mutex
-	all map[string]download
+type downloads struct{ all *lru.Cache[string, download] }
+
+func newDownloads() downloads {
+	all, _ := lru.New[string, download](maxLinks) // fails only for a size below one
+	return downloads{all}
 }
 
 // download is a file requested by an authenticated user.
@@ -34,30 +37,16 @@ type download struct {
 }
 
 // add returns the code of a new link. It evicts the oldest link if there are too many.
-func (l *downloads) add(f api.FileInfo, now time.Time) (code string) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if len(l.all) >= maxLinks {
-		oldest := ""
-		for c, d := range l.all {
-			if oldest == "" || d.until.Before(l.all[oldest].until) {
-				oldest = c
-			}
-		}
-		delete(l.all, oldest)
-	}
+func (l downloads) add(f api.FileInfo, now time.Time) (code string) {
 	code = rand.Text()
-	l.all[code] = download{f, now.Add(linkLifetime)}
+	l.all.Add(code, download{f, now.Add(linkLifetime)})
 	return code
 }
 
 // take returns the download for a code and invalidates the code.
-func (l *downloads) take(code string, now time.Time) (d download, known bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	d, known = l.all[code]
-	delete(l.all, code)
-	return d, known && now.Before(d.until)
+func (l downloads) take(code string, now time.Time) (d download, known bool) {
+	d, _ = l.all.Peek(code)
+	return d, l.all.Remove(code) && now.Before(d.until)
 }
 
 // send writes the file as an attachment, so that the browser never renders it. If the transfer is

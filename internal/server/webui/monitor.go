@@ -5,14 +5,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/protocol"
 )
-
-// Monitor is a Node that also reports pools, the load of machines and failed commands.
-type Monitor interface {
-	Activity(ctx context.Context) (api.Activity, error)
-	Failures(ctx context.Context, job protocol.CID) ([]api.CommandFailure, error)
-}
 
 const (
 	// activityInterval is the minimum interval between two queries to all members.
@@ -22,22 +15,6 @@ const (
 	// maxFailedJobs limits the jobs whose failed commands the overview lists.
 	maxFailedJobs = 3
 )
-
-// noMonitor stands in for a Node that is not a Monitor.
-type noMonitor struct{}
-
-func (noMonitor) Activity(context.Context) (api.Activity, error) { return api.Activity{}, nil }
-
-func (noMonitor) Failures(context.Context, protocol.CID) ([]api.CommandFailure, error) {
-	return nil, nil
-}
-
-func monitorOf(n Node) Monitor {
-	if m, ok := n.(Monitor); ok {
-		return m
-	}
-	return noMonitor{}
-}
 
 // addActivity adds pools, the load of machines and the newest failed commands to v.
 func (s *server) addActivity(ctx context.Context, v *meshView) {

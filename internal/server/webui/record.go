@@ -62,7 +62,7 @@ func (s *records) of(job protocol.CID) *record {
 	r.interval, r.failures.interval = explainInterval, failuresInterval
 	r.expensive, r.failures.expensive = true, true
 	r.query = func(ctx context.Context) (jobSnapshot, error) { return r.explain(ctx, s.node) }
-	r.failures.query = func(ctx context.Context) ([]api.CommandFailure, error) { return monitorOf(s.node).Failures(ctx, job) }
+	r.failures.query = func(ctx context.Context) ([]api.CommandFailure, error) { return s.node.Failures(ctx, job) }
 	other, _, _ := s.all.PeekOrAdd(job, r) // a concurrent request may have added one
 	return cmp.Or(other, r)
 }

@@ -20,6 +20,8 @@ type Node interface {
 	Status(ctx context.Context) (api.Status, error)
 	Peers(ctx context.Context) ([]api.Peer, error)
 	Checkup(ctx context.Context) ([]api.Finding, error)
+	Activity(ctx context.Context) (api.Activity, error)
+	Failures(ctx context.Context, job protocol.CID) ([]api.CommandFailure, error)
 	Jobs(ctx context.Context) ([]api.JobStatus, error)
 	Explain(ctx context.Context, job protocol.CID, task string) (api.Explanation, error)
 	Logs(ctx context.Context, job protocol.CID, each func(api.LogEntry) error) error
@@ -79,7 +81,7 @@ func newServer(n Node, pass *Pass) *server {
 		peers:    cached[[]api.Peer]{interval: membersInterval, query: n.Peers},
 		checkup:  cached[[]api.Finding]{interval: checkupInterval, expensive: true, query: n.Checkup},
 		jobs:     cached[[]api.JobStatus]{interval: jobsInterval, expensive: true, query: n.Jobs},
-		activity: cached[api.Activity]{interval: activityInterval, query: monitorOf(n).Activity},
+		activity: cached[api.Activity]{interval: activityInterval, query: n.Activity},
 	}
 }
 
