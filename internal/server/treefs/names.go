@@ -100,28 +100,25 @@ func with(all []api.FileInfo, info api.FileInfo) []api.FileInfo {
 
 // Mkdir makes a folder. It fails with fs.ErrExist, fs.ErrNotExist and api.ErrNotFolder.
 func (t *FS) Mkdir(ctx context.Context, name string, mode fs.FileMode) error {
-	full, err := t.changing(name)
-	if err != nil {
-		return err
-	}
-	if _, ok := t.pending(full); ok {
-		return pathError("mkdir", name, fs.ErrExist)
-	}
-	defer t.attrs.invalidate(full)
-	return t.tree.Mkdir(ctx, full, mode, false)
+	return t.create("mkdir", name, func(full string) error { return t.tree.Mkdir(ctx, full, mode, false) })
 }
 
 // Symlink makes a symbolic link. It fails with fs.ErrExist and fs.ErrNotExist.
 func (t *FS) Symlink(ctx context.Context, target, name string) error {
+	return t.create("symlink", name, func(full string) error { return t.tree.Symlink(ctx, target, full) })
+}
+
+// create adds an entry to the tree with add, unless an unsaved file has its path.
+func (t *FS) create(op, name string, add func(full string) error) error {
 	full, err := t.changing(name)
 	if err != nil {
 		return err
 	}
 	if _, ok := t.pending(full); ok {
-		return pathError("symlink", name, fs.ErrExist)
+		return pathError(op, name, fs.ErrExist)
 	}
 	defer t.attrs.invalidate(full)
-	return t.tree.Symlink(ctx, target, full)
+	return add(full)
 }
 
 // Put atomically creates or replaces a file with the content of r. It uses the Mode, ModTime and

@@ -35,7 +35,11 @@ func (t *FS) Open(ctx context.Context, name string, flags int, mode fs.FileMode)
 	}
 	exclusive := create != nil && flags&os.O_EXCL != 0
 	if exclusive {
-		if err := t.createExclusive(ctx, *create); err != nil {
+		err := t.create("open", name, func(string) error {
+			_, err := t.createEmpty(ctx, *create)
+			return err
+		})
+		if err != nil {
 			return nil, pathError("open", name, err)
 		}
 	}
@@ -51,15 +55,6 @@ func (t *FS) Open(ctx context.Context, name string, flags int, mode fs.FileMode)
 		}
 	}
 	return h, nil
-}
-
-func (t *FS) createExclusive(ctx context.Context, info api.FileInfo) error {
-	if _, ok := t.pending(info.Path); ok {
-		return fs.ErrExist
-	}
-	defer t.attrs.invalidate(info.Path)
-	_, err := t.createEmpty(ctx, info)
-	return err
 }
 
 // openCurrent looks a path up in the tree, and returns a new reference to the file of that version.
