@@ -1,11 +1,8 @@
 package node
 
 import (
-	"os"
-	"strconv"
-	"strings"
-
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/proc"
 )
 
 // Status describes a node. See [api.Status].
@@ -47,7 +44,7 @@ func (n *Node) Status() Status {
 		ID: n.ID(), Name: n.cfg.Name, Dir: n.cfg.Dir, Version: n.cfg.Version, Gateway: n.cfg.Gateway, Slots: n.cfg.Slots,
 		Addrs: m.Addrs(), Mesh: m.MeshID(), Region: m.Region(), Regions: regions, Roles: m.Roles(n.ID()),
 		Peers: len(n.cluster.Others(m.Alive())), Draining: n.Draining(), Paused: n.pause.State(),
-		Copying: n.pending.Count(), RSSBytes: residentMemory(), ClockOffset: n.clock.Offset().Seconds(),
+		Copying: n.pending.Count(), ClockOffset: n.clock.Offset().Seconds(),
 		Health: m.HealthScore(), GossipBytes: m.GossipBytes(), Reachability: n.Reachability(), Traffic: m.Traffic(), Twin: m.Twin(),
 		Refused: n.refused.All(), Sent: n.wire.Sent(), Received: n.wire.Received(),
 	}
@@ -65,20 +62,10 @@ func (n *Node) Status() Status {
 	if err := n.store.Room(); err != nil {
 		st.Full = err.Error()
 	}
+	st.RSSBytes, _ = proc.Field("/proc/self/status", "VmRSS") // 0 if unknown
 	st.Blocks, st.Bytes = n.store.Stats()
 	st.Running, st.Queued = n.engine.Load(n.group.Context())
 	return st
-}
-
-// residentMemory returns the resident set size of this process in bytes, or 0 if it is unknown.
-func residentMemory() int64 {
-	text, _ := os.ReadFile("/proc/self/statm")
-	fields := strings.Fields(string(text))
-	if len(fields) < 2 {
-		return 0
-	}
-	pages, _ := strconv.ParseInt(fields[1], 10, 64)
-	return pages * int64(os.Getpagesize())
 }
 
 // Reachability describes whether other members can dial a node, and how it compensates if they cannot. See [api.Reachability].

@@ -4,12 +4,15 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
 	"testing/synctest"
 	"time"
+
+	"github.com/meshnode/meshnode/internal/proc"
 )
 
 // TestDetector feeds the detector one sample per letter: low, medium or high load, battery, or unknown
@@ -45,14 +48,15 @@ func file(format string, args ...any) *fstest.MapFile {
 }
 
 func TestLinuxLoadExcludesOwnTasks(t *testing.T) {
-	proc := fstest.MapFS{}
-	stat := func(pid, parent, own, waited int) {
-		proc[fmt.Sprint(pid, "/stat")] = file("%d (a) b) R %d 0 0 0 0 0 0 0 0 0 %d 0 %d 0 20 0\n", pid, parent, own, waited)
+	files, running := fstest.MapFS{}, map[int]proc.Process{}
+	stat := func(pid, parent int, own, waited time.Duration) {
+		running[pid] = proc.Process{PID: pid, Parent: parent, CPU: own * proc.Tick, Reaped: waited * proc.Tick}
 	}
-	l := &linuxSampler{self: 10, proc: proc, sys: fstest.MapFS{}}
+	l := &linuxSampler{self: 10, proc: files, sys: fstest.MapFS{}}
+	l.processes = func() []proc.Process { return slices.Collect(maps.Values(running)) }
 	expect := func(busy, idle int, want Sample) {
 		t.Helper()
-		proc["stat"] = file("cpu  0 %d 0 %d 0 0 0 0 0 0\ncpu0 1\n", busy, idle)
+		files["stat"] = file("cpu  0 %d 0 %d 0 0 0 0 0 0\ncpu0 1\n", busy, idle)
 		if got, err := l.Sample(t.Context()); got != want || err != nil {
 			t.Errorf("got %+v, %v; want %+v", got, err, want)
 		}
@@ -63,10 +67,10 @@ func TestLinuxLoadExcludesOwnTasks(t *testing.T) {
 	stat(12, 11, 75, 0) // a task
 	stat(20, 1, 25, 0)  // another program
 	expect(100, 0, Sample{Load: 0.25, HasLoad: true})
-	delete(proc, "12/stat")
+	delete(running, 12)
 	stat(11, 10, 0, 125)
 	expect(150, 50, Sample{HasLoad: true})
-	delete(proc, "11/stat")
+	delete(running, 11)
 	expect(250, 50, Sample{})
 }
 

@@ -5,6 +5,8 @@ import (
 	"context"
 	"fmt"
 	"strings"
+
+	"github.com/meshnode/meshnode/internal/proc"
 )
 
 // macSampler runs ps and pmset, because the same data is otherwise available only through cgo.
@@ -18,21 +20,27 @@ func (m *macSampler) Sample(ctx context.Context) (Sample, error) {
 	if err != nil {
 		return Sample{}, fmt.Errorf("measuring the CPU load with ps: %w", err)
 	}
-	var all []process
-	percent := 0.0 // of one CPU, averaged over up to a minute
+	var all []proc.Process
+	percents := map[int]float64{} // of one CPU, averaged over up to a minute
+	others := 0.0
 	for line := range strings.Lines(string(list)) {
-		var p process
-		if _, err := fmt.Sscan(line, &p.pid, &p.parent, &p.cpu); err != nil {
+		var p proc.Process
+		var percent float64
+		if _, err := fmt.Sscan(line, &p.PID, &p.Parent, &percent); err != nil {
 			return Sample{}, fmt.Errorf("unexpected output of ps: %.80q", line)
 		}
-		all, percent = append(all, p), percent+p.cpu
+		all, percents[p.PID], others = append(all, p), percent, others+percent
+	}
+	others -= percents[m.self]
+	for _, p := range proc.Below(all, m.self) {
+		others -= percents[p.PID]
 	}
 	power, err := m.run(ctx, "/usr/bin/pmset", "-g", "batt")
 	if err != nil {
 		return Sample{}, fmt.Errorf("finding the power source with pmset: %w", err)
 	}
 	return Sample{
-		Load: min(1, max(0, (percent-treeCPU(all, m.self))/100/float64(m.cpus))), HasLoad: true,
+		Load: min(1, max(0, others/100/float64(m.cpus))), HasLoad: true,
 		OnBattery: bytes.Contains(power, []byte("'Battery Power'")) || bytes.Contains(power, []byte("'UPS Power'")),
 	}, nil
 }

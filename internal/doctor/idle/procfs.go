@@ -1,18 +1,21 @@
 package idle
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"io/fs"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/meshnode/meshnode/internal/proc"
 )
 
 // linuxSampler reads /proc and /sys.
 type linuxSampler struct {
 	self      int
+	processes func() []proc.Process
 	proc, sys fs.FS
 	last      *cpuTimes
 }
@@ -49,30 +52,21 @@ func (l *linuxSampler) cpuTimes() (cpuTimes, error) {
 	if len(fields) < 9 || fields[0] != "cpu" {
 		return cpuTimes{}, fmt.Errorf("unexpected start of /proc/stat: %.80q", stat)
 	}
-	entries, err := fs.ReadDir(l.proc, ".")
-	var all []process
-	for _, e := range entries {
-		if p, ok := l.process(e.Name()); ok {
-			all = append(all, p)
-		}
-	}
-	return cpuTimes{total: sum(fields[1:9]), programs: sum(fields[1:4]), own: treeCPU(all, l.self)}, err
+	return cpuTimes{total: sum(fields[1:9]), programs: sum(fields[1:4]), own: l.ownTicks()}, nil
 }
 
-// process reads an entry of /proc; see proc_pid_stat(5). The CPU time includes that of the children
-// that the process has waited for, so a finished task still counts.
-func (l *linuxSampler) process(name string) (process, bool) {
-	pid, err := strconv.Atoi(name)
-	if err != nil {
-		return process{}, false
+// ownTicks returns the CPU time of this process and its descendants. It includes the children that
+// they have waited for, so a finished task still counts.
+func (l *linuxSampler) ownTicks() (ticks float64) {
+	all := l.processes()
+	own := proc.Below(all, l.self)
+	if i := slices.IndexFunc(all, func(p proc.Process) bool { return p.PID == l.self }); i >= 0 {
+		own = append(own, all[i])
 	}
-	stat, _ := fs.ReadFile(l.proc, name+"/stat") // it may have exited
-	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
-	if len(fields) < 15 {
-		return process{}, false
+	for _, p := range own {
+		ticks += float64((p.CPU + p.Reaped) / proc.Tick)
 	}
-	parent, err := strconv.Atoi(fields[1])
-	return process{pid: pid, parent: parent, cpu: sum(fields[11:15])}, err == nil
+	return ticks
 }
 
 func sum(numbers []string) (total float64) {

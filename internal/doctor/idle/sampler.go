@@ -7,6 +7,8 @@ import (
 	"os/exec"
 	"runtime"
 	"time"
+
+	"github.com/meshnode/meshnode/internal/proc"
 )
 
 // commandTimeout bounds a program that the sampler runs.
@@ -18,7 +20,8 @@ func NewSampler() Sampler {
 	if runtime.GOOS == "darwin" {
 		return &macSampler{self: os.Getpid(), cpus: runtime.NumCPU(), run: output}
 	}
-	return &linuxSampler{self: os.Getpid(), proc: os.DirFS("/proc"), sys: os.DirFS(cmp.Or(os.Getenv("HOST_SYS"), "/sys"))}
+	sys := os.DirFS(cmp.Or(os.Getenv("HOST_SYS"), "/sys"))
+	return &linuxSampler{self: os.Getpid(), processes: proc.All, proc: os.DirFS("/proc"), sys: sys}
 }
 
 func output(ctx context.Context, program string, args ...string) ([]byte, error) {
@@ -27,29 +30,4 @@ func output(ctx context.Context, program string, args ...string) ([]byte, error)
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Env = []string{"LC_ALL=C"} // for the decimal point
 	return cmd.Output()
-}
-
-// process is a process and its use of the CPU, in a unit that the sampler chooses.
-type process struct {
-	pid, parent int
-	cpu         float64
-}
-
-// treeCPU returns the total CPU use of the process root and its descendants.
-func treeCPU(all []process, root int) float64 {
-	children := map[int][]process{}
-	var todo []process
-	for _, p := range all {
-		if p.pid == root {
-			todo = append(todo, p)
-		} else {
-			children[p.parent] = append(children[p.parent], p)
-		}
-	}
-	sum := 0.0
-	for ; len(todo) > 0; todo = todo[1:] {
-		sum += todo[0].cpu
-		todo = append(todo, children[todo[0].pid]...)
-	}
-	return sum
 }

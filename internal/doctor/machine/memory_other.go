@@ -1,6 +1,12 @@
-//go:build !linux && !darwin
+//go:build !darwin
 
 package machine
 
-// Memory returns 0 for unknown. The node then offers 1 GiB per slot.
-func Memory() int64 { return 0 }
+import "github.com/meshnode/meshnode/internal/proc"
+
+// Memory returns the machine's physical memory in bytes, or 0 if unknown. The node then offers 1 GiB
+// per slot.
+func Memory() int64 {
+	total, _ := proc.Field("/proc/meminfo", "MemTotal")
+	return total
+}

@@ -3,14 +3,13 @@
 package sandbox
 
 import (
-	"fmt"
 	"os"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/meshnode/meshnode/internal/proc"
 )
 
 // maxAncestors limits the depth of a command's process tree that the supervisor follows.
@@ -105,12 +104,7 @@ func checkGroup(group int) error {
 	if err := checkProcess(group); err != unix.ESRCH {
 		return err
 	}
-	entries, _ := os.ReadDir("/proc") // the group may have outlived its leader
-	for _, e := range entries {
-		pid, err := strconv.Atoi(e.Name())
-		if err != nil {
-			continue
-		}
+	for _, pid := range proc.PIDs() { // the group may have outlived its leader
 		if g, err := unix.Getpgid(pid); err == nil && g == group {
 			if err := checkProcess(pid); err != unix.ESRCH {
 				return err
@@ -123,14 +117,8 @@ func checkGroup(group int) error {
 // processOf returns the process that a thread belongs to.
 func processOf(thread int) (int, error) { return statusField(thread, "Tgid") }
 
-// statusField returns a number from /proc/PID/status. The kernel escapes newlines in the process's
-// name, so a process cannot forge a line.
+// statusField returns a number from /proc/PID/status.
 func statusField(pid int, name string) (int, error) {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	if err != nil {
-		return 0, err
-	}
-	_, rest, _ := strings.Cut(string(status), "\n"+name+":\t")
-	value, _, _ := strings.Cut(rest, "\n")
-	return strconv.Atoi(value)
+	n, err := proc.Field(proc.Path(pid, "status"), name)
+	return int(n), err
 }

@@ -2,10 +2,10 @@ package subprocess
 
 import (
 	"os"
-	"strconv"
-	"strings"
 	"sync"
 	"syscall"
+
+	"github.com/meshnode/meshnode/internal/proc"
 )
 
 // preferOOMKill makes the kernel's OOM killer choose this process and its descendants before the
@@ -15,13 +15,13 @@ func preferOOMKill() { _ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000
 
 // processMemory returns the resident bytes of a process, or 0 if it has exited.
 func processMemory(pid int) int64 {
-	p, _ := readProcess(pid)
-	return p.pages * int64(os.Getpagesize())
+	p, _ := proc.Read(pid)
+	return p.Resident
 }
 
 // descendantMemory returns the resident bytes of the descendants of a process; see totalMemory.
 func descendantMemory(pid int, exactAbove int64) int64 {
-	return totalMemory(pid, descendantsOf(pid), exactAbove)
+	return totalMemory(pid, proc.Descendants(pid), exactAbove)
 }
 
 // sample returns the resident bytes of all descendants of this process, and whether any is stopped
@@ -29,7 +29,7 @@ func descendantMemory(pid int, exactAbove int64) int64 {
 func sample(group int, limit int64) (used int64, stopped bool) {
 	all := descendants()
 	for _, p := range all {
-		if stopped = stopped || p.stopped; p.zombie {
+		if stopped = stopped || p.Stopped; p.Zombie {
 			reap(p, group)
 		}
 	}
@@ -39,22 +39,22 @@ func sample(group int, limit int64) (used int64, stopped bool) {
 // totalMemory returns the resident bytes of all, which are the descendants of a process. Shared pages
 // are divided among their users only if the total appears to exceed exactAbove, because that makes
 // the kernel walk all of their memory.
-func totalMemory(pid int, all []process, exactAbove int64) (used int64) {
+func totalMemory(pid int, all []proc.Process, exactAbove int64) (used int64) {
 	for _, p := range all {
-		used += p.pages * int64(os.Getpagesize())
+		used += p.Resident
 	}
 	if used > exactAbove && hasPSS() {
 		// Measure twice, because when a process exits mid-scan, its shared pages count toward those
 		// that are read later.
-		return min(used, totalPSS(all), totalPSS(descendantsOf(pid)))
+		return min(used, totalPSS(all), totalPSS(proc.Descendants(pid)))
 	}
 	return used
 }
 
 // totalPSS returns the total proportional set size (PSS) of processes; see proc_pid_smaps(5).
-func totalPSS(all []process) (sum int64) {
+func totalPSS(all []proc.Process) (sum int64) {
 	for _, p := range all {
-		pss, _ := readSize("/proc/"+strconv.Itoa(p.pid)+"/smaps_rollup", "Pss:") // 0 if it has exited
+		pss, _ := proc.Field(proc.Path(p.PID, "smaps_rollup"), "Pss") // 0 if it has exited
 		sum += pss
 	}
 	return sum
@@ -67,18 +67,9 @@ var hasPSS = sync.OnceValue(func() bool {
 })
 
 // availableMemory returns the bytes that the machine can provide without swapping.
-func availableMemory() (bytes int64, known bool) { return readSize("/proc/meminfo", "MemAvailable:") }
-
-// readSize returns the size in a line such as "Pss: 4 kB" of a file in /proc.
-func readSize(path, label string) (bytes int64, known bool) {
-	text, _ := os.ReadFile(path)
-	for line := range strings.Lines(string(text)) {
-		if fields := strings.Fields(line); len(fields) == 3 && fields[0] == label {
-			kB, err := strconv.ParseInt(fields[1], 10, 64)
-			return kB << 10, err == nil
-		}
-	}
-	return 0, false
+func availableMemory() (bytes int64, known bool) {
+	bytes, err := proc.Field("/proc/meminfo", "MemAvailable")
+	return bytes, err == nil
 }
 
 // blockSize returns the unit of a file system's block counts.

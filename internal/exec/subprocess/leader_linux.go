@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
+
+	"github.com/meshnode/meshnode/internal/proc"
 )
 
 // A program that starts without the shell needs a process group that another process leads. In a
@@ -43,6 +45,6 @@ func forkZombie() (pid uintptr, errno syscall.Errno) {
 }
 
 // withoutGroupLeader removes groupLeader from a list of processes.
-func withoutGroupLeader(all []process) []process {
-	return slices.DeleteFunc(all, func(p process) bool { return int64(p.pid) == groupLeader.Load() })
+func withoutGroupLeader(all []proc.Process) []proc.Process {
+	return slices.DeleteFunc(all, func(p proc.Process) bool { return int64(p.PID) == groupLeader.Load() })
 }

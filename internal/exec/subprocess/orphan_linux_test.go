@@ -5,12 +5,13 @@ import (
 	"context"
 	"os"
 	"os/exec"
-	"strconv"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/proc"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -74,9 +75,9 @@ func TestKilledNodeLeavesNoProcess(t *testing.T) {
 func TestKilledChild(t *testing.T) {
 	p := newTestPool(t, Config{Size: 1})
 	started := writerFunc(func(b []byte) (int, error) {
-		for _, proc := range descendants() {
-			if proc.parent == os.Getpid() {
-				_ = syscall.Kill(proc.pid, syscall.SIGKILL)
+		for _, child := range descendants() {
+			if child.Parent == os.Getpid() {
+				_ = syscall.Kill(child.PID, syscall.SIGKILL)
 			}
 		}
 		return len(b), nil
@@ -121,9 +122,9 @@ func TestIdleChildEnds(t *testing.T) {
 // withText lists the processes whose environment or arguments hold text.
 func withText(text string) []int {
 	var found []int
-	for _, pid := range processes() {
+	for _, pid := range proc.PIDs() {
 		for _, name := range []string{"environ", "cmdline"} {
-			b, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/" + name)
+			b, _ := os.ReadFile(proc.Path(pid, name))
 			if strings.Contains(string(b), text) && pid != os.Getpid() {
 				found = append(found, pid)
 			}
@@ -135,18 +136,7 @@ func withText(text string) []int {
 // spinning reports whether a child of pid has used 300 ms of processor time, which means that it
 // has finished starting and is in the module's loop.
 func spinning(pid int) bool {
-	for _, p := range processes() {
-		proc, ok := readProcess(p)
-		stat, err := os.ReadFile("/proc/" + strconv.Itoa(p) + "/stat")
-		if !ok || err != nil || proc.parent != pid {
-			continue
-		}
-		fields := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:]))
-		if ticks := fields[11]; len(ticks) >= 2 && ticks >= "30" {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(proc.All(), func(p proc.Process) bool { return p.Parent == pid && p.CPU >= 300*time.Millisecond })
 }
 
 // eventually polls until the condition is true.

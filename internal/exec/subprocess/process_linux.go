@@ -5,15 +5,13 @@ import (
 	"errors"
 	"math"
 	"os"
-	"path/filepath"
 	"runtime"
-	"strconv"
-	"strings"
-	"sync"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/meshnode/meshnode/internal/proc"
 )
 
 const (
@@ -98,7 +96,7 @@ func killAll(group int) bool {
 	deadline := time.Now().Add(killDeadline)
 	for pause := 100 * time.Microsecond; hasChildren(); pause = min(2*pause, 10*time.Millisecond) {
 		all := descendants()
-		if onlyShellZombie(all, group) && onlyShellZombie(withoutGroupLeader(scanDescendants(os.Getpid())), group) {
+		if onlyShellZombie(all, group) && onlyShellZombie(withoutGroupLeader(proc.Below(proc.All(), os.Getpid())), group) {
 			return true
 		}
 		killEach(all, group)
@@ -111,21 +109,21 @@ func killAll(group int) bool {
 }
 
 // onlyShellZombie reports whether the only process is the shell, and it has exited.
-func onlyShellZombie(all []process, group int) bool {
-	return len(all) == 1 && all[0].pid == group && all[0].zombie
+func onlyShellZombie(all []proc.Process, group int) bool {
+	return len(all) == 1 && all[0].PID == group && all[0].Zombie
 }
 
-func killEach(all []process, group int) {
+func killEach(all []proc.Process, group int) {
 	for _, p := range all {
-		if p.group == group || p.group > 0 && int64(p.group) == groupLeader.Load() {
+		if p.Group == group || p.Group > 0 && int64(p.Group) == groupLeader.Load() {
 			// Kill the group atomically, so that not even a fork bomb escapes.
-			_ = unix.Kill(-p.group, unix.SIGKILL)
+			_ = unix.Kill(-p.Group, unix.SIGKILL)
 			break
 		}
 	}
 	for _, p := range all {
-		if !p.zombie {
-			_ = unix.Kill(p.pid, unix.SIGKILL)
+		if !p.Zombie {
+			_ = unix.Kill(p.PID, unix.SIGKILL)
 		} else {
 			reap(p, group)
 		}
@@ -133,9 +131,9 @@ func killEach(all []process, group int) {
 }
 
 // reap collects an orphan that has exited.
-func reap(p process, group int) {
-	if p.pid != group && p.parent == os.Getpid() {
-		_, _ = unix.Wait4(p.pid, nil, unix.WNOHANG, nil)
+func reap(p proc.Process, group int) {
+	if p.PID != group && p.Parent == os.Getpid() {
+		_, _ = unix.Wait4(p.PID, nil, unix.WNOHANG, nil)
 	}
 }
 
@@ -146,110 +144,8 @@ func hasChildren() bool {
 	return !errors.Is(err, unix.ECHILD)
 }
 
-type process struct {
-	pid, parent, group int
-	zombie, stopped    bool
-	pages              int64 // resident
-	size               int64 // virtual size in bytes
-}
-
-// descendants returns the descendants of this process. If the kernel lists each thread's children,
-// it reads only those instead of every process on the machine. These lists can be incomplete while
-// processes exit.
-func descendants() []process { return withoutGroupLeader(descendantsOf(os.Getpid())) }
-
-func descendantsOf(self int) []process {
-	if !listsChildren() {
-		return scanDescendants(self)
-	}
-	var found []process
-	for todo := childrenOf(self); len(todo) > 0; todo = todo[1:] {
-		if p, ok := readProcess(todo[0]); ok {
-			found = append(found, p)
-			todo = append(todo, childrenOf(p.pid)...)
-		}
-	}
-	return found
-}
-
-// listsChildren reports whether the kernel has the files that childrenOf reads
-// (CONFIG_PROC_CHILDREN, see proc_pid_children(5)).
-var listsChildren = sync.OnceValue(func() bool {
-	_, err := os.Stat("/proc/self/task/" + strconv.Itoa(os.Getpid()) + "/children")
-	return err == nil
-})
-
-// childrenOf returns the children of all threads of a process, including adopted orphans.
-func childrenOf(pid int) []int {
-	var children []int
-	task := filepath.Join("/proc", strconv.Itoa(pid), "task")
-	for _, thread := range numericEntries(task) {
-		list, err := os.ReadFile(filepath.Join(task, strconv.Itoa(thread), "children"))
-		if err != nil {
-			continue // the thread has exited
-		}
-		for _, child := range strings.Fields(string(list)) {
-			if id, err := strconv.Atoi(child); err == nil {
-				children = append(children, id)
-			}
-		}
-	}
-	return children
-}
-
-// scanDescendants finds the descendants of a process by scanning all processes.
-func scanDescendants(pid int) []process {
-	children := map[int][]process{}
-	for _, pid := range processes() {
-		if p, ok := readProcess(pid); ok {
-			children[p.parent] = append(children[p.parent], p)
-		}
-	}
-	found := children[pid]
-	for i := 0; i < len(found); i++ {
-		found = append(found, children[found[i].pid]...)
-	}
-	return found
-}
-
-func processes() []int { return numericEntries("/proc") }
-
-// numericEntries returns the numeric names in a directory.
-func numericEntries(folder string) []int {
-	dir, err := os.Open(folder)
-	if err != nil {
-		return nil
-	}
-	defer dir.Close()
-	names, _ := dir.Readdirnames(-1)
-	pids := make([]int, 0, len(names))
-	for _, name := range names {
-		if pid, err := strconv.Atoi(name); err == nil {
-			pids = append(pids, pid)
-		}
-	}
-	return pids
-}
-
-// readProcess parses /proc/PID/stat; see proc(5). The name is in parentheses and may contain
-// anything. It is followed by the state, the parent, the process group and, 18 fields later, the
-// virtual size and the resident pages.
-func readProcess(pid int) (process, bool) {
-	stat, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "stat"))
-	if err != nil {
-		return process{}, false
-	}
-	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
-	if len(fields) < 22 {
-		return process{}, false
-	}
-	parent, err := strconv.Atoi(fields[1])
-	group, err2 := strconv.Atoi(fields[2])
-	size, err3 := strconv.ParseInt(fields[20], 10, 64)
-	pages, err4 := strconv.ParseInt(fields[21], 10, 64)
-	ended := fields[0] == "Z" || fields[0] == "X"
-	return process{pid, parent, group, ended, fields[0] == "T", pages, size}, errors.Join(err, err2, err3, err4) == nil
-}
+// descendants returns the descendants of this process. The list can be incomplete while processes exit.
+func descendants() []proc.Process { return withoutGroupLeader(proc.Descendants(os.Getpid())) }
 
 // killByDir kills every process whose HOME or folderVar is at or below folder. These are what a
 // killed child leaves behind. A process has no environment for a moment during exec, so the scan
@@ -258,7 +154,7 @@ func killByDir(folder string) {
 	killed, giveUp := time.Now().Add(killDeadline), time.Now().Add(execWindow)
 	for pause := 100 * time.Microsecond; ; pause = min(2*pause, 10*time.Millisecond) {
 		found, bare := false, false
-		for _, pid := range processes() {
+		for _, pid := range proc.PIDs() {
 			switch matchEnv(pid, folder) {
 			case envMatches:
 				found = true
@@ -288,13 +184,13 @@ const (
 )
 
 func matchEnv(pid int, folder string) envMatch {
-	env, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "environ"))
+	env, err := os.ReadFile(proc.Path(pid, "environ"))
 	if err != nil || pid == os.Getpid() {
 		return envOther
 	}
 	if len(env) == 0 {
 		// Kernel threads and zombies have no environment either, but they also have no memory.
-		if p, ok := readProcess(pid); !ok || p.size == 0 {
+		if p, err := proc.Read(pid); err != nil || p.Virtual == 0 {
 			return envOther
 		}
 		return envEmpty
