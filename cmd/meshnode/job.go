@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/internal/cause"
 	"github.com/meshnode/meshnode/internal/cli/advice"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/render"
@@ -190,7 +191,7 @@ func removeJob(x *invocation, text string) (node.RemovedJob, error) {
 	}
 	removed, err := route.RemoveJob.Call(x.ctx, x.node, job)
 	if errors.Is(err, node.ErrNotFinished) {
-		err = clierr.Reword(err, fmt.Sprintf("job %s has not ended, so it cannot be removed", job))
+		err = cause.Reword(err, fmt.Sprintf("job %s has not ended, so it cannot be removed", job))
 		err = clierr.WithHint(err, "cancel it first with: "+x.Command()+" job cancel "+job.String())
 	}
 	return removed, err

@@ -32,3 +32,14 @@ type marked struct {
 
 func (e *marked) Unwrap() error        { return e.error }
 func (e *marked) Is(target error) bool { return target == e.cause }
+
+// Reword returns an error that has the given text and wraps err, which may be nil.
+func Reword(err error, text string) error { return &reworded{text, err} }
+
+type reworded struct {
+	text string
+	err  error
+}
+
+func (e *reworded) Error() string { return e.text }
+func (e *reworded) Unwrap() error { return e.err }

@@ -91,18 +91,6 @@ func (e *StatusError) Unwrap() error { return e.error }
 // WithStatus gives err its own exit status.
 func WithStatus(err error, status int) error { return &StatusError{err, status} }
 
-// rewordedError replaces the text of an error and keeps its chain.
-type rewordedError struct {
-	text string
-	error
-}
-
-func (e *rewordedError) Error() string { return e.text }
-func (e *rewordedError) Unwrap() error { return e.error }
-
-// Reword returns an error that wraps err but has the given text.
-func Reword(err error, text string) error { return &rewordedError{text, err} }
-
 // ExitStatus returns the exit status of a command that returned err.
 func ExitStatus(err error) int {
 	var signal *SignalError

@@ -13,7 +13,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cause"
 	"github.com/meshnode/meshnode/internal/cli/config"
 	"github.com/meshnode/meshnode/internal/doctor/machine"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
@@ -92,7 +92,7 @@ func (t *Temporary) UntilFull(ctx context.Context) context.Context {
 		defer c.Close()
 		for lifetime.Sleep(ctx, fullPoll) {
 			if st, err := c.Status(ctx); err == nil && st.Full != "" {
-				cancel(clierr.Reword(node.ErrDiskFull, "the temporary node is out of space: "+st.Full))
+				cancel(cause.Reword(node.ErrDiskFull, "the temporary node is out of space: "+st.Full))
 			}
 		}
 	}()

@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cause"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/render"
 )
@@ -22,7 +23,7 @@ import (
 func Exists(path string) error {
 	_, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return clierr.WithHint(clierr.Reword(err, path+": no such file or folder"), "relative paths start at the current directory")
+		return clierr.WithHint(cause.Reword(err, path+": no such file or folder"), "relative paths start at the current directory")
 	}
 	return err
 }
@@ -80,7 +81,7 @@ func Simplify(err error) error {
 			return err
 		}
 	}
-	return clierr.Reword(err, at.Path+": "+why)
+	return cause.Reword(err, at.Path+": "+why)
 }
 
 // HintMissingParent adds a hint to err if the parent folder of dst is missing.

@@ -6,13 +6,13 @@ import (
 	"testing"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cause"
 )
 
 func TestSimplify(t *testing.T) {
 	// The local API keeps an error's text, but only the sentinel of its cause.
 	remote := func(text string, sentinel error) error {
-		return clierr.Reword(&fs.PathError{Op: "put", Path: "/a", Err: sentinel}, text)
+		return cause.Reword(&fs.PathError{Op: "put", Path: "/a", Err: sentinel}, text)
 	}
 	for want, err := range map[string]error{
 		"/a: no such file or folder": remote("put /a: file does not exist", fs.ErrNotExist),

@@ -8,7 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cause"
 )
 
 // ShortID returns a suffix of a peer ID that is long enough to identify it.
@@ -51,7 +51,7 @@ func (n Names) ReplaceInError(err error) error {
 	if err == nil || !fullID.MatchString(err.Error()) {
 		return err
 	}
-	return clierr.Reword(err, n.Replace(err.Error()))
+	return cause.Reword(err, n.Replace(err.Error()))
 }
 
 // NamesOf returns the names of peers.

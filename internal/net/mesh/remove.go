@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cause"
 	"github.com/meshnode/meshnode/internal/net/mesh/auth"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -26,17 +27,10 @@ var (
 	ErrRemoveSelf = errors.New("a node cannot remove itself: drain it, or remove it at another member")
 )
 
-// notAdminError is protocol.ErrNotAdmin with a message about removals.
-type notAdminError struct{ who string }
-
-func (e *notAdminError) Error() string {
-	return "this node may not remove members or revoke tokens: it lacks the role admin; " + e.who
-}
-func (e *notAdminError) Unwrap() error { return protocol.ErrNotAdmin }
-
 func (m *Mesh) mayRemove() error {
 	if !slices.Contains(m.Roles(m.id.ID), protocol.RoleAdmin) {
-		return &notAdminError{m.describeAdmins()}
+		return cause.Reword(protocol.ErrNotAdmin,
+			"this node may not remove members or revoke tokens: it lacks the role admin; "+m.describeAdmins())
 	}
 	return nil
 }

@@ -138,28 +138,19 @@ func find(kinds []errorKind, matches func(errorKind) bool) errorKind {
 	return errorKind{}
 }
 
-// remoteError is an error returned by the node. It has the original text and wraps the original
-// sentinels, inside a *fs.PathError if the original had one.
-type remoteError struct {
-	text    string
-	wrapped error
-}
-
-func (e *remoteError) Error() string { return e.text }
-func (e *remoteError) Unwrap() error { return e.wrapped }
-
-// Decode reverses EncodeError.
+// Decode reverses EncodeError. The error has the original text and wraps the original sentinels,
+// inside a *fs.PathError if the original had one.
 func (b *ErrorBody) Decode() error {
 	kind := find(errorKinds, func(k errorKind) bool { return k.code == b.Code }).sentinel
 	if why := find(errorCauses, func(k errorKind) bool { return k.code == b.Cause }).sentinel; why != nil {
 		kind = cause.Mark(cmp.Or(kind, why), why)
 	}
 	if b.Path == "" {
-		return &remoteError{b.Text, kind}
+		return cause.Reword(kind, b.Text)
 	}
 	why := cmp.Or(kind, errors.New(b.Text))                             // a PathError must wrap an error
 	if _, reason, ok := strings.Cut(b.Text, b.Op+" "+b.Path+": "); ok { // it may name nodes or files
-		why = &remoteError{reason, kind}
+		why = cause.Reword(kind, reason)
 	}
-	return &remoteError{b.Text, &fs.PathError{Op: b.Op, Path: b.Path, Err: why}}
+	return cause.Reword(&fs.PathError{Op: b.Op, Path: b.Path, Err: why}, b.Text)
 }
