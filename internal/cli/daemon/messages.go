@@ -15,6 +15,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/config"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/doctor/checkup"
+	"github.com/meshnode/meshnode/internal/quantity"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -42,18 +43,15 @@ const maxWarningAddrs = 8
 
 // warnNotAdmitted warns that a joining node has not reached any member.
 func warnNotAdmitted(n *node.Node, stderr io.Writer) {
-	at, more := n.Seeking(), ""
+	at := n.Seeking()
 	if len(at) == 0 {
 		return // the node is not joining; the machine is just slow
 	}
-	if len(at) > maxWarningAddrs {
-		at, more = at[:maxWarningAddrs], fmt.Sprintf(" and %d more", len(at)-maxWarningAddrs)
-	}
-	fmt.Fprintf(stderr, `meshnode: no member has admitted this node yet; still trying %s%s
+	fmt.Fprintf(stderr, `meshnode: no member has admitted this node yet; still trying %s
 hint: check that the node that created the token is running (meshnode status) and that its
 firewall allows its port. If it is behind a router, forward the port, restart that node with
 --announce and the router's address and port, and create a new token.
-`, strings.Join(at, ", "), more)
+`, quantity.JoinUpTo(at, ", ", maxWarningAddrs))
 }
 
 // CommandsText says how a node runs native commands.

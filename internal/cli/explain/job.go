@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -148,16 +147,8 @@ func (t *writer) refusals() {
 	}
 	for _, why := range render.ByCount(counts) {
 		slices.SortFunc(nodes[why], func(a, b peer.ID) int { return cmp.Compare(t.names.Of(a), t.names.Of(b)) })
-		t.line("  %s: %s (%s)", why, some(render.Map(nodes[why], t.names.Of), ", "), times(counts[why]))
+		t.line("  %s: %s (%s)", why, quantity.JoinUpTo(render.Map(nodes[why], t.names.Of), ", ", maxNamed), times(counts[why]))
 	}
-}
-
-// some joins the first few of texts.
-func some(texts []string, separator string) string {
-	if len(texts) <= maxNamed {
-		return strings.Join(texts, separator)
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(texts[:maxNamed], separator), len(texts)-maxNamed)
 }
 
 func times(n int) string {
@@ -224,7 +215,7 @@ func (t *writer) anomalies() {
 	slices.SortStableFunc(telling, func(a, b api.StoryEvent) int { return a.At.Compare(b.At) })
 	var rows [][]string
 	for _, e := range telling {
-		rows = append(rows, []string{since(began, e.At), render.OrDash(some(e.Tasks, " ")), t.event(e)})
+		rows = append(rows, []string{since(began, e.At), render.OrDash(quantity.JoinUpTo(e.Tasks, " ", maxNamed)), t.event(e)})
 	}
 	t.table(rows)
 	for _, e := range telling {

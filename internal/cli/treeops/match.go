@@ -14,6 +14,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/render"
+	"github.com/meshnode/meshnode/internal/quantity"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/node"
 )
@@ -54,12 +55,8 @@ func expandAll(ctx context.Context, t *localapi.Tree, args []string, allowBracke
 			return nil, err
 		}
 		if byBrackets && !allowBrackets {
-			matches := found[0]
-			if len(found) > 1 {
-				matches += fmt.Sprintf(" and %d more", len(found)-1)
-			}
 			return nil, clierr.WithHint(
-				fmt.Errorf("%s does not exist, but as a pattern it matches %s", arg, matches),
+				fmt.Errorf("%s does not exist, but as a pattern it matches %s", arg, quantity.JoinUpTo(found, ", ", 1)),
 				"rm and mv expand [...] only in a name that also has * or ?; name the paths instead. To list them: meshnode fs stat "+render.ShellQuote(arg))
 		}
 		out = append(out, found...)

@@ -16,6 +16,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/fanout"
+	"github.com/meshnode/meshnode/internal/quantity"
 	"github.com/meshnode/meshnode/internal/stream"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -153,13 +154,10 @@ func (d *download) locked(f func()) {
 
 func listPaths(all []api.FileInfo) string {
 	var paths []string
-	for _, info := range all[:min(len(all), maxListed)] {
+	for _, info := range all {
 		paths = append(paths, info.Path)
 	}
-	if more := len(all) - len(paths); more > 0 {
-		return fmt.Sprintf("%s and %d more", strings.Join(paths, ", "), more)
-	}
-	return strings.Join(paths, ", ")
+	return quantity.JoinUpTo(paths, ", ", maxListed)
 }
 
 // checkKind fails if a folder would replace a local file, or a file a local folder.

@@ -57,7 +57,7 @@ func members(h mesh.Health) []Finding {
 		return nil
 	}
 	return []Finding{problem("certificate", Warn,
-		fmt.Sprintf("the certificate has expired on %s: %s", count(len(ended), "other member"), joinUpTo(ended, maxNamed)),
+		fmt.Sprintf("the certificate has expired on %s: %s", count(len(ended), "other member"), firstFew(ended)),
 		"they must rejoin in a new --dir; create their tokens with: meshnode invite")}
 }
 
@@ -74,11 +74,11 @@ func versions(h mesh.Health, own string) []Finding {
 	}
 	var out []Finding
 	if len(foreign) > 0 {
-		out = append(out, problem("version", Bad, "incompatible major version: "+joinUpTo(foreign,
-			maxNamed)+"; this node has "+own, "install the same version on all machines"))
+		out = append(out, problem("version", Bad, "incompatible major version: "+firstFew(foreign)+"; this node has "+own,
+			"install the same version on all machines"))
 	}
 	if len(other) > 0 {
-		out = append(out, problem("version", Warn, joinUpTo(other, maxNamed)+"; this node has "+own,
+		out = append(out, problem("version", Warn, firstFew(other)+"; this node has "+own,
 			"nodes with the same major version are compatible; install the same version when convenient"))
 	}
 	if len(out) == 0 {

@@ -2,12 +2,12 @@ package checkup
 
 import (
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/quantity"
 )
 
 // Level is the severity of a finding. See [api.Level].
@@ -61,10 +61,5 @@ func formatDuration(d time.Duration) string {
 	return d.Round(time.Second).String()
 }
 
-// joinUpTo joins at most max strings and appends the number of omitted ones.
-func joinUpTo(texts []string, max int) string {
-	if len(texts) <= max {
-		return strings.Join(texts, ", ")
-	}
-	return strings.Join(texts[:max], ", ") + fmt.Sprintf(" and %d more", len(texts)-max)
-}
+// firstFew joins up to maxNamed texts and counts the others.
+func firstFew(texts []string) string { return quantity.JoinUpTo(texts, ", ", maxNamed) }

@@ -72,6 +72,6 @@ func refused(counts map[string]int64) []Finding {
 		causes[i] = fmt.Sprintf("%d %s", counts[cause], strings.ReplaceAll(cause, "_", " "))
 	}
 	return []Finding{problem("refused", Warn,
-		fmt.Sprintf("%d messages from other members were rejected since this node started: %s", total, joinUpTo(causes, maxNamed)),
+		fmt.Sprintf("%d messages from other members were rejected since this node started: %s", total, firstFew(causes)),
 		"a member is faulty, runs another version, or lacks a role; the node's log (standard error) identifies it")}
 }

@@ -233,7 +233,7 @@ func pauses(own *api.Pause, peers []api.Peer) []Finding {
 		}
 	}
 	if len(names) > 0 {
-		out = append(out, ok("pause", "%s paused: %s", count(len(names), "other member"), joinUpTo(names, maxNamed)))
+		out = append(out, ok("pause", "%s paused: %s", count(len(names), "other member"), firstFew(names)))
 	}
 	return out
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -16,6 +15,7 @@ import (
 	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/internal/net/rpc"
+	"github.com/meshnode/meshnode/internal/quantity"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -48,11 +48,8 @@ const maxNamed = 5
 
 func (e *unknownJobError) Error() string {
 	text := fmt.Sprintf("%v: %s", api.ErrUnknownJob, e.job)
-	if n := len(e.offline); n > 0 {
-		names := strings.Join(e.offline[:min(n, maxNamed)], ", ")
-		if n > maxNamed {
-			names += fmt.Sprintf(" and %d more", n-maxNamed)
-		}
+	if len(e.offline) > 0 {
+		names := quantity.JoinUpTo(e.offline, ", ", maxNamed)
 		text = fmt.Sprintf("job %s is on no live node, but offline nodes may have it (%s); start them and try again", e.job, names)
 	}
 	if e.answered < e.asked {

@@ -4,13 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/net/mesh/auth"
 	"github.com/meshnode/meshnode/internal/net/mesh/view"
+	"github.com/meshnode/meshnode/internal/quantity"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -75,11 +75,7 @@ func (m *Mesh) describeAdmins() string {
 	if len(may) == 0 {
 		return "no live member of its region " + m.id.Region + " may"
 	}
-	text := "of the live members these may: " + strings.Join(may[:min(limit, len(may))], ", ")
-	if len(may) > limit {
-		text += fmt.Sprintf(" and %d more", len(may)-limit)
-	}
-	return text
+	return "of the live members these may: " + quantity.JoinUpTo(may, ", ", limit)
 }
 
 // Invitations returns this node's tokens that can still admit a node, oldest first. used maps each
