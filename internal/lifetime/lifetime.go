@@ -109,6 +109,16 @@ func Await(ctx context.Context, ch <-chan struct{}) bool {
 	}
 }
 
+// Within waits until ch is ready. It returns false if d passes first.
+func Within(d time.Duration, ch <-chan struct{}) bool {
+	select {
+	case <-ch:
+		return true
+	case <-time.After(d):
+		return false
+	}
+}
+
 // Signal wakes the receiver of a channel with a buffer of one. It never blocks.
 func Signal(ch chan<- struct{}) {
 	select {

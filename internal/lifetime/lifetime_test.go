@@ -100,3 +100,16 @@ func TestPacing(t *testing.T) {
 		})
 	}
 }
+
+func TestWithin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ch := make(chan struct{})
+		time.AfterFunc(3*time.Second, func() { close(ch) })
+		if Within(2*time.Second, ch) {
+			t.Error("Within reported an open channel as ready")
+		}
+		if !Within(2*time.Second, ch) {
+			t.Error("Within missed that the channel was closed")
+		}
+	})
+}

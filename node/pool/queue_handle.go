@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/node"
 )
 
@@ -96,21 +97,10 @@ func (h *handle) put(ctx context.Context, body []byte) error {
 		case !errors.Is(err, errQueueFull):
 			return err
 		}
-		if wait(ctx, nil) != nil {
+		if !lifetime.Sleep(ctx, pollInterval) {
 			return errors.Join(err, context.Cause(ctx))
 		}
 	}
-}
-
-// wait waits for a change, for at most pollInterval.
-func wait(ctx context.Context, changed <-chan struct{}) error {
-	select {
-	case <-changed:
-	case <-time.After(pollInterval):
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-	return nil
 }
 
 // flushPuts writes all pending messages.
@@ -169,8 +159,8 @@ func (h *handle) get(ctx context.Context) (claimedMessage, error) {
 			return got, err
 		}
 		h.watching.Do(func() { go h.store.watch(h.ctx, h.notify) })
-		if err := wait(ctx, changed); err != nil {
-			return claimedMessage{}, err
+		if !lifetime.Rest(ctx, pollInterval, changed) {
+			return claimedMessage{}, context.Cause(ctx)
 		}
 	}
 }

@@ -134,7 +134,7 @@ func (b *pageStore) delete(ctx context.Context, n uint64) error {
 func retryUnreachable(ctx context.Context, do func() error) error {
 	for try := 1; ; try++ {
 		err := do()
-		if !errors.Is(err, node.ErrUnreachable) || try == maxTries || wait(ctx, nil) != nil {
+		if !errors.Is(err, node.ErrUnreachable) || try == maxTries || !lifetime.Sleep(ctx, pollInterval) {
 			return err
 		}
 	}

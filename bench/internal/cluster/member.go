@@ -12,6 +12,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/node"
 )
@@ -162,13 +163,8 @@ func Poll(ctx context.Context, try func() error) error {
 
 // Sleep waits for d, and fails if ctx is canceled first.
 func Sleep(ctx context.Context, d time.Duration) error {
-	if d <= 0 {
+	if d <= 0 || !lifetime.Sleep(ctx, d) {
 		return context.Cause(ctx)
 	}
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-time.After(d):
-		return nil
-	}
+	return nil
 }

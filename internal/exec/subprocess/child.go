@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/stream"
 )
 
@@ -163,10 +164,7 @@ func (c *child) end() {
 	c.in.Close()
 	kill := time.AfterFunc(endGrace, c.kill)
 	defer kill.Stop()
-	select {
-	case <-c.done:
-	case <-time.After(endGrace + killWait):
-	}
+	lifetime.Within(endGrace+killWait, c.done)
 	c.out.Close()
 	c.fds.Close()
 }

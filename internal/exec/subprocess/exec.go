@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -96,9 +97,7 @@ func (c *command) await(silent <-chan struct{}) {
 	if c.linger <= 0 {
 		return
 	}
-	select {
-	case <-silent:
-	case <-time.After(c.linger):
+	if !lifetime.Within(c.linger, silent) {
 		c.outputHeld = true
 	}
 }

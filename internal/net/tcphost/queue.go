@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
+
+	"github.com/meshnode/meshnode/internal/lifetime"
 )
 
 // The streams of a connection share two queues, and both are first in, first out: yamux's, of up to
@@ -91,10 +93,7 @@ func (q *sendQueue) wait(position int64) {
 	ready := make(chan struct{})
 	q.waiters[ready] = position
 	q.mu.Unlock()
-	select {
-	case <-ready:
-	case <-time.After(maxQueueWait):
-	}
+	lifetime.Within(maxQueueWait, ready)
 }
 
 // queuedConn is the connection above yamux.

@@ -84,10 +84,7 @@ func StartCommand(ctx context.Context, run subprocess.Runner, r subprocess.Run, 
 func (c *command) end() {
 	if !c.inCall.Load() && c.ready.Load() {
 		c.worker.CloseInput()
-		select {
-		case <-c.ended:
-		case <-time.After(exitGrace):
-		}
+		lifetime.Within(exitGrace, c.ended)
 	}
 	c.worker.Stop(nil)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/server/treefs"
 )
 
@@ -132,22 +133,13 @@ func (m *mounted) save(ctx context.Context) error {
 // stop unmounts the folder even if it is in use, and unblocks the processes that wait for it.
 func (m *mounted) stop(dir string, device uint64, stop func(), served <-chan struct{}) {
 	detach(dir, m.log)
-	if closedWithin(served, stopTimeout) {
+	if lifetime.Within(stopTimeout, served) {
 		return
 	}
 	stop()               // cancels the requests that wait for the tree
 	abort(device, m.log) // disconnects the processes that still have files open
-	if !closedWithin(served, stopTimeout) {
+	if !lifetime.Within(stopTimeout, served) {
 		m.log.Warn("the mount is still busy; the kernel releases it when this process exits", "folder", dir)
-	}
-}
-
-func closedWithin(done <-chan struct{}, d time.Duration) bool {
-	select {
-	case <-done:
-		return true
-	case <-time.After(d):
-		return false
 	}
 }
 

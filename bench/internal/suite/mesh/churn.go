@@ -12,6 +12,7 @@ import (
 
 	"github.com/meshnode/meshnode/bench/internal/cluster"
 	"github.com/meshnode/meshnode/bench/internal/squares"
+	"github.com/meshnode/meshnode/internal/lifetime"
 )
 
 const (
@@ -146,10 +147,8 @@ type jobs struct {
 func (j *jobs) run(ctx context.Context, over <-chan struct{}, job *squares.Job) {
 	name, rest := job.Spec.Name, jobPause
 	for k := 0; ; k++ {
-		select {
-		case <-over:
+		if lifetime.Within(rest, over) {
 			return
-		case <-time.After(rest):
 		}
 		began := time.Now()
 		job.Spec.Name = fmt.Sprint(name, "-", k)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/bench/internal/cluster"
+	"github.com/meshnode/meshnode/internal/lifetime"
 )
 
 // watchInterval is the time between two reads, each of one node's view. A view has a few hundred
@@ -30,11 +31,9 @@ type watch struct {
 // run reads views until over is closed.
 func (w *watch) run(ctx context.Context, over <-chan struct{}) error {
 	for i := 0; ; i++ {
-		select {
-		case <-over:
+		if lifetime.Within(watchInterval, over) {
 			w.endMisses(time.Now())
 			return context.Cause(ctx)
-		case <-time.After(watchInterval):
 		}
 		list := w.roster.living()
 		h := list[i%len(list)]

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/server/sse"
 )
 
@@ -188,10 +189,7 @@ func (m *mailbox[P]) relay(lines *lineWriter, done <-chan struct{}) {
 			running = false
 		case p := <-m.c:
 			_ = lines.report(p)
-			select {
-			case <-done:
-			case <-time.After(reportInterval):
-			}
+			lifetime.Within(reportInterval, done)
 		}
 	}
 	if len(m.c) > 0 {
