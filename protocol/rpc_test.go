@@ -58,7 +58,7 @@ func samples(t testing.TB) []sample {
 		}, PlainAnswer{Answerer{Boot: 7, Clock: at, Draining: true, Full: true, Error: "no"}}),
 		sampleOf(HeldCall, Held{Roots: []CID{link("a"), link("b")}, Job: link("job"), Until: 9},
 			HeldAnswer{Answerer: by, Held: []bool{true, false}, Can: &needs}),
-		sampleOf(SubmitCall, Submit{Manifest: []byte("m")}, SubmitAnswer{by, 2}),
+		sampleOf(SubmitCall, Submit{Manifest: []byte("m")}, SubmitAnswer{Answerer: by, Copies: 2}),
 		sampleOf(CommitCall, Commit{Manifest: []byte("m"), Facts: []Signed{signed}}, PlainAnswer{by}),
 		sampleOf(StatusCall, JobRef{Job: link("job"), Wide: true}, StatusAnswer{Answerer: by, Status: &state}),
 		sampleOf(JobsCall, JobList{Limit: 10, From: 3}, JobsAnswer{by, []JobState{state, {}}, 4}), // one job is known only by its ID
