@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"go/ast"
 	"go/token"
 	"go/types"
@@ -71,10 +72,11 @@ func (f facts) route(r route, decls declarations) {
 	}
 }
 
-// commandName returns the name of the cobra command that c constructs, or "".
+// commandName returns the name of the command that c constructs or declares, or "".
 func commandName(c code) string {
 	for n := range ast.Preorder(c.node) {
-		if name, _, _ := strings.Cut(c.text(c.fields(n)["Use"]), " "); name != "" {
+		fields := c.fields(n)
+		if name, _, _ := strings.Cut(c.text(cmp.Or(fields["Use"], fields["use"])), " "); name != "" {
 			return name
 		}
 	}

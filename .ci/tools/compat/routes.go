@@ -29,9 +29,10 @@ type route struct {
 // name returns the pattern without the names of its wildcards, which clients never see.
 func (r route) name() string { return "route " + wildcard.ReplaceAllString(r.pattern, "{") }
 
-// routes returns the routes of some packages. A route is the constant first argument of a call: either
-// "METHOD /path", or any pattern that is passed to a ServeMux. If the call initializes a package-level
-// variable, the route is a row of a table, and exists only if a call registers the variable.
+// routes returns the routes of some packages. A route is the constant first argument of a call, not
+// counting a ServeMux: either "METHOD /path", or any pattern that is passed to a Handle method. If the call
+// initializes a package-level variable, the route is a row of a table, and exists only if a call registers
+// the variable.
 func routes(pkgs []*packages.Package) []route {
 	rows, handlers := map[ast.Expr]types.Object{}, map[types.Object][]code{}
 	for c := range nodes(pkgs) {
@@ -52,13 +53,20 @@ func routes(pkgs []*packages.Package) []route {
 	var all []route
 	for c := range nodes(pkgs) {
 		call, ok := c.node.(*ast.CallExpr)
-		if !ok || len(call.Args) == 0 {
+		if !ok {
 			continue
 		}
-		pattern, row := c.text(call.Args[0]), rows[call]
+		args := call.Args
+		if takesMux(c, call) {
+			args = args[1:]
+		}
+		if len(args) == 0 {
+			continue
+		}
+		pattern, row := c.text(args[0]), rows[call]
 		switch {
 		case !methodAndPath.MatchString(pattern) && (handled(call) == nil || !strings.HasPrefix(pattern, "/")):
-		case row == nil && len(call.Args) == 2:
+		case row == nil && len(args) == 2:
 			all = append(all, route{pattern: pattern, calls: []code{c}})
 		case row != nil && len(handlers[row]) > 0:
 			all = append(all, route{pattern, handlers[row], typeArguments(row.Type())})
@@ -96,10 +104,15 @@ func registered(c code, call *ast.CallExpr) []ast.Expr {
 	if receiver := handled(call); receiver != nil {
 		return []ast.Expr{receiver}
 	}
-	if len(call.Args) > 0 && types.TypeString(c.info.TypeOf(call.Args[0]), nil) == "*net/http.ServeMux" {
+	if takesMux(c, call) {
 		return call.Args[1:]
 	}
 	return nil
+}
+
+// takesMux reports whether the first argument of a call is a ServeMux.
+func takesMux(c code, call *ast.CallExpr) bool {
+	return len(call.Args) > 0 && types.TypeString(c.info.TypeOf(call.Args[0]), nil) == "*net/http.ServeMux"
 }
 
 func typeArguments(t types.Type) map[string]types.Type {
