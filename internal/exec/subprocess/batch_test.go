@@ -34,7 +34,7 @@ func (k *kept) Close() error {
 
 func runCommands(t *testing.T, p *Pool, limits Limits, input string) []outcome {
 	t.Helper()
-	r := runWith(t, p, Run{Program: Program{Kind: protocol.Exec, Command: "batch", Commands: true}, Limits: limits, Env: []string{"A=1"}}, input)
+	r := runWith(t, p, Run{Program: Program{Kind: protocol.Exec, Command: "batch", Errands: true}, Limits: limits, Env: []string{"A=1"}}, input)
 	if r.err != nil {
 		t.Fatalf("the task failed: %v", r.err)
 	}
@@ -125,18 +125,18 @@ func TestMalformedBatch(t *testing.T) {
 		"not a command",
 		string(shellcmd.Append(nil, &shellcmd.Command{Command: "true", Files: []shellcmd.File{{Name: "../x"}}})),
 	} {
-		r := runWith(t, p, Run{Program: Program{Kind: protocol.Exec, Command: "batch", Commands: true}}, input)
+		r := runWith(t, p, Run{Program: Program{Kind: protocol.Exec, Command: "batch", Errands: true}}, input)
 		wantKind(t, r, protocol.FailLoad)
 	}
 	e := shellcmd.Command{Command: "true", Files: []shellcmd.File{{Name: "x", Size: 9}}}
-	wantKind(t, runWith(t, p, Run{Program: Program{Kind: protocol.Exec, Command: "batch", Commands: true}},
+	wantKind(t, runWith(t, p, Run{Program: Program{Kind: protocol.Exec, Command: "batch", Errands: true}},
 		string(shellcmd.Append(nil, &e))+"short"), protocol.FailHost)
 	wantEmpty(t, p)
 }
 
 func TestBatchRedactsNamesOfFiles(t *testing.T) {
 	input := shellcmd.Append(nil, &shellcmd.Command{Command: `touch "page?key=$TOKEN"`})
-	run := Run{Program: Program{Kind: protocol.Exec, Command: "batch", Commands: true}, Env: []string{"TOKEN=hunter2"}, Redact: []string{"hunter2"}}
+	run := Run{Program: Program{Kind: protocol.Exec, Command: "batch", Errands: true}, Env: []string{"TOKEN=hunter2"}, Redact: []string{"hunter2"}}
 	if r := runWith(t, newTestPool(t, Config{Size: 1}), run, string(input)); !strings.Contains(r.out, "page?key=***") {
 		t.Errorf("the report is %q, %v", r.out, r.err)
 	}

@@ -20,7 +20,7 @@ func (t *task) feed() bool {
 	}
 	switch p := t.run.Program; {
 	case t.begun.IsZero():
-	case p.Kind == protocol.Exec && !p.Commands:
+	case p.Kind == protocol.Exec && !p.Errands:
 		t.fillPipe()
 	case t.run.In != nil:
 		t.sendFrames(t.child.unsent)

@@ -63,7 +63,7 @@ func TestBatchLateOutput(t *testing.T) {
 	for i, command := range []string{"(sleep 0.3; echo late) &", "echo soon; sleep 1000 &"} {
 		in = shellcmd.Append(in, &shellcmd.Command{Seq: i + 1, Command: command})
 	}
-	r := runWith(t, p, Run{Program: Program{Kind: protocol.Exec, Command: "batch", Commands: true, Linger: 2 * time.Second}}, string(in))
+	r := runWith(t, p, Run{Program: Program{Kind: protocol.Exec, Command: "batch", Errands: true, Linger: 2 * time.Second}}, string(in))
 	if wantKind(t, r, ""); !strings.Contains(r.out, "late\n") || !strings.Contains(r.out, "soon\n") {
 		t.Errorf("reports: %q", r.out)
 	}

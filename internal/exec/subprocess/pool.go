@@ -104,7 +104,7 @@ func (p *Pool) Run(ctx context.Context, r Run) (Report, error) {
 	if p.cfg.Confined && r.Program.Kind == protocol.Exec && r.Sandbox == nil {
 		return Report{}, failure(protocol.FailHost, "this node runs commands only in a sandbox")
 	}
-	if len(r.Batch) > MaxBatch || len(r.Batch) > 0 && !r.Program.Commands {
+	if len(r.Batch) > MaxBatch || len(r.Batch) > 0 && !r.Program.Errands {
 		return Report{}, failure(protocol.FailHost, "a batch must have at most %d bytes, and a program that runs commands", MaxBatch)
 	}
 	if err := ctx.Err(); err != nil {

@@ -23,12 +23,14 @@ const MaxBatch = 16 << 10
 
 // Program is what a task runs.
 type Program struct {
-	Kind     protocol.ProgramKind // Wasm or Exec
-	Module   string               // Wasm: path of a local, trusted .wasm file
-	Command  string               // Exec: for sh -c
-	Commands bool                 // Exec: the input is a sequence of shellcmd commands, the output their reports, and Command a label
-	Files    []File               // copied into the task's directory
-	InPath   bool                 // Exec: the task's directory comes first in PATH
+	Kind    protocol.ProgramKind // Wasm or Exec
+	Module  string               // Wasm: path of a local, trusted .wasm file
+	Command string               // Exec: for sh -c
+	// Errands, for Exec, means that the input is a sequence of shellcmd commands, the output their reports,
+	// and Command a label. The name is released, because the API of package node reaches this type.
+	Errands bool
+	Files   []File // copied into the task's directory
+	InPath  bool   // Exec: the task's directory comes first in PATH
 	// Linger is how long a command's background processes may keep printing after the command
 	// exits. After that, an Exec program fails, whereas a shellcmd report just ends. If Linger is
 	// zero, they are killed immediately.

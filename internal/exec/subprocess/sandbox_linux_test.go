@@ -174,7 +174,7 @@ func TestSandboxReturnsOnlyReadableFiles(t *testing.T) {
 	} {
 		input = shellcmd.Append(input, e)
 	}
-	r := runWith(t, c.Pool, Run{Program: Program{Kind: protocol.Exec, Command: "batch", Commands: true}, Sandbox: c.policy}, string(input))
+	r := runWith(t, c.Pool, Run{Program: Program{Kind: protocol.Exec, Command: "batch", Errands: true}, Sandbox: c.policy}, string(input))
 	wantKind(t, r, "")
 	if strings.Contains(r.out, "text") || !strings.Contains(r.out, "ok\n") {
 		t.Errorf("the reports are %q", r.out)
@@ -232,7 +232,7 @@ func TestSandboxUnpacksArchivesOfOtherUsers(t *testing.T) {
 func TestSandboxReportsUnreadableResults(t *testing.T) {
 	c := newConfinedPool(t, 100)
 	input := shellcmd.Append(nil, &shellcmd.Command{Command: "mkdir out; touch out/a out/b; chmod 0 out/b; mkfifo out/pipe", Returns: []string{"out"}})
-	r := runWith(t, c.Pool, Run{Program: Program{Kind: protocol.Exec, Command: "batch", Commands: true}, Sandbox: c.policy}, string(input))
+	r := runWith(t, c.Pool, Run{Program: Program{Kind: protocol.Exec, Command: "batch", Errands: true}, Sandbox: c.policy}, string(input))
 	end := must(shellcmd.ReadReport(bufio.NewReader(strings.NewReader(r.out)), shellcmd.Sink{}))
 	if !slices.Equal(end.Missing, []string{"a readable out/b"}) {
 		t.Errorf("the missing files are %q", end.Missing)

@@ -111,7 +111,7 @@ func (t *task) logWriter() io.Writer {
 
 func (t *task) spec() (taskSpec, error) {
 	p := t.run.Program
-	spec := taskSpec{Kind: p.Kind, Module: p.Module, Command: p.Command, Commands: p.Commands, Folder: t.folder,
+	spec := taskSpec{Kind: p.Kind, Module: p.Module, Command: p.Command, Commands: p.Errands, Folder: t.folder,
 		Linger: p.Linger, InPath: p.InPath, Stopped: p.Stopped,
 		Memory: t.memory.limit, MemoryHint: t.memory.hint, Disk: t.run.Disk, Seed: t.run.Seed, Env: t.run.Env, Slots: t.run.Slots}
 	spec.Sandbox = t.run.Sandbox

@@ -14,7 +14,7 @@ import (
 )
 
 func smallBatch(text string) Run {
-	return Run{Program: Program{Kind: protocol.Exec, Command: "batch", Commands: true}, Batch: shellcmd.Append(nil, &shellcmd.Command{Command: text})}
+	return Run{Program: Program{Kind: protocol.Exec, Command: "batch", Errands: true}, Batch: shellcmd.Append(nil, &shellcmd.Command{Command: text})}
 }
 
 // TestTaskDirReuse checks that a command's directory is empty, private and newly named, whatever

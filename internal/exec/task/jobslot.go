@@ -33,7 +33,7 @@ func (t *running) withJobSlot(ctx context.Context, p *protocol.Program, env []st
 
 // CommandBatch returns p as a program that runs shell commands outside a job, as a task would.
 func CommandBatch(p subprocess.Program) subprocess.Program {
-	p.Commands = true
+	p.Errands = true
 	asStreaming(&p)
 	return p
 }

@@ -183,7 +183,7 @@ func (t *running) stderrWriter() io.Writer {
 // prepare fetches the program's module and files to the local disk. They stay until release is
 // called.
 func (t *running) prepare(ctx context.Context, p *protocol.Program) (out subprocess.Program, release func(), err error) {
-	out = subprocess.Program{Kind: p.Kind, Command: p.Command, Commands: p.Errands}
+	out = subprocess.Program{Kind: p.Kind, Command: p.Command, Errands: p.Errands}
 	files := make([]protocol.File, len(t.sideInputs))
 	for i, list := range t.sideInputs {
 		files[i].Name = t.w.Manifest.Stages[t.stage.Beside[i]].Name

@@ -69,7 +69,7 @@ func noteLine(text string) string { return "meshnode: " + text + "\n" }
 func (t *running) runSubprocess(ctx context.Context, r subprocess.Run) (subprocess.Report, error) {
 	m := t.w.Manifest
 	run := t.r.cfg.Tenants.Guard(t.r.cfg.Subprocesses.Run, tenant.Of(m.Submitter, m.Require.Network))
-	if !m.Policy.Script || !r.Program.Commands {
+	if !m.Policy.Script || !r.Program.Errands {
 		return run(ctx, r)
 	}
 	if t.r.cfg.Checkpoints == nil {

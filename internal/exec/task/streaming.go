@@ -27,8 +27,8 @@ const (
 
 // asStreaming puts a command's files on its PATH, as Hadoop does, and waits for late output.
 func asStreaming(p *subprocess.Program) {
-	p.InPath, p.Linger = !p.Commands, linger
-	if p.Commands {
+	p.InPath, p.Linger = !p.Errands, linger
+	if p.Errands {
 		p.Linger = lingerEach
 	}
 }
