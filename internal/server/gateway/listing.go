@@ -49,7 +49,8 @@ var page = template.Must(template.New("folder").Parse(`<!DOCTYPE html>
 <tr><td><a href="../">../</a>
 {{- end}}
 {{- range .Rows}}
-<tr><td>{{if .Link}}<a href="{{.Link}}">{{.Name}}{{if .Dir}}/{{end}}</a>{{else}}{{.Name}} (a symbolic link){{end}}<td class="n">{{if not .Dir}}{{.Size}}{{end}}<td><code>{{.CID}}</code>
+<tr><td>{{if .Link}}<a href="{{.Link}}">{{.Name}}{{if .Dir}}/{{end}}</a>{{else}}{{.Name}} (a symbolic link){{end -}}
+<td class="n">{{if not .Dir}}{{.Size}}{{end}}<td><code>{{.CID}}</code>
 {{- end}}
 </table>
 {{- if .More}}

@@ -182,7 +182,8 @@ func (b *browser) checkTabOrder(view string) {
 	all := eval[int](b, `(() => {
 		const open = document.querySelector('dialog[open]') || document;
 		const can = (e) => e.checkVisibility() && !e.disabled;
-		const all = [...open.querySelectorAll('*')].filter((e) => can(e) && (e.matches('a[href], button, input, textarea, summary, [tabindex="0"]') || (e.onclick && e.localName !== 'dialog')));
+		const all = [...open.querySelectorAll('*')].filter((e) => can(e) &&
+			(e.matches('a[href], button, input, textarea, summary, [tabindex="0"]') || (e.onclick && e.localName !== 'dialog')));
 		window.left = new Set(all);
 		addEventListener('focusin', (e) => window.left.delete(e.target));
 		document.activeElement.blur();

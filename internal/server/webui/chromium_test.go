@@ -244,7 +244,8 @@ func (b *browser) click(selector string) {
 	b.t.Helper()
 	b.see(selector)
 	at := eval[[]float64](b,
-		fmt.Sprintf(`(() => { const e = %s; e.scrollIntoView({ block: 'center' }); const r = e.getClientRects()[0]; return [r.x + r.width / 2, r.y + r.height / 2]; })()`, first(selector)))
+		fmt.Sprintf(`(() => { const e = %s; e.scrollIntoView({ block: 'center' });
+			const r = e.getClientRects()[0]; return [r.x + r.width / 2, r.y + r.height / 2]; })()`, first(selector)))
 	b.mouse("mouseMoved", at[0], at[1])
 	b.mouse("mousePressed", at[0], at[1])
 	b.mouse("mouseReleased", at[0], at[1])

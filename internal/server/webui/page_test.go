@@ -310,7 +310,8 @@ func TestManyWindowsShareOneQuery(t *testing.T) {
 // TestScriptsCreateNoMarkup checks that the page's scripts create only text, load nothing external,
 // and import only files that exist.
 func TestScriptsCreateNoMarkup(t *testing.T) {
-	markup := regexp.MustCompile(`innerHTML|outerHTML|insertAdjacentHTML|document\.write|DOMParser|setHTML|createContextualFragment|srcdoc|\beval\b|new Function|javascript:`)
+	markup := regexp.MustCompile(`innerHTML|outerHTML|insertAdjacentHTML|document\.write|DOMParser|setHTML|` +
+		`createContextualFragment|srcdoc|\beval\b|new Function|javascript:`)
 	elsewhere := regexp.MustCompile(`(https?:)?//[\w.-]+\.\w|url\(|@import`)
 	loads := regexp.MustCompile(`(?:from|src=|href=)\s*["']([\w./-]+\.\w+)["']`)
 	seen := 0

@@ -58,7 +58,9 @@ func TestBrowserResponsiveness(t *testing.T) {
 			window.point = (type, x, y) => { const c = document.querySelector('.marks'), r = c.getBoundingClientRect();
 				c.dispatchEvent(new PointerEvent(type, { pointerType: 'mouse', bubbles: true, clientX: r.x + x, clientY: r.y + y })); };
 			window.key = (key) => document.querySelector('.marks').dispatchEvent(new KeyboardEvent('keydown', { key, bubbles: true }));
-			window.took = async (act, done) => { const t = performance.now(); act(); do { await frame(); if (performance.now() - t > 30000) throw new Error('timed out waiting for: ' + done); } while (!done()); await frame(); return performance.now() - t; }; 0`)
+			window.took = async (act, done) => { const t = performance.now(); act();
+				do { await frame(); if (performance.now() - t > 30000) throw new Error('timed out waiting for: ' + done); } while (!done());
+				await frame(); return performance.now() - t; }; 0`)
 		for i, s := range steps {
 			before := b.cpuTime()
 			wall := eval[float64](b, fmt.Sprintf("took(() => { %s; }, () => %s)", s.act, s.done))

@@ -11,7 +11,10 @@ import (
 var layers = [][]string{
 	{"protocol", "python", "internal/disk", "internal/iofs", "internal/proc"},
 	{"storage", "scheduler"},
-	{"api", "internal/fanout", "internal/frame", "internal/cause", "internal/lifetime", "internal/quantity", "internal/spelling", "internal/stream", "internal/testkit"},
+	{
+		"api", "internal/fanout", "internal/frame", "internal/cause", "internal/lifetime", "internal/quantity",
+		"internal/spelling", "internal/stream", "internal/testkit",
+	},
 	{"internal/net", "internal/dataflow"},
 	{"internal/data", "internal/exec"},
 	{"internal/job", "internal/doctor"},

@@ -22,7 +22,8 @@ func TestOnlyUsedTransportsAreLinked(t *testing.T) {
 	}
 	for _, p := range packages {
 		if under(p, "github.com/quic-go", "github.com/pion", "github.com/gorilla/websocket", "github.com/libp2p/go-libp2p/config") ||
-			under(p, "github.com/libp2p/go-libp2p/p2p/transport") && !under(p, "github.com/libp2p/go-libp2p/p2p/transport/tcp", "github.com/libp2p/go-libp2p/p2p/transport/tcpreuse") {
+			under(p, "github.com/libp2p/go-libp2p/p2p/transport") &&
+				!under(p, "github.com/libp2p/go-libp2p/p2p/transport/tcp", "github.com/libp2p/go-libp2p/p2p/transport/tcpreuse") {
 			t.Errorf("cmd/meshnode links %s: make hosts with internal/net/tcphost, not with libp2p.New", p)
 		}
 	}
