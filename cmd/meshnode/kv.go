@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/meshnode/meshnode/internal/cli/render"
+	"github.com/meshnode/meshnode/internal/disk"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -85,12 +85,7 @@ returns once three nodes store it, or all live nodes if there are fewer.`,
 func kvValue(in io.Reader, args []string, file string) ([]byte, error) {
 	switch {
 	case file != "":
-		f, err := os.Open(file)
-		if err != nil {
-			return nil, err
-		}
-		defer f.Close()
-		in = f
+		return disk.ReadHead(file, protocol.MaxEntryValue+1)
 	case len(args) == 1 && args[0] != "-":
 		return []byte(args[0]), nil
 	}

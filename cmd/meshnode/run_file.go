@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -17,6 +15,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/cli/submit"
+	"github.com/meshnode/meshnode/internal/disk"
 	"github.com/meshnode/meshnode/internal/frontend/jobfile"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 )
@@ -57,7 +56,7 @@ func (o *runOptions) fromFile(x *invocation, name string) error {
 	if err := pathcheck.IsFile(name); err != nil {
 		return err
 	}
-	text, err := readJobFile(name)
+	text, err := disk.ReadHead(name, jobfile.MaxFile+1) // enough for the parser to reject a file that is too large
 	if err != nil {
 		return err
 	}
@@ -80,16 +79,6 @@ func (o *runOptions) fromFile(x *invocation, name string) error {
 	}
 	o.Spec = submit.Override(spec, o.Spec)
 	return nil
-}
-
-// readJobFile reads just enough of a file for the parser to reject it if it is too large.
-func readJobFile(name string) ([]byte, error) {
-	f, err := os.Open(name)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	return io.ReadAll(io.LimitReader(f, jobfile.MaxFile+1))
 }
 
 const fileHint = "docs/reference/jobfile.md lists the fields and verbs of a job file; see also: meshnode run --help"

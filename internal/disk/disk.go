@@ -1,4 +1,5 @@
-// Package disk replaces and flushes files, and defines the errors of a store that cannot be written.
+// Package disk reads, replaces, locks and flushes files, and measures free space. It also defines the
+// errors of a store that cannot be written.
 //
 // Package storage exports ReplaceFile and the errors. They are declared here so that a package can
 // use them without linking the store's database. All functions are safe for concurrent use.
@@ -6,6 +7,8 @@ package disk
 
 import (
 	"errors"
+	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -54,4 +57,38 @@ func SyncDir(path string) error {
 		err = nil
 	}
 	return errors.Join(err, dir.Close())
+}
+
+// ReadHead returns the first n bytes of a file, or all of a shorter one.
+func ReadHead(path string, n int64) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return io.ReadAll(io.LimitReader(f, n))
+}
+
+// Lock opens a file with the given flags, and locks it until it is closed. A new file has mode 0600.
+// The argument how is the operation of flock(2).
+func Lock(path string, flags, how int) (*os.File, error) {
+	f, err := os.OpenFile(path, flags, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	for err = syscall.EINTR; err == syscall.EINTR; {
+		err = syscall.Flock(int(f.Fd()), how)
+	}
+	if err != nil {
+		_ = f.Close()
+		return nil, fmt.Errorf("locking %s: %w", path, err)
+	}
+	return f, nil
+}
+
+// IsAt reports whether path still names the open file f.
+func IsAt(f *os.File, path string) bool {
+	opened, err := f.Stat()
+	named, gone := os.Stat(path)
+	return err == nil && gone == nil && os.SameFile(opened, named)
 }

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/meshnode/meshnode/internal/disk"
 	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
@@ -184,21 +185,13 @@ func lock(ctx context.Context, path string, how int) (*os.File, error) {
 	if how == unix.LOCK_EX {
 		flags = os.O_RDWR | os.O_CREATE
 	}
-	f, err := os.OpenFile(path, flags, 0o600)
-	if err != nil {
-		return nil, fmt.Errorf("opening a shared block: %w", err)
-	}
 	for {
-		err := unix.Flock(int(f.Fd()), how|unix.LOCK_NB)
-		if err == nil {
-			return f, nil
-		}
-		if !errors.Is(err, unix.EWOULDBLOCK) && !errors.Is(err, unix.EINTR) {
-			_ = f.Close()
-			return nil, fmt.Errorf("locking %s: %w", path, err)
-		}
-		if !lifetime.Sleep(ctx, lockRetryInterval) {
-			_ = f.Close()
+		switch f, err := disk.Lock(path, flags, how|unix.LOCK_NB); {
+		case errors.As(err, new(*fs.PathError)):
+			return nil, fmt.Errorf("opening a shared block: %w", err)
+		case !errors.Is(err, unix.EWOULDBLOCK):
+			return f, err
+		case !lifetime.Sleep(ctx, lockRetryInterval):
 			return nil, context.Cause(ctx)
 		}
 	}

@@ -27,6 +27,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/meshnode/meshnode/internal/disk"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/tenant"
 )
@@ -190,7 +191,7 @@ func (c Cache) describe(e entry) (Package, error) {
 // readDescription returns what it can read of an entry's package.json. A damaged package is still
 // listed, so that it can be removed.
 func readDescription(path string) (p Package) {
-	dir, err := openDir(path)
+	dir, err := os.OpenFile(path, dirFlags, 0)
 	if err != nil {
 		return p
 	}
@@ -223,32 +224,18 @@ func ifUnused(path string, f func() error) error {
 	return f()
 }
 
-func openDir(path string) (*os.File, error) {
-	return os.OpenFile(path, os.O_RDONLY|syscall.O_DIRECTORY|syscall.O_NOFOLLOW, 0)
-}
+// dirFlags open a directory, but not a link to one.
+const dirFlags = os.O_RDONLY | syscall.O_DIRECTORY | syscall.O_NOFOLLOW
 
 // lock locks a directory exclusively until the file is closed. It does not wait.
 func lock(path string) (*os.File, error) {
-	dir, err := openDir(path)
-	if err != nil {
-		return nil, err
-	}
-	switch err = syscall.Flock(int(dir.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); {
+	dir, err := disk.Lock(path, dirFlags, syscall.LOCK_EX|syscall.LOCK_NB)
+	switch {
 	case errors.Is(err, syscall.EWOULDBLOCK):
-		err = ErrInUse
-	case err != nil:
-		err = fmt.Errorf("locking %s: %w", path, err)
-	case !isAt(dir, path): // another process has moved it since it was opened
-		err = fs.ErrNotExist
-	default:
-		return dir, nil
+		return nil, ErrInUse
+	case err == nil && !disk.IsAt(dir, path): // another process has moved it since it was opened
+		_ = dir.Close()
+		return nil, fs.ErrNotExist
 	}
-	_ = dir.Close()
-	return nil, err
-}
-
-func isAt(dir *os.File, path string) bool {
-	opened, err := dir.Stat()
-	named, gone := os.Stat(path)
-	return err == nil && gone == nil && os.SameFile(opened, named)
+	return dir, err
 }

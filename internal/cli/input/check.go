@@ -15,6 +15,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/cli/resolve"
+	"github.com/meshnode/meshnode/internal/disk"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/node"
 )
@@ -116,12 +117,7 @@ func readHead(path string, n int64) []byte {
 	if info, err := os.Stat(path); path == Stdin || err != nil || !info.Mode().IsRegular() {
 		return nil
 	}
-	f, err := os.Open(path)
-	if err != nil {
-		return nil // the import reports unreadable files
-	}
-	defer f.Close()
-	head, _ := io.ReadAll(io.LimitReader(f, n))
+	head, _ := disk.ReadHead(path, n) // the import reports unreadable files
 	return head
 }
 

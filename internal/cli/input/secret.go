@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/term"
 
+	"github.com/meshnode/meshnode/internal/disk"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -18,12 +19,7 @@ import (
 func Secret(ctx context.Context, stdin io.Reader, prompt io.Writer, name, file string) ([]byte, error) {
 	const limit = protocol.MaxSecret + int64(len("\r\n")) + 1
 	if file != "" {
-		f, err := os.Open(file)
-		if err != nil {
-			return nil, err
-		}
-		defer f.Close()
-		return io.ReadAll(io.LimitReader(f, limit))
+		return disk.ReadHead(file, limit)
 	}
 	if f, ok := stdin.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
 		return readHidden(ctx, f, prompt, "Value of "+name+": ")

@@ -11,6 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/disk"
 	"github.com/meshnode/meshnode/internal/doctor/machine"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/net/mesh"
@@ -101,19 +102,19 @@ func TestVersions(t *testing.T) {
 }
 
 func TestDiskAndFiles(t *testing.T) {
-	roomy := machine.Disk{Free: 50 << 30, Total: 100 << 30}
+	roomy := disk.Space{Free: 50 << 30, Total: 100 << 30}
 	check(t, map[string]expect{
 		"good": {
-			disk(Store{Dir: "d", Disk: roomy, Blocks: 3, Bytes: 1 << 30}), OK,
+			space(Store{Dir: "d", Disk: roomy, Blocks: 3, Bytes: 1 << 30}), OK,
 			"50.0 GiB of 100.0 GiB free; the store holds 1.0 GiB in 3 blocks, 1.0 % of the disk", "",
 		},
-		"low":  {disk(Store{Dir: "d", Disk: machine.Disk{Free: lowSpace - 1, Total: 1 << 40}}), Warn, "of 1.0 TiB free in d", "free some space"},
-		"full": {disk(Store{Dir: "d", Disk: roomy, Full: errors.New("the disk is full")}), Bad, "the disk is full", "free some space"},
+		"low":  {space(Store{Dir: "d", Disk: disk.Space{Free: lowSpace - 1, Total: 1 << 40}}), Warn, "of 1.0 TiB free in d", "free some space"},
+		"full": {space(Store{Dir: "d", Disk: roomy, Full: errors.New("the disk is full")}), Bad, "the disk is full", "free some space"},
 		"no space": {
-			disk(Store{Dir: "d", Disk: roomy, Err: &os.PathError{Op: "write", Path: "d/x", Err: syscall.ENOSPC}}), Bad, "the disk is full", "free some space",
+			space(Store{Dir: "d", Disk: roomy, Err: &os.PathError{Op: "write", Path: "d/x", Err: syscall.ENOSPC}}), Bad, "the disk is full", "free some space",
 		},
-		"read-only": {disk(Store{Dir: "d", Disk: roomy, Err: errors.New("read-only file system")}), Bad, "read-only", "make d writable"},
-		"unknown":   {disk(Store{Dir: "d"}), OK, "d is writable", ""},
+		"read-only": {space(Store{Dir: "d", Disk: roomy, Err: errors.New("read-only file system")}), Bad, "read-only", "make d writable"},
+		"unknown":   {space(Store{Dir: "d"}), OK, "d is writable", ""},
 		"files":     {files(Store{Files: 1024, Need: 896}), OK, "limit is 1024", ""},
 		"few files": {files(Store{Files: 256, Need: 896}), Warn, "limit is 256, but the node may need 896", "ulimit -n 896"},
 	})

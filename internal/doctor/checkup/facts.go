@@ -49,7 +49,7 @@ func (f Facts) Findings() []Finding {
 		identities(f.Mesh), peers(f.Mesh, f.Now), admission(f.Mesh, f.Now), timing(f.Mesh),
 		port(f.Mesh, f.Reach), clock(f.Now, f.Clocks), future(f.Future), versions(f.Mesh, f.Version),
 		certificate(f.Mesh.Until, f.Mesh.Roles, f.Now), members(f.Mesh),
-		disk(f.Store), copies(f.Short, len(groupPeers(f.Mesh).lost)), files(f.Store), slots(f.Resources), memory(f.Resources),
+		space(f.Store), copies(f.Short, len(groupPeers(f.Mesh).lost)), files(f.Store), slots(f.Resources), memory(f.Resources),
 		pauses(f.Pause, f.Peers), f.Sandbox.findings(), sandbox(f.Exec, f.Guards, f.Layers), jobs(f.waitingWithNames()), refused(f.Refused),
 	)
 }

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/disk"
 	"github.com/meshnode/meshnode/internal/doctor/machine"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/net/mesh"
@@ -165,13 +166,13 @@ func storeLimits(h Home) []Finding {
 		dir = up
 	}
 	s := InspectStore(dir)
-	return slices.Concat(disk(s), files(s))
+	return slices.Concat(space(s), files(s))
 }
 
 // InspectStore returns the free space in dir and the open file limit of this process.
 func InspectStore(dir string) Store {
 	s := Store{Dir: dir, Need: mesh.MaxConns() + storeFiles}
-	s.Disk, s.Err = machine.DiskOf(dir)
+	s.Disk, s.Err = disk.SpaceOf(dir)
 	if err := machine.Writable(dir); err != nil {
 		s.Err = err
 	}

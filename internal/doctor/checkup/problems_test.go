@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/doctor/machine"
+	"github.com/meshnode/meshnode/internal/disk"
 	"github.com/meshnode/meshnode/internal/net/mesh"
 	"github.com/meshnode/meshnode/internal/net/mesh/auth"
 	"github.com/meshnode/meshnode/internal/net/mesh/dial"
@@ -28,7 +28,7 @@ func TestCommonProblems(t *testing.T) {
 		"a firewall closes the port": {port(any, ReachPrivate), Warn, "other members cannot connect", "tcp port 4001"},
 		"a clock is 5 minutes off":   {clock(noon, []time.Duration{5 * time.Minute, 5 * time.Minute}), Bad, "5m0s behind", "set this machine's clock"},
 		"a full disk": {
-			disk(Store{Dir: "d", Disk: machine.Disk{Total: 1 << 40}, Full: fmt.Errorf("the disk is full")}), Bad, "the disk is full", "free some space",
+			space(Store{Dir: "d", Disk: disk.Space{Total: 1 << 40}, Full: fmt.Errorf("the disk is full")}), Bad, "the disk is full", "free some space",
 		},
 		"a certificate expires tomorrow": {certificate(noon.Add(24*time.Hour), protocol.AllRoles(), noon), Warn, "expires in 24 hours", "meshnode invite"},
 		"another version":                {versions(mesh.Health{Contacts: []mesh.Contact{newer}}, "v1"), Warn, "kitchen (", "install the same"},

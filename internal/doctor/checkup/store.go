@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/doctor/machine"
+	"github.com/meshnode/meshnode/internal/disk"
 	"github.com/meshnode/meshnode/internal/quantity"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -14,7 +14,7 @@ import (
 // Store describes the node's block store and its disk.
 type Store struct {
 	Dir    string
-	Disk   machine.Disk
+	Disk   disk.Space
 	Err    error // error from writing to Dir or querying its free space
 	Full   error // why the store accepts no more blocks, or nil
 	Blocks int64
@@ -28,8 +28,8 @@ type Store struct {
 // a medium-sized job.
 const lowSpace = 1 << 30
 
-// disk checks that the store is writable and has free space.
-func disk(s Store) []Finding {
+// space checks that the store is writable and has free space.
+func space(s Store) []Finding {
 	const free = "free some space, or start a node with --dir on another disk; the stored data is intact"
 	holds := ""
 	if s.Blocks > 0 || s.Bytes > 0 {

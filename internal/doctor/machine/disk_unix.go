@@ -9,22 +9,6 @@ import (
 	"syscall"
 )
 
-// Disk is the capacity of a file system, in bytes.
-type Disk struct {
-	Free  int64 // available to this process
-	Total int64
-}
-
-// DiskOf returns the capacity of the file system that holds dir.
-func DiskOf(dir string) (Disk, error) {
-	var st syscall.Statfs_t
-	if err := syscall.Statfs(dir, &st); err != nil {
-		return Disk{}, fmt.Errorf("reading the free space of %s: %w", dir, err)
-	}
-	block := int64(blockSize(&st))
-	return Disk{Free: int64(st.Bavail) * block, Total: int64(st.Blocks) * block}, nil
-}
-
 // Writable creates and removes a file in dir. This is the only reliable way to detect read-only
 // mounts, missing permissions and exhausted quotas.
 func Writable(dir string) error {

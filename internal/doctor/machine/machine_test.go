@@ -5,6 +5,8 @@ import (
 	"io/fs"
 	"path/filepath"
 	"testing"
+
+	"github.com/meshnode/meshnode/internal/disk"
 )
 
 func TestCgroupLimits(t *testing.T) {
@@ -42,7 +44,7 @@ func TestGroupPath(t *testing.T) {
 
 func TestDisk(t *testing.T) {
 	dir := t.TempDir()
-	d, err := DiskOf(dir)
+	d, err := disk.SpaceOf(dir)
 	if err != nil || d.Total <= 0 || d.Free < 0 || d.Free > d.Total {
 		t.Errorf("%+v, %v", d, err)
 	}
@@ -56,7 +58,7 @@ func TestDisk(t *testing.T) {
 	if err := Writable(none); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("a folder that is not there: %v", err)
 	}
-	if _, err := DiskOf(none); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := disk.SpaceOf(none); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("a folder that is not there: %v", err)
 	}
 	if n, err := MaxFiles(); err != nil || n < 16 {

@@ -3,7 +3,6 @@ package subprocess
 import (
 	"os"
 	"sync"
-	"syscall"
 
 	"github.com/meshnode/meshnode/internal/proc"
 )
@@ -71,6 +70,3 @@ func availableMemory() (bytes int64, known bool) {
 	bytes, err := proc.Field("/proc/meminfo", "MemAvailable")
 	return bytes, err == nil
 }
-
-// blockSize returns the unit of a file system's block counts.
-func blockSize(st *syscall.Statfs_t) int64 { return int64(st.Frsize) }

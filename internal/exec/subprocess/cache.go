@@ -10,6 +10,8 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"github.com/meshnode/meshnode/internal/disk"
 )
 
 // maxCached is the number of compiled modules that are kept on disk. A Go program takes 5 to 10 MB.
@@ -57,7 +59,7 @@ func lockModule(cache string, key moduleKey) (done func()) {
 		case errors.Is(err, syscall.EWOULDBLOCK):
 		case err != nil: // for example, the disk is full; the cache is optional
 			return func() {}
-		case isAt(lock, path):
+		case disk.IsAt(lock, path):
 			return func() {
 				_ = os.Remove(path) // waiters will find the module in the cache
 				_ = lock.Close()
@@ -67,13 +69,6 @@ func lockModule(cache string, key moduleKey) (done func()) {
 		}
 	}
 	return func() {}
-}
-
-// isAt reports whether path still names the open file f.
-func isAt(f *os.File, path string) bool {
-	here, err := f.Stat()
-	there, gone := os.Stat(path)
-	return err == nil && gone == nil && os.SameFile(here, there)
 }
 
 // trimCache removes the oldest compiled modules beyond maxCached.

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"sync/atomic"
 	"syscall"
+
+	"github.com/meshnode/meshnode/internal/disk"
 )
 
 // poolDirs are a pool's directories:
@@ -70,25 +72,11 @@ func (f *poolDirs) close() error {
 // lockFile opens path and locks it until the file is closed. Unless wait is set, it fails if the
 // lock is held, even by this process.
 func lockFile(path string, wait bool) (*os.File, error) {
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600)
-	if err != nil {
-		return nil, err
-	}
 	how := syscall.LOCK_EX
 	if !wait {
 		how |= syscall.LOCK_NB
 	}
-	for {
-		err = syscall.Flock(int(f.Fd()), how)
-		if err != syscall.EINTR {
-			break
-		}
-	}
-	if err != nil {
-		f.Close()
-		return nil, fmt.Errorf("locking %s: %w", path, err)
-	}
-	return f, nil
+	return disk.Lock(path, os.O_CREATE|os.O_RDWR, how)
 }
 
 // removeStale removes the directories of dead pools. Failures are retried by the next pool.

@@ -6,6 +6,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/disk"
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
 )
 
@@ -85,9 +86,9 @@ func dirSize(dir string, done <-chan struct{}) (size int64) {
 
 // freeSpace returns the bytes that are available on a directory's file system, or -1.
 func freeSpace(dir string) int64 {
-	var st syscall.Statfs_t
-	if syscall.Statfs(dir, &st) != nil || st.Blocks == 0 {
+	space, err := disk.SpaceOf(dir)
+	if err != nil || space.Total == 0 {
 		return -1
 	}
-	return int64(st.Bavail) * blockSize(&st)
+	return space.Free
 }

@@ -3,10 +3,11 @@ package script
 import (
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path"
 	"strings"
+
+	"github.com/meshnode/meshnode/internal/disk"
 )
 
 const (
@@ -31,12 +32,7 @@ func interpreterOf(script string) (string, error) {
 	case !info.Mode().IsRegular():
 		return "", fmt.Errorf("the script %s is not a regular file", script)
 	}
-	f, err := os.Open(script)
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
-	head, err := io.ReadAll(io.LimitReader(f, maxFirstLine))
+	head, err := disk.ReadHead(script, maxFirstLine)
 	if err != nil {
 		return "", err
 	}

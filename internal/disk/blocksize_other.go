@@ -1,6 +1,6 @@
 //go:build unix && !linux
 
-package machine
+package disk
 
 import "syscall"
 

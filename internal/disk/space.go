@@ -1,0 +1,22 @@
+package disk
+
+import (
+	"fmt"
+	"syscall"
+)
+
+// Space is the capacity of a file system, in bytes.
+type Space struct {
+	Free  int64 // available to this process
+	Total int64
+}
+
+// SpaceOf returns the capacity of the file system that holds dir.
+func SpaceOf(dir string) (Space, error) {
+	var st syscall.Statfs_t
+	if err := syscall.Statfs(dir, &st); err != nil {
+		return Space{}, fmt.Errorf("reading the free space of %s: %w", dir, err)
+	}
+	block := int64(blockSize(&st))
+	return Space{Free: int64(st.Bavail) * block, Total: int64(st.Blocks) * block}, nil
+}
