@@ -38,6 +38,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/doctor/machine"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/internal/net/simnet"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
@@ -242,21 +243,14 @@ func (t *Net) startAll(ctx context.Context) error {
 
 // startRange starts the nodes in [from, to). Node i is invited by node inviter(i).
 func (t *Net) startRange(ctx context.Context, from, to int, inviter func(i int) int) error {
-	sem := make(chan struct{}, startConcurrency)
 	errs := make([]error, t.cfg.Nodes)
-	var wg sync.WaitGroup
-	for i := from; i < to; i++ {
-		sem <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-sem }()
-			token, err := t.Node(inviter(i)).Invite(node.InviteOptions{Roles: t.cfg.Roles[i]})
-			if err == nil {
-				err = t.start(ctx, i, token)
-			}
-			errs[i] = err
-		})
-	}
-	wg.Wait()
+	fanout.Each(startConcurrency, t.members[from:to], func(_ int, m *member) {
+		token, err := t.Node(inviter(m.num)).Invite(node.InviteOptions{Roles: t.cfg.Roles[m.num]})
+		if err == nil {
+			err = t.start(ctx, m.num, token)
+		}
+		errs[m.num] = err
+	})
 	return errors.Join(errs...)
 }
 
@@ -293,12 +287,9 @@ func (t *Net) Alive() []int {
 func (t *Net) Close() error {
 	t.once.Do(func() {
 		t.cancel()
-		var wg sync.WaitGroup
 		errs := make([]error, len(t.members))
-		for i, m := range t.members {
-			wg.Go(func() { errs[i] = t.closeMember(m) }) // all stop at once, so none announces its departure
-		}
-		wg.Wait()
+		// All stop at once, so none announces its departure.
+		fanout.Each(len(t.members), t.members, func(i int, m *member) { errs[i] = t.closeMember(m) })
 		errs = append(errs, t.links.Close(), t.subprocesses.Close())
 		if t.cfg.Simulated {
 			time.Sleep(closeGrace)

@@ -170,3 +170,16 @@ func Rest(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
 	}
 	return true
 }
+
+// Start runs each function in a goroutine. The function stop cancels their context and waits for them.
+func Start(ctx context.Context, funcs ...func(context.Context)) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var wg sync.WaitGroup
+	for _, f := range funcs {
+		wg.Go(func() { f(ctx) })
+	}
+	return func() {
+		cancel()
+		wg.Wait()
+	}
+}

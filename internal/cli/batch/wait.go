@@ -57,14 +57,12 @@ func wait(ctx context.Context, c *localapi.Client, id protocol.CID, job *script.
 		client: c, job: job, indexes: s.Array.Indexes, names: render.FetchNames(ctx, c), hasEnv: s.PythonEnv != "",
 		stdout: stdout, stderr: &importWatcher{Writer: stderr}, live: map[int]*console{}, finished: map[int]bool{},
 	}
-	following, stop := context.WithCancel(ctx)
-	var helpers sync.WaitGroup
-	// The reports have all the output, and any lasting failure affects them too.
-	helpers.Go(func() { _, _ = route.Output.Call(following, c, id, w.printLive) })
-	helpers.Go(func() { w.noteWaiting(following, id) })
+	stop := lifetime.Start(ctx,
+		// The reports have all the output, and any lasting failure affects them too.
+		func(ctx context.Context) { _, _ = route.Output.Call(ctx, c, id, w.printLive) },
+		func(ctx context.Context) { w.noteWaiting(ctx, id) })
 	st, err := c.Follow(ctx, id, script.Stage, func(d api.TaskDone) error { return w.finish(ctx, d) })
 	stop()
-	helpers.Wait()
 	if err == nil && !st.State.Ended() { // so that a following command finds the job ended
 		st, err = c.Wait(ctx, id, nil)
 	}

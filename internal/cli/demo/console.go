@@ -51,9 +51,7 @@ func (v *console) Write(b []byte) (int, error) {
 // whileIdle prints the result of how whenever the output has been idle for a while, until the
 // caller calls end.
 func (v *console) whileIdle(how func() string) (end func()) {
-	ctx, cancel := context.WithCancel(context.Background())
-	var printer sync.WaitGroup
-	printer.Go(func() {
+	return lifetime.Start(context.Background(), func(ctx context.Context) {
 		for lifetime.Sleep(ctx, maxSilence/4) {
 			text := how()
 			v.mu.Lock()
@@ -63,8 +61,4 @@ func (v *console) whileIdle(how func() string) (end func()) {
 			v.mu.Unlock()
 		}
 	})
-	return func() {
-		cancel()
-		printer.Wait()
-	}
 }

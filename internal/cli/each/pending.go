@@ -3,7 +3,6 @@ package each
 import (
 	"context"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/meshnode/meshnode/internal/cli/advice"
@@ -23,9 +22,7 @@ const (
 // watch prints the changes in a job's safety, and why no node takes its commands, such as that all
 // nodes are paused, until stop is called. Commands that are merely queued need no explanation.
 func (r *runner) watch(ctx context.Context, job protocol.CID) (stop func()) {
-	ctx, cancel := context.WithCancel(ctx)
-	var poller sync.WaitGroup
-	poller.Go(func() {
+	return lifetime.Start(ctx, func(ctx context.Context) {
 		began, noted := time.Now(), ""
 		for delay := time.Duration(0); lifetime.Sleep(ctx, delay); {
 			st, err := r.client.JobStatus(ctx, job)
@@ -41,8 +38,4 @@ func (r *runner) watch(ctx context.Context, job protocol.CID) (stop func()) {
 			}
 		}
 	})
-	return func() {
-		cancel()
-		poller.Wait()
-	}
 }

@@ -8,11 +8,11 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"sync"
 	"time"
 
 	"github.com/meshnode/meshnode/internal/cli/config"
 	"github.com/meshnode/meshnode/internal/cli/render"
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/server/nodeapi"
 	"github.com/meshnode/meshnode/testnet"
 )
@@ -60,14 +60,9 @@ func Run(ctx context.Context, home config.Home, o *Options, out io.Writer) (err 
 
 // alongside runs others for as long as first runs. It returns first's error unless ctx is done.
 func alongside(ctx context.Context, first func(context.Context) error, others ...func(context.Context)) error {
-	inner, cancel := context.WithCancel(ctx)
-	var wg sync.WaitGroup
-	for _, f := range others {
-		wg.Go(func() { f(inner) })
-	}
+	stop := lifetime.Start(ctx, others...)
 	err := first(ctx)
-	cancel()
-	wg.Wait()
+	stop()
 	if ctx.Err() != nil {
 		return nil
 	}

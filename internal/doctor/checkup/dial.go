@@ -6,8 +6,7 @@ import (
 	"net"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
+	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/internal/net/mesh"
 	"github.com/meshnode/meshnode/internal/net/mesh/dial"
 )
@@ -35,12 +34,7 @@ func dialMembers(ctx context.Context, known []mesh.KnownPeer) []dialResult {
 	ctx, cancel := context.WithTimeout(ctx, dialTotalTimeout)
 	defer cancel()
 	out := make([]dialResult, min(len(known), maxDialed))
-	var g errgroup.Group
-	g.SetLimit(dialConcurrency)
-	for i := range out {
-		g.Go(func() error { out[i] = dialMember(ctx, known[i]); return nil })
-	}
-	_ = g.Wait() // no dial fails the group
+	fanout.Each(dialConcurrency, known[:len(out)], func(i int, member mesh.KnownPeer) { out[i] = dialMember(ctx, member) })
 	return out
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/disk"
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
+	"github.com/meshnode/meshnode/internal/lifetime"
 )
 
 const (
@@ -26,20 +27,13 @@ const (
 func watchDisk(dir string, limit int64, done <-chan struct{}) <-chan string {
 	exceeded := make(chan string, 1)
 	go func() {
-		timer := time.NewTimer(diskInterval)
-		defer timer.Stop()
-		for {
-			select {
-			case <-done:
-				return
-			case <-timer.C:
-			}
+		for pause := diskInterval; !lifetime.Within(pause, done); {
 			began := time.Now()
 			if why := diskExcess(dirSize(dir, done)+dirSize(sandbox.PrivateDir(dir), done), limit, freeSpace(dir)); why != "" {
 				exceeded <- why
 				return
 			}
-			timer.Reset(max(diskInterval, diskPauseFactor*time.Since(began)))
+			pause = max(diskInterval, diskPauseFactor*time.Since(began))
 		}
 	}()
 	return exceeded

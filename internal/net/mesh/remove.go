@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cause"
+	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/internal/net/mesh/auth"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -114,15 +114,12 @@ func (m *Mesh) publish(ctx context.Context, all []protocol.Removal) (confirmed, 
 // fetchAllRegions learns the members of the other regions. A node that a removed member invited can
 // stay only if it is known here.
 func (m *Mesh) fetchAllRegions(ctx context.Context) {
-	var wg sync.WaitGroup
-	for _, region := range m.regions.Names() {
-		wg.Go(func() {
-			if _, err := m.FetchRegion(ctx, region); err != nil {
-				m.log.Warn("failed to fetch a region's members; those invited by the removed member will need a new token", "region", region, "err", err)
-			}
-		})
-	}
-	wg.Wait()
+	regions := m.regions.Names()
+	fanout.Each(len(regions), regions, func(_ int, region string) {
+		if _, err := m.FetchRegion(ctx, region); err != nil {
+			m.log.Warn("failed to fetch a region's members; those invited by the removed member will need a new token", "region", region, "err", err)
+		}
+	})
 }
 
 // nameOf returns the display name of p, or "".

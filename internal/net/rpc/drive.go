@@ -113,22 +113,19 @@ func (w *Wire) DriveQueued(ctx context.Context, m Machine, queue QueueFunc, put 
 // runRequest sends one request and posts the result. A HeartbeatReceiver gets heartbeats during every
 // kind of request, because looking up thousands of roots can take as long as copying some.
 func (w *Wire) runRequest(ctx context.Context, m Machine, a scheduler.Ask, runRequest RequestFunc, post func(func(time.Time) []scheduler.Effect)) {
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	signs, end := context.WithCancel(ctx)
-	defer end()
 	if patient, is := m.(HeartbeatReceiver); is {
-		wg.Go(func() {
+		stop := lifetime.Start(ctx, func(ctx context.Context) {
 			if trip := w.cfg.RoundTrip(a.To); trip > firstHeartbeat {
 				post(func(now time.Time) []scheduler.Effect {
 					patient.Alive(scheduler.PresumedSign(now, trip), a.To)
 					return nil
 				})
 			}
-			w.heartbeats(signs, a.To, func() {
+			w.heartbeats(ctx, a.To, func() {
 				post(func(now time.Time) []scheduler.Effect { patient.Alive(now, a.To); return nil })
 			})
 		})
+		defer stop()
 	}
 	r, err := runRequest(ctx, a)
 	post(w.answered(m, a, r, err))

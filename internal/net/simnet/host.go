@@ -7,10 +7,11 @@ import (
 	"os"
 	"strconv"
 	"syscall"
-	"time"
 
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/meshnode/meshnode/internal/lifetime"
 )
 
 // Host is one machine on a network.
@@ -128,21 +129,15 @@ func (h *Host) awaitRoundTrip(ctx context.Context, to int) error {
 		if !cut {
 			break
 		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
+		if !lifetime.Await(ctx, changed) {
 			return ctx.Err()
 		}
 	}
 	t := h.net.table()
-	trip := time.NewTimer(t.link(h.num, to).Latency + t.link(to, h.num).Latency)
-	defer trip.Stop()
-	select {
-	case <-trip.C:
-		return nil
-	case <-ctx.Done():
+	if !lifetime.Sleep(ctx, t.link(h.num, to).Latency+t.link(to, h.num).Latency) {
 		return ctx.Err()
 	}
+	return nil
 }
 
 // hostOf returns the host that has a simulated IP address, or outside for other addresses.
