@@ -68,7 +68,7 @@ func TestOfflineWithoutANode(t *testing.T) {
 func TestOfflineDialsMembers(t *testing.T) {
 	ours, theirs := homeIn(t.TempDir()), homeIn(t.TempDir())
 	a, stopA := run(t, theirs, "")
-	token, err := a.Invite(nil, 0)
+	token, err := a.InviteSeveral(1, nil, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

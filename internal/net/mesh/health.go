@@ -23,7 +23,6 @@ type Health struct {
 	Wanted   []string      // the configured listen addresses
 	Listen   []string      // the actual listen addresses, as HOST:PORT
 	Accepted int64         // inbound connections since the start
-	Up       time.Duration // time since the node began to listen, or 0
 	Until    time.Time     // when this node's certificate expires, or protocol.Never
 	Roles    []string      // sorted
 	Newcomer bool          // no member has admitted this node yet
@@ -68,10 +67,7 @@ func (m *Mesh) Health() Health {
 		Wanted: slices.Clone(m.cfg.Listen), Listen: m.listening(), Accepted: max(m.accepted.Load(), m.inbound()),
 		Until: m.id.Chain.Until(), Roles: m.Roles(m.id.ID), Contacts: m.contacts(time.Now()),
 		Region: m.id.Region, Others: m.regions.Infos(time.Now()), Twin: m.Twin(), Twins: m.duplicates.Others(),
-		Newcomer: m.id.Newcomer && !m.joined.Load(),
-	}
-	if began := m.began.Load(); began != nil {
-		h.Score, h.Up = m.detector.HealthScore(), time.Since(*began)
+		Newcomer: m.id.Newcomer && !m.joined.Load(), Score: m.detector.HealthScore(),
 	}
 	m.mu.Lock()
 	h.Strays = slices.Clone(m.rejected)

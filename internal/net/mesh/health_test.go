@@ -32,7 +32,7 @@ func TestHealthReportsDialFailure(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		a, b := pair(t)
 		h := a.Health()
-		if h.Accepted < 1 || len(h.Listen) != 1 || h.Up <= 0 || h.Newcomer || len(h.Roles) != 4 || time.Until(h.Until) < 24*time.Hour {
+		if h.Accepted < 1 || len(h.Listen) != 1 || h.Newcomer || len(h.Roles) != 4 || time.Until(h.Until) < 24*time.Hour {
 			t.Errorf("%+v", h)
 		}
 		meshtest.Await(t, "the member to be healthy", func() bool { // on a busy machine it may be suspected briefly

@@ -21,14 +21,9 @@ const (
 	inviteOthers = 2
 )
 
-// Invite returns a token that admits one node. Without roles it grants all of this node's roles,
-// and a validity of zero means one day. If this node may not invite, the error wraps
-// protocol.ErrNotAdmin and names the members that may.
-func (m *Mesh) Invite(roles []string, valid time.Duration) (string, error) {
-	return m.InviteSeveral(1, roles, valid)
-}
-
-// InviteSeveral is like Invite, but the token admits the given number of nodes.
+// InviteSeveral returns a token that admits the given number of nodes. Without roles it grants all
+// of this node's roles, and a validity of zero means one day. If this node may not invite, the error
+// wraps protocol.ErrNotAdmin and names the members that may.
 func (m *Mesh) InviteSeveral(nodes int, roles []string, valid time.Duration) (string, error) {
 	if len(roles) == 0 {
 		roles = m.Roles(m.id.ID)

@@ -90,13 +90,15 @@ func (m *Mesh) Storing() (ids []peer.ID, known bool) {
 }
 
 // NameOf returns the name that a member had when it was last seen, or its ID if it never was.
-func (m *Mesh) NameOf(p peer.ID) string {
+func (m *Mesh) NameOf(p peer.ID) string { return cmp.Or(m.lastName(p), p.String()) }
+
+func (m *Mesh) lastName(p peer.ID) string {
 	for _, member := range slices.Concat(m.Members(), m.Away()) {
 		if member.ID == p && member.Name != "" {
 			return member.Name
 		}
 	}
-	return p.String()
+	return ""
 }
 
 // drainTimeout bounds the announcement that this node is draining or paused. Members learn of it

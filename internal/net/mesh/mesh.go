@@ -63,11 +63,10 @@ type Mesh struct {
 	ready chan struct{}
 	done  chan struct{} // closed when Run has returned
 
-	began    atomic.Pointer[time.Time] // when the node began to listen
-	joined   atomic.Bool               // the node has found its mesh; set just before ready is closed
-	draining atomic.Bool               // see SetDraining
-	paused   atomic.Bool               // see SetPaused
-	killed   atomic.Bool               // see Kill
+	joined   atomic.Bool // the node has found its mesh; set just before ready is closed
+	draining atomic.Bool // see SetDraining
+	paused   atomic.Bool // see SetPaused
+	killed   atomic.Bool // see Kill
 
 	mu sync.Mutex
 

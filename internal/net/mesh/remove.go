@@ -60,7 +60,8 @@ func (m *Mesh) Remove(ctx context.Context, p peer.ID, compromised, withInvited b
 			return api.Removed{}, fmt.Errorf("%s invited this node or one of its inviters: remove it without the nodes that it invited", p)
 		}
 	}
-	r := protocol.Removal{Subject: p, Name: m.nameOf(p), Compromised: compromised, At: m.cfg.Clock().Unix(), Stay: stay}
+	name := strings.ToValidUTF8(m.lastName(p), "")
+	r := protocol.Removal{Subject: p, Name: name, Compromised: compromised, At: m.cfg.Clock().Unix(), Stay: stay}
 	all := []protocol.Removal{r}
 	if founder { // the founder also holds the mesh key
 		r.Subject, r.Key, r.Stay = m.id.Mesh, true, []peer.ID{p}
@@ -120,16 +121,6 @@ func (m *Mesh) fetchAllRegions(ctx context.Context) {
 			m.log.Warn("failed to fetch a region's members; those invited by the removed member will need a new token", "region", region, "err", err)
 		}
 	})
-}
-
-// nameOf returns the display name of p, or "".
-func (m *Mesh) nameOf(p peer.ID) string {
-	for _, x := range slices.Concat(m.Members(), m.Away()) {
-		if x.ID == p {
-			return strings.ToValidUTF8(x.Name, "")
-		}
-	}
-	return ""
 }
 
 // enforceRemovals saves the revocations and disconnects the removed members. It stops this node if

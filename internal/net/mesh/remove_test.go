@@ -167,7 +167,7 @@ func TestFounderRemoved(t *testing.T) {
 func TestWhoMayRemove(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		a := start(t, testConfig(t))
-		token, err := a.Invite([]string{protocol.RoleWork}, time.Hour)
+		token, err := a.InviteSeveral(1, []string{protocol.RoleWork}, time.Hour)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -84,7 +84,6 @@ func (m *Mesh) serve(ctx context.Context) error {
 		return err
 	}
 	defer m.detector.Close()
-	m.began.Store(new(time.Now()))
 	defer m.watchConns()()
 
 	children := []func(context.Context){

@@ -133,30 +133,24 @@ func (r *Roster) IsMember(p peer.ID) bool {
 
 // Roles returns the roles of p, or nil if it is not a member.
 func (r *Roster) Roles(p peer.ID) []string {
-	r.mu.RLock()
-	defer r.mu.RUnlock()
-	if e := r.members[p]; e != nil && e.out == nil && e.validAt(r.Clock()) {
-		return slices.Clone(e.roles)
-	}
-	return nil
+	return r.rolesIf(p, func(e *entry) bool { return e.out == nil && e.validAt(r.Clock()) })
 }
 
 // SignedRoles returns the roles that apply to undated signatures by p. They survive a removal
 // unless the key was compromised.
 func (r *Roster) SignedRoles(p peer.ID) []string {
-	r.mu.RLock()
-	defer r.mu.RUnlock()
-	if e := r.members[p]; e != nil && (e.out == nil || !e.out.compromised) && e.validAt(r.Clock()) {
-		return slices.Clone(e.roles)
-	}
-	return nil
+	return r.rolesIf(p, func(e *entry) bool { return (e.out == nil || !e.out.compromised) && e.validAt(r.Clock()) })
 }
 
 // RolesAt returns the roles that p is known to have had at the given time.
 func (r *Roster) RolesAt(p peer.ID, at time.Time) []string {
+	return r.rolesIf(p, func(e *entry) bool { return e.validAt(at) && (e.out == nil || !at.After(e.out.signsUntil())) })
+}
+
+func (r *Roster) rolesIf(p peer.ID, valid func(*entry) bool) []string {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	if e := r.members[p]; e != nil && e.validAt(at) && (e.out == nil || !at.After(e.out.signsUntil())) {
+	if e := r.members[p]; e != nil && valid(e) {
 		return slices.Clone(e.roles)
 	}
 	return nil

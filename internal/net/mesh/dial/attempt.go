@@ -23,7 +23,7 @@ func (k *Dialer) attempt(ctx context.Context, p peer.ID) {
 	var err error
 	if k.net.Connectedness(p) == network.Connected {
 		err = k.introduce(p)
-		if state, _ := k.view.State(p); err != nil && state == view.StateDead {
+		if state, _ := k.cfg.View.State(p); err != nil && state == view.StateDead {
 			// The connection is dead too. TCP has not noticed, or takes half a minute to
 			// retransmit, so after a partition a new connection is faster.
 			_ = k.net.ClosePeer(p)
@@ -50,7 +50,7 @@ func (k *Dialer) attempt(ctx context.Context, p peer.ID) {
 func (k *Dialer) introduce(p peer.ID) error {
 	k.mu.Lock()
 	c, now := k.targets[p], time.Now()
-	ask := k.view.NumUp() > 1 && (c.pokes < maxPokes || now.Before(k.nextPushPull))
+	ask := k.cfg.View.NumUp() > 1 && (c.pokes < maxPokes || now.Before(k.nextPushPull))
 	if ask {
 		c.pokes++
 	} else {
@@ -58,15 +58,15 @@ func (k *Dialer) introduce(p peer.ID) error {
 	}
 	k.mu.Unlock()
 	if ask {
-		return k.detector.Poke(p)
+		return k.cfg.Detector.Poke(p)
 	}
-	return k.detector.PushPull(p)
+	return k.cfg.Detector.PushPull(p)
 }
 
 // maxDelay returns the longest delay between two dials to p. The caller holds k.mu.
 func (k *Dialer) maxDelay(p peer.ID) time.Duration {
 	spread := time.Duration(len(k.targets)) * deadDialGap
-	switch state, _ := k.view.State(p); state {
+	switch state, _ := k.cfg.View.State(p); state {
 	case view.StateLeft:
 		return min(maxRetryDelay, max(farRetryDelay, spread))
 	case view.StateDead:
@@ -74,7 +74,7 @@ func (k *Dialer) maxDelay(p peer.ID) time.Duration {
 	case view.StateAlive, view.StateSuspect:
 		return nearRetryDelay
 	}
-	for _, a := range k.book.Addrs(p) {
+	for _, a := range k.cfg.Book.Addrs(p) {
 		if manet.IsPrivateAddr(a) || manet.IsIPLoopback(a) {
 			return min(maxRetryDelay, max(nearRetryDelay, spread))
 		}
@@ -86,9 +86,9 @@ func (k *Dialer) maxDelay(p peer.ID) time.Duration {
 func (k *Dialer) connect(ctx context.Context, p peer.ID) error {
 	ctx, cancel := context.WithTimeout(ctx, link.DialTimeout+LookupTimeout)
 	defer cancel()
-	info := peer.AddrInfo{ID: p, Addrs: append(k.view.AddrsOf(p), k.book.Addrs(p)...)}
+	info := peer.AddrInfo{ID: p, Addrs: append(k.cfg.View.AddrsOf(p), k.cfg.Book.Addrs(p)...)}
 	if len(info.Addrs) == 0 {
-		found, err := k.lookup(ctx, p)
+		found, err := k.cfg.Lookup(ctx, p)
 		if err != nil {
 			k.record(p, err)
 			return err
@@ -100,7 +100,7 @@ func (k *Dialer) connect(ctx context.Context, p peer.ID) error {
 	if s, ok := k.net.(*swarm.Swarm); ok {
 		s.Backoff().Clear(p) // the dialer has its own backoff
 	}
-	err := k.dial(ctx, info)
+	err := k.cfg.Host.Connect(ctx, info)
 	k.record(p, err)
 	if k.net.Connectedness(p) == network.Connected {
 		return nil
@@ -111,13 +111,13 @@ func (k *Dialer) connect(ctx context.Context, p peer.ID) error {
 	var refused *auth.RefusedError
 	if errors.As(err, &refused) {
 		if errors.Is(refused.Reason, protocol.ErrWrongMesh) {
-			k.book.drop(p) // meshes never merge, so retrying is pointless
+			k.cfg.Book.drop(p) // meshes never merge, so retrying is pointless
 		}
-		k.onRefused(refused)
+		k.cfg.OnRefused(refused)
 		return err
 	}
-	if k.view.MarkUnreachable(p) {
-		k.log.Info("suspecting a member: its connection closed and it cannot be dialed", "peer", p, "err", err)
+	if k.cfg.View.MarkUnreachable(p) {
+		k.cfg.Logger.Info("suspecting a member: its connection closed and it cannot be dialed", "peer", p, "err", err)
 	}
 	k.warnIsolated(p, err)
 	return err
@@ -125,7 +125,7 @@ func (k *Dialer) connect(ctx context.Context, p peer.ID) error {
 
 // warnIsolated periodically logs that no member is reachable, once all have been tried.
 func (k *Dialer) warnIsolated(p peer.ID, err error) {
-	if state, _ := k.view.State(p); len(k.net.Peers()) > 0 || state == view.StateLeft || !k.Isolated() {
+	if state, _ := k.cfg.View.State(p); len(k.net.Peers()) > 0 || state == view.StateLeft || !k.Isolated() {
 		return // a member that left is no reason to warn
 	}
 	k.mu.Lock()
@@ -134,17 +134,17 @@ func (k *Dialer) warnIsolated(p peer.ID, err error) {
 		return
 	}
 	k.lastWarning = time.Now()
-	k.log.Warn("no member can be reached, still trying; check that one is running and that no firewall blocks its port; "+
+	k.cfg.Logger.Warn("no member can be reached, still trying; check that one is running and that no firewall blocks its port; "+
 		"if all have moved, run: meshnode peer add ADDRESS", "peer", p, "err", err)
 }
 
 // Isolated reports whether every known peer of the region has been tried without success.
 func (k *Dialer) Isolated() bool {
-	peers := k.book.Peers()
+	peers := k.cfg.Book.Peers()
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, p := range peers {
-		if c := k.targets[p]; p != k.self && !k.skip(p) && (c == nil || !c.failed) {
+		if c := k.targets[p]; p != k.self && !k.cfg.Skip(p) && (c == nil || !c.failed) {
 			return false
 		}
 	}
@@ -157,7 +157,7 @@ func (k *Dialer) HasUnreachable() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for p, c := range k.targets {
-		state, _ := k.view.State(p)
+		state, _ := k.cfg.View.State(p)
 		if !c.failing.IsZero() && time.Since(c.failing) > unreachableAfter && (state == view.StateAlive || state == view.StateSuspect) {
 			return true
 		}
@@ -175,11 +175,11 @@ const StaleAfter = 5 * time.Second
 func (k *Dialer) DropStale(now time.Time) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	for _, p := range k.view.Silent(now, StaleAfter) {
+	for _, p := range k.cfg.View.Silent(now, StaleAfter) {
 		if k.net.Connectedness(p) != network.Connected {
 			continue
 		}
-		k.log.Debug("dropping the connection to a dead and silent member", "peer", p)
+		k.cfg.Logger.Debug("dropping the connection to a dead and silent member", "peer", p)
 		// Close concurrently, because each close may block briefly.
 		wg.Go(func() { _ = k.net.ClosePeer(p) })
 	}
@@ -200,11 +200,11 @@ func (k *Dialer) Connect(ctx context.Context, info peer.AddrInfo) error {
 	if s, ok := k.net.(*swarm.Swarm); ok {
 		s.Backoff().Clear(info.ID)
 	}
-	err := k.dial(ctx, info)
+	err := k.cfg.Host.Connect(ctx, info)
 	if k.net.Connectedness(info.ID) != network.Connected && err != nil {
 		return &UnreachedError{newFailure(err, time.Now())}
 	}
-	k.book.AddHint(info.ID, info.Addrs, time.Now())
+	k.cfg.Book.AddHint(info.ID, info.Addrs, time.Now())
 	k.Check(info.ID)
 	return nil
 }

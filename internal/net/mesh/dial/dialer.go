@@ -70,20 +70,11 @@ const (
 // introduces connected peers to the failure detector if that does not list them. A dropped
 // connection or a partition therefore always heals.
 type Dialer struct {
-	self     peer.ID
-	net      network.Network
-	view     *view.View
-	book     *Book
-	lastSeen *LastSeen
-	log      *slog.Logger
-	dial     func(ctx context.Context, info peer.AddrInfo) error
-	lookup   func(ctx context.Context, p peer.ID) ([]peer.AddrInfo, error)
-	detector Syncer
-
-	onRefused func(err error)
-	dials     dialLog
-	skip      func(p peer.ID) bool
-	wake      chan struct{}
+	cfg   Config
+	self  peer.ID
+	net   network.Network
+	dials dialLog
+	wake  chan struct{}
 
 	mu           sync.Mutex
 	targets      map[peer.ID]*target
@@ -91,8 +82,7 @@ type Dialer struct {
 	syncing      int
 	greeting     int       // the part of dialing that is greetings
 	nextGreeting time.Time // the earliest time for the next greeting
-	greetGap     time.Duration
-	settled      bool // the node is ready, so it now gives peers a head start
+	settled      bool      // the node is ready, so it now gives peers a head start
 	lastWarning  time.Time
 	nextPushPull time.Time // the earliest time for the next push/pull
 }
@@ -128,12 +118,7 @@ type Syncer interface {
 
 // New returns a Dialer that does nothing until Run.
 func New(cfg Config) *Dialer {
-	k := &Dialer{
-		self: cfg.Host.ID(), net: cfg.Host.Network(), dial: cfg.Host.Connect, log: cfg.Logger,
-		view: cfg.View, book: cfg.Book, lastSeen: cfg.LastSeen, detector: cfg.Detector,
-		lookup: cfg.Lookup, skip: cfg.Skip, onRefused: cfg.OnRefused, greetGap: cfg.GreetGap,
-		wake: make(chan struct{}, 1), targets: map[peer.ID]*target{},
-	}
+	k := &Dialer{cfg: cfg, self: cfg.Host.ID(), net: cfg.Host.Network(), wake: make(chan struct{}, 1), targets: map[peer.ID]*target{}}
 	if cfg.Joining {
 		k.lastWarning = time.Now()
 	}
@@ -203,13 +188,13 @@ func (k *Dialer) Run(ctx context.Context) {
 // plan returns the peers to try now, and when to plan again.
 func (k *Dialer) plan(now time.Time) (due []peer.ID, next time.Time) {
 	peers := map[peer.ID]bool{}
-	for _, p := range append(k.view.Peers(), k.book.Peers()...) {
-		if !k.skip(p) {
+	for _, p := range append(k.cfg.View.Peers(), k.cfg.Book.Peers()...) {
+		if !k.cfg.Skip(p) {
 			peers[p] = p != k.self
 		}
 	}
 	for _, p := range k.net.Peers() {
-		if !k.skip(p) {
+		if !k.cfg.Skip(p) {
 			peers[p] = true
 		}
 	}
@@ -219,10 +204,10 @@ func (k *Dialer) plan(now time.Time) (due []peer.ID, next time.Time) {
 	maps.DeleteFunc(k.targets, func(p peer.ID, c *target) bool { return !peers[p] && !c.busy })
 	for _, p := range k.order(peers) {
 		other := peers[p]
-		state, _ := k.view.State(p)
+		state, _ := k.cfg.View.State(p)
 		connected := k.net.Connectedness(p) == network.Connected
 		c := k.targets[p]
-		if !other || (connected && (state == view.StateAlive || state == view.StateSuspect) && !k.view.Contested(p)) {
+		if !other || (connected && (state == view.StateAlive || state == view.StateSuspect) && !k.cfg.View.Contested(p)) {
 			if c != nil && !c.busy {
 				delete(k.targets, p) // nothing is left to do
 			}
@@ -277,7 +262,7 @@ func (k *Dialer) end(c *target, now time.Time) {
 	}
 	if c.greeting {
 		k.greeting--
-		k.nextGreeting = now.Add(max(k.greetGap, min(maxGreetGap, greetGapFactor*now.Sub(c.began))))
+		k.nextGreeting = now.Add(max(k.cfg.GreetGap, min(maxGreetGap, greetGapFactor*now.Sub(c.began))))
 	}
 	c.busy, c.greeting, c.known, c.yielding = false, false, true, time.Time{}
 }
@@ -286,7 +271,7 @@ func (k *Dialer) end(c *target, now time.Time) {
 // joins the first peer that it reaches without delay.
 func (k *Dialer) headStart(p peer.ID, connected, known bool) time.Duration {
 	switch {
-	case connected && k.view.NumUp() > 1:
+	case connected && k.cfg.View.NumUp() > 1:
 		return joinWait
 	case connected:
 		return 0
@@ -312,7 +297,7 @@ func (k *Dialer) order(peers map[peer.ID]bool) []peer.ID {
 	if k.settled || len(peers) <= maxDials {
 		return out
 	}
-	seen := k.lastSeen.times()
+	seen := k.cfg.LastSeen.times()
 	slices.SortFunc(out, func(a, b peer.ID) int { return cmp.Compare(seen[b], seen[a]) })
 	return out
 }

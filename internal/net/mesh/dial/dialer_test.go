@@ -75,11 +75,11 @@ func TestDialLogIsBounded(t *testing.T) {
 func TestHeadStartEnds(t *testing.T) {
 
 	k := &Dialer{
-		self: "z", net: disconnected{}, view: view.New("z", func(peer.ID) bool { return true }), book: newBook("z", nil), settled: true,
-		skip: func(p peer.ID) bool { return p != "a" }, targets: map[peer.ID]*target{},
+		self: "z", net: disconnected{}, settled: true, targets: map[peer.ID]*target{},
+		cfg: Config{View: view.New("z", func(peer.ID) bool { return true }), Book: newBook("z", nil), Skip: func(p peer.ID) bool { return p != "a" }},
 	}
 	began := time.Now()
-	k.book.AddHint("a", []ma.Multiaddr{ma.StringCast("/ip4/127.0.0.1/tcp/1")}, began)
+	k.cfg.Book.AddHint("a", []ma.Multiaddr{ma.StringCast("/ip4/127.0.0.1/tcp/1")}, began)
 	for after := time.Duration(0); after <= greetHeadStart; after += greetHeadStart / 4 {
 		k.Check("a")
 		if due, _ := k.plan(began.Add(after)); (len(due) == 1) != (after == greetHeadStart) {
@@ -97,10 +97,10 @@ func (disconnected) Connectedness(peer.ID) network.Connectedness { return networ
 // TestDeadMembersShareADialBudget checks that each offline member is dialed less often the more
 // there are, whether or not the view still knows it.
 func TestDeadMembersShareADialBudget(t *testing.T) {
-	k := &Dialer{view: view.New("self", func(peer.ID) bool { return true }), book: newBook("self", nil)}
-	k.book.Add("away", []ma.Multiaddr{ma.StringCast("/ip4/10.0.0.1/tcp/1")}, time.Now())
-	k.view.MarkUp("dead", view.Meta{}, time.Now())
-	k.view.MarkDown("dead", time.Now())
+	k := &Dialer{cfg: Config{View: view.New("self", func(peer.ID) bool { return true }), Book: newBook("self", nil)}}
+	k.cfg.Book.Add("away", []ma.Multiaddr{ma.StringCast("/ip4/10.0.0.1/tcp/1")}, time.Now())
+	k.cfg.View.MarkUp("dead", view.Meta{}, time.Now())
+	k.cfg.View.MarkDown("dead", time.Now())
 	for _, p := range []peer.ID{"away", "dead"} {
 		k.targets = map[peer.ID]*target{}
 		alone := k.maxDelay(p)

@@ -69,11 +69,7 @@ type Config struct {
 
 // Gossip publishes this node's load and receives that of the other members.
 type Gossip struct {
-	self      peer.ID
-	boot      uint64
-	view      Members
-	slots     int
-	log       *slog.Logger
+	cfg       Config
 	validator *validator
 	wake      chan struct{}
 	topicName string
@@ -91,9 +87,12 @@ type Gossip struct {
 
 // New returns a Gossip that does nothing until Start.
 func New(cfg Config) *Gossip {
+	if cfg.Refused == nil {
+		cfg.Refused = func(api.Refusal) {}
+	}
 	return &Gossip{
-		self: cfg.Self, boot: cfg.Boot, view: cfg.Members, slots: cfg.Slots, log: cfg.Logger, wake: make(chan struct{}, 1),
-		validator: newValidator(cfg), held: map[peer.ID]network.Stream{},
+		cfg: cfg, wake: make(chan struct{}, 1), held: map[peer.ID]network.Stream{},
+		validator: &validator{cfg: cfg, reputation: newReputation(), replayAfter: replayAfter},
 	}
 }
 
@@ -217,12 +216,12 @@ func (g *Gossip) Run(ctx context.Context) {
 		if !announced {
 			continue
 		}
-		n, a := len(g.view.Live()), capabilitiesOf(l)
+		n, a := len(g.cfg.Members.Live()), capabilitiesOf(l)
 		id := string(a.id())
 		whole, news := p.needsCapabilities(id, len(protocol.Encode(a)), n)
-		r := Report{Boot: g.boot, Seq: seq + 1, TTL: int(reportTTL(n, 0) / time.Second), Load: l}
+		r := Report{Boot: g.cfg.Boot, Seq: seq + 1, TTL: int(reportTTL(n, 0) / time.Second), Load: l}
 		b := r.encode(a, whole)
-		ok, again := p.due(l, n, len(b), g.slots, news, now)
+		ok, again := p.due(l, n, len(b), g.cfg.Slots, news, now)
 		if ok {
 			seq++
 			g.publish(ctx, r.Seq, b)
@@ -235,6 +234,6 @@ func (g *Gossip) Run(ctx context.Context) {
 
 func (g *Gossip) publish(ctx context.Context, seq uint64, b []byte) {
 	if err := g.topic.Publish(ctx, b); err != nil && ctx.Err() == nil {
-		g.log.Debug("failed to publish a load report", "seq", seq, "err", err)
+		g.cfg.Logger.Debug("failed to publish a load report", "seq", seq, "err", err)
 	}
 }

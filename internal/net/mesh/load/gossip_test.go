@@ -58,7 +58,7 @@ func testLoadBudget(t *testing.T, sim *meshtest.Net) {
 	reached := 0
 	for _, g := range all {
 		for _, other := range all {
-			if loadAt(g, other.self).Blocks > 0 {
+			if loadAt(g, other.cfg.Self).Blocks > 0 {
 				reached++
 			}
 		}
@@ -111,7 +111,7 @@ func (f *fakeMembers) ApplyReport(p peer.ID, r Report, now time.Time) (bool, tim
 
 // loadAt returns the load of p that g has stored.
 func loadAt(g *Gossip, p peer.ID) Load {
-	f := g.view.(*fakeMembers)
+	f := g.cfg.Members.(*fakeMembers)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.reports[p].Load

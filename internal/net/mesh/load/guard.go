@@ -30,11 +30,11 @@ func (g *Gossip) inspect(from peer.ID, rpc *pubsub.RPC) error {
 	now := time.Now()
 	g.bytes.Add(int64(proto.Size(&rpc.RPC)) + frameOverhead)
 	if g.validator.reputation.ignored(from, now) {
-		g.validator.count(api.RefusedIgnored)
+		g.cfg.Refused(api.RefusedIgnored)
 		return fmt.Errorf("%s is ignored because of invalid gossip", from)
 	}
 	if g.validator.reputation.frame(from, now) {
-		g.validator.count(api.RefusedFlood)
+		g.cfg.Refused(api.RefusedFlood)
 		g.penalize(from, "too many frames")
 		return fmt.Errorf("%s sends too many frames", from)
 	}
@@ -47,7 +47,7 @@ func (g *Gossip) penalize(p peer.ID, why string) {
 	if !g.validator.reputation.penalize(p, time.Now()) {
 		return
 	}
-	g.log.Warn("temporarily ignoring a peer's load reports: it sent too many invalid ones", "peer", p, "last", why)
+	g.cfg.Logger.Warn("temporarily ignoring a peer's load reports: it sent too many invalid ones", "peer", p, "last", why)
 	for _, c := range g.host.Network().ConnsToPeer(p) {
 		for _, s := range c.GetStreams() {
 			if s.Stat().Direction == network.DirInbound && strings.HasPrefix(string(s.Protocol()), link.GossipsubPrefix) {
@@ -123,10 +123,10 @@ type rejectionTracer struct {
 func (t rejectionTracer) RejectMessage(msg *pubsub.Message, reason string) {
 	switch reason {
 	case pubsub.RejectMissingSignature, pubsub.RejectInvalidSignature, pubsub.RejectUnexpectedAuthInfo, pubsub.RejectSelfOrigin:
-		t.g.validator.count(api.RefusedSignature)
+		t.g.cfg.Refused(api.RefusedSignature)
 	case pubsub.RejectValidationFailed:
 	case pubsub.RejectValidationQueueFull:
-		t.g.validator.count(api.RefusedFlood)
+		t.g.cfg.Refused(api.RefusedFlood)
 		return // all neighbors filled the queue, so the last one is not to blame
 	default:
 		return

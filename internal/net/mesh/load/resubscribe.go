@@ -32,12 +32,12 @@ func (g *Gossip) resubscribe(rpc *pubsub.RPC) {
 func (g *Gossip) reannouncePeers() {
 	emitter, err := g.host.EventBus().Emitter(new(event.EvtPeerProtocolsUpdated))
 	if err != nil {
-		g.log.Debug("failed to reannounce peers to gossipsub", "err", err)
+		g.cfg.Logger.Debug("failed to reannounce peers to gossipsub", "err", err)
 		return
 	}
 	defer emitter.Close()
 	known := g.topic.ListPeers()
-	for _, p := range g.view.Live() {
+	for _, p := range g.cfg.Members.Live() {
 		if !slices.Contains(known, p) && g.host.Network().Connectedness(p) == network.Connected {
 			_ = emitter.Emit(event.EvtPeerProtocolsUpdated{Peer: p, Added: pubsub.GossipSubDefaultProtocols}) // fails only after the emitter is closed
 		}

@@ -30,7 +30,7 @@ func TestGossipSurvivesBrokenStreams(t *testing.T) {
 					for _, g := range all {
 						g.Announce(Load{Queued: round})
 					}
-					return loadAt(receiver, sender.self).Queued > 1
+					return loadAt(receiver, sender.cfg.Self).Queued > 1
 				})
 			})
 		})

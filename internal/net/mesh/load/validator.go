@@ -19,32 +19,21 @@ const replayAfter = seenTTL
 // validator accepts, drops or rejects incoming reports. It rejects, and so penalizes the forwarding
 // peer for, only what every honest member would have refused to forward.
 type validator struct {
-	self        peer.ID
-	view        Members
-	isMember    func(peer.ID) bool
+	cfg         Config
 	reputation  *reputation
-	count       func(cause api.Refusal)
 	replayAfter time.Duration // the constant of that name, except in tests
-}
-
-func newValidator(cfg Config) *validator {
-	count := cfg.Refused
-	if count == nil {
-		count = func(api.Refusal) {}
-	}
-	return &validator{self: cfg.Self, view: cfg.Members, isMember: cfg.IsMember, reputation: newReputation(), count: count, replayAfter: replayAfter}
 }
 
 // validate stores a report and decides whether it is forwarded. Gossipsub has already verified the
 // signature, and passes rejections to the tracer, which applies the penalty.
 func (j *validator) validate(_ context.Context, from peer.ID, msg *pubsub.Message) pubsub.ValidationResult {
 	author := msg.GetFrom()
-	if author == j.self {
+	if author == j.cfg.Self {
 		return pubsub.ValidationAccept
 	}
 	cause, penalize := j.precheck(from, author, msg.GetData(), time.Now())
 	if cause != "" {
-		j.count(cause)
+		j.cfg.Refused(cause)
 	}
 	switch {
 	case penalize:
@@ -61,9 +50,9 @@ func (j *validator) precheck(from, author peer.ID, data []byte, now time.Time) (
 	if len(data) > maxReport {
 		return api.RefusedBounds, true
 	}
-	if !j.isMember(author) {
+	if !j.cfg.IsMember(author) {
 		// The author may be a former member, or may have just joined elsewhere.
-		was, _ := j.view.State(author)
+		was, _ := j.cfg.Members.State(author)
 		return api.RefusedStranger, was == "" && j.reputation.unknownAuthor(from, now)
 	}
 	excess, flood := j.reputation.report(author, now)
@@ -81,20 +70,20 @@ func (j *validator) apply(from, author peer.ID, data []byte) pubsub.ValidationRe
 		if errors.Is(err, protocol.ErrBounds) {
 			cause = api.RefusedBounds
 		}
-		j.count(cause)
+		j.cfg.Refused(cause)
 		return pubsub.ValidationReject
 	}
 	now := time.Now()
-	fresh, since := j.view.ApplyReport(author, r, now)
+	fresh, since := j.cfg.Members.ApplyReport(author, r, now)
 	switch {
 	case fresh:
 		return pubsub.ValidationAccept
 	case since.IsZero() || now.Sub(since) < j.replayAfter:
 		return pubsub.ValidationIgnore // the author is not in the view yet, or the report was overtaken
 	}
-	j.count(api.RefusedReplay)
+	j.cfg.Refused(api.RefusedReplay)
 	// A peer that joined after the newer report cannot know that this one is old.
-	if _, joined := j.view.State(from); joined.IsZero() || since.Sub(joined) < j.replayAfter {
+	if _, joined := j.cfg.Members.State(from); joined.IsZero() || since.Sub(joined) < j.replayAfter {
 		return pubsub.ValidationIgnore
 	}
 	return pubsub.ValidationReject

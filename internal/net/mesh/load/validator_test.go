@@ -66,7 +66,7 @@ func newRawSender(t *testing.T, sim *meshtest.Net) *rawSender {
 func (s *rawSender) open() {
 	s.t.Helper()
 	var err error
-	if s.stream, err = s.host.NewStream(s.t.Context(), s.receiver.self, pubsub.GossipSubID_v11); err != nil {
+	if s.stream, err = s.host.NewStream(s.t.Context(), s.receiver.cfg.Self, pubsub.GossipSubID_v11); err != nil {
 		s.t.Fatal(err)
 	}
 }
@@ -115,7 +115,7 @@ func TestInvalidGossipPenalizesSender(t *testing.T) {
 		make  func(s *rawSender, i int) *pb.Message
 	}{
 		"forged author": {api.RefusedSignature, 20, func(s *rawSender, i int) *pb.Message {
-			return s.sign(keyOf(s.host), s.honest[0].self, encodedReport(1000+i, 66))
+			return s.sign(keyOf(s.host), s.honest[0].cfg.Self, encodedReport(1000+i, 66))
 		}},
 		"bad signature": {api.RefusedSignature, 20, func(s *rawSender, i int) *pb.Message {
 			m := s.own(encodedReport(i+1, 66))
@@ -131,7 +131,7 @@ func TestInvalidGossipPenalizesSender(t *testing.T) {
 		"oversized":     {api.RefusedBounds, 20, func(s *rawSender, _ int) *pb.Message { return s.own(make([]byte, maxReport+1)) }},
 		"out of bounds": {api.RefusedBounds, 20, func(s *rawSender, _ int) *pb.Message { return s.own(encodedReport(1, -1)) }},
 		"replay": {api.RefusedReplay, 20, func(s *rawSender, _ int) *pb.Message {
-			return s.sign(keyOf(s.honest[0].host), s.honest[0].self, encodedReport(1, 66))
+			return s.sign(keyOf(s.honest[0].host), s.honest[0].cfg.Self, encodedReport(1, 66))
 		}},
 		"flood": {api.RefusedFlood, reportBurst + reportFlood + 100, func(s *rawSender, i int) *pb.Message { return s.own(encodedReport(i+1, 66)) }},
 		"not a member": {api.RefusedStranger, 2 * unknownBurst, func(s *rawSender, _ int) *pb.Message {
@@ -145,7 +145,7 @@ func TestInvalidGossipPenalizesSender(t *testing.T) {
 				s.receiver.validator.replayAfter = time.Nanosecond // idle reports repeat sooner than the real delay
 				for _, running := range []int{10, 20} {            // the second report is newer than the replayed one
 					s.honest[0].Announce(Load{Running: running})
-					meshtest.Await(t, "an honest report", func() bool { return loadAt(s.receiver, s.honest[0].self).Running == running })
+					meshtest.Await(t, "an honest report", func() bool { return loadAt(s.receiver, s.honest[0].cfg.Self).Running == running })
 				}
 
 				for i := 0; i < c.times && s.send(c.make(s, i)) == nil; i++ {
@@ -161,16 +161,16 @@ func TestInvalidGossipPenalizesSender(t *testing.T) {
 				_ = s.send(s.own(encodedReport(9001, 77))) // valid, but it stays unread
 				s.honest[1].Announce(Load{Running: 30})
 				for _, g := range []*Gossip{s.receiver, s.honest[0]} {
-					meshtest.Await(t, "a later honest report", func() bool { return loadAt(g, s.honest[1].self).Running == 30 })
-					if loadAt(g, s.host.ID()).Running == 77 || loadAt(g, s.honest[0].self).Running == 66 {
-						t.Errorf("%s accepted a report from the ignored sender", g.self)
+					meshtest.Await(t, "a later honest report", func() bool { return loadAt(g, s.honest[1].cfg.Self).Running == 30 })
+					if loadAt(g, s.host.ID()).Running == 77 || loadAt(g, s.honest[0].cfg.Self).Running == 66 {
+						t.Errorf("%s accepted a report from the ignored sender", g.cfg.Self)
 					}
 				}
 				for _, g := range s.honest {
-					if f := g.validator.reputation.faults(s.receiver.self, time.Now()); f != 0 {
+					if f := g.validator.reputation.faults(s.receiver.cfg.Self, time.Now()); f != 0 {
 						t.Errorf("an honest member counts %v faults for the receiver", f)
 					}
-					if f := standing.faults(g.self, time.Now()); f != 0 {
+					if f := standing.faults(g.cfg.Self, time.Now()); f != 0 {
 						t.Errorf("the receiver counts %v faults for an honest member", f)
 					}
 				}

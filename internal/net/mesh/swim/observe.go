@@ -16,22 +16,16 @@ import (
 // unless the message was seen recently. It skips anything unexpected.
 func scanStates(list [][]byte, heard *dedupSet, onSuspect, onAlive func(stateBody)) {
 	for _, m := range list {
-		notify := onSuspect
-		switch {
-		case len(m) < 2:
-			continue
-		case m[0] == suspectMessage:
-		case m[0] == aliveMessage:
-			notify = onAlive
-		default:
-			continue
-		}
-		if !heard.add(m) {
+		if len(m) < 2 || m[0] != suspectMessage && m[0] != aliveMessage || !heard.add(m) {
 			continue
 		}
 		var s stateBody
-		if decodeMessage(m, &s) == nil && s.Node != "" {
-			notify(s)
+		switch {
+		case decodeMessage(m, &s) != nil || s.Node == "":
+		case m[0] == suspectMessage:
+			onSuspect(s)
+		default:
+			onAlive(s)
 		}
 	}
 }

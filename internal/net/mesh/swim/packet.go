@@ -99,16 +99,8 @@ func splitPacket(b []byte) [][]byte {
 // gossipOnly reports whether a packet holds only gossip. Gossip can wait, but probes and acks
 // cannot.
 func gossipOnly(list [][]byte) bool {
-	return !slices.ContainsFunc(list, func(m []byte) bool {
-		if len(m) == 0 {
-			return false
-		}
-		switch m[0] {
-		case suspectMessage, aliveMessage, deadMessage, userMessage:
-			return false
-		}
-		return true
-	})
+	gossip := []byte{suspectMessage, aliveMessage, deadMessage, userMessage}
+	return !slices.ContainsFunc(list, func(m []byte) bool { return len(m) > 0 && !slices.Contains(gossip, m[0]) })
 }
 
 // pingBody holds the relevant fields of a direct or indirect ping.
