@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -38,7 +39,7 @@ Each finding is ok, warn or bad. The exit status is 1 if any finding is bad.`,
 			} else {
 				err = printFindings(x.out, found)
 			}
-			if err == nil && countLevel(found, node.LevelBad) > 0 {
+			if err == nil && slices.ContainsFunc(found, func(f node.Finding) bool { return f.Level == node.LevelBad }) {
 				return clierr.Printed(errors.New("doctor found problems"))
 			}
 			return err
@@ -48,9 +49,10 @@ Each finding is ok, warn or bad. The exit status is 1 if any finding is bad.`,
 
 // printFindings prints each finding with its hint, followed by a summary.
 func printFindings(w io.Writer, found []node.Finding) error {
-	wide := 0
+	wide, counts := 0, map[node.Level]int{}
 	for _, f := range found {
 		wide = max(wide, len(f.Check))
+		counts[f.Level]++
 	}
 	var b strings.Builder
 	for _, f := range found {
@@ -59,7 +61,7 @@ func printFindings(w io.Writer, found []node.Finding) error {
 			fmt.Fprintf(&b, "%*s-> %s\n", 4+2+wide+2, "", render.Printable(f.Hint))
 		}
 	}
-	bad, warn := countLevel(found, node.LevelBad), countLevel(found, node.LevelWarn)
+	bad, warn := counts[node.LevelBad], counts[node.LevelWarn]
 	if bad+warn == 0 {
 		b.WriteString("\nno problems found\n")
 	} else {
@@ -67,14 +69,4 @@ func printFindings(w io.Writer, found []node.Finding) error {
 	}
 	_, err := io.WriteString(w, b.String())
 	return err
-}
-
-func countLevel(found []node.Finding, level node.Level) int {
-	n := 0
-	for _, f := range found {
-		if f.Level == level {
-			n++
-		}
-	}
-	return n
 }

@@ -41,23 +41,17 @@ func newEnvList(a *app) *cobra.Command {
 			if err != nil || x.json {
 				return x.printJSON(packages, err)
 			}
-			rows := [][]string{{"PACKAGE", "VERSION", "DIGEST", "SIZE", "LAST USED"}}
+			rows := [][]string{{"PACKAGE", "VERSION", "DIGEST", "SIZE", "LAST USED", "SANDBOX"}}
 			sandboxed := slices.ContainsFunc(packages, func(p envcache.Package) bool { return p.Sandbox != "" })
-			if sandboxed {
-				rows[0] = append(rows[0], "SANDBOX")
-			}
 			for _, p := range packages {
 				used := render.Time(&p.LastUsed)
 				if p.InUse {
 					used = "in use"
 				}
-				row := []string{render.OrDash(p.Name), render.OrDash(p.Version), p.Digest[:envcache.ShortDigest], quantity.FormatBytes(p.Bytes), used}
-				if sandboxed {
-					row = append(row, render.OrDash(p.Sandbox))
-				}
-				rows = append(rows, row)
+				digest, size := p.Digest[:envcache.ShortDigest], quantity.FormatBytes(p.Bytes)
+				rows = append(rows, []string{render.OrDash(p.Name), render.OrDash(p.Version), digest, size, used, render.OrDash(p.Sandbox)})
 			}
-			return x.table(rows)
+			return x.table(render.LastColumnIf(sandboxed, rows))
 		},
 	})
 }

@@ -32,9 +32,7 @@ It also reports rejected messages, and any content in the region that has too fe
 			if err != nil {
 				return err
 			}
-			if st.Addrs == nil {
-				st.Addrs = []string{}
-			}
+			st.Addrs = render.NonNil(st.Addrs)
 			full := fullStatus{Status: st}
 			if short, err := route.Short.Call(x.ctx, x.node, route.None{}); err == nil { // older nodes lack this route
 				full.Short = &short

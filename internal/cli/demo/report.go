@@ -1,11 +1,11 @@
 package demo
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -81,35 +81,21 @@ func (d *demo) report(st node.JobStatus, result []byte) {
 	for _, w := range topWords(result, topCount) {
 		fmt.Fprintf(d, "%10d  %s\n", w.count, render.Printable(w.word))
 	}
-	type share struct {
-		name  string
-		tasks int
-	}
-	var shares []share
-	for id, tasks := range st.Workers {
-		shares = append(shares, share{d.name(d.net.Index(id)), tasks})
-	}
-	slices.SortFunc(shares, func(a, b share) int { return strings.Compare(a.name, b.name) })
-	fmt.Fprintf(d, "\nTasks done by each of %d workers:\n", len(shares))
-	for i, s := range shares {
+	name := func(id peer.ID) string { return d.name(d.net.Index(id)) }
+	workers := slices.SortedFunc(maps.Keys(st.Workers), func(a, b peer.ID) int { return strings.Compare(name(a), name(b)) })
+	fmt.Fprintf(d, "\nTasks done by each of %d workers:\n", len(workers))
+	for i, id := range workers {
 		end := "   "
-		if i%6 == 5 || i == len(shares)-1 {
+		if i%6 == 5 || i == len(workers)-1 {
 			end = "\n"
 		}
-		fmt.Fprintf(d, "  %s %2d%s", s.name, s.tasks, end)
+		fmt.Fprintf(d, "  %s %2d%s", name(id), st.Workers[id], end)
 	}
 	claims, results := d.faults.lost()
 	fmt.Fprintf(d, "\nKilled %d of %d nodes. %s rescheduled after a worker failed, "+
 		"and %s had to be\nrecomputed. The %d tasks took %d runs. A new coordinator took over %s.\n",
-		len(d.killed), d.net.Len(), wereTasks(claims), render.Count(results, "finished result"), st.Total, st.Executions,
-		render.Count(int(d.faults.takeovers.Load())-1, "time"))
-}
-
-func wereTasks(n int) string {
-	if n == 1 {
-		return "1 task was"
-	}
-	return render.Count(n, "task") + " were"
+		len(d.killed), d.net.Len(), render.CountAs(claims, "task was", "tasks were"), render.Count(results, "finished result"),
+		st.Total, st.Executions, render.Count(int(d.faults.takeovers.Load())-1, "time"))
 }
 
 type wordCount struct {
@@ -120,10 +106,8 @@ type wordCount struct {
 // topWords returns the n most frequent words in a sorted list of "word<TAB>count" lines.
 func topWords(result []byte, n int) []wordCount {
 	var all []wordCount
-	lines := bufio.NewScanner(bytes.NewReader(result))
-	lines.Buffer(nil, len(result)+1)
-	for lines.Scan() {
-		word, number, _ := strings.Cut(lines.Text(), "\t")
+	for line := range strings.SplitSeq(string(result), "\n") {
+		word, number, _ := strings.Cut(line, "\t")
 		if c, err := strconv.Atoi(number); err == nil {
 			all = append(all, wordCount{word, c})
 		}

@@ -33,36 +33,23 @@ func (t *writer) job() {
 		t.line("job %s is %s: %d of %d tasks done, %s", t.title(), j.State, j.Done, j.Total, render.Count(j.Executions-reused, "run"))
 	}
 	if len(t.e.Stages) > 0 {
-		rows := [][]string{{"STAGE", "TASKS", "DONE", "RUNS", "FAILED"}}
-		if j.Policy.Memo {
-			rows[0] = append(rows[0], "REUSED")
-		}
+		rows := [][]string{{"STAGE", "TASKS", "DONE", "RUNS", "FAILED", "REUSED"}}
 		for _, s := range t.e.Stages {
-			row := []string{
+			rows = append(rows, []string{
 				fmt.Sprintf("%d %s", s.Stage, s.Name), strconv.Itoa(s.Tasks), strconv.Itoa(s.Done),
-				strconv.Itoa(s.Runs - s.Reused), strconv.Itoa(s.Failed + s.CommandsFailed),
-			}
-			if j.Policy.Memo {
-				row = append(row, strconv.Itoa(s.Reused))
-			}
-			rows = append(rows, row)
+				strconv.Itoa(s.Runs - s.Reused), strconv.Itoa(s.Failed + s.CommandsFailed), strconv.Itoa(s.Reused),
+			})
 		}
-		t.block(rows)
+		t.block(render.LastColumnIf(j.Policy.Memo, rows))
 	}
 	if len(t.e.Workers) > 0 {
-		rows := [][]string{{"WORKER", "RESULTS", "FAILED", "TIME"}}
-		read := slices.ContainsFunc(t.e.Workers, func(w api.WorkerShare) bool { return w.Read > 0 })
-		if read {
-			rows[0] = append(rows[0], "READ")
-		}
+		rows := [][]string{{"WORKER", "RESULTS", "FAILED", "TIME", "READ"}}
 		for _, w := range t.e.Workers {
-			row := []string{t.names.Of(w.Peer), strconv.Itoa(w.Runs), strconv.Itoa(w.Failed + w.CommandsFailed), render.Duration(w.Took)}
-			if read {
-				row = append(row, quantity.FormatBytes(w.Read))
-			}
-			rows = append(rows, row)
+			failed := strconv.Itoa(w.Failed + w.CommandsFailed)
+			rows = append(rows, []string{t.names.Of(w.Peer), strconv.Itoa(w.Runs), failed, render.Duration(w.Took), quantity.FormatBytes(w.Read)})
 		}
-		t.block(rows)
+		read := slices.ContainsFunc(t.e.Workers, func(w api.WorkerShare) bool { return w.Read > 0 })
+		t.block(render.LastColumnIf(read, rows))
 	}
 	if text := render.Verification(j.Policy); text != "" {
 		t.paragraph("verification: %s", text)

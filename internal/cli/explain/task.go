@@ -58,16 +58,8 @@ func (t *writer) origin() (time.Time, string) {
 
 func (t *writer) dropped() {
 	if n := t.e.Dropped; n > 0 {
-		t.line("%s older and omitted", countAre(n, "event"))
+		t.line("%s older and omitted", render.CountAs(n, "event is", "events are"))
 	}
-}
-
-// countAre is like count, followed by "is" or "are".
-func countAre(n int, one string) string {
-	if n == 1 {
-		return "1 " + one + " is"
-	}
-	return render.Count(n, one) + " are"
 }
 
 // since formats at as an offset from began.

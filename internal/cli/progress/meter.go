@@ -9,6 +9,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/quantity"
+	"github.com/meshnode/meshnode/internal/stream"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -136,18 +137,10 @@ func Writer(w io.Writer, report api.Progress) io.Writer {
 	if report == nil {
 		return w
 	}
-	return &writer{w: w, report: report}
-}
-
-type writer struct {
-	w       io.Writer
-	report  api.Progress
-	written int64
-}
-
-func (w *writer) Write(p []byte) (int, error) {
-	n, err := w.w.Write(p)
-	w.written += int64(n)
-	w.report(w.written, 0)
-	return n, err
+	counted := &stream.Counter{W: w}
+	return stream.Func(func(p []byte) (int, error) {
+		n, err := counted.Write(p)
+		report(counted.N, 0)
+		return n, err
+	})
 }

@@ -44,28 +44,21 @@ func Time(t *time.Time) string {
 }
 
 // Count formats a number with a noun, which it pluralizes with "s".
-func Count(n int, one string) string {
+func Count(n int, one string) string { return CountAs(n, one, one+"s") }
+
+// CountAs is like Count, for words whose plural is not formed with "s".
+func CountAs(n int, one, many string) string {
 	if n == 1 {
 		return "1 " + one
 	}
-	return strconv.Itoa(n) + " " + one + "s"
+	return strconv.Itoa(n) + " " + many
 }
 
 // Copies formats a number of copies.
-func Copies(n int) string {
-	if n == 1 {
-		return "1 copy"
-	}
-	return strconv.Itoa(n) + " copies"
-}
+func Copies(n int) string { return CountAs(n, "copy", "copies") }
 
 // Roots formats a number of stored roots.
-func Roots(n int) string {
-	if n == 1 {
-		return "1 file or result"
-	}
-	return fmt.Sprintf("%d files and results", n)
-}
+func Roots(n int) string { return CountAs(n, "file or result", "files and results") }
 
 // Join is like strings.Join, for any type of string.
 func Join[T ~string](words []T, separator string) string {

@@ -15,10 +15,7 @@ import (
 func ShortID(id peer.ID) string {
 	const last = 8
 	s := id.String()
-	if len(s) > last {
-		s = s[len(s)-last:]
-	}
-	return s
+	return s[max(0, len(s)-last):]
 }
 
 // Names maps peer IDs to node names.

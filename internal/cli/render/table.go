@@ -38,3 +38,13 @@ func Table(w io.Writer, rows [][]string) error {
 
 // OrDash returns s, or "-" if s is empty.
 func OrDash(s string) string { return cmp.Or(s, "-") }
+
+// LastColumnIf returns rows, without their last column unless shown is set.
+func LastColumnIf(shown bool, rows [][]string) [][]string {
+	if !shown {
+		for i, row := range rows {
+			rows[i] = row[:len(row)-1]
+		}
+	}
+	return rows
+}

@@ -1,6 +1,7 @@
 package submit
 
 import (
+	"cmp"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -11,19 +12,19 @@ import (
 
 // Override returns job with the fields that are set in flags replaced.
 func Override(job, flags api.JobSpec) api.JobSpec {
-	overrideField(&job.Name, flags.Name)
-	overrideField(&job.Split, flags.Split)
-	overrideField(&job.Timeout, flags.Timeout)
-	overrideField(&job.Memory, flags.Memory)
-	overrideField(&job.LogLimit, flags.LogLimit)
-	overrideField(&job.Output, flags.Output)
-	overrideField(&job.Copies, flags.Copies)
-	overrideField(&job.Mode, flags.Mode)
-	overrideField(&job.Expire, flags.Expire)
-	overrideField(&job.Keep, flags.Keep)
-	overrideField(&job.Policy.Strategy, flags.Policy.Strategy)
-	overrideField(&job.Policy.Retries, flags.Policy.Retries)
-	overrideField(&job.Policy.Memo, flags.Policy.Memo)
+	job.Name = cmp.Or(flags.Name, job.Name)
+	job.Split = cmp.Or(flags.Split, job.Split)
+	job.Timeout = cmp.Or(flags.Timeout, job.Timeout)
+	job.Memory = cmp.Or(flags.Memory, job.Memory)
+	job.LogLimit = cmp.Or(flags.LogLimit, job.LogLimit)
+	job.Output = cmp.Or(flags.Output, job.Output)
+	job.Copies = cmp.Or(flags.Copies, job.Copies)
+	job.Mode = cmp.Or(flags.Mode, job.Mode)
+	job.Expire = cmp.Or(flags.Expire, job.Expire)
+	job.Keep = cmp.Or(flags.Keep, job.Keep)
+	job.Policy.Strategy = cmp.Or(flags.Policy.Strategy, job.Policy.Strategy)
+	job.Policy.Retries = cmp.Or(flags.Policy.Retries, job.Policy.Retries)
+	job.Policy.Memo = cmp.Or(flags.Policy.Memo, job.Policy.Memo)
 	if flags.Policy.Verifies() {
 		job.Policy.Verify, job.Policy.SpotCheck = flags.Policy.Verify, flags.Policy.SpotCheck
 	}
@@ -31,11 +32,11 @@ func Override(job, flags api.JobSpec) api.JobSpec {
 	if flags.Policy.Queue != "" {
 		job.Policy.Queue, job.Policy.Priority = flags.Policy.Queue, flags.Policy.Priority
 	}
-	overrideField(&job.Require.Cores, flags.Require.Cores)
-	overrideField(&job.Require.Network, flags.Require.Network)
-	overrideField(&job.Require.Memory, flags.Require.Memory)
-	overrideField(&job.Require.MilliGPUs, flags.Require.MilliGPUs)
-	overrideField(&job.Require.GPUMemory, flags.Require.GPUMemory)
+	job.Require.Cores = cmp.Or(flags.Require.Cores, job.Require.Cores)
+	job.Require.Network = cmp.Or(flags.Require.Network, job.Require.Network)
+	job.Require.Memory = cmp.Or(flags.Require.Memory, job.Require.Memory)
+	job.Require.MilliGPUs = cmp.Or(flags.Require.MilliGPUs, job.Require.MilliGPUs)
+	job.Require.GPUMemory = cmp.Or(flags.Require.GPUMemory, job.Require.GPUMemory)
 	job.Require.Resources = addNamed(job.Require.Resources, flags.Require.Resources, func(a protocol.Amount) string { return a.Name })
 	if len(flags.Require.Nodes) > 0 {
 		job.Require.Nodes = flags.Require.Nodes
@@ -48,14 +49,6 @@ func Override(job, flags api.JobSpec) api.JobSpec {
 	job.Env = addNamed(job.Env, flags.Env, func(e string) string { name, _, _ := strings.Cut(e, "="); return name })
 	job.Files = addNamed(job.Files, flags.Files, filepath.Base)
 	return job
-}
-
-// overrideField sets *to to given unless given is the zero value.
-func overrideField[T comparable](to *T, given T) {
-	var none T
-	if given != none {
-		*to = given
-	}
 }
 
 // addNamed appends more to list, replacing items with the same name.

@@ -97,9 +97,7 @@ func (o *Request) Run(ctx context.Context, home config.Home, c *localapi.Client,
 	warnFewCopies(started, stderr)
 	if o.Detach {
 		if o.JSON {
-			return render.JSONLine(stdout, struct {
-				Job protocol.CID `json:"job"`
-			}{job})
+			return render.JSONLine(stdout, map[string]protocol.CID{"job": job})
 		}
 		_, err := fmt.Fprintln(stdout, job)
 		return err
