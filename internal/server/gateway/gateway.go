@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"log/slog"
 	"net/http"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/server/loopback"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -23,9 +23,6 @@ const (
 	// resolveTimeout limits path resolution. Looking for a missing block queries many nodes.
 	resolveTimeout = 45 * time.Second
 )
-
-// contentPolicy sandboxes HTML: it disables scripts and forms, and gives each page a unique origin.
-const contentPolicy = "sandbox"
 
 // Source reads DAGs. *node.Node implements it.
 type Source interface {
@@ -48,12 +45,10 @@ type handler struct {
 
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	header := w.Header()
-	header.Set("X-Content-Type-Options", "nosniff")
-	header.Set("Content-Security-Policy", contentPolicy)
-	header.Set("Referrer-Policy", "no-referrer") // knowing a CID is enough to read the file
+	loopback.Sandbox(header)
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
 		header.Set("Allow", "GET, HEAD")
-		h.fail(w, r, errorf(http.StatusMethodNotAllowed, "method %s is not allowed: the gateway is read only", r.Method))
+		h.fail(w, r, loopback.Errorf(http.StatusMethodNotAllowed, "method %s is not allowed: the gateway is read only", r.Method))
 		return
 	}
 	select {
@@ -61,7 +56,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		defer func() { <-h.semaphore }()
 	default:
 		header.Set("Retry-After", "1")
-		h.fail(w, r, errorf(http.StatusServiceUnavailable, "too many concurrent requests (the limit is %d); try again", maxRequests))
+		h.fail(w, r, loopback.Errorf(http.StatusServiceUnavailable, "too many concurrent requests (the limit is %d); try again", maxRequests))
 		return
 	}
 	if err := h.serve(w, r); err != nil {
@@ -98,30 +93,18 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
 	return serveContent(w, r, q, found)
 }
 
-// statusError is an error with an HTTP status code.
-type statusError struct {
-	status int
-	text   string
-}
-
-func (e *statusError) Error() string { return e.text }
-
-func errorf(status int, format string, args ...any) error {
-	return &statusError{status, fmt.Sprintf(format, args...)}
-}
-
 // errResolveTimeout is returned when resolveTimeout expires.
-var errResolveTimeout = errorf(http.StatusGatewayTimeout, "content not found within %v; the nodes that hold it may be down", resolveTimeout)
+var errResolveTimeout = loopback.Errorf(http.StatusGatewayTimeout, "content not found within %v; the nodes that hold it may be down", resolveTimeout)
 
 // fail writes err as a plain-text response.
 func (h *handler) fail(w http.ResponseWriter, r *http.Request, err error) {
 	status, text := http.StatusInternalServerError, err.Error()
-	var refused *statusError
+	var refused *loopback.StatusError
 	switch {
 	case r.Context().Err() != nil: // the client disconnected, or the node is stopping
 		status, text = http.StatusServiceUnavailable, "the request was canceled"
 	case errors.As(err, &refused):
-		status = refused.status
+		status = refused.Status
 	case errors.Is(err, fs.ErrNotExist):
 		status, text = http.StatusNotFound, "no such file or folder: "+text
 	case errors.Is(err, storage.ErrNotFound):

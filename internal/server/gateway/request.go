@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/server/loopback"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -42,18 +43,18 @@ type query struct {
 func parse(r *http.Request) (*query, error) {
 	rest, found := strings.CutPrefix(r.URL.Path, Prefix)
 	if !found {
-		return nil, errorf(http.StatusNotFound, "the path must begin with %sCID", Prefix)
+		return nil, loopback.Errorf(http.StatusNotFound, "the path must begin with %sCID", Prefix)
 	}
 	text, name, _ := strings.Cut(rest, "/")
 	root, err := protocol.ParseCID(text)
 	if err != nil {
-		return nil, errorf(http.StatusBadRequest, "%.200q is %v", text, protocol.ErrCID)
+		return nil, loopback.Errorf(http.StatusBadRequest, "%.200q is %v", text, protocol.ErrCID)
 	}
 	q := &query{escapedPath: (&url.URL{Path: r.URL.Path}).EscapedPath(), root: root, folder: strings.HasSuffix(rest, "/")}
 	if q.name = strings.TrimSuffix(name, "/"); q.name == "" {
 		q.name = "."
 	} else if !fs.ValidPath(q.name) || q.name == "." {
-		return nil, errorf(http.StatusBadRequest, "%.200q is not a valid path within a folder", name)
+		return nil, loopback.Errorf(http.StatusBadRequest, "%.200q is not a valid path within a folder", name)
 	}
 	if q.format, err = negotiate(r); err != nil {
 		return nil, err
@@ -73,7 +74,7 @@ func negotiate(r *http.Request) (format, error) {
 	case "car":
 		return asCAR, carVersion(values.Get("car-version"))
 	default:
-		return 0, errorf(http.StatusNotAcceptable, "format=%.50s is not supported; use raw or car", f)
+		return 0, loopback.Errorf(http.StatusNotAcceptable, "format=%.50s is not supported; use raw or car", f)
 	}
 	anything := false
 	other := "" // a requested IPLD type that is not supported
@@ -94,14 +95,14 @@ func negotiate(r *http.Request) (format, error) {
 		}
 	}
 	if other != "" && !anything {
-		return 0, errorf(http.StatusNotAcceptable, "%.100s is not supported; use %s or %s", other, blockType, carType)
+		return 0, loopback.Errorf(http.StatusNotAcceptable, "%.100s is not supported; use %s or %s", other, blockType, carType)
 	}
 	return asContent, nil
 }
 
 func carVersion(text string) error {
 	if text != "" && text != "1" {
-		return errorf(http.StatusNotAcceptable, "only CAR version 1 is supported, not %.50s", text)
+		return loopback.Errorf(http.StatusNotAcceptable, "only CAR version 1 is supported, not %.50s", text)
 	}
 	return nil
 }
@@ -125,14 +126,15 @@ func (h *handler) resolve(ctx context.Context, q *query) (*resolved, error) {
 		return out, err
 	}
 	if q.root.Codec() == protocol.CodecDagCBOR {
-		return nil, errorf(http.StatusNotAcceptable, "%s is a dag-cbor document, not a file or folder; request it with ?format=raw or ?format=car", q.root)
+		return nil, loopback.Errorf(http.StatusNotAcceptable,
+			"%s is a dag-cbor document, not a file or folder; request it with ?format=raw or ?format=car", q.root)
 	}
 	info, err := storage.NewFS(ctx, read, q.root).Stat(q.name)
 	if err != nil {
 		return nil, err
 	}
 	if q.format == asContent && info.Mode()&fs.ModeSymlink != 0 {
-		return nil, errorf(http.StatusForbidden, "%s is a symbolic link; the gateway does not follow links", q.name)
+		return nil, loopback.Errorf(http.StatusForbidden, "%s is a symbolic link; the gateway does not follow links", q.name)
 	}
 	out.fs, out.ancestors = storage.NewFS(ctx, read.Getter, q.root), read.cids
 	out.cid = info.Sys().(protocol.CID)

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"net/http"
 
+	"github.com/meshnode/meshnode/internal/server/loopback"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -28,7 +29,7 @@ func parseScope(text string) (dagScope, error) {
 	case scopeAll, scopeEntity, scopeBlock:
 		return s, nil
 	}
-	return "", errorf(http.StatusBadRequest, "dag-scope must be block, entity or all, not %.50q", text)
+	return "", loopback.Errorf(http.StatusBadRequest, "dag-scope must be block, entity or all, not %.50q", text)
 }
 
 // blocks returns the blocks under target that are in scope, in depth-first order. It returns nil

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/server/loopback"
 	"github.com/meshnode/meshnode/storage"
 )
 
@@ -104,7 +105,7 @@ func serveContent(w http.ResponseWriter, r *http.Request, q *query, f *resolved)
 	folder, is := file.(fs.ReadDirFile)
 	switch {
 	case !is && q.folder:
-		return errorf(http.StatusNotFound, "%s is a file, not a folder", strings.TrimSuffix(q.escapedPath, "/"))
+		return loopback.Errorf(http.StatusNotFound, "%s is a file, not a folder", strings.TrimSuffix(q.escapedPath, "/"))
 	case !is:
 		return serveFile(w, r, q.name, file)
 	case !q.folder: // relative links in a page are resolved from the last slash

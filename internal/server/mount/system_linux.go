@@ -1,7 +1,6 @@
 package mount
 
 import (
-	"bufio"
 	"fmt"
 	"log/slog"
 	"os"
@@ -57,14 +56,10 @@ func isMounted(dir string) bool { return mountedOn(dir) != "" }
 
 // mountedOn returns the type of the file system that is mounted on dir, if any.
 func mountedOn(dir string) string {
-	f, err := os.Open("/proc/self/mountinfo")
-	if err != nil {
-		return ""
-	}
-	defer f.Close()
+	mounts, _ := os.ReadFile("/proc/self/mountinfo") // without the file, no mount is known
 	found := ""
-	for lines := bufio.NewScanner(f); lines.Scan(); {
-		before, after, _ := strings.Cut(lines.Text(), " - ") // see proc(5)
+	for line := range strings.Lines(string(mounts)) {
+		before, after, _ := strings.Cut(line, " - ") // see proc(5)
 		fields, kind := strings.Fields(before), strings.Fields(after)
 		if len(fields) > 4 && len(kind) > 0 && unescape(fields[4]) == dir {
 			found = kind[0] // the last mount hides earlier ones

@@ -2,6 +2,7 @@ package sse
 
 import (
 	"bytes"
+	"maps"
 	"net/http"
 	"time"
 
@@ -52,9 +53,7 @@ func (a *recorder) WriteHeader(status int)      { a.status = status }
 func (a *recorder) Write(b []byte) (int, error) { return a.body.Write(b) }
 
 func (a *recorder) copyTo(w http.ResponseWriter) {
-	for k, v := range a.header {
-		w.Header()[k] = v
-	}
+	maps.Copy(w.Header(), a.header)
 	w.WriteHeader(a.status)
 	_, _ = w.Write(a.body.Bytes()) // fails only if the client disconnected
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/server/loopback"
 	"github.com/meshnode/meshnode/internal/server/treefs"
 )
 
@@ -31,7 +32,7 @@ func (h *handler) get(w http.ResponseWriter, r *request) error {
 	case !visible(r.info):
 		return errNotFound
 	case r.info.Kind == api.KindFolder:
-		return refuse(http.StatusMethodNotAllowed, folderText)
+		return loopback.Errorf(http.StatusMethodNotAllowed, folderText)
 	}
 	file, err := h.tree.Open(r.Context(), r.name, os.O_RDONLY, 0)
 	if err != nil {
@@ -67,7 +68,7 @@ func (h *handler) put(w http.ResponseWriter, r *request) error {
 	mode := uint32(fileMode)
 	switch {
 	case r.Header.Get("Content-Range") != "":
-		return refuse(http.StatusNotImplemented, "partial uploads are not supported")
+		return loopback.Errorf(http.StatusNotImplemented, "partial uploads are not supported")
 	case r.info.Kind == api.KindLink:
 		return errLink
 	case r.info.Kind == api.KindFolder:
@@ -112,7 +113,7 @@ func requestedTime(header http.Header) (time.Time, error) {
 	}
 	at, ok := parseUnixTime(text)
 	if !ok {
-		return at, refuse(http.StatusBadRequest, "%s must be a number of seconds since 1970", mtimeHeader)
+		return at, loopback.Errorf(http.StatusBadRequest, "%s must be a number of seconds since 1970", mtimeHeader)
 	}
 	return at, nil
 }
@@ -134,8 +135,5 @@ func modTime(info api.FileInfo) time.Time {
 
 // contentType goes by the extension, because sniffing would fetch every file of a listing.
 func contentType(name string) string {
-	if kind := mime.TypeByExtension(path.Ext(name)); kind != "" {
-		return kind
-	}
-	return "application/octet-stream"
+	return cmp.Or(mime.TypeByExtension(path.Ext(name)), "application/octet-stream")
 }

@@ -11,6 +11,7 @@ import (
 	"path"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/server/loopback"
 	"github.com/meshnode/meshnode/internal/server/treefs"
 )
 
@@ -20,9 +21,6 @@ const (
 	// maxDocument limits the XML body of a request.
 	maxDocument = 64 << 10
 )
-
-// contentPolicy sandboxes HTML files of the tree, whose scripts could otherwise modify it.
-const contentPolicy = "sandbox"
 
 // New returns a handler that serves a file system.
 func New(tree *treefs.FS, log *slog.Logger) http.Handler {
@@ -66,17 +64,14 @@ var methods = map[string]struct {
 }
 
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	header := w.Header()
-	header.Set("X-Content-Type-Options", "nosniff")
-	header.Set("Content-Security-Policy", contentPolicy)
-	header.Set("Referrer-Policy", "no-referrer")
+	loopback.Sandbox(w.Header())
 	var err error
 	select {
 	case h.slots <- struct{}{}:
 		defer func() { <-h.slots }()
 		err = h.serve(w, r)
 	default:
-		err = refuse(http.StatusServiceUnavailable, "the limit of %d concurrent requests is reached; try again", maxRequests)
+		err = loopback.Errorf(http.StatusServiceUnavailable, "the limit of %d concurrent requests is reached; try again", maxRequests)
 	}
 	if err != nil {
 		h.log.Debug("webdav request failed", "method", r.Method, "path", r.URL.Path, "error", err)
@@ -89,11 +84,11 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) (err error) {
 	method, known := methods[r.Method]
 	switch {
 	case !sameOrigin(r):
-		return refuse(http.StatusForbidden, "cross-origin requests are not allowed")
+		return loopback.Errorf(http.StatusForbidden, "cross-origin requests are not allowed")
 	case !known:
-		return refuse(http.StatusBadRequest, "the method %s is not supported", r.Method)
+		return loopback.Errorf(http.StatusBadRequest, "the method %s is not supported", r.Method)
 	case method.modifies && h.tree.ReadOnly():
-		return refuse(http.StatusForbidden, "the server is read-only")
+		return loopback.Errorf(http.StatusForbidden, "the server is read-only")
 	}
 	if r.Method != "PUT" {
 		r.Body = http.MaxBytesReader(w, r.Body, maxDocument)

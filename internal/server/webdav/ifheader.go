@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/server/loopback"
 )
 
 // ifList is one parenthesized list of the If header (RFC 4918, section 10.4). A list holds if all
@@ -23,7 +24,7 @@ type condition struct {
 	token, etag string
 }
 
-var errIfHeader = refuse(http.StatusBadRequest, "the If header is malformed")
+var errIfHeader = loopback.Errorf(http.StatusBadRequest, "the If header is malformed")
 
 // maxIfLists limits the lists of an If header, each of which may cost a lookup.
 const maxIfLists = 256

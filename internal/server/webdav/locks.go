@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/server/loopback"
 )
 
 // maxLockTimeout is the longest time that a lock lasts without a refresh, so that the lock of a
@@ -43,7 +44,7 @@ func (h *handler) lock(w http.ResponseWriter, r *request) error {
 	case !present:
 		return h.refreshLock(w, r)
 	case body.Write == nil || (body.Exclusive == nil) == (body.Shared == nil):
-		return refuse(http.StatusBadRequest, "lockinfo must ask for an exclusive or a shared write lock")
+		return loopback.Errorf(http.StatusBadRequest, "lockinfo must ask for an exclusive or a shared write lock")
 	case r.info.Kind == api.KindLink:
 		return errLink
 	}
@@ -90,7 +91,7 @@ func (h *handler) createLocked(r *request, token string) (status int, err error)
 
 func (h *handler) refreshLock(w http.ResponseWriter, r *request) error {
 	if len(r.tokens) == 0 {
-		return refuse(http.StatusBadRequest, "a LOCK without a body must name a lock in the If header")
+		return loopback.Errorf(http.StatusBadRequest, "a LOCK without a body must name a lock in the If header")
 	}
 	l, err := h.locks.refresh(r.name, r.tokens, lockTimeout(r.Header))
 	if err != nil {
@@ -102,10 +103,10 @@ func (h *handler) refreshLock(w http.ResponseWriter, r *request) error {
 func (h *handler) unlock(w http.ResponseWriter, r *request) error {
 	token := strings.Trim(r.Header.Get("Lock-Token"), "<> ")
 	if token == "" {
-		return refuse(http.StatusBadRequest, "UNLOCK needs a Lock-Token header")
+		return loopback.Errorf(http.StatusBadRequest, "UNLOCK needs a Lock-Token header")
 	}
 	if !h.locks.release(r.name, token) {
-		return refuse(http.StatusConflict, "the resource has no lock with this token")
+		return loopback.Errorf(http.StatusConflict, "the resource has no lock with this token")
 	}
 	return writeStatus(w, http.StatusNoContent)
 }

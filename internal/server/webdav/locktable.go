@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/server/loopback"
 	"github.com/meshnode/meshnode/internal/server/treefs"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -59,7 +60,7 @@ func (t *lockTable) create(l davLock) (davLock, error) {
 		}
 	}
 	if len(t.locks) >= maxLocks {
-		return l, refuse(http.StatusServiceUnavailable, "the limit of %d locks is reached; try again", maxLocks)
+		return l, loopback.Errorf(http.StatusServiceUnavailable, "the limit of %d locks is reached; try again", maxLocks)
 	}
 	l.token, l.expires = newToken(), time.Now().Add(l.timeout)
 	t.locks[l.token] = new(l)

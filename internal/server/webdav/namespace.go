@@ -11,12 +11,13 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/server/loopback"
 	"github.com/meshnode/meshnode/internal/server/treefs"
 )
 
 func (h *handler) mkcol(w http.ResponseWriter, r *request) error {
 	if r.ContentLength > 0 {
-		return refuse(http.StatusUnsupportedMediaType, "MKCOL must not have a body")
+		return loopback.Errorf(http.StatusUnsupportedMediaType, "MKCOL must not have a body")
 	}
 	if err := h.locks.mayWrite(r.name, exists(r.info), r.tokens); err != nil {
 		return err
@@ -54,9 +55,9 @@ func destination(r *http.Request) (string, error) {
 	to, err := url.Parse(r.Header.Get("Destination"))
 	switch {
 	case err != nil || to.Path == "":
-		return "", refuse(http.StatusBadRequest, "the Destination header must be a URL")
+		return "", loopback.Errorf(http.StatusBadRequest, "the Destination header must be a URL")
 	case to.Host != "" && to.Host != r.Host:
-		return "", refuse(http.StatusBadGateway, "the destination is on another server")
+		return "", loopback.Errorf(http.StatusBadGateway, "the destination is on another server")
 	}
 	return path.Join("/", to.Path), nil
 }
@@ -68,7 +69,7 @@ func (h *handler) prepareTarget(r *request) (target, error) {
 	case err != nil:
 		return target{}, err
 	case treefs.Within(r.name, name) || treefs.Within(name, r.name):
-		return target{}, refuse(http.StatusForbidden, "source and destination are in each other")
+		return target{}, loopback.Errorf(http.StatusForbidden, "source and destination are in each other")
 	case !visible(r.info):
 		return target{}, errNotFound
 	}
@@ -106,7 +107,7 @@ func (h *handler) finishTransfer(w http.ResponseWriter, r *request, to target, e
 // move drops the locks of the source and keeps those of the destination (RFC 4918, section 7.6).
 func (h *handler) move(w http.ResponseWriter, r *request) error {
 	if depth := r.Header.Get("Depth"); depth != "" && depth != "infinity" {
-		return refuse(http.StatusBadRequest, "the depth of a MOVE must be infinity")
+		return loopback.Errorf(http.StatusBadRequest, "the depth of a MOVE must be infinity")
 	}
 	if err := h.locks.mayRemove(r.name, r.tokens); err != nil {
 		return err
@@ -154,7 +155,7 @@ func infiniteDepth(header http.Header) (bool, error) {
 	case "0":
 		return false, nil
 	}
-	return false, refuse(http.StatusBadRequest, "the depth must be 0 or infinity")
+	return false, loopback.Errorf(http.StatusBadRequest, "the depth must be 0 or infinity")
 }
 
 func (h *handler) copyFile(ctx context.Context, from, to string, overwrite bool, modified time.Time) error {

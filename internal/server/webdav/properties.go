@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/server/loopback"
 )
 
 // propfindBody is the body of a PROPFIND request. An empty body asks for all properties.
@@ -36,7 +37,7 @@ func (h *handler) propfind(w http.ResponseWriter, r *request) error {
 	case err != nil:
 		return err
 	case present && body.AllProp == nil && body.PropName == nil && body.Prop == nil:
-		return refuse(http.StatusBadRequest, "propfind must contain allprop, propname or prop")
+		return loopback.Errorf(http.StatusBadRequest, "propfind must contain allprop, propname or prop")
 	}
 	responses := []string{h.describe(r.name, r.info, body)}
 	if depth == "1" && r.info.Kind == api.KindFolder {
@@ -126,7 +127,7 @@ func (h *handler) proppatch(w http.ResponseWriter, r *request) error {
 	status := http.StatusOK
 	switch {
 	case len(accepted)+len(refused) == 0:
-		return refuse(http.StatusBadRequest, "propertyupdate must name a property")
+		return loopback.Errorf(http.StatusBadRequest, "propertyupdate must name a property")
 	case len(refused) > 0:
 		status = http.StatusFailedDependency
 	case modified != nil:

@@ -2,7 +2,6 @@ package webdav
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"net/http"
@@ -10,26 +9,15 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/disk"
+	"github.com/meshnode/meshnode/internal/server/loopback"
 )
 
-// refusal is an error that carries its HTTP status.
-type refusal struct {
-	status int
-	text   string
-}
-
-func (r *refusal) Error() string { return r.text }
-
-func refuse(status int, format string, args ...any) error {
-	return &refusal{status, fmt.Sprintf(format, args...)}
-}
-
 var (
-	errNotFound     = refuse(http.StatusNotFound, "no such file or folder")
-	errNoParent     = refuse(http.StatusConflict, "the parent folder does not exist")
-	errPrecondition = refuse(http.StatusPreconditionFailed, "the precondition does not hold")
-	errLocked       = refuse(http.StatusLocked, "the resource is locked")
-	errLink         = refuse(http.StatusForbidden, "the path is a symbolic link, which WebDAV cannot show or replace")
+	errNotFound     = loopback.Errorf(http.StatusNotFound, "no such file or folder")
+	errNoParent     = loopback.Errorf(http.StatusConflict, "the parent folder does not exist")
+	errPrecondition = loopback.Errorf(http.StatusPreconditionFailed, "the precondition does not hold")
+	errLocked       = loopback.Errorf(http.StatusLocked, "the resource is locked")
+	errLink         = loopback.Errorf(http.StatusForbidden, "the path is a symbolic link, which WebDAV cannot show or replace")
 )
 
 // statuses maps errors of the tree to HTTP statuses. The first match counts.
@@ -53,8 +41,8 @@ var statuses = []struct {
 // statusOf returns the HTTP status for an error. An unknown error is a 503, so that a client
 // retries instead of concluding that a file is gone.
 func statusOf(err error) int {
-	if r, ok := errors.AsType[*refusal](err); ok {
-		return r.status
+	if r, ok := errors.AsType[*loopback.StatusError](err); ok {
+		return r.Status
 	}
 	for _, s := range statuses {
 		if errors.Is(err, s.err) {

@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+
+	"github.com/meshnode/meshnode/internal/server/loopback"
 )
 
 const (
@@ -28,7 +30,7 @@ func readXML(r *request, v any) (bool, error) {
 		err = xml.Unmarshal(body, v)
 	}
 	if err != nil {
-		return false, refuse(http.StatusBadRequest, "invalid request body: %v", err)
+		return false, loopback.Errorf(http.StatusBadRequest, "invalid request body: %v", err)
 	}
 	return true, nil
 }
