@@ -51,11 +51,10 @@ type server struct {
 
 // childTask is a task and its pending input.
 type childTask struct {
-	spec    taskSpec
-	input   chan []byte   // closed at the end of input
-	stop    chan struct{} // closed when the parent stops the task
-	stopped bool          // owned by listen
-	ended   bool          // owned by listen: input is closed
+	spec  taskSpec
+	input chan []byte   // closed at the end of input
+	stop  chan struct{} // closed when the parent stops the task
+	ended bool          // owned by listen: input is closed
 }
 
 func serve(cache string) int {
@@ -126,8 +125,7 @@ func (s *server) listen() {
 			t.ended = true
 			close(t.input)
 		case kind == frameStop:
-			if !t.stopped {
-				t.stopped = true
+			if !isClosed(t.stop) {
 				close(t.stop)
 			}
 		default:

@@ -1,7 +1,6 @@
 package streaming
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"regexp"
@@ -120,9 +119,6 @@ func (c *conf) define(text string) error {
 func (c *conf) check(r *Request) error {
 	if c.reduces > protocol.MaxPartitions {
 		return fmt.Errorf("%d reduce tasks requested, but at most %d are supported", c.reduces, protocol.MaxPartitions)
-	}
-	if c.memory > 0 && c.memory < 1<<20 {
-		return errors.New("the memory limit must be at least 1 MiB")
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.set)) {
 		if c.parserOf(name) == nil && slices.ContainsFunc(hadoopPrefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {

@@ -91,7 +91,7 @@ func (h *Host) open(ctx context.Context, hold *storage.Hold, spec api.CallSpec, 
 		h.cfg.Cluster.RefreshUsage(ctx)
 	}
 	s, err := calls.Open(ctx, calls.Options{Program: *program, Confinement: confinement, Reserve: spec.Reserve, Workers: spec.Workers,
-		Now: spec.Process, Borrow: spec.Inside == insideTask, Once: spec.Once, Secrets: secrets, Logger: h.cfg.Logger}, m, to)
+		Now: spec.Process, Borrow: spec.Inside == insideTask, Once: spec.Once, Secrets: secrets}, m, to)
 	if errors.Is(err, calls.ErrNoNodes) {
 		err = h.cfg.Cluster.ExplainBuilds(err, m.needs.Funcs)
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -56,8 +55,7 @@ type Options struct {
 	Borrow bool
 	// Once disables speculative execution, so that a call is retried only after its worker has
 	// exited.
-	Once   bool
-	Logger *slog.Logger
+	Once bool
 
 	Confinement protocol.Confinement
 	Secrets     []protocol.Secret // for the workers' environment
@@ -135,9 +133,6 @@ type call struct {
 // Open starts a session. It returns an error that wraps ErrNoNodes if no node can run the workers.
 // The session ends when ctx ends, on Close, or after Finish once all calls are answered.
 func Open(ctx context.Context, o Options, mesh Mesh, to Listener) (*Session, error) {
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
 	places, _, err := findPlaces(mesh)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNoNodes, err)
