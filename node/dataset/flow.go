@@ -1,6 +1,7 @@
 package dataset
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -126,20 +127,11 @@ func optionsOf(list []Option) options {
 
 // partitionsOf returns the number of partitions for a shuffle of parents.
 func (f *Flow) partitionsOf(o options, parents ...*op) int {
-	if o.partitions != 0 {
-		return o.partitions
-	}
 	most := 0
 	for _, p := range parents {
 		most = max(most, p.parts)
 	}
-	switch {
-	case most > 0:
-		return min(most, protocol.MaxPartitions)
-	case f.partitions > 0:
-		return f.partitions
-	}
-	return DefaultPartitions
+	return cmp.Or(o.partitions, min(most, protocol.MaxPartitions), max(f.partitions, 0), DefaultPartitions)
 }
 
 // fail records an error in the pipeline, which Run reports.
@@ -174,12 +166,7 @@ func (o *op) String() string {
 }
 
 // short returns the operation's name in plans.
-func (o *op) short() string {
-	if o.label != "" {
-		return o.label
-	}
-	return o.name
-}
+func (o *op) short() string { return cmp.Or(o.label, o.name) }
 
 // callSite returns the position of the nearest caller outside this package.
 func callSite() string {

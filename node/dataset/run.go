@@ -12,6 +12,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/dataflow/record"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/stream"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -91,9 +92,7 @@ func (r *run) stream(i int) io.Reader {
 	if i < len(r.inv.Streams) {
 		return r.inv.Streams[i]
 	}
-	in, out := io.Pipe()
-	out.CloseWithError(fmt.Errorf("the task has %d streams, but its pipeline needs at least %d", len(r.inv.Streams), i+1))
-	return in
+	return stream.Fail(fmt.Errorf("the task has %d streams, but its pipeline needs at least %d", len(r.inv.Streams), i+1))
 }
 
 // each passes all elements of the task's only stream to emit.

@@ -3,6 +3,7 @@ package dataset
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -186,9 +187,7 @@ func checkHeader(in *record.Reader, want record.Record) error {
 
 func sourceOf(f *Flow, name string, opt options, in input) *op {
 	o := f.opOf(name, source, opt)
-	if in.split == 0 {
-		in.split = opt.split
-	}
+	in.split = cmp.Or(in.split, opt.split)
 	o.input = &in
 	return o
 }

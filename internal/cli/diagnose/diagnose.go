@@ -97,8 +97,7 @@ func Findings(ctx context.Context, home config.Home) ([]node.Finding, error) {
 		return nil, context.Cause(ctx)
 	case errors.As(err, new(*localapi.NotRunningError)), errors.Is(err, localapi.ErrGone):
 		found := node.CheckupDir(ctx, dir)
-		var silent *localapi.SilentError
-		if errors.As(err, &silent) && len(found) > 0 { // the first finding describes the process
+		if silent, ok := errors.AsType[*localapi.SilentError](err); ok && len(found) > 0 { // the first finding describes the process
 			found[0].Text, found[0].Hint = silent.Error(), advice.Unresponsive(silent)
 		}
 		return found, context.Cause(ctx)

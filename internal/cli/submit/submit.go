@@ -5,6 +5,7 @@
 package submit
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -63,9 +64,7 @@ func (o *Request) Check() error {
 
 // Run submits the job. Unless the job is detached, it also waits for it and writes its result.
 func (o *Request) Run(ctx context.Context, home config.Home, c *localapi.Client, stdout io.Writer, stderr *os.File) error {
-	if o.Spec.Name == "" {
-		o.Spec.Name = defaultName(&o.Spec)
-	}
+	o.Spec.Name = cmp.Or(o.Spec.Name, defaultName(&o.Spec))
 	if home.Temporary != "" {
 		o.Spec.Copies = 1 // no other node can join
 	}

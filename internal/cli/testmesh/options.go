@@ -6,6 +6,7 @@
 package testmesh
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -44,9 +45,7 @@ func (o *Options) Check() error {
 	case o.Every < time.Second || o.Length < 0:
 		return fmt.Errorf("--every must be at least 1s, and --for must not be negative")
 	}
-	if o.Regions == 0 {
-		o.Regions = (o.Nodes + testnet.MaxRegionNodes - 1) / testnet.MaxRegionNodes
-	}
+	o.Regions = cmp.Or(o.Regions, (o.Nodes+testnet.MaxRegionNodes-1)/testnet.MaxRegionNodes)
 	if slices.Contains(o.Faults, "all") {
 		o.Faults = strings.Split(strings.ReplaceAll(FaultNames(), " ", ""), ",")
 	}

@@ -48,9 +48,7 @@ func (h *header) UnmarshalJSON(text []byte) error {
 }
 
 func (c *csvRows) check() error {
-	if c.To == "" {
-		c.To = "json"
-	}
+	c.To = cmp.Or(c.To, "json")
 	comma, size := utf8.DecodeRuneInString(c.Comma)
 	switch {
 	case c.To != "json" && c.To != "tsv":

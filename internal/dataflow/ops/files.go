@@ -57,8 +57,7 @@ func (f File) linesBefore() (int64, error) {
 // locate adds the file's name to an error. If the error has a line number relative to the part,
 // locate converts it to the line number in the whole file.
 func (f File) locate(err error) error {
-	var at *csvfile.LineError
-	if errors.As(err, &at) {
+	if at, ok := errors.AsType[*csvfile.LineError](err); ok {
 		before, failed := f.linesBefore()
 		if failed != nil {
 			return errors.Join(failed, err)

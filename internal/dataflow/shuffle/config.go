@@ -1,6 +1,7 @@
 package shuffle
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/meshnode/meshnode/internal/dataflow/record"
@@ -35,9 +36,7 @@ const MaxPartitions = 1 << partitionBits
 
 // checked validates c and fills in the defaults.
 func (c Config) checked() (Config, error) {
-	if c.Memory == 0 {
-		c.Memory = DefaultMemory
-	}
+	c.Memory = cmp.Or(c.Memory, DefaultMemory)
 	if c.Partition == nil {
 		c.Partition = Hash{}
 	}

@@ -1,6 +1,7 @@
 package sortkey
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"strings"
@@ -57,9 +58,7 @@ func Parse(args []string) (*Keys, error) {
 // Hadoop converts the options of Hadoop's KeyFieldBasedComparator, such as "-k1,1 -k2,2nr", and its
 // field separator to sort(1) arguments. As in Hadoop, an empty separator means a tab.
 func Hadoop(options, separator string) []string {
-	if separator == "" {
-		separator = "\t"
-	}
+	separator = cmp.Or(separator, "\t")
 	return append([]string{"-t", separator}, strings.Fields(options)...)
 }
 

@@ -54,8 +54,7 @@ func portOf(addr string) string {
 func explainRejection(err error) (text, hint string) {
 	const again = "join again in a new --dir, with a new token (meshnode invite on a member)"
 	text = "it refuses this node: " + err.Error()
-	var refused *auth.RefusedError
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*auth.RefusedError](err); ok {
 		text = "it refuses this node: " + refused.Text
 	}
 	switch {

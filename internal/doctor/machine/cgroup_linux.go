@@ -50,9 +50,6 @@ func ownGroupDir() string {
 }
 
 func readText(elem ...string) string {
-	text, err := os.ReadFile(filepath.Join(elem...))
-	if err != nil {
-		return ""
-	}
+	text, _ := os.ReadFile(filepath.Join(elem...))
 	return string(text)
 }

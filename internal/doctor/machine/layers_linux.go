@@ -58,8 +58,7 @@ func namespace(clone, unshare uintptr) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	var path *fs.PathError
-	if errors.As(err, &path) {
+	if path, ok := errors.AsType[*fs.PathError](err); ok {
 		err = path.Err
 	}
 	return fmt.Errorf("the kernel or this container forbids them: %w", err)

@@ -1,6 +1,7 @@
 package subprocess
 
 import (
+	"cmp"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -87,11 +88,8 @@ func trimCache(cache string) {
 		}
 		return nil
 	})
-	if len(all) <= maxCached {
-		return
-	}
-	slices.SortFunc(all, func(a, b entry) int { return int(min(max(b.at-a.at, -1), 1)) })
-	for _, e := range all[maxCached:] {
+	slices.SortFunc(all, func(a, b entry) int { return cmp.Compare(b.at, a.at) })
+	for _, e := range all[min(len(all), maxCached):] {
 		_ = os.Remove(e.path)
 	}
 }

@@ -96,8 +96,7 @@ func buildEnv(dir string) []string {
 
 // compileError returns the compiler's errors with the user's file name substituted.
 func compileError(source string, output []byte, err error) error {
-	var exit *exec.ExitError
-	if !errors.As(err, &exit) {
+	if !errors.As(err, new(*exec.ExitError)) {
 		return fmt.Errorf("compiling %s: %w", source, err)
 	}
 	var lines []string

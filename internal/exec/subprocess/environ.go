@@ -1,6 +1,7 @@
 package subprocess
 
 import (
+	"cmp"
 	"os"
 	"slices"
 	"strconv"
@@ -23,10 +24,7 @@ var threadVars = []string{
 
 // commandEnv returns the environment of a command. If a name appears twice, the last value wins.
 func commandEnv(spec taskSpec) []string {
-	path := os.Getenv("PATH")
-	if path == "" {
-		path = defaultPath
-	}
+	path := cmp.Or(os.Getenv("PATH"), defaultPath)
 	if spec.InPath {
 		path = spec.Folder + ":" + path
 	}

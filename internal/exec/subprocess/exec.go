@@ -94,12 +94,7 @@ func (s *server) runExec(t *childTask) taskResult {
 // await waits up to linger for the end of standard output. That can come after the shell's exit,
 // because a shell waits for neither process substitutions nor background jobs.
 func (c *command) await(silent <-chan struct{}) {
-	if c.linger <= 0 {
-		return
-	}
-	if !lifetime.Within(c.linger, silent) {
-		c.outputHeld = true
-	}
+	c.outputHeld = c.linger > 0 && !lifetime.Within(c.linger, silent)
 }
 
 func (c *command) result(state *os.ProcessState, err error) taskResult {

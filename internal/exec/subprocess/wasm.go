@@ -197,8 +197,7 @@ func (s *server) runWasm(t *childTask) (result taskResult) {
 
 func call(ctx context.Context, instance api.Module) error {
 	_, err := instance.ExportedFunction("_start").Call(ctx)
-	var exit *sys.ExitError
-	if errors.As(err, &exit) && exit.ExitCode() == 0 {
+	if exit, ok := errors.AsType[*sys.ExitError](err); ok && exit.ExitCode() == 0 {
 		return nil
 	}
 	return err
@@ -206,8 +205,7 @@ func call(ctx context.Context, instance api.Module) error {
 
 // trap converts a module's error into a result.
 func trap(err error) taskResult {
-	var exit *sys.ExitError
-	if errors.As(err, &exit) {
+	if exit, ok := errors.AsType[*sys.ExitError](err); ok {
 		r := failed(protocol.FailExit, "the program ended with exit status %d", exit.ExitCode())
 		r.Code = int(exit.ExitCode())
 		return r

@@ -1,6 +1,7 @@
 package flow
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/meshnode/meshnode/api"
@@ -16,9 +17,7 @@ import (
 
 // read returns source with steps appended. An unnamed source is named name+suffix.
 func read(source api.StageSpec, name, suffix string, steps ...api.ProgramSpec) api.StageSpec {
-	if source.Name == "" {
-		source.Name = name + suffix
-	}
+	source.Name = cmp.Or(source.Name, name+suffix)
 	source.Steps = slices.Concat(source.Steps, steps)
 	return source
 }

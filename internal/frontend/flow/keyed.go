@@ -1,6 +1,7 @@
 package flow
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -69,9 +70,7 @@ func Distinct(name string, source api.StageSpec, options []string, partitions in
 func Join(name string, sources []api.StageSpec, how, absent string, partitions int) []api.StageSpec {
 	var out []api.StageSpec
 	for i, source := range sources {
-		if source.Name == "" {
-			source.Name = fmt.Sprintf("%s-side%d", name, i+1)
-		}
+		source.Name = cmp.Or(source.Name, fmt.Sprintf("%s-side%d", name, i+1))
 		out = append(out, mapSide(source, name, partitions))
 	}
 	// Without the options for rows, join has the arguments of lookup.

@@ -134,9 +134,7 @@ func (c *compiler) addSteps(d *decl, p *pipe, steps []step, wides int) {
 			}
 			c.source(p, w.twice())
 		}
-		if p.by == "" {
-			p.by = s.name
-		}
+		p.by = cmp.Or(p.by, s.name)
 		c.after = s.after
 		var stages []api.StageSpec
 		var err error

@@ -1,6 +1,7 @@
 package jobfile
 
 import (
+	"cmp"
 	"math"
 	"path/filepath"
 	"regexp"
@@ -46,9 +47,7 @@ func (r *reader) job(root *yaml.Node, o Options) (spec api.JobSpec) {
 		{"timeout", func(n *yaml.Node) { spec.Timeout = r.period(n, "timeout") }},
 	}
 	r.mapping(root, "a job", fields, jobAdvice)
-	if r.parts == 0 {
-		r.parts = max(1, parts)
-	}
+	r.parts = cmp.Or(r.parts, max(1, parts))
 	r.memory = spec.Memory
 	all := r.input(in, o.Inputs)
 	if stages == nil {

@@ -1,6 +1,7 @@
 package jobfile
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"os"
@@ -48,9 +49,7 @@ func Parse(file string, text []byte, o Options) (api.JobSpec, error) {
 	var spec api.JobSpec
 	if root := r.document(text); root != nil {
 		spec = r.job(root, o)
-		if spec.Name == "" {
-			spec.Name = strings.TrimSuffix(filepath.Base(file), filepath.Ext(file))
-		}
+		spec.Name = cmp.Or(spec.Name, strings.TrimSuffix(filepath.Base(file), filepath.Ext(file)))
 	}
 	if len(r.mistakes) == 0 {
 		return spec, nil

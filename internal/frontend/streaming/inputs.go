@@ -1,6 +1,7 @@
 package streaming
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,9 +25,7 @@ func filePath(text string) (path, name string, err error) {
 	if path, err = localPath(path); err != nil {
 		return "", "", err
 	}
-	if name == "" {
-		name = filepath.Base(path)
-	}
+	name = cmp.Or(name, filepath.Base(path))
 	info, err := os.Stat(path)
 	switch {
 	case err != nil:

@@ -1,6 +1,7 @@
 package mesh
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -28,9 +29,7 @@ func (m *Mesh) InviteSeveral(nodes int, roles []string, valid time.Duration) (st
 	if len(roles) == 0 {
 		roles = m.Roles(m.id.ID)
 	}
-	if valid == 0 {
-		valid = defaultInvite
-	}
+	valid = cmp.Or(valid, defaultInvite)
 	addrs := m.tokenAddrs()
 	if len(m.host.Network().ListenAddresses()) == 0 {
 		return "", errors.New("inviting: this node is not listening yet, so other nodes could not reach it")

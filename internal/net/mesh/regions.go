@@ -1,6 +1,7 @@
 package mesh
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -23,10 +24,7 @@ func (m *Mesh) isRemote(p peer.ID) bool {
 	if m.regions.MayHaveMoved(p) && !m.Connected(p) {
 		return false
 	}
-	r := m.regions.RegionOf(p)
-	if r == "" {
-		r = m.book.Region(p)
-	}
+	r := cmp.Or(m.regions.RegionOf(p), m.book.Region(p))
 	return r != "" && r != m.id.Region
 }
 

@@ -1,6 +1,7 @@
 package mesh
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -219,9 +220,7 @@ func (m *Mesh) awaitReady(ctx context.Context) {
 func (m *Mesh) fail(err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.failure == nil {
-		m.failure = err
-	}
+	m.failure = cmp.Or(m.failure, err)
 	m.stop()
 }
 

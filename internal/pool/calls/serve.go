@@ -136,10 +136,8 @@ func Serve(ctx context.Context, stream io.ReadWriter, from peer.ID, h Host) erro
 // exitMessage returns the message that tells the caller why a worker exited.
 func exitMessage(err error) protocol.Disengaged {
 	d := protocol.Disengaged{Text: protocol.Cut(err.Error(), protocol.MaxText)}
-	var refused *RefusedError
-	var ended *EndedError
-	d.Refused = errors.As(err, &refused)
-	if errors.As(err, &ended) {
+	d.Refused = errors.As(err, new(*RefusedError))
+	if ended, ok := errors.AsType[*EndedError](err); ok {
 		d.Log, d.Status = ended.Log[max(0, len(ended.Log)-protocol.MaxTail):], ended.Status
 		d.Preempted, d.Memory = ended.Preempted, ended.Memory
 	}

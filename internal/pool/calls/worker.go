@@ -2,6 +2,7 @@ package calls
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -139,9 +140,7 @@ func (s *Session) replied(w *worker, reply []byte) error {
 	w.replies++
 	took := now.Sub(w.since)
 	w.since = now
-	if w.avgDuration == 0 {
-		w.avgDuration = took
-	}
+	w.avgDuration = cmp.Or(w.avgDuration, took)
 	w.avgDuration = max(1, (3*w.avgDuration+took)/4)
 	first := !c.done
 	c.done = true
@@ -282,10 +281,9 @@ func (s *Session) recordStartFailure(w *worker, why error) {
 		s.failed[w.place.ID] = failed
 	}
 	failed.err, failed.retryAt = why, time.Now().Add(startBackoff)
-	var refused *RefusedError
 	var ended *EndedError
 	switch {
-	case errors.As(why, &refused):
+	case errors.As(why, new(*RefusedError)):
 		failed.failures = maxFailures
 	case errors.As(why, &ended) && slices.Contains(cannotRunStatuses, ended.Status):
 		failed.failures = maxFailures

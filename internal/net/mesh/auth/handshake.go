@@ -89,8 +89,7 @@ func (r *reply) UnmarshalCBOR(b []byte) error {
 
 // refusal returns the reply for a peer that is refused with err.
 func refusal(err error) any {
-	var out *RemovedError
-	if errors.As(err, &out) {
+	if out, ok := errors.AsType[*RemovedError](err); ok {
 		return reply{Verdict: verdictOf(err), Removal: &out.proof}
 	}
 	return replyV1{Verdict: verdictOf(err)}

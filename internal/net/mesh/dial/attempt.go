@@ -108,8 +108,7 @@ func (k *Dialer) connect(ctx context.Context, p peer.ID) error {
 	if err == nil || errors.Is(ctx.Err(), context.Canceled) {
 		return err
 	}
-	var refused *auth.RefusedError
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*auth.RefusedError](err); ok {
 		if errors.Is(refused.Reason, protocol.ErrWrongMesh) {
 			k.cfg.Book.drop(p) // meshes never merge, so retrying is pointless
 		}

@@ -75,15 +75,13 @@ var weight = map[Cause]int{
 // CauseOf classifies the error of one dial. The TLS upgrade returns no distinguishable errors, so
 // any of its failures without a better cause counts as CauseStranger.
 func CauseOf(err error) Cause {
-	var refused *auth.RefusedError
-	var other sec.ErrPeerIDMismatch
 	var wait net.Error
 	switch {
-	case errors.As(err, &refused):
+	case errors.As(err, new(*auth.RefusedError)):
 		return CauseTurnedAway
 	case errors.Is(err, protocol.ErrExpired):
 		return CauseOutOfDate
-	case errors.As(err, &other):
+	case errors.As(err, new(sec.ErrPeerIDMismatch)):
 		return CauseOtherNode
 	case errors.Is(err, ErrNoAddress), errors.Is(err, swarm.ErrNoAddresses):
 		return CauseNoAddress

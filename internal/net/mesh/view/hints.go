@@ -2,6 +2,7 @@ package view
 
 import (
 	"bytes"
+	"cmp"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -84,9 +85,7 @@ func (v *View) RecordRTT(p peer.ID, rtt time.Duration, now time.Time) {
 		return
 	}
 	s.heard = now
-	if s.hints.rtt == 0 {
-		s.hints.rtt = rtt
-	}
+	s.hints.rtt = cmp.Or(s.hints.rtt, rtt)
 	s.hints.rtt += (rtt - s.hints.rtt) / rttDivisor
 }
 
