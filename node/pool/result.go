@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/pool/calls"
 )
 
@@ -37,9 +38,7 @@ func (r *Result[T]) Get(ctx context.Context) (T, error) {
 	default:
 		resume := calls.Lend(ctx)
 		defer resume()
-		select {
-		case <-r.done:
-		case <-ctx.Done():
+		if !lifetime.Await(ctx, r.done) {
 			return none, context.Cause(ctx)
 		}
 	}

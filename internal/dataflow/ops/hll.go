@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"math/bits"
+	"slices"
 )
 
 // hll counts distinct keys. It is HyperLogLog with 64-bit hashes and Ertl's estimator, which needs
@@ -34,11 +35,9 @@ func parseHLL(size uint32, body []byte) (sketch, error) {
 	if size < minPrecision || size > maxPrecision || len(body) != 1<<size {
 		return nil, errSketch
 	}
-	h := &hll{int(size), append([]byte(nil), body...)}
-	for _, r := range h.registers {
-		if int(r) > h.maxRank() {
-			return nil, errSketch
-		}
+	h := &hll{int(size), slices.Clone(body)}
+	if int(slices.Max(h.registers)) > h.maxRank() {
+		return nil, errSketch
 	}
 	return h, nil
 }
@@ -49,9 +48,7 @@ func (h *hll) maxRank() int { return 64 - h.precision + 1 }
 func (h *hll) add(hash hashes) {
 	register := hash.a >> (64 - h.precision)
 	rest := hash.a<<h.precision | 1<<(h.precision-1) // the sentinel bit bounds the run of zeros
-	if zeros := byte(bits.LeadingZeros64(rest) + 1); zeros > h.registers[register] {
-		h.registers[register] = zeros
-	}
+	h.registers[register] = max(h.registers[register], byte(bits.LeadingZeros64(rest)+1))
 }
 
 func (h *hll) merge(other sketch) {

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+
+	"github.com/meshnode/meshnode/internal/lifetime"
 )
 
 // Var is the environment variable that holds a command's number.
@@ -48,9 +50,7 @@ func (t *Table) Take(ctx context.Context, r Request) (entry string, release func
 		if first && r.Waiting != nil {
 			r.Waiting()
 		}
-		select {
-		case <-freed:
-		case <-ctx.Done():
+		if !lifetime.Await(ctx, freed) {
 			return "", nil, ctx.Err()
 		}
 	}

@@ -35,9 +35,7 @@ var errLeaseWanted = &EndedError{Text: "the worker exited to free its resources 
 func (p *workerServer) awaitCall(ctx context.Context, program Program, lease Lease) error {
 	var check <-chan time.Time
 	if lease != nil {
-		ticker := time.NewTicker(leaseInterval)
-		defer ticker.Stop()
-		check = ticker.C
+		check = time.Tick(leaseInterval)
 	}
 	for !p.await(ctx, program, check) {
 		if err := exitReason(ctx, program); err != nil {

@@ -349,22 +349,18 @@ func (p *workerServer) acquire(ctx context.Context, ask func() (<-chan struct{},
 	if err != nil {
 		return false, err
 	}
-	soon := time.NewTimer(slotWait)
-	defer soon.Stop()
 	select {
 	case <-granted:
 		return false, nil
 	case <-ctx.Done():
 		return false, ctx.Err()
-	case <-soon.C:
+	case <-time.After(slotWait):
 	}
 	p.returnCalls(true)
-	select {
-	case <-granted:
-		return true, nil
-	case <-ctx.Done():
+	if !lifetime.Await(ctx, granted) {
 		return false, ctx.Err()
 	}
+	return true, nil
 }
 
 // started records the worker and delivers the messages that arrived early.

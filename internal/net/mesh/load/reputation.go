@@ -1,6 +1,7 @@
 package load
 
 import (
+	"maps"
 	"math"
 	"sync"
 	"time"
@@ -149,9 +150,5 @@ func (c *reputation) unknownAuthor(p peer.ID, now time.Time) (excess bool) {
 func (c *reputation) sweep(now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for p, r := range c.peers {
-		if now.Sub(r.seen) > reputationTTL && c.current(r, now) == 0 {
-			delete(c.peers, p)
-		}
-	}
+	maps.DeleteFunc(c.peers, func(_ peer.ID, r *peerRecord) bool { return now.Sub(r.seen) > reputationTTL && c.current(r, now) == 0 })
 }
