@@ -18,96 +18,53 @@ from . import _aliases
 
 if TYPE_CHECKING:
     from multiprocessing import (
-        AuthenticationError,
-        BufferTooShort,
-        ProcessError,
-        TimeoutError,
-        active_children,
-        current_process,
-        freeze_support,
-        get_all_start_methods,
-        get_logger,
-        get_start_method,
-        log_to_stderr,
-        parent_process,
-        set_start_method,
+        AuthenticationError as AuthenticationError,
+        BufferTooShort as BufferTooShort,
+        ProcessError as ProcessError,
+        TimeoutError as TimeoutError,
+        active_children as active_children,
+        current_process as current_process,
+        freeze_support as freeze_support,
+        get_all_start_methods as get_all_start_methods,
+        get_logger as get_logger,
+        get_start_method as get_start_method,
+        log_to_stderr as log_to_stderr,
+        parent_process as parent_process,
+        set_start_method as set_start_method,
     )
 
-    from . import shared_memory
-    from .caching import cache, clear_cache
-    from .context import cpu_count, get_context
+    from . import shared_memory as shared_memory
+    from .caching import cache as cache, clear_cache as clear_cache
+    from .context import cpu_count as cpu_count, get_context as get_context
     from .errors import (
-        ClosedError,
-        HolderDiedError,
-        JobError,
-        MeshError,
-        NotRunningError,
-        UnknownJobError,
-        WorkerDiedError,
+        ClosedError as ClosedError,
+        HolderDiedError as HolderDiedError,
+        JobError as JobError,
+        MeshError as MeshError,
+        NotRunningError as NotRunningError,
+        UnknownJobError as UnknownJobError,
+        WorkerDiedError as WorkerDiedError,
     )
-    from .executor import Executor
-    from .handles import put
-    from .jobs import Job, attach, submit
-    from .managers import Manager
-    from .pipes import Pipe
-    from .pool import Pool
-    from .process import Process
-    from .queues import JoinableQueue, Queue, SimpleQueue
-    from .sharedctypes import Array, RawArray, RawValue, Value
-    from .synchronize import Barrier, BoundedSemaphore, Condition, Event, Lock, RLock, Semaphore
+    from .executor import Executor as Executor
+    from .handles import put as put
+    from .jobs import Job as Job, attach as attach, submit as submit
+    from .managers import Manager as Manager
+    from .pipes import Pipe as Pipe
+    from .pool import Pool as Pool
+    from .process import Process as Process
+    from .queues import JoinableQueue as JoinableQueue, Queue as Queue, SimpleQueue as SimpleQueue
+    from .sharedctypes import Array as Array, RawArray as RawArray, RawValue as RawValue, Value as Value
+    from .synchronize import (
+        Barrier as Barrier,
+        BoundedSemaphore as BoundedSemaphore,
+        Condition as Condition,
+        Event as Event,
+        Lock as Lock,
+        RLock as RLock,
+        Semaphore as Semaphore,
+    )
 
 __version__ = "0.2.0"
-
-__all__ = [
-    "Array",
-    "AuthenticationError",
-    "Barrier",
-    "BoundedSemaphore",
-    "BufferTooShort",
-    "ClosedError",
-    "Condition",
-    "Event",
-    "Executor",
-    "HolderDiedError",
-    "Job",
-    "JobError",
-    "JoinableQueue",
-    "Lock",
-    "Manager",
-    "MeshError",
-    "NotRunningError",
-    "Pipe",
-    "Pool",
-    "Process",
-    "ProcessError",
-    "Queue",
-    "RLock",
-    "RawArray",
-    "RawValue",
-    "Semaphore",
-    "SimpleQueue",
-    "TimeoutError",
-    "UnknownJobError",
-    "Value",
-    "WorkerDiedError",
-    "active_children",
-    "attach",
-    "cache",
-    "clear_cache",
-    "cpu_count",
-    "current_process",
-    "freeze_support",
-    "get_all_start_methods",
-    "get_context",
-    "get_logger",
-    "get_start_method",
-    "log_to_stderr",
-    "parent_process",
-    "put",
-    "set_start_method",
-    "shared_memory",
-    "submit",
-]
 
 # Names are imported on first use, which halves the time that a worker takes to start.
 _EXPORTS = {
@@ -143,6 +100,9 @@ _SUBMODULES = (
     "synchronize",
 )
 
+if not TYPE_CHECKING:  # type checkers cannot evaluate this, and use the imports above
+    __all__ = sorted([*_HOMES, "shared_memory"])
+
 sys.meta_path.append(_aliases.Finder())
 
 
@@ -156,4 +116,4 @@ def __getattr__(name: str) -> Any:
 
 
 def __dir__() -> list[str]:
-    return sorted(set(globals()) | set(__all__))
+    return sorted({*globals(), *_HOMES, "shared_memory"})

@@ -19,30 +19,15 @@ from typing import TYPE_CHECKING, Any
 from . import unsupported
 
 if TYPE_CHECKING:
-    from .accumulators import Accumulator, AccumulatorParam
-    from .broadcast import Broadcast
-    from .conf import SparkConf
-    from .context import SparkContext
-    from .files import SparkFiles
-    from .job import Job, SparkException, attach
-    from .rdd import RDD
-    from .storagelevel import StorageLevel
-    from .taskcontext import TaskContext
-
-__all__ = [
-    "RDD",
-    "Accumulator",
-    "AccumulatorParam",
-    "Broadcast",
-    "Job",
-    "SparkConf",
-    "SparkContext",
-    "SparkException",
-    "SparkFiles",
-    "StorageLevel",
-    "TaskContext",
-    "attach",
-]
+    from .accumulators import Accumulator as Accumulator, AccumulatorParam as AccumulatorParam
+    from .broadcast import Broadcast as Broadcast
+    from .conf import SparkConf as SparkConf
+    from .context import SparkContext as SparkContext
+    from .files import SparkFiles as SparkFiles
+    from .job import Job as Job, SparkException as SparkException, attach as attach
+    from .rdd import RDD as RDD
+    from .storagelevel import StorageLevel as StorageLevel
+    from .taskcontext import TaskContext as TaskContext
 
 # Names are imported on first use, because a worker needs few of them.
 _EXPORTS = {
@@ -58,6 +43,9 @@ _EXPORTS = {
 }
 _HOMES = {name: module for module, names in _EXPORTS.items() for name in names.split()}
 
+if not TYPE_CHECKING:  # type checkers cannot evaluate this, and use the imports above
+    __all__ = sorted(_HOMES)
+
 sys.meta_path.append(unsupported.Finder())
 
 
@@ -70,4 +58,4 @@ def __getattr__(name: str) -> Any:
 
 
 def __dir__() -> list[str]:
-    return sorted({*globals(), *__all__})
+    return sorted({*globals(), *_HOMES})

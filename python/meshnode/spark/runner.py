@@ -14,8 +14,7 @@ import weakref
 from collections.abc import Container
 from typing import Any, Callable, NamedTuple
 
-from .._client import api, placement
-from .._client import node as local
+from .._client import api, node as local, placement
 from .._jobs import lookup
 from ..errors import MeshError
 from . import accumulators, batches, closures, plan, program, stages
