@@ -92,11 +92,11 @@ class Worker:
     def __init__(self, parent: Parent) -> None:
         self._parent = parent
         self._link = link = shares.parent = parent.link
-        self._home = os.getcwd()
-        self._mirror = importer.Mirror(os.path.join(self._home, ".modules"), link.ask)
+        self.directory = os.getcwd()  # this worker's directory on the node's disk
+        self._mirror = importer.Mirror(os.path.join(self.directory, ".modules"), link.ask)
         os.mkdir(_WORK)
         os.chdir(_WORK)
-        self._watcher = stray_files.Watcher(self._home, self._mirror.copied)
+        self._watcher = stray_files.Watcher(self.directory, self._mirror.copied)
         self._files: file_return.Sender | None = None  # set if the tasks run in this worker's own directory
         self._output = Output(link)
         atexit.register(self._at_exit)  # registered first, so it runs last
@@ -106,11 +106,6 @@ class Worker:
         self._groups: group_runner.Runner | None = None
         startup.apply(link, self._welcome, self._mirror)
 
-    @property
-    def directory(self) -> str:
-        """This worker's directory on the node's disk."""
-        return self._home
-
     def run_task(self, body: bytes) -> bytes:
         """Runs a packed task within the current call, sends its files and output, and returns its reply."""
         reply = self._task(body)
@@ -118,9 +113,10 @@ class Worker:
         return reply
 
     def run(self) -> None:
-        failure = self._place_files() or _initialize(self._welcome.initial)
+        reply, ok = _reply(self._prepare)
+        failure = None if ok else reply
         if self._welcome.initial:
-            failure = self._return_files(failure is None) or failure
+            failure = self._return_files(ok) or failure
             self._flush()
             self._link.post("initialized")
         self._failure, done = failure, 0
@@ -146,12 +142,9 @@ class Worker:
     def _timed(self, reply: bytes, seconds: float) -> bytes:
         return SECONDS.pack(seconds) + large_results.shrink(reply, self._local)  # an exception can be large too
 
-    def _place_files(self) -> bytes | None:
-        """Fetches the paths in the pool's files argument. If that fails, returns the reply for every call."""
-        if (home := startup.home) is None:
-            return None
-
-        def place() -> None:
+    def _prepare(self) -> None:
+        """Fetches the paths in the pool's files argument, and runs the pool's initializer."""
+        if (home := startup.home) is not None:
             files = file_return.Sender(home, self._link.ask)
             if self._welcome.files:
                 from .._files import project_files
@@ -159,9 +152,9 @@ class Worker:
                 project_files.place(self._welcome.files, home, self._link.ask)
             files.start()
             self._files = files
-
-        reply, ok = _reply(place)
-        return None if ok else reply
+        if self._welcome.initial:
+            initializer, args = unpickling.unpack(self._welcome.initial)
+            initializer(*args)
 
     def _run(self, body: bytes) -> bytes:
         def call() -> Any:
@@ -199,7 +192,7 @@ class Worker:
 
     def _describe(self, path: str) -> str:
         original = self._mirror.original(path)
-        return original if original != path else os.path.relpath(path, os.path.join(self._home, _WORK))
+        return original if original != path else os.path.relpath(path, os.path.join(self.directory, _WORK))
 
     def _at_exit(self) -> None:
         if self._link.forked:
@@ -234,19 +227,6 @@ def _deliver_signal(link: Link, respond: Respond, number: int) -> None:
     """Runs in the reader thread, which must not import: a task may hold the import lock until it reads an answer."""
     respond(True, None)
     signals.deliver(number)
-
-
-def _initialize(packed: bytes) -> bytes | None:
-    """Runs the pool's initializer. If it fails, returns the reply for every call."""
-    if not packed:
-        return None
-    reply, ok = _reply(lambda: _initial(packed))
-    return None if ok else reply
-
-
-def _initial(packed: bytes) -> None:
-    initializer, args = unpickling.unpack(packed)
-    initializer(*args)
 
 
 def _reply(call: Callable[[], Any], local: bool = False) -> tuple[bytes, bool]:
