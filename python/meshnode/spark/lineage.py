@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from .rdd import RDD
 
 T = TypeVar("T")
+U = TypeVar("U")
 
 _ids = itertools.count()
 
@@ -161,7 +162,7 @@ class Lineage(Generic[T]):
         union.members = nodes
         return self._new(union)
 
-    def _act(self, finish: Finish, write: Callable[..., Any] = batches.encode) -> Any:
+    def _act(self, finish: Callable[[Job], U], write: Callable[..., Any] = batches.encode) -> U:
         """Runs an action. finish must be picklable, so that another program can attach to the job."""
         job = self.run(finish, write)
         with api.at(job.folder):

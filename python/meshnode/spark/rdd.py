@@ -50,8 +50,7 @@ class RDD(PairTransformations[T]):
 
     def collect(self) -> list[T]:
         """Returns all elements in a list."""
-        elements: list[T] = self._act(_collect)
-        return elements
+        return self._act(_collect)
 
     def submit(self, name: str) -> Job:
         """Starts collect as one job, and returns without waiting. meshnode.spark.attach(name) finds the job."""
@@ -63,8 +62,7 @@ class RDD(PairTransformations[T]):
 
     def collectAsMap(self) -> dict[Any, Any]:
         """Returns all pairs in a dictionary, which keeps one value for each key."""
-        pairs: dict[Any, Any] = self._summarize(iter, dict)
-        return pairs
+        return self._summarize(iter, dict)
 
     def foreach(self, f: Callable[[T], object]) -> None:
         """Calls f with each element, on the workers."""
@@ -90,8 +88,7 @@ class RDD(PairTransformations[T]):
 
     def reduce(self, f: Callable[[T, T], T]) -> T:
         """Combines the elements with an associative function. It raises ValueError if there are none."""
-        result: T = self._only(functools.partial(summaries.reduced, f))
-        return result
+        return self._only(functools.partial(summaries.reduced, f))
 
     def fold(self, zeroValue: T, op: Callable[[T, T], T]) -> T:
         """Is like reduce, but starts from zeroValue in each partition, and again to merge their results."""
@@ -99,9 +96,8 @@ class RDD(PairTransformations[T]):
 
     def aggregate(self, zeroValue: U, seqOp: Callable[[U, T], U], combOp: Callable[[U, U], U]) -> U:
         """Folds each partition into zeroValue with seqOp, and merges the results with combOp."""
-        merge = functools.partial(summaries.folded, zeroValue, combOp)
-        result: U = self._summarize(lambda elements: [summaries.folded(zeroValue, seqOp, elements)], merge)
-        return result
+        merge: Callable[[Iterator[U]], U] = functools.partial(summaries.folded, zeroValue, combOp)
+        return self._summarize(lambda elements: [summaries.folded(zeroValue, seqOp, elements)], merge)
 
     def treeReduce(self, f: Callable[[T, T], T], depth: int = 2) -> T:
         """Is like reduce, but merges the results of partitions in up to depth rounds."""
@@ -115,18 +111,15 @@ class RDD(PairTransformations[T]):
 
     def max(self, key: Callable[[T], Any] | None = None) -> T:
         """Returns the largest element. It raises ValueError if there are none."""
-        result: T = self._only(functools.partial(summaries.extreme, max, key))
-        return result
+        return self._only(functools.partial(summaries.extreme, max, key))
 
     def min(self, key: Callable[[T], Any] | None = None) -> T:
         """Returns the smallest element. It raises ValueError if there are none."""
-        result: T = self._only(functools.partial(summaries.extreme, min, key))
-        return result
+        return self._only(functools.partial(summaries.extreme, min, key))
 
     def stats(self) -> StatCounter:
         """Returns the count, mean, variance and range of the elements, from one job."""
-        counter: StatCounter = self._statistic(lambda counter: counter)
-        return counter
+        return self._statistic(lambda counter: counter)
 
     def mean(self) -> Any:
         """Returns the arithmetic mean of the elements."""
@@ -162,19 +155,17 @@ class RDD(PairTransformations[T]):
             len(edges := buckets) < 2 or not all(map(summaries.is_present, edges)) or sorted(set(edges)) != list(edges)
         ):
             raise ValueError(f"a histogram needs two or more increasing edges, not {buckets!r}")
-        result: tuple[Sequence[Any], list[int]] = self._summarize(
+        return self._summarize(
             lambda elements: [summaries.histogram(edges, elements)], lambda parts: (edges, list(map(sum, zip(*parts))))
         )
-        return result
 
     def countByValue(self) -> dict[T, int]:
         """Returns how often each element occurs."""
         site = closures.call_site()
         merge = functools.partial(summaries.table, Combiner(None, operator.add, operator.add, site))
-        counts: dict[T, int] = self._summarize(
+        return self._summarize(
             functools.partial(summaries.tally, site), lambda pairs: collections.defaultdict(int, merge(pairs))
         )
-        return counts
 
     def countByKey(self) -> dict[Any, int]:
         """Returns the number of pairs with each key."""
@@ -191,8 +182,7 @@ class RDD(PairTransformations[T]):
     def reduceByKeyLocally(self, func: Binary) -> dict[Any, Any]:
         """Is like reduceByKey, but returns a dictionary and needs no shuffle."""
         merge = functools.partial(summaries.table, Combiner(None, func, func, closures.call_site()))
-        totals: dict[Any, Any] = self._summarize(lambda pairs: merge(pairs).items(), merge)
-        return totals
+        return self._summarize(lambda pairs: merge(pairs).items(), merge)
 
     def lookup(self, key: Any) -> list[Any]:
         """Returns the values of the pairs with a key."""
@@ -265,15 +255,15 @@ class RDD(PairTransformations[T]):
             saving.check_absent(target)
         self._act(functools.partial(saving.save, target, suffix), write)
 
-    def _summarize(self, each: Callable[[Iterator[T]], Iterable[Any]], merge: Callable[[Iterator[Any]], Any]) -> Any:
+    def _summarize(self, each: Callable[[Iterator[T]], Iterable[Any]], merge: Callable[[Iterator[Any]], U]) -> U:
         """Returns merge of the concatenated results of each, which gets one partition."""
         return self._then(each)._act(lambda job: merge(job.elements()))
 
-    def _only(self, reduce: Callable[[Iterable[Any]], list[Any]], final: bool = True) -> Any:
+    def _only(self, reduce: Callable[[Iterable[Any]], list[T]], final: bool = True) -> T:
         """Applies a function that returns at most one element to each partition, and then to their results."""
         site = closures.call_site()
 
-        def finish(job: Job) -> Any:
+        def finish(job: Job) -> T:
             for result in reduce(job.elements()):
                 return result
             raise ValueError(f"{site}: the RDD is empty")
@@ -282,10 +272,9 @@ class RDD(PairTransformations[T]):
 
     def _ordered(self, count: int, key: Any, largest: bool) -> list[T]:
         select = functools.partial(summaries.ordered, count, key, largest)
-        elements: list[T] = self._summarize(select, select)
-        return elements
+        return self._summarize(select, select)
 
-    def _statistic(self, get: Callable[[StatCounter], Any]) -> Any:
+    def _statistic(self, get: Callable[[StatCounter], U]) -> U:
         merge = functools.partial(summaries.folded, StatCounter(), StatCounter.mergeStats)
         return self._summarize(lambda elements: [StatCounter(elements)], lambda counters: get(merge(counters)))
 

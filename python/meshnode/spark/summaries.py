@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import bisect
 import collections
+import functools
 import heapq
 import math
 from collections.abc import Iterable, Sequence
@@ -26,9 +27,7 @@ def reduced(f: Binary, elements: Iterable[Any]) -> list[Any]:
 
 
 def folded(total: Any, f: Binary, elements: Iterable[Any]) -> Any:
-    for element in elements:
-        total = f(total, element)
-    return total
+    return functools.reduce(f, elements, total)
 
 
 def extreme(choose: Callable[..., Any], key: Any, elements: Iterable[Any]) -> list[Any]:
