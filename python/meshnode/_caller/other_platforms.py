@@ -14,7 +14,7 @@ from .._packages import package_source
 from .._packages.distributions import Distribution
 from .._packages.wheel_tags import Platform
 from .._system.output import report_once
-from .._wire.link import Link, Respond
+from .._wire.link import Link, Respond, serve
 from . import uv_builds
 from .launch import VERSION
 
@@ -79,14 +79,7 @@ class Supplier:
 
 
 def _in_thread(handler: Callable[..., Any], link: Link, respond: Respond, *args: Any) -> None:
-    def run() -> None:
-        try:
-            value = handler(*args)
-        except Exception as e:
-            respond(False, e)
-        else:
-            respond(True, value)
-
+    run = functools.partial(serve, respond, handler, *args)
     try:
         threading.Thread(target=run, name="meshnode-download", daemon=True).start()
     except RuntimeError:  # Python 3.12 starts no thread while the program exits

@@ -22,6 +22,16 @@ _WHOLE, _MORE, _LAST = b"!", b"+", b"."
 Respond = Callable[[bool, Any], None]
 
 
+def serve(respond: Respond, handler: Callable[..., Any], *args: Any) -> None:
+    """Answers a request with the value or the exception of a handler."""
+    try:
+        value = handler(*args)
+    except Exception as e:
+        respond(False, e)
+    else:
+        respond(True, value)
+
+
 class LinkClosedError(EOFError):
     """The other process has exited."""
 
@@ -173,19 +183,18 @@ class Link:
 
     def _dispatch(self, number: int, kind: str, args: Any) -> None:
         if kind == "answer":
-            respond = self._waiting.pop(number, None)
-            if respond is not None:
+            if (respond := self._waiting.pop(number, None)) is not None:
                 respond(*args)
         elif kind not in self._inline and self._work_queue is not None:
-            self._work_queue.do(lambda: self._serve(number, kind, args))
+            respond = functools.partial(self._respond, number)
+            self._work_queue.do(functools.partial(serve, respond, lambda: self._on_request[kind](self, *args)))
         elif number:
             self._inline[kind](self, functools.partial(self._respond, number), *args)
         else:
             self._inline[kind](self, *args)
 
     def _abandon(self, number: int) -> None:
-        respond = self._waiting.pop(number, None)
-        if respond is not None:
+        if (respond := self._waiting.pop(number, None)) is not None:
             respond(False, LinkClosedError("the other process has exited"))
 
     def _post(self, number: int, kind: str, args: Any) -> None:
@@ -197,14 +206,6 @@ class Link:
             for start in range(0, len(data), MAX_PART - 1):
                 part = data[start : start + MAX_PART - 1]
                 self._send((_LAST if start + len(part) == len(data) else _MORE) + part)
-
-    def _serve(self, number: int, kind: str, args: Any) -> None:
-        try:
-            value = self._on_request[kind](self, *args)
-        except Exception as e:
-            self._respond(number, False, e)
-        else:
-            self._respond(number, True, value)
 
     def _respond(self, number: int, ok: bool, value: Any) -> None:
         try:
