@@ -203,8 +203,7 @@ class Pool(multiprocessing.pool.Pool):
             raise ValueError("In unknown state")
         self._feeder.join()
         with self._cache.empty:
-            while self._cache:
-                self._cache.empty.wait()
+            self._cache.empty.wait_for(lambda: not self._cache)
         self._group.join()
 
 
@@ -239,11 +238,10 @@ def _guarded(callback: Callback | None) -> Callback | None:
     """Wraps a callback so that its exceptions are printed. Otherwise they would stop all results."""
     if callback is None:
         return None
-    call = callback
 
     def guarded(value: Any) -> None:
         try:
-            call(value)
+            callback(value)
         except Exception:
             traceback.print_exc()
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import socket
 import sys
 import time
@@ -39,8 +40,9 @@ class Connection:
         if status == b"404" and b"json" not in head:
             raise MeshError(f"the local node is too old to {purpose}: update and restart it")
         self.socket.settimeout(5)
+        length = re.search(rb"(?im)^content-length:(.*)", head)
         try:
-            body = self.socket.makefile("rb").read(_length(head))
+            body = self.socket.makefile("rb").read(int(length[1]) if length else -1)
             text = format_error(json.loads(body))
         except (OSError, ValueError):
             text = head.decode(errors="replace").splitlines()[0]
@@ -143,10 +145,3 @@ def _check_owner(connection: socket.socket, folder: str) -> None:
     owner = int.from_bytes(credentials[4:8], sys.byteorder)
     if owner not in (0, os.getuid()) and os.getuid() != 0:
         raise PermissionError(f"the node in {folder} belongs to another user ({owner})")
-
-
-def _length(head: bytes) -> int:
-    for line in head.lower().splitlines():
-        if line.startswith(b"content-length:"):
-            return int(line.partition(b":")[2])
-    return -1

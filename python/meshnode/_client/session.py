@@ -8,13 +8,14 @@ own threads. All methods are thread-safe.
 from __future__ import annotations
 
 import base64
+import contextlib
 import itertools
 import json
 import os
 import socket
 import threading
 from collections.abc import Mapping
-from contextlib import AbstractContextManager
+from pathlib import Path
 from typing import Any, BinaryIO, Callable, NamedTuple
 
 from .._system import sandbox
@@ -133,7 +134,7 @@ class Session:
             self._blob_bytes += blob_bytes
         self._try_send(frames.CALL, frames.NUMBER.pack(number), data)
 
-    def exclusive(self) -> AbstractContextManager[Any]:
+    def exclusive(self) -> contextlib.AbstractContextManager[Any]:
         """Returns a context manager in which no other thread sends, so no new worker is welcomed."""
         return self._sending
 
@@ -154,10 +155,8 @@ class Session:
     def close(self, error: BaseException | None = None) -> None:
         """Ends the session, kills its workers, and waits for the reader thread."""
         self._fail(error or ClosedError("the workers were stopped before this call was answered"))
-        try:
+        with contextlib.suppress(OSError):  # the node has already closed the connection
             self._socket.shutdown(socket.SHUT_RDWR)
-        except OSError:
-            pass  # the node has already closed the connection
         if self._reader.ident is not None and threading.current_thread() is not self._reader:
             self._reader.join()
 
@@ -172,10 +171,8 @@ class Session:
             self._socket.sendall(frames.frame(kind, *parts))
 
     def _try_send(self, kind: bytes, *parts: bytes) -> None:
-        try:
+        with contextlib.suppress(OSError):  # the reader thread fails all calls with the reason
             self._send(kind, *parts)
-        except OSError:
-            pass  # the reader thread fails all calls with the reason
 
     def _take(self, number: int) -> Answered | None:
         with self._room:
@@ -201,10 +198,7 @@ class Session:
     def _read(self) -> None:
         stream: BinaryIO = self._socket.makefile("rb", buffering=1 << 16)  # type: ignore[assignment]
         try:
-            while True:
-                got = frames.read(stream)
-                if got is None:
-                    break
+            while (got := frames.read(stream)) is not None:
                 self._handle(*got)
         except OSError:
             pass  # equivalent to the node closing the connection
@@ -285,10 +279,7 @@ class Session:
 
 def _inline(files: dict[str, str]) -> dict[str, Any]:
     """Returns the fields that send files by content, because a node opens no paths for a task in its sandbox."""
-    contents = {}
-    for name, path in files.items():
-        with open(path, "rb") as file:
-            contents[name] = base64.b64encode(file.read()).decode()
+    contents = {name: base64.b64encode(Path(path).read_bytes()).decode() for name, path in files.items()}
     return {"files": {}, "contents": contents}
 
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import itertools
 import os
 import shutil
 import tempfile
@@ -197,11 +198,9 @@ def place(paths: Iterable[str], home: str, ask: Callable[..., Any]) -> None:
 def list_entries(root: str, path: str) -> list[str]:
     """Returns a path and everything under it, relative to root."""
     os.stat(os.path.join(root, path))  # raises if it is missing
-    entries = []
-    for entry in _walk(root, path, ()):
-        entries.append(entry)
-        if len(entries) > MAX_ENTRIES:
-            raise ValueError(f"{path} contains more than {MAX_ENTRIES:,} files")
+    entries = list(itertools.islice(_walk(root, path, ()), MAX_ENTRIES + 1))
+    if len(entries) > MAX_ENTRIES:
+        raise ValueError(f"{path} contains more than {MAX_ENTRIES:,} files")
     return entries
 
 

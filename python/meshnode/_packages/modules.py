@@ -5,9 +5,11 @@ Installed packages are sent by package_source. The standard library is never sen
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import importlib.machinery
 import importlib.util
+import itertools
 import os
 import stat
 import sys
@@ -91,21 +93,16 @@ def own_names() -> tuple[list[str], list[str]]:
 def _in_folder(place: str) -> tuple[set[str], set[str]]:
     modules: set[str] = set()
     folders: set[str] = set()
-    try:
-        with os.scandir(place) as entries:
-            for i, entry in enumerate(entries):
-                if i == _MAX_ENTRIES:
-                    break
-                name, dot, ending = entry.name.partition(".")
-                if not name.isidentifier():
-                    continue
-                if not dot and entry.is_dir():
-                    initial = os.path.join(entry.path, "__init__.py")
-                    (modules if os.path.isfile(initial) else folders).add(name)
-                elif "." + ending in importlib.machinery.all_suffixes():
-                    modules.add(name)
-    except OSError:
-        pass  # an unreadable directory has nothing to import
+    with contextlib.suppress(OSError), os.scandir(place) as entries:  # an unreadable directory has nothing to import
+        for entry in itertools.islice(entries, _MAX_ENTRIES):
+            name, dot, ending = entry.name.partition(".")
+            if not name.isidentifier():
+                continue
+            if not dot and entry.is_dir():
+                initial = os.path.join(entry.path, "__init__.py")
+                (modules if os.path.isfile(initial) else folders).add(name)
+            elif "." + ending in importlib.machinery.all_suffixes():
+                modules.add(name)
     return modules, folders
 
 
@@ -176,15 +173,13 @@ def _walk(root: str) -> Iterator[tuple[str, os.stat_result]]:
     waiting: list[tuple[str, tuple[int, ...]]] = [(root, ())]
     while waiting:
         path, above = waiting.pop()
-        try:
+        with contextlib.suppress(OSError):  # a dangling link, or a directory that cannot be read
             status = os.stat(path)
             if stat.S_ISREG(status.st_mode):
                 yield path, status
             elif stat.S_ISDIR(status.st_mode) and status.st_ino not in above:  # a link may form a cycle
                 names = [name for name in os.listdir(path) if not name.startswith(".") and name != "__pycache__"]
                 waiting += [(os.path.join(path, name), (*above, status.st_ino)) for name in names]
-        except OSError:
-            pass  # a dangling link, or a directory that cannot be read
 
 
 def data(path: str) -> bytes:

@@ -7,6 +7,7 @@ an end gets a RemoteConnection, whose reads and writes the creator performs (see
 from __future__ import annotations
 
 import collections
+import contextlib
 import functools
 import io
 import multiprocessing
@@ -161,10 +162,8 @@ class RemoteConnection(_Connection):  # type: ignore[misc]
 
     def _watch(self) -> None:
         """Makes the descriptor readable now if a message is available, or else when one arrives."""
-        try:
+        with contextlib.suppress(BlockingIOError):  # it was not readable
             os.read(self._handle, 1 << 10)
-        except BlockingIOError:
-            pass  # it was not readable
         if self._poll(0):
             self._set_readable()
         elif not self._watching:
@@ -212,10 +211,8 @@ def _host(connection: Any) -> _Ticket:
     if isinstance(connection, LocalConnection):
         connection.shared.set()
     if connection in _hosts:
-        try:
+        with contextlib.suppress(BrokenPipeError, RuntimeError):  # its last handle was closed, or this is a fork
             return _Ticket(_hosts[connection])
-        except (BrokenPipeError, RuntimeError):
-            pass  # its last handle was closed, or this is a fork
     ref = _hosts[connection] = Ref.host(PipeHost(connection, isinstance(connection, LocalConnection)))
     return _Ticket(ref)
 
@@ -257,10 +254,9 @@ def _confirm(sent: Pending) -> None:
 
 
 def _post(ref: Ref, method: str, *args: Any) -> None:
-    try:
+    # If the host is unreachable, the next read or write reports that.
+    with contextlib.suppress(OSError, LinkClosedError, ReferenceError, RuntimeError):
         ref.post(method, *args)
-    except (OSError, LinkClosedError, ReferenceError, RuntimeError):
-        pass  # the host is unreachable, which the next read or write reports
 
 
 def _became_readable(reference: weakref.ref[RemoteConnection], ok: bool, value: Any) -> None:

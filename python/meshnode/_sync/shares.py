@@ -6,6 +6,7 @@ root, so each process can tell whether a request goes down to a child or up to i
 
 from __future__ import annotations
 
+import contextlib
 import itertools
 import os
 import weakref
@@ -128,10 +129,8 @@ class Pending(Answer):
         return super().result()
 
     def _cancel(self) -> None:
-        try:
+        with contextlib.suppress(OSError, LinkClosedError):  # the closed link fails the operation
             self._ref.post("cancel", self.number)
-        except (OSError, LinkClosedError):
-            pass  # the closed link fails the operation
 
 
 def reduce_ref(packer: Any, ref: Ref) -> Any:
@@ -195,10 +194,8 @@ def _exited(source: Link, process: str) -> None:
     for hosted in list(_hosted.values()):
         hosted.disconnect(process)
     for link in list(_forwarded.get(source, ())):
-        try:
+        with contextlib.suppress(OSError, LinkClosedError):  # that process has exited too
             link.post("exited", process)
-        except (OSError, LinkClosedError):
-            pass  # that process has exited too
 
 
 def _adopt(link: Link, address: tuple[str, int], hosted: Hosted) -> None:

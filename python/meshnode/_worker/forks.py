@@ -131,7 +131,7 @@ def _write(connection: socket.socket, lock: Any, part: bytes) -> None:
 
 def _read(connection: socket.socket, link: Link) -> None:
     stream, name = frames.Unbuffered(connection.fileno()), ""
-    try:
+    with contextlib.suppress(OSError):  # the other side has exited
         while (got := frames.read(stream)) is not None:
             if got[0] == frames.STARTED:
                 name = got[1].decode()
@@ -139,8 +139,6 @@ def _read(connection: socket.socket, link: Link) -> None:
                 shares.add_child(name, link)
             else:
                 link.received(got[1])
-    except OSError:
-        pass  # the other side has exited
     _forks.pop(name, None)
     link.close()
     connection.close()

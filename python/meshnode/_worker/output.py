@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import os
 import select
@@ -41,10 +42,8 @@ class Output:
     def flush(self) -> None:
         """Sends everything that has been printed so far."""
         for stream in (sys.stdout, sys.stderr):
-            try:
+            with contextlib.suppress(ValueError, AttributeError):  # the task closed or replaced the stream
                 stream.flush()
-            except (ValueError, AttributeError):
-                pass  # the task closed or replaced the stream
         self._drain()
 
     def flush_c_streams(self) -> None:
@@ -60,11 +59,9 @@ class Output:
     def _pump(self) -> None:
         poller = select.poll()
         poller.register(self._captured, select.POLLIN)
-        try:
+        with contextlib.suppress(OSError):  # the node has closed the worker's pipes
             while poller.poll() and self._drain():
                 pass
-        except OSError:
-            pass  # the node has closed the worker's pipes
 
     def _drain(self) -> bool:
         """Sends what was written to descriptor 1. Returns False once all writers have closed it."""
