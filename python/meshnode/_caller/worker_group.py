@@ -28,7 +28,7 @@ class WorkerGroup:
         self._used = False
         self._warned = False
         self._opening = threading.Lock()
-        self._anywhere = self._open(here=False)
+        self._anywhere = program.open(self._processes)
         self._here: Session | None = self._anywhere if program.needs_here else None
         self._warming = self.size if program.warms_up else 0
         self._failure: BaseException | None = None  # of the initializer
@@ -102,11 +102,8 @@ class WorkerGroup:
             if self._closed:
                 raise ClosedError("the pool was terminated")
             if self._here is None:
-                self._here = self._open(here=True)
+                self._here = self.program.open(self._processes, here=True)
             return self._here
-
-    def _open(self, here: bool) -> Session:
-        return self.program.open(workers=self._processes, here=here)
 
     def _sessions(self) -> list[Session]:
         with self._opening:

@@ -11,6 +11,7 @@ import tempfile
 import threading
 import time
 from pathlib import Path
+from typing import Any
 
 from .._system.output import report
 from ..errors import NotRunningError
@@ -94,6 +95,7 @@ class _PrivateNode:
                 env={"PATH": os.defpath, **os.environ},  # the node needs PATH to find a shell
                 start_new_session=True,  # only the program handles Ctrl-C
             )
+        self.lifeline: Any = self._process.stdin  # the node stops once every copy of this pipe is closed
         multiprocessing.util.Finalize(None, self.close, exitpriority=-10)  # after multiprocessing joins its children
         try:
             self._wait()
@@ -106,19 +108,13 @@ class _PrivateNode:
 
     def close(self) -> None:
         """Stops the node and removes its directory."""
-        if self._process.stdin is not None:
-            self._process.stdin.close()
+        self.lifeline.close()
         try:
             self._process.wait(_STOP_SECONDS)
         except subprocess.TimeoutExpired:  # the supervisor was killed or stopped
             os.killpg(self._process.pid, signal.SIGKILL)
             self._process.wait()
         shutil.rmtree(self.folder, ignore_errors=True)
-
-    def forget(self) -> None:
-        """Leaves the node to the process from which this one was forked."""
-        if self._process.stdin is not None:
-            self._process.stdin.close()
 
     def _wait(self) -> None:
         start = time.monotonic()
@@ -141,7 +137,7 @@ def _forget() -> None:
     global _starting
     _starting = threading.Lock()  # some other thread of the parent may have held it
     for private in _private:
-        private.forget()
+        private.lifeline.close()
     _private.clear()
 
 

@@ -62,9 +62,10 @@ class Attempt:
             for message in api.stream(f"/v1/jobs/{self.id}/done", idle=idle):
                 done = message.get("report")
                 if done is not None and done["index"] not in self._tasks:
-                    inline = "content" in done or not done["size"]
-                    pieces = [base64.b64decode(done.get("content", ""))] if inline else self._read(done, idle)
-                    self._receive(pieces, files)
+                    if "content" in done or not done["size"]:
+                        self._receive([base64.b64decode(done.get("content", ""))], files)
+                    else:
+                        self._receive(api.read(f"/v1/files/{done['result']}", idle=idle), files)
                     self._tasks.add(done["index"])
                     yield
                     if not self._missing():
@@ -104,9 +105,6 @@ class Attempt:
 
     def _missing(self) -> bool:
         return len(self.outcomes) < len(self.indexes)
-
-    def _read(self, done: Record, idle: api.Idle) -> Iterator[bytes]:
-        return api.read(f"/v1/files/{done['result']}", idle=idle)
 
     def _receive(self, pieces: Iterable[bytes], files: Receiver) -> None:
         """Handles the output of tasks. If that is interrupted, no outcome is recorded."""

@@ -51,7 +51,7 @@ def find(text: str) -> list[Attempt]:
             attempts = [attempt]
             while attempts[0].number:
                 attempts.insert(0, Attempt(attempts[0].header["continues"]))
-            return attempts + _later(attempt, jobs)
+            return attempts + later(attempt, jobs)
     if named or by_id:
         raise UnknownJobError(f"the job {text!r} was not started by meshnode.submit: use meshnode job result")
     names = {job["name"] for job in jobs if job.get("items")}
@@ -61,13 +61,9 @@ def find(text: str) -> list[Attempt]:
     raise UnknownJobError(f"no job{where} has the name or ID {text!r}: {close}meshnode job ls lists all jobs")
 
 
-def later(attempt: Attempt) -> list[Attempt]:
-    """Returns the retries that follow an attempt."""
-    return _later(attempt, api.call("/v1/jobs"))
-
-
-def _later(attempt: Attempt, jobs: list[dict[str, Any]]) -> list[Attempt]:
-    """Follows the chain of retries. If two continue the same attempt, the newer one counts."""
+def later(attempt: Attempt, jobs: list[dict[str, Any]] | None = None) -> list[Attempt]:
+    """Returns the retries that follow an attempt. If two continue the same attempt, the newer one counts."""
+    jobs = jobs or api.call("/v1/jobs")
     chain = [attempt]
     while True:
         wanted = title(attempt.header["name"], chain[-1].number + 1)

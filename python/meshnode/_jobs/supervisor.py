@@ -35,7 +35,7 @@ class Exit(NamedTuple):
     reason: str  # completes "the interpreter ..."
 
 
-def run(work: Callable[[Callable[[bytes], None]], None], memory: int, remedy: str) -> Exit:
+def run(work: Callable[[Callable[[bytes], object]], None], memory: int, remedy: str) -> Exit:
     """Calls work in a fork, with a function that sends a report.
 
     memory limits the fork and its descendants, and remedy tells the user how to raise that limit.
@@ -46,12 +46,8 @@ def run(work: Callable[[Callable[[bytes], None]], None], memory: int, remedy: st
         os.close(reader)
         with contextlib.suppress(OSError), open("/proc/self/oom_score_adj", "w") as file:
             file.write("1000")  # if the machine runs out of memory, the kernel spares the supervisor
-
-        def send(report: bytes) -> None:
-            os.write(writer, report)
-
-        work(send)
-        send(FINISHED)
+        work(lambda report: os.write(writer, report))
+        os.write(writer, FINISHED)
         sys.exit(0)
     os.close(writer)
     try:

@@ -7,7 +7,6 @@ with the result or error of each. An item's own output goes to standard error, t
 from __future__ import annotations
 
 import faulthandler
-import functools
 import os
 import sys
 from collections.abc import Iterator
@@ -47,7 +46,7 @@ class Task:
             if line and not records.peek(line):
                 self._decoder.define(records.parse(line))
         self._secrets = redaction.Secrets.of_task()
-        self._report: Callable[[bytes], None] = lambda report: None
+        self._report: Callable[[bytes], object] = lambda report: None
         self._program = program.Loaded(self._give_up)
         self._done = self._failed = self._checked = 0
 
@@ -97,7 +96,7 @@ class Task:
             file.seek(offset)
             yield from file
 
-    def _run_items(self, report: Callable[[bytes], None]) -> None:
+    def _run_items(self, report: Callable[[bytes], object]) -> None:
         """Runs the remaining items. Only the child calls it."""
         self._report = report
         os.close(self._output)
@@ -118,7 +117,7 @@ class Task:
                 self._append(records.line({"item": _index(line), **fields}))
 
     def _run_item(self, encoder: records.Encoder, function: Callable[[Any], Any], line: bytes) -> Record:
-        value, failure = self._call(encoder, functools.partial(self._apply, function, line))
+        value, failure = self._call(encoder, lambda: function(self._decoder.value(records.parse(line))))
         if failure is not None:
             return failure
         try:
@@ -127,9 +126,6 @@ class Task:
             text = f"the result {self._secrets.summary(value)} cannot be pickled ({self._message(e)})"
             return {"error": f"{text}: return plain data, or write a file", "cause": UNSENDABLE}
         return fields if "value" in fields else {"repr": records.summary(value), **fields}
-
-    def _apply(self, function: Callable[[Any], Any], line: bytes) -> Any:
-        return function(self._decoder.value(records.parse(line)))
 
     def _call(self, encoder: records.Encoder, function: Callable[[], Any]) -> tuple[Any, Record | None]:
         """Returns a function's value, or the fields that describe its exception."""

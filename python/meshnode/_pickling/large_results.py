@@ -6,6 +6,7 @@ The program has each part before the worker replies, so a result never depends o
 from __future__ import annotations
 
 import functools
+import operator
 import pickle
 from typing import Any, Callable
 
@@ -54,12 +55,8 @@ def _parts(link: Link) -> dict[str, memoryview]:
     parts = _arrived.get(link)
     if parts is None:
         parts = _arrived[link] = {}
-        link.on_close(functools.partial(_left, link))
+        link.on_close(functools.partial(operator.delitem, _arrived, link))
     return parts
-
-
-def _left(link: Link) -> None:
-    del _arrived[link]
 
 
 def _open(link: Link, address: Address) -> bool:

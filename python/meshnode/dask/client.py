@@ -117,7 +117,7 @@ class _Client:
     def _stop(self) -> None:
         cluster, self._cluster = self._cluster, None
         if cluster is not None:
-            cluster.close()
+            cluster.session.close()  # kills the workers
 
 
 _clients: dict[int, _Client] = {}  # by process ID, because a fork needs its own workers

@@ -110,10 +110,6 @@ class Cluster:
                 self.shifts += 1
                 self._program.call(self.session, self._shift, lambda *args: self.events.put(("shift_ended", *args)))
 
-    def close(self) -> None:
-        """Kills the workers."""
-        self.session.close()
-
     def _hello(self, link: Link, respond: Respond, node: str) -> None:
         worker = next(self._numbers)
         self._links[worker], self.nodes[worker] = link, node
