@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/binary"
 	"hash/crc32"
+	"math/bits"
 )
 
 const (
@@ -30,11 +31,7 @@ func (g Generator) Record(r *[Size]byte, i uint64) {
 	r[10], r[11] = 0x00, 0x11
 	const hex = "0123456789ABCDEF"
 	for at := range 32 {
-		digit := byte('0')
-		if at >= 16 {
-			digit = hex[i>>(4*(31-at))&15]
-		}
-		r[12+at] = digit
+		r[12+at] = hex[i>>(4*(31-at))&15] // the first 16 digits are zeros
 	}
 	copy(r[44:48], "\x88\x99\xaa\xbb")
 	filler := mix(state ^ 0xda942042e4dd58b5)
@@ -51,14 +48,10 @@ func skew(key *[16]byte, random uint64) {
 	case random%20 == 0:
 		copy(key[:], "heaviest key")
 	case random>>8&1 == 0:
-		table := 0
-		for bits := random >> 9; bits&1 == 0 && table < 63; bits >>= 1 {
-			table++
-		}
-		prefix := mix(uint64(table))
-		for at := range 6 {
-			key[at] = byte(prefix >> (8 * at))
-		}
+		table := min(bits.TrailingZeros64(random>>9), 63)
+		var prefix [8]byte
+		binary.LittleEndian.PutUint64(prefix[:], mix(uint64(table)))
+		copy(key[:6], prefix[:])
 	}
 }
 

@@ -251,9 +251,6 @@ func (f facts) structFields(path string, s *types.Struct, parents []types.Type) 
 		if tag == "-" || !field.Exported() {
 			continue
 		}
-		if name == "" {
-			name = field.Name()
-		}
 		suffix := ""
 		if strings.Contains(options, "omit") || strings.Contains(path, " request $") {
 			suffix = optional
@@ -261,7 +258,7 @@ func (f facts) structFields(path string, s *types.Struct, parents []types.Type) 
 		if strings.Contains(options, "string") {
 			t = types.Typ[types.String]
 		}
-		f.value(path+"."+name, t, suffix, parents)
+		f.value(path+"."+cmp.Or(name, field.Name()), t, suffix, parents)
 	}
 }
 

@@ -20,24 +20,20 @@ type declarations map[types.Object]code
 
 func index(pkgs []*packages.Package) declarations {
 	all := declarations{}
-	for _, p := range pkgs {
-		for _, file := range p.Syntax {
-			for n := range ast.Preorder(file) {
-				switch n := n.(type) {
-				case *ast.FuncDecl:
-					all[p.TypesInfo.Defs[n.Name]] = code{n, p.TypesInfo}
-				case *ast.ValueSpec:
-					for _, name := range n.Names {
-						if v, ok := p.TypesInfo.Defs[name].(*types.Var); ok && v.Parent() == p.Types.Scope() {
-							all[v] = code{n, p.TypesInfo}
-						}
-					}
-				case *ast.AssignStmt:
-					name, _ := n.Lhs[0].(*ast.Ident)
-					if closure, ok := n.Rhs[0].(*ast.FuncLit); ok && p.TypesInfo.Defs[name] != nil {
-						all[p.TypesInfo.Defs[name]] = code{closure, p.TypesInfo}
-					}
+	for c := range nodes(pkgs) {
+		switch n := c.node.(type) {
+		case *ast.FuncDecl:
+			all[c.info.Defs[n.Name]] = c
+		case *ast.ValueSpec:
+			for _, name := range n.Names {
+				if v, ok := c.info.Defs[name].(*types.Var); ok && v.Parent() == v.Pkg().Scope() {
+					all[v] = c
 				}
+			}
+		case *ast.AssignStmt:
+			name, _ := n.Lhs[0].(*ast.Ident)
+			if closure, ok := n.Rhs[0].(*ast.FuncLit); ok && c.info.Defs[name] != nil {
+				all[c.info.Defs[name]] = code{closure, c.info}
 			}
 		}
 	}

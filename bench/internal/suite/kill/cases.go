@@ -132,11 +132,7 @@ func coordinator(rank int) func(roles) [][]int {
 func everyCoordinator(r roles) [][]int { return [][]int{slices.Clone(r.coordinators)} }
 
 func inTurn(r roles) [][]int {
-	var rounds [][]int
-	for _, i := range r.coordinators[:len(r.coordinators)-1] {
-		rounds = append(rounds, []int{i})
-	}
-	return rounds
+	return slices.Collect(slices.Chunk(r.coordinators[:len(r.coordinators)-1], 1))
 }
 
 func thirtyAtOnce(r roles) [][]int { return atOnce(r, r.nodes*30/100) }
