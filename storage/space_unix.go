@@ -5,8 +5,8 @@ package storage
 import (
 	"errors"
 	"fmt"
-	"math"
-	"syscall"
+
+	"github.com/meshnode/meshnode/internal/disk"
 )
 
 // A full disk must not endanger stored data. The database cannot continue after a failed write, so
@@ -23,34 +23,15 @@ const fileReserve = 512 << 10
 
 // checkSpace returns ErrFull unless the disk has reserve bytes and the matching inodes free, and
 // the ballast is intact. If free space cannot be determined, it is left to the write to fail.
-func (s *Store) checkSpace(reserve uint64) error {
-	bytes, files := freeSpace(s.dir)
-	if bytes < reserve {
-		return fmt.Errorf("%w (%d KiB free in %s)", ErrFull, bytes>>10, s.dir)
-	}
-	if files < reserve/fileReserve {
-		return fmt.Errorf("%w (room for %d more files in %s)", ErrFull, files, s.dir)
+func (s *Store) checkSpace(reserve int64) error {
+	switch space, err := disk.SpaceOf(s.dir); {
+	case err != nil:
+	case space.Free < reserve:
+		return fmt.Errorf("%w (%d KiB free in %s)", ErrFull, space.Free>>10, s.dir)
+	case space.Files < reserve/fileReserve:
+		return fmt.Errorf("%w (room for %d more files in %s)", ErrFull, space.Files, s.dir)
 	}
 	return s.ballast.restore()
-}
-
-// freeSpace returns the free bytes and inodes on dir's disk, or math.MaxUint64 if they are
-// unknown.
-func freeSpace(dir string) (bytes, files uint64) {
-	var st syscall.Statfs_t
-	if err := syscall.Statfs(dir, &st); err != nil {
-		return math.MaxUint64, math.MaxUint64
-	}
-	return available(&st)
-}
-
-// available returns the bytes and inodes that st reports as free for an unprivileged user.
-func available(st *syscall.Statfs_t) (bytes, files uint64) {
-	bytes, files = uint64(st.Bavail)*blockSize(st), uint64(st.Ffree)
-	if st.Files == 0 { // the file system has no inode limit
-		files = math.MaxUint64
-	}
-	return bytes, files
 }
 
 // FreeDisk returns how many more bytes the disk and the quota allow the store to accept. It returns
@@ -61,15 +42,15 @@ func (s *Store) FreeDisk() int64 {
 		return 0
 	}
 	defer release()
-	free, _ := freeSpace(s.dir)
-	if free == math.MaxUint64 || s.checkSpace(blockReserve) != nil {
+	space, err := disk.SpaceOf(s.dir)
+	if err != nil || s.checkSpace(blockReserve) != nil {
 		return 0
 	}
-	free -= min(free, blockReserve)
+	free := max(0, space.Free-blockReserve)
 	if left, limited := s.quotaLeft(); limited {
-		free = min(free, left)
+		free = min(free, int64(left))
 	}
-	return int64(min(free, math.MaxInt64))
+	return free
 }
 
 // Room returns ErrFull if the store has no space for blocks.

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+
+	"github.com/meshnode/meshnode/internal/disk"
 )
 
 const stagingPrefix = ".meshnode-get-"
@@ -44,13 +46,8 @@ func RemoveAbandoned(path string) {
 			continue
 		}
 		dir := filepath.Join(filepath.Dir(path), e.Name())
-		lock, err := os.Open(dir)
-		if err != nil {
-			continue
+		if lock, err := disk.Lock(dir, os.O_RDONLY, syscall.LOCK_EX|syscall.LOCK_NB); err == nil {
+			_, _ = os.RemoveAll(dir), lock.Close()
 		}
-		if syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) == nil {
-			_ = os.RemoveAll(dir)
-		}
-		_ = lock.Close()
 	}
 }
