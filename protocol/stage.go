@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // StageKind determines what each task of a stage reads. The results of the stage's From stages are
@@ -306,10 +307,5 @@ func validName(name string) bool {
 	if name == "" || name == "." || name == ".." || len(name) > 255 {
 		return false
 	}
-	for _, r := range name {
-		if r == '/' || r == '\\' || r == 0 {
-			return false
-		}
-	}
-	return true
+	return !strings.ContainsAny(name, "/\\\x00")
 }

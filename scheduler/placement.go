@@ -274,12 +274,7 @@ func (p *Placement) awaits(now time.Time) bool {
 	if p.waited && p.round == 1 {
 		timeout = shortHedgeDelay
 	}
-	for _, n := range p.order {
-		if n.open > 0 && !n.doubted && !n.gone && now.Sub(n.asked) < timeout {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(p.order, func(n *placementNode) bool { return n.open > 0 && !n.doubted && !n.gone && now.Sub(n.asked) < timeout })
 }
 
 // silent reports whether a node is overdue or gone.

@@ -2,6 +2,7 @@ package scheduler
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -65,11 +66,7 @@ func (l *fairQueue) reset() {
 // serve advances virtual time to a task's start, and forgets the submitters that it has passed.
 func (l *fairQueue) serve(begin time.Duration) {
 	l.now = max(l.now, begin)
-	for id, next := range l.next {
-		if next <= l.now {
-			delete(l.next, id)
-		}
-	}
+	maps.DeleteFunc(l.next, func(_ peer.ID, next time.Duration) bool { return next <= l.now })
 }
 
 // policyOffset returns how much later or earlier a task is due than in order of arrival.

@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -81,11 +82,6 @@ type Reply struct {
 
 func (r *Reply) ok() bool { return r.Refused == "" && r.Gone == "" }
 
-func (r *Reply) why() string {
-	if r.Gone != "" {
-		return r.Gone
-	}
-	return r.Refused
-}
+func (r *Reply) why() string { return cmp.Or(r.Gone, r.Refused) }
 
 func (Ask) effect() {}

@@ -2,6 +2,7 @@ package scheduler
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -95,11 +96,7 @@ func (w *Worker) Tick(now time.Time, self peer.ID, nodes []Node, has protocol.Ne
 // addLifeline records that this worker has registered with a victim.
 func (w *Worker) addLifeline(now time.Time, number uint64) {
 	t := &w.steal
-	for n, until := range t.lifelines {
-		if !until.After(now) {
-			delete(t.lifelines, n)
-		}
-	}
+	maps.DeleteFunc(t.lifelines, func(_ uint64, until time.Time) bool { return !until.After(now) })
 	if t.lifelines == nil {
 		t.lifelines = map[uint64]time.Time{}
 	}

@@ -2,6 +2,7 @@ package scheduler
 
 import (
 	"cmp"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -194,11 +195,7 @@ func (w *Worker) reservedSlots() int {
 }
 
 func (w *Worker) expire(now time.Time) {
-	for id, r := range w.reserved {
-		if !r.until.After(now) {
-			delete(w.reserved, id)
-		}
-	}
+	maps.DeleteFunc(w.reserved, func(_ reservation, r room) bool { return !r.until.After(now) })
 	w.declined.expire(now)
 	w.dropTickets(func(t *ticket) bool { return !t.until.After(now) })
 	w.stolen = slices.DeleteFunc(w.stolen, func(x workItem) bool { return !x.until.After(now) })

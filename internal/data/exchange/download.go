@@ -229,7 +229,7 @@ func (d *download) receive(ctx context.Context, r *bufio.Reader) error {
 		case respRedirect:
 			return &redirectError{h.Peers}
 		case respFailed:
-			return fmt.Errorf("the peer reported: %q", truncate(h.Text, maxFailureBytes))
+			return fmt.Errorf("the peer reported: %q", protocol.Cut(h.Text, maxFailureBytes))
 		case respComing:
 			d.noteProgress()
 			continue

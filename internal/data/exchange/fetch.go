@@ -287,7 +287,7 @@ func (a *failures) add(ctx context.Context, source peer.ID, err error) error {
 		a.more++
 		return nil
 	}
-	a.texts = append(a.texts, fmt.Sprintf("%s: %s", source, truncate(err.Error(), maxFailureBytes)))
+	a.texts = append(a.texts, fmt.Sprintf("%s: %s", source, protocol.Cut(err.Error(), maxFailureBytes)))
 	return nil
 }
 

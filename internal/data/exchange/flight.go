@@ -9,6 +9,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -30,10 +31,7 @@ func (x *Exchange) share(ctx context.Context, key string, fetch func(context.Con
 		if err != nil {
 			return err
 		}
-		select {
-		case <-f.done:
-		case <-ctx.Done():
-		}
+		lifetime.Await(ctx, f.done)
 		x.leaveFlight(key, f)
 		if ctx.Err() != nil {
 			return ctx.Err()

@@ -135,7 +135,7 @@ func receiveRange(r *bufio.Reader, req request, w io.Writer) error {
 	case h.Kind == respBusy:
 		return errBusy
 	case h.Kind == respFailed:
-		return fmt.Errorf("the peer reported: %q", truncate(h.Text, maxFailureBytes))
+		return fmt.Errorf("the peer reported: %q", protocol.Cut(h.Text, maxFailureBytes))
 	case h.Kind != respRange || h.Size != req.Length:
 		return fmt.Errorf("the peer sent a header of kind %d for %d bytes", h.Kind, h.Size)
 	}

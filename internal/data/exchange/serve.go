@@ -204,7 +204,7 @@ func (x *Exchange) serveBlocks(ctx context.Context, w *bufio.Writer, req request
 		}
 	}
 	if err := <-failed; err != nil {
-		return writeHeader(w, header{Kind: respFailed, Text: truncate(err.Error(), maxTextSent)})
+		return writeHeader(w, header{Kind: respFailed, Text: protocol.Cut(err.Error(), maxTextSent)})
 	}
 	return writeHeader(w, header{Kind: respEnd})
 }
@@ -291,7 +291,7 @@ func (x *Exchange) serveRange(ctx context.Context, w io.Writer, req request) err
 		err = fmt.Errorf("the range %d+%d of a file of %d bytes", req.Offset, req.Length, f.Size())
 	}
 	if err != nil {
-		return writeHeader(w, header{Kind: respFailed, Text: truncate(err.Error(), maxTextSent)})
+		return writeHeader(w, header{Kind: respFailed, Text: protocol.Cut(err.Error(), maxTextSent)})
 	}
 	if err := writeHeader(w, header{Kind: respRange, Size: req.Length}); err != nil {
 		return err
@@ -306,11 +306,4 @@ func copyRange(w io.Writer, f *storage.File, offset, length int64) error {
 	f.ReadAheadUntil(offset + length)
 	_, err := io.CopyN(w, f, length)
 	return err
-}
-
-func truncate(text string, limit int) string {
-	if len(text) <= limit {
-		return text
-	}
-	return text[:limit] + "..."
 }

@@ -77,9 +77,7 @@ func Start(cfg Config) (*Host, error) {
 	if len(cfg.SwarmKey) == 0 { // without a key, libp2p would join the public network
 		return nil, ErrSwarmKey
 	}
-	if cfg.Listen == "" {
-		cfg.Listen = DefaultListen
-	}
+	cfg.Listen = cmp.Or(cfg.Listen, DefaultListen)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	key, err := identity(cfg.Dir)
 	if err != nil {

@@ -188,20 +188,14 @@ func (l *Loop) warmUp(ctx context.Context) bool {
 
 // lane runs the rounds of one priority.
 func (l *Loop) lane(ctx context.Context, priority scheduler.RepairPriority) {
-	timer := time.NewTimer(0)
-	defer timer.Stop()
 	for ctx.Err() == nil {
 		var keys []string
+		var idle time.Duration
 		l.read(func(now time.Time, m *scheduler.Repair) {
-			keys = m.Next(now, priority, maxGroups)
-			timer.Reset(m.Wake(priority).Sub(now))
+			keys, idle = m.Next(now, priority, maxGroups), m.Wake(priority).Sub(now)
 		})
 		if len(keys) == 0 {
-			select {
-			case <-timer.C:
-			case <-l.wake[priority]:
-			case <-ctx.Done():
-			}
+			lifetime.Rest(ctx, idle, l.wake[priority])
 			continue
 		}
 		began := time.Now()

@@ -21,21 +21,16 @@ const maxTracked = 1 << 16
 // holders of the enclosing DAG, then from any node. It stores nothing, because a file may be larger
 // than this node's disk.
 func (s *Service) Reader(ctx context.Context, roots ...protocol.CID) storage.Getter {
-	return s.newReader(ctx, roots)
+	return s.FilesReader(ctx, roots, nil)
 }
 
 // FilesReader is like Reader for files of known sizes that are read in order. It fetches consecutive
 // small ones in one round trip.
 func (s *Service) FilesReader(ctx context.Context, roots []protocol.CID, sizes []int64) storage.Getter {
-	r := s.newReader(ctx, roots)
-	r.batcher.addSiblings(roots, sizes)
-	return r
-}
-
-func (s *Service) newReader(ctx context.Context, roots []protocol.CID) *reader {
 	r := &reader{service: s, locations: map[protocol.CID]*location{}, batcher: newBatcher(s.exchange.Pass)}
 	r.remote = s.exchange.Reader(func(_ context.Context, c protocol.CID) []peer.ID { return s.cluster.Sources(r.holders(c)) })
 	r.locate(ctx, roots)
+	r.batcher.addSiblings(roots, sizes)
 	return r
 }
 

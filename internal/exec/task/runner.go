@@ -131,9 +131,7 @@ const (
 
 // NewRunner returns a Runner. It starts no goroutine and does not access the disk.
 func NewRunner(cfg Config) *Runner {
-	if cfg.SortMemory == 0 {
-		cfg.SortMemory = shuffle.DefaultMemory
-	}
+	cfg.SortMemory = cmp.Or(cfg.SortMemory, shuffle.DefaultMemory)
 	return &Runner{
 		cfg:     cfg,
 		scratch: filepath.Join(cfg.Dir, "scratch"),

@@ -89,16 +89,13 @@ var errOvertaken = errors.New("the job no longer needs its inputs")
 // commit makes one attempt to commit the job. It gives up if the job stops needing its inputs, which
 // leaves the link to the result.
 func (c *custody) commit(ctx context.Context, changed <-chan struct{}) error {
-	var watcher sync.WaitGroup
-	defer watcher.Wait()
 	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	watcher.Go(func() {
+	defer lifetime.Start(ctx, func(ctx context.Context) {
 		for use := scheduler.InputsNeeded; use.NeedCopies() && lifetime.Await(ctx, changed); {
 			use, changed = c.Engine.InputUse(ctx, c.id)
 		}
 		cancel(errOvertaken)
-	})
+	})()
 	err := c.snapshot(ctx)
 	if err == nil {
 		err = commit(ctx, c.Cluster, c.Replicas, c.manifest, c.doc)

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/golang-lru/v2/simplelru"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -86,12 +87,10 @@ func (b *blockCache) readAt(ctx context.Context, info api.FileInfo, p []byte, of
 // get waits for one block.
 func (b *blockCache) get(ctx context.Context, info api.FileInfo, index int64) ([]byte, error) {
 	one := b.want(info, index)
-	select {
-	case <-one.ready:
-		return one.data, one.err
-	case <-ctx.Done():
+	if !lifetime.Await(ctx, one.ready) {
 		return nil, context.Cause(ctx)
 	}
+	return one.data, one.err
 }
 
 // fetchAhead prefetches the blocks that follow index.

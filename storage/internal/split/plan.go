@@ -1,6 +1,7 @@
 package split
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path/filepath"
@@ -92,9 +93,7 @@ func cutInputs(ctx context.Context, g dag.Getter, p dag.Adder, inputs []Source, 
 	}
 	pl := planner{get: g, put: p, size: cut.Size, record: cut.Record, apart: cut.Apart || cut.Steady, even: even, text: cut.Text}
 	pl.table = protocol.SplitTable{Record: cut.Record, Text: cut.Text, TextOnly: cut.Text && cut.TextOnly, ZeroTerminated: cut.ZeroTerminated}
-	if pl.size == 0 {
-		pl.size = DefaultSize(total, cut.Slots)
-	}
+	pl.size = cmp.Or(pl.size, DefaultSize(total, cut.Slots))
 	if cut.Record > 0 {
 		pl.size = max(1, pl.size/cut.Record) * cut.Record
 	}

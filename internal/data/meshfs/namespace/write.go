@@ -1,6 +1,7 @@
 package namespace
 
 import (
+	"cmp"
 	"io/fs"
 	"slices"
 	"time"
@@ -107,9 +108,7 @@ func (w Write) BeganFrom(e *Entry) bool {
 func (w Write) Apply(s protocol.FileState, author Author) (protocol.FileState, error) {
 	current, conflicts := View(w.Info.Path, s)
 	shown := current
-	if shown == nil {
-		shown = w.Shown
-	}
+	shown = cmp.Or(shown, w.Shown)
 	if err := w.check(shown); err != nil {
 		return s, err
 	}

@@ -2,6 +2,7 @@ package route
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -137,9 +138,7 @@ func (r Route) decode(w http.ResponseWriter, req *http.Request, q any) error {
 	all, body := parameters(q)
 	for name, v := range all {
 		text := req.PathValue(name)
-		if text == "" {
-			text = req.URL.Query().Get(name)
-		}
+		text = cmp.Or(text, req.URL.Query().Get(name))
 		if err := decodeParameter(req, name, text, v.Addr().Interface()); err != nil {
 			return err
 		}
