@@ -42,6 +42,8 @@ type FileVersion struct {
 	// Pin identifies the pin entry that holds Root for this version. It is zero in versions from
 	// store formats 2 and 3, which have one pin for each pair of content and path.
 	Pin uint64 `cbor:"8,keyasint,omitempty"`
+	// Spread means that Root is placed by segment.
+	Spread bool `cbor:"16,keyasint,omitempty"`
 	// Label is the Unix time that appears in the name of this version's conflict file.
 	Label int64 `cbor:"9,keyasint"`
 

@@ -164,6 +164,8 @@ const (
 	JobProtocol = "/meshnode/job/3"
 	// EarlyProtocol is never opened. A node lists it to say that it understands Manifest.Early.
 	EarlyProtocol = "/meshnode/early/1"
+	// SegmentProtocol is never opened either. A node lists it to say that it honors a SegmentLease.
+	SegmentProtocol = "/meshnode/segment/1"
 	// JobProtocol2 carries the same messages without spans, for nodes that lack JobProtocol.
 	JobProtocol2 = "/meshnode/job/2"
 	// CallProtocol carries RPCs.

@@ -75,6 +75,8 @@ type Manifest struct {
 	// Early means that the submitter's node is the job's first coordinator, and may run its tasks
 	// before the commit. A node that ignores this waits for the commit, and at worst repeats tasks.
 	Early bool `cbor:"early,omitempty"`
+	// Stored lists the inputs that are not copied for the job. A node that ignores this copies them.
+	Stored []StoredInput `cbor:"stored,omitempty"`
 	// Chosen lists the nodes that may run the tasks of an at-most-once job.
 	Chosen    []Chosen  `cbor:"chosen,omitempty"`
 	Created   time.Time `cbor:"created"`
@@ -217,7 +219,7 @@ func (m *Manifest) check() error {
 	if err := cmp.Or(m.Policy.check(), m.Require.Check(), checkEnv(m.Env), m.Secrets.check()); err != nil {
 		return err
 	}
-	switch parts := cmp.Or(m.checkChosen(), m.checkContent(), m.checkBatch()); {
+	switch parts := cmp.Or(m.checkChosen(), m.checkContent(), m.checkBatch(), m.checkStored()); {
 	case m.Secrets != nil && m.Policy.Memo:
 		return errors.New("results that depend on secrets cannot be reused")
 	case m.Policy.Verifies() && m.Mode != Strict:

@@ -27,6 +27,8 @@ type Short struct {
 	Roots   int `cbor:"1,keyasint"`           // under-replicated pinned roots
 	Copies  int `cbor:"2,keyasint,omitempty"` // the lowest number of copies among all of it
 	Results int `cbor:"3,keyasint,omitempty"` // under-replicated results of ended jobs
+	// Segments counts the under-replicated pieces of spread content.
+	Segments int `cbor:"4,keyasint,omitempty"`
 }
 
 // Hold asks the receiver to fetch complete DAGs from any of the sources and store them. The
@@ -49,6 +51,8 @@ type Hold struct {
 	For CID `cbor:"12,keyasint,omitzero"`
 	// Background means that no task or reader waits for the copies, so other transfers go first.
 	Background bool `cbor:"13,keyasint,omitempty"`
+	// Leases marks the content as pieces of spread content, and replaces Until and For.
+	Leases []SegmentLease `cbor:"14,keyasint,omitempty"`
 }
 
 // Sent holds small blocks that are sent inline with a request, which saves a distant receiver a
@@ -73,7 +77,7 @@ func (s Sent) Bounded() bool {
 
 // Bounded implements Question.
 func (h Hold) Bounded() bool {
-	return h.Sent.Bounded() && len(h.Roots)+len(h.Blocks) <= MaxRoots && allDefined(h.Roots) &&
+	return h.Sent.Bounded() && len(h.Roots)+len(h.Blocks) <= MaxRoots && allDefined(h.Roots) && leasesBounded(h.Leases) &&
 		allDefined(h.Blocks) && len(h.Sources) <= MaxSources && allNamed(h.Sources) && len(h.Receipts) <= 4*MaxReceiptBatch && h.Until >= 0
 }
 
@@ -84,14 +88,15 @@ type Held struct {
 	Roots  []CID `cbor:"1,keyasint"`
 	Job    CID   `cbor:"2,keyasint,omitempty"`
 	Blocks []CID `cbor:"3,keyasint,omitempty"`
-	// Until and For ask the receiver to retain the stored content, as in Hold.
-	Until int64 `cbor:"4,keyasint,omitempty"`
-	For   CID   `cbor:"12,keyasint,omitzero"`
+	// Until, For and Leases ask the receiver to retain the stored content, as in Hold.
+	Until  int64          `cbor:"4,keyasint,omitempty"`
+	For    CID            `cbor:"12,keyasint,omitzero"`
+	Leases []SegmentLease `cbor:"14,keyasint,omitempty"`
 }
 
 // Bounded implements Question.
 func (h Held) Bounded() bool {
-	return len(h.Roots)+len(h.Blocks) <= MaxRoots && allDefined(h.Roots) && allDefined(h.Blocks) && h.Until >= 0
+	return len(h.Roots)+len(h.Blocks) <= MaxRoots && allDefined(h.Roots) && allDefined(h.Blocks) && h.Until >= 0 && leasesBounded(h.Leases)
 }
 
 // HeldAnswer is the response to Held.
@@ -103,12 +108,14 @@ type HeldAnswer struct {
 	// Short summarizes the under-replicated content that the responder is responsible for. It is
 	// nil if everything is replicated.
 	Short *Short `cbor:"19,keyasint,omitempty"`
+	// Space is nil if the responder's release cannot keep segments.
+	Space *StoreSpace `cbor:"38,keyasint,omitempty"`
 }
 
 // Bounded implements Answer.
 func (a HeldAnswer) Bounded() bool {
 	return len(a.Held) <= MaxRoots && (a.Can == nil || a.Can.Bounded()) && (a.InUse == nil || a.InUse.bounded()) &&
-		(a.Short == nil || noneNegative(a.Short.Roots, a.Short.Copies, a.Short.Results))
+		(a.Short == nil || noneNegative(a.Short.Roots, a.Short.Copies, a.Short.Results, a.Short.Segments)) && a.Space.bounded()
 }
 
 // Submit hands a job to one of its coordinators, which commits or rejects it.

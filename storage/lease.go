@@ -130,13 +130,16 @@ func (s *Store) UnleasePrefix(prefix string) error {
 
 // Leases calls fn for each lease in a snapshot, in order of name. Expired leases are included until
 // a collection removes them. An error from fn stops the listing and is returned.
-func (s *Store) Leases(fn func(Lease) error) error {
+func (s *Store) Leases(fn func(Lease) error) error { return s.LeasesUnder("", fn) }
+
+// LeasesUnder is like Leases for those whose names start with prefix.
+func (s *Store) LeasesUnder(prefix string, fn func(Lease) error) error {
 	release, err := s.use()
 	if err != nil {
 		return err
 	}
 	defer release()
-	return s.meta.scan([]byte{leaseSpace}, nil, func(key, value []byte) (bool, error) {
+	return s.meta.scan(spaceKey(leaseSpace, prefix), nil, func(key, value []byte) (bool, error) {
 		l, err := decodeLease(string(key[1:]), value)
 		if err != nil {
 			return false, err

@@ -5,8 +5,10 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"math/bits"
 
 	"github.com/meshnode/meshnode/internal/disk"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // A full disk must not endanger stored data. The database cannot continue after a failed write, so
@@ -53,6 +55,21 @@ func (s *Store) FreeDisk() int64 {
 	return free
 }
 
+// Space returns the free space of the store. Its capacity is what the disk and the quota allowed when
+// Space was first called. That is rounded to four bits, so that a restart seldom changes it.
+func (s *Store) Space() protocol.StoreSpace {
+	free := min(s.FreeDisk(), protocol.MaxBytes)
+	if s.capacity.Load() == 0 {
+		room := uint64(max(1, free+s.bytes.Load()+s.scratchBytes.Load()))
+		low := max(0, bits.Len64(room)-4)
+		s.capacity.CompareAndSwap(0, int64(min(room>>low<<low, protocol.MaxBytes)))
+	}
+	return protocol.StoreSpace{Capacity: s.capacity.Load(), Free: free, Spare: max(0, free-s.headroom()-1)}
+}
+
+// headroom returns the unused quota at which the store counts as full.
+func (s *Store) headroom() int64 { return min(blockReserve, s.Quota()/16) }
+
 // Room returns ErrFull if the store has no space for blocks.
 func (s *Store) Room() error {
 	release, err := s.use()
@@ -60,7 +77,7 @@ func (s *Store) Room() error {
 		return err
 	}
 	defer release()
-	if left, limited := s.quotaLeft(); limited && left <= uint64(min(blockReserve, s.Quota()/16)) {
+	if left, limited := s.quotaLeft(); limited && left <= uint64(s.headroom()) {
 		return quotaError{s.Quota()} // small blocks may still fit, but a result probably would not
 	}
 	return s.checkSpace(blockReserve)

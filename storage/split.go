@@ -53,6 +53,10 @@ type Cut struct {
 type Source struct {
 	Root protocol.CID
 	Name string
+	// Scattered means that the input's holders differ from those of other inputs, and Spread that each
+	// of its segments has holders of its own. If the size of splits is left to CutInputs, it then avoids
+	// splits that no one node holds.
+	Scattered, Spread bool
 }
 
 // CutInputs cuts the files of all inputs into splits, in order, and stores the split table. Small
@@ -123,6 +127,16 @@ func (s Split) Head(i int, n int64) Split { return Split(split.Split(s).Head(i, 
 
 // Before returns a split that reads the lines of the file that precede range i.
 func (s Split) Before(i int) Split { return Split(split.Split(s).Before(i)) }
+
+// SelfContained reports whether a range is large enough, or is cut so, that its neighbors need few of
+// its leaves. They are then not worth caching.
+func SelfContained(r protocol.Range) bool { return split.SelfContained(r) }
+
+// Samples returns up to n leaves that are evenly spaced over the split's bytes. The nodes that have them
+// probably have the rest. It reads the inner nodes of the files, and no leaves.
+func (s *Splits) Samples(ctx context.Context, g Getter, in Split, n int) ([]protocol.CID, error) {
+	return s.impl.Samples(ctx, g, split.Split(in), n)
+}
 
 // FindSplit returns one split of a table.
 func FindSplit(ctx context.Context, g Getter, table protocol.CID, index int) (Split, error) {

@@ -66,9 +66,10 @@ type Store struct {
 	marks completeMarks
 	gaps  gapCache
 
-	quota   atomic.Int64
-	usage   *usage     // for collections
-	leasing sync.Mutex // serializes changes to leases
+	quota    atomic.Int64
+	capacity atomic.Int64 // see Space
+	usage    *usage       // for collections
+	leasing  sync.Mutex   // serializes changes to leases
 
 	life    sync.Mutex
 	closed  bool           // guarded by life

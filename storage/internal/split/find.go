@@ -46,19 +46,21 @@ func NewSplits() *Splits {
 // Open is like Split.Open, but decodes a file's root, which may have a thousand links, only once
 // for all its splits.
 func (s *Splits) Open(ctx context.Context, g dag.Getter, split Split) io.ReadCloser {
-	return split.reader(func(c protocol.CID) (*unixfs.File, error) {
-		if root, known := s.roots.Get(c); known {
-			return root.Open(ctx, g), nil
-		}
-		f, err := unixfs.NewFile(ctx, g, c)
-		if err != nil {
-			return nil, err
-		}
-		if root, hasLinks := f.Root(); hasLinks {
-			s.roots.Add(c, root)
-		}
-		return f, nil
-	})
+	return split.reader(func(c protocol.CID) (*unixfs.File, error) { return s.open(ctx, g, c) })
+}
+
+func (s *Splits) open(ctx context.Context, g dag.Getter, c protocol.CID) (*unixfs.File, error) {
+	if root, known := s.roots.Get(c); known {
+		return root.Open(ctx, g), nil
+	}
+	f, err := unixfs.NewFile(ctx, g, c)
+	if err != nil {
+		return nil, err
+	}
+	if root, hasLinks := f.Root(); hasLinks {
+		s.roots.Add(c, root)
+	}
+	return f, nil
 }
 
 // cachedDoc returns a document from the cache, or reads it from g and caches it.

@@ -35,7 +35,8 @@ func sniff(ctx context.Context, g dag.Getter, files []inputFile, cut Cut, size i
 		f := &files[i]
 		ending := strings.ToLower(path.Ext(f.path))
 		f.quoted = cut.Quoted || f.Length <= maxQuoteScan && (ending == ".csv" || ending == ".tsv")
-		if f.Pack != protocol.Plain || f.Length <= size && slices.Contains(textExtensions, ending) {
+		uncut := f.Length <= size && !f.segmented()
+		if f.Pack != protocol.Plain || uncut && (f.alone || slices.Contains(textExtensions, ending)) { // its reader examines it
 			continue
 		}
 		group.Go(func() error {

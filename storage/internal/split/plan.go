@@ -61,10 +61,11 @@ type Cut struct {
 	Steady         bool
 }
 
-// Source is an input file or directory and its name.
+// Source mirrors storage.Source, which documents the fields.
 type Source struct {
-	Root protocol.CID
-	Name string
+	Root              protocol.CID
+	Name              string
+	Scattered, Spread bool
 }
 
 // CutInputs cuts the files of all inputs into splits, in order, and stores the split table. See
@@ -94,6 +95,11 @@ func cutInputs(ctx context.Context, g dag.Getter, p dag.Adder, inputs []Source, 
 	pl := planner{get: g, put: p, size: cut.Size, record: cut.Record, apart: cut.Apart || cut.Steady, even: even, text: cut.Text}
 	pl.table = protocol.SplitTable{Record: cut.Record, Text: cut.Text, TextOnly: cut.Text && cut.TextOnly, ZeroTerminated: cut.ZeroTerminated}
 	pl.size = cmp.Or(pl.size, DefaultSize(total, cut.Slots))
+	if cut.Size == 0 && cut.Sample == 0 && total > oneSplit {
+		if err := followPlacement(ctx, g, files); err != nil {
+			return "", t, err
+		}
+	}
 	if cut.Record > 0 {
 		pl.size = max(1, pl.size/cut.Record) * cut.Record
 	}
@@ -116,7 +122,11 @@ func cutInputs(ctx context.Context, g dag.Getter, p dag.Adder, inputs []Source, 
 // inputFile is a file to cut.
 type inputFile struct {
 	protocol.Range
-	path string
+	path   string
+	source Source
+	// These are set if its splits follow its placement.
+	alone  bool    // it shares no split with another file
+	starts []int64 // the offsets at which segments begin, in order
 
 	format textFormat // text format
 	mark   int        // length of the byte-order mark
@@ -150,7 +160,7 @@ func listFiles(ctx context.Context, g dag.Getter, inputs []Source, cut Cut) (fil
 			if total += length; total < 0 {
 				return dag.Malformed("the total size of the inputs overflows")
 			}
-			files = append(files, inputFile{Range: r, path: path})
+			files = append(files, inputFile{Range: r, path: path, source: input})
 			return nil
 		})
 		if err != nil {

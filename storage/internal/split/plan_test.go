@@ -231,7 +231,7 @@ func TestRecordsAndCompressedFiles(t *testing.T) {
 	equal(t, "lines", string(m.records(t, table, doc.Count)), "one\ntwo\nthree\nfour\n")
 	for name, data := range map[string][]byte{"no gzip": []byte("no gzip"), "one cut short": gz.Bytes()[:gz.Len()-9]} {
 		file := m.add(t, data)
-		table, _, err = CutInputs(t.Context(), m, m, []Source{{file, "x.gz"}}, Cut{Size: 5})
+		table, _, err = CutInputs(t.Context(), m, m, []Source{{Root: file, Name: "x.gz"}}, Cut{Size: 5})
 		ok(t, err)
 		split, err := FindSplit(t.Context(), m, table, 0)
 		ok(t, err)
@@ -240,7 +240,7 @@ func TestRecordsAndCompressedFiles(t *testing.T) {
 		}
 	}
 	cut := chunked(t, m, gz.Bytes(), 7)
-	table, _, err = CutInputs(t.Context(), m, m, []Source{{cut, "x.gz"}}, Cut{Size: 5})
+	table, _, err = CutInputs(t.Context(), m, m, []Source{{Root: cut, Name: "x.gz"}}, Cut{Size: 5})
 	ok(t, err)
 	split, err := FindSplit(t.Context(), m, table, 0)
 	ok(t, err)

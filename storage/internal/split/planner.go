@@ -3,6 +3,7 @@ package split
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/meshnode/meshnode/protocol"
@@ -41,8 +42,8 @@ func storedName(name string) string {
 
 // files cuts all files.
 func (pl *planner) files(ctx context.Context, files []inputFile) error {
-	for _, f := range files {
-		if pl.apart {
+	for i, f := range files {
+		if pl.apart || f.alone || i > 0 && files[i-1].alone || slices.Contains(f.starts, 0) {
 			if err := pl.flush(ctx); err != nil {
 				return err
 			}
@@ -65,6 +66,8 @@ func (pl *planner) cut(ctx context.Context, f inputFile) error {
 		return pl.addAlone(ctx, f.Range)
 	case whole:
 		size = max(size, f.Length)
+	case f.segmented() && !f.quoted:
+		return pl.cutAtSegments(ctx, f)
 	case !pl.even && f.Length > size && pl.record == 0 && !pl.table.ZeroTerminated && (f.quoted || size < exactBelow):
 		return pl.cutLines(ctx, f)
 	}

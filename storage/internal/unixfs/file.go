@@ -216,6 +216,9 @@ func (f *File) find(offset int64) (*leaf, error) {
 		if len(path) > maxFileDepth {
 			return nil, dag.Malformed("a file deeper than %d levels", maxFileDepth)
 		}
+		if l := f.tail(here.node.Links[i].CID, start, here.node.Sizes[i], offset); l != nil {
+			return l, nil
+		}
 		n, err := f.fetch(here.node.Links[i].CID, here.node.Sizes[i])
 		if err != nil {
 			return nil, err
@@ -227,6 +230,51 @@ func (f *File) find(offset int64) (*leaf, error) {
 			f.mu.Unlock()
 		}
 	}
+}
+
+// LeafAt returns the block that contains an offset. It does not read that block if it is raw.
+func (f *File) LeafAt(offset int64) (protocol.CID, error) {
+	here := f.root
+	for range maxFileDepth {
+		if offset < 0 || offset >= f.Size() {
+			break
+		}
+		if offset < here.start+int64(len(here.node.Data)) {
+			return here.name, nil
+		}
+		i, start := here.child(offset)
+		c := here.node.Links[i].CID
+		if c.Codec() == protocol.CodecRaw {
+			return c, nil
+		}
+		n, err := f.fetch(c, here.node.Sizes[i])
+		if err != nil {
+			return "", err
+		}
+		here = span{node: n, start: start, name: c}
+	}
+	return "", dag.Malformed("%s has no leaf at offset %d", f.root.name, offset)
+}
+
+// MaxTail is the length of the longest tail of a leaf that is fetched by itself.
+const MaxTail = 64 << 10
+
+// TailGetter is a Getter that can read the end of a leaf alone. See storage.TailGetter for details.
+type TailGetter interface {
+	GetTail(ctx context.Context, c protocol.CID, offset int64) []byte
+}
+
+// tail returns the end of a leaf from offset on, or nil if the whole leaf must be read.
+func (f *File) tail(c protocol.CID, start, size, offset int64) *leaf {
+	g, able := f.get.(TailGetter)
+	from := (offset - start) / protocol.TailAlign * protocol.TailAlign
+	if !able || c.Codec() != protocol.CodecRaw || from < MaxTail || size-from > MaxTail {
+		return nil
+	}
+	if data := g.GetTail(f.ctx, c, from); int64(len(data)) == size-from {
+		return &leaf{data: data, start: start + from}
+	}
+	return nil
 }
 
 // pathTo returns the cached nodes that cover offset, root first.

@@ -35,13 +35,18 @@ func Import(ctx context.Context, p dag.Adder, path string, report func(bytes int
 	return (&importer{put: p, report: report}).run(ctx, path)
 }
 
+// ImportInOrder is like Import, but stores the leaves one at a time, in the order of the layout.
+func ImportInOrder(ctx context.Context, p dag.Adder, path string, report func(bytes int64)) (Imported, error) {
+	return (&importer{put: p, report: report, workers: 1}).run(ctx, path)
+}
+
 func (im *importer) run(ctx context.Context, path string) (Imported, error) {
 	info, err := os.Stat(path)
 	if err != nil {
 		return Imported{}, err
 	}
 	group, scanning := errgroup.WithContext(ctx)
-	group.SetLimit(runtime.GOMAXPROCS(0))
+	group.SetLimit(cmp.Or(im.workers, runtime.GOMAXPROCS(0)))
 	im.group = group
 	tree, err := im.scan(scanning, path, fs.FileInfoToDirEntry(info), 0)
 	// A worker's error takes precedence, because it is what canceled the scan.
@@ -61,14 +66,15 @@ func (im *importer) run(ctx context.Context, path string) (Imported, error) {
 // importer stores file leaves on a bounded number of workers while it scans, and then builds the
 // inner nodes.
 type importer struct {
-	put    dag.Adder
-	refer  Referrer // nil unless the import is in place
-	group  *errgroup.Group
-	files  int // used only by the scanning goroutine
-	left   int // symbolic links that point outside the root; likewise
-	mu     sync.Mutex
-	bytes  int64 // guarded by mu
-	report func(bytes int64)
+	put     dag.Adder
+	refer   Referrer // nil unless the import is in place
+	workers int      // 0 means one for each core
+	group   *errgroup.Group
+	files   int // used only by the scanning goroutine
+	left    int // symbolic links that point outside the root; likewise
+	mu      sync.Mutex
+	bytes   int64 // guarded by mu
+	report  func(bytes int64)
 }
 
 // entry is a scanned file, directory or symbolic link.

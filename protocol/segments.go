@@ -1,0 +1,92 @@
+package protocol
+
+import (
+	"errors"
+	"slices"
+)
+
+// Content is either whole on each of its holders, or spread. The pieces of spread content are its
+// segments, and singly all its blocks that have links. Each piece ranks the nodes by its own CID.
+
+// Segment is a document that links to a run of consecutive leaves. A node that holds its DAG holds
+// those leaves, so a segment is placed, verified and repaired like any other content.
+type Segment struct {
+	Leaves []CID `cbor:"segment"`
+	Size   int64 `cbor:"size"` // of all leaves, in bytes
+}
+
+// SegmentLease is one reason for a node to keep a piece of spread content.
+type SegmentLease struct {
+	// Owner is the root of the content, the job that reads it, or the random ID of a write in progress.
+	Owner  CID `cbor:"1,keyasint"`
+	Copies int `cbor:"2,keyasint"` // the number of nodes that should have this lease
+	// Until is the Unix time at which the lease ends. Zero means that it lasts while Owner is pinned.
+	Until int64 `cbor:"3,keyasint,omitempty"`
+}
+
+// Pinned reports whether the lease lasts for as long as its owner is pinned.
+func (l SegmentLease) Pinned() bool { return l.Until == 0 }
+
+// Bounded reports whether an honest node could have sent the lease.
+func (l SegmentLease) Bounded() bool {
+	return l.Owner.Defined() && l.Copies >= 1 && l.Copies <= MaxCopies && l.Until >= 0
+}
+
+// maxSegmentLeases limits the leases in one request.
+const maxSegmentLeases = 4
+
+func leasesBounded(leases []SegmentLease) bool {
+	return len(leases) <= maxSegmentLeases && all(leases, (*SegmentLease).Bounded)
+}
+
+// StoreSpace describes a node's block store, in bytes.
+type StoreSpace struct {
+	// Capacity weights the node's share of the segments. It is constant while the node runs.
+	Capacity int64 `cbor:"1,keyasint"`
+	Free     int64 `cbor:"2,keyasint"`
+	// Spare is the part of Free that segments may take. The rest lets the node go on running tasks.
+	Spare int64 `cbor:"3,keyasint"`
+}
+
+func (s *StoreSpace) bounded() bool {
+	return s == nil || min(s.Capacity, s.Free, s.Spare) >= 0 && max(s.Capacity, s.Free, s.Spare) <= MaxBytes
+}
+
+// StoredInput is an input of a job that is kept where it is, apart from the job's other data.
+type StoredInput struct {
+	_      struct{} `cbor:",toarray"`
+	Root   CID
+	Copies int // that the job verifies before it is committed
+	Spread bool
+}
+
+// Bundle returns the roots of the closure that are placed together, each as a whole DAG. If the job
+// has stored inputs, it leaves out those and the split tables, which link to them.
+func (m *Manifest) Bundle() []CID {
+	apart := map[CID]bool{}
+	for _, in := range m.Stored {
+		apart[in.Root] = true
+	}
+	for _, table := range m.ShallowTables() {
+		apart[table] = true
+	}
+	return slices.DeleteFunc(m.Closure(), func(c CID) bool { return apart[c] })
+}
+
+// ShallowTables returns the split tables that are placed without the files that they link to.
+func (m *Manifest) ShallowTables() (tables []CID) {
+	for _, s := range m.Stages {
+		if len(m.Stored) > 0 && s.Splits.Defined() && !slices.Contains(tables, s.Splits) {
+			tables = append(tables, s.Splits)
+		}
+	}
+	return tables
+}
+
+func (m *Manifest) checkStored() error {
+	valid := func(in *StoredInput) bool { return in.Root.Defined() && in.Copies >= 1 && in.Copies <= MaxCopies }
+	if len(m.Stored) > MaxInputs || !all(m.Stored, valid) {
+		return errors.New("its stored inputs are malformed")
+	}
+	return nil
+}

@@ -1,0 +1,110 @@
+package split
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage/internal/dag"
+	"github.com/meshnode/meshnode/storage/internal/unixfs"
+)
+
+// A task can run where its split is only if one node has all of that. Splits therefore end where the
+// holders change: between files that are placed separately, and between segments.
+const (
+	// minAlone is the size of the smallest file whose transfer costs more than a task of its own.
+	minAlone = 256 << 10
+	// lineMargin is how far before a segment a split of lines begins. Its predecessor's last line then
+	// usually ends in its own segment. The few bytes are fetched alone; see unixfs.TailGetter.
+	lineMargin = 16 << 10
+	// minSelfContained is the length from which any range shares few of its leaves with its neighbors.
+	minSelfContained = 4 * unixfs.ChunkSize
+)
+
+// followPlacement marks the places in files at which their holders change.
+func followPlacement(ctx context.Context, g dag.Getter, files []inputFile) error {
+	layouts := map[protocol.CID]unixfs.Layout{}
+	for i := range files {
+		f := &files[i]
+		if root := f.source.Root; f.source.Spread {
+			if _, known := layouts[root]; !known {
+				layout, err := unixfs.LayOut(ctx, g, hasher{}, root)
+				if err != nil {
+					return err
+				}
+				layouts[root] = layout
+			}
+			f.starts = slices.Compact(slices.Sorted(slices.Values(layouts[root].Starts[f.File])))
+		}
+		f.alone = (f.source.Scattered || f.source.Spread) && f.File == f.source.Root && f.Length >= minAlone
+	}
+	return nil
+}
+
+// hasher is an Adder that stores nothing.
+type hasher struct{}
+
+func (hasher) Add(_ context.Context, codec uint64, data []byte) (protocol.CID, error) {
+	return protocol.NewCID(codec, data), nil
+}
+
+// segmented reports whether a segment begins inside the file.
+func (f *inputFile) segmented() bool { return len(f.starts) > 0 && f.starts[len(f.starts)-1] > 0 }
+
+// cutAtSegments cuts a file where its segments begin, and divides those that exceed the size of a split.
+func (pl *planner) cutAtSegments(ctx context.Context, f inputFile) error {
+	from, unit := int64(0), max(1, pl.record)
+	for _, end := range append(slices.Clip(f.starts), f.Length) {
+		last := end == f.Length
+		if !last && pl.record == 0 {
+			end -= lineMargin
+		}
+		for end -= end % unit; from < end; {
+			r := f.Range
+			parts := max(1, (end-from-pl.size/tailShare+pl.size-1)/pl.size)
+			r.Offset, r.Length = from, max(1, (end-from)/parts/unit)*unit
+			if from += r.Length; from == end && last {
+				return pl.add(ctx, r) // the next file may be in the same segment
+			}
+			if err := cmp.Or(pl.add(ctx, r), pl.flush(ctx)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// SelfContained reports whether a range's neighbors need few of its leaves.
+func SelfContained(r protocol.Range) bool {
+	end := r.Offset + r.Length
+	atBoundary := end == r.Size || (end+lineMargin)%unixfs.ChunkSize == 0
+	return r.Length >= minSelfContained || r.Length >= minAlone && atBoundary
+}
+
+// Samples returns up to n leaves that are evenly spaced over the bytes of a split.
+func (s *Splits) Samples(ctx context.Context, g dag.Getter, split Split, n int) (leaves []protocol.CID, err error) {
+	var total, passed int64
+	for _, r := range split.Ranges {
+		total += r.Length
+	}
+	stride := max(1, total/int64(n))
+	next := stride / 2
+	for _, r := range split.Ranges {
+		for ; next < passed+r.Length && len(leaves) < n; next += stride {
+			leaf := r.File
+			if leaf.Codec() != protocol.CodecRaw {
+				f, err := s.open(ctx, g, r.File)
+				if err != nil {
+					return nil, err
+				}
+				if leaf, err = f.LeafAt(r.Offset + next - passed); err != nil {
+					return nil, err
+				}
+			}
+			leaves = append(leaves, leaf)
+		}
+		passed += r.Length
+	}
+	return leaves, nil
+}
