@@ -72,6 +72,7 @@ type Steward struct {
 	clock     *Clock      // for absolute deadlines; nil means the local clock
 	pace      pace
 	traffic   traffic
+	locality  locality
 
 	inputRetries  map[protocol.Key]inputBackoff // tasks that could not read an input
 	failedAt      map[protocol.Key]time.Time
@@ -257,6 +258,7 @@ func (s *Steward) Stolen(now time.Time, by peer.ID, m *protocol.Stolen) {
 // Received handles a receipt that has just entered the ledger. It ends the task's claim, notes that
 // the worker has room, and tells other nodes that run the task to stop.
 func (s *Steward) Received(now time.Time, r *protocol.Receipt) []Effect {
+	s.locality.count(r.Task, false)
 	s.traffic.finished(now, r, s.claims.of[r.Task].moved && s.claims.of[r.Task].by == r.Worker)
 	for _, claims := range []*claims{s.claims, s.backups} {
 		if c, held := claims.of[r.Task]; held && c.by == r.Worker {

@@ -40,6 +40,8 @@ type Node struct {
 	// Rate is the measured speed of block transfers to or from the node in bytes per second, or 0 if
 	// it is unknown.
 	Rate float64
+	// Capacity is the size of the node's store, or 0 if the node is not known to keep segments.
+	Capacity int64
 }
 
 // findNode returns the node with the given ID, or the zero Node.

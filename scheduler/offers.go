@@ -78,6 +78,11 @@ func (s *Steward) offerReady(now time.Time) []Effect {
 		if len(eligible) == 0 {
 			s.waiting = s.plan.describeNoVoter(keys[0])
 		}
+		if local, holder := s.localTasks(now, keys, eligible); len(local) > 0 {
+			out = append(out, s.open(now, local[:s.batchSize(local, holder)], holder, "")...)
+			continue
+		}
+		keys = s.locality.sameHolders(keys)
 		ask := s.candidates(now, keys[0], eligible)
 		if len(ask) == 0 && once {
 			unable[s.chosen(keys[0]).ID] = true
@@ -373,7 +378,7 @@ func TurnOf(m *protocol.Manifest, stage int, estimate time.Duration) protocol.Tu
 func (s *Steward) inputs(k protocol.Key) []protocol.Input {
 	inputs := s.plan.Inputs(k, s.coordinators)
 	if s.plan.Manifest.Stages[k.Stage].IsSource() {
-		inputs[0].Holders = s.sources
+		inputs[0].Holders = first(maxHolders, s.split(k).Holders)
 	}
 	return inputs
 }

@@ -75,7 +75,8 @@ type RepairGroup struct {
 //
 //   - Any holder duplicates the last copy of an item at once, unless one copy was requested.
 //   - The first node in a group's rank order, its coordinator, restores all other missing copies,
-//     after waiting out the grace period of absent nodes.
+//     after waiting out the grace period of absent nodes. For a piece of spread content, its first
+//     holder does that, and a holder drops its copy once enough nodes before it have theirs.
 //   - Items with the fewest copies go first.
 //   - A draining node is not a member, so its copies do not count and it gets none.
 //   - A target is capped by the number of members, and rises again when members join.
@@ -89,11 +90,12 @@ type Repair struct {
 	cfg     RepairConfig
 	started time.Time
 
-	members []peer.ID             // the live storing nodes that are not draining
-	boots   map[peer.ID]uint64    // of members
-	leaving int                   // the live nodes that are draining
-	absent  map[peer.ID]time.Time // when former members disappeared, during their grace period
-	lost    map[peer.ID]time.Time // when nodes last disappeared or restarted; the latest few
+	members    []peer.ID             // the live storing nodes that are not draining
+	boots      map[peer.ID]uint64    // of members
+	capacities Capacities            // of members
+	leaving    int                   // the live nodes that are draining
+	absent     map[peer.ID]time.Time // when former members disappeared, during their grace period
+	lost       map[peer.ID]time.Time // when nodes last disappeared or restarted; the latest few
 
 	groups   map[string]*repairGroup
 	queue    map[string]*repairGroup // the groups that need a survey
@@ -110,6 +112,7 @@ type repairGroup struct {
 	// partial says that observed may lack items or copies, because another node has coordinated the
 	// group during or after the last survey.
 	partial bool
+	unsure  bool      // some node did not answer the last survey, so observed may lack its copies
 	awaited []peer.ID // the nodes that were absent during the last survey and may hold copies
 
 	dueAt    time.Time // valid while the group is in the queue
@@ -137,10 +140,12 @@ func NewRepair(now time.Time, cfg RepairConfig) *Repair {
 
 // SetMembers sets the live members from nodes, leaving out those that drain or do not store.
 func (r *Repair) SetMembers(now time.Time, nodes []Node) {
-	boots, leaving := map[peer.ID]uint64{}, 0
+	boots, capacities, leaving := map[peer.ID]uint64{}, Capacities{}, 0
 	for _, n := range nodes {
 		if n.stores() {
-			boots[n.ID] = n.Boot
+			if boots[n.ID] = n.Boot; n.Capacity > 0 {
+				capacities[n.ID] = n.Capacity
+			}
 			delete(r.absent, n.ID)
 		} else if n.Draining {
 			leaving++
@@ -150,6 +155,10 @@ func (r *Repair) SetMembers(now time.Time, nodes []Node) {
 		r.review(now.Add(memberDebounce))
 	}
 	r.leaving = leaving
+	if !maps.Equal(capacities, r.capacities) {
+		r.capacities = capacities
+		r.review(now.Add(memberDebounce))
+	}
 	if maps.Equal(boots, r.boots) {
 		return
 	}
@@ -281,6 +290,8 @@ func (r *Repair) evaluate(g *repairGroup, at time.Time, surveyed bool) {
 			need(p, len(holders))
 		} else if !surveyed && set.item.counted() && len(holders) < set.item.Copies && order.leads(r.cfg.Self) {
 			need(RepairRoutine, len(holders)) // the count for Shortage may be out of date
+		} else if r.misplaced(order, set.item) {
+			need(RepairRoutine, protocol.MaxCopies)
 		}
 	}
 	if !due {
@@ -377,7 +388,7 @@ func (r *Repair) Done(now time.Time, s Survey) {
 		return
 	}
 	g.awaited = r.awaited(g)
-	g.busy, g.partial, g.observed = false, partial, r.summarize(s)
+	g.busy, g.partial, g.unsure, g.observed = false, partial, s.Incomplete, r.summarize(s)
 	if !s.Incomplete {
 		g.silent = 0
 	}
@@ -420,21 +431,24 @@ func (r *Repair) Safe(key string) bool {
 	return !slices.ContainsFunc(g.observed, func(set replicaSet) bool { return len(r.liveHolders(set)) == 0 })
 }
 
-// Shortage counts the pinned roots and job results that this node coordinates and that have fewer
+// Shortage counts the pinned roots, pieces and job results that this node coordinates and that have fewer
 // copies than requested.
 func (r *Repair) Shortage() protocol.Short {
 	var total protocol.Short
 	for _, g := range r.groups {
 		var short protocol.Short
+		order := r.ranking(g.Key)
 		for _, set := range g.observed {
-			if copies := len(r.liveHolders(set)); set.item.counted() && copies < set.item.Copies {
-				short = AddShortage(short, protocol.Short{Roots: set.count, Copies: copies})
+			holders := r.liveHolders(set)
+			if set.item.counted() && len(holders) < set.item.Copies && r.responsible(order, set.item, holders) {
+				short = AddShortage(short, protocol.Short{Roots: set.count, Copies: len(holders)})
 			}
 		}
-		if short.Roots == 0 || !r.ranking(g.Key).leads(r.cfg.Self) {
-			continue
-		}
-		if g.Ledger { // a job has one result, whatever the number of parts
+		switch {
+		case short.Roots == 0:
+		case order.segments:
+			short.Roots, short.Segments = 0, short.Roots
+		case g.Ledger: // a job has one result, whatever the number of parts
 			short.Roots, short.Results = 0, 1
 		}
 		total = AddShortage(total, short)
@@ -445,12 +459,12 @@ func (r *Repair) Shortage() protocol.Short {
 // AddShortage returns the sum of two counts, with the lower number of copies.
 func AddShortage(a, b protocol.Short) protocol.Short {
 	switch {
-	case a.Roots+a.Results == 0:
+	case a.Roots+a.Results+a.Segments == 0:
 		return b
-	case b.Roots+b.Results == 0:
+	case b.Roots+b.Results+b.Segments == 0:
 		return a
 	}
-	return protocol.Short{Roots: a.Roots + b.Roots, Results: a.Results + b.Results, Copies: min(a.Copies, b.Copies)}
+	return protocol.Short{Roots: a.Roots + b.Roots, Results: a.Results + b.Results, Segments: a.Segments + b.Segments, Copies: min(a.Copies, b.Copies)}
 }
 
 func (r *Repair) isMember() bool {

@@ -26,7 +26,10 @@ type Item struct {
 	Root protocol.CID
 	Kind ItemKind
 	// Job is set for a task's result. A copy then counts only together with its receipt.
-	Job    protocol.CID
+	Job protocol.CID
+	// Owner is set for a piece of spread content. A copy then counts only together with the
+	// protocol.SegmentLease that Owner, Copies and Until describe.
+	Owner  protocol.CID
 	Copies int
 	// Until is how long a new holder must keep the copy. It is zero if a pin or a receipt keeps it.
 	Until time.Time
@@ -90,7 +93,7 @@ func (r *Repair) summarize(s Survey) []replicaSet {
 	for i, item := range s.Items {
 		ids := r.membersOf(s.Holders[i])
 		if item.Ranked && len(ids) > item.Copies {
-			ids = first(item.Copies, among(order.top(len(r.members)), ids))
+			ids = first(item.Copies, among(order.all(), ids))
 		}
 		slices.Sort(ids)
 		var joined strings.Builder
@@ -98,6 +101,9 @@ func (r *Repair) summarize(s Survey) []replicaSet {
 			joined.WriteString(string(id))
 		}
 		key := setKey{item.class(), joined.String()}
+		if item.Owner != "" { // a bucket has pieces of every large file
+			key.class.Owner, key.class.Until = "", time.Time{}
+		}
 		at, known := index[key]
 		if !known {
 			at, index[key] = len(sets), len(sets)
@@ -127,21 +133,37 @@ func (r *Repair) liveHolders(set replicaSet) []peer.ID {
 
 // ranking is the rank order of the members for one key. It is computed on first use.
 type ranking struct {
-	key     string
-	members []peer.ID
-	order   []peer.ID
+	r        *Repair
+	key      string
+	segments bool // the key is that of a bucket of pieces
+	order    []peer.ID
 }
 
-func (r *Repair) ranking(key string) *ranking { return &ranking{key: key, members: r.members} }
+func (r *Repair) ranking(key string) *ranking {
+	_, segments := SegmentBucketOf(key)
+	return &ranking{r: r, key: key, segments: segments}
+}
 
-func (o *ranking) top(n int) []peer.ID {
+func (o *ranking) all() []peer.ID {
 	if o.order == nil {
-		o.order = Rank(o.key, o.members)
+		o.order = o.r.capacities.Rank(o.key, o.r.members)
 	}
-	return first(n, o.order)
+	return o.order
 }
 
-func (o *ranking) leads(id peer.ID) bool { return slices.Contains(o.top(1), id) }
+func (o *ranking) top(n int) []peer.ID { return first(n, o.all()) }
+
+// size returns the number of members that can hold the group's items.
+func (o *ranking) size() int {
+	if o.segments {
+		return len(o.r.capacities)
+	}
+	return len(o.r.members)
+}
+
+// leads reports whether a node coordinates the group. Only its holders know of a piece, so every node
+// coordinates the pieces that it holds.
+func (o *ranking) leads(id peer.ID) bool { return o.segments || slices.Contains(o.top(1), id) }
 
 // Coordinates reports whether this node is the coordinator of a group. A coordinator surveys all
 // primary items. Other nodes survey only the items that they hold.
@@ -156,7 +178,7 @@ func (r *Repair) awaited(g *repairGroup) []peer.ID {
 		holds := func(set replicaSet) bool {
 			return slices.ContainsFunc(set.holders, func(h incarnation) bool { return h.id == id })
 		}
-		if g.assumed || g.partial || slices.Contains(g.awaited, id) || slices.ContainsFunc(g.observed, holds) {
+		if g.assumed || g.partial || g.unsure || slices.Contains(g.awaited, id) || slices.ContainsFunc(g.observed, holds) {
 			out = append(out, id)
 		}
 	}
@@ -168,14 +190,14 @@ func (r *Repair) awaited(g *repairGroup) []peer.ID {
 // awaited nodes may return with a copy.
 func (r *Repair) target(order *ranking, item Item, holders []peer.ID, awaited int) (int, RepairPriority) {
 	responsible := item.Primary && r.responsible(order, item, holders)
-	safe := min(safeCopies, item.Copies, len(r.members))
+	safe := min(safeCopies, item.Copies, order.size())
 	if len(holders) < safe && (responsible || slices.Contains(holders, r.cfg.Self)) {
 		return safe, RepairLastCopy
 	}
 	if !responsible {
 		return 0, RepairRoutine
 	}
-	target := min(max(item.Copies-awaited, safe), len(r.members))
+	target := min(max(item.Copies-awaited, safe), order.size())
 	have := len(holders)
 	if item.Ranked {
 		have = len(among(order.top(target), holders))
@@ -187,13 +209,17 @@ func (r *Repair) target(order *ranking, item Item, holders []peer.ID, awaited in
 }
 
 // responsible reports whether this node restores the missing copies of a primary item. A new
-// coordinator does not know a job until it has the ledger, so the first holder sends that.
+// coordinator does not know a job until it has the ledger, so the first holder sends that. The same
+// goes for pieces.
 func (r *Repair) responsible(order *ranking, item Item, holders []peer.ID) bool {
-	if item.Kind != ItemLedger {
+	if item.Kind != ItemLedger && !order.segments {
 		return order.leads(r.cfg.Self)
 	}
-	ranked := among(order.top(len(r.members)), holders)
-	return len(ranked) == 0 || ranked[0] == r.cfg.Self
+	ranked := among(order.all(), holders)
+	if len(ranked) == 0 {
+		return !order.segments
+	}
+	return ranked[0] == r.cfg.Self
 }
 
 // Plan returns the placements that a survey calls for, fewest copies first.
@@ -257,9 +283,13 @@ func (r *Repair) placements(s Survey, target func(item *Item, holders []peer.ID)
 // members that rank before it to have confirmed theirs. Counting only those members keeps two
 // holders from each relying on the other. All members rank before a node that is not one.
 func MayDrop(key string, copies int, self peer.ID, members, confirmed []peer.ID) bool {
-	before := Rank(key, members)
+	return mayDrop(Rank(key, members), copies, self, confirmed)
+}
+
+func mayDrop(order []peer.ID, copies int, self peer.ID, confirmed []peer.ID) bool {
+	before := order
 	if at := slices.Index(before, self); at >= 0 {
 		before = before[:at]
 	}
-	return len(among(before, confirmed)) >= max(1, min(copies, len(members)))
+	return len(among(before, confirmed)) >= max(1, min(copies, len(order)))
 }

@@ -63,7 +63,7 @@ func (n *repairNode) checkPlan(survey *Survey, plan []RepairPlacement) {
 
 func (n *repairNode) checkDrop(g *simGroup, item *simItem) {
 	before := 0
-	for _, id := range Rank(g.key, n.storing) {
+	for _, id := range n.s.capacities.Rank(g.key, n.storing) {
 		if id == n.id {
 			break
 		}
@@ -129,6 +129,15 @@ func (s *repairSim) checkRestored(g *simGroup) {
 	}
 }
 
+// checkNoSurplus checks that no member has a piece of which enough members before it have a copy.
+func (s *repairSim) checkNoSurplus(g *simGroup) {
+	for _, item := range g.items {
+		if holders := item.holders & s.nodesWhere((*repairNode).member); g.pieces && holders.size() > item.Copies {
+			s.failf("%s needs %d copies, and is still on %b", string(item.Root), item.Copies, holders)
+		}
+	}
+}
+
 // checkShortage checks that the counts of all nodes add up to the true shortage.
 func (s *repairSim) checkShortage() {
 	members := s.nodesWhere((*repairNode).member)
@@ -141,12 +150,15 @@ func (s *repairSim) checkShortage() {
 	for _, g := range s.groups {
 		var short protocol.Short
 		for _, item := range g.items {
-			if have := (item.holders & members).size(); item.counted() && have < item.Copies && (!g.job || g.known&members != 0) {
+			have := (item.holders & members).size()
+			if known := !g.job && !g.pieces || g.job && g.known&members != 0 || have > 0; known && item.counted() && have < item.Copies {
 				short = AddShortage(short, protocol.Short{Roots: 1, Copies: have})
 			}
 		}
 		if g.job && short.Roots > 0 {
 			short.Roots, short.Results = 0, 1
+		} else if g.pieces {
+			short.Roots, short.Segments = 0, short.Roots
 		}
 		want = AddShortage(want, short)
 	}

@@ -49,7 +49,7 @@ func (n *repairNode) start() {
 	}
 	n.machine = NewRepair(n.s.time(), cfg)
 	for _, g := range n.s.groups {
-		if !g.job || g.known&n.bit != 0 {
+		if !g.job && !g.pieces || g.known&n.bit != 0 {
 			n.track(g, 0, time.Time{})
 		}
 	}
@@ -71,7 +71,7 @@ func (n *repairNode) refresh() {
 	n.view, n.storing, n.refreshAt = nil, nil, 0
 	for _, other := range n.s.nodes {
 		if other.up {
-			n.view = append(n.view, Node{ID: other.id, Boot: other.boot, Draining: other.draining})
+			n.view = append(n.view, Node{ID: other.id, Boot: other.boot, Draining: other.draining, Capacity: n.s.capacities[other.id]})
 		}
 		if other.member() {
 			n.storing = append(n.storing, other.id)
@@ -95,6 +95,10 @@ func (n *repairNode) track(g *simGroup, copies int, since time.Time) {
 	n.wake()
 }
 
+func (n *repairNode) piecesChanged(g *simGroup) {
+	n.track(g, min(safeCopies, len(n.storing)), n.s.time())
+}
+
 func (n *repairNode) step(priority RepairPriority) {
 	s, lane := n.s, &n.lanes[priority]
 	lane.at = s.now + 1 + s.rng.IntN(2)
@@ -107,7 +111,7 @@ func (n *repairNode) step(priority RepairPriority) {
 			lane.at = n.checkWake(priority)
 		}
 		for _, key := range keys {
-			coordinator := n.machine.Coordinates(key)
+			coordinator := n.machine.Coordinates(key) && !s.group(key).pieces
 			survey := n.load(s.group(key), func(item *simItem) bool { return item.Kind == ItemLedger || item.Primary && coordinator })
 			n.survey(survey, protocol.MaxCopies)
 			lane.surveys, n.surveyed = append(lane.surveys, survey), append(n.surveyed, s.now)
@@ -123,6 +127,7 @@ func (n *repairNode) step(priority RepairPriority) {
 			if len(plan) > 0 {
 				n.survey(survey, protocol.MaxCopies)
 			}
+			n.dropSurplus(survey)
 		}
 	default:
 		for _, survey := range lane.surveys {
@@ -133,6 +138,19 @@ func (n *repairNode) step(priority RepairPriority) {
 		}
 		*lane = repairLane{}
 		n.wake()
+	}
+}
+
+// dropSurplus drops the pieces that a survey shows to be surplus, if a second one confirms that.
+func (n *repairNode) dropSurplus(survey *Survey) {
+	g, again := n.s.group(survey.Key), &Survey{Key: survey.Key, Items: n.surplus(*survey)}
+	n.survey(again, protocol.MaxCopies)
+	for _, surplus := range n.surplus(*again) {
+		item := n.s.items[surplus.Root]
+		n.s.logf("%s drops %s (%b)", string(n.id), string(item.Root), item.holders)
+		n.checkDrop(g, item)
+		item.holders &^= n.bit
+		n.piecesChanged(g)
 	}
 }
 
@@ -149,7 +167,7 @@ func (n *repairNode) load(g *simGroup, always func(*simItem) bool) *Survey {
 
 // survey asks the members in growing waves, and stops for an item when it has enough holders.
 func (n *repairNode) survey(survey *Survey, enough int) {
-	order := Rank(survey.Key, n.storing)
+	order := n.s.capacities.Rank(survey.Key, n.storing)
 	survey.Holders = make([][]peer.ID, len(survey.Items))
 	for from, size := 0, 3; from < len(order); from, size = from+size, 2*size {
 		wave := slices.DeleteFunc(slices.Clone(order[from:min(from+size, len(order))]), func(id peer.ID) bool { return id == n.id })
@@ -157,7 +175,11 @@ func (n *repairNode) survey(survey *Survey, enough int) {
 			wave = append(wave, n.id)
 		}
 		for i, item := range survey.Items {
-			if want := min(item.Copies, enough); len(survey.Holders[i]) >= want && (!item.Ranked || from >= want) {
+			found := len(survey.Holders[i])
+			if item.Owner != "" && slices.Index(order, n.id) >= from && slices.Contains(survey.Holders[i], n.id) {
+				found-- // its own piece may be surplus
+			}
+			if want := min(item.Copies, enough); found >= want && (!item.Ranked || from >= want) {
 				continue
 			}
 			for _, id := range wave {
@@ -173,7 +195,7 @@ func (n *repairNode) survey(survey *Survey, enough int) {
 
 // place carries out a placement. A ranked one falls back to any member if a designated one fails.
 func (n *repairNode) place(p RepairPlacement) {
-	s, order := n.s, Rank(p.Key, n.storing)
+	s, order := n.s, n.s.capacities.Rank(p.Key, n.storing)
 	responding := s.nodesWhere((*repairNode).responds)
 	for _, root := range p.Roots {
 		item := s.items[root]
@@ -190,6 +212,10 @@ func (n *repairNode) place(p RepairPlacement) {
 		case p.Kind == ItemLedger: // any node that knows the job can send what it has
 			fill(first(p.Copies, order), p.Copies)
 		case item.holders&responding == 0:
+		case p.Owner != "": // a node that does not take a piece passes it to the next
+			for size := min(p.Target, len(order)); size <= len(order); size++ {
+				fill(order[:size], p.Target)
+			}
 		case p.Ranked:
 			fill(first(p.Target, order), p.Target)
 			fallthrough
@@ -226,7 +252,7 @@ func (n *repairNode) drain(lastOnly bool) {
 func (n *repairNode) collect() {
 	for _, g := range n.s.groups {
 		for _, item := range g.items {
-			if g.job || item.holders&n.bit == 0 {
+			if g.job || g.pieces || item.holders&n.bit == 0 {
 				continue
 			}
 			var confirmed []peer.ID
@@ -264,11 +290,15 @@ const (
 	auditAll      mutation = "the audit surveys all groups at once"
 	keepShortage  mutation = "the shortage of a former coordinator still counts"
 	wakeAtOnce    mutation = "Wake returns a time that has passed"
+	keepSurplus   mutation = "a piece stays on a node that it has moved from"
+	dropMisplaced mutation = "a piece is dropped before it has moved"
+	equalWeights  mutation = "repair ignores the capacities of nodes"
 )
 
 var repairMutations = []mutation{
 	noGrace, endlessGrace, lastCopyWaits, ignoreOneCopy, mostFirst, dropUnranked, countLeaving,
 	shallowDrain, alwaysSafe, ignoreJoins, silentIsLost, auditAll, keepShortage, wakeAtOnce,
+	keepSurplus, dropMisplaced, equalWeights,
 }
 
 func (n *repairNode) mutateView() []Node {
@@ -277,6 +307,10 @@ func (n *repairNode) mutateView() []Node {
 	case countLeaving:
 		for i := range view {
 			view[i].Draining = view[i].Draining && view[i].ID == n.id
+		}
+	case equalWeights:
+		for i := range view {
+			view[i].Capacity = 1
 		}
 	case ignoreJoins:
 		view = slices.DeleteFunc(view, func(x Node) bool { return n.s.joined&n.s.node(x.ID).bit != 0 })
@@ -318,6 +352,16 @@ func (n *repairNode) plan(survey Survey) []RepairPlacement {
 		return nil
 	}
 	return plan
+}
+
+func (n *repairNode) surplus(survey Survey) []Item {
+	switch n.s.mutation {
+	case keepSurplus:
+		return nil
+	case dropMisplaced:
+		return slices.DeleteFunc(slices.Clone(survey.Items), func(item Item) bool { return !n.machine.misplaced(n.machine.ranking(survey.Key), item) })
+	}
+	return n.machine.Surplus(survey)
 }
 
 func (n *repairNode) shortage() protocol.Short {

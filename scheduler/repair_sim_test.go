@@ -32,10 +32,12 @@ type nodeSet uint16
 
 func (s nodeSet) size() int { return bits.OnesCount16(uint16(s)) }
 
-// simGroup is a bucket of pins, which every node knows, or a job, which only some nodes know.
+// simGroup is a bucket of pins, which every node knows. Or it is a job or a bucket of pieces, which only
+// their holders know.
 type simGroup struct {
 	key          string
 	job, running bool
+	pieces       bool
 	want         int
 	items        []*simItem
 	known        nodeSet
@@ -56,11 +58,12 @@ type repairSim struct {
 	now      int
 	err      error
 
-	nodes     []*repairNode
-	joined    nodeSet // the nodes that started later
-	downSince map[peer.ID]time.Time
-	groups    []*simGroup
-	items     map[protocol.CID]*simItem
+	nodes      []*repairNode
+	joined     nodeSet // the nodes that started later
+	downSince  map[peer.ID]time.Time
+	capacities Capacities
+	groups     []*simGroup
+	items      map[protocol.CID]*simItem
 
 	disturbed int  // the time of the last fault
 	inGrace   bool // only last copies may be duplicated
@@ -103,7 +106,7 @@ func (s *repairSim) rank(g *simGroup) []peer.ID {
 			ids = append(ids, n.id)
 		}
 	}
-	return Rank(g.key, ids)
+	return s.capacities.Rank(g.key, ids)
 }
 
 // victim returns a random member, or nil if there is only one.
@@ -154,12 +157,15 @@ func (s *repairSim) copyTo(to *repairNode, item *simItem) {
 	}
 	if item.holders |= to.bit; item.group.job {
 		to.track(item.group, 0, time.Time{})
+	} else if item.group.pieces {
+		to.piecesChanged(item.group)
 	}
 }
 
 func (s *repairSim) join() {
 	if i := len(s.nodes); i < 12 {
 		n := &repairNode{s: s, id: peer.ID(rune('a' + i)), bit: 1 << i}
+		s.capacities[n.id] = 1 << s.rng.IntN(4)
 		if s.nodes = append(s.nodes, n); s.now > 0 {
 			s.joined |= n.bit
 		}
@@ -202,6 +208,23 @@ func (s *repairSim) pin() {
 }
 
 const simBuckets = 4
+
+// spread adds a file of several segments.
+func (s *repairSim) spread() {
+	item := Item{Owner: protocol.CID(fmt.Sprint("file", len(s.items))), Copies: 1 + s.rng.IntN(4), Primary: true, Ranked: true}
+	for range 2 + s.rng.IntN(3) {
+		g := s.groups[simBuckets+s.rng.IntN(simBuckets)]
+		if s.write(g, item) == 0 {
+			return
+		}
+		for _, n := range s.nodes {
+			if g.items[len(g.items)-1].holders&n.bit != 0 {
+				n.piecesChanged(g)
+			}
+		}
+		s.run(s.rng.IntN(3))
+	}
+}
 
 // submit adds a running job with intermediate results, or an ended job with a result and a ledger.
 func (s *repairSim) submit() {
@@ -302,6 +325,7 @@ func (s *repairSim) storm() {
 			}
 		case fault == 9:
 			s.pin()
+			s.spread()
 		case fault == 10:
 			s.submit()
 		default:
@@ -316,6 +340,7 @@ func (s *repairSim) settle() {
 	s.collect()
 	for _, g := range s.groups {
 		s.checkRestored(g)
+		s.checkNoSurplus(g)
 	}
 	s.checkShortage()
 }
@@ -323,7 +348,7 @@ func (s *repairSim) settle() {
 func simulateRepair(c scenario) error {
 	s := &repairSim{
 		rng: rand.New(rand.NewPCG(c.seed, 0)), mutation: c.mutation, verbose: c.verbose,
-		downSince: map[peer.ID]time.Time{}, items: map[protocol.CID]*simItem{},
+		downSince: map[peer.ID]time.Time{}, items: map[protocol.CID]*simItem{}, capacities: Capacities{},
 	}
 	for range 2 + s.rng.IntN(9) {
 		s.join()
@@ -332,10 +357,15 @@ func simulateRepair(c scenario) error {
 	for i := range simBuckets {
 		s.groups = append(s.groups, &simGroup{key: fmt.Sprint("bucket", i, "-", c.seed), want: protocol.MaxCopies})
 	}
+	for i := range simBuckets {
+		s.groups = append(s.groups, &simGroup{key: SegmentKey((int(c.seed)*simBuckets + i) % SegmentBuckets), pieces: true, want: protocol.MaxCopies})
+	}
 	for range 8 {
 		s.pin()
 		s.submit()
 	}
+	s.spread()
+	s.spread()
 	s.run(lastCopyTime)
 	for range 4 {
 		episodes := []func(){s.outage, s.churn, s.storm, s.storm}

@@ -22,10 +22,8 @@ func (s *Steward) candidates(now time.Time, k protocol.Key, capable []Node) []No
 		}
 	}
 	capable = withMemory(capable, s.plan.retryMemory(k))
-	held, asked := s.claimed(), s.asked()
-	open := slices.DeleteFunc(slices.Clone(capable), func(n Node) bool {
-		return s.askAfter[n.ID].After(now) || asked[n.ID] || s.room(&n, k.Stage, held) == 0
-	})
+	held := s.claimed()
+	open := s.askable(now, k.Stage, capable, held)
 	if fresh := slices.DeleteFunc(slices.Clone(open), func(n Node) bool { return failed[n.ID] }); len(fresh) > 0 {
 		open = fresh
 	} else if len(failed) < len(capable) && now.Sub(s.failedAt[k]) < elsewhereWait {
@@ -52,6 +50,14 @@ func (s *Steward) candidates(now time.Time, k protocol.Key, capable []Node) []No
 		open = nearFirst(open, s.near(k), protocol.OfferFanout/2)
 	}
 	return first(protocol.OfferFanout, open)
+}
+
+// askable returns the nodes that can be sent an offer now, and are expected to have room.
+func (s *Steward) askable(now time.Time, stage int, nodes []Node, held map[peer.ID]int) []Node {
+	asked := s.asked()
+	return slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool {
+		return s.askAfter[n.ID].After(now) || asked[n.ID] || s.room(&n, stage, held) == 0
+	})
 }
 
 // distantTrip is a round-trip time that exceeds the run time of a tiny task.
@@ -158,7 +164,7 @@ const maxNearInputs = 8
 func (s *Steward) near(k protocol.Key) []peer.ID {
 	deps := s.plan.dependencies(k)
 	if s.plan.Manifest.Stages[k.Stage].IsSource() && len(deps) == 0 {
-		return s.sources
+		return s.split(k).Holders
 	}
 	holds := map[peer.ID]int64{}
 	for _, dep := range first(maxNearInputs, deps) {
@@ -188,7 +194,7 @@ func (s *Steward) expected(k protocol.Key) time.Duration {
 	if s.took[k.Stage].n > 0 {
 		return max(s.took[k.Stage].mean(), time.Millisecond)
 	}
-	reads, _ := s.plan.whereabouts(k, s.members)
+	reads, _ := s.plan.whereabouts(k, Split{s.split(k).Bytes, s.members})
 	return max(travelTime(2*reads, assumedRate), time.Millisecond)
 }
 
@@ -201,8 +207,8 @@ func (s *Steward) bidders(o *offer) []*bidder {
 			continue
 		}
 		missing := float64(b.Missing)
-		if k := o.keys[0]; s.plan.Manifest.Stages[k.Stage].IsSource() && len(s.sources) > 0 && !slices.Contains(s.sources, who) {
-			missing += s.plan.splitSize()
+		if in := s.split(o.keys[0]); s.plan.Manifest.Stages[o.keys[0].Stage].IsSource() && len(in.Holders) > 0 && !slices.Contains(in.Holders, who) {
+			missing += float64(in.Bytes)
 		}
 		link, _ := findNode(s.nodes, who)
 		h := &bidder{id: who, bid: b, start: b.Start + travelTime(missing, link.rate()), room: b.Tasks}

@@ -101,6 +101,7 @@ type geography struct {
 	took    time.Duration // the mean run time at home, or 0
 	stalled time.Duration // since the last progress at home
 	shuffle bool          // the next stage waits for the result
+	located bool          // the task's split has holders of its own; see locality
 }
 
 // survey returns the geography of task k among some nodes that can run it.
@@ -120,17 +121,23 @@ func survey(s *Steward, now time.Time, k protocol.Key, nodes []Node) *geography 
 			g.least, g.homeIn = r.in+r.back, r.in
 		}
 	}
-	strategy := m.Policy.WithDefaults().Strategy
+	holders, moved := s.locality.located(k), 0
+	g.located = s.followsData() && slices.ContainsFunc(nodes, func(n Node) bool { return willing(&n) && slices.Contains(holders, n.ID) })
 	for i := range nodes {
 		n := &nodes[i]
 		r := g.routes[n.ID]
-		switch extra := r.in + r.back - g.least; {
-		case extra > negligibleTransfer && (strategy == protocol.ByLoad || strategy == protocol.ByLocality):
+		extra := r.in + r.back - g.least
+		away := extra > negligibleTransfer && s.followsData()
+		if g.located {
+			away, extra = !slices.Contains(holders, n.ID), max(extra, negligibleTransfer)
+		}
+		switch {
+		case away:
 			r.away, g.nearest = true, min(cmp.Or(g.nearest, extra), extra)
 			g.routes[n.ID], g.handling = r, min(cmp.Or(g.handling, r.handling), r.handling)
-			for moved := range s.claims.by[n.ID] {
-				if moved.Stage == k.Stage {
-					g.left--
+			for other := range s.claims.by[n.ID] {
+				if other.Stage == k.Stage && slices.Equal(s.locality.located(other), holders) {
+					moved++
 				}
 			}
 		case willing(n):
@@ -138,6 +145,10 @@ func survey(s *Steward, now time.Time, k protocol.Key, nodes []Node) *geography 
 			g.homeSlots += r.slots
 		}
 	}
+	if g.located {
+		g.left = s.locality.waiting(k.Stage, g.home)
+	}
+	g.left -= moved
 	return g
 }
 
@@ -145,7 +156,7 @@ func survey(s *Steward, now time.Time, k protocol.Key, nodes []Node) *geography 
 // takes the slower of two for the link between the other ends.
 func routesOf(s *Steward, k protocol.Key, nodes []Node) map[peer.ID]route {
 	m := s.plan.Manifest
-	total, holds := s.plan.whereabouts(k, s.sources)
+	total, holds := s.plan.whereabouts(k, s.split(k))
 	output, finished := total, s.took[k.Stage].n
 	if finished > 0 {
 		output = s.traffic.stages[k.Stage].output / float64(finished)
@@ -199,9 +210,9 @@ func slowestHolder(s *Steward, holds map[peer.ID]float64) float64 {
 	return cmp.Or(rate, assumedRate)
 }
 
-// whereabouts returns the bytes that task k reads, and how many of them each node holds. Sources hold the
-// job's inputs. Without sources, the inputs are left out.
-func (p *Plan) whereabouts(k protocol.Key, sources []peer.ID) (total float64, holds map[peer.ID]float64) {
+// whereabouts returns the bytes that task k reads, and how many of them each node holds. A split without
+// holders is left out.
+func (p *Plan) whereabouts(k protocol.Key, split Split) (total float64, holds map[peer.ID]float64) {
 	holds = map[peer.ID]float64{}
 	add := func(bytes float64, holders []peer.ID) {
 		total += bytes
@@ -210,8 +221,8 @@ func (p *Plan) whereabouts(k protocol.Key, sources []peer.ID) (total float64, ho
 		}
 	}
 	stage := &p.Manifest.Stages[k.Stage]
-	if stage.IsSource() && len(sources) > 0 {
-		add(p.splitSize(), sources)
+	if stage.IsSource() && len(split.Holders) > 0 {
+		add(float64(split.Bytes), split.Holders)
 	}
 	deps := p.dependencies(k)
 	sample := first(maxSurveyedInputs, deps)
@@ -258,7 +269,7 @@ func (g *geography) admits(id peer.ID) bool {
 		return false // a task of unknown length is not queued, so that it can still go elsewhere
 	case !r.away:
 		return true
-	case g.isCheap(r):
+	case g.isCheap(r), g.located && (g.held[id] >= r.slots || g.wait() < g.cost(id)+localWait):
 		return false
 	case r.measured:
 	case !probed:
@@ -305,7 +316,11 @@ func (g *geography) claim(id peer.ID) claim {
 	if r := g.routes[id]; r.away {
 		return claim{by: id, moved: true, transfer: r.in + r.back}
 	}
-	return claim{by: id, transfer: max(g.nearest, g.handling)} // it can be stolen after this time
+	c := claim{by: id, transfer: max(g.nearest, g.handling)} // it can be stolen after this time
+	if g.located {
+		c.transfer = max(c.transfer, localQueueWait)
+	}
+	return c
 }
 
 // explain returns the event that says why the next task goes to a node, or no event if transfers play no

@@ -1,0 +1,129 @@
+package scheduler
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// The splits of stored inputs have different holders. A node with room is first offered the tasks whose
+// splits it holds. It gets others only when it is idle, and the wait at their holders is longer than the
+// transfer (Zaharia et al., "Delay Scheduling", 2010). That wait grows while they stall, so no task waits
+// forever.
+const (
+	// minLocated is the size of the smallest split that is worth waiting for its holders.
+	minLocated = 128 << 10
+	// localWait is how much longer than its transfer such a task must be expected to wait before it moves.
+	localWait = time.Second
+	// localQueueWait is how long it stays in its holder's queue before it can be stolen. A thief cannot
+	// tell which splits it holds, so the coordinator must have had time to offer it those.
+	localQueueWait = time.Second
+)
+
+// Split describes the input of a source task.
+type Split struct {
+	Bytes   int64
+	Holders []peer.ID // the nodes that have most of it
+}
+
+// Splits holds the splits of a job by stage and task. A stage may have none.
+type Splits map[int][]Split
+
+// locality is what a coordinator knows of the places of its job's splits.
+type locality struct {
+	splits Splits
+	// backlog holds, by stage, the unfinished tasks of each node. A task's holders have equal shares of it.
+	backlog map[int]map[peer.ID]float64
+	counted map[protocol.Key]bool // the tasks in backlog
+}
+
+// SetSplits sets the holders of the splits. For a task without any, the sources apply; see SetSources.
+func (s *Steward) SetSplits(splits Splits) {
+	s.locality = locality{splits, map[int]map[peer.ID]float64{}, map[protocol.Key]bool{}}
+	for stage, all := range splits {
+		s.locality.backlog[stage] = map[peer.ID]float64{}
+		for i := range all {
+			if k := (protocol.Key{Stage: stage, Index: i}); !s.plan.isDone(k) {
+				s.locality.count(k, true)
+			}
+		}
+	}
+}
+
+// count adds a task to the backlog, or removes it.
+func (l *locality) count(k protocol.Key, unfinished bool) {
+	holders := l.located(k)
+	if holders == nil || l.counted[k] == unfinished {
+		return
+	}
+	share := 1 / float64(len(holders))
+	if l.counted[k] = unfinished; !unfinished {
+		share = -share
+	}
+	for _, id := range holders {
+		l.backlog[k.Stage][id] += share
+	}
+}
+
+// located returns the holders of a task that should run on one of them, or nil.
+func (l *locality) located(k protocol.Key) []peer.ID {
+	if all := l.splits[k.Stage]; k.Index < len(all) && all[k.Index].Bytes >= minLocated && len(all[k.Index].Holders) > 0 {
+		return all[k.Index].Holders
+	}
+	return nil
+}
+
+// waiting returns the number of a stage's unfinished tasks that some nodes are expected to run.
+func (l *locality) waiting(stage int, nodes []peer.ID) int {
+	sum := 0.0
+	for _, id := range nodes {
+		sum += l.backlog[stage][id]
+	}
+	return int(math.Round(sum))
+}
+
+// split returns what is known of the split of source task k.
+func (s *Steward) split(k protocol.Key) Split {
+	if all := s.locality.splits[k.Stage]; k.Index < len(all) && len(all[k.Index].Holders) > 0 {
+		return all[k.Index]
+	}
+	return Split{int64(s.plan.splitSize()), s.sources}
+}
+
+// followsData reports whether the job's strategy takes the place of the data into account.
+func (s *Steward) followsData() bool {
+	strategy := s.plan.Manifest.Policy.WithDefaults().Strategy
+	return strategy == protocol.ByLoad || strategy == protocol.ByLocality
+}
+
+// localTasks returns a node that can be asked, and those of some ready tasks whose splits it holds. It
+// returns no tasks if there is no such node.
+func (s *Steward) localTasks(now time.Time, keys []protocol.Key, eligible []Node) ([]protocol.Key, []Node) {
+	stage := keys[0].Stage
+	if len(s.locality.splits[stage]) == 0 || !s.followsData() || len(s.plan.Ledger.Failures(keys[0])) > 0 {
+		return nil, nil
+	}
+	held := s.claimed()
+	open := s.askable(now, stage, eligible, held)
+	s.sortByLoad(open, held)
+	for i, n := range open {
+		local := slices.DeleteFunc(slices.Clone(keys), func(k protocol.Key) bool { return !slices.Contains(s.locality.located(k), n.ID) })
+		if len(local) > 0 && survey(s, now, local[0], eligible).admits(n.ID) {
+			return local, open[i : i+1]
+		}
+	}
+	return nil, nil
+}
+
+// sameHolders returns the tasks that have the same holders as the first, so that one offer suits them all.
+func (l *locality) sameHolders(keys []protocol.Key) []protocol.Key {
+	if len(l.splits[keys[0].Stage]) == 0 {
+		return keys
+	}
+	holders := l.located(keys[0])
+	return slices.DeleteFunc(keys, func(k protocol.Key) bool { return !slices.Equal(l.located(k), holders) })
+}
