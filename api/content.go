@@ -14,6 +14,8 @@ type Added struct {
 	Copies int          `json:"copies"` // nodes that hold every block
 	// CopiesWanted is the target number of copies. Copies is lower while nodes are out of space.
 	CopiesWanted int `json:"copies_wanted"`
+	// Segments is set if the content was spread. It then needs no whole copies, and CopiesWanted is 0.
+	Segments *Segments `json:"segments,omitempty"`
 	// LinksLeft counts the symbolic links that were skipped because they point outside the folder.
 	LinksLeft int `json:"links_left,omitempty"`
 	// Until is when the content is released automatically, if it was added for a limited time.

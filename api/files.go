@@ -32,7 +32,10 @@ type FileInfo struct {
 	ModTime time.Time    `json:"mod_time"`
 	Target  string       `json:"target,omitempty"` // target of a symbolic link
 	Copies  int          `json:"copies,omitempty"` // requested number of copies of a file
-	By      peer.ID      `json:"by,omitempty"`     // node that wrote this version
+	// Spread means that each segment of the file has holders of its own, so that no node needs all of
+	// it. In a write, it asks for that.
+	Spread bool    `json:"spread,omitempty"`
+	By     peer.ID `json:"by,omitempty"` // node that wrote this version
 	// ConflictOf is set for a conflict file that is still a version of another path, and names that
 	// path. Unlike the conflict file's own name, it is never shortened.
 	ConflictOf string `json:"conflict_of,omitempty"`
@@ -41,6 +44,9 @@ type FileInfo struct {
 	// live nodes should have it. Only Tree.FindCopies sets them.
 	Holders      []peer.ID `json:"holders,omitzero"`
 	CopiesWanted int       `json:"copies_wanted,omitempty"`
+	// Segments describes the copies of a spread file, which needs no whole ones. Only Tree.FindCopies
+	// sets it.
+	Segments *Segments `json:"segments,omitempty"`
 
 	// New makes a write fail with fs.ErrExist if the path holds a different file.
 	New bool `json:"new,omitempty"`
@@ -76,6 +82,8 @@ type PutOptions struct {
 	// KeepLink stores the source itself as a symbolic link if it is one. Links inside a folder are
 	// always stored as links.
 	KeepLink bool `json:"keep_link,omitempty"`
+	// Spread places files of more than 1 MiB by segment, even if they would fit on one node.
+	Spread bool `json:"spread,omitempty"`
 }
 
 // Transferred summarizes a transfer into or out of the shared tree.
@@ -85,10 +93,14 @@ type Transferred struct {
 	Links   int   `json:"links"`
 	Bytes   int64 `json:"bytes"`
 	Skipped int   `json:"skipped"` // files that already existed with the same content
-	// Copies is the number of nodes that hold the least replicated of the stored files, and
+	// Copies is the number of nodes that hold the least replicated of the whole files, and
 	// CopiesWanted is the number that should. Copies is lower while nodes are out of space.
 	Copies       int `json:"copies,omitempty"`
 	CopiesWanted int `json:"copies_wanted,omitempty"`
+	// Spread counts the files that were placed by segment, and SegmentCopies the copies of the least
+	// replicated segment.
+	Spread        int `json:"spread,omitempty"`
+	SegmentCopies int `json:"segment_copies,omitempty"`
 }
 
 // Progress reports the bytes transferred so far. Total is 0 while it is unknown.

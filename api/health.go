@@ -30,8 +30,10 @@ type Finding struct {
 type Short struct {
 	Roots   int `json:"roots"`   // files and folders that were added, pinned, or put in the shared tree
 	Results int `json:"results"` // results of finished jobs
-	Copies  int `json:"copies"`  // the lowest number of copies among them
-	Keeping int `json:"keeping"` // live nodes that store copies
+	// Segments counts the pieces of spread content, of which some node still has a copy.
+	Segments int `json:"segments,omitempty"`
+	Copies   int `json:"copies"`  // the lowest number of copies among them
+	Keeping  int `json:"keeping"` // live nodes that store copies
 }
 
 // Text describes the under-replicated content. It returns "" if all copies exist.
@@ -49,11 +51,17 @@ func (s Short) Text() string {
 	case s.Results > 1:
 		what = append(what, fmt.Sprintf("the results of %d jobs", s.Results))
 	}
+	switch {
+	case s.Segments == 1:
+		what = append(what, "1 segment of a spread file")
+	case s.Segments > 1:
+		what = append(what, fmt.Sprintf("%d segments of spread files", s.Segments))
+	}
 	least := strconv.Itoa(s.Copies)
 	if s.Copies == 0 {
 		least = "none"
 	}
-	switch s.Roots + s.Results {
+	switch s.Roots + s.Results + s.Segments {
 	case 0:
 		return ""
 	case 1:

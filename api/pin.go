@@ -16,10 +16,32 @@ type Pin struct {
 	By     peer.ID      `json:"by"`
 	At     time.Time    `json:"at,omitzero"`
 	Until  time.Time    `json:"until,omitzero"` // when the pin expires; zero for never
+	// Spread means that the pin keeps the DAG by segment.
+	Spread bool `json:"spread,omitempty"`
 	// Left marks a DAG that a release without pins left on the node By. It is kept without a pin.
 	Left bool `json:"left,omitempty"`
 	// Made marks such a DAG as an intermediate result of a job.
 	Made bool `json:"made,omitempty"`
+}
+
+// PinOptions says how to keep content. The zero value keeps the default number of copies forever.
+type PinOptions struct {
+	Copies int
+	Keep   time.Duration // the time until the pin expires
+	// Spread places content of more than 1 MiB by segment, even if it would fit on one node.
+	Spread bool
+}
+
+// Segments describes the copies of spread content on the live nodes.
+type Segments struct {
+	// Count is the number of distinct segments. It is 0 if a block that lists them is out of reach.
+	Count int `json:"count"`
+	// Copies is the number of nodes that hold the least replicated piece. The content is readable unless
+	// it is 0, and survives the loss of one node fewer.
+	Copies       int             `json:"copies"`
+	CopiesWanted int             `json:"copies_wanted"`
+	Missing      int             `json:"missing"` // segments that no live node has
+	Holders      map[peer.ID]int `json:"holders"` // the number of segments on each node
 }
 
 // Holder is a live node that has a file, a folder or a result.

@@ -42,6 +42,9 @@ type Config struct {
 	Sandbox   *Sandbox        // run them confined instead (Linux)
 	Funcs     map[string]Func // the Go functions that jobs and maps may call, by name
 	Quota     int64           // the maximum bytes of blocks; 0 allows the whole disk
+	// SpreadAbove is the size in bytes above which content that is written through this node is placed by
+	// segment. With 0, only content that does not fit whole is.
+	SpreadAbove int64
 
 	GPUs      []protocol.GPU    // the devices that tasks may reserve; they are not detected automatically
 	Resources []protocol.Amount // named resources that tasks may reserve, such as licenses
@@ -103,6 +106,8 @@ func (c Config) validate() error {
 		return fmt.Errorf("%w: the number of slots must be from 1 to %d, not %d", ErrInput, maxSlots, c.Slots)
 	case len(c.Name) > maxNameLen:
 		return fmt.Errorf("%w: the name has %d bytes, at most %d", ErrInput, len(c.Name), maxNameLen)
+	case c.SpreadAbove < 0:
+		return fmt.Errorf("%w: the size above which to spread files must not be negative", ErrInput)
 	case c.Quota < 0:
 		return fmt.Errorf("%w: the quota must not be negative", ErrInput)
 	case c.Memory < 0:

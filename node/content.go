@@ -18,6 +18,10 @@ type (
 	Added = api.Added
 	// Pin is a reason to keep a DAG. See [api.Pin].
 	Pin = api.Pin
+	// PinOptions says how to keep content. See [api.PinOptions].
+	PinOptions = api.PinOptions
+	// Segments describes the copies of spread content. See [api.Segments].
+	Segments = api.Segments
 	// Holder is a live node that has a file, a folder or a result. See [api.Holder].
 	Holder = api.Holder
 	// Copying summarizes the files that were written on a node and are not yet replicated. See [api.Copying].
@@ -27,14 +31,20 @@ type (
 )
 
 // Add imports a local file or folder and pins it. It returns when three nodes, or all live storing
-// nodes if there are fewer, hold every block. Progress may be nil.
+// nodes if there are fewer, hold every block. Content that does not fit on one node is spread.
+// Progress may be nil.
 func (n *Node) Add(ctx context.Context, path string, progress Progress) (Added, error) {
-	return n.content.Add(ctx, path, 0, progress)
+	return n.AddWith(ctx, path, PinOptions{}, progress)
 }
 
 // AddFor is like Add, but the pin expires after keep, unless that is 0.
 func (n *Node) AddFor(ctx context.Context, path string, keep time.Duration, progress Progress) (Added, error) {
-	return n.content.Add(ctx, path, keep, progress)
+	return n.AddWith(ctx, path, PinOptions{Keep: keep}, progress)
+}
+
+// AddWith is like Add with options. It fails with ErrDiskFull if the mesh has no room.
+func (n *Node) AddWith(ctx context.Context, path string, o PinOptions, progress Progress) (Added, error) {
+	return n.content.Add(ctx, path, o, progress)
 }
 
 // Lend stores the data from r on this node only. Other nodes can read it by its CID until release is
@@ -79,14 +89,23 @@ func (n *Node) Find(ctx context.Context, root protocol.CID) ([]Holder, error) {
 // Pin keeps a DAG that some node has until it is unpinned. Copies is the number of nodes that hold
 // it, or 0 for the default. Pin fails with ErrNotFound and ErrInput.
 func (n *Node) Pin(ctx context.Context, root protocol.CID, copies int) (Pin, error) {
-	return n.content.Pin(ctx, root, copies, 0)
+	return n.PinWith(ctx, root, PinOptions{Copies: copies})
 }
 
 // PinFor is like Pin, but the pin expires after keep, unless that is 0. It never shortens an existing
 // pin.
 func (n *Node) PinFor(ctx context.Context, root protocol.CID, copies int, keep time.Duration) (Pin, error) {
-	return n.content.Pin(ctx, root, copies, keep)
+	return n.PinWith(ctx, root, PinOptions{Copies: copies, Keep: keep})
 }
+
+// PinWith is like PinFor with options.
+func (n *Node) PinWith(ctx context.Context, root protocol.CID, o PinOptions) (Pin, error) {
+	return n.content.Pin(ctx, root, o)
+}
+
+// Spread sums up the segments of all spread content in the region. Copies and CopiesWanted are those of
+// the content with the fewest copies. CopiesWanted is 0 if nothing is spread.
+func (n *Node) Spread(ctx context.Context) (Segments, error) { return n.content.Spread(ctx) }
 
 // Unpin removes a pin. Content that nothing else keeps is deleted some time later. Unpin fails with
 // ErrNotPinned.

@@ -83,7 +83,7 @@ func (n *Node) Holdings(ctx context.Context) (roots int, size int64, err error) 
 // or do not respond within a second, are left out.
 func (n *Node) Short(ctx context.Context) Short {
 	s := n.repair.Shortage(ctx)
-	return Short{Roots: s.Roots, Copies: s.Copies, Results: s.Results, Keeping: len(n.cluster.Storing())}
+	return Short{Roots: s.Roots, Copies: s.Copies, Results: s.Results, Segments: s.Segments, Keeping: len(n.cluster.Storing())}
 }
 
 // Collect removes the blocks on this node that nothing keeps. The node also does this periodically.

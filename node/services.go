@@ -204,6 +204,7 @@ func (n *Node) openData() (err error) {
 	n.pending = repair.NewPending()
 	n.content = content.New(content.Config{
 		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Entries: n.entries, Pending: n.pending, Group: n.group, Logger: log,
+		SpreadAbove: n.cfg.SpreadAbove,
 	})
 	n.ipfs = content.NewBridge(n.content)
 	n.files = meshfs.New(meshfs.Config{
@@ -269,11 +270,12 @@ func (n *Node) openJobs() (err error) {
 	// Repair reads the state of jobs, and the engine tells repair when that changes.
 	policy := &retention.Policy{Cluster: n.cluster, Store: n.store, Ledgers: n.ledgers, Replicas: n.replicas, Lookup: lookup, Logger: log}
 	shared := repair.Config{
-		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Jobs: policy, Pending: n.pending, Group: n.group, Logger: log, Scale: c.scale,
+		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Entries: n.entries, Jobs: policy, Pending: n.pending,
+		Group: n.group, Logger: log, Scale: c.scale,
 	}
 	n.repair = repair.NewLoop(shared)
 	n.checker = repair.NewChecker(shared, n.files.Check)
-	n.collector = repair.NewCollector(repair.CollectorConfig{Config: shared, Retention: policy, Pins: n.content, Entries: n.entries, Named: n.files.Retained})
+	n.collector = repair.NewCollector(repair.CollectorConfig{Config: shared, Retention: policy, Pins: n.content, Named: n.files.Retained})
 	n.engine, err = engine.New(engine.Config{
 		Cluster: n.cluster, Store: n.store, Ledgers: n.ledgers, Replicas: n.replicas, Runner: n.runner, Memos: n.entries,
 		Repair: n.repair, Group: n.group, Logger: log, DiskFull: n.collector.DiskFull, Lies: c.faults().lieShare(),
@@ -287,14 +289,14 @@ func (n *Node) openJobs() (err error) {
 		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Engine: n.engine, Group: n.group, Logger: log,
 	})
 	n.drainer = repair.NewDrainer(repair.DrainConfig{
-		Loop: n.repair, Worker: n.engine, Submitter: custodian, Entries: n.entries, Leave: n.stop,
+		Loop: n.repair, Worker: n.engine, Submitter: custodian, Leave: n.stop,
 		Processes: func() int { return n.calls.Processes() }, // n.calls is set below
 		Quiesce:   func(ctx context.Context) error { return cmp.Or(server.Quiesce(ctx), n.content.AdoptLegacy(ctx)) },
 	})
 
 	n.jobs = client.New(client.Config{Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Local: n.engine, Group: n.group, Logger: log})
 	n.submit = &submit.Service{
-		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Importer: n.content, Runnable: n.engine.Runnable, Scratch: c.path(scratchFolder), Logger: log,
+		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Content: n.content, Runnable: n.engine.Runnable, Scratch: c.path(scratchFolder), Logger: log,
 		Secrets: n.secrets, JobState: jobState, Custodian: custodian,
 		Glob: func(ctx context.Context, pattern string) ([]FileInfo, error) {
 			files, _, err := meshfs.Glob(ctx, n.files, pattern)

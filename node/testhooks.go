@@ -8,6 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/data/content"
+	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/net/mesh"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -116,7 +117,7 @@ func (n *Node) EntriesHere(space protocol.Space) []string {
 // Deprecated: This is a test hook. It can cause the loss of content that is being written.
 func (n *Node) EndLeases() {
 	_ = n.store.Leases(func(l storage.Lease) error {
-		if content.IsLegacyLease(l.Name) {
+		if content.IsLegacyLease(l.Name) || replica.Permanent(l) {
 			return nil
 		}
 		return n.store.Unlease(l.Name)

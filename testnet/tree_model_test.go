@@ -4,6 +4,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"io/fs"
 	"maps"
 	"math/rand/v2"
@@ -287,8 +288,12 @@ func (m *treeModel) verify(nodes []int) {
 // read checks the content of a file on a node.
 func (m *treeModel) read(i int, info node.FileInfo) {
 	var got strings.Builder
-	if err := m.net.Node(i).Tree().Read(m.t.Context(), info, 0, -1, &got); err != nil || got.String() != m.text[info.CID] {
-		m.failf("node %d reads %s as %q, %v; want %q", i, info.Path, got.String(), err, m.text[info.CID])
+	want := m.text[info.CID]
+	if info.Size > mib {
+		want += padding(want, 0) + padding(want, 1)
+	}
+	if err := m.net.Node(i).Tree().Read(m.t.Context(), info, 0, -1, &got); err != nil || got.String() != want {
+		m.failf("node %d reads %s as %.100q, %v; want %q", i, info.Path, got.String(), err, m.text[info.CID])
 	}
 }
 
@@ -465,10 +470,31 @@ func (m *treeModel) operateOnFolder(i int, view treeView, remove bool) (e effect
 func (m *treeModel) write(i int, verb string, info node.FileInfo, prefix string) effect {
 	text := fmt.Sprintf("%s<%d>", prefix, m.serial)
 	write := m.net.Node(i).Tree().Write
+	info.Spread = m.serial%8 == 1
 	if m.serial%3 == 0 {
 		write = m.net.Node(i).Tree().WriteHere
 	}
-	written, err := write(m.t.Context(), info, strings.NewReader(text))
+	body := io.Reader(strings.NewReader(text))
+	if info.Spread {
+		body = io.MultiReader(body, strings.NewReader(padding(text, 0)), readHook(func() { m.collectDuringWrite(i) }), strings.NewReader(padding(text, 1)))
+	}
+	written, err := write(m.t.Context(), info, body)
 	m.text[written.CID] = text
 	return effect{what: fmt.Sprintf("%s %s %q", verb, info.Path, text), err: err, adds: []version{versionOf(written)}}
+}
+
+// padding returns one of the two parts that follow the text of a file of several segments.
+func padding(text string, part int) string {
+	unit := fmt.Sprint(text, part)
+	return strings.Repeat(unit, (mib+mib/8)/len(unit))
+}
+
+// collectDuringWrite collects on a writer and the nodes that it can reach. The writer's leases go on.
+func (m *treeModel) collectDuringWrite(writer int) {
+	for _, p := range m.net.Node(writer).Peers() {
+		if i := m.net.Index(p.ID); p.Live() {
+			_, err := m.net.Node(i).Collect(m.t.Context(), node.CollectOptions{All: true})
+			m.must(err)
+		}
+	}
 }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -13,18 +12,17 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/progress"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
-	"github.com/meshnode/meshnode/protocol"
 )
 
 func newAdd(a *app) *cobra.Command {
-	var keep time.Duration
+	var q route.Import
 	cmd := a.define(command{
 		use:   "add PATH",
 		short: "Store a file or folder and print its CID",
 		details: `Any node can read the content by its CID. The command returns once three nodes hold every
-block, and warns if too few nodes have room. The content is kept until you run meshnode
-unpin CID, or for the time given by --keep. To store a file under a path instead, use
-meshnode put.`,
+block, and warns if too few nodes have room. Content that does not fit on one node is
+spread over several. It is kept until you run meshnode unpin CID, or for the time given by
+--keep. To store a file under a path instead, use meshnode put.`,
 		example: `meshnode add docs
 meshnode add docs --keep 2w
 meshnode run --map 'exec:tr a-z A-Z' --in $(meshnode add docs)`,
@@ -34,7 +32,7 @@ meshnode run --map 'exec:tr a-z A-Z' --in $(meshnode add docs)`,
 			if err := pathcheck.Exists(x.args[0]); err != nil {
 				return err
 			}
-			if err := checkKeep(x, keep); err != nil {
+			if err := checkKeep(x, q.Keep); err != nil {
 				return err
 			}
 			if err := x.connect(); err != nil {
@@ -46,7 +44,8 @@ meshnode run --map 'exec:tr a-z A-Z' --in $(meshnode add docs)`,
 			}
 			defer remove()
 			show := progress.New(os.Stderr, "adding")
-			added, err := route.Add.Call(x.ctx, x.node, route.Import{Path: x.args[0], Keep: keep}, show.Bytes)
+			q.Path = x.args[0]
+			added, err := route.Add.Call(x.ctx, x.node, q, show.Bytes)
 			show.Close()
 			if err != nil {
 				return err
@@ -54,16 +53,35 @@ meshnode run --map 'exec:tr a-z A-Z' --in $(meshnode add docs)`,
 			if added.LinksLeft > 0 {
 				fmt.Fprintf(os.Stderr, "meshnode: note: skipped %s pointing outside the folder\n", render.Count(added.LinksLeft, "symbolic link"))
 			}
-			noteLongerPin(keep, added.Until)
-			warnFewCopies(added.Copies, added.CopiesWanted, protocol.DefaultCopies, os.Stderr)
+			noteLongerPin(q.Keep, added.Until)
+			if s := added.Segments; s != nil {
+				noteSpread("it", s.Copies, q.Spread, os.Stderr)
+				warnFewCopies(s.Copies, s.CopiesWanted, q.Copies, os.Stderr)
+			} else {
+				warnFewCopies(added.Copies, added.CopiesWanted, q.Copies, os.Stderr)
+			}
 			if x.json {
 				return render.JSON(x.out, added)
 			}
 			return x.println(added.CID)
 		},
 	})
-	keepFlag(cmd, &keep)
+	copiesFlag(cmd, &q.Copies, "number of nodes that store it")
+	keepFlag(cmd, &q.Keep)
+	spreadFlag(cmd, &q.Spread)
 	return cmd
+}
+
+// spreadFlag adds --spread to cmd.
+func spreadFlag(cmd *cobra.Command, spread *bool) {
+	cmd.Flags().BoolVar(spread, "spread", false, "place segments on different nodes even if the whole would fit, so that jobs use all of them")
+}
+
+// noteSpread says that content was spread, unless the user asked for that.
+func noteSpread(what string, copies int, asked bool, stderr io.Writer) {
+	if !asked {
+		fmt.Fprintf(stderr, "meshnode: spread %s over several nodes, with %s of each segment\n", what, render.Copies(copies))
+	}
 }
 
 // warnFewCopies warns if content has fewer copies than were asked for. Wanted is the number that the

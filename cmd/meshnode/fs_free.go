@@ -2,6 +2,8 @@ package main
 
 import (
 	"fmt"
+	"os"
+	"strconv"
 
 	"github.com/spf13/cobra"
 
@@ -17,7 +19,9 @@ type diskUsage struct {
 	Free    int64  `json:"free_bytes"`
 	Garbage *int64 `json:"unkept_bytes,omitempty"` // known only for this node
 	Jobs    *int64 `json:"job_bytes,omitempty"`    // likewise
-	unknown bool   // the node has not reported yet
+	// Segments counts the node's segments of spread files.
+	Segments int  `json:"segments,omitempty"`
+	unknown  bool // the node has not reported yet
 }
 
 func newFSFree(a *app) *cobra.Command {
@@ -25,6 +29,7 @@ func newFSFree(a *app) *cobra.Command {
 		use:   "df",
 		short: "Show used and free space on each node",
 		details: `The table covers the live nodes of this region, as they reported in the last few seconds.
+If files are spread, it counts each node's segments, and says how safe those files are.
 It is followed by the space on this node that only jobs use, which meshnode job rm frees,
 and by the amount of garbage, which is collected automatically, or at once by
 meshnode gc --all.`,
@@ -39,12 +44,16 @@ meshnode gc --all.`,
 			if err != nil {
 				return err
 			}
+			spread, err := route.Spread.Call(x.ctx, x.node, route.None{})
+			if err != nil {
+				fmt.Fprintln(os.Stderr, "meshnode: warning: spread files are not shown:", err)
+			}
 			all := []diskUsage{}
 			for _, p := range peers {
 				if !p.Live() {
 					continue
 				}
-				r := diskUsage{Name: p.Name, Stored: p.Bytes, Free: p.FreeDisk, unknown: p.Bytes == 0 && p.FreeDisk == 0}
+				r := diskUsage{Name: p.Name, Stored: p.Bytes, Free: p.FreeDisk, Segments: spread.Holders[p.ID], unknown: p.Bytes == 0 && p.FreeDisk == 0}
 				if p.Self {
 					r.Garbage, r.Jobs = &unkept.Bytes, &unkept.JobBytes
 				}
@@ -53,12 +62,15 @@ meshnode gc --all.`,
 			if x.json {
 				return render.JSON(x.out, all)
 			}
-			if err := x.table(roomRows(all)); err != nil {
+			if err := x.table(roomRows(all, spread.CopiesWanted > 0)); err != nil {
 				return err
 			}
 			notes := ""
+			if spread.CopiesWanted > 0 {
+				notes = "\nthe least safe of the spread files: " + safetyOf(&spread)
+			}
 			if unkept.JobBytes >= 1<<20 { // removed jobs leave their manifests until they expire
-				notes = fmt.Sprintf("\nthis node holds %s for jobs; remove ended ones with meshnode job rm JOB", quantity.FormatBytes(unkept.JobBytes))
+				notes += fmt.Sprintf("\nthis node holds %s for jobs; remove ended ones with meshnode job rm JOB", quantity.FormatBytes(unkept.JobBytes))
 			}
 			if unkept.Bytes > 0 {
 				notes += fmt.Sprintf("\nthis node holds %s of garbage; it is collected automatically, or now with meshnode gc --all",
@@ -74,15 +86,19 @@ meshnode gc --all.`,
 	return cmd
 }
 
-func roomRows(all []diskUsage) [][]string {
-	rows, stored, free := [][]string{{"NODE", "STORES", "FREE"}}, int64(0), int64(0)
+func roomRows(all []diskUsage, withSegments bool) [][]string {
+	rows, stored, free, segments := [][]string{{"NODE", "STORES", "FREE", "SEGMENTS"}}, int64(0), int64(0), 0
 	for _, r := range all {
 		row := []string{r.Name, quantity.FormatBytes(r.Stored), quantity.FormatBytes(r.Free)}
 		if r.unknown {
 			row = []string{r.Name, "?", "?"}
 		}
-		stored, free = stored+r.Stored, free+r.Free
-		rows = append(rows, row)
+		stored, free, segments = stored+r.Stored, free+r.Free, segments+r.Segments
+		rows = append(rows, append(row, strconv.Itoa(r.Segments)))
 	}
-	return append(rows, []string{"all", quantity.FormatBytes(stored), quantity.FormatBytes(free)})
+	rows = append(rows, []string{"all", quantity.FormatBytes(stored), quantity.FormatBytes(free), strconv.Itoa(segments)})
+	for i := 0; i < len(rows) && !withSegments; i++ {
+		rows[i] = rows[i][:3]
+	}
+	return rows
 }

@@ -77,6 +77,10 @@ func modeOf(i node.FileInfo) string {
 // copiesOf formats a file's number of copies, with the target if there are too few.
 func copiesOf(i node.FileInfo) string {
 	switch {
+	case i.Segments != nil && i.Segments.Copies < i.Copies:
+		return fmt.Sprintf("%d of %d, spread", i.Segments.Copies, i.Copies)
+	case i.Segments != nil:
+		return fmt.Sprintf("%d, spread", i.Segments.Copies)
 	case i.Holders == nil: // older nodes do not report holders
 		return fmt.Sprintf("? of %d", i.Copies)
 	case len(i.Holders) < i.Copies:
@@ -88,11 +92,37 @@ func copiesOf(i node.FileInfo) string {
 // holdersOf is like copiesOf, followed by the names of the holders.
 func holdersOf(i node.FileInfo, known render.Names) string {
 	on := render.Map(i.Holders, known.Of)
-	if len(on) == 0 {
+	if len(on) == 0 || i.Segments != nil {
 		return copiesOf(i)
 	}
 	slices.Sort(on)
 	return copiesOf(i) + ", on " + strings.Join(on, ", ")
+}
+
+// segmentRows describes where the segments of a spread file are, and how safe that makes it.
+func segmentRows(s *node.Segments, known render.Names) [][]string {
+	var on []string
+	for id, n := range s.Holders {
+		on = append(on, fmt.Sprintf("%s has %d", known.Of(id), n))
+	}
+	slices.Sort(on)
+	if s.Count == 0 {
+		return [][]string{{"safety", safetyOf(s)}}
+	}
+	return [][]string{{"segments", fmt.Sprintf("%d: %s", s.Count, strings.Join(on, ", "))}, {"safety", safetyOf(s)}}
+}
+
+// safetyOf says how many more failures spread content survives.
+func safetyOf(s *node.Segments) string {
+	switch {
+	case s.Copies == 0 && s.Missing > 0:
+		return fmt.Sprintf("unreadable: no live node has %s; start the nodes that are down", render.Count(s.Missing, "segment"))
+	case s.Copies == 0:
+		return "unreadable: no live node has the list of its segments; start the nodes that are down"
+	case s.Copies == 1:
+		return "unreadable if one node is lost"
+	}
+	return "survives the loss of any " + render.Count(s.Copies-1, "node")
 }
 
 func newFSStat(a *app) *cobra.Command {
@@ -114,6 +144,9 @@ func newFSStat(a *app) *cobra.Command {
 				case node.KindFile:
 					size := fmt.Sprintf("%s (%d bytes)", quantity.FormatBytes(i.Size), i.Size)
 					rows = append(rows, []string{"CID", i.CID.String()}, []string{"size", size}, []string{"copies", holdersOf(i, known)})
+					if i.Segments != nil {
+						rows = append(rows, segmentRows(i.Segments, known)...)
+					}
 				case node.KindLink:
 					rows = append(rows, []string{"target", i.Target})
 				}

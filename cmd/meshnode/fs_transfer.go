@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -27,8 +28,8 @@ func newFSPut(a *app) *cobra.Command {
 		short: "Upload files and folders to the shared tree",
 		details: `PATH is a new path or an existing folder. LOCAL may be - for standard input, or DIR/. for
 a directory's contents. The command returns once the copies are stored, and warns if too
-few nodes have room. --force skips files with the same content, so it also resumes an
-interrupted upload.`,
+few nodes have room. A file that does not fit on one node is spread over several. --force
+skips files with the same content, so it also resumes an interrupted upload.`,
 		example: "meshnode fs put photos /\nmeshnode fs put --force photos/. /photos\npg_dump db | meshnode fs put - /backup/db.sql",
 		args:    atLeast(2, "one or more local paths and a path in the tree"),
 		json:    true,
@@ -67,7 +68,7 @@ interrupted upload.`,
 					show.Bytes(moved, total)
 				})
 				addMoved(&all, done)
-				if all.CopiesWanted == 0 || done.Copies-done.CopiesWanted < all.Copies-all.CopiesWanted {
+				if done.CopiesWanted > 0 && (all.CopiesWanted == 0 || done.Copies-done.CopiesWanted < all.Copies-all.CopiesWanted) {
 					all.Copies, all.CopiesWanted = done.Copies, done.CopiesWanted
 				}
 				if errors.Is(err, fs.ErrExist) {
@@ -80,11 +81,20 @@ interrupted upload.`,
 				return err
 			})
 			show.Close()
-			warnFewCopies(all.Copies, all.CopiesWanted, o.Copies, os.Stderr)
+			if all.Spread > 0 {
+				noteSpread(render.Count(all.Spread, "file"), all.SegmentCopies, o.Spread, os.Stderr)
+			}
+			if all.CopiesWanted > 0 {
+				warnFewCopies(all.Copies, all.CopiesWanted, o.Copies, os.Stderr)
+			} else if all.SegmentCopies > 0 && all.SegmentCopies < o.Copies {
+				fmt.Fprintf(os.Stderr, "meshnode: %s instead of %d: too few nodes are online or have room; more copies are made when that changes\n",
+					render.Copies(all.SegmentCopies), o.Copies)
+			}
 			return errors.Join(x.printJSON(all, nil), err)
 		}),
 	})
 	copiesFlag(cmd, &o.Copies, "number of nodes that store each file")
+	spreadFlag(cmd, &o.Spread)
 	cmd.Flags().BoolVarP(&o.Force, "force", "f", false, "replace existing files, or resume an interrupted upload")
 	return cmd
 }
@@ -96,10 +106,14 @@ func putInput(x *invocation, name string, o node.PutOptions) error {
 	if err := treeops.CheckAbsent(x.ctx, x.tree, name, o.Force); err != nil {
 		return err
 	}
-	if _, err := x.tree.Write(x.ctx, node.FileInfo{Path: name, Mode: 0o644, ModTime: time.Now(), Copies: o.Copies, New: !o.Force}, x.in); err != nil {
+	info := node.FileInfo{Path: name, Mode: 0o644, ModTime: time.Now(), Copies: o.Copies, Spread: o.Spread, New: !o.Force}
+	if _, err := x.tree.Write(x.ctx, info, x.in); err != nil {
 		return pathcheck.HintMissingParent(err, name)
 	}
-	if is, err := x.tree.StatHolders(x.ctx, name); err == nil {
+	if is, err := x.tree.StatHolders(x.ctx, name); err == nil && is.Segments != nil {
+		noteSpread("it", is.Segments.Copies, o.Spread, os.Stderr)
+		warnFewCopies(is.Segments.Copies, is.Segments.CopiesWanted, o.Copies, os.Stderr)
+	} else if err == nil {
 		warnFewCopies(len(is.Holders), is.CopiesWanted, o.Copies, os.Stderr)
 	}
 	return nil
@@ -157,6 +171,9 @@ size and time, so it also resumes an interrupted download.`,
 func addMoved(all *node.Transferred, one node.Transferred) {
 	all.Files, all.Folders, all.Links = all.Files+one.Files, all.Folders+one.Folders, all.Links+one.Links
 	all.Bytes, all.Skipped = all.Bytes+one.Bytes, all.Skipped+one.Skipped
+	if one.Spread > 0 {
+		all.Spread, all.SegmentCopies = all.Spread+one.Spread, min(cmp.Or(all.SegmentCopies, one.SegmentCopies), one.SegmentCopies)
+	}
 }
 
 func newFSCat(a *app) *cobra.Command {

@@ -18,6 +18,7 @@ import (
 func newPin(a *app) *cobra.Command {
 	var copies int
 	var keep time.Duration
+	var spread bool
 	cmd := a.define(command{
 		use:   "pin CID",
 		short: "Protect content from garbage collection",
@@ -35,7 +36,7 @@ expires. Pinning again never shortens the time: unpin first to do that.`,
 			if err := checkKeep(x, keep); err != nil {
 				return err
 			}
-			p, err := route.Pin.Call(x.ctx, x.node, route.Pinning{CID: id, Copies: copies, Keep: keep}, nil)
+			p, err := route.Pin.Call(x.ctx, x.node, route.Pinning{CID: id, Copies: copies, Keep: keep, Spread: spread}, nil)
 			if err == nil {
 				noteLongerPin(keep, p.Until)
 			}
@@ -44,6 +45,7 @@ expires. Pinning again never shortens the time: unpin first to do that.`,
 	})
 	copiesFlag(cmd, &copies, "number of nodes that store it")
 	keepFlag(cmd, &keep)
+	spreadFlag(cmd, &spread)
 	return cmd
 }
 

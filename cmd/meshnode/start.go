@@ -124,6 +124,7 @@ func (o *startOptions) addFlags(cmd *cobra.Command) {
 	f.DurationVar(&o.StopTimeout, "stop-timeout", daemon.DefaultStopTimeout,
 		"time allowed for handing over data after Ctrl-C or meshnode stop; 0 stops at once")
 	f.Var(flagvalue.Size(&o.Config.Quota), "store-quota", "maximum size of the block store; alias --store-limit (default: the free disk space)")
+	f.Var(flagvalue.Size(&o.Config.SpreadAbove), "spread-above", "spread larger files that are written through this node (default: only those that do not fit whole)")
 	f.StringVar(&o.Gateway, "gateway", "", "serve content and metrics over HTTP on this loopback address, such as 127.0.0.1:8080")
 	f.StringVar(&o.Config.SwarmKey, "ipfs-swarm-key", "", "swarm.key file of a private IPFS network to join")
 	f.StringVar(&o.Config.IPFSListen, "ipfs-listen", "", "multiaddr to listen on for IPFS nodes (default /ip4/127.0.0.1/tcp/0)")

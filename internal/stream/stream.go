@@ -45,6 +45,15 @@ func MapError(do Func, convert func(error) error) Func {
 	}
 }
 
+// Sized is a reader that knows how many bytes it will return, as an io.SectionReader does.
+type Sized struct {
+	io.Reader
+	Length int64
+}
+
+// Size returns the length, which is not positive if it is unknown.
+func (s Sized) Size() int64 { return s.Length }
+
 // WithCloser returns a stream that reads from r and closes c.
 func WithCloser(r io.Reader, c io.Closer) io.ReadCloser {
 	return struct {

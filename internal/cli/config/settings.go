@@ -20,7 +20,8 @@ const settingsFile = "config.yaml"
 // right or opens another way in.
 func SavedFlags() []string {
 	return []string{
-		"name", "region", "listen", "announce", "slots", "task-memory", "task-disk", "label", "resource", "store-quota", "no-nat", "no-relay", "when-idle",
+		"name", "region", "listen", "announce", "slots", "task-memory", "task-disk", "label", "resource", "store-quota", "spread-above",
+		"no-nat", "no-relay", "when-idle",
 	}
 }
 

@@ -40,7 +40,7 @@ type Pending interface {
 	Unpinned(pins.Pin)
 }
 
-// Config holds the dependencies of a Service. Every field is required.
+// Config holds the dependencies of a Service. Every field but SpreadAbove is required.
 type Config struct {
 	Cluster  *cluster.Cluster
 	Store    *storage.Store
@@ -49,6 +49,8 @@ type Config struct {
 	Pending  Pending
 	Group    *lifetime.Group
 	Logger   *slog.Logger
+	// SpreadAbove is the size above which content is spread even if it fits whole, or 0.
+	SpreadAbove int64
 }
 
 // Service adds, reads and pins content.
@@ -60,53 +62,72 @@ type Service struct {
 	pending  Pending
 	group    *lifetime.Group
 	log      *slog.Logger
+
+	spreadAbove int64
 }
 
 // New returns a Service.
 func New(cfg Config) *Service {
-	return &Service{cfg.Cluster, cfg.Store, cfg.Replicas, cfg.Entries, cfg.Pending, cfg.Group, cfg.Logger}
+	return &Service{cfg.Cluster, cfg.Store, cfg.Replicas, cfg.Entries, cfg.Pending, cfg.Group, cfg.Logger, cfg.SpreadAbove}
 }
 
-// Add imports a local file or folder, replicates it, and pins it for keep, or indefinitely if keep
-// is 0.
-func (s *Service) Add(ctx context.Context, path string, keep time.Duration, progress api.Progress) (api.Added, error) {
+// Add imports a local file or folder, replicates it, and pins it.
+func (s *Service) Add(ctx context.Context, path string, o api.PinOptions, progress api.Progress) (api.Added, error) {
 	if err := s.group.Err(); err != nil {
 		return api.Added{}, err
 	}
-	until, err := s.pinEnd(keep)
+	pin, err := s.newPin(ctx, o)
 	if err != nil {
 		return api.Added{}, err
 	}
-	hold := s.store.Hold()
-	defer hold.Release()
-	imported, err := s.Import(ctx, hold, path, progress)
+	u := s.NewUpload(pin.Copies, o.Spread)
+	defer u.Close()
+	var imported storage.Imported
+	if err = RefuseKeys(ctx, path); err == nil {
+		imported, err = u.Import(ctx, path, LocalSize(ctx, path), WithoutTotal(progress))
+	}
 	if errors.Is(err, syscall.EINVAL) { // the path is malformed
 		err = fmt.Errorf("%w: %w", api.ErrInput, err)
 	}
 	if err != nil {
 		return api.Added{}, err
 	}
-	copies, pin, err := s.keep(ctx, imported.Root, until)
+	pin.CID = imported.Root
+	copies, stored, err := s.publish(ctx, u, pin)
 	if err != nil {
 		return api.Added{}, err
 	}
-	return api.Added{
-		CID: imported.Root, Bytes: imported.Bytes, Files: imported.Files, LinksLeft: imported.LinksLeft, Until: pin.Until,
-		Copies: copies, CopiesWanted: min(protocol.DefaultCopies, len(s.cluster.Storing())),
-	}, nil
+	added := api.Added{CID: pin.CID, Bytes: imported.Bytes, Files: imported.Files, LinksLeft: imported.LinksLeft, Until: stored.Until}
+	if !u.Spread() {
+		added.Copies, added.CopiesWanted = copies, min(pin.Copies, len(s.cluster.Storing()))
+		return added, nil
+	}
+	added.Copies = len(s.replicas.HoldersOf(ctx, pin.CID))
+	added.Segments, err = s.replicas.FindSegments(ctx, pin.CID, pin.Copies)
+	return added, err
 }
 
-// keep replicates and pins a local DAG, and starts an offsite copy.
+// keep is like publish for a local DAG, with the default number of copies.
 func (s *Service) keep(ctx context.Context, root protocol.CID, until time.Time) (copies int, pin api.Pin, err error) {
-	roots := []protocol.CID{root}
-	defer s.store.Guard(roots)()
-	if copies, err = s.replicas.PlacePinned(ctx, roots, protocol.DefaultCopies); err != nil {
-		return 0, api.Pin{}, fmt.Errorf("copying %s to other nodes: %w", root, err)
+	defer s.store.Guard([]protocol.CID{root})()
+	u := s.NewUpload(protocol.DefaultCopies, false)
+	defer u.Close()
+	u.Adopt(ctx, root)
+	return s.publish(ctx, u, pins.Pin{CID: root, Copies: protocol.DefaultCopies, Until: until})
+}
+
+// publish places and pins the content of an upload, and starts an offsite copy if it is whole.
+func (s *Service) publish(ctx context.Context, u *Upload, p pins.Pin) (copies int, pin api.Pin, err error) {
+	if copies, err = u.Place(ctx, p.CID); err != nil {
+		return 0, api.Pin{}, fmt.Errorf("copying %s to other nodes: %w", p.CID, err)
 	}
-	if pin, err = s.writePin(ctx, pins.Pin{CID: root, Copies: protocol.DefaultCopies, Until: until}); err != nil {
+	p.Spread = u.Spread()
+	if pin, err = s.writePin(ctx, p); err != nil {
 		return 0, api.Pin{}, err
 	}
-	s.replicas.Offsite(root)
+	if !p.Spread {
+		s.replicas.Offsite(p.CID)
+	}
 	return copies, pin, nil
 }
 

@@ -90,7 +90,7 @@ func TestAddReplicatesAndPins(t *testing.T) {
 		nodes, ctx := start(t, 4), t.Context()
 		path := filepath.Join(t.TempDir(), "file")
 		must(t, os.WriteFile(path, []byte("text"), 0o600))
-		added, err := nodes[0].Add(ctx, path, 0, nil)
+		added, err := nodes[0].Add(ctx, path, api.PinOptions{}, nil)
 		must(t, err)
 		if got := replicatest.Copies(nodes, added.CID); added.Copies != 3 || added.CopiesWanted != 3 || got < 3 {
 			t.Errorf("Add returned %+v, and there are %d copies", added, got)
@@ -114,7 +114,7 @@ func TestAddReplicatesAndPins(t *testing.T) {
 func TestMissingContentIsNotPinned(t *testing.T) {
 	clustertest.Run(t, func(t *testing.T) {
 		n := start(t, 2)[0]
-		if _, err := n.Pin(t.Context(), protocol.NewCID(protocol.CodecRaw, []byte("missing")), 0, 0); !errors.Is(err, api.ErrNotFound) {
+		if _, err := n.Pin(t.Context(), protocol.NewCID(protocol.CodecRaw, []byte("missing")), api.PinOptions{}); !errors.Is(err, api.ErrNotFound) {
 			t.Errorf("Pin returned %v", err)
 		}
 		if list, err := n.Pins(t.Context(), ""); err != nil || len(list) != 0 {
@@ -130,7 +130,7 @@ func TestPinIsNeverShortened(t *testing.T) {
 		for _, step := range []struct{ keep, want time.Duration }{
 			{2 * time.Hour, 2 * time.Hour}, {time.Hour, 2 * time.Hour}, {3 * time.Hour, 3 * time.Hour}, {0, 0}, {time.Hour, 0},
 		} {
-			pin, err := n.Pin(t.Context(), root, 1, step.keep)
+			pin, err := n.Pin(t.Context(), root, api.PinOptions{Copies: 1, Keep: step.keep})
 			must(t, err)
 			if pin.Until.IsZero() != (step.want == 0) || step.want != 0 && time.Until(pin.Until).Round(time.Minute) != step.want {
 				t.Errorf("after a pin for %v, it ends at %v, want in %v", step.keep, pin.Until, step.want)
@@ -148,7 +148,7 @@ func TestFailedImportLeavesNoBlocks(t *testing.T) {
 		old := n.Node.Write("file 0") // the import finds this block in the store
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		_, err := n.Add(ctx, dir, 0, func(int64, int64) {
+		_, err := n.Add(ctx, dir, api.PinOptions{}, func(int64, int64) {
 			if blocks, _ := n.Store.Stats(); blocks > 10 {
 				cancel()
 			}

@@ -19,25 +19,25 @@ const KeyFolder = "mesh"
 // file that is too large does not fill the disk. It refuses a node's keys with api.ErrInput, because
 // every member could read them.
 func (s *Service) Import(ctx context.Context, hold *storage.Hold, path string, progress api.Progress) (storage.Imported, error) {
-	if err := refuseKeys(ctx, path); err != nil {
+	if err := RefuseKeys(ctx, path); err != nil {
 		return storage.Imported{}, err
 	}
-	return s.ImportChecked(ctx, hold, path, withoutTotal(progress))
+	return s.importWhole(ctx, hold, path, WithoutTotal(progress))
 }
 
 // ImportInPlace is like Import, but leaves the content of large files where it is. See
 // storage.Hold.ImportInPlace.
 func (s *Service) ImportInPlace(ctx context.Context, hold *storage.Hold, path string, progress api.Progress) (storage.Imported, error) {
-	if err := refuseKeys(ctx, path); err != nil {
+	if err := RefuseKeys(ctx, path); err != nil {
 		return storage.Imported{}, err
 	}
 	staged := s.stage(hold)
-	imported, err := storage.ImportInPlace(ctx, staged, hold, path, withoutTotal(progress))
+	imported, err := storage.ImportInPlace(ctx, staged, hold, path, WithoutTotal(progress))
 	return imported, staged.rollBackOn(ctx, err)
 }
 
-// refuseKeys fails if path is or contains a node's key.
-func refuseKeys(ctx context.Context, path string) error {
+// RefuseKeys fails with api.ErrInput if path is or contains a node's key.
+func RefuseKeys(ctx context.Context, path string) error {
 	key, err := datadir.FindKey(ctx, path)
 	if err == nil && key != "" {
 		return keyError(key)
@@ -45,16 +45,16 @@ func refuseKeys(ctx context.Context, path string) error {
 	return err
 }
 
-// withoutTotal adapts progress to an import, which does not know its size. It keeps nil.
-func withoutTotal(progress api.Progress) func(int64) {
+// WithoutTotal adapts progress to an import, which does not know its size. It keeps nil.
+func WithoutTotal(progress api.Progress) func(int64) {
 	if progress == nil {
 		return nil
 	}
 	return func(done int64) { progress(done, 0) }
 }
 
-// ImportChecked is like Import for a file that has passed CheckImport.
-func (s *Service) ImportChecked(ctx context.Context, hold *storage.Hold, path string, progress func(bytes int64)) (storage.Imported, error) {
+// importWhole is like Import for a path that has been checked.
+func (s *Service) importWhole(ctx context.Context, hold *storage.Hold, path string, progress func(bytes int64)) (storage.Imported, error) {
 	staged := s.stage(hold)
 	imported, err := storage.Import(ctx, staged, path, progress)
 	return imported, staged.rollBackOn(ctx, err)

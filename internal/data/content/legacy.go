@@ -73,7 +73,7 @@ func (s *Service) AdoptLegacy(ctx context.Context) error {
 		root, isFile := l.Roots[0], strings.HasPrefix(l.Name, legacyFilePrefix)
 		pin, err := s.entries.Read(ctx, pins.Pin{CID: root}.Name())
 		if err == nil && pin == nil && isFile {
-			_, err = s.Pin(ctx, root, 0, 0)
+			_, err = s.Pin(ctx, root, api.PinOptions{})
 		}
 		if err != nil {
 			return fmt.Errorf("pinning %s, which an earlier release stored: %w", root, err)

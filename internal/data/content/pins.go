@@ -9,33 +9,47 @@ import (
 	"strings"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/pins"
 	"github.com/meshnode/meshnode/internal/data/replica"
+	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 func publicPin(p pins.Pin) api.Pin {
-	return api.Pin{CID: p.CID, Path: p.Path, Copies: p.Copies, By: p.By, At: p.At, Until: p.Until}
+	return api.Pin{CID: p.CID, Path: p.Path, Copies: p.Copies, Spread: p.Spread, By: p.By, At: p.At, Until: p.Until}
 }
 
-// Pin replicates a DAG that some node has, and pins it for keep, or indefinitely if keep is 0. It
-// fails with api.ErrNotFound and api.ErrInput.
-func (s *Service) Pin(ctx context.Context, root protocol.CID, copies int, keep time.Duration) (api.Pin, error) {
+// Pin replicates and pins a DAG that is in the mesh. It fails with api.ErrNotFound and api.ErrInput.
+func (s *Service) Pin(ctx context.Context, root protocol.CID, o api.PinOptions) (api.Pin, error) {
 	if err := replica.CheckCID(root); err != nil {
 		return api.Pin{}, err
 	}
-	until, err := s.pinEnd(keep)
+	pin, err := s.newPin(ctx, o)
 	if err != nil {
 		return api.Pin{}, err
 	}
-	if copies, err = pins.Copies(copies); err != nil {
+	u := s.NewUpload(pin.Copies, o.Spread)
+	defer u.Close()
+	u.Adopt(ctx, root)
+	if _, err := u.Place(ctx, root); err != nil {
 		return api.Pin{}, err
 	}
-	if _, err := s.replicas.PlacePinned(ctx, []protocol.CID{root}, copies); err != nil {
-		return api.Pin{}, err
+	pin.CID, pin.Spread = root, u.Spread()
+	return s.writePin(ctx, pin)
+}
+
+// newPin validates a user's options, and returns the pin without its content.
+func (s *Service) newPin(ctx context.Context, o api.PinOptions) (p pins.Pin, err error) {
+	if p.Until, err = s.pinEnd(o.Keep); err != nil {
+		return p, err
 	}
-	return s.writePin(ctx, pins.Pin{CID: root, Copies: copies, Until: until})
+	if p.Copies, err = pins.Copies(o.Copies); err == nil && o.Spread {
+		err = s.CheckSpread(ctx)
+	}
+	return p, err
 }
 
 // pinEnd returns the expiry of a pin that lasts for keep, or the zero time if keep is 0.
@@ -123,6 +137,35 @@ func (s *Service) Pins(ctx context.Context, root protocol.CID) ([]api.Pin, error
 	return s.withLegacy(out, root)
 }
 
+// Spread sums up the segments of all spread content in the region. Copies and CopiesWanted are those of
+// the content with the fewest copies.
+func (s *Service) Spread(ctx context.Context) (api.Segments, error) {
+	const parallel = 4
+	all, err := s.Pins(ctx, "")
+	if err != nil {
+		return api.Segments{}, err
+	}
+	all = slices.DeleteFunc(all, func(p api.Pin) bool { return !p.Spread })
+	all = slices.CompactFunc(all, func(a, b api.Pin) bool { return a.CID == b.CID })
+	found, err := fanout.Map(ctx, parallel, all, func(ctx context.Context, p api.Pin) (*api.Segments, error) {
+		return s.replicas.FindSegments(ctx, p.CID, p.Copies)
+	})
+	if err != nil {
+		return api.Segments{}, err
+	}
+	sum := api.Segments{Holders: map[peer.ID]int{}}
+	for i, one := range found {
+		if i == 0 || one.Copies < sum.Copies {
+			sum.Copies, sum.CopiesWanted = one.Copies, one.CopiesWanted
+		}
+		sum.Count, sum.Missing = sum.Count+one.Count, sum.Missing+one.Missing
+		for id, n := range one.Holders {
+			sum.Holders[id] += n
+		}
+	}
+	return sum, nil
+}
+
 // ExpirePins deletes the expired pins that this node stores.
 func (s *Service) ExpirePins(ctx context.Context) error {
 	var expired []protocol.EntryName
@@ -166,7 +209,7 @@ func (s *Service) HandedOver(e *protocol.Entry) {
 		return
 	}
 	pin, ok := pins.Decode(e)
-	if _, absent := s.store.Size(s.group.Context(), pin.CID); !ok || absent != nil {
+	if _, absent := s.store.Size(s.group.Context(), pin.CID); !ok || pin.Spread || absent != nil {
 		return
 	}
 	if err := s.replicas.LeaseForPin(pin.CID); err != nil {

@@ -121,9 +121,12 @@ func (x *Exchange) respond(ctx context.Context, c *client, from peer.ID, req req
 	}
 	defer end()
 	w := bufio.NewWriterSize(stream, writeBuffer)
-	if req.Kind == reqRange {
+	switch req.Kind {
+	case reqRange:
 		err = x.serveRange(ctx, w, req)
-	} else {
+	case reqTail:
+		err = x.serveTail(ctx, w, req)
+	default:
 		err = x.serveBlocks(ctx, w, req, from)
 	}
 	if err == nil {

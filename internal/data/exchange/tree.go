@@ -133,7 +133,7 @@ func (t *trees) leave(here *tree, p peer.ID, sent bool, now time.Time) {
 
 // shared reports whether a request takes part in tree distribution.
 func (x *Exchange) shared(ctx context.Context, req request, from peer.ID) bool {
-	if !req.Shared || req.Kind == reqRange {
+	if !req.Shared || req.Kind == reqRange || req.Kind == reqTail {
 		return false
 	}
 	first := req.CIDs[0]

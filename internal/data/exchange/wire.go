@@ -18,6 +18,7 @@ const (
 	reqDAG    = 1 // every block under the given ones, depth-first
 	reqBlocks = 2 // only the given blocks
 	reqRange  = 3 // a byte range of the given file
+	reqTail   = 4 // the given leaf from Offset on; see protocol.ProveTail
 )
 
 // purpose determines a request's priority, and how eagerly it is redirected.
@@ -59,7 +60,7 @@ func (r *request) check() error {
 	}
 	switch r.Kind {
 	case reqDAG, reqBlocks:
-	case reqRange:
+	case reqRange, reqTail:
 		if len(r.CIDs) != 1 || r.Offset < 0 || r.Length < 0 || r.Offset+r.Length < 0 {
 			return fmt.Errorf("a request for the range %d+%d", r.Offset, r.Length)
 		}

@@ -145,6 +145,7 @@ func (s *fakeStore) Unlease(name string) error {
 }
 
 func (s *fakeStore) Complete(context.Context, protocol.CID) (bool, error) { return true, nil }
+func (s *fakeStore) Has(context.Context, protocol.CID) (bool, error)      { return true, nil }
 
 func (s *fakeStore) protected() []protocol.CID {
 	s.mu.Lock()

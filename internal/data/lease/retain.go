@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync/atomic"
+	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -21,6 +21,7 @@ const RetentionTTL = 5 * time.Minute
 type retainAnswer struct {
 	protocol.Answerer
 	Stored bool `cbor:"2,keyasint,omitempty"` // the node stores all of the added content
+	Begun  bool `cbor:"4,keyasint,omitempty"` // it stores at least the root blocks
 }
 
 func (retainAnswer) Bounded() bool { return true }
@@ -46,8 +47,11 @@ func NewRetainer(cfg RetainerConfig) *Retainer {
 }
 
 // Retain applies a Retention. An addition returns as soon as one node that stores the content has
-// confirmed it, and fails with api.ErrNotFound if none does. A full set goes to every live node; a
-// node that misses it gets the next one. Retain also fails with api.ErrInput.
+// confirmed it. Spread content needs all nodes, of which one must have its root block. Otherwise the
+// addition fails with api.ErrNotFound.
+//
+// A full set goes to every live node; a node that misses it gets the next one. Retain also fails with
+// api.ErrInput.
 func (r *Retainer) Retain(ctx context.Context, q api.Retention) error {
 	if !q.Bounded() {
 		return fmt.Errorf("%w: a retention needs a holder of 1 to %d bytes and at most %d CIDs", api.ErrInput, api.MaxHolder, protocol.MaxRoots)
@@ -58,22 +62,29 @@ func (r *Retainer) Retain(ctx context.Context, q api.Retention) error {
 		return ctx.Err()
 	}
 	others := slices.DeleteFunc(slices.Clone(members), func(id peer.ID) bool { return id == r.cfg.ID })
-	if r.send(ctx, []peer.ID{r.cfg.ID}, &q) || r.send(ctx, others, &q) {
+	stored, begunHere := r.send(ctx, []peer.ID{r.cfg.ID}, &q)
+	if stored {
+		return nil
+	}
+	if stored, begun := r.send(ctx, others, &q); stored || begun || begunHere {
 		return nil
 	}
 	return fmt.Errorf("retaining content: %w", api.ErrNotFound)
 }
 
 // send calls nodes in parallel until one reports that it stores the added content.
-func (r *Retainer) send(ctx context.Context, to []peer.ID, q *api.Retention) bool {
+func (r *Retainer) send(ctx context.Context, to []peer.ID, q *api.Retention) (stored, begun bool) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var stored atomic.Bool
+	var mu sync.Mutex
 	fanout.Each(len(to), to, func(_ int, id peer.ID) {
-		if a, err := rpc.Ask(ctx, r.cfg.Wire, id, retainCall, q, rpc.CallWait); err == nil && a.Stored {
-			stored.Store(true)
-			cancel()
+		if a, err := rpc.Ask(ctx, r.cfg.Wire, id, retainCall, q, rpc.CallWait); err == nil {
+			mu.Lock()
+			defer mu.Unlock()
+			if stored, begun = stored || a.Stored, begun || a.Begun; stored {
+				cancel()
+			}
 		}
 	})
-	return stored.Load()
+	return stored, begun
 }

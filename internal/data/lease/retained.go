@@ -20,6 +20,9 @@ const (
 	maxAdditions = 2 * protocol.MaxRoots // roots that one holder adds between two full sets
 )
 
+// OpenPrefix begins the names of the leases on the content of open files.
+const OpenPrefix = "open/"
+
 var errTooMuch = errors.New("too much content is retained already")
 
 // Store is the part of a block store that protects content from collection.
@@ -28,6 +31,7 @@ type Store interface {
 	Lease(name string, roots, alone []protocol.CID, until time.Time) error
 	Unlease(name string) error
 	Complete(ctx context.Context, root protocol.CID) (bool, error)
+	Has(ctx context.Context, block protocol.CID) (bool, error)
 }
 
 // retained is the content that this node retains for holders. Additions and full sets are stored,
@@ -65,7 +69,7 @@ func (a *additions) dropIf(match func(guard) bool) {
 }
 
 func (r *retained) answer(ctx context.Context, from peer.ID, q *api.Retention) (*retainAnswer, error) {
-	name := "open/" + from.String() + "/" + q.Holder
+	name := OpenPrefix + from.String() + "/" + q.Holder
 	if q.Full {
 		return &retainAnswer{}, r.replace(name, q)
 	}
@@ -75,17 +79,23 @@ func (r *retained) answer(ctx context.Context, from peer.ID, q *api.Retention) (
 	if err := r.add(name, q); err != nil {
 		return nil, err
 	}
+	a := &retainAnswer{Stored: true, Begun: true}
 	for _, root := range q.Roots {
-		if stored, err := r.store.Complete(ctx, root); err != nil || !stored {
+		stored, err := r.store.Complete(ctx, root)
+		if err == nil && !stored {
+			a.Stored = false
+			a.Begun, err = r.store.Has(ctx, root)
+		}
+		if err != nil || !a.Begun {
 			return &retainAnswer{}, err
 		}
 	}
-	return &retainAnswer{Stored: true}, nil
+	return a, nil
 }
 
 // protect keeps roots from being collected until release is called or RetentionTTL has passed.
 func (r *retained) protect(roots []protocol.CID) (release func()) {
-	name := "open/" + rand.Text()
+	name := OpenPrefix + rand.Text()
 	if r.store.Lease(name, roots, nil, time.Now().Add(RetentionTTL)) != nil {
 		return r.store.Guard(roots) // the disk is probably full, which is when collections run
 	}

@@ -1,6 +1,7 @@
 package meshfs
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -15,6 +16,7 @@ import (
 	"github.com/meshnode/meshnode/internal/data/meshfs/namespace"
 	"github.com/meshnode/meshnode/internal/data/pins"
 	"github.com/meshnode/meshnode/internal/data/replica"
+	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -93,7 +95,8 @@ func (t *Tree) Link(ctx context.Context, info api.FileInfo) error {
 }
 
 // Write stores the data from r as a file, and returns the version that it wrote. With wait, it
-// returns once the content is replicated; otherwise that happens in the background.
+// returns once the content is replicated; otherwise that happens in the background, unless the file
+// is spread.
 func (t *Tree) Write(ctx context.Context, info api.FileInfo, r io.Reader, wait bool) (api.FileInfo, error) {
 	info, err := fileInfo(info)
 	if err != nil {
@@ -105,23 +108,27 @@ func (t *Tree) Write(ctx context.Context, info api.FileInfo, r io.Reader, wait b
 			return info, err
 		}
 	}
+	if wait && info.Spread {
+		if err := t.cfg.Content.CheckSpread(ctx); err != nil {
+			return info, err
+		}
+	}
 	if wait && info.Base == nil && !info.New {
 		if _, err := t.beginSave(ctx, s); err != nil {
 			return info, pathError("write", info.Path, err)
 		}
 	}
-	hold := t.cfg.Store.Hold()
-	defer hold.Release()
-	if info.CID, info.Size, err = storage.Write(ctx, hold, r); err != nil {
+	u := t.cfg.Content.NewUpload(info.Copies, info.Spread)
+	defer u.Close()
+	if info.CID, info.Size, err = u.Write(ctx, r); err != nil {
 		return info, pathError("write", info.Path, err)
 	}
-	defer t.cfg.Store.Guard([]protocol.CID{info.CID})()
 	if info.ModTime.IsZero() {
 		info.ModTime = time.Now()
 	}
-	s.Info.CID, s.Info.Size, s.Info.ModTime = info.CID, info.Size, info.ModTime
-	if wait {
-		err = t.placeAndSave(ctx, s)
+	s.Info.CID, s.Info.Size, s.Info.ModTime, s.Info.Spread = info.CID, info.Size, info.ModTime, u.Spread()
+	if wait || u.Spread() {
+		err = t.placeAndSave(ctx, u, s)
 	} else {
 		err = t.saveLocal(ctx, s)
 	}
@@ -173,20 +180,29 @@ func linkInfo(target, name string) (api.FileInfo, error) {
 	return api.FileInfo{Path: clean, Kind: api.KindLink, Mode: 0o777, ModTime: time.Now(), Target: target}, err
 }
 
-// FindCopies sets Holders and CopiesWanted of the files in all.
+// FindCopies sets Holders, CopiesWanted and Segments of the files in all.
 func (t *Tree) FindCopies(ctx context.Context, all []api.FileInfo) error {
 	roots := rootsOf(all)
 	if len(roots) == 0 {
 		return nil
 	}
 	storing, found := len(t.cfg.Storing()), t.cfg.Replicas.Find(ctx, replica.Query{Roots: roots})
+	var spread []*api.FileInfo
 	for i := range all {
-		if all[i].Kind == api.KindFile {
-			all[i].Holders = append([]peer.ID{}, found[all[i].CID]...) // never nil
-			all[i].CopiesWanted = min(all[i].Copies, storing)
+		f := &all[i]
+		if f.Kind != api.KindFile {
+			continue
+		}
+		if f.Holders = append([]peer.ID{}, found[f.CID]...); f.Spread { // never nil
+			spread = append(spread, f)
+		} else {
+			f.CopiesWanted = min(f.Copies, storing)
 		}
 	}
-	return ctx.Err()
+	return cmp.Or(fanout.Do(ctx, parallelSpread, spread, func(ctx context.Context, f *api.FileInfo) (err error) {
+		f.Segments, err = t.cfg.Replicas.FindSegments(ctx, f.CID, f.Copies)
+		return err
+	}), ctx.Err())
 }
 
 // rootsOf returns the distinct content of the files in all.
@@ -201,18 +217,17 @@ func rootsOf(all []api.FileInfo) []protocol.CID {
 	return slices.Compact(roots)
 }
 
-// withoutHolder returns the files in all whose content no live node has.
+// withoutHolder returns the files in all of whose content some part is on no live node.
 func (t *Tree) withoutHolder(ctx context.Context, all []api.FileInfo) ([]api.FileInfo, error) {
 	var missing []api.FileInfo
 	for some := range slices.Chunk(all, batchSize) {
-		roots := rootsOf(some)
-		if len(roots) == 0 {
-			continue
+		found := slices.Clone(some)
+		if err := t.FindCopies(ctx, found); err != nil {
+			return nil, err
 		}
-		found := t.cfg.Replicas.Find(ctx, replica.Query{Roots: roots})
-		for _, info := range some {
-			if info.Kind == api.KindFile && len(found[info.CID]) == 0 {
-				missing = append(missing, info)
+		for i, f := range found {
+			if f.Kind == api.KindFile && len(f.Holders) == 0 && (f.Segments == nil || f.Segments.Copies == 0) {
+				missing = append(missing, some[i])
 			}
 		}
 	}

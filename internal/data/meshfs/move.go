@@ -154,6 +154,16 @@ func (c copier) batch(ctx context.Context, sources []namespace.Entry, folder str
 		info.Path = path.Join(folder, path.Base(info.Path))
 		if info.Kind == api.KindFile {
 			info.Copies = cmp.Or(info.Copies, protocol.DefaultCopies)
+		}
+		if info.Spread {
+			u := c.t.cfg.Content.NewUpload(info.Copies, true)
+			defer u.Close()
+			u.Adopt(ctx, info.CID)
+			if _, err := u.Place(ctx, info.CID); err != nil {
+				return pathError("copy", e.Info.Path, err)
+			}
+			info.Spread = u.Spread()
+		} else if info.Kind == api.KindFile {
 			byCopies[info.Copies] = append(byCopies[info.Copies], info)
 		}
 		saves[i] = newSave(info)

@@ -33,6 +33,11 @@ func (t *Tree) Put(ctx context.Context, local, name string, o api.PutOptions, pr
 	if err := t.cfg.MayWrite(); err != nil {
 		return api.Transferred{}, err
 	}
+	if o.Spread {
+		if err := t.cfg.Content.CheckSpread(ctx); err != nil {
+			return api.Transferred{}, err
+		}
+	}
 	if _, err = t.lookup(ctx, clean); err == nil && !o.Force {
 		err = fs.ErrExist
 	}
@@ -64,6 +69,7 @@ type upload struct {
 type source struct {
 	local string
 	info  api.FileInfo // as it will be in the tree, without its content
+	size  int64        // of a file, when it was scanned
 	depth int          // 0 for the path that was put
 }
 
@@ -86,7 +92,9 @@ func (p *upload) scan(ctx context.Context, local, clean string) error {
 		if below = filepath.ToSlash(below); below != "." {
 			s.depth = 1 + strings.Count(below, "/")
 		}
+		before := p.total
 		s.info, err = p.describe(at, d, path.Join(clean, below))
+		s.size = p.total - before
 		p.sources = append(p.sources, s)
 		return err
 	})

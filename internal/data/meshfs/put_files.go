@@ -3,7 +3,6 @@ package meshfs
 import (
 	"cmp"
 	"context"
-	"slices"
 
 	"golang.org/x/sync/errgroup"
 
@@ -20,14 +19,22 @@ const namingBatches = 2
 type pendingFile struct {
 	*save
 	local  string
+	size   int64        // when it was scanned
 	before api.FileInfo // what its path held when a forced put began
 }
 
 // placedBatch is files whose content has been replicated.
 type placedBatch struct {
-	files   []*pendingFile
-	copies  int    // the lowest number of any file
-	release func() // ends the protection of the local content
+	files []*pendingFile
+	// The lowest number of copies of any whole file and of any segment, or 0 if there is none.
+	copies, segmentCopies int
+	releases              []func() // end the protection of the content
+}
+
+func (b *placedBatch) release() {
+	for _, release := range b.releases {
+		release()
+	}
 }
 
 // saveFiles replicates and names files in batches. It names earlier batches while it replicates the
@@ -45,7 +52,7 @@ func (p *upload) saveFiles(ctx context.Context, sources []source) error {
 	}
 	naming, ctx := errgroup.WithContext(ctx)
 	naming.SetLimit(namingBatches)
-	for batch := range slices.Chunk(sources, batchSize) {
+	for _, batch := range inBatches(sources, min(maxBatchBytes, p.t.cfg.Store.Space().Capacity/8)) {
 		var files []*pendingFile
 		if p.o.Force {
 			files, read = read[:len(batch)], read[len(batch):]
@@ -54,6 +61,7 @@ func (p *upload) saveFiles(ctx context.Context, sources []source) error {
 		}
 		placed, err := p.place(ctx, files)
 		if err != nil {
+			placed.release()
 			return cmp.Or(naming.Wait(), err) // a failure to name cancels ctx
 		}
 		naming.Go(func() error {
@@ -64,42 +72,59 @@ func (p *upload) saveFiles(ctx context.Context, sources []source) error {
 	return naming.Wait()
 }
 
+// inBatches divides sources into batches that end after batchSize files, or once they have so many bytes.
+func inBatches(sources []source, limit int64) (batches [][]source) {
+	from, size := 0, int64(0)
+	for i, s := range sources {
+		if size += s.size; size >= limit || i+1-from == batchSize || i+1 == len(sources) {
+			batches, from, size = append(batches, sources[from:i+1]), i+1, 0
+		}
+	}
+	return batches
+}
+
 func newPending(sources []source) []*pendingFile {
 	files := make([]*pendingFile, len(sources))
 	for i, s := range sources {
-		files[i] = &pendingFile{save: newSave(s.info), local: s.local}
+		files[i] = &pendingFile{save: newSave(s.info), local: s.local, size: s.size}
 	}
 	return files
 }
 
 // place imports files and replicates their content. It includes the files that name will skip, so
-// putting a file again restores content that was lost.
-func (p *upload) place(ctx context.Context, files []*pendingFile) (placedBatch, error) {
+// putting a file again restores content that was lost. The batch must be released even after an error.
+func (p *upload) place(ctx context.Context, files []*pendingFile) (b *placedBatch, err error) {
 	hold := p.t.cfg.Store.Hold()
-	defer hold.Release()
-	if err := p.importFiles(ctx, hold, files); err != nil {
-		return placedBatch{}, err
+	b = &placedBatch{files: files, releases: []func(){hold.Release}}
+	if err := p.importSmall(ctx, hold, files); err != nil {
+		return b, err
 	}
-	infos := make([]api.FileInfo, len(files))
-	for i, f := range files {
-		infos[i] = f.Info
+	var whole []api.FileInfo
+	for _, f := range files {
+		if !f.Info.CID.Defined() {
+			if err := p.importLarge(ctx, b, f); err != nil {
+				return b, err
+			}
+		}
+		if !f.Info.Spread {
+			whole = append(whole, f.Info)
+		}
 	}
-	roots := rootsOf(infos)
-	release := p.t.cfg.Store.Guard(roots)
-	copies, err := p.t.cfg.Replicas.PlacePinned(ctx, roots, p.o.Copies)
-	if err != nil {
-		release()
-		return placedBatch{}, err
+	if len(whole) > 0 {
+		b.copies, err = p.t.cfg.Replicas.PlacePinned(ctx, rootsOf(whole), p.o.Copies)
 	}
-	return placedBatch{files, copies, release}, nil
+	return b, err
 }
 
-// importFiles stores the content of files in hold, the small ones first.
-func (p *upload) importFiles(ctx context.Context, hold *storage.Hold, files []*pendingFile) error {
-	paths := make([]string, len(files))
+// importSmall stores the content of the small ones among files in hold.
+func (p *upload) importSmall(ctx context.Context, hold *storage.Hold, files []*pendingFile) error {
+	paths, size := make([]string, len(files)), int64(0)
 	for i, f := range files {
-		paths[i] = f.local
+		if paths[i] = f.local; f.size <= storage.ChunkSize { // a larger file makes room for itself
+			size += f.size
+		}
 	}
+	p.t.cfg.Content.MakeRoom(ctx, size)
 	all, err := hold.ImportSmall(ctx, paths)
 	if err != nil {
 		return err
@@ -108,17 +133,24 @@ func (p *upload) importFiles(ctx context.Context, hold *storage.Hold, files []*p
 		p.record(files[i], imported)
 	}
 	p.report(0)
-	for _, f := range files {
-		if f.Info.CID.Defined() {
-			continue
-		}
-		imported, err := p.t.cfg.Content.ImportChecked(ctx, hold, f.local, p.report)
-		if err != nil {
-			return err
-		}
-		p.record(f, imported)
-	}
 	return nil
+}
+
+// importLarge stores the content of a file of a batch. If the file is spread, it places it too.
+func (p *upload) importLarge(ctx context.Context, b *placedBatch, f *pendingFile) error {
+	u := p.t.cfg.Content.NewUpload(p.o.Copies, p.o.Spread)
+	b.releases = append(b.releases, u.Close)
+	imported, err := u.Import(ctx, f.local, f.size, p.report)
+	if err != nil {
+		return err
+	}
+	p.record(f, imported)
+	if f.Info.Spread = u.Spread(); !f.Info.Spread {
+		return nil
+	}
+	copies, err := u.Place(ctx, imported.Root)
+	b.segmentCopies = min(cmp.Or(b.segmentCopies, copies), copies)
+	return err
 }
 
 func (p *upload) record(f *pendingFile, imported storage.Imported) {
@@ -134,7 +166,7 @@ func (p *upload) report(bytes int64) {
 }
 
 // name writes the names of a batch.
-func (p *upload) name(ctx context.Context, batch placedBatch) error {
+func (p *upload) name(ctx context.Context, batch *placedBatch) error {
 	saves := changed(batch.files)
 	err := p.t.saveAll(ctx, saves, p.isCreated)
 	p.mu.Lock()
@@ -142,10 +174,15 @@ func (p *upload) name(ctx context.Context, batch placedBatch) error {
 	if p.done.Skipped += len(batch.files) - len(saves); err != nil || len(saves) == 0 {
 		return err
 	}
-	if wanted := min(p.o.Copies, len(p.t.cfg.Storing())); p.done.CopiesWanted == 0 || batch.copies-wanted < p.done.Copies-p.done.CopiesWanted {
+	wanted := min(p.o.Copies, len(p.t.cfg.Storing()))
+	if batch.copies > 0 && (p.done.CopiesWanted == 0 || batch.copies-wanted < p.done.Copies-p.done.CopiesWanted) {
 		p.done.Copies, p.done.CopiesWanted = batch.copies, wanted
 	}
 	for _, s := range saves {
+		if s.Info.Spread {
+			p.done.Spread++
+			p.done.SegmentCopies = min(cmp.Or(p.done.SegmentCopies, batch.segmentCopies), batch.segmentCopies)
+		}
 		p.done.Files++
 		p.done.Bytes += s.Info.Size
 	}
@@ -156,7 +193,7 @@ func (p *upload) name(ctx context.Context, batch placedBatch) error {
 // resumes an interrupted one.
 func changed(files []*pendingFile) (saves []*save) {
 	for _, f := range files {
-		if was, is := f.before, f.Info; was.CID != is.CID || was.Copies != is.Copies || was.Mode != is.Mode {
+		if was, is := f.before, f.Info; was.CID != is.CID || was.Copies != is.Copies || was.Spread != is.Spread || was.Mode != is.Mode {
 			saves = append(saves, f.save)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // Retained returns the local content that garbage collection must keep because a name stored here
-// refers to it, apart from content that is pinned here anyway.
+// refers to it, apart from content that is pinned here anyway, or is spread.
 //
 // A node that is not one of the content's replicas may drop its copy once all of them confirm that
 // they have it. They rank before this node in an order that all nodes share, so two nodes never
@@ -21,7 +21,7 @@ func (t *Tree) Retained(ctx context.Context) ([]protocol.CID, error) {
 	copies := map[protocol.CID]int{}
 	err := t.scanLocal(ctx, func(key string, s protocol.FileState) error {
 		for _, v := range s.Versions {
-			if !v.Root.Defined() || t.pinnedLocally(pinOf(key, v)) {
+			if !v.Root.Defined() || v.Spread || t.pinnedLocally(pinOf(key, v)) {
 				continue
 			}
 			switch _, err := t.cfg.Store.Size(ctx, v.Root); { // unlike Has, Size does not count as a use

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/data/content"
 	"github.com/meshnode/meshnode/internal/data/meshfs/namespace"
 	"github.com/meshnode/meshnode/internal/data/pins"
 	"github.com/meshnode/meshnode/internal/fanout"
@@ -46,7 +47,7 @@ func newSave(info api.FileInfo) *save {
 }
 
 func (s *save) pin() pins.Pin {
-	return pins.Pin{CID: s.Info.CID, Path: s.Info.Path, ID: s.Pin, Copies: s.Info.Copies}
+	return pins.Pin{CID: s.Info.CID, Path: s.Info.Path, ID: s.Pin, Copies: s.Info.Copies, Spread: s.Info.Spread}
 }
 
 // saveAll writes names whose content has been placed. When one fails, no further one is started,
@@ -183,20 +184,23 @@ func (t *Tree) spillConflicts(ctx context.Context, conflicts []namespace.Entry) 
 
 // link places the content of a file, if it is one, and writes its name.
 func (t *Tree) link(ctx context.Context, info api.FileInfo) (*save, error) {
-	if info.Kind == api.KindFile {
-		info.Copies = cmp.Or(info.Copies, protocol.DefaultCopies)
-	}
 	s := newSave(info)
-	return s, t.placeAndSave(ctx, s)
+	if info.Kind != api.KindFile {
+		return s, t.saveAll(ctx, []*save{s}, nil)
+	}
+	s.Info.Copies = cmp.Or(info.Copies, protocol.DefaultCopies)
+	u := t.cfg.Content.NewUpload(s.Info.Copies, info.Spread)
+	defer u.Close()
+	u.Adopt(ctx, info.CID)
+	return s, t.placeAndSave(ctx, u, s)
 }
 
-// placeAndSave is like link, for a save that the caller has prepared.
-func (t *Tree) placeAndSave(ctx context.Context, s *save) error {
-	if info := s.Info; info.Kind == api.KindFile {
-		if _, err := t.cfg.Replicas.PlacePinned(ctx, []protocol.CID{info.CID}, info.Copies); err != nil {
-			return pathError("write", info.Path, err)
-		}
+// placeAndSave places the content of an upload, and writes its name.
+func (t *Tree) placeAndSave(ctx context.Context, u *content.Upload, s *save) error {
+	if _, err := u.Place(ctx, s.Info.CID); err != nil {
+		return pathError("write", s.Info.Path, err)
 	}
+	s.Info.Spread = u.Spread()
 	return t.saveAll(ctx, []*save{s}, nil)
 }
 

@@ -22,6 +22,10 @@ const (
 	parallelNames = 128
 	// batchSize bounds the files whose content is replicated together.
 	batchSize = 256
+	// maxBatchBytes ends a batch of uploads earlier, because this node stores a whole batch.
+	maxBatchBytes = 256 << 20
+	// parallelSpread bounds the spread files whose segments are looked up at once.
+	parallelSpread = 4
 	// maxChains bounds the paths for which the last dot is remembered. A path that has dropped out
 	// gets a new actor, which costs a few bytes in its version vector.
 	maxChains = 1 << 13

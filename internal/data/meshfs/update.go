@@ -66,7 +66,7 @@ func (t *Tree) unpin(ctx context.Context, pin pins.Pin) {
 }
 
 func pinOf(key string, v protocol.FileVersion) pins.Pin {
-	return pins.Pin{CID: v.Root, Path: key, ID: v.Pin, Copies: max(1, v.Copies)}
+	return pins.Pin{CID: v.Root, Path: key, ID: v.Pin, Copies: max(1, v.Copies), Spread: v.Spread}
 }
 
 // needs reports whether a version in state depends on pin.

@@ -2,7 +2,7 @@
 //
 // Each reason to keep a DAG is an entry of its own: a user's pin, or a version of a file in the
 // shared tree. Its key begins with the CID, so all pins of a DAG share a bucket, and the replicas of
-// that bucket also hold the content. The package has no state.
+// that bucket also hold the content, unless it is spread. The package has no state.
 package pins
 
 import (
@@ -31,6 +31,8 @@ type Pin struct {
 	// another version's. It is zero for a user's pin and for pins from store formats 2 and 3.
 	ID     uint64
 	Copies int
+	// Spread means that the DAG is placed by segment, and not on the nodes that store the pin.
+	Spread bool
 	Until  time.Time // when the pin expires; zero for never
 
 	By peer.ID   // set by Decode
@@ -43,6 +45,7 @@ type value struct {
 	Copies int    `cbor:"2,keyasint"`
 	Until  int64  `cbor:"3,keyasint,omitempty"` // Unix time
 	ID     uint64 `cbor:"4,keyasint,omitempty"`
+	Spread bool   `cbor:"5,keyasint,omitempty"`
 }
 
 // Name returns the name of the pin's entry.
@@ -76,7 +79,7 @@ func Replicas(root protocol.CID, copies int, members []peer.ID) []peer.ID {
 
 // Encode returns the value of the pin's entry.
 func (p Pin) Encode() []byte {
-	v := value{Path: p.Path, Copies: p.Copies, ID: p.ID}
+	v := value{Path: p.Path, Copies: p.Copies, ID: p.ID, Spread: p.Spread}
 	if !p.Until.IsZero() {
 		v.Until = p.Until.Unix()
 	}
@@ -95,7 +98,7 @@ func Decode(e *protocol.Entry) (p Pin, ok bool) {
 	if errors.Join(err, protocol.Decode(e.Value, &v)) != nil {
 		return Pin{}, false
 	}
-	p = Pin{CID: root, Path: v.Path, ID: v.ID, Copies: v.Copies, By: e.Stamp.By, At: time.UnixMicro(e.Stamp.At)}
+	p = Pin{CID: root, Path: v.Path, ID: v.ID, Copies: v.Copies, Spread: v.Spread, By: e.Stamp.By, At: time.UnixMicro(e.Stamp.At)}
 	if v.Until != 0 {
 		p.Until = time.Unix(v.Until, 0)
 	}

@@ -129,12 +129,32 @@ func (c *Checker) Check(ctx context.Context, rate int64, progress api.Progress) 
 	if err := c.refetch(ctx, append(incomplete, c.underReplicated(ctx, absent)...), &out); err != nil {
 		return out, err
 	}
+	if err := c.checkSpreadPins(ctx, &out); err != nil {
+		return out, err
+	}
 	tree, err := c.tree(ctx)
 	if err != nil {
 		tree.Error = err.Error()
 	}
 	out.Tree = &tree
 	return out, ctx.Err()
+}
+
+// checkSpreadPins adds the users' pins of spread content to out.Lost if a piece is on no live node.
+func (c *Checker) checkSpreadPins(ctx context.Context, out *api.Checked) error {
+	var spread []pins.Pin
+	err := pins.Each(ctx, c.cfg.Store.Entries(), c.cfg.Cluster.Clock.Now(), func(p pins.Pin) {
+		if p.Spread && p.Path == "" { // the tree checks its own files
+			spread = append(spread, p)
+		}
+	})
+	for i := 0; i < len(spread) && err == nil; i++ {
+		var found *api.Segments
+		if found, err = c.cfg.Replicas.FindSegments(ctx, spread[i].CID, spread[i].Copies); err == nil && found.Copies == 0 {
+			out.Lost = append(out.Lost, lackOf(spread[i], max(1, found.Missing)))
+		}
+	}
+	return err
 }
 
 // refetch fetches the missing blocks of DAGs, and adds each DAG to out.Mended or out.Lost.
@@ -158,12 +178,27 @@ func (c *Checker) refetch(ctx context.Context, all []api.Lack, out *api.Checked)
 	return ctx.Err()
 }
 
-// incomplete is like checkPins, but also covers the data of jobs.
+// incomplete is like checkPins, but also covers segments and the data of jobs.
 func (c *Checker) incomplete(ctx context.Context) (incomplete []api.Lack, absent []pins.Pin, err error) {
 	if incomplete, absent, err = checkPins(ctx, c.cfg.Store, c.cfg.Cluster.Clock.Now()); err != nil {
 		return nil, nil, err
 	}
 	seen := map[protocol.CID]bool{}
+	var segments []scheduler.Item
+	err = c.cfg.Replicas.Segments.Each(func(item scheduler.Item) {
+		if item.Kind == scheduler.ItemDAG && !seen[item.Root] { // a scrub or an audit replaces the inner blocks
+			seen[item.Root], segments = true, append(segments, item)
+		}
+	})
+	for i := 0; i < len(segments) && err == nil; i++ {
+		var missing []protocol.CID
+		if missing, err = c.cfg.Store.Missing(ctx, segments[i].Root, maxMissing); len(missing) > 0 {
+			incomplete = append(incomplete, api.Lack{CID: segments[i].Root, For: "a segment of " + segments[i].Owner.String(), Missing: len(missing)})
+		}
+	}
+	if err != nil {
+		return nil, nil, err
+	}
 	jobs, err := c.cfg.Jobs.IDs()
 	if err != nil {
 		return nil, nil, err
@@ -220,7 +255,7 @@ func (c *Checker) underReplicated(ctx context.Context, absent []pins.Pin) []api.
 func checkPins(ctx context.Context, store *storage.Store, now time.Time) (incomplete []api.Lack, absent []pins.Pin, err error) {
 	var pinned []pins.Pin
 	err = pins.Each(ctx, store.Entries(), now, func(p pins.Pin) {
-		if len(pinned) == 0 || pinned[len(pinned)-1].CID != p.CID { // the pins of a root are adjacent
+		if !p.Spread && (len(pinned) == 0 || pinned[len(pinned)-1].CID != p.CID) { // the pins of a root are adjacent
 			pinned = append(pinned, p)
 		}
 	})

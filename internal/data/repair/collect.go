@@ -14,6 +14,7 @@ import (
 	"github.com/meshnode/meshnode/internal/data/pins"
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/lifetime"
+	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
@@ -52,7 +53,6 @@ type CollectorConfig struct {
 	Config
 	Retention Retention
 	Pins      Pins
-	Entries   Entries
 	// Named returns local content that the shared tree needs although its pins are elsewhere.
 	Named func(context.Context) ([]protocol.CID, error)
 }
@@ -62,11 +62,18 @@ type Collector struct {
 	cfg    CollectorConfig
 	full   chan struct{}
 	legacy sync.Mutex // serializes ProtectLegacy
+	// unpinned holds since when the pieces of some roots have had no pin. Only wantedCopies uses it.
+	unpinned map[protocol.CID]time.Time
 }
 
-// NewCollector returns a Collector. It starts nothing.
+// NewCollector returns a Collector and registers its RPC handler. It starts nothing.
 func NewCollector(cfg CollectorConfig) *Collector {
-	return &Collector{cfg: cfg, full: make(chan struct{}, 1)}
+	c := &Collector{cfg: cfg, full: make(chan struct{}, 1)}
+	rpc.Handle(cfg.Cluster.Wire, replica.ReclaimCall, func(ctx context.Context, _ peer.ID, _ *replica.Reclaim) (*protocol.PlainAnswer, error) {
+		_, err := c.Collect(ctx, storage.CollectOptions{All: true})
+		return &protocol.PlainAnswer{}, err
+	})
+	return c
 }
 
 // DiskFull requests an early collection. It never blocks.
@@ -129,6 +136,10 @@ func (c *Collector) Collect(ctx context.Context, o storage.CollectOptions) (stor
 		if o.All { // so that the intermediate results of ended jobs go too
 			c.cfg.Retention.Release(ctx)
 		}
+		err := c.cfg.Replicas.Segments.Review(func(roots []protocol.CID) map[protocol.CID]int { return c.wantedCopies(ctx, roots) })
+		if err != nil && !errors.Is(err, storage.ErrFull) { // a full disk must still be collected
+			return storage.Collected{}, err
+		}
 	}
 	pinned, err := localPins(ctx, c.cfg.Config)
 	if err != nil {
@@ -179,7 +190,7 @@ func (c *Collector) isPinReplica(root protocol.CID, members []peer.ID) bool {
 func (c *Collector) dropStalePins(ctx context.Context, pinned map[protocol.CID]int) {
 	members := c.cfg.Cluster.Storing()
 	roots := slices.DeleteFunc(slices.Collect(maps.Keys(pinned)), func(root protocol.CID) bool { return c.isPinReplica(root, members) })
-	remote, err := c.remotePins(ctx, roots)
+	remote, err := remotePins(ctx, c.cfg.Config, roots)
 	if err != nil {
 		c.cfg.Logger.Debug("failed to list pins; keeping their content", "error", err)
 		return
@@ -208,7 +219,7 @@ func (c *Collector) reviewLeases(ctx context.Context, pinnedHere map[protocol.CI
 	if err != nil || len(roots) == 0 {
 		return nil, err
 	}
-	remote, unknown := c.remotePins(ctx, roots)
+	remote, unknown := remotePins(ctx, c.cfg.Config, roots)
 	pinned := slices.DeleteFunc(slices.Clone(roots), func(root protocol.CID) bool { return remote[root].copies == 0 })
 	members := c.cfg.Cluster.Storing()
 	holders := replica.Holders{}
@@ -241,12 +252,13 @@ func (c *Collector) reviewLeases(ctx context.Context, pinnedHere map[protocol.CI
 
 // pinState summarizes the pins of a root.
 type pinState struct {
-	copies int       // 0 if no pin is in effect
+	copies int       // the whole copies that the pins in effect ask for
+	spread int       // the same for those that are spread
 	ended  time.Time // when a pin was last deleted or expired
 }
 
 // remotePins returns the state of the roots' pins in the region.
-func (c *Collector) remotePins(ctx context.Context, roots []protocol.CID) (map[protocol.CID]pinState, error) {
+func remotePins(ctx context.Context, cfg Config, roots []protocol.CID) (map[protocol.CID]pinState, error) {
 	prefixes := []string{""}
 	if len(roots) <= maxPinLookups {
 		prefixes = nil
@@ -254,9 +266,9 @@ func (c *Collector) remotePins(ctx context.Context, roots []protocol.CID) (map[p
 			prefixes = append(prefixes, root.String()+"/")
 		}
 	}
-	states, now := map[protocol.CID]pinState{}, c.cfg.Cluster.Clock.Now()
+	states, now := map[protocol.CID]pinState{}, cfg.Cluster.Clock.Now()
 	for _, prefix := range prefixes {
-		all, err := c.cfg.Entries.List(ctx, protocol.SpacePins, prefix)
+		all, err := cfg.Entries.List(ctx, protocol.SpacePins, prefix)
 		if err != nil {
 			return nil, err
 		}
@@ -271,9 +283,12 @@ func (c *Collector) remotePins(ctx context.Context, roots []protocol.CID) (map[p
 			if !ok {
 				p.Until = time.UnixMicro(e.Stamp.At)
 			}
-			if ok && !p.Expired(now) {
+			switch live := ok && !p.Expired(now); {
+			case live && p.Spread:
+				state.spread = max(state.spread, p.Copies)
+			case live:
 				state.copies = max(state.copies, p.Copies)
-			} else if p.Until.After(state.ended) {
+			case p.Until.After(state.ended):
 				state.ended = p.Until
 			}
 			states[root] = state

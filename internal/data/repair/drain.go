@@ -68,7 +68,6 @@ type Submitter interface {
 type DrainConfig struct {
 	Loop      *Loop
 	Worker    Worker
-	Entries   Entries
 	Submitter Submitter
 	// Processes counts the running workers of calls that cannot be repeated on another node. A drain
 	// waits for them as it does for tasks.
@@ -126,7 +125,7 @@ func (d *Drainer) Drain(ctx context.Context, o api.DrainOptions, report func(api
 		return api.DrainStatus{}, err
 	}
 	defer end()
-	if blocks, _ := d.Loop.cfg.Store.Stats(); !o.Force && (blocks > 0 || d.Entries.Count() > 0) && len(d.successors()) == 0 {
+	if blocks, _ := d.Loop.cfg.Store.Stats(); !o.Force && (blocks > 0 || d.Loop.cfg.Entries.Count() > 0) && len(d.successors()) == 0 {
 		return api.DrainStatus{}, fmt.Errorf("%w: %w", api.ErrNotDrained, api.ErrNowhere)
 	}
 	if o.Timeout > 0 {
@@ -339,7 +338,7 @@ func (d *drain) handEntries(ctx context.Context) error {
 		}
 		cancel(errAlone)
 	})
-	err := d.Entries.HandAll(ctx)
+	err := d.Loop.cfg.Entries.HandAll(ctx)
 	if errors.Is(context.Cause(ctx), errAlone) {
 		return nil
 	}

@@ -43,28 +43,32 @@ func (d *drain) pinnedRoots(ctx context.Context) (map[protocol.CID]int, error) {
 	if err != nil || d.options.Last {
 		return pinned, err
 	}
-	all, err := d.Entries.List(ctx, protocol.SpacePins, "")
+	all, err := d.Loop.cfg.Entries.List(ctx, protocol.SpacePins, "")
 	if err != nil {
 		d.Loop.cfg.Logger.Info("failed to list the pins of the region; using the default number of copies", "error", err)
 	}
 	now := d.cluster.Clock.Now()
 	for _, e := range all {
-		if p, ok := pins.Decode(e); ok && !p.Expired(now) {
+		if p, ok := pins.Decode(e); ok && !p.Expired(now) && !p.Spread {
 			pinned[p.CID] = max(pinned[p.CID], p.Copies)
 		}
 	}
 	return pinned, ctx.Err()
 }
 
-// localPins returns the requested copies of the roots whose pins this node stores.
+// localPins returns the requested whole copies of the roots whose pins this node stores.
 func localPins(ctx context.Context, cfg Config) (map[protocol.CID]int, error) {
 	pinned := map[protocol.CID]int{}
-	err := pins.Each(ctx, cfg.Store.Entries(), cfg.Cluster.Clock.Now(), func(p pins.Pin) { pinned[p.CID] = max(pinned[p.CID], p.Copies) })
+	err := pins.Each(ctx, cfg.Store.Entries(), cfg.Cluster.Clock.Now(), func(p pins.Pin) {
+		if !p.Spread {
+			pinned[p.CID] = max(pinned[p.CID], p.Copies)
+		}
+	})
 	return pinned, err
 }
 
 // inventory returns what other nodes must hold if this one leaves: the local data of the given
-// jobs, pinned content and leased content. With scan, it also includes every other root in the
+// jobs, pinned content, pieces and leased content. With scan, it also includes every other root in the
 // store, such as the content of a write whose pin is still on its way.
 func (l *Loop) inventory(ctx context.Context, jobs []protocol.CID, pinned map[protocol.CID]int, scan bool) ([]*scheduler.Survey, error) {
 	var surveys []*scheduler.Survey
@@ -90,12 +94,15 @@ func (l *Loop) inventory(ctx context.Context, jobs []protocol.CID, pinned map[pr
 		if err != nil {
 			return nil, err
 		}
-		for _, c := range local.Whole {
+		for _, c := range withoutSegments(ctx, l.cfg.Store, local.Whole) {
 			others[c] = time.Time{}
 		}
 	}
 	now := l.cfg.Cluster.Clock.Now()
 	err := l.cfg.Store.Leases(func(held storage.Lease) error {
+		if strings.HasPrefix(held.Name, replica.SegmentLeasePrefix) {
+			return nil
+		}
 		// A pin on another node may need the copy, whatever jobs say, and even if the collector has
 		// not yet renewed the lease.
 		forPin := strings.HasPrefix(held.Name, replica.PinLeasePrefix)
@@ -116,11 +123,17 @@ func (l *Loop) inventory(ctx context.Context, jobs []protocol.CID, pinned map[pr
 	byKey := map[string]*scheduler.Survey{}
 	add := func(item scheduler.Item) {
 		key := replica.PinKey(item.Root)
+		if item.Owner != "" {
+			key = scheduler.SegmentKey(scheduler.SegmentBucket(item.Root))
+		}
 		if byKey[key] == nil {
 			byKey[key] = &scheduler.Survey{Key: key}
 			surveys = append(surveys, byKey[key])
 		}
 		byKey[key].Items = append(byKey[key].Items, item)
+	}
+	if err := l.cfg.Replicas.Segments.Each(add); err != nil {
+		return nil, err
 	}
 	for c, copies := range pinned {
 		add(pinnedItem(c, copies))

@@ -55,15 +55,15 @@ func start(t *testing.T, size int) *region {
 	r.Mesh = clustertest.New(t, clustertest.Config{Members: size, Setup: func(m *clustertest.Member) {
 		n := &node{Node: replicatest.Open(t, m), pending: NewPending()}
 		cfg := Config{
-			Cluster: m.Cluster, Store: n.Store, Replicas: n.Replicas, Jobs: r, Pending: n.pending, Group: m.Group, Logger: m.Logger,
+			Cluster: m.Cluster, Store: n.Store, Replicas: n.Replicas, Entries: r, Jobs: r, Pending: n.pending, Group: m.Group, Logger: m.Logger,
 			Scale: func(d time.Duration) time.Duration { return d },
 		}
 		n.loop = NewLoop(cfg)
 		n.collector = NewCollector(CollectorConfig{
-			Config: cfg, Retention: idle{}, Pins: idle{}, Entries: r, Named: func(context.Context) ([]protocol.CID, error) { return nil, nil },
+			Config: cfg, Retention: idle{}, Pins: idle{}, Named: func(context.Context) ([]protocol.CID, error) { return nil, nil },
 		})
 		n.drainer = NewDrainer(DrainConfig{
-			Loop: n.loop, Worker: worker{r}, Submitter: noCustody{}, Entries: r, Quiesce: n.Serve().Quiesce, Leave: func() { r.departed = true },
+			Loop: n.loop, Worker: worker{r}, Submitter: noCustody{}, Quiesce: n.Serve().Quiesce, Leave: func() { r.departed = true },
 			Processes: func() int { return 0 },
 		})
 		m.Run(n.loop.Run)

@@ -4,8 +4,8 @@
 // inventory and the same placements to empty a node. A [Collector] removes what is no longer
 // needed, and a [Checker] finds and replaces damaged blocks.
 //
-// The desired state is on disk: pins, and the ledgers of jobs. All methods are safe for concurrent
-// use.
+// The desired state is on disk: pins, the leases on segments, and the ledgers of jobs. All methods are
+// safe for concurrent use.
 package repair
 
 import (
@@ -62,6 +62,7 @@ type Config struct {
 	Cluster  *cluster.Cluster
 	Store    *storage.Store
 	Replicas *replica.Service
+	Entries  Entries
 	Jobs     Jobs
 	Pending  *Pending
 	Group    *lifetime.Group
@@ -80,6 +81,7 @@ type Loop struct {
 	mu       sync.Mutex
 	machine  *scheduler.Repair
 	shortage *protocol.Short // a cache; nil after a change
+	segments bool            // this node has held a piece of spread content since it started
 }
 
 // NewLoop returns a Loop. It starts nothing.
@@ -91,6 +93,7 @@ func NewLoop(cfg Config) *Loop {
 	l.machine = scheduler.NewRepair(time.Now(), scheduler.RepairConfig{
 		Self: cfg.Cluster.ID(), Grace: cfg.Scale(10 * time.Minute), Retry: cfg.Scale(retryDelay), MaxRetry: cfg.Scale(time.Minute),
 	})
+	cfg.Replicas.Segments.OnChange(l.segmentsChanged)
 	return l
 }
 
@@ -152,6 +155,7 @@ func (l *Loop) Run(ctx context.Context) {
 		}
 	}
 	changed := l.cfg.Cluster.Changed()
+	l.trackSegments()
 	l.refreshMembers()
 	wg.Go(func() { l.lane(ctx, scheduler.RepairLastCopy) })
 	wg.Go(func() {
@@ -162,6 +166,7 @@ func (l *Loop) Run(ctx context.Context) {
 	for lifetime.Await(ctx, changed) {
 		changed = l.cfg.Cluster.Changed()
 		l.refreshMembers()
+		l.refreshCapacities(ctx)
 	}
 }
 
@@ -206,6 +211,7 @@ func (l *Loop) lane(ctx context.Context, priority scheduler.RepairPriority) {
 
 // round surveys some groups, makes the copies that they need, and reports the outcome.
 func (l *Loop) round(ctx context.Context, keys []string) {
+	l.refreshCapacities(ctx)
 	surveys := make([]*scheduler.Survey, len(keys))
 	for i, key := range keys {
 		surveys[i] = l.load(ctx, key)
@@ -222,10 +228,13 @@ func (l *Loop) round(ctx context.Context, keys []string) {
 		}
 	})
 	slices.SortStableFunc(placements, func(a, b scheduler.RepairPlacement) int { return cmp.Compare(a.Have, b.Have) })
-	for _, p := range placements {
+	for _, p := range l.withoutUnpinned(ctx, placements) {
 		l.place(ctx, p)
 	}
 	l.survey(ctx, changed, l.cfg.Cluster.Storing(), protocol.MaxCopies)
+	for _, s := range surveys {
+		l.dropSurplus(ctx, s)
+	}
 
 	l.update(func(now time.Time, m *scheduler.Repair) {
 		for _, s := range surveys {
@@ -258,17 +267,21 @@ func (l *Loop) place(ctx context.Context, p scheduler.RepairPlacement) {
 // batches divides a placement into requests that each fit one RPC.
 func (l *Loop) batches(ctx context.Context, p scheduler.RepairPlacement) []replica.Placement {
 	request := replica.Placement{Key: p.Key, Copies: p.Target, Shallow: p.Kind == scheduler.ItemBlock, Ranked: p.Ranked, Until: p.Until, Job: p.Job}
-	if _, isBucket := l.buckets[p.Key]; !isBucket && !p.Until.IsZero() {
+	if _, isBucket := l.buckets[p.Key]; !isBucket && !p.Until.IsZero() && p.Owner == "" {
 		request.For = protocol.CID(p.Key)
 	}
+	size := replica.MaxRoots
 	switch {
+	case p.Owner != "":
+		size, request.Until, request.Leases = replica.MaxPiecesPlaced, time.Time{}, []protocol.SegmentLease{replica.LeaseOf(p.Item)}
+		request.Background = p.Have >= p.Copies // the pieces only move
 	case p.Job != "":
 		request.Receipts = l.cfg.Jobs.Receipts(ctx, p.Job)
 	case p.Until.IsZero():
 		request.Until = l.cfg.Replicas.PinLeaseEnd()
 	}
 	var out []replica.Placement
-	for request.Roots = range slices.Chunk(p.Roots, replica.MaxRoots) {
+	for request.Roots = range slices.Chunk(p.Roots, size) {
 		out = append(out, request)
 	}
 	return out

@@ -32,8 +32,11 @@ func (l *Loop) load(ctx context.Context, key string) *scheduler.Survey {
 	return &scheduler.Survey{Key: key, Items: items, Incomplete: err != nil}
 }
 
-// items returns the desired state of a bucket of pins or of a job.
+// items returns the desired state of a bucket of pins, a bucket of pieces or a job.
 func (l *Loop) items(ctx context.Context, key string) ([]scheduler.Item, error) {
+	if bucket, ok := scheduler.SegmentBucketOf(key); ok {
+		return l.cfg.Replicas.Segments.Bucket(bucket)
+	}
 	bucket, isBucket := l.buckets[key]
 	if !isBucket {
 		items, _, err := l.cfg.Jobs.Items(ctx, protocol.CID(key))
@@ -59,7 +62,7 @@ func (l *Loop) items(ctx context.Context, key string) ([]scheduler.Item, error) 
 			return nil, err
 		}
 		switch p, ok := pins.Decode(e); {
-		case !ok || p.Expired(now):
+		case !ok || p.Expired(now) || p.Spread:
 		case len(items) > 0 && items[len(items)-1].Root == p.CID: // the pins of a root are adjacent
 			items[len(items)-1].Copies = max(items[len(items)-1].Copies, p.Copies)
 		default:
@@ -113,20 +116,29 @@ func (l *Loop) survey(ctx context.Context, surveys []*scheduler.Survey, nodes []
 	}
 	self := l.cfg.Cluster.ID()
 	orders := make([][]peer.ID, len(surveys))
+	var capacities scheduler.Capacities
 	for i, s := range surveys {
+		if _, weighted := scheduler.SegmentBucketOf(s.Key); weighted && capacities == nil {
+			capacities = l.cfg.Cluster.Capacities(ctx)
+		}
 		s.Holders = make([][]peer.ID, len(s.Items))
-		orders[i] = scheduler.Rank(s.Key, nodes)
+		orders[i] = capacities.Rank(s.Key, nodes)
 	}
 	for from, size := 0, firstWave; from < len(nodes); from, size = from+size, 2*size {
 		questions := map[peer.ID][]position{}
 		for i, s := range surveys {
-			ask := l.cfg.Cluster.Others(orders[i][from:min(from+size, len(nodes))])
+			ask := l.cfg.Cluster.Others(orders[i][min(from, len(orders[i])):min(from+size, len(orders[i]))])
 			if from == 0 && slices.Contains(nodes, self) {
 				ask = append(ask, self)
 			}
 			for j, item := range s.Items {
 				// A ranked item needs answers from all its designated nodes, wherever else it is.
-				if len(s.Holders[j]) >= min(item.Copies, enough) && (!item.Ranked || from >= min(item.Copies, enough)) {
+				// This node's piece does not count before its turn, because it may be surplus.
+				found := len(s.Holders[j])
+				if item.Owner != "" && slices.Index(orders[i], self) >= from && slices.Contains(s.Holders[j], self) {
+					found--
+				}
+				if found >= min(item.Copies, enough) && (!item.Ranked || from >= min(item.Copies, enough)) {
 					continue
 				}
 				for _, id := range ask {
@@ -155,9 +167,12 @@ func (l *Loop) survey(ctx context.Context, surveys []*scheduler.Survey, nodes []
 	}
 }
 
-// OnlyHere returns the pinned roots, job data and job IDs that no other storing node holds.
+// OnlyHere returns the pinned roots, pieces, job data and job IDs that no other storing node holds.
 func (l *Loop) OnlyHere(ctx context.Context) []protocol.CID {
 	keys := slices.Collect(maps.Keys(l.buckets))
+	for bucket := range scheduler.SegmentBuckets {
+		keys = append(keys, scheduler.SegmentKey(bucket))
+	}
 	jobs, _ := l.cfg.Jobs.IDs()
 	for _, job := range jobs {
 		keys = append(keys, string(job))

@@ -29,6 +29,9 @@ type itemRef struct {
 	Root protocol.CID       `cbor:"1,keyasint"`
 	Job  protocol.CID       `cbor:"2,keyasint,omitempty"`
 	Kind scheduler.ItemKind `cbor:"3,keyasint,omitempty"`
+	// Owner and Copies are set for a piece of spread content.
+	Owner  protocol.CID `cbor:"4,keyasint,omitzero"`
+	Copies int          `cbor:"5,keyasint,omitempty"`
 }
 
 type inventoryRequest struct {
@@ -63,7 +66,10 @@ func (s *Service) Inventory(ctx context.Context, id peer.ID, items []scheduler.I
 	for some := range slices.Chunk(items, maxInventory) {
 		q := &inventoryRequest{Items: make([]itemRef, len(some))}
 		for i, item := range some {
-			q.Items[i] = itemRef{item.Root, item.Job, item.Kind}
+			q.Items[i] = itemRef{Root: item.Root, Job: item.Job, Kind: item.Kind}
+			if item.Owner.Defined() {
+				q.Items[i].Owner, q.Items[i].Copies = item.Owner, item.Copies
+			}
 		}
 		a, err := rpc.Ask(ctx, s.cluster.Wire, id, inventoryCall, q, wait)
 		switch {

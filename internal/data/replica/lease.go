@@ -1,10 +1,13 @@
 package replica
 
 import (
+	"errors"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
 )
 
@@ -45,11 +48,21 @@ func (s *Service) LeasingJobs() (jobs []protocol.CID, err error) {
 		}
 		return nil
 	})
+	if err != nil {
+		return nil, err
+	}
+	err = s.Segments.Each(func(item scheduler.Item) {
+		if !item.Primary && item.Owner.Codec() == protocol.CodecDagCBOR && !slices.Contains(jobs, item.Owner) { // the ID of a write is raw
+			jobs = append(jobs, item.Owner)
+		}
+	})
 	return jobs, err
 }
 
 // EndJobLeases ends the leases on the content that was placed here for a job.
-func (s *Service) EndJobLeases(job protocol.CID) error { return s.store.UnleasePrefix(jobLeases(job)) }
+func (s *Service) EndJobLeases(job protocol.CID) error {
+	return errors.Join(s.store.UnleasePrefix(jobLeases(job)), s.Segments.Renew(job, time.Time{}))
+}
 
 // PinLeaseEnd returns the end of a new lease for pinned content. It is rounded so that repeated
 // placements seldom rewrite a lease.

@@ -3,6 +3,7 @@ package replica
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -121,19 +122,32 @@ func (s *Service) HoldersOf(ctx context.Context, root protocol.CID) []peer.ID {
 // Lookup returns some holders of each DAG. In a large region it asks the nodes that the DHT names,
 // and asks all members only for the roots that none of those hold.
 func (s *Service) Lookup(ctx context.Context, roots []protocol.CID, wait time.Duration) Holders {
+	whole, _ := s.lookup(ctx, roots, wait, false)
+	return whole
+}
+
+// lookup implements Lookup. With partial, it is content with the holders of a root block that the DHT
+// names, and returns those separately.
+func (s *Service) lookup(ctx context.Context, roots []protocol.CID, wait time.Duration, partial bool) (found, rootOnly Holders) {
 	if len(s.cluster.Alive()) <= maxBroadcast || len(roots) > maxLookups {
-		return s.Find(ctx, Query{Roots: roots, Wait: wait})
+		return s.Find(ctx, Query{Roots: roots, Wait: wait}), nil
 	}
 	named := make([][]peer.ID, len(roots))
 	fanout.Each(len(roots), roots, func(i int, c protocol.CID) { named[i] = s.index.Holders(ctx, c) })
-	found := Holders{}
+	found = Holders{}
+	rest := func() []protocol.CID {
+		return slices.DeleteFunc(slices.Clone(roots), func(c protocol.CID) bool { return len(found[c])+len(rootOnly[c]) > 0 })
+	}
 	if ask := slices.Compact(slices.Sorted(slices.Values(slices.Concat(named...)))); len(ask) > 0 {
 		found = s.Find(ctx, Query{Roots: roots, Among: ask, Wait: min(wait, rpc.CallWait)})
+		if partial && len(rest()) > 0 {
+			rootOnly = s.Find(ctx, Query{Blocks: rest(), Among: ask, Wait: min(wait, rpc.CallWait)})
+		}
 	}
-	if rest := slices.DeleteFunc(slices.Clone(roots), func(c protocol.CID) bool { return len(found[c]) > 0 }); len(rest) > 0 {
-		maps.Copy(found, s.Find(ctx, Query{Roots: rest, Wait: wait}))
+	if len(rest()) > 0 {
+		maps.Copy(found, s.Find(ctx, Query{Roots: rest(), Wait: wait}))
 	}
-	return found
+	return found, rootOnly
 }
 
 // Exist reports whether some live node has the root block of each DAG. It returns as soon as one
@@ -168,8 +182,12 @@ func (s *Service) locateHere(ctx context.Context, roots []protocol.CID, wait tim
 	if len(roots) == 0 {
 		return out
 	}
-	for c, peers := range s.Lookup(ctx, roots, wait) {
+	whole, rootOnly := s.lookup(ctx, roots, wait, true)
+	for c, peers := range whole {
 		out[c] = &location{peers, false}
+	}
+	for c, peers := range rootOnly {
+		out[c] = &location{peers, true}
 	}
 	if rest := slices.DeleteFunc(slices.Clone(roots), func(c protocol.CID) bool { return out[c] != nil }); len(rest) > 0 {
 		for c, peers := range s.Find(ctx, Query{Blocks: rest, Wait: wait}) {
@@ -234,7 +252,7 @@ func (s *Service) Locate(ctx context.Context, root protocol.CID) ([]api.Holder, 
 }
 
 // Advertise updates this node's records in the DHT: the pinned DAGs that it holds, and the roots of
-// job results, whose parts may be elsewhere. In a small region it withdraws them all.
+// spread content and job results, whose parts may be elsewhere. In a small region it withdraws them all.
 func (s *Service) Advertise(ctx context.Context, results func(context.Context) []protocol.CID) {
 	held := map[protocol.CID]bool{}
 	add := func(c protocol.CID, has func(context.Context, protocol.CID) (bool, error)) {
@@ -246,6 +264,11 @@ func (s *Service) Advertise(ctx context.Context, results func(context.Context) [
 	}
 	if len(s.cluster.Alive()) > maxBroadcast && !s.cluster.Leaving() {
 		err := pins.Each(ctx, s.store.Entries(), s.cluster.Clock.Now(), func(p pins.Pin) { add(p.CID, s.store.Complete) })
+		err = errors.Join(err, s.Segments.Each(func(item scheduler.Item) {
+			if item.Root == item.Owner {
+				add(item.Root, s.store.Has)
+			}
+		}))
 		if err != nil && ctx.Err() == nil {
 			s.log.Warn("failed to read pins", "error", err)
 		}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -52,11 +51,28 @@ type Placement struct {
 	// Job and Receipts are set for the results of tasks, which count only with their receipts.
 	Job      protocol.CID
 	Receipts Receipts
+	// Leases is set for pieces of spread content, which are always ranked. It replaces Until and For.
+	Leases []protocol.SegmentLease
+	// SelfLast moves this node to the end of the rank order of pieces, because it needs its space.
+	SelfLast bool
+
+	leased []peer.ID // the nodes that get Leases
+}
+
+// leasesFor returns the leases in a request to a node.
+func (p *Placement) leasesFor(id peer.ID) []protocol.SegmentLease {
+	if slices.Contains(p.leased, id) {
+		return p.Leases
+	}
+	return nil
 }
 
 // Replicate carries out a placement and verifies it. It fails only if ctx is canceled; see
 // PlacementError for the outcome.
 func (s *Service) Replicate(ctx context.Context, p Placement) (scheduler.Placed, error) {
+	if len(p.Leases) > 0 {
+		return s.replicatePieces(ctx, p)
+	}
 	storing := s.cluster.Storing()
 	if !p.Ranked || p.Copies >= len(storing) {
 		return s.replicateOn(ctx, p, storing)
@@ -124,19 +140,20 @@ func (s *Service) PlacePinned(ctx context.Context, roots []protocol.CID, copies 
 		key := fmt.Sprint(slices.Sorted(slices.Values(pins.Replicas(c, copies, storing))))
 		byHolders[key] = append(byHolders[key], c)
 	}
-	var mu sync.Mutex
-	fewest := protocol.MaxCopies
-	err := fanout.Do(ctx, parallelPlacements, slices.Collect(maps.Values(byHolders)), func(ctx context.Context, roots []protocol.CID) error {
-		held, err := s.Place(ctx, Placement{Key: PinKey(roots[0]), Roots: roots, Copies: copies, Ranked: true, Until: s.PinLeaseEnd()})
-		mu.Lock()
-		defer mu.Unlock()
-		fewest = min(fewest, held)
-		return err
-	})
+	var all []Placement
+	for _, roots := range byHolders {
+		all = append(all, Placement{Key: PinKey(roots[0]), Roots: roots, Copies: copies, Ranked: true, Until: s.PinLeaseEnd()})
+	}
+	return s.placeAll(ctx, all)
+}
+
+// placeAll is like Place for several placements.
+func (s *Service) placeAll(ctx context.Context, all []Placement) (int, error) {
+	held, err := fanout.Map(ctx, parallelPlacements, all, s.Place)
 	if err != nil {
 		return 0, err
 	}
-	return fewest, nil
+	return slices.Min(append(held, protocol.MaxCopies)), nil
 }
 
 // PinKey returns the placement key of a pinned DAG, which is also that of its pins.
@@ -147,7 +164,7 @@ func PinKey(root protocol.CID) string { return scheduler.KeepKey(pins.Bucket(roo
 // its heartbeats, so the RPCs have no timeout.
 func (s *Service) Asker(p Placement) rpc.RequestFunc {
 	held := func(ctx context.Context, a scheduler.Ask, roots, blocks []protocol.CID) (scheduler.Reply, error) {
-		q := &protocol.Held{Roots: roots, Blocks: blocks, Job: p.Job, Until: Unix(p.Until), For: p.For}
+		q := &protocol.Held{Roots: roots, Blocks: blocks, Job: p.Job, Until: Unix(p.Until), For: p.For, Leases: p.leasesFor(a.To)}
 		answer, err := rpc.Ask(ctx, s.cluster.Wire, a.To, protocol.HeldCall, q, rpc.HoldWait)
 		r := rpc.ReplyOf(answer)
 		if err == nil {
@@ -157,7 +174,10 @@ func (s *Service) Asker(p Placement) rpc.RequestFunc {
 		return r, err
 	}
 	hold := func(ctx context.Context, a scheduler.Ask, roots, blocks []protocol.CID) (scheduler.Reply, error) {
-		q := &protocol.Hold{Roots: roots, Blocks: blocks, Sources: a.Sources, Job: p.Job, Until: Unix(p.Until), For: p.For, Background: p.Background}
+		q := &protocol.Hold{
+			Roots: roots, Blocks: blocks, Sources: a.Sources, Job: p.Job,
+			Until: Unix(p.Until), For: p.For, Leases: p.leasesFor(a.To), Background: p.Background,
+		}
 		for _, c := range slices.Concat(roots, blocks) {
 			if r, ok := p.Receipts[c]; ok {
 				q.Receipts = append(q.Receipts, r)
@@ -207,9 +227,9 @@ func (s *Service) Hold(ctx context.Context, id peer.ID, q *protocol.Hold) (sched
 	return rpc.ReplyOf(answer), err
 }
 
-// Spread asks the targets in order until enough of them have stored copies. It is best effort, and
+// Offer asks the targets in order until enough of them have stored copies. It is best effort, and
 // does not verify the copies.
-func (s *Service) Spread(ctx context.Context, targets []peer.ID, copies int, q *protocol.Hold) {
+func (s *Service) Offer(ctx context.Context, targets []peer.ID, copies int, q *protocol.Hold) {
 	h := scheduler.NewHedge(copies, targets, MaxHoldFailures)
 	_ = s.cluster.Wire.Drive(ctx, rpc.Hedged{Hedge: h}, func(ctx context.Context, a scheduler.Ask) (scheduler.Reply, error) {
 		return s.Hold(ctx, a.To, q)

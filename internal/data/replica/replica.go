@@ -44,6 +44,8 @@ type Config struct {
 
 // Service is a node's access to the content of its region.
 type Service struct {
+	Segments *Segments
+
 	cluster  *cluster.Cluster
 	store    *storage.Store
 	exchange *exchange.Exchange
@@ -54,7 +56,8 @@ type Service struct {
 
 // New returns a Service. It starts nothing; see NewServer for the requests of other nodes.
 func New(cfg Config) *Service {
-	return &Service{cfg.Cluster, cfg.Store, cfg.Exchange, cfg.Index, cfg.Group, cfg.Logger}
+	segments := &Segments{store: cfg.Store, now: cfg.Cluster.Clock.Now, changed: func(int) {}, dropping: map[string]bool{}}
+	return &Service{segments, cfg.Cluster, cfg.Store, cfg.Exchange, cfg.Index, cfg.Group, cfg.Logger}
 }
 
 // Getter returns a getter that fetches missing blocks, from the preferred nodes first, and stores

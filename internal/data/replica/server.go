@@ -52,10 +52,14 @@ func NewServer(service *Service, ledgers Ledgers, shortage func() *protocol.Shor
 	rpc.Handle(w, protocol.HeldCall, func(ctx context.Context, _ peer.ID, q *protocol.Held) (*protocol.HeldAnswer, error) {
 		has := service.cluster.Capabilities()
 		held, err := s.held(ctx, q)
-		return &protocol.HeldAnswer{Answerer: service.Room(), Held: held, Can: &has, InUse: service.cluster.Usage(), Short: shortage()}, err
+		return &protocol.HeldAnswer{
+			Answerer: service.Room(), Held: held, Can: &has, InUse: service.cluster.Usage(), Short: shortage(), Space: new(service.store.Space()),
+		}, err
 	})
 	rpc.Handle(w, protocol.FindCall, s.find)
 	rpc.Handle(w, inventoryCall, s.inventory)
+	rpc.Handle(w, renewCall, s.renew)
+	w.List(protocol.SegmentProtocol)
 	return s
 }
 
@@ -95,6 +99,9 @@ func (s *Server) hold(ctx context.Context, q *protocol.Hold) error {
 	if err := s.fetch(ctx, q); err != nil {
 		return err
 	}
+	if len(q.Leases) > 0 {
+		return s.service.Segments.add(q.Roots, q.Blocks, q.Leases)
+	}
 	if q.Until != 0 || len(q.Receipts) == 0 { // otherwise the ledger keeps the copies
 		if err := s.service.lease(q.Roots, q.Blocks, q.Until, q.For); err != nil {
 			return err
@@ -108,13 +115,18 @@ func (s *Server) fetch(ctx context.Context, q *protocol.Hold) error {
 		return err
 	}
 	sources := s.service.cluster.Others(q.Sources)
+	if len(q.Leases) > 0 {
+		if err := s.checkSpare(ctx, q, sources); err != nil {
+			return err
+		}
+	}
 	if err := s.service.exchange.FetchCopies(ctx, q.Roots, q.Blocks, sources, q.Background); err != nil {
 		return fmt.Errorf("making a copy: %w", err)
 	}
 	return nil
 }
 
-// held reports which roots and blocks this node holds, and leases them if the query has a time.
+// held reports which roots and blocks this node holds, and leases them if the query says for how long.
 func (s *Server) held(ctx context.Context, q *protocol.Held) ([]bool, error) {
 	var items []itemRef
 	for _, c := range q.Roots {
@@ -126,8 +138,9 @@ func (s *Server) held(ctx context.Context, q *protocol.Held) ([]bool, error) {
 	if len(items) > MaxRoots {
 		return nil, fmt.Errorf("a request may name at most %d roots", MaxRoots)
 	}
-	held, err := s.check(ctx, items, q.Until != 0)
-	if err != nil || q.Until == 0 || !slices.Contains(held, true) {
+	leasing := q.Until != 0 || len(q.Leases) > 0
+	held, err := s.check(ctx, items, leasing)
+	if err != nil || !leasing || !slices.Contains(held, true) {
 		return held, err
 	}
 	var roots, blocks []protocol.CID
@@ -139,10 +152,19 @@ func (s *Server) held(ctx context.Context, q *protocol.Held) ([]bool, error) {
 			blocks = append(blocks, item.Root)
 		}
 	}
-	if err := s.service.lease(roots, blocks, q.Until, q.For); err != nil {
+	if len(q.Leases) > 0 {
+		err = s.service.Segments.add(roots, blocks, q.Leases)
+	} else {
+		err = s.service.lease(roots, blocks, q.Until, q.For)
+	}
+	if err != nil {
 		return nil, err
 	}
-	return s.check(ctx, items, true) // a collection may have run before the lease began
+	still, err := s.check(ctx, items, true) // a collection may have run before the lease began
+	for i := range still {
+		still[i] = still[i] && held[i] // what has arrived since has no lease
+	}
+	return still, err
 }
 
 // check reports which items this node holds. A shuffle in scratch files ends with its job, so it
@@ -173,6 +195,9 @@ func (s *Server) check(ctx context.Context, items []itemRef, mustLast bool) ([]b
 			held[i], err = s.service.store.HasResult(ctx, item.Root)
 		default:
 			held[i], err = s.service.store.Complete(ctx, item.Root)
+		}
+		if held[i] && item.Owner.Defined() {
+			held[i], err = s.service.Segments.has(scheduler.Item{Root: item.Root, Owner: item.Owner, Copies: item.Copies})
 		}
 		if err != nil {
 			return nil, err

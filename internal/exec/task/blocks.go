@@ -89,6 +89,14 @@ func (s leafStreamer) Get(ctx context.Context, c protocol.CID) ([]byte, error) {
 	return s.tracker.Get(ctx, c)
 }
 
+// GetTail implements storage.TailGetter.
+func (s leafStreamer) GetTail(ctx context.Context, c protocol.CID, offset int64) []byte {
+	if g, able := s.leaves.(storage.TailGetter); able {
+		return g.GetTail(ctx, c, offset)
+	}
+	return nil
+}
+
 // inlinePutter is a Putter that remembers the last small block, which may be the entire result.
 type inlinePutter struct {
 	storage.Putter

@@ -73,24 +73,21 @@ func (t *running) openSplit(ctx context.Context, in *taskInput) error {
 	return nil
 }
 
-// minStreamed is the length of the shortest range whose leaves are not stored. Neighboring tasks
-// share most leaves of a shorter one, which would cross the network once for each of them.
-const minStreamed = 4 * storage.ChunkSize
-
-// readSplit opens a split. The leaves of a large one are read once, so they are not stored.
+// readSplit opens a split. It stores the leaves only if neighboring tasks share most of them, which
+// would otherwise cross the network once for each.
 func (t *running) readSplit(ctx context.Context, split storage.Split) io.ReadCloser {
 	var get storage.Getter = t.get
-	if slices.ContainsFunc(split.Ranges, func(r protocol.Range) bool { return r.Length >= minStreamed }) {
+	if slices.ContainsFunc(split.Ranges, storage.SelfContained) {
 		get = leafStreamer{t.get, t.r.cfg.Inputs.Streamer(t.w.Inputs)}
 	}
 	return t.r.splits.Open(ctx, get, split)
 }
 
-// smallFiles returns the single-block files of a split. They are worth fetching in a batch.
+// smallFiles returns the small files of a split. They are worth fetching in a batch.
 func smallFiles(ranges []protocol.Range) []protocol.CID {
 	var out []protocol.CID
 	for _, r := range ranges {
-		if r.File.Codec() == protocol.CodecRaw {
+		if r.File.Codec() == protocol.CodecRaw && !storage.SelfContained(r) {
 			out = append(out, r.File)
 		}
 	}

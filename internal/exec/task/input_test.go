@@ -33,6 +33,7 @@ func TestOnlyTheLeavesOfLargeSplitsAreStreamed(t *testing.T) {
 		_, err := io.Copy(io.Discard, in)
 		return err
 	}
+	const minStreamed = 4 * storage.ChunkSize
 	text := strings.Repeat("fifteen letters\n", minStreamed/16)
 	for size, want := range map[int64]int64{minStreamed: minStreamed / storage.ChunkSize, minStreamed / 4: 0} {
 		in := &streamCounter{blocks: newBlocks()}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/protocol"
@@ -42,9 +41,9 @@ func (s *Service) pollDependencies(ctx context.Context) {
 func (s *Service) renewInputs(ctx context.Context, before map[protocol.CID]time.Time) map[protocol.CID]time.Time {
 	leased := map[protocol.CID]time.Time{}
 	for job, m := range s.Coordinators.Scripts(ctx) {
-		until, inputs := m.InputsUntil(s.Cluster.Clock.Now()), m.Closure()
+		until := m.InputsUntil(s.Cluster.Clock.Now())
 		if until.After(before[job]) && until.After(m.InputsUntil(m.Created)) {
-			if _, err := s.Replicas.Place(ctx, replica.Placement{Key: string(inputs[0]), Roots: inputs, Copies: m.Copies, Until: until, For: job}); err != nil {
+			if err := s.Replicas.PlaceInputs(ctx, job, m, string(m.Closure()[0]), until); err != nil {
 				s.Logger.Info("failed to renew the lease on a job's inputs; retrying later", "job", job, "error", err)
 				continue
 			}

@@ -53,7 +53,7 @@ func (s *Service) newEdit(ctx context.Context, hold *storage.Hold, j *job, spec 
 		if e.files[name] != nil {
 			return nil, fmt.Errorf("%w: %q is replaced twice", api.ErrInput, name)
 		}
-		stored, err := submit.StoreFile(ctx, s.Submitter.Importer, hold, name, f.Path)
+		stored, err := submit.StoreFile(ctx, s.Submitter.Content, hold, name, f.Path)
 		if err != nil {
 			return nil, err
 		}

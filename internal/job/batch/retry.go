@@ -141,7 +141,7 @@ func (e *edit) manifest(ctx context.Context, tasks []int) (protocol.Manifest, er
 		return m, fmt.Errorf("planning the tasks: %w", err)
 	}
 	stage.Splits, stage.Tasks = table, t.Count
-	m.Inputs, m.Bytes = []protocol.CID{file}, t.Bytes
+	m.Inputs, m.Stored, m.Bytes = []protocol.CID{file}, nil, t.Bytes
 	m.Stages, err = scheduler.Lay([]protocol.Stage{stage})
 	return m, err
 }

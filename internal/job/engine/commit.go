@@ -45,8 +45,8 @@ func (e *Engine) admit(ctx context.Context, doc []byte) (protocol.CID, *protocol
 }
 
 // commit makes a submitted job independent of its submitter and starts it (rule R1). It replicates
-// the job's inputs and manifest, and has the other coordinators record the commit. It returns the
-// number of copies with which the job runs.
+// the job's bundle and manifest, and has the other coordinators record the commit. The submitter has
+// verified any stored inputs. It returns the number of copies with which the job runs.
 func (e *Engine) commit(ctx context.Context, doc []byte) (copies int, err error) {
 	id, m, err := e.admit(ctx, doc)
 	if err != nil {
@@ -64,12 +64,12 @@ func (e *Engine) commit(ctx context.Context, doc []byte) (copies int, err error)
 
 	c := &commit{deps: e.deps, job: id, doc: doc, until: m.InputsUntil(m.Created)}
 	begin := scheduler.NewCommit
-	if c.inline, c.small = e.Replicas.Inline(ctx, append(m.Closure(), id)); c.small {
+	if c.inline, c.small = e.Replicas.Inline(ctx, append(m.Bundle(), id)); c.small {
 		begin = scheduler.NewSmallCommit
 	} else if len(doc) <= protocol.MaxSent {
 		c.inline = protocol.Sent{{CID: id, Data: doc}}
 	}
-	machine := begin(id, m.Closure(), m.Copies, e.id, e.Cluster.Alive(), e.Cluster.Storing())
+	machine := begin(id, m.Bundle(), m.Copies, e.id, e.Cluster.Alive(), e.Cluster.Storing())
 	machine.Doubt(silent)
 	if err := e.Cluster.Wire.Drive(ctx, machine, c.ask); err != nil {
 		return 0, err
@@ -79,7 +79,7 @@ func (e *Engine) commit(ctx context.Context, doc []byte) (copies int, err error)
 	}
 	fact, err := c.fact(machine.Copies())
 	if err == nil {
-		err = e.begin(ctx, fact, machine.Holders())
+		err = e.begin(ctx, m, fact, machine.Holders())
 	}
 	if err != nil {
 		return 0, err
@@ -128,11 +128,20 @@ func (c *commit) ask(ctx context.Context, a scheduler.Ask) (scheduler.Reply, err
 }
 
 // begin records a commit or an early start, and starts offering the job's tasks. Sources hold all its
-// inputs.
-func (e *Engine) begin(ctx context.Context, fact ledger.Fact, sources []peer.ID) error {
+// inputs, except the stored ones.
+func (e *Engine) begin(ctx context.Context, m *protocol.Manifest, fact ledger.Fact, sources []peer.ID) error {
+	var splits scheduler.Splits
+	if len(m.Stored) > 0 && (!m.Early || fact.Body.Kind == protocol.Started) {
+		splits = e.Replicas.FindSplits(ctx, m)
+	}
 	return e.record(ctx, fact.Body.Job, fact.Body.Kind, func(now time.Time, j *job) {
 		j.located = now
-		j.coordinator.SetSources(sources)
+		if len(m.Stored) == 0 || !m.Early || splits != nil { // the bundle's holders have no input that is read in place
+			j.coordinator.SetSources(sources)
+		}
+		if splits != nil {
+			j.coordinator.SetSplits(splits)
+		}
 		// Another coordinator may have sent this very fact back already.
 		known := cmp.Or(j.plan.Ledger.Fact(protocol.Started), j.plan.Ledger.Fact(protocol.Committed))
 		first := known == nil || known.Kind == fact.Body.Kind && known.By == e.id && known.At.Unix() == fact.Body.At.Unix()

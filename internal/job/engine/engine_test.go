@@ -141,7 +141,7 @@ func TestFailedWritesAreNotAcknowledged(t *testing.T) {
 		commit, err := ledger.SignFact(protocol.Fact{Job: job, Kind: protocol.Committed, At: time.Now(), Copies: 1}, key)
 		must(t, err)
 		must(t, n.Store.Close())
-		if n.begin(t.Context(), commit, nil) == nil {
+		if n.begin(t.Context(), jobtest.Manifest(1), commit, nil) == nil {
 			t.Error("a commit was acknowledged")
 		}
 		if n.hold(t, &protocol.Hold{Job: job, Receipts: receipts}) == nil {

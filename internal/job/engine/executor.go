@@ -307,7 +307,7 @@ func (x *executor) replicate(ctx context.Context, o outcome, receipt protocol.Si
 		copies, q.Roots, q.Receipts = 1, []protocol.CID{r.Log}, nil
 	}
 	if copies > 0 {
-		x.Replicas.Spread(ctx, targets, copies, q)
+		x.Replicas.Offer(ctx, targets, copies, q)
 	}
 }
 

@@ -106,7 +106,7 @@ func newTestNode(t *testing.T, tm *testMesh, m *clustertest.Member) *testNode {
 	return &testNode{
 		Engine: e, mesh: tm, member: m, repair: repair,
 		jobs: client.New(client.Config{Cluster: m.Cluster, Store: store, Replicas: replicas, Local: e, Group: m.Group, Logger: m.Logger}),
-		submit: &submit.Service{Cluster: m.Cluster, Store: store, Replicas: replicas, Importer: jobtest.Importer{},
+		submit: &submit.Service{Cluster: m.Cluster, Store: store, Replicas: replicas, Content: jobtest.Content(m, store, replicas),
 			Runnable: e.Runnable, Scratch: m.Dir, Logger: m.Logger},
 	}
 }

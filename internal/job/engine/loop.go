@@ -279,6 +279,12 @@ func (l *loop) checkDisk(now time.Time) {
 // locateInputs finds the nodes that hold all inputs of each job. It uses one query, because many
 // open jobs may read the same inputs.
 func (l *loop) locateInputs(now time.Time, jobs []*job) {
+	jobs = slices.DeleteFunc(jobs, func(j *job) bool {
+		if len(j.plan.Manifest.Stored) > 0 {
+			l.locateSplits(now, j)
+		}
+		return len(j.plan.Manifest.Stored) > 0
+	})
 	if len(jobs) == 0 {
 		return
 	}
@@ -293,6 +299,21 @@ func (l *loop) locateInputs(now time.Time, jobs []*job) {
 			for i, j := range jobs {
 				j.coordinator.SetSources(holders.OfAll(inputs[i]))
 			}
+		}
+	})
+}
+
+// locateSplits finds the holders of each split of a job with stored inputs. The longer that takes, the
+// later it is repeated.
+func (l *loop) locateSplits(began time.Time, j *job) {
+	const restFactor = 20
+	m := j.plan.Manifest
+	j.located = m.RunUntil // not before this lookup has ended
+	l.background(func(ctx context.Context) func(time.Time) {
+		splits := l.Replicas.FindSplits(ctx, m)
+		return func(now time.Time) {
+			j.located = now.Add(restFactor * now.Sub(began))
+			j.coordinator.SetSplits(splits)
 		}
 	})
 }

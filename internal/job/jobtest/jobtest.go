@@ -3,7 +3,6 @@
 package jobtest
 
 import (
-	"context"
 	"crypto/rand"
 	"fmt"
 	"os"
@@ -15,6 +14,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/data/content"
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/data/replica/replicatest"
 	"github.com/meshnode/meshnode/internal/net/cluster/clustertest"
@@ -39,17 +39,9 @@ func Storage(t testing.TB, m *clustertest.Member) (*storage.Store, *replica.Serv
 	return n.Store, n.Replicas
 }
 
-// Importer implements submit.Importer.
-type Importer struct{}
-
-// Import stores a local file or folder.
-func (Importer) Import(ctx context.Context, hold *storage.Hold, path string, _ api.Progress) (storage.Imported, error) {
-	return storage.Import(ctx, hold, path, nil)
-}
-
-// ImportInPlace is like Import, but leaves the content of large files where it is.
-func (Importer) ImportInPlace(ctx context.Context, hold *storage.Hold, path string, _ api.Progress) (storage.Imported, error) {
-	return storage.ImportInPlace(ctx, hold, hold, path, nil)
+// Content returns a service that can import inputs, but not pin them.
+func Content(m *clustertest.Member, store *storage.Store, replicas *replica.Service) *content.Service {
+	return content.New(content.Config{Cluster: m.Cluster, Store: store, Replicas: replicas, Group: m.Group, Logger: m.Logger})
 }
 
 // Spec returns a job that applies a function to one small file.

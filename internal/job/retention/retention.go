@@ -67,6 +67,7 @@ func (p *Policy) Items(ctx context.Context, job protocol.CID) (needed []schedule
 	_, released := p.Ledgers.Released(job)
 	j := jobData{id: job, manifest: p.manifest(ctx, job), records: records, summary: p.Summary(ctx, job), released: released, now: p.Cluster.Clock.Now()}
 	if j.manifest != nil {
+		j.tables, _ = replica.TableBlocks(ctx, p.Store, j.manifest) // a node without a table has nothing of it to keep
 		j.local, j.expired = p.Cluster.IsLocal(j.manifest.Region), scheduler.LifeOf(j.manifest, p.Cluster.Clock.Now()) >= scheduler.Expired
 	}
 	needed, obsolete = j.items()
@@ -77,6 +78,7 @@ func (p *Policy) Items(ctx context.Context, job protocol.CID) (needed []schedule
 type jobData struct {
 	id       protocol.CID
 	manifest *protocol.Manifest // nil if only receipts have arrived, along with copies
+	tables   []protocol.CID     // the blocks of its shallow split tables
 	records  ledger.Batch
 	summary  *ledger.Summary // nil while the job is open
 	local    bool            // the job belongs to this region
@@ -154,7 +156,13 @@ func (j jobData) items() (needed []scheduler.Item, obsolete []protocol.CID) {
 		add(scheduler.Item{Copies: m.Copies, Until: m.KeepUntil}, m.Record)
 	}
 	if !j.released && !j.uncommitted() {
-		add(scheduler.Item{Copies: m.Copies, Until: m.InputsUntil(j.now)}, m.Closure()...)
+		add(scheduler.Item{Copies: m.Copies, Until: m.InputsUntil(j.now)}, m.Bundle()...)
+		add(scheduler.Item{Copies: m.Copies, Until: m.InputsUntil(j.now), Kind: scheduler.ItemBlock}, j.tables...)
+		for _, in := range m.Stored {
+			if !in.Spread { // pieces have leases of their own
+				add(scheduler.Item{Copies: in.Copies, Until: m.InputsUntil(j.now)}, in.Root)
+			}
+		}
 	}
 	intermediate := min(protocol.IntermediateCopies, m.Copies)
 	add(scheduler.Item{Copies: intermediate, Until: m.KeepUntil}, j.records.Logs()...)
@@ -184,7 +192,8 @@ func (p *Policy) Keep(ctx context.Context, job protocol.CID, kept *storage.Kept)
 	m := p.manifest(ctx, job)
 	switch {
 	case m != nil && !released:
-		kept.Roots = append(kept.Roots, m.Closure()...)
+		tables, _ := replica.TableBlocks(ctx, p.Store, m)                                         // as in Items
+		kept.Roots, kept.Alone = append(kept.Roots, m.Bundle()...), append(kept.Alone, tables...) // leases keep the stored inputs
 	case m != nil && m.Record.Defined():
 		kept.Roots = append(kept.Roots, m.Record)
 	}

@@ -1,6 +1,7 @@
 package submit
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cause"
+	"github.com/meshnode/meshnode/internal/data/content"
 	"github.com/meshnode/meshnode/internal/dataflow/ops"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/net/cluster"
@@ -28,6 +30,7 @@ var stageName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,99}$`)
 type builder struct {
 	*Service
 	hold     *storage.Hold
+	upload   *content.Upload // of the local inputs, if they are spread
 	spec     *api.JobSpec
 	progress api.Progress
 	slots    int  // of the mesh, fixed for all stages
@@ -38,17 +41,21 @@ type builder struct {
 	binaries map[string]protocol.CID // by path
 	inputs   map[string]protocol.CID
 	tables   map[string]SplitTable
+	stored   map[protocol.CID]storedInput
 	roots    []protocol.CID // of all inputs, in order
 	bytes    int64          // in all splits
 	imported int64          // the bytes of all local files
 }
 
+// newBuilder returns a builder. The caller must close its upload.
 func (s *Service) newBuilder(hold *storage.Hold, spec *api.JobSpec, progress api.Progress) *builder {
-	return &builder{
+	b := &builder{
 		Service: s, hold: hold, spec: spec, progress: progress, slots: cluster.Slots(s.Cluster.Peers()), early: s.mayStartEarly(spec),
 		programs: map[string]*protocol.Program{}, inputs: map[string]protocol.CID{}, tables: map[string]SplitTable{},
-		binaries: map[string]protocol.CID{},
+		binaries: map[string]protocol.CID{}, stored: map[protocol.CID]storedInput{},
 	}
+	b.upload = s.Content.NewUpload(b.copies(), false)
+	return b
 }
 
 // build returns the job's manifest and its signed form.
@@ -70,7 +77,7 @@ func (b *builder) build(ctx context.Context) (m *protocol.Manifest, doc []byte, 
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := b.storeFiles(ctx); err != nil {
+	if err := cmp.Or(b.storeFiles(ctx), b.arrange(ctx)); err != nil {
 		return nil, nil, err
 	}
 	stages, err := Lay(ctx, specs, b.program, b.split)
@@ -92,7 +99,7 @@ func (b *builder) build(ctx context.Context) (m *protocol.Manifest, doc []byte, 
 	if err := b.bind(ctx, b.hold, m, secrets); err != nil {
 		return nil, nil, err
 	}
-	if b.early {
+	if m.Stored = b.storedInputs(*m); b.early {
 		_, inline := b.Replicas.Inline(ctx, m.Closure())
 		m.Early = !inline // otherwise the commit takes a few round trips
 	}
@@ -172,7 +179,7 @@ func linkStage(s *api.StageSpec, earlier map[string]int) (protocol.Stage, error)
 
 // Import implements FileImporter, and counts the bytes.
 func (b *builder) Import(ctx context.Context, hold *storage.Hold, path string, progress api.Progress) (storage.Imported, error) {
-	imported, err := b.Importer.Import(ctx, hold, path, progress)
+	imported, err := b.Content.Import(ctx, hold, path, progress)
 	b.imported += imported.Bytes
 	return imported, err
 }

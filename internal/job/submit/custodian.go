@@ -61,16 +61,17 @@ func NewCustodian(cfg CustodianConfig) *Custodian {
 	return c
 }
 
-// start starts an early job that has imported so many bytes into hold. It releases the hold.
-func (c *Custodian) start(ctx context.Context, m *protocol.Manifest, doc []byte, hold *storage.Hold, imported int64) error {
+// start starts an early job that has imported so many bytes into hold. It releases the hold. Spread means
+// that they are to be spread.
+func (c *Custodian) start(ctx context.Context, m *protocol.Manifest, doc []byte, hold *storage.Hold, imported int64, spread bool) error {
 	sources, uncopied := []peer.ID{c.cfg.Cluster.ID()}, imported
-	if imported < m.Bytes/2 { // most of the input was stored earlier
+	if imported < m.Bytes/2 && len(m.Stored) == 0 { // most of the input was stored earlier, and is still to be copied
 		sources = c.cfg.Replicas.Find(ctx, replica.Query{Roots: m.Inputs}).OfAll(m.Inputs)
 		if len(c.cfg.Cluster.Others(sources)) == 0 {
 			uncopied += m.Bytes
 		}
 	}
-	job := c.add(m, doc, hold) // first, so that Resume does not take it for an earlier one
+	job := c.add(m, doc, hold, spread) // first, so that Resume does not take it for an earlier one
 	// A job that has started must have a custodian, even if the caller is gone.
 	if err := c.cfg.Engine.StartEarly(context.WithoutCancel(ctx), doc, sources); err != nil {
 		c.cfg.Engine.Fail(context.WithoutCancel(ctx), job.id, err.Error())
@@ -90,7 +91,7 @@ func (c *Custodian) Resume(ctx context.Context) {
 			continue
 		}
 		if m, err := protocol.OpenManifest(doc); err == nil && c.find(id) == nil {
-			job := c.add(m, doc, c.cfg.Store.Hold())
+			job := c.add(m, doc, c.cfg.Store.Hold(), false)
 			job.resumed = true
 			c.keep(job, 0)
 		}
@@ -107,6 +108,9 @@ func (c *Custodian) Detach(ctx context.Context, id protocol.CID) error {
 	defer job.hurry()
 	if use, _ := c.cfg.Engine.InputUse(ctx, id); !use.NeedCopies() {
 		return nil
+	}
+	if job.spread {
+		return job.await(ctx)
 	}
 	return job.snapshot(ctx)
 }
@@ -134,8 +138,8 @@ func (c *Custodian) CommitAll(ctx context.Context) (failures []error) {
 	return failures
 }
 
-func (c *Custodian) add(m *protocol.Manifest, doc []byte, hold *storage.Hold) *custody {
-	job := &custody{CustodianConfig: &c.cfg, id: protocol.JobID(doc), manifest: m, doc: doc, hold: hold, urgent: make(chan struct{}, 1)}
+func (c *Custodian) add(m *protocol.Manifest, doc []byte, hold *storage.Hold, spread bool) *custody {
+	job := &custody{CustodianConfig: &c.cfg, id: protocol.JobID(doc), manifest: m, doc: doc, hold: hold, spread: spread, urgent: make(chan struct{}, 1)}
 	job.next = &attempt{done: make(chan struct{})}
 	c.mu.Lock()
 	defer c.mu.Unlock()

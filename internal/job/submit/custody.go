@@ -24,6 +24,7 @@ type custody struct {
 	manifest *protocol.Manifest
 	doc      []byte
 	hold     *storage.Hold // of the inputs, some of which are read in place
+	spread   bool          // those do not fit in this node's store, so they are placed from where they are
 	resumed  bool          // the node has restarted, so those that were read in place are gone
 	urgent   chan struct{} // asks for an attempt now
 
@@ -96,7 +97,10 @@ func (c *custody) commit(ctx context.Context, changed <-chan struct{}) error {
 		}
 		cancel(errOvertaken)
 	})()
-	err := c.snapshot(ctx)
+	var err error
+	if !c.spread {
+		err = c.snapshot(ctx)
+	}
 	if err == nil {
 		err = commit(ctx, c.Cluster, c.Replicas, c.manifest, c.doc)
 	}

@@ -30,7 +30,7 @@ type SplitTable struct {
 // split stores a stage's inputs and divides them into splits.
 func (b *builder) split(ctx context.Context, s *api.StageSpec) (SplitTable, error) {
 	if s.Tasks > 0 {
-		cid, err := storage.EmptySplits(ctx, b.Store, s.Tasks)
+		cid, err := storage.EmptySplits(ctx, b.hold, s.Tasks)
 		if err != nil {
 			return SplitTable{}, fmt.Errorf("%w: stage %q: %w", api.ErrInput, s.Name, err)
 		}
@@ -48,7 +48,7 @@ func (b *builder) split(ctx context.Context, s *api.StageSpec) (SplitTable, erro
 	}
 	cut := CutOf(b.spec, s, b.slots)
 	cutInputs, format := rowgroups.Cutter(s)
-	key := fmt.Sprintf("%q %v %s", inputs, cut, format)
+	key := fmt.Sprintf("%q %v %s %v", inputs, cut, format, s.PortableSplits)
 	if t, done := b.tables[key]; done {
 		return t, nil
 	}
@@ -59,9 +59,9 @@ func (b *builder) split(ctx context.Context, s *api.StageSpec) (SplitTable, erro
 		if err != nil {
 			return SplitTable{}, err
 		}
-		sources, roots = append(sources, storage.Source{Root: root, Name: name}), append(roots, root)
+		sources, roots = append(sources, b.source(s, name, root)), append(roots, root)
 	}
-	cid, t, err := cutInputs(ctx, b.Replicas.Reader(ctx, roots...), b.Store, sources, cut)
+	cid, t, err := cutInputs(ctx, b.Replicas.Reader(ctx, roots...), b.hold, sources, cut)
 	if err != nil {
 		return SplitTable{}, fmt.Errorf("planning the splits of stage %q: %w", s.Name, err)
 	}
@@ -89,7 +89,7 @@ func (b *builder) splitPieces(ctx context.Context, s *api.StageSpec) (SplitTable
 			splits[i] = append(splits[i], storage.Piece{Offset: p[0], Length: p[1]})
 		}
 	}
-	cid, t, err := storage.PlanPieces(ctx, b.Replicas.Reader(ctx, file), b.Store, file, splits)
+	cid, t, err := storage.PlanPieces(ctx, b.Replicas.Reader(ctx, file), b.hold, file, splits)
 	if err != nil {
 		return SplitTable{}, fmt.Errorf("%w: planning the splits of stage %q: %w", api.ErrInput, s.Name, err)
 	}
@@ -163,7 +163,9 @@ func (b *builder) expand(ctx context.Context, inputs []string) (names []string, 
 		}
 		for _, f := range files {
 			names = append(names, api.TreePrefix+f.Path)
-			b.addInput(api.TreePrefix+f.Path, f.CID)
+			if b.addInput(api.TreePrefix+f.Path, f.CID) == f.CID {
+				b.notePin(f.CID, f.Copies, f.Spread, f.Size)
+			}
 		}
 	}
 	return names, nil
@@ -175,15 +177,10 @@ func (b *builder) input(ctx context.Context, name string) (protocol.CID, error) 
 		return root, nil
 	}
 	if _, err := os.Lstat(name); err == nil {
-		store := b.Importer.Import
-		if b.early && readsInPlace(b.spec, name) {
-			store = b.Importer.ImportInPlace
-		}
-		imported, err := store(ctx, b.hold, name, b.progress)
+		imported, err := b.importInput(ctx, name)
 		if err != nil {
 			return "", err
 		}
-		b.imported += imported.Bytes
 		return b.addInput(name, imported.Root), nil
 	}
 	root, err := protocol.ParseCID(name)
@@ -193,6 +190,9 @@ func (b *builder) input(ctx context.Context, name string) (protocol.CID, error) 
 	}
 	if here, _ := b.Store.Has(ctx, root); !here && !b.Replicas.Exist(ctx, []protocol.CID{root}) {
 		return "", fmt.Errorf("%w: input %s", api.ErrNotFound, root)
+	}
+	if b.isData(name) && !slices.ContainsFunc(b.spec.Programs(), func(p *api.ProgramSpec) bool { return p.Errands }) { // not a file set
+		b.noteCID(ctx, root)
 	}
 	return b.addInput(name, root), nil
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/data/content"
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/exec/secret"
 	"github.com/meshnode/meshnode/internal/lifetime"
@@ -36,18 +37,12 @@ type FileImporter interface {
 	Import(ctx context.Context, hold *storage.Hold, path string, progress api.Progress) (storage.Imported, error)
 }
 
-// Importer can also leave the content of the files where it is.
-type Importer interface {
-	FileImporter
-	ImportInPlace(ctx context.Context, hold *storage.Hold, path string, progress api.Progress) (storage.Imported, error)
-}
-
 // Service submits and plans jobs. Every field is required.
 type Service struct {
 	Cluster  *cluster.Cluster
 	Store    *storage.Store
 	Replicas *replica.Service
-	Importer Importer
+	Content  *content.Service
 	Secrets  *secret.Store
 	// Glob returns the files of the shared tree that a pattern selects.
 	Glob func(ctx context.Context, pattern string) ([]api.FileInfo, error)
@@ -67,6 +62,7 @@ func (s *Service) Submit(ctx context.Context, spec api.JobSpec, progress api.Pro
 	release := hold.Release
 	defer func() { release() }()
 	b := s.newBuilder(hold, &spec, progress)
+	defer b.upload.Close()
 	m, doc, err := b.build(ctx)
 	if err != nil {
 		return "", err
@@ -81,7 +77,7 @@ func (s *Service) Submit(ctx context.Context, spec api.JobSpec, progress api.Pro
 		return "", err
 	}
 	release = func() {}
-	return protocol.JobID(doc), s.Custodian.start(ctx, m, doc, hold, b.imported)
+	return protocol.JobID(doc), s.Custodian.start(ctx, m, doc, hold, b.imported, b.upload.Spread())
 }
 
 // checkRunnable makes the check that the coordinators leave out for a job that is early or waits for
@@ -123,15 +119,13 @@ func (s *Service) deliver(ctx context.Context, m *protocol.Manifest, doc []byte)
 // commit replicates a job's inputs, or inlines them if they are small, and asks the coordinators in
 // rank order to commit the job. If one is slow it also asks the next: a second commit is harmless.
 func commit(ctx context.Context, c *cluster.Cluster, replicas *replica.Service, m *protocol.Manifest, doc []byte) error {
-	inputs := m.Closure()
-	inline, small := replicas.Inline(ctx, inputs)
+	key := ""
+	inline, small := replicas.Inline(ctx, m.Bundle())
 	if !small {
-		p := replica.Placement{
-			Key: placementKey(m), Roots: inputs, Copies: m.Copies, Until: m.InputsUntil(m.Created), For: protocol.JobID(doc), Background: m.Early,
-		}
-		if _, err := replicas.Place(ctx, p); err != nil {
-			return fmt.Errorf("copying the job's inputs to other nodes: %w", err)
-		}
+		key = placementKey(m)
+	}
+	if err := replicas.PlaceInputs(ctx, protocol.JobID(doc), m, key, m.InputsUntil(m.Created)); err != nil {
+		return fmt.Errorf("copying the job's inputs to other nodes: %w", err)
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -172,7 +166,7 @@ func placementKey(m *protocol.Manifest) string {
 	if slices.ContainsFunc(m.Stages[0].Steps, func(p protocol.Program) bool { return p.Errands }) {
 		return string(m.Submitter)
 	}
-	return string(m.Closure()[0])
+	return string(m.Bundle()[0])
 }
 
 // bind names the nodes of a job that only some may run: those that can read its secrets, and those

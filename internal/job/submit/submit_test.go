@@ -35,7 +35,7 @@ func TestSubmitRetries(t *testing.T) {
 				var requests atomic.Int64
 				clustertest.New(t, clustertest.Config{Members: members, Setup: func(m *clustertest.Member) {
 					store, replicas := jobtest.Storage(t, m)
-					s = &Service{Cluster: m.Cluster, Store: store, Replicas: replicas, Importer: jobtest.Importer{}, Scratch: m.Dir, Logger: m.Logger}
+					s = &Service{Cluster: m.Cluster, Store: store, Replicas: replicas, Content: jobtest.Content(m, store, replicas), Scratch: m.Dir, Logger: m.Logger}
 					rpc.Handle(m.Wire, protocol.SubmitCall, func(_ context.Context, _ peer.ID, q *protocol.Submit) (*protocol.SubmitAnswer, error) {
 						if requests.Add(1) <= c.failures {
 							return nil, c.with

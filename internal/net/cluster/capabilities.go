@@ -35,6 +35,7 @@ func (c *Cluster) OnCapabilities(f func(context.Context)) { c.onCapabilities = f
 // Observe records the capabilities in a member's response.
 func (c *Cluster) Observe(ctx context.Context, id peer.ID, a *protocol.HeldAnswer) {
 	c.observeUsage(id, a)
+	c.observeSpace(id, a)
 	if a.Can != nil && c.SetCapabilities(id, a.Boot, *a.Can) {
 		c.onCapabilities(ctx)
 	}
@@ -145,7 +146,7 @@ func (c *Cluster) Node(m view.Member) scheduler.Node {
 	}
 	return scheduler.Node{
 		ID: m.ID, Boot: m.Boot, Slots: m.Slots, Load: m.Load.Running + m.Load.Queued, Has: has,
-		Draining: m.Draining, Paused: m.Paused, Trip: c.RoundTrip(m.ID), Rate: c.cfg.Rate(m.ID),
+		Draining: m.Draining, Paused: m.Paused, Trip: c.RoundTrip(m.ID), Rate: c.cfg.Rate(m.ID), Capacity: c.spaceOf(m.ID).Capacity,
 		NoWork: !c.HasRole(m.ID, protocol.RoleWork), NoStore: !c.HasRole(m.ID, protocol.RoleStore),
 	}
 }

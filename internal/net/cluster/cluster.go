@@ -88,6 +88,7 @@ type Cluster struct {
 	capabilities   sync.Map // peer.ID -> capabilities
 	probing        sync.Map // peer.ID -> true while a probe is in flight
 	usage          sync.Map // peer.ID -> usage
+	spaces         sync.Map // peer.ID -> space
 	known          known
 	onCapabilities func(context.Context)
 }

@@ -31,29 +31,31 @@ const (
 // known holds the last capabilities of the region's members, across their absence.
 type known struct {
 	mu  sync.Mutex
-	has map[peer.ID]protocol.Needs
+	has map[peer.ID]knownEntry
 }
 
 // knownEntry is an element of knownFile.
 type knownEntry struct {
 	ID  peer.ID        `cbor:"1,keyasint"`
 	Has protocol.Needs `cbor:"2,keyasint"`
+	// Segments means that the member's release can keep segments.
+	Segments bool `cbor:"3,keyasint,omitempty"`
 }
 
-func (k *known) get(id peer.ID) (protocol.Needs, bool) {
+func (k *known) get(id peer.ID) (knownEntry, bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	has, ok := k.has[id]
-	return has, ok
+	e, ok := k.has[id]
+	return e, ok
 }
 
 // set replaces all entries.
 func (k *known) set(entries []knownEntry) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.has = make(map[peer.ID]protocol.Needs, len(entries))
+	k.has = make(map[peer.ID]knownEntry, len(entries))
 	for _, e := range entries {
-		k.has[e.ID] = e.Has
+		k.has[e.ID] = e
 	}
 }
 
@@ -64,7 +66,7 @@ func (c *Cluster) lastCapabilities(m view.Member) (protocol.Needs, bool) {
 		return has, true
 	}
 	if last, ok := c.known.get(m.ID); ok {
-		return last, true
+		return last.Has, true
 	}
 	return has, false
 }
@@ -158,7 +160,7 @@ func (c *Cluster) collectKnown() []knownEntry {
 	var entries []knownEntry
 	for _, m := range slices.Concat(c.Members(), c.Away()) {
 		if has, ok := c.lastCapabilities(m); ok && !m.Self {
-			entries = append(entries, knownEntry{m.ID, has})
+			entries = append(entries, knownEntry{m.ID, has, c.keepsSegments(m.ID)})
 		}
 	}
 	slices.SortFunc(entries, func(a, b knownEntry) int { return cmp.Compare(a.ID, b.ID) })

@@ -86,7 +86,8 @@ func (s Snapshot) families(processLabels ...string) []*dto.MetricFamily {
 	}
 	if s.Short != nil {
 		out = append(out, gauge("meshnode_too_few_copies", "Files, folders and job results in the region that have fewer copies than requested.",
-			newSample(float64(s.Short.Roots), "what", "files"), newSample(float64(s.Short.Results), "what", "results")))
+			newSample(float64(s.Short.Roots), "what", "files"), newSample(float64(s.Short.Results), "what", "results"),
+			newSample(float64(s.Short.Segments), "what", "segments")))
 	}
 	return out
 }

@@ -12,7 +12,7 @@ import (
 
 func handleContent(mux *http.ServeMux, n *node.Node) {
 	route.Add.Handle(mux, func(ctx context.Context, q route.Import, report api.Progress) (api.Added, error) {
-		return n.AddFor(ctx, q.Path, q.Keep, report)
+		return n.AddWith(ctx, q.Path, api.PinOptions{Copies: q.Copies, Keep: q.Keep, Spread: q.Spread}, report)
 	})
 	route.Cat.Handle(mux, n.Cat)
 	route.Size.Handle(mux, func(ctx context.Context, c protocol.CID) (route.SizeReply, error) {
@@ -37,9 +37,10 @@ func handleContent(mux *http.ServeMux, n *node.Node) {
 		return route.None{}, ctx.Err()
 	})
 	route.Pin.Handle(mux, func(ctx context.Context, q route.Pinning, _ api.Progress) (api.Pin, error) {
-		return n.PinFor(ctx, q.CID, q.Copies, q.Keep)
+		return n.PinWith(ctx, q.CID, api.PinOptions{Copies: q.Copies, Keep: q.Keep, Spread: q.Spread})
 	})
 	route.Unpin.Handle(mux, func(ctx context.Context, q route.Pinning) error { return n.Unpin(ctx, q.CID) })
+	route.Spread.Handle(mux, func(ctx context.Context, _ route.None) (api.Segments, error) { return n.Spread(ctx) })
 	route.Pins.Handle(mux, func(ctx context.Context, q route.Pinning) ([]api.Pin, error) { return n.Pins(ctx, q.CID) })
 	route.Find.Handle(mux, func(ctx context.Context, q route.Pinning) ([]api.Holder, error) { return n.Find(ctx, q.CID) })
 	route.Collect.Handle(mux, func(ctx context.Context, o route.CollectOptions, _ api.Progress) (route.Collected, error) {

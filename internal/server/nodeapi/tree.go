@@ -9,6 +9,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
+	"github.com/meshnode/meshnode/internal/stream"
 	"github.com/meshnode/meshnode/node"
 )
 
@@ -42,10 +43,11 @@ func handleTree(mux *http.ServeMux, n *node.Node) {
 		return t.Read(ctx, *q.Info, q.Offset, q.Length, w)
 	})
 	route.Write.Handle(mux, func(ctx context.Context, q route.NewFile, _ api.Progress) (api.FileInfo, error) {
+		body := stream.Sized{Reader: q.Body, Length: q.Size}
 		if q.Here {
-			return t.WriteHere(ctx, q.Info, q.Body)
+			return t.WriteHere(ctx, q.Info, body)
 		}
-		return t.Write(ctx, q.Info, q.Body)
+		return t.Write(ctx, q.Info, body)
 	})
 	route.PutPath.Handle(mux, func(ctx context.Context, q route.LocalCopy, report api.Progress) (api.Transferred, error) {
 		return t.Put(ctx, q.To, q.Path, q.Put, report)

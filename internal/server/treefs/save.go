@@ -60,7 +60,7 @@ func (f *file) saveHeld(ctx context.Context) error {
 	if saved.CID.Defined() {
 		f.info.Mode = saved.Mode
 	}
-	f.info.CID, f.info.Copies, f.info.By = saved.CID, saved.Copies, saved.By
+	f.info.CID, f.info.Copies, f.info.Spread, f.info.By = saved.CID, saved.Copies, saved.Spread, saved.By
 	return nil
 }
 

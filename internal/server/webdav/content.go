@@ -15,6 +15,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/server/loopback"
 	"github.com/meshnode/meshnode/internal/server/treefs"
+	"github.com/meshnode/meshnode/internal/stream"
 )
 
 // Modes of new files and folders.
@@ -89,7 +90,7 @@ func (h *handler) put(w http.ResponseWriter, r *request) error {
 		base = &api.Base{CID: r.info.CID, Strict: true}
 	}
 	base.KeepMode = true
-	info, err := h.tree.Put(r.Context(), r.name, api.FileInfo{Mode: mode, ModTime: modified, Base: base}, r.Body)
+	info, err := h.tree.Put(r.Context(), r.name, api.FileInfo{Mode: mode, ModTime: modified, Base: base}, stream.Sized{Reader: r.Body, Length: r.ContentLength})
 	if err != nil {
 		return creating(err)
 	}

@@ -81,7 +81,7 @@ func View(key string, s protocol.FileState) (current *Entry, conflicts []Entry) 
 func infoOf(name string, v protocol.FileVersion) api.FileInfo {
 	return api.FileInfo{
 		Path: name, Kind: api.FileKind(v.Kind), CID: v.Root, Size: v.Size, Mode: v.Mode & uint32(fs.ModePerm),
-		ModTime: v.ModTime(), Target: v.Target, Copies: v.Copies, By: v.By,
+		ModTime: v.ModTime(), Target: v.Target, Copies: v.Copies, Spread: v.Spread, By: v.By,
 	}
 }
 

@@ -70,7 +70,8 @@ func (w *Write) BeginFrom(e Entry) {
 func (w Write) version() protocol.FileVersion {
 	i := w.Info
 	v := protocol.FileVersion{
-		Kind: string(i.Kind), Root: i.CID, Size: i.Size, Target: i.Target, Copies: i.Copies, Pin: w.Pin, Mode: i.Mode & uint32(fs.ModePerm),
+		Kind: string(i.Kind), Root: i.CID, Size: i.Size, Target: i.Target, Copies: i.Copies, Spread: i.Spread,
+		Pin: w.Pin, Mode: i.Mode & uint32(fs.ModePerm),
 	}
 	v.SetModTime(i.ModTime)
 	return v

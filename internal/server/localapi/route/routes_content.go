@@ -9,8 +9,9 @@ import (
 
 // The routes of content by CID.
 var (
-	// Add imports the local file or folder `{"path", "keep"}`. It reports `{"done", "total"}` bytes, and
-	// returns the added content. Without `keep`, the content stays until it is unpinned.
+	// Add imports the local file or folder `{"path", "keep", "copies", "spread"}`. It reports
+	// `{"done", "total"}` bytes, and returns the added content. Without `keep`, the content stays until
+	// it is unpinned.
 	Add = transfer[Import, api.Added]("POST /v1/add")
 	// Cat returns the file.
 	Cat = raw[protocol.CID]("GET /v1/files/{cid}")
@@ -29,12 +30,15 @@ var (
 
 // The routes of pins and of the store's maintenance.
 var (
-	// Pin takes `{"cid", "copies", "keep"}`, and returns the pin.
+	// Pin takes `{"cid", "copies", "keep", "spread"}`, and returns the pin.
 	Pin = transfer[Pinning, api.Pin]("POST /v1/pin")
 	// Unpin removes the pin of `{"cid"}`.
 	Unpin = action[Pinning]("POST /v1/unpin")
 	// Pins returns the pins of `{"cid"}`, or all pins for `{}`.
 	Pins = call[Pinning, []api.Pin]("POST /v1/pins")
+	// Spread sums up the segments of all spread content: their `count`, the `copies` of the least
+	// replicated one, and the number on each of the `holders`.
+	Spread = call[None, api.Segments]("GET /v1/spread")
 	// Find returns the nodes that hold `{"cid"}`.
 	Find = call[Pinning, []api.Holder]("POST /v1/find")
 	// Collect takes `{"MinAge", "All", "DryRun"}`, and returns the summary
@@ -71,8 +75,10 @@ var Block = raw[BlockRequest]("GET /ipfs/{cid}")
 type (
 	// Import names a local file or folder to store.
 	Import struct {
-		Path string        `json:"path"`
-		Keep time.Duration `json:"keep,omitempty"` // zero means forever
+		Path   string        `json:"path"`
+		Keep   time.Duration `json:"keep,omitempty"` // zero means forever
+		Copies int           `json:"copies,omitempty"`
+		Spread bool          `json:"spread,omitempty"`
 	}
 	// Export names content or a job, and the local path to write it to.
 	Export struct {
@@ -95,6 +101,7 @@ type (
 		CID    protocol.CID  `json:"cid"`
 		Copies int           `json:"copies,omitempty"`
 		Keep   time.Duration `json:"keep,omitempty"`
+		Spread bool          `json:"spread,omitempty"`
 	}
 	// Rate is a limit in bytes per second.
 	Rate struct {

@@ -20,8 +20,8 @@ var (
 	// Read returns the range `{"info", "offset", "length"}`, where `info` is the response of `stat`. The
 	// length defaults to 0, so give the file's `size` to read all of it.
 	Read = raw[Entry]("POST /v1/fs/read")
-	// Write takes the content as the body, and `?info={"path", "mode", "mod_time", "copies"}`. It returns
-	// the new entry. The mode defaults to 0, so give one, such as 420 for `rw-r--r--`.
+	// Write takes the content as the body, and `?info={"path", "mode", "mod_time", "copies", "spread"}`.
+	// It returns the new entry. The mode defaults to 0, so give one, such as 420 for `rw-r--r--`.
 	// With `&here=true`, it returns once this node has the content, and replication follows.
 	Write = transfer[NewFile, api.FileInfo]("POST /v1/fs/write")
 	// Copied takes `{"info"}` with the `cid` of a file written with `&here=true`, and returns once the

@@ -35,12 +35,15 @@ function table(folder, names, act) {
   if (!folder.files.length) return !folder.error && h('p', { key: 'none', class: 'quiet' }, 'This folder is empty.');
   const row = (f) => {
     const last = f.path.slice(f.path.lastIndexOf('/') + 1);
-    const held = (f.holders || []).length;
+    const held = f.segments ? f.segments.copies : (f.holders || []).length;
+    const wanted = (f.segments || f).copies_wanted;
+    const where = f.segments ? Object.entries(f.segments.holders).map(([id, n]) => names.short(id) + ' has ' + n + ' of ' + f.segments.count + ' segments')
+      : (f.holders || []).map(names.short);
     return h('tr', { key: f.path },
       h('th', { scope: 'row' }, f.kind === 'folder' ? h('a', { href: link(f.path) }, name(last + '/'))
         : f.kind === 'file' ? h('button', { class: 'link', title: 'Download', onclick: () => act.download(f.path) }, name(last)) : name(last)),
       h('td', null, f.kind === 'file' ? bytes(f.size) : f.kind === 'link' ? ['→ ', name(f.target)] : ''),
-      h('td', { class: held < f.copies_wanted ? 'failed' : '', title: (f.holders || []).map(names.short).join(', ') }, f.kind === 'file' ? number(held) + (held < f.copies_wanted ? ' of ' + f.copies_wanted : '') : ''),
+      h('td', { class: held < wanted ? 'failed' : '', title: where.join(', ') }, f.kind === 'file' ? number(held) + (held < wanted ? ' of ' + wanted : '') + (f.segments ? ', spread' : '') : ''),
       h('td', null, clock(f.mod_time)));
   };
   return h('section', { key: 'list', 'aria-label': 'Folder contents' },

@@ -1,0 +1,174 @@
+package content
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"strings"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cause"
+	"github.com/meshnode/meshnode/internal/quantity"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage"
+)
+
+// room is what the storing nodes can take of some content.
+type room struct {
+	wanted int   // the requested copies, or the number of nodes if that is lower
+	whole  int   // the nodes that have room for all of it
+	spread int   // the copies that fit if it is spread
+	free   int64 // bytes, on all nodes
+}
+
+// measure returns the room for content of a size, of which some nodes have some bytes already.
+func measure(space map[peer.ID]protocol.StoreSpace, size int64, copies int, stored map[peer.ID]int64) room {
+	r := room{wanted: min(copies, len(space))}
+	var usable int64 // a node holds each segment at most once
+	for id, s := range space {
+		r.free += s.Free
+		if s.Free+stored[id] >= size {
+			r.whole++
+		}
+		if spare := s.Spare + stored[id]; spare >= size {
+			usable += size
+		} else {
+			usable += max(0, spare-storage.SegmentSize(size))
+		}
+	}
+	r.spread = int(usable / size)
+	return r
+}
+
+// CheckSpread fails with api.ErrInput if content cannot be spread, because of a member's release.
+func (s *Service) CheckSpread(ctx context.Context) error {
+	if old := s.cluster.WithoutSegments(ctx); len(old) > 0 {
+		return fmt.Errorf("%w: content can be spread only when all storing nodes support that; update or remove %s", api.ErrInput, strings.Join(old, ", "))
+	}
+	return nil
+}
+
+// surelyFits reports whether the last load reports leave no doubt that content fits whole. That saves
+// asking the nodes.
+func (s *Service) surelyFits(size int64, copies int) bool {
+	free, roomy := s.cluster.GossipedFree(), 0
+	free[s.cluster.ID()] = s.store.FreeDisk()
+	storing := s.cluster.Storing()
+	for _, id := range storing {
+		if free[id]/2 >= size {
+			roomy++
+		}
+	}
+	return free[s.cluster.ID()]/2 >= size && roomy >= min(copies, len(storing))
+}
+
+// MakeRoom evicts this node's cache unless there is room for so many more bytes.
+func (s *Service) MakeRoom(ctx context.Context, size int64) {
+	if s.store.Space().Spare < size {
+		s.replicas.Reclaim(ctx, s.cluster.ID())
+	}
+}
+
+// Arrange decides whether content of a size that is about to be imported is spread. It fails with
+// storage.ErrFull if it fits in no way. Content stays whole, with fewer copies, if spreading would not give
+// it all of them either.
+func (u *Upload) Arrange(ctx context.Context, size int64) error { return u.arrange(ctx, size, 0) }
+
+// arrange is like Arrange when this node has already stored some bytes.
+func (u *Upload) arrange(ctx context.Context, size, stored int64) error {
+	s, self := u.s, u.s.cluster.ID()
+	if size <= storage.ChunkSize || !u.prefersSpread(size) && s.surelyFits(size, u.copies) {
+		return nil
+	}
+	if size-stored <= s.store.Space().Capacity && !u.prefersSpread(size) {
+		s.MakeRoom(ctx, size-stored)
+	}
+	unsupported := s.CheckSpread(ctx)
+	for reclaimed := false; ; reclaimed = true {
+		r := measure(s.cluster.Space(ctx), size, u.copies, map[peer.ID]int64{self: stored})
+		local := s.store.FreeDisk()+stored >= size
+		switch {
+		case unsupported == nil && r.wanted > 0 && r.spread >= r.wanted && (u.prefersSpread(size) || !local || r.whole < r.wanted):
+			u.spread = true
+			return nil
+		case local && r.whole >= min(1, r.wanted):
+			return nil
+		case reclaimed:
+			return cmp.Or(ctx.Err(), noRoom(size, r, unsupported))
+		}
+		s.replicas.Reclaim(ctx, s.cluster.Alive()...)
+	}
+}
+
+func (u *Upload) prefersSpread(size int64) bool {
+	return u.prefer || u.s.spreadAbove > 0 && size > u.s.spreadAbove
+}
+
+// noRoom returns the error for content that does not fit.
+func noRoom(size int64, r room, unsupported error) error {
+	copies := "1 copy"
+	if r.wanted > 1 {
+		copies = fmt.Sprintf("%d copies on different nodes", r.wanted)
+	}
+	text := fmt.Sprintf("not enough space: storing %s with %s takes %s, and the storing nodes have %s free in all",
+		quantity.FormatBytes(size), copies, quantity.FormatBytes(size*int64(max(1, r.wanted))), quantity.FormatBytes(r.free))
+	switch {
+	case unsupported != nil:
+		text += "; it does not fit whole, and " + strings.TrimPrefix(unsupported.Error(), api.ErrInput.Error()+": ")
+	case r.spread > 0:
+		text += fmt.Sprintf("; it would fit with --copies %d", r.spread)
+	}
+	return cause.Mark(errors.New(text), storage.ErrFull)
+}
+
+// Adopt is like Arrange for content that is in the mesh already. It refuses nothing, because any of the
+// content may be where it belongs.
+func (u *Upload) Adopt(ctx context.Context, root protocol.CID) {
+	s := u.s
+	size := s.Weigh(ctx, root)
+	if size <= storage.ChunkSize || !u.prefersSpread(size) && s.surelyFits(size, u.copies) {
+		return
+	}
+	stored := map[peer.ID]int64{}
+	for _, id := range s.replicas.HoldersOf(ctx, root) {
+		stored[id] = size
+	}
+	r := measure(s.cluster.Space(ctx), size, u.copies, stored)
+	better := u.prefersSpread(size) || r.whole == 0 || r.whole < r.wanted && r.spread >= r.wanted
+	u.spread = better && (u.prefer && len(stored) == 0 || s.CheckSpread(ctx) == nil) // it may have been spread before an old node joined
+}
+
+// Weigh returns the size that a root block claims for all below it, or 0 if it has no links or is out of
+// reach.
+func (s *Service) Weigh(ctx context.Context, root protocol.CID) (size int64) {
+	if root.Codec() != protocol.CodecDagPB {
+		return 0
+	}
+	block, _ := s.replicas.Streamer().Get(ctx, root)
+	for _, below := range storage.Sizes(root, block) {
+		size = min(size+min(below, protocol.MaxBytes), protocol.MaxBytes)
+	}
+	return size
+}
+
+// LocalSize returns the total size of the regular files at or below a local path. It leaves out what it
+// cannot read, which an import reports.
+func LocalSize(ctx context.Context, path string) (size int64) {
+	if resolved, err := filepath.EvalSymlinks(path); err == nil {
+		path = resolved
+	}
+	_ = filepath.WalkDir(path, func(_ string, d fs.DirEntry, err error) error {
+		if err == nil && d.Type().IsRegular() {
+			if info, err := d.Info(); err == nil {
+				size += info.Size()
+			}
+		}
+		return ctx.Err()
+	})
+	return size
+}

@@ -1,0 +1,171 @@
+package content
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/meshnode/meshnode/internal/data/replica"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage"
+)
+
+const (
+	// uploadLease is how long other nodes keep the pieces of an upload that has stopped without notice.
+	// A running upload renews it three times as often.
+	uploadLease = time.Hour
+	// closeWait bounds the requests with which an upload ends.
+	closeWait = 15 * time.Second
+)
+
+// Upload brings content to the nodes that are to keep it, either whole or spread. It protects the content
+// from collection until Close, by when the caller must have pinned it. It is not safe for concurrent use.
+//
+// Whole content is stored on this node first. Spread content streams through: each segment is placed as
+// soon as it is complete, and after that its local copy is only a cache.
+type Upload struct {
+	s      *Service
+	copies int
+	prefer bool // spread it even if it fits whole
+	spread bool
+
+	hold     *storage.Hold         // of everything but the leaves of a stream
+	cleanups []func()              // for Close
+	id       protocol.CID          // the owner of its leases; zero until the first
+	placed   map[protocol.CID]bool // the segments that streams have placed
+	evicted  bool                  // this node has run short of space
+	failed   bool
+}
+
+// NewUpload returns an upload with a valid number of copies. With spread, content of more than one chunk is
+// spread if that is possible.
+func (s *Service) NewUpload(copies int, spread bool) *Upload {
+	return &Upload{s: s, copies: copies, prefer: spread, hold: s.store.Hold(), placed: map[protocol.CID]bool{}}
+}
+
+// Spread reports whether the content is placed by segment.
+func (u *Upload) Spread() bool { return u.spread }
+
+// Import stores a local file or folder of about the given size, which has passed CheckImport. It calls
+// Arrange, unless that has chosen to spread. Progress may be nil.
+func (u *Upload) Import(ctx context.Context, path string, size int64, progress func(bytes int64)) (storage.Imported, error) {
+	if !u.spread {
+		refusal := u.Arrange(ctx, size)
+		if refusal == nil && !u.spread {
+			return u.s.importWhole(ctx, u.hold, path, progress)
+		}
+		// The estimate takes the content to be new. If the mesh has it, storing it again takes no space.
+		if refusal != nil || !u.prefer {
+			imported, err := storage.ImportInOrder(ctx, &recognizer{replicas: u.s.replicas}, path, nil)
+			switch {
+			case err == nil && !u.prefer && len(u.s.replicas.HoldersOf(ctx, imported.Root)) > 0:
+				u.spread = false
+				return imported, nil
+			case refusal != nil && (err != nil || u.s.CheckSpread(ctx) != nil):
+				return storage.Imported{}, refusal
+			}
+		}
+		u.spread = true
+	}
+	w := u.newStream(ctx)
+	imported, err := storage.ImportInOrder(w.ctx, w, path, progress)
+	return imported, w.finish(err)
+}
+
+// Write stores the content of r as a file. If r has a method Size, content that cannot fit is refused at
+// once. Otherwise the file is spread from when it outgrows the nodes.
+func (u *Upload) Write(ctx context.Context, r io.Reader) (root protocol.CID, size int64, err error) {
+	w := u.newStream(ctx)
+	if sized, ok := r.(interface{ Size() int64 }); ok {
+		if w.refusal = u.Arrange(ctx, sized.Size()); w.refusal == nil {
+			w.arranged = max(w.arranged, sized.Size())
+		}
+	}
+	root, size, err = storage.Write(w.ctx, w, r)
+	return root, size, w.finish(err)
+}
+
+// Place makes the copies of the content under root, and returns the lowest number of any part of it.
+func (u *Upload) Place(ctx context.Context, root protocol.CID) (copies int, err error) {
+	if !u.spread {
+		return u.s.replicas.PlacePinned(ctx, []protocol.CID{root}, u.copies)
+	}
+	defer func() { u.failed = u.failed || err != nil }()
+	layout, err := u.s.replicas.LayOut(ctx, u.hold, root)
+	if err != nil {
+		return 0, err
+	}
+	// The pinned leases come last, because they would outlast a failure.
+	rest := storage.Layout{Inner: layout.Inner, Segments: slices.DeleteFunc(slices.Clone(layout.Segments), func(c protocol.CID) bool { return u.placed[c] })}
+	p := u.placement()
+	if _, err := u.s.replicas.PlacePieces(ctx, rest, p); err != nil {
+		return 0, err
+	}
+	p.Leases = append(p.Leases, protocol.SegmentLease{Owner: root, Copies: u.copies})
+	return u.s.replicas.PlacePieces(ctx, layout, p)
+}
+
+// placement returns the placement of pieces under the upload's own lease, which it renews from then on.
+func (u *Upload) placement() replica.Placement {
+	s := u.s
+	if !u.id.Defined() {
+		id, closed := protocol.NewCID(protocol.CodecRaw, []byte(rand.Text())), make(chan struct{})
+		u.id, u.cleanups = id, append(u.cleanups, func() { close(closed) })
+		s.group.Run(func(ctx context.Context) {
+			for tick := time.Tick(uploadLease / 3); ; {
+				select {
+				case <-tick:
+					s.replicas.Renew(ctx, id, s.cluster.Clock.Now().Add(uploadLease))
+				case <-closed:
+					return
+				case <-ctx.Done():
+					return
+				}
+			}
+		})
+	}
+	lease := protocol.SegmentLease{Owner: u.id, Copies: u.copies, Until: s.cluster.Clock.Now().Add(uploadLease).Unix()}
+	return replica.Placement{Copies: u.copies, Leases: []protocol.SegmentLease{lease}}
+}
+
+// Close ends the protection of the content. If the upload has failed, it frees the space that it took. It
+// must be called once.
+func (u *Upload) Close() {
+	s := u.s
+	u.hold.Release()
+	for _, cleanup := range u.cleanups {
+		cleanup()
+	}
+	if !u.id.Defined() && !u.evicted {
+		return
+	}
+	ctx, cancel := context.WithTimeout(s.group.Context(), closeWait)
+	defer cancel()
+	if u.id.Defined() {
+		s.replicas.Renew(ctx, u.id, time.Time{})
+	}
+	switch {
+	case u.failed && u.id.Defined():
+		s.replicas.Reclaim(ctx, s.cluster.Alive()...)
+	case u.evicted: // a cache that nearly fills this node would turn away the copies that belong here
+		s.replicas.Reclaim(ctx, s.cluster.ID())
+	}
+}
+
+var errNewContent = errors.New("no node has the content's first leaf")
+
+// recognizer is a Putter that stores nothing, and fails at once unless some node has the first block.
+type recognizer struct {
+	replicas *replica.Service
+	known    bool
+}
+
+func (r *recognizer) Put(ctx context.Context, c protocol.CID, _ []byte) error {
+	if r.known = r.known || r.replicas.Exist(ctx, []protocol.CID{c}); !r.known {
+		return errNewContent
+	}
+	return nil
+}

@@ -1,0 +1,159 @@
+package repair
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/meshnode/meshnode/internal/data/lease"
+	"github.com/meshnode/meshnode/internal/data/replica"
+	"github.com/meshnode/meshnode/internal/net/mesh/view"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
+	"github.com/meshnode/meshnode/storage"
+)
+
+// This file has the parts of repair and collection that are particular to spread content. A node knows only
+// the pieces that it holds, from its leases on them.
+
+// segmentsChanged records that a bucket of pieces has gained or lost a lease. The sender of a piece has
+// placed it, so there is a second copy if one is wanted and there is a second node.
+func (l *Loop) segmentsChanged(bucket int) {
+	copies := min(2, len(l.cfg.Cluster.Storing()))
+	l.update(func(now time.Time, m *scheduler.Repair) {
+		l.segments = true
+		m.Track(now, scheduler.RepairGroup{Key: scheduler.SegmentKey(bucket), Copies: copies, Since: now, Want: protocol.MaxCopies})
+	})
+}
+
+// trackSegments adds the buckets of the pieces that were here before the start.
+func (l *Loop) trackSegments() {
+	buckets := map[int]bool{}
+	if err := l.cfg.Replicas.Segments.Each(func(item scheduler.Item) { buckets[scheduler.SegmentBucket(item.Root)] = true }); err != nil {
+		l.cfg.Logger.Warn("failed to read the leases on segments", "error", err)
+	}
+	l.update(func(now time.Time, m *scheduler.Repair) {
+		for bucket := range buckets {
+			l.segments = true
+			m.Track(now, scheduler.RepairGroup{Key: scheduler.SegmentKey(bucket), Want: protocol.MaxCopies})
+		}
+	})
+}
+
+// refreshCapacities learns the capacities of new members, if this node has pieces to rank.
+func (l *Loop) refreshCapacities(ctx context.Context) {
+	var needed bool
+	l.read(func(time.Time, *scheduler.Repair) { needed = l.segments })
+	if needed {
+		l.cfg.Cluster.Capacities(ctx)
+		l.refreshMembers()
+	}
+}
+
+// withoutUnpinned removes the placements of pieces whose pins are gone. Their holders drop them at different
+// times, and would otherwise keep restoring each other's copies.
+func (l *Loop) withoutUnpinned(ctx context.Context, placements []scheduler.RepairPlacement) []scheduler.RepairPlacement {
+	owners := map[protocol.CID]bool{}
+	for _, p := range placements {
+		if p.Owner != "" && p.Primary {
+			owners[p.Owner] = true
+		}
+	}
+	states, err := remotePins(ctx, l.cfg, slices.Collect(maps.Keys(owners)))
+	return slices.DeleteFunc(placements, func(p scheduler.RepairPlacement) bool {
+		return err == nil && owners[p.Owner] && states[p.Owner].copies+states[p.Owner].spread == 0
+	})
+}
+
+// dropSurplus ends the leases on the pieces of a survey that now belong on other nodes, and are there. The
+// collector then frees their space.
+func (l *Loop) dropSurplus(ctx context.Context, s *scheduler.Survey) {
+	surplus := func(s *scheduler.Survey) (items []scheduler.Item) {
+		l.read(func(_ time.Time, m *scheduler.Repair) { items = m.Surplus(*s) })
+		return items
+	}
+	candidates := &scheduler.Survey{Key: s.Key, Items: surplus(s)}
+	if len(candidates.Items) == 0 {
+		return
+	}
+	err := l.cfg.Replicas.Segments.Drop(candidates.Items, func() []scheduler.Item {
+		l.survey(ctx, []*scheduler.Survey{candidates}, l.cfg.Cluster.Storing(), protocol.MaxCopies)
+		return surplus(candidates)
+	})
+	if err != nil && ctx.Err() == nil {
+		l.cfg.Logger.Warn("failed to drop surplus segments", "error", err)
+	}
+}
+
+// wantedCopies returns the copies that the pieces of some roots need. It leaves out the roots for which that
+// is in doubt; see replica.Segments.Review.
+func (c *Collector) wantedCopies(ctx context.Context, roots []protocol.CID) map[protocol.CID]int {
+	states, err := remotePins(ctx, c.cfg.Config, roots)
+	open := map[protocol.CID]bool{}
+	if err == nil {
+		err = c.cfg.Store.LeasesUnder(lease.OpenPrefix, func(l storage.Lease) error {
+			for _, root := range l.Roots {
+				open[root] = open[root] || l.Until.After(time.Now())
+			}
+			return nil
+		})
+	}
+	if err != nil {
+		c.cfg.Logger.Debug("failed to list pins; keeping their segments", "error", err)
+		return nil
+	}
+	wanted, unpinned := map[protocol.CID]int{}, map[protocol.CID]time.Time{}
+	for _, root := range roots {
+		switch state, found := states[root]; {
+		case state.spread > 0:
+			wanted[root] = state.spread
+		case open[root]:
+		case state.copies > 0: // a whole pin, which an earlier release may have put in the place of the spread one
+			if len(c.cfg.Replicas.HoldersOf(ctx, root)) >= min(state.copies, len(c.cfg.Cluster.Storing())) {
+				wanted[root] = 0
+			}
+		case found:
+			wanted[root] = 0
+		default: // the writer died, or the pin was lost and the tree will restore it
+			if unpinned[root] = cmp.Or(c.unpinned[root], time.Now()); time.Since(unpinned[root]) >= replica.PinLease && !c.anyOffline() {
+				wanted[root] = 0
+			}
+		}
+	}
+	c.unpinned = unpinned
+	return wanted
+}
+
+// anyOffline reports whether a storing member is offline.
+func (c *Collector) anyOffline() bool {
+	return slices.ContainsFunc(c.cfg.Cluster.Offline(), func(m view.Member) bool { return c.cfg.Cluster.HasRole(m.ID, protocol.RoleStore) })
+}
+
+// withoutSegments removes from some local roots the segments, and what consists of their leaves. Their
+// leases say which of them must be kept. The others are a cache.
+func withoutSegments(ctx context.Context, store *storage.Store, roots []protocol.CID) []protocol.CID {
+	covered := map[protocol.CID]bool{}
+	for _, c := range roots {
+		var segment protocol.Segment
+		if c.Codec() == protocol.CodecDagCBOR && storage.GetDoc(ctx, store, c, &segment) == nil {
+			for _, leaf := range segment.Leaves {
+				covered[c], covered[leaf] = true, true
+			}
+		}
+	}
+	var covers func(c protocol.CID) bool
+	covers = func(c protocol.CID) bool {
+		if _, known := covered[c]; !known && c.Codec() == protocol.CodecDagPB {
+			data, err := store.Get(ctx, c)
+			links, malformed := storage.Links(c, data)
+			covered[c] = err == nil && malformed == nil && !slices.ContainsFunc(links, func(link protocol.CID) bool { return !covers(link) })
+		}
+		return covered[c]
+	}
+	if len(covered) == 0 {
+		return roots
+	}
+	return slices.DeleteFunc(roots, covers)
+}

@@ -1,0 +1,123 @@
+package replica
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/internal/fanout"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
+	"github.com/meshnode/meshnode/storage"
+)
+
+// PlaceInputs places what a job needs in order to run, and leases it until a time. It verifies stored inputs
+// where they are. The bundle goes to the nodes that rank first for key, unless key is empty.
+func (s *Service) PlaceInputs(ctx context.Context, job protocol.CID, m *protocol.Manifest, key string, until time.Time) error {
+	base := Placement{Key: key, Copies: m.Copies, Until: until, For: job, Background: m.Early}
+	var all []Placement
+	if base.Roots = m.Bundle(); key != "" && len(base.Roots) > 0 {
+		all = append(all, base)
+	}
+	tables, err := TableBlocks(ctx, s.Streamer(), m)
+	if err != nil {
+		return NotFound(job, err)
+	}
+	if p := base; len(tables) > 0 {
+		p.Key, p.Roots, p.Shallow = string(job), tables, true // on the job's coordinators
+		all = append(all, p)
+	}
+	byCopies := map[int][]protocol.CID{}
+	for _, in := range m.Stored {
+		if !in.Spread {
+			byCopies[in.Copies] = append(byCopies[in.Copies], in.Root)
+		} else if err := s.placeSpreadInput(ctx, in, protocol.SegmentLease{Owner: job, Copies: in.Copies, Until: Unix(until)}, m.Early); err != nil {
+			return err
+		}
+	}
+	for copies, roots := range byCopies {
+		p := base
+		p.Key, p.Roots, p.Copies = PinKey(roots[0]), roots, copies
+		all = append(all, p)
+	}
+	_, err = s.placeAll(ctx, all)
+	return err
+}
+
+func (s *Service) placeSpreadInput(ctx context.Context, in protocol.StoredInput, lease protocol.SegmentLease, background bool) error {
+	hold := s.store.Hold()
+	defer hold.Release()
+	layout, err := s.LayOut(ctx, hold, in.Root)
+	if err == nil {
+		_, err = s.PlacePieces(ctx, layout, Placement{Copies: in.Copies, Leases: []protocol.SegmentLease{lease}, Background: background})
+	}
+	return err
+}
+
+// TableBlocks returns the blocks of a job's shallow split tables: each table, and its pages.
+func TableBlocks(ctx context.Context, g storage.Getter, m *protocol.Manifest) (blocks []protocol.CID, err error) {
+	for _, c := range m.ShallowTables() {
+		var table protocol.SplitTable
+		if err := storage.GetDoc(ctx, g, c, &table); err != nil {
+			return blocks, err
+		}
+		blocks = append(append(blocks, c), table.Pages...)
+	}
+	return slices.Compact(slices.Sorted(slices.Values(blocks))), nil
+}
+
+const (
+	// splitSamples is the number of leaves by which a split is located, and maxSamples bounds those of a
+	// stage, down to one for each split.
+	splitSamples = 4
+	maxSamples   = 1 << 14
+	// parallelSamples bounds the splits whose leaves are looked up at once.
+	parallelSamples = 8
+)
+
+// FindSplits returns the holders of the splits of a job with stored inputs. They are only a hint, so it
+// leaves out the splits that it cannot read.
+func (s *Service) FindSplits(ctx context.Context, m *protocol.Manifest) scheduler.Splits {
+	out, byTable := scheduler.Splits{}, map[protocol.CID][]scheduler.Split{}
+	for i, stage := range m.Stages {
+		if !stage.IsSource() || len(m.Stored) == 0 {
+			continue
+		}
+		if byTable[stage.Splits] == nil {
+			byTable[stage.Splits] = s.findSplitsOf(ctx, stage.Splits, stage.Tasks)
+		}
+		out[i] = byTable[stage.Splits]
+	}
+	return out
+}
+
+func (s *Service) findSplitsOf(ctx context.Context, table protocol.CID, tasks int) []scheduler.Split {
+	splits, leaves := make([]scheduler.Split, tasks), make([][]protocol.CID, tasks)
+	cache, get := storage.NewSplits(), s.Getter()
+	fanout.Each(parallelSamples, splits, func(i int, _ scheduler.Split) {
+		split, err := cache.Find(ctx, get, table, i)
+		if err != nil {
+			return
+		}
+		for _, r := range split.Ranges {
+			splits[i].Bytes += r.Length
+		}
+		leaves[i], _ = cache.Samples(ctx, get, split, min(max(1, maxSamples/tasks), splitSamples))
+	})
+	found := s.Find(ctx, Query{Blocks: slices.Compact(slices.Sorted(slices.Values(slices.Concat(leaves...))))})
+	for i := range splits {
+		has, most := map[peer.ID]int{}, 0
+		for _, leaf := range leaves[i] {
+			for _, id := range found[leaf] {
+				has[id]++
+				most = max(most, has[id])
+			}
+		}
+		maps.DeleteFunc(has, func(_ peer.ID, n int) bool { return n < most || 2*n < len(leaves[i]) })
+		splits[i].Holders = slices.Sorted(maps.Keys(has))
+	}
+	return splits
+}

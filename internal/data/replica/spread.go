@@ -1,0 +1,169 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/fanout"
+	"github.com/meshnode/meshnode/internal/net/rpc"
+	"github.com/meshnode/meshnode/internal/quantity"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
+	"github.com/meshnode/meshnode/storage"
+)
+
+// MaxPiecesPlaced bounds the pieces in one placement, because a node takes either all of them or none.
+const MaxPiecesPlaced = 8
+
+var (
+	// renewCall moves the end of an owner's segment leases; see Segments.Renew.
+	renewCall = protocol.Call[renewal, protocol.PlainAnswer]{Number: 49, Name: "renew"}
+	// ReclaimCall makes a node remove at once the blocks that nothing keeps, as it does when it is full.
+	ReclaimCall = protocol.Call[Reclaim, protocol.PlainAnswer]{Number: 50, Name: "reclaim"}
+)
+
+type renewal struct {
+	Owner protocol.CID `cbor:"1,keyasint"`
+	Until int64        `cbor:"2,keyasint,omitempty"` // Unix time; 0 ends the leases
+}
+
+// Bounded implements protocol.Question.
+func (q renewal) Bounded() bool { return q.Owner.Defined() && q.Until >= 0 }
+
+// Reclaim is the request of ReclaimCall.
+type Reclaim struct{}
+
+// Bounded implements protocol.Question.
+func (Reclaim) Bounded() bool { return true }
+
+// Renew moves the end of an owner's segment leases on all live nodes. The zero time ends them.
+func (s *Service) Renew(ctx context.Context, owner protocol.CID, until time.Time) {
+	alive := s.cluster.Alive()
+	fanout.Each(len(alive), alive, func(_ int, id peer.ID) {
+		if _, err := rpc.Ask(ctx, s.cluster.Wire, id, renewCall, &renewal{owner, Unix(until)}, s.waitFor(id, rpc.CallWait)); err != nil {
+			s.log.Debug("failed to renew or end leases", "node", id, "error", err)
+		}
+	})
+}
+
+func (s *Server) renew(_ context.Context, _ peer.ID, q *renewal) (*protocol.PlainAnswer, error) {
+	var until time.Time
+	if q.Until != 0 {
+		until = time.Unix(min(q.Until, s.service.cluster.Clock.Now().Add(protocol.MaxLife).Unix()), 0)
+	}
+	return &protocol.PlainAnswer{}, s.service.Segments.Renew(q.Owner, until)
+}
+
+// Reclaim makes nodes evict their caches and their garbage. It is best effort.
+func (s *Service) Reclaim(ctx context.Context, nodes ...peer.ID) {
+	fanout.Each(len(nodes), nodes, func(_ int, id peer.ID) {
+		if _, err := rpc.Ask(ctx, s.cluster.Wire, id, ReclaimCall, &Reclaim{}, s.waitFor(id, inventoryWait)); err != nil {
+			s.log.Debug("failed to reclaim space", "node", id, "error", err)
+		}
+	})
+}
+
+// LayOut returns the pieces of content that is in this region, and stores the documents of its segments in p.
+func (s *Service) LayOut(ctx context.Context, p storage.Putter, root protocol.CID) (storage.Layout, error) {
+	layout, err := storage.LayOut(ctx, s.Streamer(), p, root)
+	return layout, NotFound(root, err)
+}
+
+// PlacePieces places the pieces of spread content as p describes, each with its own key. It returns the
+// lowest number of copies of any. This node must have the documents of the segments.
+func (s *Service) PlacePieces(ctx context.Context, pieces storage.Layout, p Placement) (int, error) {
+	capacities, storing := s.cluster.Capacities(ctx), s.cluster.Storing()
+	var batches []Placement
+	for _, p.Shallow = range []bool{false, true} {
+		all, byHolders := pieces.Segments, map[string][]protocol.CID{}
+		if p.Shallow {
+			all = pieces.Inner
+		}
+		for _, c := range all {
+			order := capacities.Rank(pieceKey(c), storing)
+			holders := fmt.Sprint(order[:min(p.Copies+1, len(order))]) // with the node that stands in for a full one
+			byHolders[holders] = append(byHolders[holders], c)
+		}
+		for _, roots := range byHolders {
+			for p.Roots = range slices.Chunk(roots, MaxPiecesPlaced) {
+				p.Key = pieceKey(p.Roots[0])
+				batches = append(batches, p)
+			}
+		}
+	}
+	return s.placeAll(ctx, batches)
+}
+
+func pieceKey(piece protocol.CID) string { return scheduler.SegmentKey(scheduler.SegmentBucket(piece)) }
+
+// replicatePieces places pieces on the first nodes in their weighted rank order. A node that does not take
+// them passes them to the next. Copies on later nodes, such as a writer's cache, neither count nor get a lease.
+func (s *Service) replicatePieces(ctx context.Context, p Placement) (placed scheduler.Placed, err error) {
+	order := s.cluster.Capacities(ctx).Rank(p.Key, s.cluster.Storing())
+	if self := s.cluster.ID(); p.SelfLast && slices.Contains(order, self) {
+		order = append(s.cluster.Others(order), self)
+	}
+	var made []scheduler.Made
+	for n := min(p.Copies, len(order)); n <= len(order); n++ {
+		p.leased = order[:n]
+		placed, err = s.replicateOn(ctx, p, p.leased)
+		if made = append(made, placed.Made...); err != nil || placed.Copies >= p.Copies {
+			break
+		}
+	}
+	placed.Made = made
+	return placed, err
+}
+
+// checkSpare fails with storage.ErrFull unless the missing leaves of some segments fit. It stores their
+// documents.
+func (s *Server) checkSpare(ctx context.Context, q *protocol.Hold, sources []peer.ID) error {
+	store, needed := s.service.store, int64(0)
+	if err := s.service.exchange.FetchBlocks(ctx, q.Roots, sources); err != nil {
+		return err
+	}
+	for _, c := range q.Roots {
+		var segment protocol.Segment
+		if err := storage.GetDoc(ctx, store, c, &segment); err != nil {
+			return err
+		}
+		if complete, _ := store.Complete(ctx, c); !complete { // the fetch reports an error
+			needed += min(max(0, segment.Size), protocol.MaxBytes/MaxRoots)
+		}
+	}
+	if spare := store.Space().Spare; needed > spare {
+		return fmt.Errorf("%w: %s is needed and %s is free", storage.ErrFull, quantity.FormatBytes(needed), quantity.FormatBytes(spare))
+	}
+	return nil
+}
+
+// FindSegments describes where the pieces of spread content are, for which some copies were requested.
+func (s *Service) FindSegments(ctx context.Context, root protocol.CID, copies int) (*api.Segments, error) {
+	out := &api.Segments{CopiesWanted: min(copies, len(s.cluster.Storing())), Holders: map[peer.ID]int{}}
+	layout, err := s.LayOut(ctx, storage.Discard, root)
+	if errors.Is(err, api.ErrNotFound) { // an inner block is missing
+		return out, ctx.Err()
+	} else if err != nil {
+		return nil, err
+	}
+	found := s.Find(ctx, Query{Roots: layout.Segments, Blocks: layout.Inner})
+	out.Count, out.Copies = len(layout.Segments), len(s.cluster.Alive())
+	for _, c := range slices.Concat(layout.Segments, layout.Inner) {
+		out.Copies = min(out.Copies, len(found[c]))
+	}
+	for _, c := range layout.Segments {
+		if len(found[c]) == 0 {
+			out.Missing++
+		}
+		for _, id := range found[c] {
+			out.Holders[id]++
+		}
+	}
+	return out, ctx.Err()
+}
