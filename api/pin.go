@@ -1,6 +1,7 @@
 package api
 
 import (
+	"encoding/json"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -38,10 +39,22 @@ type Segments struct {
 	Count int `json:"count"`
 	// Copies is the number of nodes that hold the least replicated piece. The content is readable unless
 	// it is 0, and survives the loss of one node fewer.
-	Copies       int             `json:"copies"`
-	CopiesWanted int             `json:"copies_wanted"`
-	Missing      int             `json:"missing"` // segments that no live node has
-	Holders      map[peer.ID]int `json:"holders"` // the number of segments on each node
+	Copies       int           `json:"copies"`
+	CopiesWanted int           `json:"copies_wanted"`
+	Missing      int           `json:"missing"` // segments that no live node has
+	Holders      SegmentCounts `json:"holders"`
+}
+
+// SegmentCounts holds the number of segments on each node.
+type SegmentCounts map[peer.ID]int
+
+// MarshalJSON uses the text form of the IDs. Package json would write their bytes.
+func (c SegmentCounts) MarshalJSON() ([]byte, error) {
+	byText := make(map[string]int, len(c))
+	for id, n := range c {
+		byText[id.String()] = n
+	}
+	return json.Marshal(byText)
 }
 
 // Holder is a live node that has a file, a folder or a result.

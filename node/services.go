@@ -275,7 +275,9 @@ func (n *Node) openJobs() (err error) {
 	}
 	n.repair = repair.NewLoop(shared)
 	n.checker = repair.NewChecker(shared, n.files.Check)
-	n.collector = repair.NewCollector(repair.CollectorConfig{Config: shared, Retention: policy, Pins: n.content, Named: n.files.Retained})
+	n.collector = repair.NewCollector(repair.CollectorConfig{
+		Config: shared, Retention: policy, Pins: n.content, Named: n.files.Retained, NamedSpread: n.files.SpreadRoots,
+	})
 	n.engine, err = engine.New(engine.Config{
 		Cluster: n.cluster, Store: n.store, Ledgers: n.ledgers, Replicas: n.replicas, Runner: n.runner, Memos: n.entries,
 		Repair: n.repair, Group: n.group, Logger: log, DiskFull: n.collector.DiskFull, Lies: c.faults().lieShare(),

@@ -128,6 +128,10 @@ func TestStreamIsSpreadWhileNodesCollect(t *testing.T) {
 		t.Fatalf("wrote %+v, %v", info, err)
 	}
 	noError(t, net.Node(2).Tree().Rename(ctx, "/stream", "/moved"))
+	if pin, err := net.Node(3).Pin(ctx, info.CID, 1); err != nil || !pin.Spread {
+		t.Errorf("another pin is %+v, %v", pin, err)
+	}
+	noError(t, net.Node(3).Unpin(ctx, info.CID))
 	collectAll(t, ctx, net)
 	if s := segmentsOf(t, ctx, net.Node(0), "/moved"); s.Copies < 2 {
 		t.Fatalf("the segments are %+v", s)

@@ -84,6 +84,50 @@ func TestMeshIsUpdated(t *testing.T) {
 	t.Run(earlier, func(t *testing.T) { updateDuringWrites(t, earlier) })
 	t.Run(release+"/writes", func(t *testing.T) { updateDuringWrites(t, release) })
 	t.Run(release+"/jobs", updateBetweenJobs)
+	t.Run(release+"/large files", updateWithLargeFiles)
+}
+
+// updateWithLargeFiles spreads a file only once all nodes are updated. Its segments then outlast the
+// collections of a node that has gone back to the release.
+func updateWithLargeFiles(t *testing.T) {
+	m := newMachine(t)
+	current, old := m.bin, earlierBinary(t, release)
+	m.bin = old
+	nodes := []*process{m.start("a", "--allow-exec")}
+	for _, name := range []string{"b", "c"} {
+		nodes = append(nodes, m.start(name, "--allow-exec", "--join", nodes[0].invite()))
+	}
+	m.meets(nodes...)
+	input, text := largeInput(t)
+	nodes[0].must("put", "--copies", "1", input, "/whole")
+	check := func(name string) {
+		t.Helper()
+		for _, p := range slices.Concat(nodes, nodes) { // a block that was read survives one collection
+			p.must("gc", "--all")
+		}
+		for _, p := range nodes {
+			if got := p.must("fs", "cat", name); got != text {
+				t.Errorf("node %s reads %d of the %d bytes of %s", p.name, len(got), len(text), name)
+			}
+		}
+	}
+
+	m.bin = current
+	for i := range nodes {
+		nodes[i] = m.update(nodes[i])
+		m.meets(nodes...)
+		check("/whole")
+		_, errout, status := nodes[0].run("put", "--spread", "--copies", "1", input, "/spread")
+		if mixed := i < len(nodes)-1; mixed != (status != 0) || mixed && !strings.Contains(errout, "update or remove") {
+			t.Fatalf("with %d nodes updated, put --spread has status %d: %s", i+1, status, errout)
+		}
+	}
+	nodes[0].must("rm", "/whole")
+	check("/spread")
+	m.bin = old
+	nodes[2] = m.update(nodes[2])
+	m.meets(nodes...)
+	check("/spread")
 }
 
 // updateDuringJob updates a mesh while a job runs. Until the last node is updated, the mesh runs as

@@ -97,12 +97,11 @@ func (s *Service) Add(ctx context.Context, path string, o api.PinOptions, progre
 	if err != nil {
 		return api.Added{}, err
 	}
-	added := api.Added{CID: pin.CID, Bytes: imported.Bytes, Files: imported.Files, LinksLeft: imported.LinksLeft, Until: stored.Until}
+	added := api.Added{CID: pin.CID, Bytes: imported.Bytes, Files: imported.Files, Copies: copies, LinksLeft: imported.LinksLeft, Until: stored.Until}
 	if !u.Spread() {
-		added.Copies, added.CopiesWanted = copies, min(pin.Copies, len(s.cluster.Storing()))
+		added.CopiesWanted = min(pin.Copies, len(s.cluster.Storing()))
 		return added, nil
 	}
-	added.Copies = len(s.replicas.HoldersOf(ctx, pin.CID))
 	added.Segments, err = s.replicas.FindSegments(ctx, pin.CID, pin.Copies)
 	return added, err
 }
@@ -116,7 +115,8 @@ func (s *Service) keep(ctx context.Context, root protocol.CID, until time.Time) 
 	return s.publish(ctx, u, pins.Pin{CID: root, Copies: protocol.DefaultCopies, Until: until})
 }
 
-// publish places and pins the content of an upload, and starts an offsite copy if it is whole.
+// publish places and pins the content of an upload, and starts an offsite copy if it is whole. It
+// returns the number of whole copies.
 func (s *Service) publish(ctx context.Context, u *Upload, p pins.Pin) (copies int, pin api.Pin, err error) {
 	if copies, err = u.Place(ctx, p.CID); err != nil {
 		return 0, api.Pin{}, fmt.Errorf("copying %s to other nodes: %w", p.CID, err)
@@ -125,9 +125,10 @@ func (s *Service) publish(ctx context.Context, u *Upload, p pins.Pin) (copies in
 	if pin, err = s.writePin(ctx, p); err != nil {
 		return 0, api.Pin{}, err
 	}
-	if !p.Spread {
-		s.replicas.Offsite(p.CID)
+	if p.Spread {
+		return len(s.replicas.HoldersOf(ctx, p.CID)), pin, nil
 	}
+	s.replicas.Offsite(p.CID)
 	return copies, pin, nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -127,11 +128,18 @@ func noRoom(size int64, r room, unsupported error) error {
 }
 
 // Adopt is like Arrange for content that is in the mesh already. It refuses nothing, because any of the
-// content may be where it belongs.
+// content may be where it belongs. Content that is pinned as spread stays so.
 func (u *Upload) Adopt(ctx context.Context, root protocol.CID) {
 	s := u.s
 	size := s.Weigh(ctx, root)
-	if size <= storage.ChunkSize || !u.prefersSpread(size) && s.surelyFits(size, u.copies) {
+	if root.Codec() != protocol.CodecDagPB || size > 0 && size <= storage.ChunkSize {
+		return
+	}
+	all, _ := s.Pins(ctx, root) // without them, the sizes decide
+	if u.spread = slices.ContainsFunc(all, func(p api.Pin) bool { return p.Spread }); u.spread {
+		return
+	}
+	if size == 0 || !u.prefersSpread(size) && s.surelyFits(size, u.copies) {
 		return
 	}
 	stored := map[peer.ID]int64{}
@@ -140,7 +148,7 @@ func (u *Upload) Adopt(ctx context.Context, root protocol.CID) {
 	}
 	r := measure(s.cluster.Space(ctx), size, u.copies, stored)
 	better := u.prefersSpread(size) || r.whole == 0 || r.whole < r.wanted && r.spread >= r.wanted
-	u.spread = better && (u.prefer && len(stored) == 0 || s.CheckSpread(ctx) == nil) // it may have been spread before an old node joined
+	u.spread = better && s.CheckSpread(ctx) == nil
 }
 
 // Weigh returns the size that a root block claims for all below it, or 0 if it has no links or is out of

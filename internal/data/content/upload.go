@@ -128,7 +128,7 @@ func (u *Upload) placement() replica.Placement {
 		})
 	}
 	lease := protocol.SegmentLease{Owner: u.id, Copies: u.copies, Until: s.cluster.Clock.Now().Add(uploadLease).Unix()}
-	return replica.Placement{Copies: u.copies, Leases: []protocol.SegmentLease{lease}}
+	return replica.Placement{Copies: u.copies, Leases: []protocol.SegmentLease{lease}, Rolling: uploadLease}
 }
 
 // Close ends the protection of the content. If the upload has failed, it frees the space that it took. It

@@ -53,3 +53,16 @@ func (t *Tree) Retained(ctx context.Context) ([]protocol.CID, error) {
 	}
 	return kept, ctx.Err()
 }
+
+// SpreadRoots returns the content of the spread files whose names are stored here.
+func (t *Tree) SpreadRoots(ctx context.Context) (roots []protocol.CID, err error) {
+	err = t.scanLocal(ctx, func(_ string, s protocol.FileState) error {
+		for _, v := range s.Versions {
+			if v.Spread {
+				roots = append(roots, v.Root)
+			}
+		}
+		return nil
+	})
+	return roots, err
+}

@@ -55,6 +55,8 @@ type CollectorConfig struct {
 	Pins      Pins
 	// Named returns local content that the shared tree needs although its pins are elsewhere.
 	Named func(context.Context) ([]protocol.CID, error)
+	// NamedSpread returns the spread content that the shared tree needs, as far as this node knows.
+	NamedSpread func(context.Context) ([]protocol.CID, error)
 }
 
 // Collector removes the blocks that no pin, file, job, lease or reader keeps.

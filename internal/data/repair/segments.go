@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/data/lease"
-	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/net/mesh/view"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -17,6 +16,10 @@ import (
 
 // This file has the parts of repair and collection that are particular to spread content. A node knows only
 // the pieces that it holds, from its leases on them.
+
+// unpinnedGrace is how long pieces stay if there is no trace of their pin. The tree restores lost pins
+// every hour, and may need several attempts.
+const unpinnedGrace = 24 * time.Hour
 
 // segmentsChanged records that a bucket of pieces has gained or lost a lease. The sender of a piece has
 // placed it, so there is a second copy if one is wanted and there is a second node.
@@ -117,12 +120,23 @@ func (c *Collector) wantedCopies(ctx context.Context, roots []protocol.CID) map[
 		case found:
 			wanted[root] = 0
 		default: // the writer died, or the pin was lost and the tree will restore it
-			if unpinned[root] = cmp.Or(c.unpinned[root], time.Now()); time.Since(unpinned[root]) >= replica.PinLease && !c.anyOffline() {
+			if unpinned[root] = cmp.Or(c.unpinned[root], time.Now()); time.Since(unpinned[root]) >= unpinnedGrace && !c.anyOffline() {
 				wanted[root] = 0
 			}
 		}
 	}
-	c.unpinned = unpinned
+	if c.unpinned = unpinned; !slices.Contains(slices.Collect(maps.Values(wanted)), 0) {
+		return wanted
+	}
+	named, err := c.cfg.NamedSpread(ctx) // the tree restores the pins of those
+	if err != nil {
+		return nil
+	}
+	for _, root := range named {
+		if wanted[root] == 0 {
+			delete(wanted, root)
+		}
+	}
 	return wanted
 }
 

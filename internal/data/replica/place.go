@@ -53,6 +53,8 @@ type Placement struct {
 	Receipts Receipts
 	// Leases is set for pieces of spread content, which are always ranked. It replaces Until and For.
 	Leases []protocol.SegmentLease
+	// Rolling, if it is set, makes each lease that is not pinned end this long after the request for it.
+	Rolling time.Duration
 	// SelfLast moves this node to the end of the rank order of pieces, because it needs its space.
 	SelfLast bool
 
@@ -60,11 +62,17 @@ type Placement struct {
 }
 
 // leasesFor returns the leases in a request to a node.
-func (p *Placement) leasesFor(id peer.ID) []protocol.SegmentLease {
-	if slices.Contains(p.leased, id) {
-		return p.Leases
+func (p *Placement) leasesFor(id peer.ID, now time.Time) []protocol.SegmentLease {
+	if !slices.Contains(p.leased, id) {
+		return nil
 	}
-	return nil
+	leases := slices.Clone(p.Leases)
+	for i, l := range leases {
+		if p.Rolling > 0 && !l.Pinned() {
+			leases[i].Until = now.Add(p.Rolling).Unix()
+		}
+	}
+	return leases
 }
 
 // Replicate carries out a placement and verifies it. It fails only if ctx is canceled; see
@@ -164,7 +172,7 @@ func PinKey(root protocol.CID) string { return scheduler.KeepKey(pins.Bucket(roo
 // its heartbeats, so the RPCs have no timeout.
 func (s *Service) Asker(p Placement) rpc.RequestFunc {
 	held := func(ctx context.Context, a scheduler.Ask, roots, blocks []protocol.CID) (scheduler.Reply, error) {
-		q := &protocol.Held{Roots: roots, Blocks: blocks, Job: p.Job, Until: Unix(p.Until), For: p.For, Leases: p.leasesFor(a.To)}
+		q := &protocol.Held{Roots: roots, Blocks: blocks, Job: p.Job, Until: Unix(p.Until), For: p.For, Leases: p.leasesFor(a.To, s.cluster.Clock.Now())}
 		answer, err := rpc.Ask(ctx, s.cluster.Wire, a.To, protocol.HeldCall, q, rpc.HoldWait)
 		r := rpc.ReplyOf(answer)
 		if err == nil {
@@ -176,7 +184,7 @@ func (s *Service) Asker(p Placement) rpc.RequestFunc {
 	hold := func(ctx context.Context, a scheduler.Ask, roots, blocks []protocol.CID) (scheduler.Reply, error) {
 		q := &protocol.Hold{
 			Roots: roots, Blocks: blocks, Sources: a.Sources, Job: p.Job,
-			Until: Unix(p.Until), For: p.For, Leases: p.leasesFor(a.To), Background: p.Background,
+			Until: Unix(p.Until), For: p.For, Leases: p.leasesFor(a.To, s.cluster.Clock.Now()), Background: p.Background,
 		}
 		for _, c := range slices.Concat(roots, blocks) {
 			if r, ok := p.Receipts[c]; ok {

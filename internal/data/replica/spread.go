@@ -78,7 +78,7 @@ func (s *Service) LayOut(ctx context.Context, p storage.Putter, root protocol.CI
 // PlacePieces places the pieces of spread content as p describes, each with its own key. It returns the
 // lowest number of copies of any. This node must have the documents of the segments.
 func (s *Service) PlacePieces(ctx context.Context, pieces storage.Layout, p Placement) (int, error) {
-	capacities, storing := s.cluster.Capacities(ctx), s.cluster.Storing()
+	capacities, storing := s.cluster.AwaitCapacities(ctx, p.Copies), s.cluster.Storing()
 	var batches []Placement
 	for _, p.Shallow = range []bool{false, true} {
 		all, byHolders := pieces.Segments, map[string][]protocol.CID{}

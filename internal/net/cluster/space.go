@@ -7,6 +7,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -68,6 +69,24 @@ func (c *Cluster) Capacities(ctx context.Context) scheduler.Capacities {
 		out[n.ID] = c.spaceOf(n.ID).Capacity
 	}
 	return out
+}
+
+// AwaitCapacities is like Capacities, but waits until n storing members have reported theirs, or all have. A
+// slow member then delays a write instead of reducing its copies.
+func (c *Cluster) AwaitCapacities(ctx context.Context, n int) scheduler.Capacities {
+	for {
+		capacities, known, silent := c.Capacities(ctx), 0, false
+		for _, id := range c.Storing() {
+			if capacities[id] > 0 {
+				known++
+			} else if _, reported := c.spaces.Load(id); !reported {
+				silent = true
+			}
+		}
+		if known >= n || !silent || !lifetime.Sleep(ctx, rpc.CallWait/10) {
+			return capacities
+		}
+	}
 }
 
 // WithoutSegments returns the names of the storing members whose release cannot keep segments. That
