@@ -1,5 +1,7 @@
 package race
 
+import "strings"
+
 // races is the table of the cases that run by default.
 var races = []race{
 	{
@@ -44,6 +46,16 @@ var races = []race{
 	daskRace("groupby", "Dask: mean by key over %d rows of Parquet"),
 	daskRace("median", "Dask: median by key, which shuffles %d rows"),
 	daskRace("join", "Dask: join of %d rows with a quarter as many, and a sum by key"),
+}
+
+// spreadRace shows whether a second node speeds up a job on stored data.
+var spreadRace = race{
+	name: "spread", workload: "word count of a spread file of %d MiB with one copy; always with --scaling", size: 512, cpuBound: true,
+	input: wordsFrom(10_000),
+	ours: mesh(func(l *lap) float64 {
+		l.shell(`"$MESHNODE" put --spread --copies 1 "$IN" "/$SEED"`)
+		return script(strings.Replace(wordsScript, `--in "$IN"`, `--copies 1 --in "mesh:/$SEED"`, 1))(l)
+	}),
 }
 
 const (

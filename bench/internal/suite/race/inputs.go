@@ -163,15 +163,20 @@ func writeZipfLines(path string, left int64, distinct, seed uint64) ([]int64, er
 }
 
 // writeWords writes words from a vocabulary that is ten times as large as the mapper's table.
-func writeWords(path string, mib int, seed uint64) (check, error) {
-	counts, err := writeZipfLines(path, int64(mib)<<20, 1_000_000, seed)
-	want := map[string]int64{}
-	for word, n := range counts {
-		if n > 0 {
-			want["w"+strconv.Itoa(word)] = n
+var writeWords = wordsFrom(1_000_000)
+
+// wordsFrom returns a writer of words from a vocabulary of a size.
+func wordsFrom(distinct uint64) func(string, int, uint64) (check, error) {
+	return func(path string, mib int, seed uint64) (check, error) {
+		counts, err := writeZipfLines(path, int64(mib)<<20, distinct, seed)
+		want := map[string]int64{}
+		for word, n := range counts {
+			if n > 0 {
+				want["w"+strconv.Itoa(word)] = n
+			}
 		}
+		return checkTotals(want, 1), err
 	}
-	return checkTotals(want, 1), err
 }
 
 // lineBytes is the length of the lines of writeLines, with their newline.

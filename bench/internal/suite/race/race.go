@@ -114,7 +114,7 @@ func (o *options) validate() error {
 }
 
 func allRaces() []race {
-	return slices.Concat(races, flowRaces(), loopRaces, partRaces, transferRaces())
+	return slices.Concat(races, flowRaces(), loopRaces, partRaces, transferRaces(), []race{spreadRace})
 }
 
 // cases returns the races as cases of the harness.
