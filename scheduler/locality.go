@@ -42,13 +42,15 @@ type locality struct {
 }
 
 // SetSplits sets the holders of the splits. For a task without any, the sources apply; see SetSources.
-func (s *Steward) SetSplits(splits Splits) {
-	s.locality = locality{splits, map[int]map[peer.ID]float64{}, map[protocol.Key]bool{}}
+func (s *Steward) SetSplits(splits Splits) { s.locality.reset(splits, s.plan) }
+
+func (l *locality) reset(splits Splits, plan *Plan) {
+	*l = locality{splits, map[int]map[peer.ID]float64{}, map[protocol.Key]bool{}}
 	for stage, all := range splits {
-		s.locality.backlog[stage] = map[peer.ID]float64{}
+		l.backlog[stage] = map[peer.ID]float64{}
 		for i := range all {
-			if k := (protocol.Key{Stage: stage, Index: i}); !s.plan.isDone(k) {
-				s.locality.count(k, true)
+			if k := (protocol.Key{Stage: stage, Index: i}); !plan.isDone(k) {
+				l.count(k, true)
 			}
 		}
 	}
@@ -88,15 +90,20 @@ func (l *locality) waiting(stage int, nodes []peer.ID) int {
 
 // split returns what is known of the split of source task k.
 func (s *Steward) split(k protocol.Key) Split {
-	if all := s.locality.splits[k.Stage]; k.Index < len(all) && len(all[k.Index].Holders) > 0 {
-		return all[k.Index]
-	}
-	return Split{int64(s.plan.splitSize()), s.sources}
+	return s.locality.splitOr(k, Split{int64(s.plan.splitSize()), s.sources})
 }
 
-// followsData reports whether the job's strategy takes the place of the data into account.
-func (s *Steward) followsData() bool {
-	strategy := s.plan.Manifest.Policy.WithDefaults().Strategy
+// splitOr returns the split of a task, or a default if its holders are unknown.
+func (l *locality) splitOr(k protocol.Key, unknown Split) Split {
+	if all := l.splits[k.Stage]; k.Index < len(all) && len(all[k.Index].Holders) > 0 {
+		return all[k.Index]
+	}
+	return unknown
+}
+
+// followsData reports whether a job's strategy takes the place of the data into account.
+func followsData(m *protocol.Manifest) bool {
+	strategy := m.Policy.WithDefaults().Strategy
 	return strategy == protocol.ByLoad || strategy == protocol.ByLocality
 }
 
@@ -104,7 +111,7 @@ func (s *Steward) followsData() bool {
 // returns no tasks if there is no such node.
 func (s *Steward) localTasks(now time.Time, keys []protocol.Key, eligible []Node) ([]protocol.Key, []Node) {
 	stage := keys[0].Stage
-	if len(s.locality.splits[stage]) == 0 || !s.followsData() || len(s.plan.Ledger.Failures(keys[0])) > 0 {
+	if len(s.locality.splits[stage]) == 0 || !followsData(s.plan.Manifest) || len(s.plan.Ledger.Failures(keys[0])) > 0 {
 		return nil, nil
 	}
 	held := s.claimed()

@@ -122,12 +122,12 @@ func survey(s *Steward, now time.Time, k protocol.Key, nodes []Node) *geography 
 		}
 	}
 	holders, moved := s.locality.located(k), 0
-	g.located = s.followsData() && slices.ContainsFunc(nodes, func(n Node) bool { return willing(&n) && slices.Contains(holders, n.ID) })
+	g.located = followsData(m) && slices.ContainsFunc(nodes, func(n Node) bool { return willing(&n) && slices.Contains(holders, n.ID) })
 	for i := range nodes {
 		n := &nodes[i]
 		r := g.routes[n.ID]
 		extra := r.in + r.back - g.least
-		away := extra > negligibleTransfer && s.followsData()
+		away := extra > negligibleTransfer && followsData(m)
 		if g.located {
 			away, extra = !slices.Contains(holders, n.ID), max(extra, negligibleTransfer)
 		}

@@ -61,7 +61,7 @@ const MaxTail = unixfs.MaxTail
 // starts to read there, as a split that begins just before a segment does.
 type TailGetter interface {
 	Getter
-	// GetTail returns the verified bytes of a raw block from an offset on, which is a multiple of
-	// protocol.TailAlign. It returns nil if the caller should get the whole block.
+	// GetTail returns the verified bytes of a raw block from an offset on, which is a multiple of 64.
+	// It returns nil if the caller should get the whole block.
 	GetTail(ctx context.Context, c protocol.CID, offset int64) []byte
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/bits"
+	"sync/atomic"
 
 	"github.com/meshnode/meshnode/internal/disk"
 	"github.com/meshnode/meshnode/protocol"
@@ -58,13 +59,19 @@ func (s *Store) FreeDisk() int64 {
 // Space returns the free space of the store. Its capacity is what the disk and the quota allowed when
 // Space was first called. That is rounded to four bits, so that a restart seldom changes it.
 func (s *Store) Space() protocol.StoreSpace {
-	free := min(s.FreeDisk(), protocol.MaxBytes)
-	if s.capacity.Load() == 0 {
-		room := uint64(max(1, free+s.bytes.Load()+s.scratchBytes.Load()))
+	return s.capacity.space(min(s.FreeDisk(), protocol.MaxBytes), s.bytes.Load()+s.scratchBytes.Load(), s.headroom())
+}
+
+// capacity is the size of a store, or 0 until it is first measured.
+type capacity struct{ atomic.Int64 }
+
+func (c *capacity) space(free, used, headroom int64) protocol.StoreSpace {
+	if c.Load() == 0 {
+		room := uint64(max(1, free+used))
 		low := max(0, bits.Len64(room)-4)
-		s.capacity.CompareAndSwap(0, int64(min(room>>low<<low, protocol.MaxBytes)))
+		c.CompareAndSwap(0, int64(min(room>>low<<low, protocol.MaxBytes)))
 	}
-	return protocol.StoreSpace{Capacity: s.capacity.Load(), Free: free, Spare: max(0, free-s.headroom()-1)}
+	return protocol.StoreSpace{Capacity: c.Load(), Free: free, Spare: max(0, free-headroom-1)}
 }
 
 // headroom returns the unused quota at which the store counts as full.

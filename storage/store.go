@@ -67,9 +67,9 @@ type Store struct {
 	gaps  gapCache
 
 	quota    atomic.Int64
-	capacity atomic.Int64 // see Space
-	usage    *usage       // for collections
-	leasing  sync.Mutex   // serializes changes to leases
+	capacity capacity
+	usage    *usage     // for collections
+	leasing  sync.Mutex // serializes changes to leases
 
 	life    sync.Mutex
 	closed  bool           // guarded by life

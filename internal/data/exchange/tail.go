@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 
+	"github.com/meshnode/meshnode/internal/tailproof"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -39,7 +40,7 @@ func receiveTail(r *bufio.Reader, c protocol.CID, offset int64) ([]byte, error) 
 	if _, err := io.ReadFull(r, proof); err != nil {
 		return nil, err
 	}
-	tail, ok := c.OpenTail(int(offset), proof)
+	tail, ok := tailproof.Open(c, int(offset), proof)
 	if !ok {
 		return nil, errSum
 	}
@@ -52,7 +53,7 @@ func (x *Exchange) serveTail(ctx context.Context, w io.Writer, req request) erro
 	if err != nil || req.Offset > int64(len(block)) {
 		return writeHeader(w, header{Kind: respMissing, CID: req.CIDs[0]})
 	}
-	proof := protocol.ProveTail(block, int(req.Offset))
+	proof := tailproof.Prove(block, int(req.Offset))
 	if err := writeHeader(w, header{Kind: respRange, Size: int64(len(proof))}); err != nil {
 		return err
 	}

@@ -18,7 +18,7 @@ const (
 	reqDAG    = 1 // every block under the given ones, depth-first
 	reqBlocks = 2 // only the given blocks
 	reqRange  = 3 // a byte range of the given file
-	reqTail   = 4 // the given leaf from Offset on; see protocol.ProveTail
+	reqTail   = 4 // the given leaf from Offset on; see tailproof.Prove
 )
 
 // purpose determines a request's priority, and how eagerly it is redirected.

@@ -3,8 +3,10 @@ package task
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/meshnode/meshnode/internal/fanout"
+	"github.com/meshnode/meshnode/internal/tailproof"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -33,15 +35,8 @@ func (t *running) concat(ctx context.Context) (Output, error) {
 // award are not trusted: a receipt covers only the CIDs of its inputs, so a wrong size would make this
 // node sign a wrong root with no way to tell who caused it.
 func (t *running) join(ctx context.Context, list []protocol.Input) (root protocol.CID, size int64, err error) {
-	cids := cidsOf(list)
-	t.r.cfg.Inputs.Prefetch(ctx, cids, list) // avoids a round trip per input
-	parts, err := fanout.Map(ctx, fetchers, cids, func(ctx context.Context, c protocol.CID) (storage.Part, error) {
-		f, err := storage.NewFile(ctx, t.get, c)
-		if err != nil {
-			return storage.Part{}, lost(c, err)
-		}
-		return storage.Part{CID: c, Size: f.Size()}, nil
-	})
+	t.r.cfg.Inputs.Prefetch(ctx, cidsOf(slices.DeleteFunc(slices.Clone(list), isLargeLeaf)), list) // avoids a round trip per input
+	parts, err := fanout.Map(ctx, fetchers, list, t.measure)
 	if err != nil {
 		return "", 0, err
 	}
@@ -49,4 +44,27 @@ func (t *running) join(ctx context.Context, list []protocol.Input) (root protoco
 		return "", 0, fmt.Errorf("joining %d files: %w", len(parts), err)
 	}
 	return root, size, nil
+}
+
+// isLargeLeaf reports whether an input is a single block that is too large to be fetched for its size.
+func isLargeLeaf(in protocol.Input) bool {
+	return in.CID.Codec() == protocol.CodecRaw && in.Size > storage.MaxTail
+}
+
+// measure returns an input with its verified size. A large leaf proves that with its last bytes, so that a
+// result of many such parts is not gathered on this node.
+func (t *running) measure(ctx context.Context, in protocol.Input) (storage.Part, error) {
+	var get storage.Getter = t.get
+	if isLargeLeaf(in) {
+		leaves, from := leafStreamer{t.get, t.r.cfg.Inputs.Streamer([]protocol.Input{in})}, (in.Size-1)/tailproof.Align*tailproof.Align
+		if tail := leaves.GetTail(ctx, in.CID, from); tail != nil {
+			return storage.Part{CID: in.CID, Size: from + int64(len(tail))}, nil
+		}
+		get = leaves
+	}
+	f, err := storage.NewFile(ctx, get, in.CID)
+	if err != nil {
+		return storage.Part{}, lost(in.CID, err)
+	}
+	return storage.Part{CID: in.CID, Size: f.Size()}, nil
 }

@@ -8,6 +8,7 @@ import (
 	"sort"
 	"sync"
 
+	"github.com/meshnode/meshnode/internal/tailproof"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage/internal/dag"
 )
@@ -267,7 +268,7 @@ type TailGetter interface {
 // tail returns the end of a leaf from offset on, or nil if the whole leaf must be read.
 func (f *File) tail(c protocol.CID, start, size, offset int64) *leaf {
 	g, able := f.get.(TailGetter)
-	from := (offset - start) / protocol.TailAlign * protocol.TailAlign
+	from := (offset - start) / tailproof.Align * tailproof.Align
 	if !able || c.Codec() != protocol.CodecRaw || from < MaxTail || size-from > MaxTail {
 		return nil
 	}
