@@ -369,7 +369,7 @@ func (p *Placement) Answered(now time.Time, r Reply) []Effect {
 		p.unreachable(now, n, r.Gone)
 	case r.Ask.Question == AskHeld:
 		n.heard = now
-		n.counts, n.full = n.counts && !r.Draining, r.Full
+		n.counts, n.full = n.counts && !r.Draining, r.Full || n.full && n.refused // it may have room, but not for this
 		p.inventory(n, r)
 	case r.Ask.Question == AskHold && !n.gone:
 		p.copied(n, r)

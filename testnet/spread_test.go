@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/iotest"
 	"time"
 
 	"github.com/meshnode/meshnode/node"
@@ -299,11 +300,66 @@ func TestJobKeepsItsSpreadInput(t *testing.T) {
 		if got, want := sumOf(outputOf(t, ctx, net.Node(2), job)), 3*bytes.Count(content, []byte("\n")); got != want {
 			t.Errorf("counted %d words, want %d", got, want)
 		}
+		collectAll(t, ctx, net)
+		if unkept, err := net.Node(2).Collect(ctx, node.CollectOptions{All: true, DryRun: true}); err != nil || unkept.JobBytes < mib {
+			t.Errorf("the segments do not count as the job's: %+v, %v", unkept, err)
+		}
 		_, err = net.Node(2).RemoveJob(ctx, job)
 		noError(t, err)
 		time.Sleep(time.Minute)
 		if collectAll(t, ctx, net); storedBytes(net) > mib {
 			t.Errorf("after the removal of the job, %d bytes are left", storedBytes(net))
 		}
+	})
+}
+
+// TestResultLargerThanAnyNode has parts of one block each, which the last task must not gather.
+func TestResultLargerThanAnyNode(t *testing.T) {
+	t.Parallel()
+	cfg := withQuotas(6, 20*mib)
+	cfg.Funcs = map[string]node.Func{"upper": func(_ context.Context, in io.Reader, out, _ io.Writer) error {
+		text, err := io.ReadAll(in)
+		if err == nil {
+			_, err = out.Write(bytes.ToUpper(text[:len(text)*9/10]))
+		}
+		return err
+	}}
+	simulate(t, cfg, func(t *testing.T, net *testnet.Net) {
+		ctx, content := t.Context(), uniqueLines(8, 26*mib)
+		_, err := net.Node(0).Tree().Put(ctx, tempFile(t, content), "/in", node.PutOptions{Copies: 1}, nil)
+		noError(t, err)
+		job := mustSubmit(t, ctx, net.Node(1), node.JobSpec{Map: function("upper"), Inputs: []string{"mesh:/in"}, Copies: 1})
+		ctx, cancel := context.WithTimeout(ctx, time.Minute)
+		defer cancel()
+		out, st := finish(t, ctx, net.Node(1), job)
+		if len(out) < len(content)*89/100 {
+			t.Errorf("the result has %d bytes", len(out))
+		}
+		noError(t, net.Node(1).Tree().Link(ctx, node.FileInfo{Path: "/out", Kind: node.KindFile, CID: st.Root, Size: int64(len(out)), Copies: 1}))
+		if s := segmentsOf(t, ctx, net.Node(2), "/out"); s.Copies < 1 {
+			t.Errorf("the segments of the result are %+v", s)
+		}
+		wantFile(t, ctx, net.Node(2), "/out", []byte(out))
+	})
+}
+
+func TestWriteOfACrashedNodeIsCollected(t *testing.T) {
+	t.Parallel()
+	simulate(t, withQuotas(3, 32*mib), func(t *testing.T, net *testnet.Net) {
+		ctx := t.Context()
+		crash := readHook(func() {
+			time.Sleep(time.Second)
+			net.Partition([]int{0}, []int{1, 2})
+		})
+		body := io.MultiReader(bytes.NewReader(uniqueLines(9, 8*mib)), crash, iotest.ErrReader(io.ErrClosedPipe))
+		if _, err := net.Node(0).Tree().Write(ctx, node.FileInfo{Path: "/lost", Spread: true}, body); err == nil {
+			t.Fatal("the write succeeded")
+		}
+		if net.Kill(0); collectAll(t, ctx, net) == 0 {
+			t.Fatal("the segments were dropped although their writer could not be asked")
+		}
+		net.Heal()
+		noError(t, errors.Join(net.Restart(ctx, 0, testnet.KeepDisk), net.Converge(ctx)))
+		eventually(t, "the space is free", func() bool { return collectAll(t, ctx, net) == 0 })
 	})
 }

@@ -116,7 +116,7 @@ func segmentRows(s *node.Segments, known render.Names) [][]string {
 func safetyOf(s *node.Segments) string {
 	switch {
 	case s.Copies == 0 && s.Missing > 0:
-		return fmt.Sprintf("unreadable: no live node has %s; start the nodes that are down", render.Count(s.Missing, "segment"))
+		return fmt.Sprintf("unreadable: %d of %d segments missing; start the nodes that are down", s.Missing, s.Count)
 	case s.Copies == 0:
 		return "unreadable: no live node has the list of its segments; start the nodes that are down"
 	case s.Copies == 1:

@@ -25,24 +25,24 @@ type room struct {
 	whole  int   // the nodes that have room for all of it
 	spread int   // the copies that fit if it is spread
 	free   int64 // bytes, on all nodes
+	usable int64 // the part of free that the content may take if it is spread
 }
 
 // measure returns the room for content of a size, of which some nodes have some bytes already.
 func measure(space map[peer.ID]protocol.StoreSpace, size int64, copies int, stored map[peer.ID]int64) room {
 	r := room{wanted: min(copies, len(space))}
-	var usable int64 // a node holds each segment at most once
 	for id, s := range space {
 		r.free += s.Free
 		if s.Free+stored[id] >= size {
 			r.whole++
 		}
 		if spare := s.Spare + stored[id]; spare >= size {
-			usable += size
+			r.usable += size // a node holds each segment at most once
 		} else {
-			usable += max(0, spare-storage.SegmentSize(size))
+			r.usable += max(0, spare-storage.SegmentSize(size))
 		}
 	}
-	r.spread = int(usable / size)
+	r.spread = int(r.usable / size)
 	return r
 }
 
@@ -118,6 +118,9 @@ func noRoom(size int64, r room, unsupported error) error {
 	}
 	text := fmt.Sprintf("not enough space: storing %s with %s takes %s, and the storing nodes have %s free in all",
 		quantity.FormatBytes(size), copies, quantity.FormatBytes(size*int64(max(1, r.wanted))), quantity.FormatBytes(r.free))
+	if unsupported == nil && r.free >= size*int64(r.wanted) {
+		text += fmt.Sprintf(", of which it could use %s", quantity.FormatBytes(r.usable))
+	}
 	switch {
 	case unsupported != nil:
 		text += "; it does not fit whole, and " + strings.TrimPrefix(unsupported.Error(), api.ErrInput.Error()+": ")

@@ -2,24 +2,20 @@ package content
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 	"time"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
 
-const (
-	// uploadLease is how long other nodes keep the pieces of an upload that has stopped without notice.
-	// A running upload renews it three times as often.
-	uploadLease = time.Hour
-	// closeWait bounds the requests with which an upload ends.
-	closeWait = 15 * time.Second
-)
+// closeWait bounds the requests with which an upload ends.
+const closeWait = 15 * time.Second
 
 // Upload brings content to the nodes that are to keep it, either whole or spread. It protects the content
 // from collection until Close, by when the caller must have pinned it. It is not safe for concurrent use.
@@ -93,7 +89,11 @@ func (u *Upload) Place(ctx context.Context, root protocol.CID) (copies int, err 
 	if !u.spread {
 		return u.s.replicas.PlacePinned(ctx, []protocol.CID{root}, u.copies)
 	}
-	defer func() { u.failed = u.failed || err != nil }()
+	defer func() {
+		if u.failed = u.failed || err != nil; errors.Is(err, api.ErrNotFound) && len(u.placed) > 0 {
+			err = fmt.Errorf("a node went offline with a segment that was already written; write it again: %w", err)
+		}
+	}()
 	layout, err := u.s.replicas.LayOut(ctx, u.hold, root)
 	if err != nil {
 		return 0, err
@@ -112,23 +112,11 @@ func (u *Upload) Place(ctx context.Context, root protocol.CID) (copies int, err 
 func (u *Upload) placement() replica.Placement {
 	s := u.s
 	if !u.id.Defined() {
-		id, closed := protocol.NewCID(protocol.CodecRaw, []byte(rand.Text())), make(chan struct{})
-		u.id, u.cleanups = id, append(u.cleanups, func() { close(closed) })
-		s.group.Run(func(ctx context.Context) {
-			for tick := time.Tick(uploadLease / 3); ; {
-				select {
-				case <-tick:
-					s.replicas.Renew(ctx, id, s.cluster.Clock.Now().Add(uploadLease))
-				case <-closed:
-					return
-				case <-ctx.Done():
-					return
-				}
-			}
-		})
+		id, end := s.replicas.BeginWrite()
+		u.id, u.cleanups = id, append(u.cleanups, end)
 	}
-	lease := protocol.SegmentLease{Owner: u.id, Copies: u.copies, Until: s.cluster.Clock.Now().Add(uploadLease).Unix()}
-	return replica.Placement{Copies: u.copies, Leases: []protocol.SegmentLease{lease}, Rolling: uploadLease}
+	lease := protocol.SegmentLease{Owner: u.id, Copies: u.copies, Until: s.cluster.Clock.Now().Add(replica.WriteLease).Unix()}
+	return replica.Placement{Copies: u.copies, Leases: []protocol.SegmentLease{lease}, Rolling: replica.WriteLease}
 }
 
 // Close ends the protection of the content. If the upload has failed, it frees the space that it took. It

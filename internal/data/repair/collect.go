@@ -138,7 +138,10 @@ func (c *Collector) Collect(ctx context.Context, o storage.CollectOptions) (stor
 		if o.All { // so that the intermediate results of ended jobs go too
 			c.cfg.Retention.Release(ctx)
 		}
-		err := c.cfg.Replicas.Segments.Review(func(roots []protocol.CID) map[protocol.CID]int { return c.wantedCopies(ctx, roots) })
+		err := c.cfg.Replicas.EndAbandonedWrites(ctx)
+		if err == nil {
+			err = c.cfg.Replicas.Segments.Review(func(roots []protocol.CID) map[protocol.CID]int { return c.wantedCopies(ctx, roots) })
+		}
 		if err != nil && !errors.Is(err, storage.ErrFull) { // a full disk must still be collected
 			return storage.Collected{}, err
 		}
@@ -174,6 +177,9 @@ func (c *Collector) Collect(ctx context.Context, o storage.CollectOptions) (stor
 	}
 	done, err := c.cfg.Store.Collect(ctx, kept, o)
 	if err != nil || !o.DryRun || !o.All {
+		return done, err
+	}
+	if err := c.ignoreJobPieces(&withoutJobs); err != nil {
 		return done, err
 	}
 	more, err := c.cfg.Store.Collect(ctx, withoutJobs, o)

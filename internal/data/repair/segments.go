@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/data/lease"
+	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/net/mesh/view"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -138,6 +139,20 @@ func (c *Collector) wantedCopies(ctx context.Context, roots []protocol.CID) map[
 		}
 	}
 	return wanted
+}
+
+// ignoreJobPieces makes a collection disregard the leases that jobs have on pieces.
+func (c *Collector) ignoreJobPieces(kept *storage.Kept) error {
+	kept.IgnoredLeases = append(kept.IgnoredLeases, replica.SegmentLeasePrefix)
+	return c.cfg.Replicas.Segments.Each(func(item scheduler.Item) {
+		switch {
+		case replica.ForJob(item):
+		case item.Kind == scheduler.ItemBlock:
+			kept.Alone = append(kept.Alone, item.Root)
+		default:
+			kept.Roots = append(kept.Roots, item.Root)
+		}
+	})
 }
 
 // anyOffline reports whether a storing member is offline.

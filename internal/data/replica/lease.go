@@ -52,7 +52,7 @@ func (s *Service) LeasingJobs() (jobs []protocol.CID, err error) {
 		return nil, err
 	}
 	err = s.Segments.Each(func(item scheduler.Item) {
-		if !item.Primary && item.Owner.Codec() == protocol.CodecDagCBOR && !slices.Contains(jobs, item.Owner) { // the ID of a write is raw
+		if ForJob(item) && !slices.Contains(jobs, item.Owner) {
 			jobs = append(jobs, item.Owner)
 		}
 	})

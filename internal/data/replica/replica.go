@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"sync"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -52,12 +53,13 @@ type Service struct {
 	index    Index
 	group    *lifetime.Group
 	log      *slog.Logger
+	writes   sync.Map // the IDs of the running writes; see BeginWrite
 }
 
 // New returns a Service. It starts nothing; see NewServer for the requests of other nodes.
 func New(cfg Config) *Service {
 	segments := &Segments{store: cfg.Store, now: cfg.Cluster.Clock.Now, changed: func(int) {}, dropping: map[string]bool{}}
-	return &Service{segments, cfg.Cluster, cfg.Store, cfg.Exchange, cfg.Index, cfg.Group, cfg.Logger}
+	return &Service{segments, cfg.Cluster, cfg.Store, cfg.Exchange, cfg.Index, cfg.Group, cfg.Logger, sync.Map{}}
 }
 
 // Getter returns a getter that fetches missing blocks, from the preferred nodes first, and stores

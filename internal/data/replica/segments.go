@@ -29,6 +29,11 @@ var (
 // Permanent reports whether a lease has no deadline, because it lasts while its owner is pinned.
 func Permanent(l storage.Lease) bool { return !l.Until.Before(forever) }
 
+// ForJob reports whether a piece's lease belongs to a job. The ID of a write is raw.
+func ForJob(item scheduler.Item) bool {
+	return !item.Primary && item.Owner.Codec() == protocol.CodecDagCBOR
+}
+
 // Segments is the record of the pieces of spread content that a node keeps. It represents each lease on
 // a piece as a scheduler.Item.
 type Segments struct {
@@ -221,7 +226,7 @@ func (s *Segments) Review(wanted func(owners []protocol.CID) map[protocol.CID]in
 	err := s.Each(func(item scheduler.Item) {
 		if item.Primary {
 			owners[item.Owner] = true
-		} else {
+		} else if !ForJob(item) {
 			busy[item.Root] = true
 		}
 	})

@@ -59,6 +59,7 @@ func NewServer(service *Service, ledgers Ledgers, shortage func() *protocol.Shor
 	rpc.Handle(w, protocol.FindCall, s.find)
 	rpc.Handle(w, inventoryCall, s.inventory)
 	rpc.Handle(w, renewCall, s.renew)
+	rpc.Handle(w, writingCall, s.writing)
 	w.List(protocol.SegmentProtocol)
 	return s
 }
