@@ -24,7 +24,7 @@ var treeMutations = []struct{ rule, file, old, new string }{
 	{"a restored node does not reuse dots", "internal/data/meshfs/update.go",
 		"Fresh: rand.Uint64()", "Fresh: uint64(t.cfg.ID[len(t.cfg.ID)-1]) + rand.Uint64N(1)"},
 	{"a new name needs a holder of its content", "internal/data/meshfs/save.go",
-		"[]protocol.CID{info.CID}, info.Copies); err != nil {", "[]protocol.CID{info.CID}, info.Copies); err != nil && !errors.Is(err, api.ErrNotFound) {"},
+		"u.Place(ctx, s.Info.CID); err != nil {", "u.Place(ctx, s.Info.CID); err != nil && !errors.Is(err, api.ErrNotFound) {"},
 	{"a live entry keeps its folders alive", "internal/data/meshfs/orphans.go",
 		"return t.revive(ctx, folder)", "return nil, nil"},
 	{"a save names its base", "internal/data/meshfs/namespace/write.go",
