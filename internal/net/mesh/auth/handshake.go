@@ -185,7 +185,7 @@ func (a *admission) exchange(ctx context.Context, conn sec.SecureConn, side func
 		return nil, err
 	}
 	if a.gate.Wrap != nil {
-		conn = a.gate.Wrap(conn)
+		return a.gate.Wrap(conn), nil // conn must not change: the cancellation may be reading it
 	}
 	return conn, nil
 }
