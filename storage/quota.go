@@ -7,7 +7,7 @@ import "fmt"
 type quotaError struct{ quota int64 }
 
 func (e quotaError) Error() string {
-	return fmt.Sprintf("the store's quota of %d bytes is used up: raise --store-limit, "+
+	return fmt.Sprintf("the store's quota of %d bytes is used up: raise --store-quota, "+
 		"or remove files (meshnode rm) or jobs (meshnode job rm) and run meshnode gc --all", e.quota)
 }
 

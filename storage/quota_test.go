@@ -23,7 +23,7 @@ func TestQuota(t *testing.T) {
 	if !errors.Is(err, ErrFull) {
 		t.Fatalf("got %v", err)
 	}
-	for _, want := range []string{"12000 bytes", "--store-limit", "meshnode gc --all"} {
+	for _, want := range []string{"12000 bytes", "--store-quota", "meshnode gc --all"} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("the error does not say %q: %v", want, err)
 		}

@@ -5,9 +5,11 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/meshnode/meshnode/protocol"
@@ -150,5 +152,48 @@ func TestSplitsFollowSegments(t *testing.T) {
 		if !bytes.Equal(got, text) && !bytes.Equal(got, append(text, '\n')) {
 			t.Errorf("%s: %d splits have %d bytes, want %d", name, info.Count, len(got), len(text))
 		}
+	}
+}
+
+// byParity puts each block on one of two nodes.
+type byParity struct{}
+
+func (byParity) Places(_ context.Context, blocks []protocol.CID) map[protocol.CID]string {
+	places := map[protocol.CID]string{}
+	for _, c := range blocks {
+		places[c] = fmt.Sprint(c[len(c)-1] % 2)
+	}
+	return places
+}
+
+// TestSplitsGatherWhatOneNodeHolds reads every line once, in far fewer splits than there are pieces.
+func TestSplitsGatherWhatOneNodeHolds(t *testing.T) {
+	m, ctx := newMemory(), t.Context()
+	text := numberedLines("a", 24*ChunkSize)
+	sources := []Source{{Root: m.add(t, text), Name: "in", Spread: true}}
+	for i := range 40 {
+		small := numberedLines(fmt.Sprint("f", i), 100_000)
+		text, sources = append(text, small...), append(sources, Source{Root: m.add(t, small), Name: fmt.Sprint(i), Scattered: true})
+	}
+	table, info, err := CutInputs(ctx, m, m, sources, Cut{Slots: 2, Text: true, Gather: byParity{}})
+	ok(t, err)
+	if info.Count > 6 {
+		t.Errorf("%d splits, want at most 6", info.Count)
+	}
+	var got []byte
+	for i := range info.Count {
+		split, err := FindSplit(ctx, m, table, i)
+		ok(t, err)
+		g := leafCounter{m, map[protocol.CID]bool{}}
+		part, err := io.ReadAll(split.Open(ctx, g))
+		ok(t, err)
+		got = append(got, part...)
+		places := byParity{}.Places(ctx, slices.Collect(maps.Keys(g.whole)))
+		if nodes := slices.Compact(slices.Sorted(maps.Values(places))); len(nodes) != 1 {
+			t.Errorf("split %d reads from the nodes %v", i, nodes)
+		}
+	}
+	if !slices.Equal(slices.Sorted(strings.Lines(string(got))), slices.Sorted(strings.Lines(string(text)))) {
+		t.Errorf("the splits have other lines than the input: %d bytes, want %d", len(got), len(text))
 	}
 }

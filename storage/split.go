@@ -47,6 +47,15 @@ type Cut struct {
 	// so that only a changed file gets new splits. It implies Apart and a fixed default size, and
 	// makes names relative to their input.
 	Steady bool
+	// Gather, if set, lets one split take ranges of scattered and spread inputs that the same nodes hold,
+	// wherever they are in the input. That makes fewer splits, which are not in the order of the input.
+	Gather Locator
+}
+
+// Locator finds where blocks are stored.
+type Locator = interface {
+	// Places returns a name for the holders of each block. Blocks with the same holders get the same one.
+	Places(ctx context.Context, blocks []protocol.CID) map[protocol.CID]string
 }
 
 // Source is an input file or directory and its name.
@@ -66,7 +75,7 @@ type Source struct {
 //
 // Each split contains at least one record, where that is cheap to determine. Empty files are
 // ignored, and inputs without content produce one empty split. The same inputs and Cut always
-// produce the same table.
+// produce the same table, unless Cut.Gather is set.
 func CutInputs(ctx context.Context, g Getter, p Putter, inputs []Source, cut Cut) (table protocol.CID, t protocol.SplitTable, err error) {
 	sources := convert(inputs, func(s Source) split.Source { return split.Source(s) })
 	return split.CutInputs(ctx, g, adderFor(p), sources, split.Cut(cut))

@@ -223,17 +223,27 @@ func countWords(_ context.Context, in io.Reader, out, _ io.Writer) error {
 	return err
 }
 
+func copyLines(_ context.Context, in io.Reader, out, _ io.Writer) error {
+	_, err := io.Copy(out, in)
+	return err
+}
+
 func TestTasksGoToTheirData(t *testing.T) {
 	t.Parallel()
-	for name, c := range map[string]struct{ files, copies int }{
-		"a spread file":                   {1, 1},
-		"a spread file with three copies": {1, 3},
-		"a folder":                        {48, 1},
+	for name, c := range map[string]struct {
+		files, copies int
+		reduce        bool // which lets a split gather distant parts
+	}{
+		"a spread file":                   {1, 1, false},
+		"a spread file with three copies": {1, 3, false},
+		"a folder":                        {48, 1, false},
+		"a gathered file":                 {1, 1, true},
+		"a gathered folder":               {48, 1, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			const size = 48 * mib
 			cfg := withQuotas(8, 40*mib)
-			cfg.Funcs = map[string]node.Func{"words": countWords}
+			cfg.Funcs = map[string]node.Func{"words": countWords, "cat": copyLines}
 			simulate(t, cfg, func(t *testing.T, net *testnet.Net) {
 				ctx, dir, want := t.Context(), t.TempDir(), 0
 				for i := range c.files {
@@ -246,9 +256,16 @@ func TestTasksGoToTheirData(t *testing.T) {
 				collectAll(t, ctx, net)
 				stored, sent := storedBytes(net), sentBytes(net)
 
-				job := mustSubmit(t, ctx, net.Node(1), node.JobSpec{Map: function("words"), Inputs: []string{"mesh:/in"}})
-				if got := sumOf(outputOf(t, ctx, net.Node(1), job)); got != want {
+				spec := node.JobSpec{Map: function("words"), Inputs: []string{"mesh:/in"}}
+				if reduce := function("cat"); c.reduce {
+					spec.Reduce = &reduce
+				}
+				counts := outputOf(t, ctx, net.Node(1), mustSubmit(t, ctx, net.Node(1), spec))
+				if got := sumOf(counts); got != want {
 					t.Errorf("counted %d words, want %d", got, want)
+				}
+				if tasks := len(strings.Fields(counts)); c.reduce && tasks > 16 {
+					t.Errorf("%d map tasks, want at most two for each node", tasks)
 				}
 				time.Sleep(20 * time.Second) // for the commit and any repair
 				stored, sent = storedBytes(net)-stored, sentBytes(net)-sent

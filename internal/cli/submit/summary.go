@@ -15,6 +15,7 @@ import (
 	"github.com/meshnode/meshnode/internal/dataflow/ops"
 	"github.com/meshnode/meshnode/internal/quantity"
 	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -42,6 +43,38 @@ func printReads(ctx context.Context, c *localapi.Client, job protocol.CID, w io.
 		parts = append(parts, names.Of(r.Peer)+" "+quantity.FormatBytes(r.Read))
 	}
 	fmt.Fprintf(w, "bytes read by each node: %s\n", render.Printable(render.List(parts, len(readers))))
+}
+
+// minSpreadable is the size from which more holders make a job on a file noticeably faster.
+const minSpreadable = 256 << 20
+
+// suggestSpread adds a hint if a job read one large file of the shared tree that only some of the
+// workers hold. The result is already complete, so errors are ignored.
+func suggestSpread(ctx context.Context, c *localapi.Client, spec *api.JobSpec, stderr io.Writer) {
+	for _, inputs := range spec.AllInputs() {
+		if len(*inputs) != 1 || !strings.HasPrefix((*inputs)[0], api.TreePrefix) {
+			continue
+		}
+		f, err := route.Stat.Call(ctx, c, route.Name{Path: strings.TrimPrefix((*inputs)[0], api.TreePrefix)})
+		if err != nil || f.Size < minSpreadable {
+			continue
+		}
+		peers, _, _ := c.AllPeers(ctx)
+		if hint := spreadHint(f, peers); hint != "" {
+			fmt.Fprintln(stderr, "hint: "+hint)
+			return
+		}
+	}
+}
+
+// spreadHint returns "" if every worker can read its share of a file from its own disk.
+func spreadHint(f api.FileInfo, peers []api.Peer) string {
+	workers := len(slices.DeleteFunc(peers, func(p api.Peer) bool { return p.State != api.Alive || p.Slots == 0 }))
+	if f.Spread || workers <= f.Copies {
+		return ""
+	}
+	return fmt.Sprintf("%s has %s for %d workers; jobs read it faster if you store it with: meshnode put --spread",
+		render.Printable(f.Path), render.Copies(f.Copies), workers)
 }
 
 // printWarnings prints the warnings of a finished job's built-in operations.

@@ -26,7 +26,7 @@ type pendingFile struct {
 // placedBatch is files whose content has been replicated.
 type placedBatch struct {
 	files []*pendingFile
-	// The lowest number of copies of any whole file and of any segment, or 0 if there is none.
+	// The lowest number of copies of any whole file and of any segment. Each is 0 without such content.
 	copies, segmentCopies int
 	releases              []func() // end the protection of the content
 }

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -77,6 +78,15 @@ const (
 	// parallelSamples bounds the splits whose leaves are looked up at once.
 	parallelSamples = 8
 )
+
+// Places implements storage.Locator.
+func (s *Service) Places(ctx context.Context, blocks []protocol.CID) map[protocol.CID]string {
+	places := map[protocol.CID]string{}
+	for c, holders := range s.Find(ctx, Query{Blocks: blocks}) {
+		places[c] = fmt.Sprint(slices.Sorted(slices.Values(holders)))
+	}
+	return places
+}
 
 // FindSplits returns the holders of the splits of a job with stored inputs. They are only a hint, so it
 // leaves out the splits that it cannot read.

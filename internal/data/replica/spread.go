@@ -87,7 +87,7 @@ func (s *Service) PlacePieces(ctx context.Context, pieces storage.Layout, p Plac
 		}
 		for _, c := range all {
 			order := capacities.Rank(pieceKey(c), storing)
-			holders := fmt.Sprint(order[:min(p.Copies+1, len(order))]) // with the node that stands in for a full one
+			holders := fmt.Sprint(order[:min(p.Copies+1, len(order))]) // with the substitute for a full node
 			byHolders[holders] = append(byHolders[holders], c)
 		}
 		for _, roots := range byHolders {

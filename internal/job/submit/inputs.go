@@ -48,9 +48,12 @@ func (b *builder) split(ctx context.Context, s *api.StageSpec) (SplitTable, erro
 	}
 	cut := CutOf(b.spec, s, b.slots)
 	cutInputs, format := rowgroups.Cutter(s)
-	key := fmt.Sprintf("%q %v %s %v", inputs, cut, format, s.PortableSplits)
+	key := fmt.Sprintf("%q %v %s %v %v", inputs, cut, format, s.PortableSplits, s.Unordered)
 	if t, done := b.tables[key]; done {
 		return t, nil
+	}
+	if s.Unordered {
+		cut.Gather = b.Replicas
 	}
 	var sources []storage.Source
 	var roots []protocol.CID

@@ -107,6 +107,7 @@ func stagesOf(s *api.JobSpec) ([]api.StageSpec, error) {
 		return []api.StageSpec{read}, nil
 	}
 	read.Partitions, read.Combine = max(1, s.Partitions), s.Combine
+	read.Unordered = true // a reducer can rely only on the order of the keys
 	return []api.StageSpec{read, {Name: "reduce", Kind: protocol.ReduceStage, From: []string{"map"}, Steps: []api.ProgramSpec{*s.Reduce}}}, nil
 }
 

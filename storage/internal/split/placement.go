@@ -3,6 +3,7 @@ package split
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/meshnode/meshnode/protocol"
@@ -22,22 +23,64 @@ const (
 	minSelfContained = 4 * unixfs.ChunkSize
 )
 
-// followPlacement marks the places in files at which their holders change.
-func followPlacement(ctx context.Context, g dag.Getter, files []inputFile) error {
+// Locator mirrors storage.Locator.
+type Locator = interface {
+	Places(ctx context.Context, blocks []protocol.CID) map[protocol.CID]string
+}
+
+// followPlacement marks the places in files at which their holders change. With a locator, it also
+// finds the holders, so that the planner can gather what the same nodes hold.
+func (pl *planner) followPlacement(ctx context.Context, files []inputFile, locator Locator) error {
+	gathers := locator != nil && !pl.apart
+	var blocks []protocol.CID
 	layouts := map[protocol.CID]unixfs.Layout{}
 	for i := range files {
 		f := &files[i]
 		if root := f.source.Root; f.source.Spread {
 			if _, known := layouts[root]; !known {
-				layout, err := unixfs.LayOut(ctx, g, hasher{}, root)
+				layout, err := unixfs.LayOut(ctx, pl.get, hasher{}, root)
 				if err != nil {
 					return err
 				}
 				layouts[root] = layout
 			}
-			f.starts = slices.Compact(slices.Sorted(slices.Values(layouts[root].Starts[f.File])))
+			byOffset := func(a, b unixfs.Start) int { return cmp.Compare(a.Offset, b.Offset) }
+			f.starts = slices.Compact(slices.SortedFunc(slices.Values(layouts[root].Starts[f.File]), byOffset))
 		}
-		f.alone = (f.source.Scattered || f.source.Spread) && f.File == f.source.Root && f.Length >= minAlone
+		f.alone = (f.source.Scattered || f.source.Spread) && f.File == f.source.Root && (gathers || f.Length >= minAlone)
+		if f.alone && len(f.starts) == 0 {
+			f.starts = []unixfs.Start{{Leaf: f.File}}
+		}
+		for _, s := range f.starts {
+			blocks = append(blocks, s.Leaf)
+		}
+	}
+	if gathers && len(blocks) > 0 {
+		pl.places, pl.parked = locator.Places(ctx, slices.Compact(slices.Sorted(slices.Values(blocks)))), map[string]openSplit{}
+	}
+	return nil
+}
+
+// moveTo prepares for ranges that are stored with the given block. A planner that gathers continues the
+// open split of that block's holders. Any other begins a new split.
+func (pl *planner) moveTo(ctx context.Context, block protocol.CID) error {
+	if pl.parked == nil {
+		return pl.flush(ctx)
+	}
+	pl.parked[pl.place] = pl.openSplit
+	pl.place = pl.places[block]
+	pl.openSplit = pl.parked[pl.place]
+	delete(pl.parked, pl.place)
+	return nil
+}
+
+// flushParked ends the open splits of all places.
+func (pl *planner) flushParked(ctx context.Context) error {
+	for _, place := range slices.Sorted(maps.Keys(pl.parked)) {
+		if err := pl.flush(ctx); err != nil {
+			return err
+		}
+		pl.openSplit = pl.parked[place]
 	}
 	return nil
 }
@@ -50,13 +93,15 @@ func (hasher) Add(_ context.Context, codec uint64, data []byte) (protocol.CID, e
 }
 
 // segmented reports whether a segment begins inside the file.
-func (f *inputFile) segmented() bool { return len(f.starts) > 0 && f.starts[len(f.starts)-1] > 0 }
+func (f *inputFile) segmented() bool {
+	return len(f.starts) > 0 && f.starts[len(f.starts)-1].Offset > 0
+}
 
 // cutAtSegments cuts a file where its segments begin, and divides those that exceed the size of a split.
 func (pl *planner) cutAtSegments(ctx context.Context, f inputFile) error {
 	from, unit := int64(0), max(1, pl.record)
-	for _, end := range append(slices.Clip(f.starts), f.Length) {
-		last := end == f.Length
+	for _, next := range append(slices.Clip(f.starts), unixfs.Start{Offset: f.Length}) {
+		end, last := next.Offset, next.Offset == f.Length
 		if !last && pl.record == 0 {
 			end -= lineMargin
 		}
@@ -64,10 +109,13 @@ func (pl *planner) cutAtSegments(ctx context.Context, f inputFile) error {
 			r := f.Range
 			parts := max(1, (end-from-pl.size/tailShare+pl.size-1)/pl.size)
 			r.Offset, r.Length = from, max(1, (end-from)/parts/unit)*unit
-			if from += r.Length; from == end && last {
-				return pl.add(ctx, r) // the next file may be in the same segment
+			from += r.Length
+			if err := pl.add(ctx, r); err != nil {
+				return err
 			}
-			if err := cmp.Or(pl.add(ctx, r), pl.flush(ctx)); err != nil {
+		}
+		if !last { // otherwise the next file may be in the same segment
+			if err := pl.moveTo(ctx, next.Leaf); err != nil {
 				return err
 			}
 		}
@@ -92,13 +140,14 @@ func (s *Splits) Samples(ctx context.Context, g dag.Getter, split Split, n int) 
 	next := stride / 2
 	for _, r := range split.Ranges {
 		for ; next < passed+r.Length && len(leaves) < n; next += stride {
-			leaf := r.File
+			// A range may begin in its neighbor's last leaf.
+			leaf, inside := r.File, min(max(next-passed, lineMargin), r.Length-1)
 			if leaf.Codec() != protocol.CodecRaw {
 				f, err := s.open(ctx, g, r.File)
 				if err != nil {
 					return nil, err
 				}
-				if leaf, err = f.LeafAt(r.Offset + next - passed); err != nil {
+				if leaf, err = f.LeafAt(r.Offset + inside); err != nil {
 					return nil, err
 				}
 			}

@@ -59,6 +59,7 @@ type Cut struct {
 	SkipHidden     bool
 	Quoted         bool
 	Steady         bool
+	Gather         Locator
 }
 
 // Source mirrors storage.Source, which documents the fields.
@@ -96,7 +97,7 @@ func cutInputs(ctx context.Context, g dag.Getter, p dag.Adder, inputs []Source, 
 	pl.table = protocol.SplitTable{Record: cut.Record, Text: cut.Text, TextOnly: cut.Text && cut.TextOnly, ZeroTerminated: cut.ZeroTerminated}
 	pl.size = cmp.Or(pl.size, DefaultSize(total, cut.Slots))
 	if cut.Size == 0 && cut.Sample == 0 && total > oneSplit {
-		if err := followPlacement(ctx, g, files); err != nil {
+		if err := pl.followPlacement(ctx, files, cut.Gather); err != nil {
 			return "", t, err
 		}
 	}
@@ -125,8 +126,8 @@ type inputFile struct {
 	path   string
 	source Source
 	// These are set if its splits follow its placement.
-	alone  bool    // it shares no split with another file
-	starts []int64 // the offsets at which segments begin, in order
+	alone  bool           // it is placed by itself
+	starts []unixfs.Start // where its holders change, in order
 
 	format textFormat // text format
 	mark   int        // length of the byte-order mark

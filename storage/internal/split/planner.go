@@ -3,7 +3,6 @@ package split
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/meshnode/meshnode/protocol"
@@ -13,23 +12,33 @@ import (
 
 // planner packs ranges into splits and splits into pages.
 type planner struct {
+	openSplit
 	get    dag.Getter
 	put    dag.Adder
 	size   int64
 	record int64
 	table  protocol.SplitTable
 	page   protocol.SplitPage
-	split  []protocol.Range
-	bytes  int64 // of split
 	apart  bool
 	even   bool
 	text   bool
-	name   string   // the file that contains the split, or "" if there are several
-	file   string   // the file being cut
-	names  []string // the file of each range in split
-	full   bool     // there are too many splits; only bytes are counted from here on
+	file   string // the file being cut
+	full   bool   // there are too many splits; only bytes are counted from here on
 
 	keepNames bool // the name of every range is stored unshortened
+
+	// These are set if a split gathers ranges that the same nodes hold; see moveTo.
+	places map[protocol.CID]string // names the holders of blocks
+	place  string                  // of the open split
+	parked map[string]openSplit    // the open splits of other places
+}
+
+// openSplit is a split that can take more ranges.
+type openSplit struct {
+	split []protocol.Range
+	bytes int64
+	name  string   // the file that contains the split, or "" if there are several
+	names []string // the file of each range
 }
 
 // storedName returns a file name as a split table holds it, or "" if the name is too long.
@@ -43,8 +52,12 @@ func storedName(name string) string {
 // files cuts all files.
 func (pl *planner) files(ctx context.Context, files []inputFile) error {
 	for i, f := range files {
-		if pl.apart || f.alone || i > 0 && files[i-1].alone || slices.Contains(f.starts, 0) {
-			if err := pl.flush(ctx); err != nil {
+		var first protocol.CID // set if the file's holders may differ from those of its predecessor
+		if len(f.starts) > 0 && f.starts[0].Offset == 0 {
+			first = f.starts[0].Leaf
+		}
+		if pl.apart || first.Defined() || i > 0 && files[i-1].alone {
+			if err := pl.moveTo(ctx, first); err != nil {
 				return err
 			}
 		}
@@ -53,7 +66,7 @@ func (pl *planner) files(ctx context.Context, files []inputFile) error {
 			return err
 		}
 	}
-	return nil
+	return pl.flushParked(ctx)
 }
 
 // cut cuts a file, unless it must be read whole.
@@ -198,7 +211,7 @@ func (pl *planner) closeSplit(ctx context.Context) error {
 		}
 		pl.page.Files[len(pl.page.Splits)-1] = pl.names
 	}
-	pl.split, pl.names, pl.bytes = nil, nil, 0
+	pl.openSplit = openSplit{}
 	if len(pl.page.Splits) < protocol.SplitsPerPage {
 		return nil
 	}

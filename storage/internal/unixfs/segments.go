@@ -58,14 +58,20 @@ func (s *Segmenter) Offset() int64 { return s.start + s.open.Size }
 type Layout struct {
 	Segments []protocol.CID
 	Inner    []protocol.CID
-	// Starts holds, for each file, the offsets at which segments begin.
-	Starts map[protocol.CID][]int64
+	// Starts holds, for each file, the segments that begin in it.
+	Starts map[protocol.CID][]Start
+}
+
+// Start is the first leaf of a segment, and its offset in its file.
+type Start struct {
+	Offset int64
+	Leaf   protocol.CID
 }
 
 // LayOut returns the layout of a file or directory, and stores the documents of its segments in p.
 func LayOut(ctx context.Context, g dag.Getter, p dag.Adder, root protocol.CID) (Layout, error) {
 	w := &layoutWalk{get: g, put: p, listed: map[protocol.CID]bool{}, budget: maxLayoutLinks}
-	w.Starts = map[protocol.CID][]int64{}
+	w.Starts = map[protocol.CID][]Start{}
 	err := w.walk(ctx, dag.Link{CID: root}, root, 0, 0)
 	if err == nil {
 		err = w.cut(ctx)
@@ -105,7 +111,7 @@ func (w *layoutWalk) walk(ctx context.Context, link dag.Link, file protocol.CID,
 	}
 	if link.CID.Codec() == protocol.CodecRaw {
 		if len(w.segmenter.open.Leaves) == 0 {
-			w.Starts[file] = append(w.Starts[file], offset)
+			w.Starts[file] = append(w.Starts[file], Start{offset, link.CID})
 		}
 		if w.segmenter.Add(link.CID, int64(min(link.Total, protocol.MaxBlock))) {
 			return w.cut(ctx)
