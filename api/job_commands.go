@@ -32,7 +32,9 @@ type CommandTask struct {
 	Task  string        `json:"task"` // STAGE/INDEX
 	Env   []string      `json:"env"`  // the job's variables and those that identify the task
 	Files []ProgramFile `json:"files"`
-	Cores int           `json:"cores"`
+	// FileSet, if set, is a directory with more files; see JobSpec.FileSet.
+	FileSet protocol.CID `json:"file_set,omitempty"`
+	Cores   int          `json:"cores"`
 	// Script reports that the task has a checkpoint; see protocol.Policy.Script.
 	Script bool `json:"script"`
 }

@@ -20,6 +20,10 @@ type LogEntry struct {
 	CommandsFailed int `json:"commands_failed"`
 	// Unavailable means that the run failed because its node cannot run the job at all.
 	Unavailable bool `json:"unavailable,omitempty"`
+	// Interrupted says why the run was stopped before its program had ended.
+	Interrupted string `json:"interrupted,omitempty"`
+	// Running means that the run has not ended. Log then has only its latest lines.
+	Running bool `json:"running,omitempty"`
 }
 
 // LogPart is a chunk of the live log of one run of a task.

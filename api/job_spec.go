@@ -19,6 +19,8 @@ type JobSpec struct {
 	Inputs []string `json:"inputs,omitempty"`
 	// Files lists paths on this node that are placed in each task's working directory.
 	Files []string `json:"files,omitempty"`
+	// FileSet is a directory in this node's store whose entries are placed there too, for shell commands.
+	FileSet protocol.CID `json:"file_set,omitempty"`
 	// Content lists paths on this node or CIDs that the job's commands read by CID through their
 	// node. The mesh retains them like inputs, but does not copy them into the tasks' directories.
 	// The commands get MESHNODE_DIR, MESHNODE_NODE and MESHNODE_TASK_MEMORY, and one that prints

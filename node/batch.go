@@ -40,6 +40,13 @@ func (b *Batch) TaskInput(ctx context.Context, job protocol.CID, task string, w 
 	return b.service.TaskInput(ctx, job, task, w)
 }
 
+// Leftovers writes encoded reports to w, with the files that the job's scripts wrote and did not return.
+// Their workers keep them for a few days. It fails with ErrNotSubmitter on any node but the job's
+// submitter, and with ErrUnreachable if a worker is offline.
+func (b *Batch) Leftovers(ctx context.Context, job protocol.CID, w io.Writer) error {
+	return b.service.FetchLeftovers(ctx, job, w)
+}
+
 // FollowOutput calls each with the output of the job's scripts while they run, until the job ends.
 // The end of a run's output may be missing; its report has all of it.
 func (b *Batch) FollowOutput(ctx context.Context, job protocol.CID, each func(api.OutputChunk) error) error {

@@ -122,12 +122,23 @@ func (n *Node) ExportCAR(ctx context.Context, c protocol.CID, w io.Writer) error
 	return n.content.ExportCAR(ctx, c, w)
 }
 
-// StoreFileSet stores the files in r as one file, which can be the input of jobs; see
+// StoreBundle stores the files in r as one file, which can be the input of jobs; see
 // [StageSpec.Pieces]. It shares the blocks of unchanged files with earlier sets. Only this node keeps
-// it, until release is called. The format of r is that of the route /v1/filesets in
+// it, until release is called. The format of r is that of the route /v1/bundles in
 // docs/reference/http-api.md.
+func (n *Node) StoreBundle(ctx context.Context, r io.Reader) (root protocol.CID, release func(), err error) {
+	return n.content.StoreBundle(ctx, r)
+}
+
+// StoreFileSet is like StoreBundle for a directory, which r holds as a tar file; see JobSpec.FileSet.
+// It fails with ErrNoCapableNode if a worker runs a release that has no file sets.
 func (n *Node) StoreFileSet(ctx context.Context, r io.Reader) (root protocol.CID, release func(), err error) {
 	return n.content.StoreFileSet(ctx, r)
+}
+
+// ExportFileSet writes a stored directory to w as a tar file.
+func (n *Node) ExportFileSet(ctx context.Context, root protocol.CID, w io.Writer) error {
+	return n.content.ExportFileSet(ctx, root, w)
 }
 
 // ImportCAR stores a CAR file, and replicates and pins its roots as Add does. If the file is invalid,

@@ -95,8 +95,13 @@ func (n *Node) ResultParts(ctx context.Context, job protocol.CID, path string) (
 	return n.jobs.ResultParts(ctx, job, path)
 }
 
-// Logs calls each with the log of every finished run, including failed ones, in task order. It fails
-// with ErrUnknownJob.
+// RunningLogs is like Logs for the runs that are in progress, of which it has only the latest lines.
+func (n *Node) RunningLogs(ctx context.Context, job protocol.CID, each func(LogEntry) error) error {
+	return n.jobs.RunningLogs(ctx, job, each)
+}
+
+// Logs calls each with the log of every finished run, including failed and interrupted ones, in task
+// order. It fails with ErrUnknownJob.
 func (n *Node) Logs(ctx context.Context, job protocol.CID, each func(LogEntry) error) error {
 	return n.jobs.Logs(ctx, job, each)
 }

@@ -7,9 +7,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/repair"
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/storage"
 )
 
@@ -65,6 +67,20 @@ var (
 // DrainOptions.Force is set.
 func (n *Node) Drain(ctx context.Context, o DrainOptions, report func(DrainStatus)) (DrainStatus, error) {
 	return n.drainer.Drain(ctx, o, report)
+}
+
+// StopTasks makes the node refuse tasks, and stops those that it runs. It waits until they have ended,
+// which includes the grace period and the last checkpoint of a script. Close does not wait for those, and
+// Drain does. Undrain makes the node accept tasks again.
+func (n *Node) StopTasks(ctx context.Context) error {
+	const poll = 20 * time.Millisecond
+	err := n.engine.Drain(ctx, true)
+	for running := 1; err == nil && running > 0; {
+		if running, _, err = n.engine.Backlog(ctx); running > 0 {
+			lifetime.Sleep(ctx, poll)
+		}
+	}
+	return err
 }
 
 // Undrain returns the node to service, and cancels a Drain in progress.

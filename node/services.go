@@ -26,11 +26,13 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/exec/tenant"
+	"github.com/meshnode/meshnode/internal/exec/workspace"
 	"github.com/meshnode/meshnode/internal/job/batch"
 	"github.com/meshnode/meshnode/internal/job/checkpoint"
 	"github.com/meshnode/meshnode/internal/job/client"
 	"github.com/meshnode/meshnode/internal/job/engine"
 	"github.com/meshnode/meshnode/internal/job/ledger"
+	"github.com/meshnode/meshnode/internal/job/leftover"
 	"github.com/meshnode/meshnode/internal/job/pause"
 	"github.com/meshnode/meshnode/internal/job/retention"
 	"github.com/meshnode/meshnode/internal/job/submit"
@@ -48,11 +50,12 @@ import (
 
 // Folders in a node's directory.
 const (
-	storeFolder   = "store"
-	meshFolder    = content.KeyFolder
-	scratchFolder = "tmp"
-	tasksFolder   = "tasks"
-	workersFolder = "guests"
+	storeFolder     = "store"
+	meshFolder      = content.KeyFolder
+	scratchFolder   = "tmp"
+	leftoversFolder = "leftovers"
+	tasksFolder     = "tasks"
+	workersFolder   = "guests"
 )
 
 const (
@@ -103,6 +106,7 @@ type services struct {
 
 	batch       *batch.Service
 	checkpoints *checkpoint.Service
+	leftovers   *leftover.Service
 }
 
 // openServices creates the services and connects them. It starts none.
@@ -142,7 +146,7 @@ func (n *Node) openStore() (err error) {
 			"bytes", m.Bytes, "kept_aside", m.Aside)
 	}
 	for _, dir := range []string{n.cfg.path(scratchFolder), n.cfg.path(tasksFolder)} { // left by an earlier run
-		if err := errors.Join(subprocess.RemoveAll(dir), os.MkdirAll(dir, 0o700)); err != nil {
+		if err := errors.Join(workspace.RemoveAll(dir), os.MkdirAll(dir, 0o700)); err != nil {
 			return errors.Join(fmt.Errorf("clearing temporary files: %w", err), n.store.Close())
 		}
 	}
@@ -255,12 +259,19 @@ func (n *Node) openJobs() (err error) {
 	jobState := func(ctx context.Context, job protocol.CID) (protocol.JobState, error) { return n.jobs.State(ctx, job) } // n.jobs is set below
 	lookup := func(ctx context.Context, job protocol.CID) (protocol.JobState, error) { return n.jobs.Lookup(ctx, job) }
 	runs := func(ctx context.Context, st protocol.JobState) []protocol.TaskRun { return n.jobs.Runs(ctx, st) }
-	n.checkpoints, err = checkpoint.New(checkpoint.Config{Cluster: n.cluster, Store: n.store, Replicas: n.replicas, JobState: lookup, Runs: runs, Logger: log})
+	n.checkpoints, err = checkpoint.New(checkpoint.Config{
+		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, JobState: lookup, Runs: runs, Logger: log,
+		Scratch: c.path(scratchFolder),
+	})
 	if err != nil {
 		return err
 	}
+	n.leftovers = leftover.New(leftover.Config{Cluster: n.cluster, Dir: c.path(leftoversFolder), Lookup: lookup})
+	returned := func(ctx context.Context, jobs []protocol.CID, to *workspace.Source) error {
+		return n.batch.Returned(ctx, jobs, to)
+	}
 	n.runner = task.NewRunner(task.Config{
-		Checkpoints: n.checkpoints, Residents: n.children,
+		Checkpoints: n.checkpoints, Returned: returned, Leftovers: n.leftovers, Residents: n.children,
 		Store: n.store, Subprocesses: cmp.Or(c.Guests, n.children), Tenants: n.tenants, Funcs: funcs, Dir: c.path(tasksFolder), Key: n.cluster.Key(),
 		Inputs: engine.Inputs{Replicas: n.replicas, Logger: log}, SortMemory: c.sortMemory(),
 		Host:   task.Host{Dir: c.Dir, Name: n.cluster.Name(), Memory: c.Memory},
@@ -307,7 +318,7 @@ func (n *Node) openJobs() (err error) {
 	}
 	n.batch = &batch.Service{
 		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Jobs: n.jobs, Coordinators: n.engine,
-		Checkpoints: n.checkpoints, Submitter: n.submit, Logger: log,
+		Checkpoints: n.checkpoints, Leftovers: n.leftovers, Submitter: n.submit, Logger: log,
 	}
 	n.calls = callhost.New(callhost.Config{
 		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Importer: n.content, Runner: n.runner, NewSlot: n.engine.NewSlot,
@@ -331,6 +342,7 @@ func (n *Node) startServices() error {
 	n.group.Run(n.submit.Custodian.Resume)
 	n.group.Run(n.batch.Run)
 	n.group.Run(n.checkpoints.Run)
+	n.group.Run(n.leftovers.Run)
 	n.group.Run(func(ctx context.Context) {
 		if lifetime.Await(ctx, n.Ready()) {
 			n.files.Run(ctx)

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/fxamacker/cbor/v2"
+
+	"github.com/meshnode/meshnode/protocol/internal/items"
 )
 
 // ErrTooLarge is returned for a message that exceeds its size limit.
@@ -124,42 +126,13 @@ func messageOptions() cbor.DecOptions {
 // The caller must check the bounds of v's fields.
 func DecodeMessageInto(b []byte, v any) error {
 	// The decoder allocates a whole list before any element can be validated, so count first.
-	if n := countItems(b); n > MaxItems {
+	if n := items.Count(b, MaxItems); n > MaxItems {
 		return fmt.Errorf("decoding a %T: %w: more than %d items", v, ErrBounds, MaxItems)
 	}
 	if err := messageDecoding.Unmarshal(b, v); err != nil {
 		return fmt.Errorf("decoding a %T: %w", v, err)
 	}
 	return nil
-}
-
-// countItems counts the CBOR items in b, including nested ones, by reading heads and skipping the
-// content of strings (RFC 8949, section 3). It stops after MaxItems, or at malformed input, which
-// the decoder rejects.
-func countItems(b []byte) int {
-	n := 0
-	for len(b) > 0 && n <= MaxItems {
-		n++
-		major, info := b[0]>>5, b[0]&31
-		arg, size := uint64(info), 0
-		if info >= 24 && info <= 27 {
-			size = 1 << (info - 24)
-			if len(b) <= size {
-				return n
-			}
-			var wide [8]byte
-			copy(wide[8-size:], b[1:1+size])
-			arg = binary.BigEndian.Uint64(wide[:])
-		}
-		b = b[1+size:]
-		if major == 2 || major == 3 { // byte and text strings
-			if arg > uint64(len(b)) {
-				return n
-			}
-			b = b[arg:]
-		}
-	}
-	return n
 }
 
 // Cut truncates text to at most the given number of bytes and drops invalid UTF-8, which would make

@@ -37,11 +37,13 @@ const (
 	Lost FactKind = "lost"
 	// Cleared means that the author saw some of the jobs in the manifest's After succeed.
 	Cleared FactKind = "cleared"
+	// Interrupted means that the author stopped its run of a task. It only records the run's log.
+	Interrupted FactKind = "interrupted"
 )
 
 // JobFacts returns the kinds of facts that concern a whole job.
 func JobFacts() []FactKind {
-	return []FactKind{Started, Committed, Cleared, Stopped, Sampled, Final, Failed, Cancelled, Removed}
+	return []FactKind{Started, Committed, Cleared, Stopped, Sampled, Final, Failed, Cancelled, Removed, Interrupted}
 }
 
 // FailKind is the reason that a run of a task failed.
@@ -133,7 +135,7 @@ type Fact struct {
 	By   peer.ID   `cbor:"3,keyasint"`
 	At   time.Time `cbor:"4,keyasint"`
 	Root CID       `cbor:"5,keyasint"` // Sampled, Final
-	Text string    `cbor:"6,keyasint"` // Stopped, Failed, Cancelled: why
+	Text string    `cbor:"6,keyasint"` // Stopped, Failed, Cancelled, Interrupted: why
 	Run  *Failure  `cbor:"7,keyasint"` // FailedRun
 	// Copies is the number of verified copies when the job was committed or ended.
 	Copies int `cbor:"8,keyasint"`
@@ -141,6 +143,15 @@ type Fact struct {
 	Seed Digest `cbor:"9,keyasint,omitzero"`
 	Loss *Loss  `cbor:"10,keyasint,omitempty"` // Lost
 	Met  *Met   `cbor:"11,keyasint,omitempty"` // Cleared
+
+	Cut *Interruption `cbor:"12,keyasint,omitempty"` // Interrupted
+}
+
+// Interruption describes a run that ended before its program did.
+type Interruption struct {
+	Task Key           `cbor:"1,keyasint"`
+	Took time.Duration `cbor:"2,keyasint"`
+	Log  CID           `cbor:"3,keyasint"`
 }
 
 // SignFact sets f.By from the key and signs f. The fact's text may quote arbitrary program output,
@@ -194,6 +205,9 @@ func (f *Fact) check() error {
 	}
 	if l := f.Loss; (f.Kind == Lost) != (l != nil) || l != nil && (!l.Task.valid() || l.Round < 1 || len(l.Receipts) > MaxLostReceipts) {
 		return fmt.Errorf("%w: a malformed loss", ErrReceipt)
+	}
+	if (f.Kind == Interrupted) != (f.Cut != nil) || f.Cut != nil && !f.Cut.Task.valid() {
+		return fmt.Errorf("%w: a malformed interruption", ErrReceipt)
 	}
 	if (f.Kind == Cleared) != (f.Met != nil) || f.Met != nil && len(f.Met.Jobs) > MaxAfter {
 		return fmt.Errorf("%w: a malformed list of dependencies", ErrReceipt)

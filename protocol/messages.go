@@ -71,6 +71,7 @@ type Needs struct {
 	// Pinned means that only the node that holds the task may run it, and only once. It is not
 	// sent, because the receiver of a task has its manifest.
 	Pinned bool `cbor:"-"`
+	Script bool `cbor:"-" json:"-"` // see Policy.Script; it is not sent either
 	// Recipients, if set, lists the only nodes that can decrypt the task's secrets. Like Pinned, it
 	// is not sent.
 	Recipients []peer.ID `cbor:"-" json:"-"`

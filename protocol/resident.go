@@ -7,6 +7,12 @@ import "slices"
 // resident command as a plain one.
 const LabelResident = "meshnode/resident"
 
+// LabelFileSets is like LabelResident for the nodes that know FileSetName.
+const LabelFileSets = "meshnode/filesets"
+
+// FileSetName names the file of a program that is a directory, whose entries the program gets instead.
+const FileSetName = ".meshnode-files"
+
 // NeedsResidents reports whether the job must require LabelResident.
 func (m *Manifest) NeedsResidents() bool {
 	return m.HasBinary() || slices.ContainsFunc(m.Stages, func(s Stage) bool { return s.hasResident() })

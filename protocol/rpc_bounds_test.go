@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/protocol/internal/items"
 )
 
 // read reports whether a response is accepted.
@@ -105,7 +107,7 @@ func TestFullAnswersFit(t *testing.T) {
 		sampleOf(ExplainCall, Explain{}, ExplainAnswer{Story: history}),
 	} {
 		if got, err := s.toAnswer(s.answer); err != nil || !reflect.DeepEqual(got, s.a) {
-			t.Errorf("%s: %d bytes of %d items do not arrive: %v", s.name, len(s.answer), countItems(s.answer), err)
+			t.Errorf("%s: %d bytes of %d items do not arrive: %v", s.name, len(s.answer), items.Count(s.answer, MaxItems), err)
 		}
 	}
 }
@@ -132,7 +134,7 @@ func TestManyItemsAreRefusedUnread(t *testing.T) {
 		t.Errorf("refusing it took %v allocations", refused)
 	}
 	for _, b := range [][]byte{{0x9f}, {0x58}, {0x5b, 255, 255, 255, 255, 255, 255, 255, 255}, {0x45, 1}, {0xff}} {
-		if n := countItems(b); n != 1 {
+		if n := items.Count(b, MaxItems); n != 1 {
 			t.Errorf("%x has %d items", b, n)
 		}
 	}
@@ -182,7 +184,7 @@ func TestCountItems(t *testing.T) {
 		5: map[string]int{"a": 1 << 40, "b": 2},
 		8: []any{[]byte("bytes"), link("a"), 1.5, []any{nil, true}},
 	} {
-		if got := countItems(Encode(v)); got != want {
+		if got := items.Count(Encode(v), MaxItems); got != want {
 			t.Errorf("%v has %d items, want %d", v, got, want)
 		}
 	}

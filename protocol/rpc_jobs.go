@@ -457,5 +457,6 @@ type TaskRun struct {
 
 	Item *FailedItem `cbor:"12,keyasint,omitempty"` // see Failure.Item; coordinators of earlier releases omit it
 	// Unavailable means that the failure has the code [Unavailable]. Those coordinators omit it too.
-	Unavailable bool `cbor:"13,keyasint,omitempty"`
+	Unavailable bool   `cbor:"13,keyasint,omitempty"`
+	Interrupted string `cbor:"14,keyasint,omitempty"` // why the worker stopped the run, which then has no result
 }

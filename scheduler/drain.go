@@ -22,16 +22,20 @@ func (w *Worker) Drain(running bool) []Effect {
 	return w.vacate(func(*workItem) bool { return running })
 }
 
-// vacate returns the queued tasks, and stops and returns the matching ones that have started.
+// vacate returns the queued tasks, and stops and returns the matching ones that have started. A script
+// is returned only when it has ended, so that its next run finds the checkpoint that it saves meanwhile.
 func (w *Worker) vacate(match func(*workItem) bool) []Effect {
 	back := w.emptyQueue()
 	var out []Effect
 	w.eachStarted(func(x *workItem) {
-		if match(x) && !x.returned {
+		if !match(x) || x.returned || x.leaving {
+			return
+		}
+		if x.leaving = x.needs.Script; !x.leaving {
 			x.returned = true
 			back.add(x.job, x.task)
-			out = append(out, Stop{Job: x.job, Task: x.task})
 		}
+		out = append(out, Stop{Job: x.job, Task: x.task})
 	})
 	return append(out, back.effects()...)
 }

@@ -20,6 +20,8 @@ const (
 	maxFailuresPerTask = protocol.MaxRetries + 28
 	// maxFailures bounds the failed runs of one job.
 	maxFailures = 1024
+	// maxInterruptions bounds the interrupted runs of one job. The latest are kept.
+	maxInterruptions = 256
 )
 
 // facts holds a job's signed statements: those about the whole job, about failed runs, and about
@@ -79,7 +81,11 @@ func (f *facts) add(signed protocol.Signed, open *protocol.Fact) bool {
 		return true
 	}
 	if open.Run == nil {
-		list, added := insertBounded(f.job[open.Kind], s, maxFactsOfKind, byRootAndTime)
+		limit, order := maxFactsOfKind, byRootAndTime
+		if open.Cut != nil {
+			limit, order = maxInterruptions, func(a, b statement) int { return byRootAndTime(b, a) }
+		}
+		list, added := insertBounded(f.job[open.Kind], s, limit, order)
 		f.job[open.Kind] = list
 		return added
 	}

@@ -100,8 +100,9 @@ func (e Ending) Diverged() bool {
 func (e Ending) Version() protocol.Digest {
 	var b []byte
 	for _, kind := range protocol.JobFacts() {
-		if kind == protocol.Started || kind == protocol.Committed || kind == protocol.Cleared || kind == protocol.Sampled {
-			continue // they matter only while the job runs, and workers often lack them
+		if kind == protocol.Started || kind == protocol.Committed || kind == protocol.Cleared || kind == protocol.Sampled ||
+			kind == protocol.Interrupted {
+			continue // they do not affect how it has ended, and workers often lack them
 		}
 		for _, f := range e.plan.Ledger.facts.job[kind] {
 			b = append(b, f.id[:]...)

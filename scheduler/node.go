@@ -84,7 +84,7 @@ func (n *Node) Can(needs protocol.Needs) string {
 	}
 	for _, l := range needs.Labels {
 		if !slices.Contains(n.Has.Labels, l) {
-			if l == protocol.LabelResident {
+			if l == protocol.LabelResident || l == protocol.LabelFileSets {
 				return "it runs an earlier release (update it)"
 			}
 			if strings.HasPrefix(l, "os=") || strings.HasPrefix(l, "arch=") {
@@ -109,7 +109,7 @@ func NeedsOf(m *protocol.Manifest, stage int) protocol.Needs {
 	s := &m.Stages[stage]
 	if len(s.Steps) > 0 {
 		n = m.Require.Needs()
-		n.Pinned = m.Policy.Once
+		n.Pinned, n.Script = m.Policy.Once, m.Policy.Script
 	} else if s.Combine != nil && s.Combine.Kind == protocol.Binary {
 		n.Labels = []string{protocol.LabelResident}
 	}

@@ -87,3 +87,17 @@ func TestSimulationPauses(t *testing.T) {
 		}
 	}
 }
+
+func TestPausedScriptIsReturnedWhenItHasEnded(t *testing.T) {
+	w := loadedWorker(noon, 1, protocol.Needs{Script: true})
+	if back, stops := gaveBack(w.Pause()); len(back) != 0 || stops != 1 {
+		t.Errorf("%d tasks given back and %d stopped, want 0 and 1", len(back), stops)
+	}
+	claims := w.Claims(noon)
+	if len(claims) != 1 {
+		t.Fatalf("during its grace period, the claims are %v", claims)
+	}
+	if back, _ := gaveBack(w.Ended(noon, claims[0].Job, claims[0].Tasks[0], 0)); len(back) != 1 || len(w.Claims(noon)) != 0 {
+		t.Errorf("after its end, %d tasks are given back, and the claims are %v", len(back), w.Claims(noon))
+	}
+}

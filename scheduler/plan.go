@@ -104,6 +104,9 @@ func (p *Plan) AddFact(signed protocol.Signed, open *protocol.Fact) bool {
 	return true
 }
 
+// HasResult reports whether task k has a result that counts.
+func (p *Plan) HasResult(k protocol.Key) bool { return p.isDone(k) }
+
 // isDone reports whether task k has a result that counts.
 func (p *Plan) isDone(k protocol.Key) bool { return p.tasks.get(k).result != "" }
 

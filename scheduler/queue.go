@@ -94,6 +94,7 @@ type workItem struct {
 	started      time.Time  // when it began to run
 	until        time.Time  // for a stolen task, how long this node still claims it
 	returned     bool       // it was returned while running, and is no longer claimed
+	leaving      bool       // it was stopped, and is returned when it has ended
 	dropped      bool       // it is no longer wanted, and is not requeued after a recall
 	then         []workItem // the rest of its span
 }

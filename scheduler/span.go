@@ -87,6 +87,7 @@ func (w *Worker) Recalled(now time.Time, job protocol.CID, k protocol.Key) []Eff
 	rest := slices.DeleteFunc(w.running[at].then, func(x workItem) bool { return x.returned || x.dropped })
 	w.running[at].then = nil
 	for _, x := range rest {
+		x.leaving = false
 		w.queue = insert(w.queue, x)
 	}
 	if !w.accepts() {

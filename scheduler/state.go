@@ -113,6 +113,12 @@ func (s *Steward) held() (running, queued int) {
 // counts, the first has Counts set.
 func (p *Plan) Runs() []protocol.TaskRun {
 	var out []protocol.TaskRun
+	for _, s := range slices.Backward(p.Ledger.facts.job[protocol.Interrupted]) {
+		if f := s.open; f.Cut.Task.Stage < len(p.Manifest.Stages) {
+			stage := p.Manifest.Stages[f.Cut.Task.Stage].Name
+			out = append(out, protocol.TaskRun{Task: f.Cut.Task, Stage: stage, Worker: f.By, Took: f.Cut.Took, Log: f.Cut.Log, Interrupted: f.Text})
+		}
+	}
 	p.Ledger.tasks.each(func(k protocol.Key, t *record) {
 		result, counted := p.tasks.get(k).result, false
 		for _, e := range t.receipts {

@@ -300,15 +300,19 @@ func (w *Worker) fill(now time.Time) []Effect {
 // task stays claimed until Told, so that no other node runs it while its result is being copied.
 func (w *Worker) Ended(now time.Time, job protocol.CID, k protocol.Key, took time.Duration) []Effect {
 	w.took.add(took)
+	var back returns
 	if at := slices.IndexFunc(w.running, func(x workItem) bool { return x.is(job, k) }); at >= 0 {
 		x := &w.running[at]
-		w.ending = append(w.ending, workItem{job: job, task: k, returned: x.returned})
+		if x.leaving {
+			back.add(job, k)
+		}
+		w.ending = append(w.ending, workItem{job: job, task: k, returned: x.returned || x.leaving})
 		if len(x.then) > 0 {
 			next := x.then[0]
 			next.started, next.then, next.grant = x.started, x.then[1:], x.grant
 			w.order.serve(next.begin)
 			*x = next
-			return nil
+			return back.effects()
 		}
 		w.pool.Release(x.grant)
 		w.running = slices.Delete(w.running, at, at+1)
@@ -316,7 +320,7 @@ func (w *Worker) Ended(now time.Time, job protocol.CID, k protocol.Key, took tim
 	if len(w.queue) == 0 && len(w.running) == 0 {
 		w.order.reset()
 	}
-	return w.fill(now)
+	return append(back.effects(), w.fill(now)...)
 }
 
 // Told records that the ends of tasks have been sent to the coordinators, or need not be sent.

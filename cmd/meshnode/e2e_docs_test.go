@@ -16,10 +16,10 @@ func TestDocExamples(t *testing.T) {
 	runDocExamples(t, pages, "--allow-exec")
 }
 
-// TestDocExamplesInSandbox runs the blocks of all pages on nodes that confine their commands.
+// TestDocExamplesInSandbox runs the blocks of all pages on nodes that confine their commands. It
+// runs alone: its workers unpack hundreds of megabytes at a low priority, and starve beside other tests.
 func TestDocExamplesInSandbox(t *testing.T) {
 	needs.Time(t, "it repeats every example")
 	needsSandbox(t)
-	t.Parallel()
 	runDocExamples(t, docPages(t, "manual"), "--sandbox")
 }

@@ -104,6 +104,8 @@ meshnode job result JOB --files thumbnails`,
 			switch {
 			case out.Parts && out.Path == "":
 				return x.usagef("--parts creates a folder: name it with --out")
+			case out.Leftovers && (out.Files == "" || out.Path != ""):
+				return x.usagef("--leftovers fetches only files: name their directory with --files")
 			case out.Force && out.Files == "":
 				return x.usagef("--force applies only to --files")
 			}
@@ -114,7 +116,8 @@ meshnode job result JOB --files thumbnails`,
 	cmd.Flags().StringVarP(&out.Path, "out", "o", "", "file for the result, local or mesh:/PATH; with --parts, a new folder")
 	cmd.Flags().BoolVar(&out.Parts, "parts", false, "write one file per partition: part-00000, part-00001, ...")
 	cmd.Flags().BoolVar(&out.Partial, "partial", false, "for a failed or cancelled job, output the tasks that finished")
-	cmd.Flags().StringVar(&out.Files, "files", "", "directory for the files that commands returned (--return)")
+	cmd.Flags().StringVar(&out.Files, "files", "", "directory for the files that commands returned (--return), local or mesh:/PATH")
+	cmd.Flags().BoolVar(&out.Leftovers, "leftovers", false, "with --files: fetch the files that scripts wrote and did not return")
 	cmd.Flags().BoolVar(&out.Force, "force", false, "with --files: replace existing files")
 	return cmd
 }

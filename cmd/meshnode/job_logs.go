@@ -12,6 +12,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -22,8 +23,8 @@ func newJobLogs(a *app) *cobra.Command {
 	cmd := a.define(command{
 		use:   "logs JOB",
 		short: "Print the standard error of a job's tasks",
-		details: `Each finished run is printed in task order, including failed runs. With --follow, the logs
-of running tasks are streamed until the job ends. With --json, each entry is one line.
+		details: `Each ended run is printed in task order, and then the latest lines of each running one. With
+--follow, the logs are streamed until the job ends. With --json, each entry is one line.
 The log of a job of meshnode submit also has its standard output.`,
 		example: "meshnode job logs JOB\nmeshnode job logs JOB --task 0/12\nmeshnode job logs JOB --failed\n" +
 			"meshnode job logs -f JOB                # Ctrl-C leaves the job running.",
@@ -68,13 +69,17 @@ type logPrinter struct {
 
 func printLogs(ctx context.Context, c *localapi.Client, job protocol.CID, p logPrinter) error {
 	printed := 0
-	err := c.Logs(ctx, job, func(e node.LogEntry) error {
+	show := func(e node.LogEntry) error {
 		if !p.wants(e.Task, e.Stage) || p.failed && !hasFailed(e) {
 			return nil
 		}
 		printed++
 		return p.print(e)
-	})
+	}
+	err := c.Logs(ctx, job, show)
+	if has, _ := c.Has(ctx, route.RunningLogs.Route); err == nil && has && !p.failed {
+		_, err = route.RunningLogs.Call(ctx, c, job, show)
+	}
 	if err != nil || printed > 0 {
 		return err
 	}
@@ -83,7 +88,7 @@ func printLogs(ctx context.Context, c *localapi.Client, job protocol.CID, p logP
 			return err
 		}
 	}
-	note := "no task has finished yet; follow the running tasks with: meshnode job logs -f " + job.String()
+	note := "no task has finished or printed anything yet; follow the running tasks with: meshnode job logs -f " + job.String()
 	switch st, err := c.JobStatus(ctx, job); {
 	case p.task != "" && !p.failed:
 		return fmt.Errorf("task %s has no finished run", p.task)
@@ -112,8 +117,13 @@ func (p logPrinter) print(e node.LogEntry) error {
 		return render.JSONLine(p.w, e)
 	}
 	head := fmt.Sprintf("== task %s (%s) on %s, %s", e.Task, render.Printable(e.Stage), p.names.Of(e.Worker), render.Duration(e.Took))
-	if e.Failed != "" {
+	switch {
+	case e.Running:
+		head = fmt.Sprintf("== task %s (%s) on %s, running", e.Task, render.Printable(e.Stage), p.names.Of(e.Worker))
+	case e.Failed != "":
 		head += ", failed: " + render.Printable(e.Failed)
+	case e.Interrupted != "":
+		head += ", interrupted: " + render.Printable(e.Interrupted)
 	}
 	if _, err := fmt.Fprintln(p.w, head); err != nil {
 		return err

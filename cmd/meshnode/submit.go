@@ -21,6 +21,9 @@ import (
 // script. Scripts often have flags of their own with the other names, such as --name or --file.
 var oftenMisplaced = []string{"after", "array", "cpus", "gpu-memory", "gpus", "memory", "python-env", "return", "secret", "wait"}
 
+// maxScriptLog is the longest log that job logs reads.
+const maxScriptLog = 256 << 20
+
 // submitFlags binds the flags of submit to its options.
 type submitFlags struct {
 	batch.Submission
@@ -34,7 +37,7 @@ func newSubmit(a *app) *cobra.Command {
 		use:   "submit [OPTIONS] {SCRIPT [ARGS] | -- COMMAND}",
 		short: "Run a script on a node that has room for it",
 		details: `Submit prints the job's ID and returns. The job does not need this machine, and runs again
-only if its node is lost; it then finds what it last wrote to $MESHNODE_CHECKPOINT.
+only if its node is lost; it then finds its last $MESHNODE_CHECKPOINT and the outputs up to it.
 
 The script runs in a temporary directory on a node with --sandbox or --allow-exec. It gets
 --file and the arguments that are relative paths of files, and only --return files come
@@ -62,16 +65,18 @@ func (o *submitFlags) register(cmd *cobra.Command) {
 	f.SortFlags = false
 	f.BoolVar(&o.Wait, "wait", false, "print the script's output as it runs, fetch --return files, and exit with its status")
 	f.StringVar(&spec.Name, "name", "", "name of the job (default: the script)")
-	f.StringArrayVar(&o.Files, "file", nil, "send this file or directory; may be repeated")
-	f.StringArrayVar(&o.Returns, "return", nil, "bring back this file or directory, where {} is the array index; may be repeated")
+	f.StringArrayVar(&o.Files, "file", nil, "send this file, directory, pattern or mesh:/PATH; may be repeated")
+	f.StringArrayVar(&o.Returns, "return", nil, "bring back this file, directory or pattern, or all changes with .; {} is the array index; may be repeated")
 	f.StringVar(&o.array, "array", "", "run one task for each index, such as 1-100, 0-90:10 or 1,5,7")
-	f.StringArrayVar(&o.After, "after", nil, "start only after this job has succeeded; may be repeated")
+	f.StringArrayVar(&o.After, "after", nil, "start after this job has succeeded, with the files that it returned; may be repeated")
 	f.StringArrayVar(&o.env, "env", nil, "pass NAME=VALUE, or the variable NAME; may be repeated")
 	pythonenv.Flag(f, &o.PythonEnv)
 	secretFlag(f, &spec.Secrets)
 	f.Var(flagvalue.Size(&spec.Memory), "memory", "memory that each task reserves, and its limit")
 	resourceFlags(f, &spec.Require)
 	f.Var(flagvalue.Seconds(&o.Timeout), "timeout", "kill a task after this time, in seconds or as in 90s or 5m (default: no limit)")
+	f.Var(flagvalue.Seconds(&o.Grace), "grace", "time between SIGTERM and SIGKILL when a task is stopped (default 10s)")
+	f.Var(flagvalue.Size(&spec.LogLimit), "log-limit", "log size kept for one run, up to 256MiB (default 16MiB)")
 	f.IntVar(&spec.Policy.Tries, "retries", 1, "try a failing task up to this many times")
 	f.Var(flagvalue.Size(&o.Output), "output-limit", "kill a task that prints more than this (default: no limit)")
 	f.IntVar(&spec.Policy.Priority, "priority", 0, "priority of the tasks, from -100 to 100")
@@ -103,6 +108,8 @@ func (o *submitFlags) check(x *invocation) (err error) {
 		return fmt.Errorf("--priority must be from %d to %d", -protocol.MaxPriority, protocol.MaxPriority)
 	case x.changed("expire") && (o.Spec.Expire <= 0 || o.Spec.Expire > script.MaxRunTime):
 		return errors.New("--expire must be positive and at most 359d")
+	case o.Spec.LogLimit > maxScriptLog:
+		return errors.New("--log-limit must be at most 256MiB; write a longer log to a file, and --return it")
 	case o.Wait && o.JSON:
 		return errors.New("--wait prints the script's output, so it cannot be combined with --json")
 	}

@@ -48,13 +48,32 @@ func (l *HeadTail) Write(p []byte) (int, error) {
 	return n, nil
 }
 
+// gapFormat separates the head from the tail.
+const gapFormat = "\n... %d bytes left out ...\n"
+
+// Append adds the Bytes of another HeadTail with the same limit, and counts what that one has dropped.
+func (l *HeadTail) Append(log []byte) {
+	head, tail := (l.limit+1)/2, len(log)-l.limit/2
+	var gone int64
+	if tail > head { // only a log with a gap exceeds the limit
+		if _, err := fmt.Sscanf(string(log[head:tail]), gapFormat, &gone); err == nil {
+			_, _ = l.Write(log[:head])
+			log = log[tail:]
+		}
+	}
+	_, _ = l.Write(log)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.total += gone
+}
+
 // Bytes returns the log. If bytes were dropped, a line between head and tail says how many.
 func (l *HeadTail) Bytes() []byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	out := append([]byte(nil), l.head...)
 	if gone := l.total - int64(len(l.head)+len(l.tail)); gone > 0 {
-		out = fmt.Appendf(out, "\n... %d bytes left out ...\n", gone)
+		out = fmt.Appendf(out, gapFormat, gone)
 	}
 	out = append(out, l.tail[l.next:]...)
 	return append(out, l.tail[:l.next]...)

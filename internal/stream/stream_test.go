@@ -48,3 +48,16 @@ func TestLinesAtAnyBoundary(t *testing.T) {
 		}
 	}
 }
+
+func TestAppendCountsWhatWasLeftOut(t *testing.T) {
+	inner, outer, direct := NewHeadTail(20), NewHeadTail(20), NewHeadTail(20)
+	text := bytes.Repeat([]byte("0123456"), 100)
+	for _, w := range []*HeadTail{inner, direct, direct} {
+		_, _ = w.Write(text)
+	}
+	outer.Append(inner.Bytes())
+	outer.Append(inner.Bytes())
+	if got, want := outer.Bytes(), direct.Bytes(); !bytes.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

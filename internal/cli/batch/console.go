@@ -52,6 +52,7 @@ func (c *console) live(chunk api.OutputChunk) error {
 		c.runs[r], c.run, c.offset = true, r, 0
 		c.parser = shellcmd.NewLiveParser(shellcmd.LiveSink{
 			Stdout: &c.stdout, Stderr: &c.stderr, End: func(*shellcmd.Outcome) { c.ended = true },
+			Restored: func(n int64) { c.stdout.mute = min(n, c.stdout.shown) },
 			Note: func(text string) {
 				if c.ended { // a note announces each further attempt
 					c.restart()
@@ -82,7 +83,7 @@ func (c *console) restart() {
 
 // finish prints the output in a report that has not been printed yet, and passes its files to
 // receive. It calls read once or twice.
-func (c *console) finish(read func(shellcmd.Sink) (*shellcmd.Outcome, error), receive func(shellcmd.File) (io.WriteCloser, error)) (*shellcmd.Outcome, error) {
+func (c *console) finish(read func(shellcmd.Sink) (*shellcmd.Outcome, error), receive shellcmd.CreateFunc) (*shellcmd.Outcome, error) {
 	if c.stdout.size+c.stderr.size > 0 {
 		stdout, stderr := &prefixHash{sha256.New(), c.stdout.size}, &prefixHash{sha256.New(), c.stderr.size}
 		if _, err := read(shellcmd.Sink{Stdout: stdout, Stderr: stderr}); err != nil {
@@ -107,6 +108,9 @@ type stream struct {
 	size int64
 	sum  hash.Hash
 	skip int64 // bytes to discard, because they were printed before
+	// A run that resumes from a checkpoint repeats the output up to it. Shown is the most that any run has
+	// printed, and mute the bytes of this one that are counted but not printed again.
+	shown, mute int64
 	// err is the first error of to. It lasts, because size counts the lost output as printed.
 	err error
 }
@@ -116,7 +120,8 @@ func (s *stream) Write(p []byte) (int, error) {
 	rest := p[skipped:]
 	s.skip, s.size = s.skip-skipped, s.size+int64(len(rest))
 	s.sum.Write(rest)
-	s.line = append(s.line, rest...)
+	muted := min(s.mute, int64(len(rest)))
+	s.line, s.mute = append(s.line, rest[muted:]...), s.mute-muted
 	ready := len(s.line)
 	if whole := bytes.LastIndexByte(s.line, '\n') + 1; s.lines && ready-whole < maxLine {
 		ready = whole
@@ -142,7 +147,8 @@ func (s *stream) flush() error { return s.print(len(s.line)) }
 
 // reset starts a new run. It drops an unfinished line of the old one.
 func (s *stream) reset() {
-	s.size, s.line = 0, nil
+	s.shown = max(s.shown, s.size-int64(len(s.line)))
+	s.size, s.mute, s.line = 0, 0, nil
 	s.sum.Reset()
 }
 

@@ -15,11 +15,14 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/cli/result"
+	"github.com/meshnode/meshnode/internal/data/fileset"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/task"
+	"github.com/meshnode/meshnode/internal/exec/workspace"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
@@ -52,17 +55,17 @@ func Shell(ctx context.Context, c *localapi.Client, job protocol.CID, o ShellOpt
 	if err != nil {
 		return err
 	}
-	defer subprocess.RemoveAll(temp)
+	defer workspace.RemoveAll(temp)
 	root, err := filepath.Abs(cmp.Or(o.Out, filepath.Join(temp, "task")))
 	if err == nil {
-		err = os.Mkdir(root, 0o700)
+		err = pathcheck.IsNew(root)
 	}
 	if err != nil {
 		return err
 	}
 	e, cmd, err := rebuild(ctx, c, job, t, temp, root)
 	if err != nil {
-		return errors.Join(fmt.Errorf("rebuilding task %s: %w", t.Task, err), subprocess.RemoveAll(root))
+		return errors.Join(fmt.Errorf("rebuilding task %s: %w", t.Task, err), workspace.RemoveAll(root))
 	}
 	args := o.Command
 	if len(args) == 0 {
@@ -91,6 +94,12 @@ func rebuild(ctx context.Context, c *localapi.Client, job protocol.CID, t api.Co
 		}
 		run.Program.Files = append(run.Program.Files, subprocess.File{Name: f.Name, Path: local, Exec: f.Exec})
 	}
+	if t.FileSet.Defined() {
+		run.FileSet = filepath.Join(temp, "set")
+		if err := fetchSet(ctx, c, t.FileSet, run.FileSet); err != nil {
+			return nil, nil, err
+		}
+	}
 	r, w := io.Pipe()
 	go func() { _ = w.CloseWithError(route.TaskInput.Call(ctx, c, route.Task{Job: job, Name: t.Task}, w)) }() // always returns nil
 	defer r.Close()
@@ -114,6 +123,23 @@ func rebuild(ctx context.Context, c *localapi.Client, job protocol.CID, t api.Co
 		})
 	}
 	return e, cmd, err
+}
+
+// fetchSet writes a file set to a new workspace.Source in dir.
+func fetchSet(ctx context.Context, c *localapi.Client, root protocol.CID, dir string) error {
+	source, err := workspace.NewSource(dir)
+	if err != nil {
+		return err
+	}
+	r, w := io.Pipe()
+	go func() { _ = w.CloseWithError(route.ExportFileSet.Call(ctx, c, root, w)) }() // always returns nil
+	defer r.Close()
+	if err := fileset.ReadTar(r, func(e fileset.Entry, content io.Reader) error {
+		return shellcmd.CreateFunc(source.Create).Copy(e.File, content)
+	}); err != nil {
+		return err
+	}
+	return source.Save()
 }
 
 // introduce tells the user of an interactive shell how to run the task.

@@ -59,7 +59,10 @@ func Submit(ctx context.Context, home config.Home, c *localapi.Client, s Submiss
 // send packs the job's files and submits it.
 func send(ctx context.Context, home config.Home, c *localapi.Client, s Submission, stderr *os.File) (protocol.CID, *script.Job, error) {
 	packing := progress.New(stderr, "storing files")
-	set, err := input.NewFileSet(ctx, c, packing.Bytes)
+	storing, release := context.WithCancel(ctx)
+	defer release()
+	s.Sharer = input.NewFileSet(storing, c, packing.Bytes)
+	set, err := input.NewBundle(ctx, c, packing.Bytes)
 	if err != nil {
 		packing.Close()
 		return "", nil, err

@@ -8,17 +8,16 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
-	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/advice"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/receive"
 	"github.com/meshnode/meshnode/internal/cli/render"
+	"github.com/meshnode/meshnode/internal/cli/result"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
-	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
 	"github.com/meshnode/meshnode/internal/frontend/script"
 	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/server/localapi"
@@ -48,7 +47,8 @@ type waiter struct {
 	finished map[int]bool
 	failed   int
 	first    *shellcmd.Outcome // of the failed task with the lowest index
-	lost     string            // describes files that a script wrote and did not return
+	files    receive.Receiver
+	lost     result.LostEffects
 }
 
 // wait prints the output of a job's scripts as they run, and writes the files that they return.
@@ -63,6 +63,7 @@ func wait(ctx context.Context, c *localapi.Client, id protocol.CID, job *script.
 		func(ctx context.Context) { w.noteWaiting(ctx, id) })
 	st, err := c.Follow(ctx, id, script.Stage, func(d api.TaskDone) error { return w.finish(ctx, d) })
 	stop()
+	w.files.Report(stderr)
 	if err == nil && !st.State.Ended() { // so that a following command finds the job ended
 		st, err = c.Wait(ctx, id, nil)
 	}
@@ -149,9 +150,8 @@ func (w *waiter) finish(ctx context.Context, d api.TaskDone) error {
 	if err != nil {
 		return fmt.Errorf("reading the result: %w", err)
 	}
-	if len(end.Left) > 0 && w.lost == "" {
-		w.lost = strings.Join(end.Left, ", ")
-	}
+	end.Removed = nil // a script's user knows that it works on copies
+	w.lost.Add(end, nil)
 	if end.Failed() {
 		if w.failed++; w.first == nil || end.Seq < w.first.Seq {
 			w.first = end
@@ -169,21 +169,21 @@ func (w *waiter) readReport(ctx context.Context, report protocol.CID, to shellcm
 
 // receiver returns the function that opens a task's returned files. It rejects files that were not
 // requested, because the worker chooses the names.
-func (w *waiter) receiver(task int) func(shellcmd.File) (io.WriteCloser, error) {
+func (w *waiter) receiver(task int) shellcmd.CreateFunc {
 	return func(f shellcmd.File) (io.WriteCloser, error) {
-		if !slices.ContainsFunc(w.job.Returns[task], func(name string) bool { return strings.HasPrefix(f.Name+"/", name+"/") }) {
-			return nil, fmt.Errorf("a worker returned %q, which was not requested", f.Name)
+		for _, r := range w.job.Returns[task] {
+			if _, ok := r.Admits(f); ok {
+				return w.files.Create(f, filepath.FromSlash(f.Name), w.job.Saw(f.Name))
+			}
 		}
-		return bundle.Receive(f, filepath.FromSlash(f.Name))
+		return nil, fmt.Errorf("a worker returned %q, which was not requested", f.Name)
 	}
 }
 
 // summarize returns the error for how an ended job went, with the exit status of its first failed
 // script.
 func (w *waiter) summarize(st api.JobStatus) error {
-	if w.lost != "" {
-		fmt.Fprintf(w.stderr, "meshnode: warning: the script wrote %s only on the worker\nhint: name such files with --return\n", render.Printable(w.lost))
-	}
+	w.lost.PrintScript(w.stderr, st.Job)
 	if missing := len(w.job.Returns) - len(w.finished); missing > 0 {
 		st.Error = w.names.Replace(st.Error)
 		if err := advice.JobError(st); err != nil {

@@ -45,6 +45,7 @@ func handOver(n *node.Node, within time.Duration, stderr io.Writer) {
 		defer cancel()
 		detachJobs(ctx, n, stderr)
 		warnLastNode(ctx, n, st, stderr)
+		_ = n.StopTasks(ctx) // those that take too long are killed
 		return
 	}
 	o := node.DrainOptions{Now: true, Force: true, Stay: true, Last: true, Timeout: within}

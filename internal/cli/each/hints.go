@@ -5,12 +5,10 @@ import (
 	"os"
 	"path"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/cli/advice"
 	"github.com/meshnode/meshnode/internal/cli/render"
-	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/plan"
 	"github.com/meshnode/meshnode/storage"
@@ -44,8 +42,8 @@ func missingFile(p *plan.Plan, x *outcome) string {
 		return hint
 	}
 	lies := func(name string) bool {
-		return slices.ContainsFunc(p.Options.BaseFiles, func(b string) bool { return strings.TrimPrefix(b, "./") == name }) ||
-			slices.ContainsFunc(x.job.Shell.Files, func(f shellcmd.File) bool { return f.Name == path.Join(x.job.Shell.Dir, name) })
+		_, sent := x.job.Packed.Input(path.Join(x.job.Shell.Dir, name))
+		return sent
 	}
 	for _, word := range advice.WordSeparator.Split(x.job.Shell.Command, -1) {
 		name := strings.TrimPrefix(word, "./")
@@ -74,7 +72,7 @@ func unsentArgument(p *plan.Plan, j *plan.Job, stderr string) string {
 	for _, arg := range j.Args {
 		if inTree, is := strings.CutPrefix(arg, "mesh:/"); is && advice.Mentions(stderr, arg) {
 			return render.Printable(arg) + " is passed as a plain string; to use files of the shared tree, " +
-				"run meshnode mount ~/mesh and pass ::: ~/mesh/" + render.ShellQuote(inTree)
+				"add --basefile " + render.ShellQuote(arg) + ", or run meshnode mount ~/mesh and pass ::: ~/mesh/" + render.ShellQuote(inTree)
 		}
 		info, err := os.Stat(arg)
 		if p.Rules.Args == bundle.SendNone || err != nil || info.Mode().IsRegular() || !advice.Mentions(stderr, strings.TrimRight(arg, "/")) {

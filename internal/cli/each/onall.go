@@ -137,12 +137,9 @@ func (b *broadcast) runOn(ctx context.Context, n api.Peer, queue []*plan.Job) er
 		b.miss(n, why, queue)
 		return nil
 	}
-	spec := api.CallSpec{Command: direct.Fallback, Commands: true, Node: n.ID.String(), Files: map[string]string{}}
+	spec := api.CallSpec{Command: direct.Fallback, Commands: true, Node: n.ID.String()}
 	spec.Reserve, spec.Secrets = b.runner.plan.Options.Require, b.runner.plan.Options.Secrets
 	spec.Reserve.Labels, spec.Reserve.Nodes = nil, nil // the selection has applied them
-	for _, name := range b.runner.bundle.ProgramFiles() {
-		spec.Files[name] = filepath.Join(b.runner.plan.Rules.Dir, name)
-	}
 	worker, err := b.runner.client.OpenProcess(ctx, spec)
 	if err != nil {
 		return err

@@ -195,7 +195,13 @@ func (r *runner) report(ctx context.Context, d api.TaskDone, to shellcmd.Sink) (
 // a crash in between repeats the output on --resume instead of losing it.
 func (r *runner) finish(ctx context.Context, x *outcome) error {
 	stdout, stderr, closeFiles := r.outputs(x)
-	to := shellcmd.Sink{Stdout: stdout, Stderr: stderr, File: x.job.Packed.Receive}
+	to := shellcmd.Sink{Stdout: stdout, Stderr: stderr, File: func(f shellcmd.File) (io.WriteCloser, error) {
+		local, err := x.job.Packed.Destination(f)
+		if err != nil {
+			return nil, err
+		}
+		return r.files.Create(f, local, x.job.Packed.Saw(f.Name))
+	}}
 	if r.plan.Results != nil {
 		files, err := r.resultFiles(x.job)
 		if err != nil {

@@ -24,10 +24,11 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/input"
 	"github.com/meshnode/meshnode/internal/cli/progress"
 	"github.com/meshnode/meshnode/internal/cli/pythonenv"
+	"github.com/meshnode/meshnode/internal/cli/receive"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/cli/result"
 	"github.com/meshnode/meshnode/internal/cli/submit"
-	"github.com/meshnode/meshnode/internal/data/fileset"
+	"github.com/meshnode/meshnode/internal/data/bundlefile"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/plan"
@@ -66,11 +67,14 @@ func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.
 		return err
 	}
 	defer c.Close()
-	var set fileset.Writer
+	var set bundlefile.Writer
 	if o.OnEveryNode() { // this process sends the files, without a job
-		set, err = fileset.NewSpool()
+		set, err = bundlefile.NewSpool()
 	} else {
-		set, err = input.NewFileSet(ctx, c, nil)
+		storing, release := context.WithCancel(ctx)
+		defer release()
+		p.Rules.Sharer = input.NewFileSet(storing, c, nil)
+		set, err = input.NewBundle(storing, c, nil)
 	}
 	if err != nil {
 		return err
@@ -93,6 +97,7 @@ func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.
 		return err
 	}
 	defer r.close()
+	defer r.files.Report(r.errout)
 	r.todo = p.Pending(ready.Jobs, r.log)
 	r.tally.Total = len(r.todo)
 	sent := r.todo
@@ -121,9 +126,9 @@ func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.
 	return r.all(ctx)
 }
 
-// seal completes the file set with the commands. All jobs of the run read this one set, so a retry
+// seal completes the bundle with the commands. All jobs of the run read this one set, so a retry
 // gets the original files even if a command has overwritten them.
-func (r *runner) seal(jobs []*plan.Job, set fileset.Writer) (err error) {
+func (r *runner) seal(jobs []*plan.Job, set bundlefile.Writer) (err error) {
 	for _, j := range jobs {
 		if err := r.bundle.Seal(&j.Shell, j.Packed); err != nil {
 			return err
@@ -161,7 +166,7 @@ type runner struct {
 	client *localapi.Client
 	bundle *bundle.Bundle
 	python *pythonenv.Env
-	input  string // the file set that bundle filled
+	input  string // the bundle that bundle filled
 	atOnce int    // 0 for one command per slot
 	out    io.Writer
 	errout *os.File
@@ -176,6 +181,7 @@ type runner struct {
 	show   *progress.Display
 	failed *failedCommand // the failed command with the lowest number
 	unsent string         // a warning about an argument that a successful command did not find
+	files  receive.Receiver
 	lost   result.LostEffects
 	safety submit.Safety
 	halted bool
@@ -316,7 +322,7 @@ func (r *runner) submit(ctx context.Context, jobs []*plan.Job) (protocol.CID, er
 			Name: stageName, Inputs: []string{r.input}, Pieces: pieces,
 			Steps: []api.ProgramSpec{{Kind: protocol.Exec, Command: text, Errands: true}},
 		}},
-		Files: r.bundle.ProgramFiles(), Env: r.plan.Env, Secrets: o.Secrets, Memory: o.Memory, Output: math.MaxInt64,
+		FileSet: r.bundle.FileSet, Env: r.plan.Env, Secrets: o.Secrets, Memory: o.Memory, Output: math.MaxInt64,
 		Timeout: o.Lifetime(), Expire: o.Expire, Require: o.Require,
 		Policy: protocol.Policy{Priority: o.Priority, AtOnce: r.atOnce, Delay: o.Delay, Once: o.Once, Speculate: o.Speculate},
 	}

@@ -28,8 +28,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/meshnode/meshnode/internal/disk"
-	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/tenant"
+	"github.com/meshnode/meshnode/internal/exec/workspace"
 )
 
 const (
@@ -117,7 +117,7 @@ func (c Cache) Remove(p Package) error {
 		if err := os.Rename(path, garbage); err != nil {
 			return err
 		}
-		return subprocess.RemoveAll(garbage)
+		return workspace.RemoveAll(garbage)
 	})
 }
 
@@ -129,7 +129,7 @@ func (c Cache) Sweep() error {
 			continue
 		}
 		path := c.path(e.sandbox, e.name)
-		if failed := ifUnused(path, func() error { return subprocess.RemoveAll(path) }); !errors.Is(failed, ErrInUse) {
+		if failed := ifUnused(path, func() error { return workspace.RemoveAll(path) }); !errors.Is(failed, ErrInUse) {
 			err = errors.Join(err, failed)
 		}
 	}

@@ -5,14 +5,12 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/receive"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
-	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 )
@@ -21,29 +19,22 @@ import (
 // arguments, and the files that they returned.
 type reportReader struct {
 	open  openFunc
-	files string // directory for returned files; "" discards them
+	files *receive.Receiver // nil discards the returned files
 
-	force bool // replace existing files
-
-	written                  map[string]bool // files that earlier commands returned
 	lost                     LostEffects
-	commands                 int    // in the complete result
-	overwritten              string // a file that several commands returned
-	total, failed, discarded int    // commands, failed commands, and discarded files
+	commands                 int // in the complete result
+	total, failed, discarded int // commands, failed commands, and discarded files
 	first                    *shellcmd.Outcome
 }
 
 // collectCommands writes the output of a job of each. It returns an error if any command failed.
 func (o Output) collectCommands(ctx context.Context, c *localapi.Client, st api.JobStatus, stdout, stderr io.Writer) error {
-	if o.Files != "" {
-		if err := os.MkdirAll(o.Files, 0o777); err != nil {
-			return err
-		}
-	}
-	r := &reportReader{files: o.Files, force: o.Force, commands: st.Parts}
-	err := o.writePieces(stdout, func(open openFunc) error {
-		r.open = open
-		return r.all(ctx, c, st, stderr)
+	r := &reportReader{commands: st.Parts}
+	err := o.withReceiver(ctx, c, stderr, func(files *receive.Receiver) error {
+		return o.writePieces(stdout, func(open openFunc) error {
+			r.open, r.files = open, files
+			return r.all(ctx, c, st, stderr)
+		})
 	})
 	if err != nil {
 		return err
@@ -118,37 +109,26 @@ func (r *reportReader) stream(write func(io.Writer) error, index int) error {
 	}
 }
 
-// receive opens the destination of a returned file. The worker chose its name, so it replaces an
-// existing file only with --force.
+// receive opens the destination of a returned file.
 func (r *reportReader) receive(f shellcmd.File) (io.WriteCloser, error) {
-	if r.files == "" {
-		if !f.Folder {
-			r.discarded++
-		}
-		return nil, nil
+	if r.files != nil {
+		return createIn(r.files, f)
 	}
-	to := filepath.Join(r.files, filepath.FromSlash(f.Name))
-	if _, err := os.Lstat(to); err == nil && !f.Folder && !r.force && !r.written[to] {
-		return nil, clierr.WithHint(fmt.Errorf("%s already exists", render.Printable(to)), "add --force to replace existing files, or name another directory")
+	if !f.Folder {
+		r.discarded++
 	}
-	if r.written == nil {
-		r.written = map[string]bool{}
-	}
-	if r.written[to] && !f.Folder {
-		r.overwritten = to
-	}
-	r.written[to] = true
-	return bundle.Receive(f, to)
+	return nil, nil
 }
 
 // summarize prints warnings, and returns an error if a command failed.
 func (r *reportReader) summarize(st api.JobStatus, stderr io.Writer) error {
-	r.lost.Print(stderr)
+	if r.lost.kept || r.lost.warning != "" { // only scripts have those
+		r.lost.PrintScript(stderr, st.Job)
+	} else {
+		r.lost.Print(stderr)
+	}
 	if r.discarded > 0 {
 		fmt.Fprintf(stderr, "meshnode: note: the commands returned %s; --files DIR saves them\n", render.Count(r.discarded, "file"))
-	}
-	if r.overwritten != "" {
-		fmt.Fprintf(stderr, "meshnode: warning: several commands returned %s; it now has the last one's version\n", render.Printable(r.overwritten))
 	}
 	switch missing := r.commands - r.total; {
 	case missing > 0 && !st.State.Ended():

@@ -10,6 +10,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // LostEffects summarizes the changes to files that commands made only on their workers.
@@ -17,16 +18,36 @@ type LostEffects struct {
 	commands int
 	first    *shellcmd.Outcome // of the command with the lowest number
 	args     []bundle.Path     // its arguments that were sent as files, if known
+	warning  string            // the first of any command
+	kept     bool              // a worker has kept some of the files
 }
 
 // Add records the lost changes of one command, if it has any.
 func (l *LostEffects) Add(end *shellcmd.Outcome, args []bundle.Path) {
+	if l.kept = l.kept || end.Kept; l.warning == "" {
+		l.warning = strings.Join(end.Warnings, "; ")
+	}
 	if end.LostEffects() == "" {
 		return
 	}
 	if l.commands++; l.first == nil || end.Seq < l.first.Seq {
 		l.first, l.args = end, args
 	}
+}
+
+// PrintScript is like Print for the scripts of a job.
+func (l *LostEffects) PrintScript(w io.Writer, job protocol.CID) {
+	if l.warning != "" {
+		fmt.Fprintln(w, "meshnode: warning: "+render.Printable(l.warning))
+	}
+	if l.first == nil || len(l.first.Left) == 0 {
+		return
+	}
+	fmt.Fprintf(w, "meshnode: warning: the script wrote %s only on the worker\n", render.Printable(strings.Join(l.first.Left, ", ")))
+	if fmt.Fprint(w, "hint: name such files with --return"); l.kept {
+		fmt.Fprintf(w, ", or fetch them within three days with: meshnode job result %s --leftovers --files DIR", job)
+	}
+	fmt.Fprintln(w)
 }
 
 // Print writes a warning with a hint if any command lost changes.

@@ -17,6 +17,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/pathcheck"
+	"github.com/meshnode/meshnode/internal/cli/receive"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
@@ -29,6 +30,8 @@ type Output struct {
 	Partial bool   // accept the finished tasks of a failed or cancelled job
 	Files   string // directory for the files that commands of each returned; "" discards them
 	Force   bool   // those files replace existing ones
+	// Leftovers selects the files that scripts did not return, instead of the result.
+	Leftovers bool
 }
 
 // PartsIfSlash treats a path that ends in "/" as a new folder of parts.
@@ -104,6 +107,8 @@ func (o Output) Fetch(ctx context.Context, c *localapi.Client, job protocol.CID,
 			"use a pipe instead of --out: ... | meshnode put - PATH")
 	case o.Files != "" && !st.Commands:
 		return clierr.WithHint(errors.New("only jobs of submit and each return files"), "remove --files")
+	case o.Leftovers:
+		return o.withReceiver(ctx, c, stderr, func(files *receive.Receiver) error { return fetchLeftovers(ctx, c, job, files, stderr) })
 	case st.Commands && (Available(st) || o.Partial && st.State.Ended() || o.takesReady(st)):
 		return o.collectCommands(ctx, c, st, stdout, stderr)
 	case !Available(st) && o.Partial && st.State.Ended():

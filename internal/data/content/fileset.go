@@ -5,27 +5,84 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/data/bundlefile"
 	"github.com/meshnode/meshnode/internal/data/fileset"
+	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
+	"github.com/meshnode/meshnode/storage"
 )
 
-// StoreFileSet stores a file set on this node only, and keeps it until release is called.
-func (s *Service) StoreFileSet(ctx context.Context, r io.Reader) (root protocol.CID, release func(), err error) {
+// StoreBundle stores a bundle on this node only, and keeps it until release is called.
+func (s *Service) StoreBundle(ctx context.Context, r io.Reader) (root protocol.CID, release func(), err error) {
+	return s.storeFiles(ctx, func(put storage.Putter) (protocol.CID, error) {
+		whole, err := bundlefile.Store(ctx, put, r)
+		return whole.CID, err
+	})
+}
+
+func (s *Service) storeFiles(ctx context.Context, write func(storage.Putter) (protocol.CID, error)) (root protocol.CID, release func(), err error) {
 	if err := s.group.Err(); err != nil {
 		return "", nil, err
 	}
 	hold := s.store.Hold()
 	staged := s.stage(hold)
-	set, err := fileset.Store(ctx, staged, r)
-	if err == nil {
-		return set.CID, hold.Release, nil
+	if root, err = write(staged); err == nil {
+		return root, hold.Release, nil
 	}
-	// If only the client gave up, its blocks are left to the collector: another set may share them.
-	if !errors.Is(err, api.ErrInput) && ctx.Err() == nil {
+	// If only the client gave up, its blocks are left to the collector: another job may share them.
+	if !errors.Is(err, api.ErrInput) && !errors.Is(err, io.ErrUnexpectedEOF) && ctx.Err() == nil {
 		err = staged.rollBackOn(ctx, err)
 	}
 	hold.Release()
 	return "", nil, fmt.Errorf("storing the job's files: %w", err)
+}
+
+// StoreFileSet is like StoreBundle for a file set, which r holds as a tar file. It fetches the content
+// that entries name. It fails with api.ErrNoCapableNode if a worker cannot use file sets.
+func (s *Service) StoreFileSet(ctx context.Context, r io.Reader) (root protocol.CID, release func(), err error) {
+	s.cluster.Discover(ctx)
+	runsNoCommands := func(n scheduler.Node) bool { return !slices.Contains(n.Has.Kinds, protocol.Exec) }
+	workers := slices.DeleteFunc(s.cluster.Nodes(), runsNoCommands)
+	if len(workers) == 0 { // the job will wait for one of these
+		workers = slices.DeleteFunc(s.cluster.Absent(), runsNoCommands)
+	}
+	for _, n := range workers {
+		if !slices.Contains(n.Has.Labels, protocol.LabelFileSets) {
+			return "", nil, fmt.Errorf("%w: node %s runs an earlier release", api.ErrNoCapableNode, n.ID)
+		}
+	}
+	var guards []func()
+	unguard := func() {
+		for _, end := range guards {
+			end()
+		}
+	}
+	root, unhold, err := s.storeFiles(ctx, func(put storage.Putter) (protocol.CID, error) {
+		set := fileset.Builder{Put: put}
+		if err := set.AddTar(ctx, r, func(e fileset.Entry) error {
+			guards = append(guards, s.store.Guard([]protocol.CID{e.Content}))
+			return replica.NotFound(e.Content, s.replicas.FetchDAG(ctx, e.Content))
+		}); err != nil {
+			return "", err
+		}
+		return set.Finish(ctx)
+	})
+	if err != nil {
+		unguard()
+		return "", nil, err
+	}
+	return root, func() { unhold(); unguard() }, nil
+}
+
+// ExportFileSet writes a file set to w as a tar file.
+func (s *Service) ExportFileSet(ctx context.Context, root protocol.CID, w io.Writer) error {
+	archive := fileset.NewTarWriter(w)
+	if err := fileset.Extract(ctx, s.replicas.Getter(), root, archive.Create); err != nil {
+		return replica.NotFound(root, err)
+	}
+	return archive.Close()
 }

@@ -1,64 +1,112 @@
-// Package fileset carries local files into the input of a job, so that a later job stores and
-// sends only those that changed.
+// Package fileset stores the files of a task's directory in the mesh: the files that all tasks of a
+// job share, a checkpoint, or the files that a script left behind.
 //
-// A file set is one UnixFS file: the concatenation of its members. Its DAG is cut at the members'
-// boundaries instead of at fixed offsets, so a member keeps its blocks wherever it appears. Each
-// task reads the ranges that it needs; see api.StageSpec.Pieces. A set holds only content. Names,
-// modes and empty directories belong to the description of a task, which is a member too.
+// A file set is a UnixFS directory with modes, times, links and empty directories. Each file has its
+// own CID, so only the files that changed are stored and sent again. A [Builder] stores a set, and
+// [Extract] reads one. Between a client and its node, a set travels as a tar file.
 //
-// A client writes the members to its node with an [Encoder], and the node calls [Store]. The types
-// of this package are not safe for concurrent use, except that Close may interrupt a [Writer].
+// The types of this package are not safe for concurrent use.
 package fileset
 
 import (
-	"errors"
+	"context"
+	"fmt"
 	"io"
-	"os"
+	"io/fs"
 
-	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage"
 )
 
-// Adder appends members to a file set.
-type Adder interface {
-	// Add reads a member from r, and returns its range in the set. The set keeps what was read, so
-	// the caller may then change the source. After an error, the set is unusable.
-	Add(r io.Reader) (api.Piece, error)
+// MaxEntries limits the files, directories and links of a set.
+const MaxEntries = 100_000
+
+// ErrTooMany is returned for a set with more than MaxEntries.
+var ErrTooMany = fmt.Errorf("there are more than %d files; put them into an archive", MaxEntries)
+
+// Builder stores a file set.
+type Builder struct {
+	Put     storage.Putter
+	entries []storage.DirEntry
 }
 
-// Writer builds a file set for the jobs of one client.
-type Writer interface {
-	Adder
-	// Finish completes the set, and returns its name as an input of a job.
-	Finish() (input string, err error)
-	// Close frees the set. Jobs that were submitted keep it.
-	Close() error
-}
-
-// Spool is a Writer that copies the members into a temporary file. It serves readers in this
-// process, and nodes of earlier releases, which import the file at fixed offsets.
-type Spool struct {
-	*os.File
-	size int64
-}
-
-// NewSpool returns an empty Spool. The caller must close it.
-func NewSpool() (*Spool, error) {
-	f, err := os.CreateTemp("", "meshnode-files-")
-	if err != nil {
-		return nil, err
+// Add stores an entry, and returns the CID of its content. It reads content only for a file that is
+// not empty, and fails if that has fewer than f.Size bytes.
+func (b *Builder) Add(ctx context.Context, f shellcmd.File, content io.Reader) (c protocol.CID, err error) {
+	if f.Size > 0 {
+		var size int64
+		if c, size, err = storage.Write(ctx, b.Put, io.LimitReader(content, f.Size)); err != nil {
+			return "", err
+		}
+		if size < f.Size {
+			return "", fmt.Errorf("reading %q: %w", f.Name, io.ErrUnexpectedEOF)
+		}
 	}
-	return &Spool{File: f}, nil
+	return c, b.Link(f, c)
 }
 
-// Add implements Adder.
-func (s *Spool) Add(r io.Reader) (api.Piece, error) {
-	n, err := io.Copy(s.File, r)
-	s.size += n
-	return api.Piece{s.size - n, n}, err
+// Link adds an entry whose content is already stored.
+func (b *Builder) Link(f shellcmd.File, content protocol.CID) error {
+	if len(b.entries) == MaxEntries {
+		return ErrTooMany
+	}
+	e := storage.DirEntry{Name: f.Name, Size: f.Size, Content: content, Target: f.Link}
+	if f.Attrs != nil {
+		e.Mode, e.ModTime = f.Attrs.Mode(), f.Attrs.ModTime()
+	}
+	switch {
+	case f.Folder:
+		e.Mode |= fs.ModeDir
+	case f.Link != "":
+		e.Mode = fs.ModeSymlink
+	}
+	b.entries = append(b.entries, e)
+	return nil
 }
 
-// Finish implements Writer.
-func (s *Spool) Finish() (string, error) { return s.Name(), nil }
+// Finish stores the directories, and returns the root of the set.
+func (b *Builder) Finish(ctx context.Context) (protocol.CID, error) {
+	return storage.PutDirectory(ctx, b.Put, b.entries)
+}
 
-// Close implements Writer.
-func (s *Spool) Close() error { return errors.Join(s.File.Close(), os.Remove(s.Name())) }
+// Entry is an entry of a stored set.
+type Entry struct {
+	shellcmd.File
+	Content protocol.CID // of a file that is not empty
+}
+
+// List returns the entries of a set, with each directory before its own.
+func List(ctx context.Context, get storage.Getter, root protocol.CID) ([]Entry, error) {
+	stored, err := storage.ListDirectory(ctx, get, root, MaxEntries)
+	entries := make([]Entry, len(stored))
+	for i, e := range stored {
+		f := shellcmd.File{Name: e.Name, Size: e.Size, Folder: e.Mode.IsDir(), Link: e.Target}
+		if !e.ModTime.IsZero() {
+			f.Attrs, f.Exec = shellcmd.NewAttrs(e.Mode, e.ModTime), e.Mode.IsRegular() && e.Mode&0o111 != 0
+		}
+		entries[i] = Entry{f, e.Content}
+	}
+	return entries, err
+}
+
+// Extract passes the entries of a set to create.
+func Extract(ctx context.Context, get storage.Getter, root protocol.CID, create shellcmd.CreateFunc) error {
+	entries, err := List(ctx, get, root)
+	for i := 0; err == nil && i < len(entries); i++ {
+		err = entries[i].Extract(ctx, get, create)
+	}
+	return err
+}
+
+// Extract passes the entry to create.
+func (e Entry) Extract(ctx context.Context, get storage.Getter, create shellcmd.CreateFunc) error {
+	if e.Size == 0 {
+		return create.Copy(e.File, nil)
+	}
+	content, err := storage.NewFile(ctx, get, e.Content)
+	if err != nil {
+		return err
+	}
+	return create.Copy(e.File, content)
+}

@@ -203,7 +203,11 @@ func (d *drain) run(ctx context.Context) error {
 	}
 	d.enter(api.DrainTasks)
 	d.Submitter.DetachAll(ctx)
-	if err := d.await(ctx, func() bool { return d.status.Running == 0 }); err != nil {
+	began := time.Now()
+	outOfTime := func() bool { // a script's grace period must leave time for the later phases
+		return d.options.Now && d.options.Timeout > 0 && time.Since(began) > d.options.Timeout/2
+	}
+	if err := d.await(ctx, func() bool { return d.status.Running == 0 || outOfTime() }); err != nil {
 		return err
 	}
 	if err := d.awaitAcks(ctx, 0); err != nil {

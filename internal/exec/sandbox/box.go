@@ -38,7 +38,7 @@ func Open(p *Policy, folder string) (*Box, error) {
 	private := PrivateDir(folder)
 	b := &Box{
 		policy: p, closed: make(chan struct{}),
-		home: filepath.Join(private, "home"), tmp: filepath.Join(private, "tmp"), shm: filepath.Join(private, "shm"),
+		home: HomeDir(folder), tmp: filepath.Join(private, "tmp"), shm: filepath.Join(private, "shm"),
 	}
 	for _, dir := range []string{private, b.home, b.tmp} {
 		if err := os.Mkdir(dir, 0o700); err != nil {

@@ -117,3 +117,6 @@ func withinAny(path string, dirs []string) bool {
 // PrivateDir returns the directory that holds the home directory, temporary files and shared memory
 // of the command that runs in folder. Open creates it, and its caller removes it.
 func PrivateDir(folder string) string { return folder + ".d" }
+
+// HomeDir returns the home directory of a confined command that runs in folder.
+func HomeDir(folder string) string { return filepath.Join(PrivateDir(folder), "home") }

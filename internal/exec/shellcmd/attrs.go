@@ -14,10 +14,14 @@ type Attrs struct {
 	Nanos   int32  `cbor:"3,keyasint"`
 }
 
+// NewAttrs returns the attributes of a file with that mode and modification time.
+func NewAttrs(mode fs.FileMode, t time.Time) *Attrs {
+	return &Attrs{uint32(mode.Perm()), t.Unix(), int32(t.Nanosecond())}
+}
+
 // Describe returns the File for a regular file or a directory.
 func Describe(name string, info fs.FileInfo) File {
-	t := info.ModTime()
-	f := File{Name: name, Folder: info.IsDir(), Attrs: &Attrs{uint32(info.Mode().Perm()), t.Unix(), int32(t.Nanosecond())}}
+	f := File{Name: name, Folder: info.IsDir(), Attrs: NewAttrs(info.Mode(), info.ModTime())}
 	if !f.Folder {
 		f.Size, f.Exec = info.Size(), info.Mode()&0o111 != 0
 	}

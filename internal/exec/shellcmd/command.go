@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -27,6 +28,8 @@ const (
 	MaxHeads = 256 << 20
 	// MaxFiles limits the files that are sent with a command, and those that it returns.
 	MaxFiles = 4096
+	// MaxGrace limits Command.Grace.
+	MaxGrace = time.Hour
 )
 
 // ErrMalformed is returned for a malformed command or report.
@@ -53,8 +56,15 @@ type Command struct {
 	Wide    bool          `cbor:"9,keyasint,omitempty"`  // set only on the wire; see widened
 	Shell   string        `cbor:"10,keyasint,omitempty"` // default sh
 	Tag     []byte        `cbor:"11,keyasint,omitempty"` // prefix of each output line, before a tab
-	// Shared holds the attributes of files whose content is sent once, with the job's program.
+	// Shared holds the attributes of the files of the job's program. Only earlier releases set it.
 	Shared []File `cbor:"12,keyasint,omitempty"`
+	// SetDepth is how many levels above the working directory the job's file set is placed.
+	SetDepth int `cbor:"32,keyasint,omitempty"`
+	// Grace is the time between SIGTERM and SIGKILL. Workers of earlier releases ignore it.
+	Grace time.Duration `cbor:"33,keyasint,omitempty"`
+	// Patterns means that Returns may hold patterns, and that the caller accepts links. Workers of
+	// earlier releases report a pattern as missing.
+	Patterns bool `cbor:"34,keyasint,omitempty"`
 
 	// Workers of earlier releases ignore the next three, so only scripts may set them; see
 	// protocol.Policy.Script.
@@ -71,6 +81,44 @@ type File struct {
 	Folder bool   `cbor:"4,keyasint,omitempty"` // a directory; its entries are listed separately
 	Wide   bool   `cbor:"5,keyasint,omitempty"` // set only on the wire; see widened
 	Attrs  *Attrs `cbor:"6,keyasint,omitempty"` // nil from earlier releases
+	Link   string `cbor:"7,keyasint,omitempty"` // the target of a symbolic link; never set in a Command
+}
+
+// valid reports whether the name stays inside its directory, and only a regular file has content.
+func (f File) valid() bool {
+	return Inside(f.Name) && f.Size >= 0 && (f.Size == 0 || f.IsRegular()) && !(f.Folder && f.Link != "")
+}
+
+// IsRegular reports whether f is neither a directory nor a link.
+func (f File) IsRegular() bool { return !f.Folder && f.Link == "" }
+
+// CreateFunc opens the destination of a file. The writer may be nil for an entry without content, or
+// to discard the content. If the content ends early, a writer with the method Abort() gets that call
+// instead of Close.
+type CreateFunc func(File) (io.WriteCloser, error)
+
+// Copy creates a file, and fills it with f.Size bytes of content.
+func (create CreateFunc) Copy(f File, content io.Reader) error {
+	w, err := create(f)
+	if w == nil || err != nil {
+		return err
+	}
+	if f.Size > 0 {
+		if _, err := io.CopyN(w, content, f.Size); err != nil {
+			abort(w)
+			return fmt.Errorf("copying %q: %w", f.Name, err)
+		}
+	}
+	return w.Close()
+}
+
+// abort discards an incomplete file.
+func abort(w io.WriteCloser) {
+	if file, ok := w.(interface{ Abort() }); ok {
+		file.Abort()
+	} else if w != nil {
+		_ = w.Close() // the caller reports why it is incomplete
+	}
 }
 
 // Append appends the encoded header of e to b.
@@ -112,12 +160,16 @@ func (e *Command) Check() error {
 		return fmt.Errorf("invalid shell name %q", e.Shell)
 	case e.Nested() && !Inside(e.Dir):
 		return fmt.Errorf("the working directory %q is outside the task's directory", e.Dir)
+	case e.SetDepth < 0 || e.SetDepth > 0 && (!e.Nested() || e.SetDepth > strings.Count(e.Dir, "/")+1):
+		return errors.New("the job's file set is outside the task's directory")
+	case e.Grace < 0 || e.Grace > MaxGrace:
+		return fmt.Errorf("the grace period must be from 0 to %v", MaxGrace)
 	case e.Input < 0 || e.Timeout < 0 || e.Limit < 0:
 		return errors.New("the input size, timeout and output limit must not be negative")
 	}
 	total := e.Input
 	for _, f := range slices.Concat(e.Files, e.Shared) {
-		if !Inside(f.Name) || f.Size < 0 || f.Size > math.MaxInt64-total || f.Folder && f.Size > 0 {
+		if !f.valid() || f.Link != "" || f.Size > math.MaxInt64-total {
 			return fmt.Errorf("invalid file %q of %d bytes", f.Name, f.Size)
 		}
 		total += f.Size
@@ -132,6 +184,18 @@ func (e *Command) Check() error {
 
 // Nested reports whether the command runs in a subdirectory of the task's directory.
 func (e *Command) Nested() bool { return e.Dir != "" && !strings.HasPrefix(e.Dir, "/") }
+
+// WorkDir returns the directory that gets the job's files, relative to the task's directory. It is "."
+// unless the command is nested.
+func (e *Command) WorkDir() string {
+	if e.Nested() {
+		return e.Dir
+	}
+	return "."
+}
+
+// SetDir returns the directory that gets the job's file set, relative to the task's directory.
+func (e *Command) SetDir() string { return path.Join(e.WorkDir(), strings.Repeat("../", e.SetDepth)) }
 
 // Inside reports whether a slash-separated name stays inside the directory that it is relative to.
 func Inside(name string) bool {
@@ -153,7 +217,7 @@ func Inside(name string) bool {
 func Identity(e *Command, contents [][32]byte, input [32]byte, context string) string {
 	own := *e
 	own.Seq, own.Timeout, own.Limit, own.Tag = 0, 0, 0, nil
-	own.Label = ""
+	own.Label, own.SetDepth, own.Grace, own.Patterns = "", 0, 0, false
 	own.Files, own.Shared = slices.Clone(e.Files), nil
 	for i := range own.Files {
 		own.Files[i].Attrs = nil

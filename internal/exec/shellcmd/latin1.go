@@ -69,8 +69,8 @@ func (e *Command) renamed(as func(string) string) *Command {
 
 // widened returns the wire form of f.
 func (f File) widened() File {
-	if !utf8.ValidString(f.Name) {
-		f.Name, f.Wide = wide(f.Name), true
+	if !utf8.ValidString(f.Name) || !utf8.ValidString(f.Link) {
+		f.Name, f.Link, f.Wide = wide(f.Name), wide(f.Link), true
 	}
 	return f
 }
@@ -78,7 +78,7 @@ func (f File) widened() File {
 // narrowed reverses widened.
 func (f File) narrowed() File {
 	if f.Wide {
-		f.Name, f.Wide = narrow(f.Name), false
+		f.Name, f.Link, f.Wide = narrow(f.Name), narrow(f.Link), false
 	}
 	return f
 }

@@ -11,8 +11,16 @@ import (
 // The live output of a script is a copy of its reports, without the returned files and with notes
 // from the worker. It has one report for each attempt.
 
-// partNote is a line from the worker. It appears only in live output.
-const partNote = 'n'
+// These parts appear only in live output.
+const (
+	partNote     = 'n' // a line from the worker
+	partRestored = 'r' // the number of following bytes of standard output that an earlier run wrote
+)
+
+// Restored announces that the next n bytes of standard output come from a checkpoint.
+func (r *ReportWriter) Restored(n int64) error {
+	return r.part(partRestored, binary.AppendVarint(nil, n))
+}
 
 // Note writes a line from the worker to live output.
 func (r *ReportWriter) Note(line string) error {
@@ -56,10 +64,21 @@ func (r *ReportWriter) LiveCopy() io.Writer {
 	}}
 }
 
+// StdoutCopy returns a writer that takes reports and writes their standard output to w.
+func StdoutCopy(w io.Writer) io.Writer {
+	return &scanner{each: func(kind byte, content []byte) (err error) {
+		if kind == partStdout {
+			_, err = w.Write(content)
+		}
+		return err
+	}}
+}
+
 // LiveSink receives the contents of live output.
 type LiveSink struct {
 	Stdout, Stderr io.Writer
 	Note           func(line string)
+	Restored       func(n int64)  // see ReportWriter.Restored
 	End            func(*Outcome) // called at the end of each attempt
 }
 
@@ -73,6 +92,9 @@ func NewLiveParser(to LiveSink) io.Writer {
 			_, err = to.Stderr.Write(content)
 		case partNote:
 			to.Note(string(content))
+		case partRestored:
+			n, _ := binary.Varint(content) // 0 if it is malformed
+			to.Restored(n)
 		case partEnd:
 			var end Outcome
 			if err := protocol.Decode(content, &end); err != nil {

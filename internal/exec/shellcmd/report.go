@@ -31,6 +31,10 @@ type Outcome struct {
 	// Command is the possibly truncated command, for readers that have only the report. Earlier
 	// releases omit it.
 	Command string `cbor:"8,keyasint,omitempty"`
+	// Warnings lists reasons to doubt a script's result, for whoever fetches it.
+	Warnings []string `cbor:"31,keyasint,omitempty"`
+	// Kept means that the worker has kept the files of Left; see package leftover.
+	Kept bool `cbor:"32,keyasint,omitempty"`
 }
 
 // maxShown limits the length of the command in a report.
@@ -154,16 +158,14 @@ func (r *ReportWriter) End(e *Outcome) error { return r.part(partEnd, protocol.E
 // Sink receives the contents of a report. A nil writer discards its stream.
 type Sink struct {
 	Stdout, Stderr io.Writer
-	// File opens the destination of a returned file. If it is nil, files are discarded. If the
-	// report ends early, a destination with the method Abort() gets that call instead of Close.
-	File func(File) (io.WriteCloser, error)
+	File           CreateFunc // if it is nil, returned files are discarded
 }
 
 // ReadReport reads the next report and returns how its command exited. It returns io.EOF after the
 // last report, and ErrMalformed for a malformed one.
 func ReadReport(r *bufio.Reader, to Sink) (*Outcome, error) {
 	in := &reportReader{r: r, to: to}
-	defer in.abortFile()
+	defer func() { abort(in.file) }()
 	for first := true; ; first = false {
 		end, err := in.next()
 		if err == io.EOF && first { // next does not wrap it
@@ -243,7 +245,7 @@ func (in *reportReader) open(content []byte) error {
 	var f File
 	err := protocol.Decode(content, &f)
 	f = f.narrowed()
-	if err != nil || !Inside(f.Name) || f.Size < 0 || f.Folder && f.Size > 0 {
+	if err != nil || !f.valid() {
 		return fmt.Errorf("%w: invalid file %q", ErrMalformed, f.Name)
 	}
 	in.left, in.file = f.Size, nil
@@ -252,13 +254,6 @@ func (in *reportReader) open(content []byte) error {
 	}
 	in.file, err = in.to.File(f)
 	return err
-}
-
-// abortFile discards a file that is still open.
-func (in *reportReader) abortFile() {
-	if file, ok := in.file.(interface{ Abort() }); ok {
-		file.Abort()
-	}
 }
 
 func (in *reportReader) closeFile() error {

@@ -11,8 +11,8 @@ import (
 const (
 	// CheckpointVar holds the absolute path of CheckpointPath.
 	CheckpointVar = "MESHNODE_CHECKPOINT"
-	// CheckpointDir is a directory in the task's directory. It holds the checkpoint, and the
-	// temporary files that a script renames to it.
+	// CheckpointDir is a directory in the task's directory. Everything in it belongs to the
+	// checkpoint, except for temporary files.
 	CheckpointDir = ".meshnode-checkpoint"
 	// CheckpointPath is the checkpoint, which the script creates as a file or a directory.
 	CheckpointPath = CheckpointDir + "/state"
@@ -21,12 +21,15 @@ const (
 // ArrayIndexVar holds the index of a task in an array.
 const ArrayIndexVar = "MESHNODE_ARRAY_INDEX"
 
-// ReturnName returns the name that the report gives to Returns[i].
-func (e *Command) ReturnName(i int) string {
-	if len(e.ReturnAs) > 0 {
-		return e.ReturnAs[i]
+// TaskDir returns the directory that keeps the files of an array's task apart from those of the others. It
+// is "" for any other command.
+func (e *Command) TaskDir() string {
+	for _, v := range e.Env {
+		if index, ok := strings.CutPrefix(v, ArrayIndexVar+"="); ok {
+			return "task-" + index
+		}
 	}
-	return e.Returns[i]
+	return ""
 }
 
 // checkScript checks the fields that only the commands of scripts set.

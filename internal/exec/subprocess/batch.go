@@ -3,6 +3,7 @@ package subprocess
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -26,7 +27,7 @@ const seqVar = "PARALLEL_SEQ"
 // signalStatus plus the number of a signal is a shell's status for a child that the signal killed.
 const signalStatus = 128
 
-// runBatch runs the commands in a task's input one at a time, each in an empty directory.
+// runBatch runs the commands in a task's input one at a time, each in a directory that has only its files.
 func (s *server) runBatch(t *childTask) taskResult {
 	// The shell's parent-death signal is tied to this thread.
 	runtime.LockOSThread()
@@ -64,48 +65,47 @@ func (s *server) runBatch(t *childTask) taskResult {
 // runBatchCommand runs one command, whose files and input it reads from in, and writes its report. The
 // result is a failure only if this machine is at fault; a failed command is part of the report.
 func (s *server) runBatchCommand(t *childTask, e *shellcmd.Command, in *bufio.Reader, w *shellcmd.ReportWriter) taskResult {
-	if err := s.createTaskDir(t.spec.Folder); err != nil {
-		return failed(protocol.FailHost, "creating the task's directory: %v", err)
-	}
-	pristine := false
-	defer func() { s.releaseTaskDir(pristine) }()
-	root, slot := t.spec.Folder, jobslot.Number(t.spec.Env)
+	clean := false
+	defer func() { s.releaseTaskDir(&t.spec, clean) }()
+	root, slot, isScript := t.spec.Folder, jobslot.Number(t.spec.Env), t.spec.ScriptDir != ""
 	e = e.WithSlot(slot)
-	inputs, err := placeFiles(e, t.spec.Files, root, in)
-	if err == nil {
-		err = bringCheckpoint(t.spec)
-	}
-	if err != nil {
-		return failed(protocol.FailHost, "copying files into the task's directory: %v", err)
+	end := shellcmd.Outcome{Seq: e.Seq, Slot: slot, Command: shellcmd.Abbreviate(e.Command)}
+	if err := s.prepareCommand(t, e, in, &end); err != nil {
+		return failed(protocol.FailHost, "filling the task's directory: %v", err)
 	}
 	dir := workDir(e, root)
-	var before *snapshot // nil if the command runs in a directory of the node, where its changes persist
-	if filepath.IsAbs(e.Dir) {
+	if filepath.IsAbs(e.Dir) { // a directory of the node, where the command's changes persist
 		root = dir
-	} else {
-		before = takeSnapshot(root, dir, inputs)
 	}
-	end := shellcmd.Outcome{Seq: e.Seq, Slot: slot, Started: time.Now(), Command: shellcmd.Abbreviate(e.Command)}
+	end.Started = time.Now()
 	log := &shellcmd.Transcript{W: s.stderr, Command: e.Command}
 	var r taskResult
+	var terminated time.Time
 	if why := cannotRun(e, dir); why != "" {
 		end.Exit, end.Reason = 1, why
 		if _, err := io.CopyN(io.Discard, in, e.Input); err != nil {
 			r = failed(protocol.FailHost, "reading the input: %v", err)
 		}
 	} else {
-		r = s.runShell(t, e, dir, in, w, log, &end)
+		r, terminated = s.runShell(t, e, dir, in, w, log, &end)
 	}
 	if r.Kind != "" {
 		return r
 	}
-	returnCheckpoint(t.spec, &end)
-	if err := s.asCommand(t, func() error { return returnFiles(e, root, w, &end) }); err != nil {
-		return failed(protocol.FailHost, "reading the files to return: %v", err)
+	var returned map[string]bool
+	if !isClosed(t.stop) { // otherwise nobody reads the report
+		if err := s.asCommand(t, func() (err error) {
+			returned, err = returnFiles(e, root, &s.dir.Dir, w, &end)
+			return err
+		}); err != nil {
+			return failed(protocol.FailHost, "reading the files to return: %v", err)
+		}
 	}
-	pristine = len(inputs) == 0 && t.spec.Sandbox == nil && !r.Retire && s.isPristine(t.spec.Folder)
-	if before != nil && !pristine {
-		before.noteEffects(e.Returns, &end)
+	if isScript {
+		s.endScript(t, &end, terminated)
+	}
+	if clean = !r.Retire; root == t.spec.Folder && !isClosed(t.stop) {
+		s.noteEffects(t, e, returned, &end)
 	}
 	redactNames(&end, t.spec.Redact)
 	if end.Failed() {
@@ -114,10 +114,31 @@ func (s *server) runBatchCommand(t *childTask, e *shellcmd.Command, in *bufio.Re
 	if len(t.spec.Batch) > 0 && in.Buffered() == 0 { // it fits into the buffer, so this is the last command
 		w = shellcmd.NewReportWriter(stream.Sink(func(b []byte) error { return s.Queue(frameOutput, b) })) // the result follows
 	}
-	if log.End(&end); w.End(&end) != nil {
+	if !isClosed(t.stop) { // otherwise the node says why it stopped the command
+		log.End(&end)
+	}
+	if w.End(&end) != nil {
 		s.shutdown()
 	}
 	return r
+}
+
+// prepareCommand fills the directory of a command.
+func (s *server) prepareCommand(t *childTask, e *shellcmd.Command, in io.Reader, end *shellcmd.Outcome) error {
+	if err := s.openTaskDir(&t.spec, e, in); err != nil {
+		return err
+	}
+	if t.spec.ScriptDir == "" {
+		return s.dir.Seal()
+	}
+	start, err := s.startScript(&t.spec, e, end)
+	if err == nil {
+		err = s.dir.Seal()
+	}
+	if err == nil {
+		s.emit(frameScript, encodeEvent(start))
+	}
+	return err
 }
 
 // cannotRun returns the reason why a command cannot run on this machine, or "".
@@ -131,9 +152,9 @@ func cannotRun(e *shellcmd.Command, dir string) string {
 	return ""
 }
 
-// runShell runs a command and records in end how it exited.
+// runShell runs a command and records in end how it exited. For the time, see command.terminated.
 func (s *server) runShell(t *childTask, e *shellcmd.Command, dir string, in io.Reader, w *shellcmd.ReportWriter,
-	log io.Writer, end *shellcmd.Outcome) taskResult {
+	log io.Writer, end *shellcmd.Outcome) (taskResult, time.Time) {
 	var printed atomic.Int64
 	var over sync.Once
 	full := make(chan struct{})
@@ -172,16 +193,16 @@ func (s *server) runShell(t *childTask, e *shellcmd.Command, dir string, in io.R
 	}
 	c, err := s.startCommand(t, shell{
 		name: e.Shell, text: e.Command, dir: dir, limit: e.Timeout, full: full, linger: t.spec.Linger,
-		mayBeDirect: e.Timeout == 0, // the signal of a timeout goes to the shell
-		env:         batchEnv(t.spec, e), input: feed, outputs: [2]io.Writer{write(stdout), write(stderr)},
+		mayBeDirect: true, grace: cmp.Or(e.Grace, defaultGrace),
+		env: batchEnv(t.spec, e), input: feed, outputs: [2]io.Writer{write(stdout), write(stderr)},
 	})
 	if err != nil {
-		return failed(protocol.FailHost, "starting sh: %v", err)
+		return failed(protocol.FailHost, "starting sh: %v", err), time.Time{}
 	}
 	state, clean, err := s.finish(c)
 	end.Duration = time.Since(end.Started)
 	if err != nil {
-		return failed(protocol.FailHost, "waiting for sh: %v", err)
+		return failed(protocol.FailHost, "waiting for sh: %v", err), time.Time{}
 	}
 	status, _ := state.Sys().(syscall.WaitStatus)
 	switch {
@@ -199,5 +220,5 @@ func (s *server) runShell(t *childTask, e *shellcmd.Command, dir string, in io.R
 	default:
 		end.Exit = status.ExitStatus()
 	}
-	return taskResult{Peak: c.peak, Retire: !clean, OverMemory: c.killed.Kind == protocol.FailMemory}
+	return taskResult{Peak: c.peak, Retire: !clean, OverMemory: c.killed.Kind == protocol.FailMemory}, c.terminated
 }

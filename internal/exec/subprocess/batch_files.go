@@ -1,169 +1,140 @@
 package subprocess
 
 import (
-	"errors"
-	"fmt"
-	"io"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/exec/workspace"
 )
-
-// placeFiles fills the task's directory root with the program's files and the command's files,
-// whose contents it reads from in. It returns the paths of all of them.
-func placeFiles(e *shellcmd.Command, shared []File, root string, in io.Reader) ([]string, error) {
-	dir := root
-	if e.Nested() {
-		dir = workDir(e, root)
-		if err := os.MkdirAll(dir, 0o700); err != nil {
-			return nil, err
-		}
-	}
-	var paths []string
-	for _, f := range shared {
-		if err := copyIn(f, dir); err != nil {
-			return nil, fmt.Errorf("%s: %w", f.Name, err)
-		}
-		paths = append(paths, filepath.Join(dir, f.Name))
-	}
-	for _, f := range e.Files {
-		if err := unpack(f, root, in); err != nil {
-			return nil, fmt.Errorf("%s: %w", f.Name, err)
-		}
-		paths = append(paths, filepath.Join(root, filepath.FromSlash(f.Name)))
-	}
-	// Attributes come last, and children before parents: creating a file changes its directory's
-	// time, and a directory's mode can forbid access to its entries.
-	for _, f := range e.Shared {
-		if err := f.Attrs.Apply(filepath.Join(dir, filepath.FromSlash(f.Name))); err != nil {
-			return nil, err
-		}
-	}
-	for _, f := range slices.Backward(e.Files) {
-		if err := f.Attrs.Apply(filepath.Join(root, filepath.FromSlash(f.Name))); err != nil {
-			return nil, err
-		}
-	}
-	return paths, nil
-}
-
-// workDir returns the command's working directory.
-func workDir(e *shellcmd.Command, root string) string {
-	if filepath.IsAbs(e.Dir) {
-		return e.Dir
-	}
-	return filepath.Join(root, filepath.FromSlash(e.Dir))
-}
-
-// unpack writes one of a command's files or directories, and creates its parents.
-func unpack(f shellcmd.File, folder string, content io.Reader) error {
-	path := filepath.Join(folder, filepath.FromSlash(f.Name))
-	if f.Folder {
-		return os.MkdirAll(path, 0o700)
-	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return err
-	}
-	return createFile(path, f.Exec, content, f.Size)
-}
-
-// copyIn copies one of a program's files, because a link would let the program modify the original.
-func copyIn(f File, folder string) error {
-	src, err := os.Open(f.Path)
-	if err != nil {
-		return err
-	}
-	defer src.Close()
-	info, err := src.Stat()
-	if err != nil {
-		return err
-	}
-	return createFile(filepath.Join(folder, f.Name), f.Exec, src, info.Size())
-}
-
-// createFile writes a new file in a task's directory.
-func createFile(path string, executable bool, content io.Reader, size int64) error {
-	mode := os.FileMode(0o600)
-	if executable {
-		mode = 0o700
-	}
-	to, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, mode)
-	if err != nil {
-		return err
-	}
-	_, err = io.CopyN(to, content, size)
-	return errors.Join(err, to.Close())
-}
 
 // maxMissing bounds the missing files that a report names, so that its ending fits into one part.
 const maxMissing = 16
 
-// returnFiles adds the requested files below dir to the report, and notes those that are missing.
-func returnFiles(e *shellcmd.Command, dir string, w *shellcmd.ReportWriter, end *shellcmd.Outcome) error {
-	missing := func(name string) {
-		if len(end.Missing) < maxMissing {
-			end.Missing = append(end.Missing, strings.ToValidUTF8(name, "?"))
-		}
-	}
-	for i, name := range e.Returns {
-		found, err := report(e.ReturnName(i), filepath.Join(dir, filepath.FromSlash(name)), w, missing)
-		if err != nil {
-			return err
-		}
-		if !found {
-			missing(name)
-		}
-	}
-	return nil
+// returner adds a command's files to its report.
+type returner struct {
+	root    string // the directory that the names are relative to
+	dir     *workspace.Dir
+	links   bool // the report may hold links
+	w       *shellcmd.ReportWriter
+	sent    map[string]bool // by name in root
+	missing []string
 }
 
-// report writes a file, or a directory and everything in it, to the report. It calls missing for
-// the entries of a directory that it cannot read.
-func report(name, path string, w *shellcmd.ReportWriter, missing func(string)) (found bool, err error) {
-	info, err := os.Stat(path)
-	if err != nil {
-		return false, nil
-	}
-	if !info.IsDir() {
-		return reportFile(name, path, info, w)
-	}
-	if err := w.File(shellcmd.File{Name: name, Folder: true}, strings.NewReader("")); err != nil {
-		return false, err
-	}
-	in, err := os.ReadDir(path)
-	if err != nil {
-		return false, nil
-	}
-	for _, d := range in {
-		if !d.IsDir() && !d.Type().IsRegular() { // a link could form a cycle or lead outside the directory
-			continue
+// returnFiles adds the requested files below root to the report, and notes those that are missing. It
+// returns the names of those that it has added.
+func returnFiles(e *shellcmd.Command, root string, dir *workspace.Dir, w *shellcmd.ReportWriter, end *shellcmd.Outcome) (map[string]bool, error) {
+	r := &returner{root: root, dir: dir, links: e.Patterns, w: w, sent: map[string]bool{}}
+	for i, name := range e.Returns {
+		from, as := e.Return(i), e.ReportedAs(i).Base
+		info, err := os.Stat(r.local(name))
+		found := false
+		switch {
+		case err == nil:
+			found, err = r.tree(shellcmd.Return{Base: name}, as+from.Glob, name, info)
+		case from.Glob != "":
+			found, err = r.entries(from, as, from.Root())
+		default:
+			err = nil
 		}
-		entry := name + "/" + d.Name()
-		found, err := report(entry, filepath.Join(path, d.Name()), w, missing)
 		if err != nil {
+			return nil, err
+		}
+		if !found && from.Glob != shellcmd.Everything {
+			r.miss(name)
+		}
+	}
+	end.Missing = r.missing
+	return r.sent, nil
+}
+
+func (r *returner) local(name string) string { return filepath.Join(r.root, filepath.FromSlash(name)) }
+
+func (r *returner) miss(name string) {
+	if len(r.missing) < maxMissing {
+		r.missing = append(r.missing, strings.ToValidUTF8(name, "?"))
+	}
+}
+
+// tree reports whatever from selects of an entry and its descendants, with as in place of from.Base. A
+// pattern selects only what the command has created or changed.
+func (r *returner) tree(from shellcmd.Return, as, name string, info fs.FileInfo) (found bool, err error) {
+	rest, selected := from.Match(name)
+	if from.Glob != "" {
+		if workspace.IsCache(name) && !strings.HasPrefix(from.Glob, path.Base(name)[:1]) {
+			return false, nil
+		}
+		selected = selected && !r.dir.Untouched(name, info)
+	}
+	if selected {
+		if found, err = r.entry(from, shellcmd.Describe(as+rest, info), name, info); err != nil {
 			return false, err
 		}
-		if !found {
-			missing("a readable " + entry)
-		}
 	}
-	return true, nil
+	if info.IsDir() {
+		below, err := r.entries(from, as, name)
+		return found || below, err
+	}
+	return found, nil
 }
 
-func reportFile(name, path string, info fs.FileInfo, w *shellcmd.ReportWriter) (found bool, err error) {
-	if !info.Mode().IsRegular() {
+// entries calls tree for the entries of a directory.
+func (r *returner) entries(from shellcmd.Return, as, dir string) (found bool, err error) {
+	list, err := os.ReadDir(r.local(dir))
+	if _, selected := from.Match(dir); err != nil && selected {
+		r.miss("a readable " + dir)
+	}
+	for _, d := range list {
+		if info, err := d.Info(); err == nil { // otherwise it has just been removed
+			below, err := r.tree(from, as, path.Join(dir, d.Name()), info)
+			if err != nil {
+				return false, err
+			}
+			found = found || below
+		}
+	}
+	return found, nil
+}
+
+// entry reports one file, directory or link as f. A link stays one if its target is returned with it, and
+// is otherwise replaced by the file that it leads to.
+func (r *returner) entry(from shellcmd.Return, f shellcmd.File, name string, info fs.FileInfo) (found bool, err error) {
+	if info.Mode()&fs.ModeSymlink != 0 {
+		target, _ := os.Readlink(r.local(name))
+		if to := path.Join(path.Dir(name), target); r.links && target != "" && !path.IsAbs(target) && r.goesWith(from, to) {
+			r.sent[name] = true
+			return true, r.w.File(shellcmd.File{Name: f.Name, Link: path.Clean(target)}, nil)
+		}
+		if info, err = os.Stat(r.local(name)); err != nil || info.IsDir() { // a directory could form a cycle
+			return false, nil
+		}
+		f = shellcmd.Describe(f.Name, info)
+	}
+	var content *os.File
+	switch {
+	case info.Mode().IsRegular():
+		// In a shared directory, another command may have replaced the file with a named pipe.
+		if content, err = os.OpenFile(r.local(name), os.O_RDONLY|syscall.O_NONBLOCK, 0); err != nil {
+			r.miss("a readable " + name)
+			return true, nil
+		}
+		defer content.Close()
+	case !info.IsDir():
 		return false, nil
 	}
-	// In a shared directory, another command may have replaced the file with a named pipe.
-	from, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
-	if err != nil {
-		return false, nil
+	r.sent[name] = true
+	return true, r.w.File(f, content)
+}
+
+// goesWith reports whether from returns the target of a link.
+func (r *returner) goesWith(from shellcmd.Return, target string) bool {
+	if _, selected := from.Match(target); !selected || !shellcmd.Inside(target) {
+		return false
 	}
-	defer from.Close()
-	return true, w.File(shellcmd.Describe(name, info), from)
+	info, err := os.Lstat(r.local(target))
+	return from.Glob == "" || err == nil && !r.dir.Untouched(target, info)
 }

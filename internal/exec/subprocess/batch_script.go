@@ -2,15 +2,14 @@ package subprocess
 
 import (
 	"bytes"
-	"errors"
 	"io"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/exec/workspace"
 )
 
 // batchEnv returns the environment of one command of a batch.
@@ -50,56 +49,30 @@ func (l *lineWriter) flush() {
 	}
 }
 
-// bringCheckpoint moves a script's checkpoint directory into the task's directory.
-func bringCheckpoint(spec taskSpec) error {
-	if spec.ScriptDir == "" {
-		return nil
-	}
-	err := moveCheckpoint(spec.ScriptDir, spec.Folder)
-	if errors.Is(err, fs.ErrNotExist) {
-		return os.Mkdir(filepath.Join(spec.Folder, shellcmd.CheckpointDir), 0o700)
-	}
-	return err
-}
-
-// returnCheckpoint hands the checkpoint directory back after the script has exited. If the script
-// was killed, it may have been in the middle of a write, so the directory is removed instead. In
-// both cases, the last saved checkpoint remains if this fails.
-func returnCheckpoint(spec taskSpec, end *shellcmd.Outcome) {
-	switch {
-	case spec.ScriptDir == "":
-	case end.Signal != 0 || end.Reason != "" || end.Exit > signalStatus || moveCheckpoint(spec.Folder, spec.ScriptDir) != nil:
-		_ = RemoveAll(filepath.Join(spec.Folder, shellcmd.CheckpointDir))
-		_ = RemoveAll(filepath.Join(spec.ScriptDir, shellcmd.CheckpointDir))
-	}
-}
-
-// moveCheckpoint moves the checkpoint directory from one directory to another, which may be on a
-// different file system.
-func moveCheckpoint(fromDir, toDir string) error {
-	from, to := filepath.Join(fromDir, shellcmd.CheckpointDir), filepath.Join(toDir, shellcmd.CheckpointDir)
-	if err := os.Rename(from, to); err == nil || errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	root, err := os.OpenRoot(fromDir) // the script may have replaced the directory with a link
+// startScript restores what earlier runs of a script saved, and returns what the node needs to save more.
+func (s *server) startScript(spec *taskSpec, e *shellcmd.Command, end *shellcmd.Outcome) (start ScriptStart, err error) {
+	saved, err := workspace.ReadSource(spec.ScriptDir, ".")
 	if err != nil {
-		return err
+		return start, err
 	}
-	defer root.Close()
-	tree, err := fs.Sub(root.FS(), shellcmd.CheckpointDir)
-	if err == nil {
-		err = os.CopyFS(to, tree)
+	end.Warnings = slices.Concat(s.dir.warnings, saved.Warnings)
+	for i := range e.Returns {
+		start.Returns = append(start.Returns, e.Return(i))
 	}
-	return errors.Join(err, RemoveAll(from))
+	start.Dir = spec.Folder
+	empty := workspace.File{File: shellcmd.File{Name: shellcmd.CheckpointDir, Folder: true}}
+	start.Placed, err = s.dir.Restore(append(saved.Files, empty))
+	return start, err
 }
 
-// Rebuild fills the empty directory root as a worker does before it runs the command e of r. It
-// reads the contents of the command's files from in, and returns the command's working directory
-// and environment.
-func Rebuild(r Run, e *shellcmd.Command, in io.Reader, root string) (dir string, env []string, err error) {
-	spec := taskSpec{Folder: root, Env: r.Env, Slots: r.Slots, ScriptDir: r.ScriptDir}
-	if _, err := placeFiles(e, r.Program.Files, root, in); err != nil {
-		return "", nil, err
+// endScript waits until the node has saved what it needs of a script's directory.
+func (s *server) endScript(t *childTask, end *shellcmd.Outcome, terminated time.Time) {
+	exit := ScriptExit{Succeeded: !end.Failed() && !isClosed(t.stop)}
+	if !terminated.IsZero() {
+		exit.Intact, exit.Since = true, terminated
+	} else if !isClosed(t.stop) {
+		exit.Intact = end.Signal == 0 && end.Reason == "" && end.Exit <= signalStatus
 	}
-	return workDir(e, root), batchEnv(spec, e), bringCheckpoint(spec)
+	s.emit(frameExited, encodeEvent(exit))
+	<-t.saved
 }

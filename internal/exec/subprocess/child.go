@@ -51,6 +51,8 @@ type child struct {
 	received, unsent []byte // buffers for the content of frames
 
 	modules []string // the modules that it has compiled, most recently used last
+	// The directory of its last command, and the key of the files that it keeps there.
+	folder, files string
 }
 
 func startChild(cfg Config, dirs *poolDirs) (*child, error) {
@@ -167,6 +169,9 @@ func (c *child) end() {
 	lifetime.Within(endGrace+killWait, c.done)
 	c.out.Close()
 	c.fds.Close()
+	if c.folder != "" && c.files != "" { // a child that was killed has not removed them
+		removeTaskDirs(c.folder)
+	}
 }
 
 // suits reports whether the child has module compiled. A command has no module, and should leave

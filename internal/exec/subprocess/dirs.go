@@ -3,7 +3,6 @@ package subprocess
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -11,6 +10,7 @@ import (
 	"syscall"
 
 	"github.com/meshnode/meshnode/internal/disk"
+	"github.com/meshnode/meshnode/internal/exec/workspace"
 )
 
 // poolDirs are a pool's directories:
@@ -65,7 +65,7 @@ func (f *poolDirs) close() error {
 	if f == nil {
 		return nil
 	}
-	err := RemoveAll(f.own)
+	err := workspace.RemoveAll(f.own)
 	return errors.Join(err, f.lock.Close())
 }
 
@@ -89,37 +89,7 @@ func removeStale(tasks string) {
 			continue
 		}
 		killByDir(own)
-		_ = RemoveAll(own)
+		_ = workspace.RemoveAll(own)
 		lock.Close()
-	}
-}
-
-// RemoveAll is like os.RemoveAll, even if a program has made subdirectories read-only. Whatever a
-// program may have written must be removed with it.
-func RemoveAll(dir string) error {
-	if os.RemoveAll(dir) == nil {
-		return nil
-	}
-	if parent, err := os.OpenRoot(filepath.Dir(dir)); err == nil {
-		makeWritable(parent, filepath.Base(dir))
-		parent.Close()
-	}
-	return os.RemoveAll(dir)
-}
-
-// makeWritable gives the owner full access to a tree of directories, as far as it can. It uses
-// descriptors, because the tree may be deeper than a path can be long.
-func makeWritable(parent *os.Root, name string) {
-	if info, err := parent.Lstat(name); err != nil || !info.IsDir() || parent.Chmod(name, 0o700) != nil {
-		return
-	}
-	dir, err := parent.OpenRoot(name)
-	if err != nil {
-		return
-	}
-	defer dir.Close()
-	entries, _ := fs.ReadDir(dir.FS(), ".")
-	for _, e := range entries {
-		makeWritable(dir, e.Name())
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -28,6 +29,7 @@ type shell struct {
 	env         []string
 	mayBeDirect bool          // the shell may be skipped if the command does not need it
 	limit       time.Duration // timeout; 0 means none
+	grace       time.Duration // between SIGTERM and SIGKILL; 0 means only SIGKILL
 	full        chan struct{} // if set, closed when the output limit is exceeded
 	// linger is how long background processes may keep printing after the shell exits.
 	linger time.Duration
@@ -55,18 +57,20 @@ type command struct {
 	peak       int64
 	killed     taskResult // the limit that it exceeded, if any
 	outputHeld bool       // a descendant still held its output after linger
+	// terminated is when it got SIGTERM, if all of its processes then exited in time.
+	terminated time.Time
 }
 
 // runExec runs sh -c COMMAND in a new directory.
 func (s *server) runExec(t *childTask) taskResult {
-	if err := s.createTaskDir(t.spec.Folder); err != nil {
-		return failed(protocol.FailHost, "creating the task's directory: %v", err)
+	clean := false
+	defer func() { s.releaseTaskDir(&t.spec, clean) }()
+	err := s.openTaskDir(&t.spec, &shellcmd.Command{}, nil)
+	if err == nil {
+		err = s.dir.Seal()
 	}
-	defer s.releaseTaskDir(false)
-	for _, f := range t.spec.Files {
-		if err := copyIn(f, t.spec.Folder); err != nil {
-			return failed(protocol.FailHost, "copying the file %s into the task's directory: %v", f.Name, err)
-		}
+	if err != nil {
+		return failed(protocol.FailHost, "filling the task's directory: %v", err)
 	}
 	// The shell's parent-death signal is tied to this thread.
 	runtime.LockOSThread()
@@ -153,10 +157,10 @@ func isClosed(c <-chan struct{}) bool {
 }
 
 // watch kills the command when the parent stops it or it exceeds a limit.
-func (c *command) watch() {
+func (s *server) watch(c *command) {
 	c.killed = c.awaitLimit()
-	if c.killed.Kind == protocol.FailTime {
-		c.terminate()
+	if c.grace > 0 && !isClosed(c.over) && (c.killed.Kind == protocol.FailTime || isClosed(c.t.stop)) {
+		s.terminate(c)
 	}
 	if !isClosed(c.over) { // otherwise supervise is about to do that
 		killAll(c.cmd.Process.Pid)
@@ -204,19 +208,6 @@ func (c *command) awaitLimit() (killed taskResult) {
 			killed.Signal = int(syscall.SIGKILL)
 			return killed
 		}
-	}
-}
-
-// termGrace is how long a command may take to exit after SIGTERM.
-const termGrace = 200 * time.Millisecond
-
-// terminate sends the shell SIGTERM, and gives it time to exit.
-func (c *command) terminate() {
-	_ = c.cmd.Process.Signal(syscall.SIGTERM) // it may have exited already
-	select {
-	case <-c.done:
-	case <-c.t.stop:
-	case <-time.After(termGrace):
 	}
 }
 

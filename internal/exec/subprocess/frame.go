@@ -21,6 +21,10 @@ import (
 // Instead, before started, the child passes the command's standard input through the [fdSocket]. A
 // batch whose input is in its task frame counts as started once that is sent, and has no
 // started, input or inputEnd frames.
+//
+// The child sends ending before it terminates a command, and a second stop ends the grace period. For a
+// script, it also sends script before the start, ending after the exit, and then exited, which the parent
+// answers with saved.
 const (
 	frameHello    frame.Kind = 'h'
 	frameTask     frame.Kind = 't' // taskSpec
@@ -31,13 +35,17 @@ const (
 	frameOutput   frame.Kind = 'o'
 	frameLog      frame.Kind = 'l'
 	frameCredit   frame.Kind = 'c'
+	frameScript   frame.Kind = 'b' // ScriptStart
+	frameEnding   frame.Kind = 'g' // ending
+	frameExited   frame.Kind = 'x' // ScriptExit
+	frameSaved    frame.Kind = 'v'
 	frameResult   frame.Kind = 'r' // taskResult
 )
 
 const (
 	// helloVersion is the content of the hello frame. It is checked because Config.Executable may
 	// be a different version.
-	helloVersion = "guest 9"
+	helloVersion = "guest 10"
 	// chunkSize limits the content of input, output and log frames. It is large enough to amortize
 	// the cost of a frame, and small enough to keep a task's memory low.
 	chunkSize = 128 << 10
@@ -75,6 +83,10 @@ type taskSpec struct {
 	Redact    []string        `cbor:"31,keyasint,omitempty"`
 	ScriptDir string          `cbor:"42,keyasint,omitempty"` // see Run.ScriptDir
 	Batch     []byte          `cbor:"43,keyasint,omitempty"` // see Run.Batch
+	FileSet   string          `cbor:"44,keyasint,omitempty"`
+	After     string          `cbor:"45,keyasint,omitempty"`
+	Key       string          `cbor:"46,keyasint,omitempty"` // see Run.filesKey
+	Leftovers Leftovers       `cbor:"47,keyasint,omitzero"`
 }
 
 // taskResult is the content of a result frame. An empty Kind means success.

@@ -22,12 +22,11 @@ func FuzzListen(f *testing.F) {
 		const limit = 200
 		var out bytes.Buffer
 		run := Run{Out: &out, Limits: Limits{Output: limit, Log: limit}}
-		task := newTask(&child{conn: newConn(bytes.NewReader(wire), io.Discard)}, run, nil)
+		task := newTask(&child{conn: newConn(bytes.NewReader(wire), io.Discard)}, run, "", nil)
 		task.run.Program.Kind = protocol.Exec // a command is asked to stop before it is killed
 		task.listen()
-		if task.grace != nil {
-			task.grace.Stop()
-		}
+		close(task.done)
+		task.enforcer.Wait()
 		if out.Len() > limit {
 			t.Fatalf("%d bytes came out, at most %d", out.Len(), limit)
 		}

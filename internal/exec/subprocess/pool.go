@@ -89,7 +89,7 @@ func (p *Pool) Close() error {
 // output. A program need not read all of its input. Run returns
 //
 //   - nil if the program exits with status 0;
-//   - ctx.Err() if ctx ends first, which kills the program;
+//   - ctx.Err() if ctx ends first, which terminates the program;
 //   - the error of In or Out, if either fails;
 //   - ErrClosed if the pool is closed;
 //   - an *Error otherwise.
@@ -121,12 +121,13 @@ func (p *Pool) Run(ctx context.Context, r Run) (Report, error) {
 		defer func() { <-p.turns }()
 	}
 	r.Limits = WithDefaults(r.Limits)
+	key := r.filesKey()
 	for again := true; ; again = false {
-		c, err := p.acquire(r.Program.Module)
+		c, err := p.acquire(r.Program.Module, key)
 		if err != nil {
 			return Report{}, err
 		}
-		t := newTask(c, r, p.group.Context().Done())
+		t := newTask(c, r, key, p.group.Context().Done())
 		report, err := t.execute(ctx)
 		if t.reusable {
 			p.children.put(c)
@@ -155,10 +156,13 @@ func (p *Pool) awaitTurn(ctx context.Context) error {
 	}
 }
 
-// acquire returns an idle child, preferably one that suits the module, or else starts one.
-func (p *Pool) acquire(module string) (*child, error) {
+// acquire returns an idle child, preferably one that has the files or suits the module, or else starts one.
+func (p *Pool) acquire(module, files string) (*child, error) {
 	for p.group.Err() == nil {
-		c, ok := p.children.take(func(c *child) bool { return c.suits(module) })
+		c, ok := p.children.take(func(c *child) bool { return c.files == files && c.suits(module) })
+		if !ok {
+			c, ok = p.children.take(func(c *child) bool { return c.suits(module) })
+		}
 		if !ok {
 			c, ok = p.children.take(func(*child) bool { return true })
 		}

@@ -6,6 +6,7 @@ import (
 	"math"
 	"os"
 	"runtime"
+	"slices"
 	"syscall"
 	"time"
 
@@ -106,6 +107,21 @@ func killAll(group int) bool {
 		time.Sleep(pause)
 	}
 	return true
+}
+
+// signalAll sends signals to all live descendants of this process, and reports whether there are any. Each
+// signal reaches all of them before the next is sent.
+func signalAll(_ int, signals ...syscall.Signal) bool {
+	live := slices.DeleteFunc(descendants(), func(p proc.Process) bool { return p.Zombie })
+	if len(live) == 0 { // that list can be incomplete while processes exit
+		live = slices.DeleteFunc(proc.Below(proc.All(), os.Getpid()), func(p proc.Process) bool { return p.Zombie })
+	}
+	for _, signal := range signals {
+		for _, p := range live {
+			_ = unix.Kill(p.PID, signal) // it may have exited
+		}
+	}
+	return len(live) > 0
 }
 
 // onlyShellZombie reports whether the only process is the shell, and it has exited.

@@ -58,6 +58,13 @@ func killAll(group int) bool {
 	return true
 }
 
+func signalAll(group int, signals ...syscall.Signal) (found bool) {
+	for _, signal := range signals {
+		found = unix.Kill(-group, signal) == nil
+	}
+	return found
+}
+
 func sample(int, int64) (used int64, stopped bool) { return 0, false }
 
 func killByDir(string) {}

@@ -2,6 +2,7 @@ package subprocess
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -75,9 +76,19 @@ type Run struct {
 	Share Share // the run's claim on the node's memory
 	Disk  int64 // limits the bytes in a command's directory; 0 means half of the free space
 	// ScriptDir, if set, makes shellcmd commands run as scripts, whose log includes their standard
-	// output. It is an absolute directory. Its shellcmd.CheckpointDir is moved into the task's
-	// directory, and back if the script exits by itself.
+	// output. It is the absolute directory of a workspace.Source with what earlier runs saved, whose
+	// files are moved into the task's directory.
 	ScriptDir string
+	Script    ScriptObserver // may be nil
+	// FileSet and After, if set, are such directories too. They hold the files that a job's shellcmd
+	// commands share, and those that the jobs before it returned.
+	FileSet, After string
+	// Owner, if set, lets runs with the same owner reuse each other's untouched files. The content at the
+	// paths of their files must then never change.
+	Owner     string
+	Leftovers Leftovers
+	// Abort, if set, ends the grace period of a stopped command when it is closed.
+	Abort <-chan struct{}
 	// Started, if set, is called with a command's directory, which may not exist yet.
 	Started func(dir string)
 	// Ended, if set, is called when the program has exited. Run then waits for any Read of In that
@@ -88,6 +99,20 @@ type Run struct {
 	Immediate bool
 	// Sandbox, if set, confines a command. If it cannot be applied, the command does not start.
 	Sandbox *sandbox.Policy
+}
+
+// Leftovers asks to keep the files that a shellcmd command wrote and did not return.
+type Leftovers struct {
+	Path  string // gets a report with them, if there are any; "" keeps nothing
+	Limit int64  // of their total size
+}
+
+// filesKey identifies the files that the run may share with others. It is "" if there are none.
+func (r *Run) filesKey() string {
+	if r.Owner == "" || len(r.Program.Files) == 0 && r.FileSet == "" && r.After == "" {
+		return ""
+	}
+	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%q %q %q %#v", r.Owner, r.FileSet, r.After, r.Program.Files)))
 }
 
 // Runner runs a program. It is [Pool.Run], or a function that adjusts r and then calls that.

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
+	"github.com/meshnode/meshnode/internal/exec/workspace"
 )
 
 // Hints that follow the standard error of a confined command that failed.
@@ -108,6 +109,6 @@ func (d *denials) explain(state *os.ProcessState) {
 // removeTaskDirs removes a command's directory and the private directory of its sandbox. The pool
 // tries again when it closes.
 func removeTaskDirs(folder string) {
-	_ = RemoveAll(folder)
-	_ = RemoveAll(sandbox.PrivateDir(folder))
+	_ = workspace.RemoveAll(folder)
+	_ = workspace.RemoveAll(sandbox.PrivateDir(folder))
 }

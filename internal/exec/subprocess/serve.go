@@ -38,10 +38,10 @@ type server struct {
 	free  chan []byte // input buffers for reuse
 
 	// These are owned by the goroutine that runs tasks.
-	wasm     *wasmRunner
-	pristine dirState           // of folder, when it was created
-	batch    *bufio.Reader      // reads the input of a batch
-	outputs  [2][chunkSize]byte // buffers for a command's standard output and standard error
+	wasm    *wasmRunner
+	dir     taskDir
+	batch   *bufio.Reader      // reads the input of a batch
+	outputs [2][chunkSize]byte // buffers for a command's standard output and standard error
 
 	mu     sync.Mutex   // guards the fields below
 	folder string       // the running command's directory, or the one kept for the next
@@ -54,6 +54,8 @@ type childTask struct {
 	spec  taskSpec
 	input chan []byte   // closed at the end of input
 	stop  chan struct{} // closed when the parent stops the task
+	kill  chan struct{} // closed when it does so again, which ends the grace period
+	saved chan struct{} // receives a token when the parent is done with a script's directory
 	ended bool          // owned by listen: input is closed
 }
 
@@ -112,6 +114,7 @@ func (s *server) listen() {
 		switch {
 		case kind == frameTask:
 			t = &childTask{input: make(chan []byte, window), stop: make(chan struct{})}
+			t.kill, t.saved = make(chan struct{}), make(chan struct{}, 1)
 			if protocol.Decode(content, &t.spec) != nil {
 				return
 			}
@@ -124,10 +127,12 @@ func (s *server) listen() {
 		case kind == frameInputEnd && !t.ended:
 			t.ended = true
 			close(t.input)
-		case kind == frameStop:
-			if !isClosed(t.stop) {
-				close(t.stop)
-			}
+		case kind == frameStop && !isClosed(t.stop):
+			close(t.stop)
+		case kind == frameStop && !isClosed(t.kill):
+			close(t.kill)
+		case kind == frameSaved && len(t.saved) == 0:
+			t.saved <- struct{}{}
 		default:
 			return
 		}

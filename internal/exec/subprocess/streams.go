@@ -103,10 +103,13 @@ func (s *server) supervise(c *command) (state *os.ProcessState, clean bool, err 
 		close(silent)
 	})
 	streams.Go(func() { s.copyOutput(c, 1) })
-	watcher.Go(c.watch)
+	watcher.Go(func() { s.watch(c) })
 
 	state, err = c.cmd.Process.Wait()
 	close(c.done)
+	if c.t.spec.ScriptDir != "" {
+		s.emit(frameEnding, encodeEvent(ending{}))
+	}
 	if err == nil && state.Success() {
 		c.await(silent)
 	}

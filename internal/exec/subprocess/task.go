@@ -5,6 +5,7 @@ import (
 	"io"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/meshnode/meshnode/internal/exec/redact"
@@ -24,6 +25,8 @@ type task struct {
 	folder  string // a command's directory
 	memory  memoryPlan
 
+	lastFolder string // that of the child's previous command
+
 	started chan struct{} // closed when the program starts
 	done    chan struct{} // closed when the child has sent its last frame
 	credits chan struct{} // one token per input frame that may be sent
@@ -31,7 +34,8 @@ type task struct {
 	stopOnce sync.Once
 	stopped  chan struct{} // closed by stop
 	cause    error         // why it was stopped; valid once stopped is closed
-	grace    *time.Timer
+	enforcer sync.WaitGroup
+	spared   atomic.Pointer[time.Time] // until when a stopped child is not killed
 
 	log      *stream.HeadTail
 	stderr   *redact.Writer // writes to log and to run.Err
@@ -42,7 +46,7 @@ type task struct {
 	lost     bool // the child died before the program started
 }
 
-func newTask(c *child, r Run, closing <-chan struct{}) *task {
+func newTask(c *child, r Run, filesKey string, closing <-chan struct{}) *task {
 	t := &task{run: r, child: c, memory: planMemory(&r), closing: closing, log: stream.NewHeadTail(r.Limits.Log),
 		started: make(chan struct{}), done: make(chan struct{}), stopped: make(chan struct{}),
 		credits: make(chan struct{}, window)}
@@ -52,6 +56,7 @@ func newTask(c *child, r Run, closing <-chan struct{}) *task {
 	}
 	if r.Program.Kind == protocol.Exec {
 		t.folder = c.dirs.next()
+		t.lastFolder, c.folder, c.files = c.folder, t.folder, filesKey
 	}
 	return t
 }
@@ -118,11 +123,17 @@ func (t *task) spec() (taskSpec, error) {
 	spec.Redact = t.run.Redact
 	spec.ScriptDir = t.run.ScriptDir
 	spec.Batch = t.run.Batch
+	spec.FileSet, spec.After, spec.Key, spec.Leftovers = t.run.FileSet, t.run.After, t.child.files, t.run.Leftovers
 	// The child currently has the same working directory, but nothing guarantees that.
 	var err error
 	if spec.Module != "" {
 		if spec.Module, err = filepath.Abs(spec.Module); err != nil {
 			return spec, failure(protocol.FailHost, "finding the module: %v", err)
+		}
+	}
+	if spec.Leftovers.Path != "" {
+		if spec.Leftovers.Path, err = filepath.Abs(spec.Leftovers.Path); err != nil {
+			return spec, failure(protocol.FailHost, "finding the directory of leftovers: %v", err)
 		}
 	}
 	for _, f := range p.Files {
@@ -144,11 +155,8 @@ func (t *task) stop(cause error) {
 			t.child.kill()
 			return
 		}
-		t.grace = time.AfterFunc(endGrace, t.child.kill)
-		_ = t.child.in.SetWriteDeadline(time.Now().Add(endGrace))
-		if t.child.Send(frameStop, nil) != nil {
-			t.child.kill()
-		}
+		t.tell(frameStop)
+		t.enforcer.Go(t.enforceStop)
 	})
 }
 
@@ -232,6 +240,8 @@ func (t *task) listen() {
 				_, _ = t.run.RawErr.Write(content)
 			}
 			_, _ = t.stderr.Write(content) // a failing observer does not fail the task
+		case frameScript, frameEnding, frameExited:
+			t.observe(kind, content)
 		case frameResult:
 			var r taskResult
 			if protocol.Decode(content, &r) == nil {
@@ -244,7 +254,7 @@ func (t *task) listen() {
 
 // write forwards output, up to the limit.
 func (t *task) write(content []byte) {
-	if isClosed(t.stopped) {
+	if isClosed(t.stopped) && t.run.Script == nil { // a script's last words may belong to its checkpoint
 		return
 	}
 	limit := t.run.Limits.Output
@@ -267,8 +277,7 @@ func (t *task) write(content []byte) {
 // cleanUp decides whether the child can be reused. If not, it stops the child and removes what the
 // child left behind.
 func (t *task) cleanUp(fed bool) {
-	if t.grace != nil {
-		t.grace.Stop()
+	if t.enforcer.Wait(); isClosed(t.stopped) || t.run.ScriptDir != "" {
 		_ = t.child.in.SetWriteDeadline(time.Time{})
 	}
 	killed := t.cause != nil && t.run.Program.Kind != protocol.Exec
@@ -283,6 +292,9 @@ func (t *task) cleanUp(fed bool) {
 	if t.folder != "" {
 		killByDir(t.folder)
 		removeTaskDirs(t.folder)
+	}
+	if t.lastFolder != "" { // the child may have died before it had renamed that
+		removeTaskDirs(t.lastFolder)
 	}
 }
 

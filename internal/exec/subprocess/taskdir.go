@@ -1,80 +1,120 @@
 package subprocess
 
 import (
+	"fmt"
 	"io"
-	"io/fs"
-	"os"
-	"syscall"
+	"path"
+	"path/filepath"
+	"slices"
 
-	"golang.org/x/sys/unix"
+	"github.com/meshnode/meshnode/internal/exec/sandbox"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/exec/workspace"
+	"github.com/meshnode/meshnode/protocol"
 )
 
-// Creating and removing a directory costs a journaling file system a fifth as much as running a
-// short command. A directory that a command has left untouched is therefore renamed for the next.
-
-// dirState holds the attributes of a directory that a later command could notice.
-type dirState struct {
-	inode          uint64
-	mode           fs.FileMode
-	uid, gid       uint32
-	size, modified int64
-	xattrs         int // the size of their names, which include access control lists
+// taskDir is a child's workspace, and what the sources of its files have to report.
+type taskDir struct {
+	workspace.Dir
+	warnings []string // of the shared files
 }
 
-// stateOf returns the state of a directory, and whether it is an empty directory.
-func stateOf(path string) (_ dirState, empty bool) {
-	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
-	if err != nil {
-		return dirState{}, false
-	}
-	dir := os.NewFile(uintptr(fd), path)
-	defer dir.Close()
-	info, err := dir.Stat()
-	if err != nil {
-		return dirState{}, false
-	}
-	st, ok := info.Sys().(*syscall.Stat_t)
-	if _, err := dir.Readdirnames(1); !ok || err != io.EOF { // Readdirnames does not wrap it
-		return dirState{}, false
-	}
-	xattrs, _ := unix.Flistxattr(fd, nil) // the file system may have none
-	return dirState{st.Ino, info.Mode(), st.Uid, st.Gid, info.Size(), info.ModTime().UnixNano(), xattrs}, true
-}
-
-// createTaskDir provides an empty directory for a task. It blocks forever if the child is exiting.
-func (s *server) createTaskDir(folder string) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if kept := s.folder; kept != "" {
-		// Unlike os.Rename, this accepts the same name twice, as the commands of one batch have.
-		if syscall.Rename(kept, folder) == nil {
-			s.folder = folder
-			return nil
-		}
-		removeTaskDirs(kept)
-		s.folder = ""
-	}
-	if err := os.Mkdir(folder, 0o700); err != nil {
+// fill provides the directory of a command with its files. It reads those that the command lists from in.
+// The command of an Exec program is empty.
+func (d *taskDir) fill(spec *taskSpec, e *shellcmd.Command, in io.Reader) error {
+	if err := d.Share(func() ([]workspace.File, error) { return d.list(spec, e) }); err != nil {
 		return err
 	}
-	s.folder = folder
-	s.pristine, _ = stateOf(folder)
+	if err := d.Add(shellcmd.File{Name: e.WorkDir(), Folder: true}, nil); err != nil {
+		return err
+	}
+	for _, f := range e.Files {
+		if err := d.Add(f, in); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
-// isPristine reports whether the task's directory is as it was created.
-func (s *server) isPristine(folder string) bool {
-	state, empty := stateOf(folder)
-	return empty && state == s.pristine
+// list returns the files that a command shares with the others of its job.
+func (d *taskDir) list(spec *taskSpec, e *shellcmd.Command) ([]workspace.File, error) {
+	var files []workspace.File
+	for _, f := range spec.Files {
+		file := shellcmd.File{Name: path.Join(e.WorkDir(), f.Name), Exec: f.Exec}
+		if f.Name == Launcher {
+			file.Name = Launcher
+		}
+		if at := slices.IndexFunc(e.Shared, func(s shellcmd.File) bool { return s.Name == f.Name }); at >= 0 {
+			file.Attrs = e.Shared[at].Attrs
+		}
+		files = append(files, workspace.File{File: file, Path: f.Path})
+	}
+	set, err := workspace.ReadSource(spec.FileSet, e.SetDir())
+	if err != nil {
+		return nil, err
+	}
+	after, err := workspace.ReadSource(spec.After, e.WorkDir())
+	if err != nil {
+		return nil, err
+	}
+	d.warnings = after.Warnings
+	return slices.Concat(files, set.Files, after.Files), nil
 }
 
-// releaseTaskDir removes the task's directory, or keeps it for the next call of createTaskDir.
-func (s *server) releaseTaskDir(keep bool) {
+// openTaskDir provides a filled directory for a command. It blocks forever if the child is exiting.
+func (s *server) openTaskDir(spec *taskSpec, e *shellcmd.Command, in io.Reader) error {
+	key := spec.Key
+	if key != "" {
+		key += fmt.Sprintf("%q %d %x", e.WorkDir(), e.SetDepth, protocol.Encode(e.Shared))
+	}
+	s.mu.Lock()
+	err := s.dir.Open(spec.Folder, key)
+	s.folder = s.dir.Path()
+	s.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	return s.dir.fill(spec, e, in)
+}
+
+// releaseTaskDir prepares the task's directory for the next, or removes it. Clean means that no process is
+// left in it. An empty directory is worth keeping only between short commands.
+func (s *server) releaseTaskDir(spec *taskSpec, clean bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.closeBox()
-	if s.group = 0; !keep {
-		removeTaskDirs(s.folder)
-		s.folder = ""
+	if s.box != nil {
+		s.closeBox()
+		_ = workspace.RemoveAll(sandbox.PrivateDir(s.folder)) // the pool tries again when it closes
 	}
+	if clean && (spec.Key != "" || spec.Commands && spec.Sandbox == nil) {
+		s.dir.Reset()
+	} else {
+		s.dir.Remove()
+	}
+	s.group, s.folder = 0, s.dir.Path()
+}
+
+// workDir returns the command's working directory.
+func workDir(e *shellcmd.Command, root string) string {
+	if filepath.IsAbs(e.Dir) {
+		return e.Dir
+	}
+	return filepath.Join(root, filepath.FromSlash(e.Dir))
+}
+
+// Rebuild creates the directory root as a worker does before it runs the command e of r. It reads the
+// contents of the command's files from in, and returns the command's working directory and environment.
+func Rebuild(r Run, e *shellcmd.Command, in io.Reader, root string) (dir string, env []string, err error) {
+	spec := &taskSpec{Folder: root, Files: r.Program.Files, FileSet: r.FileSet, Env: r.Env, Slots: r.Slots, ScriptDir: r.ScriptDir}
+	var d taskDir
+	if err = d.Open(root, ""); err == nil {
+		err = d.fill(spec, e, in)
+	}
+	if err == nil && r.ScriptDir != "" {
+		err = d.Add(shellcmd.File{Name: shellcmd.CheckpointDir, Folder: true}, nil)
+	}
+	if err == nil {
+		err = d.Seal()
+	}
+	return workDir(e, root), batchEnv(*spec, e), err
 }

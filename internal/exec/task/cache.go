@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"sync"
 
+	"github.com/meshnode/meshnode/internal/exec/workspace"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -39,6 +40,28 @@ func newCache(dir, suffix string, keep int, limit int64) *cache {
 
 // fetch returns the path of a local copy of file c. The copy stays until release is called.
 func (k *cache) fetch(ctx context.Context, g *tracker, c protocol.CID) (path string, release func(), err error) {
+	return k.provide(ctx, c, func(path string) error { return k.load(ctx, g, c, path) })
+}
+
+// fetchSource is like fetch for a workspace.Source, which fill completes if the cache lacks it.
+func (k *cache) fetchSource(ctx context.Context, c protocol.CID, fill func(*workspace.Source) error) (dir string, release func(), err error) {
+	return k.provide(ctx, c, func(dir string) error {
+		source, err := workspace.NewSource(dir)
+		if err == nil {
+			err = fill(source)
+		}
+		if err == nil {
+			return source.Save()
+		}
+		return errors.Join(err, os.RemoveAll(dir))
+	})
+}
+
+// provide returns the absolute path of an entry, which load creates if necessary.
+func (k *cache) provide(ctx context.Context, c protocol.CID, load func(path string) error) (path string, release func(), err error) {
+	if path, err = filepath.Abs(filepath.Join(k.dir, c.String()+k.suffix)); err != nil {
+		return "", nil, err
+	}
 	e, err := k.acquire(c)
 	if err != nil {
 		return "", nil, err
@@ -49,9 +72,8 @@ func (k *cache) fetch(ctx context.Context, g *tracker, c protocol.CID) (path str
 		k.release(e)
 		return "", nil, ctx.Err()
 	}
-	path = filepath.Join(k.dir, c.String()+k.suffix)
 	if !e.ready {
-		err = k.load(ctx, g, c, path)
+		err = load(path)
 		e.ready = err == nil
 	}
 	e.token <- struct{}{}
@@ -100,7 +122,7 @@ func (k *cache) release(e *cacheEntry) {
 			return // all entries are in use; the slot count limits how many
 		}
 		delete(k.entries, oldest)
-		_ = os.Remove(filepath.Join(k.dir, oldest.String()+k.suffix)) // it may never have been loaded
+		_ = os.RemoveAll(filepath.Join(k.dir, oldest.String()+k.suffix)) // it may never have been loaded
 	}
 }
 

@@ -2,8 +2,15 @@ package task
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
 
+	"github.com/meshnode/meshnode/internal/data/fileset"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/exec/tenant"
+	"github.com/meshnode/meshnode/internal/exec/workspace"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -23,6 +30,9 @@ func (r *Runner) fetchFiles(ctx context.Context, get *tracker, files []protocol.
 		}
 	}
 	for _, f := range files {
+		if f.Name == protocol.FileSetName {
+			continue // see shareFiles
+		}
 		path, done, err := r.files.fetch(ctx, get, f.CID)
 		if err != nil {
 			release()
@@ -32,4 +42,54 @@ func (r *Runner) fetchFiles(ctx context.Context, get *tracker, files []protocol.
 		local = append(local, subprocess.File{Name: f.Name, Path: path, Exec: f.Exec})
 	}
 	return local, release, nil
+}
+
+// shareFiles gives a run the files that all commands of its job share: the job's file set, and what the
+// jobs before a script returned. They stay on the disk until release is called.
+func (t *running) shareFiles(ctx context.Context, p *protocol.Program, r *subprocess.Run) (release func(), err error) {
+	m, releaseSet, releaseAfter := t.w.Manifest, func() {}, func() {}
+	r.Owner = fmt.Sprint(tenant.Of(m.Submitter, m.Require.Network))
+	if at := slices.IndexFunc(p.Files, func(f protocol.File) bool { return f.Name == protocol.FileSetName }); at >= 0 {
+		root := p.Files[at].CID
+		r.FileSet, releaseSet, err = t.r.sets.fetchSource(ctx, root, func(to *workspace.Source) error { return t.extractSet(ctx, root, to) })
+		if err != nil {
+			return nil, err
+		}
+	}
+	if m.Policy.Script && len(m.After) > 0 && t.r.cfg.Returned != nil {
+		key := protocol.NewCID(protocol.CodecRaw, protocol.Encode(m.After))
+		r.After, releaseAfter, err = t.r.sets.fetchSource(ctx, key, func(to *workspace.Source) error { return t.r.cfg.Returned(ctx, m.After, to) })
+		if err != nil {
+			releaseSet()
+			return nil, err
+		}
+	}
+	return func() { releaseSet(); releaseAfter() }, nil
+}
+
+// prefetchBatch is the number of a set's files that are fetched together, if they are small.
+const prefetchBatch = 64
+
+func (t *running) extractSet(ctx context.Context, root protocol.CID, to *workspace.Source) error {
+	entries, err := fileset.List(ctx, t.get, root)
+	if err != nil {
+		return t.get.failure(root, err)
+	}
+	for batch := range slices.Chunk(entries, prefetchBatch) {
+		var small []protocol.CID
+		for _, e := range batch {
+			if e.Content.Defined() && e.Content.Codec() == protocol.CodecRaw {
+				small = append(small, e.Content)
+			}
+		}
+		t.r.cfg.Inputs.Prefetch(ctx, small, t.w.Inputs)
+		for _, e := range batch {
+			if err := e.Extract(ctx, t.get, to.Create); errors.As(err, new(*fs.PathError)) { // of this node's disk
+				return fmt.Errorf("writing the job's files: %w", err)
+			} else if err != nil {
+				return t.get.failure(root, err)
+			}
+		}
+	}
+	return nil
 }

@@ -77,7 +77,7 @@ func (t *running) program(ctx context.Context, role string, p *protocol.Program,
 		sink.w = io.MultiWriter(out, t.itemWriter())
 	}
 	log, err := t.startComparable(ctx, p, from, streams, sink)
-	_, _ = t.log.Write(log) // never fails
+	t.log.Append(log)
 	for _, source := range sources {
 		if source.err != nil {
 			return failedIn(role, source.err) // the input was truncated, so the program's outcome is irrelevant
@@ -141,7 +141,7 @@ func (t *running) start(ctx context.Context, p *protocol.Program, from seedInput
 	if err != nil {
 		return nil, err
 	}
-	report, err := runWatched(ctx, t.runSubprocess, t.r.Confine(subprocess.Run{
+	run := t.r.Confine(subprocess.Run{
 		Program: program,
 		Limits:  t.w.Manifest.Limits,
 		Seed:    seed(p, from),
@@ -153,7 +153,14 @@ func (t *running) start(ctx context.Context, p *protocol.Program, from seedInput
 		Out:     out,
 		Err:     cmp.Or(t.w.LiveLog, io.Discard),
 		RawErr:  t.counters.writer(secret.Values(t.secrets)...),
-	}, t.w.Grant))
+		Abort:   cmp.Or(t.w.Lasting, ctx).Done(),
+	}, t.w.Grant)
+	unshare, err := t.shareFiles(ctx, p, &run)
+	if err != nil {
+		return nil, err
+	}
+	defer unshare()
+	report, err := runWatched(ctx, t.runSubprocess, run)
 	t.peak.Store(max(t.peak.Load(), report.PeakMemory))
 	t.failedItems.Add(int64(report.FailedCommands))
 	return report.Log, t.orUnavailable(err)

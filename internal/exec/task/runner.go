@@ -16,6 +16,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/jobslot"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/tenant"
+	"github.com/meshnode/meshnode/internal/exec/workspace"
 	"github.com/meshnode/meshnode/internal/stream"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -33,6 +34,11 @@ type Config struct {
 	Residents *subprocess.Pool
 	// Checkpoints stores the checkpoints of scripts. If it is nil, scripts fail.
 	Checkpoints Checkpoints
+	// Returned, if set, adds the files that earlier jobs returned to a source. If they are unreachable,
+	// the error is a *Failed of the kind protocol.FailInput.
+	Returned func(ctx context.Context, jobs []protocol.CID, to *workspace.Source) error
+	// Leftovers, if set, keeps the files that scripts do not return.
+	Leftovers Leftovers
 	// SortMemory is how many bytes a task may sort or merge before it spills to disk. Zero means
 	// shuffle.DefaultMemory.
 	SortMemory int64
@@ -86,6 +92,9 @@ type Work struct {
 	Store storage.Putter
 	// Scratch, if not nil, keeps the job's shuffles on this node.
 	Scratch *storage.Scratch
+	// Lasting, if not nil, outlives the context of Run. Until it is done, a canceled command has its grace
+	// period, and a script's checkpoint is saved.
+	Lasting context.Context
 }
 
 // Output is the outcome of a successful task.
@@ -112,6 +121,7 @@ type Runner struct {
 	modules   *cache
 	files     *cache
 	binaries  *cache
+	sets      *cache
 	splits    *storage.Splits
 	abandoned abandonedFuncs
 	jobSlots  jobslot.Table
@@ -122,7 +132,8 @@ type Runner struct {
 func (r *Runner) AbandonedFuncs() []string { return r.abandoned.names() }
 
 const (
-	keepModules = 64  // the subprocesses cache the compiled forms
+	keepModules = 64 // the subprocesses cache the compiled forms
+	keepSets    = 8
 	keepFiles   = 512 // two programs with protocol.MaxFiles each
 
 	maxModule = 256 << 20
@@ -140,10 +151,12 @@ func NewRunner(cfg Config) *Runner {
 		splits:  storage.NewSplits(),
 
 		binaries: newCache(filepath.Join(cfg.Dir, "binaries"), "", keepBinaries, maxFile),
+		sets:     newCache(filepath.Join(cfg.Dir, "sets"), "", keepSets, 0),
 	}
 }
 
-// Run runs a task to completion. The error is a *Failed, or wraps the error of ctx.
+// Run runs a task to completion. The error is a *Failed, or wraps the error of ctx. In that case,
+// the output has only the log.
 func (r *Runner) Run(ctx context.Context, w Work) (Output, error) {
 	begin := time.Now()
 	if k := w.Task; k.Stage < 0 || k.Stage >= len(w.Manifest.Stages) || k.Index < 0 || k.Index >= w.Manifest.Stages[k.Stage].Tasks {
@@ -164,7 +177,7 @@ func (r *Runner) Run(ctx context.Context, w Work) (Output, error) {
 		return out, nil
 	}
 	if ctx.Err() != nil {
-		return Output{}, fmt.Errorf("running %s: %w", t, ctx.Err())
+		return Output{Log: t.log.Bytes()}, fmt.Errorf("running %s: %w", t, ctx.Err())
 	}
 	failed := *failedIn("", err)
 	failed.Text = oneLine(fmt.Sprintf("%s: %s", t, t.redact(failed.Text)))

@@ -1,33 +1,46 @@
 package task
 
 import (
+	"cmp"
 	"context"
+	"crypto/rand"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
-	"sync"
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/tenant"
+	"github.com/meshnode/meshnode/internal/exec/workspace"
+	"github.com/meshnode/meshnode/internal/lifetime"
 )
 
 // Checkpoints stores the checkpoints of scripts; see protocol.Policy.Script.
 type Checkpoints interface {
-	// Restore writes the task's newest checkpoint, if it has one, to shellcmd.CheckpointPath in dir.
-	// The result saves later ones. Both call note with messages for the user. If the checkpoint is
-	// unreachable, the error is a *Failed of the kind protocol.FailInput.
-	Restore(ctx context.Context, w Work, dir string, note func(string)) (Checkpointer, error)
+	// Restore adds the task's newest checkpoint, if it has one, to a source. The result saves later ones.
+	// Both call note with messages for the user. If the checkpoint is unreachable, the error is a *Failed
+	// of the kind protocol.FailInput.
+	Restore(ctx context.Context, w Work, to *workspace.Source, note func(string)) (Checkpointer, error)
 }
 
-// Checkpointer saves the checkpoints of one run of a script. Its methods are not called
-// concurrently.
+// Checkpointer saves the checkpoints of one run of a script, together with its outputs.
 type Checkpointer interface {
-	// Watch saves the checkpoint in the task's directory whenever it changes, until ctx is done.
-	Watch(ctx context.Context, dir string)
-	// Save saves the checkpoint that a script left in dir when it exited.
-	Save(ctx context.Context, dir string)
+	// Write takes the script's standard output, and never fails. It may be called at any time.
+	io.Writer
+	// Restored returns the standard output of the earlier runs, up to the restored checkpoint.
+	Restored() *io.SectionReader
+	// Watch saves the checkpoint whenever it changes, until ctx is done.
+	Watch(ctx context.Context, start subprocess.ScriptStart)
+	// Finish saves the last checkpoint after Watch has returned. Terminated means that the script was alive
+	// until then.
+	Finish(ctx context.Context, terminated bool, exit subprocess.ScriptExit)
+	Close()
+}
+
+// Leftovers keeps the files that scripts do not return; see package leftover.
+type Leftovers interface {
+	// Prepare returns where a run may write them. The caller must call done after the run.
+	Prepare(w Work) (to subprocess.Leftovers, done func())
 }
 
 // runTries runs a task again while its command fails, up to Policy.Tries times in all. Each attempt
@@ -75,32 +88,68 @@ func (t *running) runSubprocess(ctx context.Context, r subprocess.Run) (subproce
 	if t.r.cfg.Checkpoints == nil {
 		return subprocess.Report{}, fmt.Errorf("this node cannot store the checkpoints of job %s", t.w.Job)
 	}
+	return t.runScript(ctx, run, r)
+}
+
+func (t *running) runScript(ctx context.Context, run subprocess.Runner, r subprocess.Run) (none subprocess.Report, err error) {
+	if r.ScriptDir, err = filepath.Abs(filepath.Join(t.r.scratch, "script-"+rand.Text())); err != nil {
+		return none, err
+	}
+	defer workspace.RemoveAll(r.ScriptDir)
+	restored, err := workspace.NewSource(r.ScriptDir)
+	if err != nil {
+		return none, err
+	}
+	saver, err := t.r.cfg.Checkpoints.Restore(ctx, t.w, restored, t.note)
+	if err != nil {
+		return none, err
+	}
+	defer saver.Close()
+	earlier := saver.Restored()
 	if t.w.LiveOutput != nil {
-		r.Out = io.MultiWriter(r.Out, shellcmd.NewReportWriter(t.w.LiveOutput).LiveCopy())
+		live := shellcmd.NewReportWriter(t.w.LiveOutput)
+		if r.Out = io.MultiWriter(r.Out, live.LiveCopy()); earlier.Size() > 0 {
+			_ = live.Restored(earlier.Size()) // never fails
+		}
 	}
-	err := os.MkdirAll(t.r.scratch, 0o700)
-	if err == nil {
-		r.ScriptDir, err = os.MkdirTemp(t.r.scratch, "script-")
+	if _, err = io.Copy(shellcmd.NewReportWriter(r.Out).Stdout(), earlier); err == nil {
+		err = restored.Save()
 	}
 	if err != nil {
-		return subprocess.Report{}, err
+		return none, err
 	}
-	defer subprocess.RemoveAll(r.ScriptDir)
-	if r.ScriptDir, err = filepath.Abs(r.ScriptDir); err != nil {
-		return subprocess.Report{}, err
+	if t.r.cfg.Leftovers != nil {
+		var done func()
+		r.Leftovers, done = t.r.cfg.Leftovers.Prepare(t.w)
+		defer done()
 	}
-	saver, err := t.r.cfg.Checkpoints.Restore(ctx, t.w, r.ScriptDir, t.note)
-	if err != nil {
-		return subprocess.Report{}, err
+	watcher := &scriptWatcher{ctx: cmp.Or(t.w.Lasting, ctx), saver: saver}
+	defer watcher.Ending(false)
+	r.Script, r.Out = watcher, io.MultiWriter(shellcmd.StdoutCopy(saver), r.Out)
+	return run(ctx, r)
+}
+
+// scriptWatcher implements subprocess.ScriptObserver.
+type scriptWatcher struct {
+	ctx        context.Context // stored because the observer's methods take none
+	saver      Checkpointer
+	stop       func() // nil unless the saver is watching
+	terminated bool
+}
+
+func (w *scriptWatcher) Starting(start subprocess.ScriptStart) {
+	w.stop = lifetime.Start(w.ctx, func(ctx context.Context) { w.saver.Watch(ctx, start) })
+}
+
+func (w *scriptWatcher) Ending(terminated bool) {
+	if w.stop != nil {
+		w.stop()
+		w.stop, w.terminated = nil, terminated
 	}
-	watching, stop := context.WithCancel(ctx)
-	var watcher sync.WaitGroup
-	r.Started = func(dir string) { watcher.Go(func() { saver.Watch(watching, dir) }) }
-	report, err := run(ctx, r)
-	stop()
-	watcher.Wait()
-	if err == nil && report.FailedCommands > 0 { // for the next attempt, or for a retry of the job
-		saver.Save(ctx, r.ScriptDir)
+}
+
+func (w *scriptWatcher) Exited(exit subprocess.ScriptExit) {
+	if w.Ending(false); !exit.Succeeded { // for the next run or attempt, or for a retry of the job
+		w.saver.Finish(w.ctx, w.terminated, exit)
 	}
-	return report, err
 }

@@ -9,6 +9,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
 	"math"
 	"os"
 	"path"
@@ -19,7 +20,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/data/fileset"
+	"github.com/meshnode/meshnode/internal/data/bundlefile"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
@@ -33,6 +34,10 @@ const (
 	MaxRunTime = protocol.MaxLife - protocol.KeepFor
 	// placeholder stands for the array index in the names of returned files.
 	placeholder = "{}"
+	// DefaultGrace is the default time between SIGTERM and SIGKILL.
+	DefaultGrace = 10 * time.Second
+	// defaultLog is the default size of a run's log, which includes standard output.
+	defaultLog = 16 << 20
 	// maxTitle bounds the command in the job's default name.
 	maxTitle = 200
 )
@@ -43,11 +48,13 @@ type Options struct {
 	// one word is shell code.
 	Words     []string
 	IsCommand bool
-	Files     []string // files and directories to send
-	Returns   []string // files and directories to bring back
-	Array     Array    // the zero value is a single task
+	Files     []string      // files, directories and patterns to send, local or in the shared tree
+	Returns   []string      // files, directories and patterns to bring back
+	Sharer    bundle.Sharer // see bundle.Rules
+	Array     Array         // the zero value is a single task
 	Timeout   time.Duration
-	Output    int64 // limit of one task's output; 0 means no limit
+	Grace     time.Duration // 0 means DefaultGrace
+	Output    int64         // limit of one task's output; 0 means no limit
 	// Spec holds the job's other settings, such as its name, environment and requirements.
 	Spec api.JobSpec
 }
@@ -55,14 +62,20 @@ type Options struct {
 // Job is a job that is ready to submit.
 type Job struct {
 	Spec api.JobSpec
-	// Returns holds the names under which each task reports its files. They are relative to the
-	// directory that receives them.
-	Returns [][]string
+	// Returns selects the files that each task reports. Their names are relative to the directory that
+	// receives them.
+	Returns [][]shellcmd.Return
+
+	packed *bundle.Packed
+	dir    string // the tasks' working directory
 }
+
+// Saw is like bundle.Packed.Saw for the name under which a task reports a file.
+func (j *Job) Saw(name string) func(fs.FileInfo) bool { return j.packed.Saw(path.Join(j.dir, name)) }
 
 // Build writes the job's commands and files to set, which must stay open until the job is submitted.
 // It calls warn for files that it cannot send.
-func Build(o Options, set fileset.Writer, warn func(string)) (*Job, error) {
+func Build(o Options, set bundlefile.Writer, warn func(string)) (*Job, error) {
 	if err := checkReturns(o); err != nil {
 		return nil, err
 	}
@@ -70,10 +83,13 @@ func Build(o Options, set fileset.Writer, warn func(string)) (*Job, error) {
 	if err != nil {
 		return nil, err
 	}
-	rules := &bundle.Rules{Dir: dir}
-	e := shellcmd.Command{Seq: 1, Timeout: o.Timeout, Limit: o.Output}
+	rules := &bundle.Rules{Dir: dir, Sharer: o.Sharer}
+	e := shellcmd.Command{Seq: 1, Timeout: o.Timeout, Grace: cmp.Or(o.Grace, DefaultGrace), Limit: o.Output}
 	if rules.Base, err = describe(o, &e); err != nil {
 		return nil, err
+	}
+	if !o.IsCommand {
+		rules.Script = o.Words[0]
 	}
 	b, err := bundle.New(set, rules, nil, warn)
 	if err != nil {
@@ -89,10 +105,10 @@ func Build(o Options, set fileset.Writer, warn func(string)) (*Job, error) {
 	if err != nil {
 		return nil, err
 	}
-	makeExecutable(&e)
-	job := &Job{Spec: jobSpec(o, e.Command)}
+	warnUnsent(o, &e, packed, warn)
+	job := &Job{Spec: jobSpec(o, e.Command), packed: packed, dir: e.Dir}
 	stage := &job.Spec.Stages[0]
-	job.Spec.Files = b.ProgramFiles()
+	job.Spec.FileSet = b.FileSet
 	for i := range max(1, len(o.Array.Indexes)) {
 		own := task(o, e, i)
 		if err := cmp.Or(own.Check(), b.Seal(&own, packed)); err != nil {
@@ -101,7 +117,11 @@ func Build(o Options, set fileset.Writer, warn func(string)) (*Job, error) {
 		if size := packed.Pieces[0][1]; size > shellcmd.MaxHead || size*int64(len(o.Array.Indexes)) > shellcmd.MaxHeads {
 			return nil, fmt.Errorf("the list of %d files is too long for this many tasks; send the files as an archive", len(e.Files))
 		}
-		stage.Pieces, job.Returns = append(stage.Pieces, slices.Clone(packed.Pieces)), append(job.Returns, own.ReturnAs)
+		var returns []shellcmd.Return
+		for i := range own.Returns {
+			returns = append(returns, own.ReportedAs(i))
+		}
+		stage.Pieces, job.Returns = append(stage.Pieces, slices.Clone(packed.Pieces)), append(job.Returns, returns)
 	}
 	input, err := set.Finish()
 	stage.Inputs = []string{input}
@@ -111,7 +131,7 @@ func Build(o Options, set fileset.Writer, warn func(string)) (*Job, error) {
 func checkReturns(o Options) error {
 	for _, name := range o.Returns {
 		switch {
-		case !shellcmd.Inside(path.Clean(name)) || !utf8.ValidString(name) || slices.Contains(strings.Split(name, "/"), ".."):
+		case name == "" || path.Clean(name) != "." && !shellcmd.Inside(path.Clean(name)) || !utf8.ValidString(name) || slices.Contains(strings.Split(name, "/"), ".."):
 			return fmt.Errorf("--return must name a file or a directory below the working directory, not %q", name)
 		case strings.Contains(name, placeholder) && len(o.Array.Indexes) == 0:
 			return fmt.Errorf("--return %s: %s stands for the index of a task, so it needs --array", name, placeholder)
@@ -131,12 +151,14 @@ func task(o Options, e shellcmd.Command, i int) shellcmd.Command {
 		e.Label = "index " + index
 		e.Command += " # index " + index // logs and errors show the command
 		if slices.ContainsFunc(o.Returns, func(name string) bool { return !strings.Contains(name, placeholder) }) {
-			dir = "task-" + index
+			dir = e.TaskDir()
 		}
 	}
-	e.Returns = nil
+	e.Returns, e.Patterns = nil, len(o.Returns) > 0
 	for _, name := range o.Returns {
-		name = strings.ReplaceAll(name, placeholder, index)
+		if name = strings.ReplaceAll(name, placeholder, index); path.Clean(name) == "." {
+			name = shellcmd.Everything
+		}
 		if as := path.Join(dir, name); !slices.Contains(e.ReturnAs, as) {
 			e.Returns, e.ReturnAs = append(e.Returns, path.Join(e.Dir, name)), append(e.ReturnAs, as)
 		}
@@ -156,6 +178,7 @@ func jobSpec(o Options, command string) api.JobSpec {
 	spec.Stages = []api.StageSpec{{Name: Stage, Steps: []api.ProgramSpec{{Kind: protocol.Exec, Command: title, Errands: true}}}}
 	spec.Expire = cmp.Or(spec.Expire, MaxRunTime)
 	spec.Timeout, spec.Output = spec.Expire, math.MaxInt64 // the command has its own limits
+	spec.LogLimit = cmp.Or(spec.LogLimit, defaultLog)
 	spec.Require.Memory = max(spec.Require.Memory, spec.Memory)
 	spec.Policy.Script, spec.Policy.WaitForNode, spec.Policy.AtOnce = true, true, o.Array.AtOnce
 	if spec.Policy.Priority != 0 {
@@ -175,17 +198,13 @@ func describe(o Options, e *shellcmd.Command) (files []string, err error) {
 		return nil, errors.New("the script or command must not be empty")
 	}
 	send := func(local string) (remote string) {
-		if local, remote = path.Clean(local), path.Clean(local); path.IsAbs(local) {
-			remote = path.Base(local)
-			local = path.Dir(local) + "/./" + remote
-		}
-		if !slices.Contains(files, local) {
+		if local, remote = marked(local); !slices.Contains(files, local) {
 			files = append(files, local)
 		}
 		return remote
 	}
 	for _, local := range o.Files {
-		if _, err := os.Stat(local); err != nil {
+		if _, err := os.Stat(local); err != nil && !shellcmd.IsPattern(local) && !bundle.InTree(local) {
 			return nil, fmt.Errorf("--file %s: %w", local, errors.Unwrap(err))
 		}
 		send(local)
@@ -219,14 +238,39 @@ func describe(o Options, e *shellcmd.Command) (files []string, err error) {
 	return files, nil
 }
 
-// makeExecutable lets the worker execute the script, whatever its local mode is.
-func makeExecutable(e *shellcmd.Command) {
-	mark := func(files []shellcmd.File, name string) {
-		if i := slices.IndexFunc(files, func(f shellcmd.File) bool { return f.Name == name }); i >= 0 && e.Script != "" {
-			files[i].Exec = true
-			files[i].Attrs.Perm |= 0o100
+// marked returns a path to send as bundle.Rules wants it, and what the task calls it. Of an absolute one,
+// that is the part after "/./", or else from the first wildcard or the last element on.
+func marked(name string) (local, remote string) {
+	const marker = "/./"
+	at := strings.LastIndex(name, marker)
+	switch clean := path.Clean(name); {
+	case bundle.InTree(name):
+		return name, ""
+	case !path.IsAbs(name):
+		return clean, clean
+	case at >= 0:
+		return name, path.Clean(name[at+len(marker):])
+	default:
+		dir, remote := path.Split(clean)
+		if _, err := os.Lstat(clean); err != nil && shellcmd.IsPattern(clean) {
+			pattern := shellcmd.ParseReturn("", clean)
+			dir, remote = pattern.Base, pattern.Glob
+		}
+		return dir + "./" + remote, remote
+	}
+}
+
+// warnUnsent warns about arguments that name a local directory, which the task would not find.
+func warnUnsent(o Options, e *shellcmd.Command, packed *bundle.Packed, warn func(string)) {
+	for _, word := range o.Words[1:] {
+		name := path.Clean(word)
+		if info, err := os.Stat(word); err != nil || !info.IsDir() || path.IsAbs(name) || name == "." {
+			continue
+		}
+		mentions := func(other string) bool { return strings.HasPrefix(path.Clean(other)+"/", name+"/") }
+		if _, sent := packed.Input(path.Join(e.Dir, name)); !sent && !slices.ContainsFunc(slices.Concat(o.Files, o.Returns), mentions) {
+			warn(fmt.Sprintf("the argument %[1]s is a local directory, and is not sent; add --file %[1]s if the script reads it, "+
+				"or --return %[1]s if it writes there", parallel.Quote(word)))
 		}
 	}
-	mark(e.Shared, e.Script)
-	mark(e.Files, path.Join(e.Dir, e.Script))
 }

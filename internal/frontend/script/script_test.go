@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/data/fileset"
+	"github.com/meshnode/meshnode/internal/data/bundlefile"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 )
 
@@ -45,7 +45,7 @@ func build(t *testing.T, o Options) (*Job, []*shellcmd.Command, error) {
 			t.Fatal(err)
 		}
 	}
-	spool, err := fileset.NewSpool()
+	spool, err := bundlefile.NewSpool()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,7 +84,7 @@ func TestCommandAndFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		var files []string
-		for _, f := range slices.Concat(commands[0].Shared, commands[0].Files) {
+		for _, f := range commands[0].Files {
 			if !f.Folder && f.Attrs.Perm&0o100 != 0 {
 				f.Name += "*"
 			}
@@ -113,6 +113,7 @@ func TestLimits(t *testing.T) {
 func TestArrayReturnsNeverCollide(t *testing.T) {
 	for want, returns := range map[string][]string{
 		"o-2.txt":                   {"o-{}.txt"},
+		"task-2/** task-2/a/*.csv":  {".", "a/*.csv"},
 		"task-2/out":                {"./out/"},
 		"task-2/o-2.txt task-2/log": {"o-{}.txt", "log", "log"},
 	} {
@@ -120,7 +121,11 @@ func TestArrayReturnsNeverCollide(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := strings.Join(job.Returns[1], " "); got != want {
+		var names []string
+		for _, r := range job.Returns[1] {
+			names = append(names, r.Base+r.Glob)
+		}
+		if got := strings.Join(names, " "); got != want {
 			t.Errorf("%q is returned as %q, want %q", returns, got, want)
 		}
 		if e := commands[1]; e.Seq != 2 || !slices.Equal(e.Env, []string{"MESHNODE_ARRAY_INDEX=2"}) {

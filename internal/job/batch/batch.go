@@ -16,6 +16,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/replica"
+	"github.com/meshnode/meshnode/internal/job/leftover"
 	"github.com/meshnode/meshnode/internal/job/submit"
 	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/net/cluster"
@@ -57,6 +58,7 @@ type Service struct {
 	Jobs         Jobs
 	Coordinators Coordinators
 	Checkpoints  Checkpoints
+	Leftovers    *leftover.Service
 	Submitter    *submit.Service
 	Logger       *slog.Logger
 }

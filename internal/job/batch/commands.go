@@ -86,7 +86,11 @@ func (s *Service) Task(ctx context.Context, id protocol.CID, text string) (api.C
 	t := api.CommandTask{Task: k.String(), Env: task.Env(task.Work{Job: id, Manifest: m, Task: k}),
 		Files: []api.ProgramFile{}, Cores: m.Require.Cores, Script: m.Policy.Script}
 	for _, f := range j.stage.Steps[0].Files {
-		t.Files = append(t.Files, api.ProgramFile(f))
+		if f.Name == protocol.FileSetName {
+			t.FileSet = f.CID
+		} else {
+			t.Files = append(t.Files, api.ProgramFile(f))
+		}
 	}
 	return t, nil
 }

@@ -7,11 +7,15 @@ import (
 	"fmt"
 	"maps"
 	"path"
+	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/data/bundlefile"
 	"github.com/meshnode/meshnode/internal/data/fileset"
+	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/job/submit"
 	"github.com/meshnode/meshnode/protocol"
@@ -27,6 +31,7 @@ type edit struct {
 	put     storage.Putter
 	timeout time.Duration
 	files   map[string]*replacement // by the name that the commands use
+	set     protocol.CID            // the job's file set with those replaced, if it has one
 }
 
 // replacement is the new version of a file.
@@ -41,12 +46,19 @@ type replacement struct {
 func (s *Service) newEdit(ctx context.Context, hold *storage.Hold, j *job, spec api.RetrySpec) (*edit, error) {
 	e := &edit{job: j, put: hold, timeout: spec.Timeout, files: map[string]*replacement{}}
 	files := slices.Clone(spec.Files)
+	if spec.Script == nil && len(files) == 0 {
+		return e, nil
+	}
+	first, err := j.input(ctx, 0)
+	if err != nil {
+		return nil, err
+	}
+	shared, err := j.sharedFiles(ctx, first.command)
+	if err != nil {
+		return nil, err
+	}
 	if spec.Script != nil {
-		name, err := j.scriptName(ctx, path.Clean(spec.Script.Name))
-		if err != nil {
-			return nil, err
-		}
-		files = append(files, api.Replacement{Name: name, Path: spec.Script.Path})
+		files = append(files, api.Replacement{Name: j.scriptName(first.command, shared, path.Clean(spec.Script.Name)), Path: spec.Script.Path})
 	}
 	for _, f := range files {
 		name := path.Clean(f.Name)
@@ -63,34 +75,61 @@ func (s *Service) newEdit(ctx context.Context, hold *storage.Hold, j *job, spec 
 		}
 		e.files[name] = &replacement{Part: storage.Part{CID: stored.CID, Size: content.Size()}, exec: stored.Exec}
 	}
-	return e, nil
+	return e, e.replaceInSet(ctx, shared)
+}
+
+// sharedFiles returns the entries of the job's file set by their paths from the working directory of c.
+func (j *job) sharedFiles(ctx context.Context, c *shellcmd.Command) (map[string]fileset.Entry, error) {
+	files := j.stage.Steps[0].Files
+	at := slices.IndexFunc(files, func(f protocol.File) bool { return f.Name == protocol.FileSetName })
+	if at < 0 {
+		return nil, nil
+	}
+	entries, err := fileset.List(ctx, j.get, files[at].CID)
+	byPath := map[string]fileset.Entry{}
+	for _, entry := range entries {
+		name, _ := filepath.Rel(c.WorkDir(), path.Join(c.SetDir(), entry.Name)) // both are relative
+		byPath[name] = entry
+	}
+	return byPath, replica.NotFound(files[at].CID, err)
+}
+
+// replaceInSet stores a file set with the given entries, of which some may be replaced.
+func (e *edit) replaceInSet(ctx context.Context, shared map[string]fileset.Entry) (err error) {
+	set := fileset.Builder{Put: e.put}
+	for name, entry := range shared {
+		if r := e.files[name]; r != nil && entry.IsRegular() {
+			r.describe(&entry.File)
+			entry.Content, r.used = r.CID, true
+		}
+		if err := set.Link(entry.File, entry.Content); err != nil {
+			return err
+		}
+	}
+	if shared != nil {
+		e.set, err = set.Finish(ctx)
+	}
+	return err
 }
 
 // scriptName returns the file that a fixed script replaces: the one with its name, or else the
 // script that was submitted, or else the only file with its extension that all commands share.
-func (j *job) scriptName(ctx context.Context, name string) (string, error) {
-	in, err := j.input(ctx, 0)
-	if err != nil {
-		return "", err
-	}
-	c := in.command
-	var similar []string
+func (j *job) scriptName(c *shellcmd.Command, shared map[string]fileset.Entry, name string) string {
+	var all []string
 	for _, f := range j.stage.Steps[0].Files {
-		if f.Name == name {
-			return name, nil
-		}
-		if path.Ext(f.Name) == path.Ext(name) {
-			similar = append(similar, f.Name)
-		}
+		all = append(all, f.Name)
 	}
-	switch {
-	case slices.ContainsFunc(c.Files, func(f shellcmd.File) bool { return f.Name == path.Join(c.Dir, name) }):
-	case c.Script != "":
-		return c.Script, nil
-	case len(similar) == 1:
-		return similar[0], nil
+	if _, exists := shared[name]; exists || slices.Contains(all, name) ||
+		slices.ContainsFunc(c.Files, func(f shellcmd.File) bool { return f.Name == path.Join(c.Dir, name) }) {
+		return name
 	}
-	return name, nil
+	similar := slices.DeleteFunc(slices.AppendSeq(all, maps.Keys(shared)), func(other string) bool {
+		return path.Ext(other) != path.Ext(name) || strings.Contains(other, "/") || shared[other].Folder
+	})
+	if c.Script == "" && len(similar) == 1 {
+		return similar[0]
+	}
+	return cmp.Or(c.Script, name)
 }
 
 // replaced returns the names of the replaced files.
@@ -101,7 +140,9 @@ func (e *edit) program() protocol.Program {
 	p := e.job.stage.Steps[0]
 	p.Files = slices.Clone(p.Files)
 	for i, f := range p.Files {
-		if r := e.files[f.Name]; r != nil {
+		if f.Name == protocol.FileSetName {
+			p.Files[i].CID = cmp.Or(e.set, f.CID)
+		} else if r := e.files[f.Name]; r != nil {
 			p.Files[i].CID, p.Files[i].Exec = r.CID, f.Exec || r.exec
 		}
 	}
@@ -118,7 +159,7 @@ func (e *edit) inputs(ctx context.Context, tasks []int) (protocol.CID, [][]stora
 	end := parts[0].Size
 	for _, name := range e.replaced() {
 		r := e.files[name]
-		r.used = slices.ContainsFunc(e.job.stage.Steps[0].Files, func(f protocol.File) bool { return f.Name == name })
+		r.used = r.used || slices.ContainsFunc(e.job.stage.Steps[0].Files, func(f protocol.File) bool { return f.Name == name })
 		parts, r.offset, end = append(parts, r.Part), end, end+r.Size
 	}
 	var headers []byte
@@ -153,7 +194,7 @@ func (e *edit) inputs(ctx context.Context, tasks []int) (protocol.CID, [][]stora
 		}
 		parts = append(parts, storage.Part{CID: root, Size: size})
 	}
-	file, err := fileset.Join(ctx, e.put, parts)
+	file, err := bundlefile.Join(ctx, e.put, parts)
 	return file.CID, splits, err
 }
 

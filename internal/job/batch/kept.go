@@ -7,7 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 
-	"github.com/meshnode/meshnode/internal/data/fileset"
+	"github.com/meshnode/meshnode/internal/data/bundlefile"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -43,7 +43,7 @@ func writeKept(ctx context.Context, put storage.Putter, reports []storage.Part) 
 	if parts[0].CID, parts[0].Size, err = storage.Write(ctx, put, bytes.NewReader(index)); err != nil {
 		return "", err
 	}
-	whole, err := fileset.Join(ctx, put, parts)
+	whole, err := bundlefile.Join(ctx, put, parts)
 	return whole.CID, err
 }
 

@@ -25,7 +25,7 @@ type record struct {
 	// Version counts the task's checkpoints across all its runs. It does not depend on clocks.
 	// Version 0 is the checkpoint that a retry has from the earlier job, which is never sent.
 	Version int64        `cbor:"3,keyasint"`
-	Root    protocol.CID `cbor:"4,keyasint"` // a tar file
+	Root    protocol.CID `cbor:"4,keyasint"` // a file set, or from earlier releases a tar file
 }
 
 // maxVersion keeps the next version from overflowing.

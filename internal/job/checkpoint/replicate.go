@@ -68,8 +68,9 @@ type Config struct {
 	// JobState returns the state of a job; see client.Client.
 	JobState func(ctx context.Context, job protocol.CID) (protocol.JobState, error)
 	// Runs returns the finished runs of a job's tasks; see client.Client.
-	Runs   func(ctx context.Context, st protocol.JobState) []protocol.TaskRun
-	Logger *slog.Logger
+	Runs    func(ctx context.Context, st protocol.JobState) []protocol.TaskRun
+	Logger  *slog.Logger
+	Scratch string // a directory for temporary files
 }
 
 // Service stores the checkpoints of a node. It implements task.Checkpoints.

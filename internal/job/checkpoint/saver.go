@@ -1,210 +1,297 @@
 package checkpoint
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
-	"os"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/lifetime"
-	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage"
 )
 
 const (
-	// pollEvery is how often a worker looks for a new checkpoint.
-	pollEvery = 250 * time.Millisecond
+	// A worker looks for a new checkpoint every minPoll, because the sooner it finds one, the less the
+	// outputs have changed since. If looking takes t, it waits pollFactor*t, up to maxPoll.
+	minPoll, maxPoll = 10 * time.Millisecond, 250 * time.Millisecond
+	pollFactor       = 20
 	// confirmAfter is how long a script must survive a snapshot before the snapshot counts. Killing a
 	// script closes its files, which makes a half-written one look complete.
 	confirmAfter = 400 * time.Millisecond
-	// After a save that took t, the next one waits for restFactor*t, and long enough to stay below
-	// maxRate bytes a second. That bounds the load, and the old versions that await collection.
+	// After a save that took t, the next one waits for restFactor*t, at least minRest, and long enough to
+	// stay below maxRate bytes a second. That bounds the load, and the old versions that await collection.
 	restFactor = 2
+	minRest    = 250 * time.Millisecond
 	maxRate    = 4 << 20
+	// preferExact is how long a checkpoint whose outputs match it is preferred to newer ones whose outputs
+	// may be ahead of them.
+	preferExact = 10 * time.Second
+	// closeWait is how long a save waits for an output to be closed. One that stays open longer is a log.
+	closeWait = 3 * time.Second
 	// warnAfter is how long saving must fail before the task's log says so.
 	warnAfter = 30 * time.Second
+	// maxDoubts bounds the outputs that a warning names.
+	maxDoubts = 8
 )
 
-// Restore implements task.Checkpoints.
-func (s *Service) Restore(ctx context.Context, w task.Work, dir string, note func(string)) (task.Checkpointer, error) {
-	found, err := s.find(ctx, w.Manifest, &findRequest{w.Job, w.Task})
-	if err != nil {
-		return nil, err
-	}
-	v := &saver{Service: s, work: w, note: note}
-	if len(found) == 0 {
-		return v, nil
-	}
-	v.version = found[0].Version
-	r, release, err := s.fetchNewest(ctx, found)
-	if errors.Is(err, storage.ErrFull) {
-		return nil, err
-	} else if err != nil {
-		return nil, &task.Failed{Kind: protocol.FailInput, Lost: found[0].Root, Text: err.Error()}
-	}
-	defer release()
-	if v.saved, err = s.extract(ctx, r.Root, dir); err != nil {
-		return nil, fmt.Errorf("restoring %s: %w", r.name(), err)
-	}
-	if r != found[0] {
-		note("no live node has " + found[0].name())
-	}
-	note("resuming from " + r.name())
-	return v, nil
-}
-
-// Has reports whether a task has a checkpoint.
-func (s *Service) Has(ctx context.Context, job protocol.CID, m *protocol.Manifest, k protocol.Key) (bool, error) {
-	found, err := s.find(ctx, m, &findRequest{job, k})
-	return len(found) > 0, err
-}
-
-// Fetch copies a task's newest reachable checkpoint to this node, and protects it from garbage
-// collection until release is called. It returns the zero CID if the task has no checkpoint.
-func (s *Service) Fetch(ctx context.Context, job protocol.CID, m *protocol.Manifest, k protocol.Key) (root protocol.CID, release func(), err error) {
-	found, err := s.find(ctx, m, &findRequest{job, k})
-	if err != nil || len(found) == 0 {
-		return "", func() {}, err
-	}
-	r, release, err := s.fetchNewest(ctx, found)
-	return r.Root, release, err
-}
-
-// fetchNewest fetches the first of the records whose content is reachable, and guards that content.
-func (s *Service) fetchNewest(ctx context.Context, found []record) (_ record, release func(), err error) {
-	for _, r := range found {
-		release = s.cfg.Store.Guard([]protocol.CID{r.Root})
-		if err = s.cfg.Replicas.FetchDAG(ctx, r.Root); err == nil {
-			return r, release, nil
-		}
-		if release(); errors.Is(err, storage.ErrFull) {
-			return record{}, nil, fmt.Errorf("fetching %s: %w", r.name(), err)
-		}
-	}
-	return record{}, nil, fmt.Errorf("no live node has %s: %w", found[0].name(), err)
-}
-
-// extract writes a local checkpoint to dir, and returns its listing there.
-func (s *Service) extract(ctx context.Context, archive protocol.CID, dir string) (listing, error) {
-	file, err := storage.NewFile(ctx, s.cfg.Store, archive)
-	if err != nil {
-		return nil, err
-	}
-	root, err := os.OpenRoot(dir)
-	if err != nil {
-		return nil, err
-	}
-	defer root.Close()
-	if err := extract(root, file); err != nil {
-		return nil, err
-	}
-	return list(root)
-}
-
 // saver saves the checkpoints of one run of a script. It implements task.Checkpointer.
+//
+// A checkpoint passes three stages, and the script may meanwhile write the next: it is captured, then
+// stored as a snapshot, and finally committed.
 type saver struct {
 	*Service
-	work task.Work
-	note func(string)
+	work  task.Work
+	note  func(string)
+	spool *spool
+	dir   *scriptDir // nil until Watch has opened it
 
-	version int64   // of the task's newest checkpoint
-	saved   listing // of that checkpoint
+	// These come from the restored checkpoint.
+	resumed  bool
+	restored int64    // the bytes of standard output
+	doubts   []string // they last, because the outputs have kept any error
+
+	pending *capture
+	staged  *snapshot
+	rested  time.Time            // when the next snapshot may begin
+	opened  map[string]time.Time // when each output was first found open
+
+	// These describe the newest committed checkpoint.
+	version int64
+	saved   listing
+	stored  storedFiles
+	exact   time.Time // when it was committed, unless its outputs may be ahead
+}
+
+// Write implements task.Checkpointer.
+func (v *saver) Write(p []byte) (int, error) { return v.spool.Write(p) }
+
+// Restored implements task.Checkpointer.
+func (v *saver) Restored() *io.SectionReader { return v.spool.first(v.restored) }
+
+// Close implements task.Checkpointer.
+func (v *saver) Close() {
+	v.unstage()
+	if v.spool.close(); v.dir != nil {
+		v.dir.Close()
+	}
 }
 
 // Watch implements task.Checkpointer.
-func (v *saver) Watch(ctx context.Context, dir string) {
-	succeeded, warned := time.Now(), false
-	for pause := pollEvery; lifetime.Sleep(ctx, pause); {
+func (v *saver) Watch(ctx context.Context, start subprocess.ScriptStart) {
+	dir, err := openScriptDir(start)
+	if err != nil {
+		v.note("warning: checkpoints cannot be saved: " + err.Error())
+		return
+	}
+	v.dir, v.opened = dir, map[string]time.Time{}
+	safe, warned := time.Now(), false
+	var failure error
+	for pause := minPoll; lifetime.Sleep(ctx, pause); {
 		began := time.Now()
-		size, err := v.save(ctx, dir, true)
-		if pause = pollEvery; size > 0 {
-			pause = max(pause, restFactor*(time.Since(began)-confirmAfter), time.Duration(size/maxRate)*time.Second)
+		err := v.observe()
+		pause = min(max(minPoll, pollFactor*time.Since(began)), maxPoll)
+		committed := false
+		if err == nil || errors.Is(err, errBusy) {
+			var failed error
+			committed, failed = v.advance(ctx)
+			err = cmp.Or(failed, err)
 		}
-		switch {
-		case err == nil:
-			succeeded = time.Now()
-		case ctx.Err() != nil || warned:
-		case time.Since(succeeded) >= warnAfter || errors.Is(err, errTooLarge):
-			v.note("warning: the latest checkpoint is not safe yet: " + err.Error())
+		if failure = cmp.Or(err, failure); committed || err == nil && v.pending == nil && v.staged == nil || v.isResting() {
+			safe, failure = time.Now(), nil
+		}
+		if ctx.Err() == nil && !warned && (time.Since(safe) >= warnAfter || errors.Is(err, errTooLarge)) {
+			v.note("warning: the latest checkpoint is not safe yet: " + cmp.Or(failure, errBusy).Error())
 			warned = true
 		}
 	}
 }
 
-// Save implements task.Checkpointer.
-func (v *saver) Save(ctx context.Context, dir string) {
-	if _, err := v.save(ctx, dir, false); err != nil && ctx.Err() == nil {
-		v.note("warning: the latest checkpoint is not safe: " + err.Error())
+// isResting reports whether a checkpoint only waits because the last one was large.
+func (v *saver) isResting() bool { return v.stored != nil && time.Now().Before(v.rested) }
+
+// observe captures a new checkpoint, or checks whether the pending one has settled.
+func (v *saver) observe() error {
+	for _, c := range []*capture{v.pending, v.stagedCapture()} {
+		if c != nil && (c.settled.IsZero() || time.Since(c.settled) < confirmAfter) {
+			c.stdoutAfter = v.spool.size()
+		}
+	}
+	state, temporary, err := v.dir.state()
+	switch c := v.pending; {
+	case err != nil:
+		return err
+	case v.saved.sameState(state):
+		v.saved, v.pending = state, nil
+	case len(state) == 0 || v.staged != nil && v.staged.state.sameState(state):
+		v.pending = nil
+	case c == nil || !c.state.sameState(state) || v.hasClosed(c):
+		stdout := v.spool.size()
+		if v.pending, err = v.dir.capture(state, temporary, v.stored); err == nil {
+			v.pending.stdoutBefore = stdout
+		}
+	case c.settled.IsZero():
+		err = v.dir.settle(c)
+		c.stdout = v.spool.size()
+	}
+	return err
+}
+
+func (v *saver) stagedCapture() *capture {
+	if v.staged == nil {
+		return nil
+	}
+	return v.staged.capture
+}
+
+// awaited returns the outputs of a capture that are open, and may be only half written.
+func (v *saver) awaited(c *capture) (open []output) {
+	for _, o := range c.outputs {
+		if !o.open {
+			delete(v.opened, o.Name)
+			continue
+		}
+		if v.opened[o.Name].IsZero() {
+			v.opened[o.Name] = c.at
+		}
+		if time.Since(v.opened[o.Name]) < closeWait {
+			open = append(open, o)
+		}
+	}
+	return open
+}
+
+// hasClosed reports whether the script has closed an awaited output, which must then be captured again.
+func (v *saver) hasClosed(c *capture) bool {
+	return slices.ContainsFunc(v.awaited(c), func(o output) bool { return v.dir.examine(&o) != nil || !o.open })
+}
+
+// isWanted reports whether a capture is better than the committed checkpoint.
+func (v *saver) isWanted(c *capture) bool { return !c.isAhead() || time.Since(v.exact) >= preferExact }
+
+// advance stores the pending checkpoint or commits the stored one, if it is time for that.
+func (v *saver) advance(ctx context.Context) (committed bool, err error) {
+	began := time.Now()
+	switch s, c := v.staged, v.pending; {
+	case s != nil && time.Since(s.made) >= confirmAfter:
+		err = v.commit(ctx)
+		v.rest(began, s)
+		return err == nil, err
+	case s == nil && c != nil && !c.settled.IsZero() && began.After(v.rested) && v.isWanted(c) && len(v.awaited(c)) == 0:
+		return false, v.stage(ctx)
+	}
+	return false, nil
+}
+
+// rest delays the next snapshot after work on s that began at the given time.
+func (v *saver) rest(began time.Time, s *snapshot) {
+	took := time.Since(began) + s.took
+	v.rested = time.Now().Add(max(minRest, restFactor*took, time.Duration(s.read/maxRate)*time.Second))
+}
+
+// stage turns the pending capture into a snapshot.
+func (v *saver) stage(ctx context.Context) error {
+	began := time.Now()
+	s, err := v.dir.snapshot(ctx, v.pending, v.cfg.Store.Hold(), v.stored)
+	if err != nil {
+		s.hold.Release()
+		if v.rest(began, s); ctx.Err() == nil { // otherwise Finish tries again
+			v.pending = nil
+		}
+		return err
+	}
+	v.unstage()
+	v.staged, v.pending, s.took = s, nil, time.Since(began)
+	return nil
+}
+
+func (v *saver) unstage() {
+	if v.staged != nil {
+		v.staged.hold.Release()
+		v.staged = nil
 	}
 }
 
-// save stores and replicates the checkpoint in dir if it has changed, and returns the bytes that it
-// read, even if it fails. Running means that the script has not exited.
-func (v *saver) save(ctx context.Context, dir string, running bool) (size int64, err error) {
-	root, err := os.OpenRoot(dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return 0, nil
-	} else if err != nil {
-		return 0, err
+// commit completes the staged snapshot, and makes it the task's newest checkpoint on enough nodes.
+func (v *saver) commit(ctx context.Context) error {
+	s := v.staged
+	r, err := v.complete(ctx, *s)
+	if err == nil {
+		err = v.records.put(r, v.work.Manifest.KeepUntil)
 	}
-	defer root.Close()
-	files, err := list(root)
-	if err != nil || len(files) == 0 || files.equal(v.saved) {
-		return 0, err
-	}
-	if running {
-		if files, err = awaitQuiet(ctx, root, files); err != nil {
-			return 0, err
+	if err == nil {
+		m := v.work.Manifest
+		v.version = r.Version
+		if err = v.replicate(ctx, r, v.witnesses(r.Job, m.Region, m.Copies), m.Copies); err != nil {
+			err = fmt.Errorf("copying it to other nodes: %w", err)
 		}
 	}
-	hold := v.cfg.Store.Hold()
-	defer hold.Release()
-	r := record{Job: v.work.Job, Task: v.work.Task, Version: v.version + 1}
-	if r.Root, err = store(ctx, hold, root, files); err != nil {
-		return files.size(), err
-	}
-	if running {
-		// The directory leaves the task's directory as soon as the script has exited.
-		if !lifetime.Sleep(ctx, confirmAfter) {
-			return 0, ctx.Err()
+	if err != nil {
+		if ctx.Err() == nil { // otherwise Finish tries again
+			v.unstage()
+			v.stored = nil // its lease may be gone
 		}
-		if _, err := root.Lstat(shellcmd.CheckpointDir); err != nil {
-			return 0, err
-		}
+		return err
 	}
-	m := v.work.Manifest
-	if err := v.records.put(r, m.KeepUntil); err != nil {
-		return files.size(), err
-	}
-	v.version = r.Version
-	if err := v.replicate(ctx, r, v.witnesses(r.Job, m.Region, m.Copies), m.Copies); err != nil {
-		return files.size(), fmt.Errorf("copying it to other nodes: %w", err)
-	}
-	if v.saved == nil {
+	if !v.resumed && v.saved == nil {
 		v.note("saved the first checkpoint")
 	}
-	v.saved = files
-	return files.size(), nil
+	if v.saved, v.stored, v.exact = s.state, s.stored, time.Now(); s.isAhead() {
+		v.exact = time.Time{}
+	}
+	v.unstage()
+	return nil
 }
 
-// store stores a snapshot of the listed files.
-func store(ctx context.Context, put storage.Putter, root *os.Root, files listing) (protocol.CID, error) {
-	r, w := io.Pipe()
-	written := make(chan error, 1)
-	go func() {
-		err := snapshot(w, root, files)
-		_ = w.CloseWithError(err) // always returns nil
-		written <- err
-	}()
-	archive, _, err := storage.Write(ctx, put, r)
-	_ = r.CloseWithError(err)
-	if failed := <-written; failed != nil {
-		return "", failed
+// complete stores a snapshot's file set, with the standard output and the doubts.
+func (v *saver) complete(ctx context.Context, s snapshot) (r record, err error) {
+	doubts := slices.Concat(v.doubts, s.doubts())
+	if s.stdoutBefore != max(s.stdout, s.stdoutAfter) || v.spool.failure() != nil {
+		doubts = append(doubts, "its standard output")
 	}
-	return archive, err
+	doubts = slices.Compact(slices.Sorted(slices.Values(doubts)))
+	list := strings.ToValidUTF8(strings.Join(doubts[:min(len(doubts), maxDoubts)], "\x00"), "?")
+	v.staged.read += s.stdout
+	if _, err := s.set.Add(ctx, shellcmd.File{Name: stdoutName, Size: s.stdout}, v.spool.first(s.stdout)); err != nil {
+		return r, err
+	}
+	if _, err := s.set.Add(ctx, shellcmd.File{Name: doubtsName, Size: int64(len(list))}, strings.NewReader(list)); err != nil {
+		return r, err
+	}
+	r = record{Job: v.work.Job, Task: v.work.Task, Version: v.version + 1}
+	r.Root, err = s.set.Finish(ctx)
+	return r, err
+}
+
+// Finish implements task.Checkpointer. A checkpoint counts if it was complete while the script was alive,
+// or if the script wrote it and was not killed.
+func (v *saver) Finish(ctx context.Context, terminated bool, exit subprocess.ScriptExit) {
+	if v.dir == nil {
+		return
+	}
+	if !terminated && !exit.Intact {
+		v.unstage()
+	}
+	var settled *capture
+	if c := v.pending; terminated && c != nil && !c.settled.IsZero() {
+		settled = c
+	}
+	err := v.observe()
+	if c := v.pending; c != nil {
+		c.stdout = max(c.stdout, c.stdoutBefore)
+		if exit.Intact && c.state.changed().After(exit.Since) || c == settled && v.isWanted(c) {
+			err = v.stage(ctx)
+		}
+	}
+	if v.staged != nil {
+		err = cmp.Or(v.commit(ctx), err)
+	}
+	if err != nil && ctx.Err() == nil {
+		v.note("warning: the latest checkpoint is not safe: " + err.Error())
+	}
 }

@@ -3,14 +3,16 @@ package checkpoint
 import (
 	"context"
 	"errors"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/task"
+	"github.com/meshnode/meshnode/internal/exec/workspace"
 	"github.com/meshnode/meshnode/internal/job/jobtest"
 	"github.com/meshnode/meshnode/internal/net/cluster/clustertest"
 	"github.com/meshnode/meshnode/protocol"
@@ -50,7 +52,7 @@ func newFixture(t *testing.T, members int) *fixture {
 	}
 	f.Mesh = clustertest.New(t, clustertest.Config{Members: members, Setup: func(m *clustertest.Member) {
 		store, replicas := jobtest.Storage(t, m)
-		s, err := New(Config{Cluster: m.Cluster, Store: store, Replicas: replicas, JobState: jobState, Runs: runs, Logger: m.Logger})
+		s, err := New(Config{Cluster: m.Cluster, Store: store, Replicas: replicas, JobState: jobState, Runs: runs, Logger: m.Logger, Scratch: t.TempDir()})
 		jobtest.Must(t, err)
 		f.services[m.Index] = s
 		m.Run(s.Run)
@@ -71,23 +73,63 @@ func newFixture(t *testing.T, members int) *fixture {
 	return f
 }
 
+// script is a run of the job's script, which the test plays. It returns the file "rows".
+type script struct {
+	*saver
+	t        *testing.T
+	dir      string
+	warnings []string
+}
+
+// start restores the script's directory on a member.
+func (f *fixture) start(member int) (*script, error) {
+	top := f.t.TempDir()
+	source, err := workspace.NewSource(top + "/source")
+	jobtest.Must(f.t, err)
+	v, err := f.services[member].Restore(f.t.Context(), f.work, source, func(text string) { f.t.Log(text) })
+	if err != nil {
+		return nil, err
+	}
+	f.t.Cleanup(v.Close)
+	jobtest.Must(f.t, source.Save())
+	source, err = workspace.ReadSource(top+"/source", ".")
+	jobtest.Must(f.t, err)
+	var dir workspace.Dir
+	jobtest.Must(f.t, dir.Open(top+"/task", ""))
+	_, err = dir.Restore(append(source.Files, workspace.File{File: shellcmd.File{Name: shellcmd.CheckpointDir, Folder: true}}))
+	jobtest.Must(f.t, err)
+	s := &script{v.(*saver), f.t, dir.Path(), source.Warnings}
+	done, cancel := context.WithCancel(f.t.Context())
+	cancel()
+	v.Watch(done, subprocess.ScriptStart{Dir: s.dir, Returns: []shellcmd.Return{{Base: "rows"}}}) // only opens the directory
+	return s, nil
+}
+
+func (s *script) read(name string) string {
+	text, _ := os.ReadFile(filepath.Join(s.dir, name))
+	return string(text)
+}
+
+func (s *script) checkpoint(text string) {
+	path := filepath.Join(s.dir, shellcmd.CheckpointPath)
+	jobtest.Must(s.t, errors.Join(os.WriteFile(path+".tmp", []byte(text), 0o600), os.Rename(path+".tmp", path)))
+}
+
+// exit lets the script fail by itself.
+func (s *script) exit() { s.Finish(s.t.Context(), false, subprocess.ScriptExit{Intact: true}) }
+
 // run starts the script on a member. It returns the restored state, and saves the next ones.
 func (f *fixture) run(member int, next ...string) (restored string, err error) {
-	dir := f.t.TempDir()
-	saver, err := f.services[member].Restore(f.t.Context(), f.work, dir, func(text string) { f.t.Log(text) })
+	s, err := f.start(member)
 	if err != nil {
 		return "", err
 	}
-	path := filepath.Join(dir, state)
-	text, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		err = os.Mkdir(filepath.Dir(path), 0o700)
-	}
+	restored = s.read(shellcmd.CheckpointPath)
 	for _, text := range next {
-		jobtest.Must(f.t, errors.Join(os.WriteFile(path+".tmp", []byte(text), 0o600), os.Rename(path+".tmp", path)))
-		saver.Save(f.t.Context(), dir)
+		s.checkpoint(text)
+		s.exit()
 	}
-	return string(text), err
+	return restored, nil
 }
 
 func (f *fixture) wantRun(member int, want string, next ...string) {

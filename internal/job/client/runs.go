@@ -82,7 +82,7 @@ func (c *Client) Logs(ctx context.Context, job protocol.CID, each func(api.LogEn
 	}
 	for _, r := range c.Runs(ctx, s) {
 		err := each(api.LogEntry{
-			Task: r.Task.String(), Stage: r.Stage, Worker: r.Worker, Took: r.Took, Failed: r.Failed,
+			Task: r.Task.String(), Stage: r.Stage, Worker: r.Worker, Took: r.Took, Failed: r.Failed, Interrupted: r.Interrupted,
 			Log: c.Log(ctx, r), CommandsFailed: r.Outcome().FailedItems, Unavailable: r.Unavailable,
 		})
 		if err != nil {

@@ -1,9 +1,11 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -43,6 +45,40 @@ func (c *Client) FollowLogs(ctx context.Context, job protocol.CID, each func(api
 		err = t.deliverStored(ctx) // the runs that were missed
 	}
 	return statusOf(t.state), err
+}
+
+// RunningLogs calls each with the latest lines of every run that is in progress, in task order.
+func (c *Client) RunningLogs(ctx context.Context, job protocol.CID, each func(api.LogEntry) error) error {
+	s, err := c.State(ctx, job)
+	if err != nil {
+		return err
+	}
+	m, err := c.manifest(ctx, s)
+	if err != nil || s.State == protocol.StateFinal { // in other ended jobs, a run may be in its grace period
+		return err
+	}
+	t := &tail{Client: c, state: s, m: m, sources: map[peer.ID]*tailSource{}, live: map[taskOn]int{}, stored: map[taskOn]int{}}
+	var running []api.LogEntry
+	for more := true; more; {
+		var parts []api.LogPart
+		parts, more = t.poll(ctx)
+		for _, p := range parts {
+			at := slices.IndexFunc(running, func(e api.LogEntry) bool { return e.Task == p.Task && e.Worker == p.Worker })
+			if at >= 0 {
+				running[at].Log += p.Text
+			} else if !p.Ended {
+				running = append(running, api.LogEntry{Task: p.Task, Stage: p.Stage, Worker: p.Worker, Log: p.Text, Running: true})
+			}
+		}
+		for _, source := range t.sources {
+			source.next = time.Time{}
+		}
+	}
+	slices.SortStableFunc(running, func(a, b api.LogEntry) int { return cmp.Or(len(a.Task)-len(b.Task), cmp.Compare(a.Task, b.Task)) })
+	for i := 0; err == nil && i < len(running); i++ {
+		err = each(running[i])
+	}
+	return err
 }
 
 // tail follows the logs of a job.

@@ -101,7 +101,7 @@ func (x *executor) run(ctx context.Context, w task.Work) outcome {
 	// Nothing else refers to the output before the run ends, which may be many collections away.
 	store, live := x.newOutputStore(&o, began), x.logs.Begin(w.Job, w.Task)
 	defer store.Release()
-	w.Store, w.LiveLog = store, live
+	w.Store, w.LiveLog, w.Lasting = store, live, x.Group.Context()
 	defer x.prepareScript(&w)()
 	store.note = w.Note
 	out, err := x.Runner.Run(ctx, w)
@@ -114,7 +114,7 @@ func (x *executor) run(ctx context.Context, w task.Work) outcome {
 	switch {
 	case ctx.Err() != nil:
 		err = nil // a canceled run has not failed
-		if w.Manifest.Policy.Script {
+		if o.receipt.Log = x.storeLog(out.Log); w.Manifest.Policy.Script {
 			fmt.Fprintln(live, "meshnode: the node ended this run, because it is paused or stopping, or because the job no longer needs the run")
 		}
 	case err != nil:
@@ -142,7 +142,7 @@ func (o *outcome) setResult(out task.Output, log protocol.CID) {
 // storeLog stores a task's log as a file, or only its last lines if the store is too full. It returns
 // the zero CID if the log is empty or even those do not fit: losing a log must not fail the task.
 func (x *executor) storeLog(log []byte) protocol.CID {
-	if len(log) == 0 {
+	if len(log) == 0 || x.Group.Err() != nil {
 		return ""
 	}
 	c, _, err := storage.Write(x.Group.Context(), x.Store, bytes.NewReader(log))

@@ -65,7 +65,7 @@ func (e *Engine) runs(ctx context.Context, _ peer.ID, q *protocol.JobRef) (*prot
 			if r.Item != nil {
 				size += len(r.Item.Text)
 			}
-			if size += 256 + len(r.Tail) + len(r.Failed) + len(r.Counters)*2*protocol.MaxCounterName; size > maxRunsBytes {
+			if size += 256 + len(r.Tail) + len(r.Failed) + len(r.Interrupted) + len(r.Counters)*2*protocol.MaxCounterName; size > maxRunsBytes {
 				break
 			}
 			a.Runs = append(a.Runs, r)

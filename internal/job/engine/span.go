@@ -5,6 +5,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/job/ledger"
 	"github.com/meshnode/meshnode/protocol"
@@ -113,6 +115,7 @@ func (l *loop) collectSpan(now time.Time, s *span) {
 		o.uncommitted = uncommitted
 		switch {
 		case o.canceled:
+			l.publishInterruption(now, j, o)
 			l.worker.Told(s.job, o.receipt.Task)
 		case o.failure != nil:
 			l.worker.Failed(now, s.job, o.failure)
@@ -131,6 +134,29 @@ func (l *loop) publishFailure(now time.Time, job protocol.CID, run *protocol.Fai
 	l.Logger.Info("task failed", "job", job, "task", run.Task, "kind", run.Kind, "error", run.Text)
 	l.publish(now, protocol.Fact{Job: job, Kind: protocol.FailedRun, Run: run})
 	l.worker.Told(job, run.Task)
+}
+
+// publishInterruption records the log of a run that was stopped, unless it merely lost against another.
+func (l *loop) publishInterruption(now time.Time, j *job, o outcome) {
+	r := &o.receipt
+	if j == nil || !r.Log.Defined() || j.plan.HasResult(r.Task) {
+		return
+	}
+	why := "its node was paused, drained or stopped"
+	switch fact := j.plan.Ended(); {
+	case fact != nil && fact.Kind == protocol.Cancelled:
+		why = "the job was cancelled"
+	case l.life(o.manifest) > scheduler.Running:
+		why = "the job expired"
+	case fact != nil:
+		why = "the job ended"
+	}
+	j.resendUntil = now.Add(resendFor) // a grace period can be longer
+	l.publish(now, protocol.Fact{Job: r.Job, Kind: protocol.Interrupted, Text: why, Cut: &protocol.Interruption{Task: r.Task, Took: r.Took, Log: r.Log}})
+	if targets := l.Cluster.Others(j.coordinator.Stewards()); o.manifest.Copies > 1 {
+		q := &protocol.Hold{Roots: []protocol.CID{r.Log}, Sources: []peer.ID{l.id}, Job: r.Job}
+		l.Group.Run(func(ctx context.Context) { l.Replicas.Offer(ctx, targets, 1, q) })
+	}
 }
 
 // publishReceipts adds this node's receipts to the ledger and sends them to the coordinators.

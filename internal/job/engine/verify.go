@@ -24,7 +24,7 @@ type verifier struct{ *deps }
 // factRoles maps each kind of fact to the role that its signer needs. The right to cancel depends on
 // the job; see mayCancel.
 var factRoles = map[protocol.FactKind]string{
-	protocol.FailedRun: protocol.RoleWork, protocol.Started: protocol.RoleStore,
+	protocol.FailedRun: protocol.RoleWork, protocol.Interrupted: protocol.RoleWork, protocol.Started: protocol.RoleStore,
 	protocol.Sampled: protocol.RoleStore, protocol.Lost: protocol.RoleStore, protocol.Cleared: protocol.RoleStore,
 	protocol.Committed: protocol.RoleStore, protocol.Final: protocol.RoleStore, protocol.Failed: protocol.RoleStore,
 }

@@ -92,6 +92,9 @@ func (b Batch) Logs() []protocol.CID {
 		if f.Body.Run != nil && f.Body.Run.Log.Defined() {
 			logs = append(logs, f.Body.Run.Log)
 		}
+		if f.Body.Cut != nil && f.Body.Cut.Log.Defined() {
+			logs = append(logs, f.Body.Cut.Log)
+		}
 	}
 	return logs
 }

@@ -186,7 +186,7 @@ func (p *Policy) Keep(ctx context.Context, job protocol.CID, kept *storage.Kept)
 		return nil
 	}
 	records, err := p.Ledgers.Read(ctx, job)
-	kept.Alone = append(append(kept.Alone, job), records.Logs()...)
+	kept.Alone, kept.Roots = append(kept.Alone, job), append(kept.Roots, records.Logs()...)
 	outcome, released := p.Ledgers.Released(job)
 	kept.Roots, kept.Alone = append(kept.Roots, outcome.Parts...), append(kept.Alone, outcome.Joins...)
 	m := p.manifest(ctx, job)

@@ -96,6 +96,9 @@ func (b *builder) build(ctx context.Context) (m *protocol.Manifest, doc []byte, 
 	if m.NeedsResidents() { // in the manifest, so that coordinators of earlier releases apply it too
 		m.Require.Labels = slices.Concat(m.Require.Labels, []string{protocol.LabelResident})
 	}
+	if b.needsFileSets() {
+		m.Require.Labels = slices.Concat(m.Require.Labels, []string{protocol.LabelFileSets})
+	}
 	if err := b.bind(ctx, b.hold, m, secrets); err != nil {
 		return nil, nil, err
 	}
@@ -197,7 +200,22 @@ func (b *builder) storeFiles(ctx context.Context) error {
 		f.Exec = f.Exec || storage.IsProgram(local)
 		b.files = append(b.files, f)
 	}
+	if set := b.spec.FileSet; set.Defined() {
+		if whole, _ := b.Store.Complete(ctx, set); !whole || slices.ContainsFunc(b.spec.Programs(), func(p *api.ProgramSpec) bool { return !p.Errands }) {
+			return fmt.Errorf("%w: a file set must be stored on this node, and only shell commands can use it", api.ErrInput)
+		}
+		b.files = append(b.files, protocol.File{Name: protocol.FileSetName, CID: set})
+	}
 	return nil
+}
+
+// needsFileSets reports whether the job must avoid the workers of earlier releases. Those give a script none
+// of the files of the jobs before it, so they get such a job only if the mesh has no others.
+func (b *builder) needsFileSets() bool {
+	isCurrent := func(n scheduler.Node) bool {
+		return slices.Contains(n.Has.Kinds, protocol.Exec) && slices.Contains(n.Has.Labels, protocol.LabelFileSets)
+	}
+	return b.spec.FileSet.Defined() || b.spec.Policy.Script && len(b.spec.After) > 0 && slices.ContainsFunc(b.Cluster.Nodes(), isCurrent)
 }
 
 // StoreFile stores a regular file that is to appear in a program's folder under the given name.

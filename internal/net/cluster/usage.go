@@ -105,20 +105,23 @@ func WithPlatform(labels []string, os, arch string) []string {
 		return labels
 	}
 	labels = slices.Clone(labels)
+	if len(labels)+4 <= protocol.MaxLabels {
+		labels = append(labels, protocol.LabelFileSets)
+	}
 	if len(labels)+3 <= protocol.MaxLabels {
 		labels = append(labels, protocol.LabelResident) // earlier releases expect the platform last
 	}
 	return append(labels, "os="+os, "arch="+arch)
 }
 
-// splitLabels reverses WithPlatform. It omits protocol.LabelResident, which users never name.
+// splitLabels reverses WithPlatform. It omits the labels of capabilities, which users never name.
 func splitLabels(labels []string) (own, platform []string) {
 	n := len(labels) - 2
 	if n < 0 || !strings.HasPrefix(labels[n], "os=") || !strings.HasPrefix(labels[n+1], "arch=") {
 		return labels, nil
 	}
 	platform = labels[n:]
-	if n > 0 && labels[n-1] == protocol.LabelResident {
+	for n > 0 && (labels[n-1] == protocol.LabelResident || labels[n-1] == protocol.LabelFileSets) {
 		n--
 	}
 	if n == 0 {

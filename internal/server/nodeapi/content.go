@@ -2,6 +2,7 @@ package nodeapi
 
 import (
 	"context"
+	"io"
 	"net/http"
 
 	"github.com/meshnode/meshnode/api"
@@ -26,16 +27,9 @@ func handleContent(mux *http.ServeMux, n *node.Node) {
 	route.ImportCAR.Handle(mux, func(ctx context.Context, q route.Content, report api.Progress) (api.ImportedCAR, error) {
 		return n.ImportCAR(ctx, q.Body, max(0, q.Size), report)
 	})
-	route.FileSet.Handle(mux, func(ctx context.Context, q route.Content, report func(route.Root)) (route.None, error) {
-		root, release, err := n.StoreFileSet(ctx, q.Body)
-		if err != nil {
-			return route.None{}, err
-		}
-		defer release()
-		report(route.Root{CID: root})
-		<-ctx.Done()
-		return route.None{}, ctx.Err()
-	})
+	route.Bundle.Handle(mux, holdUpload(n.StoreBundle))
+	route.FileSet.Handle(mux, holdUpload(n.StoreFileSet))
+	route.ExportFileSet.Handle(mux, n.ExportFileSet)
 	route.Pin.Handle(mux, func(ctx context.Context, q route.Pinning, _ api.Progress) (api.Pin, error) {
 		return n.PinWith(ctx, q.CID, api.PinOptions{Copies: q.Copies, Keep: q.Keep, Spread: q.Spread})
 	})
@@ -64,4 +58,20 @@ func handleIPFS(mux *http.ServeMux, n *node.Node) {
 	route.UnpublishIPFS.Handle(mux, func(_ context.Context, q route.Root) error { return n.UnpublishIPFS(q.CID) })
 	route.PublishedIPFS.Handle(mux, localErr(n.PublishedIPFS))
 	route.FetchIPFS.Handle(mux, n.FetchIPFS)
+}
+
+// holdUpload returns a handler that stores its request's body, and keeps it until the client disconnects.
+func holdUpload(
+	store func(context.Context, io.Reader) (protocol.CID, func(), error),
+) func(context.Context, route.Content, func(route.Root)) (route.None, error) {
+	return func(ctx context.Context, q route.Content, report func(route.Root)) (route.None, error) {
+		root, release, err := store(ctx, q.Body)
+		if err != nil {
+			return route.None{}, err
+		}
+		defer release()
+		report(route.Root{CID: root})
+		<-ctx.Done()
+		return route.None{}, ctx.Err()
+	}
 }

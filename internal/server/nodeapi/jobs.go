@@ -34,6 +34,9 @@ func handleJobs(mux *http.ServeMux, n *node.Node) {
 	route.Logs.Handle(mux, func(ctx context.Context, job protocol.CID, each func(api.LogEntry) error) (route.None, error) {
 		return route.None{}, n.Logs(ctx, job, each)
 	})
+	route.RunningLogs.Handle(mux, func(ctx context.Context, job protocol.CID, each func(api.LogEntry) error) (route.None, error) {
+		return route.None{}, n.RunningLogs(ctx, job, each)
+	})
 	route.FollowLogs.Handle(mux, n.FollowLogs)
 	route.Follow.Handle(mux, func(ctx context.Context, q route.Stage, each func(api.TaskDone) error) (api.JobStatus, error) {
 		if q.Fetch == "false" {
@@ -75,6 +78,7 @@ func handleBatch(mux *http.ServeMux, b *node.Batch) {
 	route.CommandTask.Handle(mux, func(ctx context.Context, q route.Task) (api.CommandTask, error) {
 		return b.Task(ctx, q.Job, q.Name)
 	})
+	route.Leftovers.Handle(mux, b.Leftovers)
 	route.TaskInput.Handle(mux, func(ctx context.Context, q route.Task, w io.Writer) error {
 		return b.TaskInput(ctx, q.Job, q.Name, w)
 	})

@@ -17,15 +17,19 @@ import (
 // PutDirectory stores a directory and returns the link to it. The entries must have distinct names.
 // A directory larger than shardAbove becomes a HAMT.
 func PutDirectory(ctx context.Context, p dag.Adder, entries []dag.Link) (dag.Link, error) {
+	return putDirectory(ctx, p, entries, attrs{})
+}
+
+func putDirectory(ctx context.Context, p dag.Adder, entries []dag.Link, a attrs) (dag.Link, error) {
 	sort.Slice(entries, func(i, j int) bool { return entries[i].Name < entries[j].Name })
 	if directorySize(entries) > shardAbove {
 		hashes := make([]uint64, len(entries))
 		for i, e := range entries {
 			hashes[i] = murmur3.Sum64([]byte(e.Name))
 		}
-		return putShard(ctx, p, entries, hashes, 0)
+		return putShard(ctx, p, entries, hashes, 0, a)
 	}
-	return PutNode(ctx, p, &Node{Kind: KindDirectory, Links: entries})
+	return PutNode(ctx, p, &Node{Kind: KindDirectory, Links: entries, attrs: a})
 }
 
 // directorySize returns the encoded size of an unsharded directory.
@@ -46,7 +50,7 @@ const (
 
 // putShard stores the HAMT node at the given depth. Each entry is placed in the first node in which
 // no other entry shares its slot. The structure matches boxo's ipld/unixfs/hamt.
-func putShard(ctx context.Context, p dag.Adder, entries []dag.Link, hashes []uint64, depth int) (dag.Link, error) {
+func putShard(ctx context.Context, p dag.Adder, entries []dag.Link, hashes []uint64, depth int, a attrs) (dag.Link, error) {
 	if depth*hashBits >= 64 {
 		return dag.Link{}, fmt.Errorf("storing a folder: the names %q and %q have the same hash", entries[0].Name, entries[1].Name)
 	}
@@ -55,7 +59,7 @@ func putShard(ctx context.Context, p dag.Adder, entries []dag.Link, hashes []uin
 		slot := h >> (64 - hashBits*(depth+1)) & (shardWidth - 1)
 		slots[slot] = append(slots[slot], i)
 	}
-	n := Node{Kind: KindHAMT, hash: hashMurmur3, fanout: shardWidth}
+	n := Node{Kind: KindHAMT, hash: hashMurmur3, fanout: shardWidth, attrs: a}
 	var used [shardWidth / 8]byte // the bit of slot 0 is the lowest of the last byte
 	for slot, members := range slots {
 		if len(members) == 0 {
@@ -72,7 +76,7 @@ func putShard(ctx context.Context, p dag.Adder, entries []dag.Link, hashes []uin
 				inner[i], innerHashes[i] = entries[m], hashes[m]
 			}
 			var err error
-			if link, err = putShard(ctx, p, inner, innerHashes, depth+1); err != nil {
+			if link, err = putShard(ctx, p, inner, innerHashes, depth+1, attrs{}); err != nil {
 				return dag.Link{}, err
 			}
 		}

@@ -3,6 +3,7 @@ package unixfs
 import (
 	"context"
 	"fmt"
+	"io/fs"
 	"math"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -45,6 +46,7 @@ type Node struct {
 	hash   uint64  // of a HAMT
 	fanout uint64  // of a HAMT
 	Links  []dag.Link
+	attrs  attrs
 }
 
 // encode returns the block of n.
@@ -63,7 +65,7 @@ func (n *Node) encode() (block []byte, total uint64) {
 			b = dag.AppendVarintField(b, 4, uint64(s))
 		}
 	}
-	node := dag.PBNode{Links: n.Links, Data: b}
+	node := dag.PBNode{Links: n.Links, Data: n.attrs.append(b)}
 	block = node.Encode()
 	return block, node.TotalSize(block)
 }
@@ -95,6 +97,10 @@ func decodeNode(block []byte) (*Node, error) {
 			n.hash = dag.PBVarint(value)
 		case num == 6 && typ == protowire.VarintType:
 			n.fanout = dag.PBVarint(value)
+		case num == fieldMode && typ == protowire.VarintType:
+			n.attrs.perm = fs.FileMode(dag.PBVarint(value)).Perm()
+		case num == fieldTime && typ == protowire.BytesType:
+			n.attrs.modTime, err = decodeTime(value)
 		}
 		if err != nil {
 			return nil, err

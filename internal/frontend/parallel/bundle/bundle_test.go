@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/data/fileset"
+	"github.com/meshnode/meshnode/internal/data/bundlefile"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
 )
@@ -45,7 +45,7 @@ func pack(t *testing.T, r Rules, command, returns string, lists ...[]string) (e 
 		}
 		r.Returns = []Pattern{pattern}
 	}
-	b, err := New(fileset.NewEncoder(io.Discard), &r, nil, func(text string) { t.Errorf("warning: %s", text) })
+	b, err := New(bundlefile.NewEncoder(io.Discard), &r, nil, func(text string) { t.Errorf("warning: %s", text) })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -97,7 +97,7 @@ func TestNames(t *testing.T) {
 
 func TestTwoFilesWithOneName(t *testing.T) {
 	top := project(t, "f")
-	for _, r := range []Rules{{}, {Base: []string{"f"}}} {
+	for _, r := range []Rules{{}, {Base: []string{"f"}}, {Base: []string{"f"}, Sharer: &lister{}}} {
 		if _, _, err := pack(t, r, "", "", []string{"f", top + "/./f"}); err == nil || !strings.Contains(err.Error(), "different files") {
 			t.Errorf("%+v: %v", r, err)
 		}
@@ -151,7 +151,9 @@ func TestOnlyRequestedFilesAreReceived(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := p.Receive(shellcmd.File{Name: "outside"}); err == nil {
-		t.Error("a file that was not requested was accepted")
+	for _, f := range []shellcmd.File{{Name: "outside"}, {Name: "out/link", Link: "../outside"}} {
+		if _, err := p.Destination(f); err == nil {
+			t.Errorf("%+v was not requested, but accepted", f)
+		}
 	}
 }

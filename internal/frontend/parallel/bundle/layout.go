@@ -3,12 +3,16 @@ package bundle
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/bmatcuk/doublestar/v4"
+
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
 )
 
@@ -41,9 +45,12 @@ func ParsePattern(text string, syntax parallel.Syntax) (Pattern, error) {
 type Rules struct {
 	Dir      string // the caller's working directory
 	Args     Mode
-	Base     []string // sent with every command
+	Base     []string // sent with every command; paths, patterns, and paths in the shared tree
+	Script   string   // a file among them that becomes executable
+	Sharer   Sharer   // if nil, each command gets its own copy of them
 	Transfer []Pattern
 	Returns  []Pattern
+	DryRun   bool // nothing is sent
 	Identify bool // compute the commands' identities, which hashes every file
 }
 
@@ -76,7 +83,10 @@ func (r *Rules) Layout(j parallel.Job) (*Layout, error) {
 		}
 	}
 	var err error
-	if l.Extra, err = resolve(r.Transfer, &j, &l.Job); err != nil {
+	if l.Extra, err = resolve(r.Transfer, &j, &l.Job); err == nil {
+		l.Extra, err = expand(l.Extra)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("--transferfile: %w", err)
 	}
 	if l.Returns, err = resolve(r.Returns, &j, &l.Job); err != nil {
@@ -132,6 +142,26 @@ func resolve(patterns []Pattern, local, remote *parallel.Job) ([]Path, error) {
 				return nil, err
 			}
 			out = append(out, Path{locals[i], name})
+		}
+	}
+	return out, nil
+}
+
+// expand replaces each path that is a pattern, and not the name of a file, with its matches.
+func expand(paths []Path) (out []Path, err error) {
+	for _, p := range paths {
+		remote := shellcmd.ParseReturn("", p.Remote)
+		local, isPattern := strings.CutSuffix(p.Local, remote.Glob)
+		if _, err := os.Lstat(p.Local); err == nil || remote.Glob == "" || !isPattern {
+			out = append(out, p)
+			continue
+		}
+		names, _ := doublestar.Glob(os.DirFS(local+"."), path.Clean(remote.Glob), doublestar.WithNoHidden(), doublestar.WithNoFollow())
+		if len(names) == 0 {
+			return nil, fmt.Errorf("%q is neither a file nor a pattern that matches one: %w", p.Local, fs.ErrNotExist)
+		}
+		for _, name := range names {
+			out = append(out, Path{local + name, remote.Base + name})
 		}
 	}
 	return out, nil

@@ -1,6 +1,7 @@
 package bundle
 
 import (
+	"cmp"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -10,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -18,12 +20,22 @@ import (
 type entry struct {
 	local string
 	info  fs.FileInfo // nil for a directory that only has to exist
+
+	// Only the entries of a file set have these.
+	link   string        // the target of a link, whose info describes what it leads to
+	stored *api.FileInfo // a file of the shared tree
 }
+
+// BackupDir holds the versions of files that returned ones have replaced. It is never sent.
+const BackupDir = ".meshnode-backup"
 
 // listing collects the files of one command by their names in the task's directory.
 type listing struct {
 	dir     string      // the command's working directory; see workDir
 	bundle  fs.FileInfo // the bundle's own file, or nil
+	script  fs.FileInfo // a file that becomes executable, or nil
+	limit   int         // of the entries
+	links   bool        // links that stay inside a named directory remain links
 	entries map[string]entry
 	skipped func(local string, mode fs.FileMode)
 }
@@ -31,6 +43,43 @@ type listing struct {
 func (l *listing) name(remote string) string { return path.Join(l.dir, remote) }
 
 func (l *listing) names() []string { return slices.Sorted(maps.Keys(l.entries)) }
+
+// describe returns an entry as the command gets it.
+func (l *listing) describe(name string) shellcmd.File {
+	switch e := l.entries[name]; {
+	case e.stored != nil:
+		mode := cmp.Or(fs.FileMode(e.stored.Mode).Perm(), 0o644)
+		return shellcmd.File{Name: name, Size: e.stored.Size, Exec: mode&0o111 != 0, Attrs: shellcmd.NewAttrs(mode, e.stored.ModTime)}
+	case e.link != "":
+		return shellcmd.File{Name: name, Link: e.link}
+	case e.info == nil:
+		return shellcmd.File{Name: name, Folder: true}
+	default:
+		f := shellcmd.Describe(name, e.info)
+		if os.SameFile(e.info, l.script) {
+			f.Exec, f.Attrs.Perm = true, f.Attrs.Perm|0o100
+		}
+		return f
+	}
+}
+
+// addLayout adds some base files and those of a command, and the directories that lead to its outputs.
+func (l *listing) addLayout(base []Path, layout *Layout) error {
+	err := l.addAll(slices.Concat(base, layout.Args, layout.Extra))
+	for _, p := range layout.Returns {
+		l.addDetours(p.Remote)
+	}
+	return err
+}
+
+func (l *listing) addAll(paths []Path) error {
+	for _, p := range paths {
+		if err := l.add(p); err != nil {
+			return err
+		}
+	}
+	return nil
+}
 
 // add adds a file, or a directory with everything in it.
 func (l *listing) add(p Path) error {
@@ -42,7 +91,7 @@ func (l *listing) add(p Path) error {
 		return fmt.Errorf("%q is %s, and only files and directories can be sent", p.Local, storage.KindOf(info.Mode()))
 	}
 	l.addDetours(p.Remote)
-	return l.addTree(l.name(p.Remote), p.Local, info)
+	return l.addTree(l.name(p.Remote), entry{local: p.Local, info: info}, ".")
 }
 
 // addDetours adds the directories that a path such as a/../b passes through.
@@ -59,39 +108,66 @@ func (l *listing) addDetours(remote string) {
 	}
 }
 
-// addTree adds an entry and its descendants. Inside a directory, a symbolic link to a regular file
-// is sent as that file, and other links and special files are skipped.
-func (l *listing) addTree(name, local string, info fs.FileInfo) error {
-	if old := l.entries[name]; old.info != nil && !os.SameFile(old.info, info) {
-		return fmt.Errorf("%q and %q are different files, and the command would see both under one name; "+
-			"name both by relative paths without symbolic links", old.local, local)
+func errClash(a, b string) error {
+	return fmt.Errorf("%q and %q are different files, and the command would see both under one name; "+
+		"name both by relative paths without symbolic links", a, b)
+}
+
+// addTree adds an entry and its descendants. Below is its path from the directory that was named. Inside
+// that, a symbolic link to a regular file is sent as that file, unless it remains a link. Other links and
+// special files are skipped.
+func (l *listing) addTree(name string, e entry, below string) error {
+	old := l.entries[name]
+	switch {
+	case old.info != nil && !os.SameFile(old.info, e.info):
+		return errClash(old.local, e.local)
+	case old.info != nil && e.link != "" || l.links && l.isBehindLink(name): // it is there already
+		return nil
+	case e.link != "" && e.info.IsDir():
+		maps.DeleteFunc(l.entries, func(other string, _ entry) bool { return strings.HasPrefix(other, name+"/") })
 	}
-	if l.entries[name] = (entry{local, info}); len(l.entries) > shellcmd.MaxFiles {
-		return fmt.Errorf("with %q, the command has more than %d files; put them into an archive", local, shellcmd.MaxFiles)
+	if l.entries[name] = e; len(l.entries) > l.limit {
+		return fmt.Errorf("with %q, the command has more than %d files; put them into an archive", e.local, l.limit)
 	}
-	if !info.IsDir() {
+	if !e.info.IsDir() || e.link != "" {
 		return nil
 	}
-	children, err := os.ReadDir(local)
+	children, err := os.ReadDir(e.local)
 	if err != nil {
 		return err
 	}
 	for _, d := range children {
-		child := local + string(filepath.Separator) + d.Name() // Join would resolve ".." lexically
-		info, err := os.Stat(child)
-		if err != nil && d.Type()&fs.ModeSymlink == 0 {
+		child := entry{local: e.local + string(filepath.Separator) + d.Name()} // Join would resolve ".." lexically
+		if child.info, err = os.Stat(child.local); err != nil && d.Type()&fs.ModeSymlink == 0 {
 			return err
 		}
-		if err != nil || !d.IsDir() && !info.Mode().IsRegular() {
-			l.skipped(child, d.Type())
-			continue
+		if err == nil && l.links && d.Type()&fs.ModeSymlink != 0 {
+			child.link = innerLink(child.local, below)
 		}
-		if os.SameFile(info, l.bundle) { // copying it into itself would never end
-			continue
-		}
-		if err := l.addTree(name+"/"+d.Name(), child, info); err != nil {
-			return err
+		switch {
+		case err != nil || child.link == "" && !d.IsDir() && !child.info.Mode().IsRegular():
+			l.skipped(child.local, d.Type())
+		case os.SameFile(child.info, l.bundle) || d.Name() == BackupDir: // copying the bundle into itself would never end
+		default:
+			if err := l.addTree(name+"/"+d.Name(), child, path.Join(below, d.Name())); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
+}
+
+// innerLink returns the target of a link in the directory below, if that is a file or a directory that is
+// sent with it, and otherwise "".
+func innerLink(local, below string) string {
+	target, _ := os.Readlink(local)
+	if target != path.Clean(target) || path.IsAbs(target) || !filepath.IsLocal(path.Join(below, target)) {
+		return ""
+	}
+	dir, _ := filepath.Split(local)
+	parent, _ := filepath.EvalSymlinks(dir)
+	if physical, _ := filepath.EvalSymlinks(local); physical != filepath.Join(parent, target) { // it passes through another link
+		return ""
+	}
+	return target
 }

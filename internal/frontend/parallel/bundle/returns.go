@@ -1,32 +1,41 @@
 package bundle
 
 import (
-	"crypto/sha256"
-	"errors"
 	"fmt"
-	"io"
+	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 )
 
+// returned is one of the paths or patterns that a command returns.
+type returned struct {
+	shellcmd.Return
+	local string // takes the place of Base on the caller's machine
+}
+
 // addReturns lists the files that the command returns in e, and records where they go.
 func (p *Packed) addReturns(e *shellcmd.Command, l *Layout, list *listing) error {
+	e.Patterns = len(l.Returns) > 0
 	for _, r := range l.Returns {
 		name, local := list.name(r.Remote), strings.TrimRight(r.Local, "/")
-		switch old, known := p.returns[name]; {
-		case known && path.Clean(old) != path.Clean(local):
-			return fmt.Errorf("--return: the command would see %q and %q under one name", old, local)
-		case p.returns == nil:
-			p.returns = map[string]string{}
-			fallthrough
-		case !known:
-			p.returns[name], e.Returns = local, append(e.Returns, name)
+		if name == list.dir {
+			name, local = name+"/"+shellcmd.Everything, local+"/"+shellcmd.Everything
+		}
+		own := returned{Return: shellcmd.ParseReturn(e.Dir, name)}
+		var sameEnd bool
+		if own.local, sameEnd = strings.CutSuffix(local, own.Glob); !sameEnd {
+			own.Return = shellcmd.Return{Base: name}
+		}
+		switch at := slices.Index(e.Returns, name); {
+		case at < 0:
+			p.returns, e.Returns = append(p.returns, own), append(e.Returns, name)
+		case path.Clean(p.returns[at].local) != path.Clean(own.local):
+			return fmt.Errorf("--return: the command would see %q and %q under one name", p.returns[at].local+own.Glob, local)
 		}
 	}
 	return nil
@@ -72,70 +81,38 @@ func makesDir(command, dir string) bool {
 	return false
 }
 
-// Receive opens the local destination of a file that the command returned. It rejects files that
-// were not requested.
-func (p *Packed) Receive(f shellcmd.File) (io.WriteCloser, error) {
-	for name := f.Name; name != "."; name = path.Dir(name) {
-		if local, ok := p.returns[name]; ok {
-			return Receive(f, filepath.FromSlash(local+f.Name[len(name):]))
+// Destination returns the local path of a file that the command returned. It rejects files that were not
+// requested, because the worker chooses the names.
+func (p *Packed) Destination(f shellcmd.File) (to string, err error) {
+	longest := -1
+	for _, r := range p.returns {
+		if rest, ok := r.Admits(f); ok && len(r.Base) > longest {
+			longest, to = len(r.Base), filepath.FromSlash(r.local+rest)
 		}
 	}
-	return nil, fmt.Errorf("a worker returned %q, which was not requested", f.Name)
+	if longest < 0 {
+		return "", fmt.Errorf("a worker returned %q, which was not requested", f.Name)
+	}
+	return to, nil
 }
 
-// Receive creates a returned directory, or opens a returned file, at the local path to. The file
-// appears when it is closed, with its modification time and with its mode less the umask.
-func Receive(f shellcmd.File, to string) (io.WriteCloser, error) {
-	if f.Folder {
-		return nil, os.MkdirAll(to, 0o777)
+// Input returns the file that the command gets under a name in its directory.
+func (p *Packed) Input(name string) (_ shellcmd.File, sent bool) {
+	if at := slices.IndexFunc(p.command.Files, func(f shellcmd.File) bool { return f.Name == name }); at >= 0 {
+		return p.command.Files[at], true
 	}
-	if info, err := os.Lstat(to); err == nil && info.IsDir() {
-		return nil, fmt.Errorf("cannot write the returned file %s: it is a directory here", to)
+	if inSet, ok := setName(p.command, name); ok && p.bundle.shared != nil {
+		_, sent = p.bundle.shared.entries[inSet]
+		return p.bundle.shared.describe(inSet), sent
 	}
-	dir, base := filepath.Split(to)
-	if err := os.MkdirAll(dir+".", 0o777); err != nil {
-		return nil, err
-	}
-	mode := os.FileMode(0o666)
-	switch {
-	case f.Attrs != nil:
-		mode = f.Attrs.Mode()
-	case f.Exec:
-		mode = 0o777
-	}
-	sum := sha256.Sum256([]byte(base)) // base itself may already have the maximum length
-	temp := fmt.Sprintf("%s.meshnode-%x.tmp", dir, sum[:8])
-	_ = os.Remove(temp) // an interrupted run may have left one; OpenFile reports if it remains
-	w, err := os.OpenFile(temp, os.O_CREATE|os.O_EXCL|os.O_WRONLY, mode)
-	if err != nil {
-		return nil, err
-	}
-	return &pendingFile{w, to, f.Attrs}, nil
+	return shellcmd.File{}, false
 }
 
-// pendingFile is a temporary file that Close renames into place.
-type pendingFile struct {
-	*os.File
-	path  string
-	attrs *shellcmd.Attrs
-}
-
-// Abort removes the incomplete file.
-func (p *pendingFile) Abort() {
-	_ = p.File.Close()
-	_ = os.Remove(p.Name()) // if this fails, the next transfer of the file removes it
-}
-
-func (p *pendingFile) Close() error {
-	err := p.File.Close()
-	if err == nil && p.attrs != nil {
-		err = os.Chtimes(p.Name(), time.Time{}, p.attrs.ModTime())
+// Saw returns a function that reports whether the command got a version of a local file, under the given
+// name in its directory.
+func (p *Packed) Saw(name string) func(fs.FileInfo) bool {
+	return func(local fs.FileInfo) bool {
+		sent, _ := p.Input(name)
+		return sent.IsRegular() && sent.Attrs != nil && sent.Size == local.Size() && sent.Attrs.ModTime().Equal(local.ModTime())
 	}
-	if err == nil {
-		err = os.Rename(p.Name(), p.path)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(p.Name()))
-	}
-	return nil
 }

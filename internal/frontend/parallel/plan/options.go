@@ -36,7 +36,7 @@ type Options struct {
 	Resume, ResumeFailed              bool
 	Retries                           int
 	Halt                              string
-	Timeout, Delay                    time.Duration
+	Timeout, Grace, Delay             time.Duration
 	Progress, ETA, Bar                bool
 	Transfer                          bool
 	TransferFiles, Returns, BaseFiles []string

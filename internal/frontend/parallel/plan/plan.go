@@ -119,7 +119,7 @@ func (p *Plan) parseTemplates() error {
 			return fmt.Errorf("--results: %w", err)
 		}
 	}
-	p.Rules = bundle.Rules{Args: p.sendMode(), Base: o.BaseFiles, Identify: o.Joblog != ""}
+	p.Rules = bundle.Rules{Args: p.sendMode(), Base: o.BaseFiles, Identify: o.Joblog != "", DryRun: o.DryRun, Sharer: p.Rules.Sharer}
 	if p.Rules.Transfer, err = parsePatterns("--transferfile", o.TransferFiles, syntax); err != nil {
 		return err
 	}
@@ -218,7 +218,7 @@ func (p *Plan) job(j parallel.Job) (*Job, error) {
 	out := &Job{Job: j, Layout: layout, Shell: shellcmd.Command{
 		SlotAt: slotAt, Label: shellcmd.Abbreviate(strings.Join(j.Args, " ")),
 		Command: text, Seq: j.Seq, Dir: p.Options.Workdir, Shell: p.Shell,
-		Timeout: p.Options.Timeout, Limit: cmp.Or(p.Options.Output, defaultOutputLimit),
+		Timeout: p.Options.Timeout, Grace: p.Options.Grace, Limit: cmp.Or(p.Options.Output, defaultOutputLimit),
 	}}
 	if p.tag != nil {
 		if out.tag = p.tag.Render(&j); p.Options.Detach { // job result does not know the tag

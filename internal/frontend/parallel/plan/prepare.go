@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/meshnode/meshnode/internal/data/fileset"
+	"github.com/meshnode/meshnode/internal/data/bundlefile"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
 )
@@ -19,7 +19,7 @@ type prepared struct {
 
 // Prepare reads all input and packs the commands into set. It returns as soon as ctx is done. A read
 // from a pipe or a terminal cannot be interrupted, so that read is abandoned to the process's exit.
-func (p *Plan) Prepare(ctx context.Context, width int, set fileset.Adder) (*prepared, error) {
+func (p *Plan) Prepare(ctx context.Context, width int, set bundlefile.Adder) (*prepared, error) {
 	out := &prepared{}
 	done := make(chan error, 1)
 	go func() { done <- p.pack(out, width, set) }()
@@ -31,7 +31,7 @@ func (p *Plan) Prepare(ctx context.Context, width int, set fileset.Adder) (*prep
 	}
 }
 
-func (p *Plan) pack(out *prepared, width int, set fileset.Adder) error {
+func (p *Plan) pack(out *prepared, width int, set bundlefile.Adder) error {
 	var jobs []parallel.Job
 	var err error
 	if !p.Options.Pipe {
@@ -116,7 +116,7 @@ func (p *Plan) Pending(jobs []*Job, log *parallel.Log) []*Job {
 
 // DryRun prints the commands that would run.
 func (p *Plan) DryRun(ctx context.Context, width int, w io.Writer) error {
-	ready, err := p.Prepare(ctx, width, fileset.NewEncoder(io.Discard))
+	ready, err := p.Prepare(ctx, width, bundlefile.NewEncoder(io.Discard))
 	if err != nil {
 		return err
 	}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cause"
-	"github.com/meshnode/meshnode/internal/data/fileset"
+	"github.com/meshnode/meshnode/internal/data/bundlefile"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -54,7 +54,7 @@ func (n *Node) file(ctx context.Context, method string, c protocol.CID) ([]byte,
 func (n *Node) handleContent(mux *http.ServeMux) {
 	route.Add.Handle(mux, n.add)
 	route.ImportCAR.Handle(mux, n.importCAR)
-	route.FileSet.Handle(mux, n.holdFileSet)
+	route.Bundle.Handle(mux, n.holdBundle)
 	route.Cat.Handle(mux, func(ctx context.Context, c protocol.CID, w io.Writer) error {
 		data, err := n.file(ctx, "Cat", c)
 		_, failed := w.Write(data)
@@ -155,12 +155,12 @@ func (n *Node) importCAR(ctx context.Context, q route.Content, report api.Progre
 	return out, nil
 }
 
-// holdFileSet stores the set's blocks, and forgets its root when the client disconnects.
-func (n *Node) holdFileSet(ctx context.Context, q route.Content, report func(route.Root)) (none route.None, err error) {
-	if err := n.enter(ctx, "StoreFileSet"); err != nil {
+// holdBundle stores the set's blocks, and forgets its root when the client disconnects.
+func (n *Node) holdBundle(ctx context.Context, q route.Content, report func(route.Root)) (none route.None, err error) {
+	if err := n.enter(ctx, "StoreBundle"); err != nil {
 		return none, err
 	}
-	set, err := fileset.Store(ctx, blocks{n}, q.Body)
+	set, err := bundlefile.Store(ctx, blocks{n}, q.Body)
 	if err != nil {
 		return none, err
 	}

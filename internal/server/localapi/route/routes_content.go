@@ -24,8 +24,12 @@ var (
 	// ImportCAR takes a CAR file as the body. It reports `{"done", "total"}` bytes, and returns a summary
 	// of the import.
 	ImportCAR = transfer[Content, api.ImportedCAR]("POST /v1/car")
-	// FileSet takes files as the body, and reports `{"cid"}` once they are stored. It stays open.
+	// Bundle takes files as the body, and reports `{"cid"}` once they are stored. It stays open.
+	Bundle = watch[Content, Root, None]("POST /v1/bundles")
+	// FileSet takes a directory as a tar file, and reports `{"cid"}` once it is stored. It stays open.
 	FileSet = watch[Content, Root, None]("POST /v1/filesets")
+	// ExportFileSet returns a stored directory as a tar file.
+	ExportFileSet = raw[protocol.CID]("GET /v1/filesets/{cid}")
 )
 
 // The routes of pins and of the store's maintenance.

@@ -34,6 +34,8 @@ var (
 	ResultParts = call[Export, PartsReply]("POST /v1/jobs/{cid}/parts")
 	// Logs reports each task run with its standard error.
 	Logs = feed[protocol.CID, api.LogEntry, None]("GET /v1/jobs/{cid}/logs")
+	// RunningLogs reports each run that is in progress, with its latest lines.
+	RunningLogs = feed[protocol.CID, api.LogEntry, None]("GET /v1/jobs/{cid}/logs/running")
 	// FollowLogs reports standard error as the tasks write it, and then returns the job.
 	FollowLogs = feed[protocol.CID, api.LogPart, api.JobStatus]("GET /v1/jobs/{cid}/logs/follow")
 	// Follow reports each task of `?stage=NAME` as it completes, with `result` and `size`, and then
@@ -58,6 +60,8 @@ var (
 	CommandTask = call[Task, api.CommandTask]("GET /v1/jobs/{cid}/task")
 	// TaskInput returns the encoded command, files and standard input of the same task.
 	TaskInput = raw[Task]("GET /v1/jobs/{cid}/task/input")
+	// Leftovers returns encoded reports with the files that the job's scripts did not return.
+	Leftovers = raw[protocol.CID]("GET /v1/jobs/{cid}/leftovers")
 	// Retry takes an [`api.RetrySpec`](../../api/job_commands.go), which may be `{}`, and returns
 	// `{"job", "commands", "kept", "replaced", "checkpoints", "resumed"}`.
 	Retry = call[RetryRequest, api.Retried]("POST /v1/jobs/{cid}/retry")

@@ -54,10 +54,10 @@ func checkSet(t *testing.T, got string) {
 	}
 }
 
-// fill adds two members to a new file set, and returns its name and its Close.
+// fill adds two members to a new bundle, and returns its name and its Close.
 func fill(t *testing.T, c *localapi.Client) (input string, release func() error) {
 	t.Helper()
-	set, err := NewFileSet(t.Context(), c, nil)
+	set, err := NewBundle(t.Context(), c, nil)
 	ok(t, err)
 	for _, member := range []string{"one", "two"} {
 		_, err = set.Add(strings.NewReader(member))
@@ -91,7 +91,7 @@ func TestFileSetReportsProgress(t *testing.T) {
 	_, c := pair(t)
 	const size = 8 << 20
 	var sent int64
-	set, err := NewFileSet(t.Context(), c, func(done, _ int64) { sent = done })
+	set, err := NewBundle(t.Context(), c, func(done, _ int64) { sent = done })
 	ok(t, err)
 	defer set.Close()
 	_, err = set.Add(io.LimitReader(endless{}, size))
@@ -114,8 +114,8 @@ func TestFileSetOfEarlierReleaseIsAFile(t *testing.T) {
 
 func TestFileSetReportsTheNodesError(t *testing.T) {
 	n, c := pair(t)
-	n.Fail("StoreFileSet", api.ErrInput)
-	set, err := NewFileSet(t.Context(), c, nil)
+	n.Fail("StoreBundle", api.ErrInput)
+	set, err := NewBundle(t.Context(), c, nil)
 	ok(t, err)
 	defer set.Close()
 	if _, err := set.Add(endless{}); !errors.Is(err, api.ErrInput) {
@@ -126,7 +126,7 @@ func TestFileSetReportsTheNodesError(t *testing.T) {
 func TestFileSetCanceled(t *testing.T) {
 	_, c := pair(t)
 	ctx, cancel := context.WithCancel(t.Context())
-	set, err := NewFileSet(ctx, c, nil)
+	set, err := NewBundle(ctx, c, nil)
 	cancel()
 	ok(t, err)
 	defer set.Close()

@@ -1,4 +1,4 @@
-package fileset
+package bundlefile
 
 import (
 	"bufio"
@@ -17,7 +17,7 @@ import (
 // and fetching a block exceeds that of its bytes.
 const packSize = 64 << 10
 
-// Store stores the members that an Encoder wrote to r, and returns the set. It fails with
+// Store stores the members that an Encoder wrote to r, and returns the bundle. It fails with
 // api.ErrInput if r fails or ends inside a member.
 func Store(ctx context.Context, put storage.Putter, r io.Reader) (storage.Part, error) {
 	s := &storer{put: put}
@@ -40,7 +40,7 @@ func Store(ctx context.Context, put storage.Putter, r io.Reader) (storage.Part, 
 	return Join(ctx, put, s.parts)
 }
 
-// storer collects the parts of a set: large members, and packs of small ones.
+// storer collects the parts of a bundle: large members, and packs of small ones.
 type storer struct {
 	put   storage.Putter
 	parts []storage.Part

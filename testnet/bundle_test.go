@@ -7,13 +7,13 @@ import (
 	"io"
 	"testing"
 
-	"github.com/meshnode/meshnode/internal/data/fileset"
+	"github.com/meshnode/meshnode/internal/data/bundlefile"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/testnet"
 )
 
-// In a mesh with more nodes than copies, a changed file set must go to the nodes that have its blocks.
+// In a mesh with more nodes than copies, a changed bundle must go to the nodes that have its blocks.
 func TestChangedFileSetGoesToTheSameNodes(t *testing.T) {
 	t.Parallel()
 	const nodes, size = 7, 1 << 20
@@ -29,12 +29,12 @@ func TestChangedFileSetGoesToTheSameNodes(t *testing.T) {
 		_, _ = rand.Read(unchanged) // never fails
 		for run := range byte(4) {
 			var stream bytes.Buffer
-			set := fileset.NewEncoder(&stream)
+			set := bundlefile.NewEncoder(&stream)
 			for _, member := range [][]byte{{run}, unchanged} {
 				_, _ = set.Add(bytes.NewReader(member)) // a Buffer never fails
 			}
 			_ = set.Flush()
-			root, release, err := net.Node(0).StoreFileSet(t.Context(), &stream)
+			root, release, err := net.Node(0).StoreBundle(t.Context(), &stream)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -1,4 +1,4 @@
-package fileset
+package bundlefile
 
 import (
 	"bufio"
@@ -97,5 +97,5 @@ func (d *decoder) Read(p []byte) (int, error) {
 }
 
 func incomplete(err error) error {
-	return fmt.Errorf("%w: the file set is incomplete: %v", api.ErrInput, err) // must not match io.EOF
+	return fmt.Errorf("%w: the bundle is incomplete: %v", api.ErrInput, err) // must not match io.EOF
 }

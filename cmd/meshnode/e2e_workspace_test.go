@@ -1,0 +1,156 @@
+//go:build e2e
+
+package main_test
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// TestWorkspace runs the same scenarios through each and submit, with and without the sandbox.
+func TestWorkspace(t *testing.T) {
+	for _, mode := range []string{"--allow-exec", "--sandbox"} {
+		t.Run(mode, func(t *testing.T) {
+			if mode == "--sandbox" {
+				needsSandbox(t)
+			}
+			m := newMachine(t)
+			a := m.start("a")
+			m.meets(a, m.start("b", mode, "--slots", "1", "--join", a.invite()))
+			filesTravel(t, a)
+			sharedFilesAreReused(t, a)
+			scriptsPassFiles(t, a)
+		})
+	}
+}
+
+func filesTravel(t *testing.T, a *process) {
+	stored := filepath.Join(t.TempDir(), "ref")
+	write(t, stored, "stored\n")
+	a.must("put", stored, "/ref")
+	for _, c := range []struct {
+		sends, returns, command string
+		out, says               string
+		files                   map[string]string // what the caller then has; a pattern matches one file
+	}{
+		{sends: "../data/*.csv", command: "cat ../data/*", out: "csv"},
+		{sends: "model", command: "cat model/weights; readlink model/weights; ls -d model/empty; model/run", out: "blob\nblobs/1\nmodel/empty\nran"},
+		{sends: "mesh:/ref", command: "cat ref", out: "stored"},
+		{sends: "model", returns: ".", command: "echo new >model/blobs/2; echo x >.x", files: map[string]string{"model/blobs/2": "new\n", ".x": "x\n"}},
+		{returns: "**/*.png", command: "mkdir -p a/b; echo 1 >a/b/c.png; echo 2 >a/log", says: "a/log", files: map[string]string{"a/b/c.png": "1\n"}},
+		{returns: "out", command: "mkdir out; echo 1 >f; ln -s ../f out/copy; ln -s copy out/link", files: map[string]string{"out/link": "1\n"}},
+		{returns: "old", command: "echo new >old", says: "the old version", files: map[string]string{"old": "new\n", ".meshnode-backup/*/old": "old\n"}},
+		{sends: "old", returns: "old", command: "echo more >>old", files: map[string]string{"old": "old\nmore\n"}},
+		{command: `[ -z "$MESHNODE_SANDBOX" ] || cd; echo 42 >answer`, says: "answer"}, // otherwise the home is the node's own
+	} {
+		for _, front := range [][]string{{"each", "--basefile", c.command + " #", ":::", "1"}, {"submit", "--file", "--wait", "--", c.command}} {
+			dir := filepath.Join(t.TempDir(), "project")
+			for name, text := range map[string]string{"../data/a.csv": "csv\n", "../data/b.txt": "", "model/blobs/1": "blob\n", "model/run": "echo ran", "old": "old\n"} {
+				write(t, filepath.Join(dir, name), text)
+			}
+			if err := errors.Join(os.Symlink("blobs/1", dir+"/model/weights"), os.Mkdir(dir+"/model/empty", 0o700), os.Chmod(dir+"/model/run", 0o700)); err != nil {
+				t.Fatal(err)
+			}
+			args := front[:1:1]
+			if c.sends != "" {
+				args = append(args, front[1], c.sends)
+			}
+			if c.returns != "" {
+				args = append(args, "--return", c.returns)
+			}
+			wantText(t, front[0]+" "+c.command, a.expect(dir, 0, c.says, append(args, front[2:]...)...), c.out)
+			for pattern, want := range c.files {
+				matches, _ := filepath.Glob(filepath.Join(dir, pattern))
+				wantContent(t, strings.Join(matches, " "), want)
+			}
+		}
+	}
+	dir := t.TempDir()
+	a.expect(dir, 0, "several commands returned all", "each", "--return", "all", "echo {} >>all", ":::", "1", "2", "3")
+	if backups, _ := filepath.Glob(filepath.Join(dir, ".meshnode-backup/*/all*")); len(backups) != 2 {
+		t.Errorf("of three versions, the backups are %q", backups)
+	}
+}
+
+// sharedFilesAreReused checks that a slot copies a file again only after a command has changed it.
+func sharedFilesAreReused(t *testing.T, a *process) {
+	dir := t.TempDir()
+	write(t, filepath.Join(dir, "data", "ref"), "original\n")
+	const command = `cat data/ref; stat -c %z data/ref; [ {} != 3 ] || echo changed >data/ref`
+	lines := strings.Split(a.expect(dir, 0, "", "each", "-k", "--basefile", "data", command, ":::", "1", "2", "3", "4", "5"), "\n")
+	if distinct := slices.Compact(slices.Sorted(slices.Values(lines))); len(distinct) > 3 || slices.Contains(lines, "changed") {
+		t.Errorf("the commands printed %q, want the original with two times", lines)
+	}
+}
+
+func scriptsPassFiles(t *testing.T, a *process) {
+	dir := t.TempDir()
+	write(t, filepath.Join(dir, "model"), "old\n")
+	write(t, filepath.Join(dir, "data", "x"), "")
+	a.expect(dir, 0, "", "submit", "--name", "train", "--return", "model", "--", "echo new >model; echo forgotten >notes")
+	wantText(t, "the dependent's input", a.expect(dir, 0, "", "submit", "--wait", "--after", "train", "--", "cat", "model"), "new")
+	a.expect(dir, 0, "--leftovers", "job", "result", "train", "--files", "mesh:/trained")
+	wantText(t, "the file in the tree", a.must("cat", "/trained/model"), "new\n")
+	a.expect(dir, 0, "fetched 1 file", "job", "result", "train", "--leftovers", "--files", "rest")
+	wantContent(t, filepath.Join(dir, "rest", "notes"), "forgotten\n")
+	a.expect(dir, 0, "data is a local directory", "submit", "--", "echo", "data")
+}
+
+// TestScriptIsInterrupted ends the runs of a script in every way. None may lose its log or a row.
+func TestScriptIsInterrupted(t *testing.T) {
+	m := newMachine(t)
+	a := m.start("a")
+	join := func(name string) *process { return m.start(name, "--allow-exec", "--join", a.invite()) }
+	b, dir := join("b"), t.TempDir()
+	m.meets(a, b)
+	write(t, filepath.Join(dir, "rows.sh"), `n=$(cat "$MESHNODE_CHECKPOINT" 2>/dev/null || echo 0)
+while [ "$n" -lt 4 ]; do
+	n=$((n + 1)); echo "$n" >>rows; echo "row $n"; sleep 0.1
+	echo "$n" >"$MESHNODE_CHECKPOINT.tmp"; mv "$MESHNODE_CHECKPOINT.tmp" "$MESHNODE_CHECKPOINT"
+	sleep 1; echo "too early" >>rows; echo "step $n" >&2
+	[ "$n" = 4 ] || sleep 1000
+done`)
+	job := a.expect(dir, 0, "", "submit", "--return", "rows", "rows.sh")
+	awaitLog := func(job, text string) {
+		t.Helper()
+		eventually(t, "the log has "+text, func() bool { return strings.Contains(a.must("job", "logs", job), text) })
+	}
+	awaitLog(job, "step 1")
+	b.must("pause")
+	b.must("resume")
+	awaitLog(job, "step 2")
+	b.interrupt()
+	c := join("c")
+	awaitLog(job, "step 3")
+	c.kill()
+	join("d")
+	a.must("job", "wait", job)
+	wantText(t, "the output", a.expect(dir, 0, "", "job", "result", job, "--files", "."), "row 1\nrow 2\nrow 3\nrow 4")
+	wantContent(t, filepath.Join(dir, "rows"), "1\n2\n3\n4\ntoo early\n")
+	if logs := a.must("job", "logs", job); !strings.Contains(logs, "step 1") || !strings.Contains(logs, "step 2") {
+		t.Errorf("the logs lack an interrupted run:\n%s", logs)
+	}
+
+	// The handler is in a child of the script, which itself dies at once.
+	write(t, filepath.Join(dir, "wrapper.sh"), `[ -e "$MESHNODE_CHECKPOINT" ] && exec cat "$MESHNODE_CHECKPOINT"
+sh -c 'trap "sleep 0.5; echo saved >$MESHNODE_CHECKPOINT; echo handled >&2; exit" TERM; echo ready >&2; sleep 1000 & wait'; true`)
+	job = a.expect(dir, 0, "", "submit", "wrapper.sh")
+	awaitLog(job, "ready")
+	a.must("job", "cancel", job)
+	awaitLog(job, "interrupted: the job was cancelled")
+	awaitLog(job, "ready\nhandled")
+	job = a.expect(dir, 0, "resuming from 1 checkpoint", "job", "retry", "--wait", job)
+	wantText(t, "the retry's output", a.must("job", "result", job), "saved\n")
+	a.expect(dir, 143, "time limit", "submit", "--wait", "--timeout", "0.2", "--grace", "0.2", "--", "trap '' TERM; sleep 1000")
+
+	job = a.expect(dir, 0, "", "submit", "--log-limit", "2MiB", "--", "head -c 3145728 /dev/zero | tr '\\0' '\\n'")
+	a.must("job", "wait", job)
+	a.must("gc", "--all")
+	if logs := a.must("job", "logs", job); len(logs) < 2<<20 || !strings.Contains(logs, "... 10486") {
+		t.Errorf("a log of 3 MiB has %d bytes: %q", len(logs), strings.Fields(logs))
+	}
+}

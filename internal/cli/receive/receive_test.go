@@ -1,0 +1,91 @@
+package receive
+
+import (
+	"bufio"
+	"bytes"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+)
+
+func TestNoVersionIsDropped(t *testing.T) {
+	for name, c := range map[string]struct {
+		existing Existing
+		seen     bool
+		returned []string
+		backups  string // their contents
+		report   string
+	}{
+		"an older file":   {returned: []string{"new"}, backups: "old", report: "replaced"},
+		"an equal file":   {returned: []string{"old", "old"}},
+		"an input":        {seen: true, returned: []string{"new"}},
+		"forced":          {existing: Replace, returned: []string{"new"}},
+		"several writers": {existing: Replace, seen: true, returned: []string{"a", "b", "c"}, backups: "a b", report: "several commands"},
+	} {
+		r := &Receiver{Dir: t.TempDir(), Existing: c.existing}
+		to := filepath.Join(r.Dir, "f")
+		if err := os.WriteFile(to, []byte("old"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		create := shellcmd.CreateFunc(func(f shellcmd.File) (io.WriteCloser, error) {
+			return r.Create(f, to, func(fs.FileInfo) bool { return c.seen })
+		})
+		for _, text := range c.returned {
+			if err := create.Copy(shellcmd.File{Name: "f", Size: int64(len(text))}, strings.NewReader(text)); err != nil {
+				t.Fatalf("%s: %v", name, err)
+			}
+		}
+		var backups []string
+		paths, _ := filepath.Glob(filepath.Join(r.Dir, ".meshnode-backup/*/*"))
+		for _, path := range paths {
+			text, _ := os.ReadFile(path)
+			backups = append(backups, string(text))
+		}
+		slices.Sort(backups)
+		var report strings.Builder
+		r.Report(&report)
+		if now, _ := os.ReadFile(to); string(now) != c.returned[len(c.returned)-1] || strings.Join(backups, " ") != c.backups ||
+			!strings.Contains(report.String(), c.report) || (c.report == "") != (report.Len() == 0) {
+			t.Errorf("%s: the file has %q, the backups are %q, and the report is %q", name, now, backups, &report)
+		}
+	}
+}
+
+func TestLinksStayInside(t *testing.T) {
+	r := &Receiver{Dir: t.TempDir()}
+	for _, c := range []struct {
+		name, target string
+		ok           bool
+	}{
+		{"a/link", "../b", true}, {"self", ".", true}, {"absolute", "/etc", false}, {"a/up", "../..", false},
+		{"detour", "self/../x", false}, {"self/through", "../x", false},
+	} {
+		if _, err := r.Create(shellcmd.File{Name: c.name, Link: c.target}, filepath.Join(r.Dir, c.name), nil); (err == nil) != c.ok {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}
+
+func TestInterruptedReturnLeavesNoFile(t *testing.T) {
+	var report bytes.Buffer
+	const size = 3 * shellcmd.MaxPart
+	if err := shellcmd.NewReportWriter(&report).File(shellcmd.File{Name: "out", Size: size}, strings.NewReader(strings.Repeat("x", size))); err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	to := shellcmd.Sink{File: func(f shellcmd.File) (io.WriteCloser, error) {
+		return new(Receiver).Create(f, filepath.Join(dir, f.Name), nil)
+	}}
+	if _, err := shellcmd.ReadReport(bufio.NewReader(io.LimitReader(&report, size/2)), to); err == nil {
+		t.Error("a truncated report was accepted")
+	}
+	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
+		t.Errorf("the directory holds %v, %v", left, err)
+	}
+}

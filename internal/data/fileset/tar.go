@@ -1,0 +1,116 @@
+package fileset
+
+import (
+	"archive/tar"
+	"context"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// A file whose content is in the mesh has no content in the tar file, but these PAX records.
+const (
+	recordContent = "MESHNODE.cid"
+	recordSize    = "MESHNODE.size"
+)
+
+// TarWriter writes a set as a tar file.
+type TarWriter struct{ archive *tar.Writer }
+
+// NewTarWriter returns a TarWriter that writes to w. The caller must close it.
+func NewTarWriter(w io.Writer) *TarWriter { return &TarWriter{tar.NewWriter(w)} }
+
+// Create implements shellcmd.CreateFunc.
+func (w *TarWriter) Create(f shellcmd.File) (io.WriteCloser, error) {
+	return tarContent{w.archive}, w.archive.WriteHeader(header(f))
+}
+
+// Link adds a file whose content is in the mesh.
+func (w *TarWriter) Link(f shellcmd.File, content protocol.CID) error {
+	h := header(f)
+	h.Size, h.PAXRecords = 0, map[string]string{recordContent: content.String(), recordSize: strconv.FormatInt(f.Size, 10)}
+	return w.archive.WriteHeader(h)
+}
+
+// Close ends the tar file.
+func (w *TarWriter) Close() error { return w.archive.Close() }
+
+type tarContent struct{ *tar.Writer }
+
+func (c tarContent) Close() error { return c.Flush() }
+
+func header(f shellcmd.File) *tar.Header {
+	h := &tar.Header{Typeflag: tar.TypeReg, Name: f.Name, Size: f.Size, Linkname: f.Link, Format: tar.FormatPAX}
+	if f.Attrs != nil {
+		h.Mode, h.ModTime = int64(f.Attrs.Mode()), f.Attrs.ModTime()
+	}
+	switch {
+	case f.Folder:
+		h.Typeflag = tar.TypeDir
+	case f.Link != "":
+		h.Typeflag = tar.TypeSymlink
+	}
+	return h
+}
+
+// ReadTar calls each for the entries of a tar file. The reader holds a file's content, unless the
+// entry names it.
+func ReadTar(r io.Reader, each func(Entry, io.Reader) error) error {
+	archive := tar.NewReader(r)
+	for count := 1; ; count++ {
+		h, err := archive.Next()
+		switch {
+		case err == io.EOF: // Next does not wrap it
+			return nil
+		case err != nil:
+			return err
+		case count > MaxEntries:
+			return ErrTooMany
+		}
+		e, err := entryOf(h)
+		if err == nil {
+			err = each(e, archive)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+func entryOf(h *tar.Header) (e Entry, err error) {
+	e.File = shellcmd.Describe(strings.TrimSuffix(h.Name, "/"), h.FileInfo())
+	if h.Mode == 0 && h.ModTime.Unix() == 0 { // as header writes an entry without attributes
+		e.Attrs = nil
+	}
+	switch stored, linked := h.PAXRecords[recordContent]; {
+	case !shellcmd.Inside(e.Name):
+		err = fmt.Errorf("invalid file name %q", h.Name)
+	case h.Typeflag == tar.TypeSymlink && h.Linkname != "":
+		e.File = shellcmd.File{Name: e.Name, Link: h.Linkname}
+	case h.Typeflag != tar.TypeReg && h.Typeflag != tar.TypeDir:
+		err = fmt.Errorf("%q is neither a file, a directory nor a symbolic link", h.Name)
+	case linked && !e.Folder:
+		if e.Content, err = protocol.ParseCID(stored); err == nil {
+			e.Size, err = strconv.ParseInt(h.PAXRecords[recordSize], 10, 64)
+		}
+	}
+	return e, err
+}
+
+// AddTar adds the entries of a tar file. It calls fetch for those whose content is in the mesh.
+func (b *Builder) AddTar(ctx context.Context, r io.Reader, fetch func(Entry) error) error {
+	return ReadTar(r, func(e Entry, content io.Reader) error {
+		if !e.Content.Defined() {
+			_, err := b.Add(ctx, e.File, content)
+			return err
+		}
+		if err := fetch(e); err != nil {
+			return err
+		}
+		return b.Link(e.File, e.Content)
+	})
+}

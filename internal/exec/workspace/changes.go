@@ -1,0 +1,83 @@
+package workspace
+
+import (
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/meshnode/meshnode/internal/disk"
+)
+
+// maxChanged bounds the changed entries that a search examines.
+const maxChanged = 10_000
+
+// Untouched reports whether a file, a link or a directory is an input with the content and mode that the
+// task found. It ignores the entries of a directory.
+func (d *Dir) Untouched(name string, now fs.FileInfo) bool {
+	switch e := d.entries[name]; {
+	case e == nil || e.role == restored:
+		return false
+	case e.Folder:
+		return now.Mode() == e.state.mode
+	default:
+		return disk.SameVersion(now, e.info)
+	}
+}
+
+// IsCache reports whether an entry of a task's directory or home is likely a tool's own state. The two
+// are often the same, and tools keep hidden files there.
+func IsCache(name string) bool {
+	return path.Base(name) == "__pycache__" || strings.HasPrefix(name, ".") && name != "." && !strings.Contains(name, "/")
+}
+
+// Changed returns the first entries that the task created or changed, except for those that are in
+// returned. A new directory counts only if it is empty, because otherwise its entries say more.
+func (d *Dir) Changed(returned map[string]bool, limit int) (names []string) {
+	examined := 0
+	_ = filepath.WalkDir(d.path, func(local string, entry fs.DirEntry, err error) error {
+		name := filepath.ToSlash(strings.TrimPrefix(local[len(d.path):], string(filepath.Separator)))
+		switch {
+		case examined > maxChanged || len(names) == limit:
+			return fs.SkipAll
+		case err != nil || name == "" || returned[name]:
+			return nil
+		case IsCache(name) && (d.entries[name] == nil || d.entries[name].role == restored):
+			if entry.IsDir() {
+				return fs.SkipDir
+			}
+			return nil
+		}
+		if info, err := entry.Info(); err == nil && !d.Untouched(name, info) {
+			if examined++; !entry.IsDir() || d.entries[name] != nil && d.entries[name].role != restored || isEmpty(local) {
+				names = append(names, name)
+			}
+		}
+		return nil
+	})
+	return names
+}
+
+func isEmpty(dir string) bool {
+	_, names, err := inspect(dir, true)
+	return err == nil && len(names) == 0
+}
+
+// Created is like Dir.Changed for a directory that was empty.
+func Created(dir string, limit int) []string { return (&Dir{path: dir}).Changed(nil, limit) }
+
+// Removed returns the first inputs that the task removed or renamed.
+func (d *Dir) Removed(limit int) (names []string) {
+	for _, name := range slices.Sorted(maps.Keys(d.entries)) {
+		if e := d.entries[name]; e.role == restored || e.Folder && e.Attrs == nil || len(names) == limit {
+			continue
+		}
+		if _, err := os.Lstat(d.local(name)); err != nil {
+			names = append(names, name)
+		}
+	}
+	return names
+}

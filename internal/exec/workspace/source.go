@@ -1,0 +1,90 @@
+package workspace
+
+import (
+	"encoding/gob"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"strconv"
+
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+)
+
+// indexFile holds the encoded Source. The other files of its directory are named by number, so that the
+// names and modes that a job chose have no effect there.
+const indexFile = "index"
+
+// File is an entry for a task's directory.
+type File struct {
+	shellcmd.File
+	Path string // the local path of a regular file's content
+}
+
+// Source is a list of files on the local disk, from which tasks' directories are filled. Of two files
+// with one name, the later counts.
+type Source struct {
+	Files []File
+	// Warnings become those of each command that gets the files; see shellcmd.Outcome.
+	Warnings []string
+
+	dir string
+}
+
+// NewSource returns an empty Source in the directory dir, which it creates. The caller must call Save.
+func NewSource(dir string) (*Source, error) { return &Source{dir: dir}, os.MkdirAll(dir, 0o700) }
+
+// Create implements shellcmd.CreateFunc.
+func (s *Source) Create(f shellcmd.File) (io.WriteCloser, error) {
+	name := strconv.Itoa(len(s.Files))
+	if s.Files = append(s.Files, File{f, name}); !f.IsRegular() {
+		return nil, nil
+	}
+	return create(filepath.Join(s.dir, name), f.Exec)
+}
+
+// Save makes the source ready for ReadSource.
+func (s *Source) Save() error {
+	index, err := create(filepath.Join(s.dir, indexFile), false)
+	if err != nil {
+		return err
+	}
+	return errors.Join(gob.NewEncoder(index).Encode(s), index.Close())
+}
+
+// ReadSource returns the source in dir, with its files named as in the directory under. It is empty if
+// dir is "" or holds none.
+func ReadSource(dir, under string) (*Source, error) {
+	s := &Source{dir: dir}
+	if dir == "" {
+		return s, nil
+	}
+	index, err := os.Open(filepath.Join(dir, indexFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return s, nil
+	} else if err != nil {
+		return nil, err
+	}
+	defer index.Close()
+	err = gob.NewDecoder(index).Decode(s)
+	for i := range s.Files {
+		f := &s.Files[i]
+		f.Name, f.Path = path.Join(under, f.Name), filepath.Join(dir, f.Path)
+	}
+	return s, err
+}
+
+// create creates a private file that must not exist.
+func create(name string, executable bool) (io.WriteCloser, error) {
+	mode := os.FileMode(0o600)
+	if executable {
+		mode = 0o700
+	}
+	f, err := os.OpenFile(name, os.O_CREATE|os.O_EXCL|os.O_WRONLY, mode)
+	if err != nil {
+		return nil, err
+	}
+	return f, nil
+}

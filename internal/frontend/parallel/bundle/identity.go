@@ -1,0 +1,82 @@
+package bundle
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/meshnode/meshnode/internal/data/fileset"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+)
+
+// Job logs hold the identities of commands, so they must not depend on how the files travel. A base file in
+// the caller's directory is part of the context, and every other file part of the command.
+
+// isContext reports whether a base file is part of the context.
+func isContext(p Path) bool {
+	info, err := os.Stat(p.Local)
+	return err == nil && info.Mode().IsRegular() && !strings.Contains(p.Local, "/") && utf8.ValidString(p.Local)
+}
+
+// setContext completes what all commands depend on.
+func (b *Bundle) setContext(env []string) error {
+	for _, p := range b.base {
+		if !isContext(p) {
+			continue
+		}
+		sum, err := b.sumOf(p.Local)
+		if err != nil {
+			return err
+		}
+		b.context, b.contextFiles = append(b.context, fmt.Sprintf("%q %x", p.Local, sum)), append(b.contextFiles, p.Remote)
+	}
+	slices.Sort(b.context)
+	b.context = append(b.context, slices.Sorted(slices.Values(env))...)
+	return nil
+}
+
+// identity returns the identity of a command that has its working directory and its returns.
+func (b *Bundle) identity(e shellcmd.Command, l *Layout, dir string, stdin []byte) (string, error) {
+	list := b.newListing(dir, fileset.MaxEntries+shellcmd.MaxFiles)
+	list.skipped = func(string, fs.FileMode) {}
+	if err := list.addLayout(b.base, l); err != nil {
+		return "", err
+	}
+	for _, name := range b.contextFiles {
+		delete(list.entries, list.name(name))
+	}
+	names := list.names()
+	sums := make([][32]byte, len(names))
+	e.Files = nil
+	for i, name := range names {
+		f := list.describe(name)
+		if e.Files = append(e.Files, f); f.IsRegular() {
+			var err error
+			if sums[i], err = b.sumOf(list.entries[name].local); err != nil {
+				return "", err
+			}
+		}
+	}
+	return shellcmd.Identity(&e, sums, sha256.Sum256(stdin), strings.Join(b.context, "\x00")), nil
+}
+
+// sumOf returns the SHA-256 of a file. It reads each only once.
+func (b *Bundle) sumOf(local string) (sum [32]byte, err error) {
+	if sum, known := b.sums[local]; known {
+		return sum, nil
+	}
+	f, err := open(local)
+	if err != nil {
+		return sum, err
+	}
+	defer f.Close()
+	h := sha256.New()
+	_, err = io.Copy(h, f)
+	b.sums[local] = [32]byte(h.Sum(nil))
+	return b.sums[local], err
+}

@@ -1,0 +1,167 @@
+package bundle
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"strings"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/data/fileset"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// Sharer stores the files that all commands of a run share.
+type Sharer interface {
+	// Share stores the file set that fill writes. It returns the zero CID if the mesh has nodes that
+	// cannot use one.
+	Share(fill func(*fileset.TarWriter) error) (protocol.CID, error)
+	// Glob returns the files of the shared tree that a path or a pattern selects.
+	Glob(pattern string) ([]api.FileInfo, error)
+}
+
+// InTree reports whether a path is in the shared tree. A local directory named "mesh:" takes precedence.
+func InTree(name string) bool {
+	_, err := os.Lstat(name)
+	return strings.HasPrefix(name, api.TreePrefix+"/") && err != nil
+}
+
+// share lists the files that every command gets, and stores them as a file set if that is possible.
+func (b *Bundle) share(r *Rules) error {
+	stored := map[string]api.FileInfo{} // by their paths from the working directory
+	for _, local := range r.Base {
+		if InTree(local) {
+			if err := r.globTree(local, stored); err != nil {
+				return err
+			}
+			continue
+		}
+		remote, err := remotePath(local, true)
+		if err != nil {
+			return err
+		}
+		paths, err := expand([]Path{{local, remote}})
+		if err != nil {
+			return err
+		}
+		b.base = append(b.base, paths...)
+	}
+	set := b.newListing(workDir(b.dir, b.base), fileset.MaxEntries)
+	set.links = true
+	if err := set.addAll(b.base); err != nil {
+		return err
+	}
+	for remote, f := range stored {
+		if _, taken := set.entries[set.name(remote)]; taken {
+			return fmt.Errorf("the command would see both %s%s and a local file as %q", api.TreePrefix, f.Path, remote)
+		}
+		set.entries[set.name(remote)] = entry{stored: &f}
+		b.context = append(b.context, fmt.Sprintf("%q %s", remote, f.CID))
+	}
+	var err error
+	if r.Sharer != nil && len(set.entries) > 0 {
+		b.FileSet, err = r.Sharer.Share(set.writeTo)
+	}
+	switch {
+	case b.FileSet.Defined():
+		b.shared = set
+	case err == nil && len(stored) > 0 && !r.DryRun:
+		err = errors.New("files of the shared tree cannot be sent with --onall, or while a worker runs an earlier release; " +
+			"fetch them first with: meshnode get")
+	}
+	return err
+}
+
+// globTree adds the files that a path in the shared tree selects. As with an absolute path, the command
+// sees the part after the marker, or else from the last element or the first wildcard on.
+func (r *Rules) globTree(name string, files map[string]api.FileInfo) error {
+	if r.Sharer == nil {
+		files[name] = api.FileInfo{}
+		return nil
+	}
+	name = strings.TrimPrefix(name, api.TreePrefix)
+	dir := path.Dir(path.Clean(name))
+	if at := strings.LastIndex(name, marker); at >= 0 {
+		dir = path.Clean(name[:at+1])
+	} else if pattern := shellcmd.ParseReturn("", name); pattern.Glob != "" {
+		dir = pattern.Root()
+	}
+	found, err := r.Sharer.Glob(path.Clean(name))
+	if err == nil && len(found) == 0 {
+		err = fmt.Errorf("it matches no file: %w", fs.ErrNotExist)
+	}
+	if err != nil {
+		return fmt.Errorf("%s%s: %w", api.TreePrefix, name, err)
+	}
+	for _, f := range found {
+		files[strings.TrimPrefix(strings.TrimPrefix(f.Path, dir), "/")] = f
+	}
+	return nil
+}
+
+// writeTo writes the listed files as a file set.
+func (l *listing) writeTo(w *fileset.TarWriter) error {
+	for _, name := range l.names() {
+		if err := l.write(w, name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (l *listing) write(w *fileset.TarWriter, name string) error {
+	e, f, create := l.entries[name], l.describe(name), shellcmd.CreateFunc(w.Create)
+	switch {
+	case e.stored != nil && f.Size > 0:
+		return w.Link(f, e.stored.CID)
+	case e.stored != nil || !f.IsRegular():
+		return create.Copy(f, nil)
+	}
+	content, err := open(e.local)
+	if err != nil {
+		return err
+	}
+	defer content.Close()
+	return create.Copy(f, content)
+}
+
+// dropShared removes the entries of a command that the file set provides.
+func (b *Bundle) dropShared(e *shellcmd.Command, list *listing) error {
+	if b.shared.dir != "" {
+		e.SetDepth = strings.Count(b.shared.dir, "/") + 1
+	}
+	for name, own := range list.entries {
+		inSet, ok := setName(e, name)
+		shared, known := b.shared.entries[inSet]
+		switch {
+		case !ok || own.info == nil:
+		case known && (shared.stored != nil || shared.info != nil && !os.SameFile(shared.info, own.info)):
+			return errClash(cmp.Or(shared.local, inSet), own.local)
+		case known && shared.info != nil || b.shared.isBehindLink(inSet):
+			delete(list.entries, name)
+		}
+	}
+	return nil
+}
+
+// setName returns the name in the file set of an entry of a command's directory.
+func setName(e *shellcmd.Command, name string) (string, bool) {
+	if e.SetDir() == "." {
+		return name, true
+	}
+	return strings.CutPrefix(name, e.SetDir()+"/")
+}
+
+// isBehindLink reports whether a parent of an entry is a link.
+func (l *listing) isBehindLink(name string) bool {
+	for name = path.Dir(name); name != "."; name = path.Dir(name) {
+		if l.entries[name].link != "" {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,161 @@
+package checkpoint
+
+import (
+	"archive/tar"
+	"bytes"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/job/jobtest"
+	"github.com/meshnode/meshnode/internal/net/cluster/clustertest"
+	"github.com/meshnode/meshnode/internal/testkit/needs"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage"
+)
+
+const state = shellcmd.CheckpointPath
+
+// resume plays a run of the script on one member, and the next on another.
+func resume(t *testing.T, first, second func(*script)) {
+	clustertest.Run(t, func(t *testing.T) {
+		f := newFixture(t, 2)
+		for i, play := range []func(*script){first, second} {
+			s, err := f.start(i)
+			jobtest.Must(t, err)
+			play(s)
+		}
+	})
+}
+
+func (s *script) path(name string) string { return filepath.Join(s.dir, name) }
+
+func (s *script) openRows() *os.File {
+	f, err := os.OpenFile(s.path("rows"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	jobtest.Must(s.t, err)
+	return f
+}
+
+// row appends to the script's output and prints.
+func (s *script) row(text string) {
+	f := s.openRows()
+	_, err := io.WriteString(io.MultiWriter(f, s.saver), text)
+	jobtest.Must(s.t, errors.Join(err, f.Close()))
+}
+
+// look does what Watch does until a checkpoint has settled, if it can.
+func (s *script) look() (err error) {
+	for range 2 {
+		err = s.observe()
+		time.Sleep(quietUnknown)
+	}
+	return err
+}
+
+func (s *script) terminate() { s.Finish(s.t.Context(), true, subprocess.ScriptExit{}) }
+
+func (s *script) want(checkpoint, rows string, warns bool) {
+	s.t.Helper()
+	stdout, err := io.ReadAll(s.Restored())
+	if got := s.read(state); err != nil || got != checkpoint || s.read("rows") != rows || string(stdout) != rows || (len(s.warnings) > 0) != warns {
+		s.t.Errorf("restored %q with %.20q, %.20q and the warnings %q; want %q with %.20q", got, s.read("rows"), stdout, s.warnings, checkpoint, rows)
+	}
+}
+
+func TestOutputsAreThoseOfTheCheckpoint(t *testing.T) {
+	for _, size := range []int{1, 3 * tailSize} {
+		first := strings.Repeat("1", size)
+		resume(t, func(s *script) {
+			s.row(first)
+			s.checkpoint("1")
+			jobtest.Must(s.t, s.look())
+			s.row("2")
+			s.terminate()
+		}, func(s *script) { s.want("1", first, false) })
+	}
+}
+
+func TestRewrittenOutputIsNotTakenForAPrefix(t *testing.T) {
+	resume(t, func(s *script) {
+		s.row(strings.Repeat("1", 3*tailSize))
+		s.checkpoint("1")
+		jobtest.Must(s.t, s.look())
+		jobtest.Must(s.t, os.WriteFile(s.path("rows"), bytes.Repeat([]byte("2"), 4*tailSize), 0o600))
+		s.terminate()
+	}, func(s *script) { s.want("", "", false) })
+}
+
+func TestOutputAheadOfTheCheckpointIsReported(t *testing.T) {
+	resume(t, func(s *script) {
+		s.checkpoint("1")
+		s.row("12")
+		jobtest.Must(s.t, os.WriteFile(s.path(state+".tmp"), nil, 0o600))
+		jobtest.Must(s.t, s.look())
+		s.terminate()
+	}, func(s *script) { s.want("1", "12", true) })
+}
+
+func TestHalfWrittenCheckpointIsNotSaved(t *testing.T) {
+	resume(t, func(s *script) {
+		f, err := os.Create(s.path(state))
+		jobtest.Must(s.t, err)
+		if _, known := openForWriting(f); !known {
+			needs.NotRun(s.t, "this system cannot tell whether a file is open for writing")
+		}
+		_, err = f.WriteString("the first half")
+		jobtest.Must(s.t, err)
+		if err := s.look(); !errors.Is(err, errBusy) {
+			s.t.Errorf("while the file is open: %v", err)
+		}
+		jobtest.Must(s.t, f.Close()) // as SIGTERM does
+		s.terminate()
+	}, func(s *script) { s.want("", "", false) })
+}
+
+func TestOtherWaysToSave(t *testing.T) {
+	outside := filepath.Join(t.TempDir(), "file")
+	resume(t, func(s *script) {
+		jobtest.Must(s.t, errors.Join(
+			os.MkdirAll(s.path("step-5/empty"), 0o700), os.WriteFile(s.path("step-5/model\xff"), []byte("weights"), 0o700),
+			os.Symlink(s.path("step-5"), s.path(state)), os.WriteFile(s.path(state+".npz"), []byte("array"), 0o600),
+			os.WriteFile(s.path(state+".tmp"), []byte("unfinished"), 0o600), syscall.Mkfifo(s.path("step-5/pipe"), 0o600),
+			os.WriteFile(outside, []byte("not the task's"), 0o600), os.Symlink(outside, s.path("step-5/outside")),
+		))
+		s.exit()
+		jobtest.Must(s.t, errors.Join(os.RemoveAll(s.dir), os.Remove(outside)))
+	}, func(s *script) {
+		for name, want := range map[string]string{state + "/model\xff": "weights", state + ".npz": "array", state + ".tmp": "", state + "/outside": ""} {
+			if got := s.read(name); got != want {
+				s.t.Errorf("%q has %q, want %q", name, got, want)
+			}
+		}
+		if info, err := os.Stat(s.path(state + "/empty")); err != nil || !info.IsDir() {
+			s.t.Errorf("the empty directory: %v", err)
+		}
+		if jobtest.Must(s.t, s.look()); s.pending != nil {
+			s.t.Error("the restored checkpoint counts as a new one")
+		}
+	})
+}
+
+func TestTarFileOfEarlierReleasesIsRestored(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		var archive bytes.Buffer
+		w := tar.NewWriter(&archive)
+		err := w.WriteHeader(&tar.Header{Name: state, Mode: 0o600, Size: 3, ModTime: time.Now(), Format: tar.FormatPAX})
+		_, failed := w.Write([]byte("old"))
+		jobtest.Must(t, errors.Join(err, failed, w.Close()))
+		f := newFixture(t, 1)
+		root, _, err := storage.Write(t.Context(), f.services[0].cfg.Store, &archive)
+		jobtest.Must(t, err)
+		f.work.Manifest.Retry = &protocol.Retry{Checkpoints: map[int]protocol.CID{0: root}}
+		f.wantRun(0, "old")
+	})
+}
