@@ -10,10 +10,10 @@ from multiprocessing import TimeoutError
 from typing import Any, Callable, NamedTuple
 
 from ._client import api
+from ._files.file_receiver import Receiver
 from ._jobs import lookup, records, submission
 from ._jobs.attempt import Attempt
 from ._jobs.progress import Progress
-from ._jobs.written import Receiver
 from ._pickling import unpickling
 from .errors import JobError, MeshError
 
@@ -93,7 +93,7 @@ class Job:
 
     def __init__(self, attempts: list[Attempt]) -> None:
         self._attempts = attempts
-        self._files = Receiver(os.getcwd())
+        self._files = Receiver(os.getcwd(), attempts[0].id)
         self.id = attempts[0].id
         self.name: str = attempts[0].header["name"]
         self._total = len(attempts[0].indexes)

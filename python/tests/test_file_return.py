@@ -28,6 +28,13 @@ def in_turn(barrier: Any, path: str, mode: str) -> None:
     write(path, f"{barrier.wait(LIMIT)}\n", mode)
 
 
+def number_a_line(barrier: Any) -> None:
+    with open("journal", "a+") as file:
+        file.seek(0)
+        print(len(file.readlines()), file=file)
+    barrier.wait(LIMIT)
+
+
 def write_and_fail(path: str) -> None:
     write(path, "before the error")
     raise KeyError(path)
@@ -88,6 +95,15 @@ class TestReturn(PoolTest):
                 self.assertEqual(sorted(Path("log").read_text().split()), [*"000111", "old"])
         self.assertEqual((self.warned(), os.listdir()), ([], ["log"]))
 
+    def test_journal_that_two_workers_read_causes_a_warning(self) -> None:
+        with meshnode.Pool(1) as pool:
+            pool.map(number_a_line, [meshnode.Barrier(1)] * 2, 1)
+        self.assertEqual((Path("journal").read_text(), self.warned()), ("0\n1\n", []))
+        os.remove("journal")
+        with meshnode.Pool(2) as pool:
+            pool.map(number_a_line, [meshnode.Barrier(2)] * 2, 1)
+        self.assertRegex("".join(self.warned()), "own copy of journal.*a Manager or mesh://")
+
     def test_two_writers_lose_nothing(self) -> None:
         with meshnode.Pool(2) as pool:
             pool.starmap(in_turn, [(meshnode.Barrier(2), "result", "w")] * 2, 1)
@@ -138,7 +154,7 @@ class TestReturn(PoolTest):
         self.assertEqual((process.exitcode, os.listdir(self.outside)), (1, ["project"]))
         self.assertEqual((os.readlink("inside"), Path("real").read_text()), ("real", "text"))
         self.assertEqual(sorted(os.listdir()), ["dangling", "directory", "inside", "outside", "real"])
-        self.assertRegex("".join(self.warned()), r"(?s)links and special files, such as root.*are lost: \.\./above")
+        self.assertRegex("".join(self.warned()), r"are lost: \.\./above, root\. ")
 
     def test_full_disk_fails_the_task_and_keeps_the_file(self) -> None:
         write("result", "old")

@@ -15,6 +15,8 @@ from typing import Any
 from unittest import mock
 
 from meshnode._client import api
+from meshnode._files import file_return
+from meshnode._files.file_receiver import Receiver
 from meshnode._jobs import progress, records, submission, written
 from meshnode.errors import NotRunningError
 
@@ -102,29 +104,30 @@ class TestWrittenFiles(unittest.TestCase):
         """Returns the records of a task that wrote one file."""
         home = Path(tempfile.mkdtemp(dir=self.base))
         (home / "unchanged").touch()
-        before = written.stamps(str(home))
+        sender = file_return.Sender(str(home))
         (home / "file").write_bytes(data)
         os.utime(home / "file", (modified, modified))
-        return [{**records.parse(line), "file": path} for line in written.lines(str(home), before)]
+        return [{**records.parse(line), "file": path} for line in written.lines(sender)]
 
     def collect(self, *outputs: tuple[int, list[records.Record]]) -> str:
-        receiver = written.Receiver(str(self.root))
-        for attempt, output in outputs:
-            for record in output:
-                receiver.receive(record, attempt)
+        receiver = Receiver(os.path.realpath(self.root), "job")
         with contextlib.redirect_stderr(io.StringIO()) as warnings:
+            for attempt, output in outputs:
+                reader = written.Reader(receiver, attempt)
+                for record in output:
+                    reader.read(record)
             receiver.warn()
         return warnings.getvalue()
 
     def test_large_file(self) -> None:
-        data = os.urandom(2 * written._CHUNK)
+        data = os.urandom(2 * file_return._MAX_BYTES)
         self.assertEqual(self.collect((0, self.output("a/b", data, 1))), "")
         self.assertEqual([path.read_bytes() == data for path in (self.root / "a").iterdir()], [True])
 
     def test_files_stay_below_the_directory(self) -> None:
         (self.root / "link").symlink_to(self.base)
         for path in ("../escaped", str(self.base / "escaped"), "link/escaped"):
-            self.assertIn("lead out of", self.collect((0, self.output(path, b"x", 1))))
+            self.assertIn(f"are lost: {path} (", self.collect((0, self.output(path, b"x", 1))))
         self.assertFalse((self.base / "escaped").exists())
 
     def test_older_files_are_backed_up(self) -> None:
@@ -134,20 +137,40 @@ class TestWrittenFiles(unittest.TestCase):
         self.assertEqual(sorted(path.read_bytes() for path in self.root.rglob("log")), [b"appended", b"mine"])
 
     def test_unusable_names_do_not_withhold_the_rest(self) -> None:
-        large = bytes(written._CHUNK + 1)
+        large = bytes(file_return._MAX_BYTES + 1)
         outputs = [(0, self.output(path, large, 1)) for path in ("a", "a/b", "c/d", "c", "e")]
-        self.assertRegex(self.collect(*outputs), r"(?s)cannot be used here.*: a/b\n.*: c\n")
+        self.assertRegex(self.collect(*outputs), r"are lost: a/b \(.*\), c \(it is not a regular")
         self.assertEqual(sorted(os.listdir(self.root)), ["a", "c", "e"])
 
-    def test_newer_files_are_kept(self) -> None:
-        old, new = self.output("f", b"old", 1), self.output("f", b"new", 2)
-        for _ in range(2):
-            self.assertEqual(self.collect((0, old), (1, new)), "")
-        self.assertIn("differ between its tasks", self.collect((0, new), (0, old)))
-        self.assertEqual((self.root / "f").read_bytes(), b"new")
+    def backups(self) -> list[bytes]:
+        return sorted(path.read_bytes() for path in self.root.glob(".meshnode-backup/job/*"))
+
+    def test_newest_version_gets_the_path_and_the_others_are_kept_once(self) -> None:
+        outputs = [(0, self.output("f", b"%d" % time, time)) for time in (2, 3, 1)]
+        self.assertIn("now in .meshnode-backup/job/f", self.collect(*outputs))
+        self.assertEqual(self.collect(*reversed(outputs)), "")
+        self.assertEqual(((self.root / "f").read_bytes(), self.backups()), (b"3", [b"1", b"2"]))
         (self.root / "f").write_bytes(b"edited")
-        self.assertIn("newer files have their names: f", self.collect((0, old), (1, new)))
-        self.assertEqual((self.root / "f").read_bytes(), b"edited")
+        self.assertIn("f is newer than the version that a task wrote", self.collect(*outputs))
+        self.assertEqual(((self.root / "f").read_bytes(), self.backups()), (b"edited", [b"1", b"2", b"3"]))
+
+    def test_retry_gets_the_path_whatever_the_clocks_say(self) -> None:
+        outputs = (0, self.output("f", b"first", 2)), (1, self.output("f", b"retry", 1))
+        self.assertIn("replaced f", self.collect(*outputs))
+        self.collect(*outputs)
+        self.assertEqual(((self.root / "f").read_bytes(), self.backups()[0]), (b"retry", b"first"))
+
+    def test_lines_of_the_release(self) -> None:
+        stored = [
+            b'{"file":"bin/run","offset":0,"data":"dHJ1"}',
+            b'{"file":"bin/run","offset":3,"data":"ZQ==","modified_ns":5000000000,"executable":true}',
+            b'{"lost":"link"}',
+        ]
+        self.assertIn("are lost: link.", self.collect((0, [records.parse(line) for line in stored])))
+        run = self.root / "bin" / "run"
+        self.assertEqual((run.read_bytes(), run.stat().st_mtime, os.access(run, os.X_OK)), (b"true", 5, True))
+        written_now = {"file": "f", "offset": 0, "data": "eA==", "modified_ns": 10**9, "executable": False}
+        self.assertEqual(self.output("f", b"x", 1), [written_now])
 
 
 @mock.patch.object(progress, "_DELAY_SECONDS", 0)

@@ -269,7 +269,7 @@ class TestJobs(MeshTest):
             meshnode.submit(work, [0]).results()
             assert os.path.exists("kept")
         """)
-        self.assertRegex(errors[-1], r"are lost, .*: \.\./above, /\S*/project/own.py.out, link$")
+        self.assertRegex(errors[-1], r"are lost: \.\./above, /\S*/project/own.py.out, link\. ")
 
     def test_bad_input(self) -> None:
         output, _ = self.run_program("""

@@ -15,8 +15,8 @@ from typing import Any, Callable, NamedTuple
 
 from .._client import node, placement
 from .._client.session import Options, Session
-from .._files import project_files, stray_files, transfer
-from .._files.file_receiver import Receiver
+from .._files import project_files, transfer
+from .._files.workspaces import Workspaces
 from .._packages import modules, package_source
 from .._pickling import imported, large_results, unpickling, values
 from .._pickling.blob_store import store
@@ -96,11 +96,10 @@ class Program:
         self._packages = package_source.Source(sender)
         self._supplier = Supplier(self._packages, sender)
         self._files = project_files.Source(settings.files, sender)
-        self._returned = Receiver(self._files)
+        self._workspaces = Workspaces(self._files)
         self._imported = imported.names_by_module()
         self._grouper = Grouper()
         self._relays: dict[Link, dict[int, Relay]] = {}
-        self._stray = stray_files.Report()
         self._changed = threading.Condition()
         self._initializing: set[Link] = set()
         self._started = 0
@@ -134,14 +133,14 @@ class Program:
             **self._supplier.requests(),
             **self._packages.requests(),
             **self._files.requests(),
-            **self._returned.requests(),
+            **self._workspaces.requests(),
             **store.requests(),
             **large_results.requests,
             **settings.requests,
         }
         inline: dict[str, Callable[..., None]] = {
             "print": self._print,
-            "stray": self._stray.update,
+            "stray": self._workspaces.receiver.report.update,
             "initialized": self._initialized,
             **self._supplier.inline(),
             **self._grouper.inline(),
@@ -210,8 +209,7 @@ class Program:
                     started, since = self._started, time.monotonic()
 
     def report_stray_files(self) -> None:
-        self._stray.warn()
-        self._returned.close()
+        self._workspaces.warn()
 
     def _find(self, get: Callable[[Definitions], Any]) -> Any:
         for definitions in (self._definitions, *self._earlier):

@@ -4,5 +4,5 @@ To a worker: contents names a set of files, transfer sends it, package_cache kee
 and project_files uses these for the files argument.
 
 Back to the program: file_watch finds what tasks wrote, file_return sends it, file_receiver applies
-it, and stray_files reports what cannot come back.
+it, and stray_files reports what cannot come back. workspaces connects them to the workers of a pool.
 """

@@ -1,7 +1,8 @@
-"""Applies the changes that workers made in their own directories to the program's (see file_return).
+"""Applies the changes that tasks made in their own directories to the program's (see file_return).
 
-The last writer gets a path, as on a shared disk. A worker does not see what others write, though,
-so a version that it replaces or removes without having seen it is kept in a backup directory.
+Pools and jobs share one policy: no byte is dropped without a backup or a warning. The last writer
+gets a path, as on a shared disk. A writer may not have seen the version that it replaces or removes,
+though, and that version is then kept in a backup directory.
 """
 
 from __future__ import annotations
@@ -9,31 +10,39 @@ from __future__ import annotations
 import contextlib
 import errno
 import filecmp
-import itertools
 import os
 import shutil
 import time
 from collections.abc import Iterator
-from typing import Any, Callable
+from typing import Callable
 
 from .._system.output import report
-from .._wire.link import Link
+from . import stray_files
 from .contents import is_inside
 from .file_return import APPEND, MKDIR, REMOVE, RMDIR, SKIP, WRITE, Update
 from .file_watch import Stamp, settle, stamp
-from .project_files import Source
 
 BACKUPS = ".meshnode-backup"
 
 
-class _Worker:
-    """What the program knows about one worker's directory."""
+class Writer:
+    """What the program knows about the directory of a worker, or of a job's task.
 
-    def __init__(self) -> None:
-        self.seen: dict[str, Stamp | None] = {}  # the program's versions that the worker's files equal
+    A worker's changes arrive as they happen. Those of a job are stored, and arrive in any order and
+    more than once. They are ordered by the job's attempt, and then by their modification times.
+    """
+
+    def __init__(self, attempt: int | None = None, sent: Callable[[str], Stamp | None] = lambda path: None) -> None:
+        self.attempt = attempt  # None for a worker
+        self.node = ""
+        self._sent = sent
+        self.seen: dict[str, Stamp | None] = {}  # the program's versions that the writer's files equal
         self.backups: dict[str, str] = {}  # where its latest replaced version of each path is
         self.receiving = ""  # the path of a change whose last piece has not arrived
         self.partial = ""  # the file with its pieces; empty if the change has failed
+
+    def has_seen(self, path: str, version: Stamp | None) -> bool:
+        return version == (self.seen[path] if path in self.seen else self._sent(path))
 
     def discard(self) -> None:
         if self.partial:
@@ -43,81 +52,57 @@ class _Worker:
 
 
 class Receiver:
-    """Handles the changes of one pool's workers."""
+    """Writes below the directory root. A job names its backups, so that collecting it again adds none."""
 
-    def __init__(self, source: Source) -> None:
-        self._source = source
-        self._root = source.root
-        self._workers: dict[Link, _Worker] = {}
-        self._authors: dict[str, _Worker] = {}  # the last writer of each path
-        self._backups = os.path.join(BACKUPS, time.strftime("%Y%m%d-%H%M%S"))
-        self._replaced = 0
-        self._skipped = False
+    def __init__(self, root: str, name: str = "") -> None:
+        self._root = root
+        self._authors: dict[str, Writer] = {}  # the last writer of each path
+        self._backups = os.path.join(BACKUPS, name or time.strftime("%Y%m%d-%H%M%S"))
+        self._kept = 0
+        self._diverged: set[str] = set()
+        self.report = stray_files.Report()
 
-    def requests(self) -> dict[str, Callable[..., Any]]:
-        """Returns the handlers of the workers' requests."""
-        return {
-            "files_update": self._update,
-            "files_directory": lambda link, path: is_inside(path) and os.path.isdir(os.path.join(self._root, path)),
-        }
-
-    def close(self) -> None:
-        """Completes the warning about replaced files."""
-        with self._source.lock:
-            count, self._replaced = self._replaced, 0
+    def warn(self) -> None:
+        """Names the lost files, and completes the warning about backups."""
+        self.report.warn()
+        count, self._kept = self._kept, 0
         if count > 1:
             report(f"warning: {self._backups} has {count} versions of files that tasks replaced or removed")
 
-    def _update(self, link: Link, node: str, updates: list[Update]) -> list[str]:
-        failures = []
-        with self._source.lock:
-            if link not in self._workers:
-                self._workers[link] = _Worker()
-                link.on_close(lambda: self._left(link))
-            if link.closed:  # the call is run again, or the pool was terminated
-                return []
-            worker = self._workers[link]
-            for update in updates:
-                try:
-                    with self._source.updating(update.path, update.action):
-                        self._apply(worker, node, update)
-                except OSError as e:
-                    worker.discard()
-                    worker.seen[update.path] = None
-                    failures.append(f"{update.path}: {e.strerror or e}")
-                worker.receiving = "" if update.last else update.path
-        return failures
+    def apply(self, writer: Writer, update: Update) -> None:
+        """Applies a change or a piece of one. If it raises OSError, it ignores the remaining pieces."""
+        try:
+            if update.action == SKIP:
+                self.report.update(writer, writer.node, [update.path], [])
+            elif writer.receiving != update.path or writer.partial:
+                self._apply(writer, update)
+        except OSError:
+            writer.discard()
+            writer.seen[update.path] = None
+            raise
+        finally:
+            writer.receiving = "" if update.last else update.path
 
-    def _left(self, link: Link) -> None:
-        with self._source.lock:
-            self._workers.pop(link).discard()
-
-    def _apply(self, worker: _Worker, node: str, update: Update) -> None:
+    def _apply(self, writer: Writer, update: Update) -> None:
         action, path = update.action, update.path
-        if worker.receiving == path and not worker.partial:
-            return  # an earlier piece has failed
-        if action == SKIP:
-            if not self._skipped:
-                self._skipped = True
-                report(f"warning: links and special files, such as {path} on {node}, do not come back from workers")
-            return
         target = self._resolve(path, follow=action not in (REMOVE, RMDIR))
         if action == MKDIR:
             os.makedirs(target, exist_ok=True)
         elif action == RMDIR:
-            with contextlib.suppress(OSError):  # it has files that the worker never had
+            with contextlib.suppress(OSError):  # it has files that the writer never had
                 os.rmdir(target)
         elif action == REMOVE:
             if os.path.isfile(target):
-                self._back_up(worker, node, path, target, "")
+                self._back_up(writer, path, target, "")
                 os.unlink(target)
-            worker.seen[path] = None
-        elif action == APPEND and update.last and worker.receiving != path and os.path.isfile(target):
-            self._append(worker, path, target, iter([update.data]))
+            writer.seen[path] = None
+        elif action == APPEND and update.last and writer.receiving != path and os.path.isfile(target):
+            self._append(writer, update, target, iter([update.data]))
         else:
-            self._receive(worker, update, target)
+            self._receive(writer, update, target)
             if update.last:
-                self._commit(worker, node, update, target)
+                self._commit(writer, update, target)
+                writer.discard()
 
     def _resolve(self, path: str, follow: bool) -> str:
         """Returns the file that a path refers to, which must be below the program's directory."""
@@ -132,38 +117,56 @@ class Receiver:
             raise OSError(f"a symbolic link leads to {target}, which is not below the working directory")
         return target
 
-    def _receive(self, worker: _Worker, update: Update, target: str) -> None:
+    def _receive(self, writer: Writer, update: Update, target: str) -> None:
         flags = os.O_WRONLY | os.O_APPEND
-        if worker.receiving != update.path:
-            worker.discard()
+        if writer.receiving != update.path:
+            writer.discard()
             os.makedirs(os.path.dirname(target), exist_ok=True)
-            worker.partial = os.path.join(os.path.dirname(target), f".meshnode-{os.urandom(6).hex()}.partial")
+            writer.partial = os.path.join(os.path.dirname(target), f".meshnode-{os.urandom(6).hex()}.partial")
             flags |= os.O_CREAT | os.O_EXCL
-        with open(os.open(worker.partial, flags, update.mode | 0o600), "wb") as file:
+        with open(os.open(writer.partial, flags, update.mode | 0o600), "wb") as file:
             file.write(update.data)
 
-    def _commit(self, worker: _Worker, node: str, update: Update, target: str) -> None:
-        current = stamp(target)
+    def _commit(self, writer: Writer, update: Update, target: str) -> None:
+        path, current, stored = update.path, stamp(target), writer.attempt is not None
+        mode = os.stat(writer.partial).st_mode if current is None else current.mode
+        if stored:
+            os.utime(writer.partial, ns=(update.modified, update.modified))
         if current is not None:
             if not current.is_file:
                 raise OSError("it is not a regular file on the program's machine")
             if update.action == APPEND:
-                self._append(worker, update.path, target, _read(worker.partial))
-                worker.discard()
+                self._append(writer, update, target, _read(writer.partial))
                 return
-            if not os.access(target, os.W_OK):
+            if stored and self._is_superseded(writer, path, target, current):
+                return
+            if not stored and not os.access(target, os.W_OK):  # the task's own write would have failed
                 raise OSError(errno.EACCES, os.strerror(errno.EACCES))
-            os.chmod(worker.partial, current.mode & 0o777 | update.mode & 0o100)
-            self._back_up(worker, node, update.path, target, worker.partial)
-        written = settle(worker.partial)
-        os.replace(worker.partial, target)
-        worker.partial = ""
-        worker.seen[update.path] = written
+            self._back_up(writer, path, target, writer.partial)
+        if current is not None or stored:  # only the last piece of a stored file says whether it is executable
+            os.chmod(writer.partial, mode & 0o777 | update.mode & (mode & 0o444) >> 2)
+        written = (stamp if stored else settle)(writer.partial)
+        os.replace(writer.partial, target)
+        writer.partial = ""
+        writer.seen[path] = written
         if update.action == WRITE:
-            self._authors[update.path] = worker
+            self._authors[path] = writer
 
-    def _append(self, worker: _Worker, path: str, target: str, pieces: Iterator[bytes]) -> None:
-        before = stamp(target)
+    def _is_superseded(self, writer: Writer, path: str, target: str, current: Stamp) -> bool:
+        """Reports whether the current version stays in place of a stored one, which is then backed up if it differs."""
+        author = self._authors.get(path)
+        author = author if author and author.has_seen(path, current) else writer
+        if filecmp.cmp(target, writer.partial, shallow=False):
+            writer.seen[path], self._authors[path] = current, writer
+            return True
+        if (author.attempt, current.modified) <= (writer.attempt, os.stat(writer.partial).st_mtime_ns):
+            return False
+        if name := self._keep(path, writer.partial):
+            self._count(f"{path} is newer than the version that a task wrote, which is now in {name}")
+        return True
+
+    def _append(self, writer: Writer, update: Update, target: str, pieces: Iterator[bytes]) -> None:
+        path, before = update.path, stamp(target)
         with open(target, "ab", buffering=0) as file:
             start, size = file.tell(), 0
             try:
@@ -176,34 +179,48 @@ class Receiver:
                     file.truncate(start)
                 raise
         after = settle(target)
-        complete = self._has_seen(worker, path, before) and after is not None and after.size == start + size
-        worker.seen[path] = after if complete else None
+        complete = writer.has_seen(path, before) and after is not None and after.size == start + size
+        writer.seen[path] = after if complete else None
         self._authors.pop(path, None)
+        if update.read and not complete and start and path not in self._diverged:
+            self._diverged.add(path)
+            report(
+                f"warning: a task on {writer.node} read and appended to its own copy of {path}, which lacked what "
+                "others wrote, and file locks do not reach other workers: share state through a Manager or mesh://"
+            )
 
-    def _has_seen(self, worker: _Worker, path: str, version: Stamp | None) -> bool:
-        return version == (worker.seen[path] if path in worker.seen else self._source.sent(path))
-
-    def _back_up(self, worker: _Worker, node: str, path: str, target: str, successor: str) -> None:
-        """Keeps the current version of a file, unless the worker has seen it or its successor is equal."""
+    def _back_up(self, writer: Writer, path: str, target: str, successor: str) -> None:
+        """Keeps the current version of a file, unless the writer has seen it or its successor is equal."""
         current = stamp(target, follow=True)
-        if self._has_seen(worker, path, current) or (successor and filecmp.cmp(target, successor, shallow=False)):
+        if writer.has_seen(path, current) or (successor and filecmp.cmp(target, successor, shallow=False)):
             return
-        names = (os.path.join(self._backups, path + f".{n}" * (n > 1)) for n in itertools.count(1))
-        name = next(name for name in names if not os.path.lexists(os.path.join(self._root, name)))
-        backup = self._resolve(name, follow=False)
-        os.makedirs(os.path.dirname(backup), exist_ok=True)
-        try:
-            os.link(os.path.realpath(target), backup)
-        except OSError:  # the file system has no hard links
-            shutil.copy2(target, backup)
-        author = self._authors.get(path)
+        if not (name := self._keep(path, os.path.realpath(target))):
+            return
+        author, backup = self._authors.get(path), os.path.join(self._root, name)
         if author and author.seen.get(path) == current and author.backups.setdefault(path, backup) != backup:
             os.replace(backup, author.backups[path])  # the author had seen that version when it wrote this one
             return
-        self._replaced += 1
-        if self._replaced == 1:
-            verb = "replaced" if successor else "removed"
-            report(f"warning: a task on {node} {verb} {path} without having seen its contents, which are now in {name}")
+        task, verb = f"a task on {writer.node}" if writer.node else "a task", "replaced" if successor else "removed"
+        self._count(f"{task} {verb} {path} without having seen its contents, which are now in {name}")
+
+    def _keep(self, path: str, file: str) -> str:
+        """Adds a version of a path to the backups. Returns its name, or "" if they already have it."""
+        name, modified = os.path.join(self._backups, path), os.stat(file).st_mtime_ns
+        while (other := stamp(backup := self._resolve(name, follow=False))) is not None:
+            if other.modified == modified and filecmp.cmp(file, backup, shallow=False):
+                return ""
+            name += f".{modified}" if name.endswith(path) else "~"
+        os.makedirs(os.path.dirname(backup), exist_ok=True)
+        try:
+            os.link(file, backup)
+        except OSError:  # the file system has no hard links
+            shutil.copy2(file, backup)
+        return name
+
+    def _count(self, warning: str) -> None:
+        self._kept += 1
+        if self._kept == 1:
+            report(f"warning: {warning}")
 
 
 def _read(path: str) -> Iterator[bytes]:

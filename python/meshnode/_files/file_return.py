@@ -1,6 +1,7 @@
-"""Sends what tasks have written in a worker's own directory to the program (see file_receiver).
+"""Turns what tasks have written in a directory of their own into updates for the program (see file_receiver).
 
-The worker sends the changes of a call before its reply, so they are in place when its result is.
+A worker sends the updates of a call before its reply, so they are in place when its result is. A
+job's task stores them in its result.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from .file_watch import Change, Stamp, Tree
 WRITE, APPEND, REMOVE, MKDIR, RMDIR, SKIP = "write", "append", "remove", "mkdir", "rmdir", "skip"
 
 # The most bytes and updates in one request.
-_MAX_BYTES = 4 << 20
+_MAX_BYTES = 3 << 20
 _MAX_UPDATES = 1000
 
 # The bytes before the former end of a file that must be unchanged if a task has only appended.
@@ -34,65 +35,76 @@ class Update(NamedTuple):
     mode: int = 0
     data: bytes = b""
     last: bool = True  # whether this piece completes the change
+    modified: int = 0  # the file's time, in nanoseconds
+    read: bool = False  # whether tasks have also opened the file for reading
 
 
 class Sender:
-    """Tracks the directory home, in which a worker runs its tasks."""
+    """Tracks the directory home, in which tasks run. What it contains at first is the program's own."""
 
-    def __init__(self, home: str, ask: Callable[..., Any]) -> None:
+    def __init__(self, home: str) -> None:
         self._home = home
-        self._ask = ask
         self._tree = Tree(home)
         self._ends: dict[str, tuple[int, int]] = {}  # each file's size and tail when it was placed or sent
         self._appending: set[str] = set()  # the files that were last opened for appending
         self._rewritten: set[str] = set()  # those that were opened for other writes since they were sent
+        self._read: set[str] = set()  # those that were opened for reading
+        self._sending = False
 
-    def start(self) -> None:
-        """Accepts what the directory contains as the program's own, and begins to observe how files are opened."""
-        for change in self._tree.changes():
-            if change.after is not None and change.after.is_file:
-                with open(os.path.join(self._home, change.path), "rb", buffering=0) as file:
-                    self._ends[change.path] = _end(file.fileno(), change.after.size)
+    def observe(self, ask: Callable[..., Any]) -> None:
+        """Begins to observe how this process opens files. Otherwise every change counts as a replacement."""
+        for path in self._tree.files():
+            with open(os.path.join(self._home, path), "rb", buffering=0) as file:
+                self._ends[path] = _end(file.fileno(), os.fstat(file.fileno()).st_size)
         home, opened = self._home + os.sep, self._opened
 
         def audit(event: str, args: Any) -> None:  # it runs for many events, so it must return quickly
-            if event == "open" and args[2] & (os.O_WRONLY | os.O_RDWR) and not isinstance(args[0], int):
+            if event == "open" and not isinstance(args[0], int):
                 with contextlib.suppress(OSError, ValueError, EOFError):  # the task's own call reports those
                     if (path := os.path.abspath(os.fsdecode(args[0]))).startswith(home):
-                        opened(path[len(home) :], args[2])
+                        opened(path[len(home) :], args[2], ask)
 
         sys.addaudithook(audit)
 
     def pending(self) -> list[str]:
-        """Returns the files that have changed since the last call of send, and forgets the changes."""
+        """Returns the files that have changed since the last updates, and forgets the changes."""
         return [change.path for change in self._tree.changes() if change.after and not change.after.is_directory]
 
-    def send(self) -> list[str]:
-        """Sends the changes since the last call, and returns a message for each one that failed."""
+    def updates(self, failures: dict[str, str]) -> Iterator[Update]:
+        """Yields the changes since the last call, and adds the reason for each unreadable path to failures."""
         rewritten, self._rewritten = self._rewritten, set()
-        try:
-            changes = self._tree.changes()
-        except OSError as e:
-            return [str(e)]
-        if not changes:
-            return []
-        failures: list[str] = []
-        batch, size = [], 0
-        for change in changes:
+        for change in self._tree.changes():
             try:
-                for update in self._updates(change, change.path in rewritten):
-                    batch.append(update)
-                    size += len(update.data)
-                    if size >= _MAX_BYTES or len(batch) >= _MAX_UPDATES:
-                        failures += self._ask("files_update", node_name(), batch)
-                        batch, size = [], 0
+                yield from self._updates(change, change.path in rewritten)
             except FileNotFoundError:
                 pass  # another thread has just removed it
             except OSError as e:
-                failures.append(f"{change.path}: {e.strerror}")
-        return failures + (self._ask("files_update", node_name(), batch) if batch else [])
+                failures[change.path] = str(e.strerror)
 
-    def _opened(self, path: str, flags: int) -> None:
+    def send(self, ask: Callable[..., Any]) -> list[str]:
+        """Sends the updates to a pool's program, and returns a message for each one that failed."""
+        unreadable: dict[str, str] = {}
+        failures, batch, size = [], [], 0
+        self._sending = True
+        try:
+            for update in self.updates(unreadable):
+                batch.append(update)
+                size += len(update.data)
+                if size >= _MAX_BYTES or len(batch) >= _MAX_UPDATES:
+                    failures += ask("files_update", node_name(), batch)
+                    batch, size = [], 0
+        except OSError as e:
+            failures.append(str(e))
+        finally:
+            self._sending = False
+        failures += ask("files_update", node_name(), batch) if batch else []
+        return failures + [f"{path}: {reason}" for path, reason in unreadable.items()]
+
+    def _opened(self, path: str, flags: int, ask: Callable[..., Any]) -> None:
+        if not flags & os.O_WRONLY and not self._sending:
+            self._read.add(path)
+        if not flags & (os.O_WRONLY | os.O_RDWR):
+            return
         if flags & os.O_APPEND and not flags & os.O_TRUNC:
             if path not in self._appending and path not in self._ends and os.path.exists(f"{self._home}/{path}"):
                 self._rewritten.add(path)  # a subprocess or a compiled library has created it
@@ -103,7 +115,7 @@ class Sender:
         # Programs often create a directory, and let their tasks fill it.
         parent = os.path.dirname(path)
         directory = os.path.join(self._home, parent)
-        if flags & os.O_CREAT and not os.path.lexists(directory) and self._ask("files_directory", parent):
+        if flags & os.O_CREAT and not os.path.lexists(directory) and ask("files_directory", parent):
             os.makedirs(directory, exist_ok=True)
 
     def _updates(self, change: Change, rewritten: bool) -> Iterator[Update]:
@@ -112,6 +124,7 @@ class Sender:
             assert before is not None
             self._ends.pop(path, None)
             self._appending.discard(path)
+            self._read.discard(path)
             if before.is_file or before.is_directory:
                 yield Update(REMOVE if before.is_file else RMDIR, path)
         elif after.is_file:
@@ -134,7 +147,8 @@ class Sender:
             while True:
                 data = file.read(min(left, _MAX_BYTES))
                 left = left - len(data) if data else 0
-                yield Update(APPEND if appended else WRITE, path, after.mode & 0o777, data, not left)
+                action, mode = APPEND if appended else WRITE, after.mode & 0o777
+                yield Update(action, path, mode, data, not left, after.modified, path in self._read)
                 if not left:
                     return
 

@@ -84,6 +84,10 @@ class Tree:
         self._may_watch = sys.platform == "linux"
         self._check("", [])
 
+    def files(self) -> list[str]:
+        """Returns the regular files that the last look found."""
+        return [path for path, known in self._stamps.items() if known.is_file]
+
     def changes(self) -> list[Change]:
         """Returns the changes since the last call. A directory is created before its entries, and removed last."""
         suspects = self._events.read() if self._events is not None else None

@@ -63,7 +63,7 @@ class Watcher:
 
 
 class Report:
-    """Collects what the workers of a session have found."""
+    """Collects the lost files of a pool or a job."""
 
     def __init__(self) -> None:
         self._files: dict[object, tuple[str, set[str]]] = {}
@@ -74,14 +74,15 @@ class Report:
         paths.update(added)
 
     def warn(self) -> None:
-        """Prints one warning for each node, and starts over."""
+        """Prints one warning for each node, whose name may be unknown, and starts over."""
         workers, self._files = list(self._files.values()), {}
         for node in sorted({node for node, paths in workers if paths}):
             found = [paths for name, paths in workers if name == node]
             paths = sorted(set().union(*found))
             bound = "at least " if any(len(own) >= MAX_FILES for own in found) else ""
             more = f" and {bound}{len(paths) - _MAX_NAMED} more" if len(paths) > _MAX_NAMED else ""
+            where = f" on {node}" if node else ""
             report(
-                f"warning: files that workers wrote on {node} are lost: {', '.join(paths[:_MAX_NAMED])}{more}. "
-                "Only files below the working directory come back."
+                f"warning: files that tasks wrote{where} are lost: {', '.join(paths[:_MAX_NAMED])}{more}. "
+                "Only regular files below the working directory come back."
             )

@@ -9,10 +9,10 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
 from .._client import api
+from .._files.file_receiver import Receiver
 from ..errors import MeshError, WorkerDiedError
-from . import records, submission, task
+from . import records, submission, task, written
 from .records import Record
-from .written import Receiver
 
 
 class RemoteTraceback(Exception):
@@ -108,19 +108,17 @@ class Attempt:
 
     def _receive(self, pieces: Iterable[bytes], files: Receiver) -> None:
         """Handles the output of tasks. If that is interrupted, no outcome is recorded."""
-        arrived = {}
+        arrived, reader = {}, written.Reader(files, self.number)
         try:
             for record in map(records.parse, api.lines(pieces)):
                 if "define" in record:
                     self._decoder.define(record)
-                elif "file" in record:
-                    files.receive(record, self.number)
-                elif "lost" in record:
-                    files.lost(record["lost"])
+                elif "file" in record or "lost" in record:
+                    reader.read(record)
                 elif record["item"] not in self.outcomes:
                     arrived[record["item"]] = record
         finally:
-            files.discard()
+            reader.close()
         self.outcomes.update(arrived)
 
     def _abandon(self, status: dict[str, Any]) -> None:

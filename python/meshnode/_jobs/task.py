@@ -12,6 +12,7 @@ import sys
 from collections.abc import Iterator
 from typing import Any, BinaryIO, Callable, NoReturn
 
+from .._files.file_return import Sender
 from .._pickling import unpickling
 from .._system.streams import take_standard_streams, write_all
 from .._worker import forks
@@ -53,7 +54,7 @@ class Task:
     def run(self) -> None:
         os.mkdir(self._home)
         self._program.place_files(self._home)
-        before = written.stamps(self._home)
+        files = Sender(self._home)
         limit = int(_NODE_SHARE * int(os.environ["MESHNODE_TASK_MEMORY"])), "use a node with more --task-memory"
         if MEMORY in os.environ:
             limit = min(limit, (int(os.environ[MEMORY]), "pass a larger value as memory"))
@@ -74,7 +75,7 @@ class Task:
                     self._fail(line, {"error": f"the interpreter {end.reason}{when}", "cause": DIED})
                 self._count()
         with open(self._output, "wb") as output:
-            output.writelines(written.lines(self._home, before))
+            output.writelines(written.lines(files))
             output.writelines(records.line({"lost": path}) for path in self._program.strays(self._home))
             output.writelines(self._spooled(0))
         if self._failed:

@@ -145,12 +145,12 @@ class Worker:
     def _prepare(self) -> None:
         """Fetches the paths in the pool's files argument, and runs the pool's initializer."""
         if (home := startup.home) is not None:
-            files = file_return.Sender(home, self._link.ask)
             if self._welcome.files:
                 from .._files import project_files
 
                 project_files.place(self._welcome.files, home, self._link.ask)
-            files.start()
+            files = file_return.Sender(home)
+            files.observe(self._link.ask)
             self._files = files
         if self._welcome.initial:
             initializer, args = unpickling.unpack(self._welcome.initial)
@@ -172,7 +172,7 @@ class Worker:
 
     def _return_files(self, raises: bool) -> bytes | None:
         """Sends the files that have changed. If that fails, returns a reply, and prints it unless raises is set."""
-        failures = self._files.send() if self._files is not None else []
+        failures = self._files.send(self._link.ask) if self._files is not None else []
         if not failures:
             return None
         from ..errors import MeshError
