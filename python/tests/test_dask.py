@@ -191,6 +191,12 @@ class TestCollections(DaskTest):
         for frame in (*frames, arrow.compute(), filtered.compute()):
             assert_frame_equal(by_id(frame), SALES, check_dtype=False)
 
+    @unittest.skipUnless(machines.unshare(), "workers would run in the program's directory")
+    def test_lost_files_are_named_when_the_computation_ends(self) -> None:
+        with mock.patch("meshnode._files.stray_files.report") as report:
+            dask.delayed(lambda: open("../weights", "w").close())().compute()
+        self.assertRegex(report.call_args[0][0], r"on box. are lost: \.\./weights\. ")
+
     def test_workers_reach_only_the_paths_that_are_named(self) -> None:
         def read(file: Any, name: str) -> Any:
             return file.fs.cat_file(os.path.join(file.path if name[0] == "." else os.path.dirname(file.path), name))

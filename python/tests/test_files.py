@@ -116,6 +116,31 @@ class TestFiles(ProgramTest):
         self.assertIn("use that relative path", output[2])
         self.assertEqual(output[3], "FileNotFoundError: [Errno 2] No such file or directory: 'nowhere.txt'")
 
+    def test_files_that_are_written_late(self) -> None:
+        output, errors = self.run_program("""
+            import atexit, pathlib, threading, time
+            def when_told(told):
+                threading.Thread(target=lambda: (told.wait(), pathlib.Path("by a thread").touch())).start()
+            def at_exit():
+                sys.unclosed = open("buffered", "w")
+                sys.unclosed.write("text")
+                atexit.register(lambda: [open(path, "w").close() for path in ("a", "../b")])
+            with meshnode.Pool(1) as pool:
+                pool.apply(when_told, (told := meshnode.Event(),))
+                told.set()
+                while not os.path.exists("by a thread"):
+                    time.sleep(0.05)
+            process = meshnode.Process(target=at_exit)
+            process.start()
+            process.join()
+            print(open("buffered").read(), os.remove("buffered"), os.remove("a"))
+            with meshnode.Executor(1) as executor:
+                executor.submit(at_exit)
+            print(open("buffered").read(), os.remove("buffered"), os.remove("a"))
+        """)
+        self.assertEqual(output, ["text None None"] * 2)
+        self.assertEqual([line.partition("are lost: ")[2].split()[0] for line in errors], ["../b."] * 2)
+
 
 class TestInvalidFiles(unittest.TestCase):
     def test_invalid_files(self) -> None:

@@ -115,7 +115,7 @@ class TestMesh(SparkTest):
 
 
 class TestSandbox(SparkTest):
-    def test_word_count(self) -> None:
+    def test_word_count_and_lost_files(self) -> None:
         stack = contextlib.ExitStack()
         self.addCleanup(stack.close)
         root = Path(stack.enter_context(tempfile.TemporaryDirectory()))
@@ -133,3 +133,15 @@ class TestSandbox(SparkTest):
             self.assertIn("sandbox", (root / "log").read_text())
             self.skipTest((root / "log").read_text())
         self.check_example("wordcount")
+        _, errors = self.run_program(f"""{PRELUDE}
+            def save(name):
+                for path in (name, os.path.expanduser("~/" + name)):
+                    open(path, "w").close()
+            run(save, "pool")
+            meshnode.submit(save, ["job"]).results()
+            with SparkContext() as sc:
+                sc.addFile("main.py")
+                sc.parallelize(["a", "b"], 2).foreach(save)
+        """)
+        lost = [line.partition("are lost: ")[2].partition(". ")[0] for line in errors if "warning" in line]
+        self.assertEqual(lost, ["~/pool", "~/job", "a, b, ~/a, ~/b"], errors)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import linecache
 import multiprocessing
 import multiprocessing.util
@@ -24,7 +25,7 @@ from .._pickling.definitions import Definitions, Packed
 from .._sync import shares
 from .._sync.sync_hosts import Parties
 from .._system.machine import identity, machine, working_directory
-from .._system.output import Relay, report_once
+from .._system.output import Relay, report, report_once
 from .._wire.frames import INLINE, SECONDS, WARM_UP
 from .._wire.link import Link
 from .._wire.welcome import Local, Welcome
@@ -40,6 +41,9 @@ Done = Callable[[bool, Any], None]
 
 # Seconds for which a closed pool waits for another worker to start and run its initializer.
 _START_SECONDS = 3
+
+# Seconds for which it waits for its workers to exit and send their last files.
+_EXIT_SECONDS = 10
 
 
 class Settings(NamedTuple):
@@ -102,6 +106,7 @@ class Program:
         self._relays: dict[Link, dict[int, Relay]] = {}
         self._changed = threading.Condition()
         self._initializing: set[Link] = set()
+        self._remote: set[Link] = set()  # the workers that cannot write to this machine's disk
         self._started = 0
         self._open_sessions = 0
         self.needs_here = self._initial.here
@@ -208,6 +213,18 @@ class Program:
                 if self._started != started:
                     started, since = self._started, time.monotonic()
 
+    def retire_workers(self) -> None:
+        """Lets idle workers exit while they can still send files. The end of the session would cut them off."""
+        links = self._remote.copy()
+        for link in links:
+            with contextlib.suppress(OSError):  # the session has ended
+                link.post("retire")
+        with self._changed:
+            if not self._changed.wait_for(lambda: links.isdisjoint(self._remote), _EXIT_SECONDS):
+                report(
+                    f"warning: workers have not exited after {_EXIT_SECONDS} s, so files that they write now are lost"
+                )
+
     def report_stray_files(self) -> None:
         self._workspaces.warn()
 
@@ -222,6 +239,8 @@ class Program:
         shares.add_child(name, link)
         with self._changed:
             self._started += 1
+            if where != machine():
+                self._remote.add(link)
             if self._initial.data:
                 self._initializing.add(link)
         link.on_close(lambda: self._left(link))
@@ -279,6 +298,7 @@ class Program:
             self._changed.notify_all()
 
     def _left(self, link: Link) -> None:
+        self._remote.discard(link)
         self._initialized(link)
         self._relays.pop(link, None)
 

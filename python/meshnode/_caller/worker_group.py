@@ -68,6 +68,9 @@ class WorkerGroup:
                 traceback.print_exception(type(self._failure), self._failure, None)
         self.program.wait_for_groups()
         for session in self._sessions():
+            session.drain()
+        self.program.retire_workers()
+        for session in self._sessions():
             session.finish()
 
     def close(self) -> None:

@@ -147,6 +147,11 @@ class Session:
         """Adds a line to the error with which the session may fail."""
         self._notes = {**self._notes, text: None}
 
+    def drain(self) -> None:
+        """Waits until all calls have been answered or have failed. No other thread may be sending one."""
+        with self._room:
+            self._room.wait_for(lambda: not self._calls)
+
     def finish(self) -> None:
         """Tells the node that no more calls follow. The session ends once all are answered."""
         self._end_expected = True

@@ -7,6 +7,8 @@ job's task stores them in its result.
 from __future__ import annotations
 
 import contextlib
+import gc
+import io
 import os
 import sys
 import zlib
@@ -151,6 +153,15 @@ class Sender:
                 yield Update(action, path, mode, data, not left, after.modified, path in self._read)
                 if not left:
                     return
+
+
+def flush_open_files() -> None:
+    """Writes what tasks have left in the buffers of open files. Python does that only after the last exit handler."""
+    for file in gc.get_objects():
+        if type(file) in (io.TextIOWrapper, io.BufferedWriter, io.BufferedRandom):
+            with contextlib.suppress(OSError, ValueError, AttributeError):  # it is closed, or has no name
+                if not isinstance(file.name, int) and os.path.isfile(file.name):  # a pipe could block
+                    file.flush()
 
 
 def _end(descriptor: int, size: int) -> tuple[int, int]:

@@ -1,4 +1,4 @@
-"""Warns about files that workers leave next to their working directories, where they are lost."""
+"""Warns about files that tasks leave where they are lost, such as in their home directory."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ import os
 import time
 from collections.abc import Container
 
+from .._system import sandbox
 from .._system.output import report
 
 # A worker stops looking once it has found this many, since each look lists the changed directories.
@@ -17,10 +18,16 @@ _TIMESTAMP_NS = 50_000_000
 
 
 class Watcher:
-    """Finds the files that a worker has created under a directory, except in its present subdirectories."""
+    """Finds the files that tasks create in this process's directory root, except in its present subdirectories.
 
-    def __init__(self, root: str, ignored: Container[str]) -> None:
-        self._root = root
+    That includes their home directory, which is root itself except in a sandbox. Files are named
+    relative to working, and those under mirror by their paths on the program's machine.
+    """
+
+    def __init__(self, root: str, working: str, mirror: str, ignored: Container[str]) -> None:
+        self._roots = [root, os.environ["HOME"]] if sandbox.active() else [root]
+        self._working = working
+        self._mirror = mirror
         self._ignored = ignored
         self._listings: dict[str, tuple[int, list[str], list[str]]] = {}
         self._found: set[str] = set()
@@ -31,13 +38,22 @@ class Watcher:
         if len(self._found) >= MAX_FILES:
             return None
         found: set[str] = set()
-        waiting = [self._root]
+        waiting = list(self._roots)
         while waiting and len(found) < MAX_FILES:
             files, directories = self._list(waiting.pop())
             found.update(files)
             waiting += directories
         before, self._found = self._found, found
-        return (sorted(found - before), sorted(before - found)) if found != before else None
+        if found == before:
+            return None
+        return sorted(map(self._name, found - before)), sorted(map(self._name, before - found))
+
+    def _name(self, path: str) -> str:
+        if path.startswith(self._mirror + os.sep):
+            return path.removeprefix(self._mirror)
+        if path.startswith(self._roots[0] + os.sep):
+            return os.path.relpath(path, self._working)
+        return "~" + path.removeprefix(self._roots[-1])
 
     def _list(self, directory: str) -> tuple[list[str], list[str]]:
         files: list[str] = []
@@ -65,7 +81,8 @@ class Watcher:
 class Report:
     """Collects the lost files of a pool or a job."""
 
-    def __init__(self) -> None:
+    def __init__(self, remedy: str = "Only regular files below the working directory come back.") -> None:
+        self._remedy = remedy
         self._files: dict[object, tuple[str, set[str]]] = {}
 
     def update(self, worker: object, node: str, added: list[str], removed: list[str]) -> None:
@@ -78,11 +95,9 @@ class Report:
         workers, self._files = list(self._files.values()), {}
         for node in sorted({node for node, paths in workers if paths}):
             found = [paths for name, paths in workers if name == node]
-            paths = sorted(set().union(*found))
+            paths = sorted(set().union(*found), key=lambda path: (os.sep + "." in path, path))  # caches come last
             bound = "at least " if any(len(own) >= MAX_FILES for own in found) else ""
             more = f" and {bound}{len(paths) - _MAX_NAMED} more" if len(paths) > _MAX_NAMED else ""
             where = f" on {node}" if node else ""
-            report(
-                f"warning: files that tasks wrote{where} are lost: {', '.join(paths[:_MAX_NAMED])}{more}. "
-                "Only regular files below the working directory come back."
-            )
+            names = ", ".join(paths[:_MAX_NAMED])
+            report(f"warning: files that tasks wrote{where} are lost: {names}{more}. {self._remedy}")

@@ -16,6 +16,7 @@ import sys
 from collections.abc import Iterable, Mapping
 from typing import Any, Callable, NamedTuple, NoReturn
 
+from .._files.stray_files import Watcher
 from .._packages import modules, package_source
 from .._pickling import unpickling
 from .._system.streams import read_at
@@ -139,18 +140,15 @@ class Loaded:
         """Copies the paths of the files argument into a directory."""
         self._provider.place_files(directory)
 
-    def strays(self, working: str) -> list[str]:
-        """Returns the files that were written next to the working directory, or next to the program's modules."""
-        found = []
-        for directory, directories, names in os.walk(self._home):
-            directories[:] = [n for n in directories if n != "__pycache__" and os.path.join(directory, n) != working]
-            found += [os.path.join(directory, name) for name in names]
-        own = {os.path.join(self._home, name) for name in (ANSWERS, "worker.pyz")}
+    def watch(self, working: str) -> Watcher:
+        """Returns a watcher for the files that tasks write outside the subdirectories that exist now."""
+        return Watcher(self._home, working, self._mirror.root, self._mirror.copied)
+
+    def adopt_modules(self) -> None:
+        """Tells the watcher which files are the program's modules, after a child process has copied them."""
         if os.path.isdir(self._mirror.root):
             sent = (file for name in self._setup.modules for file in self._ask("files", name))
-            own.update(self._mirror.root + path for path, _, _ in sent)
-        original = self._mirror.original
-        return [original(p) if original(p) != p else os.path.relpath(p, working) for p in found if p not in own]
+            self._mirror.copied.update(self._mirror.root + path for path, _, _ in sent)
 
     def value(self) -> Any:
         """Makes this process resemble the submitting program, and returns the shipped value."""

@@ -54,7 +54,7 @@ class Task:
     def run(self) -> None:
         os.mkdir(self._home)
         self._program.place_files(self._home)
-        files = Sender(self._home)
+        files, strays = Sender(self._home), self._program.watch(self._home)
         limit = int(_NODE_SHARE * int(os.environ["MESHNODE_TASK_MEMORY"])), "use a node with more --task-memory"
         if MEMORY in os.environ:
             limit = min(limit, (int(os.environ[MEMORY]), "pass a larger value as memory"))
@@ -74,9 +74,10 @@ class Task:
                 for line in self._items[first : first + 1 if loaded else None]:
                     self._fail(line, {"error": f"the interpreter {end.reason}{when}", "cause": DIED})
                 self._count()
+        self._program.adopt_modules()
         with open(self._output, "wb") as output:
             output.writelines(written.lines(files))
-            output.writelines(records.line({"lost": path}) for path in self._program.strays(self._home))
+            output.writelines(records.line({"lost": path}) for path in (strays.changes() or [[]])[0])
             output.writelines(self._spooled(0))
         if self._failed:
             _log(f"\nreporter:counter:meshnode,failed commands,{self._failed}\n")

@@ -19,6 +19,7 @@ from .._pickling.unpickling import Exit
 from .._sync import shares
 from .._system import sandbox
 from .._system.machine import machine, node_name
+from .._system.output import first_few
 from .._system.streams import take_standard_streams, write_all
 from .._wire import frames
 from .._wire.frames import GROUP, NUMBER, SECONDS, WARM_UP
@@ -32,6 +33,9 @@ _WORK = "work"
 
 # The most files that an error names.
 _MAX_NAMED = 5
+
+# Seconds after which an idle worker sends what the threads and subprocesses of its tasks have written.
+_IDLE_SECONDS = 0.5
 
 # How far a chain of exceptions is followed.
 _MAX_CAUSES = 10
@@ -49,7 +53,8 @@ class Parent:
         self._writing = threading.RLock()  # a signal handler may print while its thread is writing
         self._only: int | None = None  # the one thread that may still write
         self.calls: queue.SimpleQueue[bytes | None] = queue.SimpleQueue()
-        handlers = {**shares.inline, **blob_cache.inline, "signal": _deliver_signal}
+        handlers: dict[str, Callable[..., None]] = {**shares.inline, **blob_cache.inline, "signal": _deliver_signal}
+        handlers["retire"] = lambda link: self.calls.put(None)
         self.link = forks.WorkerLink(lambda part: self._write(frames.MESSAGE, part), handlers)
         self.link.follow_forks()
         if os.environ.pop("MESHNODE_WORKER", "") != frames.RESTARTED:
@@ -96,7 +101,7 @@ class Worker:
         self._mirror = importer.Mirror(os.path.join(self.directory, ".modules"), link.ask)
         os.mkdir(_WORK)
         os.chdir(_WORK)
-        self._watcher = stray_files.Watcher(self.directory, self._mirror.copied)
+        self._watcher = stray_files.Watcher(self.directory, os.getcwd(), self._mirror.root, self._mirror.copied)
         self._files: file_return.Sender | None = None  # set if the tasks run in this worker's own directory
         self._output = Output(link)
         atexit.register(self._at_exit)  # registered first, so it runs last
@@ -120,7 +125,7 @@ class Worker:
             self._flush()
             self._link.post("initialized")
         self._failure, done = failure, 0
-        while done != self._welcome.limit and (data := self._parent.calls.get()) is not None:
+        while done != self._welcome.limit and (data := self._next_call()) is not None:
             if data == WARM_UP:
                 self._parent.reply(self._timed(failure or messages.dumps((True, None)), 0))
                 continue
@@ -129,6 +134,14 @@ class Worker:
             self._flush()
             self._parent.reply(reply)
             done += 1
+
+    def _next_call(self) -> bytes | None:
+        while True:
+            try:
+                return self._parent.calls.get(timeout=_IDLE_SECONDS)
+            except queue.Empty:
+                self._return_files(False)
+                self._flush()
 
     def _group(self, number: int) -> bytes:
         self._groups = self._groups or group_runner.Runner(self._link, self._task, self._output.flush)
@@ -188,19 +201,18 @@ class Worker:
         self._output.flush()
         changes = self._watcher.changes()
         if changes is not None:
-            self._link.post("stray", node_name(), *([self._describe(path) for path in paths] for paths in changes))
-
-    def _describe(self, path: str) -> str:
-        original = self._mirror.original(path)
-        return original if original != path else os.path.relpath(path, os.path.join(self.directory, _WORK))
+            self._link.post("stray", node_name(), *changes)
 
     def _at_exit(self) -> None:
         if self._link.forked:
             return
+        if self._files is not None:
+            file_return.flush_open_files()
         if self._link.closed:  # only standard error may still reach the program
-            if self._files is not None and (lost := self._files.pending()):
-                text = f"meshnode: warning: {lost[0]} was written on {node_name()} after the last task, and is lost\n"
-                os.write(2, os.fsencode(text))
+            lost = (self._files.pending() if self._files else []) + (self._watcher.changes() or [[]])[0]
+            if lost:
+                text = f"files that were written on {node_name()} after the last task are lost"
+                os.write(2, os.fsencode(f"meshnode: warning: {text}: {first_few(lost, _MAX_NAMED)}\n"))
             return
         self._output.flush_c_streams()
         with contextlib.suppress(LinkClosedError):

@@ -98,6 +98,10 @@ class Cluster:
             with contextlib.suppress(OSError):
                 link.post(kind, *args)
 
+    def report_files(self) -> None:
+        """Warns about the files of a computation. The workers stay, so the end of their session would be too late."""
+        self._program.report_stray_files()
+
     def send_releases(self) -> None:
         for worker, numbers in self.scheduler.releases().items():
             self.post(worker, "dask_release", numbers)

@@ -5,17 +5,21 @@ from __future__ import annotations
 import base64
 import contextlib
 import itertools
+import json
+import re
 import time
 from collections.abc import Iterator
 from typing import Any, Callable
 
 from .._client import api
+from .._files import stray_files
 from .._jobs.progress import Progress
 from .._system.output import show
 from ..errors import MeshError, NotRunningError, UnknownJobError
 from . import batches, closures, program
 
 _TRACEBACK = "Traceback (most recent call last):"
+_FILES = re.compile(f"\n{re.escape(program.FILES)}({{.*}})\n")
 
 # How long a driver waits for its node to return, and the pause between its attempts, in seconds.
 _RESTART_SECONDS, _RETRY_SECONDS = 60, 0.25
@@ -92,6 +96,7 @@ class Job:
     def read_logs(self) -> dict[tuple[str, int], dict[str, Any]]:
         """Prints what the tasks printed, and returns their updates of accumulators by stage and index."""
         updates, tasks, seen = {}, dict.fromkeys(self._program.stages, 1), set()
+        files = stray_files.Report("Return the data, or use saveAsTextFile or a mesh:// URL.")
         for run in self._runs():
             if run["failed"] or run["task"] in seen:
                 continue
@@ -104,8 +109,11 @@ class Job:
                 tasks[run["stage"]] = int(count)
                 updates[run["stage"], int(run["task"].partition("/")[2])] = closures.loads(base64.b64decode(data))
             seen.add(run["task"])
-            if text:
+            for line in _FILES.findall(text):
+                files.update(None, "", json.loads(line)["lost"], [])
+            if text := _FILES.sub("", text):
                 show("stderr", text)
+        files.warn()
         if self._program.accumulates and len(updates) != sum(tasks.values()):
             raise SparkException(
                 f"the accumulators of job {self.id} are incomplete, because the logs of some tasks were lost "

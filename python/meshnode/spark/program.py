@@ -12,7 +12,10 @@ MAGIC = b"meshnode.spark 1\n"
 # Starts the line of a task's log that holds its updates of accumulators.
 UPDATES = "meshnode.spark updates: "
 
-# The most bytes of those updates, and the size of a log whose second half has room for them in Base64.
+# Starts the line before that one, which has a JSON object about the task's files.
+FILES = "meshnode.spark files: "
+
+# The most bytes of the updates, and the size of a log whose second half has room for them in Base64.
 MAX_UPDATES, LOG_LIMIT = 16 << 20, 48 << 20
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import faulthandler
 import gc
+import json
 import linecache
 import os
 import pickle
@@ -30,6 +31,9 @@ _GC_THRESHOLD = 200_000
 
 _MAX_REASON = 1000
 
+# The most files that a task names in its log.
+_MAX_NAMED = 100
+
 
 class Worker:
     def __init__(self) -> None:
@@ -42,6 +46,7 @@ class Worker:
         if fault := hashing.interpreter_fault():
             self._give_up(fault)
         self._loaded = Loaded(self._give_up)
+        self._strays = self._loaded.watch(self._directory)
         os.environ.update(self._loaded.value()["environment"], MESHNODE_INSIDE="task")  # see docs/reference/pool.md
         SparkFiles.root = self._directory
         sys.path.insert(0, self._directory)
@@ -77,6 +82,7 @@ class Worker:
             output = batches.encode(())
         for data in output:
             self._channel.write(data)
+        self._report_files()
         if self._program.accumulates:
             self._report(task)
         return task
@@ -109,6 +115,11 @@ class Worker:
             return api.retried(lambda: b"".join(api.read(f"/v1/files/{cid}")))
         except MeshError as e:
             self._give_up(f"cannot read {cid}: {e}")
+
+    def _report_files(self) -> None:
+        """Names the files that the task has left. A task's output has no room for them, so they stay here."""
+        if lost := [path for path in (self._strays.changes() or [[]])[0] if path not in self._files]:
+            self._channel.log.write(f"\n{program.FILES}{json.dumps({'lost': lost[:_MAX_NAMED]})}\n")
 
     def _report(self, task: taskcontext.TaskContext) -> None:
         data = batches.dumps(task.updates)
