@@ -17,7 +17,7 @@ from typing import Any, Callable, TypeVar, Union, cast, overload
 from ._cache import file_reads, package_digests
 from ._cache.digests import Declared, Hasher, UnhashableError
 from ._client import api, node
-from ._files import contents, project_files
+from ._files import contents, lookups, project_files
 from ._system.output import report_once
 from .errors import NotRunningError
 
@@ -96,6 +96,10 @@ def _call(declared: Declared, args: Any, kwargs: Any) -> Any:
     with file_reads.watch() as reads:
         result = declared.function(*args, **kwargs)
     try:
+        confirm = lookups.confirm if len(reads.missed) < lookups.MAX_MISSED else min
+        if missed := reads.missed and confirm(sorted(reads.missed)):
+            # The program itself could get another result.
+            raise ValueError(f"the call looked for {missed}, which this worker may lack: send it with files=")
         if undeclared := reads.undeclared(paths, _arguments(declared, args, kwargs).values()):
             # A later hit would ignore changes to that file.
             raise ValueError(f"the call read {undeclared}: declare it with meshnode.cache(files=[...])")

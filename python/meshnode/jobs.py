@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import contextlib
+import functools
+import itertools
 import os
 import time
 from collections.abc import Generator, Iterable, Iterator
@@ -11,6 +13,8 @@ from typing import Any, Callable, NamedTuple
 
 from ._client import api
 from ._files.file_receiver import Receiver
+from ._files.project_files import expand, hint
+from ._files.stray_files import Unsent
 from ._jobs import lookup, records, submission
 from ._jobs.attempt import Attempt
 from ._jobs.progress import Progress
@@ -93,7 +97,9 @@ class Job:
 
     def __init__(self, attempts: list[Attempt]) -> None:
         self._attempts = attempts
-        self._files = Receiver(os.getcwd(), attempts[0].id)
+        self._root = os.getcwd()
+        self._files = Receiver(self._root, attempts[0].id)
+        self._unsent = Unsent(self._root, functools.partial(hint, self._root, ()))
         self.id = attempts[0].id
         self.name: str = attempts[0].header["name"]
         self._total = len(attempts[0].indexes)
@@ -170,7 +176,7 @@ class Job:
         failed = sorted(index for index, owner in self._completed(None) if "error" in owner.outcomes[index])
         if failed:
             last = self._attempts[-1]
-            missing = [path for path in last.header["options"]["files"] if not os.path.exists(path)]
+            missing = [path for path in last.header["options"]["files"] if not expand("", path)]
             if missing and "files" not in options:
                 raise MeshError(f"the job uses {missing[0]}, which is not here: retry in its directory, or pass files")
             if last.header["options"].get("secrets") and "secrets" not in options and not _submitted_here(last):
@@ -208,6 +214,9 @@ class Job:
         finally:
             waiter.progress.close()
             self._files.warn()
+            missed = {path for one in attempts for item in one.outcomes.values() for path in item.get("missed", ())}
+            sent = (match for path in attempts[-1].header["options"]["files"] for match in expand(self._root, path))
+            self._unsent.check(missed, itertools.chain(self._files.authors, sent))
 
     def _raise_if_failed(self, owners: dict[int, Attempt]) -> None:
         if errors := _errors(owners):

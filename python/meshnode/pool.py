@@ -87,8 +87,7 @@ class Pool(multiprocessing.pool.Pool):
         context: Ignored.
         env: With "caller", workers use this program's installed packages, which are copied to the
             nodes that lack them. With "node", they use only the packages of their nodes.
-        files: Files and directories below the working directory, which workers get at the same
-            relative paths.
+        files: Files, directories and patterns, which workers get at the same relative paths.
         cpus: The slots that each worker reserves.
         memory: The memory that each worker reserves, in bytes or as a size such as "8GiB".
         require: Labels that a worker's node must have.

@@ -281,6 +281,17 @@ class TestCollections(DaskTest):
             self.sales.compute()
 
 
+class TestFiles(DaskTest):
+    def test_warm_workers_get_a_rewritten_file(self) -> None:
+        path = self.home / "setting"
+        path.touch()
+        read = dask.delayed(Path(os.path.relpath(path)).read_text, pure=False)
+        with dask.config.set({"meshnode.files": [path]}):
+            for text in "ab":
+                path.write_text(text)
+                self.assertEqual(read().compute(), text)
+
+
 class TestFailures(DaskTest):
     @LONG
     def test_lost_results_are_recomputed(self) -> None:

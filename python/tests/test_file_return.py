@@ -28,6 +28,13 @@ def in_turn(barrier: Any, path: str, mode: str) -> None:
     write(path, f"{barrier.wait(LIMIT)}\n", mode)
 
 
+def after(barrier: Any, path: str, text: str) -> None:
+    """Writes once the program has acted between two meetings."""
+    barrier.wait(LIMIT)
+    barrier.wait(LIMIT)
+    write(path, text)
+
+
 def number_a_line(barrier: Any) -> None:
     with open("journal", "a+") as file:
         file.seek(0)
@@ -117,9 +124,12 @@ class TestReturn(PoolTest):
         for name in ("sent", "edited", "removed", "unsent", "equal"):
             write(name, name)
         with meshnode.Pool(1, files=["sent", "edited", "removed"]) as pool:
-            pool.apply(int)
+            running = pool.apply_async(after, (barrier := meshnode.Barrier(2), "edited", "equal"))
+            barrier.wait(LIMIT)
             write("edited", "by the program")
-            pool.starmap(write, [(name, "equal") for name in ("sent", "edited", "unsent", "equal")])
+            barrier.wait(LIMIT)
+            running.get(LIMIT)
+            pool.starmap(write, [(name, "equal") for name in ("sent", "unsent", "equal")])
             pool.apply(os.remove, ("removed",))
         self.assertEqual(self.backups(), ["by the program", "unsent"])
         self.assertEqual({path.read_text() for path in Path().glob("[!.]*")}, {"equal"})

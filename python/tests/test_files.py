@@ -1,4 +1,4 @@
-"""The files argument, and the hint for a file that was not sent."""
+"""The files argument, and the reports about files that were not sent or do not come back."""
 
 from __future__ import annotations
 
@@ -74,19 +74,90 @@ class TestFiles(ProgramTest):
         """)
         self.assertEqual(output, ["one"] * 3)
 
-    def test_diverging_copies_cause_warnings(self) -> None:
+    def test_workers_follow_the_changes_of_the_program(self) -> None:
         output, errors = self.run_program("""
-            import pathlib
+            import glob, pathlib
             config = pathlib.Path("config.txt")
-            with meshnode.Pool(1, files=[config]) as pool:
-                pool.apply(config.write_text, ("by a task",))
-            with meshnode.Pool(1, files=[config]) as pool:
-                print(pool.apply(config.read_text))
-                config.write_text("by the program")
-                pool.apply(config.read_text)
+            def look():
+                return config.read_text(), *sorted(glob.glob("*.txt") + glob.glob("data/*"))
+            with meshnode.Pool(1, files=["*.txt", "data"]) as pool:
+                for text in map(str, range(5)):
+                    config.write_text(text)
+                    assert pool.apply(config.read_text) == text
+                os.rename("data/blank", "new.txt")
+                os.rmdir("data/empty")
+                print(*pool.apply(look))
+                hidden = pathlib.Path("data/.hidden")
+                pool.apply(hidden.write_text, ("by a task",))
+                print(pool.apply(hidden.read_text), hidden.read_text(), os.path.exists(".meshnode-backup"))
         """)
-        self.assertEqual(output, ["by a task"])
-        self.assertIn("config.txt has changed", errors[-1])
+        self.assertEqual(output, ["4 config.txt new.txt", "by a task by a task False"])
+        self.assertEqual(len(errors), 2, errors)
+        self.assertIn("data has changed, but workers on other machines keep their copy", errors[-1])
+
+    def test_patterns_parents_and_links(self) -> None:
+        hub = self.home / ".cache" / "models--name"
+        for directory in (hub / "blobs", hub / "snapshots" / "1", self.home / "shared"):
+            directory.mkdir(parents=True)
+        (hub / "blobs" / "abc").write_text("weights")
+        (hub / "snapshots" / "1" / "model.bin").symlink_to("../../blobs/abc")
+        for name in ("a.csv", "b.csv", "c.txt"):
+            (self.home / "shared" / name).write_text(name)
+        output, errors = self.run_program(f"""
+            model = os.path.relpath({str(hub / "snapshots" / "1")!r})
+            def work(name):
+                for path in (name, "../shared/a.csv"):
+                    open(path, "a").write("more")
+                return open(model + "/model.bin").read(), os.popen("echo ../shared/*").read().strip()
+            run(work, "pool", files=[model, "../shared/*.csv"])
+            print(*meshnode.submit(work, ["job"], files=[model, "../shared/*.csv"]).results())
+            print(open("pool").read(), open("job").read(), open("../shared/a.csv").read())
+        """)
+        self.assertEqual(output, ["('weights', '../shared/a.csv ../shared/b.csv')"] * 2 + ["more more a.csv"])
+        warnings = [line for line in errors if "warning" in line]
+        self.assertEqual([line.partition("are lost: ")[2].split()[0] for line in warnings], ["../shared/a.csv."] * 2)
+
+    def test_paths_that_were_not_sent_are_reported(self) -> None:
+        (self.home / "project" / "own.py").touch()
+        (self.home / "project" / "out").mkdir()
+        (self.home / "project" / "other.txt").touch()
+        output, errors = self.run_program("""
+            import glob, pathlib
+            here = pathlib.Path(__file__).resolve().parent
+            def innocent(_):
+                import own
+                os.makedirs("out/run", exist_ok=True)
+                return os.path.exists("nowhere"), pathlib.Path(__file__).resolve().name, os.listdir("data/empty")
+            def looks(_):
+                return os.path.exists("other.txt"), glob.glob("*.txt"), list((here / "data").glob("*"))
+            for function, files in ((innocent, ["data"]), (looks, [])):
+                run(function, 0, files=files)
+                print(*meshnode.submit(function, [0], files=files).results())
+        """)
+        self.assertEqual(output, ["(False, 'main.py', [])"] * 2 + ["(False, [], [])"] * 2)
+        remedies = ["['config.txt']", "['data'] and use that relative path", "['other.txt']"]
+        self.assertEqual([line.partition("files=")[2] for line in errors if "warning" in line], remedies * 2, errors)
+
+    def test_false_answers_are_not_cached(self) -> None:
+        output, errors = self.run_program("""
+            import glob
+            @meshnode.cache
+            def count(pattern):
+                print("counting")
+                return len(glob.glob(pattern))
+            run(count, "data/b*")
+            print(*meshnode.submit(count, ["data/b*"]).results(), count("data/b*"))
+            run(count, "nowhere/*")
+            print(count("nowhere/*"))
+        """)
+        self.assertEqual(output, ["counting", "0", "counting", "0 1", "counting", "0", "0"])
+        self.assertIn("count is not cached: the call looked for data", "".join(errors))
+
+    def test_files_in_the_home_of_the_node_are_named(self) -> None:
+        _, errors = self.run_program("""
+            run(lambda: open(os.path.expanduser("~/weights"), "w").close())
+        """)
+        self.assertRegex(errors[-1], r"on box. are lost: ~/weights \(left there\)")
 
     def test_file_that_was_removed_fails_the_call(self) -> None:
         output, _ = self.run_program("""
@@ -111,7 +182,7 @@ class TestFiles(ProgramTest):
             process.start()
             process.join()
         """)
-        for line in (*output[:3], errors[-1]):
+        for line in (*output[:3], next(line for line in errors if line.startswith("FileNotFoundError"))):
             self.assertRegex(line, r"^FileNotFoundError: .*not on box.: pass files=\['config.txt'\]")
         self.assertIn("use that relative path", output[2])
         self.assertEqual(output[3], "FileNotFoundError: [Errno 2] No such file or directory: 'nowhere.txt'")
@@ -147,8 +218,9 @@ class TestInvalidFiles(unittest.TestCase):
         cases: list[tuple[Any, type[Exception], str]] = [
             ("data", TypeError, "a list of paths"),
             (["no such file"], FileNotFoundError, "no such file"),
-            ([".."], ValueError, "below the working directory"),
-            (["."], ValueError, "below the working directory"),
+            (["*.no match"], FileNotFoundError, "no match"),
+            ([".."], ValueError, "contains the working directory"),
+            (["."], ValueError, "contains the working directory"),
             (["worker.pyz"], ValueError, "reserve"),
         ]
         for files, error, text in cases:

@@ -134,6 +134,8 @@ class TestSandbox(SparkTest):
             self.skipTest((root / "log").read_text())
         self.check_example("wordcount")
         _, errors = self.run_program(f"""{PRELUDE}
+            import glob
+            open("unsent", "w").close()
             def save(name):
                 for path in (name, os.path.expanduser("~/" + name)):
                     open(path, "w").close()
@@ -142,6 +144,10 @@ class TestSandbox(SparkTest):
             with SparkContext() as sc:
                 sc.addFile("main.py")
                 sc.parallelize(["a", "b"], 2).foreach(save)
+                sc.parallelize(["unsent"]).foreach(os.path.exists)
+            run(glob.glob, os.path.abspath("*"))  # the sandbox shows the directory, but denies the listing
         """)
-        lost = [line.partition("are lost: ")[2].partition(". ")[0] for line in errors if "warning" in line]
+        lost = [line.partition("are lost: ")[2].partition(". ")[0] for line in errors if "are lost" in line]
         self.assertEqual(lost, ["~/pool", "~/job", "a, b, ~/a, ~/b"], errors)
+        self.assertIn("did not find unsent, which was not sent: use addFile", errors[-2])
+        self.assertRegex(errors[-1], r"did not find /\S*/project/\S*, .* and use that relative path")

@@ -24,6 +24,7 @@ from collections.abc import Iterable
 from typing import Any, TypeVar
 
 from .._aliases import first_path
+from .._files import lookups
 from .._pickling import usage
 from . import array_digests, package_digests, references
 
@@ -114,6 +115,7 @@ class Hasher:
         return _join(tag, *map(self._value, items))
 
     def _compound(self, value: Any) -> bytes:
+        value = value.__wrapped__ if type(value) is lookups.Wrapper else value  # os.stat in a worker
         kind = type(value)
         if kind in (list, tuple):
             return self._sequence(kind.__name__, value)

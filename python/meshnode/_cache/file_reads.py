@@ -15,6 +15,7 @@ import time
 from collections.abc import Iterable, Iterator
 from typing import Any
 
+from .._files import lookups
 from .._packages import modules
 from .._system.machine import working_directory
 
@@ -23,9 +24,6 @@ _MAX_FILES = 10_000
 
 # A longer argument is not a path.
 _MAX_PATH = 4096
-
-# The key covers code by other means.
-_CODE = (".py", ".pyc", ".pyz", ".so")
 
 _active: contextvars.ContextVar[tuple[Reads, ...]] = contextvars.ContextVar("meshnode.file_reads", default=())
 
@@ -37,6 +35,7 @@ class Reads:
         self._start = time.time_ns()
         self._directory = working_directory()
         self._is_input: dict[str, bool] = {}  # whether each file was first opened for reading
+        self.missed: set[str] = set()  # see lookups
 
     def opened(self, path: str, flags: int) -> None:
         if len(self._is_input) < _MAX_FILES:
@@ -77,9 +76,11 @@ def watch() -> Iterator[Reads]:
     _install()
     reads = Reads()
     token = _active.set((*_active.get(), reads))
+    lookups.collectors[reads] = reads.missed
     try:
         yield reads
     finally:
+        del lookups.collectors[reads]
         _active.reset(token)
 
 
@@ -91,6 +92,6 @@ def _install() -> None:
 def _audit(event: str, args: Any) -> None:  # it runs for many events, so it must return quickly
     if event == "open" and (active := _active.get()) and not isinstance(args[0], int):
         with contextlib.suppress(OSError, ValueError, TypeError):  # the function's own call reports those
-            if not (path := os.path.abspath(os.fsdecode(args[0]))).endswith(_CODE):
+            if not (path := os.path.abspath(os.fsdecode(args[0]))).endswith(lookups.CODE):  # the key covers it
                 for reads in active:
                     reads.opened(path, args[2])

@@ -26,7 +26,7 @@ from .._sync import shares
 from .._sync.sync_hosts import Parties
 from .._system.machine import identity, machine, working_directory
 from .._system.output import Relay, report, report_once
-from .._wire.frames import INLINE, SECONDS, WARM_UP
+from .._wire.frames import INLINE, NUMBER, SECONDS, VERSIONED, WARM_UP
 from .._wire.link import Link
 from .._wire.welcome import Local, Welcome
 from ..errors import MeshError
@@ -143,9 +143,10 @@ class Program:
             **large_results.requests,
             **settings.requests,
         }
-        inline: dict[str, Callable[..., None]] = {
+        inline: dict[str, Callable[..., Any]] = {
             "print": self._print,
             "stray": self._workspaces.receiver.report.update,
+            "files_missed": self._workspaces.missed,
             "initialized": self._initialized,
             **self._supplier.inline(),
             **self._grouper.inline(),
@@ -179,8 +180,7 @@ class Program:
 
         Consecutive calls of an equal kind, other than None, are grouped if they prove to be tiny.
         """
-        self._files.warn_if_changed()
-        held, blobs = packed.held, packed.blobs
+        held, blobs, data = packed.held, packed.blobs, self.files_version(session.idle) + packed.data
 
         def answered(reply: bytes, error: BaseException | None) -> None:
             result = load_reply(reply) if error is None else (False, error)
@@ -190,9 +190,13 @@ class Program:
             done(*result)
 
         if kind is None or blobs or self._limit is not None:
-            session.call(INLINE + packed.data, answered, sum(blob.size for blob in blobs))
+            session.call(INLINE + data, answered, sum(blob.size for blob in blobs))
         else:
-            self._grouper.send(session, kind, packed.data, answered)
+            self._grouper.send(session, kind, data, answered)
+
+    def files_version(self, idle: bool) -> bytes:
+        """Returns what must precede a packed task, so that its worker has the current files."""
+        return VERSIONED + NUMBER.pack(version) if (version := self._files.version(idle)) else b""
 
     def wait_for_groups(self) -> None:
         """Waits until no task that was sent can need another call, so that the sessions may finish."""

@@ -121,6 +121,11 @@ class Session:
         """Whether a new call would have to wait for a worker."""
         return len(self._calls) >= self.workers
 
+    @property
+    def idle(self) -> bool:
+        """Whether all calls have been answered."""
+        return not self._calls
+
     def call(self, data: bytes, answered: Answered, blob_bytes: int = 0, wait: bool = True) -> None:
         """Sends a call. With wait, it blocks while too many are pending. answered receives the reply or an error."""
         with self._room:

@@ -56,7 +56,7 @@ class Receiver:
 
     def __init__(self, root: str, name: str = "") -> None:
         self._root = root
-        self._authors: dict[str, Writer] = {}  # the last writer of each path
+        self.authors: dict[str, Writer] = {}  # the last writer of each path
         self._backups = os.path.join(BACKUPS, name or time.strftime("%Y%m%d-%H%M%S"))
         self._kept = 0
         self._diverged: set[str] = set()
@@ -150,14 +150,14 @@ class Receiver:
         writer.partial = ""
         writer.seen[path] = written
         if update.action == WRITE:
-            self._authors[path] = writer
+            self.authors[path] = writer
 
     def _is_superseded(self, writer: Writer, path: str, target: str, current: Stamp) -> bool:
         """Reports whether the current version stays in place of a stored one, which is then backed up if it differs."""
-        author = self._authors.get(path)
+        author = self.authors.get(path)
         author = author if author and author.has_seen(path, current) else writer
         if filecmp.cmp(target, writer.partial, shallow=False):
-            writer.seen[path], self._authors[path] = current, writer
+            writer.seen[path], self.authors[path] = current, writer
             return True
         if (author.attempt, current.modified) <= (writer.attempt, os.stat(writer.partial).st_mtime_ns):
             return False
@@ -181,7 +181,7 @@ class Receiver:
         after = settle(target)
         complete = writer.has_seen(path, before) and after is not None and after.size == start + size
         writer.seen[path] = after if complete else None
-        self._authors.pop(path, None)
+        self.authors.pop(path, None)
         if update.read and not complete and start and path not in self._diverged:
             self._diverged.add(path)
             report(
@@ -196,7 +196,7 @@ class Receiver:
             return
         if not (name := self._keep(path, os.path.realpath(target))):
             return
-        author, backup = self._authors.get(path), os.path.join(self._root, name)
+        author, backup = self.authors.get(path), os.path.join(self._root, name)
         if author and author.seen.get(path) == current and author.backups.setdefault(path, backup) != backup:
             os.replace(backup, author.backups[path])  # the author had seen that version when it wrote this one
             return

@@ -10,7 +10,6 @@ import contextlib
 import gc
 import io
 import os
-import sys
 import zlib
 from collections.abc import Iterator
 from typing import Any, Callable, NamedTuple
@@ -42,31 +41,28 @@ class Update(NamedTuple):
 
 
 class Sender:
-    """Tracks the directory home, in which tasks run. What it contains at first is the program's own."""
+    """Tracks the directory home, in which tasks run. What it contains at first is the program's own.
 
-    def __init__(self, home: str) -> None:
-        self._home = home
+    If the files argument has paths such as ../data, home is below top, and changes beside it are lost.
+    """
+
+    def __init__(self, home: str, top: str = "") -> None:
+        self._home, self._top = home, top or home
         self._tree = Tree(home)
+        self._above = Tree(top, os.path.relpath(home, top)) if self._top != home else None
         self._ends: dict[str, tuple[int, int]] = {}  # each file's size and tail when it was placed or sent
         self._appending: set[str] = set()  # the files that were last opened for appending
         self._rewritten: set[str] = set()  # those that were opened for other writes since they were sent
         self._read: set[str] = set()  # those that were opened for reading
-        self._sending = False
 
-    def observe(self, ask: Callable[..., Any]) -> None:
-        """Begins to observe how this process opens files. Otherwise every change counts as a replacement."""
-        for path in self._tree.files():
-            with open(os.path.join(self._home, path), "rb", buffering=0) as file:
-                self._ends[path] = _end(file.fileno(), os.fstat(file.fileno()).st_size)
-        home, opened = self._home + os.sep, self._opened
-
-        def audit(event: str, args: Any) -> None:  # it runs for many events, so it must return quickly
-            if event == "open" and not isinstance(args[0], int):
-                with contextlib.suppress(OSError, ValueError, EOFError):  # the task's own call reports those
-                    if (path := os.path.abspath(os.fsdecode(args[0]))).startswith(home):
-                        opened(path[len(home) :], args[2], ask)
-
-        sys.addaudithook(audit)
+    def accept(self) -> None:
+        """Takes the changes since the last updates as the program's own."""
+        self._changes_above()
+        for path, _, after in self._tree.changes():
+            self._ends.pop(path, None)
+            if after is not None and after.is_file:
+                with open(os.path.join(self._home, path), "rb", buffering=0) as file:
+                    self._ends[path] = _end(file.fileno(), after.size)
 
     def pending(self) -> list[str]:
         """Returns the files that have changed since the last updates, and forgets the changes."""
@@ -82,12 +78,12 @@ class Sender:
                 pass  # another thread has just removed it
             except OSError as e:
                 failures[change.path] = str(e.strerror)
+        yield from (Update(SKIP, path) for path in self._changes_above())
 
     def send(self, ask: Callable[..., Any]) -> list[str]:
         """Sends the updates to a pool's program, and returns a message for each one that failed."""
         unreadable: dict[str, str] = {}
         failures, batch, size = [], [], 0
-        self._sending = True
         try:
             for update in self.updates(unreadable):
                 batch.append(update)
@@ -97,13 +93,12 @@ class Sender:
                     batch, size = [], 0
         except OSError as e:
             failures.append(str(e))
-        finally:
-            self._sending = False
         failures += ask("files_update", node_name(), batch) if batch else []
         return failures + [f"{path}: {reason}" for path, reason in unreadable.items()]
 
-    def _opened(self, path: str, flags: int, ask: Callable[..., Any]) -> None:
-        if not flags & os.O_WRONLY and not self._sending:
+    def opened(self, path: str, flags: int, ask: Callable[..., Any]) -> None:
+        """Notes how a task opens a file below home. Without that, every change counts as a replacement."""
+        if not flags & os.O_WRONLY:
             self._read.add(path)
         if not flags & (os.O_WRONLY | os.O_RDWR):
             return
@@ -119,6 +114,10 @@ class Sender:
         directory = os.path.join(self._home, parent)
         if flags & os.O_CREAT and not os.path.lexists(directory) and ask("files_directory", parent):
             os.makedirs(directory, exist_ok=True)
+
+    def _changes_above(self) -> list[str]:
+        files = (c.path for c in self._above.changes() if c.after and not c.after.is_directory) if self._above else ()
+        return [os.path.relpath(os.path.join(self._top, path), self._home) for path in files]
 
     def _updates(self, change: Change, rewritten: bool) -> Iterator[Update]:
         path, before, after = change

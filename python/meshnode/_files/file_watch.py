@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import posix
 import stat
 import struct
 import sys
@@ -45,7 +46,7 @@ class Stamp(NamedTuple):
 def stamp(path: str, follow: bool = False) -> Stamp | None:
     """Returns the stamp of a path, or None if it does not exist or cannot be reached."""
     try:
-        status = os.stat(path, follow_symlinks=follow)
+        status = posix.stat(path, follow_symlinks=follow)  # a worker wraps os.stat
     except OSError:
         return None
     return Stamp(status.st_mode, status.st_ino, status.st_size, status.st_mtime_ns)
@@ -74,19 +75,15 @@ class Change(NamedTuple):
 
 
 class Tree:
-    """The last known state of a directory. It ignores __pycache__, and does not follow links."""
+    """The last known state of a directory. It ignores __pycache__ and skipped, and does not follow links."""
 
-    def __init__(self, root: str) -> None:
-        self._root = root
+    def __init__(self, root: str, skipped: str | None = None) -> None:
+        self._root, self._skipped = root, skipped
         self._stamps: dict[str, Stamp] = {}
         self._names: dict[str, set[str]] = {}  # of each directory's entries
         self._events: _Inotify | None = None
         self._may_watch = sys.platform == "linux"
         self._check("", [])
-
-    def files(self) -> list[str]:
-        """Returns the regular files that the last look found."""
-        return [path for path, known in self._stamps.items() if known.is_file]
 
     def changes(self) -> list[Change]:
         """Returns the changes since the last call. A directory is created before its entries, and removed last."""
@@ -106,7 +103,7 @@ class Tree:
     def _check(self, path: str, found: list[Change]) -> None:
         full = f"{self._root}/{path}"
         before, after = self._stamps.get(path), stamp(full)
-        if before == after or path.rpartition("/")[2] == "__pycache__":
+        if before == after or path == self._skipped or path.rpartition("/")[2] == "__pycache__":
             return
         after = settle(full)
         if before is not None and (after is None or stat.S_IFMT(before.mode) != stat.S_IFMT(after.mode)):

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import glob
 import itertools
 import os
 import shutil
@@ -19,11 +20,11 @@ from collections.abc import Iterable, Iterator
 from typing import Any, Callable, Union
 
 from .._system.machine import working_directory
-from .._system.output import report
+from .._system.output import report_once
 from .._wire.link import Link
 from . import contents, transfer
-from .contents import Contents
-from .file_return import APPEND, REMOVE, WRITE
+from .contents import Contents, MismatchError
+from .file_return import REMOVE, WRITE
 from .file_watch import Stamp, stamp
 from .package_cache import Cache, Label
 
@@ -35,27 +36,55 @@ MAX_ENTRIES = 100_000
 # A worker's directory already has these names.
 _RESERVED = ("worker.pyz", ".modules")
 
-# Looking for changed files takes at most this share of a process's time.
-_CHECK_SHARE = 0.05
+# Looking for changed files takes at most this share of a process's time. An idle pool may look this early.
+_CHECK_SHARE, _EARLY_SECONDS = 0.05, 10
 
 
 def check(files: Paths) -> tuple[str, ...]:
-    """Returns the paths relative to the working directory, without those that others contain."""
+    """Returns the paths and patterns relative to the working directory, without those that others contain."""
     if isinstance(files, (str, bytes, os.PathLike)):
         raise TypeError(f"files must be a list of paths, such as [{files!r}]")
     paths = set()
     for given in files:
         path = os.path.relpath(os.fsdecode(given))
-        if not contents.is_inside(path):
-            raise ValueError(f"files must name paths below the working directory, not {given!r}")
+        if not contents.is_inside(_split(path)[1]):
+            raise ValueError(f"files must not name {given!r}, which contains the working directory: name its entries")
         if path.partition("/")[0] in _RESERVED:
             raise ValueError(f"files must not include {given!r}, because workers reserve that name")
-        os.stat(given)
-        if not os.path.isfile(path) and not os.path.isdir(path):
+        if not (matches := expand("", path)):
+            os.stat(given)  # raises
+        if not all(os.path.isfile(match) or os.path.isdir(match) for match in matches):
             raise ValueError(f"files must name regular files or directories, not {given!r}")
         paths.add(path)
     directories = tuple(path + "/" for path in paths if os.path.isdir(path))
     return tuple(sorted(path for path in paths if not path.startswith(directories)))
+
+
+def expand(root: str, path: str) -> list[str]:
+    """Returns a path if it exists, and otherwise its matches as a pattern."""
+    prefix = os.path.join(root, "")
+    found = [prefix + path] if os.path.exists(prefix + path) else glob.glob(glob.escape(prefix) + path, recursive=True)
+    matches = {os.path.normpath(match[len(prefix) :]) for match in found}
+    return sorted(match for match in matches if contents.is_inside(_split(match)[1]))
+
+
+def create_home(top: str, paths: Iterable[str]) -> str:
+    """Returns a working directory for tasks, so far below top that paths such as ../data stay within top."""
+    home = os.path.join(top, *["meshnode-work"] * max((_split(path)[0].count("/") for path in paths), default=0))
+    os.makedirs(home, exist_ok=True)
+    return home
+
+
+def hint(root: str, sent: Iterable[str], missing: str) -> str:
+    """Returns how to send a path that a task lacks, or "" if this machine lacks it too."""
+    if not root or not os.path.exists(full := os.path.join(root, os.path.expanduser(missing))):
+        return ""
+    path, absolute = os.path.relpath(full, root), missing.startswith(("/", "~/"))
+    if not contents.is_inside(_split(path)[1]):
+        return "name its entries in the files argument, and use relative paths"
+    if not (path + "/").startswith(tuple(name + "/" for name in sent)):
+        return f"pass files=[{path!r}]" + " and use that relative path" * absolute
+    return f"use the relative path {path!r}" if absolute else "use a new pool to send it"
 
 
 class Changes:
@@ -65,18 +94,18 @@ class Changes:
         self.stamps = {path: stamp(path, follow=True) for path in paths}
         self._due = 0.0
 
-    def poll(self) -> list[str]:
+    def poll(self, idle: bool) -> list[str]:
         """Returns the changed paths. If it is called too often, it looks only in some of the calls."""
         start = time.monotonic()
-        if start < self._due:
+        if start < self._due - _EARLY_SECONDS * idle:
             return []
         changed = [path for path, known in self.stamps.items() if stamp(path, follow=True) != known]
-        self._due = start + (time.monotonic() - start) / _CHECK_SHARE
+        self._due = max(self._due, start) + (time.monotonic() - start) / _CHECK_SHARE
         return changed
 
 
 class Source:
-    """Answers the requests of one pool's workers. It reads each path once, when a worker needs it."""
+    """Answers the requests of one pool's workers. It reads each path when a worker first needs it."""
 
     def __init__(self, paths: tuple[str, ...], sender: transfer.Sender) -> None:
         self.paths = paths
@@ -85,7 +114,10 @@ class Source:
         self.lock = threading.RLock()  # a pool can have two sessions
         self._snapshots: dict[str, tuple[Contents, list[str]]] = {}
         self._changes: dict[str, Changes] = {}
-        self._sent: dict[str, Stamp | None] = {}  # the version of each entry that workers get
+        self._versions = dict.fromkeys(paths, 0)  # how often each path has been read anew
+        self._version = 0  # their sum
+        self._outdated: set[str] = set()  # the paths of which tasks have replaced files
+        self.sent: dict[str, Stamp | None] = {}  # the version of each entry that workers get
         self._originals: dict[str, str] = {}  # where those versions are, if tasks have replaced them
         self._scratch: tempfile.TemporaryDirectory[str] | None = None
 
@@ -96,42 +128,49 @@ class Source:
             "project_files": lambda link, path: self._read(path)[0].files,
             "project_directories": lambda link, path: self._read(path)[1],
             "project_piece": self._piece,
-            "project_hint": self._hint,
+            "project_hint": lambda link, missing: hint(self.root, self.paths, missing),
+            "project_versions": lambda link: dict(self._versions),
         }
 
-    def warn_if_changed(self) -> None:
-        """Warns once for each path of which some workers have an outdated copy."""
-        if not self._changes or not self.lock.acquire(blocking=False):
-            return
-        try:
-            changed = [path for path, changes in self._changes.items() if changes.poll()]
-            for path in changed:
-                del self._changes[path]
-        finally:
-            self.lock.release()
-        for path in changed:
-            report(f"warning: {path} has changed, but workers on other machines keep their copy: use a new pool")
+    def version(self, idle: bool) -> int:
+        """Looks for changes before a call, and returns a number that grows when workers must get paths anew.
 
-    def sent(self, path: str) -> Stamp | None:
-        """Returns the version of a file that workers get, or None if they get none."""
-        return self._sent.get(path)
+        That happens only between batches of calls, since tasks on this machine may change a path all the time.
+        """
+        if self._changes and self.lock.acquire(blocking=idle):
+            try:
+                changed = {path for path, changes in self._changes.items() if changes.poll(idle)}
+                renewed = {path for path in changed if idle and expand(self.root, path)}
+                for path in renewed:
+                    del self._snapshots[path]
+                    stamps = self._changes.pop(path).stamps
+                    self._originals = {e: o for e, o in self._originals.items() if f"{self.root}/{e}" not in stamps}
+                    self._versions[path], self._version = self._versions[path] + 1, self._version + 1
+                for path in (self._outdated | changed) - renewed:
+                    text = f"warning: {path} has changed, but workers on other machines keep their copy"
+                    report_once((id(self), path), text)
+                self._outdated.clear()
+            finally:
+                self.lock.release()
+        return self._version
 
     @contextlib.contextmanager
     def updating(self, path: str, action: str) -> Iterator[None]:
         """Surrounds a change that a worker has sent. The caller holds the lock.
 
-        Workers that start later still get the original file, and a new or longer file causes no warning.
+        Workers that start later still get the original file, and the change is not sent to the others.
         """
-        full, version = os.path.join(self.root, path), self._sent.get(path)
+        full, version = os.path.join(self.root, path), self.sent.get(path)
         if action in (WRITE, REMOVE) and version and path not in self._originals and os.path.isfile(full):
             self._scratch = self._scratch or tempfile.TemporaryDirectory(prefix=".meshnode-", dir=self.root)
-            original = os.path.join(self._scratch.name, str(len(self._originals)))
+            original = os.path.join(self._scratch.name, os.urandom(8).hex())
             try:
                 os.link(os.path.realpath(full), original)
             except OSError:  # it is on another file system
                 shutil.copy(full, original)
             self._originals[path] = original
-        expected = [os.path.dirname(full), *[full] * (action == APPEND)]
+            self._outdated.update(name for name, changes in self._changes.items() if full in changes.stamps)
+        expected = [os.path.dirname(full), full]
         current = [(c, p) for c in self._changes.values() for p in expected if p in c.stamps]
         current = [(c, p) for c, p in current if c.stamps[p] == stamp(p, follow=True)]
         try:
@@ -150,49 +189,71 @@ class Source:
     def _read(self, path: str) -> tuple[Contents, list[str]]:
         with self.lock:
             if path not in self._snapshots:
-                entries = list_entries(self.root, path)
+                matches = expand(self.root, path) or [path]
+                entries = list(dict.fromkeys(entry for match in matches for entry in list_entries(self.root, match)))
                 if key := next((e for e in entries if contents.is_key(os.path.join(self.root, e))), None):
                     raise ValueError(f"files must not include {key}, because its readers can impersonate a node")
-                changes = Changes(os.path.join(self.root, entry) for entry in entries)
-                directories = [entry for entry in entries if os.path.isdir(os.path.join(self.root, entry))]
-                self._snapshots[path] = contents.read(self.root, entries, transfer.memos(), "/" + path), directories
+                parents = [os.path.dirname(match) for match in matches if match != path]  # for new matches
+                changes = Changes(os.path.join(self.root, entry).rstrip("/") for entry in {*entries, *parents})
+                base, names = os.path.join(self.root, _split(path)[0]), [_split(entry)[1] for entry in entries]
+                directories = [name for name in names if os.path.isdir(base + name)]
+                self._snapshots[path] = contents.read(base, names, transfer.memos(), "/" + path), directories
                 self._changes[path] = changes
-                self._sent.update((entry, changes.stamps[os.path.join(self.root, entry)]) for entry in entries)
+                self.sent.update((entry, changes.stamps[os.path.join(self.root, entry)]) for entry in entries)
             return self._snapshots[path]
 
     def _piece(self, link: Link, path: str, offset: int, node: str) -> bytes:
         with self.lock:
-            return self._sender.piece(link, path, self.root, self._read(path)[0], offset, node, self._originals)
-
-    def _hint(self, link: Link, missing: str) -> str:
-        """Returns how to send a file that a worker lacks, or "" if this machine lacks it too."""
-        if not self.root or not os.path.exists(os.path.join(self.root, missing)):
-            return ""
-        path = os.path.relpath(os.path.join(self.root, missing), self.root)
-        if not contents.is_inside(path):
-            return "move it below the working directory, and name it in the files argument"
-        if not (path + "/").startswith(tuple(sent + "/" for sent in self.paths)):
-            return f"pass files=[{path!r}]" + " and use that relative path" * os.path.isabs(missing)
-        return f"use the relative path {path!r}" if os.path.isabs(missing) else "use a new pool to send it"
+            base = os.path.join(self.root, up := _split(path)[0])
+            return self._sender.piece(
+                link, path, base, self._read(path)[0], offset, node, {} if up else self._originals
+            )
 
 
-def place(paths: Iterable[str], home: str, ask: Callable[..., Any]) -> None:
-    """Copies the program's paths into a worker's directory."""
-    for path in paths:
-        cache = Cache.of_node()
-        with transfer.explained(path, "leave it out of the files argument"):
-            try:
-                download = functools.partial(transfer.download, ask, "project", path)
-                cached = cache.provide(Label("files", path), ask("project_digest", path), download)
-                for directory in filter(contents.is_inside, ask("project_directories", path)):
-                    os.makedirs(os.path.join(home, directory), exist_ok=True)
-                for directory, _, names in os.walk(cached):
-                    target = os.path.normpath(os.path.join(home, os.path.relpath(directory, cached)))
-                    os.makedirs(target, exist_ok=True)
-                    for name in names:
-                        shutil.copy(os.path.join(directory, name), target)
-            finally:
-                cache.close()
+class Copies:
+    """The program's paths in the directory of a pool's worker."""
+
+    def __init__(self, home: str, ask: Callable[..., Any]) -> None:
+        self._home, self._ask = home, ask
+        self._placed: dict[str, tuple[int, set[str]]] = {}  # the version and the entries of each path
+
+    def update(self) -> set[str]:
+        """Copies the paths that are missing or have changed, and returns all entries."""
+        for path, version in self._ask("project_versions").items():
+            known, old = self._placed.get(path, (-1, set()))
+            if known != version:
+                self._placed[path] = version, (entries := place(path, self._home, self._ask))
+                for entry in sorted(old - entries, reverse=True):
+                    with contextlib.suppress(OSError):  # a task has removed it, or has files in it
+                        (os.rmdir if entry.endswith("/") else os.unlink)(os.path.join(self._home, entry))
+        return {entry for _, entries in self._placed.values() for entry in entries}
+
+
+def place(path: str, home: str, ask: Callable[..., Any]) -> set[str]:
+    """Copies one of the program's paths into home, and returns its entries, with a slash after each directory."""
+    cache, up = Cache.of_node(), _split(path)[0]
+    download = functools.partial(transfer.download, ask, "project", path)
+    with transfer.explained(path, "leave it out of the files argument"), contextlib.closing(cache):
+        try:
+            cached = cache.provide(Label("files", path), ask("project_digest", path), download)
+        except MismatchError:  # the program may have read it anew during the transfer
+            cached = cache.provide(Label("files", path), ask("project_digest", path), download)
+        entries = {f"{up}{directory}/" for directory in filter(contents.is_inside, ask("project_directories", path))}
+        for directory in entries:
+            os.makedirs(os.path.normpath(os.path.join(home, directory)), exist_ok=True)
+        for directory, _, names in os.walk(cached):
+            relative = up + os.path.relpath(directory, cached)
+            os.makedirs(target := os.path.normpath(os.path.join(home, relative)), exist_ok=True)
+            for name in names:
+                shutil.copy(os.path.join(directory, name), target)
+                entries.add(os.path.normpath(os.path.join(relative, name)))
+    return entries
+
+
+def _split(path: str) -> tuple[str, str]:
+    """Returns the leading ../ parts of a normalized path, and the rest."""
+    up = "../" * path.split("/").count("..")
+    return up, path[len(up) :]
 
 
 def list_entries(root: str, path: str) -> list[str]:

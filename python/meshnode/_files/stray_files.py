@@ -1,17 +1,22 @@
-"""Warns about files that tasks leave where they are lost, such as in their home directory."""
+"""Warns about files that tasks leave where they are lost, and about those that they lack."""
 
 from __future__ import annotations
 
 import os
 import time
-from collections.abc import Container
+from collections.abc import Container, Iterable
+from typing import Callable
 
 from .._system import sandbox
 from .._system.output import report
+from .lookups import CODE
 
 # A worker stops looking once it has found this many, since each look lists the changed directories.
 MAX_FILES = 500
 _MAX_NAMED = 20
+
+# The most warnings of one pool or job about paths that tasks lacked.
+_MAX_UNSENT = 5
 
 # A directory can change again without getting a newer timestamp for this long.
 _TIMESTAMP_NS = 50_000_000
@@ -26,7 +31,7 @@ class Watcher:
 
     def __init__(self, root: str, working: str, mirror: str, ignored: Container[str]) -> None:
         self._roots = [root, os.environ["HOME"]] if sandbox.active() else [root]
-        self._working = working
+        self.working = working
         self._mirror = mirror
         self._ignored = ignored
         self._listings: dict[str, tuple[int, list[str], list[str]]] = {}
@@ -52,7 +57,7 @@ class Watcher:
         if path.startswith(self._mirror + os.sep):
             return path.removeprefix(self._mirror)
         if path.startswith(self._roots[0] + os.sep):
-            return os.path.relpath(path, self._working)
+            return os.path.relpath(path, self.working)
         return "~" + path.removeprefix(self._roots[-1])
 
     def _list(self, directory: str) -> tuple[list[str], list[str]]:
@@ -101,3 +106,32 @@ class Report:
             where = f" on {node}" if node else ""
             names = ", ".join(paths[:_MAX_NAMED])
             report(f"warning: files that tasks wrote{where} are lost: {names}{more}. {self._remedy}")
+
+
+class Unsent:
+    """Warns about the paths from lookups that exist on this machine. remedy says how to send one."""
+
+    def __init__(self, root: str, remedy: Callable[[str], str]) -> None:
+        self._root, self._remedy = root, remedy
+        self._named: set[str] = set()
+
+    def check(self, missed: Iterable[str], known: Iterable[str]) -> str:
+        """Returns one of those paths, or "". known has the files that the tasks got or wrote."""
+        found = [path for path in sorted(missed) if os.access(self._locate(path), os.R_OK)]
+        parts = (path.split("/") for path in (known if found else ()))
+        present = {"/".join(names[:count]) for names in parts for count in range(1, len(names) + 1)}
+        first = ""
+        for path in found:
+            names = sorted(os.listdir(self._locate(path))) if path.endswith("/") else [""]
+            entries = (
+                os.path.normpath(path + n) for n in names if not n.startswith((".", "__")) and not n.endswith(CODE)
+            )
+            if unsent := next((entry for entry in entries if entry not in present), ""):
+                first = first or unsent
+                if unsent not in self._named and len(self._named) < _MAX_UNSENT:
+                    self._named.add(unsent)
+                    report(f"warning: a task did not find {unsent}, which was not sent: {self._remedy(unsent)}")
+        return first
+
+    def _locate(self, path: str) -> str:
+        return os.path.join(self._root, os.path.expanduser(path))

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import functools
+import itertools
 import os
 from typing import Any, Callable
 
@@ -9,7 +11,8 @@ from .._wire.link import Link
 from .contents import is_inside
 from .file_receiver import Receiver, Writer
 from .file_return import Update
-from .project_files import Source
+from .project_files import Source, hint
+from .stray_files import Unsent
 
 
 class Workspaces:
@@ -19,11 +22,13 @@ class Workspaces:
         self._source = source
         self._root = source.root
         self._writers: dict[Link, Writer] = {}
+        self._unsent = Unsent(source.root, functools.partial(hint, source.root, source.paths))
         self.receiver = Receiver(source.root)
 
     def requests(self) -> dict[str, Callable[..., Any]]:
         """Returns the handlers of the workers' requests."""
         return {
+            "files_confirm": self.missed,
             "files_update": self._update,
             "files_directory": lambda link, path: is_inside(path) and os.path.isdir(os.path.join(self._root, path)),
         }
@@ -35,13 +40,18 @@ class Workspaces:
 
     def _writer(self, link: Link) -> Writer:
         if (writer := self._writers.get(link)) is None:
-            writer = self._writers[link] = Writer(sent=self._source.sent)
+            writer = self._writers[link] = Writer(sent=self._source.sent.get)
             link.on_close(lambda: self._left(link))
         return writer
 
     def _left(self, link: Link) -> None:
         with self._source.lock:
             self._writers.pop(link).discard()
+
+    def missed(self, link: Link, paths: list[str]) -> str:
+        """Warns about the paths that a worker lacked and this machine has, and returns one of them."""
+        with self._source.lock:
+            return self._unsent.check(paths, itertools.chain(self._source.sent, self._writer(link).seen))
 
     def _update(self, link: Link, node: str, updates: list[Update]) -> list[str]:
         failures = []

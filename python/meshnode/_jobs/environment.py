@@ -123,10 +123,11 @@ class Provider:
         download = functools.partial(transfer.download, self.ask, _PACKAGE, name)
         return self._cache.provide(label, self._environment.archives[_PACKAGE, name].digest, download)
 
-    def place_files(self, home: str) -> None:
-        """Copies the paths of the files argument into a directory."""
+    def place_files(self, top: str) -> tuple[str, set[str]]:
+        """Copies the paths of the files argument below top, and returns the working directory and the entries."""
         try:
-            project_files.place(self._environment.directories, home, self.ask)
+            home = project_files.create_home(top, paths := self._environment.directories)
+            return home, {entry for path in paths for entry in project_files.place(path, home, self.ask)}
         except Exception as e:
             self._give_up(str(e))
 

@@ -16,6 +16,7 @@ import sys
 from collections.abc import Iterable, Mapping
 from typing import Any, Callable, NamedTuple, NoReturn
 
+from .._files.lookups import Lookups
 from .._files.stray_files import Watcher
 from .._packages import modules, package_source
 from .._pickling import unpickling
@@ -133,12 +134,13 @@ class Loaded:
         self._index: dict[tuple[str, Any], tuple[int, int]] = self._read(start, end)
         self._setup: _Setup = self._ask("setup", None)
         self._provider = environment.Provider(self._setup.environment, give_up)
+        self.place_files = self._provider.place_files
         self._explain: Callable[[str], str] = lambda module: ""
         self._mirror = importer.Mirror(os.path.join(self._home, MODULES), self._ask)
 
-    def place_files(self, directory: str) -> None:
-        """Copies the paths of the files argument into a directory."""
-        self._provider.place_files(directory)
+    def lookups(self, working: str) -> Lookups:
+        """Begins to record the paths that this process misses."""
+        return Lookups(self._home, working, self._mirror.root)
 
     def watch(self, working: str) -> Watcher:
         """Returns a watcher for the files that tasks write outside the subdirectories that exist now."""

@@ -52,9 +52,8 @@ class Task:
         self._done = self._failed = self._checked = 0
 
     def run(self) -> None:
-        os.mkdir(self._home)
-        self._program.place_files(self._home)
-        files, strays = Sender(self._home), self._program.watch(self._home)
+        self._home, self._placed = self._program.place_files(top := self._home)
+        files, strays = Sender(self._home, top), self._program.watch(self._home)
         limit = int(_NODE_SHARE * int(os.environ["MESHNODE_TASK_MEMORY"])), "use a node with more --task-memory"
         if MEMORY in os.environ:
             limit = min(limit, (int(os.environ[MEMORY]), "pass a larger value as memory"))
@@ -108,10 +107,14 @@ class Task:
         faulthandler.enable()
         sys.stdout.reconfigure(line_buffering=True)  # type: ignore[union-attr]
         encoder = records.Encoder()
+        lookups = self._program.lookups(self._home)
+        lookups.placed = self._placed
         loaded, failure = self._call(encoder, self._program.value)
         report(supervisor.LOADED)
         for line in self._items[self._done :]:
             fields = failure or self._run_item(encoder, loaded[0], line)
+            if missed := lookups.take():
+                fields = {**fields, "missed": [self._secrets.text(path) for path in missed]}
             self._append(encoder.definitions())
             if "error" in fields:
                 self._fail(line, fields)

@@ -205,7 +205,7 @@ def replace_main(ask: Callable[..., Any], attributes: dict[str, Any], argv: list
     vars(main).update(attributes, __builtins__=builtins)
 
 
-def unpack(data: bytes) -> Any:
+def unpack(data: bytes | memoryview) -> Any:
     """Returns the value that Definitions.pack pickled."""
     (number,) = BUNDLE.unpack_from(data)
     if number:

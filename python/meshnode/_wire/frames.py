@@ -21,6 +21,9 @@ INLINE, GROUP = b"=", b"*"
 # Precedes the pickle in a task's reply: how long the task took.
 SECONDS = struct.Struct(">f")
 
+# This and a number precede a task once the paths of the files argument have changed (see project_files).
+VERSIONED = b"\xff"
+
 # A call that only makes the node start a worker, which then runs the pool's initializer.
 WARM_UP = b"~"
 

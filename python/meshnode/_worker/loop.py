@@ -12,7 +12,7 @@ import threading
 from time import perf_counter  # a task may patch the module
 from typing import Any, Callable, NoReturn
 
-from .._files import file_return, stray_files
+from .._files import file_return, lookups, stray_files
 from .._pickling import blob_cache, large_results, messages, unpickling
 from .._pickling.parcels import Call
 from .._pickling.unpickling import Exit
@@ -103,12 +103,22 @@ class Worker:
         os.chdir(_WORK)
         self._watcher = stray_files.Watcher(self.directory, os.getcwd(), self._mirror.root, self._mirror.copied)
         self._files: file_return.Sender | None = None  # set if the tasks run in this worker's own directory
+        self._lookups: lookups.Lookups | None = None  # likewise
+        self._place: Callable[[], set[str]] = set  # copies the paths of the files argument
+        self._version = 0  # of those
+        self._left: set[str] = set()  # files that tasks opened for writing in the home of the node's user
         self._output = Output(link)
         atexit.register(self._at_exit)  # registered first, so it runs last
         self._welcome: Welcome = link.ask("hello", os.getpid(), machine(), sys.prefix)
         self._local = self._welcome.local is not None
         self._failure: bytes | None = None  # the reply for every task, if this worker could not be prepared
         self._groups: group_runner.Runner | None = None
+        if self._welcome.files:
+            from .._files import project_files
+
+            self._watcher.working = project_files.create_home(os.getcwd(), self._welcome.files)
+            self._place = project_files.Copies(self._watcher.working, link.ask).update
+            os.chdir(self._watcher.working)
         startup.apply(link, self._welcome, self._mirror)
 
     def run_task(self, body: bytes) -> bytes:
@@ -158,20 +168,34 @@ class Worker:
     def _prepare(self) -> None:
         """Fetches the paths in the pool's files argument, and runs the pool's initializer."""
         if (home := startup.home) is not None:
-            if self._welcome.files:
-                from .._files import project_files
-
-                project_files.place(self._welcome.files, home, self._link.ask)
-            files = file_return.Sender(home)
-            files.observe(self._link.ask)
-            self._files = files
+            self._files = file_return.Sender(home, os.path.join(self.directory, _WORK))
+            self._lookups = lookups.Lookups(self.directory, home, self._mirror.root)
+            self._lookups.opened = self._opened
+            lookups.confirm = lambda paths: self._link.ask("files_confirm", paths)
+            self._update_files(0)
         if self._welcome.initial:
             initializer, args = unpickling.unpack(self._welcome.initial)
             initializer(*args)
 
+    def _update_files(self, version: int) -> None:
+        if self._files is not None and self._lookups is not None:
+            try:
+                self._lookups.placed, self._version = self._place(), version
+            finally:
+                self._files.accept()  # an incomplete copy must not go back to the program
+
+    def _opened(self, path: str, flags: int) -> None:
+        if path.startswith("~/") and flags & os.O_CREAT and not sandbox.active():
+            self._left.add(path)
+        elif self._files is not None and not path.startswith(("/", "~/", "../")):
+            self._files.opened(path, flags, self._link.ask)
+
     def _run(self, body: bytes) -> bytes:
         def call() -> Any:
-            func, args, kwds = unpickling.unpack(body)
+            start = 1 + NUMBER.size if body[:1] == frames.VERSIONED else 0
+            if start and (version := NUMBER.unpack_from(body, 1)[0]) > self._version:
+                self._update_files(version)
+            func, args, kwds = unpickling.unpack(memoryview(body)[start:])
             return forks.call(func, args, kwds)
 
         try:
@@ -202,6 +226,11 @@ class Worker:
         changes = self._watcher.changes()
         if changes is not None:
             self._link.post("stray", node_name(), *changes)
+        while self._left:
+            if os.path.exists(os.path.expanduser(path := self._left.pop())):
+                self._link.post("stray", node_name(), [f"{path} (left there)"], [])
+        if self._lookups is not None and (missed := self._lookups.take()):
+            self._link.post("files_missed", missed)
 
     def _at_exit(self) -> None:
         if self._link.forked:

@@ -79,7 +79,7 @@ class _Client:
             reusable = computation.run(fetchers.values(), (partition.result for partition in partitions.values()))
         finally:
             cluster.files.reset()
-            cluster.report_files()
+            cluster.program.report_stray_files()  # the workers stay, so their exit would be too late
             if not reusable:  # after Ctrl-C, this stops the tasks and drops a state that may be half updated
                 self._stop()
         if computation.failure is not None:

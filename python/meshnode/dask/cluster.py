@@ -88,19 +88,15 @@ class Cluster:
                 "dask_stalled": lambda link, *args: self.events.put(("stalled", *args)),
             },
         )
-        self._program = Program(settings=settings)
-        self._shift = self._program.pack(executor.shift, (), {})
-        self.session = self._program.open(options.workers, gone=self._gone)
+        self.program = Program(settings=settings)
+        self._shift = self.program.pack(executor.shift, (), {})
+        self.session = self.program.open(options.workers, gone=self._gone)
 
     def post(self, worker: int, kind: str, *args: Any) -> None:
         """Sends a message. If the worker or the session is gone, an event says so."""
         if (link := self._links.get(worker)) is not None:
             with contextlib.suppress(OSError):
                 link.post(kind, *args)
-
-    def report_files(self) -> None:
-        """Warns about the files of a computation. The workers stay, so the end of their session would be too late."""
-        self._program.report_stray_files()
 
     def send_releases(self) -> None:
         for worker, numbers in self.scheduler.releases().items():
@@ -112,7 +108,7 @@ class Cluster:
         if placement.queued or not self.on_shift.issuperset(placement.busy()):
             while self.shifts < max(1, min(self.session.workers, placement.workers + placement.queued)):
                 self.shifts += 1
-                self._program.call(self.session, self._shift, lambda *args: self.events.put(("shift_ended", *args)))
+                self.program.call(self.session, self._shift, lambda *args: self.events.put(("shift_ended", *args)))
 
     def _hello(self, link: Link, respond: Respond, node: str) -> None:
         worker = next(self._numbers)

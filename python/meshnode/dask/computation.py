@@ -35,6 +35,7 @@ class Computation:
         self.values: dict[Task, Any] = {}  # of the tasks that were to be delivered
         self.failure: BaseException | None = None
         self._cluster = cluster
+        self._files_version = cluster.program.files_version(idle=True)
         self._scheduler = cluster.scheduler
         self._callbacks = callbacks
         self._lasting = lasting
@@ -83,7 +84,7 @@ class Computation:
         for worker, task, inputs in self._scheduler.assign():
             if self.failure is None:
                 try:
-                    call = self._pack(task)
+                    call = self._files_version + self._pack(task)
                 except Exception as e:
                     self._fail(e, f"while pickling the Dask task {task.step.key!r}")
                 else:

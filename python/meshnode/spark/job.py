@@ -97,6 +97,7 @@ class Job:
         """Prints what the tasks printed, and returns their updates of accumulators by stage and index."""
         updates, tasks, seen = {}, dict.fromkeys(self._program.stages, 1), set()
         files = stray_files.Report("Return the data, or use saveAsTextFile or a mesh:// URL.")
+        unsent = stray_files.Unsent("", lambda path: "use addFile, or a mesh:// URL")
         for run in self._runs():
             if run["failed"] or run["task"] in seen:
                 continue
@@ -109,8 +110,9 @@ class Job:
                 tasks[run["stage"]] = int(count)
                 updates[run["stage"], int(run["task"].partition("/")[2])] = closures.loads(base64.b64decode(data))
             seen.add(run["task"])
-            for line in _FILES.findall(text):
-                files.update(None, "", json.loads(line)["lost"], [])
+            for fields in map(json.loads, _FILES.findall(text)):
+                files.update(None, "", fields["lost"], [])
+                unsent.check(fields["missed"], self._program.files)
             if text := _FILES.sub("", text):
                 show("stderr", text)
         files.warn()

@@ -47,6 +47,7 @@ class Worker:
             self._give_up(fault)
         self._loaded = Loaded(self._give_up)
         self._strays = self._loaded.watch(self._directory)
+        self._lookups = self._loaded.lookups(self._directory)
         os.environ.update(self._loaded.value()["environment"], MESHNODE_INSIDE="task")  # see docs/reference/pool.md
         SparkFiles.root = self._directory
         sys.path.insert(0, self._directory)
@@ -117,9 +118,10 @@ class Worker:
             self._give_up(f"cannot read {cid}: {e}")
 
     def _report_files(self) -> None:
-        """Names the files that the task has left. A task's output has no room for them, so they stay here."""
-        if lost := [path for path in (self._strays.changes() or [[]])[0] if path not in self._files]:
-            self._channel.log.write(f"\n{program.FILES}{json.dumps({'lost': lost[:_MAX_NAMED]})}\n")
+        """Names the paths that the task has missed, and the files that it has left. Its output has no room for them."""
+        lost = [path for path in (self._strays.changes() or [[]])[0] if path not in self._files]
+        if any((fields := {"lost": lost[:_MAX_NAMED], "missed": self._lookups.take()}).values()):
+            self._channel.log.write(f"\n{program.FILES}{json.dumps(fields)}\n")
 
     def _report(self, task: taskcontext.TaskContext) -> None:
         data = batches.dumps(task.updates)

@@ -1,0 +1,142 @@
+"""Notices the paths that tasks look for and their worker lacks, so that the program can say which of them it has.
+
+An audit hook sees files being opened and directories being listed. The stat functions raise no audit
+events, so they are wrapped. Compiled libraries and subprocesses bypass both.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import operator
+import os
+import posix
+import re
+import sys
+from types import FrameType
+from typing import Any, Callable
+
+# Audit events whose first argument is a directory that is listed, or another path that should exist.
+_LISTINGS = ("os.listdir", "os.scandir")
+_EVENTS = frozenset((*_LISTINGS, "open", "sqlite3.connect"))
+
+# Libraries probe these directories of their own machine, and tracebacks probe for code.
+_SYSTEM = ("/bin/", "/dev/", "/etc/", "/lib/", "/proc/", "/run/", "/sbin/", "/sys/", "/usr/", "/System/", "/Library/")
+CODE = (".py", ".pyc", ".pyz", ".so")
+
+# Libraries also test whether URLs and whole documents are paths.
+_NO_PATH = re.compile(r"[\0\n]|://|^.{1024}")
+
+# The modules that look on behalf of their callers, and their functions that do not want a file.
+_HELPERS = ("os", "posixpath", "genericpath", "pathlib", "glob", "shutil", "importlib", "importlib_metadata")
+_INCIDENTAL = ("makedirs", "realpath", "_joinrealpath", "resolve", "_fill_cache", "children")
+
+# These modules call a task's function, which may itself be a builtin such as open.
+_RUNNERS = ("meshnode._worker.forks", "meshnode._pickling.unpickling", "meshnode._jobs.task")
+
+# Each collector gets up to this many paths. That of a listing ends with a slash.
+MAX_MISSED = 100
+collectors: dict[object, set[str]] = {}
+
+# Returns one of the missed paths that the program has, or "". Only a pool's worker can ask.
+confirm: Callable[[list[str]], str] = min
+
+
+class Lookups:
+    """Observes this process, whose tasks run in home, below the temporary directory folder."""
+
+    def __init__(self, folder: str, home: str, mirror: str) -> None:
+        self._folder, self._home, self._mirror = (os.path.join(path, "") for path in (folder, home, mirror))
+        self._user = os.path.join(os.path.expanduser("~"), "")
+        self._own = (*_SYSTEM, *(p + "/" for p in (sys.prefix, sys.base_prefix, os.environ["MESHNODE_DIR"])))
+        self.placed: set[str] = set()  # the entries of the files argument, with a slash after each directory
+        self.opened: Callable[[str, int], None] = lambda path, flags: None
+        collectors[self] = set()
+
+        def audit(event: str, args: Any) -> None:  # it runs for many events, so it must return quickly
+            if event in _EVENTS:
+                self.look(args[0] or os.curdir, event, args[2] if event == "open" else 0)
+
+        sys.addaudithook(audit)
+        supports = os.supports_fd, os.supports_dir_fd, os.supports_follow_symlinks, os.supports_effective_ids
+        for name in ("stat", "lstat", "access"):
+            setattr(os, name, wrapper := Wrapper(getattr(posix, name), self.look))
+            for functions in supports:
+                functions.update([wrapper] * (wrapper.__wrapped__ in functions))
+
+    def take(self) -> list[str]:
+        """Returns the paths that were missed since the last call."""
+        missed, collectors[self] = collectors[self], set()
+        return sorted(missed)
+
+    def look(self, path: Any, event: str = "", flags: int = 0) -> None:
+        if not (name := self._name(path)) or not _is_task(sys._getframe(1).f_back):
+            return
+        if flags & (os.O_TRUNC | os.O_EXCL) or (flags & os.O_WRONLY and flags & os.O_CREAT):
+            pass  # the task does not want the contents
+        elif not posix.access(path, os.F_OK):
+            self._miss(name)
+        elif event in _LISTINGS and not (name.startswith(("/", "~/")) and _is_listable(path)):
+            self._miss(name + "/")
+        if event == "open":
+            with contextlib.suppress(OSError, EOFError):  # the task's own call reports those
+                self.opened(name, flags)
+
+    def _miss(self, name: str) -> None:
+        if not any(name[: end + 1] in self.placed for end, character in enumerate(name) if character == "/"):
+            for missed in list(collectors.values()):
+                missed.update([name] * (len(missed) < MAX_MISSED))
+
+    def _name(self, path: Any) -> str:
+        """Returns what the program would call a path, or "" if it does not concern the program."""
+        try:
+            full = os.path.join(os.path.abspath(given := os.fsdecode(path)), "")
+        except (TypeError, OSError):  # it is a descriptor, or the working directory has been removed
+            return ""
+        if not given or _NO_PATH.search(given) or (given.endswith(CODE) and not full.startswith(self._home)):
+            return ""
+        if full.startswith(self._home):
+            return full[len(self._home) : -1] or os.curdir
+        if full.startswith(self._mirror):  # next to one of the program's modules
+            return full[len(self._mirror) - 1 : -1]
+        if full.startswith(self._folder) or not os.path.isabs(given):
+            return os.path.relpath(full, self._home)
+        if full.startswith((*self._own, self._user + ".")):
+            return ""
+        return "~/" + full[len(self._user) : -1] if full.startswith(self._user) else full[:-1]
+
+
+class Wrapper:
+    """Stands in for os.stat, os.lstat or os.access. Unlike a function, and like them, it does not bind to a class."""
+
+    def __init__(self, function: Callable[..., Any], look: Callable[[Any], None]) -> None:
+        functools.update_wrapper(self, function)
+        self.__wrapped__, self._look = function, look
+
+    def __call__(self, path: Any, *args: Any, **options: Any) -> Any:
+        result = False
+        try:
+            return (result := self.__wrapped__(path, *args, **options))
+        finally:
+            if result is False and options.get("dir_fd") is None:
+                self._look(path)
+
+    def __reduce__(self) -> Any:
+        return operator.getitem, ([self.__wrapped__], 0)
+
+
+def _is_task(frame: FrameType | None) -> bool:
+    """Reports whether a task wants a path, rather than this package or the import system."""
+    while frame is not None and (module := str(frame.f_globals.get("__name__"))).partition(".")[0] in _HELPERS:
+        if frame.f_code.co_name in _INCIDENTAL:
+            return False
+        frame = frame.f_back
+    return frame is None or module in _RUNNERS or not module.startswith(("meshnode._", "_frozen_importlib"))
+
+
+def _is_listable(path: Any) -> bool:
+    """A sandbox lets a task see that a directory exists, and glob takes the denial for an empty directory."""
+    with contextlib.suppress(OSError):
+        os.close(os.open(path, os.O_RDONLY | os.O_DIRECTORY))
+        return True
+    return False
