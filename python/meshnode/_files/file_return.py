@@ -78,7 +78,8 @@ class Sender:
                 pass  # another thread has just removed it
             except OSError as e:
                 failures[change.path] = str(e.strerror)
-        yield from (Update(SKIP, path) for path in self._changes_above())
+        for path in self._changes_above() if self._above else ():
+            yield Update(SKIP, path)
 
     def send(self, ask: Callable[..., Any]) -> list[str]:
         """Sends the updates to a pool's program, and returns a message for each one that failed."""
@@ -94,7 +95,7 @@ class Sender:
         except OSError as e:
             failures.append(str(e))
         failures += ask("files_update", node_name(), batch) if batch else []
-        return failures + [f"{path}: {reason}" for path, reason in unreadable.items()]
+        return failures + [f"{path}: {reason}" for path, reason in unreadable.items()] if unreadable else failures
 
     def opened(self, path: str, flags: int, ask: Callable[..., Any]) -> None:
         """Notes how a task opens a file below home. Without that, every change counts as a replacement."""

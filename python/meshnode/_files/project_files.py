@@ -148,7 +148,7 @@ class Source:
                     self._versions[path], self._version = self._versions[path] + 1, self._version + 1
                 for path in (self._outdated | changed) - renewed:
                     text = f"warning: {path} has changed, but workers on other machines keep their copy"
-                    report_once((id(self), path), text)
+                    report_once((self.lock, path), text)
                 self._outdated.clear()
             finally:
                 self.lock.release()

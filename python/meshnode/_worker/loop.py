@@ -9,7 +9,7 @@ import pickle
 import queue
 import sys
 import threading
-from time import perf_counter  # a task may patch the module
+from time import perf_counter, sleep  # a task may patch the module
 from typing import Any, Callable, NoReturn
 
 from .._files import file_return, lookups, stray_files
@@ -146,12 +146,17 @@ class Worker:
             done += 1
 
     def _next_call(self) -> bytes | None:
+        while (data := self._parent.calls.get()) == b"":
+            self._return_files(False)
+            self._flush()
+        return data
+
+    def _tick(self) -> None:
+        """Wakes an idle worker with an empty call. Waiting for calls with a timeout would slow each of them."""
         while True:
-            try:
-                return self._parent.calls.get(timeout=_IDLE_SECONDS)
-            except queue.Empty:
-                self._return_files(False)
-                self._flush()
+            sleep(_IDLE_SECONDS)
+            if self._parent.calls.empty():
+                self._parent.calls.put(b"")
 
     def _group(self, number: int) -> bytes:
         self._groups = self._groups or group_runner.Runner(self._link, self._task, self._output.flush)
@@ -173,6 +178,7 @@ class Worker:
             self._lookups.opened = self._opened
             lookups.confirm = lambda paths: self._link.ask("files_confirm", paths)
             self._update_files(0)
+            threading.Thread(target=self._tick, name="meshnode-idle", daemon=True).start()
         if self._welcome.initial:
             initializer, args = unpickling.unpack(self._welcome.initial)
             initializer(*args)
@@ -192,10 +198,10 @@ class Worker:
 
     def _run(self, body: bytes) -> bytes:
         def call() -> Any:
-            start = 1 + NUMBER.size if body[:1] == frames.VERSIONED else 0
-            if start and (version := NUMBER.unpack_from(body, 1)[0]) > self._version:
+            versioned = body[:1] == frames.VERSIONED
+            if versioned and (version := NUMBER.unpack_from(body, 1)[0]) > self._version:
                 self._update_files(version)
-            func, args, kwds = unpickling.unpack(memoryview(body)[start:])
+            func, args, kwds = unpickling.unpack(memoryview(body)[1 + NUMBER.size :] if versioned else body)
             return forks.call(func, args, kwds)
 
         try:
@@ -229,8 +235,8 @@ class Worker:
         while self._left:
             if os.path.exists(os.path.expanduser(path := self._left.pop())):
                 self._link.post("stray", node_name(), [f"{path} (left there)"], [])
-        if self._lookups is not None and (missed := self._lookups.take()):
-            self._link.post("files_missed", missed)
+        if self._lookups is not None and lookups.collectors[self._lookups]:
+            self._link.post("files_missed", self._lookups.take())
 
     def _at_exit(self) -> None:
         if self._link.forked:
