@@ -28,6 +28,20 @@ def in_turn(barrier: Any, path: str, mode: str) -> None:
     write(path, f"{barrier.wait(LIMIT)}\n", mode)
 
 
+def after(barrier: Any, path: str, text: str) -> None:
+    """Writes once the program has acted between two meetings."""
+    barrier.wait(LIMIT)
+    barrier.wait(LIMIT)
+    write(path, text)
+
+
+def number_a_line(barrier: Any) -> None:
+    with open("journal", "a+") as file:
+        file.seek(0)
+        print(len(file.readlines()), file=file)
+    barrier.wait(LIMIT)
+
+
 def write_and_fail(path: str) -> None:
     write(path, "before the error")
     raise KeyError(path)
@@ -88,6 +102,15 @@ class TestReturn(PoolTest):
                 self.assertEqual(sorted(Path("log").read_text().split()), [*"000111", "old"])
         self.assertEqual((self.warned(), os.listdir()), ([], ["log"]))
 
+    def test_journal_that_two_workers_read_causes_a_warning(self) -> None:
+        with meshnode.Pool(1) as pool:
+            pool.map(number_a_line, [meshnode.Barrier(1)] * 2, 1)
+        self.assertEqual((Path("journal").read_text(), self.warned()), ("0\n1\n", []))
+        os.remove("journal")
+        with meshnode.Pool(2) as pool:
+            pool.map(number_a_line, [meshnode.Barrier(2)] * 2, 1)
+        self.assertRegex("".join(self.warned()), "own copy of journal.*a Manager or mesh://")
+
     def test_two_writers_lose_nothing(self) -> None:
         with meshnode.Pool(2) as pool:
             pool.starmap(in_turn, [(meshnode.Barrier(2), "result", "w")] * 2, 1)
@@ -101,9 +124,12 @@ class TestReturn(PoolTest):
         for name in ("sent", "edited", "removed", "unsent", "equal"):
             write(name, name)
         with meshnode.Pool(1, files=["sent", "edited", "removed"]) as pool:
-            pool.apply(int)
+            running = pool.apply_async(after, (barrier := meshnode.Barrier(2), "edited", "equal"))
+            barrier.wait(LIMIT)
             write("edited", "by the program")
-            pool.starmap(write, [(name, "equal") for name in ("sent", "edited", "unsent", "equal")])
+            barrier.wait(LIMIT)
+            running.get(LIMIT)
+            pool.starmap(write, [(name, "equal") for name in ("sent", "unsent", "equal")])
             pool.apply(os.remove, ("removed",))
         self.assertEqual(self.backups(), ["by the program", "unsent"])
         self.assertEqual({path.read_text() for path in Path().glob("[!.]*")}, {"equal"})
@@ -138,7 +164,7 @@ class TestReturn(PoolTest):
         self.assertEqual((process.exitcode, os.listdir(self.outside)), (1, ["project"]))
         self.assertEqual((os.readlink("inside"), Path("real").read_text()), ("real", "text"))
         self.assertEqual(sorted(os.listdir()), ["dangling", "directory", "inside", "outside", "real"])
-        self.assertRegex("".join(self.warned()), r"(?s)links and special files, such as root.*are lost: \.\./above")
+        self.assertRegex("".join(self.warned()), r"are lost: \.\./above, root\. ")
 
     def test_full_disk_fails_the_task_and_keeps_the_file(self) -> None:
         write("result", "old")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import linecache
 import multiprocessing
 import multiprocessing.util
@@ -15,8 +16,8 @@ from typing import Any, Callable, NamedTuple
 
 from .._client import node, placement
 from .._client.session import Options, Session
-from .._files import project_files, stray_files, transfer
-from .._files.file_receiver import Receiver
+from .._files import project_files, transfer
+from .._files.workspaces import Workspaces
 from .._packages import modules, package_source
 from .._pickling import imported, large_results, unpickling, values
 from .._pickling.blob_store import store
@@ -24,8 +25,8 @@ from .._pickling.definitions import Definitions, Packed
 from .._sync import shares
 from .._sync.sync_hosts import Parties
 from .._system.machine import identity, machine, working_directory
-from .._system.output import Relay, report_once
-from .._wire.frames import INLINE, SECONDS, WARM_UP
+from .._system.output import Relay, report, report_once
+from .._wire.frames import INLINE, NUMBER, SECONDS, VERSIONED, WARM_UP
 from .._wire.link import Link
 from .._wire.welcome import Local, Welcome
 from ..errors import MeshError
@@ -40,6 +41,9 @@ Done = Callable[[bool, Any], None]
 
 # Seconds for which a closed pool waits for another worker to start and run its initializer.
 _START_SECONDS = 3
+
+# Seconds for which it waits for its workers to exit and send their last files.
+_EXIT_SECONDS = 10
 
 
 class Settings(NamedTuple):
@@ -96,13 +100,13 @@ class Program:
         self._packages = package_source.Source(sender)
         self._supplier = Supplier(self._packages, sender)
         self._files = project_files.Source(settings.files, sender)
-        self._returned = Receiver(self._files)
+        self._workspaces = Workspaces(self._files)
         self._imported = imported.names_by_module()
         self._grouper = Grouper()
         self._relays: dict[Link, dict[int, Relay]] = {}
-        self._stray = stray_files.Report()
         self._changed = threading.Condition()
         self._initializing: set[Link] = set()
+        self._remote: set[Link] = set()  # the workers that cannot write to this machine's disk
         self._started = 0
         self._open_sessions = 0
         self.needs_here = self._initial.here
@@ -134,14 +138,15 @@ class Program:
             **self._supplier.requests(),
             **self._packages.requests(),
             **self._files.requests(),
-            **self._returned.requests(),
+            **self._workspaces.requests(),
             **store.requests(),
             **large_results.requests,
             **settings.requests,
         }
-        inline: dict[str, Callable[..., None]] = {
+        inline: dict[str, Callable[..., Any]] = {
             "print": self._print,
-            "stray": self._stray.update,
+            "stray": self._workspaces.receiver.report.update,
+            "files_missed": self._workspaces.missed,
             "initialized": self._initialized,
             **self._supplier.inline(),
             **self._grouper.inline(),
@@ -175,8 +180,7 @@ class Program:
 
         Consecutive calls of an equal kind, other than None, are grouped if they prove to be tiny.
         """
-        self._files.warn_if_changed()
-        held, blobs = packed.held, packed.blobs
+        held, blobs, data = packed.held, packed.blobs, self.files_version(session.idle) + packed.data
 
         def answered(reply: bytes, error: BaseException | None) -> None:
             result = load_reply(reply) if error is None else (False, error)
@@ -186,9 +190,13 @@ class Program:
             done(*result)
 
         if kind is None or blobs or self._limit is not None:
-            session.call(INLINE + packed.data, answered, sum(blob.size for blob in blobs))
+            session.call(INLINE + data, answered, sum(blob.size for blob in blobs))
         else:
-            self._grouper.send(session, kind, packed.data, answered)
+            self._grouper.send(session, kind, data, answered)
+
+    def files_version(self, idle: bool) -> bytes:
+        """Returns what must precede a packed task, so that its worker has the current files."""
+        return VERSIONED + NUMBER.pack(version) if (version := self._files.version(idle)) else b""
 
     def wait_for_groups(self) -> None:
         """Waits until no task that was sent can need another call, so that the sessions may finish."""
@@ -209,9 +217,20 @@ class Program:
                 if self._started != started:
                     started, since = self._started, time.monotonic()
 
+    def retire_workers(self) -> None:
+        """Lets idle workers exit while they can still send files. The end of the session would cut them off."""
+        links = self._remote.copy()
+        for link in links:
+            with contextlib.suppress(OSError):  # the session has ended
+                link.post("retire")
+        with self._changed:
+            if not self._changed.wait_for(lambda: links.isdisjoint(self._remote), _EXIT_SECONDS):
+                report(
+                    f"warning: workers have not exited after {_EXIT_SECONDS} s, so files that they write now are lost"
+                )
+
     def report_stray_files(self) -> None:
-        self._stray.warn()
-        self._returned.close()
+        self._workspaces.warn()
 
     def _find(self, get: Callable[[Definitions], Any]) -> Any:
         for definitions in (self._definitions, *self._earlier):
@@ -224,6 +243,8 @@ class Program:
         shares.add_child(name, link)
         with self._changed:
             self._started += 1
+            if where != machine():
+                self._remote.add(link)
             if self._initial.data:
                 self._initializing.add(link)
         link.on_close(lambda: self._left(link))
@@ -281,6 +302,7 @@ class Program:
             self._changed.notify_all()
 
     def _left(self, link: Link) -> None:
+        self._remote.discard(link)
         self._initialized(link)
         self._relays.pop(link, None)
 

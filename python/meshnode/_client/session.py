@@ -121,6 +121,11 @@ class Session:
         """Whether a new call would have to wait for a worker."""
         return len(self._calls) >= self.workers
 
+    @property
+    def idle(self) -> bool:
+        """Whether all calls have been answered."""
+        return not self._calls
+
     def call(self, data: bytes, answered: Answered, blob_bytes: int = 0, wait: bool = True) -> None:
         """Sends a call. With wait, it blocks while too many are pending. answered receives the reply or an error."""
         with self._room:
@@ -146,6 +151,11 @@ class Session:
     def note(self, text: str) -> None:
         """Adds a line to the error with which the session may fail."""
         self._notes = {**self._notes, text: None}
+
+    def drain(self) -> None:
+        """Waits until all calls have been answered or have failed. No other thread may be sending one."""
+        with self._room:
+            self._room.wait_for(lambda: not self._calls)
 
     def finish(self) -> None:
         """Tells the node that no more calls follow. The session ends once all are answered."""

@@ -1,26 +1,38 @@
-"""Warns about files that workers leave next to their working directories, where they are lost."""
+"""Warns about files that tasks leave where they are lost, and about those that they lack."""
 
 from __future__ import annotations
 
 import os
 import time
-from collections.abc import Container
+from collections.abc import Container, Iterable
+from typing import Callable
 
+from .._system import sandbox
 from .._system.output import report
+from .lookups import CODE
 
 # A worker stops looking once it has found this many, since each look lists the changed directories.
 MAX_FILES = 500
 _MAX_NAMED = 20
+
+# The most warnings of one pool or job about paths that tasks lacked.
+_MAX_UNSENT = 5
 
 # A directory can change again without getting a newer timestamp for this long.
 _TIMESTAMP_NS = 50_000_000
 
 
 class Watcher:
-    """Finds the files that a worker has created under a directory, except in its present subdirectories."""
+    """Finds the files that tasks create in this process's directory root, except in its present subdirectories.
 
-    def __init__(self, root: str, ignored: Container[str]) -> None:
-        self._root = root
+    That includes their home directory, which is root itself except in a sandbox. Files are named
+    relative to working, and those under mirror by their paths on the program's machine.
+    """
+
+    def __init__(self, root: str, working: str, mirror: str, ignored: Container[str]) -> None:
+        self._roots = [root, os.environ["HOME"]] if sandbox.active() else [root]
+        self.working = working
+        self._mirror = mirror
         self._ignored = ignored
         self._listings: dict[str, tuple[int, list[str], list[str]]] = {}
         self._found: set[str] = set()
@@ -31,13 +43,22 @@ class Watcher:
         if len(self._found) >= MAX_FILES:
             return None
         found: set[str] = set()
-        waiting = [self._root]
+        waiting = list(self._roots)
         while waiting and len(found) < MAX_FILES:
             files, directories = self._list(waiting.pop())
             found.update(files)
             waiting += directories
         before, self._found = self._found, found
-        return (sorted(found - before), sorted(before - found)) if found != before else None
+        if found == before:
+            return None
+        return sorted(map(self._name, found - before)), sorted(map(self._name, before - found))
+
+    def _name(self, path: str) -> str:
+        if path.startswith(self._mirror + os.sep):
+            return path.removeprefix(self._mirror)
+        if path.startswith(self._roots[0] + os.sep):
+            return os.path.relpath(path, self.working)
+        return "~" + path.removeprefix(self._roots[-1])
 
     def _list(self, directory: str) -> tuple[list[str], list[str]]:
         files: list[str] = []
@@ -63,9 +84,10 @@ class Watcher:
 
 
 class Report:
-    """Collects what the workers of a session have found."""
+    """Collects the lost files of a pool or a job."""
 
-    def __init__(self) -> None:
+    def __init__(self, remedy: str = "Only regular files below the working directory come back.") -> None:
+        self._remedy = remedy
         self._files: dict[object, tuple[str, set[str]]] = {}
 
     def update(self, worker: object, node: str, added: list[str], removed: list[str]) -> None:
@@ -74,14 +96,42 @@ class Report:
         paths.update(added)
 
     def warn(self) -> None:
-        """Prints one warning for each node, and starts over."""
+        """Prints one warning for each node, whose name may be unknown, and starts over."""
         workers, self._files = list(self._files.values()), {}
         for node in sorted({node for node, paths in workers if paths}):
             found = [paths for name, paths in workers if name == node]
-            paths = sorted(set().union(*found))
+            paths = sorted(set().union(*found), key=lambda path: (os.sep + "." in path, path))  # caches come last
             bound = "at least " if any(len(own) >= MAX_FILES for own in found) else ""
             more = f" and {bound}{len(paths) - _MAX_NAMED} more" if len(paths) > _MAX_NAMED else ""
-            report(
-                f"warning: files that workers wrote on {node} are lost: {', '.join(paths[:_MAX_NAMED])}{more}. "
-                "Only files below the working directory come back."
+            where = f" on {node}" if node else ""
+            names = ", ".join(paths[:_MAX_NAMED])
+            report(f"warning: files that tasks wrote{where} are lost: {names}{more}. {self._remedy}")
+
+
+class Unsent:
+    """Warns about the paths from lookups that exist on this machine. remedy says how to send one."""
+
+    def __init__(self, root: str, remedy: Callable[[str], str]) -> None:
+        self._root, self._remedy = root, remedy
+        self._named: set[str] = set()
+
+    def check(self, missed: Iterable[str], known: Iterable[str]) -> str:
+        """Returns one of those paths, or "". known has the files that the tasks got or wrote."""
+        found = [path for path in sorted(missed) if os.access(self._locate(path), os.R_OK)]
+        parts = (path.split("/") for path in (known if found else ()))
+        present = {"/".join(names[:count]) for names in parts for count in range(1, len(names) + 1)}
+        first = ""
+        for path in found:
+            names = sorted(os.listdir(self._locate(path))) if path.endswith("/") else [""]
+            entries = (
+                os.path.normpath(path + n) for n in names if not n.startswith((".", "__")) and not n.endswith(CODE)
             )
+            if unsent := next((entry for entry in entries if entry not in present), ""):
+                first = first or unsent
+                if unsent not in self._named and len(self._named) < _MAX_UNSENT:
+                    self._named.add(unsent)
+                    report(f"warning: a task did not find {unsent}, which was not sent: {self._remedy(unsent)}")
+        return first
+
+    def _locate(self, path: str) -> str:
+        return os.path.join(self._root, os.path.expanduser(path))

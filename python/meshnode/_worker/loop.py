@@ -9,16 +9,17 @@ import pickle
 import queue
 import sys
 import threading
-from time import perf_counter  # a task may patch the module
+from time import perf_counter, sleep  # a task may patch the module
 from typing import Any, Callable, NoReturn
 
-from .._files import file_return, stray_files
+from .._files import file_return, lookups, stray_files
 from .._pickling import blob_cache, large_results, messages, unpickling
 from .._pickling.parcels import Call
 from .._pickling.unpickling import Exit
 from .._sync import shares
 from .._system import sandbox
 from .._system.machine import machine, node_name
+from .._system.output import first_few
 from .._system.streams import take_standard_streams, write_all
 from .._wire import frames
 from .._wire.frames import GROUP, NUMBER, SECONDS, WARM_UP
@@ -32,6 +33,9 @@ _WORK = "work"
 
 # The most files that an error names.
 _MAX_NAMED = 5
+
+# Seconds after which an idle worker sends what the threads and subprocesses of its tasks have written.
+_IDLE_SECONDS = 0.5
 
 # How far a chain of exceptions is followed.
 _MAX_CAUSES = 10
@@ -49,7 +53,8 @@ class Parent:
         self._writing = threading.RLock()  # a signal handler may print while its thread is writing
         self._only: int | None = None  # the one thread that may still write
         self.calls: queue.SimpleQueue[bytes | None] = queue.SimpleQueue()
-        handlers = {**shares.inline, **blob_cache.inline, "signal": _deliver_signal}
+        handlers: dict[str, Callable[..., None]] = {**shares.inline, **blob_cache.inline, "signal": _deliver_signal}
+        handlers["retire"] = lambda link: self.calls.put(None)
         self.link = forks.WorkerLink(lambda part: self._write(frames.MESSAGE, part), handlers)
         self.link.follow_forks()
         if os.environ.pop("MESHNODE_WORKER", "") != frames.RESTARTED:
@@ -96,14 +101,24 @@ class Worker:
         self._mirror = importer.Mirror(os.path.join(self.directory, ".modules"), link.ask)
         os.mkdir(_WORK)
         os.chdir(_WORK)
-        self._watcher = stray_files.Watcher(self.directory, self._mirror.copied)
+        self._watcher = stray_files.Watcher(self.directory, os.getcwd(), self._mirror.root, self._mirror.copied)
         self._files: file_return.Sender | None = None  # set if the tasks run in this worker's own directory
+        self._lookups: lookups.Lookups | None = None  # likewise
+        self._place: Callable[[], set[str]] = set  # copies the paths of the files argument
+        self._version = 0  # of those
+        self._left: set[str] = set()  # files that tasks opened for writing in the home of the node's user
         self._output = Output(link)
         atexit.register(self._at_exit)  # registered first, so it runs last
         self._welcome: Welcome = link.ask("hello", os.getpid(), machine(), sys.prefix)
         self._local = self._welcome.local is not None
         self._failure: bytes | None = None  # the reply for every task, if this worker could not be prepared
         self._groups: group_runner.Runner | None = None
+        if self._welcome.files:
+            from .._files import project_files
+
+            self._watcher.working = project_files.create_home(os.getcwd(), self._welcome.files)
+            self._place = project_files.Copies(self._watcher.working, link.ask).update
+            os.chdir(self._watcher.working)
         startup.apply(link, self._welcome, self._mirror)
 
     def run_task(self, body: bytes) -> bytes:
@@ -120,7 +135,7 @@ class Worker:
             self._flush()
             self._link.post("initialized")
         self._failure, done = failure, 0
-        while done != self._welcome.limit and (data := self._parent.calls.get()) is not None:
+        while done != self._welcome.limit and (data := self._next_call()) is not None:
             if data == WARM_UP:
                 self._parent.reply(self._timed(failure or messages.dumps((True, None)), 0))
                 continue
@@ -129,6 +144,19 @@ class Worker:
             self._flush()
             self._parent.reply(reply)
             done += 1
+
+    def _next_call(self) -> bytes | None:
+        while (data := self._parent.calls.get()) == b"":
+            self._return_files(False)
+            self._flush()
+        return data
+
+    def _tick(self) -> None:
+        """Wakes an idle worker with an empty call. Waiting for calls with a timeout would slow each of them."""
+        while True:
+            sleep(_IDLE_SECONDS)
+            if self._parent.calls.empty():
+                self._parent.calls.put(b"")
 
     def _group(self, number: int) -> bytes:
         self._groups = self._groups or group_runner.Runner(self._link, self._task, self._output.flush)
@@ -145,20 +173,35 @@ class Worker:
     def _prepare(self) -> None:
         """Fetches the paths in the pool's files argument, and runs the pool's initializer."""
         if (home := startup.home) is not None:
-            files = file_return.Sender(home, self._link.ask)
-            if self._welcome.files:
-                from .._files import project_files
-
-                project_files.place(self._welcome.files, home, self._link.ask)
-            files.start()
-            self._files = files
+            self._files = file_return.Sender(home, os.path.join(self.directory, _WORK))
+            self._lookups = lookups.Lookups(self.directory, home, self._mirror.root)
+            self._lookups.opened = self._opened
+            lookups.confirm = lambda paths: self._link.ask("files_confirm", paths)
+            self._update_files(0)
+            threading.Thread(target=self._tick, name="meshnode-idle", daemon=True).start()
         if self._welcome.initial:
             initializer, args = unpickling.unpack(self._welcome.initial)
             initializer(*args)
 
+    def _update_files(self, version: int) -> None:
+        if self._files is not None and self._lookups is not None:
+            try:
+                self._lookups.placed, self._version = self._place(), version
+            finally:
+                self._files.accept()  # an incomplete copy must not go back to the program
+
+    def _opened(self, path: str, flags: int) -> None:
+        if path.startswith("~/") and flags & os.O_CREAT and not sandbox.active():
+            self._left.add(path)
+        elif self._files is not None and not path.startswith(("/", "~/", "../")):
+            self._files.opened(path, flags, self._link.ask)
+
     def _run(self, body: bytes) -> bytes:
         def call() -> Any:
-            func, args, kwds = unpickling.unpack(body)
+            versioned = body[:1] == frames.VERSIONED
+            if versioned and (version := NUMBER.unpack_from(body, 1)[0]) > self._version:
+                self._update_files(version)
+            func, args, kwds = unpickling.unpack(memoryview(body)[1 + NUMBER.size :] if versioned else body)
             return forks.call(func, args, kwds)
 
         try:
@@ -172,7 +215,7 @@ class Worker:
 
     def _return_files(self, raises: bool) -> bytes | None:
         """Sends the files that have changed. If that fails, returns a reply, and prints it unless raises is set."""
-        failures = self._files.send() if self._files is not None else []
+        failures = self._files.send(self._link.ask) if self._files is not None else []
         if not failures:
             return None
         from ..errors import MeshError
@@ -188,19 +231,23 @@ class Worker:
         self._output.flush()
         changes = self._watcher.changes()
         if changes is not None:
-            self._link.post("stray", node_name(), *([self._describe(path) for path in paths] for paths in changes))
-
-    def _describe(self, path: str) -> str:
-        original = self._mirror.original(path)
-        return original if original != path else os.path.relpath(path, os.path.join(self.directory, _WORK))
+            self._link.post("stray", node_name(), *changes)
+        while self._left:
+            if os.path.exists(os.path.expanduser(path := self._left.pop())):
+                self._link.post("stray", node_name(), [f"{path} (left there)"], [])
+        if self._lookups is not None and lookups.collectors[self._lookups]:
+            self._link.post("files_missed", self._lookups.take())
 
     def _at_exit(self) -> None:
         if self._link.forked:
             return
+        if self._files is not None:
+            file_return.flush_open_files()
         if self._link.closed:  # only standard error may still reach the program
-            if self._files is not None and (lost := self._files.pending()):
-                text = f"meshnode: warning: {lost[0]} was written on {node_name()} after the last task, and is lost\n"
-                os.write(2, os.fsencode(text))
+            lost = (self._files.pending() if self._files else []) + (self._watcher.changes() or [[]])[0]
+            if lost:
+                text = f"files that were written on {node_name()} after the last task are lost"
+                os.write(2, os.fsencode(f"meshnode: warning: {text}: {first_few(lost, _MAX_NAMED)}\n"))
             return
         self._output.flush_c_streams()
         with contextlib.suppress(LinkClosedError):
