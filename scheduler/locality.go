@@ -119,11 +119,21 @@ func (s *Steward) localTasks(now time.Time, keys []protocol.Key, eligible []Node
 	s.sortByLoad(open, held)
 	for i, n := range open {
 		local := slices.DeleteFunc(slices.Clone(keys), func(k protocol.Key) bool { return !slices.Contains(s.locality.located(k), n.ID) })
-		if len(local) > 0 && survey(s, now, local[0], eligible).admits(n.ID) {
+		if local = s.locality.fewestHolders(local); len(local) > 0 && survey(s, now, local[0], eligible).admits(n.ID) {
 			return local, open[i : i+1]
 		}
 	}
 	return nil, nil
+}
+
+// fewestHolders returns the tasks that the fewest nodes hold. They go first, so that the tasks that remain
+// at the end can run on whichever node is idle.
+func (l *locality) fewestHolders(keys []protocol.Key) []protocol.Key {
+	fewest := math.MaxInt
+	for _, k := range keys {
+		fewest = min(fewest, len(l.located(k)))
+	}
+	return slices.DeleteFunc(keys, func(k protocol.Key) bool { return len(l.located(k)) > fewest })
 }
 
 // sameHolders returns the tasks that have the same holders as the first, so that one offer suits them all.
