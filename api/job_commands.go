@@ -87,4 +87,6 @@ type Retried struct {
 	// they continue from it. Neither is set if RetrySpec.Resume is false.
 	Checkpoints int  `json:"checkpoints,omitempty"`
 	Resumed     bool `json:"resumed,omitempty"`
+	// Without lists the dependencies that were removed or have expired, whose files the retry lacks.
+	Without []protocol.CID `json:"without,omitempty"`
 }

@@ -93,6 +93,11 @@ func scriptsPassFiles(t *testing.T, a *process) {
 	write(t, filepath.Join(dir, "data", "x"), "")
 	a.expect(dir, 0, "", "submit", "--name", "train", "--return", "model", "--", "echo new >model; echo forgotten >notes")
 	wantText(t, "the dependent's input", a.expect(dir, 0, "", "submit", "--wait", "--after", "train", "--", "cat", "model"), "new")
+	failed := a.expect(dir, 0, "", "submit", "--after", "train", "--file", "model", "--", `cat model; [ -e "$MESHNODE_CHECKPOINT" ] || { touch "$MESHNODE_CHECKPOINT"; exit 1; }`)
+	a.expect(dir, 1, "failed", "job", "wait", failed)
+	if out := a.must("job", "result", a.expect(dir, 0, "", "job", "retry", "--wait", failed)); strings.Contains(out, "old") {
+		t.Errorf("a retry read the submitter's copy: %q", out)
+	}
 	a.expect(dir, 0, "--leftovers", "job", "result", "train", "--files", "mesh:/trained")
 	wantText(t, "the file in the tree", a.must("cat", "/trained/model"), "new\n")
 	a.expect(dir, 0, "fetched 1 file", "job", "result", "train", "--leftovers", "--files", "rest")

@@ -57,6 +57,9 @@ func Retry(ctx context.Context, c *localapi.Client, job protocol.CID, o RetryOpt
 	} else if retried.Checkpoints > 0 {
 		fmt.Fprintf(stderr, "meshnode: ignoring %s, because a file was replaced; to resume instead, cancel the new job and pass --resume\n", saved)
 	}
+	for _, gone := range retried.Without {
+		fmt.Fprintf(stderr, "meshnode: warning: job %s was removed or has expired, so the retry lacks any files that it returned\n", gone)
+	}
 	if o.JSON {
 		err = render.JSONLine(stdout, retried)
 	} else {

@@ -130,7 +130,6 @@ func (s *FileSet) Share(fill func(*fileset.TarWriter) error) (protocol.CID, erro
 }
 
 // Glob implements bundle.Sharer.
-func (s *FileSet) Glob(pattern string) ([]api.FileInfo, error) {
-	files, _, err := meshfs.Glob(s.ctx, s.client.Tree(), pattern)
-	return files, err
+func (s *FileSet) Glob(pattern string) (files []api.FileInfo, links int, err error) {
+	return meshfs.Glob(s.ctx, s.client.Tree(), pattern)
 }

@@ -15,6 +15,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -40,7 +41,8 @@ type Receiver struct {
 	Existing Existing
 
 	written  map[string]bool
-	backups  string // their directory, once there is one
+	links    map[string]bool // those of written that were links
+	backups  string          // their directory, once there is one
 	replaced versions
 	repeated versions
 }
@@ -55,6 +57,9 @@ type versions struct {
 // modification time and with its mode less the umask. Saw may be nil. It reports whether the command got
 // the given version of the file as an input.
 func (r *Receiver) Create(f shellcmd.File, to string, saw func(fs.FileInfo) bool) (io.WriteCloser, error) {
+	if err := r.checkPath(f, to); err != nil {
+		return nil, err
+	}
 	if f.Folder {
 		return nil, os.MkdirAll(to, 0o777)
 	}
@@ -76,6 +81,10 @@ func (r *Receiver) Create(f shellcmd.File, to string, saw func(fs.FileInfo) bool
 		if !staysInside(f, dir) {
 			return nil, fmt.Errorf("cannot write the returned link %s: its target %q would lead elsewhere here", to, f.Link)
 		}
+		if r.links == nil {
+			r.links = map[string]bool{}
+		}
+		r.links[filepath.Clean(to)] = true
 		return nil, p.commit(os.Symlink(f.Link, p.temp))
 	}
 	mode := os.FileMode(0o666)
@@ -90,6 +99,20 @@ func (r *Receiver) Create(f shellcmd.File, to string, saw func(fs.FileInfo) bool
 		return nil, err
 	}
 	return p, nil
+}
+
+// checkPath keeps a worker from writing through its own links. Their targets are checked for the place where
+// they arrive, which a backup changes.
+func (r *Receiver) checkPath(f shellcmd.File, to string) error {
+	if slices.Contains(strings.Split(f.Name+"/"+f.Link, "/"), bundle.BackupDir) {
+		return fmt.Errorf("cannot write the returned file %s: the name %s is reserved", to, bundle.BackupDir)
+	}
+	for dir := filepath.Dir(filepath.Clean(to)); len(r.links) > 0 && dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if r.links[dir] {
+			return fmt.Errorf("cannot write the returned file %s: %s was returned as a link", to, dir)
+		}
+	}
+	return nil
 }
 
 // staysInside reports whether a link in dir leads to the returned file that its target names. The worker

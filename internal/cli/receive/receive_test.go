@@ -64,7 +64,7 @@ func TestLinksStayInside(t *testing.T) {
 		ok           bool
 	}{
 		{"a/link", "../b", true}, {"self", ".", true}, {"absolute", "/etc", false}, {"a/up", "../..", false},
-		{"detour", "self/../x", false}, {"self/through", "../x", false},
+		{"detour", "self/../x", false}, {"self/through", "../x", false}, {"self/file", "", false}, {"backups", ".meshnode-backup", false},
 	} {
 		if _, err := r.Create(shellcmd.File{Name: c.name, Link: c.target}, filepath.Join(r.Dir, c.name), nil); (err == nil) != c.ok {
 			t.Errorf("%+v: %v", c, err)

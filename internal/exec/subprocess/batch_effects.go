@@ -35,11 +35,14 @@ func (s *server) noteEffects(t *childTask, e *shellcmd.Command, returned map[str
 		limit = maxLeftovers
 	}
 	var left []leftover
-	for _, name := range s.dir.Changed(returned, limit) {
+	changed, complete := s.dir.Changed(returned, limit)
+	for _, name := range changed {
 		left = append(left, leftover{filepath.Join(spec.Folder, name), fromWorkDir(e, name)})
 	}
 	if home := sandbox.HomeDir(spec.Folder); spec.Sandbox != nil {
-		for _, name := range workspace.Created(home, limit) {
+		created, all := workspace.Created(home, limit)
+		complete = complete && all
+		for _, name := range created {
 			left = append(left, leftover{filepath.Join(home, name), "~/" + name})
 		}
 	}
@@ -48,7 +51,7 @@ func (s *server) noteEffects(t *childTask, e *shellcmd.Command, returned map[str
 		end.Removed = append(end.Removed, strings.ToValidUTF8(fromWorkDir(e, name), "?"))
 	}
 	if len(left) > 0 && spec.Leftovers.Path != "" {
-		end.Kept = s.keepLeftovers(t, e, left)
+		end.Kept = s.keepLeftovers(t, e, left, complete)
 	}
 }
 
@@ -66,8 +69,8 @@ func shownNames(files []leftover) (names []string) {
 }
 
 // keepLeftovers writes a report with the files that fit, and reports whether there are any. The report's
-// outcome names the first of the others.
-func (s *server) keepLeftovers(t *childTask, e *shellcmd.Command, left []leftover) (kept bool) {
+// outcome names the first of the others. Complete means that left lists all that there are.
+func (s *server) keepLeftovers(t *childTask, e *shellcmd.Command, left []leftover, complete bool) (kept bool) {
 	to := t.spec.Leftovers
 	file, err := os.OpenFile(to.Path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -87,7 +90,12 @@ func (s *server) keepLeftovers(t *childTask, e *shellcmd.Command, left []leftove
 			if _, err := r.entry(shellcmd.Return{}, shellcmd.Describe(name, info), f.local, info); err != nil {
 				return err
 			}
-			to.Limit -= info.Size()
+			if to.Limit -= info.Size(); !r.sent[f.local] {
+				dropped = append(dropped, f)
+			}
+		}
+		if !complete {
+			dropped = append(dropped, leftover{name: "those after " + left[len(left)-1].name})
 		}
 		return r.w.End(&shellcmd.Outcome{Seq: e.Seq, Left: shownNames(dropped)})
 	})

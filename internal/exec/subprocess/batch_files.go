@@ -17,18 +17,22 @@ const maxMissing = 16
 
 // returner adds a command's files to its report.
 type returner struct {
-	root    string // the directory that the names are relative to
-	dir     *workspace.Dir
-	links   bool // the report may hold links
-	w       *shellcmd.ReportWriter
-	sent    map[string]bool // by name in root
-	missing []string
+	root string // the directory that the names are relative to
+	// untouched reports whether the command has left an entry as it was.
+	untouched func(name string, info fs.FileInfo) bool
+	links     bool // the report may hold links
+	w         *shellcmd.ReportWriter
+	sent      map[string]bool // by name in root
+	missing   []string
 }
 
 // returnFiles adds the requested files below root to the report, and notes those that are missing. It
 // returns the names of those that it has added.
 func returnFiles(e *shellcmd.Command, root string, dir *workspace.Dir, w *shellcmd.ReportWriter, end *shellcmd.Outcome) (map[string]bool, error) {
-	r := &returner{root: root, dir: dir, links: e.Patterns, w: w, sent: map[string]bool{}}
+	r := &returner{root: root, untouched: dir.Untouched, links: e.Patterns, w: w, sent: map[string]bool{}}
+	if root != dir.Path() { // a directory of the node
+		r.untouched = func(_ string, info fs.FileInfo) bool { return workspace.ChangedBefore(info, end.Started) }
+	}
 	for i, name := range e.Returns {
 		from, as := e.Return(i), e.ReportedAs(i).Base
 		info, err := os.Stat(r.local(name))
@@ -68,7 +72,7 @@ func (r *returner) tree(from shellcmd.Return, as, name string, info fs.FileInfo)
 		if workspace.IsCache(name) && !strings.HasPrefix(from.Glob, path.Base(name)[:1]) {
 			return false, nil
 		}
-		selected = selected && !r.dir.Untouched(name, info)
+		selected = selected && !r.untouched(name, info)
 	}
 	if selected {
 		if found, err = r.entry(from, shellcmd.Describe(as+rest, info), name, info); err != nil {
@@ -136,5 +140,5 @@ func (r *returner) goesWith(from shellcmd.Return, target string) bool {
 		return false
 	}
 	info, err := os.Lstat(r.local(target))
-	return from.Glob == "" || err == nil && !r.dir.Untouched(target, info)
+	return from.Glob == "" || err == nil && !r.untouched(target, info)
 }

@@ -129,8 +129,10 @@ func (s *server) listen() {
 			close(t.input)
 		case kind == frameStop && !isClosed(t.stop):
 			close(t.stop)
-		case kind == frameStop && !isClosed(t.kill):
-			close(t.kill)
+		case kind == frameStop:
+			if !isClosed(t.kill) {
+				close(t.kill)
+			}
 		case kind == frameSaved && len(t.saved) == 0:
 			t.saved <- struct{}{}
 		default:

@@ -178,7 +178,9 @@ func (t *task) watch(ctx context.Context) {
 			evicted, leave = t.joinBudget()
 			defer leave()
 		case err := <-evicted:
-			t.stop(err)
+			if t.stop(err); t.run.Program.Errands { // the node needs the memory now
+				t.tell(frameStop)
+			}
 			return
 		case <-timer.C:
 			t.stop(late)

@@ -16,7 +16,8 @@ import (
 // taskDir is a child's workspace, and what the sources of its files have to report.
 type taskDir struct {
 	workspace.Dir
-	warnings []string // of the shared files
+	warnings []string        // of the shared files
+	after    map[string]bool // the names of those that earlier jobs returned
 }
 
 // fill provides the directory of a command with its files. It reads those that the command lists from in.
@@ -29,7 +30,13 @@ func (d *taskDir) fill(spec *taskSpec, e *shellcmd.Command, in io.Reader) error 
 		return err
 	}
 	for _, f := range e.Files {
-		if err := d.Add(f, in); err != nil {
+		var err error
+		if d.after[f.Name] {
+			_, err = io.CopyN(io.Discard, in, f.Size)
+		} else {
+			err = d.Add(f, in)
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -57,7 +64,13 @@ func (d *taskDir) list(spec *taskSpec, e *shellcmd.Command) ([]workspace.File, e
 	if err != nil {
 		return nil, err
 	}
-	d.warnings = after.Warnings
+	d.warnings, d.after = after.Warnings, nil
+	if len(after.Files) > 0 {
+		d.after = map[string]bool{}
+	}
+	for _, f := range after.Files {
+		d.after[f.Name] = true
+	}
 	return slices.Concat(files, set.Files, after.Files), nil
 }
 

@@ -19,7 +19,7 @@ import (
 type cache struct {
 	dir, suffix string
 	capacity    int
-	limit       int64 // maximum size of one file
+	limit       int64 // maximum size of one file, or of all unused sources
 
 	mu      sync.Mutex
 	cleared bool // files left by an earlier process, possibly incomplete, were removed
@@ -30,8 +30,9 @@ type cache struct {
 type cacheEntry struct {
 	token chan struct{} // a one-token semaphore; its holder may fetch the file
 	ready bool          // guarded by the token
-	users int           // users and used are guarded by cache.mu
+	users int           // users, used and size are guarded by cache.mu
 	used  int64
+	size  int64 // of a source
 }
 
 func newCache(dir, suffix string, keep int, limit int64) *cache {
@@ -51,10 +52,29 @@ func (k *cache) fetchSource(ctx context.Context, c protocol.CID, fill func(*work
 			err = fill(source)
 		}
 		if err == nil {
+			k.setSize(c, source.Size())
 			return source.Save()
 		}
 		return errors.Join(err, os.RemoveAll(dir))
 	})
+}
+
+func (k *cache) setSize(c protocol.CID, size int64) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.entries[c].size = size
+}
+
+// isOverfull reports whether there are too many entries, or unused sources take more than the limit. The
+// last of those may stay, however large it is. The caller holds mu.
+func (k *cache) isOverfull() bool {
+	unused, size := 0, int64(0)
+	for _, e := range k.entries {
+		if e.users == 0 && e.size > 0 {
+			unused, size = unused+1, size+e.size
+		}
+	}
+	return len(k.entries) > k.capacity || unused > 1 && size > k.limit
 }
 
 // provide returns the absolute path of an entry, which load creates if necessary.
@@ -111,7 +131,7 @@ func (k *cache) release(e *cacheEntry) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	e.users--
-	for len(k.entries) > k.capacity {
+	for k.isOverfull() {
 		var oldest protocol.CID
 		for c, e := range k.entries {
 			if e.users == 0 && (!oldest.Defined() || e.used < k.entries[oldest].used) {

@@ -151,7 +151,7 @@ func NewRunner(cfg Config) *Runner {
 		splits:  storage.NewSplits(),
 
 		binaries: newCache(filepath.Join(cfg.Dir, "binaries"), "", keepBinaries, maxFile),
-		sets:     newCache(filepath.Join(cfg.Dir, "sets"), "", keepSets, 0),
+		sets:     newCache(filepath.Join(cfg.Dir, "sets"), "", keepSets, maxFile),
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/meshnode/meshnode/internal/disk"
 )
@@ -28,6 +29,11 @@ func (d *Dir) Untouched(name string, now fs.FileInfo) bool {
 	}
 }
 
+// ChangedBefore reports whether a file has certainly not changed since the given time.
+func ChangedBefore(info fs.FileInfo, t time.Time) bool {
+	return disk.ChangeTime(info).Before(t.Add(-clockTick))
+}
+
 // IsCache reports whether an entry of a task's directory or home is likely a tool's own state. The two
 // are often the same, and tools keep hidden files there.
 func IsCache(name string) bool {
@@ -35,13 +41,15 @@ func IsCache(name string) bool {
 }
 
 // Changed returns the first entries that the task created or changed, except for those that are in
-// returned. A new directory counts only if it is empty, because otherwise its entries say more.
-func (d *Dir) Changed(returned map[string]bool, limit int) (names []string) {
-	examined := 0
+// returned. A new directory counts only if it is empty, because otherwise its entries say more. Complete
+// reports that there are no others.
+func (d *Dir) Changed(returned map[string]bool, limit int) (names []string, complete bool) {
+	examined, complete := 0, true
 	_ = filepath.WalkDir(d.path, func(local string, entry fs.DirEntry, err error) error {
 		name := filepath.ToSlash(strings.TrimPrefix(local[len(d.path):], string(filepath.Separator)))
 		switch {
 		case examined > maxChanged || len(names) == limit:
+			complete = false
 			return fs.SkipAll
 		case err != nil || name == "" || returned[name]:
 			return nil
@@ -58,7 +66,7 @@ func (d *Dir) Changed(returned map[string]bool, limit int) (names []string) {
 		}
 		return nil
 	})
-	return names
+	return names, complete
 }
 
 func isEmpty(dir string) bool {
@@ -67,7 +75,9 @@ func isEmpty(dir string) bool {
 }
 
 // Created is like Dir.Changed for a directory that was empty.
-func Created(dir string, limit int) []string { return (&Dir{path: dir}).Changed(nil, limit) }
+func Created(dir string, limit int) (names []string, complete bool) {
+	return (&Dir{path: dir}).Changed(nil, limit)
+}
 
 // Removed returns the first inputs that the task removed or renamed.
 func (d *Dir) Removed(limit int) (names []string) {

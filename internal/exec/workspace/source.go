@@ -45,6 +45,14 @@ func (s *Source) Create(f shellcmd.File) (io.WriteCloser, error) {
 	return create(filepath.Join(s.dir, name), f.Exec)
 }
 
+// Size returns the total size of the files.
+func (s *Source) Size() (n int64) {
+	for _, f := range s.Files {
+		n += f.Size
+	}
+	return n
+}
+
 // Save makes the source ready for ReadSource.
 func (s *Source) Save() error {
 	index, err := create(filepath.Join(s.dir, indexFile), false)

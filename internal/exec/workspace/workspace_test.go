@@ -126,7 +126,11 @@ func TestChanges(t *testing.T) {
 	cmd := exec.Command("sh", "-c", "echo >>plain; rm dir/ref; mkdir -p new/full hollow .cache; touch new/full/f returned .cache/x")
 	cmd.Dir = s.Path()
 	must(t, cmd.Run())
-	if got := fmt.Sprint(s.Changed(map[string]bool{"returned": true}, 9), s.Removed(9)); got != "[hollow new/full/f plain] [dir/ref]" {
+	changed, complete := s.Changed(map[string]bool{"returned": true}, 9)
+	if _, all := s.Changed(nil, 2); all || !complete {
+		t.Errorf("a list of two is complete: %v, and the whole one: %v", all, complete)
+	}
+	if got := fmt.Sprint(changed, s.Removed(9)); got != "[hollow new/full/f plain] [dir/ref]" {
 		t.Errorf("the changes are %s", got)
 	}
 }

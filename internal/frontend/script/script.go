@@ -71,7 +71,12 @@ type Job struct {
 }
 
 // Saw is like bundle.Packed.Saw for the name under which a task reports a file.
-func (j *Job) Saw(name string) func(fs.FileInfo) bool { return j.packed.Saw(path.Join(j.dir, name)) }
+func (j *Job) Saw(name string) func(fs.FileInfo) bool {
+	if len(j.Spec.After) > 0 { // the task may have got another job's version instead
+		return nil
+	}
+	return j.packed.Saw(path.Join(j.dir, name))
+}
 
 // Build writes the job's commands and files to set, which must stay open until the job is submitted.
 // It calls warn for files that it cannot send.

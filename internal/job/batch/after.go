@@ -15,6 +15,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
+	"github.com/meshnode/meshnode/internal/job/client"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -32,7 +33,7 @@ func (s *Service) Returned(ctx context.Context, jobs []protocol.CID, to *workspa
 	}
 	for _, id := range jobs {
 		switch err := s.extractReturned(ctx, id, create); {
-		case errors.Is(err, api.ErrUnknownJob):
+		case isGone(err):
 			to.Warnings = append(to.Warnings, fmt.Sprintf("job %s was removed or has expired, so the script lacked any files that it returned", id))
 		case errors.As(err, new(*fs.PathError)): // of this node's disk
 			return err
@@ -44,6 +45,25 @@ func (s *Service) Returned(ctx context.Context, jobs []protocol.CID, to *workspa
 		to.Warnings = append(to.Warnings, fmt.Sprintf("several commands before the script returned %q, and it got the last one's version", repeated))
 	}
 	return nil
+}
+
+// isGone reports whether err is for a job that was removed or has expired.
+func isGone(err error) bool { return errors.Is(err, api.ErrUnknownJob) && !client.MayReturn(err) }
+
+// remainingDependencies returns the jobs that a retry of j must wait for, and those that are gone. A job
+// that ran has met its dependencies, but a script needs their files again.
+func (s *Service) remainingDependencies(ctx context.Context, j *job) (after, gone []protocol.CID) {
+	if j.state.Executions == 0 {
+		return j.manifest.After, nil
+	}
+	for _, id := range j.manifest.After {
+		if _, err := s.Jobs.State(ctx, id); j.manifest.Policy.Script && isGone(err) {
+			gone = append(gone, id)
+		} else if j.manifest.Policy.Script {
+			after = append(after, id)
+		}
+	}
+	return after, gone
 }
 
 func (s *Service) extractReturned(ctx context.Context, id protocol.CID, create shellcmd.CreateFunc) error {

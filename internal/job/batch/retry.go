@@ -71,13 +71,14 @@ func (s *Service) retry(ctx context.Context, j *job, spec api.RetrySpec) (api.Re
 		return api.Retried{}, err
 	}
 	m.Inputs, m.Name = append(m.Inputs, m.Retry.Kept), retryName(m.Name, recent.Jobs)
-	if len(spec.After) > 0 || j.state.Executions > 0 { // a job that ran has met its dependencies
-		m.After = spec.After
+	var gone []protocol.CID
+	if m.After = spec.After; len(m.After) == 0 {
+		m.After, gone = s.remainingDependencies(ctx, j)
 	}
 	if spec.Memory > 0 {
 		m.Limits.Memory, m.Limits.Elastic, m.Require.Memory = spec.Memory, false, spec.Memory
 	}
-	out := api.Retried{Commands: len(tasks), Kept: len(all) - len(tasks), Replaced: edit.replaced()}
+	out := api.Retried{Commands: len(tasks), Kept: len(all) - len(tasks), Replaced: edit.replaced(), Without: gone}
 	release, err := s.resume(ctx, j, tasks, spec.Resume, &m, &out)
 	if err != nil {
 		return api.Retried{}, err

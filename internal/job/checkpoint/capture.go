@@ -35,6 +35,7 @@ type capture struct {
 	stdoutBefore int64 // its length at the moment of the capture
 	stdout       int64 // when the checkpoint had settled
 	stdoutAfter  int64 // a while later
+	stdoutAhead  bool  // some of it arrived well after the checkpoint was written
 }
 
 // output is a file that the script returns.
@@ -150,5 +151,5 @@ func (c *capture) doubts() (names []string) {
 
 // isAhead reports whether the script may have moved on before the capture was taken.
 func (c *capture) isAhead() bool {
-	return slices.ContainsFunc(c.outputs, func(o output) bool { return o.ahead })
+	return c.stdoutAhead || slices.ContainsFunc(c.outputs, func(o output) bool { return o.ahead })
 }

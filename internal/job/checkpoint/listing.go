@@ -150,18 +150,17 @@ func (d *scriptDir) state() (files listing, temporary bool, err error) {
 	}
 	err = d.walk(shellcmd.CheckpointDir, add)
 	for _, e := range files { // only those so far
-		target := path.Join(path.Dir(e.Name), e.Link)
-		if e.Link != "" && !path.IsAbs(e.Link) && shellcmd.Inside(target) && !strings.HasPrefix(target+"/", shellcmd.CheckpointDir+"/") {
+		if target, inside := e.target(); inside {
 			err = cmp.Or(err, d.walk(target, add))
 		}
 	}
 	return files, temporary, err
 }
 
-// outputs lists what the script has written of the files that it returns.
+// outputs lists what the script has written of the files that it returns, and of those that they link to.
 func (d *scriptDir) outputs() (files listing, err error) {
-	for _, r := range d.Returns {
-		err = cmp.Or(err, d.walk(r.Root(), func(e entry) (bool, error) {
+	add := func(r shellcmd.Return) error {
+		return d.walk(r.Root(), func(e entry) (bool, error) {
 			if e.Name == shellcmd.CheckpointDir || r.Glob != "" && r.Glob[0] != '.' && workspace.IsCache(e.Name) {
 				return false, nil
 			}
@@ -172,9 +171,24 @@ func (d *scriptDir) outputs() (files listing, err error) {
 				return false, errTooLarge
 			}
 			return true, nil
-		}))
+		})
+	}
+	for _, r := range d.Returns {
+		err = cmp.Or(err, add(r))
+	}
+	for _, e := range files { // only those so far
+		target, inside := e.target()
+		if inside && !slices.ContainsFunc(d.Returns, func(r shellcmd.Return) bool { _, selected := r.Match(target); return selected }) {
+			err = cmp.Or(err, add(shellcmd.Return{Base: target}))
+		}
 	}
 	return files, err
+}
+
+// target returns what a link leads to, and whether that is in the script's directory but not its checkpoint.
+func (e entry) target() (name string, inside bool) {
+	name = path.Join(path.Dir(e.Name), e.Link)
+	return name, e.Link != "" && !path.IsAbs(e.Link) && shellcmd.Inside(name) && !strings.HasPrefix(name+"/", shellcmd.CheckpointDir+"/")
 }
 
 // isWritten reports whether an entry may be more than an input.

@@ -99,6 +99,7 @@ func (v *saver) extract(ctx context.Context, root protocol.CID, to *workspace.So
 		return to.Create(f)
 	})
 	if archive, notFile := storage.NewFile(ctx, v.cfg.Store, root); notFile == nil {
+		doubts.WriteString("all of them, which an earlier release did not save")
 		err = fileset.ReadTar(archive, func(e fileset.Entry, content io.Reader) error { return create.Copy(e.File, content) })
 	} else {
 		err = fileset.Extract(ctx, v.cfg.Store, root, create)

@@ -133,7 +133,7 @@ func (v *saver) observe() error {
 	case c == nil || !c.state.sameState(state) || v.hasClosed(c):
 		stdout := v.spool.size()
 		if v.pending, err = v.dir.capture(state, temporary, v.stored); err == nil {
-			v.pending.stdoutBefore = stdout
+			v.pending.stdoutBefore, v.pending.stdoutAhead = stdout, v.spool.wroteAfter(state.changed().Add(quietFile))
 		}
 	case c.settled.IsZero():
 		err = v.dir.settle(c)
@@ -251,7 +251,7 @@ func (v *saver) commit(ctx context.Context) error {
 // complete stores a snapshot's file set, with the standard output and the doubts.
 func (v *saver) complete(ctx context.Context, s snapshot) (r record, err error) {
 	doubts := slices.Concat(v.doubts, s.doubts())
-	if s.stdoutBefore != max(s.stdout, s.stdoutAfter) || v.spool.failure() != nil {
+	if s.stdoutAhead || s.stdoutBefore != max(s.stdout, s.stdoutAfter) || v.spool.failure() != nil {
 		doubts = append(doubts, "its standard output")
 	}
 	doubts = slices.Compact(slices.Sorted(slices.Values(doubts)))

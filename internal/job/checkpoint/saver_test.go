@@ -82,6 +82,15 @@ func TestOutputsAreThoseOfTheCheckpoint(t *testing.T) {
 	}
 }
 
+func TestOutputBehindALinkIsSaved(t *testing.T) {
+	resume(t, func(s *script) {
+		jobtest.Must(s.t, os.Symlink("run-7", s.path("rows")))
+		s.row("1")
+		s.checkpoint("1")
+		s.exit()
+	}, func(s *script) { s.want("1", "1", false) })
+}
+
 func TestRewrittenOutputIsNotTakenForAPrefix(t *testing.T) {
 	resume(t, func(s *script) {
 		s.row(strings.Repeat("1", 3*tailSize))

@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"sync"
+	"time"
 
 	"github.com/meshnode/meshnode/internal/dataflow/shuffle"
 )
@@ -21,7 +22,8 @@ type spool struct {
 	mu      sync.Mutex
 	file    *os.File // nil until the first write
 	written int64
-	err     error // why it lacks the rest
+	last    time.Time // of the latest write
+	err     error     // why it lacks the rest
 }
 
 // Write implements io.Writer. It never fails, because a script must run even if it cannot be saved.
@@ -37,7 +39,7 @@ func (s *spool) Write(p []byte) (int, error) {
 	if s.err == nil {
 		var n int
 		n, s.err = s.file.Write(p)
-		s.written += int64(n)
+		s.written, s.last = s.written+int64(n), time.Now()
 	}
 	return len(p), nil
 }
@@ -46,6 +48,13 @@ func (s *spool) size() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.written
+}
+
+// wroteAfter reports whether output has arrived after a time.
+func (s *spool) wroteAfter(t time.Time) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.last.After(t)
 }
 
 func (s *spool) failure() error {

@@ -60,6 +60,12 @@ func (e *unknownJobError) Error() string {
 
 func (e *unknownJobError) Unwrap() error { return api.ErrUnknownJob }
 
+// MayReturn reports whether err is for an unknown job that a node which is slow or offline may know.
+func MayReturn(err error) bool {
+	var unknown *unknownJobError
+	return errors.As(err, &unknown) && (inconclusive(err) || len(unknown.offline) > 0)
+}
+
 // inconclusive reports whether a job is unknown only because some nodes did not respond.
 func inconclusive(err error) bool {
 	var unknown *unknownJobError

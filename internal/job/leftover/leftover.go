@@ -42,6 +42,8 @@ const (
 	MaxRun    = 1 << 30
 	MaxNode   = 4 << 30
 	diskShare = 10
+	// maxReports limits the runs whose files a worker keeps.
+	maxReports = 1000
 	// sweepEvery is how often a worker looks for files that have expired, or whose job was removed.
 	sweepEvery = 10 * time.Minute
 	// chunkSize limits the content of a response.
@@ -133,7 +135,6 @@ func (s *Service) reports() (all []fs.FileInfo) {
 func (s *Service) evict() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	const maxReports = 1000
 	room := s.room()
 	for i, info := range s.reports() {
 		if room -= info.Size(); i > 0 && room < 0 || i >= maxReports || time.Since(info.ModTime()) > KeepFor {

@@ -156,7 +156,14 @@ func expand(paths []Path) (out []Path, err error) {
 			out = append(out, p)
 			continue
 		}
-		names, _ := doublestar.Glob(os.DirFS(local+"."), path.Clean(remote.Glob), doublestar.WithNoHidden(), doublestar.WithNoFollow())
+		options := []doublestar.GlobOption{doublestar.WithNoHidden(), doublestar.WithNoFollow(), doublestar.WithFailOnIOErrors()}
+		if strings.Contains(remote.Glob, "**") { // a directory would bring its hidden files along
+			options = append(options, doublestar.WithFilesOnly())
+		}
+		names, err := doublestar.Glob(os.DirFS(local+"."), path.Clean(remote.Glob), options...)
+		if err != nil && !errors.Is(err, doublestar.ErrBadPattern) {
+			return nil, fmt.Errorf("expanding %q: %w", p.Local, err)
+		}
 		if len(names) == 0 {
 			return nil, fmt.Errorf("%q is neither a file nor a pattern that matches one: %w", p.Local, fs.ErrNotExist)
 		}

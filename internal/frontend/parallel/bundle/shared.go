@@ -20,8 +20,9 @@ type Sharer interface {
 	// Share stores the file set that fill writes. It returns the zero CID if the mesh has nodes that
 	// cannot use one.
 	Share(fill func(*fileset.TarWriter) error) (protocol.CID, error)
-	// Glob returns the files of the shared tree that a path or a pattern selects.
-	Glob(pattern string) ([]api.FileInfo, error)
+	// Glob returns the files of the shared tree that a path or a pattern selects, and counts the links that
+	// it has left out.
+	Glob(pattern string) (files []api.FileInfo, links int, err error)
 }
 
 // InTree reports whether a path is in the shared tree. A local directory named "mesh:" takes precedence.
@@ -35,7 +36,7 @@ func (b *Bundle) share(r *Rules) error {
 	stored := map[string]api.FileInfo{} // by their paths from the working directory
 	for _, local := range r.Base {
 		if InTree(local) {
-			if err := r.globTree(local, stored); err != nil {
+			if err := r.globTree(local, stored, b.warn); err != nil {
 				return err
 			}
 			continue
@@ -78,7 +79,7 @@ func (b *Bundle) share(r *Rules) error {
 
 // globTree adds the files that a path in the shared tree selects. As with an absolute path, the command
 // sees the part after the marker, or else from the last element or the first wildcard on.
-func (r *Rules) globTree(name string, files map[string]api.FileInfo) error {
+func (r *Rules) globTree(name string, files map[string]api.FileInfo, warn func(string)) error {
 	if r.Sharer == nil {
 		files[name] = api.FileInfo{}
 		return nil
@@ -90,14 +91,20 @@ func (r *Rules) globTree(name string, files map[string]api.FileInfo) error {
 	} else if pattern := shellcmd.ParseReturn("", name); pattern.Glob != "" {
 		dir = pattern.Root()
 	}
-	found, err := r.Sharer.Glob(path.Clean(name))
+	found, links, err := r.Sharer.Glob(path.Clean(name))
 	if err == nil && len(found) == 0 {
 		err = fmt.Errorf("it matches no file: %w", fs.ErrNotExist)
 	}
 	if err != nil {
 		return fmt.Errorf("%s%s: %w", api.TreePrefix, name, err)
 	}
+	if links > 0 {
+		warn(fmt.Sprintf("%d of the entries of %s%s are symbolic links, and are not sent", links, api.TreePrefix, name))
+	}
 	for _, f := range found {
+		if named := shellcmd.ParseReturn("", path.Clean(name)).Root(); !strings.HasPrefix(f.Path+"/", strings.TrimSuffix(named, "/")+"/") {
+			return fmt.Errorf("%s%s leads through a symbolic link to %s; name its target instead", api.TreePrefix, name, f.Path)
+		}
 		files[strings.TrimPrefix(strings.TrimPrefix(f.Path, dir), "/")] = f
 	}
 	return nil

@@ -29,12 +29,12 @@ func (l *lister) Share(fill func(*fileset.TarWriter) error) (protocol.CID, error
 	})
 }
 
-func (l *lister) Glob(string) ([]api.FileInfo, error) {
-	return []api.FileInfo{{Path: "/lab/ref/a", Size: 1, CID: protocol.NewCID(protocol.CodecRaw, []byte("a"))}}, nil
+func (l *lister) Glob(string) ([]api.FileInfo, int, error) {
+	return []api.FileInfo{{Path: "/lab/ref/a", Size: 1, CID: protocol.NewCID(protocol.CodecRaw, []byte("a"))}}, 0, nil
 }
 
 func TestSharedFiles(t *testing.T) {
-	top := project(t, "data/x", "data/y.csv", "project/model/blobs/1", "project/.meshnode-backup/old")
+	top := project(t, "data/x", "data/y.csv", "data/.env", "project/model/blobs/1", "project/.meshnode-backup/old")
 	if err := errors.Join(os.Symlink("blobs/1", "model/weights"), os.Symlink("blobs", "model/current"), os.Symlink("../f", "model/f")); err != nil {
 		t.Fatal(err)
 	}
@@ -42,6 +42,7 @@ func TestSharedFiles(t *testing.T) {
 		{"f", "f", "[f] . []"},
 		{"f", "../data/x", "[f] project [data/x]"},
 		{"../data/*.csv", "f", "[data/y.csv] . [project/f]"},
+		{"../data/**", "f", "[data/x data/y.csv] . [project/f]"},
 		{top + "/./data/x", "f", "[data/x] . [f]"},
 		{"model", "model/current/1", "[model model/blobs model/blobs/1 model/current>blobs model/f model/weights>blobs/1] . []"},
 		{"mesh:/lab/ref", "f", "[ref/a] . [f]"},
