@@ -95,7 +95,7 @@ func TestEditReplacesFile(t *testing.T) {
 		t.Errorf("the task reads %+v and %q, %v", got, body, err)
 	}
 
-	e.files = map[string]*replacement{"other": fixed}
+	e.files = map[string]*replacement{"other": {Part: fixed.Part}}
 	if _, _, err := e.inputs(ctx, []int{0}); err == nil {
 		t.Error("a file that the job does not have was replaced")
 	}

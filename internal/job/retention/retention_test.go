@@ -183,16 +183,16 @@ func TestKeep(t *testing.T) {
 		scenario
 		roots, alone []string
 	}{
-		"final":            {scenario{copies: 3, end: protocol.Final}, []string{"input", "join", "part", "shuffled", "splits"}, []string{"log", "manifest"}},
-		"released":         {scenario{copies: 3, end: protocol.Final, released: true}, []string{"part"}, []string{"join", "log", "manifest"}},
-		"failed, released": {scenario{copies: 3, end: protocol.Failed, released: true}, nil, []string{"log", "manifest"}},
+		"final":            {scenario{copies: 3, end: protocol.Final}, []string{"input", "join", "log", "part", "shuffled", "splits"}, []string{"manifest"}},
+		"released":         {scenario{copies: 3, end: protocol.Final, released: true}, []string{"log", "part"}, []string{"join", "manifest"}},
+		"failed, released": {scenario{copies: 3, end: protocol.Failed, released: true}, []string{"log"}, []string{"manifest"}},
 		"items": {scenario{copies: 3, items: true},
-			[]string{"content", "input", "join", "part", "record", "shuffled", "splits"}, []string{"log", "manifest"}},
+			[]string{"content", "input", "join", "log", "part", "record", "shuffled", "splits"}, []string{"manifest"}},
 		"items, released": {scenario{copies: 3, end: protocol.Final, released: true, items: true},
-			[]string{"part", "record"}, []string{"join", "log", "manifest"}},
+			[]string{"log", "part", "record"}, []string{"join", "manifest"}},
 		"items, failed": {scenario{copies: 3, end: protocol.Failed, released: true, items: true},
-			[]string{"join", "part", "record", "shuffled"}, []string{"log", "manifest"}},
-		"without a manifest": {scenario{copies: 3, noManifest: true}, []string{"join", "part", "shuffled"}, []string{"log", "manifest"}},
+			[]string{"join", "log", "part", "record", "shuffled"}, []string{"manifest"}},
+		"without a manifest": {scenario{copies: 3, noManifest: true}, []string{"join", "log", "part", "shuffled"}, []string{"manifest"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p, job, names := c.setUp(t)
