@@ -42,6 +42,11 @@ def number_a_line(barrier: Any) -> None:
     barrier.wait(LIMIT)
 
 
+def write_during_the_next_copy(path: str) -> None:
+    copy = shutil.copy
+    shutil.copy = lambda *args: (write(path, "late"), copy(*args))
+
+
 def write_and_fail(path: str) -> None:
     write(path, "before the error")
     raise KeyError(path)
@@ -134,6 +139,14 @@ class TestReturn(PoolTest):
         self.assertEqual(self.backups(), ["by the program", "unsent"])
         self.assertEqual({path.read_text() for path in Path().glob("[!.]*")}, {"equal"})
         self.assertEqual(sorted(os.listdir()), [".meshnode-backup", "edited", "equal", "sent", "unsent"])
+
+    def test_new_versions_do_not_swallow_what_threads_write(self) -> None:
+        write("input", "old")
+        with meshnode.Pool(1, files=["input"]) as pool:
+            pool.apply(write_during_the_next_copy, ("output",))
+            write("input", "newer")
+            self.assertEqual(pool.apply(Path("input").read_text), "newer")
+        self.assertEqual(listing(Path()), {"input": b"newer", "output": b"late"})
 
     def test_later_workers_get_the_original(self) -> None:
         write("input", "original")

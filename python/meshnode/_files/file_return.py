@@ -11,7 +11,7 @@ import gc
 import io
 import os
 import zlib
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from typing import Any, Callable, NamedTuple
 
 from .._system.machine import node_name
@@ -54,11 +54,16 @@ class Sender:
         self._appending: set[str] = set()  # the files that were last opened for appending
         self._rewritten: set[str] = set()  # those that were opened for other writes since they were sent
         self._read: set[str] = set()  # those that were opened for reading
+        self._deferred: list[Change] = []  # what accept has left for the next updates
 
-    def accept(self) -> None:
-        """Takes the changes since the last updates as the program's own."""
+    def accept(self, paths: Container[str]) -> None:
+        """Takes the changes to directories and to the given files as the program's own."""
         self._changes_above()
-        for path, _, after in self._tree.changes():
+        for change in self._changes():
+            path, before, after = change
+            if path not in paths and any(version and not version.is_directory for version in (before, after)):
+                self._deferred.append(change)  # a thread or a subprocess has made it
+                continue
             self._ends.pop(path, None)
             if after is not None and after.is_file:
                 with open(os.path.join(self._home, path), "rb", buffering=0) as file:
@@ -66,12 +71,12 @@ class Sender:
 
     def pending(self) -> list[str]:
         """Returns the files that have changed since the last updates, and forgets the changes."""
-        return [change.path for change in self._tree.changes() if change.after and not change.after.is_directory]
+        return [change.path for change in self._changes() if change.after and not change.after.is_directory]
 
     def updates(self, failures: dict[str, str]) -> Iterator[Update]:
         """Yields the changes since the last call, and adds the reason for each unreadable path to failures."""
         rewritten, self._rewritten = self._rewritten, set()
-        for change in self._tree.changes():
+        for change in self._changes():
             try:
                 yield from self._updates(change, change.path in rewritten)
             except FileNotFoundError:
@@ -115,6 +120,10 @@ class Sender:
         directory = os.path.join(self._home, parent)
         if flags & os.O_CREAT and not os.path.lexists(directory) and ask("files_directory", parent):
             os.makedirs(directory, exist_ok=True)
+
+    def _changes(self) -> list[Change]:
+        changes, self._deferred = self._deferred + self._tree.changes(), []
+        return changes
 
     def _changes_above(self) -> list[str]:
         files = (c.path for c in self._above.changes() if c.after and not c.after.is_directory) if self._above else ()

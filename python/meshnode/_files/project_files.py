@@ -217,20 +217,27 @@ class Copies:
         self._home, self._ask = home, ask
         self._placed: dict[str, tuple[int, set[str]]] = {}  # the version and the entries of each path
 
-    def update(self) -> set[str]:
-        """Copies the paths that are missing or have changed, and returns all entries."""
+    def update(self, touched: set[str]) -> set[str]:
+        """Copies the paths that are missing or have changed, and returns all entries.
+
+        It adds the entries that it writes or removes to touched, even if it fails.
+        """
         for path, version in self._ask("project_versions").items():
             known, old = self._placed.get(path, (-1, set()))
             if known != version:
-                self._placed[path] = version, (entries := place(path, self._home, self._ask))
+                self._placed[path] = version, (entries := place(path, self._home, self._ask, touched.add))
+                touched.update(old)
                 for entry in sorted(old - entries, reverse=True):
                     with contextlib.suppress(OSError):  # a task has removed it, or has files in it
                         (os.rmdir if entry.endswith("/") else os.unlink)(os.path.join(self._home, entry))
         return {entry for _, entries in self._placed.values() for entry in entries}
 
 
-def place(path: str, home: str, ask: Callable[..., Any]) -> set[str]:
-    """Copies one of the program's paths into home, and returns its entries, with a slash after each directory."""
+def place(path: str, home: str, ask: Callable[..., Any], writing: Callable[[str], object] = str) -> set[str]:
+    """Copies one of the program's paths into home, and returns its entries, with a slash after each directory.
+
+    It calls writing before it copies a file.
+    """
     cache, up = Cache.of_node(), _split(path)[0]
     download = functools.partial(transfer.download, ask, "project", path)
     with transfer.explained(path, "leave it out of the files argument"), contextlib.closing(cache):
@@ -245,8 +252,9 @@ def place(path: str, home: str, ask: Callable[..., Any]) -> set[str]:
             relative = up + os.path.relpath(directory, cached)
             os.makedirs(target := os.path.normpath(os.path.join(home, relative)), exist_ok=True)
             for name in names:
+                entries.add(entry := os.path.normpath(os.path.join(relative, name)))
+                writing(entry)
                 shutil.copy(os.path.join(directory, name), target)
-                entries.add(os.path.normpath(os.path.join(relative, name)))
     return entries
 
 

@@ -104,7 +104,7 @@ class Worker:
         self._watcher = stray_files.Watcher(self.directory, os.getcwd(), self._mirror.root, self._mirror.copied)
         self._files: file_return.Sender | None = None  # set if the tasks run in this worker's own directory
         self._lookups: lookups.Lookups | None = None  # likewise
-        self._place: Callable[[], set[str]] = set  # copies the paths of the files argument
+        self._place: Callable[[set[str]], set[str]] = set  # copies the paths of the files argument
         self._version = 0  # of those
         self._left: set[str] = set()  # files that tasks opened for writing in the home of the node's user
         self._output = Output(link)
@@ -185,10 +185,11 @@ class Worker:
 
     def _update_files(self, version: int) -> None:
         if self._files is not None and self._lookups is not None:
+            touched: set[str] = set()
             try:
-                self._lookups.placed, self._version = self._place(), version
+                self._lookups.placed, self._version = self._place(touched), version
             finally:
-                self._files.accept()  # an incomplete copy must not go back to the program
+                self._files.accept(touched)  # an incomplete copy must not go back to the program
 
     def _opened(self, path: str, flags: int) -> None:
         if path.startswith("~/") and flags & os.O_CREAT and not sandbox.active():
