@@ -148,6 +148,23 @@ class TestReturn(PoolTest):
             self.assertEqual(pool.apply(Path("input").read_text), "newer")
         self.assertEqual(listing(Path()), {"input": b"newer", "output": b"late"})
 
+    def test_patterns_follow_only_their_matches(self) -> None:
+        os.makedirs("data/old")
+        write("a.csv", "")
+        write("data/old/b.csv", "")
+        with meshnode.Pool(1, files=["*.csv", "data/**/*.csv"]) as pool:
+            pool.apply(write, ("output.csv", ""))
+            running = pool.apply_async((barrier := meshnode.Barrier(2)).wait, (LIMIT,))
+            write("unrelated", "")
+            copied = pool.apply_async(os.path.getmtime, ("a.csv",))
+            barrier.wait(LIMIT)
+            running.get(LIMIT)
+            self.assertEqual(copied.get(LIMIT), pool.apply(os.path.getmtime, ("a.csv",)))
+            os.mkdir("data/new")
+            write("data/new/c.csv", "")
+            self.assertTrue(pool.apply(os.path.exists, ("data/new/c.csv",)))
+        self.assertEqual(self.warned(), [])
+
     def test_later_workers_get_the_original(self) -> None:
         write("input", "original")
         with meshnode.Pool(1, maxtasksperchild=1, files=["input"]) as pool:

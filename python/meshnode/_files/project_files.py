@@ -88,10 +88,14 @@ def hint(root: str, sent: Iterable[str], missing: str) -> str:
 
 
 class Changes:
-    """Notices when files are modified or removed, or when the entries of directories change."""
+    """Notices when files are modified or removed, or when the entries of directories change.
 
-    def __init__(self, paths: Iterable[str]) -> None:
+    added returns the new matches of a pattern.
+    """
+
+    def __init__(self, paths: Iterable[str], added: Callable[[], list[str]]) -> None:
         self.stamps = {path: stamp(path, follow=True) for path in paths}
+        self._added = added
         self._due = 0.0
 
     def poll(self, idle: bool) -> list[str]:
@@ -99,7 +103,7 @@ class Changes:
         start = time.monotonic()
         if start < self._due - _EARLY_SECONDS * idle:
             return []
-        changed = [path for path, known in self.stamps.items() if stamp(path, follow=True) != known]
+        changed = [path for path, known in self.stamps.items() if stamp(path, follow=True) != known] or self._added()
         self._due = max(self._due, start) + (time.monotonic() - start) / _CHECK_SHARE
         return changed
 
@@ -117,6 +121,7 @@ class Source:
         self._versions = dict.fromkeys(paths, 0)  # how often each path has been read anew
         self._version = 0  # their sum
         self._outdated: set[str] = set()  # the paths of which tasks have replaced files
+        self._returned: set[str] = set()  # the entries that workers have changed
         self.sent: dict[str, Stamp | None] = {}  # the version of each entry that workers get
         self._originals: dict[str, str] = {}  # where those versions are, if tasks have replaced them
         self._scratch: tempfile.TemporaryDirectory[str] | None = None
@@ -170,6 +175,7 @@ class Source:
                 shutil.copy(full, original)
             self._originals[path] = original
             self._outdated.update(name for name, changes in self._changes.items() if full in changes.stamps)
+        self._returned.add(path)
         expected = [os.path.dirname(full), full]
         current = [(c, p) for c in self._changes.values() for p in expected if p in c.stamps]
         current = [(c, p) for c, p in current if c.stamps[p] == stamp(p, follow=True)]
@@ -193,14 +199,17 @@ class Source:
                 entries = list(dict.fromkeys(entry for match in matches for entry in list_entries(self.root, match)))
                 if key := next((e for e in entries if contents.is_key(os.path.join(self.root, e))), None):
                     raise ValueError(f"files must not include {key}, because its readers can impersonate a node")
-                parents = [os.path.dirname(match) for match in matches if match != path]  # for new matches
-                changes = Changes(os.path.join(self.root, entry).rstrip("/") for entry in {*entries, *parents})
+                added = list if matches == [path] else functools.partial(self._added, path, set(matches))
+                changes = Changes((os.path.join(self.root, entry) for entry in entries), added)
                 base, names = os.path.join(self.root, _split(path)[0]), [_split(entry)[1] for entry in entries]
                 directories = [name for name in names if os.path.isdir(base + name)]
                 self._snapshots[path] = contents.read(base, names, transfer.memos(), "/" + path), directories
                 self._changes[path] = changes
                 self.sent.update((entry, changes.stamps[os.path.join(self.root, entry)]) for entry in entries)
             return self._snapshots[path]
+
+    def _added(self, pattern: str, known: set[str]) -> list[str]:
+        return [match for match in expand(self.root, pattern) if match not in known and match not in self._returned]
 
     def _piece(self, link: Link, path: str, offset: int, node: str) -> bytes:
         with self.lock:
