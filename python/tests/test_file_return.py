@@ -165,6 +165,15 @@ class TestReturn(PoolTest):
             self.assertTrue(pool.apply(os.path.exists, ("data/new/c.csv",)))
         self.assertEqual(self.warned(), [])
 
+    def test_program_and_task_rewrite_a_file_in_turn(self) -> None:
+        write("state", "")
+        with meshnode.Pool(1, files=["state"]) as pool:
+            for text in "abc":
+                write("state", text)
+                self.assertEqual(pool.apply(Path("state").read_text), text)
+                pool.apply(write, ("state", "by a task"))
+        self.assertEqual(self.backups(), [])
+
     def test_later_workers_get_the_original(self) -> None:
         write("input", "original")
         with meshnode.Pool(1, maxtasksperchild=1, files=["input"]) as pool:

@@ -42,7 +42,7 @@ class Writer:
         self.partial = ""  # the file with its pieces; empty if the change has failed
 
     def has_seen(self, path: str, version: Stamp | None) -> bool:
-        return version == (self.seen[path] if path in self.seen else self._sent(path))
+        return version in (self.seen.get(path), self._sent(path))
 
     def discard(self) -> None:
         if self.partial:
