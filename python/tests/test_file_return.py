@@ -6,6 +6,7 @@ import os
 import random
 import shutil
 import tempfile
+import time
 import unittest
 from pathlib import Path
 from typing import Any
@@ -15,7 +16,7 @@ from test_pool import LIMIT, PoolTest
 
 import meshnode
 from meshnode._caller import program
-from meshnode._files import file_watch
+from meshnode._files import file_watch, project_files, transfer
 
 
 def write(path: str, text: str, mode: str = "w") -> None:
@@ -173,6 +174,12 @@ class TestReturn(PoolTest):
                 self.assertEqual(pool.apply(Path("state").read_text), text)
                 pool.apply(write, ("state", "by a task"))
         self.assertEqual(self.backups(), [])
+
+    def test_file_is_read_only_once_a_write_would_change_its_time(self) -> None:
+        source = project_files.Source(("input",), transfer.Sender())
+        write("input", "a")
+        source.requests()["project_digest"](None, "input")
+        self.assertGreater(time.time() - os.path.getmtime("input"), 0.01)
 
     def test_later_workers_get_the_original(self) -> None:
         write("input", "original")

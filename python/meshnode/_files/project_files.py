@@ -39,6 +39,9 @@ _RESERVED = ("worker.pyz", ".modules")
 # Looking for changed files takes at most this share of a process's time. An idle pool may look this early.
 _CHECK_SHARE, _EARLY_SECONDS = 0.05, 10
 
+# A file can change again without getting a newer timestamp for this many seconds.
+_TICK = 0.02
+
 
 def check(files: Paths) -> tuple[str, ...]:
     """Returns the paths and patterns relative to the working directory, without those that others contain."""
@@ -97,6 +100,11 @@ class Changes:
         self.stamps = {path: stamp(path, follow=True) for path in paths}
         self._added = added
         self._due = 0.0
+
+    def settle(self) -> None:
+        """Waits until any later write changes a stamp."""
+        ages = (time.time() - known.modified / 1e9 for known in self.stamps.values() if known)
+        time.sleep(max((_TICK - age for age in ages if abs(age) < _TICK), default=0))
 
     def poll(self, idle: bool) -> list[str]:
         """Returns the changed paths. If it is called too often, it looks only in some of the calls."""
@@ -201,6 +209,7 @@ class Source:
                     raise ValueError(f"files must not include {key}, because its readers can impersonate a node")
                 added = list if matches == [path] else functools.partial(self._added, path, set(matches))
                 changes = Changes((os.path.join(self.root, entry) for entry in entries), added)
+                changes.settle()
                 base, names = os.path.join(self.root, _split(path)[0]), [_split(entry)[1] for entry in entries]
                 directories = [name for name in names if os.path.isdir(base + name)]
                 self._snapshots[path] = contents.read(base, names, transfer.memos(), "/" + path), directories
