@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import functools
-import itertools
 import os
 import time
 from collections.abc import Generator, Iterable, Iterator
@@ -216,7 +215,7 @@ class Job:
             self._files.warn()
             missed = {path for one in attempts for item in one.outcomes.values() for path in item.get("missed", ())}
             sent = (match for path in attempts[-1].header["options"]["files"] for match in expand(self._root, path))
-            self._unsent.check(missed, itertools.chain(self._files.authors, sent))
+            self._unsent.check(missed, {*self._files.authors, *sent} if missed else ())
 
     def _raise_if_failed(self, owners: dict[int, Attempt]) -> None:
         if errors := _errors(owners):

@@ -16,7 +16,7 @@ from test_pool import LIMIT, PoolTest
 
 import meshnode
 from meshnode._caller import program
-from meshnode._files import file_watch, project_files, transfer
+from meshnode._files import file_watch, project_files, stray_files, transfer
 
 
 def write(path: str, text: str, mode: str = "w") -> None:
@@ -46,6 +46,13 @@ def number_a_line(barrier: Any) -> None:
 def write_during_the_next_copy(path: str) -> None:
     copy = shutil.copy
     shutil.copy = lambda *args: (write(path, "late"), copy(*args))
+
+
+def use_directories() -> None:
+    if not os.path.exists("out"):
+        os.mkdir("out")
+    with tempfile.TemporaryDirectory() as directory:
+        os.mkdir(os.path.join(directory, "data"))
 
 
 def write_and_fail(path: str) -> None:
@@ -180,6 +187,22 @@ class TestReturn(PoolTest):
         write("input", "a")
         source.requests()["project_digest"](None, "input")
         self.assertGreater(time.time() - os.path.getmtime("input"), 0.01)
+
+    def test_own_and_temporary_directories_are_not_reported_as_unsent(self) -> None:
+        os.mkdir("data")
+        with meshnode.Pool(1) as pool:
+            pool.apply(use_directories)
+        self.assertEqual((sorted(os.listdir()), self.warned()), (["data", "out"], []))
+
+    def test_finding_an_own_file_does_not_search_the_others(self) -> None:
+        write("out", "")
+        known = mock.MagicMock(**{"__contains__.return_value": True})
+        self.assertEqual(stray_files.Unsent(os.getcwd(), str).check(["out"], known), "")
+        known.__iter__.assert_not_called()
+
+    def test_directory_that_the_program_cannot_list_is_skipped(self) -> None:
+        with mock.patch("os.listdir", side_effect=PermissionError):  # as in a sandbox
+            self.assertEqual(stray_files.Unsent(os.getcwd(), str).check(["./"], ()), "")
 
     def test_later_workers_get_the_original(self) -> None:
         write("input", "original")

@@ -88,6 +88,7 @@ class Receiver:
         target = self._resolve(path, follow=action not in (REMOVE, RMDIR))
         if action == MKDIR:
             os.makedirs(target, exist_ok=True)
+            writer.seen[path] = None
         elif action == RMDIR:
             with contextlib.suppress(OSError):  # it has files that the writer never had
                 os.rmdir(target)

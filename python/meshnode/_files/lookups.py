@@ -31,6 +31,9 @@ _NO_PATH = re.compile(r"[\0\n]|://|^.{1024}")
 _HELPERS = ("os", "posixpath", "genericpath", "pathlib", "glob", "shutil", "importlib", "importlib_metadata")
 _INCIDENTAL = ("makedirs", "realpath", "_joinrealpath", "resolve", "_fill_cache", "children")
 
+# These open names relative to a descriptor, which the audit event leaves out.
+_RELATIVE = ("_fwalk", "_rmtree_safe_fd", "_rmtree_safe_fd_step")
+
 # These modules call a task's function, which may itself be a builtin such as open.
 _RUNNERS = ("meshnode._worker.forks", "meshnode._pickling.unpickling", "meshnode._jobs.task")
 
@@ -128,7 +131,7 @@ class Wrapper:
 def _is_task(frame: FrameType | None) -> bool:
     """Reports whether a task wants a path, rather than this package or the import system."""
     while frame is not None and (module := str(frame.f_globals.get("__name__"))).partition(".")[0] in _HELPERS:
-        if frame.f_code.co_name in _INCIDENTAL:
+        if frame.f_code.co_name in _INCIDENTAL + _RELATIVE:
             return False
         frame = frame.f_back
     return frame is None or module in _RUNNERS or not module.startswith(("meshnode._", "_frozen_importlib"))

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import functools
 import os
 import time
-from collections.abc import Container, Iterable
+from collections.abc import Collection, Container, Iterable
 from typing import Callable
 
 from .._system import sandbox
@@ -115,23 +116,30 @@ class Unsent:
         self._root, self._remedy = root, remedy
         self._named: set[str] = set()
 
-    def check(self, missed: Iterable[str], known: Iterable[str]) -> str:
+    def check(self, missed: Iterable[str], known: Collection[str]) -> str:
         """Returns one of those paths, or "". known has the files that the tasks got or wrote."""
-        found = [path for path in sorted(missed) if os.access(self._locate(path), os.R_OK)]
-        parts = (path.split("/") for path in (known if found else ()))
-        present = {"/".join(names[:count]) for names in parts for count in range(1, len(names) + 1)}
-        first = ""
-        for path in found:
-            names = sorted(os.listdir(self._locate(path))) if path.endswith("/") else [""]
-            entries = (
-                os.path.normpath(path + n) for n in names if not n.startswith((".", "__")) and not n.endswith(CODE)
-            )
-            if unsent := next((entry for entry in entries if entry not in present), ""):
+        first, parents = "", functools.cache(lambda: _parents(known))  # too slow to build after each task
+        for path in sorted(missed):
+            entries = (entry for entry in self._entries(path) if entry not in known)
+            if unsent := next((e for e in entries if not os.path.isdir(self._locate(e)) or e not in parents()), ""):
                 first = first or unsent
                 if unsent not in self._named and len(self._named) < _MAX_UNSENT:
                     self._named.add(unsent)
                     report(f"warning: a task did not find {unsent}, which was not sent: {self._remedy(unsent)}")
         return first
 
+    def _entries(self, path: str) -> list[str]:
+        """Returns what the same lookup finds on this machine."""
+        try:
+            names = sorted(os.listdir(self._locate(path))) if path.endswith("/") else [""]
+        except OSError:
+            return []
+        names = names if os.access(self._locate(path), os.R_OK) else []
+        return [os.path.normpath(path + n) for n in names if not n.startswith((".", "__")) and not n.endswith(CODE)]
+
     def _locate(self, path: str) -> str:
         return os.path.join(self._root, os.path.expanduser(path))
+
+
+def _parents(paths: Iterable[str]) -> set[str]:
+    return {"/".join(names[:count]) for names in (path.split("/") for path in paths) for count in range(1, len(names))}

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import functools
-import itertools
 import os
+from collections import ChainMap
 from typing import Any, Callable
 
 from .._wire.link import Link
@@ -51,7 +51,7 @@ class Workspaces:
     def missed(self, link: Link, paths: list[str]) -> str:
         """Warns about the paths that a worker lacked and this machine has, and returns one of them."""
         with self._source.lock:
-            return self._unsent.check(paths, itertools.chain(self._source.sent, self._writer(link).seen))
+            return self._unsent.check(paths, ChainMap(self._source.sent, self._writer(link).seen))
 
     def _update(self, link: Link, node: str, updates: list[Update]) -> list[str]:
         failures = []
