@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import io
 import os
 import random
 import shutil
@@ -53,6 +54,15 @@ def use_directories() -> None:
         os.mkdir("out")
     with tempfile.TemporaryDirectory() as directory:
         os.mkdir(os.path.join(directory, "data"))
+
+
+def leave_files_open() -> None:
+    raw: Any = type("Nameless", (io.BytesIO,), {"name": None})()
+    files = [open(file, "w") for file in ("by name", os.open("by descriptor", os.O_WRONLY | os.O_CREAT, 0o600))]  # noqa: SIM115
+    vars(os)["unclosed"] = files = [io.TextIOWrapper(raw), *files]
+    for file in files:
+        file.write("text")
+    os.chdir("/")
 
 
 def write_and_fail(path: str) -> None:
@@ -203,6 +213,12 @@ class TestReturn(PoolTest):
     def test_directory_that_the_program_cannot_list_is_skipped(self) -> None:
         with mock.patch("os.listdir", side_effect=PermissionError):  # as in a sandbox
             self.assertEqual(stray_files.Unsent(os.getcwd(), str).check(["./"], ()), "")
+
+    def test_open_files_are_flushed_whatever_their_names(self) -> None:
+        process = meshnode.Process(target=leave_files_open)
+        process.start()
+        process.join()
+        self.assertEqual(listing(Path()), {"by name": b"text", "by descriptor": b"text"})
 
     def test_later_workers_get_the_original(self) -> None:
         write("input", "original")

@@ -10,6 +10,7 @@ import contextlib
 import gc
 import io
 import os
+import stat
 import zlib
 from collections.abc import Container, Iterator
 from typing import Any, Callable, NamedTuple
@@ -168,8 +169,8 @@ def flush_open_files() -> None:
     """Writes what tasks have left in the buffers of open files. Python does that only after the last exit handler."""
     for file in gc.get_objects():
         if type(file) in (io.TextIOWrapper, io.BufferedWriter, io.BufferedRandom):
-            with contextlib.suppress(OSError, ValueError, AttributeError):  # it is closed, or has no name
-                if not isinstance(file.name, int) and os.path.isfile(file.name):  # a pipe could block
+            with contextlib.suppress(Exception):  # it is closed, or wraps any kind of object
+                if stat.S_ISREG(os.fstat(file.fileno()).st_mode):  # a pipe could block
                     file.flush()
 
 
