@@ -142,6 +142,20 @@ class TestWrittenFiles(unittest.TestCase):
         self.assertRegex(self.collect(*outputs), r"are lost: a/b \(.*\), c \(it is not a regular")
         self.assertEqual(sorted(os.listdir(self.root)), ["a", "c", "e"])
 
+    def test_unreadable_directory_does_not_withhold_the_rest(self) -> None:
+        sender, listdir = file_return.Sender(str(self.root)), os.listdir
+        (self.root / "closed").mkdir()
+        (self.root / "file").touch()
+
+        def denied(path: str) -> list[str]:
+            if path.endswith("closed"):
+                raise PermissionError(13, "Permission denied")
+            return listdir(path)
+
+        with mock.patch("os.listdir", denied):
+            output = [records.parse(line) for line in written.lines(sender)]
+        self.assertEqual([(line.get("file"), line.get("lost")) for line in output], [("file", None), (None, "closed")])
+
     def backups(self) -> list[bytes]:
         return sorted(path.read_bytes() for path in self.root.glob(".meshnode-backup/job/*"))
 

@@ -84,6 +84,8 @@ class Sender:
                 pass  # another thread has just removed it
             except OSError as e:
                 failures[change.path] = str(e.strerror)
+        while self._tree.unreadable:
+            failures.update([self._tree.unreadable.popitem()])
         for path in self._changes_above() if self._above else ():
             yield Update(SKIP, path)
 

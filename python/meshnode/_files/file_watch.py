@@ -81,6 +81,7 @@ class Tree:
         self._root, self._skipped = root, skipped
         self._stamps: dict[str, Stamp] = {}
         self._names: dict[str, set[str]] = {}  # of each directory's entries
+        self.unreadable: dict[str, str] = {}  # why directories could not be listed; the owner clears it
         self._events: _Inotify | None = None
         self._may_watch = sys.platform == "linux"
         self._check("", [])
@@ -120,8 +121,12 @@ class Tree:
         if after.is_directory:
             self._watch(path)
             names = set(self._names.setdefault(path, set()))
-            with contextlib.suppress(FileNotFoundError, NotADirectoryError):  # the next look finds it removed
+            try:
                 names.update(os.listdir(full))
+            except (FileNotFoundError, NotADirectoryError):
+                pass  # the next look finds it removed
+            except OSError as e:
+                self.unreadable[path or os.curdir] = str(e.strerror)
             for name in sorted(names):
                 self._check(os.path.join(path, name), found)
 
