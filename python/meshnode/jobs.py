@@ -11,6 +11,7 @@ from multiprocessing import TimeoutError
 from typing import Any, Callable, NamedTuple
 
 from ._client import api
+from ._files.contents import is_inside
 from ._files.file_receiver import Receiver
 from ._files.project_files import expand, hint
 from ._files.stray_files import Unsent
@@ -178,6 +179,9 @@ class Job:
             missing = [path for path in last.header["options"]["files"] if not expand("", path)]
             if missing and "files" not in options:
                 raise MeshError(f"the job uses {missing[0]}, which is not here: retry in its directory, or pass files")
+            outside = [path for path in last.header["options"]["files"] if not is_inside(path)]
+            if outside and "files" not in options and not _submitted_here(last):
+                raise MeshError(f"the job of another node uses {outside[0]}, outside this directory: pass files")
             if last.header["options"].get("secrets") and "secrets" not in options and not _submitted_here(last):
                 raise MeshError("the job uses secrets of another node: retry it there, or pass secrets")
             options = {**last.header["options"], **options}
@@ -267,7 +271,7 @@ def _start(
 
 
 def _submitted_here(attempt: Attempt) -> bool:
-    """Reports whether the local node submitted a job. Another member's job must not choose this node's secrets."""
+    """Reports whether the local node submitted a job. Another's job must not choose this node's secrets or files."""
     return bool(api.call(f"/v1/jobs/{attempt.id}").get("submitter") == api.call("/v1/status")["id"])
 
 

@@ -14,11 +14,12 @@ from pathlib import Path
 from typing import Any
 from unittest import mock
 
+from meshnode import jobs
 from meshnode._client import api
 from meshnode._files import file_return
 from meshnode._files.file_receiver import Receiver
 from meshnode._jobs import progress, records, submission, written
-from meshnode.errors import NotRunningError
+from meshnode.errors import MeshError, NotRunningError
 
 
 class TestRecords(unittest.TestCase):
@@ -185,6 +186,22 @@ class TestWrittenFiles(unittest.TestCase):
         self.assertEqual((run.read_bytes(), run.stat().st_mtime, os.access(run, os.X_OK)), (b"true", 5, True))
         written_now = {"file": "f", "offset": 0, "data": "eA==", "modified_ns": 10**9, "executable": False}
         self.assertEqual(self.output("f", b"x", 1), [written_now])
+
+
+class TestRetry(unittest.TestCase):
+    def test_job_of_another_node_cannot_choose_files_outside_the_directory(self) -> None:
+        with tempfile.TemporaryDirectory() as root, contextlib.ExitStack() as stack:
+            stack.callback(os.chdir, os.getcwd())
+            for name in ("private", "project"):
+                os.mkdir(f"{root}/{name}")
+            os.chdir(f"{root}/project")
+            stack.enter_context(mock.patch.object(jobs.lookup, "later", return_value=[]))
+            stack.enter_context(mock.patch.object(jobs, "_submitted_here", return_value=False))
+            for path in ("../private", "../priv*", os.path.abspath("../private")):
+                header = {"name": "job", "options": {"files": [path]}}
+                attempt = mock.Mock(id="id", header=header, indexes=[0], outcomes={0: {"error": ""}})
+                attempt.collect.return_value = [[0]]
+                self.assertRaisesRegex(MeshError, "pass files", jobs.Job([attempt]).retry, abs)
 
 
 @mock.patch.object(progress, "_DELAY_SECONDS", 0)
