@@ -220,6 +220,13 @@ class TestReturn(PoolTest):
         process.join()
         self.assertEqual(listing(Path()), {"by name": b"text", "by descriptor": b"text"})
 
+    def test_shutdown_does_not_wait_for_a_worker_that_is_still_starting(self) -> None:
+        with mock.patch.object(program, "_EXIT_SECONDS", 0.01):
+            caller = program.Program()
+            caller._hello(link := mock.Mock(), 1, "elsewhere", "")
+            caller.retire_workers()
+        self.assertEqual((link.post.called, self.warned()), (False, []))
+
     def test_later_workers_get_the_original(self) -> None:
         write("input", "original")
         with meshnode.Pool(1, maxtasksperchild=1, files=["input"]) as pool:

@@ -219,7 +219,7 @@ class Program:
 
     def retire_workers(self) -> None:
         """Lets idle workers exit while they can still send files. The end of the session would cut them off."""
-        links = self._remote.copy()
+        links = self._remote - self._initializing  # the others have run no task, and may be copying files for long
         for link in links:
             with contextlib.suppress(OSError):  # the session has ended
                 link.post("retire")
@@ -245,8 +245,7 @@ class Program:
             self._started += 1
             if where != machine():
                 self._remote.add(link)
-            if self._initial.data:
-                self._initializing.add(link)
+            self._initializing.add(link)
         link.on_close(lambda: self._left(link))
         if self._settings.on_start is not None:
             self._settings.on_start(link, pid)

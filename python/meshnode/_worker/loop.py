@@ -133,7 +133,7 @@ class Worker:
         if self._welcome.initial:
             failure = self._return_files(ok) or failure
             self._flush()
-            self._link.post("initialized")
+        self._link.post("initialized")
         self._failure, done = failure, 0
         while done != self._welcome.limit and (data := self._next_call()) is not None:
             if data == WARM_UP:
