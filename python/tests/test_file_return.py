@@ -6,6 +6,8 @@ import io
 import os
 import random
 import shutil
+import subprocess
+import sys
 import tempfile
 import time
 import unittest
@@ -263,6 +265,30 @@ class TestReturn(PoolTest):
         with meshnode.Pool(1, files=["result"]) as pool, mock.patch("os.replace", side_effect=OSError(28, "No space")):
             self.assertRaisesRegex(meshnode.MeshError, "result: No space", pool.apply, write, ("result", "new"))
         self.assertEqual(listing(Path()), {"result": b"old"})
+
+
+class TestLookups(unittest.TestCase):
+    def missed(self, before: str, task: str) -> str:
+        source = f"""if True:
+            import contextlib, os, pathlib, sqlite3
+            from meshnode._files.lookups import Lookups
+            {before}
+            lookups = Lookups(os.getcwd(), os.getcwd(), "/mirror")
+            {task}
+            print(*lookups.take())
+        """
+        with tempfile.TemporaryDirectory() as directory:
+            paths = os.pathsep.join(map(os.path.abspath, sys.path))
+            environment = {**os.environ, "MESHNODE_DIR": directory, "PYTHONPATH": paths}
+            return subprocess.check_output([sys.executable, "-c", source], cwd=directory, env=environment, text=True)
+
+    def test_pathlib_that_has_bound_stat(self) -> None:
+        old = "vars(pathlib).setdefault('_NormalAccessor', type('A', (), dict(stat=os.stat)))"  # before Python 3.11
+        task = "with contextlib.suppress(OSError): pathlib._NormalAccessor().stat('a')"
+        self.assertEqual(self.missed(old, task), "a\n")
+
+    def test_database_in_memory_is_no_path(self) -> None:
+        self.assertEqual(self.missed("", "sqlite3.connect(':memory:').close()"), "\n")
 
 
 class TestTree(unittest.TestCase):

@@ -24,8 +24,8 @@ _EVENTS = frozenset((*_LISTINGS, "open", "sqlite3.connect"))
 _SYSTEM = ("/bin/", "/dev/", "/etc/", "/lib/", "/proc/", "/run/", "/sbin/", "/sys/", "/usr/", "/System/", "/Library/")
 CODE = (".py", ".pyc", ".pyz", ".so")
 
-# Libraries also test whether URLs and whole documents are paths.
-_NO_PATH = re.compile(r"[\0\n]|://|^.{1024}")
+# Libraries also test whether URLs and whole documents are paths, and SQLite has a name for no file.
+_NO_PATH = re.compile(r"[\0\n]|://|^:memory:$|^.{1024}")
 
 # The modules that look on behalf of their callers, and their functions that do not want a file.
 _HELPERS = ("os", "posixpath", "genericpath", "pathlib", "glob", "shutil", "importlib", "importlib_metadata")
@@ -62,8 +62,11 @@ class Lookups:
 
         sys.addaudithook(audit)
         supports = os.supports_fd, os.supports_dir_fd, os.supports_follow_symlinks, os.supports_effective_ids
+        accessor = getattr(sys.modules.get("pathlib"), "_NormalAccessor", None)  # before Python 3.11
         for name in ("stat", "lstat", "access"):
             setattr(os, name, wrapper := Wrapper(getattr(posix, name), self.look))
+            if hasattr(accessor, name):
+                setattr(accessor, name, wrapper)
             for functions in supports:
                 functions.update([wrapper] * (wrapper.__wrapped__ in functions))
 
