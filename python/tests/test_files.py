@@ -155,9 +155,15 @@ class TestFiles(ProgramTest):
 
     def test_files_in_the_home_of_the_node_are_named(self) -> None:
         _, errors = self.run_program("""
-            run(lambda: open(os.path.expanduser("~/weights"), "w").close())
+            import tempfile
+            def save(name):
+                open(os.path.expanduser("~/" + name), "w").close()
+                tempfile.NamedTemporaryFile(dir=os.path.expanduser("~")).close()
+            run(save, "pool")
+            meshnode.submit(save, ["job"]).results()
         """)
-        self.assertRegex(errors[-1], r"on box. are lost: ~/weights \(left there\)")
+        self.assertRegex(errors[0], r"on box. are lost: ~/pool \(left there\)\. ")
+        self.assertRegex(errors[-1], r"are lost: ~/job \(left there\)\. ")
 
     def test_file_that_was_removed_fails_the_call(self) -> None:
         output, _ = self.run_program("""

@@ -16,6 +16,8 @@ import sys
 from types import FrameType
 from typing import Any, Callable
 
+from .._system import sandbox
+
 # Audit events whose first argument is a directory that is listed, or another path that should exist.
 _LISTINGS = ("os.listdir", "os.scandir")
 _EVENTS = frozenset((*_LISTINGS, "open", "sqlite3.connect"))
@@ -54,6 +56,7 @@ class Lookups:
         self._own = (*_SYSTEM, *(p + "/" for p in (sys.prefix, sys.base_prefix, os.environ["MESHNODE_DIR"])))
         self.placed: set[str] = set()  # the entries of the files argument, with a slash after each directory
         self.opened: Callable[[str, int], None] = lambda path, flags: None
+        self._left: set[str] = set()  # files that tasks opened for writing in the home of the node's user
         collectors[self] = set()
 
         def audit(event: str, args: Any) -> None:  # it runs for many events, so it must return quickly
@@ -75,6 +78,13 @@ class Lookups:
         missed, collectors[self] = collectors[self], set()
         return sorted(missed)
 
+    def take_left(self) -> list[str]:
+        """Describes the files that were written to the home of the node's user since the last call."""
+        if not self._left:  # a worker asks after each call
+            return []
+        paths = [self._left.pop() for _ in range(len(self._left))]
+        return [f"{path} (left there)" for path in paths if os.path.isfile(self._user + path[2:])]
+
     def look(self, path: Any, event: str = "", flags: int = 0) -> None:
         if not (name := self._name(path)) or not _is_task(sys._getframe(1).f_back):
             return
@@ -84,7 +94,9 @@ class Lookups:
             self._miss(name)
         elif event in _LISTINGS and not (name.startswith(("/", "~/")) and _is_listable(path)):
             self._miss(name + "/")
-        if event == "open":
+        if name.startswith("~/") and flags & os.O_CREAT and not sandbox.active():
+            self._left.add(name)
+        elif event == "open":
             with contextlib.suppress(OSError, EOFError):  # the task's own call reports those
                 self.opened(name, flags)
 

@@ -26,8 +26,8 @@ _TIMESTAMP_NS = 50_000_000
 class Watcher:
     """Finds the files that tasks create in this process's directory root, except in its present subdirectories.
 
-    That includes their home directory, which is root itself except in a sandbox. Files are named
-    relative to working, and those under mirror by their paths on the program's machine.
+    In a sandbox, that includes their home directory. Files are named relative to working,
+    and those under mirror by their paths on the program's machine.
     """
 
     def __init__(self, root: str, working: str, mirror: str, ignored: Container[str]) -> None:

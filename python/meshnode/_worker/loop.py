@@ -106,7 +106,6 @@ class Worker:
         self._lookups: lookups.Lookups | None = None  # likewise
         self._place: Callable[[set[str]], set[str]] = set  # copies the paths of the files argument
         self._version = 0  # of those
-        self._left: set[str] = set()  # files that tasks opened for writing in the home of the node's user
         self._output = Output(link)
         atexit.register(self._at_exit)  # registered first, so it runs last
         self._welcome: Welcome = link.ask("hello", os.getpid(), machine(), sys.prefix)
@@ -192,9 +191,7 @@ class Worker:
                 self._files.accept(touched)  # an incomplete copy must not go back to the program
 
     def _opened(self, path: str, flags: int) -> None:
-        if path.startswith("~/") and flags & os.O_CREAT and not sandbox.active():
-            self._left.add(path)
-        elif self._files is not None and not path.startswith(("/", "~/", "../")):
+        if self._files is not None and not path.startswith(("/", "~/", "../")):
             self._files.opened(path, flags, self._link.ask)
 
     def _run(self, body: bytes) -> bytes:
@@ -233,9 +230,8 @@ class Worker:
         changes = self._watcher.changes()
         if changes is not None:
             self._link.post("stray", node_name(), *changes)
-        while self._left:
-            if os.path.exists(os.path.expanduser(path := self._left.pop())):
-                self._link.post("stray", node_name(), [f"{path} (left there)"], [])
+        if self._lookups is not None and (left := self._lookups.take_left()):
+            self._link.post("stray", node_name(), left, [])
         if self._lookups is not None and lookups.collectors[self._lookups]:
             self._link.post("files_missed", self._lookups.take())
 
