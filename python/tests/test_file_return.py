@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import io
 import os
 import random
 import shutil
+import subprocess
+import sys
 import tempfile
+import time
 import unittest
 from pathlib import Path
 from typing import Any
@@ -15,7 +19,7 @@ from test_pool import LIMIT, PoolTest
 
 import meshnode
 from meshnode._caller import program
-from meshnode._files import file_watch
+from meshnode._files import file_watch, project_files, stray_files, transfer
 
 
 def write(path: str, text: str, mode: str = "w") -> None:
@@ -40,6 +44,27 @@ def number_a_line(barrier: Any) -> None:
         file.seek(0)
         print(len(file.readlines()), file=file)
     barrier.wait(LIMIT)
+
+
+def write_during_the_next_copy(path: str) -> None:
+    copy = shutil.copy
+    shutil.copy = lambda *args: (write(path, "late"), copy(*args))
+
+
+def use_directories() -> None:
+    if not os.path.exists("out"):
+        os.mkdir("out")
+    with tempfile.TemporaryDirectory() as directory:
+        os.mkdir(os.path.join(directory, "data"))
+
+
+def leave_files_open() -> None:
+    raw: Any = type("Nameless", (io.BytesIO,), {"name": None})()
+    files = [open(file, "w") for file in ("by name", os.open("by descriptor", os.O_WRONLY | os.O_CREAT, 0o600))]  # noqa: SIM115
+    vars(os)["unclosed"] = files = [io.TextIOWrapper(raw), *files]
+    for file in files:
+        file.write("text")
+    os.chdir("/")
 
 
 def write_and_fail(path: str) -> None:
@@ -135,6 +160,75 @@ class TestReturn(PoolTest):
         self.assertEqual({path.read_text() for path in Path().glob("[!.]*")}, {"equal"})
         self.assertEqual(sorted(os.listdir()), [".meshnode-backup", "edited", "equal", "sent", "unsent"])
 
+    def test_new_versions_do_not_swallow_what_threads_write(self) -> None:
+        write("input", "old")
+        with meshnode.Pool(1, files=["input"]) as pool:
+            pool.apply(write_during_the_next_copy, ("output",))
+            write("input", "newer")
+            self.assertEqual(pool.apply(Path("input").read_text), "newer")
+        self.assertEqual(listing(Path()), {"input": b"newer", "output": b"late"})
+
+    def test_patterns_follow_only_their_matches(self) -> None:
+        os.makedirs("data/old")
+        write("a.csv", "")
+        write("data/old/b.csv", "")
+        with meshnode.Pool(1, files=["*.csv", "data/**/*.csv"]) as pool:
+            pool.apply(write, ("output.csv", ""))
+            running = pool.apply_async((barrier := meshnode.Barrier(2)).wait, (LIMIT,))
+            write("unrelated", "")
+            copied = pool.apply_async(os.path.getmtime, ("a.csv",))
+            barrier.wait(LIMIT)
+            running.get(LIMIT)
+            self.assertEqual(copied.get(LIMIT), pool.apply(os.path.getmtime, ("a.csv",)))
+            os.mkdir("data/new")
+            write("data/new/c.csv", "")
+            self.assertTrue(pool.apply(os.path.exists, ("data/new/c.csv",)))
+        self.assertEqual(self.warned(), [])
+
+    def test_program_and_task_rewrite_a_file_in_turn(self) -> None:
+        write("state", "")
+        with meshnode.Pool(1, files=["state"]) as pool:
+            for text in "abc":
+                write("state", text)
+                self.assertEqual(pool.apply(Path("state").read_text), text)
+                pool.apply(write, ("state", "by a task"))
+        self.assertEqual(self.backups(), [])
+
+    def test_file_is_read_only_once_a_write_would_change_its_time(self) -> None:
+        source = project_files.Source(("input",), transfer.Sender())
+        write("input", "a")
+        source.requests()["project_digest"](None, "input")
+        self.assertGreater(time.time() - os.path.getmtime("input"), 0.01)
+
+    def test_own_and_temporary_directories_are_not_reported_as_unsent(self) -> None:
+        os.mkdir("data")
+        with meshnode.Pool(1) as pool:
+            pool.apply(use_directories)
+        self.assertEqual((sorted(os.listdir()), self.warned()), (["data", "out"], []))
+
+    def test_finding_an_own_file_does_not_search_the_others(self) -> None:
+        write("out", "")
+        known = mock.MagicMock(**{"__contains__.return_value": True})
+        self.assertEqual(stray_files.Unsent(os.getcwd(), str).check(["out"], known), "")
+        known.__iter__.assert_not_called()
+
+    def test_directory_that_the_program_cannot_list_is_skipped(self) -> None:
+        with mock.patch("os.listdir", side_effect=PermissionError):  # as in a sandbox
+            self.assertEqual(stray_files.Unsent(os.getcwd(), str).check(["./"], ()), "")
+
+    def test_open_files_are_flushed_whatever_their_names(self) -> None:
+        process = meshnode.Process(target=leave_files_open)
+        process.start()
+        process.join()
+        self.assertEqual(listing(Path()), {"by name": b"text", "by descriptor": b"text"})
+
+    def test_shutdown_does_not_wait_for_a_worker_that_is_still_starting(self) -> None:
+        with mock.patch.object(program, "_EXIT_SECONDS", 0.01):
+            caller = program.Program()
+            caller._hello(link := mock.Mock(), 1, "elsewhere", "")
+            caller.retire_workers()
+        self.assertEqual((link.post.called, self.warned()), (False, []))
+
     def test_later_workers_get_the_original(self) -> None:
         write("input", "original")
         with meshnode.Pool(1, maxtasksperchild=1, files=["input"]) as pool:
@@ -171,6 +265,30 @@ class TestReturn(PoolTest):
         with meshnode.Pool(1, files=["result"]) as pool, mock.patch("os.replace", side_effect=OSError(28, "No space")):
             self.assertRaisesRegex(meshnode.MeshError, "result: No space", pool.apply, write, ("result", "new"))
         self.assertEqual(listing(Path()), {"result": b"old"})
+
+
+class TestLookups(unittest.TestCase):
+    def missed(self, before: str, task: str) -> str:
+        source = f"""if True:
+            import contextlib, os, pathlib, sqlite3
+            from meshnode._files.lookups import Lookups
+            {before}
+            lookups = Lookups(os.getcwd(), os.getcwd(), "/mirror")
+            {task}
+            print(*lookups.take())
+        """
+        with tempfile.TemporaryDirectory() as directory:
+            paths = os.pathsep.join(map(os.path.abspath, sys.path))
+            environment = {**os.environ, "MESHNODE_DIR": directory, "PYTHONPATH": paths}
+            return subprocess.check_output([sys.executable, "-c", source], cwd=directory, env=environment, text=True)
+
+    def test_pathlib_that_has_bound_stat(self) -> None:
+        old = "vars(pathlib).setdefault('_NormalAccessor', type('A', (), dict(stat=os.stat)))"  # before Python 3.11
+        task = "with contextlib.suppress(OSError): pathlib._NormalAccessor().stat('a')"
+        self.assertEqual(self.missed(old, task), "a\n")
+
+    def test_database_in_memory_is_no_path(self) -> None:
+        self.assertEqual(self.missed("", "sqlite3.connect(':memory:').close()"), "\n")
 
 
 class TestTree(unittest.TestCase):

@@ -14,11 +14,12 @@ from pathlib import Path
 from typing import Any
 from unittest import mock
 
+from meshnode import jobs
 from meshnode._client import api
 from meshnode._files import file_return
 from meshnode._files.file_receiver import Receiver
 from meshnode._jobs import progress, records, submission, written
-from meshnode.errors import NotRunningError
+from meshnode.errors import MeshError, NotRunningError
 
 
 class TestRecords(unittest.TestCase):
@@ -142,6 +143,20 @@ class TestWrittenFiles(unittest.TestCase):
         self.assertRegex(self.collect(*outputs), r"are lost: a/b \(.*\), c \(it is not a regular")
         self.assertEqual(sorted(os.listdir(self.root)), ["a", "c", "e"])
 
+    def test_unreadable_directory_does_not_withhold_the_rest(self) -> None:
+        sender, listdir = file_return.Sender(str(self.root)), os.listdir
+        (self.root / "closed").mkdir()
+        (self.root / "file").touch()
+
+        def denied(path: str) -> list[str]:
+            if path.endswith("closed"):
+                raise PermissionError(13, "Permission denied")
+            return listdir(path)
+
+        with mock.patch("os.listdir", denied):
+            output = [records.parse(line) for line in written.lines(sender)]
+        self.assertEqual([(line.get("file"), line.get("lost")) for line in output], [("file", None), (None, "closed")])
+
     def backups(self) -> list[bytes]:
         return sorted(path.read_bytes() for path in self.root.glob(".meshnode-backup/job/*"))
 
@@ -171,6 +186,22 @@ class TestWrittenFiles(unittest.TestCase):
         self.assertEqual((run.read_bytes(), run.stat().st_mtime, os.access(run, os.X_OK)), (b"true", 5, True))
         written_now = {"file": "f", "offset": 0, "data": "eA==", "modified_ns": 10**9, "executable": False}
         self.assertEqual(self.output("f", b"x", 1), [written_now])
+
+
+class TestRetry(unittest.TestCase):
+    def test_job_of_another_node_cannot_choose_files_outside_the_directory(self) -> None:
+        with tempfile.TemporaryDirectory() as root, contextlib.ExitStack() as stack:
+            stack.callback(os.chdir, os.getcwd())
+            for name in ("private", "project"):
+                os.mkdir(f"{root}/{name}")
+            os.chdir(f"{root}/project")
+            stack.enter_context(mock.patch.object(jobs.lookup, "later", return_value=[]))
+            stack.enter_context(mock.patch.object(jobs, "_submitted_here", return_value=False))
+            for path in ("../private", "../priv*", os.path.abspath("../private")):
+                header = {"name": "job", "options": {"files": [path]}}
+                attempt = mock.Mock(id="id", header=header, indexes=[0], outcomes={0: {"error": ""}})
+                attempt.collect.return_value = [[0]]
+                self.assertRaisesRegex(MeshError, "pass files", jobs.Job([attempt]).retry, abs)
 
 
 @mock.patch.object(progress, "_DELAY_SECONDS", 0)

@@ -42,7 +42,7 @@ class Writer:
         self.partial = ""  # the file with its pieces; empty if the change has failed
 
     def has_seen(self, path: str, version: Stamp | None) -> bool:
-        return version == (self.seen[path] if path in self.seen else self._sent(path))
+        return version in (self.seen.get(path), self._sent(path))
 
     def discard(self) -> None:
         if self.partial:
@@ -88,6 +88,7 @@ class Receiver:
         target = self._resolve(path, follow=action not in (REMOVE, RMDIR))
         if action == MKDIR:
             os.makedirs(target, exist_ok=True)
+            writer.seen[path] = None
         elif action == RMDIR:
             with contextlib.suppress(OSError):  # it has files that the writer never had
                 os.rmdir(target)

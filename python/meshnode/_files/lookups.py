@@ -16,6 +16,8 @@ import sys
 from types import FrameType
 from typing import Any, Callable
 
+from .._system import sandbox
+
 # Audit events whose first argument is a directory that is listed, or another path that should exist.
 _LISTINGS = ("os.listdir", "os.scandir")
 _EVENTS = frozenset((*_LISTINGS, "open", "sqlite3.connect"))
@@ -24,12 +26,15 @@ _EVENTS = frozenset((*_LISTINGS, "open", "sqlite3.connect"))
 _SYSTEM = ("/bin/", "/dev/", "/etc/", "/lib/", "/proc/", "/run/", "/sbin/", "/sys/", "/usr/", "/System/", "/Library/")
 CODE = (".py", ".pyc", ".pyz", ".so")
 
-# Libraries also test whether URLs and whole documents are paths.
-_NO_PATH = re.compile(r"[\0\n]|://|^.{1024}")
+# Libraries also test whether URLs and whole documents are paths, and SQLite has a name for no file.
+_NO_PATH = re.compile(r"[\0\n]|://|^:memory:$|^.{1024}")
 
 # The modules that look on behalf of their callers, and their functions that do not want a file.
 _HELPERS = ("os", "posixpath", "genericpath", "pathlib", "glob", "shutil", "importlib", "importlib_metadata")
 _INCIDENTAL = ("makedirs", "realpath", "_joinrealpath", "resolve", "_fill_cache", "children")
+
+# These open names relative to a descriptor, which the audit event leaves out.
+_RELATIVE = ("_fwalk", "_rmtree_safe_fd", "_rmtree_safe_fd_step")
 
 # These modules call a task's function, which may itself be a builtin such as open.
 _RUNNERS = ("meshnode._worker.forks", "meshnode._pickling.unpickling", "meshnode._jobs.task")
@@ -51,6 +56,7 @@ class Lookups:
         self._own = (*_SYSTEM, *(p + "/" for p in (sys.prefix, sys.base_prefix, os.environ["MESHNODE_DIR"])))
         self.placed: set[str] = set()  # the entries of the files argument, with a slash after each directory
         self.opened: Callable[[str, int], None] = lambda path, flags: None
+        self._left: set[str] = set()  # files that tasks opened for writing in the home of the node's user
         collectors[self] = set()
 
         def audit(event: str, args: Any) -> None:  # it runs for many events, so it must return quickly
@@ -59,8 +65,11 @@ class Lookups:
 
         sys.addaudithook(audit)
         supports = os.supports_fd, os.supports_dir_fd, os.supports_follow_symlinks, os.supports_effective_ids
+        accessor = getattr(sys.modules.get("pathlib"), "_NormalAccessor", None)  # before Python 3.11
         for name in ("stat", "lstat", "access"):
             setattr(os, name, wrapper := Wrapper(getattr(posix, name), self.look))
+            if hasattr(accessor, name):
+                setattr(accessor, name, wrapper)
             for functions in supports:
                 functions.update([wrapper] * (wrapper.__wrapped__ in functions))
 
@@ -68,6 +77,13 @@ class Lookups:
         """Returns the paths that were missed since the last call."""
         missed, collectors[self] = collectors[self], set()
         return sorted(missed)
+
+    def take_left(self) -> list[str]:
+        """Describes the files that were written to the home of the node's user since the last call."""
+        if not self._left:  # a worker asks after each call
+            return []
+        paths = [self._left.pop() for _ in range(len(self._left))]
+        return [f"{path} (left there)" for path in paths if os.path.isfile(self._user + path[2:])]
 
     def look(self, path: Any, event: str = "", flags: int = 0) -> None:
         if not (name := self._name(path)) or not _is_task(sys._getframe(1).f_back):
@@ -78,7 +94,9 @@ class Lookups:
             self._miss(name)
         elif event in _LISTINGS and not (name.startswith(("/", "~/")) and _is_listable(path)):
             self._miss(name + "/")
-        if event == "open":
+        if name.startswith("~/") and flags & os.O_CREAT and not sandbox.active():
+            self._left.add(name)
+        elif event == "open":
             with contextlib.suppress(OSError, EOFError):  # the task's own call reports those
                 self.opened(name, flags)
 
@@ -128,7 +146,7 @@ class Wrapper:
 def _is_task(frame: FrameType | None) -> bool:
     """Reports whether a task wants a path, rather than this package or the import system."""
     while frame is not None and (module := str(frame.f_globals.get("__name__"))).partition(".")[0] in _HELPERS:
-        if frame.f_code.co_name in _INCIDENTAL:
+        if frame.f_code.co_name in _INCIDENTAL + _RELATIVE:
             return False
         frame = frame.f_back
     return frame is None or module in _RUNNERS or not module.startswith(("meshnode._", "_frozen_importlib"))

@@ -39,6 +39,9 @@ _RESERVED = ("worker.pyz", ".modules")
 # Looking for changed files takes at most this share of a process's time. An idle pool may look this early.
 _CHECK_SHARE, _EARLY_SECONDS = 0.05, 10
 
+# A file can change again without getting a newer timestamp for this many seconds.
+_TICK = 0.02
+
 
 def check(files: Paths) -> tuple[str, ...]:
     """Returns the paths and patterns relative to the working directory, without those that others contain."""
@@ -88,18 +91,27 @@ def hint(root: str, sent: Iterable[str], missing: str) -> str:
 
 
 class Changes:
-    """Notices when files are modified or removed, or when the entries of directories change."""
+    """Notices when files are modified or removed, or when the entries of directories change.
 
-    def __init__(self, paths: Iterable[str]) -> None:
+    added returns the new matches of a pattern.
+    """
+
+    def __init__(self, paths: Iterable[str], added: Callable[[], list[str]]) -> None:
         self.stamps = {path: stamp(path, follow=True) for path in paths}
+        self._added = added
         self._due = 0.0
+
+    def settle(self) -> None:
+        """Waits until any later write changes a stamp."""
+        ages = (time.time() - known.modified / 1e9 for known in self.stamps.values() if known)
+        time.sleep(max((_TICK - age for age in ages if abs(age) < _TICK), default=0))
 
     def poll(self, idle: bool) -> list[str]:
         """Returns the changed paths. If it is called too often, it looks only in some of the calls."""
         start = time.monotonic()
         if start < self._due - _EARLY_SECONDS * idle:
             return []
-        changed = [path for path, known in self.stamps.items() if stamp(path, follow=True) != known]
+        changed = [path for path, known in self.stamps.items() if stamp(path, follow=True) != known] or self._added()
         self._due = max(self._due, start) + (time.monotonic() - start) / _CHECK_SHARE
         return changed
 
@@ -117,6 +129,7 @@ class Source:
         self._versions = dict.fromkeys(paths, 0)  # how often each path has been read anew
         self._version = 0  # their sum
         self._outdated: set[str] = set()  # the paths of which tasks have replaced files
+        self._returned: set[str] = set()  # the entries that workers have changed
         self.sent: dict[str, Stamp | None] = {}  # the version of each entry that workers get
         self._originals: dict[str, str] = {}  # where those versions are, if tasks have replaced them
         self._scratch: tempfile.TemporaryDirectory[str] | None = None
@@ -170,6 +183,7 @@ class Source:
                 shutil.copy(full, original)
             self._originals[path] = original
             self._outdated.update(name for name, changes in self._changes.items() if full in changes.stamps)
+        self._returned.add(path)
         expected = [os.path.dirname(full), full]
         current = [(c, p) for c in self._changes.values() for p in expected if p in c.stamps]
         current = [(c, p) for c, p in current if c.stamps[p] == stamp(p, follow=True)]
@@ -193,14 +207,18 @@ class Source:
                 entries = list(dict.fromkeys(entry for match in matches for entry in list_entries(self.root, match)))
                 if key := next((e for e in entries if contents.is_key(os.path.join(self.root, e))), None):
                     raise ValueError(f"files must not include {key}, because its readers can impersonate a node")
-                parents = [os.path.dirname(match) for match in matches if match != path]  # for new matches
-                changes = Changes(os.path.join(self.root, entry).rstrip("/") for entry in {*entries, *parents})
+                added = list if matches == [path] else functools.partial(self._added, path, set(matches))
+                changes = Changes((os.path.join(self.root, entry) for entry in entries), added)
+                changes.settle()
                 base, names = os.path.join(self.root, _split(path)[0]), [_split(entry)[1] for entry in entries]
                 directories = [name for name in names if os.path.isdir(base + name)]
                 self._snapshots[path] = contents.read(base, names, transfer.memos(), "/" + path), directories
                 self._changes[path] = changes
                 self.sent.update((entry, changes.stamps[os.path.join(self.root, entry)]) for entry in entries)
             return self._snapshots[path]
+
+    def _added(self, pattern: str, known: set[str]) -> list[str]:
+        return [match for match in expand(self.root, pattern) if match not in known and match not in self._returned]
 
     def _piece(self, link: Link, path: str, offset: int, node: str) -> bytes:
         with self.lock:
@@ -217,20 +235,27 @@ class Copies:
         self._home, self._ask = home, ask
         self._placed: dict[str, tuple[int, set[str]]] = {}  # the version and the entries of each path
 
-    def update(self) -> set[str]:
-        """Copies the paths that are missing or have changed, and returns all entries."""
+    def update(self, touched: set[str]) -> set[str]:
+        """Copies the paths that are missing or have changed, and returns all entries.
+
+        It adds the entries that it writes or removes to touched, even if it fails.
+        """
         for path, version in self._ask("project_versions").items():
             known, old = self._placed.get(path, (-1, set()))
             if known != version:
-                self._placed[path] = version, (entries := place(path, self._home, self._ask))
+                self._placed[path] = version, (entries := place(path, self._home, self._ask, touched.add))
+                touched.update(old)
                 for entry in sorted(old - entries, reverse=True):
                     with contextlib.suppress(OSError):  # a task has removed it, or has files in it
                         (os.rmdir if entry.endswith("/") else os.unlink)(os.path.join(self._home, entry))
         return {entry for _, entries in self._placed.values() for entry in entries}
 
 
-def place(path: str, home: str, ask: Callable[..., Any]) -> set[str]:
-    """Copies one of the program's paths into home, and returns its entries, with a slash after each directory."""
+def place(path: str, home: str, ask: Callable[..., Any], writing: Callable[[str], object] = str) -> set[str]:
+    """Copies one of the program's paths into home, and returns its entries, with a slash after each directory.
+
+    It calls writing before it copies a file.
+    """
     cache, up = Cache.of_node(), _split(path)[0]
     download = functools.partial(transfer.download, ask, "project", path)
     with transfer.explained(path, "leave it out of the files argument"), contextlib.closing(cache):
@@ -245,8 +270,9 @@ def place(path: str, home: str, ask: Callable[..., Any]) -> set[str]:
             relative = up + os.path.relpath(directory, cached)
             os.makedirs(target := os.path.normpath(os.path.join(home, relative)), exist_ok=True)
             for name in names:
+                entries.add(entry := os.path.normpath(os.path.join(relative, name)))
+                writing(entry)
                 shutil.copy(os.path.join(directory, name), target)
-                entries.add(os.path.normpath(os.path.join(relative, name)))
     return entries
 
 
