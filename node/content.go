@@ -123,7 +123,7 @@ func (n *Node) ExportCAR(ctx context.Context, c protocol.CID, w io.Writer) error
 }
 
 // StoreBundle stores the files in r as one file, which can be the input of jobs; see
-// [StageSpec.Pieces]. It shares the blocks of unchanged files with earlier sets. Only this node keeps
+// [StageSpec.Pieces]. It shares the blocks of unchanged files with earlier bundles. Only this node keeps
 // it, until release is called. The format of r is that of the route /v1/bundles in
 // docs/reference/http-api.md.
 func (n *Node) StoreBundle(ctx context.Context, r io.Reader) (root protocol.CID, release func(), err error) {
@@ -131,12 +131,13 @@ func (n *Node) StoreBundle(ctx context.Context, r io.Reader) (root protocol.CID,
 }
 
 // StoreFileSet is like StoreBundle for a directory, which r holds as a tar file; see JobSpec.FileSet.
-// It fails with ErrNoCapableNode if a worker runs a release that has no file sets.
+// It fails with ErrNoCapableNode if a worker runs a release that has no file sets, and with ErrNotFound if
+// an entry names content that no node has.
 func (n *Node) StoreFileSet(ctx context.Context, r io.Reader) (root protocol.CID, release func(), err error) {
 	return n.content.StoreFileSet(ctx, r)
 }
 
-// ExportFileSet writes a stored directory to w as a tar file.
+// ExportFileSet writes a stored directory to w as a tar file. It fails with ErrNotFound.
 func (n *Node) ExportFileSet(ctx context.Context, root protocol.CID, w io.Writer) error {
 	return n.content.ExportFileSet(ctx, root, w)
 }

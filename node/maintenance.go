@@ -74,6 +74,9 @@ func (n *Node) Drain(ctx context.Context, o DrainOptions, report func(DrainStatu
 // Drain does. Undrain makes the node accept tasks again.
 func (n *Node) StopTasks(ctx context.Context) error {
 	const poll = 20 * time.Millisecond
+	if err := n.group.Err(); err != nil {
+		return err
+	}
 	err := n.engine.Drain(ctx, true)
 	for running := 1; err == nil && running > 0; {
 		if running, _, err = n.engine.Backlog(ctx); running > 0 {

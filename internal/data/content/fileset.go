@@ -34,7 +34,7 @@ func (s *Service) storeFiles(ctx context.Context, write func(storage.Putter) (pr
 		return root, hold.Release, nil
 	}
 	// If only the client gave up, its blocks are left to the collector: another job may share them.
-	if !errors.Is(err, api.ErrInput) && !errors.Is(err, io.ErrUnexpectedEOF) && ctx.Err() == nil {
+	if !errors.Is(err, api.ErrInput) && ctx.Err() == nil {
 		err = staged.rollBackOn(ctx, err)
 	}
 	hold.Release()
@@ -66,7 +66,9 @@ func (s *Service) StoreFileSet(ctx context.Context, r io.Reader) (root protocol.
 		if err := set.AddTar(ctx, r, func(e fileset.Entry) error {
 			guards = append(guards, s.store.Guard([]protocol.CID{e.Content}))
 			return replica.NotFound(e.Content, s.replicas.FetchDAG(ctx, e.Content))
-		}); err != nil {
+		}); errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, fileset.ErrMalformed) {
+			return "", fmt.Errorf("%w: %w", api.ErrInput, err)
+		} else if err != nil {
 			return "", err
 		}
 		return set.Finish(ctx)
@@ -80,8 +82,15 @@ func (s *Service) StoreFileSet(ctx context.Context, r io.Reader) (root protocol.
 
 // ExportFileSet writes a file set to w as a tar file.
 func (s *Service) ExportFileSet(ctx context.Context, root protocol.CID, w io.Writer) error {
+	get, stat, err := s.stat(ctx, root)
+	if err != nil {
+		return err
+	}
+	if !stat.Dir {
+		return fmt.Errorf("%w: %s is not a folder", api.ErrInput, root)
+	}
 	archive := fileset.NewTarWriter(w)
-	if err := fileset.Extract(ctx, s.replicas.Getter(), root, archive.Create); err != nil {
+	if err := fileset.Extract(ctx, get, root, archive.Create); err != nil {
 		return replica.NotFound(root, err)
 	}
 	return archive.Close()

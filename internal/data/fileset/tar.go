@@ -3,6 +3,7 @@ package fileset
 import (
 	"archive/tar"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strconv"
@@ -17,6 +18,9 @@ const (
 	recordContent = "MESHNODE.cid"
 	recordSize    = "MESHNODE.size"
 )
+
+// ErrMalformed is returned for a tar file that cannot be read or is not a file set.
+var ErrMalformed = errors.New("malformed file set")
 
 // TarWriter writes a set as a tar file.
 type TarWriter struct{ archive *tar.Writer }
@@ -67,15 +71,15 @@ func ReadTar(r io.Reader, each func(Entry, io.Reader) error) error {
 		case err == io.EOF: // Next does not wrap it
 			return nil
 		case err != nil:
-			return err
+			return fmt.Errorf("%w: %w", ErrMalformed, err)
 		case count > MaxEntries:
 			return ErrTooMany
 		}
 		e, err := entryOf(h)
-		if err == nil {
-			err = each(e, archive)
-		}
 		if err != nil {
+			return fmt.Errorf("%w: %w", ErrMalformed, err)
+		}
+		if err := each(e, archive); err != nil {
 			return err
 		}
 	}
