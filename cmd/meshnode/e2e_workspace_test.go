@@ -49,7 +49,9 @@ func filesTravel(t *testing.T, a *process) {
 	} {
 		for _, front := range [][]string{{"each", "--basefile", c.command + " #", ":::", "1"}, {"submit", "--file", "--wait", "--", c.command}} {
 			dir := filepath.Join(t.TempDir(), "project")
-			for name, text := range map[string]string{"../data/a.csv": "csv\n", "../data/b.txt": "", "model/blobs/1": "blob\n", "model/run": "echo ran", "old": "old\n"} {
+			for name, text := range map[string]string{
+				"../data/a.csv": "csv\n", "../data/b.txt": "", "model/blobs/1": "blob\n", "model/run": "echo ran", "old": "old\n",
+			} {
 				write(t, filepath.Join(dir, name), text)
 			}
 			if err := errors.Join(os.Symlink("blobs/1", dir+"/model/weights"), os.Mkdir(dir+"/model/empty", 0o700), os.Chmod(dir+"/model/run", 0o700)); err != nil {
@@ -93,7 +95,8 @@ func scriptsPassFiles(t *testing.T, a *process) {
 	write(t, filepath.Join(dir, "data", "x"), "")
 	a.expect(dir, 0, "", "submit", "--name", "train", "--return", "model", "--", "echo new >model; echo forgotten >notes")
 	wantText(t, "the dependent's input", a.expect(dir, 0, "", "submit", "--wait", "--after", "train", "--", "cat", "model"), "new")
-	failed := a.expect(dir, 0, "", "submit", "--after", "train", "--file", "model", "--", `cat model; [ -e "$MESHNODE_CHECKPOINT" ] || { touch "$MESHNODE_CHECKPOINT"; exit 1; }`)
+	failed := a.expect(dir, 0, "", "submit", "--after", "train", "--file", "model", "--",
+		`cat model; [ -e "$MESHNODE_CHECKPOINT" ] || { touch "$MESHNODE_CHECKPOINT"; exit 1; }`)
 	a.expect(dir, 1, "failed", "job", "wait", failed)
 	if out := a.must("job", "result", a.expect(dir, 0, "", "job", "retry", "--wait", failed)); strings.Contains(out, "old") {
 		t.Errorf("a retry read the submitter's copy: %q", out)

@@ -136,7 +136,8 @@ func Build(o Options, set bundlefile.Writer, warn func(string)) (*Job, error) {
 func checkReturns(o Options) error {
 	for _, name := range o.Returns {
 		switch {
-		case name == "" || path.Clean(name) != "." && !shellcmd.Inside(path.Clean(name)) || !utf8.ValidString(name) || slices.Contains(strings.Split(name, "/"), ".."):
+		case name == "" || path.Clean(name) != "." && !shellcmd.Inside(path.Clean(name)) ||
+			!utf8.ValidString(name) || slices.Contains(strings.Split(name, "/"), ".."):
 			return fmt.Errorf("--return must name a file or a directory below the working directory, not %q", name)
 		case strings.Contains(name, placeholder) && len(o.Array.Indexes) == 0:
 			return fmt.Errorf("--return %s: %s stands for the index of a task, so it needs --array", name, placeholder)
