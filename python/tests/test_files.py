@@ -97,25 +97,25 @@ class TestFiles(ProgramTest):
 
     def test_patterns_parents_and_links(self) -> None:
         hub = self.home / ".cache" / "models--name"
-        for directory in (hub / "blobs", hub / "snapshots" / "1", self.home / "shared"):
+        for directory in (hub / "blobs", hub / "snapshots" / "1", self.home / "common"):
             directory.mkdir(parents=True)
         (hub / "blobs" / "abc").write_text("weights")
         (hub / "snapshots" / "1" / "model.bin").symlink_to("../../blobs/abc")
         for name in ("a.csv", "b.csv", "c.txt"):
-            (self.home / "shared" / name).write_text(name)
+            (self.home / "common" / name).write_text(name)
         output, errors = self.run_program(f"""
             model = os.path.relpath({str(hub / "snapshots" / "1")!r})
             def work(name):
-                for path in (name, "../shared/a.csv"):
+                for path in (name, "../common/a.csv"):
                     open(path, "a").write("more")
-                return open(model + "/model.bin").read(), os.popen("echo ../shared/*").read().strip()
-            run(work, "pool", files=[model, "../shared/*.csv"])
-            print(*meshnode.submit(work, ["job"], files=[model, "../shared/*.csv"]).results())
-            print(open("pool").read(), open("job").read(), open("../shared/a.csv").read())
+                return open(model + "/model.bin").read(), os.popen("echo ../common/*").read().strip()
+            run(work, "pool", files=[model, "../common/*.csv"])
+            print(*meshnode.submit(work, ["job"], files=[model, "../common/*.csv"]).results())
+            print(open("pool").read(), open("job").read(), open("../common/a.csv").read())
         """)
-        self.assertEqual(output, ["('weights', '../shared/a.csv ../shared/b.csv')"] * 2 + ["more more a.csv"])
+        self.assertEqual(output, ["('weights', '../common/a.csv ../common/b.csv')"] * 2 + ["more more a.csv"])
         warnings = [line for line in errors if "warning" in line]
-        self.assertEqual([line.partition("are lost: ")[2].split()[0] for line in warnings], ["../shared/a.csv."] * 2)
+        self.assertEqual([line.partition("are lost: ")[2].split()[0] for line in warnings], ["../common/a.csv."] * 2)
 
     def test_paths_that_were_not_sent_are_reported(self) -> None:
         (self.home / "project" / "own.py").touch()

@@ -125,7 +125,7 @@ class Lookups:
 
 
 class Wrapper:
-    """Stands in for os.stat, os.lstat or os.access. Unlike a function, and like them, it does not bind to a class."""
+    """Replaces os.stat, os.lstat or os.access. Unlike a function, and like them, it does not bind to a class."""
 
     def __init__(self, function: Callable[..., Any], look: Callable[[Any], None]) -> None:
         functools.update_wrapper(self, function)

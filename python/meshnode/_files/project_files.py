@@ -126,7 +126,7 @@ class Source:
         self.lock = threading.RLock()  # a pool can have two sessions
         self._snapshots: dict[str, tuple[Contents, list[str]]] = {}
         self._changes: dict[str, Changes] = {}
-        self._versions = dict.fromkeys(paths, 0)  # how often each path has been read anew
+        self._versions = dict.fromkeys(paths, 0)  # how often each path has been read again
         self._version = 0  # their sum
         self._outdated: set[str] = set()  # the paths of which tasks have replaced files
         self._returned: set[str] = set()  # the entries that workers have changed
@@ -261,7 +261,7 @@ def place(path: str, home: str, ask: Callable[..., Any], writing: Callable[[str]
     with transfer.explained(path, "leave it out of the files argument"), contextlib.closing(cache):
         try:
             cached = cache.provide(Label("files", path), ask("project_digest", path), download)
-        except MismatchError:  # the program may have read it anew during the transfer
+        except MismatchError:  # the program may have read it again during the transfer
             cached = cache.provide(Label("files", path), ask("project_digest", path), download)
         entries = {f"{up}{directory}/" for directory in filter(contents.is_inside, ask("project_directories", path))}
         for directory in entries:
