@@ -24,7 +24,7 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// withReceiver calls fetch with the receiver for o.Files, or with nil if there is none. The workers chose
+// withReceiver calls fetch with the receiver for o.Files, or with nil if that is empty. The workers chose
 // the names of the files, so they replace existing ones only with o.Force.
 func (o Output) withReceiver(ctx context.Context, c *localapi.Client, stderr io.Writer, fetch func(*receive.Receiver) error) (err error) {
 	if o.Files == "" {

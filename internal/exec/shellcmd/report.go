@@ -31,7 +31,7 @@ type Outcome struct {
 	// Command is the possibly truncated command, for readers that have only the report. Earlier
 	// releases omit it.
 	Command string `cbor:"8,keyasint,omitempty"`
-	// Warnings lists reasons to doubt a script's result, for whoever fetches it.
+	// Warnings lists reasons to doubt a script's result, for the client that fetches it.
 	Warnings []string `cbor:"31,keyasint,omitempty"`
 	// Kept means that the worker has kept the files of Left; see package leftover.
 	Kept bool `cbor:"32,keyasint,omitempty"`

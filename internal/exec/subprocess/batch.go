@@ -93,7 +93,7 @@ func (s *server) runBatchCommand(t *childTask, e *shellcmd.Command, in *bufio.Re
 		return r
 	}
 	var returned map[string]bool
-	if !isClosed(t.stop) { // otherwise nobody reads the report
+	if !isClosed(t.stop) { // otherwise the parent discards the report
 		if err := s.asCommand(t, func() (err error) {
 			returned, err = returnFiles(e, root, &s.dir.Dir, w, &end)
 			return err

@@ -107,7 +107,7 @@ type Leftovers struct {
 	Limit int64  // of their total size
 }
 
-// filesKey identifies the files that the run may share with others. It is "" if there are none.
+// filesKey identifies the files that the run may share with others. It is "" if the run shares no files.
 func (r *Run) filesKey() string {
 	if r.Owner == "" || len(r.Program.Files) == 0 && r.FileSet == "" && r.After == "" {
 		return ""

@@ -50,7 +50,7 @@ type Dir struct {
 	fresh   bool              // a shared file was written since the clock last ticked
 }
 
-// Path returns where the directory is, or "" if there is none.
+// Path returns where the directory is, or "" if it does not exist.
 func (d *Dir) Path() string { return d.path }
 
 func (d *Dir) local(name string) string { return filepath.Join(d.path, filepath.FromSlash(name)) }
