@@ -119,6 +119,7 @@ var messageDecoding = must(messageOptions().DecMode())
 func messageOptions() cbor.DecOptions {
 	o := decodingOptions()
 	o.MaxArrayElements = MaxList
+	o.TextUnmarshaler = cbor.TextUnmarshalerTextString // otherwise any text would pass for a peer ID
 	return o
 }
 

@@ -57,6 +57,14 @@ func TestDecodeRefuses(t *testing.T) {
 	}
 }
 
+// A node that accepted such an ID would pass it on in messages that no other node can decode.
+func TestMessagesRefuseTextForAPeer(t *testing.T) {
+	var hold Hold
+	if err := DecodeMessageInto(Encode(map[int]any{2: []string{"kv"}}), &hold); err == nil {
+		t.Errorf("decodes to %+v", hold)
+	}
+}
+
 func manyPairs(n int) []byte {
 	m := map[int]int{}
 	for i := range n {
