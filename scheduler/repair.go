@@ -36,8 +36,9 @@ const (
 	// are replaced. A busy node has not lost them, and copying would only make it busier.
 	silentTries = 4
 	silentPause = 3 * time.Second
-	// The audit finds copies that were lost without a restart. It visits a group at most every
-	// auditEvery, and at most auditBatch groups every auditGap, so its cost is bounded.
+	// The audit finds copies that were lost without a restart, or with a node that left before it was
+	// seen. It visits a group at most every auditEvery, and at most auditBatch groups every auditGap,
+	// so its cost is bounded.
 	auditEvery = 10 * time.Minute
 	auditGap   = 10 * time.Second
 	auditBatch = 4
@@ -329,7 +330,7 @@ func (r *Repair) advance(now time.Time) {
 	}
 	for queued := 0; queued < auditBatch && len(r.audit) > 0; r.audit = r.audit[1:] {
 		g := r.groups[r.audit[0]]
-		if g != nil && !g.busy && g.Want > 0 && r.queue[g.Key] == nil && r.ranking(g.Key).leads(r.cfg.Self) {
+		if g != nil && !g.busy && r.queue[g.Key] == nil && (g.Growing || g.Want > 0 && r.ranking(g.Key).leads(r.cfg.Self)) {
 			r.queue[g.Key], g.dueAt, g.priority, g.fewest = g, now, RepairRoutine, protocol.MaxCopies
 			queued++
 		}

@@ -64,6 +64,10 @@ func (n *repairNode) start() {
 
 func (n *repairNode) stop() {
 	n.up, n.s.downSince[n.id] = false, n.s.time()
+	// A node that has never seen this one does not notice its loss. Only the audit does.
+	if n.s.nodesWhere(func(x *repairNode) bool { return x.up && !slices.Contains(x.storing, n.id) }) != 0 && !n.draining {
+		n.s.disturbed = max(n.s.disturbed, n.s.now+seconds(auditEvery))
+	}
 	n.s.membersChanged()
 }
 

@@ -386,6 +386,19 @@ func TestSimulationRepair(t *testing.T) {
 	eachSeed(t, *seeds, repairScenario, simulateRepair)
 }
 
+// TestRepairAuditsRunningJobs covers the loss of a holder that this node never saw as a member.
+func TestRepairAuditsRunningJobs(t *testing.T) {
+	t.Parallel()
+	for _, self := range []peer.ID{"a", "b"} { // one of them is not the coordinator
+		r := NewRepair(repairEpoch, RepairConfig{Self: self})
+		r.SetMembers(repairEpoch, []Node{{ID: "a"}, {ID: "b"}})
+		r.Track(repairEpoch, RepairGroup{Key: "job", Copies: safeCopies, Since: repairEpoch, Growing: true})
+		if due := r.Next(repairEpoch.Add(auditEvery), RepairRoutine, 1); len(due) != 1 {
+			t.Errorf("%s does not audit the running job", string(self))
+		}
+	}
+}
+
 // TestCheckersCatchRepairMutations breaks each rule in turn. Some seed must fail.
 func TestCheckersCatchRepairMutations(t *testing.T) {
 	t.Parallel()
