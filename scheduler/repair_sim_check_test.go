@@ -100,6 +100,9 @@ func (s *repairSim) checkLastCopies() {
 	room := members &^ s.nodesWhere(func(n *repairNode) bool { return n.full })
 	for _, g := range s.groups {
 		for _, item := range g.items {
+			if s.now <= item.auditBy+lastCopyTime {
+				continue
+			}
 			if item.Copies > 1 && (item.holders&members).size() == 1 && room&^item.holders != 0 {
 				s.failf("%s still has only one copy, on %b", string(item.Root), item.holders&members)
 			}

@@ -66,7 +66,11 @@ func (n *repairNode) stop() {
 	n.up, n.s.downSince[n.id] = false, n.s.time()
 	// A node that has never seen this one does not notice its loss. Only the audit does.
 	if n.s.nodesWhere(func(x *repairNode) bool { return x.up && !slices.Contains(x.storing, n.id) }) != 0 && !n.draining {
-		n.s.disturbed = max(n.s.disturbed, n.s.now+seconds(auditEvery))
+		for _, item := range n.s.items {
+			if item.holders&n.bit != 0 {
+				item.auditBy = n.s.now + seconds(auditEvery)
+			}
+		}
 	}
 	n.s.membersChanged()
 }
@@ -271,7 +275,7 @@ func (n *repairNode) collect() {
 				// A holder that this drop relies on may leave before a lagging coordinator has
 				// ever seen it. Only the audit notices that.
 				if n.s.nodesWhere(func(x *repairNode) bool { return x.up && x.refreshAt != 0 }) != 0 {
-					n.s.disturbed = max(n.s.disturbed, n.s.now+seconds(auditEvery))
+					item.auditBy = n.s.now + seconds(auditEvery)
 				}
 			}
 		}

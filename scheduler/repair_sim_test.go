@@ -47,6 +47,7 @@ type simItem struct {
 	Item
 	group   *simGroup
 	holders nodeSet // the disks that have it, including those of stopped nodes
+	auditBy int     // when the audit will have found a loss that no node could notice
 }
 
 // repairSim simulates 2 to 12 nodes that each run a Repair with a lagging view of the members. A
