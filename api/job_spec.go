@@ -19,7 +19,7 @@ type JobSpec struct {
 	Inputs []string `json:"inputs,omitempty"`
 	// Files lists paths on this node that are placed in each task's working directory.
 	Files []string `json:"files,omitempty"`
-	// FileSet is a directory in this node's store whose entries are placed there too, for shell commands.
+	// FileSet is a stored directory whose entries are placed there too, for commands that are not resident.
 	FileSet protocol.CID `json:"file_set,omitempty"`
 	// Content lists paths on this node or CIDs that the job's commands read by CID through their
 	// node. The mesh retains them like inputs, but does not copy them into the tasks' directories.

@@ -13,7 +13,7 @@ from typing import Any, Callable, NamedTuple
 from ._client import api
 from ._files.contents import is_inside
 from ._files.file_receiver import Receiver
-from ._files.project_files import expand, hint
+from ._files.project_files import expand, hint, in_tree
 from ._files.stray_files import Unsent
 from ._jobs import lookup, records, submission
 from ._jobs.attempt import Attempt
@@ -51,12 +51,14 @@ def submit(function: Callable[[Any], Any], items: Iterable[Any], *, name: str | 
     node is lost, its items run again, so the function should be safe to repeat.
 
     The options are env, files, cpus, memory, require, nodes, gpus, gpu_memory, resources, network and
-    secrets, as for a Pool, and the last two below.
+    secrets, as for a Pool, and the last three below.
 
     Args:
         name: The name for attach and meshnode job ls. The default is the function's.
         packages: Distributions or modules to send in addition to those that the program imports.
         chunksize: The most items that one task runs. Their results arrive together.
+        checkpoint: Gives each item the path os.environ["MESHNODE_CHECKPOINT"]. If its node is lost, the
+            item starts again with what it last saved there, and with the files that it had written by then.
 
     Raises:
         NotRunningError: No node is running on this machine. A private one would exit with the program.
@@ -176,10 +178,11 @@ class Job:
         failed = sorted(index for index, owner in self._completed(None) if "error" in owner.outcomes[index])
         if failed:
             last = self._attempts[-1]
-            missing = [path for path in last.header["options"]["files"] if not expand("", path)]
+            local = [path for path in last.header["options"]["files"] if not in_tree(path)]
+            missing = [path for path in local if not expand("", path)]
             if missing and "files" not in options:
                 raise MeshError(f"the job uses {missing[0]}, which is not here: retry in its directory, or pass files")
-            outside = [path for path in last.header["options"]["files"] if not is_inside(path)]
+            outside = [path for path in local if not is_inside(path)]
             if outside and "files" not in options and not _submitted_here(last):
                 raise MeshError(f"the job of another node uses {outside[0]}, outside this directory: pass files")
             if last.header["options"].get("secrets") and "secrets" not in options and not _submitted_here(last):
@@ -267,7 +270,7 @@ def _start(
 ) -> Attempt:
     checked = submission.Options.check(**options)
     header = {**header, "options": checked.keywords()}
-    return Attempt(submission.submit(function, items, checked, lookup.title(header["name"], header["retry"]), header))
+    return Attempt(*submission.submit(function, items, checked, lookup.title(header["name"], header["retry"]), header))
 
 
 def _submitted_here(attempt: Attempt) -> bool:

@@ -7,6 +7,7 @@ import functools
 import os
 import subprocess
 import sys
+import tempfile
 import time
 from collections.abc import Iterator, Sequence
 from pathlib import Path
@@ -33,6 +34,25 @@ def unshare() -> tuple[str, ...]:
             if subprocess.run([*prefix, "sh", "-c", _HIDE, "sh", "--", "true"], capture_output=True).returncode == 0:
                 return prefix
     return ()
+
+
+def sandbox_refusal() -> str:
+    """Returns why a node cannot start with --sandbox on this machine, or ""."""
+    with tempfile.TemporaryDirectory() as folder, tempfile.TemporaryFile("w+") as log:
+        command = [BINARY, "--dir", folder]
+        start = [*command, "start", "--sandbox", "--listen", "/ip4/127.0.0.1/tcp/0"]
+        with subprocess.Popen(start, stdout=log, stderr=log) as node:
+            try:
+                ask = functools.partial(subprocess.run, [*command, "status"], capture_output=True)
+                wait(lambda: node.poll() is not None or ask().returncode == 0, [])
+                if node.poll() is None:
+                    return ""
+            finally:
+                node.terminate()
+        log.seek(0)
+        reason = log.read()
+        assert "sandbox" in reason, reason
+        return reason
 
 
 def path() -> str:

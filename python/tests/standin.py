@@ -132,8 +132,13 @@ class _Session:
             self.connection.close()
             return
         stream = self.connection.makefile("rb")
-        while b"".join(iter(lambda: stream.readline().strip(), b"")).startswith(b"HEAD"):  # the probe of its release
+        while (head := b"".join(iter(lambda: stream.readline().strip(), b""))).startswith(b"HEAD"):  # a probe
             self.connection.sendall(b"HTTP/1.1 405 Method Not Allowed\r\nX-Meshnode-Strict: true\r\n\r\n")
+        if b" /v1/filesets" in head:  # as in an earlier release, so the program relays its files
+            self.node.sessions.remove(self)
+            with self.connection, stream:
+                self.connection.sendall(b"HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n")
+            return
         self.connection.sendall(
             b"HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: meshnode-calls/1\r\n\r\n"
         )

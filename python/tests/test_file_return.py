@@ -19,7 +19,7 @@ from test_pool import LIMIT, PoolTest
 
 import meshnode
 from meshnode._caller import program
-from meshnode._files import file_watch, project_files, stray_files, transfer
+from meshnode._files import file_watch, project_files, stray_files
 
 
 def write(path: str, text: str, mode: str = "w") -> None:
@@ -195,9 +195,9 @@ class TestReturn(PoolTest):
         self.assertEqual(self.backups(), [])
 
     def test_file_is_read_only_once_a_write_would_change_its_time(self) -> None:
-        source = project_files.Source(("input",), transfer.Sender())
+        source = project_files.Source(("input",))
         write("input", "a")
-        source.requests()["project_digest"](None, "input")
+        source.read("input")
         self.assertGreater(time.time() - os.path.getmtime("input"), 0.01)
 
     def test_own_and_temporary_directories_are_not_reported_as_unsent(self) -> None:

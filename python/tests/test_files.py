@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 import contextlib
+import json
+import os
+import subprocess
 import tempfile
 import unittest
 from pathlib import Path
@@ -116,6 +119,51 @@ class TestFiles(ProgramTest):
         self.assertEqual(output, ["('weights', '../common/a.csv ../common/b.csv')"] * 2 + ["more more a.csv"])
         warnings = [line for line in errors if "warning" in line]
         self.assertEqual([line.partition("are lost: ")[2].split()[0] for line in warnings], ["../common/a.csv."] * 2)
+
+    def test_a_change_moves_only_its_file(self) -> None:
+        (self.home / "project" / "data" / "large").write_bytes(os.urandom(SIZE := 8 << 20))
+        program = "run(os.path.getsize, 'data/large', files=['data'], nodes=['box1'])"
+        command = [machines.BINARY, "--dir", str(self.laptop.parent / "box1" / ".meshnode"), "status", "--json"]
+        stored = []
+        for text in "abc":
+            stored.append(json.loads(subprocess.check_output(command))["bytes"])
+            (self.home / "project" / "data" / "small").write_text(text)
+            self.assertEqual(self.run_program(program)[0], [str(SIZE)])
+        self.assertEqual([(after - before) // SIZE for before, after in zip(stored, stored[1:])], [1, 0], stored)
+
+    def test_worker_whose_node_serves_no_socket(self) -> None:
+        subprocess.run([machines.BINARY, "--dir", self.node_folder, "put", __file__, "/relayed"], check=True)
+        socket = self.laptop.parent / "box2" / ".meshnode" / "meshnode.sock"
+        self.addCleanup(socket.rename(socket.with_suffix("")).rename, socket)
+        output, _ = self.run_program("""
+            def look(_):
+                return os.path.getsize("relayed"), open("config.txt").read()
+            run(look, 0, files=["mesh:/relayed", "config.txt"], nodes=["box2"])
+        """)
+        self.assertEqual(output, [str((os.path.getsize(__file__), "one"))])
+
+    def test_paths_of_the_shared_tree_are_checked(self) -> None:
+        subprocess.run([machines.BINARY, "--dir", self.node_folder, "put", __file__, "/config.txt"], check=True)
+        output, _ = self.run_program("""
+            for files in (["mesh://nowhere"], ["mesh:/config.txt", "*.txt"]):
+                for start in (meshnode.Pool, lambda files: meshnode.submit(abs, [0], files=files)):
+                    try:
+                        start(files=files)
+                    except (OSError, ValueError) as e:
+                        print(type(e).__name__)
+        """)
+        self.assertEqual(output, ["FileNotFoundError"] * 2 + ["ValueError"] * 2)
+
+    def test_tasks_of_a_job_reuse_untouched_files(self) -> None:
+        output, _ = self.run_program("""
+            def look(item):
+                seen = open("config.txt").read(), os.stat("data/.hidden").st_ctime_ns
+                open("config.txt", "w").write("changed")
+                return seen
+            texts, times = zip(*meshnode.submit(look, range(16), files=["config.txt", "data"]).results())
+            print(set(texts), len(set(times)) <= 4)
+        """)
+        self.assertEqual(output, ["{'one'} True"])
 
     def test_paths_that_were_not_sent_are_reported(self) -> None:
         (self.home / "project" / "own.py").touch()

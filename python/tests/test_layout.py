@@ -25,7 +25,8 @@ PUBLIC = "public"
 # layers, but not another part of its own layer.
 LAYERS = [
     ["errors", "_aliases", "_system", "_wire"],
-    ["_client", "_files", "_sync"],
+    ["_client", "_sync"],
+    ["_files"],
     ["_packages"],
     ["_pickling"],
     ["_cache", "_caller", "_worker"],

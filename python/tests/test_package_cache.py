@@ -8,6 +8,7 @@ import itertools
 import os
 import signal
 import sys
+import tarfile
 import tempfile
 import threading
 import time
@@ -19,8 +20,8 @@ from unittest import mock
 import packaging.tags
 from fake_packages import install
 
-from meshnode._files import contents
-from meshnode._files.contents import File, MismatchError
+from meshnode._files import contents, filesets
+from meshnode._files.contents import File, FileSet, MismatchError
 from meshnode._files.package_cache import Cache, Label
 from meshnode._packages import distributions, wheel_tags
 from meshnode._packages.wheel_tags import Platform
@@ -35,14 +36,17 @@ class Package:
         self.downloads = 0
 
     def second_piece(self) -> bytes:
-        return b"x" * 50
+        return b"x" * 50 + bytes(412 + 1024)
 
     def provide(self, cache: Cache) -> Path:
-        return Path(cache.provide(Label("p", "1"), self.digest, lambda: ([self.file], self._pieces())), self.file.path)
+        site = cache.provide(Label("p", "1"), self.digest, lambda: (100, filesets.decode(self._pieces())))
+        return Path(site, self.file.path)
 
     def _pieces(self) -> Iterator[bytes]:
         self.downloads += 1
-        yield b"x" * 50
+        info = tarfile.TarInfo(self.file.path)
+        info.size = self.file.size
+        yield info.tobuf() + b"x" * 50
         yield self.second_piece()
 
 
@@ -90,8 +94,8 @@ class TestCache(unittest.TestCase):
         package = Package("a.py")
         for outcome, error in (
             (OSError(errno.ENOSPC, "No space left on device"), OSError),
-            (b"y" * 50, MismatchError),
-            (b"", MismatchError),
+            (MismatchError(), MismatchError),
+            (b"", ValueError),
         ):
             with self.subTest(outcome), mock.patch.object(package, "second_piece", side_effect=[outcome]):
                 self.assertRaises(error, package.provide, self.open())
@@ -132,6 +136,38 @@ class TestCache(unittest.TestCase):
             self.assertEqual(distributions.read_contents(distribution, str(self.root)), first)
         (self.home / "site" / "app" / "__init__.py").write_text("changed = True")
         self.assertNotEqual(distributions.read_contents(distribution, str(self.root)).digest, first.digest)
+
+
+class TestFileSets(unittest.TestCase):
+    def setUp(self) -> None:
+        directory = tempfile.TemporaryDirectory()
+        self.addCleanup(directory.cleanup)
+        self.root = Path(directory.name)
+        self.data = {"d/" + "long" * 50: b"1" * (filesets.PIECE + 1), "d/\udcff\n": b"2", "empty": b""}
+        (self.root / "d" / "nothing").mkdir(parents=True)
+        for name, data in self.data.items():
+            (self.root / name).write_bytes(data)
+        (self.root / "empty").chmod(0o700)
+        found = contents.read(directory.name, ["d/", "d/nothing/", *self.data], directory.name, "")
+        self.files = FileSet("d", directory.name, found)
+
+    def test_round_trip(self) -> None:
+        got = [(file, b"".join(content)) for file, content in filesets.decode(filesets.encode([self.files]))]
+        self.assertEqual(got, [(file, self.data.get(file.path, b"")) for file in self.files.contents.files])
+
+    def test_changed_file_never_completes_a_set(self) -> None:
+        for data in (b"3", b""):
+            (self.root / "d/\udcff\n").write_bytes(data)
+            with self.subTest(data), self.assertRaises(MismatchError):
+                list(filesets.decode(filesets.encode([self.files])))
+
+    def test_error_after_the_last_entry_is_noticed(self) -> None:
+        def pieces() -> Iterator[bytes]:
+            yield from filesets.encode([self.files])
+            yield bytes(2 * filesets.PIECE)
+            raise ConnectionError
+
+        self.assertRaises(ConnectionError, list, filesets.decode(pieces()))
 
 
 class TestTags(unittest.TestCase):

@@ -218,9 +218,9 @@ class TestOnMesh(ProgramTest):
                     barrier.wait()
                     return os.environ["MESHNODE_NODE"], versions("travels")
 
-                from meshnode._packages import package_source
-                piece, sent = package_source.Source._piece, []
-                package_source.Source._piece = lambda *args: sent.append(args[-1]) or piece(*args)
+                from meshnode._files import transfer
+                store, sent = transfer.Sender._store, []
+                transfer.Sender._store = lambda *args: sent.append(args[-1]) or store(*args)
                 with meshnode.Pool() as pool:
                     print(sorted(set(pool.map(work, [meshnode.Barrier({count})] * {count}, 1))))
                 print(*sorted(sent))

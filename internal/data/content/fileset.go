@@ -1,16 +1,23 @@
 package content
 
 import (
+	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/bundlefile"
 	"github.com/meshnode/meshnode/internal/data/fileset"
 	"github.com/meshnode/meshnode/internal/data/replica"
+	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
@@ -80,18 +87,50 @@ func (s *Service) StoreFileSet(ctx context.Context, r io.Reader) (root protocol.
 	return root, func() { unhold(); unguard() }, nil
 }
 
-// ExportFileSet writes a file set to w as a tar file.
+// ExportFileSet writes a file set to w as a tar file. This node keeps the blocks for as long as it has room,
+// so that other nodes can fetch them here, and a later version of the set moves only what has changed.
 func (s *Service) ExportFileSet(ctx context.Context, root protocol.CID, w io.Writer) error {
-	get, stat, err := s.stat(ctx, root)
-	if err != nil {
+	if err := replica.CheckCID(root); err != nil {
 		return err
 	}
-	if !stat.Dir {
+	var holders []peer.ID
+	if local, _ := s.store.Complete(ctx, root); !local {
+		holders = s.replicas.Lookup(ctx, []protocol.CID{root}, rpc.CallWait)[root]
+	}
+	get := &cachingGetter{storing: s.replicas.Getter(holders...), reader: sync.OnceValue(func() storage.Getter { return s.replicas.Reader(ctx, root) })}
+	if _, notFile := storage.NewFile(ctx, get, root); notFile == nil {
 		return fmt.Errorf("%w: %s is not a folder", api.ErrInput, root)
 	}
-	archive := fileset.NewTarWriter(w)
-	if err := fileset.Extract(ctx, get, root, archive.Create); err != nil {
+	prefetch := func(blocks []protocol.CID) {
+		if !get.failed.Load() {
+			_ = s.replicas.FetchBlocks(ctx, blocks, holders...)
+		}
+	}
+	buffered := bufio.NewWriterSize(w, exportBuffer)
+	archive := fileset.NewTarWriter(buffered)
+	if err := fileset.Fetch(ctx, get, prefetch, root, archive.Create); err != nil {
 		return replica.NotFound(root, err)
 	}
-	return archive.Close()
+	return cmp.Or(archive.Close(), buffered.Flush())
+}
+
+// exportBuffer spares an export several writes for each small file.
+const exportBuffer = 256 << 10
+
+// cachingGetter stores the blocks that it fetches until that fails, as it does if the store is full or the
+// holders are in another region. From then on it only reads them.
+type cachingGetter struct {
+	storing storage.Getter
+	reader  func() storage.Getter
+	failed  atomic.Bool
+}
+
+func (g *cachingGetter) Get(ctx context.Context, c protocol.CID) ([]byte, error) {
+	if !g.failed.Load() {
+		if data, err := g.storing.Get(ctx, c); err == nil {
+			return data, nil
+		}
+		g.failed.Store(true)
+	}
+	return g.reader().Get(ctx, c)
 }

@@ -78,6 +78,47 @@ func TestRoundTrip(t *testing.T) {
 	}
 }
 
+// TestFetchTakesFewRoundTrips reads a set from a store that has only what was prefetched.
+func TestFetchTakesFewRoundTrips(t *testing.T) {
+	const dirs, files = 50, 3000
+	remote, local, ctx := &blocks{}, &blocks{}, t.Context()
+	set := Builder{Put: remote}
+	for i := range files {
+		name := fmt.Sprintf("%d/%d", i%dirs, i)
+		if _, err := set.Add(ctx, shellcmd.File{Name: name, Size: int64(len(name))}, strings.NewReader(name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	root, err := set.Finish(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	trips := 0
+	var archive bytes.Buffer
+	w := NewTarWriter(&archive)
+	err = Fetch(ctx, local, func(wanted []protocol.CID) {
+		trips++
+		for _, c := range wanted {
+			data, _ := remote.Load(c)
+			local.Store(c, data)
+		}
+	}, root, w.Create)
+	if err := errors.Join(err, w.Close()); err != nil || trips > 6 {
+		t.Fatalf("%d round trips, %v; want three for the levels and three for the files", trips, err)
+	}
+	found := 0
+	err = ReadTar(&archive, func(e Entry, content io.Reader) error {
+		data, err := io.ReadAll(content)
+		if string(data) == e.Name {
+			found++
+		}
+		return err
+	})
+	if err != nil || found != files {
+		t.Errorf("%d intact files, %v; want %d", found, err, files)
+	}
+}
+
 func FuzzReadTar(f *testing.F) {
 	for _, name := range []string{"a", "../escape"} {
 		var archive bytes.Buffer

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 )
 
 // The checkpoint of a script.
@@ -17,6 +18,9 @@ const (
 	// CheckpointPath is the checkpoint, which the script creates as a file or a directory.
 	CheckpointPath = CheckpointDir + "/state"
 )
+
+// ScriptGrace is the default time between a script's SIGTERM and its SIGKILL.
+const ScriptGrace = 10 * time.Second
 
 // ArrayIndexVar holds the index of a task in an array.
 const ArrayIndexVar = "MESHNODE_ARRAY_INDEX"

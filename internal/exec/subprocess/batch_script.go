@@ -2,10 +2,11 @@ package subprocess
 
 import (
 	"bytes"
+	"cmp"
 	"io"
-	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
@@ -14,11 +15,7 @@ import (
 
 // batchEnv returns the environment of one command of a batch.
 func batchEnv(spec taskSpec, e *shellcmd.Command) []string {
-	env := slices.Concat(commandEnv(spec), e.Env, []string{seqVar + "=" + strconv.Itoa(e.Seq)})
-	if spec.ScriptDir != "" {
-		env = append(env, shellcmd.CheckpointVar+"="+filepath.Join(spec.Folder, shellcmd.CheckpointPath))
-	}
-	return env
+	return slices.Concat(commandEnv(spec), e.Env, []string{seqVar + "=" + strconv.Itoa(e.Seq)})
 }
 
 // maxHeldLine is the length at which an unfinished line enters a script's log anyway.
@@ -61,8 +58,30 @@ func (s *server) startScript(spec *taskSpec, e *shellcmd.Command, end *shellcmd.
 	}
 	start.Dir = spec.Folder
 	empty := workspace.File{File: shellcmd.File{Name: shellcmd.CheckpointDir, Folder: true}}
-	start.Placed, err = s.dir.Restore(append(saved.Files, empty))
+	if start.Placed, err = s.dir.Restore(append(saved.Files, empty)); err == nil && !spec.Commands {
+		err = s.describeRestored(saved)
+	}
 	return start, err
+}
+
+// An Exec program returns its files itself. If it runs as a script, these names of its directory connect
+// them to its checkpoint.
+const (
+	outputDir   = "work"               // what the program writes here is saved with each checkpoint
+	restoredDir = ".meshnode-restored" // has the lists "files" and "warnings", whose items end with NUL bytes
+)
+
+// describeRestored tells an Exec program which files are not inputs, but the outputs of an earlier run.
+func (s *server) describeRestored(saved *workspace.Source) error {
+	add := func(name string, items []string) error {
+		list := strings.Join(append(items, ""), "\x00")
+		return s.dir.Add(shellcmd.File{Name: restoredDir + "/" + name, Size: int64(len(list))}, strings.NewReader(list))
+	}
+	var names []string
+	for _, f := range saved.Files {
+		names = append(names, f.Name)
+	}
+	return cmp.Or(add("files", names), add("warnings", saved.Warnings))
 }
 
 // endScript waits until the node has saved what it needs of a script's directory.

@@ -14,7 +14,7 @@ import (
 
 const (
 	// defaultGrace is the grace period of a shellcmd command that names none, as in GNU parallel. Other
-	// programs have none.
+	// programs have none, unless they run as scripts.
 	defaultGrace = 200 * time.Millisecond
 	// exitPoll is how often the child checks whether a terminated command's processes are gone.
 	exitPoll = 10 * time.Millisecond

@@ -3,9 +3,12 @@ package subprocess
 import (
 	"cmp"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 )
 
 const (
@@ -40,6 +43,9 @@ func commandEnv(spec taskSpec) []string {
 	env = append(env, spec.Env...)
 	if _, set := LookupEnv(spec.Env, "HOME"); set {
 		env = append(env, folderVar+"="+spec.Folder)
+	}
+	if spec.ScriptDir != "" {
+		env = append(env, shellcmd.CheckpointVar+"="+filepath.Join(spec.Folder, shellcmd.CheckpointPath))
 	}
 	return env
 }

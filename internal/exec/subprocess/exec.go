@@ -65,20 +65,21 @@ type command struct {
 func (s *server) runExec(t *childTask) taskResult {
 	clean := false
 	defer func() { s.releaseTaskDir(&t.spec, clean) }()
-	err := s.openTaskDir(&t.spec, &shellcmd.Command{}, nil)
-	if err == nil {
-		err = s.dir.Seal()
+	sh := shell{
+		text: t.spec.Command, dir: t.spec.Folder, env: commandEnv(t.spec), input: (*command).holdInput, linger: t.spec.Linger,
+		outputs: [2]io.Writer{s.stdout, s.stderr},
 	}
-	if err != nil {
+	var e shellcmd.Command
+	if t.spec.ScriptDir != "" {
+		e.Returns, sh.grace = []string{outputDir}, shellcmd.ScriptGrace
+	}
+	if err := s.prepareCommand(t, &e, nil, &shellcmd.Outcome{}); err != nil {
 		return failed(protocol.FailHost, "filling the task's directory: %v", err)
 	}
 	// The shell's parent-death signal is tied to this thread.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	c, err := s.startCommand(t, shell{
-		text: t.spec.Command, dir: t.spec.Folder, env: commandEnv(t.spec), input: (*command).holdInput, linger: t.spec.Linger,
-		outputs: [2]io.Writer{s.stdout, s.stderr},
-	})
+	c, err := s.startCommand(t, sh)
 	if err != nil {
 		return failed(protocol.FailHost, "starting sh: %v", err)
 	}
@@ -90,6 +91,13 @@ func (s *server) runExec(t *childTask) taskResult {
 	result := c.result(state, err)
 	if !clean && result.Kind == "" {
 		result = failed(protocol.FailHost, "processes that the command started could not be killed")
+	}
+	if t.spec.ScriptDir != "" {
+		end := shellcmd.Outcome{Exit: result.Code}
+		if result.Kind != protocol.FailExit {
+			end.Reason = result.Text
+		}
+		s.endScript(t, &end, c.terminated)
 	}
 	result.Peak, result.Retire = c.peak, !clean
 	return result

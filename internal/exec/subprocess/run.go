@@ -75,12 +75,12 @@ type Run struct {
 	GPUs  []string
 	Share Share // the run's claim on the node's memory
 	Disk  int64 // limits the bytes in a command's directory; 0 means half of the free space
-	// ScriptDir, if set, makes shellcmd commands run as scripts, whose log includes their standard
-	// output. It is the absolute directory of a workspace.Source with what earlier runs saved, whose
-	// files are moved into the task's directory.
+	// ScriptDir, if set, makes commands run as scripts, which have a checkpoint. The log of shellcmd
+	// commands then includes their standard output. It is the absolute directory of a workspace.Source
+	// with what earlier runs saved, whose files are moved into the task's directory.
 	ScriptDir string
 	Script    ScriptObserver // may be nil
-	// FileSet and After, if set, are such directories too. They hold the files that a job's shellcmd
+	// FileSet and After, if set, are such directories too. They hold the files that a job's
 	// commands share, and those that the jobs before it returned.
 	FileSet, After string
 	// Owner, if set, lets runs with the same owner reuse each other's untouched files. The content at the

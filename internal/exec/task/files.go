@@ -67,29 +67,13 @@ func (t *running) shareFiles(ctx context.Context, p *protocol.Program, r *subpro
 	return func() { releaseSet(); releaseAfter() }, nil
 }
 
-// prefetchBatch is the number of a set's files that are fetched together, if they are small.
-const prefetchBatch = 64
-
 func (t *running) extractSet(ctx context.Context, root protocol.CID, to *workspace.Source) error {
-	entries, err := fileset.List(ctx, t.get, root)
-	if err != nil {
+	prefetch := func(blocks []protocol.CID) { t.r.cfg.Inputs.Prefetch(ctx, blocks, t.w.Inputs) }
+	switch err := fileset.Fetch(ctx, t.get, prefetch, root, to.Create); {
+	case errors.As(err, new(*fs.PathError)): // of this node's disk
+		return fmt.Errorf("writing the job's files: %w", err)
+	case err != nil:
 		return t.get.failure(root, err)
-	}
-	for batch := range slices.Chunk(entries, prefetchBatch) {
-		var small []protocol.CID
-		for _, e := range batch {
-			if e.Content.Defined() && e.Content.Codec() == protocol.CodecRaw {
-				small = append(small, e.Content)
-			}
-		}
-		t.r.cfg.Inputs.Prefetch(ctx, small, t.w.Inputs)
-		for _, e := range batch {
-			if err := e.Extract(ctx, t.get, to.Create); errors.As(err, new(*fs.PathError)) { // of this node's disk
-				return fmt.Errorf("writing the job's files: %w", err)
-			} else if err != nil {
-				return t.get.failure(root, err)
-			}
-		}
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/tenant"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
 	"github.com/meshnode/meshnode/internal/lifetime"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // Checkpoints stores the checkpoints of scripts; see protocol.Policy.Script.
@@ -82,7 +83,7 @@ func noteLine(text string) string { return "meshnode: " + text + "\n" }
 func (t *running) runSubprocess(ctx context.Context, r subprocess.Run) (subprocess.Report, error) {
 	m := t.w.Manifest
 	run := t.r.cfg.Tenants.Guard(t.r.cfg.Subprocesses.Run, tenant.Of(m.Submitter, m.Require.Network))
-	if !m.Policy.Script || !r.Program.Errands {
+	if !m.Policy.Script || r.Program.Kind != protocol.Exec {
 		return run(ctx, r)
 	}
 	if t.r.cfg.Checkpoints == nil {
@@ -105,28 +106,37 @@ func (t *running) runScript(ctx context.Context, run subprocess.Runner, r subpro
 		return none, err
 	}
 	defer saver.Close()
-	earlier := saver.Restored()
-	if t.w.LiveOutput != nil {
-		live := shellcmd.NewReportWriter(t.w.LiveOutput)
-		if r.Out = io.MultiWriter(r.Out, live.LiveCopy()); earlier.Size() > 0 {
-			_ = live.Restored(earlier.Size()) // never fails
-		}
-	}
-	if _, err = io.Copy(shellcmd.NewReportWriter(r.Out).Stdout(), earlier); err == nil {
-		err = restored.Save()
-	}
-	if err != nil {
+	if err := restored.Save(); err != nil {
 		return none, err
 	}
-	if t.r.cfg.Leftovers != nil {
-		var done func()
-		r.Leftovers, done = t.r.cfg.Leftovers.Prepare(t.w)
-		defer done()
+	if r.Program.Errands {
+		if r.Out, err = t.resumeReport(saver, r.Out); err != nil {
+			return none, err
+		}
+		if t.r.cfg.Leftovers != nil {
+			var done func()
+			r.Leftovers, done = t.r.cfg.Leftovers.Prepare(t.w)
+			defer done()
+		}
 	}
 	watcher := &scriptWatcher{ctx: cmp.Or(t.w.Lasting, ctx), saver: saver}
 	defer watcher.Ending(false)
-	r.Script, r.Out = watcher, io.MultiWriter(shellcmd.StdoutCopy(saver), r.Out)
+	r.Script = watcher
 	return run(ctx, r)
+}
+
+// resumeReport starts a script's report with the standard output of its earlier runs. It returns a writer
+// for the rest of the report, which also feeds the live output and later checkpoints.
+func (t *running) resumeReport(saver Checkpointer, report io.Writer) (io.Writer, error) {
+	earlier := saver.Restored()
+	if t.w.LiveOutput != nil {
+		live := shellcmd.NewReportWriter(t.w.LiveOutput)
+		if report = io.MultiWriter(report, live.LiveCopy()); earlier.Size() > 0 {
+			_ = live.Restored(earlier.Size()) // never fails
+		}
+	}
+	_, err := io.Copy(shellcmd.NewReportWriter(report).Stdout(), earlier)
+	return io.MultiWriter(shellcmd.StdoutCopy(saver), report), err
 }
 
 // scriptWatcher implements subprocess.ScriptObserver.

@@ -35,7 +35,7 @@ const (
 	// placeholder stands for the array index in the names of returned files.
 	placeholder = "{}"
 	// DefaultGrace is the default time between SIGTERM and SIGKILL.
-	DefaultGrace = 10 * time.Second
+	DefaultGrace = shellcmd.ScriptGrace
 	// defaultLog is the default size of a run's log, which includes standard output.
 	defaultLog = 16 << 20
 	// maxTitle bounds the command in the job's default name.

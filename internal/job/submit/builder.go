@@ -14,6 +14,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cause"
 	"github.com/meshnode/meshnode/internal/data/content"
+	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/dataflow/ops"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/net/cluster"
@@ -201,8 +202,14 @@ func (b *builder) storeFiles(ctx context.Context) error {
 		b.files = append(b.files, f)
 	}
 	if set := b.spec.FileSet; set.Defined() {
-		if whole, _ := b.Store.Complete(ctx, set); !whole || slices.ContainsFunc(b.spec.Programs(), func(p *api.ProgramSpec) bool { return !p.Errands }) {
-			return fmt.Errorf("%w: a file set must be stored on this node, and only shell commands can use it", api.ErrInput)
+		if slices.ContainsFunc(b.spec.Programs(), func(p *api.ProgramSpec) bool { return p.Kind != protocol.Exec || p.Resident }) {
+			return fmt.Errorf("%w: only commands that are not resident can use a file set", api.ErrInput)
+		}
+		if err := replica.CheckCID(set); err != nil {
+			return err
+		}
+		if err := b.Replicas.FetchDAG(ctx, set); err != nil {
+			return fmt.Errorf("%w: reading the file set: %w", api.ErrInput, err)
 		}
 		b.files = append(b.files, protocol.File{Name: protocol.FileSetName, CID: set})
 	}

@@ -70,6 +70,10 @@ func holdUpload(
 			return route.None{}, err
 		}
 		defer release()
+		// A tar file ends before the body does. Until then, the server would not notice a disconnect.
+		if _, err := io.Copy(io.Discard, q.Body); err != nil {
+			return route.None{}, err
+		}
 		report(route.Root{CID: root})
 		<-ctx.Done()
 		return route.None{}, ctx.Err()

@@ -50,8 +50,8 @@ func (h tenants) handler(t tenant.Tenant) http.Handler {
 	}
 	// A pipe leads only to a program that was given its random name.
 	allow(h.owner, func() string { return "" },
-		route.Cat.Route, route.Size.Route, route.GetCached.Route, route.OfferPipe.Route, route.JoinPipe.Route)
-	allow(h.owner, h.unlessRemoved(t), route.Stat.Route, route.List.Route, route.Read.Route)
+		route.Cat.Route, route.Size.Route, route.ExportFileSet.Route, route.GetCached.Route, route.OfferPipe.Route, route.JoinPipe.Route)
+	allow(h.owner, h.unlessRemoved(t), route.Stat.Route, route.List.Route, route.Select.Route, route.Read.Route, route.FileSet.Route)
 	allow(h.owner, h.requireRole(t, protocol.SpaceMemo.Writer()), route.PutCached.Route)
 	allow(h.owner, h.requireRole(t, protocol.SpaceFiles.Writer()),
 		route.Write.Route, route.Mkdir.Route, route.SetAttributes.Route, route.Remove.Route, route.Copy.Route, route.Rename.Route)

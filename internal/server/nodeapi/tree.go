@@ -8,6 +8,7 @@ import (
 	"net/http"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/data/fileset"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/internal/stream"
 	"github.com/meshnode/meshnode/node"
@@ -38,6 +39,10 @@ func handleTree(mux *http.ServeMux, n *node.Node) {
 			err = t.FindCopies(ctx, all)
 		}
 		return all, err
+	})
+	route.Select.Handle(mux, func(ctx context.Context, q route.Name) (route.Selection, error) {
+		selected, err := fileset.Select(q.Path, func(pattern string) ([]api.FileInfo, int, error) { return node.GlobTree(ctx, t, pattern) })
+		return route.Selection(selected), err
 	})
 	route.Read.Handle(mux, func(ctx context.Context, q route.Entry, w io.Writer) error {
 		return t.Read(ctx, *q.Info, q.Offset, q.Length, w)

@@ -15,7 +15,7 @@ import re
 import sys
 from collections.abc import Iterable
 
-from .._files import contents, transfer
+from .._files import contents
 from .._packages import distributions, modules, package_choice
 from .._packages.distributions import EDITABLE, Distribution
 
@@ -47,7 +47,7 @@ def memos() -> str:
     """Returns the directory in which this process remembers digests. A worker's HOME is temporary."""
     if "MESHNODE_NODE" in os.environ and "MESHNODE_DIR" in os.environ:
         return os.path.join(os.environ["MESHNODE_DIR"], "envs", "digests")
-    return transfer.memos()
+    return contents.memos()
 
 
 def _places(top: str) -> list[str] | None:

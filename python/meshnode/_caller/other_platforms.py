@@ -4,17 +4,16 @@ from __future__ import annotations
 
 import functools
 import os
-import threading
-from typing import Any, Callable
+from typing import Callable
 
 from .._client.session import Session
-from .._files import contents, project_files, transfer
-from .._files.contents import Contents
+from .._files import contents, project_files
+from .._files.contents import FileSet
 from .._packages import package_source
 from .._packages.distributions import Distribution
 from .._packages.wheel_tags import Platform
 from .._system.output import report_once
-from .._wire.link import Link, Respond, serve
+from .._wire.link import Link, in_thread
 from . import uv_builds
 from .launch import VERSION
 
@@ -22,22 +21,17 @@ from .launch import VERSION
 class Supplier:
     """Answers the requests of one pool's workers. Each answer is what they asked for, or why they cannot have it."""
 
-    def __init__(self, packages: package_source.Source, sender: transfer.Sender) -> None:
+    def __init__(self, packages: package_source.Source, offer: Callable[[FileSet], str]) -> None:
         self._packages = packages
-        self._sender = sender
-        self._interpreters: dict[str, tuple[str, Contents]] = {}  # by digest
+        self._offer = offer
         self._left_out: set[str] = set()
 
     def inline(self) -> dict[str, Callable[..., None]]:
         """Returns the handlers that may wait for a download, which must not delay other workers."""
         return {
-            "package_build": functools.partial(_in_thread, self._package),
-            "python_build": functools.partial(_in_thread, self._interpreter),
+            "package_build": functools.partial(in_thread, self._package),
+            "python_build": functools.partial(in_thread, self._interpreter),
         }
-
-    def requests(self) -> dict[str, Callable[..., Any]]:
-        """Returns the other handlers."""
-        return {"python_files": lambda link, digest: self._interpreters[digest][1].files, "python_piece": self._piece}
 
     def leave_out(self, session: Session, node: str, reason: str) -> bool:
         """Reports whether a worker should hand its call to the other nodes, which the last node cannot do."""
@@ -49,7 +43,7 @@ class Supplier:
         report_once(("left out", node), f"warning: {text}")
         return True
 
-    def _package(self, name: str, worker: Platform) -> list[Distribution] | str:
+    def _package(self, link: Link, name: str, worker: Platform) -> list[Distribution] | str:
         if package_source.inherited is not None:
             return package_source.inherited[1].ask("package_build", name, worker)  # type: ignore[no-any-return]
         if not uv_builds.available():
@@ -62,7 +56,7 @@ class Supplier:
         self._packages.builds.update((distribution.info, distribution) for distribution in found)
         return found
 
-    def _interpreter(self, worker: Platform) -> tuple[str, str]:
+    def _interpreter(self, link: Link, worker: Platform) -> tuple[str, str]:
         """Returns the digest of an interpreter, or "" and the reason why there is none."""
         try:
             root = uv_builds.interpreter(worker)
@@ -70,17 +64,5 @@ class Supplier:
             return "", str(e)
         # Only building extension modules needs the static library.
         paths = [path for path in project_files.list_entries(root, "lib") if not path.endswith(".a")]
-        found = contents.read(root, [os.path.join("bin", "python" + VERSION), *paths], transfer.memos(), "python")
-        self._interpreters[found.digest] = root, found
-        return found.digest, ""
-
-    def _piece(self, link: Link, digest: str, offset: int, node: str) -> bytes:
-        return self._sender.piece(link, f"Python {VERSION}", *self._interpreters[digest], offset, node)
-
-
-def _in_thread(handler: Callable[..., Any], link: Link, respond: Respond, *args: Any) -> None:
-    run = functools.partial(serve, respond, handler, *args)
-    try:
-        threading.Thread(target=run, name="meshnode-download", daemon=True).start()
-    except RuntimeError:  # Python 3.12 starts no thread while the program exits
-        run()
+        found = contents.read(root, [os.path.join("bin", "python" + VERSION), *paths], contents.memos(), "python")
+        return self._offer(FileSet(f"Python {VERSION}", root, found)), ""

@@ -96,17 +96,17 @@ class Program:
         )
         self._limit = limit
         self._own = modules.own_names()
-        sender = transfer.Sender()
-        self._packages = package_source.Source(sender)
-        self._supplier = Supplier(self._packages, sender)
-        self._files = project_files.Source(settings.files, sender)
+        self._sender = transfer.Sender(package_source.inherited[1] if package_source.inherited else None)
+        self._packages = package_source.Source()
+        self._supplier = Supplier(self._packages, self._sender.offer)
+        self._files = project_files.Source(settings.files)
         self._workspaces = Workspaces(self._files)
         self._imported = imported.names_by_module()
         self._grouper = Grouper()
         self._relays: dict[Link, dict[int, Relay]] = {}
         self._changed = threading.Condition()
         self._initializing: set[Link] = set()
-        self._remote: set[Link] = set()  # the workers that cannot write to this machine's disk
+        self._remote: set[Link] = set()  # the workers that do not write to this program's directory
         self._started = 0
         self._open_sessions = 0
         self.needs_here = self._initial.here
@@ -135,9 +135,9 @@ class Program:
             "snapshot": lambda link, number: self._find(lambda definitions: definitions.snapshot(number)),
             "define": lambda link, names: self._definitions.define(names),
             "leave_out": lambda link, *args: not settings.process and self._supplier.leave_out(session, *args),
-            **self._supplier.requests(),
-            **self._packages.requests(),
-            **self._files.requests(),
+            **self._sender.requests(),
+            **self._packages.requests(self._sender.offer),
+            **self._files.requests(self._sender.offer),
             **self._workspaces.requests(),
             **store.requests(),
             **large_results.requests,
@@ -148,6 +148,7 @@ class Program:
             "stray": self._workspaces.receiver.report.update,
             "files_missed": self._workspaces.missed,
             "initialized": self._initialized,
+            **self._sender.inline(),
             **self._supplier.inline(),
             **self._grouper.inline(),
             **store.inline(),
@@ -155,6 +156,7 @@ class Program:
             **settings.inline,
         }
         connection = node.connect(workers)  # last, since the node closes a connection that stays unused
+        self._sender.folder = connection.folder
         with self._changed:
             self._open_sessions += 1
         session = Session(connection, options, requests, inline, gone, self._session_ended)
@@ -243,7 +245,7 @@ class Program:
         shares.add_child(name, link)
         with self._changed:
             self._started += 1
-            if where != machine():
+            if where != machine() or self._files.in_tree:
                 self._remote.add(link)
             self._initializing.add(link)
         link.on_close(lambda: self._left(link))
@@ -268,7 +270,7 @@ class Program:
             local=self._local() if where == machine() else None,
             packages=self._catalog(where, prefix),
             files=self._files.paths,
-            files_identity=identity(self._files.root),
+            files_identity=None if self._files.in_tree else identity(self._files.root),
         )
 
     def _catalog(self, where: str, prefix: str) -> package_source.Catalog | None:

@@ -128,15 +128,20 @@ def with_names(text: str) -> str:
     return text
 
 
-def read(path: str, body: Any = None, idle: Idle | None = None) -> Iterator[bytes]:
-    """Yields the body of a response in pieces. Closing the iterator cancels the request."""
+def connect() -> socket.socket:
+    """Returns a new connection to the node."""
     connection = node.connect_running(_chosen.get())
     if connection is None:
         raise NotRunningError(
             f"no node is running in {_folder()}, and a job needs one that outlives this program: "
             "start it with meshnode start, or use a Pool"
         )
-    yield from request(connection.socket, path, body, idle)
+    return connection.socket
+
+
+def read(path: str, body: Any = None, idle: Idle | None = None) -> Iterator[bytes]:
+    """Yields the body of a response in pieces. Closing the iterator cancels the request."""
+    yield from request(connect(), path, body, idle)
 
 
 def request(connection: socket.socket, path: str, body: Any = None, idle: Idle | None = None) -> Iterator[bytes]:
@@ -173,6 +178,11 @@ class Upload:
         """Ends the body, and returns the result."""
         self._exchange.send(b"0\r\n\r\n")
         return _result(self._exchange.response())
+
+    def hold(self) -> Any:
+        """Ends the body, and returns the first report of a response that stays open until close."""
+        self._exchange.send(b"0\r\n\r\n")
+        return next(messages(self._exchange.response()))["report"]
 
     def close(self) -> None:
         """Closes the connection. The node discards a body that has not been finished."""

@@ -27,7 +27,7 @@ class Connection:
 
     def __init__(self, folder: str, own: bool = False) -> None:
         self.socket = _connect(folder)
-        self._folder = folder
+        self.folder = folder
         self._own = own
 
     def upgrade(self, path: str = "/v1/calls", protocol: str = "meshnode-calls/1", purpose: str = "run pools") -> bytes:
@@ -58,10 +58,10 @@ class Connection:
             except ConnectionError:
                 self.socket.close()
             try:
-                self.socket = _connect(self._folder)
+                self.socket = _connect(self.folder)
             except OSError as e:
                 raise self.lost() from e
-        raise NotRunningError(f"the node in {self._folder} closed {_ATTEMPTS} connections without an answer")
+        raise NotRunningError(f"the node in {self.folder} closed {_ATTEMPTS} connections without an answer")
 
     def _request_upgrade(self, request: bytes) -> bytes:
         """Returns the header of the node's response."""
@@ -87,7 +87,7 @@ class Connection:
 
     def answers(self) -> bool:
         """Reports whether the node answers on a new connection."""
-        return answers(self._folder)
+        return answers(self.folder)
 
     def lost(self) -> NotRunningError:
         """Returns the error for a session that the node closed unexpectedly."""
@@ -96,7 +96,7 @@ class Connection:
         return NotRunningError("the local node went away: restart it with meshnode start")
 
     def _silent(self, seconds: int) -> str:
-        return f"the node in {self._folder} has not answered for {seconds} seconds"
+        return f"the node in {self.folder} has not answered for {seconds} seconds"
 
 
 def answers(folder: str) -> bool:

@@ -7,8 +7,13 @@ import hashlib
 import os
 import stat
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple
+
+from .._system.machine import cache_directory
+
+# The modification time of every entry of a set, in seconds. Equal files then form equal sets.
+MODIFIED = 946_684_800
 
 # A file can change again without getting a newer timestamp for this long.
 _TIMESTAMP_NS = 50_000_000
@@ -22,15 +27,24 @@ class MismatchError(Exception):
 
 
 class File(NamedTuple):
-    """A regular file."""
+    """A regular file or a directory."""
 
-    path: str  # relative
+    path: str  # relative; that of a directory ends with a slash
     size: int
     executable: bool
+    cid: str = ""  # of a file that is in the shared tree, and not on this machine
+
+    @property
+    def is_directory(self) -> bool:
+        return self.path.endswith("/")
 
     def header(self) -> bytes:
-        """Returns the bytes that precede the file's contents in a digest."""
-        return b"%s\0%d %d\0" % (os.fsencode(self.path), self.size, self.executable)
+        """Returns the bytes that precede the file's contents in a digest. A CID stands for the contents."""
+        return b"%s\0%d %d%s\0" % (os.fsencode(self.path), self.size, self.executable, self.cid.encode())
+
+
+# A file with its contents in pieces.
+Entry = tuple[File, Iterator[bytes]]
 
 
 class Contents(NamedTuple):
@@ -38,6 +52,40 @@ class Contents(NamedTuple):
 
     digest: str
     files: list[File]
+
+
+class FileSet(NamedTuple):
+    """Contents that a program can send."""
+
+    title: str  # names it in messages
+    root: str  # the directory that has its files
+    contents: Contents
+    moved: Mapping[str, str] = {}  # where the files are that are no longer under root
+    prefix: str = ""  # precedes the paths when it is sent
+
+    @classmethod
+    def directory(cls, path: str) -> FileSet:
+        """Returns the set of one empty directory."""
+        entry = File(path + "/", 0, False)
+        return cls(path, "", Contents(hashlib.sha256(entry.header()).hexdigest(), [entry]))
+
+    @property
+    def size(self) -> int:
+        return sum(file.size for file in self.contents.files)
+
+
+class Archive(NamedTuple):
+    """A set that the mesh keeps for a job."""
+
+    digest: str
+    cid: str
+    size: int
+    plain: bool  # whether the CID is that of its tar file
+
+
+def memos() -> str:
+    """Returns the directory in which a program remembers digests."""
+    return os.path.join(cache_directory(), "digests")
 
 
 def is_inside(path: str) -> bool:
@@ -54,10 +102,10 @@ def is_key(path: str) -> bool:
     return False
 
 
-def read(root: str, paths: Iterable[str], memos: str, key: str) -> Contents:
-    """Returns the contents of those paths under root that are regular files.
+def read(root: str, paths: Iterable[str], folder: str, key: str) -> Contents:
+    """Returns the contents of those paths under root that are regular files, or directories that end with a slash.
 
-    The digest is remembered under key in the directory memos. It is computed again only if the
+    The digest is remembered under key in the directory folder. It is computed again only if the
     size, inode or timestamps of a file have changed.
     """
     files, stamps, newest, now = [], hashlib.sha256(), 0, time.time_ns()
@@ -70,7 +118,10 @@ def read(root: str, paths: Iterable[str], memos: str, key: str) -> Contents:
             files.append(File(path, s.st_size, bool(s.st_mode & stat.S_IXUSR)))
             stamps.update(files[-1].header() + b"%d %d %d" % (s.st_ino, s.st_mtime_ns, s.st_ctime_ns))
             newest = max(newest, s.st_ctime_ns)
-    memo = os.path.join(memos, hashlib.sha256(os.fsencode(f"{root}\0{key}")).hexdigest()[:32])
+        elif path.endswith("/"):
+            files.append(File(path, 0, False))
+            stamps.update(files[-1].header())
+    memo = os.path.join(folder, hashlib.sha256(os.fsencode(f"{root}\0{key}")).hexdigest()[:32])
     with contextlib.suppress(OSError, ValueError), open(memo) as file:
         stamp, digest = file.read().split()
         if stamp == stamps.hexdigest() and len(digest) == len(stamp):  # a memo may be incomplete
@@ -78,7 +129,7 @@ def read(root: str, paths: Iterable[str], memos: str, key: str) -> Contents:
     digest = _hash(root, files)
     if now - newest > _TIMESTAMP_NS:
         with contextlib.suppress(OSError):  # a memo only saves time
-            os.makedirs(memos, mode=0o700, exist_ok=True)
+            os.makedirs(folder, mode=0o700, exist_ok=True)
             with open(memo, "w") as file:
                 file.write(f"{stamps.hexdigest()} {digest}")
     return Contents(digest, files)
@@ -88,7 +139,8 @@ def _hash(root: str, files: list[File]) -> str:
     digest = hashlib.sha256()
     for file in files:
         digest.update(file.header())
-        with open(os.path.join(root, file.path), "rb") as source:
-            while data := source.read(1 << 20):
-                digest.update(data)
+        if not file.is_directory:
+            with open(os.path.join(root, file.path), "rb") as source:
+                while data := source.read(1 << 20):
+                    digest.update(data)
     return digest.hexdigest()

@@ -12,7 +12,7 @@ import io
 import os
 import stat
 import zlib
-from collections.abc import Container, Iterator
+from collections.abc import Container, Iterable, Iterator
 from typing import Any, Callable, NamedTuple
 
 from .._system.machine import node_name
@@ -69,6 +69,11 @@ class Sender:
             if after is not None and after.is_file:
                 with open(os.path.join(self._home, path), "rb", buffering=0) as file:
                     self._ends[path] = _end(file.fileno(), after.size)
+
+    def resend(self, paths: Iterable[str]) -> None:
+        """Takes files that were there from the start as changed. No updates may have been sent yet."""
+        for path in paths:
+            (self._above if self._above and path.startswith("../") else self._tree).invalidate(f"{self._home}/{path}")
 
     def pending(self) -> list[str]:
         """Returns the files that have changed since the last updates, and forgets the changes."""

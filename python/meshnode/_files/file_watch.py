@@ -101,6 +101,11 @@ class Tree:
                 self._check(path, found)
         return found
 
+    def invalidate(self, full: str) -> None:
+        """Makes the first call of changes include a file."""
+        if known := self._stamps.get(path := os.path.relpath(full, self._root)):
+            self._stamps[path] = known._replace(size=-1)
+
     def _check(self, path: str, found: list[Change]) -> None:
         full = f"{self._root}/{path}"
         before, after = self._stamps.get(path), stamp(full)

@@ -15,7 +15,6 @@ from __future__ import annotations
 import contextlib
 import errno
 import fcntl
-import hashlib
 import json
 import os
 import re
@@ -23,7 +22,8 @@ import shutil
 from collections.abc import Iterator
 from typing import Callable, NamedTuple
 
-from .contents import Contents, File, MismatchError, is_inside
+from .._system.machine import node_name
+from .contents import Entry, File, MismatchError, is_inside
 
 # The size above which the least recently used entries are removed.
 MAX_BYTES = 10 << 30
@@ -32,8 +32,8 @@ _SITE = "site-packages"  # this name makes modules.installed recognize the files
 _PARTIAL = ".partial"
 _DIGEST = re.compile(r"[0-9a-f]{64}")
 
-# Returns a list of files, and their concatenated contents in pieces of any size.
-Download = Callable[[], "tuple[list[File], Iterator[bytes]]"]
+# Returns the size of a set's files, and its entries. They must have the digest that names the set.
+Download = Callable[[], "tuple[int, Iterator[Entry]]"]
 
 
 class Label(NamedTuple):
@@ -64,16 +64,21 @@ class Cache:
         """
 
         def fill(site: str) -> list[File]:
-            files, pieces = download()
-            size = sum(file.size for file in files)
+            size, entries = download()
             self._evict(size)
             if (free := shutil.disk_usage(self.root).free) < size:
                 raise OSError(errno.ENOSPC, f"it needs {size:,} bytes, and the disk has only {free:,} free")
-            _unpack(site, Contents(digest, files), pieces)
+            files = _unpack(site, entries)
             _write_record(site, label.info, files)
             return files
 
         return self._obtain(label, digest, fill)
+
+    def find(self, digest: str) -> str:
+        """Is like provide, but returns "" if the cache lacks the entry."""
+        if not _DIGEST.fullmatch(digest):
+            raise ValueError(f"{digest!r} is not a digest")
+        return os.path.join(self.root, digest, _SITE) if digest in self._held or self._use(digest) else ""
 
     def assemble(self, label: Label, digest: str, build: Callable[[str], None]) -> str:
         """Is like provide, for an entry that build creates in the directory that it receives."""
@@ -88,10 +93,8 @@ class Cache:
         return self._obtain(label, digest, fill)
 
     def _obtain(self, label: Label, digest: str, fill: Callable[[str], list[File]]) -> str:
-        if not _DIGEST.fullmatch(digest):
-            raise ValueError(f"{digest!r} is not a digest")
         entry = os.path.join(self.root, digest)
-        while digest not in self._held and not self._use(digest):
+        while not (site := self.find(digest)):
             os.makedirs(self.root, mode=0o700, exist_ok=True)
             with contextlib.suppress(FileExistsError):
                 os.mkdir(entry + _PARTIAL)
@@ -103,7 +106,7 @@ class Cache:
                         self._install(label, digest, fill)
                 finally:
                     shutil.rmtree(entry + _PARTIAL, ignore_errors=True)
-        return os.path.join(entry, _SITE)
+        return site
 
     def close(self) -> None:
         """Releases the entries that this process uses."""
@@ -174,28 +177,38 @@ class Cache:
                     excess -= size
 
 
-def _unpack(site: str, contents: Contents, pieces: Iterator[bytes]) -> None:
-    """Writes regular files under site, and checks their digest."""
+@contextlib.contextmanager
+def explained(what: object, alternative: str) -> Iterator[None]:
+    """Raises a MeshError for a failed transfer. Code that tolerates an ImportError would hide one."""
+    try:
+        yield
+    except (OSError, ValueError, MismatchError) as e:
+        from ..errors import MeshError
+
+        if isinstance(e, MismatchError):
+            why = "it changed while the pool was running: create a new pool"
+        elif isinstance(e, OSError) and e.errno in (errno.ENOSPC, errno.EDQUOT):
+            why = f"{e.strerror}: free disk space on that node, for example with meshnode env rm --all"
+        else:
+            why = f"{e}: correct that, or {alternative}"
+        raise MeshError(f"cannot copy {what} to {node_name()}: {why}") from None
+
+
+def _unpack(site: str, entries: Iterator[Entry]) -> list[File]:
+    """Writes entries under site, and returns the regular files."""
     os.makedirs(site)
-    digest, piece = hashlib.sha256(), memoryview(b"")
-    for file in contents.files:
-        if not is_inside(file.path):
+    files = []
+    for file, content in entries:
+        if not is_inside(file.path.removesuffix("/")):
             raise ValueError(f"the path {file.path!r} leads out of the cache")
         path = os.path.join(site, file.path)
         os.makedirs(os.path.dirname(path), exist_ok=True)
-        digest.update(file.header())
-        with open(
-            os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o755 if file.executable else 0o644), "wb"
-        ) as out:
-            left = file.size
-            while left:
-                if not (piece := piece or memoryview(next(pieces, b""))):
-                    raise MismatchError
-                data, piece = piece[:left], piece[left:]
-                digest.update(data)
-                left -= out.write(data)
-    if digest.hexdigest() != contents.digest:
-        raise MismatchError
+        if not file.is_directory:
+            descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o755 if file.executable else 0o644)
+            with open(descriptor, "wb") as target:
+                target.writelines(content)
+            files.append(file)
+    return files
 
 
 def _write_record(site: str, info: str, files: list[File]) -> None:

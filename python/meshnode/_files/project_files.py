@@ -1,8 +1,8 @@
 """The files argument: files and directories that workers get at the same relative paths.
 
-A worker that runs in the program's directory uses them in place. Any other worker fetches them
-into its node's cache, and copies them from there, so that a task cannot alter the cache. What
-the task changes comes back through file_return.
+A worker that runs in the program's directory uses them in place, unless one is in the shared tree. Any
+other worker fetches them into its node's cache, and copies them from there, so that a task cannot
+alter the cache. What the task changes comes back through file_return.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ import functools
 import glob
 import itertools
 import os
+import re
 import shutil
 import tempfile
 import threading
@@ -21,17 +22,19 @@ from typing import Any, Callable, Union
 
 from .._system.machine import working_directory
 from .._system.output import report_once
-from .._wire.link import Link
-from . import contents, transfer
-from .contents import Contents, MismatchError
+from . import contents
+from .contents import FileSet, MismatchError
 from .file_return import REMOVE, WRITE
 from .file_watch import Stamp, stamp
-from .package_cache import Cache, Label
+from .package_cache import Cache, Label, explained
 
 Paths = Iterable[Union[str, "os.PathLike[str]"]]
 
 # The most files and directories under one of the paths.
 MAX_ENTRIES = 100_000
+
+# What a user can do about a path that cannot be copied.
+ALTERNATIVE = "leave it out of the files argument"
 
 # A worker's directory already has these names.
 _RESERVED = ("worker.pyz", ".modules")
@@ -49,7 +52,10 @@ def check(files: Paths) -> tuple[str, ...]:
         raise TypeError(f"files must be a list of paths, such as [{files!r}]")
     paths = set()
     for given in files:
-        path = os.path.relpath(os.fsdecode(given))
+        if in_tree(path := os.fsdecode(given)):
+            paths.add("mesh:/" + path.removeprefix("mesh:").lstrip("/"))
+            continue
+        path = os.path.relpath(path)
         if not contents.is_inside(_split(path)[1]):
             raise ValueError(f"files must not name {given!r}, which contains the working directory: name its entries")
         if path.partition("/")[0] in _RESERVED:
@@ -63,6 +69,11 @@ def check(files: Paths) -> tuple[str, ...]:
     return tuple(sorted(path for path in paths if not path.startswith(directories)))
 
 
+def in_tree(path: str) -> bool:
+    """Reports whether a path is in the shared tree. A local directory named "mesh:" takes precedence."""
+    return path.startswith("mesh:/") and not os.path.lexists("mesh:")
+
+
 def expand(root: str, path: str) -> list[str]:
     """Returns a path if it exists, and otherwise its matches as a pattern."""
     prefix = os.path.join(root, "")
@@ -71,11 +82,20 @@ def expand(root: str, path: str) -> list[str]:
     return sorted(match for match in matches if contents.is_inside(_split(match)[1]))
 
 
-def create_home(top: str, paths: Iterable[str]) -> str:
+def home_below(top: str, paths: Iterable[str]) -> str:
     """Returns a working directory for tasks, so far below top that paths such as ../data stay within top."""
-    home = os.path.join(top, *["meshnode-work"] * max((_split(path)[0].count("/") for path in paths), default=0))
-    os.makedirs(home, exist_ok=True)
+    return os.path.join(top, *["meshnode-work"] * max((_split(path)[0].count("/") for path in paths), default=0))
+
+
+def create_home(top: str, paths: Iterable[str]) -> str:
+    """Creates and returns that directory."""
+    os.makedirs(home := home_below(top, paths), exist_ok=True)
     return home
+
+
+def base(home: str, path: str) -> str:
+    """Returns the directory to which the names in a path's set are relative."""
+    return os.path.normpath(os.path.join(home, _split(path)[0]))
 
 
 def hint(root: str, sent: Iterable[str], missing: str) -> str:
@@ -117,14 +137,13 @@ class Changes:
 
 
 class Source:
-    """Answers the requests of one pool's workers. It reads each path when a worker first needs it."""
+    """The paths of one pool or job. It reads each local one when it is first needed."""
 
-    def __init__(self, paths: tuple[str, ...], sender: transfer.Sender) -> None:
+    def __init__(self, paths: tuple[str, ...]) -> None:
         self.paths = paths
         self.root = working_directory()
-        self._sender = sender
         self.lock = threading.RLock()  # a pool can have two sessions
-        self._snapshots: dict[str, tuple[Contents, list[str]]] = {}
+        self._snapshots: dict[str, FileSet] = {}
         self._changes: dict[str, Changes] = {}
         self._versions = dict.fromkeys(paths, 0)  # how often each path has been read again
         self._version = 0  # their sum
@@ -133,14 +152,15 @@ class Source:
         self.sent: dict[str, Stamp | None] = {}  # the version of each entry that workers get
         self._originals: dict[str, str] = {}  # where those versions are, if tasks have replaced them
         self._scratch: tempfile.TemporaryDirectory[str] | None = None
+        self.in_tree = [path for path in paths if in_tree(path)]
+        if self.in_tree:
+            self._select()
 
-    def requests(self) -> dict[str, Callable[..., Any]]:
-        """Returns the handlers of the workers' requests."""
+    def requests(self, offer: Callable[[FileSet], str]) -> dict[str, Callable[..., Any]]:
+        """Returns the handlers of the workers' requests. offer makes a set available, and returns its digest."""
         return {
-            "project_digest": lambda link, path: self._read(path)[0].digest,
-            "project_files": lambda link, path: self._read(path)[0].files,
-            "project_directories": lambda link, path: self._read(path)[1],
-            "project_piece": self._piece,
+            "project_digest": lambda link, path: offer(self.read(path)),
+            "project_directories": lambda link, path: self.directories(path),
             "project_hint": lambda link, missing: hint(self.root, self.paths, missing),
             "project_versions": lambda link: dict(self._versions),
         }
@@ -157,7 +177,8 @@ class Source:
                 for path in renewed:
                     del self._snapshots[path]
                     stamps = self._changes.pop(path).stamps
-                    self._originals = {e: o for e, o in self._originals.items() if f"{self.root}/{e}" not in stamps}
+                    for entry in [entry for entry in self._originals if f"{self.root}/{entry}" in stamps]:
+                        del self._originals[entry]
                     self._versions[path], self._version = self._versions[path] + 1, self._version + 1
                 for path in (self._outdated | changed) - renewed:
                     text = f"warning: {path} has changed, but workers on other machines keep their copy"
@@ -198,9 +219,15 @@ class Source:
         with self.lock:
             if self._scratch is not None:
                 self._scratch.cleanup()
-            self._scratch, self._originals = None, {}
+            self._scratch = None
+            self._originals.clear()
 
-    def _read(self, path: str) -> tuple[Contents, list[str]]:
+    def directories(self, path: str) -> list[str]:
+        """Returns the directories that a path sends whole, with a slash after each."""
+        return [_split(path)[0] + file.path for file in self.read(path).contents.files if file.is_directory]
+
+    def read(self, path: str) -> FileSet:
+        """Returns the version of a path that workers get."""
         with self.lock:
             if path not in self._snapshots:
                 matches = expand(self.root, path) or [path]
@@ -210,9 +237,10 @@ class Source:
                 added = list if matches == [path] else functools.partial(self._added, path, set(matches))
                 changes = Changes((os.path.join(self.root, entry) for entry in entries), added)
                 changes.settle()
-                base, names = os.path.join(self.root, _split(path)[0]), [_split(entry)[1] for entry in entries]
-                directories = [name for name in names if os.path.isdir(base + name)]
-                self._snapshots[path] = contents.read(base, names, transfer.memos(), "/" + path), directories
+                top, names = base(self.root, path), (_split(entry)[1] for entry in entries)
+                marked = [name + "/" * os.path.isdir(f"{top}/{name}") for name in names]
+                found = contents.read(top, marked, contents.memos(), "/" + path)
+                self._snapshots[path] = FileSet(path, top, found, {} if _split(path)[0] else self._originals)
                 self._changes[path] = changes
                 self.sent.update((entry, changes.stamps[os.path.join(self.root, entry)]) for entry in entries)
             return self._snapshots[path]
@@ -220,12 +248,22 @@ class Source:
     def _added(self, pattern: str, known: set[str]) -> list[str]:
         return [match for match in expand(self.root, pattern) if match not in known and match not in self._returned]
 
-    def _piece(self, link: Link, path: str, offset: int, node: str) -> bytes:
-        with self.lock:
-            base = os.path.join(self.root, up := _split(path)[0])
-            return self._sender.piece(
-                link, path, base, self._read(path)[0], offset, node, {} if up else self._originals
-            )
+    def _select(self) -> None:
+        """Reads the paths of the shared tree, and refuses two different files of one name."""
+        from . import tree_files  # imported late, since workers do not need it
+
+        local = {match for path in self.paths if path not in self.in_tree for match in expand(self.root, path)}
+        taken: dict[str, tuple[str, str]] = {}  # the path and the CID of each name
+        for path in self.in_tree:
+            self._snapshots[path] = tree_files.select(path)
+            for file in self._snapshots[path].contents.files:
+                other, cid = taken.setdefault(file.path, (path, file.cid))
+                parts = file.path.split("/")
+                is_sent = not local.isdisjoint("/".join(parts[: count + 1]) for count in range(len(parts)))
+                if cid != file.cid or (is_sent and os.path.lexists(os.path.join(self.root, file.path))):
+                    other = other if cid != file.cid else "a local file"
+                    raise ValueError(f"files must not give tasks both {path} and {other} as {file.path}")
+        self.sent.update(dict.fromkeys(taken))
 
 
 class Copies:
@@ -243,43 +281,50 @@ class Copies:
         for path, version in self._ask("project_versions").items():
             known, old = self._placed.get(path, (-1, set()))
             if known != version:
-                self._placed[path] = version, (entries := place(path, self._home, self._ask, touched.add))
+                self._placed[path] = version, (entries := self._place(path, touched.add))
                 touched.update(old)
                 for entry in sorted(old - entries, reverse=True):
                     with contextlib.suppress(OSError):  # a task has removed it, or has files in it
                         (os.rmdir if entry.endswith("/") else os.unlink)(os.path.join(self._home, entry))
         return {entry for _, entries in self._placed.values() for entry in entries}
 
+    def _place(self, path: str, writing: Callable[[str], object]) -> set[str]:
+        """Copies one path, and returns its entries, with a slash after each directory."""
+        label = Label("files", path)
+        with explained(path, ALTERNATIVE), contextlib.closing(Cache.of_node()) as cache:
+            try:
+                cached = fetch(cache, self._ask, label, self._ask("project_digest", path))
+            except MismatchError:  # the program may have read it again during the transfer
+                cached = fetch(cache, self._ask, label, self._ask("project_digest", path))
+            return {*self._ask("project_directories", path), *place(cached, path, self._home, writing)}
 
-def place(path: str, home: str, ask: Callable[..., Any], writing: Callable[[str], object] = str) -> set[str]:
-    """Copies one of the program's paths into home, and returns its entries, with a slash after each directory.
 
-    It calls writing before it copies a file.
-    """
-    cache, up = Cache.of_node(), _split(path)[0]
-    download = functools.partial(transfer.download, ask, "project", path)
-    with transfer.explained(path, "leave it out of the files argument"), contextlib.closing(cache):
-        try:
-            cached = cache.provide(Label("files", path), ask("project_digest", path), download)
-        except MismatchError:  # the program may have read it again during the transfer
-            cached = cache.provide(Label("files", path), ask("project_digest", path), download)
-        entries = {f"{up}{directory}/" for directory in filter(contents.is_inside, ask("project_directories", path))}
-        for directory in entries:
-            os.makedirs(os.path.normpath(os.path.join(home, directory)), exist_ok=True)
-        for directory, _, names in os.walk(cached):
-            relative = up + os.path.relpath(directory, cached)
-            os.makedirs(target := os.path.normpath(os.path.join(home, relative)), exist_ok=True)
-            for name in names:
-                entries.add(entry := os.path.normpath(os.path.join(relative, name)))
-                writing(entry)
-                shutil.copy(os.path.join(directory, name), target)
-    return entries
+def fetch(cache: Cache, ask: Callable[..., Any], label: Label, digest: str) -> str:
+    """Is transfer.fetch, which is slow to import and needed only if the cache lacks the set."""
+    if site := cache.find(digest):
+        return site
+    from . import transfer
+
+    return transfer.fetch(cache, ask, label, digest)
+
+
+def place(cached: str, path: str, home: str, writing: Callable[[str], object] = str) -> set[str]:
+    """Copies the cached set of a path into home, and returns its files. It calls writing before it copies one."""
+    files = set()
+    for directory, _, names in os.walk(cached):
+        relative = _split(path)[0] + os.path.relpath(directory, cached)
+        os.makedirs(target := os.path.normpath(os.path.join(home, relative)), exist_ok=True)
+        for name in names:
+            files.add(entry := os.path.normpath(os.path.join(relative, name)))
+            writing(entry)
+            shutil.copy(os.path.join(directory, name), target)
+    return files
 
 
 def _split(path: str) -> tuple[str, str]:
     """Returns the leading ../ parts of a normalized path, and the rest."""
-    up = "../" * path.split("/").count("..")
-    return up, path[len(up) :]
+    rest = re.sub(r"\A(\.\.(/|\Z))*", "", path)
+    return "../" * path[: len(path) - len(rest)].count(".."), rest
 
 
 def list_entries(root: str, path: str) -> list[str]:

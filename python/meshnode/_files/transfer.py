@@ -1,96 +1,171 @@
-"""Moves a set of files from a program to the cache of a worker's node.
+"""Moves file sets from a program to the caches of its workers' nodes.
 
-The worker requests the concatenated contents piece by piece, which bounds the memory of both sides.
+When a node first lacks a set, the program stores it on its own node. The worker reads it through its
+node, which fetches the missing blocks from any node that has them. If one of the two cannot do that,
+for example because it runs an earlier release or serves no socket, the program relays the same tar file.
 """
 
 from __future__ import annotations
 
 import contextlib
-import errno
-import itertools
+import functools
 import os
+import threading
+import time
 import zlib
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator
 from typing import Any, Callable
 
-from .._system.machine import cache_directory, node_name
+from .._client import api
+from .._system.machine import node_name
 from .._system.output import is_terminal, report, show
-from .._wire.link import Link
-from .contents import Contents, File, MismatchError
+from .._wire.link import Link, in_thread
+from ..errors import MeshError
+from . import filesets
+from .contents import Entry, FileSet, MismatchError
+from .package_cache import Cache, Label
 
-# The bytes that one request transfers, before compression.
-PIECE = 4 << 20
+# A node keeps a set for five minutes after the program has asked it to. A transfer asks this often.
+_RENEW_SECONDS = 60
+
+# The bytes between two reports of progress, and in one relayed piece.
+_STEP = 4 << 20
 
 
-def memos() -> str:
-    """Returns the directory in which a program remembers digests."""
-    return os.path.join(cache_directory(), "digests")
-
-
-class Sender:
-    """Reads pieces for the workers of one pool, and shows the progress."""
+class Progress:
+    """Rewrites one line on a terminal. Elsewhere, it prints one line for the first transfer."""
 
     def __init__(self) -> None:
-        self._announced = False
+        self._announced = self._showing = False
 
-    def piece(
-        self,
-        link: Link,
-        what: str,
-        root: str,
-        contents: Contents,
-        offset: int,
-        node: str,
-        moved: Mapping[str, str] = {},
-    ) -> bytes:
-        """Returns the piece at an offset. moved says where files are that are no longer under root."""
-        parts, start = [], 0
-        for file in contents.files:
-            first, last = max(offset, start), min(offset + PIECE, start + file.size)
-            if first < last:
-                with open(moved.get(file.path) or os.path.join(root, file.path), "rb") as source:
-                    source.seek(first - start)
-                    parts.append(source.read(last - first))
-            start += file.size
-        self._show_progress(link, f"sending {what} to {node}", offset, start)
-        return zlib.compress(b"".join(parts), 1)
-
-    def _show_progress(self, link: Link, text: str, offset: int, size: int) -> None:
-        """Rewrites one line on a terminal. Elsewhere, it prints one line for the first transfer."""
+    def show(self, title: str, node: str, done: int, size: int) -> None:
         if not is_terminal():
             if not self._announced:
                 self._announced = True
-                report(f"{text}; nodes cache what they receive, so later runs send only changes")
-        elif offset + PIECE < size:
-            show("stderr", f"\x1b[Kmeshnode: {text}: {offset >> 20} of {size >> 20} MiB\r")
-            if offset == 0:
-                link.on_close(_erase_progress)
-        elif offset:
-            _erase_progress()
+                report(f"sending {title} to {node}; nodes cache what they receive, so later runs send only changes")
+        elif size > _STEP:
+            self._showing = True
+            show("stderr", f"\x1b[Kmeshnode: sending {title} to {node}: {min(done, size) >> 20} of {size >> 20} MiB\r")
+
+    def erase(self) -> None:
+        if self._showing:
+            self._showing = False
+            show("stderr", "\x1b[K")
 
 
-def download(ask: Callable[..., Any], kind: str, name: str) -> tuple[list[File], Iterator[bytes]]:
-    """Returns a list of files and their contents, from the requests KIND_files and KIND_piece."""
-    pieces = (ask(f"{kind}_piece", name, offset, node_name()) for offset in itertools.count(0, PIECE))
-    return ask(f"{kind}_files", name), map(zlib.decompress, pieces)
+def counted(pieces: Iterable[bytes], report: Callable[[int], object]) -> Iterator[bytes]:
+    """Passes pieces on, and reports the bytes so far at the start and at intervals."""
+    done = reported = 0
+    report(0)
+    for piece in pieces:
+        if (done := done + len(piece)) >= reported + _STEP:
+            report(reported := done)
+        yield piece
 
 
-@contextlib.contextmanager
-def explained(what: object, alternative: str) -> Iterator[None]:
-    """Raises a MeshError for a failed transfer. Code that tolerates an ImportError would hide one."""
+class _Offer:
+    def __init__(self, files: FileSet) -> None:
+        self.files = files
+        self.lock = threading.Lock()
+        self.cid = ""
+        self.renew_at = 0.0
+
+
+class Sender:
+    """Serves the sets of one pool. A worker's own pool passes requests for other sets on to parent."""
+
+    def __init__(self, parent: Link | None = None) -> None:
+        self.folder: str | None = None  # of the pool's node
+        self._parent = parent
+        self._offers: dict[str, _Offer] = {}  # by digest
+        self._latest: dict[tuple[str, str], str] = {}  # the digest of each title and root
+        self._streams: dict[bytes, Iterator[bytes]] = {}  # those being relayed
+        self._progress = Progress()
+        self._holder = os.urandom(12).hex()
+
+    def offer(self, files: FileSet) -> str:
+        """Lets workers fetch a set in place of its earlier versions, and returns its digest."""
+        digest, key = files.contents.digest, (files.title, files.root)
+        if (earlier := self._latest.get(key, digest)) != digest:
+            self._offers.pop(earlier, None)
+        self._offers.setdefault(digest, _Offer(files)).files, self._latest[key] = files, digest
+        return digest
+
+    def inline(self) -> dict[str, Callable[..., None]]:
+        """Returns the handler that reads a whole set, which must not delay other workers."""
+        return {"set_store": functools.partial(in_thread, functools.partial(self._handle, "set_store", self._store))}
+
+    def requests(self) -> dict[str, Callable[..., Any]]:
+        """Returns the other handlers."""
+        handlers: dict[str, Callable[..., Any]] = {"set_piece": self._piece, "set_progress": self._report}
+        return {kind: functools.partial(self._handle, kind, handler) for kind, handler in handlers.items()}
+
+    def _handle(self, kind: str, handler: Callable[..., Any], link: Link, digest: str, *args: Any) -> Any:
+        if (offer := self._offers.get(digest)) is not None:
+            with api.at(self.folder):
+                return handler(link, offer, *args)
+        if self._parent is None:
+            raise MismatchError
+        return self._parent.ask(kind, digest, *args)
+
+    def _store(self, link: Link, offer: _Offer, node: str) -> tuple[int, str]:
+        """Returns the size of a set, and its CID or "" if it must be relayed."""
+        self._report(link, offer, node, 0)
+        link.on_close(self._progress.erase)
+        with offer.lock, contextlib.suppress(api.NodeError):
+            if not offer.cid or not self._renew(offer):
+                offer.cid = ""
+                with filesets.stored(filesets.encode([offer.files])) as cid:
+                    offer.cid, offer.renew_at = cid, 0.0
+                    self._renew(offer)
+        return offer.files.size, offer.cid
+
+    def _renew(self, offer: _Offer) -> bool:
+        """Extends the lease of a stored set, and reports whether the mesh still has it."""
+        if time.monotonic() > offer.renew_at:
+            try:
+                api.call("/v1/fs/retain", {"holder": f"{self._holder}-{offer.cid[-16:]}", "roots": [offer.cid]})
+            except api.NodeError:
+                return False
+            offer.renew_at = time.monotonic() + _RENEW_SECONDS
+        return True
+
+    def _report(self, link: Link, offer: _Offer, node: str, done: int | None) -> None:
+        if done is None:
+            self._progress.erase()
+            return
+        self._progress.show(offer.files.title, node, done, offer.files.size)
+        if done and offer.cid:
+            self._renew(offer)
+
+    def _piece(self, link: Link, offer: _Offer, stream: bytes) -> bytes:
+        """Returns the next piece of a stream, compressed. It is empty at the end."""
+        if stream not in self._streams:
+            self._streams[stream] = filesets.encode([offer.files], links=False)
+            link.on_close(functools.partial(self._streams.__delitem__, stream))
+        pieces = self._streams.get(stream, iter(()))  # the worker may have exited
+        return zlib.compress(b"".join(next(pieces, b"") for _ in range(_STEP // filesets.PIECE)), 1)
+
+
+def fetch(cache: Cache, ask: Callable[..., Any], label: Label, digest: str) -> str:
+    """Returns the directory of a worker's cache that has one of its program's sets."""
+
+    def download(relayed: bool) -> tuple[int, Iterator[Entry]]:
+        size, cid = ask("set_store", digest, node_name())
+        stream = os.urandom(12)
+        pieces = filesets.read(cid) if cid and not relayed else _relay(lambda: ask("set_piece", digest, stream))
+        return size, filesets.decode(reported(pieces))
+
+    def reported(pieces: Iterator[bytes]) -> Iterator[bytes]:
+        yield from counted(pieces, lambda done: done and ask("set_progress", digest, node_name(), done))
+        ask("set_progress", digest, node_name(), None)
+
     try:
-        yield
-    except (OSError, ValueError, MismatchError) as e:
-        from ..errors import MeshError
-
-        if isinstance(e, MismatchError):
-            why = "it changed while the pool was running: create a new pool"
-        elif isinstance(e, OSError) and e.errno in (errno.ENOSPC, errno.EDQUOT):
-            why = f"{e.strerror}: free disk space on that node, for example with meshnode env rm --all"
-        else:
-            why = f"{e}: correct that, or {alternative}"
-        raise MeshError(f"cannot copy {what} to {node_name()}: {why}") from None
+        return cache.provide(label, digest, functools.partial(download, False))
+    except (MeshError, PermissionError):  # of this worker's node
+        return cache.provide(label, digest, functools.partial(download, True))
 
 
-def _erase_progress() -> None:
-    show("stderr", "\x1b[K")
+def _relay(piece: Callable[[], bytes]) -> Iterator[bytes]:
+    while data := zlib.decompress(piece()):
+        yield data

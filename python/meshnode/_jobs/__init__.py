@@ -2,7 +2,7 @@
 
 Each layer uses only those before it:
 
-    archives, environment    packages and files as content of the mesh
+    archives, environment    packages and files as file sets of the mesh
     imports, program         a function and its environment as the program of a job's stage
     records, written         the JSON lines that carry items, results and files
     supervisor, task         what a node runs for each share of the items

@@ -1,66 +1,101 @@
-"""Stores a set of files in the mesh as one archive, and reads it back.
+"""Keeps file sets in the mesh for a job, and reads them into the cache of a task's node.
 
-An archive is a sequence of frames. The first lists the files in JSON, and the others hold the
-compressed pieces that a pool's caller would send (see transfer). A task therefore fills its node's
-cache in the same way as a pool worker, and both use the same entries.
+Nodes of earlier releases can neither store a set nor return one. While the mesh has such a node, the
+set's tar file is stored as a plain file instead.
 """
 
 from __future__ import annotations
 
 import contextlib
-import io
-import json
+import functools
+import hashlib
 import os
 import tempfile
-from collections.abc import Iterator
-from typing import Any, Callable
+from collections.abc import Iterator, Sequence
+from typing import Callable
 
 from .._client import api
-from .._files import transfer
-from .._files.contents import File
+from .._files import filesets, transfer
+from .._files.contents import Archive, FileSet, MismatchError
+from .._files.package_cache import Cache, Label
 from .._system.machine import cache_directory
-from .._system.streams import Joined
-from .._wire import frames
+from ..errors import MeshError
 
-_LIST, _PIECE = b"L", b"P"
-
-# An archive is pinned for this long, which covers the time until its job retains it.
-_PIN_NS = 3600 * 10**9
+# A set is pinned for this long, which covers the time until its job retains it.
+PIN_SECONDS = 3600
+_PIN_NS = PIN_SECONDS * 10**9
 
 
-def store(
-    digest: str, files: Callable[[], list[File]], piece: Callable[[int], bytes], check: Callable[[], None]
-) -> str:
-    """Returns the CID of an archive, and creates the archive unless the mesh has it.
+class Archiver:
+    """Stores the sets of one submission."""
 
-    piece returns the piece at an offset. check raises if the files no longer have the digest.
-    """
-    memo = os.path.join(cache_directory(), "archives", digest)
-    with contextlib.suppress(OSError, api.NodeError), open(memo) as file:
-        cid = file.read()
-        api.finish("/v1/pin", {"cid": cid, "keep": _PIN_NS})  # fails unless the mesh has every block
+    def __init__(self) -> None:
+        self._progress = transfer.Progress()
+
+    def store(self, files: FileSet) -> Archive:
+        """Stores a set in whichever form the mesh accepts."""
+        with contextlib.suppress(api.NodeError):
+            return Archive(files.contents.digest, self.store_together([files]), files.size, False)
+        return Archive(files.contents.digest, self._keep([files], _add_plain, False), files.size, True)
+
+    def store_together(self, sets: Sequence[FileSet]) -> str:
+        """Stores several sets as one, and returns its CID. It raises NodeError if the mesh cannot use it."""
+        if self._refusal is not None:
+            raise self._refusal
+        return self._keep(sets, _add_set, True)
+
+    @functools.cached_property
+    def _refusal(self) -> api.NodeError | None:
+        """Asks with an empty set, because a remembered one may predate a node of an earlier release."""
+        try:
+            with filesets.stored(filesets.encode([])):
+                return None
+        except api.NodeError as e:
+            return e
+
+    def _keep(self, sets: Sequence[FileSet], add: Callable[[Iterator[bytes]], str], links: bool) -> str:
+        key = ascii([links, *((files.prefix, files.contents.digest) for files in sets)])
+        memo = os.path.join(cache_directory(), "sets", hashlib.sha256(key.encode()).hexdigest())
+        with contextlib.suppress(OSError, api.NodeError), open(memo) as file:
+            return _pin(file.read())
+        pieces = filesets.encode(sets, links)
+        if size := sum(files.size for files in sets):
+            title = max(sets, key=lambda files: files.size).title
+            pieces = transfer.counted(pieces, lambda done: self._progress.show(title, "the mesh", done, size))
+        try:
+            cid = add(pieces)
+        except MismatchError as e:
+            raise MeshError(f"{e}: submit the job again") from None
+        finally:
+            self._progress.erase()
+        with contextlib.suppress(OSError):  # a memo only saves time
+            os.makedirs(os.path.dirname(memo), mode=0o700, exist_ok=True)
+            with open(memo, "w") as file:
+                file.write(cid)
         return cid
-    listed = files()
-    with tempfile.NamedTemporaryFile(prefix="meshnode-") as archive:
-        archive.write(frames.frame(_LIST, json.dumps(listed).encode()))
-        for offset in range(0, sum(file.size for file in listed), transfer.PIECE):
-            archive.write(frames.frame(_PIECE, piece(offset)))
-        archive.flush()
-        check()
-        cid = str(api.finish("/v1/add", {"path": os.path.abspath(archive.name), "keep": _PIN_NS})["cid"])
-    with contextlib.suppress(OSError):  # a memo only saves time
-        os.makedirs(os.path.dirname(memo), mode=0o700, exist_ok=True)
-        with open(memo, "w") as file:
-            file.write(cid)
+
+
+def fetch(cache: Cache, label: Label, archive: Archive) -> str:
+    """Returns the directory of a cache that has a stored set."""
+
+    def pieces() -> Iterator[bytes]:
+        return api.read(f"/v1/files/{archive.cid}") if archive.plain else filesets.read(archive.cid)
+
+    return api.retried(lambda: cache.provide(label, archive.digest, lambda: (archive.size, filesets.decode(pieces()))))
+
+
+def _add_set(pieces: Iterator[bytes]) -> str:
+    with filesets.stored(pieces) as cid:
+        return _pin(cid)
+
+
+def _add_plain(pieces: Iterator[bytes]) -> str:
+    with tempfile.NamedTemporaryFile(prefix="meshnode-") as file:
+        file.writelines(pieces)
+        file.flush()
+        return str(api.finish("/v1/add", {"path": os.path.abspath(file.name), "keep": _PIN_NS})["cid"])
+
+
+def _pin(cid: str) -> str:
+    api.finish("/v1/pin", {"cid": cid, "keep": _PIN_NS})  # fails unless the mesh has every block
     return cid
-
-
-def read(cid: str) -> tuple[list[File], Iterator[bytes]]:
-    """Returns an archive's files, and its compressed pieces as they arrive."""
-
-    def begin() -> tuple[list[File], Iterator[bytes]]:
-        stream: Any = io.BufferedReader(Joined(api.read(f"/v1/files/{cid}")))
-        bodies = (frame[1] for frame in iter(lambda: frames.read(stream), None))
-        return [File(*fields) for fields in json.loads(next(bodies))], bodies
-
-    return api.retried(begin)

@@ -5,11 +5,13 @@ from __future__ import annotations
 import base64
 import contextlib
 import itertools
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from .._client import api
 from .._files.file_receiver import Receiver
+from .._files.file_watch import Stamp
+from .._system.output import report_once
 from ..errors import MeshError, WorkerDiedError
 from . import records, submission, task, written
 from .records import Record
@@ -23,10 +25,14 @@ class RemoteTraceback(Exception):
 
 
 class Attempt:
-    """One job of the mesh, and the outcomes of its items that have been collected."""
+    """One job of the mesh, and the outcomes of its items that have been collected.
 
-    def __init__(self, job: str) -> None:
+    sent has the versions of the files that its tasks got, which only the submitting program knows.
+    """
+
+    def __init__(self, job: str, sent: Mapping[str, Stamp | None] = {}) -> None:
         self.id = job
+        self._sent = sent
         with contextlib.closing(self.record()) as lines:
             first = next(lines, b"")
         self.header = records.parse(first) if first.startswith(b'{"python_job":') else {}
@@ -108,13 +114,15 @@ class Attempt:
 
     def _receive(self, pieces: Iterable[bytes], files: Receiver) -> None:
         """Handles the output of tasks. If that is interrupted, no outcome is recorded."""
-        arrived, reader = {}, written.Reader(files, self.number)
+        arrived, reader = {}, written.Reader(files, self.number, self._sent)
         try:
             for record in map(records.parse, api.lines(pieces)):
                 if "define" in record:
                     self._decoder.define(record)
                 elif "file" in record or "lost" in record:
                     reader.read(record)
+                elif "warning" in record:
+                    report_once((self.id, record["warning"]), f"warning: {record['warning']}")
                 elif record["item"] not in self.outcomes:
                     arrived[record["item"]] = record
         finally:

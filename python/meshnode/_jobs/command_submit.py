@@ -6,7 +6,6 @@ zip archive with this package and the description of the environment (see comman
 
 from __future__ import annotations
 
-import functools
 import importlib.util
 import marshal
 import os
@@ -17,15 +16,13 @@ import zipfile
 from pathlib import Path
 
 from .._caller.launch import VERSION
-from .._files import transfer
 from .._packages import distributions, modules, wheel_tags
 from .._packages.distributions import EDITABLE, WHEEL, Distribution
-from .._packages.package_source import Catalog
+from .._packages.package_source import Catalog, file_set
 from .._system.output import first_few, report
-from .._wire.link import Link
 from ..errors import MeshError
 from . import archives, requirements
-from .environment import Archive, Environment
+from .environment import Environment
 
 # The node runs the job's file of this name in place of each command.
 _LAUNCHER = ".meshnode-launcher"
@@ -70,23 +67,9 @@ def _capture(found: list[Distribution]) -> Environment:
     ):
         if names := [d.name for d in found if d.kind in kinds]:
             report(f"warning: these packages {why} ({first_few(names, _MAX_NAMED)})")
-    wheels, sender = [d for d in found if d.kind == WHEEL], transfer.Sender()
+    wheels, archiver = [d for d in found if d.kind == WHEEL], archives.Archiver()
     catalog = Catalog(wheel_tags.current(), {d.name: d._replace(info=os.path.basename(d.info)) for d in wheels})
-    return Environment(catalog, {("package", d.name): _store(d, sender) for d in wheels}, {}, {})
-
-
-def _store(distribution: Distribution, sender: transfer.Sender) -> Archive:
-    read = functools.partial(distributions.read_contents, distribution, transfer.memos())
-    contents, link = read(), Link(lambda part: None, {})
-
-    def piece(offset: int) -> bytes:
-        return sender.piece(link, str(distribution), distribution.root, contents, offset, "the mesh")
-
-    def check() -> None:
-        if read().digest != contents.digest:
-            raise MeshError(f"{distribution} changed while it was being sent: run the command again")
-
-    return Archive(contents.digest, archives.store(contents.digest, lambda: contents.files, piece, check))
+    return Environment(catalog, {d.name: archiver.store(file_set(d)) for d in wheels})
 
 
 def _write_launcher(path: Path, environment: Environment) -> None:

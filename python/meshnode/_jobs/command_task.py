@@ -15,8 +15,7 @@ import sys
 from typing import Any, NoReturn
 
 from .._caller.launch import VERSION
-from .._files import transfer
-from .._files.package_cache import Cache, Label
+from .._files.package_cache import Cache, Label, explained
 from .._packages import distributions, package_choice, wheel_tags
 from .environment import Environment, Provider, unavailable
 
@@ -36,7 +35,7 @@ def main(archive: Any) -> NoReturn:
     interpreter = os.path.realpath(sys.executable)
     node_sites = [entry for entry in sys.path if entry.endswith("-packages")]
     names = _usable(environment, node_sites)
-    inputs = interpreter, VERSION, node_sites, [environment.archives["package", name].digest for name in names]
+    inputs = interpreter, VERSION, node_sites, [environment.archives[name].digest for name in names]
 
     def build(prefix: str) -> None:
         provider = Provider(environment, _give_up)
@@ -44,7 +43,7 @@ def main(archive: Any) -> NoReturn:
 
     cache, label = Cache.of_node(), Label("environment", f"{len(names)} packages")
     try:
-        with transfer.explained("the Python environment", "leave out --python-env"):
+        with explained("the Python environment", "leave out --python-env"):
             prefix = cache.assemble(label, hashlib.sha256(ascii(inputs).encode()).hexdigest(), build)
     except Exception as e:
         _give_up(str(e))

@@ -17,6 +17,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any, Callable, NamedTuple, NoReturn
 
 from .._files.lookups import Lookups
+from .._files.project_files import Source
 from .._files.stray_files import Watcher
 from .._packages import modules, package_source
 from .._pickling import unpickling
@@ -43,6 +44,7 @@ class Shipped(NamedTuple):
 
     command: str
     files: list[str]
+    file_set: str
     content: list[str]
     names: list[str]  # of the distributions and modules that were sent
 
@@ -63,10 +65,11 @@ def ship(
     folder: str,
     *,
     env: str = package_source.CALLER,
-    files: tuple[str, ...] = (),
+    files: Source | None = None,
     packages: Iterable[str] = (),
     optional: Iterable[str] = (),
     variables: Mapping[str, str] = {},
+    checkpoint: bool = False,
 ) -> Shipped:
     """Prepares a program whose tasks call work() in the module entry.
 
@@ -97,7 +100,7 @@ def ship(
         if omitted:
             report(f"warning: {len(omitted)} files of the package {name} are not sent, such as {omitted[-1]}")
     shared = imported.names_by_module()
-    captured = environment.capture(names, files)
+    captured = environment.capture(names, files, checkpoint)
     own = list(selection.modules)
     answers["setup", None] = _Setup(packed.data, captured, own, left_out, shared, modules.describe_main(), sys.argv)
 
@@ -107,7 +110,7 @@ def ship(
         target.write(source.read())
     command = _COMMAND.format(launch=launch.command({**variables, "MESHNODE_ENTRY": entry}), version=launch.VERSION)
     # The answers are listed as content too, because only a job with content can reach its nodes.
-    return Shipped(command, paths, [paths[0], *captured.content], [*names, *own])
+    return Shipped(command, paths, captured.files.file_set, [paths[0], *captured.content], [*names, *own])
 
 
 def _write(path: str, answers: dict[tuple[str, Any], Any]) -> None:
@@ -134,7 +137,7 @@ class Loaded:
         self._index: dict[tuple[str, Any], tuple[int, int]] = self._read(start, end)
         self._setup: _Setup = self._ask("setup", None)
         self._provider = environment.Provider(self._setup.environment, give_up)
-        self.place_files = self._provider.place_files
+        self.place_files, self.place = self._provider.place_files, self._provider.place
         self._explain: Callable[[str], str] = lambda module: ""
         self._mirror = importer.Mirror(os.path.join(self._home, MODULES), self._ask)
 

@@ -19,6 +19,7 @@ from typing import Any, Callable, NamedTuple
 from .._caller import launch
 from .._client import api, placement
 from .._files import project_files
+from .._files.file_watch import Stamp
 from .._packages import package_source
 from .._system.output import report
 from ..errors import MeshError
@@ -50,6 +51,7 @@ class Options(NamedTuple):
     require: dict[str, Any]
     needs: dict[str, Any]  # the keywords from which require was derived
     secrets: tuple[str, ...]  # names
+    checkpoint: bool
 
     @classmethod
     def check(
@@ -59,6 +61,7 @@ class Options(NamedTuple):
         packages: Iterable[str] = (),
         chunksize: int | None = None,
         secrets: placement.Names = (),
+        checkpoint: bool = False,
         **needs: Any,
     ) -> Options:
         if unknown := sorted(set(needs) - set(placement.KEYWORDS)):
@@ -68,10 +71,14 @@ class Options(NamedTuple):
             raise TypeError(f'packages must be a list of names, such as ["pandas"], not {packages!r}')
         if chunksize is not None and (type(chunksize) is not int or chunksize < 1):
             raise ValueError(f"chunksize must be a whole number of at least 1, not {chunksize!r}")
+        if type(checkpoint) is not bool:
+            raise TypeError(f"checkpoint must be True or False, not {checkpoint!r}: items find its path in os.environ")
+        if checkpoint and chunksize not in (None, 1):
+            raise ValueError("a job with checkpoints runs each item in a task of its own: leave out chunksize")
         paths = project_files.check(files)
         needs = {keyword: _plain(value) for keyword, value in needs.items()}
         require, secret_names = placement.check(**needs), placement.check_secrets(secrets)
-        return cls(package_source.check_env(env), paths, names, chunksize, require, needs, secret_names)
+        return cls(package_source.check_env(env), paths, names, chunksize, require, needs, secret_names, checkpoint)
 
     def keywords(self) -> dict[str, Any]:
         """Returns the arguments of check in a form that JSON can hold."""
@@ -81,6 +88,7 @@ class Options(NamedTuple):
             "packages": self.packages,
             "chunksize": self.chunksize,
             "secrets": self.secrets,
+            **({"checkpoint": True} if self.checkpoint else {}),  # earlier releases can retry the other jobs
             **self.needs,
         }
 
@@ -129,10 +137,15 @@ def check_function(function: object) -> None:
         raise TypeError("the function must not be async: call it with asyncio.run in an ordinary function")
 
 
-def submit(function: Callable[[Any], Any], items: Input, options: Options, title: str, header: records.Record) -> str:
-    """Submits a job and returns its ID. Its header gets the given fields, which include those of a retry."""
+def submit(
+    function: Callable[[Any], Any], items: Input, options: Options, title: str, header: records.Record
+) -> tuple[str, Mapping[str, Stamp | None]]:
+    """Submits a job, and returns its ID and the versions of the files that it was sent.
+
+    Its header gets the given fields, which include those of a retry.
+    """
     check_function(function)
-    slots = _slots()
+    slots, source = _slots(), project_files.Source(options.files)
     with tempfile.TemporaryDirectory(prefix="meshnode-") as folder, tempfile.TemporaryFile() as body:
         definitions, offsets = [], [0]
         for line in items.lines:
@@ -143,7 +156,9 @@ def submit(function: Callable[[Any], Any], items: Input, options: Options, title
             else:
                 offsets.append(offsets[-1] + body.write(line))
         count = len(offsets) - 1
-        bounds = _bounds(count, slots, options.chunksize)
+        if options.checkpoint and count > _MAX_TASKS:
+            raise ValueError(f"a job with checkpoints may have at most {_MAX_TASKS:,} items: make each item a batch")
+        bounds = _bounds(count, slots, 1 if options.checkpoint else options.chunksize)
         variables = launch.thread_limits(options.require.get("cores"))
         if "memory" in options.require:
             variables[task.MEMORY] = str(options.require["memory"])
@@ -154,10 +169,11 @@ def submit(function: Callable[[Any], Any], items: Input, options: Options, title
             task.__name__,
             folder,
             env=options.env,
-            files=options.files,
+            files=source,
             packages=options.packages,
             optional=header.get("sent", ()),
             variables=variables,
+            checkpoint=options.checkpoint,
         )
         head = records.line({"python_job": FORMAT, **header, "count": count, "sent": shipped.names})
         path = os.path.join(os.path.abspath(folder), "items")
@@ -177,12 +193,13 @@ def submit(function: Callable[[Any], Any], items: Input, options: Options, title
             "name": title,
             "stages": [stage],
             "files": shipped.files,
+            **({"file_set": shipped.file_set} if shipped.file_set else {}),
             "content": shipped.content,
             "record": path,
             "items": count,
             "require": options.require,
             "secrets": options.secrets,
-            "policy": {"wait_for_node": True},
+            "policy": {"wait_for_node": True, **({"script": True} if options.checkpoint else {})},
             "memory": api.NO_LIMIT,  # see supervisor
             "output": api.NO_LIMIT,
             "timeout": (_LIFE_DAYS - _KEEP_DAYS) * _DAY_NS,
@@ -190,7 +207,7 @@ def submit(function: Callable[[Any], Any], items: Input, options: Options, title
             "keep": _KEEP_DAYS * _DAY_NS,
         }
         try:
-            return str(api.finish("/v1/jobs", spec)["job"])
+            return str(api.finish("/v1/jobs", spec)["job"]), source.sent
         except api.NodeError as e:
             raise MeshError(f"cannot submit the job: {api.with_names(str(e))}") from None
 

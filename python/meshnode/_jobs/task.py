@@ -22,8 +22,8 @@ from .records import Record
 # The variable with the job's memory limit, if it has one.
 MEMORY = "MESHNODE_ITEM_MEMORY"
 
-# The items' working directory. What they write to its parent stays within the task's directory.
-_WORK = "work"
+# In a job with checkpoints, the node lists here what it has restored.
+_RESTORED = ".meshnode-restored"
 
 # The most of the node's task memory that an item may use. The rest is the supervisor's time to react.
 _NODE_SHARE = 0.9
@@ -40,7 +40,7 @@ class Task:
 
     def __init__(self, lines: list[bytes], output: int) -> None:
         self._output = output
-        self._home = os.path.join(os.getcwd(), _WORK)
+        self._home = os.path.join(os.getcwd(), environment.WORK)
         self._items = [line for line in lines if records.peek(line)]
         self._decoder = records.Decoder()
         for line in lines:
@@ -54,6 +54,7 @@ class Task:
     def run(self) -> None:
         self._home, self._placed = self._program.place_files(top := self._home)
         files, strays = Sender(self._home, top), self._program.watch(self._home)
+        files.resend(os.path.relpath(path, self._home) for path in _restored("files"))
         limit = int(_NODE_SHARE * int(os.environ["MESHNODE_TASK_MEMORY"])), "use a node with more --task-memory"
         if MEMORY in os.environ:
             limit = min(limit, (int(os.environ[MEMORY]), "pass a larger value as memory"))
@@ -77,9 +78,16 @@ class Task:
         with open(self._output, "wb") as output:
             output.writelines(written.lines(files))
             output.writelines(records.line({"lost": path}) for path in (strays.changes() or [[]])[0])
+            output.writelines(records.line({"warning": text}) for text in self._warnings())
             output.writelines(self._spooled(0))
         if self._failed:
             _log(f"\nreporter:counter:meshnode,failed commands,{self._failed}\n")
+
+    def _warnings(self) -> list[str]:
+        """Returns the node's doubts about the restored files, which it names by their paths in the task's directory."""
+        home = os.path.relpath(self._home) + "/"
+        texts = (text.replace("the script", "it").replace(" " + home, " ") for text in _restored("warnings"))
+        return [self._secrets.text(f"item {_index(self._items[0])}: {text}") for text in texts]
 
     def _count(self) -> None:
         """Counts the new lines in the spool, and removes an incomplete one."""
@@ -192,6 +200,15 @@ def work() -> None:
     incoming, output = take_standard_streams()
     os.close(incoming)
     Task(lines, output).run()
+
+
+def _restored(name: str) -> list[str]:
+    """Returns one of the node's lists about the restored checkpoint."""
+    try:
+        with open(os.path.join(_RESTORED, name), "rb") as file:
+            return os.fsdecode(file.read()).split("\0")[:-1]
+    except FileNotFoundError:
+        return []
 
 
 def _index(line: bytes) -> int:

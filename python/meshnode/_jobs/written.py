@@ -7,11 +7,15 @@ from __future__ import annotations
 
 import base64
 import errno
+import functools
 import stat
-from collections.abc import Iterator
+import time
+from collections.abc import Iterator, Mapping
 
+from .._files.contents import MODIFIED
 from .._files.file_receiver import Receiver, Writer
 from .._files.file_return import SKIP, WRITE, Sender, Update
+from .._files.file_watch import Stamp
 from . import records
 
 # These errors concern a file's name. Asking again would not help, so they must not withhold the results.
@@ -30,7 +34,9 @@ def lines(sender: Sender) -> Iterator[bytes]:
             offsets[update.path] = offset + len(update.data)
             record = {"file": update.path, "offset": offset, "data": base64.b64encode(update.data).decode()}
             if update.last:
-                record.update(modified_ns=update.modified, executable=bool(update.mode & stat.S_IXUSR))
+                is_copy = update.modified == MODIFIED * 10**9  # of an input, whose time is not the real one
+                modified = time.time_ns() if is_copy else update.modified
+                record.update(modified_ns=modified, executable=bool(update.mode & stat.S_IXUSR))
             yield records.line(record)
     yield from (records.line({"lost": path}) for path in unreadable)
 
@@ -38,9 +44,10 @@ def lines(sender: Sender) -> Iterator[bytes]:
 class Reader:
     """Passes the lines of one attempt to a receiver. The lines of a file are consecutive."""
 
-    def __init__(self, receiver: Receiver, attempt: int) -> None:
+    def __init__(self, receiver: Receiver, attempt: int, sent: Mapping[str, Stamp | None] = {}) -> None:
         self._receiver = receiver
-        self._writer = Writer(attempt)
+        self._new_writer = functools.partial(Writer, attempt, sent.get)
+        self._writer = self._new_writer()
 
     def read(self, record: records.Record) -> None:
         """Handles a line with the field file or lost."""
@@ -49,7 +56,7 @@ class Reader:
             return
         if record["offset"] == 0:  # it may be from another task, which has not seen the files of this one
             self.close()
-            self._writer = Writer(self._writer.attempt)
+            self._writer = self._new_writer()
         path, data, mode = record["file"], base64.b64decode(record["data"]), 0o666 | 0o111 * record.get("executable", 0)
         try:
             last = "modified_ns" in record

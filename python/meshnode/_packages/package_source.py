@@ -8,8 +8,7 @@ import os
 import threading
 from typing import Any, Callable, NamedTuple
 
-from .._files import transfer
-from .._files.contents import Contents, is_inside
+from .._files.contents import FileSet, is_inside, memos
 from .._system.output import report_once
 from .._wire.link import Link
 from . import distributions, modules, wheel_tags
@@ -53,11 +52,10 @@ class Source:
     workers get the same versions.
     """
 
-    def __init__(self, sender: transfer.Sender) -> None:
-        self._sender = sender
+    def __init__(self) -> None:
         self._lock = threading.Lock()  # a pool can have two sessions
         self._catalog: Catalog | None = None
-        self._contents: dict[str, Contents] = {}
+        self._sets: dict[str, FileSet] = {}
         self.builds: dict[str, Distribution] = {}  # for other platforms; requests name them by their info
 
     def catalog(self) -> Catalog:
@@ -70,12 +68,10 @@ class Source:
                 self._catalog = Catalog(wheel_tags.current(), _scan())
             return self._catalog
 
-    def requests(self) -> dict[str, Callable[..., Any]]:
-        """Returns the handlers of the workers' requests."""
+    def requests(self, offer: Callable[[FileSet], str]) -> dict[str, Callable[..., Any]]:
+        """Returns the handlers of the workers' requests. offer makes a set available, and returns its digest."""
         handlers: dict[str, Callable[..., Any]] = {
-            "package_digest": lambda link, name: self._read(name).digest,
-            "package_files": lambda link, name: self._read(name).files,
-            "package_piece": self._piece,
+            "package_digest": lambda link, name: offer(self.read(name)),
             "package_metadata": self._metadata,
             "package_warning": _warn,
         }
@@ -86,20 +82,22 @@ class Source:
     def _distribution(self, name: str) -> Distribution:
         return self.builds.get(name) or self.catalog().installed[name]
 
-    def _read(self, name: str) -> Contents:
+    def read(self, name: str) -> FileSet:
+        """Returns the files of a distribution."""
         distribution = self._distribution(name)
         with self._lock:
-            if name not in self._contents:
-                self._contents[name] = distributions.read_contents(distribution, transfer.memos())
-            return self._contents[name]
-
-    def _piece(self, link: Link, name: str, offset: int, node: str) -> bytes:
-        distribution = self._distribution(name)
-        return self._sender.piece(link, str(distribution), distribution.root, self._read(name), offset, node)
+            if name not in self._sets:
+                self._sets[name] = file_set(distribution)
+            return self._sets[name]
 
     def _metadata(self, link: Link, name: str, file: str) -> str | None:
         info = self._distribution(name).info
         return distributions.read_text(info, file) if is_inside(file) else None
+
+
+def file_set(distribution: Distribution) -> FileSet:
+    """Returns the current files of a distribution."""
+    return FileSet(str(distribution), distribution.root, distributions.read_contents(distribution, memos()))
 
 
 def _scan() -> dict[str, Distribution]:

@@ -32,6 +32,15 @@ def serve(respond: Respond, handler: Callable[..., Any], *args: Any) -> None:
         respond(True, value)
 
 
+def in_thread(handler: Callable[..., Any], link: Link, respond: Respond, *args: Any) -> None:
+    """Is an inline handler that answers a slow request without delaying those of other workers."""
+    run = functools.partial(serve, respond, handler, link, *args)
+    try:
+        threading.Thread(target=run, name="meshnode-request", daemon=True).start()
+    except RuntimeError:  # Python 3.12 starts no thread while the program exits
+        run()
+
+
 class LinkClosedError(EOFError):
     """The other process has exited."""
 

@@ -12,7 +12,7 @@ import sys
 from typing import Any, NoReturn
 
 from .._files import transfer
-from .._files.package_cache import Cache, Label
+from .._files.package_cache import Cache, Label, explained
 from .._packages import wheel_tags
 from .._system.machine import interpreter_options
 from .._wire import frames
@@ -41,11 +41,10 @@ def restart(version: str, problem: str) -> NoReturn:
     try:
         digest, reason = ask("python_build", wheel_tags.current())
         if digest:
-            cache, download = Cache.of_node(), functools.partial(transfer.download, ask, "python", digest)
-            with transfer.explained(f"Python {version}", "install it there"):
-                python = os.path.join(
-                    cache.provide(Label("python", version), digest, download), "bin", "python" + version
-                )
+            cache = Cache.of_node()
+            with explained(f"Python {version}", "install it there"):
+                root = transfer.fetch(cache, ask, Label("python", version), digest)
+            python = os.path.join(root, "bin", "python" + version)
             cache.keep_across_exec()
             os.environ["MESHNODE_WORKER"] = frames.RESTARTED
             os.execv(python, [python, *interpreter_options(), *sys.argv])

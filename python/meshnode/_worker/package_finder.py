@@ -13,6 +13,7 @@ from __future__ import annotations
 import _imp
 import contextlib
 import functools
+import importlib
 import os
 import sys
 from collections.abc import Iterable, Iterator, Sequence
@@ -20,8 +21,7 @@ from importlib.machinery import ModuleSpec, PathFinder, all_suffixes
 from types import ModuleType
 from typing import Any, Callable
 
-from .._files import transfer
-from .._files.package_cache import Cache, Label
+from .._files.package_cache import Cache, Label, explained
 from .._packages import distributions, package_choice, wheel_tags
 from .._packages.distributions import Distribution
 from .._packages.package_choice import COPY, MISSING, NODE, SOURCE, Choice
@@ -32,9 +32,14 @@ _ALTERNATIVE = 'install the package there and pass env="node"'
 
 
 class Finder:
-    """Finds the modules and metadata of the distributions in a catalog."""
+    """Finds the modules and metadata of the distributions in a catalog.
 
-    def __init__(self, catalog: Catalog, cache: Cache, ask: Callable[..., Any]) -> None:
+    fetch adds the distribution with a digest to the cache, and returns its directory.
+    """
+
+    def __init__(
+        self, catalog: Catalog, cache: Cache, ask: Callable[..., Any], fetch: Callable[[Label, str], str]
+    ) -> None:
         self._installed = dict(catalog.installed)
         self._offers_builds = catalog.builds
         self._builds: dict[str, str] = {}  # what requests call the distributions that were built for this node
@@ -42,6 +47,7 @@ class Finder:
         self._platforms = wheel_tags.current(), catalog.platform
         self._cache = cache
         self._ask = ask
+        self._fetch = fetch
         self._node = node_name()
         self._node_path = list(sys.path)
         self.editable = [m for d in self._installed.values() if d.kind == distributions.EDITABLE for m in d.modules]
@@ -134,15 +140,19 @@ class Finder:
     def _provide(self, names: list[str]) -> None:
         for name in self._choose(names):
             if self._choices[name].source == COPY and name not in self._copies:
-                wanted = self._installed[name]
-                label = Label(name, wanted.version, os.path.basename(wanted.info))
-                request = self._builds.get(name, name)
-                download = functools.partial(transfer.download, self._ask, "package", request)
-                with transfer.explained(wanted, _ALTERNATIVE):
-                    site = self._cache.provide(label, self._ask("package_digest", request), download)
-                sites = (i for i, entry in enumerate(sys.path) if str(entry).endswith("-packages"))
-                sys.path.insert(next(sites, len(sys.path)), site)
-                self._copies[name] = site
+                self._copy(name)
+
+    def _copy(self, name: str) -> None:
+        wanted = self._installed[name]
+        with explained(wanted, _ALTERNATIVE):
+            digest = self._ask("package_digest", self._builds.get(name, name))
+            if not (site := self._cache.find(digest)):
+                _import_transfer()
+                site = self._fetch(Label(name, wanted.version, os.path.basename(wanted.info)), digest)
+        if name not in self._copies:  # another thread may have run during the import
+            sites = (i for i, entry in enumerate(sys.path) if str(entry).endswith("-packages"))
+            sys.path.insert(next(sites, len(sys.path)), site)
+            self._copies[name] = site
 
     def _choose(self, names: list[str]) -> list[str]:
         """Chooses the sources of distributions and their dependencies, and returns all their names."""
@@ -199,7 +209,7 @@ class Finder:
             own = distributions.read_contents(distributions.read(self._on_node[name]), f"{self._cache.root}/digests")
         except OSError:
             return False
-        with transfer.explained(self._installed[name], _ALTERNATIVE):
+        with explained(self._installed[name], _ALTERNATIVE):
             return bool(own.digest == self._ask("package_digest", self._builds.get(name, name)))
 
     def _root(self, name: str) -> str:
@@ -232,6 +242,23 @@ def _is_loaded(local: Distribution) -> bool:
     loaded = [module for name, module in list(sys.modules.items()) if name.partition(".")[0] in local.modules]
     files = {getattr(module, "__dict__", {}).get("__file__") for module in loaded}
     return not files.isdisjoint(_paths(local))
+
+
+def _import_transfer() -> None:
+    """Imports the modules that a download needs, which would slow the start of every worker.
+
+    It releases the import lock meanwhile. Another thread may be importing one of them, and need the lock to finish.
+    """
+    depth = 0
+    with contextlib.suppress(RuntimeError):  # this thread no longer holds it
+        while True:
+            _imp.release_lock()
+            depth += 1
+    try:
+        importlib.import_module(".._files.transfer", __package__)
+    finally:
+        for _ in range(depth):
+            _imp.acquire_lock()
 
 
 @contextlib.contextmanager

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import os
 import sys
 from types import ModuleType
@@ -36,7 +37,7 @@ def apply(link: Link, welcome: Welcome, mirror: importer.Mirror) -> None:
     temporary = os.getcwd()
     if welcome.local is not None:
         _enter(welcome.local)
-    if welcome.files and identity(os.curdir) != welcome.files_identity:  # the program has changed its directory
+    if welcome.files and identity(os.curdir) != welcome.files_identity:  # the files are not all here
         os.chdir(temporary)
     home = temporary if os.getcwd() == temporary else None
     unpickling.replace_main(link.ask, welcome.main, welcome.argv)
@@ -84,14 +85,14 @@ def add_file_hint(error: OSError) -> None:
 
 def _use_packages(link: Link, catalog: Catalog) -> list[str]:
     """Makes the program's distributions importable, and returns the modules of the editable ones."""
-    from .._files import package_cache
+    from .._files import package_cache, project_files
     from .._packages import package_source
     from . import package_finder
 
     global packages
     package_source.inherited = catalog, link
     cache = package_cache.Cache.of_node()
-    packages = package_finder.Finder(catalog, cache, link.ask)
+    packages = package_finder.Finder(catalog, cache, link.ask, functools.partial(project_files.fetch, cache, link.ask))
     packages.install()
     return packages.editable
 

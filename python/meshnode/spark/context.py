@@ -15,7 +15,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Callable, ClassVar, NoReturn, TypeVar
 
 from .._client import api
-from . import closures, paths, plan, sources, unsupported
+from . import closures, files, paths, plan, shipment, sources, unsupported
 from .accumulators import Accumulator, AccumulatorParam, AddingAccumulatorParam
 from .broadcast import Broadcast
 from .conf import SparkConf
@@ -181,14 +181,19 @@ class SparkContext:
         return Accumulator(value, accum_param)
 
     def addFile(self, path: paths.Path, recursive: bool = False) -> None:
-        """Sends a local file to every worker, where SparkFiles.get finds it."""
-        source = paths.locate(path)
-        if source.shared or os.path.isdir(source.path):
-            unsupported.refuse("addFile of directories and mesh:// paths", "add each local file, or a zip archive")
-        name, snapshot = os.path.basename(source.path), self.runner.scratch()
-        shutil.copyfile(source.path, snapshot)
-        shutil.copy(source.path, SparkFiles.get(name))
-        self.runner.files[name] = snapshot
+        """Sends the files of a path or a pattern to every worker, where SparkFiles.get finds them by their names.
+
+        With recursive, it also sends directories.
+        """
+        with api.at(self.runner.folder):
+            for entry in paths.match(path):
+                if entry.is_directory and not recursive:
+                    raise ValueError(f"{entry.location} is a directory: pass recursive=True to send it")
+                os.mkdir(directory := self.runner.scratch() + ".d")
+                name = os.path.basename(snapshot := shipment.snapshot(entry, directory))
+                files.remove(name)
+                (shutil.copytree if entry.is_directory else shutil.copy)(snapshot, SparkFiles.get(name))
+                self.runner.files[name] = snapshot
 
     def addPyFile(self, path: paths.Path) -> None:
         """Makes a module, or the modules in an archive, importable in the driver and in tasks."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import importlib
 import os
+import shutil
 import sys
 
 # The files that Python imports from, when they are on its path.
@@ -37,6 +38,19 @@ class SparkFiles:
         with open(path, "wb") as file:
             file.write(data)
         os.chmod(path, 0o700)  # it may be a command for pipe
-        if name.endswith(ARCHIVES) and path not in sys.path:
-            sys.path.insert(1, path)
-        importlib.invalidate_caches()
+        announce(name)
+
+
+def remove(name: str) -> None:
+    """Removes this process's copy of a file or a directory, if it has one."""
+    if os.path.isdir(path := SparkFiles.get(name)) and not os.path.islink(path):
+        shutil.rmtree(path)
+    elif os.path.lexists(path):
+        os.remove(path)
+
+
+def announce(name: str) -> None:
+    """Makes the modules in a new copy importable."""
+    if name.endswith(ARCHIVES) and (path := SparkFiles.get(name)) not in sys.path:
+        sys.path.insert(1, path)
+    importlib.invalidate_caches()

@@ -45,7 +45,7 @@ class Stage(NamedTuple):
 class Program(NamedTuple):
     stages: dict[str, Stage]
     broadcasts: dict[str, str]  # CIDs by ID
-    files: dict[str, str]  # CIDs by name
+    files: dict[str, tuple[str, str, int, bool]]  # the fields of each Archive, which earlier releases lack
     sources: dict[str, list[str]]  # lines by file, for tracebacks
     accumulates: bool  # whether every task reports its updates
     memory: int | None  # see TaskContext.memory

@@ -170,7 +170,11 @@ class Runner:
             "name": name or _UNNAMED,
             "stages": [{**spec, "steps": [step] * (spec["name"] in compiled.stages)} for spec in compiled.specs],
             "files": shipped.files,
-            "content": [*shipped.content, *described.broadcasts.values(), *described.files.values()],
+            "content": [
+                *shipped.content,
+                *described.broadcasts.values(),
+                *(cid for _, cid, _, _ in described.files.values()),
+            ],
             "record": record,
             "require": self._require,
             "policy": {"wait_for_node": True, "no_backups": not self._speculates},
@@ -202,7 +206,7 @@ class Runner:
         return program.Program(
             stages=compiled.stages,
             broadcasts={key: self.shipment.add(str(broadcast.path)) for key, broadcast in needs.broadcasts.items()},
-            files={name: self.shipment.add(path) for name, path in self.files.items()},
+            files={name: (*self.shipment.store(path),) for name, path in self.files.items()},
             sources={path: linecache.getlines(path) for path in needs.sources},
             accumulates=needs.accumulates,
             memory=self._memory,

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shutil
 import sys
 import tempfile
 import threading
@@ -10,12 +11,14 @@ import time
 from collections.abc import Mapping
 
 from .._client import api
-from .._jobs import program as shipping
+from .._files import project_files
+from .._files.contents import Archive, FileSet, is_key, memos, read
+from .._jobs import archives, program as shipping
 from .._packages import package_source
+from . import paths
 
-# Content is pinned for an hour, which covers the time until a job retains it. It is sent again well before that.
-_PIN_SECONDS = 3600
-_FRESH_SECONDS = 1800
+# Content is sent again well before its pin expires.
+_FRESH_SECONDS = archives.PIN_SECONDS // 2
 
 
 class Shipment:
@@ -33,6 +36,7 @@ class Shipment:
         self._shipped: shipping.Shipped | None = None
         self._since = 0.0
         self._added: dict[str, tuple[str, float]] = {}  # the CID of each path, and when it was added
+        self._stored: dict[str, tuple[Archive, float]] = {}  # likewise for store
 
     def program(self, modules: set[str]) -> shipping.Shipped:
         """Returns the workers' program. It has the given modules, and those that the driver has imported."""
@@ -55,19 +59,50 @@ class Shipment:
         """Returns the CID of a file that does not change."""
         with self._lock:
             if path not in self._added or not _is_fresh(self._added[path][1]):
-                added = api.finish("/v1/add", {"path": path, "keep": _PIN_SECONDS * 10**9})
+                added = api.finish("/v1/add", {"path": path, "keep": archives.PIN_SECONDS * 10**9})
                 self._added[path] = added["cid"], time.time()
             return self._added[path][0]
+
+    def store(self, path: str) -> Archive:
+        """Returns the set of a file or a directory that does not change."""
+        with self._lock:
+            if path not in self._stored or not _is_fresh(self._stored[path][1]):
+                root, name = os.path.split(path)
+                entries = project_files.list_entries(root, name)
+                found = read(root, [e + "/" * os.path.isdir(f"{root}/{e}") for e in entries], memos(), name)
+                self._stored[path] = archives.Archiver().store(FileSet(name, root, found)), time.time()
+            return self._stored[path][0]
 
     def forget(self) -> None:
         """Makes the next job send everything again."""
         with self._lock:
             self._shipped = None
             self._added.clear()
+            self._stored.clear()
 
     def _wanted(self) -> set[str]:
         loaded = {name.partition(".")[0] for name in list(sys.modules)}
         return (self._modules | loaded).difference(getattr(sys, "stdlib_module_names", ()))  # new in Python 3.10
+
+
+def snapshot(source: paths.Entry, directory: str) -> str:
+    """Copies a file or a directory into a local directory, and returns the copy's path."""
+    root, name = os.path.split(source.location.path)
+    if not name:
+        raise ValueError(f"addFile cannot send {source.location}, which has no name: add its entries")
+    target = os.path.join(directory, name)
+    if source.location.shared:
+        api.finish("/v1/fs/get", {"path": source.location.path, "to": target})
+    for path in () if source.location.shared else project_files.list_entries(root, name):
+        if is_key(full := os.path.join(root, path)):
+            raise ValueError(f"addFile must not send {full}, because its readers can impersonate a node")
+        if os.path.isdir(full):
+            os.mkdir(os.path.join(directory, path))
+        elif os.path.isfile(full):
+            shutil.copy(full, os.path.join(directory, path))
+    if not source.is_directory:
+        os.chmod(target, 0o700)  # it may be a command for pipe
+    return target
 
 
 def _is_fresh(since: float) -> bool:

@@ -15,10 +15,12 @@ from collections.abc import Iterable
 from typing import Any, NoReturn
 
 from .._client import api
+from .._files.contents import Archive
+from .._files.file_return import Sender
 from .._jobs import environment
 from .._jobs.program import Loaded
 from ..errors import MeshError
-from . import batches, channel, hashing, memory, program, taskcontext
+from . import batches, channel, files, hashing, memory, program, taskcontext
 from .files import SparkFiles
 
 # By default, an operation may hold this share of a slot's memory. A task has at most a few that hold any.
@@ -41,16 +43,19 @@ class Worker:
         self._directory = os.getcwd()
         self._record = ""  # the CID of self._program
         self._broadcasts: dict[str, Any] = {}  # values by ID
-        self._files: dict[str, str] = {}  # CIDs by name
+        self._files: dict[str, str] = {}  # digests by name
         self._first = True
         if fault := hashing.interpreter_fault():
             self._give_up(fault)
         self._loaded = Loaded(self._give_up)
-        self._strays = self._loaded.watch(self._directory)
-        self._lookups = self._loaded.lookups(self._directory)
+        self._home, _ = self._loaded.place_files(os.path.join(self._directory, environment.WORK))
+        self._written, self._strays = Sender(self._home), self._loaded.watch(self._home)
+        self._lookups = self._loaded.lookups(self._home)
+        os.chdir(self._home)
+        os.environ["PWD"] = self._home
         os.environ.update(self._loaded.value()["environment"], MESHNODE_INSIDE="task")  # see docs/reference/pool.md
-        SparkFiles.root = self._directory
-        sys.path.insert(0, self._directory)
+        SparkFiles.root = self._home
+        sys.path.insert(0, self._home)
 
     def serve(self) -> None:
         while header := self._channel.next_task():
@@ -99,10 +104,12 @@ class Worker:
         self._program, self._record = program.decode(self._fetch(record)), record
         self._broadcasts = {key: value for key, value in self._broadcasts.items() if key in self._program.broadcasts}
         linecache.cache.update({path: (0, None, lines, path) for path, lines in self._program.sources.items()})
-        for name, cid in self._program.files.items():
-            if self._files.get(name) != cid:
-                SparkFiles.place(name, self._fetch(cid))
-                self._files[name] = cid
+        for name, fields in self._program.files.items():
+            if self._files.get(name) != (archive := Archive(*fields)).digest:
+                files.remove(name)
+                self._written.accept(self._loaded.place(name, archive, self._home))
+                self._files[name] = archive.digest
+                files.announce(name)
 
     def _broadcast(self, key: str) -> Any:
         if key not in self._program.broadcasts:
@@ -119,7 +126,7 @@ class Worker:
 
     def _report_files(self) -> None:
         """Names the paths that the task has missed, and the files that it has left. Its output has no room for them."""
-        lost = [path for path in (self._strays.changes() or [[]])[0] if path not in self._files]
+        lost = self._written.pending() + (self._strays.changes() or [[]])[0]
         if any((fields := {"lost": lost[:_MAX_NAMED], "missed": self._lookups.take()}).values()):
             self._channel.log.write(f"\n{program.FILES}{json.dumps(fields)}\n")
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/bmatcuk/doublestar/v4"
 
+	"github.com/meshnode/meshnode/internal/data/fileset"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
 )
@@ -27,7 +28,7 @@ const (
 )
 
 // marker separates a local directory from the path that the command sees: /data/./a/b is a/b.
-const marker = "/./"
+const marker = fileset.Marker
 
 // Pattern is the value of --transferfile or --return.
 type Pattern struct {

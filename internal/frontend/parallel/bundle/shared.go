@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"strings"
@@ -20,8 +20,7 @@ type Sharer interface {
 	// Share stores the file set that fill writes. It returns the zero CID if the mesh has nodes that
 	// cannot use one.
 	Share(fill func(*fileset.TarWriter) error) (protocol.CID, error)
-	// Glob returns the files of the shared tree that a path or a pattern selects, and counts the links that
-	// it has left out.
+	// Glob is a fileset.Glob.
 	Glob(pattern string) (files []api.FileInfo, links int, err error)
 }
 
@@ -77,37 +76,17 @@ func (b *Bundle) share(r *Rules) error {
 	return err
 }
 
-// globTree adds the files that a path in the shared tree selects. As with an absolute path, the command
-// sees the part after the marker, or else from the last element or the first wildcard on.
+// globTree adds the files that a path in the shared tree selects.
 func (r *Rules) globTree(name string, files map[string]api.FileInfo, warn func(string)) error {
 	if r.Sharer == nil {
 		files[name] = api.FileInfo{}
 		return nil
 	}
-	name = strings.TrimPrefix(name, api.TreePrefix)
-	dir := path.Dir(path.Clean(name))
-	if at := strings.LastIndex(name, marker); at >= 0 {
-		dir = path.Clean(name[:at+1])
-	} else if pattern := shellcmd.ParseReturn("", name); pattern.Glob != "" {
-		dir = pattern.Root()
+	selected, err := fileset.Select(strings.TrimPrefix(name, api.TreePrefix), r.Sharer.Glob)
+	if maps.Copy(files, selected.Files); selected.Warning != "" {
+		warn(selected.Warning)
 	}
-	found, links, err := r.Sharer.Glob(path.Clean(name))
-	if err == nil && len(found) == 0 {
-		err = fmt.Errorf("it matches no file: %w", fs.ErrNotExist)
-	}
-	if err != nil {
-		return fmt.Errorf("%s%s: %w", api.TreePrefix, name, err)
-	}
-	if links > 0 {
-		warn(fmt.Sprintf("%d of the entries of %s%s are symbolic links, and are not sent", links, api.TreePrefix, name))
-	}
-	for _, f := range found {
-		if named := shellcmd.ParseReturn("", path.Clean(name)).Root(); !strings.HasPrefix(f.Path+"/", strings.TrimSuffix(named, "/")+"/") {
-			return fmt.Errorf("%s%s leads through a symbolic link to %s; name its target instead", api.TreePrefix, name, f.Path)
-		}
-		files[strings.TrimPrefix(strings.TrimPrefix(f.Path, dir), "/")] = f
-	}
-	return nil
+	return err
 }
 
 // writeTo writes the listed files as a file set.

@@ -17,6 +17,9 @@ var (
 	Stat = call[Name, api.FileInfo]("POST /v1/fs/stat")
 	// List returns the entries of the folder `{"path", "holders"}`, sorted by name.
 	List = call[Name, []api.FileInfo]("POST /v1/fs/list")
+	// Select returns the `files` that the path or pattern `{"path"}` gives to a task, by the names that
+	// the task sees, and a `warning` if it has left out symbolic links.
+	Select = call[Name, Selection]("POST /v1/fs/select")
 	// Read returns the range `{"info", "offset", "length"}`, where `info` is the response of `stat`. The
 	// length defaults to 0, so give the file's `size` to read all of it.
 	Read = raw[Entry]("POST /v1/fs/read")
@@ -81,6 +84,11 @@ type (
 	Entry Name
 	// LocalCopy is a Name whose To is a local path.
 	LocalCopy Name
+	// Selection is the part of the shared tree that one path gives to a task.
+	Selection struct {
+		Files   map[string]api.FileInfo `json:"files"`
+		Warning string                  `json:"warning,omitempty"`
+	}
 	// NewFile is a file to write.
 	NewFile struct {
 		Upload

@@ -1,0 +1,72 @@
+package fileset
+
+import (
+	"context"
+
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage"
+)
+
+const (
+	// batchFiles and batchBytes bound the files of one block each that are fetched together.
+	batchFiles = 1024
+	batchBytes = 16 << 20
+	// maxNodes bounds the inner nodes that are fetched ahead. The others are fetched when they are read.
+	maxNodes = 4 * MaxEntries
+)
+
+// Prefetch stores blocks on this node in few round trips, so that a getter finds them there. It may fail
+// silently, because the getter reports what is missing.
+type Prefetch func(blocks []protocol.CID)
+
+// Fetch is like Extract for a set that other nodes hold. Its round trips grow with the depth and the size
+// of the set, but not with the number of its files.
+func Fetch(ctx context.Context, get storage.Getter, prefetch Prefetch, root protocol.CID, create shellcmd.CreateFunc) error {
+	if err := prefetchNodes(ctx, get, prefetch, root); err != nil {
+		return err
+	}
+	entries, err := List(ctx, get, root)
+	for i, next := 0, 0; err == nil && i < len(entries); i++ {
+		if i == next {
+			count, blocks := nextBatch(entries[i:])
+			prefetch(blocks)
+			next += count
+		}
+		err = entries[i].Extract(ctx, get, create)
+	}
+	return err
+}
+
+// prefetchNodes fetches the blocks that have links, one level at a time.
+func prefetchNodes(ctx context.Context, get storage.Getter, prefetch Prefetch, root protocol.CID) error {
+	seen := map[protocol.CID]bool{}
+	for level := []protocol.CID{root}; len(level) > 0; {
+		prefetch(level)
+		var next []protocol.CID
+		for _, c := range level {
+			data, err := get.Get(ctx, c)
+			if err != nil {
+				return err
+			}
+			links, _ := storage.Links(c, data) // List reports a malformed node
+			for _, link := range links {
+				if link.Codec() != protocol.CodecRaw && !seen[link] && len(seen) < maxNodes {
+					seen[link], next = true, append(next, link)
+				}
+			}
+		}
+		level = next
+	}
+	return nil
+}
+
+// nextBatch returns how many of the first entries form a batch, and the blocks of its small files.
+func nextBatch(entries []Entry) (count int, blocks []protocol.CID) {
+	for size := int64(0); count < len(entries) && len(blocks) < batchFiles && size < batchBytes; count++ {
+		if e := entries[count]; e.Content.Defined() && e.Content.Codec() == protocol.CodecRaw {
+			blocks, size = append(blocks, e.Content), size+e.Size
+		}
+	}
+	return count, blocks
+}
