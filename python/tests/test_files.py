@@ -154,6 +154,32 @@ class TestFiles(ProgramTest):
         """)
         self.assertEqual(output, ["FileNotFoundError"] * 2 + ["ValueError"] * 2)
 
+    def test_inputs_of_one_size_are_told_apart(self) -> None:
+        (self.home / "project" / "best.txt").write_text("two")
+        output, _ = self.run_program("""
+            import filecmp, shutil
+            def promote(_):
+                equal = filecmp.cmp("config.txt", "best.txt")
+                shutil.copy2("config.txt", "best.txt")
+                return equal
+            print(*meshnode.submit(promote, [0], files=["*.txt"]).results(), open("best.txt").read())
+        """)
+        self.assertEqual(output, ["False one"])
+
+    def test_names_of_added_files(self) -> None:
+        for name in ("a,b", "data/config.txt"):
+            (self.home / "project" / name).touch()
+        output, _ = self.run_program("""
+            from meshnode.spark import SparkContext, SparkFiles
+            with SparkContext() as sc:
+                sc.addFile("file://" + os.path.abspath("a,b"))
+                try:
+                    sc.addFile("{.,data}/config.txt")
+                except ValueError as e:
+                    print("have one name" in str(e), os.listdir(SparkFiles.getRootDirectory()))
+        """)
+        self.assertEqual(output, ["True ['a,b']"])
+
     def test_tasks_of_a_job_reuse_untouched_files(self) -> None:
         output, _ = self.run_program("""
             def look(item):

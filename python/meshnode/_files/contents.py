@@ -12,8 +12,10 @@ from typing import NamedTuple
 
 from .._system.machine import cache_directory
 
-# The modification time of every entry of a set, in seconds. Equal files then form equal sets.
-MODIFIED = 946_684_800
+# The modification times of a set's entries: the seconds of the year 2000. Each is derived from the set's
+# digest and the entry's path. Equal files then form equal sets, and tools that compare only sizes and
+# times still tell the files apart.
+MODIFIED = range(946_684_800, 978_307_200)
 
 # A file can change again without getting a newer timestamp for this long.
 _TIMESTAMP_NS = 50_000_000

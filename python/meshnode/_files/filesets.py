@@ -90,7 +90,7 @@ def _entries(files: FileSet, links: bool) -> Iterator[bytes]:
     for file in files.contents.files:
         digest.update(file.header())
         linked = links and bool(file.cid)
-        yield _header(files.prefix, file, linked)
+        yield _header(files, file, linked)
         if linked or not file.size:
             continue
         if file.cid:
@@ -104,11 +104,13 @@ def _entries(files: FileSet, links: bool) -> Iterator[bytes]:
         raise MismatchError(f"{files.title} changed while it was being sent")
 
 
-def _header(prefix: str, file: File, linked: bool) -> bytes:
-    info = tarfile.TarInfo(prefix + file.path)
+def _header(files: FileSet, file: File, linked: bool) -> bytes:
+    info = tarfile.TarInfo(files.prefix + file.path)
+    seed = hashlib.sha256(os.fsencode(files.contents.digest + info.name)).digest()
     info.type = tarfile.DIRTYPE if file.is_directory else tarfile.REGTYPE
     info.mode = 0o755 if file.executable or file.is_directory else 0o644
-    info.mtime, info.size = MODIFIED, 0 if linked else file.size
+    info.mtime = MODIFIED[int.from_bytes(seed, "big") % len(MODIFIED)]
+    info.size = 0 if linked else file.size
     if linked:
         info.pax_headers = {"MESHNODE.cid": file.cid, "MESHNODE.size": str(file.size)}
     return info.tobuf(tarfile.PAX_FORMAT)

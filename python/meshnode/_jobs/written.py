@@ -34,7 +34,8 @@ def lines(sender: Sender) -> Iterator[bytes]:
             offsets[update.path] = offset + len(update.data)
             record = {"file": update.path, "offset": offset, "data": base64.b64encode(update.data).decode()}
             if update.last:
-                is_copy = update.modified == MODIFIED * 10**9  # of an input, whose time is not the real one
+                seconds, rest = divmod(update.modified, 10**9)
+                is_copy = seconds in MODIFIED and not rest  # of an input, whose time is not the real one
                 modified = time.time_ns() if is_copy else update.modified
                 record.update(modified_ns=modified, executable=bool(update.mode & stat.S_IXUSR))
             yield records.line(record)

@@ -185,23 +185,32 @@ class SparkContext:
 
         With recursive, it also sends directories.
         """
+        self._add_files(path, recursive)
+
+    def _add_files(self, path: paths.Path, recursive: bool) -> list[str]:
+        """Implements addFile, and returns the names of the files."""
         with api.at(self.runner.folder):
-            for entry in paths.match(path):
+            literal = paths.look_up(paths.locate(path))
+            entries: dict[str, paths.Entry] = {}
+            for entry in [literal] if literal else paths.match(path):
                 if entry.is_directory and not recursive:
                     raise ValueError(f"{entry.location} is a directory: pass recursive=True to send it")
+                if (other := entries.setdefault(os.path.basename(entry.location.path), entry)) != entry:
+                    raise ValueError(f"{other.location} and {entry.location} have one name: add their directory")
+            for name, entry in entries.items():
                 os.mkdir(directory := self.runner.scratch() + ".d")
-                name = os.path.basename(snapshot := shipment.snapshot(entry, directory))
+                snapshot = shipment.snapshot(entry, directory)
                 files.remove(name)
                 (shutil.copytree if entry.is_directory else shutil.copy)(snapshot, SparkFiles.get(name))
                 self.runner.files[name] = snapshot
+        return list(entries)
 
     def addPyFile(self, path: paths.Path) -> None:
         """Makes a module, or the modules in an archive, importable in the driver and in tasks."""
-        self.addFile(path)
-        name = os.path.basename(path)
-        entry = SparkFiles.get(name) if name.endswith(ARCHIVES) else SparkFiles.getRootDirectory()
-        if entry not in sys.path:
-            sys.path.insert(1, entry)
+        for name in self._add_files(path, False):
+            entry = SparkFiles.get(name) if name.endswith(ARCHIVES) else SparkFiles.getRootDirectory()
+            if entry not in sys.path:
+                sys.path.insert(1, entry)
         importlib.invalidate_caches()
         self.runner.shipment.forget()
 
