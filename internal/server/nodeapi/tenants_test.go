@@ -1,6 +1,7 @@
 package nodeapi
 
 import (
+	"context"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -83,10 +84,12 @@ func TestTenantsReachOnlyTheirRoutes(t *testing.T) {
 	const shadowing = "GET /v1/cache/private" // the wildcard of route.GetCached matches it too
 	owner.HandleFunc(shadowing, func(http.ResponseWriter, *http.Request) {})
 	confined := tenants{node: n, owner: owner, members: n.Admitted}.handler(tenant.Of(n.ID(), false))
+	gone, cancel := context.WithCancel(t.Context())
+	cancel() // the response to an upload stays open until its client has gone
 	for _, pattern := range append(declaredPatterns(t), shadowing) {
 		method, path, _ := strings.Cut(pattern, " ")
 		w := duplexRecorder{httptest.NewRecorder()}
-		confined.ServeHTTP(w, httptest.NewRequest(method, strings.NewReplacer("{", "", "}", "").Replace(path), nil))
+		confined.ServeHTTP(w, httptest.NewRequestWithContext(gone, method, strings.NewReplacer("{", "", "}", "").Replace(path), nil))
 		want := slices.ContainsFunc(open, func(r route.Route) bool { return r.Pattern == pattern })
 		if got := !strings.Contains(w.Body.String(), `"code":"sandboxed"`); got != want {
 			t.Errorf("%s: got %s; want allowed = %t", pattern, w.Body, want)
