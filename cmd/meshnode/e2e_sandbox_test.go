@@ -102,7 +102,7 @@ func TestSandboxedFeatures(t *testing.T) {
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}
-	if out, errout, _ := a.work(dir, "", "--python-env", prefix, "python -c 'import joblib; print({})'", ":::", "7"); out != "7\n" {
+	if out, errout, _ := a.work(dir, "", "--python-env", smallVenv(t, python), "python -m echo", ":::", "7"); out != "7\n" {
 		t.Errorf("--python-env printed %q and %q", out, errout)
 	}
 	if out, errout, _ := a.work(dir, "", "--nonall", "echo $MESHNODE_SANDBOX; cat "+key); !strings.HasSuffix(out, "1\n") ||
@@ -124,6 +124,29 @@ s.sendall(b"PUT /v1/cache/%064d?function=f HTTP/1.0\r\nContent-Length: 1\r\n\r\n
 			t.Errorf("writing to the cache for %s printed %q and %q, want %q", p.name, out, errout, want)
 		}
 	}
+}
+
+// smallVenv returns a virtual environment with one module, echo, which prints its arguments. The
+// tests' own has hundreds of megabytes, which a task's low priority unpacks slowly on a busy machine.
+func smallVenv(t *testing.T, python string) string {
+	t.Helper()
+	dir := t.TempDir()
+	if out, err := exec.Command(python, "-m", "venv", "--without-pip", dir).CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	sites, _ := filepath.Glob(filepath.Join(dir, "lib", "*", "site-packages"))
+	if len(sites) != 1 {
+		t.Fatalf("the environment has the package directories %q, want one", sites)
+	}
+	for name, text := range map[string]string{
+		"echo.py":                   "import sys; print(*sys.argv[1:])\n",
+		"echo-1.dist-info/METADATA": "Name: echo\nVersion: 1\n",
+		"echo-1.dist-info/WHEEL":    "Tag: py3-none-any\n",
+		"echo-1.dist-info/RECORD":   "echo.py,,\necho-1.dist-info/METADATA,,\n",
+	} {
+		write(t, filepath.Join(sites[0], name), text)
+	}
+	return dir
 }
 
 func TestSandboxRefusesToStart(t *testing.T) {

@@ -154,13 +154,16 @@ func TestCommands(t *testing.T) {
 
 	t.Run("spread", func(t *testing.T) {
 		s := dial(t, dir, open)
-		const n = 600
-		go func() {
-			for i := range uint64(n) {
-				s.say('C', id(i), fmt.Sprint("call", i))
-			}
-			s.say('E')
-		}()
+		// A worker can take long to start, so each answer causes another call until all nodes have answered.
+		const outstanding = 600
+		var sent uint64
+		send := func() {
+			s.say('C', id(sent), fmt.Sprint("call", sent))
+			sent++
+		}
+		for range outstanding {
+			send()
+		}
 		nodes, answered, killed := map[string]int{}, map[uint64]bool{}, false
 		for {
 			kind, call, text := s.next()
@@ -179,15 +182,19 @@ func TestCommands(t *testing.T) {
 			}
 			answered[call] = true
 			nodes[fields[1]]++
-			if pid, _ := strconv.Atoi(fields[2]); !killed && len(nodes) == 3 {
+			if len(nodes) < 3 {
+				send()
+			} else if !killed {
 				killed = true
+				pid, _ := strconv.Atoi(fields[2])
 				if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
 					t.Error(err)
 				}
+				s.say('E')
 			}
 		}
-		if len(answered) != n || len(nodes) != 3 || !killed {
-			t.Errorf("%d calls answered, by %v", len(answered), nodes)
+		if uint64(len(answered)) != sent || !killed {
+			t.Errorf("%d of %d calls were answered, by %v", len(answered), sent, nodes)
 		}
 	})
 	t.Run("messages", func(t *testing.T) {
