@@ -1,11 +1,14 @@
 package testnet_test
 
 import (
+	"archive/tar"
 	"bytes"
 	"context"
 	"crypto/rand"
+	"errors"
 	"io"
 	"testing"
+	"testing/fstest"
 
 	"github.com/meshnode/meshnode/internal/data/bundlefile"
 	"github.com/meshnode/meshnode/node"
@@ -54,6 +57,42 @@ func TestChangedFileSetGoesToTheSameNodes(t *testing.T) {
 		}
 		if stored/size != protocol.DefaultCopies {
 			t.Errorf("the mesh stores %d bytes for a file of %d", stored, size)
+		}
+	})
+}
+
+// A node whose store fills up in the middle of a file set must still return all of it.
+func TestFileSetIsExportedThroughAFullStore(t *testing.T) {
+	t.Parallel()
+	const size = 1 << 20
+	cfg := testnet.Config{Nodes: 2, Brisk: true, Quotas: map[int]int64{1: 2 * size}}
+	simulate(t, cfg, func(t *testing.T, net *testnet.Net) {
+		files := fstest.MapFS{}
+		for _, name := range []string{"a", "b", "c", "d"} {
+			files[name] = &fstest.MapFile{Data: make([]byte, size), Mode: 0o644}
+			_, _ = rand.Read(files[name].Data) // never fails
+		}
+		var sent bytes.Buffer
+		archive := tar.NewWriter(&sent)
+		if err := errors.Join(archive.AddFS(files), archive.Close()); err != nil {
+			t.Fatal(err)
+		}
+		root, release, err := net.Node(0).StoreFileSet(t.Context(), &sent)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer release()
+		var exported bytes.Buffer
+		if err := net.Node(1).ExportFileSet(t.Context(), root, &exported); err != nil {
+			t.Fatal(err)
+		}
+		for name, file := range files {
+			if !bytes.Contains(exported.Bytes(), file.Data) {
+				t.Errorf("the export lacks the content of %s", name)
+			}
+		}
+		if stored := net.Node(1).Status().Bytes; stored > 2*size {
+			t.Errorf("a node with a quota of %d bytes stores %d", 2*size, stored)
 		}
 	})
 }

@@ -98,6 +98,43 @@ class TestFiles(ProgramTest):
         self.assertEqual(len(errors), 2, errors)
         self.assertIn("data has changed, but workers on other machines keep their copy", errors[-1])
 
+    def test_edits_that_keep_the_size_and_the_time(self) -> None:
+        output, errors = self.run_program("""
+            import pathlib, time
+            config = pathlib.Path("config.txt")
+            def edit(text):
+                before, status = config.read_text(), config.stat()
+                while time.time() < status.st_ctime + 0.05:  # the clock of file times is coarse
+                    time.sleep(0.01)
+                config.write_text(text)
+                os.utime(config, ns=(status.st_atime_ns, status.st_mtime_ns))
+                return before
+            with meshnode.Pool(1, files=["config.txt"]) as pool:
+                pool.apply(config.read_text)
+                edit("two")
+                print(pool.apply(edit, ("333",)), config.read_text())
+            print(*meshnode.submit(edit, ["444"], files=["config.txt"]).results(), config.read_text())
+        """)
+        self.assertEqual(output, ["two 333", "333 444"])
+        self.assertEqual([line for line in errors if "warning" in line], [])
+
+    def test_job_whose_files_cannot_be_a_set(self) -> None:
+        output, _ = self.run_program("""
+            from meshnode._client import api
+            from meshnode._jobs import archives
+            archives.Archiver._refusal = api.NodeError("a node runs an earlier release")
+            def work(name):
+                open(name, "w").write(open("config.txt").read() + open("data/.hidden").read())
+                return sorted(os.listdir("data"))
+            print(*meshnode.submit(work, ["out"], files=["data", "config.txt"]).results(), open("out").read())
+            try:
+                meshnode.submit(work, ["out"], checkpoint=True)
+            except meshnode.MeshError as e:
+                print(e)
+        """)
+        self.assertEqual(output[0], "['.hidden', 'blank', 'empty'] onetext")
+        self.assertEqual(output[1:], ["cannot submit a job with checkpoints: a node runs an earlier release"])
+
     def test_patterns_parents_and_links(self) -> None:
         hub = self.home / ".cache" / "models--name"
         for directory in (hub / "blobs", hub / "snapshots" / "1", self.home / "common"):

@@ -15,6 +15,7 @@ import pickle
 import random
 import tempfile
 import unittest
+import zipfile
 from operator import add
 from pathlib import Path
 from typing import Any
@@ -221,6 +222,15 @@ class TestRDD(ContextTest):
             lines.saveAsTextFile(folder / "out")
         self.sc.addFile(folder / "in" / "_d")
         self.assertEqual(self.sc.range(1).map(lambda _: Path(SparkFiles.get("_d")).read_text()).collect(), ["x"])
+
+    def test_modules_by_pattern(self) -> None:
+        with tempfile.TemporaryDirectory() as folder:
+            Path(folder, "added_one.py").write_text("N = 1")
+            with zipfile.ZipFile(Path(folder, "added.zip"), "w") as archive:
+                archive.writestr("added_two.py", "N = 2")
+            self.sc.addPyFile(f"{folder}/added*")
+        names = self.sc.parallelize(["added_one", "added_two"])
+        self.assertEqual(names.map(lambda name: __import__(name).N).collect(), [1, 2])
 
     def test_actions(self) -> None:
         numbers, table = self.sc.parallelize([3, 1, 4, 1, 5, 9, 2, 6], 3), self.sc.broadcast({1: "one"})

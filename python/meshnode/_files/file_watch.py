@@ -33,6 +33,11 @@ class Stamp(NamedTuple):
     inode: int
     size: int
     modified: int
+    changed: int = 0  # the inode's change time, in an exact stamp
+
+    @property
+    def inexact(self) -> Stamp:
+        return self._replace(changed=0)
 
     @property
     def is_directory(self) -> bool:
@@ -43,27 +48,31 @@ class Stamp(NamedTuple):
         return stat.S_ISREG(self.mode)
 
 
-def stamp(path: str, follow: bool = False) -> Stamp | None:
-    """Returns the stamp of a path, or None if it does not exist or cannot be reached."""
+def stamp(path: str, follow: bool = False, exact: bool = False) -> Stamp | None:
+    """Returns the stamp of a path, or None if it does not exist or cannot be reached.
+
+    An exact stamp also reveals an edit that restores the size and the modification time. It changes
+    with every new name of the file, too.
+    """
     try:
         status = posix.stat(path, follow_symlinks=follow)  # a worker wraps os.stat
     except OSError:
         return None
-    return Stamp(status.st_mode, status.st_ino, status.st_size, status.st_mtime_ns)
+    return Stamp(status.st_mode, status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns if exact else 0)
 
 
-def settle(path: str) -> Stamp | None:
+def settle(path: str, exact: bool = False) -> Stamp | None:
     """Returns a stamp that any later write to the path changes.
 
     Two writes within one tick of the clock get the same timestamp, so a recent timestamp is moved
     back by a nanosecond, to a value that the clock does not produce.
     """
-    found = stamp(path)
+    found = stamp(path, exact=exact)
     if found is None or not (found.is_file or found.is_directory) or abs(time.time_ns() - found.modified) > _RECENT_NS:
         return found
     with contextlib.suppress(OSError):  # another user owns it
         os.utime(path, ns=(found.modified, found.modified - 1))
-    return stamp(path)
+    return stamp(path, exact=exact)
 
 
 class Change(NamedTuple):
@@ -108,10 +117,10 @@ class Tree:
 
     def _check(self, path: str, found: list[Change]) -> None:
         full = f"{self._root}/{path}"
-        before, after = self._stamps.get(path), stamp(full)
+        before, after = self._stamps.get(path), stamp(full, exact=True)
         if before == after or path == self._skipped or path.rpartition("/")[2] == "__pycache__":
             return
-        after = settle(full)
+        after = settle(full, exact=True)
         if before is not None and (after is None or stat.S_IFMT(before.mode) != stat.S_IFMT(after.mode)):
             self._forget(path, found)
             before = None

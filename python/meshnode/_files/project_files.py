@@ -110,6 +110,10 @@ def hint(root: str, sent: Iterable[str], missing: str) -> str:
     return f"use the relative path {path!r}" if absolute else "use a new pool to send it"
 
 
+def _stamp(path: str) -> Stamp | None:
+    return stamp(path, follow=True, exact=True)
+
+
 class Changes:
     """Notices when files are modified or removed, or when the entries of directories change.
 
@@ -117,13 +121,13 @@ class Changes:
     """
 
     def __init__(self, paths: Iterable[str], added: Callable[[], list[str]]) -> None:
-        self.stamps = {path: stamp(path, follow=True) for path in paths}
+        self.stamps = {path: _stamp(path) for path in paths}
         self._added = added
         self._due = 0.0
 
     def settle(self) -> None:
         """Waits until any later write changes a stamp."""
-        ages = (time.time() - known.modified / 1e9 for known in self.stamps.values() if known)
+        ages = (time.time() - known.changed / 1e9 for known in self.stamps.values() if known)
         time.sleep(max((_TICK - age for age in ages if abs(age) < _TICK), default=0))
 
     def poll(self, idle: bool) -> list[str]:
@@ -131,7 +135,7 @@ class Changes:
         start = time.monotonic()
         if start < self._due - _EARLY_SECONDS * idle:
             return []
-        changed = [path for path, known in self.stamps.items() if stamp(path, follow=True) != known] or self._added()
+        changed = [path for path, known in self.stamps.items() if _stamp(path) != known] or self._added()
         self._due = max(self._due, start) + (time.monotonic() - start) / _CHECK_SHARE
         return changed
 
@@ -195,6 +199,9 @@ class Source:
         Workers that start later still get the original file, and the change is not sent to the others.
         """
         full, version = os.path.join(self.root, path), self.sent.get(path)
+        expected = [os.path.dirname(full), full]
+        current = [(c, p) for c in self._changes.values() for p in expected if p in c.stamps]
+        current = [(c, p) for c, p in current if c.stamps[p] == _stamp(p)]
         if action in (WRITE, REMOVE) and version and path not in self._originals and os.path.isfile(full):
             self._scratch = self._scratch or tempfile.TemporaryDirectory(prefix=".meshnode-", dir=self.root)
             original = os.path.join(self._scratch.name, os.urandom(8).hex())
@@ -205,14 +212,11 @@ class Source:
             self._originals[path] = original
             self._outdated.update(name for name, changes in self._changes.items() if full in changes.stamps)
         self._returned.add(path)
-        expected = [os.path.dirname(full), full]
-        current = [(c, p) for c in self._changes.values() for p in expected if p in c.stamps]
-        current = [(c, p) for c, p in current if c.stamps[p] == stamp(p, follow=True)]
         try:
             yield
         finally:
             for changes, entry in current:
-                changes.stamps[entry] = stamp(entry, follow=True)
+                changes.stamps[entry] = _stamp(entry)
 
     def close(self) -> None:
         """Removes the originals that were kept for workers."""
@@ -242,7 +246,8 @@ class Source:
                 found = contents.read(top, marked, contents.memos(), "/" + path)
                 self._snapshots[path] = FileSet(path, top, found, {} if _split(path)[0] else self._originals)
                 self._changes[path] = changes
-                self.sent.update((entry, changes.stamps[os.path.join(self.root, entry)]) for entry in entries)
+                for entry in entries:  # the link that keeps an original changes an exact stamp
+                    self.sent[entry] = (known := changes.stamps[os.path.join(self.root, entry)]) and known.inexact
             return self._snapshots[path]
 
     def _added(self, pattern: str, known: set[str]) -> list[str]:
