@@ -25,6 +25,8 @@ func TestSubmit(t *testing.T) {
 
 	submitWaits(t, a)
 	submitRefuses(t, a)
+	submitResumesWithoutRemovedInputs(t, a)
+	submitNoticesEditsThatKeepTheTime(t, a)
 	submitFailsAndIsRetried(t, a, b)
 	eachIsRetried(t, a, b)
 	submitSurvives(t, a, b, c)
@@ -150,7 +152,41 @@ func submitRefuses(t *testing.T, a *process) {
 	a.expect(dir, 1, "--python-env active", "submit", "--wait", "imports.sh")
 	newest := a.expect(dir, 0, "--gpus is passed to the script", "submit", "imports.sh", "--gpus=1")
 	a.expect(dir, 1, "1 of 1 command failed", "job", "wait", newest)
-	a.expect(dir, 1, "matches 2 jobs; the newest is "+newest, "job", "status", "imports.sh")
+	a.expect(dir, 0, `2 jobs are named "imports.sh"; using the newest, `+newest, "job", "status", "imports.sh")
+	a.expect(dir, 1, "the newest is "+newest, "job", "status", "b") // every ID starts so
+	if named := a.expect(dir, 0, "", "submit", "--name", "b", "--", "true"); !strings.Contains(a.must("job", "status", "b"), named) {
+		t.Error("a name does not take precedence over the beginning of IDs")
+	}
+	a.expect(dir, 2, "job result JOB --files mesh:/out", "submit", "--return", "mesh:/out", "--", "true")
+}
+
+// A failed attempt has consumed one of the inputs, and has saved a checkpoint.
+func submitResumesWithoutRemovedInputs(t *testing.T, a *process) {
+	const consume = `mkdir -p done; for f in in/*; do cat $f; mv $f done; test -e $MESHNODE_CHECKPOINT || { : >$MESHNODE_CHECKPOINT; exit 1; }; done`
+	for returned, want := range map[string][2]string{".": {"12", ""}, "done": {"112", "already removed or renamed, because --return does not select them: in/1"}} {
+		dir := t.TempDir()
+		write(t, filepath.Join(dir, "in", "1"), "1")
+		write(t, filepath.Join(dir, "in", "2"), "2")
+		job := a.expect(dir, 0, "", "submit", "--retries", "2", "--file", "in", "--return", returned, "--", consume)
+		a.expect(dir, 0, "", "job", "wait", job)
+		if out := a.expect(dir, 0, want[1], "job", "result", job); out != want[0] {
+			t.Errorf("with --return %s, the script read %q, want %q", returned, out, want[0])
+		}
+	}
+}
+
+func submitNoticesEditsThatKeepTheTime(t *testing.T, a *process) {
+	dir := t.TempDir()
+	write(t, filepath.Join(dir, "edited"), "old")
+	write(t, filepath.Join(dir, "linked"), "old")
+	const edit = `touch -r edited time; printf new >edited; touch -r time edited; rm time; ln linked other; rm other`
+	job := a.expect(dir, 0, "", "submit", "--file", "*ed", "--return", ".", "--", edit)
+	a.expect(dir, 0, "", "job", "wait", job)
+	a.expect(dir, 0, "", "job", "result", job, "--files", "out")
+	names, _ := filepath.Glob(filepath.Join(dir, "out", "*"))
+	if text, _ := os.ReadFile(filepath.Join(dir, "out", "edited")); string(text) != "new" || len(names) != 1 {
+		t.Errorf("the script returned %q, and edited has %q", names, text)
+	}
 }
 
 func submitFailsAndIsRetried(t *testing.T, a, b *process) {

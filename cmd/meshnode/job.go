@@ -50,7 +50,7 @@ func onJob(run func(*invocation, protocol.CID) error) func(*invocation) error {
 
 // job resolves a job's name or ID.
 func (x *invocation) job(text string) (protocol.CID, error) {
-	job, err := resolve.Job(x.ctx, x.node, text)
+	job, err := resolve.Job(x.ctx, x.node, text, os.Stderr)
 	if err != nil {
 		return "", clierr.WithHint(err, "list the jobs with: "+x.Command()+" job ls")
 	}

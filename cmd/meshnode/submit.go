@@ -12,6 +12,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/batch"
 	"github.com/meshnode/meshnode/internal/cli/flagvalue"
 	"github.com/meshnode/meshnode/internal/cli/pythonenv"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/jobenv"
 	"github.com/meshnode/meshnode/internal/frontend/script"
 	"github.com/meshnode/meshnode/protocol"
@@ -112,6 +113,9 @@ func (o *submitFlags) check(x *invocation) (err error) {
 		return errors.New("--log-limit must be at most 256MiB; write a longer log to a file, and --return it")
 	case o.Wait && o.JSON:
 		return errors.New("--wait prints the script's output, so it cannot be combined with --json")
+	}
+	if err := shellcmd.CheckReturns(o.Returns); err != nil {
+		return err
 	}
 	if o.array != "" {
 		if o.Array, err = script.ParseArray(o.array); err != nil {

@@ -118,6 +118,70 @@ class TestFiles(ProgramTest):
         self.assertEqual(output, ["two 333", "333 444"])
         self.assertEqual([line for line in errors if "warning" in line], [])
 
+    def test_versions_that_a_task_may_not_have_meant_to_drop_are_kept(self) -> None:
+        output, errors = self.run_program("""
+            import pathlib, shutil
+            for name in ("raw/linked", "moved", "edited", "../archive/old"):
+                (path := pathlib.Path(name)).parent.mkdir(exist_ok=True)
+                path.write_text("mine")
+            os.symlink("../raw", "data/link")
+            with meshnode.Pool(1, files=["data", "moved", "edited", "../archive"]) as pool:
+                pool.apply(shutil.rmtree, ("data",))
+                step = meshnode.Barrier(2)
+                result = pool.apply_async(lambda step: (step.wait(), step.wait(), os.system("echo >edited")), (step,))
+                step.wait()
+                status = os.stat("edited")
+                pathlib.Path("edited").write_text("MINE")
+                os.utime("edited", ns=(status.st_atime_ns, status.st_mtime_ns))
+                step.wait()
+                result.get()
+                pool.apply(os.rename, ("moved", "../archive/new"))
+            kept = pathlib.Path(".meshnode-backup").rglob("*ed")
+            print(*sorted(f"{path.name}={path.read_text()}" for path in kept))
+        """)
+        self.assertEqual(output, ["edited=MINE linked=mine moved=mine"], errors)
+
+    def test_program_changes_what_a_task_has_created(self) -> None:
+        output, errors = self.run_program("""
+            import pathlib
+            new = pathlib.Path("data/new")
+            with meshnode.Pool(1, files=["data"]) as pool:
+                pool.apply(new.write_text, ("task",))
+                new.write_text("program")
+                print(pool.apply(new.read_text))
+                pool.apply(new.with_name("other").touch)
+                new.with_name("other").unlink()
+                os.rmdir("data/empty")
+                open("data/empty", "w").close()
+                new.unlink()
+                new.mkdir()
+                print(*pool.apply(lambda: sorted(p.name + "/" * p.is_dir() for p in new.parent.iterdir())))
+        """)
+        self.assertEqual(output, ["program", ".hidden blank empty new/"], errors)
+
+    def test_appends_to_files_that_only_one_side_has(self) -> None:
+        subprocess.run([machines.BINARY, "--dir", self.node_folder, "put", __file__, "/appended"], check=True)
+        output, errors = self.run_program("""
+            def work(_):
+                for name in ["appended"] + ["config.txt"] * (not os.path.exists("config.txt")):
+                    with open(name, "a") as file:
+                        file.write("+")
+            run(work, 0, files=["mesh:/appended"])
+            print(os.path.getsize("appended"))
+        """)
+        self.assertEqual(output, ["None", str(os.path.getsize(__file__) + 1)])
+        self.assertIn("did not find config.txt", errors[-1])
+
+    def test_parent_of_a_link_is_refused(self) -> None:
+        output, _ = self.run_program("""
+            os.symlink("data/empty", "link")
+            try:
+                meshnode.Pool(files=["link/../config.txt"])
+            except ValueError as e:
+                print(e)
+        """)
+        self.assertIn("follows a symbolic link", output[0])
+
     def test_job_whose_files_cannot_be_a_set(self) -> None:
         output, _ = self.run_program("""
             from meshnode._client import api

@@ -221,7 +221,10 @@ class TestRDD(ContextTest):
         with self.assertRaises(FileExistsError):
             lines.saveAsTextFile(folder / "out")
         self.sc.addFile(folder / "in" / "_d")
-        self.assertEqual(self.sc.range(1).map(lambda _: Path(SparkFiles.get("_d")).read_text()).collect(), ["x"])
+        tasks = self.sc.range(8, numSlices=8)
+        with contextlib.redirect_stderr(io.StringIO()):
+            tasks.foreach(lambda _: Path(SparkFiles.get("_d")).write_text("changed"))
+        self.assertEqual(set(tasks.map(lambda _: Path(SparkFiles.get("_d")).read_text()).collect()), {"x"})
 
     def test_modules_by_pattern(self) -> None:
         with tempfile.TemporaryDirectory() as folder:

@@ -72,7 +72,10 @@ func Retry(ctx context.Context, c *localapi.Client, job protocol.CID, o RetryOpt
 	if err != nil && ctx.Err() != nil {
 		return clierr.WithHint(err, "the job is still running; wait again with: meshnode job wait "+retried.Job.String())
 	}
-	return cmp.Or(err, advice.CommandsError(st))
+	if err = cmp.Or(err, advice.CommandsError(st)); err == nil {
+		fmt.Fprintf(stderr, "meshnode: fetch its output and any returned files with: meshnode job result %s --files DIR\n", retried.Job)
+	}
+	return err
 }
 
 func (o RetryOptions) spec(ctx context.Context, c *localapi.Client) (api.RetrySpec, error) {

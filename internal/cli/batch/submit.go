@@ -108,7 +108,7 @@ func send(ctx context.Context, home config.Home, c *localapi.Client, s Submissio
 func resolveAfter(ctx context.Context, c *localapi.Client, texts []string) ([]protocol.CID, error) {
 	var jobs []protocol.CID
 	for _, text := range texts {
-		job, err := resolve.Job(ctx, c, text)
+		job, err := resolve.Job(ctx, c, text, os.Stderr)
 		if err == nil {
 			_, err = c.JobStatus(ctx, job)
 		}

@@ -6,7 +6,6 @@
 package receive
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -21,6 +20,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/render"
+	"github.com/meshnode/meshnode/internal/disk"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
 )
@@ -159,7 +159,7 @@ func (p *pendingFile) commit(err error) error {
 	switch {
 	case err != nil || missing != nil:
 	case !r.written[name] && (r.Existing == Replace || p.saw != nil && p.saw(old)):
-	case sameContent(p.temp, p.to):
+	case disk.SameContent(p.temp, p.to):
 	case r.written[name]:
 		err = r.backUp(p.to, &r.repeated)
 	default:
@@ -177,33 +177,6 @@ func (p *pendingFile) commit(err error) error {
 	}
 	r.written[name] = true
 	return nil
-}
-
-// sameContent reports whether two files have the same bytes, or two links the same target.
-func sameContent(a, b string) bool {
-	if target, err := os.Readlink(a); err == nil {
-		other, _ := os.Readlink(b)
-		return other == target
-	}
-	infoA, errA := os.Lstat(a)
-	infoB, errB := os.Lstat(b)
-	if errA != nil || errB != nil || !infoB.Mode().IsRegular() || infoA.Size() != infoB.Size() {
-		return false
-	}
-	sumA, errA := sumOf(a)
-	sumB, errB := sumOf(b)
-	return errA == nil && errB == nil && bytes.Equal(sumA, sumB)
-}
-
-func sumOf(name string) ([]byte, error) {
-	f, err := os.Open(name)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	h := sha256.New()
-	_, err = io.Copy(h, f)
-	return h.Sum(nil), err
 }
 
 // backUp moves a file to the backup directory. A file outside r.Dir, or on another file system, gets one

@@ -8,6 +8,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"os"
 	"strings"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -59,7 +61,7 @@ func File(ctx context.Context, c *localapi.Client, text string) (protocol.CID, e
 	if _, inside := CIDWithPath(text); err != nil && inside {
 		return "", err
 	}
-	job, err := Job(ctx, c, text)
+	job, err := Job(ctx, c, text, os.Stderr)
 	if err != nil {
 		return "", clierr.WithHint(err, "use a CID (meshnode add prints one) or a job (list them with: meshnode job ls)")
 	}
@@ -80,8 +82,9 @@ func File(ctx context.Context, c *localapi.Client, text string) (protocol.CID, e
 const shortJobID = 8
 
 // Job resolves text to exactly one job. It accepts an ID, a prefix of one, the suffix that top
-// and the web page show, or a name.
-func Job(ctx context.Context, c *localapi.Client, text string) (protocol.CID, error) {
+// and the web page show, or a name. A name takes precedence. If several jobs have it, it means the
+// newest, and Job says so on stderr.
+func Job(ctx context.Context, c *localapi.Client, text string, stderr io.Writer) (protocol.CID, error) {
 	if job, err := protocol.ParseCID(text); err == nil {
 		return job, nil
 	}
@@ -89,13 +92,21 @@ func Job(ctx context.Context, c *localapi.Client, text string) (protocol.CID, er
 	if err != nil {
 		return "", err
 	}
-	var found []protocol.CID
+	var named, found []protocol.CID // newest first
 	end := strings.TrimLeft(text, ".…")
 	for _, st := range jobs {
 		id := st.Job.String()
-		if text != "" && (st.Name == text || strings.HasPrefix(id, text) || len(end) >= shortJobID && strings.HasSuffix(id, end)) {
+		if text != "" && st.Name == text {
+			named = append(named, st.Job)
+		} else if text != "" && strings.HasPrefix(id, text) || len(end) >= shortJobID && strings.HasSuffix(id, end) {
 			found = append(found, st.Job)
 		}
+	}
+	if len(named) > 1 {
+		fmt.Fprintf(stderr, "meshnode: %d jobs are named %q; using the newest, %s\n", len(named), text, named[0])
+	}
+	if len(named) > 0 {
+		return named[0], nil
 	}
 	switch len(found) {
 	case 0:
@@ -106,7 +117,7 @@ func Job(ctx context.Context, c *localapi.Client, text string) (protocol.CID, er
 	case 1:
 		return found[0], nil
 	}
-	return "", fmt.Errorf("%q matches %d jobs; the newest is %s", text, len(found), found[0]) // the list is sorted
+	return "", fmt.Errorf("%q matches %d jobs; the newest is %s", text, len(found), found[0])
 }
 
 // Member resolves a name, an ID or the end of an ID to exactly one member.

@@ -1,6 +1,7 @@
 package shellcmd
 
 import (
+	"fmt"
 	"path"
 	"strings"
 
@@ -74,4 +75,15 @@ func (e *Command) ReportedAs(i int) Return {
 		r.Base = strings.TrimSuffix(e.ReturnAs[i], r.Glob)
 	}
 	return r
+}
+
+// CheckReturns refuses values of --return that name the shared tree, which a command cannot write to.
+func CheckReturns(names []string) error {
+	for _, name := range names {
+		if strings.HasPrefix(name, "mesh:/") {
+			return fmt.Errorf("--return takes a path in the task's directory; to store the returned files in the shared tree, "+
+				"run meshnode job result JOB --files %s", name)
+		}
+	}
+	return nil
 }

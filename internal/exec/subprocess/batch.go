@@ -9,6 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -136,6 +138,9 @@ func (s *server) prepareCommand(t *childTask, e *shellcmd.Command, in io.Reader,
 		err = s.dir.Seal()
 	}
 	if err == nil {
+		for chunk := range slices.Chunk([]byte(strings.Join(s.dir.Inputs(), "\x00")), chunkSize) {
+			s.emit(frameInputs, chunk)
+		}
 		s.emit(frameScript, encodeEvent(start))
 	}
 	return err

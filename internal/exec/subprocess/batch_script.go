@@ -11,6 +11,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
+	"github.com/meshnode/meshnode/internal/quantity"
 )
 
 // batchEnv returns the environment of one command of a batch.
@@ -52,16 +53,36 @@ func (s *server) startScript(spec *taskSpec, e *shellcmd.Command, end *shellcmd.
 	if err != nil {
 		return start, err
 	}
-	end.Warnings = slices.Concat(s.dir.warnings, saved.Warnings)
 	for i := range e.Returns {
 		start.Returns = append(start.Returns, e.Return(i))
 	}
 	start.Dir = spec.Folder
 	empty := workspace.File{File: shellcmd.File{Name: shellcmd.CheckpointDir, Folder: true}}
-	if start.Placed, err = s.dir.Restore(append(saved.Files, empty)); err == nil && !spec.Commands {
+	if start.Placed, err = s.dir.Restore(append(saved.Files, empty)); err == nil {
+		err = s.withhold(saved, start.Returns)
+	}
+	if end.Warnings = slices.Concat(s.dir.warnings, saved.Warnings); err == nil && !spec.Commands {
 		err = s.describeRestored(saved)
 	}
 	return start, err
+}
+
+// withhold removes the inputs that an earlier run had removed from among its outputs. The others stay, with
+// a warning, because what the run made of them may not have been saved.
+func (s *server) withhold(saved *workspace.Source, returns []shellcmd.Return) error {
+	var again []string
+	for _, name := range slices.Backward(slices.Sorted(slices.Values(saved.Removed))) { // entries before their parents
+		if !slices.ContainsFunc(returns, func(r shellcmd.Return) bool { _, selected := r.Match(name); return selected }) {
+			again = append(again, strings.ToValidUTF8(name, "?"))
+		} else if err := s.dir.Withhold(name); err != nil {
+			return err
+		}
+	}
+	if slices.Reverse(again); len(again) > 0 {
+		saved.Warnings = append(saved.Warnings, "the script resumed with inputs that it had already removed or renamed, "+
+			"because --return does not select them: "+quantity.JoinUpTo(again, ", ", maxEffects))
+	}
+	return nil
 }
 
 // An Exec program returns its files itself. If it runs as a script, these names of its directory connect

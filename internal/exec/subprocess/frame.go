@@ -23,8 +23,8 @@ import (
 // started, input or inputEnd frames.
 //
 // The child sends ending before it terminates a command, and a second stop ends the grace period. For a
-// script, it also sends script before the start, ending after the exit, and then exited, which the parent
-// answers with saved.
+// script, it also sends inputs and script before the start, ending after the exit, and then exited, which
+// the parent answers with saved.
 const (
 	frameHello    frame.Kind = 'h'
 	frameTask     frame.Kind = 't' // taskSpec
@@ -35,6 +35,7 @@ const (
 	frameOutput   frame.Kind = 'o'
 	frameLog      frame.Kind = 'l'
 	frameCredit   frame.Kind = 'c'
+	frameInputs   frame.Kind = 'n' // a piece of ScriptStart.Inputs, separated by NUL bytes
 	frameScript   frame.Kind = 'b' // ScriptStart
 	frameEnding   frame.Kind = 'g' // ending
 	frameExited   frame.Kind = 'x' // ScriptExit
@@ -45,7 +46,7 @@ const (
 const (
 	// helloVersion is the content of the hello frame. It is checked because Config.Executable may
 	// be a different version.
-	helloVersion = "guest 10"
+	helloVersion = "guest 11"
 	// chunkSize limits the content of input, output and log frames. It is large enough to amortize
 	// the cost of a frame, and small enough to keep a task's memory low.
 	chunkSize = 128 << 10

@@ -3,6 +3,7 @@ package subprocess
 import (
 	"bytes"
 	"encoding/gob"
+	"strings"
 	"time"
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
@@ -25,6 +26,7 @@ type ScriptStart struct {
 	Dir     string
 	Returns []shellcmd.Return // the outputs in it
 	Placed  time.Time         // only the inputs have last changed before this
+	Inputs  []string          // their names; they have frames of their own
 }
 
 // ScriptExit describes how a script has ended.
@@ -65,8 +67,13 @@ func (t *task) observe(kind frame.Kind, content []byte) {
 		if observer != nil {
 			observer.Ending(grace > 0)
 		}
+	case kind == frameInputs:
+		t.inputNames = append(t.inputNames, content...)
 	case kind == frameScript && observer != nil:
-		observer.Starting(decodeEvent[ScriptStart](content))
+		start := decodeEvent[ScriptStart](content)
+		start.Inputs = strings.FieldsFunc(string(t.inputNames), func(r rune) bool { return r == 0 })
+		t.inputNames = nil
+		observer.Starting(start)
 	case kind == frameExited:
 		if t.spare(maxSpared); observer != nil {
 			observer.Exited(decodeEvent[ScriptExit](content))

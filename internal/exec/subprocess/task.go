@@ -26,6 +26,7 @@ type task struct {
 	memory  memoryPlan
 
 	lastFolder string // that of the child's previous command
+	inputNames []byte // the content of a script's inputs frames
 
 	started chan struct{} // closed when the program starts
 	done    chan struct{} // closed when the child has sent its last frame
@@ -242,7 +243,7 @@ func (t *task) listen() {
 				_, _ = t.run.RawErr.Write(content)
 			}
 			_, _ = t.stderr.Write(content) // a failing observer does not fail the task
-		case frameScript, frameEnding, frameExited:
+		case frameInputs, frameScript, frameEnding, frameExited:
 			t.observe(kind, content)
 		case frameResult:
 			var r taskResult

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/meshnode/meshnode/internal/disk"
@@ -24,9 +25,22 @@ func (d *Dir) Untouched(name string, now fs.FileInfo) bool {
 		return false
 	case e.Folder:
 		return now.Mode() == e.state.mode
-	default:
-		return disk.SameVersion(now, e.info)
+	case !disk.SameVersion(now, e.info):
+		return false
 	}
+	return d.entries[name].hasOriginal(d.local(name), now)
+}
+
+// hasOriginal reports whether a file whose size and times are unchanged still has its content. An edit may
+// have restored the modification time, but a new link or a chmod to the same mode sets the change time too.
+func (e *entry) hasOriginal(local string, now fs.FileInfo) bool {
+	switch {
+	case !e.IsRegular() || disk.ChangeTime(now).Equal(disk.ChangeTime(e.info)):
+		return true
+	case e.original == "":
+		return now.Sys().(*syscall.Stat_t).Nlink > 1
+	}
+	return disk.SameContent(local, e.original)
 }
 
 // ChangedBefore reports whether a file has certainly not changed since the given time.
@@ -79,11 +93,19 @@ func Created(dir string, limit int) (names []string, complete bool) {
 	return (&Dir{path: dir}).Changed(nil, limit)
 }
 
+// Inputs returns the sorted names of the inputs, without the directories that only lead to them.
+func (d *Dir) Inputs() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(d.entries)), func(name string) bool {
+		e := d.entries[name]
+		return e.role == restored || e.Folder && e.Attrs == nil
+	})
+}
+
 // Removed returns the first inputs that the task removed or renamed.
 func (d *Dir) Removed(limit int) (names []string) {
-	for _, name := range slices.Sorted(maps.Keys(d.entries)) {
-		if e := d.entries[name]; e.role == restored || e.Folder && e.Attrs == nil || len(names) == limit {
-			continue
+	for _, name := range d.Inputs() {
+		if len(names) == limit {
+			break
 		}
 		if _, err := os.Lstat(d.local(name)); err != nil {
 			names = append(names, name)

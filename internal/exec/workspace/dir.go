@@ -33,6 +33,8 @@ const (
 // entry is a file, a link or a directory that the Dir has created.
 type entry struct {
 	shellcmd.File
+	original string // the local path of a shared file's content
+
 	role  role
 	info  fs.FileInfo // of a file or a link, when the task began
 	state dirState    // of a directory, when the task began
@@ -95,7 +97,7 @@ func (d *Dir) Share(list func() ([]File, error)) error {
 		if err := d.copyIn(f, shared); err != nil {
 			return err
 		}
-		d.fresh = d.key != ""
+		d.entries[f.Name].original, d.fresh = f.Path, d.key != ""
 	}
 	return nil
 }
@@ -128,6 +130,18 @@ func (d *Dir) Restore(files []File) (between time.Time, err error) {
 		}
 	}
 	return between, nil
+}
+
+// Withhold removes an input that an earlier run has removed. A directory stays unless it is empty.
+func (d *Dir) Withhold(name string) error {
+	if e := d.entries[name]; e == nil || e.role == restored {
+		return nil
+	}
+	d.dirty = true
+	if err := os.Remove(d.local(name)); err != nil && !d.entries[name].Folder {
+		return err
+	}
+	return nil
 }
 
 func (d *Dir) copyIn(f File, as role) error {
@@ -207,7 +221,9 @@ func (d *Dir) Seal() error {
 	slices.SortFunc(dirs, func(a, b *entry) int { return len(b.Name) - len(a.Name) })
 	var errs []error
 	for _, e := range dirs {
-		errs = append(errs, cmp.Or(e.Attrs, shellcmd.NewAttrs(0o700, time.Now())).Apply(d.local(e.Name)))
+		if err := cmp.Or(e.Attrs, shellcmd.NewAttrs(0o700, time.Now())).Apply(d.local(e.Name)); !errors.Is(err, fs.ErrNotExist) {
+			errs = append(errs, err) // otherwise it was withheld
+		}
 		e.state, _, _ = inspect(d.local(e.Name), false) // one that cannot be read is not reused
 	}
 	if d.fresh {

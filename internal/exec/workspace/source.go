@@ -29,6 +29,8 @@ type Source struct {
 	Files []File
 	// Warnings become those of each command that gets the files; see shellcmd.Outcome.
 	Warnings []string
+	// Removed lists the inputs that the run which saved these files had removed.
+	Removed []string
 
 	dir string
 }

@@ -28,6 +28,7 @@ const (
 type capture struct {
 	state   listing
 	outputs []output
+	removed []string // inputs
 	at      time.Time
 	settled time.Time // when the checkpoint was found to be complete; zero until then
 
@@ -55,7 +56,7 @@ func (d *scriptDir) capture(state listing, temporary bool, stored storedFiles) (
 	if len(state)+len(files) > MaxEntries || state.size()+files.size() > MaxSize {
 		return nil, errTooLarge
 	}
-	written, c, tails := state.changed(), &capture{state: state, at: time.Now()}, 0
+	written, c, tails := state.changed(), &capture{state: state, removed: d.removedInputs(), at: time.Now()}, 0
 	for _, e := range files {
 		o := output{entry: e}
 		if _, known := stored.find(e); e.IsRegular() && !known {

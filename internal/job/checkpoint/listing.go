@@ -74,6 +74,7 @@ type scriptDir struct {
 	*os.Root
 	subprocess.ScriptStart
 	physical string // Dir without symbolic links, as the script's getcwd returns it
+	inputs   map[string]*inputDir
 }
 
 func openScriptDir(start subprocess.ScriptStart) (*scriptDir, error) {
@@ -82,7 +83,7 @@ func openScriptDir(start subprocess.ScriptStart) (*scriptDir, error) {
 		return nil, err
 	}
 	root, err := os.OpenRoot(start.Dir)
-	return &scriptDir{root, start, physical}, err
+	return &scriptDir{root, start, physical, groupInputs(start.Inputs)}, err
 }
 
 // walk calls visit for an entry and, while that returns true, for its descendants. It leaves out special

@@ -84,13 +84,15 @@ func (s *Service) fetchNewest(ctx context.Context, found []record) (_ record, re
 
 // extract adds the files of a local checkpoint to a source, and makes the rest the state of v.
 func (v *saver) extract(ctx context.Context, root protocol.CID, to *workspace.Source) (err error) {
-	var doubts bytes.Buffer
+	var doubts, removed bytes.Buffer
 	create := shellcmd.CreateFunc(func(f shellcmd.File) (io.WriteCloser, error) {
 		switch {
 		case f.Name == stdoutName:
 			return keepOpen{v.spool}, nil
 		case f.Name == doubtsName:
 			return keepOpen{&doubts}, nil
+		case f.Name == removedName:
+			return keepOpen{&removed}, nil
 		case f.Name == runDir:
 			return nil, nil
 		case strings.HasPrefix(f.Name, shellcmd.CheckpointDir+"/") || f.Name == shellcmd.CheckpointDir:
@@ -104,7 +106,8 @@ func (v *saver) extract(ctx context.Context, root protocol.CID, to *workspace.So
 	} else {
 		err = fileset.Extract(ctx, v.cfg.Store, root, create)
 	}
-	v.doubts = strings.FieldsFunc(doubts.String(), func(r rune) bool { return r == 0 })
+	isNUL := func(r rune) bool { return r == 0 }
+	v.doubts, to.Removed = strings.FieldsFunc(doubts.String(), isNUL), strings.FieldsFunc(removed.String(), isNUL)
 	v.restored, v.resumed = v.spool.size(), true
 	return cmp.Or(err, v.spool.failure())
 }

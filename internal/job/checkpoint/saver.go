@@ -248,7 +248,7 @@ func (v *saver) commit(ctx context.Context) error {
 	return nil
 }
 
-// complete stores a snapshot's file set, with the standard output and the doubts.
+// complete stores a snapshot's file set, with the standard output, the doubts and the removed inputs.
 func (v *saver) complete(ctx context.Context, s snapshot) (r record, err error) {
 	doubts := slices.Concat(v.doubts, s.doubts())
 	if s.stdoutAhead || s.stdoutBefore != max(s.stdout, s.stdoutAfter) || v.spool.failure() != nil {
@@ -260,8 +260,10 @@ func (v *saver) complete(ctx context.Context, s snapshot) (r record, err error) 
 	if _, err := s.set.Add(ctx, shellcmd.File{Name: stdoutName, Size: s.stdout}, v.spool.first(s.stdout)); err != nil {
 		return r, err
 	}
-	if _, err := s.set.Add(ctx, shellcmd.File{Name: doubtsName, Size: int64(len(list))}, strings.NewReader(list)); err != nil {
-		return r, err
+	for name, list := range map[string]string{doubtsName: list, removedName: strings.Join(s.removed, "\x00")} {
+		if _, err := s.set.Add(ctx, shellcmd.File{Name: name, Size: int64(len(list))}, strings.NewReader(list)); err != nil {
+			return r, err
+		}
 	}
 	r = record{Job: v.work.Job, Task: v.work.Task, Version: v.version + 1}
 	r.Root, err = s.set.Finish(ctx)

@@ -16,9 +16,10 @@ import (
 
 // A checkpoint's file set has the names of the script's directory, and these in addition.
 const (
-	runDir     = ".meshnode-run"
-	stdoutName = runDir + "/stdout"
-	doubtsName = runDir + "/doubts" // the outputs that may not match the checkpoint, separated by NUL bytes
+	runDir      = ".meshnode-run"
+	stdoutName  = runDir + "/stdout"
+	doubtsName  = runDir + "/doubts"  // the outputs that may not match the checkpoint, separated by NUL bytes
+	removedName = runDir + "/removed" // the inputs that the script had removed, separated likewise
 )
 
 // storedFiles holds the versions of files that are in the store, by name.

@@ -10,13 +10,18 @@ import (
 )
 
 // prepareScript adds what a script needs to w, and returns the function that releases it.
-func (x *executor) prepareScript(w *task.Work) (release func()) {
+func (x *executor) prepareScript(ctx context.Context, w *task.Work) (release func()) {
 	if !w.Manifest.Policy.Script {
 		return func() {}
 	}
 	live := x.outputs.Begin(w.Job, w.Task)
 	w.LiveOutput = live
-	return func() { x.outputs.End(live) }
+	return func() {
+		if ctx.Err() != nil {
+			x.outputs.Drain(x.Group.Context(), live)
+		}
+		x.outputs.End(live)
+	}
 }
 
 // Dependencies returns the jobs that this node's actively coordinated jobs wait for.

@@ -22,6 +22,8 @@ type Buffer struct {
 	dropped int64     // bytes before the tail
 	ended   time.Time // zero while the run is in progress
 	failed  string
+	served  int64     // the offset up to which exact has returned the output
+	polled  time.Time // when it was last called
 }
 
 // Write implements io.Writer. It never fails.
@@ -55,7 +57,15 @@ func (b *Buffer) exact(offset int64, size int) (c Chunk, more bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	c = b.chunk(offset, size)
-	return c, c.Offset+int64(len(c.Text)) < b.dropped+int64(len(b.tail))
+	b.served, b.polled = c.Offset+int64(len(c.Text)), time.Now()
+	return c, b.served < b.dropped+int64(len(b.tail))
+}
+
+// awaited reports whether a follower that has polled since the given time lacks some of the output.
+func (b *Buffer) awaited(since time.Time) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.polled.After(since) && b.served < b.dropped+int64(len(b.tail))
 }
 
 // chunk copies up to size of the kept bytes after offset. The caller must hold mu.

@@ -91,6 +91,22 @@ func TestServeFollowsCursors(t *testing.T) {
 }
 
 // A script's follower gets exact bytes in pieces, and nothing of a run that has ended.
+func TestDrainWaitsOnlyForAFollower(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var all Outputs
+		b, began := all.Begin("job", protocol.Key{}), time.Now()
+		fmt.Fprint(b, "first")
+		all.Drain(t.Context(), b)
+		_, _ = all.Serve(t.Context(), "", &Request{Job: "job"})
+		fmt.Fprint(b, "last")
+		const delay = 200 * time.Millisecond
+		time.AfterFunc(delay-1, func() { _, _ = all.Serve(t.Context(), "", &Request{Job: "job"}) })
+		if all.Drain(t.Context(), b); time.Since(began) != delay {
+			t.Errorf("draining took %s, want %s", time.Since(began), delay)
+		}
+	})
+}
+
 func TestOutputs(t *testing.T) {
 	var all Outputs
 	b := all.Begin("job", protocol.Key{})

@@ -3,9 +3,11 @@ package livelog
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -22,6 +24,18 @@ type Outputs struct{ runs }
 
 // Begin returns the buffer of a new run, which the caller must pass to End.
 func (s *Outputs) Begin(job protocol.CID, k protocol.Key) *Buffer { return s.begin(job, k, MaxOutput) }
+
+// Drain gives a follower a moment to read the rest of an interrupted run, which has no result.
+func (s *Outputs) Drain(ctx context.Context, run *Buffer) {
+	const timeout, poll = time.Second, 20 * time.Millisecond
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	for since := time.Now().Add(-timeout); run.awaited(since); {
+		if !lifetime.Sleep(ctx, poll) {
+			return
+		}
+	}
+}
 
 // End drops the buffer of a run.
 func (s *Outputs) End(run *Buffer) {

@@ -40,9 +40,14 @@ class Writer:
         self.backups: dict[str, str] = {}  # where its latest replaced version of each path is
         self.receiving = ""  # the path of a change whose last piece has not arrived
         self.partial = ""  # the file with its pieces; empty if the change has failed
+        self.has_lost = False  # whether one of its files has not arrived
 
     def has_seen(self, path: str, version: Stamp | None) -> bool:
-        return version in (self.seen.get(path), self._sent(path))
+        """Reports whether the writer has had a version, which is an exact stamp."""
+        return (version and version.inexact) == self.seen.get(path) or version == self._sent(path)
+
+    def got(self, path: str) -> bool:
+        return self._sent(path) is not None
 
     def discard(self) -> None:
         if self.partial:
@@ -60,6 +65,7 @@ class Receiver:
         self._backups = os.path.join(BACKUPS, name or time.strftime("%Y%m%d-%H%M%S"))
         self._kept = 0
         self._diverged: set[str] = set()
+        self._behind_links: set[str] = set()  # the inputs that have been backed up for that reason
         self.report = stray_files.Report()
 
     def warn(self) -> None:
@@ -73,12 +79,13 @@ class Receiver:
         """Applies a change or a piece of one. If it raises OSError, it ignores the remaining pieces."""
         try:
             if update.action == SKIP:
+                writer.has_lost = True
                 self.report.update(writer, writer.node, [update.path], [])
             elif writer.receiving != update.path or writer.partial:
                 self._apply(writer, update)
         except OSError:
             writer.discard()
-            writer.seen[update.path] = None
+            writer.seen[update.path], writer.has_lost = None, True
             raise
         finally:
             writer.receiving = "" if update.last else update.path
@@ -129,7 +136,7 @@ class Receiver:
             file.write(update.data)
 
     def _commit(self, writer: Writer, update: Update, target: str) -> None:
-        path, current, stored = update.path, stamp(target), writer.attempt is not None
+        path, current, stored = update.path, stamp(target, exact=True), writer.attempt is not None
         mode = os.stat(writer.partial).st_mode if current is None else current.mode
         if stored:
             os.utime(writer.partial, ns=(update.modified, update.modified))
@@ -158,7 +165,7 @@ class Receiver:
         author = self.authors.get(path)
         author = author if author and author.has_seen(path, current) else writer
         if filecmp.cmp(target, writer.partial, shallow=False):
-            writer.seen[path], self.authors[path] = current, writer
+            writer.seen[path], self.authors[path] = current.inexact, writer
             return True
         if (author.attempt, current.modified) <= (writer.attempt, os.stat(writer.partial).st_mtime_ns):
             return False
@@ -167,7 +174,7 @@ class Receiver:
         return True
 
     def _append(self, writer: Writer, update: Update, target: str, pieces: Iterator[bytes]) -> None:
-        path, before = update.path, stamp(target)
+        path, before = update.path, stamp(target, exact=True)
         with open(target, "ab", buffering=0) as file:
             start, size = file.tell(), 0
             try:
@@ -191,18 +198,31 @@ class Receiver:
             )
 
     def _back_up(self, writer: Writer, path: str, target: str, successor: str) -> None:
-        """Keeps the current version of a file, unless the writer has seen it or its successor is equal."""
-        current = stamp(target, follow=True)
-        if writer.has_seen(path, current) or (successor and filecmp.cmp(target, successor, shallow=False)):
+        """Keeps the current version of a file, unless the writer has meant to drop it or its successor is equal."""
+        current = stamp(target, follow=True, exact=True)
+        if not writer.has_seen(path, current):
+            why = "without having seen its contents, which are"
+        elif target != os.path.join(self._root, path) and writer.got(path) and path not in self._behind_links:
+            self._behind_links.add(path)  # the task had a copy, and may have meant only the link
+            why = "through a symbolic link; the file is"
+        elif writer.has_lost and not successor:
+            why = "and may have moved it to where it is lost; it is"
+        else:
+            return
+        if successor and filecmp.cmp(target, successor, shallow=False):
+            self._behind_links.discard(path)
             return
         if not (name := self._keep(path, os.path.realpath(target))):
             return
         author, backup = self.authors.get(path), os.path.join(self._root, name)
-        if author and author.seen.get(path) == current and author.backups.setdefault(path, backup) != backup:
+        is_authors = (
+            author is not None and author is not writer and author.seen.get(path) == (current and current.inexact)
+        )
+        if author and is_authors and author.backups.setdefault(path, backup) != backup:
             os.replace(backup, author.backups[path])  # the author had seen that version when it wrote this one
             return
         task, verb = f"a task on {writer.node}" if writer.node else "a task", "replaced" if successor else "removed"
-        self._count(f"{task} {verb} {path} without having seen its contents, which are now in {name}")
+        self._count(f"{task} {verb} {path} {why} now in {name}")
 
     def _keep(self, path: str, file: str) -> str:
         """Adds a version of a path to the backups. Returns its name, or "" if they already have it."""

@@ -57,8 +57,11 @@ class Sender:
         self._read: set[str] = set()  # those that were opened for reading
         self._deferred: list[Change] = []  # what accept has left for the next updates
 
-    def accept(self, paths: Container[str]) -> None:
-        """Takes the changes to directories and to the given files as the program's own."""
+    def accept(self, paths: Container[str], foreign: Container[str] = ()) -> None:
+        """Takes the changes to directories and to the given files as the program's own.
+
+        The program has no copy of the foreign ones, to which it could append.
+        """
         self._changes_above()
         for change in self._changes():
             path, before, after = change
@@ -66,7 +69,7 @@ class Sender:
                 self._deferred.append(change)  # a thread or a subprocess has made it
                 continue
             self._ends.pop(path, None)
-            if after is not None and after.is_file:
+            if after is not None and after.is_file and path not in foreign:
                 with open(os.path.join(self._home, path), "rb", buffering=0) as file:
                     self._ends[path] = _end(file.fileno(), after.size)
 
@@ -75,14 +78,20 @@ class Sender:
         for path in paths:
             (self._above if self._above and path.startswith("../") else self._tree).invalidate(f"{self._home}/{path}")
 
-    def pending(self) -> list[str]:
-        """Returns the files that have changed since the last updates, and forgets the changes."""
-        return [change.path for change in self._changes() if change.after and not change.after.is_directory]
+    def pending(self, changed: Callable[[str], object] = str) -> list[str]:
+        """Returns the files that were written since the last updates. It passes on and forgets all changes."""
+        for change in (changes := self._changes()):
+            changed(change.path)
+        return [change.path for change in changes if change.after and not change.after.is_directory]
 
     def updates(self, failures: dict[str, str]) -> Iterator[Update]:
-        """Yields the changes since the last call, and adds the reason for each unreadable path to failures."""
+        """Yields the changes since the last call, and adds the reason for each unreadable path to failures.
+
+        Removals come last, so that the program knows by then whether a file that was moved has arrived.
+        """
         rewritten, self._rewritten = self._rewritten, set()
-        for change in self._changes():
+        changes, removals = _hold_removals(self._changes())
+        for change in changes:
             try:
                 yield from self._updates(change, change.path in rewritten)
             except FileNotFoundError:
@@ -93,6 +102,8 @@ class Sender:
             failures.update([self._tree.unreadable.popitem()])
         for path in self._changes_above() if self._above else ():
             yield Update(SKIP, path)
+        for change in removals if not failures else ():
+            yield from self._updates(change, False)
 
     def send(self, ask: Callable[..., Any]) -> list[str]:
         """Sends the updates to a pool's program, and returns a message for each one that failed."""
@@ -170,6 +181,20 @@ class Sender:
                 yield Update(action, path, mode, data, not left, after.modified, path in self._read)
                 if not left:
                     return
+
+
+def _hold_removals(changes: list[Change]) -> tuple[list[Change], list[Change]]:
+    """Splits off the removals, except those that make way for a new entry, on any kind of file system."""
+    if all(change.after for change in changes):
+        return changes, []
+    created = {change.path.casefold() for change in changes if change.after and not change.before}
+    first: list[Change] = []
+    last: list[Change] = []
+    for change in changes:
+        names = change.path.casefold().split("/")
+        is_in_the_way = any("/".join(names[: count + 1]) in created for count in range(len(names)))
+        (first if change.after or is_in_the_way else last).append(change)
+    return first, last
 
 
 def flush_open_files() -> None:

@@ -8,6 +8,7 @@ alter the cache. What the task changes comes back through file_return.
 from __future__ import annotations
 
 import contextlib
+import fnmatch
 import functools
 import glob
 import itertools
@@ -24,7 +25,7 @@ from .._system.machine import working_directory
 from .._system.output import report_once
 from . import contents
 from .contents import FileSet, MismatchError
-from .file_return import REMOVE, WRITE
+from .file_return import APPEND, REMOVE, WRITE
 from .file_watch import Stamp, stamp
 from .package_cache import Cache, Label, explained
 
@@ -55,15 +56,17 @@ def check(files: Paths) -> tuple[str, ...]:
         if in_tree(path := os.fsdecode(given)):
             paths.add("mesh:/" + path.removeprefix("mesh:").lstrip("/"))
             continue
-        path = os.path.relpath(path)
+        if os.path.realpath(path) != os.path.realpath(path := os.path.relpath(path)):
+            raise ValueError(f"files must not name {given!r}, where .. follows a symbolic link: use its real path")
         if not contents.is_inside(_split(path)[1]):
             raise ValueError(f"files must not name {given!r}, which contains the working directory: name its entries")
         if path.partition("/")[0] in _RESERVED:
             raise ValueError(f"files must not include {given!r}, because workers reserve that name")
         if not (matches := expand("", path)):
             os.stat(given)  # raises
-        if not all(os.path.isfile(match) or os.path.isdir(match) for match in matches):
-            raise ValueError(f"files must name regular files or directories, not {given!r}")
+        for match in matches:
+            if not os.path.isfile(match) and not os.path.isdir(match):
+                raise ValueError(f"files must name regular files or directories, not {match!r}")
         paths.add(path)
     directories = tuple(path + "/" for path in paths if os.path.isdir(path))
     return tuple(sorted(path for path in paths if not path.startswith(directories)))
@@ -153,6 +156,7 @@ class Source:
         self._version = 0  # their sum
         self._outdated: set[str] = set()  # the paths of which tasks have replaced files
         self._returned: set[str] = set()  # the entries that workers have changed
+        self._removed: dict[str, list[str]] = {}  # those of each path that were gone when it was read again
         self.sent: dict[str, Stamp | None] = {}  # the version of each entry that workers get
         self._originals: dict[str, str] = {}  # where those versions are, if tasks have replaced them
         self._scratch: tempfile.TemporaryDirectory[str] | None = None
@@ -166,6 +170,7 @@ class Source:
             "project_digest": lambda link, path: offer(self.read(path)),
             "project_directories": lambda link, path: self.directories(path),
             "project_hint": lambda link, missing: hint(self.root, self.paths, missing),
+            "project_removed": lambda link, path: self._removed.get(path, []),
             "project_versions": lambda link: dict(self._versions),
         }
 
@@ -183,6 +188,9 @@ class Source:
                     stamps = self._changes.pop(path).stamps
                     for entry in [entry for entry in self._originals if f"{self.root}/{entry}" in stamps]:
                         del self._originals[entry]
+                    returned = (entry for entry in self._returned if f"{self.root}/{entry}" in stamps)
+                    known = {*self._removed.get(path, ()), *returned}
+                    self._removed[path] = [entry for entry in known if not os.path.lexists(f"{self.root}/{entry}")]
                     self._versions[path], self._version = self._versions[path] + 1, self._version + 1
                 for path in (self._outdated | changed) - renewed:
                     text = f"warning: {path} has changed, but workers on other machines keep their copy"
@@ -202,15 +210,21 @@ class Source:
         expected = [os.path.dirname(full), full]
         current = [(c, p) for c in self._changes.values() for p in expected if p in c.stamps]
         current = [(c, p) for c, p in current if c.stamps[p] == _stamp(p)]
+        for name, changes in self._changes.items():
+            if full in changes.stamps:
+                self._outdated.update([name] * (version is not None and action in (WRITE, APPEND, REMOVE)))
+            elif expected[0] in changes.stamps or fnmatch.fnmatchcase(path, name.replace("**/", "*")):
+                current.append((changes, full))  # the program may change a task's new file too
         if action in (WRITE, REMOVE) and version and path not in self._originals and os.path.isfile(full):
             self._scratch = self._scratch or tempfile.TemporaryDirectory(prefix=".meshnode-", dir=self.root)
             original = os.path.join(self._scratch.name, os.urandom(8).hex())
+            is_unchanged = version == _stamp(full)
             try:
                 os.link(os.path.realpath(full), original)
             except OSError:  # it is on another file system
                 shutil.copy(full, original)
             self._originals[path] = original
-            self._outdated.update(name for name, changes in self._changes.items() if full in changes.stamps)
+            self.sent[path] = _stamp(full) if is_unchanged else version  # the link has changed the stamp
         self._returned.add(path)
         try:
             yield
@@ -246,8 +260,7 @@ class Source:
                 found = contents.read(top, marked, contents.memos(), "/" + path)
                 self._snapshots[path] = FileSet(path, top, found, {} if _split(path)[0] else self._originals)
                 self._changes[path] = changes
-                for entry in entries:  # the link that keeps an original changes an exact stamp
-                    self.sent[entry] = (known := changes.stamps[os.path.join(self.root, entry)]) and known.inexact
+                self.sent.update((entry, changes.stamps[os.path.join(self.root, entry)]) for entry in entries)
             return self._snapshots[path]
 
     def _added(self, pattern: str, known: set[str]) -> list[str]:
@@ -277,6 +290,7 @@ class Copies:
     def __init__(self, home: str, ask: Callable[..., Any]) -> None:
         self._home, self._ask = home, ask
         self._placed: dict[str, tuple[int, set[str]]] = {}  # the version and the entries of each path
+        self.from_tree: set[str] = set()  # the entries of paths in the shared tree
 
     def update(self, touched: set[str]) -> set[str]:
         """Copies the paths that are missing or have changed, and returns all entries.
@@ -287,10 +301,13 @@ class Copies:
             known, old = self._placed.get(path, (-1, set()))
             if known != version:
                 self._placed[path] = version, (entries := self._place(path, touched.add))
-                touched.update(old)
+                self.from_tree.update(entries if path.startswith("mesh:/") else ())
+                touched.update(old := old.union(self._ask("project_removed", path)) if old else old)
                 for entry in sorted(old - entries, reverse=True):
                     with contextlib.suppress(OSError):  # a task has removed it, or has files in it
-                        (os.rmdir if entry.endswith("/") else os.unlink)(os.path.join(self._home, entry))
+                        full = os.path.join(self._home, entry)
+                        if entry + "/" not in entries:
+                            (os.rmdir if os.path.isdir(full) else os.unlink)(full)
         return {entry for _, entries in self._placed.values() for entry in entries}
 
     def _place(self, path: str, writing: Callable[[str], object]) -> set[str]:
@@ -318,11 +335,16 @@ def place(cached: str, path: str, home: str, writing: Callable[[str], object] = 
     files = set()
     for directory, _, names in os.walk(cached):
         relative = _split(path)[0] + os.path.relpath(directory, cached)
-        os.makedirs(target := os.path.normpath(os.path.join(home, relative)), exist_ok=True)
+        if os.path.isfile(target := os.path.normpath(os.path.join(home, relative))):  # in an earlier version
+            writing(os.path.normpath(relative))
+            os.unlink(target)
+        os.makedirs(target, exist_ok=True)
         for name in names:
             files.add(entry := os.path.normpath(os.path.join(relative, name)))
             writing(entry)
-            shutil.copy(os.path.join(directory, name), target)
+            if os.path.isdir(full := os.path.join(target, name)):
+                shutil.rmtree(full)
+            shutil.copy(os.path.join(directory, name), full)
     return files
 
 

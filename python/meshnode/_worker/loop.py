@@ -106,6 +106,7 @@ class Worker:
         self._lookups: lookups.Lookups | None = None  # likewise
         self._place: Callable[[set[str]], set[str]] = set  # copies the paths of the files argument
         self._version = 0  # of those
+        self._from_tree: set[str] = set()  # their entries that come from the shared tree
         self._output = Output(link)
         atexit.register(self._at_exit)  # registered first, so it runs last
         self._welcome: Welcome = link.ask("hello", os.getpid(), machine(), sys.prefix)
@@ -116,7 +117,8 @@ class Worker:
             from .._files import project_files
 
             self._watcher.working = project_files.create_home(os.getcwd(), self._welcome.files)
-            self._place = project_files.Copies(self._watcher.working, link.ask).update
+            copies = project_files.Copies(self._watcher.working, link.ask)
+            self._place, self._from_tree = copies.update, copies.from_tree
             os.chdir(self._watcher.working)
         startup.apply(link, self._welcome, self._mirror)
 
@@ -188,7 +190,7 @@ class Worker:
             try:
                 self._lookups.placed, self._version = self._place(touched), version
             finally:
-                self._files.accept(touched)  # an incomplete copy must not go back to the program
+                self._files.accept(touched, self._from_tree)  # an incomplete copy must not go back to the program
 
     def _opened(self, path: str, flags: int) -> None:
         if self._files is not None and not path.startswith(("/", "~/", "../")):
@@ -213,6 +215,10 @@ class Worker:
 
     def _return_files(self, raises: bool) -> bytes | None:
         """Sends the files that have changed. If that fails, returns a reply, and prints it unless raises is set."""
+        if (
+            self._lookups is not None and lookups.collectors[self._lookups]
+        ):  # before the program gets the task's version
+            self._link.post("files_missed", self._lookups.take())
         failures = self._files.send(self._link.ask) if self._files is not None else []
         if not failures:
             return None
@@ -232,8 +238,6 @@ class Worker:
             self._link.post("stray", node_name(), *changes)
         if self._lookups is not None and (left := self._lookups.take_left()):
             self._link.post("stray", node_name(), left, [])
-        if self._lookups is not None and lookups.collectors[self._lookups]:
-            self._link.post("files_missed", self._lookups.take())
 
     def _at_exit(self) -> None:
         if self._link.forked:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import filecmp
 import getpass
 import importlib
 import operator
@@ -15,6 +16,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Callable, ClassVar, NoReturn, TypeVar
 
 from .._client import api
+from .._system.output import report
 from . import closures, files, paths, plan, shipment, sources, unsupported
 from .accumulators import Accumulator, AccumulatorParam, AddingAccumulatorParam
 from .broadcast import Broadcast
@@ -207,7 +209,10 @@ class SparkContext:
 
     def addPyFile(self, path: paths.Path) -> None:
         """Makes a module, or the modules in an archive, importable in the driver and in tasks."""
+        earlier = dict(self.runner.files)
         for name in self._add_files(path, False):
+            if name in earlier and not filecmp.cmp(earlier[name], self.runner.files[name], shallow=False):
+                report(f"warning: {name} has changed, but processes that have imported it keep the old code")
             entry = SparkFiles.get(name) if name.endswith(ARCHIVES) else SparkFiles.getRootDirectory()
             if entry not in sys.path:
                 sys.path.insert(1, entry)

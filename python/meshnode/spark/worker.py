@@ -76,6 +76,7 @@ class Worker:
         os.environ.update(header["variables"])
         if header["record"] != self._record:
             self._load(header["record"])
+        self._place_files()
         name = header["variables"]["MESHNODE_STAGE"]
         stage = self._program.stages[name]
         share = int(os.environ["MESHNODE_TASK_MEMORY"]) // header["slots"] // _SLOT_SHARE
@@ -104,6 +105,9 @@ class Worker:
         self._program, self._record = program.decode(self._fetch(record)), record
         self._broadcasts = {key: value for key, value in self._broadcasts.items() if key in self._program.broadcasts}
         linecache.cache.update({path: (0, None, lines, path) for path, lines in self._program.sources.items()})
+
+    def _place_files(self) -> None:
+        """Copies the added files that are new, or that an earlier task has changed."""
         for name, fields in self._program.files.items():
             if self._files.get(name) != (archive := Archive(*fields)).digest:
                 files.remove(name)
@@ -126,7 +130,8 @@ class Worker:
 
     def _report_files(self) -> None:
         """Names the paths that the task has missed, and the files that it has left. Its output has no room for them."""
-        lost = self._written.pending() + (self._strays.changes() or [[]])[0]
+        lost = self._written.pending(lambda path: self._files.pop(path.partition("/")[0], None))
+        lost += (self._strays.changes() or [[]])[0]
         if any((fields := {"lost": lost[:_MAX_NAMED], "missed": self._lookups.take()}).values()):
             self._channel.log.write(f"\n{program.FILES}{json.dumps(fields)}\n")
 

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/bundlefile"
@@ -52,6 +53,7 @@ type Packed struct {
 	returns []returned
 	bundle  *Bundle
 	command *shellcmd.Command
+	at      time.Time // when its files had been read
 }
 
 // Size returns the number of bytes that the command's task reads.
@@ -117,7 +119,7 @@ func (b *Bundle) Pack(e *shellcmd.Command, l *Layout, stdin []byte) (*Packed, er
 	if err != nil {
 		return nil, err
 	}
-	p := &Packed{Pieces: append([]api.Piece{{}}, pieces...), bundle: b, command: e}
+	p := &Packed{Pieces: append([]api.Piece{{}}, pieces...), bundle: b, command: e, at: time.Now()}
 	if err := p.addReturns(e, l, list); err != nil {
 		return nil, err
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/disk"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 )
 
@@ -113,6 +114,7 @@ func (p *Packed) Input(name string) (_ shellcmd.File, sent bool) {
 func (p *Packed) Saw(name string) func(fs.FileInfo) bool {
 	return func(local fs.FileInfo) bool {
 		sent, _ := p.Input(name)
-		return sent.IsRegular() && sent.Attrs != nil && sent.Size == local.Size() && sent.Attrs.ModTime().Equal(local.ModTime())
+		return sent.IsRegular() && sent.Attrs != nil && sent.Size == local.Size() && sent.Attrs.ModTime().Equal(local.ModTime()) &&
+			disk.ChangeTime(local).Before(p.at)
 	}
 }

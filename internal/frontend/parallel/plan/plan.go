@@ -123,6 +123,9 @@ func (p *Plan) parseTemplates() error {
 	if p.Rules.Transfer, err = parsePatterns("--transferfile", o.TransferFiles, syntax); err != nil {
 		return err
 	}
+	if err := shellcmd.CheckReturns(o.Returns); err != nil {
+		return err
+	}
 	if p.Rules.Returns, err = parsePatterns("--return", slices.Concat(o.Returns, o.Trc), syntax); err != nil {
 		return err
 	}

@@ -1,0 +1,63 @@
+package checkpoint
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/meshnode/meshnode/internal/exec/workspace"
+)
+
+// inputDir is a directory with inputs of a script. It is listed again only after it has changed, so that
+// a capture does not cost a system call for each file of a data set.
+type inputDir struct {
+	inputs  []string
+	removed []string
+	listed  time.Time
+}
+
+// groupInputs returns the directories of the named inputs, by name.
+func groupInputs(names []string) map[string]*inputDir {
+	dirs := map[string]*inputDir{}
+	for _, name := range names {
+		parent := path.Dir(name)
+		if dirs[parent] == nil {
+			dirs[parent] = &inputDir{}
+		}
+		dirs[parent].inputs = append(dirs[parent].inputs, name)
+	}
+	return dirs
+}
+
+// removedInputs returns the sorted inputs that the script has removed or renamed.
+func (d *scriptDir) removedInputs() (names []string) {
+	for name, dir := range d.inputs {
+		if info, err := d.Stat(name); err != nil || !workspace.ChangedBefore(info, dir.listed) {
+			dir.listed, dir.removed = time.Now(), d.absent(name, dir.inputs)
+		}
+		names = append(names, dir.removed...)
+	}
+	slices.Sort(names)
+	return names
+}
+
+// absent returns those of the entries that a directory lacks. One that cannot be read lacks none.
+func (d *scriptDir) absent(name string, entries []string) []string {
+	dir, err := d.OpenFile(name, os.O_RDONLY|syscall.O_DIRECTORY, 0)
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
+		return entries
+	} else if err != nil {
+		return nil
+	}
+	defer dir.Close()
+	present, err := dir.Readdirnames(-1)
+	slices.Sort(present)
+	return slices.DeleteFunc(slices.Clone(entries), func(entry string) bool {
+		_, found := slices.BinarySearch(present, path.Base(entry))
+		return found || err != nil
+	})
+}
