@@ -24,6 +24,9 @@ type LogEntry struct {
 	Interrupted string `json:"interrupted,omitempty"`
 	// Running means that the run has not ended. Log then has only its latest lines.
 	Running bool `json:"running,omitempty"`
+	// PeakMemory and CPUTime are what a script has used. The time leaves out processes that it did not wait for.
+	PeakMemory int64         `json:"peak_memory,omitempty"`
+	CPUTime    time.Duration `json:"cpu_time_ns,omitempty"`
 }
 
 // LogPart is a chunk of the live log of one run of a task.

@@ -67,6 +67,16 @@ type JobStatus struct {
 	// CommitError says why the last attempt to copy the inputs of an uncommitted job failed. Only the
 	// submitter's node reports it.
 	CommitError string `json:"commit_error,omitempty"`
+
+	// Place is the job's best place in the queue of any node, from 1, or 0 if no task waits in one.
+	Place int `json:"place,omitempty"`
+	// Nodes are those that run the job's programs or, if none does, have run them. RunTime is how long the
+	// longest of those tasks has run.
+	Nodes   []peer.ID     `json:"nodes,omitempty"`
+	RunTime time.Duration `json:"run_time_ns,omitempty"`
+	// PeakMemory is the largest of the job's ended scripts, and CPUTime their sum; see LogEntry.
+	PeakMemory int64         `json:"peak_memory,omitempty"`
+	CPUTime    time.Duration `json:"cpu_time_ns,omitempty"`
 }
 
 // Peer IDs need custom JSON encoding for two reasons. An empty ID can be encoded but not decoded.

@@ -20,7 +20,7 @@ func (m *Offer) bounded() bool {
 
 func (t *Turn) bounded() bool {
 	return t.Queue.known() && t.Priority >= -MaxPriority && t.Priority <= MaxPriority && t.Estimate >= 0 && t.Estimate <= MaxEstimate &&
-		t.Cores >= 0 && t.Cores <= MaxCores && t.Memory >= 0 && t.Transfer >= 0
+		t.Cores >= 0 && t.Cores <= MaxCores && t.Memory >= 0 && t.Transfer >= 0 && t.Limit >= 0 && t.Limit <= MaxLife
 }
 
 // Bounded reports whether n is within the protocol's limits.
@@ -36,8 +36,10 @@ func labelsBounded(labels []string) bool {
 }
 
 func (m *Bid) bounded() bool {
+	t := m.Ticket
 	return m.Job.Defined() && m.Tasks >= 0 && m.Tasks <= MaxOfferBatch && m.Start >= 0 && m.Start <= MaxEstimate &&
-		m.Missing >= 0 && len(m.Refusal) <= MaxText && m.Free.Bounded()
+		m.Missing >= 0 && len(m.Refusal) <= MaxText && m.Free.Bounded() &&
+		(t == nil || t.Place > 0 && len(t.Lacks) <= MaxName && t.Start >= 0 && t.Start <= MaxEstimate)
 }
 
 func (m *Award) bounded() bool {

@@ -77,7 +77,7 @@ func TestTokensWithoutRegionsAreValid(t *testing.T) {
 	}
 	b := Encode([]any{want.Mesh, want.Addrs, want.Seed, want.Chain})
 	sum := sha256.Sum256(b)
-	got, err := ParseToken(tokenPrefix + base64.RawURLEncoding.EncodeToString(append(b, sum[:tokenCheck]...)))
+	got, err := ParseToken("mesh1" + base64.RawURLEncoding.EncodeToString(append(b, sum[:4]...)))
 	if err != nil || got.String() != want.String() {
 		t.Errorf("read as %+v, %v", got, err)
 	}

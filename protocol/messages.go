@@ -25,6 +25,8 @@ type Offer struct {
 	// nodes.
 	Wait  time.Duration `cbor:"8,keyasint,omitempty"`
 	Stage int           `cbor:"9,keyasint,omitempty"` // of the tasks
+	// HoldsElsewhere means that the receiver must keep nothing idle for these tasks; other nodes do that.
+	HoldsElsewhere bool `cbor:"10,keyasint,omitempty"`
 }
 
 // Turn holds the fields that determine a task's position in a node's queue.
@@ -41,6 +43,10 @@ type Turn struct {
 	// Transfer is how much longer the data of one task would travel if another node ran it. A task
 	// cannot be stolen before it has been queued for that long.
 	Transfer time.Duration `cbor:"15,keyasint,omitempty"`
+	// These are set only for a script; see Policy.Script, Manifest.Created and Policy.TimeLimit.
+	Script    bool          `cbor:"16,keyasint,omitempty"`
+	Submitted time.Time     `cbor:"17,keyasint,omitzero"`
+	Limit     time.Duration `cbor:"18,keyasint,omitempty"`
 }
 
 // Sized is a CID and the size of the content under it.
@@ -94,6 +100,18 @@ type Bid struct {
 	// Wake means that this is not a bid. The sender was full at the offer with this Reservation and
 	// now has room. The coordinator replies with a new offer, or with an empty award.
 	Wake bool `cbor:"8,keyasint,omitempty"`
+	// Ticket is set if the tasks that were not accepted have a place on the bidder's waitlist.
+	Ticket *Ticket `cbor:"9,keyasint,omitempty"`
+}
+
+// Ticket describes a place on a worker's waitlist.
+type Ticket struct {
+	Place  int    `cbor:"1,keyasint"`           // the first is 1
+	Lacks  string `cbor:"2,keyasint,omitempty"` // "slots", "memory", "GPUs" or a named resource
+	Behind CID    `cbor:"3,keyasint,omitzero"`  // if it lacks nothing, the job for which that is held
+	// CanHold means that no earlier ticket holds room. If this one does, it expects to start after Start.
+	CanHold bool          `cbor:"4,keyasint,omitempty"`
+	Start   time.Duration `cbor:"5,keyasint,omitempty"`
 }
 
 // Award assigns tasks to a bidder. An award without tasks releases the reservation.

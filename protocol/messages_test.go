@@ -10,6 +10,8 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	"pgregory.net/rapid"
+
+	"github.com/meshnode/meshnode/protocol/internal/merkle"
 )
 
 func drawKey(t *rapid.T) Key {
@@ -78,7 +80,7 @@ func drawMessage(t *rapid.T, holders []peer.ID, receipts []SignedReceipt) Messag
 		return &Return{Job: job, Tasks: keys}
 	default:
 		have := rapid.SliceOfN(rapid.SliceOfN(rapid.Byte(), 1, 128), 1, MaxStages).Draw(t, "have")
-		return &Announce{Job: job, Have: have, Facts: []Digest{leafHash(nil)}, Reply: rapid.Bool().Draw(t, "reply")}
+		return &Announce{Job: job, Have: have, Facts: []Digest{merkle.Leaf(nil)}, Reply: rapid.Bool().Draw(t, "reply")}
 	}
 }
 
@@ -206,7 +208,7 @@ func FuzzDecodeMessage(f *testing.F) {
 		&Stolen{Job: link("job"), From: worker, Tasks: []Key{{Stage: 1, Index: 2}}},
 		&Release{Job: link("job"), Tasks: []Key{{Stage: 1, Index: 2}}},
 		&Return{Job: link("job"), Tasks: []Key{{Stage: 1, Index: 2}}},
-		&Announce{Job: link("job"), Have: [][]byte{{1, 2}, nil}, Facts: []Digest{leafHash(nil)}},
+		&Announce{Job: link("job"), Have: [][]byte{{1, 2}, nil}, Facts: []Digest{merkle.Leaf(nil)}},
 	} {
 		f.Add(EncodeMessage(m))
 	}

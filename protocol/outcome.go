@@ -1,6 +1,9 @@
 package protocol
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // Outcome is what a worker reports about a run that produced a result.
 //
@@ -14,6 +17,17 @@ type Outcome struct {
 	Skipped     bool  // the program failed, and the result is empty; see Policy.KeepGoing
 	Reused      bool  // an earlier job computed the result; see Policy.Memo
 	Read        int64 // the stored size of the input; zero if the job has no shuffle
+	// PeakMemory and CPUTime are reported only for a script.
+	PeakMemory int64
+	CPUTime    time.Duration
+}
+
+func peakMemory(n int64) Counter { return Counter{Group: controlGroup, Name: "peak memory", N: n} }
+func cpuTime(n int64) Counter    { return Counter{Group: controlGroup, Name: "CPU nanoseconds", N: n} }
+
+// IsMeasure reports whether c is a worker's measurement of a run, rather than a count of events.
+func (c Counter) IsMeasure() bool {
+	return c == BytesRead(c.N) || c == peakMemory(c.N) || c == cpuTime(c.N)
 }
 
 // Outcome returns the outcome of the run.
@@ -33,12 +47,15 @@ func (r *Receipt) AddOutcome(o Outcome) {
 	add(SkippedTasks(), o.Skipped)
 	add(ReusedTasks(), o.Reused)
 	add(BytesRead(o.Read), o.Read > 0)
+	add(peakMemory(o.PeakMemory), o.PeakMemory > 0)
+	add(cpuTime(int64(o.CPUTime)), o.CPUTime > 0)
 }
 
 func outcomeIn(counters []Counter) Outcome {
 	return Outcome{
 		FailedItems: CountedFailed(counters), Skipped: slices.Contains(counters, SkippedTasks()),
 		Reused: IsReused(counters), Read: CountedRead(counters),
+		PeakMemory: counted(counters, peakMemory(0)), CPUTime: time.Duration(counted(counters, cpuTime(0))),
 	}
 }
 

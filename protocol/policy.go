@@ -63,6 +63,9 @@ type Policy struct {
 	// Script marks the shell commands of "meshnode submit", which may run for a long time. Each has a
 	// checkpoint, its log includes its standard output, and it is not restarted on a brief silence.
 	Script bool `cbor:"script,omitempty" json:"script,omitempty"`
+	// TimeLimit is the longest that one script takes its slots, or 0 if there is no limit. A worker relies on it
+	// to start the script ahead of larger ones, but the script's own timeout enforces it.
+	TimeLimit time.Duration `cbor:"time_limit,omitempty" json:"time_limit_ns,omitempty"`
 	// AtOnce limits the job's concurrent program tasks across the mesh, and Delay is the time that
 	// a coordinator waits between two assignments. Zero means no limit. Both are hints, and may be
 	// exceeded briefly while two coordinators are active.
@@ -140,6 +143,8 @@ func (p Policy) check() error {
 		return fmt.Errorf("priority %d, %d to %d", p.Priority, -MaxPriority, MaxPriority)
 	case p.AtOnce < 0 || p.AtOnce > MaxTasks || p.Delay < 0 || p.Delay > MaxEstimate:
 		return fmt.Errorf("%d tasks at once, %v between them", p.AtOnce, p.Delay)
+	case p.TimeLimit < 0 || p.TimeLimit > MaxLife:
+		return fmt.Errorf("a time limit of %v, at most %v", p.TimeLimit, MaxLife)
 	case p.Memo && p.Once:
 		return errors.New("results of tasks with side effects cannot be reused")
 	case p.Retries < 0 || p.Retries > MaxRetries:

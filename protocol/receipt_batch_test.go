@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
+
+	"github.com/meshnode/meshnode/protocol/internal/merkle"
 )
 
 // signBatch signs receipts as earlier releases did.
@@ -16,9 +18,9 @@ func signBatch(t testing.TB, receipts []Receipt, key crypto.PrivKey) Receipts {
 	leaves := make([]Digest, len(receipts))
 	for i, r := range receipts {
 		out[i] = SignedReceipt{Body: Encode(r), Index: i, Of: len(receipts), Block: r.Block}
-		leaves[i] = leafHash(out[i].Body)
+		leaves[i] = merkle.Leaf(out[i].Body)
 	}
-	root, paths := merkle(leaves)
+	root, paths := merkleTree(leaves)
 	signed, err := sign(domainReceipts, batchBody(len(receipts), root), key)
 	if err != nil {
 		t.Fatal(err)
@@ -29,8 +31,8 @@ func signBatch(t testing.TB, receipts []Receipt, key crypto.PrivKey) Receipts {
 	return out
 }
 
-// merkle returns the root over one or more leaves, and each leaf's siblings from the bottom up.
-func merkle(level []Digest) (root Digest, paths [][]Digest) {
+// merkleTree returns the root over one or more leaves, and each leaf's siblings from the bottom up.
+func merkleTree(level []Digest) (root Digest, paths [][]Digest) {
 	paths = make([][]Digest, len(level))
 	at := make([]int, len(level)) // the current position of each leaf's ancestor
 	for i := range at {
@@ -45,7 +47,7 @@ func merkle(level []Digest) (root Digest, paths [][]Digest) {
 		}
 		var up []Digest
 		for i := 0; i+1 < len(level); i += 2 {
-			up = append(up, nodeHash(level[i], level[i+1]))
+			up = append(up, merkle.Node(level[i], level[i+1]))
 		}
 		if len(level)%2 == 1 {
 			up = append(up, level[len(level)-1])

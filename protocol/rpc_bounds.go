@@ -13,6 +13,7 @@ func (s *JobState) bounded() bool {
 		s.Copies >= 0 && s.Copies <= MaxCopies && s.Wanted >= 0 && s.Wanted <= MaxCopies && len(s.Mode) <= MaxName && s.Require.Check() == nil &&
 		len(s.Region) <= MaxRegion && len(s.Stewards) <= MaxSources && allNamed(s.Stewards) &&
 		len(s.Distrusted) <= MaxSources && allNamed(s.Distrusted) && countsBounded(s.Workers) &&
+		s.Place >= 0 && s.RunTime >= 0 && len(s.Nodes) <= MaxSources && allNamed(s.Nodes) &&
 		(s.Removal == nil || len(s.Removal.Body)+len(s.Removal.Sig) <= 4*MaxText)
 }
 

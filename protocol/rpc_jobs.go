@@ -438,6 +438,15 @@ type JobState struct {
 	Uncommitted bool `cbor:"62,keyasint,omitempty"`
 	// CommitError says why the last attempt to commit such a job failed. Only its submitter knows it.
 	CommitError string `cbor:"63,keyasint,omitempty"`
+	// Place is the job's best place on the waitlist of any node, from 1, or 0 if it is on none.
+	Place int `cbor:"64,keyasint,omitempty"`
+	// Nodes are some of those that run its programs or, if none does, have run them. RunTime is how long
+	// the longest of those tasks has run.
+	Nodes   []peer.ID     `cbor:"65,keyasint,omitempty"`
+	RunTime time.Duration `cbor:"66,keyasint,omitempty"`
+	// PeakMemory is the largest of its ended scripts, and CPUTime their sum.
+	PeakMemory int64         `cbor:"67,keyasint,omitempty"`
+	CPUTime    time.Duration `cbor:"68,keyasint,omitempty"`
 }
 
 // TaskRun describes one run of a task, for the job's log.

@@ -3,26 +3,20 @@ package protocol
 import (
 	"bytes"
 	"crypto/ed25519"
-	"crypto/sha256"
-	"encoding/base64"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/protocol/internal/word"
 )
 
 // ErrToken is returned for an invalid or truncated token.
 var ErrToken = errors.New("not a valid token")
 
-const (
-	tokenPrefix  = "mesh1" // the number is the version
-	tokenCheck   = 4       // bytes of checksum, to detect typos
-	maxTokenText = 32 << 10
-	maxAddrText  = 256
-)
+const maxAddrText = 256
 
 // MaxTokenAddrs limits the addresses in a token.
 const MaxTokenAddrs = 16
@@ -70,30 +64,13 @@ func NewTokenFor(nodes int, chain *Chain, admin crypto.PrivKey, addrs, roles []s
 }
 
 // String encodes the token as a single word.
-func (t *Token) String() string {
-	b := Encode(t)
-	sum := sha256.Sum256(b)
-	return tokenPrefix + base64.RawURLEncoding.EncodeToString(append(b, sum[:tokenCheck]...))
-}
+func (t *Token) String() string { return word.Encode(Encode(t)) }
 
 // ParseToken reverses String, or returns ErrToken. It does not check expiry, which Redeem does.
 func ParseToken(s string) (*Token, error) {
-	s = strings.TrimSpace(s)
-	body, ok := strings.CutPrefix(s, tokenPrefix)
-	if !ok {
-		return nil, fmt.Errorf("%w: it must begin with %q; copy the whole last line that the invite printed", ErrToken, tokenPrefix)
-	}
-	if len(body) > maxTokenText {
-		return nil, fmt.Errorf("%w: %d characters are too many", ErrToken, len(body))
-	}
-	b, err := base64.RawURLEncoding.Strict().DecodeString(body)
-	// The decoder ignores newlines, but a token has none.
-	if err != nil || strings.ContainsAny(body, "\r\n") || len(b) < tokenCheck {
-		return nil, fmt.Errorf("%w: it is cut short or altered; copy it again", ErrToken)
-	}
-	b, check := b[:len(b)-tokenCheck], b[len(b)-tokenCheck:]
-	if sum := sha256.Sum256(b); !bytes.Equal(sum[:tokenCheck], check) {
-		return nil, fmt.Errorf("%w: it is cut short or altered; copy it again", ErrToken)
+	b, err := word.Decode(s)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrToken, err)
 	}
 	var t Token
 	if err := Decode(b, &t); err != nil {

@@ -63,6 +63,7 @@ type Steward struct {
 	offers    map[uint64]*offer
 	askAfter  map[peer.ID]time.Time // the earliest time to ask each node again
 	refused   map[peer.ID]string    // the reasons of the nodes that refused their last offer
+	tickets   tickets
 	unchecked map[protocol.Key]bool // tasks that failed to read an input; see checkInputs
 	settled   time.Time
 	waiting   string
@@ -144,6 +145,7 @@ func (s *Steward) SetNodes(now time.Time, nodes []Node) []Effect {
 		clear(s.inputRetries) // the new node may have a missing input
 	}
 	s.countNodes(now)
+	forgetLostTickets(s, now)
 	s.silent = silentHolders(s, nodes, alive)
 	return append(
 		s.free(now, anyNode, func(_ protocol.Key, c claim) bool { return !alive[c.by] && !s.silent[c.by] }, "its node is offline"),

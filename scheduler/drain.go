@@ -40,10 +40,9 @@ func (w *Worker) vacate(match func(*workItem) bool) []Effect {
 	return append(out, back.effects()...)
 }
 
-// emptyQueue gives up all queued tasks and reservations.
+// emptyQueue gives up all queued tasks and reservations. Tickets stay, because some are renewed rarely.
 func (w *Worker) emptyQueue() *returns {
 	clear(w.reserved)
-	w.dropTickets(func(*ticket) bool { return true })
 	back := &returns{}
 	for i := range w.queue {
 		back.add(w.queue[i].job, w.queue[i].task)

@@ -34,12 +34,13 @@ func (l *lease) held() bool { return !l.since.IsZero() }
 func (w *Worker) AskLease(now time.Time, id uint64, by Caller, needs protocol.Needs) ([]Effect, bool) {
 	r := alloc.RequestOf(&needs)
 	r.Memory = min(r.Memory, w.memory)
-	if _, possible := w.pool.Empty().Find(r); !possible || len(w.waitlist) >= maxTickets {
+	l := &lease{id: id, by: by, cores: min(max(1, needs.Cores), w.slots)}
+	t := &ticket{demand: demand{Request: r}, large: true, holds: true, tasks: 1, owner: owner{submitter: by.Peer}, due: now, lease: l}
+	t.share = w.waitlist.shareOf(t.owner)
+	if _, possible := w.pool.Empty().Find(r); !possible || !w.waitlist.add(t) {
 		return nil, false
 	}
-	l := &lease{id: id, by: by, cores: min(max(1, needs.Cores), w.slots)}
 	w.leases[id] = l
-	w.waitlist = slices.Insert(w.waitlist, w.placeOf(now), &ticket{demand: demand{Request: r}, due: now, lease: l})
 	return w.fill(now), true
 }
 
@@ -59,7 +60,7 @@ func (w *Worker) EndLease(now time.Time, id uint64) []Effect {
 	}
 	delete(w.leases, id)
 	w.pool.Release(l.grant)
-	w.waitlist = slices.DeleteFunc(w.waitlist, func(t *ticket) bool { return t.lease == l })
+	w.waitlist.remove(func(t *ticket) bool { return t.lease == l })
 	return w.fill(now)
 }
 
@@ -76,7 +77,7 @@ func (w *Worker) LeaseWanted(now time.Time, id uint64, idle bool) bool {
 	if len(w.queue) > 0 && w.pool.Blocks(l.grant, w.demandOfTask(&w.queue[0]).Request) {
 		return true
 	}
-	return slices.ContainsFunc(w.waitlist, func(t *ticket) bool {
+	return slices.ContainsFunc(w.waitlist.tickets, func(t *ticket) bool {
 		return (t.lease == nil || t.lease.by != l.by) && w.pool.Blocks(l.grant, t.Request)
 	})
 }

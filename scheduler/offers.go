@@ -53,7 +53,12 @@ func (s *Steward) offerReady(now time.Time) []Effect {
 	}
 	for len(s.offers) < maxOffers {
 		keys := s.throttle(now, offerable(s, skip))
-		if len(keys) == 0 {
+		if initial := len(s.offers) == 0 && len(noCandidates)+len(unable)+len(blocked) == 0; initial && len(keys) == 0 {
+			return returnTickets(s)
+		} else if initial {
+			s.tickets.ready = min(len(keys), len(s.nodes))
+			s.tickets.holders = s.tickets.holders[:min(len(s.tickets.holders), len(keys))]
+		} else if len(keys) == 0 {
 			break
 		}
 		capable := s.capable(keys[0].Stage)
@@ -128,6 +133,9 @@ func (s *Steward) batchSize(keys []protocol.Key, ask []Node) int {
 		room += s.room(&ask[i], keys[0].Stage, held)
 	}
 	n := max(1, min(len(keys), room, ceilDiv(len(keys)*len(ask), len(s.nodes))))
+	if s.plan.Manifest.Policy.Script { // a bid that got nothing would give its slot to a later job
+		n = max(n, min(len(keys), room))
+	}
 	inputs := 0
 	for i, k := range keys[:n] {
 		if inputs += 1 + size(s.plan.graph.Dependencies(k)); inputs > protocol.MaxInputs && i > 0 {
@@ -179,6 +187,7 @@ func (s *Steward) open(now time.Time, keys []protocol.Key, ask []Node, backupFor
 	for _, n := range ask {
 		o.asked = append(o.asked, n.ID)
 		m := message
+		m.HoldsElsewhere = !s.tickets.holdsOn(n.ID)
 		out = append(out, Send{To: n.ID, Message: &m})
 	}
 	s.history.note(now, protocol.Event{Kind: protocol.EventOffered, Tasks: keys, Peers: o.asked})
@@ -230,6 +239,7 @@ func (s *Steward) Bid(now time.Time, from peer.ID, b *protocol.Bid) []Effect {
 	default:
 		s.history.note(now, protocol.Event{Kind: protocol.EventBid, Tasks: o.keys, Peer: from, Took: b.Start, Room: b.Tasks})
 	}
+	noteTicket(s, now, from, b)
 	if len(o.bids) == len(o.asked) {
 		out = append(out, s.award(now, b.Reservation)...)
 	}
@@ -247,6 +257,7 @@ func (s *Steward) closeOffers(now time.Time) []Effect {
 		for _, n := range o.asked {
 			if o.bids[n] == nil {
 				s.askAfter[n], s.refused[n] = now.Add(10*idleWait), "it did not respond"
+				s.tickets.forget(n)
 				s.history.note(now, protocol.Event{Kind: protocol.EventSilent, Tasks: o.keys, Peer: n})
 			}
 		}
@@ -258,7 +269,7 @@ func (s *Steward) closeOffers(now time.Time) []Effect {
 func (s *Steward) offerIDs() []uint64 { return slices.Sorted(maps.Keys(s.offers)) }
 
 func (s *Steward) dropOffers() []Effect {
-	var out []Effect
+	out := returnTickets(s)
 	for _, id := range s.offerIDs() {
 		for _, n := range s.offers[id].asked {
 			out = append(out, Send{To: n, Message: &protocol.Award{Job: s.plan.Job, Reservation: id}})
@@ -368,10 +379,14 @@ func turnFor(s *Steward, k protocol.Key) protocol.Turn {
 // The estimate is the expected run time of one task.
 func TurnOf(m *protocol.Manifest, stage int, estimate time.Duration) protocol.Turn {
 	needs := NeedsOf(m, stage)
-	return protocol.Turn{
+	t := protocol.Turn{
 		Submitter: m.Submitter, Queue: m.Policy.Queue, Priority: m.Policy.Priority,
 		Estimate: min(estimate, protocol.MaxEstimate), Cores: needs.Cores, Memory: needs.Memory,
 	}
+	if needs.Script {
+		t.Script, t.Submitted, t.Limit = true, m.Created, m.Policy.TimeLimit
+	}
+	return t
 }
 
 // inputs returns the inputs of task k and their holders.

@@ -2,6 +2,7 @@ package scheduler
 
 import (
 	"slices"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -25,6 +26,12 @@ type Plan struct {
 	low   [][]int // by stage and page: all tasks below this offset are done and not lost
 
 	failedCommands int // in the results that count
+
+	// These describe the finished runs of programs: see the fields of protocol.JobState from Nodes on.
+	ranOn   []peer.ID
+	longest time.Duration
+	peak    int64
+	cpu     time.Duration
 
 	disputed   map[protocol.Key]bool // tasks with conflicting results
 	contested  map[protocol.Key]bool // disputed tasks without a majority
@@ -79,6 +86,13 @@ func (p *Plan) AddReceipt(signed protocol.SignedReceipt, open *protocol.Receipt)
 	p.Find(k)
 	if !p.Ledger.AddReceipt(signed, open) {
 		return false
+	}
+	if len(p.Manifest.Stages[k.Stage].Steps) > 0 {
+		p.ranOn, p.longest = first(protocol.MaxSources, appendNew(p.ranOn, open.Worker)), max(p.longest, open.Took)
+		if p.Manifest.Policy.Script {
+			used := open.Outcome()
+			p.peak, p.cpu = max(p.peak, used.PeakMemory), max(p.cpu, p.cpu+used.CPUTime)
+		}
 	}
 	p.derive(k)
 	p.updateDistrust(k)

@@ -101,6 +101,9 @@ type workItem struct {
 
 func (x *workItem) is(job protocol.CID, k protocol.Key) bool { return x.job == job && x.task == k }
 
+// isBuiltin reports whether the task runs no program of a user, and needs one slot.
+func (x *workItem) isBuiltin() bool { return len(x.needs.Kinds) == 0 && x.turn.Cores <= 1 }
+
 // cores returns the number of slots that the task takes, at most all of the node's.
 func (x *workItem) cores(slots int) int { return min(max(1, x.turn.Cores), slots) }
 

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -19,6 +21,7 @@ func (p *Plan) State() protocol.JobState {
 	if st.Errands {
 		st.CommandsDone = p.done[DataStage(p.Manifest)]
 	}
+	st.Nodes, st.RunTime, st.PeakMemory, st.CPUTime = slices.Sorted(slices.Values(p.ranOn)), p.longest, p.peak, p.cpu
 	st.Items, st.ItemsDone = p.Manifest.Items, p.itemsDone()
 	if r := p.Manifest.Retry; r != nil {
 		st.RetryOf = r.Job
@@ -83,7 +86,16 @@ func (s *Steward) State(now time.Time) protocol.JobState {
 		return st
 	}
 	st.Running, st.Queued = s.held()
-	st.Waiting = s.whyIdle(now)
+	st.Waiting, st.Place = s.whyIdle(now), s.tickets.place()
+	var nodes []peer.ID
+	for k, c := range s.claims.of {
+		if c.running && !s.plan.isDone(k) && len(s.plan.Manifest.Stages[k.Stage].Steps) > 0 {
+			nodes, st.RunTime = append(nodes, c.by), max(st.RunTime, now.Sub(c.began))
+		}
+	}
+	if slices.Sort(nodes); len(nodes) > 0 {
+		st.Nodes = first(protocol.MaxSources, slices.Compact(nodes))
+	}
 	if st.State == protocol.StatePending && (st.Running > 0 || st.Queued > 0) {
 		st.State = protocol.StateRunning
 	}

@@ -59,7 +59,7 @@ func (w *Worker) idle() bool {
 	if len(w.queue) > 0 || w.usedSlots() >= w.slots || w.reservedSlots() > 0 {
 		return false
 	}
-	return len(w.waitlist) == 0 || !w.slotsHeld()
+	return !w.slotsHeld
 }
 
 // Tick starts tasks that were held back while results were being copied, recalls overrunning spans,

@@ -135,8 +135,11 @@ func (s *Steward) asked() map[peer.ID]bool {
 // room returns how many more tasks of a stage a node is expected to take. It returns 0 until half
 // of the node's queue has been served, so that each message carries many tasks.
 func (s *Steward) room(n *Node, stage int, held map[peer.ID]int) int {
-	estimate := s.roomUnit(stage)
-	slots, cores := max(1, n.Slots), max(1, NeedsOf(s.plan.Manifest, stage).Cores)
+	estimate, needs := s.roomUnit(stage), NeedsOf(s.plan.Manifest, stage)
+	slots, cores := max(1, n.Slots), max(1, needs.Cores)
+	if needs.Script { // even a node that is full with this job must keep its place
+		return slots/cores + 1
+	}
 	most := max(1, capacity(slots, estimate, significantTrip(n.Trip))/cores)
 	room := most - held[n.ID]
 	if waiting := most - slots/cores; waiting > 1 && room < (waiting+1)/2 {
@@ -226,10 +229,13 @@ func (s *Steward) bidders(o *offer) []*bidder {
 func (s *Steward) choose(hands []*bidder, estimate time.Duration, guess bool) *bidder {
 	free := func(h *bidder) bool { return h.room > 0 && h.bid.Start == 0 && h.bid.Free.Cores > len(h.ends) }
 	freeOnly := guess && s.plan.Manifest.Policy.WithDefaults().Strategy == protocol.ByLoad && slices.ContainsFunc(hands, free)
+	// The machine that submitted detached commands is often a laptop, which may be closed at any time.
+	m := s.plan.Manifest
+	spared := !m.Early && (runsCommands(m) || m.Items > 0) && slices.ContainsFunc(hands, func(h *bidder) bool { return h.id != m.Submitter && free(h) })
 	var best *bidder
 	var least float64
 	for _, h := range hands {
-		if h.room == 0 || freeOnly && !free(h) {
+		if h.room == 0 || freeOnly && !free(h) || spared && h.id == m.Submitter {
 			continue
 		}
 		var score float64

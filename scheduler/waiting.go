@@ -43,6 +43,6 @@ func (s *Steward) whyIdle(now time.Time) string {
 		return s.whyNoNode(keys[0].Stage)
 	}
 	return fmt.Sprintf("no live node accepts tasks of stage %q now: %s", stage.Name, Reasons(capable, func(n *Node) string {
-		return cmp.Or(s.refused[n.ID], "it is full")
+		return cmp.Or(s.refused[n.ID], s.tickets.reason(n.ID))
 	}))
 }

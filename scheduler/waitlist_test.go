@@ -103,7 +103,8 @@ func TestUnusedTicketsPassOn(t *testing.T) {
 	n.want(false, "last", twoGPUs)
 	n.end("a", "returned")
 	n.wakes(n.w.Awarded(n.now, "s", &protocol.Award{Job: "returned", Reservation: ticket}, simNeeds), "silent")
-	n.wakes(n.w.Tick(n.now.Add(wakeTTL), "me", nil, simHas), "last")
+	n.wakes(n.w.Tick(n.now.Add(wakeTTL), "me", nil, simHas)) // the others of that coordinator wait until it responds
+	n.wakes(n.w.Awarded(n.now.Add(wakeTTL), "s", &protocol.Award{Job: "silent"}, simNeeds), "last")
 }
 
 func TestLargeRequestsDoNotStarve(t *testing.T) {

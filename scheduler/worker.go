@@ -43,27 +43,29 @@ const (
 // Worker decides which tasks run on this node, and when. It steals from other nodes when it is
 // idle, and lets them steal from its own queue.
 type Worker struct {
-	slots    int
-	memory   int64 // the bytes that tasks may reserve
-	pool     *alloc.Pool
-	peaks    map[jobStage]int64 // the memory that tasks reserve because of earlier ones; see Measured
-	waitlist []*ticket          // by due time
-	leases   map[uint64]*lease
-	rng      *rand.Rand
-	reserved map[reservation]room
-	order    fairQueue
-	queue    []workItem // by due time
-	running  []workItem
-	ending   []workItem // finished, but not yet reported to a coordinator
-	stolen   []workItem // stolen by a thief that may not have told the coordinators yet
-	took     average    // the run times of the tasks that ended here
-	steal    stealState
-	lifeline []lifeline
-	calls    callSlots
-	declined declinedJobs
-	draining bool   // it accepts no more tasks
-	paused   bool   // it accepts no tasks or calls until Resume
-	full     string // the reason that there is no space for results, or ""
+	slots     int
+	memory    int64 // the bytes that tasks may reserve
+	pool      *alloc.Pool
+	peaks     map[jobStage]int64 // the memory that tasks reserve because of earlier ones; see Measured
+	waitlist  waitlist
+	silent    map[peer.ID]bool // coordinators that have ignored a wake-up
+	slotsHeld bool             // the waitlist has a use for all free slots
+	leases    map[uint64]*lease
+	rng       *rand.Rand
+	reserved  map[reservation]room
+	order     fairQueue
+	queue     []workItem // by due time
+	running   []workItem
+	ending    []workItem // finished, but not yet reported to a coordinator
+	stolen    []workItem // stolen by a thief that may not have told the coordinators yet
+	took      average    // the run times of the tasks that ended here
+	steal     stealState
+	lifeline  []lifeline
+	calls     callSlots
+	declined  declinedJobs
+	draining  bool   // it accepts no more tasks
+	paused    bool   // it accepts no tasks or calls until Resume
+	full      string // the reason that there is no space for results, or ""
 	// begun holds the at-most-once tasks that have started here, by job. Memory suffices, because a
 	// restart changes the node's boot ID.
 	begun map[protocol.CID]map[protocol.Key]bool
@@ -78,7 +80,8 @@ type room struct {
 	submitter peer.ID
 	cores     int // of all its tasks
 	tasks     int
-	each      alloc.Request
+	each      demand
+	limit     time.Duration // of each task
 	until     time.Time
 }
 
@@ -91,6 +94,7 @@ func NewWorker(slots int, memory int64, rng *rand.Rand) *Worker {
 func NewWorkerWith(has protocol.Needs, rng *rand.Rand) *Worker {
 	return &Worker{
 		slots: has.Cores, memory: has.Memory, pool: alloc.New(has), peaks: map[jobStage]int64{}, leases: map[uint64]*lease{},
+		waitlist: newWaitlist(), silent: map[peer.ID]bool{},
 		rng: rng, reserved: map[reservation]room{}, order: newFairQueue(has.Cores), begun: map[protocol.CID]map[protocol.Key]bool{},
 	}
 }
@@ -99,6 +103,7 @@ func NewWorkerWith(has protocol.Needs, rng *rand.Rand) *Worker {
 // this node lacks, and refusal, if set, is the reason that it cannot run the tasks.
 func (w *Worker) Offered(now time.Time, from peer.ID, o *protocol.Offer, missing int64, refusal string) []Effect {
 	w.expire(now)
+	delete(w.silent, from)
 	if d, ok := w.declined[o.Job]; ok {
 		refusal = d.why
 	}
@@ -116,14 +121,19 @@ func (w *Worker) Offered(now time.Time, from peer.ID, o *protocol.Offer, missing
 	if refusal == "" && len(w.reserved) < maxReservations {
 		ahead, start := w.ahead(now, &o.Turn)
 		room := max(capacity(w.slots, o.Estimate, max(0, o.Wait-bidTTL))-ahead, w.fairShare(&o.Turn, d.cores))
-		tasks, waits := w.admit(now, from, o, d, max(0, min(room/d.cores, o.Tasks)))
-		if bid.Tasks, bid.Start = tasks, start; waits {
+		bid.Tasks, bid.Ticket = w.admit(now, from, o, d, max(0, min(room/d.cores, o.Tasks)))
+		spare := len(o.Needs.Kinds) == 0 && d.cores == 1 && hasSpareSlot(w.running) && len(w.reserved) == 0
+		if bid.Start = start; bid.Tasks == 0 && spare {
+			bid.Tasks, bid.Start = 1, leadTime // so that an idle node is preferred
+		} else if bid.Tasks == 0 && bid.Ticket != nil {
 			bid.Start = max(start, fullWait) // the coordinator need not ask sooner, because it will be woken
 		}
+	} else if refusal != "" {
+		w.dropTickets(func(t *ticket) bool { return t.of.job == o.Job })
 	}
 	if bid.Tasks > 0 {
 		w.reserved[reservation{from, o.Reservation}] = room{
-			o.Turn.Submitter, bid.Tasks * d.cores, bid.Tasks, d.Request, now.Add(max(bidTTL, min(o.Wait, bidTTL+maxTrip))),
+			o.Turn.Submitter, bid.Tasks * d.cores, bid.Tasks, d, o.Turn.Limit, now.Add(max(bidTTL, min(o.Wait, bidTTL+maxTrip))),
 		}
 	}
 	return []Effect{Send{To: from, Message: bid}}
@@ -197,7 +207,7 @@ func (w *Worker) reservedSlots() int {
 func (w *Worker) expire(now time.Time) {
 	maps.DeleteFunc(w.reserved, func(_ reservation, r room) bool { return !r.until.After(now) })
 	w.declined.expire(now)
-	w.dropTickets(func(t *ticket) bool { return !t.until.After(now) })
+	w.expireTickets(now)
 	w.stolen = slices.DeleteFunc(w.stolen, func(x workItem) bool { return !x.until.After(now) })
 	w.lifeline = slices.DeleteFunc(w.lifeline, func(l lifeline) bool { return !l.until.After(now) })
 }
@@ -206,7 +216,13 @@ func (w *Worker) expire(now time.Time) {
 // would only delay them. The function needs returns a task's requirements, which a thief must meet.
 func (w *Worker) Awarded(now time.Time, from peer.ID, a *protocol.Award, needs func(protocol.Key) protocol.Needs) []Effect {
 	delete(w.reserved, reservation{from, a.Reservation})
-	w.dropTickets(func(t *ticket) bool { return t.coordinator == from && t.offer == a.Reservation })
+	delete(w.silent, from)
+	w.dropTickets(func(t *ticket) bool { // the ticket of a script stands for the tasks that the bid left out
+		return t.coordinator == from && t.offer == a.Reservation && (len(a.Tasks) == 0 || !t.owner.scripts)
+	})
+	if w.waitlist.holder != nil && w.waitlist.holder.of.job == a.Job && len(a.Tasks) > 0 {
+		w.waitlist.holder = nil
+	}
 	if !w.accepts() {
 		return w.returned(a.Job, a.Tasks)
 	}
@@ -268,6 +284,13 @@ func (w *Worker) fill(now time.Time) []Effect {
 	cores := w.usedSlots()
 	var back returns
 	for len(w.queue) > 0 && len(w.ending) < maxEnding {
+		slots := w.slots
+		if cores >= slots && hasSpareSlot(w.running) {
+			if at := slices.IndexFunc(w.queue, func(x workItem) bool { return x.isBuiltin() }); at >= 0 {
+				builtin := w.queue[at]
+				w.queue, slots = slices.Insert(slices.Delete(w.queue, at, at+1), 0, builtin), cores+1
+			}
+		}
 		next := w.queue[0]
 		d := w.demandOfTask(&next)
 		grant, free := w.pool.Find(d.Request)
@@ -276,7 +299,7 @@ func (w *Worker) fill(now time.Time) []Effect {
 			back.add(next.job, next.task)
 			continue
 		}
-		if !free || cores+d.cores > w.slots || w.wideCallWaits() {
+		if !free || cores+d.cores > slots || w.wideCallWaits() {
 			break
 		}
 		w.queue = w.queue[1:]
@@ -303,6 +326,7 @@ func (w *Worker) Ended(now time.Time, job protocol.CID, k protocol.Key, took tim
 	var back returns
 	if at := slices.IndexFunc(w.running, func(x workItem) bool { return x.is(job, k) }); at >= 0 {
 		x := &w.running[at]
+		w.waitlist.charge(ownerOf(&x.turn), x.cores(w.slots), took)
 		if x.leaving {
 			back.add(job, k)
 		}

@@ -124,24 +124,40 @@ meshnode job result JOB --files thumbnails`,
 
 func newJobCancel(a *app) *cobra.Command {
 	return a.define(command{
-		use:   "cancel JOB",
-		short: "Cancel a job",
+		use:   "cancel JOB...",
+		short: "Cancel jobs",
 		details: `The job's submitter and any admin may cancel it. A job with a final result is not
-affected.`,
-		example: "meshnode job cancel JOB",
-		args:    exactly(1, "one job"),
-		onNode: onJob(func(x *invocation, job protocol.CID) error {
-			err := x.node.Cancel(x.ctx, job)
-			if errors.Is(err, node.ErrEnded) {
-				return clierr.WithHint(err, "see how it ended with: "+x.Command()+" job status "+job.String())
+affected. The finished tasks of an array stay available to job result --partial and job
+retry. If one job cannot be cancelled, the others still are, and the exit status is 1.`,
+		example: "meshnode job cancel JOB\nmeshnode job cancel train evaluate",
+		args:    atLeast(1, "one or more jobs"),
+		onNode: func(x *invocation) (failed error) {
+			for _, text := range x.args {
+				if err := cancelJob(x, text); x.ctx.Err() != nil {
+					return context.Cause(x.ctx)
+				} else if err != nil {
+					advice.PrintError(os.Stderr, x.Home, failed) // the last error is returned
+					failed = err
+				} else if len(x.args) > 1 {
+					fmt.Fprintln(os.Stderr, "cancelled", render.Printable(text))
+				} else {
+					fmt.Fprintln(os.Stderr, "cancelled")
+				}
 			}
-			if err != nil {
-				return err
-			}
-			fmt.Fprintln(os.Stderr, "cancelled")
-			return nil
-		}),
+			return failed
+		},
 	})
+}
+
+func cancelJob(x *invocation, text string) error {
+	job, err := x.job(text)
+	if err != nil {
+		return err
+	}
+	if err = x.node.Cancel(x.ctx, job); errors.Is(err, node.ErrEnded) {
+		return clierr.WithHint(err, "see how it ended with: "+x.Command()+" job status "+job.String())
+	}
+	return err
 }
 
 func newJobRemove(a *app) *cobra.Command {

@@ -6,6 +6,7 @@ import (
 	"math"
 	"strings"
 
+	"github.com/charmbracelet/x/ansi"
 	"github.com/spf13/cobra"
 
 	"github.com/meshnode/meshnode/internal/cli/render"
@@ -51,7 +52,7 @@ missing. With --json, all of them are printed unless you pass --limit.`,
 			if x.json {
 				return render.JSON(x.out, shown)
 			}
-			if err = x.table(jobRows(shown)); err == nil && len(found.Jobs) > len(shown) {
+			if err = x.table(jobRows(shown, render.FetchNames(x.ctx, x.node))); err == nil && len(found.Jobs) > len(shown) {
 				fmt.Fprintf(x.stderr, "There are older jobs. List all with: %s job ls --all\n", x.Command())
 			}
 			return err
@@ -76,11 +77,16 @@ func uncovered(list node.JobList) string {
 	return strings.Join(parts, ", ")
 }
 
-func jobRows(jobs []node.JobStatus) [][]string {
-	rows := [][]string{{"JOB", "NAME", "STATE", "TASKS", "STARTED"}}
+// maxWaitingShown is the length to which a table cuts the reason for a wait.
+const maxWaitingShown = 80
+
+func jobRows(jobs []node.JobStatus, names render.Names) [][]string {
+	rows := [][]string{{"JOB", "NAME", "STATE", "TASKS", "STARTED", "OWNER", "WHERE", "RUN TIME", "WAITING"}}
 	for _, st := range jobs {
 		rows = append(rows, []string{
 			st.Job.String(), render.OrDash(st.Name), render.JobState(st), render.JobFraction(st), render.Time(st.Started),
+			names.Short(st.Submitter), render.JobWhere(st, names), render.JobRunTime(st),
+			render.OrDash(ansi.Truncate(names.Replace(st.Waiting), maxWaitingShown, "...")),
 		})
 	}
 	return rows

@@ -33,7 +33,7 @@ The log of a job of meshnode submit also has its standard output.`,
 		check: func(*invocation) error {
 			switch {
 			case task != "" && !taskPattern.MatchString(task):
-				return fmt.Errorf("--task must be STAGE/INDEX, such as 0/12, not %q", task)
+				return fmt.Errorf("--task must be STAGE/INDEX, such as 0/12, or an index of an array, not %q", task)
 			case failed && follow:
 				return errors.New("--failed shows finished runs, so it cannot be combined with --follow")
 			}
@@ -44,6 +44,9 @@ The log of a job of meshnode submit also has its standard output.`,
 			if err != nil {
 				return err
 			}
+			if task, err = x.task(job, task); err != nil {
+				return err
+			}
 			p := logPrinter{w: x.out, note: x.stderr, task: task, failed: failed, json: x.json, names: render.NamesOf(peers)}
 			if follow {
 				return followLogs(x.ctx, x.node, job, p)
@@ -51,7 +54,7 @@ The log of a job of meshnode submit also has its standard output.`,
 			return printLogs(x.ctx, x.node, job, p)
 		}),
 	})
-	cmd.Flags().StringVar(&task, "task", "", "show only this task: STAGE/INDEX, such as 0/12")
+	cmd.Flags().StringVar(&task, "task", "", "show only this task: STAGE/INDEX, such as 0/12, or an index of an array")
 	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "stream logs until the job ends")
 	cmd.Flags().BoolVar(&failed, "failed", false, "show only the runs and commands that failed")
 	return cmd
@@ -117,6 +120,9 @@ func (p logPrinter) print(e node.LogEntry) error {
 		return render.JSONLine(p.w, e)
 	}
 	head := fmt.Sprintf("== task %s (%s) on %s, %s", e.Task, render.Printable(e.Stage), p.names.Of(e.Worker), render.Duration(e.Took))
+	if used := render.Usage(e.PeakMemory, e.CPUTime); used != "" {
+		head += ", " + used
+	}
 	switch {
 	case e.Running:
 		head = fmt.Sprintf("== task %s (%s) on %s, running", e.Task, render.Printable(e.Stage), p.names.Of(e.Worker))

@@ -19,6 +19,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/flagvalue"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/quantity"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -78,6 +79,15 @@ func jobFacts(st node.JobStatus, known render.Names) [][]string {
 		rows = append(rows, []string{"output", "the result contains command reports; meshnode job result prints their output"})
 	}
 	rows = append(rows, policyFacts(st, known)...)
+	if st.Place > 0 {
+		rows = append(rows, []string{"queue", fmt.Sprintf("place %d, on the node where it is best", st.Place)})
+	}
+	if len(st.Nodes) > 0 {
+		rows = append(rows, []string{"run time", render.JobRunTime(st) + ", on " + strings.Join(render.Map(st.Nodes, known.Short), ", ")})
+	}
+	if used := render.Usage(st.PeakMemory, st.CPUTime); used != "" {
+		rows = append(rows, []string{"usage", used})
+	}
 	if st.Waiting != "" {
 		rows = append(rows, []string{"waiting", known.Replace(st.Waiting)})
 	}
@@ -196,12 +206,17 @@ func newJobExplain(a *app) *cobra.Command {
 		short: "Explain what happened to a job or task",
 		details: `For a job, explain shows its stages, its workers, the nodes that declined its tasks, and
 notable events. For a task, it shows every offer, bid and run. The last line gives the
-current state and the reason for any wait. TASK is STAGE/INDEX, such as 0/17 or map/17.`,
+current state and the reason for any wait. TASK is STAGE/INDEX, such as 0/17 or map/17,
+or an index of an array.`,
 		example: "meshnode job explain JOB\nmeshnode job explain JOB 0/17\nmeshnode job explain JOB reduce/3 --json | jq .now",
 		args:    jobAndTask,
 		json:    true,
 		onNode: onJob(func(x *invocation, job protocol.CID) error {
-			e, err := x.node.Explain(x.ctx, job, firstOr(x.args[1:], ""))
+			task, err := x.task(job, firstOr(x.args[1:], ""))
+			if err != nil {
+				return err
+			}
+			e, err := x.node.Explain(x.ctx, job, task)
 			if errors.Is(err, node.ErrUnknownTask) {
 				return clierr.WithHint(err, "see the job's stages with: "+x.Command()+" job explain "+job.String())
 			}
@@ -217,13 +232,25 @@ current state and the reason for any wait. TASK is STAGE/INDEX, such as 0/17 or 
 	})
 }
 
-// taskPattern matches a task name.
-var taskPattern = regexp.MustCompile(`^[\w-]+/[0-9]+$`)
+// taskPattern matches a task name, or the number of a command.
+var taskPattern = regexp.MustCompile(`^([\w-]+/)?[0-9]+$`)
+
+// task resolves the index of an array, or the number of a command of each, to STAGE/INDEX.
+func (x *invocation) task(job protocol.CID, text string) (string, error) {
+	if text == "" || strings.Contains(text, "/") {
+		return text, nil
+	}
+	t, err := route.CommandTask.Call(x.ctx, x.node, route.Task{Job: job, Name: text})
+	if errors.Is(err, node.ErrInput) {
+		return "", x.usagef("a task of this job must be STAGE/INDEX, such as 0/17 or map/17, not %q", text)
+	}
+	return t.Task, err
+}
 
 // jobAndTask accepts a job and an optional task.
 func jobAndTask(cmd *cobra.Command, args []string) error {
 	if len(args) == 2 && !taskPattern.MatchString(args[1]) {
-		return fmt.Errorf("a task must be STAGE/INDEX, such as 0/17 or map/17, not %q", args[1])
+		return fmt.Errorf("a task must be STAGE/INDEX, such as 0/17 or map/17, or an index of an array, not %q", args[1])
 	}
 	return between(1, 2, "a job and an optional task")(cmd, args)
 }

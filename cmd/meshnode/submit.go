@@ -43,7 +43,10 @@ only if its node is lost; it then finds its last $MESHNODE_CHECKPOINT and the ou
 The script runs in a temporary directory on a node with --sandbox or --allow-exec. It gets
 --file and the arguments that are relative paths of files, and only --return files come
 back. Options go before the script. After --, the words are a command that is installed on
-the nodes.`,
+the nodes.
+
+A script's #SBATCH directives apply, unless options override them. Such a script gets the
+working directory, and returns what it changes there.`,
 		example: `# Train on a free GPU with your Python packages, and follow the output.
 meshnode submit --name train --gpus 1 --python-env active --file data --return model.pt train.py
 meshnode job logs -f train
@@ -82,6 +85,7 @@ func (o *submitFlags) register(cmd *cobra.Command) {
 	f.Var(flagvalue.Size(&o.Output), "output-limit", "kill a task that prints more than this (default: no limit)")
 	f.IntVar(&spec.Policy.Priority, "priority", 0, "priority of the tasks, from -100 to 100")
 	f.Var(flagvalue.Duration(&spec.Expire), "expire", "fail the job if it is unfinished after this time; its result is kept 7 days longer (default 359d)")
+	f.BoolVar(&o.Strict, "strict", false, "refuse a Slurm script that would not run as it does under sbatch")
 	jsonFlag(cmd, &o.JSON)
 }
 

@@ -31,12 +31,17 @@ type Submission struct {
 	PythonEnv string   // see pythonenv.Prepare
 	Wait      bool
 	JSON      bool
+	Strict    bool // refuse a Slurm script that cannot run as written
 }
 
 // Submit submits a script and prints its job's ID. With Wait, it follows the job instead, and
 // returns an error with the script's exit status if that is not 0.
 func Submit(ctx context.Context, home config.Home, c *localapi.Client, s Submission, stdout io.Writer, stderr *os.File) error {
-	var err error
+	slurm, err := translate(ctx, c, &s, stderr)
+	if err != nil {
+		return err
+	}
+	defer slurm.Close()
 	if s.Spec.After, err = resolveAfter(ctx, c, s.After); err != nil {
 		return err
 	}
@@ -47,6 +52,9 @@ func Submit(ctx context.Context, home config.Home, c *localapi.Client, s Submiss
 	case s.Wait:
 		fmt.Fprintf(stderr, "meshnode: submitted job %s\n", id)
 		return wait(ctx, c, id, job, s, stdout, stderr)
+	}
+	if s.Flat {
+		fmt.Fprintf(stderr, "meshnode: when the job has ended, fetch its files with: meshnode job result %s --files .\n", id)
 	}
 	submit.WarnOnlyCopy(ctx, c, id, stderr)
 	if s.JSON {

@@ -71,7 +71,7 @@ func Run(ctx context.Context, home config.Home, o *Options, out io.Writer) error
 	}
 	o.Config.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: o.LogLevel}))
 	if o.Config.GPUs, err = gpu.Detect(ctx, os.LookupEnv); err != nil {
-		o.Config.Logger.Warn("this node offers no GPUs", "error", err)
+		o.Config.Logger.Warn("this node cannot offer all of its GPUs", "offered", len(o.Config.GPUs), "error", err)
 	}
 	named := o.Config.Name != ""
 	if !named {

@@ -101,6 +101,9 @@ func jobText(st api.JobStatus, rate float64, eta time.Duration) string {
 // workers counts the nodes that finished tasks. A node that only joined the reports of commands must
 // not make it seem that a command ran twice.
 func workers(st api.JobStatus) int {
+	if st.Commands && len(st.Nodes) > 0 && st.State.Ended() {
+		return len(st.Nodes)
+	}
 	if st.Commands {
 		return min(len(st.Workers), st.CommandsDone)
 	}

@@ -2,6 +2,8 @@ package render
 
 import (
 	"fmt"
+	"slices"
+	"time"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/quantity"
@@ -52,4 +54,31 @@ func Verification(p protocol.Policy) string {
 		return fmt.Sprintf("a second node must confirm a random %s of the tasks", quantity.FormatPercent(p.SpotCheck))
 	}
 	return ""
+}
+
+// maxNodesShown is the number of a job's nodes that a table names.
+const maxNodesShown = 2
+
+// JobWhere says on which nodes a job runs or ran, or else its place in the queue.
+func JobWhere(st api.JobStatus, names Names) string {
+	if st.Running == 0 && st.Place > 0 {
+		return fmt.Sprintf("queue #%d", st.Place)
+	}
+	return OrDash(quantity.JoinUpTo(slices.Sorted(slices.Values(Map(st.Nodes, names.Short))), ",", maxNodesShown))
+}
+
+// JobRunTime formats how long a job's longest task has run.
+func JobRunTime(st api.JobStatus) string {
+	if st.RunTime == 0 {
+		return "-"
+	}
+	return Duration(st.RunTime)
+}
+
+// Usage formats what scripts have used, or returns "" if that is unknown.
+func Usage(peak int64, cpu time.Duration) string {
+	if peak == 0 && cpu == 0 {
+		return ""
+	}
+	return fmt.Sprintf("peak memory %s, CPU time %s", quantity.FormatBytes(peak), Duration(cpu))
 }

@@ -1,6 +1,7 @@
 package render
 
 import (
+	"cmp"
 	"context"
 	"regexp"
 	"strings"
@@ -80,3 +81,6 @@ func FetchNames(ctx context.Context, c PeerLister) Names {
 
 // List returns the names of peers, separated by commas.
 func (n Names) List(ids []peer.ID) string { return strings.Join(Map(ids, n.Of), ", ") }
+
+// Short returns a node's name, or the end of its ID if that is unknown.
+func (n Names) Short(id peer.ID) string { return cmp.Or(n[id], ShortID(id)) }

@@ -32,13 +32,16 @@ func cells(texts ...string) row { return row{cells: texts} }
 // jobRows returns the table of pools and jobs, without the entries that are scrolled away.
 func (m *model) jobRows() []row {
 	s, names := m.shown, render.NamesOf(m.shown.Nodes)
-	rows := []row{cells("JOB", "NAME", "STATE", "TASKS", "", "RUNNING", "WORKERS", "SINCE")}
+	rows := []row{cells("JOB", "NAME", "STATE", "TASKS", "", "RUNNING", "WORKERS", "SINCE", "OWNER", "WHERE", "RUN TIME")}
 	pools, jobs := m.pools(), m.jobs()
 	for _, p := range pools[min(m.skip, len(pools)):] {
 		rows = append(rows, poolRow(p, names, s.At))
 	}
 	for _, j := range jobs[min(max(0, m.skip-len(pools)), len(jobs)):] {
-		rows = append(rows, jobRow(j, s.At))
+		rows = append(rows, jobRow(j, names, s.At))
+		if j.Waiting != "" && j.Running == 0 && j.Place <= 1 { // the others wait for that one
+			rows = append(rows, cells("  waiting: "+names.Replace(j.Waiting)))
+		}
 		failures := s.Failures[j.Job.String()]
 		for _, f := range failures[:min(len(failures), maxFailuresShown)] {
 			rows = append(rows, failureRow(f, names))
@@ -47,7 +50,7 @@ func (m *model) jobRows() []row {
 	return rows
 }
 
-func jobRow(j api.JobStatus, now time.Time) row {
+func jobRow(j api.JobStatus, names render.Names, now time.Time) row {
 	since := "-"
 	if j.Started != nil {
 		since = cmp.Or(j.Finished, &now).Sub(*j.Started).Round(time.Second).String()
@@ -55,7 +58,8 @@ func jobRow(j api.JobStatus, now time.Time) row {
 	id := j.Job.String()
 	done, total, _ := render.JobProgress(j)
 	r := cells("..."+id[max(0, len(id)-8):], shorten(render.OrDash(j.Name)), render.JobState(j), render.JobFraction(j),
-		bar(done, total), fmt.Sprint(j.Running), fmt.Sprint(len(j.Workers)), since)
+		bar(done, total), fmt.Sprint(j.Running), fmt.Sprint(len(j.Workers)), since,
+		shorten(names.Short(j.Submitter)), shorten(render.JobWhere(j, names)), render.JobRunTime(j))
 	r.failed = j.State == protocol.StateFailed
 	return r
 }
@@ -68,19 +72,17 @@ func poolRow(p api.Pool, names render.Names, now time.Time) row {
 	if p.Total > 0 {
 		calls, progress = fmt.Sprintf("%d/%d", p.Done, p.Total), bar(int(p.Done), int(p.Total))
 	}
-	return cells("pool", shorten(p.Name+" from "+nameOf(p.Node, names)), state, calls, progress,
+	return cells("pool", shorten(p.Name+" from "+names.Short(p.Node)), state, calls, progress,
 		fmt.Sprint(min(int64(p.Workers), p.Pending)), fmt.Sprint(p.Workers), max(0, now.Sub(p.Started)).Round(time.Second).String())
 }
 
 func failureRow(f api.CommandFailure, names render.Names) row {
-	text := fmt.Sprintf("  failed: %s (%s on %s)", cmp.Or(f.Args, f.Command, "task "+f.Task), cmp.Or(f.Reason, "log lost"), nameOf(f.Worker, names))
+	text := fmt.Sprintf("  failed: %s (%s on %s)", cmp.Or(f.Args, f.Command, "task "+f.Task), cmp.Or(f.Reason, "log lost"), names.Short(f.Worker))
 	if f.Stderr != "" {
 		text += ": " + f.Stderr
 	}
 	return row{cells: []string{text}, failed: true}
 }
-
-func nameOf(id peer.ID, names render.Names) string { return cmp.Or(names[id], render.ShortID(id)) }
 
 func shorten(name string) string { return ansi.Truncate(render.Printable(name), maxNameWidth, "...") }
 

@@ -5,10 +5,12 @@
 package gpu
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -26,69 +28,109 @@ const (
 // amdVariables select AMD devices. HIP applies the second to those that the first leaves visible.
 var amdVariables = []string{"ROCR_VISIBLE_DEVICES", "HIP_VISIBLE_DEVICES"}
 
-// device is one line of nvidia-smi's output.
+// device is a card or a MIG partition.
 type device struct {
 	protocol.GPU
-	uuid string
+	card string // the index of the card
+	uuid string // and its UUID
 }
 
 // Detect returns the GPUs that this process may give to tasks. They are those that nvidia-smi
-// lists, restricted by CUDA_VISIBLE_DEVICES. Without nvidia-smi, they are those that this variable,
-// or one for AMD devices, names. A machine without GPUs is not an error.
+// lists, restricted by CUDA_VISIBLE_DEVICES. A card that has MIG partitions counts as those. Without
+// nvidia-smi, the GPUs are those that this variable, or one for AMD devices, names.
+//
+// An error describes devices that were left out, and the others are returned with it. A machine without
+// GPUs is not an error.
 func Detect(ctx context.Context, lookupEnv func(string) (string, bool)) ([]protocol.GPU, error) {
 	visible, restricted := lookupEnv(cudaVariable)
 	if restricted && len(parseVisible(visible)) == 0 {
 		return nil, nil
 	}
-	devices, err := query(ctx)
-	switch {
-	case errors.Is(err, exec.ErrNotFound):
+	// If one card has failed, nvidia-smi lists the others and exits with an error.
+	text, err := query(ctx, "--query-gpu=index,uuid,name,memory.total", "--format=csv,noheader,nounits")
+	if errors.Is(err, exec.ErrNotFound) {
 		return fromVariables(lookupEnv), nil
-	case err != nil:
+	}
+	devices, badLine := parseDevices(text)
+	if err = cmp.Or(badLine, err); len(devices) == 0 {
 		return nil, err
-	case restricted:
-		return selectVisible(devices, parseVisible(visible))
+	}
+	list, listErr := query(ctx, "-L")
+	devices, err = withPartitions(devices, list), cmp.Or(err, listErr)
+	if restricted {
+		var unknown error
+		devices, unknown = selectVisible(devices, parseVisible(visible))
+		err = errors.Join(err, unknown)
 	}
 	var gpus []protocol.GPU
 	for _, d := range devices[:min(len(devices), protocol.MaxGPUs)] {
 		gpus = append(gpus, d.GPU)
 	}
-	return gpus, nil
+	return gpus, err
 }
 
-func query(ctx context.Context) ([]device, error) {
+// query returns the standard output of nvidia-smi, where it also prints its errors.
+func query(ctx context.Context, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "nvidia-smi", "--query-gpu=index,uuid,name,memory.total", "--format=csv,noheader,nounits")
+	cmd := exec.CommandContext(ctx, "nvidia-smi", args...)
 	cmd.WaitDelay = time.Second
 	out, err := cmd.Output()
 	if err != nil {
-		reason, _, _ := strings.Cut(strings.TrimSpace(string(out)), "\n") // it prints errors on standard output
-		return nil, fmt.Errorf("running nvidia-smi: %w: %.200q", err, reason)
+		err = fmt.Errorf("running nvidia-smi %s: %w", args[0], err)
 	}
-	return parseDevices(string(out))
+	return string(out), err
 }
 
 // parseDevices parses lines such as "0, GPU-5c1e, NVIDIA A10, 23028". The memory is in MiB, and is
-// "[N/A]" for a device that shares the system's.
-func parseDevices(text string) ([]device, error) {
-	var devices []device
+// "[N/A]" for a device that shares the system's. The error names the first line that it skips.
+func parseDevices(text string) (devices []device, skipped error) {
 	for line := range strings.Lines(strings.TrimSpace(text)) {
 		fields := strings.Split(strings.TrimSpace(line), ",")
 		index, err := strconv.ParseUint(strings.TrimSpace(fields[0]), 10, 16)
-		if err != nil || len(fields) < 4 {
-			return nil, fmt.Errorf("nvidia-smi printed an unexpected line: %.200q", strings.TrimSpace(line))
+		if err != nil || len(fields) < 4 || strings.HasPrefix(strings.TrimSpace(fields[1]), "[") { // as in [Unknown Error]
+			skipped = cmp.Or(skipped, fmt.Errorf("nvidia-smi printed an unexpected line: %.200q", strings.TrimSpace(line)))
+			continue
 		}
 		last := len(fields) - 1
-		d := device{uuid: strings.TrimSpace(fields[1])}
-		d.ID = strconv.FormatUint(index, 10)
+		d := device{card: strconv.FormatUint(index, 10), uuid: strings.TrimSpace(fields[1])}
+		d.ID = d.card
 		d.Name = protocol.Cut(strings.ToValidUTF8(strings.TrimSpace(strings.Join(fields[2:last], ",")), "?"), protocol.MaxName)
 		if mebibytes, err := strconv.ParseUint(strings.TrimSpace(fields[last]), 10, 24); err == nil {
 			d.Memory = int64(mebibytes) << 20
 		}
 		devices = append(devices, d)
 	}
-	return devices, nil
+	return devices, skipped
+}
+
+// The output of nvidia-smi -L has a line such as "GPU 0: NVIDIA A100 (UUID: GPU-5c1e)" for each card, followed
+// by one such as "  MIG 3g.20gb Device 0: (UUID: MIG-7078)" for each of its partitions.
+var (
+	cardLine      = regexp.MustCompile(`^GPU (\d+):`)
+	partitionLine = regexp.MustCompile(`^\s+MIG ((?:\d+c\.)?\d+g\.(\d{1,4})gb\S{0,20})\s+Device\s+\d+: \(UUID: (MIG-[\w/-]{1,100})\)`)
+)
+
+// withPartitions replaces each card that has partitions by those. Their memory is what the name of their
+// profile says, in decimal units, which is a little less than they have.
+func withPartitions(cards []device, list string) (out []device) {
+	for _, card := range cards {
+		before, current := len(out), ""
+		for line := range strings.Lines(list) {
+			if m := cardLine.FindStringSubmatch(line); m != nil {
+				current = m[1]
+			} else if m := partitionLine.FindStringSubmatch(line); m != nil && current == card.card {
+				gigabytes, _ := strconv.ParseInt(m[2], 10, 64) // the pattern admits only numbers
+				part := card
+				part.GPU = protocol.GPU{ID: m[3], Name: protocol.Cut(card.Name+" MIG "+m[1], protocol.MaxName), Memory: gigabytes * 1e9}
+				out = append(out, part)
+			}
+		}
+		if len(out) == before {
+			out = append(out, card)
+		}
+	}
+	return out
 }
 
 // parseVisible returns the distinct IDs in the value of a *_VISIBLE_DEVICES variable. As in CUDA,
@@ -108,21 +150,21 @@ func parseVisible(value string) []string {
 	return ids
 }
 
-// selectVisible returns the devices that ids name by index or by a prefix of their UUID.
-func selectVisible(devices []device, ids []string) ([]protocol.GPU, error) {
-	var gpus []protocol.GPU
+// selectVisible returns the devices that ids name by index or by a prefix of their UUID. As in CUDA, an
+// unknown one ends the list, which the error reports.
+func selectVisible(devices []device, ids []string) (selected []device, err error) {
 	for _, id := range ids {
-		at := slices.IndexFunc(devices, func(d device) bool { return d.ID == id || strings.HasPrefix(d.uuid, id) })
-		switch {
-		case strings.HasPrefix(id, "MIG-"): // the query does not list the partitions of a device
-			gpus = append(gpus, protocol.GPU{ID: id})
-		case at < 0:
-			return nil, fmt.Errorf("%s names the device %s, which nvidia-smi does not list", cudaVariable, id)
-		case !slices.Contains(gpus, devices[at].GPU):
-			gpus = append(gpus, devices[at].GPU)
+		named := slices.DeleteFunc(slices.Clone(devices), func(d device) bool {
+			return d.card != id && !strings.HasPrefix(d.uuid, id) && !(strings.HasPrefix(id, "MIG-") && strings.HasPrefix(d.ID, id))
+		})
+		if len(named) == 0 && strings.HasPrefix(id, "MIG-") { // drivers accept two forms of a name, and list one
+			named = []device{{GPU: protocol.GPU{ID: id}}}
+		} else if len(named) == 0 {
+			return selected, fmt.Errorf("%s names the device %s, which nvidia-smi does not list", cudaVariable, id)
 		}
+		selected = append(selected, slices.DeleteFunc(named, func(d device) bool { return slices.Contains(selected, d) })...)
 	}
-	return gpus, nil
+	return selected, nil
 }
 
 // fromVariables returns the devices that the first variable that is set names. Their memory is
@@ -152,7 +194,7 @@ func IDs(gpus []protocol.GPU) []string {
 }
 
 // Env returns the variables, as NAME=VALUE, that restrict a process to devices of one node. It
-// returns nil if there are none, so that a task that requests no GPU sees what it always has.
+// returns nil if there are none; see Inherited.
 func Env(gpus []protocol.GPU) []string {
 	if len(gpus) == 0 {
 		return nil
@@ -163,4 +205,17 @@ func Env(gpus []protocol.GPU) []string {
 	}
 	// CUDA numbers the fastest device first by default, whereas nvidia-smi uses the bus order.
 	return []string{cudaVariable + "=" + ids, "CUDA_DEVICE_ORDER=PCI_BUS_ID"}
+}
+
+// Inherited returns the variables with which the owner has restricted this process, as NAME=VALUE. A task
+// that requests no GPU gets them, so that it sees no more devices than its node.
+func Inherited(lookupEnv func(string) (string, bool)) (env []string) {
+	for _, name := range append(slices.Clone(amdVariables), cudaVariable) {
+		if value, set := lookupEnv(name); set && name == cudaVariable {
+			env = append(env, Env([]protocol.GPU{{ID: value}})...)
+		} else if set {
+			env = append(env, name+"="+value)
+		}
+	}
+	return env
 }

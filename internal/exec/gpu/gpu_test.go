@@ -13,7 +13,24 @@ import (
 // There is no GPU in CI, so a script stands in for nvidia-smi.
 const threeDevices = `echo '0, GPU-aa11, NVIDIA A10, 23028'; echo '1, GPU-bb22, NVIDIA T4, 15360'; echo '2, GPU-cc33, Orin, 8, [N/A]'`
 
+const lostCard = `echo 'Unable to determine the device handle for GPU0000:01:00.0: Unknown Error'; echo '1, GPU-bb22, NVIDIA T4, 15360'; exit 15`
+
+const partitioned = `[ "$1" = -L ] || { echo '0, GPU-aa11, A100, 40960'; echo '1, GPU-bb22, NVIDIA T4, 15360'; exit; }
+echo 'GPU 0: A100 (UUID: GPU-aa11)
+  MIG 3g.20gb     Device  0: (UUID: MIG-1a-7078)
+  MIG 1g.5gb+me   Device  1: (UUID: MIG-2b-56e1)
+GPU 1: NVIDIA T4 (UUID: GPU-bb22)'`
+
+func TestInherited(t *testing.T) {
+	got := Inherited(func(name string) (string, bool) { return "1", name == cudaVariable })
+	if want := "CUDA_VISIBLE_DEVICES=1 CUDA_DEVICE_ORDER=PCI_BUS_ID"; strings.Join(got, " ") != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestDetect(t *testing.T) {
+	large := protocol.GPU{ID: "MIG-1a-7078", Name: "A100 MIG 3g.20gb", Memory: 20e9}
+	small := protocol.GPU{ID: "MIG-2b-56e1", Name: "A100 MIG 1g.5gb+me", Memory: 5e9}
 	a10, t4 := protocol.GPU{ID: "0", Name: "NVIDIA A10", Memory: 23028 << 20}, protocol.GPU{ID: "1", Name: "NVIDIA T4", Memory: 15360 << 20}
 	for _, c := range []struct {
 		name, script, env string
@@ -26,6 +43,10 @@ func TestDetect(t *testing.T) {
 		{name: "hidden", script: threeDevices, env: "CUDA_VISIBLE_DEVICES=-1"},
 		{name: "partition", script: threeDevices, env: "CUDA_VISIBLE_DEVICES=MIG-1f", want: []protocol.GPU{{ID: "MIG-1f"}}},
 		{name: "unknown device", script: threeDevices, env: "CUDA_VISIBLE_DEVICES=7", err: "names the device 7"},
+		{name: "an index too many", script: threeDevices, env: "CUDA_VISIBLE_DEVICES=1,3,0", want: []protocol.GPU{t4}, err: "names the device 3"},
+		{name: "a lost card", script: lostCard, want: []protocol.GPU{t4}, err: "Unable to determine"},
+		{name: "partitions", script: partitioned, want: []protocol.GPU{large, small, t4}},
+		{name: "a partitioned card", script: partitioned, env: "CUDA_VISIBLE_DEVICES=MIG-2b,0", want: []protocol.GPU{small, large}},
 		{name: "no driver", script: "echo 'NVIDIA-SMI has failed'; exit 9", err: "NVIDIA-SMI has failed"},
 		{name: "garbage", script: "echo hello", err: "unexpected line"},
 		{name: "AMD", env: "ROCR_VISIBLE_DEVICES=2,2", want: []protocol.GPU{{ID: "2", Variable: "ROCR_VISIBLE_DEVICES"}}},

@@ -66,11 +66,14 @@ type Command struct {
 	// earlier releases report a pattern as missing.
 	Patterns bool `cbor:"34,keyasint,omitempty"`
 
-	// Workers of earlier releases ignore the next three, so only scripts may set them; see
+	// Workers of earlier releases ignore the rest, so only scripts may set them; see
 	// protocol.Policy.Script.
 	Env      []string `cbor:"13,keyasint,omitempty"` // NAME=VALUE, in addition to the job's
 	ReturnAs []string `cbor:"14,keyasint,omitempty"` // if set, the names of Returns in the report
 	Script   string   `cbor:"15,keyasint,omitempty"` // the script that Command runs, relative to Dir
+	// Stdout and Stderr name files that get a copy of those streams, like Files. They may be one file.
+	Stdout string `cbor:"35,keyasint,omitempty"`
+	Stderr string `cbor:"36,keyasint,omitempty"`
 }
 
 // File is a file that is sent with a command or returned by it.
@@ -162,6 +165,8 @@ func (e *Command) Check() error {
 		return fmt.Errorf("the working directory %q is outside the task's directory", e.Dir)
 	case e.SetDepth < 0 || e.SetDepth > 0 && (!e.Nested() || e.SetDepth > strings.Count(e.Dir, "/")+1):
 		return errors.New("the job's file set is outside the task's directory")
+	case e.Stdout != "" && !Inside(e.Stdout) || e.Stderr != "" && !Inside(e.Stderr):
+		return errors.New("an output file is outside the task's directory")
 	case e.Grace < 0 || e.Grace > MaxGrace:
 		return fmt.Errorf("the grace period must be from 0 to %v", MaxGrace)
 	case e.Input < 0 || e.Timeout < 0 || e.Limit < 0:
@@ -236,3 +241,12 @@ func Identity(e *Command, contents [][32]byte, input [32]byte, context string) s
 // identityBytes is the length of the truncated SHA-256. Collisions are not adversarial here, and
 // job logs should stay readable.
 const identityBytes = 16
+
+// TimeLimit returns the longest that the given number of tries of a command can take, or 0 if there is no
+// limit below longest.
+func (e *Command) TimeLimit(tries int, longest time.Duration) time.Duration {
+	if tries = max(1, tries); e.Timeout <= 0 || min(e.Timeout, longest)+min(e.Grace, longest) > longest/time.Duration(tries) {
+		return 0
+	}
+	return time.Duration(tries) * (e.Timeout + e.Grace)
+}

@@ -55,6 +55,7 @@ func (s *server) runBatch(t *childTask) taskResult {
 			return failed(protocol.FailLoad, "%v", err)
 		}
 		r := s.runBatchCommand(t, e, in, w)
+		all.CPU += r.CPU
 		all.Peak, all.Retire, all.FailedCommands = max(all.Peak, r.Peak), all.Retire || r.Retire, all.FailedCommands+r.FailedCommands
 		all.OverMemory = all.OverMemory || r.OverMemory
 		if r.Kind != "" {
@@ -83,13 +84,21 @@ func (s *server) runBatchCommand(t *childTask, e *shellcmd.Command, in *bufio.Re
 	log := &shellcmd.Transcript{W: s.stderr, Command: e.Command}
 	var r taskResult
 	var terminated time.Time
-	if why := cannotRun(e, dir); why != "" {
+	why := cannotRun(e, dir)
+	files, err := s.openLogFiles(e)
+	if err != nil {
+		files, why = &logFiles{}, "cannot create its output file: "+strings.ToValidUTF8(err.Error(), "?")
+	}
+	if why != "" {
 		end.Exit, end.Reason = 1, why
 		if _, err := io.CopyN(io.Discard, in, e.Input); err != nil {
 			r = failed(protocol.FailHost, "reading the input: %v", err)
 		}
 	} else {
-		r, terminated = s.runShell(t, e, dir, in, w, log, &end)
+		r, terminated = s.runShell(t, e, dir, in, w, log, files, &end)
+	}
+	if err := files.close(); err != nil && r.Kind == "" {
+		return failed(protocol.FailHost, "writing the command's output file: %v", err)
 	}
 	if r.Kind != "" {
 		return r
@@ -159,7 +168,7 @@ func cannotRun(e *shellcmd.Command, dir string) string {
 
 // runShell runs a command and records in end how it exited. For the time, see command.terminated.
 func (s *server) runShell(t *childTask, e *shellcmd.Command, dir string, in io.Reader, w *shellcmd.ReportWriter,
-	log io.Writer, end *shellcmd.Outcome) (taskResult, time.Time) {
+	log io.Writer, files *logFiles, end *shellcmd.Outcome) (taskResult, time.Time) {
 	var printed atomic.Int64
 	var over sync.Once
 	full := make(chan struct{})
@@ -181,9 +190,9 @@ func (s *server) runShell(t *childTask, e *shellcmd.Command, dir string, in io.R
 		outLines, errLines := &lineWriter{w: log}, &lineWriter{w: log}
 		defer outLines.flush()
 		defer errLines.flush()
-		logged := redact.NewWriter(io.MultiWriter(stdout, outLines), t.spec.Redact)
+		logged := redact.NewWriter(io.MultiWriter(stdout, files[0].beside(outLines)), t.spec.Redact)
 		defer logged.Flush()
-		stdout, log = logged, errLines
+		stdout, log = logged, files[1].beside(errLines)
 	}
 	stderr := redact.NewWriter(io.MultiWriter(w.Stderr(), log), t.spec.Redact)
 	defer stderr.Flush()
@@ -225,5 +234,5 @@ func (s *server) runShell(t *childTask, e *shellcmd.Command, dir string, in io.R
 	default:
 		end.Exit = status.ExitStatus()
 	}
-	return taskResult{Peak: c.peak, Retire: !clean, OverMemory: c.killed.Kind == protocol.FailMemory}, c.terminated
+	return taskResult{Peak: c.peak, CPU: state.UserTime() + state.SystemTime(), Retire: !clean, OverMemory: c.killed.Kind == protocol.FailMemory}, c.terminated
 }

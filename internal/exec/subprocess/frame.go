@@ -100,6 +100,7 @@ type taskResult struct {
 	Signal         int               `cbor:"6,keyasint,omitempty"`
 	FailedCommands int               `cbor:"7,keyasint,omitempty"`  // shellcmd commands that failed
 	OverMemory     bool              `cbor:"14,keyasint,omitempty"` // one of them exceeded the memory limit
+	CPU            time.Duration     `cbor:"15,keyasint,omitempty"` // their processor time
 }
 
 // conn sends and receives frames. Any goroutine may send, but only one may receive.

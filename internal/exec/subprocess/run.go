@@ -125,6 +125,7 @@ type Report struct {
 	Log        []byte
 	Took       time.Duration // run time, excluding loading
 	PeakMemory int64         // bytes; for a command, the largest sample
+	CPUTime    time.Duration // of shellcmd commands and the processes that they waited for
 	// FailedCommands counts the shellcmd commands that failed. They do not fail the run.
 	FailedCommands int
 }

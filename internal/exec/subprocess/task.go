@@ -102,7 +102,7 @@ func (t *task) execute(ctx context.Context) (Report, error) {
 	t.cleanUp(<-fed)
 	report := Report{Log: t.log.Bytes(), Took: took}
 	if t.result != nil {
-		report.PeakMemory, report.FailedCommands = t.result.Peak, t.result.FailedCommands
+		report.PeakMemory, report.CPUTime, report.FailedCommands = t.result.Peak, t.result.CPU, t.result.FailedCommands
 	}
 	return report, t.err()
 }

@@ -162,6 +162,7 @@ func (t *running) start(ctx context.Context, p *protocol.Program, from seedInput
 	defer unshare()
 	report, err := runWatched(ctx, t.runSubprocess, run)
 	t.peak.Store(max(t.peak.Load(), report.PeakMemory))
+	t.cpu.Add(int64(report.CPUTime))
 	t.failedItems.Add(int64(report.FailedCommands))
 	return report.Log, t.orUnavailable(err)
 }

@@ -2,6 +2,8 @@ package task
 
 import (
 	"context"
+	"os"
+	"slices"
 
 	"github.com/meshnode/meshnode/internal/exec/gpu"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
@@ -22,7 +24,7 @@ func (r *Runner) Confine(run subprocess.Run, g Grant) subprocess.Run {
 	run.Disk = r.cfg.Disk
 	if run.Program.Kind == protocol.Exec { // a module must see the same environment on every node
 		run.GPUs = gpu.IDs(g.GPUs)
-		run.Env = append(run.Env[:len(run.Env):len(run.Env)], gpu.Env(g.GPUs)...)
+		run.Env = slices.Concat(gpu.Inherited(os.LookupEnv), run.Env, gpu.Env(g.GPUs)) // the last value of a name counts
 	}
 	return run
 }

@@ -172,6 +172,9 @@ func (r *Runner) Run(ctx context.Context, w Work) (Output, error) {
 	out, err := t.runAndWait(WithGPUs(ctx, w.Grant.GPUs))
 	if err == nil {
 		out.Outcome = protocol.Outcome{FailedItems: int(t.failedItems.Load()), Skipped: t.skipped, Read: t.bytesRead()}
+		if w.Manifest.Policy.Script && len(t.stage.Steps) > 0 { // they would make the receipts of short tasks much larger
+			out.Outcome.PeakMemory, out.Outcome.CPUTime = t.peak.Load(), time.Duration(t.cpu.Load())
+		}
 		out.Block, out.PeakMemory = t.put.block(out.Result), t.peak.Load()
 		out.Log, out.Took, out.Counters = t.log.Bytes(), time.Since(begin), t.counters.all()
 		return out, nil
@@ -234,6 +237,7 @@ type running struct {
 
 	secrets  []protocol.Secret
 	peak     atomic.Int64 // see Output.PeakMemory
+	cpu      atomic.Int64 // see protocol.Outcome.CPUTime
 	counters counters
 	tabs     tabs
 	attempt  int           // from 1; see runTries

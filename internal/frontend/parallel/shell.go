@@ -35,12 +35,22 @@ func (c *Command) Warnings(plainSh bool) []string {
 			"where an argument can run as shell code; remove the quotes, because arguments are quoted automatically",
 			cmp.Or(c.syntax.Whole, "{}")))
 	}
-	for _, b := range bashOnly {
-		if plainSh && b.pattern.MatchString(code) {
-			warnings = append(warnings, "commands run under sh, where "+b.name+" does not mean what it does in bash; add --shell bash")
+	for _, syntax := range BashOnly(code) {
+		if plainSh {
+			warnings = append(warnings, "commands run under sh, where "+syntax+" does not mean what it does in bash; add --shell bash")
 		}
 	}
 	return warnings
+}
+
+// BashOnly names the syntax in unquoted shell code that sh would misread.
+func BashOnly(code string) (names []string) {
+	for _, b := range bashOnly {
+		if b.pattern.MatchString(code) {
+			names = append(names, b.name)
+		}
+	}
+	return names
 }
 
 // masked returns the command with marker in place of every argument.

@@ -1,13 +1,16 @@
 package script
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
 	"path"
+	"regexp"
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/disk"
+	"github.com/meshnode/meshnode/internal/frontend/parallel"
 )
 
 const (
@@ -51,4 +54,18 @@ func interpreterOf(script string) (string, error) {
 		return "", fmt.Errorf("the script %s has Windows line endings (CRLF), which a shell cannot run; convert it with dos2unix", script)
 	}
 	return interpreter, nil
+}
+
+var comments = regexp.MustCompile(`(?m)(^|\s)#.*|'[^'\n]*'`)
+
+// warnBashOnly warns about bash syntax in a script that sh will run because it has no #! line.
+func warnBashOnly(script string, warn func(string)) {
+	const maxChecked = 1 << 20
+	text, _ := disk.ReadHead(script, maxChecked) // it has just been sent
+	if interpreters[path.Ext(script)] != "" || bytes.HasPrefix(text, []byte("#!")) || bytes.IndexByte(text, 0) >= 0 {
+		return
+	}
+	for _, syntax := range parallel.BashOnly(comments.ReplaceAllString(string(text), "$1")) {
+		warn(fmt.Sprintf("%s runs under sh, where %s does not mean what it does in bash; start it with the line #!/bin/bash", script, syntax))
+	}
 }

@@ -55,6 +55,9 @@ type Options struct {
 	Timeout   time.Duration
 	Grace     time.Duration // 0 means DefaultGrace
 	Output    int64         // limit of one task's output; 0 means no limit
+	Flat      bool          // the tasks of an array return their files into one directory
+	// Adapt, if set, may change the command of each task. The files that it names as Stdout and Stderr are returned.
+	Adapt func(e *shellcmd.Command, task int)
 	// Spec holds the job's other settings, such as its name, environment and requirements.
 	Spec api.JobSpec
 }
@@ -111,9 +114,12 @@ func Build(o Options, set bundlefile.Writer, warn func(string)) (*Job, error) {
 		return nil, err
 	}
 	warnUnsent(o, &e, packed, warn)
+	if !o.IsCommand {
+		warnBashOnly(o.Words[0], warn)
+	}
 	job := &Job{Spec: jobSpec(o, e.Command), packed: packed, dir: e.Dir}
 	stage := &job.Spec.Stages[0]
-	job.Spec.FileSet = b.FileSet
+	job.Spec.FileSet, job.Spec.Policy.TimeLimit = b.FileSet, e.TimeLimit(o.Spec.Policy.Tries, MaxRunTime)
 	for i := range max(1, len(o.Array.Indexes)) {
 		own := task(o, e, i)
 		if err := cmp.Or(own.Check(), b.Seal(&own, packed)); err != nil {
@@ -156,12 +162,21 @@ func task(o Options, e shellcmd.Command, i int) shellcmd.Command {
 		e.Env = []string{shellcmd.ArrayIndexVar + "=" + index}
 		e.Label = "index " + index
 		e.Command += " # index " + index // logs and errors show the command
-		if slices.ContainsFunc(o.Returns, func(name string) bool { return !strings.Contains(name, placeholder) }) {
+		if !o.Flat && slices.ContainsFunc(o.Returns, func(name string) bool { return !strings.Contains(name, placeholder) }) {
 			dir = e.TaskDir()
 		}
 	}
-	e.Returns, e.Patterns = nil, len(o.Returns) > 0
-	for _, name := range o.Returns {
+	if o.Adapt != nil {
+		o.Adapt(&e, i)
+	}
+	names := slices.Clip(o.Returns)
+	for _, log := range []string{e.Stdout, e.Stderr} {
+		if log != "" && !slices.Contains(names, ".") {
+			names = append(names, strings.TrimPrefix(log, e.Dir+"/"))
+		}
+	}
+	e.Returns, e.Patterns = nil, len(names) > 0
+	for _, name := range names {
 		if name = strings.ReplaceAll(name, placeholder, index); path.Clean(name) == "." {
 			name = shellcmd.Everything
 		}

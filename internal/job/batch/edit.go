@@ -30,6 +30,7 @@ type edit struct {
 	job     *job
 	put     storage.Putter
 	timeout time.Duration
+	limit   time.Duration           // see protocol.Policy.TimeLimit; apply sets it
 	files   map[string]*replacement // by the name that the commands use
 	set     protocol.CID            // the job's file set with those replaced, if it has one
 }
@@ -202,6 +203,7 @@ func (e *edit) inputs(ctx context.Context, tasks []int) (protocol.CID, [][]stora
 func (e *edit) apply(in *input) (body []storage.Piece) {
 	c := in.command
 	c.Timeout = cmp.Or(e.timeout, c.Timeout)
+	e.limit = c.TimeLimit(e.job.manifest.Policy.Tries, protocol.MaxLife)
 	byPath := map[string]*replacement{}
 	for name, r := range e.files {
 		byPath[path.Join(c.Dir, name)] = r

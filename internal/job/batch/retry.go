@@ -75,6 +75,9 @@ func (s *Service) retry(ctx context.Context, j *job, spec api.RetrySpec) (api.Re
 	if m.After = spec.After; len(m.After) == 0 {
 		m.After, gone = s.remainingDependencies(ctx, j)
 	}
+	if spec.Timeout > 0 && m.Policy.Script {
+		m.Policy.TimeLimit = edit.limit
+	}
 	if spec.Memory > 0 {
 		m.Limits.Memory, m.Limits.Elastic, m.Require.Memory = spec.Memory, false, spec.Memory
 	}

@@ -84,6 +84,7 @@ func (c *Client) Logs(ctx context.Context, job protocol.CID, each func(api.LogEn
 		err := each(api.LogEntry{
 			Task: r.Task.String(), Stage: r.Stage, Worker: r.Worker, Took: r.Took, Failed: r.Failed, Interrupted: r.Interrupted,
 			Log: c.Log(ctx, r), CommandsFailed: r.Outcome().FailedItems, Unavailable: r.Unavailable,
+			PeakMemory: r.Outcome().PeakMemory, CPUTime: r.Outcome().CPUTime,
 		})
 		if err != nil {
 			return err
@@ -139,7 +140,7 @@ func sumCounters(runs []protocol.TaskRun) []api.Counter {
 			continue
 		}
 		for _, c := range r.Counters {
-			if c == protocol.BytesRead(c.N) {
+			if c.IsMeasure() {
 				continue // the worker added it, not a program
 			}
 			name := api.Counter{Group: c.Group, Name: c.Name}

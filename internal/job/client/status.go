@@ -226,7 +226,7 @@ func (c *Client) serveStatus(ctx context.Context, _ peer.ID, q *protocol.JobRef)
 }
 
 // merge combines two views of a job, of which the first may be nil. The more advanced view wins,
-// except that only the acting coordinator knows why nothing is running, and that either may know of a
+// except that only the acting coordinator knows its place and why nothing is running, and that either may know of a
 // removal.
 func merge(a, b *protocol.JobState) *protocol.JobState {
 	if a == nil {
@@ -239,6 +239,10 @@ func merge(a, b *protocol.JobState) *protocol.JobState {
 		out := *a
 		out.Removal = b.Removal
 		return &out
+	}
+	if a.Place == 0 && b.Place > 0 && !a.State.Ended() {
+		out := *a
+		out.Place, a = b.Place, &out
 	}
 	if a.Waiting != "" || b.Waiting == "" || a.State.Ended() {
 		return a
@@ -278,6 +282,7 @@ func statusOf(s protocol.JobState) api.JobStatus {
 		CopiesWanted: s.Wanted, Mode: s.Mode, Require: s.Require, Region: s.Region,
 		Commands: s.Errands, RetryOf: s.RetryOf, CommandsFailed: s.Unwell, CommandsDone: s.CommandsDone,
 		Items: s.Items, ItemsDone: s.ItemsDone, Uncommitted: s.Uncommitted, CommitError: s.CommitError,
+		Place: s.Place, Nodes: s.Nodes, RunTime: s.RunTime, PeakMemory: s.PeakMemory, CPUTime: s.CPUTime,
 		Started: optional(s.Started), Finished: optional(s.Finished), RunUntil: optional(s.RunUntil),
 	}
 	if s.Errands && s.CommandsDone == 0 { // coordinators of earlier releases do not report it

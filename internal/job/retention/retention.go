@@ -139,7 +139,7 @@ func (j jobData) items() (needed []scheduler.Item, obsolete []protocol.CID) {
 	// The data stage produces the parts of the result. Later stages only link them, so their results
 	// are held as single blocks, unless one is identical to a part.
 	data := scheduler.DataStage(m)
-	hasResult := j.summary == nil || j.summary.End == protocol.Final || m.Items > 0
+	hasResult := j.summary == nil || j.summary.End == protocol.Final || keepsFinished(m)
 	results := func(item scheduler.Item, stages func(stage int) bool) {
 		for _, r := range j.records.Receipts {
 			if stages(r.Body.Task.Stage) {
@@ -176,9 +176,12 @@ func (j jobData) items() (needed []scheduler.Item, obsolete []protocol.CID) {
 	return needed, obsolete
 }
 
+// keepsFinished reports whether a job that fails or is canceled keeps the results of its finished tasks.
+// Scripts and items are costly, and a retry computes only the others.
+func keepsFinished(m *protocol.Manifest) bool { return m.Items > 0 || m.Policy.Script }
+
 // Keep implements repair.Retention. Until a job is released, this node keeps its inputs and all its
-// results. After that, it keeps only the job's outcome and record. The finished items of a job that
-// failed or was canceled stay too, because a retry computes only the others. Of a removed job
+// results. After that, it keeps only the job's outcome and record; but see keepsFinished. Of a removed job
 // only the manifest stays, without which its ledger could not be loaded.
 func (p *Policy) Keep(ctx context.Context, job protocol.CID, kept *storage.Kept) error {
 	if p.Summary(ctx, job).Removed() {
@@ -197,7 +200,7 @@ func (p *Policy) Keep(ctx context.Context, job protocol.CID, kept *storage.Kept)
 	case m != nil && m.Record.Defined():
 		kept.Roots = append(kept.Roots, m.Record)
 	}
-	if !released || outcome.Memoized || m != nil && m.Items > 0 && len(outcome.Parts) == 0 {
+	if !released || outcome.Memoized || m != nil && keepsFinished(m) && len(outcome.Parts) == 0 {
 		for _, r := range records.Receipts {
 			kept.Roots = append(kept.Roots, r.Body.Result)
 		}

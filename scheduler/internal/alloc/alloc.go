@@ -142,16 +142,23 @@ func (p *Pool) Earmark(r Request) bool {
 	return ok
 }
 
-// Covers reports whether the release of g alone would satisfy r.
-func (p *Pool) Covers(g Grant, r Request) bool {
-	suitable := 0
-	for _, s := range g.shares {
-		if need, ok := p.shareOf(r, s.device); ok && need.Milli <= s.Milli && need.Memory <= s.Memory {
-			suitable++
-		}
+// Admits reports whether all of a grant is free, including the devices that it names.
+func (p *Pool) Admits(g Grant) bool {
+	return g.Memory <= p.FreeMemory() && p.hasAmounts(g.resources) && !slices.ContainsFunc(g.shares, p.lacksShare)
+}
+
+// Lacks names the first resource of which too little is free for r, or returns "".
+func (p *Pool) Lacks(r Request) string {
+	if _, found := p.findShares(r); !found {
+		return "GPUs"
 	}
-	return g.Memory >= r.Memory && suitable >= r.GPUs() &&
-		!slices.ContainsFunc(r.Resources, func(a protocol.Amount) bool { return AmountOf(g.resources, a.Name) < a.N })
+	if at := slices.IndexFunc(r.Resources, func(a protocol.Amount) bool { return p.free(a.Name) < a.N }); at >= 0 {
+		return r.Resources[at].Name
+	}
+	if r.Memory > p.FreeMemory() {
+		return "memory"
+	}
+	return ""
 }
 
 // Blocks reports whether g holds some of a resource that r lacks.

@@ -140,10 +140,9 @@ func TestNothingIsOversubscribed(t *testing.T) {
 				}
 				i := rapid.IntRange(0, len(holders)-1).Draw(t, "holder")
 				r := requests.Draw(t, "waiting")
-				covered := p.Covers(holders[i].grant, r)
 				p.Release(holders[i].grant)
-				if _, ok := p.Find(r); covered && !ok {
-					t.Fatalf("%+v covers %+v, which does not fit after the release", holders[i], r)
+				if g, ok := p.Find(r); ok != (p.Lacks(r) == "") || !p.Admits(g) || !p.Admits(holders[i].grant) {
+					t.Fatalf("Find reports %v for %+v, which lacks %q; or a free grant is not admitted", ok, r, p.Lacks(r))
 				}
 				holders = slices.Delete(holders, i, i+1)
 			},

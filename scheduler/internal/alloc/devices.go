@@ -62,10 +62,7 @@ func (p *Pool) findShares(r Request) ([]share, bool) {
 	if n == 0 {
 		return nil, true
 	}
-	free := slices.DeleteFunc(p.suitable(r), func(s share) bool {
-		used := p.used.GPUs[s.device]
-		return used.Milli+s.Milli > protocol.WholeGPU || s.Memory > p.has.GPUs[s.device].Memory-used.Memory
-	})
+	free := slices.DeleteFunc(p.suitable(r), p.lacksShare)
 	if len(free) < n {
 		return nil, false
 	}
@@ -75,6 +72,11 @@ func (p *Pool) findShares(r Request) ([]share, bool) {
 	free = free[:n]
 	slices.SortFunc(free, func(a, b share) int { return cmp.Compare(a.device, b.device) })
 	return free, true
+}
+
+func (p *Pool) lacksShare(s share) bool {
+	used := p.used.GPUs[s.device]
+	return used.Milli+s.Milli > protocol.WholeGPU || s.Memory > p.has.GPUs[s.device].Memory-used.Memory
 }
 
 // closeDevices marks the least used devices that suit r as full.

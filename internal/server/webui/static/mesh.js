@@ -177,15 +177,16 @@ const meanings = { provisional: 'The result is ready and is being replicated' };
 export function pill(j) {
   const waits = j.waiting && !j.running && !ended(j);
   return [h('span', { class: 'pill ' + (waits ? 'waits' : j.state), title: waits ? j.waiting : meanings[j.state] },
-    (waits ? '!' : marks[j.state] || '') + ' ' + (waits ? 'waiting' : j.state)),
+    (waits ? '!' : marks[j.state] || '') + ' ' + (waits ? 'waiting' + (j.place ? ', place ' + number(j.place) : '') : j.state)),
   j.commands_failed > 0 && [' ', h('span', { class: 'pill failed' }, '✕ ' + count(j.commands_failed, j.items ? 'item' : 'command') + ' failed')]];
 }
 
 export function progress(j) {
+  const [done, total] = j.items ? [j.items_done || 0, j.items] : j.commands ? [j.commands_done, j.parts] : [j.done, j.total];
   return h('div', { class: 'progress' },
-    h('div', { class: 'bar ' + j.state, role: 'progressbar', 'aria-label': 'tasks done', 'aria-valuemin': '0', 'aria-valuemax': String(j.total), 'aria-valuenow': String(j.done) },
-      h('i', { class: 'done', style: { width: percent(j.done - j.commands_failed, j.total) + '%' } }),
-      j.commands_failed > 0 && h('i', { class: 'broken', style: { width: percent(j.commands_failed, j.total) + '%' } }),
-      h('i', { class: 'running', style: { width: percent(j.running, j.total) + '%' } })),
-    h('span', null, j.items ? number(j.items_done || 0) + ' of ' + number(j.items) : j.commands ? number(j.commands_done) + ' of ' + number(j.parts) : number(j.done) + ' of ' + number(j.total)));
+    h('div', { class: 'bar ' + j.state, role: 'progressbar', 'aria-label': 'tasks done', 'aria-valuemin': '0', 'aria-valuemax': String(total), 'aria-valuenow': String(done) },
+      h('i', { class: 'done', style: { width: percent(done - j.commands_failed, total) + '%' } }),
+      j.commands_failed > 0 && h('i', { class: 'broken', style: { width: percent(j.commands_failed, total) + '%' } }),
+      h('i', { class: 'running', style: { width: percent(j.running, total) + '%' } })),
+    h('span', null, number(done) + ' of ' + number(total)));
 }

@@ -1,0 +1,236 @@
+package sbatch
+
+import (
+	"cmp"
+	"embed"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math/rand/v2"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/frontend/script"
+	"github.com/meshnode/meshnode/internal/quantity"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// shims has the files that a task gets in shimDir: start, which its shell reads first, and srun.
+//
+//go:embed shims
+var shims embed.FS
+
+const shimDir = ".meshnode-slurm"
+
+// The working directory is sent only within these limits, unless the user names it.
+const (
+	maxSharedBytes = 1 << 30
+	maxSharedFiles = 20_000
+)
+
+// job is what Slurm would know about a job.
+type job struct {
+	id             int // of its first task; the others count up from it
+	name, user     string
+	indexes        []int // of an array
+	tasks          int   // the processes that srun starts
+	stdout, stderr string
+	env            []string
+}
+
+func newJob(r *request, o *script.Options) *job {
+	// Scripts use the ID in file names and arithmetic, so it must be a number that rarely repeats.
+	const firstID, ids = 100_000_000, 800_000_000
+	j := &job{
+		id: firstID + rand.IntN(ids), name: cmp.Or(o.Spec.Name, path.Base(o.Words[0])), user: cmp.Or(os.Getenv("USER"), "user"),
+		indexes: o.Array.Indexes, tasks: max(1, r.tasks),
+	}
+	j.name = strings.ToValidUTF8(j.name, "?")
+	set := func(value any, names ...string) {
+		for _, name := range names {
+			j.env = append(j.env, fmt.Sprintf("SLURM_%s=%v", name, value))
+		}
+	}
+	slots := max(1, o.Spec.Require.Cores)
+	set(j.name, "JOB_NAME")
+	set(j.user, "JOB_USER")
+	set(1, "JOB_NUM_NODES", "NNODES")
+	set(0, "PROCID", "LOCALID", "NODEID")
+	set(j.tasks, "NTASKS", "NPROCS", "TASKS_PER_NODE")
+	set(max(1, slots/j.tasks), "CPUS_PER_TASK")
+	set(slots, "CPUS_ON_NODE", "JOB_CPUS_PER_NODE")
+	if r.tasksPerNode > 0 {
+		set(r.tasksPerNode, "NTASKS_PER_NODE")
+	}
+	if o.Spec.Memory > 0 {
+		set(o.Spec.Memory>>20, "MEM_PER_NODE")
+		set(o.Spec.Memory>>20/int64(slots), "MEM_PER_CPU")
+	}
+	if gpus := o.Spec.Require.MilliGPUs / protocol.WholeGPU; gpus > 0 {
+		set(gpus, "GPUS", "GPUS_ON_NODE")
+	}
+	if n := len(j.indexes); n > 0 {
+		set(j.id, "ARRAY_JOB_ID")
+		set(n, "ARRAY_TASK_COUNT")
+		set(j.indexes[0], "ARRAY_TASK_MIN")
+		set(j.indexes[n-1], "ARRAY_TASK_MAX")
+		set(stepOf(j.indexes), "ARRAY_TASK_STEP")
+	}
+	return j
+}
+
+// stepOf returns the distance between the indexes if it is constant, and otherwise 1.
+func stepOf(indexes []int) int {
+	step := 1
+	for i := 1; i < len(indexes); i++ {
+		if i > 1 && indexes[i]-indexes[i-1] != step {
+			return 1
+		}
+		step = indexes[i] - indexes[i-1]
+	}
+	return step
+}
+
+// install makes the job's tasks look as they do under Slurm.
+func (t *Translation) install(j *job, o *script.Options) (err error) {
+	if t.shims, err = os.MkdirTemp("", "meshnode-sbatch-"); err != nil {
+		return err
+	}
+	files, _ := fs.Sub(shims, "shims") // the name is valid
+	dir := filepath.Join(t.shims, shimDir)
+	if err := cmp.Or(os.CopyFS(dir, files), os.Chmod(filepath.Join(dir, "srun"), 0o755)); err != nil {
+		t.Close()
+		return err
+	}
+	o.Files = append(slices.Clip(o.Files), t.shims+"/./"+shimDir)
+	o.Spec.Env, o.Adapt = withDefaults(o.Spec.Env, append(j.env, "USER="+j.user)...), j.adapt
+	return nil
+}
+
+// adapt implements script.Options.Adapt.
+func (j *job) adapt(e *shellcmd.Command, task int) {
+	id := strconv.Itoa(j.id + task)
+	e.Command = ". ./" + shimDir + "/start; " + e.Command
+	if e.Env = append(slices.Clip(e.Env), "SLURM_JOB_ID="+id, "SLURM_JOBID="+id); len(j.indexes) > 0 {
+		e.Env = append(e.Env, "SLURM_ARRAY_TASK_ID="+strconv.Itoa(j.indexes[task]))
+	}
+	if j.stdout != "" {
+		e.Stdout = path.Join(e.Dir, j.expand(j.stdout, task))
+	}
+	if j.stderr != "" {
+		e.Stderr = path.Join(e.Dir, j.expand(j.stderr, task))
+	}
+}
+
+// nameLogs sets the patterns of the files that get the script's output.
+func (t *Translation) nameLogs(r *request, j *job) {
+	stdout := cmp.Or(r.stdout, "slurm-%j.out")
+	if r.stdout == "" && len(j.indexes) > 0 {
+		stdout = "slurm-%A_%a.out"
+	}
+	inside := func(pattern string) string {
+		switch name := path.Clean(j.expand(pattern, 0)); {
+		case pattern == os.DevNull:
+			return ""
+		case shellcmd.Inside(name) && utf8.ValidString(name):
+			return pattern
+		}
+		base := strings.ToValidUTF8(path.Base(pattern), "_")
+		t.problemf("the output file %s is not below the working directory, so it becomes %s", pattern, base)
+		return base
+	}
+	if j.stdout = inside(stdout); r.stderr == "" || r.stderr == stdout {
+		j.stderr = j.stdout
+	} else {
+		j.stderr = inside(r.stderr)
+	}
+}
+
+var replacement = regexp.MustCompile(`%(\d{0,2})([%AajJNnstux])`)
+
+// expand returns the name of a task's output file.
+func (j *job) expand(pattern string, task int) string {
+	if strings.Contains(pattern, `\`) { // which turns the replacements off
+		return strings.ReplaceAll(pattern, `\`, "")
+	}
+	const noIndex, maxWidth = 4294967294, 10 // as in Slurm
+	return replacement.ReplaceAllStringFunc(pattern, func(symbol string) string {
+		letter, number := symbol[len(symbol)-1], int64(0)
+		width, _ := strconv.Atoi(symbol[1 : len(symbol)-1]) // 0 if it is absent
+		if text, isText := map[byte]string{'%': "%", 'N': "node", 's': "batch", 'u': j.user, 'x': j.name}[letter]; isText {
+			return text
+		}
+		switch {
+		case letter == 'A':
+			number = int64(j.id)
+		case letter == 'j' || letter == 'J':
+			number = int64(j.id + task)
+		case letter == 'a' && len(j.indexes) > 0:
+			number = int64(j.indexes[task])
+		case letter == 'a':
+			number = noIndex
+		}
+		return fmt.Sprintf("%0*d", min(width, maxWidth), number)
+	})
+}
+
+// shareDirectory stands in for a shared file system, as far as the user has not named the files.
+func (t *Translation) shareDirectory(o *script.Options) {
+	if len(o.Returns) == 0 {
+		o.Returns = []string{"."}
+	}
+	if o.Flat = true; len(o.Files) > 0 {
+		return
+	}
+	names, size, err := measureDirectory()
+	if err != nil {
+		t.problemf("the working directory is not sent, because %v; name the script's inputs with --file", err)
+		return
+	}
+	o.Files = names
+	t.Notes = append(t.Notes, fmt.Sprintf("sending the working directory (%s), except for the hidden names in it; "+
+		"to send less, name the inputs with --file", quantity.FormatBytes(size)))
+}
+
+// measureDirectory returns the visible entries of the working directory and their total size, or why they
+// should not be sent unasked.
+func measureDirectory() (names []string, size int64, err error) {
+	here, _ := os.Stat(".") // the walk reports the error
+	if home, err := os.Stat(os.Getenv("HOME")); err == nil && os.SameFile(here, home) {
+		return nil, 0, errors.New("it is your home")
+	}
+	files := 0
+	err = filepath.WalkDir(".", func(name string, entry fs.DirEntry, err error) error {
+		isTop := name != "." && !strings.Contains(name, "/")
+		switch {
+		case err != nil:
+			return err
+		case isTop && name[0] == '.' && entry.IsDir():
+			return fs.SkipDir
+		case isTop && name[0] == '.':
+			return nil
+		}
+		info, err := os.Stat(name)
+		if err != nil || !info.IsDir() && !info.Mode().IsRegular() {
+			return nil // a dangling link or a special file
+		}
+		if isTop {
+			names = append(names, name)
+		}
+		if files++; !info.IsDir() {
+			size += info.Size()
+		}
+		if size > maxSharedBytes || files > maxSharedFiles {
+			return fmt.Errorf("it has more than %s or %d files", quantity.FormatBytes(maxSharedBytes), maxSharedFiles)
+		}
+		return nil
+	})
+	return names, size, err
+}

@@ -1,0 +1,178 @@
+package sbatch
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/meshnode/meshnode/internal/frontend/script"
+)
+
+// request is what the directives of a script ask for.
+type request struct {
+	name              string
+	array             script.Array
+	tasks, cpus       int // the processes that srun starts, and the CPUs of each; 0 if not given
+	tasksPerNode      int
+	memory, cpuMemory int64 // in all, or for each CPU
+	gpus, taskGPUs    int   // in all, or for each process
+	timeout           time.Duration
+	after             []string
+	exported          []string // NAME or NAME=VALUE
+	stdout, stderr    string   // patterns of file names
+}
+
+// options holds the handler of each option that changes what a script does. An error says why the option
+// cannot be honored. Any other option only concerns a cluster's accounts, mail or hardware.
+var options = map[string]func(r *request, value string) error{
+	"job-name":        func(r *request, v string) error { r.name = v; return nil },
+	"array":           func(r *request, v string) (err error) { r.array, err = script.ParseArray(v); return err },
+	"ntasks":          func(r *request, v string) (err error) { r.tasks, err = parseCount(v); return err },
+	"ntasks-per-node": func(r *request, v string) (err error) { r.tasksPerNode, err = parseCount(v); return err },
+	"cpus-per-task":   func(r *request, v string) (err error) { r.cpus, err = parseCount(v); return err },
+	"mem":             func(r *request, v string) (err error) { r.memory, err = parseMemory(v); return err },
+	"mem-per-cpu":     func(r *request, v string) (err error) { r.cpuMemory, err = parseMemory(v); return err },
+	"gpus":            func(r *request, v string) (err error) { r.gpus, err = parseGPUs(v); return err },
+	"gpus-per-node":   func(r *request, v string) (err error) { r.gpus, err = parseGPUs(v); return err },
+	"gpus-per-task":   func(r *request, v string) (err error) { r.taskGPUs, err = parseGPUs(v); return err },
+	"time":            func(r *request, v string) (err error) { r.timeout, err = parseTime(v); return err },
+	"output":          func(r *request, v string) error { r.stdout = v; return nil },
+	"error":           func(r *request, v string) error { r.stderr = v; return nil },
+	"gres":            (*request).setResources,
+	"dependency":      (*request).setDependencies,
+	"export":          (*request).setExports,
+	"nodes":           unless(`^1(-\d+)?$`, "a script runs on one node"),
+	"chdir":           unless(`^\./?$`, "a script starts in a copy of the directory in which you submit it"),
+	"open-mode":       unless(`^truncate$`, "the output file is replaced"),
+	"begin":           unless(`^now$`, "the job starts as soon as there is room"),
+	"input":           unless(`^/dev/null$`, "standard input is empty"),
+	"hold":            never("the job starts as soon as there is room"),
+	"signal":          never("the only signal is SIGTERM at the time limit; see --grace"),
+	"no-requeue":      never("the script runs again if its node is lost"),
+}
+
+// unless returns the handler of an option of which only the matching values can be honored.
+func unless(pattern, why string) func(*request, string) error {
+	honored := regexp.MustCompile(pattern)
+	return func(_ *request, value string) error {
+		if honored.MatchString(value) {
+			return nil
+		}
+		return errors.New(why)
+	}
+}
+
+func never(why string) func(*request, string) error {
+	return func(*request, string) error { return errors.New(why) }
+}
+
+func parseCount(text string) (int, error) {
+	n, err := strconv.ParseUint(text, 10, 15)
+	if err != nil || n == 0 {
+		return 0, errors.New("it is not a number from 1 to 32767")
+	}
+	return int(n), nil
+}
+
+var memorySize = regexp.MustCompile(`^(\d{1,9})(?:([KMGT])I?B?)?$`)
+
+// parseMemory parses a size, whose default unit is the mebibyte. For 0, which means a whole node, it
+// returns 0.
+func parseMemory(text string) (int64, error) {
+	m := memorySize.FindStringSubmatch(strings.ToUpper(text))
+	if m == nil {
+		return 0, errors.New("it is not a size such as 500M or 4G")
+	}
+	n, _ := strconv.ParseInt(m[1], 10, 64) // the pattern admits only numbers
+	const largest = 1 << 47                // more than any node has, and safe to multiply by a count
+	shift := map[string]int{"K": 10, "": 20, "M": 20, "G": 30, "T": 40}[m[2]]
+	return min(n, largest>>shift) << shift, nil
+}
+
+// parseGPUs parses [TYPE:]COUNT. Any type of GPU will do.
+func parseGPUs(text string) (int, error) {
+	if text = text[strings.LastIndex(text, ":")+1:]; text == "0" {
+		return 0, nil
+	}
+	return parseCount(text)
+}
+
+var timeLimit = regexp.MustCompile(`^(?:(\d{1,4})-)?(\d{1,6})(?::(\d{1,6}))?(?::(\d{1,6}))?$`)
+
+// parseTime parses M, M:S, H:M:S, D-H, D-H:M and D-H:M:S. It returns 0 for no limit.
+func parseTime(text string) (limit time.Duration, err error) {
+	if strings.EqualFold(text, "UNLIMITED") || strings.EqualFold(text, "INFINITE") {
+		return 0, nil
+	}
+	m := timeLimit.FindStringSubmatch(text)
+	if m == nil {
+		return 0, errors.New("it is not a time such as 30, 2:00:00 or 1-12")
+	}
+	units := []time.Duration{24 * time.Hour, time.Hour, time.Minute, time.Second}
+	if m[1] == "" && m[4] == "" {
+		units = []time.Duration{0, time.Minute, time.Second, 0}
+	}
+	for i, unit := range units {
+		n, _ := strconv.Atoi(m[i+1]) // an absent part is 0
+		limit += time.Duration(n) * unit
+	}
+	return limit, nil
+}
+
+// setResources handles a list of gpu[:TYPE][:COUNT].
+func (r *request) setResources(list string) (err error) {
+	r.gpus = 0
+	for item := range strings.SplitSeq(list, ",") {
+		name, rest, _ := strings.Cut(strings.TrimPrefix(item, "gres/"), ":")
+		if name != "gpu" {
+			err = fmt.Errorf("only GPUs are known; for %s, use --resource", name)
+		} else if n, noCount := parseGPUs(rest); noCount == nil {
+			r.gpus += n
+		} else {
+			r.gpus++
+		}
+	}
+	return err
+}
+
+var slurmID = regexp.MustCompile(`^\d+(_\d+)?$`)
+
+// setDependencies handles a list of TYPE:JOB[:JOB...], in which a job has the name or the ID that it has here.
+func (r *request) setDependencies(list string) (err error) {
+	if r.after = nil; strings.Contains(list, "?") {
+		return errors.New("a job cannot wait for just one of several others, so this one waits for none")
+	}
+	for item := range strings.SplitSeq(list, ",") {
+		kind, jobs, _ := strings.Cut(item, ":")
+		switch kind {
+		case "afterok", "aftercorr":
+		case "after", "afterany":
+			err = errors.New("the job starts only if the others succeed")
+		default:
+			err = fmt.Errorf("the job does not wait for %s; only afterok is supported", kind)
+			continue
+		}
+		for job := range strings.SplitSeq(jobs, ":") {
+			if slurmID.MatchString(job) || strings.HasPrefix(job, "$") {
+				err = fmt.Errorf("%s is not a job of this mesh, so nothing waits for it; give a job's name, or use --after", job)
+			} else {
+				r.after = append(r.after, job)
+			}
+		}
+	}
+	return err
+}
+
+// setExports handles a list of variables. Even with ALL, only those that it names are sent.
+func (r *request) setExports(list string) error {
+	r.exported = nil
+	for item := range strings.SplitSeq(list, ",") {
+		if upper := strings.ToUpper(item); upper != "ALL" && upper != "NONE" && upper != "NIL" {
+			r.exported = append(r.exported, item)
+		}
+	}
+	return nil
+}

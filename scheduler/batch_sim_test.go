@@ -1,0 +1,348 @@
+package scheduler
+
+import (
+	"container/heap"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// batchSim runs many jobs of scripts on the real coordinators and workers, in virtual time. Each job has
+// one coordinator, and the only faults are lost messages and silent coordinators.
+type batchSim struct {
+	*sim    // for its clock and its events
+	t       *testing.T
+	nodes   []Node
+	workers map[peer.ID]*Worker
+	jobs    map[protocol.CID]*batchJob
+	open    []*batchJob // in the order of submission
+	loss    float64
+	mute    peer.ID // a coordinator that neither sends nor receives
+	offers  int
+}
+
+// batchJob is a script, or an array of them.
+type batchJob struct {
+	by            peer.ID // the default is "ann"
+	slots, tasks  int     // the default of each is 1
+	priority      int
+	length, limit time.Duration
+	on            string // the only node that may run it
+
+	id        protocol.CID
+	steward   *Steward
+	submitted time.Time
+	starts    []time.Time
+	ended     time.Time
+}
+
+const batchTick = 250 * time.Millisecond
+
+func newBatchSim(t *testing.T, seed uint64, nodes, slots int) *batchSim {
+	b := &batchSim{
+		sim: &sim{rng: rand.New(rand.NewPCG(seed, 2)), start: noon, now: noon}, t: t,
+		workers: map[peer.ID]*Worker{}, jobs: map[protocol.CID]*batchJob{},
+	}
+	for i := range nodes {
+		name := string(rune('a' + i))
+		has := protocol.Needs{Name: name, Kinds: []protocol.ProgramKind{protocol.Exec}, Cores: slots, Memory: 1 << 40}
+		b.nodes = append(b.nodes, Node{ID: peer.ID(name), Boot: 1, Slots: slots, Has: has})
+		b.workers[peer.ID(name)] = NewWorkerWith(has, b.rng)
+	}
+	b.after(batchTick, b.tick)
+	return b
+}
+
+func (b *batchSim) submit(spec batchJob) *batchJob {
+	j := &spec
+	j.slots, j.tasks, j.submitted = max(1, j.slots), max(1, j.tasks), b.now
+	if j.id = protocol.NewCID(protocol.CodecDagCBOR, fmt.Append(nil, len(b.jobs))); j.by == "" {
+		j.by = "ann"
+	}
+	m := &protocol.Manifest{
+		Submitter: j.by, Created: b.now, Copies: 1, Require: protocol.Require{Cores: j.slots},
+		Policy: protocol.Policy{Script: true, Priority: j.priority, TimeLimit: j.limit},
+		Stages: Stages(Chain{Table: simSplits, Splits: j.tasks, Map: protocol.Program{Kind: protocol.Exec, Errands: true}}),
+	}
+	if j.on != "" {
+		m.Require.Nodes = []string{j.on}
+	}
+	plan, fact := NewPlan(j.id, m), &protocol.Fact{Job: j.id, Kind: protocol.Committed, At: b.now}
+	plan.AddFact(protocol.Signed{Body: protocol.Encode(fact)}, fact)
+	j.steward = NewSteward(plan, Stewards(j.id, 1, slices.Collect(maps.Keys(b.workers)))[0], b.rng)
+	j.steward.SetNodes(b.now, b.nodes)
+	b.jobs[j.id], b.open = j, append(b.open, j)
+	b.perform(j.steward.self, j.steward.Begin(b.now))
+	b.advance(20 * time.Millisecond)
+	return j
+}
+
+func (b *batchSim) tick() {
+	b.open = slices.DeleteFunc(b.open, func(j *batchJob) bool { return !j.ended.IsZero() })
+	for _, n := range b.nodes {
+		w := b.workers[n.ID]
+		b.perform(n.ID, w.Tick(b.now, n.ID, nil, n.Has))
+		for _, c := range w.Claims(b.now) {
+			s := b.jobs[c.Job].steward
+			b.perform(s.self, s.Pinged(b.now, n.ID, 1, c.Tasks, c.Running))
+		}
+	}
+	for _, j := range b.open {
+		b.perform(j.steward.self, j.steward.Tick(b.now))
+	}
+	b.after(batchTick, b.tick)
+}
+
+func (b *batchSim) perform(on peer.ID, effects []Effect) {
+	for _, e := range effects {
+		switch e := e.(type) {
+		case Send:
+			if b.rng.Float64() >= b.loss {
+				b.after(time.Millisecond+b.upTo(time.Millisecond), func() { b.deliver(on, e.To, e.Message) })
+			}
+		case Start:
+			b.begin(on, e)
+		}
+	}
+}
+
+func (b *batchSim) deliver(from, to peer.ID, m protocol.Message) {
+	switch m := m.(type) {
+	case *protocol.Offer:
+		if b.offers++; from != b.mute {
+			b.perform(to, b.workers[to].Offered(b.now, from, m, 0, ""))
+		}
+	case *protocol.Bid:
+		if to != b.mute {
+			b.perform(to, b.jobs[m.Job].steward.Bid(b.now, from, m))
+		}
+	case *protocol.Award:
+		needs := func(k protocol.Key) protocol.Needs { return NeedsOf(b.jobs[m.Job].steward.plan.Manifest, k.Stage) }
+		if from != b.mute {
+			b.perform(to, b.workers[to].Awarded(b.now, from, m, needs))
+		}
+	}
+}
+
+func (b *batchSim) begin(on peer.ID, e Start) {
+	j, w, took := b.jobs[e.Job], b.workers[on], time.Millisecond
+	if e.Task.Stage == 0 {
+		took, j.starts = j.length, append(j.starts, b.now)
+	}
+	scripts := 0
+	for _, x := range w.running {
+		if x.turn.Script {
+			scripts += x.turn.Cores
+		}
+	}
+	if scripts > w.slots {
+		b.t.Fatalf("node %s runs scripts in %d of %d slots", string(on), scripts, w.slots)
+	}
+	b.after(took, func() {
+		var inputs []protocol.CID
+		for _, in := range e.Inputs {
+			inputs = append(inputs, in.CID)
+		}
+		r := &protocol.Receipt{
+			Job: e.Job, Task: e.Task, Worker: on, Took: took, Inputs: protocol.InputsDigest(e.Task.Index, inputs), Result: simResult(e.Task, inputs),
+		}
+		b.perform(on, w.Ended(b.now, e.Job, e.Task, took))
+		w.Told(e.Job, e.Task)
+		s := j.steward
+		s.plan.AddReceipt(protocol.SignedReceipt{Body: protocol.Encode(r)}, r)
+		b.perform(s.self, append(s.Received(b.now, r), s.Tick(b.now)...))
+		if s.plan.complete() {
+			j.ended = b.now
+		}
+	})
+}
+
+func (b *batchSim) advance(d time.Duration) {
+	for end := b.now.Add(d); ; {
+		if b.queue[0].at.After(end) {
+			b.now = end
+			return
+		}
+		e := heap.Pop(&b.queue).(event)
+		b.now = e.at
+		e.do()
+	}
+}
+
+// finish runs until the jobs have ended, or all jobs if none is named.
+func (b *batchSim) finish(within time.Duration, jobs ...*batchJob) {
+	b.t.Helper()
+	if len(jobs) == 0 {
+		jobs = slices.Clone(b.open)
+	}
+	for end := b.now.Add(within); slices.ContainsFunc(jobs, func(j *batchJob) bool { return j.ended.IsZero() }); b.advance(time.Second) {
+		if b.now.After(end) {
+			j := jobs[slices.IndexFunc(jobs, func(j *batchJob) bool { return j.ended.IsZero() })]
+			b.t.Fatalf("a job of %d slots has not ended within %s: %s", j.slots, within, j.steward.State(b.now).Waiting)
+		}
+	}
+}
+
+// wantOrder checks that the last task of each job started no later than the first of the next. Jobs that
+// get room at the same moment may start in any order.
+func (b *batchSim) wantOrder(jobs ...*batchJob) {
+	b.t.Helper()
+	for i := 1; i < len(jobs); i++ {
+		if early := jobs[i-1].starts[len(jobs[i-1].starts)-1].Sub(jobs[i].starts[0]); early > 2*batchTick {
+			b.t.Errorf("job %d started %s before job %d", i, early, i-1)
+		}
+	}
+}
+
+func TestScriptsStartByPriorityAndSubmission(t *testing.T) {
+	for _, slots := range []int{1, 4} {
+		b := newBatchSim(t, 1, 6, slots)
+		b.submit(batchJob{tasks: 6 * slots, length: time.Minute})
+		b.advance(time.Second)
+		var plain, urgent, idle []*batchJob
+		for i := range 90 {
+			job := batchJob{length: 2*time.Second + b.upTo(10*time.Second), priority: []int{0, 0, 0, -1, 1}[i%5], tasks: 1 + 9*(i%7/6)}
+			list := []*[]*batchJob{&idle, &plain, &urgent}[job.priority+1]
+			*list = append(*list, b.submit(job))
+		}
+		b.advance(30 * time.Second)
+		want := slices.Concat(urgent, plain, idle)
+		for i, j := range want {
+			if place := j.steward.State(b.now).Place; place != i+1 {
+				t.Fatalf("job %d reports the place %d", i+1, place)
+			}
+		}
+		b.finish(time.Hour)
+		b.wantOrder(want...)
+	}
+}
+
+func TestSubmittersShareTheScriptQueue(t *testing.T) {
+	for _, slots := range []int{1, 8} {
+		b := newBatchSim(t, 1, 2, slots)
+		long := b.submit(batchJob{by: "ann", tasks: 1000, length: 20 * time.Second})
+		b.advance(5 * time.Second)
+		short := b.submit(batchJob{by: "bob", tasks: 5000, length: 3 * time.Second})
+		b.advance(5 * time.Minute)
+		ann, bob := time.Duration(len(long.starts))*long.length, time.Duration(len(short.starts))*short.length
+		if share := float64(bob) / float64(ann+bob); share < 0.4 || share > 0.6 {
+			t.Errorf("with %d slots, the later submitter got %.2f of the mesh", slots, share)
+		}
+	}
+}
+
+func TestWideJobHoldsRoomOnOneNode(t *testing.T) {
+	b := newBatchSim(t, 1, 3, 2)
+	for i, on := range []string{"a", "b", "c"} {
+		length := time.Duration(3-i) * 10 * time.Minute
+		b.submit(batchJob{on: on, length: length, limit: length})
+	}
+	wide := b.submit(batchJob{slots: 2, length: time.Second})
+	b.advance(time.Minute)
+	unlimited := b.submit(batchJob{tasks: 3, length: time.Hour})
+	short := b.submit(batchJob{length: time.Minute, limit: 5 * time.Minute})
+	b.advance(2 * time.Minute)
+	if len(unlimited.starts) != 2 || short.ended.IsZero() {
+		t.Errorf("%d tasks without a limit started, and the short job ended at %s", len(unlimited.starts), short.ended)
+	}
+	for job, want := range map[*batchJob]string{wide: "reserves what becomes free for this job", unlimited: "for job " + wide.id.String()} {
+		if why := job.steward.tickets.reason("c"); !strings.Contains(why, want) {
+			t.Errorf("the reason is %q, want %q", why, want)
+		}
+	}
+	if b.finish(10*time.Minute, wide); wide.starts[0].Sub(b.start) > 10*time.Minute+time.Second {
+		t.Errorf("the wide job started after %s", wide.starts[0].Sub(b.start))
+	}
+}
+
+// Without time limits, every node seems to promise an earlier start than the one that holds room.
+func TestWideJobDoesNotStarve(t *testing.T) {
+	for _, others := range []peer.ID{"ann", "bob"} {
+		b := newBatchSim(t, 1, 3, 4)
+		b.submit(batchJob{on: "a", length: 24 * time.Hour})
+		for range 11 {
+			b.submit(batchJob{length: time.Minute})
+			b.advance(5 * time.Second)
+		}
+		wide := b.submit(batchJob{slots: 4, length: time.Second})
+		b.submit(batchJob{by: others, tasks: 1000, length: time.Minute})
+		b.finish(5*time.Minute, wide)
+	}
+}
+
+func TestJobEndsWhileScriptsTakeAllSlots(t *testing.T) {
+	b := newBatchSim(t, 1, 1, 1)
+	first := b.submit(batchJob{length: time.Minute})
+	b.submit(batchJob{tasks: 2, length: time.Hour})
+	b.finish(time.Minute+3*time.Second, first)
+}
+
+func TestSilentCoordinatorDelaysOthersOnce(t *testing.T) {
+	b := newBatchSim(t, 1, 2, 1)
+	b.submit(batchJob{tasks: 2, length: time.Minute})
+	var jobs []*batchJob
+	for range 200 {
+		jobs = append(jobs, b.submit(batchJob{length: time.Millisecond}))
+	}
+	b.advance(50 * time.Second)
+	b.mute = "a"
+	b.finish(15*time.Second, slices.DeleteFunc(slices.Clone(jobs), func(j *batchJob) bool { return j.steward.self == b.mute })...)
+	b.mute = ""
+	b.finish(15*time.Second, jobs...)
+}
+
+func TestLongQueueCausesLittleTraffic(t *testing.T) {
+	b := newBatchSim(t, 1, 1, 1)
+	for range 500 {
+		b.submit(batchJob{length: time.Hour})
+	}
+	b.offers = 0
+	if b.advance(time.Minute); b.offers > 30*60 {
+		t.Errorf("500 waiting jobs made %d offers in a minute", b.offers)
+	}
+}
+
+// TestSimulationOfAMixedTrace submits wide and narrow jobs of three users, whose time limits are up to
+// twice their run times. The slots must be busy for as long as jobs wait.
+func TestSimulationOfAMixedTrace(t *testing.T) {
+	const nodes, slots = 4, 8
+	for seed := range uint64(1 + *seeds/300) {
+		b := newBatchSim(t, seed, nodes, slots)
+		b.loss = 0.002 * float64(seed%2)
+		var jobs []*batchJob
+		for range 200 {
+			job := batchJob{by: []peer.ID{"ann", "bob", "cy"}[b.rng.IntN(3)], length: 5*time.Second + b.upTo(time.Minute)}
+			job.slots, job.limit = []int{1, 1, 1, 1, 1, 1, 2, 2, 4, 8}[b.rng.IntN(10)], job.length+b.upTo(job.length)
+			jobs = append(jobs, b.submit(job))
+		}
+		b.finish(time.Hour)
+		// The queue is nearly empty once nine tenths have started.
+		byStart := slices.SortedFunc(slices.Values(jobs), func(x, y *batchJob) int { return x.starts[0].Compare(y.starts[0]) })
+		end, busy := byStart[len(jobs)*9/10].starts[0], time.Duration(0)
+		for _, j := range jobs {
+			busy += time.Duration(j.slots) * max(0, min(j.length, end.Sub(j.starts[0])))
+		}
+		use := float64(busy) / float64(nodes*slots*end.Sub(b.start))
+		if t.Logf("seed %d: %.3f of the slots were busy", seed, use); use < 0.9 {
+			t.Fail()
+		}
+		// No job starves: each starts at most a few time limits after its owner's earlier ones.
+		latest := map[peer.ID]time.Time{}
+		for i, j := range jobs {
+			if last, known := latest[j.by]; known && j.starts[0].Sub(last) > 6*time.Minute || len(j.starts) != 1 {
+				t.Errorf("seed %d: job %d of %d slots started at %v, and its predecessors by %s", seed, i, j.slots, j.starts, last)
+			}
+			if j.starts[0].After(latest[j.by]) {
+				latest[j.by] = j.starts[0]
+			}
+		}
+	}
+}

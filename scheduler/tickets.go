@@ -1,0 +1,144 @@
+package scheduler
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// minHold is how long a job holds room on a node before it may move to one that promises an earlier start.
+// The time doubles with each move. Promises are estimates, so the job could otherwise move forever.
+const minHold = 5 * time.Second
+
+// tickets is a coordinator's view of its job's places on the waitlists of workers. A large task has a ticket
+// on every node that could run it, but holds room on only one.
+type tickets struct {
+	at      map[peer.ID]issued
+	ready   int       // the tasks that wait, up to the number of nodes
+	holders []peer.ID // the nodes that hold room for them, one for each at most
+	moves   int
+	moved   time.Time
+}
+
+// issued is a ticket as its worker last described it.
+type issued struct {
+	protocol.Ticket
+	offer uint64
+	boot  uint64
+	asOf  time.Time
+}
+
+// holdsOn reports whether a node that is about to be asked may hold room.
+func (ts *tickets) holdsOn(node peer.ID) bool {
+	if len(ts.holders) < ts.ready {
+		ts.holders = appendNew(ts.holders, node)
+	}
+	return slices.Contains(ts.holders, node)
+}
+
+// forget records that a node has no ticket.
+func (ts *tickets) forget(node peer.ID) {
+	delete(ts.at, node)
+	ts.holders = slices.DeleteFunc(ts.holders, func(id peer.ID) bool { return id == node })
+}
+
+// note records a node's ticket. If that node should hold room in place of another, it returns both.
+func (ts *tickets) note(node peer.ID, t issued) (changed []peer.ID) {
+	if ts.at == nil {
+		ts.at = map[peer.ID]issued{}
+	}
+	if ts.at[node] = t; !t.CanHold || slices.Contains(ts.holders, node) {
+		return nil
+	}
+	patient := t.asOf.Sub(ts.moved) < minHold<<min(ts.moves, 24)
+	for i, id := range ts.holders {
+		old, known := ts.at[id]
+		if !known || old.CanHold && (patient || 2*t.Start >= old.asOf.Add(old.Start).Sub(t.asOf)) {
+			continue
+		}
+		if old.CanHold {
+			ts.moves, ts.moved = ts.moves+1, t.asOf
+		}
+		ts.holders[i] = node
+		return []peer.ID{id, node}
+	}
+	return nil
+}
+
+// place returns the job's best place, or 0 if it has no ticket.
+func (ts *tickets) place() (best int) {
+	for _, t := range ts.at {
+		best = min(cmp.Or(best, t.Place), t.Place)
+	}
+	return best
+}
+
+// reason says why a node that has not refused the job does not run it.
+func (ts *tickets) reason(node peer.ID) string {
+	switch t := ts.at[node]; {
+	case t.Behind.Defined():
+		return fmt.Sprintf("it reserves what is free for job %s, which a task without a shorter time limit could delay", t.Behind)
+	case t.Lacks != "" && t.CanHold && slices.Contains(ts.holders, node):
+		return fmt.Sprintf("it lacks free %s, and reserves what becomes free for this job", t.Lacks)
+	case t.Lacks != "":
+		return "it lacks free " + t.Lacks
+	}
+	return "it is full"
+}
+
+// noteTicket handles the part of a bid that concerns the bidder's waitlist.
+func noteTicket(s *Steward, now time.Time, from peer.ID, b *protocol.Bid) {
+	if b.Ticket == nil {
+		s.tickets.forget(from)
+		return
+	}
+	s.askAfter[from] = now.Add(renewAfter(s.plan.Manifest.Policy.Script, b.Ticket.Place)) // or until it wakes this node
+	n, _ := findNode(s.nodes, from)
+	for _, id := range s.tickets.note(from, issued{*b.Ticket, b.Reservation, n.Boot, now}) {
+		delete(s.askAfter, id)
+	}
+}
+
+// forgetLostTickets drops the tickets of nodes that have left, restarted or stopped accepting work, and
+// those that were not renewed.
+func forgetLostTickets(s *Steward, now time.Time) {
+	for id, t := range s.tickets.at {
+		expired := now.Sub(t.asOf) > ticketLives*renewAfter(s.plan.Manifest.Policy.Script, t.Place)
+		if n, alive := findNode(s.nodes, id); expired || !alive || n.Boot != t.boot || n.Paused || n.Draining {
+			s.tickets.forget(id)
+			delete(s.askAfter, id)
+		}
+	}
+}
+
+// returnTickets gives up all tickets, because no task waits any longer.
+func returnTickets(s *Steward) (out []Effect) {
+	if len(s.tickets.at)+len(s.tickets.holders) == 0 {
+		return nil
+	}
+	for _, id := range slices.Sorted(maps.Keys(s.tickets.at)) {
+		delete(s.askAfter, id)
+		out = append(out, Send{To: id, Message: &protocol.Award{Job: s.plan.Job, Reservation: s.tickets.at[id].offer}})
+	}
+	s.tickets = tickets{}
+	return out
+}
+
+// wakeUp handles a worker's message that a ticket's turn has come. The coordinator makes an offer at
+// once, or returns the ticket if it has nothing to offer.
+func wakeUp(s *Steward, now time.Time, from peer.ID, b *protocol.Bid) []Effect {
+	delete(s.askAfter, from)
+	s.lastFree = from
+	out := s.Tick(now)
+	if len(s.offers) == 0 {
+		s.tickets.forget(from)
+		out = append(out, Send{To: from, Message: &protocol.Award{Job: s.plan.Job, Reservation: b.Reservation}})
+	}
+	return out
+}
