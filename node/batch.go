@@ -34,6 +34,12 @@ func (b *Batch) Task(ctx context.Context, job protocol.CID, task string) (api.Co
 	return b.service.Task(ctx, job, task)
 }
 
+// CancelTask stops a task, which is given as for Task, and prevents it from starting. The job fails when its
+// other tasks have ended, and keeps their results. CancelTask fails as Task and Node.Cancel do.
+func (b *Batch) CancelTask(ctx context.Context, job protocol.CID, task string) error {
+	return b.service.CancelTask(ctx, job, task)
+}
+
 // TaskInput writes a task's encoded command, its files and its standard input to w. It fails as Task
 // does.
 func (b *Batch) TaskInput(ctx context.Context, job protocol.CID, task string, w io.Writer) error {

@@ -40,6 +40,7 @@ func (n *Node) Checkup(ctx context.Context) []Finding {
 	defer cancel()
 	f := checkup.Facts{
 		Self: n.ID(), Version: n.cfg.Version, Exec: n.cfg.AllowExec, Guards: subprocess.SystemGuards(), Layers: machine.Layers(),
+		GPUs: n.cfg.GPUs, GPUError: n.cfg.GPUError,
 		Sandbox:   (*checkup.Sandbox)(n.tenants.Describe()),
 		Resources: checkup.Resources{Slots: n.cfg.Slots, Cores: runtime.NumCPU(), Promised: n.cfg.Memory, Memory: machine.Memory(), Group: machine.OwnGroup()},
 	}

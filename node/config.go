@@ -47,6 +47,7 @@ type Config struct {
 	SpreadAbove int64
 
 	GPUs      []protocol.GPU    // the devices that tasks may reserve; they are not detected automatically
+	GPUError  error             // why devices are missing from GPUs, for Checkup
 	Resources []protocol.Amount // named resources that tasks may reserve, such as licenses
 	TaskDisk  int64             // the maximum bytes in a command's directory; 0 allows half of the free space
 

@@ -20,7 +20,8 @@ func (m *Offer) bounded() bool {
 
 func (t *Turn) bounded() bool {
 	return t.Queue.known() && t.Priority >= -MaxPriority && t.Priority <= MaxPriority && t.Estimate >= 0 && t.Estimate <= MaxEstimate &&
-		t.Cores >= 0 && t.Cores <= MaxCores && t.Memory >= 0 && t.Transfer >= 0 && t.Limit >= 0 && t.Limit <= MaxLife
+		t.Cores >= 0 && t.Cores <= MaxCores && t.Memory >= 0 && t.Transfer >= 0 && t.Limit >= 0 && t.Limit <= MaxLife &&
+		t.Failed >= 0 && t.Failed <= MaxRetries
 }
 
 // Bounded reports whether n is within the protocol's limits.

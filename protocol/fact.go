@@ -85,12 +85,23 @@ const NoRoom = 1
 // example because it lacks the right interpreter. It does not count against the task.
 const Unavailable = 2
 
+// TryAgain is the Code of a script's failed attempt that is not its last; see Turn.MayMove.
+const TryAgain = 3
+
+// Withdrawn is the Code of a FailUnknown with which the submitter or an admin cancels one task.
+const Withdrawn = 4
+
+// IsWithdrawal reports whether f cancels its task. It may be nil.
+func (f *Failure) IsWithdrawal() bool {
+	return f != nil && f.Kind == FailUnknown && f.Code == Withdrawn
+}
+
 // Failure describes a failed run of a task.
 type Failure struct {
 	Task   Key      `cbor:"1,keyasint"`
 	Inputs Digest   `cbor:"2,keyasint"`
 	Kind   FailKind `cbor:"3,keyasint"`
-	Code   int      `cbor:"4,keyasint"` // the exit status for FailExit; NoRoom, Unavailable or 0 for FailHost
+	Code   int      `cbor:"4,keyasint"` // the exit status for FailExit; otherwise 0 or one of the above
 	Text   string   `cbor:"5,keyasint"` // a one-line message
 	Tail   []byte   `cbor:"6,keyasint"` // the tail of the task's log
 	Log    CID      `cbor:"7,keyasint"`

@@ -47,6 +47,9 @@ type Turn struct {
 	Script    bool          `cbor:"16,keyasint,omitempty"`
 	Submitted time.Time     `cbor:"17,keyasint,omitzero"`
 	Limit     time.Duration `cbor:"18,keyasint,omitempty"`
+	// Failed counts its earlier attempts. With MayMove, the worker makes only one more; see Policy.Tries.
+	Failed  int  `cbor:"19,keyasint,omitempty"`
+	MayMove bool `cbor:"20,keyasint,omitempty"`
 }
 
 // Sized is a CID and the size of the content under it.

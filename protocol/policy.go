@@ -58,7 +58,7 @@ type Policy struct {
 	// Retries is the number of runs of one task that may fail because of their hosts before the job
 	// fails. The default is DefaultRetries.
 	Retries int `cbor:"retries,omitempty" json:"retries"`
-	// Tries is how often a worker runs a shell command that keeps failing. The default is once.
+	// Tries is how often a shell command that keeps failing is run. The default is once.
 	Tries int `cbor:"tries,omitempty" json:"tries,omitempty"`
 	// Script marks the shell commands of "meshnode submit", which may run for a long time. Each has a
 	// checkpoint, its log includes its standard output, and it is not restarted on a brief silence.

@@ -22,6 +22,7 @@ type claim struct {
 	transfer  time.Duration // expected for the move; for a task at home, for the cheapest one, if any
 	running   bool
 	began     time.Time // when a heartbeat first reported it as running
+	stopped   time.Time // when its node was last told to stop it
 }
 
 // claims indexes claims by task and by node. A large mesh holds tens of thousands of short tasks,

@@ -292,7 +292,7 @@ func (s *Steward) FailedRun(now time.Time, by peer.ID, run *protocol.Failure) {
 	}
 	s.history.note(now, protocol.Event{Kind: protocol.EventFailed, Tasks: []protocol.Key{run.Task}, Peer: by, Text: protocol.Cut(run.Text, protocol.MaxName)})
 	for _, claims := range []*claims{s.claims, s.backups} {
-		if claims.of[run.Task].by == by {
+		if claims.of[run.Task].by == by && !run.IsWithdrawal() {
 			claims.drop(run.Task)
 		}
 	}
@@ -318,6 +318,7 @@ func (s *Steward) Tick(now time.Time) []Effect {
 	if effects := s.judge(now); effects != nil {
 		return append(out, effects...)
 	}
+	out = append(out, judgeWithdrawn(s, now)...)
 	out = append(out, s.plan.After.record(s.plan.Job, len(s.claims.of) > 0 || s.plan.Done() > 0)...)
 	switch {
 	case s.plan.complete():
@@ -434,7 +435,7 @@ func (s *Steward) verdict(k protocol.Key) string {
 			continue
 		}
 		if !f.Run.Kind.Deterministic() {
-			if f.Run.Kind == protocol.FailHost && !isUnavailable(f.Run) {
+			if f.Run.Kind == protocol.FailHost && !isUnavailable(f.Run) && !triesAgain(f.Run) {
 				runs, hosts[f.By], last = runs+1, true, f
 				if f.Run.Code != protocol.NoRoom {
 					broken[f.By] = true

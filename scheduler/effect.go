@@ -25,6 +25,9 @@ type Start struct {
 	// GPUs and Memory are reserved for the tasks until the end of the last one is reported.
 	GPUs   []protocol.GPU
 	Memory int64
+	// Failed and MayMove are those of a script; see protocol.Turn.
+	Failed  int
+	MayMove bool
 }
 
 // Fetch prefetches the inputs of queued tasks while other tasks run.

@@ -50,12 +50,12 @@ func byID(a, b statement) int { return bytes.Compare(a.id[:], b.id[:]) }
 // byWeight orders failed runs by their value as evidence: program failures, then host failures,
 // then unreadable inputs, of which there may be many while nodes are offline.
 func byWeight(a, b statement) int {
-	return cmp.Or(cmp.Compare(weight(a.open.Run.Kind), weight(b.open.Run.Kind)), byID(a, b))
+	return cmp.Or(cmp.Compare(weight(a.open.Run), weight(b.open.Run)), byID(a, b))
 }
 
-func weight(k protocol.FailKind) int {
-	switch {
-	case k.Deterministic():
+func weight(run *protocol.Failure) int {
+	switch k := run.Kind; {
+	case k.Deterministic(), run.IsWithdrawal():
 		return 0
 	case k == protocol.FailHost:
 		return 1

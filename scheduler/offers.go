@@ -49,7 +49,7 @@ func (s *Steward) offerReady(now time.Time) []Effect {
 		if slices.ContainsFunc(blocked, func(voters []peer.ID) bool { return slices.Equal(voters, s.plan.voters[k]) }) {
 			return true
 		}
-		return noCandidates[k] || s.inputRetries[k].until.After(now) || s.taken(k) || once && (unable[s.chosen(k).ID] || s.plan.closed(k))
+		return noCandidates[k] || s.inputRetries[k].until.After(now) || s.taken(k) || s.plan.closed(k) || once && unable[s.chosen(k).ID]
 	}
 	for len(s.offers) < maxOffers {
 		keys := s.throttle(now, offerable(s, skip))
@@ -356,7 +356,7 @@ func (s *Steward) assign(now time.Time, o *offer, h *bidder, keys []protocol.Key
 // node backupFor. Its inputs may have become contested since the offer, and a worker cannot decode
 // an award with an undefined input.
 func (s *Steward) wants(k protocol.Key, backupFor peer.ID) bool {
-	if !s.plan.needed(k) || !s.plan.ready(k) {
+	if !s.plan.needed(k) || !s.plan.ready(k) || s.plan.withdrawn(k) {
 		return false
 	}
 	c, held := s.claims.of[k]
@@ -372,6 +372,7 @@ func (s *Steward) wants(k protocol.Key, backupFor peer.ID) bool {
 func turnFor(s *Steward, k protocol.Key) protocol.Turn {
 	t := TurnOf(s.plan.Manifest, k.Stage, s.took[k.Stage].mean())
 	t.Memory = max(t.Memory, s.plan.retryMemory(k))
+	t.Failed, t.MayMove = attempts(s, k)
 	return t
 }
 

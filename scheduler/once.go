@@ -85,10 +85,10 @@ func (s *Steward) isLive(c protocol.Chosen) bool {
 	return live && n.Boot == c.Boot
 }
 
-// closed reports whether the at-most-once task k must not be offered again: it failed, it was
-// declared lost, or its result is lost or outdated.
+// closed reports whether task k must not be offered again. It was withdrawn, or it is an at-most-once task
+// that failed, was declared lost, or has a result that is lost or outdated.
 func (p *Plan) closed(k protocol.Key) bool {
-	return isOnce(p.Manifest, k.Stage) && (len(p.Ledger.Failures(k)) > 0 || p.tasks.get(k).lost || p.outdated(k))
+	return p.withdrawn(k) || isOnce(p.Manifest, k.Stage) && (len(p.Ledger.Failures(k)) > 0 || p.tasks.get(k).lost || p.outdated(k))
 }
 
 // outdated reports whether task k has run on inputs that no longer count. An earlier merge may run

@@ -33,7 +33,7 @@ func (Recall) effect() {}
 // report, and no more than that slot's share of the queue.
 func (w *Worker) spanBehind(x *workItem) []workItem {
 	length := x.turn.Estimate
-	if length <= 0 || length > shortTask || x.needs.Pinned || len(w.calls.waiting) > 0 {
+	if length <= 0 || length > shortTask || x.needs.Pinned || x.needs.Script || len(w.calls.waiting) > 0 {
 		return nil
 	}
 	most := min(protocol.MaxReceiptBatch-1, int(spanTime/length), len(w.queue)/w.slots)
@@ -48,7 +48,8 @@ func (w *Worker) spanBehind(x *workItem) []workItem {
 
 // start returns the effect that runs x and the rest of its span.
 func (x *workItem) start(gpus []protocol.GPU) Start {
-	e := Start{Job: x.job, Task: x.task, Inputs: x.inputs, GPUs: gpus, Memory: x.grant.Memory, Then: slices.Grow([]protocol.Awarded(nil), len(x.then))}
+	e := Start{Job: x.job, Task: x.task, Inputs: x.inputs, GPUs: gpus, Memory: x.grant.Memory, Failed: x.turn.Failed, MayMove: x.turn.MayMove,
+		Then: slices.Grow([]protocol.Awarded(nil), len(x.then))}
 	for i := range x.then {
 		e.Then = append(e.Then, protocol.Awarded{Task: x.then[i].task, Inputs: x.then[i].inputs})
 	}

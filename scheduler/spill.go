@@ -45,7 +45,7 @@ func (s *Steward) unplaced() []protocol.Key {
 	if !s.acting || s.plan.Ended() != nil || !s.plan.mayOffer(s.self) {
 		return nil
 	}
-	keys := s.plan.Ready(maxUnplaced, s.taken)
+	keys := s.plan.Ready(maxUnplaced, func(k protocol.Key) bool { return s.taken(k) || s.plan.withdrawn(k) })
 	if len(keys) > 0 && len(s.plan.Manifest.Stages[keys[0].Stage].Steps) == 0 {
 		return nil
 	}

@@ -182,7 +182,7 @@ func (p *Plan) NewRuns(stage int, have []byte) []protocol.TaskRun {
 		}
 	}
 	for _, k := range p.Ledger.facts.failedTasks() {
-		if k.Stage != stage || hasBit(have, k.Index) || p.isDone(k) || !p.closed(k) {
+		if k.Stage != stage || hasBit(have, k.Index) || p.isDone(k) || !isOnce(p.Manifest, stage) || !p.closed(k) {
 			continue
 		}
 		f := p.Ledger.Failures(k)[0].Run

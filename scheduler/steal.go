@@ -175,6 +175,7 @@ func (w *Worker) giveHalf(now time.Time, thief peer.ID, number uint64, slots int
 		stage  int
 		memory int64 // a retried task reserves more
 		voters uint64
+		failed int
 	}
 	batches := map[kind]*protocol.Loot{}
 	var kinds []kind
@@ -184,7 +185,7 @@ func (w *Worker) giveHalf(now time.Time, thief peer.ID, number uint64, slots int
 		if inputs += len(x.inputs); inputs > protocol.MaxInputs {
 			break
 		}
-		of := kind{x.job, x.task.Stage, x.turn.Memory, x.turn.Voters}
+		of := kind{x.job, x.task.Stage, x.turn.Memory, x.turn.Voters, x.turn.Failed}
 		if batches[of] == nil {
 			batches[of] = &protocol.Loot{Number: number, Job: x.job, Turn: x.turn}
 			batches[of].Turn.Transfer = 0 // the tasks have left their data

@@ -123,17 +123,18 @@ meshnode job result JOB --files thumbnails`,
 }
 
 func newJobCancel(a *app) *cobra.Command {
-	return a.define(command{
+	var task string
+	cmd := a.define(command{
 		use:   "cancel JOB...",
-		short: "Cancel jobs",
+		short: "Cancel jobs, or one task",
 		details: `The job's submitter and any admin may cancel it. A job with a final result is not
 affected. The finished tasks of an array stay available to job result --partial and job
 retry. If one job cannot be cancelled, the others still are, and the exit status is 1.`,
-		example: "meshnode job cancel JOB\nmeshnode job cancel train evaluate",
+		example: "meshnode job cancel JOB\nmeshnode job cancel train evaluate\nmeshnode job cancel sweep --task 17",
 		args:    atLeast(1, "one or more jobs"),
 		onNode: func(x *invocation) (failed error) {
 			for _, text := range x.args {
-				if err := cancelJob(x, text); x.ctx.Err() != nil {
+				if err := cancelJob(x, text, task); x.ctx.Err() != nil {
 					return context.Cause(x.ctx)
 				} else if err != nil {
 					advice.PrintError(os.Stderr, x.Home, failed) // the last error is returned
@@ -147,14 +148,21 @@ retry. If one job cannot be cancelled, the others still are, and the exit status
 			return failed
 		},
 	})
+	cmd.Flags().StringVar(&task, "task", "", "cancel only this task of submit or each: an index of an array, or STAGE/INDEX")
+	return cmd
 }
 
-func cancelJob(x *invocation, text string) error {
+func cancelJob(x *invocation, text, task string) error {
 	job, err := x.job(text)
 	if err != nil {
 		return err
 	}
-	if err = x.node.Cancel(x.ctx, job); errors.Is(err, node.ErrEnded) {
+	if x.changed("task") {
+		err = route.CancelTask.Call(x.ctx, x.node, route.Task{Job: job, Name: task})
+	} else {
+		err = x.node.Cancel(x.ctx, job)
+	}
+	if errors.Is(err, node.ErrEnded) {
 		return clierr.WithHint(err, "see how it ended with: "+x.Command()+" job status "+job.String())
 	}
 	return err

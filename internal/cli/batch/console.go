@@ -21,11 +21,12 @@ type console struct {
 	stdout, stderr stream
 	note           func(string)
 
-	runs   map[run]bool // those that have been seen
-	run    run          // the one that is being printed
-	offset int64        // in its live output, or -1 after a gap
-	parser io.Writer
-	ended  bool // its current attempt has ended
+	runs     map[run]bool // those that have been seen
+	run      run          // the one that is being printed
+	offset   int64        // in its live output, or -1 after a gap
+	parser   io.Writer
+	ended    bool // its current attempt has ended
+	retrying bool // one of its attempts has failed
 }
 
 // run identifies one run of a task.
@@ -46,16 +47,19 @@ func newConsole(stdout, stderr io.Writer, lines bool, note func(string)) *consol
 // live prints a chunk of live output. It follows the run that appeared last.
 func (c *console) live(chunk api.OutputChunk) error {
 	if r := (run{chunk.Worker, chunk.Run}); !c.runs[r] {
-		if len(c.runs) > 0 {
+		if c.retrying {
+			c.note("the script runs again on " + chunk.Worker)
+		} else if len(c.runs) > 0 {
 			c.note("the script was interrupted, and runs again on " + chunk.Worker)
 		}
-		c.runs[r], c.run, c.offset = true, r, 0
+		c.runs[r], c.run, c.offset, c.retrying = true, r, 0, false
 		c.parser = shellcmd.NewLiveParser(shellcmd.LiveSink{
 			Stdout: &c.stdout, Stderr: &c.stderr, End: func(*shellcmd.Outcome) { c.ended = true },
 			Restored: func(n int64) { c.stdout.mute = min(n, c.stdout.shown) },
 			Note: func(text string) {
 				if c.ended { // a note announces each further attempt
 					c.restart()
+					c.retrying = true
 				}
 				c.note(text)
 			},

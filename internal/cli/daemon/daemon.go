@@ -70,8 +70,8 @@ func Run(ctx context.Context, home config.Home, o *Options, out io.Writer) error
 		fmt.Fprintf(os.Stderr, "meshnode: task-memory is %s, which is too little for most tasks; add a unit, as in 8GiB\n", render.Count(int(o.Memory), "byte"))
 	}
 	o.Config.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: o.LogLevel}))
-	if o.Config.GPUs, err = gpu.Detect(ctx, os.LookupEnv); err != nil {
-		o.Config.Logger.Warn("this node cannot offer all of its GPUs", "offered", len(o.Config.GPUs), "error", err)
+	if o.Config.GPUs, o.Config.GPUError = gpu.Detect(ctx, os.LookupEnv); o.Config.GPUError != nil {
+		o.Config.Logger.Warn("this node cannot offer all of its GPUs", "offered", len(o.Config.GPUs), "error", o.Config.GPUError)
 	}
 	named := o.Config.Name != ""
 	if !named {

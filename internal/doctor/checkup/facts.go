@@ -10,6 +10,7 @@ import (
 	"github.com/meshnode/meshnode/internal/doctor/machine"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/net/mesh"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // Reach states whether other members can connect to this node.
@@ -32,6 +33,8 @@ type Facts struct {
 	Future    Future
 	Store     Store
 	Resources Resources
+	GPUs      []protocol.GPU
+	GPUError  error    // why others are not offered
 	Exec      bool     // native commands are allowed without a sandbox
 	Sandbox   *Sandbox // nil unless they are confined
 	Guards    subprocess.Guards
@@ -50,6 +53,6 @@ func (f Facts) Findings() []Finding {
 		port(f.Mesh, f.Reach), clock(f.Now, f.Clocks), future(f.Future), versions(f.Mesh, f.Version),
 		certificate(f.Mesh.Until, f.Mesh.Roles, f.Now), members(f.Mesh),
 		space(f.Store), copies(f.Short, len(groupPeers(f.Mesh).lost)), files(f.Store), slots(f.Resources), memory(f.Resources),
-		pauses(f.Pause, f.Peers), f.Sandbox.findings(), sandbox(f.Exec, f.Guards, f.Layers), jobs(f.waitingWithNames()), refused(f.Refused),
+		gpus(f.GPUs, f.GPUError), pauses(f.Pause, f.Peers), f.Sandbox.findings(), sandbox(f.Exec, f.Guards, f.Layers), jobs(f.waitingWithNames()), refused(f.Refused),
 	)
 }

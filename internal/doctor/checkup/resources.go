@@ -7,9 +7,11 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/doctor/machine"
+	"github.com/meshnode/meshnode/internal/exec/gpu"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/tenant"
 	"github.com/meshnode/meshnode/internal/quantity"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // Resources describes what the node offers to tasks and what the machine has. Zero means unknown or
@@ -50,6 +52,18 @@ func memory(p Resources) []Finding {
 			fmt.Sprintf("restart this node with --task-memory %dMiB", have>>20))}
 	}
 	return []Finding{ok("memory", "tasks may reserve %s; %s %s", quantity.FormatBytes(p.Promised), what, quantity.FormatBytes(have))}
+}
+
+// gpus lists the GPUs that tasks may reserve. A machine without any has no finding.
+func gpus(offered []protocol.GPU, err error) (out []Finding) {
+	if len(offered) > 0 {
+		out = append(out, ok("GPUs", "tasks may reserve %s: %s", count(len(offered), "GPU"), strings.Join(gpu.IDs(offered), ", ")))
+	}
+	if err != nil {
+		out = append(out, problem("GPUs", Warn, "the node does not offer all of its GPUs: "+strings.ReplaceAll(err.Error(), "\n", "; "),
+			"check nvidia-smi and CUDA_VISIBLE_DEVICES, and restart this node"))
+	}
+	return out
 }
 
 // sandbox reports how programs are isolated, and which kernel features are available for that.

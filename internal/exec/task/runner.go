@@ -83,6 +83,9 @@ type Work struct {
 	Task     protocol.Key
 	Inputs   []protocol.Input // the results that the task reads, in task order
 	Grant    Grant
+	// Failed and MayMove are those of a script; see protocol.Turn.
+	Failed  int
+	MayMove bool
 	// LiveLog, if not nil, receives the programs' standard error as it is written. Its Write method
 	// must not fail.
 	LiveLog io.Writer

@@ -45,9 +45,10 @@ type Leftovers interface {
 }
 
 // runTries runs a task again while its command fails, up to Policy.Tries times in all. Each attempt
-// starts in a new directory. The log covers all attempts, and the result only the last.
+// starts in a new directory. The log covers all attempts, and the result only the last. A script that
+// may move fails instead, so that its coordinator can choose the node for the next attempt.
 func (t *running) runTries(ctx context.Context) (Output, error) {
-	for t.attempt = 1; ; t.attempt++ {
+	for t.attempt = t.w.Failed + 1; ; t.attempt++ {
 		out, err := t.runOrSkip(ctx)
 		if err != nil || t.lastAttempt() || t.failedItems.Load() == 0 {
 			return out, err
@@ -55,6 +56,9 @@ func (t *running) runTries(ctx context.Context) (Output, error) {
 		t.counters.reset()
 		t.failedItems.Store(0)
 		t.note(fmt.Sprintf("the command failed; starting attempt %d of %d", t.attempt+1, t.w.Manifest.Policy.Tries))
+		if t.w.MayMove {
+			return Output{}, &Failed{Kind: protocol.FailHost, Code: protocol.TryAgain, Text: fmt.Sprintf("attempt %d has failed", t.attempt)}
+		}
 	}
 }
 

@@ -35,6 +35,7 @@ type Jobs interface {
 	Refresh(ctx context.Context, s *protocol.JobState) error
 	Runs(ctx context.Context, s protocol.JobState) []protocol.TaskRun
 	List(ctx context.Context, limit int) (list api.JobList, older int, err error)
+	Withdraw(ctx context.Context, job protocol.CID, k protocol.Key) error
 }
 
 // Coordinators are the coordinators on this node; see engine.Engine.

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cause"
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/task"
@@ -93,6 +94,22 @@ func (s *Service) Task(ctx context.Context, id protocol.CID, text string) (api.C
 		}
 	}
 	return t, nil
+}
+
+// CancelTask cancels a task, which is given as for Task.
+func (s *Service) CancelTask(ctx context.Context, id protocol.CID, text string) error {
+	j, err := s.open(ctx, id)
+	if err != nil {
+		return err
+	}
+	k, err := j.find(ctx, text)
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(s.Jobs.Runs(ctx, j.state), func(r protocol.TaskRun) bool { return r.Task == k && r.Counts }) {
+		return cause.Reword(api.ErrEnded, fmt.Sprintf("task %s has already ended", text))
+	}
+	return s.Jobs.Withdraw(ctx, id, k)
 }
 
 // TaskInput writes a task's input to w: its command, followed by its files and its standard input.

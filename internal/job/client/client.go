@@ -77,12 +77,18 @@ func (c *Client) Cancel(ctx context.Context, job protocol.CID) error {
 	return c.end(ctx, protocol.Fact{Job: job, Kind: protocol.Cancelled, Text: "cancelled on node " + c.cluster.Name()})
 }
 
+// Withdraw cancels one task of a job.
+func (c *Client) Withdraw(ctx context.Context, job protocol.CID, k protocol.Key) error {
+	run := &protocol.Failure{Task: k, Kind: protocol.FailUnknown, Code: protocol.Withdrawn, Text: "cancelled on node " + c.cluster.Name()}
+	return c.end(ctx, protocol.Fact{Job: job, Kind: protocol.FailedRun, Run: run})
+}
+
 // Stop prevents a job from starting more tasks. The job ends when its running tasks do.
 func (c *Client) Stop(ctx context.Context, job protocol.CID) error {
 	return c.end(ctx, protocol.Fact{Job: job, Kind: protocol.Stopped, Text: "stopped on node " + c.cluster.Name()})
 }
 
-// end sends a job's coordinators a fact that ends it.
+// end sends a job's coordinators a fact that ends it, or one of its tasks.
 func (c *Client) end(ctx context.Context, f protocol.Fact) error {
 	s, err := c.State(ctx, f.Job)
 	if err != nil {

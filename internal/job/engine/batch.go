@@ -10,14 +10,14 @@ import (
 )
 
 // prepareScript adds what a script needs to w, and returns the function that releases it.
-func (x *executor) prepareScript(ctx context.Context, w *task.Work) (release func()) {
+func (x *executor) prepareScript(w *task.Work) (release func(hasResult bool)) {
 	if !w.Manifest.Policy.Script {
-		return func() {}
+		return func(bool) {}
 	}
 	live := x.outputs.Begin(w.Job, w.Task)
 	w.LiveOutput = live
-	return func() {
-		if ctx.Err() != nil {
+	return func(hasResult bool) {
+		if !hasResult {
 			x.outputs.Drain(x.Group.Context(), live)
 		}
 		x.outputs.End(live)

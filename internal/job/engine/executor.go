@@ -102,7 +102,8 @@ func (x *executor) run(ctx context.Context, w task.Work) outcome {
 	store, live := x.newOutputStore(&o, began), x.logs.Begin(w.Job, w.Task)
 	defer store.Release()
 	w.Store, w.LiveLog, w.Lasting = store, live, x.Group.Context()
-	defer x.prepareScript(ctx, &w)()
+	endScript := x.prepareScript(&w)
+	defer func() { endScript(o.receipt.Result.Defined()) }()
 	store.note = w.Note
 	out, err := x.Runner.Run(ctx, w)
 	if err == nil && x.Lies > 0 && rand.Float64() < x.Lies {

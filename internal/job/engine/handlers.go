@@ -85,7 +85,7 @@ func (e *Engine) explain(ctx context.Context, _ peer.ID, q *protocol.Explain) (*
 	return a, nil
 }
 
-// cancel records and forwards a fact that cancels, stops or removes a job.
+// cancel records and forwards a fact that cancels, stops or removes a job, or withdraws one of its tasks.
 func (e *Engine) cancel(ctx context.Context, _ peer.ID, q *protocol.Cancel) (*protocol.CancelAnswer, error) {
 	b, err := e.verify.open(ctx, &protocol.Done{Job: q.Job, Facts: []protocol.Signed{q.Fact}})
 	if err != nil {
@@ -93,14 +93,15 @@ func (e *Engine) cancel(ctx context.Context, _ peer.ID, q *protocol.Cancel) (*pr
 	}
 	fact := b.Facts[0].Body
 	known := e.withJob(ctx, q.Job, func(now time.Time, j *job) {
-		if !byUser(fact.Kind) || !e.verify.mayCancel(fact.By, j.plan.Manifest) {
+		if !byUser(fact) || !e.verify.mayCancel(fact.By, j.plan.Manifest) {
 			err = errMayNotCancel
 			return
 		}
 		e.loop.add(now, j, b)
 		e.loop.forward(now, j, b)
 		// A full disk refuses the record of a removal until the removal has freed some space.
-		if !e.loop.durable(j, fact.Kind) && fact.Kind != protocol.Removed {
+		durable := fact.Run != nil && len(j.unwritten) == 0 || e.loop.durable(j, fact.Kind)
+		if !durable && fact.Kind != protocol.Removed {
 			err = errNotWritten("the cancellation", q.Job)
 		}
 	})

@@ -132,7 +132,7 @@ func (l *loop) onOffer(now time.Time, from peer.ID, o *protocol.Offer, missing i
 
 // acceptTasks sanitizes the tasks that a peer gives to this node, and reports whether the worker
 // may take them. It drops tasks that the job does not have or that only another node may run. Of
-// the peer's turn it keeps only the estimates, the voters and a larger memory reservation; the rest
+// the peer's turn it keeps only the estimates, the voters, the attempts and a larger memory reservation; the rest
 // comes from the manifest.
 func (l *loop) acceptTasks(id protocol.CID, tasks *[]protocol.Awarded, turn *protocol.Turn) (needs func(protocol.Key) protocol.Needs, ok bool) {
 	j := l.open[id]
@@ -146,6 +146,7 @@ func (l *loop) acceptTasks(id protocol.CID, tasks *[]protocol.Awarded, turn *pro
 	if *turn = (protocol.Turn{}); len(*tasks) > 0 {
 		*turn = scheduler.TurnOf(j.plan.Manifest, (*tasks)[0].Task.Stage, given.Estimate)
 		turn.Memory, turn.Voters, turn.Transfer = max(turn.Memory, given.Memory), given.Voters, given.Transfer
+		turn.Failed, turn.MayMove = given.Failed, given.MayMove && turn.Script
 	}
 	return func(k protocol.Key) protocol.Needs { return scheduler.NeedsOf(j.plan.Manifest, k.Stage) }, true
 }

@@ -77,6 +77,7 @@ func (l *loop) startSpan(now time.Time, e scheduler.Start) {
 		l.running[jobTask{e.Job, t.Task}] = &s.todo[i]
 	}
 	first, w := &s.todo[0], task.Work{Job: s.job, Manifest: s.manifest, Grant: l.grantOf(j, e), Scratch: l.scratchOf(j)}
+	w.Failed, w.MayMove = e.Failed, e.MayMove
 	l.background(func(context.Context) func(time.Time) {
 		for t := first; t != nil; {
 			w.Task, w.Inputs = t.Task, t.Inputs

@@ -67,7 +67,9 @@ func (v verifier) accept(ctx context.Context, b ledger.Batch) error {
 	}
 	for _, f := range b.Facts {
 		role, cause := factRoles[f.Body.Kind], api.RefusedSigner
-		if f.Body.Run != nil && f.Body.Run.Kind == protocol.FailUnknown { // a coordinator signs this failure
+		if byUser(f.Body) {
+			role = ""
+		} else if f.Body.Run != nil && f.Body.Run.Kind == protocol.FailUnknown { // a coordinator signs this failure
 			role = protocol.RoleStore
 		}
 		if f.Body.Kind == protocol.Final || f.Body.Kind == protocol.Failed {
@@ -117,7 +119,7 @@ func (v verifier) hasTask(m *protocol.Manifest, k protocol.Key) bool {
 
 // allowsFact reports whether a fact may enter its job's ledger, and counts a refusal if not.
 func (v verifier) allowsFact(m *protocol.Manifest, f *protocol.Fact) bool {
-	if byUser(f.Kind) && !v.mayCancel(f.By, m) {
+	if byUser(f) && !v.mayCancel(f.By, m) {
 		v.Cluster.Refuse(api.RefusedCancel)
 		return false
 	}
@@ -128,9 +130,9 @@ func (v verifier) allowsFact(m *protocol.Manifest, f *protocol.Fact) bool {
 	return f.Run == nil || v.hasTask(m, f.Run.Task)
 }
 
-// byUser reports whether a kind of fact is a user's request, whose signer must pass mayCancel.
-func byUser(k protocol.FactKind) bool {
-	return k == protocol.Cancelled || k == protocol.Stopped || k == protocol.Removed
+// byUser reports whether a fact is a user's request, whose signer must pass mayCancel.
+func byUser(f *protocol.Fact) bool {
+	return f.Kind == protocol.Cancelled || f.Kind == protocol.Stopped || f.Kind == protocol.Removed || f.Run.IsWithdrawal()
 }
 
 func (v verifier) mayCancel(by peer.ID, m *protocol.Manifest) bool {

@@ -25,7 +25,7 @@ type Outputs struct{ runs }
 // Begin returns the buffer of a new run, which the caller must pass to End.
 func (s *Outputs) Begin(job protocol.CID, k protocol.Key) *Buffer { return s.begin(job, k, MaxOutput) }
 
-// Drain gives a follower a moment to read the rest of an interrupted run, which has no result.
+// Drain gives a follower a moment to read the rest of a run that has no result.
 func (s *Outputs) Drain(ctx context.Context, run *Buffer) {
 	const timeout, poll = time.Second, 20 * time.Millisecond
 	ctx, cancel := context.WithTimeout(ctx, timeout)

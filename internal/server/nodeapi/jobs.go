@@ -78,6 +78,7 @@ func handleBatch(mux *http.ServeMux, b *node.Batch) {
 	route.CommandTask.Handle(mux, func(ctx context.Context, q route.Task) (api.CommandTask, error) {
 		return b.Task(ctx, q.Job, q.Name)
 	})
+	route.CancelTask.Handle(mux, func(ctx context.Context, q route.Task) error { return b.CancelTask(ctx, q.Job, q.Name) })
 	route.Leftovers.Handle(mux, b.Leftovers)
 	route.TaskInput.Handle(mux, func(ctx context.Context, q route.Task, w io.Writer) error {
 		return b.TaskInput(ctx, q.Job, q.Name, w)

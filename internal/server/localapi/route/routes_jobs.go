@@ -69,6 +69,8 @@ var (
 	Detach = action[protocol.CID]("POST /v1/jobs/{cid}/detach")
 	// Cancel ends the job without a result.
 	Cancel = action[protocol.CID]("POST /v1/jobs/{cid}/cancel")
+	// CancelTask cancels the command `?task=STAGE/INDEX`, or the one with that number.
+	CancelTask = action[Task]("POST /v1/jobs/{cid}/task/cancel")
 	// Stop returns once no further task will start. The job ends when its running tasks do.
 	Stop = action[protocol.CID]("POST /v1/jobs/{cid}/stop")
 	// RemoveJob deletes a job that has ended, and returns `{"job", "name", "unconfirmed"}` as in

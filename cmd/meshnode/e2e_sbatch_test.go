@@ -1,0 +1,134 @@
+//go:build e2e
+
+package main_test
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/testkit/needs"
+)
+
+// TestBatchQueue uses two workers with two slots each, as a lab that comes from Slurm would.
+func TestBatchQueue(t *testing.T) {
+	needs.Tools(t, "bash")
+	m := newMachine(t)
+	a := m.start("a")
+	b := m.start("b", "--allow-exec", "--slots", "2", "--join", a.invite())
+	c := m.start("c", "--allow-exec", "--slots", "2", "--join", a.invite())
+	m.meets(a, b, c)
+	eventually(t, "the workers have reported", func() bool { return strings.Count(a.must("peer", "ls"), " full") == 2 })
+
+	sbatchScriptsRun(t, a)
+	waitingJobsSayWhy(t, a)
+	tasksAreCancelled(t, a)
+	retriesMove(t, a)
+}
+
+func sbatchScriptsRun(t *testing.T, a *process) {
+	a.expect(t.TempDir(), 0, "", "submit", "--name", "prepare", "--return", "prepared.txt", "--", "echo ready >prepared.txt")
+	for _, c := range []struct {
+		script string
+		status int
+		says   string            // on standard error
+		files  map[string]string // a pattern must match exactly one file
+	}{
+		{"serial.sh", 0, "ignoring the directives --mail-type=END,FAIL\n", map[string]string{
+			"serial_?????????.log": "serial_test has 200 MB\n", "sorted.txt": "a\nb\n",
+		}},
+		{"array.sh", 0, "ignoring the directives -p short\n", map[string]string{
+			"results/ant.count": "2\n", "results/cat.count": "1\n", "logs/align_02.out": "bee is 2 of 3\n", "logs/align_03.err": "checked cat\n",
+		}},
+		{"seeds.sh", 0, "", map[string]string{"slurm-*_0.out": "seed 100, step 10, job 0\n", "slurm-*_20.out": "seed 120, step 10, job 2\n"}},
+		{"threads.sh", 0, `--account="physics lab"`, map[string]string{"threads.txt": "2 200\n", "slurm-*.out": ""}},
+		{"tasks.sh", 5, "WARNING: srun starts up to 2 independent processes", map[string]string{"rank0": "0 of 2\n", "rank1": "1 of 2\n"}},
+		{"mpi.sh", 0, "WARNING: #SBATCH --nodes=4 cannot be honored", map[string]string{"nodes.txt": "1 node\n"}},
+		{"gpu.sh", 0, "WARNING: the script asks for 1 of the GPUs, but gets 0", map[string]string{"slurm-*.out": "devices: none\n"}},
+		{"overtime.sh", 143, "", map[string]string{"overtime.out": "started\n"}},
+		{"dependent.sh", 0, "", map[string]string{"report.txt": "ready at level 3\n"}},
+		{"failing.sh", 7, "WARNING: #SBATCH --array=1-5 follows a command", map[string]string{"failing.out": "index none\n"}},
+	} {
+		dir := t.TempDir()
+		text, err := os.ReadFile(filepath.Join("testdata", "sbatch", c.script))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for name, content := range map[string]string{
+			c.script: string(text), "samples.txt": "ant\nbee\ncat\n", "data/1.txt": "b\na\n", "data/2.txt": "", "data/3.txt": "c\n",
+			"overtime.out": "of an earlier run\n",
+		} {
+			write(t, filepath.Join(dir, name), content)
+		}
+		if strings.Contains(c.says, "WARNING") {
+			a.expect(dir, 1, c.says, "submit", "--strict", c.script)
+			a.expect(dir, c.status, c.says, "submit", "--wait", c.script)
+		} else {
+			a.expect(dir, c.status, c.says, "submit", "--wait", "--strict", c.script)
+		}
+		for pattern, want := range c.files {
+			if names, _ := filepath.Glob(filepath.Join(dir, pattern)); len(names) != 1 {
+				t.Errorf("after %s, %s matches %q", c.script, pattern, names)
+			} else {
+				wantContent(t, names[0], want)
+			}
+		}
+	}
+}
+
+func (p *process) jobStatus(job string) (st api.JobStatus) {
+	p.t.Helper()
+	if err := json.Unmarshal([]byte(p.must("job", "status", "--json", job)), &st); err != nil {
+		p.t.Fatal(err)
+	}
+	return st
+}
+
+func waitingJobsSayWhy(t *testing.T, a *process) {
+	dir := t.TempDir()
+	gate := a.expect(dir, 0, "", "submit", "--array", "1-2", "--cpus", "2", "--", "sleep 600")
+	eventually(t, "all slots are taken", func() bool { return a.jobStatus(gate).Running == 2 })
+	first, second := a.expect(dir, 0, "", "submit", "--", "true"), a.expect(dir, 0, "", "submit", "--", "true")
+	eventually(t, "the list shows places, reasons and nodes", func() bool {
+		list := a.must("job", "ls")
+		return strings.Contains(list, "queue #2") && strings.Contains(list, "lacks free slots") && strings.Contains(list, "b,c")
+	})
+	if place := a.jobStatus(first).Place; place != 1 {
+		t.Errorf("the first job is in place %d", place)
+	}
+	a.expect(dir, 0, "cancelled", "job", "cancel", first, gate)
+	a.expect(dir, 0, "", "job", "wait", second)
+	if logs := a.must("job", "logs", second); !strings.Contains(logs, "peak memory") || a.jobStatus(second).PeakMemory == 0 {
+		t.Errorf("the usage of an ended script is missing:\n%s", logs)
+	}
+}
+
+func tasksAreCancelled(t *testing.T, a *process) {
+	dir := t.TempDir()
+	const script = `echo $MESHNODE_ARRAY_INDEX; [ $MESHNODE_ARRAY_INDEX != 20 ] || sleep 600`
+	job := a.expect(dir, 0, "", "submit", "--array", "10-40:10%1", "--", script)
+	eventually(t, "the second task runs", func() bool {
+		logs, _, _ := a.run("job", "logs", job, "--task", "20")
+		return strings.Contains(logs, "running\n20\n")
+	})
+	a.expect(dir, 1, "task 10 has already ended", "job", "cancel", job, "--task", "10")
+	a.expect(dir, 0, "cancelled", "job", "cancel", job, "--task", "30")
+	a.expect(dir, 0, "cancelled", "job", "cancel", job, "--task", "20")
+	a.expect(dir, 1, "cancelled 2 of its 4 tasks", "job", "wait", job)
+	if out, _, _ := a.run("job", "result", "--partial", job); out != "10\n40\n" {
+		t.Errorf("the other tasks printed %q", out)
+	}
+}
+
+func retriesMove(t *testing.T, a *process) {
+	dir := t.TempDir()
+	job := a.expect(dir, 0, "", "submit", "--retries", "3", "--", "exit 127")
+	a.expect(dir, 1, "1 of 1 command failed", "job", "wait", job)
+	logs := a.must("job", "logs", job)
+	if strings.Count(logs, "== task 0/0") != 3 || !strings.Contains(logs, " on b ") || !strings.Contains(logs, " on c ") {
+		t.Errorf("want three attempts on two nodes:\n%s", logs)
+	}
+}

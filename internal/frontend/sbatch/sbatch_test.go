@@ -1,0 +1,121 @@
+package sbatch
+
+import (
+	"os"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/meshnode/meshnode/internal/frontend/script"
+)
+
+func TestDirectives(t *testing.T) {
+	for _, c := range []struct {
+		line    string
+		want    request
+		problem string
+	}{
+		{line: `-J 'my job' -c4 --ntasks 2 # --mem=1G`, want: request{name: "my job", cpus: 4, tasks: 2}},
+		{line: `--job="a#b" --out x --tasks-per-node=3`, want: request{name: "a#b", stdout: "x", tasks: 3, tasksPerNode: 3}},
+		{line: `--exclusive --requeue -p gpu --mem 2Gb`, want: request{memory: 2 << 30}},
+		{line: `--mem-per-cpu=500 --mem=0`, want: request{cpuMemory: 500 << 20}},
+		{line: `--gres=gpu`, want: request{gpus: 1}},
+		{line: `--gres=gpu:v100:2,tmp:10G`, want: request{gpus: 2}, problem: "for tmp"},
+		{line: `-G a100:4`, want: request{gpus: 4}},
+		{line: `-d afterok:a:b,afterany:c`, want: request{after: []string{"a", "b", "c"}}, problem: "only if the others succeed"},
+		{line: `-d afterok:12345`, problem: "12345 is not a job"},
+		{line: `-d singleton`, problem: "singleton"},
+		{line: `--nodes=1-4 --chdir=.`},
+		{line: `-N 2`, problem: "-N 2 cannot be honored"},
+		{line: `--cpus-per-task=$N`, problem: "not a number"},
+	} {
+		var got Translation
+		directives, _ := parse("#!/bin/sh\n\n##SBATCH -t 1\n#SBATCH " + c.line + "\n")
+		r, problems := got.read(directives), strings.Join(got.Problems, "\n")
+		if !reflect.DeepEqual(*r, c.want) || !strings.Contains(problems, c.problem) || (problems == "") != (c.problem == "") {
+			t.Errorf("%s: got %+v and %q, want %+v and %q", c.line, *r, problems, c.want, c.problem)
+		}
+	}
+}
+
+func TestTimeFormats(t *testing.T) {
+	const day = 24 * time.Hour
+	for text, want := range map[string]time.Duration{
+		"90": 90 * time.Minute, "5:30": 330 * time.Second, "48:00:00": 2 * day, "1-12": 36 * time.Hour,
+		"1-0:30": day + 30*time.Minute, "2-00:00:07": 2*day + 7*time.Second, "0": 0, "unlimited": 0,
+	} {
+		if got, err := parseTime(text); got != want || err != nil {
+			t.Errorf("%s: got %s and %v, want %s", text, got, err, want)
+		}
+	}
+}
+
+func TestFileNames(t *testing.T) {
+	j := &job{id: 500, name: "fit", user: "ann", indexes: []int{3, 7}}
+	for pattern, want := range map[string]string{
+		"%x-%A_%a.out": "fit-500_7.out", "%u/%5j.%3a%%": "ann/00501.007%", `a\%j`: "a%j", "%q": "%q",
+	} {
+		if got := j.expand(pattern, 1); got != want {
+			t.Errorf("%s: got %q, want %q", pattern, got, want)
+		}
+	}
+}
+
+func translate(t *testing.T, text string, o *script.Options) *Translation {
+	t.Helper()
+	if err := os.WriteFile("job.sh", []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	o.Words = []string{"job.sh"}
+	got, err := Translate(o, func() ([]Node, error) { return []Node{{64, 0, 1 << 40}, {8, 2, 1 << 34}}, nil })
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(got.Close)
+	return got
+}
+
+func TestOptionsWin(t *testing.T) {
+	t.Chdir(t.TempDir())
+	o := &script.Options{Timeout: time.Second, Files: []string{"mine"}, Array: script.Array{Indexes: []int{9}}}
+	o.Spec.Name, o.Spec.Require.Cores = "mine", 3
+	translate(t, "#SBATCH -J theirs -t 5 -c 7 -a 1-2 --mem-per-cpu 1G\n", o)
+	if o.Spec.Name != "mine" || o.Timeout != time.Second || len(o.Array.Indexes) != 1 || slices.Contains(o.Files, "job.sh") ||
+		o.Spec.Memory != 3<<30 || !slices.Contains(o.Spec.Env, "SLURM_CPUS_PER_TASK=3") {
+		t.Errorf("the options are %+v", o)
+	}
+}
+
+func TestRequestIsReducedToOneNode(t *testing.T) {
+	t.Chdir(t.TempDir())
+	o := &script.Options{}
+	got := translate(t, "#SBATCH -c 16 --gpus 1 --mem 1G\n", o)
+	if need := o.Spec.Require; need.Cores != 8 || need.MilliGPUs != 1000 || o.Spec.Memory != 1<<30 || len(got.Problems) != 1 {
+		t.Errorf("got %+v with the problems %q", need, got.Problems)
+	}
+}
+
+func TestOnlyVisibleFilesOutsideTheHomeAreSent(t *testing.T) {
+	dir := t.TempDir()
+	t.Chdir(dir)
+	t.Setenv("PROJECT", "x")
+	if err := os.WriteFile(".env", nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	const text = "#SBATCH -J x\necho $PROJECT $HOME\n"
+	o := &script.Options{}
+	if got := translate(t, text, o); len(o.Files) != 2 || o.Files[0] != "job.sh" || len(got.Problems) != 1 || !strings.Contains(got.Problems[0], "--env PROJECT") {
+		t.Errorf("it sends %q, with the problems %q", o.Files, got.Problems)
+	}
+	t.Setenv("HOME", dir)
+	o = &script.Options{}
+	if got := translate(t, text, o); len(o.Files) != 1 || !strings.Contains(strings.Join(got.Problems, ""), "your home") {
+		t.Errorf("it sends %q from the home, with the problems %q", o.Files, got.Problems)
+	}
+	o = &script.Options{}
+	if translate(t, "echo $SLURM_JOB_ID\n", o); len(o.Files) != 1 || len(o.Returns) > 0 || o.Adapt == nil {
+		t.Errorf("a script without directives has the options %+v", o)
+	}
+}

@@ -1,0 +1,63 @@
+package scheduler
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// Two kinds of failures concern only scripts and commands, and never count against a task.
+//
+// A script that has failed and may be tried again goes back to its coordinator, which prefers another node
+// for it: the first may lack a program. A task that a user has withdrawn is stopped and not offered again.
+// The job then ends without a result, once its other tasks have finished.
+
+// stopEvery is how often the holder of a withdrawn task is told to stop it.
+const stopEvery = time.Second
+
+func triesAgain(run *protocol.Failure) bool {
+	return run.Kind == protocol.FailHost && run.Code == protocol.TryAgain
+}
+
+// attempts returns how often script k has failed, and whether it may come back after its next failure. If
+// not, its worker makes the remaining attempts. That is so if it is the only node, and before the ledger
+// could overflow and forget the count.
+func attempts(s *Steward, k protocol.Key) (failed int, mayMove bool) {
+	if p := &s.plan.Manifest.Policy; !p.Script || p.Tries < 2 {
+		return 0, false
+	}
+	for _, f := range s.plan.Ledger.Failures(k) {
+		if triesAgain(f.Run) {
+			failed++
+		}
+	}
+	return min(failed, protocol.MaxRetries), s.plan.Ledger.facts.failed < maxFailures/2 && len(s.capable(k.Stage)) > 1
+}
+
+// withdrawn reports whether a user has canceled task k before it had a result.
+func (p *Plan) withdrawn(k protocol.Key) bool {
+	return slices.ContainsFunc(p.Ledger.facts.runs[k], func(s statement) bool { return s.open.Run.IsWithdrawal() }) && !p.available(k)
+}
+
+// judgeWithdrawn stops the withdrawn tasks that still run, and ends the job if no others remain.
+func judgeWithdrawn(s *Steward, now time.Time) (out []Effect) {
+	withdrawn, stage := 0, DataStage(s.plan.Manifest)
+	for _, k := range s.plan.Ledger.facts.failedTasks() {
+		if k.Stage != stage || !s.plan.withdrawn(k) {
+			continue
+		}
+		withdrawn++
+		if c, held := s.claims.of[k]; held && now.Sub(c.stopped) >= stopEvery {
+			c.stopped = now
+			s.claims.set(k, c)
+			out = append(out, Send{To: c.by, Message: &protocol.Release{Job: s.plan.Job, Tasks: []protocol.Key{k}}})
+		}
+	}
+	if tasks := s.plan.Manifest.Stages[stage].Tasks; withdrawn > 0 && len(out) == 0 && s.idleOnce() {
+		text := fmt.Sprintf("a user cancelled %d of its %d tasks, and the others have ended", withdrawn, tasks)
+		return []Effect{Conclude{Job: s.plan.Job, Text: text}}
+	}
+	return out
+}
