@@ -91,7 +91,7 @@ func waitingJobsSayWhy(t *testing.T, a *process) {
 	dir := t.TempDir()
 	gate := a.expect(dir, 0, "", "submit", "--array", "1-2", "--cpus", "2", "--", "sleep 600")
 	eventually(t, "all slots are taken", func() bool { return a.jobStatus(gate).Running == 2 })
-	first, second := a.expect(dir, 0, "", "submit", "--", "true"), a.expect(dir, 0, "", "submit", "--", "true")
+	first, second := a.expect(dir, 0, "", "submit", "--", "true"), a.expect(dir, 0, "", "submit", "--", "sleep 1")
 	eventually(t, "the list shows places, reasons and nodes", func() bool {
 		list := a.must("job", "ls")
 		return strings.Contains(list, "queue #2") && strings.Contains(list, "lacks free slots") && strings.Contains(list, "b,c")
@@ -112,7 +112,7 @@ func tasksAreCancelled(t *testing.T, a *process) {
 	job := a.expect(dir, 0, "", "submit", "--array", "10-40:10%1", "--", script)
 	eventually(t, "the second task runs", func() bool {
 		logs, _, _ := a.run("job", "logs", job, "--task", "20")
-		return strings.Contains(logs, "running\n20\n")
+		return strings.Contains(logs, ", running\n") && strings.HasSuffix(logs, "\n20\n")
 	})
 	a.expect(dir, 1, "task 10 has already ended", "job", "cancel", job, "--task", "10")
 	a.expect(dir, 0, "cancelled", "job", "cancel", job, "--task", "30")

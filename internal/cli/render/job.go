@@ -77,8 +77,11 @@ func JobRunTime(st api.JobStatus) string {
 
 // Usage formats what scripts have used, or returns "" if that is unknown.
 func Usage(peak int64, cpu time.Duration) string {
-	if peak == 0 && cpu == 0 {
+	switch {
+	case peak == 0 && cpu == 0:
 		return ""
+	case peak == 0: // the script ended before its memory was measured
+		return "CPU time " + Duration(cpu)
 	}
 	return fmt.Sprintf("peak memory %s, CPU time %s", quantity.FormatBytes(peak), Duration(cpu))
 }

@@ -84,7 +84,9 @@ func (s *server) finish(c *command) (state *os.ProcessState, clean bool, err err
 		return nil, clean, err
 	}
 	c.denials.explain(state)
-	if usage, ok := state.SysUsage().(*syscall.Rusage); ok {
+	// A process inherits the peak of its parent, so only a higher one says anything about the command.
+	var own syscall.Rusage
+	if usage, ok := state.SysUsage().(*syscall.Rusage); ok && syscall.Getrusage(syscall.RUSAGE_SELF, &own) == nil && usage.Maxrss > own.Maxrss {
 		c.peak = max(c.peak, maxResident(usage))
 	}
 	return state, clean, nil
