@@ -163,7 +163,7 @@ func submitRefuses(t *testing.T, a *process) {
 // A failed attempt has consumed one of the inputs, and has saved a checkpoint.
 func submitResumesWithoutRemovedInputs(t *testing.T, a *process) {
 	const consume = `mkdir -p done; for f in in/*; do cat $f; mv $f done; test -e $MESHNODE_CHECKPOINT || { : >$MESHNODE_CHECKPOINT; exit 1; }; done`
-	for returned, want := range map[string][2]string{".": {"12", ""}, "done": {"112", "already removed or renamed, because --return does not select them: in/1"}} {
+	for returned, want := range map[string][2]string{".": {"12", "without the inputs that it had removed or renamed: in/1"}, "done": {"112", "already removed or renamed, because --return does not select them: in/1"}} {
 		dir := t.TempDir()
 		write(t, filepath.Join(dir, "in", "1"), "1")
 		write(t, filepath.Join(dir, "in", "2"), "2")

@@ -6,13 +6,13 @@ import contextlib
 import os
 import signal
 import subprocess
-import sys
 import tempfile
 import unittest
 from pathlib import Path
 
 import machines
 
+PYTHON = os.environ.get("MESHNODE_TEST_SNAKEMAKE", "")  # an interpreter that has Snakemake
 PLUGIN = Path(__file__).parents[1] / "snakemake_executor"
 
 SNAKEFILE = """
@@ -40,6 +40,7 @@ KILL = "[ ! -e ~/pid ] || [ $(basename ~) != box1 ] || kill -9 $(cat ~/pid)"
 
 
 @unittest.skipUnless(machines.BINARY, "MESHNODE_BIN is not set")
+@unittest.skipUnless(PYTHON, "MESHNODE_TEST_SNAKEMAKE is not set")
 @unittest.skipUnless(machines.unshare(), "the machines need mount namespaces")
 class TestSnakemake(unittest.TestCase):
     def setUp(self) -> None:
@@ -56,13 +57,13 @@ class TestSnakemake(unittest.TestCase):
 
     def snakemake(self, project: Path, *args: str) -> subprocess.CompletedProcess[str]:
         environment = {**os.environ, "MESHNODE_DIR": str(self.home / ".meshnode"), "PYTHONPATH": str(PLUGIN)}
-        command = [sys.executable, "-m", "snakemake", *args]
+        command = [PYTHON, "-m", "snakemake", *args]
         return subprocess.run(
             command, cwd=project, env=environment, capture_output=True, text=True, timeout=3 * machines.LIMIT
         )
 
     def on_mesh(self, project: Path, *args: str) -> subprocess.CompletedProcess[str]:
-        installed = f"PATH={os.path.dirname(sys.executable)}:$PATH"  # sending the tests' packages would take long
+        installed = f"PATH={os.path.dirname(PYTHON)}:$PATH"  # sending the tests' packages would take long
         options = "--executor=meshnode", "--jobs=4", "--meshnode-python-env=none", f"--precommand={installed}"
         return self.snakemake(project, *args, *options)
 

@@ -54,7 +54,7 @@ func Submit(ctx context.Context, home config.Home, c *localapi.Client, s Submiss
 		return wait(ctx, c, id, job, s, stdout, stderr)
 	}
 	if s.Flat {
-		fmt.Fprintf(stderr, "meshnode: when the job has ended, fetch its files with: meshnode job result %s --files .\n", id)
+		fmt.Fprintf(stderr, "meshnode: when the job has ended, fetch its files with: meshnode job result %s --files DIR\n", id)
 	}
 	submit.WarnOnlyCopy(ctx, c, id, stderr)
 	if s.JSON {

@@ -70,13 +70,19 @@ func (s *server) startScript(spec *taskSpec, e *shellcmd.Command, end *shellcmd.
 // withhold removes the inputs that an earlier run had removed from among its outputs. The others stay, with
 // a warning, because what the run made of them may not have been saved.
 func (s *server) withhold(saved *workspace.Source, returns []shellcmd.Return) error {
-	var again []string
+	var again, gone []string
 	for _, name := range slices.Backward(slices.Sorted(slices.Values(saved.Removed))) { // entries before their parents
 		if !slices.ContainsFunc(returns, func(r shellcmd.Return) bool { _, selected := r.Match(name); return selected }) {
 			again = append(again, strings.ToValidUTF8(name, "?"))
 		} else if err := s.dir.Withhold(name); err != nil {
 			return err
+		} else {
+			gone = append(gone, strings.ToValidUTF8(name, "?"))
 		}
+	}
+	if slices.Reverse(gone); len(gone) > 0 { // it may have moved them to a place that is not saved
+		saved.Warnings = append(saved.Warnings, "the script resumed without the inputs that it had removed or renamed: "+
+			quantity.JoinUpTo(gone, ", ", maxEffects))
 	}
 	if slices.Reverse(again); len(again) > 0 {
 		saved.Warnings = append(saved.Warnings, "the script resumed with inputs that it had already removed or renamed, "+

@@ -202,35 +202,30 @@ func (t *Translation) shareDirectory(o *script.Options) {
 // measureDirectory returns the visible entries of the working directory and their total size, or why they
 // should not be sent unasked.
 func measureDirectory() (names []string, size int64, err error) {
-	here, _ := os.Stat(".") // the walk reports the error
+	here, _ := os.Stat(".") // reading it reports the error
 	if home, err := os.Stat(os.Getenv("HOME")); err == nil && os.SameFile(here, home) {
 		return nil, 0, errors.New("it is your home")
 	}
+	entries, err := os.ReadDir(".")
 	files := 0
-	err = filepath.WalkDir(".", func(name string, entry fs.DirEntry, err error) error {
-		isTop := name != "." && !strings.Contains(name, "/")
-		switch {
-		case err != nil:
-			return err
-		case isTop && name[0] == '.' && entry.IsDir():
-			return fs.SkipDir
-		case isTop && name[0] == '.':
-			return nil
-		}
-		info, err := os.Stat(name)
-		if err != nil || !info.IsDir() && !info.Mode().IsRegular() {
-			return nil // a dangling link or a special file
-		}
-		if isTop {
-			names = append(names, name)
-		}
-		if files++; !info.IsDir() {
+	count := func(name string, _ fs.DirEntry, err error) error {
+		if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() {
 			size += info.Size()
 		}
-		if size > maxSharedBytes || files > maxSharedFiles {
+		if files++; size > maxSharedBytes || files > maxSharedFiles {
 			return fmt.Errorf("it has more than %s or %d files", quantity.FormatBytes(maxSharedBytes), maxSharedFiles)
 		}
-		return nil
-	})
+		return err
+	}
+	for i := 0; i < len(entries) && err == nil; i++ {
+		name := entries[i].Name()
+		switch info, dangling := os.Stat(name); {
+		case name[0] == '.' || dangling != nil:
+		case info.IsDir(): // the slash follows a link, as naming it for sending does
+			names, err = append(names, name), filepath.WalkDir(name+"/", count)
+		case info.Mode().IsRegular():
+			names, err = append(names, name), count(name, nil, nil)
+		}
+	}
 	return names, size, err
 }

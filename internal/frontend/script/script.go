@@ -132,6 +132,9 @@ func Build(o Options, set bundlefile.Writer, warn func(string)) (*Job, error) {
 		for i := range own.Returns {
 			returns = append(returns, own.ReportedAs(i))
 		}
+		if i == 0 && own.Stdout+own.Stderr != "" && !b.FileSet.Defined() {
+			warn("a worker runs an earlier release, which writes no output files; the output of its tasks is only in their logs")
+		}
 		stage.Pieces, job.Returns = append(stage.Pieces, slices.Clone(packed.Pieces)), append(job.Returns, returns)
 	}
 	input, err := set.Finish()

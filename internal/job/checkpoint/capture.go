@@ -49,6 +49,7 @@ type output struct {
 
 // capture notes the outputs that belong to a checkpoint. It need not examine those that are stored.
 func (d *scriptDir) capture(state listing, temporary bool, stored storedFiles) (*capture, error) {
+	removed := d.removedInputs() // first, so that the outputs include whatever was made of them
 	files, err := d.outputs()
 	if err != nil {
 		return nil, err
@@ -56,7 +57,7 @@ func (d *scriptDir) capture(state listing, temporary bool, stored storedFiles) (
 	if len(state)+len(files) > MaxEntries || state.size()+files.size() > MaxSize {
 		return nil, errTooLarge
 	}
-	written, c, tails := state.changed(), &capture{state: state, removed: d.removedInputs(), at: time.Now()}, 0
+	written, c, tails := state.changed(), &capture{state: state, removed: removed, at: time.Now()}, 0
 	for _, e := range files {
 		o := output{entry: e}
 		if _, known := stored.find(e); e.IsRegular() && !known {

@@ -103,8 +103,11 @@ func (c *Client) end(ctx context.Context, f protocol.Fact) error {
 		return err
 	}
 	accepted, last := false, errors.New("none of them knows the job")
-	for _, id := range s.Stewards {
+	for i, id := range s.Stewards {
 		a, err := rpc.Ask(ctx, c.cluster.Wire, id, protocol.CancelCall, &protocol.Cancel{Job: f.Job, Fact: signed}, rpc.CallWait)
+		if err != nil && i == 0 && f.Run != nil { // it would learn of the fact from the others, and might ignore it
+			return fmt.Errorf("the job's coordinator did not cancel the task, and may run an earlier release: %w", err)
+		}
 		if err != nil {
 			last = err
 			continue
