@@ -240,10 +240,10 @@ func (x *invocation) task(job protocol.CID, text string) (string, error) {
 	if text == "" || strings.Contains(text, "/") {
 		return text, nil
 	}
-	t, err := route.CommandTask.Call(x.ctx, x.node, route.Task{Job: job, Name: text})
-	if errors.Is(err, node.ErrInput) {
-		return "", x.usagef("a task of this job must be STAGE/INDEX, such as 0/17 or map/17, not %q", text)
+	if st, err := x.node.JobStatus(x.ctx, job); err == nil && !st.Commands {
+		return "", x.usagef("a task must be STAGE/INDEX, such as 0/17 or map/17, not %q", text)
 	}
+	t, err := route.CommandTask.Call(x.ctx, x.node, route.Task{Job: job, Name: text})
 	return t.Task, err
 }
 

@@ -43,10 +43,7 @@ only if its node is lost; it then finds its last $MESHNODE_CHECKPOINT and the ou
 The script runs in a temporary directory on a node with --sandbox or --allow-exec. It gets
 --file and the arguments that are relative paths of files, and only --return files come
 back. Options go before the script. After --, the words are a command that is installed on
-the nodes.
-
-A script's #SBATCH directives apply, unless options override them. Such a script gets the
-working directory, and returns what it changes there.`,
+the nodes. A script's #SBATCH directives apply, and it then gets the working directory.`,
 		example: `# Train on a free GPU with your Python packages, and follow the output.
 meshnode submit --name train --gpus 1 --python-env active --file data --return model.pt train.py
 meshnode job logs -f train
