@@ -36,7 +36,7 @@ func TestTop(t *testing.T) {
 		})
 		shot.Jobs = append(shot.Jobs, api.JobStatus{
 			Job: protocol.NewCID(protocol.CodecRaw, []byte{byte(i)}), Name: fmt.Sprintf("job-%02d", i),
-			State: protocol.StateRunning, Done: i, Total: 40, Started: &began,
+			State: protocol.StateRunning, Done: i, Total: 40, Started: &began, Submitter: "owner",
 		})
 	}
 	shot.Nodes[3].State, shot.Nodes[3].Load = api.Dead, 1000

@@ -59,7 +59,7 @@ func (s *server) startScript(spec *taskSpec, e *shellcmd.Command, end *shellcmd.
 	start.Dir = spec.Folder
 	empty := workspace.File{File: shellcmd.File{Name: shellcmd.CheckpointDir, Folder: true}}
 	if start.Placed, err = s.dir.Restore(append(saved.Files, empty)); err == nil {
-		err = s.withhold(saved, start.Returns)
+		err = s.withhold(e, saved, start.Returns)
 	}
 	if end.Warnings = slices.Concat(s.dir.warnings, saved.Warnings); err == nil && !spec.Commands {
 		err = s.describeRestored(saved)
@@ -69,15 +69,15 @@ func (s *server) startScript(spec *taskSpec, e *shellcmd.Command, end *shellcmd.
 
 // withhold removes the inputs that an earlier run had removed from among its outputs. The others stay, with
 // a warning, because what the run made of them may not have been saved.
-func (s *server) withhold(saved *workspace.Source, returns []shellcmd.Return) error {
+func (s *server) withhold(e *shellcmd.Command, saved *workspace.Source, returns []shellcmd.Return) error {
 	var again, gone []string
 	for _, name := range slices.Backward(slices.Sorted(slices.Values(saved.Removed))) { // entries before their parents
 		if !slices.ContainsFunc(returns, func(r shellcmd.Return) bool { _, selected := r.Match(name); return selected }) {
-			again = append(again, strings.ToValidUTF8(name, "?"))
+			again = append(again, strings.ToValidUTF8(fromWorkDir(e, name), "?"))
 		} else if err := s.dir.Withhold(name); err != nil {
 			return err
 		} else {
-			gone = append(gone, strings.ToValidUTF8(name, "?"))
+			gone = append(gone, strings.ToValidUTF8(fromWorkDir(e, name), "?"))
 		}
 	}
 	if slices.Reverse(gone); len(gone) > 0 { // it may have moved them to a place that is not saved
