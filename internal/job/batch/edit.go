@@ -30,7 +30,7 @@ type edit struct {
 	job     *job
 	put     storage.Putter
 	timeout time.Duration
-	limit   time.Duration           // see protocol.Policy.TimeLimit; apply sets it
+	last    *shellcmd.Command       // the one that apply has last changed
 	files   map[string]*replacement // by the name that the commands use
 	set     protocol.CID            // the job's file set with those replaced, if it has one
 }
@@ -203,7 +203,7 @@ func (e *edit) inputs(ctx context.Context, tasks []int) (protocol.CID, [][]stora
 func (e *edit) apply(in *input) (body []storage.Piece) {
 	c := in.command
 	c.Timeout = cmp.Or(e.timeout, c.Timeout)
-	e.limit = c.TimeLimit(e.job.manifest.Policy.Tries, protocol.MaxLife)
+	e.last = c
 	byPath := map[string]*replacement{}
 	for name, r := range e.files {
 		byPath[path.Join(c.Dir, name)] = r

@@ -76,7 +76,7 @@ func (s *Service) retry(ctx context.Context, j *job, spec api.RetrySpec) (api.Re
 		m.After, gone = s.remainingDependencies(ctx, j)
 	}
 	if spec.Timeout > 0 && m.Policy.Script {
-		m.Policy.TimeLimit = edit.limit
+		m.Policy.TimeLimit = edit.last.TimeLimit(m.Policy.Tries, protocol.MaxLife) // all scripts of a job have the same
 	}
 	if spec.Memory > 0 {
 		m.Limits.Memory, m.Limits.Elastic, m.Require.Memory = spec.Memory, false, spec.Memory
