@@ -21,16 +21,18 @@ func TestResources(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(bin, "nvidia-smi"), []byte(script), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	m.env = []string{"PATH=" + bin + ":" + os.Getenv("PATH"), "CUDA_VISIBLE_DEVICES=0,1"}
+	m.env = []string{"PATH=" + bin + ":" + os.Getenv("PATH"), "CUDA_VISIBLE_DEVICES=0,1,7"}
 	p := m.start("n", "--allow-exec", "--slots", "4", "--resource", "license=1", "--task-disk", "1MiB")
 	mentions(t, p.settings(), "resource: [license=1]\n", "task-disk: 1MiB\n")
 	mentions(t, p.must("peer", "ls"), "gpu=0/2,license=0/1")
+	doctor, _, _ := p.run("doctor")
+	mentions(t, doctor, "tasks may reserve 2 GPUs", "names the device 7")
 
 	for want, flags := range map[string][]string{
-		"1":    {"--gpu-memory", "20GiB"},
-		"0":    {"--gpus", "0.5"},
-		"0,1":  {"--require", "gpu=2,node=n,label=os=" + runtime.GOOS + ",label=arch=" + runtime.GOARCH},
-		"none": nil,
+		"1":     {"--gpu-memory", "20GiB"},
+		"0":     {"--gpus", "0.5"},
+		"0,1":   {"--require", "gpu=2,node=n,label=os=" + runtime.GOOS + ",label=arch=" + runtime.GOARCH},
+		"0,1,7": nil, // the node's own restriction, which names a device too many
 	} {
 		args := append(append([]string{"each"}, flags...), "-N0", "echo ${CUDA_VISIBLE_DEVICES-none}", ":::", "x")
 		if got := p.must(args...); got != want+"\n" {
