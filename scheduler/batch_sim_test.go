@@ -96,7 +96,9 @@ func (b *batchSim) tick() {
 		}
 	}
 	for _, j := range b.open {
-		b.perform(j.steward.self, j.steward.Tick(b.now))
+		if needsTick(j.steward, b.now) {
+			b.perform(j.steward.self, j.steward.Tick(b.now))
+		}
 	}
 	b.after(batchTick, b.tick)
 }
@@ -345,4 +347,9 @@ func TestSimulationOfAMixedTrace(t *testing.T) {
 			}
 		}
 	}
+}
+
+// needsTick omits most periodic ticks of a resting coordinator, as a node does.
+func needsTick(s *Steward, now time.Time) bool {
+	return !s.Resting() || now.Sub(now.Truncate(RestEvery)) < 100*time.Millisecond
 }

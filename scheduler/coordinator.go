@@ -88,6 +88,7 @@ type Steward struct {
 	begun time.Time // when a task was last awarded
 	ran   time.Time // when a task was last known to run
 	idle  time.Time // since when a stopped job has had no claims
+	waits bool      // see noteRest
 }
 
 // NewSteward returns the coordinator of a plan's job on node self.
@@ -302,6 +303,7 @@ func (s *Steward) FailedRun(now time.Time, by peer.ID, run *protocol.Failure) {
 // Tick takes over or steps down, closes offers, decides whether the job has failed, settles the
 // result, and offers ready tasks.
 func (s *Steward) Tick(now time.Time) []Effect {
+	defer noteRest(s, now)
 	out := s.updateRole(now)
 	if !s.acting || now.Before(s.since) || !s.plan.Manifest.Early && !s.plan.mayOffer(s.self) {
 		return out

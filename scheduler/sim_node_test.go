@@ -186,7 +186,9 @@ func (n *simNode) tick() {
 	if !n.ended {
 		n.mutateTick()
 		n.perform(n.worker.SetRoom(n.whyFull()))
-		n.perform(n.coordinator.Tick(n.now()))
+		if needsTick(n.coordinator, n.now()) {
+			n.perform(n.coordinator.Tick(n.now()))
+		}
 		n.perform(n.worker.Tick(n.now(), n.id, n.nodes, n.has()))
 	}
 	if n.s.mutation != neverResend {

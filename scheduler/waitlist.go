@@ -26,6 +26,8 @@ const (
 	// resources for a coordinator that does not respond.
 	wakeEvery = 100 * time.Millisecond
 	wakeTTL   = fullWait + 2*bidTTL
+	// expirePerTicket spaces the searches for expired tickets, so that their cost does not grow with the list.
+	expirePerTicket = 200 * time.Microsecond
 )
 
 // renewAfter returns when a ticket in the given place is renewed.
@@ -166,6 +168,10 @@ func (w *Worker) serveWaitlist(now time.Time) []Effect {
 // expireTickets drops the tickets that were not renewed. If a coordinator has ignored a wake-up, its other
 // tickets are passed over until it is heard from, or each would keep a slot idle in turn.
 func (w *Worker) expireTickets(now time.Time) {
+	if now.Sub(w.waitlist.expired) < time.Duration(len(w.waitlist.tickets))*expirePerTicket {
+		return
+	}
+	w.waitlist.expired = now
 	w.dropTickets(func(t *ticket) bool {
 		if !t.until.After(now) && !t.woken.IsZero() {
 			w.silent[t.coordinator] = true

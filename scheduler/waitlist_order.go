@@ -40,7 +40,7 @@ type ticket struct {
 	lease *lease // if set, the ticket is a pool worker's, and does not expire
 }
 
-// owner identifies those among whom a node is shared. A submitter's scripts are apart from its other
+// owner identifies one of the parties that share a node. A submitter's scripts are apart from its other
 // work, which would otherwise wait for all of them.
 type owner struct {
 	submitter peer.ID
@@ -67,9 +67,10 @@ type waitlist struct {
 	scripts int // the number of tickets of scripts
 	leases  int // and of pool workers
 
-	shares map[owner]*share
-	ranked time.Time
-	top    int // the highest priority, and at least 0
+	shares  map[owner]*share
+	ranked  time.Time
+	expired time.Time // the last search for expired tickets
+	top     int       // the highest priority, and at least 0
 	// holder is the ticket that holds room. Its owner stays first until it starts, or the room that it has
 	// collected would go to whichever owner had just given that up.
 	holder *ticket

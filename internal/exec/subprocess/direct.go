@@ -25,7 +25,10 @@ func directCommand(spec *taskSpec, what *shell) *exec.Cmd {
 		return nil
 	}
 	path := findProgram(args[0], what.env)
-	pwd, err := filepath.EvalSymlinks(what.dir) // as sh does
+	pwd, err := what.dir, error(nil)
+	if pwd != spec.Folder { // which has no links
+		pwd, err = filepath.EvalSymlinks(pwd) // as sh does
+	}
 	if path == "" || err != nil {
 		return nil
 	}

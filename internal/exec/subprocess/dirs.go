@@ -35,7 +35,10 @@ func openPoolDirs(dir string) (*poolDirs, error) {
 	}
 	f := &poolDirs{}
 	tasks := filepath.Join(dir, "tasks")
-	if err := os.MkdirAll(tasks, 0o700); err != nil {
+	if err = os.MkdirAll(tasks, 0o700); err == nil {
+		tasks, err = filepath.EvalSymlinks(tasks) // once, so that no command has to
+	}
+	if err != nil {
 		return nil, fmt.Errorf("creating the scratch directory: %w", err)
 	}
 	if f.cache, err = openCache(dir); err != nil {

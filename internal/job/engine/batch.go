@@ -27,7 +27,7 @@ func (x *executor) prepareScript(w *task.Work) (release func(hasResult bool)) {
 // Dependencies returns the jobs that this node's actively coordinated jobs wait for.
 func (e *Engine) Dependencies(ctx context.Context) (jobs []protocol.CID) {
 	e.loop.do(ctx, func(time.Time) {
-		for _, j := range e.loop.open {
+		for _, j := range e.loop.open.byID {
 			if j.coordinator.Acting() {
 				jobs = append(jobs, j.plan.After.Pending()...)
 			}
@@ -39,9 +39,11 @@ func (e *Engine) Dependencies(ctx context.Context) (jobs []protocol.CID) {
 // ObserveDependency passes the state of a job to the jobs that wait for it. The state is nil if no
 // live node knows the job.
 func (e *Engine) ObserveDependency(ctx context.Context, job protocol.CID, st *protocol.JobState) {
-	e.loop.do(ctx, func(time.Time) {
-		for _, j := range e.loop.open {
-			j.plan.After.Observe(job, st)
+	e.loop.do(ctx, func(now time.Time) {
+		for j := range e.loop.open.all() {
+			if j.plan.After.Observe(job, st); st != nil && st.State.Ended() && slices.Contains(j.plan.Manifest.After, job) {
+				e.loop.tickJob(now, j)
+			}
 		}
 	})
 }
@@ -50,7 +52,7 @@ func (e *Engine) ObserveDependency(ctx context.Context, job protocol.CID, st *pr
 func (e *Engine) Scripts(ctx context.Context) map[protocol.CID]*protocol.Manifest {
 	jobs := map[protocol.CID]*protocol.Manifest{}
 	e.loop.do(ctx, func(time.Time) {
-		for id, j := range e.loop.open {
+		for id, j := range e.loop.open.byID {
 			if j.coordinator.Acting() && j.plan.Manifest.Policy.Script {
 				jobs[id] = j.plan.Manifest
 			}

@@ -145,7 +145,7 @@ func (l *loop) settle(e scheduler.Settle) {
 		return func(now time.Time) {
 			j.settling = false
 			switch {
-			case err != nil || l.open[e.Job] != j:
+			case err != nil || l.open.byID[e.Job] != j:
 			case s.Failed() != "":
 				l.Logger.Info("the result does not have enough copies yet", "job", e.Job, "why", s.Failed())
 				if s.Lost() {
@@ -186,7 +186,7 @@ func (l *loop) checkResults(e scheduler.Check) {
 				l.perform(now, j.plan.Checked(k, results[i], len(holders[results[i]]) > 0))
 			}
 			if !j.ended {
-				l.perform(now, j.coordinator.Tick(now))
+				l.tickJob(now, j)
 			}
 			j.noteMilestone()
 		}

@@ -87,7 +87,7 @@ func (l *loop) sendHeartbeats(now time.Time) {
 // addCoordinated names the jobs that this node coordinates to their other coordinators. The next
 // round begins with the first job that did not fit in this one.
 func (l *loop) addCoordinated(now time.Time, out heartbeats) {
-	jobs := slices.Collect(l.openJobs())
+	jobs := slices.Collect(l.open.all())
 	first, overflowed := min(l.pingFrom, len(jobs)), false
 	l.pingFrom = 0
 	for i := range jobs {
@@ -97,7 +97,7 @@ func (l *loop) addCoordinated(now time.Time, out heartbeats) {
 			continue
 		}
 		for _, id := range coordinators {
-			if !out.to(id).coordinates(jobs[at].plan.Job) && !overflowed {
+			if id != l.id && !out.to(id).coordinates(jobs[at].plan.Job) && !overflowed {
 				l.pingFrom, overflowed = at, true
 			}
 		}
@@ -109,7 +109,9 @@ func (l *loop) onHeartbeat(now time.Time, from peer.ID, p *protocol.Ping) {
 	claims := map[protocol.CID]protocol.Claim{}
 	if len(p.Claims) > 0 && l.Cluster.HasRole(from, protocol.RoleWork) {
 		for _, c := range p.Claims {
-			claims[c.Job] = c
+			if j := l.open.byID[c.Job]; j != nil {
+				claims[c.Job], l.open.awake[c.Job] = c, j
+			}
 		}
 		if l.Cluster.IsRemote(from) {
 			l.loans.renew(now, from, p.Boot)
@@ -120,7 +122,7 @@ func (l *loop) onHeartbeat(now time.Time, from peer.ID, p *protocol.Ping) {
 			j.coordinator.Fellow(now, from)
 		}
 	}
-	for j := range l.openJobs() {
+	for j := range l.open.active() {
 		c := claims[j.plan.Job]
 		l.perform(now, j.coordinator.Pinged(now, from, p.Boot, c.Tasks, c.Running))
 	}

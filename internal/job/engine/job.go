@@ -3,8 +3,6 @@ package engine
 import (
 	"cmp"
 	"errors"
-	"iter"
-	"maps"
 	"slices"
 	"time"
 
@@ -48,6 +46,7 @@ type job struct {
 	commitError string // why the last attempt to commit it failed
 	milestone   milestone
 
+	closed      bool // it has left the loop's open jobs
 	ended       bool
 	resendUntil time.Time
 	used        time.Time
@@ -99,17 +98,6 @@ func (j *job) started() time.Time {
 	return j.plan.Manifest.Created
 }
 
-// openJobs yields the open jobs in the order of their IDs, and skips those that end meanwhile.
-func (l *loop) openJobs() iter.Seq[*job] {
-	return func(yield func(*job) bool) {
-		for _, id := range slices.Sorted(maps.Keys(l.open)) {
-			if j := l.open[id]; j != nil && !yield(j) {
-				return
-			}
-		}
-	}
-}
-
 // newJob adds a job with an empty ledger.
 func (l *loop) newJob(now time.Time, id protocol.CID, m *protocol.Manifest) *job {
 	j := &job{
@@ -118,7 +106,8 @@ func (l *loop) newJob(now time.Time, id protocol.CID, m *protocol.Manifest) *job
 	}
 	j.coordinator = scheduler.NewSteward(j.plan, l.id, newRand())
 	j.coordinator.SetClock(l.clock)
-	l.jobs[id], l.open[id] = j, j
+	l.jobs[id] = j
+	l.open.add(j)
 	l.manifests.Store(id, m)
 	if !l.Cluster.IsLocal(j.home) && l.remote[j.home] == nil {
 		l.refreshRemote()
@@ -232,7 +221,7 @@ func (l *loop) merge(now time.Time, j *job, b ledger.Batch, fromDisk bool) {
 		l.end(now, j)
 	}
 	if !j.ended {
-		l.perform(now, j.coordinator.Tick(now))
+		l.tickJob(now, j)
 	} else if len(added.Receipts)+len(added.Facts) > 0 {
 		if l.uphold(now, j); was != nil {
 			l.amend(j, was)
@@ -253,7 +242,7 @@ func (l *loop) write(j *job, b ledger.Batch) {
 	}
 	l.unarchive(j) // first, so that a crash cannot leave a stale summary
 	if len(j.unwritten) > 0 || !l.Ledgers.Write(records...) {
-		j.unwritten = append(j.unwritten, records...)
+		j.unwritten, l.unwritten = append(j.unwritten, records...), true
 	}
 }
 
@@ -265,9 +254,9 @@ func (l *loop) durable(j *job, kind protocol.FactKind) bool {
 // end stops a job's local tasks, tells its workers, and hands its data over to repair.
 func (l *loop) end(now time.Time, j *job) {
 	id, m, fact := j.plan.Job, j.plan.Manifest, j.plan.Ended()
-	l.perform(now, j.coordinator.Tick(now)) // frees reservations
+	l.tickJob(now, j) // frees reservations
 	j.ended, j.resendUntil = true, now.Add(resendFor)
-	delete(l.open, id)
+	l.open.remove(j)
 	l.perform(now, l.worker.Drop(id))
 	l.freeScratch(j)
 	if j.archived {
@@ -307,7 +296,7 @@ func (l *loop) broadcast(j *job, kind protocol.FactKind) {
 
 // evict moves the least recently used ended jobs from memory to the archive.
 func (l *loop) evict(now time.Time) {
-	for len(l.jobs)-len(l.open) > maxEndedJobs && l.evictOldest(now, evictAfter) {
+	for len(l.jobs)-len(l.open.byID) > maxEndedJobs && l.evictOldest(now, evictAfter) {
 	}
 }
 
@@ -350,8 +339,10 @@ func (l *loop) unarchive(j *job) {
 }
 
 func (l *loop) remove(id protocol.CID) {
-	l.freeScratch(l.jobs[id])
+	if j := l.jobs[id]; j != nil {
+		l.freeScratch(j)
+		l.open.remove(j)
+	}
 	delete(l.jobs, id)
-	delete(l.open, id)
 	l.manifests.Delete(id)
 }

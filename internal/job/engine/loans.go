@@ -85,7 +85,7 @@ func (s *loans) borrow(now time.Time) {
 		return
 	}
 	var q protocol.Lend
-	for j := range l.openJobs() {
+	for j := range l.open.all() {
 		if !l.Cluster.IsLocal(j.home) {
 			continue
 		}

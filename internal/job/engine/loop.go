@@ -29,6 +29,8 @@ const (
 	maxPeerEvents = 16
 	// locateEvery is how often an acting coordinator looks up the holders of its job's inputs.
 	locateEvery = 10 * time.Second
+	// restingFactor stretches the intervals of lookups and digests for a queued script.
+	restingFactor = 6
 	// suspendedAfter is the gap between two steps that shows that the machine was suspended. By then,
 	// other nodes have closed their connections. A shorter gap means that the node is merely busy.
 	suspendedAfter = 5 * time.Second
@@ -49,7 +51,7 @@ type loop struct {
 	reconciler *scheduler.Reconciler
 
 	jobs    map[protocol.CID]*job
-	open    map[protocol.CID]*job // the jobs that have not ended
+	open    openJobs
 	running map[jobTask]*startedTask
 	granted map[uint64]chan struct{} // by the call slots that are waiting
 
@@ -66,6 +68,7 @@ type loop struct {
 	pinged    time.Time
 	pingFrom  int    // the index of the job with which the next round of heartbeats begins
 	full      string // why the disk was full at the last tick, or ""
+	unwritten bool   // a job may have records that the disk refused
 }
 
 func newLoop(d *deps) *loop {
@@ -73,7 +76,7 @@ func newLoop(d *deps) *loop {
 		deps: d, events: make(chan func(time.Time), maxEvents), done: make(chan struct{}),
 		worker:  scheduler.NewWorkerWith(d.Cluster.Capabilities(), newRand()),
 		courier: scheduler.NewCourier(rand.Uint64() >> 1), clock: scheduler.NewClock(), reconciler: scheduler.NewReconciler(d.id),
-		jobs: map[protocol.CID]*job{}, open: map[protocol.CID]*job{},
+		jobs: map[protocol.CID]*job{}, open: newOpenJobs(),
 		running: map[jobTask]*startedTask{}, granted: map[uint64]chan struct{}{},
 	}
 	l.loans = loans{loop: l, workers: map[peer.ID]*borrowed{}}
@@ -161,7 +164,7 @@ func (l *loop) run(ctx context.Context) {
 			continue
 		case <-changed:
 			changed = l.Cluster.Changed()
-			if l.refreshed = (time.Time{}); len(l.open) > 0 {
+			if l.refreshed = (time.Time{}); len(l.open.byID) > 0 {
 				l.refresh(l.now())
 			}
 		case <-timer.C:
@@ -194,7 +197,7 @@ func (l *loop) now() time.Time {
 	now, before := time.Now(), l.stepped
 	l.stepped = now.Round(0) // the monotonic clock stops during a suspend
 	if !before.IsZero() && l.stepped.Sub(before) >= suspendedAfter {
-		for j := range l.openJobs() {
+		for j := range l.open.all() {
 			l.perform(now, j.coordinator.Woke(now))
 		}
 	}
@@ -203,22 +206,26 @@ func (l *loop) now() time.Time {
 
 // busy reports whether a timeout may expire soon.
 func (l *loop) busy() bool {
-	return len(l.open) > 0 || len(l.acks.owed) > 0 || l.courier.Waiting() > 0 || l.worker.Waiting()
+	return len(l.open.byID) > 0 || len(l.acks.owed) > 0 || l.courier.Waiting() > 0 || l.worker.Waiting()
 }
 
 // tick does everything that is due.
 func (l *loop) tick(now time.Time) {
 	l.clock.SetOwn(l.Cluster.Clock.Error())
 	l.checkDisk(now)
-	active := len(l.open) > 0
+	active := len(l.open.byID) > 0
 	var unlocated []*job
-	for j := range l.openJobs() {
-		l.perform(now, j.coordinator.Tick(now))
-		if now.Sub(j.announced) >= protocol.DigestEvery {
+	for j := range l.open.due(now) {
+		l.tickJob(now, j)
+		slower := time.Duration(1)
+		if j.coordinator.Resting() {
+			slower = restingFactor
+		}
+		if now.Sub(j.announced) >= slower*protocol.DigestEvery {
 			j.announced = now
 			l.announce(j)
 		}
-		if j.coordinator.Acting() && !j.inCustody && now.Sub(j.located) >= locateEvery {
+		if j.coordinator.Acting() && !j.inCustody && now.Sub(j.located) >= slower*locateEvery {
 			unlocated = append(unlocated, j)
 		}
 	}
@@ -239,6 +246,12 @@ func (l *loop) tick(now time.Time) {
 	}
 	l.acks.flush(now, l.send)
 	l.flushInbox(now)
+}
+
+// tickJob lets a job's coordinator act.
+func (l *loop) tickJob(now time.Time, j *job) {
+	l.perform(now, j.coordinator.Tick(now))
+	l.open.update(j)
 }
 
 // resend repeats the unacknowledged records. Their jobs count as used, because an eviction would drop
@@ -266,13 +279,15 @@ func (l *loop) checkDisk(now time.Time) {
 	}
 	l.full = full
 	l.perform(now, l.worker.SetRoom(full))
-	if full != "" {
+	if full != "" || !l.unwritten {
 		return
 	}
+	l.unwritten = false
 	for _, j := range l.jobs {
 		for len(j.unwritten) > 0 && l.Ledgers.Write(j.unwritten[0]) {
 			j.unwritten = j.unwritten[1:]
 		}
+		l.unwritten = l.unwritten || len(j.unwritten) > 0
 	}
 }
 
@@ -324,10 +339,10 @@ func (l *loop) refresh(now time.Time) {
 	l.nodes = append(l.Cluster.Nodes(), l.loans.current(now)...)
 	l.absent = l.Cluster.Absent()
 	l.refreshRemote()
-	if len(l.open) > 0 {
+	if len(l.open.byID) > 0 {
 		l.Cluster.DiscoverLater(l.nodes)
 	}
-	for j := range l.openJobs() {
+	for j := range l.open.all() {
 		l.reassign(now, j)
 	}
 }
@@ -341,7 +356,7 @@ func (l *loop) refreshIfStale(now time.Time) {
 // refreshRemote updates the members of the other regions whose jobs have tasks here.
 func (l *loop) refreshRemote() {
 	remote := map[string][]scheduler.Node{}
-	for _, j := range l.open {
+	for _, j := range l.open.byID {
 		if _, done := remote[j.home]; done || l.Cluster.IsLocal(j.home) {
 			continue
 		}

@@ -83,12 +83,13 @@ func (l *loop) handle(now time.Time, from peer.ID, m protocol.Message) {
 	case *protocol.Offer:
 		l.onOffer(now, from, m, 0, l.diskFull())
 	case *protocol.Bid:
-		if m.Wake && l.open[m.Job] == nil { // return the worker's ticket
+		if m.Wake && l.open.byID[m.Job] == nil { // return the worker's ticket
 			l.send(from, &protocol.Award{Job: m.Job, Reservation: m.Reservation})
 		} else if j := l.jobs[m.Job]; j == nil {
 			l.Cluster.Refuse(api.RefusedJob)
 		} else if !j.ended {
 			l.perform(now, j.coordinator.Bid(now, from, m))
+			l.open.update(j)
 		}
 	case *protocol.Award:
 		if needs, ok := l.acceptTasks(m.Job, &m.Tasks, &m.Turn); ok {
@@ -107,13 +108,14 @@ func (l *loop) handle(now time.Time, from peer.ID, m protocol.Message) {
 	case *protocol.Steal:
 		l.perform(now, l.worker.Asked(now, from, m))
 	case *protocol.Stolen:
-		if j := l.open[m.Job]; j != nil {
+		if j := l.open.byID[m.Job]; j != nil {
 			j.coordinator.Stolen(now, from, m)
+			l.open.update(j)
 		}
 	case *protocol.Return:
-		if j := l.open[m.Job]; j != nil {
+		if j := l.open.byID[m.Job]; j != nil {
 			l.perform(now, j.coordinator.Returned(now, from, m))
-			l.perform(now, j.coordinator.Tick(now))
+			l.tickJob(now, j)
 		}
 	case *protocol.Release: // only a coordinator may cancel tasks
 		if j := l.jobs[m.Job]; j != nil && slices.Contains(j.coordinator.Stewards(), from) {
@@ -135,7 +137,7 @@ func (l *loop) onOffer(now time.Time, from peer.ID, o *protocol.Offer, missing i
 // the peer's turn it keeps only the estimates, the voters, the attempts and a larger memory reservation; the rest
 // comes from the manifest.
 func (l *loop) acceptTasks(id protocol.CID, tasks *[]protocol.Awarded, turn *protocol.Turn) (needs func(protocol.Key) protocol.Needs, ok bool) {
-	j := l.open[id]
+	j := l.open.byID[id]
 	if len(*tasks) > 0 && (j == nil || j.plan.Ledger.Fact(protocol.Stopped) != nil) {
 		return nil, false
 	}

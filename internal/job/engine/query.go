@@ -54,7 +54,7 @@ func (e *Engine) AwaitMilestone(ctx context.Context, id protocol.CID, untilResul
 	var next chan struct{}
 	if timeout > 0 {
 		e.loop.do(ctx, func(time.Time) {
-			if j := e.loop.open[id]; j != nil && !(untilResult && j.milestone.hasResult) {
+			if j := e.loop.open.byID[id]; j != nil && !(untilResult && j.milestone.hasResult) {
 				next = j.milestone.next
 			}
 		})
@@ -111,7 +111,7 @@ func (e *Engine) List(ctx context.Context, skip, limit int) (page []protocol.Job
 // Stalled returns the jobs that this node actively coordinates and in which nothing runs.
 func (e *Engine) Stalled(ctx context.Context) (out []protocol.JobState) {
 	e.loop.do(ctx, func(now time.Time) {
-		for j := range e.loop.openJobs() {
+		for j := range e.loop.open.all() {
 			if j.coordinator.Acting() && j.coordinator.Waiting() != "" {
 				out = append(out, j.state(now))
 			}

@@ -72,7 +72,7 @@ func (e *Engine) Compare(ctx context.Context, theirs []protocol.JobVersion) (*pr
 	err := e.do(ctx, func(time.Time) {
 		for _, v := range theirs {
 			switch own, ended := e.loop.reconciler.Version(v.Job); {
-			case !ended && e.loop.open[v.Job] == nil:
+			case !ended && e.loop.open.byID[v.Job] == nil:
 				c.Unknown = append(c.Unknown, v.Job)
 			case !ended || own != v.Digest:
 				c.Different = append(c.Different, v.Job)
