@@ -82,11 +82,14 @@ const maxWaitingShown = 80
 
 func jobRows(jobs []node.JobStatus, names render.Names) [][]string {
 	rows := [][]string{{"JOB", "NAME", "STATE", "TASKS", "STARTED", "OWNER", "WHERE", "RUN TIME", "WAITING"}}
+	reasons := map[string]string{} // a queue repeats a few, and finding the names in them is slow
 	for _, st := range jobs {
+		if reasons[st.Waiting] == "" {
+			reasons[st.Waiting] = render.OrDash(ansi.Truncate(names.Replace(st.Waiting), maxWaitingShown, "..."))
+		}
 		rows = append(rows, []string{
 			st.Job.String(), render.OrDash(st.Name), render.JobState(st), render.JobFraction(st), render.Time(st.Started),
-			names.Short(st.Submitter), render.JobWhere(st, names), render.JobRunTime(st),
-			render.OrDash(ansi.Truncate(names.Replace(st.Waiting), maxWaitingShown, "...")),
+			names.Short(st.Submitter), render.JobWhere(st, names), render.JobRunTime(st), reasons[st.Waiting],
 		})
 	}
 	return rows

@@ -53,8 +53,10 @@ func isControl(r rune) bool {
 // Printable escapes s for use within one line, including newlines and tabs. Use it for pipes too,
 // where a newline in a name would split a table row.
 func Printable(s string) string {
-	return strings.NewReplacer("\n", `\n`, "\t", `\t`).Replace(Escape(s))
+	return oneLine.Replace(Escape(s))
 }
+
+var oneLine = strings.NewReplacer("\n", `\n`, "\t", `\t`)
 
 // TerminalWriter is a writer that escapes everything written to a terminal.
 type TerminalWriter struct{ W io.Writer }

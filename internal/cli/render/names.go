@@ -1,7 +1,6 @@
 package render
 
 import (
-	"cmp"
 	"context"
 	"regexp"
 	"strings"
@@ -83,4 +82,9 @@ func FetchNames(ctx context.Context, c PeerLister) Names {
 func (n Names) List(ids []peer.ID) string { return strings.Join(Map(ids, n.Of), ", ") }
 
 // Short returns a node's name, or the end of its ID if that is unknown.
-func (n Names) Short(id peer.ID) string { return cmp.Or(n[id], ShortID(id)) }
+func (n Names) Short(id peer.ID) string {
+	if name := n[id]; name != "" {
+		return name
+	}
+	return ShortID(id)
+}

@@ -194,7 +194,7 @@ func IDs(gpus []protocol.GPU) []string {
 }
 
 // Env returns the variables, as NAME=VALUE, that restrict a process to devices of one node. It
-// returns nil if there are none; see Inherited.
+// returns nil if gpus is empty; see Inherited.
 func Env(gpus []protocol.GPU) []string {
 	if len(gpus) == 0 {
 		return nil

@@ -15,7 +15,7 @@ type logFiles [2]logFile
 
 // logFile remembers its first error, so that a full disk does not also cut off the task's own log.
 type logFile struct {
-	file *os.File // nil if there is none
+	file *os.File // may be nil
 	err  error
 }
 

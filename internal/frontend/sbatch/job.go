@@ -181,7 +181,7 @@ func (j *job) expand(pattern string, task int) string {
 	})
 }
 
-// shareDirectory stands in for a shared file system, as far as the user has not named the files.
+// shareDirectory replaces a shared file system, as far as the user has not named the files.
 func (t *Translation) shareDirectory(o *script.Options) {
 	if len(o.Returns) == 0 {
 		o.Returns = []string{"."}

@@ -1,5 +1,5 @@
 // Package sbatch lets meshnode submit run a script that was written for Slurm's sbatch. It translates
-// the #SBATCH directives, sets the SLURM_* variables, and stands in for the shared file system by sending
+// the #SBATCH directives, sets the SLURM_* variables, and replaces the shared file system by sending
 // the working directory and returning what changes in it. See docs/reference/slurm.md.
 //
 // [Translate] reads local files and runs nothing. It is safe for concurrent use.

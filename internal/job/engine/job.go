@@ -30,7 +30,8 @@ const (
 type job struct {
 	plan        *scheduler.Plan
 	coordinator *scheduler.Steward
-	home        string // its region
+	home        string    // its region
+	started     time.Time // by which jobs are listed
 
 	// unwritten holds the records that a full disk refused. Until they are written, this node
 	// acknowledges nothing of the job and claims no copy by its receipts.
@@ -90,18 +91,10 @@ func (j *job) outcome() *ledger.Outcome {
 	return &ledger.Outcome{Parts: parts, Joins: joins, Memoized: j.plan.Manifest.Policy.Memo}
 }
 
-// started returns the time by which jobs are listed.
-func (j *job) started() time.Time {
-	if f := cmp.Or(j.plan.Ledger.Fact(protocol.Started), j.plan.Ledger.Fact(protocol.Committed)); f != nil {
-		return f.At
-	}
-	return j.plan.Manifest.Created
-}
-
 // newJob adds a job with an empty ledger.
 func (l *loop) newJob(now time.Time, id protocol.CID, m *protocol.Manifest) *job {
 	j := &job{
-		home: l.Cluster.Home(m), plan: scheduler.NewPlan(id, m),
+		home: l.Cluster.Home(m), plan: scheduler.NewPlan(id, m), started: m.Created,
 		checking: map[protocol.Key]bool{}, milestone: milestone{next: make(chan struct{})}, used: now,
 	}
 	j.coordinator = scheduler.NewSteward(j.plan, l.id, newRand())
@@ -205,6 +198,9 @@ func (l *loop) merge(now time.Time, j *job, b ledger.Batch, fromDisk bool) {
 			added.Receipts = append(added.Receipts, r)
 			effects = append(effects, j.coordinator.Received(now, r.Body)...)
 		}
+	}
+	if f := cmp.Or(j.plan.Ledger.Fact(protocol.Started), j.plan.Ledger.Fact(protocol.Committed)); f != nil {
+		j.started = f.At
 	}
 	j.used, j.hasLogs = now, j.hasLogs || len(added.Logs()) > 0
 	if fromDisk {

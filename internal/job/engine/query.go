@@ -94,7 +94,7 @@ func (e *Engine) List(ctx context.Context, skip, limit int) (page []protocol.Job
 	e.loop.do(ctx, func(now time.Time) {
 		all := slices.DeleteFunc(e.archive.Entries(), func(entry ledger.Entry) bool { return e.loop.jobs[entry.Job] != nil })
 		for id, j := range e.loop.jobs {
-			all = append(all, ledger.Entry{Job: id, Started: j.started()})
+			all = append(all, ledger.Entry{Job: id, Started: j.started})
 		}
 		slices.SortFunc(all, func(a, b ledger.Entry) int { return cmp.Or(b.Started.Compare(a.Started), cmp.Compare(a.Job, b.Job)) })
 		total, all = len(all), all[min(skip, len(all)):]
