@@ -11,7 +11,9 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/envcache"
 	"github.com/meshnode/meshnode/internal/cli/render"
+	"github.com/meshnode/meshnode/internal/cli/resolve"
 	"github.com/meshnode/meshnode/internal/quantity"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 )
 
 func newEnv(a *app) *cobra.Command {
@@ -19,10 +21,10 @@ func newEnv(a *app) *cobra.Command {
 		use:   "env",
 		short: "Manage this node's cache of Python packages",
 		details: `Python programs send their installed packages to the nodes that lack them. Each node keeps
-them for later runs, and removes the least recently used ones when the cache is full. These
-commands do not need a running node.`,
+them for later runs, and removes the least recently used ones when the cache is full. Listing
+and removing them needs no running node.`,
 		example:     "meshnode env ls\nmeshnode env rm --all",
-		subcommands: []*cobra.Command{newEnvList(a), newEnvRemove(a)},
+		subcommands: []*cobra.Command{newEnvList(a), newEnvRemove(a), newEnvExport(a)},
 	})
 }
 
@@ -92,6 +94,23 @@ the exit status is then 1.`,
 	})
 	cmd.Flags().BoolVar(&all, "all", false, "remove all packages")
 	return cmd
+}
+
+func newEnvExport(a *app) *cobra.Command {
+	return a.define(command{
+		use:     "export CID",
+		short:   "Print a stored set of files as a tar file",
+		details: "A worker on a node without Python runs this command to get its program's interpreter.",
+		example: "meshnode env export CID | tar -x",
+		args:    cobra.ExactArgs(1),
+		onNode: func(x *invocation) error {
+			root, err := resolve.CID(x.args[0])
+			if err != nil {
+				return err
+			}
+			return route.ExportFileSet.Call(x.ctx, x.node, root, x.out)
+		},
+	})
 }
 
 // selectPackages returns the packages that match any selector, or all if there are no selectors.

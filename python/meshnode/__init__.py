@@ -105,6 +105,11 @@ if not TYPE_CHECKING:  # type checkers cannot evaluate this, and use the imports
 
 sys.meta_path.append(_aliases.Finder())
 
+if ".pyz" not in __file__ and ".meshnode-launcher" not in __file__:  # a worker has its own importer
+    from ._pickling import origins as _origins
+
+    _origins.watch()
+
 
 def __getattr__(name: str) -> Any:
     if name in _SUBMODULES:

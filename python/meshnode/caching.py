@@ -14,11 +14,12 @@ import urllib.parse
 from collections.abc import Iterable
 from typing import Any, Callable, TypeVar, Union, cast, overload
 
-from ._cache import file_reads, package_digests
+from ._cache import misses, package_digests, reads
 from ._cache.digests import Declared, Hasher, UnhashableError
+from ._cache.inputs import Input
 from ._client import api, node
 from ._files import contents, lookups, project_files
-from ._system.output import report_once
+from ._system.output import report, report_once
 from .errors import NotRunningError
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -30,15 +31,20 @@ MAX_RESULT = 1 << 30
 # Seconds for which the node may be silent during a request.
 _TIMEOUT = 120
 
-# It changes whenever keys or stored results do.
+# It changes whenever keys do.
 _FORMAT = 1
 
+# Starts the line with the inputs of a result that has any. Earlier releases take such a result for damaged.
+_INPUTS = b"\0inputs "
+
+reads.install()
+
 
 @overload
-def cache(function: F, /, *, files: Files = (), ignore: Iterable[str] = ()) -> F: ...
+def cache(function: F, /, *, files: Files = (), ignore: Iterable[str] = (), explain: bool = False) -> F: ...
 @overload
-def cache(*, files: Files = (), ignore: Iterable[str] = ()) -> Callable[[F], F]: ...
-def cache(function: F | None = None, /, *, files: Files = (), ignore: Iterable[str] = ()) -> Any:
+def cache(*, files: Files = (), ignore: Iterable[str] = (), explain: bool = False) -> Callable[[F], F]: ...
+def cache(function: F | None = None, /, *, files: Files = (), ignore: Iterable[str] = (), explain: bool = False) -> Any:
     """Makes a function return the result of an equal call that any member of the mesh has computed.
 
         @meshnode.cache(files=["data"], ignore=["verbose"])
@@ -46,23 +52,25 @@ def cache(function: F | None = None, /, *, files: Files = (), ignore: Iterable[s
             ...
 
     Calls are equal if they have the same arguments, code, values used by that code, installed
-    packages and files. A call raises TypeError if one of those cannot be hashed.
+    packages and files. A call raises TypeError if one of those cannot be hashed. A result is used
+    only while the files, listings and environment variables that its call read are unchanged.
 
     Args:
-        files: The files and directories that the function reads, or a function that returns them
-            for the same arguments.
+        files: The files and directories that the function reads through subprocesses or compiled
+            libraries, or a function that returns them for the same arguments.
         ignore: The names of arguments and variables that do not affect the result.
+        explain: Whether to print why a call finds no result.
     """
     if isinstance(ignore, str):
         raise TypeError(f"ignore must be a list of names, such as [{ignore!r}]")
     if function is None:
-        return functools.partial(cache, files=files, ignore=ignore)
+        return functools.partial(cache, files=files, ignore=ignore, explain=explain)
     if not inspect.isroutine(function) or inspect.isbuiltin(function):
         raise TypeError(f"meshnode.cache must be applied to a Python function, not {function!r}")
     lazy = inspect.isgeneratorfunction, inspect.iscoroutinefunction, inspect.isasyncgenfunction
     if any(test(function) for test in lazy):
         raise TypeError(f"cannot cache {function.__qualname__}, because it is a generator or a coroutine")
-    declared = Declared(function, files if callable(files) else _paths(files), frozenset(ignore))
+    declared = Declared(function, files if callable(files) else _paths(files), frozenset(ignore), files != (), explain)
 
     @functools.wraps(function)
     def cached(*args: Any, **kwargs: Any) -> Any:
@@ -87,41 +95,62 @@ def clear_cache(function: Callable[..., Any] | None = None) -> int:
 
 
 def _call(declared: Declared, args: Any, kwargs: Any) -> Any:
-    name, (key, paths) = _name(declared.function), _key_and_files(declared, args, kwargs)
+    name, (key, hasher) = _name(declared.function), _key_and_parts(declared, args, kwargs)
+    reason = misses.compare(name, hasher.parts) if declared.explain else ""
     # A result that is missing, unavailable or unreadable is computed again.
     with contextlib.suppress(Exception):
-        data = memoryview(_request("GET", key, name))
-        if data[:32] == hashlib.sha256(data[32:]).digest():
-            return pickle.loads(data[32:])
-    with file_reads.watch() as reads:
+        states, body = _stored(key, name)
+        changed = next((found for *fields, state in states if (found := Input(*fields)).state() != state), None)
+        if changed is None:
+            result = pickle.loads(body)
+            for *fields, _ in states:  # an enclosing cached call depends on them too
+                reads.record(Input(*fields))
+            return result
+        reason = f"{changed} has changed"
+    if declared.explain:
+        report(f"{declared.function.__qualname__} is computed: {reason}")
+    with reads.watch(hasher.values) as seen:
         result = declared.function(*args, **kwargs)
     try:
-        confirm = lookups.confirm if len(reads.missed) < lookups.MAX_MISSED else min
-        if missed := reads.missed and confirm(sorted(reads.missed)):
+        confirm = lookups.confirm if len(seen.missed) < lookups.MAX_MISSED else min
+        if missed := seen.missed and confirm(sorted(seen.missed)):
             # The program itself could get another result.
             raise ValueError(f"the call looked for {missed}, which this worker may lack: send it with files=")
-        if undeclared := reads.undeclared(paths, _arguments(declared, args, kwargs).values()):
-            # A later hit would ignore changes to that file.
-            raise ValueError(f"the call read {undeclared}: declare it with meshnode.cache(files=[...])")
         if _key(declared, args, kwargs) != key:
             # A later hit would skip that change.
             raise ValueError("the call changed its arguments, its files or a value that it uses (see ignore)")
-        body = pickle.dumps(result, 5)
-        if len(body) + 32 > MAX_RESULT:
-            raise ValueError(f"it is larger than {MAX_RESULT >> 20} MiB")
-        _request("PUT", key, name, (hashlib.sha256(body).digest(), body))
+        _store(key, name, seen.states(hasher.memoized, declared.listed), result)
     except Exception as e:
         text = f"warning: a result of {declared.function.__qualname__} is not cached: {e}"
         report_once(("not cached", name, type(e).__name__), text)
     return result
 
 
+def _store(key: str, name: str, states: list[tuple[str, str, str]], result: Any) -> None:
+    head, body = _INPUTS + json.dumps(states).encode() + b"\n" if states else b"", pickle.dumps(result, 5)
+    if len(head) + len(body) + 32 > MAX_RESULT:
+        raise ValueError(f"it is larger than {MAX_RESULT >> 20} MiB")
+    digest = hashlib.sha256(head)
+    digest.update(body)
+    _request("PUT", key, name, (digest.digest(), head, body))
+
+
+def _stored(key: str, name: str) -> tuple[list[list[str]], memoryview]:
+    """Returns the inputs of a stored result, with their states, and its pickle."""
+    data = _request("GET", key, name)
+    if data[:32] != hashlib.sha256(memoryview(data)[32:]).digest():
+        raise ValueError("the result is damaged")
+    if not data.startswith(_INPUTS, 32):
+        return [], memoryview(data)[32:]
+    end = data.index(b"\n", 32)
+    return json.loads(data[32 + len(_INPUTS) : end]), memoryview(data)[end + 1 :]
+
+
 def _key(declared: Declared, args: Any, kwargs: Any) -> str:
-    return _key_and_files(declared, args, kwargs)[0]
+    return _key_and_parts(declared, args, kwargs)[0]
 
 
-def _key_and_files(declared: Declared, args: Any, kwargs: Any) -> tuple[str, list[str]]:
-    """Returns the key of a call, and the absolute paths of the files and directories that it covers."""
+def _key_and_parts(declared: Declared, args: Any, kwargs: Any) -> tuple[str, Hasher]:
     function = declared.function
     arguments = [(f"the argument {n}", (n, v)) for n, v in _arguments(declared, args, kwargs).items()]
     hasher = Hasher()
@@ -144,8 +173,9 @@ def _key_and_files(declared: Declared, args: Any, kwargs: Any) -> tuple[str, lis
     for path in sorted(paths):
         root = os.sep if os.path.isabs(path) else os.getcwd()
         entries = project_files.list_entries(root, path.lstrip(os.sep))
-        digest.update(contents.read(root, entries, package_digests.memos(), "/" + path).digest.encode())
-    return digest.hexdigest(), [os.path.abspath(path) for path in paths]
+        hasher.parts[path] = contents.read(root, entries, package_digests.memos(), "/" + path).digest
+        digest.update(hasher.parts[path].encode())
+    return digest.hexdigest(), hasher
 
 
 def _arguments(declared: Declared, args: Any, kwargs: Any) -> dict[str, Any]:

@@ -21,7 +21,7 @@ from ._caller.worker_group import WorkerGroup
 from ._client import placement
 from ._client.progress import Counts, counts, expect
 from ._files import project_files
-from ._pickling import unpickling
+from ._pickling import unpickling, versions
 
 _stdlib: Any = multiprocessing.pool  # untyped, for access to its private names
 
@@ -135,7 +135,7 @@ class Pool(multiprocessing.pool.Pool):
             raise TypeError("initializer must be a callable")
         settings = self._settings._replace(**check_options(**placement.options_in(locals())))
         self._cache = _Results()
-        self._taskqueue: queue.SimpleQueue[Any] = queue.SimpleQueue()
+        self._taskqueue = _Submissions()
         self._group = WorkerGroup(Program(initializer, initargs, maxtasksperchild, settings), processes)
         self._pool = range(self._group.size)  # multiprocessing derives the chunk size from its length
         self._feeder = threading.Thread(
@@ -206,9 +206,20 @@ class Pool(multiprocessing.pool.Pool):
         self._group.join()
 
 
-def _feed(tasks: queue.SimpleQueue[Any], group: WorkerGroup, results: _Results) -> None:
+class _Submissions:
+    """The sequences of tasks that wait for the feeder, each with the program's version when it was submitted."""
+
+    def __init__(self) -> None:
+        self._queue: queue.SimpleQueue[Any] = queue.SimpleQueue()
+        self.get = self._queue.get
+
+    def put(self, submission: Any) -> None:
+        self._queue.put(submission and (*submission, versions.current()))
+
+
+def _feed(tasks: _Submissions, group: WorkerGroup, results: _Results) -> None:
     """Sends tasks until it receives None."""
-    for sequence, set_length in iter(tasks.get, None):
+    for sequence, set_length, version in iter(tasks.get, None):
         index = -1
         for task in sequence:
             job, index, func, args, kwds = task
@@ -220,7 +231,7 @@ def _feed(tasks: queue.SimpleQueue[Any], group: WorkerGroup, results: _Results) 
             elif func is _stdlib.starmapstar:
                 func = unpickling.star_mapped
             try:
-                group.call(func, args, kwds, functools.partial(results.set, job, index))
+                group.call(func, args, kwds, version, functools.partial(results.set, job, index))
             except Exception as e:
                 if group.error is not None:
                     results.fail(job, index, group.error)
@@ -229,7 +240,7 @@ def _feed(tasks: queue.SimpleQueue[Any], group: WorkerGroup, results: _Results) 
             del func, args, kwds, task
         if set_length:
             set_length(index + 1)
-        del sequence, set_length
+        del sequence, set_length, version
     group.finish()
 
 
@@ -247,6 +258,6 @@ def _guarded(callback: Callback | None) -> Callback | None:
     return guarded
 
 
-def _end(tasks: queue.SimpleQueue[Any], group: WorkerGroup) -> None:
+def _end(tasks: _Submissions, group: WorkerGroup) -> None:
     group.close()
     tasks.put(None)

@@ -72,8 +72,8 @@ func TestSuspendedNodeDoesNotCoordinateAtOnce(t *testing.T) {
 				l.addCoordinated(l.now(), after)
 				acting = l.jobs[job].coordinator.Acting()
 			})
-			if len(before) != 2 || len(after) != 0 || acting {
-				t.Errorf("%d heartbeats before the suspend and %d after it, acting=%v; want 2, 0 and false", len(before), len(after), acting)
+			if len(before) != 1 || len(after) != 0 || acting {
+				t.Errorf("%d heartbeats before the suspend and %d after it, acting=%v; want 1, 0 and false", len(before), len(after), acting)
 			}
 		}
 	})

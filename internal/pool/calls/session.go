@@ -78,10 +78,11 @@ type Listener interface {
 
 // Loss describes how a worker exited.
 type Loss struct {
-	Node   string
-	Text   string
-	Log    []byte // the tail of its standard error
-	Status *int   // as in an EndedError; nil when its node was lost
+	Node      string
+	Text      string
+	Log       []byte // the tail of its standard error
+	Status    *int   // as in an EndedError; nil when its node was lost
+	Preempted bool   // its node needed its resources
 }
 
 // ErrNoNodes means that no node can run the session's workers.

@@ -207,6 +207,7 @@ func (s *Session) workerExited(w *worker, why error) {
 	if ended != nil && ended.Preempted {
 		// A worker is preempted for memory only if the next one can reserve more, so this ends.
 		crashed, w.retired, s.memory = false, true, max(s.memory, ended.Memory)
+		loss.Preempted = true
 	}
 	tell := w.started && !s.over
 	if w.evicted && ended == nil {

@@ -167,7 +167,7 @@ func (c *callClient) Left(program uint64, why calls.Loss) {
 }
 
 func lossOf(l calls.Loss) route.LossFrame {
-	return route.LossFrame{Node: l.Node, Status: l.Status, Message: l.Text, Log: string(l.Log)}
+	return route.LossFrame{Node: l.Node, Status: l.Status, Message: l.Text, Log: string(l.Log), Preempted: l.Preempted}
 }
 
 // Messaged implements node.CallListener.

@@ -38,6 +38,7 @@ _DISPATCHER = functools.singledispatch(lambda value: None).__code__  # type: ign
 _BOOKKEEPING = re.compile(
     r"__(dict|weakref|doc|module|slotnames|firstlineno|static_attributes|annotat\w+|abstractmethods|builtins|cached"
     r"|file|loader|spec|path|warningregistry)__|_abc_impl|_value2member_map_"
+    r"|__(pydantic_(core_schema|validator|serializer|parent_namespace|setattr_handlers|complete)|signature)__"
 )
 
 # The flag of classes that were created at run time, unlike most of those that are written in C.
@@ -54,9 +55,11 @@ class UnhashableError(TypeError):
 class Declared:
     """What a function declares about its inputs. It is the attribute _meshnode_cache of a wrapper."""
 
-    def __init__(self, function: Any, files: Any, ignore: frozenset[str]) -> None:
+    def __init__(self, function: Any, files: Any, ignore: frozenset[str], listed: bool, explain: bool) -> None:
         self.function = function
         self.files = files
+        self.listed = listed  # whether it has a list of files, even an empty one
+        self.explain = explain
         self.ignored_arguments = ignore.intersection(inspect.signature(function, follow_wrapped=False).parameters)
         self.ignored_variables = ignore - self.ignored_arguments
 
@@ -66,6 +69,9 @@ class Hasher:
 
     def __init__(self) -> None:
         self.declared: list[Declared] = []
+        self.memoized: list[types.CodeType] = []  # of the functions with lru_cache
+        self.values: list[Any] = []  # of arguments, variables and attributes
+        self.parts: dict[str, str] = {}  # their digests, by description
         self._ignore: frozenset[str] = frozenset()  # what the enclosing cached functions ignore
         self._done: dict[_Key, tuple[Any, bytes]] = {}  # keeps each object alive, so that its ID stays unique
         self._open: set[_Key] = set()  # the objects that are being hashed
@@ -82,11 +88,14 @@ class Hasher:
             label, definition, self._ignore = self._waiting.pop()
             members = self._members(definition)
             definitions.append(_join(label, *(_join(n, self._described(f"{n} of {label}", v)) for n, v in members)))
-        return _join("all", *parts, *sorted(definitions), package_digests.of(self._libraries))
+        self.parts["the installed packages"] = (packages := package_digests.of(self._libraries)).hex()
+        return _join("all", *parts, *sorted(definitions), packages)
 
     def _described(self, where: str, value: Any) -> bytes:
         try:
-            return self._value(value)
+            self.parts[where] = (digest := self._value(value)).hex()
+            self.values.append(value[1] if where.startswith("the argument ") else value)
+            return digest
         except RecursionError:
             raise UnhashableError(f"{where} is nested too deeply") from None
         except Exception as e:
@@ -142,6 +151,7 @@ class Hasher:
         if kind is TypeVar:
             return "type variable", value.__name__, value.__bound__, value.__constraints__
         if kind is _LRU:
+            self.memoized += [value.__wrapped__.__code__] if type(value.__wrapped__) is types.FunctionType else []
             return "lru_cache", value.__wrapped__
         if kind is types.MethodType:
             return "method", value.__func__, value.__self__

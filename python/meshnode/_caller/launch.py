@@ -11,9 +11,11 @@ import shlex
 import sys
 from collections.abc import Mapping
 
-from .._system.machine import interpreter_options
-
-VERSION = "%d.%d" % sys.version_info[:2]
+from .._files.contents import Archive
+from .._files.relocation import MANIFEST
+from .._packages import interpreters
+from .._packages.interpreters import VERSION as VERSION, Offer
+from .._system import machine
 
 # A worker occupies one slot, so these libraries default to one thread.
 THREAD_LIMITS = (
@@ -37,22 +39,47 @@ _LOCAL = ("PYTHON", "LD_", "DYLD_", "LC_", "LANG", "MALLOC_")
 _NEVER = ("PYTHONINSPECT", "PYTHONSTARTUP")
 
 
-def command(overrides: Mapping[str, str]) -> str:
-    """Returns the command. It prefers this very interpreter, and otherwise one of the same version."""
+# Sets $p to a copy of the program's interpreter on a node that has none, which the node's own program unpacks.
+_BOOTSTRAP = """p="$MESHNODE_DIR/envs/{digest}/site-packages/{executable}"
+if [ "$(uname -sm)" = {platform} ] && ! "$p" -c '' 2>/dev/null </dev/null && command -v meshnode >/dev/null; then
+    p="$PWD/{directory}/{executable}"
+    mkdir {directory} && meshnode env export {cid} </dev/null | tar -x -f - -C {directory} &&
+        (cd {directory} && tail -n +2 {links} | while read -r to && read -r at; do ln -s "$to" "$at"; done) 2>/dev/null
+fi
+"$p" -c '' 2>/dev/null </dev/null && exec "$p" {arguments}"""
+
+
+def bootstrap(archive: Archive | None, arguments: str) -> list[str]:
+    """Returns commands that run the offered interpreter on a node that has none, if it can get that."""
+    if archive is None or archive.plain:
+        return []
+    platform = shlex.quote(f"{os.uname().sysname} {os.uname().machine}")
+    names = {"directory": interpreters.BOOTSTRAP, "executable": interpreters.EXECUTABLE, "links": MANIFEST}
+    return [_BOOTSTRAP.format(digest=archive.digest, cid=archive.cid, platform=platform, arguments=arguments, **names)]
+
+
+def command(overrides: Mapping[str, str], python: Offer | None = None, alone: Archive | None = None) -> str:
+    """Returns the command. It prefers this very interpreter, and otherwise one of the same version.
+
+    python offers this interpreter to the workers. alone has its files, unless the offer does.
+    """
     portable = {name: os.environ[name] for name in _PORTABLE if name in os.environ}
     if "OMP_NUM_THREADS" in portable:  # a default for a library's own variable would override it
         lines = ["unset " + " ".join(THREAD_LIMITS)]
     else:
         lines = [f'export {name}="${{{name}:-1}}"' for name in THREAD_LIMITS]
     lines += _exports({**portable, **overrides})
-    executable = sys.executable or "python3"
+    if python is not None:
+        lines += _exports({interpreters.VARIABLE: python.encode()})
+    executable = machine.executable() or "python3"
     if local := _exports(_local_environment()):
         same = f'[ -x {shlex.quote(executable)} ] && [ "$(uname -n)" = {shlex.quote(os.uname().nodename)} ]'
         lines += [f'if [ -z "$MESHNODE_SANDBOX" ] && {same}; then', *local, "fi"]
     lines += _prefer(executable)
     pythons = f'"$own" python{VERSION} python3 python'
-    arguments = shlex.join([*interpreter_options(), "worker.pyz", VERSION])
+    arguments = shlex.join([*machine.interpreter_options(), "worker.pyz", VERSION])
     lines.append(f'for p in {pythons}; do command -v "$p" >/dev/null 2>&1 && exec "$p" {arguments}; done')
+    lines += bootstrap(alone or next(iter(python.archives() if python else ()), None), arguments)
     lines.append('echo "no Python is installed on $MESHNODE_NODE" >&2; exit 69')
     return "\n".join(lines)
 

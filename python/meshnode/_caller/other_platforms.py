@@ -3,19 +3,19 @@
 from __future__ import annotations
 
 import functools
-import os
+import sys
 from typing import Callable
 
+from .._client import node
 from .._client.session import Session
-from .._files import contents, project_files
-from .._files.contents import FileSet
-from .._packages import package_source
+from .._files import transfer
+from .._files.contents import Archive, FileSet
+from .._packages import interpreters, package_source
 from .._packages.distributions import Distribution
 from .._packages.wheel_tags import Platform
 from .._system.output import report_once
 from .._wire.link import Link, in_thread
 from . import uv_builds
-from .launch import VERSION
 
 
 class Supplier:
@@ -56,13 +56,27 @@ class Supplier:
         self._packages.builds.update((distribution.info, distribution) for distribution in found)
         return found
 
-    def _interpreter(self, link: Link, worker: Platform) -> tuple[str, str]:
-        """Returns the digest of an interpreter, or "" and the reason why there is none."""
+    def _interpreter(self, link: Link, worker: Platform, own: bool) -> list[str] | str:
+        """Returns the digests of this program's interpreter if own is set, or else of one that uv downloads."""
+        if package_source.inherited is not None:
+            return package_source.inherited[1].ask("python_build", worker, own)  # type: ignore[no-any-return]
         try:
-            root = uv_builds.interpreter(worker)
+            sets = self._own_interpreter if own else [interpreters.standalone_set(uv_builds.interpreter(worker))]
         except uv_builds.UnavailableError as e:
-            return "", str(e)
-        # Only building extension modules needs the static library.
-        paths = [path for path in project_files.list_entries(root, "lib") if not path.endswith(".a")]
-        found = contents.read(root, [os.path.join("bin", "python" + VERSION), *paths], contents.memos(), "python")
-        return self._offer(FileSet(f"Python {VERSION}", root, found)), ""
+            return str(e)
+        return [self._offer(files) for files in sets]
+
+    @functools.cached_property
+    def _own_interpreter(self) -> list[FileSet]:
+        return interpreters.file_sets()
+
+
+def own_interpreter() -> tuple[interpreters.Offer | None, Archive | None]:
+    """Offers this program's interpreter if it can travel, and stores it for the nodes that have no Python."""
+    if package_source.inherited is not None:  # a worker passes on what its program has offered
+        offer = interpreters.received()
+        return offer and offer._replace(prefix=offer.prefix and sys.base_prefix), None
+    if (offer := interpreters.offer()) is None or (connection := node.connect_running()) is None:
+        return None, None  # a private node runs this very interpreter
+    connection.socket.close()
+    return offer, transfer.keep(interpreters.alone())

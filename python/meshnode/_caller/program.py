@@ -19,7 +19,7 @@ from .._client.session import Options, Session
 from .._files import project_files, transfer
 from .._files.workspaces import Workspaces
 from .._packages import modules, package_source
-from .._pickling import imported, large_results, unpickling, values
+from .._pickling import imported, large_results, origins, unpickling, values, versions
 from .._pickling.blob_store import store
 from .._pickling.definitions import Definitions, Packed
 from .._sync import shares
@@ -33,7 +33,7 @@ from ..errors import MeshError
 from . import uv_builds
 from .groups import Grouper
 from .launch import GPU_VARIABLES, command, thread_limits
-from .other_platforms import Supplier
+from .other_platforms import Supplier, own_interpreter
 from .worker_file import worker_file
 
 # Receives whether the function returned, and its value or exception.
@@ -122,15 +122,17 @@ class Program:
         environment = dict(self._environment)
         if not settings.process and uv_builds.available():  # once a process has started, it cannot move
             environment["MESHNODE_UV"] = "1"
-        options = Options(
-            command(environment), files, workers, settings.process, here, settings.reserve, settings.secrets
+        start = (
+            command(environment, *own_interpreter()) if settings.env == package_source.CALLER else command(environment)
         )
+        options = Options(start, files, workers, settings.process, here, settings.reserve, settings.secrets)
         requests: dict[str, Callable[..., Any]] = {
             "hello": self._hello,
             "locate": lambda link, name: modules.locate(name),
             "files": _files,
             "data": lambda link, path: modules.data(path),
             "source": _source,
+            "module_source": lambda link, digest: origins.sources[digest],
             "bundle": lambda link, number: self._find(lambda definitions: definitions.bundle(number)),
             "snapshot": lambda link, number: self._find(lambda definitions: definitions.snapshot(number)),
             "define": lambda link, names: self._definitions.define(names),
@@ -162,9 +164,9 @@ class Program:
         session = Session(connection, options, requests, inline, gone, self._session_ended)
         return session
 
-    def pack(self, func: Callable[..., Any], args: Any, kwds: Any) -> Packed:
-        """Pickles a call. It raises if a value cannot be pickled."""
-        return self._definitions.pack((func, args, kwds))
+    def pack(self, func: Callable[..., Any], args: Any, kwds: Any, version: versions.Version | None = None) -> Packed:
+        """Pickles a call for a version of the program, by default the present one. It raises if that fails."""
+        return self._definitions.pack((func, args, kwds), version)
 
     def largest_barrier(self, call: Packed) -> int:
         """Returns the most parties of any barrier of this process that a call can reach, or 0."""
@@ -183,6 +185,7 @@ class Program:
         Consecutive calls of an equal kind, other than None, are grouped if they prove to be tiny.
         """
         held, blobs, data = packed.held, packed.blobs, self.files_version(session.idle) + packed.data
+        held.append(packed.prepared)
 
         def answered(reply: bytes, error: BaseException | None) -> None:
             result = load_reply(reply) if error is None else (False, error)
@@ -249,6 +252,8 @@ class Program:
                 self._remote.add(link)
             self._initializing.add(link)
         link.on_close(lambda: self._left(link))
+        if where != machine():
+            versions.warn_withheld(self._settings.secrets)
         if self._settings.on_start is not None:
             self._settings.on_start(link, pid)
         process: Any = multiprocessing.process

@@ -5,16 +5,16 @@ from __future__ import annotations
 import functools
 import hashlib
 import io
-import multiprocessing.util
 import os
 import py_compile
-import shutil
 import sys
 import tempfile
 import zipfile
 from pathlib import Path
 
 import cloudpickle
+
+from .._system.machine import writable_cache
 
 _PACKAGE = Path(os.path.abspath(__file__)).parents[1]
 
@@ -32,29 +32,13 @@ def worker_file() -> str:
     digest = hashlib.blake2b(sys.version.encode(), digest_size=12)
     for name, path in sources:
         digest.update(name.encode() + path.read_bytes())
-    folder = _folder()
+    folder = Path(writable_cache())
     target = folder / f"worker-{digest.hexdigest()}.pyz"
     if not target.exists():
         with tempfile.NamedTemporaryFile(dir=folder, delete=False) as file:
             file.write(_archive(sources))
         os.replace(file.name, target)
     return str(target)
-
-
-def _folder() -> Path:
-    """Returns a cache directory, or a temporary one if no cache is writable."""
-    cache = Path(os.environ.get("XDG_CACHE_HOME") or "~/.cache") / "meshnode"
-    for folder in (cache, Path(tempfile.gettempdir()) / f"meshnode-{os.getuid()}"):
-        try:
-            folder = folder.expanduser()
-            folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-            if folder.lstat().st_uid == os.getuid() and os.access(folder, os.W_OK):
-                return folder
-        except (OSError, RuntimeError):
-            pass  # the home directory is missing or read-only
-    own = tempfile.mkdtemp(prefix="meshnode-")
-    multiprocessing.util.Finalize(None, shutil.rmtree, args=(own, True), exitpriority=-20)  # after the node has stopped
-    return Path(own)
 
 
 def _sources() -> list[tuple[str, Path]]:

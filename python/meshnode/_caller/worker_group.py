@@ -13,6 +13,7 @@ from .._client import progress
 from .._client.session import Session
 from .._pickling import unpickling
 from .._pickling.definitions import Packed
+from .._pickling.versions import Version
 from .._system.output import report
 from ..errors import ClosedError, MeshError
 from .program import Done, Program
@@ -26,7 +27,7 @@ class WorkerGroup:
         self._processes = processes or 0
         self._closed = False
         self._used = False
-        self._warned = False
+        self._warned = self._told_preempted = False
         self._opening = threading.Lock()
         self._anywhere = program.open(self._processes)
         self._here: Session | None = self._anywhere if program.needs_here else None
@@ -47,12 +48,18 @@ class WorkerGroup:
         """The reason why no more tasks can run, if any."""
         return self._anywhere.error
 
-    def call(self, func: Callable[..., Any], args: Any, kwds: Any, done: Done) -> None:
+    def call(self, func: Callable[..., Any], args: Any, kwds: Any, version: Version, done: Done) -> None:
         self._used = True
-        packed = self.program.pack(func, args, kwds)
+        packed = self.program.pack(func, args, kwds, version)
         session = self._session(packed.here)
         if session.workers < self._processes and not self._warned:
             self._check_barriers(packed, session.workers)
+        if session.preempted and not self._told_preempted:
+            self._told_preempted = True
+            report(
+                f"warning: {session.preempted} has stopped a worker to free its resources for other work, so what "
+                "tasks kept in that worker's memory is gone: to keep state between calls, use a Process"
+            )
         self.program.call(session, packed, done, _kind(func, args))
 
     def report_progress(self, current: Callable[[], progress.Counts]) -> None:

@@ -74,6 +74,7 @@ class Session:
         self._requests = requests
         self._inline = inline
         self._gone = gone
+        self.preempted: str | None = None  # the last node that has stopped a worker to free its resources
         self._sending = threading.RLock()  # a signal handler may send while its thread is sending
         self._on_end = on_end
         self._links: dict[int, Link] = {}
@@ -283,6 +284,8 @@ class Session:
         link = self._links.pop(number, None)
         if link is not None:
             link.close()
+        if details.get("preempted"):
+            self.preempted = details.get("node")
         if self._gone is not None:
             self._gone(details.get("status"), details.get("log") or "")
 

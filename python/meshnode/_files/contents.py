@@ -104,16 +104,16 @@ def is_key(path: str) -> bool:
     return False
 
 
-def read(root: str, paths: Iterable[str], folder: str, key: str) -> Contents:
+def read(root: str, paths: Iterable[str], folder: str, key: str, moved: Mapping[str, str] = {}) -> Contents:
     """Returns the contents of those paths under root that are regular files, or directories that end with a slash.
 
     The digest is remembered under key in the directory folder. It is computed again only if the
-    size, inode or timestamps of a file have changed.
+    size, inode or timestamps of a file have changed. See FileSet for moved.
     """
     files, stamps, newest, now = [], hashlib.sha256(), 0, time.time_ns()
     for path in paths:
         try:
-            s = os.stat(f"{root}/{path}")
+            s = os.stat(moved.get(path) or f"{root}/{path}")
         except (FileNotFoundError, NotADirectoryError):
             continue  # for example, container images often delete the tests of packages
         if stat.S_ISREG(s.st_mode):
@@ -128,7 +128,7 @@ def read(root: str, paths: Iterable[str], folder: str, key: str) -> Contents:
         stamp, digest = file.read().split()
         if stamp == stamps.hexdigest() and len(digest) == len(stamp):  # a memo may be incomplete
             return Contents(digest, files)
-    digest = _hash(root, files)
+    digest = _hash(root, files, moved)
     if now - newest > _TIMESTAMP_NS:
         with contextlib.suppress(OSError):  # a memo only saves time
             os.makedirs(folder, mode=0o700, exist_ok=True)
@@ -137,12 +137,12 @@ def read(root: str, paths: Iterable[str], folder: str, key: str) -> Contents:
     return Contents(digest, files)
 
 
-def _hash(root: str, files: list[File]) -> str:
+def _hash(root: str, files: list[File], moved: Mapping[str, str]) -> str:
     digest = hashlib.sha256()
     for file in files:
         digest.update(file.header())
         if not file.is_directory:
-            with open(os.path.join(root, file.path), "rb") as source:
+            with open(moved.get(file.path) or os.path.join(root, file.path), "rb") as source:
                 while data := source.read(1 << 20):
                     digest.update(data)
     return digest.hexdigest()

@@ -18,19 +18,32 @@ from typing import Any, Callable
 
 from .._system import sandbox
 
+# The directory with a worker's environment, in its temporary one.
+ENVIRONMENT = ".environment"
+
 # Audit events whose first argument is a directory that is listed, or another path that should exist.
 _LISTINGS = ("os.listdir", "os.scandir")
-_EVENTS = frozenset((*_LISTINGS, "open", "sqlite3.connect"))
+EVENTS = frozenset((*_LISTINGS, "open", "sqlite3.connect"))
 
 # Libraries probe these directories of their own machine, and tracebacks probe for code.
-_SYSTEM = ("/bin/", "/dev/", "/etc/", "/lib/", "/proc/", "/run/", "/sbin/", "/sys/", "/usr/", "/System/", "/Library/")
+SYSTEM = ("/bin/", "/dev/", "/etc/", "/lib/", "/proc/", "/run/", "/sbin/", "/sys/", "/usr/", "/System/", "/Library/")
 CODE = (".py", ".pyc", ".pyz", ".so")
 
 # Libraries also test whether URLs and whole documents are paths, and SQLite has a name for no file.
-_NO_PATH = re.compile(r"[\0\n]|://|^:memory:$|^.{1024}")
+NO_PATH = re.compile(r"[\0\n]|://|^:memory:$|^.{1024}")
 
 # The modules that look on behalf of their callers, and their functions that do not want a file.
-_HELPERS = ("os", "posixpath", "genericpath", "pathlib", "glob", "shutil", "importlib", "importlib_metadata")
+HELPERS: tuple[str, ...] = (
+    "os",
+    "posixpath",
+    "genericpath",
+    "pathlib",
+    "glob",
+    "shutil",
+    "importlib",
+    "importlib_metadata",
+)
+HELPERS += ("collections", "_collections_abc")  # which have most methods of os.environ
 _INCIDENTAL = ("makedirs", "realpath", "_joinrealpath", "resolve", "_fill_cache", "children")
 
 # These open names relative to a descriptor, which the audit event leaves out.
@@ -46,6 +59,12 @@ collectors: dict[object, set[str]] = {}
 # Returns one of the missed paths that the program has, or "". Only a pool's worker can ask.
 confirm: Callable[[list[str]], str] = min
 
+# Receives each path of the shared tree that is looked up, and whether it is listed.
+shared_read: Callable[[str, bool], None] = lambda path, listing: None  # noqa: E731
+
+# Each receives the paths that the stat functions miss. With its flag, it receives all others too.
+_stat_observers: list[tuple[Callable[[Any], None], bool]] = []
+
 
 class Lookups:
     """Observes this process, whose tasks run in home, below the temporary directory folder."""
@@ -53,25 +72,18 @@ class Lookups:
     def __init__(self, folder: str, home: str, mirror: str) -> None:
         self._folder, self._home, self._mirror = (os.path.join(path, "") for path in (folder, home, mirror))
         self._user = os.path.join(os.path.expanduser("~"), "")
-        self._own = (*_SYSTEM, *(p + "/" for p in (sys.prefix, sys.base_prefix, os.environ["MESHNODE_DIR"])))
+        self._own = (*SYSTEM, *(p + "/" for p in (sys.prefix, sys.base_prefix, os.environ["MESHNODE_DIR"])))
         self.placed: set[str] = set()  # the entries of the files argument, with a slash after each directory
         self.opened: Callable[[str, int], None] = lambda path, flags: None
         self._left: set[str] = set()  # files that tasks opened for writing in the home of the node's user
         collectors[self] = set()
 
         def audit(event: str, args: Any) -> None:  # it runs for many events, so it must return quickly
-            if event in _EVENTS:
+            if event in EVENTS:
                 self.look(args[0] or os.curdir, event, args[2] if event == "open" else 0)
 
         sys.addaudithook(audit)
-        supports = os.supports_fd, os.supports_dir_fd, os.supports_follow_symlinks, os.supports_effective_ids
-        accessor = getattr(sys.modules.get("pathlib"), "_NormalAccessor", None)  # before Python 3.11
-        for name in ("stat", "lstat", "access"):
-            setattr(os, name, wrapper := Wrapper(getattr(posix, name), self.look))
-            if hasattr(accessor, name):
-                setattr(accessor, name, wrapper)
-            for functions in supports:
-                functions.update([wrapper] * (wrapper.__wrapped__ in functions))
+        wrap_stat(self.look)
 
     def take(self) -> list[str]:
         """Returns the paths that were missed since the last call."""
@@ -86,7 +98,7 @@ class Lookups:
         return [f"{path} (left there)" for path in paths if os.path.isfile(self._user + path[2:])]
 
     def look(self, path: Any, event: str = "", flags: int = 0) -> None:
-        if not (name := self._name(path)) or not _is_task(sys._getframe(1).f_back):
+        if not (name := self._name(path)) or not is_task(sys._getframe(1).f_back):
             return
         if flags & (os.O_TRUNC | os.O_EXCL) or (flags & os.O_WRONLY and flags & os.O_CREAT):
             pass  # the task does not want the contents
@@ -111,12 +123,14 @@ class Lookups:
             full = os.path.join(os.path.abspath(given := os.fsdecode(path)), "")
         except (TypeError, OSError):  # it is a descriptor, or the working directory has been removed
             return ""
-        if not given or _NO_PATH.search(given) or (given.endswith(CODE) and not full.startswith(self._home)):
+        if not given or NO_PATH.search(given) or (given.endswith(CODE) and not full.startswith(self._home)):
             return ""
         if full.startswith(self._home):
             return full[len(self._home) : -1] or os.curdir
         if full.startswith(self._mirror):  # next to one of the program's modules
             return full[len(self._mirror) - 1 : -1]
+        if full.startswith(self._folder + ENVIRONMENT):
+            return ""
         if full.startswith(self._folder) or not os.path.isabs(given):
             return os.path.relpath(full, self._home)
         if full.startswith((*self._own, self._user + ".")):
@@ -124,28 +138,42 @@ class Lookups:
         return "~/" + full[len(self._user) : -1] if full.startswith(self._user) else full[:-1]
 
 
+def wrap_stat(observer: Callable[[Any], None], always: bool = False) -> None:
+    """Adds an observer of the stat functions."""
+    _stat_observers.append((observer, always))
+    supports = os.supports_fd, os.supports_dir_fd, os.supports_follow_symlinks, os.supports_effective_ids
+    accessor = getattr(sys.modules.get("pathlib"), "_NormalAccessor", None)  # before Python 3.11
+    for name in ("stat", "lstat", "access") if len(_stat_observers) == 1 else ():
+        setattr(os, name, wrapper := Wrapper(getattr(posix, name)))
+        if hasattr(accessor, name):
+            setattr(accessor, name, wrapper)
+        for functions in supports:
+            functions.update([wrapper] * (wrapper.__wrapped__ in functions))
+
+
 class Wrapper:
     """Replaces os.stat, os.lstat or os.access. Unlike a function, and like them, it does not bind to a class."""
 
-    def __init__(self, function: Callable[..., Any], look: Callable[[Any], None]) -> None:
+    def __init__(self, function: Callable[..., Any]) -> None:
         functools.update_wrapper(self, function)
-        self.__wrapped__, self._look = function, look
+        self.__wrapped__ = function
 
     def __call__(self, path: Any, *args: Any, **options: Any) -> Any:
         result = False
         try:
             return (result := self.__wrapped__(path, *args, **options))
         finally:
-            if result is False and options.get("dir_fd") is None:
-                self._look(path)
+            for observer, always in _stat_observers if options.get("dir_fd") is None else ():
+                if always or result is False:
+                    observer(path)
 
     def __reduce__(self) -> Any:
         return operator.getitem, ([self.__wrapped__], 0)
 
 
-def _is_task(frame: FrameType | None) -> bool:
+def is_task(frame: FrameType | None) -> bool:
     """Reports whether a task wants a path, rather than this package or the import system."""
-    while frame is not None and (module := str(frame.f_globals.get("__name__"))).partition(".")[0] in _HELPERS:
+    while frame is not None and (module := str(frame.f_globals.get("__name__"))).partition(".")[0] in HELPERS:
         if frame.f_code.co_name in _INCIDENTAL + _RELATIVE:
             return False
         frame = frame.f_back

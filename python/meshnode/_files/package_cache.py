@@ -24,9 +24,13 @@ from typing import Callable, NamedTuple
 
 from .._system.machine import node_name
 from .contents import Entry, File, MismatchError, is_inside
+from .relocation import relocate
 
 # The size above which the least recently used entries are removed.
 MAX_BYTES = 10 << 30
+
+# The names of the entries that hold an interpreter alone, and a whole conda environment.
+INTERPRETERS = "python", "conda environment"
 
 _SITE = "site-packages"  # this name makes modules.installed recognize the files
 _PARTIAL = ".partial"
@@ -70,6 +74,8 @@ class Cache:
                 raise OSError(errno.ENOSPC, f"it needs {size:,} bytes, and the disk has only {free:,} free")
             files = _unpack(site, entries)
             _write_record(site, label.info, files)
+            if label.name in INTERPRETERS:
+                relocate(site, files, os.path.join(os.path.abspath(self.root), digest, _SITE))
             return files
 
         return self._obtain(label, digest, fill)

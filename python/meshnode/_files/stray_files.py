@@ -10,7 +10,7 @@ from typing import Callable
 
 from .._system import sandbox
 from .._system.output import report
-from .lookups import CODE
+from .lookups import CODE, ENVIRONMENT
 
 # A worker stops looking once it has found this many, since each look lists the changed directories.
 MAX_FILES = 500
@@ -37,7 +37,7 @@ class Watcher:
         self._ignored = ignored
         self._listings: dict[str, tuple[int, list[str], list[str]]] = {}
         self._found: set[str] = set()
-        self._skipped = {os.path.join(root, name) for name in os.listdir(root)}
+        self._skipped = {os.path.join(root, name) for name in (*os.listdir(root), ENVIRONMENT)}
 
     def changes(self) -> tuple[list[str], list[str]] | None:
         """Returns the paths that were added and removed since the last call, or None if there are none."""

@@ -17,12 +17,12 @@ from collections.abc import Iterable, Iterator
 from typing import Any, Callable
 
 from .._client import api
-from .._system.machine import node_name
+from .._system.machine import node_name, writable_cache
 from .._system.output import is_terminal, report, show
 from .._wire.link import Link, in_thread
 from ..errors import MeshError
 from . import filesets
-from .contents import Entry, FileSet, MismatchError
+from .contents import Archive, Entry, FileSet, MismatchError
 from .package_cache import Cache, Label
 
 # A node keeps a set for five minutes after the program has asked it to. A transfer asks this often.
@@ -164,6 +164,35 @@ def fetch(cache: Cache, ask: Callable[..., Any], label: Label, digest: str) -> s
         return cache.provide(label, digest, functools.partial(download, False))
     except (MeshError, PermissionError):  # of this worker's node
         return cache.provide(label, digest, functools.partial(download, True))
+
+
+def fetch_archive(cache: Cache, label: Label, archive: Archive) -> str:
+    """Returns the directory of a cache that has a set that the mesh keeps for a job."""
+
+    def pieces() -> Iterator[bytes]:
+        return api.read(f"/v1/files/{archive.cid}") if archive.plain else filesets.read(archive.cid)
+
+    return api.retried(lambda: cache.provide(label, archive.digest, lambda: (archive.size, filesets.decode(pieces()))))
+
+
+def keep(files: FileSet) -> Archive | None:
+    """Stores a set on the local node for some minutes, if the node can. A set that it still has costs one request."""
+    memo = os.path.join(writable_cache(), f"set-{files.contents.digest}")
+
+    def retained(cid: str) -> Archive:
+        api.call("/v1/fs/retain", {"holder": cid[-32:], "roots": [cid]})
+        return Archive(files.contents.digest, cid, files.size, False)
+
+    with contextlib.suppress(OSError, api.NodeError), open(memo) as file:
+        return retained(file.read())
+    with (
+        contextlib.suppress(OSError, MeshError),
+        filesets.stored(filesets.encode([files])) as cid,
+        open(memo, "w") as file,
+    ):
+        file.write(cid)
+        return retained(cid)
+    return None
 
 
 def _relay(piece: Callable[[], bytes]) -> Iterator[bytes]:

@@ -17,7 +17,7 @@ from typing import Callable
 from .._client import api
 from .._files import filesets, transfer
 from .._files.contents import Archive, FileSet, MismatchError
-from .._files.package_cache import Cache, Label
+from .._packages import interpreters
 from .._system.machine import cache_directory
 from ..errors import MeshError
 
@@ -75,13 +75,11 @@ class Archiver:
         return cid
 
 
-def fetch(cache: Cache, label: Label, archive: Archive) -> str:
-    """Returns the directory of a cache that has a stored set."""
-
-    def pieces() -> Iterator[bytes]:
-        return api.read(f"/v1/files/{archive.cid}") if archive.plain else filesets.read(archive.cid)
-
-    return api.retried(lambda: cache.provide(label, archive.digest, lambda: (archive.size, filesets.decode(pieces()))))
+def store_interpreter() -> interpreters.Offer | None:
+    """Stores this program's interpreter if it can travel, and describes it."""
+    if (offer := interpreters.offer()) is None:
+        return None
+    return offer._replace(sets=[Archiver().store(files) for files in interpreters.file_sets()])
 
 
 def _add_set(pieces: Iterator[bytes]) -> str:

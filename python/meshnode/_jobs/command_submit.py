@@ -15,8 +15,9 @@ import sys
 import zipfile
 from pathlib import Path
 
+from .._caller import launch
 from .._caller.launch import VERSION
-from .._packages import distributions, modules, wheel_tags
+from .._packages import distributions, interpreters, modules, wheel_tags
 from .._packages.distributions import EDITABLE, WHEEL, Distribution
 from .._packages.package_source import Catalog, file_set
 from .._system.output import first_few, report
@@ -28,10 +29,12 @@ from .environment import Environment
 _LAUNCHER = ".meshnode-launcher"
 
 # The shell never reads past the exit, where the archive starts.
-_SCRIPT = """for p in {pythons}; do
+_SCRIPT = """export {variable}={offer}
+for p in {pythons}; do
     "$p" -I -S -c 'import sys; sys.exit(sys.version_info[:2] != {version})' 2>/dev/null </dev/null &&
         exec "$p" -I "$0" "$@"
 done
+{bootstrap}
 echo "reporter:unavailable:it has no Python {name}: install python{name} there" >&2
 exit 69
 """
@@ -50,9 +53,13 @@ def main() -> None:
     directory, source = Path(sys.argv[1]), sys.argv[2]
     try:
         sites = [requirements.install(source, str(directory))] if source else modules.sites()
-        environment = _capture(sorted(distributions.read_all(sites).values()))
-        _write_launcher(directory / _LAUNCHER, environment)
-        (directory / "content").write_text("\n".join(environment.content))
+        python = archives.store_interpreter()
+        if python is not None and source:  # requirements get the interpreter alone
+            python = python._replace(prefix="", sets=python.sets[:1])
+        environment = _capture(sorted(distributions.read_all(sites).values()), bool(python and python.prefix))
+        _write_launcher(directory / _LAUNCHER, environment, python)
+        stored = [archive.cid for archive in (python.archives() if python else ())]
+        (directory / "content").write_text("\n".join([*environment.content, *stored]))
     except (MeshError, OSError) as e:
         (directory / "error").write_text(str(e), "utf-8", "replace")
         sys.exit(1)
@@ -60,7 +67,8 @@ def main() -> None:
         sys.exit(1)
 
 
-def _capture(found: list[Distribution]) -> Environment:
+def _capture(found: list[Distribution], sends_conda: bool) -> Environment:
+    found = [d for d in found if not (sends_conda and d.kind == distributions.CONDA)]
     for kinds, why in (
         ({EDITABLE}, "are editable installs and are not sent: install them without -e"),
         ({distributions.CONDA, distributions.SYSTEM}, "come from conda or the system, so nodes use their own"),
@@ -72,9 +80,14 @@ def _capture(found: list[Distribution]) -> Environment:
     return Environment(catalog, {d.name: archiver.store(file_set(d)) for d in wheels})
 
 
-def _write_launcher(path: Path, environment: Environment) -> None:
+def _write_launcher(path: Path, environment: Environment, python: interpreters.Offer | None) -> None:
     pythons = shlex.join([f"python{VERSION}", "python3", "python", os.path.realpath(sys.executable)])
-    path.write_bytes(os.fsencode(_SCRIPT.format(pythons=pythons, version=sys.version_info[:2], name=VERSION)))
+    fields = {
+        "variable": interpreters.VARIABLE,
+        "offer": shlex.quote(python.encode() if python else ""),
+        "bootstrap": "".join(launch.bootstrap(python.archives()[0] if python else None, '-I "$0" "$@"')),
+    }
+    path.write_bytes(os.fsencode(_SCRIPT.format(pythons=pythons, version=sys.version_info[:2], name=VERSION, **fields)))
     root = Path(__file__).parents[2]
     files = {"__main__.py": _MAIN, "environment": pickle.dumps(environment)}
     files.update((str(file.relative_to(root)), file.read_bytes()) for file in sorted(root.glob("meshnode/**/*.py")))

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Callable, NamedTuple, NoReturn
 
 from .._files import project_files
 from .._files.contents import Archive, FileSet, is_inside
+from .._files.lookups import ENVIRONMENT
 from .._files.package_cache import Cache, Label, explained
 from .._packages import distributions, package_choice, package_source
 from .._packages.package_source import Catalog
@@ -105,10 +106,11 @@ class Provider:
         self._give_up = give_up
         self._cache = Cache.of_node()
 
-    def install(self) -> package_finder.Finder:
+    def install(self, directory: str) -> package_finder.Finder:
         """Makes the distributions importable. Each is unpacked when it is first imported on this node."""
+        prefix = os.path.join(directory, ENVIRONMENT)
         finder = package_finder.Finder(
-            self._environment.catalog, self._cache, self._ask, lambda label, digest: self.site(label.name)
+            self._environment.catalog, self._cache, self._ask, lambda label, digest: self.site(label.name), prefix
         )
         finder.install()
         package_source.unpack_all = finder.provide_all
@@ -141,9 +143,9 @@ class Provider:
             with explained(f"{label.name} {label.version}", alternative):
                 if site := self._cache.find(archive.digest):
                     return site
-                from . import archives  # imported late, since most tasks find everything in the cache
+                from .._files import transfer  # imported late, since most tasks find everything in the cache
 
-                return archives.fetch(self._cache, label, archive)
+                return transfer.fetch_archive(self._cache, label, archive)
         except Exception as e:
             self._give_up(str(e))
 

@@ -21,6 +21,7 @@ from .._files.project_files import Source
 from .._files.stray_files import Watcher
 from .._packages import modules, package_source
 from .._pickling import unpickling
+from .._system.machine import executable
 from .._system.streams import read_at
 from .._wire.frames import NUMBER
 from .._worker import importer
@@ -70,6 +71,7 @@ def ship(
     optional: Iterable[str] = (),
     variables: Mapping[str, str] = {},
     checkpoint: bool = False,
+    secrets: tuple[str, ...] = (),
 ) -> Shipped:
     """Prepares a program whose tasks call work() in the module entry.
 
@@ -77,15 +79,20 @@ def ship(
     """
     from .._caller import launch
     from .._caller.worker_file import worker_file
-    from .._pickling import imported, values
+    from .._pickling import imported, origins, values, versions
     from .._pickling.definitions import Definitions
     from .._system.output import report
-    from . import imports
+    from . import archives, imports
 
     definitions = Definitions()
     packed = definitions.pack(value)
     if packed.held or packed.here or definitions.held:
         raise TypeError("a job outlives this program, so it cannot use its queues, pipes, locks or shared memory")
+    versions.warn_withheld(secrets)
+    for name, found in definitions.data.items():
+        if imported.is_generator(found) and not imported.singletons(type(found)).get(id(found)):
+            text = f"warning: every task gets a copy of the random generator {name}, and so draws the same numbers"
+            report(f"{text}: create a generator in the function, with a seed that depends on the item")
     selection = imports.select(environment.installed().installed, packages, optional)
     names = selection.distributions if env == package_source.CALLER else []
     left_out = {m: name for m, name in selection.left_out.items() if env == package_source.CALLER or m == name}
@@ -99,6 +106,10 @@ def ship(
         answers["files", name] = sent
         if omitted:
             report(f"warning: {len(omitted)} files of the package {name} are not sent, such as {omitted[-1]}")
+    shipped = {data for _, sent, _ in selection.modules.values() for _, _, data in sent}
+    for origin in list(origins.known.values()):
+        if (edited := origins.sources[origin.digest]) not in shipped:  # its file has been edited
+            answers["module_source", origin.digest] = edited
     shared = imported.names_by_module()
     captured = environment.capture(names, files, checkpoint)
     own = list(selection.modules)
@@ -108,9 +119,13 @@ def ship(
     _write(paths[0], answers)
     with open(worker_file(), "rb") as source, open(paths[1], "wb") as target:
         target.write(source.read())
-    command = _COMMAND.format(launch=launch.command({**variables, "MESHNODE_ENTRY": entry}), version=launch.VERSION)
+    python = archives.store_interpreter() if env == package_source.CALLER else None
+    start = launch.command({**variables, "MESHNODE_ENTRY": entry}, python)
+    content = [paths[0], *captured.content, *(archive.cid for archive in (python.archives() if python else ()))]
     # The answers are listed as content too, because only a job with content can reach its nodes.
-    return Shipped(command, paths, captured.files.file_set, [paths[0], *captured.content], [*names, *own])
+    return Shipped(
+        _COMMAND.format(launch=start, version=launch.VERSION), paths, captured.files.file_set, content, [*names, *own]
+    )
 
 
 def _write(path: str, answers: dict[tuple[str, Any], Any]) -> None:
@@ -159,8 +174,9 @@ class Loaded:
         """Makes this process resemble the submitting program, and returns the shipped value."""
         setup = self._setup
         unpickling.replace_main(self._ask, setup.main, setup.argv)
-        self._explain = self._provider.install().explain
-        sys.meta_path.insert(0, importer.Finder(setup.modules, self._mirror, setup.imported))
+        self._explain = self._provider.install(self._home).explain
+        sys.meta_path.insert(0, finder := importer.Finder(setup.modules, self._mirror, setup.imported))
+        unpickling.received.follow = finder.follow
         importer.offer_filesystem()
         modules.inherited = setup.modules, []
         return unpickling.unpack(setup.value)
@@ -181,7 +197,7 @@ class Loaded:
         if not isinstance(error, ModuleNotFoundError) or error.name is None:
             return error
         if reason := self._explain(error.name):
-            self._give_up(f"{reason}: install it there for {sys.executable}")
+            self._give_up(f"{reason}: install it there for {executable()}")
         if str(error) != f"No module named {error.name!r}":  # a pool's worker has already explained it
             return error
         name = self._setup.left_out.get(error.name.partition(".")[0])
@@ -194,8 +210,8 @@ class Loaded:
             return unpickling.Bundle([], frozenset(), {})
         if (kind, key) in self._index:
             return self._read(*self._index[kind, key])
-        if kind == "source":
-            return ""
+        if kind in ("source", "locate"):
+            return "" if kind == "source" else None
         raise FileNotFoundError(f"{key} was not sent with the job")
 
     def _read(self, start: int, end: int) -> Any:

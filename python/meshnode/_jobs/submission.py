@@ -174,6 +174,7 @@ def submit(
             optional=header.get("sent", ()),
             variables=variables,
             checkpoint=options.checkpoint,
+            secrets=tuple(options.secrets),
         )
         head = records.line({"python_job": FORMAT, **header, "count": count, "sent": shipped.names})
         path = os.path.join(os.path.abspath(folder), "items")

@@ -50,7 +50,7 @@ class Location(NamedTuple):
 @functools.cache
 def installed(path: str) -> bool:
     """Reports whether a file belongs to the interpreter or to an installed package."""
-    return _is_installed(path) or _is_installed(os.path.realpath(path))
+    return is_installed(path) or is_installed(os.path.realpath(path))
 
 
 def sites() -> list[str]:
@@ -58,7 +58,8 @@ def sites() -> list[str]:
     return [entry for entry in sys.path if isinstance(entry, str) and installed(os.path.join(entry, "x"))]
 
 
-def _is_installed(path: str) -> bool:
+def is_installed(path: str) -> bool:
+    """Is like installed, but follows no links and remembers nothing."""
     return bool({"site-packages", "dist-packages"} & set(path.split(os.sep))) or path.startswith(_library_directories())
 
 

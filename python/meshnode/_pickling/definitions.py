@@ -8,8 +8,8 @@ the first of these ways that applies:
 2. As a snapshot of its value (see snapshots).
 3. As the statements that create it (see recipes).
 
-Otherwise the worker gets the reason, which it reports if the global is ever used. A redefined
-function or class is sent again. Other globals are sent once, so that an initializer can set them.
+Otherwise the worker gets the reason, which it reports if the global is ever used. A global that the
+program rebinds or changes is sent again, so each call sees the version of its own time (see versions).
 """
 
 from __future__ import annotations
@@ -17,14 +17,18 @@ from __future__ import annotations
 import dis
 import itertools
 import marshal
+import math
 import pickle
 import re
 import sys
 import threading
+import types
+import weakref
 from collections.abc import Iterable, Sequence
 from typing import Any, NamedTuple
 
-from . import blob_cache, imported, recipes, unpickling, usage, values
+from .._system.output import report_once
+from . import blob_cache, fingerprints, imported, recipes, unpickling, usage, values, versions
 from .blob_store import store
 from .blobs import Blob
 from .messages import carrier_of
@@ -33,6 +37,7 @@ from .snapshots import ClassFirstError, NotNeededError, Snapshots
 from .standard import RefusedError
 from .unpickling import BUNDLE, INTRINSIC, MAIN, Bundle, Definition
 from .values import CODE_TYPES, Call, Packer, Reducer
+from .versions import Version
 
 # Smaller snapshots travel with their bundle. A worker requests a larger one if it lacks it.
 INLINE = 16 << 10
@@ -53,6 +58,7 @@ class Packed(NamedTuple):
     held: list[Any]  # must stay alive until the receiver is done with the value
     here: bool  # whether only this machine can load it
     blobs: Sequence[Blob] = ()  # its large parts, which must stay alive too
+    prepared: object = None  # and so must its bundle
 
 
 class _Entry(NamedTuple):
@@ -60,6 +66,20 @@ class _Entry(NamedTuple):
     definition: Definition
     uses: tuple[str, ...] = ()  # of its recipe
     provisional: bool = False  # whether it was left out only because it might not be needed
+    mark: bytes | None = None  # its fingerprint, if changes inside it are watched
+    large: bool = False  # whether that is done only once for each cell of a notebook
+
+
+class _Prepared:
+    """A bundle. Its snapshots are kept as long as this object."""
+
+    def __init__(self, bundle: Bundle, here: bool, snapshots: set[int]) -> None:
+        self.number = next(_numbers)
+        self.bundle, self.here, self.snapshots = bundle, here, snapshots
+
+
+# The value of an entry whose global has changed since.
+_OUTDATED = object()
 
 
 class Definitions:
@@ -78,11 +98,16 @@ class Definitions:
         self._lock = threading.RLock()
         self._entries: dict[str, _Entry] = {}
         self._defining: set[str] = set()
-        self._cache: dict[Any, tuple[int, bool]] = {}
-        self._bundles: dict[int, Bundle] = {}
+        self._cache: dict[Any, _Prepared] = {}  # those of the latest version
+        self._bundles: weakref.WeakValueDictionary[int, _Prepared] = weakref.WeakValueDictionary()
+        self._version = 0  # the latest that was compared with the entries
+        self._state: Any = None  # what else the cache depends on
+        self._follows = False  # whether changed globals are being described again
+        self._pace = fingerprints.Pace()
 
-    def pack(self, value: Any) -> Packed:
+    def pack(self, value: Any, version: Version | None = None) -> Packed:
         """Pickles a value for unpickling.unpack, and takes snapshots of the globals that it uses."""
+        version = version or versions.current()
         writer = Writer(self._snapshots.keep)
         packer = Packer(writer, carrier_of, self._snapshots.single_use, None, self._snapshots.reducer, writer.buffer)
         blobs: list[Blob] = []
@@ -92,19 +117,14 @@ class Definitions:
         if not isinstance(data, bytes):
             blobs += data.references()
             data = pickle.dumps(Call(blob_cache.load, data), pickle.HIGHEST_PROTOCOL)
-        number, here = 0, False
-        if packer.uses or packer.dynamic:
-            key = tuple(packer.uses), packer.dynamic, values.generation()
-            with self._lock:
-                if key not in self._cache:
-                    number = next(_numbers)
-                    self._bundles[number], here = self._collect(packer.uses, packer.dynamic)
-                    self._cache[key] = number, here
-                number, here = self._cache[key]
-        return Packed(BUNDLE.pack(number) + data, packer.held, packer.here or here, blobs)
+        if not (packer.uses or packer.dynamic or version.changes.number):
+            return Packed(BUNDLE.pack(0) + data, packer.held, packer.here, blobs)
+        found = self._prepare(tuple(packer.uses), packer.dynamic, version)
+        return Packed(BUNDLE.pack(found.number) + data, packer.held, packer.here or found.here, blobs, found)
 
     def bundle(self, number: int) -> Bundle | None:
-        return self._bundles.get(number)
+        found = self._bundles.get(number)
+        return None if found is None else found.bundle._replace(alive=frozenset(self._snapshots.taken))
 
     def snapshot(self, number: int) -> bytes | Parcel | None:
         found = self._snapshots.taken.get(number)
@@ -119,7 +139,13 @@ class Definitions:
         # If this process is a worker too, hasattr fetches the global from its own program.
         present = [name for name in names if name not in INTRINSIC and hasattr(sys.modules[MAIN], name)]
         with self._lock:
-            return self._collect(present, False)[0] if present else Bundle([], frozenset(), {})
+            return self._collect(vars(sys.modules[MAIN]).copy(), present, False).bundle
+
+    @property
+    def data(self) -> dict[str, Any]:
+        """The globals that were copied, other than code."""
+        entries = self._entries.copy().items()
+        return {name: e.value for name, e in entries if e.definition.snapshot and not _is_code(e.value)}
 
     @property
     def held(self) -> list[Any]:
@@ -134,8 +160,49 @@ class Definitions:
                 taken[number] = snapshot._replace(data=Parcel(b"", [], []))
         self._snapshots.held.clear()
 
-    def _collect(self, names: Iterable[str], dynamic: bool) -> tuple[Bundle, bool]:
-        main = vars(sys.modules[MAIN]).copy()
+    def _prepare(self, uses: tuple[str, ...], dynamic: bool, version: Version) -> _Prepared:
+        with self._lock:
+            if version.number != self._version:
+                self._compare(version)
+            if (uses, dynamic) not in self._cache:
+                self._follows = True
+                try:
+                    found = self._collect(version.main(), [*uses, *version.changes.uses], dynamic)
+                finally:
+                    self._follows = False
+                found.bundle = found.bundle._replace(changes=version.changes)
+                self._cache[uses, dynamic] = self._bundles[found.number] = found
+                self._drop_unused()
+            return self._cache[uses, dynamic]
+
+    def _compare(self, version: Version) -> None:
+        """Marks the entries whose globals have changed."""
+        main, entries = version.main(), self._entries
+        data = (name for name, e in entries.items() if e.value is not main.get(name, e.value) and not _is_code(e.value))
+        outdated = [name for name in data if entries[name].value is not _OUTDATED]
+        watched = [(name, e) for name, e in entries.items() if e.mark and (not e.large or self._pace.new_cell())]
+        if watched and self._pace.due():
+            with self._pace.searching():
+                outdated += [n for n, e in watched if fingerprints.of(e.value, _limit(e.large)) != e.mark]
+        if outdated:
+            numbers = set().union(*(self._snapshots.reachable(entries[n].definition.snapshot) for n in outdated))
+            self._snapshots.disown(numbers, {id(entries[name].value) for name in outdated})
+            entries.update({name: entries[name]._replace(value=_OUTDATED, mark=None) for name in outdated})
+        state = values.generation(main), version.changes.number
+        if outdated or state != self._state:
+            self._cache.clear()
+        self._version, self._state = version.number, state
+
+    def _drop_unused(self) -> None:
+        """Frees the snapshots of replaced globals, unless a pending call needs them."""
+        used = set().union(*(found.snapshots for found in list(self._bundles.values())))
+        for entry in self._entries.values():
+            if entry.definition.snapshot not in used:
+                used |= self._snapshots.reachable(entry.definition.snapshot)
+        if len(used) < len(self._snapshots.taken):
+            self._snapshots.retain(used)
+
+    def _collect(self, main: dict[str, Any], names: Iterable[str], dynamic: bool) -> _Prepared:
         self._snapshots.homes = imported.from_own_modules()
         found: dict[str, _Entry] = {}
         reached: set[int] = set()
@@ -150,7 +217,8 @@ class Definitions:
         order = sorted((name for name in main if name in found), key=lambda name: not _is_code(main[name]))
         taken = self._snapshots.taken
         small = {n: data for n in reached if isinstance(data := taken[n].data, bytes) and len(data) <= INLINE}
-        return Bundle([found[name].definition for name in order], frozenset(found) - required, small), here
+        bundle = Bundle([found[name].definition for name in order], frozenset(found) - required, small)
+        return _Prepared(bundle, here, reached)
 
     def _reach(
         self, main: dict[str, Any], names: list[str], optional: bool, found: dict[str, _Entry], reached: set[int]
@@ -163,21 +231,17 @@ class Definitions:
                 continue
             entry = found[name] = self._entry(main, name, optional)
             names += entry.uses
-            numbers = [entry.definition.snapshot] if entry.definition.snapshot else []
-            while numbers:
-                number = numbers.pop()
-                if number not in reached:
-                    reached.add(number)
-                    snapshot = self._snapshots.taken[number]
-                    names += snapshot.uses
-                    numbers += snapshot.refers
-                    dynamic = dynamic or snapshot.dynamic
+            for number in self._snapshots.reachable(entry.definition.snapshot) - reached:
+                reached.add(number)
+                names += self._snapshots.taken[number].uses
+                dynamic = dynamic or self._snapshots.taken[number].dynamic
         return dynamic
 
     def _entry(self, main: dict[str, Any], name: str, optional: bool) -> _Entry:
         value, known = main[name], self._entries.get(name)
         settled = known is not None and (optional or not known.provisional)
-        if known is not None and settled and (known.value is value or not _is_code(known.value)):
+        changed = known is not None and known.value is _OUTDATED and self._follows
+        if known is not None and settled and not changed and (known.value is value or not _is_code(known.value)):
             return known
         self._defining.add(name)
         try:
@@ -185,10 +249,17 @@ class Definitions:
             for relative in itertools.takewhile(lambda other: other != name, _family(main, value)):
                 if relative not in self._defining and relative not in self._entries:
                     self._entry(main, relative, True)
-            replaces = self._replace or known is not None or _is_code(value)
-            entry = self._entries[name] = self._describe(main, Definition(name, replaces), optional)
+            replaces = self._replace or (not changed and (known is not None or _is_code(value)))
+            entry = self._describe(main, Definition(name, replaces), optional)
         finally:
             self._defining.discard(name)
+        if changed and known is not None and entry.definition.fault and not (known.definition.fault or optional):
+            text = f"warning: workers keep the earlier value of {name}, because the new one cannot be sent"
+            report_once(("global", name), f"{text} ({entry.definition.fault})")
+            entry = _Entry(value, known.definition, known.uses)
+        elif entry.definition.snapshot and not (self._replace or self._snapshots.single_use):
+            entry = _watched(entry)
+        self._entries[name] = entry
         if entry.definition.recipe:
             self._snapshots.recreated.add(name)
         else:
@@ -229,6 +300,21 @@ class Definitions:
             except ClassFirstError as e:
                 attempted.add(e.name)
                 self._entry(main, e.name, optional)
+
+
+def _watched(entry: _Entry) -> _Entry:
+    """Adds the fingerprint to an entry whose value can change in place."""
+    value = entry.value
+    imported_class = issubclass(type(value), type) and value.__module__ != MAIN
+    if imported_class or issubclass(type(value), (*fingerprints.IMMUTABLE, values.CACHED, types.BuiltinFunctionType)):
+        return entry
+    if (mark := fingerprints.of(value)) is not None or fingerprints.cell() is None:
+        return entry._replace(mark=mark)
+    return entry._replace(mark=fingerprints.of(value, math.inf), large=True)
+
+
+def _limit(large: bool) -> float:
+    return math.inf if large else fingerprints.SMALL
 
 
 def _from_recipe(value: Any, blank: Definition) -> _Entry | None:

@@ -7,8 +7,8 @@ identical to the module's.
 
 from __future__ import annotations
 
-import hashlib
 import importlib
+import math
 import pickle
 import sys
 import types
@@ -16,7 +16,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from .._packages.modules import is_own
-from . import unpickling
+from . import fingerprints, unpickling
 
 Home = tuple[str, str]  # a module and an attribute
 
@@ -98,10 +98,7 @@ def is_generator(obj: Any) -> bool:
 
 
 def fingerprint(obj: Any) -> bytes | None:
-    try:
-        return hashlib.blake2b(pickle.dumps(obj, pickle.HIGHEST_PROTOCOL), digest_size=16).digest()
-    except Exception:
-        return None
+    return fingerprints.of(obj, math.inf)
 
 
 def record_baseline(module: types.ModuleType, names: list[str]) -> None:
@@ -125,13 +122,13 @@ def adopt(home: Home, theirs: bytes | None, data: bytes) -> Any:
     if (ours is not None and ours == theirs) or ours != _baselines.get(home, ours):
         return current
     copy = pickle.loads(data)
-    if copy is not current and not _overwrite(current, copy):
+    if copy is not current and not overwrite(current, copy):
         current = vars(module)[home[1]] = copy
     _baselines[home] = fingerprint(current)
     return current
 
 
-def _overwrite(target: Any, source: Any) -> bool:
+def overwrite(target: Any, source: Any) -> bool:
     """Copies the state of source into target if their type allows it."""
     if type(target) is not type(source):
         return False

@@ -8,8 +8,8 @@ one contains, it refers to that object by the earlier snapshot's number and memo
 from __future__ import annotations
 
 import functools
-import io
 import itertools
+import math
 import pickle
 import queue
 import threading
@@ -17,7 +17,7 @@ import types
 import weakref
 from typing import Any, Callable, NamedTuple
 
-from . import imported, unpickling
+from . import fingerprints, imported, unpickling
 from .messages import carrier_of
 from .parcels import Parcel, Writer
 from .values import CODE_TYPES, Call, Packer, Reducer, name_in_main
@@ -87,16 +87,34 @@ class Snapshots:
         self.taken[number] = Snapshot(data, tuple(packer.uses), packer.dynamic, frozenset(packer.refers), packer.here)
         return number
 
+    def reachable(self, number: int) -> set[int]:
+        """Returns a snapshot's number, and those of the snapshots that loading it needs."""
+        found, waiting = set(), [number] if number else []
+        while waiting:
+            if (number := waiting.pop()) not in found:
+                found.add(number)
+                waiting += self.taken[number].refers
+        return found
 
-class _Limited(io.BytesIO):
-    def __init__(self, limit: int | None) -> None:
-        super().__init__()
-        self._limit = limit
+    def disown(self, numbers: set[int], classes: set[int]) -> None:
+        """Makes later snapshots copy the objects of some again. They still share their code, except classes, by ID."""
+        for key, (number, _, obj) in list(self.objects.items()):
+            if number in numbers and (key in classes or not issubclass(type(obj), _BY_NAME)):
+                del self.objects[key]
 
+    def retain(self, numbers: set[int]) -> None:
+        """Drops all other snapshots."""
+        self.taken = {number: snapshot for number, snapshot in self.taken.items() if number in numbers}
+        for key in [key for key, found in self.objects.items() if found[0] not in numbers]:
+            del self.objects[key]
+
+
+class _Limited(fingerprints.Limited):
     def write(self, data: Any) -> int:
-        if self._limit is not None and self.tell() + memoryview(data).nbytes > self._limit:
-            raise NotNeededError(f"it is larger than {self._limit >> 20} MiB and no function uses it by name")
-        return super().write(data)
+        try:
+            return super().write(data)
+        except fingerprints.TooLargeError as e:
+            raise NotNeededError(f"{e} and no function uses it by name") from None
 
 
 class _SnapshotPacker(Packer):
@@ -201,7 +219,7 @@ class _SnapshotPacker(Packer):
         """Refers to an object of one of the program's modules, and includes its current state."""
         if type(obj) is object or imported.is_generator(obj):
             return Call(unpickling.in_module, *home)
-        file = _Limited(1 << 20 if self._optional else None)
+        file = _Limited(1 << 20 if self._optional else math.inf)
         packer = Packer(file, carrier_of, self.single_use, reducer=self._snapshots.reducer)
         try:
             packer.dump(obj)

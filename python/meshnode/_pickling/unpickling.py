@@ -42,10 +42,27 @@ class Definition(NamedTuple):
     """One global of the program's main module. Exactly one of snapshot, recipe and fault is set."""
 
     name: str
-    replaces: bool  # whether it replaces an earlier version
+    replaces: bool  # whether it replaces even a version that the initializer has set
     snapshot: int = 0  # the number of the pickle that holds its value
     recipe: bytes = b""  # marshaled statements that create its value
     fault: str = ""  # why it cannot be sent
+
+
+class Attribute(NamedTuple):
+    """The changed value of an attribute of one of the program's modules."""
+
+    data: bytes  # its pickle; empty if it was deleted
+    in_place: bool  # whether the program has changed the object that the import created
+
+
+class Changes(NamedTuple):
+    """What the program has changed outside its main module; see versions."""
+
+    number: int  # 0 until there is any
+    variables: dict[str, str | None]
+    sources: dict[str, bytes]  # the digest of each imported module
+    attributes: dict[tuple[str, str], Attribute]
+    uses: tuple[str, ...]  # the globals that the attributes use
 
 
 class Bundle(NamedTuple):
@@ -54,6 +71,8 @@ class Bundle(NamedTuple):
     definitions: list[Definition]
     optional: frozenset[str]  # names that the value may not need, so failing to load is no error
     snapshots: dict[int, bytes]  # the small ones; the worker requests the others
+    changes: Changes | None = None  # set for a call, which makes the worker follow the program's version
+    alive: frozenset[int] | None = None  # if set, the program has dropped all other snapshots
 
 
 class Received:
@@ -63,12 +82,15 @@ class Received:
         self.ask: Callable[..., Any] | None = None  # sends a request to the program; set in workers
         self.versions: dict[str, Definition] = {}
         self.faults: dict[str, str] = {}
+        self.pinned: set[str] = set()  # the globals that the initializer has set
+        self.follow: Callable[[Changes], None] = lambda changes: None
         self.replaying = False  # whether a recipe is running
         self._lock = threading.RLock()
         self._pending: dict[str, Definition] = {}
         self._data: dict[int, bytes] = {}
         self._loaded: dict[int, tuple[Any, dict[int, Any]]] = {}  # each snapshot's value and objects
-        self._taken: set[Any] = set()
+        self._taken: set[Any] = set()  # the bundles that agree with the present state
+        self._changes = 0
         self._byproducts: dict[str, Any] = {}
 
     def take(self, key: Any, *request: Any) -> None:
@@ -80,8 +102,18 @@ class Received:
             self._data.update((n, data) for n, data in bundle.snapshots.items() if n not in self._loaded)
             main = vars(sys.modules[MAIN])
             for d in bundle.definitions:
-                if d.name not in main or (d.replaces and self.versions.get(d.name, d) != d):
+                follows = d.replaces or (bundle.changes is not None and d.name not in self.pinned)
+                if replaced := follows and self.versions.get(d.name, d) != d:
+                    self._taken.clear()
+                if replaced or d.name not in main:
                     self._pending[d.name] = d
+            for number in () if bundle.alive is None else self._loaded.keys() - bundle.alive:
+                del self._loaded[number]
+            if bundle.changes is not None and bundle.changes.number != self._changes:
+                self._taken.clear()
+                self._changes = -1  # until it has succeeded
+                self.follow(bundle.changes)
+                self._changes = bundle.changes.number
             for d in bundle.definitions:
                 try:
                     self.need(d.name)
@@ -295,7 +327,7 @@ def in_main(name: str) -> Any:
 
 
 def same(value: Any) -> Any:
-    """Earlier releases named this function in the items of jobs, for the value of a Handle."""
+    """Replaces one object with another. Earlier releases also named it in jobs, for the value of a Handle."""
     return value
 
 

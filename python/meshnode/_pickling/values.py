@@ -166,8 +166,7 @@ class _Generation:
         self._state: tuple[int, list[str], list[Any]] = 0, [], []
         self._kinds: tuple[list[type], list[bool]] = [], []  # the globals' types, and which are code
 
-    def __call__(self) -> int:
-        main = vars(sys.modules[MAIN]).copy()
+    def __call__(self, main: dict[str, Any]) -> int:
         kinds, is_code = self._kinds
         if kinds != (present := list(map(type, main.values()))):  # this runs for every call
             is_code = [issubclass(kind, CODE_TYPES) for kind in present]
@@ -191,7 +190,8 @@ def pack_message(value: Any, carrier_of: CarrierOf) -> tuple[bytes, list[Any]]:
     packer.dump(value)
     data = file.getvalue()
     if packer.uses:
-        wrapped = Call(unpickling.message, tuple(packer.uses), 0 if in_worker else generation(), data)
+        number = 0 if in_worker else generation(vars(sys.modules[MAIN]).copy())
+        wrapped = Call(unpickling.message, tuple(packer.uses), number, data)
         data = pickle.dumps(wrapped, pickle.HIGHEST_PROTOCOL)
     return data, packer.held
 

@@ -2,12 +2,21 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import hashlib
 import os
 import sys
 
 from . import sandbox
+
+# What sys.executable was before a worker set it to its environment's interpreter.
+replaced_executable = ""
+
+
+def executable() -> str:
+    """Returns the installed interpreter that runs this process."""
+    return replaced_executable or sys.executable
 
 
 @functools.cache
@@ -52,6 +61,24 @@ def node_name() -> str:
 def cache_directory() -> str:
     """Returns this package's directory in the user's cache, which may not exist yet."""
     return os.path.join(os.path.expanduser(os.environ.get("XDG_CACHE_HOME") or "~/.cache"), "meshnode")
+
+
+@functools.cache
+def writable_cache() -> str:
+    """Returns the cache directory, or a temporary one if that is not writable."""
+    import multiprocessing.util
+    import shutil
+    import tempfile
+
+    for folder in (cache_directory(), os.path.join(tempfile.gettempdir(), f"meshnode-{os.getuid()}")):
+        with contextlib.suppress(OSError):  # the home directory is missing or read-only
+            if not folder.startswith("~"):
+                os.makedirs(folder, mode=0o700, exist_ok=True)
+                if os.lstat(folder).st_uid == os.getuid() and os.access(folder, os.W_OK):
+                    return folder
+    own = tempfile.mkdtemp(prefix="meshnode-")
+    multiprocessing.util.Finalize(None, shutil.rmtree, args=(own, True), exitpriority=-20)  # after the node has stopped
+    return own
 
 
 def interpreter_options() -> list[str]:

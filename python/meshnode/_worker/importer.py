@@ -7,6 +7,7 @@ real files that the standard loaders handle.
 
 from __future__ import annotations
 
+import hashlib
 import importlib.machinery
 import importlib.util
 import os
@@ -17,8 +18,13 @@ from importlib.machinery import ModuleSpec
 from types import CodeType, ModuleType
 from typing import Any, Callable
 
+from .._packages import modules
 from .._packages.modules import Location
+from .._pickling import origins
+from .._pickling.imported import record_baseline
+from .._pickling.unpickling import Changes
 from .._system.machine import identity
+from .changes import follower
 
 
 class Mirror:
@@ -29,13 +35,15 @@ class Mirror:
         self.ask = ask
         self.copied: set[str] = set()
         self._lock = threading.RLock()
+        self.outdated: set[str] = set()  # top-level modules whose copies may lack a new file
 
     def provide(self, name: str, location: Location) -> str:
         """Makes a module's files available, and returns the prefix to add to their paths."""
         if [identity(root) for root in location.roots] == location.identities:
             return ""
         with self._lock:
-            if not self.copied.issuperset(self.root + root for root in location.roots):
+            if name in self.outdated or not self.copied.issuperset(self.root + root for root in location.roots):
+                self.outdated.discard(name)
                 for path, mode, data in self.ask("files", name):
                     self._write(self.root + path, mode, data)
                 self.copied.update(self.root + root for root in location.roots)
@@ -63,14 +71,27 @@ class Finder:
     """
 
     def __init__(self, names: Sequence[str], mirror: Mirror, imported: dict[str, list[str]]) -> None:
-        self._names = set(names)
+        self.names = set(names)
         self._mirror = mirror
         self._imported = imported
 
+    def follow(self, changes: Changes) -> None:
+        """Takes on a version of the program, which may have imported new modules."""
+        new = {name.partition(".")[0] for name in changes.sources.keys() - follower.changes.sources.keys()}
+        self.names |= new
+        self._mirror.outdated |= new
+        modules.inherited[0].extend(new.difference(modules.inherited[0]))
+        importlib.invalidate_caches()
+        follower.apply(changes)
+
     def find_spec(self, name: str, path: Sequence[str] | None, target: ModuleType | None = None) -> ModuleSpec | None:
-        if name.partition(".")[0] not in self._names:
+        top = name.partition(".")[0]
+        if top not in self.names:
             return None
         spec = self._top_level(name) if path is None else importlib.machinery.PathFinder.find_spec(name, path)
+        if spec is None and top in self._mirror.outdated and self._top_level(top):
+            importlib.invalidate_caches()
+            spec = importlib.machinery.PathFinder.find_spec(name, path)
         if spec is not None and type(spec.loader) is importlib.machinery.SourceFileLoader:
             spec.loader = _Loader(name, spec.loader.path, self._mirror, self._imported.get(name, []))
         return spec
@@ -93,18 +114,25 @@ class Finder:
         )
 
 
-class _Loader(importlib.machinery.SourceFileLoader):
+class _Loader(origins.Loader):
     def __init__(self, name: str, path: str, mirror: Mirror, imported: list[str]) -> None:
         super().__init__(name, path)
         self._mirror = mirror
         self._imported = imported
 
+    def source(self) -> bytes:
+        """Returns the source that the program has imported, even if the file has changed since."""
+        data, wanted = super().source(), follower.changes.sources.get(self.name)
+        if wanted is None or wanted == hashlib.sha256(data).digest():
+            return data
+        return origins.sources.get(wanted) or bytes(self._mirror.ask("module_source", wanted))
+
     def get_code(self, fullname: str) -> CodeType | None:
-        original = self._mirror.original(self.path)
-        if original == self.path:
+        original, source = self._mirror.original(self.path), self.source()
+        # Cached bytecode misses an edit within a second of the last, which a reload would then ignore.
+        if original == self.path and fullname not in origins.known and source == super().source():
             return super().get_code(fullname)
-        # Tracebacks then name the file that the user knows.
-        return compile(self.get_data(self.path), original, "exec", dont_inherit=True)
+        return compile(source, original, "exec", dont_inherit=True)  # tracebacks name the file that the user knows
 
     def get_data(self, path: str) -> bytes:
         original = self._mirror.original(path)
@@ -113,10 +141,8 @@ class _Loader(importlib.machinery.SourceFileLoader):
         return bytes(self._mirror.ask("data", original))  # next to a module that is not a package
 
     def exec_module(self, module: ModuleType) -> None:
-        super().exec_module(module)
-        if self._imported:
-            from .._pickling.imported import record_baseline
-
+        with follower.importing():
+            super().exec_module(module)
             record_baseline(module, self._imported)
 
 

@@ -18,14 +18,14 @@ from .._pickling.parcels import Call
 from .._pickling.unpickling import Exit
 from .._sync import shares
 from .._system import sandbox
-from .._system.machine import machine, node_name
+from .._system.machine import executable, machine, node_name
 from .._system.output import first_few
 from .._system.streams import take_standard_streams, write_all
 from .._wire import frames
 from .._wire.frames import GROUP, NUMBER, SECONDS, WARM_UP
 from .._wire.link import Link, LinkClosedError, Respond
 from .._wire.welcome import Welcome
-from . import forks, group_runner, importer, signals, startup
+from . import changes, forks, group_runner, importer, signals, startup
 from .output import Output
 
 # Tasks run in this subdirectory, so that what libraries write to HOME does not go to the program.
@@ -182,7 +182,8 @@ class Worker:
             threading.Thread(target=self._tick, name="meshnode-idle", daemon=True).start()
         if self._welcome.initial:
             initializer, args = unpickling.unpack(self._welcome.initial)
-            initializer(*args)
+            with changes.follower.pinning():
+                initializer(*args)
 
     def _update_files(self, version: int) -> None:
         if self._files is not None and self._lookups is not None:
@@ -233,9 +234,8 @@ class Worker:
     def _flush(self) -> None:
         """Sends what a call printed, and the names of the files it left, ahead of its reply."""
         self._output.flush()
-        changes = self._watcher.changes()
-        if changes is not None:
-            self._link.post("stray", node_name(), *changes)
+        if (strays := self._watcher.changes()) is not None:
+            self._link.post("stray", node_name(), *strays)
         if self._lookups is not None and (left := self._lookups.take_left()):
             self._link.post("stray", node_name(), left, [])
 
@@ -327,7 +327,7 @@ def _leave_if_unfit(error: BaseException | None) -> None:
             return
         if error.name and (reason := startup.packages.explain(error.name)):
             if shares.parent.ask(
-                "leave_out", node_name(), f"{reason}. To use the node, install it there for {sys.executable}"
+                "leave_out", node_name(), f"{reason}. To use the node, install it there for {executable()}"
             ):
                 os._exit(frames.UNAVAILABLE)
             return
@@ -344,6 +344,6 @@ def _located(error: Exception) -> Exception:
     node = node_name()
     reason = startup.packages.explain(error.name) if startup.packages else ""
     where = f"{node} ({reason})" if reason else node
-    remedy = f"{error} on {where}: install it there for {sys.executable}, or use only nodes that have it"
+    remedy = f"{error} on {where}: install it there for {executable()}, or use only nodes that have it"
     located = ModuleNotFoundError(remedy, name=error.name, path=error.path)
     return located.with_traceback(error.__traceback__)

@@ -3,8 +3,11 @@ import os
 import shutil
 import sys
 
+RESTARTED = "restarted"  # as in _wire.frames
+
 wanted = sys.argv[1]
 found = "%d.%d" % sys.version_info[:2]
+problem = ""
 if found != wanted:
     other = shutil.which("python" + wanted)
     if other and "MESHNODE_WORKER" not in os.environ:
@@ -13,12 +16,19 @@ if found != wanted:
     problem = "the program runs on Python {}, and {} has {}: install python{} there".format(
         wanted, os.environ.get("MESHNODE_NODE", "this node"), found, wanted
     )
-    if "MESHNODE_UV" in os.environ and "MESHNODE_WORKER" not in os.environ and sys.hexversion >= 0x03090000:
-        from meshnode._worker.interpreter import restart
+# Most workers spare themselves the import. See interpreters.Offer, and relocation for the file.
+fitting = ('["",', '["%s",' % sys.base_prefix)
+replaceable = problem or not os.environ.get("MESHNODE_PYTHON", fitting[0]).startswith(fitting)
+replaceable = replaceable or os.path.exists(os.path.join(sys.base_prefix, ".meshnode-links"))
+if replaceable and os.environ.get("MESHNODE_WORKER") != RESTARTED and sys.hexversion >= 0x03090000:
+    from meshnode._worker.interpreter import restart_if_needed
 
-        restart(wanted, problem)
+    restart_if_needed(wanted, problem)
+if problem:
     sys.stderr.write(problem + "\n")
     sys.exit(69)
+if "MESHNODE_ENTRY" in os.environ:
+    os.environ.pop("MESHNODE_WORKER", None)
 
 # A job's task names the module to run in place of a pool worker.
 __import__(os.environ.pop("MESHNODE_ENTRY", "meshnode._worker.loop"), fromlist=["work"]).work()

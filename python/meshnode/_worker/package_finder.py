@@ -1,8 +1,8 @@
 """Imports the calling program's installed packages in a worker.
 
 When the worker first imports a module of one of the caller's distributions, the finder chooses a
-source for that distribution and its dependencies (see package_choice). It adds the copies to
-sys.path, ahead of the node's packages, and the standard loaders do the rest. A choice lasts for
+source for that distribution and its dependencies (see package_choice). It adds the copies to the
+worker's environment, which precedes the node's packages, and the standard loaders do the rest. A choice lasts for
 the life of the worker, so the worker never has two versions of a distribution.
 
 The interpreter's import lock guards all state. A second lock could deadlock with it.
@@ -24,9 +24,11 @@ from typing import Any, Callable
 from .._files.package_cache import Cache, Label, explained
 from .._packages import distributions, package_choice, wheel_tags
 from .._packages.distributions import Distribution
+from .._packages.environments import Environment, node_sites
 from .._packages.package_choice import COPY, MISSING, NODE, SOURCE, Choice
 from .._packages.package_source import Catalog
 from .._system.machine import node_name
+from . import children
 
 _ALTERNATIVE = 'install the package there and pass env="node"'
 
@@ -34,12 +36,14 @@ _ALTERNATIVE = 'install the package there and pass env="node"'
 class Finder:
     """Finds the modules and metadata of the distributions in a catalog.
 
-    fetch adds the distribution with a digest to the cache, and returns its directory.
+    fetch adds the distribution with a digest to the cache, and returns its directory. prefix is the
+    directory for the environment.
     """
 
     def __init__(
-        self, catalog: Catalog, cache: Cache, ask: Callable[..., Any], fetch: Callable[[Label, str], str]
+        self, catalog: Catalog, cache: Cache, ask: Callable[..., Any], fetch: Callable[[Label, str], str], prefix: str
     ) -> None:
+        self._environment = Environment(prefix, os.path.realpath(sys.executable), node_sites())
         self._installed = dict(catalog.installed)
         self._offers_builds = catalog.builds
         self._builds: dict[str, str] = {}  # what requests call the distributions that were built for this node
@@ -58,13 +62,16 @@ class Finder:
             for module in distribution.modules if distribution.kind != distributions.EDITABLE else ():
                 self._owners.setdefault(module, []).append(distribution.name)
         self._choices: dict[str, Choice] = {}
-        self._copies: dict[str, str] = {}  # the directory of each copied distribution
+        self._copies: set[str] = set()
         self._roots: dict[str, list[str]] = {}  # where each imported top-level module is, if it was copied
         self._replaced: dict[str, Distribution] = {}  # the files of the node's copies that must not be imported
 
     def install(self) -> None:
         finders: list[Any] = sys.meta_path
         finders.insert(finders.index(PathFinder) if PathFinder in finders else 0, self)
+        sites = node_sites()
+        sys.path.insert(sys.path.index(sites[0]) if sites else len(sys.path), self._environment.site)
+        children.serve(self._environment)
 
     def find_spec(self, name: str, path: Sequence[str] | None, target: ModuleType | None = None) -> ModuleSpec | None:
         top = name.partition(".")[0]
@@ -125,7 +132,7 @@ class Finder:
         """Makes the distributions that provide a top-level module importable."""
         owners = self._owners[top]
         self._provide(owners)
-        roots = [self._copies[name] for name in owners if name in self._copies]
+        roots = [] if self._copies.isdisjoint(owners) else [self._environment.site]
         for name in owners:
             choice, local = self._choices[name], self._local(name)
             if choice.source != NODE or local is None:
@@ -150,9 +157,11 @@ class Finder:
                 _import_transfer()
                 site = self._fetch(Label(name, wanted.version, os.path.basename(wanted.info)), digest)
         if name not in self._copies:  # another thread may have run during the import
-            sites = (i for i, entry in enumerate(sys.path) if str(entry).endswith("-packages"))
-            sys.path.insert(next(sites, len(sys.path)), site)
-            self._copies[name] = site
+            self._environment.add(site)
+            self._copies.add(name)
+            for directory, finder in list(sys.path_importer_cache.items()):
+                if directory.startswith(self._environment.site):
+                    getattr(finder, "invalidate_caches", bool)()
 
     def _choose(self, names: list[str]) -> list[str]:
         """Chooses the sources of distributions and their dependencies, and returns all their names."""
@@ -216,7 +225,7 @@ class Finder:
         with _import_lock():
             self._provide([name])
         local = self._local(name) if self._choices[name].source == NODE else None
-        return self._copies.get(name) or (local or self._installed[name]).root
+        return self._environment.site if name in self._copies else (local or self._installed[name]).root
 
 
 def _public(version: str) -> str:

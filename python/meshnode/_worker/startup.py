@@ -9,7 +9,7 @@ from types import ModuleType
 from typing import TYPE_CHECKING
 
 from .._packages import modules
-from .._pickling import unpickling
+from .._pickling import origins, unpickling
 from .._sync import shares
 from .._system import sandbox
 from .._system.machine import identity, node_name
@@ -41,9 +41,12 @@ def apply(link: Link, welcome: Welcome, mirror: importer.Mirror) -> None:
         os.chdir(temporary)
     home = temporary if os.getcwd() == temporary else None
     unpickling.replace_main(link.ask, welcome.main, welcome.argv)
-    own = welcome.modules[0] + (_use_packages(link, welcome.packages) if welcome.packages else [])
+    own = welcome.modules[0] + (
+        _use_packages(link, welcome.packages, os.path.dirname(mirror.root)) if welcome.packages else []
+    )
     modules.inherited = own, welcome.modules[1]
-    sys.meta_path.insert(0, importer.Finder(own, mirror, welcome.imported))
+    sys.meta_path.insert(0, finder := importer.Finder(own, mirror, welcome.imported))
+    unpickling.received.follow = finder.follow
     sys.meta_path.append(importer.Finder(welcome.modules[1], mirror, welcome.imported))
     # Importing multiprocessing would slow the start of every worker.
     importer.AfterImport("multiprocessing.process", lambda process: _identify(process, link, welcome)).install()
@@ -83,22 +86,24 @@ def add_file_hint(error: OSError) -> None:
             error.strerror += note
 
 
-def _use_packages(link: Link, catalog: Catalog) -> list[str]:
+def _use_packages(link: Link, catalog: Catalog, directory: str) -> list[str]:
     """Makes the program's distributions importable, and returns the modules of the editable ones."""
-    from .._files import package_cache, project_files
+    from .._files import lookups, package_cache, project_files
     from .._packages import package_source
     from . import package_finder
 
     global packages
     package_source.inherited = catalog, link
     cache = package_cache.Cache.of_node()
-    packages = package_finder.Finder(catalog, cache, link.ask, functools.partial(project_files.fetch, cache, link.ask))
+    fetch = functools.partial(project_files.fetch, cache, link.ask)
+    packages = package_finder.Finder(catalog, cache, link.ask, fetch, os.path.join(directory, lookups.ENVIRONMENT))
     packages.install()
     return packages.editable
 
 
 def _enter(local: Local) -> None:
     os.environ.update(local.environment)
+    origins.first_variables.update(local.environment)  # they must not pass for changes, which travel
     if local.folder and identity(local.folder) == local.folder_identity:
         os.chdir(local.folder)
     if local.prefix == sys.prefix:

@@ -16,6 +16,8 @@ from __future__ import annotations
 from types import ModuleType
 from typing import Any
 
+from . import locks
+
 __all__ = ["close", "get"]
 
 
@@ -52,6 +54,8 @@ class _Get:
 
 
 get = _Get()
+
+locks.teach_xarray(get)
 
 
 def close() -> None:

@@ -21,10 +21,14 @@ from ..errors import MeshError
 from . import options
 from .callbacks import Callbacks
 from .cluster import Cluster, Generation
-from .computation import Computation
+from .computation import Computation, DividedDifferentlyError
 from .graph import Plan
 from .persisted import Partition, Persisted
 from .steps import Key
+from .tasks import Task
+
+# How often a graph is computed if the loss of a worker has made one of its shuffles inconsistent.
+_MAX_ATTEMPTS = 3
 
 
 class _Client:
@@ -68,10 +72,34 @@ class _Client:
         fetchers = {} if persist else {key: plan.fetcher(key) for key in keys}
         partitions = self._partitions(plan, keys) if persist else {}
         hooks.planned(plan)
-        cluster = self._open(chosen)
-        computation, reusable = Computation(cluster, hooks, lasting=persist), False
         try:
-            cluster.definitions = generation.definitions
+            for _ in range(_MAX_ATTEMPTS):
+                computation = self._attempt(plan, fetchers, partitions, hooks, chosen)
+                failure = computation.failure
+                if not isinstance(failure, DividedDifferentlyError) or failure.generation is not generation:
+                    break
+                for task in plan.tasks.values():  # no result of this graph is left, so all readers run again
+                    task.step.division = None
+        finally:
+            generation.version = None  # its globals may include the persisted collections that keep it alive
+        if failure is not None:
+            raise failure
+        if persist:
+            return {key: Persisted(key, partition) for key, partition in partitions.items()}
+        return {key: computation.values[task] for key, task in fetchers.items()}
+
+    def _attempt(
+        self,
+        plan: Plan,
+        fetchers: dict[Key, Task],
+        partitions: dict[Key, Partition],
+        hooks: Callbacks,
+        chosen: options.Options,
+    ) -> Computation:
+        cluster = self._open(chosen)
+        computation, reusable = Computation(cluster, hooks, lasting=bool(partitions)), False
+        try:
+            cluster.definitions = plan.generation.definitions
             for partition in (*plan.partitions.values(), *partitions.values()):
                 cluster.scheduler.keep(partition.result)
             for earlier in {partition.result.producer.step.generation for partition in plan.partitions.values()}:
@@ -86,10 +114,7 @@ class _Client:
             # The error's traceback keeps the new partitions alive, for example in a notebook.
             for partition in set(partitions.values()) - set(plan.partitions.values()):
                 self._discard(partition.result.number)
-            raise computation.failure
-        if persist:
-            return {key: Persisted(key, partition) for key, partition in partitions.items()}
-        return {key: computation.values[task] for key, task in fetchers.items()}
+        return computation
 
     def _partitions(self, plan: Plan, keys: list[Key]) -> dict[Key, Partition]:
         """Returns one partition for each result, even if several keys are aliases of it."""

@@ -9,16 +9,19 @@ from __future__ import annotations
 import contextlib
 import functools
 import itertools
+import pickle
 import queue
 import weakref
 from typing import Any, NamedTuple
 
 from .._caller.program import Program, load_reply
-from .._pickling.definitions import Definitions
+from .._pickling import versions
+from .._pickling.definitions import Definitions, Packed
+from .._pickling.unpickling import BUNDLE
 from .._wire.frames import UNAVAILABLE
 from .._wire.link import Link, LinkClosedError, Respond
 from ..errors import MeshError
-from . import executor, local_files, named_files
+from . import executor, local_files, locks, named_files
 from .file_server import FileServer
 from .options import Options
 from .persisted import Persisted
@@ -36,7 +39,8 @@ class Generation:
     def __init__(self) -> None:
         self.number = next(_generation_numbers)
         self.found: list[Any] = []  # the filesystems and files that pickling has met, until the caller clears it
-        self.definitions = Definitions(reducer=functools.partial(_reduce, self.found), replace=True, apart=True)
+        self.definitions = Definitions(reducer=functools.partial(_reduce, self.found, {}), replace=True, apart=True)
+        self.version: versions.Version | None = versions.current()
         self.reruns = Reruns()
         self.files: set[named_files.Named] = set()  # that its tasks and globals name
         _generations[self.number] = self
@@ -89,7 +93,8 @@ class Cluster:
             },
         )
         self.program = Program(settings=settings)
-        self._shift = self.program.pack(executor.shift, (), {})
+        # Each task names its own version of the program, which a shift must not undo.
+        self._shift = Packed(BUNDLE.pack(0) + pickle.dumps((executor.shift, (), {})), [], False)
         self.session = self.program.open(options.workers, gone=self._gone)
 
     def post(self, worker: int, kind: str, *args: Any) -> None:
@@ -137,12 +142,13 @@ class Cluster:
             self.events.put(("left", worker, Exit(self.nodes[worker], status, log)))
 
 
-def _reduce(found: list[Any], packer: Any, obj: Any) -> Any:
+def _reduce(found: list[Any], spanning: dict[str, locks.SpanningLock], packer: Any, obj: Any) -> Any:
     if type(obj) is Persisted:  # fetching its value would wait for the computation that is pickling it
         raise TypeError("a task's function cannot refer to a persisted collection: pass it as an argument")
     if named_files.is_relevant(obj):
         found.append(obj)
-    return local_files.reduce(packer, obj)
+    reduced = locks.reduce(spanning, obj)
+    return local_files.reduce(packer, obj) if reduced is NotImplemented else reduced
 
 
 def _find(get: Any, link: Link, number: int) -> Any:

@@ -28,6 +28,17 @@ _PROGRESS_SECONDS = 0.5
 _MAX_EVENTS = 64
 
 
+class DividedDifferentlyError(MeshError):
+    """A task of a shuffle ran again and put its rows into other pieces, so its readers saw a mix of both runs."""
+
+    def __init__(self, work: Work) -> None:
+        super().__init__(
+            f"the Dask task {work.key!r} ran again after a worker was lost, and divided its rows differently, so "
+            "the shuffle would lose some and repeat others: compute it again, or shuffle by a key that is not random"
+        )
+        self.generation = work.generation
+
+
 class Computation:
     """One call of compute or persist. With lasting, its tasks can be run again after it has ended."""
 
@@ -106,7 +117,7 @@ class Computation:
         work: Work = task.step
         if work.packed is None:
             arguments = work.step, task in self._undelivered
-            work.packed = work.generation.definitions.pack((executor.run_step, arguments, {}))
+            work.packed = work.generation.definitions.pack((executor.run_step, arguments, {}), work.generation.version)
             if found := work.generation.found:
                 work.files = frozenset(named_files.find(work.step) | named_files.find(found))
                 work.generation.files |= work.files
@@ -171,6 +182,10 @@ class Computation:
         node = self._cluster.nodes[worker]
         if not ok:
             self._fail(value, f"in the Dask task {work.key!r} on {node}")
+        elif work.division not in (None, report.division):
+            self._fail(DividedDifferentlyError(work))
+        else:
+            work.division = report.division
         self._scheduler.finished(worker, task, report.seconds, report.sizes, report.copies)
         if self.failure is not None:
             return

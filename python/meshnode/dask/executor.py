@@ -83,7 +83,7 @@ class _Executor:
         if type(value).__module__.partition(".")[0] == "partd":  # a disk shuffle that shuffles did not recognize
             raise MeshError(f"a task has created a store on its local disk: {USE_TASK_SHUFFLE}")
         outputs = value if step.pieces else [value]
-        self._report = report._replace(seconds=monotonic() - began)
+        self._report = report._replace(seconds=monotonic() - began, division=value.division if step.pieces else 0)
         for number, output in enumerate(outputs, order.number):
             report.sizes.append(sizeof(output))
             self._store.add(number, output, report.sizes[-1])

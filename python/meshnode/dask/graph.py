@@ -25,7 +25,7 @@ _NUMBERS_PER_GRAPH = 1 << 40
 class Work:
     """What a worker needs to run a task."""
 
-    __slots__ = ("files", "generation", "key", "packed", "sent", "step")
+    __slots__ = ("division", "files", "generation", "key", "packed", "sent", "step")
 
     def __init__(self, key: Key, step: Step, generation: Any) -> None:
         self.key = key
@@ -34,6 +34,7 @@ class Work:
         self.packed: Packed | None = None
         self.files: frozenset[Named] = frozenset()  # known once it has been packed
         self.sent = False
+        self.division: int | None = None  # that its first run reported
 
 
 class Plan:
@@ -43,7 +44,7 @@ class Plan:
         self.tasks: dict[Key, Task] = {}
         self.results: dict[Key, Result] = {}
         self.partitions: dict[Key, Partition] = {}  # the keys that earlier graphs have persisted
-        self._generation = generation
+        self.generation = generation
         self._next = next(_numbers) * _NUMBERS_PER_GRAPH
         keys = list(keys)
         graph = _cull(graph, keys)
@@ -87,7 +88,7 @@ class Plan:
         self._next = outputs.stop
         inputs = tuple(self.results[other] for other in step.inputs)
         group = key_split(key[0] if isinstance(key, tuple) and key else key)
-        return Task(outputs, inputs, priority, group, Work(key, step, self._generation))
+        return Task(outputs, inputs, priority, group, Work(key, step, self.generation))
 
 
 def _cull(graph: Mapping[Key, Any], keys: list[Key]) -> dict[Key, Any]:

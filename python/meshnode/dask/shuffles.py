@@ -17,7 +17,7 @@ from dask._task_spec import Alias, GraphNode, Task, TaskRef
 
 from ..errors import MeshError
 from .exchanges import FrameExchange, ListExchange, append_frame
-from .steps import USE_TASK_SHUFFLE, Key, Step
+from .steps import USE_TASK_SHUFFLE, Key, Outputs, Step
 
 # A shuffle with more pairs of a writer and a reader goes through relays, so that the number of
 # pieces grows with n * sqrt(n) instead of n * n.
@@ -55,7 +55,9 @@ class _Exchanging(NamedTuple):
             value = self.step.run({**values, **dict.fromkeys(self.barriers), self.store: exchange})
             outputs = value if self.step.pieces else [value]
         outputs = [None if output is exchange else output for output in outputs] + exchange.split(self.bundles)
-        return outputs if len(outputs) > 1 else outputs[0]
+        if len(outputs) == 1:
+            return outputs[0]
+        return Outputs(outputs, exchange.division ^ (value.division if self.step and self.step.pieces else 0))
 
 
 class _Shuffle:

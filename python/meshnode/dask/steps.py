@@ -25,6 +25,14 @@ class Step(NamedTuple):
     pieces: tuple[Key, ...] = ()
 
 
+class Outputs(list[Any]):
+    """What a step with pieces returns. See exchanges for division."""
+
+    def __init__(self, values: list[Any], division: int) -> None:
+        super().__init__(values)
+        self.division = division
+
+
 class Order(NamedTuple):
     """Tells a worker to run a task."""
 
@@ -41,3 +49,4 @@ class Report(NamedTuple):
     seconds: float
     sizes: list[int]  # of its results; empty if it has failed
     copies: list[int]  # the inputs that the worker has fetched and stored
+    division: int = 0  # of its pieces

@@ -16,6 +16,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from .._client import api, node
+from .._files import lookups
 from ..errors import MeshError, NotRunningError
 
 # A file, folder or link, as in the response of /v1/fs/stat.
@@ -128,6 +129,7 @@ class Upload:
 
 
 def _call(route: str, path: str, **fields: Any) -> Any:
+    lookups.shared_read(path, route == "list")
     with _translated(path):
         return json.loads(b"".join(_request(route, path=path, **fields)))
 

@@ -22,6 +22,26 @@ from .broadcast import Broadcast
 
 _PACKAGE = os.path.dirname(__file__) + os.sep
 
+# Code that uses only these packages, and none of these names, gives the same results in every run.
+_PURE = {
+    *("__main__", "meshnode", "cloudpickle", "builtins", "types", "typing", "abc", "copyreg", "dataclasses", "enum"),
+    *(
+        "operator",
+        "_operator",
+        "functools",
+        "_functools",
+        "itertools",
+        "collections",
+        "heapq",
+        "_heapq",
+        "bisect",
+        "copy",
+    ),
+    *("math", "decimal", "fractions", "statistics", "re", "string", "json", "csv", "_csv", "struct", "numpy"),
+}
+_VARYING = {"random", "open", "id", "eval", "exec", "__import__", "load", "loadtxt", "attemptNumber", "piped"}
+_NAMED = (types.ModuleType, types.FunctionType, types.BuiltinFunctionType)
+
 # The classes that this process has pickled.
 _sent_classes: weakref.WeakSet[type] = weakref.WeakSet()
 
@@ -34,12 +54,14 @@ class Needs:
         self.modules: set[str] = set()  # that import statements name
         self.sources: set[str] = set()  # the files of their code
         self.accumulates = False
+        self.varies = False  # whether the code may give other results in another run
 
     def update(self, other: Needs) -> None:
         self.broadcasts.update(other.broadcasts)
         self.modules |= other.modules
         self.sources |= other.sources
         self.accumulates |= other.accumulates
+        self.varies |= other.varies
 
     def dumps(self, value: Any) -> bytes:
         """Pickles a value, and adds its needs."""
@@ -93,8 +115,16 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
                 obj = obj.replace(co_filename="meshnode/spark/" + os.path.basename(obj.co_filename))
             else:
                 self._needs.sources.add(obj.co_filename)
-                self._needs.modules.update(usage.of(obj).packages)
+                self._needs.modules.update((used := usage.of(obj)).packages)
+                self._needs.varies |= not used.packages <= _PURE or not _VARYING.isdisjoint(used.names)
             return marshal.loads, (marshal.dumps(obj),)  # cloudpickle would drop the file name
+        if kind in _NAMED or isinstance(obj, type):
+            home = (
+                obj.__name__
+                if kind is types.ModuleType
+                else str(obj.__module__ or type(getattr(obj, "__self__", None)).__module__)
+            )
+            self._needs.varies |= home.partition(".")[0] not in _PURE or "random" in home or obj.__name__ in _VARYING
         if kind is Broadcast and obj.path is not None:
             self._needs.broadcasts[obj.key] = obj
             self._needs.update(obj.contents)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import heapq
 import itertools
 from collections.abc import Iterable, Iterator
 from typing import Any, Callable, NamedTuple
@@ -13,6 +14,9 @@ from .memory import Gauge, Spill
 # A spill divides the keys among this many buckets. A bucket that is too large is divided again.
 _BUCKETS = 64
 _MAX_DEPTH = 4
+
+# The size of the batches that are merged, one from each bucket at a time.
+_MERGE_BYTES = 16 << 10
 
 _ABSENT = object()
 
@@ -67,26 +71,39 @@ def fill(table: dict[Any, Any], combiner: Combiner, pairs: Pairs) -> None:
 
 
 class Buckets:
-    """Pairs on disk. Equal keys share a bucket, and keep their order."""
+    """Pairs on disk. Equal keys share a bucket, and keep their order.
+
+    The keys come out in the order in which they first came in, as from a table in memory. Two tasks
+    that read one shuffle thus agree on the order, even if only one of them spills.
+    """
 
     def __init__(self, depth: int = 0) -> None:
         self.spill = Spill()
         self._depth = depth
         self._extents: list[list[Extent]] = [[] for _ in range(_BUCKETS)]
+        self._positions = itertools.count()
 
     def add(self, keys: Iterable[Any], value: Callable[[Any], Any]) -> None:
         """Stores keys with the values that a function returns."""
         buckets: list[list[Any]] = [[] for _ in range(_BUCKETS)]
-        for key in keys:
+        for entry in zip(keys, self._positions):
             # The low bits of a tuple's hash are poorly mixed, and the shuffle has already used the key's own.
-            buckets[(hash((key, self._depth)) >> 24) % _BUCKETS].append(key)
+            buckets[(hash((entry[0], self._depth)) >> 24) % _BUCKETS].append(entry)
         for extents, bucket in zip(self._extents, buckets):
-            extents += self.spill.write(zip(bucket, map(value, bucket)))
+            extents += self.spill.write((key, (position, value(key))) for key, position in bucket)
 
-    def merged(self, combiner: Combiner) -> Iterator[Pairs]:
-        """Yields the combined pairs of one bucket after another."""
+    def merged(self, merge: Callable[[Any, Any], Any], site: str) -> Pairs:
+        """Returns each key once, with the merge of its values."""
+
+        def both(a: tuple[int, Any], b: tuple[int, Any]) -> tuple[int, Any]:
+            return a[0], merge(a[1], b[1])
+
+        runs = []
         for extents in self._extents:
-            yield from _combined(combiner, self.spill.elements(extents), self._depth + 1)
+            pairs = _combined(Combiner(None, both, both, site), self.spill.elements(extents), self._depth + 1)
+            runs.append(self.spill.write(itertools.chain.from_iterable(pairs), _MERGE_BYTES))
+        ordered = heapq.merge(*map(self.spill.elements, runs), key=lambda pair: pair[1][0])
+        return ((key, value) for key, (_, value) in ordered)
 
 
 def _combined(combiner: Combiner, pairs: Pairs, depth: int) -> Iterator[Pairs]:
@@ -104,4 +121,4 @@ def _combined(combiner: Combiner, pairs: Pairs, depth: int) -> Iterator[Pairs]:
         return
     buckets.add(table, table.__getitem__)
     table.clear()
-    yield from buckets.merged(combiner.merging())
+    yield buckets.merged(combiner.merge, combiner.site)

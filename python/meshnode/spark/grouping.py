@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator
 from typing import Any
 
 from . import hashing, memory
-from .combining import Buckets, Combiner, Pairs
+from .combining import Buckets, Pairs
 from .resultiterable import ResultIterable, Segment, SpilledIterable
 
 # Spilled values are pickled in segments of this many. A segment of more bytes stays on disk until
@@ -47,8 +47,7 @@ class _Groups:
             keys = dict.fromkeys(itertools.chain.from_iterable(self.tables))
             return zip(keys, zip(*(map(table.__getitem__, keys) for table in self.tables)))
         self._spill()
-        merged = self.buckets.merged(Combiner(None, operator.iadd, operator.iadd, self._site))
-        return ((key, self._restore(parts)) for key, parts in itertools.chain.from_iterable(merged))
+        return ((key, self._restore(parts)) for key, parts in self.buckets.merged(operator.iadd, self._site))
 
     def _spill(self) -> None:
         self.buckets = self.buckets or Buckets()

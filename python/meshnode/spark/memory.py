@@ -78,8 +78,8 @@ class Spill(ScratchFile):
     def __init__(self) -> None:
         super().__init__(taskcontext.current().directory)
 
-    def write(self, elements: Iterable[Any]) -> list[Extent]:
-        return [self.append(data) for data in batches.in_batches(dumps, elements)]
+    def write(self, elements: Iterable[Any], size: int = batches.BATCH_BYTES) -> list[Extent]:
+        return [self.append(data) for data in batches.in_batches(dumps, elements, size)]
 
     def load(self, extent: Extent) -> Any:
         return pickle.loads(self.read(extent))

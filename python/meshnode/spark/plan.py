@@ -109,8 +109,20 @@ def unstored(root: Node) -> list[Node]:
     return [node for node in ancestry(root, lambda node: node.stored is not None) if node.stored is None]
 
 
-def is_one_stage(node: Node) -> bool:
+def varies(root: Node) -> bool:
+    """Reports whether computing a node again may give other elements."""
+    return any(node.closure is not None and node.closure.needs.varies for node in unstored(root))
+
+
+def is_separable(root: Node) -> bool:
     """Reports whether each partition of a node can be computed without computing the others."""
+    nodes = unstored(root)
+    local = all(node.kind in (Kind.SOURCE, Kind.NARROW, Kind.UNION) and node.beside is None for node in nodes)
+    return local and not any(node.cached and varies(node) for node in nodes)
+
+
+def is_one_stage(node: Node) -> bool:
+    """Reports whether a node is a chain of narrow steps from a source, or from one that will be stored."""
     while node.kind is not Kind.SOURCE and not node.cached and node.stored is None:
         if node.kind is not Kind.NARROW or len(node.inputs()) > 1:
             return False
@@ -122,7 +134,16 @@ def worth_storing(root: Node) -> list[Node]:
     """Returns the nodes to store before a job for root, each after its inputs.
 
     These are the cached ones, and the latest shuffles that an earlier job has already run. A loop
-    with an action in each round would otherwise repeat all earlier rounds.
+    with an action in each round would otherwise repeat all earlier rounds. A shuffle whose rerun could
+    differ is stored at once, so that all actions see the same elements, as they do in Spark.
     """
     repeated = set(ancestry(root, lambda node: node.stored is not None or node.computed))
-    return [node for node in unstored(root) if node in repeated and (node.cached or node.computed)]
+    chosen = []
+    unsettled: set[Node] = set()  # those that may vary even when the chosen ones are stored
+    for node in unstored(root):
+        varying = (node.closure is not None and node.closure.needs.varies) or not unsettled.isdisjoint(node.inputs())
+        if (node in repeated and (node.cached or node.computed)) or (varying and node.kind is Kind.SHUFFLE):
+            chosen.append(node)
+        elif varying:
+            unsettled.add(node)
+    return chosen

@@ -15,7 +15,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Callable, TypeVar
 
 from .._client import api
-from . import batches, closures, formats, paths, plan, saving, steps, summaries, unsupported
+from . import batches, closures, formats, paths, plan, saving, stages, steps, summaries, unsupported
 from .combining import Combiner
 from .hashing import portable_hash as portable_hash
 from .job import Job
@@ -32,6 +32,9 @@ _GZIP = "org.apache.hadoop.io.compress.GzipCodec"
 
 # The range of HyperLogLog's precision, in bits.
 _MIN_BITS, _MAX_BITS = 4, 24
+
+# The partitions that take has computed grow by this factor with each round.
+_GROWTH = 4
 
 # Another level of treeReduce pays only if each of its tasks merges this many results.
 _MIN_FAN_IN = 8
@@ -57,8 +60,8 @@ class RDD(PairTransformations[T]):
         return self.ctx.runner.submit(self._to_node(), Action(closures.call_site(), _collect), name)
 
     def toLocalIterator(self, prefetchPartitions: bool = False) -> Iterator[T]:
-        """Computes all partitions, and then fetches one at a time."""
-        return self.run(_collect).elements()
+        """Returns all elements. It computes partitions as it gets to them, unless that would repeat a shuffle."""
+        return itertools.chain.from_iterable(job.elements() for job in self._in_rounds(_collect))
 
     def collectAsMap(self) -> dict[Any, Any]:
         """Returns all pairs in a dictionary, which keeps one value for each key."""
@@ -199,7 +202,7 @@ class RDD(PairTransformations[T]):
         return self._ordered(num, key, False)
 
     def take(self, num: int) -> list[T]:
-        """Returns the first elements. It tries the first partition alone, unless that would repeat a shuffle."""
+        """Returns the first elements. It computes only the partitions that it needs, unless that repeats a shuffle."""
         if num <= 0:
             return []
         heads = self._then(lambda elements: itertools.islice(elements, num))
@@ -207,10 +210,8 @@ class RDD(PairTransformations[T]):
         def first(job: Job) -> list[T]:
             return list(itertools.islice(job.elements(), num))
 
-        if self._estimate() == 1 or not plan.is_one_stage(heads._to_node()):
-            return first(heads.run(first))
-        taken = first(heads.run(only=range(1)))
-        return taken if len(taken) == num else (taken + first(heads.run(only=range(1, plan.MAX_TASKS))))[:num]
+        elements = itertools.chain.from_iterable(job.elements() for job in heads._in_rounds(first))
+        return list(itertools.islice(elements, num))
 
     def first(self) -> T:
         """Returns the first element. It raises ValueError if there are none."""
@@ -248,6 +249,15 @@ class RDD(PairTransformations[T]):
     def saveAsPickleFile(self, path: paths.Path, batchSize: int = 10) -> None:
         """Saves the elements for SparkContext.pickleFile. Spark itself cannot read the files."""
         self._save(path, batches.encode, "")
+
+    def _in_rounds(self, finish: Callable[[Job], Any]) -> Iterator[Job]:
+        """Runs jobs for more and more of the partitions. If one job must compute them all, it gets finish."""
+        node = self._to_node()
+        if node.partitions == 1 or not plan.is_separable(node) or stages.overflow(node) is not None:
+            return iter([self.run(finish)])
+        count, site = self.ctx.runner.count_partitions(node), closures.call_site()
+        ends = [*itertools.takewhile(count.__gt__, (_GROWTH**power for power in itertools.count())), count]
+        return (self.ctx.runner.run(node, Action(site, only=range(*pair))) for pair in zip([0, *ends], ends))
 
     def _save(self, path: paths.Path, write: Callable[..., Any], suffix: str) -> None:
         target = paths.locate(path)

@@ -38,7 +38,7 @@ class Action(NamedTuple):
     site: str
     finish: Finish | None = None  # None if the job only prepares an action
     write: Callable[..., Any] = batches.encode  # converts a partition to bytes
-    only: Container[int] | None = None  # the partitions to compute
+    only: Container[int] | None = None  # the partitions to compute; a range requires plan.is_separable
 
 
 class Runner:
@@ -93,7 +93,7 @@ class Runner:
             while True:
                 try:
                     with self._storing:
-                        for earlier in plan.worth_storing(node):
+                        for earlier in () if isinstance(action.only, range) else plan.worth_storing(node):
                             self._store(earlier)
                     return self._run(node, action, _KEEP_READ)
                 except _CacheLostError:

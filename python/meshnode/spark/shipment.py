@@ -15,6 +15,7 @@ from .._files import project_files
 from .._files.contents import Archive, FileSet, is_key, memos, read
 from .._jobs import archives, program as shipping
 from .._packages import package_source
+from .._pickling import versions
 from . import paths
 
 # Content is sent again well before its pin expires.
@@ -34,6 +35,7 @@ class Shipment:
         self._modules: set[str] = set()  # that the pickled code imports
         self._covered: set[str] = set()  # the top-level modules that the program was prepared for
         self._shipped: shipping.Shipped | None = None
+        self._changes = 0  # the number of those that it has; see versions
         self._since = 0.0
         self._added: dict[str, tuple[str, float]] = {}  # the CID of each path, and when it was added
         self._stored: dict[str, tuple[Archive, float]] = {}  # likewise for store
@@ -42,7 +44,9 @@ class Shipment:
         """Returns the workers' program. It has the given modules, and those that the driver has imported."""
         with self._lock:
             self._modules |= modules
-            if self._shipped is None or not self._wanted() <= self._covered or not _is_fresh(self._since):
+            changes = versions.current().changes.number
+            current = self._wanted() <= self._covered and changes == self._changes and _is_fresh(self._since)
+            if self._shipped is None or not current:
                 self._shipped = shipping.ship(
                     self._value,
                     f"{__package__}.worker",
@@ -52,7 +56,7 @@ class Shipment:
                     optional=sorted(self._modules),
                     variables={"PYTHONHASHSEED": "0"},
                 )
-                self._covered, self._since = self._wanted(), time.time()
+                self._covered, self._changes, self._since = self._wanted(), changes, time.time()
             return self._shipped
 
     def add(self, path: str) -> str:

@@ -43,11 +43,13 @@ class Compiler:
         self.shuffles: dict[str, tuple[Node, Node]] = {}
         self._enclosing: list[Node] = []  # the shuffles that are being compiled
         self.reused: list[Node] = []  # the stored nodes that the job reads
-        self._names: dict[tuple[Node, bool], str] = {}
+        self._names: dict[tuple[Node, bool | range], str] = {}  # by node, and whether it is a shuffle's or partial
+        self._only: range | None = None  # the wanted partitions of the node that is being compiled
         self._encode = self.needs.dumps(batches.encode)
 
     def finish(self, node: Node, site: str, write: Callable[..., Any], only: Container[int] | None) -> None:
         """Adds the last stage. write converts the elements of a partition to bytes."""
+        self._only = only if isinstance(only, range) else None
         for earlier in plan.unstored(node):  # in order, because recursion through all of them would be too deep
             if earlier.kind is Kind.SHUFFLE:
                 self._shuffle(earlier)
@@ -58,7 +60,7 @@ class Compiler:
         if node.stored is not None:
             self.reused.append(node)
             return _Open(node.stored.fields(), Read(0))
-        if node.cached:
+        if node.cached and self._only is None:
             return _Open({"kind": "zip", "from": [self._store(node)]}, Read(0))
         return self._compute(node)
 
@@ -70,7 +72,12 @@ class Compiler:
             return _Open({"kind": "reduce", "from": [self._shuffle(node)]}, Read(0))
         if node.kind is Kind.NARROW:
             return self._apply(node, self._side_by_side(node))
-        names = [self._store(parent) for parent in node.parents]
+        names, only, start = [], self._only, 0
+        for parent in node.parents:
+            self._only = None if only is None else range(only.start - start, only.stop - start)
+            names.append(self._store(parent))
+            start += parent.partitions
+        self._only = only
         width = -1 if node.kind is Kind.GATHER else 1
         return self._apply(node, [_Open({"kind": "map", "from": names, "width": width}, Read(0))])
 
@@ -98,14 +105,15 @@ class Compiler:
 
     def _store(self, node: Node) -> str:
         """Returns the name of a stage whose results are the node's partitions."""
-        if (node, False) not in self._names:
+        key = node, False if self._only is None else self._only
+        if key not in self._names:
             stage = self._compute(node) if node.stored is None else self._open(node)
             copies = stage.expression == Read(0) and node.kind is not Kind.SHUFFLE  # the batches are reused as they are
             encoded = stage._replace(expression=Call(self._encode, (stage.expression,)))
-            name = self._names[node, False] = self._add(stage if copies else encoded, node.site, runs=not copies)
+            name = self._names[key] = self._add(stage if copies else encoded, node.site, self._only, not copies)
             if self._enclosing:
                 self.shuffles[name] = self._enclosing[-1], node
-        return self._names[node, False]
+        return self._names[key]
 
     def _shuffle(self, node: Node) -> str:
         """Returns the name of a shuffle's map stage."""

@@ -59,10 +59,11 @@ type (
 		Total int64 `json:"total"`
 	}
 	LossFrame struct {
-		Node    string `json:"node"`
-		Status  *int   `json:"status"`
-		Message string `json:"message"`
-		Log     string `json:"log"`
+		Node      string `json:"node"`
+		Status    *int   `json:"status"`
+		Message   string `json:"message"`
+		Log       string `json:"log"`
+		Preempted bool   `json:"preempted,omitempty"`
 	}
 	LogFrame struct {
 		Node string `json:"node"`

@@ -1,0 +1,95 @@
+"""What a cached call may have read besides its key, and the present state of each such input."""
+
+from __future__ import annotations
+
+import hashlib
+import itertools
+import json
+import os
+import stat
+from typing import NamedTuple
+
+from .._client import api
+from .._files import contents
+from .._system.machine import working_directory
+from . import package_digests
+
+# The most inputs of one call, and the most files in one directory that counts whole.
+MAX_INPUTS = 10_000
+
+# The digest of a larger file is remembered.
+_SMALL_FILE = 1 << 20
+
+# The kinds of inputs. Each describes its name in a message.
+FILE, SIZE, LISTING, TREE = "the file", "the path", "the listing of", "the directory"
+LOG = "the log"  # of SQLite, which counts as absent while it is empty
+LOCAL = FILE, SIZE, LISTING, TREE, LOG
+VARIABLE, VARIABLES, PLACE = "the variable", "the set of variables", "the working or home directory"
+MESH, MESH_LISTING = "the shared file", "the shared directory"
+
+
+class Input(NamedTuple):
+    kind: str
+    name: str = ""
+
+    def __str__(self) -> str:
+        return f"{self.kind} {self.name}".strip()
+
+    def state(self) -> str:
+        """Returns a digest that changes with the input, and is equal on machines that have equal inputs."""
+        return self._digest(True)
+
+    def stamp(self) -> str:
+        """Is like state, but quick, since it takes a file's times for its content."""
+        return self._digest(False)
+
+    def _digest(self, contents: bool) -> str:
+        try:
+            value = self._read(contents)
+        except (FileNotFoundError, NotADirectoryError, PermissionError):
+            value = None
+        return hashlib.sha256(ascii(value).encode()).hexdigest()[:32]
+
+    def _read(self, contents: bool) -> object:
+        kind, name = self
+        if kind == VARIABLE:
+            return os.environ.get(name)
+        if kind in (VARIABLES, PLACE):
+            return sorted(os.environ) if kind == VARIABLES else (working_directory(), os.path.expanduser("~"))
+        if kind in (MESH, MESH_LISTING):
+            return _shared(name, kind == MESH_LISTING)
+        if kind == LISTING:
+            return sorted(entry for entry in os.listdir(name) if entry != "__pycache__")
+        if kind == TREE:
+            paths = (os.path.join(parent, file) for parent, _, files in os.walk(name) for file in files)
+            if len(found := sorted(itertools.islice(paths, MAX_INPUTS))) == MAX_INPUTS:
+                raise ValueError(f"it names the directory {name}, which has more than {MAX_INPUTS:,} files")
+            return [(path, Input(FILE, path)._digest(contents)) for path in found]
+        status = os.stat(name)
+        if not stat.S_ISREG(status.st_mode):
+            return stat.S_IFMT(status.st_mode), None
+        if kind == LOG:
+            return _content(name, status.st_size) if status.st_size else None
+        if kind == SIZE:
+            return status.st_size
+        return _content(name, status.st_size) if contents else (status.st_ino, status.st_size, status.st_ctime_ns)
+
+
+def _content(path: str, size: int) -> str:
+    if size > _SMALL_FILE:
+        root, name = os.path.split(os.path.abspath(path))
+        return contents.read(root, [name], package_digests.memos(), name).digest
+    with open(path, "rb") as file:
+        return hashlib.sha256(file.read()).hexdigest()
+
+
+def _shared(path: str, listing: bool) -> object:
+    try:
+        body = {"path": path} if listing else {"path": path, "follow": True}
+        answer = api.call("/v1/fs/list" if listing else "/v1/fs/stat", body)
+    except api.NodeError as e:
+        if e.code not in ("not_exist", "not_folder"):
+            raise
+        return None
+    entries = (answer or []) if listing else [answer]
+    return json.dumps([[entry.get(field) for field in ("path", "kind", "cid")] for entry in entries])

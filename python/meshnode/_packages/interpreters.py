@@ -1,0 +1,157 @@
+"""This program's interpreter as files, if it is one that works at any path: conda's or uv's."""
+
+from __future__ import annotations
+
+import functools
+import glob
+import hashlib
+import json
+import os
+import re
+import sys
+import sysconfig
+import tempfile
+from collections.abc import Iterable
+from typing import Any, NamedTuple
+
+from .._files import contents
+from .._files.contents import Archive, FileSet
+from .._files.relocation import MANIFEST
+from .._system.machine import writable_cache
+from . import wheel_tags
+
+VERSION = "%d.%d" % sys.version_info[:2]
+EXECUTABLE = f"bin/python{VERSION}"
+
+# Where a worker on a node without Python unpacks the interpreter that then fills the cache.
+BOOTSTRAP = ".python"
+
+# The variable in which a worker's command has an Offer.
+VARIABLE = "MESHNODE_PYTHON"
+
+# No program needs these files, nor those of the conda packages that manage environments or serve notebooks.
+_UNNEEDED = re.compile(r"share/(man|doc|info|gtk-doc|jupyter)/|(.*/)?__pycache__/|lib/python[\d.]+/(test|idlelib)/")
+_TOOLS = re.compile(r"(conda|mamba|libmamba|anaconda|jupyterlab|notebook|spyder).*")
+# Only a compiler needs these.
+_FOR_COMPILERS = re.compile(r"include/|.*\.a$")
+_COMPILERS = re.compile(r"(gcc|gxx|gfortran|clang|cuda-nvcc|cython|triton).*")
+
+# What uv's builds need of glibc, and conda's at least.
+_GLIBC = 2, 17
+
+
+class Offer(NamedTuple):
+    """Tells a worker that it can get the program's interpreter."""
+
+    prefix: str  # of a conda environment that workers must use; "" if any Python of this version will do
+    system: str
+    arch: str
+    release: list[int]  # the oldest that will do
+    sets: list[Any] = []  # the fields of an Archive for each set, or none if the program must be asked  # noqa: RUF012
+
+    def encode(self) -> str:
+        return json.dumps(self)
+
+    def fits(self) -> bool:
+        """Reports whether this machine can run the interpreter."""
+        here = wheel_tags.current()
+        return (here.system, here.arch) == (self.system, self.arch) and list(here.release) >= self.release
+
+    def archives(self) -> list[Archive]:
+        return [Archive(*fields) for fields in self.sets]
+
+
+def received() -> Offer | None:
+    """Returns the offer in this worker's command."""
+    return Offer(*json.loads(os.environ[VARIABLE])) if os.environ.get(VARIABLE) else None
+
+
+@functools.cache
+def offer() -> Offer | None:
+    """Describes this program's interpreter, or returns None if it cannot travel."""
+    root, here = sys.base_prefix, wheel_tags.current()
+    standalone = sysconfig.get_config_var("PYTHON_BUILD_STANDALONE") or os.path.isfile(f"{root}/BUILD")
+    standalone = standalone or re.search(rf"/uv/python/cpython-{VERSION}[^/]*$", os.path.realpath(root))
+    if not (standalone or "python" in _conda_records()) or not os.path.exists(os.path.join(root, EXECUTABLE)):
+        return None
+    whole = bool(_conda_records()) and sys.prefix == root
+    needs = [line for name in _packages(whole) for line in _record(name)["depends"]]
+    oldest = [tuple(map(int, m.groups())) for line in needs if (m := re.match(r"__glibc >=(\d+)\.(\d+)", line))]
+    release = max([_GLIBC, *oldest]) if here.system == "glibc" else here.release[:1]
+    return Offer(root * whole, here.system, here.arch, list(release))
+
+
+def file_sets() -> list[FileSet]:
+    """Returns the interpreter alone, and then its whole conda environment if workers must use that."""
+    found = offer()
+    return [alone(), *([_conda_set(True)] if found and found.prefix else [])]
+
+
+@functools.cache
+def alone() -> FileSet:
+    """Returns the interpreter without packages."""
+    return _conda_set(False) if _conda_records() else standalone_set(sys.base_prefix)
+
+
+def standalone_set(root: str) -> FileSet:
+    """Returns the files of one of uv's interpreters."""
+    walk = os.walk(os.path.join(root, "lib"))
+    paths = [os.path.relpath(f"{parent}/{name}", root) for parent, folders, files in walk for name in folders + files]
+    needed = (path for path in [EXECUTABLE, *paths] if "/site-packages/" not in path and not _FOR_COMPILERS.match(path))
+    return _file_set(f"Python {VERSION}", root, needed, "")
+
+
+@functools.cache
+def _conda_records() -> dict[str, str]:
+    """Returns the path of each conda package's record, by name."""
+    paths = glob.glob(os.path.join(glob.escape(sys.base_prefix), "conda-meta", "*-*-*.json"))
+    return {os.path.basename(path).rsplit("-", 2)[0]: path for path in paths}
+
+
+@functools.cache
+def _record(name: str) -> dict[str, list[str]]:
+    with open(_conda_records()[name], "rb") as file:
+        record = json.load(file)
+    return {field: record.get(field) or [] for field in ("depends", "files")}
+
+
+def _packages(whole: bool) -> list[str]:
+    """Returns the conda packages that the program may need, or those that the interpreter does."""
+    installed = _conda_records()
+    found = [name for name in installed if (not _TOOLS.fullmatch(name) if whole else name == "python")]
+    for name in () if whole else found:
+        needed = (line.split()[0] for line in _record(name)["depends"])
+        found += [other for other in needed if other in installed and other not in (*found, "pip")]
+    return found
+
+
+def _conda_set(whole: bool) -> FileSet:
+    if whole:  # a notebook may have installed packages since the last pool
+        _conda_records.cache_clear()
+        _record.cache_clear()
+    names = _packages(whole)
+    compiles = whole and any(map(_COMPILERS.fullmatch, names))
+    paths = (path for name in names for path in _record(name)["files"] if compiles or not _FOR_COMPILERS.match(path))
+    title = f"the conda environment {os.path.basename(sys.base_prefix)}" if whole else f"Python {VERSION}"
+    return _file_set(title, sys.base_prefix, paths, sys.base_prefix)
+
+
+def _file_set(title: str, root: str, paths: Iterable[str], replaced: str) -> FileSet:
+    files, lines, real = [], [replaced], os.path.realpath(root)
+    for path in sorted({path for path in paths if not _UNNEEDED.match(path) and "\n" not in path}):
+        if os.path.islink(full := f"{real}/{path}") and (target := os.path.realpath(full)).startswith(real + os.sep):
+            lines += [os.path.relpath(target, os.path.dirname(full)), path]
+        else:
+            files.append(path)
+    moved = {MANIFEST: _saved(os.fsencode("".join(line + "\n" for line in lines)))}
+    return FileSet(title, root, contents.read(root, [*files, MANIFEST], contents.memos(), title, moved), moved)
+
+
+def _saved(manifest: bytes) -> str:
+    """Returns the path of a file with a manifest. It is written once, so that the set's digest is remembered."""
+    path = os.path.join(writable_cache(), f"links-{hashlib.sha256(manifest).hexdigest()[:32]}")
+    if not os.path.exists(path):
+        with tempfile.NamedTemporaryFile(dir=os.path.dirname(path), delete=False) as file:
+            file.write(manifest)
+        os.replace(file.name, path)
+    return path

@@ -1,0 +1,128 @@
+"""Digests that show whether a value has been changed in place."""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import io
+import pickle
+import sys
+import time
+import types
+from collections.abc import Iterator
+from typing import Any
+
+from .._packages.modules import is_own
+
+# Only values whose pickles have at most this many bytes are watched between calls.
+SMALL = 64 << 10
+
+# A search for changes that takes longer than this many seconds gets a share of the program's time.
+_QUICK_SECONDS = 0.0005
+_SHARE = 0.05
+
+_RECORDS = ("builtins", "collections", "types", "argparse", "__main__")
+IMMUTABLE = (type(None), int, float, complex, str, bytes, range, types.FunctionType, types.ModuleType)
+
+
+class TooLargeError(Exception):
+    """A pickle exceeds its limit."""
+
+
+class Limited(io.BytesIO):
+    """A pickler's file with a limit."""
+
+    def __init__(self, limit: float) -> None:
+        super().__init__()
+        self._limit, self._size = limit, 0
+
+    def write(self, data: Any) -> int:
+        self._size += memoryview(data).nbytes
+        if self._size > self._limit:
+            raise TooLargeError(f"it is larger than {int(self._limit) >> 20} MiB")
+        return self._take(data.raw() if type(data) is pickle.PickleBuffer else data)
+
+    def _take(self, data: Any) -> int:
+        return super().write(data)
+
+
+class _Digest(Limited):
+    def __init__(self, limit: float) -> None:
+        super().__init__(limit)
+        self.hash = hashlib.sha256()
+
+    def _take(self, data: Any) -> int:
+        self.hash.update(data)
+        return len(data)
+
+
+class _Pickler(pickle.Pickler):
+    libraries = True
+
+    def reducer_override(self, obj: Any) -> Any:
+        kind = type(obj)
+        if obj is str:
+            return NotImplemented
+        if kind is types.FunctionType:
+            return str, (f"{obj.__qualname__} {obj.__code__.co_filename} {obj.__code__.co_firstlineno}",)
+        if issubclass(kind, type):
+            return str, (f"{obj.__module__} {obj.__qualname__}",)
+        shared = kind.__module__.startswith(("meshnode.", "multiprocessing.", "_thread")) or kind is types.ModuleType
+        return (str, (id(obj),)) if shared or not (self.libraries or is_plain(obj)) else NotImplemented
+
+
+def is_plain(value: Any) -> bool:
+    """Reports whether a value's class is a container, a record or one of the program's own."""
+    module = type(value).__module__
+    return module in _RECORDS or is_own(sys.modules.get(module))
+
+
+def of(value: Any, limit: float = SMALL, libraries: bool = True) -> bytes | None:
+    """Returns the fingerprint of a value, or None if it is too large or cannot be pickled.
+
+    Without libraries, their objects count by identity, so that none of their code runs.
+    """
+    file = _Digest(limit)
+    pickler = _Pickler(file, pickle.HIGHEST_PROTOCOL)
+    pickler.libraries = libraries
+    try:
+        if issubclass(type(value), type):
+            value = {name: item for name, item in vars(value).items() if not name.endswith("_") and _is_data(item)}
+        pickler.dump(value)
+    except Exception:
+        return None
+    return file.hash.digest()
+
+
+def _is_data(attribute: Any) -> bool:
+    return not hasattr(type(attribute), "__get__") and type(attribute).__module__ != "_abc"
+
+
+def cell() -> int | None:
+    """Returns the number of the cell that IPython is running, or None in any other program."""
+    get = getattr(sys.modules.get("IPython"), "get_ipython", None)
+    return getattr(get and get(), "execution_count", None)
+
+
+class Pace:
+    """Keeps searches for changes from slowing down a series of tiny calls."""
+
+    def __init__(self) -> None:
+        self._costs = [0.0, 0.0]  # of the last searches; the lower one is free of pauses for garbage collection
+        self._ended = 0.0
+        self._cell = cell()
+
+    def new_cell(self) -> bool:
+        """Reports whether a notebook has begun another cell since the last search."""
+        return cell() != self._cell
+
+    def due(self) -> bool:
+        cost = min(self._costs)
+        return cost <= _QUICK_SECONDS or time.monotonic() > self._ended + cost / _SHARE or self.new_cell()
+
+    @contextlib.contextmanager
+    def searching(self) -> Iterator[None]:
+        began = time.thread_time()
+        yield
+        self._costs = [self._costs[1], time.thread_time() - began]
+        self._ended, self._cell = time.monotonic(), cell()

@@ -1,0 +1,175 @@
+"""Remembers each of the program's own modules as it was when its import ended.
+
+Workers must run the source that the program has imported, even if the file is edited later. And only a
+comparison with this state tells an attribute that the program has changed from one that differs between
+machines anyway, such as a path next to the module.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import importlib.machinery
+import os
+import sys
+import types
+from collections.abc import Iterator, Mapping, Sequence
+from importlib.machinery import ModuleSpec
+from typing import Any
+
+from .._packages import modules
+from .._system import variables
+from .._system.output import report_once
+from . import fingerprints
+
+# The value of an attribute that does not exist.
+ABSENT: Any = object()
+
+# By module name.
+known: dict[str, Origin] = {}
+
+# Every source that this process has imported, by digest.
+sources: dict[bytes, bytes] = {}
+
+first_variables = variables.initial()
+
+
+class Origin:
+    """A module after its import. The attributes of its classes have names such as "Config.rate".
+
+    Unless exact is set, the import ended some time before this record was made.
+    """
+
+    def __init__(self, module: types.ModuleType, source: bytes, exact: bool) -> None:
+        self.module, self.exact = module, exact
+        self.digest = hashlib.sha256(source).digest()
+        sources[self.digest] = source
+        self.namespaces: dict[str, Mapping[str, Any]] = {"": vars(module)}  # by the prefix of their names
+        for name, value in list(vars(module).items()):
+            if issubclass(type(value), type) and (value.__module__, value.__qualname__) == (module.__name__, name):
+                self.namespaces[name + "."] = vars(value)
+        self.values = dict(self._attributes())
+        self.marks = {name: found for name, value in self.values.items() if (found := mark(value)) is not None}
+        self._code = self._current_code()
+        known[module.__name__] = self
+
+    def changed(self) -> Iterator[tuple[str, Any]]:
+        """Yields the attributes that were assigned, deleted or changed in place."""
+        now = dict(self._attributes())
+        for name, value in now.items():
+            if self.values.get(name, ABSENT) is value:
+                if name in self.marks and mark(value) != self.marks[name]:
+                    yield name, value
+            elif name in self.values or not issubclass(type(value), types.ModuleType):  # a submodule adds itself
+                yield name, value
+        yield from ((name, ABSENT) for name in self.values.keys() - now.keys())
+
+    def follow_patches(self) -> None:
+        """Takes the file as the new origin if IPython's autoreload has replaced the code of functions."""
+        if any(old is not new for old, new in zip(self._code, self._current_code())):
+            _record(self.module)
+
+    def estimate(self) -> None:
+        """Makes up for what happened between the import and this record, as far as the source tells."""
+        import ast
+
+        self.exact, path = True, str(self.module.__file__)
+        try:
+            tree = ast.parse(sources[self.digest])
+        except (SyntaxError, ValueError):
+            tree = ast.Module([], [])
+        stores = [n.id for n in ast.walk(tree) if isinstance(n, ast.Name) and isinstance(n.ctx, ast.Store)]
+        for statement in tree.body:
+            if isinstance(statement, (ast.Assign, ast.AnnAssign)) and statement.value is not None:
+                name = getattr(
+                    statement.targets[0] if isinstance(statement, ast.Assign) else statement.target, "id", ""
+                )
+                with contextlib.suppress(ValueError, TypeError):  # the value is no literal
+                    if stores.count(name) == 1:
+                        self._began_as(name, ast.literal_eval(statement.value))
+        functions = (n for n in ast.walk(tree) if isinstance(n, (ast.FunctionDef, ast.AsyncFunctionDef)))
+        lines = {(n.name, (n.decorator_list[0] if n.decorator_list else n).lineno) for n in functions}
+        own = (code for code in self._code if code.co_filename == path and code.co_name != "<lambda>")
+        if any((code.co_name, code.co_firstlineno) not in lines for code in own):
+            text = (
+                f"warning: {path} was edited after its import, and workers run the new version: import meshnode first"
+            )
+            report_once(("edited", path), text)
+
+    def _began_as(self, name: str, literal: Any) -> None:
+        value = self.values.get(name, literal)
+        if type(value) is type(literal) and name in self.marks:
+            self.marks[name] = mark(literal) or b""
+        elif type(value) is not type(literal) or value != literal:
+            self.values[name] = literal
+
+    def _attributes(self) -> Iterator[tuple[str, Any]]:
+        for prefix, namespace in self.namespaces.items():
+            for name, value in list(namespace.items()):
+                if not (name.startswith("_") and name.endswith("_")):  # the interpreter's own, or those of an enum
+                    yield prefix + name, value
+
+    def _current_code(self) -> list[types.CodeType]:
+        return [value.__code__ for value in self.values.values() if type(value) is types.FunctionType]
+
+
+def mark(value: Any) -> bytes | None:
+    """Returns the fingerprint of an attribute, or None if changes inside it are not watched."""
+    kind = type(value)
+    if (
+        issubclass(kind, (type, *fingerprints.IMMUTABLE))
+        or hasattr(kind, "__get__")
+        or not fingerprints.is_plain(value)
+    ):
+        return None
+    return fingerprints.of(value, libraries=False)
+
+
+class Loader(importlib.machinery.SourceFileLoader):
+    """Loads one of the program's modules, and records its origin."""
+
+    def source(self) -> bytes:
+        return self.get_data(self.path)
+
+    def exec_module(self, module: types.ModuleType) -> None:
+        source = self.source()
+        super().exec_module(module)
+        if sys.modules.get(self.name) is module:
+            Origin(module, source, True)
+
+
+class _Finder:
+    def find_spec(self, name: str, path: Sequence[str] | None, target: Any = None) -> ModuleSpec | None:
+        if name.partition(".")[0] in modules.BUNDLED or (path and all(modules.installed(f"{p}/x") for p in path)):
+            return None
+        spec = importlib.machinery.PathFinder.find_spec(name, path, target)
+        if spec is None or type(spec.loader) is not importlib.machinery.SourceFileLoader:
+            return None
+        spec.loader = Loader(name, spec.loader.path)
+        return None if modules.installed(spec.loader.path) else spec
+
+
+def watch() -> None:
+    """Records the modules that the program has imported, and from now on those that it imports."""
+    modules.installed(os.devnull)  # it imports a module, which the finder must not do
+    finders: list[Any] = sys.meta_path
+    if importlib.machinery.PathFinder in finders:
+        finders.insert(finders.index(importlib.machinery.PathFinder), _Finder())
+    discover()
+
+
+def discover() -> None:
+    """Records the modules that another finder has loaded, and forgets those that are gone."""
+    for name in [name for name, origin in list(known.items()) if sys.modules.get(name) is not origin.module]:
+        known.pop(name, None)
+    for name, module in list(sys.modules.items()):
+        if name not in known and name != "__main__" and type(module) is types.ModuleType and modules.is_own(module):
+            spec = module.__spec__
+            if spec and spec.name == name == module.__name__ and not getattr(spec, "_initializing", False):
+                _record(module)
+
+
+def _record(module: types.ModuleType) -> None:
+    if str(module.__file__).endswith(".py"):
+        with contextlib.suppress(OSError), open(str(module.__file__), "rb") as file:  # it may be in a zip file
+            Origin(module, file.read(), False)

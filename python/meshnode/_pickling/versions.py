@@ -1,0 +1,190 @@
+"""The state of the program at the moment of a call, which the worker that runs the call takes on.
+
+A version has the bindings of the main module's globals (see definitions), and what the program has changed
+since it started: variables, the source of its own modules, and their attributes (see origins).
+"""
+
+from __future__ import annotations
+
+import io
+import itertools
+import operator
+import os
+import sys
+import threading
+import types
+import weakref
+from typing import Any, NamedTuple
+
+from .._packages import modules
+from .._system import variables
+from .._system.output import first_few, report_once
+from . import fingerprints, origins
+from .messages import carrier_of
+from .unpickling import MAIN, Attribute, Changes
+from .values import Packer
+
+# The largest attribute of a module that is sent.
+MAX_ATTRIBUTE = 16 << 20
+
+# Queued calls share one copy of the globals until this many have been rebound.
+_MAX_REBOUND = 8
+
+_MAX_NAMED = 5
+
+
+class _Bindings(dict[str, Any]):
+    """A copy of the globals. Only queued calls refer to it, so it delays no finalizer for long."""
+
+
+class Version(NamedTuple):
+    number: int
+    base: _Bindings
+    rebound: dict[str, Any]
+    changes: Changes
+
+    def main(self) -> dict[str, Any]:
+        """Returns the globals of this version, and those that were added since."""
+        return {**vars(sys.modules[MAIN]), **self.base, **self.rebound}
+
+
+class _Sent(NamedTuple):
+    value: Any
+    mark: bytes | None
+    attribute: Attribute | None  # None if it cannot be sent
+    uses: tuple[str, ...] = ()
+
+
+class _Tracker:
+    def __init__(self) -> None:
+        self.lock = threading.RLock()
+        self.withheld: set[str] = set()
+        self._numbers = itertools.count(1)
+        self._base: Any = lambda: None
+        self._changes = Changes(0, {}, {}, {}, ())
+        self._environ: Any = None  # as last seen
+        self._variables: dict[str, str | None] = {}
+        self._module_count = 0
+        self._origins: list[origins.Origin] = []
+        self._views: list[Any] = []  # of their namespaces
+        self._values: list[Any] = []  # of the views, as last seen
+        self._sent: dict[tuple[str, str], _Sent] = {}
+        self._pace = fingerprints.Pace()
+
+    def current(self) -> Version:
+        with self.lock:
+            if self._update_variables() | self._update_modules():
+                sent = {key: found for key, found in self._sent.items() if found.attribute is not None}
+                state = (
+                    dict(self._variables),
+                    {origin.module.__name__: origin.digest for origin in self._origins},
+                    {key: found.attribute for key, found in sent.items() if found.attribute is not None},
+                    tuple(name for found in sent.values() for name in found.uses),
+                )
+                if state != self._changes[1:]:
+                    self._changes = Changes(next(self._numbers), *state)
+            return Version(next(self._numbers), *self._bindings(), self._changes)
+
+    def _bindings(self) -> tuple[_Bindings, dict[str, Any]]:
+        main, base = _Bindings(vars(sys.modules[MAIN])), self._base()
+        if base is not None and list(base) == list(main):
+            rebound = dict(itertools.compress(main.items(), map(operator.is_not, main.values(), base.values())))
+            if len(rebound) <= _MAX_REBOUND:
+                return base, rebound
+        self._base = weakref.ref(main)
+        return main, {}
+
+    def _update_variables(self) -> bool:
+        raw = getattr(os.environ, "_data", os.environ)  # comparing the mapping itself would decode it
+        if raw == self._environ:
+            return False
+        self._environ, now = dict(raw), dict(os.environ)
+        for name in now.keys() | origins.first_variables.keys() | self._variables.keys():
+            value = now.get(name)
+            if variables.of_machine(name) or (
+                value == origins.first_variables.get(name) and name not in self._variables
+            ):
+                continue
+            if value and variables.is_secret(name, value):
+                self.withheld.add(name)
+            elif not (value and os.path.isabs(value) and modules.installed(value)):  # a library names its own files
+                self._variables[name] = value
+        return True
+
+    def _update_modules(self) -> bool:
+        if self._module_count != len(sys.modules):
+            self._module_count = len(sys.modules)
+            origins.discover()
+        if not origins.known:
+            return False
+        if self._pace.new_cell():
+            for origin in self._origins:
+                origin.follow_patches()
+        if imported := (self._origins != (present := list(origins.known.values()))):
+            self._origins = present
+            self._views = [namespace.values() for origin in present for namespace in origin.namespaces.values()]
+            for origin in present:
+                if not origin.exact:
+                    origin.estimate()
+        before, self._values = self._values, list(itertools.chain.from_iterable(self._views))
+        rebound = len(before) != len(self._values) or any(map(operator.is_not, before, self._values))
+        if not (imported or rebound or self._pace.due()):
+            return False
+        with self._pace.searching():
+            changed = {(o.module.__name__, name): value for o in present for name, value in o.changed()}
+            earlier, marks = self._sent, {key: origins.mark(value) for key, value in changed.items()}
+        self._sent = {}
+        for key, value in changed.items():
+            same = key in earlier and earlier[key].value is value and earlier[key].mark == marks[key]
+            self._sent[key] = earlier[key] if same else _describe(*key, value, marks[key])
+        return imported or bool(earlier or changed)
+
+
+class _AttributePacker(Packer):
+    def __init__(self, file: io.BytesIO, module: str, name: str) -> None:
+        super().__init__(file, carrier_of)
+        self._home = module, name
+        self._private = name.rpartition(".")[2].startswith("_")
+
+    def reducer_override(self, obj: Any) -> Any:
+        if type(obj) is types.FunctionType and (obj.__module__, obj.__qualname__) == self._home:
+            return self.by_value(obj)  # the worker has the original under that name
+        if self._private and not callable(obj) and not fingerprints.is_plain(obj):
+            raise TypeError("it is probably a model or a client that each process creates on first use")
+        return super().reducer_override(obj)
+
+
+def _describe(module: str, name: str, value: Any, mark: bytes | None) -> _Sent:
+    if value is origins.ABSENT:
+        return _Sent(value, mark, Attribute(b"", False))
+    file = fingerprints.Limited(MAX_ATTRIBUTE)
+    packer = _AttributePacker(file, module, name)
+    try:
+        packer.dump(value)
+        if packer.held or packer.here:
+            raise TypeError("it is shared with other processes")
+    except Exception as e:
+        if not name.rpartition(".")[2].startswith("_"):
+            text = f"warning: workers do not get the program's change to {module}.{name} ({e})"
+            report_once(("attribute", module, name), f"{text}: pass it as an argument, or set it in an initializer")
+        return _Sent(value, mark, None)
+    in_place = origins.known[module].values.get(name) is value
+    return _Sent(value, mark, Attribute(file.getvalue(), in_place), tuple(packer.uses))
+
+
+_tracker = _Tracker()
+
+
+def current() -> Version:
+    """Returns the program's present version."""
+    return _tracker.current()
+
+
+def warn_withheld(secrets: tuple[str, ...] = ()) -> None:
+    """Names the variables that workers on other machines do not get, except those that are sent as secrets."""
+    if names := sorted(_tracker.withheld.difference(secrets)):
+        text = f"warning: variables that look like credentials are not sent to workers ({first_few(names, _MAX_NAMED)})"
+        report_once(("withheld", *names), f"{text}: store them with meshnode secret set, and pass secrets=[...]")
+
+
+os.register_at_fork(after_in_child=lambda: setattr(_tracker, "lock", threading.RLock()))
