@@ -227,6 +227,34 @@ func TestScriptsStartByPriorityAndSubmission(t *testing.T) {
 	}
 }
 
+func TestNewNodeServesTheQueueInOrder(t *testing.T) {
+	for seed := range uint64(5) {
+		b := newBatchSim(t, seed, 2, 2)
+		for i := range b.nodes {
+			b.nodes[i].Paused = true
+		}
+		var urgent []*batchJob
+		for i := range 24 {
+			if j := b.submit(batchJob{length: time.Hour, priority: i / 20}); j.priority > 0 {
+				urgent = append(urgent, j)
+			}
+		}
+		b.advance(time.Minute)
+		for i := range b.nodes {
+			b.nodes[i].Paused = false
+		}
+		for _, j := range b.open {
+			j.steward.SetNodes(b.now, b.nodes)
+		}
+		b.advance(10 * time.Second)
+		for i, j := range urgent {
+			if len(j.starts) == 0 {
+				t.Errorf("seed %d: urgent script %d has not started", seed, i)
+			}
+		}
+	}
+}
+
 func TestSubmittersShareTheScriptQueue(t *testing.T) {
 	for _, slots := range []int{1, 8} {
 		b := newBatchSim(t, 1, 2, slots)

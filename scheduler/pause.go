@@ -23,7 +23,7 @@ func (w *Worker) Pause() []Effect {
 
 // Resume makes a paused worker accept tasks and calls again.
 func (w *Worker) Resume(now time.Time) []Effect {
-	w.paused = false
+	w.paused, w.waitlist.gathered = false, false
 	return w.fill(now)
 }
 

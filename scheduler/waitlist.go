@@ -26,6 +26,9 @@ const (
 	// resources for a coordinator that does not respond.
 	wakeEvery = 100 * time.Millisecond
 	wakeTTL   = fullWait + 2*bidTTL
+	// gatherFor is how long a node that has just become available collects tickets before it starts a script.
+	// By then, every coordinator has noticed the node and made an offer.
+	gatherFor = 2*RestEvery + fullWait/2
 	// expirePerTicket spaces the searches for expired tickets, so that their cost does not grow with the list.
 	expirePerTicket = 200 * time.Microsecond
 )
@@ -74,6 +77,10 @@ func (w *Worker) admit(now time.Time, from peer.ID, o *protocol.Offer, d demand,
 	if !large && !script && len(l.tickets) == 0 {
 		return room, nil
 	}
+	if script && !l.gathered && now.Sub(o.Turn.Submitted) > gatherFor { // the mesh has a queue already
+		l.opens = now.Add(gatherFor)
+	}
+	l.gathered = l.gathered || script
 	t, known := w.ticketFor(now, from, o)
 	if t.demand, t.large = d, large; t == l.holder && !(large && t.holds) {
 		l.holder = nil
@@ -91,6 +98,8 @@ func (w *Worker) admit(now time.Time, from peer.ID, o *protocol.Offer, d demand,
 	}
 	tasks, _ := f.take(t, want)
 	switch builtin := len(o.Needs.Kinds) == 0; {
+	case script && now.Before(l.opens):
+		tasks = 0
 	case large || script:
 	case builtin && l.scripts == 0, !f.slotsHeld && d.Memory == 0: // built-in tasks, such as a job's last, end soon
 		tasks = room
@@ -138,7 +147,7 @@ func (w *Worker) serveWaitlist(now time.Time) []Effect {
 		if f.settled() {
 			break
 		}
-		if t.lease == nil && (w.silent[t.coordinator] || !w.accepts()) {
+		if t.lease == nil && (w.silent[t.coordinator] || !w.accepts() || t.owner.scripts && now.Before(l.opens)) {
 			continue
 		}
 		switch taken, g := f.serve(t); {

@@ -67,6 +67,9 @@ type waitlist struct {
 	scripts int // the number of tickets of scripts
 	leases  int // and of pool workers
 
+	gathered bool      // a script has been offered since the node became available
+	opens    time.Time // no script starts before then; see gatherFor
+
 	shares  map[owner]*share
 	ranked  time.Time
 	expired time.Time // the last search for expired tickets

@@ -95,6 +95,8 @@ func scriptsPassFiles(t *testing.T, a *process) {
 	write(t, filepath.Join(dir, "data", "x"), "")
 	a.expect(dir, 0, "", "submit", "--name", "train", "--return", "model", "--", "echo new >model; echo forgotten >notes")
 	wantText(t, "the dependent's input", a.expect(dir, 0, "", "submit", "--wait", "--after", "train", "--", "cat", "model"), "new")
+	a.expect(dir, 0, "", "submit", "--name", "middle", "--after", "train", "--return", "copy", "--", "cp model copy")
+	wantText(t, "the inputs at the end of a chain", a.expect(dir, 0, "", "submit", "--wait", "--after", "middle", "--file", "model", "--", "echo $(cat model copy)"), "new new")
 	failed := a.expect(dir, 0, "", "submit", "--after", "train", "--file", "model", "--",
 		`cat model; [ -e "$MESHNODE_CHECKPOINT" ] || { touch "$MESHNODE_CHECKPOINT"; exit 1; }`)
 	a.expect(dir, 1, "failed", "job", "wait", failed)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"regexp"
 	"strings"
 
 	"github.com/charmbracelet/x/ansi"
@@ -80,12 +81,15 @@ func uncovered(list node.JobList) string {
 // maxWaitingShown is the length to which a table cuts the reason for a wait.
 const maxWaitingShown = 80
 
+// namedJob matches a job's ID and name in a reason. A table has room only for the name.
+var namedJob = regexp.MustCompile(`job baf\w+ \(("[^"]*")\)`)
+
 func jobRows(jobs []node.JobStatus, names render.Names) [][]string {
 	rows := [][]string{{"JOB", "NAME", "STATE", "TASKS", "STARTED", "OWNER", "WHERE", "RUN TIME", "WAITING"}}
 	reasons := map[string]string{} // a queue repeats a few, and finding the names in them is slow
 	for _, st := range jobs {
 		if reasons[st.Waiting] == "" {
-			reasons[st.Waiting] = render.OrDash(ansi.Truncate(names.Replace(st.Waiting), maxWaitingShown, "..."))
+			reasons[st.Waiting] = render.OrDash(ansi.Truncate(names.Replace(namedJob.ReplaceAllString(st.Waiting, "$1")), maxWaitingShown, "..."))
 		}
 		rows = append(rows, []string{
 			st.Job.String(), render.OrDash(st.Name), render.JobState(st), render.JobFraction(st), render.Time(st.Started),

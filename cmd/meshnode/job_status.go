@@ -122,6 +122,9 @@ func policyFacts(st node.JobStatus, known render.Names) [][]string {
 	var rows [][]string
 	if p := st.Policy; p != (protocol.Policy{}) && p != (protocol.Policy{}).WithDefaults() {
 		text := fmt.Sprintf("strategy %s, queue %s", p.Strategy, p.Queue)
+		if p.Script {
+			text = "by priority, fair share and submission"
+		}
 		if p.Priority != 0 {
 			text += ", priority " + strconv.Itoa(p.Priority)
 		}
@@ -136,8 +139,11 @@ func policyFacts(st node.JobStatus, known render.Names) [][]string {
 	if need := flagvalue.Requirement(st.Require); need.String() != "" {
 		rows = append(rows, []string{"requires", need.String()})
 	}
+	if limit := st.Policy.TimeLimit; limit > 0 {
+		rows = append(rows, []string{"time limit", render.Duration(limit) + " for each task, with its grace period and retries"})
+	}
 	if st.RunUntil != nil && !st.State.Ended() {
-		rows = append(rows, []string{"runs until", render.Time(st.RunUntil)})
+		rows = append(rows, []string{"expires", render.Time(st.RunUntil)})
 	}
 	if st.RetryOf.Defined() {
 		rows = append(rows, []string{"retry of", st.RetryOf.String()})

@@ -14,7 +14,7 @@ import urllib.parse
 from collections.abc import Iterable
 from typing import Any, Callable, TypeVar, Union, cast, overload
 
-from ._cache import misses, package_digests, reads
+from ._cache import file_reads, misses, package_digests
 from ._cache.digests import Declared, Hasher, UnhashableError
 from ._cache.inputs import Input
 from ._client import api, node
@@ -37,7 +37,7 @@ _FORMAT = 1
 # Starts the line with the inputs of a result that has any. Earlier releases take such a result for damaged.
 _INPUTS = b"\0inputs "
 
-reads.install()
+file_reads.install()
 
 
 @overload
@@ -104,12 +104,12 @@ def _call(declared: Declared, args: Any, kwargs: Any) -> Any:
         if changed is None:
             result = pickle.loads(body)
             for *fields, _ in states:  # an enclosing cached call depends on them too
-                reads.record(Input(*fields))
+                file_reads.record(Input(*fields))
             return result
         reason = f"{changed} has changed"
     if declared.explain:
         report(f"{declared.function.__qualname__} is computed: {reason}")
-    with reads.watch(hasher.values) as seen:
+    with file_reads.watch(hasher.values) as seen:
         result = declared.function(*args, **kwargs)
     try:
         confirm = lookups.confirm if len(seen.missed) < lookups.MAX_MISSED else min

@@ -14,6 +14,7 @@ import unittest
 from pathlib import Path
 from typing import Any
 
+import fsspec
 import machines
 import numpy
 from fake_packages import install
@@ -197,6 +198,55 @@ PROGRAM = """
 """
 
 
+# The names of the files are computed, so that only watching the call can find them.
+ONE_CHANGE_AT_A_TIME = """
+import concurrent.futures, contextlib, functools, pathlib, random, sqlite3
+from meshnode.fsspec import MeshFileSystem
+tree, generator, FACTOR, n = MeshFileSystem(), random.Random(1), 1, 0
+os.mkdir("parts")
+
+@functools.cache
+def load(number):
+    return pathlib.Path(f"{number}.txt").read_text()
+
+@meshnode.cache
+def inner(number):
+    return open(f"{number}.txt").read()
+
+def step():
+    return 0
+
+def inputs(n, one=1):
+    with contextlib.closing(sqlite3.connect(f"{one}.db")) as db, concurrent.futures.ThreadPoolExecutor() as threads:
+        version = db.execute("pragma user_version").fetchone()
+        in_thread = threads.submit(lambda: open(f"{one + 3}.txt").read()).result()
+    local = open(f"../{one}.txt").read(), load(one + 1), inner(one + 2), in_thread, os.path.exists(f"flag{one}")
+    shared = MeshFileSystem().cat_file(f"/d{one}/a"), MeshFileSystem().ls(f"/d{one}", detail=False)
+    return n, FACTOR, step(), version, local, shared, sorted(os.listdir("parts")), os.getenv("SIZE")
+
+@meshnode.cache(explain=True)
+def cached(n):
+    return inputs(n), os.urandom(8)
+
+changes = [
+    "n = v", "FACTOR = v", "step = eval(f'lambda: {v}')", "os.environ['SIZE'] = str(v)", "os.environ.pop('SIZE', 0)",
+    *(f"pathlib.Path('{name}.txt').write_text(str(v)); load.cache_clear(); load(2)" for name in (2, 3, 4)),
+    "pathlib.Path('../1.txt').write_text(str(v))", "open(f'parts/{v}', 'w').close()",
+    "os.remove('flag1') if os.path.exists('flag1') else open('flag1', 'w').close()",
+    "db = sqlite3.connect('1.db'); db.execute(f'pragma user_version = {v}'); db.close()",
+    "tree.pipe_file('/d1/a', b'%d' % v)", "tree.pipe_file(f'/d1/{v}', b'')",
+]
+stale = twice = 0
+for number, change in enumerate(changes * 2 + generator.choices(changes, k=40)):
+    v = generator.randrange(10)
+    exec(change)
+    if number >= len(changes):
+        first, second = cached(n), cached(n)
+        stale, twice = stale + (first[0] != inputs(n)), twice + (first != second)
+print(f"{stale} stale, {twice} computed twice")
+"""
+
+
 @unittest.skipUnless(machines.BINARY, "MESHNODE_BIN is not set")
 class TestMesh(ProgramTest):
     laptop: Path
@@ -279,8 +329,22 @@ class TestMesh(ProgramTest):
                 print(load("../outside"), fixed(), unseen("input"))
             print(scratch() == scratch())
         """)
-        self.assertEqual((output, len(errors)), (["a a a", "b b b", "True"], 2), errors)
-        self.assertRegex(errors[1], "is not cached: the call read input: declare it")
+        self.assertEqual((output, len(errors)), (["a a a", "b b b", "True"], 1), errors)
+        self.assertRegex(errors[0], "is not cached: the call started a subprocess")
+
+    def test_no_change_of_an_input_leaves_a_stale_result(self) -> None:
+        (self.caller / "fsspec").symlink_to(Path(fsspec.__file__).parent)
+        output, errors = self.run_program(ONE_CHANGE_AT_A_TIME)
+        self.assertEqual(output, ["0 stale, 0 computed twice"], errors)
+        self.assertEqual([line for line in errors if "warning" in line], [])
+        for reason in (
+            "the argument n",
+            "FACTOR of ",
+            "the file ../1.txt",
+            "the listing of parts",
+            "the variable SIZE",
+        ):
+            self.assertTrue(any(reason in line for line in errors), (reason, errors))
 
     def test_results_that_are_not_stored(self) -> None:
         output, errors = self.run_program("""

@@ -356,7 +356,7 @@ class TestRefusals(unittest.TestCase):
     def test_python_of_another_version(self) -> None:
         node = StandIn()
         self.addCleanup(node.close)
-        patched = mock.patch("meshnode._caller.program.command", lambda environment: "exec python3 worker.pyz 3.1")
+        patched = mock.patch("meshnode._caller.program.command", lambda *options: "exec python3 worker.pyz 3.1")
         with mock.patch.dict(os.environ, MESHNODE_DIR=node.folder), patched:
             with self.assertRaisesRegex(meshnode.MeshError, "install python3.1 there"), Pool(1) as pool:
                 pool.apply(tasks.square, (1,))

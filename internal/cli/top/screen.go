@@ -181,6 +181,11 @@ func (m *model) tables(height int) []string {
 			up, slots, running, queued = up+1, slots+p.Slots, running+p.Running, queued+p.Queued
 		}
 	}
+	for _, st := range s.Jobs {
+		if st.Place > 0 { // its tasks wait with their coordinator, so no node counts them
+			queued += max(1, st.Parts-st.CommandsDone-st.Running)
+		}
+	}
 	lines := []string{fit(fmt.Sprintf("%s up, %d of %s busy, %d queued; this node receives %s/s and sends %s/s",
 		render.Count(up, "node"), running, render.Count(slots, "slot"), queued,
 		quantity.FormatBytes(int64(s.ReceivedRate)), quantity.FormatBytes(int64(s.SentRate))), m.width), ""}

@@ -51,6 +51,8 @@ func header(f shellcmd.File) *tar.Header {
 	h := &tar.Header{Typeflag: tar.TypeReg, Name: f.Name, Size: f.Size, Linkname: f.Link, Format: tar.FormatPAX}
 	if f.Attrs != nil {
 		h.Mode, h.ModTime = int64(f.Attrs.Mode()), f.Attrs.ModTime()
+	} else if f.Folder {
+		h.Mode = 0o755 // or tar could not fill it
 	}
 	switch {
 	case f.Folder:

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -26,7 +27,7 @@ type request struct {
 }
 
 // options holds the handler of each option that changes what a script does. An error says why the option
-// cannot be honored. Any other option only concerns a cluster's accounts, mail or hardware.
+// cannot be honored.
 var options = map[string]func(r *request, value string) error{
 	"job-name":        func(r *request, v string) error { r.name = v; return nil },
 	"array":           func(r *request, v string) (err error) { r.array, err = script.ParseArray(v); return err },
@@ -52,6 +53,25 @@ var options = map[string]func(r *request, value string) error{
 	"hold":            never("the job starts as soon as there is room"),
 	"signal":          never("the only signal is SIGTERM at the time limit; see --grace"),
 	"no-requeue":      never("the script runs again if its node is lost"),
+	"exclusive":       never("the script reserves only the CPUs that it names with --cpus-per-task"),
+	"cpus-per-gpu":    never("use --cpus-per-task"),
+	"mem-per-gpu":     never("use --mem"),
+	"ntasks-per-gpu":  never("use --ntasks"),
+	"gpus-per-socket": never("use --gpus"),
+	"tres-per-task":   never("use --cpus-per-task and --gpus-per-task"),
+}
+
+// harmless lists the options that only concern a cluster's accounts, queues, mail or hardware.
+var harmless = strings.Fields(`A B C F k L M m O p Q q S s v W w x account acctg-freq batch bb bbf cluster-constraint clusters
+	comment constraint contiguous core-spec cores-per-socket cpu-freq deadline delay-boot distribution exclude extra extra-node-info
+	get-user-env gid gpu-bind gpu-freq gres-flags hint ignore-pbs kill-on-invalid-dep licenses mail-type mail-user mcs-label
+	mem-bind mincpus network nice no-kill nodefile nodelist ntasks-per-core ntasks-per-socket overcommit oversubscribe parsable
+	partition power prefer priority profile propagate qos quiet reboot requeue reservation segment sockets-per-node spread-job
+	switches thread-spec threads-per-core time-min tmp tres-bind uid use-min-nodes verbose wait wait-all-nodes wckey`)
+
+// isHarmless reports whether a name is that of a harmless option, or an abbreviation.
+func isHarmless(name string) bool {
+	return slices.ContainsFunc(harmless, func(known string) bool { return known == name || len(name) > 2 && strings.HasPrefix(known, name) })
 }
 
 // unless returns the handler of an option of which only the matching values can be honored.

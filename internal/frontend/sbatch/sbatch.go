@@ -94,8 +94,10 @@ func Translate(o *script.Options, nodes func() ([]Node, error)) (*Translation, e
 func (t *Translation) read(directives []directive) *request {
 	r, ignored := &request{}, []string(nil)
 	for _, d := range directives {
-		if set := options[d.name]; set == nil {
+		if set := options[d.name]; set == nil && isHarmless(d.name) {
 			ignored = append(ignored, d.text)
+		} else if set == nil {
+			t.problemf("%s %s is ignored, because it is unknown; check its spelling", marker, d.text)
 		} else if err := set(r, d.value); err != nil {
 			t.problemf("%s %s cannot be honored: %v", marker, d.text, err)
 		}
@@ -167,7 +169,7 @@ func has(env []string, name string) bool {
 
 var (
 	comment     = regexp.MustCompile(`(?m)(^|\s)#.*`)
-	usesModules = regexp.MustCompile(`(?m)^\s*(module\s+(load|add)|ml)\s`)
+	usesModules = regexp.MustCompile(`(?m)(^|[;&|(]|\bthen|\bdo)\s*(module\s+(load|add)|ml)\s`)
 	usesSrun    = regexp.MustCompile(`\bsrun\s`)
 	variable    = regexp.MustCompile(`\$\{?([A-Za-z_]\w*)`)
 	// provided matches the variables that a task or its shell has anyway.
@@ -179,6 +181,9 @@ func (t *Translation) checkText(text string, j *job, env []string) {
 	code := comment.ReplaceAllString(text, "")
 	if usesModules.MatchString(code) {
 		t.problemf("the script loads environment modules, which works only on nodes that have them; for Python, use --python-env")
+	}
+	if strings.Contains(code, "\r\n") {
+		t.problemf("the script has Windows line endings, which Slurm refuses and which become part of its words; convert it with dos2unix")
 	}
 	if usesSrun.MatchString(code) && j.tasks > 1 {
 		t.problemf("srun starts up to %d independent processes, which cannot form an MPI job; use mpirun for that", j.tasks)

@@ -19,7 +19,7 @@ func TestDirectives(t *testing.T) {
 	}{
 		{line: `-J 'my job' -c4 --ntasks 2 # --mem=1G`, want: request{name: "my job", cpus: 4, tasks: 2}},
 		{line: `--job="a#b" --out x --tasks-per-node=3`, want: request{name: "a#b", stdout: "x", tasks: 3, tasksPerNode: 3}},
-		{line: `--exclusive --requeue -p gpu --mem 2Gb`, want: request{memory: 2 << 30}},
+		{line: `--oversubscribe --requeue -p gpu --mem 2Gb`, want: request{memory: 2 << 30}},
 		{line: `--mem-per-cpu=500 --mem=0`, want: request{cpuMemory: 500 << 20}},
 		{line: `--gres=gpu`, want: request{gpus: 1}},
 		{line: `--gres=gpu:v100:2,tmp:10G`, want: request{gpus: 2}, problem: "for tmp"},
@@ -28,6 +28,8 @@ func TestDirectives(t *testing.T) {
 		{line: `-d afterok:12345`, problem: "12345 is not a job"},
 		{line: `-d singleton`, problem: "singleton"},
 		{line: `--nodes=1-4 --chdir=.`},
+		{line: `--aray=1-3`, problem: "is ignored, because it is unknown"},
+		{line: `--mem-per-gpu=1G`, problem: "use --mem"},
 		{line: `-N 2`, problem: "-N 2 cannot be honored"},
 		{line: `--cpus-per-task=$N`, problem: "not a number"},
 	} {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"slices"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -20,31 +21,64 @@ import (
 	"github.com/meshnode/meshnode/storage"
 )
 
-// Returned adds the files that the commands of some jobs returned to a source, for a script that has waited
-// for those jobs. It implements task.Config.Returned.
+// Returned adds the files that the commands of some jobs and of all their dependencies returned to a source, for
+// a script that has waited for those jobs. It implements task.Config.Returned.
 func (s *Service) Returned(ctx context.Context, jobs []protocol.CID, to *workspace.Source) error {
-	names, repeated := map[string]bool{}, ""
-	create := func(f shellcmd.File) (io.WriteCloser, error) {
-		if !f.Folder && names[f.Name] {
-			repeated = f.Name
-		}
-		names[f.Name] = true
-		return to.Create(f)
+	in := &inheritance{Service: s, to: to, writers: map[string]protocol.CID{}, before: map[protocol.CID]map[protocol.CID]bool{}}
+	_, err := in.addAll(ctx, jobs)
+	if in.repeated != "" {
+		to.Warnings = append(to.Warnings, fmt.Sprintf("several commands before the script returned %q, and it got the last one's version", in.repeated))
 	}
+	return err
+}
+
+// inheritance collects the files of earlier jobs, so that those of a job replace those of its dependencies.
+type inheritance struct {
+	*Service
+	to       *workspace.Source
+	writers  map[string]protocol.CID                // the last job that returned each name
+	before   map[protocol.CID]map[protocol.CID]bool // the jobs that each one has waited for, directly or not
+	repeated string                                 // a name from two commands of which neither waited for the other
+}
+
+// addAll adds the files of jobs, and returns those jobs with all that they have waited for.
+func (in *inheritance) addAll(ctx context.Context, jobs []protocol.CID) (map[protocol.CID]bool, error) {
+	all := map[protocol.CID]bool{}
 	for _, id := range jobs {
-		switch err := s.extractReturned(ctx, id, create); {
+		var failed *task.Failed
+		switch err := in.add(ctx, id); {
+		case errors.As(err, &failed), errors.As(err, new(*fs.PathError)): // of an earlier job, or of this node's disk
+			return nil, err
 		case isGone(err):
-			to.Warnings = append(to.Warnings, fmt.Sprintf("job %s was removed or has expired, so the script lacked any files that it returned", id))
-		case errors.As(err, new(*fs.PathError)): // of this node's disk
-			return err
-		case err != nil:
-			return &task.Failed{Kind: protocol.FailInput, Lost: id, Text: fmt.Sprintf("reading the files that job %s returned: %v", id, err)}
+			in.to.Warnings = append(in.to.Warnings, fmt.Sprintf("job %s was removed or has expired, so the script lacked any files that it returned", id))
+		case err != nil && !errors.Is(err, api.ErrInput): // only commands return files
+			return nil, &task.Failed{Kind: protocol.FailInput, Lost: id, Text: fmt.Sprintf("reading the files that job %s returned: %v", id, err)}
 		}
+		all[id] = true
+		maps.Copy(all, in.before[id])
 	}
-	if repeated != "" {
-		to.Warnings = append(to.Warnings, fmt.Sprintf("several commands before the script returned %q, and it got the last one's version", repeated))
+	return all, nil
+}
+
+func (in *inheritance) add(ctx context.Context, id protocol.CID) error {
+	if _, added := in.before[id]; added {
+		return nil
 	}
-	return nil
+	in.before[id] = nil
+	j, err := in.open(ctx, id)
+	if err == nil {
+		in.before[id], err = in.addAll(ctx, j.manifest.After)
+	}
+	if err != nil {
+		return err
+	}
+	return in.extractReturned(ctx, j, func(f shellcmd.File) (io.WriteCloser, error) {
+		if last, known := in.writers[f.Name]; known && !f.Folder && !in.before[id][last] {
+			in.repeated = f.Name
+		}
+		in.writers[f.Name] = id
+		return in.to.Create(f)
+	})
 }
 
 // isGone reports whether err is for a job that was removed or has expired.
@@ -66,13 +100,7 @@ func (s *Service) remainingDependencies(ctx context.Context, j *job) (after, gon
 	return after, gone
 }
 
-func (s *Service) extractReturned(ctx context.Context, id protocol.CID, create shellcmd.CreateFunc) error {
-	j, err := s.open(ctx, id)
-	if errors.Is(err, api.ErrInput) { // only commands return files
-		return nil
-	} else if err != nil {
-		return err
-	}
+func (s *Service) extractReturned(ctx context.Context, j *job, create shellcmd.CreateFunc) error {
 	if first, err := j.input(ctx, 0); err == nil && len(first.command.Returns) == 0 { // the inputs expire before the result
 		return nil
 	}

@@ -1,1 +1,1 @@
-"""Computes the keys of meshnode.cache (digests), and notices the files that a key omits (file_reads)."""
+"""Computes the keys of meshnode.cache (digests), and records what else a call reads (file_reads)."""

@@ -68,7 +68,7 @@ def main() -> None:
 
 
 def _capture(found: list[Distribution], sends_conda: bool) -> Environment:
-    found = [d for d in found if not (sends_conda and d.kind == distributions.CONDA)]
+    found = [d for d in found if not (sends_conda and d.kind in (distributions.CONDA, distributions.SYSTEM))]
     for kinds, why in (
         ({EDITABLE}, "are editable installs and are not sent: install them without -e"),
         ({distributions.CONDA, distributions.SYSTEM}, "come from conda or the system, so nodes use their own"),

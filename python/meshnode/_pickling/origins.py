@@ -79,14 +79,14 @@ class Origin:
         except (SyntaxError, ValueError):
             tree = ast.Module([], [])
         stores = [n.id for n in ast.walk(tree) if isinstance(n, ast.Name) and isinstance(n.ctx, ast.Store)]
-        for statement in tree.body:
-            if isinstance(statement, (ast.Assign, ast.AnnAssign)) and statement.value is not None:
-                name = getattr(
-                    statement.targets[0] if isinstance(statement, ast.Assign) else statement.target, "id", ""
-                )
+        assigned = [(s.targets[0], s.value) for s in tree.body if isinstance(s, ast.Assign)]
+        assigned += [(s.target, s.value) for s in tree.body if isinstance(s, ast.AnnAssign) and s.value is not None]
+        for target, value in assigned:
+            if isinstance(target, ast.Tuple) and isinstance(value, ast.Tuple):
+                assigned += zip(target.elts, value.elts)
+            elif isinstance(target, ast.Name) and stores.count(target.id) == 1:
                 with contextlib.suppress(ValueError, TypeError):  # the value is no literal
-                    if stores.count(name) == 1:
-                        self._began_as(name, ast.literal_eval(statement.value))
+                    self._began_as(target.id, ast.literal_eval(value))
         functions = (n for n in ast.walk(tree) if isinstance(n, (ast.FunctionDef, ast.AsyncFunctionDef)))
         lines = {(n.name, (n.decorator_list[0] if n.decorator_list else n).lineno) for n in functions}
         own = (code for code in self._code if code.co_filename == path and code.co_name != "<lambda>")

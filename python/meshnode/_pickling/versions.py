@@ -164,7 +164,9 @@ def _describe(module: str, name: str, value: Any, mark: bytes | None) -> _Sent:
         if packer.held or packer.here:
             raise TypeError("it is shared with other processes")
     except Exception as e:
-        if not name.rpartition(".")[2].startswith("_"):
+        # A task that uses an attribute that is missing or None fails, or else creates its own value.
+        unnoticed = origins.known[module].values.get(name) is not None or isinstance(e, fingerprints.TooLargeError)
+        if unnoticed and not name.rpartition(".")[2].startswith("_"):
             text = f"warning: workers do not get the program's change to {module}.{name} ({e})"
             report_once(("attribute", module, name), f"{text}: pass it as an argument, or set it in an initializer")
         return _Sent(value, mark, None)

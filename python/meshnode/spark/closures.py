@@ -24,20 +24,10 @@ _PACKAGE = os.path.dirname(__file__) + os.sep
 
 # Code that uses only these packages, and none of these names, gives the same results in every run.
 _PURE = {
-    *("__main__", "meshnode", "cloudpickle", "builtins", "types", "typing", "abc", "copyreg", "dataclasses", "enum"),
-    *(
-        "operator",
-        "_operator",
-        "functools",
-        "_functools",
-        "itertools",
-        "collections",
-        "heapq",
-        "_heapq",
-        "bisect",
-        "copy",
-    ),
-    *("math", "decimal", "fractions", "statistics", "re", "string", "json", "csv", "_csv", "struct", "numpy"),
+    *("__main__", "meshnode", "cloudpickle", "marshal", "copyreg", "builtins", "types", "typing", "abc", "enum"),
+    *("dataclasses", "operator", "_operator", "functools", "_functools", "itertools", "collections", "copy"),
+    *("heapq", "_heapq", "bisect", "math", "decimal", "fractions", "statistics", "numpy"),
+    *("re", "string", "json", "csv", "_csv", "struct"),
 }
 _VARYING = {"random", "open", "id", "eval", "exec", "__import__", "load", "loadtxt", "attemptNumber", "piped"}
 _NAMED = (types.ModuleType, types.FunctionType, types.BuiltinFunctionType)

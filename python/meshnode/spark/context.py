@@ -148,7 +148,7 @@ class SparkContext:
     def binaryFiles(self, path: paths.Path, minPartitions: int | None = None) -> RDD[tuple[str, bytes]]:
         """Returns a pair of the name and the bytes of each file."""
         least = self._least(minPartitions)
-        return self._read(sources.whole_files, self.runner.scratch(), path, least, self._slots(), False)
+        return self._read(sources.whole_files, self.runner.scratch(), path, least, self._slots(), None)
 
     def binaryRecords(self, path: paths.Path, recordLength: int) -> RDD[bytes]:
         """Reads files as records of recordLength bytes."""

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import codecs
+import importlib
 import itertools
 import zlib
 from collections.abc import Iterable, Iterator
@@ -27,6 +29,15 @@ def read_lines(unicode: bool, source: Input) -> Iterator[Any]:
         return lines
 
     return itertools.chain.from_iterable(split(block) for block in _whole_lines(source.chunks))
+
+
+def read_whole(unicode: bool, name: str, data: bytes) -> str | bytes:
+    """Decodes a file as the node does for read_lines. As in Spark, the byte order mark of UTF-8 stays."""
+    if data and name.endswith((".gz", ".bz2")):
+        data = importlib.import_module("gzip" if name.endswith(".gz") else "bz2").decompress(data)
+    if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+        data = data.decode("utf-32" if data.startswith(codecs.BOM_UTF32_LE) else "utf-16", "replace").encode()
+    return data.decode(errors="replace") if unicode else data
 
 
 def _whole_lines(chunks: Iterable[bytes]) -> Iterator[bytes]:

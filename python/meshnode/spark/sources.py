@@ -72,14 +72,18 @@ def _part_of_range(values: range, nothing: object) -> range:
 
 def text(site: str, path: paths.Path, least: int, slots: int, unicode: bool) -> Node:
     matches = paths.match(path)
-    for entry in (found := list(paths.files(matches))):
-        if entry.location.path.endswith(_UNREADABLE):
-            raise NotImplementedError(
-                f"{site}: {entry.location} is not text in a supported form: use plain, .gz, .bz2 or .zst files, "
-                "or decode it yourself after binaryFiles"
-            )
+    _check_text(site, found := list(paths.files(matches)), _UNREADABLE, "plain, .gz, .bz2 or .zst")
     reader = functools.partial(formats.read_lines, unicode)
     return _split(site, matches, found, {"text": True}, reader, least, slots)
+
+
+def _check_text(site: str, found: list[Entry], unreadable: tuple[str, ...], readable: str) -> None:
+    for entry in found:
+        if entry.location.path.endswith(unreadable):
+            raise NotImplementedError(
+                f"{site}: {entry.location} is not text in a supported form: use {readable} files, "
+                "or decode it yourself after binaryFiles"
+            )
 
 
 def records(site: str, path: paths.Path, length: int, slots: int) -> Node:
@@ -120,9 +124,11 @@ def _inputs(matches: list[Entry], found: list[Entry]) -> dict[str, Any]:
     return {"inputs": [entry.location.as_input() for entry in matches], "skip_hidden": True}
 
 
-def whole_files(site: str, scratch: str, path: paths.Path, least: int, slots: int, unicode: bool) -> Node:
-    """Returns a node with the name and the content of each file."""
+def whole_files(site: str, scratch: str, path: paths.Path, least: int, slots: int, unicode: bool | None) -> Node:
+    """Returns a node with the name and the content of each file. If unicode is None, that is not text."""
     found = list(paths.files(paths.match(path)))
+    if unicode is not None:
+        _check_text(site, found, (*_UNREADABLE, ".zst"), "plain, .gz or .bz2")
     total = sum(entry.size + 1 for entry in found)
     count = max(least, min(slots, total // _MIN_SPLIT), -(-total // _MAX_SPLIT))
     starts = itertools.accumulate((entry.size + 1 for entry in found), initial=0)
@@ -140,7 +146,7 @@ def _reference(entry: Entry) -> tuple[str, str | bytes]:
         return str(entry.location), file.read()
 
 
-def _contents(unicode: bool, references: Iterable[tuple[str, str | bytes]]) -> Iterator[tuple[str, str | bytes]]:
+def _contents(unicode: bool | None, references: Iterable[tuple[str, str | bytes]]) -> Iterator[tuple[str, str | bytes]]:
     for name, reference in references:
         data = reference if isinstance(reference, bytes) else b"".join(api.read(f"/v1/files/{reference}"))
-        yield name, data.decode(errors="replace") if unicode else data
+        yield name, data if unicode is None else formats.read_whole(unicode, name, data)

@@ -111,7 +111,8 @@ class Executor(RemoteExecutor):
 
     def cancel_jobs(self, active_jobs: list[SubmittedJobInfo]) -> None:
         for info in active_jobs:
-            info.aux["process"].terminate()  # which leaves its job running
+            # Its job continues until it is cancelled below, which SIGTERM would make it say in the log.
+            info.aux["process"].kill()
         for info in active_jobs:
             info.aux["process"].wait()
         if names := [info.external_jobid for info in active_jobs]:

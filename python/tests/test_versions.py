@@ -1,0 +1,275 @@
+"""Workers on other machines run the caller's version of its program, in an environment with a real interpreter."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+from unittest import mock
+
+import machines
+from fake_packages import install
+from isolated import ProgramTest
+
+from meshnode._files import filesets
+from meshnode._files.package_cache import Cache, Label
+from meshnode._packages import interpreters
+
+KNOBS = """
+import os
+RATE, OPTIONS, HERE = 1, {"depth": 1}, os.path.dirname(__file__)
+REGISTRY = []
+class Config:
+    size = 1
+def scale(x):
+    return x
+def view():
+    return RATE, OPTIONS, Config.size, scale(1), REGISTRY, os.path.isdir(HERE)
+"""
+
+
+@unittest.skipUnless(machines.BINARY, "MESHNODE_BIN is not set")
+class MeshTest(ProgramTest):
+    laptop: Path
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        stack = contextlib.ExitStack()
+        cls.addClassCleanup(stack.close)
+        cls.laptop = stack.enter_context(machines.mesh(Path(stack.enter_context(tempfile.TemporaryDirectory()))))
+
+    def setUp(self) -> None:
+        self.create_caller(Path(tempfile.mkdtemp(dir=self.laptop)))
+        self.node_folder = str(self.laptop / ".meshnode")
+        (self.home / "project").mkdir()
+        (self.home / "project" / "knobs.py").write_text(KNOBS)
+
+    def expect(self, source: str, output: list[str], *warnings: str) -> None:
+        got, errors = self.run_program(source)
+        self.assertEqual(got, output, errors)
+        found = [line for line in errors if "warning" in line]
+        self.assertEqual(len(found), len(warnings), found)
+        for line, pattern in zip(found, warnings):
+            self.assertRegex(line, pattern)
+
+
+class TestVersions(MeshTest):
+    def test_each_change_reaches_an_open_executor(self) -> None:
+        self.expect(
+            """
+            import functools, knobs
+            RATE, ROWS = 1, [1]
+            class Model:
+                bias = 1
+            def view():
+                return RATE, ROWS, Model.bias, os.environ.get("SIZE"), knobs.view()
+            def double(f):
+                return functools.wraps(f)(lambda x: 2 * f(x))
+            steps = [
+                "RATE = 2", "ROWS.append(2)", "ROWS = [0] + ROWS", "Model.bias = 3", "os.environ['SIZE'] = 'large'",
+                "del os.environ['SIZE']", "knobs.RATE = 5", "knobs.RATE = 1", "knobs.OPTIONS['depth'] = 2",
+                "knobs.Config.size = 7", "knobs.scale = double(knobs.scale)",
+                "open('knobs.py', 'a').write('RATE = 100')", "importlib.reload(knobs)",
+                "open('plugin.py', 'w').write('import knobs; knobs.REGISTRY.append(1)'); importlib.invalidate_caches()",
+                "import plugin; old = view; view = lambda: (old(), plugin.__name__)",
+            ]
+            with meshnode.Executor(1) as executor:
+                for step in ["pass", *steps]:
+                    exec(step)
+                    with meshnode.Executor(1) as fresh:
+                        for got in executor.submit(view).result(), fresh.submit(view).result():
+                            if got != view():
+                                print(step, got, view())
+            """,
+            [],
+        )
+
+    def test_a_call_keeps_the_version_of_its_submission(self) -> None:
+        self.expect(
+            """
+            import knobs
+            def view():
+                return RATE + knobs.RATE + int(os.environ["SIZE"])
+            with meshnode.Executor(2) as executor:
+                futures = []
+                for RATE in range(50):
+                    knobs.RATE, os.environ["SIZE"] = 100 * RATE, str(10000 * RATE)
+                    futures.append(executor.submit(view))
+            print([future.result() for future in futures] == [10101 * n for n in range(50)])
+            """,
+            ["True"],
+        )
+
+    def test_what_an_initializer_sets_stays(self) -> None:
+        self.expect(
+            """
+            import knobs
+            MODEL, STATE, OTHER = None, {}, 1
+            def start():
+                global MODEL
+                MODEL = STATE["own"] = knobs.RATE = os.environ["SIZE"] = "worker"
+            def view():
+                return MODEL, STATE["own"], knobs.RATE, os.environ["SIZE"], OTHER
+            with meshnode.Pool(1, start) as pool:
+                print(*pool.apply(view))
+                MODEL = STATE["x"] = knobs.RATE = os.environ["SIZE"] = OTHER = "program"
+                print(*pool.apply(view))
+            """,
+            ["worker worker worker worker 1", "worker worker worker worker program"],
+        )
+
+    def test_replaced_globals_are_freed(self) -> None:
+        self.expect(
+            """
+            import gc
+            class Big(list):
+                pass
+            def count():
+                gc.collect()
+                return sum(type(found) is type(DATA) for found in gc.get_objects())
+            with meshnode.Pool(1) as pool:
+                for n in range(20):
+                    DATA = Big([n])
+                    there = pool.apply(count)
+                print(there <= 3, count() <= 3)
+            """,
+            ["True True"],
+        )
+
+    def test_jobs_and_rdds(self) -> None:
+        self.expect(
+            """
+            import knobs, random
+            from meshnode.spark import SparkContext
+            def view(x):
+                return knobs.RATE, os.environ["SIZE"], os.environ.get("API_TOKEN")
+            open("knobs.py", "a").write("raise ImportError")
+            knobs.RATE, os.environ["SIZE"], os.environ["API_TOKEN"] = 5, "large", "private"
+            print(*meshnode.submit(view, [0]).results())
+            numbers = SparkContext().range(1)
+            for knobs.RATE in (6, 7):
+                print(*numbers.map(view).collect())
+            generator = random.Random()
+            meshnode.submit(lambda x: generator.random(), [0]).results()
+            """,
+            ["(5, 'large', None)", "(6, 'large', None)", "(7, 'large', None)"],
+            "credentials are not sent to workers .API_TOKEN",
+            "copy of the random generator generator",
+        )
+
+    def test_what_cannot_be_sent(self) -> None:
+        self.expect(
+            """
+            import knobs, socket
+            SOURCE = 1
+            with meshnode.Pool(1) as pool:
+                pool.apply(lambda: SOURCE)
+                SOURCE, knobs.RATE = socket.socket(), socket.socket()
+                for _ in range(2):
+                    print(pool.apply(lambda: (SOURCE, knobs.RATE)))
+            """,
+            ["(1, 1)"] * 2,
+            "change to knobs.RATE",
+            "earlier value of SOURCE",
+        )
+
+    def test_a_module_that_was_imported_before_this_package(self) -> None:
+        self.expect(
+            """
+            import subprocess
+            script = "import knobs; knobs.RATE = 5; knobs.OPTIONS.clear(); import meshnode; "
+            script += "print(meshnode.Pool(1).apply(knobs.view))"
+            subprocess.run([sys.prefix + "/bin/python", "-c", script], check=True)
+            """,
+            ["(5, {}, 1, 1, [], True)"],
+        )
+
+
+class TestSpark(MeshTest):
+    def test_actions_agree_and_compute_little(self) -> None:
+        self.expect(
+            """
+            import gzip, operator, uuid
+            from meshnode.spark import SparkConf, SparkContext
+            sc = SparkContext(conf=SparkConf().set("spark.python.worker.memory", "1m"))
+            ids = sc.range(10, numSlices=2).map(lambda n: (n, uuid.uuid4().hex)).reduceByKey(min)
+            print(ids.collect() == ids.collect())
+            spilled = sc.range(40_000, numSlices=1).map(lambda n: (str(n), n)).reduceByKey(operator.add, 1)
+            print(spilled.values().collect() == list(range(40_000)))
+            for look in "take(15)", "cache().first()", "union(sc.range(1)).first()", "toLocalIterator().__next__()":
+                seen = sc.accumulator(0)
+                rdd = sc.range(200, numSlices=20).map(lambda n: seen.add(1) or n)
+                eval("rdd." + look)
+                print(seen.value <= 40)
+            both = sc.range(7, numSlices=3).union(sc.range(7, 30, numSlices=5))
+            print(list(both.toLocalIterator()) == both.take(99) == list(range(30)))
+            open("a.gz", "wb").write(gzip.compress("é".encode("utf-16")))
+            print(sc.wholeTextFiles("a.gz").values().collect() == sc.textFile("a.gz").collect() == ["é"])
+            """,
+            ["True"] * 8,
+        )
+
+
+class TestEnvironment(MeshTest):
+    def test_subprocesses_import_what_the_worker_could(self) -> None:
+        install(self.caller, "lib", "3.0", metadata={"entry_points.txt": "[console_scripts]\ntool = builtins:print\n"})
+        self.expect(
+            """
+            import subprocess
+            def child(python):
+                code = "import lib, knobs, cloudpickle; print(lib.version, knobs.RATE, end='')"
+                return subprocess.check_output([python or sys.executable, "-c", code], text=True), os.system("tool >&2")
+            run(child, "")
+            print(*meshnode.submit(child, ["python"], packages=["lib", "knobs"]).results())
+            """,
+            ["('3.0 1', 0)"] * 2,
+        )
+
+    def test_a_library_finds_that_of_another_distribution(self) -> None:
+        install(self.caller, "base", files={"vendor/base/libbase.so.1": "base"})
+        install(self.caller, "top", files={"vendor/top/__init__.py": "", "vendor/top/top.so": ""}, requires=["base"])
+        self.expect(
+            """
+            run(lambda: open(importlib.import_module("vendor.top").__path__[0] + "/../base/libbase.so.1").read())
+            """,
+            ["base"],
+        )
+
+
+class TestRelocation(unittest.TestCase):
+    def test_a_conda_environment_works_in_the_cache(self) -> None:
+        with tempfile.TemporaryDirectory() as folder:
+            root, cache = os.path.realpath(folder) + "/env", Cache(folder + "/envs")
+            old = os.fsencode(root)
+            files = {
+                "bin/tool": b"#!%s/bin/python\n%s2\n" % (old, old),
+                "lib/libx.so.1": b"\x7fELF\0" + (old + b"/ssl").ljust(259, b"\0") + b"\0next\0" + old + b"\0last\0",
+                "include/x.h": b"unneeded",
+                "lib/libx.so": b"",
+            }
+            records = {"python-3-0": ["bin/tool", "include/x.h"], "x-1-0": [*files][1:], "conda-1-0": ["bin/conda"]}
+            files["bin/conda"] = b"unneeded"
+            files.update({f"conda-meta/{n}.json": json.dumps({"files": f}).encode() for n, f in records.items()})
+            for path, data in files.items():
+                Path(root, path).parent.mkdir(parents=True, exist_ok=True)
+                Path(root, path).write_bytes(data)
+            os.remove(root + "/lib/libx.so")
+            os.symlink(root + "/lib/libx.so.1", root + "/lib/libx.so")
+            with mock.patch.object(sys, "base_prefix", root), mock.patch.dict(os.environ, XDG_CACHE_HOME=folder):
+                self.addCleanup(interpreters._conda_records.cache_clear)
+                found = interpreters._conda_set(True)
+                entries = filesets.decode(list(filesets.encode([found])))
+            copy = Path(cache.provide(Label("conda environment", "3"), found.contents.digest, lambda: (0, entries)))
+            cache.close()
+            new = os.fsencode(copy)
+            self.assertEqual((copy / "bin/tool").read_bytes(), b"#!%s/bin/python\n%s2\n" % (new, old))
+            self.assertEqual(
+                (copy / "lib/libx.so").read_bytes(),
+                b"\x7fELF\0" + (new + b"/ssl").ljust(259, b"\0") + b"\0next\0" + old + b"\0last\0",
+            )
+            self.assertEqual(os.readlink(copy / "lib/libx.so"), "libx.so.1")
+            self.assertFalse((copy / "include").exists() or (copy / "bin/conda").exists())
