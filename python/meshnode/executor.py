@@ -72,6 +72,7 @@ class _FuturePool(Pool):
     def submit(self, future: Future[Any], func: Callable[..., Any], args: Any, kwds: Any) -> None:
         result: Any = multiprocessing.pool.ApplyResult(self, future.set_result, future.set_exception)
         future.add_done_callback(self._window.done)
+        self._taskqueue.announce(func)
         self._taskqueue.put((self._unless_canceled(future, (result._job, 0, func, args, kwds)), None))
 
     def _unless_canceled(self, future: Future[Any], task: Any) -> Iterator[Any]:

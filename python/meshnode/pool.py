@@ -21,7 +21,7 @@ from ._caller.worker_group import WorkerGroup
 from ._client import placement
 from ._client.progress import Counts, counts, expect
 from ._files import project_files
-from ._pickling import unpickling, versions
+from ._pickling import unpickling
 
 _stdlib: Any = multiprocessing.pool  # untyped, for access to its private names
 
@@ -135,8 +135,8 @@ class Pool(multiprocessing.pool.Pool):
             raise TypeError("initializer must be a callable")
         settings = self._settings._replace(**check_options(**placement.options_in(locals())))
         self._cache = _Results()
-        self._taskqueue = _Submissions()
         self._group = WorkerGroup(Program(initializer, initargs, maxtasksperchild, settings), processes)
+        self._taskqueue = _Submissions(self._group.program)
         self._pool = range(self._group.size)  # multiprocessing derives the chunk size from its length
         self._feeder = threading.Thread(
             target=_feed, args=(self._taskqueue, self._group, self._cache), name="meshnode-pool", daemon=True
@@ -156,7 +156,16 @@ class Pool(multiprocessing.pool.Pool):
         callback: Callback | None = None,
         error_callback: Callback | None = None,
     ) -> multiprocessing.pool.AsyncResult[Any]:
+        self._taskqueue.announce(func)
         return super().apply_async(func, args, kwds, _guarded(callback), _guarded(error_callback))
+
+    def imap(self, func: Callable[[Any], Any], iterable: Iterable[Any], chunksize: int | None = 1) -> Any:
+        self._taskqueue.announce(func)
+        return super().imap(func, iterable, chunksize)
+
+    def imap_unordered(self, func: Callable[[Any], Any], iterable: Iterable[Any], chunksize: int | None = 1) -> Any:
+        self._taskqueue.announce(func)
+        return super().imap_unordered(func, iterable, chunksize)
 
     def _map_async(
         self,
@@ -172,6 +181,7 @@ class Pool(multiprocessing.pool.Pool):
             if iterable:  # multiprocessing would return a list of None
                 raise ValueError(f"Chunksize must be 1+, not {chunksize}")
         self._pool = range(self._group.size)
+        self._taskqueue.announce(func)
         begin = _stdlib.Pool._map_async
         return begin(self, func, iterable, mapper, chunksize, _guarded(callback), _guarded(error_callback))
 
@@ -209,12 +219,18 @@ class Pool(multiprocessing.pool.Pool):
 class _Submissions:
     """The sequences of tasks that wait for the feeder, each with the program's version when it was submitted."""
 
-    def __init__(self) -> None:
+    def __init__(self, program: Program) -> None:
+        self._program = program
         self._queue: queue.SimpleQueue[Any] = queue.SimpleQueue()
+        self._upcoming = threading.local()
         self.get = self._queue.get
 
+    def announce(self, func: Callable[..., Any]) -> None:
+        """Names the function of this thread's next submission, which multiprocessing hides in a generator."""
+        self._upcoming.func = func
+
     def put(self, submission: Any) -> None:
-        self._queue.put(submission and (*submission, versions.current()))
+        self._queue.put(submission and (*submission, self._program.anchor(vars(self._upcoming).pop("func", None))))
 
 
 def _feed(tasks: _Submissions, group: WorkerGroup, results: _Results) -> None:

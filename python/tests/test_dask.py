@@ -307,6 +307,33 @@ class TestFailures(DaskTest):
         self.assertEqual(len(workers), 1)
         self.assertEqual(dict(sums), {key: sum(range(key, 400, 10)) for key in range(10)})
 
+    @LONG
+    def test_a_shuffle_by_a_random_key_survives_a_loss(self) -> None:
+        workers, read = self.everywhere(os.getpid), []
+
+        def kill(key: Any, *args: Any) -> None:
+            read.extend([key] * ("collect" in str(key)))
+            if len(read) == 4 and len(workers) == 2:
+                os.kill(workers.pop(), signal.SIGKILL)
+
+        def slow_key(row: int) -> int:
+            time.sleep(0.002)
+            return os.urandom(1)[0]
+
+        with Callback(posttask=kill):
+            groups = db.range(400, npartitions=8).groupby(slow_key, npartitions=40).compute()
+        self.assertEqual(len(workers), 1)
+        self.assertEqual(sorted(row for _, rows in groups for row in rows), list(range(400)))
+
+    def test_store_locks_across_workers(self) -> None:
+        import zarr
+
+        values = numpy.arange(1.0, 201).reshape(20, 10)
+        target = zarr.create_array(f"mesh://{self.id()}.zarr", shape=values.shape, chunks=values.shape, dtype=float)
+        self.everywhere(os.getpid)
+        da.store(da.from_array(values, chunks=(1, 10)), target)
+        numpy.testing.assert_array_equal(target[:], values)
+
     def test_persisted_results_are_recomputed_only_from_the_same_files(self) -> None:
         paths = (str(self.home / "kept.txt"), str(self.home / "changed.txt"), "mesh://changed.txt")
 

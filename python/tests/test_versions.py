@@ -31,6 +31,16 @@ def view():
     return RATE, OPTIONS, Config.size, scale(1), REGISTRY, os.path.isdir(HERE)
 """
 
+LAZY = """
+import sqlite3
+READY, _db = False, None
+def query():
+    global READY, _db
+    if not READY:
+        READY, _db = True, sqlite3.connect(":memory:")
+    return _db.execute("select 1").fetchone()[0]
+"""
+
 
 @unittest.skipUnless(machines.BINARY, "MESHNODE_BIN is not set")
 class MeshTest(ProgramTest):
@@ -93,13 +103,15 @@ class TestVersions(MeshTest):
             """
             import knobs
             def view():
-                return RATE + knobs.RATE + int(os.environ["SIZE"])
+                return RATE + knobs.RATE + int(os.environ["SIZE"]) + OPTIONS["f"]()
+            OPTIONS = {}
             with meshnode.Executor(2) as executor:
                 futures = []
                 for RATE in range(50):
                     knobs.RATE, os.environ["SIZE"] = 100 * RATE, str(10000 * RATE)
+                    OPTIONS["f"] = lambda n=RATE: 10**6 * n
                     futures.append(executor.submit(view))
-            print([future.result() for future in futures] == [10101 * n for n in range(50)])
+            print([future.result() for future in futures] == [1010101 * n for n in range(50)])
             """,
             ["True"],
         )
@@ -120,6 +132,21 @@ class TestVersions(MeshTest):
                 print(*pool.apply(view))
             """,
             ["worker worker worker worker 1", "worker worker worker worker program"],
+        )
+
+    def test_a_module_sets_itself_up_in_each_worker(self) -> None:
+        (self.home / "project" / "lazy.py").write_text(LAZY)
+        (self.home / "project" / "late.py").write_text("import knobs; knobs.REGISTRY.append('late')")
+        self.expect(
+            """
+            import knobs, lazy
+            def task():
+                import late
+                return lazy.query(), knobs.REGISTRY
+            knobs.REGISTRY.append(lazy.query())
+            run(task)
+            """,
+            ["(1, [1, 'late'])"],
         )
 
     def test_replaced_globals_are_freed(self) -> None:

@@ -25,12 +25,15 @@ import (
 // a script that has waited for those jobs. It implements task.Config.Returned.
 func (s *Service) Returned(ctx context.Context, jobs []protocol.CID, to *workspace.Source) error {
 	in := &inheritance{Service: s, to: to, writers: map[string]protocol.CID{}, before: map[protocol.CID]map[protocol.CID]bool{}}
-	_, err := in.addAll(ctx, jobs)
+	_, err := in.addAll(ctx, jobs, 0)
 	if in.repeated != "" {
 		to.Warnings = append(to.Warnings, fmt.Sprintf("several commands before the script returned %q, and it got the last one's version", in.repeated))
 	}
 	return err
 }
+
+// maxInherited bounds a chain of jobs whose files a script gets. In a chain of restarts, each returns a checkpoint.
+const maxInherited = 16
 
 // inheritance collects the files of earlier jobs, so that those of a job replace those of its dependencies.
 type inheritance struct {
@@ -42,12 +45,15 @@ type inheritance struct {
 }
 
 // addAll adds the files of jobs, and returns those jobs with all that they have waited for.
-func (in *inheritance) addAll(ctx context.Context, jobs []protocol.CID) (map[protocol.CID]bool, error) {
+func (in *inheritance) addAll(ctx context.Context, jobs []protocol.CID, depth int) (map[protocol.CID]bool, error) {
 	all := map[protocol.CID]bool{}
+	if depth == maxInherited && len(jobs) > 0 {
+		in.to.Warnings = append(in.to.Warnings, fmt.Sprintf("the script lacked the files of jobs that are more than %d steps before it", depth))
+		return all, nil
+	}
 	for _, id := range jobs {
-		var failed *task.Failed
-		switch err := in.add(ctx, id); {
-		case errors.As(err, &failed), errors.As(err, new(*fs.PathError)): // of an earlier job, or of this node's disk
+		switch err := in.add(ctx, id, depth); {
+		case errors.As(err, new(*fs.PathError)): // of this node's disk
 			return nil, err
 		case isGone(err):
 			in.to.Warnings = append(in.to.Warnings, fmt.Sprintf("job %s was removed or has expired, so the script lacked any files that it returned", id))
@@ -60,14 +66,14 @@ func (in *inheritance) addAll(ctx context.Context, jobs []protocol.CID) (map[pro
 	return all, nil
 }
 
-func (in *inheritance) add(ctx context.Context, id protocol.CID) error {
+func (in *inheritance) add(ctx context.Context, id protocol.CID, depth int) error {
 	if _, added := in.before[id]; added {
 		return nil
 	}
 	in.before[id] = nil
 	j, err := in.open(ctx, id)
 	if err == nil {
-		in.before[id], err = in.addAll(ctx, j.manifest.After)
+		in.before[id], err = in.addAll(ctx, j.manifest.After, depth+1)
 	}
 	if err != nil {
 		return err

@@ -30,6 +30,8 @@ from .inputs import FILE, MAX_INPUTS, Input
 _NATIVE_READERS = ("pyarrow", "polars", "duckdb", "h5py", "netCDF4", "tables", "cv2", "rasterio", "onnxruntime")
 _NATIVE_FILE = re.compile(r"\.(parquet|pq|arrow|feather|orc|csv|h5|hdf5?|nc|duckdb|tiff?|png|jpe?g|shp|gpkg|onnx)\b")
 
+_LRU = type(functools.lru_cache(maxsize=None)(lambda: None))
+
 _KERNEL = ("/dev/", "/proc/", "/sys/")
 _SPAWNING = ("subprocess.Popen", "os.system", "os.posix_spawn")
 _HELPERS = (*lookups.HELPERS, "subprocess", "codecs", "gzip")
@@ -94,7 +96,9 @@ class Reads:
         folders = list(filter(os.path.isdir, unseen))
         for folder in folders:
             self.add(found := Input(inputs.TREE, folder), found.stamp())
-        for suffix in () if folders else {m[0] for text in self._texts for m in _NATIVE_FILE.finditer(text)}:
+        for suffix in (
+            () if folders else {m[0] for text in self._texts if " " not in text for m in _NATIVE_FILE.finditer(text)}
+        ):
             if not any(suffix in path for path in seen):
                 raise ValueError(f"a compiled library may have read a {suffix} file: {remedy}")
 
@@ -157,7 +161,7 @@ def shared(path: str, listing: bool) -> None:
 def _observe(kind: str, name: Any, flags: int = 0, depth: int = 2) -> None:
     """Records a read by the frame at a depth, unless it is of no concern."""
     frame: types.FrameType | None = sys._getframe(depth - 1).f_back
-    if not lookups.is_task(frame):
+    if not (_running or _is_memoizing(frame)) or not lookups.is_task(frame):
         return
     stack: list[types.FrameType] = []
     while frame is not None and len(stack) < _MAX_FRAMES and frame.f_globals.get("__name__") != "meshnode.caching":
@@ -185,6 +189,13 @@ def _observe(kind: str, name: Any, flags: int = 0, depth: int = 2) -> None:
         record(Input(kind, name), [f.f_code for f in stack if _is_own(f) and f.f_code.co_name != "<module>"])
 
 
+def _is_memoizing(frame: types.FrameType | None) -> bool:
+    """Reports whether a module's function with lru_cache is running. It is asked at every read outside calls."""
+    while frame is not None and type(frame.f_globals.get(frame.f_code.co_name)) is not _LRU:
+        frame = frame.f_back
+    return frame is not None
+
+
 def _is_own(frame: types.FrameType) -> bool:
     path, module = frame.f_code.co_filename, str(frame.f_globals.get("__name__"))
     return not (path.startswith("<frozen") or module.partition(".")[0] in modules.BUNDLED or modules.installed(path))
@@ -197,7 +208,12 @@ def _path(given: Any, direct: bool) -> str:
         full = os.path.abspath(path)
     except (TypeError, OSError):  # it is a descriptor, or the working directory has been removed
         return ""
-    if not path or lookups.NO_PATH.search(path) or path.endswith(lookups.CODE) or full.startswith(_KERNEL):
+    if (
+        not path
+        or lookups.NO_PATH.search(path)
+        or (path.endswith(lookups.CODE) and not direct)
+        or full.startswith(_KERNEL)
+    ):
         return ""
     if modules.is_installed(full) or (not direct and full.startswith(lookups.SYSTEM)):
         return ""

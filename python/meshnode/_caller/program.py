@@ -133,7 +133,7 @@ class Program:
             "data": lambda link, path: modules.data(path),
             "source": _source,
             "module_source": lambda link, digest: origins.sources[digest],
-            "bundle": lambda link, number: self._find(lambda definitions: definitions.bundle(number)),
+            "bundle": lambda link, *args: self._find(lambda definitions: definitions.bundle(*args)),
             "snapshot": lambda link, number: self._find(lambda definitions: definitions.snapshot(number)),
             "define": lambda link, names: self._definitions.define(names),
             "leave_out": lambda link, *args: not settings.process and self._supplier.leave_out(session, *args),
@@ -167,6 +167,10 @@ class Program:
     def pack(self, func: Callable[..., Any], args: Any, kwds: Any, version: versions.Version | None = None) -> Packed:
         """Pickles a call for a version of the program, by default the present one. It raises if that fails."""
         return self._definitions.pack((func, args, kwds), version)
+
+    def anchor(self, func: Any) -> versions.Version:
+        """Returns the version for the calls of a function that are being submitted."""
+        return self._definitions.anchor(func)
 
     def largest_barrier(self, call: Packed) -> int:
         """Returns the most parties of any barrier of this process that a call can reach, or 0."""

@@ -205,7 +205,7 @@ class Loaded:
         text = f"{error} on {os.environ['MESHNODE_NODE']}: {remedy}"
         return ModuleNotFoundError(text, name=error.name, path=error.path).with_traceback(error.__traceback__)
 
-    def _ask(self, kind: str, key: Any) -> Any:
+    def _ask(self, kind: str, key: Any, *known: int) -> Any:
         if kind == "define":  # only the globals that the value uses have been sent
             return unpickling.Bundle([], frozenset(), {})
         if (kind, key) in self._index:

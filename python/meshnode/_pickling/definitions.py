@@ -15,6 +15,7 @@ program rebinds or changes is sent again, so each call sees the version of its o
 from __future__ import annotations
 
 import dis
+import functools
 import itertools
 import marshal
 import math
@@ -22,6 +23,7 @@ import pickle
 import re
 import sys
 import threading
+import time
 import types
 import weakref
 from collections.abc import Iterable, Sequence
@@ -35,7 +37,7 @@ from .messages import carrier_of
 from .parcels import Parcel, Writer
 from .snapshots import ClassFirstError, NotNeededError, Snapshots
 from .standard import RefusedError
-from .unpickling import BUNDLE, INTRINSIC, MAIN, Bundle, Definition
+from .unpickling import BUNDLE, INTRINSIC, MAIN, Bundle, Changes, Definition
 from .values import CODE_TYPES, Call, Packer, Reducer
 from .versions import Version
 
@@ -44,6 +46,9 @@ INLINE = 16 << 10
 
 # The largest global that is sent only because code might look it up by a string.
 MAX_OPTIONAL = 8 << 20
+
+# The largest global that is compared for changes in place, except in a notebook.
+MAX_WATCHED = 256 << 20
 
 # IPython's history and helpers.
 _INTERACTIVE = re.compile(r"_+|_i*\d*|_[iod]h|In|Out|exit|quit|get_ipython|open|__builtin__")
@@ -67,7 +72,7 @@ class _Entry(NamedTuple):
     uses: tuple[str, ...] = ()  # of its recipe
     provisional: bool = False  # whether it was left out only because it might not be needed
     mark: bytes | None = None  # its fingerprint, if changes inside it are watched
-    large: bool = False  # whether that is done only once for each cell of a notebook
+    large: bool = False  # whether comparing it is slow
 
 
 class _Prepared:
@@ -76,6 +81,7 @@ class _Prepared:
     def __init__(self, bundle: Bundle, here: bool, snapshots: set[int]) -> None:
         self.number = next(_numbers)
         self.bundle, self.here, self.snapshots = bundle, here, snapshots
+        self.extended: dict[Any, _Prepared | None] = {}  # with more globals; None if it has them already
 
 
 # The value of an entry whose global has changed since.
@@ -103,7 +109,19 @@ class Definitions:
         self._version = 0  # the latest that was compared with the entries
         self._state: Any = None  # what else the cache depends on
         self._follows = False  # whether changed globals are being described again
-        self._pace = fingerprints.Pace()
+        self._paces = {False: fingerprints.Pace(), True: fingerprints.Pace()}  # for small and for large values
+
+    def anchor(self, function: Any) -> Version:
+        """Returns the present version, with snapshots of the globals that a function uses.
+
+        A call may be pickled later, when the program has already changed those in place for its next one.
+        """
+        version, function = versions.current(), function.func if type(function) is functools.partial else function
+        if type(function) is not types.FunctionType or function.__globals__ is not vars(sys.modules[MAIN]):
+            return version
+        name, used = values.name_in_main(function).partition(".")[0], usage.of(function.__code__)
+        names = (name,) if name else tuple(name for name in used.globals if name not in INTRINSIC)
+        return version._replace(anchor=self._prepare(names, False, version)) if names else version
 
     def pack(self, value: Any, version: Version | None = None) -> Packed:
         """Pickles a value for unpickling.unpack, and takes snapshots of the globals that it uses."""
@@ -119,12 +137,17 @@ class Definitions:
             data = pickle.dumps(Call(blob_cache.load, data), pickle.HIGHEST_PROTOCOL)
         if not (packer.uses or packer.dynamic or version.changes.number):
             return Packed(BUNDLE.pack(0) + data, packer.held, packer.here, blobs)
-        found = self._prepare(tuple(packer.uses), packer.dynamic, version)
+        prepare = self._extend if version.anchor else self._prepare
+        found = prepare(tuple(packer.uses), packer.dynamic, version)
         return Packed(BUNDLE.pack(found.number) + data, packer.held, packer.here or found.here, blobs, found)
 
-    def bundle(self, number: int) -> Bundle | None:
-        found = self._bundles.get(number)
-        return None if found is None else found.bundle._replace(alive=frozenset(self._snapshots.taken))
+    def bundle(self, number: int, known: int = 0) -> Bundle | None:
+        """Returns a bundle for a worker that has the changes with the number known, which are then left out."""
+        if (found := self._bundles.get(number)) is None:
+            return None
+        changes = found.bundle.changes
+        changes = Changes(known, {}, {}, {}, ()) if changes is not None and changes.number == known else changes
+        return found.bundle._replace(changes=changes, alive=frozenset(self._snapshots.taken))
 
     def snapshot(self, number: int) -> bytes | Parcel | None:
         found = self._snapshots.taken.get(number)
@@ -175,17 +198,36 @@ class Definitions:
                 self._drop_unused()
             return self._cache[uses, dynamic]
 
+    def _extend(self, uses: tuple[str, ...], dynamic: bool, version: Version) -> _Prepared:
+        """Is like _prepare, but takes what it can from the version's anchor."""
+        anchor: _Prepared = version.anchor
+        if (uses, dynamic) not in anchor.extended:
+            early, merged = {d.name: d for d in anchor.bundle.definitions}, None
+            if dynamic or not early.keys() >= set(uses):
+                late = self._prepare(uses, dynamic, version)
+                bundle = late.bundle._replace(
+                    definitions=[early.get(d.name, d) for d in late.bundle.definitions],
+                    snapshots={**late.bundle.snapshots, **anchor.bundle.snapshots},
+                )
+                merged = _Prepared(bundle, late.here or anchor.here, late.snapshots | anchor.snapshots)
+                self._bundles[merged.number] = merged
+            anchor.extended[uses, dynamic] = merged
+        return anchor.extended[uses, dynamic] or anchor
+
     def _compare(self, version: Version) -> None:
         """Marks the entries whose globals have changed."""
         main, entries = version.main(), self._entries
         data = (name for name, e in entries.items() if e.value is not main.get(name, e.value) and not _is_code(e.value))
         outdated = [name for name in data if entries[name].value is not _OUTDATED]
-        watched = [(name, e) for name, e in entries.items() if e.mark and (not e.large or self._pace.new_cell())]
-        if watched and self._pace.due():
-            with self._pace.searching():
-                outdated += [n for n, e in watched if fingerprints.of(e.value, _limit(e.large)) != e.mark]
+        for large, pace in self._paces.items():
+            if (watched := [(n, e) for n, e in entries.items() if e.mark and e.large == large]) and pace.due():
+                with pace.searching():
+                    outdated += [n for n, e in watched if fingerprints.of(e.value, _limit(large)) != e.mark]
         if outdated:
             numbers = set().union(*(self._snapshots.reachable(entries[n].definition.snapshot) for n in outdated))
+            numbers -= {
+                e.definition.snapshot for n, e in entries.items() if n not in outdated and e.value is not _OUTDATED
+            }
             self._snapshots.disown(numbers, {id(entries[name].value) for name in outdated})
             entries.update({name: entries[name]._replace(value=_OUTDATED, mark=None) for name in outdated})
         state = values.generation(main), version.changes.number
@@ -258,7 +300,7 @@ class Definitions:
             report_once(("global", name), f"{text} ({entry.definition.fault})")
             entry = _Entry(value, known.definition, known.uses)
         elif entry.definition.snapshot and not (self._replace or self._snapshots.single_use):
-            entry = _watched(entry)
+            entry = _watched(entry, self._paces[True])
         self._entries[name] = entry
         if entry.definition.recipe:
             self._snapshots.recreated.add(name)
@@ -302,19 +344,23 @@ class Definitions:
                 self._entry(main, e.name, optional)
 
 
-def _watched(entry: _Entry) -> _Entry:
+def _watched(entry: _Entry, pace: fingerprints.Pace) -> _Entry:
     """Adds the fingerprint to an entry whose value can change in place."""
     value = entry.value
     imported_class = issubclass(type(value), type) and value.__module__ != MAIN
     if imported_class or issubclass(type(value), (*fingerprints.IMMUTABLE, values.CACHED, types.BuiltinFunctionType)):
         return entry
-    if (mark := fingerprints.of(value)) is not None or fingerprints.cell() is None:
+    if (mark := fingerprints.of(value)) is not None:
         return entry._replace(mark=mark)
-    return entry._replace(mark=fingerprints.of(value, math.inf), large=True)
+    began, mark = time.thread_time(), fingerprints.of(value, _limit(True))
+    pace.expect(time.thread_time() - began if mark else 0)
+    return entry._replace(mark=mark, large=True)
 
 
 def _limit(large: bool) -> float:
-    return math.inf if large else fingerprints.SMALL
+    if not large:
+        return fingerprints.SMALL
+    return MAX_WATCHED if fingerprints.cell() is None else math.inf
 
 
 def _from_recipe(value: Any, blank: Definition) -> _Entry | None:

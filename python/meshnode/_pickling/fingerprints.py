@@ -14,7 +14,7 @@ from typing import Any
 
 from .._packages.modules import is_own
 
-# Only values whose pickles have at most this many bytes are watched between calls.
+# Values whose pickles have at most this many bytes are quick to compare.
 SMALL = 64 << 10
 
 # A search for changes that takes longer than this many seconds gets a share of the program's time.
@@ -56,19 +56,30 @@ class _Digest(Limited):
         return len(data)
 
 
+class _Mark(bytes):
+    """A fingerprint. It keeps the objects that it counts by identity, so that no other gets their IDs."""
+
+    held: list[Any]
+
+
 class _Pickler(pickle.Pickler):
-    libraries = True
+    def __init__(self, file: _Digest, libraries: bool) -> None:
+        super().__init__(file, pickle.HIGHEST_PROTOCOL)
+        self.held: list[Any] = []
+        self._libraries = libraries
 
     def reducer_override(self, obj: Any) -> Any:
         kind = type(obj)
         if obj is str:
             return NotImplemented
-        if kind is types.FunctionType:
-            return str, (f"{obj.__qualname__} {obj.__code__.co_filename} {obj.__code__.co_firstlineno}",)
-        if issubclass(kind, type):
-            return str, (f"{obj.__module__} {obj.__qualname__}",)
-        shared = kind.__module__.startswith(("meshnode.", "multiprocessing.", "_thread")) or kind is types.ModuleType
-        return (str, (id(obj),)) if shared or not (self.libraries or is_plain(obj)) else NotImplemented
+        if kind is types.FunctionType or issubclass(kind, type):
+            if obj.__module__ != "__main__" and "<" not in obj.__qualname__:
+                return str, (f"{obj.__module__} {obj.__qualname__}",)
+        elif not (kind.__module__.startswith(("meshnode.", "multiprocessing.", "_thread")) or kind is types.ModuleType):
+            if self._libraries or is_plain(obj):
+                return NotImplemented
+        self.held.append(obj)
+        return str, (id(obj),)
 
 
 def is_plain(value: Any) -> bool:
@@ -83,15 +94,16 @@ def of(value: Any, limit: float = SMALL, libraries: bool = True) -> bytes | None
     Without libraries, their objects count by identity, so that none of their code runs.
     """
     file = _Digest(limit)
-    pickler = _Pickler(file, pickle.HIGHEST_PROTOCOL)
-    pickler.libraries = libraries
+    pickler = _Pickler(file, libraries)
     try:
         if issubclass(type(value), type):
             value = {name: item for name, item in vars(value).items() if not name.endswith("_") and _is_data(item)}
         pickler.dump(value)
     except Exception:
         return None
-    return file.hash.digest()
+    mark = _Mark(file.hash.digest())
+    mark.held = pickler.held
+    return mark
 
 
 def _is_data(attribute: Any) -> bool:
@@ -115,6 +127,10 @@ class Pace:
     def new_cell(self) -> bool:
         """Reports whether a notebook has begun another cell since the last search."""
         return cell() != self._cell
+
+    def expect(self, seconds: float) -> None:
+        """Adds to the time that the next search will take."""
+        self._costs, self._ended = [cost + seconds for cost in self._costs], time.monotonic()
 
     def due(self) -> bool:
         cost = min(self._costs)

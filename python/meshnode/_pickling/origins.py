@@ -8,6 +8,7 @@ machines anyway, such as a path next to the module.
 from __future__ import annotations
 
 import contextlib
+import functools
 import hashlib
 import importlib.machinery
 import os
@@ -20,7 +21,7 @@ from typing import Any
 from .._packages import modules
 from .._system import variables
 from .._system.output import report_once
-from . import fingerprints
+from . import fingerprints, usage
 
 # The value of an attribute that does not exist.
 ABSENT: Any = object()
@@ -63,6 +64,11 @@ class Origin:
             elif name in self.values or not issubclass(type(value), types.ModuleType):  # a submodule adds itself
                 yield name, value
         yield from ((name, ABSENT) for name in self.values.keys() - now.keys())
+
+    @functools.cached_property
+    def self_assigned(self) -> set[str]:
+        """The attributes that the module's own functions assign, often on their first call."""
+        return {name for code in self._code for name in usage.assigned(code)}
 
     def follow_patches(self) -> None:
         """Takes the file as the new origin if IPython's autoreload has replaced the code of functions."""

@@ -90,11 +90,11 @@ class Received:
         self._data: dict[int, bytes] = {}
         self._loaded: dict[int, tuple[Any, dict[int, Any]]] = {}  # each snapshot's value and objects
         self._taken: set[Any] = set()  # the bundles that agree with the present state
-        self._changes = 0
+        self.changes = 0  # the number of those that this process has taken on
         self._byproducts: dict[str, Any] = {}
 
     def take(self, key: Any, *request: Any) -> None:
-        """Requests a bundle and loads it, unless that was done before under the same key."""
+        """Requests a bundle and loads it, unless that was done under the same key and nothing was replaced since."""
         if self.ask is None or key in self._taken:
             return
         with self._lock:
@@ -109,11 +109,11 @@ class Received:
                     self._pending[d.name] = d
             for number in () if bundle.alive is None else self._loaded.keys() - bundle.alive:
                 del self._loaded[number]
-            if bundle.changes is not None and bundle.changes.number != self._changes:
+            if bundle.changes is not None and bundle.changes.number != self.changes:
                 self._taken.clear()
-                self._changes = -1  # until it has succeeded
+                self.changes = -1  # until it has succeeded
                 self.follow(bundle.changes)
-                self._changes = bundle.changes.number
+                self.changes = bundle.changes.number
             for d in bundle.definitions:
                 try:
                     self.need(d.name)
@@ -241,7 +241,7 @@ def unpack(data: bytes | memoryview) -> Any:
     """Returns the value that Definitions.pack pickled."""
     (number,) = BUNDLE.unpack_from(data)
     if number:
-        received.take(number, "bundle", number)
+        received.take(number, "bundle", number, received.changes)
     return pickle.loads(memoryview(data)[BUNDLE.size :])
 
 

@@ -76,6 +76,11 @@ def of(code: types.CodeType) -> Usage:
     return Usage(_distinct(used), frozenset(names), frozenset(words), _distinct(paths), _distinct(imports))
 
 
+def assigned(code: types.CodeType) -> set[str]:
+    """Returns the globals that a function's own code assigns."""
+    return {i.argval for i in dis.get_instructions(code) if i.opname == "STORE_GLOBAL"}
+
+
 def _distinct(items: list[T]) -> tuple[T, ...]:
     return tuple(dict.fromkeys(items))
 

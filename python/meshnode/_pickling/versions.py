@@ -19,7 +19,7 @@ from typing import Any, NamedTuple
 from .._packages import modules
 from .._system import variables
 from .._system.output import first_few, report_once
-from . import fingerprints, origins
+from . import fingerprints, imported, origins
 from .messages import carrier_of
 from .unpickling import MAIN, Attribute, Changes
 from .values import Packer
@@ -29,6 +29,9 @@ MAX_ATTRIBUTE = 16 << 20
 
 # Queued calls share one copy of the globals until this many have been rebound.
 _MAX_REBOUND = 8
+
+# How much of a string is searched for a credential.
+_MAX_SECRET = 4096
 
 _MAX_NAMED = 5
 
@@ -42,6 +45,7 @@ class Version(NamedTuple):
     base: _Bindings
     rebound: dict[str, Any]
     changes: Changes
+    anchor: Any = None  # the globals of its function, if Definitions.anchor has pickled them at once
 
     def main(self) -> dict[str, Any]:
         """Returns the globals of this version, and those that were added since."""
@@ -74,7 +78,10 @@ class _Tracker:
     def current(self) -> Version:
         with self.lock:
             if self._update_variables() | self._update_modules():
-                sent = {key: found for key, found in self._sent.items() if found.attribute is not None}
+                # What a module has set itself goes whole or not at all: one part may say that another is ready.
+                lazy = {key for key in self._sent if key[1] in _self_assigned(key[0])}
+                partial = {key[0] for key in lazy if self._sent[key].attribute is None}
+                sent = {key: found for key, found in self._sent.items() if not (key in lazy and key[0] in partial)}
                 state = (
                     dict(self._variables),
                     {origin.module.__name__: origin.digest for origin in self._origins},
@@ -120,7 +127,7 @@ class _Tracker:
         if self._pace.new_cell():
             for origin in self._origins:
                 origin.follow_patches()
-        if imported := (self._origins != (present := list(origins.known.values()))):
+        if reloaded := (self._origins != (present := list(origins.known.values()))):
             self._origins = present
             self._views = [namespace.values() for origin in present for namespace in origin.namespaces.values()]
             for origin in present:
@@ -128,7 +135,7 @@ class _Tracker:
                     origin.estimate()
         before, self._values = self._values, list(itertools.chain.from_iterable(self._views))
         rebound = len(before) != len(self._values) or any(map(operator.is_not, before, self._values))
-        if not (imported or rebound or self._pace.due()):
+        if not (reloaded or rebound or self._pace.due()):
             return False
         with self._pace.searching():
             changed = {(o.module.__name__, name): value for o in present for name, value in o.changed()}
@@ -137,7 +144,7 @@ class _Tracker:
         for key, value in changed.items():
             same = key in earlier and earlier[key].value is value and earlier[key].mark == marks[key]
             self._sent[key] = earlier[key] if same else _describe(*key, value, marks[key])
-        return imported or bool(earlier or changed)
+        return reloaded or bool(earlier or changed)
 
 
 class _AttributePacker(Packer):
@@ -154,18 +161,31 @@ class _AttributePacker(Packer):
         return super().reducer_override(obj)
 
 
+def _self_assigned(module: str) -> set[str]:
+    return origins.known[module].self_assigned if module in origins.known else set()
+
+
 def _describe(module: str, name: str, value: Any, mark: bytes | None) -> _Sent:
     if value is origins.ABSENT:
         return _Sent(value, mark, Attribute(b"", False))
+    if name in _self_assigned(module) and (imported.is_generator(value) or (name[0] == "_" and value is True)):
+        return _Sent(value, mark, None)  # each worker must seed its own generator, and do its own setup
     file = fingerprints.Limited(MAX_ATTRIBUTE)
     packer = _AttributePacker(file, module, name)
     try:
+        if isinstance(value, (str, bytes)) and value and variables.is_secret(name, os.fsdecode(value[:_MAX_SECRET])):
+            report_once(
+                ("attribute", module, name), f"warning: {module}.{name} looks like a credential, and is not sent"
+            )
+            return _Sent(value, mark, None)
         packer.dump(value)
         if packer.held or packer.here:
             raise TypeError("it is shared with other processes")
     except Exception as e:
-        # A task that uses an attribute that is missing or None fails, or else creates its own value.
-        unnoticed = origins.known[module].values.get(name) is not None or isinstance(e, fingerprints.TooLargeError)
+        # A task that uses an attribute that is missing or None fails, and one that has a connection keeps its own.
+        original = origins.known[module].values.get(name)
+        unnoticed = original is not None and fingerprints.of(original, MAX_ATTRIBUTE) is not None
+        unnoticed = unnoticed or isinstance(e, fingerprints.TooLargeError)
         if unnoticed and not name.rpartition(".")[2].startswith("_"):
             text = f"warning: workers do not get the program's change to {module}.{name} ({e})"
             report_once(("attribute", module, name), f"{text}: pass it as an argument, or set it in an initializer")

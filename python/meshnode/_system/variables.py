@@ -13,8 +13,11 @@ _OF_MACHINE = re.compile(
     re.IGNORECASE,
 )
 
-_SECRET_NAME = re.compile(r"SECRET|PASSW|CREDENTIAL|(KEY|TOKEN|AUTH|PASS|PWD|PAT|DSN|COOKIE)S?(_|$)", re.IGNORECASE)
-_SECRET_VALUE = re.compile(r"://[^/]*@|PRIVATE KEY|(?i:password)=")
+_SECRET_NAME = re.compile(
+    r"SECRET|PASSW|CREDENTIAL|AUTHORIZATION|CONNECTION_STRING|WEBHOOK|(KEY|TOKEN|AUTH|PASS|PWD|DSN|_PAT)\d*(_|$)",
+    re.IGNORECASE,
+)
+_SECRET_VALUE = re.compile(r"://[^/\s]*@|PRIVATE KEY|^Bearer |(?i:password|key|token|sig)=")
 
 
 def of_machine(name: str) -> bool:

@@ -48,10 +48,11 @@ class Follower:
                     importlib.reload(sys.modules[name])
 
     @contextlib.contextmanager
-    def importing(self) -> Iterator[None]:
+    def importing(self, name: str = "") -> Iterator[None]:
         """Sets the changed attributes after the outermost import, since programs change them after their imports."""
         self._depth += 1
-        marks = {key: origins.mark(_get(key)) for key in self._applied} if self._depth == 1 else {}
+        repeated = self._depth == 1 and name in self.changes.sources  # the program has run this import too
+        marks = {key: origins.mark(_get(key)) for key in self._applied} if repeated else {}
         try:
             yield
             if self._depth == 1:

@@ -141,7 +141,7 @@ class _Loader(origins.Loader):
         return bytes(self._mirror.ask("data", original))  # next to a module that is not a package
 
     def exec_module(self, module: ModuleType) -> None:
-        with follower.importing():
+        with follower.importing(self.name):
             super().exec_module(module)
             record_baseline(module, self._imported)
 

@@ -47,7 +47,11 @@ def restart_if_needed(version: str, problem: str) -> None:
         os.environ["MESHNODE_WORKER"] = frames.RESTARTED
         os.execv(python, [python, *interpreter_options(), *sys.argv])
     except (OSError, MeshError) as e:
-        text = f"{problem} ({e})" if problem else str(e)
+        text = f"{problem} ({e})"
+        if not problem:  # the node may have an equal environment of its own
+            sys.stderr.write(f"meshnode: warning: {e}; the node uses its own Python\n")
+            os.environ["MESHNODE_WORKER"] = frames.RESTARTED
+            return
     if "MESHNODE_ENTRY" in os.environ:  # a job's task
         sys.exit(f"reporter:unavailable:{text}")
     sys.stderr.write(text + "\n")

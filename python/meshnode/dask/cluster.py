@@ -151,8 +151,8 @@ def _reduce(found: list[Any], spanning: dict[str, locks.SpanningLock], packer: A
     return local_files.reduce(packer, obj) if reduced is NotImplemented else reduced
 
 
-def _find(get: Any, link: Link, number: int) -> Any:
+def _find(get: Any, link: Link, *args: int) -> Any:
     for reference in _generations.valuerefs():  # a copy, since another thread adds to it
-        if (generation := reference()) is not None and (found := get(generation.definitions, number)) is not None:
+        if (generation := reference()) is not None and (found := get(generation.definitions, *args)) is not None:
             return found
     raise MeshError("the computation of this task has ended")

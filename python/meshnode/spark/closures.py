@@ -108,7 +108,7 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
                 self._needs.modules.update((used := usage.of(obj)).packages)
                 self._needs.varies |= not used.packages <= _PURE or not _VARYING.isdisjoint(used.names)
             return marshal.loads, (marshal.dumps(obj),)  # cloudpickle would drop the file name
-        if kind in _NAMED or isinstance(obj, type):
+        if kind in _NAMED or isinstance(obj, type) or "cython" in kind.__name__:
             home = (
                 obj.__name__
                 if kind is types.ModuleType
