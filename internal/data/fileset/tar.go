@@ -47,12 +47,15 @@ type tarContent struct{ *tar.Writer }
 
 func (c tarContent) Close() error { return c.Flush() }
 
+// plainFolder is the mode of a directory without attributes. With 0, tar(1) could not fill it.
+const plainFolder = 0o755
+
 func header(f shellcmd.File) *tar.Header {
 	h := &tar.Header{Typeflag: tar.TypeReg, Name: f.Name, Size: f.Size, Linkname: f.Link, Format: tar.FormatPAX}
 	if f.Attrs != nil {
 		h.Mode, h.ModTime = int64(f.Attrs.Mode()), f.Attrs.ModTime()
 	} else if f.Folder {
-		h.Mode = 0o755 // or tar could not fill it
+		h.Mode = plainFolder
 	}
 	switch {
 	case f.Folder:
@@ -89,7 +92,7 @@ func ReadTar(r io.Reader, each func(Entry, io.Reader) error) error {
 
 func entryOf(h *tar.Header) (e Entry, err error) {
 	e.File = shellcmd.Describe(strings.TrimSuffix(h.Name, "/"), h.FileInfo())
-	if h.Mode == 0 && h.ModTime.Unix() == 0 { // as header writes an entry without attributes
+	if (h.Mode == 0 || e.Folder && h.Mode == plainFolder) && h.ModTime.Unix() == 0 { // as header writes an entry without attributes
 		e.Attrs = nil
 	}
 	switch stored, linked := h.PAXRecords[recordContent]; {

@@ -85,7 +85,7 @@ class Reads:
         return [(*found, _checked_state(found, stamp)) for found, stamp in sorted(self.stamps.items())]
 
     def _cover_unseen(self) -> None:
-        remedy = "list the files that it reads with meshnode.cache(files=[...]), even if there are none"
+        remedy = "list the files that it reads with meshnode.cache(files=[...]), which may be empty"
         if self.spawned:
             raise ValueError(f"the call started a subprocess: {remedy}")
         if not any(name in sys.modules for name in _NATIVE_READERS):
@@ -96,9 +96,8 @@ class Reads:
         folders = list(filter(os.path.isdir, unseen))
         for folder in folders:
             self.add(found := Input(inputs.TREE, folder), found.stamp())
-        for suffix in (
-            () if folders else {m[0] for text in self._texts if " " not in text for m in _NATIVE_FILE.finditer(text)}
-        ):
+        words = (text for text in self._texts if " " not in text)  # unlike documentation
+        for suffix in () if folders else {m[0] for word in words for m in _NATIVE_FILE.finditer(word)}:
             if not any(suffix in path for path in seen):
                 raise ValueError(f"a compiled library may have read a {suffix} file: {remedy}")
 

@@ -21,6 +21,9 @@ SMALL = 64 << 10
 _QUICK_SECONDS = 0.0005
 _SHARE = 0.05
 
+# The objects of these modules are handles, whose state is elsewhere.
+_SHARED = ("meshnode.", "multiprocessing.", "_thread")
+
 _RECORDS = ("builtins", "collections", "types", "argparse", "__main__")
 IMMUTABLE = (type(None), int, float, complex, str, bytes, range, types.FunctionType, types.ModuleType)
 
@@ -75,9 +78,11 @@ class _Pickler(pickle.Pickler):
         if kind is types.FunctionType or issubclass(kind, type):
             if obj.__module__ != "__main__" and "<" not in obj.__qualname__:
                 return str, (f"{obj.__module__} {obj.__qualname__}",)
-        elif not (kind.__module__.startswith(("meshnode.", "multiprocessing.", "_thread")) or kind is types.ModuleType):
-            if self._libraries or is_plain(obj):
-                return NotImplemented
+        elif kind is not types.ModuleType and not kind.__module__.startswith(_SHARED):
+            return NotImplemented if self._libraries or is_plain(obj) else self._by_identity(obj)
+        return self._by_identity(obj)
+
+    def _by_identity(self, obj: Any) -> Any:
         self.held.append(obj)
         return str, (id(obj),)
 
