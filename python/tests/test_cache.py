@@ -346,6 +346,18 @@ class TestMesh(ProgramTest):
         ):
             self.assertTrue(any(reason in line for line in errors), (reason, errors))
 
+    def test_an_open_database_keeps_its_locks(self) -> None:
+        output, _ = self.run_program("""
+            import sqlite3, subprocess
+            db = sqlite3.connect("table.db", isolation_level=None)
+            db.execute("create table t (x)")
+            db.execute("begin immediate")
+            meshnode.cache(lambda: sqlite3.connect("table.db").execute("select * from t").fetchall())()
+            code = "import sqlite3; sqlite3.connect('table.db', 0).execute('begin immediate')"
+            print(b"locked" in subprocess.run([sys.prefix + "/bin/python", "-c", code], capture_output=True).stderr)
+        """)
+        self.assertEqual(output, ["True"])
+
     def test_results_that_are_not_stored(self) -> None:
         output, errors = self.run_program("""
             import random

@@ -56,6 +56,15 @@ class TestCommands(unittest.TestCase):
         self.assertEqual(done.returncode, status, done.stderr)
         return done.stdout, done.stderr
 
+    def test_editable_installs_and_sibling_modules(self) -> None:
+        (self.home / "source" / "edited").mkdir(parents=True)
+        (self.home / "source" / "edited" / "__init__.py").write_text("version = 5")
+        editable = {"direct_url.json": '{"dir_info": {"editable": true}}'}
+        install(self.site, "edited", files={"edited.pth": f"{self.home}/source\n"}, metadata=editable)
+        (self.home / "helper.py").write_text("from edited import version")
+        (self.home / "train.py").write_text("import helper; print(helper.version)")
+        self.assertEqual(self.run_command("submit", "--wait", "--python-env", "active", "train.py")[0], "5\n")
+
     def test_active_environment(self) -> None:
         files = {"app/__init__.py": "version = '1.0'\ndef main(): print('tool', *__import__('sys').argv[1:])"}
         install(self.site, "app", files=files, metadata={"entry_points.txt": "[console_scripts]\ntool = app:main\n"})

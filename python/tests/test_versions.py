@@ -75,15 +75,19 @@ class TestVersions(MeshTest):
             RATE, ROWS = 1, [1]
             class Model:
                 bias = 1
+                def get(self):
+                    return 1
             def view():
-                return RATE, ROWS, Model.bias, os.environ.get("SIZE"), knobs.view()
+                return RATE, ROWS, Model.bias, Model().get(), os.environ.get("SIZE"), knobs.view()
             def double(f):
                 return functools.wraps(f)(lambda x: 2 * f(x))
             steps = [
-                "RATE = 2", "ROWS.append(2)", "ROWS = [0] + ROWS", "Model.bias = 3", "os.environ['SIZE'] = 'large'",
+                "RATE = 2", "ROWS.append(2)", "ROWS = [0] + ROWS", "Model.bias = 3",
+                "Model.get = lambda self: 2", "os.environ['SIZE'] = 'large'",
                 "del os.environ['SIZE']", "knobs.RATE = 5", "knobs.RATE = 1", "knobs.OPTIONS['depth'] = 2",
                 "knobs.Config.size = 7", "knobs.scale = double(knobs.scale)",
-                "open('knobs.py', 'a').write('RATE = 100')", "importlib.reload(knobs)",
+                "open('knobs.py', 'a').write('RATE = os.getenv(str(1))')", "importlib.reload(knobs)",
+                "os.environ['1'] = 'set'; importlib.reload(knobs)",
                 "open('plugin.py', 'w').write('import knobs; knobs.REGISTRY.append(1)'); importlib.invalidate_caches()",
                 "import plugin; old = view; view = lambda: (old(), plugin.__name__)",
             ]
@@ -149,6 +153,27 @@ class TestVersions(MeshTest):
             ["(1, [1, 'late'])"],
         )
 
+    def test_what_both_sides_accumulate_stays_apart(self) -> None:
+        self.expect(
+            """
+            import knobs
+            TOTAL, SEEN = 0, []
+            def add(n):
+                global TOTAL
+                TOTAL += n
+                SEEN.append(n)
+                knobs.REGISTRY.append(n)
+                return TOTAL, SEEN, knobs.REGISTRY
+            with meshnode.Pool(1) as pool:
+                pool.apply(add, (1,))
+                add(100)
+                print(pool.apply(add, (2,)))
+                TOTAL, SEEN, knobs.REGISTRY = 0, [], []
+                print(pool.apply(add, (4,)))
+            """,
+            ["(3, [1, 2], [1, 2])", "(4, [4], [4])"],
+        )
+
     def test_replaced_globals_are_freed(self) -> None:
         self.expect(
             """
@@ -175,7 +200,7 @@ class TestVersions(MeshTest):
             def view(x):
                 return knobs.RATE, os.environ["SIZE"], os.environ.get("API_TOKEN")
             open("knobs.py", "a").write("raise ImportError")
-            knobs.RATE, os.environ["SIZE"], os.environ["API_TOKEN"] = 5, "large", "private"
+            knobs.RATE, os.environ["SIZE"], os.environ["API_TOKEN"] = 5, "large", "x" * 20
             print(*meshnode.submit(view, [0]).results())
             numbers = SparkContext().range(1)
             for knobs.RATE in (6, 7):

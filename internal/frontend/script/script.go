@@ -246,7 +246,12 @@ func describe(o Options, e *shellcmd.Command) (files []string, err error) {
 		if !utf8.ValidString(script) {
 			return nil, fmt.Errorf("the name of the script %q is not valid UTF-8; rename it", script)
 		}
-		e.Script = script
+		if e.Script = script; strings.HasSuffix(script, ".py") {
+			local, _ := marked(o.Words[0])
+			for _, module := range siblingModules(local) {
+				send(strings.TrimSuffix(local, path.Base(local)) + module)
+			}
+		}
 	}
 	for _, word := range o.Words { // an absolute path probably exists on the worker
 		if info, err := os.Stat(word); err == nil && info.Mode().IsRegular() && !path.IsAbs(word) {

@@ -3,6 +3,7 @@ package script
 import (
 	"bufio"
 	"bytes"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -168,5 +169,26 @@ func TestWindowsText(t *testing.T) {
 		if _, err := interpreterOf(script); (err == nil) != (c.refusal == "") || err != nil && !strings.Contains(err.Error(), c.refusal) {
 			t.Errorf("%s with %q: got %v, want %q", c.name, c.text, err, c.refusal)
 		}
+	}
+}
+
+func TestSiblingModules(t *testing.T) {
+	dir := t.TempDir()
+	for name, text := range map[string]string{
+		"main.py":        "import os, helper as h\n# import unused\ndef f():\n    from pkg.deep import g\n",
+		"helper.py":      "import main; import other",
+		"other.py":       "",
+		"unused.py":      "",
+		"pkg/deep/g.py":  "",
+		"pkg/large.data": "",
+	} {
+		path := filepath.Join(dir, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	want := []string{"helper.py", "pkg/deep/g.py", "main.py", "other.py"}
+	if got := siblingModules(filepath.Join(dir, "main.py")); !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }

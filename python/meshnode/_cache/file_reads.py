@@ -73,6 +73,10 @@ class Reads:
             if len(known := _by_function.get(code, {})) > _MAX_REMEMBERED:
                 raise ValueError(f"{code.co_name} keeps what it has read from more than {_MAX_REMEMBERED} inputs")
             self.stamps = {**known, **self.stamps}
+        for value in [os.environ.get(name, "") for kind, name in self.stamps if kind == inputs.VARIABLE]:
+            self._texts.add(value)
+            if os.path.isfile(value) and _path(value, True):
+                self._named.setdefault(found := Input(FILE, value), found.stamp())
         for found, stamp in self._named.items():
             if found.stamp() == stamp:  # otherwise it is an output
                 self.add(found, stamp)
@@ -88,12 +92,16 @@ class Reads:
         remedy = "list the files that it reads with meshnode.cache(files=[...]), which may be empty"
         if self.spawned:
             raise ValueError(f"the call started a subprocess: {remedy}")
-        if not any(name in sys.modules for name in _NATIVE_READERS):
+        attaches = "sqlite3" in sys.modules and any(text.lower().startswith("attach ") for text in self._texts)
+        if not attaches and not any(name in sys.modules for name in _NATIVE_READERS):
             return
         seen = [name for kind, name in self.stamps if kind in (FILE, inputs.MESH)] + list(self.written)
-        named = {os.path.normpath(os.path.dirname(text) if "*" in text else text) for text in self._texts}
-        unseen = (name for name in named if name.strip("./") and not any(path.startswith(name + "/") for path in seen))
-        folders = list(filter(os.path.isdir, unseen))
+        # The start of a computed path, or a pattern, names its directory.
+        named = {os.path.normpath(text if os.path.exists(text) else os.path.dirname(text)) for text in self._texts}
+        opened = [name for kind, name in self.stamps if kind == FILE and Input(FILE, name) not in self._named]
+        opened += self.written
+        unseen = (name for name in named if name.strip("./") and not any(p.startswith(name + "/") for p in opened))
+        folders = [name for name in unseen if os.path.isdir(name) and _path(name + "/x", False)]
         for folder in folders:
             self.add(found := Input(inputs.TREE, folder), found.stamp())
         words = (text for text in self._texts if " " not in text)  # unlike documentation
@@ -116,7 +124,7 @@ def _texts(value: Any, depth: int) -> Iterator[str]:
     if issubclass(kind, (str, os.PathLike)) and not issubclass(kind, type):
         if len(text := os.fsdecode(value)) < _MAX_PATH and "\0" not in text and not text.endswith(lookups.CODE):
             yield text
-            yield from re.findall(r"'([^'\n]+\.\w+)'", text)  # as in SQL
+            yield from re.findall(r"'([^'\s]*[./][^'\s]*)", text)  # as in SQL
     elif depth and not issubclass(kind, (type, types.FunctionType, types.ModuleType)) and fingerprints.is_plain(value):
         parts = value.co_consts if kind is types.CodeType else value
         parts = parts if isinstance(parts, (dict, list, tuple, set, frozenset)) else getattr(parts, "__dict__", ())

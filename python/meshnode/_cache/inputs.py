@@ -79,8 +79,7 @@ def _content(path: str, size: int) -> str:
     if size > _SMALL_FILE:
         root, name = os.path.split(os.path.abspath(path))
         return contents.read(root, [name], package_digests.memos(), name).digest
-    with open(path, "rb") as file:
-        return hashlib.sha256(file.read()).hexdigest()
+    return hashlib.sha256(b"".join(contents.Reader().pieces(path))).hexdigest()
 
 
 def _shared(path: str, listing: bool) -> object:

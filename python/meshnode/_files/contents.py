@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import contextlib
+import fcntl
 import hashlib
 import os
 import stat
+import sys
 import time
 from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple
@@ -19,6 +21,8 @@ MODIFIED = range(946_684_800, 978_307_200)
 
 # A file can change again without getting a newer timestamp for this long.
 _TIMESTAMP_NS = 50_000_000
+
+_PIECE = 1 << 20
 
 # The start of an Ed25519 private key in libp2p's encoding.
 _KEY_HEADER = b"\x08\x01\x12"
@@ -138,11 +142,45 @@ def read(root: str, paths: Iterable[str], folder: str, key: str, moved: Mapping[
 
 
 def _hash(root: str, files: list[File], moved: Mapping[str, str]) -> str:
-    digest = hashlib.sha256()
+    digest, reader = hashlib.sha256(), Reader()
     for file in files:
         digest.update(file.header())
-        if not file.is_directory:
-            with open(moved.get(file.path) or os.path.join(root, file.path), "rb") as source:
-                while data := source.read(1 << 20):
-                    digest.update(data)
+        for data in () if file.is_directory else reader.pieces(moved.get(file.path) or os.path.join(root, file.path)):
+            digest.update(data)
     return digest.hexdigest()
+
+
+class Reader:
+    """Reads files without harming an open database.
+
+    Closing any descriptor of a file releases all of the process's POSIX locks on it, on which SQLite relies.
+    A file that the process has open is therefore read through that descriptor.
+    """
+
+    def __init__(self) -> None:
+        self._open: dict[tuple[int, int], int] = {}  # by device and inode
+        for name in os.listdir("/dev/fd") if "_sqlite3" in sys.modules and os.path.isdir("/dev/fd") else ():
+            with contextlib.suppress(OSError):  # it has been closed
+                if fcntl.fcntl(int(name), fcntl.F_GETFL) & os.O_ACCMODE != os.O_WRONLY:
+                    status = os.fstat(int(name))
+                    self._open[status.st_dev, status.st_ino] = int(name)
+
+    def pieces(self, path: str) -> Iterator[bytes]:
+        """Yields the content of a file."""
+        borrowed = self._borrow(path) if self._open else None
+        descriptor, offset = os.open(path, os.O_RDONLY) if borrowed is None else borrowed, 0
+        try:
+            while data := os.pread(descriptor, _PIECE, offset):
+                offset += len(data)
+                yield data
+        finally:
+            if borrowed is None:
+                os.close(descriptor)
+
+    def _borrow(self, path: str) -> int | None:
+        status = os.stat(path)
+        descriptor = self._open.get((status.st_dev, status.st_ino))
+        with contextlib.suppress(OSError):  # its owner has closed it since
+            if descriptor is not None and os.path.samestat(status, os.fstat(descriptor)):
+                return descriptor
+        return None

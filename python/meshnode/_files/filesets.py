@@ -15,7 +15,7 @@ from typing import IO
 
 from .._client import api
 from .._system.streams import Joined
-from .contents import MODIFIED, Entry, File, FileSet, MismatchError
+from .contents import MODIFIED, Entry, File, FileSet, MismatchError, Reader
 
 # The size at which a piece of a tar file is complete.
 PIECE = 1 << 20
@@ -86,7 +86,7 @@ def _content(file: IO[bytes], size: int) -> Iterator[bytes]:
 
 
 def _entries(files: FileSet, links: bool) -> Iterator[bytes]:
-    digest = hashlib.sha256()
+    digest, reader = hashlib.sha256(), Reader()
     for file in files.contents.files:
         digest.update(file.header())
         linked = links and bool(file.cid)
@@ -96,7 +96,7 @@ def _entries(files: FileSet, links: bool) -> Iterator[bytes]:
         if file.cid:
             yield from api.read(f"/v1/files/{file.cid}")
         else:
-            for data in _read(files.moved.get(file.path) or os.path.join(files.root, file.path), file.size):
+            for data in _read(reader, files.moved.get(file.path) or os.path.join(files.root, file.path), file.size):
                 digest.update(data)
                 yield data
         yield bytes(-file.size % _BLOCK)
@@ -116,10 +116,9 @@ def _header(files: FileSet, file: File, linked: bool) -> bytes:
     return info.tobuf(tarfile.PAX_FORMAT)
 
 
-def _read(path: str, size: int) -> Iterator[bytes]:
-    with open(path, "rb", buffering=0) as file:
-        while size:
-            if not (data := file.read(min(size, PIECE))):
-                raise MismatchError(f"{path} changed while it was being sent")
-            size -= len(data)
-            yield data
+def _read(reader: Reader, path: str, size: int) -> Iterator[bytes]:
+    for data in reader.pieces(path):
+        yield data[:size]
+        if (size := size - len(data)) <= 0:
+            return
+    raise MismatchError(f"{path} changed while it was being sent")

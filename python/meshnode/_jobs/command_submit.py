@@ -17,6 +17,8 @@ from pathlib import Path
 
 from .._caller import launch
 from .._caller.launch import VERSION
+from .._files import contents
+from .._files.contents import FileSet
 from .._packages import distributions, interpreters, modules, wheel_tags
 from .._packages.distributions import EDITABLE, WHEEL, Distribution
 from .._packages.package_source import Catalog, file_set
@@ -69,15 +71,34 @@ def main() -> None:
 
 def _capture(found: list[Distribution], sends_conda: bool) -> Environment:
     found = [d for d in found if not (sends_conda and d.kind in (distributions.CONDA, distributions.SYSTEM))]
+    sets = {d.name: files for d in found if (files := _files(d)) is not None}
     for kinds, why in (
-        ({EDITABLE}, "are editable installs and are not sent: install them without -e"),
+        ({EDITABLE}, "are editable installs whose modules were not found: install them without -e"),
         ({distributions.CONDA, distributions.SYSTEM}, "come from conda or the system, so nodes use their own"),
     ):
-        if names := [d.name for d in found if d.kind in kinds]:
+        if names := [d.name for d in found if d.kind in kinds and d.name not in sets]:
             report(f"warning: these packages {why} ({first_few(names, _MAX_NAMED)})")
-    wheels, archiver = [d for d in found if d.kind == WHEEL], archives.Archiver()
+    wheels, archiver = [d._replace(kind=WHEEL) for d in found if d.name in sets], archives.Archiver()
     catalog = Catalog(wheel_tags.current(), {d.name: d._replace(info=os.path.basename(d.info)) for d in wheels})
-    return Environment(catalog, {d.name: archiver.store(file_set(d)) for d in wheels})
+    return Environment(catalog, {d.name: archiver.store(sets[d.name]) for d in wheels})
+
+
+def _files(distribution: Distribution) -> FileSet | None:
+    """Returns the files to send. Those of an editable installation are its source, arranged as in a wheel."""
+    if distribution.kind != EDITABLE:
+        return file_set(distribution) if distribution.kind == WHEEL else None
+    moved = {}
+    for name in distribution.modules:
+        location = modules.locate(name)
+        for root in location.roots if location else ():
+            paths = (path for path, _, _ in modules.files(name)[0] if (path + os.sep).startswith(root + os.sep))
+            moved.update({os.path.relpath(path, os.path.dirname(root)): path for path in paths})
+    if not moved:
+        return None
+    info = os.path.basename(distribution.info)
+    names = sorted([*moved, f"{info}/METADATA", f"{info}/entry_points.txt"])
+    found = contents.read(distribution.root, names, contents.memos(), distribution.name, moved)
+    return FileSet(str(distribution), distribution.root, found, moved)
 
 
 def _write_launcher(path: Path, environment: Environment, python: interpreters.Offer | None) -> None:

@@ -73,6 +73,7 @@ class _Entry(NamedTuple):
     provisional: bool = False  # whether it was left out only because it might not be needed
     mark: bytes | None = None  # its fingerprint, if changes inside it are watched
     large: bool = False  # whether comparing it is slow
+    sample: bytes | None = None  # a quick fingerprint of a large one
 
 
 class _Prepared:
@@ -108,6 +109,7 @@ class Definitions:
         self._bundles: weakref.WeakValueDictionary[int, _Prepared] = weakref.WeakValueDictionary()
         self._version = 0  # the latest that was compared with the entries
         self._state: Any = None  # what else the cache depends on
+        self._mutated: dict[str, bool] = {}  # whether the last change of each global was in place
         self._follows = False  # whether changed globals are being described again
         self._paces = {False: fingerprints.Pace(), True: fingerprints.Pace()}  # for small and for large values
 
@@ -219,17 +221,20 @@ class Definitions:
         main, entries = version.main(), self._entries
         data = (name for name, e in entries.items() if e.value is not main.get(name, e.value) and not _is_code(e.value))
         outdated = [name for name in data if entries[name].value is not _OUTDATED]
+        rebound = set(outdated)
         for large, pace in self._paces.items():
             if (watched := [(n, e) for n, e in entries.items() if e.mark and e.large == large]) and pace.due():
                 with pace.searching():
                     outdated += [n for n, e in watched if fingerprints.of(e.value, _limit(large)) != e.mark]
+        outdated += [n for n, e in entries.items() if e.sample and fingerprints.of(e.value, sampled=True) != e.sample]
+        self._mutated.update((name, name not in rebound) for name in outdated)
         if outdated:
             numbers = set().union(*(self._snapshots.reachable(entries[n].definition.snapshot) for n in outdated))
             numbers -= {
                 e.definition.snapshot for n, e in entries.items() if n not in outdated and e.value is not _OUTDATED
             }
             self._snapshots.disown(numbers, {id(entries[name].value) for name in outdated})
-            entries.update({name: entries[name]._replace(value=_OUTDATED, mark=None) for name in outdated})
+            entries.update({name: entries[name]._replace(value=_OUTDATED, mark=None, sample=None) for name in outdated})
         state = values.generation(main), version.changes.number
         if outdated or state != self._state:
             self._cache.clear()
@@ -292,7 +297,8 @@ class Definitions:
                 if relative not in self._defining and relative not in self._entries:
                     self._entry(main, relative, True)
             replaces = self._replace or (not changed and (known is not None or _is_code(value)))
-            entry = self._describe(main, Definition(name, replaces), optional)
+            yields = changed and (self._mutated[name] or _is_self_assigned(main, name))
+            entry = self._describe(main, Definition(name, replaces, yields=yields), optional)
         finally:
             self._defining.discard(name)
         if changed and known is not None and entry.definition.fault and not (known.definition.fault or optional):
@@ -354,7 +360,13 @@ def _watched(entry: _Entry, pace: fingerprints.Pace) -> _Entry:
         return entry._replace(mark=mark)
     began, mark = time.thread_time(), fingerprints.of(value, _limit(True))
     pace.expect(time.thread_time() - began if mark else 0)
-    return entry._replace(mark=mark, large=True)
+    return entry._replace(mark=mark, large=True, sample=fingerprints.of(value, sampled=True))
+
+
+def _is_self_assigned(main: dict[str, Any], name: str) -> bool:
+    """Reports whether a function may have assigned a global, as each process does with a counter or a lazy value."""
+    functions = (f for f in main.values() if type(f) is types.FunctionType and name in f.__code__.co_names)
+    return not fingerprints.is_blank(main[name]) and any(name in usage.assigned(f.__code__) for f in functions)
 
 
 def _limit(large: bool) -> float:

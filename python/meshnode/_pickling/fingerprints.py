@@ -17,6 +17,8 @@ from .._packages.modules import is_own
 # Values whose pickles have at most this many bytes are quick to compare.
 SMALL = 64 << 10
 
+_SAMPLES = 1024
+
 # A search for changes that takes longer than this many seconds gets a share of the program's time.
 _QUICK_SECONDS = 0.0005
 _SHARE = 0.05
@@ -58,6 +60,12 @@ class _Digest(Limited):
         self.hash.update(data)
         return len(data)
 
+    def sample(self, buffer: pickle.PickleBuffer) -> bool:
+        """Takes some bytes of an array in place of all. The step is odd, so that they are not all high or low ones."""
+        view = buffer.raw()
+        self.write(bytes(view[:: len(view) // _SAMPLES | 1]))
+        return False
+
 
 class _Mark(bytes):
     """A fingerprint. It keeps the objects that it counts by identity, so that no other gets their IDs."""
@@ -66,8 +74,8 @@ class _Mark(bytes):
 
 
 class _Pickler(pickle.Pickler):
-    def __init__(self, file: _Digest, libraries: bool) -> None:
-        super().__init__(file, pickle.HIGHEST_PROTOCOL)
+    def __init__(self, file: _Digest, libraries: bool, sampled: bool) -> None:
+        super().__init__(file, pickle.HIGHEST_PROTOCOL, buffer_callback=file.sample if sampled else None)
         self.held: list[Any] = []
         self._libraries = libraries
 
@@ -78,7 +86,7 @@ class _Pickler(pickle.Pickler):
         if kind is types.FunctionType or issubclass(kind, type):
             if obj.__module__ != "__main__" and "<" not in obj.__qualname__:
                 return str, (f"{obj.__module__} {obj.__qualname__}",)
-        elif kind is not types.ModuleType and not kind.__module__.startswith(_SHARED):
+        elif kind is not types.ModuleType and not hasattr(kind, "__get__") and not kind.__module__.startswith(_SHARED):
             return NotImplemented if self._libraries or is_plain(obj) else self._by_identity(obj)
         return self._by_identity(obj)
 
@@ -93,16 +101,17 @@ def is_plain(value: Any) -> bool:
     return module in _RECORDS or is_own(sys.modules.get(module))
 
 
-def of(value: Any, limit: float = SMALL, libraries: bool = True) -> bytes | None:
+def of(value: Any, limit: float = SMALL, libraries: bool = True, sampled: bool = False) -> bytes | None:
     """Returns the fingerprint of a value, or None if it is too large or cannot be pickled.
 
-    Without libraries, their objects count by identity, so that none of their code runs.
+    Without libraries, their objects count by identity, so that none of their code runs. With sampled,
+    an array of any size is quick, but only a change to much of it is certain to show.
     """
     file = _Digest(limit)
-    pickler = _Pickler(file, libraries)
+    pickler = _Pickler(file, libraries, sampled)
     try:
         if issubclass(type(value), type):
-            value = {name: item for name, item in vars(value).items() if not name.endswith("_") and _is_data(item)}
+            value = {name: item for name, item in vars(value).items() if _is_assignable(name, item)}
         pickler.dump(value)
     except Exception:
         return None
@@ -111,8 +120,14 @@ def of(value: Any, limit: float = SMALL, libraries: bool = True) -> bytes | None
     return mark
 
 
-def _is_data(attribute: Any) -> bool:
-    return not hasattr(type(attribute), "__get__") and type(attribute).__module__ != "_abc"
+def _is_assignable(name: str, attribute: Any) -> bool:
+    """Leaves out the attributes of a class that the interpreter, abc or enum maintain."""
+    return type(attribute) is types.FunctionType or not (name.endswith("_") or name == "_abc_impl")
+
+
+def is_blank(value: Any) -> bool:
+    """Reports whether a value is one with which a program resets its state."""
+    return value is None or (type(value) in (bool, int, float, str, list, dict, set) and not value)
 
 
 def cell() -> int | None:

@@ -11,6 +11,7 @@ import contextlib
 import functools
 import hashlib
 import importlib.machinery
+import itertools
 import os
 import sys
 import types
@@ -32,6 +33,8 @@ known: dict[str, Origin] = {}
 # Every source that this process has imported, by digest.
 sources: dict[bytes, bytes] = {}
 
+_numbers = itertools.count()
+
 first_variables = variables.initial()
 
 
@@ -44,6 +47,7 @@ class Origin:
     def __init__(self, module: types.ModuleType, source: bytes, exact: bool) -> None:
         self.module, self.exact = module, exact
         self.digest = hashlib.sha256(source).digest()
+        self.number = next(_numbers)  # which orders the reloads
         sources[self.digest] = source
         self.namespaces: dict[str, Mapping[str, Any]] = {"": vars(module)}  # by the prefix of their names
         for name, value in list(vars(module).items()):
@@ -71,9 +75,11 @@ class Origin:
         return {name for code in self._code for name in usage.assigned(code)}
 
     def follow_patches(self) -> None:
-        """Takes the file as the new origin if IPython's autoreload has replaced the code of functions."""
-        if any(old is not new for old, new in zip(self._code, self._current_code())):
-            _record(self.module)
+        """Takes the file as the new origin if IPython's autoreload has replaced or added functions."""
+        patched = any(old is not new for old, new in zip(self._code, self._current_code()))
+        patched = patched or any(type(value) is types.FunctionType for _, value in self.changed())
+        if patched and (source := _read(self.module)) not in (None, sources[self.digest]):
+            Origin(self.module, source or b"", False)
 
     def estimate(self) -> None:
         """Makes up for what happened between the import and this record, as far as the source tells."""
@@ -96,7 +102,7 @@ class Origin:
         functions = (n for n in ast.walk(tree) if isinstance(n, (ast.FunctionDef, ast.AsyncFunctionDef)))
         lines = {(n.name, (n.decorator_list[0] if n.decorator_list else n).lineno) for n in functions}
         own = (code for code in self._code if code.co_filename == path and code.co_name != "<lambda>")
-        if any((code.co_name, code.co_firstlineno) not in lines for code in own):
+        if not autoreloads() and any((code.co_name, code.co_firstlineno) not in lines for code in own):
             text = (
                 f"warning: {path} was edited after its import, and workers run the new version: import meshnode first"
             )
@@ -171,11 +177,18 @@ def discover() -> None:
     for name, module in list(sys.modules.items()):
         if name not in known and name != "__main__" and type(module) is types.ModuleType and modules.is_own(module):
             spec = module.__spec__
-            if spec and spec.name == name == module.__name__ and not getattr(spec, "_initializing", False):
-                _record(module)
+            ready = spec and spec.name == name == module.__name__ and not getattr(spec, "_initializing", False)
+            if ready and (source := _read(module)) is not None:
+                Origin(module, source, False)
 
 
-def _record(module: types.ModuleType) -> None:
+def autoreloads() -> bool:
+    """Reports whether IPython may update the functions and classes of a module in place when its file changes."""
+    return "IPython.extensions.autoreload" in sys.modules
+
+
+def _read(module: types.ModuleType) -> bytes | None:
     if str(module.__file__).endswith(".py"):
         with contextlib.suppress(OSError), open(str(module.__file__), "rb") as file:  # it may be in a zip file
-            Origin(module, file.read(), False)
+            return file.read()
+    return None

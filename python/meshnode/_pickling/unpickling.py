@@ -19,7 +19,7 @@ import threading
 import types
 from typing import Any, Callable, NamedTuple
 
-from . import blob_cache
+from . import blob_cache, fingerprints
 
 MAIN = "__main__"
 BUNDLE = struct.Struct(">Q")  # precedes a call: the number of its bundle, or 0
@@ -46,6 +46,7 @@ class Definition(NamedTuple):
     snapshot: int = 0  # the number of the pickle that holds its value
     recipe: bytes = b""  # marshaled statements that create its value
     fault: str = ""  # why it cannot be sent
+    yields: bool = False  # whether a worker whose tasks have changed the earlier version keeps that
 
 
 class Attribute(NamedTuple):
@@ -53,6 +54,15 @@ class Attribute(NamedTuple):
 
     data: bytes  # its pickle; empty if it was deleted
     in_place: bool  # whether the program has changed the object that the import created
+    yields: bool = False  # as in Definition
+
+
+class Source(NamedTuple):
+    """One import or reload of one of the program's modules."""
+
+    number: int
+    digest: bytes
+    in_place: bool  # whether a reload also updates the functions and classes of the earlier import
 
 
 class Changes(NamedTuple):
@@ -60,7 +70,7 @@ class Changes(NamedTuple):
 
     number: int  # 0 until there is any
     variables: dict[str, str | None]
-    sources: dict[str, bytes]  # the digest of each imported module
+    sources: dict[str, Source]  # by module
     attributes: dict[tuple[str, str], Attribute]
     uses: tuple[str, ...]  # the globals that the attributes use
 
@@ -91,6 +101,7 @@ class Received:
         self._loaded: dict[int, tuple[Any, dict[int, Any]]] = {}  # each snapshot's value and objects
         self._taken: set[Any] = set()  # the bundles that agree with the present state
         self.changes = 0  # the number of those that this process has taken on
+        self._given: dict[str, tuple[Any, bytes | None]] = {}  # each global as it was loaded, with its fingerprint
         self._byproducts: dict[str, Any] = {}
 
     def take(self, key: Any, *request: Any) -> None:
@@ -103,6 +114,8 @@ class Received:
             main = vars(sys.modules[MAIN])
             for d in bundle.definitions:
                 follows = d.replaces or (bundle.changes is not None and d.name not in self.pinned)
+                if follows and d.yields and self.versions.get(d.name, d) != d and d.name in main:
+                    follows = not self._has_changed(d.name, main[d.name])
                 if replaced := follows and self.versions.get(d.name, d) != d:
                     self._taken.clear()
                 if replaced or d.name not in main:
@@ -144,8 +157,12 @@ class Received:
                 main.pop(name, None)  # an earlier version must not be used by mistake
                 return
             main[name] = self._create(d)
-            self.versions[name] = d
+            self.versions[name], self._given[name] = d, (main[name], _mark(main[name]))
             self.faults.pop(name, None)
+
+    def _has_changed(self, name: str, value: Any) -> bool:
+        given, mark = self._given[name]
+        return value is not given or _mark(value) != mark
 
     def _create(self, d: Definition) -> Any:
         while True:
@@ -196,6 +213,10 @@ class Received:
 
 
 received = Received()
+
+
+def _mark(value: Any) -> bytes | None:
+    return None if issubclass(type(value), fingerprints.IMMUTABLE) else fingerprints.of(value, sampled=True)
 
 
 class _Unpickler(pickle.Unpickler):

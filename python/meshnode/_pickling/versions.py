@@ -21,7 +21,7 @@ from .._system import variables
 from .._system.output import first_few, report_once
 from . import fingerprints, imported, origins
 from .messages import carrier_of
-from .unpickling import MAIN, Attribute, Changes
+from .unpickling import MAIN, Attribute, Changes, Source
 from .values import Packer
 
 # The largest attribute of a module that is sent.
@@ -78,19 +78,22 @@ class _Tracker:
     def current(self) -> Version:
         with self.lock:
             if self._update_variables() | self._update_modules():
-                # What a module has set itself goes whole or not at all: one part may say that another is ready.
-                lazy = {key for key in self._sent if key[1] in _self_assigned(key[0])}
-                partial = {key[0] for key in lazy if self._sent[key].attribute is None}
-                sent = {key: found for key, found in self._sent.items() if not (key in lazy and key[0] in partial)}
+                sent = self._sendable()
                 state = (
                     dict(self._variables),
-                    {origin.module.__name__: origin.digest for origin in self._origins},
+                    {o.module.__name__: Source(o.number, o.digest, origins.autoreloads()) for o in self._origins},
                     {key: found.attribute for key, found in sent.items() if found.attribute is not None},
                     tuple(name for found in sent.values() for name in found.uses),
                 )
                 if state != self._changes[1:]:
                     self._changes = Changes(next(self._numbers), *state)
             return Version(next(self._numbers), *self._bindings(), self._changes)
+
+    def _sendable(self) -> dict[tuple[str, str], _Sent]:
+        """Leaves out all that a module has set itself if a part cannot be sent. The rest may depend on that."""
+        lazy = {key: found for key, found in self._sent.items() if key[1] in _self_assigned(key[0])}
+        partial = {key[0] for key, found in lazy.items() if found.attribute is None and found.value is not True}
+        return {key: found for key, found in self._sent.items() if not (key in lazy and key[0] in partial)}
 
     def _bindings(self) -> tuple[_Bindings, dict[str, Any]]:
         main, base = _Bindings(vars(sys.modules[MAIN])), self._base()
@@ -124,8 +127,8 @@ class _Tracker:
             origins.discover()
         if not origins.known:
             return False
-        if self._pace.new_cell():
-            for origin in self._origins:
+        if origins.autoreloads() and self._pace.new_cell():
+            for origin in [o for o in self._origins if origins.known.get(o.module.__name__) is o]:
                 origin.follow_patches()
         if reloaded := (self._origins != (present := list(origins.known.values()))):
             self._origins = present
@@ -175,7 +178,8 @@ def _describe(module: str, name: str, value: Any, mark: bytes | None) -> _Sent:
     try:
         if isinstance(value, (str, bytes)) and value and variables.is_secret(name, os.fsdecode(value[:_MAX_SECRET])):
             report_once(
-                ("attribute", module, name), f"warning: {module}.{name} looks like a credential, and is not sent"
+                ("attribute", module, name),
+                f"warning: {module}.{name} is withheld as a credential: pass it in the call",
             )
             return _Sent(value, mark, None)
         packer.dump(value)
@@ -185,13 +189,14 @@ def _describe(module: str, name: str, value: Any, mark: bytes | None) -> _Sent:
         # A task that uses an attribute that is missing or None fails, and one that has a connection keeps its own.
         original = origins.known[module].values.get(name)
         unnoticed = original is not None and fingerprints.of(original, MAX_ATTRIBUTE) is not None
-        unnoticed = unnoticed or isinstance(e, fingerprints.TooLargeError)
+        unnoticed = unnoticed or isinstance(e, fingerprints.TooLargeError) or bool(packer.held)
         if unnoticed and not name.rpartition(".")[2].startswith("_"):
             text = f"warning: workers do not get the program's change to {module}.{name} ({e})"
             report_once(("attribute", module, name), f"{text}: pass it as an argument, or set it in an initializer")
         return _Sent(value, mark, None)
     in_place = origins.known[module].values.get(name) is value
-    return _Sent(value, mark, Attribute(file.getvalue(), in_place), tuple(packer.uses))
+    yields = in_place or (("." in name or name in _self_assigned(module)) and not fingerprints.is_blank(value))
+    return _Sent(value, mark, Attribute(file.getvalue(), in_place, yields), tuple(packer.uses))
 
 
 _tracker = _Tracker()

@@ -14,9 +14,10 @@ _OF_MACHINE = re.compile(
 )
 
 _SECRET_NAME = re.compile(
-    r"SECRET|PASSW|CREDENTIAL|AUTHORIZATION|CONNECTION_STRING|WEBHOOK|(KEY|TOKEN|AUTH|PASS|PWD|DSN|_PAT)\d*(_|$)",
-    re.IGNORECASE,
+    r"SECRET|PASSW|CREDENTIAL|AUTHORIZATION|CONNECTION_STRING|WEBHOOK|_(PASS|PWD)$", re.IGNORECASE
 )
+# These names are common for other things too, such as SORT_KEY, so the value must be long enough for a key.
+_KEY_NAME, _KEY_VALUE = re.compile(r"(KEY|TOKEN|AUTH|DSN|_PAT)\d*(_|$)", re.IGNORECASE), re.compile(r"[\w+/=.:-]{16}")
 _SECRET_VALUE = re.compile(r"://[^/\s]*@|PRIVATE KEY|^Bearer |(?i:password|key|token|sig)=")
 
 
@@ -26,7 +27,8 @@ def of_machine(name: str) -> bool:
 
 def is_secret(name: str, value: str) -> bool:
     """Reports whether a variable may hold a credential, such as one that load_dotenv has set."""
-    return bool(_SECRET_NAME.search(name) or _SECRET_VALUE.search(value))
+    is_key = _KEY_NAME.search(name) and _KEY_VALUE.search(value)
+    return bool(is_key or _SECRET_NAME.search(name) or _SECRET_VALUE.search(value))
 
 
 def initial() -> dict[str, str]:

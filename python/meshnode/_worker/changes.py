@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import contextlib
 import copy
+import enum
 import functools
 import importlib
 import os
 import pickle
 import sys
+import types
 from collections.abc import Hashable, Iterator
 from typing import Any
 
@@ -27,6 +29,7 @@ class Follower:
         self._pinned: set[Hashable] = set()
         self._variables: dict[str, str | None] = {}  # the values that changes have replaced
         self._applied: dict[_Key, tuple[Attribute, Any]] = {}  # each with the value that it has replaced
+        self._given: dict[_Key, tuple[Any, bytes | None]] = {}  # as an import or the program left each attribute
         self._depth = 0  # of imports
 
     def apply(self, changes: Changes) -> None:
@@ -42,10 +45,12 @@ class Follower:
             else:
                 os.environ[name] = value
         with self.importing():
-            for name, digest in changes.sources.items():
-                if (origin := origins.known.get(name)) and origin.digest != digest and name in sys.modules:
+            for name, source in sorted(changes.sources.items(), key=lambda item: item[1].number):
+                origin, reloaded = origins.known.get(name), before.sources.get(name, source).number != source.number
+                if origin is not None and name in sys.modules and (reloaded or origin.digest != source.digest):
                     self._applied = {key: found for key, found in self._applied.items() if key[0] != name}
-                    importlib.reload(sys.modules[name])
+                    self._given = {key: found for key, found in self._given.items() if key[0] != name}
+                    _reload(sys.modules[name], source.in_place)
 
     @contextlib.contextmanager
     def importing(self, name: str = "") -> Iterator[None]:
@@ -56,6 +61,9 @@ class Follower:
         try:
             yield
             if self._depth == 1:
+                for module, origin in list(origins.known.items()) if name else ():
+                    for attribute, value in origin.changed():
+                        self._given.setdefault((module, attribute), (value, origins.mark(value)))
                 # The program's value already has what an import adds to a registry.
                 self._set_attributes({key for key, mark in marks.items() if origins.mark(_get(key)) != mark})
         finally:
@@ -79,23 +87,58 @@ class Follower:
             _set(key, original, attribute.in_place)
         while waiting := [k for k in wanted if k[0] in origins.known and (k in again or self._is_outdated(k))]:
             for key in waiting:  # unpickling may import further modules
+                self._load(key, wanted[key], key not in again and wanted[key].yields and self._has_changed(key))
                 again.discard(key)
-                self._load(key, wanted[key])
+
+    def _has_changed(self, key: _Key) -> bool:
+        """Reports whether a task has changed an attribute."""
+        origin, value = origins.known[key[0]], _get(key)
+        given, mark = self._given.get(key) or (origin.values.get(key[1], origins.ABSENT), origin.marks.get(key[1]))
+        return value is not given or origins.mark(value) != mark
 
     def _is_outdated(self, key: _Key) -> bool:
         return key not in self._applied or self._applied[key][0] != self.changes.attributes[key]
 
-    def _load(self, key: _Key, attribute: Attribute) -> None:
+    def _load(self, key: _Key, attribute: Attribute, kept: bool) -> None:
         current = _get(key)
         original = (
             self._applied[key][1] if key in self._applied else copy.copy(current) if attribute.in_place else current
         )
         self._applied[key] = attribute, original
         try:
-            if key not in self._pinned:
+            if not kept and key not in self._pinned:
                 _set(key, pickle.loads(attribute.data) if attribute.data else origins.ABSENT, attribute.in_place)
+                self._given[key] = _get(key), origins.mark(_get(key))
         except Exception as e:
             report_once(key, f"warning: a worker cannot take on the program's change to {'.'.join(key)}: {e!r}")
+
+
+def _reload(module: types.ModuleType, in_place: bool) -> None:
+    """With in_place, the module keeps its functions and classes and gives them the new code, as autoreload does."""
+    earlier = dict(vars(module))
+    importlib.reload(module)
+    for name, old in earlier.items() if in_place else ():
+        new = vars(module).get(name)
+        if getattr(old, "__module__", None) == module.__name__ and new is not old and _update(old, new):
+            setattr(module, name, old)
+    if in_place:
+        origins.Origin(module, origins.sources[origins.known[module.__name__].digest], True)
+
+
+def _update(old: Any, new: Any) -> bool:
+    """Makes a function or a class like another, and reports whether it could."""
+    if type(old) is type(new) is types.FunctionType and old.__code__.co_freevars == new.__code__.co_freevars == ():
+        old.__code__, old.__defaults__, old.__kwdefaults__ = new.__code__, new.__defaults__, new.__kwdefaults__
+        return True
+    if type(old) is not type(new) or not isinstance(old, type) or isinstance(old, enum.EnumMeta):
+        return False
+    for name, value in vars(new).items():
+        for cell in getattr(getattr(value, "__func__", value), "__closure__", None) or ():
+            with contextlib.suppress(ValueError):  # the cell is empty
+                cell.cell_contents = old if cell.cell_contents is new else cell.cell_contents  # for super
+        if not isinstance(value, (types.GetSetDescriptorType, types.MemberDescriptorType)):
+            setattr(old, name, value)
+    return True
 
 
 def _owner(key: _Key) -> tuple[Any, str]:

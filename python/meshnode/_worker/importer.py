@@ -123,9 +123,9 @@ class _Loader(origins.Loader):
     def source(self) -> bytes:
         """Returns the source that the program has imported, even if the file has changed since."""
         data, wanted = super().source(), follower.changes.sources.get(self.name)
-        if wanted is None or wanted == hashlib.sha256(data).digest():
+        if wanted is None or wanted.digest == hashlib.sha256(data).digest():
             return data
-        return origins.sources.get(wanted) or bytes(self._mirror.ask("module_source", wanted))
+        return origins.sources.get(wanted.digest) or bytes(self._mirror.ask("module_source", wanted.digest))
 
     def get_code(self, fullname: str) -> CodeType | None:
         original, source = self._mirror.original(self.path), self.source()
