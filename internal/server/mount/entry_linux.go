@@ -3,7 +3,9 @@ package mount
 import (
 	"context"
 	iofs "io/fs"
+	"os"
 	"path"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -118,6 +120,19 @@ func (e *entry) anyHandle() *handle {
 		return nil
 	}
 	return e.handles[0]
+}
+
+// lastWriter returns a duplicate of the entry's newest writable handle, or nil.
+func (e *entry) lastWriter() *treefs.Handle {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, h := range slices.Backward(e.handles) {
+		if h.Writable() {
+			dup, _ := h.Dup(os.O_WRONLY) // a handle is detached before it is closed
+			return dup
+		}
+	}
+	return nil
 }
 
 // Lookup bypasses the cache, because the kernel has its own, and asks precisely when it needs a
@@ -275,9 +290,14 @@ func (e *entry) setAttributes(ctx context.Context, mode *iofs.FileMode, modTime 
 	return e.m.files.SetAttributes(ctx, at, mode, modTime)
 }
 
+// truncate prefers a handle that is open for writing. The kernel passes none for O_TRUNC, and by then the
+// path may have another node's version, which the writes that follow would not reach.
 func (e *entry) truncate(ctx context.Context, f fs.FileHandle, size int64) error {
 	if h, ok := f.(*handle); ok {
 		return h.Truncate(ctx, size)
+	}
+	if h := e.lastWriter(); h != nil {
+		return h.TruncateAndRelease(ctx, size)
 	}
 	at, err := e.path("")
 	if err != nil {

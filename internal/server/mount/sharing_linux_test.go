@@ -314,12 +314,28 @@ func TestAlternatingSaves(t *testing.T) {
 				}
 				// The other mount's file is empty between its creation and its first write.
 				if got, err := os.ReadFile(name); err != nil || len(got) > 0 && !slices.Contains(versions, string(got)) {
-					t.Errorf("read %d: %d bytes that no version had, %v", i, len(got), err)
+					t.Errorf("read %d after saving %.1s: %d bytes that no version had, with the runs %q and %d zeros, %v",
+						i, version, len(got), slices.Compact(slices.Clone(got)), bytes.Count(got, []byte{0}), err)
 				}
 			}
 		})
 	}
 	wg.Wait()
+}
+
+// TestTruncationReachesTheOpenVersion has another mount save between an open and the request for its O_TRUNC.
+func TestTruncationReachesTheOpenVersion(t *testing.T) {
+	tree := treefstest.New(t)
+	here, there := filepath.Join(mounted(t, tree, treefs.Options{}), "f"), filepath.Join(mounted(t, tree, treefs.Options{}), "f")
+	must(t, os.WriteFile(here, []byte("a long version"), 0o644))
+	f, err := os.OpenFile(here, os.O_WRONLY, 0)
+	must(t, err)
+	must(t, os.WriteFile(there, []byte("another"), 0o644))
+	must(t, os.Truncate(fmt.Sprintf("/proc/self/fd/%d", f.Fd()), 0)) // which passes no handle either
+	must(t, errors.Join(second(f.WriteString("new")), f.Close()))
+	if got, err := os.ReadFile(here); err != nil || string(got) != "new" {
+		t.Errorf("read %q, %v; want the last version alone", got, err)
+	}
 }
 
 // TestAtomicReplace checks that readers on both mounts always find one whole version of a file

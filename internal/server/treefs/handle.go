@@ -39,6 +39,9 @@ func (h *Handle) Stat() api.FileInfo {
 // Current reports whether the handle's version was still the newest at the last lookup of its path.
 func (h *Handle) Current() bool { return h.file().isCurrent() }
 
+// Writable reports whether the handle was opened for writing.
+func (h *Handle) Writable() bool { return h.write }
+
 // SameVersion reports whether two handles share their content.
 func (h *Handle) SameVersion(other *Handle) bool { return h.file() == other.file() }
 

@@ -192,6 +192,11 @@ func (t *FS) Truncate(ctx context.Context, name string, size int64) error {
 	if err != nil {
 		return err
 	}
+	return h.TruncateAndRelease(ctx, size)
+}
+
+// TruncateAndRelease is like FS.Truncate for the handle's version, and closes the handle.
+func (h *Handle) TruncateAndRelease(ctx context.Context, size int64) error {
 	if err := h.Truncate(ctx, size); err != nil {
 		h.release(true)
 		return err
