@@ -121,8 +121,8 @@ class Definitions:
         version, function = versions.current(), function.func if type(function) is functools.partial else function
         if type(function) is not types.FunctionType or function.__globals__ is not vars(sys.modules[MAIN]):
             return version
-        name, used = values.name_in_main(function).partition(".")[0], usage.of(function.__code__)
-        names = (name,) if name else tuple(name for name in used.globals if name not in INTRINSIC)
+        name = values.name_in_main(function).partition(".")[0]
+        names = (name,) if name else tuple(n for n in usage.of(function.__code__).globals if n not in INTRINSIC)
         return version._replace(anchor=self._prepare(names, False, version)) if names else version
 
     def pack(self, value: Any, version: Version | None = None) -> Packed:
@@ -225,7 +225,8 @@ class Definitions:
         for large, pace in self._paces.items():
             if (watched := [(n, e) for n, e in entries.items() if e.mark and e.large == large]) and pace.due():
                 with pace.searching():
-                    outdated += [n for n, e in watched if fingerprints.of(e.value, _limit(large)) != e.mark]
+                    unsure = ((name, e) for name, e in watched if not fingerprints.is_same(e.value, e.mark))
+                    outdated += [n for n, e in unsure if fingerprints.of(e.value, _limit(large)) != e.mark]
         outdated += [n for n, e in entries.items() if e.sample and fingerprints.of(e.value, sampled=True) != e.sample]
         self._mutated.update((name, name not in rebound) for name in outdated)
         if outdated:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import hashlib
 import io
+import marshal
 import pickle
 import sys
 import time
@@ -71,6 +72,7 @@ class _Mark(bytes):
     """A fingerprint. It keeps the objects that it counts by identity, so that no other gets their IDs."""
 
     held: list[Any]
+    plain: bytes | None = None  # the whole of a small value of built-in types, which is far quicker to compare
 
 
 class _Pickler(pickle.Pickler):
@@ -109,15 +111,27 @@ def of(value: Any, limit: float = SMALL, libraries: bool = True, sampled: bool =
     """
     file = _Digest(limit)
     pickler = _Pickler(file, libraries, sampled)
+    kind = type(value)
     try:
-        if issubclass(type(value), type):
+        if issubclass(kind, type):
             value = {name: item for name, item in vars(value).items() if _is_assignable(name, item)}
         pickler.dump(value)
     except Exception:
         return None
     mark = _Mark(file.hash.digest())
     mark.held = pickler.held
+    if kind in (dict, list, set) and limit == SMALL and not sampled and not mark.held:
+        with contextlib.suppress(ValueError):
+            mark.plain = marshal.dumps(value, 2)
     return mark
+
+
+def is_same(value: Any, mark: bytes | None) -> bool:
+    """Reports whether a value is quickly seen to have a fingerprint still. False proves nothing."""
+    try:
+        return (plain := getattr(mark, "plain", None)) is not None and marshal.dumps(value, 2) == plain
+    except ValueError:
+        return False
 
 
 def _is_assignable(name: str, attribute: Any) -> bool:

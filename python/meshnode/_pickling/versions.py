@@ -73,6 +73,7 @@ class _Tracker:
         self._views: list[Any] = []  # of their namespaces
         self._values: list[Any] = []  # of the views, as last seen
         self._sent: dict[tuple[str, str], _Sent] = {}
+        self._watched: list[tuple[Any, bytes]] = []  # those that can change in place, with their last fingerprints
         self._pace = fingerprints.Pace()
 
     def current(self) -> Version:
@@ -88,6 +89,10 @@ class _Tracker:
                 if state != self._changes[1:]:
                     self._changes = Changes(next(self._numbers), *state)
             return Version(next(self._numbers), *self._bindings(), self._changes)
+
+    def _is_any_changed(self) -> bool:
+        with self._pace.searching():
+            return any(not fingerprints.is_same(v, mark) and origins.mark(v) != mark for v, mark in self._watched)
 
     def _sendable(self) -> dict[tuple[str, str], _Sent]:
         """Leaves out all that a module has set itself if a part cannot be sent. The rest may depend on that."""
@@ -138,11 +143,14 @@ class _Tracker:
                     origin.estimate()
         before, self._values = self._values, list(itertools.chain.from_iterable(self._views))
         rebound = len(before) != len(self._values) or any(map(operator.is_not, before, self._values))
-        if not (reloaded or rebound or self._pace.due()):
+        if not (reloaded or rebound or (self._watched and self._pace.due() and self._is_any_changed())):
             return False
         with self._pace.searching():
             changed = {(o.module.__name__, name): value for o in present for name, value in o.changed()}
             earlier, marks = self._sent, {key: origins.mark(value) for key, value in changed.items()}
+        watched = {(o.module.__name__, name): (o.values[name], mark) for o in present for name, mark in o.marks.items()}
+        watched.update((key, (changed[key], mark)) for key, mark in marks.items() if mark is not None)
+        self._watched = [found for key, found in watched.items() if key not in changed or marks[key] is not None]
         self._sent = {}
         for key, value in changed.items():
             same = key in earlier and earlier[key].value is value and earlier[key].mark == marks[key]
