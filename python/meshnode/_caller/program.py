@@ -89,7 +89,7 @@ class Program:
             raise MeshError('a worker must not start workers while it creates a global: use if __name__ == "__main__"')
         self._settings = settings
         self._environment = {**thread_limits(settings.reserve.get("cores")), **settings.environment}
-        self._definitions = Definitions(settings.process, settings.reducer, apart=True)
+        self._definitions = Definitions(settings.process, settings.reducer, apart=True, secrets=settings.secrets)
         self._earlier: list[Definitions] = []
         self._initial = (
             self._definitions.pack((initializer, tuple(initargs))) if initializer else Packed(b"", [], False)
@@ -181,7 +181,9 @@ class Program:
     def refresh(self) -> None:
         """Makes later calls use the current values of the globals. No call may be in progress."""
         self._earlier = (self._earlier or [self._definitions])[:1]  # a new worker needs the initializer's
-        self._definitions = Definitions(reducer=self._settings.reducer, replace=True, apart=True)
+        self._definitions = Definitions(
+            reducer=self._settings.reducer, replace=True, apart=True, secrets=self._settings.secrets
+        )
 
     def call(self, session: Session, packed: Packed, done: Done, kind: Hashable = None) -> None:
         """Sends a call. The session's thread passes its result to done.

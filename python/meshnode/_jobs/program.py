@@ -84,7 +84,7 @@ def ship(
     from .._system.output import report
     from . import archives, imports
 
-    definitions = Definitions()
+    definitions = Definitions(secrets=secrets)
     packed = definitions.pack(value)
     if packed.held or packed.here or definitions.held:
         raise TypeError("a job outlives this program, so it cannot use its queues, pipes, locks or shared memory")

@@ -26,7 +26,7 @@ import threading
 import time
 import types
 import weakref
-from collections.abc import Iterable, Sequence
+from collections.abc import Container, Iterable, Sequence
 from typing import Any, NamedTuple
 
 from .._system.output import report_once
@@ -94,14 +94,21 @@ class Definitions:
 
     single_use says that there is only one worker. With replace, all globals replace the versions
     that the workers received from an earlier instance. With apart, the large parts of values and
-    globals become blobs, which the workers fetch from this process.
+    globals become blobs, which the workers fetch from this process. secrets names the variables that the
+    workers get from their node, and never from the program.
     """
 
     def __init__(
-        self, single_use: bool = False, reducer: Reducer = None, replace: bool = False, apart: bool = False
+        self,
+        single_use: bool = False,
+        reducer: Reducer = None,
+        replace: bool = False,
+        apart: bool = False,
+        secrets: Container[str] = (),
     ) -> None:
         self._snapshots = Snapshots(single_use, reducer, store.add if apart else None)
         self._replace = replace
+        self._secrets = secrets
         self._lock = threading.RLock()
         self._entries: dict[str, _Entry] = {}
         self._defining: set[str] = set()
@@ -195,7 +202,8 @@ class Definitions:
                     found = self._collect(version.main(), [*uses, *version.changes.uses], dynamic)
                 finally:
                     self._follows = False
-                found.bundle = found.bundle._replace(changes=version.changes)
+                variables = {k: v for k, v in version.changes.variables.items() if k not in self._secrets}
+                found.bundle = found.bundle._replace(changes=version.changes._replace(variables=variables))
                 self._cache[uses, dynamic] = self._bundles[found.number] = found
                 self._drop_unused()
             return self._cache[uses, dynamic]

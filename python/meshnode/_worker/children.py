@@ -6,6 +6,7 @@ import _thread
 import contextlib
 import importlib.util
 import os
+import signal
 import sys
 
 from .._packages.environments import Environment, write
@@ -23,8 +24,11 @@ def serve(environment: Environment) -> None:
     os.makedirs(answers := os.path.join(prefix, "answers"), exist_ok=True)
     with contextlib.suppress(FileExistsError):
         os.mkfifo(os.path.join(prefix, "requests"))
-    # Unlike those of threading, this thread is hidden from tasks that count or join them.
+    # Unlike those of threading, this thread is hidden from tasks that count or join them. It inherits the mask,
+    # because a signal that it received would not wake a task that sleeps.
+    mask = signal.pthread_sigmask(signal.SIG_BLOCK, signal.valid_signals())
     _thread.start_new_thread(_answer, (os.open(os.path.join(prefix, "requests"), os.O_RDWR), answers))
+    signal.pthread_sigmask(signal.SIG_SETMASK, mask)
     machine.replaced_executable, sys.executable = sys.executable, os.path.join(environment.scripts, "python")
     os.environ["PATH"] = os.pathsep.join([environment.scripts, *os.get_exec_path()])
 

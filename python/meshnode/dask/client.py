@@ -67,7 +67,7 @@ class _Client:
     def _compute(
         self, graph: dict[Key, Any], keys: list[Key], persist: bool, hooks: Callbacks, chosen: options.Options
     ) -> dict[Key, Any]:
-        generation = Generation()
+        generation = Generation(chosen.settings.secrets)
         plan = Plan(graph, keys, generation)
         fetchers = {} if persist else {key: plan.fetcher(key) for key in keys}
         partitions = self._partitions(plan, keys) if persist else {}

@@ -36,10 +36,11 @@ _generation_numbers = itertools.count(1)
 class Generation:
     """The program's globals as one computation saw them. Persisted results keep theirs for recomputation."""
 
-    def __init__(self) -> None:
+    def __init__(self, secrets: tuple[str, ...]) -> None:
         self.number = next(_generation_numbers)
         self.found: list[Any] = []  # the filesystems and files that pickling has met, until the caller clears it
-        self.definitions = Definitions(reducer=functools.partial(_reduce, self.found, {}), replace=True, apart=True)
+        reducer = functools.partial(_reduce, self.found, {})
+        self.definitions = Definitions(reducer=reducer, replace=True, apart=True, secrets=secrets)
         self.version: versions.Version | None = versions.current()
         self.reruns = Reruns()
         self.files: set[named_files.Named] = set()  # that its tasks and globals name
