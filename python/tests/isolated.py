@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import subprocess
+import tempfile
 import textwrap
 import unittest
 from pathlib import Path
@@ -59,3 +61,25 @@ class ProgramTest(unittest.TestCase):
         )
         self.assertEqual(done.returncode, 0, done.stderr)
         return done.stdout.splitlines(), done.stderr.splitlines()
+
+
+@unittest.skipUnless(machines.BINARY, "MESHNODE_BIN is not set")
+class MeshTest(ProgramTest):
+    """Runs one mesh for all its tests. Each has its own environment and project on the laptop."""
+
+    root: Path
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        stack = contextlib.ExitStack()
+        cls.addClassCleanup(stack.close)
+        cls.root = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        cls.node_folder = str(stack.enter_context(machines.mesh(cls.root)) / ".meshnode")
+
+    def setUp(self) -> None:
+        self.create_caller(Path(tempfile.mkdtemp(dir=self.root / "laptop")))
+        self.project = self.home / "project"
+        self.project.mkdir()
+
+    def command(self, *args: str) -> subprocess.CompletedProcess[str]:
+        return subprocess.run([machines.BINARY, "--dir", self.node_folder, *args], capture_output=True, text=True)

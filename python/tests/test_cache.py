@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import itertools
 import os
 import subprocess
@@ -15,10 +14,9 @@ from pathlib import Path
 from typing import Any
 
 import fsspec
-import machines
 import numpy
 from fake_packages import install
-from isolated import ProgramTest
+from isolated import MeshTest
 
 import meshnode
 from meshnode import caching
@@ -247,23 +245,12 @@ print(f"{stale} stale, {twice} computed twice")
 """
 
 
-@unittest.skipUnless(machines.BINARY, "MESHNODE_BIN is not set")
-class TestMesh(ProgramTest):
-    laptop: Path
-
-    @classmethod
-    def setUpClass(cls) -> None:
-        stack = contextlib.ExitStack()
-        cls.addClassCleanup(stack.close)
-        cls.laptop = stack.enter_context(machines.mesh(Path(stack.enter_context(tempfile.TemporaryDirectory()))))
-
+class TestMesh(MeshTest):
     def setUp(self) -> None:
-        self.create_caller(Path(tempfile.mkdtemp(dir=self.laptop)))
-        self.node_folder = str(self.laptop / ".meshnode")
+        super().setUp()
         install(self.caller, "lib")
-        (self.home / "project").mkdir()
-        (self.home / "project" / "own.py").write_text("EXTRA = 5")
-        (self.home / "project" / "input").write_text(self.id())
+        (self.project / "own.py").write_text("EXTRA = 5")
+        (self.project / "input").write_text(self.id())
 
     def test_programs_workers_and_jobs_share_results(self) -> None:
         output, errors = self.run_program(
@@ -290,7 +277,7 @@ class TestMesh(ProgramTest):
         results = [run()]
         install(self.caller, "unrelated")
         self.assertEqual(run(), results[0])
-        for path in (self.caller / "lib" / "__init__.py", self.home / "project" / "input"):
+        for path in (self.caller / "lib" / "__init__.py", self.project / "input"):
             path.write_text(path.read_text() + "# edited")
             results.append(run())
         self.assertEqual(len(set(results)), 3)

@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-import contextlib
 import json
 import os
 import subprocess
-import tempfile
 import unittest
 from pathlib import Path
 from typing import Any
@@ -14,31 +12,20 @@ from typing import Any
 import joblib
 import machines
 from fake_packages import install
-from isolated import ProgramTest
+from isolated import MeshTest
 
 import meshnode
 
 
-@unittest.skipUnless(machines.BINARY, "MESHNODE_BIN is not set")
 @unittest.skipUnless(machines.unshare(), "workers use files in place unless mount namespaces isolate them")
-class TestFiles(ProgramTest):
-    laptop: Path
-
-    @classmethod
-    def setUpClass(cls) -> None:
-        stack = contextlib.ExitStack()
-        cls.addClassCleanup(stack.close)
-        cls.laptop = stack.enter_context(machines.mesh(Path(stack.enter_context(tempfile.TemporaryDirectory()))))
-
+class TestFiles(MeshTest):
     def setUp(self) -> None:
-        self.create_caller(Path(tempfile.mkdtemp(dir=self.laptop)))
-        self.node_folder = str(self.laptop / ".meshnode")
-        project = self.home / "project"
-        (project / "data" / "empty").mkdir(parents=True)
-        (project / "data" / "cycle").symlink_to(".")
-        (project / "data" / ".hidden").write_text("text")
-        (project / "data" / "blank").touch()
-        (project / "config.txt").write_text("one")
+        super().setUp()
+        (self.project / "data" / "empty").mkdir(parents=True)
+        (self.project / "data" / "cycle").symlink_to(".")
+        (self.project / "data" / ".hidden").write_text("text")
+        (self.project / "data" / "blank").touch()
+        (self.project / "config.txt").write_text("one")
 
     def test_files_arrive_once_and_changes_are_sent(self) -> None:
         program = """
@@ -52,7 +39,7 @@ class TestFiles(ProgramTest):
         output, errors = self.run_program(program)
         self.assertEqual((output, len(errors)), (expected, 1), errors)
         self.assertEqual(self.run_program(program), (expected, []))
-        (self.home / "project" / "config.txt").write_text("two")
+        (self.project / "config.txt").write_text("two")
         output, errors = self.run_program(program)
         self.assertEqual(output, [expected[0].replace("one", "two")])
         self.assertIn("sending config.txt", errors[0])
@@ -222,19 +209,19 @@ class TestFiles(ProgramTest):
         self.assertEqual([line.partition("are lost: ")[2].split()[0] for line in warnings], ["../common/a.csv."] * 2)
 
     def test_a_change_moves_only_its_file(self) -> None:
-        (self.home / "project" / "data" / "large").write_bytes(os.urandom(SIZE := 8 << 20))
+        (self.project / "data" / "large").write_bytes(os.urandom(SIZE := 8 << 20))
         program = "run(os.path.getsize, 'data/large', files=['data'], nodes=['box1'])"
-        command = [machines.BINARY, "--dir", str(self.laptop.parent / "box1" / ".meshnode"), "status", "--json"]
+        command = [machines.BINARY, "--dir", str(self.root / "box1" / ".meshnode"), "status", "--json"]
         stored = []
         for text in "abc":
             stored.append(json.loads(subprocess.check_output(command))["bytes"])
-            (self.home / "project" / "data" / "small").write_text(text)
+            (self.project / "data" / "small").write_text(text)
             self.assertEqual(self.run_program(program)[0], [str(SIZE)])
         self.assertEqual([(after - before) // SIZE for before, after in zip(stored, stored[1:])], [1, 0], stored)
 
     def test_worker_whose_node_serves_no_socket(self) -> None:
         subprocess.run([machines.BINARY, "--dir", self.node_folder, "put", __file__, "/relayed"], check=True)
-        socket = self.laptop.parent / "box2" / ".meshnode" / "meshnode.sock"
+        socket = self.root / "box2" / ".meshnode" / "meshnode.sock"
         self.addCleanup(socket.rename(socket.with_suffix("")).rename, socket)
         output, _ = self.run_program("""
             def look(_):
@@ -256,7 +243,7 @@ class TestFiles(ProgramTest):
         self.assertEqual(output, ["FileNotFoundError"] * 2 + ["ValueError"] * 2)
 
     def test_inputs_of_one_size_are_told_apart(self) -> None:
-        (self.home / "project" / "best.txt").write_text("two")
+        (self.project / "best.txt").write_text("two")
         output, _ = self.run_program("""
             import filecmp, shutil
             def promote(_):
@@ -269,7 +256,7 @@ class TestFiles(ProgramTest):
 
     def test_names_of_added_files(self) -> None:
         for name in ("a,b", "data/config.txt"):
-            (self.home / "project" / name).touch()
+            (self.project / name).touch()
         output, _ = self.run_program("""
             from meshnode.spark import SparkContext, SparkFiles
             with SparkContext() as sc:
@@ -293,9 +280,9 @@ class TestFiles(ProgramTest):
         self.assertEqual(output, ["{'one'} True"])
 
     def test_paths_that_were_not_sent_are_reported(self) -> None:
-        (self.home / "project" / "own.py").touch()
-        (self.home / "project" / "out").mkdir()
-        (self.home / "project" / "other.txt").touch()
+        (self.project / "own.py").touch()
+        (self.project / "out").mkdir()
+        (self.project / "other.txt").touch()
         output, errors = self.run_program("""
             import glob, pathlib
             here = pathlib.Path(__file__).resolve().parent

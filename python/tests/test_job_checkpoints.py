@@ -5,7 +5,7 @@ from __future__ import annotations
 import unittest
 
 import machines
-from test_jobs import MeshTest
+from isolated import MeshTest
 
 import meshnode
 

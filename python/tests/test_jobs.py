@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-import contextlib
 import json
 import os
 import signal
 import socket
 import struct
-import subprocess
 import sys
 import tempfile
 import unittest
@@ -16,30 +14,11 @@ from pathlib import Path
 
 import machines
 from fake_packages import install
-from isolated import ProgramTest
+from isolated import MeshTest
 
 from meshnode._client.connection import Connection
 
 FOREIGN = "cp{0}{1}-cp{0}{1}-manylinux_2_17_nosucharch".format(*sys.version_info)
-
-
-@unittest.skipUnless(machines.BINARY, "MESHNODE_BIN is not set")
-class MeshTest(ProgramTest):
-    root: Path
-
-    @classmethod
-    def setUpClass(cls) -> None:
-        stack = contextlib.ExitStack()
-        cls.addClassCleanup(stack.close)
-        cls.root = Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        cls.node_folder = str(stack.enter_context(machines.mesh(cls.root)) / ".meshnode")
-
-    def setUp(self) -> None:
-        self.create_caller(Path(tempfile.mkdtemp(dir=self.root / "laptop")))
-        (self.home / "project").mkdir()
-
-    def command(self, *args: str) -> subprocess.CompletedProcess[str]:
-        return subprocess.run([machines.BINARY, "--dir", self.node_folder, *args], capture_output=True, text=True)
 
 
 class TestJobs(MeshTest):
@@ -135,8 +114,8 @@ class TestJobs(MeshTest):
         install(self.caller, "lazy", "2", requires=["base"])
         install(self.caller, "base", "3")
         install(self.caller, "dynamic", "4")
-        (self.home / "project" / "own.py").write_text("def load():\n    import lazy\n    return lazy.version\n")
-        (self.home / "project" / "in.txt").write_text("text")
+        (self.project / "own.py").write_text("def load():\n    import lazy\n    return lazy.version\n")
+        (self.project / "in.txt").write_text("text")
         source = """
             def work(name):
                 import own
@@ -152,7 +131,7 @@ class TestJobs(MeshTest):
         self.assertEqual(output[0], "('2', '3', '3')")
         self.assertRegex(output[1], r"No module named 'dynamic' on box\d: .*pass packages=\['dynamic'\]")
         self.assertIn("sending lazy 2 to the mesh", errors[0])
-        self.assertEqual((self.home / "project" / "out" / "base").read_text(), "text")
+        self.assertEqual((self.project / "out" / "base").read_text(), "text")
 
         output, errors = self.run_program(source.format(["dynamic"]))
         self.assertEqual(output[1], "('2', '4', '4')")
@@ -238,7 +217,7 @@ class TestJobs(MeshTest):
 
     def test_items_that_fill_the_mesh_can_use_pools(self) -> None:
         install(self.caller, "factor", "2")
-        (self.home / "project" / "scale.py").write_text("import factor\nby = int(factor.version)")
+        (self.project / "scale.py").write_text("import factor\nby = int(factor.version)")
         output, _ = self.run_program(f"""
             import time
 
@@ -258,7 +237,7 @@ class TestJobs(MeshTest):
         self.assertEqual(output, ["[[0, 10], [2, 10]]"])
 
     def test_files_that_cannot_come_back_are_named(self) -> None:
-        (self.home / "project" / "own.py").write_text("")
+        (self.project / "own.py").write_text("")
         _, errors = self.run_program("""
             def work(_):
                 import own

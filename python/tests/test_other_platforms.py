@@ -2,17 +2,14 @@
 
 from __future__ import annotations
 
-import contextlib
 import json
 import sys
-import tempfile
 import unittest
 from pathlib import Path
 
-import machines
 import uv
 from fake_packages import build_wheel, install
-from isolated import ProgramTest
+from isolated import MeshTest
 
 from meshnode._packages import wheel_tags
 
@@ -20,29 +17,20 @@ FOREIGN = "cp{0}{1}-cp{0}{1}-macosx_11_0_nosucharch".format(*sys.version_info)
 NATIVE = f"cp39-abi3-manylinux_2_17_{wheel_tags.current().arch}"
 
 
-@unittest.skipUnless(machines.BINARY and wheel_tags.current().system == "glibc", "it needs MESHNODE_BIN and glibc")
-class TestOtherPlatforms(ProgramTest):
-    laptop: Path
-
-    @classmethod
-    def setUpClass(cls) -> None:
-        stack = contextlib.ExitStack()
-        cls.addClassCleanup(stack.close)
-        cls.laptop = stack.enter_context(machines.mesh(Path(stack.enter_context(tempfile.TemporaryDirectory()))))
-
+@unittest.skipUnless(wheel_tags.current().system == "glibc", "it needs glibc")
+class TestOtherPlatforms(MeshTest):
     def setUp(self) -> None:
-        self.create_caller(Path(tempfile.mkdtemp(dir=self.laptop)))
-        self.node_folder = str(self.laptop / ".meshnode")
+        super().setUp()
         install(self.caller, "core", "2.0", tag=FOREIGN, requires=["shared"])
         install(self.caller, "shared", "1.0")
 
     def install_uv(self) -> Path:
         """Gives the program a uv without an index, and returns the directory in which it finds wheels."""
         (self.caller / "uv.py").write_text(f"def find_uv_bin(): return {uv.find_uv_bin()!r}")
-        wheels = self.home / "project" / "wheels"
+        wheels = self.project / "wheels"
         wheels.mkdir(parents=True)
         settings = f"offline = true\nno-index = true\nfind-links = [{json.dumps(str(wheels))}]\n"
-        (self.home / "project" / "uv.toml").write_text(settings)
+        (self.project / "uv.toml").write_text(settings)
         return wheels
 
     def test_uv_supplies_the_same_version(self) -> None:

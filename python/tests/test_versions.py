@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import json
 import os
 import sys
@@ -11,9 +10,8 @@ import unittest
 from pathlib import Path
 from unittest import mock
 
-import machines
 from fake_packages import install
-from isolated import ProgramTest
+from isolated import MeshTest
 
 from meshnode._files import filesets
 from meshnode._files.package_cache import Cache, Label
@@ -42,21 +40,10 @@ def query():
 """
 
 
-@unittest.skipUnless(machines.BINARY, "MESHNODE_BIN is not set")
-class MeshTest(ProgramTest):
-    laptop: Path
-
-    @classmethod
-    def setUpClass(cls) -> None:
-        stack = contextlib.ExitStack()
-        cls.addClassCleanup(stack.close)
-        cls.laptop = stack.enter_context(machines.mesh(Path(stack.enter_context(tempfile.TemporaryDirectory()))))
-
+class KnobsTest(MeshTest):
     def setUp(self) -> None:
-        self.create_caller(Path(tempfile.mkdtemp(dir=self.laptop)))
-        self.node_folder = str(self.laptop / ".meshnode")
-        (self.home / "project").mkdir()
-        (self.home / "project" / "knobs.py").write_text(KNOBS)
+        super().setUp()
+        (self.project / "knobs.py").write_text(KNOBS)
 
     def expect(self, source: str, output: list[str], *warnings: str) -> None:
         got, errors = self.run_program(source)
@@ -67,7 +54,7 @@ class MeshTest(ProgramTest):
             self.assertRegex(line, pattern)
 
 
-class TestVersions(MeshTest):
+class TestVersions(KnobsTest):
     def test_each_change_reaches_an_open_executor(self) -> None:
         self.expect(
             """
@@ -139,8 +126,8 @@ class TestVersions(MeshTest):
         )
 
     def test_a_module_sets_itself_up_in_each_worker(self) -> None:
-        (self.home / "project" / "lazy.py").write_text(LAZY)
-        (self.home / "project" / "late.py").write_text("import knobs; knobs.REGISTRY.append('late')")
+        (self.project / "lazy.py").write_text(LAZY)
+        (self.project / "late.py").write_text("import knobs; knobs.REGISTRY.append('late')")
         self.expect(
             """
             import knobs, lazy
@@ -241,7 +228,7 @@ class TestVersions(MeshTest):
         )
 
 
-class TestSpark(MeshTest):
+class TestSpark(KnobsTest):
     def test_actions_agree_and_compute_little(self) -> None:
         self.expect(
             """
@@ -266,7 +253,7 @@ class TestSpark(MeshTest):
         )
 
 
-class TestEnvironment(MeshTest):
+class TestEnvironment(KnobsTest):
     def test_subprocesses_import_what_the_worker_could(self) -> None:
         install(self.caller, "lib", "3.0", metadata={"entry_points.txt": "[console_scripts]\ntool = builtins:print\n"})
         self.expect(
