@@ -29,6 +29,14 @@ def view():
     return RATE, OPTIONS, Config.size, scale(1), REGISTRY, os.path.isdir(HERE)
 """
 
+STATE = """
+import array
+LARGE, OWN = list(range(100_000)), list(range(100_000))
+ZEROS, BOTH = array.array("b", bytes(10)), {"zeros": array.array("b", bytes(10))}
+def start():
+    OWN[-1] = -1
+"""
+
 LAZY = """
 import sqlite3
 READY, _db = False, None
@@ -123,6 +131,36 @@ class TestVersions(KnobsTest):
                 print(*pool.apply(view))
             """,
             ["worker worker worker worker 1", "worker worker worker worker program"],
+        )
+
+    def test_imported_objects_that_versions_do_not_watch(self) -> None:
+        (self.project / "state.py").write_text(STATE)
+        self.expect(
+            """
+            from state import BOTH, LARGE, OWN, ZEROS
+            import state
+            def view():
+                return len(LARGE), ZEROS[5], BOTH["zeros"][0], len(BOTH), OWN[-1], state.ZEROS is ZEROS
+            LARGE.append(0)
+            ZEROS[5] = 1
+            with meshnode.Pool(1, state.start) as pool:
+                print(*pool.apply(view))
+                for step in "BOTH[1] = 1", "BOTH['zeros'][0] = ZEROS[5] = OWN[0] = 2", "del BOTH[1]", "BOTH[2] = 2":
+                    exec(step)
+                    print(*pool.apply(view))
+            """,
+            [f"100001 {changed} -1 True" for changed in ("1 0 1", "1 0 2", "2 2 2", "2 2 1", "2 2 2")],
+        )
+
+    def test_a_change_follows_one_that_was_undone(self) -> None:
+        self.expect(
+            """
+            import knobs
+            with meshnode.Pool(1) as pool:
+                for knobs.OPTIONS["depth"] in 2, 1, 3:
+                    print(pool.apply(knobs.view)[1]["depth"])
+            """,
+            ["2", "1", "3"],
         )
 
     def test_a_module_sets_itself_up_in_each_worker(self) -> None:

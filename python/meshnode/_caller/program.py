@@ -19,7 +19,7 @@ from .._client.session import Options, Session
 from .._files import project_files, transfer
 from .._files.workspaces import Workspaces
 from .._packages import modules, package_source
-from .._pickling import imported, large_results, origins, unpickling, values, versions
+from .._pickling import large_results, origins, unpickling, values, versions
 from .._pickling.blob_store import store
 from .._pickling.definitions import Definitions, Packed
 from .._sync import shares
@@ -101,7 +101,6 @@ class Program:
         self._supplier = Supplier(self._packages, self._sender.offer)
         self._files = project_files.Source(settings.files)
         self._workspaces = Workspaces(self._files)
-        self._imported = imported.names_by_module()
         self._grouper = Grouper()
         self._relays: dict[Link, dict[int, Relay]] = {}
         self._changed = threading.Condition()
@@ -272,7 +271,6 @@ class Program:
             title=f"{self._settings.title}-{':'.join(map(str, number))}",
             parent=(current.name, os.getpid()),
             modules=self._own,
-            imported=self._imported,
             main=modules.describe_main(),
             argv=sys.argv,
             log_level=logger and logger.getEffectiveLevel(),

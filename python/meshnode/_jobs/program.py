@@ -55,7 +55,6 @@ class _Setup(NamedTuple):
     environment: Environment
     modules: list[str]
     left_out: dict[str, str]
-    imported: dict[str, list[str]]
     main: dict[str, Any]
     argv: list[str]
 
@@ -110,10 +109,9 @@ def ship(
     for origin in list(origins.known.values()):
         if (edited := origins.sources[origin.digest]) not in shipped:  # its file has been edited
             answers["module_source", origin.digest] = edited
-    shared = imported.names_by_module()
     captured = environment.capture(names, files, checkpoint)
     own = list(selection.modules)
-    answers["setup", None] = _Setup(packed.data, captured, own, left_out, shared, modules.describe_main(), sys.argv)
+    answers["setup", None] = _Setup(packed.data, captured, own, left_out, modules.describe_main(), sys.argv)
 
     paths = [os.path.join(os.path.abspath(folder), name) for name in (ANSWERS, "worker.pyz")]
     _write(paths[0], answers)
@@ -175,7 +173,7 @@ class Loaded:
         setup = self._setup
         unpickling.replace_main(self._ask, setup.main, setup.argv)
         self._explain = self._provider.install(self._home).explain
-        sys.meta_path.insert(0, finder := importer.Finder(setup.modules, self._mirror, setup.imported))
+        sys.meta_path.insert(0, finder := importer.Finder(setup.modules, self._mirror))
         unpickling.received.follow = finder.follow
         importer.offer_filesystem()
         modules.inherited = setup.modules, []

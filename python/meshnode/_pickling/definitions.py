@@ -273,7 +273,8 @@ class Definitions:
         order = sorted((name for name in main if name in found), key=lambda name: not _is_code(main[name]))
         taken = self._snapshots.taken
         small = {n: data for n in reached if isinstance(data := taken[n].data, bytes) and len(data) <= INLINE}
-        bundle = Bundle([found[name].definition for name in order], frozenset(found) - required, small)
+        homes = frozenset(self._snapshots.homes.values())
+        bundle = Bundle([found[name].definition for name in order], frozenset(found) - required, small, homes)
         return _Prepared(bundle, here, reached)
 
     def _reach(

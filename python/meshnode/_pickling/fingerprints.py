@@ -6,6 +6,7 @@ import contextlib
 import hashlib
 import io
 import marshal
+import math
 import pickle
 import sys
 import time
@@ -124,6 +125,11 @@ def of(value: Any, limit: float = SMALL, libraries: bool = True, sampled: bool =
         with contextlib.suppress(ValueError):
             mark.plain = marshal.dumps(value, 2)
     return mark
+
+
+def whole(value: Any) -> bytes | None:
+    """Returns the fingerprint of a value of any size."""
+    return of(value, math.inf)
 
 
 def is_same(value: Any, mark: bytes | None) -> bool:

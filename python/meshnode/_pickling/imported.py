@@ -7,25 +7,18 @@ identical to the module's.
 
 from __future__ import annotations
 
-import importlib
-import math
-import pickle
 import sys
 import types
 from collections.abc import Iterator
 from typing import Any
 
 from .._packages.modules import is_own
-from . import fingerprints, unpickling
+from . import unpickling
 
 Home = tuple[str, str]  # a module and an attribute
 
 _IMMUTABLE = (type(None), int, float, complex, str, bytes, tuple, frozenset, range)
 _CODE = (type, types.FunctionType, types.BuiltinFunctionType, types.MethodType, types.ModuleType)
-
-# In a worker: the fingerprints of objects right after their module was imported.
-_baselines: dict[Home, bytes | None] = {}
-_adopted: dict[Home, bytes] = {}
 
 
 def reduce_method(method: Any) -> Any:
@@ -82,67 +75,11 @@ def from_own_modules() -> dict[int, Home]:
     return homes
 
 
-def names_by_module() -> dict[str, list[str]]:
-    """Returns the homes of from_own_modules as the names in each module."""
-    names: dict[str, list[str]] = {}
-    for module, name in from_own_modules().values():
-        names.setdefault(module, []).append(name)
-    return names
-
-
 def is_generator(obj: Any) -> bool:
     """Reports whether an object is a random number generator."""
     return any(
         base.__module__ == "_random" or base.__module__.startswith("numpy.random.") for base in type(obj).__mro__
     )
-
-
-def fingerprint(obj: Any) -> bytes | None:
-    return fingerprints.of(obj, math.inf)
-
-
-def record_baseline(module: types.ModuleType, names: list[str]) -> None:
-    """Records the state of a module's objects before any task can change them."""
-    for name in names:
-        _baselines[module.__name__, name] = fingerprint(vars(module).get(name))
-
-
-def adopt(home: Home, theirs: bytes | None, data: bytes) -> Any:
-    """Returns a module's object in a worker, with the changes that the program made to it.
-
-    theirs and data are the fingerprint and the pickle of the program's object. They are ignored
-    if the worker has already changed its own, for example in an initializer.
-    """
-    module = importlib.import_module(home[0])
-    current = vars(module).get(home[1])
-    if _adopted.get(home) == (theirs or data):
-        return current
-    _adopted[home] = theirs or data
-    ours = fingerprint(current)
-    if (ours is not None and ours == theirs) or ours != _baselines.get(home, ours):
-        return current
-    copy = pickle.loads(data)
-    if copy is not current and not overwrite(current, copy):
-        current = vars(module)[home[1]] = copy
-    _baselines[home] = fingerprint(current)
-    return current
-
-
-def overwrite(target: Any, source: Any) -> bool:
-    """Copies the state of source into target if their type allows it."""
-    if type(target) is not type(source):
-        return False
-    kind: Any = type(target)
-    plain = kind.__reduce__ is object.__reduce__ and not hasattr(kind, "__slots__") and hasattr(target, "__dict__")
-    if isinstance(target, list):
-        target[:] = source
-    elif isinstance(target, (dict, set)):
-        target.clear()
-        target.update(source)
-    elif not plain:
-        return type(target) is object
-    getattr(target, "__dict__", {}).update(getattr(source, "__dict__", {}))
-    return True
 
 
 def _is_stateless(obj: Any) -> bool:

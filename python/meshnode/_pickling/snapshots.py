@@ -125,7 +125,7 @@ class _SnapshotPacker(Packer):
         self._optional = optional
         self._undefined = undefined
         self._singletons: Callable[[type], dict[int, imported.Home]] = functools.cache(imported.singletons)
-        self._adoptions: dict[int, Call] = {}
+        self._references: dict[int, Call] = {}
         self.defined: set[int] = set()  # the functions and classes that this snapshot contains
         self.refers: set[int] = set()
         buffer_callback = file.buffer if isinstance(file, Writer) else None
@@ -142,9 +142,9 @@ class _SnapshotPacker(Packer):
             self.refers.add(number)
             return [number, index]
         if key in self._homes:
-            if key not in self._adoptions:
-                self._adoptions[key] = self._adoption(obj, self._homes[key])
-            return (self._adoptions[key],)
+            if key not in self._references:
+                self._references[key] = self._reference(obj, self._homes[key])
+            return (self._references[key],)
         return None
 
     def reducer_override(self, obj: Any) -> Any:
@@ -215,7 +215,7 @@ class _SnapshotPacker(Packer):
     def open_file(self, file: Any) -> Any:
         return NotImplemented  # cloudpickle sends the contents of a file that is open for reading
 
-    def _adoption(self, obj: Any, home: imported.Home) -> Call:
+    def _reference(self, obj: Any, home: imported.Home) -> Call:
         """Refers to an object of one of the program's modules, and includes its current state."""
         if type(obj) is object or imported.is_generator(obj):
             return Call(unpickling.in_module, *home)
@@ -230,4 +230,4 @@ class _SnapshotPacker(Packer):
         self.uses.update(packer.uses)
         self.held += packer.held
         self.here = self.here or packer.here
-        return Call(imported.adopt, home, imported.fingerprint(obj), file.getvalue())
+        return Call(unpickling.module_object, home, fingerprints.whole(obj), file.getvalue())

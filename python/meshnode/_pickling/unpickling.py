@@ -81,6 +81,7 @@ class Bundle(NamedTuple):
     definitions: list[Definition]
     optional: frozenset[str]  # names that the value may not need, so failing to load is no error
     snapshots: dict[int, bytes]  # the small ones; the worker requests the others
+    imported: frozenset[tuple[str, str]] = frozenset()  # the attributes of modules that are globals too
     changes: Changes | None = None  # set for a call, which makes the worker follow the program's version
     alive: frozenset[int] | None = None  # if set, the program has dropped all other snapshots
 
@@ -93,7 +94,10 @@ class Received:
         self.versions: dict[str, Definition] = {}
         self.faults: dict[str, str] = {}
         self.pinned: set[str] = set()  # the globals that the initializer has set
+        self.imported: frozenset[tuple[str, str]] = frozenset()  # of all bundles
+        # A worker sets these two; see changes.
         self.follow: Callable[[Changes], None] = lambda changes: None
+        self.update: Callable[..., None] = lambda *state: None
         self.replaying = False  # whether a recipe is running
         self._lock = threading.RLock()
         self._pending: dict[str, Definition] = {}
@@ -111,6 +115,7 @@ class Received:
         with self._lock:
             bundle: Bundle = self.ask(*request)
             self._data.update((n, data) for n, data in bundle.snapshots.items() if n not in self._loaded)
+            self.imported |= bundle.imported
             main = vars(sys.modules[MAIN])
             for d in bundle.definitions:
                 follows = d.replaces or (bundle.changes is not None and d.name not in self.pinned)
@@ -354,6 +359,13 @@ def same(value: Any) -> Any:
 
 def in_module(module: str, name: str) -> Any:
     return getattr(importlib.import_module(module), name)
+
+
+def module_object(home: tuple[str, str], mark: bytes | None, data: bytes) -> Any:
+    """Returns an object of one of the program's modules, given the fingerprint and the pickle of the program's."""
+    module = importlib.import_module(home[0])
+    received.update(home, mark, data)
+    return vars(module).get(home[1])
 
 
 def mapped(task: Any) -> list[Any]:

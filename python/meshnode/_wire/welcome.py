@@ -27,7 +27,6 @@ class Welcome(NamedTuple):
     title: str  # its name as a multiprocessing process
     parent: tuple[str, int]  # the program's name and process ID
     modules: tuple[list[str], list[str]]
-    imported: dict[str, list[str]]
     main: dict[str, Any]
     argv: list[str]
     log_level: int | None

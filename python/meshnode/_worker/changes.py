@@ -12,13 +12,21 @@ import pickle
 import sys
 import types
 from collections.abc import Hashable, Iterator
-from typing import Any
+from typing import Any, Callable, NamedTuple
 
-from .._pickling import fingerprints, imported, origins
+from .._pickling import fingerprints, origins
 from .._pickling.unpickling import MAIN, Attribute, Changes, received
 from .._system.output import report_once
 
 _Key = tuple[str, str]  # a module and an attribute
+
+
+class _Given(NamedTuple):
+    """An attribute as an import or the program left it."""
+
+    value: Any
+    mark: bytes | None
+    marker: Callable[[Any], bytes | None] = origins.mark
 
 
 class Follower:
@@ -29,7 +37,8 @@ class Follower:
         self._pinned: set[Hashable] = set()
         self._variables: dict[str, str | None] = {}  # the values that changes have replaced
         self._applied: dict[_Key, tuple[Attribute, Any]] = {}  # each with the value that it has replaced
-        self._given: dict[_Key, tuple[Any, bytes | None]] = {}  # as an import or the program left each attribute
+        self._given: dict[_Key, _Given] = {}
+        self._updated: dict[_Key, bytes] = {}  # identifies the last state that update received
         self._depth = 0  # of imports
 
     def apply(self, changes: Changes) -> None:
@@ -52,6 +61,16 @@ class Follower:
                     self._given = {key: found for key, found in self._given.items() if key[0] != name}
                     _reload(sys.modules[name], source.in_place)
 
+    def update(self, key: _Key, mark: bytes | None, data: bytes) -> None:
+        """Takes on the state of an attribute that is a global too, unless this worker has changed its own.
+
+        Versions watch only small values of plain types. This state comes with the global, and can be any.
+        """
+        if self._updated.get(key) != (mark or data):
+            self._updated[key] = mark or data
+            if (mark is None or mark != fingerprints.whole(_get(key))) and not self._has_changed(key):
+                self._give(key, pickle.loads(data), True)
+
     @contextlib.contextmanager
     def importing(self, name: str = "") -> Iterator[None]:
         """Sets the changed attributes after the outermost import, since programs change them after their imports."""
@@ -61,9 +80,12 @@ class Follower:
         try:
             yield
             if self._depth == 1:
-                for module, origin in list(origins.known.items()) if name else ():
-                    for attribute, value in origin.changed():
-                        self._given.setdefault((module, attribute), (value, origins.mark(value)))
+                known = origins.known.copy()
+                left = {(m, attribute) for m in known if name for attribute, _ in known[m].changed()}
+                unmarked = received.imported - self._given.keys()
+                left.update(key for key in unmarked if key[0] in known and not self._has_changed(key))
+                for key in left - self._given.keys():
+                    self._remember(key)
                 # The program's value already has what an import adds to a registry.
                 self._set_attributes({key for key, mark in marks.items() if origins.mark(_get(key)) != mark})
         finally:
@@ -84,7 +106,7 @@ class Follower:
         wanted = self.changes.attributes
         for key in self._applied.keys() - wanted.keys() - self._pinned:
             attribute, original = self._applied.pop(key)
-            _set(key, original, attribute.in_place)
+            self._give(key, original, attribute.in_place)
         while waiting := [k for k in wanted if k[0] in origins.known and (k in again or self._is_outdated(k))]:
             for key in waiting:  # unpickling may import further modules
                 self._load(key, wanted[key], key not in again and wanted[key].yields and self._has_changed(key))
@@ -92,9 +114,22 @@ class Follower:
 
     def _has_changed(self, key: _Key) -> bool:
         """Reports whether a task has changed an attribute."""
-        origin, value = origins.known[key[0]], _get(key)
-        given, mark = self._given.get(key) or (origin.values.get(key[1], origins.ABSENT), origin.marks.get(key[1]))
-        return value is not given or origins.mark(value) != mark
+        given, origin = self._given.get(key), origins.known.get(key[0])
+        if given is None and origin is not None:
+            given = _Given(origin.values.get(key[1], origins.ABSENT), origin.marks.get(key[1]))
+        return given is not None and (_get(key) is not given.value or given.marker(given.value) != given.mark)
+
+    def _give(self, key: _Key, value: Any, in_place: bool) -> None:
+        if value is origins.ABSENT:
+            with contextlib.suppress(AttributeError):
+                delattr(*_owner(key))
+        elif not (in_place and _overwrite(_get(key), value)):
+            setattr(*_owner(key), value)
+        self._remember(key)
+
+    def _remember(self, key: _Key) -> None:
+        marker = fingerprints.whole if key in received.imported else origins.mark
+        self._given[key] = _Given(_get(key), marker(_get(key)), marker)
 
     def _is_outdated(self, key: _Key) -> bool:
         return key not in self._applied or self._applied[key][0] != self.changes.attributes[key]
@@ -107,8 +142,7 @@ class Follower:
         self._applied[key] = attribute, original
         try:
             if not kept and key not in self._pinned:
-                _set(key, pickle.loads(attribute.data) if attribute.data else origins.ABSENT, attribute.in_place)
-                self._given[key] = _get(key), origins.mark(_get(key))
+                self._give(key, pickle.loads(attribute.data) if attribute.data else origins.ABSENT, attribute.in_place)
         except Exception as e:
             report_once(key, f"warning: a worker cannot take on the program's change to {'.'.join(key)}: {e!r}")
 
@@ -151,12 +185,21 @@ def _get(key: _Key) -> Any:
     return getattr(owner, "__dict__", {}).get(name, origins.ABSENT)
 
 
-def _set(key: _Key, value: Any, in_place: bool) -> None:
-    if value is origins.ABSENT:
-        with contextlib.suppress(AttributeError):
-            delattr(*_owner(key))
-    elif not (in_place and imported.overwrite(_get(key), value)):
-        setattr(*_owner(key), value)
+def _overwrite(target: Any, source: Any) -> bool:
+    """Copies the state of source into target if their type allows it."""
+    if target is source or type(target) is not type(source):
+        return target is source
+    kind: Any = type(target)
+    plain = kind.__reduce__ is object.__reduce__ and not hasattr(kind, "__slots__") and hasattr(target, "__dict__")
+    if isinstance(target, list):
+        target[:] = source
+    elif isinstance(target, (dict, set)):
+        target.clear()
+        target.update(source)
+    elif not plain:
+        return type(target) is object
+    getattr(target, "__dict__", {}).update(getattr(source, "__dict__", {}))
+    return True
 
 
 def _state() -> dict[Hashable, Any]:
@@ -168,3 +211,4 @@ def _state() -> dict[Hashable, Any]:
 
 
 follower = Follower()
+received.update = follower.update

@@ -21,7 +21,6 @@ from typing import Any, Callable
 from .._packages import modules
 from .._packages.modules import Location
 from .._pickling import origins
-from .._pickling.imported import record_baseline
 from .._pickling.unpickling import Changes
 from .._system.machine import identity
 from .changes import follower
@@ -65,15 +64,11 @@ class Mirror:
 
 
 class Finder:
-    """Finds the modules under the given top-level names.
+    """Finds the modules under the given top-level names."""
 
-    imported maps a module to those of its objects that the program's main module has too.
-    """
-
-    def __init__(self, names: Sequence[str], mirror: Mirror, imported: dict[str, list[str]]) -> None:
+    def __init__(self, names: Sequence[str], mirror: Mirror) -> None:
         self.names = set(names)
         self._mirror = mirror
-        self._imported = imported
 
     def follow(self, changes: Changes) -> None:
         """Takes on a version of the program, which may have imported new modules."""
@@ -93,7 +88,7 @@ class Finder:
             importlib.invalidate_caches()
             spec = importlib.machinery.PathFinder.find_spec(name, path)
         if spec is not None and type(spec.loader) is importlib.machinery.SourceFileLoader:
-            spec.loader = _Loader(name, spec.loader.path, self._mirror, self._imported.get(name, []))
+            spec.loader = _Loader(name, spec.loader.path, self._mirror)
         return spec
 
     def _top_level(self, name: str) -> ModuleSpec | None:
@@ -115,10 +110,9 @@ class Finder:
 
 
 class _Loader(origins.Loader):
-    def __init__(self, name: str, path: str, mirror: Mirror, imported: list[str]) -> None:
+    def __init__(self, name: str, path: str, mirror: Mirror) -> None:
         super().__init__(name, path)
         self._mirror = mirror
-        self._imported = imported
 
     def source(self) -> bytes:
         """Returns the source that the program has imported, even if the file has changed since."""
@@ -143,7 +137,6 @@ class _Loader(origins.Loader):
     def exec_module(self, module: ModuleType) -> None:
         with follower.importing(self.name):
             super().exec_module(module)
-            record_baseline(module, self._imported)
 
 
 def offer_filesystem() -> None:

@@ -45,9 +45,9 @@ def apply(link: Link, welcome: Welcome, mirror: importer.Mirror) -> None:
         _use_packages(link, welcome.packages, os.path.dirname(mirror.root)) if welcome.packages else []
     )
     modules.inherited = own, welcome.modules[1]
-    sys.meta_path.insert(0, finder := importer.Finder(own, mirror, welcome.imported))
+    sys.meta_path.insert(0, finder := importer.Finder(own, mirror))
     unpickling.received.follow = finder.follow
-    sys.meta_path.append(importer.Finder(welcome.modules[1], mirror, welcome.imported))
+    sys.meta_path.append(importer.Finder(welcome.modules[1], mirror))
     # Importing multiprocessing would slow the start of every worker.
     importer.AfterImport("multiprocessing.process", lambda process: _identify(process, link, welcome)).install()
     importer.offer_filesystem()
