@@ -34,9 +34,6 @@ class _Workers(Executor):
         extras["require"] = options.get("labels", ())  # joblib has its own keyword named require
         super().__init__(count, options.get("initializer"), options.get("initargs", ()), **extras)
 
-    def refresh(self) -> None:
-        self._pool._group.program.refresh()
-
 
 class MeshBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
     """Runs joblib's batches on the mesh. Each Parallel has workers of its own."""
@@ -73,8 +70,9 @@ class MeshBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
 
     def start_call(self) -> None:
         self._aborted = False
-        if self._executor is not None:  # a Parallel that is used as a context manager keeps its workers
-            self._executor.refresh()
+        # A Parallel that is used as a context manager keeps its workers. joblib's own get all globals again.
+        if self._executor is not None:
+            self._executor._pool._group.program.definitions.forget()
 
     def submit(self, func: Callable[[], Any], callback: Callable[[Any], Any] | None = None) -> Future[Any]:
         future = self._submit(func)

@@ -220,7 +220,7 @@ class _Submissions:
     """The sequences of tasks that wait for the feeder, each with the program's version when it was submitted."""
 
     def __init__(self, program: Program) -> None:
-        self._program = program
+        self._definitions = program.definitions
         self._queue: queue.SimpleQueue[Any] = queue.SimpleQueue()
         self._upcoming = threading.local()
         self.get = self._queue.get
@@ -230,7 +230,7 @@ class _Submissions:
         self._upcoming.func = func
 
     def put(self, submission: Any) -> None:
-        self._queue.put(submission and (*submission, self._program.anchor(vars(self._upcoming).pop("func", None))))
+        self._queue.put(submission and (*submission, self._definitions.anchor(vars(self._upcoming).pop("func", None))))
 
 
 def _feed(tasks: _Submissions, group: WorkerGroup, results: _Results) -> None:

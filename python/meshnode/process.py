@@ -90,7 +90,7 @@ class _Handle:
         self._exited = threading.Event()
         self._ending = threading.Lock()
         self._program = Program(settings=Settings(process=True, on_start=self._on_start, **process._mesh_options))
-        packed = self._program.pack(_bootstrap, (process,), {})
+        packed = self._program.definitions.pack((_bootstrap, (process,), {}))
         self.sentinel, self._end = os.pipe()
         try:
             self._session = self._program.open(workers=1, here=packed.here, gone=self._gone)

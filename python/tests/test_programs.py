@@ -178,6 +178,25 @@ with Pool(2) as pool:
     print(pool.map(f, [1, 2]))
 """
 
+# The change to LARGE is too small, and too soon, for a search to find it.
+OPEN_PARALLEL = """
+import joblib, meshnode.joblib
+
+LARGE, SEEN, READY = bytearray(8 << 20), [], None
+
+def start():
+    global READY
+    READY = "set"
+
+def look():
+    SEEN.append(1)
+    return LARGE[1], len(SEEN), READY
+
+with joblib.Parallel(2, "meshnode", initializer=start) as parallel:
+    for LARGE[1] in range(3):
+        print(parallel([joblib.delayed(look)()]))
+"""
+
 REMOVED_FOLDER = """
 import os
 from meshnode import Pool
@@ -229,6 +248,9 @@ class TestPrograms(unittest.TestCase):
     def test_without_a_guard(self) -> None:
         (self.folder / "helper.py").write_text("def twice(x):\n    return 2 * x\n")
         self.assertEqual(self.run_text(UNGUARDED), "[1, 11, 21, 31, 41]\nTrue\n12586269025\n[0, -1, -2]\n")
+
+    def test_each_call_of_an_open_parallel_gets_the_globals_again(self) -> None:
+        self.assertEqual(self.run_text(OPEN_PARALLEL), "[(0, 1, 'set')]\n[(1, 1, 'set')]\n[(2, 1, 'set')]\n")
 
     def test_without_a_file(self) -> None:
         self.assertEqual(self.run_program("-c", SQUARES), "[1, 4, 9]\n")

@@ -14,7 +14,7 @@ from collections.abc import Mapping
 from .._files.contents import Archive
 from .._files.relocation import MANIFEST
 from .._packages import interpreters
-from .._packages.interpreters import VERSION as VERSION, Offer
+from .._packages.interpreters import VERSION, Offer
 from .._system import machine
 
 # A worker occupies one slot, so these libraries default to one thread.

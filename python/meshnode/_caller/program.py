@@ -89,11 +89,8 @@ class Program:
             raise MeshError('a worker must not start workers while it creates a global: use if __name__ == "__main__"')
         self._settings = settings
         self._environment = {**thread_limits(settings.reserve.get("cores")), **settings.environment}
-        self._definitions = Definitions(settings.process, settings.reducer, apart=True, secrets=settings.secrets)
-        self._earlier: list[Definitions] = []
-        self._initial = (
-            self._definitions.pack((initializer, tuple(initargs))) if initializer else Packed(b"", [], False)
-        )
+        self.definitions = Definitions(settings.process, settings.reducer, apart=True, secrets=settings.secrets)
+        self._initial = self.definitions.pack((initializer, tuple(initargs))) if initializer else Packed(b"", [], False)
         self._limit = limit
         self._own = modules.own_names()
         self._sender = transfer.Sender(package_source.inherited[1] if package_source.inherited else None)
@@ -132,9 +129,9 @@ class Program:
             "data": lambda link, path: modules.data(path),
             "source": _source,
             "module_source": lambda link, digest: origins.sources[digest],
-            "bundle": lambda link, *args: self._find(lambda definitions: definitions.bundle(*args)),
-            "snapshot": lambda link, number: self._find(lambda definitions: definitions.snapshot(number)),
-            "define": lambda link, names: self._definitions.define(names),
+            "bundle": lambda link, *args: _present(self.definitions.bundle(*args)),
+            "snapshot": lambda link, number: _present(self.definitions.snapshot(number)),
+            "define": lambda link, names: self.definitions.define(names),
             "leave_out": lambda link, *args: not settings.process and self._supplier.leave_out(session, *args),
             **self._sender.requests(),
             **self._packages.requests(self._sender.offer),
@@ -163,26 +160,11 @@ class Program:
         session = Session(connection, options, requests, inline, gone, self._session_ended)
         return session
 
-    def pack(self, func: Callable[..., Any], args: Any, kwds: Any, version: versions.Version | None = None) -> Packed:
-        """Pickles a call for a version of the program, by default the present one. It raises if that fails."""
-        return self._definitions.pack((func, args, kwds), version)
-
-    def anchor(self, func: Any) -> versions.Version:
-        """Returns the version for the calls of a function that are being submitted."""
-        return self._definitions.anchor(func)
-
     def largest_barrier(self, call: Packed) -> int:
         """Returns the most parties of any barrier of this process that a call can reach, or 0."""
-        held = (*call.held, *self._initial.held, *self._definitions.held)
+        held = (*call.held, *self._initial.held, *self.definitions.held)
         hosted = (item.local for item in held if isinstance(item, shares.Ref))
         return max((item.parties for item in hosted if isinstance(item, Parties)), default=0)
-
-    def refresh(self) -> None:
-        """Makes later calls use the current values of the globals. No call may be in progress."""
-        self._earlier = (self._earlier or [self._definitions])[:1]  # a new worker needs the initializer's
-        self._definitions = Definitions(
-            reducer=self._settings.reducer, replace=True, apart=True, secrets=self._settings.secrets
-        )
 
     def call(self, session: Session, packed: Packed, done: Done, kind: Hashable = None) -> None:
         """Sends a call. The session's thread passes its result to done.
@@ -241,12 +223,6 @@ class Program:
 
     def report_stray_files(self) -> None:
         self._workspaces.warn()
-
-    def _find(self, get: Callable[[Definitions], Any]) -> Any:
-        for definitions in (self._definitions, *self._earlier):
-            if (found := get(definitions)) is not None:
-                return found
-        raise MeshError("the globals of this call have been replaced by those of a later one")
 
     def _hello(self, link: Link, pid: int, where: str, prefix: str) -> Welcome:
         name = shares.child_name(shares.name)
@@ -324,8 +300,7 @@ class Program:
         self._initial.held.clear()
         self._initial = self._initial._replace(blobs=())
         store.drop_idle()
-        for definitions in (self._definitions, *self._earlier):
-            definitions.release()
+        self.definitions.release()
         self._files.close()
         self.report_stray_files()
 
@@ -341,6 +316,12 @@ def load_reply(reply: bytes) -> tuple[bool, Any]:
         error = MeshError(f"unpickling the result raised {e!r}")
         error.__cause__ = e
         return False, error
+
+
+def _present(found: Any) -> Any:
+    if found is None:
+        raise MeshError("the globals of this call have been replaced by those of a later one")
+    return found
 
 
 def _files(link: Link, name: str) -> list[tuple[str, int, bytes]]:

@@ -22,10 +22,10 @@ from typing import Callable
 
 from .._packages import distributions, wheel_tags
 from .._packages.distributions import WHEEL, Distribution
+from .._packages.interpreters import VERSION
 from .._packages.wheel_tags import Platform
 from .._system.machine import cache_directory
 from .._system.output import report
-from .launch import VERSION
 
 # Seconds that one run of uv may take, and after which a download that has not been used is removed.
 _TIMEOUT = 30 * 60

@@ -50,7 +50,7 @@ class WorkerGroup:
 
     def call(self, func: Callable[..., Any], args: Any, kwds: Any, version: Version, done: Done) -> None:
         self._used = True
-        packed = self.program.pack(func, args, kwds, version)
+        packed = self.program.definitions.pack((func, args, kwds), version)
         session = self._session(packed.here)
         if session.workers < self._processes and not self._warned:
             self._check_barriers(packed, session.workers)

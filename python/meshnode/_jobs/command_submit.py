@@ -16,11 +16,11 @@ import zipfile
 from pathlib import Path
 
 from .._caller import launch
-from .._caller.launch import VERSION
 from .._files import contents
 from .._files.contents import FileSet
 from .._packages import distributions, interpreters, modules, wheel_tags
 from .._packages.distributions import EDITABLE, WHEEL, Distribution
+from .._packages.interpreters import VERSION
 from .._packages.package_source import Catalog, file_set
 from .._system.output import first_few, report
 from ..errors import MeshError

@@ -13,9 +13,9 @@ import signal
 import sys
 from typing import Any, NoReturn
 
-from .._caller.launch import VERSION
 from .._files.package_cache import Cache, Label, explained
 from .._packages import distributions, environments, interpreters, package_choice, wheel_tags
+from .._packages.interpreters import VERSION
 from .._worker import interpreter
 from .environment import Environment, Provider, unavailable
 

@@ -19,7 +19,7 @@ from typing import Any, Callable, NamedTuple, NoReturn
 from .._files.lookups import Lookups
 from .._files.project_files import Source
 from .._files.stray_files import Watcher
-from .._packages import modules, package_source
+from .._packages import interpreters, modules, package_source
 from .._pickling import unpickling
 from .._system.machine import executable
 from .._system.streams import read_at
@@ -119,11 +119,10 @@ def ship(
         target.write(source.read())
     python = archives.store_interpreter() if env == package_source.CALLER else None
     start = launch.command({**variables, "MESHNODE_ENTRY": entry}, python)
-    content = [paths[0], *captured.content, *(archive.cid for archive in (python.archives() if python else ()))]
     # The answers are listed as content too, because only a job with content can reach its nodes.
-    return Shipped(
-        _COMMAND.format(launch=start, version=launch.VERSION), paths, captured.files.file_set, content, [*names, *own]
-    )
+    content = [paths[0], *captured.content, *(archive.cid for archive in (python.archives() if python else ()))]
+    command = _COMMAND.format(launch=start, version=interpreters.VERSION)
+    return Shipped(command, paths, captured.files.file_set, content, [*names, *own])
 
 
 def _write(path: str, answers: dict[tuple[str, Any], Any]) -> None:

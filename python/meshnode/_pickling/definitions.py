@@ -184,6 +184,12 @@ class Definitions:
         """The pipes and shared objects that are reachable from the globals sent so far."""
         return self._snapshots.held
 
+    def forget(self) -> None:
+        """Makes later calls replace the workers' globals, except the initializer's, whether or not they changed."""
+        with self._lock:
+            for record in (self._entries, self._cache, self._snapshots.objects, self._snapshots.recreated):
+                record.clear()
+
     def release(self) -> None:
         """Drops the pipes, shared objects and blobs that were kept for workers."""
         taken = self._snapshots.taken
