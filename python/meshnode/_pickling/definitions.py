@@ -38,7 +38,7 @@ from .parcels import Parcel, Writer
 from .snapshots import ClassFirstError, NotNeededError, Snapshots
 from .standard import RefusedError
 from .unpickling import BUNDLE, INTRINSIC, MAIN, Bundle, Changes, Definition
-from .values import CODE_TYPES, Call, Packer, Reducer
+from .values import Call, Packer, Reducer, is_code
 from .versions import Version
 
 # Smaller snapshots travel with their bundle. A worker requests a larger one if it lacks it.
@@ -130,7 +130,7 @@ class Definitions:
             return version
         name = values.name_in_main(function).partition(".")[0]
         names = (name,) if name else tuple(n for n in usage.of(function.__code__).globals if n not in INTRINSIC)
-        return version._replace(anchor=self._prepare(names, False, version)) if names else version
+        return Version(*version[:-1], self._prepare(names, False, version)) if names else version
 
     def pack(self, value: Any, version: Version | None = None) -> Packed:
         """Pickles a value for unpickling.unpack, and takes snapshots of the globals that it uses."""
@@ -177,7 +177,7 @@ class Definitions:
     def data(self) -> dict[str, Any]:
         """The globals that were copied, other than code."""
         entries = self._entries.copy().items()
-        return {name: e.value for name, e in entries if e.definition.snapshot and not _is_code(e.value)}
+        return {name: e.value for name, e in entries if e.definition.snapshot and not is_code(e.value)}
 
     @property
     def held(self) -> list[Any]:
@@ -232,28 +232,34 @@ class Definitions:
 
     def _compare(self, version: Version) -> None:
         """Marks the entries whose globals have changed."""
-        main, entries = version.main(), self._entries
-        data = (name for name, e in entries.items() if e.value is not main.get(name, e.value) and not _is_code(e.value))
-        outdated = [name for name in data if entries[name].value is not _OUTDATED]
-        rebound = set(outdated)
-        for large, pace in self._paces.items():
-            if (watched := [(n, e) for n, e in entries.items() if e.mark and e.large == large]) and pace.due():
-                with pace.searching():
-                    unsure = ((name, e) for name, e in watched if not fingerprints.is_same(e.value, e.mark))
-                    outdated += [n for n, e in unsure if fingerprints.of(e.value, _limit(large)) != e.mark]
-        outdated += [n for n, e in entries.items() if e.sample and fingerprints.of(e.value, sampled=True) != e.sample]
-        self._mutated.update((name, name not in rebound) for name in outdated)
-        if outdated:
+        entries, rebound, watched = self._entries, [], []
+        for name, entry in entries.items():  # this runs for every call
+            if entry.value is not _OUTDATED and version.is_rebound(name, entry.value) and not is_code(entry.value):
+                rebound.append(name)
+            elif entry.mark or entry.sample:
+                watched.append((name, entry))
+        if outdated := rebound + self._search(watched) if watched else rebound:
+            self._mutated.update((name, name not in rebound) for name in outdated)
             numbers = set().union(*(self._snapshots.reachable(entries[n].definition.snapshot) for n in outdated))
             numbers -= {
                 e.definition.snapshot for n, e in entries.items() if n not in outdated and e.value is not _OUTDATED
             }
             self._snapshots.disown(numbers, {id(entries[name].value) for name in outdated})
             entries.update({name: entries[name]._replace(value=_OUTDATED, mark=None, sample=None) for name in outdated})
-        state = values.generation(main), version.changes.number
+        state = version.base.generation, version.changes.number
         if outdated or state != self._state:
             self._cache.clear()
         self._version, self._state = version.number, state
+
+    def _search(self, watched: list[tuple[str, _Entry]]) -> list[str]:
+        """Returns the names of the entries whose values have changed in place."""
+        found = [name for name, e in watched if e.sample and fingerprints.of(e.value, sampled=True) != e.sample]
+        for large, pace in self._paces.items():
+            if (marked := [(name, e) for name, e in watched if e.mark and e.large == large]) and pace.due():
+                with pace:
+                    unsure = ((name, e) for name, e in marked if not fingerprints.is_same(e.value, e.mark))
+                    found += [name for name, e in unsure if fingerprints.of(e.value, _limit(large)) != e.mark]
+        return found
 
     def _drop_unused(self) -> None:
         """Frees the snapshots of replaced globals, unless a pending call needs them."""
@@ -276,7 +282,7 @@ class Definitions:
             extra += [name for name in main if name not in INTRINSIC and not _INTERACTIVE.fullmatch(name)]
         self._reach(main, extra, True, found, reached)
         # Functions and classes come first, because loading data may call them.
-        order = sorted((name for name in main if name in found), key=lambda name: not _is_code(main[name]))
+        order = sorted((name for name in main if name in found), key=lambda name: not is_code(main[name]))
         taken = self._snapshots.taken
         small = {n: data for n in reached if isinstance(data := taken[n].data, bytes) and len(data) <= INLINE}
         homes = frozenset(self._snapshots.homes.values())
@@ -304,7 +310,7 @@ class Definitions:
         value, known = main[name], self._entries.get(name)
         settled = known is not None and (optional or not known.provisional)
         changed = known is not None and known.value is _OUTDATED and self._follows
-        if known is not None and settled and not changed and (known.value is value or not _is_code(known.value)):
+        if known is not None and settled and not changed and (known.value is value or not is_code(known.value)):
             return known
         self._defining.add(name)
         try:
@@ -312,7 +318,7 @@ class Definitions:
             for relative in itertools.takewhile(lambda other: other != name, _family(main, value)):
                 if relative not in self._defining and relative not in self._entries:
                     self._entry(main, relative, True)
-            replaces = self._replace or (not changed and (known is not None or _is_code(value)))
+            replaces = self._replace or (not changed and (known is not None or is_code(value)))
             yields = changed and (self._mutated[name] or _is_self_assigned(main, name))
             entry = self._describe(main, Definition(name, replaces, yields=yields), optional)
         finally:
@@ -400,10 +406,6 @@ def _from_recipe(value: Any, blank: Definition) -> _Entry | None:
     own = {i.argval for i in dis.get_instructions(code) if i.opname == "STORE_NAME"}
     uses = tuple(name for name in usage.of(code).globals if name not in own and name not in INTRINSIC)
     return _Entry(value, blank._replace(recipe=marshal.dumps(code)), uses)
-
-
-def _is_code(value: Any) -> bool:
-    return issubclass(type(value), CODE_TYPES)
 
 
 def _family(main: dict[str, Any], value: Any) -> list[str]:

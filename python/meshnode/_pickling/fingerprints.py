@@ -11,7 +11,6 @@ import pickle
 import sys
 import time
 import types
-from collections.abc import Iterator
 from typing import Any
 
 from .._packages.modules import is_own
@@ -24,6 +23,9 @@ _SAMPLES = 1024
 # A search for changes that takes longer than this many seconds gets a share of the program's time.
 _QUICK_SECONDS = 0.0005
 _SHARE = 0.05
+
+# After a very quick search, this many are not timed, since reading a thread's clock would cost more than they do.
+_UNTIMED = 16
 
 # The objects of these modules are handles, whose state is elsewhere.
 _SHARED = ("meshnode.", "multiprocessing.", "_thread")
@@ -157,11 +159,12 @@ def cell() -> int | None:
 
 
 class Pace:
-    """Keeps searches for changes from slowing down a series of tiny calls."""
+    """Keeps searches for changes from slowing down a series of tiny calls. A search runs in its with block."""
 
     def __init__(self) -> None:
         self._costs = [0.0, 0.0]  # of the last searches; the lower one is free of pauses for garbage collection
-        self._ended = 0.0
+        self._began = self._ended = 0.0
+        self._untimed = 0
         self._cell = cell()
 
     def new_cell(self) -> bool:
@@ -176,9 +179,14 @@ class Pace:
         cost = min(self._costs)
         return cost <= _QUICK_SECONDS or time.monotonic() > self._ended + cost / _SHARE or self.new_cell()
 
-    @contextlib.contextmanager
-    def searching(self) -> Iterator[None]:
-        began = time.thread_time()
-        yield
-        self._costs = [self._costs[1], time.thread_time() - began]
+    def __enter__(self) -> None:
+        if not self._untimed:
+            self._began = time.thread_time()
+
+    def __exit__(self, *exception: object) -> None:
+        if self._untimed:
+            self._untimed -= 1
+            return
+        self._costs = [self._costs[1], time.thread_time() - self._began]
         self._ended, self._cell = time.monotonic(), cell()
+        self._untimed = _UNTIMED if max(self._costs) < _QUICK_SECONDS / _UNTIMED else 0

@@ -167,11 +167,11 @@ class _Generation:
         self._kinds: tuple[list[type], list[bool]] = [], []  # the globals' types, and which are code
 
     def __call__(self, main: dict[str, Any]) -> int:
-        kinds, is_code = self._kinds
+        kinds, of_code = self._kinds
         if kinds != (present := list(map(type, main.values()))):  # this runs for every call
-            is_code = [issubclass(kind, CODE_TYPES) for kind in present]
-            self._kinds = present, is_code
-        names, code = list(main), list(itertools.compress(main.values(), is_code))
+            of_code = [issubclass(kind, CODE_TYPES) for kind in present]
+            self._kinds = present, of_code
+        names, code = list(main), list(itertools.compress(main.values(), of_code))
         number, old_names, old_code = self._state
         if names != old_names or len(code) != len(old_code) or any(map(operator.is_not, code, old_code)):
             number += 1
@@ -196,6 +196,10 @@ def pack_message(value: Any, carrier_of: CarrierOf) -> tuple[bytes, list[Any]]:
     return data, packer.held
 
 
+def is_code(value: Any) -> bool:
+    return issubclass(type(value), CODE_TYPES)
+
+
 def name_in_main(obj: Any) -> str:
     """Returns the qualified name under which the main module has a function or class, or ""."""
     if getattr(obj, "__module__", None) != MAIN:
@@ -214,9 +218,9 @@ def _is_importable(obj: Any) -> bool:
 
 
 def _lookup(module: Any, name: str) -> Any:
-    root, *rest = name.split(".")
+    root, _, rest = name.partition(".")
     value = getattr(module, "__dict__", {}).get(root)  # getattr on a worker's main would send a request
-    for part in rest:
+    for part in rest.split(".") if rest else ():
         value = getattr(value, part, None)
     return value
 

@@ -22,7 +22,7 @@ from .._system.output import first_few, report_once
 from . import fingerprints, imported, origins
 from .messages import carrier_of
 from .unpickling import MAIN, Attribute, Changes, Source
-from .values import Packer
+from .values import Packer, generation, is_code
 
 # The largest attribute of a module that is sent.
 MAX_ATTRIBUTE = 16 << 20
@@ -39,6 +39,8 @@ _MAX_NAMED = 5
 class _Bindings(dict[str, Any]):
     """A copy of the globals. Only queued calls refer to it, so it delays no finalizer for long."""
 
+    generation: int  # see values.generation; globals that are rebound later do not change it
+
 
 class Version(NamedTuple):
     number: int
@@ -50,6 +52,10 @@ class Version(NamedTuple):
     def main(self) -> dict[str, Any]:
         """Returns the globals of this version, and those that were added since."""
         return {**vars(sys.modules[MAIN]), **self.base, **self.rebound}
+
+    def is_rebound(self, name: str, value: Any) -> bool:
+        """Reports whether a global has another value in this version."""
+        return value is not (self.rebound[name] if name in self.rebound else self.base.get(name, value))
 
 
 class _Sent(NamedTuple):
@@ -91,8 +97,11 @@ class _Tracker:
             return Version(next(self._numbers), *self._bindings(), self._changes)
 
     def _is_any_changed(self) -> bool:
-        with self._pace.searching():
-            return any(not fingerprints.is_same(v, mark) and origins.mark(v) != mark for v, mark in self._watched)
+        with self._pace:
+            for value, mark in self._watched:
+                if not fingerprints.is_same(value, mark) and origins.mark(value) != mark:
+                    return True
+        return False
 
     def _sendable(self) -> dict[tuple[str, str], _Sent]:
         """Leaves out all that a module has set itself if a part cannot be sent. The rest may depend on that."""
@@ -104,8 +113,9 @@ class _Tracker:
         main, base = _Bindings(vars(sys.modules[MAIN])), self._base()
         if base is not None and list(base) == list(main):
             rebound = dict(itertools.compress(main.items(), map(operator.is_not, main.values(), base.values())))
-            if len(rebound) <= _MAX_REBOUND:
+            if len(rebound) <= _MAX_REBOUND and not any(is_code(main[n]) or is_code(base[n]) for n in rebound):
                 return base, rebound
+        main.generation = generation(main)
         self._base = weakref.ref(main)
         return main, {}
 
@@ -145,7 +155,7 @@ class _Tracker:
         rebound = len(before) != len(self._values) or any(map(operator.is_not, before, self._values))
         if not (reloaded or rebound or (self._watched and self._pace.due() and self._is_any_changed())):
             return False
-        with self._pace.searching():
+        with self._pace:
             changed = {(o.module.__name__, name): value for o in present for name, value in o.changed()}
             earlier, marks = self._sent, {key: origins.mark(value) for key, value in changed.items()}
         watched = {(o.module.__name__, name): (o.values[name], mark) for o in present for name, mark in o.marks.items()}
