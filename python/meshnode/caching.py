@@ -34,7 +34,7 @@ _TIMEOUT = 120
 # It changes whenever keys do.
 _FORMAT = 1
 
-# Starts the line with the inputs of a result that has any. Earlier releases take such a result for damaged.
+# Starts the line with a result's inputs. Earlier releases do not write it, and take such a result for damaged.
 _INPUTS = b"\0inputs "
 
 file_reads.install()
@@ -100,13 +100,15 @@ def _call(declared: Declared, args: Any, kwargs: Any) -> Any:
     # A result that is missing, unavailable or unreadable is computed again.
     with contextlib.suppress(Exception):
         states, body = _stored(key, name)
-        changed = next((found for *fields, state in states if (found := Input(*fields)).state() != state), None)
-        if changed is None:
+        if states is None:
+            reason = "an earlier release stored its result without recording what the call read"
+        elif changed := next((found for *fields, state in states if (found := Input(*fields)).state() != state), None):
+            reason = f"{changed} has changed"
+        else:
             result = pickle.loads(body)
             for *fields, _ in states:  # an enclosing cached call depends on them too
                 file_reads.record(Input(*fields))
             return result
-        reason = f"{changed} has changed"
     if declared.explain:
         report(f"{declared.function.__qualname__} is computed: {reason}")
     with file_reads.watch(hasher.values) as seen:
@@ -127,7 +129,7 @@ def _call(declared: Declared, args: Any, kwargs: Any) -> Any:
 
 
 def _store(key: str, name: str, states: list[tuple[str, str, str]], result: Any) -> None:
-    head, body = _INPUTS + json.dumps(states).encode() + b"\n" if states else b"", pickle.dumps(result, 5)
+    head, body = _INPUTS + json.dumps(states).encode() + b"\n", pickle.dumps(result, 5)
     if len(head) + len(body) + 32 > MAX_RESULT:
         raise ValueError(f"it is larger than {MAX_RESULT >> 20} MiB")
     digest = hashlib.sha256(head)
@@ -135,13 +137,13 @@ def _store(key: str, name: str, states: list[tuple[str, str, str]], result: Any)
     _request("PUT", key, name, (digest.digest(), head, body))
 
 
-def _stored(key: str, name: str) -> tuple[list[list[str]], memoryview]:
-    """Returns the inputs of a stored result, with their states, and its pickle."""
+def _stored(key: str, name: str) -> tuple[list[list[str]] | None, memoryview]:
+    """Returns the inputs of a stored result with their states, or None if they are unknown, and its pickle."""
     data = _request("GET", key, name)
     if data[:32] != hashlib.sha256(memoryview(data)[32:]).digest():
         raise ValueError("the result is damaged")
     if not data.startswith(_INPUTS, 32):
-        return [], memoryview(data)[32:]
+        return None, memoryview(data)[32:]
     end = data.index(b"\n", 32)
     return json.loads(data[32 + len(_INPUTS) : end]), memoryview(data)[end + 1 :]
 

@@ -333,6 +333,18 @@ class TestMesh(MeshTest):
         ):
             self.assertTrue(any(reason in line for line in errors), (reason, errors))
 
+    def test_a_result_without_a_record_of_its_inputs_is_replaced(self) -> None:
+        output, errors = self.run_program("""
+            import hashlib, pickle
+            from meshnode import caching
+            draw = meshnode.cache(lambda: os.urandom(8), explain=True)
+            key, data = caching._key(draw._meshnode_cache, (), {}), pickle.dumps(b"stale")
+            caching._request("PUT", key, caching._name(draw), (hashlib.sha256(data).digest(), data))
+            print(b"stale" != draw() == draw())
+        """)
+        self.assertEqual((output, len(errors)), (["True"], 1), errors)
+        self.assertIn("is computed: an earlier release stored its result", errors[0])
+
     def test_an_open_database_keeps_its_locks(self) -> None:
         output, _ = self.run_program("""
             import sqlite3, subprocess
