@@ -320,12 +320,12 @@ class TestLostSubmitter(MeshTest):
         os.kill(pid, signal.SIGKILL)
         gate.touch()
 
-        def run_on(name: str, source: str) -> list[str]:
+        def run_on(name: str, source: str) -> tuple[list[str], list[str]]:
             self.node_folder = str(self.root / name / ".meshnode")
             self.create_caller(Path(tempfile.mkdtemp(dir=self.root / name)))
-            return self.run_program(source)[0]
+            return self.run_program(source)
 
-        output = run_on(
+        output, errors = run_on(
             "box1",
             """
             job = meshnode.attach("sweep")
@@ -334,7 +334,8 @@ class TestLostSubmitter(MeshTest):
             """,
         )
         self.assertEqual(output, ["[Setting(rate=7), Setting(rate=21), Setting(rate=35)] [0, 2, 4]", "[0]"])
-        output = run_on(
+        self.assertRegex("".join(errors), r"the retry lacks packages that the previous attempt had \(model\)")
+        output, _ = run_on(
             "box2",
             """
             job = meshnode.attach("sweep")

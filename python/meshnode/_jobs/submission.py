@@ -20,8 +20,8 @@ from .._caller import launch
 from .._client import api, placement
 from .._files import project_files
 from .._files.file_watch import Stamp
-from .._packages import package_source
-from .._system.output import report
+from .._packages import modules, package_source
+from .._system.output import first_few, report
 from ..errors import MeshError
 from . import program, records, redaction, task
 
@@ -39,6 +39,8 @@ _DAY_NS = 24 * 3600 * 10**9
 _MIN_TASKS = 128
 _TASKS_PER_SLOT = 8
 _ITEMS_PER_TASK = 1000
+
+_MAX_NAMED = 5
 
 
 class Options(NamedTuple):
@@ -176,6 +178,10 @@ def submit(
             checkpoint=options.checkpoint,
             secrets=tuple(options.secrets),
         )
+        lacking = sorted(set(header.get("sent", ())).difference(shipped.names, modules.BUNDLED))
+        if lacking and options.env == package_source.CALLER:  # the mesh keeps them only while a job needs them
+            text = f"warning: the retry lacks packages that the previous attempt had ({first_few(lacking, _MAX_NAMED)})"
+            report(f"{text}: if its items need them, install them here and retry again")
         head = records.line({"python_job": FORMAT, **header, "count": count, "sent": shipped.names})
         path = os.path.join(os.path.abspath(folder), "items")
         with open(path, "wb") as record:
