@@ -37,6 +37,11 @@ def start():
     OWN[-1] = -1
 """
 
+# Stands in for an interpreter that works at any path. It needs its other files, one of them a link.
+INTERPRETER = """#!/bin/sh
+STARTED_BY="$0" exec "$(cat "${0%/*}/../lib/link")" "$@"
+"""
+
 LAZY = """
 import sqlite3
 READY, _db = False, None
@@ -306,6 +311,21 @@ class TestEnvironment(KnobsTest):
             ["('3.0 1', 0)"] * 2,
         )
 
+    def test_a_task_spawns_processes(self) -> None:
+        source = """
+            import knobs, multiprocessing
+            def rate():
+                return knobs.RATE
+            def nested(method):
+                with multiprocessing.get_context(method).Pool(1) as pool:
+                    return pool.apply_async(rate).get(30)
+            if {}:
+                run(nested, "spawn")
+        """
+        job = "        print(*meshnode.submit(nested, ['forkserver']).results())"
+        self.expect(source.format("__name__ == '__main__'") + job, ["1", "1"])
+        self.assertRegex(self.run_program(source.format(True))[0][0], "^MeshError: spawn .* run all of .*main.py again")
+
     def test_a_library_finds_that_of_another_distribution(self) -> None:
         install(self.caller, "base", files={"vendor/base/libbase.so.1": "base"})
         install(self.caller, "top", files={"vendor/top/__init__.py": "", "vendor/top/top.so": ""}, requires=["base"])
@@ -315,6 +335,31 @@ class TestEnvironment(KnobsTest):
             """,
             ["base"],
         )
+
+
+class TestInterpreter(KnobsTest):
+    def test_workers_restart_on_the_interpreter_of_the_program(self) -> None:
+        prefix = self.home / "standalone"
+        (prefix / "lib").mkdir(parents=True)
+        (prefix / "bin").mkdir()
+        (prefix / "BUILD").touch()  # as in uv's interpreters
+        (prefix / "lib" / "real").write_text(os.path.realpath(sys.executable))
+        (prefix / "lib" / "link").symlink_to("real")
+        (prefix / interpreters.EXECUTABLE).write_text(INTERPRETER)
+        (prefix / interpreters.EXECUTABLE).chmod(0o755)
+        source = f"""
+            from unittest import mock
+            from meshnode._packages import interpreters
+            with mock.patch.object(sys, "base_prefix", {str(prefix)!r}):
+                offer, alone = interpreters.offer(), interpreters.alone()
+            # As for a conda environment, a node's own interpreter of this version will not do.
+            interpreters.offer, interpreters.file_sets = lambda: offer._replace(prefix="/env"), lambda: [alone]
+            def started_by(_):
+                return "/.meshnode/envs/" in os.environ["STARTED_BY"]
+            run(started_by, 0)
+            print(*meshnode.submit(started_by, [0]).results())
+        """
+        self.expect(source, ["True", "True"])
 
 
 class TestRelocation(unittest.TestCase):

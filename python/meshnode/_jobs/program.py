@@ -175,6 +175,7 @@ class Loaded:
         sys.meta_path.insert(0, finder := importer.Finder(setup.modules, self._mirror))
         unpickling.received.follow = finder.follow
         importer.offer_filesystem()
+        importer.offer_script(self._mirror)
         modules.inherited = setup.modules, []
         return unpickling.unpack(setup.value)
 

@@ -7,10 +7,12 @@ real files that the standard loaders handle.
 
 from __future__ import annotations
 
+import functools
 import hashlib
 import importlib.machinery
 import importlib.util
 import os
+import re
 import sys
 import threading
 from collections.abc import Sequence
@@ -18,11 +20,13 @@ from importlib.machinery import ModuleSpec
 from types import CodeType, ModuleType
 from typing import Any, Callable
 
+from .._files.lookups import ENVIRONMENT
 from .._packages import modules
 from .._packages.modules import Location
 from .._pickling import origins
 from .._pickling.unpickling import Changes
 from .._system.machine import identity
+from ..errors import MeshError
 from .changes import follower
 
 
@@ -33,18 +37,18 @@ class Mirror:
         self.root = root
         self.ask = ask
         self.copied: set[str] = set()
-        self._lock = threading.RLock()
+        self.lock = threading.RLock()
         self.outdated: set[str] = set()  # top-level modules whose copies may lack a new file
 
     def provide(self, name: str, location: Location) -> str:
         """Makes a module's files available, and returns the prefix to add to their paths."""
         if [identity(root) for root in location.roots] == location.identities:
             return ""
-        with self._lock:
+        with self.lock:
             if name in self.outdated or not self.copied.issuperset(self.root + root for root in location.roots):
                 self.outdated.discard(name)
                 for path, mode, data in self.ask("files", name):
-                    self._write(self.root + path, mode, data)
+                    self.write(self.root + path, mode, data)
                 self.copied.update(self.root + root for root in location.roots)
         return self.root
 
@@ -52,7 +56,7 @@ class Mirror:
         """Returns the path that a file has on the program's machine."""
         return path.removeprefix(self.root)
 
-    def _write(self, path: str, mode: int, data: bytes) -> None:
+    def write(self, path: str, mode: int, data: bytes) -> None:
         # A fork of this worker may have mapped an extension module, so never write in place.
         os.makedirs(os.path.dirname(path), exist_ok=True)
         partial = f"{path}.{os.getpid()}.partial"
@@ -137,6 +141,35 @@ class _Loader(origins.Loader):
     def exec_module(self, module: ModuleType) -> None:
         with follower.importing(self.name):
             super().exec_module(module)
+
+
+def offer_script(mirror: Mirror) -> None:
+    """Gives a copy of the program's script to the start methods spawn and forkserver, which run it again."""
+
+    def prepare(original: Callable[[str], dict[str, Any]], name: str) -> dict[str, Any]:
+        data = original(name)
+        if not (path := data.get("init_main_from_path")) or _is_readable(path):
+            return data
+        source = mirror.ask("source", sys.modules["__main__"].__file__)  # empty if no task uses its code
+        if source and not re.search(r"(?m)^if .*\b__name__\b", source):
+            raise MeshError(f'spawn and forkserver would run all of {path} again: use if __name__ == "__main__"')
+        copy = os.path.join(os.path.dirname(mirror.root), ENVIRONMENT, "script", os.path.basename(path))
+        with mirror.lock:
+            mirror.write(copy, 0o400, source.encode("utf-8-sig"))  # so that declaring another encoding is an error
+        return {**data, "init_main_from_path": copy}
+
+    def patch(spawn: Any) -> None:
+        spawn.get_preparation_data = functools.partial(prepare, spawn.get_preparation_data)
+
+    AfterImport("multiprocessing.spawn", patch).install()
+
+
+def _is_readable(path: str) -> bool:
+    try:
+        with open(path, "rb"):  # os.access does not see a sandbox's rules
+            return True
+    except OSError:
+        return False
 
 
 def offer_filesystem() -> None:

@@ -51,6 +51,7 @@ def apply(link: Link, welcome: Welcome, mirror: importer.Mirror) -> None:
     # Importing multiprocessing would slow the start of every worker.
     importer.AfterImport("multiprocessing.process", lambda process: _identify(process, link, welcome)).install()
     importer.offer_filesystem()
+    importer.offer_script(mirror)
     if welcome.log_level is not None:
         import multiprocessing
 
