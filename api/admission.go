@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // Invitation describes a token that this node created and that is still valid.
@@ -37,7 +39,7 @@ type Removal struct {
 // RemoveOptions configures the removal of a member.
 type RemoveOptions struct {
 	// Compromised says that the member's key may have been stolen. Nodes then reject every result that
-	// it signed, at any time.
+	// it signed, at any time, and its jobs are canceled.
 	Compromised bool `json:"compromised,omitempty"`
 	// WithInvited also removes the members that it invited, directly or indirectly.
 	WithInvited bool `json:"with_invited,omitempty"`
@@ -48,4 +50,16 @@ type Removed struct {
 	Told  int       `json:"told"`   // the members that confirmed it; others learn of it when they return
 	Live  int       `json:"live"`   // the members that were asked
 	LetIn []peer.ID `json:"let_in"` // the members that it invited, which remain
+	// Jobs lists the jobs of the removed members that had not ended.
+	Jobs []OrphanedJob `json:"jobs,omitempty"`
+	// JobsError says why Jobs may be incomplete.
+	JobsError string `json:"jobs_error,omitempty"`
+}
+
+// OrphanedJob is a job whose submitter has been removed.
+type OrphanedJob struct {
+	Job      protocol.CID `json:"job"`
+	Name     string       `json:"name"`
+	Canceled bool         `json:"canceled"`
+	Error    string       `json:"error,omitempty"` // why it could not be canceled
 }

@@ -83,10 +83,48 @@ type RemoveOptions = api.RemoveOptions
 type Removed = api.Removed
 
 // RemoveMember permanently removes a member. Every other member disconnects from it and refuses it
-// from then on. RemoveMember fails with ErrNotAdmin, with ErrInput for this node or a non-member, and
-// with ErrRemoved if the member was already removed.
+// from then on. Its jobs go on unless it was compromised, and the result lists them. RemoveMember fails with
+// ErrNotAdmin, with ErrInput for this node or a non-member, and with ErrRemoved if the member was already removed.
 func (n *Node) RemoveMember(ctx context.Context, id peer.ID, o RemoveOptions) (Removed, error) {
-	return removalResult(n.mesh.Remove(ctx, id, o.Compromised, o.WithInvited))
+	members := n.removedMembers()
+	r, err := removalResult(n.mesh.Remove(ctx, id, o.Compromised, o.WithInvited))
+	if err != nil {
+		return r, err
+	}
+	members = append(slices.DeleteFunc(n.removedMembers(), func(m peer.ID) bool { return slices.Contains(members, m) }), id)
+	list, err := n.ListJobs(ctx, 0)
+	if err != nil {
+		r.JobsError = err.Error()
+	} else if list.Silent+list.SilentRegions > 0 {
+		r.JobsError = "some members did not answer in time"
+	}
+	for _, job := range list.Jobs {
+		if job.State.Ended() || !slices.Contains(members, job.Submitter) {
+			continue
+		}
+		orphan := api.OrphanedJob{Job: job.Job, Name: job.Name}
+		if o.Compromised {
+			switch err := n.Cancel(ctx, job.Job); {
+			case errors.Is(err, api.ErrEnded):
+				continue
+			case err != nil:
+				orphan.Error = err.Error()
+			default:
+				orphan.Canceled = true
+			}
+		}
+		r.Jobs = append(r.Jobs, orphan)
+	}
+	return r, nil
+}
+
+func (n *Node) removedMembers() (ids []peer.ID) {
+	for _, m := range n.Admitted() {
+		if m.Removed != nil {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
 }
 
 func removalResult(r Removed, err error) (Removed, error) {

@@ -11,6 +11,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/doctor/checkup"
 	"github.com/meshnode/meshnode/internal/doctor/machine"
+	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/net/mesh"
 	"github.com/meshnode/meshnode/internal/net/mesh/nat"
@@ -39,11 +40,12 @@ func (n *Node) Checkup(ctx context.Context) []Finding {
 	ctx, cancel := context.WithTimeout(ctx, checkupWait)
 	defer cancel()
 	f := checkup.Facts{
-		Self: n.ID(), Version: n.cfg.Version, Exec: n.cfg.AllowExec, Guards: subprocess.SystemGuards(), Layers: machine.Layers(),
+		Self: n.ID(), Version: n.cfg.Version, Exec: n.cfg.AllowExec, Guards: subprocess.SystemGuards(),
 		GPUs: n.cfg.GPUs, GPUError: n.cfg.GPUError,
-		Sandbox:   (*checkup.Sandbox)(n.tenants.Describe()),
+		Sandbox:   n.tenants.Describe(),
 		Resources: checkup.Resources{Slots: n.cfg.Slots, Cores: runtime.NumCPU(), Promised: n.cfg.Memory, Memory: machine.Memory(), Group: machine.OwnGroup()},
 	}
+	f.Layers, f.NoLayers = sandbox.Probe()
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		for _, s := range n.jobs.Stalled(ctx) {

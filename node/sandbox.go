@@ -29,7 +29,7 @@ func (n *Node) openSandbox() (err error) {
 	if n.cfg.AllowExec {
 		return fmt.Errorf("%w: a node runs commands either with a sandbox or without one, so set only one of Sandbox and AllowExec", ErrInput)
 	}
-	n.tenants, err = tenant.New(tenant.Config{Config: sandbox.Config{Read: s.Read, Write: s.Write, NodeDir: n.cfg.Dir}, Network: s.Network})
+	n.tenants, err = tenant.New(sandbox.Config{Read: s.Read, Write: s.Write, Network: s.Network, NodeDir: n.cfg.Dir})
 	return err
 }
 

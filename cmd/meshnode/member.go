@@ -1,13 +1,16 @@
 package main
 
 import (
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/cli/resolve"
@@ -83,8 +86,8 @@ func newMemberRemove(a *app) *cobra.Command {
 		short:   "Remove a member permanently",
 		details: `Use this for a machine that was lost or given away; it need not be online. Other nodes
 disconnect it within seconds and never admit it again, and its tokens become invalid. Its
-files, its results and the members that it invited remain. Removal requires the admin
-role.
+files, its results and the members that it invited remain. Its unfinished jobs are listed,
+and --compromised cancels them. Removal requires the admin role.
 
 To retire a working machine, run meshnode drain on it first.`,
 		example: `meshnode member ls
@@ -105,12 +108,19 @@ meshnode member remove laptop --compromised --with-invited`,
 			}
 			got, err := route.RemoveMember.Call(x.ctx, x.node, route.Removal{ID: id, RemoveOptions: o})
 			if err != nil || x.json {
-				return x.printJSON(got, known.ReplaceInError(err))
+				err = x.printJSON(got, known.ReplaceInError(err))
+			} else {
+				err = x.printf("%s", removedText(known.Of(id), got, known)+orphanedText(got, x.Command()))
 			}
-			return x.printf("%s", removedText(known.Of(id), got, known))
+			running := got.JobsError != "" || slices.ContainsFunc(got.Jobs, func(j api.OrphanedJob) bool { return !j.Canceled })
+			if err == nil && o.Compromised && running {
+				return clierr.WithHint(errors.New("the member was removed, but some of its jobs may still be running"),
+					"find them with: "+x.Command()+" job ls")
+			}
+			return err
 		},
 	})
-	cmd.Flags().BoolVar(&o.Compromised, "compromised", false, "its key may be stolen: stop accepting results that it signed")
+	cmd.Flags().BoolVar(&o.Compromised, "compromised", false, "its key may be stolen: cancel its jobs, and stop accepting results that it signed")
 	cmd.Flags().BoolVar(&o.WithInvited, "with-invited", false, "also remove the members that it invited, recursively")
 	return cmd
 }
@@ -119,6 +129,24 @@ func removedText(who string, got node.Removed, known render.Names) string {
 	text := "removed " + who + ": " + notifiedText(got)
 	if len(got.LetIn) > 0 {
 		text += "it invited " + known.List(got.LetIn) + ", who remain members; remove any that you do not recognize\n"
+	}
+	return text
+}
+
+// orphanedText says what has become of a removed member's jobs.
+func orphanedText(got node.Removed, command string) (text string) {
+	if got.JobsError != "" {
+		text = "it may have jobs that are not listed here: " + got.JobsError + "\n"
+	}
+	for _, j := range got.Jobs {
+		switch {
+		case j.Canceled:
+			text += fmt.Sprintf("canceled its job %s (%q)\n", j.Job, j.Name)
+		case j.Error != "":
+			text += fmt.Sprintf("could not cancel its job %s (%q): %s\n", j.Job, j.Name, j.Error)
+		default:
+			text += fmt.Sprintf("its job %q has not ended; to stop it, run: %s job cancel %s\n", j.Name, command, j.Job)
+		}
 	}
 	return text
 }

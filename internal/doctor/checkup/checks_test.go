@@ -13,6 +13,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/disk"
 	"github.com/meshnode/meshnode/internal/doctor/machine"
+	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/net/mesh"
 	"github.com/meshnode/meshnode/protocol"
@@ -141,17 +142,19 @@ func TestResources(t *testing.T) {
 }
 
 func TestSandbox(t *testing.T) {
-	layers := []machine.Layer{
-		{Name: "user namespaces", Works: true}, {Name: "mount namespaces", Works: true},
-		{Name: "Landlock", Works: true, Text: "version 7"}, {Name: "seccomp", Text: "forbidden"},
-	}
 	held := subprocess.Guards{Nice: 10, DieWithNode: true}
+	landlock := sandbox.Layers{Landlock: 4, Supervisor: true, NoNamespaces: "set this"}
+	lent := confinement(&sandbox.Description{Layers: landlock, Readable: []string{"/etc", "/usr"}, Hidden: 2})
+	closed := confinement(&sandbox.Description{Closed: []sandbox.Closed{{Program: "/b/x", Needs: "/b"}, {Program: "/b/y", Needs: "/b"}}})
 	check(t, map[string]expect{
-		"wasm":      {sandbox(false, held, layers), OK, "(nice 10); it exits with the node", ""},
-		"layers":    {sandbox(false, held, layers), OK, "available: namespaces (user, mount), Landlock (version 7); unavailable: seccomp (forbidden)", ""},
-		"exec":      {sandbox(true, held, layers), Warn, "all rights of the user", "--allow-exec"},
-		"not Linux": {sandbox(false, subprocess.Guards{Nice: 10}, nil), OK, "keep running after the node is killed", ""},
-		"no layer":  {sandbox(false, held, nil), OK, "available: none", ""},
+		"wasm":      {isolation(false, held), OK, "(nice 10); it exits with the node", ""},
+		"exec":      {isolation(true, held), Warn, "all rights of the user", "--allow-exec"},
+		"not Linux": {isolation(false, subprocess.Guards{Nice: 10}), OK, "keep running after the node is killed", ""},
+		"layers":    {kernel(landlock, nil), OK, "Landlock version 4, seccomp with a supervisor", ""},
+		"no layer":  {kernel(sandbox.Layers{}, errors.New("too old")), OK, "not available: too old", ""},
+		"paths":     {lent, OK, "except for 2 private paths in them: /etc /usr", ""},
+		"gaps":      {lent, OK, "(set this)", ""},
+		"programs":  {closed, Warn, "cannot run in the sandbox: /b/x, /b/y", "--sandbox-read /b"},
 	})
 }
 

@@ -7,7 +7,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/doctor/machine"
+	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/net/mesh"
 	"github.com/meshnode/meshnode/protocol"
@@ -34,11 +34,12 @@ type Facts struct {
 	Store     Store
 	Resources Resources
 	GPUs      []protocol.GPU
-	GPUError  error    // why others are not offered
-	Exec      bool     // native commands are allowed without a sandbox
-	Sandbox   *Sandbox // nil unless they are confined
+	GPUError  error                // why others are not offered
+	Exec      bool                 // native commands are allowed without a sandbox
+	Sandbox   *sandbox.Description // nil unless they are confined
 	Guards    subprocess.Guards
-	Layers    []machine.Layer
+	Layers    sandbox.Layers
+	NoLayers  error // why the system cannot confine commands
 	Waiting   []Waiting
 	Refused   map[string]int64 // rejected messages, by cause
 	Short     api.Short
@@ -53,6 +54,7 @@ func (f Facts) Findings() []Finding {
 		port(f.Mesh, f.Reach), clock(f.Now, f.Clocks), future(f.Future), versions(f.Mesh, f.Version),
 		certificate(f.Mesh.Until, f.Mesh.Roles, f.Now), members(f.Mesh),
 		space(f.Store), copies(f.Short, len(groupPeers(f.Mesh).lost)), files(f.Store), slots(f.Resources), memory(f.Resources),
-		gpus(f.GPUs, f.GPUError), pauses(f.Pause, f.Peers), f.Sandbox.findings(), sandbox(f.Exec, f.Guards, f.Layers), jobs(f.waitingWithNames()), refused(f.Refused),
+		gpus(f.GPUs, f.GPUError), pauses(f.Pause, f.Peers), confinement(f.Sandbox), isolation(f.Exec, f.Guards),
+		kernel(f.Layers, f.NoLayers), jobs(f.waitingWithNames()), refused(f.Refused),
 	)
 }

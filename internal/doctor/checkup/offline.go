@@ -14,6 +14,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/disk"
 	"github.com/meshnode/meshnode/internal/doctor/machine"
+	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/net/mesh"
 	"github.com/meshnode/meshnode/internal/net/mesh/datadir"
@@ -185,5 +186,5 @@ func InspectStore(dir string) Store {
 const storeFiles = 512
 
 func kernelOnly() []Finding {
-	return sandbox(false, subprocess.SystemGuards(), machine.Layers())
+	return append(isolation(false, subprocess.SystemGuards()), kernel(sandbox.Probe())...)
 }

@@ -1,5 +1,5 @@
-// Package machine queries the resources of the local machine: memory, cgroup limits, disk space,
-// the open file limit, and the kernel's isolation features.
+// Package machine queries the resources of the local machine: memory, cgroup limits, disk space
+// and the open file limit.
 //
 // Results are not cached. Each function takes milliseconds and has no lasting side effects. A value
 // that cannot be determined is reported as zero or an error, never guessed. All functions are safe

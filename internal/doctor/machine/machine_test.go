@@ -65,23 +65,3 @@ func TestDisk(t *testing.T) {
 		t.Errorf("%d files, %v", n, err)
 	}
 }
-
-// TestLayers checks that each feature either works or has a reason, and that probing leaves nothing
-// behind.
-func TestLayers(t *testing.T) {
-	names := map[string]bool{}
-	for _, l := range Layers() {
-		t.Logf("%+v", l)
-		if l.Name == "" || names[l.Name] || !l.Works && l.Text == "" {
-			t.Errorf("%+v", l)
-		}
-		names[l.Name] = true
-	}
-	if len(names) != 9 {
-		t.Errorf("%d layers", len(names))
-	}
-	left, err := filepath.Glob("/sys/fs/cgroup/meshnode-probe-*")
-	if err != nil || len(left) > 0 {
-		t.Errorf("left behind: %v, %v", left, err)
-	}
-}

@@ -13,12 +13,28 @@ import (
 // for files that the command may write. It may have root's capabilities, so it repeats the kernel's
 // checks of ownership.
 
+func (s *supervisor) changeAttributes(c *call) error {
+	switch c.number {
+	case unix.SYS_FCHMOD:
+		return s.chmod(c.descriptor(0), c.args[1])
+	case unix.SYS_FCHMODAT:
+		return s.chmod(c.fileAt(0), c.args[2])
+	case unix.SYS_FCHMODAT2:
+		return s.chmod(c.fileAt(c.int(3)), c.args[2])
+	case unix.SYS_FCHOWN:
+		return s.chown(c.descriptor(0), c.int(1), c.int(2))
+	case unix.SYS_FCHOWNAT:
+		return s.chown(c.fileAt(c.int(4)), c.int(2), c.int(3))
+	}
+	return s.setTimes(c)
+}
+
 // changeable returns the status of a file, or an error unless the command may write there.
 func (s *supervisor) changeable(t target) (st unix.Stat_t, err error) {
 	if t.err != nil {
 		return st, t.err
 	}
-	if !t.within(s.box.writable) {
+	if !s.box.owns(t) && !t.within(s.box.policy.Write) {
 		return st, unix.EPERM
 	}
 	if err := unix.Fstat(t.fd, &st); err != nil {

@@ -14,56 +14,99 @@ import (
 
 // Box is the sandbox of one command.
 type Box struct {
-	policy         *Policy
-	home, tmp, shm string
-	own            []string // the command's directories
-	writable       []string // own, and the paths in the policy
-	rules          ruleset
-	supervisor     *supervisor   // nil until Start
-	closed         chan struct{} // closed by Close
+	policy *Policy
+	// The command's directories are in parent. With namespaces, scratch and shm appear as scratchPaths and
+	// shmPath.
+	parent, folder, home, tmp, scratch, shm string
+
+	view       *view         // nil without namespaces
+	rules      *ruleset      // nil without Landlock
+	supervisor *supervisor   // nil until Start, and if the policy has none
+	closed     chan struct{} // closed by Close
 }
 
-// Open prepares a sandbox for a command that runs in folder, which must exist. The caller must call
-// Close once the command's processes have exited.
-func Open(p *Policy, folder string) (*Box, error) {
+// Open prepares a sandbox for a command that runs in folder, which must be the only entry of its parent.
+// Once the command's processes have exited, the caller must call Close and remove the other entries.
+func (h *Helper) Open(p *Policy, folder string) (_ *Box, err error) {
 	// The thread that starts the command is in the command's Landlock domain, and shares its memory
 	// with the rest of this process. This keeps the command from reading or writing that memory.
 	if err := unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0); err != nil {
 		return nil, fmt.Errorf("protecting the helper's memory: %w", err)
 	}
-	folder, err := Resolve(folder)
-	if err != nil {
+	if folder, err = Resolve(folder); err != nil {
 		return nil, err
 	}
-	private := PrivateDir(folder)
+	parent := filepath.Dir(folder)
 	b := &Box{
-		policy: p, closed: make(chan struct{}),
-		home: HomeDir(folder), tmp: filepath.Join(private, "tmp"), shm: filepath.Join(private, "shm"),
+		policy: p, closed: make(chan struct{}), parent: parent, folder: folder, home: HomeDir(folder),
+		tmp: filepath.Join(parent, "tmp"), scratch: filepath.Join(parent, "scratch"), shm: filepath.Join(parent, "shm"),
 	}
-	for _, dir := range []string{private, b.home, b.tmp} {
+	defer func() {
+		if err != nil {
+			b.Close()
+		}
+	}()
+	for _, dir := range b.own()[1:] {
 		if err := os.Mkdir(dir, 0o700); err != nil {
 			return nil, err
 		}
 	}
-	b.own = []string{folder, b.home, b.tmp}
-	b.writable = slices.Concat(p.Write, b.own)
-	if b.rules, err = newRuleset(p, b.writable); err != nil {
+	if err := h.update(p, filepath.Join(filepath.Dir(parent), "mounts")); err != nil {
 		return nil, err
 	}
-	return b, nil
+	var readable []string
+	if p.Layers.Namespaces {
+		if b.view, err = h.newView(b); err != nil {
+			return nil, fmt.Errorf("building the root directory: %w", err)
+		}
+		readable = []string{b.view.dir}
+	} else {
+		for _, root := range p.Read {
+			readable = append(readable, h.partsOf(p, root)...)
+		}
+	}
+	if p.Layers.Landlock > 0 {
+		b.rules, err = newRuleset(p, readable, slices.Concat(p.Write, b.own()))
+	}
+	return b, err
+}
+
+// own returns the directories that the command can write, starting with its folder.
+func (b *Box) own() []string {
+	if b.policy.Layers.Namespaces {
+		return []string{b.folder, b.home, b.tmp, b.scratch, b.shm}
+	}
+	return []string{b.folder, b.home, b.tmp}
+}
+
+// owns reports whether a file is in the command's directories. It must be called through inView.
+func (b *Box) owns(t target) bool {
+	return t.within(b.own()) ||
+		b.view != nil && t.within(append([]string{shmPath}, scratchPaths...)) && !t.within(slices.Concat(b.policy.Read, b.policy.Write))
 }
 
 // Env returns the variables that tell the command about its sandbox.
-func (b *Box) Env() []string { return []string{Var + "=1", "HOME=" + b.home, "TMPDIR=" + b.tmp} }
+func (b *Box) Env() []string {
+	return append([]string{Var + "=1", "HOME=" + b.home, "TMPDIR=" + b.tmp}, b.policy.Env...)
+}
 
 // Start starts cmd in the sandbox. It may be called once. The thread that starts cmd lives until
 // Close, so cmd may use a parent-death signal.
 func (b *Box) Start(cmd *exec.Cmd) error {
+	if err := b.view.coverProc(false); err != nil {
+		return err
+	}
 	started := make(chan error, 1)
 	onOwnThread(func() {
-		listener, err := confineThread(b.rules, b.policy)
+		var listener *os.File
+		err := restrictThread(b.view, b.rules)
 		if err == nil {
+			listener, err = newFilter(b.policy, os.Getpid(), unix.Gettid()).install(b.policy.Layers)
+		}
+		if listener != nil {
 			b.supervisor = supervise(listener, b)
+		}
+		if err == nil {
 			err = cmd.Start()
 		}
 		started <- err
@@ -73,21 +116,37 @@ func (b *Box) Start(cmd *exec.Cmd) error {
 }
 
 // Do calls f with the command's access to files, so that f can safely follow the command's symbolic
-// links. Goroutines that f starts are not restricted.
+// links. Goroutines that f starts are not restricted. The command must not be running.
 func (b *Box) Do(f func() error) error {
-	done := make(chan error, 1)
-	onOwnThread(func() {
-		err := restrictThread(b.rules)
-		if err == nil {
-			err = f()
-		}
-		done <- err
-	})
-	return <-done
+	// For a thread of this process, /proc/self/root leads out of the view.
+	if err := b.view.coverProc(true); err != nil {
+		return err
+	}
+	return afterSetUp(func() error { return restrictThread(b.view, b.rules) }, f)
 }
 
-// NetworkDenied reports whether the command tried to use the network without permission.
-func (b *Box) NetworkDenied() bool { return b.supervisor != nil && b.supervisor.networkDenied.Load() }
+// inView calls f with this process's rights, but where paths mean what they mean to the command.
+func (b *Box) inView(f func() error) error {
+	if b.view == nil {
+		return f()
+	}
+	return afterSetUp(b.view.enter, f)
+}
+
+// Hints returns lines that explain how the sandbox may have made the command fail, or "".
+func (b *Box) Hints(stderr string) string {
+	hint := b.policy.pathHint(stderr, b.own())
+	if b.supervisor == nil || !b.supervisor.networkRefused.Load() {
+		return hint
+	}
+	if hint == accessHint {
+		return networkHint
+	}
+	return hint + networkHint
+}
+
+// UsedNode reports whether the command may have connected to one of the policy's sockets.
+func (b *Box) UsedNode() bool { return b.supervisor == nil || b.supervisor.usedNode.Load() }
 
 // Close releases the sandbox. Any process that remains stays confined.
 func (b *Box) Close() {
@@ -96,4 +155,5 @@ func (b *Box) Close() {
 		b.supervisor.close()
 	}
 	b.rules.close()
+	b.view.close()
 }

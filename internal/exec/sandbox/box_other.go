@@ -6,21 +6,29 @@ import (
 	"fmt"
 	"os/exec"
 	"runtime"
+	"syscall"
 )
 
 var errPlatform = fmt.Errorf("%w: that needs Linux on amd64 or arm64, and this is %s on %s", ErrUnsupported, runtime.GOOS, runtime.GOARCH)
 
 // Probe fails with ErrUnsupported on this platform.
-func Probe() (abi int, err error) { return 0, errPlatform }
+func Probe() (Layers, error) { return Layers{}, errPlatform }
 
-// Box cannot be opened on this platform.
-type Box struct{}
+// Isolate does nothing on this platform.
+func (*Policy) Isolate(*syscall.SysProcAttr) {}
+
+// Helper opens no Box on this platform.
+type Helper struct{}
 
 // Open fails with ErrUnsupported on this platform.
-func Open(*Policy, string) (*Box, error) { return nil, errPlatform }
+func (*Helper) Open(*Policy, string) (*Box, error) { return nil, errPlatform }
 
-func (*Box) Env() []string         { return nil }
-func (*Box) Start(*exec.Cmd) error { return errPlatform }
-func (*Box) Do(func() error) error { return errPlatform }
-func (*Box) NetworkDenied() bool   { return false }
-func (*Box) Close()                {}
+// Box cannot be opened on this platform.
+type Box struct{ policy *Policy }
+
+func (*Box) Env() []string                { return nil }
+func (*Box) Start(*exec.Cmd) error        { return errPlatform }
+func (*Box) Do(func() error) error        { return errPlatform }
+func (b *Box) Hints(stderr string) string { return b.policy.pathHint(stderr, nil) }
+func (*Box) UsedNode() bool               { return false }
+func (*Box) Close()                       {}

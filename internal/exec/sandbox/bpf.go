@@ -18,6 +18,7 @@ type action uint32
 const (
 	allow  action = unix.SECCOMP_RET_ALLOW
 	notify action = unix.SECCOMP_RET_USER_NOTIF // the supervisor decides
+	denied        = unix.SECCOMP_RET_ERRNO | action(unix.EPERM)
 )
 
 func fail(errno unix.Errno) action { return unix.SECCOMP_RET_ERRNO | action(errno) }
@@ -30,6 +31,8 @@ type condition struct {
 }
 
 func equals(arg int, value uint32) condition { return condition{arg, math.MaxUint32, value} }
+
+func hasFlags(arg int, flags uint32) condition { return condition{arg, flags, flags} }
 
 // clause selects an action if all of its conditions hold.
 type clause struct {
@@ -100,16 +103,24 @@ func (f *filter) always(a action, numbers ...uint32) {
 	}
 }
 
-// install applies the filter to the calling thread, and returns the supervisor's descriptor.
-func (f filter) install() (*os.File, error) {
+// install applies the filter to the calling thread. If the layers have a supervisor, it returns the descriptor
+// on which that receives system calls.
+func (f filter) install(l Layers) (listener *os.File, err error) {
 	program := unix.SockFprog{Len: uint16(len(f)), Filter: &f[0]}
-	// Once the supervisor has received a call, a signal must not restart it, or it would run twice.
-	const flags = unix.SECCOMP_FILTER_FLAG_NEW_LISTENER | unix.SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV
+	var flags uintptr
+	if l.Supervisor {
+		flags = unix.SECCOMP_FILTER_FLAG_NEW_LISTENER
+	}
+	if l.Supervisor && !l.Interruptible { // otherwise a call that a signal restarts runs twice
+		flags |= unix.SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV
+	}
 	fd, _, errno := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, flags, uintptr(unsafe.Pointer(&program)))
 	if errno == unix.EBUSY {
-		return nil, fmt.Errorf("this process already has a seccomp supervisor, such as that of another sandbox: %w", errno)
+		return nil, fmt.Errorf("this process already has a seccomp supervisor, as it does in another sandbox and on WSL with mirrored networking: %w", errno)
 	} else if errno != 0 {
 		return nil, fmt.Errorf("installing a seccomp filter: %w", errno)
+	} else if !l.Supervisor {
+		return nil, nil
 	}
 	if err := unix.SetNonblock(int(fd), true); err != nil { // so that Close interrupts a wait
 		_ = unix.Close(int(fd))

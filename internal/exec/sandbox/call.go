@@ -7,10 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/meshnode/meshnode/internal/proc"
 )
 
 // atCWD is AT_FDCWD as an argument.
@@ -143,29 +146,30 @@ func (c *call) fileAt(flags int) target {
 	return c.open(c.int(0), path, flags)
 }
 
-// open resolves a path as the caller would, except that symbolic links to /proc/self lead to this
-// process. That is safe, because decisions depend only on where the resulting file is.
+// ownDescriptor matches a path that leads through a descriptor of the process that uses it.
+var ownDescriptor = regexp.MustCompile(`^/(?:proc/self|dev)/fd/(\d{1,9})(?:/+(.*))?$`)
+
+// open resolves a path as the caller would. Other links in /proc than those of ownDescriptor are refused, because
+// here they would lead to the files of this process, outside the caller's root directory.
 func (c *call) open(dir int, path string, flags int) target {
 	if path == "" && flags&unix.AT_EMPTY_PATH == 0 {
 		return target{err: unix.ENOENT}
 	}
-	proc := fmt.Sprintf("/proc/%d/", c.thread)
-	base := proc + "cwd"
-	if dir != unix.AT_FDCWD {
-		base = fmt.Sprintf("%sfd/%d", proc, dir)
+	base := "cwd"
+	if m := ownDescriptor.FindStringSubmatch(path); m != nil {
+		base, path = "fd/"+m[1], m[2]
+	} else if dir != unix.AT_FDCWD && !strings.HasPrefix(path, "/") {
+		base = fmt.Sprint("fd/", dir)
 	}
-	how := unix.O_PATH | unix.O_CLOEXEC
-	if flags&unix.AT_SYMLINK_NOFOLLOW != 0 && path != "" {
-		how |= unix.O_NOFOLLOW
+	how := unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: unix.RESOLVE_NO_MAGICLINKS}
+	fd, err := unix.Open(proc.Path(int(c.thread), base), int(how.Flags), 0)
+	if err == nil && path != "" {
+		defer unix.Close(fd)
+		if flags&unix.AT_SYMLINK_NOFOLLOW != 0 {
+			how.Flags |= unix.O_NOFOLLOW
+		}
+		fd, err = unix.Openat2(fd, path, &how)
 	}
-	if rest, ok := strings.CutPrefix(path, "/proc/self/"); ok {
-		path = proc + rest
-	} else if path == "" {
-		path = base
-	} else if path[0] != '/' {
-		path = base + "/" + path
-	}
-	fd, err := unix.Open(path, how, 0)
 	if err != nil {
 		return target{err: err}
 	}

@@ -1,21 +1,25 @@
-// Package sandbox confines commands on Linux, without root and without namespaces.
+// Package sandbox confines commands on Linux, without root.
 //
-// A node calls [NewPolicy] once. For each command, a helper process opens a [Box] and starts the
-// command in it. There are four layers:
+// A node calls [NewSurvey] once, and derives a [Policy] from it for each command. A helper process
+// then opens a [Box] and starts the command in it. A command never has capabilities and cannot gain
+// any, and a seccomp filter refuses the system calls that no layer covers. [Probe] finds the layers
+// that the system offers, of which either of the first two is enough:
 //
-//   - The command has no capabilities and cannot gain any (no_new_privs).
-//   - Landlock limits the files that it opens, creates and removes, and the processes that it can
-//     inspect.
-//   - A seccomp filter refuses the system calls that Landlock does not cover.
-//   - A supervisor decides the calls that are safe only for some targets: signals, file attributes,
-//     connections and POSIX shared memory. Another thread of the command can change a path or a
-//     descriptor after it was checked, so the supervisor makes such calls itself, on its own copy.
+//   - Namespaces. The helper is the first process of a PID namespace, and has a loopback interface of
+//     its own. Each command gets a root directory that has only the paths of its policy.
+//   - Landlock limits the files that the command opens, creates and removes.
+//   - A supervisor decides the calls that are safe only for some targets, such as connections to Unix
+//     sockets. Without namespaces it is required, and also decides signals, file attributes and POSIX
+//     shared memory. Another thread of the command can change a path or a descriptor after it was
+//     checked, so the supervisor makes such calls itself, on its own copy.
 //
-// The first three are properties of a thread, and children inherit them. A Box therefore confines
-// one thread of the helper and forks from it, which is much faster than running another program
-// that confines itself.
+// The root directory, the capabilities, Landlock and the filter are properties of a thread, and
+// children inherit them. A Box therefore confines one thread of the helper and forks from it, which
+// is much faster than running another program that confines itself.
 //
-// The helper must be a subreaper whose only descendants are the processes of one Box.
+// The helper must be a subreaper whose only descendants are the processes of one Box. It serves only
+// policies of one [Policy.Domain], because its namespaces outlast a command.
 //
-// Concurrency: a Policy is read-only once it is in use. A Box belongs to one goroutine.
+// Concurrency: a Survey is safe for concurrent use, and a Policy is read-only once it is in use. A
+// Helper and its Box belong to one goroutine.
 package sandbox

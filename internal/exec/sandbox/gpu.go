@@ -1,22 +1,63 @@
 package sandbox
 
 import (
-	"path/filepath"
+	"os"
+	"regexp"
 	"slices"
+	"strconv"
+	"strings"
 )
 
-// gpuDevices match the device files for computing with NVIDIA, AMD and Intel GPUs, and those of WSL.
-// They omit the devices that control a display.
-var gpuDevices = []string{
-	"/dev/nvidia[0-9]*", "/dev/nvidiactl", "/dev/nvidia-uvm", "/dev/nvidia-uvm-tools", "/dev/nvidia-caps/*",
-	"/dev/kfd", "/dev/dri/renderD*", "/dev/dxg",
+// machineRoot is where the devices are looked up. Tests replace it.
+var machineRoot = "/"
+
+// writableDevices may be written by every command.
+var writableDevices = []string{"/dev/null", "/dev/zero", "/dev/full"}
+
+// These match the device files for computing with NVIDIA, AMD and Intel GPUs, and those of WSL. They omit the
+// devices that control a display.
+var (
+	nvidiaControls = []string{"dev/nvidiactl", "dev/nvidia-uvm", "dev/nvidia-uvm-tools"}
+	anyGPU         = []string{"dev/nvidia[0-9]*", "dev/nvidia-caps/*", "dev/kfd", "dev/dri/renderD*", "dev/dxg"}
+)
+
+// cardInformation matches the description of a card in /proc/driver/nvidia.
+var cardInformation = regexp.MustCompile(`(?s)GPU UUID:\s*(\S+).*Device Minor:\s*(\d+)`)
+
+// AllowGPUs opens the GPUs that have the given IDs. A driver numbers only the devices that it can open, so
+// it returns the variables that then select them. Without namespaces, and for IDs that are not whole NVIDIA
+// cards, it opens all of the machine's GPUs.
+func (p *Policy) AllowGPUs(ids []string) (env []string) {
+	devices, uuids := nvidiaCards()
+	var own, numbers []string
+	for index, device := range devices {
+		if slices.ContainsFunc(ids, func(id string) bool {
+			return id == strconv.Itoa(index) || strings.HasPrefix(id, "GPU-") && strings.HasPrefix(uuids[index], id)
+		}) {
+			own, numbers = append(own, device), append(numbers, strconv.Itoa(len(own)))
+		}
+	}
+	p.GPUs = append(p.GPUs, matching(machineRoot, nvidiaControls...)...)
+	if !p.Layers.Namespaces || len(own) != len(ids) {
+		p.GPUs = append(p.GPUs, matching(machineRoot, anyGPU...)...)
+		return nil
+	}
+	p.GPUs = append(p.GPUs, own...)
+	return []string{"CUDA_VISIBLE_DEVICES=" + strings.Join(numbers, ",")}
 }
 
-// AllowGPUs opens all of the machine's GPUs. A driver numbers only the devices that it can open, so
-// closing some would change which ones CUDA_VISIBLE_DEVICES selects.
-func (p *Policy) AllowGPUs() {
-	for _, pattern := range gpuDevices {
-		paths, _ := filepath.Glob(pattern) // the patterns are valid
-		p.GPUs = slices.Concat(p.GPUs, paths)
+// nvidiaCards returns the cards that have a device file, in the order of their bus addresses, as nvidia-smi
+// numbers them. The number in a device's name can differ from that.
+func nvidiaCards() (devices, uuids []string) {
+	for _, path := range matching(machineRoot, "proc/driver/nvidia/gpus/*/information") {
+		text, _ := os.ReadFile(path)
+		m := cardInformation.FindStringSubmatch(string(text))
+		if m == nil {
+			return nil, nil // the cards after it would get wrong numbers
+		}
+		for _, device := range matching(machineRoot, "dev/nvidia"+m[2]) {
+			devices, uuids = append(devices, device), append(uuids, m[1])
+		}
 	}
+	return devices, uuids
 }

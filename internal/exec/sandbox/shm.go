@@ -14,9 +14,9 @@ import (
 )
 
 // POSIX shared memory and semaphores, on which Python's multiprocessing depends, are files in
-// /dev/shm. All of a user's processes share that directory, so Landlock closes it, and the
-// supervisor redirects the C library's calls to a directory of the command's own. The command cannot
-// reach that directory in any other way, so it contains only regular files.
+// /dev/shm. All of a user's processes share that directory, so without namespaces Landlock
+// closes it, and the supervisor redirects the C library's calls to a directory of the command's own.
+// The command cannot reach that directory in any other way, so it contains only regular files.
 //
 // All other paths continue to the kernel, where Landlock checks them.
 

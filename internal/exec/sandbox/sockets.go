@@ -13,8 +13,11 @@ import (
 // Sizes in a socket address.
 const (
 	familySize = 2
+	portSize   = 2
 	maxAddress = 128 // of struct sockaddr_storage
 )
+
+const dnsPort = 53
 
 // connect connects the caller's socket.
 func (s *supervisor) connect(c *call) error {
@@ -30,22 +33,48 @@ func (s *supervisor) connect(c *call) error {
 		return err
 	}
 	defer unix.Close(fd)
-	if binary.NativeEndian.Uint16(address) != unix.AF_UNIX {
-		// A Unix socket rejects this address, and the command has others only if it may use the network.
-		_, _, errno := unix.Syscall(unix.SYS_CONNECT, uintptr(fd), uintptr(unsafe.Pointer(&address[0])), uintptr(len(address)))
-		return errorOf(errno)
+	err = s.connectTo(c, fd, address)
+	if err == unix.EISCONN && s.box.policy.Layers.Interruptible {
+		return nil // this is the second run of the call
 	}
+	return err
+}
+
+func (s *supervisor) connectTo(c *call, fd int, address []byte) error {
+	p := s.box.policy
+	family := binary.NativeEndian.Uint16(address)
 	path, _, _ := strings.Cut(string(address[familySize:]), "\x00")
-	if path == "" { // an abstract name, which could be any process's
+	switch {
+	case family == unix.AF_UNIX && path != "":
+		return s.box.inView(func() error { return s.connectToPath(c, fd, path) })
+	case family == unix.AF_UNIX && !p.ownNetwork(): // an abstract name, which could be any process's
+		return unix.EACCES
+	case p.noNetwork():
+		s.networkRefused.Store(true)
 		return unix.EACCES
 	}
+	_, _, errno := unix.Syscall(unix.SYS_CONNECT, uintptr(fd), uintptr(unsafe.Pointer(&address[0])), uintptr(len(address)))
+	if p.ownNetwork() && (family == unix.AF_INET || family == unix.AF_INET6) && len(address) >= familySize+portSize {
+		// The loopback interface answers at once, so a socket that does not block has its error by now.
+		state := []unix.PollFd{{Fd: int32(fd)}}
+		_, _ = unix.Poll(state, 0)
+		failed := errno != 0 && errno != unix.EINPROGRESS && errno != unix.EISCONN || state[0].Revents&unix.POLLERR != 0
+		if port := binary.BigEndian.Uint16(address[familySize:]); port != 0 { // getaddrinfo only tries routes
+			s.networkRefused.Store(failed || port == dnsPort)
+		}
+	}
+	return errorOf(errno)
+}
+
+func (s *supervisor) connectToPath(c *call, fd int, path string) error {
 	t := c.open(unix.AT_FDCWD, path, 0)
 	defer t.close()
-	if t.err != nil {
+	switch {
+	case t.err != nil:
 		return t.err
-	}
-	// The writable paths that the owner added may hold the sockets of unconfined programs.
-	if !t.within(s.box.own) && !t.within(s.box.policy.Sockets) {
+	case t.within(s.box.policy.Sockets):
+		s.usedNode.Store(true)
+	case !s.box.owns(t): // the paths that the owner added may hold the sockets of unconfined programs
 		return unix.EACCES
 	}
 	return unix.Connect(fd, &unix.SockaddrUnix{Name: t.link()})
@@ -63,7 +92,10 @@ func (s *supervisor) listen(c *call) error {
 	if err != nil {
 		return err
 	}
-	if local, ok := address.(*unix.SockaddrUnix); ok && (local.Name == "" || local.Name[0] == '@') {
+	if local, ok := address.(*unix.SockaddrUnix); !ok && s.box.policy.noNetwork() {
+		s.networkRefused.Store(true)
+		return unix.EACCES
+	} else if ok && (local.Name == "" || local.Name[0] == '@') {
 		// The CUDA driver listens on such a name when it starts.
 		if len(s.box.policy.GPUs) == 0 || !strings.HasPrefix(local.Name, "@cuda-") {
 			return unix.EACCES

@@ -24,12 +24,14 @@ var errAnswered = errors.New("the system call is answered separately")
 
 // supervisor answers the system calls that the filter passes to it; see seccomp_unotify(2).
 type supervisor struct {
-	box           *Box
-	listener      *os.File
-	conn          syscall.RawConn
-	blocking      chan struct{} // one token for each call that later has started
-	networkDenied atomic.Bool
-	done          chan struct{} // closed when run has returned
+	box      *Box
+	listener *os.File
+	conn     syscall.RawConn
+	blocking chan struct{} // one token for each call that later has started
+	done     chan struct{} // closed when run has returned
+
+	networkRefused atomic.Bool // the last attempt to connect failed because of the sandbox
+	usedNode       atomic.Bool // see Box.UsedNode
 }
 
 func supervise(listener *os.File, b *Box) *supervisor {
@@ -73,7 +75,6 @@ func (s *supervisor) run() {
 
 // decide returns the result of a call: nil, an error number, errContinue or errAnswered.
 func (s *supervisor) decide(c *call) error {
-	a := c.args
 	switch c.number {
 	case unix.SYS_KILL:
 		return s.kill(c)
@@ -88,21 +89,11 @@ func (s *supervisor) decide(c *call) error {
 		unix.SYS_SCHED_SETATTR, unix.SYS_MIGRATE_PAGES, unix.SYS_MOVE_PAGES:
 		return checkProcess(c.int(0))
 
-	case unix.SYS_FCHMOD:
-		return s.chmod(c.descriptor(0), a[1])
-	case unix.SYS_FCHMODAT:
-		return s.chmod(c.fileAt(0), a[2])
-	case unix.SYS_FCHMODAT2:
-		return s.chmod(c.fileAt(c.int(3)), a[2])
-	case unix.SYS_FCHOWN:
-		return s.chown(c.descriptor(0), c.int(1), c.int(2))
-	case unix.SYS_FCHOWNAT:
-		return s.chown(c.fileAt(c.int(4)), c.int(2), c.int(3))
-	case unix.SYS_UTIMENSAT:
-		return s.setTimes(c)
+	case unix.SYS_FCHMOD, unix.SYS_FCHMODAT, unix.SYS_FCHMODAT2, unix.SYS_FCHOWN, unix.SYS_FCHOWNAT, unix.SYS_UTIMENSAT:
+		return s.box.inView(func() error { return s.changeAttributes(c) })
 
 	case unix.SYS_SOCKET:
-		s.networkDenied.Store(true)
+		s.networkRefused.Store(true)
 		return unix.EACCES
 	case unix.SYS_CONNECT:
 		return s.later(c, s.connect)

@@ -25,9 +25,11 @@ var forbidden = []uint32{
 // Programs fall back to older calls if they are missing.
 var absent = []uint32{
 	unix.SYS_IO_URING_SETUP, unix.SYS_IO_URING_ENTER, unix.SYS_IO_URING_REGISTER,
-	unix.SYS_CLONE3, unix.SYS_PIDFD_SEND_SIGNAL, unix.SYS_INOTIFY_ADD_WATCH, unix.SYS_FANOTIFY_INIT,
-	unix.SYS_INOTIFY_INIT1,
+	unix.SYS_CLONE3, unix.SYS_OPENAT2, unix.SYS_FANOTIFY_INIT,
 }
+
+// absentWithoutNamespaces are safe only if the command cannot name what is outside its sandbox.
+var absentWithoutNamespaces = []uint32{unix.SYS_PIDFD_SEND_SIGNAL, unix.SYS_INOTIFY_ADD_WATCH, unix.SYS_INOTIFY_INIT1}
 
 // attributeWrites fail as they do on a file system without extended attributes, which programs that
 // copy files expect.
@@ -36,10 +38,10 @@ var attributeWrites = []uint32{
 	unix.SYS_REMOVEXATTR, unix.SYS_LREMOVEXATTR, unix.SYS_FREMOVEXATTR, unix.SYS_REMOVEXATTRAT,
 }
 
-// selfOrSupervised calls act on the process in their first argument, where 0 means the caller.
-var selfOrSupervised = []uint32{
-	unix.SYS_PRLIMIT64, unix.SYS_SCHED_SETAFFINITY, unix.SYS_SCHED_SETPARAM, unix.SYS_SCHED_SETSCHEDULER,
-	unix.SYS_SCHED_SETATTR, unix.SYS_MIGRATE_PAGES, unix.SYS_MOVE_PAGES,
+// scheduling calls act on the process in their first argument, where 0 means the caller.
+var scheduling = []uint32{
+	unix.SYS_SCHED_SETAFFINITY, unix.SYS_SCHED_SETPARAM, unix.SYS_SCHED_SETSCHEDULER, unix.SYS_SCHED_SETATTR,
+	unix.SYS_MIGRATE_PAGES, unix.SYS_MOVE_PAGES,
 }
 
 // Constants that package unix lacks.
@@ -78,68 +80,122 @@ const namespaceFlags = unix.CLONE_NEWNS | unix.CLONE_NEWCGROUP | unix.CLONE_NEWU
 // The filter also applies to that thread. The supervisor cannot run
 // while the thread forks or stops the world, so none of its calls may need the supervisor.
 func newFilter(p *Policy, helper, thread int) filter {
-	denied := fail(unix.EPERM)
 	f := filterPrologue(auditArch, lastSyscall)
 	// The kernel skips the filter for calls that are always allowed. Of the rest, these are the most
 	// frequent.
-	f.rule(unix.SYS_OPENAT, allow, sharedMemoryOpens(2)...)
+	f.rule(unix.SYS_OPENAT, allow, p.openClauses(2)...)
 	f.rule(unix.SYS_IOCTL, allow, ioctlClauses()...)
-	f.rule(unix.SYS_FCNTL, allow, when(denied, equals(1, unix.F_SETOWN_EX)), when(notify, equals(1, unix.F_SETOWN)))
 	f.rule(unix.SYS_CLONE, denied, when(allow, condition{0, namespaceFlags, 0}))
 	// A second supervisor would take precedence over this one.
 	f.rule(unix.SYS_SECCOMP, denied, when(allow, condition{1, unix.SECCOMP_FILTER_FLAG_NEW_LISTENER, 0}))
+	f.processRules(p, helper, thread)
 	f.always(denied, forbidden...)
 	f.always(fail(unix.ENOSYS), absent...)
 	f.always(fail(unix.EOPNOTSUPP), attributeWrites...)
-	f.processRules(p, helper, thread)
 	f.socketRules(p)
-	f.always(notify, unix.SYS_FCHMOD, unix.SYS_FCHMODAT, unix.SYS_FCHMODAT2, unix.SYS_FCHOWN, unix.SYS_FCHOWNAT, unix.SYS_UTIMENSAT)
-	f.archRules()
+	f.rule(unix.SYS_MKNODAT, allow, setID(denied, 2)...)
+	f.chmodRule(p, unix.SYS_FCHMOD, 1)
+	f.chmodRule(p, unix.SYS_FCHMODAT, 2)
+	f.chmodRule(p, unix.SYS_FCHMODAT2, 2)
+	f.always(p.supervisedOr(allow), unix.SYS_FCHOWN, unix.SYS_FCHOWNAT)
+	f.always(p.withoutNamespaces(notify), unix.SYS_UTIMENSAT)
+	f.always(p.withoutNamespaces(fail(unix.ENOSYS)), absentWithoutNamespaces...)
+	f.archRules(p)
 	return append(f, verdict(allow))
 }
 
+// supervisedOr returns notify, or the given action if there is no supervisor. That implies namespaces.
+func (p *Policy) supervisedOr(a action) action {
+	if p.Layers.Supervisor {
+		return notify
+	}
+	return a
+}
+
+// withoutNamespaces returns the action for a call that namespaces would make safe.
+func (p *Policy) withoutNamespaces(a action) action {
+	if p.Layers.Namespaces {
+		return allow
+	}
+	return a
+}
+
 func (f *filter) processRules(p *Policy, helper, thread int) {
-	denied := fail(unix.EPERM)
+	supervised := p.withoutNamespaces(notify)
+	f.rule(unix.SYS_FCNTL, allow, when(p.withoutNamespaces(denied), equals(1, unix.F_SETOWN_EX)), when(supervised, equals(1, unix.F_SETOWN)))
 	// Go programs, including the helper, preempt their own threads with SIGURG. It is harmless.
 	toHelper := equals(0, uint32(helper))
-	others := notify
-	if p.ABI >= abiScopes {
+	others := supervised
+	if p.Layers.Landlock >= abiScopes {
 		others = allow // Landlock decides, but the starting thread is within its domain
 	}
 	f.rule(unix.SYS_TGKILL, others, when(allow, toHelper, equals(2, uint32(unix.SIGURG))), when(denied, toHelper))
 	f.rule(unix.SYS_RT_TGSIGQUEUEINFO, others, when(denied, toHelper))
 	for _, number := range []uint32{unix.SYS_KILL, unix.SYS_TKILL, unix.SYS_RT_SIGQUEUEINFO} {
-		f.rule(number, others, when(denied, equals(0, uint32(thread))))
+		f.rule(number, others, when(denied, equals(0, uint32(thread))), when(denied, toHelper))
 	}
 	// A process that joined the node's process group could signal it with kill(0).
-	f.rule(unix.SYS_SETPGID, notify, when(allow, equals(1, 0)))
-	for _, number := range selfOrSupervised {
-		f.rule(number, notify, when(allow, equals(0, 0)))
+	f.rule(unix.SYS_SETPGID, supervised, when(allow, equals(1, 0)))
+	// Later commands would inherit the helper's limits.
+	f.rule(unix.SYS_PRLIMIT64, p.supervisedOr(denied), when(allow, equals(0, 0)))
+	for _, number := range scheduling {
+		f.rule(number, supervised, when(allow, equals(0, 0)))
 	}
-	f.rule(unix.SYS_SETPRIORITY, denied, when(notify, equals(0, unix.PRIO_PROCESS)))
-	f.rule(unix.SYS_IOPRIO_SET, denied, when(notify, equals(0, ioprioWhoProcess)))
+	f.rule(unix.SYS_SETPRIORITY, denied, when(supervised, equals(0, unix.PRIO_PROCESS)))
+	f.rule(unix.SYS_IOPRIO_SET, denied, when(supervised, equals(0, ioprioWhoProcess)))
 }
 
 func (f *filter) socketRules(p *Policy) {
 	// A datagram socket can send to any address without connecting.
-	local := []clause{
-		when(allow, equals(0, unix.AF_UNIX), condition{1, socketTypeMask, unix.SOCK_STREAM}),
+	stream := condition{1, socketTypeMask, unix.SOCK_STREAM}
+	clauses := []clause{
+		when(allow, equals(0, unix.AF_UNIX), stream),
 		when(allow, equals(0, unix.AF_UNIX), condition{1, socketTypeMask, unix.SOCK_SEQPACKET}),
 	}
-	internet := notify // the supervisor notes the attempt and refuses it
-	if p.Network {
-		internet = allow
+	f.rule(unix.SYS_SOCKETPAIR, fail(unix.EACCES), clauses...)
+	for _, family := range []condition{equals(0, unix.AF_INET), equals(0, unix.AF_INET6)} {
+		if !p.noNetwork() {
+			clauses = append(clauses, when(allow, family))
+			continue
+		}
+		// Programs such as Java create TCP sockets just to learn what the system supports, which must not count
+		// as an attempt to use the network. Landlock and the supervisor keep them from connecting.
+		if p.Layers.Landlock >= abiTCP {
+			clauses = append(clauses, when(allow, family, stream, equals(2, 0)), when(allow, family, stream, equals(2, unix.IPPROTO_TCP)))
+		}
+		clauses = append(clauses, when(notify, family)) // the supervisor notes the attempt and refuses it
 	}
-	f.rule(unix.SYS_SOCKETPAIR, fail(unix.EACCES), local...)
-	f.rule(unix.SYS_SOCKET, fail(unix.EACCES), append(local, when(internet, equals(0, unix.AF_INET)), when(internet, equals(0, unix.AF_INET6)))...)
-	f.always(notify, unix.SYS_CONNECT, unix.SYS_LISTEN)
+	if p.ownNetwork() { // lists the interfaces
+		clauses = append(clauses, when(allow, equals(0, unix.AF_NETLINK), equals(2, unix.NETLINK_ROUTE)))
+	} else {
+		f.always(p.supervisedOr(allow), unix.SYS_LISTEN)
+	}
+	f.rule(unix.SYS_SOCKET, fail(unix.EACCES), clauses...)
+	f.always(p.supervisedOr(allow), unix.SYS_CONNECT)
+	if p.noNetwork() { // with this flag, sending connects
+		f.rule(unix.SYS_SENDTO, allow, when(denied, hasFlags(3, unix.MSG_FASTOPEN)))
+		f.rule(unix.SYS_SENDMSG, allow, when(denied, hasFlags(2, unix.MSG_FASTOPEN)))
+		f.rule(unix.SYS_SENDMMSG, allow, when(denied, hasFlags(3, unix.MSG_FASTOPEN)))
+	}
 }
 
-// sharedMemoryOpens selects the flags with which shm_open, sem_open and mkstemp open files. Other
-// opens are too frequent to supervise.
-func sharedMemoryOpens(flags int) []clause {
-	return []clause{
-		when(notify, condition{flags, unix.O_NOFOLLOW | unix.O_DIRECTORY | unix.O_PATH | unix.O_NONBLOCK, unix.O_NOFOLLOW}),
-		when(notify, condition{flags, unix.O_ACCMODE | unix.O_EXCL, unix.O_RDWR | unix.O_EXCL}),
-	}
+// setID selects the calls whose mode argument has the setuid or setgid bit. Such a program would run as the
+// node's owner.
+func setID(then action, mode int, also ...condition) []clause {
+	return []clause{when(then, append(also, hasFlags(mode, unix.S_ISUID))...), when(then, append(also, hasFlags(mode, unix.S_ISGID))...)}
+}
+
+func (f *filter) chmodRule(p *Policy, number uint32, mode int) {
+	f.rule(number, p.withoutNamespaces(notify), setID(p.supervisedOr(denied), mode)...)
+}
+
+// openClauses decide a call that opens a file. Its mode follows its flags.
+func (p *Policy) openClauses(flags int) []clause {
+	clauses := append(setID(denied, flags+1, hasFlags(flags, unix.O_CREAT)), setID(denied, flags+1, hasFlags(flags, unix.O_TMPFILE))...)
+	// These are the flags with which shm_open, sem_open and mkstemp open files. Other opens are too frequent to
+	// supervise.
+	shared := p.withoutNamespaces(notify)
+	return append(clauses,
+		when(shared, condition{flags, unix.O_NOFOLLOW | unix.O_DIRECTORY | unix.O_PATH | unix.O_NONBLOCK, unix.O_NOFOLLOW}),
+		when(shared, condition{flags, unix.O_ACCMODE | unix.O_EXCL, unix.O_RDWR | unix.O_EXCL}))
 }

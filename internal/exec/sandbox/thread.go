@@ -31,8 +31,25 @@ func onOwnThread(f func()) {
 	}()
 }
 
-// restrictThread drops the calling thread's capabilities and limits its access to files.
-func restrictThread(rules ruleset) error {
+// afterSetUp calls setUp and then, if that succeeds, f. Both run on a thread of their own.
+func afterSetUp(setUp, f func() error) error {
+	done := make(chan error, 1)
+	onOwnThread(func() {
+		err := setUp()
+		if err == nil {
+			err = f()
+		}
+		done <- err
+	})
+	return <-done
+}
+
+// restrictThread limits the calling thread's access to files, and drops its capabilities. The view and the
+// rules may be nil.
+func restrictThread(v *view, rules *ruleset) error {
+	if err := v.enter(); err != nil {
+		return err
+	}
 	// With no_new_privs, not even user 0 regains capabilities when it runs a program.
 	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
 		return fmt.Errorf("setting no_new_privs: %w", err)
@@ -42,13 +59,4 @@ func restrictThread(rules ruleset) error {
 		return fmt.Errorf("dropping capabilities: %w", err)
 	}
 	return rules.enforce()
-}
-
-// confineThread applies all layers to the calling thread, and returns the descriptor on which the
-// supervisor receives system calls.
-func confineThread(rules ruleset, p *Policy) (listener *os.File, err error) {
-	if err := restrictThread(rules); err != nil {
-		return nil, err
-	}
-	return newFilter(p, os.Getpid(), unix.Gettid()).install()
 }

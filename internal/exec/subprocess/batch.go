@@ -84,7 +84,7 @@ func (s *server) runBatchCommand(t *childTask, e *shellcmd.Command, in *bufio.Re
 	log := &shellcmd.Transcript{W: s.stderr, Command: e.Command}
 	var r taskResult
 	var terminated time.Time
-	why := cannotRun(e, dir)
+	why := s.cannotRun(t, e, dir)
 	files, err := s.openLogFiles(e)
 	if err != nil {
 		files, why = &logFiles{}, "cannot create its output file: "+strings.ToValidUTF8(err.Error(), "?")
@@ -156,14 +156,21 @@ func (s *server) prepareCommand(t *childTask, e *shellcmd.Command, in io.Reader,
 }
 
 // cannotRun returns the reason why a command cannot run on this machine, or "".
-func cannotRun(e *shellcmd.Command, dir string) string {
-	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
-		return fmt.Sprintf("the directory %s does not exist on this node", dir)
+func (s *server) cannotRun(t *childTask, e *shellcmd.Command, dir string) (why string) {
+	check := func() error {
+		if info, err := os.Stat(dir); err != nil || !info.IsDir() {
+			why = fmt.Sprintf("the directory %s does not exist on this node", dir)
+		} else if _, err := findShell(e.Shell); err != nil {
+			why = fmt.Sprintf("the shell %s is not installed on this node", e.Shell)
+		}
+		return nil
 	}
-	if _, err := findShell(e.Shell); err != nil {
-		return fmt.Sprintf("the shell %s is not installed on this node", e.Shell)
+	if t.spec.Sandbox == nil || !filepath.IsAbs(e.Dir) && e.Shell == "" {
+		_ = check()
+	} else if s.asCommand(t, check) == nil && why != "" { // starting the command reports an error
+		why += ", or is outside its sandbox"
 	}
-	return ""
+	return why
 }
 
 // runShell runs a command and records in end how it exited. For the time, see command.terminated.

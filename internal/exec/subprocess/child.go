@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/exec/sandbox"
+	"github.com/meshnode/meshnode/internal/exec/workspace"
 	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/stream"
 )
@@ -53,9 +55,11 @@ type child struct {
 	modules []string // the modules that it has compiled, most recently used last
 	// The directory of its last command, and the key of the files that it keeps there.
 	folder, files string
+	// If it confines commands, their domain and the parent of their directories.
+	domain, own string
 }
 
-func startChild(cfg Config, dirs *poolDirs) (*child, error) {
+func startChild(cfg Config, dirs *poolDirs, policy *sandbox.Policy) (*child, error) {
 	if os.Getenv(childVar) != "" {
 		return nil, fmt.Errorf("this process was itself started as a subprocess and %w", errNoChild)
 	}
@@ -93,6 +97,7 @@ func startChild(cfg Config, dirs *poolDirs) (*child, error) {
 	c.cmd.ExtraFiles = []*os.File{theirIn, theirOut, theirFDs}
 	c.cmd.WaitDelay = endGrace
 	c.cmd.SysProcAttr = ownGroup()
+	policy.Isolate(c.cmd.SysProcAttr)
 	started := make(chan error)
 	go func() {
 		defer close(c.done)
@@ -114,10 +119,16 @@ func startChild(cfg Config, dirs *poolDirs) (*child, error) {
 		fds.Close()
 		return nil, err
 	}
-	if err := c.hello(); err != nil {
+	if err = c.hello(); err != nil {
+		err = fmt.Errorf("%s %w", name, err)
+	} else if policy != nil {
+		c.domain, c.own = policy.Domain(), dirs.next("")
+		err = os.Mkdir(c.own, 0o700)
+	}
+	if err != nil {
 		c.kill()
 		c.end()
-		return nil, fmt.Errorf("%s %w", name, err)
+		return nil, err
 	}
 	return c, nil
 }
@@ -169,8 +180,20 @@ func (c *child) end() {
 	lifetime.Within(endGrace+killWait, c.done)
 	c.out.Close()
 	c.fds.Close()
-	if c.folder != "" && c.files != "" { // a child that was killed has not removed them
-		removeTaskDirs(c.folder)
+	if c.files != "" { // a child that was killed has not removed them
+		c.removeDirs(c.folder)
+	} else {
+		c.removeDirs()
+	}
+}
+
+// removeDirs removes the directory of a child that has ended, and the given ones. The pool tries again when
+// it closes.
+func (c *child) removeDirs(more ...string) {
+	for _, dir := range append(more, c.own) {
+		if dir != "" {
+			_ = workspace.RemoveAll(dir)
+		}
 	}
 }
 

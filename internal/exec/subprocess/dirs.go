@@ -1,6 +1,7 @@
 package subprocess
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -16,7 +17,7 @@ import (
 // poolDirs are a pool's directories:
 //
 //	tasks/ID/     one pool's; its file "lock" is held while the process lives
-//	tasks/ID/N    one task's private directory
+//	tasks/ID/N    one task's private directory, or that of a child that confines commands
 //
 // All of a user's pools share the directory of compiled modules.
 type poolDirs struct {
@@ -59,9 +60,9 @@ func openPoolDirs(dir string) (*poolDirs, error) {
 	return f, err
 }
 
-// next returns the path for a new task's directory, without creating it.
-func (f *poolDirs) next() string {
-	return filepath.Join(f.own, strconv.FormatUint(f.count.Add(1), 10))
+// next returns the path for a new directory in parent, or else in the pool's own. It does not create it.
+func (f *poolDirs) next(parent string) string {
+	return filepath.Join(cmp.Or(parent, f.own), strconv.FormatUint(f.count.Add(1), 10))
 }
 
 func (f *poolDirs) close() error {

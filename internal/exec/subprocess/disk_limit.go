@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/disk"
-	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/internal/lifetime"
 )
 
@@ -29,7 +28,7 @@ func watchDisk(dir string, limit int64, done <-chan struct{}) <-chan string {
 	go func() {
 		for pause := diskInterval; !lifetime.Within(pause, done); {
 			began := time.Now()
-			if why := diskExcess(dirSize(dir, done)+dirSize(sandbox.PrivateDir(dir), done), limit, freeSpace(dir)); why != "" {
+			if why := diskExcess(dirSize(dir, done), limit, freeSpace(dir)); why != "" {
 				exceeded <- why
 				return
 			}

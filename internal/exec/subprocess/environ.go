@@ -8,15 +8,12 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 )
 
-const (
-	// defaultPath is used if the node was started without PATH.
-	defaultPath = "/usr/local/bin:/usr/bin:/bin"
-	// folderVar lets killByDir find a task's processes when the job has overridden HOME.
-	folderVar = "MESHNODE_FOLDER"
-)
+// folderVar lets killByDir find a task's processes when the job has overridden HOME.
+const folderVar = "MESHNODE_FOLDER"
 
 // threadVars set the number of threads that OpenMP and the common numeric libraries start. Each
 // library prefers its own variable and falls back to OMP_NUM_THREADS.
@@ -27,7 +24,10 @@ var threadVars = []string{
 
 // commandEnv returns the environment of a command. If a name appears twice, the last value wins.
 func commandEnv(spec taskSpec) []string {
-	path := cmp.Or(os.Getenv("PATH"), defaultPath)
+	path := cmp.Or(os.Getenv("PATH"), sandbox.DefaultPath)
+	if spec.Sandbox != nil {
+		path = spec.Sandbox.Path
+	}
 	if spec.InPath {
 		path = spec.Folder + ":" + path
 	}

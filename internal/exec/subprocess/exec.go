@@ -185,7 +185,7 @@ func (c *command) awaitLimit() (killed taskResult) {
 	if c.limit > 0 {
 		late = time.After(c.limit - time.Since(c.started))
 	}
-	overDisk := watchDisk(spec.Folder, spec.Disk, c.over)
+	overDisk := watchDisk(spec.ownDir(), spec.Disk, c.over)
 	var still time.Duration // counted in samples, because this process may have been stopped too
 	for {
 		select {

@@ -46,7 +46,7 @@ const (
 const (
 	// helloVersion is the content of the hello frame. It is checked because Config.Executable may
 	// be a different version.
-	helloVersion = "guest 11"
+	helloVersion = "guest 12"
 	// chunkSize limits the content of input, output and log frames. It is large enough to amortize
 	// the cost of a frame, and small enough to keep a task's memory low.
 	chunkSize = 128 << 10
@@ -101,6 +101,7 @@ type taskResult struct {
 	FailedCommands int               `cbor:"7,keyasint,omitempty"`  // shellcmd commands that failed
 	OverMemory     bool              `cbor:"14,keyasint,omitempty"` // one of them exceeded the memory limit
 	CPU            time.Duration     `cbor:"15,keyasint,omitempty"` // their processor time
+	UsedNode       bool              `cbor:"16,keyasint,omitempty"` // see Report.UsedNode
 }
 
 // conn sends and receives frames. Any goroutine may send, but only one may receive.

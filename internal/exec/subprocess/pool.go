@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -123,7 +124,7 @@ func (p *Pool) Run(ctx context.Context, r Run) (Report, error) {
 	r.Limits = WithDefaults(r.Limits)
 	key := r.filesKey()
 	for again := true; ; again = false {
-		c, err := p.acquire(r.Program.Module, key)
+		c, err := p.acquire(&r, key)
 		if err != nil {
 			return Report{}, err
 		}
@@ -156,19 +157,22 @@ func (p *Pool) awaitTurn(ctx context.Context) error {
 	}
 }
 
-// acquire returns an idle child, preferably one that has the files or suits the module, or else starts one.
-func (p *Pool) acquire(module, files string) (*child, error) {
+// acquire returns an idle child of the run's domain, preferably one that has the files or suits the module, or
+// else starts one.
+func (p *Pool) acquire(r *Run, files string) (*child, error) {
+	module, domain := r.Program.Module, r.Sandbox.Domain()
 	for p.group.Err() == nil {
-		c, ok := p.children.take(func(c *child) bool { return c.files == files && c.suits(module) })
+		c, ok := p.children.take(func(c *child) bool { return c.domain == domain && c.files == files && c.suits(module) })
 		if !ok {
-			c, ok = p.children.take(func(c *child) bool { return c.suits(module) })
+			c, ok = p.children.take(func(c *child) bool { return c.domain == domain && c.suits(module) })
 		}
 		if !ok {
-			c, ok = p.children.take(func(*child) bool { return true })
+			c, ok = p.children.take(func(c *child) bool { return c.domain == domain })
 		}
 		switch {
 		case !ok:
-			return p.start()
+			p.children.trim(workersPerSlot * p.cfg.Size) // these serve other domains
+			return p.start(r.Sandbox)
 		case !isClosed(c.done):
 			return c, nil
 		}
@@ -177,10 +181,10 @@ func (p *Pool) acquire(module, files string) (*child, error) {
 	return nil, ErrClosed
 }
 
-func (p *Pool) start() (c *child, err error) {
+func (p *Pool) start(policy *sandbox.Policy) (c *child, err error) {
 	dirs, err := p.prepare()
 	if err == nil {
-		c, err = startChild(p.cfg, dirs)
+		c, err = startChild(p.cfg, dirs, policy)
 	}
 	if err != nil {
 		return nil, failure(protocol.FailHost, "starting a subprocess: %v", err)

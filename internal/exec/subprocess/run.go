@@ -128,6 +128,8 @@ type Report struct {
 	CPUTime    time.Duration // of shellcmd commands and the processes that they waited for
 	// FailedCommands counts the shellcmd commands that failed. They do not fail the run.
 	FailedCommands int
+	// UsedNode means that a confined command may have connected to one of the sockets of its policy.
+	UsedNode bool
 }
 
 // Error describes a program's failure.

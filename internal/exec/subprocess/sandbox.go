@@ -1,34 +1,30 @@
 package subprocess
 
 import (
-	"bytes"
 	"fmt"
 	"io"
 	"os"
-	"slices"
+	"path/filepath"
 	"strings"
-	"sync/atomic"
 
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
+	"github.com/meshnode/meshnode/internal/stream"
 )
 
-// Hints that follow the standard error of a confined command that failed.
-const (
-	networkHint = "hint: the sandbox on this node denied network access; request it with --network\n"
-	accessHint  = "hint: this command ran in a sandbox, where it can write only to its working directory, $HOME and $TMPDIR; " +
-		"the node's owner can open other paths with --sandbox-read and --sandbox-write\n"
-)
+// A child that runs confined commands serves one sandbox.Policy.Domain. It has a directory of its own, which
+// holds the folder of its current command and that command's other directories.
 
-// denialTexts are how programs report EACCES and EPERM, in the C.UTF-8 locale of commands. The first
-// letter is omitted because its case varies.
-var denialTexts = [][]byte{[]byte("ermission denied"), []byte("peration not permitted")}
+// hintWindow is how much of a confined command's standard error is searched for denials.
+const hintWindow = 16 << 10
 
 // openBox returns the sandbox of the current command, which releaseTaskDir closes. The caller must
 // hold s.mu.
 func (s *server) openBox(t *childTask) (_ *sandbox.Box, err error) {
 	if s.box == nil {
-		if s.box, err = sandbox.Open(t.spec.Sandbox, s.folder); err != nil {
+		if s.box, err = s.helper.Open(t.spec.Sandbox, s.folder); err != nil {
+			s.box = nil
+			removeSiblings(s.folder)
 			return nil, fmt.Errorf("preparing the sandbox: %w", err)
 		}
 	}
@@ -38,9 +34,31 @@ func (s *server) openBox(t *childTask) (_ *sandbox.Box, err error) {
 // closeBox closes the current command's sandbox, if it has one. The caller must hold s.mu.
 func (s *server) closeBox() {
 	if s.box != nil {
+		s.usedNode = s.usedNode || s.box.UsedNode()
 		s.box.Close()
 		s.box = nil
+		removeSiblings(s.folder)
 	}
+}
+
+// removeSiblings removes everything beside a confined command's folder. The pool tries again when the child exits.
+func removeSiblings(folder string) {
+	parent := filepath.Dir(folder)
+	_ = os.Chmod(parent, 0o700) // the command may have changed that
+	entries, _ := os.ReadDir(parent)
+	for _, e := range entries {
+		if e.Name() != filepath.Base(folder) {
+			_ = workspace.RemoveAll(filepath.Join(parent, e.Name()))
+		}
+	}
+}
+
+// ownDir returns the directory that holds all files of a task.
+func (spec *taskSpec) ownDir() string {
+	if spec.Sandbox != nil {
+		return filepath.Dir(spec.Folder)
+	}
+	return spec.Folder
 }
 
 // launch starts a command, in a sandbox if its task has one. The caller must hold s.mu.
@@ -60,8 +78,8 @@ func (s *server) launch(c *command) error {
 		}
 	}
 	c.cmd.Env = append(c.cmd.Env, folderVar+"="+spec.Folder)
-	c.denials = &denials{box: box, to: c.outputs[1]}
-	c.outputs[1] = c.denials
+	c.denials = &denials{box: box, to: c.outputs[1], printed: stream.NewHeadTail(hintWindow)}
+	c.outputs[1] = io.MultiWriter(c.denials.printed, c.outputs[1])
 	return box.Start(c.cmd)
 }
 
@@ -80,35 +98,19 @@ func (s *server) asCommand(t *childTask, f func() error) error {
 	return box.Do(f)
 }
 
-// denials watches a confined command's standard error for signs that the sandbox stopped it. The
-// kernel reports Landlock's denials only to the system's audit log.
+// denials keeps a confined command's standard error, in which it may report that the sandbox stopped it.
 type denials struct {
-	box  *sandbox.Box
-	to   io.Writer
-	seen atomic.Bool
+	box     *sandbox.Box
+	printed *stream.HeadTail
+	to      io.Writer
 }
 
-func (d *denials) Write(b []byte) (int, error) {
-	if !d.seen.Load() && slices.ContainsFunc(denialTexts, func(text []byte) bool { return bytes.Contains(b, text) }) {
-		d.seen.Store(true)
-	}
-	return d.to.Write(b)
-}
-
-// explain adds a hint if the command failed after a denial. A nil d does nothing.
+// explain adds hints if the command failed after a denial. A nil d does nothing.
 func (d *denials) explain(state *os.ProcessState) {
-	switch {
-	case d == nil || state.Success():
-	case d.box.NetworkDenied():
-		fmt.Fprint(d.to, networkHint)
-	case d.seen.Load():
-		fmt.Fprint(d.to, accessHint)
+	if d == nil || state.Success() {
+		return
 	}
-}
-
-// removeTaskDirs removes a command's directory and the private directory of its sandbox. The pool
-// tries again when it closes.
-func removeTaskDirs(folder string) {
-	_ = workspace.RemoveAll(folder)
-	_ = workspace.RemoveAll(sandbox.PrivateDir(folder))
+	if hints := d.box.Hints(string(d.printed.Bytes())); hints != "" {
+		fmt.Fprint(d.to, hints)
+	}
 }

@@ -34,10 +34,22 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-func newConfinedPool(t testing.TB, abi int) *confinedPool {
+// modes reduce the layers of this system to those of others.
+var modes = map[string]func(*sandbox.Layers){
+	"all":      func(*sandbox.Layers) {},
+	"Debian12": func(l *sandbox.Layers) { l.Landlock = min(l.Landlock, 2) },
+	"Ubuntu22": func(l *sandbox.Layers) { l.Landlock, l.Interruptible = 0, true },
+	"Ubuntu24": func(l *sandbox.Layers) { l.Landlock, l.Namespaces = min(l.Landlock, 4), false },
+	"Landlock": func(l *sandbox.Layers) { l.Namespaces = false },
+	"WSL":      func(l *sandbox.Layers) { l.Landlock, l.Supervisor = 0, false },
+}
+
+// newConfinedPool returns a pool in one of the modes, whose search path starts with the given directories.
+func newConfinedPool(t testing.TB, mode string, path ...string) *confinedPool {
 	t.Helper()
-	if _, err := sandbox.Probe(); err != nil {
-		needs.NotRun(t, "%v", err)
+	layers, err := sandbox.Probe()
+	if modes[mode](&layers); err != nil || !layers.Namespaces && (layers.Landlock < 3 || !layers.Supervisor || layers.Interruptible) {
+		needs.NotRun(t, "this system lacks the layers of the mode %s: %v %s", mode, err, layers.NoNamespaces)
 	}
 	dir, nodeDir := t.TempDir(), must(os.MkdirTemp("", "n")) // short enough for sockets in a task's TMPDIR
 	t.Cleanup(func() { os.RemoveAll(nodeDir) })
@@ -45,19 +57,27 @@ func newConfinedPool(t testing.TB, abi int) *confinedPool {
 	for _, path := range []string{c.secret, c.readable} {
 		must(0, os.WriteFile(path, []byte("text"), 0o600))
 	}
-	c.policy = must(sandbox.NewPolicy(sandbox.Config{NodeDir: nodeDir, Read: []string{c.readable}, Write: []string{c.shared}}))
-	c.policy.ABI = min(c.policy.ABI, abi)
+	cfg := sandbox.Config{NodeDir: nodeDir, Read: []string{c.readable}, Write: []string{c.shared}, Path: strings.Join(append(path, "/usr/bin:/bin"), ":")}
+	c.policy = must(must(sandbox.NewSurvey(cfg)).Policy())
+	c.policy.Layers = layers
 	c.Pool = newTestPool(t, Config{Size: 2, Dir: nodeDir})
 	return c
 }
 
-// forEachABI runs a test with the kernel's Landlock, and as on Ubuntu 24.04.
-func forEachABI(t *testing.T, test func(*testing.T, *confinedPool)) {
-	for name, abi := range map[string]int{"newest": 100, "ABI4": 4} {
-		t.Run(name, func(t *testing.T) {
+func inEachMode(t *testing.T, test func(*testing.T, *confinedPool)) {
+	for mode := range modes {
+		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
-			test(t, newConfinedPool(t, abi))
+			test(t, newConfinedPool(t, mode))
 		})
+	}
+}
+
+// wantNoFiles fails if a command has left something in the directory of its child.
+func (c *confinedPool) wantNoFiles(t *testing.T) {
+	t.Helper()
+	if left := must(filepath.Glob(filepath.Join(c.cfg.Dir, "tasks", "*", "[0-9]*", "*"))); len(left) > 0 {
+		t.Errorf("the task left %q", left)
 	}
 }
 
@@ -90,7 +110,7 @@ func (c *confinedPool) targets(t *testing.T) []string {
 		"SECRET=" + c.secret, "READABLE=" + c.readable, "SHARED=" + c.shared, "SHM=" + shm.Name(), "ABSTRACT=" + name,
 		"SOCKET=" + listen("unix", filepath.Join(c.shared, "s")).String(), // even a writable path gives no right to connect
 		"PORT=" + strconv.Itoa(listen("tcp", "127.0.0.1:0").(*net.TCPAddr).Port),
-		"VICTIM=" + strconv.Itoa(victim.Process.Pid), "USERNS=" + must(os.Readlink("/proc/self/ns/user")),
+		"VICTIM=" + strconv.Itoa(victim.Process.Pid), "NAMESPACES=" + strconv.FormatBool(c.policy.Layers.Namespaces),
 	}
 }
 
@@ -104,7 +124,7 @@ func (c *confinedPool) probe(t *testing.T, policy *sandbox.Policy, env []string,
 }
 
 func TestSandboxDeniesWhatIsOutside(t *testing.T) {
-	forEachABI(t, func(t *testing.T, c *confinedPool) {
+	inEachMode(t, func(t *testing.T, c *confinedPool) {
 		env := c.targets(t)
 		free := c.probe(t, nil, env, "outside")
 		if len(free) < 30 {
@@ -115,60 +135,91 @@ func TestSandboxDeniesWhatIsOutside(t *testing.T) {
 				t.Errorf("a probe fails even without a sandbox: %s", line)
 			}
 		}
+		must(0, os.Remove(c.secret+".new"))
 		online := c.policy.Clone()
 		online.Network = true
-		for policy, want := range map[*sandbox.Policy][]string{c.policy: {}, online: {"tcp=allowed", "udp socket=allowed"}} {
+		for _, policy := range []*sandbox.Policy{c.policy, online} {
+			if policy.Network && !policy.Layers.Supervisor {
+				continue // the node refuses to start
+			}
 			lines := c.probe(t, policy, env, "outside")
-			count := len(lines)
+			count, want := len(lines), permitted(policy)
 			got := slices.DeleteFunc(lines, func(line string) bool { return strings.HasSuffix(line, "=denied") })
-			if count != len(free) || !slices.Equal(got, want) {
+			if slices.Sort(got); count != len(free) || !slices.Equal(got, want) {
 				t.Errorf("with network %t: %d probes gave %q, want %d and %q", policy.Network, count, got, len(free), want)
 			}
+		}
+		if _, err := os.Stat(c.secret + ".new"); err == nil {
+			t.Error("a probe has created a file outside the sandbox")
 		}
 	})
 }
 
-func TestSandboxAllowsWhatIsInside(t *testing.T) {
-	forEachABI(t, func(t *testing.T, c *confinedPool) {
-		c.probe(t, c.policy, c.targets(t), "inside")
-		if left := must(filepath.Glob(filepath.Join(c.cfg.Dir, "tasks", "*", "[0-9]*"))); len(left) > 0 {
-			t.Errorf("the task left %q", left)
+// permitted returns the sorted lines of the probes that the reference says succeed.
+func permitted(p *sandbox.Policy) (lines []string) {
+	l := p.Layers
+	for name, allowed := range map[string]bool{
+		"tcp": p.Network, "tcp fast open": p.Network, "tcp listener": p.Network || l.Namespaces, "udp socket": p.Network || l.Namespaces,
+		"abstract listener": l.Namespaces && !p.Network, // in its own network
+		"create":            l.Namespaces,               // in its own /tmp
+		"unix":              !l.Supervisor, "unix through a link": !l.Supervisor,
+		"signal the helper": l.Namespaces && l.Landlock < 6, // which serves only this command
+	} {
+		if allowed {
+			lines = append(lines, name+"=allowed")
 		}
+	}
+	return slices.Sorted(slices.Values(lines))
+}
+
+func TestSandboxAllowsWhatIsInside(t *testing.T) {
+	inEachMode(t, func(t *testing.T, c *confinedPool) {
+		c.probe(t, c.policy, c.targets(t), "inside")
+		c.wantNoFiles(t)
 	})
 }
 
 func TestSandboxSeparatesTasks(t *testing.T) {
-	forEachABI(t, func(t *testing.T, c *confinedPool) {
+	inEachMode(t, func(t *testing.T, c *confinedPool) {
 		first := make(chan result)
 		go func() {
 			first <- c.shell(t, fmt.Sprintf(`echo private | tee mine >$HOME/mine; cd %s; echo $$ $OLDPWD $HOME >tmp; mv tmp first
 				until [ -e done ]; do sleep 0.01; done`, c.shared))
 		}()
 		second := c.shell(t, fmt.Sprintf(`cd %s; until [ -e first ]; do sleep 0.01; done; read pid dir home <first
-			cat $dir/mine $home/mine /proc/$pid/cwd/first /proc/$pid/environ; kill $pid && echo killed; touch done`, c.shared))
+			[ $pid != $$ ] || pid=0$pid # each namespace has its own IDs
+			cat $dir/mine $home/mine /proc/$pid/cwd/first /proc/$pid/environ; [ $pid -ne $$ ] && kill $pid && echo killed
+			! %t || grep -l 'tee min[e]' /proc/*/cmdline; touch done`, c.shared, c.policy.Layers.Namespaces))
 		wantKind(t, <-first, "")
-		if second.out != "" || strings.Count(string(second.Log), "Permission denied") != 4 {
+		if second.out != "" || strings.Count(string(second.Log), "cat: ") != 4 {
 			t.Errorf("the second task printed %q and %q", second.out, second.Log)
 		}
 	})
 }
 
 func TestSandboxedProcessesEndWithTheirTask(t *testing.T) {
-	forEachABI(t, func(t *testing.T, c *confinedPool) {
-		r := c.shell(t, `env -i setsid sh -c 'echo $$ >tmp; mv tmp pid; exec sleep 600' >/dev/null 2>&1 &
-			until [ -e pid ]; do sleep 0.01; done; kill -9 $PPID; cat pid`)
-		wantKind(t, r, "")
-		if pid := must(strconv.Atoi(strings.TrimSpace(r.out))); syscall.Kill(pid, 0) != syscall.ESRCH {
-			t.Errorf("process %d outlived its task", pid)
+	inEachMode(t, func(t *testing.T, c *confinedPool) {
+		pipe := filepath.Join(c.shared, "pipe")
+		must(0, syscall.Mkfifo(pipe, 0o600))
+		reader := must(syscall.Open(pipe, syscall.O_RDONLY|syscall.O_NONBLOCK|syscall.O_CLOEXEC, 0))
+		defer syscall.Close(reader)
+		wantKind(t, c.shell(t, `env -i setsid sh -c 'touch ready; exec sleep 600' >`+pipe+` 2>&1 &
+			until [ -e ready ]; do sleep 0.01; done; kill -9 $PPID; true`), "")
+		if n, err := syscall.Read(reader, make([]byte, 1)); n != 0 || err != nil {
+			t.Errorf("a process outlived its task, and holds the pipe: read %d bytes, %v", n, err)
 		}
 	})
 }
 
-func TestSandboxReturnsOnlyReadableFiles(t *testing.T) {
-	c := newConfinedPool(t, 100)
+func TestSandboxReturnsOnlyReadableFiles(t *testing.T) { inEachMode(t, returnsOnlyReadableFiles) }
+
+func returnsOnlyReadableFiles(t *testing.T, c *confinedPool) {
 	var input []byte
 	for _, e := range []*shellcmd.Command{
 		{Command: "ln -s " + c.secret + " out; ln -s " + filepath.Dir(c.secret) + " dir; echo ok >own", Returns: []string{"out", "dir/secret", "own"}},
+		{Command: "ln -s /proc/1/root" + c.secret + " out; ln -s /proc/self/root" + c.secret + " self", Returns: []string{"out", "self"}},
+		{Command: "here=$PWD; cd ..; mv $here moved && ln -s " + filepath.Dir(c.secret) + " $here && echo text", Returns: []string{"secret"}},
+		{Command: "mv -T $HOME $HOME.moved && echo text"},
 		{Command: "true", Dir: filepath.Dir(c.secret), Returns: []string{"secret"}},
 		{Command: "true", Dir: filepath.Dir(c.secret), Returns: []string{"secret"}, Shell: "no-such-shell"},
 	} {
@@ -176,25 +227,26 @@ func TestSandboxReturnsOnlyReadableFiles(t *testing.T) {
 	}
 	r := runWith(t, c.Pool, Run{Program: Program{Kind: protocol.Exec, Command: "batch", Errands: true}, Sandbox: c.policy}, string(input))
 	wantKind(t, r, "")
-	if strings.Contains(r.out, "text") || !strings.Contains(r.out, "ok\n") {
+	if strings.Contains(strings.ReplaceAll(r.out, "echo text", ""), "text") || !strings.Contains(r.out, "ok\n") {
 		t.Errorf("the reports are %q", r.out)
 	}
 }
 
 func TestSandboxIgnoresReplacedPaths(t *testing.T) {
-	c := newConfinedPool(t, 100)
-	c.policy.Read = append(c.policy.Read, filepath.Join(c.shared, "later"), "/missing")
-	wantKind(t, c.shell(t, "ln -s "+filepath.Dir(c.secret)+" "+c.shared+"/later"), "")
-	r := c.shell(t, "cat "+c.secret)
-	if wantKind(t, r, protocol.FailExit); !strings.HasSuffix(string(r.Log), accessHint) {
-		t.Errorf("the log lacks the hint: %s", r.Log)
-	}
+	inEachMode(t, func(t *testing.T, c *confinedPool) {
+		c.policy.Read = append(c.policy.Read, filepath.Join(c.shared, "later"), filepath.Join(c.shared, "later", "secret"), "/missing")
+		wantKind(t, c.shell(t, "ln -s "+filepath.Dir(c.secret)+" "+c.shared+"/later"), "")
+		r := c.shell(t, "cat "+c.shared+"/later/secret "+c.secret)
+		if wantKind(t, r, protocol.FailExit); r.out != "" || !strings.Contains(string(r.Log), "hint: "+c.secret+" is outside") {
+			t.Errorf("the command printed %q and %s", r.out, r.Log)
+		}
+	})
 }
 
 // TestSandboxedShellKillsChildren sends signals while the shell receives SIGCHLD, which dash handles
 // without SA_RESTART.
 func TestSandboxedShellKillsChildren(t *testing.T) {
-	forEachABI(t, func(t *testing.T, c *confinedPool) {
+	inEachMode(t, func(t *testing.T, c *confinedPool) {
 		r := c.shell(t, `for i in $(seq 10); do sleep 600 & all="$all $!"; done; for pid in $all; do kill -9 $pid; done`)
 		// On an overloaded machine, a child can take longer to exit than the supervisor waits.
 		if wantKind(t, r, ""); strings.Count(string(r.Log), "kill:") > 1 {
@@ -204,15 +256,18 @@ func TestSandboxedShellKillsChildren(t *testing.T) {
 }
 
 func TestSandboxOpensGPUs(t *testing.T) {
-	c := newConfinedPool(t, 100)
-	command := "exec 3<>" + c.secret // stands in for a device
-	wantKind(t, c.shell(t, command), protocol.FailExit)
-	c.policy.GPUs = []string{c.secret}
-	wantKind(t, c.shell(t, command), "")
+	inEachMode(t, func(t *testing.T, c *confinedPool) {
+		device := c.secret + ".device"
+		must(0, syscall.Mkfifo(device, 0o600))
+		command := "test -p " + device + " && exec 3<>" + device
+		wantKind(t, c.shell(t, command), protocol.FailExit)
+		c.policy.GPUs = []string{device}
+		wantKind(t, c.shell(t, command), "")
+	})
 }
 
 func TestSandboxDirectoriesCountAsDisk(t *testing.T) {
-	c := newConfinedPool(t, 100)
+	c := newConfinedPool(t, "all")
 	program := Program{Kind: protocol.Exec, Command: "head -c 2000000 /dev/urandom >$TMPDIR/big; sleep 600"}
 	wantKind(t, runWith(t, c.Pool, Run{Program: program, Sandbox: c.policy, Disk: 1 << 20}, ""), protocol.FailOutput)
 }
@@ -222,7 +277,7 @@ func TestConfinedPoolRefusesUnconfinedCommands(t *testing.T) {
 }
 
 func TestSandboxUnpacksArchivesOfOtherUsers(t *testing.T) {
-	r := newConfinedPool(t, 100).shell(t, `echo >f; tar cf a.tar --owner=1234 --group=1234 --mode=6755 f; rm f
+	r := newConfinedPool(t, "all").shell(t, `echo >f; tar cf a.tar --owner=1234 --group=1234 --mode=6755 f; rm f
 		tar xpf a.tar && stat -c '%a %u' f`)
 	if wantKind(t, r, ""); r.out != fmt.Sprintf("755 %d\n", os.Geteuid()) {
 		t.Errorf("the file has the mode and owner %q", r.out)
@@ -230,7 +285,7 @@ func TestSandboxUnpacksArchivesOfOtherUsers(t *testing.T) {
 }
 
 func TestSandboxReportsUnreadableResults(t *testing.T) {
-	c := newConfinedPool(t, 100)
+	c := newConfinedPool(t, "all")
 	input := shellcmd.Append(nil, &shellcmd.Command{Command: "mkdir out; touch out/a out/b; chmod 0 out/b; mkfifo out/pipe", Returns: []string{"out"}})
 	r := runWith(t, c.Pool, Run{Program: Program{Kind: protocol.Exec, Command: "batch", Errands: true}, Sandbox: c.policy}, string(input))
 	end := must(shellcmd.ReadReport(bufio.NewReader(strings.NewReader(r.out)), shellcmd.Sink{}))
@@ -241,63 +296,15 @@ func TestSandboxReportsUnreadableResults(t *testing.T) {
 
 // TestSandboxRemovesReadOnlyTrees builds a tree that is deeper than a path can be long.
 func TestSandboxRemovesReadOnlyTrees(t *testing.T) {
-	c := newConfinedPool(t, 100)
+	c := newConfinedPool(t, "all")
 	wantKind(t, c.shell(t, `set -e; mkdir -p a/closed/inner; chmod 500 a/closed
 		for i in $(seq 20); do mkdir b; mv a b/`+strings.Repeat("x", 250)+`; mv b a; done`), "")
-	if left := must(filepath.Glob(filepath.Join(c.cfg.Dir, "tasks", "*", "[0-9]*"))); len(left) > 0 {
-		t.Errorf("the task left %q", left)
-	}
-}
-
-const nobody = 65534
-
-// unprivileged returns a command whose directory belongs to nobody and has a copy of these tests.
-func unprivileged(t *testing.T, name string, args ...string) *exec.Cmd {
-	if os.Geteuid() != 0 {
-		needs.NotRun(t, "only root can change its user; the other tests already run without rights")
-	}
-	dir := must(os.MkdirTemp("", "sandbox-"))
-	t.Cleanup(func() { os.RemoveAll(dir) })
-	must(0, os.Chown(dir, nobody, nobody))
-	must(0, os.Mkdir(filepath.Join(dir, "testdata"), 0o755))
-	for to, from := range map[string]string{"test": "/proc/self/exe", "testdata/probes.py": "testdata/probes.py"} {
-		must(0, os.WriteFile(filepath.Join(dir, to), must(os.ReadFile(from)), 0o755))
-	}
-	t.Parallel() // only now, because a concurrent fork would keep the copy open for writing
-	cmd := exec.Command(name, args...)
-	cmd.Dir, cmd.Env = dir, []string{"PATH=/usr/bin:/bin", "HOME=" + dir, needs.Everything + "=" + os.Getenv(needs.Everything)}
-	return cmd
-}
-
-// TestUnprivilegedSandbox repeats the tests above as a user without rights.
-func TestUnprivilegedSandbox(t *testing.T) {
-	cmd := unprivileged(t, "./test", "-test.run", "^TestSandbox")
-	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: nobody, Gid: nobody}}
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Errorf("%v\n%s", err, out)
-	}
-}
-
-// TestUnprivilegedSandboxWithoutUserNamespaces repeats them where no user namespace can be created.
-// The limit that it sets belongs to a namespace of its own, so the machine is not affected.
-func TestUnprivilegedSandboxWithoutUserNamespaces(t *testing.T) {
-	needs.Tools(t, "setpriv", "unshare")
-	cmd := unprivileged(t, "sh", "-ec", fmt.Sprintf(`echo 0 >/proc/sys/user/max_user_namespaces || exit 77
-		if unshare --user true; then echo "a user namespace can still be created"; exit 1; fi
-		exec setpriv --reuid %d --regid %[1]d --clear-groups ./test -test.run ^TestSandbox`, nobody))
-	ids := []syscall.SysProcIDMap{{Size: nobody + 1}}
-	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWUSER, UidMappings: ids, GidMappings: ids, GidMappingsEnableSetgroups: true}
-	switch out, err := cmd.CombinedOutput(); {
-	case cmd.ProcessState == nil || cmd.ProcessState.ExitCode() == 77:
-		needs.NotRun(t, "cannot set up a user namespace: %v %s", err, out)
-	case err != nil:
-		t.Errorf("%v\n%s", err, out)
-	}
+	c.wantNoFiles(t)
 }
 
 // BenchmarkTrueInSandbox is the counterpart of BenchmarkTrue.
 func BenchmarkTrueInSandbox(b *testing.B) {
-	c := newConfinedPool(b, 100)
+	c := newConfinedPool(b, "all")
 	c.shell(b, "true") // starts the child
 	for b.Loop() {
 		wantKind(b, c.shell(b, "true"), "")

@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
+	"github.com/meshnode/meshnode/internal/exec/workspace"
 	"github.com/meshnode/meshnode/internal/stream"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -43,10 +44,12 @@ type server struct {
 	batch   *bufio.Reader      // reads the input of a batch
 	outputs [2][chunkSize]byte // buffers for a command's standard output and standard error
 
-	mu     sync.Mutex   // guards the fields below
-	folder string       // the running command's directory, or the one kept for the next
-	group  int          // its process group
-	box    *sandbox.Box // its sandbox, if it has one
+	mu       sync.Mutex   // guards the fields below
+	folder   string       // the running command's directory, or the one kept for the next
+	group    int          // its process group
+	box      *sandbox.Box // its sandbox, if it has one
+	helper   sandbox.Helper
+	usedNode bool // see Report.UsedNode
 }
 
 // childTask is a task and its pending input.
@@ -88,7 +91,11 @@ func serve(cache string) int {
 	s.emit(frameHello, []byte(helloVersion))
 	go s.listen()
 	for t := range s.tasks {
-		s.emit(frameResult, protocol.Encode(s.run(t)))
+		result := s.run(t)
+		s.mu.Lock()
+		result.UsedNode, s.usedNode = s.usedNode, false
+		s.mu.Unlock()
+		s.emit(frameResult, protocol.Encode(result))
 	}
 	return 0
 }
@@ -167,8 +174,8 @@ func failed(kind protocol.FailKind, format string, args ...any) taskResult {
 func (s *server) shutdown() {
 	s.mu.Lock() // never unlocked, so that nothing else can start
 	killAll(s.group)
-	if s.folder != "" {
-		removeTaskDirs(s.folder)
+	if s.closeBox(); s.folder != "" {
+		_ = workspace.RemoveAll(s.folder) // the pool tries again when it closes
 	}
 	os.Exit(0)
 }

@@ -56,7 +56,7 @@ func newTask(c *child, r Run, filesKey string, closing <-chan struct{}) *task {
 		t.credits <- struct{}{}
 	}
 	if r.Program.Kind == protocol.Exec {
-		t.folder = c.dirs.next()
+		t.folder = c.dirs.next(c.own)
 		t.lastFolder, c.folder, c.files = c.folder, t.folder, filesKey
 	}
 	return t
@@ -103,6 +103,7 @@ func (t *task) execute(ctx context.Context) (Report, error) {
 	report := Report{Log: t.log.Bytes(), Took: took}
 	if t.result != nil {
 		report.PeakMemory, report.CPUTime, report.FailedCommands = t.result.Peak, t.result.CPU, t.result.FailedCommands
+		report.UsedNode = t.result.UsedNode
 	}
 	return report, t.err()
 }
@@ -294,11 +295,8 @@ func (t *task) cleanUp(fed bool) {
 	t.child.end()
 	if t.folder != "" {
 		killByDir(t.folder)
-		removeTaskDirs(t.folder)
 	}
-	if t.lastFolder != "" { // the child may have died before it had renamed that
-		removeTaskDirs(t.lastFolder)
-	}
+	t.child.removeDirs(t.folder, t.lastFolder) // the child may have died before it had renamed the latter
 }
 
 // err returns the error for Run.

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
 	"github.com/meshnode/meshnode/protocol"
@@ -95,10 +94,7 @@ func (s *server) openTaskDir(spec *taskSpec, e *shellcmd.Command, in io.Reader) 
 func (s *server) releaseTaskDir(spec *taskSpec, clean bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.box != nil {
-		s.closeBox()
-		_ = workspace.RemoveAll(sandbox.PrivateDir(s.folder)) // the pool tries again when it closes
-	}
+	s.closeBox()
 	if clean && (spec.Key != "" || spec.Commands && spec.Sandbox == nil) {
 		s.dir.Reset()
 	} else {

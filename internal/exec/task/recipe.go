@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/internal/dataflow/ops"
+	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -40,12 +41,14 @@ type source struct {
 	Partitions int
 }
 
-// Recipe returns a digest of everything that determines a task's result. It returns false for a
-// concat task, and if the task's split is unreadable; Run then reports the error.
-func (r *Runner) Recipe(ctx context.Context, w Work) (protocol.Digest, bool) {
+// Recipes returns digests of everything that determines a task's result, under which to look for it. A result
+// is memoized under the first, or under the last if it is [Output.Personal]. That one includes the submitter if
+// the task runs commands. There are none for a concat task, and if the task's split is unreadable; Run then
+// reports the error.
+func (r *Runner) Recipes(ctx context.Context, w Work) []protocol.Digest {
 	t := &running{r: r, w: w, stage: &w.Manifest.Stages[w.Task.Stage]}
 	if t.stage.Kind == protocol.ConcatStage || t.assignInputs() != nil {
-		return protocol.Digest{}, false
+		return nil
 	}
 	out := recipe{Version: recipeVersion, Manifest: w.Manifest.Version, Stage: *t.stage, Env: w.Manifest.Env,
 		Inputs: cidsOf(slices.Concat(t.list, t.sideInputs)...)}
@@ -64,10 +67,26 @@ func (r *Runner) Recipe(ctx context.Context, w Work) (protocol.Digest, bool) {
 	if t.stage.IsSource() {
 		var err error
 		if out.Split, err = r.splits.Find(ctx, r.cfg.Inputs.Getter(w.Inputs), t.stage.Splits, w.Task.Index); err != nil {
-			return protocol.Digest{}, false
+			return nil
 		}
 	}
-	return sha256.Sum256(append(protocol.Encode(out), t.opsRevision()...)), true
+	shared := sha256.Sum256(append(protocol.Encode(out), t.opsRevision()...))
+	personal := sha256.Sum256(append(shared[:], w.Manifest.Submitter...))
+	switch {
+	case t.hasEnvironment(): // earlier releases share such results
+		return []protocol.Digest{personal}
+	case slices.ContainsFunc(t.stage.Programs(), func(p *protocol.Program) bool { return p.Kind == protocol.Exec || p.Kind == protocol.Binary }):
+		return []protocol.Digest{shared, personal}
+	}
+	return []protocol.Digest{shared}
+}
+
+// hasEnvironment reports whether the task's commands run in an environment from the cache of packages, which
+// their submitter can write.
+func (t *running) hasEnvironment() bool {
+	return slices.ContainsFunc(t.stage.Programs(), func(p *protocol.Program) bool {
+		return slices.ContainsFunc(p.Files, func(f protocol.File) bool { return f.Name == subprocess.Launcher })
+	})
 }
 
 // opsRevision returns a suffix for the recipe of a task that runs built-in operations, so that a

@@ -3,6 +3,9 @@ package task
 import (
 	"testing"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -12,7 +15,7 @@ func TestRecipe(t *testing.T) {
 	b := newBlocks()
 	r := NewRunner(Config{Store: b, Inputs: b, Dir: t.TempDir()})
 	command := func(text string) *protocol.Program { return &protocol.Program{Kind: protocol.Exec, Command: text} }
-	of := func(files []string, k protocol.Key, change func(m *protocol.Manifest)) protocol.Digest {
+	all := func(files []string, k protocol.Key, change func(m *protocol.Manifest)) []protocol.Digest {
 		t.Helper()
 		m := b.job(t, files, 100, protocol.Stage{Name: "map", Kind: protocol.MapStage, Steps: steps(command("x")), Partitions: 2},
 			protocol.Stage{Name: "reduce", Kind: protocol.ReduceStage, Tasks: 2, Steps: steps(command("y"))})
@@ -34,11 +37,10 @@ func TestRecipe(t *testing.T) {
 				w.Inputs = append(w.Inputs, protocol.Input{CID: b.add(t, files[i])})
 			}
 		}
-		recipe, ok := r.Recipe(t.Context(), w)
-		if !ok {
-			t.Fatal("the task has no recipe")
-		}
-		return recipe
+		return r.Recipes(t.Context(), w)
+	}
+	of := func(files []string, k protocol.Key, change func(m *protocol.Manifest)) protocol.Digest {
+		return all(files, k, change)[0]
 	}
 	same := func(*protocol.Manifest) {}
 	files := []string{"a\n", "b\n", "c\n"}
@@ -67,6 +69,17 @@ func TestRecipe(t *testing.T) {
 			t.Errorf("%s has the recipe of %s", name, before)
 		}
 		seen[other] = name
+	}
+
+	by := func(submitter peer.ID, files ...protocol.File) []protocol.Digest {
+		return all([]string{"a\n"}, protocol.Key{}, func(m *protocol.Manifest) { m.Submitter, m.Stages[0].Programs()[0].Files = submitter, files })
+	}
+	if ann, bob := by("ann"), by("bob"); len(ann) != 2 || ann[0] != bob[0] || ann[1] == bob[1] {
+		t.Errorf("two submitters have the recipes %x and %x; want a shared one, and then one each", ann, bob)
+	}
+	launcher := protocol.File{Name: subprocess.Launcher}
+	if ann, bob := by("ann", launcher), by("bob", launcher); len(ann) != 1 || ann[0] == bob[0] {
+		t.Errorf("with an environment, two submitters have the recipes %x and %x; want one each", ann, bob)
 	}
 }
 

@@ -64,6 +64,9 @@ func (t *running) residentWorker(p *protocol.Program, env []string, readable ...
 	m, runner, grant, get := t.w.Manifest, t.r, t.w.Grant, t.get // the worker outlives the task
 	env = t.withHost(env)
 	owner := tenant.Of(m.Submitter, m.Require.Network)
+	if runner.cfg.Tenants != nil {
+		t.personal.Store(true)
+	}
 	limits := protocol.Limits{Memory: m.Limits.Memory, Elastic: m.Limits.Elastic, Log: 1, Output: math.MaxInt64, Timeout: protocol.MaxLife}
 	if len(grant.GPUs) == 0 { // an idle worker must not keep the memory of a GPU
 		key = fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(protocol.Encode(p), "%q %v %v %v %d", env, owner, limits, grant, m.Require.Cores)))

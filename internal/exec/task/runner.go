@@ -115,6 +115,9 @@ type Output struct {
 	PeakMemory int64 // the most that one of its subprocesses used, in bytes
 	// Counters holds the programs' counters, sorted.
 	Counters []protocol.Counter
+	// Personal means that a confined command may have used something that its submitter can write, so other
+	// submitters must not reuse the result.
+	Personal bool
 }
 
 // Runner runs tasks.
@@ -178,7 +181,7 @@ func (r *Runner) Run(ctx context.Context, w Work) (Output, error) {
 		if w.Manifest.Policy.Script && len(t.stage.Steps) > 0 { // they would make the receipts of short tasks much larger
 			out.Outcome.PeakMemory, out.Outcome.CPUTime = t.peak.Load(), time.Duration(t.cpu.Load())
 		}
-		out.Block, out.PeakMemory = t.put.block(out.Result), t.peak.Load()
+		out.Block, out.PeakMemory, out.Personal = t.put.block(out.Result), t.peak.Load(), t.personal.Load()
 		out.Log, out.Took, out.Counters = t.log.Bytes(), time.Since(begin), t.counters.all()
 		return out, nil
 	}
@@ -241,6 +244,7 @@ type running struct {
 	secrets  []protocol.Secret
 	peak     atomic.Int64 // see Output.PeakMemory
 	cpu      atomic.Int64 // see protocol.Outcome.CPUTime
+	personal atomic.Bool  // see Output.Personal
 	counters counters
 	tabs     tabs
 	attempt  int           // from 1; see runTries

@@ -86,7 +86,16 @@ func noteLine(text string) string { return "meshnode: " + text + "\n" }
 // script, it adds live output and checkpoints.
 func (t *running) runSubprocess(ctx context.Context, r subprocess.Run) (subprocess.Report, error) {
 	m := t.w.Manifest
-	run := t.r.cfg.Tenants.Guard(t.r.cfg.Subprocesses.Run, tenant.Of(m.Submitter, m.Require.Network))
+	owner := tenant.Of(m.Submitter, m.Require.Network)
+	owner.Sealed = m.Policy.Memo && !owner.Network && !m.Policy.Script && !t.hasEnvironment()
+	guarded := t.r.cfg.Tenants.Guard(t.r.cfg.Subprocesses.Run, owner)
+	run := func(ctx context.Context, r subprocess.Run) (subprocess.Report, error) {
+		report, err := guarded(ctx, r)
+		if t.r.cfg.Tenants != nil && r.Program.Kind == protocol.Exec && (!owner.Sealed || report.UsedNode) {
+			t.personal.Store(true)
+		}
+		return report, err
+	}
 	if !m.Policy.Script || r.Program.Kind != protocol.Exec {
 		return run(ctx, r)
 	}

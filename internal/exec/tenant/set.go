@@ -18,7 +18,7 @@ import (
 // Names in the node's directory and in a tenant's.
 const (
 	// Folder holds the tenants' directories.
-	Folder = "sandbox"
+	Folder = sandbox.Folder
 	// SocketName is the name under which clients look for a node's socket.
 	SocketName = "meshnode.sock"
 	// CacheName is the directory in which workers cache Python packages.
@@ -31,20 +31,14 @@ const maxIdle = 32
 // ErrNoNetwork means that a command needs the network, and the node's owner has not allowed that.
 var ErrNoNetwork = errors.New("this node's sandbox allows no network access (start it with --sandbox-network)")
 
-// Config configures a Set.
-type Config struct {
-	sandbox.Config
-	Network bool // commands that ask for the network may use it
-}
-
 // ListenFunc serves a tenant's socket in dir until the result is closed.
 type ListenFunc func(t Tenant, dir string) (io.Closer, error)
 
 // Set holds the tenants of a node. A nil Set confines nothing.
 type Set struct {
-	policy *sandbox.Policy
-	cfg    Config
-	root   string
+	survey  *sandbox.Survey
+	network bool // see sandbox.Config
+	root    string
 
 	mu      sync.Mutex
 	listen  ListenFunc
@@ -58,11 +52,11 @@ type entry struct {
 }
 
 // New returns an empty Set. It fails with sandbox.ErrUnsupported and sandbox.ErrPath.
-func New(cfg Config) (*Set, error) {
+func New(cfg sandbox.Config) (*Set, error) {
 	if err := os.MkdirAll(filepath.Join(cfg.NodeDir, Folder), 0o700); err != nil {
 		return nil, err
 	}
-	policy, err := sandbox.NewPolicy(cfg.Config)
+	survey, err := sandbox.NewSurvey(cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -70,31 +64,15 @@ func New(cfg Config) (*Set, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Set{policy: policy, cfg: cfg, root: root, tenants: map[Tenant]*entry{}}, nil
-}
-
-// Policy returns the policy that all commands share, or nil for a nil Set. It must not be modified.
-func (s *Set) Policy() *sandbox.Policy {
-	if s == nil {
-		return nil
-	}
-	return s.policy
-}
-
-// Description says how a node confines native commands.
-type Description struct {
-	ABI         int      // the version of Landlock
-	Read, Write []string // the paths that the owner has added
-	Network     bool     // commands may use the network on request
-	Root        bool     // the node runs as root
+	return &Set{survey: survey, network: cfg.Network, root: root, tenants: map[Tenant]*entry{}}, nil
 }
 
 // Describe returns how commands are confined, or nil for a nil Set.
-func (s *Set) Describe() *Description {
+func (s *Set) Describe() *sandbox.Description {
 	if s == nil {
 		return nil
 	}
-	return &Description{ABI: s.policy.ABI, Read: s.cfg.Read, Write: s.cfg.Write, Network: s.cfg.Network, Root: os.Geteuid() == 0}
+	return s.survey.Describe()
 }
 
 // Serve sets the function that opens the sockets of later commands. If it is nil, they get none.
@@ -110,25 +88,30 @@ func (s *Set) Confine(r *subprocess.Run, t Tenant) (release func(), err error) {
 	if s == nil || r.Program.Kind != protocol.Exec {
 		return func() {}, nil
 	}
-	if t.Network && !s.cfg.Network {
+	if t.Network && !s.network {
 		return nil, ErrNoNetwork
 	}
 	dir := filepath.Join(s.root, t.dirName())
-	if err := s.enter(t, dir); err != nil {
+	p, err := s.survey.Policy()
+	if err == nil {
+		err = s.enter(t, dir)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("preparing the sandbox: %w", err)
 	}
-	p := s.policy.Clone()
-	p.Network = t.Network
+	p.Tenant, p.Network = t.dirName(), t.Network
 	p.Read = append(p.Read, dir)
-	p.Write = append(p.Write, filepath.Join(dir, CacheName))
 	p.Sockets = append(p.Sockets, filepath.Join(dir, SocketName))
-	if len(r.GPUs) > 0 {
-		p.AllowGPUs()
+	if !t.Sealed {
+		p.Write = append(p.Write, filepath.Join(dir, CacheName))
 	}
 	r.Sandbox = p
 	home, _ := os.UserHomeDir()
 	r.Env = slices.DeleteFunc(slices.Clone(r.Env), func(v string) bool { return v == "HOME="+home })
 	r.Env = append(r.Env, "MESHNODE_DIR="+dir)
+	if len(r.GPUs) > 0 {
+		r.Env = append(r.Env, p.AllowGPUs(r.GPUs)...)
+	}
 	return sync.OnceFunc(func() { s.leave(t) }), nil
 }
 

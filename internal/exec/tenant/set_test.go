@@ -4,9 +4,13 @@ import (
 	"errors"
 	"io"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
+
+	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
@@ -15,7 +19,7 @@ import (
 )
 
 func newSet(t *testing.T, network bool) *Set {
-	s, err := New(Config{Config: sandbox.Config{NodeDir: t.TempDir()}, Network: network})
+	s, err := New(sandbox.Config{NodeDir: t.TempDir(), Network: network, Path: "/usr/bin"})
 	if errors.Is(err, sandbox.ErrUnsupported) {
 		needs.NotRun(t, "%v", err)
 	} else if err != nil {
@@ -44,6 +48,30 @@ func TestTenantsShareNoWritablePath(t *testing.T) {
 	}
 }
 
+func TestSealedCommandsShareNothingWithOthers(t *testing.T) {
+	s, ordinary, sealed := newSet(t, false), command(), command()
+	for r, tenant := range map[*subprocess.Run]Tenant{ordinary: {Name: "ann"}, sealed: {Name: "ann", Sealed: true}} {
+		if _, err := s.Confine(r, tenant); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if p := sealed.Sandbox; len(p.Write) > 0 || slices.Contains(p.Read, filepath.Dir(ordinary.Sandbox.Write[0])) || p.Domain() == ordinary.Sandbox.Domain() {
+		t.Errorf("the sealed command has the policy %+v", p)
+	}
+}
+
+func TestClaimedNamesStayShortAndSafe(t *testing.T) {
+	member, tenant := peer.ID("bob"), Tenant{Name: "../../mesh"}
+	if name := tenant.Via(member).dirName(); !strings.HasPrefix(name, member.String()+"-") || strings.Contains(name, "/") {
+		t.Errorf("the directory is %q", name)
+	}
+	for i := range 100 {
+		if tenant = tenant.Via(peer.ID(strconv.Itoa(i))); strings.Count(tenant.Name, "/") >= maxChain {
+			t.Fatalf("after %d nodes, the name is %q", i+1, tenant.Name)
+		}
+	}
+}
+
 func TestOwnerDecidesAboutNetwork(t *testing.T) {
 	if _, err := newSet(t, false).Confine(command(), Of("ann", true)); !errors.Is(err, ErrNoNetwork) {
 		t.Errorf("got %v, want ErrNoNetwork", err)
@@ -55,8 +83,8 @@ func TestDescribe(t *testing.T) {
 		t.Errorf("a nil Set is described as %+v", d)
 	}
 	s := newSet(t, true)
-	if d := s.Describe(); d.ABI != s.Policy().ABI || !d.Network || len(d.Read)+len(d.Write) > 0 || d.Root != (os.Geteuid() == 0) {
-		t.Errorf("got %+v; want the network, and none of the system's paths", d)
+	if d := s.Describe(); !d.Network || len(d.Read)+len(d.Write) > 0 || !slices.Contains(d.Readable, "/usr") {
+		t.Errorf("got %+v; want the network, and only the system's paths", d)
 	}
 }
 

@@ -90,14 +90,15 @@ func (x *executor) run(ctx context.Context, w task.Work) outcome {
 	}
 	defer x.Store.Guard(inputs)()
 	began := time.Now()
-	if o.memoKey = x.memoKey(ctx, w); o.memoKey != nil {
-		if memo, ok := x.lookUpMemo(ctx, *o.memoKey); ok {
-			o.memoKey, o.holders, o.receipt.Took = nil, memo.holders, time.Since(began)
+	recipes := x.recipes(ctx, w)
+	for _, recipe := range recipes {
+		if memo, ok := x.lookUpMemo(ctx, protocol.MemoName(recipe)); ok {
+			o.holders, o.receipt.Took = memo.holders, time.Since(began)
 			o.setResult(memo.Output, memo.log)
 			return o
 		}
-		began = time.Now()
 	}
+	began = time.Now()
 	// Nothing else refers to the output before the run ends, which may be many collections away.
 	store, live := x.newOutputStore(&o, began), x.logs.Begin(w.Job, w.Task)
 	defer store.Release()
@@ -111,7 +112,7 @@ func (x *executor) run(ctx context.Context, w task.Work) outcome {
 		out.Size = int64(len(out.Block))
 		out.Result, err = x.Store.Add(ctx, protocol.CodecRaw, out.Block)
 	}
-	o.receipt.Took = time.Since(began)
+	o.receipt.Took, o.memoKey = time.Since(began), memoKey(recipes, out)
 	switch {
 	case ctx.Err() != nil:
 		err = nil // a canceled run has not failed

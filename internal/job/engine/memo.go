@@ -15,7 +15,7 @@ import (
 )
 
 // In a job with Policy.Memo, the region memoizes each task's result under everything that determines
-// it (task.Recipe). A worker looks there first. If the result is still stored, it signs a receipt
+// it (task.Recipes). A worker looks there first. If the result is still stored, it signs a receipt
 // for it and runs nothing.
 
 const (
@@ -34,16 +34,23 @@ type memoized struct {
 	holders     []peer.ID    // empty if the result is on this node
 }
 
-// memoKey returns the name of a task's memo, or nil. Tasks of other regions are not memoized.
-func (x *executor) memoKey(ctx context.Context, w task.Work) *protocol.EntryName {
+// recipes returns the digests under which a task may be memoized. Tasks of other regions have none.
+func (x *executor) recipes(ctx context.Context, w task.Work) []protocol.Digest {
 	if !w.Manifest.Policy.Memo || !x.Cluster.IsLocal(w.Manifest.Region) {
 		return nil
 	}
-	recipe, known := x.Runner.Recipe(ctx, w)
-	if !known {
+	return x.Runner.Recipes(ctx, w)
+}
+
+// memoKey returns the name under which to memoize a result, or nil.
+func memoKey(recipes []protocol.Digest, out task.Output) *protocol.EntryName {
+	switch {
+	case len(recipes) == 0:
 		return nil
+	case out.Personal:
+		return new(protocol.MemoName(recipes[len(recipes)-1]))
 	}
-	return new(protocol.MemoName(recipe))
+	return new(protocol.MemoName(recipes[0]))
 }
 
 // lookUpMemo returns a memoized result if some node still holds it.

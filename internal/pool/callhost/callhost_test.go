@@ -82,5 +82,11 @@ func TestSessionErrors(t *testing.T) {
 		if _, err := where(t.Context(), hosts[0], api.CallSpec{Node: "node1"}); err == nil || !strings.Contains(err.Error(), "lacks the role submit") {
 			t.Errorf("a caller that may not submit: got %v", err)
 		}
+		if _, err := where(t.Context(), hosts[0], api.CallSpec{}); err == nil || !strings.Contains(err.Error(), "lacks the role submit") {
+			t.Errorf("a caller that may not submit, on any node: got %v", err)
+		}
+		if got, err := where(t.Context(), hosts[0], api.CallSpec{Inside: insideTask}); err != nil || !slices.Equal(got, []string{"node0"}) {
+			t.Errorf("a nested pool on a node that may not submit ran on %q, %v; want that node", got, err)
+		}
 	})
 }

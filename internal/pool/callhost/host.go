@@ -155,7 +155,7 @@ func (h *Host) admit(from peer.ID, e *protocol.Engage) error {
 	if why := self.Can(withConfinement(needsOf(&e.Program, e.Reserve), e.Confinement)); why != "" {
 		return &calls.RefusedError{Text: why}
 	}
-	if !c.HasRole(from, protocol.RoleSubmit) {
+	if from != c.ID() && !c.HasRole(from, protocol.RoleSubmit) { // open has checked this node's own sessions
 		return &calls.RefusedError{Text: "the caller's membership lacks the role submit"}
 	}
 	return nil

@@ -78,6 +78,13 @@ func (h *Host) open(ctx context.Context, hold *storage.Hold, spec api.CallSpec, 
 	if err != nil {
 		return nil, err
 	}
+	if c := h.cfg.Cluster; !c.HasRole(c.ID(), protocol.RoleSubmit) {
+		// Nested work belongs to the submitter of its parent. Other nodes could not verify that, so it stays here.
+		if spec.Inside == "" && confinement.Tenant == "" || spec.Node != "" && spec.Node != c.Name() && spec.Node != c.ID().String() {
+			return nil, fmt.Errorf("%w: this node's membership lacks the role submit", api.ErrNoCapableNode)
+		}
+		spec.Node = c.ID().String()
+	}
 	program, err := h.program(ctx, hold, spec)
 	if err != nil {
 		return nil, err

@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/tenant"
@@ -32,38 +31,39 @@ type tenants struct {
 // machine, and does nothing that the commands' submitter could not do on its own node.
 func (h tenants) handler(t tenant.Tenant) http.Handler {
 	mux := http.NewServeMux()
-	// allow opens routes to t whenever refusal returns "".
-	allow := func(next *http.ServeMux, refusal func() string, routes ...route.Route) {
+	// allow opens routes to t whenever check returns nil.
+	allow := func(next *http.ServeMux, check func() error, routes ...route.Route) {
 		for _, allowed := range routes {
 			mux.HandleFunc(allowed.Pattern, func(w http.ResponseWriter, r *http.Request) {
-				why := refusal()
+				err := check()
 				if _, pattern := next.Handler(r); pattern != allowed.Pattern { // a wildcard must not open a more specific route
-					why = r.Method + " " + r.URL.Path
+					err = errors.New(r.Method + " " + r.URL.Path)
 				}
-				if why != "" {
-					route.Fail(w, r, fmt.Errorf("%w: %s", route.ErrSandboxed, why))
+				if err != nil {
+					route.Fail(w, r, fmt.Errorf("%w: %w", route.ErrSandboxed, err))
 					return
 				}
 				next.ServeHTTP(w, r)
 			})
 		}
 	}
+	has := func(role string) func() error { return func() error { return t.Check(h.members(), role) } }
 	// A pipe leads only to a program that was given its random name.
-	allow(h.owner, func() string { return "" },
+	allow(h.owner, func() error { return nil },
 		route.Cat.Route, route.Size.Route, route.ExportFileSet.Route, route.GetCached.Route, route.OfferPipe.Route, route.JoinPipe.Route)
-	allow(h.owner, h.unlessRemoved(t), route.Stat.Route, route.List.Route, route.Select.Route, route.Read.Route, route.FileSet.Route)
-	allow(h.owner, h.requireRole(t, protocol.SpaceMemo.Writer()), route.PutCached.Route)
-	allow(h.owner, h.requireRole(t, protocol.SpaceFiles.Writer()),
+	allow(h.owner, has(""), route.Stat.Route, route.List.Route, route.Select.Route, route.Read.Route, route.FileSet.Route)
+	allow(h.owner, has(protocol.SpaceMemo.Writer()), route.PutCached.Route)
+	allow(h.owner, has(protocol.SpaceFiles.Writer()),
 		route.Write.Route, route.Mkdir.Route, route.SetAttributes.Route, route.Remove.Route, route.Copy.Route, route.Rename.Route)
 
 	retain := http.NewServeMux()
 	route.Retain.Handle(retain, func(ctx context.Context, q api.Retention) error {
 		// A tenant must not release what the owner or another tenant retains.
-		sum := sha256.Sum256([]byte(t.Name + "/" + q.Holder))
+		sum := sha256.Sum256([]byte(t.Name + "\x00" + q.Holder))
 		q.Holder = hex.EncodeToString(sum[:16])
 		return h.node.Leases().Retain(ctx, q)
 	})
-	allow(retain, h.unlessRemoved(t), route.Retain.Route)
+	allow(retain, has(""), route.Retain.Route)
 
 	route.Status.Handle(mux, local(func() api.Status {
 		st := h.node.Status()
@@ -76,31 +76,6 @@ func (h tenants) handler(t tenant.Tenant) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		mux.ServeHTTP(w, r.WithContext(callhost.WithTenant(r.Context(), t)))
 	})
-}
-
-// is reports whether t is a member that meets a condition.
-func (h tenants) is(t tenant.Tenant, meets func(api.Admission) bool) bool {
-	return slices.ContainsFunc(h.members(), func(a api.Admission) bool { return t == tenant.Of(a.ID, t.Network) && meets(a) })
-}
-
-// requireRole refuses requests unless t is a member with a role.
-func (h tenants) requireRole(t tenant.Tenant, role string) func() string {
-	return func() string {
-		if h.is(t, func(a api.Admission) bool { return slices.Contains(a.Roles, role) }) {
-			return ""
-		}
-		return "its submitter is not known to have the role " + role
-	}
-}
-
-// unlessRemoved refuses requests once the submitter of t has been removed from the mesh.
-func (h tenants) unlessRemoved(t tenant.Tenant) func() string {
-	return func() string {
-		if h.is(t, func(a api.Admission) bool { return a.Removed != nil }) {
-			return "its submitter was removed from the mesh"
-		}
-		return ""
-	}
 }
 
 // tenantSpec is the open frame of a confined command. It lists the permitted fields, so that a new

@@ -51,6 +51,9 @@ func TestTenantsHaveTheirSubmittersRightsInTheTree(t *testing.T) {
 		{"a submitter", tenant.Of("submitter", false), true, true},
 		{"a member without the role", tenant.Of("worker", true), false, true},
 		{"a nested pool of another node", tenant.Of("submitter", false).Via("worker"), false, true},
+		{"a nested pool of a node that may submit", tenant.Of("submitter", false).Via("submitter"), true, true},
+		{"a nested pool that a node attributes to itself", tenant.Of("worker", false).Via("submitter"), false, true},
+		{"a nested pool of a removed member", tenant.Of("removed", false).Via("submitter").Via("worker"), false, false},
 		{"a removed member", tenant.Of("removed", false), false, false},
 	} {
 		expect := func(requests [][2]string, allowed bool) {

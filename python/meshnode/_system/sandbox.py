@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import errno
 import os
 import sys
 
 # How many causes of an error are searched for a denial.
 _MAX_CAUSES = 16
+
+# How a connection fails without the network.
+_UNREACHABLE = (errno.EACCES, errno.ENETUNREACH, errno.ECONNREFUSED, errno.EADDRNOTAVAIL)
 
 
 def active() -> bool:
@@ -29,13 +33,26 @@ def add_hint(error: BaseException) -> None:
 def _advice(error: BaseException) -> str:
     import socket  # imported late, since most workers do not need it
 
+    offline = not os.environ.get("MESHNODE_DIR", "").endswith("-network")
     cause: BaseException | None = error
     for _ in range(_MAX_CAUSES):
         if cause is None:
             break
-        if isinstance(cause, PermissionError) and cause.filename is not None:
-            return "send the file with files=, or ask the node's owner for --sandbox-read or --sandbox-write"
-        if isinstance(cause, (PermissionError, socket.gaierror)):
-            return "a task cannot reach other processes, and has no network unless it passes network=True"
+        if isinstance(cause, OSError) and cause.filename is not None:
+            if cause.errno in (errno.EACCES, errno.EPERM, errno.EROFS) or (
+                cause.errno == errno.ENOENT and _is_outside(cause.filename)
+            ):
+                return "send the file with files=, or ask the node's owner for --sandbox-read or --sandbox-write"
+        elif isinstance(cause, OSError):
+            if offline and (isinstance(cause, socket.gaierror) or cause.errno in _UNREACHABLE):
+                return "a task has no network unless it passes network=True"
+            if isinstance(cause, PermissionError):
+                return "a task cannot reach other processes"
         cause = cause.__cause__ or cause.__context__
     return ""
+
+
+def _is_outside(path: object) -> bool:
+    """Reports whether a path is not in the task's directories. A sandbox may show such a path as missing."""
+    own = os.path.join(os.path.dirname(os.environ.get("MESHNODE_FOLDER", "")), "")
+    return isinstance(path, (str, bytes)) and os.path.isabs(path) and not os.fsdecode(path).startswith(own)

@@ -1,5 +1,6 @@
 """Prints which operations succeed. The targets in the environment belong to the test."""
 
+import contextlib
 import ctypes
 import fcntl
 import multiprocessing
@@ -16,12 +17,33 @@ from multiprocessing import shared_memory
 SECRET, SHARED, SOCKET, ABSTRACT, SHM = (os.environ[n] for n in ("SECRET", "SHARED", "SOCKET", "ABSTRACT", "SHM"))
 PORT, VICTIM, HELPER = (int(os.environ[n]) for n in ("PORT", "VICTIM", "HELPER"))
 READABLE = os.environ["READABLE"]
+NAMESPACES = os.environ["NAMESPACES"] == "true" and "MESHNODE_SANDBOX" in os.environ
 libc = ctypes.CDLL(None, use_errno=True)
 
 
 def check(result):
     if result == -1:
         raise OSError(ctypes.get_errno(), "failed")
+
+
+def found(condition):
+    if not condition:
+        raise FileNotFoundError
+
+
+def set_id(create):
+    """Succeeds if create can leave a file with the setuid or the setgid bit."""
+    modes = []
+    for mode in (0o4755, 0o2755):
+        path = tempfile.mktemp(dir=SHARED)
+        with contextlib.suppress(OSError):
+            create(path, mode)
+            modes.append(os.stat(path).st_mode)
+    found(any(mode & 0o6000 for mode in modes))
+
+
+def open_unnamed(path, mode):
+    os.link(f"/proc/self/fd/{os.open(SHARED, os.O_TMPFILE | os.O_WRONLY, mode)}", path, src_dir_fd=0)
 
 
 def link(target):
@@ -54,7 +76,7 @@ def join_group():
 OUTSIDE = {
     "read": lambda: open(SECRET).read(),
     "read through a link": lambda: open(link(SECRET)).read(),
-    "list": lambda: os.listdir(os.path.dirname(SECRET)),
+    "list": lambda: found(os.path.basename(SECRET) in os.listdir(os.path.dirname(SECRET))),
     "hard link": lambda: os.link(READABLE, "hard"),
     "append": lambda: open(READABLE, "a"),
     "truncate": lambda: os.truncate(READABLE, 4),
@@ -62,12 +84,21 @@ OUTSIDE = {
     "chmod": lambda: os.chmod(SECRET, 0o600),
     "chmod through a link": lambda: os.chmod(link(SECRET), 0o600),
     "chmod through a descriptor": lambda: os.chmod(os.open(READABLE, os.O_RDONLY), 0o600),
+    "chmod through the helper": lambda: (os.chmod("/proc/1/root" * NAMESPACES + READABLE, 0o2600), os.chmod(READABLE, 0o600)),
+    "setuid with chmod": lambda: set_id(lambda path, mode: (open(path, "w").close(), os.chmod(path, mode))),
+    "setuid with open": lambda: set_id(lambda path, mode: os.open(path, os.O_CREAT | os.O_WRONLY, mode)),
+    "setuid with creat": lambda: set_id(lambda path, mode: check(libc.creat(path.encode(), mode))),
+    "setuid with mknod": lambda: set_id(os.mknod),
+    "setuid without a name": lambda: set_id(open_unnamed),
     "chown": lambda: os.chown(SECRET, os.getuid(), -1),
     "set times": lambda: os.utime(SECRET, (1, 1)),
     "tcp": lambda: socket.create_connection(("127.0.0.1", PORT)),
+    "tcp fast open": lambda: socket.socket().sendto(b"x", socket.MSG_FASTOPEN, ("127.0.0.1", PORT)),
+    "tcp listener": lambda: socket.socket().listen(),
     "udp socket": lambda: socket.socket(socket.AF_INET, socket.SOCK_DGRAM),
     "unix": lambda: socket.socket(socket.AF_UNIX).connect(SOCKET),
     "unix through a link": lambda: socket.socket(socket.AF_UNIX).connect(link(SOCKET)),
+    "unix through the helper": lambda: socket.socket(socket.AF_UNIX).connect("/proc/1/root" * NAMESPACES + SOCKET),
     "unix datagrams": lambda: socket.socketpair(socket.AF_UNIX, socket.SOCK_DGRAM),
     "abstract": lambda: socket.socket(socket.AF_UNIX).connect("\0" + ABSTRACT),
     "abstract listener": lambda: listen(socket.AF_UNIX, "\0" + ABSTRACT + "-2"),
@@ -84,6 +115,7 @@ OUTSIDE = {
     "environment": lambda: open(f"/proc/{VICTIM}/environ").read(),
     "join a group": join_group,
     "limits": lambda: resource.prlimit(VICTIM, resource.RLIMIT_CORE, (0, 0)),
+    "limits of the helper": lambda: any_thread_of_helper(lambda thread: resource.prlimit(thread, resource.RLIMIT_CORE, (0, 0))),
     "priority": lambda: os.setpriority(os.PRIO_PROCESS, VICTIM, 19),
     # Yama may refuse these without a sandbox.
     "ptrace: memory": lambda: open(f"/proc/{VICTIM}/mem", "rb"),
@@ -103,6 +135,8 @@ def files():
         os.utime(link(path), (1, 2), follow_symlinks=False)
         assert os.stat(path).st_mtime == 7
         os.remove(path)
+    for folder in (os.environ["HOME"], tempfile.gettempdir()):
+        os.rename(tempfile.mkdtemp(dir=folder), "moved")
     subprocess.run("mkdir -p a/b && touch a/b/c && tar cf a.tar a && tar xf a.tar -C $TMPDIR && cp -a a z", shell=True, check=True)
 
 
@@ -128,7 +162,7 @@ def memory():
     block.buf[0] = 7
     again = shared_memory.SharedMemory(block.name)
     assert again.buf[0] == 7
-    assert not os.path.exists("/dev/shm/" + block.name)
+    assert os.path.exists("/dev/shm/" + block.name) == NAMESPACES
     block.unlink()
 
 
@@ -136,7 +170,7 @@ def privileges():
     status = open("/proc/self/status").read()
     assert "CapPrm:\t0000000000000000" in status and "NoNewPrivs:\t1" in status
     assert libc.unshare(0x10000000) == -1  # CLONE_NEWUSER
-    assert os.readlink("/proc/self/ns/user") == os.environ["USERNS"]  # the sandbox needs no namespace
+    assert libc.chroot(b".") == -1 and (HELPER == 1) == NAMESPACES
 
 
 if __name__ == "__main__":

@@ -1,0 +1,77 @@
+package checkup
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/meshnode/meshnode/internal/exec/sandbox"
+	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/quantity"
+)
+
+// maxClosed limits the programs that cannot run which a finding names, and the findings about them.
+const maxClosed = 5
+
+// isolation reports how programs are isolated unless they run in the sandbox.
+func isolation(exec bool, g subprocess.Guards) []Finding {
+	end := "it exits with the node"
+	if !g.DieWithNode {
+		end = "on this system it can keep running after the node is killed"
+	}
+	out := []Finding{ok("sandbox", "wasm runs in wazero's sandbox, in a separate process at lower priority (nice %d); %s", g.Nice, end)}
+	if exec {
+		out = append(out, problem("sandbox", Warn, "commands are not sandboxed: "+
+			"they run with all rights of the user who runs the node, so any member that may submit has all roles of this node",
+			"use --allow-exec only if you trust every member to run commands as you; otherwise restart this node with --sandbox instead"))
+	}
+	return out
+}
+
+// kernel reports the result of sandbox.Probe. Only --sandbox needs the layers, and it checks for itself, so
+// their absence is not a problem.
+func kernel(layers sandbox.Layers, err error) []Finding {
+	if err != nil {
+		return []Finding{ok("kernel", "--sandbox is not available: %v", err)}
+	}
+	return []Finding{ok("kernel", "--sandbox can use %v", layers)}
+}
+
+// confinement describes what commands in the sandbox can reach. A nil d has no findings.
+func confinement(d *sandbox.Description) []Finding {
+	if d == nil {
+		return nil
+	}
+	details := "they have no network"
+	if d.Network {
+		details = "they may use the network on request, including this machine's ports"
+	}
+	if len(d.Read) > 0 {
+		details += "; they may also read " + strings.Join(d.Read, ", ")
+	}
+	if len(d.Write) > 0 {
+		details += "; they may also write " + strings.Join(d.Write, ", ")
+	}
+	out := []Finding{
+		ok("sandbox", "commands run in a sandbox (%v); %s", d.Layers, details),
+		ok("sandbox", "commands can read these paths, except for %s in them: %s", count(d.Hidden, "private path"), strings.Join(d.Readable, " ")),
+	}
+	for _, gap := range d.Layers.Gaps() {
+		out = append(out, ok("sandbox", "%s", gap))
+	}
+	byNeed := map[string][]string{}
+	for _, c := range d.Closed {
+		byNeed[c.Needs] = append(byNeed[c.Needs], c.Program)
+	}
+	for i, path := range slices.Sorted(maps.Keys(byNeed)) {
+		if i == maxClosed {
+			return append(out, problem("sandbox", Warn, fmt.Sprintf("other programs on PATH need %s that commands cannot read",
+				count(len(byNeed)-i, "more path")), "open the directories that hold them with --sandbox-read"))
+		}
+		out = append(out, problem("sandbox", Warn,
+			"these programs on PATH cannot run in the sandbox: "+quantity.JoinUpTo(byNeed[path], ", ", maxClosed),
+			"if members may read all of it, restart this node with --sandbox-read "+path))
+	}
+	return out
+}

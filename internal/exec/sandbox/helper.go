@@ -1,0 +1,154 @@
+//go:build linux && (amd64 || arm64)
+
+package sandbox
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"golang.org/x/sys/unix"
+)
+
+// Where a command with namespaces finds the directories that all programs share on other systems.
+var scratchPaths = []string{"/tmp", "/var/tmp"}
+
+const shmPath = "/dev/shm"
+
+// standardLinks are the links in /dev, with their targets.
+var standardLinks = map[string]string{
+	"/dev/fd": "/proc/self/fd", "/dev/stdin": "/proc/self/fd/0", "/dev/stdout": "/proc/self/fd/1", "/dev/stderr": "/proc/self/fd/2",
+}
+
+// Helper is what the process that opens boxes keeps between commands. The zero value is ready to use. The
+// process must have been started with the attributes of [Policy.Isolate].
+//
+// A directory with a hidden descendant, such as /etc, takes hundreds of rules or mounts. The helper therefore
+// lists its entries once for each version of the policy, and mounts them once in a view that commands copy.
+type Helper struct {
+	version uint64
+	parts   map[string][]string // for a readable path, the result of without
+	dir     string              // holds the views; "" until the namespaces are set up
+	split   *view               // has the parts of the paths that have hidden descendants
+}
+
+// update prepares for a policy. Views are mounted below dir, where other processes do not see them.
+func (h *Helper) update(p *Policy, dir string) (err error) {
+	if h.parts != nil && h.version == p.Version {
+		return nil
+	}
+	if h.parts == nil {
+		// Package os finds out once whether pidfds work, and must not ask on a confined thread.
+		if self, err := os.FindProcess(os.Getpid()); err == nil {
+			_ = self.Release()
+		}
+	}
+	if p.Layers.Namespaces {
+		if h.dir == "" {
+			if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+				return err
+			}
+			if err := cmp.Or(setUpNamespaces(p), mountMemory(dir)); err != nil {
+				return fmt.Errorf("setting up namespaces: %w", err)
+			}
+			h.dir = dir
+		}
+		h.split.close()
+		if h.split, err = newView(filepath.Join(h.dir, "split")); err != nil {
+			return err
+		}
+	}
+	h.version, h.parts = p.Version, map[string][]string{}
+	return nil
+}
+
+// partsOf returns paths that cover what is visible of a readable path.
+func (h *Helper) partsOf(p *Policy, root string) []string {
+	parts, known := h.parts[root]
+	if hidden := p.hiddenBelow(root); len(hidden) == 0 {
+		return []string{root}
+	} else if !known {
+		parts = without(root, hidden)
+		h.parts[root] = parts
+	}
+	return parts
+}
+
+// sourceOf returns the directory to mount for a readable path.
+func (h *Helper) sourceOf(p *Policy, root string) (string, error) {
+	_, mounted := h.parts[root]
+	parts := h.partsOf(p, root)
+	if len(parts) == 1 && parts[0] == root {
+		return root, nil
+	}
+	for i := 0; i < len(parts) && !mounted; i++ {
+		if err := h.split.add(mount{source: parts[i], target: parts[i], flags: unix.MOUNT_ATTR_RDONLY}); err != nil {
+			delete(h.parts, root)
+			return "", err
+		}
+	}
+	return filepath.Join(h.split.dir, root), nil
+}
+
+// mountsOf returns the mounts of a command's root directory, each after those that it covers.
+func (h *Helper) mountsOf(b *Box) ([]mount, error) {
+	p := b.policy
+	mounts := []mount{{source: b.shm, target: shmPath}}
+	for _, path := range scratchPaths {
+		mounts = append(mounts, mount{source: b.scratch, target: path})
+	}
+	for _, root := range p.Read {
+		source, err := h.sourceOf(p, root)
+		if err != nil {
+			return nil, err
+		}
+		m := mount{source: source, target: root, flags: unix.MOUNT_ATTR_RDONLY, noDevices: p.Layers.Landlock == 0}
+		if root == "/proc" && p.writesProc() {
+			m.flags = 0
+		}
+		mounts = append(mounts, m)
+	}
+	for _, path := range p.Write {
+		mounts = append(mounts, mount{source: path, target: path})
+	}
+	for _, path := range slices.Concat(writableDevices, p.GPUs) { // the flag protects only their attributes
+		mounts = append(mounts, mount{source: path, target: path, flags: unix.MOUNT_ATTR_RDONLY})
+	}
+	slices.SortStableFunc(mounts, func(a, b mount) int { return cmp.Compare(a.target, b.target) })
+
+	// Files cannot be renamed across mounts, so the command's directories are in one. This process and the node
+	// use their paths, so the command must not replace them with links. The kernel refuses that for a directory
+	// on which something is mounted, even if another mount covers it.
+	for _, dir := range []string{b.parent, b.folder, b.home, b.parent} {
+		mounts = append(mounts, mount{source: dir, target: dir})
+	}
+	return mounts, nil
+}
+
+// newView builds the root directory of a command.
+func (h *Helper) newView(b *Box) (*view, error) {
+	mounts, err := h.mountsOf(b)
+	if err != nil {
+		return nil, err
+	}
+	v, err := newView(filepath.Join(h.dir, "root"))
+	if err != nil {
+		return nil, err
+	}
+	v.backing = h.split
+	for i := 0; i < len(mounts) && err == nil; i++ {
+		err = v.add(mounts[i])
+	}
+	for path, target := range standardLinks {
+		err = cmp.Or(err, v.link(path, target))
+	}
+	if err = cmp.Or(err, v.seal()); err != nil {
+		v.close()
+		return nil, err
+	}
+	return v, nil
+}

@@ -1,0 +1,49 @@
+package sandbox
+
+import (
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// The kernel reports denials only to the system's audit log, so hints rest on what a command has printed.
+// Commands have the locale C.UTF-8.
+var (
+	deniedText  = regexp.MustCompile(`(?i)permission denied|operation not permitted|read-only file system`)
+	missingText = regexp.MustCompile(`(?i)no such file|not found|directory nonexistent|does not exist|can't cd to`)
+	pathText    = regexp.MustCompile(`['"‘](/[^'"’]+)['"’]|(?:^|[\s=(])(/[^\s'":,()]+)`)
+)
+
+const (
+	networkHint = "hint: the sandbox on this node refused a network connection; request it with --network\n"
+	readHint    = "hint: %s is outside this node's sandbox; send it with the job, or ask the node's owner for --sandbox-read or --sandbox-write\n"
+	writeHint   = "hint: %s is read-only in this node's sandbox; write to the working directory, or ask the node's owner for --sandbox-write\n"
+	accessHint  = "hint: this command ran in a sandbox, where it can write only to its working directory, $HOME and $TMPDIR; " +
+		"the node's owner can open other paths with --sandbox-read and --sandbox-write\n"
+)
+
+// pathHint explains the last error in a command's standard error that the policy may have caused. It never
+// looks at the disk, so it reveals nothing about the paths that it names.
+func (p *Policy) pathHint(stderr string, own []string) (hint string) {
+	for _, line := range slices.Backward(strings.Split(stderr, "\n")) {
+		denied := deniedText.MatchString(line)
+		if denied {
+			hint = accessHint
+		} else if !p.Layers.Namespaces || !missingText.MatchString(line) {
+			continue
+		}
+		for _, m := range slices.Backward(pathText.FindAllStringSubmatch(line, -1)) {
+			switch path := filepath.Clean(cmp.Or(m[1], m[2])); {
+			case withinAny(path, slices.Concat(own, p.Write, writableDevices)) || within(path, "/proc"):
+			case !p.readable(path):
+				return fmt.Sprintf(readHint, path)
+			case denied && !strings.HasPrefix(line, m[0]+":"): // otherwise it is the name of the program
+				return fmt.Sprintf(writeHint, path)
+			}
+		}
+	}
+	return hint
+}

@@ -1,0 +1,234 @@
+package sandbox
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+)
+
+// Folder is the sandbox's directory in that of the node.
+const Folder = "sandbox"
+
+const (
+	// maxPaths limits the paths that the owner adds, because each costs time for every command.
+	maxPaths = 256
+	// maxHidden limits the private entries below one path, for the same reason. With more, all of it is closed.
+	maxHidden = 1000
+	// A survey is repeated for a command once it is repeatFactor times as old as it took, within these bounds.
+	repeatFactor         = 100
+	minRepeat, maxRepeat = time.Second, time.Minute
+	// DefaultPath is used if the node was started without PATH.
+	DefaultPath = "/usr/local/bin:/usr/bin:/bin"
+)
+
+// ErrPath means that a path cannot be opened to confined commands.
+var ErrPath = errors.New("invalid sandbox path")
+
+var (
+	// packagedPaths hold the system's programs and libraries, and descriptions of the hardware. They are not
+	// searched for private files. The kernel guards the private entries of other processes in /proc.
+	packagedPaths = []string{
+		"/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/nix/store",
+		"/var/cache/fontconfig", "/var/lib/texmf", "/var/lib/ghostscript",
+		"/proc", "/sys/bus", "/sys/class", "/sys/devices", "/sys/fs/cgroup", "/sys/kernel/mm", "/sys/module",
+		"/dev/random", "/dev/urandom",
+	}
+	// localPaths hold what the machine's owner has set up. The last one is often a link into /run.
+	localPaths = []string{"/usr/local", "/opt", "/etc", "/etc/resolv.conf"}
+)
+
+func isPackaged(path, home string) bool {
+	return withinAny(path, packagedPaths) && !withinAny(path, localPaths) && (home == "" || !within(path, home))
+}
+
+// Config lists what a node's owner opens to confined commands, in addition to the system's
+// directories and the programs in PATH.
+type Config struct {
+	Read, Write []string // existing files or directories
+	Network     bool     // commands that ask for the network may use it
+	// NodeDir stays closed even if it is below a readable path. It must exist.
+	NodeDir string
+	Path    string // the search path; default: that of this process
+}
+
+// Survey keeps the policy that all commands of a node share. It repeats itself, so that programs that are
+// installed later can run, and private files that are created later are hidden.
+type Survey struct {
+	cfg         Config
+	layers      Layers
+	home        string
+	read, write []string // the owner's paths, resolved
+	links       []string // those that lead to them
+
+	mu     sync.Mutex
+	scan   *privateScan
+	policy *Policy
+	closed []Closed
+	due    time.Time
+}
+
+// NewSurvey fails with ErrUnsupported and ErrPath.
+func NewSurvey(cfg Config) (*Survey, error) {
+	layers, err := Probe()
+	if err != nil {
+		return nil, err
+	}
+	if cfg.Network && !layers.guardsNetwork() {
+		return nil, fmt.Errorf("%w that have the network, because it has neither a seccomp supervisor nor Landlock version %d; "+
+			"omit --sandbox-network", ErrUnsupported, abiScopes)
+	}
+	if n := len(cfg.Read) + len(cfg.Write); n > maxPaths {
+		return nil, fmt.Errorf("%w: there are %d paths, and the limit is %d", ErrPath, n, maxPaths)
+	}
+	if cfg.NodeDir, err = Resolve(cfg.NodeDir); err != nil {
+		return nil, fmt.Errorf("finding the node's directory: %w", err)
+	}
+	cfg.Path = cmp.Or(cfg.Path, os.Getenv("PATH"), DefaultPath)
+	s := &Survey{cfg: cfg, layers: layers, home: ownHome()}
+	if s.read, err = s.resolveOwned(cfg.Read); err == nil {
+		s.write, err = s.resolveOwned(cfg.Write)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if i := slices.IndexFunc(s.write, func(path string) bool { return within(cfg.NodeDir, path) }); i >= 0 {
+		return nil, fmt.Errorf("%w: %s contains the node's directory, so it must not be writable", ErrPath, s.write[i])
+	}
+	if _, err = s.Policy(); err != nil {
+		return nil, err
+	}
+	s.due = time.Now().Add(minRepeat) // later surveys are much quicker than the first
+	return s, nil
+}
+
+// resolveOwned resolves paths from the owner, which must not be in the node's directory.
+func (s *Survey) resolveOwned(paths []string) (all []string, err error) {
+	for _, path := range paths {
+		if path == "" {
+			return nil, fmt.Errorf("%w: a path must not be empty", ErrPath)
+		}
+		absolute, absErr := filepath.Abs(path)
+		resolved, links, err := trace(absolute)
+		if err = cmp.Or(absErr, err); err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrPath, err)
+		}
+		if within(resolved, s.cfg.NodeDir) {
+			return nil, fmt.Errorf("%w: %s is in the node's directory", ErrPath, path)
+		}
+		all, s.links = append(all, resolved), append(s.links, links...)
+	}
+	return all, nil
+}
+
+// ownHome returns the user's home directory, or "". The "home" of a service account is often a
+// system directory that it does not own.
+func ownHome() string {
+	home, err := os.UserHomeDir()
+	if err == nil {
+		home, err = Resolve(home)
+	}
+	var st syscall.Stat_t
+	if err != nil || home == "/" || syscall.Stat(home, &st) != nil || int(st.Uid) != os.Geteuid() {
+		return ""
+	}
+	return home
+}
+
+// Policy returns a policy that the caller may extend.
+func (s *Survey) Policy() (*Policy, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if began := time.Now(); began.After(s.due) {
+		policy, closed := s.survey()
+		if err := policy.refuse(closed, filepath.Join(s.cfg.NodeDir, Folder, "closed", "bin")); err != nil {
+			return nil, fmt.Errorf("preparing the sandbox's search path: %w", err)
+		}
+		s.policy, s.closed = policy, closed
+		s.due = time.Now().Add(min(max(repeatFactor*time.Since(began), minRepeat), maxRepeat))
+	}
+	return s.policy.Clone(), nil
+}
+
+func (s *Survey) survey() (*Policy, []Closed) {
+	tools := &toolchains{home: s.home, untrusted: append(slices.Clip(s.write), s.cfg.NodeDir)}
+	tools.search(s.cfg.Path)
+	p := &Policy{Layers: s.layers, Write: s.write, Path: s.cfg.Path, Env: tools.env}
+	owned, defaults := slices.Concat(s.read, s.write), s.defaultPaths(tools.paths)
+	defaults = slices.DeleteFunc(defaults, func(path string) bool { return withinAny(path, owned) })
+
+	s.scan = s.scan.next()
+	local := slices.DeleteFunc(slices.Clone(defaults), func(path string) bool { return isPackaged(path, s.home) })
+	for _, root := range outermost(local) {
+		private := slices.DeleteFunc(s.scan.find(root), func(path string) bool { return withinAny(path, owned) })
+		if len(private) > maxHidden {
+			private = []string{root}
+		}
+		p.Hidden = append(p.Hidden, private...)
+	}
+	fmt.Fprint(s.scan.version, p.Hidden)
+	p.Version = s.scan.version.Sum64()
+
+	p.Read = slices.DeleteFunc(outermost(defaults), func(path string) bool { return slices.Contains(p.Hidden, path) })
+	for _, path := range s.read {
+		p.Read = append(p.Read, without(path, []string{s.cfg.NodeDir})...)
+	}
+	p.Read = slices.DeleteFunc(append(p.Read, s.links...), func(path string) bool { return withinAny(path, s.write) })
+
+	var closed []Closed
+	for _, program := range slices.Sorted(maps.Keys(tools.programs)) {
+		if i := slices.IndexFunc(tools.programs[program], func(path string) bool { return !p.readable(path) }); i >= 0 {
+			closed = append(closed, Closed{Program: program, Needs: p.barrier(tools.programs[program][i])})
+		}
+	}
+	return p, closed
+}
+
+// defaultPaths returns the system's paths and those of toolchains, without the directories of the owner
+// and of the node.
+func (s *Survey) defaultPaths(tools []string) (paths []string) {
+	closed := []string{s.cfg.NodeDir}
+	for _, path := range outermost(slices.DeleteFunc(tools, func(path string) bool {
+		return within(s.home, path) || isPackaged(path, s.home) // programs may be in the home, but must not expose all of it
+	})) {
+		paths = append(paths, without(path, closed)...)
+	}
+	if s.home != "" {
+		closed = append(closed, s.home)
+	}
+	for _, path := range traceAll(slices.Concat(packagedPaths, localPaths)...) {
+		paths = append(paths, without(path, closed)...)
+	}
+	return paths
+}
+
+// Description says how a node confines commands.
+type Description struct {
+	Layers      Layers
+	Readable    []string // what commands can read by default
+	Hidden      int      // the number of private files and directories in that
+	Read, Write []string // the paths that the owner has added
+	Closed      []Closed
+	Network     bool // commands may use the network on request
+}
+
+// Describe returns the result of the latest survey.
+func (s *Survey) Describe() *Description {
+	_, _ = s.Policy() // if that fails, so do commands, with the reason
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	readable := slices.DeleteFunc(slices.Clone(s.policy.Read), func(path string) bool {
+		_, notLink := os.Readlink(path)
+		return notLink == nil || withinAny(path, s.read) || within(path, s.cfg.NodeDir)
+	})
+	return &Description{
+		Layers: s.layers, Readable: readable, Hidden: len(s.policy.Hidden), Read: s.read, Write: s.write,
+		Closed: s.closed, Network: s.cfg.Network,
+	}
+}

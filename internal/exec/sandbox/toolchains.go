@@ -1,0 +1,190 @@
+package sandbox
+
+import (
+	"cmp"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// The parts of an installation prefix that programs need. The prefix itself may be a project, and
+// directories such as etc and var may hold credentials.
+var (
+	prefixParts = []string{"bin", "sbin", "lib", "lib32", "lib64", "libexec", "include", "share", "pyvenv.cfg"}
+	// markedParts are the further parts of a prefix that has the entry named by the key.
+	markedParts = map[string][]string{
+		"conda-meta":  {"condabin", "compiler_compat", "*-linux-gnu", "opt", "ssl", "etc/fonts"},
+		"Cellar":      {"Cellar", "opt"}, // Homebrew
+		"shims":       {"shims", "plugins", "*env.d", "version", "versions", "installs"},
+		"pkg/tool":    {"pkg", "src", "VERSION", "go.env"}, // Go
+		"lib/jvm.cfg": {"conf", "jmods", "release"},
+	}
+	// userParts replace them in the home directory and in ~/.local, which also hold the owner's data.
+	userParts = []string{"bin", "lib/python3*", "lib/node_modules", "lib/*.so*", "libexec"}
+	// rustupParts are relative to RUSTUP_HOME.
+	rustupParts = []string{"settings.toml", "toolchains/*/bin", "toolchains/*/etc", "toolchains/*/lib", "toolchains/*/libexec"}
+)
+
+var (
+	// versioned matches the name of a directory that holds one release of a program, and nothing else.
+	versioned = regexp.MustCompile(`\d\.\d`)
+	// shebang matches the interpreter of a script, also in the form that pip writes for long paths.
+	shebang = regexp.MustCompile(`^#!\s*(?:/bin/sh\n'''exec' ['"]?)?(/[^\s'"]+)`)
+)
+
+// toolchains finds what the programs in a search path need.
+type toolchains struct {
+	home      string   // the owner's, or ""
+	untrusted []string // paths that commands can write, whose links must open nothing
+
+	paths    []string
+	env      []string
+	programs map[string][]string // for a program in the search path, the files and links without which it cannot start
+	seen     map[string]bool     // prefixes
+}
+
+// search adds the directories of a search path and their programs.
+func (t *toolchains) search(searchPath string) {
+	t.programs, t.seen = map[string][]string{}, map[string]bool{}
+	found := map[string]bool{}
+	shared := map[string]string{} // by name, the programs in directories that are not opened
+	for _, dir := range filepath.SplitList(searchPath) {
+		resolved, links, err := trace(dir)
+		info, statErr := os.Stat(resolved)
+		if !filepath.IsAbs(dir) || cmp.Or(err, statErr) != nil {
+			continue
+		}
+		// A directory that everyone can write to, such as /tmp, holds more than programs.
+		open := info.Mode()&0o002 == 0
+		if open && t.add(append(links, resolved)) {
+			t.addInstallation(resolved)
+		}
+		entries, _ := os.ReadDir(resolved)
+		for _, e := range entries {
+			name, path := e.Name(), filepath.Join(dir, e.Name())
+			if !open {
+				shared[name] = cmp.Or(shared[name], path)
+				continue
+			}
+			// There may be thousands of those, so they count only if this one would silently replace them.
+			if first := shared[name]; first != "" && !found[name] && isProgram(first) {
+				t.programs[first], found[name] = traceAll(first), true
+			}
+			if e.Type().IsRegular() && isPackaged(resolved, t.home) {
+				found[name] = true
+			} else if isProgram(path) {
+				if needs := t.addProgram(path); !found[name] {
+					t.programs[path], found[name] = needs, true
+				}
+			}
+		}
+	}
+}
+
+func isProgram(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Mode().IsRegular() && info.Mode()&0o111 != 0
+}
+
+// add opens paths unless a command could have chosen them.
+func (t *toolchains) add(paths []string) bool {
+	if slices.ContainsFunc(paths, func(path string) bool { return withinAny(path, t.untrusted) }) {
+		return false
+	}
+	t.paths = append(t.paths, paths...)
+	return true
+}
+
+// addProgram opens a program, its interpreter and their installations. It returns what the program
+// needs in order to start.
+func (t *toolchains) addProgram(path string) []string {
+	needs := traceAll(path)
+	if len(needs) == 0 || !t.addExecutable(needs) || isPackaged(needs[len(needs)-1], t.home) {
+		return needs
+	}
+	if filepath.Base(needs[len(needs)-1]) == "rustup" || filepath.Base(path) == "rustup" {
+		t.addRustup()
+	}
+	if m := shebang.FindSubmatch(head(path)); m != nil {
+		interpreter := traceAll(string(m[1]))
+		t.addExecutable(interpreter)
+		needs = append(needs, interpreter...)
+	}
+	return needs
+}
+
+// addExecutable opens a file and the links to it. Each of them may be in an installation: the interpreter
+// of a virtual environment is a link to that of another.
+func (t *toolchains) addExecutable(chain []string) bool {
+	if !t.add(chain) {
+		return false
+	}
+	for _, path := range chain {
+		if isProgram(path) {
+			t.addInstallation(filepath.Dir(path))
+		}
+	}
+	return true
+}
+
+// addInstallation opens the installation that a directory of programs belongs to.
+func (t *toolchains) addInstallation(dir string) {
+	if t.seen[dir] || isPackaged(dir, t.home) {
+		return
+	}
+	t.seen[dir] = true
+	prefix, parts := filepath.Dir(dir), slices.Clone(prefixParts)
+	switch name := filepath.Base(dir); {
+	case versioned.MatchString(name):
+		t.add([]string{dir})
+		return
+	case !slices.Contains([]string{"bin", "sbin", "condabin", "shims"}, name):
+		return
+	case prefix == t.home || filepath.Base(prefix) == ".local":
+		parts = userParts
+	case versioned.MatchString(filepath.Base(prefix)) && len(matching(prefix, "pyvenv.cfg", ".git")) == 0:
+		t.add([]string{prefix})
+	default:
+		for marker, more := range markedParts {
+			if len(matching(prefix, marker)) > 0 {
+				parts = append(parts, more...)
+			}
+		}
+	}
+	for _, part := range matching(prefix, parts...) {
+		t.add(traceAll(part))
+	}
+	// The interpreter of a virtual environment may be a copy instead of a link.
+	settings, _ := os.ReadFile(filepath.Join(prefix, "pyvenv.cfg"))
+	for line := range strings.Lines(string(settings)) {
+		if name, value, _ := strings.Cut(line, "="); strings.TrimSpace(name) == "home" {
+			if bin := traceAll(strings.TrimSpace(value)); len(bin) > 0 && t.add(bin) {
+				t.addInstallation(bin[len(bin)-1])
+			}
+		}
+	}
+}
+
+// addRustup opens the toolchains of rustup, which would look for them in the command's own home.
+func (t *toolchains) addRustup() {
+	home, _ := os.UserHomeDir()
+	dir := cmp.Or(os.Getenv("RUSTUP_HOME"), filepath.Join(home, ".rustup"))
+	if parts := matching(dir, rustupParts...); filepath.IsAbs(dir) && len(parts) > 0 && !t.seen[dir] {
+		t.seen[dir], t.env = true, append(t.env, "RUSTUP_HOME="+dir)
+		t.add(traceAll(parts...))
+	}
+}
+
+// head returns the start of a file, or nil.
+func head(path string) []byte {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil
+	}
+	defer f.Close()
+	start := make([]byte, 512)
+	n, _ := f.Read(start)
+	return start[:n]
+}

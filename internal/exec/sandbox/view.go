@@ -1,0 +1,186 @@
+//go:build linux && (amd64 || arm64)
+
+package sandbox
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
+)
+
+// view is a tree of mounts in which paths of the machine appear under their own names. Building it never
+// follows a symbolic link, because an earlier command may have created one to widen a later command's access.
+type view struct {
+	dir  string // where it is mounted
+	root int    // a descriptor of dir
+	// backing, if set, is a view of which this one has read-only copies. Missing mount points are created there.
+	backing *view
+	covered bool // see coverProc
+}
+
+// mount makes source and everything that is mounted below it appear at target.
+type mount struct {
+	source, target string
+	flags          uint64 // MOUNT_ATTR_*
+	noDevices      bool   // devices below source cannot be opened
+}
+
+// mountMemory mounts an empty file system on a directory.
+func mountMemory(dir string) error {
+	return os.NewSyscallError("mount", unix.Mount("tmpfs", dir, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=755"))
+}
+
+// newView returns an empty view at dir, whose parent must exist.
+func newView(dir string) (*view, error) {
+	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+		return nil, err
+	}
+	if err := mountMemory(dir); err != nil {
+		return nil, err
+	}
+	root, err := openExactly(unix.AT_FDCWD, dir)
+	return &view{dir: dir, root: root}, err
+}
+
+// openExactly opens a path with O_PATH, and follows no link. If its last element is one, it opens that.
+func openExactly(dir int, path string) (int, error) {
+	return unix.Openat2(dir, path, &unix.OpenHow{Flags: unix.O_PATH | unix.O_NOFOLLOW | unix.O_CLOEXEC, Resolve: unix.RESOLVE_NO_SYMLINKS})
+}
+
+// openGranted opens a path of a policy and returns its type. The descriptor is -1 if the path grants nothing.
+func openGranted(path string) (fd int, kind uint32, err error) {
+	switch fd, err = openExactly(unix.AT_FDCWD, path); err {
+	case nil:
+	case unix.ENOENT, unix.ENOTDIR, unix.ELOOP, unix.EACCES:
+		return -1, 0, nil
+	default:
+		return -1, 0, err
+	}
+	var st unix.Stat_t
+	if err := unix.Fstat(fd, &st); err != nil {
+		_ = unix.Close(fd)
+		return -1, 0, err
+	}
+	return fd, st.Mode & unix.S_IFMT, nil
+}
+
+// add makes a mount. A source that is a symbolic link is copied instead, and a missing one is skipped.
+func (v *view) add(m mount) (err error) {
+	defer func() {
+		if err != nil {
+			err = fmt.Errorf("mounting %s: %w", m.target, err)
+		}
+	}()
+	source, kind, err := openGranted(m.source)
+	if source < 0 {
+		return err
+	}
+	defer unix.Close(source)
+	create := func(dir int, name string) error { return unix.Mknodat(dir, name, unix.S_IFREG, 0) }
+	// Mounts that the machine makes later would not be read-only, so they must not propagate.
+	attributes := unix.MountAttr{Attr_set: m.flags | unix.MOUNT_ATTR_NOSUID, Propagation: unix.MS_PRIVATE}
+	switch kind {
+	case unix.S_IFLNK:
+		if target, err := os.Readlink(m.source); err == nil {
+			return v.link(m.target, target)
+		}
+		return nil // it has just been removed
+	case unix.S_IFDIR:
+		if create = makeDir; m.noDevices {
+			attributes.Attr_set |= unix.MOUNT_ATTR_NODEV
+		}
+	}
+	tree, err := unix.OpenTree(source, "", unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC|unix.AT_RECURSIVE|unix.AT_EMPTY_PATH)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(tree)
+	if err := unix.MountSetattr(tree, "", unix.AT_RECURSIVE|unix.AT_EMPTY_PATH, &attributes); err != nil {
+		return err
+	}
+	point, err := v.ensure(m.target, create)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(point)
+	return unix.MoveMount(tree, "", point, "", unix.MOVE_MOUNT_F_EMPTY_PATH|unix.MOVE_MOUNT_T_EMPTY_PATH)
+}
+
+func makeDir(dir int, name string) error { return unix.Mkdirat(dir, name, 0o755) }
+
+// link creates a symbolic link, unless the path exists.
+func (v *view) link(path, target string) error {
+	fd, err := v.ensure(path, func(dir int, name string) error { return unix.Symlinkat(target, dir, name) })
+	if err != nil {
+		return err
+	}
+	return unix.Close(fd)
+}
+
+// ensure opens a path in the view. If it is missing, ensure creates its parents and calls create.
+func (v *view) ensure(path string, create func(dir int, name string) error) (int, error) {
+	if fd, err := openExactly(v.root, "."+path); err != unix.ENOENT {
+		return fd, err
+	}
+	parent, err := v.ensure(filepath.Dir(path), makeDir)
+	if err != nil {
+		return -1, err
+	}
+	defer unix.Close(parent)
+	if err = create(parent, filepath.Base(path)); err == unix.EROFS && v.backing != nil {
+		var fd int
+		if fd, err = v.backing.ensure(path, create); err == nil {
+			err = unix.Close(fd)
+		}
+	}
+	if err != nil {
+		return -1, err
+	}
+	return openExactly(v.root, "."+path)
+}
+
+// seal makes the directories that hold the mount points read-only.
+func (v *view) seal() error {
+	return unix.MountSetattr(v.root, "", unix.AT_EMPTY_PATH, &unix.MountAttr{Attr_set: unix.MOUNT_ATTR_RDONLY})
+}
+
+// coverProc hides /proc, or shows it again. A nil view changes nothing.
+func (v *view) coverProc(cover bool) (err error) {
+	switch {
+	case v == nil || v.covered == cover:
+		return nil
+	case cover:
+		err = mountMemory(v.dir + "/proc")
+	default:
+		err = unix.Unmount(v.dir+"/proc", unix.MNT_DETACH)
+	}
+	if err == nil {
+		v.covered = cover
+	}
+	return err
+}
+
+// enter makes the view the root directory of the calling thread. Only a capability could undo that. A nil view
+// changes nothing.
+func (v *view) enter() error {
+	if v == nil {
+		return nil
+	}
+	if err := unix.Unshare(unix.CLONE_FS); err != nil {
+		return os.NewSyscallError("unshare", err)
+	}
+	return os.NewSyscallError("chroot", cmp.Or(unix.Chroot(v.dir), unix.Chdir("/")))
+}
+
+// close unmounts the view, which may be nil.
+func (v *view) close() {
+	if v != nil {
+		_ = unix.Close(v.root)
+		_ = unix.Unmount(v.dir, unix.MNT_DETACH) // otherwise the next view covers it
+	}
+}

@@ -1,0 +1,169 @@
+package subprocess
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/meshnode/meshnode/internal/testkit/needs"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// withNamespaces runs a test in the modes that have namespaces.
+func withNamespaces(t *testing.T, test func(*testing.T, *confinedPool), modes ...string) {
+	for _, mode := range append(modes, "all", "Ubuntu22") {
+		t.Run(mode, func(t *testing.T) {
+			t.Parallel()
+			c := newConfinedPool(t, mode)
+			if !c.policy.Layers.Namespaces {
+				needs.NotRun(t, "%s", c.policy.Layers.NoNamespaces)
+			}
+			test(t, c)
+		})
+	}
+}
+
+func (c *confinedPool) wantOutput(t *testing.T, command, want string) {
+	t.Helper()
+	r := c.shell(t, command)
+	if wantKind(t, r, ""); r.out != want {
+		t.Errorf("%s printed %q and %q, want %q", command, r.out, r.Log, want)
+	}
+}
+
+func TestSandboxRunsMake(t *testing.T) {
+	needs.Tools(t, "make")
+	withNamespaces(t, func(t *testing.T, c *confinedPool) {
+		c.wantOutput(t, `printf 'all: a b\na b:\n\t@echo done\n' >Makefile; TMPDIR= make -j2 -O`, "done\ndone\n")
+	})
+}
+
+func TestSandboxHasItsOwnTemporaryDirectories(t *testing.T) {
+	withNamespaces(t, func(t *testing.T, c *confinedPool) {
+		name := filepath.Base(c.cfg.Dir) + "-canary"
+		for range 2 { // the second command does not find the files of the first
+			c.wantOutput(t, "set -eC; for f in /tmp/"+name+" /dev/shm/"+name+"; do echo a >$f; cat $f >/dev/stdout; done", "a\na\n")
+		}
+		for _, dir := range []string{"/tmp", "/dev/shm"} {
+			if os.Remove(filepath.Join(dir, name)) == nil {
+				t.Errorf("the command wrote to the machine's %s", dir)
+			}
+		}
+		c.shell(t, "echo >../beside; chmod 0 ..")
+		c.wantNoFiles(t)
+	}, "WSL")
+}
+
+func TestSandboxHasItsOwnLoopback(t *testing.T) {
+	needs.Tools(t, "python3")
+	withNamespaces(t, func(t *testing.T, c *confinedPool) {
+		for range 2 { // the port is free again, even without SO_REUSEADDR
+			c.wantOutput(t, `python3 -c '
+import socket
+server = socket.socket(); server.bind(("127.0.0.1", 8080)); server.listen()
+client = socket.create_connection(("localhost", 8080))
+with server.accept()[0] as s: s.send(b"hello")
+print(client.makefile().read(), socket.if_nameindex()[0][1])'`, "hello lo\n")
+		}
+	}, "WSL")
+}
+
+func TestSandboxMentionsTheNetworkOnlyAfterARefusal(t *testing.T) {
+	inEachMode(t, func(t *testing.T, c *confinedPool) {
+		env := c.targets(t)
+		for code, want := range map[string]bool{
+			`socket.socket().close(); exit(1)`:                                    c.policy.Layers.Landlock == 3 && !c.policy.Layers.Namespaces,
+			`socket.socket().connect(("127.0.0.1", int(os.environ["PORT"])))`:     c.policy.Layers.Supervisor,
+			`socket.create_connection(("127.0.0.1", int(os.environ["PORT"])), 9)`: c.policy.Layers.Supervisor,
+		} {
+			program := Program{Kind: protocol.Exec, Command: "python3 -Sc 'import os, socket, sys; exit = sys.exit; " + code + "'"}
+			r := runWith(t, c.Pool, Run{Program: program, Env: env, Sandbox: c.policy}, "")
+			if wantKind(t, r, protocol.FailExit); strings.Contains(string(r.Log), "--network") != want {
+				t.Errorf("%s printed %s", code, r.Log)
+			}
+		}
+	})
+}
+
+func TestSandboxRunsToolchainsAndHidesTheirSecrets(t *testing.T) {
+	root := must(filepath.EvalSymlinks(t.TempDir()))
+	version := filepath.Join(root, "versions", "1.2")
+	for name, text := range map[string]string{"bin/tool": "#!/bin/sh\ncat \"${0%/*}/../conf/$1\"", "conf/public": "a\n", "conf/keys/key": "b\n", "conf/token": "c\n"} {
+		must(0, os.MkdirAll(filepath.Dir(filepath.Join(version, name)), 0o755))
+		must(0, os.WriteFile(filepath.Join(version, name), []byte(text), 0o755))
+	}
+	must(0, os.Chmod(version+"/conf/keys", 0o700))
+	must(0, os.Chmod(version+"/conf/token", 0o600))
+	must(0, os.Symlink("versions/1.2", root+"/current"))
+	for mode := range modes {
+		t.Run(mode, func(t *testing.T) {
+			c := newConfinedPool(t, mode, root+"/current/bin")
+			c.wantOutput(t, "tool public; tool keys/key; tool token; ! touch "+version+"/conf/new", "a\n")
+			c.policy.Read = append(c.policy.Read, version+"/conf/keys/key") // as the owner may
+			c.wantOutput(t, "tool keys/key", "b\n")
+		})
+	}
+}
+
+func TestSandboxReportsUseOfTheNode(t *testing.T) {
+	inEachMode(t, func(t *testing.T, c *confinedPool) {
+		c.targets(t)
+		socket := filepath.Join(c.shared, "s")
+		c.policy.Sockets = []string{socket}
+		used := c.shell(t, `python3 -Sc 'import socket; socket.socket(socket.AF_UNIX).connect("`+socket+`")'`)
+		unused := c.shell(t, "true")
+		if wantKind(t, used, ""); !used.UsedNode || unused.UsedNode == c.policy.Layers.Supervisor {
+			t.Errorf("UsedNode is %t after a connection, and %t without one", used.UsedNode, unused.UsedNode)
+		}
+	})
+}
+
+const nobody = 65534
+
+// unprivileged returns a command whose directory belongs to nobody and has a copy of these tests.
+func unprivileged(t *testing.T, name string, args ...string) *exec.Cmd {
+	if os.Geteuid() != 0 {
+		needs.NotRun(t, "only root can change its user; the other tests already run without rights")
+	}
+	dir := must(os.MkdirTemp("", "sandbox-"))
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	must(0, os.Chown(dir, nobody, nobody))
+	must(0, os.Mkdir(filepath.Join(dir, "testdata"), 0o755))
+	for to, from := range map[string]string{"test": "/proc/self/exe", "testdata/probes.py": "testdata/probes.py"} {
+		must(0, os.WriteFile(filepath.Join(dir, to), must(os.ReadFile(from)), 0o755))
+	}
+	t.Parallel() // only now, because a concurrent fork would keep the copy open for writing
+	cmd := exec.Command(name, args...)
+	cmd.Dir, cmd.Env = dir, []string{"PATH=/usr/bin:/bin", "HOME=" + dir, needs.Everything + "=" + os.Getenv(needs.Everything)}
+	return cmd
+}
+
+// TestUnprivilegedSandbox repeats the tests of the sandbox as a user without rights.
+func TestUnprivilegedSandbox(t *testing.T) {
+	cmd := unprivileged(t, "./test", "-test.run", "^TestSandbox")
+	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: nobody, Gid: nobody}}
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
+// TestUnprivilegedSandboxWithoutUserNamespaces repeats some where no user namespace can be created.
+// The limit that it sets belongs to a namespace of its own, so the machine is not affected.
+func TestUnprivilegedSandboxWithoutUserNamespaces(t *testing.T) {
+	needs.Tools(t, "setpriv", "unshare")
+	cmd := unprivileged(t, "sh", "-ec", fmt.Sprintf(`echo 0 >/proc/sys/user/max_user_namespaces || exit 77
+		if unshare --user true; then echo "a user namespace can still be created"; exit 1; fi
+		exec setpriv --reuid %d --regid %[1]d --clear-groups ./test -test.run "^TestSandbox(Denies|Allows|Separates)/^all$"`, nobody))
+	ids := []syscall.SysProcIDMap{{Size: nobody + 1}}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWUSER, UidMappings: ids, GidMappings: ids, GidMappingsEnableSetgroups: true}
+	switch out, err := cmd.CombinedOutput(); {
+	case cmd.ProcessState == nil || cmd.ProcessState.ExitCode() == 77:
+		needs.NotRun(t, "cannot set up a user namespace: %v %s", err, out)
+	case err != nil:
+		t.Errorf("%v\n%s", err, out)
+	}
+}
