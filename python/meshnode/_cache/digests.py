@@ -31,9 +31,6 @@ from . import array_digests, package_digests, references
 # marshal's version 2 encodes these types by value alone.
 _SCALARS = frozenset({type(None), type(...), bool, int, float, complex, str, bytes})
 
-_LRU = type(functools.lru_cache(maxsize=None)(lambda: None))
-_DISPATCHER = functools.singledispatch(lambda value: None).__code__  # type: ignore[attr-defined]
-
 # Attributes of classes and modules that depend on where and how they were loaded.
 _BOOKKEEPING = re.compile(
     r"__(dict|weakref|doc|module|slotnames|firstlineno|static_attributes|annotat\w+|abstractmethods|builtins|cached"
@@ -150,7 +147,7 @@ class Hasher:
             return "attribute", value.__objclass__, value.__name__
         if kind is TypeVar:
             return "type variable", value.__name__, value.__bound__, value.__constraints__
-        if kind is _LRU:
+        if kind is usage.CACHED:
             self.memoized += [value.__wrapped__.__code__] if type(value.__wrapped__) is types.FunctionType else []
             return "lru_cache", value.__wrapped__
         if kind is types.MethodType:
@@ -225,7 +222,7 @@ class Hasher:
         declared = vars(f).get("_meshnode_cache")
         if isinstance(declared, Declared) and declared.function is vars(f).get("__wrapped__"):
             return [("the function", declared)]
-        if f.__code__ is _DISPATCHER:
+        if f.__code__ is usage.DISPATCHER:
             return [("the registry", dict(vars(f)["registry"]))]
         found: list[tuple[str, Any]] = [
             ("the code", f.__code__),

@@ -20,7 +20,7 @@ from typing import Any
 
 from .._files import lookups
 from .._packages import modules
-from .._pickling import fingerprints
+from .._pickling import fingerprints, usage
 from .._system import variables
 from .._system.machine import working_directory
 from . import inputs
@@ -29,8 +29,6 @@ from .inputs import FILE, MAX_INPUTS, Input
 # Libraries that open files in compiled code, and the names of such files.
 _NATIVE_READERS = ("pyarrow", "polars", "duckdb", "h5py", "netCDF4", "tables", "cv2", "rasterio", "onnxruntime")
 _NATIVE_FILE = re.compile(r"\.(parquet|pq|arrow|feather|orc|csv|h5|hdf5?|nc|duckdb|tiff?|png|jpe?g|shp|gpkg|onnx)\b")
-
-_LRU = type(functools.lru_cache(maxsize=None)(lambda: None))
 
 _KERNEL = ("/dev/", "/proc/", "/sys/")
 _SPAWNING = ("subprocess.Popen", "os.system", "os.posix_spawn")
@@ -198,7 +196,7 @@ def _observe(kind: str, name: Any, flags: int = 0, depth: int = 2) -> None:
 
 def _is_memoizing(frame: types.FrameType | None) -> bool:
     """Reports whether a module's function with lru_cache is running. It is asked at every read outside calls."""
-    while frame is not None and type(frame.f_globals.get(frame.f_code.co_name)) is not _LRU:
+    while frame is not None and type(frame.f_globals.get(frame.f_code.co_name)) is not usage.CACHED:
         frame = frame.f_back
     return frame is not None
 

@@ -10,8 +10,6 @@ import os
 from .._system.machine import writable_cache
 from .._system.output import first_few
 
-_MAX_NAMED = 3
-
 
 def compare(function: str, parts: dict[str, str]) -> str:
     """Remembers the digests of a key's parts, by description, and returns how they differ from the last ones."""
@@ -24,5 +22,5 @@ def compare(function: str, parts: dict[str, str]) -> str:
     if before is None:
         return "this is its first call here"
     if changed := [where for where in parts if parts[where] != before.get(where)]:
-        return f"since its last call here, this has changed: {first_few(changed, _MAX_NAMED)}"
+        return f"since its last call here, this has changed: {first_few(changed)}"
     return "its result was not stored, or has expired or been cleared"

@@ -1,4 +1,4 @@
-"""Keeps file sets in the mesh for a job, and reads them into the cache of a task's node.
+"""Keeps file sets in the mesh for a job.
 
 Nodes of earlier releases can neither store a set nor return one. While the mesh has such a node, the
 set's tar file is stored as a plain file instead.

@@ -46,9 +46,6 @@ _MAIN = b"from meshnode._jobs.command_task import main\nmain(__loader__)\n"
 # A fixed timestamp makes the launcher reproducible, which --memo relies on.
 _DATE = (1980, 1, 1, 0, 0, 0)
 
-# The most distributions that a warning names.
-_MAX_NAMED = 5
-
 
 def main() -> None:
     """Writes the launcher and the file content, or the file error, into the directory in the first argument."""
@@ -77,7 +74,7 @@ def _capture(found: list[Distribution], sends_conda: bool) -> Environment:
         ({distributions.CONDA, distributions.SYSTEM}, "come from conda or the system, so nodes use their own"),
     ):
         if names := [d.name for d in found if d.kind in kinds and d.name not in sets]:
-            report(f"warning: these packages {why} ({first_few(names, _MAX_NAMED)})")
+            report(f"warning: these packages {why} ({first_few(names)})")
     wheels, archiver = [d._replace(kind=WHEEL) for d in found if d.name in sets], archives.Archiver()
     catalog = Catalog(wheel_tags.current(), {d.name: d._replace(info=os.path.basename(d.info)) for d in wheels})
     return Environment(catalog, {d.name: archiver.store(sets[d.name]) for d in wheels})

@@ -172,11 +172,7 @@ class Loaded:
         setup = self._setup
         unpickling.replace_main(self._ask, setup.main, setup.argv)
         self._explain = self._provider.install(self._home).explain
-        sys.meta_path.insert(0, finder := importer.Finder(setup.modules, self._mirror))
-        unpickling.received.follow = finder.follow
-        importer.offer_filesystem()
-        importer.offer_script(self._mirror)
-        modules.inherited = setup.modules, []
+        importer.install(self._mirror, setup.modules, [])
         return unpickling.unpack(setup.value)
 
     def explained(self, error: BaseException) -> BaseException:

@@ -18,6 +18,7 @@ import re
 import reprlib
 from typing import Any
 
+from .._pickling.fingerprints import Limited
 from .._pickling.unpickling import MAIN
 
 Record = dict[str, Any]
@@ -93,7 +94,7 @@ class Encoder:
             if name not in self.used:
                 self.used[name] = obj
                 with contextlib.suppress(Exception):  # a reader then needs its own definition
-                    cloudpickle.dump(obj, definition := _Limited())
+                    cloudpickle.dump(obj, definition := Limited(_MAX_DEFINITION))
                     text = base64.b64encode(definition.getvalue()).decode()
                     self._definitions.append(line({"define": name, "pickle": text}))
         return file.getvalue()
@@ -134,13 +135,6 @@ class _Unpickler(pickle.Unpickler):
             if module != MAIN:
                 raise
         return self.decoder.definition(name)
-
-
-class _Limited(io.BytesIO):
-    def write(self, data: Any) -> int:
-        if self.tell() + memoryview(data).nbytes > _MAX_DEFINITION:
-            raise OverflowError("the definition is too large")
-        return super().write(data)
 
 
 @functools.cache

@@ -40,8 +40,6 @@ _MIN_TASKS = 128
 _TASKS_PER_SLOT = 8
 _ITEMS_PER_TASK = 1000
 
-_MAX_NAMED = 5
-
 
 class Options(NamedTuple):
     """The keywords of a job. A retry inherits them."""
@@ -180,7 +178,7 @@ def submit(
         )
         lacking = sorted(set(header.get("sent", ())).difference(shipped.names, modules.BUNDLED))
         if lacking and options.env == package_source.CALLER:  # the mesh keeps them only while a job needs them
-            text = f"warning: the retry lacks packages that the previous attempt had ({first_few(lacking, _MAX_NAMED)})"
+            text = f"warning: the retry lacks packages that the previous attempt had ({first_few(lacking)})"
             report(f"{text}: if its items need them, install them here and retry again")
         head = records.line({"python_job": FORMAT, **header, "count": count, "sent": shipped.names})
         path = os.path.join(os.path.abspath(folder), "items")

@@ -344,8 +344,10 @@ class Definitions:
                 return entry
         try:
             return _Entry(value, blank._replace(snapshot=self._take(main, value, optional)))
-        except (NotNeededError, RefusedError) as e:
-            return _Entry(value, blank._replace(fault=str(e)), provisional=isinstance(e, NotNeededError))
+        except (NotNeededError, fingerprints.TooLargeError) as e:
+            return _Entry(value, blank._replace(fault=f"{e} and no function uses it by name"), provisional=True)
+        except RefusedError as e:
+            return _Entry(value, blank._replace(fault=str(e)))
         except Exception as e:
             failed = _Entry(value, blank._replace(fault=f"{type(e).__name__}: {e}"), provisional=optional)
         home = imported.find(value)
@@ -376,7 +378,7 @@ def _watched(entry: _Entry, pace: fingerprints.Pace) -> _Entry:
     """Adds the fingerprint to an entry whose value can change in place."""
     value = entry.value
     imported_class = issubclass(type(value), type) and value.__module__ != MAIN
-    if imported_class or issubclass(type(value), (*fingerprints.IMMUTABLE, values.CACHED, types.BuiltinFunctionType)):
+    if imported_class or issubclass(type(value), (*fingerprints.IMMUTABLE, usage.CACHED, types.BuiltinFunctionType)):
         return entry
     if (mark := fingerprints.of(value)) is not None:
         return entry._replace(mark=mark)

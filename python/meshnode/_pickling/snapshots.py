@@ -72,7 +72,7 @@ class Snapshots:
         limit bounds the size of a value that the worker may not need. undefined reports whether
         a class of the main module has yet to be defined.
         """
-        file = Writer(self.keep) if limit is None else _Limited(limit)
+        file = Writer(self.keep) if limit is None else fingerprints.Limited(limit)
         packer = _SnapshotPacker(file, self, limit is not None, undefined)
         packer.dump(value)
         number = next(_numbers)
@@ -107,14 +107,6 @@ class Snapshots:
         self.taken = {number: snapshot for number, snapshot in self.taken.items() if number in numbers}
         for key in [key for key, found in self.objects.items() if found[0] not in numbers]:
             del self.objects[key]
-
-
-class _Limited(fingerprints.Limited):
-    def write(self, data: Any) -> int:
-        try:
-            return super().write(data)
-        except fingerprints.TooLargeError as e:
-            raise NotNeededError(f"{e} and no function uses it by name") from None
 
 
 class _SnapshotPacker(Packer):
@@ -209,7 +201,7 @@ class _SnapshotPacker(Packer):
 
     def carry(self, carrier: Callable[[Any, Any], Any], obj: Any) -> Any:
         if self._optional and hasattr(obj, "recv_bytes_into"):
-            raise NotNeededError("it contains a pipe end and no function uses it by name")
+            raise NotNeededError("it contains a pipe end")
         return carrier(self, obj)
 
     def open_file(self, file: Any) -> Any:
@@ -219,11 +211,11 @@ class _SnapshotPacker(Packer):
         """Refers to an object of one of the program's modules, and includes its current state."""
         if type(obj) is object or imported.is_generator(obj):
             return Call(unpickling.in_module, *home)
-        file = _Limited(1 << 20 if self._optional else math.inf)
+        file = fingerprints.Limited(1 << 20 if self._optional else math.inf)
         packer = Packer(file, carrier_of, self.single_use, reducer=self._snapshots.reducer)
         try:
             packer.dump(obj)
-        except NotNeededError:
+        except (NotNeededError, fingerprints.TooLargeError):
             raise
         except Exception:
             return Call(unpickling.in_module, *home)

@@ -95,7 +95,7 @@ class Received:
         self.faults: dict[str, str] = {}
         self.pinned: set[str] = set()  # the globals that the initializer has set
         self.imported: frozenset[tuple[str, str]] = frozenset()  # of all bundles
-        # A worker sets these two; see changes.
+        # A worker sets these two; see importer.install.
         self.follow: Callable[[Changes], None] = lambda changes: None
         self.update: Callable[..., None] = lambda *state: None
         self.replaying = False  # whether a recipe is running

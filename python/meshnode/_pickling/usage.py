@@ -11,6 +11,10 @@ from typing import NamedTuple, TypeVar
 
 T = TypeVar("T")
 
+# The type of functions with lru_cache, and the code of those with singledispatch.
+CACHED = type(functools.lru_cache(maxsize=None)(lambda: None))
+DISPATCHER = functools.singledispatch(lambda value: None).__code__  # type: ignore[attr-defined]
+
 _LOADS = ("LOAD_GLOBAL", "LOAD_NAME", "LOAD_FROM_DICT_OR_GLOBALS")
 
 # Code that uses one of these can look up any global by a string.

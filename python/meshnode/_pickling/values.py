@@ -7,7 +7,6 @@ Lambdas and local functions go by value and share the globals of their module.
 
 from __future__ import annotations
 
-import functools
 import io
 import itertools
 import marshal
@@ -25,9 +24,7 @@ from . import classes, imported, standard, unpickling, usage
 from .carrying import Carrier, Carrying
 from .parcels import Call as Call
 from .unpickling import INTRINSIC, MAIN, received
-
-CACHED = type(functools.lru_cache(maxsize=None)(lambda: None))
-_DISPATCHER = functools.singledispatch(lambda value: None).__code__  # type: ignore[attr-defined]
+from .usage import CACHED, DISPATCHER
 
 # A worker receives a new version of a global of these types when the program redefines it.
 CODE_TYPES = (type, types.FunctionType, types.ModuleType, CACHED)
@@ -115,7 +112,7 @@ class Packer(cloudpickle.Pickler, Carrying):  # type: ignore[misc]
         if type(obj) is CACHED:
             own = {name: value for name, value in vars(obj).items() if name != "cache_parameters"}
             return unpickling.cached, (obj.__wrapped__, obj.cache_parameters()), own
-        if obj.__code__ is _DISPATCHER:
+        if obj.__code__ is DISPATCHER:
             own = {k: v for k, v in vars(obj).items() if k not in ("register", "dispatch", "registry", "_clear_cache")}
             state = dict(obj.registry), own
             return unpickling.dispatcher, (obj.__wrapped__,), state, None, None, unpickling.fill_dispatcher

@@ -33,8 +33,6 @@ _MAX_REBOUND = 8
 # How much of a string is searched for a credential.
 _MAX_SECRET = 4096
 
-_MAX_NAMED = 5
-
 
 class _Bindings(dict[str, Any]):
     """A copy of the globals. Only queued calls refer to it, so it delays no finalizer for long."""
@@ -228,7 +226,7 @@ def current() -> Version:
 def warn_withheld(secrets: tuple[str, ...] = ()) -> None:
     """Names the variables that workers on other machines do not get, except those that are sent as secrets."""
     if names := sorted(_tracker.withheld.difference(secrets)):
-        text = f"warning: variables that look like credentials are not sent to workers ({first_few(names, _MAX_NAMED)})"
+        text = f"warning: variables that look like credentials are not sent to workers ({first_few(names)})"
         report_once(("withheld", *names), f"{text}: store them with meshnode secret set, and pass secrets=[...]")
 
 

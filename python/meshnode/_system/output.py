@@ -59,9 +59,9 @@ def report_once(subject: Hashable, text: str) -> None:
         report(text)
 
 
-def first_few(names: Sequence[str], most: int) -> str:
+def first_few(names: Sequence[str], most: int = 5, separator: str = ", ") -> str:
     """Lists names for a message, and counts those beyond the first most."""
-    return ", ".join(names[:most]) + (f" and {len(names) - most} more" if len(names) > most else "")
+    return separator.join(names[:most]) + (f" and {len(names) - most} more" if len(names) > most else "")
 
 
 def is_terminal() -> bool:

@@ -211,4 +211,3 @@ def _state() -> dict[Hashable, Any]:
 
 
 follower = Follower()
-received.update = follower.update

@@ -7,6 +7,7 @@ real files that the standard loaders handle.
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import hashlib
 import importlib.machinery
@@ -24,7 +25,7 @@ from .._files.lookups import ENVIRONMENT
 from .._packages import modules
 from .._packages.modules import Location
 from .._pickling import origins
-from .._pickling.unpickling import Changes
+from .._pickling.unpickling import Changes, received
 from .._system.machine import identity
 from ..errors import MeshError
 from .changes import follower
@@ -143,43 +144,38 @@ class _Loader(origins.Loader):
             super().exec_module(module)
 
 
-def offer_script(mirror: Mirror) -> None:
-    """Gives a copy of the program's script to the start methods spawn and forkserver, which run it again."""
+def install(mirror: Mirror, names: list[str], folders: list[str]) -> None:
+    """Makes this process import the program's modules, and follow its versions. See modules.own_names."""
+    modules.inherited = names, folders
+    sys.meta_path.insert(0, finder := Finder(names, mirror))
+    sys.meta_path.append(Finder(folders, mirror))
+    received.follow, received.update = finder.follow, follower.update
 
-    def prepare(original: Callable[[str], dict[str, Any]], name: str) -> dict[str, Any]:
-        data = original(name)
-        if not (path := data.get("init_main_from_path")) or _is_readable(path):
-            return data
-        source = mirror.ask("source", sys.modules["__main__"].__file__)  # empty if no task uses its code
-        if source and not re.search(r"(?m)^if .*\b__name__\b", source):
-            raise MeshError(f'spawn and forkserver would run all of {path} again: use if __name__ == "__main__"')
-        copy = os.path.join(os.path.dirname(mirror.root), ENVIRONMENT, "script", os.path.basename(path))
-        with mirror.lock:
-            mirror.write(copy, 0o400, source.encode("utf-8-sig"))  # so that declaring another encoding is an error
-        return {**data, "init_main_from_path": copy}
+    def offer_script(spawn: Any) -> None:
+        spawn.get_preparation_data = functools.partial(_with_script, mirror, spawn.get_preparation_data)
 
-    def patch(spawn: Any) -> None:
-        spawn.get_preparation_data = functools.partial(prepare, spawn.get_preparation_data)
-
-    AfterImport("multiprocessing.spawn", patch).install()
-
-
-def _is_readable(path: str) -> bool:
-    try:
-        with open(path, "rb"):  # os.access does not see a sandbox's rules
-            return True
-    except OSError:
-        return False
-
-
-def offer_filesystem() -> None:
-    """Registers mesh:// when fsspec is imported. A worker lacks the entry point that does so elsewhere."""
-
-    def register(registry: ModuleType) -> None:
+    def offer_filesystem(registry: ModuleType) -> None:  # a worker lacks the entry point that does this elsewhere
         registry.register_implementation("mesh", "meshnode.fsspec.MeshFileSystem", clobber=True)
 
+    AfterImport("multiprocessing.spawn", offer_script).install()
     # Waiting for the package itself would bypass the finder that copies it from the program.
-    AfterImport("fsspec.registry", register).install()
+    AfterImport("fsspec.registry", offer_filesystem).install()
+
+
+def _with_script(mirror: Mirror, prepare: Callable[[str], dict[str, Any]], name: str) -> dict[str, Any]:
+    """Gives a copy of the program's script to the start methods spawn and forkserver, which run it again."""
+    data = prepare(name)
+    if not (path := data.get("init_main_from_path")):
+        return data
+    with contextlib.suppress(OSError), open(path, "rb"):  # os.access does not see a sandbox's rules
+        return data
+    source = mirror.ask("source", sys.modules["__main__"].__file__)  # empty if no task uses its code
+    if source and not re.search(r"(?m)^if .*\b__name__\b", source):
+        raise MeshError(f'spawn and forkserver would run all of {path} again: use if __name__ == "__main__"')
+    copy = os.path.join(os.path.dirname(mirror.root), ENVIRONMENT, "script", os.path.basename(path))
+    with mirror.lock:
+        mirror.write(copy, 0o400, source.encode("utf-8-sig"))  # so that declaring another encoding is an error
+    return {**data, "init_main_from_path": copy}
 
 
 class AfterImport:

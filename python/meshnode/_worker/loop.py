@@ -31,9 +31,6 @@ from .output import Output
 # Tasks run in this subdirectory, so that what libraries write to HOME does not go to the program.
 _WORK = "work"
 
-# The most files that an error names.
-_MAX_NAMED = 5
-
 # Seconds after which an idle worker sends what the threads and subprocesses of its tasks have written.
 _IDLE_SECONDS = 0.5
 
@@ -225,8 +222,7 @@ class Worker:
             return None
         from ..errors import MeshError
 
-        more = f"; and {len(failures) - _MAX_NAMED} more" if len(failures) > _MAX_NAMED else ""
-        text = f"cannot bring back files that a task wrote on {node_name()}: {'; '.join(failures[:_MAX_NAMED])}{more}"
+        text = f"cannot bring back files that a task wrote on {node_name()}: {first_few(failures, separator='; ')}"
         if not raises:
             print(f"meshnode: {text}", file=sys.stderr)
         return _failed(MeshError(f"{text}: correct that, or let the task return the data"))
@@ -248,7 +244,7 @@ class Worker:
             lost = (self._files.pending() if self._files else []) + (self._watcher.changes() or [[]])[0]
             if lost:
                 text = f"files that were written on {node_name()} after the last task are lost"
-                os.write(2, os.fsencode(f"meshnode: warning: {text}: {first_few(lost, _MAX_NAMED)}\n"))
+                os.write(2, os.fsencode(f"meshnode: warning: {text}: {first_few(lost)}\n"))
             return
         self._output.flush_c_streams()
         with contextlib.suppress(LinkClosedError):

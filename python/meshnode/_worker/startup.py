@@ -8,7 +8,6 @@ import sys
 from types import ModuleType
 from typing import TYPE_CHECKING
 
-from .._packages import modules
 from .._pickling import origins, unpickling
 from .._sync import shares
 from .._system import sandbox
@@ -44,14 +43,9 @@ def apply(link: Link, welcome: Welcome, mirror: importer.Mirror) -> None:
     own = welcome.modules[0] + (
         _use_packages(link, welcome.packages, os.path.dirname(mirror.root)) if welcome.packages else []
     )
-    modules.inherited = own, welcome.modules[1]
-    sys.meta_path.insert(0, finder := importer.Finder(own, mirror))
-    unpickling.received.follow = finder.follow
-    sys.meta_path.append(importer.Finder(welcome.modules[1], mirror))
+    importer.install(mirror, own, welcome.modules[1])
     # Importing multiprocessing would slow the start of every worker.
     importer.AfterImport("multiprocessing.process", lambda process: _identify(process, link, welcome)).install()
-    importer.offer_filesystem()
-    importer.offer_script(mirror)
     if welcome.log_level is not None:
         import multiprocessing
 
