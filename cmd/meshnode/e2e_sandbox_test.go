@@ -40,9 +40,9 @@ func TestSandbox(t *testing.T) {
 		{command: "cat " + readable + "/data | tee " + writable + "/copy $HOME/a $TMPDIR/b c; rm c", out: "data\n"},
 		{command: "cat " + keys[0], say: "--sandbox-read"},
 		{command: "touch " + readable + "/new", say: "--sandbox-write"},
-		{command: "kill -0 " + strconv.Itoa(a.cmd.Process.Pid), say: "not permitted"},
-		{command: "cat /proc/" + strconv.Itoa(a.cmd.Process.Pid) + "/environ", say: "Permission denied"},
-		{command: "cd " + a.home + "; " + a.bin + " --dir . invite", say: "permission denied"},
+		{command: "kill -0 " + strconv.Itoa(a.cmd.Process.Pid), say: "kill: "},
+		{command: "cat /proc/" + strconv.Itoa(a.cmd.Process.Pid) + "/environ", say: "cat: "},
+		{command: "cd " + a.home + "; " + a.bin + " --dir . invite", say: "meshnode: "},
 		{command: a.bin + " invite", say: "a task in a sandbox may not make this request"},
 		{command: connect, say: "request it with --network"},
 	} {
@@ -106,7 +106,7 @@ func TestSandboxedFeatures(t *testing.T) {
 		t.Errorf("--python-env printed %q and %q", out, errout)
 	}
 	if out, errout, _ := a.work(dir, "", "--nonall", "echo $MESHNODE_SANDBOX; cat "+key); !strings.HasSuffix(out, "1\n") ||
-		!strings.Contains(errout, "denied") {
+		!strings.Contains(errout, key+" is outside") {
 		t.Errorf("--nonall printed %q and %q", out, errout)
 	}
 	script := `if [ -e $MESHNODE_CHECKPOINT ]; then cat $MESHNODE_CHECKPOINT; else echo resumed >$MESHNODE_CHECKPOINT; exit 1; fi`
@@ -123,6 +123,50 @@ s.sendall(b"PUT /v1/cache/%064d?function=f HTTP/1.0\r\nContent-Length: 1\r\n\r\n
 		if out, errout, _ := p.work(dir, "", put, ":::", "1"); out != want {
 			t.Errorf("writing to the cache for %s printed %q and %q, want %q", p.name, out, errout, want)
 		}
+	}
+}
+
+// TestMemosOfOtherSubmitters checks which results of a member with only the role submit serve the owner.
+func TestMemosOfOtherSubmitters(t *testing.T) {
+	needsSandbox(t)
+	needs.Tools(t, "python3")
+	m := newMachine(t)
+	a := m.start("a", "--sandbox")
+	b := m.start("b", "--join", inviteToken.FindString(a.must("invite", "--roles", "submit")))
+	m.meets(a, b)
+	input := filepath.Join(t.TempDir(), "in")
+	write(t, input, "x\n")
+	if _, errout, status := b.work(t.TempDir(), "", "echo planted >$MESHNODE_DIR/envs/note #", ":::", "1"); status != 0 {
+		t.Fatal(errout)
+	}
+	const unique = "cat /proc/sys/kernel/random/uuid $MESHNODE_DIR/envs/note; true"
+	connect := `python3 -c 'import os, socket; os.chdir(os.environ["MESHNODE_DIR"]); socket.socket(socket.AF_UNIX).connect("meshnode.sock")' && `
+	for command, shared := range map[string]bool{unique: true, connect + unique: false} {
+		job := []string{"run", "--memo", "--mode", "strict", "--in", input, "--map", "exec:" + command}
+		first := b.must(job...)
+		if again, other := b.must(job...), a.must(job...); strings.Contains(first, "planted") || again != first || (other == first) != shared {
+			t.Errorf("%s printed %q, then %q, and for the owner %q", command, first, again, other)
+		}
+	}
+}
+
+// TestRemovalFindsJobs removes a member that is also a coordinator of its job.
+func TestRemovalFindsJobs(t *testing.T) {
+	m := newMachine(t)
+	a := m.start("a", "--allow-exec")
+	b := m.start("b", "--join", a.invite())
+	m.meets(a, b)
+	own := strings.TrimSpace(a.must("each", "--detach", "sleep", ":::", "600"))
+	job := strings.TrimSpace(b.must("each", "--detach", "sleep", ":::", "601"))
+	id := b.id()
+	if out := a.must("member", "remove", "b"); !strings.Contains(out, "job cancel "+job) || strings.Contains(out, own) {
+		t.Errorf("a plain removal printed %s", out)
+	}
+	if out := a.must("member", "remove", id, "--compromised"); !strings.Contains(out, "canceled its job "+job) {
+		t.Errorf("--compromised printed %s", out)
+	}
+	if theirs, ours := a.jobStatus(job).State, a.jobStatus(own).State; !theirs.Ended() || ours.Ended() {
+		t.Errorf("the removed member's job is %s, and the owner's is %s", theirs, ours)
 	}
 }
 
@@ -153,7 +197,7 @@ func TestSandboxRefusesToStart(t *testing.T) {
 	needsSandbox(t)
 	m := newMachine(t)
 	for _, c := range []struct{ env, args, say string }{
-		{"MESHNODE_TEST_LANDLOCK_ABI=2", "--sandbox", "Landlock version 2, but version 3 (Linux 6.2) is needed"},
+		{"MESHNODE_TEST_LANDLOCK_ABI=2 MESHNODE_TEST_NO_NAMESPACES=1", "--sandbox", "Landlock version 2, but version 3 (Linux 6.2) is needed"},
 		{"", "--sandbox --allow-exec", "cannot be combined"},
 		{"", "--sandbox-network", "require --sandbox"},
 		{"", "--sandbox --sandbox-read " + m.dir + "/missing", "no such file"},

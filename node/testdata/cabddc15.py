@@ -8,10 +8,12 @@ from __future__ import annotations
 
 import dataclasses
 import os
+import pickle
 import sys
 import time
 
 import meshnode
+from meshnode import caching
 
 
 @dataclasses.dataclass
@@ -49,10 +51,13 @@ def write() -> None:
 
 
 def read(written: float) -> None:
-    """Fails unless all that was computed before the time `written` is reused."""
+    """Fails unless all that was computed before the time `written` can be read, and the job's results are reused."""
     for padding in PADDINGS:
-        computed, data = padded_time(padding)
-        assert computed < written and data == bytes(padding), f"padded_time({padding}) was computed again"
+        key = caching._key(vars(padded_time)["_meshnode_cache"], (padding,), {})
+        computed, data = pickle.loads(caching._stored(key, caching._name(padded_time))[1])
+        assert computed < written and data == bytes(padding), f"padded_time({padding}) was not kept"
+        # The release did not record what a call read, so its results may be stale.
+        assert padded_time(padding)[0] > computed, f"padded_time({padding}) was not computed again"
     job = meshnode.attach("squares")
     assert job.items() == [0, 1, 2, 3], job.items()
     zero, one, two, three = job.results(timeout=120, return_exceptions=True)
