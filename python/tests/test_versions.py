@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import importlib.util
 import json
+import mmap
 import os
 import sys
 import tempfile
+import textwrap
 import unittest
 from pathlib import Path
 from unittest import mock
@@ -16,6 +19,7 @@ from isolated import MeshTest
 from meshnode._files import filesets
 from meshnode._files.package_cache import Cache, Label
 from meshnode._packages import interpreters
+from meshnode._worker import changes
 
 KNOBS = """
 import os
@@ -35,6 +39,19 @@ LARGE, OWN = list(range(100_000)), list(range(100_000))
 ZEROS, BOTH = array.array("b", bytes(10)), {"zeros": array.array("b", bytes(10))}
 def start():
     OWN[-1] = -1
+"""
+
+SHARED = """
+import array, collections, random
+CONFIG, REGISTRY, SEEN = {"rate": 1, "random": random.Random(0)}, {"rate": 1}, []
+ARRAY, BYTES, QUEUE = array.array("b", [0]), bytearray(1), collections.deque([0])
+HELD = [ARRAY, BYTES]
+def draw():
+    CONFIG["random"].random()
+    return CONFIG["rate"]
+def load():
+    import plugin
+    return REGISTRY["rate"]
 """
 
 # Stands in for an interpreter that works at any path. It needs its other files, one of them a link.
@@ -155,6 +172,73 @@ class TestVersions(KnobsTest):
                     print(*pool.apply(view))
             """,
             [f"100001 {changed} -1 True" for changed in ("1 0 1", "1 0 2", "2 2 2", "2 2 1", "2 2 2")],
+        )
+
+    def test_only_a_change_by_a_task_keeps_the_programs_out(self) -> None:
+        (self.project / "shared.py").write_text(SHARED)
+        (self.project / "plugin.py").write_text(
+            "import shared; shared.REGISTRY['plugin'] = shared.CONFIG['plugin'] = 1"
+        )
+        source = """
+            import shared
+            {}
+            for rates in (1, 2, 3), (4, 5, 6):
+                with meshnode.Pool(1) as pool:
+                    for rate in rates:
+                        shared.CONFIG["rate"] = shared.REGISTRY["rate"] = rate
+                        print(pool.apply(shared.draw), pool.apply(shared.load))
+        """
+        for imports in "", "from shared import CONFIG, REGISTRY":
+            with self.subTest(imports):
+                self.expect(source.format(imports), [f"{rate} {rate}" for rate in range(1, 7)])
+
+    def test_an_unchanged_object_keeps_what_an_import_added(self) -> None:
+        (self.project / "shared.py").write_text(SHARED)
+        (self.project / "plugin.py").write_text("import shared; shared.REGISTRY['plugin'] = 1")
+        self.expect(
+            """
+            from shared import REGISTRY, load
+            for initializer in None, load:
+                with meshnode.Pool(1, initializer) as pool:
+                    pool.apply(load)
+                    print(*pool.apply(lambda: REGISTRY))
+            """,
+            ["rate plugin"] * 2,
+        )
+
+    def test_a_change_is_repeated_after_a_reload(self) -> None:
+        (self.project / "shared.py").write_text(SHARED)
+        self.expect(
+            """
+            import shared
+            with meshnode.Pool(1) as pool:
+                for _ in range(3):
+                    importlib.reload(shared)
+                    from shared import ARRAY
+                    ARRAY[0] = 5
+                    print(pool.apply(lambda: ARRAY[0]))
+            """,
+            ["5"] * 3,
+        )
+
+    def test_a_change_reaches_every_module_that_imported_the_object(self) -> None:
+        (self.project / "shared.py").write_text(SHARED + "import decimal; CONTEXT = decimal.Context(1)")
+        (self.project / "model.py").write_text("from shared import *")
+        self.expect(
+            """
+            from shared import ARRAY, BYTES, CONTEXT, QUEUE
+            import model, shared
+            def view():
+                held = [values[0] for values in model.HELD]
+                direct = ARRAY[0], BYTES[0], QUEUE[0], CONTEXT.prec
+                return {*direct, *held, model.ARRAY[0], model.QUEUE[0], model.CONTEXT.prec, shared.CONTEXT.prec}
+            with meshnode.Pool(1) as pool:
+                pool.apply(view)
+                for n in 5, 6:
+                    ARRAY[0] = BYTES[0] = QUEUE[0] = CONTEXT.prec = n
+                    print(pool.apply(view))
+            """,
+            ["{5}", "{6}"],
         )
 
     def test_a_change_follows_one_that_was_undone(self) -> None:
@@ -326,6 +410,23 @@ class TestEnvironment(KnobsTest):
         self.expect(source.format("__name__ == '__main__'") + job, ["1", "1"])
         self.assertRegex(self.run_program(source.format(True))[0][0], "^MeshError: spawn .* run all of .*main.py again")
 
+    def test_a_spawned_script_declares_its_encoding(self) -> None:
+        source = """
+            import meshnode, multiprocessing
+            def letter():
+                return ord("\xe9")
+            def nested():
+                with multiprocessing.get_context("spawn").Pool(1) as pool:
+                    return pool.apply_async(letter).get(30)
+            if __name__ == "__main__":
+                with meshnode.Pool(1) as pool:
+                    print(pool.apply(nested))
+        """
+        for first, encoding in ("", "utf8"), ("#!/usr/bin/env python\n", "latin-1"):
+            script = f"{first}# -*- coding: {encoding} -*-{textwrap.dedent(source)}"
+            (self.project / "script.py").write_text(script, encoding)
+            self.expect("python = sys.prefix + '/bin/python'; os.execv(python, [python, 'script.py'])", ["233"])
+
     def test_a_library_finds_that_of_another_distribution(self) -> None:
         install(self.caller, "base", files={"vendor/base/libbase.so.1": "base"})
         install(self.caller, "top", files={"vendor/top/__init__.py": "", "vendor/top/top.so": ""}, requires=["base"])
@@ -360,6 +461,22 @@ class TestInterpreter(KnobsTest):
             print(*meshnode.submit(started_by, [0]).results())
         """
         self.expect(source, ["True", "True"])
+
+
+class TestOverwrite(unittest.TestCase):
+    @unittest.skipUnless(importlib.util.find_spec("numpy"), "numpy is not installed")
+    def test_only_a_matching_private_ndarray_is_overwritten(self) -> None:
+        import numpy as np
+
+        for target, fits in [
+            (np.zeros(2), True),
+            (np.zeros(4)[::2], True),
+            (np.zeros(3), False),
+            (np.zeros(2, int), False),
+            (np.frombuffer(bytes(16)), False),
+            (np.frombuffer(mmap.mmap(-1, 16)), False),
+        ]:
+            self.assertEqual((changes._overwrite(target, np.ones(2)), target.any()), (fits, fits))
 
 
 class TestRelocation(unittest.TestCase):

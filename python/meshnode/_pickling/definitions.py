@@ -185,7 +185,10 @@ class Definitions:
         return self._snapshots.held
 
     def forget(self) -> None:
-        """Makes later calls replace the workers' globals, except the initializer's, whether or not they changed."""
+        """Makes later calls replace the workers' globals, whether or not they changed.
+
+        What the initializer has set stays, and so do a task's changes to an object imported from the program's modules.
+        """
         with self._lock:
             for record in (self._entries, self._cache, self._snapshots.objects, self._snapshots.recreated):
                 record.clear()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import array
 import contextlib
 import copy
 import enum
@@ -12,7 +13,7 @@ import pickle
 import sys
 import types
 from collections.abc import Hashable, Iterator
-from typing import Any, Callable, NamedTuple
+from typing import Any, NamedTuple
 
 from .._pickling import fingerprints, origins
 from .._pickling.unpickling import MAIN, Attribute, Changes, received
@@ -25,8 +26,8 @@ class _Given(NamedTuple):
     """An attribute as an import or the program left it."""
 
     value: Any
-    mark: bytes | None
-    marker: Callable[[Any], bytes | None] = origins.mark
+    mark: bytes | None  # see origins.mark
+    whole: bytes | None = None  # covers library objects and large values too; only if the main module imported it
 
 
 class Follower:
@@ -40,6 +41,7 @@ class Follower:
         self._given: dict[_Key, _Given] = {}
         self._updated: dict[_Key, bytes] = {}  # identifies the last state that update received
         self._depth = 0  # of imports
+        self._adopts = False  # whether _adopting is active
 
     def apply(self, changes: Changes) -> None:
         before, self.changes = self.changes, changes
@@ -59,6 +61,7 @@ class Follower:
                 if origin is not None and name in sys.modules and (reloaded or origin.digest != source.digest):
                     self._applied = {key: found for key, found in self._applied.items() if key[0] != name}
                     self._given = {key: found for key, found in self._given.items() if key[0] != name}
+                    self._updated = {key: found for key, found in self._updated.items() if key[0] != name}
                     _reload(sys.modules[name], source.in_place)
 
     def update(self, key: _Key, mark: bytes | None, data: bytes) -> None:
@@ -66,10 +69,10 @@ class Follower:
 
         Versions watch only small values of plain types. This state comes with the global, and can be any.
         """
-        if self._updated.get(key) != (mark or data):
-            self._updated[key] = mark or data
-            if (mark is None or mark != fingerprints.whole(_get(key))) and not self._has_changed(key):
+        if self._updated.get(key) != (mark or data) and key not in self._pinned:
+            if (mark is None or mark != fingerprints.whole(_get(key))) and not self._has_changed(key, wholly=True):
                 self._give(key, pickle.loads(data), True)
+            self._updated[key] = mark or data
 
     @contextlib.contextmanager
     def importing(self, name: str = "") -> Iterator[None]:
@@ -78,7 +81,8 @@ class Follower:
         repeated = self._depth == 1 and name in self.changes.sources  # the program has run this import too
         marks = {key: origins.mark(_get(key)) for key in self._applied} if repeated else {}
         try:
-            yield
+            with self._adopting() if name and not self._adopts else contextlib.nullcontext():
+                yield
             if self._depth == 1:
                 known = origins.known.copy()
                 left = {(m, attribute) for m in known if name for attribute, _ in known[m].changed()}
@@ -102,6 +106,25 @@ class Follower:
         self._pinned |= {key for key in changed if key in before or key not in self._applied}
         received.pinned = {key[1] for key in changed if isinstance(key, tuple) and key[0] == MAIN}
 
+    @contextlib.contextmanager
+    def _adopting(self) -> Iterator[None]:
+        """Keeps what an import changes, such as a registry, from counting as a task's change."""
+        before = {key: _current(key) for key, given in self._given.copy().items() if _get(key) is given.value}
+        self._adopts = True
+        try:
+            yield
+        finally:
+            self._adopts = False
+            for key in before.keys() & self._given.keys():
+                old, new, given = before[key], _current(key), self._given[key]
+                if old.whole is not None and old.whole == given.whole:
+                    self._updated.setdefault(key, old.whole)  # receiving this state again must not undo the import
+                self._given[key] = _Given(
+                    new.value,
+                    new.mark if old.mark == given.mark else given.mark,
+                    new.whole if old.whole == given.whole else given.whole,
+                )
+
     def _set_attributes(self, again: set[_Key]) -> None:
         wanted = self.changes.attributes
         for key in self._applied.keys() - wanted.keys() - self._pinned:
@@ -112,24 +135,35 @@ class Follower:
                 self._load(key, wanted[key], key not in again and wanted[key].yields and self._has_changed(key))
                 again.discard(key)
 
-    def _has_changed(self, key: _Key) -> bool:
-        """Reports whether a task has changed an attribute."""
+    def _has_changed(self, key: _Key, wholly: bool = False) -> bool:
+        """Reports whether a task has changed an attribute.
+
+        Using a library's object inside a watched value, such as a random generator, counts only with wholly.
+        """
         given, origin = self._given.get(key), origins.known.get(key[0])
         if given is None and origin is not None:
             given = _Given(origin.values.get(key[1], origins.ABSENT), origin.marks.get(key[1]))
-        return given is not None and (_get(key) is not given.value or given.marker(given.value) != given.mark)
+        if given is None or _get(key) is not given.value:
+            return given is not None
+        if given.whole is not None and (wholly or given.mark is None):
+            return fingerprints.whole(given.value) != given.whole
+        return origins.mark(given.value) != given.mark
 
     def _give(self, key: _Key, value: Any, in_place: bool) -> None:
+        old = _get(key)
         if value is origins.ABSENT:
             with contextlib.suppress(AttributeError):
                 delattr(*_owner(key))
-        elif not (in_place and _overwrite(_get(key), value)):
+        elif not (in_place and _overwrite(old, value)):
             setattr(*_owner(key), value)
+            for alias in _aliases(old) if in_place and type(old) is type(value) else ():
+                setattr(*_owner(alias), value)
+                self._remember(alias)
+        self._updated.pop(key, None)
         self._remember(key)
 
     def _remember(self, key: _Key) -> None:
-        marker = fingerprints.whole if key in received.imported else origins.mark
-        self._given[key] = _Given(_get(key), marker(_get(key)), marker)
+        self._given[key] = _current(key)
 
     def _is_outdated(self, key: _Key) -> bool:
         return key not in self._applied or self._applied[key][0] != self.changes.attributes[key]
@@ -185,13 +219,36 @@ def _get(key: _Key) -> Any:
     return getattr(owner, "__dict__", {}).get(name, origins.ABSENT)
 
 
+def _current(key: _Key) -> _Given:
+    value = _get(key)
+    return _Given(value, origins.mark(value), fingerprints.whole(value) if key in received.imported else None)
+
+
+def _aliases(value: Any) -> list[_Key]:
+    """Returns the attributes of the program's modules and their classes that refer to a value."""
+    return [
+        (module, prefix + name)
+        for module, origin in origins.known.copy().items()
+        for prefix, namespace in origin.namespaces.items()
+        for name, found in list(namespace.items())
+        if found is value
+    ]
+
+
 def _overwrite(target: Any, source: Any) -> bool:
     """Copies the state of source into target if their type allows it."""
     if target is source or type(target) is not type(source):
         return target is source
     kind: Any = type(target)
     plain = kind.__reduce__ is object.__reduce__ and not hasattr(kind, "__slots__") and hasattr(target, "__dict__")
-    if isinstance(target, list):
+    if kind is getattr(sys.modules.get("numpy"), "ndarray", None):
+        return _overwrite_ndarray(target, source)
+    if isinstance(target, (array.array, bytearray)):
+        try:
+            target[:] = source
+        except (BufferError, TypeError):  # a view prevents resizing, or the type codes differ
+            return False
+    elif isinstance(target, list):
         target[:] = source
     elif isinstance(target, (dict, set)):
         target.clear()
@@ -200,6 +257,16 @@ def _overwrite(target: Any, source: Any) -> bool:
         return type(target) is object
     getattr(target, "__dict__", {}).update(getattr(source, "__dict__", {}))
     return True
+
+
+def _overwrite_ndarray(target: Any, source: Any) -> bool:
+    owner = target
+    while isinstance(owner, type(target)) and owner.base is not None:
+        owner = owner.base
+    private = isinstance(owner, (type(target), bytes, bytearray))  # not a file or shared memory
+    if fits := private and target.flags.writeable and (target.shape, target.dtype) == (source.shape, source.dtype):
+        target[...] = source
+    return bool(fits)
 
 
 def _state() -> dict[Hashable, Any]:

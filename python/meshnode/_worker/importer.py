@@ -173,8 +173,10 @@ def _with_script(mirror: Mirror, prepare: Callable[[str], dict[str, Any]], name:
     if source and not re.search(r"(?m)^if .*\b__name__\b", source):
         raise MeshError(f'spawn and forkserver would run all of {path} again: use if __name__ == "__main__"')
     copy = os.path.join(os.path.dirname(mirror.root), ENVIRONMENT, "script", os.path.basename(path))
+    # The copy is in UTF-8, so blank the comments in the first two lines, which can declare another encoding.
+    source = re.sub(r"\A(?:[ \t\f]*(?:#.*)?\n){1,2}", lambda lines: "\n" * lines[0].count("\n"), source)
     with mirror.lock:
-        mirror.write(copy, 0o400, source.encode("utf-8-sig"))  # so that declaring another encoding is an error
+        mirror.write(copy, 0o400, source.encode())
     return {**data, "init_main_from_path": copy}
 
 
