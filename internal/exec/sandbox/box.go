@@ -20,6 +20,7 @@ type Box struct {
 	parent, folder, home, tmp, scratch, shm string
 
 	view       *view         // nil without namespaces
+	ownMounts  []uint64      // the IDs of the view's mounts that hold only the command's files
 	rules      *ruleset      // nil without Landlock
 	supervisor *supervisor   // nil until Start, and if the policy has none
 	closed     chan struct{} // closed by Close
@@ -54,19 +55,31 @@ func (h *Helper) Open(p *Policy, folder string) (_ *Box, err error) {
 	if err := h.update(p, filepath.Join(filepath.Dir(parent), "mounts")); err != nil {
 		return nil, err
 	}
-	var readable []string
+	var readable, listable []string
 	if p.Layers.Namespaces {
 		if b.view, err = h.newView(b); err != nil {
 			return nil, fmt.Errorf("building the root directory: %w", err)
 		}
 		readable = []string{b.view.dir}
+		for _, path := range append([]string{parent, shmPath}, scratchPaths...) {
+			if path == parent || !withinAny(path, slices.Concat(p.Read, p.Write)) {
+				id, err := mountID(b.view.root, "."+path)
+				if err != nil {
+					return nil, err
+				}
+				b.ownMounts = append(b.ownMounts, id)
+			}
+		}
 	} else {
 		for _, root := range p.Read {
-			readable = append(readable, h.partsOf(p, root)...)
+			parts := h.partsOf(p, root)
+			if readable = append(readable, parts...); !slices.Contains(parts, root) {
+				listable = append(listable, root) // Python, for one, finds modules by listing directories
+			}
 		}
 	}
 	if p.Layers.Landlock > 0 {
-		b.rules, err = newRuleset(p, readable, slices.Concat(p.Write, b.own()))
+		b.rules, err = newRuleset(p, readable, listable, slices.Concat(p.Write, b.own()))
 	}
 	return b, err
 }
@@ -79,10 +92,14 @@ func (b *Box) own() []string {
 	return []string{b.folder, b.home, b.tmp}
 }
 
-// owns reports whether a file is in the command's directories. It must be called through inView.
+// owns reports whether a file is in the command's directories. With namespaces, its path proves nothing,
+// because the command can rename the directories above a mount point in its /tmp.
 func (b *Box) owns(t target) bool {
-	return t.within(b.own()) ||
-		b.view != nil && t.within(append([]string{shmPath}, scratchPaths...)) && !t.within(slices.Concat(b.policy.Read, b.policy.Write))
+	if b.view == nil {
+		return t.within(b.own())
+	}
+	id, err := mountID(t.fd, "")
+	return err == nil && slices.Contains(b.ownMounts, id)
 }
 
 // Env returns the variables that tell the command about its sandbox.

@@ -28,7 +28,7 @@ type ruleset struct {
 	handled uint64 // the rights that the kernel knows
 }
 
-func newRuleset(p *Policy, readable, writable []string) (*ruleset, error) {
+func newRuleset(p *Policy, readable, listable, writable []string) (*ruleset, error) {
 	abi, attr := p.Layers.Landlock, unix.LandlockRulesetAttr{Handled_access_fs: accessAll}
 	if abi < abiTruncate {
 		attr.Handled_access_fs &^= unix.LANDLOCK_ACCESS_FS_TRUNCATE
@@ -51,7 +51,10 @@ func newRuleset(p *Policy, readable, writable []string) (*ruleset, error) {
 		paths  []string
 		access uint64
 	}
-	grants := []grant{{readable, accessRead}, {writable, accessWrite}, {writableDevices, accessFile}, {p.GPUs, accessFile}}
+	grants := []grant{
+		{readable, accessRead}, {listable, unix.LANDLOCK_ACCESS_FS_READ_DIR}, {writable, accessWrite},
+		{writableDevices, accessFile}, {p.GPUs, accessFile},
+	}
 	if p.writesProc() {
 		grants = append(grants, grant{[]string{"/proc"}, accessOverwrite})
 	}

@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -108,6 +109,27 @@ func TestToolchains(t *testing.T) {
 	if want := []string{"RUSTUP_HOME=" + root + "/opt/me/.rustup"}; !slices.Equal(s.policy.Env, want) {
 		t.Errorf("the variables are %q, want %q", s.policy.Env, want)
 	}
+}
+
+func TestLinksDoNotOpenDataOrProjects(t *testing.T) {
+	open := []string{"opt/me/.local -> disk/local", "disk/local/bin/tool", "opt/me/bin/deploy -> shop-2.0/deploy", "shop-2.0/deploy"}
+	closed := []string{"disk/local/share/keyring", "shop-2.0/.git/config", "shop-2.0/.env"}
+	root := tree(t, slices.Concat(open, closed, []string{"opt/node/key"})...)
+	s := surveyOf(t, root, Config{}, "opt/me/.local/bin", "opt/me/bin")
+	wantReadable(t, s, root, true, open...)
+	wantReadable(t, s, root, false, closed...)
+}
+
+func TestPathsThatNeedTooManyRulesAreClosed(t *testing.T) {
+	names := []string{"opt/node/key"}
+	for i := range maxParts + 1 {
+		names = append(names, "tools/"+strconv.Itoa(i))
+	}
+	root := tree(t, names...)
+	s := surveyOf(t, root, Config{}, "tools")
+	wantReadable(t, s, root, true, "tools/0")
+	write(t, root+"/tools/token", "", 0o600)
+	wantReadable(t, s, root, false, "tools/0", "tools/token")
 }
 
 func TestPrivateFilesAreHiddenUnlessOpened(t *testing.T) {

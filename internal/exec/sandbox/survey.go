@@ -19,8 +19,9 @@ const Folder = "sandbox"
 const (
 	// maxPaths limits the paths that the owner adds, because each costs time for every command.
 	maxPaths = 256
-	// maxHidden limits the private entries below one path, for the same reason. With more, all of it is closed.
-	maxHidden = 1000
+	// maxHidden limits the private entries below one path, for the same reason, and maxParts the other entries
+	// of the directories that lead to them. With more, all of the path is closed.
+	maxHidden, maxParts = 1000, 4096
 	// A survey is repeated for a command once it is repeatFactor times as old as it took, within these bounds.
 	repeatFactor         = 100
 	minRepeat, maxRepeat = time.Second, time.Minute
@@ -167,7 +168,7 @@ func (s *Survey) survey() (*Policy, []Closed) {
 	local := slices.DeleteFunc(slices.Clone(defaults), func(path string) bool { return isPackaged(path, s.home) })
 	for _, root := range outermost(local) {
 		private := slices.DeleteFunc(s.scan.find(root), func(path string) bool { return withinAny(path, owned) })
-		if len(private) > maxHidden {
+		if len(private) > maxHidden || len(without(root, private)) > maxParts {
 			private = []string{root}
 		}
 		p.Hidden = append(p.Hidden, private...)

@@ -28,7 +28,7 @@ var (
 )
 
 var (
-	// versioned matches the name of a directory that holds one release of a program, and nothing else.
+	// versioned matches a name with a version number.
 	versioned = regexp.MustCompile(`\d\.\d`)
 	// shebang matches the interpreter of a script, also in the form that pip writes for long paths.
 	shebang = regexp.MustCompile(`^#!\s*(?:/bin/sh\n'''exec' ['"]?)?(/[^\s'"]+)`)
@@ -136,15 +136,15 @@ func (t *toolchains) addInstallation(dir string) {
 	}
 	t.seen[dir] = true
 	prefix, parts := filepath.Dir(dir), slices.Clone(prefixParts)
-	switch name := filepath.Base(dir); {
-	case versioned.MatchString(name):
+	switch {
+	case isRelease(dir):
 		t.add([]string{dir})
 		return
-	case !slices.Contains([]string{"bin", "sbin", "condabin", "shims"}, name):
+	case !slices.Contains([]string{"bin", "sbin", "condabin", "shims"}, filepath.Base(dir)):
 		return
-	case prefix == t.home || filepath.Base(prefix) == ".local":
+	case prefix == t.home || filepath.Base(prefix) == ".local" || slices.Contains(traceAll(t.home+"/.local"), prefix):
 		parts = userParts
-	case versioned.MatchString(filepath.Base(prefix)) && len(matching(prefix, "pyvenv.cfg", ".git")) == 0:
+	case isRelease(prefix):
 		t.add([]string{prefix})
 	default:
 		for marker, more := range markedParts {
@@ -165,6 +165,11 @@ func (t *toolchains) addInstallation(dir string) {
 			}
 		}
 	}
+}
+
+// isRelease reports whether a directory holds one release of a program, and is not a user's project.
+func isRelease(dir string) bool {
+	return versioned.MatchString(filepath.Base(dir)) && len(matching(dir, "pyvenv.cfg", ".git")) == 0
 }
 
 // addRustup opens the toolchains of rustup, which would look for them in the command's own home.

@@ -52,6 +52,13 @@ func openExactly(dir int, path string) (int, error) {
 	return unix.Openat2(dir, path, &unix.OpenHow{Flags: unix.O_PATH | unix.O_NOFOLLOW | unix.O_CLOEXEC, Resolve: unix.RESOLVE_NO_SYMLINKS})
 }
 
+// mountID returns the ID of the mount that holds a path below dir, or dir itself if the path is empty.
+func mountID(dir int, path string) (uint64, error) {
+	var st unix.Statx_t
+	err := unix.Statx(dir, path, unix.AT_EMPTY_PATH|unix.AT_SYMLINK_NOFOLLOW, unix.STATX_MNT_ID, &st)
+	return st.Mnt_id, os.NewSyscallError("statx", err)
+}
+
 // openGranted opens a path of a policy and returns its type. The descriptor is -1 if the path grants nothing.
 func openGranted(path string) (fd int, kind uint32, err error) {
 	switch fd, err = openExactly(unix.AT_FDCWD, path); err {

@@ -2,6 +2,7 @@ package subprocess
 
 import (
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -58,6 +59,19 @@ func TestSandboxHasItsOwnTemporaryDirectories(t *testing.T) {
 	}, "WSL")
 }
 
+func TestSandboxKnowsTheOwnersPathsAfterARename(t *testing.T) {
+	withNamespaces(t, func(t *testing.T, c *confinedPool) {
+		needs.Tools(t, "python3")
+		top := must(os.MkdirTemp("/tmp", "top"))
+		defer os.RemoveAll(top)
+		must(0, os.Mkdir(top+"/data", 0o755))
+		defer must(net.Listen("unix", top+"/data/s")).Close()
+		c.policy.Read = append(c.policy.Read, top+"/data")
+		c.wantOutput(t, "mv "+top+` /tmp/moved && python3 -c 'import errno, socket
+print(errno.errorcode.get(socket.socket(socket.AF_UNIX).connect_ex("/tmp/moved/data/s")))'`, "EACCES\n")
+	})
+}
+
 func TestSandboxHasItsOwnLoopback(t *testing.T) {
 	needs.Tools(t, "python3")
 	withNamespaces(t, func(t *testing.T, c *confinedPool) {
@@ -103,6 +117,7 @@ func TestSandboxRunsToolchainsAndHidesTheirSecrets(t *testing.T) {
 		t.Run(mode, func(t *testing.T) {
 			c := newConfinedPool(t, mode, root+"/current/bin")
 			c.wantOutput(t, "tool public; tool keys/key; tool token; ! touch "+version+"/conf/new", "a\n")
+			c.wantOutput(t, "ls "+version+"/conf | grep public", "public\n")
 			c.policy.Read = append(c.policy.Read, version+"/conf/keys/key") // as the owner may
 			c.wantOutput(t, "tool keys/key", "b\n")
 		})

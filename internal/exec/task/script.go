@@ -87,7 +87,7 @@ func noteLine(text string) string { return "meshnode: " + text + "\n" }
 func (t *running) runSubprocess(ctx context.Context, r subprocess.Run) (subprocess.Report, error) {
 	m := t.w.Manifest
 	owner := tenant.Of(m.Submitter, m.Require.Network)
-	owner.Sealed = m.Policy.Memo && !owner.Network && !m.Policy.Script && !t.hasEnvironment()
+	owner.Sealed = m.Policy.Memo && t.r.cfg.Tenants.CanSeal() && !owner.Network && !m.Policy.Script && !t.hasEnvironment()
 	guarded := t.r.cfg.Tenants.Guard(t.r.cfg.Subprocesses.Run, owner)
 	run := func(ctx context.Context, r subprocess.Run) (subprocess.Report, error) {
 		report, err := guarded(ctx, r)

@@ -38,6 +38,7 @@ type ListenFunc func(t Tenant, dir string) (io.Closer, error)
 type Set struct {
 	survey  *sandbox.Survey
 	network bool // see sandbox.Config
+	shared  bool // whether all tenants can write some paths
 	root    string
 
 	mu      sync.Mutex
@@ -64,7 +65,7 @@ func New(cfg sandbox.Config) (*Set, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Set{survey: survey, network: cfg.Network, root: root, tenants: map[Tenant]*entry{}}, nil
+	return &Set{survey: survey, network: cfg.Network, shared: len(cfg.Write) > 0, root: root, tenants: map[Tenant]*entry{}}, nil
 }
 
 // Describe returns how commands are confined, or nil for a nil Set.
@@ -74,6 +75,9 @@ func (s *Set) Describe() *sandbox.Description {
 	}
 	return s.survey.Describe()
 }
+
+// CanSeal reports whether commands can be kept from all that other commands write.
+func (s *Set) CanSeal() bool { return s != nil && !s.shared }
 
 // Serve sets the function that opens the sockets of later commands. If it is nil, they get none.
 func (s *Set) Serve(listen ListenFunc) {

@@ -60,6 +60,16 @@ func TestSealedCommandsShareNothingWithOthers(t *testing.T) {
 	}
 }
 
+func TestWritablePathsPreventSealing(t *testing.T) {
+	if !newSet(t, false).CanSeal() {
+		t.Error("a set without writable paths cannot seal")
+	}
+	s, err := New(sandbox.Config{NodeDir: t.TempDir(), Write: []string{t.TempDir()}})
+	if err != nil || s.CanSeal() {
+		t.Errorf("a set with a writable path can seal, or failed: %v", err)
+	}
+}
+
 func TestClaimedNamesStayShortAndSafe(t *testing.T) {
 	member, tenant := peer.ID("bob"), Tenant{Name: "../../mesh"}
 	if name := tenant.Via(member).dirName(); !strings.HasPrefix(name, member.String()+"-") || strings.Contains(name, "/") {

@@ -34,7 +34,7 @@ func TestTenantsHaveTheirSubmittersRightsInTheTree(t *testing.T) {
 	n := runNode(t)
 	s := tenants{node: n, owner: handler(n, slog.New(slog.DiscardHandler)), members: members}
 	writes := [][2]string{
-		{"mkdir", `{"path": "/d"}`},
+		{"mkdir", `{"path": "/d", "all": true}`},
 		{"write?info=" + url.QueryEscape(`{"path": "/d/a"}`), "text"},
 		{"set", `{"path": "/d/a", "mode": 384}`},
 		{"copy", `{"path": "/d/a", "to": "/d/b"}`},

@@ -33,10 +33,12 @@ var limitConstants = map[string]string{
 	"Relays that a private node uses":     "-",
 	"Nodes that one relay serves":         "-",
 
-	"Paths of `--sandbox-read` and `--sandbox-write`":   "sandbox.maxPaths",
-	"Term of a member certificate, which renews itself": "protocol.MemberValidity",
-	"Size at which a log file is rotated":               "daemon.maxLogBytes",
-	"Rotated log files that are kept":                   "daemon.maxOldLogs",
+	"Paths of `--sandbox-read` and `--sandbox-write`":     "sandbox.maxPaths",
+	"Private entries in one path that a sandbox opens":    "sandbox.maxHidden",
+	"Other entries of the directories that lead to those": "sandbox.maxParts",
+	"Term of a member certificate, which renews itself":   "protocol.MemberValidity",
+	"Size at which a log file is rotated":                 "daemon.maxLogBytes",
+	"Rotated log files that are kept":                     "daemon.maxOldLogs",
 
 	"Length of a job, stage or function name":                                "protocol.MaxName",
 	"Stages in a job":                                                        "protocol.MaxStages",

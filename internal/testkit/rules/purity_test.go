@@ -81,6 +81,8 @@ func importedAs(s source, name string) string {
 // TestNoHiddenState checks that no code outside tests has an init function, and that every context
 // in a struct has a comment that justifies it.
 func TestNoHiddenState(t *testing.T) {
+	// This trial needs a new process of the program, whose main function may belong to an embedder.
+	const namespaceProbe = "internal/exec/sandbox/probe.go:"
 	for _, s := range sources(t) {
 		if s.isTest() || s.sharedByTests() {
 			continue
@@ -88,7 +90,7 @@ func TestNoHiddenState(t *testing.T) {
 		ast.Inspect(s.ast, func(n ast.Node) bool {
 			switch n := n.(type) {
 			case *ast.FuncDecl:
-				if n.Recv == nil && n.Name.Name == "init" {
+				if n.Recv == nil && n.Name.Name == "init" && !strings.HasPrefix(s.at(n).String(), namespaceProbe) {
 					t.Errorf("%s: an init function: do it where it is needed", s.at(n))
 				}
 			case *ast.StructType:
