@@ -222,7 +222,8 @@ func checkLeftOut(t *testing.T, mesh *Mesh, bad *node.Node) {
 
 func TestShippedIntoSandbox(t *testing.T) {
 	needs.NotShort(t, "the test starts a node")
-	if _, err := sandbox.Probe(); err != nil {
+	layers, err := sandbox.Probe()
+	if err != nil {
 		needs.NotRun(t, "%v", err)
 	}
 	n, err := node.Start(t.Context(), node.Config{Dir: t.TempDir(), Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Sandbox: &node.Sandbox{}, Testing: true})
@@ -236,7 +237,11 @@ func TestShippedIntoSandbox(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = misbehaving.Run(t.Context(), n, "read "+private)
-	mustSay(t, err, node.ErrJobFailed, "permission denied")
+	if layers.Namespaces {
+		mustSay(t, err, node.ErrJobFailed, private+": no such file")
+	} else {
+		mustSay(t, err, node.ErrJobFailed, private+": permission denied")
+	}
 }
 
 // TestReplacedExecutable checks that a rebuild does not change the code that a running program ships.

@@ -145,9 +145,9 @@ class TestSandbox(SparkTest):
                 sc.addFile("main.py")
                 sc.parallelize(["a", "b"], 2).foreach(save)
                 sc.parallelize(["unsent"]).foreach(os.path.exists)
-            run(glob.glob, os.path.abspath("*"))  # the sandbox shows the directory, but denies the listing
+            run(glob.glob, os.path.abspath("*"))  # Landlock alone shows the directory, but denies the listing
         """)
         lost = [line.partition("are lost: ")[2].partition(". ")[0] for line in errors if "are lost" in line]
         self.assertEqual(lost, ["~/pool", "~/job", "a, b, ~/a, ~/b"], errors)
         self.assertIn("did not find unsent, which was not sent: use addFile", errors[-2])
-        self.assertRegex(errors[-1], r"did not find /\S*/project/\S*, .* and use that relative path")
+        self.assertRegex(errors[-1], r"did not find /\S*/project\S*, .* and use (that )?relative path")
