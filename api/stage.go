@@ -25,8 +25,9 @@ type StageSpec struct {
 	Split int64 `json:"split,omitempty"`
 	// Record is the size of each input record in bytes. 0 means lines, and -1 means whole files.
 	Record int64 `json:"record,omitempty"`
-	// Pieces defines the splits explicitly, for a stage with exactly one input. Task i reads the
-	// byte ranges Pieces[i] unmodified. A task may have at most 256 ranges.
+	// Pieces defines the splits explicitly. Task i reads the byte ranges Pieces[i] unmodified, and may
+	// have at most 256. The inputs must be files. With several, offsets count through their
+	// concatenation, and each range must lie within one.
 	Pieces [][]Piece `json:"pieces,omitempty"`
 	// Sample is the approximate number of input bytes to read, in evenly spaced pieces. The default
 	// is to read everything.

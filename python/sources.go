@@ -4,8 +4,8 @@ package python
 
 import "embed"
 
-// Sources holds the top-level modules and the private packages of the directory meshnode. The
-// patterns name files, because embedding a directory omits names that start with an underscore.
+// Sources holds the directory meshnode, except for what only Python programs use. The patterns name
+// files, because embedding a directory omits names that start with an underscore.
 //
-//go:embed meshnode/*.py meshnode/_*/*.py
+//go:embed meshnode/*.py meshnode/_*/*.py meshnode/fsspec/*.py meshnode/spark/*.py
 var Sources embed.FS

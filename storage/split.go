@@ -87,10 +87,15 @@ type Piece struct{ Offset, Length int64 }
 // PlanPieces stores a split table with explicit boundaries. Split i consists of exactly the ranges
 // splits[i] of file.
 func PlanPieces(ctx context.Context, g Getter, p Putter, file protocol.CID, splits [][]Piece) (table protocol.CID, t protocol.SplitTable, err error) {
+	return PlanPiecesOf(ctx, g, p, []protocol.CID{file}, splits)
+}
+
+// PlanPiecesOf is like PlanPieces, for the concatenation of files. Each range must lie within one of them.
+func PlanPiecesOf(ctx context.Context, g Getter, p Putter, files []protocol.CID, splits [][]Piece) (table protocol.CID, t protocol.SplitTable, err error) {
 	pieces := convert(splits, func(pieces []Piece) []split.Piece {
 		return convert(pieces, func(piece Piece) split.Piece { return split.Piece(piece) })
 	})
-	return split.PlanPieces(ctx, g, adderFor(p), file, pieces)
+	return split.PlanPieces(ctx, g, adderFor(p), files, pieces)
 }
 
 // EmptySplits stores a table of n empty splits, for tasks that generate their output.

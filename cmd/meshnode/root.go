@@ -34,8 +34,8 @@ Start a node on each of your machines and submit work from any of them. If a mac
 fails, the job still finishes with the same result.
 
 meshnode start runs a node. The other commands talk to the node that runs in the same
-directory (--dir). Until you start one, each, run, sort, join and streaming use a temporary
-node. docs/reference/commands.md has the details of every command.`,
+directory (--dir). Until you start one, each, run, sort, join, sql and streaming use a
+temporary node. docs/reference/commands.md has the details of every command.`,
 		Example: `# Create a mesh on this machine. On macOS, use --allow-exec instead of --sandbox.
 meshnode start --detach --sandbox
 # Print a token, then run meshnode start --sandbox --join TOKEN on another machine.
@@ -57,7 +57,7 @@ meshnode submit --wait --return model.pt train.py`,
 	}
 	section("Set up a mesh", newStart(a), newStop(a), newService(a), newInvite(a), newMember(a), newPeer(a), newPause(a), newResume(a), newDrain(a))
 	section("Run jobs", newJob(a), newSubmit(a), newEach(a), newRun(a),
-		newSort(a), newJoin(a), newStreaming(a))
+		newSort(a), newJoin(a), newSQL(a), newStreaming(a))
 	section("Share files and keys", append(shortForms(a),
 		newCat(a), newGet(a), newFS(a), newMount(a), newWebDAV(a), newKV(a), newSecret(a))...)
 	section("Store content by CID", newAdd(a), newPin(a), newUnpin(a), newPins(a), newFind(a), newCAR(a), newIPFS(a))

@@ -34,6 +34,7 @@ if TYPE_CHECKING:
     )
 
     from . import shared_memory as shared_memory
+    from ._sql.query import Query as Query, sql as sql
     from .caching import cache as cache, clear_cache as clear_cache
     from .context import cpu_count as cpu_count, get_context as get_context
     from .errors import (
@@ -42,6 +43,7 @@ if TYPE_CHECKING:
         JobError as JobError,
         MeshError as MeshError,
         NotRunningError as NotRunningError,
+        QueryError as QueryError,
         UnknownJobError as UnknownJobError,
         WorkerDiedError as WorkerDiedError,
     )
@@ -69,7 +71,9 @@ __version__ = "0.2.0"
 # Names are imported on first use, which halves the time that a worker takes to start.
 _EXPORTS = {
     ".caching": "cache clear_cache",
-    ".errors": "ClosedError HolderDiedError JobError MeshError NotRunningError UnknownJobError WorkerDiedError",
+    ".errors": (
+        "ClosedError HolderDiedError JobError MeshError NotRunningError QueryError UnknownJobError WorkerDiedError"
+    ),
     ".context": "cpu_count get_context",
     ".executor": "Executor",
     ".handles": "put",
@@ -88,6 +92,7 @@ _EXPORTS = {
     ),
 }
 _HOMES = {name: module for module, names in _EXPORTS.items() for name in names.split()}
+_OPTIONAL = dict.fromkeys(("Query", "sql"), "._sql.query")  # import * must not need their extra
 _SUBMODULES = (
     "connection",
     "dask",
@@ -114,9 +119,9 @@ if ".pyz" not in __file__ and ".meshnode-launcher" not in __file__:  # a worker 
 def __getattr__(name: str) -> Any:
     if name in _SUBMODULES:
         return importlib.import_module("." + name, __name__)
-    if name not in _HOMES:
+    if (home := _HOMES.get(name) or _OPTIONAL.get(name)) is None:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    value = globals()[name] = getattr(importlib.import_module(_HOMES[name], __name__), name)
+    value = globals()[name] = getattr(importlib.import_module(home, __name__), name)
     return value
 
 

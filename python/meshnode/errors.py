@@ -34,5 +34,9 @@ class JobError(MeshError):
     """Items of a durable job have failed. The cause is the exception of the first."""
 
 
+class QueryError(MeshError):
+    """An SQL query is not valid, or has failed."""
+
+
 class UnknownJobError(MeshError, LookupError):
     """No durable job has the given name or ID."""

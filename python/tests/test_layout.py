@@ -33,6 +33,7 @@ LAYERS = [
     ["_jobs"],
     [PUBLIC, "fsspec"],
     ["dask", "spark"],
+    ["_sql"],
 ]
 LAYER_OF = {part: number for number, parts in enumerate(LAYERS) for part in parts}
 

@@ -12,20 +12,18 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/pflag"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/config"
+	"github.com/meshnode/meshnode/internal/cli/pyrun"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/python"
 )
 
 // Active is the source that stands for the environment in which the user runs the command.
@@ -33,12 +31,8 @@ const Active = "active"
 
 const (
 	usage = "send Python packages with the commands: active, a virtual environment, a requirements file, or a script with a PEP 723 block"
-	// script is placed next to the package's sources, so that it imports those.
-	script = "from meshnode._jobs.command_submit import main\nmain()\n"
-	// The script writes the CIDs of the packages, or the reason why it failed, into these files.
-	contentFile, errorFile = "content", "error"
-	// interruptGrace is how long the script may take to stop after an interrupt.
-	interruptGrace = 5 * time.Second
+	// The module writes the CIDs of the packages into this file.
+	contentFile = "content"
 )
 
 // Flag registers --python-env, whose value is the source for Prepare.
@@ -92,31 +86,17 @@ func resolve(source string) (interpreter, requirements string, err error) {
 			requirements = source
 		}
 	}
-	interpreter = "python3"
-	if prefix != "" {
-		interpreter = filepath.Join(prefix, "bin", interpreter)
-	}
-	interpreter, err = exec.LookPath(interpreter)
+	interpreter, err = pyrun.Interpreter(prefix)
 	return interpreter, requirements, err
 }
 
 func (e *Env) capture(ctx context.Context, interpreter, requirements, nodeDir string, stderr io.Writer) error {
-	main := filepath.Join(e.dir, "main.py")
-	if err := errors.Join(os.CopyFS(e.dir, python.Sources), os.WriteFile(main, []byte(script), 0o600)); err != nil {
-		return err
+	call := pyrun.Call{
+		Interpreter: interpreter, Module: "meshnode._jobs.command_submit", Dir: e.dir, Argument: requirements,
+		Env: []string{config.DirVariable + "=" + nodeDir}, Stdout: stderr, Stderr: stderr,
 	}
-	cmd := exec.CommandContext(ctx, interpreter, main, e.dir, requirements)
-	cmd.Env = append(os.Environ(), "MESHNODE_DIR="+nodeDir)
-	cmd.Stdout, cmd.Stderr = stderr, stderr
-	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(os.Interrupt) }, interruptGrace
-	if err := cmd.Run(); err != nil {
-		if ctx.Err() != nil {
-			return context.Cause(ctx)
-		}
-		if reason, err := os.ReadFile(filepath.Join(e.dir, errorFile)); err == nil {
-			return errors.New(string(reason))
-		}
-		return clierr.WithHint(fmt.Errorf("%s failed: %w", interpreter, err), "it must be Python 3.9 or later")
+	if err := call.Run(ctx); err != nil {
+		return err
 	}
 	cids, err := os.ReadFile(filepath.Join(e.dir, contentFile))
 	e.content = strings.Fields(string(cids))

@@ -73,18 +73,20 @@ func (b *builder) split(ctx context.Context, s *api.StageSpec) (SplitTable, erro
 	return b.tables[key], nil
 }
 
-// splitPieces stores a stage's only input, with the splits that the spec lists.
+// splitPieces stores a stage's inputs, with the splits that the spec lists.
 func (b *builder) splitPieces(ctx context.Context, s *api.StageSpec) (SplitTable, error) {
 	inputs, err := b.expand(ctx, s.Inputs)
 	if err != nil {
 		return SplitTable{}, err
 	}
-	if len(inputs) != 1 {
-		return SplitTable{}, fmt.Errorf("%w: stage %q lists pieces, so it must read one file, not %d", api.ErrInput, s.Name, len(inputs))
+	if len(inputs) > protocol.MaxInputs {
+		return SplitTable{}, fmt.Errorf("%w: stage %q has %d inputs, at most %d", api.ErrInput, s.Name, len(inputs), protocol.MaxInputs)
 	}
-	file, err := b.input(ctx, inputs[0])
-	if err != nil {
-		return SplitTable{}, err
+	files := make([]protocol.CID, len(inputs))
+	for i, name := range inputs {
+		if files[i], err = b.input(ctx, name); err != nil {
+			return SplitTable{}, err
+		}
 	}
 	splits := make([][]storage.Piece, len(s.Pieces))
 	for i, pieces := range s.Pieces {
@@ -92,7 +94,7 @@ func (b *builder) splitPieces(ctx context.Context, s *api.StageSpec) (SplitTable
 			splits[i] = append(splits[i], storage.Piece{Offset: p[0], Length: p[1]})
 		}
 	}
-	cid, t, err := storage.PlanPieces(ctx, b.Replicas.Reader(ctx, file), b.hold, file, splits)
+	cid, t, err := storage.PlanPiecesOf(ctx, b.Replicas.Reader(ctx, files...), b.hold, files, splits)
 	if err != nil {
 		return SplitTable{}, fmt.Errorf("%w: planning the splits of stage %q: %w", api.ErrInput, s.Name, err)
 	}

@@ -109,7 +109,12 @@ def cancel(job: str) -> None:
 
 def slots(peers: Iterable[dict[str, Any]]) -> int:
     """Returns the slots of the live peers that run commands."""
-    return sum(peer["slots"] for peer in peers if peer["state"] == "alive" and "exec" in (peer["kinds"] or ()))
+    return sum(peer["slots"] for peer in workers(peers))
+
+
+def workers(peers: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
+    """Returns the live peers that run commands."""
+    return [peer for peer in peers if peer["state"] == "alive" and "exec" in (peer["kinds"] or ())]
 
 
 def retried(attempt: Callable[[], T]) -> T:

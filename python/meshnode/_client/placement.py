@@ -78,7 +78,7 @@ def check_secrets(secrets: Names) -> tuple[str, ...]:
         raise TypeError('secrets must be a list of names, such as ["API_TOKEN"]; see: meshnode secret --help') from None
 
 
-def parse_size(keyword: str, size: Size) -> int:
+def parse_size(keyword: str, size: Size, least: int = _MIN_SIZE) -> int:
     """Returns a size in bytes. As on the command line, K and KiB mean 1024, and KB means 1000."""
     problem = f'{keyword} must be a number of bytes or a size such as "8GiB", not {size!r}'
     if isinstance(size, str):
@@ -91,7 +91,7 @@ def parse_size(keyword: str, size: Size) -> int:
         raise TypeError(problem)
     if not 1 <= size < 2**63:
         raise ValueError(problem)
-    if size < _MIN_SIZE:
+    if size < least:
         raise ValueError(f'{keyword} must be at least 1 MiB, not {size:g} bytes: add a unit, as in "8GiB"')
     return int(size)
 

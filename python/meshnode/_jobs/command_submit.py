@@ -47,23 +47,16 @@ _MAIN = b"from meshnode._jobs.command_task import main\nmain(__loader__)\n"
 _DATE = (1980, 1, 1, 0, 0, 0)
 
 
-def main() -> None:
-    """Writes the launcher and the file content, or the file error, into the directory in the first argument."""
-    directory, source = Path(sys.argv[1]), sys.argv[2]
-    try:
-        sites = [requirements.install(source, str(directory))] if source else modules.sites()
-        python = archives.store_interpreter()
-        if python is not None and source:  # requirements get the interpreter alone
-            python = python._replace(prefix="", sets=python.sets[:1])
-        environment = _capture(sorted(distributions.read_all(sites).values()), bool(python and python.prefix))
-        _write_launcher(directory / _LAUNCHER, environment, python)
-        stored = [archive.cid for archive in (python.archives() if python else ())]
-        (directory / "content").write_text("\n".join([*environment.content, *stored]))
-    except (MeshError, OSError) as e:
-        (directory / "error").write_text(str(e), "utf-8", "replace")
-        sys.exit(1)
-    except KeyboardInterrupt:
-        sys.exit(1)
+def main(directory: Path, source: str) -> None:
+    """Writes the launcher and the file content into a directory. source is a file of requirements, or ""."""
+    sites = [requirements.install(source, str(directory))] if source else modules.sites()
+    python = archives.store_interpreter()
+    if python is not None and source:  # requirements get the interpreter alone
+        python = python._replace(prefix="", sets=python.sets[:1])
+    environment = _capture(sorted(distributions.read_all(sites).values()), bool(python and python.prefix))
+    _write_launcher(directory / _LAUNCHER, environment, python)
+    stored = [archive.cid for archive in (python.archives() if python else ())]
+    (directory / "content").write_text("\n".join([*environment.content, *stored]))
 
 
 def _capture(found: list[Distribution], sends_conda: bool) -> Environment:

@@ -43,6 +43,7 @@ class Needs:
         self.broadcasts: dict[str, Broadcast[Any]] = {}
         self.modules: set[str] = set()  # that import statements name
         self.sources: set[str] = set()  # the files of their code
+        self.content: set[str] = set()  # the CIDs that they read
         self.accumulates = False
         self.varies = False  # whether the code may give other results in another run
 
@@ -50,6 +51,7 @@ class Needs:
         self.broadcasts.update(other.broadcasts)
         self.modules |= other.modules
         self.sources |= other.sources
+        self.content |= other.content
         self.accumulates |= other.accumulates
         self.varies |= other.varies
 

@@ -32,6 +32,14 @@ class SparkException(MeshError):
     """A job has failed. The message names the operation, and includes the traceback of a user's function."""
 
 
+class TaskFailedError(SparkException):
+    """A task has failed. reason is the end of its log, which has the exception."""
+
+    def __init__(self, message: str, reason: str = "") -> None:
+        super().__init__(message)
+        self.reason = reason
+
+
 class Job:
     """The job of one action. It runs on the mesh whether or not a program waits for it."""
 
@@ -166,7 +174,7 @@ class Job:
         run = named[-1]
         where = f"partition {run['task'].partition('/')[2]} of the stage for {self._program.stages[run['stage']].site}"
         log = run["log"][max(0, run["log"].find(_TRACEBACK)) :].strip()
-        return SparkException(f"{where} failed: {reason}\n\n{log}".strip())
+        return TaskFailedError(f"{where} failed: {reason}\n\n{log}".strip(), log or reason)
 
 
 def attach(name: str) -> Job:

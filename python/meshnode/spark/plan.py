@@ -13,6 +13,7 @@ from . import closures
 # These limits are those of the Go package protocol.
 MAX_PARTITIONS = 4096
 MAX_TASKS = 1 << 17
+MAX_INPUTS = 4096
 
 # The most stages that a union reads, which is half of the protocol's limit.
 _MAX_UNION = 32

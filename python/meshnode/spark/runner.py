@@ -39,17 +39,20 @@ class Action(NamedTuple):
     finish: Finish | None = None  # None if the job only prepares an action
     write: Callable[..., Any] = batches.encode  # converts a partition to bytes
     only: Container[int] | None = None  # the partitions to compute; a range requires plan.is_separable
+    name: str | None = None  # of the job, in place of the context's
+    cores: int = 0  # for each task, unless the context has a setting
 
 
 class Runner:
     """Submits jobs to the user's node, or to a private one if none is running. It is safe for concurrent use."""
 
-    def __init__(self, conf: SparkConf) -> None:
+    def __init__(self, conf: SparkConf, require: dict[str, Any] | None = None) -> None:
+        """require is the result of placement.check, and replaces the settings for it."""
         self._name = conf.get("spark.app.name") and lookup.check_name(conf.get("spark.app.name"))
         self._memory = conf.size("spark.python.worker.memory")
         self._life = conf.number("spark.meshnode.hours", 24) * 3600
         self._speculates = conf.flag("spark.speculation")
-        self._require = placement.check(
+        self.require = require or placement.check(
             cpus=conf.number("spark.task.cpus", 0) or None,
             require=conf.names("spark.meshnode.require") or None,
             network=conf.flag("spark.meshnode.network"),
@@ -71,6 +74,12 @@ class Runner:
         """Returns the slots of the live nodes that run commands."""
         with api.at(self.folder):
             return api.slots(api.call("/v1/peers"))
+
+    def free_slots(self) -> int:
+        """Returns how many slots each of those nodes has free."""
+        with api.at(self.folder):
+            peers = api.workers(api.call("/v1/peers"))
+        return min((peer["slots"] - peer["running"] for peer in peers if peer["slots"]), default=0)
 
     def close(self) -> None:
         self.cancel_all()
@@ -137,7 +146,7 @@ class Runner:
         with self._storing:
             while (earlier := stages.overflow(node)) is not None:
                 self._store(earlier)
-        job, compiled = self._submit(node, action, self._name, keep)
+        job, compiled = self._submit(node, action, action.name or self._name, keep)
         self._running.add(job)
         try:
             job.wait()
@@ -172,11 +181,12 @@ class Runner:
             "files": shipped.files,
             "content": [
                 *shipped.content,
+                *sorted(compiled.needs.content),
                 *described.broadcasts.values(),
                 *(cid for _, cid, _, _ in described.files.values()),
             ],
             "record": record,
-            "require": self._require,
+            "require": {"cores": action.cores, **self.require} if action.cores > 1 else self.require,
             "policy": {"wait_for_node": True, "no_backups": not self._speculates},
             "log_limit": program.LOG_LIMIT if described.accumulates else 0,
             "output": api.NO_LIMIT,

@@ -37,7 +37,7 @@ class Shipment:
         self._shipped: shipping.Shipped | None = None
         self._changes = 0  # the number of those that it has; see versions
         self._since = 0.0
-        self._added: dict[str, tuple[str, float]] = {}  # the CID of each path, and when it was added
+        self._added: dict[tuple[str, object], tuple[str, float]] = {}  # the CID of each file, and when it was added
         self._stored: dict[str, tuple[Archive, float]] = {}  # likewise for store
 
     def program(self, modules: set[str]) -> shipping.Shipped:
@@ -59,13 +59,14 @@ class Shipment:
                 self._covered, self._changes, self._since = self._wanted(), changes, time.time()
             return self._shipped
 
-    def add(self, path: str) -> str:
-        """Returns the CID of a file that does not change."""
+    def add(self, path: str, version: object = None) -> str:
+        """Returns the CID of a file that changes only with its version."""
+        key = path, version
         with self._lock:
-            if path not in self._added or not _is_fresh(self._added[path][1]):
+            if key not in self._added or not _is_fresh(self._added[key][1]):
                 added = api.finish("/v1/add", {"path": path, "keep": archives.PIN_SECONDS * 10**9})
-                self._added[path] = added["cid"], time.time()
-            return self._added[path][0]
+                self._added[key] = added["cid"], time.time()
+            return self._added[key][0]
 
     def store(self, path: str) -> Archive:
         """Returns the set of a file or a directory that does not change."""

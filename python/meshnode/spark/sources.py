@@ -23,9 +23,6 @@ _TAIL_SHARE = 10
 _COMPRESSED = (".gz", ".zst", ".bz2")
 _UNREADABLE = (".snappy", ".lz4", ".deflate", ".lzo", ".xz", ".parquet", ".orc")
 
-# The most inputs that a job can name.
-_MAX_INPUTS = 4096
-
 # PySpark divides a list between partitions in groups of at most this many elements.
 _MAX_GROUP = 1024
 
@@ -119,7 +116,7 @@ def _count_splits(entry: Entry, size: int) -> int:
 
 
 def _inputs(matches: list[Entry], found: list[Entry]) -> dict[str, Any]:
-    if len(found) <= _MAX_INPUTS:
+    if len(found) <= plan.MAX_INPUTS:
         return {"inputs": [entry.location.as_input() for entry in found]}
     return {"inputs": [entry.location.as_input() for entry in matches], "skip_hidden": True}
 

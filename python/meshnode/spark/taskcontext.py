@@ -13,6 +13,7 @@ class TaskContext:
     def __init__(self, header: dict[str, Any], memory: int, directory: str, broadcast: Callable[[str], Any]) -> None:
         self.index: int = header["index"]
         self.tasks: int = header["tasks"]
+        self.slots: int = header["slots"]  # of the node
         self.memory = memory  # the bytes that one operation may hold before it spills
         self.directory = directory
         self.broadcast = broadcast  # returns the value with an ID

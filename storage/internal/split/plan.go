@@ -3,8 +3,10 @@ package split
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
+	"sort"
 	"strings"
 
 	"github.com/meshnode/meshnode/protocol"
@@ -174,11 +176,18 @@ func listFiles(ctx context.Context, g dag.Getter, inputs []Source, cut Cut) (fil
 // Piece is a byte range of a file.
 type Piece struct{ Offset, Length int64 }
 
-// PlanPieces stores a split table with explicit boundaries. See storage.PlanPieces for details.
-func PlanPieces(ctx context.Context, g dag.Getter, p dag.Adder, file protocol.CID, splits [][]Piece) (table protocol.CID, t protocol.SplitTable, err error) {
-	f, err := unixfs.NewFile(ctx, g, file)
-	if err != nil {
-		return "", t, err
+// PlanPieces stores a split table with explicit boundaries. See storage.PlanPiecesOf for details.
+func PlanPieces(ctx context.Context, g dag.Getter, p dag.Adder, files []protocol.CID, splits [][]Piece) (table protocol.CID, t protocol.SplitTable, err error) {
+	if len(files) == 0 {
+		return "", t, errors.New("pieces need an input")
+	}
+	starts := []int64{0} // of each file, and then the end of the last
+	for i, file := range files {
+		f, err := unixfs.NewFile(ctx, g, file)
+		if err != nil {
+			return "", t, err
+		}
+		starts = append(starts, starts[i]+f.Size())
 	}
 	pl := planner{put: p, size: 1, table: protocol.SplitTable{Record: protocol.WholeFiles}}
 	for i, pieces := range splits {
@@ -186,11 +195,13 @@ func PlanPieces(ctx context.Context, g dag.Getter, p dag.Adder, file protocol.CI
 			return "", t, fmt.Errorf("split %d has %d pieces, at most %d", i, len(pieces), rangesPerSplit)
 		}
 		for _, piece := range pieces {
-			if piece.Offset < 0 || piece.Length < 0 || piece.Length > f.Size()-piece.Offset {
-				return "", t, fmt.Errorf("split %d reads bytes %d+%d of a file of %d", i, piece.Offset, piece.Length, f.Size())
+			n := sort.Search(len(files)-1, func(n int) bool { return starts[n+1] > piece.Offset })
+			offset, size := piece.Offset-starts[n], starts[n+1]-starts[n]
+			if piece.Offset < 0 || piece.Length < 0 || piece.Length > size-offset {
+				return "", t, fmt.Errorf("split %d reads bytes %d+%d of a file of %d", i, offset, piece.Length, size)
 			}
 			pl.table.Bytes += piece.Length
-			pl.split = append(pl.split, protocol.Range{File: file, Offset: piece.Offset, Length: piece.Length, Size: f.Size()})
+			pl.split = append(pl.split, protocol.Range{File: files[n], Offset: offset, Length: piece.Length, Size: size})
 		}
 		if err := pl.closeSplit(ctx); err != nil {
 			return "", t, err

@@ -306,14 +306,15 @@ func TestPieces(t *testing.T) {
 	m := newMemory()
 	data := []byte("one\ntwo three\n\nfour")
 	file := chunked(t, m, data, 3)
-	splits := [][]Piece{{{0, 3}}, {{4, 9}, {0, 1}}, {}, {{19, 0}, {15, 4}}}
+	other := chunked(t, m, []byte("five"), 3)
+	splits := [][]Piece{{{0, 3}}, {{4, 9}, {0, 1}}, {}, {{19, 0}, {15, 4}}, {{19, 2}, {0, 1}, {22, 1}, {23, 0}}}
 	for range 2 * protocol.SplitsPerPage {
 		splits = append(splits, []Piece{{14, 1}})
 	}
-	table, planned, err := PlanPieces(t.Context(), m, m, file, splits)
+	table, planned, err := PlanPieces(t.Context(), m, m, []protocol.CID{file, other}, splits)
 	ok(t, err)
 	equal(t, "splits", planned.Count, len(splits))
-	for i, want := range []string{"one", "two threeo", "", "four", "\n"} {
+	for i, want := range []string{"one", "two threeo", "", "four", "fioe", "\n"} {
 		split, err := FindSplit(t.Context(), m, table, i)
 		ok(t, err)
 		got, err := io.ReadAll(split.Open(t.Context(), m))
@@ -321,10 +322,10 @@ func TestPieces(t *testing.T) {
 		equal(t, "split "+strconv.Itoa(i), string(got), want)
 	}
 	for name, bad := range map[string][][]Piece{
-		"none": {}, "behind the end": {{{17, 3}}}, "before the beginning": {{{-1, 1}}},
+		"none": {}, "across two files": {{{17, 3}}}, "after the end": {{{22, 2}}}, "before the beginning": {{{-1, 1}}},
 		"less than nothing": {{{3, -1}}}, "too many pieces": {make([]Piece, rangesPerSplit+1)}, "beyond all bounds": {{{1 << 62, 1 << 62}}},
 	} {
-		if _, _, err := PlanPieces(t.Context(), m, m, file, bad); err == nil {
+		if _, _, err := PlanPieces(t.Context(), m, m, []protocol.CID{file, other}, bad); err == nil {
 			t.Errorf("%s: planned", name)
 		}
 	}

@@ -1,0 +1,25 @@
+"""Runs a module for the meshnode command; see the Go package internal/cli/pyrun."""
+
+from __future__ import annotations
+
+import importlib
+import os
+import sys
+from pathlib import Path
+
+from ..errors import MeshError
+
+
+def main() -> None:
+    """Calls main(directory, argument) of the module in the first argument, and leaves its error in a file."""
+    directory = Path(sys.argv[2])
+    try:
+        importlib.import_module(sys.argv[1]).main(directory, os.fsdecode((directory / "argument").read_bytes()))
+        sys.stdout.flush()
+    except BrokenPipeError:  # the reader has seen enough
+        os.dup2(os.open(os.devnull, os.O_WRONLY), 1)
+    except (MeshError, OSError, ImportError, ValueError, NotImplementedError) as e:
+        (directory / "error").write_text(str(e), "utf-8", "replace")
+        sys.exit(1)
+    except KeyboardInterrupt:
+        sys.exit(1)

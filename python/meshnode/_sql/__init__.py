@@ -1,0 +1,28 @@
+"""SQL on a mesh, with DuckDB in every task; see docs/reference/sql.md.
+
+A query passes through these modules:
+
+    references   finds the files that its text names
+    tables       lists them, settles their schemas, and divides them into parts
+    planner      cuts its syntax tree into stages, with joins and grouping, or leaves it whole
+    execution    runs the stages as one job, with the runner of meshnode.spark
+    task         runs one part of a stage in a worker
+
+DuckDB parses and binds everything; see syntax and binder. Stages pass Parquet files; see exchange.
+"""
+
+from __future__ import annotations
+
+# The syntax tree is not a stable interface of DuckDB.
+_MAJOR = "2"
+
+_REMEDY = 'install the extra with: pip install "meshnode[sql]"'
+
+try:
+    import duckdb
+    import fsspec as fsspec
+except ModuleNotFoundError as e:
+    raise ModuleNotFoundError(f"SQL needs the Python package {e.name}: {_REMEDY}", name=e.name) from None
+
+if duckdb.__version__.partition(".")[0] != _MAJOR:
+    raise ImportError(f"SQL needs version {_MAJOR} of duckdb, not {duckdb.__version__}: {_REMEDY}", name="duckdb")

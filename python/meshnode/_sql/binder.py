@@ -1,0 +1,133 @@
+"""Answers the driver's questions about SQL with a local DuckDB, which reads no rows for them.
+
+The planner resolves no names and infers no types itself. It asks whether a piece of a query binds.
+"""
+
+from __future__ import annotations
+
+import functools
+import json
+import re
+from typing import Any, NamedTuple
+
+import duckdb
+
+from . import content, exchange, syntax
+from .exchange import Column, literal, quoted
+from .syntax import Node, WholeError
+
+# These read the clock, and a task replaces them with the driver's values.
+CLOCKS = (
+    *("now", "get_current_timestamp", "transaction_timestamp", "current_localtimestamp"),
+    *("today", "current_date", "get_current_time", "current_localtime"),
+)
+
+# These depend on the clock or the process although DuckDB does not call them volatile.
+_UNSTEADY = {"age", "ago", "current_setting", "txid_current"}
+
+
+class Functions(NamedTuple):
+    aggregates: set[str]
+    volatile: set[str]
+
+
+class Binder:
+    """A database in which each table of a query is a view without rows. It is not safe for concurrent use."""
+
+    def __init__(self) -> None:
+        self.connection, self.filesystem = content.connect()
+
+    def rows(self, query: str) -> list[tuple[Any, ...]]:
+        return self.connection.execute(query).fetchall()
+
+    def value(self, expression: str) -> Any:
+        return self.rows(f"SELECT {expression}")[0][0]
+
+    def declare(self, schema: str, name: str, columns: list[Column]) -> None:
+        self.connection.execute(definition(schema, name, exchange.empty(columns)))
+
+    def columns(self, query: str | Node) -> list[Column]:
+        """Returns the columns of a query. It raises duckdb.Error if the query is not valid by itself."""
+        return exchange.columns_of(self.connection.sql(query if isinstance(query, str) else self.render(query)))
+
+    def binds(self, query: str | Node) -> list[Column] | None:
+        """Is like columns, but returns None for a query that is not valid by itself."""
+        try:
+            return self.columns(query)
+        except (duckdb.BinderException, duckdb.CatalogException):
+            return None
+
+    def type_in(self, table: Node, expression: Node) -> str:
+        """Returns the type of an expression in the rows of a FROM clause, or "" if it needs anything else."""
+        columns = self.binds(self.select([{**expression, "alias": ""}], table))
+        return columns[0].type if columns and len(columns) == 1 else ""
+
+    def parse(self, query: str) -> Node:
+        """Returns the tree of a valid query, without the positions in its text."""
+        parsed = json.loads(self.value(f"json_serialize_sql({literal(query)})"), object_hook=_without_position)
+        if parsed["error"]:
+            raise WholeError("DuckDB has no syntax tree for it")
+        node: Node = parsed["statements"][0]["node"]
+        return node
+
+    def parse_expression(self, text: str) -> Node:
+        expression: Node = self.parse(f"SELECT {text}")["select_list"][0]
+        return expression
+
+    def render(self, query: Node) -> str:
+        tree = json.dumps({"error": False, "statements": [{"node": query}]})
+        return str(self.value(f"json_deserialize_sql({literal(tree)})"))
+
+    def text(self, expression: Node) -> str:
+        """Returns the SQL of an expression."""
+        return self.render(self.select([{**expression, "alias": ""}])).removeprefix("SELECT ")
+
+    def select(self, items: list[Node], table: Node | None = None, where: Node | None = None) -> Node:
+        """Returns a new query."""
+        query = self.parse("SELECT 1")
+        return {**query, "select_list": items, "from_table": table or query["from_table"], "where_clause": where}
+
+    def nested(self, text: str, query: Node) -> Node:
+        """Returns a new query from a text in which the subquery (SELECT 1) stands for another."""
+        outer = self.parse(text)
+        outer["from_table"]["subquery"]["node"] = query
+        return outer
+
+    def aggregates(self, value: Any) -> list[Node]:
+        """Returns the calls of aggregate functions in a value, except those within its subqueries."""
+        calls = syntax.expressions(value, "FUNCTION")
+        return [call for call in calls if call["function_name"].lower() in functions().aggregates]
+
+    def settings(self) -> tuple[str, ...]:
+        """Returns statements that give a task this machine's time zone and the present time."""
+        zone = self.value("current_setting('TimeZone')")
+        values = self.rows("SELECT " + ", ".join(f'"{name}"()::VARCHAR, typeof("{name}"())' for name in CLOCKS))[0]
+        macros = (
+            f'CREATE TEMP MACRO "{name}"() AS CAST({literal(value)} AS {kind})'
+            for name, value, kind in zip(CLOCKS, values[::2], values[1::2])
+        )
+        return (f"SET TimeZone = {literal(zone)}", *macros)
+
+
+def definition(schema: str, name: str, query: str) -> str:
+    """Returns statements that define a view. Its schema makes it unique, so its name can be the table's alias."""
+    return f"CREATE SCHEMA IF NOT EXISTS {schema}; CREATE OR REPLACE VIEW {schema}.{quoted(name)} AS {query}"
+
+
+@functools.cache
+def functions() -> Functions:
+    """Classifies DuckDB's functions. A macro is of the same kinds as the functions that it calls."""
+    with duckdb.connect() as connection:
+        query = "SELECT DISTINCT function_name, function_type, stability, macro_definition FROM duckdb_functions()"
+        rows = connection.execute(query).fetchall()
+    aggregates = {name for name, kind, _, _ in rows if kind == "aggregate"}
+    volatile = {name for name, _, stability, _ in rows if stability == "VOLATILE"} - {"error"} | _UNSTEADY
+    calls = {name: set(re.findall(r'(\w+)"?\(', body)) for name, kind, _, body in rows if kind == "macro"}
+    for names in (aggregates, volatile):
+        while callers := {name for name, called in calls.items() if called & names} - names:
+            names |= callers
+    return Functions(aggregates, volatile)
+
+
+def _without_position(node: Node) -> Node:
+    return {name: value for name, value in node.items() if not name.startswith("query_location")}

@@ -1,0 +1,98 @@
+"""Runs statements as jobs."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+from collections.abc import Iterator
+from typing import Any
+
+import duckdb
+
+from .._client import api
+from .._system.output import report
+from ..errors import QueryError
+from ..spark.job import Finish, Job, TaskFailedError
+from ..spark.plan import Node
+from ..spark.runner import Action, Runner
+from . import execution, stages, task
+from .results import Rows, Target
+from .statement import Plan, Statement
+from .task import Output, Session
+from .texts import TextTable
+
+
+class Engine:
+    """Plans and runs queries with a runner, whose workers stay warm between them.
+
+    split is the size of a part in bytes, which by default depends on the table and the mesh.
+    """
+
+    def __init__(self, runner: Runner, split: int | None = None) -> None:
+        self.runner, self._split = runner, split
+
+    def plan(self, statement: Statement, target: Target | None = None) -> Plan:
+        with self.errors():
+            return statement.plan(max(1, self.runner.slots()), self._split, bool(target and target.needs_one_task))
+
+    def run(self, statement: Statement, target: Target | None = None, name: str | None = None) -> Any:
+        """Runs a statement, and returns its Rows, or None if it has a target."""
+        plan = self.plan(statement, target)
+        with self.errors():
+            try:
+                return self._run(statement, plan, target, name)
+            except TaskFailedError as e:
+                divided = (s.uses[s.division[0]].source for s in stages.in_order(plan.last) if s.parts)
+                if not any(isinstance(table, TextTable) for table in divided):
+                    raise
+                # The fault may come from a line break in quotes. If not, DuckDB can then name its real line.
+                report(f"a part of the text could not be read, so the query now runs whole: {_reason(e).splitlines()[0]}")
+            return self._run(statement, statement.whole("a part has failed"), target, name)
+
+    def submit(self, statement: Statement, target: Target | None, name: str) -> Job:
+        """Starts a statement's job, and does not wait for it."""
+        with self.errors():
+            node, action = self._compile(statement, self.plan(statement, target), target, name)
+            return self.runner.submit(node, action, name)
+
+    def lineage(self, statement: Statement, plan: Plan, target: Target | None = None) -> Node:
+        """Returns a node in which each partition has the bytes of one file of the result."""
+        session = Session(os.urandom(6).hex(), statement.binder.settings(), self.runner.require.get("memory", 0))
+        output = target.output if target else Output("")
+        with self.errors():
+            return execution.compile_plan(self.runner, plan.last, session, output)
+
+    @contextlib.contextmanager
+    def errors(self) -> Iterator[None]:
+        """Directs requests to the runner's node, and reports the errors of DuckDB and of tasks as QueryError."""
+        with api.at(self.runner.folder), translated():
+            yield
+
+    def _run(self, statement: Statement, plan: Plan, target: Target | None, name: str | None) -> Any:
+        node, action = self._compile(statement, plan, target, name)
+        assert action.finish is not None
+        return action.finish(self.runner.run(node, action))
+
+    def _compile(self, statement: Statement, plan: Plan, target: Target | None, name: str | None) -> tuple[Node, Action]:
+        finish: Finish = Rows
+        if target:
+            target.check()
+            finish = target.save
+        cores = self.runner.free_slots() if plan.reason else 0  # one task may as well use a whole node
+        return self.lineage(statement, plan, target), Action("sql", finish, iter, name=name, cores=cores)
+
+
+@contextlib.contextmanager
+def translated() -> Iterator[None]:
+    try:
+        yield
+    except duckdb.ParserException as e:
+        raise QueryError(str(e)) from None
+    except duckdb.Error as e:
+        raise QueryError(task.message(e)) from None
+    except TaskFailedError as e:
+        raise QueryError(_reason(e)) from e
+
+
+def _reason(error: TaskFailedError) -> str:
+    return error.reason.rpartition(f"{QueryError.__name__}: ")[2]

@@ -1,0 +1,110 @@
+"""Compiles the stages of a plan to a lineage, which the runner of meshnode.spark submits as one job."""
+
+from __future__ import annotations
+
+import functools
+import itertools
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from ..spark import plan
+from ..spark.plan import Kind, Node
+from ..spark.runner import Runner
+from . import exchange, files, stages, task
+from .content import SHARED, Content
+from .scans import Part
+from .stages import Stage
+from .tables import Table
+from .task import Output, Session, View, Work
+
+# The most ranges by which a task is placed.
+_MAX_PLACES = 16
+
+
+def compile_plan(runner: Runner, last: Stage, session: Session, output: Output) -> Node:
+    """Returns a node whose partitions are the bytes of files."""
+    contents, retained = files.store(runner, (file for table in stages.tables(last) for file in table.files))
+    nodes: dict[Stage, Node] = {}
+    for number, stage in enumerate(stages.in_order(last), 1):
+        if stage.lineage is not None:
+            nodes[stage] = stage.lineage
+            continue
+        site = f"sql{number} for {stage.purpose}"
+        views, parents, beside = _inputs(stage, nodes, contents, site)
+        urls = {file.url for use in stage.uses.values() if isinstance(use.source, Table) for file in use.source.files}
+        work = Work(
+            session=session,
+            name=stage.name,
+            query=stage.query if stage is last else _encoded(stage),
+            views=views,
+            contents={url: contents[url] for url in urls},
+            partitioned=bool(stage.keys),
+            output=output if stage is last else None,
+        )
+        node = Node(Kind.NARROW, site, parents, functools.partial(task.run, work), beside=beside)
+        assert node.closure is not None
+        node.closure.needs.content |= retained
+        nodes[stage] = Node(Kind.SHUFFLE, site, [node], task.route, stage.partitions) if stage.keys else node
+    return nodes[last]
+
+
+def _encoded(stage: Stage) -> str:
+    keys = ", ".join(f"encoded.{key}" for key in stage.keys)
+    # A second hash keeps the partition independent of the bits that DuckDB's own tables use.
+    partition = f"hash(hash({keys})) % {stage.partitions} AS _partition" if keys else ""
+    return exchange.encoded(stage.columns, stage.query, partition, stage.hidden)
+
+
+def _inputs(
+    stage: Stage, nodes: Mapping[Stage, Node], contents: Mapping[str, Content], site: str
+) -> tuple[list[View], list[Node], Node | None]:
+    """Returns a stage's views, the nodes whose partitions it reads, and a node for the results that it reads whole."""
+    views, parents, whole = [], [], {}
+    for schema in stage.division:
+        _, name, source = stage.uses[schema]
+        if isinstance(source, Table):
+            views.append(View(schema, name, source.columns, stage.parts))
+            parents.append(_placed(site, stage.parts, contents))
+        else:
+            views.append(View(schema, name, source.columns, [], len(parents), source.name))
+            # A union ends the earlier stage, whose tasks would otherwise run again for each of its readers.
+            parents.append(nodes[source] if source.keys else plan.union(site, [nodes[source]]))
+    others = {schema: use for schema, use in stage.uses.items() if schema not in stage.division}
+    tables = {use.source: use.source.whole() for use in others.values() if isinstance(use.source, Table)}
+    if not parents and (tables or not others):
+        parents.append(_placed(site, [Part([], [r for part in tables.values() for r in part.ranges])], contents))
+    for schema, name, source in others.values():
+        if isinstance(source, Table):
+            views.append(View(schema, name, source.columns, [tables[source]]))
+        else:
+            views.append(View(schema, name, source.columns, [], len(parents), source.name))
+            whole[nodes[source]] = None
+    if not parents:
+        return views, [Node(Kind.GATHER, site, list(whole), None, 1)], None
+    return views, parents, Node(Kind.GATHER, site, list(whole), None, 1) if len(whole) > 1 else next(iter(whole), None)
+
+
+def _placed(site: str, parts: list[Part], contents: Mapping[str, Content]) -> Node:
+    """Returns a source whose tasks go to the holders of parts. They read by CID, and so ignore its bytes."""
+    offsets: dict[str, int] = {}  # of each CID in the concatenation of the inputs
+    end, pieces = 0, []
+    for part in parts:
+        shared = [(contents[url], offset, length) for url, offset, length in part.ranges if url.startswith(SHARED)]
+        chosen = []
+        for content, offset, length in _largest(shared, min(_MAX_PLACES, plan.MAX_INPUTS // len(parts))):
+            if content.cid not in offsets:
+                offsets[content.cid], end = end, end + content.size
+            offset = min(offset, content.size)
+            chosen.append([offsets[content.cid] + offset, min(length, content.size - offset)])
+        pieces.append(chosen)
+    fields: dict[str, Any] = {"inputs": list(offsets), "pieces": pieces} if offsets else {"tasks": len(parts)}
+    return plan.source(site, fields, None, len(parts))
+
+
+def _largest(ranges: Iterable[tuple[Content, int, int]], count: int) -> list[tuple[Content, int, int]]:
+    """Joins the neighboring ranges of each file, and returns the largest."""
+    joined = []
+    for content, group in itertools.groupby(ranges, lambda item: item[0]):
+        spans = [(offset, offset + length) for _, offset, length in group]
+        joined.append((content, min(spans)[0], max(end for _, end in spans) - min(spans)[0]))
+    return sorted((item for item in joined if item[2]), key=lambda item: -item[2])[:count]

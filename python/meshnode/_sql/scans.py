@@ -1,0 +1,84 @@
+"""How a task reads a table of files, or its part of one. The driver builds these, and workers run them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import NamedTuple
+
+from ..errors import QueryError
+from . import exchange
+from .content import PART, Content, FileSystem
+from .exchange import Column, literal
+
+# The bytes that a task reads at a time while it looks for the end of a line.
+_LINE_STEP = 64 << 10
+
+
+class Scan(NamedTuple):
+    """Reads files with one query."""
+
+    query: str
+
+    def open(self, filesystem: FileSystem) -> str:
+        return self.query
+
+
+class Lines(NamedTuple):
+    """Reads the lines that start within a range of a text file."""
+
+    url: str
+    start: int
+    end: int
+    quote: bytes  # which may enclose line breaks, or b""
+    head: str  # the query up to the path, and after it
+    tail: str
+
+    def open(self, filesystem: FileSystem) -> str:
+        content = filesystem.files[self.url]
+        assert isinstance(content, Content)
+        start, end = self._line_at(content, self.start), self._line_at(content, self.end)
+        data = content.read(self.url, start, end)
+        # The first part starts at a row. A later one does if all before it have closed their quotes.
+        if self.quote and data.count(self.quote) % 2:
+            raise QueryError(f"{self.url} may have a line break in a quoted field near byte {end:,}")
+        url = f"{PART}{self.start}/{self.url.partition('://')[2]}"
+        filesystem.files[url] = data
+        return self.head + literal(url) + self.tail if data else ""
+
+    def _line_at(self, content: Content, offset: int) -> int:
+        """Returns the start of the first line at or after an offset."""
+        for at in range(offset - 1, content.size, _LINE_STEP) if offset else ():
+            if (found := content.read(self.url, at, at + _LINE_STEP).find(b"\n")) >= 0:
+                return at + found + 1
+        return offset and content.size
+
+
+class Part(NamedTuple):
+    """The rows that one task reads."""
+
+    scans: list[Scan | Lines]
+    ranges: list[tuple[str, int, int]]  # their approximate place: a URL, an offset and a length
+
+    def open(self, columns: list[Column], filesystem: FileSystem) -> str:
+        """Returns a query for the rows."""
+        queries = list(filter(None, (scan.open(filesystem) for scan in self.scans)))
+        return " UNION ALL ".join(queries) or exchange.empty(columns)
+
+
+def call(function: str, paths: str, options: Mapping[str, str]) -> str:
+    """Returns a call of a table function."""
+    return f"{function}({paths}{arguments(options)})"
+
+
+def arguments(options: Mapping[str, str]) -> str:
+    return "".join(f", {name} = {value}" for name, value in options.items())
+
+
+def batches(sizes: list[int], target: int, most: int) -> Iterator[range]:
+    """Yields the ranges of consecutive items whose sizes add up to about target, with at most most items each."""
+    start = total = 0
+    for i, size in enumerate(sizes):
+        total += size
+        if i + 1 == len(sizes) or i + 1 - start == most or total + sizes[i + 1] // 2 > target:
+            yield range(start, i + 1)
+            start, total = i + 1, 0

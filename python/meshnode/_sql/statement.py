@@ -1,0 +1,133 @@
+"""A query that has been checked against its tables, and its plans."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping
+from typing import Any, Callable, NamedTuple
+
+import duckdb
+
+from ..errors import QueryError
+from . import references, syntax, tables
+from .binder import Binder
+from .exchange import Column, literal, quoted
+from .planner import Planner
+from .references import Reference
+from .stages import Source, Stage, Use, in_order
+from .syntax import WholeError
+from .tables import Frame, Table
+from .texts import TextTable
+
+# A PIVOT without a list of values is several statements, the last of which is a query.
+_QUERIES = (duckdb.StatementType.SELECT, duckdb.StatementType.MULTI)
+
+
+class Plan(NamedTuple):
+    last: Stage
+    reason: str  # why the query runs whole, or ""
+
+    def __str__(self) -> str:
+        if self.reason:
+            return f"The query runs whole, in one task, because {self.reason}."
+        ordered = in_order(self.last)
+
+        def describe(source: Source) -> str:
+            return source.label if isinstance(source, Table) else f"stage {ordered.index(source) + 1}"
+
+        lines = [f"The query runs on all nodes, in {_counted(len(ordered), 'stage')}."]
+        for number, stage in enumerate(ordered, 1):
+            divided = [describe(stage.uses[schema].source) for schema in stage.division]
+            whole = {describe(use.source): None for schema, use in stage.uses.items() if schema not in stage.division}
+            lines.append(f"{number}. {stage.purpose.capitalize()}, in {_counted(stage.tasks, 'task')}")
+            lines += [f"   divides {' and '.join(divided)}"] * bool(divided)
+            lines += [f"   reads all of {', '.join(whole)}"] * bool(whole)
+            lines += [f"   sends its rows to {_counted(stage.partitions, 'partition')} by hash"] * bool(stage.keys)
+        return "\n".join(lines)
+
+
+class Statement:
+    """Lists a query's files and binds it. It raises QueryError or duckdb.Error if the query is not valid.
+
+    named holds a path, a pandas or Arrow table, or a Stage for each name. scratch returns a new local path.
+    """
+
+    def __init__(self, text: str, named: Mapping[str, Any], scratch: Callable[[], str]) -> None:
+        self.binder = Binder()
+        self._views: dict[tuple[str, str], Use] = {}  # by schema and lowercase name
+        text, pivots = _single(self.binder, text)
+        words = references.words(text)
+        for name, value in named.items():
+            if name.lower() in words:
+                self._add("main", name, self._named(name, value, scratch))
+        found: dict[Reference, Table] = {}
+        data, pieces, end = text.encode(), [], 0
+        for number, use in enumerate(references.find(text)):
+            found[use.reference] = found.get(use.reference) or self._table(use.reference)
+            self._add(f"_file{number}", use.alias, found[use.reference])
+            pieces += [data[end : use.start].decode(), f" _file{number}.{quoted(use.alias)} "]
+            end = use.end
+        self.text = "".join(pieces) + data[end:].decode()
+        valid = self.binder.binds(self.text)
+        if valid is None:
+            self._reveal(words)
+        # Unknown if they depend on the data, and the views here have none.
+        self.columns: list[Column] = [] if pivots else valid or self.binder.columns(self.text)
+
+    def plan(self, slots: int, split: int | None, gather: bool) -> Plan:
+        """Returns a plan whose last stage has one task if gather is set."""
+        if not self.columns:
+            return self.whole("its columns depend on its data")
+        sources = {key: use.source for key, use in self._views.items()}
+        try:
+            return Plan(Planner(self.binder, sources, slots, split, self.text).plan(gather), "")
+        except WholeError as e:
+            return self.whole(str(e))
+
+    def whole(self, reason: str) -> Plan:
+        uses = {f"{schema} {name}": use for (schema, name), use in self._views.items()}
+        return Plan(Stage(self.text, self.columns, uses, [], [], 1, 0, "the result"), reason)
+
+    def _named(self, name: str, value: Any, scratch: Callable[[], str]) -> Source:
+        if isinstance(value, (str, os.PathLike)):
+            return self._table(Reference("", literal(os.fspath(value))))
+        return value if isinstance(value, Stage) else Frame(self.binder, name, value, scratch())
+
+    def _table(self, reference: Reference) -> Table:
+        listing = tables.listed(self.binder, reference)
+        return (TextTable if listing.format in ("csv", "json") else Table)(self.binder, listing)
+
+    def _add(self, schema: str, name: str, source: Source) -> None:
+        self._views[schema, name.lower()] = Use(schema, name, source)
+        self.binder.declare(schema, name, source.columns)
+
+    def _reveal(self, words: set[str]) -> None:
+        """Gives the tables the virtual columns that the query names, such as filename."""
+        distinct = {use.source for use in self._views.values() if isinstance(use.source, Table)}
+        if not [table for table in distinct if table.reveal(words)]:
+            return
+        for schema, name, source in self._views.values():
+            self.binder.declare(schema, name, source.columns)
+        try:
+            has_star = any(node.get("class") == "STAR" for node in syntax.walk(self.binder.parse(self.text)))
+        except WholeError:
+            has_star = True  # PIVOT groups by all other columns
+        if has_star and self.binder.binds(self.text):
+            raise QueryError(
+                "a query with * cannot use a virtual column: make it a real one, as in read_csv(..., filename = true)"
+            )
+
+
+def _single(binder: Binder, text: str) -> tuple[str, bool]:
+    """Returns the text of a query, and whether it has a PIVOT without a list of values."""
+    statements = binder.connection.extract_statements(text)
+    if len(statements) != 1 or statements[0].type not in _QUERIES:
+        raise QueryError(
+            "the text must be a single query, such as a SELECT: use WITH in place of CREATE VIEW, "
+            "and an output path in place of COPY"
+        )
+    return references.without_semicolons(text), statements[0].type != _QUERIES[0]
+
+
+def _counted(number: int, noun: str) -> str:
+    return f"{number:,} {noun}{'s' * (number != 1)}"

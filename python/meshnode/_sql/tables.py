@@ -1,0 +1,186 @@
+"""The tables of files that a query reads. Each has one schema, which DuckDB settles for all its files."""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Container
+from typing import NamedTuple
+
+from ..errors import QueryError
+from . import exchange, files, references, scans
+from .binder import Binder
+from .content import LOCAL, Content
+from .exchange import Column, literals, quoted
+from .files import File
+from .references import Reference
+from .scans import Part, Scan
+
+_FORMATS = {
+    **dict.fromkeys(("read_parquet", "parquet_scan"), "parquet"),
+    **dict.fromkeys(("read_csv", "read_csv_auto"), "csv"),
+    **dict.fromkeys(("read_json", "read_json_auto", "read_ndjson", "read_ndjson_auto"), "json"),
+}
+
+# The columns that a reader has although * omits them.
+_VIRTUAL = {"filename": ("parquet", "csv", "json"), "file_row_number": ("parquet",), "file_index": ("parquet",)}
+
+# The most row groups in one part.
+_MAX_GROUPS = 4096
+
+
+class Listing(NamedTuple):
+    """A reference with its files."""
+
+    label: str
+    function: str
+    format: str  # or "" if the function does not read rows of one
+    files: list[File]
+    options: dict[str, str]
+
+
+def listed(binder: Binder, reference: Reference) -> Listing:
+    patterns = binder.value(reference.paths)
+    patterns = patterns if isinstance(patterns, list) else [patterns]
+    if not patterns or not all(isinstance(pattern, str) for pattern in patterns):
+        raise QueryError(f"{reference.function} needs a path or a list of paths, not {reference.paths}")
+    kind = _FORMATS.get(reference.function, "")
+    found = [file for pattern in patterns for file in files.match(binder.connection, pattern, kind)]
+    if not reference.function and not (kind := references.format_of(found[0].name)):
+        raise QueryError(f"the name {found[0].name} does not tell its format: use read_csv, read_json or read_parquet")
+    label = patterns[0] + (", ..." if patterns[1:] else "")
+    return Listing(label, reference.function or f"read_{kind}", kind, found, dict(reference.options))
+
+
+class Table:
+    """Files that a table function reads. If they are Parquet, it can divide them by row groups."""
+
+    def __init__(self, binder: Binder, listing: Listing) -> None:
+        self._binder = binder
+        self.label, self.function, self.format, self.files, self.options = listing
+        binder.filesystem.files.update({f.name: Content(f.cid, 0, f.size) for f in self.files if not f.local})
+        self.bytes = sum(file.size for file in self.files)
+        self._virtual: list[str] = []
+        self.columns = binder.columns(f"FROM {self.here(self.files)}")
+
+    def here(self, chosen: list[File], function: str = "", options: dict[str, str] | None = None) -> str:
+        """Returns a call with which the driver reads some of the files."""
+        paths = literals(files.escaped(file.name) if file.local else file.name for file in chosen)
+        return scans.call(function or self.function, paths, self.options if options is None else options)
+
+    def reveal(self, names: Container[str]) -> bool:
+        """Adds the virtual columns among names to the schema, and reports whether there are any."""
+        self._virtual = [n for n in _VIRTUAL if n in names and self.format in _VIRTUAL[n] and not self._has(n)]
+        if self._virtual:
+            self.columns = self._binder.columns(f"SELECT *, {', '.join(self._virtual)} FROM {self.here(self.files)}")
+        return bool(self._virtual)
+
+    def whole(self) -> Part:
+        """Returns all rows."""
+        return Part([Scan(self._query())], [(file.url, 0, file.size) for file in self.files])
+
+    def size(self, names: Container[str] | None) -> int:
+        """Returns the bytes that hold the columns among some lowercase names, or all columns."""
+        if self.format != "parquet" or names is None:
+            return self.bytes
+        return sum(size for name, size in self._column_sizes if name.lower() in names)
+
+    @functools.cached_property
+    def obstacle(self) -> str:
+        """Why the table cannot be divided, or ""."""
+        if self.format != "parquet":
+            return f"{self.function} cannot read it in parts"
+        real = {"file_index", "file_row_number"} - {*self._virtual, *self.options}
+        return next((f"it has a column named {name}" for name in sorted(real) if self._has(name)), "")
+
+    def divide(self, size: int) -> list[Part]:
+        """Returns consecutive parts of about a size.
+
+        Every part names all files, and so gets the same schema. DuckDB opens only the first file and its own.
+        """
+        rows = self._binder.rows(
+            "SELECT file_name, any_value(row_group_num_rows), "
+            "min(coalesce(nullif(dictionary_page_offset, 0), data_page_offset)), sum(total_compressed_size) "
+            f"FROM {self._metadata} GROUP BY file_name, row_group_id ORDER BY row_group_id"
+        )
+        by_name: dict[str, list[tuple[int, int, int]]] = {}
+        for name, *group in rows:
+            by_name.setdefault(name, []).append((*group,))
+        starts, ranges = [], []  # of each row group: the file's index and the first row, and the place
+        for index, file in enumerate(self.files):
+            first = 0
+            for count, offset, length in by_name.get(file.name, ()):
+                starts.append((index, first))
+                ranges.append((file.url, offset, length))
+                first += count
+        parts = []
+        for batch in scans.batches([length for _, _, length in ranges], size, _MAX_GROUPS):
+            # The first and the last part are open, so the parts cover all rows whatever the footers say.
+            low = starts[batch.start] if batch.start else (0, 0)
+            high = starts[batch.stop] if batch.stop < len(starts) else (len(self.files), 0)
+            conditions = _between(low, high)
+            parts.append(Part([Scan(f"{self._query()} WHERE {c}") for c in conditions], ranges[batch.start : batch.stop]))
+        return parts or [self.whole()]
+
+    def _query(self) -> str:
+        """Returns the query with which a task reads all files."""
+        values = (
+            f"regexp_replace(filename, '^{LOCAL}', '') AS filename" if self.is_name(c) else quoted(c.name)
+            for c in self.columns
+        )
+        paths = literals(file.url for file in self.files)
+        return f"SELECT {', '.join(values)} FROM {scans.call(self.function, paths, self.options)}"
+
+    def is_name(self, column: Column) -> bool:
+        """Reports whether a column has the names of the files."""
+        named = "filename" in (*self._virtual, *self.options) or self.function in ("read_text", "read_blob")
+        return named and column.name == "filename"
+
+    def _has(self, name: str) -> bool:
+        return any(column.name.lower() == name for column in self.columns)
+
+    @property
+    def _metadata(self) -> str:
+        return self.here(list(dict.fromkeys(self.files)), "parquet_metadata", {})
+
+    @functools.cached_property
+    def _column_sizes(self) -> list[tuple[str, int]]:
+        rows = self._binder.rows(f"SELECT path_in_schema, sum(total_compressed_size) FROM {self._metadata} GROUP BY 1")
+        return [(path.partition(", ")[0], size) for path, size in rows]
+
+
+class Frame(Table):
+    """The rows of a pandas or Arrow table, which it has written to a local file."""
+
+    def __init__(self, binder: Binder, name: str, frame: object, path: str) -> None:
+        binder.connection.register("frame", frame)
+        try:
+            given = binder.columns("FROM frame")
+            query = exchange.encoded(given, "FROM frame")
+            binder.connection.execute(f"COPY ({query}) TO {exchange.literal(path)} ({exchange.OPTIONS})")
+        finally:
+            binder.connection.unregister("frame")
+        super().__init__(binder, Listing(name, "read_parquet", "parquet", [files.local(path)], {}))
+        self.columns = given
+
+    def reveal(self, names: Container[str]) -> bool:
+        return False
+
+    def size(self, names: Container[str] | None) -> int:
+        return self.bytes
+
+    def _query(self) -> str:
+        return exchange.decoded(self.columns, [self.files[0].url])
+
+
+def _between(low: tuple[int, int], high: tuple[int, int]) -> list[str]:
+    """Returns conditions for the rows from one file's index and row number up to another.
+
+    Each is simple enough for DuckDB to skip the other files and row groups.
+    """
+    (first, start), (last, end) = low, high
+    if first == last:
+        return [f"file_index = {first} AND file_row_number >= {start} AND file_row_number < {end}"]
+    conditions = [f"file_index = {first} AND file_row_number >= {start}"] if start else []
+    if (whole := first + bool(start)) < last:
+        conditions.append(f"file_index >= {whole} AND file_index < {last}")
+    return conditions + [f"file_index = {last} AND file_row_number < {end}"] * bool(end)

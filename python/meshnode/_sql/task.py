@@ -1,0 +1,157 @@
+"""Runs one task of a stage in a worker of meshnode.spark.
+
+The elements that tasks exchange are chunks of files; see files. The last stage yields plain bytes.
+"""
+
+from __future__ import annotations
+
+import functools
+import os
+import shutil
+import tempfile
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Any, NamedTuple
+
+import duckdb
+
+from ..errors import QueryError
+from ..spark import batches, taskcontext
+from . import binder, content, exchange
+from .content import Content, FileSystem
+from .exchange import Column, literal, literals
+from .scans import Part
+
+_CHUNK = 4 << 20
+
+# DuckDB's limit does not cover all that it allocates, and Python needs some too.
+_MEMORY_SHARE, _MEMORY_RESERVE, _MIN_MEMORY = 0.6, 64 << 20, 64 << 20
+
+# The name of the stage, whether the chunk starts a file, and the chunk.
+Chunk = tuple[str, bool, bytes]
+
+
+class Session(NamedTuple):
+    """What all tasks of a query share."""
+
+    id: str
+    settings: tuple[str, ...]  # statements
+    memory: int  # that a task has reserved, or 0
+
+
+class View(NamedTuple):
+    """A table that a task reads: a part of some files, or the chunks of a stage in one of its inputs."""
+
+    schema: str
+    name: str
+    columns: list[Column]
+    parts: list[Part]  # one for each task, or one for all
+    input: int = 0
+    stage: str = ""
+
+
+class Output(NamedTuple):
+    """The format of a query's result."""
+
+    options: str  # of COPY, or "" for files that exchange.described can read
+    later: str = ""  # further options for all tasks but the first, whose files continue its own
+
+
+class Work(NamedTuple):
+    """A stage, as its workers see it."""
+
+    session: Session
+    name: str
+    query: str  # encoded, unless the stage is the last
+    views: list[View]
+    contents: Mapping[str, Content]  # by URL
+    partitioned: bool  # if so, the column _partition says where each row goes
+    output: Output | None  # of the last stage
+
+
+def run(work: Work, *inputs: Iterable[Chunk]) -> Iterator[Any]:
+    task = taskcontext.current()
+    connection, filesystem, scratch = _database(work.session, task.directory, task.slots)
+    directory = tempfile.mkdtemp(dir=scratch)
+    try:
+        filesystem.files = dict(work.contents)
+        received = {i: _receive(inputs[i], f"{directory}/{i}-") for i in {v.input for v in work.views if v.stage}}
+        for view in work.views:
+            if view.stage:
+                query = exchange.decoded(view.columns, received[view.input].get(view.stage, []))
+            else:
+                query = view.parts[task.index % len(view.parts)].open(view.columns, filesystem)
+            connection.execute(binder.definition(view.schema, view.name, query))
+        yield from _write(connection, work, f"{directory}/out", task.index)
+    except duckdb.Error as e:
+        raise QueryError(message(e)) from None
+    finally:
+        filesystem.files = {}
+        shutil.rmtree(directory)
+
+
+def route(pairs: Iterable[tuple[int, Chunk]]) -> Iterator[bytes]:
+    """Is the map side of a shuffle."""
+    return (batches.record(batches.ROWS, batches.dumps([chunk]), partition) for partition, chunk in pairs)
+
+
+def files(stage: str, path: str) -> Iterator[Chunk]:
+    """Yields a file of a stage's result, which has the form of exchange.encoded."""
+    return ((stage, i == 0, data) for i, data in enumerate(_read(path)))
+
+
+def message(error: duckdb.Error) -> str:
+    """Returns an error's text without the quotation of the query, which is not the user's own by now."""
+    text = str(error).partition("\n\nLINE ")[0].replace(content.LOCAL, "").strip()
+    return text.splitlines()[-1] if text.startswith("Traceback") else text  # as an error of the filesystem does
+
+
+def _write(connection: duckdb.DuckDBPyConnection, work: Work, path: str, index: int) -> Iterator[Any]:
+    def copy(options: str) -> int:
+        return int(connection.execute(f"COPY ({work.query}) TO {literal(path)} ({options})").fetchall()[0][0])
+
+    if work.output and not work.output.options:
+        connection.execute(exchange.describing(connection.sql(work.query), work.query, path))
+        yield from _read(path)
+    elif work.output:
+        copy(work.output.options + (work.output.later if index else ""))
+        yield from _read(path)
+    elif not work.partitioned:
+        yield from files(work.name, path) if copy(exchange.OPTIONS) else ()
+    elif copy(f"{exchange.OPTIONS}, PARTITION_BY _partition"):
+        for folder in os.scandir(path):
+            for name in sorted(os.listdir(folder)):
+                partition = int(folder.name.partition("=")[2])
+                yield from ((partition, chunk) for chunk in files(work.name, f"{folder.path}/{name}"))
+
+
+def _read(path: str) -> Iterator[bytes]:
+    with open(path, "rb") as file:
+        yield from iter(functools.partial(file.read, _CHUNK), b"")
+
+
+def _receive(chunks: Iterable[Chunk], prefix: str) -> dict[str, list[str]]:
+    """Writes the files of an input, and returns their paths by stage."""
+    paths: dict[str, list[str]] = {}
+    for number, (stage, first, data) in enumerate(chunks):
+        if first:
+            paths.setdefault(stage, []).append(f"{prefix}{number}")
+        with open(paths[stage][-1], "ab") as file:
+            file.write(data)
+    return paths
+
+
+@functools.lru_cache(maxsize=1)
+def _database(session: Session, home: str, slots: int) -> tuple[duckdb.DuckDBPyConnection, FileSystem, str]:
+    """Returns a database and its directory. The tasks of one query share the footers that it has parsed."""
+    scratch = os.path.join(home, "sql")
+    os.makedirs(scratch, exist_ok=True)
+    threads = int(os.environ["OMP_NUM_THREADS"])
+    memory = session.memory or int(os.environ["MESHNODE_TASK_MEMORY"]) * threads // slots
+    limit = max(int((memory - _MEMORY_RESERVE) * _MEMORY_SHARE), _MIN_MEMORY)
+    spill = os.path.join(scratch, session.id)
+    connection, filesystem = content.connect(threads=threads, memory_limit=f"{limit}B", temp_directory=spill)
+    # A path that the driver has overlooked must not name a file of this machine.
+    allowed = literals([scratch, content.SHARED, content.LOCAL, content.PART])
+    closing = f"SET allowed_directories = {allowed}", "SET enable_external_access = false"
+    connection.execute("; ".join([*session.settings, *closing]))
+    return connection, filesystem, scratch
