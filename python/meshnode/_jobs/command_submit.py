@@ -23,7 +23,6 @@ from .._packages.distributions import EDITABLE, WHEEL, Distribution
 from .._packages.interpreters import VERSION
 from .._packages.package_source import Catalog, file_set
 from .._system.output import first_few, report
-from ..errors import MeshError
 from . import archives, requirements
 from .environment import Environment
 

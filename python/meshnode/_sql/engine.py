@@ -46,7 +46,9 @@ class Engine:
                 if not any(isinstance(table, TextTable) for table in divided):
                     raise
                 # The fault may come from a line break in quotes. If not, DuckDB can then name its real line.
-                report(f"a part of the text could not be read, so the query now runs whole: {_reason(e).splitlines()[0]}")
+                report(
+                    f"a part of the text could not be read, so the query now runs whole: {_reason(e).splitlines()[0]}"
+                )
             return self._run(statement, statement.whole("a part has failed"), target, name)
 
     def submit(self, statement: Statement, target: Target | None, name: str) -> Job:
@@ -73,7 +75,9 @@ class Engine:
         assert action.finish is not None
         return action.finish(self.runner.run(node, action))
 
-    def _compile(self, statement: Statement, plan: Plan, target: Target | None, name: str | None) -> tuple[Node, Action]:
+    def _compile(
+        self, statement: Statement, plan: Plan, target: Target | None, name: str | None
+    ) -> tuple[Node, Action]:
         finish: Finish = Rows
         if target:
             target.check()

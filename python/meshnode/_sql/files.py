@@ -36,6 +36,11 @@ class File(NamedTuple):
         """The name under which tasks read it."""
         return LOCAL + self.name if self.local else self.name
 
+    @property
+    def pattern(self) -> str:
+        """The name under which the driver reads it."""
+        return _escaped(self.name) if self.local else self.name
+
     def head(self, size: int) -> bytes:
         if not self.local:
             return Content(self.cid, 0, self.size).read(self.name, 0, size)
@@ -75,12 +80,12 @@ def _local(connection: duckdb.DuckDBPyConnection, path: str) -> tuple[list[File]
     if os.path.exists(path) and not directory:
         names = [path]
     else:
-        pattern = escaped(directory) + "**" if directory else path
+        pattern = _escaped(directory) + "**" if directory else path
         names = [name for (name,) in connection.execute(f"FROM glob({literal(pattern)}) ORDER BY ALL").fetchall()]
     return [local(name) for name in names], directory
 
 
-def escaped(path: str) -> str:
+def _escaped(path: str) -> str:
     """Returns a pattern that matches only a local path."""
     return re.sub(r"[*?[]", r"[\g<0>]", path)
 

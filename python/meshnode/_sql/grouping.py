@@ -33,7 +33,9 @@ _SMALL_INTEGERS = {"TINYINT", "SMALLINT", "INTEGER", "BIGINT", "UTINYINT", "USMA
 
 def is_aggregated(binder: Binder, select: Node) -> bool:
     grouped = select["group_sets"] or select["group_expressions"] or select["having"]
-    return bool(grouped or select["aggregate_handling"] != "STANDARD_HANDLING" or binder.aggregates(syntax.later(select)))
+    return bool(
+        grouped or select["aggregate_handling"] != "STANDARD_HANDLING" or binder.aggregates(syntax.later(select))
+    )
 
 
 class Cut:
@@ -62,7 +64,10 @@ class Cut:
                 self._keys.setdefault(syntax.key(group), f"_key{len(self._keys)}")
         self._lift(syntax.later(select))
 
-        items = [*self._carried.values(), *({**binder.parse_expression(t), "alias": n} for t, n in self._partials.items())]
+        items = [
+            *self._carried.values(),
+            *({**binder.parse_expression(t), "alias": n} for t, n in self._partials.items()),
+        ]
         first = binder.select(items or [binder.parse_expression("1")], self._table, select["where_clause"])
         if self._combines and self._carried:
             positions = ", ".join(str(i + 1) for i in range(len(self._carried)))
@@ -136,7 +141,9 @@ class Cut:
             self._lift_column(value, in_lambda)
         elif self._combines and any(call is value for call in self._binder.aggregates(value)) and not value["distinct"]:
             partial, _ = self._halves(value, "")
-            _, final = self._halves(value, f"{_ROWS}.{self._partials.setdefault(partial, f'_part{len(self._partials)}')}")
+            _, final = self._halves(
+                value, f"{_ROWS}.{self._partials.setdefault(partial, f'_part{len(self._partials)}')}"
+            )
             syntax.replace(value, {**self._binder.parse_expression(final), "alias": value["alias"]})
         else:
             self._lift(list(value.values()), in_lambda or value.get("class") == "LAMBDA")
@@ -181,7 +188,9 @@ class Cut:
             return ()
         if name in _COMBINED and len(arguments) < 2:
             total = f"{_COMBINED[name]}({partial})"
-            return binder.text(call), f"CAST({f'coalesce({total}, 0)' if name in ('count', 'count_star') else total} AS {kind})"
+            return binder.text(
+                call
+            ), f"CAST({f'coalesce({total}, 0)' if name in ('count', 'count_star') else total} AS {kind})"
         if name not in _AVERAGES | _STATISTICS or kind != "DOUBLE":
             return ()
         # A state names the types that its function really takes.

@@ -219,7 +219,9 @@ class Planner:
         names = [column.name.lower() for column in columns]
         for entry in order["orders"] if order else ():
             if entry["expression"]["class"] != "STAR":
-                entry["expression"] = syntax.column("_sorted", f"c{self._order_position(inner, names, entry['expression'])}")
+                entry["expression"] = syntax.column(
+                    "_sorted", f"c{self._order_position(inner, names, entry['expression'])}"
+                )
             elif entry["expression"]["expr"]:
                 raise WholeError("it orders by COLUMNS")
         if syntax.contains(limit, "SUBQUERY"):
@@ -237,7 +239,9 @@ class Planner:
             if limit and limit["limit"] and limit["limit_type"] == "ROW_COUNT" and None not in bounds:
                 most = binder.parse(f"SELECT 1 LIMIT {sum(filter(None, bounds))}")["modifiers"]
                 first, size = {**outer(inner, len(names)), "modifiers": copy.deepcopy(last[:-1]) + most}, 0
-            inner = self._stages.everything(self._stages.add(first, division, "first rows" if size == 0 else "rows", size))
+            inner = self._stages.everything(
+                self._stages.add(first, division, "first rows" if size == 0 else "rows", size)
+            )
         syntax.replace(select, outer(inner, len(columns)))
         for item, column in zip(select["select_list"], columns):
             item["alias"] = column.name

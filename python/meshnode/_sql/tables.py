@@ -64,7 +64,7 @@ class Table:
 
     def here(self, chosen: list[File], function: str = "", options: dict[str, str] | None = None) -> str:
         """Returns a call with which the driver reads some of the files."""
-        paths = literals(files.escaped(file.name) if file.local else file.name for file in chosen)
+        paths = literals(file.pattern for file in chosen)
         return scans.call(function or self.function, paths, self.options if options is None else options)
 
     def reveal(self, names: Container[str]) -> bool:
@@ -118,7 +118,9 @@ class Table:
             low = starts[batch.start] if batch.start else (0, 0)
             high = starts[batch.stop] if batch.stop < len(starts) else (len(self.files), 0)
             conditions = _between(low, high)
-            parts.append(Part([Scan(f"{self._query()} WHERE {c}") for c in conditions], ranges[batch.start : batch.stop]))
+            parts.append(
+                Part([Scan(f"{self._query()} WHERE {c}") for c in conditions], ranges[batch.start : batch.stop])
+            )
         return parts or [self.whole()]
 
     def _query(self) -> str:

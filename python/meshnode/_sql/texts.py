@@ -129,7 +129,7 @@ class TextTable(Table):
     def _sniff(self, file: File, settled: dict[str, str]) -> dict[str, Any]:
         given = settled or {name: value for name, value in self.options.items() if name not in _TYPES}
         options = {name: value for name, value in given.items() if name != "auto_detect"}
-        result = self._binder.connection.execute(f"FROM {self.here([file], 'sniff_csv', options)}")
+        result = self._binder.connection.execute("FROM " + scans.call("sniff_csv", literal(file.pattern), options))
         names = [description[0].lower() for description in result.description]
         return {name: "" if value == _EMPTY else value for name, value in zip(names, result.fetchall()[0])}
 
