@@ -255,6 +255,9 @@ func TestTasksGoToTheirData(t *testing.T) {
 				noError(t, err)
 				collectAll(t, ctx, net)
 				stored, sent := storedBytes(net), sentBytes(net)
+				if stored > int64(c.copies)*size+2*mib {
+					t.Errorf("%d bytes are stored for %d copies of %d", stored, c.copies, size)
+				}
 
 				spec := node.JobSpec{Map: function("words"), Inputs: []string{"mesh:/in"}}
 				if reduce := function("cat"); c.reduce {

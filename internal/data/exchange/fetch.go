@@ -130,8 +130,9 @@ func (x *Exchange) fetch(ctx context.Context, sources []peer.ID, w fetchSpec) er
 		w.missing = x.notReferenced(ctx, w.missing)
 	}
 	return x.retryBusy(ctx, func(failed *failures) (done bool, err error) {
-		for _, source := range x.others(sources) {
-			if done, err := x.drain(ctx, source, w, failed); done || err != nil {
+		sources := x.others(sources)
+		for i, source := range sources {
+			if done, err := x.drain(ctx, source, w, i < len(sources)-1, failed); done || err != nil {
 				return done, err
 			}
 		}
@@ -160,7 +161,7 @@ func (x *Exchange) notReferenced(ctx context.Context, missing func() ([]protocol
 
 // drain repeats requests to one source as long as it makes progress. A source that sent a corrupt
 // block is retried once, with a request to verify its blocks.
-func (x *Exchange) drain(ctx context.Context, source peer.ID, w fetchSpec, failed *failures) (done bool, err error) {
+func (x *Exchange) drain(ctx context.Context, source peer.ID, w fetchSpec, guess bool, failed *failures) (done bool, err error) {
 	checked := false
 	for {
 		wanted, err := w.missing()
@@ -169,7 +170,7 @@ func (x *Exchange) drain(ctx context.Context, source peer.ID, w fetchSpec, faile
 		}
 		received := 0
 		for _, req := range requestsFor(w.kind, wanted) {
-			req.Checked, req.Shared, req.Purpose = checked, w.stores && !checked, w.why
+			req.Checked, req.Shared, req.Purpose, req.Guess = checked, w.stores && !checked, w.why, guess
 			received, err = x.download(ctx, source, req, w.sink)
 			var others *redirectError
 			if errors.As(err, &others) {

@@ -232,7 +232,7 @@ func (x *Exchange) readBlocks(ctx context.Context, req request, to peer.ID, out 
 	get := from.Get
 	if req.Shared {
 		get = func(ctx context.Context, c protocol.CID) ([]byte, error) {
-			return x.getOrWait(ctx, from, c, to, req.Purpose, func() {
+			return x.getOrWait(ctx, from, c, to, req, func() {
 				select {
 				case out <- readResult{cid: c, coming: true}:
 				case <-ctx.Done():

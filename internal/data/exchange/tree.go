@@ -175,6 +175,7 @@ func (x *Exchange) followRedirects(ctx context.Context, source peer.ID, req requ
 		}
 	}
 	push(named, 1)
+	req.Guess = false
 	for detours := 0; len(todo) > 0 && detours < maxDetours; detours++ {
 		at := todo[len(todo)-1]
 		todo = todo[:len(todo)-1]
@@ -227,15 +228,15 @@ func (x *Exchange) incoming(c protocol.CID, p peer.ID, why purpose) *download {
 
 // getOrWait reads a block, waiting for it if it is being downloaded. It calls waits when it begins
 // to wait for a download that has started.
-func (x *Exchange) getOrWait(ctx context.Context, from storage.Getter, c protocol.CID, p peer.ID, why purpose, waits func()) ([]byte, error) {
-	d := x.incoming(c, p, why) // check before the store, since the block may arrive in between
+func (x *Exchange) getOrWait(ctx context.Context, from storage.Getter, c protocol.CID, p peer.ID, req request, waits func()) ([]byte, error) {
+	d := x.incoming(c, p, req.Purpose) // check before the store, since the block may arrive in between
 	data, err := from.Get(ctx, c)
 	if !errors.Is(err, storage.ErrNotFound) || d == nil {
 		return data, err
 	}
 	for failed := false; ; {
 		changed, begun, timeout := d.progress(c, time.Now())
-		if changed == nil || timeout <= 0 {
+		if changed == nil || timeout <= 0 || req.Guess && !begun {
 			return from.Get(ctx, c)
 		}
 		if begun && !failed {

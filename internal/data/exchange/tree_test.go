@@ -208,6 +208,32 @@ func TestNoCircularWait(t *testing.T) {
 	}
 }
 
+// TestGuessDoesNotWait asks a node whose own download has not started, and then a holder.
+func TestGuessDoesNotWait(t *testing.T) {
+	ctx, block := timely(t), noise(1, 100)
+	wanted := []protocol.CID{protocol.NewCID(protocol.CodecRaw, block)}
+	asked, answer := make(chan struct{}), make(chan struct{})
+	source := liar(t, func(s network.Stream) {
+		close(asked)
+		<-answer
+		sendBlock(s, wanted[0], block)
+		_ = writeHeader(s, header{Kind: respEnd})
+	})
+	middle, holder, last := newNode(t), newNode(t), newNode(t)
+	ok(t, holder.x.store.Put(ctx, wanted[0], block))
+	done := make(chan error, 1)
+	go func() { done <- middle.x.FetchBlocks(ctx, wanted, middle.knows(source)) }()
+	<-asked
+	d := middle.x.incoming(wanted[0], "", forUse)
+	d.mu.Lock()
+	d.lastProgress = time.Now().Add(time.Hour) // so that a wait would outlast the test
+	d.mu.Unlock()
+	err := last.x.FetchBlocks(ctx, wanted, append(last.knows(middle), last.knows(holder)...))
+	close(answer)
+	ok(t, err)
+	ok(t, <-done)
+}
+
 // TestSlowRelayIsSkipped redirects a client to a peer that has the block.
 func TestSlowRelayIsSkipped(t *testing.T) {
 	for relayRate, wantUsed := range map[float64]bool{0: true, 50e6: true, 1e6: false} {

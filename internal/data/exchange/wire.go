@@ -47,6 +47,9 @@ type request struct {
 	Chunked bool `cbor:"16,keyasint,omitempty"`
 	// Purpose is why the client wants the blocks.
 	Purpose purpose `cbor:"17,keyasint,omitempty"`
+	// Guess means that the client has further sources, and was not redirected here. The server then does
+	// not wait for a download of its own that has yet to start, whose source may be waiting for the client.
+	Guess bool `cbor:"18,keyasint,omitempty"`
 }
 
 func (r *request) check() error {

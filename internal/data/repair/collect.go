@@ -153,6 +153,9 @@ func (c *Collector) Collect(ctx context.Context, o storage.CollectOptions) (stor
 	if o.All {
 		c.dropStalePins(ctx, pinned)
 	}
+	// More nodes store a pin than its content, and their copies, such as the importer's, are only a cache.
+	surplus := c.cfg.Replicas.Surplus(ctx, pinned)
+	maps.DeleteFunc(pinned, func(root protocol.CID, _ int) bool { return surplus[root] })
 	leased, err := c.reviewLeases(ctx, pinned, o)
 	if err != nil {
 		return storage.Collected{}, err

@@ -85,6 +85,38 @@ func (s *Service) Find(ctx context.Context, q Query) Holders {
 	return found
 }
 
+// Surplus returns the roots whose local copies this node may drop, given the copies that each root needs.
+//
+// A node that is not one of a root's replicas may drop its copy once all of them confirm that they
+// have it. They rank before this node in an order that all nodes share, so two nodes never drop
+// their copies on each other's word.
+func (s *Service) Surplus(ctx context.Context, copies map[protocol.CID]int) map[protocol.CID]bool {
+	type group struct{ bucket, copies int }
+	groups := map[group][]protocol.CID{}
+	for root, n := range copies {
+		g := group{pins.Bucket(root), max(n, 1)}
+		groups[g] = append(groups[g], root)
+	}
+	surplus, live := map[protocol.CID]bool{}, s.cluster.Storing()
+	for g, roots := range groups {
+		replicas := pins.Replicas(roots[0], g.copies, live)
+		if len(replicas) == 0 || slices.Contains(replicas, s.cluster.ID()) {
+			continue
+		}
+		roots = slices.DeleteFunc(roots, func(root protocol.CID) bool {
+			_, err := s.store.Size(ctx, root) // unlike Has, Size does not count as a use
+			return err != nil
+		})
+		if len(roots) == 0 {
+			continue
+		}
+		for root, holders := range s.Find(ctx, Query{Roots: roots, Among: replicas}) {
+			surplus[root] = len(holders) == len(replicas)
+		}
+	}
+	return surplus
+}
+
 // waitFor returns the timeout of a query to a node. That of a query to this node is long, because a
 // slow disk must not hide its own content.
 func (s *Service) waitFor(id peer.ID, usual time.Duration) time.Duration {
