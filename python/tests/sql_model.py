@@ -66,7 +66,8 @@ class Generator:
 
     def condition(self):
         return self.pick([
-            "f.x > 10", "f.g IS NULL", "f.id < 100", "f.id < 0", "f.s <> 'a' OR f.k < 50", "f.d >= '2025-01-01'", "true",
+            "f.x > 10", "f.g IS NULL", "f.id < 100", "f.id < 0", "f.s <> 'a' OR f.k < 50", "true",
+            "f.d >= '2025-01-01'",
             "f.k IN (SELECT k FROM 'big.parquet' GROUP BY k HAVING count(*) > 4)",
             "f.k NOT IN (SELECT k FROM 'big.parquet' WHERE id < 500)",
             "f.x > (SELECT avg(w) FROM 'big.parquet')",
@@ -81,14 +82,14 @@ class Generator:
         small, large = "'s.csv' m", self.pick(["'big.parquet' b", "(FROM 'big.parquet' WHERE id % 3 = 0) b"])
         on = self.pick(["ON f.k = b.k", "USING (k)", "ON b.k = f.k AND w > 20", "ON f.id = b.id + 1", "USING (id)"])
         seen = kind not in ("SEMI", "ANTI")
-        outer = kind if seen else ""
+        outer, second = kind if seen else "", self.pick(["LEFT", "RIGHT", "FULL"])
         return self.pick([
             (facts, []), (facts, []), (facts, []),
             (f"{facts} {kind} JOIN {small} ON f.g = m.g", ["label"] * seen),
             (f"{small} {outer} JOIN {facts} USING (g)", ["m.label"]),
             (f"{facts} {kind} JOIN {large} {on}", ["w", "b.k"] * seen),
             (f"{large} {outer} JOIN {facts} {on}", ["b.w", "b.id"]),
-            (f"{facts} {outer} JOIN {large} {on} {self.pick(['LEFT', 'RIGHT', 'FULL'])} JOIN {small} ON m.g = f.g", ["w", "label"]),
+            (f"{facts} {outer} JOIN {large} {on} {second} JOIN {small} ON m.g = f.g", ["w", "label"]),
             (f"{facts}, unnest([1, f.g]) u(n)", ["n"]),
         ])  # fmt: skip
 

@@ -46,9 +46,8 @@ class Engine:
                 if not any(isinstance(table, TextTable) for table in divided):
                     raise
                 # The fault may come from a line break in quotes. If not, DuckDB can then name its real line.
-                report(
-                    f"a part of the text could not be read, so the query now runs whole: {_reason(e).splitlines()[0]}"
-                )
+                reason = _reason(e).splitlines()[0]
+                report(f"a part of the text could not be read, so the query now runs whole: {reason}")
             return self._run(statement, statement.whole("a part has failed"), target, name)
 
     def submit(self, statement: Statement, target: Target | None, name: str) -> Job:

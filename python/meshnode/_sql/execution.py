@@ -59,7 +59,9 @@ def _inputs(
     stage: Stage, nodes: Mapping[Stage, Node], contents: Mapping[str, Content], site: str
 ) -> tuple[list[View], list[Node], Node | None]:
     """Returns a stage's views, the nodes whose partitions it reads, and a node for the results that it reads whole."""
-    views, parents, whole = [], [], {}
+    views: list[View] = []
+    parents: list[Node] = []
+    whole: dict[Node, None] = {}
     for schema in stage.division:
         _, name, source = stage.uses[schema]
         if isinstance(source, Table):

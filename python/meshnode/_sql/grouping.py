@@ -7,7 +7,7 @@ That is a finer grouping than the query's own, whatever that is.
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, NamedTuple
 
 from . import syntax
 from .binder import Binder
@@ -17,6 +17,8 @@ from .syntax import Node, WholeError
 
 # The alias of the first half's result.
 _ROWS = "_rows"
+
+_PARTIAL = "?"
 
 # The aggregates whose partial results have their own type, and the function that combines those.
 _COMBINED = {
@@ -29,6 +31,13 @@ _AVERAGES = {"avg", "mean"}
 _STATISTICS = {"stddev", "stddev_samp", "stddev_pop", "variance", "var_samp", "var_pop", "covar_pop", "covar_samp"}
 
 _SMALL_INTEGERS = {"TINYINT", "SMALLINT", "INTEGER", "BIGINT", "UTINYINT", "USMALLINT", "UINTEGER"}
+
+
+class _Halves(NamedTuple):
+    """The SQL of an aggregate's partial result, and of its value."""
+
+    partial: str
+    final: str  # in which _PARTIAL stands for the column of partial results
 
 
 def is_aggregated(binder: Binder, select: Node) -> bool:
@@ -57,7 +66,7 @@ class Cut:
         aggregated, groups = is_aggregated(binder, select), self._groups()
         windows = list(syntax.expressions(syntax.later(select), "WINDOW"))
         calls = [call for call in binder.aggregates(syntax.later(select)) if not call["distinct"]]
-        self._combines = aggregated and all(self._halves(call, "") for call in calls)
+        self._combines = aggregated and all(self._halves(call) for call in calls)
         for group in groups:
             computed = group["class"] != "COLUMN_REF" and syntax.contains(group, "COLUMN_REF")
             if computed and _is_scalar(group) and binder.type_in(self._table, group):
@@ -140,11 +149,11 @@ class Cut:
         elif value.get("class") == "COLUMN_REF":
             self._lift_column(value, in_lambda)
         elif self._combines and any(call is value for call in self._binder.aggregates(value)) and not value["distinct"]:
-            partial, _ = self._halves(value, "")
-            _, final = self._halves(
-                value, f"{_ROWS}.{self._partials.setdefault(partial, f'_part{len(self._partials)}')}"
-            )
-            syntax.replace(value, {**self._binder.parse_expression(final), "alias": value["alias"]})
+            halves = self._halves(value)
+            assert halves is not None
+            name = self._partials.setdefault(halves.partial, f"_part{len(self._partials)}")
+            final = self._binder.parse_expression(halves.final.replace(_PARTIAL, f"{_ROWS}.{name}", 1))
+            syntax.replace(value, {**final, "alias": value["alias"]})
         else:
             self._lift(list(value.values()), in_lambda or value.get("class") == "LAMBDA")
 
@@ -179,20 +188,19 @@ class Cut:
         if qualify:
             syntax.replace(expression, syntax.column(_ROWS, name, alias=expression["alias"]))
 
-    def _halves(self, call: Node, partial: str) -> tuple[str, str] | tuple[()]:
-        """Returns the SQL of an aggregate's partial result, and of its value given that column, if it has halves."""
+    def _halves(self, call: Node) -> _Halves | None:
+        """Returns None for an aggregate that needs all rows at once."""
         binder, name = self._binder, call["function_name"].lower()
         arguments = [argument["expression"] for argument in call["arguments"]]
         plain = not call["order_bys"]["orders"] and not call["export_state"] and not call["schema"]
         if not plain or not (kind := binder.type_in(self._table, call)):
-            return ()
+            return None
         if name in _COMBINED and len(arguments) < 2:
-            total = f"{_COMBINED[name]}({partial})"
-            return binder.text(
-                call
-            ), f"CAST({f'coalesce({total}, 0)' if name in ('count', 'count_star') else total} AS {kind})"
+            total = f"{_COMBINED[name]}({_PARTIAL})"
+            total = f"coalesce({total}, 0)" if name in ("count", "count_star") else total
+            return _Halves(binder.text(call), f"CAST({total} AS {kind})")
         if name not in _AVERAGES | _STATISTICS or kind != "DOUBLE":
-            return ()
+            return None
         # A state names the types that its function really takes.
         given = [binder.type_in(self._table, argument) for argument in arguments]
         types = [_summed_as(one) if name in _AVERAGES else "DOUBLE" for one in given]
@@ -200,8 +208,8 @@ class Cut:
         condition = f" FILTER ({binder.text(call['filter'])})" if call["filter"] else ""
         state = f"{name}({values}){condition} EXPORT_STATE"
         layout = binder.type_in(self._table, binder.parse_expression(state))
-        restored = f"to_aggregate_state({partial}, {literal(name)}, [{', '.join(map(literal, types))}])"
-        return f"CAST({state} AS {layout})", f"finalize(combine_aggr({restored}))"
+        restored = f"to_aggregate_state({_PARTIAL}, {literal(name)}, [{', '.join(map(literal, types))}])"
+        return _Halves(f"CAST({state} AS {layout})", f"finalize(combine_aggr({restored}))")
 
 
 def _summed_as(kind: str) -> str:

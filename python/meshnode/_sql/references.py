@@ -88,11 +88,36 @@ def words(query: str) -> set[str]:
     return {_unquoted(token.word) for token in _tokens(query.encode())}
 
 
-def without_semicolons(query: str) -> str:
-    """Returns a statement from its first token to its last, so that it can be nested in another."""
-    data = query.encode()
-    tokens = [token for token in _tokens(data)[:-1] if token.text != ";"]
-    return data[tokens[0].start : tokens[-1].end].decode()
+def one_statement(script: str) -> str:
+    """Returns a valid script without semicolons, so that it can be nested. Views before its query become a WITH clause.
+
+    Any other statement stays, with its semicolon.
+    """
+    data = script.encode()
+    groups = itertools.groupby(_tokens(data)[:-1], lambda token: token.text == ";")
+    statements = [list(tokens) for is_end, tokens in groups if not is_end]
+
+    def text(tokens: list[_Token]) -> str:
+        return data[tokens[0].start : tokens[-1].end].decode()
+
+    def opening(pattern: str, tokens: list[_Token]) -> int:
+        """Returns the number of leading words that match a pattern."""
+        match = re.match(pattern, "".join(f"{token.word} " for token in tokens[:5]))
+        return match[0].count(" ") if match else 0
+
+    views = []
+    while statements[1:] and (count := opening("create (or replace )?(temp |temporary )?view ", statements[0])):
+        view = statements.pop(0)[count:]
+        end = [token.word for token in view].index("as")
+        views.append(f"{text(view[:end])} AS ({text(view[end + 1 :])})")
+    while views and statements[1:] and opening("drop view ", statements[-1]):
+        statements.pop()
+    first, *others = [text(tokens) for tokens in statements] or [""]
+    if views and (count := opening("with (recursive )?", statements[0])):
+        first = f"{text(statements[0][:count])} {', '.join(views)}, {text(statements[0][count:])}"
+    elif views:
+        first = f"WITH {', '.join(views)} {first}"
+    return "; ".join([first, *others])
 
 
 def _tokens(data: bytes) -> list[_Token]:

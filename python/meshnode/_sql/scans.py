@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from ..errors import QueryError
 from . import exchange
-from .content import PART, Content, FileSystem
+from .content import LOCAL, PART, Content, FileSystem
 from .exchange import Column, literal
 
 # The bytes that a task reads at a time while it looks for the end of a line.
@@ -40,7 +40,9 @@ class Lines(NamedTuple):
         data = content.read(self.url, start, end)
         # The first part starts at a row. A later one does if all before it have closed their quotes.
         if self.quote and data.count(self.quote) % 2:
-            raise QueryError(f"{self.url} may have a line break in a quoted field near byte {end:,}")
+            raise QueryError(
+                f"{self.url.removeprefix(LOCAL)} may have a line break in a quoted field near byte {end:,}"
+            )
         url = f"{PART}{self.start}/{self.url.partition('://')[2]}"
         filesystem.files[url] = data
         return self.head + literal(url) + self.tail if data else ""

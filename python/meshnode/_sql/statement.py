@@ -120,13 +120,15 @@ class Statement:
 
 def _single(binder: Binder, text: str) -> tuple[str, bool]:
     """Returns the text of a query, and whether it has a PIVOT without a list of values."""
+    binder.connection.extract_statements(text)  # so that a syntax error quotes the user's own text
+    text = references.one_statement(text)
     statements = binder.connection.extract_statements(text)
     if len(statements) != 1 or statements[0].type not in _QUERIES:
         raise QueryError(
-            "the text must be a single query, such as a SELECT: use WITH in place of CREATE VIEW, "
-            "and an output path in place of COPY"
+            "the text must be one query, such as a SELECT, after any CREATE VIEW statements: "
+            "use a view in place of CREATE TABLE, and an output path in place of COPY"
         )
-    return references.without_semicolons(text), statements[0].type != _QUERIES[0]
+    return text, statements[0].type != _QUERIES[0]
 
 
 def _counted(number: int, noun: str) -> str:

@@ -71,7 +71,7 @@ def column(*names: str, alias: str = "") -> Node:
 
 def name_of(expression: Node) -> str:
     """Returns the lowercase name of a column without a qualifier, or ""."""
-    names = expression["column_names"] if expression["class"] == "COLUMN_REF" else ()
+    names = expression.get("column_names", [])
     return str(names[0].lower()) if len(names) == 1 else ""
 
 

@@ -84,7 +84,8 @@ class TextTable(Table):
     def _typed(self) -> tuple[str, dict[str, str]]:
         """Returns the types of the columns in the files, and the options for the other columns."""
         keys = self._hive_keys()
-        inner, outer = [], []
+        inner: list[str] = []
+        outer: list[str] = []
         for column in self.columns:
             if not self.is_name(column):
                 (outer if column.name in keys else inner).append(f"{literal(column.name)}: {literal(column.type)}")

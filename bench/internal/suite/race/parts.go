@@ -11,7 +11,7 @@ import (
 const (
 	allowExecName = "--allow-exec"
 	// Seconds that the sandbox may add. That of a call is about the noise between trials.
-	sandboxCommandCost = 0.006
+	sandboxCommandCost = 0.005
 	sandboxCallCost    = 0.00005
 	// A Go map of up to goMapItems may take goMapSeconds.
 	goMapItems   = 1_000_000

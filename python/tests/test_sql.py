@@ -1,0 +1,178 @@
+"""meshnode.sql and meshnode sql, compared with DuckDB. MESHNODE_BIN names the binary.
+
+MESHNODE_TEST_LONG=1 adds more random queries, and a group by that is larger than memory.
+"""
+
+import contextlib
+import json
+import os
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+from unittest import mock
+
+import duckdb
+import machines
+import pandas
+import sql_model
+
+import meshnode
+from meshnode._sql import references
+
+LONG = bool(os.environ.get("MESHNODE_TEST_LONG"))
+
+# Makes the tables of sql_model large.
+TINY = 20000
+
+
+class TestText(unittest.TestCase):
+    def test_files_are_found_only_where_tables_are(self):
+        for query, want in [
+            ("SELECT 'a.csv' FROM 'b.csv', c.parquet x JOIN read_csv('d', sep = ';') ON true", "b.csv c.parquet d"),
+            ("SELECT extract(year FROM '2024-01-01'::DATE), 1 IS DISTINCT FROM '2' -- FROM 'e.csv'", ""),
+            ("FROM ('é.csv' JOIN (FROM 'mesh://t/*') USING (a)) WHERE a IN ('x.csv', 'y.csv')", "é.csv mesh://t/*"),
+        ]:
+            self.assertEqual(" ".join(use.reference.paths.strip("'") for use in references.find(query)), want, query)
+
+    def test_views_become_a_with_clause(self):
+        for script, want in [
+            ("/* ; */ SELECT ';';; -- end", "SELECT ';'"),
+            ("CREATE TEMP VIEW v(a) AS SELECT 1 AS b; FROM v; DROP VIEW v;", "WITH v(a) AS (SELECT 1 AS b) FROM v"),
+            ("create view v as from t; with w as (from v) from w", "with v AS (from t), w as (from v) from w"),
+            ("SELECT 1; SELECT 2", "SELECT 1; SELECT 2"),
+            (" ", ""),
+        ]:
+            self.assertEqual(references.one_statement(script), want)
+
+
+@unittest.skipUnless(machines.BINARY, "MESHNODE_BIN is not set")
+class QueryTest(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        stack = contextlib.ExitStack()
+        cls.addClassCleanup(stack.close)
+        cls.root = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        home = cls.start(stack)
+        stack.enter_context(mock.patch.dict(os.environ, MESHNODE_DIR=str(home / ".meshnode")))
+        stack.callback(os.chdir, os.getcwd())
+        os.chdir(home)
+        sql_model.write(home)
+
+    @classmethod
+    def start(cls, stack):
+        return cls.root
+
+    def check(self, query, divided=None, ordered=False, local=None, **options):
+        """Compares a query's result with DuckDB's, and reports whether it ran on all nodes."""
+        with duckdb.connect() as connection:
+            expected = connection.sql(local or query)
+            want = expected.columns, [str(kind) for kind in expected.types], expected.fetchall()
+        result = meshnode.sql(query, **{"split": TINY, **options})
+        plan, rows = result.explain(), result.fetchall()
+        if not ordered:
+            rows.sort(key=repr)
+            want[2].sort(key=repr)
+        got = result.columns, [str(kind) for kind in result._rows.relation.types], rows
+        self.assertTrue(repr(got) == repr(want), f"{query}\n{plan}\n{got!r:.900}\n{want!r:.900}")
+        if divided is not None:
+            self.assertEqual("on all nodes" in plan, divided, f"{query}\n{plan}")
+        return "on all nodes" in plan
+
+    def command(self, *args, status=0, text=None):
+        environment = {**os.environ, "VIRTUAL_ENV": sys.prefix}
+        done = subprocess.run([machines.BINARY, *args], env=environment, input=text, capture_output=True, text=True)
+        self.assertEqual(done.returncode, status, done.stderr)
+        return done.stderr if status else done.stdout
+
+
+class TestQueries(QueryTest):
+    def test_random_queries(self):
+        seeds = range(300 if LONG else 12)
+        queries = [sql_model.Generator(seed).query() for seed in seeds]
+        self.assertGreater(sum(self.check(query, ordered=ordered) for query, ordered in queries), 0.7 * len(seeds))
+
+    def test_unsafe_shapes_run_whole(self):
+        for query in [
+            "PIVOT 'f.parquet' ON g USING count(*) GROUP BY s",
+            "SELECT count(*) FROM 'f.parquet' WHERE random() < 2",
+            "SELECT DISTINCT ON (g) g, id FROM 'f.parquet' ORDER BY g, id",
+            "WITH RECURSIVE r(n) AS (SELECT max(g) FROM 'f.csv' UNION SELECT n - 1 FROM r WHERE n > 0) FROM r",
+        ]:
+            self.check(query, divided=False)
+
+    def test_every_type_passes_between_stages(self):
+        values = "[w], {'a': w}, id::HUGEINT << 100, to_months(id), 'a'::ENUM('b', 'a'), '1'::BIT"
+        self.check(f"SELECT {values} FROM 'big.parquet' ORDER BY id DESC LIMIT 5", divided=True, ordered=True)
+
+    def test_line_breaks_in_quotes(self):
+        late = "CASE WHEN i > 30000 THEN repeat('1,x' || chr(10), 40) ELSE 'plain text' END"
+        duckdb.sql(f"COPY (SELECT i, {late} AS s FROM range(32000) t(i)) TO 'breaks.csv'")
+        self.check("SELECT count(*), sum(i), sum(length(s)) FROM read_csv('breaks.csv', quote = '\"')", split=100000)
+
+    def test_frames(self):
+        frame = pandas.DataFrame({"g": [0, 1], "name": ["a", "b"]})
+        query = meshnode.sql("SELECT name, count(*) n FROM t JOIN f USING (g) GROUP BY 1", {"t": frame, "f": "parts"})
+        counts = dict(duckdb.sql("SELECT g, count(*) FROM 'f.parquet' GROUP BY 1").fetchall())
+        self.assertEqual(dict(query.df().itertuples(index=False)), {"a": counts[0], "b": counts[1]})
+        self.assertEqual(query.arrow().column_names, ["name", "n"])
+
+    def test_writes(self):
+        query = meshnode.sql("SELECT id, s FROM 'f.parquet' WHERE id % 3 = 0", split=TINY)
+        want = query.fetchall()
+        for path, pattern in [("o.csv", ""), ("o.csv.gz", ""), ("o.parquet", ""), ("o.json", ""), ("o/", "*.parquet")]:
+            query.write(path)
+            self.assertEqual(duckdb.sql(f"FROM '{path}{pattern}'").fetchall(), want, path)
+        with self.assertRaises(FileExistsError):
+            query.write("o/")
+
+    def test_errors(self):
+        Path("bad.csv").write_text("a,b\n" + "1,2\n" * 30000 + "x,3\n")
+        for query, message in [
+            ("SELEC 1", "syntax error"),
+            ("FROM 'absent.csv'", "no file matches absent.csv"),
+            ("SELECT nothing FROM 'f.csv'", "nothing"),
+            ("FROM 's3://bucket/a.csv'", "meshnode put"),
+            ("CREATE TABLE t AS SELECT 1; FROM t", "must be one query"),
+            ("SELECT sum(s::INT) FROM 'f.parquet'", "Could not convert"),
+            ("SELECT sum(a) FROM 'bad.csv'", "Line: 30002"),
+        ]:
+            with self.subTest(query), self.assertRaisesRegex(meshnode.QueryError, message):
+                meshnode.sql(query, split=TINY).fetchall()
+
+    @unittest.skipUnless(LONG, "MESHNODE_TEST_LONG is not set")
+    def test_groups_larger_than_memory(self):
+        memory, width = 256 << 20, 128
+        count = 10 * memory // width
+        key = " || ".join(f"md5((i + {n})::VARCHAR)" for n in range(width // 32))
+        duckdb.sql(f"COPY (SELECT {key} AS key FROM range({count}) t(i)) TO 'keys.parquet' (COMPRESSION zstd)")
+        query = "SELECT count(*), max(n) FROM (SELECT key, count(*) AS n FROM 'keys.parquet' GROUP BY key)"
+        self.assertEqual(meshnode.sql(query, memory=memory).fetchall(), [(count, 1)])
+
+
+class TestMesh(QueryTest):
+    """Its workers see neither the files nor the packages of the submitting machine."""
+
+    @classmethod
+    def start(cls, stack):
+        return stack.enter_context(machines.mesh(cls.root))
+
+    def test_command_and_the_death_of_a_worker(self):
+        self.command("put", "hive", "/hive")
+        query = "SELECT g, count(*) AS n FROM '{}/*/*.parquet' JOIN 'big.parquet' USING (k) GROUP BY g ORDER BY g"
+        shared, want = query.format("mesh://hive"), duckdb.sql(query.format("hive")).fetchall()
+        self.assertIn("on all nodes", self.command("sql", "--explain", "--split", str(TINY), shared))
+        rows = json.loads(self.command("sql", "--json", "-", text=shared))
+        self.assertEqual([(row["g"], row["n"]) for row in rows], want)
+        self.assertIn("no file matches", self.command("sql", "FROM 'mesh://absent.csv'", status=1))
+
+        job = self.command("sql", "--detach", "--split", str(TINY), shared, "-o", "mesh://out/n.csv").strip()
+        machines.wait(lambda: json.loads(self.command("job", "status", "--json", job))["done"] > 0, [])
+        os.kill(int((self.root / "box2" / "pid").read_text()), 9)
+        self.command("sql", "--attach", job)
+        self.check("FROM 'mesh://out/n.csv'", local=query.format("hive"), ordered=True)
+
+
+if __name__ == "__main__":
+    unittest.main()
