@@ -110,7 +110,7 @@ class Stages:
         others = [use.source for schema, use in uses.items() if schema not in division]
         whole = {table: table.size(self._names) for table in others if isinstance(table, Table)}
         shared = sum(uses[schema].source.size(self._names) for schema in division)
-        if divided and sum(whole.values()) >= max(shared, self.broadcast + 1):
+        if divided and sum(whole.values()) > max(shared // 2, self.broadcast):
             raise WholeError(f"every task would have to read all of {max(whole, key=whole.__getitem__).label}")
         if isinstance(divided, Table):
             count = self.count(divided.bytes, _MAX_PART[divided.format])

@@ -46,6 +46,8 @@ var races = []race{
 	daskRace("groupby", "Dask: mean by key over %d rows of Parquet"),
 	daskRace("median", "Dask: median by key, which shuffles %d rows"),
 	daskRace("join", "Dask: join of %d rows with a quarter as many, and a sum by key"),
+	sqlRace("report", "SQL: six aggregates by two keys over %d rows of stored Parquet"),
+	sqlRace("filter", "SQL: a filter and a sum over %d rows of stored Parquet"),
 }
 
 // spreadRace shows whether a second node speeds up a job on stored data.
@@ -104,5 +106,14 @@ func daskRace(name, workload string) race {
 	return race{
 		name: name, workload: workload, size: 12_000_000, ours: mesh(python(program, meshName, name)),
 		rivals: []entrant{{name: "distributed", run: python(program, "distributed", name), target: 1}},
+	}
+}
+
+// sqlRace returns a race of one query, on the mesh and in DuckDB alone.
+func sqlRace(name, workload string) race {
+	const program = "bench/rivals/sql_race.py"
+	return race{
+		name: "sql-" + name, workload: workload, size: 100_000_000, ours: mesh(python(program, meshName, name)),
+		rivals: []entrant{{name: "DuckDB", run: python(program, "DuckDB", name), target: 1.5}},
 	}
 }
