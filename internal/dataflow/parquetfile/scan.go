@@ -110,19 +110,19 @@ func (s *Scanner) Scan(g RowGroup, open func(offset, length int64) io.ReadCloser
 			continue
 		}
 		offset, length := chunkRange(&s.f.file.Metadata().RowGroups[g.index].Columns[c.leaf].MetaData)
-		chunk := &stream{at: offset}
+		var chunk io.Reader
 		if length > smallChunk {
 			r := open(offset, length)
 			defer r.Close() // it is only read
-			chunk.r = r
+			chunk = r
 		} else { // neighbors share a block of the store, which one reader fetches once
 			data := make([]byte, length)
 			if n, err := s.f.data.ReadAt(data, offset); n < len(data) {
 				return err
 			}
-			chunk.r = bytes.NewReader(data)
+			chunk = bytes.NewReader(data)
 		}
-		cursors[i].pages = s.f.file.RowGroups()[g.index].ColumnChunks()[c.leaf].(*parquet.FileColumnChunk).PagesFrom(chunk)
+		cursors[i].pages = s.f.openPages(g.index, c.leaf, chunk)
 		defer cursors[i].close()
 	}
 	var line []byte
@@ -133,7 +133,8 @@ func (s *Scanner) Scan(g RowGroup, open func(offset, length int64) io.ReadCloser
 				line = append(line, '\t')
 			}
 			if line, err = cursors[i].appendNext(line); err != nil {
-				return fmt.Errorf("row %d (row group %d): column %q cannot be decoded: %w", row, g.index+1, cursors[i].Name, err)
+				return fmt.Errorf("row %d (row group %d): column %q cannot be decoded: %w: "+
+					"write the file again, or read it with meshnode sql \"QUERY\"", row, g.index+1, cursors[i].Name, err)
 			}
 		}
 		if err := emit(line); err != nil {
@@ -141,21 +142,6 @@ func (s *Scanner) Scan(g RowGroup, open func(offset, length int64) io.ReadCloser
 		}
 	}
 	return nil
-}
-
-// stream is an io.ReaderAt for the sequential reads of one column.
-type stream struct {
-	r  io.Reader
-	at int64
-}
-
-func (s *stream) ReadAt(p []byte, offset int64) (int, error) {
-	if offset != s.at {
-		return 0, errors.New("its pages are out of order")
-	}
-	n, err := io.ReadFull(s.r, p)
-	s.at += int64(n)
-	return n, err
 }
 
 // cursor is a position in one column of a row group.
