@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 
+	"github.com/meshnode/meshnode/internal/dataflow/csvfile"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage/internal/split"
 )
@@ -50,7 +51,13 @@ type Cut struct {
 	// Gather, if set, lets one split take ranges of scattered and spread inputs that the same nodes hold,
 	// wherever they are in the input. That makes fewer splits, which are not in the order of the input.
 	Gather Locator
+	// CSV, if set, is the format in which tasks will read the files. Where Quoted applies, each file is
+	// then cut by the dialect that its reader will detect.
+	CSV *CSVFormat
 }
+
+// CSVFormat holds the options with which built-in operations read CSV files.
+type CSVFormat = csvfile.Format
 
 // Locator finds where blocks are stored.
 type Locator = interface {

@@ -24,8 +24,11 @@ func dependencyFailed(st node.JobStatus) bool {
 	return strings.HasPrefix(st.Error, scheduler.DependencyFailed)
 }
 
-// lacksOperation reports whether a job's error comes from a node that does not know one of its operations.
-func lacksOperation(failed string) bool { return strings.Contains(failed, ops.ErrUnknown.Error()) }
+// lacksOperation reports whether a job's error comes from a node that does not know one of its operations,
+// or one of their arguments.
+func lacksOperation(failed string) bool {
+	return strings.Contains(failed, ops.ErrUnknown.Error()) || strings.Contains(failed, "invalid arguments for operation")
+}
 
 var exitText = regexp.MustCompile(`(?s)ended with exit status (\d+)(.*)`)
 

@@ -21,29 +21,35 @@ const (
 )
 
 // separators are the candidates for detection, in order of preference.
-var separators = []string{",", ";", "\t", "|"}
+const separators = ",;\t|"
 
 // Format is what the user has specified about CSV files.
 type Format struct {
-	Comma  string   // the separator, or "" to detect it
-	Skip   int64    // lines to ignore at the start of each file
-	Trim   bool     // blanks around fields are ignored
-	Header bool     // the first row is a header
-	Names  []string // with Header, the columns that must exist; otherwise all columns, if known
+	Dialect          // an empty Comma or Quote is detected
+	Skip    int64    // lines to ignore at the start of each file
+	Header  bool     // the first row is a header
+	Names   []string // with Header, the columns that must exist; otherwise all columns, if known
 }
 
 // Layout describes one file.
 type Layout struct {
-	Comma string
-	Trim  bool
+	Dialect
 	Skip  int64    // lines to ignore at the start, including a "sep=" line
 	Size  int64    // an upper bound for the size of those lines, in bytes
 	First []string // the first row, or nil if the file has no rows
 	Line  int64    // the line on which the first row starts
 }
 
+// Head returns a function for Detect that reads the start of r into seen.
+func Head(r io.Reader, seen *bytes.Buffer) func(n int64) ([]byte, error) {
+	return func(n int64) ([]byte, error) {
+		_, err := seen.ReadFrom(io.LimitReader(r, n-int64(seen.Len())))
+		return seen.Bytes(), err
+	}
+}
+
 // Detect determines the layout of a file. The function head returns the first n bytes of the file,
-// or all of a shorter file. Every task that reads part of a file gets the same layout.
+// or all of a shorter file. The splitter and every task that reads part of a file get the same layout.
 func (f Format) Detect(head func(n int64) ([]byte, error)) (Layout, error) {
 	for n := int64(headBytes); ; n *= 4 {
 		data, err := head(n)
@@ -65,7 +71,7 @@ func (f Format) detect(data []byte) (Layout, error) {
 	if comma, ok := declaredSeparator(data); ok {
 		f.Comma, f.Skip = cmp.Or(f.Comma, comma), max(1, f.Skip)
 	}
-	candidates := separators
+	candidates := strings.Split(separators, "")
 	if f.Comma != "" {
 		candidates = []string{f.Comma}
 	}
@@ -125,13 +131,29 @@ const (
 // trial is the result of reading the start of a file with one separator.
 type trial struct {
 	Layout
-	fit fit
-	err error
+	fit  fit
+	err  error
+	stop error // what ended the sample early
+	tidy bool  // all rows have the same width, and no misplaced quotes
 }
 
+// try reads the start of a file with one separator. It prefers backslashes for quoting if only they
+// explain the rows.
 func (f Format) try(data []byte, comma string) trial {
-	t := trial{Layout: Layout{Comma: comma, Trim: f.Trim, Skip: f.Skip}}
-	rows := NewReader(bytes.NewReader(data), comma, f.Trim)
+	f.Comma = comma
+	t := f.sample(data)
+	if errors.Is(t.stop, errBackslash) {
+		f.Quote = Backslash
+		if other := f.sample(data); other.tidy {
+			return other
+		}
+	}
+	return t
+}
+
+func (f Format) sample(data []byte) trial {
+	t := trial{Layout: Layout{Dialect: f.Dialect, Skip: f.Skip}}
+	rows := NewReader(bytes.NewReader(data), f.Dialect)
 	var row [][]byte
 	err := rows.SkipLines(f.Skip)
 	if t.Size = rows.size; err == nil {
@@ -139,20 +161,21 @@ func (f Format) try(data []byte, comma string) trial {
 	}
 	if err != nil {
 		if err != io.EOF {
-			t.err = err
+			t.err, t.stop = err, err
 		}
 		return t
 	}
 	t.First, t.Line = toStrings(row), rows.Line()
 	narrowest, widest, filled := len(row), len(row), 0
 	for range sampleRows {
-		if row, err = rows.Next(); err != nil { // the task that reads a bad row reports it
+		if row, t.stop = rows.Next(); t.stop != nil { // the task that reads a bad row reports it
 			break
 		}
 		narrowest, widest = min(narrowest, len(row)), max(widest, len(row))
 		filled = max(filled, Named(toStrings(row)))
 	}
 	t.fit = f.rank(t.First, narrowest, widest, rows.strays)
+	t.tidy = narrowest == widest && rows.strays == 0 && (t.stop == nil || t.stop == io.EOF)
 	if f.Header && f.Names == nil && Named(t.First) == 1 && t.First[0] != "" && filled > 1 {
 		t.err = &LineError{Line: t.Line, Err: fmt.Errorf("%.60q looks like a title, not a header: "+
 			"set skip to the number of lines above the header", t.First[0])}

@@ -36,7 +36,7 @@ func Select(header, wanted []string) ([]int, error) {
 			matches = folded[fold(name)]
 		}
 		if len(matches) == 0 {
-			return nil, fmt.Errorf("%w %q among %.200q", ErrNoColumn, name, header)
+			return nil, fmt.Errorf("%w %q among %.200q%s", ErrNoColumn, name, header, EncodingHint(header))
 		}
 		if len(matches) > 1 {
 			return nil, fmt.Errorf("columns %d and %d both match the name %q: "+
@@ -48,6 +48,14 @@ func Select(header, wanted []string) ([]int, error) {
 		chosen[i], owner[matches[0]] = matches[0], name
 	}
 	return chosen, nil
+}
+
+// EncodingHint returns a suffix for an error about names that are not UTF-8, and otherwise "".
+func EncodingHint(names []string) string {
+	if utf8.ValidString(strings.Join(names, ",")) {
+		return ""
+	}
+	return "; the header is not UTF-8, so set encoding, as in format: {csv: {encoding: windows-1252}}"
 }
 
 // SameNames reports whether two headers name the same columns, in any order.

@@ -28,7 +28,7 @@ type Projection struct {
 // width, one that may be blank or a header, and one for which Keep fails. The caller must then
 // call Next.
 func (r *Reader) Project(dst []byte, p Projection) []byte {
-	if r.trim || len(r.comma) > 1 || !r.findRun() {
+	if r.trim || r.page != nil || len(r.comma) > 1 || !r.findRun() {
 		return dst
 	}
 	for len(r.run) > 0 {

@@ -19,7 +19,7 @@ func TestProjectAgreesWithNext(t *testing.T) {
 		"1,\"a\nb,c,d\ne\",2", "1,a\tb,2", "1\\,a,2", "1,a,2\r", "1,a,2\r3,b,4", "é,ü,ß", "it,x,", "1," + strings.Repeat("x", 20_000) + ",2"}
 	projected := 0
 	read := func(text, comma string, shortcut bool) (out []byte) {
-		rows := csvfile.NewReader(strings.NewReader(text), comma, false)
+		rows := csvfile.NewReader(strings.NewReader(text), csvfile.Dialect{Comma: comma})
 		for {
 			if before := len(out); shortcut {
 				out = rows.Project(out, csvfile.Projection{Header: header, Fields: fields})

@@ -1,7 +1,8 @@
 // Package csvfile reads CSV as spreadsheets and Python's csv module write it.
 //
-// [Format.Detect] examines the start of a file to find its separator and first row. [Reader] parses
-// rows, and [Select] and [Header] match columns by name. Input that has more than one plausible
+// [Format.Detect] examines the start of a file to find its [Dialect] and first row. [Reader] parses
+// rows, and [Select] and [Header] match columns by name. Package storage cuts files with the same
+// Detect and Reader, so the two agree on where rows end. Input that has more than one plausible
 // reading is an error whose text names the option of the csv operation that resolves it.
 //
 // The package starts no goroutines. A Reader must be used by one goroutine at a time.
@@ -16,17 +17,24 @@ import (
 	"io"
 	"math/bits"
 	"slices"
+	"unicode/utf8"
+
+	"golang.org/x/text/encoding/charmap"
 
 	"github.com/meshnode/meshnode/internal/dataflow/record"
 )
 
-const byteOrderMark = "\ufeff"
+const (
+	byteOrderMark = "\ufeff"
+	// MaxFields bounds the fields of a row, each of which takes memory even if it is empty.
+	MaxFields = 250_000
+	// maxEnding bounds the CRs that belong to the LF after them.
+	maxEnding = 8
+)
 
 var (
-	errUnclosed = errors.New("a quoted field is never closed: add the missing quote, or set multiline: true if the file has line breaks inside fields")
-	errTooLong  = fmt.Errorf("the row is longer than %d MiB: check for a quote that is never closed", record.Max>>20)
-	errRunaway  = errors.New(`a quoted field spans several lines and has text after its closing quote: add the missing quote, or double it ("") if it is data`)
-	errPadded   = errors.New("a quoted field begins with blanks: set trim: true to ignore blanks around fields")
+	errTooLong = fmt.Errorf("the row is longer than %d MiB: check for a quote that is never closed", record.Max>>20)
+	errTooWide = fmt.Errorf("the row has more than %d fields: check that the file has line endings", MaxFields)
 )
 
 // LineError is an error in the row that starts on a given line.
@@ -45,56 +53,75 @@ type Reader struct {
 	lines *bufio.Scanner
 	comma []byte
 	trim  bool
+	quote Quoting
+	page  *charmap.Charmap // nil if lines need no decoding
 
-	read   int64 // lines consumed
-	size   int64 // bytes consumed
-	start  int64 // the line on which the current row starts
-	ending byte  // the character that ended the last line
-	fields [][]byte
-	text   []byte // the unescaped fields of a row that has quotes
-	ends   []int  // the end of each field in text
-	// strays counts quotes in unusual places, which suggest that the separator is wrong.
-	strays int
+	read    int64 // lines consumed
+	size    int64 // bytes consumed
+	start   int64 // the line on which the current row starts
+	ending  byte  // the character that ended the last line
+	fields  [][]byte
+	decoded []byte // the current line, if it has been decoded
+	quotedState
 	// skipped is the largest number of fields in a row that was skipped for being blank.
 	skipped int
+	// The next LF and CR are at least this far away. A long line arrives in many pieces, and must
+	// not be searched from its start for each.
+	toLF, toCR int
 
 	run     []byte // plain lines that have been scanned but not consumed; see Project
 	wantRun bool   // the next token is such a run, which may be empty
 	backoff int    // rows until Project looks for a run again
+	bulk    int64  // the next token may be several lines without quotes, of at most this size
 }
 
-// NewReader returns a Reader for fields separated by comma. With trim, it ignores blanks around
-// fields.
-func NewReader(r io.Reader, comma string, trim bool) *Reader {
-	rows := &Reader{lines: bufio.NewScanner(r), comma: []byte(comma), trim: trim}
+// NewReader returns a Reader for a dialect. If that has no separator, each of the common ones ends
+// a field, and only SkipTo may be used.
+func NewReader(r io.Reader, d Dialect) *Reader {
+	rows := &Reader{lines: bufio.NewScanner(r), comma: []byte(d.Comma), trim: d.Trim, quote: d.Quote, page: d.codePage()}
 	rows.lines.Buffer(make([]byte, 0, runBytes), record.Max)
-	rows.lines.Split(rows.splitLine)
+	rows.lines.Split(func(data []byte, atEOF bool) (int, []byte, error) {
+		n, line := rows.splitLine(data, atEOF)
+		rows.size, rows.toLF, rows.toCR = rows.size+int64(n), max(0, rows.toLF-n), max(0, rows.toCR-n)
+		return n, line, nil
+	})
 	return rows
 }
 
-// splitLine is a bufio.SplitFunc for all three line endings.
-func (r *Reader) splitLine(data []byte, atEOF bool) (advance int, line []byte, err error) {
-	if r.wantRun && len(data) > 0 {
+// splitLine returns the next token of data and the bytes that it takes, as a bufio.SplitFunc does.
+func (r *Reader) splitLine(data []byte, atEOF bool) (advance int, line []byte) {
+	if len(data) == 0 {
+		return 0, nil
+	}
+	if r.wantRun {
 		line = plainLines(data, r.comma[0])
-		r.size += int64(len(line))
-		return len(line), line, nil
+		return len(line), line
 	}
-	end := bytes.IndexByte(data, '\n')
-	line, advance, r.ending = data, len(data), '\n'
-	if end >= 0 {
-		line, advance = data[:end], end+1
-	}
-	if cr := bytes.IndexByte(line, '\r'); cr >= 0 {
-		if len(bytes.TrimLeft(line[cr:], "\r")) > 0 {
-			end, advance, r.ending = cr, cr+1, '\r'
+	r.toLF, r.ending = indexFrom(data, r.toLF, '\n'), '\n'
+	if int64(r.toLF) < min(r.bulk, int64(len(data))) {
+		line = data[:min(r.bulk, int64(len(data)))]
+		if n := bytes.LastIndexByte(line[:indexFrom(line, 0, '"')], '\n') + 1; n > 0 {
+			return n, line[:n]
 		}
-		line = line[:cr]
 	}
-	if end < 0 && (!atEOF || len(data) == 0) {
-		return 0, nil, nil
+	r.toCR = indexFrom(data[:r.toLF], r.toCR, '\r')
+	line, ending := data[:r.toCR], data[r.toCR:r.toLF]
+	switch {
+	case len(ending) > maxEnding || len(bytes.TrimLeft(ending, "\r")) > 0:
+		r.ending = '\r'
+		return len(line) + 1, line
+	case r.toLF == len(data) && !atEOF:
+		return 0, nil
 	}
-	r.size += int64(advance)
-	return advance, line, nil
+	return min(r.toLF+1, len(data)), line
+}
+
+// indexFrom returns the index of the first c in data at or after from, or else len(data).
+func indexFrom(data []byte, from int, c byte) int {
+	if i := bytes.IndexByte(data[from:], c); i >= 0 {
+		return from + i
+	}
+	return len(data)
 }
 
 func (r *Reader) nextLine() ([]byte, error) {
@@ -104,7 +131,7 @@ func (r *Reader) nextLine() ([]byte, error) {
 	}
 	if r.lines.Scan() {
 		r.read++
-		return r.lines.Bytes(), nil
+		return r.decode(r.lines.Bytes()), nil
 	}
 	switch err := r.lines.Err(); {
 	case errors.Is(err, bufio.ErrTooLong):
@@ -113,6 +140,18 @@ func (r *Reader) nextLine() ([]byte, error) {
 		return nil, err
 	}
 	return nil, io.EOF
+}
+
+// decode converts a line to UTF-8.
+func (r *Reader) decode(line []byte) []byte {
+	if r.page == nil {
+		return line
+	}
+	r.decoded = r.decoded[:0]
+	for _, c := range line {
+		r.decoded = utf8.AppendRune(r.decoded, r.page.DecodeByte(c))
+	}
+	return r.decoded
 }
 
 func (r *Reader) fail(err error) error { return &LineError{Line: r.start, Err: err} }
@@ -130,6 +169,26 @@ func (r *Reader) SkipLines(n int64) error {
 	return nil
 }
 
+// SkipTo discards rows up to the first one that starts after an LF and at or after offset, and
+// returns its offset, or the size of the input. It passes flawed rows, unless their end cannot be
+// found. Afterward, line numbers are wrong.
+func (r *Reader) SkipTo(offset int64) (int64, error) {
+	for r.size < offset || r.ending == '\r' {
+		r.bulk = offset - r.size
+		line, err := r.nextLine()
+		if r.bulk = 0; err == io.EOF {
+			break
+		}
+		if err == nil && r.hasQuotes(line) {
+			err = r.quotedRow(bytes.TrimPrefix(line, []byte(byteOrderMark)))
+		}
+		if err != nil {
+			return r.size, err
+		}
+	}
+	return r.size, nil
+}
+
 // Next returns the fields of the next row, or io.EOF. They are valid until the next call.
 func (r *Reader) Next() ([][]byte, error) {
 	for {
@@ -139,10 +198,12 @@ func (r *Reader) Next() ([][]byte, error) {
 			return nil, err
 		}
 		line = bytes.TrimPrefix(line, []byte(byteOrderMark)) // concatenated files can have several
-		if bytes.IndexByte(line, '"') >= 0 {
-			return r.quotedRow(line)
-		}
-		if r.plainRow(line) {
+		switch {
+		case r.hasQuotes(line):
+			return r.quotedFields(line)
+		case len(line) >= MaxFields && bytes.Count(line, r.comma) >= MaxFields:
+			return nil, r.fail(errTooWide)
+		case r.plainRow(line) || r.quote == Escaped:
 			return r.fields, nil
 		}
 		r.skipped = max(r.skipped, len(r.fields))
@@ -151,17 +212,6 @@ func (r *Reader) Next() ([][]byte, error) {
 
 // Skipped reports whether a blank row with at least the given number of fields has been skipped.
 func (r *Reader) Skipped(fields int) bool { return r.skipped >= fields }
-
-// cut splits line at its first separator.
-func (r *Reader) cut(line []byte) (field, rest []byte, more bool) {
-	if len(r.comma) > 1 {
-		return bytes.Cut(line, r.comma)
-	}
-	if i := bytes.IndexByte(line, r.comma[0]); i >= 0 {
-		return line[:i], line[i+1:], true
-	}
-	return line, nil, false
-}
 
 // plainRow splits a line without quotes, and reports whether it has any content.
 func (r *Reader) plainRow(line []byte) (filled bool) {
@@ -194,79 +244,6 @@ func appendSplit(fields [][]byte, line []byte, separator byte) [][]byte {
 		}
 	}
 	return append(fields, line[start:])
-}
-
-// quotedRow parses a row that has quotes and may continue on later lines.
-func (r *Reader) quotedRow(line []byte) ([][]byte, error) {
-	r.text, r.ends = r.text[:0], r.ends[:0]
-	for more := true; more; {
-		for r.trim && len(line) > 0 && isBlank(line[0]) && line[0] != r.comma[0] {
-			line = line[1:]
-		}
-		var err error
-		quoted, first := len(line) > 0 && line[0] == '"', r.read
-		if quoted {
-			if line, err = r.quotedText(line[1:]); err != nil {
-				return nil, err
-			}
-		}
-		var rest []byte
-		if rest, line, more = r.cut(line); len(rest) > 0 {
-			if err := r.bareText(rest, quoted, r.read > first); err != nil {
-				return nil, err
-			}
-		}
-		r.ends = append(r.ends, len(r.text))
-	}
-	r.fields = r.fields[:0]
-	start := 0
-	for _, end := range r.ends {
-		r.fields, start = append(r.fields, r.text[start:end]), end
-	}
-	return r.fields, nil
-}
-
-// quotedText consumes a field through its closing quote, and returns the rest of that line.
-func (r *Reader) quotedText(line []byte) ([]byte, error) {
-	for {
-		i := bytes.IndexByte(line, '"')
-		switch {
-		case i >= 0 && i+1 < len(line) && line[i+1] == '"':
-			r.text, line = append(r.text, line[:i+1]...), line[i+2:]
-			continue
-		case i >= 0:
-			r.text = append(r.text, line[:i]...)
-			return line[i+1:], nil
-		}
-		if r.text = append(append(r.text, line...), r.ending); len(r.text) > record.Max {
-			return nil, r.fail(errTooLong)
-		}
-		var err error
-		if line, err = r.nextLine(); err == io.EOF {
-			return nil, r.fail(errUnclosed)
-		} else if err != nil {
-			return nil, err
-		}
-	}
-}
-
-// bareText appends the unquoted text of a field. It refuses the two cases in which a lenient
-// reading would merge rows or split a field.
-func (r *Reader) bareText(text []byte, afterQuote, multiline bool) error {
-	core := trimBlanks(text)
-	switch {
-	case multiline && len(core) > 0:
-		return r.fail(errRunaway)
-	case !afterQuote && len(core) > 0 && core[0] == '"' && bytes.Count(core, []byte(`"`))%2 == 1:
-		return r.fail(errPadded)
-	case afterQuote && len(core) > 0, bytes.IndexByte(core, '"') >= 0:
-		r.strays++
-	}
-	if r.trim {
-		text = core
-	}
-	r.text = append(r.text, text...)
-	return nil
 }
 
 func isBlank(c byte) bool { return c == ' ' || c == '\t' }

@@ -7,9 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"unicode/utf8"
 
 	"github.com/meshnode/meshnode/internal/dataflow/csvfile"
+	"github.com/meshnode/meshnode/internal/dataflow/table"
 )
 
 // MaxSkip bounds the lines that the csv operation skips at the start of a file.
@@ -19,15 +22,18 @@ const MaxSkip = 10_000
 type csvRows struct {
 	Header  header   `json:"header"`
 	Columns []string `json:"columns"`
-	Comma   string   `json:"comma"`
 	To      string   `json:"to"`
 	Escape  bool     `json:"escape"`
 	Lossy   bool     `json:"lossy"`
 	Skip    int64    `json:"skip"`
-	Trim    bool     `json:"trim"`
 	Ragged  bool     `json:"ragged"`
+	csvfile.Dialect
+	Types map[string]string `json:"types"` // for table.ParseCast, by column
+	Nulls []string          `json:"nulls"`
 
-	scan *Scan // set by table-csv
+	scan     *Scan // set by table-csv
+	casts    []table.Cast
+	stripped bool // a field lost its quotes; see csvfile.Reader.Stripped
 }
 
 // header specifies the column names: the first row, a list, or neither, which means numbers.
@@ -49,6 +55,12 @@ func (h *header) UnmarshalJSON(text []byte) error {
 
 func (c *csvRows) check() error {
 	c.To = cmp.Or(c.To, "json")
+	for _, column := range slices.Sorted(maps.Keys(c.Types)) {
+		cast, err := table.ParseCast(column, c.Types[column])
+		if c.casts = append(c.casts, cast); err != nil {
+			return err
+		}
+	}
 	comma, size := utf8.DecodeRuneInString(c.Comma)
 	switch {
 	case c.To != "json" && c.To != "tsv":
@@ -61,6 +73,8 @@ func (c *csvRows) check() error {
 		return errors.New("lossy applies only to json output")
 	case c.Skip < 0 || c.Skip > MaxSkip:
 		return fmt.Errorf("skip is %d: it must be from 0 to %d", c.Skip, MaxSkip)
+	case c.Dialect.Check() != nil:
+		return c.Dialect.Check()
 	case c.Header.names == nil:
 		return nil
 	}
@@ -71,8 +85,22 @@ func (c *csvRows) check() error {
 	return err
 }
 
+func (c *csvRows) Warnings() []table.Warning {
+	return []table.Warning{{Raised: c.stripped, Text: `CSV fields such as "Big" deal, with text after a closing quote, lost their quotes: ` +
+		"set quote: none if the file does not quote fields, or else quote: double"}}
+}
+
+// CSVFormat returns the format in which an operation reads files, if it reads them as CSV.
+func CSVFormat(name string, args []byte) (csvfile.Format, bool) {
+	s, _ := parse(name, args) // the submitter reports invalid arguments
+	if c, ok := s.(interface{ format() csvfile.Format }); ok {
+		return c.format(), true
+	}
+	return csvfile.Format{}, false
+}
+
 func (c *csvRows) format() csvfile.Format {
-	f := csvfile.Format{Comma: c.Comma, Skip: c.Skip, Trim: c.Trim, Header: c.Header.first, Names: c.Header.names}
+	f := csvfile.Format{Dialect: c.Dialect, Skip: c.Skip, Header: c.Header.first, Names: c.Header.names}
 	if c.Header.first {
 		f.Names = c.Columns
 	}
@@ -147,11 +175,11 @@ func (c *csvRows) readStream(t Task, w *csvWriter) error {
 	if !c.Header.first { // tasks could detect different separators in their parts of the stream
 		format.Comma = cmp.Or(c.Comma, ",")
 	}
-	stream := &rewindable{r: r}
-	layout := csvfile.Layout{Comma: format.Comma, Trim: c.Trim, Skip: c.Skip}
+	var seen bytes.Buffer
+	layout := csvfile.Layout{Dialect: format.Dialect, Skip: c.Skip}
 	if c.Header.first {
 		if len(t.Beside) == 0 {
-			layout, err = format.Detect(stream.head)
+			layout, err = format.Detect(csvfile.Head(r, &seen))
 		}
 		if err == nil {
 			layout, err = c.firstHeader(t, layout)
@@ -169,7 +197,7 @@ func (c *csvRows) readStream(t Task, w *csvWriter) error {
 	if t.Index > 0 {
 		layout.Skip = 0
 	}
-	return w.copy(io.MultiReader(&stream.seen, r), layout, layout.Skip)
+	return w.copy(io.MultiReader(&seen, r), layout, layout.Skip)
 }
 
 // firstHeader returns the layout of the start of the whole stage's input. A stage with one task
@@ -185,7 +213,7 @@ func (c *csvRows) firstHeader(t Task, own csvfile.Layout) (csvfile.Layout, error
 	if err != nil {
 		return own, fmt.Errorf("opening the header: %w", err)
 	}
-	first, err := c.format().Detect((&rewindable{r: r}).head)
+	first, err := c.format().Detect(csvfile.Head(r, new(bytes.Buffer)))
 	if err == nil && first.First == nil {
 		err = errors.New("it is empty and has no header: remove it, or list the wanted columns in columns")
 	}
@@ -200,16 +228,4 @@ func (f File) head(n int64) ([]byte, error) {
 	r := f.Head(2*n + int64(len(byteOrderMark))) // dropping the CR of each CRLF can halve the size
 	data, err := io.ReadAll(io.LimitReader(r, n))
 	return data, errors.Join(err, r.Close())
-}
-
-// rewindable keeps the start of a stream so that it can be read again.
-type rewindable struct {
-	r    io.Reader
-	seen bytes.Buffer
-}
-
-// head returns the first n bytes of the stream, or all of a shorter stream.
-func (s *rewindable) head(n int64) ([]byte, error) {
-	_, err := s.seen.ReadFrom(io.LimitReader(s.r, n-int64(s.seen.Len())))
-	return s.seen.Bytes(), err
 }

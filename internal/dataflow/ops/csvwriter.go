@@ -9,6 +9,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/dataflow/csvfile"
 	"github.com/meshnode/meshnode/internal/dataflow/record"
+	"github.com/meshnode/meshnode/internal/dataflow/table"
 )
 
 // csvWriter writes the selected columns of CSV rows as JSON objects or tab-separated lines.
@@ -27,6 +28,7 @@ type csvWriter struct {
 	headerLine int64
 
 	skippedNulls bool // a row of the header's width was skipped for being blank
+	unescaped    []byte
 }
 
 // begin prepares for the rows of a file.
@@ -60,6 +62,13 @@ func (w *csvWriter) choose(names, wanted []string) (err error) {
 		wanted = names
 	}
 	w.width, w.keys = len(names), nil
+	for i := range w.casts {
+		at, err := csvfile.Select(names, []string{w.casts[i].Column})
+		if err != nil {
+			return err
+		}
+		w.casts[i].Field = at[0]
+	}
 	if w.chosen, err = csvfile.Select(names, wanted); err != nil || w.To != "json" {
 		return err
 	}
@@ -80,14 +89,14 @@ func (w *csvWriter) choose(names, wanted []string) (err error) {
 
 // copy converts all rows of r after the first skip lines.
 func (w *csvWriter) copy(r io.Reader, layout csvfile.Layout, skip int64) error {
-	rows := csvfile.NewReader(r, layout.Comma, layout.Trim)
+	rows := csvfile.NewReader(r, layout.Dialect)
 	err := rows.SkipLines(skip)
 	plain := csvfile.Projection{Header: w.columns, Fields: w.chosen}
 	if w.scan != nil {
-		plain.Keep = w.scan.Keep
+		plain.Keep = w.scan.keepText
 	}
 	for err == nil {
-		if w.To == "tsv" && w.columns != nil {
+		if w.To == "tsv" && w.columns != nil && w.casts == nil && w.Nulls == nil {
 			w.buf = rows.Project(w.buf, plain)
 		}
 		var row [][]byte
@@ -99,6 +108,7 @@ func (w *csvWriter) copy(r io.Reader, layout csvfile.Layout, skip int64) error {
 		}
 		err = w.drain()
 	}
+	w.stripped = w.stripped || rows.Stripped()
 	w.skippedNulls = w.skippedNulls || w.columns != nil && rows.Skipped(w.width)
 	if err == io.EOF {
 		return nil
@@ -112,10 +122,16 @@ func (w *csvWriter) write(row [][]byte, line int64) (err error) {
 			return err
 		}
 	}
+	if len(row) == 1 && len(row[0]) == 0 && w.width > 1 && w.Quote == csvfile.Escaped {
+		return nil // an empty line
+	}
 	if len(row) != w.width {
 		if row, err = w.fit(row); err != nil {
 			return err
 		}
+	}
+	if err := w.convert(row); err != nil {
+		return err
 	}
 	start := len(w.buf)
 	if w.To == "json" {
@@ -124,7 +140,7 @@ func (w *csvWriter) write(row [][]byte, line int64) (err error) {
 		err = w.fields(row)
 	}
 	if err == nil && w.scan != nil {
-		if keep, err := w.scan.Keep(w.buf[start:]); !keep {
+		if keep, err := w.scan.keepText(w.buf[start:]); !keep {
 			w.buf = w.buf[:start]
 			return err
 		}
@@ -134,6 +150,30 @@ func (w *csvWriter) write(row [][]byte, line int64) (err error) {
 		return record.ErrTooLong
 	}
 	return err
+}
+
+// convert applies the options nulls and types to a row.
+func (w *csvWriter) convert(row [][]byte) (err error) {
+	for _, null := range w.Nulls {
+		for i, field := range row {
+			if string(field) == null {
+				row[i] = nil
+			}
+		}
+	}
+	for i := 0; i < len(w.casts) && err == nil; i++ {
+		c := &w.casts[i]
+		row[c.Field], err = c.Convert(row[c.Field])
+	}
+	return err
+}
+
+// text returns the text of a field. It is valid until the next call.
+func (w *csvWriter) text(field []byte) []byte {
+	if w.Quote == csvfile.Escaped {
+		return table.Unescape(&w.unescaped, field)
+	}
+	return field
 }
 
 // fit handles a row whose width differs from that of the header, or of the previous row if there
@@ -153,7 +193,7 @@ func (w *csvWriter) fit(row [][]byte) ([][]byte, error) {
 	case len(row) > w.width && (w.Ragged || !slices.ContainsFunc(row[w.width:], func(f []byte) bool { return len(f) > 0 })):
 		return row[:w.width], nil
 	}
-	return nil, fmt.Errorf("the row has %d fields and the header has %d: check the quoting and the options comma and skip, "+
+	return nil, fmt.Errorf("the row has %d fields and the header has %d: check the quoting and the options comma, quote and skip, "+
 		"or set ragged: true to pad short rows and truncate long ones", len(row), w.width)
 }
 
@@ -173,7 +213,7 @@ func (w *csvWriter) object(row [][]byte) (err error) {
 			w.buf = append(w.buf, ',')
 		}
 		w.buf = append(w.buf, w.keys[n]...)
-		if w.buf, err = appendJSON(w.buf, row[i], w.Lossy); err != nil {
+		if w.buf, err = appendJSON(w.buf, w.text(row[i]), w.Lossy); err != nil {
 			return fmt.Errorf("field %d: %w", i+1, err)
 		}
 	}
@@ -186,7 +226,10 @@ func (w *csvWriter) fields(row [][]byte) (err error) {
 		if n > 0 {
 			w.buf = append(w.buf, '\t')
 		}
-		if w.buf, err = appendField(w.buf, row[i], w.Escape); err != nil {
+		escaped := w.Quote == csvfile.Escaped
+		if escaped && string(row[i]) == table.EmptyString {
+			w.buf = append(w.buf, row[i]...)
+		} else if w.buf, err = appendField(w.buf, w.text(row[i]), w.Escape || escaped); err != nil {
 			return fmt.Errorf("field %d: %w", i+1, err)
 		}
 	}

@@ -77,9 +77,10 @@
 //
 // # Other formats
 //
-//   - csv {header, columns, comma, to, escape, lossy, skip, trim, ragged}: converts CSV rows to
-//     JSON objects (to: "json", the default) or to "tsv". The job file reference describes the
-//     arguments. As the first step of a stage that reads inputs, it parses each file by its own
+//   - csv {header, columns, comma, to, escape, lossy, skip, trim, ragged, quote, encoding, types,
+//     nulls}: converts CSV rows to JSON objects (to: "json", the default) or to "tsv". The job file
+//     reference describes the arguments.
+//     As the first step of a stage that reads inputs, it parses each file by its own
 //     header and separator. With header: true, a stage of several tasks needs the first lines of
 //     its input in Beside, unless it reads files and columns is given. A split must not begin
 //     inside a quoted field.
@@ -101,7 +102,8 @@
 //   - table-csv {columns, complete, where, numbers, ...}: does the same for CSV, with the other
 //     arguments of csv.
 //   - table-where {width, where, numbers}: keeps the rows that meet all conditions.
-//   - table-select {width, fields}: keeps the given fields.
+//   - table-select {width, fields, casts}: keeps the given fields, after casts has converted some to
+//     the spelling of a type.
 //   - table-keys {width, by}: converts rows to pairs whose keys are in the order of by.
 //   - table-group {width, by, aggregates}: converts rows to partial results, in any order.
 //   - table-merge {width, by, aggregates, final}: combines sorted partial results. With final, it

@@ -22,7 +22,7 @@ var ErrUnknown = errors.New("unknown operation")
 
 // Revision is part of the memoization key of every task that runs an operation. Raise it whenever
 // an operation produces a different result from the same input and arguments.
-const Revision = 1
+const Revision = 2
 
 // Task describes the task that runs an operation, and its input.
 type Task struct {
@@ -118,7 +118,7 @@ func Run(ctx context.Context, name string, args []byte, t Task, out, log io.Writ
 	}
 	buffered := &output{w: stream.UntilDone(ctx, out.Write)}
 	if err = s.run(t.cancelable(ctx), buffered, log); err == nil {
-		err = buffered.flush()
+		err = errors.Join(buffered.flush(), reportRaised(s, log))
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)

@@ -50,15 +50,19 @@ func (w *Where) run(t Task, out *output, _ io.Writer) error {
 
 // Select holds the arguments of table-select.
 type Select struct {
-	Width  int   `json:"width"`
-	Fields []int `json:"fields"`
+	Width       int   `json:"width"`
+	Fields      []int `json:"fields"`
+	table.Casts `json:"casts,omitempty"`
 }
 
-func (s *Select) check() error { return table.CheckFields(s.Width, s.Fields...) }
+func (s *Select) check() error {
+	return errors.Join(table.CheckFields(s.Width, s.Fields...), s.Check(s.Width))
+}
 
 func (s *Select) run(t Task, out *output, _ io.Writer) error {
 	var line []byte
 	return t.eachFields(s.Width, func(row table.Row, _ []byte) error {
+		s.Apply(row)
 		line = row.Append(line[:0], s.Fields)
 		return out.line(line)
 	})

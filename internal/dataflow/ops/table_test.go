@@ -45,6 +45,7 @@ func TestWarningAboutTextOrder(t *testing.T) {
 		"1|2.5||-3e4": false, "Oslo|Route 66": false, "2024-01-31|2024-02-01 10:00:00": false,
 		"1|N/A": true, "1,200.50": true, "$99": true, "31/01/2024": true, "31 Jan 2024": true,
 		"2024-01-31T10:00Z|2024-02-01T10:00Z": false, "2024-01-31 10:00:00+01:00|2024-07-01 10:00:00+02:00": true,
+		"2024-01-31T10:00|2024-01-31 11:00": true,
 	} {
 		_, log := runOnText(t, "table-keys", args, strings.ReplaceAll(values, "|", "\n"), 0)
 		if got := warningsInLog("table-keys", args, log); len(got) > 0 != want {
@@ -59,7 +60,12 @@ func warningsInLog(name, args, log string) []string {
 
 func TestWarningAboutKeySpelling(t *testing.T) {
 	const side = `{"width": 1, "keys": [0], "labels": ["a.id = b.id"], "right": %t}`
-	for keys, want := range map[[2]string]bool{{"1.0", "1"}: true, {"10.00", "-3"}: true, {"1.0", "2.0"}: false, {"10", "1"}: false, {"v1.0", "1"}: false} {
+	for keys, want := range map[[2]string]bool{
+		{"1.0", "1"}: true, {"10.00", "-3"}: true, {"1.0", "2.0"}: false, {"10", "1"}: false, {"v1.0", "1"}: false,
+		{"01\n10", "1\n10"}: true, {"01\n10", "02\n11"}: false, {"9.90", "9.9"}: true, {"True", "true"}: true, {"Oslo ", "Oslo"}: true,
+		{"2024-01-01 00:00:00", "2024-01-01"}: true, {"01/01/2024", "2024-01-01"}: true, {"1.0\n1.5", "2.0\n2.5"}: false,
+		{"Zu\u0308rich", "Zürich"}: true,
+	} {
 		_, left := runOnText(t, "table-pack", fmt.Sprintf(side, false), keys[0], 0)
 		_, right := runOnText(t, "table-pack", fmt.Sprintf(side, true), keys[1], 0)
 		if got := warningsInLog("table-pack", fmt.Sprintf(side, false), left+right); len(got) > 0 != want {
@@ -73,6 +79,38 @@ func TestWarningAboutBlankRows(t *testing.T) {
 	for text, want := range map[string]bool{"a,b\n,\n1,2\n": true, "a\n1\n\n2\n": true, "a,b\n1,2\n\n": false, "a,b\n\"\",\n": false} {
 		if got := warningsOf(t, "table-csv", args, text); got != "" != want {
 			t.Errorf("%q: got the warnings %q", text, got)
+		}
+	}
+}
+
+func TestWarningsAboutValues(t *testing.T) {
+	const (
+		scan   = `{"header": true, "columns": ["a"]%s}`
+		number = `{"width": 1, "where": [{"column": "a", "op": "=", "values": [{"text": "1200", "number": true}]}]}`
+		day    = `{"width": 1, "where": [{"column": "a", "op": "!=", "values": [{"text": "2024-01-31", "instant": true}]}]}`
+		text   = `{"width": 1, "where": [{"column": "a", "op": ">", "values": [{"text": "100"}], "untyped": true}]}`
+		casts  = `{"width": 1, "%s": [0], "casts": [{"column": "a", "type": "date"}]}`
+	)
+	for _, c := range []struct{ op, args, in, want string }{
+		{"table-csv", fmt.Sprintf(scan, ""), "a\nZ\xfcrich\n", "not UTF-8"},
+		{"table-csv", fmt.Sprintf(scan, ""), "a,b\nZürich,\xfc\n", ""},
+		{"table-csv", fmt.Sprintf(scan, `, "encoding": "windows-1252"`), "a\nZ\xfcrich\n", ""},
+		{"table-csv", fmt.Sprintf(scan, ""), "a\n\"Big\" deal\n", "lost their quotes"},
+		{"table-csv", fmt.Sprintf(scan, `, "quote": "double"`), "a\n\"Big\" deal\n", ""},
+		{"table-where", number, "1,200\n", "as text"},
+		{"table-where", number, "7\nN/A\n", ""},
+		{"table-where", day, "31/01/2024\n", "as text"},
+		{"table-where", strings.Replace(number, `"1200", "number"`, `"true", "boolean"`, 1), "1\n", "as text"},
+		{"table-where", strings.Replace(number, `"1200", "number": true`, `"Zürich"`, 1), "Zu\u0308rich\n", "accents"},
+		{"table-where", text, "5\n", "as text"},
+		{"table-where", text, "Oslo\n", ""},
+		{"table-pack", fmt.Sprintf(casts, "keys"), "31/01/2024\n", "not a date"},
+		{"table-pack", fmt.Sprintf(casts, "keys"), "2024-01-31 00:00\n\n", ""},
+		{"table-select", fmt.Sprintf(casts, "fields"), "2024-01-31 10:00\n", "not a date"},
+	} {
+		_, log := runOnText(t, c.op, c.args, c.in, 0)
+		if got := strings.Join(warningsInLog(c.op, c.args, log), "\n"); !strings.Contains(got, c.want) || c.want == "" && got != "" {
+			t.Errorf("%s %s on %q: got the warnings %q, want %q", c.op, c.args, c.in, got, c.want)
 		}
 	}
 }

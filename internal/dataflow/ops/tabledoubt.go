@@ -47,7 +47,7 @@ func (d *doubts) warnings(counted Counted) (out []string) {
 		if counted(orderGroup, doubtCounter(name)) > 0 {
 			out = append(out, fmt.Sprintf("column %q has values that were compared as text, because they are neither "+
 				"numbers such as -1234.5 nor dates such as 2024-12-31 in one time zone: "+
-				"if that is intended, write %q in a job file, or -k %q", name, name+" text", name+":t"))
+				"give its format in the option types of csv, or if text is intended, write %q in a job file, or -k %q", name, name+" text", name+":t"))
 		}
 	}
 	return out

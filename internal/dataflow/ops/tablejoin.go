@@ -1,43 +1,42 @@
 package ops
 
 import (
-	"bytes"
 	"fmt"
 	"io"
+	"slices"
 
-	"github.com/meshnode/meshnode/internal/dataflow/decimal"
 	"github.com/meshnode/meshnode/internal/dataflow/table"
 )
 
 const (
 	spellingGroup = "meshnode join"
-	// maxSpellings bounds the key columns that one task watches, because a task has few counters.
-	maxSpellings = 4
+	// maxSpellings bounds the spellings that one task reports, because a task has few counters.
+	maxSpellings = 10
 )
 
-// spelling records how a key column writes whole numbers. Keys compare as text, and pandas writes
-// 1.0 for 1 as soon as a column has a null.
-type spelling struct{ bare, fraction bool }
-
-func (s *spelling) see(field []byte) {
-	if !s.bare && len(bytes.TrimLeft(field, "-0123456789")) == 0 {
-		s.bare = decimal.Valid(field)
-	}
-	if !s.fraction && bytes.HasSuffix(field, []byte("0")) && bytes.HasSuffix(bytes.TrimRight(field, "0"), []byte(".")) {
-		s.fraction = decimal.Valid(field)
-	}
+// rivalSpellings lists pairs of spellings that equal values can have; see table.Spelling. Untyped
+// keys compare as text, and pandas writes 1.0 for 1 as soon as a column has a null.
+var rivalSpellings = [][2]string{
+	{"1.0", "1"}, {"01", "1"}, {"1.0", "01"}, {"1.50", "1.5"}, {"1e3", "1"}, {"' 1'", "1"}, {"' a'", "a"},
+	{"True", "true"}, {"TRUE", "true"}, {"TRUE", "True"},
+	{"2024-12-31T23:59", "2024-12-31 23:59"}, {"2024-12-31T23:59", "2024-12-31"}, {"2024-12-31 23:59", "2024-12-31"},
+	{"31/12/2024", "2024-12-31"}, {"a + accent (NFD)", "a"},
 }
 
 type packRows struct{ table.JoinSide }
 
 func (p *packRows) check() error { return p.Check() }
 
+func (p *packRows) Warnings() []table.Warning { return p.Casts.Warnings() }
+
 func (p *packRows) run(t Task, out *output, log io.Writer) error {
 	var line []byte
-	spellings := make([]spelling, min(len(p.Keys), len(p.Labels), maxSpellings))
+	spellings := make([][]string, min(len(p.Keys), len(p.Labels)))
 	err := t.eachFields(p.Width, func(row table.Row, _ []byte) error {
-		for i := range spellings {
-			spellings[i].see(row[p.Keys[i]])
+		for i, seen := range spellings {
+			if s := table.Spelling(row[p.Keys[i]]); s != "" && p.Labels[i] != "" && !slices.Contains(seen, s) {
+				spellings[i] = append(seen, s)
+			}
 		}
 		var keep bool
 		if line, keep = p.Pack(line[:0], row); !keep {
@@ -45,12 +44,12 @@ func (p *packRows) run(t Task, out *output, log io.Writer) error {
 		}
 		return out.line(line)
 	})
-	for i, s := range spellings {
-		if err == nil && s.bare {
-			err = addCounter(log, spellingGroup, spellingCounter(p.Labels[i], p.Right, "1"), 1)
-		}
-		if err == nil && s.fraction {
-			err = addCounter(log, spellingGroup, spellingCounter(p.Labels[i], p.Right, "1.0"), 1)
+	left := maxSpellings
+	for i, seen := range spellings {
+		for _, s := range seen {
+			if left--; err == nil && left >= 0 {
+				err = addCounter(log, spellingGroup, spellingCounter(p.Labels[i], p.Right, s), 1)
+			}
 		}
 	}
 	return err
@@ -66,10 +65,15 @@ func spellingCounter(label string, right bool, example string) string {
 
 func (p *packRows) warnings(counted Counted) (out []string) {
 	for _, label := range p.Labels {
-		if counted(spellingGroup, spellingCounter(label, p.Right, "1.0")) > 0 && counted(spellingGroup, spellingCounter(label, !p.Right, "1")) > 0 {
-			out = append(out, fmt.Sprintf("the join on %s has keys such as 1.0 on one side and 1 on the other, "+
-				"which do not match because keys compare as text: "+
-				"write both columns in the same way", label))
+		has := func(right bool, s string) bool { return counted(spellingGroup, spellingCounter(label, right, s)) > 0 }
+		for _, pair := range rivalSpellings {
+			// Both sides may pad, as in 09 and 10. A column that has both 1.0 and 1 is never consistent.
+			if has(p.Right, pair[0]) && has(!p.Right, pair[1]) && (!has(!p.Right, pair[0]) || pair == rivalSpellings[0]) {
+				out = append(out, fmt.Sprintf("the join on %s has keys such as %s on one side and %s on the other, "+
+					"which do not match because keys compare as text: write both columns in the same way, "+
+					"or give numbers and dates a type, as in format: {csv: {types: {id: number}}}", label, pair[0], pair[1]))
+				break
+			}
 		}
 	}
 	return out

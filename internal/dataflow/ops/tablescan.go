@@ -3,6 +3,8 @@ package ops
 import (
 	"errors"
 	"io"
+	"slices"
+	"unicode/utf8"
 
 	"github.com/meshnode/meshnode/internal/dataflow/parquetfile"
 	"github.com/meshnode/meshnode/internal/dataflow/table"
@@ -18,6 +20,14 @@ type Scan struct {
 	// columns would otherwise lose those that its first file lacks.
 	Complete bool `json:"complete,omitempty"`
 	table.Filter
+
+	notUTF8 bool // see keepText
+}
+
+// keepText is like Keep for a line of a text file, whose encoding it watches.
+func (s *Scan) keepText(line []byte) (bool, error) {
+	s.notUTF8 = s.notUTF8 || !utf8.Valid(line)
+	return s.Keep(line)
 }
 
 // ParquetScan holds the arguments of ParquetOp.
@@ -71,6 +81,12 @@ func (p *ParquetScan) scan(f File, out *output) error {
 type csvScan struct {
 	csvRows
 	Scan
+}
+
+func (c *csvScan) Warnings() []table.Warning {
+	encoding := table.Warning{Raised: c.notUTF8, Text: "CSV fields are not UTF-8, so they match no text that is: " +
+		"set encoding, as in format: {csv: {encoding: windows-1252}}"}
+	return append(slices.Concat(c.csvRows.Warnings(), c.Filter.Warnings()), encoding)
 }
 
 func (c *csvScan) check() error {

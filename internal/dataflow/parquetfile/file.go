@@ -2,7 +2,7 @@
 // rows of package table.
 //
 // [Open] reads a file's footer, [File.Select] finds columns, and [Scanner.Scan] decodes a row group.
-// Only the selected columns are read from the file. Directories named KEY=VALUE directly above a
+// Only the selected columns are read from the file. Directories named KEY=VALUE above a
 // file, as Hive, Spark, pandas and DuckDB write them, add columns to it.
 //
 // This is the only package that uses a Parquet library. It starts no goroutines, and its types must
@@ -130,6 +130,7 @@ func (f *File) addColumn(c *parquet.Column, leaves []format.SchemaElement) {
 	case c.Repeated() || slices.ContainsFunc(c.Columns(), (*parquet.Column).Repeated) && c.Type().LogicalType() != nil:
 		out.refusal = "a list or map"
 	case c.Leaf():
+		out.Float = c.Type().Kind() == parquet.Float || c.Type().Kind() == parquet.Double
 		if out.Type, out.format = formatterOf(&leaves[c.Index()], c.Type()); out.format == nil {
 			out.refusal = "the type " + c.Type().String()
 		}
@@ -144,27 +145,31 @@ func (f *File) addColumn(c *parquet.Column, leaves []format.SchemaElement) {
 	f.columns = append(f.columns, out)
 }
 
-// nullPartition is the name of the partition for null.
-const nullPartition = "__HIVE_DEFAULT_PARTITION__"
+// nullPartitions are the names that Hive and DuckDB give to the partition for null.
+var nullPartitions = []string{"__HIVE_DEFAULT_PARTITION__", "NULL"}
 
-// addPartitions adds a column for each KEY=VALUE directory, unless the file stores it too.
+// addPartitions adds a column for each KEY=VALUE directory, unless the file stores it too. If
+// several directories have the same key, the innermost counts.
 func (f *File) addPartitions(path string) {
 	dirs := strings.Split(path, "/")
-	dirs = dirs[:len(dirs)-1]
-	first := len(dirs)
-	for first > 0 && strings.Index(dirs[first-1], "=") > 0 {
-		first--
-	}
-	for _, dir := range dirs[first:] {
-		key, value, _ := strings.Cut(dir, "=")
+	stored, outer := len(f.columns), false
+	for _, dir := range slices.Backward(dirs[:len(dirs)-1]) {
+		key, value, ok := strings.Cut(dir, "=")
+		if !ok || key == "" {
+			outer = true
+			continue
+		}
 		c := column{Column: table.Column{Name: unescapePath(key)}, leaf: -1}
+		if outer {
+			c.Outer = dir
+		}
 		if value == "" {
 			c.constant = []byte(table.EmptyString)
-		} else if value != nullPartition {
+		} else if !slices.Contains(nullPartitions, value) {
 			c.constant = table.AppendEscaped(nil, []byte(unescapePath(value)))
 		}
 		if _, err := f.Schema().Index(c.Name); err != nil {
-			f.columns = append(f.columns, c)
+			f.columns = slices.Insert(f.columns, stored, c)
 		}
 	}
 }

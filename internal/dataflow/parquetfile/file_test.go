@@ -92,9 +92,9 @@ func TestValues(t *testing.T) {
 		"wide":       "1844674407370955.1616|-0.0001|-132922799578491587290380706028034.4576|",
 		"at":         "2024-01-02 03:04:05.5|1969-12-31 23:59:59.999999|1970-01-01 00:00:00|",
 		"legacy":     "1970-01-02 00:00:00.000001|1969-12-31 00:00:00|1970-01-01 00:00:00|",
-		"place.city": "Oslo|||", "zone": "a/b|a/b|a/b|", "year": "|||",
+		"place.city": "Oslo|||", "zone": "a/b|a/b|a/b|", "year": "|||", "run": "1|1|1|", "month": "|||",
 	}
-	const path = "/run=1/sales/zone=a%2Fb/year=__HIVE_DEFAULT_PARTITION__/flag=no/part.parquet"
+	const path = "/run=1/zone=far/sales/zone=a%2Fb/month=NULL/year=__HIVE_DEFAULT_PARTITION__/flag=no/part.parquet"
 	for _, codec := range []compress.Codec{&parquet.Uncompressed, &parquet.Snappy, &parquet.Gzip, &parquet.Brotli, &parquet.Zstd, &parquet.Lz4Raw} {
 		data := write(t, typedRows(), parquet.Compression(codec), parquet.MaxRowsPerRowGroup(2))
 		for column, want := range want {
@@ -112,7 +112,7 @@ func TestRefusals(t *testing.T) {
 		column, want string
 	}{
 		{data, "tags", `column "tags" holds a list or map`},
-		{data, "run", `there is no column "run": the columns are text, unsigned,`},
+		{data, "sales", `there is no column "sales": the columns are text, unsigned,`},
 		{data[:len(data)/2], "text", "truncated: it ends at byte"},
 		{nil, "text", "it has only 0 bytes"},
 		{[]byte("city,amount\nOslo,1\n"), "city", "not a Parquet file"},

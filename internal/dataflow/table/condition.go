@@ -5,8 +5,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 
+	"github.com/meshnode/meshnode/internal/dataflow/csvfile"
 	"github.com/meshnode/meshnode/internal/dataflow/decimal"
 )
 
@@ -50,7 +50,7 @@ func ParseCondition(text string) (Condition, error) {
 		return c, nil
 	}
 	return Condition{}, fmt.Errorf("%.60q is not a condition such as amount >= 100, city = 'New York', city in (Oslo, Rome) or city is not null: "+
-		"quote a value that has blanks, and list several conditions to require all of them", text)
+		"quote a value that has blanks, and list several conditions to require all of them; %s", text, sqlRemedy)
 }
 
 // Bind returns the condition for rows of the given schema.
@@ -61,25 +61,55 @@ func (c Condition) Bind(s Schema) (Condition, error) {
 	}
 	c.Field, c.Values = field, slices.Clone(c.Values)
 	for i, v := range c.Values {
-		if v.bare && !v.Number && slices.Contains(s.Names(), v.Text) {
-			return c, fmt.Errorf("%s is a column, but a condition compares with a value: if you mean the text, write '%[1]s'", v.Text)
+		if v.bare && !v.Number {
+			if err := s.refuseExpression(v.Text, c.Op); err != nil {
+				return c, err
+			}
 		}
-		if text := []byte(v.Text); column.Type == Untyped && strings.ContainsAny(c.Op, "<>") && v.bare &&
+		if text := []byte(v.Text); column.Type == Untyped && c.orders() && v.bare &&
 			!v.Number && localNumber.Match(text) && !sortsAsText.Match(text) {
 			return c, fmt.Errorf("%s is neither a number such as -1234.5 nor a date such as 2024-12-31: to compare it as text, write '%[1]s'", v.Text)
 		}
 		if c.Values[i], err = v.as(column.Type); err != nil {
 			return c, fmt.Errorf("column %q: %w", column.Name, err)
 		}
+		// An untyped column may hold numbers or dates, which text does not order.
+		c.Untyped = column.Type == Untyped && c.orders() && !v.Number && !sortsAsText.MatchString(v.Text)
 	}
 	return c, nil
 }
 
-// literalLayouts lists the accepted layouts for a type. The first is the one that rows use.
-var literalLayouts = map[Type][]string{
-	Date:      {DateLayout},
-	Time:      {TimeLayout, "15:04"},
-	Timestamp: {TimestampLayout, DateLayout, "2006-01-02 15:04", "2006-01-02T" + TimeLayout, "2006-01-02T15:04", time.RFC3339Nano},
+var (
+	operator = regexp.MustCompile(`[-+*/%^|]+|::\w+`)
+	// The functions of SQL that need no parentheses, and words that only an equality can mean as text.
+	sqlFunction = regexp.MustCompile(`(?i)^(current_(date|time|timestamp)|localtime(stamp)?|sysdate)$`)
+	relativeDay = regexp.MustCompile(`(?i)^(now|today|yesterday|tomorrow)$`)
+)
+
+// refuseExpression returns an error if an unquoted value reads as a column, or as arithmetic on
+// columns, numbers and the current date.
+func (s Schema) refuseExpression(text, op string) error {
+	isColumn := func(name string) bool {
+		return name != "" && slices.ContainsFunc(s, func(c Column) bool { return csvfile.SameName(c.Name, name) })
+	}
+	if isColumn(text) {
+		return fmt.Errorf("%s is a column, but a condition compares with a value: if you mean the text, write '%[1]s'; %s", text, sqlRemedy)
+	}
+	computed := false
+	for _, term := range operator.Split(text, -1) {
+		switch {
+		case isColumn(term), sqlFunction.MatchString(term), relativeDay.MatchString(term) && strings.ContainsAny(op, "<>"):
+			computed = true
+		case decimal.Valid([]byte(term)):
+			computed = computed || strings.Contains(text, "*")
+		case term != "":
+			return nil
+		}
+	}
+	if !computed {
+		return nil
+	}
+	return fmt.Errorf("%s is an expression, but a condition compares with a value: if you mean the text, write '%[1]s'; %s", text, sqlRemedy)
 }
 
 // as returns the literal as a column of the given type spells it.
@@ -96,17 +126,10 @@ func (v Literal) as(t Type) (Literal, error) {
 			return Literal{Text: v.Text, Number: true}, nil
 		}
 		return v, fmt.Errorf("%.40q is not a number", v.Text)
-	case Boolean:
-		if lower := strings.ToLower(v.Text); lower == "true" || lower == "false" {
-			return Literal{Text: lower}, nil
-		}
-		return v, fmt.Errorf("%.40q is neither true nor false", v.Text)
 	}
-	layouts := literalLayouts[t]
-	for _, layout := range layouts {
-		if at, err := time.Parse(layout, v.Text); err == nil {
-			return Literal{Text: at.UTC().Format(layouts[0])}, nil
-		}
+	text, ok := t.appendValue(nil, []byte(v.Text))
+	if !ok || farDate.Match(text) {
+		return v, fmt.Errorf("%.40q is not %s", v.Text, t.describe())
 	}
-	return v, fmt.Errorf("%.40q is not a %s such as '%s'", v.Text, t, time.Date(2024, 12, 31, 23, 59, 0, 0, time.UTC).Format(layouts[0]))
+	return Literal{Text: string(text)}, nil
 }

@@ -44,8 +44,10 @@ func parseInstant(text []byte) (time.Time, bool) {
 	}
 	local, zone := cutZone(text)
 	layout := TimestampLayout
-	if len(local) <= len("2006-01-02 15:04") {
-		layout = layout[:len(local)]
+	if n := len(local); n == len("2006-01-02 3:04") {
+		layout = layout[:n+1]
+	} else if n <= len("2006-01-02 15:04") {
+		layout = layout[:n]
 	}
 	if len(local) > len(DateLayout) && local[len(DateLayout)] == 'T' {
 		layout = DateLayout + "T" + layout[len(DateLayout)+1:]

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/text/unicode/norm"
+
 	"github.com/meshnode/meshnode/internal/dataflow/decimal"
 )
 
@@ -18,6 +20,22 @@ type Condition struct {
 	Op     string `json:"op"` // one of operators
 	// Values holds one value for a comparison, and any number for "in" and "not in".
 	Values []Literal `json:"values,omitempty"`
+	// Untyped reports that the condition orders a column of unknown type as text.
+	Untyped bool `json:"untyped,omitempty"`
+
+	examined   int  // values that were compared as text
+	doubted    bool // one of them looks like a number or a date
+	decomposed bool // a field differs from a value only in the encoding of its accents
+}
+
+// orders reports whether the operator is <, <=, > or >=.
+func (c *Condition) orders() bool { return strings.ContainsAny(c.Op, "<>") }
+
+// doubt notes that text was compared bytewise, and whether the user may have meant its value.
+func (c *Condition) doubt(text []byte) {
+	if c.examined++; !c.doubted && c.examined <= examinedTexts {
+		c.doubted = localNumber.Match(text) || isDate(text)
+	}
 }
 
 // Literal is a value in a condition.
@@ -28,9 +46,10 @@ type Literal struct {
 	Instant bool `json:"instant,omitempty"`
 	Boolean bool `json:"boolean,omitempty"`
 
-	at   time.Time // of an instant
-	key  []byte    // of a number; see decimal.AppendKey
-	bare bool      // it was written without quotes
+	at       time.Time // of an instant
+	key      []byte    // of a number; see decimal.AppendKey
+	bare     bool      // it was written without quotes
+	accented bool      // Unicode has several ways to encode it
 }
 
 var operators = []string{"=", "!=", "<", "<=", ">", ">=", "in", "not in", "is null", "is not null"}
@@ -67,6 +86,7 @@ func (f *Filter) Prepare(width int) error {
 		}
 		for i, v := range c.Values {
 			var ok bool
+			c.Values[i].accented = norm.NFC.String(v.Text) != norm.NFD.String(v.Text)
 			if c.Values[i].key, ok = decimal.AppendKey(nil, []byte(v.Text)); v.Number && !ok {
 				return fmt.Errorf("%.40q is not a number", v.Text)
 			}
@@ -99,8 +119,21 @@ func (f *Filter) Keep(line []byte) (bool, error) {
 	return true, nil
 }
 
+// Warnings returns the warnings that Keep can raise.
+func (f *Filter) Warnings() (out []Warning) {
+	for _, c := range f.Where {
+		out = append(out, Warning{Raised: c.doubted, Text: fmt.Sprintf("where compared values of column %q as text, "+
+			"although they look like numbers or dates: write the condition's value as -1234.5 or 2024-12-31, without quotes; %s; "+
+			"if text is intended, quote the value and give the column the type text", c.Column, typesRemedy)})
+		out = append(out, Warning{Raised: c.decomposed, Text: fmt.Sprintf("column %q has values that do not equal the condition's "+
+			"only because their accents are encoded differently: convert both to Unicode NFC", c.Column)})
+	}
+	return out
+}
+
 func notNumber(column string, field []byte) error {
-	return fmt.Errorf("column %q: %.40q is not a number such as -1234.5: correct it, or drop such rows first with where", column, Unescape(new([]byte), field))
+	return fmt.Errorf("column %q: %.40q is not a number such as -1234.5: correct it, or drop such rows first with where; %s",
+		column, Unescape(new([]byte), field), typesRemedy)
 }
 
 func (f *Filter) test(c *Condition) (bool, error) {
@@ -115,11 +148,19 @@ func (f *Filter) test(c *Condition) (bool, error) {
 	case "=", "in", "!=", "not in":
 		found := slices.ContainsFunc(c.Values, func(v Literal) bool {
 			order, ok := f.compare(text, v)
+			if !ok || v.Boolean || v.Instant && !isDate(text) {
+				c.doubt(text)
+			} else if order != 0 && v.accented && !c.decomposed {
+				c.decomposed = norm.NFC.String(v.Text) == string(norm.NFC.Bytes(text))
+			}
 			return ok && order == 0
 		})
 		return found == (c.Op == "=" || c.Op == "in"), nil
 	}
 	order, ok := f.compare(text, c.Values[0])
+	if c.Untyped {
+		c.doubt(text)
+	}
 	switch {
 	case !ok:
 		return false, notNumber(c.Column, field)
@@ -127,7 +168,7 @@ func (f *Filter) test(c *Condition) (bool, error) {
 		if farDate.Match(text) {
 			return (text[0] == '-') == (c.Op[0] == '<'), nil
 		}
-		return false, fmt.Errorf("column %q: %.40q is not a date such as 2024-12-31, so it cannot be compared with one", c.Column, text)
+		return false, fmt.Errorf("column %q: %.40q is not a date such as 2024-12-31, so it cannot be compared with one: %s", c.Column, text, typesRemedy)
 	case order == 0:
 		return strings.HasSuffix(c.Op, "="), nil
 	}

@@ -16,8 +16,13 @@ type JoinSide struct {
 	Right  bool  `json:"right,omitempty"`
 	// Unmatched keeps the rows whose key has a null. As in SQL, they match nothing.
 	Unmatched bool `json:"unmatched,omitempty"`
-	// Labels describes each pair of key columns for messages. It is the same on both sides.
+	// Labels describes each pair of key columns for warnings about their spelling. It is the same on
+	// both sides, and empty for a pair that is converted.
 	Labels []string `json:"labels,omitempty"`
+	// Casts converts the keys that the other side spells differently.
+	Casts Casts `json:"casts,omitempty"`
+
+	keyed Row
 }
 
 // Check validates the side.
@@ -25,14 +30,16 @@ func (s *JoinSide) Check() error {
 	if len(s.Keys) == 0 {
 		return errors.New("a join needs a key")
 	}
-	return CheckFields(s.Width, slices.Concat(s.Keys, s.Values)...)
+	return errors.Join(CheckFields(s.Width, slices.Concat(s.Keys, s.Values)...), s.Casts.Check(s.Width))
 }
 
 // Pack appends the line that stands for a row in the join. It returns false if the row cannot
 // affect the result.
 func (s *JoinSide) Pack(dst []byte, row Row) ([]byte, bool) {
-	dst = row.join(dst, s.Keys, packed)
-	if slices.ContainsFunc(s.Keys, func(i int) bool { return len(row[i]) == 0 }) {
+	s.keyed = append(s.keyed[:0], row...)
+	s.Casts.Apply(s.keyed)
+	dst = s.keyed.join(dst, s.Keys, packed)
+	if slices.ContainsFunc(s.Keys, func(i int) bool { return len(s.keyed[i]) == 0 }) {
 		if !s.Unmatched {
 			return dst, false
 		}
@@ -104,26 +111,36 @@ type Join struct {
 	Schema Schema
 }
 
-// matchKeys returns a label for each pair of key columns. It refuses a pair whose values are never
-// spelled alike, such as a date and a timestamp.
-func matchKeys(inputs [2]JoinInput) (labels []string, err error) {
+// matchKeys returns the sides with their keys. It refuses a pair of key columns that have no common
+// values, such as a date and a number.
+func matchKeys(inputs [2]JoinInput) (sides [2]JoinSide, err error) {
 	for k := range inputs[0].Keys {
 		var names [2]string
-		var types [2]Type
+		var columns [2]Column
 		for i, in := range inputs {
-			c, _, err := in.Schema.Find(in.Keys[k])
+			c, field, err := in.Schema.Find(in.Keys[k])
 			if err != nil {
-				return nil, fmt.Errorf("%s: %w", in.Name, err)
+				return sides, fmt.Errorf("%s: %w", in.Name, err)
 			}
-			names[i], types[i] = in.Name+"."+c.Name, c.Type
+			names[i], columns[i], sides[i].Keys = in.Name+"."+c.Name, c, append(sides[i].Keys, field)
 		}
-		if types[0] != types[1] && !slices.Contains(types[:], Untyped) && !slices.Contains(types[:], Text) {
-			return nil, fmt.Errorf("%s is a %s and %s is a %s, so no keys would match: write both columns with one type",
-				names[0], types[0], names[1], types[1])
+		a, b, common := columns[0].Type, columns[1].Type, CommonType(columns[0], columns[1])
+		if a != b && common == Untyped && a != Untyped && b != Untyped {
+			return sides, fmt.Errorf("%s is a %s and %s is a %s, so no keys would match: write both columns with one type",
+				names[0], a, names[1], b)
 		}
-		labels = append(labels, names[0]+" = "+names[1])
+		for i, c := range columns {
+			side := &sides[i]
+			side.Labels = append(side.Labels, names[0]+" = "+names[1])
+			if common != Untyped && (c.Type != common || c.Float) {
+				side.Casts = append(side.Casts, Cast{Column: names[i], Field: side.Keys[k], Type: common})
+			}
+			if common != Untyped {
+				side.Labels[k] = ""
+			}
+		}
 	}
-	return labels, nil
+	return sides, nil
 }
 
 // PlanJoin plans an inner, left, right or outer join.
@@ -132,23 +149,26 @@ func PlanJoin(inputs [2]JoinInput, how string) (Join, error) {
 	if a, b := len(inputs[0].Keys), len(inputs[1].Keys); a != b {
 		return j, fmt.Errorf("the key of %s has %d columns, but that of %s has %d", inputs[0].Name, a, inputs[1].Name, b)
 	}
-	labels, err := matchKeys(inputs)
+	sides, err := matchKeys(inputs)
 	if err != nil {
 		return j, err
 	}
 	next := len(inputs[0].Keys) // the position of the next value among the fields of the result
 	j.Result.Widths[0] = next
 	for i, in := range inputs {
-		side := JoinSide{Width: in.Schema.Width(), Labels: labels, Right: i == 1, Unmatched: how == "outer" || how == []string{"left", "right"}[i]}
-		for _, name := range in.Keys {
-			_, field, _ := in.Schema.Find(name) // matchKeys has found it
-			side.Keys = append(side.Keys, field)
-		}
+		side := sides[i]
+		side.Width, side.Right, side.Unmatched = in.Schema.Width(), i == 1, how == "outer" || how == []string{"left", "right"}[i]
 		field := 0
 		for _, c := range in.Schema {
 			key := -1
 			if !c.Unread {
 				key = slices.Index(side.Keys, field)
+				converted := slices.ContainsFunc(side.Casts, func(c Cast) bool { return c.Field == field })
+				if converted && i == 0 && how != "right" && how != "outer" {
+					key = -1 // every row has a left side, whose spelling it keeps
+				} else if converted && c.Type == Date {
+					c.Type = Timestamp
+				}
 				if key < 0 {
 					side.Values, j.Result.Fields, next = append(side.Values, field), append(j.Result.Fields, next), next+1
 				} else if i == 0 {

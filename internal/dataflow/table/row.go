@@ -55,13 +55,24 @@ func Unescape(buf *[]byte, field []byte) []byte {
 	return text
 }
 
+// longLine is the length from which the fields of a line are counted before they take memory.
+const longLine = 64 << 10
+
 // Row holds the fields of one line. They alias that line.
 type Row [][]byte
 
 // Split replaces r with the fields of line, of which there must be width.
 func (r *Row) Split(line []byte, width int) error {
-	if r.split(line, '\t'); len(*r) != max(1, width) {
-		return fmt.Errorf("the row %.60q has %d fields, but its table has %d columns: a filter must not change the lines that it keeps", line, len(*r), width)
+	fields := 0
+	if len(line) > longLine {
+		fields = bytes.Count(line, []byte("\t")) + 1
+	}
+	if fields <= max(1, width) {
+		r.split(line, '\t')
+		fields = len(*r)
+	}
+	if fields != max(1, width) {
+		return fmt.Errorf("the row %.60q has %d fields, but its table has %d columns: a filter must not change the lines that it keeps", line, fields, width)
 	}
 	return nil
 }

@@ -14,7 +14,7 @@ const MaxColumns = 2048
 // Type is what is known about the values of a column.
 type Type string
 
-// The types of columns. CSV has only Untyped ones.
+// The types of columns. Those of CSV are Untyped unless the user gives a type.
 const (
 	Untyped   Type = ""
 	Number    Type = "number"
@@ -27,8 +27,11 @@ const (
 
 // Column describes one column.
 type Column struct {
-	Name string
-	Type Type
+	Name  string
+	Type  Type
+	Float bool // very large and very small numbers have an exponent
+	// Outer is the KEY=VALUE directory that holds the value, if ordinary ones lie between it and the file.
+	Outer string
 	// Unread marks a column that the rows omit because no later step uses it. It stays in the
 	// schema for error messages, and so that the names in a join do not depend on what is read.
 	Unread bool
@@ -74,7 +77,11 @@ func (s Schema) Index(name string) (int, error) {
 	if slices.ContainsFunc(names, func(other string) bool { return csvfile.SameName(name, other) }) {
 		return 0, fmt.Errorf("several columns have the name %q: rename all but one", name)
 	}
-	return 0, fmt.Errorf("there is no column %q: the columns are %s", name, ListNames(names))
+	hint := csvfile.EncodingHint(names)
+	if strings.ContainsAny(name, "+*/(|") || strings.Contains(name, " - ") {
+		hint += "; " + sqlRemedy
+	}
+	return 0, fmt.Errorf("there is no column %q: the columns are %s%s", name, ListNames(names), hint)
 }
 
 // Find returns the column with a name, and the position of its field in a row.

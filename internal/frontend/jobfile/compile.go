@@ -8,6 +8,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/dataflow/ops"
 	"github.com/meshnode/meshnode/internal/dataflow/table"
+	"github.com/meshnode/meshnode/internal/frontend/flow"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -36,6 +37,9 @@ type pipe struct {
 	tabs bool
 	// columns describes the lines if they are the rows of a table, and is nil otherwise.
 	columns table.Schema
+	// escaped reports that the lines were such rows before a program or another verb saw them, so that
+	// their fields have escapes instead of quotes.
+	escaped bool
 	// broken reports that a mistake has been reported, so that the columns are unknown.
 	broken bool
 }
@@ -135,7 +139,7 @@ func (c *compiler) addSteps(d *decl, p *pipe, steps []step, wides int) {
 			c.source(p, w.twice())
 		}
 		p.by = cmp.Or(p.by, s.name)
-		c.after = s.after
+		c.after, p.escaped = s.after, p.escaped || p.columns != nil
 		var stages []api.StageSpec
 		var err error
 		if !is {
@@ -203,6 +207,7 @@ func (c *compiler) open(d *decl) pipe {
 		case i > 0 && one.form != p.form:
 			c.r.fail(ref.node, "the stage %s produces other records than %s: %s", ref.text, d.from[0].text, one.describe())
 		}
+		p.escaped = p.escaped || one.escaped || one.columns != nil
 		if i > 0 {
 			one.columns = commonColumns(p.columns, one.columns)
 		}
@@ -211,7 +216,25 @@ func (c *compiler) open(d *decl) pipe {
 	if p.form == fixed || p.form == whole {
 		p.form = lines // the error has been reported
 	}
+	c.respell(&p, d.from)
 	return p
+}
+
+// respell converts the values of concatenated tables to the types of the result, so that equal
+// values have one spelling.
+func (c *compiler) respell(p *pipe, from []item) {
+	args := ops.Select{Width: p.columns.Width()}
+	for i, column := range p.columns.Read() {
+		differs := func(ref item) bool {
+			return column.Type != table.Untyped && table.CommonType(c.compiled[ref.text].columns.Read()[i], column) != table.Untyped
+		}
+		if args.Fields = append(args.Fields, i); slices.ContainsFunc(from, differs) {
+			args.Casts = append(args.Casts, table.Cast{Column: column.Name, Field: i, Type: column.Type})
+		}
+	}
+	if args.Casts != nil {
+		p.by, p.spec.Steps = "union", []api.ProgramSpec{flow.Op("table-select", args)}
+	}
 }
 
 func recordOf(in *input) int64 {
@@ -256,7 +279,7 @@ func (c *compiler) cut(p *pipe) {
 	}
 	p.spec.Pairs = p.form == pairs
 	c.emit(p.spec)
-	*p = pipe{spec: api.StageSpec{From: []string{p.spec.Name}}, form: p.form, record: p.record, tabs: p.tabs, columns: p.columns}
+	*p = pipe{spec: api.StageSpec{From: []string{p.spec.Name}}, form: p.form, record: p.record, tabs: p.tabs, columns: p.columns, escaped: p.escaped}
 }
 
 // label generates a unique name for an intermediate stage.

@@ -144,7 +144,7 @@ func TestTables(t *testing.T) {
 		{stages: one("bad.csv", "aggregate: {mean: amount}"), fails: `bad.csv: line 4: column "amount": "N/A" is not a number`},
 		{stages: one("bad.csv", "aggregate: {max: amount}"), fails: `column "amount" has both numbers and text`},
 		{stages: one("[s.csv, more.csv]", "sort: id"), fails: "more.csv: line 1: the header"},
-		{stages: one("p.parquet", "where: day > yesterday"), fails: `"yesterday" is not a date`},
+		{stages: one("p.parquet", "where: day > soon"), fails: `"soon" is not a date`},
 		{stages: one("p.parquet", "aggregate: {sum: city}"), fails: `p.parquet: row 3: column "city": "" is not a number`},
 		{stages: one("[p.parquet, cut.parquet]", "count"), fails: "cut.parquet: the Parquet file is truncated"},
 		{stages: one("[p.parquet, other-type.parquet]", "select: city"),

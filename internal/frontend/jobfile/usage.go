@@ -154,9 +154,14 @@ func commonColumns(a, b table.Schema) table.Schema {
 		return nil
 	}
 	for i := range a {
-		if a[i].Type != b[i].Type {
+		switch {
+		case a[i].Type == b[i].Type:
+		case a[i].Type == table.Text || b[i].Type == table.Text: // text keeps its spelling
 			a[i].Type = table.Untyped
+		default:
+			a[i].Type = table.CommonType(a[i], b[i])
 		}
+		a[i].Float = a[i].Float && b[i].Float
 	}
 	return a
 }

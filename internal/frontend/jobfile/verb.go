@@ -86,7 +86,7 @@ var verbOptions = map[string][]string{
 	"sum":         {"", "partitions"},
 	"total":       {""},
 	"index":       {"first"},
-	"csv":         {"header", "columns", "comma", "to", "escape", "lossy", "skip", "trim", "ragged", "multiline"},
+	"csv":         {"header", "columns", "comma", "to", "escape", "lossy", "skip", "trim", "ragged", "multiline", "quote", "encoding", "types", "nulls"},
 	"json":        {"fields", "absent", "escape"},
 	"sketch":      {"kind", "precision", "capacity", "rate", "width", "depth", "keys", "estimate"},
 	"op":          {""},

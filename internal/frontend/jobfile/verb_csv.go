@@ -7,6 +7,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/dataflow/csvfile"
 	"github.com/meshnode/meshnode/internal/dataflow/ops"
 	"github.com/meshnode/meshnode/internal/frontend/flow"
 	"github.com/meshnode/meshnode/protocol"
@@ -24,15 +25,19 @@ type csvVerb struct {
 }
 
 type csvArgs struct {
-	Header  any      `json:"header,omitempty"`
-	Columns []string `json:"columns,omitempty"`
-	Comma   string   `json:"comma,omitempty"`
-	To      string   `json:"to"`
-	Escape  bool     `json:"escape,omitempty"`
-	Lossy   bool     `json:"lossy,omitempty"`
-	Skip    int64    `json:"skip,omitempty"`
-	Trim    bool     `json:"trim,omitempty"`
-	Ragged  bool     `json:"ragged,omitempty"`
+	Header   any               `json:"header,omitempty"`
+	Columns  []string          `json:"columns,omitempty"`
+	Comma    string            `json:"comma,omitempty"`
+	To       string            `json:"to"`
+	Escape   bool              `json:"escape,omitempty"`
+	Lossy    bool              `json:"lossy,omitempty"`
+	Skip     int64             `json:"skip,omitempty"`
+	Trim     bool              `json:"trim,omitempty"`
+	Ragged   bool              `json:"ragged,omitempty"`
+	Quote    csvfile.Quoting   `json:"quote,omitempty"`
+	Encoding string            `json:"encoding,omitempty"`
+	Types    map[string]string `json:"types,omitempty"`
+	Nulls    []string          `json:"nulls,omitempty"`
 	// Complete is an argument of table-csv; see ops.Scan.
 	Complete bool `json:"complete,omitempty"`
 }
@@ -55,11 +60,29 @@ func readCSV(r *reader, n *yaml.Node, name string) verb {
 		func(n *yaml.Node) { v.args.Skip = r.number(n, "skip", 0, ops.MaxSkip) },
 		func(n *yaml.Node) { v.args.Trim = r.flag(n, "trim") },
 		func(n *yaml.Node) { v.args.Ragged = r.flag(n, "ragged") },
-		func(n *yaml.Node) { v.multiline = r.flag(n, "multiline") })
+		func(n *yaml.Node) { v.multiline = r.flag(n, "multiline") },
+		func(n *yaml.Node) {
+			v.args.Quote = csvfile.Quoting(choose(r, n, "quote", "double", "backslash", "none", "escaped"))
+		},
+		func(n *yaml.Node) { v.args.Encoding, _ = r.text(n, "encoding") },
+		func(n *yaml.Node) { v.args.Types = r.types(n) },
+		func(n *yaml.Node) { v.args.Nulls = texts(r.list(n, "nulls")) })
 	if v.args.To != "" {
 		r.checkOp(n, flow.Op("csv", v.args))
 	}
 	return v
+}
+
+// types parses a mapping from columns to their types.
+func (r *reader) types(n *yaml.Node) map[string]string {
+	types := map[string]string{}
+	for _, a := range r.aliases(n, "types") {
+		if types[a.name] = a.column; a.name == "" {
+			r.fail(n, "types must map columns to types, as in types: {day: date DD/MM/YYYY}")
+			return nil
+		}
+	}
+	return types
 }
 
 func (*csvVerb) takes() []form { return []form{lines} }
@@ -72,6 +95,11 @@ func (v *csvVerb) compile(c *compiler, p *pipe) error {
 		// To cut between rows, the submitter reads each file. That is cheap only for local files.
 		s.CSV = v.multiline || !slices.ContainsFunc(s.Inputs, isRemote)
 	}
+	if p.escaped && v.args.Comma == "\t" && v.args.Quote == "" {
+		v = new(*v)
+		v.args.Quote = csvfile.Escaped
+	}
+	p.escaped = v.args.To == "tsv" && (v.args.Escape || v.args.Quote == csvfile.Escaped)
 	op := "csv"
 	if p.columns = nil; c.after.named && v.args.To == "tsv" {
 		var err error

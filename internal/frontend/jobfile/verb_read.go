@@ -2,6 +2,8 @@ package jobfile
 
 import (
 	"errors"
+	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -51,7 +53,7 @@ func (r *reader) parquet(at, options *yaml.Node, given bool) step {
 func (*parquetVerb) takes() []form { return []form{lines} }
 
 func (v *parquetVerb) compile(c *compiler, p *pipe) error {
-	all, err := c.r.lister.Parquet(p.spec.Inputs)
+	all, err := c.r.lister.Parquet(p.spec.Inputs, slices.Concat(v.columns, c.after.names)...)
 	if err != nil {
 		return err
 	}
@@ -91,7 +93,8 @@ func (v csvVerb) asTable(c *compiler, p *pipe, direct bool) (*csvVerb, error) {
 	case !direct:
 		return nil, errors.New("later steps use column names, but the header is not known until the job runs: list the names in columns")
 	default:
-		layout, err := c.r.lister.CSV(p.spec.Inputs, csvfile.Format{Comma: v.args.Comma, Skip: v.args.Skip, Trim: v.args.Trim})
+		dialect := csvfile.Dialect{Comma: v.args.Comma, Trim: v.args.Trim, Quote: v.args.Quote, Encoding: v.args.Encoding}
+		layout, err := c.r.lister.CSV(p.spec.Inputs, csvfile.Format{Dialect: dialect, Skip: v.args.Skip})
 		if err != nil {
 			return nil, err
 		}
@@ -101,7 +104,25 @@ func (v csvVerb) asTable(c *compiler, p *pipe, direct bool) (*csvVerb, error) {
 		p.columns[0].Unread = false // to the operation, no columns means all
 	}
 	v.args.Columns = p.columns.Read().Names()
-	return &v, nil
+	var err error
+	v.args.Types, err = setTypes(p.columns, v.args.Types)
+	return &v, err
+}
+
+// setTypes gives columns their types, and returns the types of those that are read.
+func setTypes(columns table.Schema, types map[string]string) (map[string]string, error) {
+	read := map[string]string{}
+	for _, name := range slices.Sorted(maps.Keys(types)) {
+		i, err := columns.Index(name)
+		if err != nil {
+			return nil, fmt.Errorf("types: %w", err)
+		}
+		cast, _ := table.ParseCast(name, types[name]) // readCSV has checked it
+		if columns[i].Type = cast.Type; !columns[i].Unread {
+			read[columns[i].Name] = types[name]
+		}
+	}
+	return read, nil
 }
 
 // jsonVerb converts JSON objects to lines.
@@ -127,7 +148,7 @@ func (*jsonVerb) takes() []form { return []form{lines} }
 
 func (v *jsonVerb) compile(c *compiler, p *pipe) error {
 	args := *v
-	if p.columns = nil; c.after.named {
+	if p.columns, p.escaped = nil, v.Escape; c.after.named {
 		args.Escape, p.columns = true, table.NewSchema(v.Fields...)
 	}
 	return c.operation(p, flow.Op("json", args))

@@ -13,6 +13,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/dataflow/csvfile"
@@ -128,8 +129,9 @@ func (list Lister) IsParquet(inputs []string) (is bool, err error) {
 	return is, err
 }
 
-// Parquet returns the columns of the first file.
-func (list Lister) Parquet(inputs []string) (columns table.Schema, err error) {
+// Parquet returns the columns of the first file. It omits an outer column whose directory merely
+// contains all the inputs, unless that column is named.
+func (list Lister) Parquet(inputs []string, named ...string) (columns table.Schema, err error) {
 	found, err := list.each(inputs, func(name string, data io.ReaderAt, size int64) (bool, error) {
 		f, err := parquetfile.Open(name, data, size)
 		if err == nil {
@@ -140,7 +142,19 @@ func (list Lister) Parquet(inputs []string) (columns table.Schema, err error) {
 	if err == nil && !found {
 		err = fmt.Errorf("%s holds no Parquet file; names that begin with . or _ are skipped", inputs[0])
 	}
-	return columns, err
+	return slices.DeleteFunc(columns, func(c table.Column) bool {
+		isNamed := slices.ContainsFunc(named, func(name string) bool { return csvfile.SameName(name, c.Name) })
+		return c.Outer != "" && !isNamed && list.allInside(inputs, c.Outer)
+	}), err
+}
+
+// allInside reports whether every input is somewhere inside a directory with the given name.
+func (list Lister) allInside(inputs []string, dir string) bool {
+	outside := func(f File) bool { return !strings.Contains("/"+strings.TrimSuffix(f.Name, f.Below), "/"+dir+"/") }
+	return !slices.ContainsFunc(inputs, func(in string) bool {
+		files, _ := list(in) // the submission reports an input that cannot be listed
+		return slices.ContainsFunc(files, outside)
+	})
 }
 
 // CSV returns the layout of the first file that has a header. Its names have no surrounding blanks,
@@ -154,10 +168,7 @@ func (list Lister) CSV(inputs []string, format csvfile.Format) (layout csvfile.L
 		}
 		defer text.Close() // it is only read
 		var head bytes.Buffer
-		layout, err = format.Detect(func(n int64) ([]byte, error) {
-			_, err := head.ReadFrom(io.LimitReader(text, n-int64(head.Len())))
-			return head.Bytes(), err
-		})
+		layout, err = format.Detect(csvfile.Head(text, &head))
 		if bytes.HasPrefix(head.Bytes(), []byte(`{"`)) {
 			err = errors.New("it holds JSON, not CSV: in a job file, name its fields with format: {jsonl: [a, b]}")
 		}

@@ -1,6 +1,7 @@
-// Package rowgroups divides Parquet inputs into splits of whole row groups.
+// Package rowgroups divides Parquet inputs into splits of whole row groups, and CSV inputs by the
+// dialect of their reader.
 //
-// It reads the footer of every file when a job is submitted, so a truncated file or a schema that
+// It reads the footer of every Parquet file when a job is submitted, so a truncated file or a schema that
 // differs is refused before any task runs. Its functions are safe for concurrent use.
 package rowgroups
 
@@ -35,10 +36,19 @@ const (
 // CutFunc divides inputs into splits, as storage.CutInputs does.
 type CutFunc func(context.Context, storage.Getter, storage.Putter, []storage.Source, storage.Cut) (protocol.CID, protocol.SplitTable, error)
 
-// Cutter returns the function that divides the inputs of a stage, which is storage.CutInputs unless
-// the stage reads Parquet. Stages with equal inputs, cuts and keys get equal splits.
+// Cutter returns the function that divides the inputs of a stage as its first step will read them.
+// Stages with equal inputs, cuts and keys get equal splits.
 func Cutter(s *api.StageSpec) (cut CutFunc, key string) {
-	if len(s.Steps) == 0 || s.Steps[0].Kind != protocol.Builtin || s.Steps[0].Func != ops.ParquetOp {
+	if len(s.Steps) == 0 || s.Steps[0].Kind != protocol.Builtin {
+		return storage.CutInputs, ""
+	}
+	if format, isCSV := ops.CSVFormat(s.Steps[0].Func, []byte(s.Steps[0].Args)); isCSV {
+		return func(ctx context.Context, g storage.Getter, p storage.Putter, inputs []storage.Source, cut storage.Cut) (protocol.CID, protocol.SplitTable, error) {
+			cut.CSV = &format
+			return storage.CutInputs(ctx, g, p, inputs, cut)
+		}, fmt.Sprintf("%#v", format)
+	}
+	if s.Steps[0].Func != ops.ParquetOp {
 		return storage.CutInputs, ""
 	}
 	return func(ctx context.Context, g storage.Getter, p storage.Putter, inputs []storage.Source, cut storage.Cut) (protocol.CID, protocol.SplitTable, error) {
@@ -63,7 +73,7 @@ type file struct {
 	cid      protocol.CID
 	size     int64
 	selected table.Schema
-	others   []string // the columns that are not selected, if the scan must be complete
+	others   table.Schema // the columns that are not selected, if the scan must be complete
 	groups   []storage.NamedRange
 	err      error
 }
@@ -133,7 +143,7 @@ func (f *file) read(ctx context.Context, g storage.Getter, scan *ops.ParquetScan
 	}
 	if f.selected = rows.Schema(); scan.Complete && len(opened.Schema()) > len(f.selected) {
 		selected := f.selected.Names()
-		f.others = slices.DeleteFunc(opened.Schema().Names(), func(name string) bool { return slices.Contains(selected, name) })
+		f.others = slices.DeleteFunc(opened.Schema(), func(c table.Column) bool { return slices.Contains(selected, c.Name) })
 	}
 	for _, group := range opened.RowGroups() {
 		r := protocol.Range{File: f.cid, Offset: group.Offset, Length: group.Length, Size: f.size}
@@ -144,9 +154,10 @@ func (f *file) read(ctx context.Context, g storage.Getter, scan *ops.ParquetScan
 
 // compare checks the file's schema against those of the earlier files, and updates typedBy.
 func (f *file) compare(first *file, typedBy []*file) error {
-	if len(f.others) > 0 {
+	shared := func(c table.Column) bool { return c.Outer != "" && strings.Contains(first.name, c.Outer+"/") }
+	if f.others = slices.DeleteFunc(f.others, shared); len(f.others) > 0 {
 		return fmt.Errorf("its schema differs from that of %s, which lacks %s: list the columns that all files have in select",
-			first.name, table.ListNames(f.others))
+			first.name, table.ListNames(f.others.Names()))
 	}
 	for i, c := range f.selected {
 		switch other := typedBy[i]; {

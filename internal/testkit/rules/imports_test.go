@@ -9,7 +9,10 @@ import (
 // layers lists the folders of the module from the lowest layer to the highest. A package belongs to
 // the longest folder that contains it. It may import its own layer and lower ones.
 var layers = [][]string{
-	{"protocol", "python", "internal/disk", "internal/iofs", "internal/proc", "internal/tailproof"},
+	{
+		"protocol", "python", "internal/disk", "internal/iofs", "internal/proc", "internal/tailproof",
+		"internal/dataflow/csvfile", "internal/dataflow/record",
+	},
 	{"storage", "scheduler"},
 	{
 		"api", "internal/fanout", "internal/frame", "internal/cause", "internal/lifetime", "internal/quantity",

@@ -55,6 +55,7 @@ var limitConstants = map[string]string{
 	"`--verify`":                                                             "protocol.MaxVerify",
 	"Arguments of a function or operation":                                   "protocol.MaxArgs",
 	"Columns that a job reads from a table":                                  "table.MaxColumns",
+	"Fields in a CSV row":                                                    "csvfile.MaxFields",
 	"Footer of a Parquet file":                                               "parquetfile.maxFooter",
 	"One record, such as a line or a CSV row":                                "record.Max",
 	"Entries in a job's `content`, such as Python packages":                  "protocol.MaxContent",

@@ -63,7 +63,12 @@ func (pl *planner) cutLines(ctx context.Context, f inputFile) error {
 	if err != nil {
 		return err
 	}
-	rows := newRowFinder(file, f.mark)
+	var rows *rowFinder
+	if f.quoted {
+		if rows, err = newRowFinder(file, f.mark, pl.csv); err != nil {
+			return err
+		}
+	}
 	dealt := int64(0) // end of the last range that was aligned to a row
 	for at := int64(0); at < f.Length && !pl.full; {
 		r := f.Range

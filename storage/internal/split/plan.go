@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/dataflow/csvfile"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage/internal/dag"
 	"github.com/meshnode/meshnode/storage/internal/unixfs"
@@ -60,6 +61,7 @@ type Cut struct {
 	Quoted         bool
 	Steady         bool
 	Gather         Locator
+	CSV            *csvfile.Format
 }
 
 // Source mirrors storage.Source, which documents the fields.
@@ -93,7 +95,7 @@ func cutInputs(ctx context.Context, g dag.Getter, p dag.Adder, inputs []Source, 
 	if cut.Steady && cut.Size == 0 {
 		cut.Size = oneSplit
 	}
-	pl := planner{get: g, put: p, size: cut.Size, record: cut.Record, apart: cut.Apart || cut.Steady, even: even, text: cut.Text}
+	pl := planner{get: g, put: p, size: cut.Size, record: cut.Record, apart: cut.Apart || cut.Steady, even: even, text: cut.Text, csv: cut.CSV}
 	pl.table = protocol.SplitTable{Record: cut.Record, Text: cut.Text, TextOnly: cut.Text && cut.TextOnly, ZeroTerminated: cut.ZeroTerminated}
 	pl.size = cmp.Or(pl.size, DefaultSize(total, cut.Slots))
 	if cut.Size == 0 && cut.Sample == 0 && total > oneSplit {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/dataflow/csvfile"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage/internal/dag"
 	"github.com/meshnode/meshnode/storage/internal/unixfs"
@@ -22,6 +23,7 @@ type planner struct {
 	apart  bool
 	even   bool
 	text   bool
+	csv    *csvfile.Format
 	file   string // the file being cut
 	full   bool   // there are too many splits; only bytes are counted from here on
 
@@ -119,7 +121,9 @@ func (pl *planner) sample(ctx context.Context, files []inputFile, total, bytes i
 				if err != nil {
 					return err
 				}
-				rows = newRowFinder(file, f.mark)
+				if rows, err = newRowFinder(file, f.mark, pl.csv); err != nil {
+					return err
+				}
 			}
 		}
 		for ; next < at+f.Length && !pl.full; next += stride {
