@@ -62,6 +62,8 @@ type Reader struct {
 	ending  byte  // the character that ended the last line
 	fields  [][]byte
 	decoded []byte // the current line, if it has been decoded
+	// These describe the lines that have been decoded.
+	notASCII, notUTF8 bool
 	quotedState
 	// skipped is the largest number of fields in a row that was skipped for being blank.
 	skipped int
@@ -151,8 +153,14 @@ func (r *Reader) decode(line []byte) []byte {
 	for _, c := range line {
 		r.decoded = utf8.AppendRune(r.decoded, r.page.DecodeByte(c))
 	}
+	if len(r.decoded) > len(line) && !r.notUTF8 {
+		r.notASCII, r.notUTF8 = true, !utf8.Valid(line)
+	}
 	return r.decoded
 }
+
+// Recoded reports whether the code page has changed text that was valid UTF-8 throughout.
+func (r *Reader) Recoded() bool { return r.notASCII && !r.notUTF8 }
 
 func (r *Reader) fail(err error) error { return &LineError{Line: r.start, Err: err} }
 

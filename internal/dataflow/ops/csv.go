@@ -30,10 +30,14 @@ type csvRows struct {
 	csvfile.Dialect
 	Types map[string]string `json:"types"` // for table.ParseCast, by column
 	Nulls []string          `json:"nulls"`
+	// Assumed reports that the user has not chosen the quoting "escaped", so signs of another one warn.
+	Assumed bool `json:"assumed"`
 
 	scan     *Scan // set by table-csv
 	casts    []table.Cast
 	stripped bool // a field lost its quotes; see csvfile.Reader.Stripped
+	foreign  bool // a field contradicts the assumed quoting
+	recoded  bool // see csvfile.Reader.Recoded
 }
 
 // header specifies the column names: the first row, a list, or neither, which means numbers.
@@ -86,8 +90,14 @@ func (c *csvRows) check() error {
 }
 
 func (c *csvRows) Warnings() []table.Warning {
-	return []table.Warning{{Raised: c.stripped, Text: `CSV fields such as "Big" deal, with text after a closing quote, lost their quotes: ` +
-		"set quote: none if the file does not quote fields, or else quote: double"}}
+	return []table.Warning{
+		{Raised: c.stripped, Text: `CSV fields such as "Big" deal, with text after a closing quote, lost their quotes: ` +
+			"set quote: none if the file does not quote fields, or else quote: double"},
+		{Raised: c.foreign, Text: `csv read the output of a program as rows with escapes such as \t, but it has fields in quotes or ` +
+			"other backslashes: set quote: double if the program quotes fields, quote: none if it writes plain text, or else quote: escaped"},
+		{Raised: c.recoded, Text: fmt.Sprintf("CSV text that looks like UTF-8 was read as %s, which garbles it: "+
+			"read such files without the option encoding", c.Encoding)},
+	}
 }
 
 // CSVFormat returns the format in which an operation reads files, if it reads them as CSV.

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -108,7 +109,7 @@ func (w *csvWriter) copy(r io.Reader, layout csvfile.Layout, skip int64) error {
 		}
 		err = w.drain()
 	}
-	w.stripped = w.stripped || rows.Stripped()
+	w.stripped, w.recoded = w.stripped || rows.Stripped(), w.recoded || rows.Recoded()
 	w.skippedNulls = w.skippedNulls || w.columns != nil && rows.Skipped(w.width)
 	if err == io.EOF {
 		return nil
@@ -130,6 +131,7 @@ func (w *csvWriter) write(row [][]byte, line int64) (err error) {
 			return err
 		}
 	}
+	w.foreign = w.foreign || w.Assumed && slices.ContainsFunc(row, looksUnescaped)
 	if err := w.convert(row); err != nil {
 		return err
 	}
@@ -150,6 +152,23 @@ func (w *csvWriter) write(row [][]byte, line int64) (err error) {
 		return record.ErrTooLong
 	}
 	return err
+}
+
+// looksUnescaped reports whether a field is in quotes, or has a backslash that begins no escape.
+func looksUnescaped(field []byte) bool {
+	if len(field) > 1 && field[0] == '"' && field[len(field)-1] == '"' {
+		return true
+	}
+	for rest := field; string(field) != table.EmptyString; rest = rest[1:] {
+		var found bool
+		if _, rest, found = bytes.Cut(rest, []byte(`\`)); !found {
+			break
+		}
+		if len(rest) == 0 || !bytes.ContainsAny(rest[:1], `tnr\`) {
+			return true
+		}
+	}
+	return false
 }
 
 // convert applies the options nulls and types to a row.

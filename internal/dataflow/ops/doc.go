@@ -79,7 +79,7 @@
 //
 //   - csv {header, columns, comma, to, escape, lossy, skip, trim, ragged, quote, encoding, types,
 //     nulls}: converts CSV rows to JSON objects (to: "json", the default) or to "tsv". The job file
-//     reference describes the arguments.
+//     reference describes these arguments. With assumed, fields that contradict quote: escaped warn.
 //     As the first step of a stage that reads inputs, it parses each file by its own
 //     header and separator. With header: true, a stage of several tasks needs the first lines of
 //     its input in Beside, unless it reads files and columns is given. A split must not begin

@@ -89,6 +89,8 @@ func TestWarningsAboutValues(t *testing.T) {
 		number = `{"width": 1, "where": [{"column": "a", "op": "=", "values": [{"text": "1200", "number": true}]}]}`
 		day    = `{"width": 1, "where": [{"column": "a", "op": "!=", "values": [{"text": "2024-01-31", "instant": true}]}]}`
 		text   = `{"width": 1, "where": [{"column": "a", "op": ">", "values": [{"text": "100"}], "untyped": true}]}`
+		word   = `{"width": 1, "where": [{"column": "a", "op": ">", "values": [{"text": "cots"}]}]}`
+		piped  = `{"header": ["a"], "comma": "\t", "to": "tsv", "quote": "escaped", "assumed": %t}`
 		casts  = `{"width": 1, "%s": [0], "casts": [{"column": "a", "type": "date"}]}`
 	)
 	for _, c := range []struct{ op, args, in, want string }{
@@ -97,6 +99,15 @@ func TestWarningsAboutValues(t *testing.T) {
 		{"table-csv", fmt.Sprintf(scan, `, "encoding": "windows-1252"`), "a\nZ\xfcrich\n", ""},
 		{"table-csv", fmt.Sprintf(scan, ""), "a\n\"Big\" deal\n", "lost their quotes"},
 		{"table-csv", fmt.Sprintf(scan, `, "quote": "double"`), "a\n\"Big\" deal\n", ""},
+		{"table-csv", fmt.Sprintf(scan, `, "encoding": "windows-1252"`), "a\nZürich\n", "looks like UTF-8"},
+		{"csv", fmt.Sprintf(piped, true), `"a ""b"""`, "quote: double"},
+		{"csv", fmt.Sprintf(piped, true), `C:\data`, "quote: none"},
+		{"csv", fmt.Sprintf(piped, true), `C:\\data\t\\` + "\n" + `\e` + "\n" + `"Big" deal`, ""},
+		{"csv", fmt.Sprintf(piped, false), `"a"`, ""},
+		{"table-where", strings.Replace(word, ">", "=", 1), "cots \n", "blanks"},
+		{"table-where", strings.Replace(word, ">", "=", 1), "cots\nbeds \n", ""},
+		{"table-where", word, "5\n7\n", "as text"},
+		{"table-where", word, "5\nOslo\n", ""},
 		{"table-where", number, "1,200\n", "as text"},
 		{"table-where", number, "7\nN/A\n", ""},
 		{"table-where", day, "31/01/2024\n", "as text"},

@@ -58,7 +58,9 @@ var numberFormats = map[string]*regexp.Regexp{
 
 var (
 	dateFormat = regexp.MustCompile(`^(YYYY|MMM?|DD|hh|mm|ss|[-/.:, T])+$`)
-	dateLayout = strings.NewReplacer("YYYY", "2006", "MMM", "Jan", "MM", "1", "DD", "2", "hh", "15", "mm", "04", "ss", "05")
+	// adjacentNumbers matches a format in which no separator ends a number of one or two digits.
+	adjacentNumbers = regexp.MustCompile(`DD(MM([^M]|$)|[Yh])|(^|[^M])MM[DYh]|hhm`)
+	dateLayout      = strings.NewReplacer("YYYY", "2006", "MMM", "Jan", "MM", "1", "DD", "2", "hh", "15", "mm", "04", "ss", "05")
 )
 
 // Cast converts the values of one field to the spelling of a type.
@@ -69,6 +71,7 @@ type Cast struct {
 
 	format, layout string
 	plain, value   []byte
+	fixed          bool // values must have the length of format
 	failed         bool
 }
 
@@ -80,7 +83,7 @@ func ParseCast(column, text string) (Cast, error) {
 	switch {
 	case format == "" && (c.Type == Text || examples[c.Type] != ""), c.Type == Number && numberFormats[format] != nil:
 	case c.Type.Dated() && dateFormat.MatchString(format) && !slices.ContainsFunc([]string{"YYYY", "MM", "DD"}, lacks):
-		c.layout = dateLayout.Replace(format)
+		c.layout, c.fixed = dateLayout.Replace(format), adjacentNumbers.MatchString(format)
 	default:
 		return c, fmt.Errorf("the type of column %q is %.40q: it must be text, number, boolean, date, time or timestamp, or have a format, "+
 			`as in "number 1.234,5", "number 1,234.5", "date DD/MM/YYYY" or "timestamp MM/DD/YYYY hh:mm:ss"`, column, text)
@@ -117,7 +120,8 @@ func (c *Cast) unformat(text []byte) ([]byte, bool) {
 	if c.layout != "" {
 		at, err := time.Parse(c.layout, string(text))
 		c.plain = at.AppendFormat(c.plain[:0], TimestampLayout)
-		return c.plain, err == nil
+		// Without separators, leading zeros are required: 2024111 could be in January or in November.
+		return c.plain, err == nil && (len(text) == len(c.format) || !c.fixed)
 	}
 	c.plain = c.plain[:0]
 	for _, b := range text {

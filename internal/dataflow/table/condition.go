@@ -73,8 +73,7 @@ func (c Condition) Bind(s Schema) (Condition, error) {
 		if c.Values[i], err = v.as(column.Type); err != nil {
 			return c, fmt.Errorf("column %q: %w", column.Name, err)
 		}
-		// An untyped column may hold numbers or dates, which text does not order.
-		c.Untyped = column.Type == Untyped && c.orders() && !v.Number && !sortsAsText.MatchString(v.Text)
+		c.Untyped = column.Type == Untyped && c.ordersText() && localNumber.MatchString(v.Text)
 	}
 	return c, nil
 }

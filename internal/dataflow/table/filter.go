@@ -20,23 +20,37 @@ type Condition struct {
 	Op     string `json:"op"` // one of operators
 	// Values holds one value for a comparison, and any number for "in" and "not in".
 	Values []Literal `json:"values,omitempty"`
-	// Untyped reports that the condition orders a column of unknown type as text.
+	// Untyped reports that the condition orders a column of unknown type by text that looks like a
+	// number or a date. Earlier releases refuse the field, so other conditions must not have it.
 	Untyped bool `json:"untyped,omitempty"`
 
 	examined   int  // values that were compared as text
-	doubted    bool // one of them looks like a number or a date
+	numeric    int  // those of them that look like numbers or dates
+	byWord     bool // the condition orders by text that looks like neither
+	padded     bool // a field differs from a value only in the blanks around it
 	decomposed bool // a field differs from a value only in the encoding of its accents
 }
 
 // orders reports whether the operator is <, <=, > or >=.
 func (c *Condition) orders() bool { return strings.ContainsAny(c.Op, "<>") }
 
+// ordersText reports whether the condition orders bytewise, which suits neither numbers nor most dates.
+func (c *Condition) ordersText() bool {
+	return c.orders() && !c.Values[0].Number && !sortsAsText.MatchString(c.Values[0].Text)
+}
+
 // doubt notes that text was compared bytewise, and whether the user may have meant its value.
 func (c *Condition) doubt(text []byte) {
-	if c.examined++; !c.doubted && c.examined <= examinedTexts {
-		c.doubted = localNumber.Match(text) || isDate(text)
+	if c.examined < examinedTexts {
+		if c.examined++; localNumber.Match(text) || isDate(text) {
+			c.numeric++
+		}
 	}
 }
+
+// doubted reports whether the user may have meant to compare values. A word may be meant as text even
+// if some fields are numbers, but not if all are.
+func (c *Condition) doubted() bool { return c.numeric > 0 && (!c.byWord || c.numeric == c.examined) }
 
 // Literal is a value in a condition.
 type Literal struct {
@@ -79,11 +93,12 @@ func (f *Filter) Prepare(width int) error {
 	for _, n := range f.Numbers {
 		err = errors.Join(err, CheckFields(width, n.Field))
 	}
-	for _, c := range f.Where {
+	for n, c := range f.Where {
 		err = errors.Join(err, CheckFields(width, c.Field))
 		if !slices.Contains(operators, c.Op) || strings.ContainsAny(c.Op, "<=>") && len(c.Values) != 1 {
 			return fmt.Errorf("%q with %d values is not a condition", c.Op, len(c.Values))
 		}
+		f.Where[n].byWord = c.ordersText() && !localNumber.MatchString(c.Values[0].Text)
 		for i, v := range c.Values {
 			var ok bool
 			c.Values[i].accented = norm.NFC.String(v.Text) != norm.NFD.String(v.Text)
@@ -122,9 +137,11 @@ func (f *Filter) Keep(line []byte) (bool, error) {
 // Warnings returns the warnings that Keep can raise.
 func (f *Filter) Warnings() (out []Warning) {
 	for _, c := range f.Where {
-		out = append(out, Warning{Raised: c.doubted, Text: fmt.Sprintf("where compared values of column %q as text, "+
+		out = append(out, Warning{Raised: c.doubted(), Text: fmt.Sprintf("where compared values of column %q as text, "+
 			"although they look like numbers or dates: write the condition's value as -1234.5 or 2024-12-31, without quotes; %s; "+
 			"if text is intended, quote the value and give the column the type text", c.Column, typesRemedy)})
+		out = append(out, Warning{Raised: c.padded, Text: fmt.Sprintf("column %q has values that do not equal the condition's "+
+			"only because of blanks around them: for CSV, set trim: true", c.Column)})
 		out = append(out, Warning{Raised: c.decomposed, Text: fmt.Sprintf("column %q has values that do not equal the condition's "+
 			"only because their accents are encoded differently: convert both to Unicode NFC", c.Column)})
 	}
@@ -148,7 +165,9 @@ func (f *Filter) test(c *Condition) (bool, error) {
 	case "=", "in", "!=", "not in":
 		found := slices.ContainsFunc(c.Values, func(v Literal) bool {
 			order, ok := f.compare(text, v)
-			if !ok || v.Boolean || v.Instant && !isDate(text) {
+			if len(text) > len(v.Text) && string(bytes.TrimSpace(text)) == v.Text {
+				c.padded = true
+			} else if !ok || v.Boolean || v.Instant && !isDate(text) {
 				c.doubt(text)
 			} else if order != 0 && v.accented && !c.decomposed {
 				c.decomposed = norm.NFC.String(v.Text) == string(norm.NFC.Bytes(text))
@@ -158,7 +177,7 @@ func (f *Filter) test(c *Condition) (bool, error) {
 		return found == (c.Op == "=" || c.Op == "in"), nil
 	}
 	order, ok := f.compare(text, c.Values[0])
-	if c.Untyped {
+	if c.Untyped || c.byWord {
 		c.doubt(text)
 	}
 	switch {

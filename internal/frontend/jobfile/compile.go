@@ -44,6 +44,9 @@ type pipe struct {
 	broken bool
 }
 
+// hasEscapes reports whether the lines are the rows of a table, or derive from such rows.
+func (p pipe) hasEscapes() bool { return p.escaped || p.columns != nil }
+
 // compile converts the declared stages to job stages.
 func (r *reader) compile(decls []*decl) []api.StageSpec {
 	c := &compiler{r: r, compiled: map[string]pipe{}, readers: map[string]int{}, named: map[string]bool{}, taken: map[string]bool{}}
@@ -139,7 +142,7 @@ func (c *compiler) addSteps(d *decl, p *pipe, steps []step, wides int) {
 			c.source(p, w.twice())
 		}
 		p.by = cmp.Or(p.by, s.name)
-		c.after, p.escaped = s.after, p.escaped || p.columns != nil
+		c.after, p.escaped = s.after, p.hasEscapes()
 		var stages []api.StageSpec
 		var err error
 		if !is {
@@ -199,6 +202,7 @@ func (c *compiler) open(d *decl) pipe {
 		}
 	}
 	p := pipe{spec: api.StageSpec{From: texts(d.from)}, tabs: true}
+	var tables []table.Schema
 	for i, ref := range d.from {
 		one := c.compiled[ref.text]
 		switch {
@@ -207,28 +211,28 @@ func (c *compiler) open(d *decl) pipe {
 		case i > 0 && one.form != p.form:
 			c.r.fail(ref.node, "the stage %s produces other records than %s: %s", ref.text, d.from[0].text, one.describe())
 		}
-		p.escaped = p.escaped || one.escaped || one.columns != nil
-		if i > 0 {
-			one.columns = commonColumns(p.columns, one.columns)
-		}
-		p.form, p.tabs, p.columns, p.broken = one.form, p.tabs && one.tabs, one.columns, p.broken || one.broken
+		p.form, p.tabs, p.broken = one.form, p.tabs && one.tabs, p.broken || one.broken
+		p.escaped, tables = p.escaped || one.hasEscapes(), append(tables, one.columns)
 	}
 	if p.form == fixed || p.form == whole {
 		p.form = lines // the error has been reported
 	}
-	c.respell(&p, d.from)
+	if tables != nil {
+		p.concatenate(tables)
+	}
 	return p
 }
 
-// respell converts the values of concatenated tables to the types of the result, so that equal
-// values have one spelling.
-func (c *compiler) respell(p *pipe, from []item) {
+// concatenate sets the columns of a pipe that reads the given tables. It converts their values to
+// the types of the result, so that equal values have one spelling.
+func (p *pipe) concatenate(tables []table.Schema) {
+	p.columns = commonColumns(tables)
 	args := ops.Select{Width: p.columns.Width()}
 	for i, column := range p.columns.Read() {
-		differs := func(ref item) bool {
-			return column.Type != table.Untyped && table.CommonType(c.compiled[ref.text].columns.Read()[i], column) != table.Untyped
+		differs := func(t table.Schema) bool {
+			return column.Type != table.Untyped && table.CommonType(t.Read()[i], column) != table.Untyped
 		}
-		if args.Fields = append(args.Fields, i); slices.ContainsFunc(from, differs) {
+		if args.Fields = append(args.Fields, i); slices.ContainsFunc(tables, differs) {
 			args.Casts = append(args.Casts, table.Cast{Column: column.Name, Field: i, Type: column.Type})
 		}
 	}

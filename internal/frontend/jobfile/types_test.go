@@ -21,8 +21,9 @@ func TestValuesCompareByType(t *testing.T) {
 	keys := parquetOf(t, 1, typedKeys{At: 86_400_000, Day: 1, Price: 990, OK: true, Month: 1, Code: "01", Tiny: 1e-7, Exact: 100})
 	in := map[string]string{
 		"k.parquet": keys, "y=1/a/k.parquet": keys, "y=2/a/k.parquet": keys,
-		"k.csv":   "at,day,price,ok,month\n1970-01-02,1970-01-02T00:00:00Z,9.90,True,01\n",
-		"de.csv":  "day;price;zip\n31.01.2024;1.234,50;10\n1.2.2024;-0,5;9\nNA;NA;NA\n",
+		"k.csv":    "at,day,price,ok,month\n1970-01-02,1970-01-02T00:00:00Z,9.90,True,01\n",
+		"de.csv":   "day;price;zip\n31.01.2024;1.234,50;10\n1.2.2024;-0,5;9\nNA;NA;NA\n",
+		"tiny.csv": "v\n1e-07\n", "code.csv": "code\n007\n", "days.csv": "day\n20240111\n2024111\n",
 		"t.csv":   "id,OrderDate,price,cost,kind\n1,2024-01-01,10,5,cost-plus\n",
 		"odd.csv": "k,n\nC:\\temp,1\n\"\"\"Big\"\" deal\",2\n\"a\tb\n\",3\n\"\",\n",
 	}
@@ -42,6 +43,10 @@ func TestValuesCompareByType(t *testing.T) {
 		{stages: two("k.parquet", "k.parquet", "join: {on: {day: at, code: month, tiny: exact}}, count"), want: "count\n1\n"},
 		{stages: two("{paths: k.parquet, format: {parquet: {columns: "+all+"}}}", "k.csv", "aggregate: {by: "+all+", count}"),
 			want: "at,day,price,ok,month,count\n1970-01-02 00:00:00,1970-01-02,9.9,true,1,2\n"},
+		{stages: two("k.parquet, aggregate: {mean: {v: tiny}}", "tiny.csv", "join: {on: v}, count"), want: "count\n1\n"},
+		{stages: two("k.parquet, aggregate: {max: {v: tiny}}", "tiny.csv", "join: {on: v}, count"), want: "count\n1\n"},
+		{stages: "[{name: a, in: k.parquet, select: code}, {name: b, in: code.csv}, {name: c, in: k.parquet, select: {code: month}}, " +
+			"{name: j, from: [a, b, c], select: code}]", want: "code\n01\n007\n1\n"},
 		{stages: one("[y=1/a/k.parquet, y=2/a/k.parquet]", "aggregate: {sum: y}"), want: "sum_y\n3\n"},
 		{stages: one("[y=1/a/k.parquet, y=2/a/k.parquet]", "head: 1"),
 			want: "at,day,price,ok,month,code,tiny,exact,y\n1970-01-02 00:00:00,1970-01-02,9.9,true,1,01,1e-07,0.0000001,1\n"},
@@ -54,6 +59,7 @@ func TestValuesCompareByType(t *testing.T) {
 		{stages: one(german("price: number"), "sort: price"), fails: `de.csv: line 2: column "price": "1.234,50" is not a number`},
 		{stages: one(german(`price: "number 1,234.5"`), "sort: price"), fails: "de.csv: line 2"},
 		{stages: one(german("day: date DD.MM"), "count"), fails: "it must be text, number"},
+		{stages: one("{paths: days.csv, format: {csv: {types: {day: date YYYYMMDD}}}}", "sort: day"), fails: `line 3: column "day": "2024111"`},
 		{stages: one(german("dya: date"), "count"), fails: `there is no column "dya"`},
 
 		{stages: one("t.csv", "where: price > orderdate"), fails: "orderdate is a column"},
@@ -74,6 +80,28 @@ func TestValuesCompareByType(t *testing.T) {
 			got, err := runTables(c.stages, split, in)
 			if c.fails == "" && (err != nil || got.Text != c.want) || c.fails != "" && (err == nil || !strings.Contains(err.Error(), c.fails)) {
 				t.Errorf("%s\nsplit %d: got %q, %v; want %q%s", c.stages, split, got.Text, err, c.want, c.fails)
+			}
+		}
+	}
+}
+
+// TestNewArgumentsOnlyWhereNeeded checks which jobs have arguments that earlier releases refuse.
+func TestNewArgumentsOnlyWhereNeeded(t *testing.T) {
+	const program = `select: k, map: func:twice, csv: {header: [k], comma: "\t"`
+	for steps, want := range map[string]string{
+		"where: [k >= M, k < 'Z z', k > 5, k > 2024-01-01], sort: k": "",
+		"where: k > '100'":           "untyped",
+		program + "}":                "assumed",
+		program + ", quote: double}": "",
+	} {
+		spec, err := parseTables("[{name: s, in: t.csv, steps: ["+steps+"]}]", map[string]string{"t.csv": "k\n1\n"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		args := fmt.Sprint(spec.Stages)
+		for _, name := range []string{"untyped", "assumed"} {
+			if has := strings.Contains(args, `"`+name+`":true`); has != (name == want) {
+				t.Errorf("%s: has the argument %s: %t", steps, name, has)
 			}
 		}
 	}

@@ -147,21 +147,28 @@ func columnsAfter(s step, columns table.Schema) table.Schema {
 	return nil
 }
 
-// commonColumns returns the columns of the concatenation of two tables, or nil if they differ.
-func commonColumns(a, b table.Schema) table.Schema {
-	a, b = a.Read(), b.Read()
-	if len(a) == 0 || !slices.EqualFunc(a.Names(), b.Names(), csvfile.SameName) {
-		return nil
+// commonColumns returns the columns of the concatenation of tables, or nil if they differ.
+func commonColumns(tables []table.Schema) table.Schema {
+	if len(tables) == 1 {
+		return tables[0]
 	}
-	for i := range a {
-		switch {
-		case a[i].Type == b[i].Type:
-		case a[i].Type == table.Text || b[i].Type == table.Text: // text keeps its spelling
-			a[i].Type = table.Untyped
-		default:
-			a[i].Type = table.CommonType(a[i], b[i])
+	common := tables[0].Read()
+	mixed := make([]bool, len(common)) // no type suits all values, whatever later tables have
+	for _, t := range tables[1:] {
+		if t = t.Read(); len(t) == 0 || !slices.EqualFunc(common.Names(), t.Names(), csvfile.SameName) {
+			return nil
 		}
-		a[i].Float = a[i].Float && b[i].Float
+		for i, b := range t {
+			a := &common[i]
+			if a.Type != b.Type {
+				hasText := a.Type == table.Text || b.Type == table.Text // which keeps its spelling
+				a.Type = table.CommonType(*a, b)
+				mixed[i] = mixed[i] || hasText || a.Type == table.Untyped
+			}
+			if a.Float = a.Float && b.Float; mixed[i] {
+				a.Type = table.Untyped
+			}
+		}
 	}
-	return a
+	return common
 }

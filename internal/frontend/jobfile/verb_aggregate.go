@@ -112,11 +112,11 @@ func (f function) bind(s table.Schema) (table.Aggregate, table.Column, error) {
 	}
 	in, field, err := s.Find(name)
 	a := table.Aggregate{Func: f.Func, Column: in.Name, Field: field, Text: compares && (asText || in.Type == table.Text)}
-	out := table.Column{Name: cmp.Or(f.name, string(f.Func)+"_"+in.Name), Type: table.Number}
+	out := table.Column{Name: cmp.Or(f.name, string(f.Func)+"_"+in.Name), Type: table.Number, Float: f.Func == table.Mean}
 	if a.Text {
 		out.Type = table.Text
 	} else if compares {
-		out.Type, a.Untyped, a.Dated = in.Type, in.Type == table.Untyped, in.Type.Dated()
+		out.Type, out.Float, a.Untyped, a.Dated = in.Type, in.Float, in.Type == table.Untyped, in.Type.Dated()
 	}
 	return a, out, err
 }

@@ -38,6 +38,8 @@ type csvArgs struct {
 	Encoding string            `json:"encoding,omitempty"`
 	Types    map[string]string `json:"types,omitempty"`
 	Nulls    []string          `json:"nulls,omitempty"`
+	// Assumed reports that the compiler has chosen Quote.
+	Assumed bool `json:"assumed,omitempty"`
 	// Complete is an argument of table-csv; see ops.Scan.
 	Complete bool `json:"complete,omitempty"`
 }
@@ -97,7 +99,7 @@ func (v *csvVerb) compile(c *compiler, p *pipe) error {
 	}
 	if p.escaped && v.args.Comma == "\t" && v.args.Quote == "" {
 		v = new(*v)
-		v.args.Quote = csvfile.Escaped
+		v.args.Quote, v.args.Assumed = csvfile.Escaped, true
 	}
 	p.escaped = v.args.To == "tsv" && (v.args.Escape || v.args.Quote == csvfile.Escaped)
 	op := "csv"

@@ -77,7 +77,7 @@ func (c *compiler) joinStage(d *decl, v *joinVerb) {
 		}
 	}
 	p := pipe{by: "join", tabs: true, columns: plan.Schema, alone: v.broadcast}
-	p.escaped = slices.ContainsFunc(d.from, func(ref item) bool { return c.compiled[ref.text].escaped })
+	p.escaped = slices.ContainsFunc(d.from, func(ref item) bool { return c.compiled[ref.text].hasEscapes() })
 	if v.broadcast {
 		c.take(&p, v.lookup(c, d.from, plan))
 	} else {
