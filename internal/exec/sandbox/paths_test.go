@@ -111,6 +111,26 @@ func TestToolchains(t *testing.T) {
 	}
 }
 
+func TestChangesOfTheSearchPathApplyAtOnce(t *testing.T) {
+	for link, target := range map[string]string{
+		"cur": "t-2.0", "other": "t-2.0", "new": "t-2.0", "later": "t-2.0", "bin/new": "t-2.0/bin/rev",
+	} {
+		root := tree(t, "opt/node/key", "t-1.0/bin/rev", "t-2.0/bin/rev", "cur -> t-1.0", "other -> t-1.0",
+			"bin/a -> other/bin/rev", "bin/b -> later/bin/rev")
+		time.Sleep(clockTick) // otherwise the survey is repeated in any case
+		s := surveyOf(t, root, Config{}, "cur/bin", "new/bin", "bin")
+		s.due = time.Now().Add(time.Hour)
+		if s.watch.changed(nil) {
+			t.Error("the survey is repeated without a change")
+		}
+		_ = os.Remove(filepath.Join(root, link))
+		err := os.Symlink(filepath.Join(root, target), filepath.Join(root, link))
+		if p, _ := s.Policy(); err != nil || !p.readable(root+"/t-2.0/bin/rev") {
+			t.Errorf("the new target of %s is closed (%v)", link, err)
+		}
+	}
+}
+
 func TestLinksDoNotOpenDataOrProjects(t *testing.T) {
 	open := []string{"opt/me/.local -> disk/local", "disk/local/bin/tool", "opt/me/bin/deploy -> shop-2.0/deploy", "shop-2.0/deploy"}
 	closed := []string{"disk/local/share/keyring", "shop-2.0/.git/config", "shop-2.0/.env"}

@@ -73,6 +73,7 @@ type Survey struct {
 	policy *Policy
 	closed []Closed
 	due    time.Time
+	watch  watchlist // if it changes, the survey is repeated at once
 }
 
 // NewSurvey fails with ErrUnsupported and ErrPath.
@@ -146,9 +147,10 @@ func ownHome() string {
 func (s *Survey) Policy() (*Policy, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if began := time.Now(); began.After(s.due) {
+	if began := time.Now(); began.After(s.due) || s.watch.changed(s.write) {
 		policy, closed := s.survey()
 		if err := policy.refuse(closed, filepath.Join(s.cfg.NodeDir, Folder, "closed", "bin")); err != nil {
+			s.due = time.Time{} // the watchlist is newer than the policy
 			return nil, fmt.Errorf("preparing the sandbox's search path: %w", err)
 		}
 		s.policy, s.closed = policy, closed
@@ -160,6 +162,7 @@ func (s *Survey) Policy() (*Policy, error) {
 func (s *Survey) survey() (*Policy, []Closed) {
 	tools := &toolchains{home: s.home, untrusted: append(slices.Clip(s.write), s.cfg.NodeDir)}
 	tools.search(s.cfg.Path)
+	s.watch = tools.watch
 	p := &Policy{Layers: s.layers, Write: s.write, Path: s.cfg.Path, Env: tools.env}
 	owned, defaults := slices.Concat(s.read, s.write), s.defaultPaths(tools.paths)
 	defaults = slices.DeleteFunc(defaults, func(path string) bool { return withinAny(path, owned) })

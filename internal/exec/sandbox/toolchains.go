@@ -43,19 +43,26 @@ type toolchains struct {
 	env      []string
 	programs map[string][]string // for a program in the search path, the files and links without which it cannot start
 	seen     map[string]bool     // prefixes
+	watch    watchlist           // the directories and links that decide which program a name means
 }
 
 // search adds the directories of a search path and their programs.
 func (t *toolchains) search(searchPath string) {
 	t.programs, t.seen = map[string][]string{}, map[string]bool{}
+	t.watch.files = map[string]os.FileInfo{}
 	found := map[string]bool{}
 	shared := map[string]string{} // by name, the programs in directories that are not opened
 	for _, dir := range filepath.SplitList(searchPath) {
-		resolved, links, err := trace(dir)
-		info, statErr := os.Stat(resolved)
-		if !filepath.IsAbs(dir) || cmp.Or(err, statErr) != nil {
+		if !filepath.IsAbs(dir) {
 			continue
 		}
+		t.watch.add(dir)
+		resolved, links, err := trace(dir)
+		info, statErr := os.Stat(resolved)
+		if cmp.Or(err, statErr) != nil {
+			continue
+		}
+		t.watch.add(resolved)
 		// A directory that everyone can write to, such as /tmp, holds more than programs.
 		open := info.Mode()&0o002 == 0
 		if open && t.add(append(links, resolved)) {
@@ -78,6 +85,8 @@ func (t *toolchains) search(searchPath string) {
 				if needs := t.addProgram(path); !found[name] {
 					t.programs[path], found[name] = needs, true
 				}
+			} else if e.Type() == os.ModeSymlink && !isPackaged(resolved, t.home) {
+				t.watch.add(path) // its target may be installed later
 			}
 		}
 	}
@@ -121,9 +130,17 @@ func (t *toolchains) addExecutable(chain []string) bool {
 	if !t.add(chain) {
 		return false
 	}
-	for _, path := range chain {
+	for i, path := range chain {
+		dir := filepath.Dir(path)
+		switch {
+		case i == len(chain)-1 || isPackaged(path, t.home) || t.watch.files[dir] != nil:
+		case within(path, "/etc"): // /etc/alternatives has hundreds of links
+			t.watch.add(dir)
+		default:
+			t.watch.add(path)
+		}
 		if isProgram(path) {
-			t.addInstallation(filepath.Dir(path))
+			t.addInstallation(dir)
 		}
 	}
 	return true
