@@ -92,6 +92,7 @@ func TestToolchains(t *testing.T) {
 		".sdkman/candidates/maven/current -> .sdkman/candidates/maven/3.9.6", ".sdkman/candidates/maven/3.9.6/bin/mvn",
 		".sdkman/candidates/maven/3.9.6/boot/a.jar",
 		".cargo/bin/rustup", ".cargo/bin/cargo -> .cargo/bin/rustup", ".rustup/settings.toml", ".rustup/toolchains/stable/lib/std",
+		".rustup/update-hashes/stable",
 		".local/bin/black -> .local/pipx/black/bin/black", ".local/pipx/black/bin/black", ".local/pipx/black/lib/python3.12/black.py",
 		".local/bin/lint", "lint/bin/python", "lint/lib/python3.12/lint.py",
 		"conda/envs/a/bin/cc", "conda/envs/a/x86_64-conda-linux-gnu/sysroot/libc", "conda/envs/a/ssl/cacert.pem",
@@ -102,11 +103,12 @@ func TestToolchains(t *testing.T) {
 	), "opt/node/mesh/key", "opt/node/bin/tool")
 	root := tree(t, slices.Concat([]string{"opt/link -> opt/me"}, open, closed)...)
 	write(t, root+"/opt/me/.local/bin/lint", "#!"+root+"/opt/me/lint/bin/python\n", 0o755)
+	write(t, root+"/opt/me/.pyenv/shims/python3", "#!/bin/sh\nexport PYENV_ROOT=\""+root+"/opt/me/.pyenv\"\n", 0o755)
 	s := surveyOf(t, root, Config{}, append(inHome("bin", "project/bin", ".pyenv/shims", "", ".nvm/versions/node/v20.1.0/bin",
 		".sdkman/candidates/maven/current/bin", ".cargo/bin", ".local/bin", "conda/envs/a/bin"), "opt/node/bin")...)
 	wantReadable(t, s, root, true, open...)
 	wantReadable(t, s, root, false, closed...)
-	if want := []string{"RUSTUP_HOME=" + root + "/opt/me/.rustup"}; !slices.Equal(s.policy.Env, want) {
+	if want := []string{"PYENV_ROOT=" + root + "/opt/me/.pyenv", "RUSTUP_HOME=" + root + "/opt/me/.rustup"}; !slices.Equal(s.policy.Env, want) {
 		t.Errorf("the variables are %q, want %q", s.policy.Env, want)
 	}
 }

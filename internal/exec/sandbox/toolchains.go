@@ -23,8 +23,10 @@ var (
 	}
 	// userParts replace them in the home directory and in ~/.local, which also hold the owner's data.
 	userParts = []string{"bin", "lib/python3*", "lib/node_modules", "lib/*.so*", "libexec"}
-	// rustupParts are relative to RUSTUP_HOME.
-	rustupParts = []string{"settings.toml", "toolchains/*/bin", "toolchains/*/etc", "toolchains/*/lib", "toolchains/*/libexec"}
+	// rustupParts are relative to RUSTUP_HOME. Rustup fails if it can neither find nor create update-hashes.
+	rustupParts = []string{
+		"settings.toml", "update-hashes", "toolchains/*/bin", "toolchains/*/etc", "toolchains/*/lib", "toolchains/*/libexec",
+	}
 )
 
 var (
@@ -32,6 +34,8 @@ var (
 	versioned = regexp.MustCompile(`\d\.\d`)
 	// shebang matches the interpreter of a script, also in the form that pip writes for long paths.
 	shebang = regexp.MustCompile(`^#!\s*(?:/bin/sh\n'''exec' ['"]?)?(/[^\s'"]+)`)
+	// shimRoot matches the line in which a shim of pyenv, rbenv or one of their forks names its installation.
+	shimRoot = regexp.MustCompile(`(?m)^export ([A-Z]+_ROOT)="(/[^"]+)"$`)
 )
 
 // toolchains finds what the programs in a search path need.
@@ -42,7 +46,7 @@ type toolchains struct {
 	paths    []string
 	env      []string
 	programs map[string][]string // for a program in the search path, the files and links without which it cannot start
-	seen     map[string]bool     // prefixes
+	seen     map[string]bool     // prefixes and variables
 	watch    watchlist           // the directories and links that decide which program a name means
 }
 
@@ -172,6 +176,12 @@ func (t *toolchains) addInstallation(dir string) {
 	}
 	for _, part := range matching(prefix, parts...) {
 		t.add(traceAll(part))
+	}
+	// Without its variable, a version manager would look for its versions in the command's own home.
+	if shims := matching(prefix, "shims/*"); len(shims) > 0 && isProgram(shims[0]) && !withinAny(shims[0], t.untrusted) {
+		if m := shimRoot.FindStringSubmatch(string(head(shims[0]))); m != nil && !t.seen[m[1]] {
+			t.seen[m[1]], t.env = true, append(t.env, m[1]+"="+m[2])
+		}
 	}
 	// The interpreter of a virtual environment may be a copy instead of a link.
 	settings, _ := os.ReadFile(filepath.Join(prefix, "pyvenv.cfg"))
