@@ -52,7 +52,7 @@ func (h *Helper) Open(p *Policy, folder string) (_ *Box, err error) {
 			return nil, err
 		}
 	}
-	if err := h.update(p, filepath.Join(filepath.Dir(parent), "mounts")); err != nil {
+	if err := h.update(p, filepath.Join(filepath.Dir(parent), "mounts"), b.home); err != nil {
 		return nil, err
 	}
 	var readable, listable []string
@@ -104,7 +104,11 @@ func (b *Box) owns(t target) bool {
 
 // Env returns the variables that tell the command about its sandbox.
 func (b *Box) Env() []string {
-	return append([]string{Var + "=1", "HOME=" + b.home, "TMPDIR=" + b.tmp}, b.policy.Env...)
+	env := []string{Var + "=1", "HOME=" + b.home, "TMPDIR=" + b.tmp}
+	if b.view == nil { // Java ignores both variables. It announces this one, so a view is the better remedy.
+		env = append(env, fmt.Sprintf(`JAVA_TOOL_OPTIONS=-Duser.home="%s" -Djava.io.tmpdir="%s"`, b.home, b.tmp))
+	}
+	return append(env, b.policy.Env...)
 }
 
 // Start starts cmd in the sandbox. It may be called once. The thread that starts cmd lives until

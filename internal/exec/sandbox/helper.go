@@ -9,7 +9,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
+	"strings"
 
 	"golang.org/x/sys/unix"
 )
@@ -34,10 +36,12 @@ type Helper struct {
 	parts   map[string][]string // for a readable path, the result of without
 	dir     string              // holds the views; "" until the namespaces are set up
 	split   *view               // has the parts of the paths that have hidden descendants
+	users   []mount             // replaces the password database, if commands can read that
 }
 
 // update prepares for a policy. Views are mounted below dir, where other processes do not see them.
-func (h *Helper) update(p *Policy, dir string) (err error) {
+// All commands of a helper have the same home directory.
+func (h *Helper) update(p *Policy, dir, home string) (err error) {
 	if h.parts != nil && h.version == p.Version {
 		return nil
 	}
@@ -57,6 +61,9 @@ func (h *Helper) update(p *Policy, dir string) (err error) {
 			}
 			h.dir = dir
 		}
+		if err := h.writeUsers(p, home); err != nil {
+			return err
+		}
 		h.split.close()
 		if h.split, err = newView(filepath.Join(h.dir, "split")); err != nil {
 			return err
@@ -64,6 +71,23 @@ func (h *Helper) update(p *Policy, dir string) (err error) {
 	}
 	h.version, h.parts = p.Version, map[string][]string{}
 	return nil
+}
+
+// writeUsers copies the password database, with home as this user's directory. Java and ssh, among others,
+// look there and ignore $HOME.
+func (h *Helper) writeUsers(p *Policy, home string) error {
+	h.users = nil
+	path, _ := Resolve("/etc/passwd")
+	users, err := os.ReadFile(path)
+	if err != nil || !p.readable(path) || strings.ContainsAny(home, ":\n") {
+		return nil // commands see the machine's, if any
+	}
+	own := regexp.MustCompile(fmt.Sprintf(`(?m)^((?:[^:\n]*:){2}%d:(?:[^:\n]*:){2})[^:\n]*`, os.Geteuid()))
+	if !own.Match(users) { // the user is in a directory service, which commands cannot reach
+		users = fmt.Appendf(nil, "%s:x:%d:%d:::/bin/sh\n%s", cmp.Or(os.Getenv("USER"), "meshnode"), os.Geteuid(), os.Getegid(), users)
+	}
+	h.users = []mount{{source: filepath.Join(h.dir, "passwd"), target: path, flags: unix.MOUNT_ATTR_RDONLY}}
+	return os.WriteFile(h.users[0].source, own.ReplaceAll(users, []byte("${1}"+strings.ReplaceAll(home, "$", "$$"))), 0o644)
 }
 
 // partsOf returns paths that cover what is visible of a readable path.
@@ -118,6 +142,7 @@ func (h *Helper) mountsOf(b *Box) ([]mount, error) {
 	for _, path := range slices.Concat(writableDevices, p.GPUs) { // the flag protects only their attributes
 		mounts = append(mounts, mount{source: path, target: path, flags: unix.MOUNT_ATTR_RDONLY})
 	}
+	mounts = append(mounts, h.users...)
 	slices.SortStableFunc(mounts, func(a, b mount) int { return cmp.Compare(a.target, b.target) })
 
 	// Files cannot be renamed across mounts, so the command's directories are in one. This process and the node

@@ -59,6 +59,19 @@ func TestSandboxHasItsOwnTemporaryDirectories(t *testing.T) {
 	}, "WSL")
 }
 
+func TestSandboxTellsJavaItsHome(t *testing.T) {
+	needs.Tools(t, "getent")
+	inEachMode(t, func(t *testing.T, c *confinedPool) {
+		command := `echo "$JAVA_TOOL_OPTIONS" | grep -cF "user.home=\"$HOME\""`
+		if c.policy.Layers.Namespaces {
+			command = `test -w /etc/passwd || getent passwd $(id -u) | grep -cF ":$HOME:"; printf %s "$JAVA_TOOL_OPTIONS"`
+		}
+		for range 2 {
+			c.wantOutput(t, command, "1\n")
+		}
+	})
+}
+
 func TestSandboxKnowsTheOwnersPathsAfterARename(t *testing.T) {
 	withNamespaces(t, func(t *testing.T, c *confinedPool) {
 		needs.Tools(t, "python3")
