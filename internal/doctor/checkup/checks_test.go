@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"syscall"
+	"strings"
 	"testing"
 	"time"
 
@@ -144,7 +145,7 @@ func TestResources(t *testing.T) {
 func TestSandbox(t *testing.T) {
 	held := subprocess.Guards{Nice: 10, DieWithNode: true}
 	landlock := sandbox.Layers{Landlock: 4, Supervisor: true, NoNamespaces: "set this"}
-	lent := confinement(&sandbox.Description{Layers: landlock, Readable: []string{"/etc", "/usr"}, Hidden: 2})
+	lent := confinement(&sandbox.Description{Layers: landlock, Readable: []string{"/etc", "/usr", strings.Repeat("/long", 20)}, Hidden: 2})
 	closed := confinement(&sandbox.Description{Closed: []sandbox.Closed{{Program: "/b/x", Needs: "/b"}, {Program: "/b/y", Needs: "/b"}}})
 	check(t, map[string]expect{
 		"wasm":      {isolation(false, held), OK, "(nice 10); it exits with the node", ""},
@@ -152,7 +153,9 @@ func TestSandbox(t *testing.T) {
 		"not Linux": {isolation(false, subprocess.Guards{Nice: 10}), OK, "keep running after the node is killed", ""},
 		"layers":    {kernel(landlock, nil), OK, "Landlock version 4, seccomp with a supervisor", ""},
 		"no layer":  {kernel(sandbox.Layers{}, errors.New("too old")), OK, "not available: too old", ""},
-		"paths":     {lent, OK, "except for 2 private paths in them: /etc /usr", ""},
+		"paths":     {lent, OK, "commands can read /etc /usr", ""},
+		"long path": {lent, OK, "commands can read /long/", ""},
+		"hidden":    {lent, OK, "hides 2 private paths inside", ""},
 		"gaps":      {lent, OK, "(set this)", ""},
 		"programs":  {closed, Warn, "cannot run in the sandbox: /b/x, /b/y", "--sandbox-read /b"},
 	})

@@ -14,6 +14,9 @@ import (
 // maxClosed limits the programs that cannot run which a finding names, and the findings about them.
 const maxClosed = 5
 
+// pathsWidth is the length at which a list of paths continues in another finding.
+const pathsWidth = 100
+
 // isolation reports how programs are isolated unless they run in the sandbox.
 func isolation(exec bool, g subprocess.Guards) []Finding {
 	end := "it exits with the node"
@@ -53,9 +56,16 @@ func confinement(d *sandbox.Description) []Finding {
 	if len(d.Write) > 0 {
 		details += "; they may also write " + strings.Join(d.Write, ", ")
 	}
-	out := []Finding{
-		ok("sandbox", "commands run in a sandbox (%v); %s", d.Layers, details),
-		ok("sandbox", "commands can read these paths, except for %s in them: %s", count(d.Hidden, "private path"), strings.Join(d.Readable, " ")),
+	out := []Finding{ok("sandbox", "commands run in a sandbox (%v); %s", d.Layers, details)}
+	for i, path := range d.Readable {
+		if last := &out[len(out)-1]; i > 0 && len(last.Text)+len(path) < pathsWidth {
+			last.Text += " " + path
+		} else {
+			out = append(out, ok("sandbox", "commands can read %s", path))
+		}
+	}
+	if d.Hidden > 0 {
+		out = append(out, ok("sandbox", "the sandbox hides %s inside those paths", count(d.Hidden, "private path")))
 	}
 	for _, gap := range d.Layers.Gaps() {
 		out = append(out, ok("sandbox", "%s", gap))
