@@ -44,7 +44,7 @@ func TestSandbox(t *testing.T) {
 		{command: "cat /proc/" + strconv.Itoa(a.cmd.Process.Pid) + "/environ", say: "cat: "},
 		{command: "cd " + a.home + "; " + a.bin + " --dir . invite", say: "meshnode: "},
 		{command: a.bin + " invite", say: "a task in a sandbox may not make this request"},
-		{command: connect, say: "request it with --network"},
+		{command: connect, say: "hint: "},
 	} {
 		out, errout, status := a.work(readable, "", c.command+" #", ":::", "1")
 		if out != c.out || (status == 0) != (c.say == "") || !strings.Contains(errout, c.say) {

@@ -157,11 +157,16 @@ func (b *Box) inView(f func() error) error {
 // Hints returns lines that explain how the sandbox may have made the command fail, or "".
 func (b *Box) Hints(stderr string) string {
 	hint := b.policy.pathHint(stderr, b.own())
-	if b.supervisor == nil || !b.supervisor.networkRefused.Load() {
+	switch {
+	case b.supervisor != nil && b.supervisor.noServer.Load():
+		return hint + serverHint
+	case b.supervisor == nil || !b.supervisor.networkRefused.Load():
 		return hint
+	case hint == accessHint:
+		hint = ""
 	}
-	if hint == accessHint {
-		return networkHint
+	if b.policy.Offline {
+		return hint + offlineHint
 	}
 	return hint + networkHint
 }

@@ -26,6 +26,8 @@ type Policy struct {
 	Network bool     `cbor:"9,keyasint"`
 	Path    string   `cbor:"10,keyasint"` // its search path
 	Env     []string `cbor:"11,keyasint"` // variables with which toolchains find their files
+	// Offline means that the node would refuse a request for the network.
+	Offline bool `cbor:"12,keyasint"`
 }
 
 // Clone returns a copy of p that can be extended.

@@ -60,7 +60,9 @@ func (s *supervisor) connectTo(c *call, fd int, address []byte) error {
 		_, _ = unix.Poll(state, 0)
 		failed := errno != 0 && errno != unix.EINPROGRESS && errno != unix.EISCONN || state[0].Revents&unix.POLLERR != 0
 		if port := binary.BigEndian.Uint16(address[familySize:]); port != 0 { // getaddrinfo only tries routes
-			s.networkRefused.Store(failed || port == dnsPort)
+			noServer := failed && port != dnsPort && (errno == unix.ECONNREFUSED || errno == unix.EINPROGRESS)
+			s.noServer.Store(noServer)
+			s.networkRefused.Store(failed && !noServer || port == dnsPort)
 		}
 	}
 	return errorOf(errno)

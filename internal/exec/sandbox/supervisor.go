@@ -31,6 +31,7 @@ type supervisor struct {
 	done     chan struct{} // closed when run has returned
 
 	networkRefused atomic.Bool // the last attempt to connect failed because of the sandbox
+	noServer       atomic.Bool // it failed because nothing listened on the command's own loopback interface
 	usedNode       atomic.Bool // see Box.UsedNode
 }
 

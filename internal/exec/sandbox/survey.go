@@ -163,7 +163,7 @@ func (s *Survey) survey() (*Policy, []Closed) {
 	tools := &toolchains{home: s.home, untrusted: append(slices.Clip(s.write), s.cfg.NodeDir)}
 	tools.search(s.cfg.Path)
 	s.watch = tools.watch
-	p := &Policy{Layers: s.layers, Write: s.write, Path: s.cfg.Path, Env: tools.env}
+	p := &Policy{Layers: s.layers, Write: s.write, Path: s.cfg.Path, Env: tools.env, Offline: !s.cfg.Network}
 	owned, defaults := slices.Concat(s.read, s.write), s.defaultPaths(tools.paths)
 	defaults = slices.DeleteFunc(defaults, func(path string) bool { return withinAny(path, owned) })
 

@@ -102,16 +102,26 @@ print(client.makefile().read(), socket.if_nameindex()[0][1])'`, "hello lo\n")
 func TestSandboxMentionsTheNetworkOnlyAfterARefusal(t *testing.T) {
 	inEachMode(t, func(t *testing.T, c *confinedPool) {
 		env := c.targets(t)
-		for code, want := range map[string]bool{
-			`socket.socket().close(); exit(1)`:                                    c.policy.Layers.Landlock == 3 && !c.policy.Layers.Namespaces,
-			`socket.socket().connect(("127.0.0.1", int(os.environ["PORT"])))`:     c.policy.Layers.Supervisor,
-			`socket.create_connection(("127.0.0.1", int(os.environ["PORT"])), 9)`: c.policy.Layers.Supervisor,
-		} {
+		l := c.policy.Layers
+		check := func(code, hint string, want bool) {
 			program := Program{Kind: protocol.Exec, Command: "python3 -Sc 'import os, socket, sys; exit = sys.exit; " + code + "'"}
 			r := runWith(t, c.Pool, Run{Program: program, Env: env, Sandbox: c.policy}, "")
-			if wantKind(t, r, protocol.FailExit); strings.Contains(string(r.Log), "--network") != want {
-				t.Errorf("%s printed %s", code, r.Log)
+			wantKind(t, r, protocol.FailExit)
+			if log := string(r.Log); strings.Contains(log, hint) != want || strings.Count(log, "hint:") > 1 {
+				t.Errorf("%s printed %s", code, log)
 			}
+		}
+		check(`socket.socket().close(); exit(1)`, "network", l.Landlock == 3 && !l.Namespaces)
+		for offline, flag := range map[bool]string{false: "--network", true: "--sandbox-network"} {
+			c.policy.Offline = offline
+			hint := flag
+			if l.Namespaces {
+				hint = "no server listened"
+				// A name server in the task's own loopback interface stands for the network.
+				check(`socket.socket().connect(("127.0.0.1", 53))`, flag, l.Supervisor)
+			}
+			check(`socket.socket().connect(("127.0.0.1", int(os.environ["PORT"])))`, hint, l.Supervisor)
+			check(`socket.create_connection(("127.0.0.1", int(os.environ["PORT"])), 9)`, hint, l.Supervisor)
 		}
 	})
 }
