@@ -2,7 +2,9 @@ package subprocess
 
 import (
 	"io/fs"
+	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"time"
 
@@ -18,6 +20,8 @@ const (
 	// minDefaultDisk is the size that a directory may always have by default. A disk that is nearly
 	// full is not the fault of a smaller one.
 	minDefaultDisk = 1 << 30
+	// listable is the permission that the owner of a directory needs to measure its entries.
+	listable = 0o500
 )
 
 // watchDisk measures a task's directory until done is closed. If it exceeds limit bytes, the channel
@@ -52,10 +56,16 @@ func diskExcess(size, limit, free int64) string {
 }
 
 // dirSize returns the disk space of the files in a directory, counting hard links once. It stops
-// early if done is closed.
+// early if done is closed. Directories that the command has made unreadable are opened until it returns.
 func dirSize(dir string, done <-chan struct{}) (size int64) {
 	linked := map[uint64]bool{}
-	_ = filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
+	var restore []func()
+	defer func() {
+		for _, f := range slices.Backward(restore) {
+			f()
+		}
+	}()
+	_ = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if isClosed(done) {
 			return fs.SkipAll
 		}
@@ -66,6 +76,10 @@ func dirSize(dir string, done <-chan struct{}) (size int64) {
 		if err != nil {
 			return nil
 		}
+		if mode := info.Mode(); mode.IsDir() && mode&listable != listable && os.Geteuid() != 0 {
+			swapMode(dir, path, mode, mode|listable)
+			restore = append(restore, func() { swapMode(dir, path, mode|listable, mode) })
+		}
 		if st, ok := info.Sys().(*syscall.Stat_t); ok && !linked[st.Ino] {
 			size += st.Blocks * 512
 			if st.Nlink > 1 && !d.IsDir() {
@@ -75,6 +89,21 @@ func dirSize(dir string, done <-chan struct{}) (size int64) {
 		return nil
 	})
 	return size
+}
+
+// swapMode changes the mode of a path in dir, unless the command has changed it first. It follows no
+// link out of dir.
+func swapMode(dir, path string, from, to fs.FileMode) {
+	if info, err := os.Lstat(path); err != nil || info.Mode() != from {
+		return
+	}
+	if path == dir {
+		_ = os.Chmod(dir, to)
+	} else if root, err := os.OpenRoot(dir); err == nil {
+		defer root.Close()
+		name, _ := filepath.Rel(dir, path) // path is below dir
+		_ = root.Chmod(name, to)
+	}
 }
 
 // freeSpace returns the bytes that are available on a directory's file system, or -1.

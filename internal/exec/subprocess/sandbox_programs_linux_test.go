@@ -160,6 +160,26 @@ func TestSandboxReportsUseOfTheNode(t *testing.T) {
 	})
 }
 
+// Root can read every directory, so TestUnprivilegedSandbox repeats this test.
+func TestSandboxMeasuresUnreadableDirectories(t *testing.T) {
+	dir := t.TempDir()
+	must(0, os.MkdirAll(dir+"/a/b", 0o700))
+	must(0, os.WriteFile(dir+"/a/b/file", []byte(strings.Repeat("data", 1<<14)), 0o600))
+	want := dirSize(dir, nil)
+	for _, path := range []string{dir + "/a/b", dir + "/a", dir} {
+		must(0, os.Chmod(path, 0o200))
+	}
+	if got := dirSize(dir, nil); got < want {
+		t.Errorf("measured %d bytes, want %d", got, want)
+	}
+	for _, path := range []string{dir, dir + "/a", dir + "/a/b"} {
+		if mode := must(os.Stat(path)).Mode().Perm(); mode != 0o200 {
+			t.Errorf("%s was left with the mode %v", path, mode)
+		}
+		must(0, os.Chmod(path, 0o700))
+	}
+}
+
 const nobody = 65534
 
 // unprivileged returns a command whose directory belongs to nobody and has a copy of these tests.
