@@ -92,7 +92,7 @@ func TestToolchains(t *testing.T) {
 		".sdkman/candidates/maven/current -> .sdkman/candidates/maven/3.9.6", ".sdkman/candidates/maven/3.9.6/bin/mvn",
 		".sdkman/candidates/maven/3.9.6/boot/a.jar",
 		".cargo/bin/rustup", ".cargo/bin/cargo -> .cargo/bin/rustup", ".rustup/settings.toml", ".rustup/toolchains/stable/lib/std",
-		".rustup/update-hashes/stable",
+		".rustup/update-hashes/stable", ".rustup/toolchains/stable/share/doc",
 		".local/bin/black -> .local/pipx/black/bin/black", ".local/pipx/black/bin/black", ".local/pipx/black/lib/python3.12/black.py",
 		".local/bin/lint", "lint/bin/python", "lint/lib/python3.12/lint.py",
 		"conda/envs/a/bin/cc", "conda/envs/a/x86_64-conda-linux-gnu/sysroot/libc", "conda/envs/a/ssl/cacert.pem",

@@ -23,9 +23,11 @@ var (
 	}
 	// userParts replace them in the home directory and in ~/.local, which also hold the owner's data.
 	userParts = []string{"bin", "lib/python3*", "lib/node_modules", "lib/*.so*", "libexec"}
-	// rustupParts are relative to RUSTUP_HOME. Rustup fails if it can neither find nor create update-hashes.
+	// rustupParts are relative to RUSTUP_HOME. Rustup lists toolchains, and fails if it can neither find nor create
+	// update-hashes. The patterns matter for toolchains that are links to other directories.
 	rustupParts = []string{
-		"settings.toml", "update-hashes", "toolchains/*/bin", "toolchains/*/etc", "toolchains/*/lib", "toolchains/*/libexec",
+		"settings.toml", "update-hashes", "toolchains",
+		"toolchains/*/bin", "toolchains/*/etc", "toolchains/*/lib", "toolchains/*/libexec",
 	}
 )
 
