@@ -91,8 +91,8 @@ func (t *toolchains) search(searchPath string) {
 				if needs := t.addProgram(path); !found[name] {
 					t.programs[path], found[name] = needs, true
 				}
-			} else if e.Type() == os.ModeSymlink && !isPackaged(resolved, t.home) {
-				t.watch.add(path) // its target may be installed later
+			} else if _, err := os.Stat(path); err != nil && !isPackaged(resolved, t.home) && !withinAny(resolved, t.untrusted) {
+				t.watch.add(path) // a link whose target may be installed later
 			}
 		}
 	}
