@@ -92,6 +92,7 @@ func TestToolchains(t *testing.T) {
 		".sdkman/candidates/maven/current -> .sdkman/candidates/maven/3.9.6", ".sdkman/candidates/maven/3.9.6/bin/mvn",
 		".sdkman/candidates/maven/3.9.6/boot/a.jar",
 		".cargo/bin/rustup", ".cargo/bin/cargo -> .cargo/bin/rustup", ".rustup/settings.toml", ".rustup/toolchains/stable/lib/std",
+		".rustup/update-hashes/stable", ".rustup/toolchains/stable/share/doc",
 		".local/bin/black -> .local/pipx/black/bin/black", ".local/pipx/black/bin/black", ".local/pipx/black/lib/python3.12/black.py",
 		".local/bin/lint", "lint/bin/python", "lint/lib/python3.12/lint.py",
 		"conda/envs/a/bin/cc", "conda/envs/a/x86_64-conda-linux-gnu/sysroot/libc", "conda/envs/a/ssl/cacert.pem",
@@ -102,12 +103,33 @@ func TestToolchains(t *testing.T) {
 	), "opt/node/mesh/key", "opt/node/bin/tool")
 	root := tree(t, slices.Concat([]string{"opt/link -> opt/me"}, open, closed)...)
 	write(t, root+"/opt/me/.local/bin/lint", "#!"+root+"/opt/me/lint/bin/python\n", 0o755)
+	write(t, root+"/opt/me/.pyenv/shims/python3", "#!/bin/sh\nexport PYENV_ROOT=\""+root+"/opt/me/.pyenv\"\n", 0o755)
 	s := surveyOf(t, root, Config{}, append(inHome("bin", "project/bin", ".pyenv/shims", "", ".nvm/versions/node/v20.1.0/bin",
 		".sdkman/candidates/maven/current/bin", ".cargo/bin", ".local/bin", "conda/envs/a/bin"), "opt/node/bin")...)
 	wantReadable(t, s, root, true, open...)
 	wantReadable(t, s, root, false, closed...)
-	if want := []string{"RUSTUP_HOME=" + root + "/opt/me/.rustup"}; !slices.Equal(s.policy.Env, want) {
+	if want := []string{"PYENV_ROOT=" + root + "/opt/me/.pyenv", "RUSTUP_HOME=" + root + "/opt/me/.rustup"}; !slices.Equal(s.policy.Env, want) {
 		t.Errorf("the variables are %q, want %q", s.policy.Env, want)
+	}
+}
+
+func TestChangesOfTheSearchPathApplyAtOnce(t *testing.T) {
+	for link, target := range map[string]string{
+		"cur": "t-2.0", "other": "t-2.0", "new": "t-2.0", "later": "t-2.0", "bin/new": "t-2.0/bin/rev",
+	} {
+		root := tree(t, "opt/node/key", "t-1.0/bin/rev", "t-2.0/bin/rev", "cur -> t-1.0", "other -> t-1.0",
+			"bin/a -> other/bin/rev", "bin/b -> later/bin/rev")
+		time.Sleep(clockTick) // otherwise the survey is repeated in any case
+		s := surveyOf(t, root, Config{}, "cur/bin", "new/bin", "bin")
+		s.due = time.Now().Add(time.Hour)
+		if s.watch.changed(nil) {
+			t.Error("the survey is repeated without a change")
+		}
+		_ = os.Remove(filepath.Join(root, link))
+		err := os.Symlink(filepath.Join(root, target), filepath.Join(root, link))
+		if p, _ := s.Policy(); err != nil || !p.readable(root+"/t-2.0/bin/rev") {
+			t.Errorf("the new target of %s is closed (%v)", link, err)
+		}
 	}
 }
 

@@ -23,8 +23,12 @@ var (
 	}
 	// userParts replace them in the home directory and in ~/.local, which also hold the owner's data.
 	userParts = []string{"bin", "lib/python3*", "lib/node_modules", "lib/*.so*", "libexec"}
-	// rustupParts are relative to RUSTUP_HOME.
-	rustupParts = []string{"settings.toml", "toolchains/*/bin", "toolchains/*/etc", "toolchains/*/lib", "toolchains/*/libexec"}
+	// rustupParts are relative to RUSTUP_HOME. Rustup lists toolchains, and fails if it can neither find nor create
+	// update-hashes. The patterns matter for toolchains that are links to other directories.
+	rustupParts = []string{
+		"settings.toml", "update-hashes", "toolchains",
+		"toolchains/*/bin", "toolchains/*/etc", "toolchains/*/lib", "toolchains/*/libexec",
+	}
 )
 
 var (
@@ -32,6 +36,8 @@ var (
 	versioned = regexp.MustCompile(`\d\.\d`)
 	// shebang matches the interpreter of a script, also in the form that pip writes for long paths.
 	shebang = regexp.MustCompile(`^#!\s*(?:/bin/sh\n'''exec' ['"]?)?(/[^\s'"]+)`)
+	// shimRoot matches the line in which a shim of pyenv, rbenv or one of their forks names its installation.
+	shimRoot = regexp.MustCompile(`(?m)^export ([A-Z]+_ROOT)="(/[^"]+)"$`)
 )
 
 // toolchains finds what the programs in a search path need.
@@ -42,20 +48,27 @@ type toolchains struct {
 	paths    []string
 	env      []string
 	programs map[string][]string // for a program in the search path, the files and links without which it cannot start
-	seen     map[string]bool     // prefixes
+	seen     map[string]bool     // prefixes and variables
+	watch    watchlist           // the directories and links that decide which program a name means
 }
 
 // search adds the directories of a search path and their programs.
 func (t *toolchains) search(searchPath string) {
 	t.programs, t.seen = map[string][]string{}, map[string]bool{}
+	t.watch.files = map[string]os.FileInfo{}
 	found := map[string]bool{}
 	shared := map[string]string{} // by name, the programs in directories that are not opened
 	for _, dir := range filepath.SplitList(searchPath) {
-		resolved, links, err := trace(dir)
-		info, statErr := os.Stat(resolved)
-		if !filepath.IsAbs(dir) || cmp.Or(err, statErr) != nil {
+		if !filepath.IsAbs(dir) {
 			continue
 		}
+		t.watch.add(dir)
+		resolved, links, err := trace(dir)
+		info, statErr := os.Stat(resolved)
+		if cmp.Or(err, statErr) != nil {
+			continue
+		}
+		t.watch.add(resolved)
 		// A directory that everyone can write to, such as /tmp, holds more than programs.
 		open := info.Mode()&0o002 == 0
 		if open && t.add(append(links, resolved)) {
@@ -78,6 +91,8 @@ func (t *toolchains) search(searchPath string) {
 				if needs := t.addProgram(path); !found[name] {
 					t.programs[path], found[name] = needs, true
 				}
+			} else if _, err := os.Stat(path); err != nil && !isPackaged(resolved, t.home) && !withinAny(resolved, t.untrusted) {
+				t.watch.add(path) // a link whose target may be installed later
 			}
 		}
 	}
@@ -121,9 +136,17 @@ func (t *toolchains) addExecutable(chain []string) bool {
 	if !t.add(chain) {
 		return false
 	}
-	for _, path := range chain {
+	for i, path := range chain {
+		dir := filepath.Dir(path)
+		switch {
+		case i == len(chain)-1 || isPackaged(path, t.home) || t.watch.files[dir] != nil:
+		case within(path, "/etc"): // /etc/alternatives has hundreds of links
+			t.watch.add(dir)
+		default:
+			t.watch.add(path)
+		}
 		if isProgram(path) {
-			t.addInstallation(filepath.Dir(path))
+			t.addInstallation(dir)
 		}
 	}
 	return true
@@ -155,6 +178,12 @@ func (t *toolchains) addInstallation(dir string) {
 	}
 	for _, part := range matching(prefix, parts...) {
 		t.add(traceAll(part))
+	}
+	// Without its variable, a version manager would look for its versions in the command's own home.
+	if shims := matching(prefix, "shims/*"); len(shims) > 0 && isProgram(shims[0]) && !withinAny(shims[0], t.untrusted) {
+		if m := shimRoot.FindStringSubmatch(string(head(shims[0]))); m != nil && !t.seen[m[1]] {
+			t.seen[m[1]], t.env = true, append(t.env, m[1]+"="+m[2])
+		}
 	}
 	// The interpreter of a virtual environment may be a copy instead of a link.
 	settings, _ := os.ReadFile(filepath.Join(prefix, "pyvenv.cfg"))

@@ -59,6 +59,19 @@ func TestSandboxHasItsOwnTemporaryDirectories(t *testing.T) {
 	}, "WSL")
 }
 
+func TestSandboxTellsJavaItsHome(t *testing.T) {
+	needs.Tools(t, "getent")
+	inEachMode(t, func(t *testing.T, c *confinedPool) {
+		command := `echo "$JAVA_TOOL_OPTIONS" | grep -cF "user.home=\"$HOME\""`
+		if c.policy.Layers.Namespaces {
+			command = `test -w /etc/passwd || getent passwd $(id -u) | grep -cF ":$HOME:"; printf %s "$JAVA_TOOL_OPTIONS"`
+		}
+		for range 2 {
+			c.wantOutput(t, command, "1\n")
+		}
+	})
+}
+
 func TestSandboxKnowsTheOwnersPathsAfterARename(t *testing.T) {
 	withNamespaces(t, func(t *testing.T, c *confinedPool) {
 		needs.Tools(t, "python3")
@@ -89,16 +102,26 @@ print(client.makefile().read(), socket.if_nameindex()[0][1])'`, "hello lo\n")
 func TestSandboxMentionsTheNetworkOnlyAfterARefusal(t *testing.T) {
 	inEachMode(t, func(t *testing.T, c *confinedPool) {
 		env := c.targets(t)
-		for code, want := range map[string]bool{
-			`socket.socket().close(); exit(1)`:                                    c.policy.Layers.Landlock == 3 && !c.policy.Layers.Namespaces,
-			`socket.socket().connect(("127.0.0.1", int(os.environ["PORT"])))`:     c.policy.Layers.Supervisor,
-			`socket.create_connection(("127.0.0.1", int(os.environ["PORT"])), 9)`: c.policy.Layers.Supervisor,
-		} {
+		l := c.policy.Layers
+		check := func(code, hint string, want bool) {
 			program := Program{Kind: protocol.Exec, Command: "python3 -Sc 'import os, socket, sys; exit = sys.exit; " + code + "'"}
 			r := runWith(t, c.Pool, Run{Program: program, Env: env, Sandbox: c.policy}, "")
-			if wantKind(t, r, protocol.FailExit); strings.Contains(string(r.Log), "--network") != want {
-				t.Errorf("%s printed %s", code, r.Log)
+			wantKind(t, r, protocol.FailExit)
+			if log := string(r.Log); strings.Contains(log, hint) != want || strings.Count(log, "hint:") > 1 {
+				t.Errorf("%s printed %s", code, log)
 			}
+		}
+		check(`socket.socket().close(); exit(1)`, "network", l.Landlock == 3 && !l.Namespaces)
+		for offline, flag := range map[bool]string{false: "--network", true: "--sandbox-network"} {
+			c.policy.Offline = offline
+			hint := flag
+			if l.Namespaces {
+				hint = "no server listened"
+				// A name server in the task's own loopback interface stands for the network.
+				check(`socket.socket().connect(("127.0.0.1", 53))`, flag, l.Supervisor)
+			}
+			check(`socket.socket().connect(("127.0.0.1", int(os.environ["PORT"])))`, hint, l.Supervisor)
+			check(`socket.create_connection(("127.0.0.1", int(os.environ["PORT"])), 9)`, hint, l.Supervisor)
 		}
 	})
 }
@@ -135,6 +158,26 @@ func TestSandboxReportsUseOfTheNode(t *testing.T) {
 			t.Errorf("UsedNode is %t after a connection, and %t without one", used.UsedNode, unused.UsedNode)
 		}
 	})
+}
+
+// Root can read every directory, so TestUnprivilegedSandbox repeats this test.
+func TestSandboxMeasuresUnreadableDirectories(t *testing.T) {
+	dir := t.TempDir()
+	must(0, os.MkdirAll(dir+"/a/b", 0o700))
+	must(0, os.WriteFile(dir+"/a/b/file", []byte(strings.Repeat("data", 1<<14)), 0o600))
+	want := dirSize(dir, nil)
+	for _, path := range []string{dir + "/a/b", dir + "/a", dir} {
+		must(0, os.Chmod(path, 0o200))
+	}
+	if got := dirSize(dir, nil); got < want {
+		t.Errorf("measured %d bytes, want %d", got, want)
+	}
+	for _, path := range []string{dir, dir + "/a", dir + "/a/b"} {
+		if mode := must(os.Stat(path)).Mode().Perm(); mode != 0o200 {
+			t.Errorf("%s was left with the mode %v", path, mode)
+		}
+		must(0, os.Chmod(path, 0o700))
+	}
 }
 
 const nobody = 65534
