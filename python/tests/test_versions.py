@@ -119,6 +119,25 @@ class TestVersions(KnobsTest):
             [],
         )
 
+    def test_a_global_that_is_defined_after_the_first_call(self) -> None:
+        self.expect(
+            """
+            import knobs
+            def view():
+                try:
+                    return SCALE, abs(-1)
+                except NameError:
+                    return None
+            knobs.scale = lambda x: OTHER
+            with meshnode.Pool(1) as pool:
+                for step in "pass", "SCALE = 2", "SCALE = 3", "abs = str", "OTHER = 4":
+                    exec(step)
+                    print(pool.apply(view))
+                print(pool.apply(knobs.view)[3])
+            """,
+            ["None", "(2, 1)", "(3, 1)", "(3, '-1')", "(3, '-1')", "4"],
+        )
+
     def test_a_call_keeps_the_version_of_its_submission(self) -> None:
         self.expect(
             """

@@ -144,10 +144,10 @@ class Definitions:
         if not isinstance(data, bytes):
             blobs += data.references()
             data = pickle.dumps(Call(blob_cache.load, data), pickle.HIGHEST_PROTOCOL)
-        if not (packer.uses or packer.dynamic or version.changes.number):
+        if not ((uses := packer.present_uses()) or packer.dynamic or version.changes.number):
             return Packed(BUNDLE.pack(0) + data, packer.held, packer.here, blobs)
         prepare = self._extend if version.anchor else self._prepare
-        found = prepare(tuple(packer.uses), packer.dynamic, version)
+        found = prepare(uses, packer.dynamic, version)
         return Packed(BUNDLE.pack(found.number) + data, packer.held, packer.here or found.here, blobs, found)
 
     def bundle(self, number: int, known: int = 0) -> Bundle | None:

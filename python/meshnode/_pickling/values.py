@@ -126,13 +126,16 @@ class Packer(cloudpickle.Pickler, Carrying):  # type: ignore[misc]
         raise TypeError(f"cannot pickle an open file ({file.name!r}): pass its name, and open it in the function")
 
     def note(self, code: types.CodeType) -> None:
-        """Records the globals that code of the main module uses."""
-        used, main = usage.of(code), vars(sys.modules[MAIN])
+        """Records the globals that code of the main module uses, including those that may be defined later."""
+        used = usage.of(code)
         names = list(used.globals)
         if used.dynamic:
             self.dynamic = True
             names += sorted(used.words)
-        self.uses.update((name, None) for name in names if name in main and name not in INTRINSIC)
+        self.uses.update((name, None) for name in names if name not in INTRINSIC)
+
+    def present_uses(self) -> tuple[str, ...]:
+        return tuple(filter(vars(sys.modules[MAIN]).__contains__, self.uses))
 
     def _function(self, f: types.FunctionType) -> Any:
         home = f.__globals__.get("__name__")
@@ -186,9 +189,9 @@ def pack_message(value: Any, carrier_of: CarrierOf) -> tuple[bytes, list[Any]]:
     packer = Packer(file, carrier_of, single_use=True, known=received.versions if in_worker else None)
     packer.dump(value)
     data = file.getvalue()
-    if packer.uses:
+    if uses := packer.present_uses():
         number = 0 if in_worker else generation(vars(sys.modules[MAIN]).copy())
-        wrapped = Call(unpickling.message, tuple(packer.uses), number, data)
+        wrapped = Call(unpickling.message, uses, number, data)
         data = pickle.dumps(wrapped, pickle.HIGHEST_PROTOCOL)
     return data, packer.held
 
