@@ -70,6 +70,21 @@ def query():
 """
 
 
+PATCHED = """
+import contextlib
+RATE, ROWS = abs(1), list("a")
+def plain(): return 10
+@contextlib.contextmanager
+def decorated(): yield 20
+class Model:
+    def __call__(self): return 30
+    @property
+    def size(self): return 40
+    @staticmethod
+    def create(): return 50
+"""
+
+
 class KnobsTest(MeshTest):
     def setUp(self) -> None:
         super().setUp()
@@ -136,6 +151,32 @@ class TestVersions(KnobsTest):
                 print(pool.apply(knobs.view)[3])
             """,
             ["None", "(2, 1)", "(3, 1)", "(3, '-1')", "(3, '-1')", "4"],
+        )
+
+    def test_code_that_autoreload_patches_in_place(self) -> None:
+        (self.project / "lib.py").write_text(PATCHED)
+        self.expect(
+            """
+            import lib, pathlib
+            from lib import decorated, plain
+            sys.modules["IPython.extensions.autoreload"] = type(sys)("autoreload")
+            def view():
+                with decorated() as n:
+                    return plain(), n, lib.Model()(), lib.Model().size, lib.Model.create(), lib.RATE, lib.ROWS
+            lib.RATE = 2
+            lib.ROWS.append("b")
+            names = "plain", "decorated.__wrapped__", "Model.__call__", "Model.size.fget", "Model.create"
+            with meshnode.Pool(1) as pool:
+                for n, name in enumerate(names, 1):
+                    file, new = pathlib.Path("lib.py"), {}
+                    file.write_text(file.read_text().replace(f"{n}0", f"{n}1"))
+                    exec(file.read_text(), new)
+                    eval(name, vars(lib)).__code__ = eval(name, new).__code__
+                    __import__("time").sleep(0.02)  # searches are paced
+                    print(pool.apply(view) == view())
+            run(view)
+            """,
+            ["True"] * 5 + ["(11, 21, 31, 41, 51, 2, ['a', 'b'])"],
         )
 
     def test_a_call_keeps_the_version_of_its_submission(self) -> None:

@@ -159,17 +159,17 @@ def cell() -> int | None:
 
 
 class Pace:
-    """Keeps searches for changes from slowing down a series of tiny calls. A search runs in its with block."""
+    """Keeps searches for changes from slowing down a series of tiny calls. A search runs in its with block.
 
-    def __init__(self) -> None:
+    One that takes at most quick seconds is always due.
+    """
+
+    def __init__(self, quick: float = _QUICK_SECONDS) -> None:
+        self._quick = quick
         self._costs = [0.0, 0.0]  # of the last searches; the lower one is free of pauses for garbage collection
         self._began = self._ended = 0.0
         self._untimed = 0
         self._cell = cell()
-
-    def new_cell(self) -> bool:
-        """Reports whether a notebook has begun another cell since the last search."""
-        return cell() != self._cell
 
     def expect(self, seconds: float) -> None:
         """Adds to the time that the next search will take."""
@@ -177,7 +177,7 @@ class Pace:
 
     def due(self) -> bool:
         cost = min(self._costs)
-        return cost <= _QUICK_SECONDS or time.monotonic() > self._ended + cost / _SHARE or self.new_cell()
+        return cost <= self._quick or time.monotonic() > self._ended + cost / _SHARE or cell() != self._cell
 
     def __enter__(self) -> None:
         if not self._untimed:
@@ -189,4 +189,4 @@ class Pace:
             return
         self._costs = [self._costs[1], time.thread_time() - self._began]
         self._ended, self._cell = time.monotonic(), cell()
-        self._untimed = _UNTIMED if max(self._costs) < _QUICK_SECONDS / _UNTIMED else 0
+        self._untimed = _UNTIMED if max(self._costs) < self._quick / _UNTIMED else 0

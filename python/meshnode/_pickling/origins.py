@@ -9,13 +9,14 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import gc
 import hashlib
 import importlib.machinery
 import itertools
 import os
 import sys
 import types
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from importlib.machinery import ModuleSpec
 from typing import Any
 
@@ -34,6 +35,9 @@ known: dict[str, Origin] = {}
 sources: dict[bytes, bytes] = {}
 
 _numbers = itertools.count()
+
+# The names of code that has no def statement.
+_IMPLICIT = ("<lambda>", "__annotate__")
 
 first_variables = variables.initial()
 
@@ -55,7 +59,8 @@ class Origin:
                 self.namespaces[name + "."] = vars(value)
         self.values = dict(self._attributes())
         self.marks = {name: found for name, value in self.values.items() if (found := mark(value)) is not None}
-        self._code = self._current_code()
+        self._parts = self._parts_of(vars(module).values())
+        self._code = [part for part in self._parts.values() if type(part) is types.CodeType]
         known[module.__name__] = self
 
     def changed(self) -> Iterator[tuple[str, Any]]:
@@ -74,12 +79,21 @@ class Origin:
         """The attributes that the module's own functions assign, often on their first call."""
         return {name for code in self._code for name in usage.assigned(code)}
 
+    def is_patched(self) -> bool:
+        """Reports whether the module has got new code or classes since the last time, as from IPython's autoreload."""
+        before, self._parts = self._parts, self._parts_of(vars(self.module).values())
+        return not self._parts.keys() <= before.keys()
+
     def follow_patches(self) -> None:
-        """Takes the file as the new origin if IPython's autoreload has replaced or added functions."""
-        patched = any(old is not new for old, new in zip(self._code, self._current_code()))
-        patched = patched or any(type(value) is types.FunctionType for _, value in self.changed())
-        if patched and (source := _read(self.module)) not in (None, sources[self.digest]):
-            Origin(self.module, source or b"", False)
+        """Takes an edited file as the new origin. What the program has changed still counts as changed."""
+        if (source := _read(self.module)) is not None and source != sources[self.digest]:
+            new = Origin(self.module, source, False)
+            for name in [name for name, value in self.changed() if not self._parts_of([value])]:
+                if name in self.marks and self.values[name] is new.values.get(name):
+                    new.marks[name] = self.marks[name]
+                else:
+                    new.values[name] = self.values.get(name, ABSENT)
+                    new.marks.pop(name, None)
 
     def estimate(self) -> None:
         """Makes up for what happened between the import and this record, as far as the source tells."""
@@ -101,7 +115,7 @@ class Origin:
                     self._began_as(target.id, ast.literal_eval(value))
         functions = (n for n in ast.walk(tree) if isinstance(n, (ast.FunctionDef, ast.AsyncFunctionDef)))
         lines = {(n.name, (n.decorator_list[0] if n.decorator_list else n).lineno) for n in functions}
-        own = (code for code in self._code if code.co_filename == path and code.co_name != "<lambda>")
+        own = (code for code in self._code if code.co_filename == path and code.co_name not in _IMPLICIT)
         if not autoreloads() and any((code.co_name, code.co_firstlineno) not in lines for code in own):
             text = (
                 f"warning: {path} was edited after its import, and workers run the new version: import meshnode first"
@@ -121,8 +135,23 @@ class Origin:
                 if not (name.startswith("_") and name.endswith("_")):  # the interpreter's own, or those of an enum
                     yield prefix + name, value
 
-    def _current_code(self) -> list[types.CodeType]:
-        return [value.__code__ for value in self.values.values() if type(value) is types.FunctionType]
+    def _parts_of(self, values: Iterable[Any]) -> dict[int, Any]:
+        """Returns, by ID, the module's own code and classes in some values, also in classes and behind decorators."""
+        home, waiting, seen, found = self.module.__name__, list(values), set(), {}
+        for value in waiting:
+            if id(value) in seen:
+                continue
+            seen.add(id(value))
+            if (kind := type(value)) is types.FunctionType:
+                waiting += value.__closure__ or ()
+                if value.__globals__.get("__name__") == home:
+                    found[id(value.__code__)] = value.__code__
+            elif kind in (types.CellType, staticmethod, classmethod, property, usage.CACHED):
+                waiting += gc.get_referents(value) if kind is not usage.CACHED else [value.__wrapped__]
+            elif issubclass(kind, type) and vars(value).get("__module__") == home:
+                waiting += vars(value).values()
+                found[id(value)] = value
+        return found
 
 
 def mark(value: Any) -> bytes | None:

@@ -78,7 +78,7 @@ class _Tracker:
         self._values: list[Any] = []  # of the views, as last seen
         self._sent: dict[tuple[str, str], _Sent] = {}
         self._watched: list[tuple[Any, bytes]] = []  # those that can change in place, with their last fingerprints
-        self._pace = fingerprints.Pace()
+        self._pace, self._patch_pace = fingerprints.Pace(), fingerprints.Pace(quick=0)
 
     def current(self) -> Version:
         with self.lock:
@@ -140,8 +140,10 @@ class _Tracker:
             origins.discover()
         if not origins.known:
             return False
-        if origins.autoreloads() and self._pace.new_cell():
-            for origin in [o for o in self._origins if origins.known.get(o.module.__name__) is o]:
+        if origins.autoreloads() and self._patch_pace.due():
+            with self._patch_pace:
+                patched = [origin for origin in list(origins.known.values()) if origin.is_patched()]
+            for origin in patched:
                 origin.follow_patches()
         if reloaded := (self._origins != (present := list(origins.known.values()))):
             self._origins = present

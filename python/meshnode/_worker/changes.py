@@ -195,8 +195,12 @@ def _reload(module: types.ModuleType, in_place: bool) -> None:
 
 def _update(old: Any, new: Any) -> bool:
     """Makes a function or a class like another, and reports whether it could."""
-    if type(old) is type(new) is types.FunctionType and old.__code__.co_freevars == new.__code__.co_freevars == ():
+    if type(old) is type(new) is types.FunctionType and old.__code__.co_freevars == new.__code__.co_freevars:
         old.__code__, old.__defaults__, old.__kwdefaults__ = new.__code__, new.__defaults__, new.__kwdefaults__
+        for target, source in zip(old.__closure__ or (), new.__closure__ or ()):  # those of a decorator
+            with contextlib.suppress(ValueError):  # the cell is empty
+                target.cell_contents = source.cell_contents
+        vars(old).update(vars(new))
         return True
     if type(old) is not type(new) or not isinstance(old, type) or isinstance(old, enum.EnumMeta):
         return False
