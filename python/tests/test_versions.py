@@ -179,6 +179,30 @@ class TestVersions(KnobsTest):
             ["True"] * 5 + ["(11, 21, 31, 41, 51, 2, ['a', 'b'])"],
         )
 
+    def test_cache_clear_reaches_workers(self) -> None:
+        (self.project / "lib.py").write_text("import functools, os\ndraw = functools.cache(lambda: os.urandom(8))")
+        self.expect(
+            """
+            import functools, lib
+            @functools.cache
+            def draw():
+                return os.urandom(8)
+            class Model:
+                @staticmethod
+                @functools.lru_cache(2)
+                def draw():
+                    return os.urandom(8)
+            def view():
+                return draw(), Model.draw(), lib.draw()
+            with meshnode.Pool(1) as pool:
+                for f in draw, Model.draw, lib.draw, draw:
+                    before = pool.apply(view)
+                    f.cache_clear()
+                    print(*(int(old != new) for old, new in zip(before, pool.apply(view))))
+            """,
+            ["1 0 0", "0 1 0", "0 0 1", "1 0 0"],
+        )
+
     def test_a_call_keeps_the_version_of_its_submission(self) -> None:
         self.expect(
             """

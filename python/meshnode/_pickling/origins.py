@@ -146,8 +146,10 @@ class Origin:
                 waiting += value.__closure__ or ()
                 if value.__globals__.get("__name__") == home:
                     found[id(value.__code__)] = value.__code__
-            elif kind in (types.CellType, staticmethod, classmethod, property, usage.CACHED):
-                waiting += gc.get_referents(value) if kind is not usage.CACHED else [value.__wrapped__]
+            elif kind in (types.CellType, staticmethod, classmethod, property):
+                waiting += gc.get_referents(value)
+            elif kind is usage.CACHED and value.__module__ == home:
+                waiting.append(usage.watch_clears(value).__wrapped__)
             elif issubclass(kind, type) and vars(value).get("__module__") == home:
                 waiting += vars(value).values()
                 found[id(value)] = value

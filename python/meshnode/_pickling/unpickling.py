@@ -19,7 +19,7 @@ import threading
 import types
 from typing import Any, Callable, NamedTuple
 
-from . import blob_cache, fingerprints
+from . import blob_cache, fingerprints, usage
 
 MAIN = "__main__"
 BUNDLE = struct.Struct(">Q")  # precedes a call: the number of its bundle, or 0
@@ -73,6 +73,7 @@ class Changes(NamedTuple):
     sources: dict[str, Source]  # by module
     attributes: dict[tuple[str, str], Attribute]
     uses: tuple[str, ...]  # the globals that the attributes use
+    clears: dict[str, int] = {}  # see usage.clears
 
 
 class Bundle(NamedTuple):
@@ -332,7 +333,7 @@ def fill(f: types.FunctionType, state: Any) -> None:
 
 
 def cached(wrapped: Any, parameters: dict[str, Any]) -> Any:
-    return functools.lru_cache(**parameters)(wrapped)
+    return usage.watch_clears(functools.lru_cache(**parameters)(wrapped))
 
 
 def dispatcher(default: Any) -> Any:

@@ -1,4 +1,4 @@
-"""Finds out which globals and modules a piece of code may use."""
+"""Finds out which globals and modules a piece of code may use, and when the program clears an lru_cache."""
 
 from __future__ import annotations
 
@@ -7,13 +7,18 @@ import functools
 import re
 import sys
 import types
-from typing import NamedTuple, TypeVar
+import weakref
+from typing import Any, NamedTuple, TypeVar
 
 T = TypeVar("T")
 
 # The type of functions with lru_cache, and the code of those with singledispatch.
 CACHED = type(functools.lru_cache(maxsize=None)(lambda: None))
 DISPATCHER = functools.singledispatch(lambda value: None).__code__  # type: ignore[attr-defined]
+
+# The functions with lru_cache that a program shares with its workers, and how often each name was cleared.
+memoized: weakref.WeakSet[Any] = weakref.WeakSet()
+clears: dict[str, int] = {}
 
 _LOADS = ("LOAD_GLOBAL", "LOAD_NAME", "LOAD_FROM_DICT_OR_GLOBALS")
 
@@ -83,6 +88,22 @@ def of(code: types.CodeType) -> Usage:
 def assigned(code: types.CodeType) -> set[str]:
     """Returns the globals that a function's own code assigns."""
     return {i.argval for i in dis.get_instructions(code) if i.opname == "STORE_GLOBAL"}
+
+
+def watch_clears(f: T) -> T:
+    """Makes a function with lru_cache count its calls of cache_clear, which its statistics do not always show."""
+    memoized.add(f)
+    vars(f).setdefault("cache_clear", functools.partial(clear, f))
+    return f
+
+
+def clear(f: Any) -> None:
+    type(f).cache_clear(f)
+    clears[label(f)] = clears.get(label(f), 0) + 1
+
+
+def label(f: Any) -> str:
+    return f"{f.__module__} {getattr(f, '__qualname__', '')}"
 
 
 def _distinct(items: list[T]) -> tuple[T, ...]:

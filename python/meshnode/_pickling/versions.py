@@ -19,7 +19,7 @@ from typing import Any, NamedTuple
 from .._packages import modules
 from .._system import variables
 from .._system.output import first_few, report_once
-from . import fingerprints, imported, origins
+from . import fingerprints, imported, origins, usage
 from .messages import carrier_of
 from .unpickling import MAIN, Attribute, Changes, Source
 from .values import Packer, generation, is_code
@@ -82,13 +82,14 @@ class _Tracker:
 
     def current(self) -> Version:
         with self.lock:
-            if self._update_variables() | self._update_modules():
+            if self._update_variables() | self._update_modules() or usage.clears != self._changes.clears:
                 sent = self._sendable()
                 state = (
                     dict(self._variables),
                     {o.module.__name__: Source(o.number, o.digest, origins.autoreloads()) for o in self._origins},
                     {key: found.attribute for key, found in sent.items() if found.attribute is not None},
                     tuple(name for found in sent.values() for name in found.uses),
+                    dict(usage.clears),
                 )
                 if state != self._changes[1:]:
                     self._changes = Changes(next(self._numbers), *state)

@@ -15,7 +15,7 @@ import types
 from collections.abc import Hashable, Iterator
 from typing import Any, NamedTuple
 
-from .._pickling import fingerprints, origins
+from .._pickling import fingerprints, origins, usage
 from .._pickling.unpickling import MAIN, Attribute, Changes, received
 from .._system.output import report_once
 
@@ -55,6 +55,9 @@ class Follower:
                 os.environ.pop(name, None)
             else:
                 os.environ[name] = value
+        for f in list(usage.memoized) if changes.clears != before.clears else ():
+            if changes.clears.get(usage.label(f)) != before.clears.get(usage.label(f)):
+                usage.clear(f)
         with self.importing():
             for name, source in sorted(changes.sources.items(), key=lambda item: item[1].number):
                 origin, reloaded = origins.known.get(name), before.sources.get(name, source).number != source.number
