@@ -203,6 +203,26 @@ class TestVersions(KnobsTest):
             ["1 0 0", "0 1 0", "0 0 1", "1 0 0"],
         )
 
+    def test_a_module_that_appears_after_the_pool(self) -> None:
+        self.expect(
+            """
+            def find(name):
+                try:
+                    return importlib.import_module(name).X
+                except ImportError:
+                    return None
+            with meshnode.Pool(1) as pool:
+                for path in "late", "package/__init__", "package/late":
+                    name = path.removesuffix("/__init__").replace("/", ".")
+                    before = pool.apply(find, (name,))
+                    os.makedirs(os.path.dirname(path) or ".", exist_ok=True)
+                    open(path + ".py", "w").write("X = 1")
+                    importlib.invalidate_caches()
+                    print(before, pool.apply(find, (name,)))
+            """,
+            ["None 1"] * 3,
+        )
+
     def test_a_call_keeps_the_version_of_its_submission(self) -> None:
         self.expect(
             """

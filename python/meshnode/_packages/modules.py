@@ -130,7 +130,12 @@ def is_own(module: Any) -> bool:
 
 
 def locate(name: str) -> Location | None:
-    """Returns the location of one of the program's top-level modules, or None."""
+    """Returns the location of one of the program's top-level modules, or None. A submodule has its package's."""
+    top, *below = name.split(".")
+    if below:  # importlib.util.find_spec would import the package
+        package = locate(top)
+        places = [os.path.join(place, *below[:-1]) for place in (package and package.directories) or ()]
+        return package if importlib.machinery.PathFinder.find_spec(below[-1], places) else None
     loaded = getattr(sys.modules.get(name), "__spec__", None)
     try:
         spec = loaded or importlib.util.find_spec(name)

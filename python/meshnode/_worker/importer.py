@@ -77,12 +77,15 @@ class Finder:
 
     def follow(self, changes: Changes) -> None:
         """Takes on a version of the program, which may have imported new modules."""
-        new = {name.partition(".")[0] for name in changes.sources.keys() - follower.changes.sources.keys()}
+        self.add({name.partition(".")[0] for name in changes.sources.keys() - follower.changes.sources.keys()})
+        follower.apply(changes)
+
+    def add(self, new: set[str]) -> None:
+        """Notes top-level modules that are new, or that have new files."""
         self.names |= new
         self._mirror.outdated |= new
         modules.inherited[0].extend(new.difference(modules.inherited[0]))
         importlib.invalidate_caches()
-        follower.apply(changes)
 
     def find_spec(self, name: str, path: Sequence[str] | None, target: ModuleType | None = None) -> ModuleSpec | None:
         top = name.partition(".")[0]
@@ -112,6 +115,26 @@ class Finder:
         return importlib.util.spec_from_file_location(
             name, prefix + location.origin, submodule_search_locations=directories
         )
+
+
+class _LateFinder:
+    """Asks the program for a module that no other finder has, since its file may be newer than the pool."""
+
+    def __init__(self, finder: Finder, ask: Callable[..., Any]) -> None:
+        self._finder, self._ask = finder, ask
+
+    def find_spec(self, name: str, path: Sequence[str] | None, target: ModuleType | None = None) -> ModuleSpec | None:
+        frame, top = sys._getframe(), "importlib"
+        while frame.f_back is not None and "importlib" in top:
+            frame = frame.f_back
+            top = str(frame.f_globals.get("__name__")).partition(".")[0]
+        # Libraries try many optional modules, and each would cost a round trip.
+        if top in self._finder.names or top in ("__main__", "meshnode"):
+            with contextlib.suppress(EOFError):  # the program has exited
+                if self._ask("locate", name):
+                    self._finder.add({name.partition(".")[0]})
+                    return self._finder.find_spec(name, path)
+        return None
 
 
 class _Loader(origins.Loader):
@@ -148,7 +171,7 @@ def install(mirror: Mirror, names: list[str], folders: list[str]) -> None:
     """Makes this process import the program's modules, and follow its versions. See modules.own_names."""
     modules.inherited = names, folders
     sys.meta_path.insert(0, finder := Finder(names, mirror))
-    sys.meta_path.append(Finder(folders, mirror))
+    sys.meta_path += Finder(folders, mirror), _LateFinder(finder, mirror.ask)
     received.follow, received.update = finder.follow, follower.update
 
     def offer_script(spawn: Any) -> None:
