@@ -333,6 +333,45 @@ class TestMesh(MeshTest):
         ):
             self.assertTrue(any(reason in line for line in errors), (reason, errors))
 
+    def test_links_entries_times_and_the_time_zone(self) -> None:
+        output, errors = self.run_program("""
+            import glob, pathlib, time
+            os.mkdir("d")
+            for name in "ab":
+                pathlib.Path("d", name).touch()
+            os.symlink("d/a", "link")
+            def point(target):
+                os.remove("link")
+                os.symlink(target, "link")
+            def status(entry):
+                return entry.stat()
+            cases = {
+                "os.readlink('link')": "point('d/b')",
+                "os.path.realpath('link')": "point('d/a')",
+                "pathlib.Path('new').resolve()": "os.symlink('d', 'new')",
+                "os.path.lexists('dangling')": "os.symlink('nothing', 'dangling')",
+                "sum(e.stat().st_size for e in os.scandir('d'))": "pathlib.Path('d/a').write_text('1')",
+                "max(glob.glob('d/*'), key=os.path.getmtime)": "os.utime('d/b', (4e9, 4e9))",
+                "status(pathlib.Path('d', 'b')).st_mtime": "os.utime('d/b', (1, 1))",
+                "min(status(e).st_mtime for e in os.scandir('d'))": "os.utime('d/b', (2, 2))",
+                "sum(e.is_dir() for e in os.scandir('d'))": "os.remove('d/b'); os.mkdir('d/b')",
+                "next(os.walk('d'))": "os.rmdir('d/b'); pathlib.Path('d/b').touch()",
+                "time.localtime(0).tm_hour": "os.environ['TZ'] = 'XYZ-9'; time.tzset()",
+            }
+            for read, change in cases.items():
+                cached = meshnode.cache(eval(f"lambda: ({read}, os.urandom(8))"))
+                first, second = cached(), cached()
+                exec(change)
+                if not (first == second and first[0] != cached()[0] == eval(read)):
+                    print(read)
+            sized = meshnode.cache(lambda: (os.path.getsize("d/a"), glob.glob("d/*"), os.urandom(8)))
+            first = sized()
+            os.utime("d/a", (3, 3))
+            pathlib.Path("d/b").write_text("2")
+            print(first == sized())
+        """)
+        self.assertEqual((output, errors), (["True"], []))
+
     def test_a_result_without_a_record_of_its_inputs_is_replaced(self) -> None:
         output, errors = self.run_program("""
             import hashlib, pickle

@@ -30,6 +30,10 @@ from .inputs import FILE, MAX_INPUTS, Input
 _NATIVE_READERS = ("pyarrow", "polars", "duckdb", "h5py", "netCDF4", "tables", "cv2", "rasterio", "onnxruntime")
 _NATIVE_FILE = re.compile(r"\.(parquet|pq|arrow|feather|orc|csv|h5|hdf5?|nc|duckdb|tiff?|png|jpe?g|shp|gpkg|onnx)\b")
 
+# Nothing shows which fields of a stat result a call uses, or whether it uses local time. These names in its code do.
+_STATUS = re.compile(r"(?i)get[mc]time|st_([mc]time|birthtime|mode|[ug]id|ino|nlink)(_ns)?|inode|owner|samefile")
+_LOCAL_TIME = re.compile(r"(local|mk|c|asc|strf)time|(from)?timestamp|astimezone|tz(name|local)|altzone|timezone")
+
 _KERNEL = ("/dev/", "/proc/", "/sys/")
 _SPAWNING = ("subprocess.Popen", "os.system", "os.posix_spawn")
 _HELPERS = (*lookups.HELPERS, "subprocess", "codecs", "gzip")
@@ -47,13 +51,17 @@ _by_function: dict[types.CodeType, dict[Input, str]] = {}
 class Reads:
     """What one call has read, each with its stamp at that time."""
 
-    def __init__(self, values: Iterable[Any]) -> None:
+    def __init__(self, values: list[Any]) -> None:
         self.stamps: dict[Input, str] = {}
         self.written: set[str] = set()  # the paths that the call opened for writing before any read
         self.missed: set[str] = set()  # see lookups
         self.spawned = False
         self.directory = working_directory()
         self._texts = {text for value in values for text in _texts(value, _MAX_DEPTH)}
+        names = self._texts.union(*(usage.of(value).names for value in values if type(value) is types.CodeType))
+        self.uses_status = any(map(_STATUS.fullmatch, names))
+        for found in [Input(inputs.VARIABLE, "TZ"), *[Input(inputs.ZONE)] * any(map(_LOCAL_TIME.fullmatch, names))]:
+            self.add(found, found.stamp())
         named = (Input(FILE, text) for text in self._texts if os.path.isfile(text) and _path(text, True))
         self._named = {found: found.stamp() for found in named}
 
@@ -131,7 +139,7 @@ def _texts(value: Any, depth: int) -> Iterator[str]:
 
 
 @contextlib.contextmanager
-def watch(values: Iterable[Any]) -> Iterator[Reads]:
+def watch(values: list[Any]) -> Iterator[Reads]:
     """Records what is read within the block. values are those in the call's key."""
     reads = Reads(values)
     token = _own_calls.set((*_own_calls.get(), reads))
@@ -166,7 +174,7 @@ def shared(path: str, listing: bool) -> None:
 def _observe(kind: str, name: Any, flags: int = 0, depth: int = 2) -> None:
     """Records a read by the frame at a depth, unless it is of no concern."""
     frame: types.FrameType | None = sys._getframe(depth - 1).f_back
-    if not (_running or _is_memoizing(frame)) or not lookups.is_task(frame):
+    if not (_running or _is_memoizing(frame)) or not lookups.is_task(frame, kind == inputs.LINK):
         return
     stack: list[types.FrameType] = []
     while frame is not None and len(stack) < _MAX_FRAMES and frame.f_globals.get("__name__") != "meshnode.caching":
@@ -174,9 +182,14 @@ def _observe(kind: str, name: Any, flags: int = 0, depth: int = 2) -> None:
             return  # the key covers what an import produces
         stack.append(frame)
         frame = frame.f_back
-    direct = next(
-        (_is_own(f) for f in stack if str(f.f_globals.get("__name__")).partition(".")[0] not in _HELPERS), True
-    )
+    callers = [f for f in stack if str(f.f_globals.get("__name__")).partition(".")[0] not in _HELPERS]
+    direct = not callers or _is_own(callers[0])
+    if kind == inputs.ENTRIES and callers[:1] != stack[:1]:
+        kind = inputs.LISTING  # glob and os.walk keep the entries to themselves
+    if kind in (inputs.SIZE, inputs.ENTRIES):
+        by_name = stack and _STATUS.fullmatch(stack[0].f_code.co_name)  # as when a library calls getmtime
+        if by_name or any(reads.uses_status for reads in _own_calls.get() or list(_running)):
+            kind = inputs.STATUS if kind == inputs.SIZE else inputs.ENTRY_STATUS
     if kind in (inputs.VARIABLE, inputs.VARIABLES):
         in_bulk = kind == inputs.VARIABLES or any(f.f_code.co_name in ("__iter__", "copy") for f in stack[:2])
         if not direct and (in_bulk or variables.of_machine(name)):
@@ -185,7 +198,7 @@ def _observe(kind: str, name: Any, flags: int = 0, depth: int = 2) -> None:
         for reads in (_own_calls.get() or list(_running)) if direct else ():
             reads.spawned = True
         return
-    elif not (name := _path(name, direct)):
+    elif not (name := _path(name, direct)) or (kind == inputs.LINK and not direct and not os.path.islink(name)):
         return
     if flags & (os.O_TRUNC | os.O_EXCL | os.O_WRONLY):
         for reads in _own_calls.get():
@@ -236,9 +249,17 @@ def _audit(event: str, args: Any) -> None:  # it runs for many events, so it mus
             _observe(FILE, path)
             _observe(inputs.LOG, path + "-wal")
         else:
-            _observe(event if event in _SPAWNING else inputs.LISTING, args[0] or os.curdir)
+            _observe(_LISTINGS.get(event, event), args[0] or os.curdir)
 
 
+def _stat(path: Any, function: str) -> None:
+    if _running and function != "readlink":
+        _observe(inputs.SIZE, path, depth=3)
+    if _running and function in ("lstat", "readlink"):
+        _observe(inputs.LINK, path, depth=3)
+
+
+_LISTINGS = {"os.listdir": inputs.LISTING, "os.scandir": inputs.ENTRIES}
 _EVENTS = frozenset((*lookups.EVENTS, *_SPAWNING))
 
 
@@ -246,7 +267,7 @@ def install() -> None:
     """Begins to observe this process."""
     sys.addaudithook(_audit)
     lookups.shared_read = shared
-    lookups.wrap_stat(lambda path: _observe(inputs.SIZE, path, depth=3) if _running else None, always=True)
+    lookups.wrap_stat(_stat, always=True)
     kind: Any = type(os.environ)
     get, iterate = kind.__getitem__, kind.__iter__
 

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import errno
 import hashlib
 import itertools
 import json
 import os
 import stat
+import time
 from typing import NamedTuple
 
 from .._client import api
@@ -23,7 +25,10 @@ _SMALL_FILE = 1 << 20
 # The kinds of inputs. Each describes its name in a message.
 FILE, SIZE, LISTING, TREE = "the file", "the path", "the listing of", "the directory"
 LOG = "the log"  # of SQLite, which counts as absent while it is empty
-LOCAL = FILE, SIZE, LISTING, TREE, LOG
+LINK, STATUS = "the link", "the status of"
+ENTRIES, ENTRY_STATUS = "an entry of", "the status of an entry of"  # SIZE or STATUS, and LINK, of each
+LOCAL = FILE, SIZE, LISTING, TREE, LOG, LINK, STATUS, ENTRIES, ENTRY_STATUS
+ZONE = "the time zone"
 VARIABLE, VARIABLES, PLACE = "the variable", "the set of variables", "the working or home directory"
 MESH, MESH_LISTING = "the shared file", "the shared directory"
 
@@ -46,7 +51,9 @@ class Input(NamedTuple):
     def _digest(self, contents: bool) -> str:
         try:
             value = self._read(contents)
-        except (FileNotFoundError, NotADirectoryError, PermissionError):
+        except OSError as e:
+            if e.errno not in (errno.ENOENT, errno.ENOTDIR, errno.EACCES, errno.EPERM, errno.ELOOP):
+                raise
             value = None
         return hashlib.sha256(ascii(value).encode()).hexdigest()[:32]
 
@@ -58,14 +65,23 @@ class Input(NamedTuple):
             return sorted(os.environ) if kind == VARIABLES else (working_directory(), os.path.expanduser("~"))
         if kind in (MESH, MESH_LISTING):
             return _shared(name, kind == MESH_LISTING)
-        if kind == LISTING:
-            return sorted(entry for entry in os.listdir(name) if entry != "__pycache__")
+        if kind == ZONE:
+            return time.tzname, [time.localtime(month * 2_630_000).tm_gmtoff for month in range(0, 840, 5)]
+        if kind == LINK:
+            return os.path.islink(name) and os.readlink(name)
+        if kind in (LISTING, ENTRIES, ENTRY_STATUS):
+            details = () if kind == LISTING else (LINK, SIZE if kind == ENTRIES else STATUS)
+            with os.scandir(name) as entries:
+                listed = [entry for entry in entries if entry.name != "__pycache__"]
+            return sorted((e.name, os.path.isdir(e) if e.is_symlink() else e.is_dir(), *(Input(k, e.path).stamp() for k in details)) for e in listed)
         if kind == TREE:
             paths = (os.path.join(parent, file) for parent, _, files in os.walk(name) for file in files)
             if len(found := sorted(itertools.islice(paths, MAX_INPUTS))) == MAX_INPUTS:
                 raise ValueError(f"it names the directory {name}, which has more than {MAX_INPUTS:,} files")
             return [(path, Input(FILE, path)._digest(contents)) for path in found]
         status = os.stat(name)
+        if kind == STATUS:  # any change of the owner or the mode changes ctime
+            return status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns
         if not stat.S_ISREG(status.st_mode):
             return stat.S_IFMT(status.st_mode), None
         if kind == LOG:

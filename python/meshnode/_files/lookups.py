@@ -62,8 +62,8 @@ confirm: Callable[[list[str]], str] = min
 # Receives each path of the shared tree that is looked up, and whether it is listed.
 shared_read: Callable[[str, bool], None] = lambda path, listing: None  # noqa: E731
 
-# Each receives the paths that the stat functions miss. With its flag, it receives all others too.
-_stat_observers: list[tuple[Callable[[Any], None], bool]] = []
+# Each receives the paths that the stat functions miss, with the function's name. With its flag, it receives all others.
+_stat_observers: list[tuple[Callable[[Any, str], None], bool]] = []
 
 
 class Lookups:
@@ -138,12 +138,12 @@ class Lookups:
         return "~/" + full[len(self._user) : -1] if full.startswith(self._user) else full[:-1]
 
 
-def wrap_stat(observer: Callable[[Any], None], always: bool = False) -> None:
+def wrap_stat(observer: Callable[[Any, str], None], always: bool = False) -> None:
     """Adds an observer of the stat functions."""
     _stat_observers.append((observer, always))
     supports = os.supports_fd, os.supports_dir_fd, os.supports_follow_symlinks, os.supports_effective_ids
     accessor = getattr(sys.modules.get("pathlib"), "_NormalAccessor", None)  # before Python 3.11
-    for name in ("stat", "lstat", "access") if len(_stat_observers) == 1 else ():
+    for name in ("stat", "lstat", "access", "readlink") if len(_stat_observers) == 1 else ():
         setattr(os, name, wrapper := Wrapper(getattr(posix, name)))
         if hasattr(accessor, name):
             setattr(accessor, name, wrapper)
@@ -152,7 +152,7 @@ def wrap_stat(observer: Callable[[Any], None], always: bool = False) -> None:
 
 
 class Wrapper:
-    """Replaces os.stat, os.lstat or os.access. Unlike a function, and like them, it does not bind to a class."""
+    """Replaces a builtin such as os.stat. Unlike a function, and like the builtin, it does not bind to a class."""
 
     def __init__(self, function: Callable[..., Any]) -> None:
         functools.update_wrapper(self, function)
@@ -165,16 +165,19 @@ class Wrapper:
         finally:
             for observer, always in _stat_observers if options.get("dir_fd") is None else ():
                 if always or result is False:
-                    observer(path)
+                    observer(path, self.__wrapped__.__name__)
 
     def __reduce__(self) -> Any:
         return operator.getitem, ([self.__wrapped__], 0)
 
 
-def is_task(frame: FrameType | None) -> bool:
-    """Reports whether a task wants a path, rather than this package or the import system."""
+def is_task(frame: FrameType | None, incidental: bool = False) -> bool:
+    """Reports whether a task wants a path, rather than this package or the import system.
+
+    With incidental, the steps of functions such as realpath count too.
+    """
     while frame is not None and (module := str(frame.f_globals.get("__name__"))).partition(".")[0] in HELPERS:
-        if frame.f_code.co_name in _INCIDENTAL + _RELATIVE:
+        if frame.f_code.co_name in (_RELATIVE if incidental else _INCIDENTAL + _RELATIVE):
             return False
         frame = frame.f_back
     return frame is None or module in _RUNNERS or not module.startswith(("meshnode._", "_frozen_importlib"))
