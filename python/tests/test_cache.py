@@ -14,9 +14,10 @@ from pathlib import Path
 from typing import Any
 
 import fsspec
+import machines
 import numpy
 from fake_packages import install
-from isolated import MeshTest
+from isolated import MeshTest, ProgramTest
 
 import meshnode
 from meshnode import caching
@@ -415,6 +416,23 @@ class TestMesh(MeshTest):
         self.assertEqual((output, len(errors)), (["3", "7", "8"], 3), errors)
         for line, reason in zip(errors, ("changed its arguments", "local object", "no node is running")):
             self.assertRegex(line, f"is not cached: .*{reason}")
+
+
+@unittest.skipUnless(machines.BINARY, "MESHNODE_BIN is not set")
+class TestSandbox(ProgramTest):
+    def test_explanations_outlast_a_worker(self) -> None:
+        if reason := machines.sandbox_refusal():
+            self.skipTest(reason)
+        with tempfile.TemporaryDirectory() as root, machines.mesh(Path(root), ["--sandbox"]) as home:
+            self.node_folder = str(home / ".meshnode")
+            self.create_caller(home)
+            output, errors = self.run_program("""
+                square = meshnode.cache(lambda x: x * x, explain=True)
+                for x in 2, 3:
+                    run(square, x, nodes=["box1"])
+            """)
+        self.assertEqual((output, len(errors)), (["4", "9"], 2), errors)
+        self.assertIn("this has changed: the argument x", errors[1])
 
 
 if __name__ == "__main__":

@@ -73,7 +73,14 @@ class Input(NamedTuple):
             details = () if kind == LISTING else (LINK, SIZE if kind == ENTRIES else STATUS)
             with os.scandir(name) as entries:
                 listed = [entry for entry in entries if entry.name != "__pycache__"]
-            return sorted((e.name, os.path.isdir(e) if e.is_symlink() else e.is_dir(), *(Input(k, e.path).stamp() for k in details)) for e in listed)
+            return sorted(
+                (
+                    e.name,
+                    os.path.isdir(e) if e.is_symlink() else e.is_dir(),
+                    *(Input(k, e.path).stamp() for k in details),
+                )
+                for e in listed
+            )
         if kind == TREE:
             paths = (os.path.join(parent, file) for parent, _, files in os.walk(name) for file in files)
             if len(found := sorted(itertools.islice(paths, MAX_INPUTS))) == MAX_INPUTS:

@@ -9,6 +9,7 @@ from collections.abc import Collection, Container, Iterable
 from typing import Callable
 
 from .._system import sandbox
+from .._system.machine import cache_directory
 from .._system.output import report
 from .lookups import CODE, ENVIRONMENT
 
@@ -37,7 +38,7 @@ class Watcher:
         self._ignored = ignored
         self._listings: dict[str, tuple[int, list[str], list[str]]] = {}
         self._found: set[str] = set()
-        self._skipped = {os.path.join(root, name) for name in (*os.listdir(root), ENVIRONMENT)}
+        self._skipped = {os.path.join(root, name) for name in (*os.listdir(root), ENVIRONMENT, cache_directory())}
 
     def changes(self) -> tuple[list[str], list[str]] | None:
         """Returns the paths that were added and removed since the last call, or None if there are none."""
