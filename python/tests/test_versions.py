@@ -199,8 +199,9 @@ class TestVersions(KnobsTest):
                     before = pool.apply(view)
                     f.cache_clear()
                     print(*(int(old != new) for old, new in zip(before, pool.apply(view))))
+            print("cache_clear" in vars(functools.cache(draw)))
             """,
-            ["1 0 0", "0 1 0", "0 0 1", "1 0 0"],
+            ["1 0 0", "0 1 0", "0 0 1", "1 0 0", "False"],
         )
 
     def test_a_module_that_appears_after_the_pool(self) -> None:

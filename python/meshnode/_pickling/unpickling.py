@@ -17,6 +17,7 @@ import struct
 import sys
 import threading
 import types
+from collections.abc import Mapping
 from typing import Any, Callable, NamedTuple
 
 from . import blob_cache, fingerprints, usage
@@ -73,7 +74,7 @@ class Changes(NamedTuple):
     sources: dict[str, Source]  # by module
     attributes: dict[tuple[str, str], Attribute]
     uses: tuple[str, ...]  # the globals that the attributes use
-    clears: dict[str, int] = {}  # see usage.clears
+    clears: Mapping[str, int] = {}  # see usage.clears
 
 
 class Bundle(NamedTuple):

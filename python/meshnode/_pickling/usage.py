@@ -90,10 +90,21 @@ def assigned(code: types.CodeType) -> set[str]:
     return {i.argval for i in dis.get_instructions(code) if i.opname == "STORE_GLOBAL"}
 
 
-def watch_clears(f: T) -> T:
+class _Attributes(dict[str, Any]):
+    """Hides cache_clear from functools.wraps, which would give it to another function."""
+
+    def keys(self) -> Any:
+        return [name for name in super().keys() if name != "cache_clear"]  # noqa: SIM118
+
+    def __iter__(self) -> Any:
+        return iter(self.keys())
+
+
+def watch_clears(f: Any) -> Any:
     """Makes a function with lru_cache count its calls of cache_clear, which its statistics do not always show."""
-    memoized.add(f)
-    vars(f).setdefault("cache_clear", functools.partial(clear, f))
+    if f not in memoized:
+        memoized.add(f)
+        f.__dict__ = _Attributes({"cache_clear": functools.partial(clear, f), **vars(f)})
     return f
 
 

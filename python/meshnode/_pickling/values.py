@@ -110,7 +110,7 @@ class Packer(cloudpickle.Pickler, Carrying):  # type: ignore[misc]
         if isinstance(obj, type):
             return classes.correct(obj, super().reducer_override(obj))
         if type(obj) is CACHED:
-            own = {name: value for name, value in vars(usage.watch_clears(obj)).items() if name != "cache_parameters"}
+            own = {name: vars(obj)[name] for name in vars(usage.watch_clears(obj)) if name != "cache_parameters"}
             return unpickling.cached, (obj.__wrapped__, obj.cache_parameters()), own
         if obj.__code__ is DISPATCHER:
             own = {k: v for k, v in vars(obj).items() if k not in ("register", "dispatch", "registry", "_clear_cache")}
