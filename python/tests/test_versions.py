@@ -70,6 +70,21 @@ def query():
 """
 
 
+PATCHED = """
+import contextlib
+RATE, ROWS = abs(1), list("a")
+def plain(): return 10
+@contextlib.contextmanager
+def decorated(): yield 20
+class Model:
+    def __call__(self): return 30
+    @property
+    def size(self): return 40
+    @staticmethod
+    def create(): return 50
+"""
+
+
 class KnobsTest(MeshTest):
     def setUp(self) -> None:
         super().setUp()
@@ -117,6 +132,96 @@ class TestVersions(KnobsTest):
                                 print(step, got, view())
             """,
             [],
+        )
+
+    def test_a_global_that_is_defined_after_the_first_call(self) -> None:
+        self.expect(
+            """
+            import knobs
+            def view():
+                try:
+                    return SCALE, abs(-1)
+                except NameError:
+                    return None
+            knobs.scale = lambda x: OTHER
+            with meshnode.Pool(1) as pool:
+                for step in "pass", "SCALE = 2", "SCALE = 3", "abs = str", "OTHER = 4":
+                    exec(step)
+                    print(pool.apply(view))
+                print(pool.apply(knobs.view)[3])
+            """,
+            ["None", "(2, 1)", "(3, 1)", "(3, '-1')", "(3, '-1')", "4"],
+        )
+
+    def test_code_that_autoreload_patches_in_place(self) -> None:
+        (self.project / "lib.py").write_text(PATCHED)
+        self.expect(
+            """
+            import lib, pathlib
+            from lib import decorated, plain
+            sys.modules["IPython.extensions.autoreload"] = type(sys)("autoreload")
+            def view():
+                with decorated() as n:
+                    return plain(), n, lib.Model()(), lib.Model().size, lib.Model.create(), lib.RATE, lib.ROWS
+            lib.RATE = 2
+            lib.ROWS.append("b")
+            names = "plain", "decorated.__wrapped__", "Model.__call__", "Model.size.fget", "Model.create"
+            with meshnode.Pool(1) as pool:
+                for n, name in enumerate(names, 1):
+                    file, new = pathlib.Path("lib.py"), {}
+                    file.write_text(file.read_text().replace(f"{n}0", f"{n}1"))
+                    exec(file.read_text(), new)
+                    eval(name, vars(lib)).__code__ = eval(name, new).__code__
+                    __import__("time").sleep(0.02)  # searches are paced
+                    print(pool.apply(view) == view())
+            run(view)
+            """,
+            ["True"] * 5 + ["(11, 21, 31, 41, 51, 2, ['a', 'b'])"],
+        )
+
+    def test_cache_clear_reaches_workers(self) -> None:
+        (self.project / "lib.py").write_text("import functools, os\ndraw = functools.cache(lambda: os.urandom(8))")
+        self.expect(
+            """
+            import functools, lib
+            @functools.cache
+            def draw():
+                return os.urandom(8)
+            class Model:
+                @staticmethod
+                @functools.lru_cache(2)
+                def draw():
+                    return os.urandom(8)
+            def view():
+                return draw(), Model.draw(), lib.draw()
+            with meshnode.Pool(1) as pool:
+                for f in draw, Model.draw, lib.draw, draw:
+                    before = pool.apply(view)
+                    f.cache_clear()
+                    print(*(int(old != new) for old, new in zip(before, pool.apply(view))))
+            print("cache_clear" in vars(functools.cache(draw)))
+            """,
+            ["1 0 0", "0 1 0", "0 0 1", "1 0 0", "False"],
+        )
+
+    def test_a_module_that_appears_after_the_pool(self) -> None:
+        self.expect(
+            """
+            def find(name):
+                try:
+                    return importlib.import_module(name).X
+                except ImportError:
+                    return None
+            with meshnode.Pool(1) as pool:
+                for path in "late", "package/__init__", "package/late":
+                    name = path.removesuffix("/__init__").replace("/", ".")
+                    before = pool.apply(find, (name,))
+                    os.makedirs(os.path.dirname(path) or ".", exist_ok=True)
+                    open(path + ".py", "w").write("X = 1")
+                    importlib.invalidate_caches()
+                    print(before, pool.apply(find, (name,)))
+            """,
+            ["None 1"] * 3,
         )
 
     def test_a_call_keeps_the_version_of_its_submission(self) -> None:

@@ -19,7 +19,7 @@ from typing import Any, NamedTuple
 from .._packages import modules
 from .._system import variables
 from .._system.output import first_few, report_once
-from . import fingerprints, imported, origins
+from . import fingerprints, imported, origins, usage
 from .messages import carrier_of
 from .unpickling import MAIN, Attribute, Changes, Source
 from .values import Packer, generation, is_code
@@ -78,17 +78,18 @@ class _Tracker:
         self._values: list[Any] = []  # of the views, as last seen
         self._sent: dict[tuple[str, str], _Sent] = {}
         self._watched: list[tuple[Any, bytes]] = []  # those that can change in place, with their last fingerprints
-        self._pace = fingerprints.Pace()
+        self._pace, self._patch_pace = fingerprints.Pace(), fingerprints.Pace(quick=0)
 
     def current(self) -> Version:
         with self.lock:
-            if self._update_variables() | self._update_modules():
+            if self._update_variables() | self._update_modules() or usage.clears != self._changes.clears:
                 sent = self._sendable()
                 state = (
                     dict(self._variables),
                     {o.module.__name__: Source(o.number, o.digest, origins.autoreloads()) for o in self._origins},
                     {key: found.attribute for key, found in sent.items() if found.attribute is not None},
                     tuple(name for found in sent.values() for name in found.uses),
+                    dict(usage.clears),
                 )
                 if state != self._changes[1:]:
                     self._changes = Changes(next(self._numbers), *state)
@@ -140,8 +141,10 @@ class _Tracker:
             origins.discover()
         if not origins.known:
             return False
-        if origins.autoreloads() and self._pace.new_cell():
-            for origin in [o for o in self._origins if origins.known.get(o.module.__name__) is o]:
+        if origins.autoreloads() and self._patch_pace.due():
+            with self._patch_pace:
+                patched = [origin for origin in list(origins.known.values()) if origin.is_patched()]
+            for origin in patched:
                 origin.follow_patches()
         if reloaded := (self._origins != (present := list(origins.known.values()))):
             self._origins = present

@@ -15,7 +15,7 @@ import types
 from collections.abc import Hashable, Iterator
 from typing import Any, NamedTuple
 
-from .._pickling import fingerprints, origins
+from .._pickling import fingerprints, origins, usage
 from .._pickling.unpickling import MAIN, Attribute, Changes, received
 from .._system.output import report_once
 
@@ -55,6 +55,9 @@ class Follower:
                 os.environ.pop(name, None)
             else:
                 os.environ[name] = value
+        for f in list(usage.memoized) if changes.clears != before.clears else ():
+            if changes.clears.get(usage.label(f)) != before.clears.get(usage.label(f)):
+                usage.clear(f)
         with self.importing():
             for name, source in sorted(changes.sources.items(), key=lambda item: item[1].number):
                 origin, reloaded = origins.known.get(name), before.sources.get(name, source).number != source.number
@@ -195,8 +198,12 @@ def _reload(module: types.ModuleType, in_place: bool) -> None:
 
 def _update(old: Any, new: Any) -> bool:
     """Makes a function or a class like another, and reports whether it could."""
-    if type(old) is type(new) is types.FunctionType and old.__code__.co_freevars == new.__code__.co_freevars == ():
+    if type(old) is type(new) is types.FunctionType and old.__code__.co_freevars == new.__code__.co_freevars:
         old.__code__, old.__defaults__, old.__kwdefaults__ = new.__code__, new.__defaults__, new.__kwdefaults__
+        for target, source in zip(old.__closure__ or (), new.__closure__ or ()):  # those of a decorator
+            with contextlib.suppress(ValueError):  # the cell is empty
+                target.cell_contents = source.cell_contents
+        vars(old).update(vars(new))
         return True
     if type(old) is not type(new) or not isinstance(old, type) or isinstance(old, enum.EnumMeta):
         return False
