@@ -7,5 +7,5 @@ import "embed"
 // Sources holds the directory meshnode, except for what only Python programs use. The patterns name
 // files, because embedding a directory omits names that start with an underscore.
 //
-//go:embed meshnode/*.py meshnode/_*/*.py meshnode/fsspec/*.py meshnode/spark/*.py
+//go:embed meshnode/*.py meshnode/_*/*.py meshnode/fsspec/*.py meshnode/spark/*.py meshnode/spark/sql/*.py
 var Sources embed.FS

@@ -41,6 +41,10 @@ class Persisted(GraphNode):  # type: ignore[misc]
     def __call__(self, values: Any = ()) -> Any:
         return self.partition.compute({"partition": self}, "partition", callbacks=())
 
+    def result(self) -> Any:
+        """Returns the value, as a future of dask.distributed does. Dask's assert_eq calls it."""
+        return self()
+
     def __reduce__(self) -> Any:
         return DataNode, (self.key, self())
 

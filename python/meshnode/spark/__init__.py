@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from .files import SparkFiles as SparkFiles
     from .job import Job as Job, SparkException as SparkException, attach as attach
     from .rdd import RDD as RDD
+    from .sql.types import Row as Row
     from .storagelevel import StorageLevel as StorageLevel
     from .taskcontext import TaskContext as TaskContext
 
@@ -38,6 +39,7 @@ _EXPORTS = {
     ".files": "SparkFiles",
     ".job": "Job SparkException attach",
     ".rdd": "RDD",
+    ".sql.types": "Row",
     ".storagelevel": "StorageLevel",
     ".taskcontext": "TaskContext",
 }
@@ -51,7 +53,7 @@ sys.meta_path.append(unsupported.Finder())
 
 def __getattr__(name: str) -> Any:
     if name in unsupported.NAMES:
-        unsupported.refuse(name, unsupported.NAMES[name])
+        return unsupported.missing(name, unsupported.NAMES[name])
     if name not in _HOMES:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
     return getattr(importlib.import_module(_HOMES[name], __name__), name)

@@ -1,0 +1,23 @@
+"""PySpark's column functions. Any name can be imported, and one that is missing fails when it is called."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from .. import unsupported
+from . import _extra
+
+_PYTHON = "use built-in functions, or df.rdd.map(...).toDF()"
+_UDFS = ("udf", "udtf", "pandas_udf", "arrow_udf", "PandasUDFType", "UserDefinedFunction")
+
+
+def __getattr__(name: str) -> Any:
+    if name.startswith("_") and name != "__all__":
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    try:
+        known = _extra.load("_frame").FUNCTIONS
+    except ImportError:
+        return [] if name == "__all__" else _extra.get("_frame", name)
+    if name == "__all__":
+        return [*known, *_UDFS]
+    return known.get(name) or unsupported.missing(f"sql.functions.{name}", _PYTHON)

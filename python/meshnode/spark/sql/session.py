@@ -1,0 +1,125 @@
+"""SparkSession. It needs the extra only when it makes a DataFrame."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, ClassVar
+
+from .. import unsupported
+from ..conf import SparkConf
+from ..context import SparkContext
+from ..rdd import RDD
+from . import _extra
+from .readwriter import DataFrameReader
+
+if TYPE_CHECKING:
+    from ._frame import DataFrame
+
+_DEFAULTS = {"spark.sql.ansi.enabled": "true", "spark.sql.shuffle.partitions": "200"}
+
+
+class Builder:
+    """Collects settings. Each method returns a new builder, so SparkSession.builder stays empty."""
+
+    def __init__(self, settings: dict[str, Any]) -> None:
+        self._settings = settings
+
+    def config(
+        self, key: str | None = None, value: Any = None, conf: SparkConf | None = None, *, map: Any = None
+    ) -> Builder:
+        given: Any = conf.getAll() if conf is not None else map if map is not None else {key: value}
+        return Builder({**self._settings, **dict(given)})
+
+    def appName(self, name: str) -> Builder:
+        return self.config("spark.app.name", name)
+
+    def master(self, master: str) -> Builder:
+        return self.config("spark.master", master)
+
+    def getOrCreate(self) -> SparkSession:
+        context = SparkContext.getOrCreate(SparkConf().setAll(self._settings.items()))
+        session = SparkSession.getActiveSession() or SparkSession(context)
+        for key, value in self._settings.items():
+            session.conf.set(key, value)
+        return session
+
+
+class RuntimeConfig:
+    """The settings of a session. Those of its SparkContext have no effect once that has started."""
+
+    def __init__(self, conf: SparkConf) -> None:
+        self._values = dict(conf.getAll())
+
+    def set(self, key: str, value: Any) -> None:
+        self._values[key] = str(value).lower() if isinstance(value, bool) else str(value)
+
+    def get(self, key: str, default: Any = ...) -> Any:
+        """Returns a setting. It raises KeyError if there is neither a value nor a default."""
+        return {**_DEFAULTS, **self._values}[key] if default is ... else self._values.get(key, default)
+
+    def unset(self, key: str) -> None:
+        self._values.pop(key, None)
+
+
+class SparkSession:
+    """Creates DataFrames, whose actions run with its SparkContext. Get one from SparkSession.builder.getOrCreate()."""
+
+    builder = Builder({})
+    version = SparkContext.version
+
+    _active: ClassVar[SparkSession | None] = None
+
+    def __init__(self, sparkContext: SparkContext) -> None:
+        self.sparkContext = sparkContext
+        self.conf = RuntimeConfig(sparkContext.getConf())
+        self._views: dict[str, DataFrame] = {}  # by lowercase name
+        SparkSession._active = self
+        RDD.toDF = _to_frame  # type: ignore[attr-defined]  # as in PySpark, a session adds it
+
+    @classmethod
+    def getActiveSession(cls) -> SparkSession | None:
+        return cls._active if cls._active and cls._active.sparkContext is SparkContext._active else None
+
+    @property
+    def read(self) -> DataFrameReader:
+        return DataFrameReader(self)
+
+    def createDataFrame(
+        self, data: Any, schema: Any = None, samplingRatio: float | None = None, verifySchema: bool = True
+    ) -> DataFrame:
+        """Returns a DataFrame of an RDD, a pandas table or a list. schema is names, a StructType or a DDL string."""
+        frame: DataFrame = _extra.load("_frame").create(self, data, schema, samplingRatio)
+        return frame
+
+    def range(self, start: int, end: int | None = None, step: int = 1, numPartitions: int | None = None) -> DataFrame:
+        """Returns a DataFrame whose column id has the integers that the built-in range would yield."""
+        numbers = range(0, start, step) if end is None else range(start, end, step)
+        return self.sql(f"SELECT * FROM range({numbers.start}, {numbers.stop}, {numbers.step}) AS numbers(id)")
+
+    def sql(self, sqlQuery: str, args: Any = None, **kwargs: Any) -> DataFrame:
+        """Returns the result of a query in Spark's dialect. args has the values of :name or ? parameters."""
+        if kwargs:
+            unsupported.refuse("keywords in SparkSession.sql", "use args for values, and temporary views for tables")
+        frame: DataFrame = _extra.load("_frame").select(self, sqlQuery, args)
+        return frame
+
+    def table(self, tableName: str) -> DataFrame:
+        """Returns a temporary view."""
+        return self.sql(f"SELECT * FROM {tableName}")
+
+    def stop(self) -> None:
+        self.sparkContext.stop()
+
+    def __enter__(self) -> SparkSession:
+        return self
+
+    def __exit__(self, *details: object) -> None:
+        self.stop()
+
+    def __getattr__(self, name: str) -> Any:
+        if name.startswith("_"):
+            raise AttributeError(name)
+        unsupported.refuse(f"SparkSession.{name}", "use files, temporary views and RDDs")
+
+
+def _to_frame(rdd: RDD[Any], schema: Any = None, sampleRatio: float | None = None) -> DataFrame:
+    return SparkSession.builder.getOrCreate().createDataFrame(rdd, schema, sampleRatio)
