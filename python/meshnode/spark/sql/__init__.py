@@ -1,8 +1,9 @@
 """PySpark's SparkSession and DataFrame interface on a mesh; see docs/reference/spark.md.
 
-SQLFrame turns the calls on a DataFrame (_frame) into a syntax tree. _query translates it for
-DuckDB, and runs it with meshnode's SQL engine. _files reads and writes files, and _records converts
-between Python's rows and DuckDB's. The public modules can be imported without the extra.
+SQLFrame turns the calls on a DataFrame (_frame, _columns) into a syntax tree. For an action
+(_actions), _dialect rewrites the tree for DuckDB, and _query runs it with meshnode's SQL engine.
+A DataFrame starts from a query too (_sources, _files). _records converts between Python's rows and
+DuckDB's. The public modules can be imported without the extra.
 """
 
 from __future__ import annotations

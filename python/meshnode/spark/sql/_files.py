@@ -110,6 +110,8 @@ def _csv(spark: SparkSession, names: list[str], shapes: Any, options: Mapping[st
     dialect = {"header": str(_flag(options, "header")), **_dialect(options)}
     with Query(spark, "").engine.errors(), _records.content.connect()[0] as connection:
         backslash = b'\\"' in files.match(connection, names[0], "csv")[0].head(_HEAD)
+    if "nullstr" in dialect:
+        dialect.update(nullstr=f"['', {dialect['nullstr']}]", allow_quoted_nulls="false")
     dialect.setdefault("escape", literal("\\") if backslash else dialect["quote"])
     detect = {"all_varchar": "true", "skip": "0", "comment": "''", "hive_partitioning": "false"}
     first = Query(spark, f"FROM {scans.call('read_csv', literal(names[0]), {**dialect, **detect})}").schema
@@ -120,6 +122,8 @@ def _csv(spark: SparkSession, names: list[str], shapes: Any, options: Mapping[st
     fixed = {**dialect, **hive, "auto_detect": "false", **_columns(dict.fromkeys(headers))}
     table = f"FROM {scans.call('read_csv', literals(names), fixed)}"
     keys = dict(Query(spark, table).schema[len(headers) :])  # from the names of directories
+    if len(headers) == 1 and "nullstr" not in dialect:
+        table += f" WHERE {quoted(headers[0])} IS NOT NULL"  # Spark skips empty lines
     if shapes is None:
         shapes = dict.fromkeys(headers, "VARCHAR")
         if _flag(options, "inferschema"):
@@ -137,12 +141,16 @@ def _csv(spark: SparkSession, names: list[str], shapes: Any, options: Mapping[st
 def _parsed(value: str, kind: str) -> str:
     syntax = _SYNTAX.get("INTEGER" if kind in _records.INTEGERS else kind)
     cast = f"TRY_CAST({value} AS {kind})"
-    return f"CASE WHEN regexp_full_match(CAST({value} AS VARCHAR), {literal(syntax)}) THEN {cast} END" if syntax else cast
+    return (
+        f"CASE WHEN regexp_full_match(CAST({value} AS VARCHAR), {literal(syntax)}) THEN {cast} END" if syntax else cast
+    )
 
 
 def _dialect(options: Mapping[str, str]) -> dict[str, str]:
     given = {"delim": options.get("sep", options.get("delimiter", ",")), "quote": options.get("quote", '"')}
-    given.update({ours: options[name] for name, ours in (("escape", "escape"), ("nullvalue", "nullstr")) if name in options})
+    given.update(
+        {ours: options[name] for name, ours in (("escape", "escape"), ("nullvalue", "nullstr")) if name in options}
+    )
     return {name: literal(value) for name, value in given.items()}
 
 
@@ -153,7 +161,9 @@ def _flag(options: Mapping[str, str], name: str) -> bool:
 
 
 def _columns(shapes: Mapping[str, Shape]) -> dict[str, str]:
-    return {"columns": "{" + ", ".join(f"{literal(n)}: {literal(_records.type_of(s))}" for n, s in shapes.items()) + "}"}
+    return {
+        "columns": "{" + ", ".join(f"{literal(n)}: {literal(_records.type_of(s))}" for n, s in shapes.items()) + "}"
+    }
 
 
 def _json_shape(structure: Any) -> Shape:

@@ -6,10 +6,9 @@ import dataclasses
 import functools
 import os
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
-import sqlglot
 from sqlglot import exp
 
 from ..._sql.engine import Engine
@@ -17,16 +16,14 @@ from ..._sql.exchange import literal, quoted
 from ..._sql.stages import Stage
 from ..._sql.statement import Statement
 from ..rdd import RDD
-from . import _records
+from . import _dialect, _records
 from .types import Row
 
 if TYPE_CHECKING:
     from .session import SparkSession
 
-# DuckDB rounds where Spark truncates. Only it knows the type of x, and it drops the other branches.
-_TRUNCATED = r"""CASE WHEN typeof(x) IN ('DOUBLE', 'FLOAT') THEN CAST(trunc(CAST(x AS DOUBLE)) AS INT)
-    WHEN regexp_matches(typeof(x), '^(DECIMAL|VARCHAR)')
-    THEN CAST(regexp_replace(CAST(x AS VARCHAR), '\.\d+\s*$', '.0') AS INT) ELSE CAST(x AS INT) END"""
+# The bytes that the planner expects in a partition of an RDD.
+_PARTITION = 64 << 20
 
 
 @dataclasses.dataclass(eq=False)
@@ -87,58 +84,18 @@ class Query:
 def translate(spark: SparkSession, tree: Any, names: list[str]) -> Query:
     """Returns the query for a tree in Spark's dialect, which it changes."""
     sources = {table.name: table.meta["query"] for table in tree.find_all(exp.Table) if "query" in table.meta}
-    lenient = spark.conf.get("spark.sql.ansi.enabled").lower() == "false"
-    single = False
-    for node in reversed(list(tree.walk())):  # children first
-        if isinstance(node, exp.Hint):
-            single |= any(re.match(r"(COALESCE|REPARTITION)\(1[,)]", hint.sql()) for hint in node.expressions)
-            node.pop()
-        elif (replacement := _as_in_spark(node, lenient)) is not node:
-            node.replace(replacement)
-    text = tree.sql(_DuckDB, identify=True, unsupported_level=sqlglot.ErrorLevel.IMMEDIATE)
+    hints = [node.pop() for node in list(tree.find_all(exp.Hint))]
+    single = any(re.search(r"(COALESCE|REPARTITION)\(1[,)]", hint.sql()) for hint in hints)
+    text = _dialect.render(tree, spark.conf.get("spark.sql.ansi.enabled").lower() == "false")
     text = re.sub(r'"(_query\w{16})"', lambda match: f"({sources[match[1]].text})", text)
     stages = {name: stage for source in sources.values() for name, stage in source.stages.items()}
     return Query(spark, text, names, stages, single)
 
 
-def title(expression: Any) -> str:
-    """Returns Spark's name for a column that has no alias."""
-
-    def bare(node: Any) -> Any:
-        if isinstance(node, exp.Column):
-            return exp.var(node.meta.get("display_name", node.name))
-        return exp.var(node.name or " ") if isinstance(node, exp.Literal) else node
-
-    if isinstance(expression, exp.Cast) and isinstance(expression.this, exp.Column):
-        expression = expression.this
-    if isinstance(expression, exp.Explode):
-        return "col"
-    text = expression.transform(bare).sql("spark", normalize_functions="lower").replace("count(*)", "count(1)")
-    return f"({text})" if isinstance(expression, exp.Binary) and not isinstance(expression, exp.Func) else str(text)
-
-
-def _as_in_spark(node: Any, lenient: bool) -> Any:
-    """Returns a node to which DuckDB gives the meaning that another has in Spark."""
-    if isinstance(node, exp.Literal) and node.is_number and "line" not in node.meta and re.match(r"\d*\.\d+$", node.name):
-        return exp.Literal(this=f"{node.name}e0", is_string=False)  # it is Python's float, and not a decimal
-    if isinstance(node, exp.Div):
-        node.set("safe", True)
-    if isinstance(node, exp.Cast):
-        cast = exp.TryCast if lenient else type(node)
-        if not node.to.is_type(*exp.DataType.INTEGER_TYPES) or node.this.is_int:
-            return cast(**node.args)
-        template = sqlglot.parse_one(_TRUNCATED, read="duckdb")
-        for inner in list(template.find_all(exp.Cast)):
-            if inner.to.is_type("int"):
-                inner.replace(cast(this=inner.this, to=node.to.copy()))
-        for column in list(template.find_all(exp.Column)):
-            column.replace(node.this.copy())
-        return template
-    return node
-
-
-class _DuckDB(sqlglot.dialects.DuckDB):  # type: ignore[misc]
-    class Generator(sqlglot.dialects.DuckDB.Generator):  # type: ignore[misc]
-        def lambda_sql(self, expression: Any, *args: Any, **kwargs: Any) -> Any:
-            expression.set("colon", True)  # DuckDB 2 has dropped the arrow
-            return super().lambda_sql(expression, *args, **kwargs)
+def of_rdd(spark: SparkSession, rows: RDD[Any], schema: list[tuple[str, Any]], names: Sequence[str] = ()) -> Query:
+    """Returns a query whose first tasks convert the partitions of an RDD."""
+    count, table = rows.getNumPartitions(), f"_rdd{os.urandom(8).hex()}"
+    columns = _records.columns((f"c{i}", shape) for i, (_, shape) in enumerate(schema))
+    stage = Stage("", columns, {}, [], [], count, count * _PARTITION, "the rows of an RDD")
+    stage.lineage = rows.mapPartitions(functools.partial(_records.to_stage, stage.name, schema))._to_node()
+    return Query(spark, f"FROM {table}", list(names or (name for name, _ in schema)), {table: stage})

@@ -49,8 +49,6 @@ _NEAREST = {
     **dict.fromkeys(("JSON", "UUID", '"NULL"'), "VARCHAR"),
 }
 
-_BATCH = 4096
-
 
 def shape_of(kind: Any) -> Shape:
     """Returns the nearest shape to a type of DuckDB, or to its name."""
@@ -156,8 +154,7 @@ def rows(relation: Any, names: list[str]) -> Iterator[Row]:
     relation = plain(relation)
     shapes = [shape_of(kind) for kind in relation.types]
     flat = all(isinstance(shape, str) for shape in shapes)
-    while batch := relation.fetchmany(_BATCH):
-        yield from (named_row(names, row if flat else map(_decode, row, shapes)) for row in batch)
+    return (named_row(names, row if flat else map(_decode, row, shapes)) for row in relation.iter_rows())
 
 
 def _decode(value: Any, shape: Shape) -> Any:

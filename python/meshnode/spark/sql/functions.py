@@ -15,9 +15,9 @@ def __getattr__(name: str) -> Any:
     if name.startswith("_") and name != "__all__":
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
     try:
-        known = _extra.load("_frame").FUNCTIONS
+        known = _extra.load("_columns").FUNCTIONS
     except ImportError:
-        return [] if name == "__all__" else _extra.get("_frame", name)
+        return [] if name == "__all__" else _extra.get("_columns", name)
     if name == "__all__":
         return [*known, *_UDFS]
     return known.get(name) or unsupported.missing(f"sql.functions.{name}", _PYTHON)

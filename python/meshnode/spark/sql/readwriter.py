@@ -74,7 +74,7 @@ class DataFrameReader(_Options):
         schema = self._schema if schema is None else schema
         frame: DataFrame
         if self._format != "text":
-            frame = _extra.load("_frame").read(self._spark, self._format, patterns, schema, self._options)
+            frame = _extra.load("_sources").read(self._spark, self._format, patterns, schema, self._options)
             return frame
         lines = self._spark.sparkContext.textFile(",".join(patterns))
         rows = lines.map(lambda line: named_row(("value",), (line,)))

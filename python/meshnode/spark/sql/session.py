@@ -87,7 +87,7 @@ class SparkSession:
         self, data: Any, schema: Any = None, samplingRatio: float | None = None, verifySchema: bool = True
     ) -> DataFrame:
         """Returns a DataFrame of an RDD, a pandas table or a list. schema is names, a StructType or a DDL string."""
-        frame: DataFrame = _extra.load("_frame").create(self, data, schema, samplingRatio)
+        frame: DataFrame = _extra.load("_sources").create(self, data, schema, samplingRatio)
         return frame
 
     def range(self, start: int, end: int | None = None, step: int = 1, numPartitions: int | None = None) -> DataFrame:
@@ -99,7 +99,7 @@ class SparkSession:
         """Returns the result of a query in Spark's dialect. args has the values of :name or ? parameters."""
         if kwargs:
             unsupported.refuse("keywords in SparkSession.sql", "use args for values, and temporary views for tables")
-        frame: DataFrame = _extra.load("_frame").select(self, sqlQuery, args)
+        frame: DataFrame = _extra.load("_sources").select(self, sqlQuery, args)
         return frame
 
     def table(self, tableName: str) -> DataFrame:
