@@ -21,6 +21,9 @@ MAX_TOP_LEVEL = 20
 # Stands for the public modules at the top level, except errors.
 PUBLIC = "public"
 
+# DataFrames need the SQL engine, which needs the rest of spark.
+FRAMES = "spark.sql"
+
 # The parts of the package from the lowest layer to the highest. A part may import itself and lower
 # layers, but not another part of its own layer.
 LAYERS = [
@@ -34,6 +37,7 @@ LAYERS = [
     [PUBLIC, "fsspec"],
     ["dask", "spark"],
     ["_sql"],
+    [FRAMES],
 ]
 LAYER_OF = {part: number for number, parts in enumerate(LAYERS) for part in parts}
 
@@ -73,6 +77,8 @@ def graph() -> dict[str, set[str]]:
 
 
 def part_of(module: str) -> str:
+    if f"{module}.".startswith(f"{FRAMES}."):
+        return FRAMES
     top = module.partition(".")[0]
     is_public_module = not top.startswith("_") and SOURCES[top].parent == ROOT
     return PUBLIC if is_public_module and top not in LAYER_OF else top

@@ -109,8 +109,9 @@ class TestRDD(ContextTest):
             numbers.map(lambda x: numbers.count()).collect()
         with self.assertRaisesRegex(NotImplementedError, "binaryFiles"):
             self.sc.sequenceFile("x")  # type: ignore[attr-defined]
-        with self.assertRaisesRegex(NotImplementedError, "sql.functions: .*Dask"):
-            importlib.import_module("meshnode.spark.sql.functions")
+        clustering = importlib.import_module("meshnode.spark.ml.clustering")
+        with self.assertRaisesRegex(NotImplementedError, "ml.clustering.KMeans: .*scikit-learn"):
+            clustering.KMeans(k=2)
         with self.assertRaisesRegex(FileNotFoundError, "missing"):
             self.sc.textFile(self.folder / "missing*")
         (odd := self.folder / os.fsdecode(b"caf\xe9")).write_text("x")

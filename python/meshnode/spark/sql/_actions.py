@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Any, Callable
 
@@ -82,8 +83,9 @@ class Actions(DuckDBDataFrame):  # type: ignore[misc]
         self.sparkSession._views[name.lower()] = self
 
     def createTempView(self, name: str) -> None:
-        if self.sparkSession._views.setdefault(name.lower(), self) is not self:
+        if name.lower() in self.sparkSession._views:
             raise QueryError(f"the view {name} already exists: use createOrReplaceTempView")
+        self.createOrReplaceTempView(name)
 
     def _collect(self) -> list[Row]:
         return list(self.query().rows())
@@ -161,6 +163,8 @@ def _text(value: Any) -> str:
         return ("[%s]" if isinstance(value, list) else "{%s}") % ", ".join(map(_text, value))
     if value is None or isinstance(value, bool):
         return "NULL" if value is None else str(value).lower()
+    if isinstance(value, float) and not math.isfinite(value):
+        return str(value).replace("nan", "NaN").replace("inf", "Infinity")
     return str(value).replace("\n", "\\n").replace("\t", "\\t")
 
 

@@ -82,6 +82,21 @@ def percentile_approx(col: Any, percentage: Any, accuracy: Any = None) -> Any:
     return Column.invoke_expression_over_column(col, exp.ApproxQuantile, quantile=F.lit(percentage))
 
 
+def split(str: Any, pattern: Any, limit: int = -1) -> Any:
+    if not isinstance(limit, int) or limit > 0:
+        unsupported.refuse("split with a limit", "use regexp_extract")
+    return F.split(str, pattern)
+
+
+def slice(x: Any, start: Any, length: Any) -> Any:
+    first = F.lit(start) if isinstance(start, int) else F.col(start)
+    return F.slice(x, F.when(first < 0, first + F.size(x) + 1).otherwise(first), length)
+
+
+def get_json_object(col: Any, path: str) -> Any:
+    return Column.invoke_anonymous_function(col, "json_extract_string", F.lit(path))
+
+
 def _edge(kind: Any, col: Any, ignorenulls: bool = False) -> Any:
     call = kind(this=F.col(col).column_expression)
     return Column(exp.IgnoreNulls(this=call) if ignorenulls else call)
@@ -90,7 +105,8 @@ def _edge(kind: Any, col: Any, ignorenulls: bool = False) -> Any:
 FUNCTIONS = {
     **{name: f for name, f in vars(F).items() if hasattr(f, "unsupported_engines") and not name.startswith("_")},
     **{name: unsupported.missing(name, alternative) for name, alternative in _dialect.DIFFERENT.items()},
-    **{function.__name__: function for function in (expr, struct, rand, percentile_approx)},
+    **{function.__name__: function for function in (expr, struct, rand, split, slice)},
+    **{function.__name__: function for function in (percentile_approx, get_json_object)},
     "random": rand,
     "first": functools.partial(_edge, exp.First),
     "last": functools.partial(_edge, exp.Last),

@@ -26,7 +26,8 @@ _OPERATORS = (*_ARITHMETIC, exp.EQ, exp.NEQ, exp.LT, exp.LTE, exp.GT, exp.GTE, e
 # DuckDB has functions of these names, with other results.
 DIFFERENT = {
     **dict.fromkeys(("hash", "xxhash64"), "use md5 or sha2"),
-    **dict.fromkeys(("input_file_name", "soundex"), "use an RDD"),
+    **dict.fromkeys(("monthname", "dayname"), "use date_format"),
+    **dict.fromkeys(("input_file_name", "soundex", "typeof", "date_from_unix_date"), "use an RDD"),
 }
 
 
@@ -89,6 +90,7 @@ def _separate_duplicates(tree: Any) -> None:
 
 
 def _template(text: str, x: Any) -> Any:
+    """Returns an expression in DuckDB's dialect, in which the column x stands for another."""
     tree = sqlglot.parse_one(text, read="duckdb")
     return tree.transform(lambda node: x.copy() if isinstance(node, exp.Column) and node.name == "x" else node)
 
@@ -123,8 +125,22 @@ def _operand(node: Any) -> Any:
 
 
 def _call(node: Any) -> Any:
-    if isinstance(node, exp.Anonymous) and node.name.lower() in DIFFERENT:
-        unsupported.refuse(node.name.lower(), DIFFERENT[node.name.lower()])
+    name = "" if not isinstance(node, exp.Func) else node.name if isinstance(node, exp.Anonymous) else node.sql_name()
+    if "line" in node.meta and name.lower() in DIFFERENT:
+        unsupported.refuse(name.lower(), DIFFERENT[name.lower()])
+    if (
+        isinstance(node, exp.Lambda)
+        and node.expressions[1:]
+        and isinstance(node.parent, (exp.Transform, exp.ArrayFilter))
+    ):
+        unsupported.refuse("a function of an element and its index", "use posexplode")
+    if isinstance(node, exp.ArrayDistinct):
+        return _template("list_filter(x, lambda v, i: list_position(x, v) = i)", node.this)
+    if isinstance(node, exp.Sign):
+        return _template("CAST(x AS DOUBLE)", node)
+    if isinstance(node, (exp.StrToUnix, exp.TimeToUnix)):
+        time = node.this if isinstance(node, exp.TimeToUnix) else exp.StrToTime(**node.args)
+        return _template("CAST(floor(epoch(CAST(x AS TIMESTAMPTZ))) AS BIGINT)", time)  # in the session's zone
     if isinstance(node, (exp.ArrayAgg, exp.ArrayUniqueAgg)) and not isinstance(node.parent, (exp.Window, exp.Filter)):
         return _template("list_filter(coalesce(x, []), lambda v: v IS NOT NULL)", node)
     if isinstance(node, (exp.Window, exp.Filter)) and isinstance(node.this, (exp.ArrayAgg, exp.ArrayUniqueAgg)):
@@ -138,7 +154,7 @@ def _call(node: Any) -> Any:
         return exp.Anonymous(this="quantile_disc", expressions=[node.this, node.args["quantile"]])
     elif isinstance(node, exp.DayOfWeek) and "line" in node.meta:  # SQLFrame corrects the calls that it makes
         return _template("(x + 1)", node)
-    elif isinstance(node, exp.Anonymous) and node.name.lower() == "weekday":
+    elif name.lower() == "weekday":
         return _template("(isodow(CAST(x AS DATE)) - 1)", node.expressions[0])
     elif isinstance(node, (exp.Ln, exp.Log)):
         key = "expression" if node.args.get("expression") else "this"

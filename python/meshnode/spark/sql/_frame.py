@@ -89,11 +89,16 @@ class DataFrame(Actions):
         return self.groupBy().agg(*exprs)
 
     def groupBy(self, *cols: Any) -> Any:
+        cols = tuple(named(self._columns[key - 1]) if isinstance(key, int) else key for key in cols)
         grouped = super().groupBy(*titled(cols))
         grouped._df.spelled(spellings(cols))
         return grouped
 
     groupby = groupBy
+
+    def cube(self, *cols: Any) -> Any:
+        grouped = self.groupBy(*cols)
+        return DuckDBDataFrame.cube(grouped._df, *grouped.group_by_cols)
 
     def rollup(self, *cols: Any) -> Any:
         grouped = self.groupBy(*cols)

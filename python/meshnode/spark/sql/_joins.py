@@ -69,7 +69,7 @@ def resolve(frame: Any, columns: list[Any]) -> None:
 def _qualify(frame: Any, node: Any) -> bool:
     """Points df.name to the table that is df, or else to the first that descends from it."""
     tables = [clause.this for clause in (frame.expression.args["from_"], *frame.expression.args["joins"])]
-    tables = [t for t in tables if node.meta.get(_ID) in t.meta["ancestors"] and node.name in t.meta["names"]]
+    tables = [t for t in tables if node.meta.get(_ID) in t.meta.get("ancestors", ()) and node.name in t.meta["names"]]
     if tables := [t for t in tables if t.meta["frame"] == node.meta[_ID]] or tables:
         node.set("table", exp.to_identifier(tables[0].alias_or_name))
     return bool(tables)

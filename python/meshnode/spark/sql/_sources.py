@@ -43,7 +43,12 @@ def select(spark: SparkSession, text: str, args: Any) -> DataFrame:
             item.replace(item.as_(_dialect.title(item), quoted=True))
     for scope in traverse_scope(tree):
         for table in scope.tables:
-            if table.name and table.name.lower() not in map(str.lower, scope.cte_sources):
+            if isinstance(table.this, exp.GenerateSeries) and not table.alias_column_names:
+                table.set(
+                    "alias",
+                    exp.TableAlias(this=exp.to_identifier(table.alias or "range"), columns=[exp.to_identifier("id")]),
+                )
+            elif table.name and table.name.lower() not in map(str.lower, scope.cte_sources):
                 if table.db or table.name.lower() not in spark._views:
                     raise QueryError(f"there is no view {table.sql()}: read files, and use createOrReplaceTempView")
                 view = spark._views[table.name.lower()].query().named().table(table.alias_or_name)

@@ -1,0 +1,156 @@
+"""The DataFrames of meshnode.spark on a private node. MESHNODE_BIN names the binary."""
+
+from __future__ import annotations
+
+import contextlib
+import datetime
+import decimal
+import importlib.util
+import io
+import os
+import pickle
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+from typing import Any
+from unittest import mock
+
+import frame_programs
+import machines
+
+from meshnode.errors import QueryError
+from meshnode.spark.sql import Row, SparkSession, functions as F, types
+
+WITHOUT_EXTRA = """
+import sys
+sys.modules["sqlframe"] = sys.modules["duckdb"] = None
+from meshnode.spark import Row, SQLContext
+from meshnode.spark.sql import DataFrame, SparkSession, Window
+from meshnode.spark.sql.functions import col, udf
+from meshnode.spark.sql.types import *
+
+spark = SparkSession.builder.config("a", True).getOrCreate()
+lines = spark.read.text(sys.argv[1])
+print(spark.version, spark.conf.get("a"), lines.rdd.collect())
+for use in [lambda: lines.count(), lambda: spark.range(3), lambda: col("a"), lambda: Window.orderBy, StringType]:
+    try:
+        use()
+    except ImportError as e:
+        print(e)
+"""
+
+
+class TestRow(unittest.TestCase):
+    def test_names(self) -> None:
+        row = Row(b=1, a=[Row(c=decimal.Decimal(2))])
+        self.assertEqual((row.b, row["b"], row[0], "a" in row), (1, 1, 1, True))
+        self.assertEqual(row.asDict(True), {"b": 1, "a": [{"c": 2}]})
+        self.assertEqual(repr(pickle.loads(pickle.dumps(row))), "Row(b=1, a=[Row(c=Decimal('2'))])")
+        self.assertEqual(repr(pickle.loads(pickle.dumps(Row("x", "y")))(1, 2)), "Row(x=1, y=2)")
+        self.assertFalse(hasattr(row, "c"))
+
+
+@unittest.skipUnless(machines.BINARY and importlib.util.find_spec("sqlframe"), "needs MESHNODE_BIN and sqlframe")
+class TestFrames(unittest.TestCase):
+    spark: SparkSession
+    folder: Path
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        stack = contextlib.ExitStack()
+        cls.addClassCleanup(stack.close)
+        cls.folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        stack.enter_context(mock.patch.dict(os.environ, MESHNODE_DIR=str(cls.folder / "absent")))
+        cls.spark = stack.enter_context(SparkSession.builder.getOrCreate())
+
+    def test_programs_give_the_answers_of_pyspark(self) -> None:
+        self.maxDiff = None
+        want = Path(__file__).with_name("spark_answers").joinpath("frames.txt").read_text()
+        self.addCleanup(self.spark.conf.unset, "spark.meshnode.split")
+        for split in (1 << 30, 1000):
+            self.spark.conf.set("spark.meshnode.split", split)
+            with self.subTest(split=split), contextlib.redirect_stdout(io.StringIO()) as output:
+                frame_programs.run("meshnode.spark", self.spark)
+                self.assertEqual(output.getvalue(), want)
+
+    def test_values_survive_both_directions(self) -> None:
+        time = datetime.datetime(2020, 1, 2, 3, 4, 5, 6)
+        rows = [
+            Row(N=2**62 + 1, f=[0.1, float("inf")], m={1: "é\n"}, r=Row(X=b"\0\\"), t=time, d=decimal.Decimal("0.1")),
+            Row(N=None, f=[], m={}, r=None, t=None, d=None),
+        ]
+        frame = self.spark.sparkContext.parallelize(rows, 3).toDF()  # type: ignore[attr-defined]
+        self.assertEqual(frame.rdd.collect(), rows)
+        self.assertEqual(self.spark.createDataFrame(rows, frame.schema).collect(), rows)
+        self.assertEqual(frame.first().r.X, b"\0\\")
+        table = self.spark.createDataFrame([(1, "a"), (None, None)], ["A b", "c"]).toPandas()
+        self.assertEqual(
+            repr(self.spark.createDataFrame(table).collect()), "[Row(A b=1.0, c='a'), Row(A b=None, c=None)]"
+        )
+
+    def test_expressions_mean_what_they_do_in_spark(self) -> None:
+        cases: list[tuple[Any, Any]] = [
+            (F.lit(0.1) + 0.2, 0.30000000000000004),
+            (F.lit(-2.7).cast("int"), -2),
+            (F.expr("CAST(2.7 AS BIGINT)"), 2),
+            (F.expr("1 + 2") * 2, 6),
+            (F.floor(F.lit(2.5)), 2),
+            (F.lit(1) / 0, None),
+            (F.log(F.lit(0)), None),
+            (F.substring(F.lit("abc"), 0, 2), "ab"),
+            (F.regexp_replace(F.lit("ab"), "(a)(b)", "$2$1"), "ba"),
+            (F.expr("dayofweek('2024-03-03')"), 1),
+            (F.dayofweek(F.lit("2024-03-03")), 1),
+            (F.array_distinct(F.lit([1, 2, 1, 3])), [1, 2, 3]),
+            (F.slice(F.lit([1, 2, 3]), -1, 1), [3]),
+            (F.get_json_object(F.lit('{"a": "b"}'), "$.a"), "b"),
+            (F.struct(F.lit(1).alias("Up")), Row(Up=1)),
+            (F.unix_timestamp(F.lit("1970-01-01 09:00:01")), 1),
+        ]
+        self.addCleanup(self.spark.conf.unset, "spark.sql.session.timeZone")
+        self.spark.conf.set("spark.sql.session.timeZone", "Asia/Tokyo")
+        row = self.spark.range(1).select(*(column.alias(f"c{i}") for i, (column, _) in enumerate(cases))).first()
+        self.assertEqual(list(map(repr, row)), [repr(want) for _, want in cases])
+
+    def test_modes_of_writing(self) -> None:
+        for path, kind in [(str(self.folder / "out"), "csv"), ("mesh://frames/out", "json")]:
+            with self.subTest(path):
+                self.spark.range(2).write.save(path, kind)
+                with self.assertRaises(FileExistsError):
+                    self.spark.range(2).write.save(path, kind)
+                self.spark.range(9).write.save(path, kind, "ignore")
+                stored = self.spark.read.load(path, kind, "id int")
+                with self.assertRaises(QueryError):
+                    stored.select(F.concat(F.lit("x"), "id").cast("int")).write.save(path, kind, "overwrite")
+                stored.select((stored.id + 5).alias("id")).write.save(path, kind, "overwrite")
+                self.spark.range(1).write.save(path, kind, "append")
+                self.assertEqual(sorted(self.spark.read.load(path, kind, "id int").collect()), [(0,), (5,), (6,)])
+        self.assertEqual(list(self.folder.glob(".*")), [])
+
+    def test_errors_name_a_remedy(self) -> None:
+        left, right = self.spark.range(2), self.spark.range(3)
+        joined = left.join(right, left.id == right.id).withColumn("x", F.lit(1))
+        cases: list[tuple[Any, type[Exception], str]] = [
+            (lambda: F.udf(len), NotImplementedError, r"udf: .*rdd\.map"),
+            (lambda: left.selectExpr("hash(id)").collect(), NotImplementedError, "md5"),
+            (lambda: left.describe(), NotImplementedError, "agg"),
+            (lambda: joined.drop(right.id), NotImplementedError, "directly after the join"),
+            (lambda: self.spark.read.csv("x", comment="#"), NotImplementedError, "option comment"),
+            (lambda: self.spark.sql("SELECT * FROM absent"), QueryError, "createOrReplaceTempView"),
+            (lambda: left.select("absent").collect(), QueryError, "absent"),
+            (lambda: self.spark.createDataFrame([(1.5,)], "a int"), TypeError, "cannot hold 1.5"),
+            (lambda: self.spark.createDataFrame([(None,)]), ValueError, "pass a schema"),
+            (lambda: self.spark.createDataFrame([(1, 2)], types.StructType().add("a", "int")), ValueError, "2 values"),
+        ]
+        for use, kind, pattern in cases:
+            with self.subTest(pattern), self.assertRaisesRegex(kind, pattern):
+                use()
+
+    def test_without_the_extra(self) -> None:
+        (path := self.folder / "line").write_text("a b\n")
+        done = subprocess.run([sys.executable, "-c", WITHOUT_EXTRA, path], capture_output=True, text=True)
+        first, *errors = done.stdout.splitlines() or [done.stderr]
+        self.assertEqual(first, "4.0.0 true [Row(value='a b')]")
+        self.assertEqual([error.endswith('pip install "meshnode[dataframe]"') for error in errors], [True] * 5)
