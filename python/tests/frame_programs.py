@@ -24,7 +24,7 @@ def sales(spark: Any, sql: Any, F: Any, folder: Path) -> None:
     print(spark.read.csv(str(folder / "sales.csv")).head(2))
     rows = spark.read.csv(str(folder / "sales.csv"), header=True, inferSchema=True)
     rows.printSchema()
-    rows = rows.fillna(1).withColumn("Total", rows.Price * F.col("Units")).withColumn("Month", F.month("Day"))
+    rows = rows.fillna(1).withColumn("Total", F.col("Price") * F.col("Units")).withColumn("Month", F.month("Day"))
     rows.groupBy("City").agg(F.sum("Total"), F.count("*"), F.max("Day")).write.parquet(str(folder / "cities"))
     cities = spark.read.parquet(str(folder / "cities"))
     cities.withColumn("Whole", F.col("sum(Total)").cast("int")).orderBy("City").show()

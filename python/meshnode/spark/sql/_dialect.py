@@ -135,16 +135,16 @@ def _call(node: Any) -> Any:
     ):
         unsupported.refuse("a function of an element and its index", "use posexplode")
     if isinstance(node, exp.ArrayDistinct):
-        return _template("list_filter(x, lambda v, i: list_position(x, v) = i)", node.this)
+        return _template("list_filter(x, lambda _v, _i: list_position(x, _v) = _i)", node.this)
     if isinstance(node, exp.Sign):
         return _template("CAST(x AS DOUBLE)", node)
     if isinstance(node, (exp.StrToUnix, exp.TimeToUnix)):
         time = node.this if isinstance(node, exp.TimeToUnix) else exp.StrToTime(**node.args)
         return _template("CAST(floor(epoch(CAST(x AS TIMESTAMPTZ))) AS BIGINT)", time)  # in the session's zone
     if isinstance(node, (exp.ArrayAgg, exp.ArrayUniqueAgg)) and not isinstance(node.parent, (exp.Window, exp.Filter)):
-        return _template("list_filter(coalesce(x, []), lambda v: v IS NOT NULL)", node)
+        return _template("list_filter(coalesce(x, []), lambda _v: _v IS NOT NULL)", node)
     if isinstance(node, (exp.Window, exp.Filter)) and isinstance(node.this, (exp.ArrayAgg, exp.ArrayUniqueAgg)):
-        return _template("list_filter(coalesce(x, []), lambda v: v IS NOT NULL)", node)
+        return _template("list_filter(coalesce(x, []), lambda _v: _v IS NOT NULL)", node)
     if isinstance(node, (exp.First, exp.Last)) and isinstance(node.parent, exp.IgnoreNulls):
         return (exp.FirstValue if isinstance(node, exp.First) else exp.LastValue)(this=node.this)
     if isinstance(node, exp.IgnoreNulls) and not isinstance(node.parent, exp.Window):
