@@ -8,6 +8,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/dataflow/ops"
 	"github.com/meshnode/meshnode/internal/dataflow/table"
+	"github.com/meshnode/meshnode/internal/frontend/flow"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -36,9 +37,15 @@ type pipe struct {
 	tabs bool
 	// columns describes the lines if they are the rows of a table, and is nil otherwise.
 	columns table.Schema
+	// escaped reports that the lines were such rows before a program or another verb saw them, so that
+	// their fields have escapes instead of quotes.
+	escaped bool
 	// broken reports that a mistake has been reported, so that the columns are unknown.
 	broken bool
 }
+
+// hasEscapes reports whether the lines are the rows of a table, or derive from such rows.
+func (p pipe) hasEscapes() bool { return p.escaped || p.columns != nil }
 
 // compile converts the declared stages to job stages.
 func (r *reader) compile(decls []*decl) []api.StageSpec {
@@ -135,7 +142,7 @@ func (c *compiler) addSteps(d *decl, p *pipe, steps []step, wides int) {
 			c.source(p, w.twice())
 		}
 		p.by = cmp.Or(p.by, s.name)
-		c.after = s.after
+		c.after, p.escaped = s.after, p.hasEscapes()
 		var stages []api.StageSpec
 		var err error
 		if !is {
@@ -195,6 +202,7 @@ func (c *compiler) open(d *decl) pipe {
 		}
 	}
 	p := pipe{spec: api.StageSpec{From: texts(d.from)}, tabs: true}
+	var tables []table.Schema
 	for i, ref := range d.from {
 		one := c.compiled[ref.text]
 		switch {
@@ -203,15 +211,34 @@ func (c *compiler) open(d *decl) pipe {
 		case i > 0 && one.form != p.form:
 			c.r.fail(ref.node, "the stage %s produces other records than %s: %s", ref.text, d.from[0].text, one.describe())
 		}
-		if i > 0 {
-			one.columns = commonColumns(p.columns, one.columns)
-		}
-		p.form, p.tabs, p.columns, p.broken = one.form, p.tabs && one.tabs, one.columns, p.broken || one.broken
+		p.form, p.tabs, p.broken = one.form, p.tabs && one.tabs, p.broken || one.broken
+		p.escaped, tables = p.escaped || one.hasEscapes(), append(tables, one.columns)
 	}
 	if p.form == fixed || p.form == whole {
 		p.form = lines // the error has been reported
 	}
+	if tables != nil {
+		p.concatenate(tables)
+	}
 	return p
+}
+
+// concatenate sets the columns of a pipe that reads the given tables. It converts their values to
+// the types of the result, so that equal values have one spelling.
+func (p *pipe) concatenate(tables []table.Schema) {
+	p.columns = commonColumns(tables)
+	args := ops.Select{Width: p.columns.Width()}
+	for i, column := range p.columns.Read() {
+		differs := func(t table.Schema) bool {
+			return column.Type != table.Untyped && table.CommonType(t.Read()[i], column) != table.Untyped
+		}
+		if args.Fields = append(args.Fields, i); slices.ContainsFunc(tables, differs) {
+			args.Casts = append(args.Casts, table.Cast{Column: column.Name, Field: i, Type: column.Type})
+		}
+	}
+	if args.Casts != nil {
+		p.by, p.spec.Steps = "union", []api.ProgramSpec{flow.Op("table-select", args)}
+	}
 }
 
 func recordOf(in *input) int64 {
@@ -256,7 +283,7 @@ func (c *compiler) cut(p *pipe) {
 	}
 	p.spec.Pairs = p.form == pairs
 	c.emit(p.spec)
-	*p = pipe{spec: api.StageSpec{From: []string{p.spec.Name}}, form: p.form, record: p.record, tabs: p.tabs, columns: p.columns}
+	*p = pipe{spec: api.StageSpec{From: []string{p.spec.Name}}, form: p.form, record: p.record, tabs: p.tabs, columns: p.columns, escaped: p.escaped}
 }
 
 // label generates a unique name for an intermediate stage.
