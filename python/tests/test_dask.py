@@ -158,6 +158,7 @@ class TestCollections(DaskTest):
         self.assertEqual(parts.map(bytes).compute(), first)
         self.assertEqual(parts.compute(scheduler="synchronous"), first)
         self.assertEqual(self.sales.shuffle("city").persist().amount.sum().compute(), SALES.amount.sum())
+        da.assert_eq(da.arange(4, chunks=2) + 1, numpy.arange(1, 5), scheduler=meshnode.dask.get)
         self.assertGreaterEqual(sum(self.everywhere(stored)), 4)
         try:
             dask.persist(good := dask.delayed(abs)(-1), dask.delayed(divmod)(good, 0))

@@ -1,4 +1,7 @@
-"""The DataFrames of meshnode.spark on a private node. MESHNODE_BIN names the binary."""
+"""The DataFrames of meshnode.spark on a private node. MESHNODE_BIN names the binary.
+
+MESHNODE_TEST_LONG=1 uses three nodes that share no disk, and adds the shared tree and tiny splits.
+"""
 
 from __future__ import annotations
 
@@ -22,6 +25,8 @@ import machines
 
 from meshnode.errors import QueryError
 from meshnode.spark.sql import Row, SparkSession, functions as F, types
+
+LONG = bool(os.environ.get("MESHNODE_TEST_LONG"))
 
 WITHOUT_EXTRA = """
 import sys
@@ -62,14 +67,16 @@ class TestFrames(unittest.TestCase):
         stack = contextlib.ExitStack()
         cls.addClassCleanup(stack.close)
         cls.folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        stack.enter_context(mock.patch.dict(os.environ, MESHNODE_DIR=str(cls.folder / "absent")))
+        home = stack.enter_context(machines.mesh(cls.folder / "mesh")) if LONG else cls.folder
+        stack.enter_context(mock.patch.dict(os.environ, MESHNODE_DIR=str(home / ".meshnode")))
+        cls.folder = home
         cls.spark = stack.enter_context(SparkSession.builder.getOrCreate())
 
     def test_programs_give_the_answers_of_pyspark(self) -> None:
         self.maxDiff = None
         want = Path(__file__).with_name("spark_answers").joinpath("frames.txt").read_text()
         self.addCleanup(self.spark.conf.unset, "spark.meshnode.split")
-        for split in (1 << 30, 1000):
+        for split in (1 << 30, 1000)[: 1 + LONG]:
             self.spark.conf.set("spark.meshnode.split", split)
             with self.subTest(split=split), contextlib.redirect_stdout(io.StringIO()) as output:
                 frame_programs.run("meshnode.spark", self.spark)
@@ -115,7 +122,7 @@ class TestFrames(unittest.TestCase):
         self.assertEqual(list(map(repr, row)), [repr(want) for _, want in cases])
 
     def test_modes_of_writing(self) -> None:
-        for path, kind in [(str(self.folder / "out"), "csv"), ("mesh://frames/out", "json")]:
+        for path, kind in [(str(self.folder / "out"), "csv"), ("mesh://frames/out", "json")][: 1 + LONG]:
             with self.subTest(path):
                 self.spark.range(2).write.save(path, kind)
                 with self.assertRaises(FileExistsError):
@@ -127,7 +134,7 @@ class TestFrames(unittest.TestCase):
                 stored.select((stored.id + 5).alias("id")).write.save(path, kind, "overwrite")
                 self.spark.range(1).write.save(path, kind, "append")
                 self.assertEqual(sorted(self.spark.read.load(path, kind, "id int").collect()), [(0,), (5,), (6,)])
-        self.assertEqual(list(self.folder.glob(".*")), [])
+        self.assertEqual(list(self.folder.glob(".meshnode-*")), [])
 
     def test_errors_name_a_remedy(self) -> None:
         left, right = self.spark.range(2), self.spark.range(3)

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 import fsspec
 
-from ..._sql import files, scans
+from ..._sql import content, exchange, files, scans
 from ..._sql.exchange import literal, literals, quoted
 from ..._sql.results import Target
 from ...fsspec import MeshFileSystem
@@ -44,7 +44,7 @@ def read(spark: SparkSession, kind: str, patterns: list[str], schema: Any, optio
     if not names:
         if shapes is None:
             raise ValueError(f"{patterns[0]} has no data, so its schema is unknown: pass one")
-        return Query(spark, _records.exchange.empty(_records.columns(shapes.items())))
+        return Query(spark, exchange.empty(_records.columns(shapes.items())))
     below = (posixpath.dirname(entry.location.path)[len(root.location.path) :] for root, entry in found)
     hive = {"hive_partitioning": str(any("=" in directory for directory in below))}
     if kind == "csv":
@@ -108,7 +108,7 @@ class _OneFile(Target):
 def _csv(spark: SparkSession, names: list[str], shapes: Any, options: Mapping[str, str], hive: dict[str, str]) -> Query:
     """Reads every field as a string, and converts it afterwards. As in Spark, one that does not fit is null."""
     dialect = {"header": str(_flag(options, "header")), **_dialect(options)}
-    with Query(spark, "").engine.errors(), _records.content.connect()[0] as connection:
+    with Query(spark, "").engine.errors(), content.connect()[0] as connection:
         backslash = b'\\"' in files.match(connection, names[0], "csv")[0].head(_HEAD)
     if "nullstr" in dialect:
         dialect.update(nullstr=f"['', {dialect['nullstr']}]", allow_quoted_nulls="false")

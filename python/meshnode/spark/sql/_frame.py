@@ -241,7 +241,8 @@ def over(query: Query) -> DataFrame:
     table = query.table("source")
     table.args["alias"].set("columns", [exp.to_identifier(f"_{i}_") for i in range(len(names))])
     values = [exp.column(f"_{i}_").as_(exp.to_identifier(name.lower())) for i, name in enumerate(names)]
-    return DataFrame(_columns.SESSION, exp.select(*values).from_(table)).spelled(names)._sealed()
+    frame: DataFrame = DataFrame(_columns.SESSION, exp.select(*values).from_(table)).spelled(names)._sealed()
+    return frame
 
 
 def _only(aggregate: Any, condition: Any) -> Any:

@@ -47,7 +47,8 @@ def join(frame: Any, other: Any, on: Any, how: str) -> Any:
 
 def resolve(frame: Any, columns: list[Any]) -> None:
     """Makes a bare name after a join mean the join's column of that name, and a repeated one the next."""
-    is_join, seen = bool(frame.expression.args.get("joins")), []
+    is_join = bool(frame.expression.args.get("joins"))
+    seen: list[str] = []
     for column in columns:
         for node in list(column.expression.find_all(exp.Column)):
             found = [item for item in frame.expression.selects if item.output_name == node.name]

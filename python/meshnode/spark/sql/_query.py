@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from sqlglot import exp
 
+from ..._sql import content
 from ..._sql.engine import Engine
 from ..._sql.exchange import literal, quoted
 from ..._sql.stages import Stage
@@ -75,7 +76,7 @@ class Query:
     def rdd(self) -> RDD[Row]:
         statement = self.statement()
         files: RDD[bytes] = RDD(self.spark.sparkContext, self.engine.lineage(statement, self.engine.plan(statement)))
-        with _records.content.connect()[0] as local:
+        with content.connect()[0] as local:
             (zone,) = local.execute("SELECT current_setting('TimeZone')").fetchall()[0]
         rows = files.mapPartitions(functools.partial(_records.from_stage, self.names, zone))
         return rows.coalesce(1) if self.single else rows

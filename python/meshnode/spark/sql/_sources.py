@@ -10,7 +10,7 @@ from sqlframe.base.sql_formatter import bind_parameters
 from sqlglot import exp
 from sqlglot.optimizer.scope import traverse_scope
 
-from ..._sql import exchange
+from ..._sql import content, exchange
 from ...errors import QueryError
 from .. import unsupported
 from ..rdd import RDD
@@ -64,7 +64,7 @@ def create(spark: SparkSession, data: Any, schema: Any, ratio: float | None) -> 
     shapes = None if schema is None or isinstance(schema, (list, tuple)) else _schemas.parse(schema)
     path = spark.sparkContext.runner.scratch()
     if type(data).__module__.partition(".")[0] in ("pandas", "pyarrow"):
-        with _records.content.connect()[0] as connection:
+        with content.connect()[0] as connection:
             connection.register("frame", data)
             relation = connection.sql("FROM frame")
             if shapes is None:

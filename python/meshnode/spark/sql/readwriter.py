@@ -82,7 +82,9 @@ class DataFrameReader(_Options):
             frame = self._spark.createDataFrame(rows, schema or "value string")
         except ImportError:
             return _Lines(rows)  # type: ignore[return-value]
-        return frame if schema else frame.with_rdd(rows)
+        if not schema:
+            frame.with_rdd(rows)
+        return frame
 
     def csv(self, path: Any, schema: Any = None, sep: str | None = None, **options: Any) -> DataFrame:
         return self.load(path, "csv", schema, sep=sep, **options)
