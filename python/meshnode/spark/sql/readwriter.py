@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import functools
 import os
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from .. import unsupported
 from ..rdd import RDD
@@ -72,10 +72,10 @@ class DataFrameReader(_Options):
         self._check(format, options, _READ)
         patterns = [os.fspath(item) for item in (path if isinstance(path, (list, tuple)) else [path])]
         schema = self._schema if schema is None else schema
-        frame: DataFrame
         if self._format != "text":
-            frame = _extra.load("_sources").read(self._spark, self._format, patterns, schema, self._options)
-            return frame
+            return cast(
+                "DataFrame", _extra.load("_sources").read(self._spark, self._format, patterns, schema, self._options)
+            )
         lines = self._spark.sparkContext.textFile(",".join(patterns))
         rows = lines.map(lambda line: named_row(("value",), (line,)))
         try:
