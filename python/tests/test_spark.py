@@ -55,6 +55,13 @@ class TestRDD(ContextTest):
                 message = f"seed {seed}:\n" + "\n".join(case.text for case in cases)
                 self.assertEqual(spark_model.canonical(case.rdd.collect()), spark_model.canonical(case.model), message)
 
+    def test_a_loop_does_not_multiply_partitions(self) -> None:
+        for start, want in [(2, max(64, self.sc.defaultParallelism)), (1000, 1000)]:
+            rdd = self.sc.range(9, numSlices=start).keyBy(abs)
+            for _ in range(12):
+                rdd = rdd.union(rdd.join(rdd.map(tuple))).distinct()
+            self.assertEqual(rdd._estimate(), want)
+
     def test_equal_keys_land_together(self) -> None:
         Point = collections.namedtuple("Point", "x y")
 

@@ -110,6 +110,13 @@ def unstored(root: Node) -> list[Node]:
     return [node for node in ancestry(root, lambda node: node.stored is not None) if node.stored is None]
 
 
+def width(roots: Sequence[Node]) -> int:
+    """Returns the partitions of the distinct sources of some nodes, or of their widest shuffle if that has more."""
+    nodes = {node for root in roots for node in ancestry(root, lambda node: False)}
+    shuffles = (node.partitions for node in nodes if node.kind is Kind.SHUFFLE)
+    return max([sum(node.partitions for node in nodes if node.kind is Kind.SOURCE), *shuffles])
+
+
 def varies(root: Node) -> bool:
     """Reports whether computing a node again may give other elements."""
     return any(node.closure is not None and node.closure.needs.varies for node in unstored(root))
