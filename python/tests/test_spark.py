@@ -55,6 +55,13 @@ class TestRDD(ContextTest):
                 message = f"seed {seed}:\n" + "\n".join(case.text for case in cases)
                 self.assertEqual(spark_model.canonical(case.rdd.collect()), spark_model.canonical(case.model), message)
 
+    def test_a_loop_does_not_multiply_partitions(self) -> None:
+        for start, want in [(2, max(64, self.sc.defaultParallelism)), (1000, 1000)]:
+            rdd = self.sc.range(9, numSlices=start).keyBy(abs)
+            for _ in range(12):
+                rdd = rdd.union(rdd.join(rdd.map(tuple))).distinct()
+            self.assertEqual(rdd._estimate(), want)
+
     def test_equal_keys_land_together(self) -> None:
         Point = collections.namedtuple("Point", "x y")
 
@@ -109,8 +116,9 @@ class TestRDD(ContextTest):
             numbers.map(lambda x: numbers.count()).collect()
         with self.assertRaisesRegex(NotImplementedError, "binaryFiles"):
             self.sc.sequenceFile("x")  # type: ignore[attr-defined]
-        with self.assertRaisesRegex(NotImplementedError, "sql.functions: .*Dask"):
-            importlib.import_module("meshnode.spark.sql.functions")
+        clustering = importlib.import_module("meshnode.spark.ml.clustering")
+        with self.assertRaisesRegex(NotImplementedError, "ml.clustering.KMeans: .*scikit-learn"):
+            clustering.KMeans(k=2)
         with self.assertRaisesRegex(FileNotFoundError, "missing"):
             self.sc.textFile(self.folder / "missing*")
         (odd := self.folder / os.fsdecode(b"caf\xe9")).write_text("x")
