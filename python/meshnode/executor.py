@@ -14,12 +14,14 @@ from collections.abc import Iterable, Iterator, Mapping
 from concurrent.futures import Future
 from typing import Any, Callable, TypeVar
 
+from ._caller import futures
 from ._caller.program import Settings
 from ._caller.worker_group import WorkerGroup
 from ._client import placement
 from ._client.session import MAX_CALLS
 from ._files.project_files import Paths
 from ._pickling import unpickling
+from .errors import ClosedError
 from .pool import Pool
 from .process import interrupted
 
@@ -68,8 +70,52 @@ class _FuturePool(Pool):
         self._settings = settings
         super().__init__(*args, **options)
         self._window = _Window(self._group)
+        self._deferring = threading.Condition()
+        self._deferred: dict[Future[Any], Callable[[], None]] = {}  # ends each call's wait for its arguments
+        self.closing = False
 
     def submit(self, future: Future[Any], func: Callable[..., Any], args: Any, kwds: Any) -> None:
+        """Queues a call once the futures among its arguments are done."""
+        if not (needed := futures.among(args, kwds)):
+            self._queue(future, func, args, kwds)
+            return
+        with self._deferring:
+            resume = self._deferred[future] = futures.once(lambda: self._resume(future, func, args, kwds))
+        futures.when_done(future, needed, resume)
+
+    def terminate(self) -> None:
+        super().terminate()
+        for resume in list(self._deferred.values()):
+            resume()
+
+    def close(self) -> None:
+        with self._deferring:
+            self.closing = True
+            if not self._deferred:
+                super().close()
+
+    def join(self) -> None:
+        with self._deferring:
+            self._deferring.wait_for(lambda: not (self._deferred and self.closing))
+        super().join()
+
+    def _resume(self, future: Future[Any], func: Callable[..., Any], args: Any, kwds: Any) -> None:
+        try:
+            if self._state == multiprocessing.pool.TERMINATE:
+                raise ClosedError("the pool was terminated before this task was done")
+            if future.cancelled():
+                raise concurrent.futures.CancelledError
+            self._queue(future, func, *futures.resolve(args, kwds))
+        except BaseException as e:
+            if future.set_running_or_notify_cancel():
+                future.set_exception(e)
+        with self._deferring:
+            del self._deferred[future]
+            if self.closing:
+                self.close()
+            self._deferring.notify_all()
+
+    def _queue(self, future: Future[Any], func: Callable[..., Any], args: Any, kwds: Any) -> None:
         result: Any = multiprocessing.pool.ApplyResult(self, future.set_result, future.set_exception)
         future.add_done_callback(self._window.done)
         self._taskqueue.announce(func)
@@ -92,6 +138,9 @@ class Executor(concurrent.futures.Executor):
     A function's exception is raised by result, with the worker's traceback as its cause. A call is
     rerun if its worker dies, and raises WorkerDiedError after the third death. It can be canceled
     only until it has been sent, shortly before a worker is free.
+
+    An argument that is a future, or a list, tuple or dict of them, is replaced by its result. The
+    call waits for that without occupying a worker, and fails with the future's exception.
 
     max_workers is the most calls that run at once, and defaults to the slots in the mesh. mp_context
     is ignored. env and the keywords after it have the same meaning as for Pool.
@@ -131,7 +180,9 @@ class Executor(concurrent.futures.Executor):
     def submit(self, fn: Callable[..., T], /, *args: Any, **kwargs: Any) -> Future[T]:
         future: Future[T] = Future()
         with self._lock:
-            if self._shut_down or self._pool._state != multiprocessing.pool.RUN:  # the program is exiting
+            if (
+                self._shut_down or self._pool.closing or self._pool._state != multiprocessing.pool.RUN
+            ):  # the program is exiting
                 raise RuntimeError("cannot schedule new futures after shutdown")
             self._futures.add(future)
             future.add_done_callback(self._futures.discard)

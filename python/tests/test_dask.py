@@ -151,7 +151,7 @@ class TestCollections(DaskTest):
 
     def test_persisted_results_stay_until_they_are_unused(self) -> None:
         def stored() -> int:
-            return len(sys.modules["meshnode.dask.executor"]._executor()._store._values)
+            return len(sys.modules["meshnode.dask.executor"]._runner().store._values)
 
         parts = db.range(4, npartitions=4).map(lambda _: os.urandom(8)).persist()
         first = parts.compute()

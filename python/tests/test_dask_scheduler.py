@@ -9,9 +9,9 @@ import random
 import unittest
 from typing import Any, Callable
 
-from meshnode.dask.placement import MAX_PIPELINED
-from meshnode.dask.scheduler import MAX_DEATHS, MAX_MISSES, Scheduler
-from meshnode.dask.tasks import Input, Result, Task
+from meshnode._graph.placement import MAX_PIPELINED
+from meshnode._graph.scheduler import MAX_DEATHS, MAX_MISSES, Scheduler
+from meshnode._graph.tasks import Input, Result, Task
 
 SEEDS = 2000 if os.environ.get("MESHNODE_TEST_LONG") else 150
 LARGE = 1 << 30

@@ -11,7 +11,7 @@ from typing import Any
 
 import numpy
 
-from meshnode.dask.store import Store
+from meshnode._graph.store import Store
 
 MIB = 1 << 20
 

@@ -30,9 +30,9 @@ LAYERS = [
     ["_packages"],
     ["_pickling"],
     ["_cache", "_caller", "_worker"],
-    ["_jobs"],
+    ["_graph", "_jobs"],
     [PUBLIC, "fsspec"],
-    ["dask", "spark"],
+    ["dask", "ray", "spark"],
     ["_sql"],
 ]
 LAYER_OF = {part: number for number, parts in enumerate(LAYERS) for part in parts}

@@ -119,6 +119,28 @@ class TestExecutor(PoolTest):
         self.assertGreaterEqual(sum(future.cancelled() for future in futures), 18)
         self.assertIsNone(futures[0].result())
 
+    def test_futures_as_arguments(self) -> None:
+        started, proceed = meshnode.Event(), meshnode.Event()
+        with Executor(1) as executor:
+            first = executor.submit(wait_for, started, proceed)
+            one = executor.submit(len, {"key": first})
+            total = executor.submit(sum, [one, executor.submit(pow, 2, exp=one), 4])
+            canceled = executor.submit(str, first)
+            failed = [executor.submit(tasks.fail, one), executor.submit(str, canceled)]
+            for _ in range(2 * sys.getrecursionlimit()):
+                failed[0] = executor.submit(str, failed[0])
+            self.assertTrue(canceled.cancel())
+            executor.shutdown(wait=False)
+            proceed.set()
+        self.assertEqual(total.result(0), 7)
+        self.assertEqual([type(f.exception(0)) for f in failed], [KeyError, concurrent.futures.CancelledError])
+
+    def test_terminate_while_an_argument_is_pending(self) -> None:
+        executor = Executor(1)
+        future = executor.submit(str, concurrent.futures.Future())
+        executor.terminate()
+        self.assertRaises(meshnode.ClosedError, future.result, LIMIT)
+
     def test_terminate_workers(self) -> None:
         started, proceed = meshnode.Event(), meshnode.Event()
         executor = Executor(1)

@@ -50,6 +50,7 @@ class Settings(NamedTuple):
     """How the workers of a pool, an executor, a process or joblib differ."""
 
     title: str = "MeshPoolWorker"  # the start of current_process().name
+    name: str = ""  # on the web page and in top, if it is not that of the program
     process: bool = False  # one worker, which starts even if no slot is free
     warm_up: bool = True  # whether all workers run the initializer without waiting for a task
     environment: Mapping[str, str] = {}
@@ -59,6 +60,7 @@ class Settings(NamedTuple):
     secrets: tuple[str, ...] = ()  # names
     reducer: values.Reducer = None
     on_start: Callable[[Link, int], None] | None = None  # receives each new worker's link and process ID
+    on_end: Callable[[], None] = lambda: None  # runs when the last session has ended
     requests: Mapping[str, Callable[..., Any]] = {}  # further handlers of the workers' messages; see link
     inline: Mapping[str, Callable[..., None]] = {}
 
@@ -109,9 +111,13 @@ class Program:
         self.warms_up = settings.warm_up and initializer is not None
 
     def open(
-        self, workers: int = 0, here: bool = False, gone: Callable[[int | None, str], None] | None = None
+        self,
+        workers: int = 0,
+        here: bool = False,
+        gone: Callable[[int | None, str], None] | None = None,
+        slots: int = 0,
     ) -> Session:
-        """Opens a session on the local node."""
+        """Opens a session on the local node. A private node has at least as many slots as workers, or as slots."""
         settings = self._settings
         files = {"worker.pyz": worker_file()}
         here = here or self.needs_here
@@ -121,7 +127,9 @@ class Program:
         start = (
             command(environment, *own_interpreter()) if settings.env == package_source.CALLER else command(environment)
         )
-        options = Options(start, files, workers, settings.process, here, settings.reserve, settings.secrets)
+        options = Options(
+            start, files, workers, settings.process, here, settings.reserve, settings.secrets, settings.name
+        )
         requests: dict[str, Callable[..., Any]] = {
             "hello": self._hello,
             "locate": lambda link, name: modules.locate(name),
@@ -129,8 +137,8 @@ class Program:
             "data": lambda link, path: modules.data(path),
             "source": _source,
             "module_source": lambda link, digest: origins.sources[digest],
-            "bundle": lambda link, *args: _present(self.definitions.bundle(*args)),
-            "snapshot": lambda link, number: _present(self.definitions.snapshot(number)),
+            "bundle": lambda link, *args: present(self.definitions.bundle(*args)),
+            "snapshot": lambda link, number: present(self.definitions.snapshot(number)),
             "define": lambda link, names: self.definitions.define(names),
             "leave_out": lambda link, *args: not settings.process and self._supplier.leave_out(session, *args),
             **self._sender.requests(),
@@ -153,7 +161,7 @@ class Program:
             **shares.inline,
             **settings.inline,
         }
-        connection = node.connect(workers)  # last, since the node closes a connection that stays unused
+        connection = node.connect(slots or workers)  # last, since the node closes a connection that stays unused
         self._sender.folder = connection.folder
         with self._changed:
             self._open_sessions += 1
@@ -303,6 +311,7 @@ class Program:
         self.definitions.release()
         self._files.close()
         self.report_stray_files()
+        self._settings.on_end()
 
 
 def load_reply(reply: bytes) -> tuple[bool, Any]:
@@ -318,7 +327,7 @@ def load_reply(reply: bytes) -> tuple[bool, Any]:
         return False, error
 
 
-def _present(found: Any) -> Any:
+def present(found: Any) -> Any:
     if found is None:
         raise MeshError("the globals of this call have been replaced by those of a later one")
     return found

@@ -52,6 +52,7 @@ class Options(NamedTuple):
     here: bool = False  # only on this machine
     reserve: Mapping[str, Any] = {}  # from placement.check
     secrets: tuple[str, ...] = ()  # names
+    name: str = ""  # by default that of the program
 
 
 class Session:
@@ -94,7 +95,7 @@ class Session:
         self._opened = threading.Event()  # set by the first WORKERS frame or an error
         self._reader = threading.Thread(target=self._read, name="meshnode-session", daemon=True)
         inside = os.environ.get("MESHNODE_INSIDE", "")  # a worker lends its slot while it waits for others
-        spec = {**options._asdict(), "name": program_name(), "once": True, "inside": inside}
+        spec = {**options._asdict(), "name": options.name or program_name(), "once": True, "inside": inside}
         try:
             request_fields.check("/v1/calls", spec, connection.handshake)
             connection.upgrade()

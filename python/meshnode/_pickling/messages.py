@@ -55,8 +55,13 @@ def dumps(value: Any) -> bytes:
     return cast(bytes, dumps_apart(value, None))
 
 
-def dumps_apart(value: Any, keep: Callable[[memoryview], Any] | None = memoryview) -> bytes | Parcel:
-    """Like dumps, but returns a parcel of views of the value's memory if it has large parts. See Writer for keep."""
+def dumps_apart(
+    value: Any, keep: Callable[[memoryview], Any] | None = memoryview, claim: Callable[[Any], bool] | None = None
+) -> bytes | Parcel:
+    """Like dumps, but returns a parcel of views of the value's memory if it has large parts. See Writer for keep.
+
+    claim receives each carried object, and reports whether the caller keeps it available.
+    """
     writer = Writer(keep)
     plain = _Plain(writer)
     try:
@@ -72,6 +77,8 @@ def dumps_apart(value: Any, keep: Callable[[memoryview], Any] | None = memoryvie
         writer = Writer(keep)
         writer.write(data)
     for item in held:  # what the message refers to must stay available to its receiver
+        if claim is not None and claim(item):
+            continue
         if isinstance(item, shares.Ref):
             _pinned[item.address] = item
         elif hasattr(item, "detach"):

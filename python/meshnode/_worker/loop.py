@@ -110,6 +110,8 @@ class Worker:
         self._local = self._welcome.local is not None
         self._failure: bytes | None = None  # the reply for every task, if this worker could not be prepared
         self._groups: group_runner.Runner | None = None
+        self._work: Callable[[], None] | None = None  # see move_calls
+        self._sending = threading.RLock()  # for files, since tasks may then run in several threads
         if self._welcome.files:
             from .._files import project_files
 
@@ -132,16 +134,28 @@ class Worker:
             failure = self._return_files(ok) or failure
             self._flush()
         self._link.post("initialized")
-        self._failure, done = failure, 0
+        self._failure = failure
+        self._serve()
+
+    def move_calls(self, work: Callable[[], None]) -> None:
+        """Makes another thread answer all calls after the current one. The main thread then runs work, and exits."""
+        self._work = work
+
+    def _serve(self) -> None:
+        done = 0
         while done != self._welcome.limit and (data := self._next_call()) is not None:
             if data == WARM_UP:
-                self._parent.reply(self._timed(failure or messages.dumps((True, None)), 0))
+                self._parent.reply(self._timed(self._failure or messages.dumps((True, None)), 0))
                 continue
             reply = self._group(NUMBER.unpack(data[1:])[0]) if data[:1] == GROUP else self._task(data[1:])
             del data
             self._flush()
             self._parent.reply(reply)
             done += 1
+            if (work := self._work) is not None:
+                self._work = None
+                threading.Thread(target=self._serve, name="meshnode-calls", daemon=True).start()
+                return work()
 
     def _next_call(self) -> bytes | None:
         while (data := self._parent.calls.get()) == b"":
@@ -217,7 +231,8 @@ class Worker:
             self._lookups is not None and lookups.collectors[self._lookups]
         ):  # before the program gets the task's version
             self._link.post("files_missed", self._lookups.take())
-        failures = self._files.send(self._link.ask) if self._files is not None else []
+        with self._sending:
+            failures = self._files.send(self._link.ask) if self._files is not None else []
         if not failures:
             return None
         from ..errors import MeshError
@@ -230,7 +245,9 @@ class Worker:
     def _flush(self) -> None:
         """Sends what a call printed, and the names of the files it left, ahead of its reply."""
         self._output.flush()
-        if (strays := self._watcher.changes()) is not None:
+        with self._sending:
+            strays = self._watcher.changes()
+        if strays is not None:
             self._link.post("stray", node_name(), *strays)
         if self._lookups is not None and (left := self._lookups.take_left()):
             self._link.post("stray", node_name(), left, [])

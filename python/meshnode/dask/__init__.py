@@ -5,10 +5,9 @@
 
     dask.config.set(scheduler=meshnode.dask.get)
 
-The program turns Dask's graph into tasks (graph, shuffles), decides where each one runs (scheduler)
-and sends it to a pool worker (computation, cluster). A worker runs its tasks (executor), keeps
-their results (store) and fetches their inputs from other workers (peers). The program finds
-the files in tasks (named_files), serves the local ones (file_server) and checks retries (reruns).
+The program turns Dask's graph into tasks (graph, shuffles), and runs them with the package _graph
+(computation, cluster, executor). It finds the files in tasks (named_files), serves the local ones
+(file_server) and checks retries (reruns).
 """
 
 from __future__ import annotations

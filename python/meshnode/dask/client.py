@@ -16,6 +16,7 @@ from dask.callbacks import local_callbacks
 from dask.core import flatten
 from dask.local import nested_get
 
+from .._graph.tasks import Task
 from .._wire.link import WorkQueue
 from ..errors import MeshError
 from . import options
@@ -25,7 +26,6 @@ from .computation import Computation, DividedDifferentlyError
 from .graph import Plan
 from .persisted import Partition, Persisted
 from .steps import Key
-from .tasks import Task
 
 # How often a graph is computed if the loss of a worker has made one of its shuffles inconsistent.
 _MAX_ATTEMPTS = 3

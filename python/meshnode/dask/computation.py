@@ -8,15 +8,15 @@ import time
 from collections.abc import Iterable
 from typing import Any
 
+from .._graph.cluster import Exit, Team
+from .._graph.scheduler import MAX_DEATHS, MAX_MISSES
+from .._graph.tasks import Input, Order, Report, Result, Task
 from .._pickling.blob_store import store
 from ..errors import MeshError, WorkerDiedError
 from . import executor, named_files, options
 from .callbacks import Callbacks, Remote
-from .cluster import Cluster, Exit
+from .cluster import Cluster
 from .graph import Work
-from .scheduler import MAX_DEATHS, MAX_MISSES
-from .steps import Order, Report
-from .tasks import Input, Result, Task
 
 # After a failure, the running tasks have this long to end before their workers are killed.
 _GRACE_SECONDS = 2.0
@@ -82,7 +82,7 @@ class Computation:
     def _wind_down(self) -> bool:
         self._scheduler.cancel()
         for worker in self._scheduler.placement.busy():
-            self._cluster.post(worker, "dask_recall")
+            self._cluster.post(worker, "graph_recall")
         deadline = time.monotonic() + _GRACE_SECONDS
         while self._scheduler.placement.busy() and (left := deadline - time.monotonic()) > 0:
             self._handle_events(left)
@@ -110,8 +110,8 @@ class Computation:
             if worker not in self._configured:
                 self._configured.add(worker)
                 self._cluster.post(worker, "dask_configure", self._config)
-            self._cluster.post(worker, "dask_run", batch)
-        self._cluster.request_shifts()
+            self._cluster.post(worker, "graph_run", batch)
+        self._cluster.team.request_shifts()
 
     def _pack(self, task: Task) -> bytes:
         work: Work = task.step
@@ -162,14 +162,14 @@ class Computation:
                 error.add_note(note)
         self._scheduler.cancel()
 
-    def _on_shift_began(self, worker: int) -> None:
-        self._cluster.on_shift.add(worker)
+    def _on_shift_began(self, team: Team, worker: int) -> None:
+        team.on_shift.add(worker)
         self._scheduler.joined(worker)
 
-    def _on_shift_ended(self, ok: bool, value: Any) -> None:
-        self._cluster.shifts -= 1
+    def _on_shift_ended(self, team: Team, ok: bool, value: Any) -> None:
+        team.shifts -= 1
         if ok:
-            self._cluster.on_shift.discard(value)
+            team.on_shift.discard(value)
             return
         # The node abandons a call after several deaths, which need not have one cause.
         self._abandoned_shifts += 1
@@ -215,16 +215,11 @@ class Computation:
                 )
             )
 
-    def _on_left(self, worker: int, end: Exit) -> None:
-        self._cluster.on_shift.discard(worker)
-        self._scheduler.joined(worker)  # it may have exited before its first shift
+    def _on_left(self, team: Team, worker: int, end: Exit) -> None:
+        team.on_shift.discard(worker)
         if (task := self._scheduler.left(worker, end.crashed)) is not None:
-            if end.status is None:
-                how = "was lost with its node"
-            else:
-                how = f"was killed by signal {-end.status}" if end.status < 0 else f"exited with status {end.status}"
             text = (
                 f"{MAX_DEATHS} workers died while running the Dask task {task.step.key!r}. The last one, "
-                f"on {end.node}, {how}. If it lacks memory, use smaller partitions or set meshnode.memory"
+                f"on {end.node}, {end.how}. If it lacks memory, use smaller partitions or set meshnode.memory"
             )
             self._fail(WorkerDiedError(f"{text}\n{end.log}".strip()))

@@ -10,12 +10,12 @@ from dask._task_spec import Alias
 from dask.order import order
 from dask.utils import key_split
 
+from .._graph.tasks import Result, Task
 from .._pickling.definitions import Packed
 from . import shuffles
 from .named_files import Named
 from .persisted import Partition, Persisted
 from .steps import Key, Step
-from .tasks import Result, Task
 
 # Results are numbered once per process, because persisted ones outlive their graphs.
 _numbers = itertools.count(1)

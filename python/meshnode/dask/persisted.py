@@ -7,8 +7,8 @@ from typing import Any, Callable
 
 from dask._task_spec import DataNode, GraphNode
 
+from .._graph.tasks import Result
 from .steps import Key
-from .tasks import Result
 
 
 class Partition:

@@ -1,11 +1,9 @@
-"""What the program and its workers tell each other about tasks."""
+"""The code of Dask's tasks, as workers receive it."""
 
 from __future__ import annotations
 
 from collections.abc import Hashable
 from typing import Any, Callable, NamedTuple
-
-from .tasks import Input
 
 Key = Hashable
 
@@ -31,22 +29,3 @@ class Outputs(list[Any]):
     def __init__(self, values: list[Any], division: int) -> None:
         super().__init__(values)
         self.division = division
-
-
-class Order(NamedTuple):
-    """Tells a worker to run a task."""
-
-    number: int  # of the task and its first result
-    inputs: list[Input]
-    generation: int  # identifies the version of the program's globals that the task uses
-    call: bytes  # a packed call of executor.run_step
-
-
-class Report(NamedTuple):
-    """Tells the program that a task has run."""
-
-    number: int
-    seconds: float
-    sizes: list[int]  # of its results; empty if it has failed
-    copies: list[int]  # the inputs that the worker has fetched and stored
-    division: int = 0  # of its pieces

@@ -16,6 +16,9 @@ var races = []race{
 	poolRace("arguments", "Python: %d NumPy arguments of 50 MB", 8, -1, 2),
 	poolRace("results", "Python: %d NumPy results of 50 MB", 8, -1, 2),
 	poolRace("shared", "Python: the same array of 50 MB in %d calls", 40, -1, 1),
+	rayRace("trip", "Ray's API: %d tasks, one at a time", 2000),
+	rayRace("tasks", "Ray's API: %d small tasks at once", 10_000),
+	rayRace("actor", "Ray's API: %d calls of one actor at once", 10_000),
 	rddRace("words", "RDD API: word count of %d MiB", 64, writeWords),
 	rddRace("pagerank", "RDD API: ten rounds of PageRank on %d links", 1_000_000, writeLinks),
 	{
@@ -97,6 +100,15 @@ func rddRace(name, workload string, size int, input func(string, int, uint64) (c
 		name: "rdd-" + name, workload: workload, size: size, input: input,
 		ours:   mesh(python(program, "meshnode.spark", name)),
 		rivals: []entrant{{name: "PySpark", run: python(program, "pyspark", name), target: 0.5}},
+	}
+}
+
+// rayRace returns a race of one Ray program, in which only the imported module differs.
+func rayRace(name, workload string, size int) race {
+	const program = "bench/rivals/ray_race.py"
+	return race{
+		name: "ray-" + name, workload: workload, size: size, ours: mesh(python(program, "meshnode.ray", name)),
+		rivals: []entrant{{name: "Ray", run: python(program, "ray", name), target: 1}},
 	}
 }
 

@@ -43,12 +43,13 @@ class _Spilled(NamedTuple):
 
 
 class Store:
-    """The results of a worker with memory bytes. One thread adds and loads them, and any may encode or drop them."""
+    """The results of a worker with memory bytes. All methods are thread-safe."""
 
     def __init__(self, memory: int, directory: str) -> None:
         self._memory = memory
         self._directory = directory
         self._lock = threading.Lock()
+        self._writing = threading.Lock()
         self._values: collections.OrderedDict[int, tuple[Any, int]] = collections.OrderedDict()  # oldest use first
         self._unpicklable: dict[int, tuple[Any, int]] = {}
         self._spilled: dict[int, _Spilled] = {}
@@ -105,7 +106,8 @@ class Store:
                     return
                 number, held = next(iter(self._values.items()))
                 spilled = self._spilled.get(number)
-            spilled = spilled or self._write(held[0])
+            with self._writing:
+                spilled = spilled or self._write(held[0])
             with self._lock:
                 if self._remove(number) is None:
                     continue  # it was dropped meanwhile

@@ -33,12 +33,16 @@ class _Worker:
         self.queue: _Queue = []
         self.assigned: dict[Task, float] = {}  # with their estimated durations, in the order in which they run
         self.load = 0.0  # the sum of those
+        self.waiting: set[Task] = set()  # those that have given up the slot
         self.stalled = 0.0  # for how many seconds it has been unable to start a task
 
     def has_room(self) -> bool:
         if self.stalled:
             return False
-        return not self.assigned or (self.load < _PIPELINE_SECONDS and len(self.assigned) < MAX_PIPELINED)
+        return not self.ready() or (self.load < _PIPELINE_SECONDS and self.ready() < MAX_PIPELINED)
+
+    def ready(self) -> int:
+        return len(self.assigned) - len(self.waiting)
 
 
 class Placement:
@@ -61,34 +65,48 @@ class Placement:
         return len(self._workers)
 
     def busy(self) -> list[int]:
-        """Returns the workers that have assigned tasks."""
-        return [worker.number for worker in self._workers.values() if worker.assigned]
+        """Returns the workers that have assigned tasks, other than those that wait."""
+        return [worker.number for worker in self._workers.values() if worker.ready()]
+
+    def started(self, number: int) -> list[Task]:
+        """Returns a worker's tasks that wait, and the first of the others."""
+        worker = self._workers[number]
+        return [*worker.waiting, *[task for task in worker.assigned if task not in worker.waiting][:1]]
 
     def add_worker(self, number: int) -> None:
         self._workers.setdefault(number, _Worker(number)).stalled = 0.0
 
     def remove_worker(self, number: int) -> tuple[list[Task], list[Task]]:
         """Returns the tasks that were assigned to a worker, in order, and those that were queued for it."""
-        worker = self._workers.pop(number)
+        worker = self._workers.pop(number, _Worker(number))  # it may have exited before its first shift
         queued = [task for _, ticket, task in worker.queue if self._tickets.get(task) == ticket]
         return list(worker.assigned), queued
 
     def stall(self, number: int, seconds: float) -> None:
         self._workers[number].stalled = seconds
 
+    def wait(self, number: int, task: Task, waiting: bool) -> None:
+        """Records that a running task has given up its worker's slot, or wants it back."""
+        worker, estimate = self._workers[number], 0.0 if waiting else self._estimate(task)
+        (worker.waiting.add if waiting else worker.waiting.discard)(task)
+        worker.load, worker.stalled = worker.load + estimate - worker.assigned[task], 0.0
+        worker.assigned[task] = estimate
+
     def enqueue(self, task: Task) -> None:
-        held = self._held(task)
+        held = {number: size for number, size in self._held(task).items() if number in self._workers}
         best = max(held, key=lambda number: (held[number], -len(self._workers[number].queue)), default=None)
         ticket = self._tickets[task] = next(self._next_ticket)
         heapq.heappush(self._shared if best is None else self._workers[best].queue, (task.priority, ticket, task))
 
     def dequeue(self, task: Task) -> None:
-        self._tickets.pop(task, None)
+        if self._tickets.pop(task, None) is not None and not self._tickets:
+            self._shared.clear()  # there may be no worker to discard its obsolete entries
 
     def unassign(self, number: int, task: Task, seconds: float | None = None) -> None:
         """Takes a task off its worker. seconds is its duration if it has run."""
         worker = self._workers[number]
         estimate = worker.assigned.pop(task)
+        worker.waiting.discard(task)
         worker.load = worker.load - estimate if worker.assigned else 0.0
         if seconds is not None:
             worker.stalled = 0.0

@@ -19,7 +19,7 @@ from .._client.connection import Connection
 from .._pickling.parcels import Parcel
 from .._system.machine import node_name
 from .._wire import frames
-from .._wire.link import Link, Respond
+from .._wire.link import Respond
 from ..errors import MeshError
 from .store import Store
 
@@ -42,8 +42,8 @@ Loader = Callable[[], Any]
 class _Pipe:
     """One end of a pipe. Without a name, it offers a new pipe."""
 
-    def __init__(self, name: str = "") -> None:
-        connection = Connection(node.folder())
+    def __init__(self, folder: str, name: str = "") -> None:
+        connection = Connection(folder or node.folder())
         path = "/v1/pipes/join?" + urllib.parse.urlencode({"name": name}) if name else "/v1/pipes"
         try:
             head = connection.upgrade(path, "meshnode-pipe/1", "connect workers")
@@ -83,16 +83,33 @@ class _Pipe:
 
 
 class Fetcher:
-    """Fetches results from other workers. It is not thread-safe."""
+    """Fetches results from their holders. It is thread-safe.
 
-    def __init__(self, link: Link, worker: int) -> None:
-        self._link = link
-        self._worker = worker
+    connect makes a holder join a pipe, and returns the number of workers on this node. folder is the
+    directory of this process's node, if it is not the usual one.
+    """
+
+    def __init__(self, connect: Callable[[int, str], int], folder: str = "") -> None:
+        self._connect = connect
+        self._folder = folder
+        self._lock = threading.Lock()
         self._pipes: dict[int, _Pipe] = {}  # by holder, least recently used first
         self._limit = 1  # of those; it rises once the number of workers on this node is known
 
     def fetch(self, wanted: dict[int, list[int]]) -> dict[int, Loader]:
         """Requests results from their holders, and returns functions that unpickle those that have arrived."""
+        with self._lock:
+            try:
+                return self._fetch(wanted)
+            except BaseException:  # after Ctrl-C, answers may be half read
+                self.close()
+                raise
+
+    def close(self) -> None:
+        for holder in list(self._pipes):
+            self._close(holder)
+
+    def _fetch(self, wanted: dict[int, list[int]]) -> dict[int, Loader]:
         found: dict[int, Loader] = {}
         holders = sorted(wanted, key=self._pipes.__contains__)  # the open pipes are used before they are evicted
         while holders:
@@ -123,9 +140,9 @@ class Fetcher:
 
     def _pipe(self, holder: int) -> _Pipe:
         known = self._pipes.pop(holder, None)
-        pipe = self._pipes[holder] = known or _Pipe()
+        pipe = self._pipes[holder] = known or _Pipe(self._folder)
         if known is None:
-            neighbors = self._link.ask("dask_connect", self._worker, holder, pipe.name)
+            neighbors = self._connect(holder, pipe.name)
             self._limit = max(1, min(_MAX_PIPES, _MAX_NODE_PIPES // neighbors))
         return pipe
 
@@ -134,14 +151,14 @@ class Fetcher:
             pipe.close()
 
 
-def join(store: Store, link: Link, respond: Respond, name: str) -> None:
+def join(store: Store, folder: str, respond: Respond, name: str) -> None:
     """Handles the program's request to serve results on a pipe."""
-    threading.Thread(target=_serve, args=(store, respond, name), name="meshnode-dask-peer", daemon=True).start()
+    threading.Thread(target=_serve, args=(store, folder, respond, name), name="meshnode-peer", daemon=True).start()
 
 
-def _serve(store: Store, respond: Respond, name: str) -> None:
+def _serve(store: Store, folder: str, respond: Respond, name: str) -> None:
     try:
-        pipe = _Pipe(name)
+        pipe = _Pipe(folder, name)
     except _BROKEN as e:
         respond(False, e)
         return

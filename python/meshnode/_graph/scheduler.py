@@ -9,10 +9,10 @@ a needed result, its producer is active. That one rule starts a graph and recove
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Container, Iterable, Sequence
 
 from .placement import Placement
-from .tasks import Input, Result, Task
+from .tasks import PROGRAM, Input, Result, Task
 
 # A task fails when this many workers have died while running it, or when its inputs had to be
 # recomputed this many times because it could not fetch them.
@@ -38,10 +38,14 @@ class _Entry:
 
 
 class Scheduler:
-    """The state of the tasks and results of one set of workers."""
+    """The state of the tasks and results of one set of workers.
+
+    Each worker and task belongs to one placement, and a worker runs only the tasks of its own.
+    """
 
     def __init__(self) -> None:
-        self.placement = Placement(self._held)
+        self.placement = self.new_placement()  # the default one
+        self._placements: dict[int, Placement] = {}  # by worker
         self._entries: dict[int, _Entry] = {}
         self._active: dict[Task, set[int] | None] = {}  # the inputs that each lacks, or None if it is assigned
         self._deaths: dict[Task, int] = {}
@@ -53,6 +57,25 @@ class Scheduler:
         """The number of tasks that have yet to finish."""
         return len(self._active)
 
+    def new_placement(self) -> Placement:
+        return Placement(self._held)
+
+    def active_in(self, placement: Placement) -> list[Task]:
+        return [task for task in self._active if self._placement_of(task) is placement]
+
+    def started(self, worker: int) -> list[Task]:
+        """Returns the tasks that a worker has started, if all its reports have arrived."""
+        return self._placements[worker].started(worker) if worker in self._placements else []
+
+    def has_joined(self, worker: int) -> bool:
+        return worker in self._placements
+
+    def is_active(self, task: Task) -> bool:
+        return task in self._active
+
+    def holders(self, number: int) -> list[int]:
+        return entry.holders if (entry := self._entries.get(number)) else []
+
     def want(self, result: Result) -> None:
         """Makes a result available, and again after any loss, until unwant or cancel is called."""
         entry = self._entry(result)
@@ -61,8 +84,9 @@ class Scheduler:
             self._plan([result.producer])
 
     def unwant(self, number: int) -> None:
-        self._entries[number].wanted = False
-        self._release_if_unused(number)
+        if number in self._entries:
+            self._entries[number].wanted = False
+            self._release_if_unused(number)
 
     def keep(self, result: Result) -> None:
         """Prevents the release of a result. If it is lost, it is recomputed only when it is needed."""
@@ -84,48 +108,69 @@ class Scheduler:
             entry.waiters.clear()
             self.unwant(number)
 
-    def joined(self, worker: int) -> None:
-        """Records that a worker is new, or can run tasks again."""
-        self.placement.add_worker(worker)
+    def joined(self, worker: int, placement: Placement | None = None) -> None:
+        """Records that a worker is new, can run tasks again, or moves to another placement while it has none."""
+        placement = placement or self.placement
+        if (former := self._placements.get(worker, placement)) is not placement:
+            former.remove_worker(worker)
+        self._placements[worker] = placement
+        placement.add_worker(worker)
 
-    def finished(self, worker: int, task: Task, seconds: float, sizes: Sequence[int], copies: Iterable[int]) -> None:
-        """Records that a worker holds the outputs of a task, and copies of some of its inputs."""
-        self.placement.unassign(worker, task, seconds)
+    def finished(
+        self,
+        worker: int,
+        task: Task,
+        seconds: float,
+        sizes: Sequence[int],
+        copies: Iterable[int],
+        delivered: Container[int] = (),
+    ) -> None:
+        """Records that a worker holds the outputs of a task, and copies of some of its inputs.
+
+        The program holds the delivered outputs instead.
+        """
+        self._placements[worker].unassign(worker, task, seconds)
         for number in copies:
             self._store(worker, number, None)
         for number, size in zip(task.outputs, sizes):
-            self._store(worker, number, size)
-        if task in self._active:
-            del self._active[task]
-            for number in dict.fromkeys(result.number for result in task.inputs):
-                del self._entries[number].waiters[task]
-                self._release_if_unused(number)
+            self._store(PROGRAM if number in delivered else worker, number, size)
+        self._deactivate(task)
+
+    def settle(self, task: Task, holder: int, sizes: dict[int, int]) -> None:
+        """Ends a task whose outputs have come from elsewhere. If it is assigned, it must still be reported."""
+        self._placement_of(task).dequeue(task)
+        for number, size in sizes.items():
+            self._store(holder, number, size)
+        self._deactivate(task)
+
+    def lost(self, copies: Iterable[tuple[int, int]]) -> bool:
+        """Records that results could not be fetched from holders. Returns whether any is on no other worker."""
+        entries = [(self._entries[number], holder) for number, holder in copies if number in self._entries]
+        for entry, holder in entries:
+            if holder in entry.holders and holder != PROGRAM:
+                entry.holders.remove(holder)
+                self._releases.setdefault(holder, []).append(entry.result.number)
+        self._recover(entry for entry, _ in entries)
+        return any(set(entry.holders) <= {PROGRAM} for entry, _ in entries)
 
     def stalled(self, worker: int, seconds: float, returned: Iterable[Task]) -> None:
         """Records that a worker cannot start tasks at present, and takes back some that it was assigned."""
-        self.placement.stall(worker, seconds)
+        self._placements[worker].stall(worker, seconds)
         for task in returned:
-            self.placement.unassign(worker, task)
+            self._placements[worker].unassign(worker, task)
             self._retry([task])
 
     def missed(self, worker: int, task: Task, inputs: Sequence[Input]) -> bool:
         """Records that a task could not get inputs from their holders. Returns whether the task must fail."""
-        self.placement.unassign(worker, task)
-        self.placement.stall(worker, 0)
-        entries = [(self._entries[i.number], i.holder) for i in inputs if i.number in self._entries]
-        for entry, holder in entries:
-            if holder in entry.holders:
-                entry.holders.remove(holder)
-                self._releases.setdefault(holder, []).append(entry.result.number)
-        self._recover(entry for entry, _ in entries)
-        self._retry([task])
-        if task in self._active and any(not entry.holders for entry, _ in entries):
+        last = self.lost((source.number, source.holder) for source in inputs)
+        self.stalled(worker, 0, [task])
+        if task in self._active and last:
             self._misses[task] = self._misses.get(task, 0) + 1
         return self._misses.get(task, 0) >= MAX_MISSES
 
     def left(self, worker: int, crashed: bool) -> Task | None:
         """Records a worker's exit. Returns the task that it was running, if that task must fail."""
-        assigned, queued = self.placement.remove_worker(worker)
+        assigned, queued = self._placements.pop(worker, self.placement).remove_worker(worker)
         self._releases.pop(worker, None)
         entries = [entry for entry in self._entries.values() if worker in entry.holders]
         for entry in entries:
@@ -140,7 +185,8 @@ class Scheduler:
     def assign(self) -> list[tuple[int, Task, list[Input]]]:
         """Returns the tasks to send now, each with its worker and the locations of its inputs."""
         assignments = []
-        for worker, task in self.placement.assign():
+        placements = [placement for placement in dict.fromkeys(self._placements.values()) if placement.queued]
+        for worker, task in (pair for placement in placements for pair in placement.assign()):
             self._active[task] = None
             inputs = []
             for result in task.inputs:
@@ -154,6 +200,17 @@ class Scheduler:
         """Returns the results that each worker should drop now."""
         releases, self._releases = self._releases, {}
         return releases
+
+    def _placement_of(self, task: Task) -> Placement:
+        placement: Placement = task.placement or self.placement
+        return placement
+
+    def _deactivate(self, task: Task) -> None:
+        if task in self._active:
+            del self._active[task]
+            for number in dict.fromkeys(result.number for result in task.inputs):
+                del self._entries[number].waiters[task]
+                self._release_if_unused(number)
 
     def _entry(self, result: Result) -> _Entry:
         entry = self._entries.get(result.number)
@@ -177,9 +234,9 @@ class Scheduler:
                         tasks.append(result.producer)
             self._active[task] = lacking
             if lacking:
-                self.placement.dequeue(task)
+                self._placement_of(task).dequeue(task)
             else:
-                self.placement.enqueue(task)
+                self._placement_of(task).enqueue(task)
 
     def _retry(self, tasks: list[Task]) -> None:
         self._plan([task for task in tasks if task in self._active])
@@ -194,7 +251,7 @@ class Scheduler:
             for task in entry.waiters:
                 if (lacking := self._active[task]) is not None:
                     lacking.add(entry.result.number)
-                    self.placement.dequeue(task)
+                    self._placement_of(task).dequeue(task)
                     needed = True
             if needed and entry.result.producer not in self._active:
                 producers[entry.result.producer] = True
@@ -215,7 +272,7 @@ class Scheduler:
             if lacking and number in lacking:
                 lacking.remove(number)
                 if not lacking:
-                    self.placement.enqueue(task)
+                    self._placement_of(task).enqueue(task)
 
     def _release_if_unused(self, number: int) -> None:
         entry = self._entries[number]
@@ -226,7 +283,7 @@ class Scheduler:
 
     def _held(self, task: Task) -> dict[int, int]:
         held: dict[int, int] = {}
-        many = 2 * self.placement.workers
+        many = 2 * self._placement_of(task).workers
         for result in task.inputs:
             entry = self._entries[result.number]
             if entry.size >= _SMALL or len(entry.waiters) <= many:

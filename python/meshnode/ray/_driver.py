@@ -1,0 +1,87 @@
+"""The program's own client, which owns the runtime."""
+
+from __future__ import annotations
+
+import functools
+import multiprocessing.util
+import os
+import shutil
+import tempfile
+import threading
+from typing import Any
+
+from .._caller.program import Settings, present
+from .._client import node
+from .._graph import peers
+from .._graph.cluster import Cluster
+from .._graph.store import Store
+from .._graph.tasks import PROGRAM
+from .._pickling.definitions import Definitions
+from .._wire.link import Answer, Respond
+from ._client import Client
+from ._refs import ObjectRef
+from ._runtime import Runtime
+from .exceptions import RayError
+
+
+class Driver(Client):
+    """workers limits the tasks of one kind that run at once, and options are fields of Settings."""
+
+    def __init__(self, workers: int, options: dict[str, Any]) -> None:
+        connection = node.connect(workers)
+        connection.socket.close()
+        self.folder = connection.folder
+        self._scratch = tempfile.mkdtemp(prefix="meshnode-objects-")
+        store = Store(os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE"), self._scratch)
+        self._cluster = Cluster(functools.partial(peers.join, store, self.folder))
+        super().__init__(os.urandom(6), PROGRAM, store, peers.Fetcher(self._connect, self.folder))
+        self._definitions = definitions = Definitions(apart=True, secrets=options["secrets"])
+        requests: dict[str, Any] = {
+            "bundle": lambda link, *args: present(definitions.bundle(*args)),
+            "snapshot": lambda link, number: present(definitions.snapshot(number)),
+            "define": lambda link, names: definitions.define(names),
+            "ray_token": lambda link: self.token,
+        }
+        inline = {"ray_post": lambda link, *args: self._cluster.events.put(("request", *args))}
+        settings = Settings(title="MeshTaskWorker", requests=requests, inline=inline, **options)
+        runtime = Runtime(self._cluster, store, settings, workers)
+        self._thread = threading.Thread(target=self._run, args=(runtime,), name="meshnode-runtime", daemon=True)
+        self._thread.start()
+        self._finalizer = multiprocessing.util.Finalize(None, self._stop, exitpriority=15)  # before a private node
+
+    def close(self) -> None:
+        self._finalizer()
+
+    def deliver(self, respond: Respond | None, changes: list[int], kind: str, args: tuple[Any, ...]) -> None:
+        if self.closed.is_set():
+            raise RayError("shutdown has been called")
+        self._cluster.events.put(("request", respond, PROGRAM, changes, kind, args))
+
+    def pack(self, call: Any) -> tuple[list[ObjectRef], dict[str, Any]]:
+        packed = self._definitions.pack(call)
+        contained = [item for item in packed.held if isinstance(item, ObjectRef)]
+        others = [item for item in packed.held if not isinstance(item, ObjectRef)]
+        return contained, {"data": packed.data, "here": packed.here, "held": (others, packed.blobs, packed.prepared)}
+
+    def _connect(self, holder: int, pipe: str) -> int:
+        answer = Answer()
+        self._cluster.connect(answer.set, PROGRAM, holder, pipe)
+        return int(answer.result())
+
+    def _run(self, runtime: Runtime) -> None:
+        try:
+            runtime.run()
+        finally:
+            with self._lock:
+                self.closed.set()
+            while not self._cluster.events.empty():
+                name, *args = self._cluster.events.get()
+                if name == "request" and args[0] is not None:
+                    args[0](False, RayError("shutdown has been called"))
+
+    def _stop(self) -> None:
+        self._cluster.events.put(("stop",))
+        self._thread.join()
+        self.fetcher.close()
+        self._definitions.release()
+        shutil.rmtree(self._scratch, ignore_errors=True)

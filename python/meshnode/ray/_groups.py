@@ -1,0 +1,57 @@
+"""The workers of a runtime: a group for each kind of task, and one for each actor."""
+
+from __future__ import annotations
+
+import json
+import weakref
+from typing import Any
+
+from .._graph.cluster import Team
+from .._graph.placement import Placement
+from .._graph.tasks import Task
+from ._messages import Submission
+from ._objects import Object
+from ._refs import Sealed
+
+
+class Group:
+    """The workers for the tasks with the same needs. Its session opens when it has tasks."""
+
+    def __init__(self, placement: Placement, submission: Submission) -> None:
+        self.placement, self.reserve, self.here = placement, json.loads(submission.reserve), submission.here
+        self.team: Team | None = None
+        self.submitted = self.done = 0
+        self.abandoned = 0  # the shifts that the node has given up since a task last finished
+
+
+class Actor(Group):
+    """A group of one worker, which first serves the placement of the constructor, and then that of the calls.
+
+    The scheduler orders the calls. Those that are ready run in the order of their submission, and a call
+    that may have to wait for an argument puts a gate, as a further input, before its caller's later ones.
+    """
+
+    def __init__(self, placement: Placement, birth: Placement, creation: Submission, restarts: int) -> None:
+        super().__init__(placement, creation)
+        self.birth, self.creation = birth, creation
+        self.restarts = restarts  # that are left; negative for any number
+        self.arguments: list[Object] = []  # of the constructor
+        self.handle: weakref.ref[Object] | None = None  # the actor ends with this object
+        self.description: Any = None  # what get_actor needs
+        self.gates: dict[int, Object] = {}  # the latest of each calling process
+        self.death: Sealed | None = None  # the error for all further calls
+
+
+class Call:
+    """The step of a task that a worker runs. The step of a task that the program settles is its value."""
+
+    __slots__ = ("children", "data", "depth", "group", "held", "name", "objects", "retries", "worker")
+
+    def __init__(self, submission: Submission, group: Group, objects: list[Object], parent: Call | None) -> None:
+        self.name, self.retries, self.group = submission.name, submission.retries, group
+        self.data: bytes = submission.data
+        self.held: Any = submission.held
+        self.objects = objects  # that it needs, starting with its inputs
+        self.depth: int = parent.depth + 1 if parent else 0
+        self.children: list[Task] = []
+        self.worker: int | None = None  # to which it has been sent

@@ -1,0 +1,38 @@
+"""What the processes of a program send to its runtime. Objects are named by their numbers."""
+
+from __future__ import annotations
+
+from typing import Any, NamedTuple
+
+from ._refs import Sealed
+
+
+class Input(NamedTuple):
+    """Takes the place of an argument that is a reference."""
+
+    number: int
+
+
+class Submission(NamedTuple):
+    """A task, or a call of an actor. Its results are numbered consecutively."""
+
+    number: int
+    returns: int
+    name: str
+    data: bytes  # a packed call, without the number of a bundle if a worker has sent it
+    inputs: list[int]  # the arguments whose values it gets
+    contained: list[int]  # the other references in data
+    retries: int  # negative for any number
+    reserve: str = "{}"  # the result of placement.check, as JSON
+    actor: int = 0  # the first result of the actor's constructor
+    parent: int = 0  # the task that has submitted it
+    here: bool = False  # whether only the program's machine can run it
+    held: Any = None  # what else data needs in the program
+
+
+class Output(NamedTuple):
+    """A value that a process has produced."""
+
+    small: Sealed | None  # the value, unless the process has stored it
+    size: int
+    contained: list[int]

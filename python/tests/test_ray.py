@@ -1,0 +1,256 @@
+"""meshnode.ray on a private node, and on real nodes that cannot see each other's files.
+
+MESHNODE_BIN names the binary. MESHNODE_TEST_LONG=1 makes the cases larger.
+"""
+
+import contextlib
+import gc
+import os
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+import unittest
+from pathlib import Path
+from unittest import mock
+
+import machines
+import numpy as np
+
+import meshnode.ray as ray
+from meshnode._client import api
+from meshnode.ray import exceptions
+
+LONG = bool(os.environ.get("MESHNODE_TEST_LONG"))
+HERE = Path(__file__).parent
+
+call = ray.remote(lambda function, *args: function(*args))
+
+
+@ray.remote
+class Box:
+    def __init__(self, value=0):
+        self.value = 1 // value if value is False else value
+
+    def call(self, function, *args):
+        return function(self, *args)
+
+    def add(self, amount):
+        self.value += amount
+        return self.value
+
+
+def held():
+    """Returns the number of values in this process's store."""
+    store = ray._session.client().store
+    return len(store._values) + len(store._spilled)
+
+
+def once(path, then):
+    """Kills the worker on its first call, and later returns then."""
+    if not path.exists():
+        path.touch()
+        os.kill(os.getpid(), signal.SIGKILL)
+    return then
+
+
+def wait_until(ready):
+    machines.wait(ready, [])
+
+
+def is_gone(pid):
+    return not Path(f"/proc/{pid}").exists()
+
+
+@unittest.skipUnless(machines.BINARY, "MESHNODE_BIN is not set")
+class RayTest(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        stack = contextlib.ExitStack()
+        cls.addClassCleanup(stack.close)
+        cls.root = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        stack.enter_context(mock.patch.dict(os.environ, MESHNODE_DIR=str(cls.start(stack) / ".meshnode")))
+        stack.enter_context(ray.init(num_cpus=cls.workers))
+
+    workers = 1
+
+    @classmethod
+    def start(cls, stack):
+        return cls.root
+
+    def setUp(self):
+        self.path = self.root / self.id()
+
+
+class TestTasks(RayTest):
+    """With one worker, a task that waits must give up its slot."""
+
+    def test_nested_tasks(self):
+        def fibonacci(n):
+            return n if n < 2 else sum(ray.get([call.remote(fibonacci, n - i) for i in (1, 2)]))
+
+        self.assertEqual(ray.get(call.remote(fibonacci, 10)), 55)
+
+    def test_a_waiting_task_frees_the_slot_on_its_node(self):
+        slots = int(ray.cluster_resources()["CPU"])
+        child = call.options(num_cpus=slots, memory=64 << 20)
+        self.assertEqual(ray.get(call.remote(lambda: ray.get(child.remote(abs, -1)))), 1)
+
+    def test_values_are_immutable(self):
+        for value in (np.zeros(3), np.zeros(1 << 18)):
+            ref = ray.put(value)
+            value += 1
+            self.assertEqual(ray.get(call.remote(np.sum, ref)), 0)
+        self.assertFalse(ray.get(call.remote(np.copy, ref)).flags.writeable)
+
+    def test_references_inside_values_stay_valid(self):
+        outer = call.remote(lambda: {"inner": [call.remote(bytes, 1 << 20), ray.put(7)]})
+        inner = ray.get(call.remote(lambda found: found["inner"], outer))
+        del outer
+        ray.get(call.remote(time.sleep, 0.3))  # the workers report their dropped references
+        self.assertEqual(ray.get(call.remote(lambda refs: len(ray.get(refs[0])) + ray.get(refs[1]), inner)), 2**20 + 7)
+
+    def test_dropped_references_are_freed(self):
+        gc.collect()
+        wait_until(lambda: ray.get(call.remote(held)) == 0)
+        for _ in range(100 if LONG else 1):
+            refs = [call.remote(bytes, 110 << 10 if i % 10 == 0 else 9) for i in range(1000)]
+            ray.wait(refs, num_returns=len(refs))
+            self.assertGreaterEqual(ray.get(call.remote(held)), 100)
+        del refs
+        wait_until(lambda: ray.get(call.remote(held)) == 0)
+        wait_until(lambda: held() == 0)
+
+    def test_wait_and_timeouts(self):
+        quick = ray.put(1)
+        slow = call.remote(wait_until, self.path.exists)
+        self.assertEqual(ray.wait([slow, quick]), ([quick], [slow]))
+        self.assertEqual(ray.wait([slow, quick], num_returns=2, timeout=0), ([quick], [slow]))
+        with self.assertRaises(exceptions.GetTimeoutError):
+            ray.get(slow, timeout=0.01)
+        self.path.touch()
+        self.assertEqual(ray.wait([slow, quick], num_returns=2), ([slow, quick], []))
+
+    def test_errors(self):
+        with self.assertRaisesRegex(FileNotFoundError, "Traceback") as raised:
+            ray.get(call.remote(lambda: ray.get(call.remote(str, call.remote(open, "/absent")))))
+        self.assertIsInstance(raised.exception, exceptions.RayTaskError)
+        self.assertEqual(raised.exception.filename, "/absent")
+        with self.assertRaisesRegex(ValueError, "num_returns is 3"):
+            ray.get(call.options(num_returns=3).remote(divmod, 1, 2))
+        with self.assertRaisesRegex(exceptions.RayError, "cannot run"):
+            ray.get(call.remote(abs, call.options(resources={"absent": 1}).remote(abs, 1)))
+        with self.assertRaisesRegex(NotImplementedError, "runtime_env"):
+            call.options(runtime_env={"pip": []})
+        with self.assertRaisesRegex(TypeError, r"Box\.remote\(\)"):
+            Box()
+
+    def test_retries(self):
+        self.assertEqual(ray.get(call.remote(once, self.path, 5)), 5)
+        self.path.unlink()
+        with self.assertRaisesRegex(exceptions.WorkerCrashedError, "signal 9"):
+            ray.get(call.options(max_retries=0).remote(once, self.path, 5))
+
+    def test_lost_objects(self):
+        kept = call.remote(lambda data: data + data, call.remote(bytes, ray.put(1 << 20)))
+        lost = call.options(max_retries=0).remote(bytes, 1 << 20)
+        ray.wait([kept, lost], num_returns=2)
+        ray.get(call.remote(once, self.path, None))
+        self.assertEqual(len(ray.get(kept)), 2 << 20)
+        with self.assertRaises(exceptions.ObjectLostError):
+            ray.get(lost)
+
+    def test_cancel(self):
+        def sleep(path):
+            path.touch()
+            time.sleep(machines.LIMIT)
+
+        for force in (False, True):
+            running = call.remote(sleep, self.path)
+            dependent = call.remote(abs, running)
+            wait_until(self.path.exists)
+            self.path.unlink()
+            queued = call.remote(sleep, self.path)
+            ray.cancel(queued)
+            ray.cancel(running, force=force)
+            for ref in (running, queued, dependent):
+                self.assertRaises(exceptions.TaskCancelledError, ray.get, ref, timeout=machines.LIMIT / 2)
+            self.assertFalse(ray.get(call.remote(self.path.exists)))
+
+
+class TestActors(RayTest):
+    def test_restarts(self):
+        box = Box.options(max_restarts=2).remote(ray.put(10))
+        self.assertEqual(ray.get(box.add.remote(1)), 11)
+        with self.assertRaises(exceptions.ActorDiedError):
+            ray.get(box.call.remote(lambda _: os._exit(1)))
+        self.assertEqual(ray.get(box.add.remote(2)), 12)
+        path = self.path
+        self.assertEqual(ray.get(box.call.options(max_task_retries=1).remote(lambda b: once(path, b.value))), 10)
+        ray.kill(box, no_restart=False)
+        self.assertRaises(exceptions.ActorDiedError, ray.get, box.add.remote(1))
+
+    def test_a_failed_constructor(self):
+        with self.assertRaisesRegex(exceptions.ActorDiedError, "ZeroDivisionError"):
+            ray.get(Box.options(max_restarts=-1).remote(False).add.remote(1))
+
+    def test_an_actor_ends_with_its_last_handle_and_result(self):
+        box = Box.options(name="box", num_cpus=1).remote()
+        self.assertRaises(ValueError, Box.options(name="box").remote)
+        with api.at(ray._session.client().folder):
+            wait_until(lambda: any(pool["name"].endswith(": actor Box") for pool in api.call("/v1/activity")["pools"]))
+        self.assertEqual(Box.options(name="box", get_if_exists=True).remote(), box)
+        pid, large = ray.get(box.call.remote(lambda _: os.getpid())), box.call.remote(lambda _: bytes(1 << 20))
+        del box
+        ray.wait([large, call.remote(time.sleep, 0.3)], num_returns=2)
+        self.assertEqual(len(ray.get(large)), 1 << 20)
+        del large
+        wait_until(lambda: is_gone(pid))
+        self.assertRaises(ValueError, ray.get_actor, "box")
+
+    def test_a_call_that_waits_for_an_argument_blocks_only_its_caller(self):
+        box = Box.remote()
+        first = box.add.remote(call.remote(lambda: ray.get(box.add.remote(1)) * 10))
+        self.assertEqual(ray.get([first, box.add.remote(100)]), [11, 111])
+
+
+class TestMesh(RayTest):
+    workers = None
+
+    @classmethod
+    def start(cls, stack):
+        return stack.enter_context(machines.mesh(cls.root))
+
+    def test_programs_and_the_death_of_a_node(self):
+        done = subprocess.run([sys.executable, "ray_programs.py"], cwd=HERE, capture_output=True, text=True)
+        self.assertEqual(done.stdout, (HERE / "ray_answers.txt").read_text(), done.stderr)
+        self.check_durable_actor()
+
+        size, sent = (100 if LONG else 20) << 20, self.traffic()
+        first = call.options(nodes="box2").remote(lambda: np.ones(size, "u1"))
+        self.assertEqual(ray.get(call.options(nodes="box1").remote(lambda x: int(x.sum()), first)), size)
+        chain = call.remote(np.ones, size, "u1")
+        for _ in range(2):
+            chain = call.remote(np.add, chain, 1)
+        ray.wait([chain])
+        holder = ray.get(call.remote(lambda _: os.environ["MESHNODE_NODE"], chain))
+        os.kill(int((self.root / holder / "pid").read_text()), signal.SIGKILL)
+        self.assertEqual(ray.get(call.remote(lambda x: int(x.sum()), call.remote(np.add, chain, 1))), 4 * size)
+        self.assertLess(self.traffic() - sent, size / 4)
+
+    def check_durable_actor(self):
+        box = Box.options(name="durable", lifetime="detached").remote(1)
+        self.assertEqual(ray.get(box.add.remote(call.remote(abs, -2))), 3)
+        self.assertEqual(ray.get(call.remote(lambda: ray.get(ray.get_actor("durable").add.remote(4)))), 7)
+        self.assertRaises(TypeError, ray.get, box.add.remote("a"))
+        ray.kill(box)
+        self.assertRaises(exceptions.ActorDiedError, ray.get, box.add.remote(1))
+
+    def traffic(self):
+        """Returns the bytes that the program's node has received."""
+        return sum(traffic["received_bytes"] for traffic in api.call("/v1/status")["traffic"].values())
+
+
+if __name__ == "__main__":
+    unittest.main()
