@@ -33,9 +33,9 @@ LAYERS = [
     ["_packages"],
     ["_pickling"],
     ["_cache", "_caller", "_worker"],
-    ["_jobs"],
+    ["_graph", "_jobs"],
     [PUBLIC, "fsspec"],
-    ["dask", "spark"],
+    ["dask", "ray", "spark"],
     ["_sql"],
     [FRAMES],
 ]
