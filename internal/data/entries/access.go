@@ -50,7 +50,7 @@ func (e *Entries) write(ctx context.Context, name protocol.EntryName, change sch
 	if err := e.cfg.MayWrite(name.Space); err != nil {
 		return nil, err
 	}
-	release, err := e.writing.hold(ctx, name)
+	release, err := e.writing.Hold(ctx, name)
 	if err != nil {
 		return nil, err
 	}

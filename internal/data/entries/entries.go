@@ -83,7 +83,7 @@ type Entries struct {
 	buckets  [protocol.EntryBuckets]acceptor
 	coverage *coverage
 	started  time.Time
-	writing  nameLocks // serializes this node's writes to a name, which Access requires
+	writing  lifetime.Locks[protocol.EntryName] // serializes this node's writes to a name, which Access requires
 	batcher  batcher
 	verified signatureCache
 	changes  changeLog
@@ -189,36 +189,4 @@ func (e *Entries) Offline() []peer.ID {
 	storing, _ := e.cfg.Region.Storing()
 	alive := e.cfg.Region.Alive()
 	return slices.DeleteFunc(storing, func(id peer.ID) bool { return id == e.cfg.ID || slices.Contains(alive, id) })
-}
-
-// nameLocks is a set of mutexes, one for each name.
-type nameLocks struct {
-	mu   sync.Mutex
-	held map[protocol.EntryName]chan struct{} // closed on release
-}
-
-// hold waits for the lock of a name.
-func (l *nameLocks) hold(ctx context.Context, name protocol.EntryName) (release func(), err error) {
-	for {
-		l.mu.Lock()
-		if l.held == nil {
-			l.held = map[protocol.EntryName]chan struct{}{}
-		}
-		released, taken := l.held[name]
-		if !taken {
-			mine := make(chan struct{})
-			l.held[name] = mine
-			l.mu.Unlock()
-			return func() {
-				l.mu.Lock()
-				delete(l.held, name)
-				l.mu.Unlock()
-				close(mine)
-			}, nil
-		}
-		l.mu.Unlock()
-		if !lifetime.Await(ctx, released) {
-			return nil, ctx.Err()
-		}
-	}
 }

@@ -1,45 +1,11 @@
 package entries
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"testing"
 
 	"github.com/meshnode/meshnode/protocol"
 )
-
-func TestOneAccessToANameAtATime(t *testing.T) {
-	var l nameLocks
-	name := protocol.EntryName{Space: protocol.SpaceValues, Key: "k"}
-	release, err := l.hold(t.Context(), name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	if _, err := l.hold(ctx, name); !errors.Is(err, context.Canceled) {
-		t.Errorf("a second one: %v", err)
-	}
-	other, err := l.hold(ctx, protocol.EntryName{Space: protocol.SpaceFiles, Key: "k"})
-	if err != nil {
-		t.Errorf("another name: %v", err)
-	} else {
-		other()
-	}
-	got := make(chan struct{})
-	go func() {
-		if release, err := l.hold(t.Context(), name); err == nil {
-			release()
-		}
-		close(got)
-	}()
-	release()
-	<-got
-	if len(l.held) > 0 {
-		t.Errorf("%d names are still held", len(l.held))
-	}
-}
 
 func TestChanges(t *testing.T) {
 	c := changeLog{wake: make(chan struct{})}
