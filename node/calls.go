@@ -30,6 +30,12 @@ func (n *Node) OfferPipe() (name string, came <-chan io.ReadWriteCloser, withdra
 	return n.pipes.Offer()
 }
 
+// RenewPipe is like OfferPipe, with the name of an earlier pipe of this node. It fails with ErrInput
+// for another name, or if that pipe is still offered.
+func (n *Node) RenewPipe(earlier string) (name string, came <-chan io.ReadWriteCloser, withdraw func(), err error) {
+	return n.pipes.Renew(earlier)
+}
+
 // JoinPipe opens the other end of an offered pipe. It fails with ErrInput for a malformed name, and
 // with ErrNotFound if the node is unreachable or no longer offers the pipe.
 func (n *Node) JoinPipe(ctx context.Context, name string) (io.ReadWriteCloser, error) {

@@ -1,7 +1,7 @@
 // Package pipes connects two programs in a mesh with a byte stream.
 //
-// One node offers a pipe under a random name, and any member may join it once. All methods are safe
-// for concurrent use.
+// One node offers a pipe under a random name, and any member may join it once. A program that serves
+// many others then offers the next pipe under the same name. All methods are safe for concurrent use.
 package pipes
 
 import (
@@ -95,20 +95,32 @@ func (e remoteEnd) Close() error {
 
 // Offer offers a pipe. When a member joins it by name, joined receives this node's end.
 func (s *Service) Offer() (name string, joined <-chan io.ReadWriteCloser, withdraw func(), err error) {
+	return s.Renew(s.cluster.ID().String() + "/" + rand.Text())
+}
+
+// Renew is like Offer, with the name of an earlier pipe of this node. It fails with api.ErrInput for
+// another name, or if that pipe is still offered.
+func (s *Service) Renew(earlier string) (name string, joined <-chan io.ReadWriteCloser, withdraw func(), err error) {
 	if err := s.group.Err(); err != nil {
 		return "", nil, nil, fmt.Errorf("offering a pipe: %w", err)
 	}
-	token, ends := rand.Text(), make(chan io.ReadWriteCloser, 1)
+	token, local := strings.CutPrefix(earlier, s.cluster.ID().String()+"/")
+	ends := make(chan io.ReadWriteCloser, 1)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if !local || len(token) != tokenSize || s.offers[token] != nil {
+		return "", nil, nil, fmt.Errorf("%w: %.100q is not the name of a used pipe of this node", api.ErrInput, earlier)
+	}
 	if len(s.offers) >= maxOffers {
 		return "", nil, nil, fmt.Errorf("%d pipes are already waiting for their other end", maxOffers)
 	}
 	s.offers[token] = ends
-	return s.cluster.ID().String() + "/" + token, ends, func() {
+	return earlier, ends, func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		delete(s.offers, token)
+		if s.offers[token] == ends { // it may have been renewed
+			delete(s.offers, token)
+		}
 	}, nil
 }
 

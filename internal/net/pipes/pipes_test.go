@@ -82,3 +82,28 @@ func TestJoinErrors(t *testing.T) {
 		}
 	})
 }
+
+func TestAnOfferIsRenewedUnderItsName(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		s, _ := start(t)
+		name, joined, withdraw, err := s[0].Offer()
+		for range 2 {
+			if err != nil {
+				t.Fatal(err)
+			}
+			for i, service := range s { // it is still offered, and belongs to another node
+				if _, _, _, err := service.Renew(name); !errors.Is(err, api.ErrInput) {
+					t.Errorf("renewing on node %d: got %v, want ErrInput", i, err)
+				}
+			}
+			far, joinErr := s[1].Join(t.Context(), name)
+			if joinErr != nil {
+				t.Fatal(joinErr)
+			}
+			_, _ = (<-joined).Close(), far.Close()
+			earlier := withdraw
+			_, joined, withdraw, err = s[0].Renew(name)
+			earlier() // must leave the new offer alone
+		}
+	})
+}

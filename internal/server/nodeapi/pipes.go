@@ -21,8 +21,12 @@ const (
 )
 
 func handlePipes(mux *http.ServeMux, n *node.Node) {
-	route.OfferPipe.Handle(mux, func(r *http.Request, _ route.None, accept route.Accept) error {
-		name, joined, withdraw, err := n.OfferPipe()
+	route.OfferPipe.Handle(mux, func(r *http.Request, q route.Pipe, accept route.Accept) error {
+		offer := n.OfferPipe
+		if q.Name != "" {
+			offer = func() (string, <-chan io.ReadWriteCloser, func(), error) { return n.RenewPipe(q.Name) }
+		}
+		name, joined, withdraw, err := offer()
 		if err != nil {
 			return err
 		}

@@ -12,8 +12,9 @@ import (
 var (
 	// Calls opens a [pool session](pool.md#socket-protocol).
 	Calls = upgrade[None]("POST /v1/calls", "meshnode-calls/1")
-	// OfferPipe opens one end of a new [pipe](pool.md#pipes-between-workers).
-	OfferPipe = upgrade[None]("POST /v1/pipes", "meshnode-pipe/1")
+	// OfferPipe opens one end of a new [pipe](pool.md#pipes-between-workers), under an earlier
+	// `?name=NAME` if that is given.
+	OfferPipe = upgrade[Pipe]("POST /v1/pipes", "meshnode-pipe/1")
 	// JoinPipe opens the other end of the pipe `?name=NAME`.
 	JoinPipe = upgrade[Pipe]("POST /v1/pipes/join", OfferPipe.Protocol)
 )
