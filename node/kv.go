@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/data/register"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -41,6 +42,9 @@ type KV struct{ n *Node }
 
 // KV returns the key-value store.
 func (n *Node) KV() *KV { return &KV{n} }
+
+// Registers returns the service for values that, unlike keys, stay linearizable in a partition.
+func (n *Node) Registers() *register.Service { return n.registers }
 
 func valueName(key string) (protocol.EntryName, error) {
 	switch {

@@ -20,6 +20,7 @@ import (
 	"github.com/meshnode/meshnode/internal/data/ipfs"
 	"github.com/meshnode/meshnode/internal/data/lease"
 	"github.com/meshnode/meshnode/internal/data/meshfs"
+	"github.com/meshnode/meshnode/internal/data/register"
 	"github.com/meshnode/meshnode/internal/data/repair"
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/exec/secret"
@@ -54,6 +55,7 @@ const (
 	meshFolder      = content.KeyFolder
 	scratchFolder   = "tmp"
 	leftoversFolder = "leftovers"
+	registersFolder = "registers"
 	tasksFolder     = "tasks"
 	workersFolder   = "guests"
 )
@@ -79,6 +81,7 @@ type services struct {
 
 	replicas  *replica.Service
 	entries   *entries.Entries
+	registers *register.Service
 	pending   *repair.Pending
 	content   *content.Service
 	ipfs      *content.Bridge
@@ -205,6 +208,7 @@ func (n *Node) openData() (err error) {
 		return err
 	}
 	n.entries.Handle(n.wire)
+	n.registers = register.New(n.cluster, n.cfg.path(registersFolder))
 	n.pending = repair.NewPending()
 	n.content = content.New(content.Config{
 		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Entries: n.entries, Pending: n.pending, Group: n.group, Logger: log,

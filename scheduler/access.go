@@ -56,6 +56,7 @@ type Access struct {
 	ranked   []peer.ID // the nodes that may store the entry, replicas first
 	replicas []peer.ID // the first nodes of ranked
 
+	fixed         bool             // see FixReplicas
 	needEvidence  bool             // see RequireEvidence
 	local         protocol.Records // see Include
 	localComplete bool
@@ -108,6 +109,11 @@ func NewAccess(
 // unless a complete replica vouches for that. Call it before the first Tick.
 func (a *Access) RequireEvidence() { a.needEvidence = true }
 
+// FixReplicas keeps the replicas even if they are offline, and completes a write at a quorum of them.
+// If they store their promises, accesses are then linearizable in a partition too. Call it before the
+// first Tick.
+func (a *Access) FixReplicas() { a.fixed = true }
+
 // Include adds the caller's own replica, which does not count toward a quorum. A node that wrote
 // while it was offline then reads its writes before they have reached the other replicas. Call it
 // before the first Tick.
@@ -132,7 +138,7 @@ func (a *Access) Result() (*protocol.Entry, error) { return a.result, a.err }
 
 // SetNodes sets the live nodes. If a replica is gone, the access restarts with the new replicas.
 func (a *Access) SetNodes(now time.Time, alive []peer.ID) []Effect {
-	gone := func(id peer.ID) bool { return !slices.Contains(alive, id) }
+	gone := func(id peer.ID) bool { return !a.fixed && !slices.Contains(alive, id) }
 	a.ranked = slices.DeleteFunc(a.ranked, gone)
 	if a.ended || !slices.ContainsFunc(a.replicas, gone) {
 		return a.Tick(now)
@@ -303,6 +309,10 @@ func (a *Access) step(now time.Time) []Effect {
 	}
 	count := t.old + t.young
 	enough := len(a.replicas) > 0 && (t.old >= a.quorum() || count == len(a.replicas))
+	if a.fixed && !enough && t.refused > 0 && now.Sub(a.asked) >= hedgeDelay { // a silent replica is never replaced
+		a.retry(now)
+		return nil
+	}
 	switch a.phase {
 	case AskLook:
 		if !enough || a.lacksEvidence() {
@@ -397,7 +407,7 @@ func (a *Access) accepting(now time.Time, enough bool, count int) []Effect {
 		a.end(a.entry, a.changeErr)
 		return nil
 	}
-	if enough && (count+a.copied >= len(a.replicas) || waited >= replyTimeout) { // no other node is left to ask
+	if enough && (a.fixed || count+a.copied >= len(a.replicas) || waited >= replyTimeout) { // no other node is left to ask
 		a.end(a.entry, a.changeErr)
 		return nil
 	}

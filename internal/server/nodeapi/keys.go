@@ -28,6 +28,11 @@ func handleKeys(mux *http.ServeMux, n *node.Node) {
 		return route.None{}, kv.Watch(ctx, q.Key, each)
 	})
 
+	route.CreateRegister.Handle(mux, func(ctx context.Context, _ route.None) (route.Register, error) {
+		id, err := n.Registers().Create(ctx)
+		return route.Register{ID: id}, err
+	})
+
 	route.GetCached.Handle(mux, func(ctx context.Context, q route.CacheKey, w io.Writer) error {
 		return kv.Cache().Get(ctx, q.Function, q.Key, w)
 	})

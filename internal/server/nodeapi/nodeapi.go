@@ -42,6 +42,7 @@ func handler(n *node.Node, log *slog.Logger) *http.ServeMux {
 	handleKeys(mux, n)
 	handleCalls(mux, n, decodeSpec)
 	handlePipes(mux, n)
+	handleRegisters(mux, n.Registers(), func(string) error { return nil })
 	mux.Handle(gateway.Prefix, gateway.New(n, log))
 	return mux
 }

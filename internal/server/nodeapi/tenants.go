@@ -1,6 +1,7 @@
 package nodeapi
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -10,6 +11,9 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
+
+	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/tenant"
@@ -51,7 +55,7 @@ func (h tenants) handler(t tenant.Tenant) http.Handler {
 	// A pipe leads only to a program that was given its random name.
 	allow(h.owner, func() error { return nil },
 		route.Cat.Route, route.Size.Route, route.ExportFileSet.Route, route.GetCached.Route, route.OfferPipe.Route, route.JoinPipe.Route)
-	allow(h.owner, has(""), route.Stat.Route, route.List.Route, route.Select.Route, route.Read.Route, route.FileSet.Route)
+	allow(h.owner, has(""), route.Stat.Route, route.List.Route, route.Select.Route, route.Read.Route, route.FileSet.Route, route.JobStatus.Route)
 	allow(h.owner, has(protocol.SpaceMemo.Writer()), route.PutCached.Route)
 	allow(h.owner, has(protocol.SpaceFiles.Writer()),
 		route.Write.Route, route.Mkdir.Route, route.SetAttributes.Route, route.Remove.Route, route.Copy.Route, route.Rename.Route)
@@ -64,6 +68,16 @@ func (h tenants) handler(t tenant.Tenant) http.Handler {
 		return h.node.Leases().Retain(ctx, q)
 	})
 	allow(retain, has(""), route.Retain.Route)
+
+	registers := http.NewServeMux()
+	handleRegisters(registers, h.node.Registers(), func(id string) (err error) {
+		for name := range strings.SplitSeq(t.Name, "/") {
+			member, _ := peer.Decode(name) // a digest is no member, and is refused
+			err = cmp.Or(err, h.node.Registers().Check(id, member))
+		}
+		return err
+	})
+	allow(registers, has(""), route.ReadRegister.Route, route.SwapRegister.Route, route.DeleteRegister.Route)
 
 	route.Status.Handle(mux, local(func() api.Status {
 		st := h.node.Status()

@@ -81,6 +81,7 @@ func TestTenantsReachOnlyTheirRoutes(t *testing.T) {
 		route.Stat.Route, route.List.Route, route.Read.Route, route.Write.Route, route.Mkdir.Route,
 		route.SetAttributes.Route, route.Remove.Route, route.Copy.Route, route.Rename.Route,
 		route.Select.Route, route.FileSet.Route, route.ExportFileSet.Route,
+		route.JobStatus.Route, route.ReadRegister.Route, route.SwapRegister.Route, route.DeleteRegister.Route,
 	}
 	n := runNode(t)
 	owner := handler(n, slog.New(slog.DiscardHandler))
@@ -96,6 +97,27 @@ func TestTenantsReachOnlyTheirRoutes(t *testing.T) {
 		want := slices.ContainsFunc(open, func(r route.Route) bool { return r.Pattern == pattern })
 		if got := !strings.Contains(w.Body.String(), `"code":"sandboxed"`); got != want {
 			t.Errorf("%s: got %s; want allowed = %t", pattern, w.Body, want)
+		}
+	}
+}
+
+func TestTenantsUseOnlyTheirSubmittersRegisters(t *testing.T) {
+	n := runNode(t)
+	id, err := n.Registers().Create(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := tenants{node: n, owner: handler(n, slog.New(slog.DiscardHandler)), members: members}
+	for who, allowed := range map[tenant.Tenant]bool{
+		tenant.Of(n.ID(), false):                  true,
+		tenant.Of("submitter", false):             false,
+		tenant.Of(n.ID(), false).Via("submitter"): false,
+		tenant.Of("submitter", false).Via(n.ID()): false,
+	} {
+		w := httptest.NewRecorder()
+		s.handler(who).ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/v1/registers/read", strings.NewReader(`{"id": "`+id+`"}`)))
+		if (w.Code == http.StatusOK) != allowed {
+			t.Errorf("%s: got %s; want allowed = %t", who.Name, w.Body, allowed)
 		}
 	}
 }

@@ -19,6 +19,19 @@ var (
 	WatchValues = feed[Key, api.Value, None]("POST /v1/kv/watch", endless)
 )
 
+// The routes of registers.
+var (
+	// CreateRegister returns the `{"id"}` of a new register, whose version and value are empty.
+	CreateRegister = call[None, Register]("POST /v1/registers")
+	// ReadRegister returns the `{"version", "value"}` of `{"id"}`.
+	ReadRegister = call[Register, Register]("POST /v1/registers/read")
+	// SwapRegister takes `{"id", "version", "value"}`, and returns the new `{"version"}`. It fails with
+	// `changed` if the register has another version.
+	SwapRegister = call[Register, Register]("POST /v1/registers/swap")
+	// DeleteRegister deletes `{"id"}`. Reads and swaps then fail with `not_found`.
+	DeleteRegister = action[Register]("POST /v1/registers/delete")
+)
+
 // The routes of the result cache.
 var (
 	// GetCached returns a result of `?function=NAME`.
@@ -52,6 +65,12 @@ type (
 	SwapReply struct {
 		Value   api.Value `json:"value"`
 		Swapped bool      `json:"swapped"`
+	}
+	// Register is a request or an answer about a register. Each route uses only some of the fields.
+	Register struct {
+		ID      string `json:"id,omitempty"`
+		Version string `json:"version"`
+		Value   []byte `json:"value,omitempty"`
 	}
 	// Function names a cached function.
 	Function struct {

@@ -1,0 +1,228 @@
+package register
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/net/cluster/clustertest"
+	"github.com/meshnode/meshnode/internal/net/mesh/view"
+	"github.com/meshnode/meshnode/internal/net/rpc"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
+)
+
+type mesh struct {
+	*clustertest.Mesh
+	t        *testing.T
+	services []*Service
+	id       string // of a register that member 0 has created
+}
+
+// start runs members, of which those in old lack registers.
+func start(t *testing.T, members int, old ...int) *mesh {
+	m := &mesh{t: t, services: make([]*Service, members)}
+	m.Mesh = clustertest.New(t, clustertest.Config{Members: members, Setup: func(member *clustertest.Member) {
+		if !slices.Contains(old, member.Index) {
+			m.services[member.Index] = New(member.Cluster, member.Dir+"/registers")
+		}
+	}})
+	var err error
+	if m.id, err = m.services[0].Create(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	return m
+}
+
+func (m *mesh) swap(i int, old, value string) string {
+	m.t.Helper()
+	version, err := m.services[i].Swap(m.t.Context(), m.id, old, []byte(value))
+	if err != nil {
+		m.t.Fatalf("member %d swaps: %v", i, err)
+	}
+	return version
+}
+
+func (m *mesh) expect(i int, want string, wantErr error) {
+	m.t.Helper()
+	if _, got, err := m.services[i].Read(m.t.Context(), m.id); string(got) != want || !errors.Is(err, wantErr) {
+		m.t.Fatalf("member %d read %.40q, %v; want %.40q, %v", i, got, err, want, wantErr)
+	}
+}
+
+func TestAHolderInTheMinorityIsFenced(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		m := start(t, 3)
+		first := m.swap(0, "", "first")
+		m.Net.Partition([]int{0}, []int{1, 2})
+		m.SetState(0, view.StateDead)
+		began := time.Now()
+		m.swap(1, first, "second")
+		if took := time.Since(began); took > 100*time.Millisecond {
+			t.Errorf("a swap waited %v for the silent replica", took)
+		}
+		m.SetState(0, view.StateAlive) // now as the minority sees it
+		m.SetState(1, view.StateDead)
+		m.SetState(2, view.StateDead)
+		m.expect(0, "", api.ErrUnreachable)
+		if _, err := m.services[0].Swap(t.Context(), m.id, first, nil); !errors.Is(err, api.ErrUnreachable) {
+			t.Errorf("a swap in the minority: %v", err)
+		}
+		m.Net.Heal()
+		for i := range 3 {
+			m.Restart(i)
+		}
+		if _, err := m.services[0].Swap(t.Context(), m.id, first, nil); !errors.Is(err, api.ErrChanged) {
+			t.Errorf("a swap by the old holder: %v", err)
+		}
+		m.expect(0, "second", nil)
+	})
+}
+
+// Each member appends to the value. A read must have every append that was confirmed before it began,
+// and must be a prefix of the final value.
+func TestAppendsAreLinearizable(t *testing.T) {
+	for seed := range uint64(3) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			clustertest.Run(t, func(t *testing.T) { appendUnderFaults(t, rand.New(rand.NewPCG(seed, 0))) })
+		})
+	}
+}
+
+func appendUnderFaults(t *testing.T, rnd *rand.Rand) {
+	m := start(t, 4)
+	var mu sync.Mutex
+	var confirmed []byte
+	var seen [][]byte
+	var refused []string
+	for round := range 12 {
+		var wg sync.WaitGroup
+		for i, s := range m.services {
+			m.Member(i).Clock.SetOffset(time.Duration(rnd.IntN(120)) * time.Second)
+			wg.Go(func() {
+				for try := range 3 {
+					mu.Lock()
+					before := confirmed
+					mu.Unlock()
+					version, value, err := s.Read(t.Context(), m.id)
+					if err != nil {
+						continue
+					}
+					if !bytes.HasPrefix(value, before) {
+						t.Errorf("read %q after %q was confirmed", value, before)
+					}
+					word := fmt.Sprintf("<%d %d %d>", round, i, try)
+					next := append(slices.Clone(value), word...)
+					_, err = s.Swap(t.Context(), m.id, version, next)
+					mu.Lock()
+					if seen = append(seen, value); err == nil {
+						seen, confirmed = append(seen, next), slices.MaxFunc([][]byte{confirmed, next}, bytes.Compare)
+					} else if !errors.Is(err, api.ErrMaybe) {
+						refused = append(refused, word)
+					}
+					mu.Unlock()
+				}
+			})
+		}
+		time.Sleep(time.Duration(rnd.IntN(30000)) * time.Microsecond)
+		order := rnd.Perm(4)
+		cut := rnd.IntN(3)
+		m.Net.Partition(order[:cut], order[cut:])
+		wg.Wait()
+		m.Net.Heal()
+		m.Restart(order[0])
+	}
+	_, final, err := m.services[0].Read(t.Context(), m.id)
+	if count := bytes.Count(final, []byte("<")); err != nil || count < 12 {
+		t.Fatalf("%d appends, %v", count, err)
+	}
+	for _, value := range seen {
+		if !bytes.HasPrefix(final, value) {
+			t.Errorf("%q is not a prefix of %q", value, final)
+		}
+	}
+	for _, word := range refused {
+		if bytes.Contains(final, []byte(word)) {
+			t.Errorf("the failed append %s took effect", word)
+		}
+	}
+}
+
+func TestAPromiseSurvivesARestart(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		m := start(t, 1)
+		grants := func(op scheduler.Question, at int64) bool {
+			q := &request{Op: op, Token: m.id[:26], Ballot: at}
+			r, err := rpc.Ask(t.Context(), m.Member(0).Wire, m.ID(0), call, q, callWait)
+			return err == nil && r.Promised.At == at
+		}
+		if !grants(scheduler.AskPromise, 10) || !grants(scheduler.AskPromise, 20) || grants(scheduler.AskPromise, 20) {
+			t.Error("each higher ballot must be promised exactly once")
+		}
+		m.Restart(0)
+		if grants(scheduler.AskAccept, 10) || grants(scheduler.AskPromise, 20) {
+			t.Error("the restart has lost a promise")
+		}
+	})
+}
+
+func TestReplicasAndLimits(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		m := start(t, 5, 1)
+		if replicas := strings.Split(m.id, "/")[2:]; len(replicas) != 3 ||
+			slices.Contains(replicas, m.ID(0).String()) || slices.Contains(replicas, m.ID(1).String()) {
+			t.Errorf("got the replicas %v; want three, without the creator and the old node", replicas)
+		}
+		largest := strings.Repeat("x", maxValue)
+		version := m.swap(0, "", largest)
+		m.expect(2, largest, nil)
+		if _, err := m.services[0].Swap(t.Context(), m.id, version, []byte(largest+"x")); !errors.Is(err, api.ErrInput) {
+			t.Errorf("a value past the limit: %v", err)
+		}
+		for _, id := range []string{"", m.id[:26], "../" + m.id[3:], m.id + "/" + m.ID(1).String()} {
+			if _, _, err := m.services[0].Read(t.Context(), id); !errors.Is(err, api.ErrInput) {
+				t.Errorf("the ID %q: %v", id, err)
+			}
+		}
+	})
+}
+
+func TestOnlyTheCreatorAndWorkersAreServed(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		m := start(t, 4)
+		m.SetRoles(0, protocol.RoleSubmit)
+		m.SetRoles(1, protocol.RoleSubmit)
+		m.swap(0, "", "private")
+		m.expect(2, "private", nil)
+		m.expect(1, "", api.ErrInput)
+		m.id = strings.Replace(m.id, m.ID(0).String(), m.ID(1).String(), 1) // the replicas know the real creator
+		m.expect(1, "", api.ErrUnreachable)
+	})
+}
+
+func TestDeletionFencesAndFrees(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		m := start(t, 3)
+		version := m.swap(2, "", "state")
+		m.Kill(2)
+		if err := m.services[0].Delete(t.Context(), m.id); err != nil {
+			t.Fatal(err)
+		}
+		m.Restart(2)
+		m.expect(2, "", api.ErrNotFound)
+		if _, err := m.services[2].Swap(t.Context(), m.id, version, nil); !errors.Is(err, api.ErrNotFound) {
+			t.Errorf("a swap after the deletion: %v", err)
+		}
+		if left, _ := os.ReadDir(m.services[1].dir); len(left) > 0 {
+			t.Errorf("%v remains", left)
+		}
+	})
+}
