@@ -70,26 +70,39 @@ def mesh(root: Path, flags: Sequence[str] = ("--allow-exec",)) -> Iterator[Path]
     for home in homes:
         (home / "tmp").mkdir(parents=True)
 
-    def ask(*args: str) -> str:
-        command = [BINARY, "--dir", str(homes[0] / ".meshnode"), *args]
-        return subprocess.run(command, capture_output=True, text=True).stdout.strip()
-
     with contextlib.ExitStack() as stack:
         for home in homes:
-            command = [BINARY, "start", "--name", home.name, "--listen", "/ip4/127.0.0.1/tcp/0", "--stop-timeout", "0"]
-            if home.name in WORKERS:
-                command += [*flags, "--slots", str(SLOTS), "--join", ask("invite")]
-                if unshare():
-                    others = [str(other) for other in homes if other != home]
-                    command = [*unshare(), "sh", "-c", _HIDE, "sh", *others, "--", *command]
-            environment = {"PATH": path(), "HOME": str(home), "TMPDIR": str(home / "tmp")}
-            log = stack.enter_context(open(home / "log", "wb"))
-            node = stack.enter_context(subprocess.Popen(command, cwd=home, env=environment, stdout=log, stderr=log))
-            stack.callback(node.terminate)
-            (home / "pid").write_text(str(node.pid))
-            wait(lambda: bool(ask("status")), homes)
-        wait(lambda: ask("peer", "ls").count("alive") == len(homes), homes)
+            joining = (
+                [*flags, "--slots", str(SLOTS), "--join", _ask(homes[0], "invite")] if home.name in WORKERS else []
+            )
+            _start(stack, home, joining)
+        wait(lambda: _ask(homes[0], "peer", "ls").count("alive") == len(homes), homes)
         yield homes[0]
+
+
+def restart(stack: contextlib.ExitStack, home: Path) -> None:
+    """Starts a worker of mesh again after it was killed, and waits until it sees all nodes."""
+    _start(stack, home, ["--allow-exec", "--slots", str(SLOTS)])
+    wait(lambda: _ask(home, "peer", "ls").count("alive") == 1 + len(WORKERS), [home])
+
+
+def _ask(home: Path, *args: str) -> str:
+    command = [BINARY, "--dir", str(home / ".meshnode"), *args]
+    return subprocess.run(command, capture_output=True, text=True).stdout.strip()
+
+
+def _start(stack: contextlib.ExitStack, home: Path, flags: Sequence[str]) -> None:
+    homes = [home.parent / name for name in ("laptop", *WORKERS)]
+    command = [BINARY, "start", "--name", home.name, "--listen", "/ip4/127.0.0.1/tcp/0", "--stop-timeout", "0", *flags]
+    if home.name in WORKERS and unshare():
+        others = [str(other) for other in homes if other != home]
+        command = [*unshare(), "sh", "-c", _HIDE, "sh", *others, "--", *command]
+    environment = {"PATH": path(), "HOME": str(home), "TMPDIR": str(home / "tmp")}
+    log = stack.enter_context((home / "log").open("ab"))
+    node = stack.enter_context(subprocess.Popen(command, cwd=home, env=environment, stdout=log, stderr=log))
+    stack.callback(node.terminate)
+    (home / "pid").write_text(str(node.pid))
+    wait(lambda: bool(_ask(homes[0], "status")), homes)
 
 
 def wait(ready: Callable[[], bool], homes: list[Path]) -> None:

@@ -32,6 +32,7 @@ LAYERS = [
     ["_cache", "_caller", "_worker"],
     ["_jobs"],
     [PUBLIC, "fsspec"],
+    ["_durable"],
     ["dask", "spark"],
     ["_sql"],
 ]

@@ -138,11 +138,11 @@ def check_function(function: object) -> None:
 
 
 def submit(
-    function: Callable[[Any], Any], items: Input, options: Options, title: str, header: records.Record
+    function: Callable[[Any], Any], items: Input, options: Options, title: str, header: records.Record, **policy: Any
 ) -> tuple[str, Mapping[str, Stamp | None]]:
     """Submits a job, and returns its ID and the versions of the files that it was sent.
 
-    Its header gets the given fields, which include those of a retry.
+    Its header gets the given fields, which include those of a retry. policy adds to the job's policy.
     """
     check_function(function)
     slots, source = _slots(), project_files.Source(options.files)
@@ -204,7 +204,7 @@ def submit(
             "items": count,
             "require": options.require,
             "secrets": options.secrets,
-            "policy": {"wait_for_node": True, **({"script": True} if options.checkpoint else {})},
+            "policy": {"wait_for_node": True, **({"script": True} if options.checkpoint else {}), **policy},
             "memory": api.NO_LIMIT,  # see supervisor
             "output": api.NO_LIMIT,
             "timeout": (_LIFE_DAYS - _KEEP_DAYS) * _DAY_NS,

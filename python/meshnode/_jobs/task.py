@@ -35,6 +35,10 @@ DIED, UNSENDABLE = "died", "unsendable"
 _MAX_MESSAGE = 1000
 
 
+class Unavailable(BaseException):
+    """An item raises it if this node cannot run the job. The task then runs on another node."""
+
+
 class Task:
     """The items of one task. A child process runs them, and appends their lines to a spool file."""
 
@@ -55,15 +59,12 @@ class Task:
         self._home, self._placed = self._program.place_files(top := self._home)
         files, strays = Sender(self._home, top), self._program.watch(self._home)
         files.resend(os.path.relpath(path, self._home) for path in _restored("files"))
-        limit = int(_NODE_SHARE * int(os.environ["MESHNODE_TASK_MEMORY"])), "use a node with more --task-memory"
-        if MEMORY in os.environ:
-            limit = min(limit, (int(os.environ[MEMORY]), "pass a larger value as memory"))
         name = f".results-{os.urandom(8).hex()}"
         self._spool = os.open(name, os.O_RDWR | os.O_CREAT | os.O_APPEND, 0o600)
         os.remove(name)
         while self._done < len(self._items):
             first = self._done
-            end = supervisor.run(self._run_items, *limit)
+            end = supervisor.run(self._run_items, *memory_limit())
             if supervisor.UNAVAILABLE in end.reports:
                 sys.exit(1)
             self._count()
@@ -147,6 +148,8 @@ class Task:
         try:
             with unpickling.explained():
                 return forks.call(function, (), {}), None
+        except Unavailable as e:
+            self._give_up(str(e))
         except BaseException as e:
             error = self._program.explained(e)
         import traceback
@@ -200,6 +203,12 @@ def work() -> None:
     incoming, output = take_standard_streams()
     os.close(incoming)
     Task(lines, output).run()
+
+
+def memory_limit() -> tuple[int, str]:
+    """Returns the memory that an item may use, and how the user can raise it."""
+    limit = int(_NODE_SHARE * int(os.environ["MESHNODE_TASK_MEMORY"])), "use a node with more --task-memory"
+    return min(limit, (int(os.environ[MEMORY]), "pass a larger value as memory")) if MEMORY in os.environ else limit
 
 
 def _restored(name: str) -> list[str]:

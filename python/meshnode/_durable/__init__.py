@@ -1,0 +1,11 @@
+"""Durable named actors; see docs/reference/durable-actors.md.
+
+A key maps an actor's name to a register, which has the actor's state (record). A durable job runs
+the holder, the process that has the instance (holder). Callers reach it over pipes (caller).
+"""
+
+from .caller import Caller, Descriptor
+from .names import create, find, kill
+from .record import DeadError
+
+__all__ = ["Caller", "DeadError", "Descriptor", "create", "find", "kill"]

@@ -1,0 +1,230 @@
+"""Durable actors, on nodes that share no disk. MESHNODE_TEST_LONG=1 kills a node 20 times instead of twice."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import shutil
+import signal
+import tempfile
+import textwrap
+import unittest
+from pathlib import Path
+
+import machines
+from isolated import MeshTest, ProgramTest
+
+KILLS = 20 if os.environ.get("MESHNODE_TEST_LONG") else 2
+
+PRELUDE = """
+import dataclasses, functools, threading, time
+from meshnode import _durable
+
+def actor(cls):
+    return functools.wraps(cls, updated=())(lambda: None)
+
+def create(name, target, *args, max_restarts=0, get_if_exists=False, **needs):
+    options = dict(needs=needs, max_restarts=max_restarts, methods=["add"], get_if_exists=get_if_exists)
+    return _durable.create(name, target, args, {}, **options)
+
+def show(function, *args, **kwargs):
+    try:
+        print(function(*args, **kwargs))
+    except Exception as e:
+        print(type(e).__name__, e)
+
+def client(descriptor):
+    caller = _durable.Caller(descriptor)
+    def call(method, *args):
+        ok, value = caller.call(method, args, {})
+        if not ok:
+            raise value
+        return value
+    return call
+
+@dataclasses.dataclass
+class Step:
+    size: int
+
+@actor
+class Counter:
+    def __init__(self, start=0):
+        self.count, self.step, self.increase = int(start), Step(1), self.add
+
+    def add(self):
+        self.count += self.step.size
+        return self.count
+
+    def get(self, name):
+        return getattr(self, name)
+
+    def run(self, source):
+        return eval(source)
+"""
+
+
+def program(source: str) -> str:
+    return PRELUDE + textwrap.dedent(source)
+
+
+class TestActors(MeshTest):
+    def test_names(self) -> None:
+        output, _ = self.run_program(
+            program("""
+            show(create, "c", Counter, "x")
+            print(_durable.find("c"))
+            counter = create("c", Counter, 5)
+            show(create, "c", Counter)
+            print(create("c", Counter, get_if_exists=True) == _durable.find("c") == counter, counter.methods)
+            call = client(counter)
+            print(call("add"), call("get", "step") == Step(1))
+            ok, error = _durable.Caller(counter).call("get", ("absent",), {})
+            print(ok, type(error).__name__, "in get" in str(error.__cause__))
+
+            meshnode.attach("actor c").cancel()
+            while _durable.find("c"):
+                time.sleep(0.05)
+            try:
+                while True:
+                    call("get", "count")
+            except _durable.DeadError as e:
+                print(str(e).partition(":")[0])
+            create("c", Counter, 100)
+            print(call("add"))
+
+            _durable.kill(counter)
+            show(call, "add")
+            print(_durable.find("c"), client(counter := create("c", Counter))("add"))
+            _durable.kill(counter)
+            """)
+        )
+        self.assertEqual(
+            output,
+            [
+                "ValueError invalid literal for int() with base 10: 'x'",
+                "None",
+                "ValueError an actor named 'c' already exists: use get_actor, or pass get_if_exists=True",
+                "True ['add']",
+                "6 True",
+                "False AttributeError True",
+                "the actor's job has ended (cancelled on node laptop)",
+                "7",
+                "DeadError the actor was killed",
+                "None 1",
+            ],
+        )
+        self.assertEqual(list(self.root.glob("*/.meshnode/registers/*")), [])
+
+    def test_rollbacks_and_crashes(self) -> None:
+        output, _ = self.run_program(
+            program("""
+            call = client(counter := create("fragile", Counter, max_restarts=1))
+            show(call, "run", "self.add(), setattr(self, 'lock', __import__('threading').Lock())")
+            show(call, "run", "self.add(), setattr(self, 'data', bytes(1 << 20))")
+            print(call("run", "self.increase(), self.count, self.step == Step(1), hasattr(self, 'data')"))
+            print(len(call("run", "setattr(self, 'data', bytes(1000 << 10)) or bytes(8 << 20)")))
+            show(call, "run", "self.add(), __import__('os')._exit(3)")
+            print(call("add"))
+            show(call, "run", "__import__('os')._exit(4)")
+            _durable.kill(counter)
+            """)
+        )
+        self.assertRegex(output[0], "MeshError the call was rolled back, because .* cannot be pickled")
+        self.assertRegex(output[1], "MeshError the call was rolled back, because .* the limit is 1,048,576")
+        self.assertEqual(
+            output[2:],
+            [
+                "(1, 1, True, False)",
+                str(8 << 20),
+                "WorkerDiedError the actor's process exited with status 3 during the call",
+                "2",
+                "DeadError the actor's process exited with status 4",
+            ],
+        )
+
+    def test_a_fenced_holder_resumes_and_a_resent_call_counts_once(self) -> None:
+        output, _ = self.run_program(
+            program("""
+            caller = _durable.Caller(counter := create("fenced", Counter))
+            print(caller.call("add", (), {}))
+            version, found = _durable.record.read(counter.register)
+            _durable.record.swap(counter.register, version, found._replace(epoch=10, pipe=""))
+            print(caller.call("add", (), {}))
+            caller._number -= 1
+            print(caller.call("add", (), {}), _durable.record.read(counter.register)[1].epoch)
+            _durable.kill(counter)
+            """)
+        )
+        self.assertEqual(output, ["(True, 1)", "(True, 2)", "(True, 2) 11"])
+
+
+@unittest.skipUnless(machines.BINARY, "MESHNODE_BIN is not set")
+class TestOwnMesh(ProgramTest):
+    def start(self, *flags: str) -> None:
+        self.stack = contextlib.ExitStack()
+        self.addCleanup(self.stack.close)
+        self.root = Path(self.stack.enter_context(tempfile.TemporaryDirectory()))
+        self.node_folder = str(self.stack.enter_context(machines.mesh(self.root, flags)) / ".meshnode")
+        self.create_caller(self.root / "laptop" / "caller")
+
+    def test_sandboxed_workers_call_a_sandboxed_actor(self) -> None:
+        if reason := machines.sandbox_refusal():
+            self.skipTest(reason)
+        self.start("--sandbox")
+        output, _ = self.run_program(
+            program("""
+            def add(counter):
+                call = client(counter)
+                return [call("add") for _ in range(10)]
+
+            counter = create("c", Counter)
+            with meshnode.Pool(3) as pool:
+                print(sorted(sum(pool.map(add, [counter] * 6, 1), [])) == list(range(1, 61)))
+                meshnode.attach("actor c").cancel()
+                while True:
+                    try:
+                        pool.apply(add, (counter,))
+                    except _durable.DeadError:
+                        break
+            """)
+        )
+        self.assertEqual(output, ["True"])
+
+    def test_counter_survives_its_nodes_and_its_creator(self) -> None:
+        self.start("--allow-exec")
+        source = program("""
+            call = client(counter := create("c", Counter, get_if_exists=True))
+            counts, done = [], threading.Event()
+
+            def add():
+                call = client(counter)
+                while not done.is_set():
+                    counts.append(call("add"))
+
+            first = call("add")
+            threads = [threading.Thread(target=add) for _ in range(3)]
+            for thread in threads:
+                thread.start()
+            time.sleep(0.3)
+            name = call("run", "__import__('os').environ['MESHNODE_NODE']")
+            os.kill(int(open(f"{ROOT}/{name}/pid").read()), 9)
+            time.sleep(0.1)
+            counts.append(call("add"))
+            done.set()
+            for thread in threads:
+                thread.join()
+            last = call("get", "count")
+            print(name, first, last, sorted(counts) == list(range(first + 1, last + 1)))
+            """).replace("{ROOT}", str(self.root))
+        count = 0
+        for _ in range(KILLS):
+            name, first, last, each_once = self.run_program(source)[0][0].split()
+            self.assertEqual((int(first), each_once), (count + 1, "True"))
+            count = int(last)
+            machines.restart(self.stack, self.root / name)
+
+        os.kill(int((self.root / "laptop" / "pid").read_text()), signal.SIGKILL)
+        shutil.rmtree(self.node_folder, ignore_errors=True)
+        self.node_folder = str(self.root / "box1" / ".meshnode")
+        output, _ = self.run_program(program('print(client(_durable.find("c"))("add"))'))
+        self.assertEqual(output, [str(count + 1)])
