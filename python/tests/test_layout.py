@@ -35,6 +35,7 @@ LAYERS = [
     ["_cache", "_caller", "_worker"],
     ["_graph", "_jobs"],
     [PUBLIC, "fsspec"],
+    ["_durable"],
     ["dask", "ray", "spark"],
     ["_sql"],
     [FRAMES],
