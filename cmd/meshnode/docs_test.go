@@ -258,7 +258,11 @@ func (s *docSession) run(t *testing.T, b docBlock) {
 		got = s.exec(t, python, "example.py")
 	} else {
 		needs.Tools(t, "bash")
-		got = s.exec(t, "bash", "-euo", "pipefail", "-c", b.text)
+		script := b.text
+		if strings.Contains(script, "meshnode sql") {
+			script = fmt.Sprintf("export VIRTUAL_ENV= PATH=%q:$PATH\n%s", filepath.Dir(needs.Python(t, "duckdb", "fsspec")), script)
+		}
+		got = s.exec(t, "bash", "-euo", "pipefail", "-c", script)
 	}
 	if token := inviteToken.FindString(got); token != "" {
 		s.token = token

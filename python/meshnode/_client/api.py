@@ -62,7 +62,8 @@ def at(folder: str | None) -> Iterator[None]:
         _chosen.reset(token)
 
 
-def _folder() -> str:
+def folder() -> str:
+    """Returns the directory of the node to which requests go."""
     return _chosen.get() or node.folder()
 
 
@@ -138,7 +139,7 @@ def connect() -> socket.socket:
     connection = node.connect_running(_chosen.get())
     if connection is None:
         raise NotRunningError(
-            f"no node is running in {_folder()}, and a job needs one that outlives this program: "
+            f"no node is running in {folder()}, and a job needs one that outlives this program: "
             "start it with meshnode start, or use a Pool"
         )
     return connection.socket
@@ -313,10 +314,10 @@ class Exchange:
 
 def _probe(alive: float, warn: bool) -> tuple[float, float]:
     """Tells a slow request from a frozen node. Returns when the node last answered, and the current time."""
-    answered, now = answers(_folder()), time.monotonic()
+    answered, now = answers(folder()), time.monotonic()
     if answered:
         return now, now
-    text = f"the node in {_folder()} has not answered for {now - alive:.0f} seconds"
+    text = f"the node in {folder()} has not answered for {now - alive:.0f} seconds"
     if now > alive + _FROZEN_SECONDS:
         raise NotRunningError(f"{text}: restart it; submitted jobs are not affected")
     if warn:

@@ -7,6 +7,7 @@ import random
 import time
 from typing import Any, NamedTuple
 
+from .._client.pipe import BROKEN, Pipe
 from .._system.output import report
 from ..errors import MeshError, NotRunningError
 from . import channel, record
@@ -72,7 +73,7 @@ class Caller:
         self._actor = actor
         self._client = os.urandom(12).hex()
         self._number = 0
-        self._pipe: channel.Pipe | None = None
+        self._pipe: Pipe | None = None
 
     def call(self, method: str, args: tuple[Any, ...], kwargs: dict[str, Any]) -> tuple[bool, Any]:
         """Returns True and the method's value, or False and its exception. It raises DeadError."""
@@ -83,7 +84,7 @@ class Caller:
             try:
                 pipe.send(request)
                 outcome = pipe.receive()
-            except channel.BROKEN:
+            except BROKEN:
                 self.close()
             except BaseException:
                 self.close()  # a late answer must not be taken for the next call's
@@ -96,7 +97,7 @@ class Caller:
         if pipe is not None:
             pipe.close()
 
-    def _connect(self) -> channel.Pipe:
+    def _connect(self) -> Pipe:
         wait = Wait(self._actor)
         while True:
             if (found := wait.look()) is not None:

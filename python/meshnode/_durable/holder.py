@@ -16,6 +16,7 @@ import struct
 import time
 from typing import Any, Callable
 
+from .._client.pipe import BROKEN
 from .._jobs import supervisor, task
 from ..errors import MeshError, WorkerDiedError
 from . import channel, record
@@ -97,7 +98,7 @@ class _Holder:
             action()
         except DeadError:
             return False
-        except channel.BROKEN as e:
+        except BROKEN as e:
             print(f"meshnode: the actor is not served here for now: {e}", flush=True)
         return True
 

@@ -9,18 +9,13 @@ from __future__ import annotations
 import contextlib
 import functools
 import pickle
-import re
 import threading
-import urllib.parse
 from typing import Any, Callable, NoReturn
 
-from .._client import node
-from .._client.connection import Connection
+from .._client.pipe import BROKEN, Pipe
 from .._pickling.parcels import Parcel
 from .._system.machine import node_name
-from .._wire import frames
 from .._wire.link import Respond
-from ..errors import MeshError
 from .store import Store
 
 # The most pipes that a worker, and all workers of a node, keep open for fetching. Two nodes allow
@@ -31,55 +26,7 @@ _MAX_NODE_PIPES = 256
 # The most holders that prepare their answers at once.
 _PARALLEL = 8
 
-_BUFFER = 64 << 10
-
-# What a broken pipe raises, or a node or a program that cannot connect one.
-_BROKEN = (OSError, EOFError, MeshError)
-
 Loader = Callable[[], Any]
-
-
-class _Pipe:
-    """One end of a pipe. Without a name, it offers a new pipe."""
-
-    def __init__(self, folder: str, name: str = "") -> None:
-        connection = Connection(folder or node.folder())
-        path = "/v1/pipes/join?" + urllib.parse.urlencode({"name": name}) if name else "/v1/pipes"
-        try:
-            head = connection.upgrade(path, "meshnode-pipe/1", "connect workers")
-        except BaseException:
-            connection.socket.close()
-            raise
-        offered = re.search(r"(?im)^meshnode-pipe: (\S+)", head.decode())
-        self.name = offered[1] if offered else name
-        self._socket = connection.socket
-        self._in: Any = self._socket.makefile("rb", _BUFFER)
-
-    def send(self, message: Any) -> None:
-        self._socket.sendall(frames.frame(frames.MESSAGE, pickle.dumps(message, pickle.HIGHEST_PROTOCOL)))
-
-    def send_parcel(self, parcel: Parcel) -> None:
-        parcel = parcel._replace(stream=memoryview(parcel.stream))
-        self.send(parcel.map(len))
-        for part in parcel.references():
-            self._socket.sendall(part)
-
-    def receive(self) -> Any:
-        frame = frames.read(self._in)
-        if frame is None:
-            raise EOFError("the pipe was closed")
-        message = pickle.loads(frame[1])
-        return message.map(self._read) if isinstance(message, Parcel) else message
-
-    def close(self) -> None:
-        self._in.close()
-        self._socket.close()
-
-    def _read(self, size: int) -> memoryview:
-        data = bytearray(size)
-        if self._in.readinto(data) != size:
-            raise EOFError("the pipe was closed")
-        return memoryview(data)
 
 
 class Fetcher:
@@ -93,7 +40,7 @@ class Fetcher:
         self._connect = connect
         self._folder = folder
         self._lock = threading.Lock()
-        self._pipes: dict[int, _Pipe] = {}  # by holder, least recently used first
+        self._pipes: dict[int, Pipe] = {}  # by holder, least recently used first
         self._limit = 1  # of those; it rises once the number of workers on this node is known
 
     def fetch(self, wanted: dict[int, list[int]]) -> dict[int, Loader]:
@@ -127,20 +74,22 @@ class Fetcher:
         for holder, numbers in wanted.items():
             try:
                 self._pipe(holder).send(numbers)
-            except _BROKEN:
+            except BROKEN:
                 self._close(holder)
         for holder, numbers in wanted.items():
             try:
                 for number in numbers if holder in self._pipes else ():
                     answer = self._pipes[holder].receive()
-                    if answer is not None:
-                        found[number] = answer.load if isinstance(answer, Parcel) else functools.partial(_fail, answer)
-            except _BROKEN:
+                    if isinstance(answer, Parcel):
+                        found[number] = answer.map(self._pipes[holder].read).load
+                    elif answer is not None:
+                        found[number] = functools.partial(_fail, answer)
+            except BROKEN:
                 self._close(holder)
 
-    def _pipe(self, holder: int) -> _Pipe:
+    def _pipe(self, holder: int) -> Pipe:
         known = self._pipes.pop(holder, None)
-        pipe = self._pipes[holder] = known or _Pipe(self._folder)
+        pipe = self._pipes[holder] = known or Pipe(folder=self._folder)
         if known is None:
             neighbors = self._connect(holder, pipe.name)
             self._limit = max(1, min(_MAX_PIPES, _MAX_NODE_PIPES // neighbors))
@@ -158,18 +107,18 @@ def join(store: Store, folder: str, respond: Respond, name: str) -> None:
 
 def _serve(store: Store, folder: str, respond: Respond, name: str) -> None:
     try:
-        pipe = _Pipe(folder, name)
-    except _BROKEN as e:
+        pipe = Pipe(name, True, folder)
+    except BROKEN as e:
         respond(False, e)
         return
     respond(True, None)
-    with contextlib.closing(pipe), contextlib.suppress(*_BROKEN):
+    with contextlib.closing(pipe), contextlib.suppress(*BROKEN):
         while True:
             for number in pipe.receive():
                 _answer(store, pipe, number)
 
 
-def _answer(store: Store, pipe: _Pipe, number: int) -> None:
+def _answer(store: Store, pipe: Pipe, number: int) -> None:
     """Sends a result, None if the worker lacks it, or the reason why it cannot be pickled."""
     try:
         parcel = store.encoded(number)
@@ -178,8 +127,11 @@ def _answer(store: Store, pipe: _Pipe, number: int) -> None:
         return
     if parcel is None:
         pipe.send(None)
-    else:
-        pipe.send_parcel(parcel)
+        return
+    parcel = parcel._replace(stream=memoryview(parcel.stream))
+    pipe.send(parcel.map(len))
+    for part in parcel.references():
+        pipe.write(part)
 
 
 def _fail(reason: str) -> NoReturn:

@@ -140,11 +140,11 @@ def _request(route: str, **body: Any) -> Iterator[bytes]:
 
 def _connect() -> socket.socket:
     for delay in api.STARTUP_DELAYS if "MESHNODE_NODE" in os.environ else ():
-        if (connection := node.connect_running()) is not None:
+        if (connection := node.connect_running(api.folder())) is not None:
             return connection.socket
         time.sleep(delay)
-    if (connection := node.connect_running()) is None:
-        raise NotRunningError(f"mesh:// needs a node, and none runs in {node.folder()}: start it with meshnode start")
+    if (connection := node.connect_running(api.folder())) is None:
+        raise NotRunningError(f"mesh:// needs a node, and none runs in {api.folder()}: start it with meshnode start")
     return connection.socket
 
 

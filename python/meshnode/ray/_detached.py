@@ -16,6 +16,7 @@ from ..errors import MeshError, NotRunningError
 from . import _options, _session
 from ._client import Client
 from ._refs import ObjectRef, failure, seal
+from ._worker import WorkerClient
 from .exceptions import ActorDiedError, RayError, raised
 
 # How often a durable actor restarts after a crash of its own process, unless max_restarts is set.
@@ -44,6 +45,9 @@ def create(target: Any, args: Any, kwargs: Any, options: dict[str, Any], methods
 
 def find(name: str) -> Descriptor | None:
     try:
+        if isinstance(client := _session.client(), WorkerClient):  # a sandbox would refuse it
+            found: Descriptor | None = client.runner.link.ask("ray_find_durable", name)
+            return found
         return _durable.find(name)
     except NotRunningError:  # a private node has no durable actors
         return None

@@ -10,6 +10,7 @@ import tempfile
 import threading
 from typing import Any
 
+from .. import _durable
 from .._caller.program import Settings, present
 from .._client import node
 from .._graph import peers
@@ -40,6 +41,7 @@ class Driver(Client):
             "bundle": lambda link, *args: present(definitions.bundle(*args)),
             "snapshot": lambda link, number: present(definitions.snapshot(number)),
             "define": lambda link, names: definitions.define(names),
+            "ray_find_durable": lambda link, name: _durable.find(name),
             "ray_token": lambda link: self.token,
         }
         inline = {"ray_post": lambda link, *args: self._cluster.events.put(("request", *args))}

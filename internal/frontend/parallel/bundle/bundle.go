@@ -92,14 +92,22 @@ func New(set bundlefile.Adder, r *Rules, env []string, warn func(string)) (*Bund
 	return b, nil
 }
 
-// open opens a file that is to be sent. It refuses a node's key, which every member could then
-// read. The node checks the files that it imports, but it gets the members of a set without names.
+// open opens a file that is to be sent.
 func open(local string) (*os.File, error) {
-	if datadir.IsKey(local) {
-		return nil, fmt.Errorf("%s is a key, and anyone who reads it can impersonate its node: "+
-			"send only the files and directories that the command needs", local)
+	if err := refuseKey(local); err != nil {
+		return nil, err
 	}
 	return os.Open(local)
+}
+
+// refuseKey fails for a node's key, which every member could read if it were sent. The node checks the
+// files that it imports, but it gets the members of a set without names.
+func refuseKey(local string) error {
+	if datadir.IsKey(local) {
+		return fmt.Errorf("%s is a key, and anyone who reads it can impersonate its node: "+
+			"send only the files and directories that the command needs", local)
+	}
+	return nil
 }
 
 // Pack stores a command's files and standard input, and describes them in e.

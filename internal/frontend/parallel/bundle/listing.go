@@ -2,6 +2,7 @@ package bundle
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -130,7 +131,7 @@ func (l *listing) addTree(name string, e entry, below string) error {
 		return fmt.Errorf("with %q, the command has more than %d files; put them into an archive", e.local, l.limit)
 	}
 	if !e.info.IsDir() || e.link != "" {
-		return nil
+		return refuseKey(e.local) // before any file is read, since those of a running node come and go
 	}
 	children, err := os.ReadDir(e.local)
 	if err != nil {
@@ -139,6 +140,9 @@ func (l *listing) addTree(name string, e entry, below string) error {
 	for _, d := range children {
 		child := entry{local: e.local + string(filepath.Separator) + d.Name()} // Join would resolve ".." lexically
 		if child.info, err = os.Stat(child.local); err != nil && d.Type()&fs.ModeSymlink == 0 {
+			if errors.Is(err, fs.ErrNotExist) { // it has just been removed
+				continue
+			}
 			return err
 		}
 		if err == nil && l.links && d.Type()&fs.ModeSymlink != 0 {
