@@ -20,6 +20,8 @@ type CallSpec struct {
 	Func  string            `json:"func"` // the name of a registered function
 	// Name identifies the session to users, as a script's name does. The default is Func or Command.
 	Name string `json:"name,omitempty"`
+	// Listed shows a process among the pools, as is right for an actor.
+	Listed bool `json:"listed,omitempty"`
 	// Commands makes the worker run the shell commands that its calls carry instead of Command. It
 	// requires Process. Its calls are an internal format of "meshnode each".
 	Commands bool `json:"commands,omitempty"`

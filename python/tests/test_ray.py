@@ -199,7 +199,7 @@ class TestActors(RayTest):
         box = Box.options(name="box", num_cpus=1).remote()
         self.assertRaises(ValueError, Box.options(name="box").remote)
         with api.at(ray._session.client().folder):
-            wait_until(lambda: any(": actor Box" in pool["name"] for pool in api.call("/v1/activity")["pools"]))
+            wait_until(lambda: any("actor Box of " in pool["name"] for pool in api.call("/v1/activity")["pools"]))
         self.assertEqual(Box.options(name="box", get_if_exists=True).remote(), box)
         pid, large = ray.get(box.call.remote(lambda _: os.getpid())), box.call.remote(lambda _: bytes(1 << 20))
         del box

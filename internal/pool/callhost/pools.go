@@ -20,9 +20,10 @@ type poolList struct {
 	open map[*calls.Session]api.Pool
 }
 
-// listPool adds a session to the node's pools until remove is called. A process is not a pool.
+// listPool adds a session to the node's pools until remove is called. A process is not a pool,
+// unless it asks to be listed.
 func (h *Host) listPool(s *calls.Session, spec api.CallSpec) (remove func()) {
-	if spec.Process {
+	if spec.Process && !spec.Listed {
 		return func() {}
 	}
 	name := strings.ToValidUTF8(cmp.Or(spec.Name, spec.Func, spec.Command), "?")

@@ -96,6 +96,7 @@ func (h tenants) handler(t tenant.Tenant) http.Handler {
 // field of node.CallSpec is closed to confined commands until it is added here.
 type tenantSpec struct {
 	Name     string            `json:"name"`
+	Listed   bool              `json:"listed"`
 	Command  string            `json:"command"`
 	Contents map[string][]byte `json:"contents"` // replaces Files
 	Workers  int               `json:"workers"`
@@ -127,7 +128,7 @@ func (h tenants) decodeSpec(_ *http.Request, body []byte) (spec node.CallSpec, c
 	}
 	spec = node.CallSpec{
 		Name: t.Name, Command: t.Command, Files: map[string]string{}, Workers: t.Workers, Once: t.Once, Process: t.Process,
-		Require: t.Require, Node: t.Node, Here: t.Here, Inside: t.Inside, Reserve: t.Reserve,
+		Require: t.Require, Node: t.Node, Here: t.Here, Inside: t.Inside, Listed: t.Listed, Reserve: t.Reserve,
 	}
 	cleanUp = func() {
 		for _, path := range spec.Files {

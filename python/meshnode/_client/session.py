@@ -96,6 +96,7 @@ class Session:
         self._reader = threading.Thread(target=self._read, name="meshnode-session", daemon=True)
         inside = os.environ.get("MESHNODE_INSIDE", "")  # a worker lends its slot while it waits for others
         spec = {**options._asdict(), "name": options.name or program_name(), "once": True, "inside": inside}
+        spec["listed"] = options.process and bool(options.name)
         try:
             request_fields.check("/v1/calls", spec, connection.handshake)
             connection.upgrade()

@@ -409,7 +409,7 @@ class Runtime:
         options = {"here": group.here, "slots": self._workers}
         try:
             if isinstance(group, Actor):
-                name = f"{progress.program_name()}: actor {group.creation.name}"
+                name = f"actor {group.creation.name} of {progress.program_name()}"
                 settings = settings._replace(process=True, name=name)
                 serve = functools.partial(
                     _worker.serve_actor, bool(group.reserve.keys() - {"labels", "nodes", "network"})
