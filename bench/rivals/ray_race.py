@@ -5,6 +5,9 @@ import os
 import sys
 import time
 
+# Ray prints its warnings to standard output.
+RESULT, sys.stdout = sys.stdout, sys.stderr
+
 ray = importlib.import_module(sys.argv[1])
 
 
@@ -38,7 +41,7 @@ def main(workload: str) -> None:
         results = ray.get([increase.remote(first + i) for i in range(size)])
     else:
         results = ray.get([counter.increase.remote() for _ in range(size)])
-    print(time.perf_counter() - began)
+    print(time.perf_counter() - began, file=RESULT)
     if results != [first + i + 1 for i in range(size)]:
         sys.exit("wrong answer")
 

@@ -37,6 +37,15 @@ type Helper struct {
 	dir     string              // holds the views; "" until the namespaces are set up
 	split   *view               // has the parts of the paths that have hidden descendants
 	users   []mount             // replaces the password database, if commands can read that
+	// base has the read-only mounts of the last command, which the next one usually shares.
+	base       *view
+	baseMounts []mountedFile
+}
+
+// mountedFile is a mount, and the identity of its source.
+type mountedFile struct {
+	mount
+	device, inode uint64
 }
 
 // update prepares for a policy. Views are mounted below dir, where other processes do not see them.
@@ -64,6 +73,8 @@ func (h *Helper) update(p *Policy, dir, home string) (err error) {
 		if err := h.writeUsers(p, home); err != nil {
 			return err
 		}
+		h.base.close()
+		h.base = nil
 		h.split.close()
 		if h.split, err = newView(filepath.Join(h.dir, "split")); err != nil {
 			return err
@@ -160,20 +171,58 @@ func (h *Helper) newView(b *Box) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
-	v, err := newView(filepath.Join(h.dir, "root"))
+	var shared []mountedFile
+	var own []mount
+	for _, m := range mounts { // a mount cannot be shared if one of the command's own would cover it
+		if m.flags&unix.MOUNT_ATTR_RDONLY == 0 || slices.ContainsFunc(own, func(o mount) bool { return within(m.target, o.target) }) {
+			own = append(own, m)
+			continue
+		}
+		var st unix.Stat_t
+		_ = unix.Lstat(m.source, &st) // a missing source has no identity
+		shared = append(shared, mountedFile{m, st.Dev, st.Ino})
+	}
+	if err := h.updateBase(shared); err != nil {
+		return nil, err
+	}
+	v, err := h.base.clone(filepath.Join(h.dir, "root"))
 	if err != nil {
 		return nil, err
 	}
-	v.backing = h.split
-	for i := 0; i < len(mounts) && err == nil; i++ {
-		err = v.add(mounts[i])
+	err = v.seal()
+	for _, m := range own {
+		if err == nil {
+			err = v.add(m)
+		}
 	}
-	for path, target := range standardLinks {
-		err = cmp.Or(err, v.link(path, target))
-	}
-	if err = cmp.Or(err, v.seal()); err != nil {
+	if err != nil {
 		v.close()
 		return nil, err
 	}
 	return v, nil
+}
+
+// updateBase builds the base again unless it has these mounts.
+func (h *Helper) updateBase(mounts []mountedFile) (err error) {
+	if h.base != nil && slices.Equal(mounts, h.baseMounts) {
+		return nil
+	}
+	h.base.close()
+	if h.base, err = newView(filepath.Join(h.dir, "base")); err != nil {
+		h.base = nil
+		return err
+	}
+	h.base.backing, h.baseMounts = h.split, nil
+	for _, m := range mounts {
+		if err := h.base.add(m.mount); err != nil {
+			return err
+		}
+	}
+	for path, target := range standardLinks {
+		if err := h.base.link(path, target); err != nil {
+			return err
+		}
+	}
+	h.baseMounts = mounts
+	return nil
 }

@@ -47,6 +47,22 @@ func newView(dir string) (*view, error) {
 	return &view{dir: dir, root: root}, err
 }
 
+// clone returns a view at dir with copies of v's mounts, and with v as its backing.
+func (v *view) clone(dir string) (*view, error) {
+	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+		return nil, err
+	}
+	tree, err := unix.OpenTree(v.root, "", unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC|unix.AT_RECURSIVE|unix.AT_EMPTY_PATH)
+	if err != nil {
+		return nil, os.NewSyscallError("open_tree", err)
+	}
+	if err := unix.MoveMount(tree, "", unix.AT_FDCWD, dir, unix.MOVE_MOUNT_F_EMPTY_PATH); err != nil {
+		_ = unix.Close(tree)
+		return nil, os.NewSyscallError("move_mount", err)
+	}
+	return &view{dir: dir, root: tree, backing: v}, nil
+}
+
 // openExactly opens a path with O_PATH, and follows no link. If its last element is one, it opens that.
 func openExactly(dir int, path string) (int, error) {
 	return unix.Openat2(dir, path, &unix.OpenHow{Flags: unix.O_PATH | unix.O_NOFOLLOW | unix.O_CLOEXEC, Resolve: unix.RESOLVE_NO_SYMLINKS})
@@ -139,10 +155,11 @@ func (v *view) ensure(path string, create func(dir int, name string) error) (int
 		return -1, err
 	}
 	defer unix.Close(parent)
-	if err = create(parent, filepath.Base(path)); err == unix.EROFS && v.backing != nil {
-		var fd int
-		if fd, err = v.backing.ensure(path, create); err == nil {
-			err = unix.Close(fd)
+	if err = create(parent, filepath.Base(path)); err == unix.EROFS {
+		for backing := v.backing; backing != nil; backing = backing.backing { // the parent may be a copy of any
+			if fd, failed := backing.ensure(path, create); failed == nil {
+				err = unix.Close(fd)
+			}
 		}
 	}
 	if err != nil {
