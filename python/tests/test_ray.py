@@ -146,6 +146,42 @@ class TestTasks(RayTest):
         with self.assertRaisesRegex(TypeError, r"Box\.remote\(\)"):
             Box()
 
+    def test_an_error_ends_get_whatever_its_class(self):
+        class GuardedError(Exception):
+            cause = property(lambda self: None)
+
+        def fail():
+            raise GuardedError
+
+        ray.wait([failed := call.remote(fail)])
+        slow = call.remote(wait_until, self.path.exists)
+        self.assertRaises(exceptions.RayTaskError, ray.get, [slow, failed], timeout=machines.LIMIT / 2)
+        self.path.touch()
+
+    def test_long_lineage_is_dropped(self):
+        with mock.patch.object(ray._runtime, "MAX_LINEAGE", 3 << 20):
+            total = ray.put(np.zeros(1 << 17))
+            for _ in range(20):
+                total = call.remote(np.add, total, ray.put(np.ones(1 << 17)))
+            self.assertEqual(ray.get(total)[0], 20)
+        wait_until(lambda: held() < 6)
+
+    def test_tasks_that_share_a_process(self):
+        def parent(path, child):
+            ref = call.options(max_retries=0).remote(child, path)
+            while not path.exists():
+                ray.wait([ref], timeout=0.01)
+            ray.cancel(ref, force=True)
+            return "alive"
+
+        def endless(path):
+            path.touch()
+            while True:
+                ray.put(1)
+
+        self.assertEqual(ray.get(call.options(max_retries=0).remote(parent, self.path, endless)), "alive")
+        self.assertEqual(ray.get(call.remote(abs, -1), timeout=machines.LIMIT), 1)
+
     def test_retries(self):
         self.assertEqual(ray.get(call.remote(once, self.path, 5)), 5)
         self.path.unlink()
@@ -208,6 +244,13 @@ class TestActors(RayTest):
         del large
         wait_until(lambda: is_gone(pid))
         self.assertRaises(ValueError, ray.get_actor, "box")
+
+    def test_a_call_with_a_nearby_argument_does_not_overtake(self):
+        box = Box.remote("")
+        ray.wait([large := box.call.remote(lambda _: bytes(1 << 20))])
+        box.call.remote(lambda _: time.sleep(0.2))
+        box.add.remote("first")
+        self.assertEqual(ray.get(box.call.remote(lambda box, _: box.value, large)), "first")
 
     def test_a_call_that_waits_for_an_argument_blocks_only_its_caller(self):
         box = Box.remote()

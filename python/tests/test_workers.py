@@ -5,6 +5,7 @@ from __future__ import annotations
 import concurrent.futures
 import contextlib
 import ctypes
+import gc
 import io
 import multiprocessing
 import os
@@ -14,6 +15,7 @@ import sys
 import tempfile
 import threading
 import time
+import weakref
 from multiprocessing.connection import wait
 from pathlib import Path
 from typing import Any
@@ -134,6 +136,14 @@ class TestExecutor(PoolTest):
             proceed.set()
         self.assertEqual(total.result(0), 7)
         self.assertEqual([type(f.exception(0)) for f in failed], [KeyError, concurrent.futures.CancelledError])
+
+    def test_a_future_does_not_keep_its_arguments(self) -> None:
+        with Executor(1) as executor:
+            first = executor.submit(abs, -1)
+            second, first = executor.submit(abs, first), weakref.ref(first)
+            self.assertEqual(second.result(LIMIT), 1)
+        gc.collect()
+        self.assertIsNone(first())
 
     def test_terminate_while_an_argument_is_pending(self) -> None:
         executor = Executor(1)

@@ -25,8 +25,16 @@ def resolve(args: tuple[Any, ...], kwds: dict[str, Any]) -> tuple[tuple[Any, ...
 
 def once(work: Callable[[], None]) -> Callable[[], None]:
     """Returns a function whose first call runs work."""
-    first = threading.Lock()
-    return lambda: _run(work) if first.acquire(blocking=False) else None
+    pending = collections.deque([work])  # a future keeps its callbacks, which must not keep the arguments
+
+    def run() -> None:
+        try:
+            first = pending.pop()
+        except IndexError:
+            return
+        _run(first)
+
+    return run
 
 
 def when_done(call: Future[Any], needed: list[Future[Any]], work: Callable[[], None]) -> None:

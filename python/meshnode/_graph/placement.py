@@ -34,6 +34,7 @@ class _Worker:
         self.assigned: dict[Task, float] = {}  # with their estimated durations, in the order in which they run
         self.load = 0.0  # the sum of those
         self.waiting: set[Task] = set()  # those that have given up the slot
+        self.waited: set[Task] = set()  # those that ever have
         self.stalled = 0.0  # for how many seconds it has been unable to start a task
 
     def has_room(self) -> bool:
@@ -69,9 +70,9 @@ class Placement:
         return [worker.number for worker in self._workers.values() if worker.ready()]
 
     def started(self, number: int) -> list[Task]:
-        """Returns a worker's tasks that wait, and the first of the others."""
+        """Returns a worker's tasks that have waited, and the first of the others."""
         worker = self._workers[number]
-        return [*worker.waiting, *[task for task in worker.assigned if task not in worker.waiting][:1]]
+        return [*worker.waited, *[task for task in worker.assigned if task not in worker.waited][:1]]
 
     def add_worker(self, number: int) -> None:
         self._workers.setdefault(number, _Worker(number)).stalled = 0.0
@@ -89,6 +90,7 @@ class Placement:
         """Records that a running task has given up its worker's slot, or wants it back."""
         worker, estimate = self._workers[number], 0.0 if waiting else self._estimate(task)
         (worker.waiting.add if waiting else worker.waiting.discard)(task)
+        worker.waited.add(task)
         worker.load, worker.stalled = worker.load + estimate - worker.assigned[task], 0.0
         worker.assigned[task] = estimate
 
@@ -107,6 +109,7 @@ class Placement:
         worker = self._workers[number]
         estimate = worker.assigned.pop(task)
         worker.waiting.discard(task)
+        worker.waited.discard(task)
         worker.load = worker.load - estimate if worker.assigned else 0.0
         if seconds is not None:
             worker.stalled = 0.0

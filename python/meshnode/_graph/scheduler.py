@@ -9,7 +9,7 @@ a needed result, its producer is active. That one rule starts a graph and recove
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 
 from .placement import Placement
 from .tasks import PROGRAM, Input, Result, Task
@@ -116,24 +116,13 @@ class Scheduler:
         self._placements[worker] = placement
         placement.add_worker(worker)
 
-    def finished(
-        self,
-        worker: int,
-        task: Task,
-        seconds: float,
-        sizes: Sequence[int],
-        copies: Iterable[int],
-        delivered: Container[int] = (),
-    ) -> None:
-        """Records that a worker holds the outputs of a task, and copies of some of its inputs.
-
-        The program holds the delivered outputs instead.
-        """
+    def finished(self, worker: int, task: Task, seconds: float, sizes: Sequence[int], copies: Iterable[int]) -> None:
+        """Records that a worker holds the outputs of a task, and copies of some of its inputs."""
         self._placements[worker].unassign(worker, task, seconds)
         for number in copies:
             self._store(worker, number, None)
         for number, size in zip(task.outputs, sizes):
-            self._store(PROGRAM if number in delivered else worker, number, size)
+            self._store(worker, number, size)
         self._deactivate(task)
 
     def settle(self, task: Task, holder: int, sizes: dict[int, int]) -> None:

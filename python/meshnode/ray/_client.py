@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import itertools
+import math
 import threading
 import time
 from collections.abc import Iterable, Sequence
@@ -19,6 +20,9 @@ from .exceptions import GetTimeoutError, ObjectLostError, RayError
 
 # How often a process that sends nothing else reports its dropped references.
 _REPORT_SECONDS = 0.2
+
+# How often a task that waits checks whether it has been canceled.
+_CANCEL_SECONDS = 1
 
 # The numbers of a process's objects start with its own number, followed by this many bits.
 _COUNTER_BITS = 40
@@ -47,6 +51,10 @@ class Client(Holdings):
     def waiting(self) -> contextlib.AbstractContextManager[None] | None:
         """Returns a context manager for the time in which this thread waits, if it has a slot to give up."""
         return None
+
+    def is_canceled(self) -> bool:
+        """Reports whether this thread runs a task that has been canceled."""
+        return False
 
     def send(self, kind: str, *args: Any, respond: Respond | None = None) -> None:
         with self._lock:
@@ -108,14 +116,14 @@ class Client(Holdings):
 
     def get(self, refs: Sequence[ObjectRef], timeout: float | None) -> list[Any]:
         numbers, found = self.numbers(refs), {}
-        deadline = None if timeout is None else time.monotonic() + timeout
+        deadline = _deadline(timeout)
         misses = 0
         while lacking := [number for number in dict.fromkeys(numbers) if number not in found]:
             places = self._wait(lacking, len(lacking), deadline, True)
             for place in places.values():
                 if isinstance(place, Sealed) and place.failed:  # the others need not be waited for
                     place.load()
-            if len(places) < len(lacking) and deadline is not None and time.monotonic() >= deadline:
+            if len(places) < len(lacking) and time.monotonic() >= deadline:
                 raise GetTimeoutError(f"{len(lacking) - len(places):,} objects are not ready after {timeout} seconds")
             found.update(self._fetch(places))
             if lost := [(number, holder) for number, holder in places.items() if number not in found]:
@@ -126,7 +134,7 @@ class Client(Holdings):
 
     def wait(self, refs: Sequence[ObjectRef], count: int, timeout: float | None) -> set[ObjectRef]:
         """Returns those that are ready once count are, or at the timeout."""
-        ready = self._wait(self.numbers(refs), count, None if timeout is None else time.monotonic() + timeout, False)
+        ready = self._wait(self.numbers(refs), count, _deadline(timeout), False)
         return {ref for ref in refs if ref._number in ready}
 
     def numbers(self, refs: Iterable[ObjectRef]) -> list[int]:
@@ -139,9 +147,9 @@ class Client(Holdings):
             numbers.append(ref._number)
         return numbers
 
-    def _wait(self, numbers: list[int], count: int, deadline: float | None, values: bool) -> dict[int, Any]:
+    def _wait(self, numbers: list[int], count: int, deadline: float, values: bool) -> dict[int, Any]:
         """Returns the objects that are ready. With values, each has its value if that is small, or else a holder."""
-        pause, expired = self.waiting(), deadline is not None and time.monotonic() >= deadline
+        pause, expired = self.waiting(), time.monotonic() >= deadline
         if pause is not None or expired:  # a task keeps its slot if it need not wait
             ready: dict[int, Any] = self.ask("wait", next(self._tickets), numbers, 0, values)
             if expired or len(ready) >= count:
@@ -150,7 +158,9 @@ class Client(Holdings):
         with pause or contextlib.nullcontext():
             self.send("wait", ticket, numbers, count, values, respond=answer.set)
             try:
-                answer.wait(None if deadline is None else max(0, deadline - time.monotonic()))
+                while (left := deadline - time.monotonic()) > 0 and not self.is_canceled():
+                    if answer.wait(min(left, _CANCEL_SECONDS)):
+                        break
             finally:
                 if not answer.done:
                     self.send("stop_waiting", ticket)
@@ -172,3 +182,7 @@ class Client(Holdings):
         with contextlib.suppress(OSError, RayError):  # the runtime has ended
             while not self.closed.wait(_REPORT_SECONDS):
                 self.flush()
+
+
+def _deadline(timeout: float | None) -> float:
+    return math.inf if timeout is None else time.monotonic() + timeout

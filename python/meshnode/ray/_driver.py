@@ -63,7 +63,8 @@ class Driver(Client):
         packed = self._definitions.pack(call)
         contained = [item for item in packed.held if isinstance(item, ObjectRef)]
         others = [item for item in packed.held if not isinstance(item, ObjectRef)]
-        return contained, {"data": packed.data, "here": packed.here, "held": (others, packed.blobs, packed.prepared)}
+        held, size = (others, packed.blobs, packed.prepared), sum(blob.size for blob in packed.blobs)
+        return contained, {"data": packed.data, "here": packed.here, "held": held, "blob_bytes": size}
 
     def _connect(self, holder: int, pipe: str) -> int:
         answer = Answer()

@@ -31,9 +31,9 @@ class Actor(Group):
     that may have to wait for an argument puts a gate, as a further input, before its caller's later ones.
     """
 
-    def __init__(self, placement: Placement, birth: Placement, creation: Submission, restarts: int) -> None:
-        super().__init__(placement, creation)
-        self.birth, self.creation = birth, creation
+    def __init__(self, creation: Submission, restarts: int) -> None:
+        super().__init__(Placement(lambda task: {}), creation)  # a call must not overtake because its input is near
+        self.birth, self.creation = Placement(lambda task: {}), creation
         self.restarts = restarts  # that are left; negative for any number
         self.arguments: list[Object] = []  # of the constructor
         self.handle: weakref.ref[Object] | None = None  # the actor ends with this object
@@ -45,7 +45,19 @@ class Actor(Group):
 class Call:
     """The step of a task that a worker runs. The step of a task that the program settles is its value."""
 
-    __slots__ = ("children", "data", "depth", "group", "held", "name", "objects", "retries", "worker")
+    __slots__ = (
+        "children",
+        "data",
+        "depth",
+        "group",
+        "held",
+        "lineage",
+        "name",
+        "objects",
+        "retries",
+        "size",
+        "worker",
+    )
 
     def __init__(self, submission: Submission, group: Group, objects: list[Object], parent: Call | None) -> None:
         self.name, self.retries, self.group = submission.name, submission.retries, group
@@ -53,5 +65,7 @@ class Call:
         self.held: Any = submission.held
         self.objects = objects  # that it needs, starting with its inputs
         self.depth: int = parent.depth + 1 if parent else 0
+        self.size = len(submission.data) + submission.blob_bytes
+        self.lineage = 0  # the bytes that it and the tasks before it keep in order to run again
         self.children: list[Task] = []
         self.worker: int | None = None  # to which it has been sent

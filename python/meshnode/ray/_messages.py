@@ -28,6 +28,7 @@ class Submission(NamedTuple):
     parent: int = 0  # the task that has submitted it
     here: bool = False  # whether only the program's machine can run it
     held: Any = None  # what else data needs in the program
+    blob_bytes: int = 0  # of that
 
 
 class Output(NamedTuple):

@@ -20,10 +20,11 @@ from ._refs import SMALL
 
 
 class Object:
-    __slots__ = ("__weakref__", "_freed", "contained", "durable", "ready", "result", "waiters")
+    __slots__ = ("__weakref__", "_freed", "contained", "durable", "ready", "result", "size", "waiters")
 
     def __init__(self, result: Result, freed: collections.deque[int]) -> None:
         self.result = result
+        self.size = 0
         self.ready = False  # whether it has had a value, which may have been lost since
         self.durable = True  # whether a later task needs this very value, and not that of a new run
         self.contained: list[Any] = []  # the objects that its value refers to, and the actor that holds it
@@ -95,6 +96,7 @@ class Objects:
         if (found := self._objects.get(number)) is None:
             return
         found.ready, found.contained = True, [*map(self.__getitem__, output.contained), also]
+        found.size = output.size
         waiters, found.waiters = found.waiters, []
         for waiter in waiters:
             waiter.lacking -= 1
@@ -109,7 +111,7 @@ class Objects:
             if found.ready:
                 self._scheduler.want(found.result)
         waiter.lacking = count - len(numbers) + len(lacking)
-        if waiter.lacking <= 0:
+        if waiter.lacking <= 0 or (values and any(small.failed for small in map(self.small, numbers) if small)):
             self.answer(key)
             return
         for found in lacking:

@@ -43,6 +43,9 @@ _MAX_EVENTS = 64
 # A nested task runs before all tasks that are less deep, so that few of those wait at once.
 _DEPTH = 1 << 48
 
+# The most bytes of arguments that are kept to compute one chain of results again, and the cost of a task itself.
+MAX_LINEAGE, _TASK_BYTES = 1 << 30, 2 << 10
+
 _NOTHING = seal(None)[0]
 _FREED = failure(ObjectLostError("the object has been freed, because its reference was pickled outside of a task"))
 _CANCELED = failure(TaskCancelledError("the task was canceled"))
@@ -177,7 +180,7 @@ class Runtime:
         if name in self._named:
             respond(True, False)
             return
-        actor = Actor(self._scheduler.new_placement(), self._scheduler.new_placement(), creation, restarts)
+        actor = Actor(creation, restarts)
         task, (handle,) = self._add(process, creation.number, 1)
         self._settle(task, _NOTHING)
         actor.handle = weakref.ref(handle, lambda _: self._cluster.events.put(("unused", creation.number)))
@@ -233,16 +236,19 @@ class Runtime:
             self._scheduler.finished(worker, task, seconds, (), done.copies)
             self._cluster.post(worker, "graph_release", list(task.outputs))
             return
-        small = {number for number, output in zip(task.outputs, outputs) if output.small is not None}
-        self._scheduler.finished(worker, task, seconds, [output.size for output in outputs], done.copies, small)
+        kept = {number for number in task.outputs if self._scheduler.holders(number)}  # from an earlier run
+        self._scheduler.finished(worker, task, seconds, (), done.copies)
         group.done += 1
-        # An actor that holds a value must outlive its handles.
-        holder = call.objects[-1] if isinstance(group, Actor) and call.objects else None
+        holder = call.objects[-1] if isinstance(group, Actor) and call.objects else None  # it outlives its handles
         for number, output in zip(task.outputs, outputs):
-            self._objects.produced(number, output, None if number in small else holder)
+            if number not in kept:
+                self._scheduler.settle(task, worker if output.small is None else PROGRAM, {number: output.size})
+                self._objects.produced(number, output, holder if output.small is None else None)
+            elif worker not in self._scheduler.holders(number):
+                self._cluster.post(worker, "graph_release", [number])
         if isinstance(group, Actor) and task.placement is group.birth:
             self._born(group, worker, outputs[0].small)
-        if len(small) == len(outputs) or isinstance(group, Actor) or not call.retries:
+        if all(output.small for output in outputs) or isinstance(group, Actor) or not call.retries:
             self._forget(task, f"{call.name}() on {self._cluster.nodes[worker]} made it, and cannot run again")
         else:
             self._keep_lineage(task, call)
@@ -271,8 +277,8 @@ class Runtime:
             self._retry(task, call, WorkerCrashedError(f"{call.name}() has no retries left, and its worker {how}"))
 
     def _on_unused(self, number: int) -> None:
-        if isinstance(actor := self._groups.pop(number), Actor):
-            self._died(actor, "has no handle", False, warn=False)
+        self._kill(PROGRAM, number, False)
+        del self._groups[number]
 
     # Tasks.
 
@@ -342,6 +348,13 @@ class Runtime:
         inputs = {result.number for result in task.inputs}
         call.objects = [found for found in call.objects if found.durable or found.result.number not in inputs]
         call.children = []
+        earlier = [step for result in task.inputs if isinstance(step := result.producer.step, Call)]
+        added = set(call.objects).difference(*(step.objects for step in earlier))
+        call.lineage = max((step.lineage for step in earlier), default=0) + sum(found.size for found in added)
+        call.lineage += _TASK_BYTES + call.size
+        if earlier and call.lineage > MAX_LINEAGE:
+            self._forget(task, f"the tasks before {call.name}() had more than {MAX_LINEAGE >> 20} MiB of arguments")
+            return
         for number in task.outputs:
             if (found := self._objects.get(number)) is not None:
                 found.durable = any(found.contained)

@@ -54,6 +54,9 @@ class WorkerClient(Client):
     def waiting(self) -> contextlib.AbstractContextManager[None] | None:
         return None if self.runner.ordered or self.runner.local.running is None else self._waiting()
 
+    def is_canceled(self) -> bool:
+        return (running := self.runner.local.running) is not None and self.canceled.get(running.order.number, False)
+
     def call(self, function: Callable[..., Any], returns: int, args: Any, kwargs: Any) -> tuple[float, list[Output]]:
         """Runs the current task, and returns its duration and results. If an input is an error, so are they."""
         running = self.runner.local.running
@@ -86,27 +89,26 @@ class WorkerClient(Client):
 
     @contextlib.contextmanager
     def _waiting(self) -> Iterator[None]:
-        running = self.runner.local.running
-        assert running is not None
         with self._running_own_code(0), self.runner.waiting():
             yield
-        if self.canceled.get(running.order.number):
-            raise KeyboardInterrupt
 
     @contextlib.contextmanager
     def _running_own_code(self, task: int) -> Iterator[None]:
-        if threading.current_thread() is not threading.main_thread():
-            yield
-            return
-        outer, self._interruptible = self._interruptible, task
+        """Lets a signal interrupt the block only for that task. A cancellation that it has missed follows it."""
+        is_main, outer = threading.current_thread() is threading.main_thread(), self._interruptible
+        if is_main:
+            self._interruptible = task
         try:
             yield
         finally:
-            self._interruptible = outer
+            if is_main:
+                self._interruptible = outer
+        if not task and (outer or not is_main) and self.is_canceled():
+            raise KeyboardInterrupt
 
     def _cancel(self, link: Link, task: int, force: bool) -> None:
         if task in self.canceled:
-            if force:
+            if force and len(self.canceled) == 1:  # other tasks may share this process
                 os.kill(os.getpid(), signal.SIGKILL)
             self.canceled[task] = True
             signals.deliver(_CANCEL_SIGNAL)

@@ -61,21 +61,21 @@ def raised(name: str, error: BaseException) -> RayTaskError:
 
 def _task_error(name: str, traceback: str, cause: BaseException) -> RayTaskError:
     """Returns a RayTaskError that is also an instance of the class of its cause, if that is possible."""
-    kind = _combined(type(cause))  # type: ignore[arg-type]
-    error = kind.__new__(kind)
-    vars(error).update(vars(cause))
-    for attribute in ("args", "errno", "strerror", "filename", "name", "value"):  # of the built-in exceptions
-        with contextlib.suppress(AttributeError):
-            setattr(error, attribute, getattr(cause, attribute))
-    RayTaskError.__init__(error, name, traceback, cause)
+    try:
+        kind = _combined(type(cause))  # type: ignore[arg-type]
+        error = kind.__new__(kind)
+        vars(error).update(vars(cause))
+        for attribute in ("args", "errno", "strerror", "filename", "name", "value"):  # of the built-in exceptions
+            with contextlib.suppress(AttributeError):
+                setattr(error, attribute, getattr(cause, attribute))
+        RayTaskError.__init__(error, name, traceback, cause)
+    except Exception:  # the class cannot be extended, needs arguments or guards its attributes
+        return RayTaskError(name, traceback, cause)
     return error
 
 
 @functools.lru_cache
 def _combined(cause: type[BaseException]) -> type[RayTaskError]:
-    with contextlib.suppress(TypeError):  # the class cannot be extended, or needs arguments
-        if issubclass(cause, Exception):
-            kind: type[RayTaskError] = type(f"RayTaskError({cause.__name__})", (RayTaskError, cause), {})
-            kind.__new__(kind)
-            return kind
-    return RayTaskError
+    if not issubclass(cause, Exception):
+        return RayTaskError
+    return type(f"RayTaskError({cause.__name__})", (RayTaskError, cause), {})
