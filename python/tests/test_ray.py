@@ -97,6 +97,15 @@ class TestTasks(RayTest):
         child = call.options(num_cpus=slots, memory=64 << 20)
         self.assertEqual(ray.get(call.remote(lambda: ray.get(child.remote(abs, -1)))), 1)
 
+    def test_a_canceled_task_withdraws_its_request(self):
+        slots = int(ray.cluster_resources()["CPU"])
+        box = Box.options(num_cpus=1).remote()
+        ray.get(box.add.remote(1))
+        ray.cancel(call.options(num_cpus=slots, memory=65 << 20).remote(abs, 1))
+        with api.at(ray._session.client().folder):
+            self.assertEqual(ray.get(call.remote(abs, -1), timeout=machines.LIMIT), 1)
+            wait_until(lambda: not any(pool["pending"] for pool in api.call("/v1/activity")["pools"]))
+
     def test_values_are_immutable(self):
         for value in (np.zeros(3), np.zeros(1 << 18)):
             ref = ray.put(value)
@@ -137,6 +146,8 @@ class TestTasks(RayTest):
             ray.get(call.remote(lambda: ray.get(call.remote(str, call.remote(open, "/absent")))))
         self.assertIsInstance(raised.exception, exceptions.RayTaskError)
         self.assertEqual(raised.exception.filename, "/absent")
+        self.assertNotIn("_worker", str(raised.exception))
+        self.assertRaises(TypeError, call.remote)
         with self.assertRaisesRegex(ValueError, "num_returns is 3"):
             ray.get(call.options(num_returns=3).remote(divmod, 1, 2))
         with self.assertRaisesRegex(exceptions.RayError, "cannot run"):

@@ -142,6 +142,7 @@ class TestExecutor(PoolTest):
             first = executor.submit(abs, -1)
             second, first = executor.submit(abs, first), weakref.ref(first)
             self.assertEqual(second.result(LIMIT), 1)
+            self.assertRaisesRegex(TypeError, "a future", executor.submit(len, [[concurrent.futures.Future()]]).result)
         gc.collect()
         self.assertIsNone(first())
 

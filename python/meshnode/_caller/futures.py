@@ -5,7 +5,9 @@ from __future__ import annotations
 import collections
 import threading
 from concurrent.futures import Future
-from typing import Any, Callable
+from typing import Any, Callable, NoReturn
+
+from .._pickling import messages
 
 _CONTAINERS = (list, tuple, dict)
 
@@ -79,3 +81,10 @@ def _resolved(value: Any) -> Any:
     return (
         {key: result(item) for key, item in value.items()} if type(value) is dict else type(value)(map(result, value))
     )
+
+
+def _refuse(packer: Any, future: Future[Any]) -> NoReturn:
+    raise TypeError("a future can be sent only as an argument of Executor.submit, or directly in a list, tuple or dict")
+
+
+messages.carriers[Future] = _refuse

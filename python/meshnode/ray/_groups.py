@@ -9,9 +9,12 @@ from typing import Any
 from .._graph.cluster import Team
 from .._graph.placement import Placement
 from .._graph.tasks import Task
+from .._system.output import report_once
 from ._messages import Submission
 from ._objects import Object
 from ._refs import Sealed
+
+_STARVED_SECONDS = 15
 
 
 class Group:
@@ -22,6 +25,14 @@ class Group:
         self.team: Team | None = None
         self.submitted = self.done = 0
         self.abandoned = 0  # the shifts that the node has given up since a task last finished
+        self._name, self._starved = submission.name, 0
+
+    def counts(self, team: Team) -> tuple[int, int]:
+        """Returns the progress, and tells the user of a long wait. Another thread calls it every second."""
+        self._starved = self._starved + 1 if team.shifts and not team.on_shift else 0
+        if self._starved == _STARVED_SECONDS:
+            report_once(("starved", self._name), f"{self._name} waits for a free slot or resources: see meshnode top")
+        return self.done, self.submitted
 
 
 class Actor(Group):

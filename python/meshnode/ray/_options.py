@@ -29,6 +29,8 @@ _ALTERNATIVES = {
     "retry_exceptions": "catch the exception in the task, and try again there",
     "generators": "return a list, or several values with num_returns",
     "namespace": "all durable actors of a mesh share one namespace, so put a prefix in the name",
+    "await": "call get in another thread, as with asyncio.to_thread(ray.get, ref)",
+    "bind": "use remote, and pass its references to other tasks",
     "get_gpu_ids": "read CUDA_VISIBLE_DEVICES",
     "data": "use meshnode.sql or meshnode.dask",
     "tune": "use meshnode.submit",
@@ -76,4 +78,6 @@ def reservation(options: dict[str, Any], is_actor: bool) -> str:
 
 def missing(module: str, name: str) -> NoReturn:
     """Is a module's __getattr__. Tools look for arbitrary names in modules, and expect an AttributeError."""
-    raise AttributeError(f"{module} does not support {name}: {_ALTERNATIVES.get(name, _REFERENCE)}")
+    if name in _ALTERNATIVES:
+        refuse(name)
+    raise AttributeError(f"{module} does not support {name}: {_REFERENCE}")

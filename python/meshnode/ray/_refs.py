@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import collections
 import pickle
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, NoReturn
 
 from .._pickling import messages
 from .._pickling.parcels import Parcel
+from . import _options
 from .exceptions import ObjectLostError, RayError
 
 # The program holds smaller values itself, and sends them along with the tasks that need them.
@@ -52,6 +53,14 @@ class ObjectRef:
 
     def __reduce__(self) -> Any:
         return _restore, (self._holdings.token, self._number)
+
+    def __class_getitem__(cls, kind: Any) -> Any:
+        return cls
+
+    def future(self) -> NoReturn:
+        _options.refuse("await")
+
+    __await__ = future
 
     def hex(self) -> str:
         return f"{self._holdings.token.hex()}{self._number:016x}"

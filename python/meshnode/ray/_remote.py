@@ -32,7 +32,7 @@ def decorate(original: Any, options: dict[str, Any]) -> Any:
 
     functools.update_wrapper(target, original, updated=())
     remote = (ActorClass if isinstance(original, type) else RemoteFunction)(target, options)
-    vars(target).update(remote=remote.remote, options=remote.options)
+    vars(target).update(remote=remote.remote, options=remote.options, bind=_bind)
     return target
 
 
@@ -48,6 +48,7 @@ class RemoteFunction:
 
     def remote(self, *args: Any, **kwargs: Any) -> Any:
         """Starts a task, and returns a reference to its result, or a list of num_returns references."""
+        _check_arguments(self._target.__wrapped__, args, kwargs)
         options = {"name": self._target.__name__, **self._options}
         retries = options.get("max_retries", _DEFAULT_RETRIES)
         return _submit(_worker.run_function, self._target, args, kwargs, options, retries, reserve=self._reserve)
@@ -70,6 +71,7 @@ class ActorClass:
 
     def remote(self, *args: Any, **kwargs: Any) -> ActorHandle:
         """Starts an actor. It runs until kill, the end of the program, or the end of its last handle."""
+        _check_arguments(self._target.__wrapped__, args, kwargs)
         client, options, kind = _session.client(), self._options, self._target.__name__
         name, reuse = options.get("name", ""), options.get("get_if_exists", False)
         if options.get("lifetime") == "detached":
@@ -151,6 +153,24 @@ def _submit(runner: Any, target: Any, args: Any, kwargs: Any, options: Any, retr
     del held
     refs = [ObjectRef(client, submission.number + index) for index in range(returns)]
     return refs if returns > 1 else refs[0]
+
+
+def _bind(*args: Any, **kwargs: Any) -> NoReturn:
+    _options.refuse("bind")
+
+
+def _check_arguments(function: Any, args: Any, kwargs: Any) -> None:
+    """Raises TypeError at once, because the result of a task that nothing waits for would hide the mistake."""
+    try:
+        signature = _signature(function, getattr(function, "__code__", None))
+    except (TypeError, ValueError):  # it cannot be hashed, or has no signature
+        return
+    signature.bind(*args, **kwargs)
+
+
+@functools.lru_cache
+def _signature(function: Any, code: Any) -> inspect.Signature:
+    return inspect.signature(function, follow_wrapped=False)
 
 
 def _check_function(function: Any, generators: bool = False) -> None:

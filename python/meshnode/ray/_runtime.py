@@ -108,7 +108,11 @@ class Runtime:
         for group in list(self._groups.values()):
             if group.team is None and (group.birth if isinstance(group, Actor) else group.placement).queued:
                 self._open(group)
-            if group.team is not None and not isinstance(group, Actor):
+            if group.team is None or isinstance(group, Actor):
+                continue
+            if not (group.team.members or group.placement.queued or group.done < group.submitted):
+                self._close(group)  # its tasks were canceled, and its request for slots may hold up other work
+            else:
                 with contextlib.suppress(Exception):  # the session has ended, and an event says so
                     group.team.request_shifts()
 
@@ -436,7 +440,7 @@ class Runtime:
             self._cluster.events.put(("request", None, PROGRAM, [], "nothing", ()))  # others may depend on its tasks
             return
         group.team, group.abandoned, self._teams[team] = team, 0, group
-        progress.report(lambda: (group.done, group.submitted), team.session.send_progress, team.session.ended)
+        progress.report(functools.partial(group.counts, team), team.session.send_progress, team.session.ended)
 
     def _broke(self, group: Group, error: BaseException) -> None:
         """Fails the tasks of a group whose session cannot run them. A later task opens a new one."""

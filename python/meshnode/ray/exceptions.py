@@ -4,9 +4,12 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import re
 from typing import Any
 
 from ..errors import MeshError
+
+_OWN_FRAMES = re.compile(r'(?m)^  File "(.*/)?meshnode/(_worker|ray)/.*\n(    .*\n)*')
 
 
 class RayError(MeshError):
@@ -55,7 +58,7 @@ class GetTimeoutError(RayError, TimeoutError):
 
 def raised(name: str, error: BaseException) -> RayTaskError:
     """Returns the error of a task that has raised an exception, whose __cause__ is the worker's traceback."""
-    text = str(error.__cause__ or repr(error)).strip('\n"')
+    text = _OWN_FRAMES.sub("", str(error.__cause__ or repr(error)).strip('\n"'))
     return _task_error(name, text, error.cause if isinstance(error, RayTaskError) else error)
 
 
