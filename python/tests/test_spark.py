@@ -56,11 +56,11 @@ class TestRDD(ContextTest):
                 self.assertEqual(spark_model.canonical(case.rdd.collect()), spark_model.canonical(case.model), message)
 
     def test_a_loop_does_not_multiply_partitions(self) -> None:
-        for start, want in [(2, max(64, self.sc.defaultParallelism)), (1000, 1000)]:
-            rdd = self.sc.range(9, numSlices=start).keyBy(abs)
+        for start in [self.sc.range(9, numSlices=200), self.sc.range(9, numSlices=2).repartition(200)]:
+            rdd = start.keyBy(abs)
             for _ in range(12):
                 rdd = rdd.union(rdd.join(rdd.map(tuple))).distinct()
-            self.assertEqual(rdd._estimate(), want)
+            self.assertEqual(rdd._estimate(), 13 * 200)
 
     def test_equal_keys_land_together(self) -> None:
         Point = collections.namedtuple("Point", "x y")

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Callable, TypeVar
 from . import closures, combining, grouping, plan, shuffle, sorting, steps
 from .combining import Combiner
 from .hashing import portable_hash
-from .lineage import Lineage, Partitioner, check_count
+from .lineage import Partitioner, check_count
 from .plan import Kind, Node
 from .sorting import KeyFunction
 from .transformations import Transformations, check_fraction, choose_seed
@@ -27,9 +27,8 @@ Unary = Callable[[Any], Any]
 Binary = Callable[[Any, Any], Any]
 Hash = Callable[[Any], int]
 
-# Unions and joins add up partitions, which a loop would double in each round. Beyond this many, a
-# shuffle gets no more than its sources have.
-_MAX_GROWTH = 64
+# A join adds up the partitions of its sides, which a loop would multiply. Beyond this many, plan.width limits it.
+_MAX_GROWTH = 8
 
 
 class PairTransformations(Transformations[T]):
@@ -191,16 +190,11 @@ class PairTransformations(Transformations[T]):
     def _as_keys(self) -> Pairs:
         return self._then(lambda elements: ((element, 0) for element in elements))
 
-    def _count(self, count: int | None, default: int = 0, others: Sequence[Lineage[Any]] = ()) -> int:
+    def _count(self, count: int | None, default: int = 0) -> int:
         """Returns the number of partitions after a shuffle."""
         if count is not None:
             return check_count(count)
-        if self.ctx.parallelism:
-            return min(self.ctx.parallelism, plan.MAX_PARTITIONS)
-        count = default or self._estimate()
-        if count > (limit := max(_MAX_GROWTH, self.ctx.defaultParallelism)):
-            count = min(count, max(limit, plan.width([rdd._pending()[0] for rdd in (self, *others)])))
-        return min(count, plan.MAX_PARTITIONS)
+        return min(self.ctx.parallelism or default or self._estimate(), plan.MAX_PARTITIONS)
 
     def _partitioner(self, count: int | None, function: Hash) -> Partitioner:
         return Partitioner(self._count(count), portable_hash if function is hash else function)
@@ -217,7 +211,8 @@ class PairTransformations(Transformations[T]):
         """Partitions RDDs alike, and passes their partitions to a function. One that already is does not move."""
         rdds, site = [self, *others], closures.call_site()
         known = [rdd.partitioner for rdd in rdds if rdd.partitioner and count in (None, rdd.partitioner.numPartitions)]
-        default = Partitioner(self._count(count, sum(rdd._estimate() for rdd in rdds), others), portable_hash)
+        most = max(_MAX_GROWTH, self.ctx.defaultParallelism, plan.width([rdd._pending()[0] for rdd in rdds]))
+        default = Partitioner(self._count(count, min(most, sum(rdd._estimate() for rdd in rdds))), portable_hash)
         partitioner = max(known, key=operator.itemgetter(0), default=default)
         inputs = [
             rdd if rdd.partitioner == partitioner else rdd._then(steps.as_pairs, site)._partitioned(partitioner)

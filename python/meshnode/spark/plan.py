@@ -111,9 +111,9 @@ def unstored(root: Node) -> list[Node]:
 
 
 def width(roots: Sequence[Node]) -> int:
-    """Returns the partitions of the distinct sources of some nodes, or of their widest shuffle if that has more."""
+    """Returns the partitions of the distinct sources of some nodes, or the most to which a shuffle raised them."""
     nodes = {node for root in roots for node in ancestry(root, lambda node: False)}
-    shuffles = (node.partitions for node in nodes if node.kind is Kind.SHUFFLE)
+    shuffles = (n.partitions for n in nodes if n.kind is Kind.SHUFFLE and n.partitions > n.parents[0].partitions)
     return max([sum(node.partitions for node in nodes if node.kind is Kind.SOURCE), *shuffles])
 
 
