@@ -33,6 +33,7 @@ class TestText(unittest.TestCase):
             ("SELECT 'a.csv' FROM 'b.csv', c.parquet x JOIN read_csv('d', sep = ';') ON true", "b.csv c.parquet d"),
             ("SELECT extract(year FROM '2024-01-01'::DATE), 1 IS DISTINCT FROM '2' -- FROM 'e.csv'", ""),
             ("FROM ('é.csv' JOIN (FROM 'mesh://t/*') USING (a)) WHERE a IN ('x.csv', 'y.csv')", "é.csv mesh://t/*"),
+            ("""FROM (UNPIVOT 'a.csv' ON m, "km/h") UNPIVOT (v FOR n IN (w)), 'b.csv'""", "a.csv b.csv"),
         ]:
             self.assertEqual(" ".join(use.reference.paths.strip("'") for use in references.find(query)), want, query)
 
@@ -99,8 +100,18 @@ class TestQueries(QueryTest):
             "SELECT count(*) FROM 'f.parquet' WHERE random() < 2",
             "SELECT DISTINCT ON (g) g, id FROM 'f.parquet' ORDER BY g, id",
             "WITH RECURSIVE r(n) AS (SELECT max(g) FROM 'f.csv' UNION SELECT n - 1 FROM r WHERE n > 0) FROM r",
+            "SELECT (SELECT sum(f.id)) FROM 'f.parquet'",
         ]:
             self.check(query, divided=False)
+
+    def test_shapes_that_need_care(self):
+        for query in [
+            "SELECT 1 AS one, count(*), count(DISTINCT 1) FROM 'f.parquet' WHERE id < 0 GROUP BY one",
+            "SELECT f.g + 1, count(*) FROM 'f.parquet' GROUP BY ROLLUP (g, g + 1)",
+            "SELECT count(DISTINCT signbit(z)) FROM (SELECT (0.5 - id % 2) * 0e0 AS z FROM 'f.parquet')",
+            "SELECT count(*) FROM 'big.parquet' b(k) JOIN 'f.parquet' USING (id, k) WHERE typeof(k) = 'INTEGER'",
+        ]:
+            self.check(query, divided=True)
 
     def test_every_type_passes_between_stages(self):
         values = "[w], {'a': w}, id::HUGEINT << 100, to_months(id), 'a'::ENUM('b', 'a'), '1'::BIT"
@@ -110,6 +121,11 @@ class TestQueries(QueryTest):
         late = "CASE WHEN i > 30000 THEN repeat('1,x' || chr(10), 40) ELSE 'plain text' END"
         duckdb.sql(f"COPY (SELECT i, {late} AS s FROM range(32000) t(i)) TO 'breaks.csv'")
         self.check("SELECT count(*), sum(i), sum(length(s)) FROM read_csv('breaks.csv', quote = '\"')", split=100000)
+
+    def test_late_dates_in_json(self):
+        for date, divided in [("01-02-03", False), ("2001-02-03", True)]:
+            Path("late.jsonl").write_text('{"d": null}\n' * 3000 + f'{{"d": "{date}"}}\n' * 3000)
+            self.check("SELECT max(d) FROM 'late.jsonl'", divided=divided)
 
     def test_frames(self):
         frame = pandas.DataFrame({"g": [0, 1], "name": ["a", "b"]})

@@ -7,6 +7,7 @@ That is a finer grouping than the query's own, whatever that is.
 
 from __future__ import annotations
 
+import re
 from typing import Any, NamedTuple
 
 from . import syntax
@@ -29,6 +30,9 @@ _COMBINED = {
 # The aggregates whose partial results are DuckDB's own states.
 _AVERAGES = {"avg", "mean"}
 _STATISTICS = {"stddev", "stddev_samp", "stddev_pop", "variance", "var_samp", "var_pop", "covar_pop", "covar_samp"}
+
+# The types whose equal values can be told apart later, such as 0.0 and -0.0, or a month and 30 days.
+_LOOSE = re.compile("FLOAT|DOUBLE|INTERVAL|VARIANT")
 
 _SMALL_INTEGERS = {"TINYINT", "SMALLINT", "INTEGER", "BIGINT", "UTINYINT", "USMALLINT", "UINTEGER"}
 
@@ -67,6 +71,8 @@ class Cut:
         windows = list(syntax.expressions(syntax.later(select), "WINDOW"))
         calls = [call for call in binder.aggregates(syntax.later(select)) if not call["distinct"]]
         self._combines = aggregated and all(self._halves(call) for call in calls)
+        # With several sets, an expression that missed its key would be computed from the nulls of other keys.
+        groups = groups if len(select["group_sets"]) < 2 else []
         for group in groups:
             computed = group["class"] != "COLUMN_REF" and syntax.contains(group, "COLUMN_REF")
             if computed and _is_scalar(group) and binder.type_in(self._table, group):
@@ -78,16 +84,19 @@ class Cut:
             *({**binder.parse_expression(t), "alias": n} for t, n in self._partials.items()),
         ]
         first = binder.select(items or [binder.parse_expression("1")], self._table, select["where_clause"])
-        if self._combines and self._carried:
-            positions = ", ".join(str(i + 1) for i in range(len(self._carried)))
-            grouped = binder.parse(f"SELECT 1 GROUP BY {positions}")
-            first.update({part: grouped[part] for part in ("group_expressions", "group_sets")})
+        if self._combines:
+            keys = [str(i + 1) for i in range(len(self._carried))]
+            loose = (item for item in self._carried.values() if _LOOSE.search(binder.type_in(self._table, item)))
+            keys += [f"CAST({binder.text(item)} AS VARCHAR)" for item in loose]
+            # A part without rows must not start a group.
+            grouped = binder.parse(f"SELECT 1 GROUP BY {', '.join(keys)}" if keys else "SELECT 1 HAVING count(*) > 0")
+            first.update({part: grouped[part] for part in ("group_expressions", "group_sets", "having")})
         purpose = "partial aggregates" if self._combines else "rows for " + ("grouping" if aggregated else "windows")
         carried = self._stages.weight(self._table, syntax.strings(list(self._carried.values()))) if self._carried else 0
         stage = self._stages.add(first, division, purpose, carried)
 
         # Rows that are equal in some of the columns of every group, or of every window, can be processed alone.
-        sets = [groups if len(select["group_sets"]) < 2 else []] if aggregated else []
+        sets = [groups] if aggregated else []
         sets += [window["partitions"] for window in windows]
         positions_by_set = [{i for i in map(self._position, keys) if i is not None} for keys in sets]
         common = set.intersection(*positions_by_set)

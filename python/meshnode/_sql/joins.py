@@ -101,8 +101,11 @@ class Joins:
         names = self._needed(item, [column.name for column in binder.columns(self._query("*", table))])
         query = self._query(", ".join(map(quoted, names)), table)
         query["select_list"] += [{**key, "alias": f"_key{i}"} for i, key in enumerate(keys)]
-        filters = syntax.conjuncts(self._select["where_clause"]) if is_divisible(item.path) else []
-        if own := [binder.text(c) for c in filters if _is_simple(c) and binder.type_in(table, c)]:
+        # After USING or NATURAL, a name may mean the other side's column, whose type can differ.
+        merged = {name.lower() for join, _ in item.path for name in join["using_columns"]}
+        is_plain = is_divisible(item.path) and all(join["ref_type"] != "NATURAL" for join, _ in item.path)
+        filters = [c for c in syntax.conjuncts(self._select["where_clause"]) if not merged & syntax.strings(c)]
+        if own := [binder.text(c) for c in filters if is_plain and _is_simple(c) and binder.type_in(table, c)]:
             query["where_clause"] = binder.parse_expression(" AND ".join(f"({text})" for text in own))
         stage = self._stages.add(query, item.division, "rows for a join")
         stage.keys, stage.partitions = [f"c{len(names) + i}" for i in range(len(keys))], count

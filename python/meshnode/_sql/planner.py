@@ -158,6 +158,11 @@ class Planner:
         return not obstacle
 
     def _sees_other_rows(self, select: Node) -> bool:
+        # An aggregate in a subquery may belong to this query. DuckDB then refuses a plain column beside it.
+        if syntax.contains(syntax.later(select), "SUBQUERY") and not self._binder.binds(
+            {**select, "select_list": [*select["select_list"], self._binder.parse_expression("#1")]}
+        ):
+            return True
         return grouping.is_aggregated(self._binder, select) or syntax.contains(syntax.later(select), "WINDOW")
 
     def _divide_from(self, select: Node) -> Division:

@@ -76,7 +76,8 @@ def find(query: str) -> Iterator[Use]:
             in_from.pop()
             expected = False
         elif word in _BEFORE_TABLE and in_from[-1] is not None and previous not in ("distinct", ".", "as"):
-            in_from[-1] = expected = True
+            # The commas of a statement such as UNPIVOT t ON a, b separate columns.
+            in_from[-1], expected = word in ("from", "join") or (in_from[-1] and previous != "("), True
         else:
             expected = bool(in_from[-1]) and word in (",", ":", "lateral")
             in_from[-1] = in_from[-1] and word not in _AFTER_FROM

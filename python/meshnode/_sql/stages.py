@@ -83,7 +83,7 @@ class Stages:
         schema = f"_use{len(self._uses)}"
         self._uses[schema] = Use(schema, alias, source)
         self._binder.declare(schema, alias, source.columns)
-        table: Node = self._binder.parse(f"FROM {schema}.{quoted(alias)}")["from_table"]
+        table: Node = self._binder.parse(f"FROM {schema}.{quoted(alias)} AS {quoted(alias)}")["from_table"]
         return table
 
     def uses(self, value: Any) -> dict[str, Use]:

@@ -42,11 +42,17 @@ class TextTable(Table):
             return f"the option {unknown[0]} applies to all of it"
         if self.options.get("filename", "true").lower() not in ("true", "false", "1", "0"):
             return "the option filename renames a column"
+        samples, is_json = [f"LIMIT {_SAMPLE_ROWS}"], self.format == "json"
+        if is_json and "columns" not in self.options:  # a part cannot be given the detected format of a late date
+            dates = (quoted(c.name) for c in self.columns if re.search("DATE|TIMESTAMP", c.type))
+            samples += [rf"WHERE regexp_matches({name}::VARCHAR, '\d-\d\d-\d') LIMIT 1" for name in dates]
         try:
-            detected = f"FROM (SELECT {self._values(self.files[0])} FROM {self.here(self.files)} LIMIT {_SAMPLE_ROWS})"
-            first = self.here(self.files[:1], options=self._file_options)
-            settled = f"FROM (SELECT {self._values(self.files[0])} FROM {first} LIMIT {_SAMPLE_ROWS})"
-            same = not self._binder.rows(f"{settled} EXCEPT ALL {detected}")
+            rows = f"SELECT {self._values(self.files[0])} FROM"
+            settled = self.here(self.files if is_json else self.files[:1], options=self._file_options)
+            same = not any(
+                self._binder.rows(f"({rows} {settled} {sample}) EXCEPT ALL ({rows} {self.here(self.files)} {sample})")
+                for sample in samples
+            )
         except duckdb.Error:
             same = False
         return "" if same else "its values depend on formats that DuckDB detects for all of it"
