@@ -121,6 +121,10 @@ class TestFrames(unittest.TestCase):
         row = self.spark.range(1).select(*(column.alias(f"c{i}") for i, (column, _) in enumerate(cases))).first()
         self.assertEqual(list(map(repr, row)), [repr(want) for _, want in cases])
 
+    def test_names_are_not_parsed(self) -> None:
+        self.spark.createDataFrame([(1, 1)], ["a.b", "It's"]).replace(1, 2).createOrReplaceTempView("my-view")
+        self.assertEqual(self.spark.table("my-view").first().asDict(), {"a.b": 2, "It's": 2})
+
     def test_modes_of_writing(self) -> None:
         for path, kind in [(str(self.folder / "out"), "csv"), ("mesh://frames/out", "json")][: 1 + LONG]:
             with self.subTest(path):

@@ -141,9 +141,8 @@ def _call(node: Any) -> Any:
     if isinstance(node, (exp.StrToUnix, exp.TimeToUnix)):
         time = node.this if isinstance(node, exp.TimeToUnix) else exp.StrToTime(**node.args)
         return _template("CAST(floor(epoch(CAST(x AS TIMESTAMPTZ))) AS BIGINT)", time)  # in the session's zone
-    if isinstance(node, (exp.ArrayAgg, exp.ArrayUniqueAgg)) and not isinstance(node.parent, (exp.Window, exp.Filter)):
-        return _template("list_filter(coalesce(x, []), lambda _v: _v IS NOT NULL)", node)
-    if isinstance(node, (exp.Window, exp.Filter)) and isinstance(node.this, (exp.ArrayAgg, exp.ArrayUniqueAgg)):
+    call = node.this if isinstance(node, (exp.Window, exp.Filter)) else node
+    if isinstance(call, (exp.ArrayAgg, exp.ArrayUniqueAgg)) and not isinstance(node.parent, (exp.Window, exp.Filter)):
         return _template("list_filter(coalesce(x, []), lambda _v: _v IS NOT NULL)", node)
     if isinstance(node, (exp.First, exp.Last)) and isinstance(node.parent, exp.IgnoreNulls):
         return (exp.FirstValue if isinstance(node, exp.First) else exp.LastValue)(this=node.this)

@@ -145,6 +145,13 @@ class DataFrame(Actions):
 
     melt = unpivot
 
+    def withColumn(self, colName: str, col: Any) -> Any:
+        return self.withColumns({colName: col})
+
+    def withColumns(self, colsMap: dict[str, Any]) -> Any:
+        quoted = {exp.to_identifier(name).sql("spark"): value for name, value in colsMap.items()}  # SQLFrame parses it
+        return super().withColumns(quoted).spelled(colsMap)
+
     def withColumnRenamed(self, existing: str, new: str) -> Any:
         return self.withColumnsRenamed({existing: new})
 

@@ -104,7 +104,7 @@ class SparkSession:
 
     def table(self, tableName: str) -> DataFrame:
         """Returns a temporary view."""
-        return self.sql(f"SELECT * FROM {tableName}")
+        return self.sql(f"SELECT * FROM `{tableName.strip('`').replace('`', '``')}`")
 
     def stop(self) -> None:
         self.sparkContext.stop()
