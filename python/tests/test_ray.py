@@ -238,6 +238,14 @@ class TestActors(RayTest):
         ray.kill(box, no_restart=False)
         self.assertRaises(exceptions.ActorDiedError, ray.get, box.add.remote(1))
 
+    def test_an_actor_with_a_cpu_waits_for_a_slot(self):
+        boxes = [Box.options(num_cpus=1).remote() for _ in range(int(ray.cluster_resources()["CPU"]))]
+        ray.get([box.add.remote(1) for box in boxes])
+        late = Box.options(num_cpus=1).remote().add.remote(2)
+        self.assertEqual(ray.wait([late], timeout=1)[0], [])
+        del boxes
+        self.assertEqual(ray.get(late), 2)
+
     def test_a_failed_constructor(self):
         with self.assertRaisesRegex(exceptions.ActorDiedError, "ZeroDivisionError"):
             ray.get(Box.options(max_restarts=-1).remote(False).add.remote(1))

@@ -127,6 +127,13 @@ class TestQueries(QueryTest):
             Path("late.jsonl").write_text('{"d": null}\n' * 3000 + f'{{"d": "{date}"}}\n' * 3000)
             self.check("SELECT max(d) FROM 'late.jsonl'", divided=divided)
 
+    def test_files_with_other_quotes(self):
+        Path("quotes").mkdir()
+        for first, second in [('"a"', "'t Hart\n1,James'"), ("a", '"a"'), ("a", '"a,b"')]:
+            for name, text in (("a", first), ("b", second)):
+                Path(f"quotes/{name}.csv").write_text("id,v\n" + f"1,{text}\n" * 4000)
+            self.check("SELECT v, count(*) FROM 'quotes/*.csv' GROUP BY v")
+
     def test_frames(self):
         frame = pandas.DataFrame({"g": [0, 1], "name": ["a", "b"]})
         query = meshnode.sql("SELECT name, count(*) n FROM t JOIN f USING (g) GROUP BY 1", {"t": frame, "f": "parts"})
@@ -142,6 +149,10 @@ class TestQueries(QueryTest):
             self.assertEqual(duckdb.sql(f"FROM '{path}{pattern}'").fetchall(), want, path)
         with self.assertRaises(FileExistsError):
             query.write("o/")
+        os.chmod("o.csv", 0o600)
+        os.symlink("o.csv", "link.csv")
+        meshnode.sql("SELECT 1 AS a").write("link.csv")
+        self.assertEqual((Path("o.csv").read_text(), os.stat("o.csv").st_mode & 0o777), ("a\n1\n", 0o600))
 
     def test_errors(self):
         Path("bad.csv").write_text("a,b\n" + "1,2\n" * 30000 + "x,3\n")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import shutil
+import signal
 import sys
 import tempfile
 from pathlib import Path
@@ -22,6 +23,8 @@ _COPY = {"csv": "FORMAT csv", "json": "FORMAT json, ARRAY true"}
 
 def main(directory: Path, argument: str) -> None:
     options = json.loads(argument)
+    for number in (signal.SIGINT, signal.SIGTERM):
+        signal.signal(number, _interrupt)
     kind = options["format"] or "json" * options["json"]
     if options["attach"]:
         with translated():
@@ -41,6 +44,13 @@ def main(directory: Path, argument: str) -> None:
         print(json.dumps({"job": job.id}) if options["json"] else job.id)
     else:
         _print(engine.run(statement, target, query.name), kind)
+
+
+def _interrupt(number: int, frame: object) -> None:
+    """Cancels the job. The command passes on its own signal too, which must not interrupt that."""
+    for other in (signal.SIGINT, signal.SIGTERM):
+        signal.signal(other, signal.SIG_IGN)
+    raise KeyboardInterrupt
 
 
 def _print(rows: Rows | None, kind: str) -> None:

@@ -57,6 +57,8 @@ class Target:
             saving.check_absent(self.location)
         elif (entry := paths.look_up(self.location)) and entry.is_directory:
             raise IsADirectoryError(f"{self.location} is a directory: name a file, or a new directory that ends with /")
+        elif not self.location.shared and os.path.exists(self.location.path) and not os.path.isfile(self.location.path):
+            raise QueryError(f"{self.location} is not a regular file: print the result instead")
 
     def save(self, job: Job) -> None:
         """Writes the result of a job. A file is replaced at once."""
@@ -67,10 +69,13 @@ class Target:
             api.finish("/v1/fs/mkdir", {"path": posixpath.dirname(path), "mode": 0o755, "all": True})
             api.finish("/v1/fs/result", {"job": job.id, "path": path})
         else:
+            path = os.path.realpath(path)
             os.makedirs(os.path.dirname(path), exist_ok=True)
             with tempfile.TemporaryDirectory(prefix=".meshnode-", dir=os.path.dirname(path)) as directory:
                 with open(f"{directory}/result", "wb") as file:
                     file.writelines(api.read(f"/v1/jobs/{job.id}/result"))
+                if os.path.exists(path):
+                    shutil.copymode(path, file.name)
                 os.replace(file.name, path)
 
 

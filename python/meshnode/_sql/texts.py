@@ -100,7 +100,7 @@ class TextTable(Table):
 
     @functools.cached_property
     def _file_options(self) -> dict[str, str]:
-        """The options for one whole file. DuckDB detects its dialect, as it would within the table."""
+        """The options for one whole file. Like DuckDB, they assume the dialect of the first file."""
         types, hive = self._typed()
         options = {name: value for name, value in self.options.items() if name not in _TYPES}
         if self.format == "json":
@@ -108,7 +108,9 @@ class TextTable(Table):
         sniffed = self._sniff(self.files[0], {})
         formats = {name: literal(sniffed[name]) for name in _FORMATS if sniffed[name]}
         typed = {} if "columns" in options else {"types": types}
-        return {**formats, "header": str(sniffed["hasheader"]), **options, **typed, **hive}
+        dialect = {name: literal(sniffed[name]) for name in ("quote", "escape")}
+        dialect.update({} if "sep" in options else {"delim": literal(sniffed["delimiter"])})
+        return {**formats, **dialect, "header": str(sniffed["hasheader"]), **options, **typed, **hive}
 
     def _dialect(self, file: File) -> tuple[dict[str, str], dict[str, str], bytes] | None:
         """Returns the options for the first range and for later ones, and the quote, if each line is a row."""

@@ -427,7 +427,9 @@ class Runtime:
         try:
             if isinstance(group, Actor):
                 name = f"actor {group.creation.name} of {progress.program_name()}"
-                settings = settings._replace(process=True, name=name)
+                settings = settings._replace(
+                    process=group.reserve.get("cores") != 1, name=name
+                )  # a process waits for no slot
                 serve = functools.partial(
                     _worker.serve_actor, bool(group.reserve.keys() - {"labels", "nodes", "network"})
                 )
