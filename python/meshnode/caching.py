@@ -31,8 +31,8 @@ MAX_RESULT = 1 << 30
 # Seconds for which the node may be silent during a request.
 _TIMEOUT = 120
 
-# It changes whenever keys do, or results must record further inputs.
-_FORMAT = 2
+# It changes whenever keys do.
+_FORMAT = 1
 
 # Starts the line with a result's inputs. Earlier releases do not write it, and take such a result for damaged.
 _INPUTS = b"\0inputs "
