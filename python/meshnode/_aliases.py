@@ -26,6 +26,7 @@ _MOVED = {
     **_into("_client", "binary node placement progress session"),
     **_into("_files", "contents file_receiver file_return file_watch package_cache project_files stray_files"),
     **_into("_files", "transfer"),
+    **_into("_graph", "peers placement scheduler store tasks", earlier="dask."),
     **_into("_jobs", "archives attempt command_submit command_task environment imports", earlier="jobs."),
     **_into("_jobs", "lookup program progress records redaction requirements submission", earlier="jobs."),
     **_into("_jobs", "supervisor task written", earlier="jobs."),
