@@ -55,7 +55,13 @@ func (t *Tree) Read(ctx context.Context, info api.FileInfo, offset, length int64
 		return err
 	}
 	f.ReadAheadUntil(offset + length)
-	_, err = io.CopyN(w, f, length)
+	for length > 0 && err == nil { // in whole blocks, since w may make a system call for each write
+		var data []byte
+		if data, _, err = f.ReadBlock(length); err == nil {
+			_, err = w.Write(data)
+			length -= int64(len(data))
+		}
+	}
 	return pathError("read", info.Path, replica.NotFound(info.CID, err))
 }
 

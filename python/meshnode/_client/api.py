@@ -21,7 +21,8 @@ from ..errors import MeshError, NotRunningError
 from . import node, request_fields
 from .connection import WARN_SECONDS, answers, format_error
 
-_READ_SIZE = 1 << 20
+# The most bytes of one read for a body, and for a line. What follows a line is copied twice.
+_READ_SIZE, _LINE_SIZE = 1 << 20, 16 << 10
 
 # Seconds between the calls of a request's idle function.
 _IDLE_SECONDS = 0.2
@@ -277,9 +278,9 @@ class Exchange:
 
     def _exactly(self, size: int) -> Iterator[bytes]:
         while size:
-            if not self._buffer:
-                self._fill()
-            piece = self._take(size)
+            piece = self._take(size) if self._buffer else self._wait(self._socket.recv, min(size, _READ_SIZE))
+            if not piece:
+                raise _gone()
             size -= len(piece)
             yield piece
 
@@ -289,7 +290,7 @@ class Exchange:
         return piece
 
     def _fill(self) -> None:
-        if not (data := self._wait(self._socket.recv, _READ_SIZE)):
+        if not (data := self._wait(self._socket.recv, _LINE_SIZE)):
             raise _gone()
         self._buffer += data
 
