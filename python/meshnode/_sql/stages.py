@@ -20,8 +20,8 @@ from .scans import Part
 from .syntax import Node, WholeError
 from .tables import Table
 
-# A part has at most this many bytes of files. A task holds those of text in memory.
-_MAX_PART = {"parquet": 128 << 20, "csv": 32 << 20, "json": 32 << 20}
+# A part has at most this many bytes of files, without their compression. A task holds those of text in memory.
+_MAX_PART = {"parquet": 256 << 20, "csv": 32 << 20, "json": 32 << 20}
 
 # A smaller part is not worth a task, and a smaller table is not divided.
 _MIN_PART = 4 << 20
@@ -94,14 +94,18 @@ class Stages:
         """Returns the bytes that a part of a query reads, or those of some columns."""
         return sum(use.source.size(names or self._names) for use in self.uses(value).values())
 
-    def count(self, size: int, largest: int = _PARTITION) -> int:
+    def count(self, size: int, largest: int) -> int:
         """Returns the number of tasks for some bytes. Unless they are few, all slots get equally many."""
         if self._split:
             return -(-size // self._split)
         return max(1, min(size // _MIN_PART, self._slots * -(-size // (largest * self._slots))))
 
     def partitions(self, size: int) -> int:
-        return min(self.count(size), max(2 * self._slots, size // _PARTITION), _MAX_PARTITIONS)
+        expansion = max(
+            (use.source.expansion for use in self._uses.values() if isinstance(use.source, Table)), default=1
+        )
+        largest = max(1, int(_PARTITION / expansion))
+        return min(self.count(size, largest), max(2 * self._slots, size // largest), _MAX_PARTITIONS)
 
     def add(self, query: Node, division: Division, purpose: str, size: int | None = None) -> Stage:
         """Returns a stage that runs a query. size estimates its result, which is otherwise as large as its input."""
@@ -113,7 +117,7 @@ class Stages:
         if divided and sum(whole.values()) > max(shared // 2, self.broadcast):
             raise WholeError(f"every task would have to read all of {max(whole, key=whole.__getitem__).label}")
         if isinstance(divided, Table):
-            count = self.count(divided.bytes, _MAX_PART[divided.format])
+            count = self.count(divided.bytes, max(1, int(_MAX_PART[divided.format] / divided.expansion)))
             parts = divided.divide(-(-divided.bytes // min(count, _MAX_PARTS // 2)))
             tasks = len(parts)
             if tasks > _MAX_PARTS:

@@ -85,6 +85,14 @@ class Table:
         return sum(size for name, size in self._column_sizes if name.lower() in names)
 
     @functools.cached_property
+    def expansion(self) -> float:
+        """How many times larger its data is without compression."""
+        if self.format != "parquet":
+            return 1
+        ratio = self._binder.value(f"sum(total_uncompressed_size) / sum(total_compressed_size) FROM {self._metadata}")
+        return max(1.0, float(ratio or 1))
+
+    @functools.cached_property
     def obstacle(self) -> str:
         """Why the table cannot be divided, or ""."""
         if self.format != "parquet":
