@@ -13,6 +13,9 @@ from .._system.machine import cache_directory
 from .._system.output import report
 from .lookups import CODE, ENVIRONMENT
 
+# The subdirectory of a worker for the temporary files of this package.
+SCRATCH = ".scratch"
+
 # A worker stops looking once it has found this many, since each look lists the changed directories.
 MAX_FILES = 500
 _MAX_NAMED = 20
@@ -38,7 +41,9 @@ class Watcher:
         self._ignored = ignored
         self._listings: dict[str, tuple[int, list[str], list[str]]] = {}
         self._found: set[str] = set()
-        self._skipped = {os.path.join(root, name) for name in (*os.listdir(root), ENVIRONMENT, cache_directory())}
+        self._skipped = {
+            os.path.join(root, name) for name in (*os.listdir(root), ENVIRONMENT, SCRATCH, cache_directory())
+        }
 
     def changes(self) -> tuple[list[str], list[str]] | None:
         """Returns the paths that were added and removed since the last call, or None if there are none."""

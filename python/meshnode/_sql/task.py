@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 
 import duckdb
 
+from .._files.stray_files import SCRATCH
 from ..errors import QueryError
 from ..spark import batches, taskcontext
 from . import binder, content, exchange
@@ -143,7 +144,7 @@ def _receive(chunks: Iterable[Chunk], prefix: str) -> dict[str, list[str]]:
 @functools.lru_cache(maxsize=1)
 def _database(session: Session, home: str, slots: int) -> tuple[duckdb.DuckDBPyConnection, FileSystem, str]:
     """Returns a database and its directory. The tasks of one query share the footers that it has parsed."""
-    scratch = os.path.join(home, "sql")
+    scratch = os.path.join(home, SCRATCH)
     os.makedirs(scratch, exist_ok=True)
     threads = int(os.environ["OMP_NUM_THREADS"])
     memory = session.memory or int(os.environ["MESHNODE_TASK_MEMORY"]) * threads // slots
