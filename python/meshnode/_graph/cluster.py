@@ -11,6 +11,7 @@ import functools
 import itertools
 import pickle
 import queue
+from collections.abc import Iterator
 from typing import Any, Callable, NamedTuple
 
 from .._caller.program import Program, Settings, load_reply
@@ -18,9 +19,13 @@ from .._pickling.definitions import Packed
 from .._pickling.unpickling import BUNDLE
 from .._wire.frames import UNAVAILABLE
 from .._wire.link import Link, LinkClosedError, Respond
+from ..errors import WorkerDiedError
 from .placement import Placement
 from .scheduler import Scheduler
 from .tasks import PROGRAM, Report
+
+# The most events that are handled before idle workers get tasks again.
+_MAX_EVENTS = 64
 
 
 class Exit(NamedTuple):
@@ -55,6 +60,12 @@ class Cluster:
         self._serve = serve
         self._links: dict[int, Link] = {}
         self._numbers = itertools.count(PROGRAM + 1)
+
+    def take_events(self, timeout: float | None) -> Iterator[tuple[Any, ...]]:
+        """Yields a batch of events. It waits up to timeout seconds for the first."""
+        with contextlib.suppress(queue.Empty):
+            for count in range(_MAX_EVENTS):
+                yield self.events.get(not count, timeout)
 
     def post(self, worker: int, kind: str, *args: Any) -> None:
         """Sends a message. If the worker or the session is gone, an event says so."""
@@ -108,6 +119,7 @@ class Team:
         self.members: set[int] = set()  # the workers whose exit has not been reported
         self.on_shift: set[int] = set()
         self.shifts = 0  # the unanswered calls
+        self.abandoned = 0  # the shifts that the node has given up since a task last finished
         self._cluster = cluster
         self._closed: int | None = None  # the worker whose exit the session is about to report
         inline: dict[str, Callable[..., None]] = {
@@ -137,6 +149,16 @@ class Team:
     def call(self) -> None:
         self.shifts += 1
         self.program.call(self.session, self._shift, functools.partial(self.relay("shift_ended", self), None))
+
+    def end_shift(self, ok: bool, value: Any) -> bool:
+        """Records the answer to a call. Returns False if that is an error with which the team cannot continue."""
+        self.shifts -= 1
+        if ok:
+            self.on_shift.discard(value)
+            return True
+        # The node abandons a call after several deaths, which need not have one cause.
+        self.abandoned += 1
+        return isinstance(value, WorkerDiedError) and self.abandoned <= self.session.workers + 1
 
     def _hello(self, link: Link, respond: Respond, node: str) -> None:
         worker = self._cluster.add(link, node)

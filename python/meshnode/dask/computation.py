@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import queue
 import sys
 import time
 from collections.abc import Iterable
@@ -23,9 +22,6 @@ _GRACE_SECONDS = 2.0
 
 # How often the node is told the progress, which it shows on its web page and in top.
 _PROGRESS_SECONDS = 0.5
-
-# The most events that are handled before idle workers get tasks again.
-_MAX_EVENTS = 64
 
 
 class DividedDifferentlyError(MeshError):
@@ -55,12 +51,12 @@ class Computation:
         self._config = options.for_tasks()
         self._configured: set[int] = set()
         self._done = 0
-        self._abandoned_shifts = 0  # since a task last finished
+        cluster.team.abandoned = 0
 
     def run(self, deliver: Iterable[Task], hold: Iterable[Result]) -> bool:
         """Sets values or failure, and returns whether the workers are idle and can be used again."""
-        while self._handle_events(0):  # those since the last computation
-            pass
+        while not self._cluster.events.empty():  # those since the last computation
+            self._handle_events(0)
         self.failure = None
         self._undelivered.update(deliver)
         for result in (*(task.result() for task in self._undelivered), *hold):
@@ -146,14 +142,9 @@ class Computation:
         task.step.generation.reruns.returned(number, task.step.files)
         return task
 
-    def _handle_events(self, timeout: float) -> int:
-        for count in range(_MAX_EVENTS):
-            try:
-                name, *args = self._cluster.events.get(not count and timeout > 0, timeout)
-            except queue.Empty:
-                return count
+    def _handle_events(self, timeout: float) -> None:
+        for name, *args in self._cluster.take_events(timeout):
             getattr(self, f"_on_{name}")(*args)
-        return _MAX_EVENTS
 
     def _fail(self, error: BaseException, note: str = "") -> None:
         if self.failure is None:
@@ -167,13 +158,7 @@ class Computation:
         self._scheduler.joined(worker)
 
     def _on_shift_ended(self, team: Team, ok: bool, value: Any) -> None:
-        team.shifts -= 1
-        if ok:
-            team.on_shift.discard(value)
-            return
-        # The node abandons a call after several deaths, which need not have one cause.
-        self._abandoned_shifts += 1
-        if not isinstance(value, WorkerDiedError) or self._abandoned_shifts > self._cluster.session.workers + 1:
+        if not team.end_shift(ok, value):
             self._fail(value)
 
     def _on_finished(self, worker: int, report: Report, ok: bool, value: Any) -> None:
@@ -189,7 +174,7 @@ class Computation:
         self._scheduler.finished(worker, task, report.seconds, report.sizes, report.copies)
         if self.failure is not None:
             return
-        self._done, self._abandoned_shifts = self._done + 1, 0
+        self._done, self._cluster.team.abandoned = self._done + 1, 0
         if work.step is not None and work.packed is not None:
             if work.packed.blobs:
                 store.linger(work.packed.blobs)

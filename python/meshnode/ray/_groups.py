@@ -24,7 +24,6 @@ class Group:
         self.placement, self.reserve, self.here = placement, json.loads(submission.reserve), submission.here
         self.team: Team | None = None
         self.submitted = self.done = 0
-        self.abandoned = 0  # the shifts that the node has given up since a task last finished
         self._name, self._starved = submission.name, 0
 
     def counts(self, team: Team) -> tuple[int, int]:

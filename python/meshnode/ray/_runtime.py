@@ -9,7 +9,6 @@ from __future__ import annotations
 import contextlib
 import functools
 import itertools
-import queue
 import weakref
 from typing import Any
 
@@ -36,9 +35,6 @@ from .exceptions import (
     WorkerCrashedError,
     raised,
 )
-
-# The most events that are handled before idle workers get tasks again.
-_MAX_EVENTS = 64
 
 # A nested task runs before all tasks that are less deep, so that few of those wait at once.
 _DEPTH = 1 << 48
@@ -82,12 +78,10 @@ class Runtime:
                 team.session.close()
 
     def _handle_events(self) -> bool:
-        with contextlib.suppress(queue.Empty):
-            for count in range(_MAX_EVENTS):
-                name, *args = self._cluster.events.get(not count)
-                if name == "stop":
-                    return False
-                getattr(self, f"_on_{name}")(*args)
+        for name, *args in self._cluster.take_events(None):
+            if name == "stop":
+                return False
+            getattr(self, f"_on_{name}")(*args)
         return True
 
     def _dispatch(self) -> None:
@@ -216,14 +210,8 @@ class Runtime:
             self._scheduler.joined(worker, team.placement)
 
     def _on_shift_ended(self, team: Team, ok: bool, value: Any) -> None:
-        team.shifts -= 1
-        if (group := self._teams.get(team)) is None or ok:
-            team.on_shift.discard(value)
-            return
-        # The node abandons a call after several deaths, which need not have one cause.
-        group.abandoned += 1
-        if not isinstance(value, WorkerDiedError) or group.abandoned > team.session.workers + 1:
-            self._broke(group, value)
+        if not team.end_shift(ok, value) and team in self._teams:
+            self._broke(self._teams[team], value)
 
     def _on_ended(self, group: Group) -> None:
         if group.team is not None and group.team.session.error is not None:
@@ -234,7 +222,8 @@ class Runtime:
             return
         task, call = sent
         group = call.group
-        group.abandoned = 0
+        assert group.team is not None
+        group.team.abandoned = 0
         seconds, outputs = value if ok else (0.0, [_output(failure(raised(call.name, value)))] * len(task.outputs))
         if not self._scheduler.is_active(task):  # it has been canceled
             self._scheduler.finished(worker, task, seconds, (), done.copies)
@@ -441,7 +430,7 @@ class Runtime:
             self._broke(group, e)
             self._cluster.events.put(("request", None, PROGRAM, [], "nothing", ()))  # others may depend on its tasks
             return
-        group.team, group.abandoned, self._teams[team] = team, 0, group
+        group.team, self._teams[team] = team, group
         progress.report(functools.partial(group.counts, team), team.session.send_progress, team.session.ended)
 
     def _broke(self, group: Group, error: BaseException) -> None:
