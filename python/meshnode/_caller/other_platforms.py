@@ -76,7 +76,6 @@ def own_interpreter() -> tuple[interpreters.Offer | None, Archive | None]:
     if package_source.inherited is not None:  # a worker passes on what its program has offered
         offer = interpreters.received()
         return offer and offer._replace(prefix=offer.prefix and sys.base_prefix), None
-    if (offer := interpreters.offer()) is None or (connection := node.connect_running()) is None:
+    if (offer := interpreters.offer()) is None or not node.is_running():
         return None, None  # a private node runs this very interpreter
-    connection.socket.close()
     return offer, transfer.keep(interpreters.alone())

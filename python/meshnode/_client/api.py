@@ -31,7 +31,7 @@ _IDLE_SECONDS = 0.2
 _FROZEN_SECONDS = 60
 
 # The seconds between a task's attempts to reach its node. A node runs tasks before it serves its socket.
-STARTUP_DELAYS = (0.5, 2, 5)
+_STARTUP_DELAYS = (0.5, 2, 5)
 
 # A limit in a job's specification that is never reached.
 NO_LIMIT = 1 << 60
@@ -73,9 +73,9 @@ def call(path: str, body: Any = None, idle: Idle | None = None) -> Any:
     return json.loads(b"".join(read(path, body, idle)))
 
 
-def stream(path: str, body: Any = None, idle: Idle | None = None) -> Iterator[dict[str, Any]]:
+def stream(path: str, idle: Idle | None = None) -> Iterator[dict[str, Any]]:
     """Yields the objects of a stream. All have the key report, except the last, which has result."""
-    return messages(read(path, body, idle))
+    return messages(read(path, idle=idle))
 
 
 def messages(pieces: Iterable[bytes]) -> Iterator[dict[str, Any]]:
@@ -121,7 +121,7 @@ def workers(peers: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
 
 def retried(attempt: Callable[[], T]) -> T:
     """Returns the result of a task's request, which it repeats a few times if the node fails it."""
-    for delay in STARTUP_DELAYS:
+    for delay in _STARTUP_DELAYS:
         with contextlib.suppress(MeshError):
             return attempt()
         time.sleep(delay)

@@ -58,6 +58,13 @@ def connect_running(directory: str | None = None) -> Connection | None:
     return None
 
 
+def is_running() -> bool:
+    """Reports whether this machine's node accepts connections."""
+    if (connection := connect_running()) is not None:
+        connection.socket.close()
+    return connection is not None
+
+
 def connect(slots: int = 0) -> Connection:
     """Returns a connection to this machine's node, or to a private one with at least slots slots."""
     connection = connect_running()

@@ -10,7 +10,6 @@ import errno
 import json
 import os
 import socket
-import time
 import urllib.parse
 from collections.abc import Iterator
 from typing import Any
@@ -139,13 +138,14 @@ def _request(route: str, **body: Any) -> Iterator[bytes]:
 
 
 def _connect() -> socket.socket:
-    for delay in api.STARTUP_DELAYS if "MESHNODE_NODE" in os.environ else ():
-        if (connection := node.connect_running(api.folder())) is not None:
-            return connection.socket
-        time.sleep(delay)
-    if (connection := node.connect_running(api.folder())) is None:
-        raise NotRunningError(f"mesh:// needs a node, and none runs in {api.folder()}: start it with meshnode start")
-    return connection.socket
+    def attempt() -> socket.socket:
+        if (connection := node.connect_running(api.folder())) is None:
+            raise NotRunningError(
+                f"mesh:// needs a node, and none runs in {api.folder()}: start it with meshnode start"
+            )
+        return connection.socket
+
+    return api.retried(attempt) if "MESHNODE_NODE" in os.environ else attempt()
 
 
 @contextlib.contextmanager

@@ -57,10 +57,7 @@ class Runner:
             require=conf.names("spark.meshnode.require") or None,
             network=conf.flag("spark.meshnode.network"),
         )
-        connection = local.connect_running()
-        if connection is not None:
-            connection.socket.close()
-        self.folder = None if connection else local.private_folder()
+        self.folder = None if local.is_running() else local.private_folder()
         self.directory = tempfile.mkdtemp(prefix="meshnode-spark-")
         self._remove = weakref.finalize(self, _remove, self.directory, os.getpid())
         packages = conf.names("spark.meshnode.packages")
