@@ -8,20 +8,18 @@ import json
 import os
 
 from .._system.output import first_few
+from .._system.streams import replace_file
 from . import package_digests
 
 
 def compare(function: str, parts: dict[str, str]) -> str:
     """Remembers the digests of a key's parts, by description, and returns how they differ from the last ones."""
-    path = os.path.join(folder := package_digests.memos(), "key-" + hashlib.sha256(function.encode()).hexdigest()[:32])
+    path = os.path.join(package_digests.memos(), "key-" + hashlib.sha256(function.encode()).hexdigest()[:32])
     before = None
     with contextlib.suppress(OSError, ValueError), open(path) as file:
         before = json.load(file)
     with contextlib.suppress(OSError):
-        os.makedirs(folder, mode=0o700, exist_ok=True)
-        with open(partial := f"{path}.{os.urandom(8).hex()}", "w") as file:  # the workers of a node share it
-            json.dump(parts, file)
-        os.replace(partial, path)
+        replace_file(path, json.dumps(parts).encode())  # the workers of a node share it
     if before is None:
         return "this is its first call here"
     if changed := [where for where in parts if parts[where] != before.get(where)]:

@@ -15,6 +15,7 @@ from pathlib import Path
 import cloudpickle
 
 from .._system.machine import writable_cache
+from .._system.streams import replace_file
 
 _PACKAGE = Path(os.path.abspath(__file__)).parents[1]
 
@@ -32,13 +33,10 @@ def worker_file() -> str:
     digest = hashlib.blake2b(sys.version.encode(), digest_size=12)
     for name, path in sources:
         digest.update(name.encode() + path.read_bytes())
-    folder = Path(writable_cache())
-    target = folder / f"worker-{digest.hexdigest()}.pyz"
-    if not target.exists():
-        with tempfile.NamedTemporaryFile(dir=folder, delete=False) as file:
-            file.write(_archive(sources))
-        os.replace(file.name, target)
-    return str(target)
+    target = os.path.join(writable_cache(), f"worker-{digest.hexdigest()}.pyz")
+    if not os.path.exists(target):
+        replace_file(target, _archive(sources))
+    return target
 
 
 def _sources() -> list[tuple[str, Path]]:

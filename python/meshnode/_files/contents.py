@@ -13,6 +13,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple
 
 from .._system.machine import cache_directory
+from .._system.streams import replace_file
 
 # The modification times of a set's entries: the seconds of the year 2000. Each is derived from the set's
 # digest and the entry's path. Equal files then form equal sets, and tools that compare only sizes and
@@ -135,9 +136,7 @@ def read(root: str, paths: Iterable[str], folder: str, key: str, moved: Mapping[
     digest = _hash(root, files, moved)
     if now - newest > _TIMESTAMP_NS:
         with contextlib.suppress(OSError):  # a memo only saves time
-            os.makedirs(folder, mode=0o700, exist_ok=True)
-            with open(memo, "w") as file:
-                file.write(f"{stamps.hexdigest()} {digest}")
+            replace_file(memo, f"{stamps.hexdigest()} {digest}".encode())
     return Contents(digest, files)
 
 

@@ -17,6 +17,7 @@ from collections.abc import Iterator
 from typing import Callable
 
 from .._system.output import report
+from .._system.streams import read_pieces
 from . import stray_files
 from .contents import is_inside
 from .file_return import APPEND, MKDIR, REMOVE, RMDIR, SKIP, WRITE, Update
@@ -144,7 +145,7 @@ class Receiver:
             if not current.is_file:
                 raise OSError("it is not a regular file on the program's machine")
             if update.action == APPEND:
-                self._append(writer, update, target, _read(writer.partial))
+                self._append(writer, update, target, read_pieces(writer.partial, 1 << 20))
                 return
             if stored and self._is_superseded(writer, path, target, current):
                 return
@@ -242,9 +243,3 @@ class Receiver:
         self._kept += 1
         if self._kept == 1:
             report(f"warning: {warning}")
-
-
-def _read(path: str) -> Iterator[bytes]:
-    with open(path, "rb") as file:
-        while piece := file.read(1 << 20):
-            yield piece

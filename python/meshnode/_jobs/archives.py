@@ -19,6 +19,7 @@ from .._files import filesets, transfer
 from .._files.contents import Archive, FileSet, MismatchError
 from .._packages import interpreters
 from .._system.machine import cache_directory
+from .._system.streams import replace_file
 from ..errors import MeshError
 
 # A set is pinned for this long, which covers the time until its job retains it.
@@ -69,9 +70,7 @@ class Archiver:
         finally:
             self._progress.erase()
         with contextlib.suppress(OSError):  # a memo only saves time
-            os.makedirs(os.path.dirname(memo), mode=0o700, exist_ok=True)
-            with open(memo, "w") as file:
-                file.write(cid)
+            replace_file(memo, cid.encode())
         return cid
 
 

@@ -10,7 +10,6 @@ import os
 import re
 import sys
 import sysconfig
-import tempfile
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 
@@ -18,6 +17,7 @@ from .._files import contents
 from .._files.contents import Archive, FileSet
 from .._files.relocation import MANIFEST
 from .._system.machine import writable_cache
+from .._system.streams import replace_file
 from . import wheel_tags
 
 VERSION = "%d.%d" % sys.version_info[:2]
@@ -151,7 +151,5 @@ def _saved(manifest: bytes) -> str:
     """Returns the path of a file with a manifest. It is written once, so that the set's digest is remembered."""
     path = os.path.join(writable_cache(), f"links-{hashlib.sha256(manifest).hexdigest()[:32]}")
     if not os.path.exists(path):
-        with tempfile.NamedTemporaryFile(dir=os.path.dirname(path), delete=False) as file:
-            file.write(manifest)
-        os.replace(file.name, path)
+        replace_file(path, manifest)
     return path

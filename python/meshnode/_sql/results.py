@@ -6,11 +6,11 @@ import os
 import posixpath
 import shutil
 import tempfile
-import weakref
 
 import duckdb
 
 from .._client import api
+from .._system.streams import remove_with
 from ..errors import QueryError
 from ..spark import paths, saving
 from ..spark.job import Job
@@ -84,7 +84,7 @@ class Rows:
 
     def __init__(self, job: Job) -> None:
         directory = tempfile.mkdtemp(prefix="meshnode-sql-")
-        weakref.finalize(self, _remove, directory, os.getpid())
+        remove_with(self, directory)
         api.call(f"/v1/jobs/{job.id}/parts", {"path": f"{directory}/parts"})
         parts = sorted((entry.path for entry in os.scandir(f"{directory}/parts")), key=lambda path: (len(path), path))
         self._connection, _ = content.connect(temp_directory=f"{directory}/spill")
@@ -94,8 +94,3 @@ class Rows:
     def copy(self, path: str, options: str) -> None:
         """Writes the rows to a local file, with options of COPY."""
         self._connection.execute(f"COPY ({self._query}) TO {literal(path)} ({options})")
-
-
-def _remove(directory: str, owner: int) -> None:
-    if os.getpid() == owner:  # a fork that exits must leave it
-        shutil.rmtree(directory, ignore_errors=True)

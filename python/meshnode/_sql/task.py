@@ -15,6 +15,7 @@ from typing import Any, NamedTuple
 import duckdb
 
 from .._files.stray_files import SCRATCH
+from .._system.streams import read_pieces
 from ..errors import QueryError
 from ..spark import batches, taskcontext
 from . import binder, content, exchange
@@ -97,7 +98,7 @@ def route(pairs: Iterable[tuple[int, Chunk]]) -> Iterator[bytes]:
 
 def files(stage: str, path: str) -> Iterator[Chunk]:
     """Yields a file of a stage's result, which has the form of exchange.encoded."""
-    return ((stage, i == 0, data) for i, data in enumerate(_read(path)))
+    return ((stage, i == 0, data) for i, data in enumerate(read_pieces(path, _CHUNK)))
 
 
 def message(error: duckdb.Error) -> str:
@@ -112,10 +113,10 @@ def _write(connection: duckdb.DuckDBPyConnection, work: Work, path: str, index: 
 
     if work.output and not work.output.options:
         connection.execute(exchange.describing(connection.sql(work.query), work.query, path))
-        yield from _read(path)
+        yield from read_pieces(path, _CHUNK)
     elif work.output:
         copy(work.output.options + (work.output.later if index else ""))
-        yield from _read(path)
+        yield from read_pieces(path, _CHUNK)
     elif not work.partitioned:
         yield from files(work.name, path) if copy(exchange.OPTIONS) else ()
     elif copy(f"{exchange.OPTIONS}, PARTITION_BY _partition"):
@@ -123,11 +124,6 @@ def _write(connection: duckdb.DuckDBPyConnection, work: Work, path: str, index: 
             for name in sorted(os.listdir(folder)):
                 partition = int(folder.name.partition("=")[2])
                 yield from ((partition, chunk) for chunk in files(work.name, f"{folder.path}/{name}"))
-
-
-def _read(path: str) -> Iterator[bytes]:
-    with open(path, "rb") as file:
-        yield from iter(functools.partial(file.read, _CHUNK), b"")
 
 
 def _receive(chunks: Iterable[Chunk], prefix: str) -> dict[str, list[str]]:

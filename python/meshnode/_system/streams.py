@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import io
 import os
-from collections.abc import Iterable
+import weakref
+from collections.abc import Iterable, Iterator
 from typing import Any, Callable
 
 # The most bytes in one system call. macOS refuses a read of 2 GiB.
@@ -39,6 +40,22 @@ def _read_into(descriptor: int, target: memoryview, offset: int) -> int:
     return len(piece)
 
 
+def read_pieces(path: str, size: int) -> Iterator[bytes]:
+    """Yields the content of a file in pieces of a size."""
+    with open(path, "rb") as file:
+        while piece := file.read(size):
+            yield piece
+
+
+def replace_file(path: str, data: bytes) -> None:
+    """Writes a private file, and its directory if necessary. Other processes never see a part of it."""
+    os.makedirs(os.path.dirname(path), mode=0o700, exist_ok=True)
+    partial = f"{path}.{os.urandom(8).hex()}"
+    with open(os.open(partial, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
+        file.write(data)
+    os.replace(partial, path)
+
+
 class Joined(io.RawIOBase):
     """Reads a sequence of buffers as one file."""
 
@@ -61,7 +78,6 @@ class ScratchFile:
 
     def __init__(self, directory: str) -> None:
         import tempfile  # imported late, since most workers spill nothing
-        import weakref
 
         self._descriptor, path = tempfile.mkstemp(dir=directory)
         weakref.finalize(self, os.close, self._descriptor).atexit = False
@@ -77,6 +93,23 @@ class ScratchFile:
 
     def read(self, extent: Extent) -> memoryview:
         return memoryview(read_at(self._descriptor, *extent))
+
+
+def remove_with(owner: object, path: str) -> weakref.finalize[Any, Any]:
+    """Removes a file or a directory when an object is collected, or when the result is called."""
+    import shutil  # imported late, since most workers do not need it
+
+    process = os.getpid()
+
+    def remove() -> None:
+        if os.getpid() != process:  # a fork that exits must leave it
+            return
+        if os.path.isfile(path):
+            os.remove(path)
+        else:
+            shutil.rmtree(path, ignore_errors=True)
+
+    return weakref.finalize(owner, remove)
 
 
 def text_stream(descriptor: int, write: Callable[[bytes], object]) -> io.TextIOWrapper:

@@ -14,6 +14,7 @@ from collections.abc import Iterator
 from types import FrameType
 from typing import Any, NoReturn
 
+from .._system.streams import read_pieces
 from . import tree
 
 # The most bytes that a writer keeps in memory.
@@ -156,8 +157,7 @@ class Writer(io.BufferedIOBase):
 
     def _unsent(self) -> Iterator[bytes]:
         if self._spool is not None:
-            with open(self._spool, "rb") as spool:
-                yield from iter(lambda: spool.read(_BUFFER), b"")
+            yield from read_pieces(self._spool, _BUFFER)
         yield bytes(self._buffer)
 
     def _publish(self, upload: tree.Upload, *sources: Iterator[bytes]) -> None:

@@ -17,6 +17,7 @@ from typing import Any, Callable, ClassVar, NoReturn, TypeVar
 
 from .._client import api
 from .._system.output import report
+from .._system.streams import remove_with
 from . import closures, files, paths, plan, shipment, sources, unsupported
 from .accumulators import Accumulator, AccumulatorParam, AddingAccumulatorParam
 from .broadcast import Broadcast
@@ -170,7 +171,7 @@ class SparkContext:
         with open(path, "wb") as file:
             file.write(needs.dumps(value))
         broadcast: Broadcast[T] = Broadcast(os.urandom(8).hex(), path, needs)
-        sources.remove_with(broadcast, path)
+        remove_with(broadcast, path)
         return broadcast
 
     def accumulator(self, value: T, accum_param: AccumulatorParam[T] | None = None) -> Accumulator[T]:

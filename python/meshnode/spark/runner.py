@@ -6,16 +6,15 @@ import contextlib
 import itertools
 import linecache
 import os
-import shutil
 import tempfile
 import threading
 import time
-import weakref
 from collections.abc import Container
 from typing import Any, Callable, NamedTuple
 
 from .._client import api, node as local, placement
 from .._jobs import lookup
+from .._system.streams import remove_with
 from ..errors import MeshError
 from . import accumulators, batches, closures, plan, program, stages
 from .conf import SparkConf
@@ -59,7 +58,7 @@ class Runner:
         )
         self.folder = None if local.is_running() else local.private_folder()
         self.directory = tempfile.mkdtemp(prefix="meshnode-spark-")
-        self._remove = weakref.finalize(self, _remove, self.directory, os.getpid())
+        self._remove = remove_with(self, self.directory)
         packages = conf.names("spark.meshnode.packages")
         self.shipment = Shipment(self.directory, self.folder is not None, packages, conf.environment())
         self.files: dict[str, str] = {}  # the paths of added files, by name
@@ -227,8 +226,3 @@ class Runner:
 
 class _CacheLostError(Exception):
     """No live node has a stored partition. Its node has been marked, so that the next attempt computes it."""
-
-
-def _remove(directory: str, owner: int) -> None:
-    if os.getpid() == owner:  # a fork that exits must leave it
-        shutil.rmtree(directory, ignore_errors=True)

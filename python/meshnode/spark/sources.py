@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import functools
 import itertools
-import os
-import weakref
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
 from .._client import api
+from .._system.streams import remove_with
 from . import batches, closures, formats, paths, plan, taskcontext
 from .paths import Entry
 from .plan import Node
@@ -25,16 +24,6 @@ _UNREADABLE = (".snappy", ".lz4", ".deflate", ".lzo", ".xz", ".parquet", ".orc")
 
 # PySpark divides a list between partitions in groups of at most this many elements.
 _MAX_GROUP = 1024
-
-
-def remove_with(owner: object, path: str) -> None:
-    """Removes a file when an object is collected."""
-    weakref.finalize(owner, _remove, path, os.getpid())
-
-
-def _remove(path: str, process: int) -> None:
-    if os.getpid() == process and os.path.exists(path):  # a fork that exits must leave it
-        os.remove(path)
 
 
 def local_data(site: str, path: str, partitions: Iterable[Iterable[Any]]) -> Node:
