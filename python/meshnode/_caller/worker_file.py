@@ -4,23 +4,21 @@ from __future__ import annotations
 
 import functools
 import hashlib
+import importlib.util
 import io
+import marshal
 import os
-import py_compile
 import sys
-import tempfile
 import zipfile
 from pathlib import Path
-
-import cloudpickle
 
 from .._system.machine import writable_cache
 from .._system.streams import replace_file
 
 _PACKAGE = Path(os.path.abspath(__file__)).parents[1]
 
-# A fixed timestamp makes the archive reproducible.
-_DATE = (1980, 1, 1, 0, 0, 0)
+# A fixed timestamp makes an archive reproducible, which --memo relies on.
+DATE = (1980, 1, 1, 0, 0, 0)
 
 
 @functools.cache
@@ -39,7 +37,15 @@ def worker_file() -> str:
     return target
 
 
+def bytecode(name: str, source: bytes, version: int = marshal.version) -> bytes:
+    """Returns a hash-based .pyc file that is not checked against its source. version is that of marshal."""
+    code = marshal.dumps(compile(source, name, "exec", dont_inherit=True), version)
+    return importlib.util.MAGIC_NUMBER + b"\x01" + bytes(11) + code
+
+
 def _sources() -> list[tuple[str, Path]]:
+    import cloudpickle  # imported late, since --python-env works without it
+
     found = []
     for package in (_PACKAGE, Path(cloudpickle.__file__).parent):
         found += [(path.relative_to(package.parent).as_posix(), path) for path in sorted(package.rglob("*.py"))]
@@ -49,15 +55,12 @@ def _sources() -> list[tuple[str, Path]]:
 def _archive(sources: list[tuple[str, Path]]) -> bytes:
     """Returns the archive. It has bytecode for a fast start, and sources for tracebacks."""
     out = io.BytesIO()
-    with zipfile.ZipFile(out, "w", zipfile.ZIP_DEFLATED) as archive, tempfile.TemporaryDirectory() as scratch:
+    with zipfile.ZipFile(out, "w", zipfile.ZIP_DEFLATED) as archive:
         for name, path in sources:
             data = path.read_bytes()
             if name == "meshnode/_worker/main.py":
                 name = "__main__.py"
             else:
-                compiled = os.path.join(scratch, "module.pyc")
-                mode = py_compile.PycInvalidationMode.UNCHECKED_HASH
-                py_compile.compile(str(path), compiled, dfile=name, doraise=True, invalidation_mode=mode)
-                archive.writestr(zipfile.ZipInfo(name + "c", _DATE), Path(compiled).read_bytes())
-            archive.writestr(zipfile.ZipInfo(name, _DATE), data)
+                archive.writestr(zipfile.ZipInfo(name + "c", DATE), bytecode(name, data))
+            archive.writestr(zipfile.ZipInfo(name, DATE), data)
     return out.getvalue()

@@ -6,8 +6,6 @@ zip archive with this package and the description of the environment (see comman
 
 from __future__ import annotations
 
-import importlib.util
-import marshal
 import os
 import pickle
 import shlex
@@ -16,6 +14,7 @@ import zipfile
 from pathlib import Path
 
 from .._caller import launch
+from .._caller.worker_file import DATE, bytecode
 from .._files import contents
 from .._files.contents import FileSet
 from .._packages import distributions, interpreters, modules, wheel_tags
@@ -41,9 +40,6 @@ exit 69
 """
 
 _MAIN = b"from meshnode._jobs.command_task import main\nmain(__loader__)\n"
-
-# A fixed timestamp makes the launcher reproducible, which --memo relies on.
-_DATE = (1980, 1, 1, 0, 0, 0)
 
 
 def main(directory: Path, source: str) -> None:
@@ -104,9 +100,5 @@ def _write_launcher(path: Path, environment: Environment, python: interpreters.O
     with zipfile.ZipFile(path, "a") as archive:
         for name, data in files.items():
             if name.endswith(".py"):  # bytecode starts faster, and this version of marshal is reproducible
-                code = marshal.dumps(compile(data, name, "exec", dont_inherit=True), 2)
-                name, data = (
-                    name + "c",
-                    importlib.util.MAGIC_NUMBER + b"\x01" + bytes(11) + code,
-                )  # hash-based, unchecked
-            archive.writestr(zipfile.ZipInfo(name, _DATE), data, zipfile.ZIP_DEFLATED)
+                name, data = name + "c", bytecode(name, data, 2)
+            archive.writestr(zipfile.ZipInfo(name, DATE), data, zipfile.ZIP_DEFLATED)
