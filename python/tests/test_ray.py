@@ -178,12 +178,17 @@ class TestTasks(RayTest):
         wait_until(lambda: held() < 6)
 
     def test_tasks_that_share_a_process(self):
+        class Slow:
+            def __reduce__(self):
+                time.sleep(0.5)  # the cancellation arrives after the function has returned, but before its report
+                return str, ("alive",)
+
         def parent(path, child):
             ref = call.options(max_retries=0).remote(child, path)
             while not path.exists():
                 ray.wait([ref], timeout=0.01)
             ray.cancel(ref, force=True)
-            return "alive"
+            return Slow()
 
         def endless(path):
             path.touch()

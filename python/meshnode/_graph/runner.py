@@ -67,6 +67,7 @@ class Runner:
         self.link, self.host, self.ordered = link, host, ordered
         self.store = Store(int(os.environ["MESHNODE_WORKER_MEMORY"]), host.directory)
         self.local = _Local()
+        self.unreported: set[int] = set()  # the tasks that have started, until the program has been told their end
         self._generation = 0
         lock = threading.Lock()  # guards all below
         self._changed = threading.Condition(lock)
@@ -110,9 +111,11 @@ class Runner:
     def work(self) -> None:
         """Runs tasks until the link closes, or another thread can do that."""
         while (order := self._next()) is not None:
+            self.unreported.add(order.number)
             try:
                 self._run(order)
             finally:
+                self.unreported.discard(order.number)
                 self._stop()
 
     @contextlib.contextmanager

@@ -108,7 +108,7 @@ class WorkerClient(Client):
 
     def _cancel(self, link: Link, task: int, force: bool) -> None:
         if task in self.canceled:
-            if force and len(self.canceled) == 1:  # other tasks may share this process
+            if force and len(self.runner.unreported) == 1:  # other tasks may share this process
                 os.kill(os.getpid(), signal.SIGKILL)
             self.canceled[task] = True
             signals.deliver(_CANCEL_SIGNAL)
