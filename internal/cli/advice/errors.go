@@ -40,7 +40,7 @@ func PrintError(w io.Writer, home config.Home, err error) {
 	}
 	fmt.Fprintln(w, "meshnode: "+errorText(errors.New(text), render.IsTerminal(w)))
 	if elsewhere := errors.As(err, &given) && given.Remote; !elsewhere && !strings.Contains(hint, home.Command()) { // add this invocation's --dir
-		hint = strings.ReplaceAll(hint, ": meshnode ", ": "+home.Command()+" ")
+		hint = home.Localize(hint)
 	}
 	if hint != "" {
 		fmt.Fprintln(w, "hint: "+hint)

@@ -1,7 +1,6 @@
 package batch
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -100,10 +99,8 @@ func rebuild(ctx context.Context, c *localapi.Client, job protocol.CID, t api.Co
 			return nil, nil, err
 		}
 	}
-	r, w := io.Pipe()
-	go func() { _ = w.CloseWithError(route.TaskInput.Call(ctx, c, route.Task{Job: job, Name: t.Task}, w)) }() // always returns nil
-	defer r.Close()
-	in := bufio.NewReader(r)
+	in, stop := result.Pipe(func(w io.Writer) error { return route.TaskInput.Call(ctx, c, route.Task{Job: job, Name: t.Task}, w) })
+	defer stop()
 	e, err := shellcmd.Read(in)
 	if err != nil {
 		return nil, nil, err
@@ -131,9 +128,8 @@ func fetchSet(ctx context.Context, c *localapi.Client, root protocol.CID, dir st
 	if err != nil {
 		return err
 	}
-	r, w := io.Pipe()
-	go func() { _ = w.CloseWithError(route.ExportFileSet.Call(ctx, c, root, w)) }() // always returns nil
-	defer r.Close()
+	r, stop := result.Pipe(func(w io.Writer) error { return route.ExportFileSet.Call(ctx, c, root, w) })
+	defer stop()
 	if err := fileset.ReadTar(r, func(e fileset.Entry, content io.Reader) error {
 		return shellcmd.CreateFunc(source.Create).Copy(e.File, content)
 	}); err != nil {

@@ -57,11 +57,7 @@ func Submit(ctx context.Context, home config.Home, c *localapi.Client, s Submiss
 		fmt.Fprintf(stderr, "meshnode: when the job has ended, fetch its files with: meshnode job result %s --files DIR\n", id)
 	}
 	submit.WarnOnlyCopy(ctx, c, id, stderr)
-	if s.JSON {
-		return render.JSONLine(stdout, map[string]protocol.CID{"job": id})
-	}
-	_, err = fmt.Fprintln(stdout, id)
-	return err
+	return submit.PrintJob(stdout, id, s.JSON)
 }
 
 // send packs the job's files and submits it.

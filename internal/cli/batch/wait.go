@@ -1,7 +1,6 @@
 package batch
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"errors"
@@ -161,10 +160,9 @@ func (w *waiter) finish(ctx context.Context, d api.TaskDone) error {
 }
 
 func (w *waiter) readReport(ctx context.Context, report protocol.CID, to shellcmd.Sink) (*shellcmd.Outcome, error) {
-	in, out := io.Pipe()
-	go func() { _ = out.CloseWithError(w.client.Cat(ctx, report, out)) }() // always returns nil
-	defer in.Close()
-	return shellcmd.ReadReport(bufio.NewReaderSize(in, 64<<10), to)
+	in, stop := result.Pipe(func(out io.Writer) error { return w.client.Cat(ctx, report, out) })
+	defer stop()
+	return shellcmd.ReadReport(in, to)
 }
 
 // receiver returns the function that opens a task's returned files. It rejects files that were not

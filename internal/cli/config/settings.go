@@ -52,6 +52,9 @@ func LoadSettings(dir string, flags *pflag.FlagSet, check func() error) (*Settin
 	return s, apply(s.file, flags, check)
 }
 
+// listValue is the value of a flag that may be repeated.
+type listValue interface{ GetSlice() []string }
+
 // apply sets and validates the flags one at a time, so that an error can name its line.
 func apply(file *nodefile.File, flags *pflag.FlagSet, check func() error) error {
 	for _, s := range file.Settings {
@@ -59,7 +62,7 @@ func apply(file *nodefile.File, flags *pflag.FlagSet, check func() error) error 
 		if f.Changed {
 			continue // the command line wins
 		}
-		if _, list := f.Value.(pflag.SliceValue); s.List && !list {
+		if _, list := f.Value.(listValue); s.List && !list {
 			return file.SettingError(s, fmt.Errorf("%s takes one value, not a list", s.Name))
 		}
 		for _, value := range s.Values {
@@ -76,7 +79,7 @@ func apply(file *nodefile.File, flags *pflag.FlagSet, check func() error) error 
 
 // settingOf converts a flag to a setting, in the form that a user would write.
 func settingOf(f *pflag.Flag) nodefile.Setting {
-	if list, ok := f.Value.(pflag.SliceValue); ok {
+	if list, ok := f.Value.(listValue); ok {
 		return nodefile.Setting{Name: f.Name, Values: list.GetSlice(), List: true}
 	}
 	return nodefile.Setting{Name: f.Name, Values: []string{f.Value.String()}}

@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -86,7 +87,9 @@ func Run(ctx context.Context, home config.Home, o *Options, out io.Writer) error
 	if err != nil {
 		return err
 	}
-	defer gate.Close()
+	if gate != nil {
+		defer gate.Close() // serving may have closed it already
+	}
 	n, err := openNode(o.Config)
 	if err != nil {
 		return startHint(home, o, err)
@@ -190,7 +193,7 @@ func savedName(dir string, log *slog.Logger) string {
 
 // serve runs the node and, once it is ready, its local API and gateway. It returns when ctx is done
 // or one of them fails. The outcome of the handover goes to report.
-func serve(ctx context.Context, n *node.Node, o *Options, gate *gatewayPort, report io.Writer, ready func() error) error {
+func serve(ctx context.Context, n *node.Node, o *Options, gate net.Listener, report io.Writer, ready func() error) error {
 	cfg := &o.Config
 	life, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
@@ -213,7 +216,7 @@ func serve(ctx context.Context, n *node.Node, o *Options, gate *gatewayPort, rep
 		return errors.Join(err, <-ran)
 	}
 	served := make(chan error, 1)
-	go func() { served <- gate.serveWithAPI(life, server, n, cfg.Logger) }()
+	go func() { served <- serveWithGateway(life, server, gate, n, cfg.Logger) }()
 	err = ready()
 	if err == nil {
 		select {

@@ -15,37 +15,27 @@ import (
 	"github.com/meshnode/meshnode/node"
 )
 
-// gatewayPort is the gateway's listener, which is nil if there is no gateway.
-type gatewayPort struct{ ln net.Listener }
-
 // openGateway binds the gateway's port before the node is created, and records the address in the
-// node's configuration.
-func (o *Options) openGateway() (*gatewayPort, error) {
+// node's configuration. It returns nil if there is no gateway.
+func (o *Options) openGateway() (net.Listener, error) {
 	if o.Gateway == "" {
-		return &gatewayPort{}, nil
+		return nil, nil
 	}
 	ln, err := gateway.Listen(o.Gateway)
 	if err != nil {
 		return nil, advice.Listen(err, "--gateway", "or any free one with --gateway 127.0.0.1:0")
 	}
 	o.Config.Gateway = ln.Addr().String()
-	return &gatewayPort{ln}, nil
+	return ln, nil
 }
 
-// Close releases the port. It may be called after serving.
-func (g *gatewayPort) Close() {
-	if g.ln != nil {
-		_ = g.ln.Close() // fails only if already closed
-	}
-}
-
-// serveWithAPI serves the local API and the gateway until ctx is done or one of them fails. The
+// serveWithGateway serves the local API and the gateway until ctx is done or one of them fails. The
 // gateway keeps running after the API is closed.
-func (g *gatewayPort) serveWithAPI(ctx context.Context, server *localapi.Server, n *node.Node, log *slog.Logger) error {
+func serveWithGateway(ctx context.Context, server *localapi.Server, gate net.Listener, n *node.Node, log *slog.Logger) error {
 	both, ctx := errgroup.WithContext(ctx)
 	both.Go(func() error { return server.Run(ctx) })
-	if g.ln != nil {
-		both.Go(func() error { return gateway.Serve(ctx, g.ln, withMetrics(gateway.New(n, log), n, log), log) })
+	if gate != nil {
+		both.Go(func() error { return gateway.Serve(ctx, gate, withMetrics(gateway.New(n, log), n, log), log) })
 	}
 	return both.Wait()
 }

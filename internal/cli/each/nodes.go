@@ -173,15 +173,13 @@ func (s *selection) problems(nodes []api.Peer) []string {
 // it expires, so the run fails once none of them has been able to run commands for nodeGrace.
 func (r *runner) onSelected(ctx context.Context, s *selection) error {
 	ctx, cancel := context.WithCancelCause(ctx)
-	watched := make(chan struct{})
-	go func() {
-		defer close(watched)
-		cancel(s.watch(ctx, r.client.Peers, r.errout))
-	}()
-	err := r.all(ctx)
-	cancel(nil)
-	<-watched
-	return err
+	defer cancel(nil)
+	defer lifetime.Start(ctx, func(ctx context.Context) {
+		if err := s.watch(ctx, r.client.Peers, r.errout); err != nil {
+			cancel(err)
+		}
+	})()
+	return r.all(ctx)
 }
 
 // watch warns of each selected node that is lost, and returns an error if all stay lost.

@@ -18,6 +18,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/render"
+	"github.com/meshnode/meshnode/internal/cli/result"
 	"github.com/meshnode/meshnode/internal/cli/submit"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
@@ -181,10 +182,9 @@ func (r *runner) report(ctx context.Context, d api.TaskDone, to shellcmd.Sink) (
 	if len(d.Content) > 0 {
 		return shellcmd.ReadReport(bufio.NewReader(bytes.NewReader(d.Content)), to)
 	}
-	in, out := io.Pipe()
-	go func() { _ = out.CloseWithError(r.fetch(ctx, d, out)) }() // always returns nil
-	defer in.Close()
-	end, err := shellcmd.ReadReport(bufio.NewReaderSize(in, 64<<10), to)
+	in, stop := result.Pipe(func(w io.Writer) error { return r.fetch(ctx, d, w) })
+	defer stop()
+	end, err := shellcmd.ReadReport(in, to)
 	if err == nil {
 		_, err = io.Copy(io.Discard, in) // picks up Cat's error
 	}

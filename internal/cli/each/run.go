@@ -156,8 +156,7 @@ func (r *runner) detach(ctx context.Context) error {
 	expiry := time.Now().Add(r.plan.Options.Lifetime())
 	fmt.Fprintf(r.errout, "meshnode: note: the job expires in %s, at %s, unless it has finished; --expire sets this limit\n",
 		r.plan.Options.Lifetime(), render.Time(&expiry))
-	_, err = fmt.Fprintln(r.out, job)
-	return err
+	return submit.PrintJob(r.out, job, false)
 }
 
 // runner is one run of a plan's commands.

@@ -146,19 +146,7 @@ func (a *Amounts) Set(text string) error {
 func (a *Amounts) Type() string   { return "name=n" }
 func (a *Amounts) String() string { return strings.Join(a.GetSlice(), ",") }
 
-// Append, Replace and GetSlice implement pflag.SliceValue, which lets config.yaml hold a list.
-func (a *Amounts) Append(text string) error { return a.Set(text) }
-
-func (a *Amounts) Replace(texts []string) error {
-	*a = nil
-	for _, text := range texts {
-		if err := a.Set(text); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
+// GetSlice returns one text for each amount, which lets config.yaml hold a list.
 func (a *Amounts) GetSlice() []string {
 	return render.Map(*a, func(x protocol.Amount) string { return fmt.Sprintf("%s=%d", x.Name, x.N) })
 }

@@ -83,17 +83,12 @@ func CheckProgram(p *node.ProgramSpec) error {
 	if !strings.HasSuffix(p.Path, ".wasm") {
 		return nil
 	}
-	f, err := os.Open(p.Path)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	magic := make([]byte, len(wasmMagic))
-	if n, _ := io.ReadFull(f, magic); string(magic[:n]) != wasmMagic {
+	magic, err := disk.ReadHead(p.Path, int64(len(wasmMagic)))
+	if err == nil && string(magic) != wasmMagic {
 		return clierr.WithHint(fmt.Errorf("%s is not a WebAssembly module", p.Path),
 			"build one with: GOOS=wasip1 GOARCH=wasm go build -o x.wasm; or pass the .go file itself")
 	}
-	return nil
+	return err
 }
 
 // WarnWindowsText warns about local files that begin with a UTF-8 byte-order mark or whose first

@@ -12,7 +12,6 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/server/localapi"
-	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
 
@@ -60,7 +59,7 @@ func fileOf(ctx context.Context, in, cid string, left *int64) (name string) {
 			return nil
 		}
 		defer f.Close()
-		root, size, err := storage.Write(ctx, discardStore{}, io.LimitReader(f, *left+1))
+		root, size, err := storage.Write(ctx, storage.Discard, io.LimitReader(f, *left+1))
 		if *left -= size; err != nil || *left < 0 {
 			return errors.New("search limit reached")
 		}
@@ -72,8 +71,3 @@ func fileOf(ctx context.Context, in, cid string, left *int64) (name string) {
 	})
 	return name
 }
-
-// discardStore is a block store that discards its blocks, for computing CIDs.
-type discardStore struct{}
-
-func (discardStore) Put(context.Context, protocol.CID, []byte) error { return nil }

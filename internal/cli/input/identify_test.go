@@ -19,7 +19,7 @@ func TestNameInError(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	root, _, err := storage.Write(t.Context(), discardStore{}, bytes.NewReader([]byte("two")))
+	root, _, err := storage.Write(t.Context(), storage.Discard, bytes.NewReader([]byte("two")))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -36,12 +36,12 @@ func Stage(ctx context.Context, stdin io.Reader, lists ...*[]string) (remove fun
 	staged := 0
 	for _, inputs := range lists {
 		for i, in := range *inputs {
-			from, link, err := streamOf(stdin, in)
+			copied, linked, err := stagingOf(in)
 			if err != nil {
 				remove()
 				return nil, err
 			}
-			if from == nil && !link {
+			if !copied && !linked {
 				continue
 			}
 			if dir == "" {
@@ -50,7 +50,7 @@ func Stage(ctx context.Context, stdin io.Reader, lists ...*[]string) (remove fun
 				}
 			}
 			staged++
-			if (*inputs)[i], err = stageFile(ctx, filepath.Join(dir, strconv.Itoa(staged)), from, in); err != nil {
+			if (*inputs)[i], err = stageFile(ctx, filepath.Join(dir, strconv.Itoa(staged)), stdin, in, linked); err != nil {
 				remove()
 				return nil, fmt.Errorf("reading %q: %w", in, err)
 			}
@@ -59,44 +59,25 @@ func Stage(ctx context.Context, stdin io.Reader, lists ...*[]string) (remove fun
 	return remove, nil
 }
 
-// streamOf returns a reader for an input that must be copied because it is not a file. It sets link
-// for a file whose name is not UTF-8.
-func streamOf(stdin io.Reader, in string) (from io.Reader, link bool, err error) {
+// stagingOf reports whether an input must be copied because it is not a file, or linked because its name
+// is not UTF-8.
+func stagingOf(in string) (copied, linked bool, err error) {
 	if in == Stdin {
-		return stdin, false, nil
+		return true, false, nil
 	}
 	info, err := os.Stat(in)
 	if err != nil || info.IsDir() || info.Mode().IsRegular() {
-		return nil, err == nil && !utf8.ValidString(in), nil // later checks report a missing file
+		return false, err == nil && !utf8.ValidString(in), nil // later checks report a missing file
 	}
 	if info.Mode()&fs.ModeSocket != 0 {
-		return nil, false, errors.New("it is a socket; only files, folders and pipes can be read")
+		return false, false, errors.New("it is a socket; only files, folders and pipes can be read")
 	}
-	return &lazyFile{path: in}, false, nil
+	return true, false, nil
 }
 
-// lazyFile opens its file on the first read, because opening a named pipe blocks until it has a
-// writer. It closes the file at EOF or on an error.
-type lazyFile struct {
-	path string
-	file *os.File
-}
-
-func (l *lazyFile) Read(p []byte) (n int, err error) {
-	if l.file == nil {
-		if l.file, err = os.Open(l.path); err != nil {
-			return 0, err
-		}
-	}
-	if n, err = l.file.Read(p); err != nil {
-		_ = l.file.Close() // the file is only read
-	}
-	return n, err
-}
-
-// stageFile creates dir and puts a copy of from in it, or a link to the input if from is nil. The file
-// keeps the input's name where possible, because programs can see it.
-func stageFile(ctx context.Context, dir string, from io.Reader, in string) (string, error) {
+// stageFile creates dir and puts a copy of the input in it, or a link to it. The file keeps the input's name
+// where possible, because programs can see it.
+func stageFile(ctx context.Context, dir string, stdin io.Reader, in string, linked bool) (string, error) {
 	name := "stdin"
 	if in != Stdin {
 		name = render.Printable(filepath.Base(in))
@@ -105,26 +86,31 @@ func stageFile(ctx context.Context, dir string, from io.Reader, in string) (stri
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return "", err
 	}
-	if from == nil {
+	if linked {
 		whole, err := filepath.Abs(in)
 		if err != nil {
 			return "", err
 		}
 		return path, os.Symlink(whole, path)
 	}
-	return path, copyTo(ctx, path, from)
-}
-
-// copyTo copies in to a new file.
-func copyTo(ctx context.Context, path string, in io.Reader) error {
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
-		return err
+		return "", err
 	}
-	_, err = Abandon(ctx, func() (int64, error) {
-		n, err := io.Copy(file, in)
-		return n, errors.Join(err, file.Close())
-	})
+	return Abandon(ctx, func() (string, error) { return path, errors.Join(copyStream(file, stdin, in), file.Close()) })
+}
+
+// copyStream copies standard input or a named pipe. Even opening the latter blocks until it has a writer.
+func copyStream(to io.Writer, from io.Reader, in string) error {
+	if in != Stdin {
+		pipe, err := os.Open(in)
+		if err != nil {
+			return err
+		}
+		defer pipe.Close()
+		from = pipe
+	}
+	_, err := io.Copy(to, from)
 	return err
 }
 

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/meshnode/meshnode/internal/disk"
 )
 
 // heading starts a newly created file.
@@ -156,24 +158,13 @@ func replace(path string, text []byte) error {
 	if real, err := filepath.EvalSymlinks(path); err == nil {
 		path = real
 	}
-	mode := os.FileMode(0o600)
-	if info, err := os.Stat(path); err == nil {
-		mode = info.Mode().Perm()
+	old, missing := os.Stat(path)
+	err := disk.ReplaceFile(path, text, false)
+	if err == nil && missing == nil {
+		err = os.Chmod(path, old.Mode().Perm())
 	}
-	f, err := os.CreateTemp(filepath.Dir(path), ".config-*")
 	if err != nil {
 		return fmt.Errorf("writing the node's settings: %w", err)
-	}
-	_, err = f.Write(text)
-	err = errors.Join(err, f.Close())
-	if err == nil {
-		err = os.Chmod(f.Name(), mode)
-	}
-	if err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		return errors.Join(fmt.Errorf("writing the node's settings: %w", err), os.Remove(f.Name()))
 	}
 	return nil
 }

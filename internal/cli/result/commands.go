@@ -79,12 +79,18 @@ func (r *reportReader) listed(ctx context.Context, c *localapi.Client, st api.Jo
 	return err
 }
 
-// stream reads consecutive reports. The first belongs to the command at index.
-func (r *reportReader) stream(write func(io.Writer) error, index int) error {
+// Pipe calls write in a goroutine, and returns a reader of its output and then its error. Stop makes
+// further writes fail.
+func Pipe(write func(io.Writer) error) (r *bufio.Reader, stop func() error) {
 	in, out := io.Pipe()
 	go func() { _ = out.CloseWithError(write(out)) }() // always returns nil
-	defer in.Close()
-	reports := bufio.NewReaderSize(in, 64<<10)
+	return bufio.NewReaderSize(in, 64<<10), in.Close
+}
+
+// stream reads consecutive reports. The first belongs to the command at index.
+func (r *reportReader) stream(write func(io.Writer) error, index int) error {
+	reports, stop := Pipe(write)
+	defer stop()
 	for ; ; index++ {
 		if _, err := reports.Peek(1); err == io.EOF { // bufio does not wrap io.EOF
 			return nil

@@ -132,14 +132,9 @@ func (p *partWriter) check(ctx context.Context, root protocol.CID) error {
 	if p.err != nil {
 		return p.err
 	}
-	got, _, err := storage.Concat(ctx, discardBlocks{}, p.written)
+	got, _, err := storage.Concat(ctx, storage.Discard, p.written)
 	if err == nil && got != root {
 		return errOtherResult
 	}
 	return err
 }
-
-// discardBlocks is a storage.Putter for computing CIDs.
-type discardBlocks struct{}
-
-func (discardBlocks) Put(context.Context, protocol.CID, []byte) error { return nil }

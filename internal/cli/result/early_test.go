@@ -68,7 +68,7 @@ func rootOf(t *testing.T, texts []string) protocol.CID {
 	for _, p := range texts {
 		parts = append(parts, storage.Part{CID: cidOf(p), Size: int64(len(p))})
 	}
-	root, _, err := storage.Concat(t.Context(), discardBlocks{}, parts)
+	root, _, err := storage.Concat(t.Context(), storage.Discard, parts)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,7 +1,6 @@
 package result
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -77,10 +76,9 @@ func createIn(files *receive.Receiver, f shellcmd.File) (io.WriteCloser, error) 
 
 // fetchLeftovers writes the files that a job's scripts did not return.
 func fetchLeftovers(ctx context.Context, c *localapi.Client, job protocol.CID, files *receive.Receiver, stderr io.Writer) error {
-	in, out := io.Pipe()
-	go func() { _ = out.CloseWithError(route.Leftovers.Call(ctx, c, job, out)) }() // always returns nil
-	defer in.Close()
-	reports, count := bufio.NewReaderSize(in, 64<<10), 0
+	reports, stop := Pipe(func(w io.Writer) error { return route.Leftovers.Call(ctx, c, job, w) })
+	defer stop()
+	count := 0
 	var dropped []string
 	for {
 		end, err := shellcmd.ReadReport(reports, shellcmd.Sink{File: func(f shellcmd.File) (io.WriteCloser, error) {

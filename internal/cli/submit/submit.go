@@ -95,11 +95,7 @@ func (o *Request) Run(ctx context.Context, home config.Home, c *localapi.Client,
 	started, _ := c.JobStatus(ctx, job) // it only enables a warning and a head start; Wait reports errors
 	warnFewCopies(started, stderr)
 	if o.Detach {
-		if o.JSON {
-			return render.JSONLine(stdout, map[string]protocol.CID{"job": job})
-		}
-		_, err := fmt.Fprintln(stdout, job)
-		return err
+		return PrintJob(stdout, job, o.JSON)
 	}
 	st, err := o.collect(ctx, c, started, stdout, stderr)
 	if err == nil {
@@ -134,6 +130,15 @@ func (o *Request) Run(ctx context.Context, home config.Home, c *localapi.Client,
 		return err
 	}
 	return o.report(home, st, err, stdout, stderr)
+}
+
+// PrintJob prints the ID of a job that the user does not wait for.
+func PrintJob(w io.Writer, job protocol.CID, asJSON bool) error {
+	if asJSON {
+		return render.JSONLine(w, map[string]protocol.CID{"job": job})
+	}
+	_, err := fmt.Fprintln(w, job)
+	return err
 }
 
 // collect waits for the job and writes its result. The user of an attached job has a copy of the result
