@@ -97,8 +97,5 @@ func roomRows(all []diskUsage, withSegments bool) [][]string {
 		rows = append(rows, append(row, strconv.Itoa(r.Segments)))
 	}
 	rows = append(rows, []string{"all", quantity.FormatBytes(stored), quantity.FormatBytes(free), strconv.Itoa(segments)})
-	for i := 0; i < len(rows) && !withSegments; i++ {
-		rows[i] = rows[i][:3]
-	}
-	return rows
+	return render.LastColumnIf(withSegments, rows)
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/spf13/cobra"
 
 	"github.com/meshnode/meshnode/internal/cli/advice"
@@ -60,13 +61,9 @@ if you set one with start --ipfs-listen.`,
 			if addrs {
 				return x.println(strings.Join(st.Addrs, "\n"))
 			}
-			rows := [][]string{{"peer ID", st.ID.String()}}
-			for _, addr := range st.Addrs {
-				rows = append(rows, []string{"address", addr})
-			}
-			for _, p := range st.Peers {
-				rows = append(rows, []string{"connected", p.String()})
-			}
+			rows := render.Facts{{"peer ID", st.ID.String()}}
+			rows.Add("address", st.Addrs...)
+			rows.Add("connected", render.Map(st.Peers, peer.ID.String)...)
 			return x.table(rows)
 		},
 	})

@@ -48,6 +48,23 @@ func onJob(run func(*invocation, protocol.CID) error) func(*invocation) error {
 	}
 }
 
+// eachJob calls do for the job of each argument. It returns the last error and prints the others.
+func eachJob(x *invocation, do func(text string, job protocol.CID) error) (failed error) {
+	for _, text := range x.args {
+		job, err := x.job(text)
+		if err == nil {
+			err = do(text, job)
+		}
+		if x.ctx.Err() != nil {
+			return context.Cause(x.ctx)
+		} else if err != nil {
+			advice.PrintError(os.Stderr, x.Home, failed)
+			failed = err
+		}
+	}
+	return failed
+}
+
 // job resolves a job's name or ID.
 func (x *invocation) job(text string) (protocol.CID, error) {
 	job, err := resolve.Job(x.ctx, x.node, text, os.Stderr)
@@ -132,38 +149,27 @@ affected. The finished tasks of an array stay available to job result --partial 
 retry. If one job cannot be cancelled, the others still are, and the exit status is 1.`,
 		example: "meshnode job cancel JOB\nmeshnode job cancel train evaluate\nmeshnode job cancel sweep --task 17",
 		args:    atLeast(1, "one or more jobs"),
-		onNode: func(x *invocation) (failed error) {
-			for _, text := range x.args {
-				if err := cancelJob(x, text, task); x.ctx.Err() != nil {
-					return context.Cause(x.ctx)
-				} else if err != nil {
-					advice.PrintError(os.Stderr, x.Home, failed) // the last error is returned
-					failed = err
-				} else if len(x.args) > 1 {
-					fmt.Fprintln(os.Stderr, "cancelled", render.Printable(text))
-				} else {
-					fmt.Fprintln(os.Stderr, "cancelled")
-				}
-			}
-			return failed
+		onNode: func(x *invocation) error {
+			return eachJob(x, func(text string, job protocol.CID) error { return cancelJob(x, text, job, task) })
 		},
 	})
 	cmd.Flags().StringVar(&task, "task", "", "cancel only this task of submit or each: an index of an array, or STAGE/INDEX")
 	return cmd
 }
 
-func cancelJob(x *invocation, text, task string) error {
-	job, err := x.job(text)
-	if err != nil {
-		return err
-	}
+func cancelJob(x *invocation, text string, job protocol.CID, task string) (err error) {
 	if x.changed("task") {
 		err = route.CancelTask.Call(x.ctx, x.node, route.Task{Job: job, Name: task})
 	} else {
 		err = x.node.Cancel(x.ctx, job)
 	}
-	if errors.Is(err, node.ErrEnded) {
+	switch {
+	case errors.Is(err, node.ErrEnded):
 		return clierr.WithHint(err, "see how it ended with: "+x.Command()+" job status "+job.String())
+	case err == nil && len(x.args) > 1:
+		fmt.Fprintln(os.Stderr, "cancelled", render.Printable(text))
+	case err == nil:
+		fmt.Fprintln(os.Stderr, "cancelled")
 	}
 	return err
 }
@@ -182,18 +188,18 @@ cannot be removed, the others still are, and the exit status is 1.`,
 		json:    true,
 		onNode: func(x *invocation) error {
 			all, unconfirmed := []node.RemovedJob{}, 0
-			var failed error
-			for _, text := range x.args {
-				removed, err := removeJob(x, text)
-				if x.ctx.Err() != nil {
-					return context.Cause(x.ctx)
+			failed := eachJob(x, func(_ string, job protocol.CID) error {
+				removed, err := route.RemoveJob.Call(x.ctx, x.node, job)
+				if errors.Is(err, node.ErrNotFinished) {
+					err = cause.Reword(err, fmt.Sprintf("job %s has not ended, so it cannot be removed", job))
+					return clierr.WithHint(err, "cancel it first with: "+x.Command()+" job cancel "+job.String())
+				} else if err == nil {
+					all, unconfirmed = append(all, removed), max(unconfirmed, removed.Unconfirmed)
 				}
-				if err != nil {
-					advice.PrintError(os.Stderr, x.Home, failed) // the last error is returned
-					failed = err
-					continue
-				}
-				all, unconfirmed = append(all, removed), max(unconfirmed, removed.Unconfirmed)
+				return err
+			})
+			if x.ctx.Err() != nil {
+				return failed
 			}
 			if x.json {
 				return errors.Join(failed, render.JSON(x.out, all))
@@ -209,17 +215,4 @@ cannot be removed, the others still are, and the exit status is 1.`,
 			return failed
 		},
 	})
-}
-
-func removeJob(x *invocation, text string) (node.RemovedJob, error) {
-	job, err := x.job(text)
-	if err != nil {
-		return node.RemovedJob{}, err
-	}
-	removed, err := route.RemoveJob.Call(x.ctx, x.node, job)
-	if errors.Is(err, node.ErrNotFinished) {
-		err = cause.Reword(err, fmt.Sprintf("job %s has not ended, so it cannot be removed", job))
-		err = clierr.WithHint(err, "cancel it first with: "+x.Command()+" job cancel "+job.String())
-	}
-	return removed, err
 }

@@ -53,7 +53,7 @@ missing. With --json, all of them are printed unless you pass --limit.`,
 			if x.json {
 				return render.JSON(x.out, shown)
 			}
-			if err = x.table(jobRows(shown, render.FetchNames(x.ctx, x.node))); err == nil && len(found.Jobs) > len(shown) {
+			if err = x.table(jobRows(shown, x.names())); err == nil && len(found.Jobs) > len(shown) {
 				fmt.Fprintf(x.stderr, "There are older jobs. List all with: %s job ls --all\n", x.Command())
 			}
 			return err

@@ -40,14 +40,11 @@ The log of a job of meshnode submit also has its standard output.`,
 			return nil
 		},
 		onNode: onJob(func(x *invocation, job protocol.CID) error {
-			peers, _, err := x.node.AllPeers(x.ctx)
+			task, err := x.task(job, task)
 			if err != nil {
 				return err
 			}
-			if task, err = x.task(job, task); err != nil {
-				return err
-			}
-			p := logPrinter{w: x.out, note: x.stderr, task: task, failed: failed, json: x.json, names: render.NamesOf(peers)}
+			p := logPrinter{w: x.out, note: x.stderr, task: task, failed: failed, json: x.json, names: x.names()}
 			if follow {
 				return followLogs(x.ctx, x.node, job, p)
 			}

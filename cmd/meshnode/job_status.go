@@ -1,17 +1,13 @@
 package main
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/spf13/cobra"
 
 	"github.com/meshnode/meshnode/internal/cli/clierr"
@@ -39,11 +35,7 @@ final, failed or cancelled. For its history, use meshnode job explain.`,
 			if err != nil || x.json {
 				return x.printJSON(st, err)
 			}
-			peers, _, err := x.node.AllPeers(x.ctx)
-			if err != nil {
-				return err
-			}
-			known := render.NamesOf(peers)
+			known := x.names()
 			rows := jobFacts(st, known)
 			if st.Commands && st.Parts == 1 && st.Running > 0 { // say where its only command runs
 				if e, err := x.node.Explain(x.ctx, st.Job, "0/0"); err == nil && e.Now.State == "running" && e.Now.Text != "" {
@@ -67,7 +59,7 @@ func jobFacts(st node.JobStatus, known render.Names) [][]string {
 	if st.Items > 0 {
 		tasks = fmt.Sprintf("%d of %d done, %d failed; %s running, %d queued", done, total, st.CommandsFailed, render.Count(st.Running, "task"), st.Queued)
 	}
-	rows := [][]string{
+	rows := render.Facts{
 		{"job", st.Job.String()}, {"name", render.OrDash(st.Name)}, {"state", render.JobState(st)}, {unit + "s", tasks},
 		{"input", quantity.FormatBytes(st.InputBytes) + ", " + quantity.FormatBytes(st.BytesDone) + " done"},
 		{"copies", copiesText(st)},
@@ -76,26 +68,22 @@ func jobFacts(st node.JobStatus, known render.Names) [][]string {
 		{"result", render.OrDash(st.Root.String())},
 	}
 	if st.Commands && st.Root.Defined() {
-		rows = append(rows, []string{"output", "the result contains command reports; meshnode job result prints their output"})
+		rows.Add("output", "the result contains command reports; meshnode job result prints their output")
 	}
 	rows = append(rows, policyFacts(st, known)...)
 	if st.Place > 0 {
-		rows = append(rows, []string{"queue", fmt.Sprintf("place %d, on the node where it is best", st.Place)})
+		rows.Add("queue", fmt.Sprintf("place %d, on the node where it is best", st.Place))
 	}
 	if len(st.Nodes) > 0 {
-		rows = append(rows, []string{"run time", render.JobRunTime(st) + ", on " + strings.Join(render.Map(st.Nodes, known.Short), ", ")})
+		rows.Add("run time", render.JobRunTime(st)+", on "+strings.Join(render.Map(st.Nodes, known.Short), ", "))
 	}
-	if used := render.Usage(st.PeakMemory, st.CPUTime); used != "" {
-		rows = append(rows, []string{"usage", used})
-	}
-	if st.Waiting != "" {
-		rows = append(rows, []string{"waiting", known.Replace(st.Waiting)})
-	}
+	rows.Add("usage", render.Usage(st.PeakMemory, st.CPUTime))
+	rows.Add("waiting", known.Replace(st.Waiting))
 	for i, id := range st.Stewards {
-		rows = append(rows, []string{"steward " + strconv.Itoa(i), known.Of(id)})
+		rows.Add("steward "+strconv.Itoa(i), known.Of(id))
 	}
-	for _, id := range byTasks(st.Workers) {
-		rows = append(rows, []string{"worker", known.Of(id) + ": " + render.Count(st.Workers[id], "task")})
+	for _, id := range render.ByCount(st.Workers) {
+		rows.Add("worker", known.Of(id)+": "+render.Count(st.Workers[id], "task"))
 	}
 	return rows
 }
@@ -119,7 +107,7 @@ func copiesText(st node.JobStatus) string {
 
 // policyFacts returns the rows that are shown only when they differ from the defaults.
 func policyFacts(st node.JobStatus, known render.Names) [][]string {
-	var rows [][]string
+	var rows render.Facts
 	if p := st.Policy; p != (protocol.Policy{}) && p != (protocol.Policy{}).WithDefaults() {
 		text := fmt.Sprintf("strategy %s, queue %s", p.Strategy, p.Queue)
 		if p.Script {
@@ -128,45 +116,30 @@ func policyFacts(st node.JobStatus, known render.Names) [][]string {
 		if p.Priority != 0 {
 			text += ", priority " + strconv.Itoa(p.Priority)
 		}
-		rows = append(rows, []string{"policy", text + fmt.Sprintf(", fails after %d node failures of one task", p.Retries)})
+		rows.Add("policy", text+fmt.Sprintf(", fails after %d node failures of one task", p.Retries))
 	}
-	if text := render.Verification(st.Policy); text != "" {
-		rows = append(rows, []string{"verification", text})
-	}
-	if st.Mode != "" {
-		rows = append(rows, []string{"mode", string(st.Mode)})
-	}
-	if need := flagvalue.Requirement(st.Require); need.String() != "" {
-		rows = append(rows, []string{"requires", need.String()})
-	}
+	rows.Add("verification", render.Verification(st.Policy))
+	rows.Add("mode", string(st.Mode))
+	rows.Add("requires", (*flagvalue.Requirement)(&st.Require).String())
 	if limit := st.Policy.TimeLimit; limit > 0 {
-		rows = append(rows, []string{"time limit", render.Duration(limit) + " for each task, with its grace period and retries"})
+		rows.Add("time limit", render.Duration(limit)+" for each task, with its grace period and retries")
 	}
 	if st.RunUntil != nil && !st.State.Ended() {
-		rows = append(rows, []string{"expires", render.Time(st.RunUntil)})
+		rows.Add("expires", render.Time(st.RunUntil))
 	}
-	if st.RetryOf.Defined() {
-		rows = append(rows, []string{"retry of", st.RetryOf.String()})
-	}
+	rows.Add("retry of", st.RetryOf.String())
 	if st.CommandsFailed > 0 {
-		rows = append(rows, []string{"failures", "see: meshnode job logs " + st.Job.String()})
+		rows.Add("failures", "see: meshnode job logs "+st.Job.String())
 	}
 	if st.Ambiguous && st.Commands { // reports include timings, so two runs always differ
-		rows = append(rows, []string{"repeated", "a command ran more than once; the output of one run counts"})
+		rows.Add("repeated", "a command ran more than once; the output of one run counts")
 	} else if st.Ambiguous {
-		rows = append(rows, []string{"ambiguous", "runs of a task gave different results; the lowest CID counts"})
+		rows.Add("ambiguous", "runs of a task gave different results; the lowest CID counts")
 	}
 	for _, id := range st.Distrusted {
-		rows = append(rows, []string{"distrusted", known.Of(id) + ": outvoted, so its results for this job are ignored"})
+		rows.Add("distrusted", known.Of(id)+": outvoted, so its results for this job are ignored")
 	}
 	return rows
-}
-
-// byTasks sorts workers by their number of tasks, highest first.
-func byTasks(workers map[peer.ID]int) []peer.ID {
-	return slices.SortedFunc(maps.Keys(workers), func(a, b peer.ID) int {
-		return cmp.Or(cmp.Compare(workers[b], workers[a]), cmp.Compare(a.String(), b.String()))
-	})
 }
 
 func newJobCounters(a *app) *cobra.Command {
@@ -229,11 +202,7 @@ or an index of an array.`,
 			if err != nil || x.json {
 				return x.printJSON(e, err)
 			}
-			peers, _, err := x.node.AllPeers(x.ctx)
-			if err != nil {
-				return err
-			}
-			return x.printf("%s", explain.Text(e, render.NamesOf(peers), x.Command()))
+			return x.printf("%s", explain.Text(e, x.names(), x.Command()))
 		}),
 	})
 }

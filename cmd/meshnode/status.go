@@ -28,19 +28,11 @@ It also reports rejected messages, and any content in the region that has too fe
 		example: "meshnode status\nmeshnode status --json | jq -r .id",
 		json:    true,
 		onNode: func(x *invocation) error {
-			st, err := x.node.Status(x.ctx)
-			if err != nil {
-				return err
+			st, err := x.fullStatus()
+			if err != nil || x.json {
+				return x.printJSON(st, err)
 			}
-			st.Addrs = render.NonNil(st.Addrs)
-			full := fullStatus{Status: st}
-			if short, err := route.Short.Call(x.ctx, x.node, route.None{}); err == nil { // older nodes lack this route
-				full.Short = &short
-			}
-			if x.json {
-				return render.JSON(x.out, full)
-			}
-			return x.table(full.rows())
+			return x.table(st.rows())
 		},
 	})
 }
@@ -49,6 +41,17 @@ It also reports rejected messages, and any content in the region that has too fe
 type fullStatus struct {
 	node.Status
 	Short *node.Short `json:"too_few_copies"` // null if the node does not report it
+}
+
+func (x *invocation) fullStatus() (st fullStatus, err error) {
+	if st.Status, err = x.node.Status(x.ctx); err != nil {
+		return st, err
+	}
+	st.Addrs = render.NonNil(st.Addrs)
+	if short, err := route.Short.Call(x.ctx, x.node, route.None{}); err == nil { // older nodes lack this route
+		st.Short = &short
+	}
+	return st, nil
 }
 
 func (st fullStatus) rows() [][]string {
@@ -60,46 +63,39 @@ func (st fullStatus) rows() [][]string {
 }
 
 func statusRows(st node.Status) [][]string {
-	rows := [][]string{{"name", st.Name}, {"peer ID", st.ID.String()}, {"mesh", st.Mesh}, {"region", st.Region}}
-	for _, addr := range st.Addrs {
-		rows = append(rows, []string{"address", addr})
-	}
+	rows := append(render.Facts{{"name", st.Name}}, daemon.Identity(st)...)
 	if st.Twin != nil {
 		rows = append(rows, []string{"identity", fmt.Sprintf("also used by the node %q at %s, "+
 			"because the directory was copied; see: meshnode doctor", st.Twin.Name, strings.Join(st.Twin.Addrs, ", "))})
 	}
-	if reach := reachability(st.Reachability); reach != "" {
-		rows = append(rows, []string{"reachability", reach})
-	}
-	if len(st.Refused) > 0 {
-		rows = append(rows, []string{"refused", refusals(st.Refused)})
-	}
+	rows.Add("reachability", reachability(st.Reachability))
+	rows.Add("refused", refusals(st.Refused))
 	if st.Health > 0 && st.Twin == nil { // with a duplicate identity, probe replies go to the other node
-		rows = append(rows, []string{"health",
-			fmt.Sprintf("%d of 7: this node sends or receives probe replies late; the machine may be overloaded", st.Health)})
+		rows.Add("health",
+			fmt.Sprintf("%d of 7: this node sends or receives probe replies late; the machine may be overloaded", st.Health))
 	}
 	if st.ClockOffset != 0 {
-		rows = append(rows, []string{"clock", clockText(st.ClockOffset)})
+		rows.Add("clock", clockText(st.ClockOffset))
 	}
 	if st.Draining {
-		rows = append(rows, []string{"drained", "accepts no work or copies until you run: meshnode drain --cancel"})
+		rows.Add("drained", "accepts no work or copies until you run: meshnode drain --cancel")
 	}
 	if st.Paused != nil {
-		rows = append(rows, []string{"paused", "accepts no work " + st.Paused.String()})
+		rows.Add("paused", "accepts no work "+st.Paused.String())
 	}
 	if c := st.Copying; c != nil {
-		rows = append(rows, []string{"copying",
-			fmt.Sprintf("%s (%s) written here, still being replicated", render.Count(c.Files, "file"), quantity.FormatBytes(c.Bytes))})
+		rows.Add("copying",
+			fmt.Sprintf("%s (%s) written here, still being replicated", render.Count(c.Files, "file"), quantity.FormatBytes(c.Bytes)))
 	}
 	if st.Full != "" {
-		rows = append(rows, []string{"disk", st.Full + "; until then this node accepts no work or copies"})
+		rows.Add("disk", st.Full+"; until then this node accepts no work or copies")
 	}
 	if st.Gateway != "" {
-		rows = append(rows, []string{"gateway", daemon.GatewayURL(st.Gateway)})
+		rows.Add("gateway", daemon.GatewayURL(st.Gateway))
 	}
 	for _, r := range st.Regions {
 		if !r.Own {
-			rows = append(rows, []string{"other region", otherRegion(r, time.Now())})
+			rows.Add("other region", otherRegion(r, time.Now()))
 		}
 	}
 	return append(rows,
@@ -192,18 +188,15 @@ func newMetrics(a *app) *cobra.Command {
 127.0.0.1:8080 also serves it at http://127.0.0.1:8080/metrics.`,
 		example: "meshnode metrics\nmeshnode metrics > /var/lib/node_exporter/meshnode.prom",
 		onNode: func(x *invocation) error {
-			var s metrics.Snapshot
-			var err error
-			if s.Status, err = x.node.Status(x.ctx); err != nil {
+			st, err := x.fullStatus()
+			if err != nil {
 				return err
 			}
-			if s.Peers, err = x.node.Peers(x.ctx); err != nil {
+			peers, err := x.node.Peers(x.ctx)
+			if err != nil {
 				return err
 			}
-			if short, err := route.Short.Call(x.ctx, x.node, route.None{}); err == nil { // older nodes lack this route
-				s.Short = &short
-			}
-			return metrics.WriteTextfile(x.out, s)
+			return metrics.WriteTextfile(x.out, metrics.Snapshot{Status: st.Status, Peers: peers, Short: st.Short})
 		},
 	})
 }

@@ -60,42 +60,40 @@ func CommandsText(cfg *node.Config) string {
 	return text
 }
 
+// Identity returns the facts that identify a node.
+func Identity(st node.Status) render.Facts {
+	rows := render.Facts{{"peer ID", st.ID.String()}, {"mesh", st.Mesh}, {"region", st.Region}}
+	rows.Add("address", st.Addrs...)
+	return rows
+}
+
 // printBanner prints the node's addresses and how to invite other nodes.
 func printBanner(w io.Writer, home config.Home, n *node.Node, o *Options) error {
 	st := n.Status()
 	may, execFlag := execMode(&o.Config)
-	rows := [][]string{{"peer ID", st.ID.String()}, {"mesh", st.Mesh}, {"region", st.Region}}
-	for _, addr := range st.Addrs {
-		rows = append(rows, []string{"address", addr})
-	}
+	rows := Identity(st)
 	if st.Gateway != "" {
-		rows = append(rows, []string{"gateway", GatewayURL(st.Gateway)})
+		rows.Add("gateway", GatewayURL(st.Gateway))
 	}
-	rows = append(rows, []string{"home", st.Dir}, []string{"tasks", render.Count(st.Slots, "slot") + "; " + may})
+	rows.Add("home", st.Dir)
+	rows.Add("tasks", render.Count(st.Slots, "slot")+"; "+may)
 	if st.Paused != nil {
-		rows = append(rows, []string{"paused", "accepts no work " + st.Paused.String()})
+		rows.Add("paused", "accepts no work "+st.Paused.String())
 	}
-	if o.LogFile != "" {
-		rows = append(rows, []string{"log", o.LogFile})
-	}
+	rows.Add("log", o.LogFile)
 	if o.Ready != nil {
-		rows = append(rows, []string{"process", fmt.Sprintf("%d, in the background; stop it with: %s stop", os.Getpid(), home.Command())})
+		rows.Add("process", fmt.Sprintf("%d, in the background; stop it with: %s stop", os.Getpid(), home.Command()))
 	}
-	if _, err := fmt.Fprintf(w, "%s is up\n", render.Printable(st.Name)); err != nil {
-		return err
-	}
-	if err := render.Table(w, rows); err != nil {
-		return err
-	}
+	var b strings.Builder
+	fmt.Fprintf(&b, "%s is up\n", render.Printable(st.Name))
+	_ = render.Table(&b, rows) // a strings.Builder takes everything
 	if n.ForsookMesh() {
-		if _, err := fmt.Fprintln(w, "The mesh that this node had created was discarded: it had no other members and no data."); err != nil {
-			return err
-		}
+		b.WriteString("The mesh that this node had created was discarded: it had no other members and no data.\n")
 	}
-	if !slices.Contains(st.Roles, protocol.RoleAdmin) {
-		return nil // this node cannot invite
+	if slices.Contains(st.Roles, protocol.RoleAdmin) { // other nodes cannot invite
+		b.WriteString(inviteText(home.Command(), execFlag))
 	}
-	_, err := io.WriteString(w, inviteText(home.Command(), execFlag))
+	_, err := io.WriteString(w, b.String())
 	return err
 }
 

@@ -83,6 +83,6 @@ func List(texts []string, total int) string {
 }
 
 // ByCount returns the keys of counts, with the highest count first.
-func ByCount[N int | int64](counts map[string]N) []string {
-	return slices.SortedFunc(maps.Keys(counts), func(a, b string) int { return cmp.Or(cmp.Compare(counts[b], counts[a]), cmp.Compare(a, b)) })
+func ByCount[K ~string, N int | int64](counts map[K]N) []K {
+	return slices.SortedFunc(maps.Keys(counts), func(a, b K) int { return cmp.Or(cmp.Compare(counts[b], counts[a]), cmp.Compare(a, b)) })
 }

@@ -48,3 +48,15 @@ func LastColumnIf(shown bool, rows [][]string) [][]string {
 	}
 	return rows
 }
+
+// Facts is a table of labels and values.
+type Facts [][]string
+
+// Add adds a row for each of the values that is not empty.
+func (f *Facts) Add(label string, values ...string) {
+	for _, v := range values {
+		if v != "" {
+			*f = append(*f, []string{label, v})
+		}
+	}
+}
