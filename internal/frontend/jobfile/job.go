@@ -175,16 +175,6 @@ func (r *reader) secrets(n *yaml.Node) (names []string) {
 	return names
 }
 
-// percent parses a percentage and returns it as a share.
-func (r *reader) percent(n *yaml.Node, what string) float64 {
-	text, ok := r.text(n, what)
-	share, err := quantity.ParsePercent(text)
-	if ok && err != nil {
-		r.fail(n, "%s: %v", what, err)
-	}
-	return share
-}
-
 func (r *reader) policy(n *yaml.Node) (p protocol.Policy) {
 	seen := r.mapping(n, "policy", []field{
 		{"strategy", func(n *yaml.Node) { p.Strategy = choose(r, n, "strategy", protocol.Strategies()...) }},
@@ -194,7 +184,7 @@ func (r *reader) policy(n *yaml.Node) (p protocol.Policy) {
 		}},
 		{"retries", func(n *yaml.Node) { p.Retries = int(r.number(n, "retries", 1, protocol.MaxRetries)) }},
 		{"verify", func(n *yaml.Node) { p.Verify = int(r.number(n, "verify", 2, protocol.MaxVerify)) }},
-		{"spot_check", func(n *yaml.Node) { p.SpotCheck = r.percent(n, "spot_check") }},
+		{"spot_check", func(n *yaml.Node) { p.SpotCheck = scalar(r, n, "spot_check", quantity.ParsePercent) }},
 	}, nil)
 	if p.Verify != 0 && p.SpotCheck != 0 {
 		r.fail(seen["spot_check"], "verify already checks every task; remove verify or spot_check")

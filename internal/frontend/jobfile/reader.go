@@ -254,12 +254,17 @@ func (r *reader) options(n *yaml.Node, what string) []string {
 	if v := follow(n); v.Kind == yaml.SequenceNode {
 		return texts(r.list(n, what))
 	}
+	return scalar(r, n, what, splitWords)
+}
+
+// scalar converts a scalar with parse.
+func scalar[T any](r *reader, n *yaml.Node, what string, parse func(string) (T, error)) T {
 	text, ok := r.text(n, what)
-	words, err := splitWords(text)
+	v, err := parse(text)
 	if ok && err != nil {
 		r.fail(n, "%s: %v", what, err)
 	}
-	return words
+	return v
 }
 
 // splitWords splits text into words as a shell does, without expansions.

@@ -167,9 +167,6 @@ func (r *reader) sources(decls []*decl, all *input) {
 		case d.in == nil && d.from == nil:
 			d.in, used = all, true
 		}
-		if d.in == all && d.in != nil {
-			used = true
-		}
 	}
 	switch {
 	case all != nil && !used && all.overridden:
@@ -199,7 +196,7 @@ func (r *reader) references(decls []*decl) {
 				r.fail(ref.node, "there is no stage %.60q: %s", ref.text, suggest(ref.text, known))
 			case j == i:
 				r.fail(ref.node, "the stage %s reads itself: write a loop as one stage per round", d.name)
-			case j > i && reaches(decls, at, j, i):
+			case j > i && reaches(decls, at, j, i, map[int]bool{}):
 				r.fail(ref.node, "the stages %s and %s read each other, but cycles are not allowed: write a loop as one stage per round", d.name, ref.text)
 			case j > i:
 				r.fail(ref.node, "the stage %s is defined later, in line %d: move it above the stage that reads it", ref.text, decls[j].node.Line)
@@ -217,25 +214,11 @@ func (r *reader) references(decls []*decl) {
 	}
 }
 
-// reaches reports whether stage i reads stage j, directly or indirectly.
-func reaches(decls []*decl, at map[string]int, i, j int) bool {
-	seen := make([]bool, len(decls))
-	todo := []int{i}
-	for len(todo) > 0 {
-		k := todo[len(todo)-1]
-		todo = todo[:len(todo)-1]
-		if k == j {
-			return true
-		}
-		if seen[k] {
-			continue
-		}
-		seen[k] = true
-		for _, ref := range slices.Concat(decls[k].from, decls[k].beside) {
-			if next, ok := at[ref.text]; ok {
-				todo = append(todo, next)
-			}
-		}
-	}
-	return false
+// reaches reports whether stage i reads stage j, directly or indirectly. It skips the stages in seen.
+func reaches(decls []*decl, at map[string]int, i, j int, seen map[int]bool) bool {
+	seen[i] = true
+	return i == j || slices.ContainsFunc(slices.Concat(decls[i].from, decls[i].beside), func(ref item) bool {
+		next, ok := at[ref.text]
+		return ok && !seen[next] && reaches(decls, at, next, j, seen)
+	})
 }
