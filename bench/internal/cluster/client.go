@@ -221,11 +221,6 @@ func (b BatchClient) Task(ctx context.Context, job protocol.CID, task string) (a
 	return route.CommandTask.Call(ctx, b.c, route.Task{Job: job, Name: task})
 }
 
-// CancelTask cancels the task of a command.
-func (b BatchClient) CancelTask(ctx context.Context, job protocol.CID, task string) error {
-	return route.CancelTask.Call(ctx, b.c, route.Task{Job: job, Name: task})
-}
-
 // TaskInput writes the input of a task to w.
 func (b BatchClient) TaskInput(ctx context.Context, job protocol.CID, task string, w io.Writer) error {
 	return route.TaskInput.Call(ctx, b.c, route.Task{Job: job, Name: task}, w)

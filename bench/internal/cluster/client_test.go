@@ -57,7 +57,7 @@ func TestReleasedMethods(t *testing.T) {
 		c.Tree(): {"Walk": "fs/stat"},
 		c.Batch(): {
 			"Commands": "jobs/ID/commands", "FollowOutput": "jobs/ID/output", "Retry": "jobs/ID/retry",
-			"Task": "jobs/ID/task?task=x", "TaskInput": "jobs/ID/task/input?task=x", "CancelTask": "jobs/ID/task/cancel?task=x",
+			"Task": "jobs/ID/task?task=x", "TaskInput": "jobs/ID/task/input?task=x",
 		},
 	} {
 		for name, path := range methods {

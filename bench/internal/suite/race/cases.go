@@ -16,11 +16,11 @@ var races = []race{
 	poolRace("arguments", "Python: %d NumPy arguments of 50 MB", 8, -1, 2),
 	poolRace("results", "Python: %d NumPy results of 50 MB", 8, -1, 2),
 	poolRace("shared", "Python: the same array of 50 MB in %d calls", 40, -1, 1),
-	rayRace("trip", "Ray's API: %d tasks, one at a time", 2000),
-	rayRace("tasks", "Ray's API: %d small tasks at once", 10_000),
-	rayRace("actor", "Ray's API: %d calls of one actor at once", 10_000),
-	rddRace("words", "RDD API: word count of %d MiB", 64, writeWords),
-	rddRace("pagerank", "RDD API: ten rounds of PageRank on %d links", 1_000_000, writeLinks),
+	rayDuel.race("trip", "Ray's API: %d tasks, one at a time", 2000, nil),
+	rayDuel.race("tasks", "Ray's API: %d small tasks at once", 10_000, nil),
+	rayDuel.race("actor", "Ray's API: %d calls of one actor at once", 10_000, nil),
+	rddDuel.race("words", "RDD API: word count of %d MiB", 64, writeWords),
+	rddDuel.race("pagerank", "RDD API: ten rounds of PageRank on %d links", 1_000_000, writeLinks),
 	{
 		name: "words", workload: "word count of %d MiB, with a mapper that counts in a hash table", size: 256,
 		input: writeWords, ours: mesh(script(wordsScript)),
@@ -46,11 +46,11 @@ var races = []race{
 		rivals: []entrant{{name: "three cp -r and sync", target: 4,
 			run: script(`cp -r "$IN" "$OUT.1" && cp -r "$OUT.1" "$OUT.2" && cp -r "$OUT.2" "$OUT" && sync`)}},
 	},
-	daskRace("groupby", "Dask: mean by key over %d rows of Parquet"),
-	daskRace("median", "Dask: median by key, which shuffles %d rows"),
-	daskRace("join", "Dask: join of %d rows with a quarter as many, and a sum by key"),
-	sqlRace("report", "SQL: six aggregates by two keys over %d rows of stored Parquet"),
-	sqlRace("filter", "SQL: a filter and a sum over %d rows of stored Parquet"),
+	daskDuel.race("groupby", "Dask: mean by key over %d rows of Parquet", 12_000_000, nil),
+	daskDuel.race("median", "Dask: median by key, which shuffles %d rows", 12_000_000, nil),
+	daskDuel.race("join", "Dask: join of %d rows with a quarter as many, and a sum by key", 12_000_000, nil),
+	sqlDuel.race("report", "SQL: six aggregates by two keys over %d rows of stored Parquet", 100_000_000, nil),
+	sqlDuel.race("filter", "SQL: a filter and a sum over %d rows of stored Parquet", 100_000_000, nil),
 }
 
 // spreadRace shows whether a second node speeds up a job on stored data.
@@ -93,39 +93,26 @@ func poolRace(name, workload string, size int, multiprocessing, ray float64) rac
 	return r
 }
 
-// rddRace returns a race of one PySpark program, in which only the imported module differs.
-func rddRace(name, workload string, size int, input func(string, int, uint64) (check, error)) race {
-	const program = "bench/rivals/rdd_race.py"
-	return race{
-		name: "rdd-" + name, workload: workload, size: size, input: input,
-		ours:   mesh(python(program, "meshnode.spark", name)),
-		rivals: []entrant{{name: "PySpark", run: python(program, "pyspark", name), target: 0.5}},
-	}
+// duel is a Python program in bench/rivals whose first argument selects meshnode or one rival.
+type duel struct {
+	prefix, program string // the prefix is that of its races' names
+	ours, theirs    string // the values of that argument
+	rival           string
+	target          float64
 }
 
-// rayRace returns a race of one Ray program, in which only the imported module differs.
-func rayRace(name, workload string, size int) race {
-	const program = "bench/rivals/ray_race.py"
-	return race{
-		name: "ray-" + name, workload: workload, size: size, ours: mesh(python(program, "meshnode.ray", name)),
-		rivals: []entrant{{name: "Ray", run: python(program, "ray", name), target: 1}},
-	}
-}
+var (
+	rayDuel  = duel{"ray-", "ray_race.py", "meshnode.ray", "ray", "Ray", 1}
+	rddDuel  = duel{"rdd-", "rdd_race.py", "meshnode.spark", "pyspark", "PySpark", 0.5}
+	daskDuel = duel{"", "dask_race.py", meshName, "distributed", "distributed", 1}
+	sqlDuel  = duel{"sql-", "sql_race.py", meshName, "DuckDB", "DuckDB", 1.5}
+)
 
-// daskRace returns a race of one Dask program, with meshnode's scheduler and with that of distributed.
-func daskRace(name, workload string) race {
-	const program = "bench/rivals/dask_race.py"
+// race returns the race of one of the program's workloads. Input may be nil.
+func (d duel) race(name, workload string, size int, input func(string, int, uint64) (check, error)) race {
+	program := "bench/rivals/" + d.program
 	return race{
-		name: name, workload: workload, size: 12_000_000, ours: mesh(python(program, meshName, name)),
-		rivals: []entrant{{name: "distributed", run: python(program, "distributed", name), target: 1}},
-	}
-}
-
-// sqlRace returns a race of one query, on the mesh and in DuckDB alone.
-func sqlRace(name, workload string) race {
-	const program = "bench/rivals/sql_race.py"
-	return race{
-		name: "sql-" + name, workload: workload, size: 100_000_000, ours: mesh(python(program, meshName, name)),
-		rivals: []entrant{{name: "DuckDB", run: python(program, "DuckDB", name), target: 1.5}},
+		name: d.prefix + name, workload: workload, size: size, input: input, ours: mesh(python(program, d.ours, name)),
+		rivals: []entrant{{name: d.rival, run: python(program, d.theirs, name), target: d.target}},
 	}
 }
