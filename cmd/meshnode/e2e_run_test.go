@@ -84,9 +84,12 @@ func checkFailures(a *workspace, in string) {
 	if status != 0 || out == "" || !finished.MatchString(out) || !strings.Contains(errout, counted) {
 		a.t.Errorf("partial result: status %d, %q and %q", status, out, errout)
 	}
-	out, errout, status = a.run(append([]string{"run", "--keep-going"}, many...)...)
-	if status != 1 || out != "line 0\nline 1\nline 2\nline 4\n" || !strings.Contains(errout, "many/3.txt: the command ended with exit status 1") {
-		a.t.Errorf("keeping going: status %d, %q and %q", status, out, errout)
+	jobFile := a.file("grep.yaml", "stages:\n  - name: grep\n    map: exec:grep line\n")
+	for _, args := range [][]string{many, append([]string{jobFile}, many[3:]...)} {
+		out, errout, status = a.run(append([]string{"run", "--keep-going"}, args...)...)
+		if status != 1 || out != "line 0\nline 1\nline 2\nline 4\n" || !strings.Contains(errout, "many/3.txt: the command ended with exit status 1") {
+			a.t.Errorf("keeping going with %s: status %d, %q and %q", args[0], status, out, errout)
+		}
 	}
 	const long = 4 << 20
 	job = strings.TrimSpace(a.must("run", "--detach", "--log-limit", "8MiB", "--in",
