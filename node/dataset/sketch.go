@@ -1,13 +1,13 @@
 package dataset
 
 import (
-	"errors"
+	"cmp"
 
 	"github.com/meshnode/meshnode/internal/dataflow/ops"
 )
 
 // sketch wraps a sketch so that it can be passed between tasks.
-type sketch struct{ s *ops.Sketch }
+type sketch struct{ s ops.Sketch }
 
 func (sketch) codec() (any, error) {
 	return codec[sketch]{
@@ -22,28 +22,20 @@ func (sketch) codec() (any, error) {
 // sketching builds sketches of elements of one type.
 type sketching[K any] struct {
 	keys  codec[K]
-	empty func() (*ops.Sketch, error)
+	empty func() ops.Sketch
 	buf   []byte
 }
 
-func sketchingOf[K any](f *Flow, name string, empty func() (*ops.Sketch, error)) *sketching[K] {
+// sketchingOf takes the results of a constructor of package ops. The pipeline fails if there is an error.
+func sketchingOf[K any](f *Flow, name string, empty func() ops.Sketch, invalid error) *sketching[K] {
 	c, err := codecOf[K]()
-	if err == nil {
-		_, err = empty()
-	}
-	if err != nil {
+	if err = cmp.Or(err, invalid); err != nil {
 		f.fail("%s: %w", name, err)
 	}
 	return &sketching[K]{keys: c, empty: empty}
 }
 
-func (s *sketching[K]) zero() sketch {
-	made, err := s.empty()
-	if err != nil {
-		panic(err) // the arguments were validated when the pipeline was built
-	}
-	return sketch{made}
-}
+func (s *sketching[K]) zero() sketch { return sketch{s.empty()} }
 
 func (s *sketching[K]) add(to sketch, k K) sketch {
 	s.buf = s.key(s.buf[:0], k)
@@ -60,26 +52,15 @@ func (s *sketching[K]) key(dst []byte, k K) []byte {
 }
 
 func mergeSketches(a, b sketch) sketch {
-	if err := a.s.Merge(b.s); err != nil {
+	if err := ops.MergeSketch(a.s, b.s); err != nil {
 		panic(err) // all sketches have the same parameters
 	}
 	return a
 }
 
-// errSketchFull reports a saturated sketch.
-var errSketchFull = errors.New("the sketch is full")
-
 func distinctIn(s sketch) int64 {
-	n, err := s.s.Distinct()
-	if err != nil {
-		panic(errors.Join(errSketchFull, err))
-	}
-	return int64(n) // at most 2^62
-}
-
-// hll returns a HyperLogLog constructor. A precision of 14 takes 16 KiB and has an error of 0.8%.
-func hll(precision int) func() (*ops.Sketch, error) {
-	return func() (*ops.Sketch, error) { return ops.NewHLL(precision) }
+	n, _ := s.s.(*ops.HLL).Distinct() // only a Bloom filter can be full
+	return int64(n)                   // at most 2^62
 }
 
 // CountDistinct estimates the number of distinct elements with a 16 KiB HyperLogLog. The typical
@@ -90,7 +71,8 @@ func CountDistinct[K any](s Set[K], opts ...Option) Value[int64] {
 
 // CountDistinctSet is like [CountDistinct], but returns a set of one element.
 func CountDistinctSet[K any](s Set[K], opts ...Option) Set[int64] {
-	k := sketchingOf[K](flowOf(s.op), "CountDistinct", hll(0))
+	empty, err := ops.NewHLL(0)
+	k := sketchingOf[K](flowOf(s.op), "CountDistinct", empty, err)
 	return Map(AggregateSet(s, k.zero, k.add, mergeSketches, opts...), distinctIn)
 }
 
@@ -98,7 +80,8 @@ func CountDistinctSet[K any](s Set[K], opts ...Option) Set[int64] {
 // The typical error is 3%.
 func CountDistinctByKey[K, V any](s Set[Pair[K, V]], opts ...Option) Set[Pair[K, int64]] {
 	const precision = 10
-	k := sketchingOf[V](flowOf(s.op), "CountDistinctByKey", hll(precision))
+	empty, err := ops.NewHLL(precision)
+	k := sketchingOf[V](flowOf(s.op), "CountDistinctByKey", empty, err)
 	return MapValues(AggregateByKey(s, k.zero, k.add, mergeSketches, opts...), distinctIn)
 }
 
@@ -109,12 +92,13 @@ type Membership[K any] struct {
 }
 
 // Has reports whether the set may contain the key. It never returns a false negative.
-func (m Membership[K]) Has(k K) bool { return m.s.s.Has(m.keys.key(nil, k)) }
+func (m Membership[K]) Has(k K) bool { return m.s.s.(*ops.Bloom).Has(m.keys.key(nil, k)) }
 
 // MightContain builds a Bloom filter of the elements. Its false-positive rate is rate if it holds
 // capacity elements. Zero values mean one million and 0.01.
 func MightContain[K any](s Set[K], capacity int64, rate float64, opts ...Option) Value[Membership[K]] {
-	k := sketchingOf[K](flowOf(s.op), "MightContain", func() (*ops.Sketch, error) { return ops.NewBloom(capacity, rate) })
+	empty, err := ops.NewBloom(capacity, rate)
+	k := sketchingOf[K](flowOf(s.op), "MightContain", empty, err)
 	return MapValue(Aggregate(s, k.zero, k.add, mergeSketches, opts...), func(s sketch) Membership[K] { return Membership[K]{s, k} })
 }
 
@@ -125,12 +109,13 @@ type Frequencies[K any] struct {
 }
 
 // Of estimates how often the key occurs. The estimate is never too low.
-func (f Frequencies[K]) Of(k K) uint64 { return f.s.s.Count(f.keys.key(nil, k)) }
+func (f Frequencies[K]) Of(k K) uint64 { return f.s.s.(*ops.CountMin).Count(f.keys.key(nil, k)) }
 
 // Frequency builds a count-min sketch of the elements, with depth rows of width counters. Zero
 // values mean a width of 2048 and a depth of 5. For 99% of keys, the estimate is then too high by
 // at most 0.14% of all elements.
 func Frequency[K any](s Set[K], width, depth int, opts ...Option) Value[Frequencies[K]] {
-	k := sketchingOf[K](flowOf(s.op), "Frequency", func() (*ops.Sketch, error) { return ops.NewCountMin(width, depth) })
+	empty, err := ops.NewCountMin(width, depth)
+	k := sketchingOf[K](flowOf(s.op), "Frequency", empty, err)
 	return MapValue(Aggregate(s, k.zero, k.add, mergeSketches, opts...), func(s sketch) Frequencies[K] { return Frequencies[K]{s, k} })
 }

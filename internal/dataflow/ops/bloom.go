@@ -9,9 +9,9 @@ import (
 	"math/bits"
 )
 
-// bloom is a Bloom filter: a set with false positives but no false negatives
+// Bloom is a Bloom filter: a set with false positives but no false negatives
 // (https://doi.org/10.1145/362686.362692).
-type bloom struct {
+type Bloom struct {
 	probes int
 	words  []uint64
 }
@@ -22,9 +22,9 @@ const (
 	maxProbes       = 64
 )
 
-// newBloom returns a constructor for filters whose false-positive rate is rate when they hold
-// capacity keys.
-func newBloom(capacity int64, rate float64) (func() sketch, error) {
+// NewBloom returns a constructor for filters whose false-positive rate is rate when they hold
+// capacity keys. Zero values mean one million and 0.01.
+func NewBloom(capacity int64, rate float64) (func() Sketch, error) {
 	capacity, rate = cmp.Or(capacity, defaultCapacity), cmp.Or(rate, defaultRate)
 	if capacity < 1 || rate < 1e-9 || rate > 0.5 {
 		return nil, fmt.Errorf("capacity is %d and rate is %g: capacity must be at least 1, and rate must be from 1e-9 to 0.5", capacity, rate)
@@ -36,14 +36,14 @@ func newBloom(capacity int64, rate float64) (func() sketch, error) {
 	}
 	words := int(math.Ceil(each * float64(capacity) / 64))
 	probes := max(1, int(math.Round(each*math.Ln2)))
-	return func() sketch { return &bloom{probes, make([]uint64, words)} }, nil
+	return func() Sketch { return &Bloom{probes, make([]uint64, words)} }, nil
 }
 
-func parseBloom(size uint32, body []byte) (sketch, error) {
+func parseBloom(size uint32, body []byte) (Sketch, error) {
 	if size < 1 || size > maxProbes || len(body) == 0 || len(body)%8 != 0 {
 		return nil, errSketch
 	}
-	return &bloom{int(size), readWords(body)}, nil
+	return &Bloom{int(size), readWords(body)}, nil
 }
 
 func readWords(body []byte) []uint64 {
@@ -61,16 +61,20 @@ func appendWords(dst []byte, words []uint64) []byte {
 	return dst
 }
 
-func (b *bloom) size() uint64 { return 64 * uint64(len(b.words)) }
+func (b *Bloom) size() uint64 { return 64 * uint64(len(b.words)) }
 
-func (b *bloom) add(hash hashes) {
+// Add implements Sketch.
+func (b *Bloom) Add(key []byte) {
+	hash := hashOf(key)
 	for i := range b.probes {
 		at := hash.at(i, b.size())
 		b.words[at/64] |= 1 << (at % 64)
 	}
 }
 
-func (b *bloom) has(hash hashes) bool {
+// Has reports whether the filter may contain the key.
+func (b *Bloom) Has(key []byte) bool {
+	hash := hashOf(key)
 	for i := range b.probes {
 		if at := hash.at(i, b.size()); b.words[at/64]&(1<<(at%64)) == 0 {
 			return false
@@ -79,19 +83,22 @@ func (b *bloom) has(hash hashes) bool {
 	return true
 }
 
-func (b *bloom) merge(other sketch) {
-	for i, w := range other.(*bloom).words {
+func (b *Bloom) shape() shape { return shape{kindBloom, b.probes, len(b.words)} }
+
+func (b *Bloom) merge(other Sketch) {
+	for i, w := range other.(*Bloom).words {
 		b.words[i] |= w
 	}
 }
 
-func (b *bloom) append(dst []byte) []byte {
-	return appendWords(appendHeader(dst, kindBloom, uint32(b.probes)), b.words)
+// Append implements Sketch.
+func (b *Bloom) Append(dst []byte) []byte {
+	return appendWords(b.shape().appendHeader(dst), b.words)
 }
 
-// distinct estimates the number of added keys from the number of set bits
+// Distinct estimates the number of added keys from the number of set bits
 // (https://doi.org/10.1021/ci600526a).
-func (b *bloom) distinct() (uint64, error) {
+func (b *Bloom) Distinct() (uint64, error) {
 	set := 0
 	for _, w := range b.words {
 		set += bits.OnesCount64(w)

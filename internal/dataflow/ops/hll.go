@@ -8,10 +8,10 @@ import (
 	"slices"
 )
 
-// hll counts distinct keys. It is HyperLogLog with 64-bit hashes and Ertl's estimator, which needs
+// HLL counts distinct keys. It is HyperLogLog with 64-bit hashes and Ertl's estimator, which needs
 // no correction table (https://arxiv.org/abs/1702.01284, algorithm 6). Its relative error is
 // 1.04/sqrt(2^precision).
-type hll struct {
+type HLL struct {
 	precision int
 	registers []byte // each holds the longest run of leading zeros in its hashes, plus one
 }
@@ -23,19 +23,20 @@ const (
 	maxPrecision     = 18
 )
 
-func newHLL(precision int) (func() sketch, error) {
+// NewHLL returns a constructor for sketches of 2^precision bytes. A precision of 0 means 14.
+func NewHLL(precision int) (func() Sketch, error) {
 	precision = cmp.Or(precision, defaultPrecision)
 	if precision < minPrecision || precision > maxPrecision {
 		return nil, fmt.Errorf("precision is %d: it must be from %d to %d", precision, minPrecision, maxPrecision)
 	}
-	return func() sketch { return &hll{precision, make([]byte, 1<<precision)} }, nil
+	return func() Sketch { return &HLL{precision, make([]byte, 1<<precision)} }, nil
 }
 
-func parseHLL(size uint32, body []byte) (sketch, error) {
+func parseHLL(size uint32, body []byte) (Sketch, error) {
 	if size < minPrecision || size > maxPrecision || len(body) != 1<<size {
 		return nil, errSketch
 	}
-	h := &hll{int(size), slices.Clone(body)}
+	h := &HLL{int(size), slices.Clone(body)}
 	if int(slices.Max(h.registers)) > h.maxRank() {
 		return nil, errSketch
 	}
@@ -43,27 +44,32 @@ func parseHLL(size uint32, body []byte) (sketch, error) {
 }
 
 // maxRank returns the largest value of a register.
-func (h *hll) maxRank() int { return 64 - h.precision + 1 }
+func (h *HLL) maxRank() int { return 64 - h.precision + 1 }
 
-func (h *hll) add(hash hashes) {
+// Add implements Sketch.
+func (h *HLL) Add(key []byte) {
+	hash := hashOf(key)
 	register := hash.a >> (64 - h.precision)
 	rest := hash.a<<h.precision | 1<<(h.precision-1) // the sentinel bit bounds the run of zeros
 	h.registers[register] = max(h.registers[register], byte(bits.LeadingZeros64(rest)+1))
 }
 
-func (h *hll) merge(other sketch) {
-	for i, r := range other.(*hll).registers {
+func (h *HLL) shape() shape { return shape{kindHLL, h.precision, len(h.registers)} }
+
+func (h *HLL) merge(other Sketch) {
+	for i, r := range other.(*HLL).registers {
 		h.registers[i] = max(h.registers[i], r)
 	}
 }
 
-func (h *hll) append(dst []byte) []byte {
-	return append(appendHeader(dst, kindHLL, uint32(h.precision)), h.registers...)
+// Append implements Sketch.
+func (h *HLL) Append(dst []byte) []byte {
+	return append(h.shape().appendHeader(dst), h.registers...)
 }
 
-// distinct returns the estimate. Products are rounded explicitly, because fused multiply-add would
+// Distinct returns the estimate. Products are rounded explicitly, because fused multiply-add would
 // change the result on some machines.
-func (h *hll) distinct() (uint64, error) {
+func (h *HLL) Distinct() (uint64, error) {
 	counts := make([]float64, h.maxRank()+1)
 	for _, r := range h.registers {
 		counts[r]++

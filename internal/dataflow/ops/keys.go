@@ -114,11 +114,7 @@ func (v *Values) run(t Task, out *output, _ io.Writer) error {
 }
 
 // Fixed converts records of a fixed size to pairs.
-type Fixed struct {
-	Size   int `json:"size"`
-	Offset int `json:"offset"`
-	Length int `json:"length"`
-}
+type Fixed sortkey.Fixed
 
 func (f *Fixed) check() error { return sortkey.Fixed(*f).Check() }
 

@@ -173,13 +173,13 @@ var (
 	}
 	// exampleSketch is a small Bloom filter that contains the key 1.
 	exampleSketch = func() string {
-		empty, err := newBloom(10, 0.1)
+		empty, err := NewBloom(10, 0.1)
 		if err != nil {
 			panic(err) // the arguments are valid
 		}
 		s := empty()
-		s.add(hashOf([]byte("1")))
-		return framed(record.Pairs, record.Record{Key: []byte("bloom"), Value: s.append(nil)})
+		s.Add([]byte("1"))
+		return framed(record.Pairs, record.Record{Key: []byte("bloom"), Value: s.Append(nil)})
 	}()
 )
 

@@ -1,7 +1,6 @@
 package ops
 
 import (
-	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -12,16 +11,32 @@ import (
 	"github.com/meshnode/meshnode/internal/dataflow/record"
 )
 
-// sketch summarizes a set of keys in little memory. Sketches of the same kind and size can be
-// merged in any order.
+// Sketch summarizes a set of keys in little memory. Sketches of the same kind and size can be
+// merged in any order. A Sketch is not safe for concurrent use.
 //
 // The encoding is defined here instead of by a library, for two reasons. Task results are compared
 // between nodes, so it must never change. A reader must also know a sketch's size before allocating
 // it.
-type sketch interface {
-	add(hash hashes)
-	merge(other sketch) // other must have the same kind and size
-	append(dst []byte) []byte
+type Sketch interface {
+	Add(key []byte)
+	Append(dst []byte) []byte // encodes the sketch
+	shape() shape
+	merge(other Sketch) // other must have the same shape
+}
+
+// shape is equal for sketches that can be merged.
+type shape struct {
+	kind         byte
+	size, length int // the parameter in the header, and the number of counters or words
+}
+
+// MergeSketch adds the keys of another sketch of the same kind and size to s.
+func MergeSketch(s, other Sketch) error {
+	if s.shape() != other.shape() {
+		return errors.New("the sketch has another kind or size than the previous ones: use the same arguments for all")
+	}
+	s.merge(other)
+	return nil
 }
 
 // hashes holds two independent hashes of a key, from 128-bit MurmurHash3. Further hashes are
@@ -51,14 +66,14 @@ const (
 	kindCountMin
 )
 
-func appendHeader(dst []byte, kind byte, size uint32) []byte {
-	return binary.BigEndian.AppendUint32(append(dst, sketchVersion, kind), size)
+func (s shape) appendHeader(dst []byte) []byte {
+	return binary.BigEndian.AppendUint32(append(dst, sketchVersion, s.kind), uint32(s.size))
 }
 
 var errSketch = errors.New("the input is not a sketch")
 
-// parseSketch decodes the output of a sketch's append method.
-func parseSketch(data []byte) (sketch, error) {
+// ParseSketch decodes the output of a sketch's Append method.
+func ParseSketch(data []byte) (Sketch, error) {
 	if len(data) < sketchHeader || len(data) > maxSketch+sketchHeader {
 		return nil, errSketch
 	}
@@ -87,7 +102,7 @@ type sketchKeys struct {
 	Width     int     `json:"width"` // for countmin
 	Depth     int     `json:"depth"`
 
-	empty func() sketch
+	empty func() Sketch
 }
 
 func (s *sketchKeys) check() (err error) {
@@ -104,11 +119,11 @@ func (s *sketchKeys) check() (err error) {
 	}
 	switch s.Kind {
 	case "hll":
-		s.empty, err = newHLL(s.Precision)
+		s.empty, err = NewHLL(s.Precision)
 	case "bloom":
-		s.empty, err = newBloom(s.Capacity, s.Rate)
+		s.empty, err = NewBloom(s.Capacity, s.Rate)
 	case "countmin":
-		s.empty, err = newCountMin(s.Width, s.Depth)
+		s.empty, err = NewCountMin(s.Width, s.Depth)
 	default:
 		err = fmt.Errorf("kind is %q: it must be hll, bloom or countmin", s.Kind)
 	}
@@ -118,31 +133,26 @@ func (s *sketchKeys) check() (err error) {
 func (s *sketchKeys) run(t Task, out *output, _ io.Writer) error {
 	all := s.empty()
 	err := t.eachRecord(s.Format, func(r record.Record) error {
-		all.add(hashOf(r.Key))
+		all.Add(r.Key)
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	return out.record(record.Pairs, record.Record{Key: []byte(s.Kind), Value: all.append(nil)})
+	return out.record(record.Pairs, record.Record{Key: []byte(s.Kind), Value: all.Append(nil)})
 }
 
 // mergeAll merges the sketches that each delivers. It returns nil if there are none.
-func mergeAll(each func(record.Format, func(record.Record) error) error) (merged sketch, kind string, err error) {
-	var header []byte
-	var size int
+func mergeAll(each func(record.Format, func(record.Record) error) error) (merged Sketch, kind string, err error) {
 	err = each(record.Pairs, func(r record.Record) error {
-		s, err := parseSketch(r.Value)
+		s, err := ParseSketch(r.Value)
 		switch {
 		case err != nil:
 			return err
 		case merged == nil:
 			merged, kind = s, string(r.Key)
-			header, size = bytes.Clone(r.Value[:sketchHeader]), len(r.Value)
-		case !bytes.Equal(header, r.Value[:sketchHeader]) || size != len(r.Value):
-			return errors.New("the sketch has another kind or size than the previous ones: use the same arguments for all")
 		default:
-			merged.merge(s)
+			return MergeSketch(merged, s)
 		}
 		return nil
 	})
@@ -156,7 +166,7 @@ func (*sketchMerge) run(t Task, out *output, _ io.Writer) error {
 	if merged == nil || err != nil {
 		return err
 	}
-	return out.record(record.Pairs, record.Record{Key: []byte(kind), Value: merged.append(nil)})
+	return out.record(record.Pairs, record.Record{Key: []byte(kind), Value: merged.Append(nil)})
 }
 
 // SketchEstimate writes the estimates of a sketch.
@@ -170,25 +180,25 @@ func (e *SketchEstimate) run(t Task, out *output, _ io.Writer) error {
 		return err
 	}
 	if e.Keys == nil {
-		sized, ok := merged.(interface{ distinct() (uint64, error) })
+		sized, ok := merged.(interface{ Distinct() (uint64, error) })
 		if !ok {
 			return fmt.Errorf("a %s sketch estimates the frequency of keys: name them in keys", kind)
 		}
-		n, err := sized.distinct()
+		n, err := sized.Distinct()
 		out.buf = fmt.Appendln(out.buf, n)
 		return err
 	}
-	var of func(hashes) string
+	var of func(key []byte) string
 	switch s := merged.(type) {
-	case *bloom:
-		of = func(h hashes) string { return fmt.Sprint(s.has(h)) }
-	case *countMin:
-		of = func(h hashes) string { return fmt.Sprint(s.count(h)) }
+	case *Bloom:
+		of = func(key []byte) string { return fmt.Sprint(s.Has(key)) }
+	case *CountMin:
+		of = func(key []byte) string { return fmt.Sprint(s.Count(key)) }
 	default:
 		return fmt.Errorf("a %s sketch only counts distinct keys: leave keys out", kind)
 	}
 	for _, key := range e.Keys {
-		if err := out.record(record.Lines, record.Record{Key: []byte(key), Value: []byte(of(hashOf([]byte(key))))}); err != nil {
+		if err := out.record(record.Lines, record.Record{Key: []byte(key), Value: []byte(of([]byte(key)))}); err != nil {
 			return err
 		}
 	}
@@ -207,11 +217,11 @@ func (f *SketchFilter) run(t Task, out *output, _ io.Writer) error {
 	if err != nil {
 		return err
 	}
-	set, ok := merged.(*bloom)
+	set, ok := merged.(*Bloom)
 	if !ok && merged != nil {
 		return fmt.Errorf("the side data is a %s sketch, but only bloom can filter keys", kind)
 	}
 	return t.filter(f.Format, out, func(key []byte) (bool, error) {
-		return f.KeepEmpty && len(key) == 0 || set != nil && set.has(hashOf(key)), nil
+		return f.KeepEmpty && len(key) == 0 || set != nil && set.Has(key), nil
 	})
 }

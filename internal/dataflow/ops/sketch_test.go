@@ -172,17 +172,17 @@ func FuzzSketch(f *testing.F) {
 		f.Add(parsed(f, record.Pairs, run(f, "sketch", args, task("a\nb\n")))[0].Value)
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		s, err := parseSketch(data)
+		s, err := ParseSketch(data)
 		if err != nil {
 			return
 		}
-		if back := s.append(nil); !bytes.Equal(back, data) {
+		if back := s.Append(nil); !bytes.Equal(back, data) {
 			t.Fatalf("%x came back as %x", data, back)
 		}
-		if d, ok := s.(interface{ distinct() (uint64, error) }); ok {
-			_, _ = d.distinct()
+		if d, ok := s.(interface{ Distinct() (uint64, error) }); ok {
+			_, _ = d.Distinct()
 		}
 		s.merge(s)
-		s.add(hashOf(data))
+		s.Add(data)
 	})
 }

@@ -5,7 +5,9 @@ import "fmt"
 // Fixed locates the key of a binary record of Size bytes: Length bytes at Offset. Keys compare
 // bytewise.
 type Fixed struct {
-	Size, Offset, Length int
+	Size   int `json:"size"`
+	Offset int `json:"offset"`
+	Length int `json:"length"`
 }
 
 // MaxSize bounds the size of a fixed-size record.
