@@ -1,6 +1,7 @@
 package dataset
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -178,7 +179,9 @@ func typed[T any](c coder) codec[T] {
 }
 
 // both returns the codec for two values. The first is prefixed with its length.
-func both[T, A, B any](a codec[A], b codec[B], parts func(T) (A, B), join func(A, B) T) codec[T] {
+func both[T, A, B any](parts func(T) (A, B), join func(A, B) T) (any, error) {
+	a, errA := codecOf[A]()
+	b, errB := codecOf[B]()
 	return codec[T]{
 		func(dst []byte, v T) ([]byte, error) {
 			x, y := parts(v)
@@ -204,7 +207,7 @@ func both[T, A, B any](a codec[A], b codec[B], parts func(T) (A, B), join func(A
 			}
 			return join(x, y), nil
 		},
-	}
+	}, cmp.Or(errA, errB)
 }
 
 // appendSized appends the output of add, prefixed with its length. It reserves one byte for the

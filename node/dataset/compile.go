@@ -132,19 +132,16 @@ func (c *compiler) root(s *stage, o *op) {
 		for i := range o.exchange.write {
 			s.from = append(s.from, c.mapSide(o, i))
 		}
+		return
 	case zipped:
 		s.kind = protocol.ZipStage
-		for _, p := range o.parents {
-			s.from = append(s.from, c.store(p))
-		}
 	case joined:
 		s.width = 1
-		for _, p := range o.parents {
-			s.from = append(s.from, c.store(p))
-		}
 	case gathered:
 		s.width = o.width
-		s.from = []*stage{c.store(o.parents[0])}
+	}
+	for _, p := range o.parents {
+		s.from = append(s.from, c.store(p))
 	}
 }
 

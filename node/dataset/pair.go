@@ -40,21 +40,11 @@ type Groups[V, W any] struct {
 }
 
 func (Pair[K, V]) codec() (any, error) {
-	a, err := codecOf[K]()
-	if err != nil {
-		return nil, err
-	}
-	b, err := codecOf[V]()
-	return both(a, b, func(p Pair[K, V]) (K, V) { return p.Key, p.Value }, PairOf[K, V]), err
+	return both(func(p Pair[K, V]) (K, V) { return p.Key, p.Value }, PairOf[K, V])
 }
 
 func (Joined[V, W]) codec() (any, error) {
-	a, err := codecOf[V]()
-	if err != nil {
-		return nil, err
-	}
-	b, err := codecOf[W]()
-	return both(a, b, func(j Joined[V, W]) (V, W) { return j.Left, j.Right }, func(v V, w W) Joined[V, W] { return Joined[V, W]{v, w} }), err
+	return both(func(j Joined[V, W]) (V, W) { return j.Left, j.Right }, func(v V, w W) Joined[V, W] { return Joined[V, W]{v, w} })
 }
 
 func (Maybe[T]) codec() (any, error) {
