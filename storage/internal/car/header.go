@@ -1,6 +1,9 @@
 package car
 
 import (
+	"bytes"
+
+	"github.com/fxamacker/cbor/v2"
 	"github.com/ipfs/go-cid"
 
 	"github.com/meshnode/meshnode/protocol"
@@ -24,61 +27,41 @@ func encodeHeader(root protocol.CID) ([]byte, error) {
 	return []byte("\xa2\x65roots\x81" + string(link) + "\x67version\x01"), err
 }
 
-// decodeHeader returns the version in a header, and its roots if it has any.
-func decodeHeader(b []byte) (version uint64, roots []protocol.CID, err error) {
-	s := dag.NewScanner(b)
-	fields, err := s.Length(dag.CBORMap)
-	if err != nil {
-		return 0, nil, err
-	}
-	seen := map[string]bool{}
-	for range fields {
-		key, err := s.Text()
-		if err != nil {
-			return 0, nil, err
-		}
-		if seen[key] {
-			return 0, nil, dag.Malformed("duplicate field %q", key)
-		}
-		seen[key] = true
-		switch key {
-		case "version":
-			version, err = s.Uint()
-		case "roots":
-			roots, err = decodeRoots(s)
-		default:
-			err = dag.Malformed("unknown field %.64q", key)
-		}
-		if err != nil {
-			return 0, nil, err
-		}
-	}
-	if s.Remaining() > 0 {
-		return 0, nil, dag.Malformed("%d bytes after the header", s.Remaining())
-	}
-	return version, roots, nil
+// fileHeader is a CARv1 header or a CARv2 pragma.
+type fileHeader struct {
+	Version uint64     `cbor:"version"`
+	Roots   []cbor.Tag `cbor:"roots"`
 }
 
-func decodeRoots(s *dag.Scanner) ([]protocol.CID, error) {
-	n, err := s.Length(dag.CBORArray)
-	if err != nil {
-		return nil, err
+// headerMode refuses what dag-cbor forbids, and fields that no version of the format has.
+var headerMode, _ = cbor.DecOptions{ // fails only for invalid options
+	DupMapKey:         cbor.DupMapKeyEnforcedAPF,
+	IndefLength:       cbor.IndefLengthForbidden,
+	MaxArrayElements:  maxRoots,
+	ExtraReturnErrors: cbor.ExtraDecErrorUnknownField,
+	FieldNameMatching: cbor.FieldNameMatchingCaseSensitive,
+}.DecMode()
+
+// decodeHeader returns the version in a header, and its roots if it has any.
+func decodeHeader(b []byte) (version uint64, roots []protocol.CID, err error) {
+	var header fileHeader
+	if err := headerMode.Unmarshal(b, &header); err != nil {
+		return 0, nil, dag.Malformed("%.200v", err)
 	}
-	if n > maxRoots {
-		return nil, dag.Malformed("%d roots, at most %d", n, maxRoots)
-	}
-	roots := make([]protocol.CID, n)
-	for i := range roots {
-		b, err := s.Link()
+	for _, link := range header.Roots {
+		content, _ := link.Content.([]byte)
+		binary, ok := bytes.CutPrefix(content, []byte{0})
+		if link.Number != dag.CBORLink || !ok {
+			return 0, nil, dag.Malformed("a root that is not a link")
+		}
+		if c, err := cid.Cast(binary); err == nil && c.Version() == 0 {
+			return 0, nil, &cidV0Error{c}
+		}
+		root, err := dag.CastCID(binary)
 		if err != nil {
-			return nil, err
+			return 0, nil, err
 		}
-		if c, err := cid.Cast(b); err == nil && c.Version() == 0 {
-			return nil, &cidV0Error{c}
-		}
-		if roots[i], err = dag.CastCID(b); err != nil {
-			return nil, err
-		}
+		roots = append(roots, root)
 	}
-	return roots, nil
+	return header.Version, roots, nil
 }

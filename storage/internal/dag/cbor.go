@@ -6,32 +6,26 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// Scanner reads dag-cbor items without building a document in memory.
-type Scanner struct {
+// scanner finds the links of a dag-cbor block without building the document in memory.
+type scanner struct {
 	rest  []byte
 	links []protocol.CID
 }
-
-// NewScanner returns a Scanner that reads data.
-func NewScanner(data []byte) *Scanner { return &Scanner{rest: data} }
-
-// Remaining returns the number of unread bytes.
-func (s *Scanner) Remaining() int { return len(s.rest) }
 
 // CBOR's major types (RFC 8949, section 3.1).
 const (
 	cborBytes = 2
 	cborText  = 3
 	CBORArray = 4
-	CBORMap   = 5
+	cborMap   = 5
 	cborTag   = 6
 )
 
-// cborLink is the only tag in dag-cbor. It marks a byte string that holds a zero and a binary CID.
-const cborLink = 42
+// CBORLink is the only tag in dag-cbor. It marks a byte string that holds a zero and a binary CID.
+const CBORLink = 42
 
 // document reads one item, which must be the entire input, and collects its links.
-func (s *Scanner) document() error {
+func (s *scanner) document() error {
 	open := []uint64{1} // the number of items that remain at each level
 	for len(open) > 0 {
 		top := len(open) - 1
@@ -57,7 +51,7 @@ func (s *Scanner) document() error {
 }
 
 // item reads one item without its children and returns the number of children.
-func (s *Scanner) item() (inside uint64, err error) {
+func (s *scanner) item() (inside uint64, err error) {
 	major, arg, err := s.head()
 	if err != nil {
 		return 0, err
@@ -66,16 +60,16 @@ func (s *Scanner) item() (inside uint64, err error) {
 	case cborBytes, cborText:
 		_, err = s.take(arg)
 		return 0, err
-	case CBORArray, CBORMap:
+	case CBORArray, cborMap:
 		if arg > uint64(len(s.rest)) { // an item has at least one byte
 			return 0, Malformed("a list of %d items in %d bytes", arg, len(s.rest))
 		}
-		if major == CBORMap {
+		if major == cborMap {
 			arg *= 2
 		}
 		return arg, nil
 	case cborTag:
-		if arg != cborLink {
+		if arg != CBORLink {
 			return 1, nil // not valid dag-cbor, but harmless
 		}
 		b, err := s.linkBytes()
@@ -91,7 +85,7 @@ func (s *Scanner) item() (inside uint64, err error) {
 
 // head reads an item's major type and argument. Indefinite lengths, which
 // dag-cbor forbids, are refused.
-func (s *Scanner) head() (major byte, arg uint64, err error) {
+func (s *scanner) head() (major byte, arg uint64, err error) {
 	b, err := s.take(1)
 	if err != nil {
 		return 0, 0, err
@@ -112,7 +106,7 @@ func (s *Scanner) head() (major byte, arg uint64, err error) {
 	return major, binary.BigEndian.Uint64(wide[:]), nil
 }
 
-func (s *Scanner) take(n uint64) ([]byte, error) {
+func (s *scanner) take(n uint64) ([]byte, error) {
 	if n > uint64(len(s.rest)) {
 		return nil, Malformed("%d bytes declared, but only %d remain", n, len(s.rest))
 	}
@@ -121,51 +115,8 @@ func (s *Scanner) take(n uint64) ([]byte, error) {
 	return b, nil
 }
 
-// Length reads the head of an item of the given major type and returns its length.
-func (s *Scanner) Length(want byte) (n uint64, err error) {
-	major, n, err := s.head()
-	if err == nil && major != want {
-		err = Malformed("expected type %[2]d, found type %[1]d", major, want)
-	}
-	if err == nil && n > uint64(len(s.rest)) {
-		err = Malformed("a list of %d items in %d bytes", n, len(s.rest))
-	}
-	return n, err
-}
-
-// Text reads a text string.
-func (s *Scanner) Text() (string, error) {
-	n, err := s.Length(cborText)
-	if err != nil {
-		return "", err
-	}
-	b, err := s.take(n)
-	return string(b), err
-}
-
-// Uint reads an unsigned integer.
-func (s *Scanner) Uint() (uint64, error) {
-	major, v, err := s.head()
-	if err == nil && major != 0 {
-		err = Malformed("expected a number, found type %d", major)
-	}
-	return v, err
-}
-
-// Link reads a link and returns its binary CID, which it does not validate.
-func (s *Scanner) Link() ([]byte, error) {
-	major, tag, err := s.head()
-	if err != nil {
-		return nil, err
-	}
-	if major != cborTag || tag != cborLink {
-		return nil, Malformed("expected a link, found type %d", major)
-	}
-	return s.linkBytes()
-}
-
 // linkBytes reads the content of a link whose tag has been consumed.
-func (s *Scanner) linkBytes() ([]byte, error) {
+func (s *scanner) linkBytes() ([]byte, error) {
 	major, n, err := s.head()
 	if err != nil {
 		return nil, err

@@ -28,7 +28,7 @@ func Links(c protocol.CID, data []byte) ([]protocol.CID, error) {
 		}
 		return out, nil
 	case protocol.CodecDagCBOR:
-		s := Scanner{rest: data}
+		s := scanner{rest: data}
 		if err := s.document(); err != nil {
 			return nil, fmt.Errorf("%s: %w", c, err)
 		}
