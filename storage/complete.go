@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"sync"
 
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage/internal/dag"
 )
 
 // Complete reports whether the whole DAG under root is stored, and caches a positive result.
@@ -56,7 +58,7 @@ func (g *gapCache) note(root, missing protocol.CID) {
 
 // Missing returns up to limit blocks of the DAG under root that are not stored, in depth-first
 // order. It follows links only through stored blocks. If none is missing, it records that the DAG
-// is complete.
+// is complete. A limit below 1 counts as 1.
 func (s *Store) Missing(ctx context.Context, root protocol.CID, limit int) ([]protocol.CID, error) {
 	return s.findMissing(ctx, root, limit, false)
 }
@@ -78,40 +80,32 @@ func (s *Store) findMissing(ctx context.Context, root protocol.CID, limit int, f
 }
 
 // walkMissing is like findMissing but does not protect the DAG from garbage collection.
-func (s *Store) walkMissing(ctx context.Context, root protocol.CID, limit int, fromEnd bool) (walkMissing []protocol.CID, err error) {
+func (s *Store) walkMissing(ctx context.Context, root protocol.CID, limit int, fromEnd bool) (missing []protocol.CID, err error) {
 	s.marks.mu.Lock()
 	generation := s.marks.generation
 	s.marks.mu.Unlock()
-	todo := []protocol.CID{root}
-	seen := map[protocol.CID]bool{root: true}
-	for len(todo) > 0 && len(walkMissing) < limit {
-		if err := ctx.Err(); err != nil {
-			return nil, err
-		}
-		c := todo[len(todo)-1]
-		todo = todo[:len(todo)-1]
+
+	err = dag.Traverse(ctx, root, func(c protocol.CID) ([]protocol.CID, error) {
 		links, here, err := s.children(ctx, c)
-		if err != nil {
+		switch {
+		case err != nil:
 			return nil, fmt.Errorf("finding the missing blocks of %s: %w", root, err)
-		}
-		if !here {
-			walkMissing = append(walkMissing, c)
-			continue
-		}
-		if !fromEnd { // todo is a stack
+		case !here:
+			if missing = append(missing, c); len(missing) >= limit {
+				return nil, fs.SkipAll
+			}
+		case fromEnd:
 			slices.Reverse(links)
 		}
-		for _, l := range links {
-			if !seen[l] {
-				seen[l] = true
-				todo = append(todo, l)
-			}
-		}
+		return links, nil
+	})
+	if err != nil && !errors.Is(err, fs.SkipAll) {
+		return nil, err
 	}
-	if len(walkMissing) == 0 {
-		err = s.mark(root, generation)
+	if len(missing) == 0 {
+		return nil, s.mark(root, generation)
 	}
-	return walkMissing, err
+	return missing, nil
 }
 
 // children returns the links of c that must be checked, or nil if c is marked complete. The
@@ -195,13 +189,10 @@ func (s *Store) LookAgain() error {
 		return err
 	}
 	defer release()
-	s.marks.mu.Lock()
-	defer s.marks.mu.Unlock()
-	s.marks.generation++
-	if _, err := s.marks.unmark(nil); err != nil {
-		return fmt.Errorf("clearing completeness marks: %w", wrapFull(err))
+	if err = s.marks.beginRemoval(nil); err == nil {
+		s.marks.endRemoval()
 	}
-	return nil
+	return err
 }
 
 // unmark clears the completeness marks, except those for which spare returns true, and reports

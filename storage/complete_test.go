@@ -102,3 +102,13 @@ func TestCompleteOnceTheLastBlockIsHere(t *testing.T) {
 	ok(t, err)
 	equal(t, "complete", whole, true)
 }
+
+func TestMissingWithLimitZeroMarksNothingComplete(t *testing.T) {
+	from, to := open(t, t.TempDir()), open(t, t.TempDir())
+	root := putTree(t, from, "root", rawBlock(t, from, 1, 10_000))
+	_, err := to.Missing(t.Context(), root, 0)
+	ok(t, err)
+	whole, err := to.Complete(t.Context(), root)
+	ok(t, err)
+	equal(t, "complete", whole, false)
+}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage/internal/dag"
 )
 
 // Roots describes the content of a store as DAGs.
@@ -47,34 +48,22 @@ func (s *Store) Roots(ctx context.Context, apart func(protocol.CID) bool) (Roots
 // classify adds top to out.Whole if its DAG is complete, and otherwise the largest complete DAGs
 // under it.
 func (s *Store) classify(ctx context.Context, top protocol.CID, apart func(protocol.CID) bool, seen map[protocol.CID]bool, out *Roots) error {
-	todo := []protocol.CID{top}
-	for len(todo) > 0 {
-		c := todo[len(todo)-1]
-		todo = todo[:len(todo)-1]
-		here, err := s.has(ctx, c)
-		if err != nil {
-			return err
-		}
-		if !here || seen[c] {
-			continue
+	return dag.Traverse(ctx, top, func(c protocol.CID) ([]protocol.CID, error) {
+		if here, err := s.has(ctx, c); err != nil || !here || seen[c] {
+			return nil, err
 		}
 		seen[c] = true
 		missing, err := s.walkMissing(ctx, c, 1, true)
 		switch {
 		case ctx.Err() != nil:
-			return ctx.Err()
+			return nil, ctx.Err()
 		case err == nil && len(missing) == 0 && !apart(c):
 			out.Whole = append(out.Whole, c)
-			continue
+			return nil, nil
 		}
 		out.Torn = append(out.Torn, c)
-		links, err := s.linksOf(ctx, c)
-		if err != nil {
-			return err
-		}
-		todo = append(todo, links...)
-	}
-	return nil
+		return s.linksOf(ctx, c)
+	})
 }
 
 // linksOf returns the links of a stored block. A missing or malformed block has none.
@@ -109,29 +98,21 @@ func (s *Store) Weigh(ctx context.Context, root protocol.CID) (int64, error) {
 	}
 	defer release()
 	var total int64
-	seen, todo := map[protocol.CID]bool{root: true}, []protocol.CID{root}
-	for len(todo) > 0 && ctx.Err() == nil {
-		c := todo[len(todo)-1]
-		todo = todo[:len(todo)-1]
+	err = dag.Traverse(ctx, root, func(c protocol.CID) ([]protocol.CID, error) {
 		n, err := s.raw.size(ctx, c)
 		if errors.Is(err, ErrNotFound) {
-			continue
+			return nil, nil
 		}
 		if err != nil {
-			return 0, fmt.Errorf("measuring %s: %w", root, err)
+			return nil, err
 		}
 		total += int64(n)
-		links, err := s.linksOf(ctx, c)
-		if err != nil {
-			return 0, fmt.Errorf("measuring %s: %w", root, err)
-		}
-		for _, l := range links {
-			if !seen[l] {
-				seen[l], todo = true, append(todo, l)
-			}
-		}
+		return s.linksOf(ctx, c)
+	})
+	if err != nil {
+		return 0, fmt.Errorf("measuring %s: %w", root, err)
 	}
-	return total, ctx.Err()
+	return total, nil
 }
 
 // unlinked returns the stored blocks that include selects and that no other such block links to.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -64,27 +65,38 @@ func Describe(c protocol.CID) string {
 
 // Walk calls visit once for every block of the DAG under root. See storage.Walk for details.
 func Walk(ctx context.Context, g Getter, root protocol.CID, visit func(c protocol.CID, data []byte) error) error {
+	return Traverse(ctx, root, func(c protocol.CID) ([]protocol.CID, error) {
+		data, err := g.Get(ctx, c)
+		if err != nil {
+			return nil, fmt.Errorf("walking %s: %w", Describe(root), err)
+		}
+		if err := visit(c, data); err != nil {
+			return nil, err
+		}
+		links, err := Links(c, data)
+		if err != nil {
+			return nil, fmt.Errorf("walking %s: %w", root, err)
+		}
+		return links, nil
+	})
+}
+
+// Traverse calls visit once for root and for each link that visit returns, depth-first and in link
+// order. It stops at the first error, and returns it.
+func Traverse(ctx context.Context, root protocol.CID, visit func(protocol.CID) (links []protocol.CID, err error)) error {
 	todo := []protocol.CID{root}
 	seen := map[protocol.CID]bool{root: true}
 	for len(todo) > 0 {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		c := todo[len(todo)-1]
-		todo = todo[:len(todo)-1]
-		data, err := g.Get(ctx, c)
+		links, err := visit(todo[len(todo)-1])
 		if err != nil {
-			return fmt.Errorf("walking %s: %w", Describe(root), err)
-		}
-		if err := visit(c, data); err != nil {
 			return err
 		}
-		links, err := Links(c, data)
-		if err != nil {
-			return fmt.Errorf("walking %s: %w", root, err)
-		}
-		for i := len(links) - 1; i >= 0; i-- {
-			if l := links[i]; !seen[l] {
+		todo = todo[:len(todo)-1]
+		for _, l := range slices.Backward(links) {
+			if !seen[l] {
 				seen[l] = true
 				todo = append(todo, l)
 			}
